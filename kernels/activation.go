@@ -1,6 +1,12 @@
 package kernels
 
-import "math"
+import (
+	"fmt"
+
+	"convoy/kernels/internal/elementwise"
+	"convoy/kernels/internal/norm"
+	"convoy/kernels/internal/tensor"
+)
 
 // An Activation is a function of each value whose derivative follows from its result. It is an
 // operation of its own, or a part of a stage of Lanes.
@@ -13,21 +19,7 @@ const (
 	Sigmoid
 	Tanh
 	ScaledTanh
-	activationKinds = iota
 )
-
-// genericActivations are the reference for the generated loops.
-var genericActivations = [activationKinds]struct{ forward, backward func(x, g float32) float32 }{
-	Identity:   {func(x, _ float32) float32 { return x }, func(_, g float32) float32 { return g }},
-	ReLU:       {relu, reluBackward},
-	Sigmoid:    {sigmoid, sigmoidBackward},
-	Tanh:       {tanh, tanhBackward},
-	ScaledTanh: {scaledTanh, scaledTanhBackward},
-}
-
-// forward and backward return the elementwise loops of an activation other than Identity.
-func (a Activation) forward() elementOp  { return 2 * elementOp(a-ReLU) }
-func (a Activation) backward() elementOp { return a.forward() + 1 }
 
 // ReLUForward computes y = max(0, x) for c channels of each pixel: 0 where 0 > x, else x. y
 // may be x.
@@ -40,8 +32,8 @@ func ReLUBackward(p *Pool, pixels, c int, y, gy, gx Maps) {
 	p.backward("ReLUBackward", ReLU, pixels, c, y, gy, gx)
 }
 
-// SigmoidForward computes y = 1/(1+exp(−x)), where the sum is one FMA of the results of
-// expParts. The error is at most 2.5 ulp, except that y is 0 below −88.37, where the true
+// SigmoidForward computes y = 1/(1+exp(−x)), where the sum is one FMA of the two parts of
+// the exponential. The error is at most 2.5 ulp, except that y is 0 below −88.37, where the true
 // value is subnormal. y may be x.
 func SigmoidForward(p *Pool, pixels, c int, x, y Maps) {
 	p.forward("SigmoidForward", Sigmoid, pixels, c, x, y)
@@ -80,109 +72,58 @@ func ScaledTanhBackward(p *Pool, pixels, c int, y, gy, gx Maps) {
 func (p *Pool) forward(name string, a Activation, pixels, c int, x, y Maps) {
 	x.check(name, "x", pixels, c)
 	y.check(name, "y", pixels, c)
-	p.elements(a.forward(), pixels, c, x, Maps{}, y)
+	elementwise.Run(p.inner(), elementwise.Activation(a).Forward(), pixels, c, x.inner(), tensor.Maps{}, y.inner())
 }
 
 func (p *Pool) backward(name string, a Activation, pixels, c int, y, gy, gx Maps) {
 	y.check(name, "y", pixels, c)
 	gy.check(name, "gy", pixels, c)
 	gx.check(name, "gx", pixels, c)
-	p.elements(a.backward(), pixels, c, y, gy, gx)
+	elementwise.Run(p.inner(), elementwise.Activation(a).Backward(), pixels, c, y.inner(), gy.inner(), gx.inner())
 }
 
-func relu(x, _ float32) float32 {
-	if 0 > x {
-		return 0
-	}
-	return x
+// A FusedActivation is the activation that Channelwise and Normalisation apply in their last
+// pass. Unlike that of an Activation, its derivative is computed from its argument u. The zero
+// value is the identity.
+type FusedActivation struct {
+	Kind  FusedKind
+	Slope float32 // the negative slope, for FusedLeaky
 }
 
-func reluBackward(y, gy float32) float32 {
-	if y > 0 {
-		return gy
-	}
-	return 0
+func (a FusedActivation) inner() norm.Activation {
+	return norm.Activation{Kind: norm.Kind(a.Kind), Slope: a.Slope}
 }
 
-func sigmoid(x, _ float32) float32 {
-	v := -x
-	if sigmoidLow > v {
-		v = sigmoidLow
-	}
-	if sigmoidTop < v {
-		v = sigmoidTop
-	}
-	scale, p := expParts(v)
-	return 1 / fma(1+p, scale, 1)
-}
+// FusedKind names the function of a FusedActivation.
+type FusedKind uint8
 
-// sigmoid clamps −x to this range, outside of which its result is 1 or 0.
-const sigmoidLow, sigmoidTop = -87, 89
-
-func sigmoidBackward(y, gy float32) float32 { return gy * float32(y*(1-y)) }
-
-func tanh(x, _ float32) float32 {
-	a := -magnitude(x)
-	if tanhLow > a {
-		a = tanhLow
-	}
-	scale, p := expParts(a + a)
-	e := fma(scale, p, scale-1)
-	return math.Float32frombits(math.Float32bits(e/(2+e))&^sign | math.Float32bits(x)&sign)
-}
-
-// tanhLow is the argument below which tanh rounds to −1.
-const tanhLow = -20
-
-func tanhBackward(y, gy float32) float32 { return gy * float32((1-y)*(1+y)) }
-
-// The scaled tanh is tanhHeight·tanh(tanhWidth·x). Its derivative is
-// (tanhHeight−y)·(tanhHeight+y)·tanhSlope.
+// The kinds of activations. At a corner, the derivative is that of the flatter side, and for
+// FusedHardSwish that of the straight side.
 const (
-	tanhHeight = 1.7159
-	tanhWidth  = 2.0 / 3
-	tanhSlope  = tanhWidth / tanhHeight
+	FusedIdentity    FusedKind = iota
+	FusedReLU                  // max(u, 0)
+	FusedReLU6                 // min(max(u, 0), 6)
+	FusedLeaky                 // u if u > 0, else Slope·u
+	FusedSiLU                  // u·sigmoid(u)
+	FusedGELU                  // u·Φ(u), with the normal distribution Φ
+	FusedGELUTanh              // u·(1 + tanh(√(2/π)·(u + 0.044715·u³)))/2
+	FusedHardSigmoid           // min(max(u + 3, 0), 6)/6
+	FusedHardSwish             // u·FusedHardSigmoid(u)
 )
 
-func scaledTanh(x, _ float32) float32 { return tanhHeight * tanh(float32(tanhWidth*x), 0) }
-
-func scaledTanhBackward(y, gy float32) float32 {
-	return gy * float32(float32((tanhHeight-y)*(tanhHeight+y))*tanhSlope)
-}
-
-const sign = 1 << 31
-
-func magnitude(x float32) float32 { return math.Float32frombits(math.Float32bits(x) &^ sign) }
-
-// Constants of expParts. ln2High is the float32 nearest to ln 2, and ln2Low the remainder.
-// Adding expMagic to a small number leaves the nearest integer plus 127 in the low bits. exp2
-// to exp6 are the coefficients of (eʳ − 1 − r)/r² that minimize the greatest error of eʳ−1
-// relative to r for |r| ≤ ln 2/2 (Remez). That error is 0.24 of a float32's last place.
-const (
-	log2e    = 1.44269504088896341
-	ln2High  = 0x1.62e43p-1
-	ln2Low   = math.Ln2 - ln2High
-	expMagic = 3<<22 + 127
-
-	exp2 = 0x1p-1
-	exp3 = 0x1.5554aap-3
-	exp4 = 0x1.555538p-5
-	exp5 = 0x1.122c52p-7
-	exp6 = 0x1.6cd79p-10
-)
-
-// expParts returns scale and p with exp(x) = scale·(1 + p) for −87 ≤ x ≤ 89. scale is a power
-// of two, or +Inf from 88.37 on. The reduction to |r| ≤ ln 2/2 and the order of operations are
-// from Cody and Waite, "Software Manual for the Elementary Functions", 1980, with fused
-// products.
-func expParts(x float32) (scale, p float32) {
-	shifted := fma(x, log2e, expMagic)
-	k := shifted - expMagic
-	r := fma(k, -ln2Low, fma(k, -ln2High, x))
-	p = fma(exp6, r, exp5)
-	p = fma(p, r, exp4)
-	p = fma(p, r, exp3)
-	p = fma(p, r, exp2)
-	p = fma(float32(r*r), p, r)
-	return math.Float32frombits(math.Float32bits(shifted) << 23), p
+// Dropout computes, forward from x and backward from gy,
+//
+//	y[i] = x[i] · 1/(1−rate) if keep[i] ≠ 0, else 0
+//
+// (Srivastava and others, "Dropout: a simple way to prevent neural networks
+// from overfitting", 2014, with the scaling in training). The caller provides
+// the mask keep, which therefore can depend only on the example. y may be x.
+func Dropout(p *Pool, rate float32, keep []uint8, x, y []float32) {
+	const op = "Dropout"
+	if !(rate >= 0 && rate < 1) {
+		panic(fmt.Sprintf("kernels: %s: a rate of %g, want one from 0 to below 1", op, rate))
+	}
+	tensor.Length(op, "keep", len(keep), len(x))
+	tensor.Length(op, "y", len(y), len(x))
+	elementwise.Dropout(p.inner(), 1/(1-rate), keep, x, y)
 }

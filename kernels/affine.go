@@ -1,6 +1,11 @@
 package kernels
 
-import "convoy/internal/numeric/floats"
+import (
+	"convoy/internal/numeric/floats"
+	"convoy/kernels/internal/split"
+	"convoy/kernels/internal/tensor"
+	"convoy/kernels/internal/threads"
+)
 
 // AffineForward computes y = scale[c]·x + shift[c] for each channel c of each
 // pixel, and rounds both the product and the sum. y may be x.
@@ -8,12 +13,13 @@ func AffineForward(p *Pool, pixels, c int, x Maps, scale, shift []float32, y Map
 	const op = "AffineForward"
 	x.check(op, "x", pixels, c)
 	y.check(op, "y", pixels, c)
-	length(op, "scale", len(scale), c)
-	length(op, "shift", len(shift), c)
-	batch := max(1, taskFloats/max(c, 1))
-	p.ops.affine.set(affineJob{p: p, c: c, x: x, y: y, scale: scale, shift: shift, pixels: batch, all: pixels})
-	p.run((pixels+batch-1)/batch, (*affineForward)(&p.ops.affine))
-	p.ops.affine.set(affineJob{})
+	tensor.Length(op, "scale", len(scale), c)
+	tensor.Length(op, "shift", len(shift), c)
+	batch := max(1, threads.TaskFloats/max(c, 1))
+	j := affineJobs.Of(p.inner().Caller())
+	j.affineCall = affineCall{c: c, x: x, y: y, scale: scale, shift: shift, pixels: batch, all: pixels}
+	p.inner().Run((pixels+batch-1)/batch, (*affineForward)(j))
+	j.affineCall = affineCall{}
 }
 
 // AffineBackward computes the gradients of x, scale and shift from gy, the
@@ -29,42 +35,50 @@ func AffineForward(p *Pool, pixels, c int, x Maps, scale, shift []float32, y Map
 // micro-batches. gx may be gy.
 func AffineBackward(p *Pool, pixels, c int, x, gy Maps, scale []float32, cuts []int, gx Maps, gscale, gshift []float32) {
 	const op = "AffineBackward"
-	n := lastCut(op, cuts)
+	n := tensor.LastCut(op, cuts)
 	x.check(op, "x", n*pixels, c)
 	gy.check(op, "gy", n*pixels, c)
 	gx.check(op, "gx", n*pixels, c)
-	length(op, "scale", len(scale), c)
-	length(op, "gscale", len(gscale), c)
-	length(op, "gshift", len(gshift), c)
-	j := &p.ops.affine
+	tensor.Length(op, "scale", len(scale), c)
+	tensor.Length(op, "gscale", len(gscale), c)
+	tensor.Length(op, "gshift", len(gshift), c)
+	j := affineJobs.Of(p.inner().Caller())
 	j.sums = floats.Grown(j.sums, 2*c*n)
-	j.set(affineJob{p: p, c: c, x: x, g: gy, y: gx, scale: scale, pixels: pixels, all: n * pixels})
-	p.run(n, (*affineBackward)(j))
-	j.add(cuts, gscale, gshift)
-	j.set(affineJob{})
+	j.affineCall = affineCall{c: c, x: x, g: gy, y: gx, scale: scale, pixels: pixels, all: n * pixels}
+	p.inner().Run(n, (*affineBackward)(j))
+	j.affineCall = affineCall{}
+	sums := j.totals.Sum(cuts, 2*c, func(low, high int, total []float64) {
+		for n := low; n < high; n++ {
+			for i, v := range tensor.Plane(j.sums, n, 2*c) {
+				total[i] += v
+			}
+		}
+	})
+	copy(gscale, sums)
+	copy(gshift, sums[c:])
 }
 
 // affineJob is the job of AffineForward and AffineBackward. A task is some
 // pixels forward, and one example backward. sums has the sums for scale, then
 // those for shift, of each example. Its memory is reused from call to call.
 type affineJob struct {
-	p            *Pool
+	affineCall
+	sums   []float64
+	totals split.ExampleSums
+}
+
+var affineJobs = threads.NewLocal[affineJob]()
+
+type affineCall struct {
 	c            int
 	x, g, y      Maps
 	scale, shift []float32
 	pixels, all  int // pixels per task, and in the whole call
-	sums         []float64
-	stack        []float32
-}
-
-func (j *affineJob) set(to affineJob) {
-	to.sums, to.stack = j.sums, j.stack
-	*j = to
 }
 
 type affineForward affineJob
 
-func (j *affineForward) do(_, task int) {
+func (j *affineForward) Do(_ *threads.Thread, task int) {
 	for q := task * j.pixels; q < min((task+1)*j.pixels, j.all); q++ {
 		x, y := j.x.V[q*j.x.Pitch:][:j.c], j.y.V[q*j.y.Pitch:][:j.c]
 		for i, s := range j.scale {
@@ -75,7 +89,7 @@ func (j *affineForward) do(_, task int) {
 
 type affineBackward affineJob
 
-func (j *affineBackward) do(_, n int) {
+func (j *affineBackward) Do(_ *threads.Thread, n int) {
 	sums := j.sums[2*j.c*n:][:2*j.c]
 	clear(sums)
 	products, plain := sums[:j.c], sums[j.c:]
@@ -88,27 +102,4 @@ func (j *affineBackward) do(_, n int) {
 			gx[i] = s * v
 		}
 	}
-}
-
-// add sums the examples of each micro-batch, then the micro-batches.
-func (j *affineJob) add(cuts []int, gscale, gshift []float32) {
-	width := 2 * j.c
-	j.stack = floats.Grown(j.stack, width*stackDepth(cuts))
-	s := exampleSums{stack: j.stack, width: width}
-	for m := range len(cuts) - 1 {
-		low, high := cuts[m], cuts[m+1]
-		if low == high {
-			s.push(nil, false)
-			continue
-		}
-		total := j.sums[width*low:][:width]
-		for n := low + 1; n < high; n++ {
-			for i, v := range j.sums[width*n:][:width] {
-				total[i] += v
-			}
-		}
-		s.push(total, true)
-	}
-	copy(gscale, s.at(0))
-	copy(gshift, s.at(0)[j.c:])
 }

@@ -1,6 +1,16 @@
 package kernels
 
-import "fmt"
+import (
+	"fmt"
+
+	"convoy/kernels/internal/depthwise"
+	"convoy/kernels/internal/direct"
+	"convoy/kernels/internal/norm"
+	"convoy/kernels/internal/strips"
+	"convoy/kernels/internal/tensor"
+	"convoy/kernels/internal/threads"
+	"convoy/kernels/internal/winograd"
+)
 
 // A Convolution is the plan of one convolution layer. It holds the algorithm, which is chosen
 // once from the geometry of one example, the packed weights, and working memory that grows to
@@ -9,65 +19,88 @@ import "fmt"
 //
 // All algorithms read and write maps in NHWC order and weights in PyTorch's order
 // [O][C / Groups][KH][KW]. x has a pitch of C unless the kernel is 1×1. y, gy and gx may be
-// windows of wider maps. The comment of each algorithm's type says how it rounds sums.
+// windows of wider maps. The package of each algorithm says how it rounds sums.
 type Convolution struct {
-	s Conv
-	algorithm
-	activator *activator // from ForwardFused's first need on
+	s         Conv
+	algorithm algorithm
+	activator *norm.Activator // from ForwardFused's first need on
 }
 
-// An algorithm computes the three directions of a convolution. Its caller has checked all
-// lengths.
+// An algorithm computes the three directions of a convolution. Its caller has checked all lengths.
 type algorithm interface {
-	name() string
-	pack(p *Pool, w []float32, backward bool)
-	forward(p *Pool, n int, x Maps, b []float32, relu bool, y Maps)
-	backwardData(p *Pool, n int, gy, gx Maps, add bool)
-	backwardWeights(p *Pool, x, gy Maps, cuts []int, gw, gb []float32)
-	bytes(cuts []int) int
+	Name() string
+	Bytes(cuts []int) int
+	Multiplications() (forward, backwardData, backwardWeights int)
+	// Strips reports whether the algorithm takes inputs that are not stored, and reports to sinks.
+	// One that does reports all outputs of forward.
+	Strips() bool
+	// Fuses reports whether forward can have the shortcut and the high of e.
+	Fuses(e tensor.Epilogue) bool
+
+	Compact()
+	Pack(p *threads.Pool, w []float32, backward bool)
+	Share(from any) // an algorithm of the same type and shape
+
+	Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink)
+	// Backward is backward-weights, unless gw is nil, and backward-data, unless gx is empty. It is one
+	// call so that both can use a strip of gy that is loaded once. With strips, gx overlaps no input.
+	Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool)
 }
 
 // NewConvolution plans the convolution s, and panics if s.Check returns an error. direct rules
 // out the algorithms that transform their operands.
 func NewConvolution(s Conv, direct bool) *Convolution {
 	must(s.Check())
-	if s.depthwise() {
-		return &Convolution{s: s, algorithm: newDepthwise(s)}
-	}
-	choose := func(s Conv) algorithm { return chooseAlgorithm(s, direct) }
-	return &Convolution{s: s, algorithm: newGroups(s, choose)}
+	return &Convolution{s: s, algorithm: chooseAlgorithm(s.inner(), direct)}
 }
 
 // chooseAlgorithm looks only at the geometry of one example, because all machines must make
 // the same choice, for every batch size.
-func chooseAlgorithm(s Conv, direct bool) algorithm {
-	if !direct && winogradPays(s) {
-		return newWinograd(s)
+func chooseAlgorithm(s tensor.Conv, onlyDirect bool) algorithm {
+	switch {
+	case s.Depthwise():
+		return depthwise.New(s)
+	case s.GroupCount() > 1:
+		return newGroups(s, func(s tensor.Conv) algorithm { return chooseAlgorithm(s, onlyDirect) })
+	case !onlyDirect && winograd.Pays(s):
+		return winograd.New(s)
 	}
-	return newDirect(s)
+	return direct.New(s)
 }
 
 // Algorithm returns the algorithm's name for display.
-func (c *Convolution) Algorithm() string { return c.name() }
+func (c *Convolution) Algorithm() string { return c.algorithm.Name() }
 
 // Direct reports whether the plan uses direct convolution, and does not run group by group.
-func (c *Convolution) Direct() bool {
-	_, ok := c.algorithm.(*direct)
-	return ok || c.s.depthwise()
+func (c *Convolution) Direct() bool { return c.algorithm.Strips() }
+
+// Multiplications returns how many multiply-adds the plan's algorithm needs for one example in
+// each direction. Those of transforms do not count, and those with zeros do.
+func (c *Convolution) Multiplications() (forward, backwardData, backwardWeights int) {
+	return c.algorithm.Multiplications()
 }
 
 // Bytes returns how many bytes of memory the plan holds for micro-batches with the boundaries
 // cuts.
 func (c *Convolution) Bytes(cuts []int) int {
-	lastCut("Convolution.Bytes", cuts)
-	return c.bytes(cuts)
+	tensor.LastCut("Convolution.Bytes", cuts)
+	return c.algorithm.Bytes(cuts)
 }
 
 // Pack copies the weights [O][C / Groups][KH][KW] into the plan for Forward and, if backward is
 // set, for BackwardData.
 func (c *Convolution) Pack(p *Pool, w []float32, backward bool) {
-	length("Convolution.Pack", "w", len(w), c.s.Weights())
-	c.pack(p, w, backward)
+	tensor.Length("Convolution.Pack", "w", len(w), c.s.Weights())
+	c.algorithm.Pack(p.inner(), w, backward)
+}
+
+// Share takes the place of Pack for Forward: c reads the packed weights of another plan of the same
+// convolution. Both may then compute at the same time, but neither may be packed again.
+func (c *Convolution) Share(from *Convolution) {
+	if c.s != from.s {
+		panic(fmt.Sprintf("kernels: Convolution.Share: %+v cannot use the weights of %+v", c.s, from.s))
+	}
+	c.algorithm.Share(from.algorithm)
 }
 
 // Forward computes, for each of n examples,
@@ -78,20 +111,14 @@ func (c *Convolution) Pack(p *Pool, w []float32, backward bool) {
 // y). b is [O], or nil for no bias. Each group is a convolution of its own: in all three
 // directions, o and c count within the group.
 func (c *Convolution) Forward(p *Pool, n int, x Maps, b []float32, relu bool, y Maps) {
-	c.checkForward("Convolution.Forward", n, Source{Maps: x}, b, y)
-	c.forward(p, n, x, b, relu, y)
+	const op = "Convolution.Forward"
+	c.forward(op, p, n, Source{Maps: x}, c.plain(op, p, b, relu), strips.Sink{Maps: y.inner()})
 }
 
 // Fuses reports whether ForwardFused can apply an activation.
 func (c *Convolution) Fuses(a FusedActivation) bool {
-	_, high, clamps := a.clamp()
-	switch c.algorithm.(type) {
-	case *direct, *depthwise:
-		return true
-	case *winograd:
-		return clamps && high == 0 && c.s.O%16 == 0
-	}
-	return false
+	low, high, clamps := a.inner().Clamp()
+	return c.algorithm.Strips() || clamps && c.algorithm.Fuses(tensor.Epilogue{Low: low, High: high})
 }
 
 // ForwardFused computes y = activation(Forward + z) while the sums are in the cache. The result
@@ -99,39 +126,45 @@ func (c *Convolution) Fuses(a FusedActivation) bool {
 // there is no sum, and must not overlap y. It panics unless the plan Fuses the activation.
 func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedActivation, z, y Maps) {
 	const op = "Convolution.ForwardFused"
-	c.checkForward(op, n, Source{Maps: x}, b, y)
 	if z.V != nil {
 		z.check(op, "z", n*c.s.OutH()*c.s.OutW(), c.s.O)
 	}
 	if !c.Fuses(a) {
-		panic(fmt.Sprintf("kernels: %s: the algorithm %s cannot apply %+v", op, c.name(), a))
+		panic(fmt.Sprintf("kernels: %s: the algorithm %s cannot apply %+v", op, c.Algorithm(), a))
 	}
-	low, high, clamps := a.clamp()
-	if !clamps || c.s.depthwise() && z.V != nil {
-		if c.activator == nil {
-			c.activator = newActivator(c.s.O)
-		}
-		defer c.activator.forget()
-		c.ForwardStrips(p, n, Source{Maps: x}, b, false, c.activator.sink(a, z, y))
-		c.activator.finish(p, n*c.s.OutH()*c.s.OutW())
+	low, high, clamps := a.inner().Clamp()
+	if e := (tensor.Epilogue{Shortcut: z.inner(), Low: low, High: high}); clamps && c.algorithm.Fuses(e) {
+		e.Bias = c.padBias(op, p, b, true)
+		c.forward(op, p, n, Source{Maps: x}, e, strips.Sink{Maps: y.inner()})
 		return
 	}
-	switch with := c.algorithm.(type) {
-	case *direct:
-		with.forth.run(p, n, correlationCall{in: Source{Maps: x}, out: Sink{Maps: y}, shortcut: z, bias: with.forth.widen(b, true), low: low, high: high})
-	case *depthwise:
-		with.forwardTo(p, n, Source{Maps: x}, ending{bias: widen(&with.bias, round16(c.s.O), b, true), low: low, high: high}, Sink{Maps: y})
-	case *winograd:
-		with.fused(p, n, x, b, low, z, y)
+	if c.activator == nil {
+		c.activator = norm.NewActivator(c.s.O)
 	}
+	defer c.activator.Forget()
+	c.forward(op, p, n, Source{Maps: x}, c.plain(op, p, b, false), c.activator.Sink(a.inner(), z.inner(), y.inner()))
 }
 
-func (c *Convolution) checkForward(op string, n int, x Source, b []float32, y Maps) {
+// forward is all forward passes. They differ in their epilogue, and in what x and y do with strips.
+func (c *Convolution) forward(op string, p *Pool, n int, x Source, e tensor.Epilogue, y strips.Sink) {
 	c.checkInput(op, n, x)
-	y.check(op, "y", n*c.s.OutH()*c.s.OutW(), c.s.O)
+	y.Check(op, "y", n*c.s.OutH()*c.s.OutW(), c.s.O)
+	c.algorithm.Forward(p.inner(), n, x.inner(), e, y)
+}
+
+// plain returns the epilogue of Forward.
+func (c *Convolution) plain(op string, p *Pool, b []float32, relu bool) tensor.Epilogue {
+	return tensor.Epilogue{Bias: c.padBias(op, p, b, false), Low: tensor.LowOf(relu)}
+}
+
+// biases is the memory for the padded bias of a call.
+var biases = threads.NewLocal[[]float32]()
+
+func (c *Convolution) padBias(op string, p *Pool, b []float32, positive bool) []float32 {
 	if b != nil {
-		length(op, "b", len(b), c.s.O)
+		tensor.Length(op, "b", len(b), c.s.O)
 	}
+	return tensor.PadBias(biases.Of(p.inner().Caller()), c.s.O, b, positive)
 }
 
 // BackwardData computes, for each of n examples, the gradient of the input from gy, the
@@ -144,7 +177,7 @@ func (c *Convolution) checkForward(op string, n int, x Source, b []float32, y Ma
 // added to gx.
 func (c *Convolution) BackwardData(p *Pool, n int, gy, gx Maps, add bool) {
 	c.checkData("Convolution.BackwardData", n, gy, gx)
-	c.backwardData(p, n, gy, gx, add)
+	c.algorithm.Backward(p.inner(), n, strips.Input{}, strips.Input{Maps: gy.inner()}, nil, nil, nil, strips.Sink{Maps: gx.inner()}, add)
 }
 
 func (c *Convolution) checkData(op string, n int, gy, gx Maps) {
@@ -164,23 +197,108 @@ func (c *Convolution) checkData(op string, n int, gy, gx Maps) {
 // is nil if there is no bias.
 func (c *Convolution) BackwardWeights(p *Pool, x, gy Maps, cuts []int, gw, gb []float32) {
 	const op = "Convolution.BackwardWeights"
-	c.checkWeights(op, lastCut(op, cuts), Source{Maps: x}, gy, gw, gb)
-	c.backwardWeights(p, x, gy, cuts, gw, gb)
+	n := tensor.LastCut(op, cuts)
+	c.checkWeights(op, n, Source{Maps: x}, gy, gw, gb)
+	c.algorithm.Backward(p.inner(), n, strips.Input{Maps: x.inner()}, strips.Input{Maps: gy.inner()}, cuts, gw, gb, strips.Sink{}, false)
 }
 
 func (c *Convolution) checkWeights(op string, n int, x Source, gy Maps, gw, gb []float32) {
 	c.checkInput(op, n, x)
 	gy.check(op, "gy", n*c.s.OutH()*c.s.OutW(), c.s.O)
-	length(op, "gw", len(gw), c.s.Weights())
+	tensor.Length(op, "gw", len(gw), c.s.Weights())
 	if gb != nil {
-		length(op, "gb", len(gb), c.s.O)
+		tensor.Length(op, "gb", len(gb), c.s.O)
 	}
 }
 
 func (c *Convolution) checkInput(op string, n int, x Source) {
 	x.check(op, "x", n*c.s.H*c.s.W, c.s.C)
+	if !x.Stored() && !c.algorithm.Strips() {
+		panic("kernels: " + op + ": the algorithm " + c.Algorithm() + " needs an x that is stored")
+	}
 	if c.s.KH*c.s.KW > 1 && x.Stored() && x.Pitch != c.s.C {
 		panic(fmt.Sprintf("kernels: %s: x has a pitch of %d, want only its %d channels under a kernel of %d×%d",
 			op, x.Pitch, c.s.C, c.s.KH, c.s.KW))
 	}
 }
+
+// A grouped is a convolution in groups. Each group is a convolution of its own
+// between windows of the channels of x and of y, with its own rows of the
+// weights. The algorithm follows from a group's geometry. The groups run one
+// after the other, and all threads share the work of each.
+type grouped struct {
+	s      tensor.Conv // the shape of one group
+	count  int
+	choose func(s tensor.Conv) algorithm
+	groups []algorithm // only the first, until all is called
+}
+
+// newGroups plans s, which has several groups. choose returns the algorithm for one group.
+func newGroups(s tensor.Conv, choose func(s tensor.Conv) algorithm) algorithm {
+	return &grouped{s: s.Group(), count: s.Groups, choose: choose, groups: []algorithm{choose(s.Group())}}
+}
+
+// all returns the algorithm of each group.
+func (g *grouped) all() []algorithm {
+	for len(g.groups) < g.count {
+		g.groups = append(g.groups, g.choose(g.s))
+	}
+	return g.groups
+}
+
+func (g *grouped) Name() string { return g.groups[0].Name() }
+
+func (g *grouped) Pack(p *threads.Pool, w []float32, backward bool) {
+	for i, a := range g.all() {
+		a.Pack(p, tensor.Plane(w, i, g.s.Weights()), backward)
+	}
+}
+
+func (g *grouped) Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
+	if n == 0 {
+		return // empty maps have no windows
+	}
+	bias := e.Bias
+	for i, a := range g.all() {
+		if bias != nil {
+			e.Bias = bias[i*g.s.O:]
+		}
+		a.Forward(p, n, strips.Input{Maps: x.Window(i * g.s.C)}, e, strips.Sink{Maps: y.Window(i * g.s.O)})
+	}
+}
+
+func (g *grouped) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool) {
+	outputs := func(i int) strips.Input { return strips.Input{Maps: gy.Window(i * g.s.O)} }
+	for i := 0; gw != nil && i < g.count; i++ {
+		var bias []float32
+		if gb != nil {
+			bias = tensor.Plane(gb, i, g.s.O)
+		}
+		g.all()[i].Backward(p, n, strips.Input{Maps: x.Window(i * g.s.C)}, outputs(i), cuts, tensor.Plane(gw, i, g.s.Weights()), bias, strips.Sink{}, false)
+	}
+	for i := 0; gx.V != nil && n > 0 && i < g.count; i++ {
+		g.all()[i].Backward(p, n, strips.Input{}, outputs(i), nil, nil, nil, strips.Sink{Maps: gx.Window(i * g.s.C)}, add)
+	}
+}
+
+func (*grouped) Strips() bool               { return false }
+func (*grouped) Fuses(tensor.Epilogue) bool { return false }
+
+func (g *grouped) Compact() {
+	for _, a := range g.all() {
+		a.Compact()
+	}
+}
+
+func (g *grouped) Share(from any) {
+	for i, a := range g.all() {
+		a.Share(from.(*grouped).all()[i])
+	}
+}
+
+func (g *grouped) Multiplications() (int, int, int) {
+	forward, data, weights := g.groups[0].Multiplications()
+	return g.count * forward, g.count * data, g.count * weights
+}
+
+func (g *grouped) Bytes(cuts []int) int { return g.count * g.groups[0].Bytes(cuts) }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // squareConv is a convolution of square images and kernels.
@@ -65,10 +67,10 @@ func BenchmarkConvolution(b *testing.B) {
 			flops := n * s.FLOPs()
 			b.Run(fmt.Sprintf("%s/threads=%d", l.name, threads), func(b *testing.B) {
 				p := newPool(b, threads)
-				z := noise(1)
+				z := kerneltest.Noise(1)
 				c := NewConvolution(s, true)
-				x, y := maps(z.floats, n*s.H*s.W, s.C, 0), maps(z.floats, n*s.OutH()*s.OutW(), s.O, 0)
-				w, bias := z.floats(s.Weights()), z.floats(s.O)
+				x, y := maps(z.Floats, n*s.H*s.W, s.C, 0), maps(z.Floats, n*s.OutH()*s.OutW(), s.O, 0)
+				w, bias := z.Floats(s.Weights()), z.Floats(s.O)
 				gx, gw := Maps{Floats(len(x.V)), s.C}, Floats(len(w))
 				x.V, y.V = append(Floats(0), x.V...), append(Floats(0), y.V...)
 				c.Pack(p, w, true)

@@ -4,6 +4,9 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"convoy/kernels/internal/norm"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // A layer is a convolution with its parameters and its activation.
@@ -15,8 +18,8 @@ type layer struct {
 
 // newLayer returns a layer with sums on both sides of ReLU6's bounds. The first output has a bias
 // of −0 and products that underflow, so that its sum is often −0.
-func newLayer(z *noise, s Conv, kind FusedKind) layer {
-	l := layer{s, z.floats(s.Weights()), z.floats(s.O), FusedActivation{kind, 0.1}}
+func newLayer(z *kerneltest.Noise, s Conv, kind FusedKind) layer {
+	l := layer{s, z.Floats(s.Weights()), z.Floats(s.O), FusedActivation{kind, 0.1}}
 	for o := range l.b {
 		l.b[o] *= 7
 	}
@@ -44,24 +47,24 @@ func TestForwardFused(t *testing.T) {
 	for i := range 2 * len(all) {
 		s, kind := all[i/2], FusedKind(i/2%3)
 		if i%2 == 1 {
-			kind = FusedLeaky + FusedKind(i/2)%(fusedKinds-FusedLeaky)
+			kind = FusedLeaky + FusedKind(i/2)%(norm.Kinds-FusedLeaky)
 		}
 		checkForwardFused(t, s, kind, i/2, s == manyWeights || s == manyChannels)
 	}
 }
 
 func checkForwardFused(t *testing.T, s Conv, kind FusedKind, i int, divided bool) {
-	if s.groups() > 1 && !s.depthwise() || s.FLOPs() > 210e3 {
+	if s.inner().GroupCount() > 1 && !s.inner().Depthwise() || s.FLOPs() > 210e3 {
 		return
 	}
-	z, pixels := noise(i), s.OutH()*s.OutW()
+	z, pixels := kerneltest.Noise(i), s.OutH()*s.OutW()
 	l := newLayer(&z, s, kind)
 	if i%5 == 4 {
 		l.b = nil
 	}
-	x, before, shortcut := maps(z.floats, s.H*s.W, s.C, 0), maps(z.floats, pixels, s.O, i%2*5), Maps{}
+	x, before, shortcut := maps(z.Floats, s.H*s.W, s.C, 0), maps(z.Floats, pixels, s.O, i%2*5), Maps{}
 	if i%4 != 2 {
-		shortcut = maps(z.sparse, pixels, s.O, i%3)
+		shortcut = maps(z.Sparse, pixels, s.O, i%3)
 	}
 	if s.C == 128 { // so that a plan may skip zeros
 		clear(x.V[s.C:])
@@ -71,12 +74,12 @@ func checkForwardFused(t *testing.T, s Conv, kind FusedKind, i int, divided bool
 		p = newPool(t, 3)
 	}
 	l.inTwoPasses(newPool(t, 1), 1, x, shortcut, want)
-	eachImpl(t, func(t *testing.T) {
+	kerneltest.EachImpl(t, func(t *testing.T) {
 		got := before.clone()
 		c := NewConvolution(s, true)
 		c.Compact()
 		c.Pack(p, l.w, false)
 		c.ForwardFused(p, 1, x, l.b, l.activation, shortcut, got)
-		sameBits(t, name(s), got.V, want.V)
+		kerneltest.SameBits(t, name(s), got.V, want.V)
 	})
 }

@@ -5,6 +5,10 @@ import (
 	"testing"
 
 	"convoy/internal/test/skip"
+	"convoy/kernels/internal/isa"
+	"convoy/kernels/internal/split"
+	"convoy/kernels/internal/tensor"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // convs are shapes with every kind of edge: one pixel, kernels as large as the
@@ -67,17 +71,17 @@ func pixel(m Maps, rows, cols, example, h, w, c int) float32 {
 // kernelSum adds up the products of taps kernel rows of run products each, as
 // the direct convolution does.
 func kernelSum(s termSum, taps, run int, product func(row, k int) (a, b float32)) float32 {
-	atMost := max(1, piece/run)
+	atMost := max(1, split.Piece/run)
 	pieces, cuts := (taps+atMost-1)/atMost, 1
-	if run > piece {
-		pieces, cuts = taps, (run+piece-1)/piece
+	if run > split.Piece {
+		pieces, cuts = taps, (run+split.Piece-1)/split.Piece
 	}
 	for i := range pieces {
 		for j := range cuts {
 			for row := i * taps / pieces; row < (i+1)*taps/pieces; row++ {
 				for k := j * run / cuts; k < (j+1)*run/cuts; k++ {
 					a, b := product(row, k)
-					s.part = fma(a, b, s.part)
+					s.part = isa.FMA(a, b, s.part)
 				}
 			}
 			s.cut()
@@ -164,20 +168,20 @@ func pixelSum(s Conv, low, high int, product func(example, oh, ow int) (a, b flo
 	for example := low; example < high; example++ {
 		for p := range area {
 			a, b := product(example, p/width, p%width)
-			sum.part = fma(a, b, sum.part)
+			sum.part = isa.FMA(a, b, sum.part)
 			last := p+1 == area
 			switch {
-			case area <= piece:
-				if last && (example+1 == high || (example+1-low)%(piece/area) == 0) {
+			case area <= split.Piece:
+				if last && (example+1 == high || (example+1-low)%(split.Piece/area) == 0) {
 					sum.cut()
 				}
-			case width <= piece:
-				rows := piece / width
+			case width <= split.Piece:
+				rows := split.Piece / width
 				pieces := (s.OutH() + rows - 1) / rows
 				if next := (p + 1) / width; (p+1)%width == 0 && isBound(next, s.OutH(), pieces) {
 					sum.cut()
 				}
-			case isBound(p%width+1, width, (width+piece-1)/piece):
+			case isBound(p%width+1, width, (width+split.Piece-1)/split.Piece):
 				sum.cut()
 			}
 		}
@@ -257,8 +261,8 @@ type convolutionReference struct {
 // channels.
 func (r convolutionReference) inGroups() convolutionReference {
 	each := func(s Conv, f func(g Conv, i int)) {
-		for i := range s.groups() {
-			f(s.group(), i)
+		for i := range s.inner().GroupCount() {
+			f(Conv(s.inner().Group()), i)
 		}
 	}
 	part := func(v []float32, i, n int) []float32 {
@@ -299,45 +303,45 @@ func checkConvolution(t *testing.T, s Conv, n int, seed uint32) {
 // implementation and several numbers of threads.
 func checkAlgorithm(t *testing.T, s Conv, n int, seed uint32, reference convolutionReference) {
 	reference = reference.inGroups()
-	z := noise(seed)
+	z := kerneltest.Noise(seed)
 	extra := int(seed % 3 * 5)
-	x, w, b := maps(z.sparse, n*s.H*s.W, s.C, 0), z.floats(s.Weights()), z.floats(s.O)
+	x, w, b := maps(z.Sparse, n*s.H*s.W, s.C, 0), z.Floats(s.Weights()), z.Floats(s.O)
 	if s.KH*s.KW == 1 {
-		x = maps(z.sparse, n*s.H*s.W, s.C, extra)
+		x = maps(z.Sparse, n*s.H*s.W, s.C, extra)
 	}
-	gy := maps(z.floats, n*s.OutH()*s.OutW(), s.O, extra)
-	y0 := maps(z.floats, n*s.OutH()*s.OutW(), s.O, extra)
-	gx0 := maps(z.floats, n*s.H*s.W, s.C, extra)
+	gy := maps(z.Floats, n*s.OutH()*s.OutW(), s.O, extra)
+	y0 := maps(z.Floats, n*s.OutH()*s.OutW(), s.O, extra)
+	gx0 := maps(z.Floats, n*s.H*s.W, s.C, extra)
 	y, yPlain, gx, gxAdd := y0.clone(), y0.clone(), gx0.clone(), gx0.clone()
-	gw, gb, cuts := stale(s.Weights()), stale(s.O), cutsFrom(n, seed)
+	gw, gb, cuts := kerneltest.Stale(s.Weights()), kerneltest.Stale(s.O), kerneltest.CutsFrom(n, seed)
 	reference.forward(s, n, x, w, b, true, y)
 	reference.forward(s, n, x, w, nil, false, yPlain)
 	reference.backwardData(s, n, gy, w, gx, false)
 	reference.backwardData(s, n, gy, w, gxAdd, true)
 	reference.backwardWeights(s, x, gy, cuts, gw, gb)
-	eachImpl(t, func(t *testing.T) {
-		for _, threads := range threadCounts() {
+	kerneltest.EachImpl(t, func(t *testing.T) {
+		for _, threads := range kerneltest.ThreadCounts() {
 			p := NewPool(threads)
 			c := reference.plan(s)
 			c.Pack(p, w, true)
 			got := y0.clone()
 			c.Forward(p, n, x, b, true, got)
-			sameBits(t, "y", got.V, y.V)
+			kerneltest.SameBits(t, "y", got.V, y.V)
 			got = y0.clone()
 			c.Forward(p, n, x, nil, false, got)
-			sameBits(t, "y without bias", got.V, yPlain.V)
+			kerneltest.SameBits(t, "y without bias", got.V, yPlain.V)
 			got = gx0.clone()
 			c.BackwardData(p, n, gy, got, false)
-			sameBits(t, "gx", got.V, gx.V)
+			kerneltest.SameBits(t, "gx", got.V, gx.V)
 			got = gx0.clone()
 			c.BackwardData(p, n, gy, got, true)
-			sameBits(t, "gx added", got.V, gxAdd.V)
-			gotW, gotB := stale(s.Weights()), stale(s.O)
+			kerneltest.SameBits(t, "gx added", got.V, gxAdd.V)
+			gotW, gotB := kerneltest.Stale(s.Weights()), kerneltest.Stale(s.O)
 			c.BackwardWeights(p, x, gy, cuts, gotW, gotB)
-			sameBits(t, fmt.Sprintf("gw for cuts %v", cuts), gotW, gw)
-			sameBits(t, "gb", gotB, gb)
+			kerneltest.SameBits(t, fmt.Sprintf("gw for cuts %v", cuts), gotW, gw)
+			kerneltest.SameBits(t, "gb", gotB, gb)
 			c.BackwardWeights(p, x, gy, cuts, gotW, nil)
-			sameBits(t, "gw without bias", gotW, gw)
+			kerneltest.SameBits(t, "gw without bias", gotW, gw)
 			p.Close()
 		}
 	})
@@ -349,9 +353,9 @@ func TestLargeConvolutions(t *testing.T) {
 	skip.Under(t, skip.Emulation, "blocks are the same everywhere")
 	for _, s := range []Conv{squareConv(768, 5, 136, 1, 1, 0), squareConv(48, 6, 240, 3, 2, 1), squareConv(16, 40, 20, 3, 2, 1)} {
 		const n = 4
-		z, cuts, kernel := noise(1), []int{0, 1, 2, 3, n}, s.KH*s.KW
-		x, gy, w := Maps{z.floats(n * s.In()), s.C}, Maps{z.floats(n * s.Out()), s.O}, z.floats(s.Weights())
-		y, gx, gw, gb := Maps{stale(len(gy.V)), s.O}, Maps{stale(len(x.V)), s.C}, stale(len(w)), stale(s.O)
+		z, cuts, kernel := kerneltest.Noise(1), []int{0, 1, 2, 3, n}, s.KH*s.KW
+		x, gy, w := Maps{z.Floats(n * s.In()), s.C}, Maps{z.Floats(n * s.Out()), s.O}, z.Floats(s.Weights())
+		y, gx, gw, gb := Maps{kerneltest.Stale(len(gy.V)), s.O}, Maps{kerneltest.Stale(len(x.V)), s.C}, kerneltest.Stale(len(w)), kerneltest.Stale(s.O)
 		p, c := newPool(t, 4), NewConvolution(s, true)
 		c.Pack(p, w, true)
 		c.Forward(p, n, x, nil, false, y)
@@ -360,18 +364,18 @@ func TestLargeConvolutions(t *testing.T) {
 
 		output, channel := s, s
 		output.O, channel.C = 1, 1
-		wantY, wantX, wantW, wantB := y.clone(), gx.clone(), stale(s.C*kernel), stale(1)
+		wantY, wantX, wantW, wantB := y.clone(), gx.clone(), kerneltest.Stale(s.C*kernel), kerneltest.Stale(1)
 		var ofChannel []float32
 		for o := range s.O {
-			ofChannel = append(ofChannel, plane(w, (o+1)*s.C-1, kernel)...)
+			ofChannel = append(ofChannel, tensor.Plane(w, (o+1)*s.C-1, kernel)...)
 		}
-		referenceForward(output, n, x, plane(w, s.O-1, s.C*kernel), nil, false, wantY.Window(s.O-1))
+		referenceForward(output, n, x, tensor.Plane(w, s.O-1, s.C*kernel), nil, false, wantY.Window(s.O-1))
 		referenceBackwardData(channel, n, gy, ofChannel, wantX.Window(s.C-1), false)
 		referenceBackwardWeights(output, x, gy.Window(s.O-1), cuts, wantW, wantB)
-		sameBits(t, name(s)+" y", y.V, wantY.V)
-		sameBits(t, name(s)+" gx", gx.V, wantX.V)
-		sameBits(t, name(s)+" gw", plane(gw, s.O-1, s.C*kernel), wantW)
-		sameBits(t, name(s)+" gb", gb[s.O-1:], wantB)
+		kerneltest.SameBits(t, name(s)+" y", y.V, wantY.V)
+		kerneltest.SameBits(t, name(s)+" gx", gx.V, wantX.V)
+		kerneltest.SameBits(t, name(s)+" gw", tensor.Plane(gw, s.O-1, s.C*kernel), wantW)
+		kerneltest.SameBits(t, name(s)+" gb", gb[s.O-1:], wantB)
 	}
 }
 

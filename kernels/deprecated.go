@@ -1,5 +1,10 @@
 package kernels
 
+import (
+	"convoy/kernels/internal/tensor"
+	"convoy/kernels/internal/threads"
+)
+
 // SGD is one step of stochastic gradient descent.
 //
 // Deprecated: call Descend from a Rule.
@@ -20,7 +25,7 @@ func (s SGD) slots(op string, params, velocity []float32) [][]float32 {
 	if s.Momentum == 0 {
 		return nil
 	}
-	length(op, "velocity", len(velocity), len(params))
+	tensor.Length(op, "velocity", len(velocity), len(params))
 	return [][]float32{velocity}
 }
 
@@ -30,15 +35,15 @@ func (s SGD) slots(op string, params, velocity []float32) [][]float32 {
 // Deprecated: use Apply.
 func Update(p *Pool, s SGD, params, velocity, grad []float32) {
 	const op = "Update"
-	length(op, "grad", len(grad), len(params))
+	tensor.Length(op, "grad", len(grad), len(params))
 	slots := s.slots(op, params, velocity)
 	if p == nil {
 		Apply(s, s.scalars(), params, slots, 0, grad)
 		return
 	}
-	p.Run((len(params)+taskFloats-1)/taskFloats, func(task int) {
-		low := task * taskFloats
-		Apply(s, s.scalars(), params, slots, low, grad[low:min(low+taskFloats, len(grad))])
+	p.Run((len(params)+threads.TaskFloats-1)/threads.TaskFloats, func(task int) {
+		low := task * threads.TaskFloats
+		Apply(s, s.scalars(), params, slots, low, grad[low:min(low+threads.TaskFloats, len(grad))])
 	})
 }
 

@@ -9,6 +9,11 @@ import (
 	"testing"
 
 	"convoy/internal/test/skip"
+	"convoy/kernels/internal/depthwise"
+	"convoy/kernels/internal/strips"
+	"convoy/kernels/internal/tensor"
+	"convoy/kernels/internal/test/kerneltest"
+	"convoy/kernels/internal/threads"
 )
 
 func depthwiseConv(c, h, w, kernel, stride, pad int) Conv {
@@ -22,40 +27,42 @@ type doubling struct {
 	started atomic.Bool
 }
 
-func (d *doubling) fill(_ *local, dst Maps, s strip) {
-	for q := range s.pixels {
-		for c := range s.channels {
-			dst.V[q*dst.Pitch+c] = 2 * d.V[(s.pixel+q)*d.Pitch+s.channel+c]
+func (d *doubling) Fill(_ *threads.Thread, dst tensor.Maps, s strips.Strip) {
+	for q := range s.Pixels {
+		for c := range s.Channels {
+			dst.V[q*dst.Pitch+c] = 2 * d.V[(s.Pixel+q)*d.Pitch+s.Channel+c]
 		}
 	}
 }
 
-func (d *doubling) begin() {
+func (d *doubling) source() Source { return Source{d.Maps, strips.Input{Formula: d}} }
+
+func (d *doubling) Begin() {
 	d.begun()
 	d.started.Store(true)
 }
 
-func (d *doubling) finished(_ *local, s strip) {
+func (d *doubling) Finished(_ *threads.Thread, s strips.Strip) {
 	if !d.started.Load() {
 		panic("a report before begin")
 	}
-	for q := range s.pixels {
-		for c := range s.channels {
-			d.V[(s.pixel+q)*d.Pitch+s.channel+c] *= -1
+	for q := range s.Pixels {
+		for c := range s.Channels {
+			d.V[(s.Pixel+q)*d.Pitch+s.Channel+c] *= -1
 		}
 	}
 }
 
 // checkDepthwiseStrips compares sources, sinks and both gradients in one call with the definition.
 func checkDepthwiseStrips(t *testing.T, s Conv, n int, seed uint32, threads int) {
-	z, in, out, add := noise(seed), n*s.H*s.W, n*s.OutH()*s.OutW(), seed%2 == 0
-	x, gy := doubling{Maps: maps(z.sparse, in, s.C, 0)}, doubling{Maps: maps(z.floats, out, s.C, int(seed%3))}
-	w, b, cuts := z.floats(s.Weights()), z.floats(s.C), cutsFrom(n, seed)
+	z, in, out, add := kerneltest.Noise(seed), n*s.H*s.W, n*s.OutH()*s.OutW(), seed%2 == 0
+	x, gy := doubling{Maps: maps(z.Sparse, in, s.C, 0)}, doubling{Maps: maps(z.Floats, out, s.C, int(seed%3))}
+	w, b, cuts := z.Floats(s.Weights()), z.Floats(s.C), kerneltest.CutsFrom(n, seed)
 	w[0] = float32(math.Inf(1)) // shows whether the zeros around the image count
-	y0, gx0 := maps(z.floats, out, s.C, int(seed%4)), maps(z.floats, in, s.C, int(seed%5))
-	x2, gy2, gw, gb := x.clone(), gy.clone(), stale(len(w)), stale(s.C)
-	x.fill(nil, x2, strip{0, in, 0, s.C})
-	gy.fill(nil, gy2, strip{0, out, 0, s.C})
+	y0, gx0 := maps(z.Floats, out, s.C, int(seed%4)), maps(z.Floats, in, s.C, int(seed%5))
+	x2, gy2, gw, gb := x.clone(), gy.clone(), kerneltest.Stale(len(w)), kerneltest.Stale(s.C)
+	x.Fill(nil, x2.inner(), strips.Strip{Pixel: 0, Pixels: in, Channel: 0, Channels: s.C})
+	gy.Fill(nil, gy2.inner(), strips.Strip{Pixel: 0, Pixels: out, Channel: 0, Channels: s.C})
 	y, gx := doubling{Maps: y0.clone()}, doubling{Maps: gx0.clone()}
 	reference := convolutionReference{nil, referenceForward, referenceBackwardData, referenceBackwardWeights}.inGroups()
 	reference.forward(s, n, x2, w, b, false, y.Maps)
@@ -65,25 +72,25 @@ func checkDepthwiseStrips(t *testing.T, s Conv, n int, seed uint32, threads int)
 	samples = slices.Compact(samples)
 	y.started.Store(true)
 	gx.started.Store(true)
-	y.finished(nil, strip{0, out, 0, s.C})
-	gx.finished(nil, strip{0, in, 0, s.C})
+	y.Finished(nil, strips.Strip{Pixel: 0, Pixels: out, Channel: 0, Channels: s.C})
+	gx.Finished(nil, strips.Strip{Pixel: 0, Pixels: in, Channel: 0, Channels: s.C})
 	same := func(t *testing.T, what string, got, want []float32) {
-		sameBits(t, fmt.Sprintf("%s of %+v×%d, seed %d", what, s, n, seed), oneNaN(got), oneNaN(want))
+		kerneltest.SameBits(t, fmt.Sprintf("%s of %+v×%d, seed %d", what, s, n, seed), oneNaN(got), oneNaN(want))
 	}
-	eachImpl(t, func(t *testing.T) {
-		p, d := newPool(t, threads), newDepthwise(s)
-		d.pack(p, w, true)
+	kerneltest.EachImpl(t, func(t *testing.T) {
+		p, d := newPool(t, threads), NewConvolution(s, false)
+		d.Pack(p, w, true)
 		got := &doubling{Maps: y0.clone()}
 		got.begun = func() {
 			for _, q := range samples {
-				same(t, "a sample", got.from(q).V[:s.C], plain.from(q).V[:s.C])
+				same(t, "a sample", got.inner().From(q).V[:s.C], plain.inner().From(q).V[:s.C])
 			}
 		}
-		d.forwardStrips(p, n, Source{Maps: x.Maps, formula: &x}, b, false, Sink{Maps: got.Maps, samples: samples, listener: got})
+		d.ForwardStrips(p, n, x.source(), b, false, Sink{got.Maps, strips.Sink{Samples: samples, Listener: got}})
 		same(t, "y", got.V, y.V)
 		got = &doubling{Maps: gx0.clone(), begun: func() {}}
-		gotW, gotB := stale(len(w)), stale(s.C)
-		d.backwardStrips(p, Source{Maps: x.Maps, formula: &x}, Source{Maps: gy.Maps, formula: &gy}, cuts, gotW, gotB, Sink{Maps: got.Maps, listener: got}, add)
+		gotW, gotB := kerneltest.Stale(len(w)), kerneltest.Stale(s.C)
+		d.BackwardStrips(p, x.source(), gy.source(), cuts, gotW, gotB, Sink{got.Maps, strips.Sink{Listener: got}}, add)
 		same(t, "gx", got.V, gx.V)
 		same(t, "gw", gotW, gw)
 		same(t, "gb", gotB, gb)
@@ -129,7 +136,7 @@ func TestDepthwiseByChance(t *testing.T) {
 	}
 }
 
-// These have several blocks of channels, strips in a piece, and rounds of pieces.
+// These have several blocks of channels, strips in a piece, and waves of pieces.
 func TestLargeDepthwise(t *testing.T) {
 	skip.Long(t)
 	skip.Under(t, skip.Emulation, "jobs are the same everywhere")
@@ -142,9 +149,9 @@ func TestLargeDepthwise(t *testing.T) {
 func TestEachDepthwiseLoop(t *testing.T) {
 	for _, loop := range [][2]int{{1, 1}, {2, 1}, {3, 1}, {3, 2}, {4, 1}, {5, 1}, {5, 2}, {7, 1}, {7, 2}} {
 		columns, stride := loop[0], loop[1]
-		for i := range maxDepthwiseTile {
+		for i := range depthwise.MaxTile {
 			s := depthwiseConv(17, 0, i*stride+columns, columns, stride, 0)
-			s.KH = 1 + i%maxDepthwiseLines
+			s.KH = 1 + i%depthwise.MaxLines
 			s.H = s.KH + stride
 			checkDepthwiseStrips(t, s, 1, uint32(i), 1)
 		}

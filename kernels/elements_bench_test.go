@@ -3,6 +3,8 @@ package kernels
 import (
 	"fmt"
 	"testing"
+
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // perByte runs f on 1 and 2 threads and reports the bytes that it has to move.
@@ -23,9 +25,9 @@ func BenchmarkElements(b *testing.B) {
 	const c = 64
 	for _, pixels := range []int{1 << 12, 1 << 17} {
 		x, y := Maps{Floats(pixels * c), c}, Maps{Floats(pixels * c), c}
-		z := noise(1)
+		z := kerneltest.Noise(1)
 		for i := range x.V {
-			x.V[i] = z.next() * 4
+			x.V[i] = z.Next() * 4
 		}
 		size := 4 * pixels * c
 		name := func(op string) string { return fmt.Sprintf("%s/%dMB", op, size>>20) }
@@ -64,9 +66,9 @@ func BenchmarkPooling(b *testing.B) {
 	for _, c := range benchPools {
 		s, n := c.s, c.n
 		x, y, arg := Maps{Floats(n * s.In()), s.C}, Maps{Floats(n * s.Out()), s.C}, make([]uint8, n*s.Out())
-		z := noise(1)
+		z := kerneltest.Noise(1)
 		for i := range x.V {
-			x.V[i] = z.next()
+			x.V[i] = z.Next()
 		}
 		size := 4*n*s.In() + 5*n*s.Out()
 		perByte(b, c.name+"/max", size, func(p *Pool) { MaxPoolForward(p, s, n, x, y, arg) })
@@ -89,8 +91,8 @@ func BenchmarkUpdate(b *testing.B) {
 func BenchmarkSoftmaxCrossEntropy(b *testing.B) {
 	for _, size := range [][2]int{{256, 10}, {32, 1000}} {
 		n, classes := size[0], size[1]
-		z := noise(1)
-		x, gx, losses, labels := z.floats(n*classes), make([]float32, n*classes), make([]float64, n), make([]int32, n)
+		z := kerneltest.Noise(1)
+		x, gx, losses, labels := z.Floats(n*classes), make([]float32, n*classes), make([]float64, n), make([]int32, n)
 		perByte(b, fmt.Sprintf("%d×%d", n, classes), 8*n*classes, func(p *Pool) { SoftmaxCrossEntropy(p, classes, x, labels, losses, gx) })
 	}
 }

@@ -5,11 +5,14 @@ import (
 	"testing"
 
 	"convoy/internal/test/skip"
+	"convoy/kernels/internal/elementwise"
+	"convoy/kernels/internal/test/kerneltest"
+	"convoy/kernels/internal/threads"
 )
 
 // eachThreads runs f with several numbers of threads.
 func eachThreads(f func(p *Pool)) {
-	for _, threads := range threadCounts() {
+	for _, threads := range kerneltest.ThreadCounts() {
 		p := NewPool(threads)
 		f(p)
 		p.Close()
@@ -19,9 +22,9 @@ func eachThreads(f func(p *Pool)) {
 // mapsOf returns maps of pixels × c in the middle of wider ones, unless dense,
 // with v's elements.
 func mapsOf(v []float32, pixels, c int, dense bool) Maps {
-	m := Maps{stale(pixels * c), c}
+	m := Maps{kerneltest.Stale(pixels * c), c}
 	if !dense {
-		m = Maps{stale(pixels * (c + 7)), c + 7}.Window(3)
+		m = Maps{kerneltest.Stale(pixels * (c + 7)), c + 7}.Window(3)
 	}
 	for i, x := range v {
 		m.V[i/c*m.Pitch+i%c] = x
@@ -53,15 +56,15 @@ var activations = []struct {
 	f, df    func(a, b float32) float32
 	exact    func(x float64) float64
 }{
-	{"ReLU", ReLUForward, ReLUBackward, relu, reluBackward, func(x float64) float64 { return max(x, 0) }},
-	{"sigmoid", SigmoidForward, SigmoidBackward, sigmoid, sigmoidBackward, func(x float64) float64 { return 1 / (1 + math.Exp(-x)) }},
-	{"tanh", TanhForward, TanhBackward, tanh, tanhBackward, math.Tanh},
-	{"scaled tanh", ScaledTanhForward, ScaledTanhBackward, scaledTanh, scaledTanhBackward, func(x float64) float64 { return 1.7159 * math.Tanh(2*x/3) }},
+	{"ReLU", ReLUForward, ReLUBackward, elementwise.ReLUOf, elementwise.ReLUBackward, func(x float64) float64 { return max(x, 0) }},
+	{"sigmoid", SigmoidForward, SigmoidBackward, elementwise.SigmoidOf, elementwise.SigmoidBackward, func(x float64) float64 { return 1 / (1 + math.Exp(-x)) }},
+	{"tanh", TanhForward, TanhBackward, elementwise.TanhOf, elementwise.TanhBackward, math.Tanh},
+	{"scaled tanh", ScaledTanhForward, ScaledTanhBackward, elementwise.ScaledTanhOf, elementwise.ScaledTanhBackward, func(x float64) float64 { return 1.7159 * math.Tanh(2*x/3) }},
 }
 
 func TestActivations(t *testing.T) {
-	eachImpl(t, func(t *testing.T) {
-		for _, size := range [][2]int{{1, 1}, {3, 5}, {7, 16}, {5, 37}, {1, 3 * taskFloats}, {taskFloats/20 + 3, 40}} {
+	kerneltest.EachImpl(t, func(t *testing.T) {
+		for _, size := range [][2]int{{1, 1}, {3, 5}, {7, 16}, {5, 37}, {1, 3 * threads.TaskFloats}, {threads.TaskFloats/20 + 3, 40}} {
 			checkActivations(t, size[0], size[1], uint32(size[0]))
 		}
 	})
@@ -74,14 +77,14 @@ func FuzzActivations(f *testing.F) {
 		if pixels < 1 || c < 1 || pixels > 1000 || c > 1000 {
 			t.Skip()
 		}
-		eachImpl(t, func(t *testing.T) { checkActivations(t, pixels, c, seed) })
+		kerneltest.EachImpl(t, func(t *testing.T) { checkActivations(t, pixels, c, seed) })
 	})
 }
 
 func checkActivations(t *testing.T, pixels, c int, seed uint32) {
 	t.Helper()
-	z := noise(seed)
-	x, gy := z.floats(pixels*c), z.floats(pixels*c)
+	z := kerneltest.Noise(seed)
+	x, gy := z.Floats(pixels*c), z.Floats(pixels*c)
 	for i := range x {
 		x[i] *= float32(i % 23)
 		if i%3 == 0 {
@@ -98,14 +101,14 @@ func checkActivations(t *testing.T, pixels, c int, seed uint32) {
 			for _, dense := range []bool{true, false} {
 				in, out := mapsOf(x, pixels, c, dense), mapsOf(nil, pixels, c, dense)
 				op.forward(p, pixels, c, in, out)
-				sameBits(t, op.name, out.floats(pixels, c), y)
+				kerneltest.SameBits(t, op.name, out.floats(pixels, c), y)
 				op.forward(p, pixels, c, in, in)
-				sameBits(t, op.name+" in place", in.floats(pixels, c), y)
+				kerneltest.SameBits(t, op.name+" in place", in.floats(pixels, c), y)
 				g, g2 := mapsOf(gy, pixels, c, dense), mapsOf(nil, pixels, c, !dense)
 				op.backward(p, pixels, c, out, g, g2)
-				sameBits(t, op.name+" gx", g2.floats(pixels, c), gx)
+				kerneltest.SameBits(t, op.name+" gx", g2.floats(pixels, c), gx)
 				op.backward(p, pixels, c, out, g, g)
-				sameBits(t, op.name+" gx in place", g.floats(pixels, c), gx)
+				kerneltest.SameBits(t, op.name+" gx in place", g.floats(pixels, c), gx)
 			}
 		})
 	}
@@ -150,32 +153,32 @@ func TestActivationLimits(t *testing.T) {
 		f       func(a, b float32) float32
 		x, want float32
 	}{
-		{sigmoid, inf, 1},
-		{sigmoid, -inf, 0},
-		{sigmoid, 0, 0.5},
-		{sigmoid, awkward[1], 0.5},
-		{sigmoid, -88.5, 0},
-		{sigmoid, -105, 0},
-		{sigmoid, 17.4, 1},
-		{sigmoid, 500, 1},
-		{tanh, inf, 1},
-		{tanh, -inf, -1},
-		{tanh, 0, 0},
-		{tanh, awkward[1], awkward[1]},
-		{tanh, 1e-45, 1e-45},
-		{tanh, -1e-39, -1e-39},
-		{scaledTanh, inf, 1.7159},
-		{scaledTanh, -inf, -1.7159},
-		{scaledTanh, awkward[1], awkward[1]},
-		{relu, awkward[1], awkward[1]},
-		{relu, -1, 0},
+		{elementwise.SigmoidOf, inf, 1},
+		{elementwise.SigmoidOf, -inf, 0},
+		{elementwise.SigmoidOf, 0, 0.5},
+		{elementwise.SigmoidOf, awkward[1], 0.5},
+		{elementwise.SigmoidOf, -88.5, 0},
+		{elementwise.SigmoidOf, -105, 0},
+		{elementwise.SigmoidOf, 17.4, 1},
+		{elementwise.SigmoidOf, 500, 1},
+		{elementwise.TanhOf, inf, 1},
+		{elementwise.TanhOf, -inf, -1},
+		{elementwise.TanhOf, 0, 0},
+		{elementwise.TanhOf, awkward[1], awkward[1]},
+		{elementwise.TanhOf, 1e-45, 1e-45},
+		{elementwise.TanhOf, -1e-39, -1e-39},
+		{elementwise.ScaledTanhOf, inf, 1.7159},
+		{elementwise.ScaledTanhOf, -inf, -1.7159},
+		{elementwise.ScaledTanhOf, awkward[1], awkward[1]},
+		{elementwise.ReLUOf, awkward[1], awkward[1]},
+		{elementwise.ReLUOf, -1, 0},
 	} {
-		sameBits(t, "limit", []float32{c.f(c.x, 0)}, []float32{c.want})
+		kerneltest.SameBits(t, "limit", []float32{c.f(c.x, 0)}, []float32{c.want})
 	}
-	eachImpl(t, func(t *testing.T) {
+	kerneltest.EachImpl(t, func(t *testing.T) {
 		p := newPool(t, 1)
 		for _, op := range activations {
-			m := Maps{stale(32), 32}
+			m := Maps{kerneltest.Stale(32), 32}
 			op.forward(p, 1, 32, m, m)
 			for i, v := range m.V {
 				if v == v {
@@ -189,16 +192,16 @@ func TestActivationLimits(t *testing.T) {
 func TestReLUGradientAtEdges(t *testing.T) {
 	y := []float32{0, awkward[1], -1, 1e-45, float32(math.Inf(1)), float32(math.NaN())}
 	for i, want := range []float32{0, 0, 0, 7, 7, 0} {
-		sameBits(t, "gx", []float32{reluBackward(y[i], 7)}, []float32{want})
+		kerneltest.SameBits(t, "gx", []float32{elementwise.ReLUBackward(y[i], 7)}, []float32{want})
 	}
 }
 
 func TestAddAndCopyMaps(t *testing.T) {
-	eachImpl(t, func(t *testing.T) {
-		for _, size := range [][2]int{{1, 1}, {6, 5}, {9, 48}, {3, 2*taskFloats + 5}} {
+	kerneltest.EachImpl(t, func(t *testing.T) {
+		for _, size := range [][2]int{{1, 1}, {6, 5}, {9, 48}, {3, 2*threads.TaskFloats + 5}} {
 			pixels, c := size[0], size[1]
-			z := noise(pixels)
-			x, y := z.floats(pixels*c), z.floats(pixels*c)
+			z := kerneltest.Noise(pixels)
+			x, y := z.Floats(pixels*c), z.Floats(pixels*c)
 			sum := make([]float32, len(x))
 			for i := range x {
 				sum[i] = y[i] + x[i]
@@ -207,9 +210,9 @@ func TestAddAndCopyMaps(t *testing.T) {
 				for _, dense := range []bool{true, false} {
 					in, out := mapsOf(x, pixels, c, dense), mapsOf(y, pixels, c, false)
 					AddMaps(p, pixels, c, in, out)
-					sameBits(t, "sum", out.floats(pixels, c), sum)
+					kerneltest.SameBits(t, "sum", out.floats(pixels, c), sum)
 					CopyMaps(p, pixels, c, in, out)
-					sameBits(t, "copy", out.floats(pixels, c), x)
+					kerneltest.SameBits(t, "copy", out.floats(pixels, c), x)
 				}
 			})
 		}
@@ -217,7 +220,7 @@ func TestAddAndCopyMaps(t *testing.T) {
 }
 
 func TestTransposition(t *testing.T) {
-	eachImpl(t, func(t *testing.T) {
+	kerneltest.EachImpl(t, func(t *testing.T) {
 		for _, size := range [][3]int{{1, 1, 1}, {2, 3, 50}, {3, 37, 19}, {2, 256, 33}, {1, 5, 7000}, {2, 1, 30}, {2, 48, 1}} {
 			checkTransposition(t, size[0], size[1], size[2])
 		}
@@ -231,36 +234,36 @@ func FuzzTransposition(f *testing.F) {
 		if min(n, c, pixels) < 1 || max(n, c, pixels) > 1000 || n*c*pixels > 1e5 {
 			t.Skip()
 		}
-		eachImpl(t, func(t *testing.T) { checkTransposition(t, n, c, pixels) })
+		kerneltest.EachImpl(t, func(t *testing.T) { checkTransposition(t, n, c, pixels) })
 	})
 }
 
 func checkTransposition(t *testing.T, n, c, pixels int) {
 	t.Helper()
-	z := noise(c)
-	x := z.floats(n * c * pixels)
+	z := kerneltest.Noise(c)
+	x := z.Floats(n * c * pixels)
 	want := make([]float32, len(x))
 	for i := range x {
 		want[(i/(c*pixels)*pixels+i%pixels)*c+i/pixels%c] = x[i]
 	}
 	eachThreads(func(p *Pool) {
 		for _, dense := range []bool{true, false} {
-			m, back := mapsOf(nil, n*pixels, c, dense), stale(len(x))
+			m, back := mapsOf(nil, n*pixels, c, dense), kerneltest.Stale(len(x))
 			NCHWToMaps(p, n, c, pixels, x, m)
-			sameBits(t, "maps", m.floats(n*pixels, c), want)
+			kerneltest.SameBits(t, "maps", m.floats(n*pixels, c), want)
 			MapsToNCHW(p, n, c, pixels, m, back)
-			sameBits(t, "back", back, x)
+			kerneltest.SameBits(t, "back", back, x)
 		}
 	})
 }
 
 func TestDropout(t *testing.T) {
-	eachImpl(t, func(t *testing.T) {
-		for _, n := range []int{1, 16, 77, taskFloats + 35} {
-			z := noise(n)
-			x, keep := z.floats(n), make([]uint8, n)
+	kerneltest.EachImpl(t, func(t *testing.T) {
+		for _, n := range []int{1, 16, 77, threads.TaskFloats + 35} {
+			z := kerneltest.Noise(n)
+			x, keep := z.Floats(n), make([]uint8, n)
 			for i := range keep {
-				if z.next() > 0 {
+				if z.Next() > 0 {
 					keep[i] = uint8(1 + i%255)
 				}
 			}
@@ -271,35 +274,35 @@ func TestDropout(t *testing.T) {
 				}
 			}
 			eachThreads(func(p *Pool) {
-				y := stale(n)
+				y := kerneltest.Stale(n)
 				Dropout(p, 0.3, keep, x, y)
-				sameBits(t, "y", y, want)
+				kerneltest.SameBits(t, "y", y, want)
 				copy(y, x)
 				Dropout(p, 0.3, keep, y, y)
-				sameBits(t, "y in place", y, want)
+				kerneltest.SameBits(t, "y in place", y, want)
 			})
 		}
 	})
 }
 
 func TestDivide(t *testing.T) {
-	eachImpl(t, func(t *testing.T) {
-		for _, n := range []int{0, 1, 16, 75, taskFloats + 33} {
-			z := noise(n)
-			x, got, want := z.floats(n), stale(n), stale(n)
+	kerneltest.EachImpl(t, func(t *testing.T) {
+		for _, n := range []int{0, 1, 16, 75, threads.TaskFloats + 33} {
+			z := kerneltest.Noise(n)
+			x, got, want := z.Floats(n), kerneltest.Stale(n), kerneltest.Stale(n)
 			for _, by := range []float32{3, 32, 1e-30} {
 				for i := range x {
 					want[i] = x[i] / by
 				}
 				Divide(x, got, by)
-				sameBits(t, "quotients", got, want)
+				kerneltest.SameBits(t, "quotients", got, want)
 			}
 		}
 	})
 }
 
 func TestUpdate(t *testing.T) {
-	eachImpl(t, func(t *testing.T) {
+	kerneltest.EachImpl(t, func(t *testing.T) {
 		for i, s := range []SGD{
 			{LR: 0.1, Scale: 1},
 			{LR: 0.1, Decay: 0.01, Scale: 0.7},
@@ -308,7 +311,7 @@ func TestUpdate(t *testing.T) {
 			{LR: 0.3, Momentum: 0.9, Nesterov: true, Scale: 0.3},
 			{LR: 0.2, Momentum: 0.8, Decay: 0.1, Nesterov: true, Scale: 0.9},
 		} {
-			for _, n := range []int{1, 16, 75, 2*taskFloats + 33} {
+			for _, n := range []int{1, 16, 75, 2*threads.TaskFloats + 33} {
 				checkUpdate(t, s, n, uint32(i))
 			}
 		}
@@ -323,14 +326,14 @@ func FuzzUpdate(f *testing.F) {
 		if n < 1 || n > 1000 || lr-lr != 0 || momentum-momentum != 0 || decay-decay != 0 || scale-scale != 0 {
 			t.Skip()
 		}
-		eachImpl(t, func(t *testing.T) { checkUpdate(t, s, n, seed) })
+		kerneltest.EachImpl(t, func(t *testing.T) { checkUpdate(t, s, n, seed) })
 	})
 }
 
 func checkUpdate(t *testing.T, s SGD, n int, seed uint32) {
 	t.Helper()
-	z := noise(seed)
-	params, velocity, grad := z.floats(n), z.floats(n), z.sparse(n)
+	z := kerneltest.Noise(seed)
+	params, velocity, grad := z.Floats(n), z.Floats(n), z.Sparse(n)
 	wantP, wantV := make([]float32, n), make([]float32, n)
 	for i := range n {
 		g := float32(s.Scale * grad[i])

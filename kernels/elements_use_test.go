@@ -5,6 +5,7 @@ import (
 
 	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // TestElementsAllocateNothing, once their arguments have been made.
@@ -89,6 +90,6 @@ func TestElementsMisfits(t *testing.T) {
 		"label":            func() { SoftmaxCrossEntropy(p, 2, make([]float32, 2), []int32{2}, make([]float64, 1), nil) },
 		"number of labels": func() { SoftmaxCrossEntropy(p, 2, make([]float32, 4), []int32{1}, make([]float64, 1), nil) },
 	} {
-		mustPanic(t, name, f)
+		kerneltest.MustPanic(t, name, f)
 	}
 }

@@ -4,20 +4,23 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"convoy/kernels/internal/split"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // gateResults returns the means, y, gfactors and gx of two examples, whose maps have a gap between
 // pixels, and the same from the definitions in float64.
 func gateResults(p *Pool, c, pixels, gap int) (got []float32, want []float64) {
 	const n = 2
-	random := noise(1)
+	random := kerneltest.Noise(1)
 	maps := func() (Maps, []float32) {
-		m, values := Maps{make([]float32, n*pixels*(c+gap)), c + gap}, random.floats(n*pixels*c)
+		m, values := Maps{make([]float32, n*pixels*(c+gap)), c + gap}, random.Floats(n*pixels*c)
 		CopyMaps(p, n*pixels, c, Maps{values, c}, m)
 		return m, values
 	}
 	dense := func(m Maps) []float32 {
-		values := stale(n * pixels * c)
+		values := kerneltest.Stale(n * pixels * c)
 		CopyMaps(p, n*pixels, c, m, Maps{values, c})
 		return values
 	}
@@ -26,7 +29,7 @@ func gateResults(p *Pool, c, pixels, gap int) (got []float32, want []float64) {
 	gy, gys := maps()
 	gx, gxs := maps()
 	y, _ := maps()
-	factors, lifts, means, gfactors := random.floats(n*c), random.floats(n*c), stale(n*c), stale(n*c)
+	factors, lifts, means, gfactors := random.Floats(n*c), random.Floats(n*c), kerneltest.Stale(n*c), kerneltest.Stale(n*c)
 	g, a := NewGate(c, pixels), FusedActivation{Kind: FusedSiLU}
 	g.Means(p, x, means)
 	g.Forward(p, factors, a, x, z, y)
@@ -48,17 +51,17 @@ func gateResults(p *Pool, c, pixels, gap int) (got []float32, want []float64) {
 
 // TestGate has one result for all implementations, numbers of threads and pitches.
 func TestGate(t *testing.T) {
-	for _, s := range [][2]int{{1, 1}, {19, 6}, {72, 9}, {64, piece + 3}} { // the last has several pieces
+	for _, s := range [][2]int{{1, 1}, {19, 6}, {72, 9}, {64, split.Piece + 3}} { // the last has several pieces
 		first, want := gateResults(newPool(t, 1), s[0], s[1], 0)
 		for i, v := range first {
 			if !(math.Abs(float64(v)-want[i]) <= 1e-5*(1+math.Abs(want[i]))) {
 				t.Fatalf("%v: result %d is %v, want %v", s, i, v, want[i])
 			}
 		}
-		eachImpl(t, func(t *testing.T) {
+		kerneltest.EachImpl(t, func(t *testing.T) {
 			for gap := range 2 {
 				got, _ := gateResults(newPool(t, 2+gap), s[0], s[1], gap)
-				sameBits(t, name([]any{s, gap}), got, first)
+				kerneltest.SameBits(t, name([]any{s, gap}), got, first)
 			}
 		})
 	}

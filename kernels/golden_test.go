@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"convoy/internal/test/golden"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // sumBound is the bound on max|difference| ÷ max|expected| of convolution and
@@ -19,7 +20,7 @@ func eachGolden(t *testing.T, pattern string, f func(t *testing.T, p *Pool, c go
 			f(t, newPool(t, 2), c)
 			return
 		}
-		eachImpl(t, func(t *testing.T) { f(t, newPool(t, 2), c) })
+		kerneltest.EachImpl(t, func(t *testing.T) { f(t, newPool(t, 2), c) })
 	})
 }
 
@@ -64,10 +65,10 @@ func checkGoldenConvolution(t *testing.T, p *Pool, c golden.Case, plan *Convolut
 	b := optional(c, "b")
 	x, gy := nhwc(c.F32("x"), n, s.C), nhwc(c.F32("gy"), n, s.O)
 	plan.Pack(p, c.F32("w"), true)
-	y, gx, gw := Maps{stale(n * s.Out()), s.O}, Maps{stale(n * s.In()), s.C}, stale(s.Weights())
+	y, gx, gw := Maps{kerneltest.Stale(n * s.Out()), s.O}, Maps{kerneltest.Stale(n * s.In()), s.C}, kerneltest.Stale(s.Weights())
 	var gb []float32
 	if b != nil {
-		gb = stale(s.O)
+		gb = kerneltest.Stale(s.O)
 	}
 	plan.Forward(p, n, x, b, false, y)
 	c.Near(t, "y", nchw(y, n, s.O), bound)
@@ -107,7 +108,7 @@ func TestGoldenFullyConnected(t *testing.T) {
 		w, n, b := c.Dims("w"), c.Dims("x")[0], optional(c, "b")
 		s := Linear{I: w[1], O: w[0]}
 		l := NewFullyConnected(s)
-		y, gx, gw, gb := stale(n*s.O), stale(n*s.I), stale(s.Weights()), stale(s.O)
+		y, gx, gw, gb := kerneltest.Stale(n*s.O), kerneltest.Stale(n*s.I), kerneltest.Stale(s.Weights()), kerneltest.Stale(s.O)
 		l.Pack(p, c.F32("w"))
 		l.Forward(p, n, c.F32("x"), c.F32("w"), b, false, y)
 		c.Near(t, "y", y, sumBound)

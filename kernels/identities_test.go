@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"testing"
+
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // identityConvs take every algorithm: direct, 1×1, and Winograd for both kernels.
@@ -18,7 +20,7 @@ var identityConvs = []Conv{
 // forward is what a plan of s gives for one example, without a bias.
 func forward(t *testing.T, s Conv, x Maps, w []float32) []float32 {
 	c, p := NewConvolution(s, false), newPool(t, 2)
-	y := Maps{stale(s.Out()), s.O}
+	y := Maps{kerneltest.Stale(s.Out()), s.O}
 	c.Pack(p, w, false)
 	c.Forward(p, 1, x, nil, false, y)
 	return y.V
@@ -48,8 +50,8 @@ func nearly(t *testing.T, name string, got []float32, want []float64) {
 func TestFlippedCrossCorrelationIsConvolution(t *testing.T) {
 	for i, s := range identityConvs {
 		t.Run(name(s), func(t *testing.T) {
-			z := noise(i)
-			x, w := Maps{z.floats(s.In()), s.C}, z.floats(s.Weights())
+			z := kerneltest.Noise(i)
+			x, w := Maps{z.Floats(s.In()), s.C}, z.Floats(s.Weights())
 			flipped := make([]float32, len(w))
 			taps := s.KH * s.KW
 			for j := range w {
@@ -74,8 +76,8 @@ func TestFlippedCrossCorrelationIsConvolution(t *testing.T) {
 func TestConvolutionIsSumOverChannels(t *testing.T) {
 	for i, s := range identityConvs {
 		t.Run(name(s), func(t *testing.T) {
-			z := noise(i)
-			x, w := Maps{z.floats(s.In()), s.C}, z.floats(s.Weights())
+			z := kerneltest.Noise(i)
+			x, w := Maps{z.Floats(s.In()), s.C}, z.Floats(s.Weights())
 			one, taps := s, s.KH*s.KW
 			one.C = 1
 			want := make([]float64, s.Out())
@@ -101,13 +103,13 @@ func TestConvolutionIsSumOverChannels(t *testing.T) {
 // whose weights between groups are 0.
 func TestGroupsAreConvolutionsSideBySide(t *testing.T) {
 	for i, s := range convs {
-		if s.groups() == 1 {
+		if s.inner().GroupCount() == 1 {
 			continue
 		}
 		t.Run(name(s), func(t *testing.T) {
-			z, g, whole := noise(i), s.group(), s
+			z, g, whole := kerneltest.Noise(i), Conv(s.inner().Group()), s
 			whole.Groups = 0
-			x, w, sparse := Maps{z.floats(s.In()), s.C}, z.floats(s.Weights()), make([]float32, whole.Weights())
+			x, w, sparse := Maps{z.Floats(s.In()), s.C}, z.Floats(s.Weights()), make([]float32, whole.Weights())
 			taps := s.KH * s.KW
 			for o := range s.O {
 				copy(sparse[(o*s.C+o/g.O*g.C)*taps:], w[o*g.C*taps:][:g.C*taps])
@@ -127,15 +129,15 @@ func TestPointwiseConvolutionIsFullyConnected(t *testing.T) {
 	const n = 3
 	for i, l := range []Linear{{20, 6}, {16, 33}, {300, 40}} {
 		t.Run(fmt.Sprint(l), func(t *testing.T) {
-			z, p := noise(i), newPool(t, 2)
+			z, p := kerneltest.Noise(i), newPool(t, 2)
 			s := Conv{C: l.I, H: 5, W: 4, O: l.O, KH: 1, KW: 1, StrideH: 1, StrideW: 1}
 			pixels := n * s.H * s.W
-			x, w, b, gy := z.floats(pixels*l.I), z.floats(l.Weights()), z.floats(l.O), z.floats(pixels*l.O)
+			x, w, b, gy := z.Floats(pixels*l.I), z.Floats(l.Weights()), z.Floats(l.O), z.Floats(pixels*l.O)
 			conv, full := NewConvolution(s, false), NewFullyConnected(l)
 			conv.Pack(p, w, true)
 			full.Pack(p, w)
 			check := func(name string, size int, convolve, connect func(v []float32)) {
-				got, v := stale(size), stale(size)
+				got, v := kerneltest.Stale(size), kerneltest.Stale(size)
 				convolve(got)
 				connect(v)
 				var want []float64

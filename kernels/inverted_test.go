@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"convoy/internal/test/skip"
+	"convoy/kernels/internal/norm"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // An invertedCase is a block of an input c×h×w.
@@ -38,8 +40,8 @@ func (c invertedCase) stages() []Stage {
 
 // checkInverted compares a block with its layers, one after the other.
 func checkInverted(t *testing.T, c invertedCase, n int, seed uint32, threads ...int) {
-	z, stages, alone := noise(seed), c.stages(), newPool(t, 1)
-	x := maps(z.floats, n*c.h*c.w, c.c, int(seed%2*3))
+	z, stages, alone := kerneltest.Noise(seed), c.stages(), newPool(t, 1)
+	x := maps(z.Floats, n*c.h*c.w, c.c, int(seed%2*3))
 	var layers []layer
 	var before Maps
 	want := x
@@ -51,11 +53,12 @@ func checkInverted(t *testing.T, c invertedCase, n int, seed uint32, threads ...
 			CopyMaps(alone, n*s.H*s.W, s.C, x, in)
 		}
 		if i == len(stages)-1 {
-			if extra = int(seed % 3); c.sums {
+			extra = int(seed % 3)
+			if c.sums {
 				shortcut = x
 			}
 		}
-		before = maps(z.floats, pixels, s.O, extra)
+		before = maps(z.Floats, pixels, s.O, extra)
 		want = before.clone()
 		if kind := s.Activation.Kind; shortcut.V == nil && kind <= FusedReLU {
 			l.plan(alone).Forward(alone, n, in, l.b, kind == FusedReLU, want)
@@ -64,7 +67,7 @@ func checkInverted(t *testing.T, c invertedCase, n int, seed uint32, threads ...
 		}
 		layers = append(layers, l)
 	}
-	eachImpl(t, func(t *testing.T) {
+	kerneltest.EachImpl(t, func(t *testing.T) {
 		r := NewInvertedResidual(stages, c.sums)
 		for i, l := range layers {
 			r.Pack(alone, i, l.w, l.b)
@@ -72,7 +75,7 @@ func checkInverted(t *testing.T, c invertedCase, n int, seed uint32, threads ...
 		for _, k := range threads {
 			got := before.clone()
 			r.Forward(newPool(t, k), n, x, x, got)
-			sameBits(t, name(c), got.V, want.V)
+			kerneltest.SameBits(t, name(c), got.V, want.V)
 		}
 	})
 }
@@ -110,7 +113,7 @@ func TestInvertedResidualsByChance(t *testing.T) {
 		c := invertedCase{
 			c: 2 + r.IntN(24), h: 1 + r.IntN(9), w: 1 + i/4, first: []int{0, 1, 1, 1, 3}[r.IntN(5)], firstStride: 1,
 			mid: 2 + r.IntN(100), kernel: 3 + i%2*2, stride: 1 + i/2%2, out: 1 + r.IntN(40),
-			inner: FusedKind(r.IntN(fusedKinds)), last: FusedKind(r.IntN(3)),
+			inner: FusedKind(r.IntN(norm.Kinds)), last: FusedKind(r.IntN(3)),
 		}
 		if c.first == 0 {
 			c.c = c.mid
@@ -147,9 +150,9 @@ func TestInvertedResidualHasTheSignsOfZeros(t *testing.T) {
 		r := NewInvertedResidual(invertedCase{2, 1, 1, 0, 0, 2, 3, 1, 1, FusedReLU, c.last, c.sums}.stages(), c.sums)
 		r.Pack(p, 0, Floats(18), []float32{0.25, 0.25})
 		r.Pack(p, 1, []float32{tiny, tiny}, []float32{minus})
-		y := stale(1)
+		y := kerneltest.Stale(1)
 		r.Forward(p, 1, Maps{Floats(2), 2}, Maps{[]float32{minus}, 1}, Maps{y, 1})
-		sameBits(t, name(c), y, []float32{c.want})
+		kerneltest.SameBits(t, name(c), y, []float32{c.want})
 	}
 }
 
@@ -165,7 +168,8 @@ func TestOtherStagesAreNoInvertedResidual(t *testing.T) {
 		"a smooth end":        func(s []Stage) { s[2].Activation.Kind = FusedSiLU },
 	} {
 		stages := invertedCase{4, 5, 5, 1, 1, 8, 3, 1, 4, FusedReLU6, FusedIdentity, false}.stages()
-		if change(stages); NewInvertedResidual(stages, false) != nil {
+		change(stages)
+		if NewInvertedResidual(stages, false) != nil {
 			t.Errorf("there is a plan for %s", what)
 		}
 	}
@@ -183,13 +187,13 @@ func BenchmarkInvertedResidual(b *testing.B) {
 		{160, 7, 7, 1, 1, 960, 3, 1, 160, FusedReLU6, FusedIdentity, true},
 	} {
 		b.Run(fmt.Sprintf("%d×%d×%d", c.mid, c.h, c.w), func(b *testing.B) {
-			z, p, stages, flops := noise(1), newPool(b, runtime.GOMAXPROCS(0)), c.stages(), 0
+			z, p, stages, flops := kerneltest.Noise(1), newPool(b, runtime.GOMAXPROCS(0)), c.stages(), 0
 			r := NewInvertedResidual(stages, c.sums)
 			for i, s := range stages {
-				r.Pack(p, i, z.floats(s.Weights()), z.floats(s.O))
+				r.Pack(p, i, z.Floats(s.Weights()), z.Floats(s.O))
 				flops += s.FLOPs()
 			}
-			x, y := Maps{z.floats(stages[0].In()), c.c}, Maps{Floats(stages[2].Out()), c.out}
+			x, y := Maps{z.Floats(stages[0].In()), c.c}, Maps{Floats(stages[2].Out()), c.out}
 			for b.Loop() {
 				r.Forward(p, 1, x, x, y)
 			}

@@ -1,6 +1,9 @@
 package kernels
 
-import "fmt"
+import (
+	"convoy/kernels/internal/elementwise"
+	"convoy/kernels/internal/lanes"
+)
 
 // Pooling is how a stage of Lanes pools its activated convolution.
 type Pooling uint8
@@ -21,20 +24,13 @@ type LaneStage struct {
 	After      Activation // after Subsampled
 }
 
-// Biases returns how many parameters the stage has beside the weights: a bias for each output,
-// followed by the coefficients and the shifts of Subsampled.
-func (s LaneStage) Biases() int {
-	if s.Pooling == Subsampled {
-		return 3 * s.Conv.O
-	}
-	return s.Conv.O
+func (s LaneStage) inner() lanes.Stage {
+	return lanes.Stage{Conv: s.Conv.inner(), Activation: elementwise.Activation(s.Activation), Pooling: lanes.Pooling(s.Pooling), After: elementwise.Activation(s.After)}
 }
 
-// Limits of the stages that Lanes accepts.
-const (
-	laneChannels = 16      // of the input and of the output
-	laneFloats   = 1 << 14 // that an example keeps in a stage: 1 MiB for all lanes
-)
+// Biases returns how many parameters the stage has beside the weights: a bias for each output,
+// followed by the coefficients and the shifts of Subsampled.
+func (s LaneStage) Biases() int { return s.inner().Biases() }
 
 // Fits reports whether Lanes accepts the stage. The answer depends only on the geometry of one
 // example. The convolution must have one group, at most 16 channels on either side, a kernel
@@ -42,26 +38,10 @@ const (
 // of the convolution (after the maximum, with MaxPooled) must have at most 16384 values
 // together, so that those of 16 examples stay in a second-level cache. Beyond that the direct
 // algorithm is as fast. Pooling needs an output of at least 2×2.
-func (s LaneStage) Fits() bool {
-	c := s.Conv
-	if c.Check() != nil || c.groups() > 1 || c.C > laneChannels || c.O > laneChannels || c.KH*c.KW > piece || c.OutW() > piece {
-		return false
-	}
-	kept := c.Out()
-	if s.Pooling == MaxPooled {
-		kept /= 4
-	}
-	return c.C*(c.H+2*c.PadH)*(c.W+2*c.PadW)+kept <= laneFloats && (s.Pooling == Unpooled || c.OutH() >= 2 && c.OutW() >= 2)
-}
+func (s LaneStage) Fits() bool { return s.Conv.Check() == nil && s.inner().Fits() }
 
 // Out returns the shape of one example's output, [O][H][W].
-func (s LaneStage) Out() (o, h, w int) {
-	h, w = s.Conv.OutH(), s.Conv.OutW()
-	if s.Pooling != Unpooled {
-		h, w = h/2, w/2
-	}
-	return s.Conv.O, h, w
-}
+func (s LaneStage) Out() (o, h, w int) { return s.inner().Out() }
 
 // Lanes computes the first stages of a network with few channels, for 16 examples side by
 // side: one in each lane of the vectors. A task takes 16 examples (a group) through all the
@@ -115,154 +95,42 @@ func (s LaneStage) Out() (o, h, w int) {
 // examples share a group nor on the place of a micro-batch among the others.
 //
 // A stage after the first computes its convolution and the gradients of its weights and input
-// at points (lanes_points.go, lanes_winograd.go) if its kernels are 5 wide and its output
-// consists of blocks of 2 rows and 10 columns; atPoints has all conditions. Its rows are cut
+// at points (Toom and Cook) if its kernels are 5 wide and its output
+// consists of blocks of 2 rows and 10 columns; internal/lanes has all conditions. Its rows are cut
 // into tiles of 5 pixels. A row of a tile, of a kernel and of the gradient then have nine
 // values each, and the sums above are products of these values: s over (c, kh), gx over (o,
 // oh), gw over (tile, oh), each one FMA chain from +0 at each point. The results are
 // interpolated. In gx the tiles are added in order to +0.
-type Lanes struct {
-	stages []*laneStage
-	out    laneMaps // the last stage's output
-	groups []laneGroup
-	micros []laneMicro
-	n      int
-	jobs   struct {
-		pool   *Pool
-		x, y   []float32
-		gy     []float32
-		gw, gb [][]float32
-	}
-}
+type Lanes struct{ plan *lanes.Plan }
 
 // NewLanes returns a plan for the stages. It panics unless each of them Fits and takes the
 // output of the one before it.
 func NewLanes(stages []LaneStage) *Lanes {
-	l := &Lanes{}
-	for i, s := range stages {
+	var inner []lanes.Stage
+	for _, s := range stages {
 		must(s.Conv.Check())
-		if !s.Fits() {
-			panic(fmt.Sprintf("kernels: Lanes: stage %d, %+v, does not fit", i, s))
-		}
-		c := s.Conv
-		if i > 0 {
-			o, h, w := stages[i-1].Out()
-			if o != c.C || h != c.H || w != c.W {
-				panic(fmt.Sprintf("kernels: Lanes: stage %d takes %d×%d×%d, the one before it gives %d×%d×%d", i, c.C, c.H, c.W, o, h, w))
-			}
-		}
-		l.stages = append(l.stages, newLaneStage(s, i == 0))
+		inner = append(inner, s.inner())
 	}
-	if len(stages) == 0 {
-		panic("kernels: Lanes of no stages")
-	}
-	o, h, w := stages[len(stages)-1].Out()
-	l.out = laneMaps{c: o, h: h, w: w}
-	return l
+	return &Lanes{lanes.New(inner)}
 }
 
 // Pack copies the weights [O][C][KH][KW] of each stage into the plan for Forward and, if
 // backward is set, for Backward.
-func (l *Lanes) Pack(w [][]float32, backward bool) {
-	length("Lanes.Pack", "w", len(w), len(l.stages))
-	for i, s := range l.stages {
-		length("Lanes.Pack", "w", len(w[i]), s.conv.Weights())
-		if s.across > 0 {
-			s.packPoints(w[i], backward)
-			continue
-		}
-		s.pack(w[i])
-		if backward && i > 0 {
-			s.packBackward(w[i])
-		}
-	}
-}
+func (l *Lanes) Pack(w [][]float32, backward bool) { l.plan.Pack(w, backward) }
 
 // Forward computes y, the output [N][O][H][W] of the last stage, from the images x,
 // [N][C][H][W], with the biases b of each stage. cuts are the boundaries of the micro-batches.
 // The plan keeps what Backward needs.
 func (l *Lanes) Forward(p *Pool, cuts []int, x []float32, b [][]float32, y []float32) {
-	const op = "Lanes.Forward"
-	first := l.stages[0].conv
-	n := lastCut(op, cuts)
-	length(op, "x", len(x), n*first.In())
-	length(op, "y", len(y), n*l.out.floats())
-	length(op, "b", len(b), len(l.stages))
-	for i, s := range l.stages {
-		length(op, "b", len(b[i]), s.parameters())
-		s.bias = append(s.bias[:0], b[i]...)
-	}
-	l.divide(cuts)
-	l.reserve(p)
-	l.jobs.pool, l.jobs.x, l.jobs.y = p, x, y
-	p.run(len(l.groups), (*laneForward)(l))
-	l.jobs.pool, l.jobs.x, l.jobs.y = nil, nil, nil
+	l.plan.Forward(p.inner(), cuts, x, b, y)
 }
 
 // Backward computes the gradients of the weights and biases of each stage from gy, the
 // gradient of the last Forward's y. It uses the examples, the cuts and the b of that call. gw
 // and gb are in the order of Pack's w and Forward's b.
 func (l *Lanes) Backward(p *Pool, gy []float32, gw, gb [][]float32) {
-	const op = "Lanes.Backward"
-	length(op, "gy", len(gy), l.n*l.out.floats())
-	length(op, "gw", len(gw), len(l.stages))
-	length(op, "gb", len(gb), len(l.stages))
-	for i, s := range l.stages {
-		length(op, "gw", len(gw[i]), s.conv.Weights())
-		length(op, "gb", len(gb[i]), s.parameters())
-		s.sums = grow(s.sums, len(l.groups)*s.gradient*lane)
-	}
-	small, large, more := l.backwardSizes()
-	p.reserve(small + large + more)
-	l.jobs.pool, l.jobs.gy = p, gy
-	p.run(len(l.groups), (*laneBackward)(l))
-	l.jobs.gw, l.jobs.gb = gw, gb
-	p.reserve(l.reduceSpace())
-	p.run(l.chunks(), (*laneReduce)(l))
-	l.jobs.pool, l.jobs.gy, l.jobs.gw, l.jobs.gb = nil, nil, nil, nil
+	l.plan.Backward(p.inner(), gy, gw, gb)
 }
 
 // Bytes returns how many bytes of memory the plan holds for training on n examples.
-func (l *Lanes) Bytes(n int) int {
-	groups := (n + lane - 1) / lane
-	per := l.out.floats()
-	for _, s := range l.stages {
-		per += s.in.floats() + s.full.floats() + s.mean.floats() + s.arg.floats() + s.gradient
-	}
-	return 4 * lane * groups * per
-}
-
-// reserve allocates the buffers of all groups.
-func (l *Lanes) reserve(p *Pool) {
-	groups := len(l.groups)
-	for i, s := range l.stages {
-		s.in.reserve(groups)
-		s.full.reserve(groups)
-		s.mean.reserve(groups)
-		s.arg.reserve(groups)
-		s.y = &l.out
-		if i+1 < len(l.stages) {
-			s.y = &l.stages[i+1].in
-		}
-	}
-	l.out.reserve(groups)
-	space := 0
-	for _, s := range l.stages {
-		space = max(space, s.forwardSpace())
-	}
-	p.reserve(space)
-}
-
-// laneThread holds what one thread's tasks pass by address: the arguments of micro-kernels,
-// and the maps of the gradients of one group.
-type laneThread struct {
-	tile    laneTile
-	sum     laneSum
-	windows laneWindows
-	blocks  laneBlocks
-	fold    laneFold
-	points  lanePoints
-	rows    rows
-
-	gy, gx, g laneMaps
-}
+func (l *Lanes) Bytes(n int) int { return l.plan.Bytes(n) }

@@ -3,6 +3,8 @@ package kernels
 import (
 	"fmt"
 	"testing"
+
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // linearLayers are layers of the networks that are measured.
@@ -29,9 +31,9 @@ func BenchmarkFullyConnected(b *testing.B) {
 				p := newPool(b, threads)
 				l := NewFullyConnected(s)
 				fill := func(n int) []float32 {
-					v, z := Floats(n), noise(1)
+					v, z := Floats(n), kerneltest.Noise(1)
 					for i := range v {
-						v[i] = z.next()
+						v[i] = z.Next()
 					}
 					return v
 				}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"convoy/internal/numeric/floats"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // TestLinearFactors: whatever windows it is computed in, the gradient and the update by
@@ -38,13 +39,13 @@ func FuzzLinearFactors(f *testing.F) {
 
 func checkLinearFactors(t *testing.T, s Linear, n int, seed uint32) {
 	t.Helper()
-	z, size, pitch := noise(seed), s.Weights()+s.O, s.I+s.O+int(seed%3)
-	rows, cuts := z.sparse(n*pitch), cutsFrom(n, seed)
+	z, size, pitch := kerneltest.Noise(seed), s.Weights()+s.O, s.I+s.O+int(seed%3)
+	rows, cuts := z.Sparse(n*pitch), kerneltest.CutsFrom(n, seed)
 	x, gy := make([]float32, n*s.I), make([]float32, n*s.O)
 	for i := range n {
 		copy(gy[i*s.O:][:s.O], rows[i*pitch+copy(x[i*s.I:][:s.I], rows[i*pitch:]):])
 	}
-	grad, params, slots := make([]float32, size), z.floats(size), [][]float32{z.floats(size), z.floats(size)}
+	grad, params, slots := make([]float32, size), z.Floats(size), [][]float32{z.Floats(size), z.Floats(size)}
 	p := newPool(t, 1)
 	NewFullyConnected(s).BackwardWeights(p, x, gy, cuts, grad[:s.Weights()], grad[s.Weights():])
 	Divide(grad, grad, float32(n))
@@ -55,23 +56,23 @@ func checkLinearFactors(t *testing.T, s Linear, n int, seed uint32) {
 	Apply(rule, step, wantP, want, 0, grad)
 	windows := []int{0, size}
 	for range seed % 6 {
-		windows = append(windows, int(uint32(z.next()*(1<<30)))%size)
+		windows = append(windows, int(uint32(z.Next()*(1<<30)))%size)
 	}
 	slices.Sort(windows)
-	eachImpl(t, func(t *testing.T) {
+	kerneltest.EachImpl(t, func(t *testing.T) {
 		f := NewLinearFactors(s)
 		f.Set(rows, pitch, cuts)
-		got, gotP, gotS := stale(size), slices.Clone(params), copies()
+		got, gotP, gotS := kerneltest.Stale(size), slices.Clone(params), copies()
 		newPool(t, 3).Run(len(windows)-1, func(i int) {
 			low, high := windows[i], windows[i+1]
 			f.Write(got[low:high], low)
 			f.Apply(rule, step, gotP, gotS, low, high-low, low)
 		})
 		what := fmt.Sprintf("%+v, %d examples cut at %v, windows %v: ", s, n, cuts, windows)
-		sameBits(t, what+"gradient", got, grad)
-		sameBits(t, what+"parameters", gotP, wantP)
-		sameBits(t, what+"slot 0", gotS[0], want[0])
-		sameBits(t, what+"slot 1", gotS[1], want[1])
+		kerneltest.SameBits(t, what+"gradient", got, grad)
+		kerneltest.SameBits(t, what+"parameters", gotP, wantP)
+		kerneltest.SameBits(t, what+"slot 0", gotS[0], want[0])
+		kerneltest.SameBits(t, what+"slot 1", gotS[1], want[1])
 	})
 }
 
@@ -81,8 +82,8 @@ func BenchmarkLinearFactors(b *testing.B) {
 	for _, s := range []Linear{{6400, 4096}, {4096, 4096}} {
 		for _, n := range []int{32, 256} {
 			for threads := 1; threads <= 2; threads++ {
-				z, p, pitch, size := noise(1), newPool(b, threads), s.I+s.O, s.Weights()+s.O
-				values, params, velocity, grad := z.floats(n*pitch), floats.Make(size), floats.Make(size), floats.Make(size)
+				z, p, pitch, size := kerneltest.Noise(1), newPool(b, threads), s.I+s.O, s.Weights()+s.O
+				values, params, velocity, grad := z.Floats(n*pitch), floats.Make(size), floats.Make(size), floats.Make(size)
 				step, rule, slots := Scalars{LR: 1e-9, Scale: 1}, descent{momentum: 0.9}, [][]float32{velocity}
 				f := NewLinearFactors(s)
 				cuts := []int{0, n / 8, n / 4, n * 3 / 8, n / 2, n * 5 / 8, n * 3 / 4, n * 7 / 8, n}

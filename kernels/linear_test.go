@@ -3,6 +3,10 @@ package kernels
 import (
 	"fmt"
 	"testing"
+
+	"convoy/kernels/internal/isa"
+	"convoy/kernels/internal/split"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 var linears = []Linear{{1, 1}, {30, 7}, {5, 40}, {300, 3}, {33, 300}, {515, 2}, {64, 32}, {1024, 2}}
@@ -36,8 +40,8 @@ func FuzzFullyConnected(f *testing.F) {
 func cutSum(s termSum, n int, product func(k int) (a, b float32)) float32 {
 	for k := range n {
 		a, b := product(k)
-		s.part = fma(a, b, s.part)
-		if (k+1)%piece == 0 || k+1 == n {
+		s.part = isa.FMA(a, b, s.part)
+		if (k+1)%split.Piece == 0 || k+1 == n {
 			s.cut()
 		}
 	}
@@ -79,11 +83,11 @@ func referenceLinearWeights(s Linear, x, gy []float32, cuts []int, gw, gb []floa
 // checkFullyConnected compares with the references, bit for bit, for every
 // implementation and several numbers of threads.
 func checkFullyConnected(t *testing.T, s Linear, n int, seed uint32) {
-	z := noise(seed)
-	x, gy := z.sparse(n*s.I), z.floats(n*s.O)
-	w, b := z.floats(s.Weights()), z.floats(s.O)
-	y, yPlain, gx := stale(n*s.O), stale(n*s.O), stale(n*s.I)
-	gw, gb, cuts := stale(s.Weights()), stale(s.O), cutsFrom(n, seed)
+	z := kerneltest.Noise(seed)
+	x, gy := z.Sparse(n*s.I), z.Floats(n*s.O)
+	w, b := z.Floats(s.Weights()), z.Floats(s.O)
+	y, yPlain, gx := kerneltest.Stale(n*s.O), kerneltest.Stale(n*s.O), kerneltest.Stale(n*s.I)
+	gw, gb, cuts := kerneltest.Stale(s.Weights()), kerneltest.Stale(s.O), kerneltest.CutsFrom(n, seed)
 	referenceLinear(s, n, x, w, nil, gy, yPlain, gx)
 	referenceLinear(s, n, x, w, b, gy, y, gx)
 	for i, v := range y {
@@ -92,25 +96,25 @@ func checkFullyConnected(t *testing.T, s Linear, n int, seed uint32) {
 		}
 	}
 	referenceLinearWeights(s, x, gy, cuts, gw, gb)
-	eachImpl(t, func(t *testing.T) {
-		for _, threads := range threadCounts() {
+	kerneltest.EachImpl(t, func(t *testing.T) {
+		for _, threads := range kerneltest.ThreadCounts() {
 			p := NewPool(threads)
 			l := NewFullyConnected(s)
-			got := stale(n * s.O)
+			got := kerneltest.Stale(n * s.O)
 			l.Pack(p, w)
 			l.Forward(p, n, x, w, b, true, got)
-			sameBits(t, "y", got, y)
+			kerneltest.SameBits(t, "y", got, y)
 			l.Forward(p, n, x, w, nil, false, got)
-			sameBits(t, "y without bias", got, yPlain)
-			got = stale(n * s.I)
+			kerneltest.SameBits(t, "y without bias", got, yPlain)
+			got = kerneltest.Stale(n * s.I)
 			l.BackwardData(p, n, gy, w, got)
-			sameBits(t, "gx", got, gx)
-			gotW, gotB := stale(s.Weights()), stale(s.O)
+			kerneltest.SameBits(t, "gx", got, gx)
+			gotW, gotB := kerneltest.Stale(s.Weights()), kerneltest.Stale(s.O)
 			l.BackwardWeights(p, x, gy, cuts, gotW, gotB)
-			sameBits(t, fmt.Sprintf("gw for cuts %v", cuts), gotW, gw)
-			sameBits(t, "gb", gotB, gb)
+			kerneltest.SameBits(t, fmt.Sprintf("gw for cuts %v", cuts), gotW, gw)
+			kerneltest.SameBits(t, "gb", gotB, gb)
 			l.BackwardWeights(p, x, gy, cuts, gotW, nil)
-			sameBits(t, "gw without bias", gotW, gw)
+			kerneltest.SameBits(t, "gw without bias", gotW, gw)
 			p.Close()
 		}
 	})

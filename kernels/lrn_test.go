@@ -5,6 +5,10 @@ import (
 	"testing"
 
 	"convoy/internal/test/skip"
+	"convoy/kernels/internal/isa"
+	"convoy/kernels/internal/norm"
+	"convoy/kernels/internal/tensor"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 func TestLRN(t *testing.T) {
@@ -12,7 +16,7 @@ func TestLRN(t *testing.T) {
 	if skip.Bochs.On() {
 		many = 7
 	}
-	eachImpl(t, func(t *testing.T) {
+	kerneltest.EachImpl(t, func(t *testing.T) {
 		for i, l := range []LRN{
 			{5, 1e-4, 0.75, 2}, {5, 0.7, 0.75, 1}, {1, 1, 0.75, 1}, {4, 0.3, 0.75, 1.5}, {3, 2, 0.9, 2}, {9, 1, 0.5, 0.5}, {33, 5, 0.75, 1}, {70, 9, 0.75, 1},
 		} {
@@ -31,17 +35,17 @@ func FuzzLRN(f *testing.F) {
 		if l.Check() != nil || size > 20 || pixels < 1 || pixels > 100 || c < 1 || c > 200 {
 			t.Skip()
 		}
-		eachImpl(t, func(t *testing.T) { checkLRN(t, l, pixels, c, seed) })
+		kerneltest.EachImpl(t, func(t *testing.T) { checkLRN(t, l, pixels, c, seed) })
 	})
 }
 
 func checkLRN(t *testing.T, l LRN, pixels, c int, seed uint32) {
 	t.Helper()
-	z := noise(seed)
-	x, gy := z.floats(pixels*c), z.floats(pixels*c)
+	z := kerneltest.Noise(seed)
+	x, gy := z.Floats(pixels*c), z.Floats(pixels*c)
 	var y, gx []float32
 	for i := range pixels {
-		a, b := referenceLRN(l, plane(x, i, c), plane(gy, i, c))
+		a, b := referenceLRN(l, tensor.Plane(x, i, c), tensor.Plane(gy, i, c))
 		y, gx = append(y, a...), append(gx, b...)
 	}
 	eachThreads(func(p *Pool) {
@@ -70,10 +74,10 @@ func referenceLRN(l LRN, x, gy []float32) (y, gx []float32) {
 	for c, v := range x {
 		var sum float32
 		for j := c - l.Size/2; j <= c+(l.Size-1)/2; j++ {
-			sum = fma(at(x, j), at(x, j), sum)
+			sum = isa.FMA(at(x, j), at(x, j), sum)
 		}
-		d := fma(share, sum, l.K)
-		power = append(power, l.power(d))
+		d := isa.FMA(share, sum, l.K)
+		power = append(power, (*norm.LRN)(&l).Power(d))
 		y = append(y, v/power[c])
 		r = append(r, float32(gy[c]*y[c])/d)
 	}
@@ -83,7 +87,7 @@ func referenceLRN(l LRN, x, gy []float32) (y, gx []float32) {
 			sum += at(r, j)
 		}
 		factor := -2 * float32(l.Alpha*l.Beta) / float32(l.Size)
-		gx = append(gx, fma(float32(factor*v), sum, gy[c]/power[c]))
+		gx = append(gx, isa.FMA(float32(factor*v), sum, gy[c]/power[c]))
 	}
 	return y, gx
 }
@@ -93,7 +97,7 @@ func TestLRNPower(t *testing.T) {
 		l := LRN{Beta: beta}
 		for _, d := range []float32{1e-6, 0.5, 1, 2, 2.0001, 77, 1e9} {
 			want := math.Pow(float64(d), float64(beta))
-			if got := float64(l.power(d)); math.Abs(got-want) > 2e-7*want {
+			if got := float64((*norm.LRN)(&l).Power(d)); math.Abs(got-want) > 2e-7*want {
 				t.Errorf("%g^%g = %g, want %g", d, beta, got, want)
 			}
 		}

@@ -1,10 +1,8 @@
 package kernels
 
 import (
-	"fmt"
-	"unsafe"
-
-	"convoy/internal/numeric/floats"
+	"convoy/kernels/internal/elementwise"
+	"convoy/kernels/internal/tensor"
 )
 
 // Maps are the feature maps of some examples in NHWC order. Channel c of pixel p is
@@ -17,39 +15,43 @@ type Maps struct {
 }
 
 // Window returns the maps from channel first on, with the pitch of m.
-func (m Maps) Window(first int) Maps { return Maps{m.V[first:], m.Pitch} }
+func (m Maps) Window(first int) Maps { return Maps(m.inner().Window(first)) }
 
-// from returns the maps from pixel p on.
-func (m Maps) from(p int) Maps { return Maps{m.V[p*m.Pitch:], m.Pitch} }
+func (m Maps) inner() tensor.Maps { return tensor.Maps(m) }
 
-// at returns the address of channel c of pixel p.
-func (m Maps) at(p, c int) unsafe.Pointer { return unsafe.Pointer(&m.V[p*m.Pitch+c]) }
-
-// holds reports whether m has room for some pixels of c channels.
-func (m Maps) holds(pixels, c int) bool { return pixels <= 0 || len(m.V) >= (pixels-1)*m.Pitch+c }
-
-// check panics unless m has room for pixels of c channels.
-func (m Maps) check(op, name string, pixels, c int) {
-	if m.Pitch < c || !m.holds(pixels, c) {
-		panic(fmt.Sprintf("kernels: %s: %s has %d elements at a pitch of %d, want %d pixels of %d channels",
-			op, name, len(m.V), m.Pitch, pixels, c))
-	}
-}
-
-// alignment is the size in bytes of a cache line and of the widest vectors.
-const alignment = 64
+func (m Maps) check(op, name string, pixels, c int) { m.inner().Check(op, name, pixels, c) }
 
 // Floats returns n zeros, aligned to the size of a cache line and of the widest vectors.
-func Floats(n int) []float32 {
-	v := floats.Make(n + alignment/4)
-	skip := -int(uintptr(unsafe.Pointer(&v[0]))/4) & (alignment/4 - 1)
-	return v[skip : skip+n : skip+n]
+func Floats(n int) []float32 { return tensor.Floats(n) }
+
+// AddMaps computes sum += x for c channels of each pixel.
+func AddMaps(p *Pool, pixels, c int, x, sum Maps) {
+	const op = "AddMaps"
+	x.check(op, "x", pixels, c)
+	sum.check(op, "sum", pixels, c)
+	elementwise.AddMaps(p.inner(), pixels, c, x.inner(), sum.inner())
 }
 
-// grow returns v with length n if it has the capacity, else new memory without v's elements.
-func grow(v []float32, n int) []float32 {
-	if cap(v) < n {
-		return Floats(n)
-	}
-	return v[:n]
+// CopyMaps copies c channels of each pixel of x to y.
+func CopyMaps(p *Pool, pixels, c int, x, y Maps) {
+	const op = "CopyMaps"
+	x.check(op, "x", pixels, c)
+	y.check(op, "y", pixels, c)
+	elementwise.CopyMaps(p.inner(), pixels, c, x.inner(), y.inner())
+}
+
+// NCHWToMaps copies x, [N][C][H][W] with n examples and H·W pixels, to y.
+func NCHWToMaps(p *Pool, n, c, pixels int, x []float32, y Maps) {
+	const op = "NCHWToMaps"
+	tensor.Length(op, "x", len(x), n*c*pixels)
+	y.check(op, "y", n*pixels, c)
+	elementwise.Transpose(p.inner(), n, c, pixels, x, y.inner(), true)
+}
+
+// MapsToNCHW copies x to y, [N][C][H][W] with n examples and H·W pixels.
+func MapsToNCHW(p *Pool, n, c, pixels int, x Maps, y []float32) {
+	const op = "MapsToNCHW"
+	x.check(op, "x", n*pixels, c)
+	tensor.Length(op, "y", len(y), n*c*pixels)
+	elementwise.Transpose(p.inner(), n, c, pixels, y, x.inner(), false)
 }

@@ -18,7 +18,8 @@ func TestMultiplications(t *testing.T) {
 	} {
 		s := Conv{C: 32, H: c.side, W: c.side, O: 64, KH: c.kernel, KW: c.kernel, StrideH: 1, StrideW: 1, PadH: c.pad, PadW: c.pad, Groups: c.groups}
 		var got [3]int
-		if got[0], got[1], got[2] = NewConvolution(s, c.direct).Multiplications(); got != c.want {
+		got[0], got[1], got[2] = NewConvolution(s, c.direct).Multiplications()
+		if got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"convoy/internal/numeric/tree"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // nodeCuts are divisions into micro-batches with absent ones in all kinds of
@@ -54,8 +55,8 @@ type nodeGradient func(x, gy []float32, cuts []int, gw, gb []float32)
 func checkNodes(t *testing.T, shape any, in, out, weights, biases int, gradient nodeGradient) {
 	for _, cuts := range nodeCuts {
 		n := cuts[len(cuts)-1]
-		z := noise(11)
-		x, gy := z.sparse(n*in), z.floats(n*out)
+		z := kerneltest.Noise(11)
+		x, gy := z.Sparse(n*in), z.Floats(n*out)
 		leaf := func(low, high int, sum []float32) bool {
 			if cuts[low] == cuts[high] {
 				return false
@@ -70,23 +71,16 @@ func checkNodes(t *testing.T, shape any, in, out, weights, biases int, gradient 
 		for width := 2; width < len(cuts); width *= 2 {
 			for low := 0; low+width < len(cuts); low += width {
 				name := fmt.Sprintf("%+v, cuts %v, node [%d,%d)", shape, cuts, low, low+width)
-				whole, parts := stale(weights+biases), stale(weights+biases)
-				scratch := [][]float32{stale(len(parts)), stale(len(parts)), stale(len(parts))}
+				whole, parts := kerneltest.Stale(weights+biases), kerneltest.Stale(weights+biases)
+				scratch := [][]float32{kerneltest.Stale(len(parts)), kerneltest.Stale(len(parts)), kerneltest.Stale(len(parts))}
 				ok := tree.Sum(tree.Node{Low: low, High: low + width}, parts, scratch, func(i int, dst []float32) bool { return leaf(i, i+1, dst) })
 				if leaf(low, low+width, whole) != ok {
 					t.Errorf("%s: present and absent", name)
 				}
 				if ok {
-					sameBits(t, name, whole, parts)
+					kerneltest.SameBits(t, name, whole, parts)
 				}
 			}
 		}
-	}
-}
-
-// addTo does dst[i] += v[i].
-func addTo(dst, v []float32) {
-	for i, x := range v {
-		dst[i] += x
 	}
 }

@@ -5,13 +5,15 @@ import (
 	"math"
 	"math/big"
 	"testing"
+
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // TestSumOfSquares compares with exact sums, at every tail.
 func TestSumOfSquares(t *testing.T) {
 	for n := range 40 {
-		z := noise(n + 1)
-		x := z.floats(n)
+		z := kerneltest.Noise(n + 1)
+		x := z.Floats(n)
 		want := new(big.Float).SetPrec(2000)
 		for _, v := range x {
 			f := new(big.Float).SetPrec(2000).SetFloat64(float64(v))
@@ -30,15 +32,15 @@ func TestSumOfSquares(t *testing.T) {
 // The bits are part of the arithmetic version.
 func TestSumOfSquaresBits(t *testing.T) {
 	const want = "0x4075950219ef7fe4"
-	z := noise(9)
-	if got := fmt.Sprintf("%#x", math.Float64bits(SumOfSquares(z.floats(1003)))); got != want {
+	z := kerneltest.Noise(9)
+	if got := fmt.Sprintf("%#x", math.Float64bits(SumOfSquares(z.Floats(1003)))); got != want {
 		t.Errorf("bits %s, want %s", got, want)
 	}
 }
 
 func BenchmarkSumOfSquares(b *testing.B) {
-	z := noise(1)
-	x := z.floats(16 << 10)
+	z := kerneltest.Noise(1)
+	x := z.Floats(16 << 10)
 	b.SetBytes(int64(4 * len(x)))
 	for b.Loop() {
 		SumOfSquares(x)

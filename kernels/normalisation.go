@@ -3,9 +3,9 @@ package kernels
 import (
 	"fmt"
 	"math"
-	"slices"
 
-	"convoy/internal/numeric/floats"
+	"convoy/kernels/internal/norm"
+	"convoy/kernels/internal/tensor"
 )
 
 // Norm describes a normalisation of examples with C channels and Pixels pixels.
@@ -25,214 +25,203 @@ type Norm struct {
 // Each direction passes twice over a unit, which is a micro-batch or an example: once for the
 // sums and once for the result. Pieces of at most 256 terms are summed in float32, and added
 // in float64 in their order. A plan serves one caller at a time.
-type Normalisation struct {
-	s Norm
-	folding
-	cuts  []int
-	units []normUnit
-	spans []*span // one for each unit
-	// measured says that MeasureChannels has summed the units' pieces for the next Forward.
-	measured bool
-
-	// The state of the current call.
-	pool         *Pool
-	scale, shift []float32
-	summing      stripPass
-	final        columnPass
-	shared       *normUnit // the unit that all threads work on
-	given        []float32 // the coefficients of given statistics, or nil
-
-	// The state of the sinks and sources.
-	listens bool // a sink has begun the summing pass of the next call
-	samples []int
-	output  stripPass
-	input   storeJob
-
-	total []float64
-	stack []float32
-}
+type Normalisation struct{ plan *norm.Normalisation }
 
 // NewNormalisation plans the normalisation s.
 func NewNormalisation(s Norm) *Normalisation {
-	if s.C < 1 || s.Pixels < 1 || s.Groups < 0 || s.C%max(s.Groups, 1) != 0 {
-		panic(fmt.Sprintf("kernels: normalisation %+v", s))
-	}
-	return &Normalisation{s: s, folding: newFolding(s.C)}
+	return &Normalisation{norm.NewNormalisation(norm.Shape(s))}
 }
 
 // Bytes returns about how much memory the plan holds for micro-batches with the boundaries cuts.
-func (n *Normalisation) Bytes(cuts []int) int {
-	examples, units := cuts[len(cuts)-1], len(cuts)-1
-	if n.s.Groups > 0 {
-		units = examples
-	}
-	sums := 2 * n.c * (8 + 4*stackDepth(cuts)) // total and stack
-	return 4*n.plane*(units*(columnPlanes+2)+2*n.pieces(examples*n.s.Pixels)) + 8*units*unitVectors*n.c + sums
-}
+func (n *Normalisation) Bytes(cuts []int) int { return n.plan.Bytes(cuts) }
 
 // Forward computes y for the micro-batches with the boundaries cuts. scale is [C], or nil for
 // ones. z is empty if there is no sum. All maps may be windows.
 func (n *Normalisation) Forward(p *Pool, cuts []int, scale, shift []float32, c FusedActivation, x, z, y Maps) {
-	const op = "Normalisation.Forward"
-	y.check(op, "y", lastCut(op, cuts)*n.s.Pixels, n.c)
-	n.normalise(p, op, cuts, scale, shift, n.forward(c, x, z, y))
-}
-
-// normalise measures, and then runs the final pass if that has a y.
-func (n *Normalisation) normalise(p *Pool, op string, cuts []int, scale, shift []float32, final columnPass) {
-	lastCut(op, cuts)
-	length(op, "shift", len(shift), n.c)
-	if scale != nil {
-		length(op, "scale", len(scale), n.c)
-	}
-	n.divide(cuts)
-	n.resume(n.moments(final.maps[columnX]))
-	n.final, n.scale, n.shift = final, scale, shift
-	n.run(p, op)
-	n.measured = false
-}
-
-// beginSums begins a summing pass.
-func (n *Normalisation) beginSums(pass columnPass) {
-	n.summing = stripPass{pass, n.spans}
-	n.summing.restart()
-}
-
-// resume is beginSums, unless a sink has begun the pass.
-func (n *Normalisation) resume(pass columnPass) {
-	if !n.listens || n.summing.form != pass.form {
-		n.beginSums(pass)
-	}
-	n.listens = false
+	n.plan.Forward(p.inner(), cuts, scale, shift, c.inner(), x.inner(), z.inner(), y.inner())
 }
 
 // Backward follows a Forward with the same c, x and z. It replaces gy by the gradient of
 // z, and writes the gradient of x to gx unless gx is empty. With add it adds the latter to gx.
 // gx may be gy.
 func (n *Normalisation) Backward(p *Pool, c FusedActivation, x, z, gy, gx Maps, add bool) {
-	const op = "Normalisation.Backward"
-	gy.check(op, "gy", lastCut(op, n.cuts)*n.s.Pixels, n.c)
-	slope, input := n.backward(c, x, z, gy, gx, add)
-	n.resume(slope)
-	n.final = input
-	n.run(p, op)
+	n.plan.Backward(p.inner(), c.inner(), x.inner(), z.inner(), gy.inner(), gx.inner(), add)
 }
 
 // BackwardGiven is Backward for a batch normalisation with frozen running statistics, which forward
 // has applied. The gradient of x then depends on no sum, so it passes only once over the maps.
 func (n *Normalisation) BackwardGiven(p *Pool, cuts []int, forward *Channelwise, variance []float32, c FusedActivation, x, z, gy, gx Maps, add bool) {
-	const op = "Normalisation.BackwardGiven"
-	gy.check(op, "gy", lastCut(op, cuts)*n.s.Pixels, n.c)
-	length(op, "variance", len(variance), n.c)
-	n.divide(cuts)
-	inverse := n.units[0].inverse
-	for c, v := range variance {
-		inverse[c] = 1 / math.Sqrt(float64(v)+float64(n.s.Epsilon))
-	}
-	for i := range n.units {
-		copy(n.units[i].inverse, inverse)
-	}
-	n.summing.columnPass, n.final = n.backward(c, x, z, gy, gx, add)
-	n.given = forward.table
-	n.run(p, op)
-	n.given = nil
+	n.plan.BackwardGiven(p.inner(), cuts, forward.plan, variance, c.inner(), x.inner(), z.inner(), gy.inner(), gx.inner(), add)
 }
 
 // Gradients follows Backward or BackwardGiven. It writes the gradients of scale and shift, with the micro-batches
 // added as tree.Sum does. gscale may be nil.
-func (n *Normalisation) Gradients(gscale, gshift []float32) {
-	n.sum(gscale, gshift, func(u *normUnit, gscale, gshift []float64) {
-		for c := range gscale {
-			gscale[c] += float64(u.products[c] * u.inverse[c])
-			gshift[c] += u.sums[c]
-		}
-	})
-}
+func (n *Normalisation) Gradients(gscale, gshift []float32) { n.plan.Gradients(gscale, gshift) }
 
 // Statistics follows the Forward of a batch normalisation. It multiplies the mean and the
 // unbiased variance of each micro-batch by its number of examples, and adds the micro-batches
 // as tree.Sum does. A single value has no variance: it counts with the assumed one.
 func (n *Normalisation) Statistics(assumed, mean, variance []float32) {
-	n.sum(mean, variance, func(u *normUnit, mean, variance []float64) {
-		values := float64(u.high - u.low)
-		examples := values / float64(n.s.Pixels)
-		unbiased := examples * values / max(values-1, 1)
-		for c, m := range n.of(u.table, planeMean) {
-			mean[c], variance[c] = examples*float64(m), unbiased*u.variance[c]
-			if values == 1 {
-				variance[c] = float64(assumed[c])
-			}
-		}
-	})
+	n.plan.Statistics(assumed, mean, variance)
 }
 
-// sum adds two vectors of each unit: in order within a micro-batch, then in the tree.
-func (n *Normalisation) sum(first, second []float32, add func(u *normUnit, first, second []float64)) {
-	n.total, n.stack = floats.Grown(n.total, 2*n.c), floats.Grown(n.stack, 2*n.c*stackDepth(n.cuts))
-	s, next := exampleSums{stack: n.stack, width: 2 * n.c}, 0
-	for m, end := range n.cuts[1:] {
-		clear(n.total)
-		for ; next < len(n.units) && n.units[next].high <= end*n.s.Pixels; next++ {
-			add(&n.units[next], n.total[:n.c], n.total[n.c:])
-		}
-		s.push(n.total, n.cuts[m] < end)
-	}
-	copy(first, s.at(0)[:n.c])
-	copy(second, s.at(0)[n.c:])
+// Channelwise is the plan of a function of each value with constants for each channel:
+//
+//	y = activation(FMA(x − mean[c], scale[c], shift[c]) + z)
+//
+// It computes activations, residual sums, and normalisation by known statistics. It serves
+// one caller at a time.
+type Channelwise struct{ plan *norm.Channelwise }
+
+// NewChannelwise returns the plan for c channels, with mean and shift 0 and the same scale for
+// all channels.
+func NewChannelwise(c int, scale float32) *Channelwise {
+	return &Channelwise{norm.NewChannelwise(c, scale)}
 }
 
-// divide cuts the examples into units.
-func (n *Normalisation) divide(cuts []int) {
-	n.cuts, n.units = append(n.cuts[:0], cuts...), n.units[:0]
-	for m, end := range cuts[1:] {
-		size := end - cuts[m]
-		if n.s.Groups > 0 {
-			size = 1
-		}
-		for low := cuts[m]; low < end; low += size {
-			i := len(n.units)
-			n.units = slices.Grow(n.units, 1)[:i+1]
-			n.units[i].place(n, low*n.s.Pixels, (low+size)*n.s.Pixels)
-		}
-	}
-	n.spans = n.spans[:0]
-	for i := range n.units {
-		n.spans = append(n.spans, &n.units[i].span)
-	}
+// Set copies the constants of the channels into the plan.
+func (w *Channelwise) Set(mean, scale, shift []float32) { w.plan.Set(mean, scale, shift) }
+
+// Forward computes y. z is empty if there is no sum. All maps may be windows, and y may be x.
+func (w *Channelwise) Forward(p *Pool, pixels int, c FusedActivation, x, z, y Maps) {
+	w.plan.Forward(p.inner(), pixels, c.inner(), x.inner(), z.inner(), y.inner())
 }
 
-// run gives each thread whole units, as long as there is one for each. All threads share each
-// of the remaining units.
-func (n *Normalisation) run(p *Pool, op string) {
-	pixels := n.units[len(n.units)-1].high
-	n.summing.check(op, pixels)
-	n.final.check(op, pixels)
-	n.pool = p
-	whole := len(n.units)
-	if pixels/whole > n.piece {
-		whole -= whole % p.threads
-	}
-	p.run(whole, (*unitsJob)(n))
-	for i := whole; i < len(n.units); i++ {
-		n.shared = &n.units[i]
-		n.shared.compute(func(pieces int) { p.run(pieces, (*sharedUnitJob)(n)) })
-	}
-	n.pool, n.scale, n.shift, n.summing, n.final = nil, nil, nil, stripPass{}, columnPass{}
+// Backward replaces gy by the gradient of z, and writes the gradient of x to gx unless gx is
+// empty. With add it adds the latter to gx. gx may be gy.
+func (w *Channelwise) Backward(p *Pool, pixels int, c FusedActivation, x, z, gy, gx Maps, add bool) {
+	w.plan.Backward(p.inner(), pixels, c.inner(), x.inner(), z.inner(), gy.inner(), gx.inner(), add)
 }
 
-// A unitsJob computes one unit per task.
-type unitsJob Normalisation
+// A Gate is the plan of a product of maps with a factor for each example n and channel c:
+//
+//	y = activation(x·factors[n][c] + z)
+//
+// It serves squeeze-and-excitation and stochastic depth. The length of an argument [N][C] gives the
+// number of examples. All maps may be windows. It serves one caller at a time.
+//
+// A sum over the pixels of an example is cut into pieces that follow from its geometry. Within a
+// piece, each of the pixels that lie side by side in a row of vectors has its own chain. These
+// chains are added in order, and then the pieces.
+type Gate struct{ plan *norm.Gate }
 
-func (j *unitsJob) do(thread, task int) {
-	u := &j.units[task]
-	u.compute(func(pieces int) {
-		for i := range pieces {
-			u.computePiece(thread, i)
-		}
-	})
+// NewGate returns the plan for examples with c channels and some pixels.
+func NewGate(c, pixels int) *Gate {
+	return &Gate{norm.NewGate(c, pixels)}
 }
 
-// A sharedUnitJob computes one piece of a unit per task.
-type sharedUnitJob Normalisation
+// Bytes returns how many bytes of memory the plan holds for n examples.
+func (g *Gate) Bytes(n int) int { return g.plan.Bytes(n) }
 
-func (j *sharedUnitJob) do(thread, task int) { j.shared.computePiece(thread, task) }
+// Means computes means[n][c] = Σ x / pixels.
+func (g *Gate) Means(p *Pool, x Maps, means []float32) { g.plan.Means(p.inner(), x.inner(), means) }
+
+// Forward computes y. z is empty if there is no sum. y may be x.
+func (g *Gate) Forward(p *Pool, factors []float32, a FusedActivation, x, z, y Maps) {
+	g.plan.Forward(p.inner(), factors, a.inner(), x.inner(), z.inner(), y.inner())
+}
+
+// BackwardFactors replaces gy by the gradient of z. Unless gfactors is nil, it then computes
+// gfactors[n][c] = Σ gy·x.
+func (g *Gate) BackwardFactors(p *Pool, factors []float32, a FusedActivation, x, z, gy Maps, gfactors []float32) {
+	g.plan.BackwardFactors(p.inner(), factors, a.inner(), x.inner(), z.inner(), gy.inner(), gfactors)
+}
+
+// BackwardData computes gx = FMA(gy, factors[n][c], lifts[n][c]) from the gradient of z. With add it
+// adds that to gx. lifts is nil for zeros. gx may be gy.
+func (g *Gate) BackwardData(p *Pool, factors, lifts []float32, gy Maps, gx Sink, add bool) {
+	g.plan.BackwardData(p.inner(), factors, lifts, gy.inner(), gx.inner(), add)
+}
+
+// A LayerNormalisation is the plan of a normalisation of each pixel over its c channels:
+//
+//	h = (x − mean) / √(variance + epsilon)
+//	y = FMA(h, scale[c], shift[c])
+//
+// Its sums run along a pixel. To have the same bits with vectors of any width, each is 16 sums:
+// channel c belongs to sum c mod 16. These are uncut chains, and a fixed tree adds them.
+// The variance is measured around the mean, in a second pass over the pixel.
+// A plan serves one caller at a time.
+type LayerNormalisation struct{ plan *norm.LayerNormalisation }
+
+// NewLayerNormalisation plans the normalisation of pixels with c channels.
+func NewLayerNormalisation(c int, epsilon float32) *LayerNormalisation {
+	return &LayerNormalisation{norm.NewLayerNormalisation(c, epsilon)}
+}
+
+// Bytes returns about how much memory the plan holds for micro-batches with the boundaries cuts.
+// Each example has that many pixels.
+func (n *LayerNormalisation) Bytes(pixels int, cuts []int) int { return n.plan.Bytes(pixels, cuts) }
+
+// Forward computes y for that many pixels. Both maps may be windows.
+func (n *LayerNormalisation) Forward(p *Pool, pixels int, scale, shift []float32, x, y Maps) {
+	n.plan.Forward(p.inner(), pixels, scale, shift, x.inner(), y.inner())
+}
+
+// Backward computes, with a = gy·scale[c] and means over the channels of a pixel,
+//
+//	gx        = (a − mean(a) − h·mean(a·h)) / √(variance + epsilon)
+//	gscale[c] = Σ gy·h
+//	gshift[c] = Σ gy
+//
+// Each example has the given number of pixels. The last two sums are in float32 within a piece of
+// a micro-batch's pixels. The pieces are added in float64 in their order, and the micro-batches
+// as tree.Sum does. All maps may be windows, and gx may be gy.
+func (n *LayerNormalisation) Backward(p *Pool, pixels int, cuts []int, scale []float32, x, gy, gx Maps, gscale, gshift []float32) {
+	n.plan.Backward(p.inner(), pixels, cuts, scale, x.inner(), gy.inner(), gx.inner(), gscale, gshift)
+}
+
+// LRN is local response normalisation across channels (Krizhevsky, Sutskever and Hinton,
+// "ImageNet classification with deep convolutional neural networks", 2012). As in PyTorch,
+// alpha is divided by Size.
+type LRN struct {
+	Size           int // channels in each sum
+	Alpha, Beta, K float32
+}
+
+// Check returns an error if a number is out of its range.
+func (l LRN) Check() error {
+	switch {
+	case l.Size < 1:
+		return fmt.Errorf("normalisation over %d channels: must be at least 1", l.Size)
+	case !(l.Alpha >= 0 && l.Beta >= 0 && l.K > 0):
+		return fmt.Errorf("normalisation with alpha %g, beta %g, k %g: want at least 0, at least 0, above 0", l.Alpha, l.Beta, l.K)
+	case l.Alpha > math.MaxFloat32 || l.Beta > 16 || l.K > math.MaxFloat32:
+		return fmt.Errorf("normalisation with alpha %g, beta %g, k %g: want finite ones, beta at most 16", l.Alpha, l.Beta, l.K)
+	}
+	return nil
+}
+
+// LRNForward computes, for each channel c of each pixel,
+//
+//	d[c] = K + Alpha/Size · Σ x[j]² over j = c−Size/2 … c+(Size−1)/2
+//	y[c] = x[c] / d[c]^Beta
+//
+// The sum is an FMA chain in the order of j, including zeros for channels that do not exist. d
+// is one more FMA. For a Beta of 0.75 the power is √d·√√d. For others it is exp(Beta·log(d))
+// in float64, with the functions of fmath.
+func LRNForward(p *Pool, l LRN, pixels, c int, x, y Maps) {
+	const op = "LRNForward"
+	must(l.Check())
+	x.check(op, "x", pixels, c)
+	y.check(op, "y", pixels, c)
+	norm.RunLRN(p.inner(), norm.LRN(l), pixels, c, x.inner(), tensor.Maps{}, y.inner())
+}
+
+// LRNBackward computes, from the input x and the gradient gy, with d and its power as in
+// LRNForward,
+//
+//	r[j]  = gy[j]·(x[j]/d[j]^Beta) / d[j]
+//	gx[c] = gy[c]/d[c]^Beta − 2·Alpha·Beta/Size · x[c] · Σ r[j] over j = c−(Size−1)/2 … c+Size/2
+//
+// The sum starts at +0 and takes j in order, including zeros for channels that do not exist.
+// The difference is one FMA of the rounded product of 2·Alpha·Beta/Size and x[c]. gx may be
+// gy.
+func LRNBackward(p *Pool, l LRN, pixels, c int, x, gy, gx Maps) {
+	const op = "LRNBackward"
+	must(l.Check())
+	x.check(op, "x", pixels, c)
+	gy.check(op, "gy", pixels, c)
+	gx.check(op, "gx", pixels, c)
+	norm.RunLRN(p.inner(), norm.LRN(l), pixels, c, x.inner(), gy.inner(), gx.inner())
+}

@@ -4,21 +4,24 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"convoy/kernels/internal/norm"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // normResults computes everything that a Normalisation gives, in maps with gap unused channels.
 func normResults(p *Pool, s Norm, c FusedActivation, cuts []int, sum bool, gap int) []float32 {
-	random, pixels := noise(7), cuts[len(cuts)-1]*s.Pixels
+	random, pixels := kerneltest.Noise(7), cuts[len(cuts)-1]*s.Pixels
 	maps := func() Maps {
-		m := Maps{stale(pixels * (s.C + gap)), s.C + gap}
-		CopyMaps(p, pixels, s.C, Maps{random.floats(pixels * s.C), s.C}, m)
+		m := Maps{kerneltest.Stale(pixels * (s.C + gap)), s.C + gap}
+		CopyMaps(p, pixels, s.C, Maps{random.Floats(pixels * s.C), s.C}, m)
 		return m
 	}
 	x, y, gy, gx, z := maps(), maps(), maps(), maps(), Maps{}
 	if sum {
 		z = maps()
 	}
-	scale, shift, all := random.floats(s.C), random.floats(s.C), stale(2*s.C)
+	scale, shift, all := random.Floats(s.C), random.Floats(s.C), kerneltest.Stale(2*s.C)
 	for i := range scale {
 		scale[i] *= 8 // reaches both corners of ReLU6 and the tails of GELU
 	}
@@ -28,7 +31,7 @@ func normResults(p *Pool, s Norm, c FusedActivation, cuts []int, sum bool, gap i
 	n.Gradients(all[:s.C], all[s.C:])
 	for _, m := range []Maps{y, gy, gx} {
 		for q := range pixels {
-			all = append(all, m.from(q).V[:s.C]...)
+			all = append(all, m.inner().From(q).V[:s.C]...)
 		}
 	}
 	return all
@@ -39,13 +42,13 @@ func TestNormalisationHasOneResult(t *testing.T) {
 	check := func(s Norm, c FusedActivation, sum bool) {
 		cuts := []int{0, 2, 2, 3, 5}
 		want := normResults(newPool(t, 1), s, c, cuts, sum, 0)
-		eachImpl(t, func(t *testing.T) {
+		kerneltest.EachImpl(t, func(t *testing.T) {
 			for gap := range 2 {
-				sameBits(t, name([]any{s, c, sum, gap}), normResults(newPool(t, 2+gap), s, c, cuts, sum, gap), want)
+				kerneltest.SameBits(t, name([]any{s, c, sum, gap}), normResults(newPool(t, 2+gap), s, c, cuts, sum, gap), want)
 			}
 		})
 	}
-	for kind := range FusedKind(fusedKinds) {
+	for kind := range FusedKind(norm.Kinds) {
 		check(Norm{C: 24, Pixels: 7, Epsilon: 1e-5}, FusedActivation{kind, 0.1}, false)
 		check(Norm{C: 33, Pixels: 9, Groups: 3, Epsilon: 1e-5}, FusedActivation{kind, 0.1}, true)
 		for _, sum := range []bool{false, true} { // groups of rows, and rows that are left
@@ -62,7 +65,7 @@ func TestVarianceFarFromZero(t *testing.T) {
 	for i := range x {
 		x[i] = 10000 + float32(i%4)
 	}
-	n, mean, variance := NewNormalisation(Norm{C: 1, Pixels: pixels, Epsilon: 1e-5}), stale(1), stale(1)
+	n, mean, variance := NewNormalisation(Norm{C: 1, Pixels: pixels, Epsilon: 1e-5}), kerneltest.Stale(1), kerneltest.Stale(1)
 	n.Forward(newPool(t, 2), []int{0, 1}, nil, []float32{0}, FusedActivation{}, Maps{x, 1}, Maps{}, Maps{slices.Clone(x), 1})
 	n.Statistics(nil, mean, variance)
 	if mean[0] != 10001.5 || math.Abs(float64(variance[0])-1.25*pixels/(pixels-1)) > 1e-6 {
@@ -71,15 +74,15 @@ func TestVarianceFarFromZero(t *testing.T) {
 }
 
 func TestOneValueKeepsTheAssumedVariance(t *testing.T) {
-	n, y, got := NewNormalisation(Norm{C: 1, Pixels: 1, Epsilon: 1e-5}), stale(3), stale(2)
+	n, y, got := NewNormalisation(Norm{C: 1, Pixels: 1, Epsilon: 1e-5}), kerneltest.Stale(3), kerneltest.Stale(2)
 	n.Forward(newPool(t, 1), []int{0, 1, 3}, nil, []float32{0.5}, FusedActivation{}, Maps{[]float32{9, 1, 3}, 1}, Maps{}, Maps{y, 1})
 	n.Statistics([]float32{7}, got[:1], got[1:])
-	sameBits(t, "sums of means and variances, first output", append(got, y[0]), []float32{9 + 2*2, 7 + 2*2, 0.5})
+	kerneltest.SameBits(t, "sums of means and variances, first output", append(got, y[0]), []float32{9 + 2*2, 7 + 2*2, 0.5})
 }
 
 func TestNormalDistribution(t *testing.T) {
 	for u := float32(-12); u < 12; u += 1.0 / 64 {
-		if got, _ := gaussian(u); math.Abs(float64(got)-math.Erfc(-float64(u)/math.Sqrt2)/2) > 3e-7 {
+		if got, _ := norm.Gaussian(u); math.Abs(float64(got)-math.Erfc(-float64(u)/math.Sqrt2)/2) > 3e-7 {
 			t.Fatalf("Φ(%v) = %v, want %v", u, got, math.Erfc(-float64(u)/math.Sqrt2)/2)
 		}
 	}
@@ -90,10 +93,10 @@ func BenchmarkNormalisation(b *testing.B) {
 		for _, c := range []FusedActivation{{Kind: FusedReLU}, {Kind: FusedGELU}} {
 			b.Run(name([]int{s.C, s.Pixels, int(c.Kind)}), func(b *testing.B) {
 				s.Epsilon = 1e-5
-				random, cuts := noise(1), []int{0, 8, 16}
-				p, n, shift := newPool(b, 1), NewNormalisation(s), random.floats(s.C)
+				random, cuts := kerneltest.Noise(1), []int{0, 8, 16}
+				p, n, shift := newPool(b, 1), NewNormalisation(s), random.Floats(s.C)
 				x, y := Maps{Floats(16 * s.Pixels * s.C), s.C}, Maps{Floats(16 * s.Pixels * s.C), s.C}
-				copy(x.V, random.floats(len(x.V)))
+				copy(x.V, random.Floats(len(x.V)))
 				for b.Loop() {
 					n.Forward(p, cuts, nil, shift, c, x, Maps{}, y)
 					n.Backward(p, c, x, Maps{}, y, y, false)

@@ -5,6 +5,7 @@ import (
 
 	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // Plans allocate in their first step alone.
@@ -27,9 +28,9 @@ func TestPlansAllocateNothing(t *testing.T) {
 	for _, s := range []Linear{{40, 30}, {1024, 70}} {
 		const n = 9
 		l := NewFullyConnected(s)
-		z := noise(1)
-		x, y, w, b := z.floats(n*s.I), z.floats(n*s.O), z.floats(s.Weights()), z.floats(s.O)
-		gx, gw, gb := stale(n*s.I), stale(len(w)), stale(s.O)
+		z := kerneltest.Noise(1)
+		x, y, w, b := z.Floats(n*s.I), z.Floats(n*s.O), z.Floats(s.Weights()), z.Floats(s.O)
+		gx, gw, gb := kerneltest.Stale(n*s.I), kerneltest.Stale(len(w)), kerneltest.Stale(s.O)
 		cuts, absent := []int{0, 2, 4, 6, n}, []int{0, 2, 2, 6, n}
 		checkAllocations(t, name(s), func() {
 			l.Pack(p, w)
@@ -54,33 +55,33 @@ func TestPlansRefuseWhatDoesNotFit(t *testing.T) {
 	s := squareConv(2, 5, 3, 3, 1, 1)
 	m := func(n, c int) Maps { return Maps{f(n), c} }
 	c := NewConvolution(s, true)
-	mustPanic(t, "bad shape", func() { NewConvolution(Conv{}, true) })
-	mustPanic(t, "short w", func() { c.Pack(p, f(s.Weights()-1), true) })
+	kerneltest.MustPanic(t, "bad shape", func() { NewConvolution(Conv{}, true) })
+	kerneltest.MustPanic(t, "short w", func() { c.Pack(p, f(s.Weights()-1), true) })
 	c.Pack(p, f(s.Weights()), true)
-	mustPanic(t, "short x", func() { c.Forward(p, 1, m(s.In()-1, 2), nil, false, m(s.Out(), 3)) })
-	mustPanic(t, "window of x", func() { c.Forward(p, 1, m(2*s.In(), 4), nil, false, m(s.Out(), 3)) })
-	mustPanic(t, "short b", func() { c.Forward(p, 1, m(s.In(), 2), f(2), false, m(s.Out(), 3)) })
-	mustPanic(t, "short y", func() { c.Forward(p, 1, m(s.In(), 2), nil, false, m(s.Out()-1, 3)) })
-	mustPanic(t, "narrow gy", func() { c.BackwardData(p, 1, m(s.Out(), 2), m(s.In(), 2), false) })
-	mustPanic(t, "short gx", func() { c.BackwardData(p, 1, m(s.Out(), 3), m(1, 2), false) })
-	mustPanic(t, "short gw", func() { c.BackwardWeights(p, m(s.In(), 2), m(s.Out(), 3), []int{0, 1}, f(1), nil) })
-	mustPanic(t, "short gb", func() { c.BackwardWeights(p, m(s.In(), 2), m(s.Out(), 3), []int{0, 1}, f(s.Weights()), f(1)) })
+	kerneltest.MustPanic(t, "short x", func() { c.Forward(p, 1, m(s.In()-1, 2), nil, false, m(s.Out(), 3)) })
+	kerneltest.MustPanic(t, "window of x", func() { c.Forward(p, 1, m(2*s.In(), 4), nil, false, m(s.Out(), 3)) })
+	kerneltest.MustPanic(t, "short b", func() { c.Forward(p, 1, m(s.In(), 2), f(2), false, m(s.Out(), 3)) })
+	kerneltest.MustPanic(t, "short y", func() { c.Forward(p, 1, m(s.In(), 2), nil, false, m(s.Out()-1, 3)) })
+	kerneltest.MustPanic(t, "narrow gy", func() { c.BackwardData(p, 1, m(s.Out(), 2), m(s.In(), 2), false) })
+	kerneltest.MustPanic(t, "short gx", func() { c.BackwardData(p, 1, m(s.Out(), 3), m(1, 2), false) })
+	kerneltest.MustPanic(t, "short gw", func() { c.BackwardWeights(p, m(s.In(), 2), m(s.Out(), 3), []int{0, 1}, f(1), nil) })
+	kerneltest.MustPanic(t, "short gb", func() { c.BackwardWeights(p, m(s.In(), 2), m(s.Out(), 3), []int{0, 1}, f(s.Weights()), f(1)) })
 	for name, cuts := range map[string][]int{
 		"no cuts": nil, "one cut": {0}, "three micro-batches": {0, 1, 2, 2}, "backwards": {0, 3, 2}, "late": {1, 2}, "no example": {0, 0},
 	} {
-		mustPanic(t, name, func() { c.BackwardWeights(p, m(2*s.In(), 2), m(2*s.Out(), 3), cuts, f(s.Weights()), nil) })
+		kerneltest.MustPanic(t, name, func() { c.BackwardWeights(p, m(2*s.In(), 2), m(2*s.Out(), 3), cuts, f(s.Weights()), nil) })
 	}
 
 	l := NewFullyConnected(Linear{4, 3})
-	mustPanic(t, "bad layer", func() { NewFullyConnected(Linear{}) })
-	mustPanic(t, "short input", func() { l.Forward(p, 1, f(3), f(12), nil, false, f(3)) })
-	mustPanic(t, "short weights", func() { l.Pack(p, f(11)) })
-	mustPanic(t, "short weights", func() { l.Forward(p, 1, f(4), f(11), nil, false, f(3)) })
-	mustPanic(t, "short bias", func() { l.Forward(p, 1, f(4), f(12), f(2), false, f(3)) })
-	mustPanic(t, "long output", func() { l.Forward(p, 1, f(4), f(12), nil, false, f(4)) })
-	mustPanic(t, "short gradient", func() { l.BackwardData(p, 1, f(2), f(12), f(4)) })
-	mustPanic(t, "short input gradient", func() { l.BackwardData(p, 1, f(3), f(12), f(3)) })
-	mustPanic(t, "short weight gradient", func() { l.BackwardWeights(p, f(4), f(3), []int{0, 1}, f(11), nil) })
+	kerneltest.MustPanic(t, "bad layer", func() { NewFullyConnected(Linear{}) })
+	kerneltest.MustPanic(t, "short input", func() { l.Forward(p, 1, f(3), f(12), nil, false, f(3)) })
+	kerneltest.MustPanic(t, "short weights", func() { l.Pack(p, f(11)) })
+	kerneltest.MustPanic(t, "short weights", func() { l.Forward(p, 1, f(4), f(11), nil, false, f(3)) })
+	kerneltest.MustPanic(t, "short bias", func() { l.Forward(p, 1, f(4), f(12), f(2), false, f(3)) })
+	kerneltest.MustPanic(t, "long output", func() { l.Forward(p, 1, f(4), f(12), nil, false, f(4)) })
+	kerneltest.MustPanic(t, "short gradient", func() { l.BackwardData(p, 1, f(2), f(12), f(4)) })
+	kerneltest.MustPanic(t, "short input gradient", func() { l.BackwardData(p, 1, f(3), f(12), f(3)) })
+	kerneltest.MustPanic(t, "short weight gradient", func() { l.BackwardWeights(p, f(4), f(3), []int{0, 1}, f(11), nil) })
 }
 
 func TestShapes(t *testing.T) {
@@ -113,33 +114,14 @@ func TestShapes(t *testing.T) {
 	}
 }
 
-func TestPartition(t *testing.T) {
-	for n := 1; n < 40; n++ {
-		for limit := 1; limit < 12; limit++ {
-			p := newPartition(n, limit)
-			at := 0
-			for i := range p.parts {
-				from, size := p.part(i)
-				if from != at || size < 1 || size > limit || size > p.longest() || p.at(from) != i {
-					t.Fatalf("part %d of %+v is %d long from %d", i, p, size, from)
-				}
-				at += size
-			}
-			if at != n {
-				t.Fatalf("%+v ends at %d", p, at)
-			}
-		}
-	}
-}
-
 // checkPlanAllocations checks the three directions of plan.
 func checkPlanAllocations(t *testing.T, p *Pool, s Conv, c *Convolution) {
 	t.Helper()
 	const n = 8
-	z := noise(1)
-	x, y := Maps{z.floats(n * s.In()), s.C}, Maps{z.floats(n * s.Out()), s.O}
-	w, b, cuts := z.floats(s.Weights()), z.floats(s.O), []int{0, 2, 4, 6, 8}
-	gx, gw, gb := Maps{stale(n * s.In()), s.C}, stale(len(w)), stale(s.O)
+	z := kerneltest.Noise(1)
+	x, y := Maps{z.Floats(n * s.In()), s.C}, Maps{z.Floats(n * s.Out()), s.O}
+	w, b, cuts := z.Floats(s.Weights()), z.Floats(s.O), []int{0, 2, 4, 6, 8}
+	gx, gw, gb := Maps{kerneltest.Stale(n * s.In()), s.C}, kerneltest.Stale(len(w)), kerneltest.Stale(s.O)
 	checkAllocations(t, name(s), func() {
 		c.Pack(p, w, true)
 		c.Forward(p, n, x, b, true, y)

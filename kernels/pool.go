@@ -1,36 +1,6 @@
 package kernels
 
-import (
-	"fmt"
-	"runtime"
-	"sync"
-	"sync/atomic"
-	"time"
-)
-
-// patience bounds how long a goroutine polls for work, or for others to finish theirs,
-// before it parks. It takes tens of microseconds to wake a parked goroutine, and Linux
-// often puts its thread on the core that woke it, where the two then take turns for a
-// whole step. So patience is longer than a leader needs to finish a gradient between two
-// steps. Other goroutines run between two looks at the clock.
-const (
-	patience = 1500 * time.Microsecond
-	looks    = 200 // polls between two readings of the clock
-)
-
-// await reports whether done becomes true before patience ends.
-func await(done func() bool) bool {
-	for begin := time.Now(); ; runtime.Gosched() {
-		for range looks {
-			if done() {
-				return true
-			}
-		}
-		if time.Since(begin) > patience {
-			return false
-		}
-	}
-}
+import "convoy/kernels/internal/threads"
 
 // A Pool runs the tasks of one operation at a time on a fixed set of goroutines: the caller
 // and threads−1 others, which live until Close. It also owns the scratch memory and tables of
@@ -38,238 +8,33 @@ func await(done func() bool) bool {
 //
 // A Pool serves one caller at a time. An operation does not wait for goroutines that have not
 // begun to work on it. On a busy machine the caller may do all the work itself.
-type Pool struct {
-	threads int
-	job     job          // the current run's work; written only while the gate is closed
-	tasks   int64        // how many tasks it has
-	next    atomic.Int64 // the next task to take
-	busy    atomic.Bool
+type Pool threads.Pool
 
-	// gate is generation<<gateShift | open | number of helpers inside. A helper enters a run
-	// by counting itself in while the gate is open. When no tasks are left, the caller closes
-	// the gate and waits only for the helpers inside.
-	gate    atomic.Uint64
-	helpers []helper
-	waiting atomic.Bool   // the caller parks on left
-	left    chan struct{} // the last helper to leave sends on it
-	failed  atomic.Pointer[failure]
-	closed  atomic.Bool
-	exited  sync.WaitGroup
+func (p *Pool) inner() *threads.Pool { return (*threads.Pool)(p) }
 
-	scratch [][]float32 // one buffer for each thread
-	shared  []float32   // scratch that outlives a task, but not an operation
-	locals  []local
-	ops     operations
-}
-
-const (
-	gateOpen   = 1 << 15
-	gateInside = gateOpen - 1
-	gateShift  = 16
-)
-
-// A job is the work of one run. The goroutines of the pool call do once for each task. thread
-// is below Threads, and no two calls with the same thread run at a time.
-type job interface{ do(thread, task int) }
-
-type funcJob func(task int)
-
-func (f funcJob) do(_, task int) { f(task) }
-
-// A helper is the state of one of the pool's own goroutines.
-type helper struct {
-	parked atomic.Bool
-	wake   chan struct{}
-	start  func() // in a pool on demand, runs the goroutine again
-}
-
-type failure struct{ value any }
-
-// NewPool returns a pool of threads goroutines, at least one. The caller of Run is one of
+// NewPool returns a pool of n goroutines, at least one. The caller of Run is one of
 // them. Close ends the others.
-func NewPool(threads int) *Pool {
-	p := unstartedPool(threads)
-	p.exited.Add(len(p.helpers))
-	for i := range p.helpers {
-		p.helpers[i].wake = make(chan struct{}, 1)
-		go p.help(i)
-	}
-	return p
-}
+func NewPool(n int) *Pool { return (*Pool)(threads.NewPool(n)) }
 
 // NewPoolOnDemand returns a pool that needs no Close: an operation starts its goroutines, and
 // they end two milliseconds after the last one.
-func NewPoolOnDemand(threads int) *Pool {
-	p := unstartedPool(threads)
-	for i := range p.helpers {
-		p.helpers[i].start = func() { p.help(i) }
-		p.helpers[i].parked.Store(true)
-	}
-	return p
-}
-
-func unstartedPool(threads int) *Pool {
-	if threads < 1 || threads > gateInside {
-		panic(fmt.Sprintf("kernels: a pool of %d threads", threads))
-	}
-	return &Pool{
-		threads: threads,
-		helpers: make([]helper, threads-1),
-		left:    make(chan struct{}, 1),
-		scratch: make([][]float32, threads),
-		locals:  make([]local, threads),
-	}
-}
+func NewPoolOnDemand(n int) *Pool { return (*Pool)(threads.NewPoolOnDemand(n)) }
 
 // Threads returns the number of goroutines that share the work, including the caller's.
-func (p *Pool) Threads() int { return p.threads }
+func (p *Pool) Threads() int { return p.inner().Threads() }
 
 // Close ends the pool's goroutines and waits for them. No operation may run during or after
 // Close.
-func (p *Pool) Close() {
-	p.closed.Store(true)
-	p.wakeAll()
-	p.exited.Wait()
-}
+func (p *Pool) Close() { p.inner().Close() }
 
 // Reset discards the scratch memory and tables, which an operation that panicked may have left
 // half made. No operation may run during Reset.
-func (p *Pool) Reset() {
-	clear(p.scratch)
-	clear(p.locals)
-	p.shared, p.ops = nil, operations{}
-}
+func (p *Pool) Reset() { p.inner().Reset() }
 
 // Run calls f(0) … f(tasks−1), in any order and several at a time, and returns after the last.
 // If a task panics, Run skips the tasks that have not begun and panics with the same value.
-func (p *Pool) Run(tasks int, f func(task int)) {
-	p.run(tasks, funcJob(f))
-}
+func (p *Pool) Run(tasks int, f func(task int)) { p.inner().Run(tasks, funcJob(f)) }
 
-// run is Run for a job that the pool or its caller keeps, so that no closure is
-// allocated.
-func (p *Pool) run(tasks int, j job) {
-	if !p.busy.CompareAndSwap(false, true) {
-		panic("kernels: a pool serves one caller at a time: use one pool for each")
-	}
-	defer p.busy.Store(false)
-	if p.threads == 1 || tasks <= 1 {
-		for i := range tasks {
-			j.do(0, i)
-		}
-		return
-	}
-	p.job, p.tasks = j, int64(tasks)
-	p.next.Store(0)
-	p.gate.Store((p.gate.Load()>>gateShift+1)<<gateShift | gateOpen)
-	p.wakeAll()
-	p.work(0)
-	p.shut()
-	p.job = nil
-	if f := p.failed.Swap(nil); f != nil {
-		panic(f.value)
-	}
-}
+type funcJob func(task int)
 
-// work runs tasks until none are left.
-func (p *Pool) work(thread int) {
-	defer func() {
-		if v := recover(); v != nil {
-			p.failed.CompareAndSwap(nil, &failure{v})
-			p.next.Store(p.tasks)
-		}
-	}()
-	for {
-		t := p.next.Add(1) - 1
-		if t >= p.tasks {
-			return
-		}
-		p.job.do(thread, int(t))
-	}
-}
-
-// shut closes the gate and waits for the helpers inside.
-func (p *Pool) shut() {
-	for {
-		g := p.gate.Load()
-		if p.gate.CompareAndSwap(g, g&^gateOpen) {
-			break
-		}
-	}
-	empty := func() bool { return p.gate.Load()&gateInside == 0 }
-	if await(empty) {
-		return
-	}
-	p.waiting.Store(true)
-	// The last helper to leave sends on left if it sees waiting. It may also have left before
-	// waiting was set. Whichever side resets waiting decides which of the two holds.
-	if !empty() || !p.waiting.CompareAndSwap(true, false) {
-		<-p.left
-	}
-}
-
-func (p *Pool) wakeAll() {
-	for i := range p.helpers {
-		h := &p.helpers[i]
-		switch {
-		case !h.parked.CompareAndSwap(true, false):
-		case h.start == nil:
-			h.wake <- struct{}{}
-		default:
-			p.exited.Add(1)
-			go h.start()
-		}
-	}
-}
-
-// help runs helper i until the pool closes.
-func (p *Pool) help(i int) {
-	defer p.exited.Done()
-	var seen uint64 // generation of the last run it was in
-	for {
-		if !p.enter(&seen) {
-			if p.closed.Load() || !p.park(&p.helpers[i], seen) {
-				return
-			}
-			continue
-		}
-		p.work(i + 1)
-		p.leave()
-	}
-}
-
-// enter waits for a new run with an open gate and counts the helper in. It returns false if
-// none came for a while, or if the pool closes.
-func (p *Pool) enter(seen *uint64) (entered bool) {
-	await(func() bool {
-		g := p.gate.Load()
-		if p.news(g, *seen) && p.gate.CompareAndSwap(g, g+1) {
-			*seen, entered = g>>gateShift, true
-		}
-		return entered || p.closed.Load()
-	})
-	return entered
-}
-
-func (p *Pool) news(gate, seen uint64) bool {
-	return gate&gateOpen != 0 && gate>>gateShift != seen
-}
-
-func (p *Pool) leave() {
-	if p.gate.Add(^uint64(0))&(gateOpen|gateInside) == 0 && p.waiting.CompareAndSwap(true, false) {
-		p.left <- struct{}{}
-	}
-}
-
-// park sleeps until wakeAll, unless there is something to do already. It returns false if the
-// goroutine must end instead.
-func (p *Pool) park(h *helper, seen uint64) bool {
-	h.parked.Store(true)
-	if (p.news(p.gate.Load(), seen) || p.closed.Load()) && h.parked.CompareAndSwap(true, false) {
-		return true
-	}
-	if h.start == nil {
-		<-h.wake
-	}
-	return h.start == nil
-}
+func (f funcJob) Do(_ *threads.Thread, task int) { f(task) }

@@ -8,6 +8,7 @@ import (
 
 	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 func TestPoolRunsEachTaskOnce(t *testing.T) {
@@ -79,8 +80,8 @@ func TestPoolPanic(t *testing.T) {
 
 func TestPoolServesOneCaller(t *testing.T) {
 	p := newPool(t, 1)
-	mustPanic(t, "nested run", func() { p.Run(1, func(int) { p.Run(1, func(int) {}) }) })
-	mustPanic(t, "no thread", func() { NewPool(0) })
+	kerneltest.MustPanic(t, "nested run", func() { p.Run(1, func(int) { p.Run(1, func(int) {}) }) })
+	kerneltest.MustPanic(t, "no thread", func() { NewPool(0) })
 }
 
 func TestRunAllocatesNothing(t *testing.T) {

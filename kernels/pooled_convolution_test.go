@@ -1,6 +1,11 @@
 package kernels
 
-import "testing"
+import (
+	"testing"
+
+	"convoy/kernels/internal/direct"
+	"convoy/kernels/internal/test/kerneltest"
+)
 
 func TestPooledConvolution(t *testing.T) {
 	for i, c := range []struct {
@@ -13,18 +18,19 @@ func TestPooledConvolution(t *testing.T) {
 		{squareConv(1, 9, 3, 2, 1, 1), 5, 1, 2},
 	} {
 		const n = 2
-		z, s := noise(i), c.conv
-		pooling := Pool2D{C: s.O, H: s.OutH(), W: s.OutW(), KH: c.kernel, KW: c.kernel, StrideH: c.stride, StrideW: c.stride, PadH: c.pad, PadW: c.pad}
-		x, w, b := maps(z.floats, n*s.H*s.W, s.C, 0), z.floats(s.Weights()), z.floats(s.O)
-		between, before := maps(stale, n*pooling.H*pooling.W, s.O, 0), maps(z.floats, n*pooling.OutH()*pooling.OutW(), s.O, i%2*3)
-		eachImpl(t, func(t *testing.T) {
+		z, s := kerneltest.Noise(i), c.conv
+		pooled := Pool2D{C: s.O, H: s.OutH(), W: s.OutW(), KH: c.kernel, KW: c.kernel, StrideH: c.stride, StrideW: c.stride, PadH: c.pad, PadW: c.pad}
+		x, w, b := maps(z.Floats, n*s.H*s.W, s.C, 0), z.Floats(s.Weights()), z.Floats(s.O)
+		between, before := maps(kerneltest.Stale, n*pooled.H*pooled.W, s.O, 0), maps(z.Floats, n*pooled.OutH()*pooled.OutW(), s.O, i%2*3)
+		kerneltest.EachImpl(t, func(t *testing.T) {
 			p, conv, want, got := newPool(t, 1+i%3), NewConvolution(s, true), before.clone(), before.clone()
 			conv.Pack(p, w, false)
 			conv.Forward(p, n, x, b, i%2 == 0, between)
-			MaxPoolForward(p, pooling, n, between, want, nil)
-			strips := &PooledConvolution{conv: conv, s: pooling, rows: 1 + (i+1)%3}
+			MaxPoolForward(p, pooled, n, between, want, nil)
+			strips := &PooledConvolution{conv, pooled, direct.NewPooledConvolution(conv.algorithm.(*direct.Plan), pooled.inner())}
+			strips.plan.Rows = 1 + (i+1)%3
 			strips.Forward(p, n, x, b, i%2 == 0, got)
-			sameBits(t, name(c), got.V, want.V)
+			kerneltest.SameBits(t, name(c), got.V, want.V)
 		})
 	}
 }

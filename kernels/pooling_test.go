@@ -4,6 +4,9 @@ import (
 	"encoding/binary"
 	"math"
 	"testing"
+
+	"convoy/kernels/internal/pooling"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 var poolings = []Pool2D{
@@ -27,7 +30,7 @@ var poolings = []Pool2D{
 }
 
 func TestPooling(t *testing.T) {
-	eachImpl(t, func(t *testing.T) {
+	kerneltest.EachImpl(t, func(t *testing.T) {
 		for i, s := range poolings {
 			checkPooling(t, s, 2, uint32(i))
 		}
@@ -43,23 +46,23 @@ func FuzzPooling(f *testing.F) {
 		if s.Check() != nil || s.In() > 1e4 || s.Out()*kh*kw > 1e5 {
 			t.Skip()
 		}
-		eachImpl(t, func(t *testing.T) { checkPooling(t, s, 2, seed) })
+		kerneltest.EachImpl(t, func(t *testing.T) { checkPooling(t, s, 2, seed) })
 	})
 }
 
 // TestPoolingPastTheCache: gradients of many maps are stored in another way.
 func TestPoolingPastTheCache(t *testing.T) {
-	before := streamed
-	defer func() { streamed = before }()
-	streamed = 1
-	eachImpl(t, func(t *testing.T) {
+	before := pooling.Streamed
+	defer func() { pooling.Streamed = before }()
+	pooling.Streamed = 1
+	kerneltest.EachImpl(t, func(t *testing.T) {
 		for i, s := range poolings {
 			if s.C%16 != 0 {
 				continue
 			}
-			z := noise(i)
-			gy, arg := z.floats(2*s.Out()), make([]uint8, 2*s.ArgBytes())
-			want := referencePooling(s, 2, z.sparse(2*s.In()), gy)
+			z := kerneltest.Noise(i)
+			gy, arg := z.Floats(2*s.Out()), make([]uint8, 2*s.ArgBytes())
+			want := referencePooling(s, 2, z.Sparse(2*s.In()), gy)
 			copy(arg, want.arg)
 			eachThreads(func(p *Pool) {
 				gx := Maps{Floats(2 * s.In()), s.C}
@@ -83,14 +86,14 @@ type pooled struct {
 // checkPooling compares with loops over the windows that look at each position.
 func checkPooling(t *testing.T, s Pool2D, n int, seed uint32) {
 	t.Helper()
-	z := noise(seed)
-	x, gy := z.sparse(n*s.In()), z.floats(n*s.Out())
+	z := kerneltest.Noise(seed)
+	x, gy := z.Sparse(n*s.In()), z.Floats(n*s.Out())
 	if seed%4 == 3 {
 		for i := 0; i < len(x); i += 11 {
 			x[i] = float32(math.NaN())
 		}
 	}
-	before := z.floats(n * s.In())
+	before := z.Floats(n * s.In())
 	want := referencePooling(s, n, x, gy)
 	ins, outs := n*s.H*s.W, n*s.OutH()*s.OutW()
 	eachThreads(func(p *Pool) {
@@ -131,7 +134,7 @@ func plusEach(a, b []float32) []float32 {
 	return sum
 }
 
-// sameNumbers is sameBits for results among which NaN may have any bits.
+// sameNumbers is kerneltest.SameBits for results among which NaN may have any bits.
 func sameNumbers(t *testing.T, name string, got, want []float32) {
 	t.Helper()
 	canonical := func(v []float32) []float32 {
@@ -143,7 +146,7 @@ func sameNumbers(t *testing.T, name string, got, want []float32) {
 		}
 		return c
 	}
-	sameBits(t, name, canonical(got), canonical(want))
+	kerneltest.SameBits(t, name, canonical(got), canonical(want))
 }
 
 // referencePooling is the doc comments of the poolings, seen from the outputs.

@@ -1,6 +1,12 @@
 package kernels
 
-import "fmt"
+import (
+	"fmt"
+
+	"convoy/kernels/internal/split"
+	"convoy/kernels/internal/tensor"
+	"convoy/kernels/internal/threads"
+)
 
 // RBF is the shape of a layer of Euclidean radial basis functions, which
 // compute the squared distance between a vector and each of O centres.
@@ -31,7 +37,7 @@ func RBFForward(p *Pool, s RBF, n int, x, w, y []float32) {
 func RBFBackwardData(p *Pool, s RBF, n int, x, w, gy, gx []float32) {
 	const op = "RBFBackwardData"
 	s.check(op, n, x, w, gy)
-	length(op, "gx", len(gx), n*s.I)
+	tensor.Length(op, "gx", len(gx), n*s.I)
 	p.rbf(rbfJob{f: (*rbfJob).backwardData, s: s, tasks: n, x: x, w: w, y: gy, gx: gx})
 }
 
@@ -44,9 +50,9 @@ func RBFBackwardData(p *Pool, s RBF, n int, x, w, gy, gx []float32) {
 // their boundaries.
 func RBFBackwardWeights(p *Pool, s RBF, x, w, gy []float32, cuts []int, gw []float32) {
 	const op = "RBFBackwardWeights"
-	s.check(op, lastCut(op, cuts), x, w, gy)
-	length(op, "gw", len(gw), s.Weights())
-	p.reserve((2 + stackDepth(cuts)) * s.I)
+	s.check(op, tensor.LastCut(op, cuts), x, w, gy)
+	tensor.Length(op, "gw", len(gw), s.Weights())
+	p.inner().Reserve((2 + split.StackDepth(cuts)) * s.I)
 	p.rbf(rbfJob{f: (*rbfJob).backwardWeights, s: s, tasks: s.O, x: x, w: w, y: gy, gx: gw, cuts: cuts})
 }
 
@@ -54,16 +60,15 @@ func (s RBF) check(op string, n int, x, w, y []float32) {
 	if s.I < 1 || s.O < 1 {
 		panic(fmt.Sprintf("kernels: %s: %d centres of %d values, want at least 1 of each", op, s.O, s.I))
 	}
-	length(op, "x", len(x), n*s.I)
-	length(op, "w", len(w), s.Weights())
-	length(op, "y", len(y), n*s.O)
+	tensor.Length(op, "x", len(x), n*s.I)
+	tensor.Length(op, "w", len(w), s.Weights())
+	tensor.Length(op, "y", len(y), n*s.O)
 }
 
 // rbfJob is the job of the radial basis functions. A task is an example, or a
 // centre if it computes the gradient of the centres.
 type rbfJob struct {
-	f     func(j *rbfJob, thread, task int)
-	p     *Pool
+	f     func(j *rbfJob, th *threads.Thread, task int)
 	s     RBF
 	tasks int
 	x, w  []float32
@@ -72,20 +77,22 @@ type rbfJob struct {
 	cuts  []int
 }
 
+var rbfJobs = threads.NewLocal[rbfJob]()
+
 func (p *Pool) rbf(j rbfJob) {
-	j.p = p
-	p.ops.rbf = j
-	p.run(j.tasks, &p.ops.rbf)
-	p.ops.rbf = rbfJob{}
+	kept := rbfJobs.Of(p.inner().Caller())
+	*kept = j
+	p.inner().Run(j.tasks, kept)
+	*kept = rbfJob{}
 }
 
-func (j *rbfJob) do(thread, task int) { j.f(j, thread, task) }
+func (j *rbfJob) Do(th *threads.Thread, task int) { j.f(j, th, task) }
 
-func (j *rbfJob) forward(_, n int) {
-	x, y := plane(j.x, n, j.s.I), plane(j.y, n, j.s.O)
+func (j *rbfJob) forward(_ *threads.Thread, n int) {
+	x, y := tensor.Plane(j.x, n, j.s.I), tensor.Plane(j.y, n, j.s.O)
 	for o := range y {
 		sum := 0.0
-		for i, c := range plane(j.w, o, j.s.I) {
+		for i, c := range tensor.Plane(j.w, o, j.s.I) {
 			d := float64(x[i]) - float64(c)
 			sum += float64(d * d)
 		}
@@ -93,8 +100,8 @@ func (j *rbfJob) forward(_, n int) {
 	}
 }
 
-func (j *rbfJob) backwardData(_, n int) {
-	x, gy, gx := plane(j.x, n, j.s.I), plane(j.y, n, j.s.O), plane(j.gx, n, j.s.I)
+func (j *rbfJob) backwardData(_ *threads.Thread, n int) {
+	x, gy, gx := tensor.Plane(j.x, n, j.s.I), tensor.Plane(j.y, n, j.s.O), tensor.Plane(j.gx, n, j.s.I)
 	for i, v := range x {
 		sum := 0.0
 		for o, g := range gy {
@@ -104,20 +111,17 @@ func (j *rbfJob) backwardData(_, n int) {
 	}
 }
 
-func (j *rbfJob) backwardWeights(thread, o int) {
+func (j *rbfJob) backwardWeights(th *threads.Thread, o int) {
 	width := j.s.I
-	space := j.p.space(thread, (2+stackDepth(j.cuts))*width)
-	sums, stack := doubles(space[:2*width]), space[2*width:]
-	centre, s := plane(j.w, o, width), exampleSums{stack: stack, width: width}
-	for m := range len(j.cuts) - 1 {
-		clear(sums)
-		for n := j.cuts[m]; n < j.cuts[m+1]; n++ {
-			g, x := 2*float64(j.y[n*j.s.O+o]), plane(j.x, n, width)
+	space := th.Space((2 + split.StackDepth(j.cuts)) * width)
+	centre, s := tensor.Plane(j.w, o, width), split.ExampleSums{Total: doubles(space[:2*width]), Stack: space[2*width:]}
+	gradient := s.Sum(j.cuts, width, func(low, high int, sums []float64) {
+		for n := low; n < high; n++ {
+			g, x := 2*float64(j.y[n*j.s.O+o]), tensor.Plane(j.x, n, width)
 			for i, c := range centre {
 				sums[i] += float64(g * (float64(c) - float64(x[i])))
 			}
 		}
-		s.push(sums, j.cuts[m] < j.cuts[m+1])
-	}
-	copy(plane(j.gx, o, width), stack)
+	})
+	copy(tensor.Plane(j.gx, o, width), gradient)
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"convoy/internal/numeric/tree"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // sumOfMicros adds f of each example up as the doc comments say: float64 within a
@@ -35,8 +36,8 @@ func TestRBF(t *testing.T) {
 		{RBF{I: 5, O: 3}, []int{0, 1, 1, 4, 9, 9, 9, 9, 10}},
 		{RBF{I: 1, O: 1}, []int{0, 2}},
 	} {
-		s, n, z := c.s, c.cuts[len(c.cuts)-1], noise(uint32(c.s.I))
-		x, w, gy := z.floats(n*s.I), z.floats(s.Weights()), z.floats(n*s.O)
+		s, n, z := c.s, c.cuts[len(c.cuts)-1], kerneltest.Noise(uint32(c.s.I))
+		x, w, gy := z.Floats(n*s.I), z.Floats(s.Weights()), z.Floats(n*s.O)
 		wantY, wantX := make([]float32, n*s.O), make([]float32, n*s.I)
 		for k := range wantY {
 			sum := 0.0
@@ -59,13 +60,13 @@ func TestRBF(t *testing.T) {
 			}
 		})
 		eachThreads(func(p *Pool) {
-			y, gx, gw := stale(n*s.O), stale(n*s.I), stale(s.Weights())
+			y, gx, gw := kerneltest.Stale(n*s.O), kerneltest.Stale(n*s.I), kerneltest.Stale(s.Weights())
 			RBFForward(p, s, n, x, w, y)
-			sameBits(t, "y", y, wantY)
+			kerneltest.SameBits(t, "y", y, wantY)
 			RBFBackwardData(p, s, n, x, w, gy, gx)
-			sameBits(t, "gx", gx, wantX)
+			kerneltest.SameBits(t, "gx", gx, wantX)
 			RBFBackwardWeights(p, s, x, w, gy, c.cuts, gw)
-			sameBits(t, "gw", gw, wantW)
+			kerneltest.SameBits(t, "gw", gw, wantW)
 		})
 	}
 }
@@ -80,9 +81,9 @@ func TestAffine(t *testing.T) {
 		{7, 16, []int{0, 2}},
 		{5000, 5, []int{0, 1}},
 	} {
-		n, z := c.cuts[len(c.cuts)-1], noise(uint32(c.c))
+		n, z := c.cuts[len(c.cuts)-1], kerneltest.Noise(uint32(c.c))
 		all := n * c.pixels
-		x, gy, scale, shift := z.floats(all*c.c), z.floats(all*c.c), z.floats(c.c), z.floats(c.c)
+		x, gy, scale, shift := z.Floats(all*c.c), z.Floats(all*c.c), z.Floats(c.c), z.Floats(c.c)
 		wantY, wantX := make([]float32, len(x)), make([]float32, len(x))
 		for i, v := range x {
 			wantY[i] = float32(scale[i%c.c]*v) + shift[i%c.c]
@@ -102,16 +103,16 @@ func TestAffine(t *testing.T) {
 			for _, dense := range []bool{true, false} {
 				in, out := mapsOf(x, all, c.c, dense), mapsOf(nil, all, c.c, dense)
 				AffineForward(p, all, c.c, in, scale, shift, out)
-				sameBits(t, "y", out.floats(all, c.c), wantY)
-				g, gscale, gshift := mapsOf(gy, all, c.c, dense), stale(c.c), stale(c.c)
+				kerneltest.SameBits(t, "y", out.floats(all, c.c), wantY)
+				g, gscale, gshift := mapsOf(gy, all, c.c, dense), kerneltest.Stale(c.c), kerneltest.Stale(c.c)
 				AffineBackward(p, c.pixels, c.c, in, g, scale, c.cuts, out, gscale, gshift)
-				sameBits(t, "gx", out.floats(all, c.c), wantX)
-				sameBits(t, "gscale", gscale, want[:c.c])
-				sameBits(t, "gshift", gshift, want[c.c:])
+				kerneltest.SameBits(t, "gx", out.floats(all, c.c), wantX)
+				kerneltest.SameBits(t, "gscale", gscale, want[:c.c])
+				kerneltest.SameBits(t, "gshift", gshift, want[c.c:])
 				AffineBackward(p, c.pixels, c.c, in, g, scale, c.cuts, g, gscale, gshift)
-				sameBits(t, "gx in place", g.floats(all, c.c), wantX)
+				kerneltest.SameBits(t, "gx in place", g.floats(all, c.c), wantX)
 				AffineForward(p, all, c.c, in, scale, shift, in)
-				sameBits(t, "y in place", in.floats(all, c.c), wantY)
+				kerneltest.SameBits(t, "y in place", in.floats(all, c.c), wantY)
 			}
 		})
 	}

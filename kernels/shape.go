@@ -6,6 +6,9 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"convoy/kernels/internal/pooling"
+	"convoy/kernels/internal/tensor"
 )
 
 // Conv is a two-dimensional cross-correlation of one example [C][H][W] with weights
@@ -22,6 +25,8 @@ type Conv struct {
 	// from: layers with a bias must reproduce the digests of released recipes.
 	NoBias bool `json:",omitempty"`
 }
+
+func (s Conv) inner() tensor.Conv { return tensor.Conv(s) }
 
 // TooSmall is the error for an image that is smaller than a single window.
 type TooSmall struct {
@@ -41,7 +46,7 @@ func (s Conv) Check() error {
 		return fmt.Errorf("convolution input %d×%d×%d (C×H×W): each must be at least 1", s.C, s.H, s.W)
 	case s.O < 1 || s.KH < 1 || s.KW < 1:
 		return fmt.Errorf("convolution of %d channels with kernel %d×%d: each must be at least 1", s.O, s.KH, s.KW)
-	case s.Groups < 0 || s.C%s.groups() != 0 || s.O%s.groups() != 0:
+	case s.Groups < 0 || s.C%s.inner().GroupCount() != 0 || s.O%s.inner().GroupCount() != 0:
 		return fmt.Errorf("convolution from %d to %d channels in %d groups: the groups must divide both", s.C, s.O, s.Groups)
 	case s.StrideH < 1 || s.StrideW < 1:
 		return fmt.Errorf("convolution stride %d×%d: each must be at least 1", s.StrideH, s.StrideW)
@@ -53,44 +58,27 @@ func (s Conv) Check() error {
 	return cmp.Or(
 		within(maxValues, "its input with the padding", smallerInput, s.C, s.H+2*s.PadH, s.W+2*s.PadW),
 		within(maxValues, "its output", "take fewer channels, a larger stride or smaller images", s.O, s.OutH(), s.OutW()),
-		within(maxElements, "its tensor of weights", "take fewer channels or a smaller kernel", s.O, s.C/s.groups(), s.KH, s.KW))
-}
-
-// groups is the number of groups.
-func (s Conv) groups() int { return max(s.Groups, 1) }
-
-// depthwise reports whether each of several channels is a group with one output.
-func (s Conv) depthwise() bool { return s.Groups > 1 && s.Groups == s.C && s.Groups == s.O }
-
-// pointwise reports whether pixel p of the output depends only on pixel p of the input.
-func (s Conv) pointwise() bool {
-	return s.KH*s.KW == 1 && s.StrideH == 1 && s.StrideW == 1 && s.PadH == 0 && s.PadW == 0
-}
-
-// group is the convolution of one group.
-func (s Conv) group() Conv {
-	s.C, s.O, s.Groups = s.C/s.groups(), s.O/s.groups(), 0
-	return s
+		within(maxElements, "its tensor of weights", "take fewer channels or a smaller kernel", s.O, s.C/s.inner().GroupCount(), s.KH, s.KW))
 }
 
 // OutH is the height of the output.
-func (s Conv) OutH() int { return (s.H+2*s.PadH-s.KH)/s.StrideH + 1 }
+func (s Conv) OutH() int { return s.inner().OutH() }
 
 // OutW is the width of the output.
-func (s Conv) OutW() int { return (s.W+2*s.PadW-s.KW)/s.StrideW + 1 }
+func (s Conv) OutW() int { return s.inner().OutW() }
 
 // In is the number of elements of one example's input.
-func (s Conv) In() int { return s.C * s.H * s.W }
+func (s Conv) In() int { return s.inner().In() }
 
 // Out is the number of elements of one example's output.
-func (s Conv) Out() int { return s.O * s.OutH() * s.OutW() }
+func (s Conv) Out() int { return s.inner().Out() }
 
 // Weights is the number of elements of the weights, without the bias.
-func (s Conv) Weights() int { return s.O * (s.C / s.groups()) * s.KH * s.KW }
+func (s Conv) Weights() int { return s.inner().Weights() }
 
 // FLOPs is the number of multiplications and additions of one direction for one
 // example.
-func (s Conv) FLOPs() int { return 2 * s.Weights() * s.OutH() * s.OutW() }
+func (s Conv) FLOPs() int { return s.inner().FLOPs() }
 
 // Linear is a fully connected layer from I to O values, with weights [O][I].
 type Linear struct{ I, O int }
@@ -143,16 +131,21 @@ func (s Pool2D) Check() error {
 }
 
 // OutH is the height of the output.
-func (s Pool2D) OutH() int { return (s.H+2*s.PadH-s.KH)/s.StrideH + 1 }
+func (s Pool2D) OutH() int { return s.inner().OutH() }
 
 // OutW is the width of the output.
-func (s Pool2D) OutW() int { return (s.W+2*s.PadW-s.KW)/s.StrideW + 1 }
+func (s Pool2D) OutW() int { return s.inner().OutW() }
 
 // In is the number of elements of one example's input.
-func (s Pool2D) In() int { return s.C * s.H * s.W }
+func (s Pool2D) In() int { return s.inner().In() }
 
 // Out is the number of elements of one example's output.
-func (s Pool2D) Out() int { return s.C * s.OutH() * s.OutW() }
+func (s Pool2D) Out() int { return s.inner().Out() }
+
+// ArgBytes is the length of max pooling's arg for one example.
+func (s Pool2D) ArgBytes() int { return s.inner().ArgBytes() }
+
+func (s Pool2D) inner() pooling.Shape { return pooling.Shape(s) }
 
 // The limits of sizes. Only the methods Check state them: networks call these when they are
 // built, and the kernels call them again.
@@ -183,49 +176,9 @@ func within(limit int, what, remedy string, dims ...int) error {
 	return fmt.Errorf("%s has %s values, the limit is %d: %s", what, strings.Join(sides, "×"), limit, remedy)
 }
 
-// examples returns how many examples of size elements there are in n elements, and panics if
-// the last is incomplete.
-func examples(op, name string, n, size int) int {
-	if n%size != 0 {
-		panic(fmt.Sprintf("kernels: %s: %s has %d elements, no multiple of %d an example", op, name, n, size))
-	}
-	return n / size
-}
-
-// length panics unless tensor name has want elements.
-func length(op, name string, got, want int) {
-	if got != want {
-		panic(fmt.Sprintf("kernels: %s: %s has %d elements, want %d", op, name, got, want))
-	}
-}
-
-// atLeast panics unless tensor name has want elements or more.
-func atLeast(op, name string, got, want int) {
-	if got < want {
-		panic(fmt.Sprintf("kernels: %s: %s has %d elements, want %d or more", op, name, got, want))
-	}
-}
-
 // must panics with the error of a shape's Check.
 func must(err error) {
 	if err != nil {
 		panic("kernels: " + err.Error())
 	}
 }
-
-// lastCut returns the number of examples, which is the last of the cuts. It panics unless cuts
-// are the boundaries of a power of two of micro-batches with at least one example in total.
-func lastCut(op string, cuts []int) int {
-	m := len(cuts) - 1
-	ok := m >= 1 && m&(m-1) == 0 && cuts[0] == 0 && cuts[m] > 0
-	for i := 0; ok && i < m; i++ {
-		ok = cuts[i] <= cuts[i+1]
-	}
-	if !ok {
-		panic(fmt.Sprintf("kernels: %s: cuts %v are not the boundaries of a power of two of micro-batches over at least one example", op, cuts))
-	}
-	return cuts[m]
-}
-
-// plane returns the i-th part of v, of size elements.
-func plane[T any](v []T, i, size int) []T { return v[i*size:][:size] }

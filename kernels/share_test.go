@@ -1,6 +1,12 @@
 package kernels
 
-import "testing"
+import (
+	"testing"
+
+	"convoy/kernels/internal/gemm"
+	"convoy/kernels/internal/test/kerneltest"
+	"convoy/kernels/internal/winograd"
+)
 
 // A plan that shares compact weights has the bits of one that has transformed its own.
 func TestCompactWeightsAreShared(t *testing.T) {
@@ -10,22 +16,26 @@ func TestCompactWeightsAreShared(t *testing.T) {
 		{C: 36, H: 7, W: 5, O: 42, KH: 3, KW: 3, StrideH: 1, StrideW: 1, PadH: 1, PadW: 1, Groups: 2},
 	} {
 		const n = 2
-		z := noise(i)
-		x, w, b, before := maps(z.floats, n*s.H*s.W, s.C, 0), z.floats(s.Weights()), z.floats(s.O), maps(z.floats, n*s.OutH()*s.OutW(), s.O, i)
+		z := kerneltest.Noise(i)
+		x, w, b, before := maps(z.Floats, n*s.H*s.W, s.C, 0), z.Floats(s.Weights()), z.Floats(s.O), maps(z.Floats, n*s.OutH()*s.OutW(), s.O, i)
 		p, plain, want := newPool(t, 1+i), newWinogradPlan(s, false, false), before.clone()
 		plain.Pack(p, w, false)
 		plain.Forward(p, n, x, b, true, want)
-		eachImpl(t, func(t *testing.T) {
+		kerneltest.EachImpl(t, func(t *testing.T) {
 			packed, c, got := newWinogradPlan(s, false, true), newWinogradPlan(s, false, false), before.clone()
-			for _, a := range packed.parts() {
-				q := &a.(*winograd).forth
-				q.compact, q.isa = true, active
+			parts := []algorithm{packed.algorithm}
+			if g, ok := packed.algorithm.(*grouped); ok {
+				parts = g.all()
+			}
+			for _, a := range parts {
+				q := &a.(*winograd.Plan).Forth
+				q.Compact, q.Gemm = true, gemm.Active()
 			}
 			packed.Pack(p, w, false)
 			c.Share(packed)
 			c.Forward(p, n, x, b, true, got)
-			sameBits(t, name(s), got.V, want.V)
+			kerneltest.SameBits(t, name(s), got.V, want.V)
 		})
 	}
-	mustPanic(t, "another convolution", func() { NewConvolution(convs[0], true).Share(NewConvolution(convs[1], true)) })
+	kerneltest.MustPanic(t, "another convolution", func() { NewConvolution(convs[0], true).Share(NewConvolution(convs[1], true)) })
 }

@@ -1,131 +1,152 @@
 package kernels
 
 import (
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"sync/atomic"
 	"testing"
 	"unsafe"
 
+	"golang.org/x/sys/cpu"
+
 	"convoy/internal/test/skip"
+	"convoy/kernels/internal/gemm"
+	"convoy/kernels/internal/isa"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // genericSparse returns the reference for the loops with some of the panels of an implementation.
-func genericSparse(panel, fewest, most int) sparseVectors {
-	v := sparseVectors{sparsePanel: panel, markRows: genericMarkRows, markColumns: genericMarkColumns, findInfinite: genericFindInfinite}
+func genericSparse(panel, fewest, most int) gemm.SparseVectors {
+	v := gemm.SparseVectors{SparsePanel: panel, MaskRows: genericMaskRows, MaskColumns: genericMaskColumns, FindInfinite: genericFindInfinite}
 	for panels := fewest; panels <= most; panels++ {
-		v.sparseRows[panels] = func(s *sparseRows) { s.compute(false, panel, panels*panel) }
-		v.sparseColumns[panels] = func(s *sparseRows) { s.compute(true, panel, panels*panel) }
+		v.SparseRows[panels] = func(s *gemm.SparseRows) { computeSparse(s, false, panel, panels*panel) }
+		v.SparseColumns[panels] = func(s *gemm.SparseRows) { computeSparse(s, true, panel, panels*panel) }
 	}
 	return v
 }
 
-func genericMarkRows(m *zeroMarks) {
-	for r := range m.rows {
-		marks := unsafe.Slice((*byte)(unsafe.Add(m.marks, r*m.marksStep)), 2*m.groups)
-		clear(marks)
-		for j := range 16 * int(m.groups) {
-			marks[j/8] |= byte(flag(*element(m.x, r*m.xRow, j) != 0)) << (j % 8)
+func genericMaskRows(m *gemm.MaskScan) {
+	for r := range m.Rows {
+		mask := unsafe.Slice((*byte)(unsafe.Add(m.Mask, r*m.MaskStep)), 2*m.Groups)
+		clear(mask)
+		for j := range 16 * int(m.Groups) {
+			mask[j/8] |= byte(isa.Flag(*isa.At(m.X, r*m.XRow, j) != 0)) << (j % 8)
 		}
 	}
 }
 
-func genericMarkColumns(m *zeroMarks) {
-	for j := range 16 * int(m.groups) {
-		group, word := uintptr(j/16)*m.marksStep, uint32(0)
-		for r, offset := range unsafe.Slice(m.offsets, m.rows) {
-			v := *element(m.x, offset, j)
-			*element(m.copy, group, 16*r+j%16), word = v, word|uint32(flag(v != 0))<<r
+func genericMaskColumns(m *gemm.MaskScan) {
+	for j := range 16 * int(m.Groups) {
+		group, word := uintptr(j/16)*m.MaskStep, uint32(0)
+		for r, offset := range unsafe.Slice(m.Offsets, m.Rows) {
+			v := *isa.At(m.X, offset, j)
+			*isa.At(m.Copy, group, 16*r+j%16), word = v, word|uint32(isa.Flag(v != 0))<<r
 		}
-		*(*uint32)(unsafe.Pointer(element(m.marks, group, j%16))) = word
+		*(*uint32)(unsafe.Pointer(isa.At(m.Mask, group, j%16))) = word
 	}
 }
 
-func genericFindInfinite(m *zeroMarks) {
-	for _, v := range unsafe.Slice((*float32)(m.x), 16*m.groups) {
-		m.infinite |= uint32(flag(math.IsNaN(float64(v)) || math.IsInf(float64(v), 0)))
+func genericFindInfinite(m *gemm.MaskScan) {
+	for _, v := range unsafe.Slice((*float32)(m.X), 16*m.Groups) {
+		m.Infinite |= uint32(isa.Flag(math.IsNaN(float64(v)) || math.IsInf(float64(v), 0)))
 	}
 }
 
-func (s *sparseRows) compute(ofColumns bool, panel, columns int) {
-	t, half := s.tile, uintptr(4)
+func computeSparse(s *gemm.SparseRows, ofColumns bool, panel, columns int) {
+	t, half := s.Tile, uintptr(4)
 	if ofColumns {
 		half = 64
 	}
-	for r := range s.rows {
-		var marks uint64
+	for r := range s.Rows {
+		var mask uint64
 		for i := range uintptr(8) {
-			marks |= uint64(*(*byte)(unsafe.Add(s.marks, r*s.marksRow+i/4*half+i%4))) << (8 * i)
+			mask |= uint64(*(*byte)(unsafe.Add(s.Mask, r*s.MaskRow+i/4*half+i%4))) << (8 * i)
 		}
 		for j := range columns {
-			carry, inPanel := element(s.carry, 0, int(r)*columns+j), uintptr(j/panel)*s.panel
-			chain := func(marks uint64) (sum float32) {
-				if s.continues != 0 {
+			carry, inPanel := isa.At(s.Carry, 0, int(r)*columns+j), uintptr(j/panel)*s.Panel
+			chain := func(mask uint64) (sum float32) {
+				if s.Continues != 0 {
 					sum = *carry
 				}
-				for k := range sparseDepth {
+				for k := range gemm.SparseDepth {
 					switch {
-					case marks>>k&1 == 0:
+					case mask>>k&1 == 0:
 					case ofColumns:
-						sum = fma(*element(t.a, r*t.aRow, 16*k), *element(t.b, 0, k*columns+j), sum)
+						sum = isa.FMA(*isa.At(t.A, r*t.ARow, 16*k), *isa.At(t.B, 0, k*columns+j), sum)
 					default:
-						sum = fma(*element(t.a, r*t.aRow, k), *element(t.b, inPanel, k*panel+j%panel), sum)
+						sum = isa.FMA(*isa.At(t.A, r*t.ARow, k), *isa.At(t.B, inPanel, k*panel+j%panel), sum)
 					}
 				}
 				return sum
 			}
-			sum := chain(marks & s.all)
+			sum := chain(mask & s.All)
 			if math.Float32bits(sum) == 1<<31 {
-				sum = chain(s.all)
+				sum = chain(s.All)
 			}
 			switch {
-			case t.c == nil:
+			case t.C == nil:
 				*carry = sum
 			case ofColumns:
-				t.finish(int(r), int(inPanel/4)+j%panel, sum)
+				t.Finish(int(r), int(inPanel/4)+j%panel, sum)
 			default:
-				t.finish(int(r), j, sum)
+				t.Finish(int(r), j, sum)
 			}
 		}
 	}
 }
 
 // sparseCalls counts the calls of the loops of both forms.
-type sparseCalls struct{ rows, columns atomic.Int64 }
+type sparseCalls struct {
+	rows, columns atomic.Int64
+	reference     bool // the loops are those of genericSparse
+}
+
+func (c *sparseCalls) String() string {
+	if c == nil {
+		return "dense loops"
+	}
+	return fmt.Sprintf("panels of %d (generic: %v)", gemm.Active().Cols, c.reference)
+}
 
 // eachSparse runs f with an implementation that skips no zeros, and then with each that can, for up to
 // so many of 100 inputs that are not zero. The first call has no counts.
 func eachSparse(percent int, f func(calls *sparseCalls)) {
-	before := active
-	defer func() { active = before }()
-	dense, narrow, wide := *before, *generic, *generic
-	dense.sparsePercent, dense.wider = 0, nil
-	active = &dense
-	f(nil)
-	narrow.cols, narrow.sparseVectors, wide.cols, wide.sparseVectors = 16, genericSparse(16, 3, 6), 64, genericSparse(64, 2, 2)
-	var all []*isa
+	active := gemm.Active()
+	before := *active
+	defer func() { *active = before }()
+	var all []gemm.Kernels
 	if !skip.Bochs.On() {
-		all = append(all, &narrow, &wide)
+		narrow, wide := gemm.Sets[isa.Generic], gemm.Sets[isa.Generic]
+		narrow.Cols, narrow.SparseVectors, wide.Cols, wide.SparseVectors = 16, new(genericSparse(16, 3, 6)), 64, new(genericSparse(64, 2, 2))
+		all = append(all, narrow, wide)
 	}
-	for _, i := range implementations {
-		all = append(append(all, i), i.wider...)
+	references := len(all)
+	for _, set := range isa.Available {
+		all = append(all, gemm.Sets[set])
+		for _, i := range gemm.Sets[set].Wider {
+			all = append(all, *i)
+		}
 	}
-	for _, i := range all {
-		if i.sparsePanel != i.cols {
+	active.SparsePercent, active.Wider = 0, nil
+	f(nil)
+	for n, counted := range all {
+		if counted.SparsePanel != counted.Cols || n >= references && !cpu.X86.HasBMI1 {
 			continue
 		}
-		counted, calls := *i, &sparseCalls{}
-		count := func(loops *sparseLoops, n *atomic.Int64) {
+		calls := &sparseCalls{reference: n < references}
+		count := func(loops *gemm.SparseForm, n *atomic.Int64) {
 			for panels, loop := range loops {
 				if loop != nil {
-					loops[panels] = func(s *sparseRows) { n.Add(1); loop(s) }
+					loops[panels] = func(s *gemm.SparseRows) { n.Add(1); loop(s) }
 				}
 			}
 		}
-		count(&counted.sparseRows, &calls.rows)
-		count(&counted.sparseColumns, &calls.columns)
-		counted.sparsePercent, counted.wider = percent, nil
-		active = &counted
+		counted.SparseVectors = new(*counted.SparseVectors)
+		count(&counted.SparseRows, &calls.rows)
+		count(&counted.SparseColumns, &calls.columns)
+		counted.SparsePercent, counted.Wider = percent, nil
+		*active = counted
 		f(calls)
 	}
 }
@@ -138,12 +159,12 @@ func sameWhenSparse(t *testing.T, what any, outputs int, weights bool, compute f
 	eachSparse(100, func(calls *sparseCalls) {
 		if calls == nil {
 			want = compute()
-		} else if active.spans(outputs).parts > 0 {
+		} else if gemm.Active().Spans(outputs).Parts > 0 {
 			for j, got := range compute() {
-				sameBits(t, name([]any{what, active.name, active.cols, j}), got, want[j])
+				kerneltest.SameBits(t, name([]any{what, calls, j}), got, want[j])
 			}
 			if calls.rows.Load() == 0 || weights && calls.columns.Load() == 0 {
-				t.Errorf("%+v with %s: %d calls for rows, %d for columns", what, active.name, calls.rows.Load(), calls.columns.Load())
+				t.Errorf("%+v with %s: %d calls for rows, %d for columns", what, calls, calls.rows.Load(), calls.columns.Load())
 			}
 		}
 	})
@@ -152,19 +173,19 @@ func sameWhenSparse(t *testing.T, what any, outputs int, weights bool, compute f
 func TestSparseForward(t *testing.T) {
 	for i, s := range []Conv{
 		squareConv(64, 3, 256, 1, 1, 0),
-		squareConv(544, 3, 128, 1, 2, 0), // pieces that begin within a byte of the marks
+		squareConv(544, 3, 128, 1, 2, 0), // pieces that begin within a byte of the mask
 		squareConv(48, 3, 128, 3, 2, 1),
 		squareConv(32, 3, 48, 2, 1, 0),   // a piece of two rows
 		squareConv(400, 2, 256, 1, 1, 0), // threads divide the spans
 	} {
 		const n = 2
-		z, pixels, p := noise(i), n*s.OutH()*s.OutW(), newPool(t, 1+(i+1)%3)
+		z, pixels, p := kerneltest.Noise(i), n*s.OutH()*s.OutW(), newPool(t, 1+(i+1)%3)
 		l := newLayer(&z, s, FusedKind((i+1)%3))
-		x, before, shortcut := maps(z.floats, n*s.H*s.W, s.C, 0), maps(z.floats, pixels, s.O, i), Maps{}
+		x, before, shortcut := maps(z.Floats, n*s.H*s.W, s.C, 0), maps(z.Floats, pixels, s.O, i), Maps{}
 		positive(x.V)
 		clear(x.V[:s.C])
 		if i%2 == 0 {
-			shortcut = maps(z.sparse, pixels, s.O, 2)
+			shortcut = maps(z.Sparse, pixels, s.O, 2)
 		}
 		sameWhenSparse(t, s, s.O, false, func() [][]float32 {
 			fused, plain, c := before.clone(), before.clone(), l.plan(p)
@@ -186,7 +207,7 @@ func TestSparseTraining(t *testing.T) {
 	} {
 		c.kind = FusedReLU + FusedKind(i%2)
 		for _, strips := range []bool{true, false} {
-			p := newPool(t, 1+(i+int(flag(strips)))%3)
+			p := newPool(t, 1+(i+int(isa.Flag(strips)))%3)
 			sameWhenSparse(t, c, c.s.O, true, func() [][]float32 { return c.compute(p, strips) })
 		}
 	}
@@ -195,7 +216,7 @@ func TestSparseTraining(t *testing.T) {
 // Kernels, strides, groups, micro-batches and threads by chance, with the machine's own loops.
 func TestSparseByChance(t *testing.T) {
 	skip.Long(t)
-	if active.markRows == nil {
+	if gemm.Active().MaskRows == nil {
 		t.Skip("this machine has no such loops")
 	}
 	r := rand.New(rand.NewPCG(1, 2))
@@ -211,15 +232,15 @@ func TestSparseByChance(t *testing.T) {
 		if i%3 == 0 && kh*kw == 1 {
 			s.StrideH, s.StrideW, s.PadH, s.PadW = 1, 1, 0, 0
 		}
-		c := sandwich{s: s, cuts: cutsFrom(1+r.IntN(5), uint32(i)), gap: 16 * r.IntN(2), kind: FusedReLU, add: i%4 == 0}
+		c := sandwich{s: s, cuts: kerneltest.CutsFrom(1+r.IntN(5), uint32(i)), gap: 16 * r.IntN(2), kind: FusedReLU, add: i%4 == 0}
 		p, strips := newPool(t, 1+r.IntN(4)), NewConvolution(s, false).Strips() && i%5 > 0
 		var want [][]float32
 		eachSparse(100, func(calls *sparseCalls) {
 			if calls == nil {
 				want = c.compute(p, strips)
-			} else if active.name != generic.name {
+			} else if !calls.reference {
 				for j, got := range c.compute(p, strips) {
-					sameBits(t, name([]any{c, active.name, j}), got, want[j])
+					kerneltest.SameBits(t, name([]any{c, calls, j}), got, want[j])
 				}
 			}
 		})
@@ -234,12 +255,12 @@ func TestSparseProjection(t *testing.T) {
 		const n = 3
 		stages, p := c.stages(), newPool(t, 1+i)
 		sameWhenSparse(t, c, c.out, false, func() [][]float32 {
-			z, r := noise(i), NewInvertedResidual(stages, c.sums)
+			z, r := kerneltest.Noise(i), NewInvertedResidual(stages, c.sums)
 			for j, s := range stages {
 				l := newLayer(&z, s.Conv, s.Activation.Kind)
 				r.Pack(p, j, l.w, l.b)
 			}
-			x, y := maps(z.floats, n*c.h*c.w, c.c, 0), maps(stale, n*stages[2].Out()/c.out, c.out, 0)
+			x, y := maps(z.Floats, n*c.h*c.w, c.c, 0), maps(kerneltest.Stale, n*stages[2].Out()/c.out, c.out, 0)
 			r.Forward(p, n, x, x, y)
 			return [][]float32{y.V}
 		})
@@ -267,14 +288,14 @@ func TestSparseKeepsProductsThatCount(t *testing.T) {
 			return v
 		}
 		x.V[0] = 0.25
-		eachSparse(50, func(*sparseCalls) {
-			conv, y, gw := NewConvolution(s, true), Maps{stale(pixels * s.O), s.O}, stale(s.Weights())
+		eachSparse(50, func(calls *sparseCalls) {
+			conv, y, gw := NewConvolution(s, true), Maps{kerneltest.Stale(pixels * s.O), s.O}, kerneltest.Stale(s.Weights())
 			conv.Pack(p, factors(s.Weights(), 1), false)
 			conv.Forward(p, 1, x, nil, false, y)
 			conv.BackwardWeights(p, x, Maps{factors(pixels*s.O, s.O), s.O}, []int{0, 1}, gw, nil)
 			for _, got := range []float32{y.V[0], gw[0]} {
 				if bits := math.Float32bits(got); bits != c.want && (got == got || c.want != 0x7fc00000) {
-					t.Errorf("%+v with %s: the bits %08x", c, active.name, bits)
+					t.Errorf("%+v with %s: the bits %08x", c, calls, bits)
 				}
 			}
 		})
@@ -282,19 +303,19 @@ func TestSparseKeepsProductsThatCount(t *testing.T) {
 }
 
 func TestOnlySparseInputsAreSkipped(t *testing.T) {
-	z, p, s := noise(1), newPool(t, 1), squareConv(64, 6, 128, 1, 1, 0)
-	l, y := newLayer(&z, s, FusedIdentity), maps(stale, 36, s.O, 0)
+	z, p, s := kerneltest.Noise(1), newPool(t, 1), squareConv(64, 6, 128, 1, 1, 0)
+	l, y := newLayer(&z, s, FusedIdentity), maps(kerneltest.Stale, 36, s.O, 0)
 	for _, rectified := range []bool{false, true} {
-		x := maps(z.floats, 36, s.C, 0)
+		x := maps(z.Floats, 36, s.C, 0)
 		if rectified {
 			positive(x.V)
 		}
 		eachSparse(65, func(calls *sparseCalls) {
 			c := l.plan(p)
 			c.Forward(p, 1, x, nil, false, y)
-			c.BackwardWeights(p, x, y, []int{0, 1}, stale(s.Weights()), nil)
+			c.BackwardWeights(p, x, y, []int{0, 1}, kerneltest.Stale(s.Weights()), nil)
 			if calls != nil && (calls.rows.Load() > 0 != rectified || calls.columns.Load() > 0 != rectified) {
-				t.Errorf("rectified %v, %s: %d calls for rows, %d for columns", rectified, active.name, calls.rows.Load(), calls.columns.Load())
+				t.Errorf("rectified %v, %s: %d calls for rows, %d for columns", rectified, calls, calls.rows.Load(), calls.columns.Load())
 			}
 		})
 	}

@@ -4,6 +4,10 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"convoy/kernels/internal/isa"
+	"convoy/kernels/internal/strips"
+	"convoy/kernels/internal/test/kerneltest"
 )
 
 // A sandwich is a convolution between two normalisations.
@@ -18,15 +22,15 @@ type sandwich struct {
 
 // compute returns all results of a forward and a backward pass, in strips or pass by pass.
 func (c sandwich) compute(p *Pool, strips bool) (results [][]float32) {
-	s, z, a, n := c.s, noise(c.s.C), FusedActivation{c.kind, 0.1}, c.cuts[len(c.cuts)-1]
+	s, z, a, n := c.s, kerneltest.Noise(c.s.C), FusedActivation{c.kind, 0.1}, c.cuts[len(c.cuts)-1]
 	in, out := n*s.H*s.W, n*s.OutH()*s.OutW()
 	first := NewNormalisation(Norm{C: s.C, Pixels: in / n, Groups: c.groups, Epsilon: 1e-3})
 	second, conv := NewNormalisation(Norm{C: s.O, Pixels: out / n, Epsilon: 1e-3}), NewConvolution(s, false)
-	conv.Pack(p, z.floats(s.Weights()), true)
-	scale, shift, b := z.floats(max(s.C, s.O)), z.floats(max(s.C, s.O)), z.floats(s.O)
-	x, gx, gz := maps(z.sparse, in, s.C, c.gap), maps(z.floats, in, s.C, 0), maps(z.sparse, out, s.O, c.gap)
-	activated, y, gy, last := maps(stale, in, s.C, 0), maps(stale, out, s.O, 0), maps(stale, out, s.O, 0), maps(stale, out, s.O, 0)
-	gw, gb := stale(s.Weights()), stale(s.O)
+	conv.Pack(p, z.Floats(s.Weights()), true)
+	scale, shift, b := z.Floats(max(s.C, s.O)), z.Floats(max(s.C, s.O)), z.Floats(s.O)
+	x, gx, gz := maps(z.Sparse, in, s.C, c.gap), maps(z.Floats, in, s.C, 0), maps(z.Sparse, out, s.O, c.gap)
+	activated, y, gy, last := maps(kerneltest.Stale, in, s.C, 0), maps(kerneltest.Stale, out, s.O, 0), maps(kerneltest.Stale, out, s.O, 0), maps(kerneltest.Stale, out, s.O, 0)
+	gw, gb := kerneltest.Stale(s.Weights()), kerneltest.Stale(s.O)
 	if strips {
 		source := first.Output(p, c.cuts, scale[:s.C], shift[:s.C], a, x)
 		conv.ForwardStrips(p, n, source, b, false, second.Input(c.cuts, y))
@@ -41,7 +45,7 @@ func (c sandwich) compute(p *Pool, strips bool) (results [][]float32) {
 		conv.BackwardData(p, n, gy, gx, c.add)
 	}
 	first.Backward(p, a, x, Maps{}, gx, gx, false)
-	gscale, gshift := stale(s.C), stale(s.C)
+	gscale, gshift := kerneltest.Stale(s.C), kerneltest.Stale(s.C)
 	first.Gradients(gscale, gshift)
 	return [][]float32{last.V, gw, gb, gx.V, gscale, gshift}
 }
@@ -61,14 +65,14 @@ func TestStrips(t *testing.T) {
 		{s: depthwise, cuts: []int{0, 2, 3}, kind: FusedReLU6},
 	} {
 		want := c.compute(newPool(t, 1), false)
-		eachImpl(t, func(t *testing.T) {
+		kerneltest.EachImpl(t, func(t *testing.T) {
 			counts := []int{1, 2, 3, 16}
-			if active == generic || testing.Short() {
+			if isa.Active == isa.Generic || testing.Short() {
 				counts = counts[i%4:][:1]
 			}
 			for _, threads := range counts {
 				for j, got := range c.compute(newPool(t, threads), true) {
-					sameBits(t, name([]any{c, threads, j}), got, want[j])
+					kerneltest.SameBits(t, name([]any{c, threads, j}), got, want[j])
 				}
 			}
 		})
@@ -78,21 +82,21 @@ func TestStrips(t *testing.T) {
 // TestSinkInAnyOrder reports some strips of gradients that are not all finite, and leaves others out.
 func TestSinkInAnyOrder(t *testing.T) {
 	const c, pixels = 24, 1501
-	z, p, cuts, a := noise(1), newPool(t, 1), []int{0, 1, 3}, FusedActivation{Kind: FusedReLU6}
-	x, gy, vector := maps(z.floats, 3*pixels, c, 0), maps(z.sparse, 3*pixels, c, 0), z.floats(c)
+	z, p, cuts, a := kerneltest.Noise(1), newPool(t, 1), []int{0, 1, 3}, FusedActivation{Kind: FusedReLU6}
+	x, gy, vector := maps(z.Floats, 3*pixels, c, 0), maps(z.Sparse, 3*pixels, c, 0), z.Floats(c)
 	gy.V[40*c+1], gy.V[700*c+2] = float32(math.Inf(1)), float32(math.NaN())
-	backward := func(strips ...strip) []float32 {
+	backward := func(strips ...strips.Strip) []float32 {
 		n, g := NewNormalisation(Norm{C: c, Pixels: pixels, Epsilon: 1e-5}), Maps{slices.Clone(gy.V), c}
 		n.Output(p, cuts, vector, vector, a, x)
 		sink := n.OutputGradient(a, x, g)
 		for _, s := range strips {
-			sink.finished(&p.locals[0], s)
+			sink.rest.Finished(p.inner().Caller(), s)
 		}
 		n.Backward(p, a, x, Maps{}, g, g, false)
 		return g.V
 	}
-	sameBits(t, "gx", backward(
-		strip{0, 1, 0, c}, strip{1, 6, 0, c}, strip{300, 1400, 0, c}, strip{7, 293, 0, c},
-		strip{2000, 2000, 16, 8}, strip{2000, 1900, 0, 16}, strip{1700, 3, 0, c},
+	kerneltest.SameBits(t, "gx", backward(
+		strips.Strip{Pixel: 0, Pixels: 1, Channel: 0, Channels: c}, strips.Strip{Pixel: 1, Pixels: 6, Channel: 0, Channels: c}, strips.Strip{Pixel: 300, Pixels: 1400, Channel: 0, Channels: c}, strips.Strip{Pixel: 7, Pixels: 293, Channel: 0, Channels: c},
+		strips.Strip{Pixel: 2000, Pixels: 2000, Channel: 16, Channels: 8}, strips.Strip{Pixel: 2000, Pixels: 1900, Channel: 0, Channels: 16}, strips.Strip{Pixel: 1700, Pixels: 3, Channel: 0, Channels: c},
 	), backward())
 }

@@ -3,6 +3,9 @@ package kernels
 import (
 	"sync"
 	"unsafe"
+
+	"convoy/kernels/internal/elementwise"
+	"convoy/kernels/internal/tensor"
 )
 
 // A Rule is the arithmetic of an optimizer. It updates each element independently of the
@@ -33,7 +36,7 @@ type Block struct {
 	Grad      []float32
 	GradPitch int
 
-	args rows
+	args elementwise.Rows
 }
 
 // Row returns row i of v, which is Params or a slot.
@@ -44,9 +47,9 @@ func (b *Block) Gradient(i int) []float32 { return b.Grad[i*b.GradPitch:][:b.Len
 
 // check panics unless params and all slots have end elements or more.
 func (b *Block) check(op string, end int) {
-	atLeast(op, "params", len(b.Params), end)
+	tensor.AtLeast(op, "params", len(b.Params), end)
 	for _, s := range b.Slots {
-		atLeast(op, "slot", len(s), end)
+		tensor.AtLeast(op, "slot", len(s), end)
 	}
 }
 
@@ -68,37 +71,94 @@ func Apply(r Rule, s Scalars, params []float32, slots [][]float32, first int, gr
 }
 
 // Divide computes y[i] = x[i]/n with a true division, on the caller's goroutine. y may be x.
-func Divide(x, y []float32, n float32) { withScalar("Divide", opDivide, x, y, n) }
+func Divide(x, y []float32, n float32) {
+	elementwise.WithScalar("Divide", elementwise.OpDivide, x, y, n)
+}
 
 // Approach computes y[i] += share·(x[i] − y[i]), on the caller's goroutine.
-func Approach(x, y []float32, share float32) { withScalar("Approach", opApproach, x, y, share) }
+func Approach(x, y []float32, share float32) {
+	elementwise.WithScalar("Approach", elementwise.OpApproach, x, y, share)
+}
 
-// withScalar runs an operation on two vectors and a number.
-func withScalar(name string, op elementOp, x, y []float32, s float32) {
-	length(name, "y", len(y), len(x))
-	if len(x) == 0 {
-		return
+// Descend applies one step of stochastic gradient descent. With g = Scale·grad + Decay·p, it
+// computes
+//
+//	v = momentum·v + g
+//	p = p − LR·v                    or, with Nesterov's, p − LR·(g + momentum·v)
+//
+// and without a momentum p = p − LR·g. The velocity v is the first slot. With a Decay of 0
+// nothing is added to the gradient, not even a zero.
+func Descend(b *Block, momentum float32, nesterov bool) {
+	r, pitch := &b.args, uintptr(4*b.Pitch)
+	*r = elementwise.Rows{
+		G: unsafe.Pointer(&b.Grad[0]), GRow: uintptr(4 * b.GradPitch),
+		Y: unsafe.Pointer(&b.Params[b.First]), YRow: pitch,
+		Rows: uintptr(b.Rows), N: uintptr(b.Len),
+		S: [4]float32{b.LR, b.Decay, momentum, b.Scale},
 	}
-	r := freeRows.Get().(*rows)
-	for low := 0; low < len(x); low += taskFloats {
-		*r = rows{
-			x: unsafe.Pointer(&x[low]), y: unsafe.Pointer(&y[low]),
-			rows: 1, n: uintptr(min(taskFloats, len(x)-low)),
+	op := elementwise.OpUpdate
+	if momentum == 0 {
+		r.X, r.XRow = r.Y, r.YRow // not used
+	} else {
+		r.X, r.XRow = unsafe.Pointer(&b.Slots[0][b.First]), pitch
+		op = elementwise.OpUpdateMomentum
+		if nesterov {
+			op = elementwise.OpUpdateNesterov
 		}
-		r.s[0] = s
-		r.apply(op, 4)
 	}
-	freeRows.Put(r)
+	if b.Decay != 0 {
+		op++
+	}
+	r.Apply(op, 4)
 }
 
-func genericDivide(r *rows) {
-	r.each(func(x, _ float32) float32 { return x / r.s[0] })
+// Adam applies one step of Adam. With g = Scale·grad + Decay·p, it computes
+//
+//	m = m + (1 − beta1)·(g − m)
+//	v = beta2·v + (1 − beta2)·g·g
+//	p = p − LR·Own[0]·m / (Own[1]·√v + epsilon)
+//
+// The moments m and v are the first two slots, and Own corrects their bias. A decoupled decay
+// is not added to g: p is multiplied by 1 − LR·Decay first.
+func Adam(b *Block, beta1, beta2, epsilon float32, decoupled bool) {
+	decay, keep := b.Decay, float32(1)
+	if decoupled {
+		decay, keep = 0, 1-float32(b.LR*b.Decay)
+	}
+	r, pitch := &b.args, uintptr(4*b.Pitch)
+	*r = elementwise.Rows{
+		G: unsafe.Pointer(&b.Grad[0]), GRow: uintptr(4 * b.GradPitch),
+		Y: unsafe.Pointer(&b.Params[b.First]), YRow: pitch,
+		X: unsafe.Pointer(&b.Slots[0][b.First]), Z: unsafe.Pointer(&b.Slots[1][b.First]), XRow: pitch,
+		Rows: uintptr(b.Rows), N: uintptr(b.Len),
+		S:    [4]float32{b.LR * b.Own[0], decay, keep, b.Scale},
+		More: [6]float32{1 - beta1, beta2, 1 - beta2, b.Own[1], epsilon},
+	}
+	r.Apply(elementwise.OpAdam, 4)
 }
 
-func genericApproach(r *rows) {
-	r.g, r.gRow = r.y, r.yRow
-	r.each(func(x, y float32) float32 { return y + float32(r.s[0]*(x-y)) })
+// SumOfSquares returns Σ x[i]² in float64, in which each square is exact. It
+// adds element i to sum i mod 8, in order, and then the eight sums as
+// ((0+1)+(2+3)) + ((4+5)+(6+7)). It runs on the caller's goroutine.
+func SumOfSquares(x []float32) float64 {
+	var s0, s1, s2, s3, s4, s5, s6, s7 float64
+	var tail [8]float32 // its zeros change no sum
+	copy(tail[:], x[len(x)&^7:])
+	for i := 0; i <= len(x); i += 8 {
+		v := &tail
+		if i+8 <= len(x) {
+			v = (*[8]float32)(x[i:])
+		}
+		s0 += squared(v[0])
+		s1 += squared(v[1])
+		s2 += squared(v[2])
+		s3 += squared(v[3])
+		s4 += squared(v[4])
+		s5 += squared(v[5])
+		s6 += squared(v[6])
+		s7 += squared(v[7])
+	}
+	return ((s0 + s1) + (s2 + s3)) + ((s4 + s5) + (s6 + s7))
 }
 
-// freeRows holds the arguments of operations without a pool, which may run concurrently.
-var freeRows = sync.Pool{New: func() any { return new(rows) }}
+func squared(v float32) float64 { return float64(float64(v) * float64(v)) }

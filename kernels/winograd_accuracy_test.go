@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"convoy/internal/test/skip"
+	"convoy/kernels/internal/isa"
+	"convoy/kernels/internal/test/kerneltest"
+	"convoy/kernels/internal/winograd"
 )
 
 // TestWinogradAccuracy compares the relative root mean square of the rounding
@@ -13,7 +16,7 @@ import (
 // like PyTorch's, on layers of real networks and inputs as ReLU leaves them.
 func TestWinogradAccuracy(t *testing.T) {
 	skip.Under(t, skip.Race|skip.Emulation, "computes for minutes there; its figures follow from bits that others pin")
-	if active == generic {
+	if isa.Active == isa.Generic {
 		t.Skip("too slow in generic Go")
 	}
 	for _, l := range []struct{ c, h, o, k, n int }{
@@ -34,20 +37,20 @@ func TestWinogradAccuracy(t *testing.T) {
 }
 
 func checkAccuracy(t *testing.T, s Conv, n int) {
-	p, z := newPool(t, 2), noise(1)
+	p, z := newPool(t, 2), kerneltest.Noise(1)
 	x, gy := Maps{positive(normal(&z, n*s.In())), s.C}, Maps{normal(&z, n*s.Out()), s.O}
 	w := normal(&z, s.Weights())
 	pixels := s.OutH() * s.OutW()
 	var direct, fast [3]rms
-	for i, c := range []*Convolution{NewConvolution(s, true), {s: s, algorithm: newWinograd(s)}} {
+	for i, c := range []*Convolution{NewConvolution(s, true), {s: s, algorithm: winograd.New(s.inner())}} {
 		errors := [2]*[3]rms{&direct, &fast}[i]
 		y, gx, gw := Maps{Floats(n * s.Out()), s.O}, Maps{Floats(n * s.In()), s.C}, Floats(s.Weights())
 		c.Pack(p, w, true)
 		c.Forward(p, n, x, nil, false, y)
 		c.BackwardData(p, n, gy, gx, false)
 		c.BackwardWeights(p, x, gy, []int{0, n}, gw, nil)
-		pick := noise(2)
-		at := func(n int) int { return int(uint32(math.Float32bits(pick.next()))) % n }
+		pick := kerneltest.Noise(2)
+		at := func(n int) int { return int(uint32(math.Float32bits(pick.Next()))) % n }
 		for range 300 {
 			q, o := at(n*pixels), at(s.O)
 			errors[0].add(y.V[q*s.O+o], exactOutput(s, x, w, q, o))
@@ -80,10 +83,10 @@ func (r *rms) add(got float32, want float64) {
 func (r rms) relative() float64 { return math.Sqrt(r.errors / r.values) }
 
 // normal is numbers with about a normal distribution of variance 1.
-func normal(z *noise, n int) []float32 {
+func normal(z *kerneltest.Noise, n int) []float32 {
 	v := make([]float32, n)
 	for i := range v {
-		v[i] = z.next() + z.next() + z.next()
+		v[i] = z.Next() + z.Next() + z.Next()
 	}
 	return v
 }

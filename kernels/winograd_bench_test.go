@@ -3,6 +3,9 @@ package kernels
 import (
 	"fmt"
 	"testing"
+
+	"convoy/kernels/internal/test/kerneltest"
+	"convoy/kernels/internal/winograd"
 )
 
 // winogradLayers are layers of the networks that are measured, with the batch that
@@ -43,10 +46,10 @@ var winogradLayers = []struct {
 }
 
 // BenchmarkWinograd gives the FLOPs of the definition over time, of both
-// algorithms: it is what winogradPays was decided by.
+// algorithms: it is what winograd.Pays was decided by.
 func BenchmarkWinograd(b *testing.B) {
 	for _, l := range winogradLayers {
-		for _, c := range []*Convolution{{s: l.s, algorithm: newWinograd(l.s)}, NewConvolution(l.s, true)} {
+		for _, c := range []*Convolution{{s: l.s, algorithm: winograd.New(l.s.inner())}, NewConvolution(l.s, true)} {
 			b.Run(fmt.Sprintf("%s-%d-%d-%dx%d-%d/%s", l.name, l.s.C, l.s.O, l.s.KH, l.s.KW, l.s.H, c.Algorithm()), func(b *testing.B) {
 				benchmarkDirections(b, l.s, l.n, c)
 			})
@@ -55,9 +58,9 @@ func BenchmarkWinograd(b *testing.B) {
 }
 
 func benchmarkDirections(b *testing.B, s Conv, n int, c *Convolution) {
-	p, z, flops := newPool(b, 1), noise(1), n*s.FLOPs()
-	x, y := Maps{z.floats(n * s.In()), s.C}, Maps{z.floats(n * s.Out()), s.O}
-	gx, w, bias := Maps{Floats(len(x.V)), s.C}, z.floats(s.Weights()), z.floats(s.O)
+	p, z, flops := newPool(b, 1), kerneltest.Noise(1), n*s.FLOPs()
+	x, y := Maps{z.Floats(n * s.In()), s.C}, Maps{z.Floats(n * s.Out()), s.O}
+	gx, w, bias := Maps{Floats(len(x.V)), s.C}, z.Floats(s.Weights()), z.Floats(s.O)
 	gw, gb := Floats(len(w)), Floats(s.O)
 	c.Pack(p, w, true)
 	cuts := make([]int, 9)

@@ -6,6 +6,10 @@ import (
 	"testing"
 
 	"convoy/internal/test/golden"
+	"convoy/kernels/internal/isa"
+	"convoy/kernels/internal/tensor"
+	"convoy/kernels/internal/test/kerneltest"
+	"convoy/kernels/internal/winograd"
 )
 
 // winogradConvs are shapes with every kind of edge: images smaller than a tile,
@@ -35,21 +39,25 @@ var winogradConvs = []Conv{
 // newWinogradPlan forces Winograd, with tasks of whole micro-batches or small blocks
 // where asked.
 func newWinogradPlan(s Conv, batches, small bool) *Convolution {
-	return &Convolution{s: s, algorithm: newGroups(s, func(s Conv) algorithm { return winogradPlan(s, batches, small) })}
+	plan := func(s tensor.Conv) algorithm { return winogradPlan(s, batches, small) }
+	if s.Groups > 1 {
+		return &Convolution{s: s, algorithm: newGroups(s.inner(), plan)}
+	}
+	return &Convolution{s: s, algorithm: plan(s.inner())}
 }
 
-func winogradPlan(s Conv, batches, small bool) *winograd {
-	w := newWinograd(s)
-	w.forth.blockTiles, w.back.blockTiles = 20, 20
+func winogradPlan(s tensor.Conv, batches, small bool) *winograd.Plan {
+	w := winograd.New(s)
+	w.Forth.BlockTiles, w.Back.BlockTiles = 20, 20
 	if small {
-		w.forth.blockTiles, w.back.blockTiles = 3, 3
+		w.Forth.BlockTiles, w.Back.BlockTiles = 3, 3
 	}
 	if small {
-		w.gradient.blockFloats = 0
+		w.Gradient.BlockFloats = 0
 	}
-	w.gradient.batchTiles = math.MaxInt
+	w.Gradient.BatchTiles = math.MaxInt
 	if batches {
-		w.gradient.batchTiles = 0
+		w.Gradient.BatchTiles = 0
 	}
 	return w
 }
@@ -70,7 +78,7 @@ func TestWinogradPays(t *testing.T) {
 		{squareConv(64, 2, 64, 3, 1, 1), false},
 		{squareConv(16, 5, 120, 5, 1, 0), false},
 	} {
-		if winogradPays(c.s) != c.pays {
+		if winograd.Pays(c.s.inner()) != c.pays {
 			t.Errorf("%+v: Winograd pays: %v, want %v", c.s, !c.pays, c.pays)
 		}
 	}
@@ -110,7 +118,7 @@ func checkWinograd(t *testing.T, s Conv, n int, seed uint32) {
 func TestGoldenWinograd(t *testing.T) {
 	for _, pattern := range goldenConvolutions(t) {
 		eachGolden(t, pattern, func(t *testing.T, p *Pool, c golden.Case) {
-			if s, _ := goldenConv(c); winogradFits(s) {
+			if s, _ := goldenConv(c); winograd.Fits(s.inner()) {
 				checkGoldenConvolution(t, p, c, newWinogradPlan(s, s.C%2 == 0, s.O%2 == 0), 1e-4)
 			}
 		})
@@ -122,21 +130,21 @@ type square [6][6]float32
 
 // apply transforms by a sequence, columns first.
 func (q square) apply(form int) (out square) {
-	f := sequences[form]
+	f := winograd.Sequences[form]
 	var columns square
-	for j := range f.in {
+	for j := range f.In {
 		var in [6]float32
-		for i := range f.in {
+		for i := range f.In {
 			in[i] = q[i][j]
 		}
-		f.apply(&in, &columns[j])
+		f.Apply(&in, &columns[j])
 	}
-	for i := range f.out {
+	for i := range f.Out {
 		var in [6]float32
-		for j := range f.in {
+		for j := range f.In {
 			in[j] = columns[j][i]
 		}
-		f.apply(&in, &out[i])
+		f.Apply(&in, &out[i])
 	}
 	return out
 }
@@ -157,7 +165,7 @@ type squareSum [6][6]termSum
 func (s *squareSum) add(a, b *square) {
 	for i := range s {
 		for j := range s {
-			s[i][j].part = fma(a[i][j], b[i][j], s[i][j].part)
+			s[i][j].part = isa.FMA(a[i][j], b[i][j], s[i][j].part)
 		}
 	}
 }
@@ -187,25 +195,25 @@ func referencePass(n, size, channels, h, w, padH, padW, outputs, outH, outW int,
 	step := 7 - size
 	u := make([]square, outputs*channels)
 	for i := range u {
-		u[i] = cutSquare(size, 0, 0, func(y, x int) float32 { return weight(i/channels, i%channels, y, x) }).apply(kernel2 + size - 2)
+		u[i] = cutSquare(size, 0, 0, func(y, x int) float32 { return weight(i/channels, i%channels, y, x) }).apply(winograd.Kernel2 + size - 2)
 	}
 	v := make([]square, channels)
 	for example := range n {
 		for y := 0; y < outH; y += step {
 			for x := 0; x < outW; x += step {
 				for k := range v {
-					v[k] = cutSquare(6, y-padH, x-padW, func(y, x int) float32 { return pixel(in, h, w, example, y, x, k) }).apply(inputs6)
+					v[k] = cutSquare(6, y-padH, x-padW, func(y, x int) float32 { return pixel(in, h, w, example, y, x, k) }).apply(winograd.Inputs6)
 				}
 				for o := range outputs {
 					var sum squareSum
-					pieces := (channels + channelChain - 1) / channelChain
+					pieces := (channels + winograd.ChannelChain - 1) / winograd.ChannelChain
 					for k := range v {
 						sum.add(&v[k], &u[o*channels+k])
 						if isBound(k+1, channels, pieces) {
 							sum.cut()
 						}
 					}
-					out := sum.total().apply(outputs2 + step - 2)
+					out := sum.total().apply(winograd.Outputs2 + step - 2)
 					for i := range min(step, outH-y) {
 						for j := range min(step, outW-x) {
 							finish((example*outH+y+i)*outW+x+j, o, out[i][j])
@@ -245,17 +253,17 @@ func referenceWinogradBackwardData(s Conv, n int, gy Maps, w []float32, gx Maps,
 
 func referenceWinogradBackwardWeights(s Conv, x, gy Maps, cuts []int, gw, gb []float32) {
 	referenceBackwardWeights(s, x, gy, cuts, nil, gb)
-	step, n, chain := 7-s.KH, cuts[len(cuts)-1], chainTiles(s)
+	step, n, chain := 7-s.KH, cuts[len(cuts)-1], winograd.ChainTiles(s.inner())
 	columns := (s.OutW() + step - 1) / step
 	tiles := (s.OutH() + step - 1) / step * columns
 	v, d := make([]square, n*tiles*s.C), make([]square, n*tiles*s.O)
 	for i := range n * tiles {
 		example, ty, tx := i/tiles, i%tiles/columns*step, i%columns*step
 		for c := range s.C {
-			v[i*s.C+c] = cutSquare(6, ty-s.PadH, tx-s.PadW, func(y, x1 int) float32 { return pixel(x, s.H, s.W, example, y, x1, c) }).apply(inputs6)
+			v[i*s.C+c] = cutSquare(6, ty-s.PadH, tx-s.PadW, func(y, x1 int) float32 { return pixel(x, s.H, s.W, example, y, x1, c) }).apply(winograd.Inputs6)
 		}
 		for o := range s.O {
-			d[i*s.O+o] = cutSquare(step, ty, tx, func(y, x1 int) float32 { return pixel(gy, s.OutH(), s.OutW(), example, y, x1, o) }).apply(kernel2 + step - 2)
+			d[i*s.O+o] = cutSquare(step, ty, tx, func(y, x1 int) float32 { return pixel(gy, s.OutH(), s.OutW(), example, y, x1, o) }).apply(winograd.Kernel2 + step - 2)
 		}
 	}
 	for oc := range s.O * s.C {
@@ -272,7 +280,7 @@ func referenceWinogradBackwardWeights(s Conv, x, gy Maps, cuts []int, gw, gb []f
 					sum.cut()
 				}
 			}
-			leaves[m] = sum.total().apply(outputs2 + s.KH - 2)
+			leaves[m] = sum.total().apply(winograd.Outputs2 + s.KH - 2)
 		}
 		for tap := range s.KH * s.KW {
 			gw[oc*s.KH*s.KW+tap], _ = treeSum(0, len(leaves), func(m int) (float32, bool) {
@@ -285,18 +293,18 @@ func referenceWinogradBackwardWeights(s Conv, x, gy Maps, cuts []int, gw, gb []f
 // The transform of the outputs adds a shortcut as a second pass does, also at the edges.
 func TestWinogradFused(t *testing.T) {
 	for i, s := range []Conv{squareConv(16, 7, 48, 3, 1, 1), squareConv(16, 5, 16, 5, 1, 2), squareConv(17, 4, 16, 3, 1, 1)} {
-		z, pixels, p := noise(i), 2*s.OutH()*s.OutW(), newPool(t, 1+i)
+		z, pixels, p := kerneltest.Noise(i), 2*s.OutH()*s.OutW(), newPool(t, 1+i)
 		l := newLayer(&z, s, FusedKind((i+1)%2))
-		x, shortcut, before := maps(z.floats, 2*s.H*s.W, s.C, 0), maps(z.sparse, pixels, s.O, i), maps(z.floats, pixels, s.O, 3)
+		x, shortcut, before := maps(z.Floats, 2*s.H*s.W, s.C, 0), maps(z.Sparse, pixels, s.O, i), maps(z.Floats, pixels, s.O, 3)
 		want, plain := before.clone(), newWinogradPlan(s, false, false)
 		plain.Pack(p, l.w, false)
 		plain.Forward(p, 2, x, l.b, false, want)
 		NewChannelwise(s.O, 1).Forward(p, pixels, l.activation, want, shortcut, want)
-		eachImpl(t, func(t *testing.T) {
+		kerneltest.EachImpl(t, func(t *testing.T) {
 			c, got := newWinogradPlan(s, false, true), before.clone()
 			c.Pack(p, l.w, false)
 			c.ForwardFused(p, 2, x, l.b, l.activation, shortcut, got)
-			sameBits(t, name(s), got.V, want.V)
+			kerneltest.SameBits(t, name(s), got.V, want.V)
 		})
 	}
 }

@@ -15,7 +15,7 @@ fail() {
 }
 
 mapfile -t assembly < <(grep -rlE --include '*_amd64.s' --exclude-dir bin --exclude-dir '.?*' 'AVX512|\bZ[0-9]+\b' . | sort)
-hash=$(grep -hvE '^\s*(//|$)' "${assembly[@]}" kernels/loops_amd64.go | sha256sum | cut -d ' ' -f 1)
+hash=$(grep -hvE '^\s*(//|$)' "${assembly[@]}" kernels/loops_amd64.go kernels/internal/*/loops_amd64.go | sha256sum | cut -d ' ' -f 1)
 case ${1:-} in
 '') ;;
 check)
@@ -26,8 +26,9 @@ check)
 *) fail "usage: tools/avx512.sh [check]" ;;
 esac
 
-# Package kernels tests its package simd.
-mapfile -t packages < <(dirname "${assembly[@]}" | sed 's|^\./||; s|/internal/simd$||' | sort -u)
+# The packages that run their tests with each instruction set test package simd.
+mapfile -t testers < <(grep -rlE --include '*_test.go' 'kerneltest\.Each' kernels)
+mapfile -t packages < <(dirname "${assembly[@]}" "${testers[@]}" | sed 's|^\./||; \|/internal/simd$|d' | sort -u)
 guest=$PWD/bin/bochs
 log=$PWD/bin/avx512.log
 work=$(mktemp -d)

@@ -35,10 +35,7 @@ type instruction struct {
 // A load moves down to its first reader, so body must not change its address or memory in between.
 // If the registers are too few, allocated emits nothing and returns false.
 func (a *asm) allocated(free []vec, body func()) bool {
-	before := a.text.String()
-	a.text.Reset()
-	body()
-	code := parse(a.text.String())
+	code := parse(a.captured(body))
 	shareLoads(code)
 	r := allocator{free: slices.Clone(free)}
 	for _, in := range code {
@@ -46,8 +43,6 @@ func (a *asm) allocated(free []vec, body func()) bool {
 			r.emit(in)
 		}
 	}
-	a.text.Reset()
-	a.text.WriteString(before)
 	if !r.exhausted {
 		a.text.WriteString(r.text.String())
 	}

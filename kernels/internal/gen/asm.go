@@ -36,7 +36,7 @@ var pointers = map[string][]string{
 type asm struct {
 	*target
 	name   string
-	text   strings.Builder
+	text   *strings.Builder
 	args   ptr // the argument struct
 	labels int
 
@@ -54,7 +54,7 @@ type ptr string
 type vec int
 
 func newAsm(t *target, name string) *asm {
-	a := &asm{target: t, name: name}
+	a := &asm{target: t, name: name, text: new(strings.Builder)}
 	for _, p := range pointers[t.arch] {
 		a.freePointers = append(a.freePointers, ptr(p))
 	}
@@ -70,7 +70,25 @@ func newAsm(t *target, name string) *asm {
 }
 
 // line emits one instruction.
-func (a *asm) line(format string, args ...any) { fmt.Fprintf(&a.text, "\t"+format+"\n", args...) }
+func (a *asm) line(format string, args ...any) { fmt.Fprintf(a.text, "\t"+format+"\n", args...) }
+
+// either emits the instructions of the target's architecture. Semicolons separate several.
+func (a *asm) either(amd64, arm64 string, args ...any) {
+	format := amd64
+	if a.arm() {
+		format = arm64
+	}
+	a.line("%s", strings.ReplaceAll(fmt.Sprintf(format, args...), "; ", "\n\t"))
+}
+
+// captured returns the instructions of body, and does not emit them.
+func (a *asm) captured(body func()) string {
+	before := a.text
+	a.text = new(strings.Builder)
+	defer func() { a.text = before }()
+	body()
+	return a.text.String()
+}
 
 func (a *asm) arm() bool { return a.arch == "arm64" }
 
@@ -110,13 +128,7 @@ func (a *asm) take(n int) []vec {
 // release gives vector registers back.
 func (a *asm) release(v ...vec) { a.freeVectors = append(v, a.freeVectors...) }
 
-func (a *asm) loadFrame(p ptr, from string) {
-	if a.arm() {
-		a.line("MOVD %s, %s", from, p)
-	} else {
-		a.line("MOVQ %s, %s", from, p)
-	}
-}
+func (a *asm) loadFrame(p ptr, from string) { a.either("MOVQ %s, %s", "MOVD %s, %s", from, p) }
 
 // loadPointer loads an integer from offset bytes after base.
 func (a *asm) loadPointer(p, base ptr, offset int) {
@@ -125,11 +137,7 @@ func (a *asm) loadPointer(p, base ptr, offset int) {
 
 // setArgument stores p at an offset of the argument struct.
 func (a *asm) setArgument(offset int, p ptr) {
-	if a.arm() {
-		a.line("MOVD %s, %v", p, at(a.args, offset))
-	} else {
-		a.line("MOVQ %s, %v", p, at(a.args, offset))
-	}
+	a.either("MOVQ %s, %v", "MOVD %s, %v", p, at(a.args, offset))
 }
 
 // ifBelow emits body, to run if p is below the unsigned integer at an offset of the argument
@@ -185,13 +193,7 @@ func (a *asm) argument(offset int) ptr {
 }
 
 // move copies an integer register.
-func (a *asm) move(to, from ptr) {
-	if a.arm() {
-		a.line("MOVD %s, %s", from, to)
-	} else {
-		a.line("MOVQ %s, %s", from, to)
-	}
-}
+func (a *asm) move(to, from ptr) { a.either("MOVQ %s, %s", "MOVD %s, %s", from, to) }
 
 // addConst adds a constant.
 func (a *asm) addConst(p ptr, n int) {
@@ -207,31 +209,13 @@ func (a *asm) addConst(p ptr, n int) {
 }
 
 // add adds register q to p.
-func (a *asm) add(p, q ptr) {
-	if a.arm() {
-		a.line("ADD %s, %s, %s", q, p, p)
-	} else {
-		a.line("ADDQ %s, %s", q, p)
-	}
-}
+func (a *asm) add(p, q ptr) { a.either("ADDQ %s, %s", "ADD %s, %s, %[2]s", q, p) }
 
 // sub subtracts register q from p.
-func (a *asm) sub(p, q ptr) {
-	if a.arm() {
-		a.line("SUB %s, %s, %s", q, p, p)
-	} else {
-		a.line("SUBQ %s, %s", q, p)
-	}
-}
+func (a *asm) sub(p, q ptr) { a.either("SUBQ %s, %s", "SUB %s, %s, %[2]s", q, p) }
 
 // shiftLeft multiplies p by 2ⁿ.
-func (a *asm) shiftLeft(p ptr, n int) {
-	if a.arm() {
-		a.line("LSL $%d, %s, %s", n, p, p)
-	} else {
-		a.line("SHLQ $%d, %s", n, p)
-	}
-}
+func (a *asm) shiftLeft(p ptr, n int) { a.either("SHLQ $%d, %s", "LSL $%d, %s, %[2]s", n, p) }
 
 // label returns a new name for a position in the code. place puts the label
 // there.
@@ -240,18 +224,19 @@ func (a *asm) label() string {
 	return fmt.Sprintf("l%d", a.labels)
 }
 
-func (a *asm) place(label string) { fmt.Fprintf(&a.text, "%s:\n", label) }
+func (a *asm) place(label string) { fmt.Fprintf(a.text, "%s:\n", label) }
 
 func (a *asm) jump(label string) { a.line("JMP %s", label) }
 
 // jumpIfZero jumps to label if p is 0.
 func (a *asm) jumpIfZero(p ptr, label string) {
-	if a.arm() {
-		a.line("CBZ %s, %s", p, label)
-		return
-	}
-	a.line("TESTQ %s, %s", p, p)
-	a.line("JEQ %s", label)
+	a.either("TESTQ %s, %[1]s; JEQ %s", "CBZ %s, %s", p, label)
+}
+
+// jumpIfUnset loads the integer at an offset of the argument struct into p, and jumps to label if it is 0.
+func (a *asm) jumpIfUnset(p ptr, offset int, label string) {
+	a.loadPointer(p, a.args, offset)
+	a.jumpIfZero(p, label)
 }
 
 // countDown subtracts n from p. It jumps to label if p is at least 0, or with
@@ -261,13 +246,7 @@ func (a *asm) countDown(p ptr, n int, label string, positive bool) {
 	if positive {
 		condition = "GT"
 	}
-	if a.arm() {
-		a.line("SUBS $%d, %s, %s", n, p, p)
-		a.line("B%s %s", condition, label)
-		return
-	}
-	a.line("SUBQ $%d, %s", n, p)
-	a.line("J%s %s", condition, label)
+	a.either("SUBQ $%d, %s; J%s %s", "SUBS $%d, %s, %[2]s; B%s %s", n, p, condition, label)
 }
 
 // loop emits a loop that runs body count times, at least once. count is 0
@@ -283,14 +262,10 @@ func (a *asm) loop(count ptr, body func()) {
 // body needs its own registers and may have no labels. A core looks only so far
 // ahead for an instruction that is ready.
 func (a *asm) interleaved(n int, body func(i int)) {
-	before, parts := a.text.String(), make([][]string, n)
+	parts := make([][]string, n)
 	for i := range parts {
-		a.text.Reset()
-		body(i)
-		parts[i] = strings.SplitAfter(a.text.String(), "\n")
+		parts[i] = strings.SplitAfter(a.captured(func() { body(i) }), "\n")
 	}
-	a.text.Reset()
-	a.text.WriteString(before)
 	for line := range parts[0] {
 		for _, p := range parts {
 			a.text.WriteString(p[line])
@@ -321,14 +296,7 @@ func (a *asm) unrolledAs(count ptr, n int, group func(), body func(u int), advan
 func (a *asm) groups(count ptr, n int, group func(), advance func(n int)) {
 	if n > 1 {
 		many, few := a.label(), a.label()
-		if a.arm() {
-			a.line("SUBS $%d, %s, %s", n, count, count)
-			a.line("BLT %s", few)
-		} else {
-			a.line("SUBQ $%d, %s", n, count)
-			a.line("JLT %s", few)
-			a.line("PCALIGN $32")
-		}
+		a.either("SUBQ $%d, %s; JLT %s; PCALIGN $32", "SUBS $%d, %s, %[2]s; BLT %s", n, count, few)
 		a.place(many)
 		group()
 		advance(n)

@@ -9,13 +9,7 @@ import (
 // Operations on lanes as integers, on bytes, and constants.
 
 // shiftRight divides p, which is not negative, by 2ⁿ.
-func (a *asm) shiftRight(p ptr, n int) {
-	if a.arm() {
-		a.line("LSR $%d, %s, %s", n, p, p)
-	} else {
-		a.line("SHRQ $%d, %s", n, p)
-	}
-}
+func (a *asm) shiftRight(p ptr, n int) { a.either("SHRQ $%d, %s", "LSR $%d, %s, %[2]s", n, p) }
 
 // addArgument adds the integer at an offset of the argument struct to p.
 func (a *asm) addArgument(p ptr, offset int) {
@@ -40,23 +34,15 @@ func (a *asm) atMost(v, top, t vec) {
 
 // jumpIfBelowZero jumps to label if p is negative.
 func (a *asm) jumpIfBelowZero(p ptr, label string) {
-	if a.arm() {
-		a.line("TBNZ $63, %s, %s", p, label)
-	} else {
-		a.line("TESTQ %s, %s", p, p)
-		a.line("JLT %s", label)
-	}
+	a.either("TESTQ %s, %[1]s; JLT %s", "TBNZ $63, %s, %s", p, label)
 }
 
 // equalInts sets k in the lanes in which x = y as integers.
 func (a *asm) equalInts(k mask, x, y vec) {
-	switch a.lanes {
-	case 16:
-		a.line("VPCMPEQD %s, %s, K%d", a.reg(y), a.reg(x), k)
-	case 8:
-		a.line("VPCMPEQD %s, %s, %s", a.reg(y), a.reg(x), a.reg(vec(k)))
-	default:
+	if a.arm() {
 		a.word(0x6ea08c00, vec(k), x, y) // CMEQ
+	} else {
+		a.line("VPCMPEQD %s, %s, %s", a.reg(y), a.reg(x), a.maskName(k))
 	}
 }
 
@@ -144,11 +130,7 @@ func (w *writer) pool(name string, constants ...any) *pool {
 
 // poolAddress loads the address of a pool into p.
 func (a *asm) poolAddress(p ptr, from *pool) {
-	if a.arm() {
-		a.line("MOVD $%s<>(SB), %s", from.name, p)
-	} else {
-		a.line("LEAQ %s<>(SB), %s", from.name, p)
-	}
+	a.either("LEAQ %s<>(SB), %s", "MOVD $%s<>(SB), %s", from.name, p)
 }
 
 // constant loads a pool's constant into all lanes of v and returns v.

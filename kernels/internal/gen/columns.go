@@ -10,11 +10,13 @@ import (
 // columnOperands names the maps of the struct columns.
 const columnOperands = "xzgy"
 
+// columnsAhead is how many bytes ahead of a loop its maps are fetched. The processor's own
+// prefetcher stops at the end of each page.
+const columnsAhead = 2048
+
 // columnLoops emits the loops of Channelwise and Normalisation.
-func columnLoops(w *writer) string {
-	var table strings.Builder
+func columnLoops(w *writer) {
 	constants := expPool(w, fusedConstants...)
-	fmt.Fprintf(&table, "\nvar %sColumnLoops = columnVectors{[columnForms][fusedKinds]func(a *columns){\n", w.name)
 	for _, f := range []struct {
 		name, operands   string
 		fusedActivations []fusedActivation
@@ -29,16 +31,13 @@ func columnLoops(w *writer) string {
 		{"Input", "xgy", fusedActivations[:1], false, func(g rowGroup) { g.input(false) }},
 		{"InputAdded", "xgy", fusedActivations[:1], false, func(g rowGroup) { g.input(true) }},
 	} {
-		fmt.Fprintf(&table, "\tform%s: {", f.name)
-		for _, c := range f.fusedActivations {
-			table.WriteString(w.kernel("column"+f.name+c.name, "a *columns", func(a *asm) {
+		for kind, c := range f.fusedActivations {
+			w.kernel(fmt.Sprintf("[form%s][%d]", f.name, kind), "column"+f.name+c.name, "a *columns", func(a *asm) {
 				k := &columnKernel{fusedKernel: newFusedKernel(a, constants, c), operands: f.operands, summing: f.summing, body: f.body}
 				k.emit()
-			}) + ", ")
+			})
 		}
-		table.WriteString("},\n")
 	}
-	return table.String() + "}}\n"
 }
 
 // A columnKernel is the registers of one loop. An iteration computes 16 columns.
@@ -48,7 +47,6 @@ type columnKernel struct {
 	summing                       bool
 	body                          func(g rowGroup)
 	maps, pitches                 map[rune]ptr
-	aheads                        map[rune]ptr // of loops without groups on amd64, as far as the registers last
 	coefficients, plane, p, count ptr
 	sums, threePlanes             ptr  // one of them
 	single                        bool // the row has no group
@@ -85,12 +83,6 @@ func (k *columnKernel) emit() {
 		k.line("LEAQ %v, %s", mem{base: k.plane, index: k.plane, scale: 2}, k.threePlanes)
 	}
 	if k.target.name != "avx2" || !k.fusedActivation.long() && !k.summing || len(k.freePointers) < len(k.operands) {
-		k.aheads = map[rune]ptr{}
-		for _, o := range k.operands {
-			if !k.arm() && len(k.freePointers) > 0 {
-				k.aheads[o] = k.argument(operandField("ahead", o))
-			}
-		}
 		k.loop(rows, func() { k.rows(1) })
 		return
 	}
@@ -107,11 +99,8 @@ func (k *columnKernel) emit() {
 }
 
 // fits reports whether the registers suffice for a group of n rows.
-func (k *columnKernel) fits(n int) bool {
-	before := k.text.String()
-	fits := k.vectorOfRows(n)
-	k.text.Reset()
-	k.text.WriteString(before)
+func (k *columnKernel) fits(n int) (fits bool) {
+	k.captured(func() { fits = k.vectorOfRows(n) })
 	return fits
 }
 
@@ -149,13 +138,7 @@ func (k *columnKernel) fetchAhead(o rune, n int) {
 		each(n, func(row int) { k.prefetch(k.inRow(k.p, o, row, 0)) })
 		return
 	}
-	if ahead, ok := k.aheads[o]; ok {
-		k.prefetch(mem{base: k.maps[o], index: ahead, scale: 1})
-		return
-	}
-	k.loadPointer(k.p, k.args, operandField("ahead", o))
-	k.add(k.p, k.maps[o])
-	k.prefetch(at(k.p, 0))
+	k.prefetch(at(k.maps[o], columnsAhead))
 }
 
 // vectorOfRows computes the present vector of n rows, if the registers suffice.
@@ -300,5 +283,33 @@ func (g rowGroup) input(add bool) {
 			k.addMem(k.u, k.u, k.operand('y'), k.t[0])
 		}
 		k.store(k.u, k.operand('y'))
+	})
+}
+
+// stripMoments emits the loop of a momentsStrip. Its sums stay in registers.
+func stripMoments(w *writer) {
+	w.kernel("", "stripMoments", "s *stripSums", func(a *asm) {
+		n := 32 / a.lanes
+		means, sums, products, d := a.take(n), a.take(n), a.take(n), a.vector()
+		field := func(name string, i int) mem { return at(a.args, offsetOf("stripSums."+name)+i*a.bytes()) }
+		each(n, func(i int) {
+			a.load(means[i], field("mean", i))
+			a.zero(sums[i])
+			a.zero(products[i])
+		})
+		x, step := a.argument(offsetOf("stripSums.x")), a.argument(offsetOf("stripSums.step"))
+		a.loop(a.argument(offsetOf("stripSums.rows")), func() {
+			each(n, func(i int) {
+				a.load(d, at(x, i*a.bytes()))
+				a.subv(d, d, means[i])
+				a.addv(sums[i], d, sums[i])
+				a.fma(products[i], d, d)
+			})
+			a.add(x, step)
+		})
+		each(n, func(i int) {
+			a.store(sums[i], field("sums", i))
+			a.store(products[i], field("products", i))
+		})
 	})
 }

@@ -1,13 +1,10 @@
 package main
 
-import "fmt"
-
 // copies emits the loops between planes and maps. They copy squares of 4×4,
 // which every target transposes in registers of four floats.
-func copies(w *writer) string {
-	to := w.kernel("planesToMaps", "a *transposed", func(a *asm) { transposeMaps(a, true) })
-	from := w.kernel("mapsToPlanes", "a *transposed", func(a *asm) { transposeMaps(a, false) })
-	return fmt.Sprintf("\nvar %sCopies = copyVectors{%s, %s}\n", w.name, to, from)
+func copies(w *writer) {
+	w.kernel(".toMaps", "planesToMaps", "a *transposed", func(a *asm) { transposeMaps(a, true) })
+	w.kernel(".fromMaps", "mapsToPlanes", "a *transposed", func(a *asm) { transposeMaps(a, false) })
 }
 
 func transposeMaps(a *asm, toMaps bool) {
@@ -52,21 +49,9 @@ func transposeMaps(a *asm, toMaps bool) {
 }
 
 // load4 and store4 move four floats.
-func (a *asm) load4(v vec, m mem) {
-	if a.arm() {
-		a.load(v, m)
-	} else {
-		a.line("VMOVUPS %v, X%d", m, v)
-	}
-}
+func (a *asm) load4(v vec, m mem) { a.either("VMOVUPS %v, X%d", "FMOVQ %v, F%d", m, v) }
 
-func (a *asm) store4(v vec, m mem) {
-	if a.arm() {
-		a.store(v, m)
-	} else {
-		a.line("VMOVUPS X%d, %v", v, m)
-	}
-}
+func (a *asm) store4(v vec, m mem) { a.either("VMOVUPS X%d, %v", "FMOVQ F%d, %v", v, m) }
 
 // transpose4 transposes the square of four floats in each of four registers.
 func (a *asm) transpose4(v []vec) {

@@ -1,11 +1,8 @@
 package main
 
-import (
-	"fmt"
-	"strings"
-)
+import "fmt"
 
-// These are maxDepthwiseTile and maxDepthwiseLines of package kernels.
+// These are MaxTile and MaxLines of package depthwise.
 const (
 	depthwiseTile  = 8
 	depthwiseLines = 5
@@ -13,40 +10,34 @@ const (
 
 // depthwise emits the loops of depthwise convolutions. Even numbers of columns are for the phases of
 // backward-data with a stride of 2.
-func depthwise(w *writer) string {
-	var table strings.Builder
-	fmt.Fprintf(&table, "\nvar %sDepthwise = depthwiseVectors{%d, %s, [maxDepthwiseColumns + 1][maxDepthwiseStride + 1]depthwiseLoops{\n",
-		w.name, w.lanes, w.kernel("fetchPixels", "a *pixelFetch", fetchPixels))
+func depthwise(w *writer) {
+	w.set(".lanes", w.lanes)
+	w.kernel(".fetchPixels", "fetchPixels", "a *pixelFetch", fetchPixels)
 	for _, columns := range []int{1, 2, 3, 4, 5, 7} {
-		fmt.Fprintf(&table, "%d: {\n1: %s,\n", columns, depthwiseLoops(w, columns, 1))
+		depthwiseLoops(w, columns, 1)
 		if columns > 1 && columns%2 == 1 {
-			fmt.Fprintf(&table, "2: %s,\n", depthwiseLoops(w, columns, 2))
+			depthwiseLoops(w, columns, 2)
 		}
-		table.WriteString("},\n")
 	}
-	return table.String() + "}}\n"
 }
 
-func depthwiseLoops(w *writer, columns, stride int) string {
-	name := fmt.Sprintf("depthwise%dStride%d", columns, stride)
-	table := "{\nfilter: [...]func(a *depthwiseFilter){\nnil,\n"
+func depthwiseLoops(w *writer, columns, stride int) {
+	name, entry := fmt.Sprintf("depthwise%dStride%d", columns, stride), fmt.Sprintf(".depthwise[%d][%d]", columns, stride)
 	for pixels := 1; pixels <= depthwiseTile; pixels++ {
-		table += w.kernel(fmt.Sprintf("%sTile%d", name, pixels), "a *depthwiseFilter", func(a *asm) {
+		w.kernel(fmt.Sprintf("%s.filter[%d]", entry, pixels), fmt.Sprintf("%sTile%d", name, pixels), "a *depthwiseFilter", func(a *asm) {
 			newFilterKernel(a, columns, stride, pixels).emit()
-		}) + ",\n"
+		})
 	}
-	if columns%2 == 0 {
-		return table + "},\n}"
-	}
-	table += "},\nsums: []func(a *depthwiseSums){\n"
-	for lines := 1; lines <= depthwiseLines && (columns == 1 || lines <= columns); lines++ {
+	most := 0
+	for lines := 1; columns%2 == 1 && lines <= depthwiseLines && (columns == 1 || lines <= columns); lines++ {
 		if tile := sumsTile(w.target, columns, stride, lines); tile > 0 {
-			table += w.kernel(fmt.Sprintf("%sSums%d", name, lines), "a *depthwiseSums", func(a *asm) {
+			w.kernel(fmt.Sprintf("%s.sums[%d]", entry, lines), fmt.Sprintf("%sSums%d", name, lines), "a *depthwiseSums", func(a *asm) {
 				newSumsKernel(a, columns, stride, lines).emit(tile)
-			}) + ",\n"
+			})
+			most = lines
 		}
 	}
-	return table + "},\n}"
+	w.set(entry+".mostLines", most)
 }
 
 func fetchPixels(a *asm) {
@@ -143,9 +134,7 @@ func (k *filterKernel) multiply() {
 	defer k.free(w, line, depth)
 	k.move(w, k.weights)
 	k.move(line, k.lines)
-	for _, v := range k.sums {
-		k.zero(v)
-	}
+	k.zero(k.sums...)
 	k.loop(depth, func() {
 		k.loadPointer(k.p, line, 0)
 		k.add(k.p, k.in)
@@ -171,11 +160,7 @@ func (k *filterKernel) multiply() {
 // finish adds init to the sums, applies the bounds, and stores them.
 func (k *filterKernel) finish() {
 	t, bias, bounds, store := k.taps[0], k.label(), k.label(), k.label()
-	skipWithout := func(field, label string) {
-		k.loadPointer(k.p, k.args, filterField(field))
-		k.jumpIfZero(k.p, label)
-	}
-	skipWithout("add", bias)
+	k.jumpIfUnset(k.p, filterField("add"), bias)
 	k.move(k.p, k.out)
 	for _, v := range k.sums {
 		k.addMem(v, v, at(k.p, 0), t)
@@ -183,14 +168,14 @@ func (k *filterKernel) finish() {
 	}
 	k.jump(bounds)
 	k.place(bias)
-	skipWithout("bias", bounds)
+	k.jumpIfUnset(k.p, filterField("bias"), bounds)
 	k.add(k.p, k.channel)
 	k.load(t, at(k.p, 0))
 	for _, v := range k.sums {
 		k.addv(v, v, t)
 	}
 	k.place(bounds)
-	skipWithout("bounded", store)
+	k.jumpIfUnset(k.p, filterField("bounded"), store)
 	k.broadcast(t, at(k.args, filterField("low")))
 	for _, v := range k.sums {
 		k.atLeast(v, t, k.x)

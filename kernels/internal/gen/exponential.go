@@ -3,7 +3,7 @@ package main
 import "math"
 
 // An exponential computes the functions that need exp on whole registers, as
-// activation.go in package kernels does. Kernels of any group may use it. Its
+// activation.go in package elementwise does. Kernels of any group may use it. Its
 // constants stay in registers if there are enough. Otherwise each use reads
 // them from memory.
 type exponential struct {
@@ -79,7 +79,7 @@ func (e *exponential) get(v vec, name string) vec {
 // set puts a constant into v.
 func (e *exponential) set(v vec, name string) { e.copy(v, e.get(v, name)) }
 
-// parts is expParts. v has x before and p afterwards. t[0] becomes the scale,
+// parts is ExpParts. v has x before and p afterwards. t[0] becomes the scale,
 // and the others are overwritten.
 func (e *exponential) parts(v vec, t []vec) {
 	shifted, k, p, c := t[0], t[1], t[1], t[2]
@@ -133,4 +133,59 @@ func (e *exponential) scaledTanh(x vec, t []vec) {
 	e.mulv(x, x, e.get(t[0], "tanhWidth"))
 	e.tanh(x, t)
 	e.mulv(x, x, e.get(t[0], "tanhHeight"))
+}
+
+// An activation is a function that needs exp, with its derivative. Both work on registers.
+// They are emitted into loops over rows and over windows of the lanes.
+type activation struct {
+	name      string // its name in package elementwise
+	constants []string
+	temporary int // vectors that forward overwrites; one more on arm64
+	forward   func(e *exponential, x vec, t []vec)
+	// slope replaces y by the derivative at y, and overwrites t.
+	slope          func(e *exponential, y, t vec)
+	slopeConstants []string
+}
+
+var activations = []activation{
+	{"Sigmoid", sigmoidConstants, 3, (*exponential).sigmoid, (*exponential).sigmoidSlope, []string{"one"}},
+	{"Tanh", tanhConstants, 4, (*exponential).tanh, (*exponential).tanhSlope, []string{"one"}},
+	{"ScaledTanh", scaledTanhConstants, 4, (*exponential).scaledTanh, (*exponential).scaledTanhSlope, []string{"tanhHeight", "tanhSlope"}},
+}
+
+// apply replaces each vector of x by its activation. It computes as many at a time as there
+// are registers for.
+func (f *activation) apply(e *exponential, x []vec) {
+	each, together := f.temporary, len(x)
+	if e.arm() {
+		each++
+	}
+	for together*each > len(e.freeVectors) {
+		together /= 2
+	}
+	t := e.take(together * each)
+	for ; len(x) > 0; x = x[together:] {
+		e.interleaved(together, func(i int) { f.forward(e, x[i], t[i*each:][:each]) })
+	}
+	e.release(t...)
+}
+
+func (e *exponential) sigmoidSlope(y, t vec) {
+	e.subv(t, e.kept["one"], y)
+	e.mulv(y, y, t)
+}
+
+func (e *exponential) tanhSlope(y, t vec) {
+	one := e.kept["one"]
+	e.subv(t, one, y)
+	e.addv(y, one, y)
+	e.mulv(y, t, y)
+}
+
+func (e *exponential) scaledTanhSlope(y, t vec) {
+	height := e.kept["tanhHeight"]
+	e.subv(t, height, y)
+	e.addv(y, height, y)
+	e.mulv(y, t, y)
+	e.mulv(y, e.kept["tanhSlope"], y)
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// A fusedActivation emits the methods of FusedActivation in package kernels. at replaces u by
+// A fusedActivation emits the methods of norm.Activation. at replaces u by
 // the value. backward multiplies g by the derivative at u. Both are nil for the identity.
 type fusedActivation struct {
 	name         string
@@ -13,7 +13,7 @@ type fusedActivation struct {
 	at, backward func(k *fusedKernel)
 }
 
-// fusedActivations has the order of kernels.FusedKind.
+// fusedActivations has the order of norm.Kind.
 var fusedActivations = []fusedActivation{
 	{},
 	{"ReLU", nil, (*fusedKernel).rectify, func(k *fusedKernel) { k.passIf(k.u, k.nought) }},

@@ -1,9 +1,6 @@
 package main
 
-import (
-	"fmt"
-	"strings"
-)
+import "fmt"
 
 // pointPairs is the number of pairs of points, without 0. pointPowers is the number of
 // coefficients in a row of the table.
@@ -13,8 +10,7 @@ const (
 )
 
 // lanePoints emits the transforms between polynomials and their values at points.
-func (w *writer) lanePoints() string {
-	var t strings.Builder
+func (w *writer) lanePoints() {
 	for _, form := range []struct {
 		name string
 		emit func(k *lanePoints)
@@ -22,14 +18,10 @@ func (w *writer) lanePoints() string {
 		{"Evaluate", (*lanePoints).evaluate},
 		{"Interpolate", (*lanePoints).interpolate},
 	} {
-		fmt.Fprintf(&t, "lane%s: [lanePointForms]func(p *lanePoints){\n", form.name)
 		for _, n := range []int{5, 9} {
-			f := w.kernel(fmt.Sprintf("lane%s%d", form.name, n), "p *lanePoints", func(a *asm) { newLanePoints(a, n).emit(form.emit) })
-			fmt.Fprintf(&t, "lanePoints%d: %s,\n", n, f)
+			w.kernel(fmt.Sprintf(".lane%s[lanePoints%d]", form.name, n), fmt.Sprintf("lane%s%d", form.name, n), "p *lanePoints", func(a *asm) { newLanePoints(a, n).emit(form.emit) })
 		}
-		t.WriteString("},\n")
 	}
-	return t.String()
 }
 
 // A lanePoints is the registers of a transform of n coefficients.
@@ -99,7 +91,7 @@ func (k *lanePoints) has(pair, i int) bool {
 
 func pointOffset(pair, i int) int { return 4 * (pair*pointPowers + i) }
 
-// evaluate is lanePoints.evaluate of package kernels.
+// evaluate is pointTable.evaluate of package lanes.
 func (k *lanePoints) evaluate() {
 	x := k.v[:k.n]
 	k.loadAll(x)

@@ -1,9 +1,6 @@
 package main
 
-import (
-	"fmt"
-	"strings"
-)
+import "fmt"
 
 // laneBytes is the size of one value of all 16 examples.
 const laneBytes = 64
@@ -11,35 +8,27 @@ const laneBytes = 64
 const laneTaps = 5
 
 // lanes emits the inner loops on 16 examples in the lanes.
-func lanes(w *writer) string {
-	var t strings.Builder
+func lanes(w *writer) {
 	most := 6
 	if w.vectors == 16 {
 		most = 3
 	}
-	fmt.Fprintf(&t, "\nvar %sLanes = lanesVectors{\nlaneWidth: %d,\nlaneMost: %d,\n", w.name, w.lanes, most)
+	w.set(".laneWidth", w.lanes)
+	w.set(".laneMost", most)
 	for _, pooled := range []string{"", "Max"} {
-		fmt.Fprintf(&t, "laneTile%s: [laneOutputs + 1]func(t *laneTile){\n", pooled)
 		for o := 1; o <= most; o++ {
-			f := w.kernel(fmt.Sprintf("laneTile%s%d", pooled, o), "t *laneTile", func(a *asm) { newLaneTile(a, o).emit(pooled != "") })
-			fmt.Fprintf(&t, "%d: %s,\n", o, f)
+			w.kernel(fmt.Sprintf(".laneTile%s[%d]", pooled, o), fmt.Sprintf("laneTile%s%d", pooled, o), "t *laneTile", func(a *asm) { newLaneTile(a, o).emit(pooled != "") })
 		}
-		t.WriteString("},\n")
 	}
-	t.WriteString(w.laneSums())
-	t.WriteString(w.laneWindows())
+	w.laneSums()
+	w.laneWindows()
 	for _, op := range []string{"Load", "Save"} {
-		f := w.kernel("lane"+op, "b *laneBlocks", func(a *asm) { laneBlocks(a, op == "Load") })
-		fmt.Fprintf(&t, "lane%s: %s,\n", op, f)
+		w.kernel(".lane"+op, "lane"+op, "b *laneBlocks", func(a *asm) { laneBlocks(a, op == "Load") })
 	}
-	t.WriteString(w.lanePoints())
-	t.WriteString("laneFold: [5]func(f *laneFold){\n")
+	w.lanePoints()
 	for log := 2; log <= 4; log++ {
-		f := w.kernel(fmt.Sprintf("laneFold%d", 1<<log), "f *laneFold", func(a *asm) { laneFold(a, 1<<log) })
-		fmt.Fprintf(&t, "%d: %s,\n", log, f)
+		w.kernel(fmt.Sprintf(".laneFold[%d]", log), fmt.Sprintf("laneFold%d", 1<<log), "f *laneFold", func(a *asm) { laneFold(a, 1<<log) })
 	}
-	t.WriteString("},\n}\n")
-	return t.String()
 }
 
 // pixels are the places of the four pixels of a square: on amd64 two pointers
@@ -129,9 +118,7 @@ func (k *laneTile) emit(pooled bool) {
 	k.x, k.wPtr, k.tmp = k.pixels(), k.pointer(), k.pointer()
 	planes, rows, taps := k.pointer(), k.pointer(), k.tmp
 	k.loop(tiles, func() {
-		for _, v := range k.sums {
-			k.zero(v)
-		}
+		k.zero(k.sums...)
 		k.x.start(start, offsetOf("laneTile.xCol"), offsetOf("laneTile.xRow"))
 		k.loadPointer(k.wPtr, k.args, offsetOf("laneTile.w"))
 		k.loadPointer(planes, k.args, offsetOf("laneTile.planes"))
@@ -199,8 +186,7 @@ func (k *laneTile) eachPixel(y ptr, f func(o, q int, m mem)) {
 
 func (k *laneTile) finish(y, p ptr) {
 	whole := k.label()
-	k.loadPointer(p, k.args, offsetOf("laneTile.add"))
-	k.jumpIfZero(p, whole)
+	k.jumpIfUnset(p, offsetOf("laneTile.add"), whole)
 	k.eachPixel(y, func(o, q int, m mem) { k.addMem(k.sums[4*o+q], k.sums[4*o+q], m, k.t[0]) })
 	k.place(whole)
 	k.loadPointer(p, k.args, offsetOf("laneTile.bias"))
@@ -260,4 +246,129 @@ func (a *asm) largest(v []vec, constant vec, won mask, t vec, one int) {
 	a.beats(won, v[2], v[0], t)
 	a.choose(v[0], won, v[2], v[0])
 	a.choose(v[1], won, v[3], v[1])
+}
+
+// laneSums emits the micro-kernels of gradients for every number of taps and as
+// many outputs as there are registers for.
+func (w *writer) laneSums() {
+	for taps := 1; taps <= laneTaps; taps++ {
+		outputs := min(6, (w.vectors-1)/taps-1)
+		if w.vectors == 32 {
+			outputs = min(6, (w.vectors-2)/taps-1)
+		}
+		w.set(fmt.Sprintf(".laneSumMost[%d]", taps), outputs)
+		for o := 1; o <= outputs; o++ {
+			w.kernel(fmt.Sprintf(".laneSum[%d][%d]", taps, o), fmt.Sprintf("laneSum%dx%d", o, taps), "s *laneSum", func(a *asm) { newLaneSum(a, o, taps).emit() })
+		}
+	}
+}
+
+// A laneSum is the registers of a micro-kernel of gradients.
+type laneSum struct {
+	*asm
+	outputs, taps int
+	sums          []vec // [output][tap]
+	x, t          []vec
+	g             []ptr // amd64: of outputs 0 and 3; arm64: of each
+	gO            ptr
+}
+
+func newLaneSum(a *asm, outputs, taps int) *laneSum {
+	k := &laneSum{asm: a, outputs: outputs, taps: taps}
+	k.sums, k.x = a.take(outputs*taps), a.take(taps)
+	k.t = a.take(min(2, len(a.freeVectors)))
+	return k
+}
+
+func (k *laneSum) emit() {
+	k.zero(k.sums...)
+	out, outO := k.argument(offsetOf("laneSum.out")), k.argument(offsetOf("laneSum.outO"))
+	k.eachSum(out, outO, func(_ vec, m mem) { k.prefetch(m) })
+	k.free(out, outO)
+	x, step := k.argument(offsetOf("laneSum.x")), k.argument(offsetOf("laneSum.xStep"))
+	k.spread()
+	rows, cols, tmp := k.argument(offsetOf("laneSum.rows")), k.pointer(), k.pointer()
+	k.loop(rows, func() {
+		k.loadPointer(cols, k.args, offsetOf("laneSum.cols"))
+		k.loop(cols, func() {
+			for i, v := range k.x {
+				k.load(v, at(x, laneBytes*i))
+			}
+			for o := range k.outputs {
+				t := k.t[o%len(k.t)]
+				k.load(t, k.gAt(o))
+				for i, v := range k.x {
+					k.fma(k.sums[o*k.taps+i], t, v)
+				}
+			}
+			k.add(x, step)
+			for _, p := range k.g {
+				k.addConst(p, laneBytes)
+			}
+		})
+		k.loadPointer(tmp, k.args, offsetOf("laneSum.xRowSkip"))
+		k.add(x, tmp)
+		k.loadPointer(tmp, k.args, offsetOf("laneSum.gRowSkip"))
+		for _, p := range k.g {
+			k.add(p, tmp)
+		}
+	})
+	k.finish(tmp, rows, cols)
+}
+
+// spread loads the pointers to the outputs' gradients.
+func (k *laneSum) spread() {
+	k.g, k.gO = []ptr{k.argument(offsetOf("laneSum.g"))}, k.argument(offsetOf("laneSum.gO"))
+	next := func(from ptr) ptr {
+		p := k.pointer()
+		k.move(p, from)
+		k.add(p, k.gO)
+		return p
+	}
+	if k.arm() {
+		for len(k.g) < k.outputs {
+			k.g = append(k.g, next(k.g[len(k.g)-1]))
+		}
+	} else if k.outputs > 3 {
+		third := next(k.g[0])
+		k.add(third, k.gO)
+		k.add(third, k.gO)
+		k.g = append(k.g, third)
+	}
+}
+
+// gAt returns the place of output o's gradient.
+func (k *laneSum) gAt(o int) mem {
+	switch {
+	case k.arm():
+		return at(k.g[o], 0)
+	case o == 0:
+		return at(k.g[0], 0)
+	case o == 3:
+		return at(k.g[1], 0)
+	case o == 5:
+		return mem{base: k.g[1], index: k.gO, scale: 2}
+	}
+	return mem{base: k.g[0], index: k.gO, scale: o}
+}
+
+func (k *laneSum) finish(out, outO, add ptr) {
+	whole := k.label()
+	k.loadPointer(outO, k.args, offsetOf("laneSum.outO"))
+	k.jumpIfUnset(add, offsetOf("laneSum.add"), whole)
+	k.eachSum(out, outO, func(v vec, m mem) { k.addMem(v, v, m, k.t[0]) })
+	k.place(whole)
+	k.eachSum(out, outO, k.store)
+}
+
+func (k *laneSum) eachSum(out, outO ptr, f func(v vec, m mem)) {
+	k.loadPointer(out, k.args, offsetOf("laneSum.out"))
+	for o := range k.outputs {
+		for i := range k.taps {
+			f(k.sums[o*k.taps+i], at(out, laneBytes*i))
+		}
+		if o < k.outputs-1 {
+			k.add(out, outO)
+		}
+	}
 }

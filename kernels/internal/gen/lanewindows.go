@@ -1,9 +1,6 @@
 package main
 
-import (
-	"fmt"
-	"strings"
-)
+import "strings"
 
 // A laneWindows is the registers of a loop over windows of 2×2.
 type laneWindows struct {
@@ -17,36 +14,29 @@ type laneWindows struct {
 }
 
 // laneWindows emits the loops over windows, those of averages with each activation.
-func (w *writer) laneWindows() string {
-	var t strings.Builder
-	emit := func(name string, op func(k *laneWindows) func(part int)) {
-		f := w.kernel("lane"+name, "w *laneWindows", func(a *asm) {
+func (w *writer) laneWindows() {
+	emit := func(name, activation string, op func(k *laneWindows) func(part int)) {
+		entry := ".lane" + name
+		if activation != "" {
+			entry += "[elementwise." + activation + "]"
+		}
+		w.kernel(entry, "lane"+name+strings.TrimPrefix(activation, "Identity"), "w *laneWindows", func(a *asm) {
 			k := newLaneWindows(a)
 			k.emit(op(k))
 		})
-		fmt.Fprintf(&t, "%s,\n", f)
 	}
-	t.WriteString("lanePool: ")
-	emit("Pool", func(k *laneWindows) func(part int) { return k.pool })
-	t.WriteString("laneRoute: ")
-	emit("Route", func(k *laneWindows) func(part int) { return k.route })
+	emit("Pool", "", func(k *laneWindows) func(part int) { return k.pool })
+	emit("Route", "", func(k *laneWindows) func(part int) { return k.route })
 	exp := expPool(w)
-	t.WriteString("laneAverage: [activationKinds]func(w *laneWindows){\nIdentity: ")
-	emit("Average", func(k *laneWindows) func(part int) { return k.average })
+	emit("Average", "Identity", func(k *laneWindows) func(part int) { return k.average })
 	for _, f := range activations {
-		fmt.Fprintf(&t, "%s: ", f.name)
-		emit("Average"+f.name, func(k *laneWindows) func(part int) { return k.averageOf(&f, exp) })
+		emit("Average", f.name, func(k *laneWindows) func(part int) { return k.averageOf(&f, exp) })
 	}
-	t.WriteString("},\nlaneScatter: [activationKinds]func(w *laneWindows){\nIdentity: ")
-	emit("Scatter", func(k *laneWindows) func(part int) { return k.scatter })
-	t.WriteString("ReLU: ")
-	emit("ScatterReLU", (*laneWindows).scatterReLU)
+	emit("Scatter", "Identity", func(k *laneWindows) func(part int) { return k.scatter })
+	emit("Scatter", "ReLU", (*laneWindows).scatterReLU)
 	for _, f := range activations {
-		fmt.Fprintf(&t, "%s: ", f.name)
-		emit("Scatter"+f.name, func(k *laneWindows) func(part int) { return k.scatterTo(&f, exp) })
+		emit("Scatter", f.name, func(k *laneWindows) func(part int) { return k.scatterTo(&f, exp) })
 	}
-	t.WriteString("},\n")
-	return t.String()
 }
 
 func newLaneWindows(a *asm) *laneWindows {
@@ -213,4 +203,75 @@ func (k *laneWindows) scatterTo(f *activation, exp *pool) func(part int) {
 			k.store(y, k.pixel(q, part))
 		}
 	}
+}
+
+// pairs4 sets d to the sums of neighbouring pairs: the two of x, then the two
+// of y.
+func (a *asm) pairs4(d, x, y vec) {
+	if a.arm() {
+		a.word(0x6e20d400, d, x, y) // FADDP
+	} else {
+		a.line("VHADDPS X%d, X%d, X%d", y, x, d)
+	}
+}
+
+// laneBlocks emits a loop that transposes blocks of 4×4.
+func laneBlocks(a *asm, load bool) {
+	var examples []ptr
+	for i := range 4 {
+		examples = append(examples, a.argument(offsetOf("laneBlocks.examples")+8*i))
+	}
+	lanes, rows := a.argument(offsetOf("laneBlocks.lanes")), a.argument(offsetOf("laneBlocks.rows"))
+	exampleSkip, lanesSkip := a.argument(offsetOf("laneBlocks.exampleSkip")), a.argument(offsetOf("laneBlocks.lanesSkip"))
+	cols, v := a.pointer(), a.take(4)
+	block := func() {
+		from, to := func(i int) mem { return at(examples[i], 0) }, func(i int) mem { return at(lanes, laneBytes*i) }
+		if !load {
+			from, to = to, from
+		}
+		each(4, func(i int) { a.load4(v[i], from(i)) })
+		a.transpose4(v)
+		each(4, func(i int) { a.store4(v[i], to(i)) })
+		for _, p := range examples {
+			a.addConst(p, 16)
+		}
+		a.addConst(lanes, 4*laneBytes)
+	}
+	a.loop(rows, func() {
+		a.loadPointer(cols, a.args, offsetOf("laneBlocks.cols"))
+		a.loop(cols, block)
+		for _, p := range examples {
+			a.add(p, exampleSkip)
+		}
+		a.add(lanes, lanesSkip)
+	})
+}
+
+// laneFold emits a loop that sums some lanes of four vectors as binary trees.
+func laneFold(a *asm, lanes int) {
+	x, y, n := a.argument(offsetOf("laneFold.x")), a.argument(offsetOf("laneFold.y")), a.argument(offsetOf("laneFold.n"))
+	rows := make([][]vec, 4)
+	for i := range rows {
+		rows[i] = a.take(lanes / 4)
+	}
+	again := a.label()
+	a.place(again)
+	for i, row := range rows {
+		for j, v := range row {
+			a.load4(v, at(x, laneBytes*i+16*j))
+		}
+		for n := len(row); n > 1; n /= 2 {
+			for j := range n / 2 {
+				a.pairs4(row[j], row[2*j], row[2*j+1])
+			}
+		}
+	}
+	// Four sums are left of each vector.
+	a.pairs4(rows[0][0], rows[0][0], rows[1][0])
+	a.pairs4(rows[2][0], rows[2][0], rows[3][0])
+	a.pairs4(rows[0][0], rows[0][0], rows[2][0])
+	a.store4(rows[0][0], at(y, 0))
+	a.addConst(x, 4*laneBytes)
+	a.addConst(y, 16)
+	a.countDown(n, 4, again, true)
 }

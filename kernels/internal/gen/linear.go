@@ -3,27 +3,19 @@ package main
 import (
 	"fmt"
 	"math/bits"
-	"strings"
 )
 
 // linear emits the loops that fully connected layers need beside the tiles: transposition, and
 // sums over micro-batches.
-func linear(w *writer) string {
-	var tables strings.Builder
-	f := w.kernel("transpose", "m *matrices", transpose)
-	g := w.kernel("gatherPanels", "p *panelGather", gatherPanels)
-	fmt.Fprintf(&tables, "\nvar %sLinear = linearVectors{\n\ttranspose: %s,\n\tgather: %s,\n\ttrees: [3][maxRows + 1]func(t *treeTile){\n", w.name, f, g)
+func linear(w *writer) {
+	w.kernel(".transpose", "transpose", "m *matrices", transpose)
+	w.kernel(".gather", "gatherPanels", "p *PanelGather", gatherPanels)
 	rows, columns := w.tileSize()
 	for c := 1; c <= columns; c++ {
-		fmt.Fprintf(&tables, "\t\t%d: {\n", c)
 		for r := 1; r <= rows; r++ {
-			f := w.kernel(fmt.Sprintf("tree%dx%d", r, 16*c), "t *treeTile", func(a *asm) { treeKernel(a, r, c) })
-			fmt.Fprintf(&tables, "\t\t\t%d: %s,\n", r, f)
+			w.kernel(fmt.Sprintf(".trees[%d][%d]", c, r), fmt.Sprintf("tree%dx%d", r, 16*c), "t *TreeTile", func(a *asm) { treeKernel(a, r, c) })
 		}
-		tables.WriteString("\t\t},\n")
 	}
-	tables.WriteString("\t},\n}\n")
-	return tables.String()
 }
 
 // transpose emits the transposition of a matrix, a square of vectors at a time.
@@ -195,8 +187,7 @@ func treeKernel(a *asm, rows, columns16 int) {
 		a.addConst(c, k.width*a.bytes())
 	})
 	cached := a.label()
-	a.loadPointer(t.count, a.args, offsetOf("treeTile.stream"))
-	a.jumpIfZero(t.count, cached)
+	a.jumpIfUnset(t.count, offsetOf("treeTile.stream"), cached)
 	a.fence()
 	a.place(cached)
 }
@@ -216,8 +207,7 @@ func (k *tileKernel) prefetchAhead(c ptr, t treeRegisters) {
 	none := k.label()
 	p, row := t.leaf, t.left
 	for _, matrix := range []int{offsetOf("treeTile.ahead"), offsetOf("treeTile.ahead") + 8} {
-		k.loadPointer(p, k.args, matrix)
-		k.jumpIfZero(p, none)
+		k.jumpIfUnset(p, matrix, none)
 		k.loadPointer(row, k.args, offsetOf("treeTile.c"))
 		k.add(p, c)
 		k.sub(p, row)
@@ -282,9 +272,7 @@ func (k *tileKernel) pairedLeaves(t treeRegisters, second []vec) {
 
 // leafSums sums the products of a leaf.
 func (k *tileKernel) leafSums(t treeRegisters) {
-	for _, v := range k.sums {
-		k.zero(v)
-	}
+	k.zero(k.sums...)
 	sum := func(step func(u int)) {
 		k.loadPointer(t.count, t.leaf, offsetOf("treeLeaf.k"))
 		k.unrolled(t.count, 4, step, k.advance)
@@ -294,8 +282,7 @@ func (k *tileKernel) leafSums(t treeRegisters) {
 		return
 	}
 	plain, done := k.label(), k.label()
-	k.loadPointer(t.count, k.args, offsetOf("treeTile.nextStep"))
-	k.jumpIfZero(t.count, plain)
+	k.jumpIfUnset(t.count, offsetOf("treeTile.nextStep"), plain)
 	sum(func(u int) {
 		k.prefetchSecond(at(t.next, 0))
 		k.line("ADDQ %d(%s), %s", offsetOf("treeTile.nextStep"), k.args, t.next) // no register is left
@@ -327,8 +314,7 @@ func (k *tileKernel) addTop(t treeRegisters) {
 func (k *tileKernel) storeTree(c, p, t ptr) {
 	stored, plain := k.label(), k.label()
 	k.move(p, c)
-	k.loadPointer(t, k.args, offsetOf("treeTile.stream"))
-	k.jumpIfZero(t, plain)
+	k.jumpIfUnset(t, offsetOf("treeTile.stream"), plain)
 	k.loadPointer(t, k.args, offsetOf("treeTile.cRow"))
 	k.eachRow(p, t, k.storeStream)
 	k.jump(stored)

@@ -1,23 +1,15 @@
 package main
 
-import (
-	"fmt"
-	"math/bits"
-	"strings"
-)
+import "math/bits"
 
 // normalisations emits the loops of local response normalisation.
-func normalisations(w *writer) string {
-	var table strings.Builder
-	fmt.Fprintf(&table, "\nvar %sLRN = lrnVectors{[lrnLoops]func(a *channels){\n", w.name)
+func normalisations(w *writer) {
 	for _, form := range []string{"lrnForward", "lrnGradients", "lrnBackward"} {
-		f := w.kernel(form, "a *channels", func(a *asm) {
+		w.kernel("["+form+"]", form, "a *channels", func(a *asm) {
 			k := &lrnKernel{asm: a, form: form}
 			k.emit()
 		})
-		fmt.Fprintf(&table, "\t%s: %s,\n", form, f)
 	}
-	return table.String() + "}}\n"
 }
 
 // An lrnKernel is the registers of one loop of LRN.

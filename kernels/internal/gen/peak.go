@@ -1,7 +1,5 @@
 package main
 
-import "fmt"
-
 // peakSums is how many independent sums the peak's loop has. That is more than
 // the latency of an FMA times how many begin in a cycle, on any processor so
 // far.
@@ -12,19 +10,17 @@ const peakSums = 12
 const clockAdds = 64
 
 // peaks emits the two loops of Peak.
-func peaks(w *writer) string {
-	fma := w.kernel("peakFMA", "n *uintptr", func(a *asm) {
+func peaks(w *writer) {
+	w.kernel(".fma", "peakFMA", "n *uintptr", func(a *asm) {
 		sums, x, y := a.take(peakSums), a.vector(), a.vector()
-		for _, v := range append(sums, x, y) {
-			a.zero(v)
-		}
+		a.zero(append(sums, x, y)...)
 		a.loop(a.argument(0), func() {
 			for _, v := range sums {
 				a.fma(v, x, y)
 			}
 		})
 	})
-	clock := w.kernel("peakClock", "n *uintptr", func(a *asm) {
+	w.kernel(".clock", "peakClock", "n *uintptr", func(a *asm) {
 		p, q := a.argument(0), a.argument(0)
 		a.loop(a.argument(0), func() {
 			for range clockAdds {
@@ -32,6 +28,6 @@ func peaks(w *writer) string {
 			}
 		})
 	})
-	return fmt.Sprintf("\nvar %sPeak = peakLoops{fma: %s, flops: %d, clock: %s, cycles: %d}\n",
-		w.name, fma, 2*peakSums*w.lanes, clock, clockAdds)
+	w.set(".flops", 2*peakSums*w.lanes)
+	w.set(".cycles", clockAdds)
 }

@@ -1,15 +1,12 @@
 package main
 
-import "fmt"
-
 // pixelsAhead is how many bytes ahead of a loop its maps are fetched.
 const pixelsAhead = 1024
 
 // pixelLoops emits the loops of LayerNormalisation.
-func pixelLoops(w *writer) string {
-	forward := w.kernel("normalisePixels", "a *pixelRows", func(a *asm) { emitPixels(a, (*pixelKernel).normalise) })
-	backward := w.kernel("differentiatePixels", "a *pixelRows", func(a *asm) { emitPixels(a, (*pixelKernel).differentiate) })
-	return fmt.Sprintf("\nvar %sPixelLoops = pixelVectors{%s, %s}\n", w.name, forward, backward)
+func pixelLoops(w *writer) {
+	w.kernel(".normalisePixels", "normalisePixels", "a *pixelRows", func(a *asm) { emitPixels(a, (*pixelKernel).normalise) })
+	w.kernel(".differentiatePixels", "differentiatePixels", "a *pixelRows", func(a *asm) { emitPixels(a, (*pixelKernel).differentiate) })
 }
 
 // A pixelKernel is the registers of a loop that passes several times over each row.
@@ -56,12 +53,6 @@ func (k *pixelKernel) along(body func(i, offset int), moving ...ptr) {
 	}
 }
 
-func (k *pixelKernel) clear(sums []vec) {
-	for _, s := range sums {
-		k.zero(s)
-	}
-}
-
 // average sets all lanes of d to the total of sums, as in laneSums.total, divided by the channels.
 func (k *pixelKernel) average(d vec, sums []vec) {
 	for half := len(sums) / 2; half > 0; half /= 2 {
@@ -93,7 +84,7 @@ func (a *asm) exchange(d, x vec, distance int) {
 
 // measure computes mean and inverse.
 func (k *pixelKernel) measure() {
-	k.clear(k.sums)
+	k.zero(k.sums...)
 	k.along(func(i, offset int) {
 		if i == 0 {
 			k.prefetch(at(k.x, pixelsAhead))
@@ -101,7 +92,7 @@ func (k *pixelKernel) measure() {
 		k.addMem(k.sums[i], k.sums[i], at(k.x, offset), k.t)
 	}, k.x)
 	k.average(k.mean, k.sums)
-	k.clear(k.sums)
+	k.zero(k.sums...)
 	k.along(func(i, offset int) {
 		k.load(k.h, at(k.x, offset))
 		k.load(k.t, at(k.present, offset))
@@ -148,8 +139,8 @@ func (k *pixelKernel) differentiate() {
 		k.load(k.t, at(k.scale, offset))
 		k.mulv(k.u, k.u, k.t)
 	}
-	k.clear(lifts)
-	k.clear(tilts)
+	k.zero(lifts...)
+	k.zero(tilts...)
 	k.along(func(i, offset int) {
 		if i == 0 {
 			k.prefetch(at(k.g, pixelsAhead))

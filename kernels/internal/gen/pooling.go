@@ -1,15 +1,12 @@
 package main
 
 import (
-	"fmt"
 	"math/bits"
 	"strings"
 )
 
 // poolings emits the loops of pooling.
-func poolings(w *writer) string {
-	var table strings.Builder
-	fmt.Fprintf(&table, "\nvar %sPooling = poolingVectors{[poolingOps]func(w *windows){\n", w.name)
+func poolings(w *writer) {
 	for _, k := range []windowsKernel{
 		{op: "MaxPool", max: true},
 		{op: "MaxPoolArg", max: true, arg: true, positions: true},
@@ -19,13 +16,11 @@ func poolings(w *writer) string {
 		{op: "AvgPoolBackward", backward: true},
 		{op: "AvgPoolBackwardStream", backward: true, stream: true},
 	} {
-		f := w.kernel(k.op+"Windows", "w *windows", func(a *asm) {
+		w.kernel("["+strings.Replace(k.op, "Pool", "", 1)+"]", k.op+"Windows", "w *windows", func(a *asm) {
 			k.asm = a
 			k.emit()
 		})
-		fmt.Fprintf(&table, "\top%s: %s,\n", k.op, f)
 	}
-	return table.String() + "}}\n"
 }
 
 // A windowsKernel is the registers of one loop of pooling.
@@ -120,8 +115,7 @@ func (k *windowsKernel) blocks(groups ptr) {
 func (k *windowsKernel) windows(n int) {
 	k.begin(n)
 	none := k.label()
-	k.loadPointer(k.rows, k.args, offsetOf("windows.rows"))
-	k.jumpIfZero(k.rows, none)
+	k.jumpIfUnset(k.rows, offsetOf("windows.rows"), none)
 	k.loop(k.rows, func() {
 		k.loadPointer(k.cols, k.args, offsetOf("windows.cols"))
 		k.loop(k.cols, func() {
@@ -212,8 +206,7 @@ func (k *windowsKernel) finish(n int) {
 	}
 	if k.backward && !k.stream {
 		set := k.label()
-		k.loadPointer(k.rows, k.args, offsetOf("windows.add"))
-		k.jumpIfZero(k.rows, set)
+		k.jumpIfUnset(k.rows, offsetOf("windows.add"), set)
 		for u := range n {
 			k.addMem(k.sums[u], k.sums[u], at(k.px, u*k.bytes()), k.t)
 		}

@@ -1,13 +1,10 @@
 package main
 
-import (
-	"fmt"
-	"strings"
-)
+import "fmt"
 
 const cacheLine = 64
 
-// maxPairs is that of package kernels.
+// maxPairs is that of package gemm.
 const maxPairs = 4
 
 // A tileForm says how a micro-kernel reads A.
@@ -30,28 +27,21 @@ func (t *target) tileSize() (rows, columns int) {
 }
 
 // tiles emits the micro-kernels of all forms for every number of rows.
-func tiles(w *writer) string {
-	var tables strings.Builder
+func tiles(w *writer) {
 	rows, columns := w.tileSize()
 	for _, form := range []tileForm{ofRows, ofLongRows, ofColumns, ofChannels, ofHalves} {
-		fmt.Fprintf(&tables, "\nvar %sTile%s = micros{\n", w.name, form)
 		widest := columns
 		if w.lanes == 16 && form != ofLongRows && form != ofHalves {
 			widest = 4
 		}
 		for c := 1; c <= widest; c++ {
-			fmt.Fprintf(&tables, "\t%d: {\n", c)
 			for r := 1; r <= min(rows, (w.vectors-2)/c-1); r++ {
-				f := w.kernel(fmt.Sprintf("tile%s%dx%d", form, r, 16*c), "t *tile", func(a *asm) {
+				w.kernel(fmt.Sprintf(".Tile%s[%d][%d]", form, c, r), fmt.Sprintf("tile%s%dx%d", form, r, 16*c), "t *Tile", func(a *asm) {
 					newTileKernel(a, r, c, form).emit()
 				})
-				fmt.Fprintf(&tables, "\t\t%d: %s,\n", r, f)
 			}
-			tables.WriteString("\t},\n")
 		}
-		tables.WriteString("}\n")
 	}
-	return tables.String()
 }
 
 // A tileKernel is the registers of one micro-kernel.
@@ -121,8 +111,7 @@ func (k *tileKernel) emit() {
 // next moves the arguments on to the tile below, or jumps to done if there is none.
 func (k *tileKernel) next(done string) {
 	p, rows := k.rowPtrs[0], k.bPtr
-	k.loadPointer(p, k.args, offsetOf("tile.below"))
-	k.jumpIfZero(p, done)
+	k.jumpIfUnset(p, offsetOf("tile.below"), done)
 	k.addConst(p, -1)
 	k.setArgument(offsetOf("tile.below"), p)
 	fields := []string{"tile.a", "tile.c", "tile.init"}
@@ -131,8 +120,7 @@ func (k *tileKernel) next(done string) {
 	}
 	for _, field := range fields {
 		none := k.label()
-		k.loadPointer(p, k.args, offsetOf(field))
-		k.jumpIfZero(p, none)
+		k.jumpIfUnset(p, offsetOf(field), none)
 		k.allRows(rows, field+"Row")
 		k.add(p, rows)
 		k.setArgument(offsetOf(field), p)
@@ -161,9 +149,7 @@ func (k *tileKernel) tile() {
 			}
 		})
 	}
-	for _, v := range k.sums {
-		k.zero(v)
-	}
+	k.zero(k.sums...)
 	if k.paired {
 		k.upper = k.mask()
 		k.line("MOVL $0xff00, %s", k.rowPtrs[0])
@@ -190,8 +176,8 @@ func (k *tileKernel) tile() {
 	k.finish()
 }
 
-// segment adds count products, in the rounds that isa.rounds of package kernels counts. In
-// the form of channels, each product is a round.
+// segment adds count products, in the iterations that gemm.Kernels.Iterations counts. In
+// the form of channels, each product is an iteration.
 func (k *tileKernel) segment(count ptr) {
 	if k.form == ofChannels {
 		k.loop(count, func() {
@@ -228,11 +214,7 @@ func (k *tileKernel) spreadRows(t ptr) {
 		step = t
 	}
 	for i := 1; i < len(k.rowPtrs); i++ {
-		if k.arm() {
-			k.line("ADD %s, %s, %s", step, k.rowPtrs[i-1], k.rowPtrs[i])
-		} else {
-			k.line("LEAQ (%s)(%s*1), %s", k.rowPtrs[i-1], step, k.rowPtrs[i])
-		}
+		k.either("LEAQ (%s)(%s*1), %s", "ADD %[2]s, %[1]s, %[3]s", k.rowPtrs[i-1], step, k.rowPtrs[i])
 	}
 }
 
@@ -331,7 +313,7 @@ func (k *tileKernel) beginPrefetches() {
 	k.free(end)
 }
 
-// prefetches emits those of a round. They include a row of C, which often is not in the cache.
+// prefetches emits those of an iteration. They include a row of C, which often is not in the cache.
 // Otherwise its stores would fill their queue and hold up the next tile.
 func (k *tileKernel) prefetches() {
 	k.ifBelow(k.cFetch, offsetOf("tile.cEnd"), func() {
@@ -348,7 +330,7 @@ func (k *tileKernel) prefetches() {
 	k.fetches()
 }
 
-// fetches emits a round of the tile's own prefetches.
+// fetches emits an iteration of the tile's own prefetches.
 func (k *tileKernel) fetches() {
 	for i, p := range k.fetch {
 		f := offsetOf("tile.fetch") + i*sizeOf("prefetch")
@@ -408,11 +390,7 @@ func (k *tileKernel) withOperand(field string, f func(p, row ptr)) {
 // instead: a maximum costs as much as a product.
 func (k *tileKernel) bound(field string, none int, skip string, limit func(v, bound, t vec)) {
 	t, m := k.pointer(), at(k.args, offsetOf(field))
-	if k.arm() {
-		k.line("MOVW %v, %s", m, t)
-	} else {
-		k.line("MOVLQSX %v, %s", m, t)
-	}
+	k.either("MOVLQSX %v, %s", "MOVW %v, %s", m, t)
 	k.addConst(t, -none)
 	k.jumpIfZero(t, skip)
 	k.free(t)

@@ -41,39 +41,19 @@ func (a *asm) bytes() int { return 4 * a.lanes }
 
 // load loads a vector.
 func (a *asm) load(v vec, m mem) {
-	if a.arm() {
-		a.line("FMOVQ %v, F%d", m, v)
-	} else {
-		a.line("VMOVUPS %v, %s", m, a.reg(v))
-	}
+	a.either("VMOVUPS %[1]v, %[2]s", "FMOVQ %[1]v, F%[3]d", m, a.reg(v), v)
 }
 
 // store stores a vector.
 func (a *asm) store(v vec, m mem) {
-	if a.arm() {
-		a.line("FMOVQ F%d, %v", v, m)
-	} else {
-		a.line("VMOVUPS %s, %v", a.reg(v), m)
-	}
+	a.either("VMOVUPS %[1]s, %[2]v", "FMOVQ F%[3]d, %[2]v", a.reg(v), m, v)
 }
 
 // prefetch loads the line at m into the first-level cache.
-func (a *asm) prefetch(m mem) {
-	if a.arm() {
-		a.line("PRFM %v, PLDL1KEEP", m)
-	} else {
-		a.line("PREFETCHT0 %v", m)
-	}
-}
+func (a *asm) prefetch(m mem) { a.either("PREFETCHT0 %v", "PRFM %v, PLDL1KEEP", m) }
 
 // prefetchSecond loads the line at m into the second-level cache.
-func (a *asm) prefetchSecond(m mem) {
-	if a.arm() {
-		a.line("PRFM %v, PLDL2KEEP", m)
-	} else {
-		a.line("PREFETCHT1 %v", m)
-	}
-}
+func (a *asm) prefetchSecond(m mem) { a.either("PREFETCHT1 %v", "PRFM %v, PLDL2KEEP", m) }
 
 // storeStream stores a vector past the cache if the target can. The address
 // must be a multiple of the vector's size. fence must follow before the kernel
@@ -102,15 +82,14 @@ func (a *asm) broadcast(v vec, m mem) {
 	}
 }
 
-// zero sets all lanes to +0.
-func (a *asm) zero(v vec) {
-	switch a.lanes {
-	case 16:
-		a.line("VPXORD Z%d, Z%d, Z%d", v, v, v)
-	case 8:
-		a.line("VXORPS Y%d, Y%d, Y%d", v, v, v)
-	default:
-		a.line("VEOR V%d.B16, V%d.B16, V%d.B16", v, v, v)
+// zero sets all lanes of the vectors to +0.
+func (a *asm) zero(vectors ...vec) {
+	for _, v := range vectors {
+		if a.lanes == 16 {
+			a.line("VPXORD Z%d, Z%d, Z%d", v, v, v)
+		} else {
+			a.either("VXORPS Y%d, Y%[1]d, Y%[1]d", "VEOR V%d.B16, V%[1]d.B16, V%[1]d.B16", v)
+		}
 	}
 }
 
@@ -133,11 +112,7 @@ func (a *asm) word(op uint32, d, n, m vec) {
 
 // fma computes sum += x·y, rounded once.
 func (a *asm) fma(sum, x, y vec) {
-	if a.arm() {
-		a.line("VFMLA V%d.S4, V%d.S4, V%d.S4", y, x, sum)
-	} else {
-		a.line("VFMADD231PS %s, %s, %s", a.reg(y), a.reg(x), a.reg(sum))
-	}
+	a.either("VFMADD231PS %s, %s, %s", "VFMLA %s, %s, %s", a.reg(y), a.reg(x), a.reg(sum))
 }
 
 // fmaBroadcast computes sum += x·(the float at m), rounded once. It overwrites
@@ -164,11 +139,7 @@ func (a *asm) fmaMem(sum, x vec, m mem, t vec) {
 
 // fms computes sum −= x·y, rounded once.
 func (a *asm) fms(sum, x, y vec) {
-	if a.arm() {
-		a.line("VFMLS V%d.S4, V%d.S4, V%d.S4", y, x, sum)
-	} else {
-		a.line("VFNMADD231PS %s, %s, %s", a.reg(y), a.reg(x), a.reg(sum))
-	}
+	a.either("VFNMADD231PS %s, %s, %s", "VFMLS %s, %s, %s", a.reg(y), a.reg(x), a.reg(sum))
 }
 
 // binary emits d = x op y: y is the second operand, as in Intel's manual.
@@ -232,16 +203,20 @@ func (a *asm) addi(d, x, y vec) { a.integer("VPADDD", "VPADDD", 0x4ea08400, d, x
 
 // shl shifts each lane left by n bits, 1 to 31.
 func (a *asm) shl(d, x vec, n int) {
-	if a.arm() {
-		a.line("VSHL $%d, V%d.S4, V%d.S4", n, x, d)
-	} else {
-		a.line("VPSLLD $%d, %s, %s", n, a.reg(x), a.reg(d))
-	}
+	a.either("VPSLLD $%d, %s, %s", "VSHL $%d, %s, %s", n, a.reg(x), a.reg(d))
 }
 
 // A mask holds one truth value for each lane: a mask register of AVX-512, a
 // vector register of ones and zeros elsewhere.
 type mask int
+
+// maskName names the register of k.
+func (a *asm) maskName(k mask) string {
+	if a.lanes == 16 {
+		return fmt.Sprintf("K%d", k)
+	}
+	return a.reg(vec(k))
+}
 
 // mask allocates a mask.
 func (a *asm) mask() mask {
@@ -267,24 +242,20 @@ func (a *asm) unmask(masks ...mask) {
 	}
 }
 
-// compare sets k in the lanes in which the comparison holds: "gt" x > y, "ge" x
-// ≥ y, "eq" x = y. None holds if one of the two is a NaN.
+// compare sets k in the lanes in which the comparison holds: "gt" x > y, or "eq"
+// x = y. Neither holds if one of the two is a NaN.
 func (a *asm) compare(k mask, how string, x, y vec) {
 	if a.arm() {
-		op := map[string]uint32{"gt": 0x6ea0e400, "ge": 0x6e20e400, "eq": 0x4e20e400}[how]
+		op := map[string]uint32{"gt": 0x6ea0e400, "eq": 0x4e20e400}[how]
 		a.word(op, vec(k), x, y)
 		return
 	}
-	// Predicates LT_OQ, LE_OQ and EQ_OQ with the operands exchanged for gt and ge.
-	predicate := map[string]int{"gt": 0x11, "ge": 0x12, "eq": 0x00}[how]
+	// Predicates LT_OQ, with the operands exchanged, and EQ_OQ.
+	predicate := map[string]int{"gt": 0x11, "eq": 0x00}[how]
 	if how != "eq" {
 		x, y = y, x
 	}
-	to := fmt.Sprintf("K%d", k)
-	if a.lanes == 8 {
-		to = a.reg(vec(k))
-	}
-	a.line("VCMPPS $%d, %s, %s, %s", predicate, a.reg(y), a.reg(x), to)
+	a.line("VCMPPS $%d, %s, %s, %s", predicate, a.reg(y), a.reg(x), a.maskName(k))
 }
 
 // beats sets k in the lanes in which v would replace m as the first maximum: m
@@ -313,16 +284,12 @@ func (a *asm) choose(d vec, k mask, yes, no vec) {
 	case 8:
 		a.line("VBLENDVPS %s, %s, %s, %s", a.reg(vec(k)), a.reg(yes), a.reg(no), a.reg(d))
 	default:
-		if d == no {
-			a.word(0x6ea01c00, d, yes, vec(k)) // BIT
-			return
-		}
-		if d == yes {
+		if d == yes && d != no {
 			a.word(0x6ee01c00, d, no, vec(k)) // BIF
 			return
 		}
 		a.copy(d, no)
-		a.word(0x6ea01c00, d, yes, vec(k))
+		a.word(0x6ea01c00, d, yes, vec(k)) // BIT
 	}
 }
 

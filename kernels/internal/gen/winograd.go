@@ -8,11 +8,10 @@ import (
 )
 
 // transforms emits Winograd's transforms.
-func transforms(w *writer) string {
-	var table strings.Builder
-	fmt.Fprintf(&table, "\nvar %sTransforms = winogradVectors{\n%stransforms: [transformForms]func(t *transform){\n", w.name, squares(w))
+func transforms(w *writer) {
+	squares(w)
 	emit := func(form string, s sequence) {
-		f := w.kernel("transform"+strings.ToUpper(form[:1])+form[1:], "t *transform", func(a *asm) {
+		w.kernel(".transforms["+strings.ToUpper(form[:1])+form[1:]+"]", "transform"+strings.ToUpper(form[:1])+form[1:], "t *transform", func(a *asm) {
 			variant := func(outside ptr) {
 				pointers, vectors := slices.Clone(a.freePointers), slices.Clone(a.freeVectors)
 				k := &transformKernel{asm: a, sequence: s, output: form == "outputs2" || form == "outputs4", constants: map[int]vec{}}
@@ -33,14 +32,12 @@ func transforms(w *writer) string {
 			}
 			variant("")
 		})
-		fmt.Fprintf(&table, "\t%s: %s,\n", form, f)
 	}
 	emit("inputs6", inputSequence())
 	for n := 2; n <= 5; n++ {
 		emit(fmt.Sprintf("outputs%d", n), outputSequence(n))
 		emit(fmt.Sprintf("kernel%d", n), kernelSequence(n))
 	}
-	return table.String() + "},\n}\n"
 }
 
 // A transformKernel is the registers of one transform.
@@ -184,7 +181,8 @@ func (k *transformKernel) columns(rows []int) {
 			return v
 		})
 		for n, i := range rows {
-			if k.intermediate[i][j] = results[n]; !k.resident() {
+			k.intermediate[i][j] = results[n]
+			if !k.resident() {
 				k.store(results[n], at(k.temp, (i*k.in+j)*k.bytes()))
 				k.release(results[n])
 			}
@@ -200,7 +198,8 @@ func (k *transformKernel) columns(rows []int) {
 // loadSource loads a vector of src. With 16 registers a transform is too long for the core to reach the
 // next loads early, so it prefetches the next channels of maps and weights.
 func (k *transformKernel) loadSource(v vec, m mem) {
-	if k.load(v, m); !k.resident() && k.out == 6 {
+	k.load(v, m)
+	if !k.resident() && k.out == 6 {
 		m.offset = cacheLine
 		k.prefetch(m)
 	}
@@ -274,4 +273,61 @@ func (k *transformKernel) addRow(field string, i int, u []vec) {
 	}
 	k.free(p, step)
 	k.place(none)
+}
+
+// squareSide is the channels and outputs of a square product, and squareLine their bytes.
+const (
+	squareSide = 16
+	squareLine = 4 * squareSide
+)
+
+// squareRows emits winogradVectors.squareRows. All steps are constants, and B stays in
+// registers if there are enough. So nearly every instruction is a product.
+func squareRows(a *asm) {
+	width, fetcher := squareSide/a.lanes, &tileKernel{asm: a}
+	rows, resident := 6, width == 1
+	if resident {
+		rows = 8
+	}
+	pa, pb, pc := a.argument(offsetOf("tile.a")), a.argument(offsetOf("tile.b")), a.argument(offsetOf("tile.c"))
+	sums, t, b := a.take(rows*width), a.take(2), a.take(width)
+	if resident {
+		b = append(b, a.take(squareSide-1)...)
+		each(squareSide, func(k int) { a.load(b[k], at(pb, k*squareLine)) })
+	}
+	step := func(rows, k int) {
+		if resident {
+			each(rows, func(i int) { a.fmaBroadcast(sums[i], b[k], at(pa, i*squareLine+4*k), t[0]) })
+			return
+		}
+		each(width, func(j int) { a.load(b[j], at(pb, k*squareLine+j*a.bytes())) })
+		for i := range rows {
+			a.broadcast(t[i%2], at(pa, i*squareLine+4*k))
+			each(width, func(j int) { a.fma(sums[i*width+j], t[i%2], b[j]) })
+		}
+	}
+	multiply := func(rows, iterations int) {
+		each(rows*width, func(i int) { a.zero(sums[i]) })
+		for k := range squareSide {
+			if k*iterations%squareSide < iterations {
+				fetcher.fetches()
+			}
+			step(rows, k)
+		}
+		each(rows*width, func(i int) { a.store(sums[i], at(pc, i*a.bytes())) })
+	}
+	fetcher.beginFetches()
+	a.unrolledAs(a.argument(offsetOf("tile.k")), rows, func() { multiply(rows, 2) }, func(int) { multiply(1, 0) }, func(n int) {
+		a.addConst(pa, n*squareLine)
+		a.addConst(pc, n*squareLine)
+	})
+	fetcher.endFetches()
+}
+
+// squares emits the products of 16 channels and 16 outputs.
+func squares(w *writer) {
+	w.kernel(".squareRows", "squareRows", "t *gemm.Tile", squareRows)
+	if w.lanes == squareSide {
+		w.kernel(".squareColumns", "squareColumns", "t *gemm.Tile", func(a *asm) { newTileKernel(a, squareSide, 1, ofColumns).emit() })
+	}
 }

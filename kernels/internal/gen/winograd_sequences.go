@@ -61,7 +61,7 @@ func (x *term) use(visit func(t *term)) {
 	}
 }
 
-// A sequence is a one-dimensional transform of package kernels.
+// A sequence is a one-dimensional transform of package winograd.
 type sequence struct {
 	in, out int
 	results func(d []*term, out int) []*term
@@ -89,7 +89,7 @@ func (s sequence) all() []int { return []int{0, 1, 2, 3, 4, 5}[:s.out] }
 // pointHalves are the points 0, a and −a, and b, −b and ∞.
 var pointHalves = [][]int{{0, 1, 2}, {3, 4, 5}}
 
-// inputSequence, outputSequence and kernelSequence are those of package kernels.
+// inputSequence, outputSequence and kernelSequence are those of package winograd.
 func inputSequence() sequence {
 	return sequence{6, 6, func(d []*term, _ int) []*term {
 		ea, oa := d[2].fused(winogradMinusB2, d[4]), d[1].fused(winogradMinusB2, d[3]).times(winogradA)

@@ -24,7 +24,7 @@ DATA exponentialAVX512<>+64(SB)/4, $0x3f2aaaab
 DATA exponentialAVX512<>+68(SB)/4, $0x3ec6ec7e
 GLOBL exponentialAVX512<>(SB), RODATA|NOPTR, $72
 
-// func ReLURowsAVX512(r *rows)
+// func ReLURowsAVX512(r *Rows)
 TEXT ·ReLURowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VPXORD Z0, Z0, Z0
@@ -77,7 +77,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func ReLUBackwardRowsAVX512(r *rows)
+// func ReLUBackwardRowsAVX512(r *Rows)
 TEXT ·ReLUBackwardRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VPXORD Z0, Z0, Z0
@@ -145,7 +145,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func SigmoidRowsAVX512(r *rows)
+// func SigmoidRowsAVX512(r *Rows)
 TEXT ·SigmoidRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	LEAQ exponentialAVX512<>(SB), BX
@@ -301,7 +301,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func SigmoidBackwardRowsAVX512(r *rows)
+// func SigmoidBackwardRowsAVX512(r *Rows)
 TEXT ·SigmoidBackwardRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	LEAQ exponentialAVX512<>(SB), BX
@@ -363,7 +363,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func TanhRowsAVX512(r *rows)
+// func TanhRowsAVX512(r *Rows)
 TEXT ·TanhRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	LEAQ exponentialAVX512<>(SB), BX
@@ -544,7 +544,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func TanhBackwardRowsAVX512(r *rows)
+// func TanhBackwardRowsAVX512(r *Rows)
 TEXT ·TanhBackwardRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	LEAQ exponentialAVX512<>(SB), BX
@@ -609,7 +609,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func ScaledTanhRowsAVX512(r *rows)
+// func ScaledTanhRowsAVX512(r *Rows)
 TEXT ·ScaledTanhRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	LEAQ exponentialAVX512<>(SB), BX
@@ -802,7 +802,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func ScaledTanhBackwardRowsAVX512(r *rows)
+// func ScaledTanhBackwardRowsAVX512(r *Rows)
 TEXT ·ScaledTanhBackwardRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	LEAQ exponentialAVX512<>(SB), BX
@@ -871,7 +871,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func AddRowsAVX512(r *rows)
+// func AddRowsAVX512(r *Rows)
 TEXT ·AddRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	MOVQ 56(AX), BX
@@ -928,7 +928,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func DropoutRowsAVX512(r *rows)
+// func DropoutRowsAVX512(r *Rows)
 TEXT ·DropoutRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VPXORD Z0, Z0, Z0
@@ -1002,7 +1002,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func DivideRowsAVX512(r *rows)
+// func DivideRowsAVX512(r *Rows)
 TEXT ·DivideRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Z0
@@ -1049,7 +1049,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func UpdateRowsAVX512(r *rows)
+// func UpdateRowsAVX512(r *Rows)
 TEXT ·UpdateRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Z0
@@ -1108,7 +1108,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func UpdateDecayRowsAVX512(r *rows)
+// func UpdateDecayRowsAVX512(r *Rows)
 TEXT ·UpdateDecayRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Z0
@@ -1173,7 +1173,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func UpdateMomentumRowsAVX512(r *rows)
+// func UpdateMomentumRowsAVX512(r *Rows)
 TEXT ·UpdateMomentumRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Z0
@@ -1249,7 +1249,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func UpdateMomentumDecayRowsAVX512(r *rows)
+// func UpdateMomentumDecayRowsAVX512(r *Rows)
 TEXT ·UpdateMomentumDecayRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Z0
@@ -1331,7 +1331,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func UpdateNesterovRowsAVX512(r *rows)
+// func UpdateNesterovRowsAVX512(r *Rows)
 TEXT ·UpdateNesterovRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Z0
@@ -1413,7 +1413,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func UpdateNesterovDecayRowsAVX512(r *rows)
+// func UpdateNesterovDecayRowsAVX512(r *Rows)
 TEXT ·UpdateNesterovDecayRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Z0
@@ -1501,7 +1501,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func AdamRowsAVX512(r *rows)
+// func AdamRowsAVX512(r *Rows)
 TEXT ·AdamRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Z0
@@ -1629,7 +1629,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func ApproachRowsAVX512(r *rows)
+// func ApproachRowsAVX512(r *Rows)
 TEXT ·ApproachRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Z0
@@ -1717,7 +1717,7 @@ DATA exponentialAVX2<>+64(SB)/4, $0x3f2aaaab
 DATA exponentialAVX2<>+68(SB)/4, $0x3ec6ec7e
 GLOBL exponentialAVX2<>(SB), RODATA|NOPTR, $72
 
-// func ReLURowsAVX2(r *rows)
+// func ReLURowsAVX2(r *Rows)
 TEXT ·ReLURowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VXORPS Y0, Y0, Y0
@@ -1770,7 +1770,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func ReLUBackwardRowsAVX2(r *rows)
+// func ReLUBackwardRowsAVX2(r *Rows)
 TEXT ·ReLUBackwardRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VXORPS Y0, Y0, Y0
@@ -1838,7 +1838,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func SigmoidRowsAVX2(r *rows)
+// func SigmoidRowsAVX2(r *Rows)
 TEXT ·SigmoidRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	LEAQ exponentialAVX2<>(SB), BX
@@ -2041,7 +2041,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func SigmoidBackwardRowsAVX2(r *rows)
+// func SigmoidBackwardRowsAVX2(r *Rows)
 TEXT ·SigmoidBackwardRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	LEAQ exponentialAVX2<>(SB), BX
@@ -2103,7 +2103,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func TanhRowsAVX2(r *rows)
+// func TanhRowsAVX2(r *Rows)
 TEXT ·TanhRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	LEAQ exponentialAVX2<>(SB), BX
@@ -2336,7 +2336,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func TanhBackwardRowsAVX2(r *rows)
+// func TanhBackwardRowsAVX2(r *Rows)
 TEXT ·TanhBackwardRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	LEAQ exponentialAVX2<>(SB), BX
@@ -2401,7 +2401,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func ScaledTanhRowsAVX2(r *rows)
+// func ScaledTanhRowsAVX2(r *Rows)
 TEXT ·ScaledTanhRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	LEAQ exponentialAVX2<>(SB), BX
@@ -2654,7 +2654,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func ScaledTanhBackwardRowsAVX2(r *rows)
+// func ScaledTanhBackwardRowsAVX2(r *Rows)
 TEXT ·ScaledTanhBackwardRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	LEAQ exponentialAVX2<>(SB), BX
@@ -2723,7 +2723,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func AddRowsAVX2(r *rows)
+// func AddRowsAVX2(r *Rows)
 TEXT ·AddRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	MOVQ 56(AX), BX
@@ -2780,7 +2780,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func DropoutRowsAVX2(r *rows)
+// func DropoutRowsAVX2(r *Rows)
 TEXT ·DropoutRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VXORPS Y0, Y0, Y0
@@ -2854,7 +2854,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func DivideRowsAVX2(r *rows)
+// func DivideRowsAVX2(r *Rows)
 TEXT ·DivideRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Y0
@@ -2901,7 +2901,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func UpdateRowsAVX2(r *rows)
+// func UpdateRowsAVX2(r *Rows)
 TEXT ·UpdateRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Y0
@@ -2960,7 +2960,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func UpdateDecayRowsAVX2(r *rows)
+// func UpdateDecayRowsAVX2(r *Rows)
 TEXT ·UpdateDecayRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Y0
@@ -3025,7 +3025,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func UpdateMomentumRowsAVX2(r *rows)
+// func UpdateMomentumRowsAVX2(r *Rows)
 TEXT ·UpdateMomentumRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Y0
@@ -3101,7 +3101,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func UpdateMomentumDecayRowsAVX2(r *rows)
+// func UpdateMomentumDecayRowsAVX2(r *Rows)
 TEXT ·UpdateMomentumDecayRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Y0
@@ -3183,7 +3183,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func UpdateNesterovRowsAVX2(r *rows)
+// func UpdateNesterovRowsAVX2(r *Rows)
 TEXT ·UpdateNesterovRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Y0
@@ -3265,7 +3265,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func UpdateNesterovDecayRowsAVX2(r *rows)
+// func UpdateNesterovDecayRowsAVX2(r *Rows)
 TEXT ·UpdateNesterovDecayRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Y0
@@ -3353,7 +3353,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func AdamRowsAVX2(r *rows)
+// func AdamRowsAVX2(r *Rows)
 TEXT ·AdamRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Y0
@@ -3481,7 +3481,7 @@ l4:
 	VZEROUPPER
 	RET
 
-// func ApproachRowsAVX2(r *rows)
+// func ApproachRowsAVX2(r *Rows)
 TEXT ·ApproachRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ r+0(FP), AX
 	VBROADCASTSS 64(AX), Y0

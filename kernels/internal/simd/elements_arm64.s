@@ -24,7 +24,7 @@ DATA exponentialNEON<>+64(SB)/4, $0x3f2aaaab
 DATA exponentialNEON<>+68(SB)/4, $0x3ec6ec7e
 GLOBL exponentialNEON<>(SB), RODATA|NOPTR, $72
 
-// func ReLURowsNEON(r *rows)
+// func ReLURowsNEON(r *Rows)
 TEXT ·ReLURowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	VEOR V0.B16, V0.B16, V0.B16
@@ -81,7 +81,7 @@ l4:
 	BGT l1
 	RET
 
-// func ReLUBackwardRowsNEON(r *rows)
+// func ReLUBackwardRowsNEON(r *Rows)
 TEXT ·ReLUBackwardRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	VEOR V0.B16, V0.B16, V0.B16
@@ -149,7 +149,7 @@ l4:
 	BGT l1
 	RET
 
-// func SigmoidRowsNEON(r *rows)
+// func SigmoidRowsNEON(r *Rows)
 TEXT ·SigmoidRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	MOVD $exponentialNEON<>(SB), R1
@@ -377,7 +377,7 @@ l4:
 	BGT l1
 	RET
 
-// func SigmoidBackwardRowsNEON(r *rows)
+// func SigmoidBackwardRowsNEON(r *Rows)
 TEXT ·SigmoidBackwardRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	MOVD $exponentialNEON<>(SB), R1
@@ -440,7 +440,7 @@ l4:
 	BGT l1
 	RET
 
-// func TanhRowsNEON(r *rows)
+// func TanhRowsNEON(r *Rows)
 TEXT ·TanhRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	MOVD $exponentialNEON<>(SB), R1
@@ -678,7 +678,7 @@ l4:
 	BGT l1
 	RET
 
-// func TanhBackwardRowsNEON(r *rows)
+// func TanhBackwardRowsNEON(r *Rows)
 TEXT ·TanhBackwardRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	MOVD $exponentialNEON<>(SB), R1
@@ -744,7 +744,7 @@ l4:
 	BGT l1
 	RET
 
-// func ScaledTanhRowsNEON(r *rows)
+// func ScaledTanhRowsNEON(r *Rows)
 TEXT ·ScaledTanhRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	MOVD $exponentialNEON<>(SB), R1
@@ -996,7 +996,7 @@ l4:
 	BGT l1
 	RET
 
-// func ScaledTanhBackwardRowsNEON(r *rows)
+// func ScaledTanhBackwardRowsNEON(r *Rows)
 TEXT ·ScaledTanhBackwardRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	MOVD $exponentialNEON<>(SB), R1
@@ -1067,7 +1067,7 @@ l4:
 	BGT l1
 	RET
 
-// func AddRowsNEON(r *rows)
+// func AddRowsNEON(r *Rows)
 TEXT ·AddRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	MOVD 56(R0), R1
@@ -1129,7 +1129,7 @@ l4:
 	BGT l1
 	RET
 
-// func DropoutRowsNEON(r *rows)
+// func DropoutRowsNEON(r *Rows)
 TEXT ·DropoutRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	VEOR V0.B16, V0.B16, V0.B16
@@ -1214,7 +1214,7 @@ l4:
 	BGT l1
 	RET
 
-// func DivideRowsNEON(r *rows)
+// func DivideRowsNEON(r *Rows)
 TEXT ·DivideRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	FMOVS 64(R0), F0
@@ -1261,7 +1261,7 @@ l4:
 	BGT l1
 	RET
 
-// func UpdateRowsNEON(r *rows)
+// func UpdateRowsNEON(r *Rows)
 TEXT ·UpdateRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	FMOVS 64(R0), F0
@@ -1323,7 +1323,7 @@ l4:
 	BGT l1
 	RET
 
-// func UpdateDecayRowsNEON(r *rows)
+// func UpdateDecayRowsNEON(r *Rows)
 TEXT ·UpdateDecayRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	FMOVS 64(R0), F0
@@ -1391,7 +1391,7 @@ l4:
 	BGT l1
 	RET
 
-// func UpdateMomentumRowsNEON(r *rows)
+// func UpdateMomentumRowsNEON(r *Rows)
 TEXT ·UpdateMomentumRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	FMOVS 64(R0), F0
@@ -1471,7 +1471,7 @@ l4:
 	BGT l1
 	RET
 
-// func UpdateMomentumDecayRowsNEON(r *rows)
+// func UpdateMomentumDecayRowsNEON(r *Rows)
 TEXT ·UpdateMomentumDecayRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	FMOVS 64(R0), F0
@@ -1557,7 +1557,7 @@ l4:
 	BGT l1
 	RET
 
-// func UpdateNesterovRowsNEON(r *rows)
+// func UpdateNesterovRowsNEON(r *Rows)
 TEXT ·UpdateNesterovRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	FMOVS 64(R0), F0
@@ -1643,7 +1643,7 @@ l4:
 	BGT l1
 	RET
 
-// func UpdateNesterovDecayRowsNEON(r *rows)
+// func UpdateNesterovDecayRowsNEON(r *Rows)
 TEXT ·UpdateNesterovDecayRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	FMOVS 64(R0), F0
@@ -1735,7 +1735,7 @@ l4:
 	BGT l1
 	RET
 
-// func AdamRowsNEON(r *rows)
+// func AdamRowsNEON(r *Rows)
 TEXT ·AdamRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	FMOVS 64(R0), F0
@@ -1873,7 +1873,7 @@ l4:
 	BGT l1
 	RET
 
-// func ApproachRowsNEON(r *rows)
+// func ApproachRowsNEON(r *Rows)
 TEXT ·ApproachRowsNEON(SB), NOSPLIT, $0-8
 	MOVD r+0(FP), R0
 	FMOVS 64(R0), F0

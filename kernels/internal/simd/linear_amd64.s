@@ -158,7 +158,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func GatherPanelsAVX512(p *panelGather)
+// func GatherPanelsAVX512(p *PanelGather)
 TEXT ·GatherPanelsAVX512(SB), NOSPLIT, $0-8
 	MOVQ p+0(FP), AX
 	MOVQ 0(AX), BX
@@ -197,7 +197,7 @@ l3:
 	VZEROUPPER
 	RET
 
-// func Tree1x16AVX512(t *treeTile)
+// func Tree1x16AVX512(t *TreeTile)
 TEXT ·Tree1x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -349,7 +349,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree2x16AVX512(t *treeTile)
+// func Tree2x16AVX512(t *TreeTile)
 TEXT ·Tree2x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -524,7 +524,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree3x16AVX512(t *treeTile)
+// func Tree3x16AVX512(t *TreeTile)
 TEXT ·Tree3x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -722,7 +722,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree4x16AVX512(t *treeTile)
+// func Tree4x16AVX512(t *TreeTile)
 TEXT ·Tree4x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -943,7 +943,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree5x16AVX512(t *treeTile)
+// func Tree5x16AVX512(t *TreeTile)
 TEXT ·Tree5x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -1187,7 +1187,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree6x16AVX512(t *treeTile)
+// func Tree6x16AVX512(t *TreeTile)
 TEXT ·Tree6x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -1454,7 +1454,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree7x16AVX512(t *treeTile)
+// func Tree7x16AVX512(t *TreeTile)
 TEXT ·Tree7x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -1744,7 +1744,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree8x16AVX512(t *treeTile)
+// func Tree8x16AVX512(t *TreeTile)
 TEXT ·Tree8x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -2057,7 +2057,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree9x16AVX512(t *treeTile)
+// func Tree9x16AVX512(t *TreeTile)
 TEXT ·Tree9x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -2393,7 +2393,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree10x16AVX512(t *treeTile)
+// func Tree10x16AVX512(t *TreeTile)
 TEXT ·Tree10x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -2752,7 +2752,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree11x16AVX512(t *treeTile)
+// func Tree11x16AVX512(t *TreeTile)
 TEXT ·Tree11x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -3134,7 +3134,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree12x16AVX512(t *treeTile)
+// func Tree12x16AVX512(t *TreeTile)
 TEXT ·Tree12x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -3539,7 +3539,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree13x16AVX512(t *treeTile)
+// func Tree13x16AVX512(t *TreeTile)
 TEXT ·Tree13x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -3967,7 +3967,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree14x16AVX512(t *treeTile)
+// func Tree14x16AVX512(t *TreeTile)
 TEXT ·Tree14x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -4418,7 +4418,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree1x32AVX512(t *treeTile)
+// func Tree1x32AVX512(t *TreeTile)
 TEXT ·Tree1x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -4609,7 +4609,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree2x32AVX512(t *treeTile)
+// func Tree2x32AVX512(t *TreeTile)
 TEXT ·Tree2x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -4852,7 +4852,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree3x32AVX512(t *treeTile)
+// func Tree3x32AVX512(t *TreeTile)
 TEXT ·Tree3x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -5147,7 +5147,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree4x32AVX512(t *treeTile)
+// func Tree4x32AVX512(t *TreeTile)
 TEXT ·Tree4x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -5494,7 +5494,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree5x32AVX512(t *treeTile)
+// func Tree5x32AVX512(t *TreeTile)
 TEXT ·Tree5x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -5893,7 +5893,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree6x32AVX512(t *treeTile)
+// func Tree6x32AVX512(t *TreeTile)
 TEXT ·Tree6x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -6344,7 +6344,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree7x32AVX512(t *treeTile)
+// func Tree7x32AVX512(t *TreeTile)
 TEXT ·Tree7x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -6847,7 +6847,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree8x32AVX512(t *treeTile)
+// func Tree8x32AVX512(t *TreeTile)
 TEXT ·Tree8x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -7207,7 +7207,7 @@ l13:
 	VZEROUPPER
 	RET
 
-// func Tree9x32AVX512(t *treeTile)
+// func Tree9x32AVX512(t *TreeTile)
 TEXT ·Tree9x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -7788,7 +7788,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree10x32AVX512(t *treeTile)
+// func Tree10x32AVX512(t *TreeTile)
 TEXT ·Tree10x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -8417,7 +8417,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree11x32AVX512(t *treeTile)
+// func Tree11x32AVX512(t *TreeTile)
 TEXT ·Tree11x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -9094,7 +9094,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree12x32AVX512(t *treeTile)
+// func Tree12x32AVX512(t *TreeTile)
 TEXT ·Tree12x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -9819,7 +9819,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree13x32AVX512(t *treeTile)
+// func Tree13x32AVX512(t *TreeTile)
 TEXT ·Tree13x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -10592,7 +10592,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree14x32AVX512(t *treeTile)
+// func Tree14x32AVX512(t *TreeTile)
 TEXT ·Tree14x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -11497,7 +11497,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func GatherPanelsAVX2(p *panelGather)
+// func GatherPanelsAVX2(p *PanelGather)
 TEXT ·GatherPanelsAVX2(SB), NOSPLIT, $0-8
 	MOVQ p+0(FP), AX
 	MOVQ 0(AX), BX
@@ -11538,7 +11538,7 @@ l3:
 	VZEROUPPER
 	RET
 
-// func Tree1x16AVX2(t *treeTile)
+// func Tree1x16AVX2(t *TreeTile)
 TEXT ·Tree1x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -11727,7 +11727,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree2x16AVX2(t *treeTile)
+// func Tree2x16AVX2(t *TreeTile)
 TEXT ·Tree2x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -11966,7 +11966,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree3x16AVX2(t *treeTile)
+// func Tree3x16AVX2(t *TreeTile)
 TEXT ·Tree3x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -12255,7 +12255,7 @@ l19:
 	VZEROUPPER
 	RET
 
-// func Tree4x16AVX2(t *treeTile)
+// func Tree4x16AVX2(t *TreeTile)
 TEXT ·Tree4x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -12475,7 +12475,7 @@ l13:
 	VZEROUPPER
 	RET
 
-// func Tree5x16AVX2(t *treeTile)
+// func Tree5x16AVX2(t *TreeTile)
 TEXT ·Tree5x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX
@@ -12726,7 +12726,7 @@ l13:
 	VZEROUPPER
 	RET
 
-// func Tree6x16AVX2(t *treeTile)
+// func Tree6x16AVX2(t *TreeTile)
 TEXT ·Tree6x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 16(AX), CX

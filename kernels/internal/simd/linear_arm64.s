@@ -55,7 +55,7 @@ l2:
 	BGT l1
 	RET
 
-// func GatherPanelsNEON(p *panelGather)
+// func GatherPanelsNEON(p *PanelGather)
 TEXT ·GatherPanelsNEON(SB), NOSPLIT, $0-8
 	MOVD p+0(FP), R0
 	MOVD 0(R0), R1
@@ -99,7 +99,7 @@ l3:
 	BGT l1
 	RET
 
-// func Tree1x16NEON(t *treeTile)
+// func Tree1x16NEON(t *TreeTile)
 TEXT ·Tree1x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 	MOVD 16(R0), R2
@@ -344,7 +344,7 @@ l17:
 l19:
 	RET
 
-// func Tree2x16NEON(t *treeTile)
+// func Tree2x16NEON(t *TreeTile)
 TEXT ·Tree2x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 	MOVD 16(R0), R2
@@ -687,7 +687,7 @@ l17:
 l19:
 	RET
 
-// func Tree3x16NEON(t *treeTile)
+// func Tree3x16NEON(t *TreeTile)
 TEXT ·Tree3x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 	MOVD 16(R0), R2
@@ -1128,7 +1128,7 @@ l17:
 l19:
 	RET
 
-// func Tree4x16NEON(t *treeTile)
+// func Tree4x16NEON(t *TreeTile)
 TEXT ·Tree4x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 	MOVD 16(R0), R2
@@ -1465,7 +1465,7 @@ l11:
 l13:
 	RET
 
-// func Tree5x16NEON(t *treeTile)
+// func Tree5x16NEON(t *TreeTile)
 TEXT ·Tree5x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 	MOVD 16(R0), R2
@@ -1862,7 +1862,7 @@ l11:
 l13:
 	RET
 
-// func Tree6x16NEON(t *treeTile)
+// func Tree6x16NEON(t *TreeTile)
 TEXT ·Tree6x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 	MOVD 16(R0), R2

@@ -1279,10 +1279,10 @@ func TransformOutputs5AVX2(t unsafe.Pointer)
 func TransformKernel5AVX2(t unsafe.Pointer)
 
 //go:noescape
-func MarkRowsAVX512(m unsafe.Pointer)
+func MaskRowsAVX512(m unsafe.Pointer)
 
 //go:noescape
-func MarkColumnsAVX512(m unsafe.Pointer)
+func MaskColumnsAVX512(m unsafe.Pointer)
 
 //go:noescape
 func FindInfiniteAVX512(m unsafe.Pointer)
@@ -1294,10 +1294,10 @@ func SparseRows128AVX512(s unsafe.Pointer)
 func SparseColumns128AVX512(s unsafe.Pointer)
 
 //go:noescape
-func MarkRowsAVX2(m unsafe.Pointer)
+func MaskRowsAVX2(m unsafe.Pointer)
 
 //go:noescape
-func MarkColumnsAVX2(m unsafe.Pointer)
+func MaskColumnsAVX2(m unsafe.Pointer)
 
 //go:noescape
 func FindInfiniteAVX2(m unsafe.Pointer)

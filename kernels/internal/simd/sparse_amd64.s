@@ -4,8 +4,8 @@
 
 #include "textflag.h"
 
-// func MarkRowsAVX512(m *zeroMarks)
-TEXT ·MarkRowsAVX512(SB), NOSPLIT, $0-8
+// func MaskRowsAVX512(m *MaskScan)
+TEXT ·MaskRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ m+0(FP), AX
 	MOVQ 0(AX), BX
 	MOVQ 24(AX), CX
@@ -30,8 +30,8 @@ l2:
 	VZEROUPPER
 	RET
 
-// func MarkColumnsAVX512(m *zeroMarks)
-TEXT ·MarkColumnsAVX512(SB), NOSPLIT, $0-8
+// func MaskColumnsAVX512(m *MaskScan)
+TEXT ·MaskColumnsAVX512(SB), NOSPLIT, $0-8
 	MOVQ m+0(FP), AX
 	MOVQ 0(AX), BX
 	MOVQ 24(AX), CX
@@ -67,7 +67,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func FindInfiniteAVX512(m *zeroMarks)
+// func FindInfiniteAVX512(m *MaskScan)
 TEXT ·FindInfiniteAVX512(SB), NOSPLIT, $0-8
 	MOVQ m+0(FP), AX
 	VPXORD Z0, Z0, Z0
@@ -86,7 +86,7 @@ l1:
 	VZEROUPPER
 	RET
 
-// func SparseRows128AVX512(s *sparseRows)
+// func SparseRows128AVX512(s *SparseRows)
 TEXT ·SparseRows128AVX512(SB), NOSPLIT, $0-8
 	MOVQ s+0(FP), AX
 	MOVQ 0(AX), CX
@@ -389,7 +389,7 @@ l6:
 	VZEROUPPER
 	RET
 
-// func SparseColumns128AVX512(s *sparseRows)
+// func SparseColumns128AVX512(s *SparseRows)
 TEXT ·SparseColumns128AVX512(SB), NOSPLIT, $0-8
 	MOVQ s+0(FP), AX
 	MOVQ 0(AX), CX
@@ -640,8 +640,8 @@ l6:
 	VZEROUPPER
 	RET
 
-// func MarkRowsAVX2(m *zeroMarks)
-TEXT ·MarkRowsAVX2(SB), NOSPLIT, $0-8
+// func MaskRowsAVX2(m *MaskScan)
+TEXT ·MaskRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ m+0(FP), AX
 	MOVQ 0(AX), BX
 	MOVQ 24(AX), CX
@@ -669,8 +669,8 @@ l2:
 	VZEROUPPER
 	RET
 
-// func MarkColumnsAVX2(m *zeroMarks)
-TEXT ·MarkColumnsAVX2(SB), NOSPLIT, $0-8
+// func MaskColumnsAVX2(m *MaskScan)
+TEXT ·MaskColumnsAVX2(SB), NOSPLIT, $0-8
 	MOVQ m+0(FP), AX
 	MOVQ 0(AX), BX
 	MOVQ 24(AX), CX
@@ -712,7 +712,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func FindInfiniteAVX2(m *zeroMarks)
+// func FindInfiniteAVX2(m *MaskScan)
 TEXT ·FindInfiniteAVX2(SB), NOSPLIT, $0-8
 	MOVQ m+0(FP), AX
 	VXORPS Y0, Y0, Y0
@@ -735,7 +735,7 @@ l1:
 	VZEROUPPER
 	RET
 
-// func SparseRows48AVX2(s *sparseRows)
+// func SparseRows48AVX2(s *SparseRows)
 TEXT ·SparseRows48AVX2(SB), NOSPLIT, $0-8
 	MOVQ s+0(FP), AX
 	MOVQ 0(AX), CX
@@ -999,7 +999,7 @@ l6:
 	VZEROUPPER
 	RET
 
-// func SparseRows64AVX2(s *sparseRows)
+// func SparseRows64AVX2(s *SparseRows)
 TEXT ·SparseRows64AVX2(SB), NOSPLIT, $0-8
 	MOVQ s+0(FP), AX
 	MOVQ 0(AX), CX
@@ -1295,7 +1295,7 @@ l6:
 	VZEROUPPER
 	RET
 
-// func SparseRows80AVX2(s *sparseRows)
+// func SparseRows80AVX2(s *SparseRows)
 TEXT ·SparseRows80AVX2(SB), NOSPLIT, $0-8
 	MOVQ s+0(FP), AX
 	MOVQ 0(AX), CX
@@ -1623,7 +1623,7 @@ l6:
 	VZEROUPPER
 	RET
 
-// func SparseRows96AVX2(s *sparseRows)
+// func SparseRows96AVX2(s *SparseRows)
 TEXT ·SparseRows96AVX2(SB), NOSPLIT, $0-8
 	MOVQ s+0(FP), AX
 	MOVQ 0(AX), CX
@@ -1983,7 +1983,7 @@ l6:
 	VZEROUPPER
 	RET
 
-// func SparseColumns48AVX2(s *sparseRows)
+// func SparseColumns48AVX2(s *SparseRows)
 TEXT ·SparseColumns48AVX2(SB), NOSPLIT, $0-8
 	MOVQ s+0(FP), AX
 	MOVQ 0(AX), CX
@@ -2209,7 +2209,7 @@ l6:
 	VZEROUPPER
 	RET
 
-// func SparseColumns64AVX2(s *sparseRows)
+// func SparseColumns64AVX2(s *SparseRows)
 TEXT ·SparseColumns64AVX2(SB), NOSPLIT, $0-8
 	MOVQ s+0(FP), AX
 	MOVQ 0(AX), CX
@@ -2461,7 +2461,7 @@ l6:
 	VZEROUPPER
 	RET
 
-// func SparseColumns80AVX2(s *sparseRows)
+// func SparseColumns80AVX2(s *SparseRows)
 TEXT ·SparseColumns80AVX2(SB), NOSPLIT, $0-8
 	MOVQ s+0(FP), AX
 	MOVQ 0(AX), CX
@@ -2739,7 +2739,7 @@ l6:
 	VZEROUPPER
 	RET
 
-// func SparseColumns96AVX2(s *sparseRows)
+// func SparseColumns96AVX2(s *SparseRows)
 TEXT ·SparseColumns96AVX2(SB), NOSPLIT, $0-8
 	MOVQ s+0(FP), AX
 	MOVQ 0(AX), CX

@@ -4,7 +4,7 @@
 
 #include "textflag.h"
 
-// func TileRows1x16AVX512(t *tile)
+// func TileRows1x16AVX512(t *Tile)
 TEXT ·TileRows1x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -216,7 +216,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows2x16AVX512(t *tile)
+// func TileRows2x16AVX512(t *Tile)
 TEXT ·TileRows2x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -444,7 +444,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows3x16AVX512(t *tile)
+// func TileRows3x16AVX512(t *Tile)
 TEXT ·TileRows3x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -688,7 +688,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows4x16AVX512(t *tile)
+// func TileRows4x16AVX512(t *Tile)
 TEXT ·TileRows4x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -952,7 +952,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows5x16AVX512(t *tile)
+// func TileRows5x16AVX512(t *Tile)
 TEXT ·TileRows5x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -1232,7 +1232,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows6x16AVX512(t *tile)
+// func TileRows6x16AVX512(t *Tile)
 TEXT ·TileRows6x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -1528,7 +1528,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows7x16AVX512(t *tile)
+// func TileRows7x16AVX512(t *Tile)
 TEXT ·TileRows7x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -1843,7 +1843,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows8x16AVX512(t *tile)
+// func TileRows8x16AVX512(t *Tile)
 TEXT ·TileRows8x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -2174,7 +2174,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows9x16AVX512(t *tile)
+// func TileRows9x16AVX512(t *Tile)
 TEXT ·TileRows9x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -2521,7 +2521,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows10x16AVX512(t *tile)
+// func TileRows10x16AVX512(t *Tile)
 TEXT ·TileRows10x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -2887,7 +2887,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows11x16AVX512(t *tile)
+// func TileRows11x16AVX512(t *Tile)
 TEXT ·TileRows11x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -3269,7 +3269,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows12x16AVX512(t *tile)
+// func TileRows12x16AVX512(t *Tile)
 TEXT ·TileRows12x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -3667,7 +3667,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows13x16AVX512(t *tile)
+// func TileRows13x16AVX512(t *Tile)
 TEXT ·TileRows13x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -4084,7 +4084,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows14x16AVX512(t *tile)
+// func TileRows14x16AVX512(t *Tile)
 TEXT ·TileRows14x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -4517,7 +4517,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows1x32AVX512(t *tile)
+// func TileRows1x32AVX512(t *Tile)
 TEXT ·TileRows1x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -4753,7 +4753,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows2x32AVX512(t *tile)
+// func TileRows2x32AVX512(t *Tile)
 TEXT ·TileRows2x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -5022,7 +5022,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows3x32AVX512(t *tile)
+// func TileRows3x32AVX512(t *Tile)
 TEXT ·TileRows3x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -5324,7 +5324,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows4x32AVX512(t *tile)
+// func TileRows4x32AVX512(t *Tile)
 TEXT ·TileRows4x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -5663,7 +5663,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows5x32AVX512(t *tile)
+// func TileRows5x32AVX512(t *Tile)
 TEXT ·TileRows5x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -6035,7 +6035,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows6x32AVX512(t *tile)
+// func TileRows6x32AVX512(t *Tile)
 TEXT ·TileRows6x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -6440,7 +6440,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows7x32AVX512(t *tile)
+// func TileRows7x32AVX512(t *Tile)
 TEXT ·TileRows7x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -6881,7 +6881,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows8x32AVX512(t *tile)
+// func TileRows8x32AVX512(t *Tile)
 TEXT ·TileRows8x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -7355,7 +7355,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows9x32AVX512(t *tile)
+// func TileRows9x32AVX512(t *Tile)
 TEXT ·TileRows9x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -7862,7 +7862,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows10x32AVX512(t *tile)
+// func TileRows10x32AVX512(t *Tile)
 TEXT ·TileRows10x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -8405,7 +8405,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows11x32AVX512(t *tile)
+// func TileRows11x32AVX512(t *Tile)
 TEXT ·TileRows11x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -8981,7 +8981,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows12x32AVX512(t *tile)
+// func TileRows12x32AVX512(t *Tile)
 TEXT ·TileRows12x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -9590,7 +9590,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows13x32AVX512(t *tile)
+// func TileRows13x32AVX512(t *Tile)
 TEXT ·TileRows13x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -10235,7 +10235,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows14x32AVX512(t *tile)
+// func TileRows14x32AVX512(t *Tile)
 TEXT ·TileRows14x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -10913,7 +10913,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows1x48AVX512(t *tile)
+// func TileRows1x48AVX512(t *Tile)
 TEXT ·TileRows1x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -11168,7 +11168,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows2x48AVX512(t *tile)
+// func TileRows2x48AVX512(t *Tile)
 TEXT ·TileRows2x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -11468,7 +11468,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows3x48AVX512(t *tile)
+// func TileRows3x48AVX512(t *Tile)
 TEXT ·TileRows3x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -11813,7 +11813,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows4x48AVX512(t *tile)
+// func TileRows4x48AVX512(t *Tile)
 TEXT ·TileRows4x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -12207,7 +12207,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows5x48AVX512(t *tile)
+// func TileRows5x48AVX512(t *Tile)
 TEXT ·TileRows5x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -12646,7 +12646,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows6x48AVX512(t *tile)
+// func TileRows6x48AVX512(t *Tile)
 TEXT ·TileRows6x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -13130,7 +13130,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows7x48AVX512(t *tile)
+// func TileRows7x48AVX512(t *Tile)
 TEXT ·TileRows7x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -13662,7 +13662,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows8x48AVX512(t *tile)
+// func TileRows8x48AVX512(t *Tile)
 TEXT ·TileRows8x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -14239,7 +14239,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows9x48AVX512(t *tile)
+// func TileRows9x48AVX512(t *Tile)
 TEXT ·TileRows9x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -14861,7 +14861,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows1x64AVX512(t *tile)
+// func TileRows1x64AVX512(t *Tile)
 TEXT ·TileRows1x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -15135,7 +15135,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows2x64AVX512(t *tile)
+// func TileRows2x64AVX512(t *Tile)
 TEXT ·TileRows2x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -15466,7 +15466,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows3x64AVX512(t *tile)
+// func TileRows3x64AVX512(t *Tile)
 TEXT ·TileRows3x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -15854,7 +15854,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows4x64AVX512(t *tile)
+// func TileRows4x64AVX512(t *Tile)
 TEXT ·TileRows4x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -16303,7 +16303,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows5x64AVX512(t *tile)
+// func TileRows5x64AVX512(t *Tile)
 TEXT ·TileRows5x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -16809,7 +16809,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows6x64AVX512(t *tile)
+// func TileRows6x64AVX512(t *Tile)
 TEXT ·TileRows6x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -17372,7 +17372,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows1x16AVX512(t *tile)
+// func TileLongRows1x16AVX512(t *Tile)
 TEXT ·TileLongRows1x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -17486,7 +17486,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows2x16AVX512(t *tile)
+// func TileLongRows2x16AVX512(t *Tile)
 TEXT ·TileLongRows2x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -17613,7 +17613,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows3x16AVX512(t *tile)
+// func TileLongRows3x16AVX512(t *Tile)
 TEXT ·TileLongRows3x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -17753,7 +17753,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows4x16AVX512(t *tile)
+// func TileLongRows4x16AVX512(t *Tile)
 TEXT ·TileLongRows4x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -17910,7 +17910,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows5x16AVX512(t *tile)
+// func TileLongRows5x16AVX512(t *Tile)
 TEXT ·TileLongRows5x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -18080,7 +18080,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows6x16AVX512(t *tile)
+// func TileLongRows6x16AVX512(t *Tile)
 TEXT ·TileLongRows6x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -18263,7 +18263,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows7x16AVX512(t *tile)
+// func TileLongRows7x16AVX512(t *Tile)
 TEXT ·TileLongRows7x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -18462,7 +18462,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows8x16AVX512(t *tile)
+// func TileLongRows8x16AVX512(t *Tile)
 TEXT ·TileLongRows8x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -18674,7 +18674,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows9x16AVX512(t *tile)
+// func TileLongRows9x16AVX512(t *Tile)
 TEXT ·TileLongRows9x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -18899,7 +18899,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows10x16AVX512(t *tile)
+// func TileLongRows10x16AVX512(t *Tile)
 TEXT ·TileLongRows10x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -19140,7 +19140,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows11x16AVX512(t *tile)
+// func TileLongRows11x16AVX512(t *Tile)
 TEXT ·TileLongRows11x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -19394,7 +19394,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows12x16AVX512(t *tile)
+// func TileLongRows12x16AVX512(t *Tile)
 TEXT ·TileLongRows12x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -19661,7 +19661,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows13x16AVX512(t *tile)
+// func TileLongRows13x16AVX512(t *Tile)
 TEXT ·TileLongRows13x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -19944,7 +19944,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows14x16AVX512(t *tile)
+// func TileLongRows14x16AVX512(t *Tile)
 TEXT ·TileLongRows14x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -20240,7 +20240,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows1x32AVX512(t *tile)
+// func TileLongRows1x32AVX512(t *Tile)
 TEXT ·TileLongRows1x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -20375,7 +20375,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows2x32AVX512(t *tile)
+// func TileLongRows2x32AVX512(t *Tile)
 TEXT ·TileLongRows2x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -20537,7 +20537,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows3x32AVX512(t *tile)
+// func TileLongRows3x32AVX512(t *Tile)
 TEXT ·TileLongRows3x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -20726,7 +20726,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows4x32AVX512(t *tile)
+// func TileLongRows4x32AVX512(t *Tile)
 TEXT ·TileLongRows4x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -20946,7 +20946,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows5x32AVX512(t *tile)
+// func TileLongRows5x32AVX512(t *Tile)
 TEXT ·TileLongRows5x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -21193,7 +21193,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows6x32AVX512(t *tile)
+// func TileLongRows6x32AVX512(t *Tile)
 TEXT ·TileLongRows6x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -21467,7 +21467,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows7x32AVX512(t *tile)
+// func TileLongRows7x32AVX512(t *Tile)
 TEXT ·TileLongRows7x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -21771,7 +21771,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows8x32AVX512(t *tile)
+// func TileLongRows8x32AVX512(t *Tile)
 TEXT ·TileLongRows8x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -22102,7 +22102,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows9x32AVX512(t *tile)
+// func TileLongRows9x32AVX512(t *Tile)
 TEXT ·TileLongRows9x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -22460,7 +22460,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows10x32AVX512(t *tile)
+// func TileLongRows10x32AVX512(t *Tile)
 TEXT ·TileLongRows10x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -22848,7 +22848,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows11x32AVX512(t *tile)
+// func TileLongRows11x32AVX512(t *Tile)
 TEXT ·TileLongRows11x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -23263,7 +23263,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows12x32AVX512(t *tile)
+// func TileLongRows12x32AVX512(t *Tile)
 TEXT ·TileLongRows12x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -23705,7 +23705,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows13x32AVX512(t *tile)
+// func TileLongRows13x32AVX512(t *Tile)
 TEXT ·TileLongRows13x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -24177,7 +24177,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows14x32AVX512(t *tile)
+// func TileLongRows14x32AVX512(t *Tile)
 TEXT ·TileLongRows14x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -24676,7 +24676,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns1x16AVX512(t *tile)
+// func TileColumns1x16AVX512(t *Tile)
 TEXT ·TileColumns1x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -24871,7 +24871,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns2x16AVX512(t *tile)
+// func TileColumns2x16AVX512(t *Tile)
 TEXT ·TileColumns2x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -25077,7 +25077,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns3x16AVX512(t *tile)
+// func TileColumns3x16AVX512(t *Tile)
 TEXT ·TileColumns3x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -25294,7 +25294,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns4x16AVX512(t *tile)
+// func TileColumns4x16AVX512(t *Tile)
 TEXT ·TileColumns4x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -25522,7 +25522,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns5x16AVX512(t *tile)
+// func TileColumns5x16AVX512(t *Tile)
 TEXT ·TileColumns5x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -25761,7 +25761,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns6x16AVX512(t *tile)
+// func TileColumns6x16AVX512(t *Tile)
 TEXT ·TileColumns6x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -26011,7 +26011,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns7x16AVX512(t *tile)
+// func TileColumns7x16AVX512(t *Tile)
 TEXT ·TileColumns7x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -26272,7 +26272,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns8x16AVX512(t *tile)
+// func TileColumns8x16AVX512(t *Tile)
 TEXT ·TileColumns8x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -26544,7 +26544,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns9x16AVX512(t *tile)
+// func TileColumns9x16AVX512(t *Tile)
 TEXT ·TileColumns9x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -26827,7 +26827,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns10x16AVX512(t *tile)
+// func TileColumns10x16AVX512(t *Tile)
 TEXT ·TileColumns10x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -27121,7 +27121,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns11x16AVX512(t *tile)
+// func TileColumns11x16AVX512(t *Tile)
 TEXT ·TileColumns11x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -27426,7 +27426,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns12x16AVX512(t *tile)
+// func TileColumns12x16AVX512(t *Tile)
 TEXT ·TileColumns12x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -27742,7 +27742,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns13x16AVX512(t *tile)
+// func TileColumns13x16AVX512(t *Tile)
 TEXT ·TileColumns13x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -28069,7 +28069,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns14x16AVX512(t *tile)
+// func TileColumns14x16AVX512(t *Tile)
 TEXT ·TileColumns14x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -28407,7 +28407,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns1x32AVX512(t *tile)
+// func TileColumns1x32AVX512(t *Tile)
 TEXT ·TileColumns1x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -28623,7 +28623,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns2x32AVX512(t *tile)
+// func TileColumns2x32AVX512(t *Tile)
 TEXT ·TileColumns2x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -28864,7 +28864,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns3x32AVX512(t *tile)
+// func TileColumns3x32AVX512(t *Tile)
 TEXT ·TileColumns3x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -29130,7 +29130,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns4x32AVX512(t *tile)
+// func TileColumns4x32AVX512(t *Tile)
 TEXT ·TileColumns4x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -29421,7 +29421,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns5x32AVX512(t *tile)
+// func TileColumns5x32AVX512(t *Tile)
 TEXT ·TileColumns5x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -29737,7 +29737,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns6x32AVX512(t *tile)
+// func TileColumns6x32AVX512(t *Tile)
 TEXT ·TileColumns6x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -30078,7 +30078,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns7x32AVX512(t *tile)
+// func TileColumns7x32AVX512(t *Tile)
 TEXT ·TileColumns7x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -30444,7 +30444,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns8x32AVX512(t *tile)
+// func TileColumns8x32AVX512(t *Tile)
 TEXT ·TileColumns8x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -30835,7 +30835,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns9x32AVX512(t *tile)
+// func TileColumns9x32AVX512(t *Tile)
 TEXT ·TileColumns9x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -31251,7 +31251,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns10x32AVX512(t *tile)
+// func TileColumns10x32AVX512(t *Tile)
 TEXT ·TileColumns10x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -31692,7 +31692,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns11x32AVX512(t *tile)
+// func TileColumns11x32AVX512(t *Tile)
 TEXT ·TileColumns11x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -32158,7 +32158,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns12x32AVX512(t *tile)
+// func TileColumns12x32AVX512(t *Tile)
 TEXT ·TileColumns12x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -32649,7 +32649,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns13x32AVX512(t *tile)
+// func TileColumns13x32AVX512(t *Tile)
 TEXT ·TileColumns13x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -33165,7 +33165,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns14x32AVX512(t *tile)
+// func TileColumns14x32AVX512(t *Tile)
 TEXT ·TileColumns14x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -33706,7 +33706,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns1x48AVX512(t *tile)
+// func TileColumns1x48AVX512(t *Tile)
 TEXT ·TileColumns1x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -33938,7 +33938,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns2x48AVX512(t *tile)
+// func TileColumns2x48AVX512(t *Tile)
 TEXT ·TileColumns2x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -34204,7 +34204,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns3x48AVX512(t *tile)
+// func TileColumns3x48AVX512(t *Tile)
 TEXT ·TileColumns3x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -34504,7 +34504,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns4x48AVX512(t *tile)
+// func TileColumns4x48AVX512(t *Tile)
 TEXT ·TileColumns4x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -34838,7 +34838,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns5x48AVX512(t *tile)
+// func TileColumns5x48AVX512(t *Tile)
 TEXT ·TileColumns5x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -35206,7 +35206,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns6x48AVX512(t *tile)
+// func TileColumns6x48AVX512(t *Tile)
 TEXT ·TileColumns6x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -35608,7 +35608,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns7x48AVX512(t *tile)
+// func TileColumns7x48AVX512(t *Tile)
 TEXT ·TileColumns7x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -36044,7 +36044,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns8x48AVX512(t *tile)
+// func TileColumns8x48AVX512(t *Tile)
 TEXT ·TileColumns8x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -36514,7 +36514,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns9x48AVX512(t *tile)
+// func TileColumns9x48AVX512(t *Tile)
 TEXT ·TileColumns9x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -37018,7 +37018,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns1x64AVX512(t *tile)
+// func TileColumns1x64AVX512(t *Tile)
 TEXT ·TileColumns1x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -37266,7 +37266,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns2x64AVX512(t *tile)
+// func TileColumns2x64AVX512(t *Tile)
 TEXT ·TileColumns2x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -37557,7 +37557,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns3x64AVX512(t *tile)
+// func TileColumns3x64AVX512(t *Tile)
 TEXT ·TileColumns3x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -37891,7 +37891,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns4x64AVX512(t *tile)
+// func TileColumns4x64AVX512(t *Tile)
 TEXT ·TileColumns4x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -38268,7 +38268,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns5x64AVX512(t *tile)
+// func TileColumns5x64AVX512(t *Tile)
 TEXT ·TileColumns5x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -38688,7 +38688,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns6x64AVX512(t *tile)
+// func TileColumns6x64AVX512(t *Tile)
 TEXT ·TileColumns6x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -39151,7 +39151,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels1x16AVX512(t *tile)
+// func TileChannels1x16AVX512(t *Tile)
 TEXT ·TileChannels1x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -39290,7 +39290,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels2x16AVX512(t *tile)
+// func TileChannels2x16AVX512(t *Tile)
 TEXT ·TileChannels2x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -39439,7 +39439,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels3x16AVX512(t *tile)
+// func TileChannels3x16AVX512(t *Tile)
 TEXT ·TileChannels3x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -39598,7 +39598,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels4x16AVX512(t *tile)
+// func TileChannels4x16AVX512(t *Tile)
 TEXT ·TileChannels4x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -39770,7 +39770,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels5x16AVX512(t *tile)
+// func TileChannels5x16AVX512(t *Tile)
 TEXT ·TileChannels5x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -39952,7 +39952,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels6x16AVX512(t *tile)
+// func TileChannels6x16AVX512(t *Tile)
 TEXT ·TileChannels6x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -40144,7 +40144,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels7x16AVX512(t *tile)
+// func TileChannels7x16AVX512(t *Tile)
 TEXT ·TileChannels7x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -40348,7 +40348,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels8x16AVX512(t *tile)
+// func TileChannels8x16AVX512(t *Tile)
 TEXT ·TileChannels8x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -40562,7 +40562,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels9x16AVX512(t *tile)
+// func TileChannels9x16AVX512(t *Tile)
 TEXT ·TileChannels9x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -40786,7 +40786,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels10x16AVX512(t *tile)
+// func TileChannels10x16AVX512(t *Tile)
 TEXT ·TileChannels10x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -41022,7 +41022,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels11x16AVX512(t *tile)
+// func TileChannels11x16AVX512(t *Tile)
 TEXT ·TileChannels11x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -41268,7 +41268,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels12x16AVX512(t *tile)
+// func TileChannels12x16AVX512(t *Tile)
 TEXT ·TileChannels12x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -41524,7 +41524,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels13x16AVX512(t *tile)
+// func TileChannels13x16AVX512(t *Tile)
 TEXT ·TileChannels13x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -41792,7 +41792,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels14x16AVX512(t *tile)
+// func TileChannels14x16AVX512(t *Tile)
 TEXT ·TileChannels14x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -42070,7 +42070,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels1x32AVX512(t *tile)
+// func TileChannels1x32AVX512(t *Tile)
 TEXT ·TileChannels1x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -42218,7 +42218,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels2x32AVX512(t *tile)
+// func TileChannels2x32AVX512(t *Tile)
 TEXT ·TileChannels2x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -42383,7 +42383,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels3x32AVX512(t *tile)
+// func TileChannels3x32AVX512(t *Tile)
 TEXT ·TileChannels3x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -42565,7 +42565,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels4x32AVX512(t *tile)
+// func TileChannels4x32AVX512(t *Tile)
 TEXT ·TileChannels4x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -42767,7 +42767,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels5x32AVX512(t *tile)
+// func TileChannels5x32AVX512(t *Tile)
 TEXT ·TileChannels5x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -42986,7 +42986,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels6x32AVX512(t *tile)
+// func TileChannels6x32AVX512(t *Tile)
 TEXT ·TileChannels6x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -43222,7 +43222,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels7x32AVX512(t *tile)
+// func TileChannels7x32AVX512(t *Tile)
 TEXT ·TileChannels7x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -43477,7 +43477,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels8x32AVX512(t *tile)
+// func TileChannels8x32AVX512(t *Tile)
 TEXT ·TileChannels8x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -43749,7 +43749,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels9x32AVX512(t *tile)
+// func TileChannels9x32AVX512(t *Tile)
 TEXT ·TileChannels9x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -44038,7 +44038,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels10x32AVX512(t *tile)
+// func TileChannels10x32AVX512(t *Tile)
 TEXT ·TileChannels10x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -44346,7 +44346,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels11x32AVX512(t *tile)
+// func TileChannels11x32AVX512(t *Tile)
 TEXT ·TileChannels11x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -44671,7 +44671,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels12x32AVX512(t *tile)
+// func TileChannels12x32AVX512(t *Tile)
 TEXT ·TileChannels12x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -45013,7 +45013,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels13x32AVX512(t *tile)
+// func TileChannels13x32AVX512(t *Tile)
 TEXT ·TileChannels13x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -45374,7 +45374,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels14x32AVX512(t *tile)
+// func TileChannels14x32AVX512(t *Tile)
 TEXT ·TileChannels14x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -45752,7 +45752,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels1x48AVX512(t *tile)
+// func TileChannels1x48AVX512(t *Tile)
 TEXT ·TileChannels1x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -45909,7 +45909,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels2x48AVX512(t *tile)
+// func TileChannels2x48AVX512(t *Tile)
 TEXT ·TileChannels2x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -46090,7 +46090,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels3x48AVX512(t *tile)
+// func TileChannels3x48AVX512(t *Tile)
 TEXT ·TileChannels3x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -46295,7 +46295,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels4x48AVX512(t *tile)
+// func TileChannels4x48AVX512(t *Tile)
 TEXT ·TileChannels4x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -46527,7 +46527,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels5x48AVX512(t *tile)
+// func TileChannels5x48AVX512(t *Tile)
 TEXT ·TileChannels5x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -46783,7 +46783,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels6x48AVX512(t *tile)
+// func TileChannels6x48AVX512(t *Tile)
 TEXT ·TileChannels6x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -47063,7 +47063,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels7x48AVX512(t *tile)
+// func TileChannels7x48AVX512(t *Tile)
 TEXT ·TileChannels7x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -47369,7 +47369,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels8x48AVX512(t *tile)
+// func TileChannels8x48AVX512(t *Tile)
 TEXT ·TileChannels8x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -47699,7 +47699,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels9x48AVX512(t *tile)
+// func TileChannels9x48AVX512(t *Tile)
 TEXT ·TileChannels9x48AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -48053,7 +48053,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels1x64AVX512(t *tile)
+// func TileChannels1x64AVX512(t *Tile)
 TEXT ·TileChannels1x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -48219,7 +48219,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels2x64AVX512(t *tile)
+// func TileChannels2x64AVX512(t *Tile)
 TEXT ·TileChannels2x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -48416,7 +48416,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels3x64AVX512(t *tile)
+// func TileChannels3x64AVX512(t *Tile)
 TEXT ·TileChannels3x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -48644,7 +48644,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels4x64AVX512(t *tile)
+// func TileChannels4x64AVX512(t *Tile)
 TEXT ·TileChannels4x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -48906,7 +48906,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels5x64AVX512(t *tile)
+// func TileChannels5x64AVX512(t *Tile)
 TEXT ·TileChannels5x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -49199,7 +49199,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels6x64AVX512(t *tile)
+// func TileChannels6x64AVX512(t *Tile)
 TEXT ·TileChannels6x64AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -49523,7 +49523,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves1x16AVX512(t *tile)
+// func TileHalves1x16AVX512(t *Tile)
 TEXT ·TileHalves1x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -49742,7 +49742,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves2x16AVX512(t *tile)
+// func TileHalves2x16AVX512(t *Tile)
 TEXT ·TileHalves2x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -49983,7 +49983,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves3x16AVX512(t *tile)
+// func TileHalves3x16AVX512(t *Tile)
 TEXT ·TileHalves3x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -50245,7 +50245,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves4x16AVX512(t *tile)
+// func TileHalves4x16AVX512(t *Tile)
 TEXT ·TileHalves4x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -50533,7 +50533,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves5x16AVX512(t *tile)
+// func TileHalves5x16AVX512(t *Tile)
 TEXT ·TileHalves5x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -50842,7 +50842,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves6x16AVX512(t *tile)
+// func TileHalves6x16AVX512(t *Tile)
 TEXT ·TileHalves6x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -51173,7 +51173,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves7x16AVX512(t *tile)
+// func TileHalves7x16AVX512(t *Tile)
 TEXT ·TileHalves7x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -51528,7 +51528,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves8x16AVX512(t *tile)
+// func TileHalves8x16AVX512(t *Tile)
 TEXT ·TileHalves8x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -51905,7 +51905,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves9x16AVX512(t *tile)
+// func TileHalves9x16AVX512(t *Tile)
 TEXT ·TileHalves9x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -52303,7 +52303,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves10x16AVX512(t *tile)
+// func TileHalves10x16AVX512(t *Tile)
 TEXT ·TileHalves10x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -52726,7 +52726,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves11x16AVX512(t *tile)
+// func TileHalves11x16AVX512(t *Tile)
 TEXT ·TileHalves11x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -53170,7 +53170,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves12x16AVX512(t *tile)
+// func TileHalves12x16AVX512(t *Tile)
 TEXT ·TileHalves12x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -53636,7 +53636,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves13x16AVX512(t *tile)
+// func TileHalves13x16AVX512(t *Tile)
 TEXT ·TileHalves13x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -54126,7 +54126,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves14x16AVX512(t *tile)
+// func TileHalves14x16AVX512(t *Tile)
 TEXT ·TileHalves14x16AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -54638,7 +54638,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves1x32AVX512(t *tile)
+// func TileHalves1x32AVX512(t *Tile)
 TEXT ·TileHalves1x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -54876,7 +54876,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves2x32AVX512(t *tile)
+// func TileHalves2x32AVX512(t *Tile)
 TEXT ·TileHalves2x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -55148,7 +55148,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves3x32AVX512(t *tile)
+// func TileHalves3x32AVX512(t *Tile)
 TEXT ·TileHalves3x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -55453,7 +55453,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves4x32AVX512(t *tile)
+// func TileHalves4x32AVX512(t *Tile)
 TEXT ·TileHalves4x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -55796,7 +55796,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves5x32AVX512(t *tile)
+// func TileHalves5x32AVX512(t *Tile)
 TEXT ·TileHalves5x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -56172,7 +56172,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves6x32AVX512(t *tile)
+// func TileHalves6x32AVX512(t *Tile)
 TEXT ·TileHalves6x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -56582,7 +56582,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves7x32AVX512(t *tile)
+// func TileHalves7x32AVX512(t *Tile)
 TEXT ·TileHalves7x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -57028,7 +57028,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves8x32AVX512(t *tile)
+// func TileHalves8x32AVX512(t *Tile)
 TEXT ·TileHalves8x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -57508,7 +57508,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves9x32AVX512(t *tile)
+// func TileHalves9x32AVX512(t *Tile)
 TEXT ·TileHalves9x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -58021,7 +58021,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves10x32AVX512(t *tile)
+// func TileHalves10x32AVX512(t *Tile)
 TEXT ·TileHalves10x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -58571,7 +58571,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves11x32AVX512(t *tile)
+// func TileHalves11x32AVX512(t *Tile)
 TEXT ·TileHalves11x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -59154,7 +59154,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves12x32AVX512(t *tile)
+// func TileHalves12x32AVX512(t *Tile)
 TEXT ·TileHalves12x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -59771,7 +59771,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves13x32AVX512(t *tile)
+// func TileHalves13x32AVX512(t *Tile)
 TEXT ·TileHalves13x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -60424,7 +60424,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves14x32AVX512(t *tile)
+// func TileHalves14x32AVX512(t *Tile)
 TEXT ·TileHalves14x32AVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -61111,7 +61111,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows1x16AVX2(t *tile)
+// func TileRows1x16AVX2(t *Tile)
 TEXT ·TileRows1x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -61368,7 +61368,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows2x16AVX2(t *tile)
+// func TileRows2x16AVX2(t *Tile)
 TEXT ·TileRows2x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -61669,7 +61669,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows3x16AVX2(t *tile)
+// func TileRows3x16AVX2(t *Tile)
 TEXT ·TileRows3x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -62014,7 +62014,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows4x16AVX2(t *tile)
+// func TileRows4x16AVX2(t *Tile)
 TEXT ·TileRows4x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -62407,7 +62407,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows5x16AVX2(t *tile)
+// func TileRows5x16AVX2(t *Tile)
 TEXT ·TileRows5x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -62844,7 +62844,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileRows6x16AVX2(t *tile)
+// func TileRows6x16AVX2(t *Tile)
 TEXT ·TileRows6x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -63325,7 +63325,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows1x16AVX2(t *tile)
+// func TileLongRows1x16AVX2(t *Tile)
 TEXT ·TileLongRows1x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -63482,7 +63482,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows2x16AVX2(t *tile)
+// func TileLongRows2x16AVX2(t *Tile)
 TEXT ·TileLongRows2x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -63678,7 +63678,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows3x16AVX2(t *tile)
+// func TileLongRows3x16AVX2(t *Tile)
 TEXT ·TileLongRows3x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -63913,7 +63913,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows4x16AVX2(t *tile)
+// func TileLongRows4x16AVX2(t *Tile)
 TEXT ·TileLongRows4x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -64191,7 +64191,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows5x16AVX2(t *tile)
+// func TileLongRows5x16AVX2(t *Tile)
 TEXT ·TileLongRows5x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -64508,7 +64508,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileLongRows6x16AVX2(t *tile)
+// func TileLongRows6x16AVX2(t *Tile)
 TEXT ·TileLongRows6x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -64864,7 +64864,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns1x16AVX2(t *tile)
+// func TileColumns1x16AVX2(t *Tile)
 TEXT ·TileColumns1x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -65110,7 +65110,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns2x16AVX2(t *tile)
+// func TileColumns2x16AVX2(t *Tile)
 TEXT ·TileColumns2x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -65393,7 +65393,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns3x16AVX2(t *tile)
+// func TileColumns3x16AVX2(t *Tile)
 TEXT ·TileColumns3x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -65713,7 +65713,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns4x16AVX2(t *tile)
+// func TileColumns4x16AVX2(t *Tile)
 TEXT ·TileColumns4x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -66070,7 +66070,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns5x16AVX2(t *tile)
+// func TileColumns5x16AVX2(t *Tile)
 TEXT ·TileColumns5x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -66464,7 +66464,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileColumns6x16AVX2(t *tile)
+// func TileColumns6x16AVX2(t *Tile)
 TEXT ·TileColumns6x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -66895,7 +66895,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels1x16AVX2(t *tile)
+// func TileChannels1x16AVX2(t *Tile)
 TEXT ·TileChannels1x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -67042,7 +67042,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels2x16AVX2(t *tile)
+// func TileChannels2x16AVX2(t *Tile)
 TEXT ·TileChannels2x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -67206,7 +67206,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels3x16AVX2(t *tile)
+// func TileChannels3x16AVX2(t *Tile)
 TEXT ·TileChannels3x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -67387,7 +67387,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels4x16AVX2(t *tile)
+// func TileChannels4x16AVX2(t *Tile)
 TEXT ·TileChannels4x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -67588,7 +67588,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels5x16AVX2(t *tile)
+// func TileChannels5x16AVX2(t *Tile)
 TEXT ·TileChannels5x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -67806,7 +67806,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileChannels6x16AVX2(t *tile)
+// func TileChannels6x16AVX2(t *Tile)
 TEXT ·TileChannels6x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -68041,7 +68041,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves1x16AVX2(t *tile)
+// func TileHalves1x16AVX2(t *Tile)
 TEXT ·TileHalves1x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -68274,7 +68274,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves2x16AVX2(t *tile)
+// func TileHalves2x16AVX2(t *Tile)
 TEXT ·TileHalves2x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -68536,7 +68536,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves3x16AVX2(t *tile)
+// func TileHalves3x16AVX2(t *Tile)
 TEXT ·TileHalves3x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -68827,7 +68827,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves4x16AVX2(t *tile)
+// func TileHalves4x16AVX2(t *Tile)
 TEXT ·TileHalves4x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -69151,7 +69151,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves5x16AVX2(t *tile)
+// func TileHalves5x16AVX2(t *Tile)
 TEXT ·TileHalves5x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -69504,7 +69504,7 @@ l2:
 	VZEROUPPER
 	RET
 
-// func TileHalves6x16AVX2(t *tile)
+// func TileHalves6x16AVX2(t *Tile)
 TEXT ·TileHalves6x16AVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:

@@ -4,7 +4,7 @@
 
 #include "textflag.h"
 
-// func TileRows1x16NEON(t *tile)
+// func TileRows1x16NEON(t *Tile)
 TEXT ·TileRows1x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -359,7 +359,7 @@ l25:
 l2:
 	RET
 
-// func TileRows2x16NEON(t *tile)
+// func TileRows2x16NEON(t *Tile)
 TEXT ·TileRows2x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -816,7 +816,7 @@ l25:
 l2:
 	RET
 
-// func TileRows3x16NEON(t *tile)
+// func TileRows3x16NEON(t *Tile)
 TEXT ·TileRows3x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -1375,7 +1375,7 @@ l25:
 l2:
 	RET
 
-// func TileRows4x16NEON(t *tile)
+// func TileRows4x16NEON(t *Tile)
 TEXT ·TileRows4x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -2036,7 +2036,7 @@ l25:
 l2:
 	RET
 
-// func TileRows5x16NEON(t *tile)
+// func TileRows5x16NEON(t *Tile)
 TEXT ·TileRows5x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -2799,7 +2799,7 @@ l25:
 l2:
 	RET
 
-// func TileRows6x16NEON(t *tile)
+// func TileRows6x16NEON(t *Tile)
 TEXT ·TileRows6x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -3664,7 +3664,7 @@ l25:
 l2:
 	RET
 
-// func TileLongRows1x16NEON(t *tile)
+// func TileLongRows1x16NEON(t *Tile)
 TEXT ·TileLongRows1x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -3888,7 +3888,7 @@ l14:
 l2:
 	RET
 
-// func TileLongRows2x16NEON(t *tile)
+// func TileLongRows2x16NEON(t *Tile)
 TEXT ·TileLongRows2x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -4197,7 +4197,7 @@ l14:
 l2:
 	RET
 
-// func TileLongRows3x16NEON(t *tile)
+// func TileLongRows3x16NEON(t *Tile)
 TEXT ·TileLongRows3x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -4591,7 +4591,7 @@ l14:
 l2:
 	RET
 
-// func TileLongRows4x16NEON(t *tile)
+// func TileLongRows4x16NEON(t *Tile)
 TEXT ·TileLongRows4x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -5070,7 +5070,7 @@ l14:
 l2:
 	RET
 
-// func TileLongRows5x16NEON(t *tile)
+// func TileLongRows5x16NEON(t *Tile)
 TEXT ·TileLongRows5x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -5634,7 +5634,7 @@ l14:
 l2:
 	RET
 
-// func TileLongRows6x16NEON(t *tile)
+// func TileLongRows6x16NEON(t *Tile)
 TEXT ·TileLongRows6x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -6283,7 +6283,7 @@ l14:
 l2:
 	RET
 
-// func TileColumns1x16NEON(t *tile)
+// func TileColumns1x16NEON(t *Tile)
 TEXT ·TileColumns1x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -6608,7 +6608,7 @@ l22:
 l2:
 	RET
 
-// func TileColumns2x16NEON(t *tile)
+// func TileColumns2x16NEON(t *Tile)
 TEXT ·TileColumns2x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -7013,7 +7013,7 @@ l22:
 l2:
 	RET
 
-// func TileColumns3x16NEON(t *tile)
+// func TileColumns3x16NEON(t *Tile)
 TEXT ·TileColumns3x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -7498,7 +7498,7 @@ l22:
 l2:
 	RET
 
-// func TileColumns4x16NEON(t *tile)
+// func TileColumns4x16NEON(t *Tile)
 TEXT ·TileColumns4x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -8063,7 +8063,7 @@ l22:
 l2:
 	RET
 
-// func TileColumns5x16NEON(t *tile)
+// func TileColumns5x16NEON(t *Tile)
 TEXT ·TileColumns5x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -8708,7 +8708,7 @@ l22:
 l2:
 	RET
 
-// func TileColumns6x16NEON(t *tile)
+// func TileColumns6x16NEON(t *Tile)
 TEXT ·TileColumns6x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -9433,7 +9433,7 @@ l22:
 l2:
 	RET
 
-// func TileChannels1x16NEON(t *tile)
+// func TileChannels1x16NEON(t *Tile)
 TEXT ·TileChannels1x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -9633,7 +9633,7 @@ l16:
 l2:
 	RET
 
-// func TileChannels2x16NEON(t *tile)
+// func TileChannels2x16NEON(t *Tile)
 TEXT ·TileChannels2x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -9887,7 +9887,7 @@ l16:
 l2:
 	RET
 
-// func TileChannels3x16NEON(t *tile)
+// func TileChannels3x16NEON(t *Tile)
 TEXT ·TileChannels3x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -10195,7 +10195,7 @@ l16:
 l2:
 	RET
 
-// func TileChannels4x16NEON(t *tile)
+// func TileChannels4x16NEON(t *Tile)
 TEXT ·TileChannels4x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -10557,7 +10557,7 @@ l16:
 l2:
 	RET
 
-// func TileChannels5x16NEON(t *tile)
+// func TileChannels5x16NEON(t *Tile)
 TEXT ·TileChannels5x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -10973,7 +10973,7 @@ l16:
 l2:
 	RET
 
-// func TileChannels6x16NEON(t *tile)
+// func TileChannels6x16NEON(t *Tile)
 TEXT ·TileChannels6x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -11443,7 +11443,7 @@ l16:
 l2:
 	RET
 
-// func TileHalves1x16NEON(t *tile)
+// func TileHalves1x16NEON(t *Tile)
 TEXT ·TileHalves1x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -11742,7 +11742,7 @@ l25:
 l2:
 	RET
 
-// func TileHalves2x16NEON(t *tile)
+// func TileHalves2x16NEON(t *Tile)
 TEXT ·TileHalves2x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -12105,7 +12105,7 @@ l25:
 l2:
 	RET
 
-// func TileHalves3x16NEON(t *tile)
+// func TileHalves3x16NEON(t *Tile)
 TEXT ·TileHalves3x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -12532,7 +12532,7 @@ l25:
 l2:
 	RET
 
-// func TileHalves4x16NEON(t *tile)
+// func TileHalves4x16NEON(t *Tile)
 TEXT ·TileHalves4x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -13023,7 +13023,7 @@ l25:
 l2:
 	RET
 
-// func TileHalves5x16NEON(t *tile)
+// func TileHalves5x16NEON(t *Tile)
 TEXT ·TileHalves5x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:
@@ -13578,7 +13578,7 @@ l25:
 l2:
 	RET
 
-// func TileHalves6x16NEON(t *tile)
+// func TileHalves6x16NEON(t *Tile)
 TEXT ·TileHalves6x16NEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 l1:

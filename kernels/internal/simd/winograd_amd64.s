@@ -4,7 +4,7 @@
 
 #include "textflag.h"
 
-// func SquareRowsAVX512(t *tile)
+// func SquareRowsAVX512(t *gemm.Tile)
 TEXT ·SquareRowsAVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 0(AX), BX
@@ -290,7 +290,7 @@ l11:
 	VZEROUPPER
 	RET
 
-// func SquareColumnsAVX512(t *tile)
+// func SquareColumnsAVX512(t *gemm.Tile)
 TEXT ·SquareColumnsAVX512(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 l1:
@@ -5490,7 +5490,7 @@ l1:
 	VZEROUPPER
 	RET
 
-// func SquareRowsAVX2(t *tile)
+// func SquareRowsAVX2(t *gemm.Tile)
 TEXT ·SquareRowsAVX2(SB), NOSPLIT, $0-8
 	MOVQ t+0(FP), AX
 	MOVQ 0(AX), BX

@@ -4,7 +4,7 @@
 
 #include "textflag.h"
 
-// func SquareRowsNEON(t *tile)
+// func SquareRowsNEON(t *gemm.Tile)
 TEXT ·SquareRowsNEON(SB), NOSPLIT, $0-8
 	MOVD t+0(FP), R0
 	MOVD 0(R0), R1

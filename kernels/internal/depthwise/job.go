@@ -1,0 +1,424 @@
+package depthwise
+
+import (
+	"unsafe"
+
+	"convoy/kernels/internal/split"
+	"convoy/kernels/internal/strips"
+	"convoy/kernels/internal/tensor"
+	"convoy/kernels/internal/threads"
+)
+
+// A callState is the forward pass of a depthwise convolution, or one or both of its gradients.
+type callState struct {
+	pool *threads.Pool
+	s    *tensor.Conv
+	n    int
+	in   strips.Input // x in the forward pass, else gy
+
+	pass *Pass // nil if only the weights have a gradient
+	tensor.Epilogue
+	out strips.Sink
+
+	x      strips.Input // for gw
+	cuts   []int
+	gw, gb []float32
+	shared []float32 // the stack of sums, and the sums of the pieces that wait for it
+}
+
+// A job computes a call. A task takes one block of channels through successive strips.
+// While it computes a strip, it prefetches the next.
+type job struct {
+	callState
+	layout
+
+	strips []strip
+	pieces []split.Summand // only for gw: each is one FMA chain for each weight
+	starts []int           // the first strip of each piece, and the number of strips
+	// In the pool's current run, each task takes some of the units from first on. A unit is a
+	// piece, or else a strip.
+	first  int
+	ranges split.Partition
+}
+
+// A layout is the sizes of a call's tasks and of their memory.
+type layout struct {
+	blocks        split.Partition // divides the channels, in units of 16
+	rows          int             // the most rows in a strip
+	inRing, xRing RowRing
+	inRows        extent
+	inStride      int
+	// The lengths of the tables of lines, and of the narrow outputs.
+	lines, xLines, narrow int
+	scratch               int // floats of all this memory
+}
+
+// A strip is some rows of the convolution's output, or the steps of backward-data if gw is
+// not wanted. Only a piece of gw may have less than the whole rows.
+type strip struct {
+	band
+	column, width int
+	piece         int
+}
+
+const (
+	// stripFloats is about the size of a strip of the larger maps. The backward pass has up to ten
+	// strips in the second-level cache.
+	stripFloats = 16 << 10
+	// wholeChannels is the width up to which rows stay whole, because memory delivers long runs faster.
+	wholeChannels = 160
+)
+
+var (
+	jobs  = threads.NewLocal[job]()
+	tasks = threads.NewLocal[taskState]()
+)
+
+func (j *job) run(call callState) {
+	if call.n == 0 {
+		return
+	}
+	j.callState, j.strips = call, j.strips[:0]
+	j.divide()
+	j.layOut()
+	if j.out.Listener != nil {
+		j.pool.Run(min(len(j.out.Samples), j.pool.Threads())*j.blocks.Parts, (*sampleJob)(j))
+		j.out.Begin()
+	}
+	if j.gw != nil {
+		j.sumPieces()
+	} else {
+		for example := range j.n {
+			j.addStrips(band{example, 0, j.pass.steps()}, 0, 0)
+		}
+		j.runUnits(0, len(j.strips))
+	}
+	j.callState = callState{}
+}
+
+// divide chooses the blocks of channels and the height of the strips.
+func (j *job) divide() {
+	s, threads := j.s, j.pool.Threads()
+	vectors, row := tensor.Round16(s.C)/16, max(s.W*s.StrideH, s.OutW()) // the pixels of a step
+	j.blocks = split.Even(vectors, max(stripFloats/(row*min(s.OutH(), 8)), wholeChannels)/16)
+	if row*s.C <= wholeRow() {
+		j.blocks.Parts = 1
+	}
+	units := j.n * s.OutH()
+	if j.gw != nil {
+		units = split.Even(units*s.OutW(), split.Piece).Parts
+	}
+	j.blocks.Parts = min(max(j.blocks.Parts, split.Even(threads, units).Parts), vectors)
+	j.rows = min(max(stripFloats/(row*j.blockChannels()), 1), s.OutH(), split.Even(j.n*s.OutH(), j.tasks()).Parts)
+}
+
+func (j *job) blockChannels() int { return min(16*j.blocks.Longest(), j.s.C) }
+
+// tasks returns how many tasks a block should have. A task begins with a strip that is not prefetched,
+// so there are few.
+func (j *job) tasks() int {
+	threads := j.pool.Threads()
+	if threads == 1 {
+		return 1
+	}
+	each := min(max(j.n*j.s.In()/(threads*16*stripFloats), 1), 6)
+	n := split.Even(each*threads, j.blocks.Parts).Parts
+	for n*j.blocks.Parts%threads != 0 {
+		n++
+	}
+	return n
+}
+
+// layOut plans the memory of a task.
+func (j *job) layOut() {
+	s, pitch := j.s, j.blockChannels()
+	if pitch%64 == 0 {
+		pitch = OddPitch(pitch)
+	}
+	in, columns, width := strided{s.OutH(), s.OutW(), 1, 1}, extent{0, 1}, s.OutW()
+	j.inRows, j.xRing, j.lines, j.xLines, j.narrow = extent{0, 1}, RowRing{}, j.rows, 0, 0
+	if d := j.pass; d != nil {
+		in, columns, j.inRows = d.in, columns.with(d.columns), j.inRows.with(d.rows)
+		width = max(width, split.Even(d.Out.W, d.Out.strideW).Parts)
+		steps := j.rows + max(d.steps()-s.OutH(), 0)
+		j.lines, j.narrow = j.inRows.length(steps, in.strideH)*s.KW, steps*width*tensor.VectorGroup
+	}
+	j.inStride = in.strideH
+	j.inRing = NewRowRing(in.h, in.W, columns.low, columns.length(width, in.strideW), j.inRows.length(j.rows, in.strideH), pitch)
+	if j.gw != nil {
+		rows := (j.rows-1)*s.StrideH + s.KH
+		j.xRing, j.xLines = NewRowRing(s.H, s.W, -s.PadW, (s.OutW()-1)*s.StrideW+s.KW, rows, pitch), rows*s.KW
+	}
+	j.scratch = OffsetFloats(j.lines) + OffsetFloats(j.xLines) + j.inRing.Floats() + j.xRing.Floats() + j.narrow + j.sampleFloats()
+	j.pool.Reserve(j.scratch)
+}
+
+// addStrips cuts a band into strips of the last piece.
+func (j *job) addStrips(b band, column, width int) {
+	rows := split.NewTiling(b.high-b.low, j.rows)
+	for i := range rows.Parts {
+		low, n := rows.Part(i)
+		j.strips = append(j.strips, strip{band{b.example, b.low + low, b.low + low + n}, column, width, len(j.starts) - 1})
+	}
+}
+
+func (j *job) runUnits(first, n int) {
+	j.first, j.ranges = first, split.Partition{N: n, Parts: min(n, j.tasks())}
+	j.pool.Run(j.ranges.Parts*j.blocks.Parts, j)
+}
+
+// A taskState is the state of one task.
+type taskState struct {
+	*job
+	th                *threads.Thread
+	channel, channels int
+	ins, xs           RowRing
+	xTable            []uintptr
+	Filtering
+	sums   depthwiseSums
+	unused [tensor.VectorGroup]float32 // takes the sums of the bias from all loops but one
+	ahead  lookahead
+}
+
+// begin returns the state for a task of a block, and the scratch memory for its rings.
+func (j *job) begin(th *threads.Thread, block int) (*taskState, []float32) {
+	t, scratch := tasks.Of(th), th.Space(j.scratch)
+	*t = taskState{job: j, th: th, channel: 16 * j.blocks.From(block), ins: j.inRing, xs: j.xRing}
+	t.channels, t.ahead.loop = min(16*j.blocks.From(block+1), j.s.C)-t.channel, loops.Active().fetchPixels
+	t.a.fetch, t.sums.fetch = &t.ahead.run, &t.ahead.run
+	t.Table, scratch = TakeOffsets(scratch, j.lines)
+	t.xTable, scratch = TakeOffsets(scratch, j.xLines)
+	t.narrow = scratch[:j.narrow]
+	return t, scratch[j.narrow:]
+}
+
+func (j *job) Do(th *threads.Thread, task int) {
+	t, scratch := j.begin(th, task%j.blocks.Parts)
+	t.xs.Begin(t.ins.Begin(scratch))
+	first, end := j.first+j.ranges.From(task/j.blocks.Parts), j.first+j.ranges.From(task/j.blocks.Parts+1)
+	if j.gw != nil {
+		first, end = j.starts[first], j.starts[end]
+	}
+	for i := first; i < end; i++ {
+		s := &j.strips[i]
+		t.ahead.begin()
+		if i+1 < end {
+			t.lookAhead(s, &j.strips[i+1])
+		}
+		t.ins.load(t, &j.in, j.inBand(s))
+		if j.gw != nil {
+			t.xs.load(t, &j.x, j.xBand(s))
+			t.addProducts(s, i == j.starts[s.piece])
+		}
+		if steps := j.steps(s); steps.low < steps.high {
+			t.compute(steps)
+		}
+	}
+	*t = taskState{}
+}
+
+// steps returns the steps of the pass that belong to a strip. Backward-data may have more or fewer
+// steps than gy has rows.
+func (j *job) steps(s *strip) band {
+	if j.pass == nil || s.column > 0 {
+		return band{}
+	}
+	b := s.band
+	b.high = min(b.high, j.pass.steps())
+	if j.gw != nil && s.high == j.s.OutH() {
+		b.high = j.pass.steps()
+	}
+	return b
+}
+
+// inBand, xBand and outBand return the rows that a strip reads and writes.
+func (j *job) inBand(s *strip) band { return j.inRows.of(s.band, j.inStride) }
+
+func (j *job) xBand(s *strip) band {
+	return extent{-j.s.PadH, j.s.KH - j.s.PadH}.of(s.band, j.s.StrideH)
+}
+
+func (j *job) outBand(steps band) band {
+	return band{steps.example, steps.low * j.pass.Out.strideH, steps.high * j.pass.Out.strideH}
+}
+
+// lookAhead makes the loops of a strip prefetch the maps of the next.
+func (t *taskState) lookAhead(s, next *strip) {
+	add := func(b band, h, w int, first, second tensor.Maps) {
+		t.ahead.add(first, b, h, w, t.channel, t.channels)
+		t.ahead.add(second, b, h, w, t.channel, t.channels)
+	}
+	add(t.inBand(next).after(t.inBand(s)), t.ins.height, t.ins.width, t.in.Maps, t.in.Second)
+	add(t.xBand(next).after(t.xBand(s)), t.s.H, t.s.W, t.x.Maps, t.x.Second)
+	if t.pass != nil {
+		read := t.out.Read
+		if read.V != nil && t.x.V != nil && &read.V[0] == &t.x.V[0] {
+			read = tensor.Maps{}
+		}
+		add(t.outBand(t.steps(next)), t.pass.Out.h, t.pass.Out.W, t.out.Maps, read)
+	}
+}
+
+// burstVectors is about how many vectors of outputs are computed between two bursts of prefetches.
+const burstVectors = 64
+
+// compute computes some steps of the pass, and reports them.
+func (t *taskState) compute(steps band) {
+	d := t.pass
+	pixel, pixels := t.outBand(steps).pixels(d.Out.h, d.Out.W)
+	out := t.out.From(pixel).Window(t.channel)
+	if !t.Add && !d.reachesAll() {
+		for q := range pixels {
+			clear(out.From(q).V[:t.channels])
+		}
+	}
+	for i := range d.Phases {
+		p := &d.Phases[i]
+		n := min(steps.high, p.v.N) - steps.low
+		if n <= 0 {
+			continue
+		}
+		rows := d.Locate(&t.Filtering, p, &t.ins, steps.low, n, out)
+		for c, some := 0, 16*max(burstVectors/(n*p.h.N), 1); c < t.channels; c += some {
+			d.Filter(&t.Filtering, &rows, &t.Epilogue, t.channel+c, c, min(some, t.channels-c))
+			t.ahead.step()
+		}
+	}
+	t.out.Finished(t.th, strips.Strip{Pixel: pixel, Pixels: pixels, Channel: t.channel, Channels: t.channels})
+}
+
+// A sampleJob computes the samples of the forward pass's sink. A task has some of them in one block.
+type sampleJob job
+
+// sampleFloats is the memory of a ring for one pixel.
+func (j *job) sampleFloats() int {
+	if len(j.out.Samples) == 0 {
+		return 0
+	}
+	return tensor.Round16((j.s.KH+2)*j.s.KW*j.inRing.pitch) + tensor.VectorGroup
+}
+
+func (sj *sampleJob) Do(th *threads.Thread, task int) {
+	j := (*job)(sj)
+	t, scratch := j.begin(th, task%j.blocks.Parts)
+	s, d := j.s, j.pass
+	for i := task / j.blocks.Parts; i < len(j.out.Samples); i += j.pool.Threads() {
+		pixel, p := j.out.Samples[i], d.Phases[0]
+		row := pixel / d.Out.W
+		step := strip{band: band{row / d.Out.h, row % d.Out.h, row%d.Out.h + 1}}
+		p.h.N, p.h.First = 1, pixel%d.Out.W*s.StrideW-s.PadW
+		t.ins = NewRowRing(s.H, s.W, p.h.First, s.KW, s.KH, j.inRing.pitch)
+		t.ins.Begin(scratch)
+		t.ins.load(t, &j.in, j.xBand(&step))
+		rows := d.Locate(&t.Filtering, &p, &t.ins, step.low, 1, j.out.From(pixel).Window(t.channel))
+		d.Filter(&t.Filtering, &rows, &j.Epilogue, t.channel, 0, t.channels)
+	}
+	*t = taskState{}
+}
+
+// The rest of this file computes the gradients of a depthwise convolution's weights and bias. Each piece of the
+// sum has memory of its own, [vector][taps and bias][lanes], so that threads can take any pieces. The
+// pieces are then added in their order, on a stack as split.TreeStep describes it.
+
+// pieceFloats is about how much memory the pieces have that wait to be added.
+const pieceFloats = 256 << 10
+
+// sumFloats is the size of one sum.
+func (j *job) sumFloats() int { return tensor.Round16(j.s.C) * (j.s.KH*j.s.KW + 1) }
+
+// pieceSums returns the sums of a piece of the present run. The stack is in front of them.
+func (j *job) pieceSums(piece int) []float32 {
+	return tensor.Plane(j.shared, split.StackDepth(j.cuts)+piece-j.first, j.sumFloats())
+}
+
+// sumPieces computes the call in waves of some pieces.
+func (j *job) sumPieces() {
+	j.cutPieces()
+	p, size := j.pool, j.sumFloats()
+	waves := split.Even(len(j.pieces), max(pieceFloats/size, j.tasks()))
+	j.shared = p.Shared((split.StackDepth(j.cuts) + waves.Longest()) * size)
+	for i := range waves.Parts {
+		j.runUnits(waves.Part(i))
+		p.Run(j.stackTasks().Parts, (*stackJob)(j))
+	}
+}
+
+// cutPieces lists the pieces and their strips.
+func (j *job) cutPieces() {
+	height, width := j.s.OutH(), j.s.OutW()
+	j.pieces, j.starts = split.NewPixelPieces(*j.s).Summands(j.pieces, j.cuts), append(j.starts[:0], 0)
+	for _, q := range j.pieces {
+		for line, end := q.P/width, q.P/width+q.Lines; line < end; line += height {
+			j.addStrips(band{line / height, line % height, line%height + min(q.Lines, height)}, q.P%width, q.Width)
+		}
+		j.starts = append(j.starts, len(j.strips))
+	}
+}
+
+// addProducts continues the chains of a strip's piece, or begins them.
+func (t *taskState) addProducts(strip *strip, begins bool) {
+	s, a, lanes := t.s, &t.sums, loops.Active().lanes
+	taps, rows, shape := s.KH*s.KW, strip.high-strip.low, loops.Active().lineShape(s.KW, s.StrideW, true)
+	sums := t.pieceSums(strip.piece)[t.channel*(taps+1):]
+	if begins {
+		clear(sums[:tensor.Round16(t.channels)*(taps+1)])
+	}
+	x := t.xBand(strip)
+	t.xs.lines(t.xTable[:(x.high-x.low)*shape.lines], x.low, strip.column*s.StrideW-s.PadW, shape.lines)
+	t.ins.lines(t.Table[:rows], strip.low, strip.column, 1)
+	a.gyLines, a.rows, a.pixels = unsafe.Pointer(&t.Table[0]), uintptr(rows), uintptr(strip.width)
+	a.xPixel, a.gyPixel = uintptr(4*shape.step*t.xs.pitch), uintptr(4*t.ins.pitch)
+	a.xBack, a.linesRow = uintptr(shape.stride-shape.columns)*a.xPixel, unsafe.Sizeof(a.rows)*uintptr(s.StrideH*shape.lines)
+	groups := split.NewTiling(s.KH*shape.lines, shape.mostLines)
+	for c := 0; c < t.channels; c += lanes {
+		a.x, a.gy = unsafe.Pointer(&t.xs.v[c]), unsafe.Pointer(&t.ins.v[c])
+		a.bias = unsafe.Pointer(&sums[c*(taps+1)+taps*lanes])
+		for i := range groups.Parts {
+			line, n := groups.Part(i)
+			a.lines, a.sums = unsafe.Pointer(&t.xTable[line]), unsafe.Pointer(&sums[c*(taps+1)+line*shape.columns*lanes])
+			shape.sums[n](a)
+			a.bias = unsafe.Pointer(&t.unused)
+		}
+		if c%16 == 0 {
+			t.ahead.step()
+		}
+	}
+}
+
+// A stackJob adds the pieces of a wave to the stack, and writes the gradients after the last. A task
+// has some channels.
+type stackJob job
+
+// stackTasks divides the channels, in 16s.
+func (j *job) stackTasks() split.Partition {
+	vectors := tensor.Round16(j.s.C) / 16
+	return split.Partition{N: vectors, Parts: min(vectors, max(j.pool.Threads(), j.sumFloats()/threads.TaskFloats))}
+}
+
+func (s *stackJob) Do(th *threads.Thread, task int) {
+	j := (*job)(s)
+	taps := j.s.KH * j.s.KW
+	first, n := j.stackTasks().Part(task)
+	own := func(sums []float32) []float32 { return sums[16*first*(taps+1):][:16*n*(taps+1)] }
+	stack := func(i int) []float32 { return own(tensor.Plane(j.shared, i, j.sumFloats())) }
+	end := j.first + j.ranges.N
+	for i := j.first; i < end; i++ {
+		j.pieces[i].Push(th, own(j.pieceSums(i)), stack)
+	}
+	if end == len(j.pieces) {
+		j.write(16*first, min(16*(first+n), j.s.C))
+	}
+}
+
+// write copies the sums of channels [low, high) from the bottom of the stack to gw and gb.
+func (j *job) write(low, high int) {
+	lanes, taps := loops.Active().lanes, j.s.KH*j.s.KW
+	for c := low; c < high; c++ {
+		lane := c & (lanes - 1)
+		sums := j.shared[(c-lane)*(taps+1)+lane:]
+		tensor.PackRow(tensor.Plane(j.gw, c, taps), sums, taps, lanes)
+		if j.gb != nil {
+			j.gb[c] = sums[taps*lanes]
+		}
+	}
+}

@@ -1,0 +1,427 @@
+package direct
+
+import (
+	"fmt"
+
+	"convoy/kernels/internal/depthwise"
+	"convoy/kernels/internal/gemm"
+	"convoy/kernels/internal/norm"
+	"convoy/kernels/internal/split"
+	"convoy/kernels/internal/strips"
+	"convoy/kernels/internal/tensor"
+	"convoy/kernels/internal/threads"
+)
+
+// A Stage is a convolution with its activation.
+type Stage struct {
+	tensor.Conv
+	Activation norm.Activation
+}
+
+// An InvertedResidual computes an expansion, a depthwise convolution and a projection in strips of rows.
+type InvertedResidual struct {
+	stages []Stage
+	sums   bool
+	middle int // the depthwise stage
+
+	expansion, projection *Correlation // their calls have the bias and the bounds
+	depthwise             Stage
+	width                 int // the expanded channels, rounded up to 16s
+	filter                depthwise.Pass
+	epilogue              tensor.Epilogue
+	smooth                *norm.Activator // for activations that are not clamps
+}
+
+// NewInvertedResidual returns nil if the stages do not form such a block.
+func NewInvertedResidual(stages []Stage, sums bool) *InvertedResidual {
+	if len(stages) < 2 || len(stages) > 3 {
+		return nil
+	}
+	for i, s := range stages {
+		if i > 0 && !feeds(stages[i-1].Conv, s.Conv) {
+			return nil
+		}
+	}
+	middle := 0
+	if len(stages) == 3 || stages[0].GroupCount() == 1 {
+		middle = 1
+	}
+	d, last := stages[middle], stages[len(stages)-1]
+	r := &InvertedResidual{stages: stages, sums: sums, middle: middle, depthwise: d, width: tensor.Round16(d.C)}
+	if middle == 1 && stages[0].GroupCount() > 1 || !filtersStrips(d.Conv) || sums && !r.projects() {
+		return nil
+	}
+	if _, _, clamps := last.Activation.Clamp(); r.projects() && (!last.Pointwise() || last.GroupCount() > 1 || !clamps) {
+		return nil
+	}
+	return r
+}
+
+func (r *InvertedResidual) projects() bool { return r.middle+1 < len(r.stages) }
+
+// feeds reports whether the output of s has the shape of the input of next.
+func feeds(s, next tensor.Conv) bool {
+	return s.O == next.C && s.OutH() == next.H && s.OutW() == next.W
+}
+
+func filtersStrips(s tensor.Conv) bool {
+	return s.Depthwise() && (s.KH == 3 || s.KH == 5) && s.StrideH <= depthwise.MaxStride &&
+		s.KW == s.KH && s.StrideW == s.StrideH && s.PadH == s.KH/2 && s.PadW == s.PadH
+}
+
+func (r *InvertedResidual) Pack(p *threads.Pool, stage int, w, b []float32) {
+	s, last := r.stages[stage], len(r.stages)-1
+	tensor.Length("InvertedResidual.Pack", "w", len(w), s.Weights())
+	tensor.Length("InvertedResidual.Pack", "b", len(b), s.O)
+	positive := s.Activation.Kind != norm.Identity && s.Activation.Kind != norm.ReLU || stage == last && r.sums
+	if stage == r.middle {
+		r.packDepthwise(w, b, positive)
+		return
+	}
+	c := newForwardCorrelation(s.Conv)
+	if stage < r.middle { // its tiles end with the rows
+		c.gemm = gemm.Active().Shaped(c.width, c.outputs)
+	}
+	c.Pack(p, w)
+	c.call.Bias = tensor.PadBias(new([]float32), s.O, b, positive)
+	c.call.Low, c.call.High, _ = s.Activation.Clamp()
+	if stage < r.middle {
+		c.outputs, r.expansion = r.width, &c
+	} else {
+		r.projection = &c
+	}
+}
+
+func (r *InvertedResidual) packDepthwise(w, b []float32, positive bool) {
+	s := r.depthwise
+	r.filter = depthwise.NewForwardPass(s.Conv)
+	r.filter.Pack(s.Conv, w)
+	tensor.PadBias(&r.epilogue.Bias, r.width, b, positive)
+	r.epilogue.Low, r.epilogue.High, _ = s.Activation.Clamp()
+	r.smooth = norm.NewActivator(r.width)
+}
+
+func (r *InvertedResidual) Forward(p *threads.Pool, n int, x, z, y tensor.Maps) {
+	const op = "InvertedResidual.Forward"
+	first, last := r.stages[0], r.stages[len(r.stages)-1]
+	pixels := last.OutH() * last.OutW()
+	x.Check(op, "x", n*first.H*first.W, first.C)
+	y.Check(op, "y", n*pixels, last.O)
+	if r.filter.Weights == nil || r.projects() && r.projection == nil || r.middle == 1 && r.expansion == nil {
+		panic(fmt.Sprintf("kernels: %s: call Pack for each of the %d stages first", op, len(r.stages)))
+	}
+	if r.sums {
+		z.Check(op, "z", n*pixels, last.O)
+	}
+	j, some := invertedJobs.Of(p.Caller()), r.atOnce(n, p.Threads())
+	for low := 0; low < n; low += some {
+		*j = invertedJob{InvertedResidual: r, pool: p, x: x.From(low * first.H * first.W), y: y.From(low * pixels)}
+		if r.projects() {
+			j.project = *r.projection
+			j.project.call.out = strips.Sink{Maps: j.y}
+		}
+		if r.sums {
+			j.project.call.Shortcut = z.From(low * pixels)
+		}
+		j.run(min(some, n-low))
+	}
+	*j = invertedJob{}
+}
+
+// activate applies an activation to a row, unless the loops have done it.
+func (r *InvertedResidual) activate(l *local, a norm.Activation, row tensor.Maps, pixels, channels int) {
+	if _, _, clamps := a.Clamp(); !clamps {
+		r.smooth.Apply(l.th, a, row, pixels, channels)
+	}
+}
+
+// groupChannels is about how many channels a group has at most.
+const groupChannels = 192
+
+// stepFloats is about how many values of a panel a step expands. They are filtered while they are in
+// the cache.
+const stepFloats = 2 << 10
+
+// spanFloats is about how many values of a row a task takes at a time, if panels have only 16 channels.
+// In small maps, a single panel has too little work for the calls that it needs.
+const spanFloats = 2 << 10
+
+// An invertedJob is one call of InvertedResidual.Forward. A task computes one group of expanded
+// channels for some output rows, strip by strip. In a strip it takes one span of channels after the
+// other, and expands and filters it in steps of a few rows. If there is only one group, the task
+// projects each strip immediately. Otherwise the tasks fill filtered, and the projection follows.
+// Without a projection they fill y.
+type invertedJob struct {
+	*InvertedResidual
+	pool     *threads.Pool
+	x, y     tensor.Maps
+	project  Correlation // with this call's maps
+	filtered tensor.Maps // empty if the tasks filter into strips of their own
+
+	rows        split.Partition   // divides the output rows of all examples
+	groups      split.Partition   // divides the panels into groups
+	panel       int               // channels per panel
+	span        int               // channels of one or more panels
+	tiles       split.Tiling      // divides an expanded row into tiles
+	strip, step int               // output rows per strip and per step
+	ring        depthwise.RowRing // for the expanded rows that a step reads
+	pitch       int               // of a group's maps
+	scratch     int               // floats of a task
+}
+
+var invertedJobs = threads.NewLocal[invertedJob]()
+
+func (j *invertedJob) run(n int) {
+	j.divide(n)
+	p, s := j.pool, &j.depthwise
+	if !j.projects() && s.C == j.width {
+		j.filtered = j.y
+	} else if j.projects() && j.groups.Parts > 1 {
+		j.filtered = tensor.Maps{V: p.Shared(j.rows.N * s.OutW() * depthwise.OddPitch(j.width)), Pitch: depthwise.OddPitch(j.width)}
+	}
+	j.scratch = depthwise.OffsetFloats(j.lines()) + j.ring.Floats() + j.stripFloats() + j.paddedFloats() + j.narrowFloats() + j.maskFloats()
+	p.Reserve(j.scratch)
+	p.Run(j.rows.Parts*j.groups.Parts, j)
+	if j.projects() && j.groups.Parts > 1 {
+		j.project.Run(p, n, strips.Input{Maps: j.filtered}, j.project.call.Epilogue, j.project.call.out)
+	}
+}
+
+// grouped reports whether tasks divide the channels of n examples. Tasks with different rows each
+// read all weights, and expand the rows between them twice. That costs too much for small maps with
+// many channels.
+func (r *InvertedResidual) grouped(n, threads int) bool {
+	weights := 0
+	for _, c := range [...]*Correlation{r.expansion, r.projection} {
+		if c != nil {
+			weights += len(c.panels)
+		}
+	}
+	return weights > gemm.CacheFloats*3/2 || weights*threads > n*r.depthwise.Out()
+}
+
+// atOnce returns how many of n examples a job takes. The filtered maps of groups should stay in the
+// cache.
+func (r *InvertedResidual) atOnce(n, threads int) int {
+	if n == 0 || !r.grouped(n, threads) {
+		return n
+	}
+	return split.Even(n, max(threads*gemm.CacheFloats/r.depthwise.Out(), 1)).Longest()
+}
+
+// divide chooses the tasks, strips and steps.
+func (j *invertedJob) divide(n int) {
+	s, threads := &j.depthwise, j.pool.Threads()
+	j.panel = 64
+	if j.expansion != nil {
+		j.panel, j.tiles = j.expansion.gemm.Cols, split.NewTiling(s.W, j.expansion.gemm.Rows)
+	}
+	j.span = j.panel
+	if j.panel == 16 {
+		j.span = 16 * max(spanFloats/(16*s.W), 1)
+	}
+	panels, rows := split.Even(j.width, j.panel).Parts, n*s.OutH()
+	j.groups, j.rows = split.Partition{N: panels, Parts: 1}, split.Partition{N: rows, Parts: min(rows, max(n/threads, 1)*threads)}
+	if j.grouped(n, threads) {
+		j.groups.Parts = min(panels, split.Even(j.width, groupChannels*threads).Parts*threads)
+		j.rows.Parts = min(rows, split.Even(threads, j.groups.Parts).Parts)
+	}
+	j.pitch = depthwise.OddPitch(min(j.groups.Longest()*j.panel, j.width))
+	j.strip = split.Even(s.OutH(), max(mapFloats/(s.OutW()*j.pitch), 1)).Longest()
+	limit := min(stepFloats/(s.StrideH*s.W*j.panel), (maxLines-s.KH)/s.StrideH+1)
+	j.step = split.Even(j.strip, max(limit, 1)).Longest()
+	j.ring = depthwise.NewRowRing(s.H, s.W, -s.PadW, s.W+2*s.PadW, j.reads(j.step), j.pitch)
+}
+
+// reads returns how many expanded rows some output rows read at most.
+func (j *invertedJob) reads(rows int) int {
+	s := &j.depthwise
+	return min((rows-1)*s.StrideH+s.KH, s.H)
+}
+
+// lines is how many lines the filter of a step reads.
+func (j *invertedJob) lines() int { return (j.step-1)*j.depthwise.StrideH + j.depthwise.KH }
+
+func (j *invertedJob) stripFloats() int { return j.strip * j.depthwise.OutW() * j.pitch }
+
+func (j *invertedJob) narrowFloats() int {
+	if !j.projects() {
+		return 0
+	}
+	return j.project.narrowFloats()
+}
+
+// maskFloats returns the scratch floats that a strip's projection needs to skip zeros, if it can.
+func (j *invertedJob) maskFloats() int {
+	if !j.project.sparse {
+		return 0
+	}
+	return j.project.sparseFloats(j.strip * j.depthwise.OutW())
+}
+
+// paddedFloats is the room for a copy of the input rows that the expansion of a strip reads.
+func (j *invertedJob) paddedFloats() int {
+	if c := j.expansion; c != nil && !j.stages[0].Pointwise() {
+		return c.inRows(j.reads(j.strip)) * c.inWidth() * c.channels
+	}
+	return 0
+}
+
+// An invertedTask is the state of one task.
+type invertedTask struct {
+	*invertedJob
+	l                 *local
+	group, groupWidth int // its first channel, and how many it has
+	channel, channels int // the same of the present span, within the group
+
+	in             tensor.Maps // the input from which the strip's rows are expanded: x, or padded
+	inRow, inWidth int         // the expanded row with which in begins, and the pixels of in's rows
+
+	padded, masked []float32
+	expanded       depthwise.RowRing
+	filteredStrip  tensor.Maps
+}
+
+func (j *invertedJob) Do(th *threads.Thread, task int) {
+	l, scratch := localOf(th), th.Space(j.scratch)
+	take := func(n int) (v []float32) {
+		v, scratch = scratch[:n], scratch[n:]
+		return v
+	}
+	t := invertedTask{invertedJob: j, l: l, expanded: j.ring}
+	l.filtering.Table, scratch = depthwise.TakeOffsets(scratch, j.lines())
+	scratch = t.expanded.Begin(scratch)
+	t.filteredStrip = tensor.Maps{V: take(j.stripFloats()), Pitch: j.pitch}
+	l.block.tile, l.block.narrow, t.padded = &l.tile, take(j.narrowFloats()), take(j.paddedFloats())
+	t.masked = take(j.maskFloats())
+	first, panels := j.groups.Part(task / j.rows.Parts)
+	t.group = first * j.panel
+	t.groupWidth = min(panels*j.panel, j.width-t.group)
+	height := j.depthwise.OutH()
+	for row, end := j.rows.From(task%j.rows.Parts), j.rows.From(task%j.rows.Parts+1); row < end; {
+		n := min(end-row, height-row%height)
+		t.compute(row/height, row%height, row%height+n)
+		row += n
+	}
+	l.release()
+	l.filtering = depthwise.Filtering{}
+}
+
+// compute computes the output rows [low, high) of an example.
+func (t *invertedTask) compute(example, low, high int) {
+	s, height, width := &t.depthwise, t.depthwise.OutH(), t.depthwise.OutW()
+	next := max(low*s.StrideH-s.PadH, 0) // the first row that is not expanded yet
+	for row := low; row < high; row += t.strip {
+		rows, pixel := min(t.strip, high-row), (example*height+row)*width
+		t.l.block.cold = row == low
+		out := t.filteredStrip
+		if t.filtered.V != nil {
+			out = t.filtered.From(pixel).Window(t.group)
+		}
+		end := t.inputEnd(row + rows)
+		t.locateInput(example, next, end)
+		for t.channel = 0; t.channel < t.groupWidth; t.channel += t.span {
+			t.channels = min(t.span, t.groupWidth-t.channel)
+			t.filterStrip(row, row+rows, next, out)
+		}
+		next = end
+		switch {
+		case t.filtered.V != nil:
+		case t.projects():
+			t.projectStrip(pixel, rows*width)
+		default: // y has no room for whole vectors
+			t.filteredStrip.CopyTo(t.y.From(pixel).Window(t.group), rows*width, min(t.groupWidth, s.C-t.group))
+		}
+	}
+}
+
+// inputEnd returns the expanded row behind those that the output rows before end read.
+func (t *invertedTask) inputEnd(end int) int {
+	s := &t.depthwise
+	return min((end-1)*s.StrideH-s.PadH+s.KH, s.H)
+}
+
+// filterStrip computes the span's filtered rows [low, high). The expanded rows before next are in
+// the ring.
+func (t *invertedTask) filterStrip(low, high, next int, out tensor.Maps) {
+	for row := low; row < high; row += t.step {
+		last := min(row+t.step, high)
+		if end := t.inputEnd(last); next < end {
+			t.expand(next, end)
+			next = end
+		}
+		t.filterRows(row, last-row, out.From((row-low)*t.filter.Out.W))
+	}
+}
+
+// locateInput sets in to what the expanded rows [low, high) of an example are computed from.
+func (t *invertedTask) locateInput(example, low, high int) {
+	c, s := t.expansion, &t.depthwise
+	t.inRow = low
+	switch {
+	case low == high:
+	case len(t.padded) == 0:
+		t.in, t.inWidth = t.x.From((example*s.H+low)*s.W), s.W
+	default:
+		t.in, t.inWidth = tensor.Maps{V: t.padded, Pitch: c.channels}, c.inWidth()
+		c.pad(t.l, t.padded[:c.inRows(high-low)*t.inWidth*c.channels], &strips.Input{Maps: t.x}, example, c.top+low*c.strideH)
+	}
+}
+
+// row returns the span's pixels of expanded row h, without the zeros around them.
+func (t *invertedTask) row(h int) tensor.Maps { return t.expanded.Row(h).Window(t.channel) }
+
+// expand computes the span's expanded rows [low, high), or copies them if there is no expansion.
+func (t *invertedTask) expand(low, high int) {
+	c, b, s, first := t.expansion, &t.l.block, &t.depthwise, t.group+t.channel
+	if c == nil {
+		present := min(t.channels, s.C-first)
+		for h := low; h < high; h++ {
+			from, to := t.in.From((h-t.inRow)*s.W).Window(first), t.row(h)
+			for q := range s.W {
+				pixel := to.V[q*to.Pitch:][:t.channels]
+				clear(pixel[copy(pixel[:present], from.V[q*from.Pitch:]):])
+			}
+		}
+		return
+	}
+	b.lines, b.tiles, b.firstOutput = b.memory[:0], t.tiles, first
+	b.inPixel, b.inLine, b.outPixel = 4*t.in.Pitch*c.strideW, 4*t.in.Pitch*t.inWidth, 4*t.pitch
+	for h := low; h < high; h++ {
+		b.lines = append(b.lines, blockLine{in: t.in.At((h-t.inRow)*c.strideH*t.inWidth, 0), out: t.row(h).At(0, 0)})
+	}
+	for o := first; o < first+t.channels; o += c.gemm.Cols {
+		c.panel(b, o)
+	}
+	for h := low; h < high; h++ {
+		t.activate(t.l, t.stages[0].Activation, t.row(h), s.W, t.channels)
+	}
+}
+
+// filterRows computes the span's part of n output rows of the depthwise convolution. out has the
+// channels of the group.
+func (t *invertedTask) filterRows(low, n int, out tensor.Maps) {
+	f := &t.l.filtering
+	rows := t.filter.Locate(f, &t.filter.Phases[0], &t.expanded, low, n, out)
+	t.filter.Filter(f, &rows, &t.epilogue, t.group+t.channel, t.channel, t.channels)
+	t.activate(t.l, t.depthwise.Activation, out.Window(t.channel), n*t.filter.Out.W, t.channels)
+}
+
+// projectStrip computes some pixels of y, from one on.
+func (t *invertedTask) projectStrip(pixel, pixels int) {
+	c, b := &t.project, &t.l.block
+	b.lines = append(b.memory[:0], c.call.line(t.filteredStrip.At(0, 0), pixel))
+	b.tiles, b.firstOutput = split.NewTiling(pixels, c.gemm.Rows), 0
+	b.inPixel, b.outPixel, b.shortcutPixel = 4*t.pitch, 4*c.call.out.Pitch, 4*c.call.Shortcut.Pitch
+	if c.sparse && c.gemm.SkipsZeros(t.l.th, &strips.Input{Maps: t.filteredStrip}, pixels, c.channels) {
+		c.computeMask(t.l, t.masked)
+		spans := c.gemm.Spans(c.outputs)
+		for i := range spans.Parts {
+			c.span(t.l, spans, i)
+		}
+		return
+	}
+	for o := 0; o < c.outputs; o += c.gemm.Cols {
+		c.panel(b, o)
+	}
+}

@@ -1,0 +1,89 @@
+package direct
+
+import (
+	"convoy/kernels/internal/pooling"
+	"convoy/kernels/internal/split"
+	"convoy/kernels/internal/strips"
+	"convoy/kernels/internal/tensor"
+	"convoy/kernels/internal/threads"
+)
+
+// A PooledConvolution computes a few rows of a convolution at a time, and pools them while they are in the cache.
+type PooledConvolution struct {
+	conv    *Plan
+	s       pooling.Shape
+	Rows    int // pooled output rows per strip
+	threads []pooledThread
+
+	// The state of the current call.
+	x, y     tensor.Maps
+	epilogue tensor.Epilogue
+	bands    split.Partition // divides an example's pooled rows among tasks
+}
+
+// A pooledThread is the memory of a thread.
+type pooledThread struct {
+	alone *threads.Pool
+	conv  Correlation
+	strip []float32
+}
+
+// stripFloats is about how many outputs of the convolution a strip has.
+const stripFloats = 64 << 10
+
+// PoolingPays reports whether the input of s exceeds the cache, and s has windows that can be pooled in strips.
+func PoolingPays(s pooling.Shape) bool { return !s.Wide() && s.In() > 2*stripFloats }
+
+// NewPooledConvolution plans the pooling s of c's output, with the weights that c has at each call.
+func NewPooledConvolution(c *Plan, s pooling.Shape) *PooledConvolution {
+	return &PooledConvolution{conv: c, s: s, Rows: max(1, stripFloats/(s.StrideH*s.W*s.C))}
+}
+
+func (q *PooledConvolution) Forward(p *threads.Pool, n int, x tensor.Maps, e tensor.Epilogue, y tensor.Maps) {
+	if n == 0 {
+		return
+	}
+	for len(q.threads) < p.Threads() {
+		strip := tensor.Floats(((q.Rows-1)*q.s.StrideH + q.s.KH) * q.s.W * q.s.C)
+		q.threads = append(q.threads, pooledThread{alone: threads.NewPool(1), strip: strip})
+	}
+	q.x, q.y, q.epilogue, q.bands = x, y, e, split.Partition{N: q.s.OutH(), Parts: 1}
+	if p.Threads() > 1 {
+		q.bands.Parts = p.Parts(n, q.s.OutH())
+	}
+	p.Run(n*q.bands.Parts, (*pooledJob)(q))
+	q.x, q.y, q.epilogue = tensor.Maps{}, tensor.Maps{}, tensor.Epilogue{}
+}
+
+// A pooledJob computes a band of one example per task.
+type pooledJob PooledConvolution
+
+func (j *pooledJob) Do(th *threads.Thread, task int) {
+	q := (*PooledConvolution)(j)
+	t, s, example := &q.threads[th.Index], &q.s, task/q.bands.Parts
+	first, rows := q.bands.Part(task % q.bands.Parts)
+	line, x := s.W*s.C, q.x.From(example*q.conv.s.H*q.conv.s.W)
+	top, end := 0, 0 // the convolution's rows that the strip has
+	for row := first; row < first+rows; row += q.Rows {
+		n := min(q.Rows, first+rows-row)
+		low, _ := pooling.Window(row, s.StrideH, s.PadH, s.KH, s.H)
+		_, high := pooling.Window(row+n-1, s.StrideH, s.PadH, s.KH, s.H)
+		kept := max(end-low, 0) // windows overlap
+		copy(t.strip, t.strip[(end-top-kept)*line:][:kept*line])
+		top, end = low, high
+		if top+kept < end {
+			q.convolve(t, x, top+kept, end, tensor.Maps{V: t.strip[kept*line:], Pitch: s.C})
+		}
+		part := *s
+		part.H, part.PadH = end-top, top+s.PadH-row*s.StrideH
+		pooling.MaxRows(th, part, n, tensor.Maps{V: t.strip, Pitch: s.C}, q.y.From((example*s.OutH()+row)*s.OutW()))
+	}
+}
+
+// convolve computes rows [first, end) of the convolution of one example.
+func (q *PooledConvolution) convolve(t *pooledThread, x tensor.Maps, first, end int, y tensor.Maps) {
+	c := &t.conv
+	*c = q.conv.forth
+	c.top, c.rows, c.out.h = c.top+first*c.strideH, end-first, end-first
+	c.Run(t.alone, 1, strips.Input{Maps: x}, q.epilogue, strips.Sink{Maps: y})
+}

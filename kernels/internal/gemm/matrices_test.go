@@ -1,0 +1,103 @@
+package gemm
+
+import (
+	"fmt"
+	"testing"
+	"unsafe"
+
+	"convoy/kernels/internal/isa"
+	"convoy/kernels/internal/tensor"
+	"convoy/kernels/internal/test/kerneltest"
+)
+
+func TestTranspose(t *testing.T) {
+	kerneltest.EachImpl(t, func(t *testing.T) {
+		for rows := 1; rows <= 3; rows++ {
+			for columns := 1; columns <= 3; columns++ {
+				z := kerneltest.Noise(rows)
+				src := z.Floats(16 * rows * (16*columns + 3))
+				run := func(f func(m *matrices)) []float32 {
+					dst := kerneltest.Stale(16 * columns * (16*rows + 5))
+					f(&matrices{
+						src: unsafe.Pointer(&src[0]), srcRow: uintptr(4 * (16*columns + 3)),
+						dst: unsafe.Pointer(&dst[0]), dstRow: uintptr(4 * (16*rows + 5)),
+						rows: uintptr(rows), columns: uintptr(columns),
+					})
+					return dst
+				}
+				kerneltest.SameBits(t, fmt.Sprintf("%d×%d", 16*rows, 16*columns), run(Active().transpose), run(Sets[isa.Generic].transpose))
+			}
+		}
+	})
+}
+
+func TestGatherPanels(t *testing.T) {
+	kerneltest.EachImpl(t, func(t *testing.T) {
+		for rows := 1; rows <= 3; rows++ {
+			for panels := 1; panels <= 3; panels++ {
+				for width := 1; width <= 2; width++ {
+					z := kerneltest.Noise(rows)
+					columns := 16*width*panels + 3
+					src := z.Floats(rows * columns)
+					run := func(f func(g *PanelGather)) []float32 {
+						dst := kerneltest.Stale(panels * (16*width*rows + 5))
+						f(&PanelGather{
+							Src: unsafe.Pointer(&src[0]), SrcRow: uintptr(4 * columns),
+							Dst: unsafe.Pointer(&dst[0]), DstPanel: uintptr(4 * (16*width*rows + 5)),
+							Rows: uintptr(rows), Panels: uintptr(panels), Width: uintptr(width),
+						})
+						return dst
+					}
+					kerneltest.SameBits(t, fmt.Sprintf("%d×%d×%d", rows, panels, 16*width), run(Active().gather), run(Sets[isa.Generic].gather))
+				}
+			}
+		}
+	})
+}
+
+func TestTrees(t *testing.T) {
+	cuts := [][]int{{0, 3}, {0, 1, 3, 4, 4}, {0, 0, 5, 5, 5, 6, 7, 11, 13}, {0, 2, 300}}
+	kerneltest.EachImpl(t, func(t *testing.T) {
+		for i, cut := range cuts {
+			leaves, n := TreeLeaves(nil, cut), cut[len(cut)-1]
+			for rows := 1; rows <= Active().Rows; rows++ {
+				z := kerneltest.Noise(i*16 + rows)
+				columns := 16 * (1 + (i+rows)%5)
+				a, b := z.Floats(n*(rows+2)), z.Floats(n*90)
+				run := func(i *Kernels) []float32 {
+					c, stack := tensor.Floats(rows*96), tensor.Floats(TreeStack(cut, Active()))
+					i.Tree(&TreeTile{
+						A: unsafe.Pointer(&a[0]), AStep: uintptr(4 * (rows + 2)),
+						B: unsafe.Pointer(&b[0]), BStep: 4 * 90,
+						C: unsafe.Pointer(&c[0]), CRow: 4 * 96, Stream: uintptr(rows % 2),
+						Leaves: unsafe.Pointer(&leaves[0]), Count: uintptr(len(leaves)), Stack: unsafe.Pointer(&stack[0]),
+					}, rows, columns)
+					return c
+				}
+				kerneltest.SameBits(t, fmt.Sprintf("%v, %d×%d", cut, rows, columns), run(Active()), run(&Sets[isa.Generic]))
+			}
+		}
+	})
+}
+
+// BenchmarkTree is the largest tile over eight leaves, operands in the first cache.
+func BenchmarkTree(b *testing.B) {
+	for _, set := range isa.Available[:len(isa.Available)-1] {
+		impl := &Sets[set]
+		for _, n := range []int{1, 4, 32} {
+			b.Run(fmt.Sprintf("%s/%d", set, n), func(b *testing.B) {
+				const panels = 2
+				cuts := []int{0, n, 2 * n, 3 * n, 4 * n, 5 * n, 6 * n, 7 * n, 8 * n}
+				leaves, width := TreeLeaves(nil, cuts), panels*impl.Cols
+				x, y, z, stack := tensor.Floats(8*n*impl.Rows), tensor.Floats(8*n*width), tensor.Floats(impl.Rows*width), tensor.Floats(TreeStack(cuts, impl))
+				t := TreeTile{Leaves: unsafe.Pointer(&leaves[0]), Count: 8, Stack: unsafe.Pointer(&stack[0])}
+				for b.Loop() {
+					t.A, t.AStep, t.B, t.BStep = unsafe.Pointer(&x[0]), uintptr(4*impl.Rows), unsafe.Pointer(&y[0]), uintptr(4*width)
+					t.C, t.CRow = unsafe.Pointer(&z[0]), uintptr(4*width)
+					impl.Tree(&t, impl.Rows, width)
+				}
+				b.ReportMetric(float64(2*8*n*impl.Rows*width)*float64(b.N)/float64(b.Elapsed().Nanoseconds()), "GFLOP/s")
+			})
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package winograd
+
+import (
+	"fmt"
+	"math"
+	"testing"
+	"unsafe"
+
+	"convoy/kernels/internal/isa"
+	"convoy/kernels/internal/tensor"
+	"convoy/kernels/internal/test/kerneltest"
+)
+
+// transformCase is a transform with everything that can differ.
+type transformCase struct {
+	form, groups int
+	init         int // 0: none, 1: what is there, 2: a bias
+	relu         bool
+	seed         uint32
+}
+
+// run computes the case with f and returns dst with what lies around it.
+func (c transformCase) run(f func(t *transform)) []float32 {
+	z := kerneltest.Noise(c.seed)
+	s := Sequences[c.form]
+	n := 16 * c.groups
+	src, dst, bias := z.Floats(s.In*s.In*(n+3)), z.Floats(s.Out*s.Out*(n+5)), z.Floats(n)
+	t := transform{
+		src: unsafe.Pointer(&src[0]), srcRow: uintptr(4 * (n + 3)), srcColumn: uintptr(4 * s.In * (n + 3)),
+		dst: unsafe.Pointer(&dst[0]), dstRow: uintptr(4 * s.Out * (n + 5)), dstColumn: uintptr(4 * (n + 5)),
+		temp: unsafe.Pointer(&make([]float32, transformTemp)[0]), constants: &factors,
+		groups: uintptr(c.groups), low: tensor.NoLow,
+	}
+	switch c.init {
+	case 1:
+		t.init, t.initRow, t.initColumn = t.dst, t.dstRow, t.dstColumn
+	case 2:
+		t.init = unsafe.Pointer(&bias[0])
+	}
+	if c.seed%4 < 2 {
+		t.shortcut, t.shortcutRow, t.shortcutColumn = unsafe.Pointer(&z.Floats(s.Out * s.Out * (n + 1))[0]), uintptr(4*(n+1)), uintptr(4*s.Out*(n+1))
+	}
+	if c.relu {
+		t.low = 0
+	}
+	f(&t)
+	return dst
+}
+
+func TestTransforms(t *testing.T) {
+	kerneltest.EachAssembly(t, func(t *testing.T) {
+		for form := range transformForms {
+			for i := range 18 {
+				c := transformCase{form: form, groups: i%4 + 1, init: i % 3, relu: i%2 == 0, seed: uint32(i)}
+				kerneltest.SameBits(t, fmt.Sprintf("%+v", c), c.run(loops.Active().transforms[form]), c.run(loops[isa.Generic].transforms[form]))
+			}
+		}
+	})
+}
+
+// TestSequences compares one-dimensional convolutions by the sequences with the
+// sum of products, both as Winograd's forward pass uses them, m outputs of 7−m
+// taps, and with outputs and taps exchanged.
+func TestSequences(t *testing.T) {
+	z := kerneltest.Noise(1)
+	for m := 2; m <= 5; m++ {
+		taps := 7 - m
+		var d, g, v, u, y [6]float32
+		copy(d[:], z.Floats(6))
+		copy(g[:taps], z.Floats(taps))
+		Sequences[Inputs6].Apply(&d, &v)
+		Sequences[Kernel2+taps-2].Apply(&g, &u)
+		for i := range v {
+			v[i] *= u[i]
+		}
+		Sequences[Outputs2+m-2].Apply(&v, &y)
+		for i := range m {
+			var want float64
+			for k := range taps {
+				want += float64(d[i+k]) * float64(g[k])
+			}
+			if math.Abs(float64(y[i])-want) > 1e-5 {
+				t.Errorf("%d outputs of %d taps: output %d is %g, want %g", m, taps, i, y[i], want)
+			}
+		}
+	}
+}
+
+// BenchmarkTransforms is each transform of four groups with all in the first
+// cache.
+func BenchmarkTransforms(b *testing.B) {
+	for _, set := range isa.Available[:len(isa.Available)-1] {
+		impl := &loops[set]
+		for form, s := range Sequences {
+			b.Run(fmt.Sprintf("%s/%d→%d", set, s.In, s.Out), func(b *testing.B) {
+				src, dst := tensor.Floats(36*80), tensor.Floats(36*80)
+				t := transform{
+					src: unsafe.Pointer(&src[0]), srcRow: 6 * 80 * 4, srcColumn: 80 * 4,
+					dst: unsafe.Pointer(&dst[0]), dstRow: 6 * 80 * 4, dstColumn: 80 * 4,
+					temp: unsafe.Pointer(&tensor.Floats(transformTemp)[0]), constants: &factors, groups: 4, low: tensor.NoLow,
+				}
+				for b.Loop() {
+					impl.transforms[form](&t)
+				}
+				b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/4, "ns/group")
+			})
+		}
+	}
+}
