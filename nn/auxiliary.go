@@ -32,8 +32,8 @@ func (l Auxiliary) bind(b *binder, in Shape) (operator, error) {
 		return nil, err
 	}
 	b.below, b.field = below, field
-	for i := range b.infos[first:] {
-		b.infos[first+i].Auxiliary = true
+	for _, info := range b.infos[first:] {
+		info.Auxiliary = true
 	}
 	a := &auxiliary{name: b.name(), shape: in, chain: chain, weight: l.Weight}
 	if _, a.lossOf, err = bindLoss(b.options.Loss, a.chain.last()); err != nil {
@@ -68,8 +68,7 @@ func (a *auxiliary) out() Shape     { return a.shape }
 func (a *auxiliary) traits() traits { return traits{view: true, needs: values} }
 
 func (a *auxiliary) memory(cuts []int) (packed, activations int) {
-	packed, activations = a.chain.memory(cuts)
-	return packed, activations + 2*floatBytes*cuts[len(cuts)-1]*a.chain.out().Len()
+	return 0, 2 * floatBytes * cuts[len(cuts)-1] * a.chain.out().Len()
 }
 
 func (a *auxiliary) forward(r *run, x, y kernels.Maps) {

@@ -44,52 +44,25 @@ func (l BatchNorm) bind(b *binder, in Shape) (operator, error) {
 		return nil, err
 	}
 	momentum := cmp.Or(l.Momentum, defaultMomentum)
-	n := &batchNorm{
-		norm: measuring, below: b.below, apart: b.apart,
+	return &batchNorm{
+		norm: measuring, running: kernels.NewChannelwise(in.C, 1),
 		mean: b.statistic("running_mean", 0, momentum, in.C), variance: b.statistic("running_var", 1, momentum, in.C),
-		running: kernels.NewChannelwise(in.C, 1), folded: kernels.NewChannelwise(in.C, 1),
-	}
-	b.packers = append(b.packers, n)
-	return n, nil
+	}, nil
 }
 
-// batchNorm computes in one of three ways. It measures, or it applies the running averages, or
-// it folds them into the weights of the convolution before it and runs that convolution.
+// batchNorm either measures its statistics, or applies the running averages.
 type batchNorm struct {
 	*norm
 	mean, variance window
-	below, apart   bool  // as in binder
-	conv           *conv // that can be folded, or nil
-
-	running, folded *kernels.Channelwise // folded only computes the epilogue
-	factors, bias   []float32            // bias is that of the folded convolution
-}
-
-func (n *batchNorm) follow(previous operator) {
-	if c, ok := previous.(*conv); ok && !c.relu && !n.apart {
-		n.conv, c.norm = c, n
-	}
-	if d, ok := previous.(*dense); ok {
-		d.norms = append(d.norms, n)
-	}
+	running        *kernels.Channelwise
+	factors        []float32
 }
 
 func (n *batchNorm) measures(r *run) bool { return r.training && !n.mean.frozen }
 
-// folds reports whether n computes the convolution in this pass. It does if no backward
-// pass needs the convolution's output. n may be nil.
-func (n *batchNorm) folds(r *run) bool {
-	return n != nil && n.conv != nil && (!r.training || n.shift.frozen && !n.below && !n.sums)
-}
-
 func (n *batchNorm) pack(r *run) {
-	if n.measures(r) {
-		return
-	}
-	n.computeFactors(r)
-	if n.folds(r) {
-		n.conv.plan.Pack(r.pool, n.fold(r), false)
-	} else {
+	if !n.measures(r) {
+		n.computeFactors(r)
 		n.running.Set(n.mean.of(r.params), n.factors, n.shift.of(r.params))
 	}
 }
@@ -106,26 +79,6 @@ func (n *batchNorm) computeFactors(r *run) {
 	}
 }
 
-// fold computes the bias, and returns the convolution's weights times the factors in r.scratch.
-func (n *batchNorm) fold(r *run) []float32 {
-	weights, bias := n.conv.kernels(r.params), n.conv.bias.of(r.params)
-	mean, shift := n.mean.of(r.params), n.shift.of(r.params)
-	r.scratch, n.bias = floats.Grown(r.scratch, len(weights)), floats.Grown(n.bias, n.s.C)
-	size := len(weights) / n.s.C
-	for c, factor := range n.factors {
-		scaled := r.scratch[c*size:][:size]
-		for i, w := range weights[c*size:][:size] {
-			scaled[i] = factor * w
-		}
-		offset := -mean[c]
-		if bias != nil {
-			offset += bias[c]
-		}
-		n.bias[c] = float32(factor*offset) + shift[c]
-	}
-	return r.scratch
-}
-
 func (n *batchNorm) input(r *run, x kernels.Maps) kernels.Sink {
 	if n.measures(r) {
 		return n.norm.input(r, x)
@@ -137,28 +90,10 @@ func (n *batchNorm) forward(r *run, x, y kernels.Maps) {
 	switch pixels := r.n * n.s.Pixels; {
 	case n.measures(r):
 		n.norm.forward(r, x, y)
-	case n.folds(r): // a supplier's y is the convolution's, which is free
-		n.convolve(r, y)
-		n.y = kernels.Source{Maps: y}
 	case n.supplies:
 		n.y = n.running.Output(pixels, n.activation, x)
 	default:
 		n.running.Forward(r.pool, pixels, n.activation, x, n.shortcut, y)
-	}
-}
-
-// convolve computes the folded convolution and the epilogue.
-func (n *batchNorm) convolve(r *run, y kernels.Maps) {
-	c := n.conv
-	relu := n.activation.Kind == kernels.FusedReLU && !n.sums
-	finishes := n.sums || !relu && n.activation.Kind != kernels.FusedIdentity
-	if finishes && c.x.Stored() && c.plan.Fuses(n.activation) {
-		c.plan.ForwardFused(r.pool, r.n, c.x.Maps, n.bias, n.activation, n.shortcut, y)
-		return
-	}
-	c.plan.ForwardStrips(r.pool, r.n, c.x, n.bias, relu, kernels.Sink{Maps: y})
-	if finishes {
-		n.folded.Forward(r.pool, r.n*n.s.Pixels, n.activation, y, n.shortcut, y)
 	}
 }
 

@@ -2,7 +2,9 @@ package nn
 
 import (
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strings"
 
 	"convoy/gradient"
@@ -15,24 +17,18 @@ type binder struct {
 	path    []string        // names of the layers that contain the next one
 	depth   int             // the number of chains that contain the next layer
 	below   bool            // the gradient of the next layer's input is needed
-	apart   bool            // fuse nothing: every layer's output is observed
-	stores  bool            // every output is stored: no operator is a supplier
 	field   field           // the receptive field of the next layer's input
 	frozen  map[string]bool // the set of frozen layers and statistics, by name
 
 	tensors     []parameter
-	infos       []Info
+	infos       []*Info // one for each layer, also where several have one name
 	auxiliaries []*auxiliary
 	params      int
 	trained     int      // parameters that are not frozen
 	statistics  int      // how many of params are running statistics
 	drops       int      // random words for each example that the dropout layers use so far
-	packers     []packer // in the order of the layers
-	sides       [][2]int // values of an example's largest gradient, by depth and side
+	inner       []*chain // of the layer being bound
 }
-
-// A packer is an operator that prepares its weights for the kernels once a pass.
-type packer interface{ pack(r *run) }
 
 // A field is a receptive field: the side of the square of input pixels that a value
 // depends on, and how many pixels apart the squares of neighbouring values are.
@@ -47,10 +43,10 @@ func (f field) after(kernel, stride int) field {
 // wider returns the field of a value that is computed from two others.
 func (f field) wider(g field) field { return field{max(f.size, g.size), max(f.stride, g.stride)} }
 
-// newBinder returns a binder. below says that the gradient of the input is needed, as
-// in a part of a network.
-func newBinder(o Options, below bool) *binder {
-	return &binder{options: o, below: below, field: field{1, 1}, frozen: map[string]bool{}}
+func newBinder(o Options, frozen map[string]bool) *binder {
+	b := &binder{options: o, field: field{1, 1}, frozen: map[string]bool{}}
+	maps.Copy(b.frozen, frozen)
+	return b
 }
 
 // A parameter is a tensor with its initial values.
@@ -121,64 +117,51 @@ func (b *binder) within(name string, f func() error) error {
 // A composite is a layer that consists of others. The summary lists those instead.
 type composite interface{ composite() }
 
-// layer binds one layer at the end of the path and lists it, unless it is a
-// composite.
-func (b *binder) layer(l Layer, in Shape) (operator, error) {
-	before, trained := b.params-b.statistics, b.trained
+// link binds one layer at the end of the path.
+func (b *binder) link(l Layer, in Shape) (*link, error) {
+	before := *b
+	b.inner = nil
 	op, err := l.bind(b, in)
-	if _, ok := l.(composite); ok {
-		return op, err // its errors name the layer within
-	}
-	if err != nil {
+	_, nests := l.(composite)
+	switch {
+	case err != nil && nests:
+		return nil, err // it names the layer within
+	case err != nil:
 		return nil, fmt.Errorf("layer %s (%s), input %v: %w", b.name(), l, in, err)
 	}
-	info := Info{Params: b.params - b.statistics - before}
-	if o, ok := op.(describer); ok {
-		o.describe(&info)
+	info, learns := &Info{Name: b.name(), Type: l.kind()}, b.trained > before.trained
+	if !nests {
+		info = b.listOperator(l, op, b.params-before.params-(b.statistics-before.statistics))
+		b.below = b.below || learns
 	}
-	b.listOperator(l, op, info)
-	b.below = b.below || b.trained > trained
-	return op, nil
+	_, aside := l.(Auxiliary)
+	weighs := slices.ContainsFunc(b.tensors[len(before.tensors):], func(p parameter) bool { return p.Role == gradient.Weight })
+	bound := &link{
+		op: op, layer: l, layers: []*Info{info}, inner: b.inner, in: in, out: op.out(), first: before.params,
+		macs: macsOf(b.infos[len(before.infos):]), learns: learns, random: b.drops > before.drops, weighs: weighs && !aside,
+	}
+	b.inner = before.inner
+	return bound, nil
 }
 
-// A describer is an operator that adds to its layer's entry in the summary.
-type describer interface{ describe(i *Info) }
-
-// A windowed operator computes each value from a window of its input.
-type windowed interface{ window() (kernel, stride int) }
-
 // listOperator adds the layer that op was bound from to the summary.
-func (b *binder) listOperator(l Layer, op operator, i Info) {
+func (b *binder) listOperator(l Layer, op operator, params int) *Info {
 	if o, ok := op.(windowed); ok {
 		b.field = b.field.after(o.window())
 	}
-	i.Out = op.out()
-	b.list(l, i)
+	info := Info{Out: op.out(), Params: params}
+	if o, ok := op.(describer); ok {
+		o.describe(&info)
+	}
+	return b.list(l, info)
 }
-
-// A sparse layer can have outputs that see different inputs.
-type sparse interface{ sparse() bool }
 
 // list adds the layer at the end of the path to the summary.
-func (b *binder) list(l Layer, i Info) {
-	if s, ok := l.(sparse); ok {
-		i.Sparse = s.sparse()
-	}
+func (b *binder) list(l Layer, i Info) *Info {
 	i.Name, i.Layer, i.Type = b.name(), l.String(), l.kind()
 	i.ReceptiveField, i.Stride = b.field.size, b.field.stride
-	if n := len(b.infos); n > 0 && b.infos[n-1].Name == i.Name {
-		b.infos[n-1].join(i)
-		return
-	}
-	b.infos = append(b.infos, i)
-}
-
-// side makes a gradient buffer at least as large as values.
-func (b *binder) side(depth, side, values int) {
-	for len(b.sides) <= depth {
-		b.sides = append(b.sides, [2]int{})
-	}
-	b.sides[depth][side] = max(b.sides[depth][side], values)
+	b.infos = append(b.infos, &i)
+	return &i
 }
 
 // square formats a side as "5×5".

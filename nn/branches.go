@@ -1,7 +1,6 @@
 package nn
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 
@@ -19,7 +18,7 @@ func (Branches) composite()       {}
 
 func (l Branches) bind(b *binder, in Shape) (operator, error) {
 	if len(l) == 0 {
-		return nil, fmt.Errorf("layer %s (%s): %w", b.name(), l, errors.New("give it at least one branch"))
+		return nil, fmt.Errorf("layer %s (%s): give it at least one branch", b.name(), l)
 	}
 	br := &branches{}
 	below, field := b.below, b.field // of the input
@@ -61,8 +60,6 @@ func (b *branches) traits() traits {
 	}
 	return t
 }
-
-func (b *branches) memory(cuts []int) (packed, activations int) { return memoryOf(cuts, b.chains...) }
 
 func (b *branches) forward(r *run, x, y kernels.Maps) {
 	first := 0

@@ -2,10 +2,8 @@ package nn
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 
-	"convoy/gradient"
 	"convoy/kernels"
 )
 
@@ -67,16 +65,8 @@ func (l Chain) each(name string, f func(l Layer, name string)) {
 
 func (l Chain) bind(b *binder, in Shape) (operator, error) { return l.chain(b, in) }
 
+// chain binds the layers to plain operators.
 func (l Chain) chain(b *binder, in Shape) (*chain, error) {
-	c, err := l.unplanned(b, in)
-	if err == nil {
-		c.plan(b)
-	}
-	return c, err
-}
-
-// unplanned binds the layers. The caller may add links, and then calls plan.
-func (l Chain) unplanned(b *binder, in Shape) (*chain, error) {
 	layers, names := l.flat()
 	if len(layers) == 0 {
 		where := "network"
@@ -88,16 +78,15 @@ func (l Chain) unplanned(b *binder, in Shape) (*chain, error) {
 	c := &chain{depth: b.depth, wantsInput: b.below}
 	b.depth++
 	defer func() { b.depth-- }()
-	i, err := c.bindLanes(b, layers, names, in)
-	if err != nil {
-		return nil, err
-	}
-	for ; i < len(layers); i++ {
-		err := b.within(names[i], func() error { return c.append(b, layers[i], in) })
+	for i, layer := range layers {
+		var next *link
+		err := b.within(names[i], func() (err error) { next, err = b.link(layer, in); return err })
 		if err != nil {
 			return nil, err
 		}
+		c.links, in = append(c.links, next), next.out
 	}
+	b.inner = append(b.inner, c)
 	return c, nil
 }
 
@@ -105,97 +94,90 @@ func (l Chain) unplanned(b *binder, in Shape) (*chain, error) {
 // operator's output has a buffer, because backward needs it. The gradients alternate
 // between two buffers, which all chains of one depth share.
 type chain struct {
-	links      []link
+	links      []*link
 	depth      int
-	wantsInput bool // the gradient of the chain's input is needed
-	start      int  // forward begins here, with x as this operator's input
-	first      int  // backward ends here: no operator before it is trained
+	wantsInput bool   // the gradient of the chain's input is needed
+	start      int    // forward begins here, with x as this operator's input
+	first      int    // backward ends here: no operator before it is trained
+	sides      [2]int // values of an example's largest gradient in each of the two buffers
 }
 
 // A link is an operator at its place in a chain.
 type link struct {
-	op      operator
-	name    string // the layer's name; for fused layers, that of the first
-	traits  traits
-	in, out Shape
-	learns  bool
-	first   int  // the offset of its first parameter in the flat vector
-	over    bool // its output overwrites its input, or is not stored
-	side    int  // which of the two buffers (0 or 1) gets its input's gradient, or inPlace
+	op       operator
+	standIn  standIn    // for op and the next link's operator, or nil
+	inner    []*chain   // that op runs
+	layer    Layer      // the first that op computes; nil if it is only a part of a composite
+	layers   []*Info    // all that op computes
+	rewrites []*rewrite // that have changed the link
+	in, out  Shape
 
-	packer int  // the index of its first packer in run.packers
-	macs   int  // multiply-adds of one example's forward pass
+	first  int // the offset of its first parameter in the flat vector
+	macs   int // multiply-adds of one example's forward pass
+	learns bool
 	random bool // it draws random numbers in training, as dropout does
-	weighs bool // it has weights, not only scales and biases
+	weighs bool // it has weights, not only scales and biases, and is no auxiliary classifier
+
+	traits traits
+	over   bool // its output overwrites its input, or is not stored
+	side   int  // which of the two buffers (0 or 1) gets its input's gradient, or inPlace
 
 	x, y   kernels.Maps // input and output; set by forward and read by backward
 	buffer *[]float32   // for y; an Inference shares it among links
 }
 
-// append binds a layer to the end of the chain.
-func (c *chain) append(b *binder, l Layer, in Shape) error {
-	before, trained, packers, drops, infos := b.params, b.trained, len(b.packers), b.drops, len(b.infos)
-	tensors := len(b.tensors)
-	var previous operator
-	if n := len(c.links); n > 0 {
-		previous, in = c.links[n-1].op, c.links[n-1].out
-	}
-	if f, ok := previous.(fuser); ok && !b.apart && f.fuse(l) {
-		b.list(l, Info{Out: in, Algorithm: "fused"})
-		return nil
-	}
-	op, err := b.layer(l, in)
-	if err != nil {
-		return err
-	}
-	if f, ok := op.(follower); ok {
-		f.follow(previous)
-	}
-	c.links = append(c.links, link{
-		op: op, name: b.name(), in: in, out: op.out(), learns: b.trained > trained, first: before,
-		packer: packers, macs: macsOf(b.infos[infos:]), random: b.drops > drops,
-		weighs: slices.ContainsFunc(b.tensors[tensors:], func(p parameter) bool { return p.Role == gradient.Weight }),
-	})
-	c.poolFirst(b)
-	return nil
-}
+// replaced reports whether the link's stand-in computes in a pass.
+func (l *link) replaced(r *run) bool { return l.standIn != nil && l.standIn.serves(r) }
 
-// A fuser is an operator that can also compute the next layer. fuse reports whether it
-// will.
-type fuser interface{ fuse(l Layer) bool }
-
-// A follower is an operator that can take over work from the previous one, which is
-// nil at the start of a chain.
-type follower interface{ follow(previous operator) }
-
-// plan decides which operators work in place, where backward ends, and which buffers
-// the gradients use.
-func (c *chain) plan(b *binder) {
-	for i := range c.links {
-		c.links[i].traits = c.links[i].op.traits()
-		c.links[i].over = c.overwrites(i)
-		c.links[i].buffer = new([]float32)
-	}
-	if !c.wantsInput {
-		for c.first < len(c.links) && !c.links[c.first].learns {
-			c.first++
+// walk calls f with the chain, and then with all chains inside it.
+func (c *chain) walk(f func(c *chain)) {
+	f(c)
+	for _, l := range c.links {
+		for _, inner := range l.inner {
+			inner.walk(f)
 		}
 	}
-	if c.first < len(c.links) {
-		c.planGradients(b)
+}
+
+// firstTrained returns the link at which the backward pass ends.
+func (c *chain) firstTrained() (i int) {
+	for !c.wantsInput && i < len(c.links) && !c.links[i].learns {
+		i++
 	}
-	if !b.apart && !b.stores {
-		c.join()
+	return i
+}
+
+// head returns the last link with weights, or 0.
+func (c *chain) head() int {
+	i := len(c.links) - 1
+	for i > 0 && !c.links[i].weighs {
+		i--
+	}
+	return i
+}
+
+// layOut decides which operators work in place, where backward ends, and which buffers
+// the gradients use. The links must be final.
+func (c *chain) layOut() {
+	for i, l := range c.links {
+		for _, inner := range l.inner {
+			inner.layOut()
+		}
+		l.traits, l.buffer = l.op.traits(), new([]float32)
+		l.over = l.over || c.overwrites(i)
+	}
+	if c.first = c.firstTrained(); c.first < len(c.links) {
+		c.layOutGradients()
 	}
 }
 
 // inPlace is the side of a gradient that overwrites the gradient it is computed from.
 const inPlace = -1
 
-func (c *chain) planGradients(b *binder) {
+func (c *chain) layOutGradients() {
 	side, window := 0, c.depth > 0 // window: the present gradient may be a window of channels
 	take := func(s Shape) (taken int) {
-		b.side(c.depth, side, s.Len())
+		c.sides[side] = max(c.sides[side], s.Len())
 		side, window = side^1, false
 		return side ^ 1
 	}
@@ -203,7 +185,7 @@ func (c *chain) planGradients(b *binder) {
 		take(c.out())
 	}
 	for i := len(c.links) - 1; i >= c.first; i-- {
-		l := &c.links[i]
+		l := c.links[i]
 		dense := i > 0 && window && !c.links[i-1].traits.windows
 		switch {
 		case i == c.first && !c.wantsInput:
@@ -264,6 +246,41 @@ func (c *chain) traits() traits {
 	return t
 }
 
+// packLink packs the weights that link i and the chains inside it use in a pass.
+func (c *chain) packLink(i int, r *run) {
+	l := c.links[i]
+	op := l.op
+	if l.replaced(r) {
+		op = l.standIn
+	}
+	if p, ok := op.(packer); ok && (i == 0 || !c.links[i-1].replaced(r)) {
+		p.pack(r)
+	}
+	for _, inner := range l.inner {
+		for k := range inner.links {
+			inner.packLink(k, r)
+		}
+	}
+}
+
+// reorders reports whether images must be turned into maps. With one channel or one
+// pixel both orders are the same.
+func (c *chain) reorders() bool {
+	in := c.links[0].in
+	return !c.links[0].traits.images && in.C > 1 && in.pixels() > 1
+}
+
+// reorder returns images as the first operator takes them, in a buffer if that is another order.
+func (c *chain) reorder(r *run, images []float32, buffer *[]float32) kernels.Maps {
+	in := c.links[0].in
+	if !c.reorders() {
+		return kernels.Maps{V: images, Pitch: in.C}
+	}
+	x := r.maps(buffer, in)
+	kernels.NCHWToMaps(r.pool, r.n, in.C, in.pixels(), images, x)
+	return x
+}
+
 func (c *chain) forward(r *run, x, y kernels.Maps) {
 	if x, ok := c.forwardPart(c.start, len(c.links), r, x, y); ok && !same(x, y) {
 		kernels.CopyMaps(r.pool, r.n*c.out().pixels(), c.out().C, x, y)
@@ -273,28 +290,38 @@ func (c *chain) forward(r *run, x, y kernels.Maps) {
 // forwardPart runs operators [first, end) and returns their output, unless the pass is abandoned.
 // Only the chain's last operator uses y.
 func (c *chain) forwardPart(first, end int, r *run, x, y kernels.Maps) (_ kernels.Maps, ok bool) {
-	last := len(c.links) - 1
 	for i := first; i < end; i++ {
 		if c.depth == 0 && r.abandoned() {
 			return x, false
 		}
-		l := &c.links[i]
-		l.x = x
-		switch {
-		case i == last && (l.traits.windows || y.Pitch == l.out.C):
-			l.y = y
-		case c.buffers(i):
-			l.y = r.maps(l.buffer, l.out)
-		default:
-			l.y = kernels.Maps{V: x.V, Pitch: l.out.C}
+		l := c.links[i]
+		op, out := l.op, c.place(i, r, x, y)
+		if l.replaced(r) {
+			i++
+			op, out = l.standIn, c.place(i, r, out, y)
 		}
-		l.op.forward(r, l.x, l.y)
+		op.forward(r, x, out)
 		if r.observe != nil {
-			r.observe(l.name, l.out, l.y)
+			r.observe(l.layers[0].Name, l.out, out)
 		}
-		x = l.y
+		x = out
 	}
 	return x, true
+}
+
+// place sets the input and the output of link i, and returns the output. y is the chain's.
+func (c *chain) place(i int, r *run, x, y kernels.Maps) kernels.Maps {
+	l := c.links[i]
+	l.x = x
+	switch {
+	case i == len(c.links)-1 && (l.traits.windows || y.Pitch == l.out.C):
+		l.y = y
+	case c.buffers(i):
+		l.y = r.maps(l.buffer, l.out)
+	default:
+		l.y = kernels.Maps{V: x.V, Pitch: l.out.C}
+	}
+	return l.y
 }
 
 func (c *chain) backward(r *run, _, _, gy, gx kernels.Maps, add bool) {
@@ -310,7 +337,7 @@ func (c *chain) backward(r *run, _, _, gy, gx kernels.Maps, add bool) {
 		if c.depth == 0 && r.abandoned() {
 			return
 		}
-		l := &c.links[i]
+		l := c.links[i]
 		to, adds := kernels.Maps{}, false
 		switch {
 		case i == c.first && !c.wantsInput:

@@ -2,11 +2,6 @@ package nn
 
 import "convoy/kernels"
 
-// A fusable layer is an activation that a normalisation or a sum before it can compute.
-type fusable interface {
-	activation() kernels.FusedActivation
-}
-
 // An epilogue is what an operator does to its result in the same pass over the maps: it adds
 // a shortcut, and applies an activation. Operators with an epilogue also take a window as x and gx.
 type epilogue struct {
@@ -16,10 +11,10 @@ type epilogue struct {
 	activation kernels.FusedActivation
 }
 
-// epilogueOf returns an operator's epilogue, or nil.
-func epilogueOf(op operator) *epilogue {
-	if o, ok := op.(interface{ ownEpilogue() *epilogue }); ok {
-		return o.ownEpilogue()
+// freeEpilogue returns an operator's epilogue if it has one without an activation, or else nil.
+func freeEpilogue(op operator) *epilogue {
+	if f, ok := op.(finisher); ok && f.ownEpilogue().activation.Kind == kernels.FusedIdentity {
+		return f.ownEpilogue()
 	}
 	return nil
 }
@@ -29,15 +24,6 @@ func (e *epilogue) out() Shape             { return e.shape }
 
 func (e *epilogue) traits() traits {
 	return traits{windows: true, adds: true, overGradient: !e.sums}
-}
-
-func (e *epilogue) fuse(l Layer) bool {
-	f, ok := l.(fusable)
-	if !ok || e.activation.Kind != kernels.FusedIdentity {
-		return false
-	}
-	e.activation = f.activation()
-	return true
 }
 
 // channelwise multiplies by constants, with an epilogue.
@@ -51,9 +37,9 @@ func newChannelwise(in Shape, factor float32, c kernels.FusedActivation) *channe
 	return &channelwise{epilogue{shape: in, activation: c}, kernels.NewChannelwise(in.C, factor), factor}
 }
 
-// identity returns a link that only has an epilogue.
-func identity(s Shape) link {
-	return link{op: newChannelwise(s, 1, kernels.FusedActivation{}), in: s, out: s}
+// identity returns a link that only has an epilogue. It is a part of the layer being bound.
+func (b *binder) identity(kind string, s Shape) *link {
+	return &link{op: newChannelwise(s, 1, kernels.FusedActivation{}), layers: []*Info{{Name: b.name(), Type: kind}}, in: s, out: s}
 }
 
 func (c *channelwise) forward(r *run, x, y kernels.Maps) {

@@ -40,8 +40,7 @@ func (l Conv) String() string {
 	return s + without(l.NoBias, "bias")
 }
 
-func (Conv) kind() string   { return "conv" }
-func (l Conv) sparse() bool { return l.Table != nil }
+func (Conv) kind() string { return "conv" }
 
 var convForm = newForm(Conv{Out: 3, Kernel: 3}, Shape{2, 5, 4}, "2D convolution, like nn.Conv2d. It is depthwise if groups and out equal the number of input channels.",
 	channels("out", func(l *Conv) *int { return &l.Out }, "Output channels."),
@@ -146,12 +145,7 @@ func (l Conv) bind(b *binder, in Shape) (operator, error) {
 		return nil, err
 	}
 	s := l.geometry(in)
-	if l.covers(s) && !b.options.Direct {
-		return l.bindWhole(b, in, s)
-	}
-	c := &conv{s: s, plan: kernels.NewConvolution(s, b.options.Direct), below: b.below, convParams: l.params(b, in)}
-	b.packers = append(b.packers, c)
-	return c, nil
+	return &conv{s: s, plan: kernels.NewConvolution(s, b.options.Direct), below: b.below, convParams: l.params(b, in)}, nil
 }
 
 type conv struct {
@@ -161,9 +155,6 @@ type conv struct {
 	below  bool // the gradient of the input is needed
 	relu   bool // a ReLU is fused
 	masked bool // the next operator applies the derivative of the ReLU
-
-	norm *batchNorm     // the next operator, if it can fold itself into the weights
-	x    kernels.Source // the input of the current pass
 	neighbours
 }
 
@@ -171,7 +162,7 @@ func (c *conv) out() Shape         { return Shape{c.s.O, c.s.OutH(), c.s.OutW()}
 func (c *conv) window() (int, int) { return c.s.KH, c.s.StrideH }
 
 func (c *conv) describe(i *Info) {
-	i.Conv, i.MACs, i.Algorithm = &c.s, c.macs(c.s), c.plan.Algorithm()
+	i.Conv, i.MACs, i.Algorithm, i.Sparse = &c.s, c.macs(c.s), c.plan.Algorithm(), c.table != nil
 }
 
 func (c *conv) memory(cuts []int) (packed, activations int) {
@@ -186,29 +177,11 @@ func (c *conv) traits() traits {
 	return t
 }
 
-func (c *conv) fuse(l Layer) bool {
-	_, relu := l.(ReLU)
-	fuses := relu && !c.relu
-	c.relu = c.relu || fuses
-	return fuses
-}
-
-// leaveReLU leaves the derivative of the ReLU, if there is one, to the next operator.
-func (c *conv) leaveReLU() bool {
-	c.masked = c.relu
-	return c.relu
-}
-
-func (c *conv) pack(r *run) {
-	if !c.norm.folds(r) {
-		c.plan.Pack(r.pool, c.kernels(r.params), r.training && c.below)
-	}
-}
+func (c *conv) pack(r *run)       { c.plan.Pack(r.pool, c.kernels(r.params), r.training && c.below) }
+func (c *conv) share(from packer) { c.plan.Share(from.(*conv).plan) }
 
 func (c *conv) forward(r *run, x, y kernels.Maps) {
-	if c.x = source(c.supplied, x); !c.norm.folds(r) {
-		c.plan.ForwardStrips(r.pool, r.n, c.x, c.bias.of(r.params), c.relu, c.output(r, y))
-	}
+	c.plan.ForwardStrips(r.pool, r.n, source(c.supplied, x), c.bias.of(r.params), c.relu, c.output(r, y))
 }
 
 func (c *conv) backward(r *run, x, y, gy, gx kernels.Maps, add bool) {

@@ -69,7 +69,6 @@ func (l Custom) bind(b *binder, in Shape) (operator, error) {
 	}
 	c.all.high = b.params
 	c.forwardTask, c.backwardTask, c.copyTask = c.forwardExample, c.backwardMicroBatch, c.copyGrad
-	b.packers = append(b.packers, c)
 	return c, nil
 }
 

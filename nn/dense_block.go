@@ -23,19 +23,15 @@ var denseForm = newForm(DenseBlock{Chain{Linear{Out: 2}, Block{Chain{SiLU{}, Lin
 func (l DenseBlock) initialised(i Init) Layer { return DenseBlock{l.Layers.Initialised(i)} }
 
 func (l DenseBlock) bind(b *binder, in Shape) (operator, error) {
-	d := &dense{in: in, shape: in}
+	d := &dense{in: in, shape: in, written: func(*run, kernels.Maps, int, int) {}}
 	for _, member := range l.Layers.members() {
-		c, err := Chain{member}.unplanned(b, d.shape)
+		c, err := Chain{member}.chain(b, d.shape)
 		if err != nil {
 			return nil, err
 		}
-		if epilogueOf(c.links[0].op) == nil { // other operators take no window
-			c.links = slices.Insert(c.links, 0, identity(d.shape))
+		if _, ok := c.links[0].op.(finisher); !ok { // other operators take no window
+			c.links = slices.Insert(c.links, 0, b.identity("copy", d.shape))
 		}
-		if n, ok := c.links[0].op.(*batchNorm); ok {
-			d.norms = append(d.norms, n)
-		}
-		c.plan(b)
 		s := c.out()
 		if s.H != in.H || s.W != in.W {
 			return nil, fmt.Errorf("layer %s (%s), input %v: its layer %s ends in %v: height and width must stay, so pad its convolutions", b.name(), l, in, member.Name, s)
@@ -45,7 +41,7 @@ func (l DenseBlock) bind(b *binder, in Shape) (operator, error) {
 		}
 		d.chains = append(d.chains, c)
 	}
-	b.list(l, Info{Out: d.shape, Algorithm: "fused"})
+	b.list(l, Info{Out: d.shape, Algorithm: fused})
 	return d, nil
 }
 
@@ -54,37 +50,20 @@ func (l DenseBlock) bind(b *binder, in Shape) (operator, error) {
 type dense struct {
 	chains    []*chain
 	in, shape Shape
-	norms     []*batchNorm             // that read the output's first channels: in the chains, and behind the block
-	plans     []*kernels.Normalisation // for measure
+	written   func(r *run, y kernels.Maps, first, end int) // sees each new range of channels
 }
 
 func (d *dense) out() Shape     { return d.shape }
 func (d *dense) traits() traits { return traits{windows: true, needs: values} }
 
-func (d *dense) memory(cuts []int) (packed, activations int) { return memoryOf(cuts, d.chains...) }
-
 func (d *dense) forward(r *run, x, y kernels.Maps) {
 	kernels.CopyMaps(r.pool, r.n*d.in.pixels(), d.in.C, x, y)
-	d.measure(r, y, 0, d.in.C)
+	d.written(r, y, 0, d.in.C)
 	for _, c := range d.chains {
 		first := c.links[0].in.C
 		c.forward(r, y, y.Window(first))
-		d.measure(r, y, first, first+c.out().C)
+		d.written(r, y, first, first+c.out().C)
 	}
-}
-
-// measure measures new channels for all normalisations that will read them.
-func (d *dense) measure(r *run, y kernels.Maps, first, end int) {
-	if r.labels == nil { // Features may stop before the last normalisation
-		return
-	}
-	d.plans = d.plans[:0]
-	for _, n := range d.norms {
-		if n.s.C >= end && n.measures(r) {
-			d.plans = append(d.plans, n.plan)
-		}
-	}
-	kernels.MeasureChannels(r.pool, d.plans, r.cuts, y, first, end)
 }
 
 func (d *dense) backward(r *run, _, y, gy, gx kernels.Maps, _ bool) {

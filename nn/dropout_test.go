@@ -14,7 +14,7 @@ func dropped(t *testing.T, rate float32, n int, change func(r *run, d *dropout))
 	r, op := bound(t, Dropout{Rate: rate}, Shape{40, 5, 5}, true)
 	r.n = n
 	if change != nil {
-		change(r, op.(*dropout))
+		change(r, op.operator.(*dropout))
 	}
 	x := make([]float32, n*1000)
 	for i := range x {
@@ -70,7 +70,7 @@ func TestDropoutMask(t *testing.T) {
 
 // TestDropoutLayersDiffer: two layers of one network take different numbers.
 func TestDropoutLayersDiffer(t *testing.T) {
-	b := newBinder(Options{}, true)
+	b := newBinder(Options{}, nil)
 	for i, want := range []int{0, 13, 26} {
 		op, err := Dropout{Rate: 0.5}.bind(b, Shape{25, 1, 1})
 		if err != nil || op.(*dropout).words != want {

@@ -22,29 +22,20 @@ type Cut struct {
 
 // Cut returns the last Cut before the first layer that is trained. For training it also lies
 // before the first dropout, or stochastic depth that drops examples.
-func (n *Net) Cut(training bool) Cut { return n.mustBind(newBinder(n.options, false)).cut(training) }
+func (n *Net) Cut(training bool) Cut { return n.plan(forTraining).cut(training) }
 
 func (c *chain) cut(training bool) (cut Cut) {
 	end := c.first
-	if i := slices.IndexFunc(c.links[:end], func(l link) bool { return l.random }); training && i >= 0 {
+	if i := slices.IndexFunc(c.links[:end], func(l *link) bool { return l.random }); training && i >= 0 {
 		end = i
 	}
-	if norm, ok := c.links[end].op.(*batchNorm); ok && norm.conv != nil {
+	if end > 0 && c.links[end-1].standIn != nil {
 		end-- // evaluations compute the two as one
 	}
 	for _, l := range c.links[:end] {
 		cut = Cut{cut.Operators + 1, l.out, cut.MACs + l.macs}
 	}
 	return cut
-}
-
-// packersBefore returns how many packers the operators before a cut have.
-func (c *chain) packersBefore(cut Cut) int {
-	n := c.links[cut.Operators].packer
-	for _, l := range c.links[cut.Operators:] {
-		n = min(n, l.packer) // poolFirst exchanges links
-	}
-	return n
 }
 
 // front is what the caller of a Pass has said about the frozen first layers.
@@ -64,7 +55,7 @@ type packing struct {
 // different ones.
 func (p *Pass) HoldFrozen() { p.front.holds++ }
 
-// pack packs the weights of packers [first, end), except those that are held.
+// pack packs the weights of links [first, end), except those that are held.
 func (p *Pass) pack(first, end int) {
 	now := packing{p.front.holds, p.run.training}
 	for i := first; i < end; i++ {
@@ -72,7 +63,7 @@ func (p *Pass) pack(first, end int) {
 		if frozen && now.holds > 0 && p.packed[i] == now {
 			continue
 		}
-		p.run.packers[i].pack(&p.run)
+		p.op.packLink(i, &p.run)
 		if frozen {
 			p.packed[i] = now
 		}
@@ -104,7 +95,7 @@ func (v *Viewer) Features(params []float32, training bool, b Batch, cuts []Cut, 
 	}
 	defer func(before []float32) { r.params, r.cuts = before, nil }(r.params)
 	r.params, r.training, r.cuts = params, training, r.whole[:]
-	p.pack(0, p.op.packersBefore(cuts[len(cuts)-1]))
+	p.pack(0, cuts[len(cuts)-1].Operators)
 	b.share(r.pool)
 	for low := 0; low < len(b.Labels); low += p.piece {
 		r.n = min(p.piece, len(b.Labels)-low)
@@ -112,7 +103,8 @@ func (v *Viewer) Features(params []float32, training bool, b Batch, cuts []Cut, 
 		for k, w := range v.views.list() {
 			x, first := p.reorder(v.draw(w, b.Images[low*size:][:r.n*size], r.n)), 0
 			for c, cut := range cuts {
-				if x, _ = p.op.forwardPart(first, cut.Operators, r, x, kernels.Maps{}); r.abandoned() {
+				x, _ = p.op.forwardPart(first, cut.Operators, r, x, kernels.Maps{})
+				if r.abandoned() {
 					return
 				}
 				for i := range r.n {

@@ -7,13 +7,6 @@ import (
 	"convoy/kernels"
 )
 
-// pack packs the weights of all operators.
-func (r *run) pack() {
-	for _, op := range r.packers {
-		op.pack(r)
-	}
-}
-
 // fronted has one of each thing that a cut must mind. Its operators are named by letters.
 var fronted = Chain{
 	Named{"a", Conv{Out: 8, Kernel: 3, Pad: 1, NoBias: true}},

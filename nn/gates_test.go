@@ -45,7 +45,7 @@ func TestGoldenStochasticDepth(t *testing.T) {
 	if !slices.Contains(want, true) || !slices.Contains(want, false) {
 		t.Fatalf("the case drops %v, want some examples", want)
 	}
-	for r.step < 1000 && !slices.Equal(droppedExamples(r, op, len(want)), want) {
+	for r.step < 1000 && !slices.Equal(droppedExamples(r, op.operator, len(want)), want) {
 		r.step++
 	}
 	y, gx := through(r, op, c.F32("x"), c.F32("gy"))
@@ -69,7 +69,7 @@ func TestStochasticDepthDraws(t *testing.T) {
 	draw := func(layer int, change func(r *run)) []bool {
 		r, op := bound(t, Chain{StochasticDepth{rate}, StochasticDepth{rate}}, Shape{1, 1, 1}, true)
 		change(r)
-		return droppedExamples(r, op.(*chain).links[layer].op, n)
+		return droppedExamples(r, op.operator.(*chain).links[layer].op, n)
 	}
 	first := draw(0, func(*run) {})
 	kept := slices.DeleteFunc(slices.Clone(first), func(dropped bool) bool { return dropped })
@@ -124,7 +124,7 @@ func TestStochasticDepthLeavesEvaluationsAlone(t *testing.T) {
 	if !sameBits(got, want) {
 		t.Errorf("the scores are %v, want %v", got, want)
 	}
-	if op, _ := net.bindInference(); len(op.links[1].op.(*residual).main.links) != 1 {
+	if op, _ := net.planInference(); len(op.links[1].op.(*residual).main.links) != 1 {
 		t.Error("inference does not compute the first block and its sum as one operator")
 	}
 	p, before, after := net.NewPass(pool(t, 2)), make([]float32, len(params)), make([]float32, len(params))

@@ -87,7 +87,7 @@ func checkGradient(t *testing.T, layer Layer, in Shape) {
 		}
 		return sum
 	}
-	m.pack()
+	op.pack(m)
 	objective()
 	gx := kernels.Maps{V: make([]float32, len(x.V)), Pitch: in.C}
 	backward(gx, false)
@@ -96,10 +96,10 @@ func checkGradient(t *testing.T, layer Layer, in Shape) {
 	b, _ := bindInBranch(t, layer, in, true)
 	for _, p := range b.tensors {
 		if p.Role != gradient.Statistic && !p.Frozen {
-			compare(t, p.Name, grad[p.Offset:][:p.Len], m.params[p.Offset:][:p.Len], func() float64 { m.pack(); return objective() })
+			compare(t, p.Name, grad[p.Offset:][:p.Len], m.params[p.Offset:][:p.Len], func() float64 { op.pack(m); return objective() })
 		}
 	}
-	m.pack()
+	op.pack(m)
 	objective()
 	if op.traits().adds {
 		sum := append([]float32(nil), gx.V...)
@@ -113,7 +113,7 @@ func checkGradient(t *testing.T, layer Layer, in Shape) {
 	// Without the input's gradient the parameters' is the same.
 	alone, op := bound(t, layer, in, false)
 	alone.n, alone.cuts, alone.labels, alone.losses = m.n, m.cuts, m.labels, m.losses
-	alone.pack()
+	op.pack(alone)
 	op.forward(alone, x, y)
 	op.backward(alone, x, y, kernels.Maps{V: gy, Pitch: y.Pitch}, kernels.Maps{}, false)
 	if !sameBits(alone.grad.v, grad) {
@@ -121,24 +121,35 @@ func checkGradient(t *testing.T, layer Layer, in Shape) {
 	}
 }
 
-func bindInBranch(t *testing.T, layer Layer, in Shape, below bool) (*binder, operator) {
-	b := newBinder(Options{}, below)
-	b.depth = 1
-	op, err := layer.bind(b, in)
+// A branch is the operator of a chain with one layer.
+type branch struct {
+	operator
+	chain *chain
+}
+
+func (b branch) pack(r *run) { b.chain.packLink(0, r) }
+
+// bindInBranch binds and plans a layer as a part of a network. below says that the gradient of its
+// input is needed.
+func bindInBranch(t *testing.T, layer Layer, in Shape, below bool) (*binder, branch) {
+	b := newBinder(Options{}, nil)
+	b.depth, b.below = 1, below
+	l, err := b.link(layer, in)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return b, op
+	c := &chain{links: []*link{l}, depth: 1, wantsInput: below}
+	(&Net{rewrites: rewrites}).rewrite(c, forTraining)
+	return b, branch{l.op, c}
 }
 
 // bound binds one layer and makes a run for it.
-func bound(t *testing.T, layer Layer, in Shape, below bool) (*run, operator) {
+func bound(t *testing.T, layer Layer, in Shape, below bool) (*run, branch) {
 	b, op := bindInBranch(t, layer, in, below)
 	return &run{
 		given: &Targets{},
 		pool:  pool(t, 2), training: true, step: 3, first: 5,
 		params: uniform(b.params, 1), grad: target{v: uniform(b.params, 2)},
-		gradients: make([][2][]float32, len(b.sides)), packers: b.packers,
 	}, op
 }
 

@@ -2,6 +2,7 @@ package nn
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -35,13 +36,10 @@ func (n *Net) NewInference(params []float32, views Views) *Inference {
 		panic(fmt.Sprintf("nn: %d parameters, want %d", len(params), n.params))
 	}
 	f := &Inference{net: n, params: params, views: views.list(), lastMaps: -1}
-	op, packers := n.bindInference()
-	f.packers, f.grouping = packers, newGrouping(op, n.params)
+	op, packers := n.planInference()
+	f.packers, f.grouping, f.head = packers, newGrouping(op, n.params), op.head()
 	links := op.links
 	for i, l := range links {
-		if _, aside := l.op.(*auxiliary); l.weighs && !aside {
-			f.head = i
-		}
 		if l.in.pixels() > 1 {
 			f.lastMaps = i
 		}
@@ -122,6 +120,14 @@ func (r *Run) Scores(images, scores []float32) {
 	op := r.together.op
 	r.answer(request{images: images, out: scores, end: len(op.links), size: op.out().C})
 	op.toScores(scores)
+}
+
+// Losses computes the loss of each example from its Scores, bit for bit as Pass.Examine does. sets
+// are those of Targets; only BinaryCrossEntropy reads them.
+func (r *Run) Losses(scores []float32, labels []int32, sets [][]int32, losses []float64) {
+	outputs := slices.Clone(scores)
+	r.together.op.toScores(outputs) // which is its own inverse
+	r.of.net.lossOf(r.together.run.pool, r.of.net.Classes(), outputs, labels, Targets{Sets: sets}, losses, nil)
 }
 
 // Features computes the embeddings: the input of the last layer with weights, [N][FeatureLen], for

@@ -5,7 +5,7 @@ import (
 	"convoy/kernels"
 )
 
-// An engine is one binding of an Inference with its buffers. It computes on one pool.
+// An engine is one plan of an Inference with its buffers. It computes on one pool.
 type engine struct {
 	of  *Inference
 	op  *chain
@@ -17,7 +17,7 @@ type engine struct {
 }
 
 func (f *Inference) newEngine(pool *kernels.Pool) *engine {
-	op, packers := f.net.bindInference()
+	op, packers := f.net.planInference()
 	e := &engine{of: f, op: op, run: run{pool: pool, params: f.params}}
 	for i, p := range packers {
 		if s, ok := p.(sharer); ok {
@@ -27,6 +27,38 @@ func (f *Inference) newEngine(pool *kernels.Pool) *engine {
 		}
 	}
 	return e
+}
+
+// planInference returns the operators for the forward pass only, and those among them that prepare
+// weights, in the same order in every call. Nothing reads a map after the next operator, so all
+// chains of one depth write into the same few buffers, which stay in the cache.
+func (n *Net) planInference() (op *chain, packers []packer) {
+	type buffers struct {
+		sides    [2][]float32 // for the outputs of operators, in turn
+		shortcut []float32
+	}
+	var depths []*buffers
+	op = n.plan(forInference)
+	op.walk(func(c *chain) {
+		if c.depth == len(depths) {
+			depths = append(depths, &buffers{})
+		}
+		own, side := depths[c.depth], 0
+		for i, l := range c.links {
+			if c.buffers(i) {
+				l.buffer, side = &own.sides[side], side^1
+			}
+			switch op := l.op.(type) {
+			case *residual:
+				op.buffer = &own.shortcut
+			case *auxiliary:
+				l.inner = nil // only backward runs it
+			case packer:
+				packers = append(packers, op)
+			}
+		}
+	})
+	return op, packers
 }
 
 // A request is what a call of a Run asks for: size values for each image, from the output of the

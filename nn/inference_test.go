@@ -49,6 +49,29 @@ func TestInferenceHasTheBitsOfEvaluations(t *testing.T) {
 	checkInference(t, build(t, penalties, Shape{1, 8, 8}), Views{}, 3, 7)
 }
 
+func TestLossesAreThoseOfExamine(t *testing.T) {
+	for _, c := range []struct {
+		last Layer
+		loss Loss
+		sets [][]int32
+	}{{last: Linear{Out: 3}}, {last: RBF{Out: 3, Codes: codes(3, 4)}}, {Linear{Out: 3}, BinaryCrossEntropy{}, [][]int32{{}, {0, 2}, {1}}}} {
+		net, err := Build(Chain{Flatten{}, Linear{Out: 4}, c.last}, Shape{1, 3, 3}, Options{Loss: c.loss})
+		if err != nil {
+			t.Fatal(err)
+		}
+		params, b, pass := initial(net), batchOf(net, 9, 2), net.NewPass(pool(t, 1))
+		pass.SetTargets(Targets{Sets: c.sets})
+		for _, views := range []Views{{}, {Flip: true}} {
+			scores, want, got := make([]float32, 9*3), make([]float64, 9), make([]float64, 9)
+			pass.Viewer(views).Examine(params, b.Images, b.Labels, want, scores)
+			net.NewInference(params, views).NewRun(pool(t, 2)).Losses(scores, b.Labels, c.sets, got)
+			if !slices.Equal(got, want) {
+				t.Errorf("%v and %v with %+v: losses %v, want %v", c.last, c.loss, views, got, want)
+			}
+		}
+	}
+}
+
 // These layers are large enough for strips, compact weights and skipping zeros.
 func TestInferenceOfLargeLayers(t *testing.T) {
 	skip.Under(t, skip.Emulation, "computes for seconds there")

@@ -1,6 +1,7 @@
 package nn
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"runtime"
@@ -100,9 +101,7 @@ func (l Branches) initialised(i Init) Layer {
 }
 
 func (l Conv) initialised(i Init) Layer {
-	if l.Init == (Init{}) {
-		l.Init = i
-	}
+	l.Init = cmp.Or(l.Init, i)
 	return l
 }
 
@@ -112,9 +111,7 @@ func (l Named) initialised(i Init) Layer {
 }
 
 func (l Linear) initialised(i Init) Layer {
-	if l.Init == (Init{}) {
-		l.Init = i
-	}
+	l.Init = cmp.Or(l.Init, i)
 	return l
 }
 

@@ -39,13 +39,11 @@ func (l LayerScale) bind(b *binder, in Shape) (operator, error) {
 		b.path = own[:len(own)-1]
 		defer func() { b.path = own }()
 	}
-	s := &layerScale{
+	return &layerScale{
 		channelwise: newChannelwise(in, 1, kernels.FusedActivation{}),
 		gradients:   kernels.NewNormalisation(kernels.Norm{C: in.C, Pixels: in.pixels()}),
 		gamma:       b.param("gamma", gradient.Scale, initializer{scale: float64(cmp.Or(l.Initial, defaultLayerScale))}, in.C),
-	}
-	b.packers = append(b.packers, s)
-	return s, nil
+	}, nil
 }
 
 // layerScale is a normalisation by the given mean 0 and variance 1, without a shift.

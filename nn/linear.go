@@ -38,7 +38,6 @@ func (l Linear) bind(b *binder, in Shape) (operator, error) {
 	} else {
 		op.weights, op.bias = b.factored(weights, s.O, s.I), b.param("bias", gradient.Bias, bias, s.O)
 	}
-	b.packers = append(b.packers, op)
 	return op, nil
 }
 
@@ -67,14 +66,8 @@ func (l *linear) traits() traits {
 	return traits{}
 }
 
-func (l *linear) fuse(layer Layer) bool {
-	_, relu := layer.(ReLU)
-	fuses := relu && !l.relu
-	l.relu = l.relu || fuses
-	return fuses
-}
-
-func (l *linear) pack(r *run) { l.plan.Pack(r.pool, l.weights.of(r.params)) }
+func (l *linear) pack(r *run)       { l.plan.Pack(r.pool, l.weights.of(r.params)) }
+func (l *linear) share(from packer) { l.plan.Share(from.(*linear).plan) }
 
 func (l *linear) forward(r *run, x, y kernels.Maps) {
 	l.plan.Forward(r.pool, r.n, x.V, l.weights.of(r.params), l.bias.of(r.params), l.relu, y.V)

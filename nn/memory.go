@@ -25,49 +25,41 @@ func (n *Net) Memory(examples, microBatches int) Memory {
 	for m := range cuts {
 		cuts[m] = m * examples / microBatches
 	}
-	b := newBinder(n.options, false)
-	op := n.mustBind(b)
+	op := n.plan(forTraining)
 	m := Memory{Parameters: floatBytes * n.params, Gradient: floatBytes * n.Form(examples).Len(examples)}
 	m.Packed, m.Activations = op.memory(cuts)
 	images := n.in.Len()
-	if op.reorders(n.in) {
+	if op.reorders() {
 		images *= 2
 	}
 	m.Activations += floatBytes * examples * (images + n.out.C)
 	m.Gradients = floatBytes * examples * n.out.C
-	for _, sides := range b.sides {
-		m.Gradients += floatBytes * examples * (sides[0] + sides[1])
+	sides := map[[2]int]int{} // the largest gradient, by depth and side
+	op.walk(func(c *chain) {
+		for side, values := range c.sides {
+			key := [2]int{c.depth, side}
+			sides[key] = max(sides[key], values)
+		}
+	})
+	for _, values := range sides {
+		m.Gradients += floatBytes * examples * values
 	}
 	return m
 }
 
-// A holder is an operator with memory of its own.
-type holder interface {
-	// memory returns the bytes for Memory's Packed and Activations.
-	memory(cuts []int) (packed, activations int)
-}
-
-// memory is what the chain's operators and the buffers between them hold. The
-// gradients are not included.
+// memory is what the operators and the buffers between them hold, in the chain and in those
+// inside it. The gradients are not included.
 func (c *chain) memory(cuts []int) (packed, activations int) {
-	for i := range c.links {
-		l := &c.links[i]
-		if c.buffers(i) {
-			activations += floatBytes * cuts[len(cuts)-1] * l.out.Len()
+	c.walk(func(c *chain) {
+		for i, l := range c.links {
+			if c.buffers(i) {
+				activations += floatBytes * cuts[len(cuts)-1] * l.out.Len()
+			}
+			if h, ok := l.op.(holder); ok {
+				p, a := h.memory(cuts)
+				packed, activations = packed+p, activations+a
+			}
 		}
-		if h, ok := l.op.(holder); ok {
-			p, a := h.memory(cuts)
-			packed, activations = packed+p, activations+a
-		}
-	}
-	return packed, activations
-}
-
-// memoryOf adds the memory of chains.
-func memoryOf(cuts []int, chains ...*chain) (packed, activations int) {
-	for _, c := range chains {
-		p, a := c.memory(cuts)
-		packed, activations = packed+p, activations+a
-	}
+	})
 	return packed, activations
 }

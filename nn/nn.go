@@ -9,6 +9,10 @@
 // are NHWC, converted once at each end. The kernels choose an algorithm for each
 // convolution by its shape.
 //
+// Each layer binds to a plain operator (operator.go). One ordered list of rewrites (plan.go)
+// then fuses operators, for training and for inference; each rewrite is a file plan_*.go.
+// `coordinator model summary --plan` prints the result.
+//
 // Pass adds up gradients and losses in the fixed tree of micro-batches (package tree).
 // The result is deterministic: it is bit-identical on any machine, for any number of
 // goroutines, and however the nodes of the tree are divided among callers. It allocates
@@ -28,7 +32,6 @@ package nn
 import (
 	"errors"
 	"fmt"
-	"maps"
 
 	"convoy/gradient"
 	"convoy/kernels"
@@ -56,44 +59,6 @@ type Layer interface {
 	// String returns the type and the settings, for errors and summaries.
 	String() string
 }
-
-// An operator is a layer, or several fused ones, bound to a shape. Its input and output
-// are feature maps in NHWC order, dense unless traits says otherwise. A flat vector is
-// one pixel. Capabilities that only some operators have are declared in traits, or in
-// an optional interface: describer, follower, fuser, holder, packer, windowed.
-type operator interface {
-	out() Shape
-	traits() traits
-	// forward computes y for r.n examples. x and y stay unchanged until backward is
-	// done, unless the next operator overwrites y (traits.needs).
-	forward(r *run, x, y kernels.Maps)
-	// backward writes the gradients of its parameters into windows of r.grad, and the
-	// gradient of its input to gx. With add it adds the latter to gx. gx has no values
-	// if the gradient is not needed. backward may overwrite gy.
-	backward(r *run, x, y, gy, gx kernels.Maps, add bool)
-}
-
-// traits are what an operator can do, and what it needs.
-type traits struct {
-	windows      bool // y and gy may be a window of channels of other maps
-	adds         bool // backward supports add
-	inPlace      bool // y may be x, and gx may be gy
-	overGradient bool // gx may be gy, if gy is not a window
-	keepsSigns   bool // in place, a positive x stays positive unless no gradient passes there
-	view         bool // y uses x's memory and gx uses gy's: nothing is computed
-	images       bool // x is images as they come, [C][H][W]
-	penalties    bool // the least output is the answer, not the greatest
-	needs        need // what backward reads of y
-}
-
-// A need is what backward reads of an output.
-type need int
-
-const (
-	nothing need = iota
-	signs        // whether a value is positive
-	values
-)
 
 // Tensor is a window of the flat vector of parameters.
 type Tensor struct {
@@ -127,6 +92,9 @@ type Info struct {
 	ReceptiveField, Stride int
 }
 
+// fused is the Algorithm of a layer that has no output in memory.
+const fused = "fused"
+
 // Options choose how a network is computed. They are part of the recipe, because they
 // round differently.
 type Options struct {
@@ -140,15 +108,16 @@ type Options struct {
 // Net is a network bound to the shape of its input. It has no parameters and no buffers,
 // so goroutines may share it.
 type Net struct {
-	model   Chain
-	options Options
-	in, out Shape
-	tensors []parameter
-	infos   []Info
-	params  int
-	frozen  map[string]bool // the set of frozen layers, by name
-	loss    Loss
-	lossOf  lossFunc
+	model    Chain
+	options  Options
+	in, out  Shape
+	tensors  []parameter
+	infos    []*Info
+	rewrites []*rewrite
+	params   int
+	frozen   map[string]bool // the set of frozen layers, by name
+	loss     Loss
+	lossOf   lossFunc
 }
 
 // Build binds a model to inputs of a shape. The model must end in a flat vector with one
@@ -162,8 +131,7 @@ func bindNet(model Chain, in Shape, o Options, frozen map[string]bool) (*Net, er
 	if in.C < 1 || in.H < 1 || in.W < 1 {
 		return nil, fmt.Errorf("network input %v (channels × height × width): each must be at least 1", in)
 	}
-	b := newBinder(o, false)
-	maps.Copy(b.frozen, frozen)
+	b := newBinder(o, frozen)
 	op, err := model.chain(b, in)
 	if err != nil {
 		return nil, err
@@ -180,7 +148,8 @@ func bindNet(model Chain, in Shape, o Options, frozen map[string]bool) (*Net, er
 			return nil, err
 		}
 	}
-	n := &Net{model: model, options: o, in: in, out: out, tensors: b.tensors, infos: b.infos, params: b.params, frozen: b.frozen}
+	n := &Net{model: model, options: o, in: in, out: out, tensors: b.tensors, infos: b.infos, params: b.params, frozen: b.frozen, rewrites: rewrites}
+	n.rewrite(op, forTraining) // which completes the infos
 	if n.loss, n.lossOf, err = bindLoss(o.Loss, op.last()); err != nil {
 		return nil, err
 	}
@@ -197,16 +166,6 @@ func (n *Net) checkNames() error {
 		seen[t.Name] = true
 	}
 	return nil
-}
-
-// mustBind binds the model again, to operators with buffers of their own.
-func (n *Net) mustBind(b *binder) *chain {
-	maps.Copy(b.frozen, n.frozen)
-	op, err := n.model.chain(b, n.in)
-	if err != nil {
-		panic("nn: a network that was built does not bind: " + err.Error())
-	}
-	return op
 }
 
 // Input returns the shape of one example.
@@ -242,13 +201,22 @@ func (n *Net) Tensors() []Tensor {
 }
 
 // Layers describes the network's layers in order.
-func (n *Net) Layers() []Info { return append([]Info(nil), n.infos...) }
+func (n *Net) Layers() (list []Info) {
+	for _, i := range n.infos {
+		if last := len(list) - 1; last >= 0 && list[last].Name == i.Name {
+			list[last].join(*i)
+		} else {
+			list = append(list, *i)
+		}
+	}
+	return list
+}
 
 // MACs returns the multiply-adds of one example's forward pass during training, in
 // convolutions and fully connected layers.
 func (n *Net) MACs() int { return macsOf(n.infos) }
 
-func macsOf(infos []Info) (total int) {
+func macsOf(infos []*Info) (total int) {
 	for _, i := range infos {
 		total += i.MACs
 	}

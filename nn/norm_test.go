@@ -10,7 +10,7 @@ import (
 )
 
 // through runs an operator that keeps the shape on images [N][C][H][W]. Without gy it evaluates.
-func through(r *run, op operator, x, gy []float32) (y, gx []float32) {
+func through(r *run, op branch, x, gy []float32) (y, gx []float32) {
 	s := op.out()
 	r.n, r.training = len(x)/s.Len(), gy != nil
 	maps := func(images []float32) kernels.Maps {
@@ -19,7 +19,7 @@ func through(r *run, op operator, x, gy []float32) (y, gx []float32) {
 		return m
 	}
 	in, out, y, gx := maps(x), maps(x), slices.Clone(x), slices.Clone(gy)
-	r.pack()
+	op.pack(r)
 	op.forward(r, in, out)
 	kernels.MapsToNCHW(r.pool, r.n, s.C, s.pixels(), out, y)
 	if r.training {
@@ -41,7 +41,7 @@ func TestGoldenBatchNorm(t *testing.T) {
 		r, op := bound(t, BatchNorm{Epsilon: float32(c.Float("eps")), Momentum: momentum}, shapeOf(c), true)
 		r.cuts, r.params = c.Ints("cuts"), slices.Concat(c.F32("weight"), c.F32("bias"), c.F32("running_mean0"), c.F32("running_var0"))
 		y, gx := through(r, op, c.F32("x"), c.F32("gy"))
-		n := op.(*batchNorm)
+		n := op.operator.(*batchNorm)
 		c.Near(t, "y", y, 2e-6)
 		c.Near(t, "gx", gx, 1e-5)
 		c.Near(t, "gweight", n.scale.of(r.grad.v), 1e-5)

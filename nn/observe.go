@@ -17,10 +17,10 @@ func (n *Net) Observe(pool *kernels.Pool, params, image []float32, name string) 
 	if len(params) != n.params || len(image) != n.in.Len() {
 		panic(fmt.Sprintf("nn: observe %d parameters and an image of %d values, want %d and %v", len(params), len(image), n.params, n.in))
 	}
-	b := newBinder(n.options, false)
-	b.apart = true
-	op := n.mustBind(b)
-	p := &Pass{net: n, op: op, front: &front{}, run: run{pool: pool, packers: b.packers, n: 1}}
+	apart := *n
+	apart.rewrites = []*rewrite{&multiplyWhole}
+	p := apart.NewPass(pool)
+	p.run.n = 1
 	var shape Shape
 	var values []float32
 	p.run.observe = func(layer string, s Shape, y kernels.Maps) {
@@ -30,7 +30,7 @@ func (n *Net) Observe(pool *kernels.Pool, params, image []float32, name string) 
 		}
 	}
 	p.begin(params, false)
-	op.forward(&p.run, p.input(image), p.run.maps(&p.logits, n.out))
+	p.op.forward(&p.run, p.input(image), p.run.maps(&p.logits, n.out))
 	if values == nil {
 		return shape, nil, n.noLayer(name)
 	}
@@ -40,7 +40,7 @@ func (n *Net) Observe(pool *kernels.Pool, params, image []float32, name string) 
 // noLayer returns the error for an unknown layer, which lists all layers.
 func (n *Net) noLayer(name string) error {
 	var list []string
-	for _, info := range n.infos {
+	for _, info := range n.Layers() {
 		if !info.Auxiliary {
 			list = append(list, fmt.Sprintf("%s (%s)", info.Name, info.Layer))
 		}

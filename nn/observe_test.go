@@ -170,3 +170,13 @@ func TestExamineIsEvaluate(t *testing.T) {
 		}
 	}
 }
+
+// The last layer of a residual's main branch has an output of its own, without the shortcut.
+func TestObserveBeforeSum(t *testing.T) {
+	net := build(t, Chain{Residual{Layers: Chain{Multiply{Factor: 2}}}, Linear{Out: 2}}, Shape{2, 1, 1})
+	for layer, want := range map[string][]float32{"0.0": {2, 4}, "0": {3, 6}} {
+		if _, got, err := net.Observe(pool(t, 1), initial(net), []float32{1, 2}, layer); err != nil || !slices.Equal(got, want) {
+			t.Errorf("layer %s is %v, %v; want %v", layer, got, err, want)
+		}
+	}
+}

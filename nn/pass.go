@@ -101,7 +101,6 @@ type run struct {
 
 	given     *Targets // set by SetTargets, and shared with the split's passes
 	mixing    mixing
-	packers   []packer
 	gradients [][2][]float32 // by depth of the chain and side
 	scratch   []float32      // for one operator at a time
 	whole     [2]int
@@ -143,6 +142,9 @@ func (r *run) maps(buffer *[]float32, s Shape) kernels.Maps {
 
 // gradient returns one of the two gradient buffers for chains of a depth.
 func (r *run) gradient(depth, side int, s Shape) kernels.Maps {
+	for len(r.gradients) <= depth {
+		r.gradients = append(r.gradients, [2][]float32{})
+	}
 	return r.maps(&r.gradients[depth][side], s)
 }
 
@@ -163,19 +165,18 @@ type Pass struct {
 	gy        []float32
 	split     *split    // per-thread passes for networks with few weights; nil until needed
 	front     *front    // the state of the frozen first layers, shared with the split's passes
-	packed    []packing // for each packer of the frozen first layers, how it last packed
+	packed    []packing // for each link of the frozen first layers, how it last packed
 }
 
 // NewPass returns a Pass that computes on pool. Several can share one pool if only one
 // computes at a time.
 func (n *Net) NewPass(pool *kernels.Pool) *Pass {
-	b := newBinder(n.options, false)
-	op := n.mustBind(b)
+	op := n.plan(forTraining)
 	_, activations := op.memory([]int{0, 1})
 	piece := max(1, min(evaluationPiece, evaluationBytes/max(1, activations)))
 	return &Pass{
-		net: n, op: op, piece: piece, front: &front{}, packed: make([]packing, op.packersBefore(op.cut(false))),
-		run: run{pool: pool, given: &Targets{}, packers: b.packers, gradients: make([][2][]float32, len(b.sides))},
+		net: n, op: op, piece: piece, front: &front{}, packed: make([]packing, op.cut(false).Operators),
+		run: run{pool: pool, given: &Targets{}},
 	}
 }
 
@@ -226,7 +227,7 @@ func (p *Pass) gradient(b Batch, grad []float32) Sums {
 func (p *Pass) begin(params []float32, training bool) {
 	p.run.params, p.run.training = params, training
 	p.op.start = p.front.start.Operators
-	p.pack(p.op.packersBefore(p.front.start), len(p.run.packers))
+	p.pack(p.op.start, len(p.op.links))
 }
 
 // end releases the parameters.

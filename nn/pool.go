@@ -36,10 +36,6 @@ func poolAttributes[L Layer](fields func(*L) *MaxPool) []attribute[L] {
 	}
 }
 
-func (l MaxPool) stage(s *kernels.LaneStage) bool {
-	return halves(l.Kernel, l.Stride, l.Pad) && stagePooling(s, kernels.MaxPooled)
-}
-
 func (l MaxPool) bind(b *binder, in Shape) (operator, error) {
 	s := pooling(in, l.Kernel, l.Stride, l.Pad)
 	if err := s.Check(); err != nil {
@@ -70,14 +66,6 @@ func (m *maxPool) traits() traits { return traits{windows: true, adds: true} }
 
 func (m *maxPool) memory(cuts []int) (packed, activations int) {
 	return 0, cuts[len(cuts)-1] * m.s.ArgBytes()
-}
-
-// follow takes over the derivative of the ReLU before it: no gradient passes where a
-// window's maximum is ReLU's 0.
-func (m *maxPool) follow(previous operator) {
-	if o, ok := previous.(interface{ leaveReLU() bool }); ok {
-		m.s.ReLU = o.leaveReLU()
-	}
 }
 
 func (m *maxPool) forward(r *run, x, y kernels.Maps) {
@@ -111,10 +99,6 @@ func (AvgPool) kind() string { return "avgpool" }
 var avgPoolForm = newForm(AvgPool{Kernel: 3, Stride: 1, Pad: 1}, Shape{2, 5, 4}, "Average pooling. The padding's zeros count in the mean.",
 	poolAttributes(func(l *AvgPool) *MaxPool { return (*MaxPool)(l) })...,
 )
-
-func (l AvgPool) stage(s *kernels.LaneStage) bool {
-	return halves(l.Kernel, l.Stride, l.Pad) && stagePooling(s, kernels.AveragePooled)
-}
 
 func (l AvgPool) bind(_ *binder, in Shape) (operator, error) {
 	s := pooling(in, l.Kernel, l.Stride, l.Pad)

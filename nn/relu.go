@@ -13,8 +13,6 @@ func (ReLU) activation() kernels.FusedActivation {
 
 var reluForm = newForm(ReLU{}, Shape{2, 3, 4}, "ReLU activation: max(x, 0).")
 
-func (ReLU) stage(s *kernels.LaneStage) bool { return stageActivation(s, kernels.ReLU) }
-
 func (ReLU) bind(_ *binder, in Shape) (operator, error) {
 	return &elementwise{in, signs, kernels.ReLUForward, kernels.ReLUBackward}, nil
 }

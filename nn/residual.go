@@ -33,14 +33,13 @@ func (l Residual) initialised(i Init) Layer {
 
 func (l Residual) bind(b *binder, in Shape) (operator, error) {
 	below, field := b.below, b.field // of the input
-	main, err := l.Layers.unplanned(b, in)
+	main, err := l.Layers.chain(b, in)
 	if err != nil {
 		return nil, err
 	}
-	if e := epilogueOf(main.last()); e == nil || e.activation.Kind != kernels.FusedIdentity {
-		main.links = append(main.links, identity(main.out()))
-	}
-	res, added := &residual{main: main, sum: epilogueOf(main.last()), buffer: new([]float32)}, in
+	add := b.identity("add", main.out())
+	main.links = append(main.links, add)
+	res, added := &residual{main: main, sum: freeEpilogue(add.op), buffer: new([]float32)}, in
 	res.sum.sums = true
 	if len(l.Shortcut) > 0 {
 		learned, widest := b.below, b.field
@@ -50,17 +49,13 @@ func (l Residual) bind(b *binder, in Shape) (operator, error) {
 		}
 		added = res.shortcut.out()
 		b.below, b.field = b.below || learned, widest.wider(b.field)
-		main.links[len(main.links)-1].learns = b.below // the shortcut needs the sum's backward pass
+		add.learns = b.below // the shortcut needs the sum's backward pass
 	}
 	if added != main.out() {
 		return nil, fmt.Errorf("layer %s (%s), input %v: its layers end in %v, its shortcut in %v: give it a shortcut that ends in the same shape, such as a 1×1 convolution with their stride",
 			b.name(), l, in, main.out(), added)
 	}
-	main.plan(b)
-	if !b.apart {
-		res.evaluated = withoutDepth(main)
-	}
-	b.list(l, Info{Out: added, Algorithm: "fused"})
+	b.list(l, Info{Out: added, Algorithm: fused})
 	return res, nil
 }
 
@@ -76,13 +71,11 @@ func (l Residual) shortcut() Chain {
 // shortcut's gradient in gy. Without a shortcut, main can add its own gradient right there.
 type residual struct {
 	main, shortcut *chain // shortcut may be nil
-	evaluated      *chain // replaces main in evaluations, or nil; see withoutDepth
 	sum            *epilogue
 	buffer         *[]float32 // the shortcut's output
 }
 
-func (s *residual) out() Shape        { return s.main.out() }
-func (s *residual) fuse(l Layer) bool { return s.sum.fuse(l) }
+func (s *residual) out() Shape { return s.main.out() }
 
 func (s *residual) traits() traits {
 	return traits{windows: true, adds: true, overGradient: s.shortcut == nil}
@@ -90,10 +83,9 @@ func (s *residual) traits() traits {
 
 func (s *residual) memory(cuts []int) (packed, activations int) {
 	if s.shortcut == nil {
-		return s.main.memory(cuts)
+		return 0, 0
 	}
-	packed, activations = memoryOf(cuts, s.main, s.shortcut)
-	return packed, activations + floatBytes*cuts[len(cuts)-1]*s.out().Len()
+	return 0, floatBytes * cuts[len(cuts)-1] * s.out().Len()
 }
 
 func (s *residual) forward(r *run, x, y kernels.Maps) {
@@ -102,13 +94,7 @@ func (s *residual) forward(r *run, x, y kernels.Maps) {
 		s.sum.shortcut = r.maps(s.buffer, s.out())
 		s.shortcut.forward(r, x, s.sum.shortcut)
 	}
-	main := s.main
-	if s.evaluated != nil && !r.training {
-		e := epilogueOf(s.evaluated.last())
-		defer func(own epilogue) { *e = own }(*e)
-		main, *e = s.evaluated, *s.sum
-	}
-	main.forward(r, x, y)
+	s.main.forward(r, x, y)
 }
 
 func (s *residual) backward(r *run, x, y, gy, gx kernels.Maps, add bool) {

@@ -12,8 +12,6 @@ func (ScaledTanh) kind() string   { return "scaled_tanh" }
 
 var scaledTanhForm = newForm(ScaledTanh{}, Shape{2, 3, 4}, "LeNet-5's activation: 1.7159·tanh(2x/3).")
 
-func (ScaledTanh) stage(s *kernels.LaneStage) bool { return stageActivation(s, kernels.ScaledTanh) }
-
 func (ScaledTanh) bind(_ *binder, in Shape) (operator, error) {
 	return &elementwise{in, values, kernels.ScaledTanhForward, kernels.ScaledTanhBackward}, nil
 }

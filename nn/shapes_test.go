@@ -45,7 +45,7 @@ func TestShapes(t *testing.T) {
 			MaxPool{Kernel: k, Stride: s, Pad: p},
 			AvgPool{Kernel: k, Stride: s, Pad: p},
 		} {
-			op, err := l.bind(newBinder(Options{}, true), in)
+			op, err := l.bind(newBinder(Options{}, nil), in)
 			_, conv := l.(Conv)
 			switch fits := in.H+2*p >= k && in.W+2*p >= k && (conv || 2*p <= k); {
 			case fits != (err == nil):

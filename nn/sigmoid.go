@@ -10,8 +10,6 @@ func (Sigmoid) kind() string   { return "sigmoid" }
 
 var sigmoidForm = newForm(Sigmoid{}, Shape{2, 3, 4}, "Sigmoid activation: 1 ÷ (1 + exp(−x)).")
 
-func (Sigmoid) stage(s *kernels.LaneStage) bool { return stageActivation(s, kernels.Sigmoid) }
-
 func (Sigmoid) bind(_ *binder, in Shape) (operator, error) {
 	return &elementwise{in, values, kernels.SigmoidForward, kernels.SigmoidBackward}, nil
 }

@@ -38,9 +38,7 @@ var squeezeExciteForm = newForm(SqueezeExcite{Hidden: 2, SiLU: true}, Shape{5, 2
 )
 
 func (l SqueezeExcite) initialised(i Init) Layer {
-	if l.Init == (Init{}) {
-		l.Init = i
-	}
+	l.Init = cmp.Or(l.Init, i)
 	return l
 }
 
@@ -96,8 +94,7 @@ func (s *squeezeExcite) vectors(r *run, buffer *[]float32) kernels.Maps {
 
 func (s *squeezeExcite) memory(cuts []int) (packed, activations int) {
 	n := cuts[len(cuts)-1]
-	packed, activations = s.excitation.memory(cuts)
-	return packed + s.plan.Bytes(n), activations + 4*floatBytes*n*s.shape.C
+	return s.plan.Bytes(n), 4 * floatBytes * n * s.shape.C
 }
 
 func (s *squeezeExcite) forward(r *run, x, y kernels.Maps) {

@@ -2,7 +2,6 @@ package nn
 
 import (
 	"fmt"
-	"slices"
 
 	"convoy/internal/numeric/rng"
 	"convoy/kernels"
@@ -85,29 +84,5 @@ func (d *stochasticDepth) backward(r *run, x, _, gy, gx kernels.Maps, add bool) 
 	}
 	if gx.V != nil {
 		d.plan.BackwardData(r.pool, d.factors, nil, gy, kernels.Sink{Maps: gx}, add)
-	}
-}
-
-// withoutDepth returns a residual's planned main branch without the stochastic depth at its end,
-// if the operator before that can compute the sum instead. Otherwise it returns nil.
-func withoutDepth(main *chain) *chain {
-	n := len(main.links) - 1
-	if _, ok := main.last().(*stochasticDepth); !ok || n == 0 {
-		return nil
-	}
-	if e := epilogueOf(main.links[n-1].op); e == nil || e.activation.Kind != kernels.FusedIdentity {
-		return nil
-	}
-	shorter := *main
-	shorter.links = slices.Clone(main.links[:n])
-	return &shorter
-}
-
-// dropDepth makes s a residual that only evaluates.
-func (s *residual) dropDepth() {
-	if s.evaluated != nil {
-		sum := epilogueOf(s.evaluated.last())
-		*sum = *s.sum
-		s.main, s.sum, s.evaluated = s.evaluated, sum, nil
 	}
 }

@@ -1,6 +1,8 @@
 package nn
 
 import (
+	"cmp"
+
 	"convoy/gradient"
 	"convoy/kernels"
 )
@@ -29,20 +31,8 @@ var subsampleForm = newForm(Subsample{}, Shape{3, 5, 6}, "Sum of each 2×2 windo
 )
 
 func (l Subsample) initialised(i Init) Layer {
-	if l.Init == (Init{}) {
-		l.Init = i
-	}
+	l.Init = cmp.Or(l.Init, i)
 	return l
-}
-
-// params returns the windows of the coefficients and the biases.
-func (l Subsample) params(b *binder, in Shape) (scale, shift window) {
-	w, z := l.Init.of(4, 1)
-	return b.param("weight", gradient.Scale, w, in.C), b.param("bias", gradient.Bias, z, in.C)
-}
-
-func (l Subsample) stage(s *kernels.LaneStage) bool {
-	return !l.Max && stagePooling(s, kernels.Subsampled)
 }
 
 func (l Subsample) bind(b *binder, in Shape) (operator, error) {
@@ -55,7 +45,8 @@ func (l Subsample) bind(b *binder, in Shape) (operator, error) {
 	if l.Max {
 		s.pooling, s.factor = &maxPool{s: geometry, below: b.below}, 1
 	}
-	s.scale, s.shift = l.params(b, in)
+	w, z := l.Init.of(4, 1)
+	s.scale, s.shift = b.param("weight", gradient.Scale, w, in.C), b.param("bias", gradient.Bias, z, in.C)
 	s.scales = make([]float32, in.C)
 	return s, nil
 }

@@ -10,8 +10,6 @@ func (Tanh) kind() string   { return "tanh" }
 
 var tanhForm = newForm(Tanh{}, Shape{2, 3, 4}, "Hyperbolic tangent.")
 
-func (Tanh) stage(s *kernels.LaneStage) bool { return stageActivation(s, kernels.Tanh) }
-
 func (Tanh) bind(_ *binder, in Shape) (operator, error) {
 	return &elementwise{in, values, kernels.TanhForward, kernels.TanhBackward}, nil
 }

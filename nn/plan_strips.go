@@ -2,6 +2,31 @@ package nn
 
 import "convoy/kernels"
 
+// computeStrips lets convolutions run the passes of their neighbours. It takes only pairs that the
+// backward pass reaches, so no Cut parts one.
+var computeStrips = rewrite{
+	name: "strips", when: forTraining,
+	about: "a convolution runs the passes of the normalisations and gates around it while the maps are in the cache",
+	apply: func(s site) {
+		if s.i < s.firstTrained() {
+			return
+		}
+		before := s.links[s.i]
+		if from, c, ok := pair[supplier, *conv](s); ok && c.plan.Strips() {
+			c.upstream, c.supplied, before.over = upstream{from, before}, from.supply(), true
+			s.mark(2)
+		}
+		if from, gate, ok := pair[supplier, *squeezeExcite](s); ok { // it reads its input too often to compute it each time
+			gate.upstream = upstream{from, before}
+			s.mark(2)
+		}
+		if c, to, ok := pair[*conv, receiver](s); ok && !c.relu {
+			c.receiver, c.received = to, to.receive()
+			s.mark(2)
+		}
+	},
+}
+
 // A supplier is an operator whose output the convolution behind it can compute strip by strip,
 // while it loads its input. The convolution also begins the supplier's backward pass.
 type supplier interface {
@@ -30,29 +55,6 @@ type neighbours struct {
 	supplied *kernels.Source
 	receiver receiver
 	received *kernels.Source
-}
-
-// join lets convolutions run the passes of their neighbours. No Cut lies behind c.first, so none
-// parts such a pair.
-func (c *chain) join() {
-	for i := c.first + 1; i < len(c.links); i++ {
-		before, op := &c.links[i-1], c.links[i].op
-		if s, ok := before.op.(supplier); ok {
-			switch next := op.(type) {
-			case *conv:
-				if next.plan.Strips() {
-					next.upstream, next.supplied, before.over = upstream{s, before}, s.supply(), true
-				}
-			case *squeezeExcite: // it reads its input too often to compute it each time
-				next.upstream = upstream{s, before}
-			}
-		}
-		if previous, ok := before.op.(*conv); ok && !previous.relu {
-			if r, ok := op.(receiver); ok {
-				previous.receiver, previous.received = r, r.receive()
-			}
-		}
-	}
 }
 
 // source returns what a neighbour left in place of m, if there is a neighbour.

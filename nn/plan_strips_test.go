@@ -35,11 +35,8 @@ func TestStripsKeepTheBits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		params, b, storing := initial(net), batchOf(net, 5, 2), newBinder(net.options, false)
-		storing.stores = true
-		plain, p := net.NewPass(pool(t, 1)), net.NewPass(pool(t, 3))
-		plain.op = net.mustBind(storing)
-		plain.run.packers = storing.packers
+		params, b := initial(net), batchOf(net, 5, 2)
+		plain, p := net.without(&computeStrips).NewPass(pool(t, 1)), net.NewPass(pool(t, 3))
 		_, stored := plain.op.memory(b.Cuts)
 		if _, left := p.op.memory(b.Cuts); left >= stored {
 			t.Errorf("frozen %v: %d bytes of activations, want fewer than %d", frozen, left, stored)
