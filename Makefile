@@ -27,14 +27,14 @@ TEST_PROGRAMS := TEST_BIN="$(CURDIR)/bin" go test -vet=off -count=1
 # Packages whose bits have to be those of amd64 on arm64 too. Their tests pin digests.
 # Those that are left out under emulation or the race detector say so themselves:
 # internal/test/skip.
-ARM64 := ./data ./data/internal/digits ./data/internal/formats ./data/internal/photo ./data/internal/resize ./data/prepare ./digest ./infer ./job ./kernels ./models ./models/zoo ./nn ./optim ./internal/numeric/floats ./internal/numeric/fmath ./internal/numeric/rng ./internal/numeric/tree
+ARM64 := ./data ./data/internal/augment ./data/internal/digits ./data/internal/formats ./data/internal/photo ./data/internal/resize ./data/internal/shard ./data/internal/split ./data/prepare ./digest ./infer ./job ./kernels/... ./models ./models/zoo ./nn ./optim ./internal/numeric/floats ./internal/numeric/fmath ./internal/numeric/rng ./internal/numeric/tree
 
 # The shells around the pure machines, and whole clusters of them. Simulated clusters run
 # in one goroutine, and so need no race detector.
-RACE := ./client ./infer/... ./internal/web/... ./coordinator ./ps ./ps/control ./ps/raftnode ./train ./worker ./internal/cluster/bus/... ./internal/cluster/compute ./internal/lab/local ./internal/cluster/state ./internal/test/stories
+RACE := ./client ./infer/... ./cmd/internal/web/... ./coordinator ./ps ./ps/control ./ps/raftnode ./train ./worker ./internal/cluster/bus/... ./internal/cluster/compute ./cmd/internal/lab/local ./internal/cluster/state ./internal/test/stories
 
 # Packages with files of their own for macOS or Windows.
-NATIVE := ./ps ./internal/system/host ./internal/lab/local ./internal/system/platform
+NATIVE := ./ps ./internal/system/host ./cmd/internal/lab/local ./internal/system/platform
 
 .PHONY: help
 help: ## list the targets
@@ -90,7 +90,7 @@ flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without roo
 
 .PHONY: release-check
 release-check: ## all that CI does not run; needs root
-	$(MAKE) --keep-going platforms vet-systems windows avx512 faults networks random-jobs interop fuzz dist-test kubernetes-test
+	$(MAKE) --keep-going platforms vet-systems windows avx512 faults networks random-jobs interop fuzz dist-test compose-upgrade kubernetes-test
 
 .PHONY: check
 check: format vet lint layers generated manifests released purego arm64 race ## everything that has to hold before a commit is pushed
@@ -144,7 +144,7 @@ released: build ## what the released commits offered keeps working, and what the
 .PHONY: purego
 purego: ## the kernels without assembly
 	go vet -tags purego ./kernels/...
-	go test -vet=off -tags purego -short ./kernels ./data/prepare ./data/internal/photo ./data/internal/resize
+	go test -vet=off -tags purego -short ./kernels/... ./data/prepare ./data/internal/photo ./data/internal/resize
 
 .PHONY: arm64
 arm64: ## the tests that pin bits, on arm64 under qemu
@@ -216,8 +216,13 @@ images: ## the images convoy-coordinator and convoy-worker
 	deploy/images.sh
 
 .PHONY: compose-test
-compose-test: build images ## a compose cluster through four kills, against one process
+compose-test: build ## a Compose cluster through four kills and a reboot, with its client and a worker outside
 	COMPOSE="$(COMPOSE)" deploy/compose-test.sh
+
+.PHONY: compose-upgrade
+compose-upgrade: build ## the volumes of the released Compose cluster open; needs root
+	tools/need.sh dockerd:docker.io iptables ip:iproute2 $(filter docker-compose,$(COMPOSE))
+	COMPOSE="$(COMPOSE)" $(ENGINE) deploy/compose-test.sh 6ad6f9c3
 
 bin/kubernetes:
 	@command -v micromamba >/dev/null || { echo "install micromamba, which fetches Kubernetes from conda-forge"; exit 1; }
@@ -227,7 +232,7 @@ bin/kubernetes:
 .PHONY: kubernetes-test
 kubernetes-test: build bin/kubernetes ## deploy/kubernetes on a real node, through the loss of a pod and a volume; needs root
 	tools/need.sh dockerd:docker.io iptables containerd runc /usr/lib/cni/bridge:containernetworking-plugins catatonit ip:iproute2 openssl
-	$(ENGINE) deploy/images.sh bin/images.tar
+	$(ENGINE) sh -c 'tools/go-image.sh convoy-go && CONVOY_GO_IMAGE=convoy-go deploy/images.sh bin/images.tar'
 	tools/node.sh deploy/kubernetes-test.sh
 
 .PHONY: computers
@@ -236,7 +241,7 @@ computers: build ## README's second machine and cluster, typed into network name
 
 .PHONY: faults
 faults: build ## real processes: 1 to 8 workers with up to 10 faults, a kill at every failpoint, links cut; up to 10 minutes
-	$(TEST_PROGRAMS) -tags faults -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./internal/lab/chaos
+	$(TEST_PROGRAMS) -tags faults -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./cmd/internal/lab/chaos
 	@if [ "$$(id -u)" -eq 0 ] && ip netns list >/dev/null 2>&1; then tools/netns.sh && tools/netns.sh sums; else \
 		echo "LEFT OUT: links cut between network namespaces, which needs root and iproute2"; fi
 

@@ -1,7 +1,6 @@
 package checkpoint
 
 import (
-	"fmt"
 	"io"
 
 	"convoy/internal/formats/safetensors"
@@ -10,15 +9,11 @@ import (
 
 // About reads a checkpoint's metadata, which identifies its run and step. It does not
 // read the tensors.
-func About(path string) (m Meta, err error) {
-	h, err := withCheckpoint(path, statefile.ReadHeader)
-	if err != nil {
-		return m, err
-	}
-	if m, err = sealedMeta(h); err != nil {
-		return m, fmt.Errorf("checkpoint %s: %w", path, err)
-	}
-	return m, nil
+func About(path string) (Meta, error) {
+	return withCheckpoint(path, func(f io.ReaderAt, size int64) (Meta, error) {
+		_, m, err := statefile.ReadMeta(f, size)
+		return Meta(m), err
+	})
 }
 
 // Recipe reads the canonical recipe of a checkpoint's run, even if another release wrote the
@@ -34,13 +29,8 @@ func Recipe(path string) (canonical []byte, err error) {
 	})
 }
 
-func sealedMeta(h *safetensors.Header) (Meta, error) {
-	m, err := statefile.MetaOf(h)
-	return Meta(m), err
-}
-
 // IsExport reports whether path is a safetensors file that `coordinator model export` wrote.
 func IsExport(path string) bool {
-	h, err := withFile(path, safetensors.ReadHeader)
+	h, err := statefile.WithFile(path, safetensors.ReadHeader)
 	return err == nil && statefile.Exported(h.Meta)
 }

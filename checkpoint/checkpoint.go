@@ -17,13 +17,9 @@ package checkpoint
 import (
 	"bufio"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"hash"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"convoy/digest"
@@ -56,44 +52,14 @@ const TempSuffix = ".tmp"
 // must exist, and only one caller may write to a path at a time. m.Digest must be the
 // state's digest.
 func Write(path string, s *optim.State, m Meta) (digest.Sum, error) {
-	sum, err := write(osDisk{}, path, s, m)
+	sum, err := write(path, s, m)
 	if err != nil {
 		return digest.Sum{}, fmt.Errorf("write checkpoint %s: %w", path, err)
 	}
 	return sum, nil
 }
 
-// disk is the part of a file system that Write needs. Tests use one that fails.
-type disk interface {
-	Create(path string) (file, error)
-	Rename(from, to string) error
-	Remove(path string) error
-	SyncDir(path string) error
-}
-
-type file interface {
-	io.WriteCloser
-	Sync() error
-}
-
-type osDisk struct{}
-
-func (osDisk) Create(path string) (file, error) {
-	if err := failpoint.Disk(failpoint.Create, path); err != nil {
-		return nil, err
-	}
-	f, err := os.Create(path)
-	if err != nil {
-		return nil, err
-	}
-	return failpoint.File{File: f}, nil
-}
-
-func (osDisk) Rename(from, to string) error { return failpoint.Replace(from, to) }
-func (osDisk) Remove(path string) error     { return os.Remove(path) }
-func (osDisk) SyncDir(path string) error    { return failpoint.SyncFolder(path) }
-
-func write(d disk, path string, s *optim.State, m Meta) (digest.Sum, error) {
+func write(path string, s *optim.State, m Meta) (digest.Sum, error) {
 	h, err := layout(s, m)
 	if err != nil {
 		return digest.Sum{}, err
@@ -107,40 +73,20 @@ func write(d disk, path string, s *optim.State, m Meta) (digest.Sum, error) {
 	}
 	failpoint.Pass(failpoint.BeforeWrite)
 	sha := sha256.New()
-	if err := replace(d, path, path+TempSuffix, func(f io.Writer) error { return stream(f, sha, head, s) }); err != nil {
+	if err := replace(path, TempSuffix, func(f io.Writer) error { return stream(f, sha, head, s) }); err != nil {
 		return digest.Sum{}, err
 	}
 	return digest.Sum(sha.Sum(nil)), nil
 }
 
-// replace replaces path atomically by what fill writes, when that is durable. After an error
-// the old file remains.
-func replace(d disk, path, temp string, fill func(io.Writer) error) error {
-	f, err := d.Create(temp)
-	if err != nil {
-		return err
-	}
-	if err = fill(f); err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		failpoint.Pass(failpoint.BeforeRename)
-		err = d.Rename(temp, path)
-	}
-	if err != nil {
-		if gone := d.Remove(temp); gone != nil && !errors.Is(gone, fs.ErrNotExist) {
-			err = errors.Join(err, gone)
-		}
-		return err
-	}
-	failpoint.Pass(failpoint.AfterRename)
-	return d.SyncDir(filepath.Dir(path))
+func replace(path, suffix string, fill func(io.Writer) error) error {
+	return failpoint.Replacement{Suffix: suffix, Mode: 0o666, Before: failpoint.BeforeRename, After: failpoint.AfterRename}.Write(path, fill)
 }
 
 // Install writes a copy of a checkpoint to path. fill writes its bytes, whose SHA-256 must be
 // sum. Write may write to the same path at the same time.
 func Install(path string, sum digest.Sum, fill func(io.Writer) error) error {
-	err := replace(osDisk{}, path, path+".copy"+TempSuffix, func(f io.Writer) error {
+	err := replace(path, ".copy"+TempSuffix, func(f io.Writer) error {
 		sha := sha256.New()
 		if err := fill(io.MultiWriter(f, sha)); err != nil {
 			return err
@@ -225,52 +171,39 @@ func stream(f io.Writer, sha hash.Hash, head []byte, s *optim.State) error {
 
 // Load reads a checkpoint into a state of the same network and optimizer, and checks all
 // of it: tensors, recipe, and the state's digest. After an error, into may have any values.
-func Load(path string, into *optim.State) (m Meta, err error) {
-	return withCheckpoint(path, func(f io.ReaderAt, size int64) (Meta, error) { return load(f, size, into) })
+func Load(path string, into *optim.State) (Meta, error) {
+	m, err := withCheckpoint(path, func(f io.ReaderAt, size int64) (statefile.Meta, error) { return load(f, size, into) })
+	return Meta(m), err
 }
 
 // load does Load's work on a file of size bytes.
-func load(f io.ReaderAt, size int64, into *optim.State) (m Meta, err error) {
-	h, err := statefile.ReadHeader(f, size)
+func load(f io.ReaderAt, size int64, into *optim.State) (statefile.Meta, error) {
+	h, m, err := statefile.ReadMeta(f, size)
 	if err != nil {
-		return m, err
-	}
-	if m, err = sealedMeta(h); err != nil {
 		return m, err
 	}
 	if err := into.Reshape(m.Recipe, m.Step); err != nil {
 		return m, err
 	}
-	if err := fits(h, into, m.Recipe); err != nil {
+	vectors, err := m.Vectors(h, into.Tensors())
+	if err != nil {
 		return m, err
 	}
-	in := io.NewSectionReader(f, h.Start, size-h.Start)
-	for _, v := range append([][]float32{into.Params}, into.Slots...) {
-		if _, err := io.ReadFull(in, floats.Bytes(v)); err != nil {
-			return m, err
-		}
+	fits := func(v statefile.Vector, slot string) bool {
+		return slices.EqualFunc(v.Tensors, into.Slotted(), func(e safetensors.Entry, t optim.Tensor) bool { return e.Name == statefile.SlotName(slot, t.Name) })
 	}
-	return m, statefile.Meta(m).Check(h, into.Digest())
+	if slots := vectors[1:]; len(slots) != len(into.Slots) || !slices.EqualFunc(slots, into.Names, fits) {
+		return m, fmt.Errorf("%d tensors of optimizer slots, this optimizer has %d: continue with the optimizer that the file was written with",
+			len(h.Tensors)-len(into.Layout), len(into.Slots)*len(into.Slotted()))
+	}
+	for i, values := range append([][]float32{into.Params}, into.Slots...) {
+		vectors[i].Values = values
+	}
+	return m, m.Read(f, h, vectors)
 }
 
 // ErrDamaged is wrapped by errors about a file whose content has changed since Write.
 var ErrDamaged = statefile.ErrDamaged
-
-// fits compares the file's tensors with those of a state.
-func fits(h *safetensors.Header, s *optim.State, r job.Recipe) error {
-	want := entries(s, s.Names)
-	same := func(a, b safetensors.Entry) bool {
-		return a.Name == b.Name && a.DType == b.DType && slices.Equal(a.Dims, b.Dims)
-	}
-	n := min(len(s.Layout), len(h.Tensors))
-	switch slots := h.Tensors[n:]; {
-	case !slices.EqualFunc(h.Tensors[:n], want[:len(s.Layout)], same) || len(slots) > 0 && !statefile.IsSlot(slots[0].Name):
-		return statefile.OtherTensors(r)
-	case !slices.EqualFunc(slots, want[n:], same):
-		return fmt.Errorf("%d tensors of optimizer slots, this optimizer has %d: continue with the optimizer that the file was written with", len(slots), len(want)-n)
-	}
-	return nil
-}
 
 // Verify checks that the file at path has the SHA-256 sum.
 func Verify(path string, sum digest.Sum) (err error) {
@@ -285,26 +218,9 @@ func Verify(path string, sum digest.Sum) (err error) {
 	return err
 }
 
-// withFile calls read with a regular file and its size.
-func withFile[T any](path string, read func(f io.ReaderAt, size int64) (T, error)) (v T, err error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return v, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	info, err := f.Stat()
-	if err != nil {
-		return v, err
-	}
-	if !info.Mode().IsRegular() {
-		return v, errors.New("not a file: name a .safetensors file")
-	}
-	return read(f, info.Size())
-}
-
-// withCheckpoint is withFile with the checkpoint's name in errors.
+// withCheckpoint is statefile.WithFile with the checkpoint's name in errors.
 func withCheckpoint[T any](path string, read func(f io.ReaderAt, size int64) (T, error)) (T, error) {
-	v, err := withFile(path, read)
+	v, err := statefile.WithFile(path, read)
 	if err != nil {
 		return *new(T), fmt.Errorf("checkpoint %s: %w", path, err)
 	}

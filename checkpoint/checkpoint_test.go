@@ -15,6 +15,7 @@ import (
 
 	"convoy/digest"
 	"convoy/gradient"
+	"convoy/internal/cluster/failpoint"
 	"convoy/internal/formats/safetensors"
 	"convoy/job"
 	"convoy/optim"
@@ -184,56 +185,7 @@ func TestWriteRefuses(t *testing.T) {
 	}
 }
 
-// broken is a disk on which the operation number fail, counted from 0, fails; a
-// write fails half done.
-type broken struct {
-	osDisk
-	fail, done int
-	log        []string
-}
-
 var errBroken = errors.New("no space left on device")
-
-func (d *broken) op(name string) error {
-	d.log = append(d.log, name)
-	d.done++
-	if d.done-1 == d.fail {
-		return errBroken
-	}
-	return nil
-}
-
-func (d *broken) Create(path string) (file, error) {
-	if err := d.op("create"); err != nil {
-		return nil, err
-	}
-	f, err := d.osDisk.Create(path)
-	return brokenFile{f, d}, err
-}
-
-func (d *broken) Rename(from, to string) error {
-	if err := d.op("rename"); err != nil {
-		return err
-	}
-	return d.osDisk.Rename(from, to)
-}
-
-func (d *broken) SyncDir(path string) error { return d.op("sync folder") }
-
-type brokenFile struct {
-	file
-	d *broken
-}
-
-func (f brokenFile) Write(b []byte) (int, error) {
-	if err := f.d.op("write"); err != nil {
-		n, _ := f.file.Write(b[:len(b)/2])
-		return n, err
-	}
-	return f.file.Write(b)
-}
-func (f brokenFile) Sync() error  { return f.d.op("sync") }
-func (f brokenFile) Close() error { return errors.Join(f.file.Close(), f.d.op("close")) }
 
 // Whatever fails, the old file or the new one is there, never half of one, and
 // no temporary file stays.
@@ -248,29 +200,40 @@ func TestNothingHalfWritten(t *testing.T) {
 	m.Step, m.Digest = 42, after.Digest()
 	failures := 0
 	for ; ; failures++ {
-		d := &broken{fail: failures}
-		_, err := write(d, path, after, m)
+		var log []string
+		restore := failpoint.FailDisk(func(do failpoint.Operation, on string) error {
+			if on == dir {
+				do += " folder"
+			}
+			log = append(log, string(do))
+			if len(log) == failures+1 {
+				return errBroken
+			}
+			return nil
+		})
+		_, err := Write(path, after, m)
+		restore()
 		if err == nil {
-			if want := "[create write sync close rename sync folder]"; fmt.Sprint(d.log) != want {
-				t.Errorf("a checkpoint is made by %v, want %s", d.log, want)
+			if want := "[create write sync rename sync folder]"; fmt.Sprint(log) != want {
+				t.Errorf("a checkpoint is made by %v, want %s", log, want)
 			}
 			break
 		}
 		if !errors.Is(err, errBroken) {
 			t.Fatal(err)
 		}
-		if d.log[len(d.log)-1] == "sync folder" {
+		if log[len(log)-1] == "sync folder" {
 			old = content(t, path) // renamed, but perhaps not durably: an error, and the whole new file
 		}
 		if !bytes.Equal(content(t, path), old) {
-			t.Errorf("after a failed %s the file is neither the old nor the new one", d.log[len(d.log)-1])
+			t.Errorf("after a failed %s the file is neither the old nor the new one", log[len(log)-1])
 		}
 		if names, err := os.ReadDir(dir); err != nil || len(names) != 1 {
-			t.Errorf("after a failed %s the folder holds %v, %v", d.log[len(d.log)-1], names, err)
+			t.Errorf("after a failed %s the folder holds %v, %v", log[len(log)-1], names, err)
 		}
 	}
-	if failures != 6 {
-		t.Errorf("%d operations failed, want 6", failures)
+	if failures != 5 {
+		t.Errorf("%d operations failed, want 5", failures)
 	}
 }
 

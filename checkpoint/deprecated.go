@@ -21,7 +21,7 @@ func Read(path string, o optim.SGD) (*optim.State, Meta, error) {
 
 // tensorsOf lists the parameters in a file, none where Load refuses it too.
 func tensorsOf(path string) (layout []optim.Tensor, elements int) {
-	h, err := withFile(path, safetensors.ReadHeader)
+	h, err := statefile.WithFile(path, safetensors.ReadHeader)
 	if err != nil {
 		return nil, 0
 	}

@@ -8,6 +8,7 @@ import (
 	"gorgonia.org/tensor"
 
 	"convoy/internal/formats/safetensors"
+	"convoy/internal/formats/statefile"
 	"convoy/internal/numeric/floats"
 )
 
@@ -16,7 +17,7 @@ import (
 // checkpoint's digest.
 func Tensors(path string) (map[string]*tensor.Dense, map[string]string, error) {
 	tensors := map[string]*tensor.Dense{}
-	meta, err := withFile(path, func(f io.ReaderAt, size int64) (map[string]string, error) {
+	meta, err := statefile.WithFile(path, func(f io.ReaderAt, size int64) (map[string]string, error) {
 		h, err := safetensors.ReadHeader(f, size)
 		if err != nil {
 			return nil, err

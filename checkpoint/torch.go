@@ -129,7 +129,8 @@ func readTorchLegacy(f io.ReaderAt, size int64) ([]Network, error) {
 		key, _ := shortText(k)
 		s, found := storages[key]
 		count, err := readAt(f, at, 8)
-		if at += 8; err != nil || !found {
+		at += 8
+		if err != nil || !found {
 			return nil, errTorch
 		}
 		n, each := little.Uint64(count), int64(s.elementBytes())

@@ -67,7 +67,7 @@ type Network struct {
 // names, and takes memory in proportion to the file's size. It converts all values to float32,
 // leaves out empty tensors and the optimizer's state, and lists those that it cannot convert.
 func ReadNetworks(path string) ([]Network, error) {
-	networks, err := withFile(path, readNetworks)
+	networks, err := statefile.WithFile(path, readNetworks)
 	if err != nil {
 		return nil, fmt.Errorf("weights %q: %w", path, err)
 	}

@@ -26,6 +26,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cluster/rpc"
+	"convoy/internal/system/sleep"
 	"convoy/keys"
 )
 
@@ -231,7 +232,7 @@ func (c *Client) answeredBy(r replica) {
 	c.failFast.Store(false)
 }
 
-// attempts tries the replicas in turn, with a growing pause after each round.
+// attempts tries the replicas in turn, with a growing pause after each pass.
 type attempts struct {
 	c        *Client
 	replicas []replica
@@ -250,7 +251,7 @@ func (c *Client) attempts(limit time.Duration) *attempts {
 	return a
 }
 
-// begin starts a round with the replica at an address.
+// begin starts a pass with the replica at an address.
 func (a *attempts) begin(address string) {
 	a.replicas = a.c.replicas()
 	a.index = max(0, slices.IndexFunc(a.replicas, func(r replica) bool { return r.address == address }))
@@ -300,12 +301,10 @@ func (a *attempts) next(ctx context.Context, reason error) error {
 	if left <= pause {
 		return a.unreachable()
 	}
-	select {
-	case <-time.After(pause):
-		return nil
-	case <-ctx.Done():
+	if !sleep.For(ctx, pause) {
 		return ctx.Err()
 	}
+	return nil
 }
 
 func (a *attempts) unreachable() error {

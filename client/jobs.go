@@ -60,10 +60,10 @@ func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 
 // copiesIn returns nil for a set without copies, and for nil.
 func copiesIn(set *data.Set) *api.Copies {
-	if set == nil || set.Copies == (data.Copies{}) {
+	if set == nil || set.Duplicates == (data.Duplicates{}) {
 		return nil
 	}
-	return &api.Copies{Validation: uint32(set.Copies.Val), Test: uint32(set.Copies.Test)}
+	return &api.Copies{Validation: uint32(set.Duplicates.Val), Test: uint32(set.Duplicates.Test)}
 }
 
 // Status returns a job's status.

@@ -74,7 +74,8 @@ func learn[M interface{ GetAddress() string }](c *Client, members []M) {
 		if !strings.Contains(m.GetAddress(), ":") { // the coordinator of `train` has no address
 			continue
 		}
-		if own = append(own, m.GetAddress()); !slices.Contains(list, m.GetAddress()) {
+		own = append(own, m.GetAddress())
+		if !slices.Contains(list, m.GetAddress()) {
 			list = append(list, m.GetAddress())
 		}
 	}

@@ -34,7 +34,8 @@ func (q Query) Among(all []*api.JobStatus) (jobs []*api.JobStatus, total int, er
 		return nil, 0, err
 	}
 	jobs = parsed.Select(all)
-	if total = len(jobs); q.Limit > 0 {
+	total = len(jobs)
+	if q.Limit > 0 {
 		jobs = jobs[:min(total, q.Limit)]
 	}
 	return jobs, total, nil

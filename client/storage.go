@@ -33,7 +33,8 @@ func (c *Client) addKinds(ctx context.Context, sets []*api.SetUsage) (blobs uint
 				continue
 			}
 		}
-		if s.Kind = api.SetKind_SET_KIND_DATA; m.IsBlob() {
+		s.Kind = api.SetKind_SET_KIND_DATA
+		if m.IsBlob() {
 			s.Kind, blobs = api.SetKind_SET_KIND_BLOB, blobs+1
 		}
 	}

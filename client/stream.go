@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -13,6 +14,8 @@ import (
 // patience is how long a stream may be silent before its replica counts as hung; 0 means no
 // limit.
 type patience struct{ first, later time.Duration }
+
+const forever time.Duration = math.MaxInt64
 
 // stream is a call that returns many messages.
 type stream[T any] struct {
@@ -56,7 +59,7 @@ func (s stream[T]) read(ctx context.Context, a *attempts) (err, taken error) {
 	if first > 0 {
 		first = min(first, a.share())
 	}
-	alarm := time.AfterFunc(orForever(first), cancel)
+	alarm := time.AfterFunc(cmp.Or(first, forever), cancel)
 	defer alarm.Stop()
 	messages, err := s.open(ctx, a.replica())
 	if err != nil {
@@ -70,18 +73,11 @@ func (s stream[T]) read(ctx context.Context, a *attempts) (err, taken error) {
 			}
 			return err, nil
 		}
-		alarm.Reset(orForever(s.patience.later))
+		alarm.Reset(cmp.Or(s.patience.later, forever))
 		a.answered()
 		a.c.learnNowAndThen(ctx, a.replica())
 		if err := s.take(message); err != nil {
 			return nil, err
 		}
 	}
-}
-
-func orForever(d time.Duration) time.Duration {
-	if d == 0 {
-		return math.MaxInt64
-	}
-	return d
 }

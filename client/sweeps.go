@@ -125,7 +125,8 @@ func (c *Client) Sweeps(ctx context.Context) iter.Seq2[*api.SweepSummary, error]
 			}
 			more = page.GetMore()
 			for _, s := range page.GetSweeps() {
-				if request.Before = s.GetRecord().GetNumber(); !yield(s, nil) {
+				request.Before = s.GetRecord().GetNumber()
+				if !yield(s, nil) {
 					return
 				}
 			}

@@ -18,7 +18,7 @@ import (
 )
 
 // askLeaderToAdmit passes on a newcomer's request, by way of this coordinator's own forwarder.
-func (s *Server) askLeaderToAdmit(ctx context.Context, req *api.AdmitRequest) *api.AdmitResponse {
+func (s *links) askLeaderToAdmit(ctx context.Context, req *api.AdmitRequest) *api.AdmitResponse {
 	conn, err := s.conns.to(s.Addr())
 	var answer *api.AdmitResponse
 	if err == nil {
@@ -56,7 +56,7 @@ func (s *tokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*api.A
 		if issued != nil {
 			return s.issue(issuer, issued, request)
 		}
-		if req.NeedsRoutes && !s.hasRoutes() {
+		if req.NeedsRoutes && !s.links.hasRoutes() {
 			return nil, status.Error(codes.InvalidArgument, "this cluster has no embedded NATS servers with routes: give the new coordinator the --nats of the others")
 		}
 		name, err := s.freeName(state, keys.Identity{Role: t.Role, Name: req.Name}, req.ExactName)
@@ -141,6 +141,6 @@ func (s *tokenService) freeName(state *api.TokenState, wanted keys.Identity, exa
 	return "", status.Errorf(codes.AlreadyExists, "the name %s is taken, or too close to one that is: choose another one, or free it with `coordinator cluster evict`", wanted.Name)
 }
 
-func (s *Server) isMember(id string) bool {
+func (s *tokenService) isMember(id string) bool {
 	return slices.ContainsFunc(s.members(), func(m raftnode.Member) bool { return m.ID == id })
 }

@@ -25,21 +25,29 @@ import (
 )
 
 const (
-	backupRounds = 20
-	roundPause   = 100 * time.Millisecond
-	rowsInPart   = 1024
+	backupAttempts = 20
+	attemptPause   = 100 * time.Millisecond
+	rowsInPart     = 1024
 )
+
+// operationsService answers an operator's calls about this coordinator.
+type operationsService struct {
+	api.UnimplementedOperationsServer
+	*node
+	shards *shardService
+	links  *links
+}
 
 // Backup copies the files that a state of the log names, and then that state. It locks nothing.
 // If a file has gone meanwhile, it takes the newer state and copies what that adds.
-func (s *jobService) Backup(_ *api.BackupRequest, ss grpc.ServerStreamingServer[api.Piece]) error {
+func (s *operationsService) Backup(_ *api.BackupRequest, ss grpc.ServerStreamingServer[api.Piece]) error {
 	ctx, out := ss.Context(), bufio.NewWriterSize(rpc.Pieces{To: ss}, rpc.PieceBytes)
-	head := backup.Head{Format: backup.FormatFor(s.store, s.committedSets()), Cluster: s.cfg.Cluster, Release: s.cfg.Release, Begun: time.Now().UTC()}
-	c := copier{s.Server, backup.NewWriter(out, head)}
+	head := backup.Head{Format: backup.FormatFor(s.shards.store, s.shards.committedSets()), Cluster: s.cfg.Cluster, Release: s.cfg.Release, Begun: time.Now().UTC()}
+	c := copier{s, backup.NewWriter(out, head)}
 	if err := out.Flush(); err != nil { // the client waits only briefly for the first piece
 		return err
 	}
-	for round := 1; ; round++ {
+	for attempt := 1; ; attempt++ {
 		state, at := s.replica.FSM().State(), time.Now()
 		state.Tokens = nil // a backup has no private key
 		missing := c.copyFiles(ctx, state)
@@ -49,10 +57,10 @@ func (s *jobService) Backup(_ *api.BackupRequest, ss grpc.ServerStreamingServer[
 		case missing == nil:
 			c.copyLogs(ctx, state.Jobs, at)
 			return cmp.Or(c.to.Finish(state), out.Flush())
-		case round == backupRounds:
+		case attempt == backupAttempts:
 			return status.Errorf(codes.FailedPrecondition, "the backup lacks %v: start the coordinators that are down and try again, or delete it if it is lost", missing)
 		}
-		if err := s.pause(ctx, roundPause); err != nil {
+		if err := s.pause(ctx, attemptPause); err != nil {
 			return err
 		}
 	}
@@ -60,7 +68,7 @@ func (s *jobService) Backup(_ *api.BackupRequest, ss grpc.ServerStreamingServer[
 
 // copier fills a backup.
 type copier struct {
-	*Server
+	*operationsService
 	to *backup.Writer
 }
 
@@ -74,9 +82,9 @@ func (c copier) copyFiles(ctx context.Context, state *api.Control) (missing erro
 		missing = cmp.Or(missing, c.copyCheckpoints(ctx, j), c.copyRows(j))
 	}
 	for _, sum := range backup.Sets(state) {
-		err := c.to.Set(c.store, sum)
+		err := c.to.Set(c.shards.store, sum)
 		if err != nil && c.replica.FSM().Sets()[sum].Present {
-			err = cmp.Or(c.completeSet(ctx, sum), c.to.Set(c.store, sum))
+			err = cmp.Or(c.shards.completeSet(ctx, sum), c.to.Set(c.shards.store, sum))
 		}
 		if err != nil {
 			missing = cmp.Or(missing, fmt.Errorf("data set %.8s (%w)", sum, err))
@@ -143,7 +151,8 @@ func (c copier) copyRows(j *api.JobRecord) error {
 			c.to.Rows(j, part)
 			part = nil
 		}
-		if part = append(part, row); row.Step+1 == j.Committed {
+		part = append(part, row)
+		if row.Step+1 == j.Committed {
 			c.to.Rows(j, part)
 			return nil
 		}

@@ -15,7 +15,7 @@ import (
 var callFields = map[string]string{"grpc.method": "call", "grpc.code": "result", "grpc.error": "error", "peer.address": "from"}
 
 // logCall writes a line of the logging interceptor to the log.
-func (s *Server) logCall(_ context.Context, level logging.Level, msg string, fields ...any) {
+func (s *guard) logCall(_ context.Context, level logging.Level, msg string, fields ...any) {
 	at := zap.DebugLevel
 	if level >= logging.LevelError { // callLevel has no others
 		at = zap.ErrorLevel

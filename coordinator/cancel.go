@@ -40,7 +40,7 @@ func (s *jobService) CancelSweep(ctx context.Context, req *api.SweepRequest) (*a
 
 // cancel writes an entry that cancels jobs, and waits while they save their states. A caller
 // that is not patient counts on their end, so near its deadline they end unsaved.
-func (s *Server) cancel(ctx context.Context, e *api.Entry, patient bool, jobs ...string) error {
+func (s *jobService) cancel(ctx context.Context, e *api.Entry, patient bool, jobs ...string) error {
 	if err := s.propose(ctx, e); err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (s *Server) cancel(ctx context.Context, e *api.Entry, patient bool, jobs ..
 
 // awaitEnds waits while any of the jobs is ending. It leaves a quarter of the call's time for
 // the answer, and returns the jobs that are still ending then.
-func (s *Server) awaitEnds(ctx context.Context, jobs ...string) (ending []string, err error) {
+func (s *jobService) awaitEnds(ctx context.Context, jobs ...string) (ending []string, err error) {
 	var late <-chan time.Time
 	if deadline, ok := ctx.Deadline(); ok {
 		late = time.After(time.Until(deadline) * 3 / 4)

@@ -13,7 +13,7 @@ import (
 
 // figureBox returns CardFacts.FigureBox for a committed data set. It reads the first test examples,
 // and only of a set whose manifest allows figures.
-func (s *Server) figureBox(ctx context.Context, m data.Manifest) (uint32, error) {
+func (s *shardService) figureBox(ctx context.Context, m data.Manifest) (uint32, error) {
 	if mean, _ := m.Moments(); m.HasPhotos() || !figure.Possible(m.Height, m.Width, mean) {
 		return 0, nil
 	}
@@ -36,12 +36,12 @@ func (s *Server) figureBox(ctx context.Context, m data.Manifest) (uint32, error)
 
 // shardSource gives a lazy set the cluster's shards, and ends it at the first one that is missing.
 type shardSource struct {
-	server *Server
+	shards *shardService
 	giveUp context.CancelCauseFunc
 }
 
 func (s shardSource) Get(ctx context.Context, sum digest.Sum) ([]byte, error) {
-	return s.server.shard(ctx, sum)
+	return s.shards.shard(ctx, sum)
 }
 
 func (s shardSource) Trouble(err error) { s.giveUp(err) }

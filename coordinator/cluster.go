@@ -55,7 +55,7 @@ func (s *jobService) TransferLeader(ctx context.Context, req *api.TransferLeader
 
 // changed answers a call that has changed the cluster, or tells the forwarder to
 // ask the next leader.
-func (s *Server) changed(ctx context.Context, err error) (*api.ClusterStatus, error) {
+func (s *jobService) changed(ctx context.Context, err error) (*api.ClusterStatus, error) {
 	switch {
 	case errors.Is(err, raftnode.ErrNotLeader):
 		return nil, errLeaderMoved
@@ -66,7 +66,7 @@ func (s *Server) changed(ctx context.Context, err error) (*api.ClusterStatus, er
 }
 
 // watchVoters says what the number of voters means, at start and when it changes.
-func (s *Server) watchVoters(ctx context.Context) {
+func (s *jobService) watchVoters(ctx context.Context) {
 	told := 0
 	for range changes(ctx, s.replica.Changed) {
 		if n := s.voters(); n != told {

@@ -45,7 +45,7 @@ func (s *shardService) removeDeleted(sets map[digest.Sum]control.Set) (err error
 }
 
 func (s *shardService) Collect(_ context.Context, req *api.CollectRequest) (*api.CollectResponse, error) {
-	committed := s.committed()
+	committed := s.committedSets()
 	for _, b := range req.GetManifests() {
 		sum, err := sumOf(b)
 		if err != nil {
@@ -62,7 +62,7 @@ func (s *shardService) Collect(_ context.Context, req *api.CollectRequest) (*api
 }
 
 // committedSets lists the sets that this coordinator must store, as far as it knows.
-func (s *Server) committedSets() (list []digest.Sum) {
+func (s *shardService) committedSets() (list []digest.Sum) {
 	for sum, set := range s.replica.FSM().Sets() {
 		if set.Present && !s.builtin(sum) {
 			list = append(list, sum)
@@ -71,7 +71,7 @@ func (s *Server) committedSets() (list []digest.Sum) {
 	return list
 }
 
-func (s *Server) deletedSet(sum digest.Sum) bool {
+func (s *shardService) deletedSet(sum digest.Sum) bool {
 	set := s.replica.FSM().Sets()[sum]
 	return !set.Present && set.Deletions > 0
 }
@@ -80,7 +80,7 @@ const collectEvery = 10 * time.Minute
 
 // collect makes all coordinators remove abandoned uploads. Only a confirmed leader knows all
 // committed sets. A coordinator that fails is asked again the next time.
-func (s *Server) collect(ctx context.Context) error {
+func (s *shardService) collect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	if err := s.replica.Fresh(ctx); err != nil {
@@ -98,7 +98,7 @@ func (s *Server) collect(ctx context.Context) error {
 
 // cleanUp applies retention and collects abandoned uploads while this coordinator leads. It
 // returns when ctx ends.
-func (s *Server) cleanUp(ctx context.Context) {
+func (s *storageService) cleanUp(ctx context.Context) {
 	var collected time.Time
 	for s.pause(ctx, retainEvery) == nil {
 		if !s.replica.IsLeader() {
@@ -106,7 +106,7 @@ func (s *Server) cleanUp(ctx context.Context) {
 		}
 		err := s.retain(ctx, retainGrace)
 		if time.Since(collected) > collectEvery {
-			collected, err = time.Now(), errors.Join(err, s.collect(ctx))
+			collected, err = time.Now(), errors.Join(err, s.shards.collect(ctx))
 		}
 		if err != nil && ctx.Err() == nil {
 			s.log.Warn("cleaning up is not complete, trying again", zap.Error(err))

@@ -95,9 +95,7 @@ const (
 func (c Config) checked() (Config, error) {
 	c.ID, c.Cluster = cmp.Or(c.ID, defaultID), cmp.Or(c.Cluster, defaultCluster)
 	c.LeaderWait = cmp.Or(c.LeaderWait, defaultLeaderWait)
-	if c.Log == nil {
-		c.Log = zap.NewNop()
-	}
+	c.Log = cmp.Or(c.Log, zap.NewNop())
 	if c.Metrics == nil {
 		c.Metrics = metrics.NewReplica()
 	}

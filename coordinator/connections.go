@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"sync"
 
 	"google.golang.org/grpc"
@@ -13,7 +12,6 @@ import (
 	"convoy/data"
 	"convoy/internal/cluster/rpc"
 	"convoy/keys"
-	"convoy/ps/raftnode"
 )
 
 // maxMessage limits a gRPC message in bytes. The longest one has a manifest.
@@ -61,18 +59,4 @@ func (p *connections) close() error {
 	}
 	p.conns = nil
 	return errors.Join(errs...)
-}
-
-// members lists the cluster's coordinators by id, as the log has them, and always this one.
-func (s *Server) members() []raftnode.Member {
-	list := slices.Clone(s.replica.Members())
-	if !slices.ContainsFunc(list, func(m raftnode.Member) bool { return m.ID == s.cfg.ID }) { // it was not added yet, or was removed; its data is still here
-		list = append(list, raftnode.Member{ID: s.cfg.ID, Address: s.cfg.Advertise})
-	}
-	return list
-}
-
-// others returns members without this coordinator.
-func (s *Server) others() []raftnode.Member {
-	return slices.DeleteFunc(s.members(), func(m raftnode.Member) bool { return m.ID == s.cfg.ID })
 }

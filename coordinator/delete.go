@@ -74,7 +74,7 @@ func jobToDelete(log *control.FSM, name string, byName bool) (*api.JobRecord, er
 }
 
 // deleteJobs writes a deletion to the log. policy is nil if a user asked for it.
-func (s *Server) deleteJobs(ctx context.Context, ids []string, policy *api.Retention) error {
+func (s *storageService) deleteJobs(ctx context.Context, ids []string, policy *api.Retention) error {
 	if err := s.propose(ctx, &api.Entry{Body: &api.Entry_JobDelete{JobDelete: &api.JobDelete{Jobs: ids, Policy: policy}}}); err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (s *Server) deleteJobs(ctx context.Context, ids []string, policy *api.Reten
 
 // freeID returns the ID for a request's job. If another job has or had the usual one, it tries
 // others in a fixed order, so that every retry arrives at the same.
-func (s *Server) freeID(name, requestID string) string {
+func (s *jobService) freeID(name, requestID string) string {
 	log, id := s.replica.FSM(), job.ID(name, requestID)
 	for n := 1; ; n++ {
 		if r := log.Job(id); r == nil && !log.Deleted(id) || r.GetSubmit().GetRequestId() == requestID {
@@ -150,7 +150,7 @@ func (v *inventory) setToDelete(name string) (*api.SetUsage, error) {
 }
 
 // deleteSet is deleteJobs for a set.
-func (s *Server) deleteSet(ctx context.Context, set *api.SetUsage, policy *api.Retention) error {
+func (s *storageService) deleteSet(ctx context.Context, set *api.SetUsage, policy *api.Retention) error {
 	sum, err := digest.Parse(set.Manifest)
 	if err == nil {
 		err = s.propose(ctx, &api.Entry{Body: &api.Entry_DataDelete{DataDelete: &api.DataDelete{Manifest: set.Manifest, Deletions: set.Deletions, Policy: policy}}})

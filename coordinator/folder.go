@@ -3,55 +3,15 @@ package coordinator
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/host"
-	"convoy/internal/system/platform"
 	"convoy/keys"
 	"convoy/ps"
 )
-
-// lockFolder creates dir and locks it for this process. The kernel releases the lock when
-// the process ends, however it ends. So a lock file that is left behind blocks nothing.
-func lockFolder(dir string) (unlock func() error, err error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("run folder %s cannot be made: %w: choose a folder that you may write to", dir, err)
-	}
-	f, err := os.OpenFile(filepath.Join(dir, rundir.Lock), os.O_RDWR|os.O_CREATE, 0o644)
-	if err != nil {
-		return nil, fmt.Errorf("run folder %s cannot be written: %w: choose a folder that you may write to", dir, err)
-	}
-	if err := platform.Lock(f); err != nil {
-		holder := holderOf(f)
-		err = errors.Join(err, f.Close())
-		if errors.Is(err, platform.ErrLocked) {
-			return nil, fmt.Errorf("run folder %s belongs to a running process (%s): stop it or choose another folder", dir, holder)
-		}
-		return nil, fmt.Errorf("run folder %s cannot be locked: %w: choose a folder on a local disk", dir, err)
-	}
-	if err = f.Truncate(0); err == nil {
-		_, err = fmt.Fprintf(f, "%d\n", os.Getpid())
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("run folder %s cannot be written: %w: choose a folder that you may write to", dir, err), f.Close())
-	}
-	return f.Close, nil
-}
-
-// holderOf reads the process id that the lock's owner has written into the file.
-func holderOf(f *os.File) string {
-	text, err := io.ReadAll(io.LimitReader(f, 32))
-	pid := strings.TrimSpace(string(text))
-	if err != nil || pid == "" {
-		return "pid unknown"
-	}
-	return "pid " + pid
-}
 
 // Other users of the machine may not read data sets, checkpoints and logs. The folder of
 // `coordinator train` stays readable, so that its user can share the model, the result
@@ -67,7 +27,7 @@ func (c Config) closeFolder() error {
 		return host.Private(c.Dir, ownEntries...)
 	}
 	private := runsPrivate
-	if _, err := os.Stat(filepath.Join(c.Dir, rundir.Cache)); err == nil { // only runs of earlier releases have one
+	if rundir.Exists(filepath.Join(c.Dir, rundir.Cache)) { // only runs of earlier releases have one
 		private = append(slices.Clip(private), rundir.Cache)
 	}
 	for _, name := range private {
@@ -84,7 +44,7 @@ func Remains(dir string, do func(*ps.Remains) error) (err error) {
 	if _, err := os.Stat(dir); err != nil {
 		return fmt.Errorf("data folder: %w: name the folder that `coordinator serve` had as --store", err)
 	}
-	unlock, err := lockFolder(dir)
+	unlock, err := rundir.LockFolder(dir)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"fmt"
 	"path"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -21,6 +23,9 @@ import (
 	"convoy/keys"
 )
 
+// guard checks and records each call that the gRPC server receives.
+type guard struct{ *node }
+
 // caller returns who makes a call. In a cluster without keys it has no role.
 func caller(ctx context.Context) keys.Identity {
 	peer := keys.PeerOf(ctx).Identity
@@ -33,7 +38,7 @@ func caller(ctx context.Context) keys.Identity {
 
 // owner returns whose job a caller submits. A shared run calls with its coordinator's key, and its
 // record must not differ from that of another run.
-func (s *Server) owner(ctx context.Context, said string) string {
+func (s *jobService) owner(ctx context.Context, said string) string {
 	if s.cfg.InProcess {
 		return said
 	}
@@ -41,7 +46,7 @@ func (s *Server) owner(ctx context.Context, said string) string {
 }
 
 // admit checks a caller's role, before the request is read or forwarded.
-func (s *Server) admit(ctx context.Context, info *tap.Info) (context.Context, error) {
+func (s *guard) admit(ctx context.Context, info *tap.Info) (context.Context, error) {
 	if s.cfg.Keys == nil {
 		return ctx, nil
 	}
@@ -63,7 +68,7 @@ func (s *Server) admit(ctx context.Context, info *tap.Info) (context.Context, er
 }
 
 // guardUnary checks and logs a call where it is answered, because only there its job is known.
-func (s *Server) guardUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (reply any, err error) {
+func (s *guard) guardUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (reply any, err error) {
 	if err = s.checkRequest(ctx, info.FullMethod, req); err == nil {
 		reply, err = handler(ctx, req)
 	}
@@ -71,13 +76,13 @@ func (s *Server) guardUnary(ctx context.Context, req any, info *grpc.UnaryServer
 	return reply, err
 }
 
-func (s *Server) guardStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+func (s *guard) guardStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	return handler(srv, guarded{ss, s, info.FullMethod})
 }
 
 type guarded struct {
 	grpc.ServerStream
-	server *Server
+	guard  *guard
 	method string
 }
 
@@ -85,13 +90,13 @@ func (g guarded) RecvMsg(req any) error {
 	if err := g.ServerStream.RecvMsg(req); err != nil {
 		return err
 	}
-	err := g.server.checkRequest(g.Context(), g.method, req)
-	g.server.logChange(g.Context(), g.method, req, nil, err)
+	err := g.guard.checkRequest(g.Context(), g.method, req)
+	g.guard.logChange(g.Context(), g.method, req, nil, err)
 	return err
 }
 
 // checkRequest refuses a request for another user's things, or in another's name.
-func (s *Server) checkRequest(ctx context.Context, method string, req any) error {
+func (s *guard) checkRequest(ctx context.Context, method string, req any) error {
 	who := caller(ctx)
 	if held, is := req.(*api.HeldRequest); is && held.Worker != "" && who.Role != "" && !who.Works(held.Worker) {
 		return status.Errorf(codes.PermissionDenied, "the key of %v is not for worker %.80q", who, held.Worker)
@@ -136,7 +141,7 @@ func mayManage(ctx context.Context, what, owner string) error {
 }
 
 // logChange writes down what a person did, or tried to do.
-func (s *Server) logChange(ctx context.Context, method string, req, reply any, err error) {
+func (s *guard) logChange(ctx context.Context, method string, req, reply any, err error) {
 	who := caller(ctx)
 	if dry, is := req.(interface{ GetDryRun() bool }); is && dry.GetDryRun() || !permits[method].logged || who.Role == "" || status.Code(err) == codes.NotFound {
 		return
@@ -157,7 +162,13 @@ func (s *Server) logChange(ctx context.Context, method string, req, reply any, e
 }
 
 // audit writes a line of the audit log.
-func (s *Server) audit(by keys.Identity, call, about string, err error) {
+func (s *node) audit(by keys.Identity, call, about string, err error) {
 	const most = 128 << 10 // bytes: enough for the IDs of one deletion
 	s.log.Named("audit").Info("call answered", zap.String("call", call), zap.Stringer("by", by), zap.String("about", about[:min(len(about), most)]), zap.Stringer("result", status.Code(err)))
+}
+
+// recovered answers a call whose handler panicked.
+func (s *guard) recovered(_ context.Context, p any) error {
+	s.log.Error("a call panicked", zap.String("error", fmt.Sprint(p)), zap.ByteString("stack", debug.Stack()))
+	return status.Errorf(codes.Internal, "coordinator %s failed inside a call (%v): its log has the stack; please report it", s.cfg.ID, p)
 }

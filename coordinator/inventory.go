@@ -25,7 +25,9 @@ const mostListed = 1000
 // storageService answers the calls of api.Storage.
 type storageService struct {
 	api.UnimplementedStorageServer
-	*Server
+	*node
+	shards *shardService
+	sizes  jobSizes
 }
 
 // storedJob is a job with its size on this coordinator's disk.
@@ -55,14 +57,14 @@ type inventory struct {
 	blobs    uint32 // how many of the sets
 }
 
-func (s *Server) inventory() *inventory {
+func (s *storageService) inventory() *inventory {
 	log := s.replica.FSM()
 	v := &inventory{sets: map[string]storedSet{}, holders: map[string]int{}}
 	for sum, set := range log.Sets() {
-		if set.Present && !s.builtin(sum) {
-			m, _ := s.store.Manifest(sum) // one that is still being fetched has no name, kind or bytes
+		if set.Present && !s.shards.builtin(sum) {
+			m, _ := s.shards.store.Manifest(sum) // one that is still being fetched has no name, kind or bytes
 			v.addSet(sum.String(), set, m)
-			v.addFile(v.sets[sum.String()], "names of "+sum.String(), s.store.NamesBytes(sum))
+			v.addFile(v.sets[sum.String()], "names of "+sum.String(), s.shards.store.NamesBytes(sum))
 		}
 	}
 	for _, set := range v.sets {
@@ -156,7 +158,7 @@ type jobSizes struct {
 const settledAfter = 10 * time.Second
 
 // measure sets the bytes of jobs. If ctx ends, the next call continues.
-func (s *Server) measure(ctx context.Context, jobs []storedJob) error {
+func (s *storageService) measure(ctx context.Context, jobs []storedJob) error {
 	for i, j := range jobs {
 		if err := ctx.Err(); err != nil {
 			return status.FromContextError(err).Err()
@@ -178,7 +180,8 @@ func (z *jobSizes) of(dir string, j *api.JobRecord) int64 {
 	for _, file := range []*api.CheckpointRecord{j.Checkpoint, j.BestCheckpoint} { // they may yet be fetched
 		settled = settled && (file == nil || disk.Size(rundir.CheckpointAt(dir, int(file.Step))) > 0)
 	}
-	if n = disk.Size(dir); settled {
+	n = disk.Size(dir)
+	if settled {
 		z.bytes[j.Number] = n
 	}
 	return n
@@ -186,7 +189,7 @@ func (z *jobSizes) of(dir string, j *api.JobRecord) int64 {
 
 func (s *storageService) Usage(ctx context.Context, req *api.UsageRequest) (*api.UsageResponse, error) {
 	v := s.inventory()
-	reply := &api.UsageResponse{Disks: s.disks(ctx)}
+	reply := &api.UsageResponse{Disks: s.shards.disks(ctx)}
 	if req.GetSets() {
 		reply.Count, reply.Blobs, reply.Bytes = uint32(len(v.sets)), v.blobs, v.setBytes
 		for _, set := range usagePage(v.largestSets(), req) {

@@ -3,10 +3,8 @@ package coordinator
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"google.golang.org/grpc/codes"
@@ -17,7 +15,6 @@ import (
 	"convoy/digest"
 	"convoy/internal/system/host"
 	"convoy/job"
-	"convoy/ps/raftnode"
 )
 
 // jobService answers the calls of api.Jobs. The forwarder brings those in leaderCalls to the
@@ -25,8 +22,9 @@ import (
 type jobService struct {
 	api.UnimplementedJobsServer
 	api.UnimplementedExperimentsServer
-	api.UnimplementedOperationsServer
-	*Server
+	*node
+	shards   *shardService
+	storage  *storageService
 	oneSweep sync.Mutex // the log collects the parts of one sweep at a time
 }
 
@@ -90,7 +88,7 @@ func (s *jobService) MissingShards(ctx context.Context, req *api.MissingShardsRe
 		return &api.MissingShardsResponse{}, err
 	}
 	holders := map[digest.Sum]int{}
-	for _, a := range askAll(ctx, s.Server, client.ManifestLimit(askLimit, req.GetManifest()), func(ctx context.Context, c storeClient) (*api.MissingShardsResponse, error) {
+	for _, a := range askAll(ctx, s.shards, client.ManifestLimit(askLimit, req.GetManifest()), func(ctx context.Context, c storeClient) (*api.MissingShardsResponse, error) {
 		return c.Lacking(ctx, req)
 	}, nil) {
 		if a.err != nil || !a.Voter {
@@ -120,7 +118,7 @@ func (s *jobService) MissingShards(ctx context.Context, req *api.MissingShardsRe
 		}
 	}
 	if missing > 0 { // refuse an upload before its first shard
-		err = s.hasSpace(ctx, fmt.Sprintf("%s of %s", host.Bytes(missing), m.Title()), missing)
+		err = s.storage.hasSpace(ctx, fmt.Sprintf("%s of %s", host.Bytes(missing), m.Title()), missing)
 	}
 	return reply, err
 }
@@ -129,7 +127,7 @@ func (s *jobService) PutShard(ctx context.Context, req *api.PutShardRequest) (*a
 	if _, err := checkShard(req); err != nil {
 		return nil, err
 	}
-	err := s.onMajority(ctx, askLimit, "the shard is stored", "start the coordinators that are missing and send it again",
+	err := s.shards.onMajority(ctx, askLimit, "the shard is stored", "start the coordinators that are missing and send it again",
 		func(ctx context.Context, c storeClient) error {
 			_, err := c.StoreShard(ctx, req)
 			return err
@@ -140,50 +138,15 @@ func (s *jobService) PutShard(ctx context.Context, req *api.PutShardRequest) (*a
 	return &api.PutShardResponse{}, nil
 }
 
-// job returns a job's status or NOT_FOUND.
-func (s *Server) job(id string) (*api.JobStatus, error) {
-	if j, ok := s.replica.Job(id); ok {
-		if j.Phase.Running() && (j.Reason != "" || j.Step == j.Steps) && short(s.shards.space(), 0) {
-			j.Reason = strings.TrimSuffix("the disk is nearly full, so checkpoints may wait: see `coordinator job usage`; "+j.Reason, "; ")
-		}
-		return j, nil
-	}
-	if s.replica.FSM().Deleted(id) {
-		return nil, status.Errorf(codes.FailedPrecondition, "job %s was deleted, by a user or by retention: submit it again to train once more", id)
-	}
-	if id == "" {
-		return nil, status.Error(codes.InvalidArgument, "no job is named: give the id that submit printed, or see `job list`")
-	}
-	return nil, status.Errorf(codes.NotFound, "there is no job %q: `job list` shows the jobs", id)
-}
-
-// propose writes an entry to the log. errLeaderMoved makes the forwarder call the next
-// leader. The entry may have been committed, so all callers look before they propose.
-func (s *Server) propose(ctx context.Context, e *api.Entry) error {
-	e.By = caller(ctx).String()
-	err := s.replica.Propose(ctx, e)
-	switch {
-	case err == nil:
-		return nil
-	case ctx.Err() != nil:
-		return status.FromContextError(ctx.Err()).Err()
-	case status.Code(err) == codes.FailedPrecondition:
-		return err
-	case errors.Is(err, raftnode.ErrNotLeader), !s.replica.IsLeader():
-		return errLeaderMoved
-	}
-	return causeOf(err).Attach(status.Errorf(codes.Internal, "coordinator %s: write to the log: %v: see its log, and ask again", s.cfg.ID, err))
-}
-
 // Label changes a job's tags and notes. It writes no entry if they would stay the same.
 func (s *jobService) Label(ctx context.Context, req *api.JobLabel) (*api.JobStatus, error) {
-	if err := cmp.Or(job.Labels{Tags: req.Add}.Check(), job.Labels{Tags: req.Remove}.Check()); err != nil {
+	if err := cmp.Or(job.Metadata{Tags: req.Add}.Check(), job.Metadata{Tags: req.Remove}.Check()); err != nil {
 		return nil, invalid(err)
 	}
 	j, err := s.job(req.GetJob())
 	// The log drops an entry if another one has used up the job's tags, so look again after it.
 	for proposed := false; err == nil; proposed = true {
-		want := job.Labels{Tags: j.Tags, Notes: j.Notes}.With(req.Add, req.Remove, req.Notes)
+		want := job.Metadata{Tags: j.Tags, Notes: j.Notes}.With(req.Add, req.Remove, req.Notes)
 		if err := want.Check(); err != nil {
 			return nil, invalid(err)
 		}

@@ -22,9 +22,15 @@ import (
 // joinLimit is how long the cluster to join may take to answer.
 const joinLimit = 10 * time.Second
 
+// joiner decides whether a coordinator founds, joins or continues a cluster.
+type joiner struct {
+	*node
+	listener net.Listener // of gRPC
+}
+
 // prepareFolder returns an error if the data folder belongs to another coordinator or, with
 // Join, to another cluster.
-func (s *Server) prepareFolder(raft net.Listener) error {
+func (s *joiner) prepareFolder(raft net.Listener) error {
 	folder, err := ps.ReadIdentity(s.cfg.Dir)
 	if err != nil {
 		return err
@@ -58,7 +64,7 @@ func (s *Server) prepareFolder(raft net.Listener) error {
 }
 
 // addSelf makes this coordinator a member. The answer has all that joined before it.
-func (s *Server) addSelf(raft net.Listener) error {
+func (s *joiner) addSelf(raft net.Listener) error {
 	self := s.cfg.self(raft)
 	cluster, err := s.askCluster(func(ctx context.Context, c api.JobsClient) (*api.ClusterStatus, error) {
 		return c.AddReplica(ctx, &api.AddReplicaRequest{Id: self.ID, Address: self.Address, RaftAddress: self.RaftAddress})
@@ -79,7 +85,7 @@ func clusterStatus(ctx context.Context, c api.JobsClient) (*api.ClusterStatus, e
 }
 
 // askCluster makes a call at the cluster to join.
-func (s *Server) askCluster(call clusterCall) (*api.ClusterStatus, error) {
+func (s *joiner) askCluster(call clusterCall) (*api.ClusterStatus, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), joinLimit)
 	defer cancel()
 	for pause := time.Tick(200 * time.Millisecond); ; {
@@ -102,7 +108,7 @@ func (s *Server) askCluster(call clusterCall) (*api.ClusterStatus, error) {
 	}
 }
 
-func (s *Server) askClusterAt(ctx context.Context, address string, call clusterCall) (*api.ClusterStatus, error) {
+func (s *joiner) askClusterAt(ctx context.Context, address string, call clusterCall) (*api.ClusterStatus, error) {
 	conn, err := s.conns.to(address)
 	if err != nil {
 		return nil, err
@@ -118,7 +124,7 @@ func (s *Server) askClusterAt(ctx context.Context, address string, call clusterC
 
 // mayJoin returns an error if this process or its folder does not fit the cluster. If the
 // cluster has other host names for this coordinator's addresses, it takes those.
-func (s *Server) mayJoin(cluster *api.ClusterStatus, folder ps.Identity, raft net.Listener) error {
+func (s *joiner) mayJoin(cluster *api.ClusterStatus, folder ps.Identity, raft net.Listener) error {
 	switch dir := s.cfg.Dir; {
 	case cluster.Cluster != s.cfg.Cluster:
 		return fmt.Errorf("the cluster at %s is named %s, but this coordinator has --cluster %s: use the same name", strings.Join(s.cfg.Join, ","), cluster.Cluster, s.cfg.Cluster)
@@ -143,7 +149,7 @@ func (s *Server) mayJoin(cluster *api.ClusterStatus, folder ps.Identity, raft ne
 
 // isListed returns an error if the member that the cluster has under this name is another
 // process.
-func (s *Server) isListed(listed *api.ReplicaStatus, raft net.Listener) error {
+func (s *joiner) isListed(listed *api.ReplicaStatus, raft net.Listener) error {
 	self := s.cfg.self(raft)
 	raftNamed := len(s.cfg.Members) > 0 && s.cfg.Members[0].RaftAddress != ""
 	switch {

@@ -47,10 +47,10 @@ func TestWhoMayJoin(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			s := &Server{log: zap.NewNop(), cfg: Config{
+			s := &joiner{node: &node{log: zap.NewNop(), cfg: Config{
 				ID: "d", Cluster: "convoy", Dir: dir, Advertise: "h:7070", named: true, Join: []string{"h:1"},
 				Members: []raftnode.Member{{ID: "d", Address: "h:7070", RaftAddress: "h:7071"}},
-			}}
+			}}}
 			cluster := &api.ClusterStatus{Cluster: "convoy", Uid: "this", ArithmeticVersion: job.ArithmeticVersion}
 			if c.cluster != nil {
 				c.cluster(cluster)

@@ -7,23 +7,23 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"time"
 
 	"go.uber.org/zap"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
+	"convoy/internal/system/coalesce"
 	"convoy/keys"
 )
 
 // keysEvery is how often a coordinator looks at its key's folder, and renews the key if that is due.
-const keysEvery = time.Second
+const keysEvery = 6 * coalesce.Period
 
 // keyService answers the calls of api.Keys.
 type keyService struct {
 	api.UnimplementedKeysServer
-	*Server
+	*node
 }
 
 var errNoKeys = status.Error(codes.FailedPrecondition, "this cluster has no keys: start its processes with --tls")
@@ -60,7 +60,7 @@ func (s *keyService) Revoke(ctx context.Context, req *api.KeysRevoke) (*api.Revo
 
 // openKeys makes sure that the key is this coordinator's. The data folder has a copy of the log's
 // revocations, because they must hold before Raft has said what is committed.
-func (s *Server) openKeys() error {
+func (s *keyService) openKeys() error {
 	ring := s.cfg.Keys
 	if ring == nil {
 		return nil
@@ -75,15 +75,15 @@ func (s *Server) openKeys() error {
 	return ring.Valid(keys.Coordinator)
 }
 
-func (s *Server) refreshKey() {
+func (s *keyService) refreshKey() {
 	if err := s.cfg.Keys.Refresh(); err != nil {
 		s.seldom.Warn("refresh the key", zap.Error(err))
 	}
 }
 
 // tendKeys applies the log's revocations and renews the key, until ctx ends or the key is revoked.
-func (s *Server) tendKeys(ctx context.Context) error {
-	ticks := time.Tick(keysEvery)
+func (s *keyService) tendKeys(ctx context.Context) error {
+	next := coalesce.After(keysEvery)
 	for applied := 0; ; {
 		changed := s.replica.Changed()
 		if lists := s.replica.FSM().Revocations(); len(lists) > applied {
@@ -100,7 +100,8 @@ func (s *Server) tendKeys(ctx context.Context) error {
 		}
 		select {
 		case <-changed:
-		case <-ticks:
+		case <-next:
+			next = coalesce.After(keysEvery)
 			s.refreshKey()
 		case <-ctx.Done():
 			return nil
@@ -108,7 +109,7 @@ func (s *Server) tendKeys(ctx context.Context) error {
 	}
 }
 
-func (s *Server) refusedKey(from net.Addr, err error) {
+func (s *node) refusedKey(from net.Addr, err error) {
 	s.cfg.Metrics.Refused("unknown", "key")
 	s.seldom.Warn("connection refused", zap.Stringer("from", from), zap.Error(err))
 }

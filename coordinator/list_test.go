@@ -44,7 +44,7 @@ func TestListOfManyJobs(t *testing.T) {
 			for i := range replica.files {
 				replica.files[i] = c.file
 			}
-			s := &jobService{Server: &Server{replica: replica}}
+			s := &jobService{node: &node{replica: replica}}
 			request, seen := &api.ListRequest{Paged: true}, 0
 			for more := true; more; {
 				page, err := s.List(context.Background(), request)
@@ -71,7 +71,7 @@ func TestListOfManyJobs(t *testing.T) {
 }
 
 func TestListOfAQueryInPages(t *testing.T) {
-	s := &jobService{Server: &Server{replica: full{files: slices.Repeat([]int{64 << 10}, 200)}}}
+	s := &jobService{node: &node{replica: full{files: slices.Repeat([]int{64 << 10}, 200)}}}
 	request, next := &api.ListRequest{Query: &api.JobQuery{Where: []string{"job!=job-199"}, Sort: []string{"-submitted"}}}, 198
 	for more := true; more; more = request.PageToken != "" {
 		page, err := s.List(t.Context(), request)

@@ -11,12 +11,12 @@ import (
 )
 
 // Machine answers `coordinator doctor`.
-func (s *jobService) Machine(context.Context, *api.MachineRequest) (*api.MachineResponse, error) {
+func (s *operationsService) Machine(context.Context, *api.MachineRequest) (*api.MachineResponse, error) {
 	m := &api.MachineResponse{Disk: s.cfg.space()}
-	if s.nats == nil {
+	if s.links.nats == nil {
 		m.Nats = s.cfg.NATSAddresses()
 	} else {
-		m.Nats, m.Route = []string{s.cfg.natsAddress(s.nats.ClientURL())}, s.cfg.natsAddress(s.nats.ClusterURL())
+		m.Nats, m.Route = []string{s.cfg.natsAddress(s.links.nats.ClientURL())}, s.cfg.natsAddress(s.links.nats.ClusterURL())
 	}
 	m.UnixNanos = time.Now().UnixNano()
 	return m, nil

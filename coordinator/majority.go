@@ -28,7 +28,7 @@ type answer[T any] struct {
 // askAll asks all coordinators at the same time, including this one. It returns all
 // answers, or those that it has when enough, which may be nil, returns true. Then it cancels the other calls
 // and waits for them.
-func askAll[T any](ctx context.Context, s *Server, limit time.Duration, question func(context.Context, storeClient) (T, error), enough func([]answer[T]) bool) []answer[T] {
+func askAll[T any](ctx context.Context, s *shardService, limit time.Duration, question func(context.Context, storeClient) (T, error), enough func([]answer[T]) bool) []answer[T] {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -58,7 +58,7 @@ func askAll[T any](ctx context.Context, s *Server, limit time.Duration, question
 // onMajority calls do for all coordinators, and returns nil once it has succeeded for a
 // majority of the voters. Otherwise the error names those where it failed, and why. A
 // coordinator that is starting knows no voters, and makes the client ask again.
-func (s *Server) onMajority(ctx context.Context, limit time.Duration, what, advice string, do func(context.Context, storeClient) error) error {
+func (s *shardService) onMajority(ctx context.Context, limit time.Duration, what, advice string, do func(context.Context, storeClient) error) error {
 	if s.voters() == 0 {
 		return status.Errorf(codes.Unavailable, "coordinator %s has not joined a cluster yet: start the other coordinators and ask again", s.cfg.ID)
 	}
@@ -91,17 +91,4 @@ func (s *Server) onMajority(ctx context.Context, limit time.Duration, what, advi
 	// Unavailable would make the client ask another coordinator.
 	return cause.Attach(status.Errorf(codes.FailedPrecondition, "%s on %d of %d coordinators, a majority is %d (%s): %s",
 		what, done(answers), s.voters(), need, strings.Join(why, "; "), advice))
-}
-
-// majority is the number of voters that make a majority.
-func (s *Server) majority() int { return s.voters()/2 + 1 }
-
-// voters is the number of coordinators that vote.
-func (s *Server) voters() (n int) {
-	for _, m := range s.members() {
-		if m.Voter {
-			n++
-		}
-	}
-	return n
 }

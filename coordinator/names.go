@@ -11,21 +11,18 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/system/coalesce"
 	"convoy/internal/system/disk"
 )
 
 // The file names of a set's examples are not in the log, and no job needs them. So they follow
 // the job's submission to a majority of the coordinators, and the others ask for them.
 
-func (s *shardService) PutNames(ctx context.Context, req *api.NameList) (*api.PutNamesResponse, error) {
-	return &api.PutNamesResponse{}, s.share(ctx, req)
-}
-
-func (s *Server) shareNames(ctx context.Context, list *api.NameList) error {
-	if _, err := s.shards.StoreNames(ctx, list); err != nil { // to refuse a bad list as such
-		return err
+func (s *shardService) PutNames(ctx context.Context, list *api.NameList) (*api.PutNamesResponse, error) {
+	if _, err := s.StoreNames(ctx, list); err != nil { // to refuse a bad list as such
+		return nil, err
 	}
-	return s.onMajority(ctx, askLimit, "the file names are stored", "submit a job with the data set again", func(ctx context.Context, c storeClient) error {
+	return &api.PutNamesResponse{}, s.onMajority(ctx, askLimit, "the file names are stored", "submit a job with the data set again", func(ctx context.Context, c storeClient) error {
 		_, err := c.StoreNames(ctx, list)
 		return err
 	})
@@ -61,7 +58,7 @@ func (s *shardService) FetchNames(_ context.Context, req *api.FetchNamesRequest)
 		return nil, err
 	}
 	if n := s.store.NamesBytes(sum); n == 0 || n > data.MaxNamesBytes {
-		return nil, status.Errorf(codes.NotFound, "coordinator %s has no file names of data set %.12s", s.id, sum)
+		return nil, status.Errorf(codes.NotFound, "coordinator %s has no file names of data set %.12s", s.cfg.ID, sum)
 	}
 	packed, err := s.store.PackedNames(sum)
 	if err != nil {
@@ -75,10 +72,10 @@ const longestNamesPause = 10 * time.Minute
 
 // completeNames copies the lists that are missing here from other coordinators, until ctx ends.
 // For each set it asks half as often each time.
-func (s *Server) completeNames(ctx context.Context) {
+func (s *shardService) completeNames(ctx context.Context) {
 	type search struct{ since, next time.Time }
 	var searches map[digest.Sum]search
-	for s.pause(ctx, fetchPause) == nil {
+	for s.pause(ctx, coalesce.Until(time.Now(), coalesce.Period)) == nil {
 		old := searches
 		searches = map[digest.Sum]search{}
 		for _, sum := range s.committedSets() {
@@ -96,7 +93,7 @@ func (s *Server) completeNames(ctx context.Context) {
 }
 
 // fetchNames copies a set's list from another coordinator, unless this one has it.
-func (s *Server) fetchNames(ctx context.Context, sum digest.Sum) error {
+func (s *shardService) fetchNames(ctx context.Context, sum digest.Sum) error {
 	if s.store.NamesBytes(sum) > 0 {
 		return nil
 	}
@@ -105,7 +102,7 @@ func (s *Server) fetchNames(ctx context.Context, sum digest.Sum) error {
 		if err != nil {
 			return err
 		}
-		_, err = s.shards.StoreNames(ctx, &api.NameList{Digest: sum[:], Packed: list.GetPacked()})
+		_, err = s.StoreNames(ctx, &api.NameList{Digest: sum[:], Packed: list.GetPacked()})
 		return err
 	})
 }

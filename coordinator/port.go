@@ -9,17 +9,16 @@ import (
 	"strings"
 
 	"convoy/internal/cluster/admission"
-	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/port"
 	"convoy/internal/cluster/rpc"
 )
 
 // sharePort lets a coordinator with keys serve all protocols at the address of its API. It returns
 // the listener for Raft.
-func (s *Server) sharePort(raft net.Listener) net.Listener {
+func (s *links) sharePort(raft net.Listener) net.Listener {
 	s.port = port.New(s.listener)
 	s.listener = s.port.Listen(port.GRPC)
-	s.port.Handle(port.Join, (&admission.Door{Keys: s.cfg.Keys, Admit: s.askLeaderToAdmit, Refused: s.refusedKey}).Serve)
+	s.port.Handle(port.Join, (&admission.Server{Keys: s.cfg.Keys, Admit: s.askLeaderToAdmit, Refused: s.refusedKey}).Serve)
 	s.port.Relay(port.NATS, s.dialNATS)
 	s.port.Relay(port.Route, s.dialRoute)
 	if s.cfg.OnePort && !s.cfg.InProcess {
@@ -30,7 +29,7 @@ func (s *Server) sharePort(raft net.Listener) net.Listener {
 
 // dialNATS connects to this coordinator's NATS server. A relayed connection begins with TLS, so the
 // server checks its key even in a pipe.
-func (s *Server) dialNATS(ctx context.Context) (conn net.Conn, err error) {
+func (s *links) dialNATS(ctx context.Context) (conn net.Conn, err error) {
 	if s.nats != nil {
 		return s.nats.Pipe()
 	}
@@ -43,14 +42,14 @@ func (s *Server) dialNATS(ctx context.Context) (conn net.Conn, err error) {
 	return conn, err
 }
 
-func (s *Server) dialRoute(ctx context.Context) (net.Conn, error) {
+func (s *links) dialRoute(ctx context.Context) (net.Conn, error) {
 	if !s.hasRoutes() {
 		return nil, errors.New("no embedded NATS server that takes routes")
 	}
 	return dialURL(ctx, s.nats.ClusterURL())
 }
 
-func (s *Server) hasRoutes() bool { return s.nats != nil && s.nats.ClusterURL() != "" }
+func (s *links) hasRoutes() bool { return s.nats != nil && s.nats.ClusterURL() != "" }
 
 func dialURL(ctx context.Context, text string) (net.Conn, error) {
 	u, err := url.Parse(strings.TrimSpace(text))
@@ -74,40 +73,4 @@ func (c Config) routes() (urls []string) {
 		}
 	}
 	return urls
-}
-
-// Host returns the IP address of this machine at which other workers can reach one in this process,
-// or "" if the coordinator has no socket.
-func (s *Server) Host() string {
-	address := port.Reachable(s.listener.Addr())
-	if host, _, _ := net.SplitHostPort(s.cfg.Advertise); port.IsOwn(host) {
-		return host
-	}
-	host, _, _ := net.SplitHostPort(address)
-	return host
-}
-
-// WorkerCarrier returns the carrier for a worker in this process, and the function that releases
-// it. With keys, the worker's ID must begin with this coordinator's and a hyphen.
-func (s *Server) WorkerCarrier(ctx context.Context, id string) (_ bus.Carrier, release func() error, _ error) {
-	if _, local := s.cfg.carrier.(*bus.Local); local {
-		return s.cfg.carrier, func() error { return nil }, nil
-	}
-	carrier, err := bus.Await(ctx, s.natsOptions("worker "+id))
-	if err != nil {
-		return nil, nil, err
-	}
-	return carrier, carrier.Close, nil
-}
-
-// natsOptions says how this process reaches NATS.
-func (s *Server) natsOptions(who string) bus.Options {
-	o := bus.Options{URLs: s.cfg.NATS, Name: s.cfg.Cluster + " " + who, Keys: s.cfg.Keys, Log: s.log}
-	if s.nats != nil {
-		o.URLs = []string{s.nats.ClientURL()}
-		if o.Keys != nil { // TLS within a process would protect nothing
-			o.Pipe = s.nats.Pipe
-		}
-	}
-	return o
 }

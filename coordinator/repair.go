@@ -28,7 +28,7 @@ type shardsLook struct {
 }
 
 // lackingShards says which data set is incomplete here, "" for none.
-func (s *Server) lackingShards() string {
+func (s *shardService) lackingShards() string {
 	if look := s.looked.Load(); look != nil && maps.Equal(look.sets, s.replica.FSM().Sets()) {
 		return look.lacks
 	}
@@ -36,7 +36,7 @@ func (s *Server) lackingShards() string {
 }
 
 // recheckShards makes completeShards look at the data sets again.
-func (s *Server) recheckShards() {
+func (s *shardService) recheckShards() {
 	select {
 	case s.recheck <- struct{}{}:
 	default: // it will look
@@ -47,7 +47,7 @@ func (s *Server) recheckShards() {
 // coordinators, until ctx ends. A majority has them; with this, all do. It also reads each
 // data set once, to find damaged shards before a worker needs them. Later damage is found
 // when a shard is read. And it removes the files of deleted sets.
-func (s *Server) completeShards(ctx context.Context) error {
+func (s *shardService) completeShards(ctx context.Context) error {
 	told := "" // the problem that was logged last
 	read := map[digest.Sum]bool{}
 	var tidied map[digest.Sum]control.Set // the sets when files were last removed
@@ -56,9 +56,10 @@ func (s *Server) completeShards(ctx context.Context) error {
 		complete, lacks := true, ""
 		sets := s.replica.FSM().Sets()
 		if !maps.Equal(sets, tidied) {
-			if err := s.shards.removeDeleted(sets); err == nil {
+			err := s.removeDeleted(sets)
+			if complete = err == nil; complete {
 				tidied = sets
-			} else if complete = false; told != err.Error() {
+			} else if told != err.Error() {
 				told = err.Error()
 				s.log.Warn("files of a deleted data set not removed, trying again", zap.Error(err))
 			}
@@ -95,7 +96,7 @@ func (s *Server) completeShards(ctx context.Context) error {
 
 // readThrough compares the shards of a data set with their digests. The store then drops
 // those that are damaged. It returns false if the manifest is missing.
-func (s *Server) readThrough(ctx context.Context, sum digest.Sum) bool {
+func (s *shardService) readThrough(ctx context.Context, sum digest.Sum) bool {
 	m, err := s.store.Manifest(sum)
 	if err != nil {
 		return false
@@ -115,7 +116,7 @@ func (s *Server) readThrough(ctx context.Context, sum digest.Sum) bool {
 }
 
 // completeSet fetches a manifest and those of its shards that are missing.
-func (s *Server) completeSet(ctx context.Context, sum digest.Sum) error {
+func (s *shardService) completeSet(ctx context.Context, sum digest.Sum) error {
 	m, err := s.store.Manifest(sum)
 	if errors.Is(err, data.ErrMissing) {
 		if m, err = s.fetchManifest(ctx, sum); err == nil {
@@ -137,7 +138,7 @@ func (s *Server) completeSet(ctx context.Context, sum digest.Sum) error {
 }
 
 // sendShard copies a shard to another coordinator.
-func (s *Server) sendShard(ctx context.Context, to storeClient, sum []byte) error {
+func (s *shardService) sendShard(ctx context.Context, to storeClient, sum []byte) error {
 	sha, err := sumOf(sum)
 	if err != nil {
 		return err
@@ -149,7 +150,7 @@ func (s *Server) sendShard(ctx context.Context, to storeClient, sum []byte) erro
 	return err
 }
 
-func (s *Server) fetchManifest(ctx context.Context, sum digest.Sum) (m data.Manifest, err error) {
+func (s *shardService) fetchManifest(ctx context.Context, sum digest.Sum) (m data.Manifest, err error) {
 	err = s.fromOthers(ctx, fmt.Sprintf("manifest %.8s", sum), func(ctx context.Context, c storeClient) error {
 		reply, err := c.FetchManifest(ctx, &api.FetchManifestRequest{Digest: sum[:]})
 		if err != nil {
@@ -167,7 +168,7 @@ func (s *Server) fetchManifest(ctx context.Context, sum digest.Sum) (m data.Mani
 }
 
 // shard returns a shard from this coordinator's store. It fetches one that is missing or damaged.
-func (s *Server) shard(ctx context.Context, sum digest.Sum) ([]byte, error) {
+func (s *shardService) shard(ctx context.Context, sum digest.Sum) ([]byte, error) {
 	if b, err := s.store.Get(sum); err == nil {
 		return b, nil
 	}
@@ -177,7 +178,7 @@ func (s *Server) shard(ctx context.Context, sum digest.Sum) ([]byte, error) {
 	return s.store.Get(sum)
 }
 
-func (s *Server) fetchShard(ctx context.Context, sum digest.Sum) error {
+func (s *shardService) fetchShard(ctx context.Context, sum digest.Sum) error {
 	return s.fromOthers(ctx, fmt.Sprintf("shard %.8s", sum), func(ctx context.Context, c storeClient) error {
 		reply, err := c.FetchShard(ctx, &api.FetchShardRequest{Sha256: sum[:]})
 		if err != nil {
@@ -192,7 +193,7 @@ func (s *Server) fetchShard(ctx context.Context, sum digest.Sum) error {
 }
 
 // fromOthers calls fetch for the other coordinators, one after the other, until it succeeds.
-func (s *Server) fromOthers(ctx context.Context, what string, fetch func(context.Context, storeClient) error) error {
+func (s *shardService) fromOthers(ctx context.Context, what string, fetch func(context.Context, storeClient) error) error {
 	errs := []error{errors.New("no other coordinator has it")}
 	for _, m := range s.others() {
 		c, err := s.shardsAt(m)

@@ -46,7 +46,7 @@ func Restore(ctx context.Context, from io.Reader, dir string, keepRetention bool
 	lock := filepath.Join(dir, rundir.Lock)
 	_, noFolder := os.Stat(dir)
 	_, noLock := os.Stat(lock)
-	unlock, err := lockFolder(dir)
+	unlock, err := rundir.LockFolder(dir)
 	if err != nil {
 		return c, err
 	}
@@ -74,7 +74,7 @@ func makeEmpty(dir string) error {
 		return err
 	}
 	var left []string
-	if _, err := os.Stat(filepath.Join(dir, rundir.Restoring)); err == nil {
+	if rundir.Exists(filepath.Join(dir, rundir.Restoring)) {
 		left = []string{rundir.Jobs, rundir.Data, rundir.Restoring}
 	}
 	for _, e := range entries {
@@ -120,7 +120,7 @@ func unpack(ctx context.Context, from io.Reader, dir string, keepRetention bool)
 // openRestored returns the state that the log of a restored folder begins with, or nil. It gives
 // the cluster a new identity. Coordinators with the same backup and peers derive the same one.
 func (c Config) openRestored() ([]byte, error) {
-	if _, err := os.Stat(filepath.Join(c.Dir, rundir.Restoring)); err == nil {
+	if rundir.Exists(filepath.Join(c.Dir, rundir.Restoring)) {
 		return nil, fmt.Errorf("the restore into %s did not finish: run `coordinator cluster restore` again", c.Dir)
 	}
 	state, err := os.ReadFile(filepath.Join(c.Dir, rundir.Restored))
@@ -157,7 +157,7 @@ func (c Config) restoredUID(state []byte) string {
 
 // confirmRestored waits for a leader, and fails if that began with another state. Raft cannot
 // tell, since it compares only the numbers of entries.
-func (s *Server) confirmRestored(ctx context.Context) error {
+func (s *joiner) confirmRestored(ctx context.Context) error {
 	own, err := ps.ReadIdentity(s.cfg.Dir)
 	for err == nil && s.pause(ctx, retryPause) == nil {
 		switch leader, uid := s.leadersCluster(ctx); uid {
@@ -172,7 +172,7 @@ func (s *Server) confirmRestored(ctx context.Context) error {
 }
 
 // leadersCluster returns no uid while the leader is unknown or does not answer.
-func (s *Server) leadersCluster(ctx context.Context) (leader, uid string) {
+func (s *joiner) leadersCluster(ctx context.Context) (leader, uid string) {
 	leader, address, _ := s.replica.Leader()
 	if leader == s.cfg.ID {
 		return leader, s.replica.FSM().UID()

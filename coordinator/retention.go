@@ -36,7 +36,8 @@ func (s *storageService) Retain(ctx context.Context, req *api.RetainRequest) (*a
 	}
 	due := &api.Deletion{Sets: sets, MoreJobs: uint32(max(len(jobs)-mostListed, 0))}
 	for i, j := range jobs {
-		if due.Bytes += j.bytes; i < mostListed {
+		due.Bytes += j.bytes
+		if i < mostListed {
 			due.Jobs = append(due.Jobs, j.usage())
 		}
 	}
@@ -53,7 +54,7 @@ func (s *storageService) Retain(ctx context.Context, req *api.RetainRequest) (*a
 }
 
 // retain deletes what the policy says.
-func (s *Server) retain(ctx context.Context, grace time.Duration) error {
+func (s *storageService) retain(ctx context.Context, grace time.Duration) error {
 	policy := s.replica.FSM().Retention()
 	jobs, sets, err := s.due(ctx, policy, grace)
 	if err != nil {
@@ -76,7 +77,7 @@ func (s *Server) retain(ctx context.Context, grace time.Duration) error {
 	return nil
 }
 
-func (s *Server) due(ctx context.Context, p *api.Retention, grace time.Duration) ([]storedJob, []*api.SetUsage, error) {
+func (s *storageService) due(ctx context.Context, p *api.Retention, grace time.Duration) ([]storedJob, []*api.SetUsage, error) {
 	if proto.Size(p) == 0 {
 		return nil, nil, nil
 	}

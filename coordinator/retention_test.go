@@ -75,7 +75,7 @@ func TestNextLeaderRetains(t *testing.T) {
 			t.Fatalf("%v, %v: want %s due", reply, err, older)
 		}
 		c.group.lead("r2")
-		if err := c.servers["r2"].retain(c.ctx(), 0); err != nil || c.group.fsm.Deleted(older) == dry || c.group.fsm.Deleted(newer) {
+		if err := c.servers["r2"].storage.retain(c.ctx(), 0); err != nil || c.group.fsm.Deleted(older) == dry || c.group.fsm.Deleted(newer) {
 			t.Errorf("dry run %t: %v, %d jobs left", dry, err, len(c.group.fsm.Jobs()))
 		}
 	}
@@ -99,7 +99,7 @@ func TestCollidingIDs(t *testing.T) {
 func TestFullDisksRefuseJobs(t *testing.T) {
 	c := startCluster(t, 1)
 	old := c.cancelled("request-of-a-test-01")
-	c.servers["r1"].shards.space = func() *api.DiskSpace { return &api.DiskSpace{Free: 1, MinFree: 2} }
+	c.servers["r1"].space = func() *api.DiskSpace { return &api.DiskSpace{Free: 1, MinFree: 2} }
 	_, err := c.jobs("r1").Submit(c.ctx(), &api.SubmitRequest{RequestId: "request-of-a-test-02", JobFile: []byte(digitsJob)})
 	wantCode(t, err, codes.ResourceExhausted)
 	if !strings.Contains(fmt.Sprint(err), "job delete "+old) {

@@ -45,7 +45,7 @@ type room struct {
 	log                   *zap.Logger
 }
 
-func (s *Server) room(ctx context.Context) room {
+func (s *jobService) room(ctx context.Context) room {
 	r := room{inProcess: s.cfg.InProcess, log: s.log}
 	for _, p := range s.replica.Room(ctx) {
 		if p.Worker {

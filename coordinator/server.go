@@ -1,18 +1,13 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
-	"path/filepath"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/grpc-ecosystem/go-grpc-middleware/v2/interceptors/logging"
@@ -20,19 +15,12 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/reflection"
-	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/data"
-	"convoy/digest"
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/bus/embedded"
-	"convoy/internal/cluster/port"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/logs"
@@ -44,26 +32,17 @@ import (
 // stopLimit is how long calls under way may take when the server stops.
 const stopLimit = 3 * time.Second
 
-// Server is a coordinator: a replica with everything around it.
+// Server is a coordinator: a replica with its services. It opens, runs and stops them.
 type Server struct {
-	cfg      Config
-	log      *zap.Logger
-	seldom   *zap.Logger      // writes each message once in ten seconds, for what strangers can cause
-	listener net.Listener     // of gRPC
-	port     *port.Port       // nil without keys
-	nats     *embedded.Server // nil unless embedded
-	store    *data.Store
-	shards   *shardService
-	sizes    jobSizes
-	conns    *connections
-	replica  replica
-	grpc     *grpc.Server
-	health   *health.Server
-	digits   digest.Sum                 // of the built-in data set's manifest
-	recheck  chan struct{}              // something is to be fetched: see recheckShards
-	stopping chan struct{}              // closed when Run begins to stop
-	looked   atomic.Pointer[shardsLook] // nil until completeShards has looked
-	release  []func() error             // called in reverse order, once everything has stopped
+	*node
+	*links
+	shards  *shardService
+	storage *storageService
+	jobs    *jobService
+	keys    *keyService
+	joiner  *joiner
+	grpc    *grpc.Server
+	health  *health.Server
 }
 
 // Open locks the run folder, opens the listeners, connects to NATS and opens the replica.
@@ -74,18 +53,17 @@ func Open(cfg Config) (_ *Server, err error) {
 		return nil, err
 	}
 	cfg.Log = cfg.Log.With(zap.String("replica", cfg.ID))
-	s := &Server{cfg: cfg, log: cfg.Log, stopping: make(chan struct{}), recheck: make(chan struct{}, 1), digits: data.Digits().Manifest.Digest()}
-	s.seldom = logs.Seldom(s.log, 10*time.Second)
+	n := &node{cfg: cfg, log: cfg.Log, seldom: logs.Seldom(cfg.Log, 10*time.Second), space: cfg.space, stopping: make(chan struct{})}
+	s := &Server{node: n, links: &links{node: n}, keys: &keyService{node: n}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.releaseAll())
 		}
 	}()
-	s.sizes.bytes = map[uint64]int64{}
 	if cfg.Reserve && disk.Release(cfg.reservePath()) {
 		s.log.Warn("the disk is full, so its reserve is released", zap.String("advice", disk.Advice))
 	}
-	unlock, err := lockFolder(cfg.Dir)
+	unlock, err := rundir.LockFolder(cfg.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -93,12 +71,14 @@ func Open(cfg Config) (_ *Server, err error) {
 	if err := cfg.closeFolder(); err != nil {
 		return nil, err
 	}
-	if err := s.openKeys(); err != nil {
+	if err := s.keys.openKeys(); err != nil {
 		return nil, err
 	}
-	if err := s.openStore(); err != nil {
+	if s.shards, err = openShards(n); err != nil {
 		return nil, err
 	}
+	s.storage = &storageService{node: n, shards: s.shards, sizes: jobSizes{bytes: map[uint64]int64{}}}
+	s.jobs = &jobService{node: n, shards: s.shards, storage: s.storage}
 	raft, err := s.openListeners()
 	if err != nil {
 		return nil, err
@@ -108,13 +88,14 @@ func Open(cfg Config) (_ *Server, err error) {
 	if s.cfg.seed, err = s.cfg.openRestored(); err != nil {
 		return nil, err
 	}
-	if err := s.prepareFolder(raft); err != nil {
+	s.joiner = &joiner{n, s.listener}
+	if err := s.joiner.prepareFolder(raft); err != nil {
 		return nil, err
 	}
 	if err := s.openCarrier(); err != nil {
 		return nil, err
 	}
-	s.cfg.lacks = s.lackingShards
+	s.cfg.lacks = s.shards.lackingShards
 	open := s.cfg.open
 	if open == nil {
 		// Only a real replica gets a pool. Its threads poll the clock, so a test's fake clock would stop.
@@ -134,108 +115,37 @@ func Open(cfg Config) (_ *Server, err error) {
 	return s, nil
 }
 
-func (s *Server) openStore() (err error) {
-	dir := filepath.Join(s.cfg.Dir, rundir.Data)
-	if s.store, err = data.OpenStore(dir); err != nil {
-		return err
-	}
-	s.shards = &shardService{id: s.cfg.ID, store: s.store, missed: s.recheckShards, space: s.cfg.space, committed: s.committedSets, deleted: s.deletedSet, share: s.shareNames}
-	return s.store.Sweep() // safe because this process has locked the folder
-}
-
-func (s *Server) openListeners() (raft net.Listener, err error) {
-	if s.listener, raft, err = s.cfg.openListeners(); err != nil {
-		return nil, err
-	}
-	socket := s.listener
-	s.release = append(s.release, func() error { return closeListener(socket) })
-	if s.cfg.Keys != nil {
-		raft = s.sharePort(raft)
-	}
-	if raft != nil {
-		s.release = append(s.release, func() error { return closeListener(raft) })
-	}
-	return raft, nil
-}
-
-// closeListener closes a listener. gRPC or Raft may have closed it before.
-func closeListener(l net.Listener) error {
-	if err := l.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
-		return err
-	}
-	return nil
-}
-
-func (s *Server) openCarrier() error {
-	switch {
-	case s.cfg.carrier != nil:
-		return nil
-	case s.cfg.InProcess && !s.cfg.OnePort:
-		s.cfg.carrier = bus.NewLocal()
-	default:
-		if s.cfg.Embedded != nil {
-			if err := s.startNATS(*s.cfg.Embedded); err != nil {
-				return err
-			}
-		}
-		carrier, err := bus.Dial(context.Background(), s.natsOptions("replica "+s.cfg.ID))
-		if err != nil {
-			return err
-		}
-		s.cfg.carrier = carrier
-	}
-	s.release = append(s.release, s.cfg.carrier.Close)
-	return nil
-}
-
-func (s *Server) startNATS(o embedded.Options) (err error) {
-	o.Keys, o.Log = s.cfg.Keys, cmp.Or(o.Log, s.log)
-	if s.cfg.OnePort && !s.cfg.InProcess {
-		o.Name, o.ClusterName, o.Advertise, o.Routes = s.cfg.ID, s.cfg.Cluster, s.cfg.Advertise, s.cfg.routes()
-	}
-	if s.nats, err = embedded.Start(o); err == nil {
-		s.release = append(s.release, func() error { s.nats.Shutdown(); return nil })
-	}
-	return err
-}
-
 func (s *Server) newGRPC() {
 	f := &forwarder{id: s.cfg.ID, replica: s.replica, conn: s.conns.to, wait: s.cfg.LeaderWait, stopping: s.stopping}
-	calls := logging.LoggerFunc(s.logCall)
+	g := &guard{s.node}
+	calls := logging.LoggerFunc(g.logCall)
 	finished := []logging.Option{logging.WithLogOnEvents(logging.FinishCall), logging.WithLevels(callLevel)}
-	panics := recovery.WithRecoveryHandlerContext(s.recovered)
+	panics := recovery.WithRecoveryHandlerContext(g.recovered)
 	s.grpc = grpc.NewServer(
 		grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(maxMessage),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
-		grpc.Creds(s.cfg.Keys.Credentials(s.refusedKey)), grpc.ConnectionTimeout(10*time.Second), grpc.InTapHandle(s.admit),
+		grpc.Creds(s.cfg.Keys.Credentials(s.refusedKey)), grpc.ConnectionTimeout(10*time.Second), grpc.InTapHandle(g.admit),
 		grpc.StatsHandler(refusals{s.cfg.Metrics}),
 		grpc.ChainUnaryInterceptor(
-			logging.UnaryServerInterceptor(calls, finished...), recovery.UnaryServerInterceptor(panics), f.unary, s.guardUnary),
+			logging.UnaryServerInterceptor(calls, finished...), recovery.UnaryServerInterceptor(panics), f.unary, g.guardUnary),
 		grpc.ChainStreamInterceptor(
-			logging.StreamServerInterceptor(calls, finished...), recovery.StreamServerInterceptor(panics), f.stream, s.guardStream),
+			logging.StreamServerInterceptor(calls, finished...), recovery.StreamServerInterceptor(panics), f.stream, g.guardStream),
 	)
-	jobs := &jobService{Server: s}
-	api.RegisterJobsServer(s.grpc, jobs)
-	api.RegisterExperimentsServer(s.grpc, jobs)
-	api.RegisterOperationsServer(s.grpc, jobs)
+	api.RegisterJobsServer(s.grpc, s.jobs)
+	api.RegisterExperimentsServer(s.grpc, s.jobs)
+	api.RegisterOperationsServer(s.grpc, &operationsService{node: s.node, shards: s.shards, links: s.links})
 	api.RegisterDisksServer(s.grpc, s.shards)
 	api.RegisterReplicasServer(s.grpc, s.replica)
-	api.RegisterStorageServer(s.grpc, &storageService{Server: s})
-	api.RegisterKeysServer(s.grpc, &keyService{Server: s})
-	api.RegisterTokensServer(s.grpc, &tokenService{Server: s})
+	api.RegisterStorageServer(s.grpc, s.storage)
+	api.RegisterKeysServer(s.grpc, s.keys)
+	api.RegisterTokensServer(s.grpc, &tokenService{node: s.node, links: s.links})
 	api.RegisterShardsServer(s.grpc, s.shards)
 	api.RegisterFileNamesServer(s.grpc, s.shards)
 	s.health = health.NewServer()
 	s.health.SetServingStatus("", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
 	grpc_health_v1.RegisterHealthServer(s.grpc, s.health)
 	reflection.Register(s.grpc)
-}
-
-// recovered answers a call whose handler panicked.
-func (s *Server) recovered(_ context.Context, p any) error {
-	s.log.Error("a call panicked", zap.String("error", fmt.Sprint(p)), zap.ByteString("stack", debug.Stack()))
-	return status.Errorf(codes.Internal, "coordinator %s failed inside a call (%v): its log has the stack; please report it", s.cfg.ID, p)
 }
 
 // Run serves until ctx ends or a part fails. Call it once. It returns after all its
@@ -264,20 +174,20 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 		return nil
 	})
-	group.Go(func() error { return s.completeShards(ctx) })
+	group.Go(func() error { return s.shards.completeShards(ctx) })
 	group.Go(func() error { s.watchHealth(ctx); return nil })
 	if s.cfg.Keys != nil {
-		group.Go(func() error { return s.tendKeys(ctx) })
+		group.Go(func() error { return s.keys.tendKeys(ctx) })
 	}
 	if s.cfg.seed != nil {
-		group.Go(func() error { return s.confirmRestored(ctx) })
+		group.Go(func() error { return s.joiner.confirmRestored(ctx) })
 	}
 	if !s.cfg.InProcess {
-		group.Go(func() error { s.watchVoters(ctx); return nil })
-		group.Go(func() error { s.watchSpace(ctx); return nil })
-		group.Go(func() error { s.completeNames(ctx); return nil })
-		group.Go(func() error { s.cleanUp(ctx); return nil })
-		group.Go(func() error { s.reportEnds(ctx); return nil })
+		group.Go(func() error { s.jobs.watchVoters(ctx); return nil })
+		group.Go(func() error { s.storage.watchSpace(ctx); return nil })
+		group.Go(func() error { s.shards.completeNames(ctx); return nil })
+		group.Go(func() error { s.storage.cleanUp(ctx); return nil })
+		group.Go(func() error { s.jobs.reportEnds(ctx); return nil })
 	}
 	group.Go(func() error {
 		<-ctx.Done()
@@ -331,26 +241,3 @@ func (s *Server) releaseAll() error {
 	s.release = nil
 	return errors.Join(errs...)
 }
-
-// Addr is the address that the gRPC API listens on.
-func (s *Server) Addr() string {
-	if s.cfg.InProcess {
-		return inProcessAddress
-	}
-	return s.listener.Addr().String()
-}
-
-// Advertised is the address at which others reach the gRPC API.
-func (s *Server) Advertised() string { return s.cfg.Advertise }
-
-// Dial connects to the gRPC API at an address. A Server without a socket connects to
-// itself, whatever the address.
-func (s *Server) Dial(ctx context.Context, address string) (net.Conn, error) {
-	return s.cfg.dial(ctx, address)
-}
-
-// Carrier carries the replica's messages. Workers in the same process use it too.
-func (s *Server) Carrier() bus.Carrier { return s.cfg.carrier }
-
-// builtin reports whether every process generates the data of a manifest.
-func (s *Server) builtin(sum digest.Sum) bool { return sum == s.digits }

@@ -18,6 +18,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cluster/bus"
+	"convoy/internal/runs/rundir"
 	"convoy/internal/test/testports"
 	"convoy/ps/raftnode"
 )
@@ -46,7 +47,7 @@ func openFake(cfg Config) (*Server, error) {
 
 func TestRunFolderIsTaken(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
-	unlock, err := lockFolder(dir)
+	unlock, err := rundir.LockFolder(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +56,7 @@ func TestRunFolderIsTaken(t *testing.T) {
 	if err := unlock(); err != nil {
 		t.Fatal(err)
 	}
-	if unlock, err = lockFolder(dir); err != nil {
+	if unlock, err = rundir.LockFolder(dir); err != nil {
 		t.Fatalf("after the owner has gone: %v", err)
 	}
 	if err := unlock(); err != nil {

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"path"
+	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -15,6 +17,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
 	"convoy/ps/raftnode"
 )
@@ -22,24 +25,30 @@ import (
 // maxShard limits a shard in bytes, so that it fits into a message.
 const maxShard = maxMessage - 64<<10
 
-// shardService serves the shards and manifests on this coordinator's disk.
+// shardService serves the data sets on this coordinator's disk, and keeps them complete.
 type shardService struct {
 	api.UnimplementedShardsServer
 	api.UnimplementedDisksServer
 	api.UnimplementedFileNamesServer
-	id    string
-	store *data.Store
-	// missed is called when a shard or manifest that was asked for is missing or damaged.
-	missed    func()
-	space     func() *api.DiskSpace
-	committed func() []digest.Sum
-	deleted   func(manifest digest.Sum) bool
-
-	// share stores a list of file names on all coordinators.
-	share func(context.Context, *api.NameList) error
-
-	removing sync.RWMutex // held for reading while a manifest is stored
+	*node
+	store    *data.Store
+	digits   digest.Sum                 // of the built-in data set's manifest
+	recheck  chan struct{}              // something is to be fetched: see recheckShards
+	looked   atomic.Pointer[shardsLook] // nil until completeShards has looked
+	removing sync.RWMutex               // held for reading while a manifest is stored
 }
+
+// openShards removes what a crash left in the store, so the caller must have locked the folder.
+func openShards(n *node) (*shardService, error) {
+	store, err := data.OpenStore(filepath.Join(n.cfg.Dir, rundir.Data))
+	if err != nil {
+		return nil, err
+	}
+	return &shardService{node: n, store: store, digits: data.Digits().Manifest.Digest(), recheck: make(chan struct{}, 1)}, store.Sweep()
+}
+
+// builtin reports whether every process generates the data of a manifest.
+func (s *shardService) builtin(sum digest.Sum) bool { return sum == s.digits }
 
 func (s *shardService) FetchManifest(_ context.Context, req *api.FetchManifestRequest) (*api.FetchManifestResponse, error) {
 	sum, err := sumOf(req.GetDigest())
@@ -47,7 +56,7 @@ func (s *shardService) FetchManifest(_ context.Context, req *api.FetchManifestRe
 		return nil, err
 	}
 	m, err := s.store.Manifest(sum)
-	if err != nil && s.deleted(sum) {
+	if err != nil && s.deletedSet(sum) {
 		return nil, status.Errorf(codes.NotFound, "data set %.12s was deleted from the cluster: a job that is submitted with it uploads it again", sum)
 	}
 	if err != nil {
@@ -120,14 +129,14 @@ func (s *shardService) Lacking(_ context.Context, req *api.MissingShardsRequest)
 
 func (s *shardService) missing(err error) error {
 	if errors.Is(err, data.ErrMissing) {
-		s.missed()
-		return status.Errorf(codes.NotFound, "coordinator %s: %v: ask another coordinator", s.id, err)
+		s.recheckShards()
+		return status.Errorf(codes.NotFound, "coordinator %s: %v: ask another coordinator", s.cfg.ID, err)
 	}
-	return status.Errorf(codes.Internal, "coordinator %s: %v", s.id, err)
+	return status.Errorf(codes.Internal, "coordinator %s: %v", s.cfg.ID, err)
 }
 
 func (s *shardService) unwritable(err error) error {
-	return causeOf(err).Attach(status.Errorf(codes.Internal, "coordinator %s: %v: look at its disk and send it again", s.id, err))
+	return causeOf(err).Attach(status.Errorf(codes.Internal, "coordinator %s: %v: look at its disk and send it again", s.cfg.ID, err))
 }
 
 func sumOf(b []byte) (digest.Sum, error) {
@@ -193,8 +202,8 @@ type storeClient struct {
 }
 
 // shardsAt returns the store of a coordinator, which may be this one.
-func (s *Server) shardsAt(m raftnode.Member) (_ storeClient, err error) {
-	var conn grpc.ClientConnInterface = localConn{service: s.shards}
+func (s *shardService) shardsAt(m raftnode.Member) (_ storeClient, err error) {
+	var conn grpc.ClientConnInterface = localConn{service: s}
 	if m.ID != s.cfg.ID {
 		conn, err = s.conns.to(m.Address)
 	}

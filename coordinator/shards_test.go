@@ -70,9 +70,9 @@ func TestDataGoesToAMajorityThenToAll(t *testing.T) {
 		t.Fatal(err)
 	}
 	for id, s := range c.servers {
-		for len(s.store.Lacking(set.Manifest)) > 0 {
+		for len(s.shards.store.Lacking(set.Manifest)) > 0 {
 			if err := c.ctx().Err(); err != nil {
-				t.Fatalf("%s lacks %d shards: %v", id, len(s.store.Lacking(set.Manifest)), err)
+				t.Fatalf("%s lacks %d shards: %v", id, len(s.shards.store.Lacking(set.Manifest)), err)
 			}
 			if err := s.pause(c.ctx(), retryPause); err != nil {
 				t.Fatal(err)
@@ -127,7 +127,7 @@ func TestSubmitGathersShards(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, id := range []string{turn[i%3], turn[(i+1)%3]} {
-			if err := c.servers[id].store.Put(sum, b); err != nil {
+			if err := c.servers[id].shards.store.Put(sum, b); err != nil {
 				t.Fatal(err)
 			}
 		}

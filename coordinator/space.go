@@ -63,7 +63,7 @@ func askSpace(ctx context.Context, c storeClient) (*api.DiskSpace, error) {
 }
 
 // disks returns the space of all coordinators.
-func (s *Server) disks(ctx context.Context) (all []*api.DiskSpace) {
+func (s *shardService) disks(ctx context.Context) (all []*api.DiskSpace) {
 	for _, a := range askAll(ctx, s, spaceLimit, askSpace, nil) {
 		if a.err != nil {
 			a.value = &api.DiskSpace{Replica: a.ID, Problem: "does not answer"}
@@ -75,10 +75,10 @@ func (s *Server) disks(ctx context.Context) (all []*api.DiskSpace) {
 }
 
 // hasSpace refuses new work if full disks leave no majority with room for more bytes.
-func (s *Server) hasSpace(ctx context.Context, what string, more int64) error {
+func (s *storageService) hasSpace(ctx context.Context, what string, more int64) error {
 	var full []string
 	roomy := 0
-	askAll(ctx, s, spaceLimit, askSpace, func(answers []answer[*api.DiskSpace]) bool {
+	askAll(ctx, s.shards, spaceLimit, askSpace, func(answers []answer[*api.DiskSpace]) bool {
 		switch a := answers[len(answers)-1]; {
 		case !a.Voter:
 		case short(a.value, more):
@@ -95,7 +95,7 @@ func (s *Server) hasSpace(ctx context.Context, what string, more int64) error {
 }
 
 // whatCanGo gives commands that delete the largest ended jobs and unused sets.
-func (s *Server) whatCanGo(ctx context.Context) string {
+func (s *storageService) whatCanGo(ctx context.Context) string {
 	const named = 3
 	ctx, cancel := context.WithTimeout(ctx, spaceLimit)
 	defer cancel()
@@ -128,7 +128,7 @@ func (s *Server) whatCanGo(ctx context.Context) string {
 func (c Config) reservePath() string { return filepath.Join(c.Dir, rundir.Reserve) }
 
 // watchSpace keeps the reserve, and warns when space gets short. It returns when ctx ends.
-func (s *Server) watchSpace(ctx context.Context) {
+func (s *storageService) watchSpace(ctx context.Context) {
 	var told logs.Line
 	for {
 		if s.cfg.Reserve {

@@ -34,14 +34,14 @@ const (
 // Watch sends a job's status after every change until the job has ended. If leadership
 // moves, the forwarder continues at the next leader.
 func (s *jobService) Watch(req *api.JobRequest, ss grpc.ServerStreamingServer[api.JobStatus]) error {
-	return watch(s.Server, ss, func() (*api.JobStatus, bool, error) {
+	return watch(s.node, ss, func() (*api.JobStatus, bool, error) {
 		j, err := s.job(req.GetJob())
 		return j, j.GetPhase().Ended(), err
 	})
 }
 
 // watch sends what read returns whenever that has changed, until it has ended.
-func watch[M proto.Message](s *Server, ss grpc.ServerStream, read func() (m M, ended bool, err error)) error {
+func watch[M proto.Message](s *node, ss grpc.ServerStream, read func() (m M, ended bool, err error)) error {
 	var last proto.Message
 	for {
 		changed := s.replica.Changed()
@@ -71,18 +71,6 @@ func watch[M proto.Message](s *Server, ss grpc.ServerStream, read func() (m M, e
 		case <-s.stopping:
 			return errLeaderMoved
 		}
-	}
-}
-
-// pause waits. If the call or this coordinator ends, it returns early with an error.
-func (s *Server) pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return status.FromContextError(ctx.Err()).Err()
-	case <-s.stopping:
-		return errLeaderMoved
 	}
 }
 
@@ -130,7 +118,7 @@ func (s *jobService) Logs(req *api.LogsRequest, ss grpc.ServerStreamingServer[ap
 
 // logLines returns the new lines of all coordinators that answer, in order of time. sent has
 // the number of lines that each one has delivered before, and is updated.
-func (s *Server) logLines(ctx context.Context, job string, sent map[string]int) []*api.LogLine {
+func (s *jobService) logLines(ctx context.Context, job string, sent map[string]int) []*api.LogLine {
 	ctx, cancel := context.WithTimeout(ctx, logsLimit)
 	defer cancel()
 	all := s.members()
@@ -166,7 +154,7 @@ func merged(lines []*api.LogLine) []*api.LogLine {
 
 // logOf returns the lines that one coordinator wrote. It ignores errors, because a log is
 // useful without the lines of a coordinator that is down.
-func (s *Server) logOf(ctx context.Context, m raftnode.Member, job string) []*api.LogLine {
+func (s *node) logOf(ctx context.Context, m raftnode.Member, job string) []*api.LogLine {
 	req, c := &api.JobRequest{Job: job}, &collector{ctx: ctx}
 	if m.ID == s.cfg.ID {
 		_ = s.replica.FetchLog(req, c)

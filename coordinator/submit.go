@@ -68,7 +68,7 @@ func (s *jobService) Submit(ctx context.Context, req *api.SubmitRequest) (*api.S
 	if err := s.commitStart(ctx, recipe); err != nil {
 		return nil, err
 	}
-	if entry.GetJobSubmit().Card.FigureBox, err = s.figureBox(ctx, manifest); err != nil {
+	if entry.GetJobSubmit().Card.FigureBox, err = s.shards.figureBox(ctx, manifest); err != nil {
 		return nil, err
 	}
 	if err := s.propose(ctx, entry); err != nil {
@@ -127,7 +127,7 @@ func manifestOf(file job.File, given []byte) (data.Manifest, error) {
 
 // submitEntry returns the log entry that submits a job, without its needs and its figures' box: see
 // room.admit and figureBox.
-func (s *Server) submitEntry(ctx context.Context, requestID, owner string, file job.File, recipe job.Recipe, copies *api.Copies) (*api.Entry, error) {
+func (s *jobService) submitEntry(ctx context.Context, requestID, owner string, file job.File, recipe job.Recipe, copies *api.Copies) (*api.Entry, error) {
 	if d := recipe.Data; int64(copies.GetValidation()) > int64(d.Val) || int64(copies.GetTest()) > int64(d.Test) {
 		return nil, status.Errorf(codes.InvalidArgument, "%d validation and %d test examples are copies, of %d and %d: count them in the job's data set", copies.GetValidation(), copies.GetTest(), d.Val, d.Test)
 	}
@@ -158,7 +158,7 @@ func (s *Server) submitEntry(ctx context.Context, requestID, owner string, file 
 // that in the log. It refuses any job while the disks are full.
 func (s *jobService) commitData(ctx context.Context, m data.Manifest) error {
 	sum := m.Digest()
-	if err := s.hasSpace(ctx, "a new job", 0); err != nil {
+	if err := s.storage.hasSpace(ctx, "a new job", 0); err != nil {
 		return err
 	}
 	set := s.replica.FSM().Sets()[sum]
@@ -172,9 +172,9 @@ func (s *jobService) commitData(ctx context.Context, m data.Manifest) error {
 		// they lack. The error below reports shards that this replica could not get.
 		gathered := s.shards.keepManifest(m, set.Deletions)
 		if gathered == nil {
-			gathered = s.completeSet(ctx, sum)
+			gathered = s.shards.completeSet(ctx, sum)
 		}
-		err := s.onMajority(ctx, client.ManifestLimit(askLimit, manifest), "the upload of "+m.Title()+" is complete", "send the shards that MissingShards lists, and submit again",
+		err := s.shards.onMajority(ctx, client.ManifestLimit(askLimit, manifest), "the upload of "+m.Title()+" is complete", "send the shards that MissingShards lists, and submit again",
 			func(ctx context.Context, c storeClient) error {
 				if _, err := c.StoreManifest(ctx, &api.StoreManifestRequest{Manifest: manifest, Deletions: set.Deletions}); err != nil {
 					return err
@@ -185,7 +185,7 @@ func (s *jobService) commitData(ctx context.Context, m data.Manifest) error {
 				}
 				for _, sum := range reply.GetSha256() {
 					if err == nil {
-						err = s.sendShard(ctx, c, sum)
+						err = s.shards.sendShard(ctx, c, sum)
 					}
 				}
 				return err
@@ -208,14 +208,14 @@ func (s *jobService) commitStart(ctx context.Context, r job.Recipe) error {
 	if err != nil {
 		return err
 	}
-	blob, err := data.OpenBlob(m, s.store.Get)
+	blob, err := data.OpenBlob(m, s.shards.store.Get)
 	if err != nil {
 		return status.Errorf(codes.InvalidArgument, "state %s to start from: %v: submit the job together with its weights, or the run that it continues", start.State, err)
 	}
 	if err := s.commitData(ctx, m); err != nil {
 		return err
 	}
-	if err := s.completeSet(ctx, m.Digest()); err != nil { // commitData skips a recorded set, which this replica may lack
+	if err := s.shards.completeSet(ctx, m.Digest()); err != nil { // commitData skips a recorded set, which this replica may lack
 		return status.Errorf(codes.Unavailable, "state %s to start from: %v: submit again", start.State, err)
 	}
 	net, err := models.ForRecipe(r)
@@ -235,10 +235,10 @@ func (s *jobService) startManifest(ctx context.Context, start job.Start) (data.M
 	if err != nil {
 		return data.Manifest{}, invalid(err)
 	}
-	if m, err := s.store.Manifest(sum); err == nil {
+	if m, err := s.shards.store.Manifest(sum); err == nil {
 		return m, nil
 	}
-	b, err := s.shard(ctx, sum)
+	b, err := s.shards.shard(ctx, sum)
 	if err != nil {
 		return data.Manifest{}, status.Errorf(codes.FailedPrecondition, "state %s to start from is not in the cluster: submit the job together with its weights, or the run that it continues", start.State)
 	}

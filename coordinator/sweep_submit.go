@@ -114,7 +114,7 @@ func (s *jobService) commitTrials(ctx context.Context, trials []trial) (err erro
 		}
 		set := t.recipe.Data.Manifest
 		if _, known := boxes[set]; !known {
-			if boxes[set], err = s.figureBox(ctx, t.manifest); err != nil {
+			if boxes[set], err = s.shards.figureBox(ctx, t.manifest); err != nil {
 				return err
 			}
 		}

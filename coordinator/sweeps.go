@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
+	"convoy/internal/jobs/query"
 )
 
 // sweepsInPage is the most sweeps in one answer to ListSweeps.
@@ -21,7 +21,7 @@ func (s *jobService) Sweep(_ context.Context, req *api.SweepRequest) (*api.Sweep
 }
 
 // sweep finds a sweep by its ID, or by a name or the beginning of an ID that no other one has.
-func (s *Server) sweep(name string) (*api.SweepRecord, error) {
+func (s *node) sweep(name string) (*api.SweepRecord, error) {
 	if r := s.replica.FSM().Sweep(name); r != nil {
 		return r, nil
 	}
@@ -40,7 +40,7 @@ func (s *Server) sweep(name string) (*api.SweepRecord, error) {
 // WatchSweep is Watch for a sweep.
 func (s *jobService) WatchSweep(req *api.SweepRequest, ss grpc.ServerStreamingServer[api.SweepRecord]) error {
 	name := req.GetSweep()
-	return watch(s.Server, ss, func() (*api.SweepRecord, bool, error) {
+	return watch(s.node, ss, func() (*api.SweepRecord, bool, error) {
 		r, err := s.sweep(name)
 		name = r.GetSweep() // a later sweep may get the same name
 		return r, r.GetEnded(), err
@@ -56,21 +56,7 @@ func (s *jobService) ListSweeps(_ context.Context, req *api.ListSweepsRequest) (
 		if page.More = len(page.Sweeps) == sweepsInPage; page.More {
 			break
 		}
-		page.Sweeps = append(page.Sweeps, summaryOf(r))
+		page.Sweeps = append(page.Sweeps, query.Summary(r))
 	}
 	return page, nil
-}
-
-func summaryOf(r *api.SweepRecord) *api.SweepSummary {
-	s := &api.SweepSummary{Record: proto.CloneOf(r), Trials: uint32(len(r.Trials))}
-	s.Record.Trials = nil
-	for _, t := range r.Trials {
-		if t.Outcome.Ended() {
-			s.EndedTrials++
-		}
-	}
-	if r.Winner > 0 {
-		s.Winner = r.Trials[r.Winner-1]
-	}
-	return s
 }

@@ -17,7 +17,8 @@ import (
 // tokenService answers the calls of api.Tokens.
 type tokenService struct {
 	api.UnimplementedTokensServer
-	*Server
+	*node
+	links *links
 }
 
 var errNoTokens = status.Error(codes.FailedPrecondition, "this cluster takes no tokens yet: give it its authority with `coordinator token enable DIR`")
@@ -127,7 +128,7 @@ func (s *tokenService) Evict(ctx context.Context, req *api.EvictRequest) (*api.T
 	if len(serials) > 0 {
 		list, err := issuer.Revocation(serials...)
 		if err == nil {
-			_, err = (&keyService{Server: s.Server}).Revoke(ctx, &api.KeysRevoke{List: list})
+			_, err = (&keyService{node: s.node}).Revoke(ctx, &api.KeysRevoke{List: list})
 		}
 		if err == nil {
 			err = s.cfg.Keys.Revoke(list) // the answer must not wait for tendKeys

@@ -17,7 +17,7 @@ type Webhook func(ctx context.Context, job *api.JobStatus, rows iter.Seq2[*api.L
 
 // reportEnds calls the webhook for each end that the log has as unreported, while this coordinator
 // leads. The log learns of a call after it, so a crash can repeat a call but not lose it.
-func (s *Server) reportEnds(ctx context.Context) {
+func (s *jobService) reportEnds(ctx context.Context) {
 	on, called := s.cfg.Webhook != nil, ""
 	for ctx.Err() == nil {
 		changed := s.replica.Changed()
@@ -39,13 +39,13 @@ func (s *Server) reportEnds(ctx context.Context) {
 			case <-ctx.Done():
 			}
 		} else if s.replica.Propose(ctx, &entry) != nil {
-			_ = s.pause(ctx, time.Second) // the next round sees who leads
+			_ = s.pause(ctx, time.Second) // the next turn sees who leads
 		}
 	}
 }
 
 // reportEnd returns false if leadership ended before the report was delivered or given up.
-func (s *Server) reportEnd(ctx context.Context, r *api.JobRecord) bool {
+func (s *jobService) reportEnd(ctx context.Context, r *api.JobRecord) bool {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	ctx, cancel := context.WithCancel(ctx)

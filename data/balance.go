@@ -42,9 +42,9 @@ func (b *Balance) Order(epoch int) Order {
 	return Order{whole: rng.NewPermutation(b.seed, epoch, b.examples), balance: b, drawn: epoch * b.examples}
 }
 
-// draw returns the example of the k-th draw of the whole training, and a round that no other draw
-// of this example has. Successive rounds of a class differ by 1, as epochs do.
-func (b *Balance) draw(k int) (example, round int) {
+// draw returns the example of the k-th draw of the whole training, and a visit that no other draw
+// of this example has. Successive visits to a class differ by 1, as epochs do.
+func (b *Balance) draw(k int) (example, visit int) {
 	class, turn := k%len(b.groups), k/len(b.groups)
 	group := b.groups[class]
 	return int(group[turn%len(group)]), class<<32 + turn/len(group)
@@ -69,7 +69,7 @@ func ClassWeights(m Manifest, labels []int32, w job.ClassWeights, b *Balance) []
 			exact[class] = float64(given)
 		case !w.Balanced || count == 0 || count == all:
 			exact[class] = 1
-		case m.several():
+		case m.multiLabel():
 			exact[class] = (all - count) / count
 		default:
 			exact[class] = all / count
@@ -78,7 +78,7 @@ func ClassWeights(m Manifest, labels []int32, w job.ClassWeights, b *Balance) []
 	}
 	weights := make([]float32, m.Classes)
 	for class, weight := range exact {
-		if !m.several() {
+		if !m.multiLabel() {
 			weight = weight * all / weighed
 		}
 		weights[class] = float32(weight)

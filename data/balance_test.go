@@ -40,7 +40,7 @@ func TestBalanceGivesEachClassAnEqualShare(t *testing.T) {
 // tags has the labels nothing, common, and common with rare. Its third class has no examples.
 var tags = Manifest{Classes: 3, Target: job.TargetSeveral, LabelSets: [][]int32{{}, {0}, {0, 1}}}
 
-func TestBalanceOfSeveralLabels(t *testing.T) {
+func TestMultiLabelBalance(t *testing.T) {
 	labels := []int32{1, 1, 1, 2, 1, 1, 0, 1, 1, 1, 1, 1}
 	o, times, rounds := NewBalance(tags, labels, 1).Order(0), make([]int, 3), map[int]bool{}
 	for position := range labels {

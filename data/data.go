@@ -13,6 +13,9 @@
 // Shards are content-addressed, like the chunks of restic and git. A shard's
 // name is the SHA-256 of its bytes, so every reader can check its copy and
 // caches never go stale.
+//
+// This package has the API and what needs a manifest. Its internal packages formats, split, shard,
+// store, augment and check have the mechanisms.
 package data
 
 import (
@@ -20,7 +23,9 @@ import (
 	"fmt"
 
 	"convoy/data/builtin"
+	"convoy/data/internal/check"
 	"convoy/data/internal/formats"
+	"convoy/data/internal/shard"
 	"convoy/internal/system/host"
 	"convoy/internal/text/suggest"
 )
@@ -43,22 +48,37 @@ type Set struct {
 	// Notes tells the user what was decided while reading the files, such as
 	// which files were left out. File names in it are quoted for a terminal.
 	Notes []string
-	// Copies counts the validation and test examples that are duplicates of training
+	// Duplicates counts the validation and test examples that are duplicates of training
 	// examples. It is zero for sets that are not read whole when they are opened.
-	Copies Copies
-	// Regrouped reports that the splits differ from those with Options.IgnoreCopies.
+	Duplicates Duplicates
+	// Deprecated: use Duplicates, which it equals.
+	Copies Duplicates
+	// Regrouped reports that the splits differ from those with Options.IgnoreDuplicates.
 	Regrouped bool
 
-	copyNotes  []string                  // those of Notes that another split outdates
-	testFolder string                    // folder with the test examples, if they came from one
-	names      func() (fileNames, error) // may be nil
-	labels     map[string][]int32        // of each split, if they are known without reading shards
-	// stored reads a shard that is already stored. If it is nil, Shard builds
-	// the shard from the examples.
+	duplicateNotes []string                  // those of Notes that another split outdates
+	testFolder     string                    // folder with the test examples, if they came from one
+	names          func() (fileNames, error) // may be nil
+	labels         map[string][]int32        // of each split, if they are known without reading shards
+	// stored reads a shard without the splits. It may be nil.
 	stored func(Shard) ([]byte, error)
 	life   context.Context // of a lazy set; nil if the set is in memory
-	source *fileSource     // nil unless a lazy set reads this machine's files
+	cache  *shard.Cache    // nil unless a lazy set reads this machine's files
 	close  func() error    // closes the files that are open; may be nil
+}
+
+// Duplicates counts duplicates that leak across splits: validation and test
+// examples whose stored image equals a training example's.
+type Duplicates struct{ Val, Test int }
+
+// noteDuplicates tells the set what the census has found.
+func (s *Set) noteDuplicates(c *check.Census) {
+	s.Duplicates.Val, s.Duplicates.Test, s.duplicateNotes = c.Report(s.Files)
+	s.Copies = s.Duplicates
+	if s.Regrouped {
+		s.duplicateNotes = append(s.duplicateNotes, "some images are duplicates of each other, and each stays in one split with its duplicates"+check.SeeCheck)
+	}
+	s.Notes = append(s.Notes, s.duplicateNotes...)
 }
 
 // Split returns the split called Train, Val or Test, or nil if the set does not have it.
@@ -66,13 +86,28 @@ func (s *Set) Split(name string) Split {
 	return map[string]Split{Train: s.Train, Val: s.Val, Test: s.Test}[name]
 }
 
-// setOf returns the set whose splits have these records.
-func setOf(m Manifest, of func(split string) records) *Set {
-	set := &Set{Manifest: m, Train: splitOf(m, of(Train)), Test: splitOf(m, of(Test))}
+// setOf returns the set whose splits read shards.
+func setOf(m Manifest, stored func(split string) *shard.Split) *Set {
+	of := func(split string) Split {
+		if m.HasPhotos() {
+			return photoSplit{stored(split), m.shape()}
+		}
+		return stored(split)
+	}
+	set := &Set{Manifest: m, Train: of(Train), Test: of(Test)}
 	if m.Val > 0 {
-		set.Val = splitOf(m, of(Val))
+		set.Val = of(Val)
 	}
 	return set
+}
+
+// storedOf returns nil unless a split reads shards.
+func storedOf(s Split) *shard.Split {
+	if photos, ok := s.(photoSplit); ok {
+		return photos.stored
+	}
+	stored, _ := s.(*shard.Split)
+	return stored
 }
 
 // Err returns why examples could not be read, or nil. It is always nil for a set
@@ -99,7 +134,14 @@ func (s *Set) Shard(shard Shard) ([]byte, error) {
 	if s.stored != nil {
 		return s.stored(shard)
 	}
-	return source{splits: map[string]examples{shard.Split: splitReader{s.Split(shard.Split)}}}.encodeShard(s.Manifest, shard)
+	if stored := storedOf(s.Split(shard.Split)); stored != nil && s.Manifest.HasPhotos() {
+		return stored.Content(shard.First)
+	}
+	made, err := s.Manifest.format().Encode(shard.entry(), nil, readerOf(s.Split(shard.Split)))
+	if err != nil {
+		return nil, err
+	}
+	return made.Content, nil
 }
 
 // TestFrom describes where the test examples come from.
@@ -123,8 +165,8 @@ func Open(name, dir string) (*Set, error) {
 // that was damaged or removed causes a panic.
 func OpenWith(ctx context.Context, name, dir string, o Options) (*Set, error) {
 	set, err := open(ctx, name, dir, o, min(MaxResidentBytes, host.Memory()/2))
-	if err == nil && set.source != nil { // callers do not check Err
-		set.source.fail = func(err error) { panic("data: " + err.Error()) }
+	if err == nil && set.cache != nil { // callers do not check Err
+		set.cache.Trouble = func(err error) { panic("data: " + err.Error()) }
 	}
 	return set, err
 }

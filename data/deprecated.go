@@ -8,3 +8,13 @@ import "convoy/internal/text/printable"
 //
 // Deprecated: it is not about data sets. Use [strconv.Quote].
 func Printable(text string) string { return printable.Text(text) }
+
+// Copies is the earlier name of Duplicates.
+//
+// Deprecated: use Duplicates.
+type Copies = Duplicates
+
+// Round is the earlier name of EpochAt.
+//
+// Deprecated: use EpochAt.
+func (o *Order) Round(epoch, position int) int { return o.EpochAt(epoch, position) }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"convoy/data/internal/digits"
+	"convoy/data/internal/shard"
 	"convoy/internal/numeric/floats"
 )
 
@@ -74,9 +75,9 @@ func (d *drawn) Example(i int, pixels []byte) int {
 	return int(d.labels[i])
 }
 
-func (d *drawn) prefetch(i int) {
-	prefetch(d.pixels()[i*digits.Size : (i+1)*digits.Size])
-	prefetch(d.labels[i : i+1])
+func (d *drawn) Prefetch(i int) {
+	shard.Prefetch(d.pixels()[i*digits.Size : (i+1)*digits.Size])
+	shard.Prefetch(d.labels[i : i+1])
 }
 
 // draw returns example i. It draws the example if that has not happened yet.

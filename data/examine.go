@@ -6,11 +6,8 @@ import (
 	"fmt"
 
 	"convoy/data/imagefile"
+	"convoy/data/internal/check"
 	"convoy/data/internal/formats"
-	"convoy/data/internal/photo"
-	"convoy/data/internal/resize"
-	"convoy/data/internal/similar"
-	"convoy/internal/system/host"
 )
 
 // Examination is what Examine has found.
@@ -31,16 +28,16 @@ type Finding struct {
 
 // These are the kinds of findings.
 const (
-	FoundUnreadable      = "unreadable"
-	FoundAcrossSplits    = "copies_across_splits"
-	FoundDifferentLabels = "different_labels"
-	FoundWithinSplit     = "copies_within_split"
-	FoundUntrainedClass  = "untrained_classes"
-	FoundUntestedClass   = "untested_classes"
-	FoundTinyClass       = "tiny_classes"
-	FoundImbalance       = "imbalance"
-	FoundOddSize         = "odd_sizes"
-	FoundBlank           = "blank"
+	FoundUnreadable      = check.Unreadable
+	FoundAcrossSplits    = check.AcrossSplits
+	FoundDifferentLabels = check.DifferentLabels
+	FoundWithinSplit     = check.WithinSplit
+	FoundUntrainedClass  = check.UntrainedClass
+	FoundUntestedClass   = check.UntestedClass
+	FoundTinyClass       = check.TinyClass
+	FoundImbalance       = check.Imbalance
+	FoundOddSize         = check.OddSize
+	FoundBlank           = check.Blank
 )
 
 // Case is one instance of a Finding: a group of duplicates, an image, a class or a file.
@@ -69,27 +66,42 @@ func Examine(ctx context.Context, name, dir string, o Options) (found Examinatio
 		return found, err
 	}
 	defer func() { err = errors.Join(err, files.Close()) }()
-	e := examined{about: describe(files), files: files}
-	e.about.Train, e.about.Val, e.about.Test = files.Train.Len(), files.Val.Len(), files.Test.Len()
-	e.names = e.about.NamesOfClasses()
-	if err := e.print(ctx, o.Progress); err != nil {
+	m, n := describe(files), files.Counts()
+	names := m.NamesOfClasses()
+	findings, prints, err := check.Examine(ctx, files, names, o.forReader().Begin)
+	if err != nil {
 		return found, fmt.Errorf("data set %q: %w", name, err)
 	}
-	advance := begin(o.Progress, StageCompare, similar.Steps)
-	if e.groups, err = similar.Find(ctx, e.prints, func() { advance(1) }); err != nil {
-		return found, err
+	locate := func(at int) (l Located) {
+		l.Split, l.Index = n.Place(at)
+		l.Height, l.Width = prints[at].Size()
+		examples := files.Split(l.Split)
+		if examples.Files != nil {
+			l.File = examples.Files[l.Index]
+		}
+		for _, class := range m.ClassesOf(int(examples.Labels[l.Index])) {
+			l.Classes = append(l.Classes, names[class])
+		}
+		return l
 	}
-	return Examination{e.about.Train, e.about.Val, e.about.Test, files.Classes, e.findings(), files.Notes}, nil
+	return Examination{n.Train, n.Val, n.Test, files.Classes, mapped(findings, func(f check.Finding) Finding {
+		return Finding{f.Kind, f.Serious, f.Summary, f.Remedy, mapped(f.Cases, func(c check.Case) Case { return Case{c.Detail, mapped(c.Images, locate)} })}
+	}), files.Notes}, nil
+}
+
+// mapped returns f of each element, or nil if there are none.
+func mapped[A, B any](list []A, f func(A) B) (results []B) {
+	for _, a := range list {
+		results = append(results, f(a))
+	}
+	return results
 }
 
 // readToExamine returns a set's examples. Those from image files are prints.
 func readToExamine(ctx context.Context, name, dir string, o Options) (files formats.Set, err error) {
 	if !Builtin(name) && !IsImported(dir) {
 		reader := o.forReader()
-		reader.Summary = func(m resize.Planes) []byte {
-			p := similar.PrintOf(m)
-			return p[:]
-		}
+		reader.Summary = check.Summary
 		if err = o.check(); err == nil {
 			files, err = formats.Read(ctx, name, dir, reader)
 		}
@@ -102,82 +114,9 @@ func readToExamine(ctx context.Context, name, dir string, o Options) (files form
 	if err != nil {
 		return files, err
 	}
-	advance := begin(o.Progress, StageLabels, set.Manifest.examples())
+	advance := begin(o.Progress, StageLabels, set.Manifest.counts().All())
 	if files, err = set.asFiles(ctx, func(string, []byte) { advance(1) }); err != nil {
 		return files, errors.Join(err, set.Close())
 	}
 	return files, nil
-}
-
-// examined is a set with the prints of its images, in the order of splits.
-type examined struct {
-	about  Manifest
-	names  []string // of the classes
-	files  formats.Set
-	prints []similar.Print
-	groups similar.Groups
-}
-
-// examineBytes is about the memory that an example needs while its set is examined.
-const examineBytes = 640
-
-func (e *examined) print(ctx context.Context, p Progress) error {
-	m := e.about
-	if err := host.Afford(fmt.Sprintf("comparing %d images", m.examples()), int64(m.examples())*examineBytes, "check them on another machine"); err != nil {
-		return err
-	}
-	e.prints = make([]similar.Print, m.examples())
-	advance := begin(p, StageThumbnails, len(e.prints))
-	for _, split := range splits {
-		prints := e.prints[m.start(split):]
-		err := eachImage(ctx, e.files.Split(split), m.ImageBytes(), advance, func(i int, stored []byte) (err error) {
-			prints[i], err = e.printOf(stored)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (e *examined) printOf(stored []byte) (p similar.Print, err error) {
-	m := e.about
-	switch {
-	case e.files.Summarised:
-		return similar.Print(stored), nil
-	case !m.HasPhotos():
-		return similar.PrintOf(resize.Planes{Pixels: stored, Channels: m.Channels, Height: m.Height, Width: m.Width}), nil
-	}
-	w := photoWorks.Get().(*photoWork)
-	defer photoWorks.Put(w)
-	if err := photo.Decode(&w.whole, stored, m.Channels); err != nil {
-		return p, err
-	}
-	return similar.PrintOf(w.whole), nil
-}
-
-// example returns the split of an image, and its label.
-func (e *examined) example(at int) (split string, label int32) {
-	split, i := e.about.place(at)
-	return split, e.files.Split(split).Labels[i]
-}
-
-// caseOf returns a case with these images.
-func (e *examined) caseOf(detail string, images ...int) Case {
-	c := Case{Detail: detail}
-	for _, at := range images {
-		var l Located
-		l.Split, l.Index = e.about.place(at)
-		l.Height, l.Width = e.prints[at].Size()
-		split := e.files.Split(l.Split)
-		if split.Files != nil {
-			l.File = split.Files[l.Index]
-		}
-		for _, class := range e.about.ClassesOf(int(split.Labels[l.Index])) {
-			l.Classes = append(l.Classes, e.names[class])
-		}
-		c.Images = append(c.Images, l)
-	}
-	return c
 }

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"sync"
 
+	"convoy/data/internal/check"
+	"convoy/data/internal/shard"
+	"convoy/data/internal/store"
 	"convoy/digest"
 	"convoy/internal/system/platform"
 )
@@ -37,44 +40,44 @@ func ImportFiles(ctx context.Context, name, from, to string, o Options) (done Im
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return Imported{}, fmt.Errorf("%w: name a folder that is new or empty", err)
 	}
-	stage, err := newStage(to)
+	stage, err := store.NewStage(to)
 	if err != nil {
 		return Imported{}, err
 	}
-	defer func() { err = errors.Join(err, stage.close()) }()
-	o.Scratch = cmp.Or(o.Scratch, filepath.Dir(stage.dir))
+	defer func() { err = errors.Join(err, stage.Close()) }()
+	o.Scratch = cmp.Or(o.Scratch, filepath.Dir(stage.Dir))
 	s, err := openSource(ctx, name, from, o)
 	if err != nil {
 		return Imported{}, err
 	}
-	m, err := s.write(ctx, stage.dir)
+	m, err := s.write(ctx, stage.Dir)
 	if err = errors.Join(err, s.files.Close()); err != nil {
 		return Imported{}, fmt.Errorf("data set %q: %w", name, err)
 	}
 	set := &Set{Manifest: m}
 	s.explain(set)
-	return Imported{m, s.files.Skipped, set.Notes, set.TestFrom()}, stage.finish()
+	return Imported{m, s.files.Skipped, set.Notes, set.TestFrom()}, stage.Finish()
 }
 
 // write writes the set to dir, as a Store.
 func (s source) write(ctx context.Context, dir string) (Manifest, error) {
-	store, err := OpenStore(dir)
+	to, err := OpenStore(dir)
 	if err != nil {
 		return Manifest{}, err
 	}
-	m, err := s.build(ctx, func(_ int, shard Shard, b []byte) error { return store.Put(shard.Digest(), b) })
+	m, err := s.build(ctx, func(_ int, b []byte, sum digest.Sum) error { return to.Put(sum, b) })
 	if err != nil {
 		return Manifest{}, err
 	}
-	if err := store.PutNames(&Set{Manifest: m, names: s.names()}); err != nil {
+	if err := to.PutNames(&Set{Manifest: m, names: s.names()}); err != nil {
 		return Manifest{}, err
 	}
-	return m, store.PutManifest(m)
+	return m, to.PutManifest(m)
 }
 
 // IsImported reports whether dir holds an imported set.
 func IsImported(dir string) bool {
-	for _, kind := range []string{shardFiles, manifestFiles} {
+	for _, kind := range []string{store.Shards, store.Manifests} {
 		if info, err := os.Stat(filepath.Join(dir, kind)); err != nil || !info.IsDir() {
 			return false
 		}
@@ -85,13 +88,13 @@ func IsImported(dir string) bool {
 // Keeps reports whether dir holds an imported set or a Store, and the named entry of dir
 // belongs to it.
 func Keeps(dir, entry string) bool {
-	return (entry == shardFiles || entry == manifestFiles || entry == nameFiles) && IsImported(dir)
+	return (entry == store.Shards || entry == store.Manifests || entry == store.Names) && IsImported(dir)
 }
 
 // importedManifest reads the manifest of the set in dir. It changes nothing
 // there.
 func importedManifest(dir string) (Manifest, error) {
-	entries, err := os.ReadDir(filepath.Join(dir, manifestFiles))
+	entries, err := os.ReadDir(filepath.Join(dir, store.Manifests))
 	if err != nil {
 		return Manifest{}, err
 	}
@@ -104,7 +107,7 @@ func importedManifest(dir string) (Manifest, error) {
 	if len(names) != 1 {
 		return Manifest{}, fmt.Errorf("%s holds %d manifests, want 1: name a folder that `coordinator data import` wrote", dir, len(names))
 	}
-	path := filepath.Join(dir, manifestFiles, names[0])
+	path := filepath.Join(dir, store.Manifests, names[0])
 	b, err := readBounded(path, MaxManifestBytes)
 	if err != nil {
 		return Manifest{}, err
@@ -137,50 +140,61 @@ func openImported(ctx context.Context, name, dir string, memory int64, p Progres
 	if m.Name != name {
 		return nil, fmt.Errorf("%s holds data set %q, not %q: give it by that name", dir, m.Name, name)
 	}
-	var c *census
+	var c *check.Census
 	if m.Bytes() <= MaxResidentBytes {
-		c = newCensus(m.examples())
+		c = check.NewCensus(m.counts())
 	}
 	set, err := importedFiles{dir, m}.open(ctx, memory, c, p)
 	if err != nil {
 		return nil, err
 	}
-	set.names = sync.OnceValues(func() (fileNames, error) { return (&Store{dir}).names(m) })
+	set.names = sync.OnceValues(func() (fileNames, error) { return (&Store{store.Dir(dir)}).names(m) })
 	if c != nil {
-		set.noteCopies(c)
+		set.noteDuplicates(c)
 	}
 	return set, nil
 }
 
-func (f importedFiles) open(ctx context.Context, memory int64, c *census, p Progress) (_ *Set, err error) {
-	dir, m := f.dir, f.manifest
+func (f importedFiles) open(ctx context.Context, memory int64, c *check.Census, p Progress) (_ *Set, err error) {
+	m, stored := f.manifest, &Store{store.Dir(f.dir)}
 	switch {
 	case m.Bytes() <= memory:
 		advance := begin(p, StageCheck, len(m.Shards))
-		set, err := fromShards(m, c, func(sha digest.Sum) ([]byte, error) {
+		set, err := fromShards(m, c, func(at int) ([]byte, error) {
 			defer advance(1)
-			return importedShard(dir, sha)
+			return f.read(m.Shards[at].entry())
 		})
 		return set, f.explain(err)
 	case m.Bytes() <= MaxResidentBytes:
 		advance := begin(p, StageCheck, len(m.Shards))
 		err = eachShard(ctx, m, func(at int) error {
 			defer advance(1)
-			b, err := f.shard(m.Shards[at])
+			s, err := f.checked(m.Shards[at].entry())
 			if err == nil {
-				c.add(m, m.Shards[at], partOf(b, m, m.Shards[at]))
+				c.Add(s)
 			}
-			return err
+			return f.explain(err)
 		})
 	default: // checking would take minutes, so shards are checked when they are read
-		if lacking := (&Store{dir}).Lacking(m); len(lacking) > 0 {
-			err = fmt.Errorf("%s lacks %d of the %d shards of %q: import the data set again", dir, len(lacking), len(m.Shards), m.Name)
+		if lacking := stored.Lacking(m); len(lacking) > 0 {
+			err = fmt.Errorf("%s lacks %d of the %d shards of %q: import the data set again", f.dir, len(lacking), len(m.Shards), m.Name)
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	return openLarge(m, memory, f)
+	return openLarge(m, memory, shard.Source{
+		Get: func(_ context.Context, e shard.Entry) ([]byte, error) {
+			s, err := f.checked(e)
+			if err != nil {
+				return nil, f.explain(err)
+			}
+			return s.Content, nil
+		},
+		ReadAt: func(_ context.Context, e shard.Entry, _, offset int, image []byte) error {
+			return stored.ReadAt(shardOf(e).Digest(), image, int64(offset))
+		},
+	}), nil
 }
 
 // importedFiles reads shards from an imported set's folder. Unlike a Store, it
@@ -190,13 +204,16 @@ type importedFiles struct {
 	manifest Manifest
 }
 
-func (f importedFiles) shard(s Shard) ([]byte, error) {
-	b, err := checkedShard(f.dir, f.manifest, s)
-	return b, f.explain(err)
+func (f importedFiles) read(e shard.Entry) ([]byte, error) {
+	return readBounded(filepath.Join(f.dir, store.Shards, e.SHA256), MaxShardBytes)
 }
 
-func (f importedFiles) example(s Shard, i int, pixels []byte) error {
-	return (&Store{f.dir}).ReadAt(s.Digest(), pixels, s.Offset(i))
+func (f importedFiles) checked(e shard.Entry) (*shard.Shard, error) {
+	b, err := f.read(e)
+	if err != nil {
+		return nil, err
+	}
+	return f.manifest.format().Decode(e, b)
 }
 
 func (f importedFiles) explain(err error) error {
@@ -204,18 +221,6 @@ func (f importedFiles) explain(err error) error {
 		return nil
 	}
 	return fmt.Errorf("%s: %w; `coordinator data verify %s` lists all that is damaged", f.dir, err, platform.Quote(f.dir))
-}
-
-func checkedShard(dir string, m Manifest, s Shard) ([]byte, error) {
-	b, err := importedShard(dir, s.Digest())
-	if err == nil {
-		_, err = decodeShard(b, m, s)
-	}
-	return b, err
-}
-
-func importedShard(dir string, sha digest.Sum) ([]byte, error) {
-	return readBounded(filepath.Join(dir, shardFiles, sha.String()), MaxShardBytes)
 }
 
 // Verify reads every shard of the imported set in dir. It calls damaged for
@@ -239,11 +244,11 @@ func VerifyWith(ctx context.Context, dir string, p Progress, damaged func(at int
 		if err := ctx.Err(); err != nil {
 			return m, err
 		}
-		if _, err := checkedShard(dir, m, s); err != nil {
+		if _, err := (importedFiles{dir, m}).checked(s.entry()); err != nil {
 			damaged(at, s, err)
 		}
 		advance(1)
 	}
-	_, err = (&Store{dir}).names(m)
+	_, err = (&Store{store.Dir(dir)}).names(m)
 	return m, err
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"convoy/data/internal/store"
 	"convoy/internal/test/datafiles"
 )
 
@@ -60,7 +61,7 @@ func TestOpenLarge(t *testing.T) {
 	}
 	datafiles.SameExamples(t, want.Train, set.Train, datafiles.CIFARImage)
 	datafiles.SameExamples(t, want.Test, set.Test, datafiles.CIFARImage)
-	path := filepath.Join(to, shardFiles, done.Manifest.Shards[1].SHA256)
+	path := filepath.Join(to, store.Shards, done.Manifest.Shards[1].SHA256)
 	b, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -123,7 +124,7 @@ func TestVerify(t *testing.T) {
 	if bad := verify(); len(bad) != 0 {
 		t.Errorf("a whole set is damaged at %v", bad)
 	}
-	path := func(at int) string { return filepath.Join(to, shardFiles, done.Manifest.Shards[at].SHA256) }
+	path := func(at int) string { return filepath.Join(to, store.Shards, done.Manifest.Shards[at].SHA256) }
 	b, err := os.ReadFile(path(0))
 	if err != nil {
 		t.Fatal(err)
@@ -143,7 +144,7 @@ func TestVerify(t *testing.T) {
 	_, err = Open("cifar10", to)
 	datafiles.CheckError(t, err, []string{"was damaged", "coordinator data verify " + to})
 
-	manifest := filepath.Join(to, manifestFiles, done.Manifest.Digest().String())
+	manifest := filepath.Join(to, store.Manifests, done.Manifest.Digest().String())
 	if err := os.WriteFile(manifest, []byte("{}"), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -158,5 +159,16 @@ func TestVerify(t *testing.T) {
 	datafiles.CheckError(t, err, []string{"no imported set"})
 	if errors.Is(err, os.ErrNotExist) {
 		t.Error("the error should say what is wanted instead of which file is missing")
+	}
+}
+
+// TestStageLeavesNothing: folders that were made for an import that fails go too.
+func TestStageLeavesNothing(t *testing.T) {
+	parent := t.TempDir()
+	if _, err := ImportFiles(t.Context(), "x", t.TempDir(), filepath.Join(parent, "a", "b", "set"), Options{}); err == nil {
+		t.Fatal("an empty folder is imported")
+	}
+	if left, err := os.ReadDir(parent); err != nil || len(left) > 0 {
+		t.Errorf("left %v, %v", left, err)
 	}
 }

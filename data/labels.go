@@ -21,8 +21,8 @@ func (s *Set) Labels(ctx context.Context, split string) ([]int32, error) {
 		return labels, nil
 	}
 	from := s.Split(split)
-	if stored, ok := from.(records); ok {
-		labels, err := stored.labels(ctx)
+	if stored := storedOf(from); stored != nil {
+		labels, err := stored.Labels(ctx)
 		return labels, cmp.Or(s.Err(), err)
 	}
 	labels, pixels := make([]int32, from.Len()), make([]byte, s.Manifest.ImageBytes())
@@ -32,28 +32,12 @@ func (s *Set) Labels(ctx context.Context, split string) ([]int32, error) {
 	return labels, cmp.Or(s.Err(), ctx.Err())
 }
 
-// several reports whether labels are indices into LabelSets.
-func (m Manifest) several() bool { return m.Target == job.TargetSeveral }
-
-// labels returns the number of values that a label can have.
-func (m Manifest) labels() int {
-	if m.several() {
-		return len(m.LabelSets)
-	}
-	return m.Classes
-}
-
-// labelBytes returns the size of a label in a shard.
-func (m Manifest) labelBytes() int {
-	if m.several() {
-		return 4
-	}
-	return 2
-}
+// multiLabel reports whether labels are indices into LabelSets.
+func (m Manifest) multiLabel() bool { return m.Target == job.TargetSeveral }
 
 func (m Manifest) checkLabelSets() error {
-	if m.several() != (len(m.LabelSets) > 0) {
-		return errors.New("want combinations of classes with several labels, and only then")
+	if m.multiLabel() != (len(m.LabelSets) > 0) {
+		return errors.New("want combinations of classes in a multi-label set, and only there")
 	}
 	for i, classes := range m.LabelSets {
 		if classes == nil || i > 0 && slices.Compare(m.LabelSets[i-1], classes) >= 0 {

@@ -2,11 +2,11 @@ package data
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"convoy/data/internal/formats"
+	"convoy/data/internal/split"
 	"convoy/digest"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
@@ -53,7 +53,7 @@ func TestMoreCombinationsThanTwoBytesHold(t *testing.T) {
 	}
 }
 
-func TestPhotosWithSeveralLabels(t *testing.T) {
+func TestMultiLabelPhotos(t *testing.T) {
 	files, err := formats.Read(t.Context(), "album", datafiles.Write(t, album(t)), albumOptions.forReader())
 	if err != nil {
 		t.Fatal(err)
@@ -61,7 +61,7 @@ func TestPhotosWithSeveralLabels(t *testing.T) {
 	files.LabelSets, files.Val = [][]int32{{}, {0, 1}}, formats.Examples{}
 	about := describe(files)
 	about.Name = "album"
-	set, err := newSource(about, files, nil).open(t.Context(), 1<<20)
+	set, err := newSource(about, split.Divider{Files: files}, nil).open(t.Context(), 1<<20)
 	if err == nil {
 		set, err = set.WithValidation(t.Context(), 1_000, nil)
 	}
@@ -93,34 +93,4 @@ func TestWhole(t *testing.T) {
 	}
 	_, err = ParseManifest(set.Manifest.Canonical())
 	datafiles.CheckError(t, err, []string{"train is 0"})
-}
-
-func TestStratify(t *testing.T) {
-	const classes, n = 60, 3_000
-	random, labels, sets := rand.New(rand.NewPCG(1, 2)), make([]int32, n), make([][]int32, n)
-	for i := range labels {
-		labels[i] = int32(i)
-		for class := range int32(classes) {
-			if random.IntN(int(2+class*class/2)) == 0 {
-				sets[i] = append(sets[i], class)
-			}
-		}
-	}
-	s, taken, all := newStrata(labels, classes, sets), make([]int, classes+1), 0
-	for i, aside := range (Aside{Of10000: 1_000}).choose(s, Val) {
-		if aside {
-			all++
-			for _, c := range s.of(i) {
-				taken[c]++
-			}
-		}
-	}
-	for class, size := range s.sizes {
-		if off := 10*taken[class] - size; size > 1 && (taken[class] == 0 || taken[class] == size || max(off, -off) > 10+size/10) {
-			t.Errorf("class %d has %d of %d examples aside", class, taken[class], size)
-		}
-	}
-	if all < 270 || all > 330 {
-		t.Errorf("%d of %d examples are aside, want about a tenth", all, n)
-	}
 }

@@ -1,13 +1,10 @@
 package data
 
 import (
-	"cmp"
 	"context"
-	"slices"
-	"sort"
 	"sync"
-	"time"
 
+	"convoy/data/internal/shard"
 	"convoy/digest"
 	"convoy/internal/system/panics"
 )
@@ -22,8 +19,9 @@ import (
 // examples of the shards that are not in memory, and compares their checksums.
 // So any order of the examples is cheap, and damage is found before it is used.
 type Lazy struct {
-	ctx    context.Context // context of all loads
-	shards *shardCache
+	ctx      context.Context // context of all loads
+	manifest *Manifest
+	shards   *shard.Cache
 
 	lock   sync.Mutex
 	ahead  sync.WaitGroup
@@ -60,68 +58,44 @@ func Lazily(ctx context.Context, m Manifest, limit int64, source Source) (*Lazy,
 	if err := m.Check(); err != nil {
 		return nil, err
 	}
-	return &Lazy{ctx: ctx, shards: newShardCache(m, limit, source)}, nil
+	from := shard.Source{
+		Get:     func(ctx context.Context, e shard.Entry) ([]byte, error) { return source.Get(ctx, shardOf(e).Digest()) },
+		Trouble: source.Trouble,
+	}
+	if singly, can := source.(ExampleSource); can && m.IndexBytes() <= limit {
+		from.ReadAt = func(ctx context.Context, e shard.Entry, i, offset int, image []byte) error {
+			s := shardOf(e)
+			s.asked = offset
+			return singly.ReadExample(ctx, s, i, image)
+		}
+	}
+	return newLazy(ctx, m, limit, from), nil
+}
+
+func newLazy(ctx context.Context, m Manifest, limit int64, from shard.Source) *Lazy {
+	if from.ReadAt != nil {
+		limit -= m.IndexBytes()
+	}
+	return &Lazy{ctx: ctx, manifest: &m, shards: shard.NewCache(m.format(), mapped(m.Shards, Shard.entry), limit, from)}
+}
+
+// openLarge returns a set that holds at most about memory bytes, and reads its examples from this
+// machine's files when they are needed. from.Get must check its shard. The set ends at its first
+// error, because the files are not restored while this process runs.
+func openLarge(m Manifest, memory int64, from shard.Source) *Set {
+	ctx, fail := context.WithCancelCause(context.Background())
+	from.Trouble = fail
+	lazy := newLazy(ctx, m, max(memory, m.IndexBytes()), from)
+	set := lazy.Set()
+	set.cache, set.stored = lazy.shards, func(s Shard) ([]byte, error) { return from.Get(ctx, s.entry()) }
+	return set
 }
 
 // Set returns the set. Its examples are valid until ctx ends.
 func (l *Lazy) Set() *Set {
-	m := l.shards.manifest
-	of := func(split string) *lazySplit {
-		from := func(rank int) int {
-			return sort.Search(len(m.Shards), func(i int) bool { return slices.Index(splits, m.Shards[i].Split) >= rank })
-		}
-		low, high := from(slices.Index(splits, split)), from(slices.Index(splits, split)+1)
-		return &lazySplit{l, low, m.Shards[low:high], m.Len(split)}
-	}
-	set := setOf(m, func(split string) records { return of(split) })
+	set := setOf(*l.manifest, func(split string) *shard.Split { return l.shards.Split(l.ctx, split) })
 	set.life = l.ctx
-	if m.HasPhotos() {
-		set.stored = func(s Shard) ([]byte, error) {
-			split := of(s.Split)
-			p, err := l.shards.whole(l.ctx, split.base+split.holder(s.First))
-			return slices.Clone(p.pixels), cmp.Or(set.Err(), err)
-		}
-	}
 	return set
-}
-
-// lazySplit is a split of a lazy set. base is the index of its first shard.
-type lazySplit struct {
-	lazy   *Lazy
-	base   int
-	shards []Shard
-	n      int
-}
-
-func (s *lazySplit) Len() int { return s.n }
-
-func (s *lazySplit) Example(i int, pixels []byte) int {
-	_, label := s.record(i, pixels[:s.lazy.shards.manifest.ImageBytes()])
-	return label
-}
-
-func (s *lazySplit) record(i int, buffer []byte) ([]byte, int) {
-	k := s.holder(i)
-	return s.lazy.shards.record(s.lazy.ctx, s.base+k, i-s.shards[k].First, buffer)
-}
-
-func (s *lazySplit) labels(ctx context.Context) ([]int32, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(s.lazy.ctx, cancel)()
-	labels := make([]int32, 0, s.n)
-	for k := range s.shards {
-		var err error
-		if labels, err = s.lazy.shards.appendLabels(ctx, labels, s.base+k); err != nil {
-			return nil, err
-		}
-	}
-	return labels, nil
-}
-
-// holder returns which of the split's shards has example i.
-func (s *lazySplit) holder(i int) int {
-	return sort.Search(len(s.shards), func(k int) bool { return s.shards[k].First > i }) - 1
 }
 
 // Prefetch starts to load the missing shards, one after the other, and returns
@@ -137,7 +111,7 @@ func (l *Lazy) Prefetch(shards []int) bool {
 	l.ahead.Go(func() {
 		_ = panics.Catch(func() { // the goroutine that needs the shard meets it again
 			for _, at := range shards {
-				if _, err := l.shards.whole(l.ctx, at); err != nil {
+				if _, err := l.shards.Load(l.ctx, at); err != nil {
 					break
 				}
 			}
@@ -153,9 +127,6 @@ func (l *Lazy) Prefetch(shards []int) bool {
 // start.
 func (l *Lazy) Wait() { l.ahead.Wait() }
 
-// retryPause is the pause between two attempts to load a shard.
-const retryPause = time.Second
-
 // Needs returns how many bytes of shards a worker must hold to follow an order
 // with this window without reading single examples: two windows and what is
 // loaded ahead.
@@ -168,9 +139,4 @@ func (m Manifest) Needs(window int) int64 {
 }
 
 // IndexBytes returns the memory that a lazy set needs to read single examples.
-func (m Manifest) IndexBytes() int64 {
-	if m.HasPhotos() {
-		return int64(m.examples()) * (markBytes + offsetBytes)
-	}
-	return int64(m.examples()) * markBytes
-}
+func (m Manifest) IndexBytes() int64 { return m.format().IndexBytes(m.counts().All()) }

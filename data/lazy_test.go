@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"os"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	"convoy/data/internal/digits"
+	"convoy/data/internal/store"
 
 	"convoy/internal/test/datafiles"
 
@@ -50,6 +52,9 @@ func lazyImages(t *testing.T, ctx context.Context, limit int64) (*Set, *Lazy, *s
 	return set, l, source
 }
 
+// heldBytes returns the size of the shards in a lazy set's cache.
+func heldBytes(l *Lazy) int64 { return reflect.ValueOf(l.shards).Elem().FieldByName("bytes").Int() }
+
 func TestLazy(t *testing.T) {
 	for limit, wantGets := range map[int64]int64{
 		1 << 30: 3,  // each shard once
@@ -69,8 +74,8 @@ func TestLazy(t *testing.T) {
 		if n := source.gets.Load(); n != wantGets {
 			t.Errorf("limit %d: %d shards were loaded, want %d", limit, n, wantGets)
 		}
-		if l.shards.bytes > max(limit, int64(set.Manifest.Shards[0].Bytes)) {
-			t.Errorf("limit %d: %d bytes are held", limit, l.shards.bytes)
+		if heldBytes(l) > max(limit, int64(set.Manifest.Shards[0].Bytes)) {
+			t.Errorf("limit %d: %d bytes are held", limit, heldBytes(l))
 		}
 	}
 }
@@ -194,11 +199,11 @@ func TestLazySingleExamples(t *testing.T) {
 	}
 	sameShuffled(t, set, got, 0)
 	sameShuffled(t, set, got, 1)
-	if gets, held := source.gets.Load(), lazy.shards.bytes; gets != 12 || source.reads.Load() == 0 || held > 9<<10 {
+	if gets, held := source.gets.Load(), heldBytes(lazy); gets != 12 || source.reads.Load() == 0 || held > 9<<10 {
 		t.Errorf("%d shards loaded, %d examples read, %d bytes held: want 12, some, and at most 9 kB", gets, source.reads.Load(), held)
 	}
 	for at, s := range set.Manifest.Shards {
-		path, b := source.store.path(shardFiles, s.Digest()), bytes.Clone(source.shards[s.Digest()])
+		path, b := source.store.dir.Path(store.Shards, s.Digest()), bytes.Clone(source.shards[s.Digest()])
 		b[s.Offset(at%5)+300] ^= 1
 		b[len(b)-2] ^= 1 // a label
 		switch at % 3 {

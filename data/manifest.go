@@ -12,6 +12,7 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/formats"
+	"convoy/data/internal/shard"
 	"convoy/digest"
 	"convoy/job"
 )
@@ -25,14 +26,11 @@ const (
 	Val = formats.Val
 )
 
-// splits lists them in the order of a manifest's shards.
-var splits = []string{Train, Val, Test}
-
 // These limits keep a hostile manifest from making a process allocate memory
 // without bound.
 const (
 	MaxManifestBytes = 16 << 20 // of canonical JSON
-	MaxShardBytes    = 64 << 20
+	MaxShardBytes    = shard.MaxBytes
 	maxExamples      = formats.MaxExamples
 	maxClasses       = formats.MaxClasses
 	maxChannels      = 64
@@ -100,24 +98,46 @@ func (s Shard) Digest() digest.Sum {
 	return sum
 }
 
+// Offset returns where the pixels of example i begin in the shard's bytes. i counts from
+// the shard's first example. In a set of photos or a multi-label set, it is known only to
+// ExampleSource.ReadExample, for the example that it is asked for.
+func (s Shard) Offset(i int) int64 {
+	if s.asked != 0 {
+		return int64(s.asked)
+	}
+	size := (s.Bytes-shard.HeaderBytes)/s.Count - 2
+	return int64(shard.HeaderBytes + i*size)
+}
+
+func (s Shard) entry() shard.Entry {
+	return shard.Entry{SHA256: s.SHA256, Bytes: s.Bytes, Split: s.Split, First: s.First, Count: s.Count}
+}
+
+func shardOf(e shard.Entry) Shard { return Shard{e.SHA256, e.Bytes, e.Split, e.First, e.Count, 0} }
+
+// format returns that of the set's shards.
+func (m Manifest) format() shard.Format {
+	f := shard.Format{Set: m.Name, Shape: m.shape(), Side: m.Photos.Side, MultiLabel: m.multiLabel(), Labels: m.Classes}
+	if f.MultiLabel {
+		f.Labels = len(m.LabelSets)
+	}
+	return f
+}
+
+func (m Manifest) shape() formats.Shape {
+	return formats.Shape{Channels: m.Channels, Height: m.Height, Width: m.Width}
+}
+
 // ImageBytes returns the size of an example's pixels: channels × height ×
 // width.
 func (m Manifest) ImageBytes() int { return m.Channels * m.Height * m.Width }
 
 // Len returns the number of examples in the split called Train, Val or Test.
-func (m Manifest) Len(split string) int {
-	switch split {
-	case Train:
-		return m.Train
-	case Val:
-		return m.Val
-	}
-	return m.Test
-}
+func (m Manifest) Len(split string) int { return m.counts().Len(split) }
 
 // ClassesOf returns the classes of an example with this label. Do not change the result.
 func (m Manifest) ClassesOf(label int) []int32 {
-	if m.several() {
+	if m.multiLabel() {
 		return m.LabelSets[label]
 	}
 	return []int32{int32(label)}
@@ -135,8 +155,9 @@ func (m Manifest) NamesOfClasses() []string {
 	return names
 }
 
-// examples returns the number of examples in all splits.
-func (m Manifest) examples() int { return m.Train + m.Val + m.Test }
+func (m Manifest) counts() formats.Counts {
+	return formats.Counts{Train: m.Train, Val: m.Val, Test: m.Test}
+}
 
 // Builtin reports whether every process can make the set itself.
 func (m Manifest) Builtin() bool { return m.Generator != 0 }
@@ -263,7 +284,7 @@ func (m Manifest) checkShape() error {
 // checkKind checks the fields that only some sets have.
 func (m Manifest) checkKind() error {
 	switch {
-	case m.Target != "" && !m.several():
+	case m.Target != "" && !m.multiLabel():
 		return fmt.Errorf("targets of the type %.80q, which this program does not know: run the same release everywhere", m.Target)
 	case m.ValAside != nil && m.Val == 0:
 		return errors.New("a validation split was set aside, but has no examples")
@@ -276,7 +297,7 @@ func (m Manifest) checkKind() error {
 // checkShard checks s. The shards before it list the examples of its split up
 // to next.
 func (m Manifest) checkShard(s Shard, next int) error {
-	if !slices.Contains(splits, s.Split) {
+	if !slices.Contains(formats.Splits, s.Split) {
 		return fmt.Errorf("split %.80q: want %q or %q, or %q", s.Split, Train, Test, Val)
 	}
 	total := m.Len(s.Split)
@@ -291,13 +312,7 @@ func (m Manifest) checkShard(s Shard, next int) error {
 	if s.Count < 1 || s.Count > total-s.First {
 		return fmt.Errorf("%d %s examples from %d of %d", s.Count, s.Split, s.First, total)
 	}
-	if least := m.photosStart(s.Count) + s.Count; m.HasPhotos() && (s.Bytes < least || s.Bytes > MaxShardBytes) {
-		return fmt.Errorf("%d bytes for %d photos: want %d to %d", s.Bytes, s.Count, least, MaxShardBytes)
-	}
-	if want := m.shardBytes(s.Count); !m.HasPhotos() && (s.Bytes != want || want > MaxShardBytes) {
-		return fmt.Errorf("%d bytes for %d examples: want %d, and at most %d", s.Bytes, s.Count, want, MaxShardBytes)
-	}
-	return nil
+	return m.format().CheckSize(s.entry())
 }
 
 func validName(name string) bool {

@@ -5,18 +5,19 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/data/internal/shard"
 	"convoy/internal/test/datafiles"
 )
 
 // small is a manifest that Check accepts.
 func small() Manifest {
-	shard := func(split string, first, count int) Shard {
-		return Shard{SHA256: strings.Repeat("0a", 32), Bytes: shardHeader + 8*count, Split: split, First: first, Count: count}
+	entry := func(split string, first, count int) Shard {
+		return Shard{SHA256: strings.Repeat("0a", 32), Bytes: shard.HeaderBytes + 8*count, Split: split, First: first, Count: count}
 	}
 	return Manifest{
 		Name: "small", Train: 5, Test: 2, Classes: 2, ClassNames: []string{"<a>", "é"}, Channels: 1, Height: 2, Width: 3,
 		PixelSums: []PixelSums{{Sum: 300, Squares: 5000}},
-		Shards:    []Shard{shard(Train, 0, 3), shard(Train, 3, 2), shard(Test, 0, 2)},
+		Shards:    []Shard{entry(Train, 0, 3), entry(Train, 3, 2), entry(Test, 0, 2)},
 	}
 }
 
@@ -66,7 +67,7 @@ func TestManifestErrors(t *testing.T) {
 		"bytes for 3 examples":  func(m *Manifest) { m.Shards[0].Bytes++ },
 		"at most 67108864": func(m *Manifest) {
 			m.Train = 10_000_003
-			m.Shards[1].Count, m.Shards[1].Bytes = 10_000_000, m.shardBytes(10_000_000)
+			m.Shards[1].Count, m.Shards[1].Bytes = 10_000_000, shard.HeaderBytes+8*10_000_000
 		},
 	} {
 		t.Run(want, func(t *testing.T) {

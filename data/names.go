@@ -1,29 +1,31 @@
 package data
 
 import (
-	"bufio"
 	"bytes"
-	"cmp"
-	"compress/gzip"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"math"
 	"os"
-	"strconv"
-)
+	"path/filepath"
+	"sync"
 
-// nameFiles is the folder of a store that says which files a set's examples came from. The names
-// are not part of the content, so renaming a file changes no digest. A set's list is named like
-// its manifest. It is packed with gzip, whose checksum shows damage, and has a line with a
-// quoted path for each example, in the manifest's order.
-const nameFiles = "names"
+	"convoy/data/internal/formats"
+	"convoy/data/internal/store"
+	"convoy/digest"
+	"convoy/internal/system/platform"
+)
 
 // fileNames has the paths of each split's examples. It is nil if they are unknown.
 type fileNames map[string][]string
 
-func (f fileNames) add(split, path string) { f[split] = append(f[split], path) }
+// adder returns a function that adds the path of one of all examples of m.
+func (f fileNames) adder(m Manifest) func(at int, path string) {
+	return func(at int, path string) {
+		split, _ := m.counts().Place(at)
+		f[split] = append(f[split], path)
+	}
+}
 
 // Files returns the path of each example of a split, below the folder that it was read from
 // and with slashes. It returns nil if the paths are unknown, as for examples from a table.
@@ -38,21 +40,15 @@ func (s *Set) Files(split string) ([]string, error) {
 // PackedNames returns the paths of all splits in the form in which they are stored and sent. It
 // returns nil if they are unknown.
 func (s *Set) PackedNames() ([]byte, error) {
-	var text bytes.Buffer
-	packed := gzip.NewWriter(&text)
-	for _, split := range splits {
+	var all []string
+	for _, split := range formats.Splits {
 		files, err := s.Files(split)
 		if err != nil || len(files) != s.Manifest.Len(split) {
 			return nil, err
 		}
-		for _, path := range files {
-			if _, err := io.WriteString(packed, strconv.Quote(path)+"\n"); err != nil {
-				return nil, err
-			}
-		}
+		all = append(all, files...)
 	}
-	err := packed.Close()
-	return text.Bytes(), err
+	return store.PackNames(all)
 }
 
 // PutNames stores the result of a set's Files, if there is one.
@@ -66,41 +62,78 @@ func (s *Store) PutNames(set *Set) error {
 
 // names reads what PutNames has stored.
 func (s *Store) names(m Manifest) (fileNames, error) {
-	path := s.path(nameFiles, m.Digest())
-	file, err := os.Open(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	} else if err != nil {
+	packed, err := s.PackedNames(m.Digest())
+	if err != nil || packed == nil {
 		return nil, err
 	}
 	names := fileNames{}
-	if err = errors.Join(scanNames(file, m, math.MaxInt64, names.add), file.Close()); err != nil {
-		return nil, fmt.Errorf("the list of file names %s is damaged (%w): remove it, or import the data set again", path, err)
+	if err := store.ScanNames(packed, m.counts().All(), math.MaxInt64, names.adder(m)); err != nil {
+		return nil, fmt.Errorf("the list of file names %s is damaged (%w): remove it, or import the data set again", s.dir.Path(store.Names, m.Digest()), err)
 	}
 	return names, nil
 }
 
-// scanNames passes each path of a list to take. It reads at most limit bytes of text.
-func scanNames(file io.Reader, m Manifest, limit int64, take func(split, path string)) error {
-	text, err := gzip.NewReader(file)
-	if err != nil {
+// Limits of a list of file names that comes from another process, in bytes. ImageNet's has about
+// 57 MB of text.
+const (
+	MaxNamesBytes = MaxManifestBytes // packed
+	maxNamesText  = 128 << 20
+)
+
+// UseNames makes Files answer from a list as PackedNames returns it. Files calls packed once.
+// Without a list, packed returns nil.
+func (s *Set) UseNames(packed func() ([]byte, error)) {
+	m := s.Manifest
+	s.names = sync.OnceValues(func() (fileNames, error) {
+		b, err := packed()
+		if err != nil || len(b) == 0 {
+			return nil, err
+		}
+		names := fileNames{}
+		if err := scanPacked(b, m, names.adder(m)); err != nil {
+			return nil, err
+		}
+		return names, nil
+	})
+}
+
+// CheckNames returns an error unless packed is a list of file names for the examples of m.
+func (m Manifest) CheckNames(packed []byte) error {
+	return scanPacked(packed, m, func(int, string) {})
+}
+
+func scanPacked(packed []byte, m Manifest, take func(at int, path string)) error {
+	if len(packed) > MaxNamesBytes {
+		return fmt.Errorf("the list of file names of %s has %d bytes, want at most %d", m.Title(), len(packed), MaxNamesBytes)
+	}
+	if err := store.ScanNames(packed, m.counts().All(), maxNamesText, take); err != nil {
+		return fmt.Errorf("the list of file names of %s is damaged or too long (%w): submit a job with the data set again", m.Title(), err)
+	}
+	return nil
+}
+
+// PutPackedNames stores a set's list of file names, or replaces it. It does not check the list.
+func (s *Store) PutPackedNames(manifest digest.Sum, packed []byte) error {
+	path := s.dir.Path(store.Names, manifest)
+	if old, err := s.PackedNames(manifest); err == nil && bytes.Equal(old, packed) {
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	lines := bufio.NewScanner(io.LimitReader(text, limit))
-	for _, split := range splits {
-		for range m.Len(split) {
-			if !lines.Scan() {
-				return cmp.Or(lines.Err(), io.ErrUnexpectedEOF)
-			}
-			path, err := strconv.Unquote(lines.Text())
-			if err != nil {
-				return err
-			}
-			take(split, path)
-		}
+	return platform.WriteFile(path, packed, 0o644)
+}
+
+// PackedNames returns a set's list of file names, or nil if the store has none.
+func (s *Store) PackedNames(manifest digest.Sum) ([]byte, error) {
+	b, err := os.ReadFile(s.dir.Path(store.Names, manifest))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
 	}
-	if lines.Scan() {
-		return errors.New("it has more names than examples")
-	}
-	return lines.Err()
+	return b, err
+}
+
+// NamesBytes returns the size of a set's list of file names, or 0 if the store has none.
+func (s *Store) NamesBytes(manifest digest.Sum) int64 {
+	return max(0, s.dir.Size(store.Names, manifest))
 }

@@ -39,7 +39,8 @@ func DefaultName(dir, format string) string {
 	}
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() { // mnist.npz becomes mnist
 		stem, isArchive := archive.Stem(dir)
-		if dir = stem; !isArchive {
+		dir = stem
+		if !isArchive {
 			dir = strings.TrimSuffix(dir, filepath.Ext(dir))
 		}
 	}

@@ -4,9 +4,48 @@ import (
 	"context"
 	"fmt"
 
+	"convoy/data/internal/check"
+	"convoy/data/internal/shard"
 	"convoy/digest"
 	"convoy/internal/system/host"
 )
+
+// MaxResidentBytes is the maximum size of a set that FromShards holds in
+// memory.
+const MaxResidentBytes = 8 << 30
+
+// FromShards makes a set from shards. get returns a shard by its digest, from a
+// Store or a cluster. FromShards calls it once for each shard, in the
+// manifest's order. It checks all shards and holds them in memory, so reading
+// an example cannot fail. The set owns the bytes that get returns.
+func FromShards(m Manifest, get func(sha digest.Sum) ([]byte, error)) (*Set, error) {
+	return fromShards(m, nil, func(at int) ([]byte, error) { return get(m.Shards[at].Digest()) })
+}
+
+// fromShards also adds the shards to c. get takes a shard's index.
+func fromShards(m Manifest, c *check.Census, get func(at int) ([]byte, error)) (*Set, error) {
+	if err := m.Check(); err != nil {
+		return nil, err
+	}
+	if n := m.Bytes(); n > MaxResidentBytes {
+		return nil, fmt.Errorf("data set %q has %d bytes: at most %d are held in memory, use a smaller set", m.Name, n, int64(MaxResidentBytes))
+	}
+	if err := host.Afford(fmt.Sprintf("data set %q", m.Name), m.Bytes(), ""); err != nil {
+		return nil, err
+	}
+	held := make([]*shard.Shard, len(m.Shards))
+	for at, s := range m.Shards {
+		b, err := get(at)
+		if err != nil {
+			return nil, fmt.Errorf("shard %.8s of %q: %w", s.SHA256, m.Name, err)
+		}
+		if held[at], err = m.format().Decode(s.entry(), b); err != nil {
+			return nil, err
+		}
+		c.Add(held[at])
+	}
+	return setOf(m, func(split string) *shard.Split { return shard.Held(held, split) }), nil
+}
 
 // OpenBuiltin returns the built-in set. want is the manifest's digest in the
 // recipe; a different digest is an error.
@@ -61,7 +100,7 @@ func OpenShards(ctx, life context.Context, m Manifest, window int, limit int64, 
 	if lazy, err = Lazily(life, m, limit, source); err != nil {
 		return nil, nil, err
 	}
-	if err := m.tooLargeInShards(window, limit); err != nil && lazy.shards.singly == nil {
+	if err := m.tooLargeInShards(window, limit); err != nil && lazy.shards.ReadAt == nil {
 		return nil, nil, err
 	}
 	return lazy.Set(), lazy, nil

@@ -53,7 +53,9 @@ type Options struct {
 	Val     job.Validation
 	Shuffle bool // shuffle the training examples, by Seed, before dividing them into shards
 	Seed    uint64
-	// IgnoreCopies sets examples aside without keeping duplicates in one split.
+	// IgnoreDuplicates sets examples aside without keeping duplicates in one split.
+	IgnoreDuplicates bool
+	// Deprecated: use IgnoreDuplicates.
 	IgnoreCopies bool
 	// Whole reads a set only to evaluate a network. If it has no test examples, all its
 	// examples become test examples. One class is then enough.

@@ -75,15 +75,15 @@ func (o *Order) At(position int) int {
 	return o.shards[j].First + position - o.starts[j]
 }
 
-// Round returns what Preparation.Train takes as the epoch for the example at a position of this
+// EpochAt returns what Preparation.Train takes as the epoch for the example at a position of this
 // epoch's order. It is epoch itself, unless the order repeats examples: each repeat then gets a
 // different augmentation.
-func (o *Order) Round(epoch, position int) int {
+func (o *Order) EpochAt(epoch, position int) int {
 	if o.balance == nil {
 		return epoch
 	}
-	_, round := o.balance.draw(o.drawn + o.whole.At(position))
-	return round
+	_, visit := o.balance.draw(o.drawn + o.whole.At(position))
+	return visit
 }
 
 // Windows returns the number of windows in an epoch: 1 if all examples are

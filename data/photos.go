@@ -1,12 +1,13 @@
 package data
 
 import (
-	"context"
 	"fmt"
 	"sync"
 
+	"convoy/data/internal/formats"
 	"convoy/data/internal/photo"
 	"convoy/data/internal/resize"
+	"convoy/data/internal/shard"
 	"convoy/data/prepare"
 	"convoy/job"
 )
@@ -42,29 +43,13 @@ func SideFor(in job.Input) int {
 	return min(maxSide, max(height, width, (max(in.Height, in.Width)*8+6)/7))
 }
 
-// records is a split whose examples can be read as its shards have them.
-type records interface {
-	Split
-	// record returns example i, in the memory of buffer if that is large enough. It is empty
-	// if a lazy set has ended.
-	record(i int, buffer []byte) (stored []byte, label int)
-	// labels returns all labels, and decodes no image.
-	labels(ctx context.Context) ([]int32, error)
-}
-
-// splitOf returns the split of a set that has these records.
-func splitOf(m Manifest, r records) Split {
-	if m.HasPhotos() {
-		return photoSplit{r, m.Channels, m.Height, m.Width}
-	}
-	return r
-}
-
-// photoSplit decodes the records of a split.
+// photoSplit decodes the photos of a split.
 type photoSplit struct {
-	records
-	channels, height, width int
+	stored *shard.Split
+	formats.Shape
 }
+
+func (s photoSplit) Len() int { return s.stored.Len() }
 
 // photoWork is the memory for decoding one photo.
 type photoWork struct {
@@ -88,16 +73,16 @@ func (s photoSplit) Example(i int, pixels []byte) int {
 	w := photoWorks.Get().(*photoWork)
 	defer photoWorks.Put(w)
 	label := s.decode(i, w, &w.whole)
-	prepare.Centre(&w.scaler, resize.Planes{Pixels: pixels, Channels: s.channels, Height: s.height, Width: s.width}, w.whole)
+	prepare.Centre(&w.scaler, resize.Planes{Pixels: pixels, Channels: s.Channels, Height: s.Height, Width: s.Width}, w.whole)
 	return label
 }
 
 // decode panics if the photo is invalid although its shard has the right digest. No import
 // writes such a shard, and fetching it again would not help.
 func (s photoSplit) decode(i int, w *photoWork, into *resize.Planes) (label int) {
-	if w.stored, label = s.record(i, w.stored); len(w.stored) == 0 {
-		into.Reshape(s.channels, s.height, s.width)
-	} else if err := photo.Decode(into, w.stored, s.channels); err != nil {
+	if w.stored, label = s.stored.Record(i, w.stored); len(w.stored) == 0 {
+		into.Reshape(s.Channels, s.Height, s.Width)
+	} else if err := photo.Decode(into, w.stored, s.Channels); err != nil {
 		panic(fmt.Sprintf("data: example %d: %v: import the data set again", i, err))
 	}
 	return label
@@ -109,7 +94,7 @@ const summedPhotos = 256
 
 // addPhotos adds the centres of a shard's photos to sums, if they are among summedPhotos that
 // are spread evenly over the training examples.
-func addPhotos(sums []PixelSums, m Manifest, s Shard, p part) error {
+func addPhotos(sums []PixelSums, m Manifest, s *shard.Shard) error {
 	w := photoWorks.Get().(*photoWork)
 	defer photoWorks.Put(w)
 	var centre resize.Planes
@@ -118,7 +103,7 @@ func addPhotos(sums []PixelSums, m Manifest, s Shard, p part) error {
 		if at := int64(s.First + i); at*n/all == (at+1)*n/all {
 			continue
 		}
-		if err := photo.Decode(&w.whole, p.image(i, 0), m.Channels); err != nil {
+		if err := photo.Decode(&w.whole, s.Image(i), m.Channels); err != nil {
 			return err
 		}
 		centre.Reshape(m.Channels, m.Height, m.Width)

@@ -3,7 +3,6 @@ package data
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"image"
 	"image/color"
@@ -13,6 +12,7 @@ import (
 	"testing"
 
 	"convoy/data/internal/formats"
+	"convoy/data/internal/store"
 	"convoy/digest"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
@@ -141,13 +141,19 @@ func samePhotos(t *testing.T, got, want *Set) {
 
 // wholeShards counts the shards that are read from an imported set.
 type wholeShards struct {
-	*fileSource
-	gets int
+	store *Store
+	gets  int
 }
 
-func (w *wholeShards) Get(ctx context.Context, sha digest.Sum) ([]byte, error) {
+func (w *wholeShards) ReadExample(_ context.Context, s Shard, i int, pixels []byte) error {
+	return w.store.ReadAt(s.Digest(), pixels, s.Offset(i))
+}
+
+func (w *wholeShards) Trouble(err error) { panic(err) }
+
+func (w *wholeShards) Get(_ context.Context, sha digest.Sum) ([]byte, error) {
 	w.gets++
-	return w.fileSource.Get(ctx, sha)
+	return w.store.Get(sha)
 }
 
 // TestPhotosEveryWay: a folder and its import are one set, in memory or not.
@@ -167,7 +173,7 @@ func TestPhotosEveryWay(t *testing.T) {
 			}
 		}
 	}
-	counted := &wholeShards{fileSource: last.source}
+	counted := &wholeShards{store: &Store{store.Dir(imported)}}
 	lazy, err := Lazily(t.Context(), want.Manifest, want.Manifest.IndexBytes(), counted)
 	if err != nil {
 		t.Fatal(err)
@@ -192,7 +198,7 @@ func TestNamesAreOutsideTheDigest(t *testing.T) {
 	if names, err := after.Files(Train); err != nil || !slices.Contains(names, "train/dog/z.png") || after.Manifest.Digest() != before.Manifest.Digest() {
 		t.Errorf("files %q, %v, manifest %+v", names, err, after.Manifest)
 	}
-	list := filepath.Join(dir, nameFiles, after.Manifest.Digest().String())
+	list := filepath.Join(dir, store.Names, after.Manifest.Digest().String())
 	if err := os.Truncate(list, 60); err != nil {
 		t.Fatal(err)
 	}
@@ -223,7 +229,7 @@ func TestValidationIsSetAside(t *testing.T) {
 		}
 		datafiles.SameExamples(t, divided.Test, whole.Test, whole.Manifest.ImageBytes())
 		var all []string
-		for _, split := range splits {
+		for _, split := range formats.Splits {
 			names, _ := divided.Files(split)
 			all = append(all, names...)
 		}
@@ -233,38 +239,4 @@ func TestValidationIsSetAside(t *testing.T) {
 		_, err = divided.WithValidation(t.Context(), 1_000, nil)
 		datafiles.CheckError(t, err, []string{"already has a validation split"})
 	}
-}
-
-// FuzzPhotoShard: whatever the bytes of a shard, it is refused, or its photos are inside it.
-func FuzzPhotoShard(f *testing.F) {
-	set := mustStream(f, datafiles.Write(f, album(f)), albumOptions)
-	s := set.Manifest.Shards[0]
-	whole, err := set.Shard(s)
-	if err != nil {
-		f.Fatal(err)
-	}
-	f.Add(whole)
-	f.Add(whole[:len(whole)-1])
-	for i := range s.Count + 1 {
-		for _, at := range []uint32{0, uint32(set.Manifest.photosStart(s.Count)) + 1, 1 << 31} {
-			b := slices.Clone(whole)
-			binary.LittleEndian.PutUint32(b[photosHeader+offsetBytes*i:], at)
-			f.Add(b)
-		}
-	}
-	f.Fuzz(func(t *testing.T, b []byte) {
-		m, s := set.Manifest, s
-		s.SHA256, s.Bytes = digest.Of(b).String(), len(b)
-		if m.checkShard(s, 0) != nil {
-			return
-		}
-		p, err := decodeShard(b, m, s)
-		filled := m.photosStart(s.Count)
-		for i := 0; i < s.Count && err == nil; i++ {
-			filled += len(p.image(i, 0))
-		}
-		if err == nil && filled != len(b) || err != nil && bytes.Equal(b, whole) {
-			t.Errorf("%d of %d bytes are used: %v", filled, len(b), err)
-		}
-	})
 }

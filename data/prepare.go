@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"convoy/data/internal/augment"
 	"convoy/data/internal/resize"
 	"convoy/data/prepare"
 	"convoy/job"
@@ -23,7 +24,7 @@ type Preparation struct {
 	channels, height, width int // size of the set's images
 	toHeight, toWidth       int // of the input, with its border
 	steps                   *prepare.Examples
-	augment                 augmenter
+	augment                 augment.Augmenter
 	seed                    uint64
 
 	lock sync.Mutex
@@ -33,7 +34,7 @@ type Preparation struct {
 // A prefetcher is a split that can prefetch an example's pixels into the cache. An
 // epoch's order is random, and waiting for each small image in turn takes
 // longer than preparing it.
-type prefetcher interface{ prefetch(i int) }
+type prefetcher interface{ Prefetch(i int) }
 
 // prefetchedBytes is the largest image that is prefetched. For larger images the
 // processor's own prefetching suffices.
@@ -41,11 +42,10 @@ const prefetchedBytes = 4 << 10
 
 // workspace is the memory for preparing one example.
 type workspace struct {
-	prepare.Work
-	partner      partner
-	packed       []uint64 // the image while it is warped
-	photo        Photo    // the example before it is fitted
-	image, other []byte   // the image, and a buffer for its next version
+	augment.Work
+	steps   prepare.Work
+	partner partner
+	photo   Photo // the example before it is fitted
 }
 
 // NewPreparation returns the preparation for the set that m describes.
@@ -58,8 +58,8 @@ func NewPreparation(m Manifest, in job.Input, a job.Augment, seed uint64) (*Prep
 	p := EvaluationOf(m.ForRecipe(), in, mean, deviation)
 	p.seed = seed
 	height, width := p.ChangedSize()
-	p.augment = newAugmenter(a, p.channels, height, width, seed)
-	p.augment.mean = meanColour(m)
+	colour, _ := m.Moments()
+	p.augment = augment.New(a, p.channels, height, width, seed, colour)
 	return p, nil
 }
 
@@ -115,23 +115,23 @@ func (p *Preparation) fill(s Split, indices []int, images []float32, labels []in
 	}
 	w := p.take()
 	defer p.give(w)
-	if f, ok := s.(prefetcher); ok && len(w.image) <= prefetchedBytes {
+	if f, ok := s.(prefetcher); ok && len(w.Image) <= prefetchedBytes {
 		for _, i := range indices {
-			f.prefetch(i)
+			f.Prefetch(i)
 		}
 	}
 	for k, i := range indices {
 		labels[k] = int32(p.read(w, s, i))
 		change(w, i)
-		p.steps.Floats(&w.Work, images[k*size:(k+1)*size], w.image)
+		p.steps.Floats(&w.steps, images[k*size:(k+1)*size], w.Image)
 	}
 }
 
 // read reads example i and returns its label. It goes to w.photo if it will be fitted, otherwise
-// to w.image.
+// to w.Image.
 func (p *Preparation) read(w *workspace, s Split, i int) (label int) {
 	if !p.steps.Fits() {
-		return s.Example(i, w.image)
+		return s.Example(i, w.Image)
 	}
 	if photos, ok := s.(Photos); ok {
 		return photos.Photo(i, &w.photo)
@@ -140,22 +140,37 @@ func (p *Preparation) read(w *workspace, s Split, i int) (label int) {
 	return s.Example(i, w.photo.Pixels)
 }
 
-// fit leaves the example that was read in w.image, as an evaluation sees it.
+// fit leaves the example that was read in w.Image, as an evaluation sees it.
 func (p *Preparation) fit(w *workspace) {
 	if p.steps.Fits() {
-		p.steps.Fit(&w.Work, w.image, w.photo.planes(p.channels))
+		p.steps.Fit(&w.steps, w.Image, w.photo.planes(p.channels))
 	}
 }
 
-// change leaves the example that was read in w.image, as training example i is in epoch.
+// change leaves the example that was read in w.Image, as training example i is in epoch.
 func (p *Preparation) change(w *workspace, epoch, i int) {
 	if p.augment.ResizedCrop > 0 {
 		p.resizedCrop(w, epoch, i)
 	} else {
 		p.fit(w)
 	}
-	p.augment.apply(w, epoch, i)
+	p.augment.Apply(&w.Work, epoch, i)
 }
+
+// resizedCrop leaves a random box of the example that was read in w.Image, in place of fit. Without
+// job.Input.Fit the box gets the set's size, at which all changes are made.
+func (p *Preparation) resizedCrop(w *workspace, epoch, i int) {
+	if p.steps.Fits() {
+		p.steps.Box(&w.steps, w.Image, w.photo.planes(p.channels), p.augment.Box(epoch, i, w.photo.Height, w.photo.Width))
+		return
+	}
+	w.Image, w.Other = w.Other, w.Image
+	dst, src := Photo{w.Image, p.height, p.width}, Photo{w.Other, p.height, p.width}
+	w.steps.Scaler.Box(dst.planes(p.channels), src.planes(p.channels), p.augment.Box(epoch, i, p.height, p.width), resize.Bilinear)
+}
+
+// Mirrors reports whether Train horizontally flips training example i in an epoch.
+func (p *Preparation) Mirrors(epoch, i int) bool { return p.augment.Flips(epoch, i) }
 
 // Image prepares one image of the set's size as for an evaluation and writes
 // Len floats into dst.
@@ -173,7 +188,7 @@ func (p *Preparation) Photo(photo Photo, dst []float32) {
 	defer p.give(w)
 	p.put(w, photo)
 	p.fit(w)
-	p.steps.Floats(&w.Work, dst, w.image)
+	p.steps.Floats(&w.steps, dst, w.Image)
 }
 
 // put copies a photo to where read would leave it.
@@ -182,7 +197,7 @@ func (p *Preparation) put(w *workspace, photo Photo) {
 		panic(fmt.Sprintf("data: prepare %d bytes as %d×%d×%d", len(photo.Pixels), p.channels, photo.Height, photo.Width))
 	}
 	if !p.steps.Fits() {
-		p.steps.Fit(&w.Work, w.image, photo.planes(p.channels))
+		p.steps.Fit(&w.steps, w.Image, photo.planes(p.channels))
 		return
 	}
 	w.photo = Photo{Pixels: append(w.photo.Pixels[:0], photo.Pixels...), Height: photo.Height, Width: photo.Width}
@@ -193,12 +208,12 @@ func (p *Preparation) put(w *workspace, photo Photo) {
 func (p *Preparation) Change(epoch, i int, pixels []byte) {
 	w := p.take()
 	defer p.give(w)
-	if len(pixels) != len(w.image) {
-		panic(fmt.Sprintf("data: change %d bytes, want %d", len(pixels), len(w.image)))
+	if len(pixels) != len(w.Image) {
+		panic(fmt.Sprintf("data: change %d bytes, want %d", len(pixels), len(w.Image)))
 	}
 	p.put(w, Photo{Pixels: pixels, Height: p.height, Width: p.width})
 	p.change(w, epoch, i)
-	copy(pixels, w.image)
+	copy(pixels, w.Image)
 }
 
 // take returns an unused workspace.
@@ -212,7 +227,7 @@ func (p *Preparation) take() *workspace {
 	}
 	height, width := p.ChangedSize()
 	size := p.channels * height * width
-	return &workspace{image: make([]byte, size), other: make([]byte, size)}
+	return &workspace{Work: augment.Work{Image: make([]byte, size), Other: make([]byte, size)}}
 }
 
 func (p *Preparation) give(w *workspace) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"sync"
 
+	"convoy/data/internal/check"
 	"convoy/data/internal/formats"
 )
 
@@ -22,8 +23,8 @@ const (
 	StageShard  Stage = "making shards"
 	StageCheck  Stage = "checking shards"
 
-	StageThumbnails Stage = "making thumbnails" // these two are Examine's
-	StageCompare    Stage = "comparing images"
+	StageThumbnails Stage = check.StageThumbnails // these two are Examine's
+	StageCompare    Stage = check.StageCompare
 
 	StageDownload Stage = "downloading weights" // before a job's set is opened
 )
@@ -32,7 +33,7 @@ const (
 func (s Stage) Unit() string {
 	return cmp.Or(map[Stage]string{
 		StageUnpack: "bytes", StageDownload: "bytes", StageLabels: "examples", StageCopies: "examples",
-		StageShard: "examples", StageCheck: "shards", StageThumbnails: "examples", StageCompare: "rounds",
+		StageShard: "examples", StageCheck: "shards", StageThumbnails: "examples", StageCompare: "passes",
 	}[s], "files")
 }
 

@@ -39,6 +39,9 @@ func TestSetAside(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if s.about, err = s.plan(); err != nil {
+			t.Fatal(err)
+		}
 		set, err := s.resident(context.Background())
 		if err != nil {
 			t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"convoy/data/internal/formats"
+	"convoy/data/internal/store"
 	"convoy/digest"
 	"convoy/internal/system/platform"
 	"convoy/internal/test/datafiles"
@@ -44,22 +45,22 @@ func TestShards(t *testing.T) {
 	if n := len(set.Manifest.Shards); n != 3 {
 		t.Fatalf("%d shards, want 3", n)
 	}
-	store := openStore(t)
-	if lacking := store.Lacking(set.Manifest); len(lacking) != 3 {
+	stored := openStore(t)
+	if lacking := stored.Lacking(set.Manifest); len(lacking) != 3 {
 		t.Errorf("an empty store lacks %d of 3 shards", len(lacking))
 	}
 	for shard, b := range shardsOfSet(t, set) {
 		if len(b) != shard.Bytes || len(b) > 4<<20 {
 			t.Errorf("shard of %d bytes, manifest says %d", len(b), shard.Bytes)
 		}
-		if err := store.Put(shard.Digest(), b); err != nil {
+		if err := stored.Put(shard.Digest(), b); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if lacking := store.Lacking(set.Manifest); len(lacking) != 0 {
+	if lacking := stored.Lacking(set.Manifest); len(lacking) != 0 {
 		t.Errorf("a full store lacks %d shards", len(lacking))
 	}
-	again, err := FromShards(set.Manifest, store.Get)
+	again, err := FromShards(set.Manifest, stored.Get)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,98 +129,98 @@ func TestFromShardsErrors(t *testing.T) {
 
 func openStore(t testing.TB) *Store {
 	t.Helper()
-	store, err := OpenStore(t.TempDir())
+	stored, err := OpenStore(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return store
+	return stored
 }
 
 func TestStore(t *testing.T) {
-	store := openStore(t)
+	stored := openStore(t)
 	content := []byte("some content")
 	sum := digest.Of(content)
-	if _, err := store.Get(sum); !errors.Is(err, ErrMissing) || store.Has(sum) {
+	if _, err := stored.Get(sum); !errors.Is(err, ErrMissing) || stored.Has(sum) {
 		t.Errorf("get from an empty store: %v", err)
 	}
-	datafiles.CheckError(t, store.Put(sum, []byte("other")), []string{"has digest", "send it again"})
+	datafiles.CheckError(t, stored.Put(sum, []byte("other")), []string{"has digest", "send it again"})
 	for range 2 {
-		if err := store.Put(sum, content); err != nil {
+		if err := stored.Put(sum, content); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if b, err := store.Get(sum); err != nil || !bytes.Equal(b, content) || !store.Has(sum) {
+	if b, err := stored.Get(sum); err != nil || !bytes.Equal(b, content) || !stored.Has(sum) {
 		t.Errorf("got %q, %v", b, err)
 	}
 
-	path := store.path(shardFiles, sum)
+	path := stored.dir.Path(store.Shards, sum)
 	for name, damaged := range map[string][]byte{"bit": []byte("some_content"), "short": content[:3], "long": make([]byte, MaxShardBytes+1)} {
 		if err := os.WriteFile(path, damaged, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		_, err := store.Get(sum)
+		_, err := stored.Get(sum)
 		datafiles.CheckError(t, err, []string{path, "damaged", "fetch it again"})
-		if !errors.Is(err, ErrMissing) || store.Has(sum) {
+		if !errors.Is(err, ErrMissing) || stored.Has(sum) {
 			t.Errorf("%s: a damaged file still counts: %v", name, err)
 		}
 	}
 	if err := os.WriteFile(path, content[:3], 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if err := store.Put(sum, content); err != nil {
+	if err := stored.Put(sum, content); err != nil {
 		t.Fatal(err)
 	}
-	if b, err := store.Get(sum); err != nil || !bytes.Equal(b, content) {
+	if b, err := stored.Get(sum); err != nil || !bytes.Equal(b, content) {
 		t.Errorf("put over a damaged file: got %q, %v", b, err)
 	}
-	if files, err := filepath.Glob(filepath.Join(store.dir, "*", platform.TempPrefix+"*")); err != nil || len(files) != 0 {
+	if files, err := filepath.Glob(filepath.Join(string(stored.dir), "*", platform.TempPrefix+"*")); err != nil || len(files) != 0 {
 		t.Errorf("temporary files are left: %v %v", files, err)
 	}
 }
 
 func TestStoreManifest(t *testing.T) {
-	store, m := openStore(t), bigImages(t).Manifest
-	if _, err := store.Manifest(m.Digest()); !errors.Is(err, ErrMissing) {
+	stored, m := openStore(t), bigImages(t).Manifest
+	if _, err := stored.Manifest(m.Digest()); !errors.Is(err, ErrMissing) {
 		t.Errorf("manifest of an empty store: %v", err)
 	}
-	if err := store.PutManifest(m); err != nil {
+	if err := stored.PutManifest(m); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := store.Manifest(m.Digest()); err != nil || got.Digest() != m.Digest() {
+	if got, err := stored.Manifest(m.Digest()); err != nil || got.Digest() != m.Digest() {
 		t.Errorf("got %v, %v", got, err)
 	}
 	m.Train++
-	datafiles.CheckError(t, store.PutManifest(m), []string{"shards hold 7 training"})
+	datafiles.CheckError(t, stored.PutManifest(m), []string{"shards hold 7 training"})
 }
 
 func TestStoreSweep(t *testing.T) {
-	store := openStore(t)
-	stale := filepath.Join(store.dir, shardFiles, platform.TempPrefix+"123")
+	stored := openStore(t)
+	stale := filepath.Join(string(stored.dir), store.Shards, platform.TempPrefix+"123")
 	if err := os.WriteFile(stale, []byte("half"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if err := store.Put(digest.Of(nil), nil); err != nil {
+	if err := stored.Put(digest.Of(nil), nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := store.Sweep(); err != nil {
+	if err := stored.Sweep(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(stale); !errors.Is(err, os.ErrNotExist) || !store.Has(digest.Of(nil)) {
-		t.Errorf("after a sweep: %v, shard %v", err, store.Has(digest.Of(nil)))
+	if _, err := os.Stat(stale); !errors.Is(err, os.ErrNotExist) || !stored.Has(digest.Of(nil)) {
+		t.Errorf("after a sweep: %v, shard %v", err, stored.Has(digest.Of(nil)))
 	}
 }
 
 func TestStoreTrim(t *testing.T) {
-	store := openStore(t)
+	stored := openStore(t)
 	var sums []digest.Sum
 	for i := range 4 {
 		content := bytes.Repeat([]byte{byte(i)}, 100)
 		sums = append(sums, digest.Of(content))
-		if err := store.Put(sums[i], content); err != nil {
+		if err := stored.Put(sums[i], content); err != nil {
 			t.Fatal(err)
 		}
 		put := time.Unix(int64(1000+i), 0) // file systems may be coarse
-		if err := os.Chtimes(store.path(shardFiles, sums[i]), put, put); err != nil {
+		if err := os.Chtimes(stored.dir.Path(store.Shards, sums[i]), put, put); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -227,53 +228,32 @@ func TestStoreTrim(t *testing.T) {
 		limit int64
 		left  [4]bool
 	}{{400, [4]bool{true, true, true, true}}, {399, [4]bool{false, true, true, true}}, {100, [4]bool{false, false, false, true}}, {0, [4]bool{}}} {
-		if err := store.Trim(c.limit); err != nil {
+		if err := stored.Trim(c.limit); err != nil {
 			t.Fatal(err)
 		}
 		for i, sum := range sums {
-			if store.Has(sum) != c.left[i] {
-				t.Errorf("trimmed to %d bytes: shard %d is there: %v", c.limit, i, store.Has(sum))
+			if stored.Has(sum) != c.left[i] {
+				t.Errorf("trimmed to %d bytes: shard %d is there: %v", c.limit, i, stored.Has(sum))
 			}
 		}
 	}
 }
 
 func TestStoreConcurrently(t *testing.T) {
-	store := openStore(t)
+	stored := openStore(t)
 	content := bytes.Repeat([]byte("x"), 100_000)
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
-			if err := store.Put(digest.Of(content), content); err != nil {
+			if err := stored.Put(digest.Of(content), content); err != nil {
 				t.Error(err)
 			}
-			if _, err := store.Get(digest.Of(content)); err != nil {
+			if _, err := stored.Get(digest.Of(content)); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 	wg.Wait()
-}
-
-// FuzzShard: whatever a shard's bytes and its manifest's numbers, it is refused, or
-// has as many pixels and labels as the manifest says.
-func FuzzShard(f *testing.F) {
-	m := small()
-	s := m.Shards[0]
-	whole := append(shardHeaderOf(m, s), make([]byte, s.Count*(m.ImageBytes()+2))...)
-	f.Add(whole, s.First, s.Count, m.Classes)
-	f.Add(whole[:len(whole)-2], s.First, s.Count, m.Classes)
-	f.Add(whole, s.First, -1, 0)
-	f.Fuzz(func(t *testing.T, b []byte, first, count, classes int) {
-		m := small()
-		m.Classes = classes
-		s := Shard{SHA256: digest.Of(b).String(), Bytes: len(b), Split: Train, First: first, Count: count}
-		p, err := decodeShard(b, m, s)
-		pixels, labels := p.pixels, p.labels
-		if err == nil && (len(pixels) != count*m.ImageBytes() || len(labels) != 2*count) {
-			t.Errorf("%d pixels and %d labels of %d examples", len(pixels), len(labels), count)
-		}
-	})
 }
 
 // TestDivide: a set whose manifest would be too long takes larger shards, or is

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"convoy/data/internal/shard"
 	"convoy/digest"
 )
 
@@ -19,7 +20,7 @@ type Shared struct {
 // sharedSet is a set in memory, or the shards of a lazy one.
 type sharedSet struct {
 	set    *Set
-	shards *shardCache
+	shards *shard.Cache
 	bytes  int64
 	lives  []context.Context // the contexts of the callers that opened it
 }
@@ -57,7 +58,7 @@ func (s *Shared) Open(ctx, life context.Context, m Manifest, memory int64) (*Set
 	if one.set != nil {
 		return one.set, nil, nil
 	}
-	lazy := &Lazy{ctx: life, shards: one.shards}
+	lazy := &Lazy{ctx: life, manifest: &m, shards: one.shards}
 	return lazy.Set(), lazy, nil
 }
 

@@ -6,23 +6,25 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
+	"convoy/data/internal/check"
 	"convoy/data/internal/formats"
+	"convoy/data/internal/shard"
+	"convoy/data/internal/split"
 	"convoy/digest"
 	"convoy/job"
 )
 
 // source is a data set from which shards are made. about holds its name,
-// generator, classes and the shape of its images.
+// generator, classes, counts and the shape of its images.
 type source struct {
 	about     Manifest
-	splits    map[string]examples
-	shard     int         // maximum bytes of a shard, unless one example has more; 0 means shardTarget
-	progress  Progress    // of build; may be nil
-	files     formats.Set // empty unless the set comes from files
-	census    *census     // that build fills; may be nil
-	regrouped bool        // see Set
+	read      map[string]shard.Reader // of each split
+	shard     int                     // maximum bytes of a shard, unless one example has more; 0 means shardTarget
+	progress  Progress                // of build; may be nil
+	files     formats.Set             // empty unless the set comes from files
+	census    *check.Census           // that build fills; may be nil
+	regrouped bool                    // see Set
 }
 
 // openSource finds the set called name in dir. After it succeeds, close the
@@ -44,51 +46,58 @@ func openSource(ctx context.Context, name, dir string, o Options) (source, error
 	if files.Transparent && about.HasPhotos() {
 		about.Photos.Background = string(o.background())
 	}
-	d := divider{about: about, files: files, o: o}
-	if err := d.divide(ctx); err != nil {
+	d := split.Divider{Files: files, IgnoreDuplicates: o.IgnoreDuplicates || o.IgnoreCopies, Begin: func(n int) func(int) { return begin(o.Progress, StageCopies, n) }}
+	if err := o.divide(ctx, &d, &about); err != nil {
 		return source{}, errors.Join(fmt.Errorf("data set %q: %w", name, err), files.Close())
 	}
-	return d.source(), nil
+	return newSource(about, d, o.Progress), nil
 }
 
-// divide makes the splits that the options ask for.
-func (d *divider) divide(ctx context.Context) error {
-	o, files := d.o, &d.files
+// divide makes the splits that the options ask for, and records how in the manifest.
+func (o Options) divide(ctx context.Context, d *split.Divider, m *Manifest) error {
+	files := &d.Files
 	if o.Whole && files.Test.Len() == 0 {
 		files.Train, files.Test = formats.Examples{}, files.Train
 	}
-	if d.about.whole = o.Whole && files.Train.Len() == 0; d.about.whole {
+	if m.whole = o.Whole && files.Train.Len() == 0; m.whole {
 		return nil
 	}
 	val := max(int(o.Val), 0)
 	if files.Test.Len() > 0 {
 		val = cmp.Or(val, o.Validation)
-	} else if err := d.setTestAside(ctx, Aside{Of10000: cmp.Or(o.Validation, defaultValidation), Seed: o.Seed}); err != nil {
-		return err
+	} else {
+		m.Validation = &Aside{Of10000: cmp.Or(o.Validation, defaultValidation), Seed: o.Seed}
+		if err := d.SetTestAside(ctx, split.Aside(*m.Validation)); err != nil {
+			return err
+		}
 	}
 	if o.Shuffle {
-		d.shuffle(o.Seed)
+		d.Shuffle(o.Seed)
 	}
 	if val == 0 {
 		return nil
 	}
-	return d.setValAside(ctx, Aside{Of10000: val, Seed: o.Seed})
+	m.ValAside = &Aside{Of10000: val, Seed: o.Seed}
+	return d.SetValAside(ctx, split.Aside(*m.ValAside))
 }
 
-func newSource(about Manifest, files formats.Set, p Progress) source {
+// newSource returns a set as d has divided it.
+func newSource(about Manifest, d split.Divider, p Progress) source {
+	files := d.Files
+	about.Train, about.Val, about.Test = files.Train.Len(), files.Val.Len(), files.Test.Len()
 	return source{
-		about: about, splits: map[string]examples{Train: files.Train, Val: files.Val, Test: files.Test}, progress: p, files: files,
-		census: newCensus(files.Train.Len() + files.Val.Len() + files.Test.Len()),
+		about: about, read: map[string]shard.Reader{Train: files.Train.Read, Val: files.Val.Read, Test: files.Test.Read}, progress: p, files: files,
+		census: check.NewCensus(files.Counts()), regrouped: d.Regrouped,
 	}
 }
 
 // open returns the set, in memory if it has at most memory bytes. It closes the source's
 // files unless the set needs them.
 func (s source) open(ctx context.Context, memory int64) (set *Set, err error) {
-	m, err := s.plan()
+	s.about, err = s.plan()
 	switch {
 	case err != nil:
-	case m.Bytes() <= memory:
+	case s.about.Bytes() <= memory:
 		set, err = s.resident(ctx)
 	default:
 		set, err = s.large(ctx, memory)
@@ -106,7 +115,7 @@ func (s source) open(ctx context.Context, memory int64) (set *Set, err error) {
 // explain gives a set that was built from s all that its manifest does not say.
 func (s source) explain(set *Set) {
 	set.Notes, set.testFolder, set.names, set.Regrouped = slices.Clip(s.files.Notes), s.files.TestFolder, s.names(), s.regrouped
-	set.noteCopies(s.census)
+	set.noteDuplicates(s.census)
 }
 
 // names returns a function that gives the names of the files, and holds nothing else of them.
@@ -125,99 +134,44 @@ func describe(s formats.Set) Manifest {
 	return m
 }
 
-// resident reads the whole set into memory.
+// resident reads the whole set into memory. s.about must be its plan.
 func (s source) resident(ctx context.Context) (*Set, error) {
-	var lock sync.Mutex
-	parts := map[string][]byte{}
-	m, err := s.build(ctx, func(_ int, shard Shard, b []byte) error {
-		lock.Lock()
-		defer lock.Unlock()
-		parts[shard.SHA256] = b
+	contents := make([][]byte, len(s.about.Shards))
+	m, err := s.build(ctx, func(at int, b []byte, _ digest.Sum) error {
+		contents[at] = b
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	return FromShards(m, func(sha digest.Sum) ([]byte, error) { return parts[sha.String()], nil })
+	return fromShards(m, nil, func(at int) ([]byte, error) { return contents[at], nil })
 }
 
 // large reads the whole set once for its manifest, and again when examples are
 // needed.
 func (s source) large(ctx context.Context, memory int64) (*Set, error) {
-	m, err := s.build(ctx, func(int, Shard, []byte) error { return nil })
+	m, err := s.build(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
 	s.census = nil // the set need not hold it
-	set, err := openLarge(m, memory, ownFiles{s, m})
-	if err == nil {
-		set.close = s.files.Close
-		set.labels = map[string][]int32{Train: s.files.Train.Labels, Val: s.files.Val.Labels, Test: s.files.Test.Labels}
-	}
-	return set, err
-}
-
-// shardReader reads the shards of a set from this machine's disk.
-type shardReader interface {
-	// shard returns a shard's bytes after checking them.
-	shard(Shard) ([]byte, error)
-	// example is ExampleSource.ReadExample.
-	example(s Shard, i int, pixels []byte) error
-}
-
-// openLarge returns a set that holds at most about memory bytes, and reads its
-// examples from files when they are needed.
-func openLarge(m Manifest, memory int64, from shardReader) (*Set, error) {
-	ctx, fail := context.WithCancelCause(context.Background())
-	source := &fileSource{shardReader: from, shards: map[digest.Sum]Shard{}, fail: fail}
-	lazy, err := Lazily(ctx, m, max(memory, m.IndexBytes()), source)
-	if err != nil {
-		return nil, err
-	}
-	for _, s := range m.Shards {
-		source.shards[s.Digest()] = s
-	}
-	set := lazy.Set()
-	set.stored, set.source = from.shard, source
+	set := openLarge(m, memory, shard.Source{
+		Get: func(_ context.Context, e shard.Entry) ([]byte, error) {
+			made, err := s.encode(m, e)
+			if err == nil && digest.Of(made.Content).String() != e.SHA256 {
+				err = formats.ErrChanged
+			}
+			if err != nil {
+				return nil, fmt.Errorf("data set %q: %w", m.Name, err)
+			}
+			return made.Content, nil
+		},
+		ReadAt: func(_ context.Context, e shard.Entry, i, _ int, image []byte) error {
+			_, err := s.read[e.Split](e.First+i, image)
+			return err
+		},
+	})
+	set.close = s.files.Close
+	set.labels = map[string][]int32{Train: s.files.Train.Labels, Val: s.files.Val.Labels, Test: s.files.Test.Labels}
 	return set, nil
-}
-
-// fileSource ends a lazy set at its first error: the files are not restored while
-// this process runs.
-type fileSource struct {
-	shardReader
-	shards map[digest.Sum]Shard
-	fail   func(error)
-}
-
-func (f *fileSource) Get(_ context.Context, sha digest.Sum) ([]byte, error) {
-	return f.shard(f.shards[sha])
-}
-
-func (f *fileSource) ReadExample(_ context.Context, s Shard, i int, pixels []byte) error {
-	return f.example(s, i, pixels)
-}
-
-func (f *fileSource) Trouble(err error) { f.fail(err) }
-
-// ownFiles makes shards from the files of a set in its own format.
-type ownFiles struct {
-	source
-	manifest Manifest
-}
-
-func (f ownFiles) shard(s Shard) ([]byte, error) {
-	b, err := f.encodeShard(f.manifest, s)
-	if err == nil && digest.Of(b) != s.Digest() {
-		err = formats.ErrChanged
-	}
-	if err != nil {
-		return nil, fmt.Errorf("data set %q: %w", f.manifest.Name, err)
-	}
-	return b, nil
-}
-
-func (f ownFiles) example(s Shard, i int, pixels []byte) error {
-	_, err := f.splits[s.Split].Read(s.First+i, pixels)
-	return err
 }

@@ -1,50 +1,33 @@
 package data
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
-	"maps"
 	"os"
-	"path/filepath"
-	"slices"
-	"strings"
+	"time"
 
-	"github.com/rogpeppe/go-internal/robustio"
-
+	"convoy/data/internal/store"
 	"convoy/digest"
-	"convoy/internal/system/platform"
 )
 
 // ErrMissing is wrapped by every error about content that a Store does not
 // have, or has removed because it was damaged.
-var ErrMissing = errors.New("not in the store")
+var ErrMissing = store.ErrMissing
 
 // Store is a content-addressed store. It keeps data sets and blobs in a folder.
 // Each is a manifest and its shards, in files that are named by their digests.
 // Any number of goroutines and processes may use one folder: files appear
 // complete, by renaming, and never change.
-type Store struct{ dir string }
+type Store struct{ dir store.Dir }
 
 // OpenStore opens the store in dir and creates missing folders.
 func OpenStore(dir string) (*Store, error) {
-	s := &Store{dir}
-	for _, kind := range []string{shardFiles, manifestFiles} {
-		if err := os.MkdirAll(filepath.Join(dir, kind), 0o755); err != nil {
+	s := &Store{store.Dir(dir)}
+	for _, kind := range []string{store.Shards, store.Manifests} {
+		if err := os.MkdirAll(s.dir.Folder(kind), 0o755); err != nil {
 			return nil, fmt.Errorf("open data store: %w: choose a folder that can be written", err)
 		}
 	}
 	return s, nil
-}
-
-// These are the folders of a store.
-const (
-	shardFiles    = "shards"
-	manifestFiles = "manifests"
-)
-
-func (s *Store) path(kind string, sum digest.Sum) string {
-	return filepath.Join(s.dir, kind, sum.String())
 }
 
 // Put stores a shard, whose SHA-256 must be sha, and returns after it is on
@@ -53,12 +36,10 @@ func (s *Store) Put(sha digest.Sum, b []byte) error {
 	if len(b) > MaxShardBytes {
 		return fmt.Errorf("put shard %.8s: %d bytes, want at most %d", sha, len(b), MaxShardBytes)
 	}
-	if s.Has(sha) {
-		if _, err := s.Get(sha); err == nil {
-			return nil
-		}
+	if _, err := s.Get(sha); err == nil {
+		return nil
 	}
-	if err := s.put(shardFiles, sha, b); err != nil {
+	if err := s.dir.Put(store.Shards, sha, b); err != nil {
 		return fmt.Errorf("put shard %.8s: %w", sha, err)
 	}
 	return nil
@@ -70,7 +51,7 @@ func (s *Store) PutManifest(m Manifest) error {
 	if err := m.Check(); err != nil {
 		return err
 	}
-	if err := s.put(manifestFiles, m.Digest(), m.Canonical()); err != nil {
+	if err := s.dir.Put(store.Manifests, m.Digest(), m.Canonical()); err != nil {
 		return fmt.Errorf("put manifest of %q: %w", m.Name, err)
 	}
 	return nil
@@ -104,10 +85,7 @@ func (s *Store) Blob(sum digest.Sum) (*Blob, error) {
 }
 
 // Has reports whether a shard exists. Only Get checks whether it is intact.
-func (s *Store) Has(sha digest.Sum) bool {
-	info, err := os.Stat(s.path(shardFiles, sha))
-	return err == nil && info.Mode().IsRegular()
-}
+func (s *Store) Has(sha digest.Sum) bool { return s.dir.Size(store.Shards, sha) >= 0 }
 
 // Lacking returns the shards of m that are missing or have the wrong size, each
 // only once.
@@ -115,8 +93,7 @@ func (s *Store) Lacking(m Manifest) []Shard {
 	var lacking []Shard
 	seen := map[string]bool{}
 	for _, shard := range m.Shards {
-		info, err := os.Stat(s.path(shardFiles, shard.Digest()))
-		if (err != nil || info.Size() != int64(shard.Bytes)) && !seen[shard.SHA256] {
+		if s.dir.Size(store.Shards, shard.Digest()) != int64(shard.Bytes) && !seen[shard.SHA256] {
 			seen[shard.SHA256] = true
 			lacking = append(lacking, shard)
 		}
@@ -128,116 +105,68 @@ func (s *Store) Lacking(m Manifest) []Shard {
 // that does not match, so that the shard counts as missing and can be put
 // again. If the shard was missing or damaged, the error wraps ErrMissing.
 func (s *Store) Get(sha digest.Sum) ([]byte, error) {
-	b, err := s.get(shardFiles, sha, MaxShardBytes)
+	b, err := s.dir.Get(store.Shards, sha, MaxShardBytes)
 	if err != nil {
 		return nil, fmt.Errorf("get shard %.8s: %w", sha, err)
 	}
 	return b, nil
 }
 
-// ReadAt fills p with the bytes of a shard from offset on. It cannot check them.
-func (s *Store) ReadAt(sha digest.Sum, p []byte, offset int64) error {
-	// A file that stayed open could not be removed on Windows, and would keep its
-	// space elsewhere.
-	f, err := os.Open(s.path(shardFiles, sha))
-	if errors.Is(err, fs.ErrNotExist) {
-		err = ErrMissing
-	} else if err == nil {
-		_, err = f.ReadAt(p, offset)
-		err = errors.Join(err, f.Close())
-	}
-	if err != nil {
-		return fmt.Errorf("read shard %.8s: %w", sha, err)
-	}
-	return nil
-}
-
 // Manifest returns the manifest with this digest, checked like a shard in Get.
 func (s *Store) Manifest(sum digest.Sum) (Manifest, error) {
-	b, err := s.get(manifestFiles, sum, MaxManifestBytes)
+	b, err := s.dir.Get(store.Manifests, sum, MaxManifestBytes)
 	if err != nil {
 		return Manifest{}, fmt.Errorf("get manifest %.8s: %w", sum, err)
 	}
 	return ParseManifest(b)
 }
 
-func (s *Store) get(kind string, sum digest.Sum, limit int64) ([]byte, error) {
-	path := s.path(kind, sum)
-	info, err := os.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, ErrMissing
-	}
-	if err != nil {
-		return nil, err
-	}
-	var b []byte
-	if info.Size() <= limit { // a larger file is damaged and need not be read
-		if b, err = robustio.ReadFile(path); err != nil {
-			return nil, err
-		}
-		if digest.Of(b) == sum {
-			return b, nil
-		}
-	}
-	if err := os.Remove(path); err != nil {
-		return nil, fmt.Errorf("damaged on disk: %w: remove it", err)
-	}
-	return nil, fmt.Errorf("%s was damaged on disk and is removed: %w: fetch it again", path, ErrMissing)
-}
-
-// put writes b to a temporary file, syncs it, renames it and syncs the folder.
-// After a crash the file is complete or absent.
-func (s *Store) put(kind string, sum digest.Sum, b []byte) error {
-	if got := digest.Of(b); got != sum {
-		return fmt.Errorf("content has digest %.8s: it was damaged on the way, send it again", got)
-	}
-	path := s.path(kind, sum)
-	if err := platform.WriteFile(path, b, 0o644); err != nil {
-		return err
-	}
-	return platform.SyncFolder(filepath.Dir(path))
+// ReadAt fills p with the bytes of a shard from offset on. It cannot check them.
+func (s *Store) ReadAt(sha digest.Sum, p []byte, offset int64) error {
+	return s.dir.ReadAt(sha, p, offset)
 }
 
 // Trim limits the size of a cache. It removes the oldest shards until the
 // others have at most limit bytes. Shards that are needed later must be fetched
 // again.
-func (s *Store) Trim(limit int64) error {
-	shards, err := s.list(shardFiles)
-	if err != nil {
-		return fmt.Errorf("trim data store: %w", err)
-	}
-	files := slices.SortedFunc(maps.Values(shards), func(a, b fs.FileInfo) int { return a.ModTime().Compare(b.ModTime()) })
-	total := int64(0)
-	for _, f := range files {
-		total += f.Size()
-	}
-	for _, f := range files {
-		if total <= limit {
-			return nil
-		}
-		if err := robustio.RemoveAll(filepath.Join(s.dir, shardFiles, f.Name())); err != nil {
-			return fmt.Errorf("trim data store: %w", err)
-		}
-		total -= f.Size()
-	}
-	return nil
-}
+func (s *Store) Trim(limit int64) error { return s.dir.Trim(limit) }
 
 // Sweep removes temporary files that a crash left. No Put may be running in the
 // folder, in this process or another.
-func (s *Store) Sweep() error {
-	for _, kind := range []string{shardFiles, manifestFiles, nameFiles} {
-		entries, err := os.ReadDir(filepath.Join(s.dir, kind))
-		if err != nil && (kind != nameFiles || !errors.Is(err, fs.ErrNotExist)) {
-			return fmt.Errorf("sweep data store: %w", err)
+func (s *Store) Sweep() error { return s.dir.Sweep() }
+
+// Pin records that a set is stored again after this number of deletions. Only a later deletion
+// removes it.
+func (s *Store) Pin(manifest digest.Sum, deletions uint64) error {
+	return s.dir.Pin(manifest, deletions)
+}
+
+// RemoveDeleted removes the sets that were deleted more often than their pins say. Shards stay
+// if any other manifest in the store lists them. So deletions may be out of date: a set that
+// the caller has not heard of loses nothing. No Pin or PutManifest may be running.
+func (s *Store) RemoveDeleted(deletions map[digest.Sum]uint64) error {
+	return s.dir.RemoveDeleted(deletions, s.content)
+}
+
+// RemoveAbandoned removes the files of abandoned uploads. committed must list all sets that are
+// in use. If one of their manifests is missing, it removes nothing. No PutManifest may be running.
+func (s *Store) RemoveAbandoned(committed []digest.Sum, now time.Time) error {
+	return s.dir.RemoveAbandoned(committed, now, s.content)
+}
+
+// content returns the digests of manifests and their shards. Clients upload the manifest of a
+// blob as a shard too.
+func (s *Store) content(manifests []digest.Sum) (map[digest.Sum]bool, error) {
+	all := map[digest.Sum]bool{}
+	for _, sum := range manifests {
+		m, err := s.Manifest(sum)
+		if err != nil {
+			return nil, err
 		}
-		for _, e := range entries {
-			if strings.HasPrefix(e.Name(), platform.TempPrefix) {
-				if err := os.Remove(filepath.Join(s.dir, kind, e.Name())); err != nil {
-					return fmt.Errorf("sweep data store: %w", err)
-				}
-			}
+		all[sum] = true
+		for _, shard := range m.Shards {
+			all[shard.Digest()] = true
 		}
 	}
-	return nil
+	return all, nil
 }

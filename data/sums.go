@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
+
+	"convoy/data/internal/shard"
 )
 
 // PixelSums holds the exact sums of one channel's pixel values, 0 to 255, and
@@ -24,6 +26,21 @@ func (s *PixelSums) add(t PixelSums) {
 // maxPlane is the maximum number of pixels of one channel in all training
 // examples. It keeps the sum of their squares below 2⁶⁴.
 const maxPlane = math.MaxUint64 / (255 * 255)
+
+// sumsOf returns what a shard adds to its manifest's sums.
+func sumsOf(m Manifest, s *shard.Shard) (sums []PixelSums, _ error) {
+	if s.Split != Train {
+		return nil, nil
+	}
+	sums = make([]PixelSums, m.Channels)
+	if m.HasPhotos() {
+		return sums, addPhotos(sums, m, s)
+	}
+	for i := range s.Count {
+		addPixels(sums, s.Image(i), m.Height*m.Width)
+	}
+	return sums, nil
+}
 
 // addPixels adds images of len(sums) channels × area pixels to sums.
 func addPixels(sums []PixelSums, pixels []byte, area int) {

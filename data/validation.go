@@ -10,8 +10,34 @@ import (
 
 	"convoy/data/builtin"
 	"convoy/data/internal/formats"
+	"convoy/data/internal/split"
+	"convoy/internal/text/printable"
 	"convoy/job"
 )
+
+// Aside describes a hold-out split. It says how test or validation examples were chosen
+// from a set that came without any.
+type Aside struct {
+	Of10000 int    `json:"of_10000"` // this many of 10,000 training examples
+	Seed    uint64 `json:"seed"`
+}
+
+// TestFrom describes where the test examples come from, as far as the manifest
+// says.
+func (m Manifest) TestFrom() string { return testFrom(m, "") }
+
+// ValFrom describes where the validation examples come from, if there are any.
+func (m Manifest) ValFrom() string { return testFrom(Manifest{Validation: m.ValAside}, "") }
+
+func testFrom(m Manifest, folder string) string {
+	switch v := m.Validation; {
+	case v != nil:
+		return fmt.Sprintf("set aside: %v of each class, seed %d", float64(v.Of10000)/ValidationUnit, v.Seed)
+	case folder != "":
+		return "the folder " + printable.Text(folder)
+	}
+	return "the set's own"
+}
 
 // DigitsWithVal is the name of the built-in set once a validation split is set aside. It is then
 // stored and sent like any other set.
@@ -24,30 +50,24 @@ func (s *Set) WithValidation(ctx context.Context, v job.Validation, p Progress) 
 }
 
 // Divided is like WithValidation, but takes its settings from o.Val,
-// o.IgnoreCopies and o.Progress.
+// o.IgnoreDuplicates and o.Progress.
 func (s *Set) Divided(ctx context.Context, o Options) (*Set, error) {
 	switch m, v := s.Manifest, o.Val; {
 	case v == job.ValidationNone && m.ValAside != nil:
 		return nil, fmt.Errorf("%s has a validation split that was set aside at its import: leave out the validation, or import it again", m.Title())
 	case v == job.ValidationNone && m.Val > 0:
 		without := *s
-		without.Val, without.Manifest.Val, without.Copies.Val = nil, 0, 0
+		without.Val, without.Manifest.Val, without.Duplicates.Val, without.Copies.Val = nil, 0, 0, 0
 		without.Manifest.Shards = slices.DeleteFunc(slices.Clone(m.Shards), func(s Shard) bool { return s.Split == Val })
 		return &without, nil
 	case v <= 0 || v == m.valShare():
 		return s, nil
 	}
-	d, err := s.divider(ctx, o)
-	if err == nil {
-		err = d.setValAside(ctx, Aside{Of10000: int(o.Val)})
-	}
+	divided, err := s.withValAside(ctx, o)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Manifest.Title(), err)
 	}
-	if d.about.Builtin() {
-		d.about.Name, d.about.Generator = DigitsWithVal, 0
-	}
-	return d.source().open(ctx, formats.SmallBytes())
+	return divided.open(ctx, formats.SmallBytes())
 }
 
 // valShare returns the share of the training examples that was set aside for validation, or 0.
@@ -58,34 +78,42 @@ func (m Manifest) valShare() job.Validation {
 	return job.Validation(m.ValAside.Of10000)
 }
 
-// divider reads the labels of a set without a validation split, so that its examples can be
-// divided like those of files.
-func (s *Set) divider(ctx context.Context, o Options) (d divider, err error) {
+// withValAside reads the labels of a set without a validation split, and divides its examples like
+// those of files.
+func (s *Set) withValAside(ctx context.Context, o Options) (_ source, err error) {
 	m := s.Manifest
 	if m.Val > 0 {
-		return d, errOwnVal
+		return source{}, split.ErrOwnVal
 	}
-	d = divider{about: m, o: o, regrouped: s.Regrouped}
-	advance := begin(o.Progress, StageLabels, m.examples())
-	d.files, err = s.asFiles(ctx, func(split string, stored []byte) {
-		if advance(1); split == Train {
-			d.hashes = append(d.hashes, xxh3.Hash128(stored))
+	if m.Builtin() {
+		m.Name, m.Generator = DigitsWithVal, 0
+	}
+	m.ValAside = &Aside{Of10000: int(o.Val)}
+	d := split.Divider{IgnoreDuplicates: o.IgnoreDuplicates || o.IgnoreCopies, Regrouped: s.Regrouped}
+	advance := begin(o.Progress, StageLabels, m.counts().All())
+	d.Files, err = s.asFiles(ctx, func(name string, stored []byte) {
+		advance(1)
+		if name == Train {
+			d.Hashes = append(d.Hashes, xxh3.Hash128(stored))
 		}
 	})
-	return d, err
+	if err == nil {
+		err = d.SetValAside(ctx, split.Aside(*m.ValAside))
+	}
+	return newSource(m, d, o.Progress), err
 }
 
 // asFiles returns the set as a reader of files would. It passes each stored image to see.
 func (s *Set) asFiles(ctx context.Context, see func(split string, stored []byte)) (files formats.Set, err error) {
 	m := s.Manifest
 	files = formats.Set{
-		Shape: formats.Shape{Channels: m.Channels, Height: m.Height, Width: m.Width}, Side: m.Photos.Side,
+		Shape: m.shape(), Side: m.Photos.Side,
 		Classes: m.Classes, ClassNames: m.ClassNames, LabelSets: m.LabelSets, TestFolder: s.testFolder, Close: s.Close,
-		Notes: slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return slices.Contains(s.copyNotes, note) }),
+		Notes: slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return slices.Contains(s.duplicateNotes, note) }),
 	}
 	for k, e := range []*formats.Examples{&files.Train, &files.Val, &files.Test} {
-		if err == nil && m.Len(splits[k]) > 0 {
-			*e, err = s.examplesOf(ctx, splits[k], see)
+		if err == nil && m.Len(formats.Splits[k]) > 0 {
+			*e, err = s.examplesOf(ctx, formats.Splits[k], see)
 		}
 	}
 	return files, err
@@ -95,13 +123,14 @@ func (s *Set) examplesOf(ctx context.Context, name string, see func(split string
 	split, size := s.Split(name), s.Manifest.ImageBytes()
 	read := func(i int, buffer []byte) ([]byte, int) { return buffer, split.Example(i, buffer) }
 	if photos, ok := split.(photoSplit); ok {
-		read = photos.record
+		read = photos.stored.Record
 	}
 	buffer := make([]byte, size)
 	for i := 0; i < split.Len() && ctx.Err() == nil && s.Err() == nil; i++ {
 		var label int
 		buffer, label = read(i, buffer)
-		if e.Labels = append(e.Labels, int32(label)); s.Manifest.HasPhotos() {
+		e.Labels = append(e.Labels, int32(label))
+		if s.Manifest.HasPhotos() {
 			e.Sizes = append(e.Sizes, int32(len(buffer)))
 		}
 		see(name, buffer)

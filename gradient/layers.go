@@ -96,7 +96,8 @@ func ByDepth(layout []Tensor, first, last float32) {
 	depth, factor, growth := 0, first, fmath.Log(float64(last)/float64(first))
 	for i, t := range layout {
 		if t.weights() {
-			if factor = last; depth < layers-1 {
+			factor = last
+			if depth < layers-1 {
 				factor = float32(float64(first) * fmath.Exp(float64(growth*float64(depth))/float64(layers-1)))
 			}
 			depth++

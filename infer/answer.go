@@ -33,7 +33,7 @@ func (a Answer) Probabilities() []float64 {
 	if a.classes == nil {
 		return nil
 	}
-	if !a.classes.several {
+	if !a.classes.multiLabel {
 		return measure.Softmax(a.Scores)
 	}
 	p := make([]float64, len(a.Scores))
@@ -60,7 +60,7 @@ func (a Answer) Top(n int) []Class {
 // Labels returns the classes above their thresholds, in the order of Top. There may be none. For a
 // single-label model it is Top(1).
 func (a Answer) Labels() []Class {
-	if a.classes == nil || !a.classes.several {
+	if a.classes == nil || !a.classes.multiLabel {
 		return a.Top(1)
 	}
 	return a.ranked(len(a.Scores), a.isLabel)
@@ -78,7 +78,7 @@ func (a Answer) Leading(n int) []Class {
 }
 
 func (a Answer) isLabel(i int) bool {
-	return a.classes.several && a.Scores[i] > a.classes.thresholds[i]
+	return a.classes.multiLabel && a.Scores[i] > a.classes.thresholds[i]
 }
 
 // ranked returns the best n of the wanted classes.
@@ -94,7 +94,7 @@ func (a Answer) ranked(n int, wanted func(int) bool) []Class {
 	list := make([]Class, max(0, min(n, len(order))))
 	for k, i := range order[:len(list)] {
 		list[k] = Class{Index: i, Name: a.classes.names[i], Score: a.Scores[i], Probability: p[i], Label: a.isLabel(i)}
-		if a.classes.several {
+		if a.classes.multiLabel {
 			list[k].Threshold = measure.Probability(a.classes.thresholds[i])
 		}
 	}

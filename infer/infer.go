@@ -166,12 +166,12 @@ func batchOf(net *nn.Net, cores int) (int, error) {
 // classes says what a network's outputs mean.
 type classes struct {
 	names      []string
-	several    bool
+	multiLabel bool
 	thresholds []float32 // in logits; only for a multi-label model
 }
 
 func classesOf(c *card.Card) *classes {
-	all := &classes{names: c.Classes, several: c.Several}
+	all := &classes{names: c.Classes, multiLabel: c.Several}
 	for i := len(all.names); i < c.Outputs; i++ {
 		all.names = append(all.names, strconv.Itoa(i))
 	}
@@ -191,9 +191,9 @@ type Description struct {
 
 	// Classes has a name for each score. They are numbers if the file has no names.
 	Classes []string
-	// Several is true for a multi-label model, in which an image has any number of labels. Thresholds
+	// MultiLabel is true for a multi-label model, in which an image has any number of labels. Thresholds
 	// then has the probability above which each class is a label.
-	Several    bool
+	MultiLabel bool
 	Thresholds []float64
 	Features   int // the length of an Embedding
 
@@ -203,6 +203,9 @@ type Description struct {
 	Threads   int
 	MaxPixels int
 	Batch     int // the batch size at which Score reaches its full throughput
+
+	// Deprecated: use MultiLabel, which it equals.
+	Several bool
 }
 
 // Describe returns the model's description. The caller owns its slices.
@@ -211,7 +214,7 @@ func (m *Model) Describe() Description {
 	preparation, _ := json.Marshal(f.Card.Input) // it was read as JSON, or checked
 	d := Description{
 		Network: f.Recipe.Model, Parameters: f.Net.NumParams() - f.Net.NumStatistics(), Step: f.Step, Digest: f.Digest.String(),
-		Classes: slices.Clone(m.classes.names), Several: m.classes.several, Features: m.network.FeatureLen(),
+		Classes: slices.Clone(m.classes.names), MultiLabel: m.classes.multiLabel, Several: m.classes.multiLabel, Features: m.network.FeatureLen(),
 		Channels: in.C, Height: in.H, Width: in.W, Preparation: string(preparation),
 		Threads: m.cores.all(), MaxPixels: m.steps.MaxPixels(), Batch: m.batch * m.cores.all(),
 	}

@@ -157,9 +157,9 @@ func TestAnswer(t *testing.T) {
 		math.Abs(one.Best().Probability-0.468311) > 1e-6 || one.Best().Label {
 		t.Errorf("%+v", one.Top(4))
 	}
-	several := Answer{Scores: scores, classes: classesOf(&card.Card{Outputs: 4, Classes: names, Several: true, Thresholds: []float32{-1, 2, 0, 0}})}
-	if c := several.Top(2)[1]; order(several.Labels()) != "ca" || !c.Label || c.Threshold != 0.5 || math.Abs(c.Probability-0.880797) > 1e-6 {
-		t.Errorf("%+v", several.Top(4))
+	multi := Answer{Scores: scores, classes: classesOf(&card.Card{Outputs: 4, Classes: names, Several: true, Thresholds: []float32{-1, 2, 0, 0}})}
+	if c := multi.Top(2)[1]; order(multi.Labels()) != "ca" || !c.Label || c.Threshold != 0.5 || math.Abs(c.Probability-0.880797) > 1e-6 {
+		t.Errorf("%+v", multi.Top(4))
 	}
 	if none := (Answer{}); none.Best() != (Class{}) || len(none.Labels()) != 0 {
 		t.Error("the zero Answer has classes")

@@ -117,7 +117,8 @@ func (m *Model) Explain(ctx context.Context, in *Input, class int) (Explanation,
 	e := Explanation{Answer: Answer{in.Image(), make([]float32, len(m.classes.names)), m.classes}}
 	var unexplained error
 	err := m.run(ctx, []*Input{in}, func(r *nn.Run, image []float32) {
-		if r.Scores(image, e.Scores); class == Best {
+		r.Scores(image, e.Scores)
+		if class == Best {
 			class = measure.Greatest(e.Scores)
 		}
 		e.Evidence, e.Rows, e.Columns, unexplained = r.Evidence(image, class)

@@ -59,7 +59,8 @@ func (m *Model) stream(outer context.Context, sources iter.Seq[Source], o output
 		})
 	}
 	for t, ok := receive(ctx, ordered); ok; t, ok = receive(ctx, ordered) {
-		if receive(ctx, t.done); ctx.Err() != nil {
+		receive(ctx, t.done)
+		if ctx.Err() != nil {
 			break
 		}
 		if !yield(t) {
@@ -103,13 +104,15 @@ func (m *Model) work(ctx context.Context, t *task, open <-chan *task, o output) 
 	for t != nil && ctx.Err() == nil {
 		in := m.spareInput()
 		t.err = m.prepare(ctx, t.source, in)
-		if t.source = (Source{}); t.err == nil {
+		t.source = (Source{})
+		if t.err == nil {
 			tasks, inputs = append(tasks, t), append(inputs, in)
 		} else {
 			m.keepInput(in)
 			close(t.done)
 		}
-		if t = nil; len(tasks) < m.batch {
+		t = nil
+		if len(tasks) < m.batch {
 			select {
 			case t = <-open:
 			default:
@@ -122,7 +125,8 @@ func (m *Model) work(ctx context.Context, t *task, open <-chan *task, o output) 
 	results := make([]float32, len(tasks)*o.len)
 	err := m.fill(ctx, inputs, o, results)
 	for i, t := range tasks {
-		if t.err = err; err == nil {
+		t.err = err
+		if err == nil {
 			t.info, t.result = inputs[i].Image(), slices.Clip(results[i*o.len:][:o.len])
 		}
 		m.keepInput(inputs[i])

@@ -112,27 +112,3 @@ func (a Augment) fits(d Data) (key string, err error) {
 	}
 	return "", nil
 }
-
-// write writes the group augment, unless it is empty.
-func (a Augment) write(line func(string, ...any)) {
-	if a == (Augment{}) {
-		return
-	}
-	line("augment:\n  flip: %s\n  crop: %d\n  shift: %d\n  brightness: %s\n  contrast: %s\n  saturation: %s",
-		a.flip(), a.Crop, a.Shift, short(a.Brightness), short(a.Contrast), short(a.Saturation))
-	if a.Cutout != 0 {
-		line("  cutout: %d", a.Cutout)
-	}
-	number := func(key string, v float32) {
-		if v != 0 {
-			line("  %s: %s", key, short(v))
-		}
-	}
-	number("resized_crop", a.ResizedCrop)
-	number("rotate", a.Rotate)
-	if a.Trivial {
-		line("  trivial: true")
-	}
-	number("mixup", a.Mixup)
-	number("cutmix", a.Cutmix)
-}

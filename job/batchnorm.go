@@ -33,21 +33,14 @@ const tooFewExamples = 4
 
 // ProtectLastBatch sets share_last if a small last batch would harm batch normalisation. layout is
 // that of the job's network. It changes only new jobs: not a file that gives share_last, that
-// continues a run, that File.YAML has written or that was not parsed.
+// continues a run, that is a run's record or that was not parsed.
 func (f *File) ProtectLastBatch(d Data, layout []gradient.Tensor) {
-	if f.origin == nil || f.given("share_last") || f.Schedule.Start != (Start{}) || f.written() {
+	if f.origin == nil || f.origin.record || f.Schedule.Start != (Start{}) {
 		return
 	}
 	if r := f.Recipe(d); r.Sequence().lastIsTiny() && r.measures(layout) {
-		f.LastBatch.Share = true
+		choose(f, OriginData, "share_last", &f.LastBatch.Share, true)
 	}
-}
-
-// written reports whether the file gives the keys that File.YAML has always written, as a run's
-// job.yaml does. There, a missing key means that the run did not use it.
-func (f *File) written() bool {
-	always := []string{"name", "epochs", "batch", "micro_batches", "seed", "algorithm", "loss", "workers", "checkpoint"}
-	return !slices.ContainsFunc(always, func(key string) bool { return !f.given(key) })
 }
 
 // LastBatchWarning returns a warning if the last batch harms batch normalisation, else "". layout

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -25,13 +24,15 @@ var namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
 // contradicts another value. The error gives the position and the remedy. Check
 // does not know which models and data sets exist; other packages check that.
 func (f File) Check() error {
-	if err := f.checkKeysAt(); err != nil {
-		return err
+	for _, k := range keys {
+		if err := k.check(&f); err != nil {
+			return f.Errorf(k.path, "%w", err)
+		}
 	}
 	if err := f.checkPretrained(); err != nil {
 		return f.Errorf("model.pretrained", "%w", err)
 	}
-	if key, err := checkSchedule(f.Schedule, f.Optimizer, f.Batch, f.Epochs); err != nil {
+	if key, err := checkSchedule(f.expectedSchedule(), f.Optimizer, f.Batch, f.Epochs); err != nil {
 		return f.Errorf(key, "%w", err)
 	}
 	if key, err := f.fitStages(); err != nil {
@@ -70,36 +71,6 @@ func (f File) checkTraining() (key string, err error) {
 		return "outer", err
 	}
 	return f.Optimizer.check()
-}
-
-// checkTraining checks the same keys of a recipe, which may come from another process.
-func (r Recipe) checkTraining() error {
-	f := FileOf(r)
-	for _, prefix := range []string{"label_smoothing", "class_weights", "sampling", "evaluation.", "early_stop.", "optimizer.", "average.", "outer."} {
-		if err := f.checkKeys(prefix); err != nil {
-			return err
-		}
-	}
-	if every := r.Optimizer.Average.Every; every > r.batches() {
-		return fmt.Errorf("average.every %d of %d training steps: the average would never change: give fewer", every, r.batches())
-	}
-	if r.Sampling == SamplingUniform {
-		return errors.New("sampling uniform: a recipe leaves it out")
-	}
-	if _, err := f.fitsLabels(r.Data); err != nil {
-		return err
-	}
-	_, err := f.checkTraining()
-	return err
-}
-
-func (f File) checkKeysAt() error {
-	for _, k := range keys {
-		if err := k.check(&f); err != nil {
-			return f.Errorf(k.path, "%w", err)
-		}
-	}
-	return nil
 }
 
 // checkKeys checks the keys under a prefix, without positions.
@@ -199,27 +170,6 @@ func (w Wire) unit() int {
 		return max(w.Unit, 1)
 	}
 	return w.Unit
-}
-
-func checkAlgorithm(a string) error {
-	if a != AlgorithmAuto && a != AlgorithmDirect {
-		return fmt.Errorf("algorithm %q: want %s, the fastest for each convolution's shape, or %s", clip(a), AlgorithmAuto, AlgorithmDirect)
-	}
-	return nil
-}
-
-func checkLoss(l string) error {
-	if !slices.Contains(losses, l) {
-		return fmt.Errorf("loss %q: want %s, which is the model's own, or one of %s", clip(l), LossAuto, strings.Join(losses[1:], ", "))
-	}
-	return nil
-}
-
-func checkInit(i string) error {
-	if !slices.Contains(inits, i) {
-		return fmt.Errorf("init %q: want %s, which is the model's own, or one of %s", clip(i), InitAuto, strings.Join(inits[1:], ", "))
-	}
-	return nil
 }
 
 // printable reports whether s is UTF-8 without control characters.

@@ -31,13 +31,6 @@ func (r Reduction) Check() error {
 
 var backgrounds = []string{"", "white", "black"}
 
-func checkBackground(f *File) error {
-	if !slices.Contains(backgrounds, f.Data.Background) {
-		return fmt.Errorf("data.background %q: want white or black", clip(f.Data.Background))
-	}
-	return nil
-}
-
 // Validation is the value of data.validation. Above 0, it is the number of training examples
 // out of ValidationUnit that are set aside. 0 means that the key is not given.
 type Validation int
@@ -92,26 +85,4 @@ func checkValidation(f *File) error {
 		return fmt.Errorf("data.validation %v: %s", v, wantValidation)
 	}
 	return nil
-}
-
-// Recorded reports whether f is the record of a job on a folder, such as a run's job.yaml: it
-// gives the keys that only File.YAML always writes. Such a file names every choice that its
-// job made, so a default that it does not name must not change which examples are read.
-func (f File) Recorded() bool {
-	always := []string{"data.window", "algorithm", "loss", "workers.min", "workers.max", "checkpoint.every", "checkpoint.keep"}
-	return f.origin != nil && !slices.ContainsFunc(always, func(key string) bool { return !f.given(key) })
-}
-
-// writeChoices writes the keys that choose and convert the examples.
-func (d Source) writeChoices(line func(string, ...any)) {
-	if d.Validation != 0 {
-		line("  validation: %v", d.Validation)
-	}
-	if d.Background != "" {
-		line("  background: %s", d.Background)
-	}
-	d.Table.write(line)
-	if d.Copies != "" {
-		line("  copies: %s", d.Copies)
-	}
 }

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"math"
 	"strconv"
 	"strings"
@@ -8,14 +9,8 @@ import (
 	"convoy/models/zoo"
 )
 
-// defaultEpochs is the number of epochs if the file gives none.
-const defaultEpochs = 3
-
-// defaultBatch is the batch size of Default.
-const defaultBatch = 256
-
-// defaultMicroBatches is the number of micro-batches of Default.
-const defaultMicroBatches = 8
+// These are the sizes of Default.
+const defaultEpochs, defaultBatch, defaultMicroBatches = 3, 256, 8
 
 // Default returns a file that lacks only the model and the data. If a file
 // gives no learning rate, Parse and ApplyDefaults replace some of these values by
@@ -100,104 +95,65 @@ func twoDigits(v float64) float32 {
 	return float32(rounded)
 }
 
-// chooseDefaults gives a file without a learning rate the defaults of its
-// network. The settings belong together, so a file with its own learning rate
-// gets none of them. Values that the file gives stay.
-func (f *File) chooseDefaults(d Data) {
-	f.ResolvePretrained()
-	f.defaultLR = !f.given("optimizer.lr") && f.Optimizer.LR == plain.LR
-	if f.Optimizer.canonical().Type == OptimizerAdamW && !f.given("optimizer.weight_decay") {
-		f.Optimizer.WeightDecay = adamWDecay
-	}
-	f.ApplyDefaults(d)
-}
-
-// ApplyDefaults adapts the settings to a data set, which Parse did not know yet. If
-// the file gives no learning rate, ApplyDefaults chooses the optimizer, schedule and
-// batch size with which the network learns this set. Values that the file gives
-// stay. A file written by File.YAML gives all of them. ApplyDefaults also chooses
-// the metric that compares epochs.
-func (f *File) ApplyDefaults(d Data) {
-	switch {
-	case f.fineTunes():
-		f.fineTune(d)
-	case f.defaultLR:
-		f.fromScratch(d)
-	}
-	f.chooseMetric(d)
-}
-
-// fromScratch applies the network's defaults to the keys that the file does not give.
+// fromScratch chooses the defaults of the job's network.
 func (f *File) fromScratch(d Data) {
-	s := DefaultsFor(f.Model, d)
-	if f.Weights.From != "" { // weights.Load chooses
-		s.Normalize, s.Low, s.High = NormalizeAuto, 0, 0
-	}
-	if _, named := family(f.Model); named && d.Train > 0 && !f.given("batch") {
-		f.Batch = max(batchFor(d), f.MicroBatches, 2*s.MicroBatch, f.weightedBatch(d))
+	s, o := DefaultsFor(f.Model, d), &f.Optimizer
+	if _, named := family(f.Model); named && d.Train > 0 {
+		choose(f, OriginData, "batch", &f.Batch, max(batchFor(d), f.MicroBatches, 2*s.MicroBatch, f.weightedBatch(d)))
 	}
 	if f.Sampling == SamplingBalanced && d.Train > 0 {
-		choose(f, "augment", &f.Augment, f.shiftFor(d))
+		choose(f, OriginData, "augment", &f.Augment, f.shiftFor(d))
 	}
-	if s.MicroBatch > 0 && !f.given("micro_batches") {
-		f.MicroBatches = max(MicroBatchesOf(f.Batch, s.MicroBatch), min(f.Wire.Unit, defaultMicroBatches))
+	if s.MicroBatch > 0 {
+		f.chooseMicroBatches(OriginModel, s.MicroBatch)
 	}
-	s, f.Optimizer.LR = f.Optimizer.adapt(s, max(1, f.Batch))
-	if !f.given("optimizer.momentum") {
-		f.Optimizer.Momentum = s.Momentum
+	from, lr := OriginModel, s.Rate(max(1, f.Batch))
+	if o.adam() {
+		from, lr, s.Momentum, s.ClipNorm = OriginDefault, adamLR, 0, 0
 	}
-	if !f.given("optimizer.clip_norm") {
-		f.Optimizer.ClipNorm = s.ClipNorm
-	}
-	if !f.given("schedule") {
-		f.Schedule.Type = s.Schedule
-	}
-	if !f.given("model.init") {
-		f.Init = s.Init
-	}
-	if !f.given("input.normalize") && !f.given("input.low") && !f.given("input.high") {
-		f.Input.Normalize, f.Input.Low, f.Input.High = s.Normalize, s.Low, s.High
-	}
+	choose(f, from, "optimizer.lr", &o.LR, lr)
+	choose(f, from, "optimizer.momentum", &o.Momentum, s.Momentum)
+	choose(f, from, "optimizer.clip_norm", &o.ClipNorm, s.ClipNorm)
+	choose(f, OriginModel, "schedule.type", &f.Schedule.Type, s.Schedule)
+	choose(f, OriginModel, "model.init", &f.Init, s.Init)
+	f.chooseNormalize(s)
 }
 
-// given reports whether the file or an override sets a key or a key below it.
-func (f *File) given(key string) bool {
-	for at := range f.origin.at {
-		if at == key || strings.HasPrefix(at, key+".") {
-			return true
-		}
+// chooseMicroBatches gives each micro-batch at least that many examples.
+func (f *File) chooseMicroBatches(from Origin, examples int) {
+	choose(f, from, "micro_batches", &f.MicroBatches, max(MicroBatchesOf(f.Batch, examples), min(f.Wire.Unit, defaultMicroBatches)))
+}
+
+// chooseNormalize chooses the normalisation of s, or leaves it to the job's weights.
+func (f *File) chooseNormalize(s Defaults) {
+	if f.Weights.From != "" {
+		s = plain
 	}
-	return false
+	if !f.Gives("input.low") && !f.Gives("input.high") && f.claim(OriginModel, "input.normalize") {
+		f.Input.Normalize, f.Input.Low, f.Input.High = s.Normalize, s.Low, s.High
+	}
 }
 
 // DefaultOverrides returns the overrides, KEY=VALUE, that would change a recipe's
 // settings to the defaults of its network. It returns none if the recipe has them
 // already, or if the job starts from another job or from pretrained weights.
-func (r Recipe) DefaultOverrides() []string {
+func (r Recipe) DefaultOverrides() (sets []string) {
 	if r.Stored() != (Start{}) {
 		return nil
 	}
-	s, lr := r.Optimizer.adapt(DefaultsFor(r.Model, r.Data), r.Batch)
-	var sets []string
-	set := func(differs bool, key, value string) {
-		if differs {
-			sets = append(sets, key+"="+value)
+	was := FileOf(r)
+	f := was
+	f.origin = f.origin.override("batch", "")
+	if r.Input.Normalize != NormalizeAuto {
+		f.origin = f.origin.override("input.normalize", "")
+	}
+	f.fromScratch(r.Data)
+	f.Optimizer.Nesterov = f.Optimizer.Nesterov && f.Optimizer.Momentum != 0
+	for _, name := range strings.Fields("optimizer.lr optimizer.momentum optimizer.nesterov optimizer.clip_norm schedule model.init input.normalize input.low input.high") {
+		get := lookup(cmp.Or(shorthands[name], name)).get
+		if get(&f) != get(&was) || name == "schedule" && r.Schedule.ScaleBatch != 0 {
+			sets = append(sets, name+"="+textOf(get(&f)))
 		}
 	}
-	init := r.Init
-	if init == "" {
-		init = InitAuto
-	}
-	o := r.Optimizer
-	set(o.LR != lr, "optimizer.lr", short(lr))
-	set(o.Momentum != s.Momentum, "optimizer.momentum", short(s.Momentum))
-	set(o.Nesterov && s.Momentum == 0, "optimizer.nesterov", "false")
-	set(o.ClipNorm != s.ClipNorm, "optimizer.clip_norm", short(s.ClipNorm))
-	set(r.Schedule.Type != s.Schedule || r.Schedule.ScaleBatch != 0, "schedule", s.Schedule)
-	set(init != s.Init, "model.init", s.Init)
-	otherwise := r.Input.Normalize == NormalizeAuto && s.Normalize != NormalizeAuto
-	set(otherwise, "input.normalize", s.Normalize)
-	set(otherwise && s.Low != 0, "input.low", short(s.Low))
-	set(otherwise && s.High != 0, "input.high", short(s.High))
 	return sets
 }

@@ -19,3 +19,13 @@ func (f *File) SuitData(d Data) { f.ApplyDefaults(d) }
 //
 // Deprecated: use DefaultOverrides.
 func (r Recipe) Unsuited() []string { return r.DefaultOverrides() }
+
+// Rounds reports whether sums are rounded to bfloat16 for the wire.
+//
+// Deprecated: use BFloat16.
+func (r Recipe) Rounds() bool { return r.BFloat16() }
+
+// Labels are a job's tags and notes.
+//
+// Deprecated: use Metadata.
+type Labels = Metadata

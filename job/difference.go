@@ -29,13 +29,17 @@ func Differences(a, b []byte) ([]KeyDifference, error) {
 	}
 	all := maps.Clone(keys[0])
 	maps.Copy(all, keys[1])
-	var list []KeyDifference
-	for _, key := range slices.Sorted(maps.Keys(all)) {
-		if d := (KeyDifference{key, keys[0][key], keys[1][key]}); d.A != d.B {
+	return differing(slices.Sorted(maps.Keys(all)), keys), nil
+}
+
+// differing returns those of some keys whose two values differ.
+func differing(keys []string, values [2]map[string]string) (list []KeyDifference) {
+	for _, key := range keys {
+		if d := (KeyDifference{key, values[0][key], values[1][key]}); d.A != d.B {
 			list = append(list, d)
 		}
 	}
-	return list, nil
+	return list
 }
 
 // flatten adds the keys of a JSON object to into, each with its path in front.
@@ -66,7 +70,7 @@ func FileDifferences(a, b File) []KeyDifference {
 	var order []string
 	values := [2]map[string]string{{}, {}}
 	for i, f := range []File{a, b} {
-		f.Labels = Labels{}
+		f.Labels = Metadata{}
 		for path, value := range valuesIn(f.YAML()) {
 			key := string(path)
 			if !slices.Contains(order, key) {
@@ -75,11 +79,5 @@ func FileDifferences(a, b File) []KeyDifference {
 			values[i][key] = string(value)
 		}
 	}
-	var list []KeyDifference
-	for _, key := range order {
-		if d := (KeyDifference{key, values[0][key], values[1][key]}); d.A != d.B {
-			list = append(list, d)
-		}
-	}
-	return list
+	return differing(order, values)
 }

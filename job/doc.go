@@ -11,7 +11,7 @@
 // report a wrong one with File.At, which gives the line and column.
 //
 // The file is strict YAML. One table (keys.go) holds its keys with their ranges
-// and meanings. The idea of separating the arithmetic from the rest of a job comes
-// from reproducible builds (reproducible-builds.org): name a result by its
-// inputs.
+// and meanings. One resolver (resolve.go) decides the keys that a file leaves
+// out. The idea of separating the arithmetic from the rest of a job comes from
+// reproducible builds (reproducible-builds.org): name a result by its inputs.
 package job

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
 	"convoy/internal/numeric/measure"
 )
@@ -52,15 +51,6 @@ func (e EarlyStop) check(evaluation Evaluation) (key string, err error) {
 	return "", nil
 }
 
-func (e EarlyStop) write(line func(string, ...any)) {
-	if e != (EarlyStop{}) {
-		line("early_stop:\n  patience: %d\n  min_delta: %s", e.Patience, short(e.MinDelta))
-	}
-	if e.Metric != "" {
-		line("  metric: %s", e.Metric)
-	}
-}
-
 // BestBy returns the metric that chooses the best checkpoint, or "" if the job keeps none. The
 // default depends on the data set, so call ApplyDefaults first.
 func (f File) BestBy() string {
@@ -68,18 +58,4 @@ func (f File) BestBy() string {
 		return ""
 	}
 	return cmp.Or(f.Checkpoint.Best, f.EarlyStop.Metric, MetricAccuracy)
-}
-
-func checkStopMetric(f *File) error {
-	if m := f.EarlyStop.Metric; m != "" && !slices.Contains(measure.Names(), m) {
-		return fmt.Errorf("early_stop.metric %q: want %s", clip(m), alternatives(measure.Names()))
-	}
-	return nil
-}
-
-func checkBest(f *File) error {
-	if m := f.Checkpoint.Best; m != "" && m != BestNone && !slices.Contains(measure.Names(), m) {
-		return fmt.Errorf("checkpoint.best %q: want %s, or %s", clip(m), alternatives(measure.Names()), BestNone)
-	}
-	return nil
 }

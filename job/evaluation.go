@@ -1,7 +1,6 @@
 package job
 
 import (
-	"cmp"
 	"fmt"
 
 	"convoy/nn"
@@ -37,26 +36,10 @@ func (e Evaluation) canonical() Evaluation {
 	return e
 }
 
-func checkViews(f *File) error {
-	if v := cmp.Or(f.Evaluation.Views, ViewsAlways); v != ViewsAlways && v != ViewsLast {
-		return fmt.Errorf("evaluation.views %q: want %s, or %s for only the last epoch", clip(v), ViewsAlways, ViewsLast)
-	}
-	return nil
-}
-
 // fits returns an error, and its key, if e does not suit the size of the network's input.
 func (e Evaluation) fits(height, width int) (key string, err error) {
 	if side := min(height, width); e.Shift >= side {
 		return "evaluation.shift", fmt.Errorf(hidden, "evaluation.shift", e.Shift, height, width, side)
 	}
 	return "", nil
-}
-
-func (e Evaluation) write(line func(string, ...any)) {
-	if e != (Evaluation{}) {
-		line("evaluation:\n  flip: %t\n  shift: %d", e.Flip, e.Shift)
-	}
-	if e.Views != "" {
-		line("  views: %s", e.Views)
-	}
 }

@@ -3,7 +3,6 @@ package job
 import (
 	"crypto/sha256"
 	"fmt"
-	"maps"
 	"math"
 	"strings"
 )
@@ -53,12 +52,9 @@ type File struct {
 	Audit float32
 	// Priority is from -100 to 100, default 0. Jobs with a higher one get workers first.
 	Priority int
-	Labels   Labels // default: none
+	Labels   Metadata // tags and notes; default: none
 
-	origin       *origin
-	defaultLR    bool // the file gives no learning rate: ApplyDefaults chooses it
-	published    bool // the weights came with their settings: see Adopt
-	defaultModel bool // the model is that of ParseOverrides
+	origin *origins // nil if a program has put the File together
 }
 
 // Source names the data set, the folder that holds its files (unless it is
@@ -114,20 +110,12 @@ type Checkpoint struct {
 	Best  string // a metric or BestNone; see File.BestBy for the default
 }
 
-// origin records where the values of a File were written.
-type origin struct {
-	filename   string
-	at         map[string]string // path of a key → "lenet.yaml:2:8" or the override
-	overridden map[string]bool   // paths of keys that an override set
-}
-
 // Parse reads a job file, applies the overrides ("optimizer.lr=0.05") in order,
 // takes the model's defaults for keys that neither gives, and checks
 // the result. Errors give the file name, line and column. The file name has no
 // other use.
 func Parse(src []byte, filename string, overrides ...string) (File, error) {
-	f := Default()
-	f.origin = &origin{filename: filename, at: map[string]string{}}
+	f := unread(filename)
 	body, err := parseSource(src, filename)
 	if err != nil {
 		return File{}, err
@@ -137,7 +125,15 @@ func Parse(src []byte, filename string, overrides ...string) (File, error) {
 			return File{}, err
 		}
 	}
+	f.recognise()
 	return f.complete(overrides)
+}
+
+// unread returns the File into which a file of this name is read.
+func unread(filename string) File {
+	f := Default()
+	f.origin = (&origins{filename: filename}).clone()
+	return f
 }
 
 // complete applies the overrides and the defaults to a file that was read, and checks it.
@@ -147,7 +143,7 @@ func (f File) complete(overrides []string) (File, error) {
 			return File{}, err
 		}
 	}
-	f.chooseDefaults(Data{})
+	f.resolve()
 	if err := f.Check(); err != nil {
 		return File{}, err
 	}
@@ -181,11 +177,10 @@ func (f *File) Set(override string) error {
 func (f *File) override(path, value string) error {
 	k := lookup(path)
 	if k == nil && group(path) == "" {
-		parent := path[:max(0, strings.LastIndexByte(path, '.'))]
-		if group(parent) == "" {
+		if group(parent(path)) == "" {
 			return unknown(path, "")
 		}
-		return unknown(path, parent+".")
+		return unknown(path, parent(path)+".")
 	}
 	if short := lookup(shorthands[path]); short != nil && !strings.HasPrefix(value, "{") {
 		f.setShort(short, value)
@@ -214,54 +209,6 @@ func (f *File) override(path, value string) error {
 		return err
 	}
 	return k.check(f)
-}
-
-// At returns the place where a key ("model", "data.name") got its value:
-// "lenet.yaml:2:8", or the override, or the file's name if the file leaves the
-// key out. It returns "" for a File that was not parsed. Packages that later
-// find a value wrong begin their errors with this place.
-func (f File) At(path string) string {
-	if f.origin == nil {
-		return ""
-	}
-	for p := path; p != ""; p = p[:max(0, strings.LastIndexByte(p, '.'))] {
-		if at := f.origin.at[p]; at != "" {
-			return at
-		}
-	}
-	return f.origin.filename
-}
-
-// Overridden reports whether an override set a key, not the file or a default.
-func (f File) Overridden(path string) bool { return f.origin != nil && f.origin.overridden[path] }
-
-// Errorf returns fmt.Errorf's error with At(path) in front.
-func (f File) Errorf(path, format string, args ...any) error {
-	err := fmt.Errorf(format, args...)
-	if at := f.At(path); at != "" {
-		return fmt.Errorf("%s: %w", at, err)
-	}
-	return err
-}
-
-// override returns a copy of o in which text sets path.
-func (o *origin) override(path, text string) *origin {
-	n := &origin{at: map[string]string{}, overridden: map[string]bool{}}
-	if o != nil {
-		n.filename = o.filename
-		maps.Copy(n.overridden, o.overridden)
-		for k, v := range o.at {
-			if !strings.HasPrefix(k, path+".") {
-				n.at[k] = v
-			}
-		}
-	}
-	n.at[path] = text
-	n.overridden[path] = true
-	if short := shorthands[path]; short != "" && !strings.Contains(text, "{") {
-		n.overridden[short] = true
-	}
-	return n
 }
 
 // Recipe returns the arithmetic part of f, for the data set d that f names.

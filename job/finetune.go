@@ -27,43 +27,41 @@ const (
 	sgdFactor = 10
 )
 
-// fineTunes reports whether the job gets the defaults of fine-tuning. A learning rate turns them
-// off, unless the weights were published with their settings. Weights that leave main layers
-// random need the defaults of training from scratch.
-func (f *File) fineTunes() bool {
-	written := f.Recorded() || f.given("model.loaded")
-	return f.Weights.From != "" && !f.Weights.Partial && (f.defaultLR || f.published && !written)
-}
-
-// fineTune applies the defaults of fine-tuning to the keys that the file does not give.
+// fineTune chooses the defaults of fine-tuning.
 func (f *File) fineTune(d Data) {
 	headOnly := slices.Contains(f.Weights.Freeze, nn.Backbone)
-	choose(f, "batch", &f.Batch, max(tuningBatchFor(d), f.givenMicroBatches()))
-	choose(f, "micro_batches", &f.MicroBatches, max(MicroBatchesOf(f.Batch, 4), min(f.Wire.Unit, defaultMicroBatches)))
-	choose(f, "model.init", &f.Init, InitAuto)
-	choose(f, "schedule", &f.Schedule.Type, ScheduleLinear)
-	choose(f, "checkpoint.keep", &f.Checkpoint.Keep, 1)
+	batch := tuningBatchFor(d)
+	if f.Gives("micro_batches") {
+		batch = max(batch, f.MicroBatches)
+	}
+	choose(f, OriginData, "batch", &f.Batch, batch)
+	f.chooseMicroBatches(OriginWeights, 4)
+	choose(f, OriginModel, "model.init", &f.Init, InitAuto)
+	choose(f, OriginWeights, "schedule.type", &f.Schedule.Type, ScheduleLinear)
+	choose(f, OriginWeights, "checkpoint.keep", &f.Checkpoint.Keep, 1)
 	if d.Train > 0 && d.Val == 0 && f.EarlyStop.Patience == 0 { // the test examples would choose
-		choose(f, "checkpoint.best", &f.Checkpoint.Best, BestNone)
+		choose(f, OriginData, "checkpoint.best", &f.Checkpoint.Best, BestNone)
 	}
-	if !f.given("input.normalize") && !f.given("input.low") && !f.given("input.high") {
-		f.Input.Normalize, f.Input.Low, f.Input.High = NormalizeAuto, 0, 0 // weights.Load chooses
-	}
-	if f.published && !headOnly && f.Input.Fit == FitCrop {
-		choose(f, "augment", &f.Augment, Augment{Flip: true, ResizedCrop: 0.7})
+	f.chooseNormalize(plain)
+	if f.published() && !headOnly && f.Input.Fit == FitCrop {
+		choose(f, OriginWeights, "augment", &f.Augment, Augment{Flip: true, ResizedCrop: 0.7})
 	}
 	f.chooseOptimizer()
 
 	perEpoch := max(1, f.Recipe(d).Sequence().BatchesPerEpoch())
 	head := float64(min((firstSteps+perEpoch-1)/perEpoch, headEpochs))
+	epochs := int(head) + tuningEpochs
 	switch {
 	case headOnly:
-		choose(f, "epochs", &f.Epochs, headEpochs)
+		epochs = headEpochs
+	case f.Gives("stages"):
+		epochs = int(math.Ceil(epochsBeforeLast(f.Stages))) + tuningEpochs
+	}
+	choose(f, OriginData, "epochs", &f.Epochs, epochs)
+	switch {
+	case headOnly:
 		head = float64(f.Epochs)
-	case !f.given("epochs") && f.given("stages"):
-		f.Epochs = int(math.Ceil(epochsBeforeLast(f.Stages))) + tuningEpochs
-	case !f.given("epochs"):
-		f.Epochs = int(head) + tuningEpochs
+	case !f.Gives("epochs"):
 	case f.Epochs < 3:
 		head = float64(f.Epochs) / 5
 	default:
@@ -72,35 +70,21 @@ func (f *File) fineTune(d Data) {
 	f.chooseStages(d, head, float64(perEpoch), headOnly)
 }
 
-// choose sets a key's value unless the file gives the key.
-func choose[T any](f *File, key string, field *T, value T) {
-	if !f.given(key) {
-		*field = value
-	}
-}
-
-func (f *File) givenMicroBatches() int {
-	if f.given("micro_batches") {
-		return f.MicroBatches
-	}
-	return 1
-}
-
 // chooseOptimizer chooses AdamW, unless the file names an optimizer or a setting of SGD.
 func (f *File) chooseOptimizer() {
 	o := &f.Optimizer
-	if o.Type == "" && !f.given("optimizer.type") && !f.given("optimizer.momentum") && !o.Nesterov {
+	if o.Type == "" && !o.Nesterov && f.claim(OriginWeights, "optimizer.type", "optimizer.momentum") {
 		o.Type, o.Momentum = OptimizerAdamW, 0
-		choose(f, "optimizer.weight_decay", &o.WeightDecay, adamWDecay)
+		choose(f, OriginWeights, "optimizer.weight_decay", &o.WeightDecay, adamWDecay)
 	}
 	if !o.adam() {
-		choose(f, "optimizer.momentum", &o.Momentum, 0.9)
+		choose(f, OriginWeights, "optimizer.momentum", &o.Momentum, 0.9)
 	}
 	clip := float32(1)
 	if o.adam() && !f.ClassWeights.IsZero() { // it would cancel the weight of a batch's rare examples
 		clip = 0
 	}
-	choose(f, "optimizer.clip_norm", &o.ClipNorm, clip)
+	choose(f, OriginWeights, "optimizer.clip_norm", &o.ClipNorm, clip)
 }
 
 // chooseStages chooses the learning rate and the stages. The head trains for that many epochs.
@@ -109,7 +93,7 @@ func (f *File) chooseStages(d Data, head, perEpoch float64, headOnly bool) {
 	if 0 < d.Train && d.Train < fewPhotos {
 		rate *= math.Sqrt(float64(d.Train) / fewPhotos)
 	}
-	if f.given("stages") { // they may give the backbone the whole rate
+	if f.Gives("stages") { // they may give the backbone the whole rate
 		rate = adamLR
 	}
 	if !f.Optimizer.adam() {
@@ -124,15 +108,15 @@ func (f *File) chooseStages(d Data, head, perEpoch float64, headOnly bool) {
 	if headOnly {
 		rate, stages = first, []Stage{probe}
 	}
-	if f.defaultLR {
-		f.Optimizer.LR = twoDigits(rate)
+	if f.tuned() {
+		choose(f, OriginWeights, "optimizer.lr", &f.Optimizer.LR, twoDigits(rate))
 	}
 	if !headOnly && (d.Train == 0 || f.Recipe(d).trainingSteps() > 1) {
 		probe.Epochs, probe.Freeze, probe.Augment = float32(head), []string{nn.Backbone}, AugmentNone
 		probe.LRFactor = twoDigits(first / float64(f.Optimizer.LR))
 		stages = []Stage{probe, tuning}
 	}
-	choose(f, "stages", &f.Stages, stages)
+	choose(f, OriginWeights, "stages", &f.Stages, stages)
 }
 
 // headRate returns Adam's rate for a new head. The features are means over the last maps, so they

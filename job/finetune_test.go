@@ -72,7 +72,7 @@ func TestAFineTuningFileKeepsItsRecipe(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		again.published = true
+		again.publish("", nil)
 		if again.ApplyDefaults(d); !reflect.DeepEqual(again.Recipe(d), f.Recipe(d)) {
 			t.Errorf("%s: recipe\n%s\nwas\n%s", choice, again.Recipe(d).Canonical(), f.Recipe(d).Canonical())
 		}

@@ -63,16 +63,6 @@ func Decimal(v float32) float64 {
 	return exact
 }
 
-// wordKey is a key that takes one of some words, or is left out.
-func wordKey(path string, field func(*File) *string, words []string, meaning string) key {
-	return textKey(path, field, func(f *File) error {
-		if word := *field(f); word != "" && !slices.Contains(words, word) {
-			return fmt.Errorf("%s %q: want %s", path, clip(word), alternatives(words))
-		}
-		return nil
-	}, meaning).of(words...)
-}
-
 // channelsKey is a key with a number for each of three channels. One number stands for all.
 func channelsKey(path string, field func(*File) *[3]float32, b bounds, meaning string) key {
 	set := func(f *File, n ast.Node) (err error) {
@@ -146,19 +136,4 @@ func (i Input) canonical() Input {
 		i.CropPct = 0
 	}
 	return i
-}
-
-// writeFit writes those keys of this file that are set.
-func (i Input) writeFit(line func(string, ...any)) {
-	if i.Normalize == NormalizeCustom {
-		line("  mean: %s\n  std: %s", triple(i.Mean), triple(i.Std))
-	}
-	for _, k := range [][2]string{{"order", i.Order}, {"fit", i.Fit}, {"filter", i.Filter}, {"crop_rounding", i.CropRounding}} {
-		if k[1] != "" {
-			line("  %s: %s", k[0], k[1])
-		}
-	}
-	if i.CropPct != 0 {
-		line("  crop_pct: %s", short(i.CropPct))
-	}
 }

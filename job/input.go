@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/goccy/go-yaml/ast"
 )
@@ -134,13 +132,7 @@ func checkInput(i Input, a Augment) (key string, err error) {
 
 var normalizations = []string{NormalizeAuto, NormalizeUnit, NormalizeSet, NormalizeImageNet, NormalizeCustom, NormalizeRange}
 
-func checkNormalize(n string) error {
-	if slices.Contains(normalizations, n) {
-		return nil
-	}
-	return fmt.Errorf("input.normalize %q: want %s (the model's own), %s (÷ 255), %s (by its mean and deviation), %s (by ImageNet's), %s (by input.mean and input.std) or %s (input.low to input.high)",
-		clip(n), NormalizeAuto, NormalizeUnit, NormalizeSet, NormalizeImageNet, NormalizeCustom, NormalizeRange)
-}
+const wantNormalize = "auto (the model's own), unit (÷ 255), dataset (by its mean and deviation), imagenet (by ImageNet's), custom (by input.mean and input.std) or range (input.low to input.high)"
 
 // sides matches a height and a width, such as 96x128.
 var sides = regexp.MustCompile(`^([0-9]+) *[xX×*] *([0-9]+)$`)
@@ -183,21 +175,4 @@ func (i Input) resize() string {
 		return strconv.Itoa(i.Height)
 	}
 	return fmt.Sprintf("%dx%d", i.Height, i.Width)
-}
-
-// checkImages checks the input and augmentation of a recipe, which may come
-// from another process.
-func (r Recipe) checkImages() error {
-	f := File{Input: r.Input, Augment: r.Augment, Evaluation: r.Evaluation, Loss: r.Loss}
-	for _, k := range keys {
-		if strings.HasPrefix(k.path, "input.") || strings.HasPrefix(k.path, "augment.") {
-			if err := k.check(&f); err != nil {
-				return err
-			}
-		}
-	}
-	if _, err := checkInput(r.Input, r.Augment); err != nil {
-		return err
-	}
-	return f.Fits(r.Data)
 }

@@ -3,6 +3,7 @@ package job
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
@@ -53,7 +54,7 @@ func (f *File) setModel(name string, layers []Layer) {
 	if f.Name == f.Model {
 		f.Name = name
 	}
-	f.Model, f.Layers, f.defaultModel = name, layers, false
+	f.Model, f.Layers = name, layers
 }
 
 func customKey(path, kind string, get func(*File) any, set func(*File, ast.Node) error, check func(*File) error, meaning string) key {
@@ -85,6 +86,26 @@ func textKey(path string, field func(*File) *string, check func(*File) error, me
 		return nil
 	}
 	return k
+}
+
+// choiceKey is a key that takes one of some words. want describes them in its error.
+func choiceKey(path string, field func(*File) *string, words []string, want, meaning string) key {
+	return textKey(path, field, func(f *File) error {
+		if word := *field(f); !slices.Contains(words, word) {
+			return fmt.Errorf("%s %q: want %s", path, clip(word), want)
+		}
+		return nil
+	}, meaning).of(slices.DeleteFunc(slices.Clone(words), func(word string) bool { return word == "" })...)
+}
+
+// wordKey is a choiceKey whose field is empty if the key is left out.
+func wordKey(path string, field func(*File) *string, words []string, meaning string) key {
+	return choiceKey(path, field, append([]string{""}, words...), alternatives(words), meaning)
+}
+
+// ownOr describes words of which the first stands for the model's own choice.
+func ownOr(words []string) string {
+	return words[0] + ", which is the model's own, or one of " + strings.Join(words[1:], ", ")
 }
 
 func boolKey(path string, field func(*File) *bool, meaning string) key {

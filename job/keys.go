@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"convoy/internal/numeric/measure"
 )
@@ -14,14 +15,14 @@ var keys = []key{
 	textKey("name", func(f *File) *string { return &f.Name }, checkName, "Name of the job, made of lower-case letters, digits, dots, dashes and underscores.").or("the model's name"),
 	textKey("model.name", func(f *File) *string { return &f.Model }, checkModel, "Built-in architecture, such as resnet18, or vgg11/4 for a quarter of the width.").or("required, unless model.layers or pretrained weights define the network"),
 	boolKey("model.auxiliary", func(f *File) *bool { return &f.Auxiliary }, "Also trains the model's auxiliary classifiers."),
-	textKey("model.init", func(f *File) *string { return &f.Init }, func(f *File) error { return checkInit(f.Init) }, "Weight initialisation. auto uses the model's own method if it has one, otherwise Xavier.").of(inits...).or(byModel(InitAuto)),
+	choiceKey("model.init", func(f *File) *string { return &f.Init }, inits, ownOr(inits), "Weight initialisation. auto uses the model's own method if it has one, otherwise Xavier.").or(byModel(InitAuto)),
 	customKey("model.layers", "list of layers", nil, setLayers, checkLayers, "Custom architecture, layer by layer. The last layer must have one output per class."),
 	textKey("data.name", func(f *File) *string { return &f.Data.Name }, checkDataName, "Name of the data set, such as digits.").or("required, unless data.dir is set"),
 	pathKey("data.dir", func(f *File) *string { return &f.Data.Dir }, noCheck, "Folder of the data set. A relative path is looked up in the current folder, then beside the job file."),
 	wholeKey("data.window", func(f *File) *int { return &f.Data.Window }, 0, maxDataWindow, "Shuffles examples within a window of this many shards. 0 shuffles the whole data set."),
 	textKey("data.test_split", func(f *File) *string { return &f.Data.TestSplit }, checkTestSplit, "Split to test on: test, val or a subfolder's name.").or("test"),
 	customKey("data.validation", "a fraction, auto or none", func(f *File) any { return f.Data.Validation.String() }, setValidation, checkValidation, "Fraction of each class to hold out for validation. auto uses the data set's own validation split, if it has one."),
-	textKey("data.background", func(f *File) *string { return &f.Data.Background }, checkBackground, "Colour that fills the transparent pixels of a folder's images.").of(backgrounds[1:]...).or("white"),
+	wordKey("data.background", func(f *File) *string { return &f.Data.Background }, backgrounds[1:], "Colour that fills the transparent pixels of a folder's images.").or("white"),
 	pathKey("data.labels", func(f *File) *string { return &f.Data.Table.Path }, noCheck, "Label table, such as a CSV file. none uses folder names as labels.").or("found beside the images"),
 	columnKey("data.file_column", func(f *File) *string { return &f.Data.Table.FileColumn }, "Column of the label table that names the images.").or("detected"),
 	columnsKey("data.label_column", func(f *File) *string { return &f.Data.Table.LabelColumn }, "Label column of the table, or a list with one column per class.").or("detected"),
@@ -30,7 +31,7 @@ var keys = []key{
 	wordKey("data.copies", func(f *File) *string { return &f.Data.Copies }, []string{CopiesTogether, CopiesIgnore}, "How duplicate images are treated when examples are held out. together keeps them in one split, which prevents leakage.").or(CopiesTogether),
 	customKey("input.resize", "a side, or HEIGHTxWIDTH", func(f *File) any { return f.Input.resize() }, setResize, checkResize, "Resizes images to this size in pixels. 0 keeps their size."),
 	wholeKey("input.pad", func(f *File) *int { return &f.Input.Pad }, 0, maxPad, "Pads each side of the resized image with this many black pixels."),
-	textKey("input.normalize", func(f *File) *string { return &f.Input.Normalize }, func(f *File) error { return checkNormalize(f.Input.Normalize) }, "Input normalisation. auto is the model's own, and unit divides by 255. dataset, imagenet and custom standardise with the statistics of the training split, those of ImageNet, or input.mean and input.std. range scales from input.low to input.high.").of(normalizations...).or(byModel(NormalizeAuto)),
+	choiceKey("input.normalize", func(f *File) *string { return &f.Input.Normalize }, normalizations, wantNormalize, "Input normalisation. auto is the model's own, and unit divides by 255. dataset, imagenet and custom standardise with the statistics of the training split, those of ImageNet, or input.mean and input.std. range scales from input.low to input.high.").or(byModel(NormalizeAuto)),
 	floatKey("input.low", func(f *File) *float32 { return &f.Input.Low }, bounds{finite, "such as 0"}, "Value of a black pixel when input.normalize is range."),
 	floatKey("input.high", func(f *File) *float32 { return &f.Input.High }, bounds{finite, "such as 1"}, "Value of a white pixel when input.normalize is range."),
 	channelsKey("input.mean", func(f *File) *[3]float32 { return &f.Input.Mean }, channelMean, "Per-channel mean when input.normalize is custom, on a scale of 0 to 1 and in the order of input.order."),
@@ -58,17 +59,17 @@ var keys = []key{
 	boolKey("drop_last", func(f *File) *bool { return &f.LastBatch.Drop }, "Drops an epoch's last batch if it is incomplete."),
 	boolKey("share_last", func(f *File) *bool { return &f.LastBatch.Share }, "Avoids a tiny last batch by spreading the examples of an epoch's last 8 steps evenly, in full micro-batches.").or("true if a small last batch would harm batch normalisation"),
 	fieldKey("seed", wholeKind(0, maxCount), func(f *File) *uint64 { return &f.Seed }, seedOf, noCheck, "Random seed of the job, including initialisation, shuffling, augmentation and dropout."),
-	textKey("algorithm", func(f *File) *string { return &f.Algorithm }, func(f *File) error { return checkAlgorithm(f.Algorithm) }, "Convolution algorithm. auto chooses by the layer's shape, for example Winograd. direct always uses direct convolution.").of(AlgorithmAuto, AlgorithmDirect),
-	textKey("loss", func(f *File) *string { return &f.Loss }, func(f *File) error { return checkLoss(f.Loss) }, "Loss function. auto is the model's own, or binary cross-entropy for multi-label data.").of(losses...),
+	choiceKey("algorithm", func(f *File) *string { return &f.Algorithm }, []string{AlgorithmAuto, AlgorithmDirect}, "auto, the fastest for each convolution's shape, or direct", "Convolution algorithm. auto chooses by the layer's shape, for example Winograd. direct always uses direct convolution."),
+	choiceKey("loss", func(f *File) *string { return &f.Loss }, losses, ownOr(losses), "Loss function. auto is the model's own, or binary cross-entropy for multi-label data."),
 	floatKey("label_smoothing", func(f *File) *float32 { return &f.LabelSmoothing }, fraction, "Label smoothing: the fraction of the target that cross-entropy spreads over all classes."),
 	customKey("class_weights", "none, balanced or a mapping", func(f *File) any { return f.ClassWeights.String() }, setClassWeights, checkClassWeights, "Weights of the classes in the training loss, for imbalanced data, such as {cat: 10}."),
 	wordKey("sampling", func(f *File) *string { return &f.Sampling }, []string{SamplingUniform, SamplingBalanced}, "How training examples are sampled. balanced draws all classes equally often, for imbalanced data."),
 	boolKey("evaluation.flip", func(f *File) *bool { return &f.Evaluation.Flip }, "Test-time augmentation: averages the outputs for each view and its horizontal flip."),
 	wholeKey("evaluation.shift", func(f *File) *int { return &f.Evaluation.Shift }, 0, maxPad, "Test-time augmentation: adds two views, shifted each way along the diagonal by this many pixels."),
-	textKey("evaluation.views", func(f *File) *string { return &f.Evaluation.Views }, checkViews, "Whether test-time augmentation applies after every epoch or only the last. last cannot be combined with early_stop.").of(ViewsAlways, ViewsLast),
+	choiceKey("evaluation.views", func(f *File) *string { return &f.Evaluation.Views }, []string{"", ViewsAlways, ViewsLast}, "always, or last for only the last epoch", "Whether test-time augmentation applies after every epoch or only the last. last cannot be combined with early_stop."),
 	wholeKey("early_stop.patience", func(f *File) *int { return &f.EarlyStop.Patience }, 0, maxCount, "Stops training after this many consecutive epochs without improvement. 0 disables early stopping."),
 	floatKey("early_stop.min_delta", func(f *File) *float32 { return &f.EarlyStop.MinDelta }, notNegative, "A change must exceed this to count as an improvement. For accuracy, 0.01 is one percentage point."),
-	textKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, checkStopMetric, "Metric to monitor on the validation split, or on the test split if there is none.").of(measure.Names()...).or(leading),
+	wordKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, measure.Names(), "Metric to monitor on the validation split, or on the test split if there is none.").or(leading),
 	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, noCheck, "Optimizer, with the same update rule as in PyTorch.").of(OptimizerSGD, OptimizerAdam, OptimizerAdamW).or("sgd; adamw when fine-tuning"), // optim.Check knows the types
 	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, positive, "Learning rate. Setting it turns off the other tuned defaults, as the introduction explains.").or("the model's; 0.001 for Adam and AdamW; depends on the data when fine-tuning"),
 	floatKey("optimizer.momentum", func(f *File) *float32 { return &f.Optimizer.Momentum }, fraction, "Momentum of SGD.").or(byModel("0")),
@@ -87,12 +88,12 @@ var keys = []key{
 	wholeKey("average.ramp", func(f *File) *int { return &f.Optimizer.Average.Ramp }, 0, maxRamp, "EMA warm-up: multiplies the decay by (step ÷ steps)^ramp, so that the average follows the weights closely at first."),
 	boolKey("average.lookahead", func(f *File) *bool { return &f.Optimizer.Average.Lookahead }, "Lookahead: copies the average into the weights after each EMA update."),
 	wholeKey("average.every", func(f *File) *int { return &f.Optimizer.Average.Every }, 0, maxCount, "Number of training steps between EMA updates.").or("1"),
-	textKey("schedule.type", func(f *File) *string { return &f.Schedule.Type }, checkScheduleType, "Learning rate schedule.").of(schedules...).or("the model's, or linear when fine-tuning; constant if another schedule key is set or optimizer.lr turns the defaults off"),
+	choiceKey("schedule.type", func(f *File) *string { return &f.Schedule.Type }, schedules, alternatives(schedules), "Learning rate schedule.").or("the model's, or linear when fine-tuning; constant if optimizer.lr turns the defaults off"),
 	customKey("schedule.milestones", "list of epochs", nil, setMilestones, checkMilestones, "Epochs after which the step schedule multiplies the learning rate by gamma, as in MultiStepLR."),
 	wholeKey("schedule.every", func(f *File) *int { return &f.Schedule.Every }, 0, maxCount, "Interval in epochs at which the step schedule multiplies the learning rate by gamma, as in StepLR."),
 	floatKey("schedule.gamma", func(f *File) *float32 { return &f.Schedule.Gamma }, bounds{func(v float32) bool { return v > 0 && v <= 1 }, "above 0 and at most 1"}, "Decay factor of the step schedule."),
-	floatKey("schedule.final_lr", func(f *File) *float32 { return &f.Schedule.FinalLR }, notNegative, "Final learning rate. It requires that you set schedule.type to cosine or linear."),
-	wholeKey("schedule.warmup_epochs", func(f *File) *int { return &f.Schedule.WarmupEpochs }, 0, maxCount, "Length of the linear warm-up in epochs. Set schedule.type too, or the rate stays constant afterwards."),
+	floatKey("schedule.final_lr", func(f *File) *float32 { return &f.Schedule.FinalLR }, notNegative, "Final learning rate of the cosine and linear schedules."),
+	wholeKey("schedule.warmup_epochs", func(f *File) *int { return &f.Schedule.WarmupEpochs }, 0, maxCount, "Length of the linear warm-up in epochs."),
 	wholeKey("schedule.warmup_steps", func(f *File) *int { return &f.Schedule.WarmupSteps }, 0, maxCount, "Like schedule.warmup_epochs, but in training steps."),
 	wholeKey("schedule.scale_batch", func(f *File) *int { return &f.Schedule.ScaleBatch }, 0, maxCount, "Linear scaling rule: multiplies the learning rate by batch ÷ scale_batch. 0 disables it."),
 	optionalKey("schedule.warmup_from", func(f *File) *Optional { return &f.Schedule.WarmupFrom }, fraction, "Fraction of the learning rate at which the warm-up starts.").or("1 ÷ (warm-up steps + 1)"),
@@ -107,11 +108,11 @@ var keys = []key{
 	wholeKey("workers.max", func(f *File) *int { return &f.Workers.Max }, 0, maxWorkers, "Maximum number of workers. 0 means no limit."),
 	wholeKey("checkpoint.every", func(f *File) *int { return &f.Checkpoint.Every }, 0, maxCount, "Number of training steps between checkpoints. 0 saves one at the end of each epoch."),
 	wholeKey("checkpoint.keep", func(f *File) *int { return &f.Checkpoint.Keep }, 1, 1<<16, "Number of checkpoints to keep in addition to the best one. Fine-tuning lowers the default to 1."),
-	textKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, checkBest, "Metric that selects the best checkpoint.").of(append(measure.Names(), BestNone)...).or("early_stop.metric; none when fine-tuning without a validation split or early stopping"),
+	choiceKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, append(measure.Names(), BestNone, ""), alternatives(measure.Names())+", or "+BestNone, "Metric that selects the best checkpoint.").or("early_stop.metric; none when fine-tuning without a validation split or early stopping"),
 	wholeKey("priority", func(f *File) *int { return &f.Priority }, -100, 100, "Scheduling priority. Jobs with a higher priority get workers first."),
 	floatKey("audit", func(f *File) *float32 { return &f.Audit }, bounds{func(v float32) bool { return v >= 0 && v <= 1 }, "from 0 to 1"}, "Fraction of the work that a second worker recomputes, to detect faulty machines."),
-	customKey("tags", "list of words", nil, setTags, func(f *File) error { return Labels{Tags: f.Labels.Tags}.Check() }, "Tags for finding and filtering jobs."),
-	{path: "notes", kind: "text", text: func(f *File) *string { return &f.Labels.Notes }, set: setNotes, check: func(f *File) error { return Labels{Notes: f.Labels.Notes}.Check() }, meaning: "Free-form notes about the job."},
+	customKey("tags", "list of words", nil, setTags, func(f *File) error { return Metadata{Tags: f.Labels.Tags}.Check() }, "Tags for finding and filtering jobs."),
+	{path: "notes", kind: "text", text: func(f *File) *string { return &f.Labels.Notes }, set: setNotes, check: func(f *File) error { return Metadata{Notes: f.Labels.Notes}.Check() }, meaning: "Free-form notes about the job."},
 	wholeKey("schedule.start.epochs", func(f *File) *int { return &f.Schedule.Start.Epochs }, 0, maxCount, "Number of epochs trained before this job starts. Written by `train --resume`."),
 	textKey("schedule.start.state", func(f *File) *string { return &f.Schedule.Start.State }, noCheck, "Digest of the state that the job starts from. Written by `train --resume`."),
 	textKey("schedule.start.manifest", func(f *File) *string { return &f.Schedule.Start.Manifest }, noCheck, "Digest of that state's manifest. Written by `train --resume`."),
@@ -125,6 +126,7 @@ var keys = []key{
 	textKey("model.loaded.digest", func(f *File) *string { return &f.Weights.Loaded.Digest }, noCheck, "Digest of the weights that were loaded into the network. Written when the job is submitted."),
 	textKey("model.loaded.manifest", func(f *File) *string { return &f.Weights.Loaded.Manifest }, noCheck, "Digest of the loaded weights' manifest. Written when the job is submitted."),
 	textKey("model.loaded.for", func(f *File) *string { return &f.Weights.Loaded.For }, noCheck, "Checksum of the settings for which the weights were loaded. Written when the job is submitted."),
+	boolKey("record", func(f *File) *bool { return &f.origin.record }, "Marks a run's job.yaml. Such a file gets no default that its run may not have had.").or("false, unless the file has every key that a dry run always prints"),
 }
 
 // leading describes File.leadingMetric.
@@ -140,14 +142,21 @@ func byModel(otherwise string) string {
 var shorthands = map[string]string{"model": "model.name", "data": "data.name", "optimizer": "optimizer.type", "schedule": "schedule.type", "wire": "wire.format"}
 
 // lookup returns the key with this path, or nil.
-func lookup(path string) *key {
+func lookup(path string) *key { return keysByPath()[path] }
+
+var keysByPath = sync.OnceValue(func() map[string]*key {
+	byPath := map[string]*key{}
 	for i := range keys {
-		if keys[i].path == path {
-			return &keys[i]
-		}
+		byPath[keys[i].path] = &keys[i]
 	}
-	return nil
-}
+	return byPath
+})
+
+// parent returns the group of a key, "" at the top level.
+func parent(path string) string { return path[:max(0, strings.LastIndexByte(path, '.'))] }
+
+// leaf returns the name of a key within its group.
+func leaf(path string) string { return path[strings.LastIndexByte(path, '.')+1:] }
 
 // group returns path if keys lie under it, else "".
 func group(path string) string {

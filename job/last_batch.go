@@ -14,15 +14,6 @@ type LastBatch struct {
 // sharingSteps is the number of steps that share a last batch. Each keeps 7/8 of a batch or more.
 const sharingSteps = 8
 
-func (l LastBatch) write(line func(string, ...any)) {
-	if l.Drop {
-		line("drop_last: true")
-	}
-	if l.Share {
-		line("share_last: true")
-	}
-}
-
 // Trained returns the number of examples that an epoch trains on.
 func (s Sequence) Trained() int {
 	if s.Last.Drop && s.Train > s.Batch {

@@ -37,17 +37,6 @@ func (r Recipe) withLocalSteps(steps int, o Outer) Recipe {
 	return r
 }
 
-func (f File) writeLocalSteps(line func(string, ...any)) {
-	if f.LocalSteps > 1 {
-		line("local_steps: %d", f.LocalSteps)
-	}
-	if f.Outer != (Outer{}) {
-		line("outer:")
-		f.Outer.LR.write(line, "  lr")
-		f.Outer.Momentum.write(line, "  momentum")
-	}
-}
-
 // leaveRounds drops the outer optimizer after an override has turned rounds off. Settings from
 // overrides stay, so that Check rejects them.
 func (f *File) leaveRounds(former int) {

@@ -1,7 +1,6 @@
 package job
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -29,9 +28,9 @@ func (f *File) chooseMetric(d Data) {
 	switch metric := f.leadingMetric(d); {
 	case d.Train == 0 || metric == MetricAccuracy || f.EarlyStop.Metric != "":
 	case f.EarlyStop.Patience > 0:
-		f.EarlyStop.Metric = metric
-	default:
-		f.Checkpoint.Best = cmp.Or(f.Checkpoint.Best, metric)
+		choose(f, OriginData, "early_stop.metric", &f.EarlyStop.Metric, metric)
+	case f.Checkpoint.Best == "":
+		choose(f, OriginData, "checkpoint.best", &f.Checkpoint.Best, metric)
 	}
 }
 

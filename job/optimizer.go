@@ -57,7 +57,8 @@ func (o Optimizer) sgd() bool { return o.Type == "" || strings.EqualFold(o.Type,
 
 // canonical returns the form for a recipe, in which naming a default does not change the hash.
 func (o Optimizer) canonical() Optimizer {
-	if o.Type = strings.ToLower(o.Type); o.sgd() {
+	o.Type = strings.ToLower(o.Type)
+	if o.sgd() {
 		o.Type = ""
 	}
 	if o.adam() {
@@ -75,16 +76,15 @@ func (o Optimizer) canonical() Optimizer {
 	return o
 }
 
-// adamKeys returns the settings that only Adam has, by their keys.
-func (o *Optimizer) adamKeys() ([]string, []*Optional) {
-	return []string{"optimizer.beta1", "optimizer.beta2", "optimizer.epsilon"}, []*Optional{&o.Beta1, &o.Beta2, &o.Epsilon}
-}
+// adamKeys are the settings that only Adam has. adamFields returns their fields.
+var adamKeys = []string{"optimizer.beta1", "optimizer.beta2", "optimizer.epsilon"}
+
+func (o *Optimizer) adamFields() []*Optional { return []*Optional{&o.Beta1, &o.Beta2, &o.Epsilon} }
 
 // check checks the keys against each other, and returns the one that is wrong.
 func (o Optimizer) check() (key string, err error) {
-	keys, values := o.adamKeys()
-	for i, key := range keys {
-		if values[i].given && o.sgd() {
+	for i, key := range adamKeys {
+		if o.adamFields()[i].given && o.sgd() {
 			return key, fmt.Errorf("%s is for types adam and adamw, not sgd: set optimizer.type or leave it out", key)
 		}
 	}
@@ -112,47 +112,11 @@ func (f *File) leaveOptimizer(former Optimizer) {
 		}
 		o.Nesterov = o.Nesterov && f.Overridden("optimizer.nesterov")
 	case former.adam() && o.sgd():
-		keys, values := o.adamKeys()
-		for i, key := range keys {
+		for i, key := range adamKeys {
 			if !f.Overridden(key) {
-				*values[i] = Optional{}
+				*o.adamFields()[i] = Optional{}
 			}
 		}
-	}
-}
-
-// adapt returns the settings for this type of optimizer, given those for SGD, and the learning
-// rate for a batch size.
-func (o Optimizer) adapt(s Defaults, batch int) (Defaults, float32) {
-	if !o.adam() {
-		return s, s.Rate(batch)
-	}
-	s.Momentum, s.ClipNorm = 0, 0
-	return s, adamLR
-}
-
-func (o Optimizer) write(line func(string, ...any)) {
-	line("optimizer:\n  lr: %s", short(o.LR))
-	if !o.adam() {
-		line("  momentum: %s\n  nesterov: %t", short(o.Momentum), o.Nesterov)
-	}
-	line("  weight_decay: %s\n  decay_biases: %t\n  clip_norm: %s", short(o.WeightDecay), o.DecayBiases, short(o.ClipNorm))
-	if o.Type != "" {
-		line("  type: %s", quoted(o.Type))
-	}
-	o.Beta1.write(line, "  beta1")
-	o.Beta2.write(line, "  beta2")
-	o.Epsilon.write(line, "  epsilon")
-	o.Bias.write(line, "bias")
-	o.Scale.write(line, "scale")
-	o.Average.write(line)
-}
-
-func (r Role) write(line func(string, ...any), name string) {
-	if r != (Role{}) {
-		line("  %s:", name)
-		r.LRFactor.write(line, "    lr_factor")
-		r.WeightDecay.write(line, "    weight_decay")
 	}
 }
 
@@ -170,16 +134,6 @@ type Average struct {
 }
 
 const maxRamp = 16
-
-func (a Average) write(line func(string, ...any)) {
-	if a == (Average{}) {
-		return
-	}
-	line("average:\n  decay: %s\n  ramp: %d\n  lookahead: %t", short(a.Decay), a.Ramp, a.Lookahead)
-	if a.Every != 0 {
-		line("  every: %d", a.Every)
-	}
-}
 
 // Missed returns Start.Missed for a job of recipe r that continues one of recipe former after
 // some epochs.

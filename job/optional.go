@@ -32,13 +32,6 @@ func (o *Optional) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, &o.value)
 }
 
-// write writes the number behind an indented key, unless it is left out.
-func (o Optional) write(line func(string, ...any), key string) {
-	if o.given {
-		line("%s: %s", key, short(o.value))
-	}
-}
-
 // optionalKey is floatKey for an Optional.
 func optionalKey(path string, field func(*File) *Optional, b bounds, meaning string) key {
 	number := floatKey(path, func(f *File) *float32 { return &field(f).value }, b, meaning)

@@ -13,19 +13,33 @@ import (
 // ParseOverrides is Parse without a file: it applies the overrides to a job that trains lenet-relu
 // on digits. Published weights replace that model by their own.
 func ParseOverrides(overrides ...string) (File, error) {
-	f := Default()
-	f.origin = &origin{filename: "command line", at: map[string]string{}}
+	f := unread("command line")
 	f.setModel("lenet-relu", nil)
-	f.Data.Name, f.defaultModel = "digits", true
+	f.Data.Name = "digits"
+	f.claim(OriginDefault, "model.name", "data.name")
+	f.recognise()
 	return f.complete(overrides)
 }
 
 // NamesModel reports whether the job gives a model. A job with pretrained
 // weights may leave it out.
-func (f File) NamesModel() bool { return f.Model != "" && !f.defaultModel }
+func (f File) NamesModel() bool {
+	return f.Model != "" && (f.chosen("model.name") != OriginDefault || f.Gives("model.name") || f.Gives("model.layers"))
+}
 
-// Gives reports whether the file or an override sets a key, or a key below it.
-func (f File) Gives(key string) bool { return f.origin != nil && f.given(key) }
+// published reports whether the weights came with their settings.
+func (f File) published() bool { return f.origin != nil && f.origin.published != nil }
+
+// publish records the input that the job's weights were published with, and chooses their model
+// if the job names none.
+func (f *File) publish(model string, input []string) {
+	f.origin = f.origin.clone()
+	f.origin.published = append([]string{}, input...)
+	if !f.NamesModel() {
+		f.claim(OriginWeights, "model.name")
+		f.setModel(model, nil)
+	}
+}
 
 // ResolvePretrained replaces Pretrained by the address of the model's pinned weights, as Parse
 // does. An override of model.pretrained or model.weights replaces the other key of the file. If
@@ -39,18 +53,17 @@ func (f *File) ResolvePretrained() {
 		f.Pretrained = asked == named
 		return
 	}
-	if !f.NamesModel() {
-		f.setModel(zoo.DefaultPretrained, nil)
-	}
+	f.publish(zoo.DefaultPretrained, nil)
 	if m, _ := zoo.Find(f.Model); m.Pretrained != (zoo.Pin{}) {
+		f.claim(OriginModel, "model.weights")
 		f.Weights.From, f.Weights.Loaded, f.Pretrained = m.Pretrained.Address(), Loaded{}, false
-		f.published = true
 	}
 }
 
 // checkPretrained returns what keeps ResolvePretrained from resolving f.
 func (f File) checkPretrained() error {
-	if f.ResolvePretrained(); !f.Pretrained {
+	f.ResolvePretrained()
+	if !f.Pretrained {
 		return nil
 	}
 	if f.Weights.From != "" && f.Overridden("model.weights") == f.Overridden("model.pretrained") {
@@ -73,25 +86,25 @@ func (f File) expectedInput() Input {
 	return f.Input
 }
 
+// normalizeKeys are the keys with which weights state their normalisation.
+var normalizeKeys = []string{"input.normalize", "input.mean", "input.std"}
+
 // Adopt gives a job the model and the input that its weights were published with, such as
 // "input.resize=224". Keys that the job sets keep their values. Adopt returns the settings that
-// it took. Of these settings, only the normalisation counts as given afterwards: defaults must
-// not replace it.
+// it took.
 func (f *File) Adopt(model string, input []string) (taken []string, err error) {
+	own := *f
 	if !f.NamesModel() {
-		f.setModel(model, nil)
 		taken = append(taken, "model="+model)
 	}
-	f.published = true
-	own := *f
+	f.publish(model, input)
 	for _, setting := range input {
-		key, value, _ := strings.Cut(setting, "=")
+		key, _, _ := strings.Cut(setting, "=")
 		switch {
-		case slices.Contains([]string{"input.normalize", "input.mean", "input.std"}, key):
-			if own.Input.Normalize != NormalizeAuto && (own.origin == nil || own.Gives("input.normalize")) {
+		case slices.Contains(normalizeKeys, key):
+			if own.Input.Normalize != NormalizeAuto && (own.origin == nil || own.Origin("input.normalize").rank() >= OriginWeights.rank()) {
 				continue
 			}
-			f.origin = f.origin.override(key, f.At("model.weights"))
 		case own.Gives(key), own.origin == nil && key == "input.resize" && own.Input.Height != 0:
 			continue
 		case key != "input.resize" && f.Input.Height == 0: // there is no size to fit photos to
@@ -101,7 +114,7 @@ func (f *File) Adopt(model string, input []string) (taken []string, err error) {
 		case key == "input.filter" && f.Input.Fit == "":
 			continue
 		}
-		if err := f.override(key, value); err != nil {
+		if err := f.Choose(OriginWeights, setting); err != nil {
 			return nil, fmt.Errorf("%w; give %s yourself", err, key)
 		}
 		taken = append(taken, setting)

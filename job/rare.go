@@ -150,12 +150,3 @@ func (f File) sampling() string {
 	}
 	return f.Sampling
 }
-
-func (f File) writeBalance(line func(string, ...any)) {
-	if !f.ClassWeights.IsZero() {
-		line("class_weights: %v", f.ClassWeights)
-	}
-	if f.Sampling != "" {
-		line("sampling: %s", f.Sampling)
-	}
-}

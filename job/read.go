@@ -71,6 +71,7 @@ func (f *File) readEntry(prefix string, name *ast.StringNode, value ast.Node) er
 	}
 	if text, ok := value.(*ast.StringNode); ok && shorthands[path] != "" {
 		f.note(path, value)
+		f.note(shorthands[path], value)
 		f.setShort(lookup(shorthands[path]), text.Value)
 		return nil
 	}
@@ -86,7 +87,7 @@ func (f *File) setShort(k *key, value string) {
 		if f.Overridden("data.dir") { // overrides do not undo each other
 			dir = f.Data.Dir
 		}
-		f.Data = Source{Dir: dir}
+		f.Data, f.origin = Source{Dir: dir}, f.origin.without("data.validation") // the new set may need a split
 	case "schedule.type":
 		f.Schedule = Default().Schedule
 	}
@@ -106,6 +107,7 @@ func (f *File) noteGroup(path string, body ast.Node) {
 	for _, e := range entries {
 		key := path + "." + e.Key.String()
 		f.origin.at[key], f.origin.overridden[key] = f.origin.at[path], true
+		f.noteGroup(key, e.Value)
 	}
 }
 

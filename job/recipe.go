@@ -2,6 +2,7 @@ package job
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -137,9 +138,8 @@ const (
 // Each worker's share of a step is a multiple of it.
 func (r Recipe) Unit() int { return max(1, r.WireUnit) }
 
-// Rounds reports whether sums are rounded to bfloat16 for the wire. For rounds
-// of local steps, see Local.
-func (r Recipe) Rounds() bool { return r.Wire == WireBFloat16 }
+// BFloat16 reports whether sums are rounded to bfloat16 for the wire.
+func (r Recipe) BFloat16() bool { return r.Wire == WireBFloat16 }
 
 // MaxSimulate is the longest simulated computation.
 const MaxSimulate = 10 * time.Second
@@ -206,62 +206,47 @@ func (r Recipe) Check() error {
 	if r.Factors != "" && r.Factors != FactorsByLink {
 		return fmt.Errorf("factors %q, this program knows %q: run the same release everywhere", clip(r.Factors), FactorsByLink)
 	}
-	if r.SimulateComputeMS < 0 || r.Simulated() > MaxSimulate {
-		return fmt.Errorf("simulate_compute_ms %d: want 0, for none, to %d", r.SimulateComputeMS, MaxSimulate.Milliseconds())
-	}
-	if err := checkNetwork(r.Model, r.Layers); err != nil {
-		return err
-	}
-	if _, err := r.Network(); err != nil {
-		return err
-	}
-	if err := r.Weights.check(); err != nil {
-		return err
-	}
 	if r.Init == InitAuto {
 		return errors.New("init auto: a recipe leaves it out")
 	}
-	if err := checkInit(r.Init); r.Init != "" && err != nil {
+	if r.Sampling == SamplingUniform {
+		return errors.New("sampling uniform: a recipe leaves it out")
+	}
+	f := FileOf(r)
+	f.Weights.From = "" // so that no key waits for the weights
+	if err := cmp.Or(checkNetwork(r.Model, r.Layers), r.Data.check(), r.checkLocalSteps(), f.Check()); err != nil {
 		return err
 	}
-	if r.Epochs < 1 || r.Epochs > maxCount || r.Batch < 1 || r.Batch > maxCount {
-		return fmt.Errorf("%d epochs in batches of %d: want 1 to %d of each", r.Epochs, r.Batch, maxCount)
-	}
-	if err := checkMicroBatches(r.MicroBatches); err != nil {
+	if err := f.Fits(r.Data); err != nil {
 		return err
 	}
-	if err := checkAlgorithm(r.Algorithm); err != nil {
-		return err
-	}
-	if err := checkLoss(r.Loss); err != nil {
-		return err
-	}
-	if err := r.Data.check(); err != nil {
-		return err
-	}
-	if err := r.checkImages(); err != nil {
-		return err
-	}
-	if r.Window < 0 || r.Window > maxDataWindow {
-		return fmt.Errorf("a window of %d shards: want 0, for all, to %d", r.Window, maxDataWindow)
-	}
-	if err := r.checkLocalSteps(); err != nil {
-		return err
-	}
-	if r.Sequence().BatchesPerEpoch() >= maxSteps/r.Epochs {
+	return r.checkSteps()
+}
+
+// checkSteps checks the settings whose limits follow from the number of steps. A job file does
+// not know that number.
+func (r Recipe) checkSteps() error {
+	seq := r.Sequence()
+	if seq.BatchesPerEpoch() >= maxSteps/r.Epochs {
 		return fmt.Errorf("%d epochs of %d examples in batches of %d are more than %d steps: raise the batch", r.Epochs, r.Data.Train, r.Batch, maxSteps)
 	}
-	if err := r.checkTraining(); err != nil {
-		return err
+	if every := r.Optimizer.Average.Every; every > r.batches() {
+		return fmt.Errorf("average.every %d of %d training steps: the average would never change: give fewer", every, r.batches())
 	}
-	return r.checkSchedule()
+	if missed, before := r.Schedule.Start.Missed, seq.BatchesBefore(0); missed > before {
+		return fmt.Errorf("schedule.start.missed %d of %d training steps before the start: `coordinator train --resume RUN --epochs N` writes it", missed, before)
+	}
+	if r.Schedule.WarmupSteps >= r.batches() {
+		return fmt.Errorf("schedule.warmup_steps %d of %d training steps: leave at least one after the warm-up", r.Schedule.WarmupSteps, r.batches())
+	}
+	return r.checkStages()
 }
 
 func (d Data) check() error {
 	if d.Name == "" || len(d.Name) > 63 || !printable(d.Name) {
 		return fmt.Errorf("data set %q is not a data set's name", clip(d.Name))
 	}
-	if sum, err := digest.Parse(d.Manifest); err != nil || sum.String() != d.Manifest {
+	if !isDigest(d.Manifest) {
 		return fmt.Errorf("manifest %q of data set %s: want 64 hex digits, lower case", clip(d.Manifest), d.Name)
 	}
 	if d.Train < 1 || d.Train > maxCount || d.Test < 1 || d.Test > maxCount {

@@ -3,8 +3,6 @@ package job
 import (
 	"fmt"
 	"math"
-	"slices"
-	"strings"
 
 	"github.com/goccy/go-yaml/ast"
 
@@ -138,20 +136,14 @@ func (s Schedule) drops(epoch int) (k int) {
 	return k
 }
 
-// write leaves out keys that do not belong to the schedule's type.
-func (s Schedule) write(line func(format string, args ...any)) {
-	line("schedule:\n  type: %s", quoted(s.Type))
-	switch {
-	case s.Type == ScheduleStep && s.Every > 0:
-		line("  every: %d\n  gamma: %s", s.Every, short(s.Gamma))
-	case s.Type == ScheduleStep:
-		line("  milestones: [%s]\n  gamma: %s", strings.Trim(strings.ReplaceAll(fmt.Sprint(s.Milestones), " ", ", "), "[]"), short(s.Gamma))
-	case s.ends():
-		line("  final_lr: %s", short(s.FinalLR))
+// expectedSchedule returns Schedule, with a type that has a final rate if the data set or the
+// weights may still choose one. The recipe's check then decides.
+func (f File) expectedSchedule() Schedule {
+	m, _ := family(f.Model)
+	if open := f.Weights.From != "" || f.tuned() && m.HardData.Schedule != ""; open && f.Schedule.FinalLR != 0 && !f.Gives("schedule.type") {
+		f.Schedule.Type = ScheduleCosine
 	}
-	line("  warmup_epochs: %d\n  warmup_steps: %d\n  scale_batch: %d", s.WarmupEpochs, s.WarmupSteps, s.ScaleBatch)
-	s.WarmupFrom.write(line, "  warmup_from")
-	s.Start.write(line)
+	return f.Schedule
 }
 
 // checkSchedule checks a schedule's keys against each other and against the
@@ -184,32 +176,7 @@ func checkSchedule(s Schedule, o Optimizer, batch, epochs int) (key string, err 
 	return "", nil
 }
 
-// checkSchedule checks a recipe's schedule, including the length of a warm-up in
-// steps.
-func (r Recipe) checkSchedule() error {
-	if err := (&File{Schedule: r.Schedule}).checkKeys("schedule."); err != nil {
-		return err
-	}
-	if _, err := checkSchedule(r.Schedule, r.Optimizer, r.Batch, r.Epochs); err != nil {
-		return err
-	}
-	if missed, before := r.Schedule.Start.Missed, r.Sequence().BatchesBefore(0); missed > before {
-		return fmt.Errorf("schedule.start.missed %d of %d training steps before the start: `coordinator train --resume RUN --epochs N` writes it", missed, before)
-	}
-	if r.Schedule.WarmupSteps >= r.batches() {
-		return fmt.Errorf("schedule.warmup_steps %d of %d training steps: leave at least one after the warm-up", r.Schedule.WarmupSteps, r.batches())
-	}
-	return r.checkStages()
-}
-
 var schedules = []string{ScheduleConstant, ScheduleStep, ScheduleCosine, ScheduleLinear}
-
-func checkScheduleType(f *File) error {
-	if !slices.Contains(schedules, f.Schedule.Type) {
-		return fmt.Errorf("schedule.type %q: want %s", clip(f.Schedule.Type), alternatives(schedules))
-	}
-	return nil
-}
 
 func setMilestones(f *File, n ast.Node) error {
 	list, ok := n.(*ast.SequenceNode)

@@ -47,13 +47,13 @@ func TestSettingsAreThoseOfTheParser(t *testing.T) {
 
 func TestLabelsAreReadBackAndChangeNothing(t *testing.T) {
 	plain, block := parsedWith(t, ""), parsedWith(t, "tags: b, 2024, b\nnotes: |\n  one\n  two: 2\n")
-	if want := (Labels{[]string{"2024", "b"}, "one\ntwo: 2"}); !reflect.DeepEqual(block.Labels, want) {
+	if want := (Metadata{[]string{"2024", "b"}, "one\ntwo: 2"}); !reflect.DeepEqual(block.Labels, want) {
 		t.Errorf("%q, want %q", block.Labels, want)
 	}
 	for _, notes := range []string{"true", "a\nepochs: 9\n\t# “b” \\ 'c' 🙂", strings.Repeat(`! & [{ - ? \[`, 100), strings.Repeat(`"`, maxNotes)} {
 		f := parsedWith(t, "", "notes="+notes, `tags=[größe, 1.10, "true"]`)
 		again, err := Parse(f.YAML(), "job.yaml")
-		if err != nil || !reflect.DeepEqual(again.Labels, Labels{[]string{"1.10", "größe", "true"}, notes}) {
+		if err != nil || !reflect.DeepEqual(again.Labels, Metadata{[]string{"1.10", "größe", "true"}, notes}) {
 			t.Errorf("%.40q came back as %.40q: %v", notes, again.Labels, err)
 		}
 		if f.Recipe(Data{}).Hash() != plain.Recipe(Data{}).Hash() || FileDifferences(f, plain) != nil {

@@ -244,15 +244,8 @@ func (s Stage) lrFactor() float64 {
 	return float64(s.LRFactor)
 }
 
-// checkStages checks the stages of a recipe, which may come from another process.
+// checkStages checks that each stage has enough steps.
 func (r Recipe) checkStages() error {
-	f := FileOf(r)
-	if err := checkStages(&f); err != nil {
-		return err
-	}
-	if _, err := f.fitStages(); err != nil {
-		return err
-	}
 	if steps := r.trainingSteps() - r.Sequence().TrainingBefore(0); steps < len(r.Stages) {
 		if r.Local() {
 			return fmt.Errorf("each of the %d stages needs a round, and the job has %d: raise epochs or lower local_steps", len(r.Stages), steps)

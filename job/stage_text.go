@@ -214,12 +214,3 @@ func (s Stage) String() string {
 	add(s.Augment != "", "augment", s.Augment)
 	return "{" + strings.Join(all, ", ") + "}"
 }
-
-func (f File) writeStages(line func(format string, args ...any)) {
-	if len(f.Stages) > 0 {
-		line("stages:")
-	}
-	for _, s := range f.Stages {
-		line("  - %v", s)
-	}
-}

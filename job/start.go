@@ -34,16 +34,3 @@ func (s Start) check(epochs int) error {
 	}
 	return nil
 }
-
-func (s Start) write(line func(format string, args ...any)) {
-	if s == (Start{}) {
-		return
-	}
-	line("  start:\n    epochs: %d\n    state: %q\n    manifest: %q", s.Epochs, s.State, s.Manifest)
-	if s.Missed != 0 {
-		line("    missed: %d", s.Missed)
-	}
-	if s.Run != "" {
-		line("    run: %s", quotedPath(s.Run))
-	}
-}

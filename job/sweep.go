@@ -67,8 +67,7 @@ func isSweep(e *ast.MappingValueNode) bool { return scalar(e.Key) == "sweep" }
 
 // splitSweep reads the section sweep, and the rest of the file as a job.
 func splitSweep(body ast.Node, filename string) (*search, File, error) {
-	base := Default()
-	base.origin = &origin{filename: filename, at: map[string]string{}}
+	base := unread(filename)
 	entries, _ := entriesOf(body)
 	i := slices.IndexFunc(entries, isSweep)
 	if i < 0 {
@@ -81,6 +80,7 @@ func splitSweep(body ast.Node, filename string) (*search, File, error) {
 	if err := base.read("", &ast.MappingNode{Values: rest}, body); err != nil {
 		return nil, base, err
 	}
+	base.recognise()
 	s := newSearch(place{filename, entries[i].Key})
 	return s, base, place{filename, entries[i].Value}.each("sweep", s.set)
 }
@@ -133,7 +133,7 @@ func (s Sweep) InTrial(i int, err error) error {
 // because a value such as schedule: cosine resets its group.
 func (s *search) trial(base File, point []ast.Node) (File, error) {
 	f := base
-	f.origin = base.origin.override("sweep", "") // a copy
+	f.origin = base.origin.clone()
 	for _, groups := range []bool{true, false} {
 		for i, p := range s.parameters {
 			if groups != (lookup(p.path) == nil) {
@@ -152,7 +152,7 @@ func (s *search) trial(base File, point []ast.Node) (File, error) {
 	}
 	f.origin.filename = base.origin.filename
 	f.leaveOptimizer(base.Optimizer)
-	f.chooseDefaults(Data{})
+	f.resolve()
 	return f, cmp.Or(f.CheckTrial(), f.Check())
 }
 

@@ -81,14 +81,3 @@ func checkSeparator(f *File) error {
 	}
 	return nil
 }
-
-func (t Table) write(line func(string, ...any)) {
-	if t.Path != "" {
-		line("  labels: %s", uncounted(quotedPath(t.Path), 0))
-	}
-	for _, k := range [][2]string{{"file_column", t.FileColumn}, {"label_column", t.LabelColumn}, {"split_column", t.SplitColumn}, {"label_separator", t.Separator}} {
-		if k[1] != "" {
-			line("  %s: %s", k[0], uncounted(quoted(k[1]), 0))
-		}
-	}
-}

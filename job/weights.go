@@ -116,21 +116,3 @@ func isDigest(text string) bool {
 	sum, err := digest.Parse(text)
 	return err == nil && sum.String() == text
 }
-
-func (w Weights) write(line func(format string, args ...any)) {
-	if w.From != "" {
-		line("  weights: %s", quotedPath(w.From))
-		if w.Key != "" {
-			line("  weights_key: %s", quoted(w.Key))
-		}
-		if w.Partial {
-			line("  weights_partial: true")
-		}
-	}
-	if len(w.Freeze) > 0 {
-		line("  freeze: %s", quotedList(w.Freeze))
-	}
-	if l := w.Loaded; l != (Loaded{}) {
-		line("  loaded: {digest: %q, manifest: %q, for: %q}", l.Digest, l.Manifest, l.For)
-	}
-}

@@ -109,15 +109,11 @@ func Meant(name string) string {
 		if strings.HasPrefix(k.path, "model.loaded.") { // people do not write these
 			continue
 		}
-		parent, last := "", k.path
-		if dot := strings.LastIndexByte(k.path, '.'); dot >= 0 {
-			parent, last = k.path[:dot], k.path[dot+1:]
-		}
 		switch word {
-		case bare(k.path), bare(last):
+		case bare(k.path), bare(leaf(k.path)):
 			return k.path
-		case bare(parent):
-			return parent
+		case bare(parent(k.path)):
+			return parent(k.path)
 		}
 	}
 	return words[word]
@@ -169,7 +165,7 @@ func nearest(path, prefix string) string {
 	if prefix == "" {
 		for _, k := range keys {
 			offer(k.path, k.path)
-			offer(k.path[strings.LastIndexByte(k.path, '.')+1:], k.path)
+			offer(leaf(k.path), k.path)
 		}
 	}
 	return meant[suggest.Closest(strings.TrimPrefix(path, prefix), names)]

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
+	"convoy/internal/system/sleep"
 	"convoy/ps/protocol"
 	"convoy/ps/raftnode"
 )
@@ -36,12 +37,12 @@ type arrival struct {
 }
 
 const (
-	arrivalPause = 50 * time.Millisecond // between two rounds at least
+	arrivalPause = 50 * time.Millisecond // between two polls at least
 	quietFor     = 2 * time.Second       // a start may wait this long without a warning
 	remindEvery  = time.Minute
-	// A round counts at most this long as listening: a process that was suspended could not hear
+	// A poll counts at most this long as listening: a process that was suspended could not hear
 	// its peers.
-	longestRound = protocol.ListenFor / 4
+	longestPoll  = protocol.ListenFor / 4
 	replaceLimit = 15 * time.Second // for two changes of members
 )
 
@@ -72,7 +73,7 @@ func (a *arrival) run(ctx context.Context) error {
 	var running, listened time.Duration
 	for started := time.Now(); a.node.Newcomer() && ctx.Err() == nil; {
 		now := time.Since(started)
-		running, listened = now, listened+min(now-running, longestRound)
+		running, listened = now, listened+min(now-running, longestPoll)
 		a.learn(a.members.read())
 		peers, silence := a.ask(ctx, d.Course == protocol.Confirm)
 		d = a.rule.Decide(listened, a.node.LogState(), peers)
@@ -98,7 +99,7 @@ func (a *arrival) run(ctx context.Context) error {
 func pause(ctx context.Context, d time.Duration) {
 	var share [1]byte
 	_, _ = rand.Read(share[:]) // it never fails
-	sleep(ctx, d+arrivalPause+arrivalPause*time.Duration(share[0])/256)
+	sleep.For(ctx, d+arrivalPause+arrivalPause*time.Duration(share[0])/256)
 }
 
 func (a *arrival) tell(why string, cause error, running time.Duration) {

@@ -11,6 +11,7 @@ import (
 	"convoy/data"
 	"convoy/internal/formats/card"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/sleep"
 	"convoy/job"
 )
 
@@ -81,7 +82,7 @@ func (c *cards) await(ctx context.Context, t int, read func() error) error {
 		if pause < completeEvery && 2*pause >= completeEvery {
 			c.journal.checkpointWaits(c.id, t, lack)
 		}
-		if !sleep(ctx, pause) {
+		if !sleep.For(ctx, pause) {
 			return ctx.Err()
 		}
 	}

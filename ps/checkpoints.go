@@ -25,6 +25,7 @@ import (
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/logs"
+	"convoy/internal/system/sleep"
 	"convoy/optim"
 	"convoy/ps/control"
 	"convoy/ps/raftnode"
@@ -94,7 +95,7 @@ func (c *checkpoints) write(ctx context.Context, job string, s *optim.State, met
 		if !told {
 			c.journal.checkpointWaits(job, meta.Step, full)
 		}
-		if !sleep(ctx, completeEvery) {
+		if !sleep.For(ctx, completeEvery) {
 			return sha, ctx.Err()
 		}
 	}

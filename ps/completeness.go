@@ -11,6 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/coalesce"
 	"convoy/ps/control"
 	"convoy/ps/raftnode"
 )
@@ -72,7 +74,8 @@ func (c *completeness) lacks() string {
 // returns when ctx ends.
 func (c *completeness) run(ctx context.Context) {
 	c.found, c.lacking = map[string]*completed{}, map[string]string{}
-	for logged, ticks := "", time.Tick(completeEvery); ; {
+	for logged := ""; ; {
+		next := coalesce.After(coalesce.Period)
 		missing := c.complete(ctx)
 		if c.missing.Store(&missing); missing != "" && missing != logged {
 			c.log.Info("this replica is not complete yet", zap.String("text", missing))
@@ -81,7 +84,7 @@ func (c *completeness) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticks:
+		case <-next:
 		}
 	}
 }
@@ -151,13 +154,13 @@ func (c *completeness) survey() {
 // checkpoint of their step.
 func (c *completeness) existing(j *api.JobRecord) *completed {
 	found, id := &completed{}, j.GetSubmit().GetJob()
-	if step := j.GetCheckpoint().GetStep(); exists(c.checkpoints.path(id, step)) {
+	if step := j.GetCheckpoint().GetStep(); rundir.Exists(c.checkpoints.path(id, step)) {
 		found.checkpoint = step
-		if exists(c.ledgers.path(id)) {
+		if rundir.Exists(c.ledgers.path(id)) {
 			found.rows = step
 		}
 	}
-	if step := j.GetBest().GetStep(); step != 0 && exists(c.checkpoints.path(id, step)) {
+	if step := j.GetBest().GetStep(); step != 0 && rundir.Exists(c.checkpoints.path(id, step)) {
 		found.best = step
 	}
 	return found

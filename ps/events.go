@@ -110,8 +110,8 @@ func (r *Replica) takeForeign(m bus.Message) {
 	}
 }
 
-// tick runs in the loop every wire.TickEvery.
-func (r *Replica) tick() {
+// tick runs in the loop, see loop.run.
+func (r *Replica) tick() (idle bool) {
 	r.jobs.tick()
 	r.leadership.handOverWithoutNATS()
 	r.membership.promote(r.jobs)
@@ -123,4 +123,17 @@ func (r *Replica) tick() {
 		r.clusterStatus.activity.Store(r.jobs.activity())
 		r.notifier.publish()
 	}
+	idle = r.idle()
+	r.node.Rest(idle)
+	return idle
+}
+
+// idle reports whether nothing needs frequent ticks: no job, election, new member or upgrade.
+// Each of these begins with a change that the notifier hears of.
+func (r *Replica) idle() bool {
+	if len(r.jobs.shells) > 0 || len(r.control.Active()) > 0 || r.control.Queued() > 0 || r.leadership.role.Leader == "" {
+		return false
+	}
+	_, joining := r.members.byVote()
+	return len(joining) == 0 && r.control.Has(control.Version)
 }

@@ -14,6 +14,8 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/coalesce"
+	"convoy/internal/system/sleep"
 	"convoy/ps/control"
 )
 
@@ -63,8 +65,8 @@ func (f *folders) write(job string, do func() error) error {
 
 // run returns when ctx ends.
 func (f *folders) run(ctx context.Context) {
-	for pause := time.Duration(0); sleep(ctx, pause); {
-		pause = completeEvery
+	for pause := time.Duration(0); sleep.For(ctx, pause); {
+		pause = coalesce.Until(time.Now(), coalesce.Period)
 		if !f.clean.Swap(true) {
 			if err := f.removeDeleted(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, errStopping) {
 				f.log.Warn("files of a deleted job not removed, trying again", zap.Error(err))
@@ -115,9 +117,4 @@ func removeTemporaryIn(dir string) error {
 		}
 	}
 	return nil
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }

@@ -64,7 +64,7 @@ func TestDeletedFolderStaysAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	whileLeading(t, dir, func(*Replica) error { return nil })
-	if exists(folder) || !exists(unknown) {
-		t.Errorf("the deleted job has a folder: %t, the unknown one: %t", exists(folder), exists(unknown))
+	if rundir.Exists(folder) || !rundir.Exists(unknown) {
+		t.Errorf("the deleted job has a folder: %t, the unknown one: %t", rundir.Exists(folder), rundir.Exists(unknown))
 	}
 }

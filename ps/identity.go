@@ -8,11 +8,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/rogpeppe/go-internal/robustio"
-
-	"convoy/checkpoint"
 	"convoy/internal/cluster/failpoint"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/platform"
 )
 
 // Identity says whose data a folder holds. A replica that joined a cluster with the folder
@@ -73,30 +71,11 @@ func WriteIdentity(dir string, id Identity) error {
 	if err != nil {
 		return err
 	}
-	if err := replaceFile(identityPath(dir), append(b, '\n')); err != nil {
+	if err = platform.WriteFile(identityPath(dir), append(b, '\n'), 0o600); err == nil {
+		err = failpoint.SyncFolder(dir)
+	}
+	if err != nil {
 		return fmt.Errorf("write down whose folder %s is: %w; free the disk, and start this coordinator again", dir, err)
 	}
 	return nil
-}
-
-// replaceFile replaces a file. After a crash the file is either complete or as it was.
-func replaceFile(path string, b []byte) (err error) {
-	dir := filepath.Dir(path)
-	f, err := os.CreateTemp(dir, filepath.Base(path)+".*"+checkpoint.TempSuffix)
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, os.Remove(f.Name()))
-		}
-	}()
-	_, err = f.Write(b)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err = robustio.Rename(f.Name(), path); err != nil {
-		return err
-	}
-	return failpoint.SyncFolder(dir)
 }

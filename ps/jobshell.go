@@ -88,7 +88,7 @@ func newJobShell(cfg shellConfig, record *api.JobRecord, unable func(job string,
 	voters, joining := s.members.byVote()
 	s.machine = protocol.NewMachine(protocol.MachineConfig{
 		Cluster: s.cfg.Cluster, Self: s.cfg.ID, Voters: voters, Joining: joining,
-		ChunkFloats: s.cfg.ChunkFloats, Silence: s.cfg.Silence,
+		ChunkFloats: s.cfg.ChunkFloats,
 		Quarantined: s.fleet.quarantined, Plans: &s.fleet.plans,
 		Recorded: func(t int) (digest.Sum, bool) { c, ok := s.known[t]; return c, ok },
 	}, s.job, record)

@@ -113,7 +113,7 @@ func (l *ledgers) append(job *api.JobRecord, rows []*api.LedgerRow) {
 			l.flush(job) // a snapshot came between them
 		}
 		l.held[id] = append(l.held[id], rows...)
-		if l.replayed.Load() || exists(rundir.Job(l.dir, id)) {
+		if l.replayed.Load() || rundir.Exists(rundir.Job(l.dir, id)) {
 			l.flush(job)
 		}
 	})

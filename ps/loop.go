@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"convoy/internal/system/coalesce"
 	"convoy/ps/wire"
 )
 
@@ -34,25 +35,34 @@ func newLoop() *loop {
 	return l
 }
 
-// run calls tick every wire.TickEvery until ctx ends, and end after the last function.
-func (l *loop) run(ctx context.Context, tick, end func()) {
+// run calls tick every wire.TickEvery until ctx ends, and end after the last function. After a
+// tick that reports an idle replica, the next one follows after wire.IdleTickEvery, or as soon
+// as news reports a change.
+func (l *loop) run(ctx context.Context, tick func() (idle bool), news func() bool, end func()) {
 	defer close(l.ended)
 	defer end()
 	ticker := time.NewTicker(wire.TickEvery)
 	defer ticker.Stop()
-	for {
+	for idle := false; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case f := <-l.inbox:
-			f()
-		case <-ticker.C:
-			// Messages that came while the loop was busy are as new as the tick. A
-			// machine that got the tick first would take their senders for silent.
-			for range len(l.inbox) {
-				(<-l.inbox)()
+			if f(); !idle || !news() {
+				continue
 			}
-			tick()
+		case <-ticker.C:
+		}
+		// Messages that came while the loop was busy are as new as the tick. A
+		// machine that got the tick first would take their senders for silent.
+		for range len(l.inbox) {
+			(<-l.inbox)()
+		}
+		wasIdle := idle
+		if idle = tick(); idle {
+			ticker.Reset(coalesce.Until(time.Now(), wire.IdleTickEvery))
+		} else if wasIdle {
+			ticker.Reset(wire.TickEvery)
 		}
 	}
 }
@@ -82,13 +92,3 @@ func (l *loop) call(ctx context.Context, f func()) error {
 
 // task runs f in the background. ctx ends when the replica stops.
 func (l *loop) task(f func(ctx context.Context)) { l.tasks.Go(func() { f(l.ctx) }) }
-
-// sleep waits for d, and returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
+	"convoy/internal/system/sleep"
 	"convoy/ps/raftnode"
 )
 
@@ -118,7 +119,8 @@ func (c *membership) checkMajority(ctx context.Context, id string) error {
 		if running-len(behind) >= need {
 			return nil
 		}
-		if missed = running < need; !sleep(ctx, 100*time.Millisecond) {
+		missed = running < need
+		if !sleep.For(ctx, 100*time.Millisecond) {
 			return status.Errorf(codes.FailedPrecondition, "without coordinator %s no leader could be elected: the log of %s does not have the last change of members yet; see that Raft's addresses reach each other, and ask again", id, strings.Join(append(behind, silent...), ", "))
 		}
 	}

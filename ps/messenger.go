@@ -52,7 +52,8 @@ func (m *messenger) publish(subject string, msg bus.Message) {
 
 // connect replaces the direct connections of one job.
 func (m *messenger) connect(job string, peers []mesh.Peer) {
-	if m.peers[job] = peers; len(peers) == 0 {
+	m.peers[job] = peers
+	if len(peers) == 0 {
 		delete(m.peers, job)
 	}
 	m.mesh.Connect(m.uid(), slices.Concat(slices.Collect(maps.Values(m.peers))...))

@@ -23,6 +23,9 @@ func (n *notifier) Changed() <-chan struct{} {
 // note says that something has changed. It runs in the loop.
 func (n *notifier) note() { n.unread = true }
 
+// pending reports whether a change waits for publish. It runs in the loop.
+func (n *notifier) pending() bool { return n.unread }
+
 // publish wakes the waiting goroutines.
 func (n *notifier) publish() {
 	n.unread = false

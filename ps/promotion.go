@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
+	"convoy/internal/system/coalesce"
 	"convoy/ps/control"
 	"convoy/ps/protocol"
 	"convoy/ps/raftnode"
@@ -74,13 +75,11 @@ func (c *membership) giveVote(ctx context.Context, m raftnode.Member) error {
 	return c.change(ctx, m.ID+" votes", func(ctx context.Context) error { return c.node.PutMember(ctx, m) })
 }
 
-const demoteEvery = time.Second
-
 // demoteForgetful takes the vote from voters that have lost their log, while this replica leads.
 // They wait for that (see protocol.Arrival), and then join. It returns when ctx ends.
 func (c *membership) demoteForgetful(ctx context.Context) {
-	for sleep(ctx, demoteEvery) {
-		if !c.leadership.IsLeader() {
+	for coalesce.Sleep(ctx, coalesce.Period) {
+		if !c.leadership.IsLeader() || c.node.Resting() { // such a voter refuses Raft's calls, which ends a rest
 			continue
 		}
 		voters := c.members.otherVoters()

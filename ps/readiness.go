@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/system/sleep"
 	"convoy/ps/protocol"
 	"convoy/ps/raftnode"
 )
@@ -86,7 +87,7 @@ func (r *readiness) catchUp(ctx context.Context) {
 		} else if r.loop.call(ctx, func() { r.compare(want) }) == nil && r.Unready() == "" {
 			return
 		}
-		sleep(ctx, catchUpEvery)
+		sleep.For(ctx, catchUpEvery)
 	}
 }
 

@@ -8,16 +8,14 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/system/coalesce"
 	"convoy/ps/raftnode"
 )
 
 // ErrRemoved says that the cluster continues without this replica.
 var ErrRemoved = errors.New("the cluster has removed this coordinator, which stops: its data folder may be deleted; to take it back, `coordinator cluster add` it and start it again")
 
-const (
-	removalEvery = 500 * time.Millisecond
-	lonelyAfter  = 2 * time.Second // without a leader, a replica asks whether it is still a member
-)
+const lonelyAfter = 2 * time.Second // without a leader, a replica asks whether it is still a member
 
 // removalWatch finds out that the cluster has removed this replica. Raft does not tell it,
 // or sends it at best a list without it that may not be committed. So it asks the others: a
@@ -35,7 +33,7 @@ func (w *removalWatch) run(ctx context.Context) {
 	first := w.members.Members()
 	was := !w.joins && len(first) > 0 // whether it has been a member
 	var lonely time.Time
-	for sleep(ctx, removalEvery) {
+	for coalesce.Sleep(ctx, coalesce.Period) {
 		for _, m := range w.members.others() {
 			known[m.ID] = m
 		}

@@ -58,9 +58,6 @@ type Config struct {
 	ChunkFloats int
 	// Pool shares out the arithmetic on whole states and gradients; nil means one thread.
 	Pool optim.Runner
-	// Silence is how long a worker may be silent before others get its blocks; 0 means
-	// 300 ms.
-	Silence time.Duration
 	// Lacks says what else this replica must have before it may vote, "" for nothing. Nil
 	// means that there is nothing else.
 	Lacks   func() string
@@ -256,7 +253,7 @@ func (r *Replica) takePart(ctx context.Context) (broken, err error) {
 	var group errgroup.Group
 	loopCtx, stopLoop := context.WithCancel(context.Background())
 	r.jobs.follow()
-	group.Go(func() error { r.loop.run(loopCtx, r.tick, r.jobs.stopAll); return nil })
+	group.Go(func() error { r.loop.run(loopCtx, r.tick, r.notifier.pending, r.jobs.stopAll); return nil })
 	group.Go(func() error { r.followRaft(loopCtx); return nil })
 	watch := &removalWatch{members: r.members, leader: r.leadership.Leader, joins: len(r.cfg.Join) > 0, removed: r.removed}
 	r.loop.task(watch.run)

@@ -15,6 +15,7 @@ import (
 	"convoy/internal/system/logs"
 	"convoy/internal/system/panics"
 	"convoy/internal/system/platform"
+	"convoy/internal/system/sleep"
 	"convoy/job"
 	"convoy/ps/wire"
 )
@@ -61,7 +62,7 @@ const samePanicWithin = 500 * time.Millisecond
 
 // panicsElsewhere reports whether a job has panicked on another voter too.
 func (j *jobs) panicsElsewhere(ctx context.Context, id string) bool {
-	if !sleep(ctx, samePanicWithin) {
+	if !sleep.For(ctx, samePanicWithin) {
 		return false
 	}
 	return slices.ContainsFunc(j.members.askAll(ctx, j.members.otherVoters(), &api.HeldRequest{Job: id}), (*api.HeldResponse).GetPanicked)

@@ -3,6 +3,7 @@ package ps
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"fmt"
 	"maps"
 	"slices"
@@ -59,10 +60,10 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 		TestMeasured: record.TestMeasured, Copies: record.Submit.Copies,
 		WorkersUsed: maps.Clone(record.WorkersUsed), DigestStep: record.LastDigestStep,
 		SubmittedUnixNanos: record.SubmittedUnixNanos, StartedUnixNanos: record.StartedUnixNanos, EndedUnixNanos: record.EndedUnixNanos,
-		CheckpointStep: record.Checkpoint.GetStep(), CheckpointSha256: hexOf(record.Checkpoint.GetSha256()),
-		Digest: hexOf(record.LastDigest), Turn: record.Turn, Tags: record.Tags, Notes: record.Notes,
+		CheckpointStep: record.Checkpoint.GetStep(), CheckpointSha256: hex.EncodeToString(record.Checkpoint.GetSha256()),
+		Digest: hex.EncodeToString(record.LastDigest), Turn: record.Turn, Tags: record.Tags, Notes: record.Notes,
 		Priority: record.Submit.Priority, Owner: record.Submit.Owner, Sweep: record.Submit.Sweep,
-		Best: record.Best, BestSha256: hexOf(record.BestCheckpoint.GetSha256()), StoppedEarly: record.Standing.GetStopStep() > 0,
+		Best: record.Best, BestSha256: hex.EncodeToString(record.BestCheckpoint.GetSha256()), StoppedEarly: record.Standing.GetStopStep() > 0,
 	}
 	recipe, err := s.control.Recipe(record)
 	if err != nil {
@@ -131,13 +132,6 @@ func remarks(r *api.JobRecord, stop job.EarlyStop) string {
 		all = append(all, fmt.Sprintf("epoch %d was the best, but the coordinators that held it failed: submit the job again for its checkpoint", r.Standing.Best.Epoch))
 	}
 	return strings.Join(all, "; ")
-}
-
-func hexOf(b []byte) string {
-	if len(b) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("%x", b)
 }
 
 // Status returns the state of the cluster. It asks all members.

@@ -44,7 +44,8 @@ func (j *jobs) surveyMembers() {
 	j.loop.task(func(ctx context.Context) {
 		answers, memory := j.members.askAll(ctx, members, &api.HeldRequest{}), map[string]int64{}
 		for i, m := range members {
-			if memory[m.ID] = before[m.ID]; answers[i] != nil {
+			memory[m.ID] = before[m.ID]
+			if answers[i] != nil {
 				memory[m.ID] = int64(answers[i].Memory)
 			}
 		}

@@ -32,7 +32,7 @@ chmod -R u=rwX,go=rX "$TREE"
 chmod go= "$share"/doc/convoy/*.env # their copies get tokens, and keep this mode
 
 for arch in "$@"; do
-	CGO_ENABLED=0 GOOS=linux GOARCH=$arch go build -trimpath -ldflags "-s -w -X convoy/internal/cli.version=v$VERSION" -o "$TREE/bin/" ./cmd/...
+	CGO_ENABLED=0 GOOS=linux GOARCH=$arch go build -trimpath -ldflags "-s -w -X convoy/cmd/internal/cli.version=v$VERSION" -o "$TREE/bin/" ./cmd/...
 	find "$TREE" -exec touch --no-dereference --date "@$SOURCE_DATE_EPOCH" {} +
 	tar --create --directory "$work" --owner 0 --group 0 --numeric-owner --sort name "convoy-$VERSION" |
 		gzip -n >"$work/dist/convoy_${VERSION}_linux_$arch.tar.gz"

@@ -92,7 +92,7 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 		}
 		return s.Around(life, cl, train)
 	})
-	if lost := (lostData{}); err != nil && errors.As(context.Cause(watching), &lost) {
+	if lost, is := errors.AsType[lostData](context.Cause(watching)); is && err != nil {
 		err = lost
 	}
 	return errors.Join(err, sets.close(), closeLog())

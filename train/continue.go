@@ -230,5 +230,5 @@ func prepare(dir string, file job.File, blob *data.Blob) (err error) {
 	if err := store.PutBlob(blob); err != nil {
 		return err
 	}
-	return runs.WriteFile(filepath.Join(dir, rundir.JobFile), file.YAML())
+	return runs.WriteRecord(dir, file.YAML())
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"convoy/internal/runs"
-	"convoy/internal/runs/owned"
+	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
@@ -19,7 +19,7 @@ func checkFree(out string) error {
 	if out == "" {
 		return nil
 	}
-	if err := owned.CheckFolder(out); err != nil {
+	if err := protected.CheckFolder(out); err != nil {
 		return err
 	}
 	entries, err := os.ReadDir(out)

@@ -156,7 +156,7 @@ func TestInferHasTheBitsOfTheEvaluation(t *testing.T) {
 						t.Fatalf("in batches of %d:\n%v\nthe evaluation had\n%v", batch, got, want)
 					}
 				}
-				if d := m.Describe(); !slices.Equal(d.Classes, patternNames) || d.Several != c.set.several {
+				if d := m.Describe(); !slices.Equal(d.Classes, patternNames) || d.MultiLabel != c.set.several {
 					t.Errorf("%+v", d)
 				}
 			}

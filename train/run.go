@@ -141,7 +141,7 @@ func (r *run) begin(ctx context.Context, c localCluster) (*api.JobStatus, error)
 	r.about = runs.AboutSet(j.Set)
 	err := errors.Join(
 		keepNames(r.Dir, j),
-		runs.WriteFile(filepath.Join(r.Dir, rundir.JobFile), j.File.YAML()),
+		runs.WriteRecord(r.Dir, j.File.YAML()),
 		runs.WriteJSONFile(filepath.Join(r.Dir, rundir.About), r.about))
 	if err != nil {
 		return nil, err

@@ -95,7 +95,8 @@ func newPlan(s source.Sweep) (runs.SweepPlan, error) {
 			return p, s.InTrial(i, err)
 		}
 		p.Need = p.Need.Max(need)
-		if p.MinWorkers = max(p.MinWorkers, j.File.Workers.Min); j.File.Audit == 1 {
+		p.MinWorkers = max(p.MinWorkers, j.File.Workers.Min)
+		if j.File.Audit == 1 {
 			p.MinWorkers = max(p.MinWorkers, 2)
 		}
 		p.Trials = append(p.Trials, runs.PlannedTrial{Values: s.Trials[i].Values, JobFile: string(j.File.YAML()), Data: runs.AboutSet(j.Set)})

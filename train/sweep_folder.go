@@ -51,7 +51,7 @@ func (s *sweepRun) writeResults(result *SweepResult, trials []endedTrial) error 
 		if err == nil && i+1 == int(r.GetWinner()) {
 			err = errors.Join(
 				linkFile(filepath.Join(t.dir, rundir.Model), filepath.Join(s.Dir, rundir.Model)),
-				runs.WriteFile(filepath.Join(s.Dir, rundir.JobFile), []byte(t.status.GetJobFile())))
+				runs.WriteRecord(s.Dir, []byte(t.status.GetJobFile())))
 		}
 		if err != nil {
 			return err
@@ -66,7 +66,7 @@ func (t endedTrial) write(from string) error {
 	if err := os.MkdirAll(t.dir, 0o755); err != nil {
 		return err
 	}
-	if err := runs.WriteFile(filepath.Join(t.dir, rundir.JobFile), []byte(t.status.GetJobFile())); err != nil || t.result == nil {
+	if err := runs.WriteRecord(t.dir, []byte(t.status.GetJobFile())); err != nil || t.result == nil {
 		return err
 	}
 	to, last := rundir.Job(t.dir, t.status.GetJob()), int(t.status.GetCheckpointStep())

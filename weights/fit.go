@@ -103,7 +103,8 @@ func (p *plan) flaw() string {
 		if !l.main {
 			continue
 		}
-		if all += l.size(); p.taken[l] == nil {
+		all += l.size()
+		if p.taken[l] == nil {
 			absent, first = absent+l.size(), cmp.Or(first, l)
 		} else if first != nil {
 			before = cmp.Or(before, l)

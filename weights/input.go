@@ -2,6 +2,7 @@ package weights
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -25,13 +26,16 @@ func (s *Source) suit(f *job.File, p *plan, channels int) (notes []string, err e
 	if own := f.Input.Normalize; own == job.NormalizeAuto {
 		in, why := s.normalisation(p, seen, f.Input.Order)
 		if channels != 1 && channels != 3 {
-			if in.Order = ""; in.Normalize == job.NormalizeImageNet || in.Normalize == job.NormalizeCustom {
+			in.Order = ""
+			if in.Normalize == job.NormalizeImageNet || in.Normalize == job.NormalizeCustom {
 				in, why = job.Input{Normalize: job.NormalizeSet}, "because the weights were trained with other channels"
 			}
 		}
 		f.Input.Low, f.Input.High, f.Input.Mean, f.Input.Std = in.Low, in.High, in.Mean, in.Std
-		f.Input.Order = cmp.Or(f.Input.Order, in.Order)
-		note, err = fmt.Sprintf("input.normalize is %s, %s", in.Normalize, why), f.Set("input.normalize="+in.Normalize)
+		note = fmt.Sprintf("input.normalize is %s, %s", in.Normalize, why)
+		err = errors.Join(
+			f.Choose(job.OriginWeights, "input.normalize="+in.Normalize),
+			f.Choose(job.OriginWeights, "input.order="+cmp.Or(f.Input.Order, in.Order)))
 	} else if was.Normalize != "" && (was.Normalize != own || was.Mean != f.Input.Mean || was.Std != f.Input.Std) {
 		note = fmt.Sprintf("input.normalize is %s, but the weights were trained with %s", described(f.Input), described(was))
 	}

@@ -49,6 +49,7 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 	if err != nil {
 		return j, err
 	}
+	j.Notes = j.File.SideEffects(j.Recipe.Data, net.Layout())
 	if warning := j.Recipe.LastBatchWarning(net.Layout()); warning != "" {
 		j.Notes = append(j.Notes, warning)
 	}
@@ -62,7 +63,8 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 	if err := l.load(before.Digest); err != nil {
 		return j, err
 	}
-	if j = l.Job; before.For == j.Recipe.LoadedFor() && before.Digest != j.Recipe.Weights.Loaded.Digest {
+	j = l.Job
+	if before.For == j.Recipe.LoadedFor() && before.Digest != j.Recipe.Weights.Loaded.Digest {
 		j.Notes = append(j.Notes, "the weights have changed since the job file was written: this job starts from the new ones")
 	}
 	return j, nil
@@ -161,7 +163,7 @@ func (l *loader) take(recorded string) error {
 	if refusal != nil {
 		return misfit(l.File, refusal)
 	}
-	l.Notes = c.notes(chosen)
+	l.Notes = append(c.notes(chosen), l.Notes...)
 	return l.fill(chosen)
 }
 

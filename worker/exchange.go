@@ -17,7 +17,7 @@ import (
 // exchange is a worker's part in the sums of one step under one plan: a reduce-scatter and
 // an all-gather. Under another plan it begins again, from the results that workers keep.
 type exchange struct {
-	round     round
+	attempt   attempt
 	plan      *api.Exchange // the layout of the all-reduce; nil if the leader sums the partials
 	self      int           // among the plan's workers, or −1
 	receivers []string      // inboxes of all other processes
@@ -25,8 +25,8 @@ type exchange struct {
 	owner     owner
 }
 
-// round names an exchange. The chain names its step and state.
-type round struct {
+// attempt names an exchange. The chain names its step and state.
+type attempt struct {
 	term, plan uint64
 	chain      digest.Sum
 }
@@ -75,11 +75,11 @@ func checkExchange(x *api.Exchange, microBatches, sums int) error {
 // nextExchange begins another exchange if the state or the plan has changed.
 func (m *Machine) nextExchange() {
 	k, x := m.keeper, m.plan.exchange
-	now := round{m.out.Term, m.plan.version, k.Chain()}
-	if now == m.exchange.round {
+	now := attempt{m.out.Term, m.plan.version, k.Chain()}
+	if now == m.exchange.attempt {
 		return
 	}
-	m.exchange = exchange{round: now}
+	m.exchange = exchange{attempt: now}
 	if t := k.Step(); x.GetOwners() > 0 && t >= m.plan.step && t < m.job.Sequence.Len() && k.GradientLen(t) > 0 {
 		if err := checkExchange(x, m.job.Recipe.MicroBatches, k.Form().Sums); err != nil {
 			m.out.Do(bus.Refused{Kind: "plan", From: m.plan.leader, Err: err})
@@ -188,7 +188,7 @@ func (m *Machine) addend(msg bus.Message, a *api.Addend) error {
 			m.addends = append(m.addends, msg)
 		}
 		return nil
-	case string(a.Chain) != string(e.round.chain[:]):
+	case string(a.Chain) != string(e.attempt.chain[:]):
 		return bus.OtherChain
 	case e.plan == nil || int(a.Chunk%e.plan.Owners) != e.self:
 		return bus.Unexpected

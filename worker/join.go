@@ -65,7 +65,7 @@ func (m *Machine) planned(term uint64, jobID string, p *api.Plan) error {
 	if term < m.out.Term || (term == m.out.Term && p.Version < m.plan.version) {
 		return bus.OldTerm
 	}
-	m.heardAt = m.out.Now
+	m.heardAt, m.idle = m.out.Now, false
 	m.out.Term = term
 	m.plan = planOf(p)
 	if now := peers(m.cfg.Cluster, p.Exchange); !slices.Equal(now, m.peers) {

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -72,11 +73,7 @@ func (w *Worker) answered(answer *api.HeldResponse, err error) {
 	}
 	w.locating.silent = false
 	w.gate.Located(w.clock(), answer)
-	problem := w.gate.Problem(w.clock())
-	if problem == "" {
-		problem = w.gate.problem
-	}
-	w.report(problem)
+	w.report(cmp.Or(w.gate.Problem(w.clock()), w.gate.problem))
 	w.step(Located{answer})
 }
 

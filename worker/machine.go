@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -18,6 +19,10 @@ import (
 const (
 	helloEvery  = 75 * time.Millisecond
 	locateAfter = time.Second // without a message from a leader
+	// locateIdle replaces locateAfter for an idle worker: every fourth Tick.
+	locateIdle = wire.IdleTickEvery * 7 / 2
+	// waitEvery is the time between the Ticks of a worker that has no job, and is not idle yet.
+	waitEvery   = 100 * time.Millisecond
 	offerEvery  = 250 * time.Millisecond
 	rejoinAfter = 2 * time.Second // after a job could not be joined
 	maxEarly    = 4096            // chunks that are kept until their state is here
@@ -100,15 +105,14 @@ type Machine struct {
 	helloAt      time.Duration
 	heardAt      time.Duration // when a message of a leader last arrived
 	askedAt      time.Duration // when a replica was last asked who leads
+	idle         bool          // it has no job, and a replica has since confirmed that its hellos arrive
 	confirmed    int           // t+1 if a replica has confirmed the row of gradient t
 	differs      int           // states so far that differed from the leader's
 }
 
 // NewMachine returns a worker without a job.
 func NewMachine(cfg MachineConfig) *Machine {
-	if cfg.ChunkFloats == 0 {
-		cfg.ChunkFloats = state.ChunkFloats
-	}
+	cfg.ChunkFloats = cmp.Or(cfg.ChunkFloats, state.ChunkFloats)
 	return &Machine{cfg: cfg, out: wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self}, helloAt: -helloEvery}
 }
 
@@ -139,7 +143,9 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		m.panicked(ev)
 	case Located:
 		m.located(ev.Response)
-		m.hello(false) // the first one that the Gate lets through
+		if m.idle = m.out.Job == "" && ev.Response.Heard; !m.idle {
+			m.hello(false) // the first one that the Gate lets through
+		}
 	case Warned:
 		m.warning = cut(ev.Text)
 	case Leave:
@@ -153,8 +159,23 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 	return m.out.Actions()
 }
 
+// TickEvery returns the time between the Ticks that the machine needs until its next Step.
+func (m *Machine) TickEvery() time.Duration {
+	switch {
+	case m.out.Job != "":
+		return wire.TickEvery
+	case m.idle:
+		return wire.IdleTickEvery
+	}
+	return waitEvery
+}
+
 func (m *Machine) tick() {
-	if m.out.Now-m.heardAt >= locateAfter && m.out.Now-m.askedAt >= locateAfter {
+	askAfter := locateAfter
+	if m.idle {
+		askAfter = locateIdle
+	}
+	if m.out.Now-m.heardAt >= locateAfter && m.out.Now-m.askedAt >= askAfter {
 		m.askedAt = m.out.Now
 		m.out.Do(Locate{m.out.Job})
 	}
@@ -291,7 +312,7 @@ func (m *Machine) computed(ev Computed) {
 // another worker has too. A request for a later step is kept until then, since it may
 // overtake the gradient.
 func (m *Machine) wanted(w *api.Want) error {
-	n := tree.Node{Low: int(w.Low), High: int(w.High)}
+	n := wire.Node(w)
 	t, all := m.keeper.Step(), m.job.Recipe.MicroBatches
 	switch {
 	case w.Low >= w.High || n.High > all || (w.Copy && (!n.Valid(all) || n.High-n.Low < m.job.Recipe.Unit())):

@@ -98,7 +98,7 @@ func (o *owner) sum(dst []float32, first int, n tree.Node, addends []bus.Message
 		tree.Add(dst, other.Floats)
 		other.Release()
 	}
-	if o.keeper.Job().Recipe.Rounds() && !o.rules.NoRounding {
+	if o.keeper.Job().Recipe.BFloat16() && !o.rules.NoRounding {
 		o.keeper.Form().RoundBF16(dst, first)
 	}
 }

@@ -44,7 +44,8 @@ func (m *Machine) standBy() bool {
 	}
 	held := m.keeper != nil
 	m.dropState()
-	if m.reserved = true; held {
+	m.reserved = true
+	if held {
 		m.hello(false)
 	}
 	return true

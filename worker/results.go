@@ -32,7 +32,7 @@ type result struct {
 	sent         int           // chunks sent in this attempt
 	acknowledged int           // chunks that the leader has acknowledged in this attempt
 	attempt      uint32        // the number of transmissions begun
-	reported     round         // the all-reduce round in which its digest was sent to the leader
+	reported     attempt       // the all-reduce in which its digest was sent to the leader
 	missed       bool          // the leader has asked for it again
 	took         time.Duration // the time from the start of the Compute to this result
 	dropped      bool          // see Rules.DropResults
@@ -142,7 +142,7 @@ func (r *results) prioritise(are func(*result) bool) {
 
 // credit notes how many chunks of a result the leader has.
 func (r *results) credit(c *api.Credit) error {
-	d := r.result(tree.Node{Low: int(c.Low), High: int(c.High)})
+	d := r.result(wire.Node(c))
 	if d == nil || uint64(d.Step) != c.Step {
 		return bus.OtherStep
 	}
@@ -173,10 +173,10 @@ func (m *Machine) sendResults() {
 func (m *Machine) report() {
 	for _, d := range m.results.done {
 		d.term = 0 // the leader has dropped its chunks
-		if d.From > 0 || d.dropped || d.reported == m.exchange.round && !d.missed {
+		if d.From > 0 || d.dropped || d.reported == m.exchange.attempt && !d.missed {
 			continue
 		}
-		d.reported, d.missed, d.dropped = m.exchange.round, false, m.cfg.Rules.DropResults
+		d.reported, d.missed, d.dropped = m.exchange.attempt, false, m.cfg.Rules.DropResults
 		sum := digest.OfGradient(d.Data, d.Sums)
 		m.sendPartial(d, &api.Partial{Chunks: 1, Digest: sum[:]}, 0, nil, nil)
 	}

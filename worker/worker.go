@@ -31,6 +31,7 @@ import (
 	"convoy/internal/cluster/failpoint"
 	"convoy/internal/cluster/metrics"
 	"convoy/internal/cluster/state"
+	"convoy/internal/system/coalesce"
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/kernels"
@@ -130,9 +131,7 @@ func New(cfg Config) (*Worker, error) {
 	}
 	cfg.Threads = max(cfg.Threads, 1)
 	cfg.Memory = cmp.Or(cfg.Memory, host.Memory())
-	if cfg.DataMemory == 0 {
-		cfg.DataMemory = data.MaxResidentBytes
-	}
+	cfg.DataMemory = cmp.Or(cfg.DataMemory, data.MaxResidentBytes)
 	if cfg.Features == nil {
 		cfg.Features = compute.NewKept(compute.DefaultKeptBytes)
 	}
@@ -181,10 +180,12 @@ func (w *Worker) Run(ctx context.Context) error {
 	if w.cfg.Cache != "" {
 		w.task(func(context.Context) { w.cached(tryCache(w.cfg.Cache)) })
 	}
-	w.task(w.beat)
+	beats := time.NewTicker(helloEvery)
+	defer beats.Stop()
+	w.task(func(ctx context.Context) { w.beat(ctx, beats.C) })
 	looped, ended := make(chan struct{}), make(chan struct{})
 	go func() {
-		w.loop(ctx)
+		w.loop(ctx, beats)
 		close(looped)
 	}()
 	<-ctx.Done()
@@ -247,11 +248,19 @@ func (w *Worker) farewell(last *Send) {
 // killed reports whether the worker is to stop without a goodbye.
 func killed(ctx context.Context) bool { return errors.Is(context.Cause(ctx), ErrKilled) }
 
-func (w *Worker) loop(ctx context.Context) {
+// loop ticks as often as the machine needs it. It stops beats while there is no job.
+func (w *Worker) loop(ctx context.Context, beats *time.Ticker) {
 	ticker := time.NewTicker(wire.TickEvery)
 	defer ticker.Stop()
 	w.locate("")
-	for {
+	for every := wire.TickEvery; ; {
+		if needed := w.machine.TickEvery(); needed != every {
+			every = needed
+			ticker.Reset(every)
+			if beats.Stop(); every == wire.TickEvery {
+				beats.Reset(helloEvery)
+			}
+		}
 		select {
 		case <-ctx.Done():
 			if !killed(ctx) {
@@ -268,6 +277,9 @@ func (w *Worker) loop(ctx context.Context) {
 			if w.gate.Asks() && time.Since(w.locating.at) >= askEvery {
 				w.locate("")
 			}
+			if every == wire.IdleTickEvery {
+				ticker.Reset(coalesce.Until(time.Now(), every))
+			}
 		}
 	}
 }
@@ -277,14 +289,12 @@ const stuckAfter = 10 * time.Second
 
 // beat repeats the last hello while the loop takes long for an event, such as applying a
 // large gradient.
-func (w *Worker) beat(ctx context.Context) {
-	ticker := time.NewTicker(helloEvery)
-	defer ticker.Stop()
+func (w *Worker) beat(ctx context.Context, beats <-chan time.Time) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-beats:
 		}
 		busy, hello := w.busy.Load(), w.hello.Load()
 		if took := time.Since(w.started) - time.Duration(busy); busy != 0 && hello != nil && took > helloEvery && took < stuckAfter {
@@ -374,12 +384,8 @@ func (w *Worker) fetchState(ctx context.Context, id string, a *assignment) Event
 	if a == nil {
 		return FetchedState{Job: id, Err: errors.New("the job is not joined")}
 	}
-	got, err := client.Ask(ctx, w.cfg.Replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (FetchedState, error) {
-		c, err := a.fetchState(ctx, api.NewReplicasClient(conn))
-		return FetchedState{Job: id, Copy: c}, err
+	got, err := client.Ask(ctx, w.cfg.Replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*state.Copy, error) {
+		return a.fetchState(ctx, api.NewReplicasClient(conn))
 	})
-	if err != nil {
-		return FetchedState{Job: id, Err: err}
-	}
-	return got
+	return FetchedState{Job: id, Copy: got, Err: err}
 }

@@ -5,7 +5,7 @@ package main
 import (
 	"os"
 
-	"convoy/internal/cli/commands"
+	"convoy/cmd/internal/cli/commands"
 )
 
 func main() { os.Exit(commands.Main()) }

@@ -5,7 +5,7 @@ package main
 import (
 	"os"
 
-	"convoy/internal/cli/commands/workercmd"
+	"convoy/cmd/internal/cli/commands/workercmd"
 )
 
 func main() { os.Exit(workercmd.Main()) }

@@ -71,9 +71,9 @@ func ground(plane []byte, height, width int) surface {
 // refined fits the surface to the pixels near it, first at the edge, then everywhere.
 func (s surface) refined(edge, all []sample) surface {
 	taken := edge
-	for round := range 8 {
+	for fits := range 8 {
 		from := all
-		if round < 3 {
+		if fits < 3 {
 			from = edge
 		}
 		tolerance := s.spread(taken)

@@ -167,7 +167,8 @@ func (f field) parts() []part {
 func (f field) stroke() float64 {
 	area, edge := 0, 0
 	for i, v := range f.values {
-		if y, x := i/f.width, i%f.width; v > half {
+		y, x := i/f.width, i%f.width
+		if v > half {
 			area++
 			if min(f.at(y-1, x), f.at(y+1, x), f.at(y, x-1), f.at(y, x+1)) <= half {
 				edge++

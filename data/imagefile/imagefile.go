@@ -176,8 +176,14 @@ func HasEnding(name string) bool {
 	return slices.Contains(endings, strings.ToLower(filepath.Ext(name)))
 }
 
-// HasSignature reports whether a file's first 12 bytes show that it is an image.
+// HasSignature reports whether a file can be opened, and its first bytes show that it is an image.
 // BMP and PNM do not count: a text may begin like them.
-func HasSignature(head []byte) bool {
-	return isWebP(head) || has(head, 0, "\x89PNG\r\n\x1a\n", "\xff\xd8\xff", "GIF87a", "GIF89a", "II*\x00", "MM\x00*")
+func HasSignature[F io.ReadCloser](open func(name string) (F, error), name string) bool {
+	f, err := open(name)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }() // only read
+	head, err := io.ReadAll(io.LimitReader(f, 12))
+	return err == nil && (isWebP(head) || has(head, 0, "\x89PNG\r\n\x1a\n", "\xff\xd8\xff", "GIF87a", "GIF89a", "II*\x00", "MM\x00*"))
 }

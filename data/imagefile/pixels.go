@@ -121,7 +121,8 @@ func colours(m image.Image) func(x, y int) color.NRGBA {
 	case *image.Paletted:
 		table := make([]color.NRGBA, 256) // indices beyond the palette are black
 		for i := range table {
-			if table[i].A = 0xff; i < len(m.Palette) {
+			table[i].A = 0xff
+			if i < len(m.Palette) {
 				table[i] = color.NRGBAModel.Convert(m.Palette[i]).(color.NRGBA)
 			}
 		}

@@ -28,7 +28,8 @@ func pngHeader(f file) (h Header, err error) {
 	if !has(b, 4, "IHDR") {
 		return h, errors.New("it has no header")
 	}
-	if h.Width, h.Height = int(binary.BigEndian.Uint32(b[8:])), int(binary.BigEndian.Uint32(b[12:])); b[16] > 8 {
+	h.Width, h.Height = int(binary.BigEndian.Uint32(b[8:])), int(binary.BigEndian.Uint32(b[12:]))
+	if b[16] > 8 {
 		return h, moreBits(int(b[16]))
 	}
 	var text Orientation // from Exif data in a text chunk, or from XMP

@@ -186,7 +186,8 @@ func (t *tiffFile) image(m *image.NRGBA) (image.Image, error) {
 func (t *tiffFile) grey(m *image.NRGBA) image.Image {
 	g := image.NewGray(m.Rect)
 	for i := range g.Pix {
-		if g.Pix[i] = m.Pix[4*i]; t.colours == whiteIsZero {
+		g.Pix[i] = m.Pix[4*i]
+		if t.colours == whiteIsZero {
 			g.Pix[i] = 255 - g.Pix[i]
 		}
 	}

@@ -21,7 +21,8 @@ func lossyColours(m *image.YCbCr, alpha []byte, alphaStride int) *image.NRGBA {
 		for x := range width {
 			p := to.Pix[y*to.Stride+4*x:][:4]
 			p[0], p[1], p[2] = videoRGB(m.Y[y*m.YStride+x], cb[x], cr[x])
-			if p[3] = 0xff; alpha != nil {
+			p[3] = 0xff
+			if alpha != nil {
 				p[3] = alpha[y*alphaStride+x]
 			}
 		}

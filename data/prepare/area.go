@@ -56,7 +56,8 @@ func (e *Examples) seen(shown area, height, width int) image.Rectangle {
 func around(at image.Rectangle, drawn []byte, height, width int) area {
 	var lit image.Rectangle
 	for i, v := range drawn {
-		if y, x := i/width, i%width; v > 0 {
+		y, x := i/width, i%width
+		if v > 0 {
 			lit = lit.Union(image.Rect(x, y, x+1, y+1))
 		}
 	}

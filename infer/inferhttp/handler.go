@@ -107,7 +107,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		answer, err = h.answer(w.Header(), r, route, body)
 		return err
 	})
-	if body.release(); err != nil {
+	body.release()
+	if err != nil {
 		answer = responseTo(err)
 	}
 	if h.options.OnAnswer != nil && r.Method == http.MethodPost && (route == "predict" || route == "explain") {
@@ -175,7 +176,7 @@ func (h *Handler) classify(r *http.Request, explain bool, body *upload) (respons
 	case explain:
 		return asJSON(t.explanation)
 	}
-	return asJSON(t.predictions(t.answer, h.about.Several))
+	return asJSON(t.predictions(t.answer, h.about.MultiLabel))
 }
 
 func (h *Handler) busy() error {

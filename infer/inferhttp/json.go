@@ -26,7 +26,7 @@ const defaultTop = 5
 
 // predictions lists the best classes. For a multi-label model the pipeline gives sigmoids, and so
 // do we. Without top_k the list also has all further labels, so that none is lost.
-func (t *ticket) predictions(a infer.Answer, several bool) (list []predictionJSON) {
+func (t *ticket) predictions(a infer.Answer, multiLabel bool) (list []predictionJSON) {
 	var classes []infer.Class
 	if t.top == 0 {
 		classes = a.Leading(defaultTop)
@@ -50,7 +50,7 @@ func (t *ticket) predictions(a infer.Answer, several bool) (list []predictionJSO
 		if t.explain {
 			p.Class = &c.Index
 		}
-		if several {
+		if multiLabel {
 			p.Threshold, p.AboveThreshold = &c.Threshold, &c.Label
 		}
 		list = append(list, p)
@@ -79,7 +79,7 @@ func (h *Handler) explain(t *ticket, file []byte) (j explanationJSON, _ error) {
 	if err != nil {
 		return j, err
 	}
-	j.Predictions, j.Class, j.Label = t.predictions(e.Answer, h.about.Several), e.Class.Index, e.Class.Name
+	j.Predictions, j.Class, j.Label = t.predictions(e.Answer, h.about.MultiLabel), e.Class.Index, e.Class.Name
 	picture, err := e.Draw(file, pictureSide)
 	if err != nil {
 		return j, refusal{err, http.StatusBadRequest}
@@ -97,7 +97,7 @@ type descriptionJSON struct {
 	Step       int             `json:"step"`
 	Digest     string          `json:"digest"`
 	Classes    []string        `json:"classes"`
-	Several    bool            `json:"several_labels"`
+	MultiLabel bool            `json:"several_labels"`
 	Thresholds []float64       `json:"thresholds,omitempty"`
 	Input      json.RawMessage `json:"input"`
 	MaxBytes   int64           `json:"max_bytes"`
@@ -108,7 +108,7 @@ type descriptionJSON struct {
 func (h *Handler) describe() descriptionJSON {
 	d := h.about
 	return descriptionJSON{
-		d.Network, d.Parameters, d.Step, d.Digest, d.Classes, d.Several, d.Thresholds, json.RawMessage(d.Preparation),
+		d.Network, d.Parameters, d.Step, d.Digest, d.Classes, d.MultiLabel, d.Thresholds, json.RawMessage(d.Preparation),
 		h.options.MaxBytes, d.MaxPixels, h.options.MaxWaiting,
 	}
 }

@@ -63,8 +63,11 @@ const howToSend = "send an image as the body (`curl --data-binary @FILE`) or as 
 func (q *question) unpack(contentType string, body io.Reader, scratch *bytes.Buffer) (file []byte, err error) {
 	if kind, with, _ := mime.ParseMediaType(contentType); kind == "multipart/form-data" {
 		err = q.unpackForm(multipart.NewReader(body, with["boundary"]), scratch)
-	} else if _, err = scratch.ReadFrom(body); bytes.HasPrefix(bytes.TrimSpace(scratch.Bytes()), []byte("{")) { // no image begins so
-		err = q.unpackJSON(scratch)
+	} else {
+		_, err = scratch.ReadFrom(body)
+		if bytes.HasPrefix(bytes.TrimSpace(scratch.Bytes()), []byte("{")) { // no image begins so
+			err = q.unpackJSON(scratch)
+		}
 	}
 	if err == nil && scratch.Len() == 0 {
 		err = refuse(http.StatusBadRequest, "the request has no image: %s", howToSend)

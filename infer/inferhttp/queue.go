@@ -118,7 +118,8 @@ func (h *Handler) work() {
 			if h.prepare(t) {
 				batch = append(batch, t)
 			}
-			if t = nil; taken < h.about.Batch/h.about.Threads {
+			t = nil
+			if taken < h.about.Batch/h.about.Threads {
 				t = h.queue.next(false)
 			}
 		}
@@ -136,7 +137,8 @@ func (h *Handler) prepare(t *ticket) bool {
 	scratch.Grow(t.body.size + bytes.MinRead)
 	err := catching(func() error {
 		file, err := t.unpack(t.contentType, t.body.reader(), scratch)
-		if t.body.release(); err == nil {
+		t.body.release()
+		if err == nil {
 			t.input, err = h.model.Prepare(t.ctx, infer.Bytes(file))
 		}
 		if err == nil && t.explain {

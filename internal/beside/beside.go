@@ -19,7 +19,8 @@ func Work(ctx context.Context, server *coordinator.Server, cfg worker.Config) er
 	} else if err != nil {
 		return err
 	}
-	if cfg.Carrier = carrier; server.Host() != "" {
+	cfg.Carrier = carrier
+	if server.Host() != "" {
 		cfg.Listen = net.JoinHostPort(server.Host(), "0")
 	}
 	w, err := worker.New(cfg)

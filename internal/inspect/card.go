@@ -22,7 +22,8 @@ func (t *Trained) Card() (_ *card.Card, err error) {
 		}
 	}
 	c := *base
-	if c.Thresholds = t.thresholds; t.KnowsNames() || !t.numbered() {
+	c.Thresholds = t.thresholds
+	if t.KnowsNames() || !t.numbered() {
 		c.Classes = t.names
 	}
 	return &c, nil

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"convoy/data"
+	"convoy/internal/text"
 	"convoy/internal/text/suggest"
 	"convoy/job"
 )
@@ -63,20 +64,27 @@ func (t *Trained) match(m data.Manifest) (match, error) {
 // another class has it too. Underscores match spaces there.
 func (t *Trained) matchOtherNames(classes []int32, theirs []string) {
 	spell := func(name string) string { return folded(strings.ReplaceAll(strings.TrimSpace(name), "_", " ")) }
-	index := map[string]int32{}
-	add := func(name string, class int32) {
-		if other, ok := index[spell(name)]; ok && other != class {
-			class = unknown
+	lookUp(classes, theirs, spell, len(t.names), func(class int) (names []string) {
+		if t.IsPublished() {
+			names = strings.Split(t.names[class], ",")
 		}
-		index[spell(name)] = class
-	}
-	for class, alias := range t.aliases {
-		add(alias, int32(class))
-	}
-	for class, name := range t.names {
-		for synonym := range strings.SplitSeq(name, ",") {
-			if t.IsPublished() {
-				add(synonym, int32(class))
+		if class < len(t.aliases) {
+			names = append(names, t.aliases[class])
+		}
+		return names
+	})
+}
+
+// lookUp sets those classes of theirs that are unknown, if exactly one of the network's n classes has
+// a name with the same spelling.
+func lookUp(classes []int32, theirs []string, spell func(string) string, n int, namesOf func(class int) []string) {
+	index := map[string]int32{}
+	for class := range int32(n) {
+		for _, name := range namesOf(int(class)) {
+			other, taken := index[spell(name)]
+			index[spell(name)] = class
+			if taken && other != class {
+				index[spell(name)] = unknown
 			}
 		}
 	}
@@ -102,20 +110,7 @@ func numbers(names []string) bool {
 func byName(own, theirs []string) []int32 {
 	classes := slices.Repeat([]int32{unknown}, len(theirs))
 	for _, spell := range []func(string) string{strings.Clone, norm.NFC.String, folded} {
-		index := map[string]int32{}
-		for i, name := range own {
-			key := spell(name)
-			if _, twice := index[key]; twice {
-				index[key] = unknown
-			} else {
-				index[key] = int32(i)
-			}
-		}
-		for i, name := range theirs {
-			if class, ok := index[spell(name)]; ok && classes[i] == unknown {
-				classes[i] = class
-			}
-		}
+		lookUp(classes, theirs, spell, len(own), func(class int) []string { return own[class:][:1] })
 	}
 	return classes
 }
@@ -130,12 +125,7 @@ func folded(name string) string {
 // mostListed is the number of classes that a message names.
 const mostListed = 10
 
-func listed(names []string) string {
-	if more := len(names) - mostListed; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:mostListed], ", "), more)
-	}
-	return strings.Join(names, ", ")
-}
+func listed(names []string) string { return text.First(names, mostListed) }
 
 func quoted(names []string) (list []string) {
 	for _, name := range names {

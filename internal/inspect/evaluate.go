@@ -95,7 +95,7 @@ func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, count *tally,
 	block := cmp.Or(o.AtOnce, t.perPass(n))
 	labels, images := make([]int32, block), make([]float32, block*size)
 	losses, scores := make([]float64, block), make([]float32, block*classes)
-	pass := t.viewer(pool, count.sets)
+	pass := t.inference(pool)
 	for low := 0; low < n; low += block {
 		if err := ctx.Err(); err != nil {
 			return fmt.Errorf("evaluate: %w", err)
@@ -116,7 +116,8 @@ func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, count *tally,
 			}
 		}
 		if k := len(known); k > 0 {
-			pass.Examine(t.Params, images[:k*size], labels[:k], losses[:k], scores[:k*classes])
+			pass.Scores(images[:k*size], scores[:k*classes])
+			pass.Losses(scores[:k*classes], labels[:k], count.sets, losses[:k])
 		}
 		for k, i := range known {
 			count.add(i, labels[k], losses[k], scores[k*classes:][:classes])

@@ -33,7 +33,8 @@ func selectionOf(set *data.Set, split string, most int) (selection, error) {
 	for _, name := range s.splits {
 		s.all += set.Manifest.Len(name)
 	}
-	if s.n = s.all; most > 0 {
+	s.n = s.all
+	if most > 0 {
 		s.n = min(most, s.all)
 	}
 	if s.n == 0 {

@@ -2,10 +2,8 @@ package inspect
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 
@@ -14,6 +12,8 @@ import (
 	"convoy/checkpoint"
 	"convoy/internal/formats/export"
 	"convoy/internal/formats/onnx"
+	"convoy/internal/formats/statefile"
+	"convoy/internal/modelfile"
 	"convoy/nn"
 )
 
@@ -24,19 +24,9 @@ const (
 )
 
 // IsExport reports whether a path is a safetensors export, or an ONNX file of any program.
-func IsExport(path string) bool { return checkpoint.IsExport(path) || isONNX(path) }
-
-func isONNX(path string) bool {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return false
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	head := make([]byte, onnx.HeadBytes)
-	_, err = io.ReadFull(f, head)
-	return errors.Join(err, f.Close()) == nil && onnx.Is(head)
+func IsExport(path string) bool {
+	isONNX, _ := statefile.WithFile(path, func(f io.ReaderAt, size int64) (bool, error) { return modelfile.IsONNX(f, size), nil })
+	return isONNX || checkpoint.IsExport(path)
 }
 
 // Bare returns the network and the parameters that an export has: see export.Network. It returns an

@@ -19,7 +19,7 @@ func scoresOf(t *testing.T, tr *Trained) []float32 {
 	for i := range input {
 		input[i] = float32(i%17-8) / 8
 	}
-	tr.viewer(pool(t, 1), nil).Examine(tr.Params, input, nil, nil, scores)
+	tr.inference(pool(t, 1)).Scores(input, scores)
 	return scores
 }
 

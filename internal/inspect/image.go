@@ -37,7 +37,8 @@ func (t *Trained) figures() (form figure.Form, ok bool) {
 			return *t.form, false
 		}
 		if mean, _ := t.manifest.Moments(); figure.Possible(t.form.Height, t.form.Width, mean) {
-			if side := figure.BoxOf(t.form.Height, t.form.Width, t.examples.Test); t.examples.Err() == nil {
+			side := figure.BoxOf(t.form.Height, t.form.Width, t.examples.Test)
+			if t.examples.Err() == nil {
 				t.form.Box = side
 			}
 		}

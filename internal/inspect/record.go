@@ -45,25 +45,17 @@ func ManifestAround(dir string, d job.Data) (*data.Manifest, error) {
 	if data.Builtin(d.Name) {
 		return &data.Digits().Manifest, nil
 	}
-	sum, err := digest.Parse(d.Manifest)
-	if err != nil {
-		return nil, err
-	}
-	_, m, err := storeAround(dir, sum)
+	_, m, err := storeAround(dir, d.Manifest)
 	return m, err
 }
 
 // NamesAround returns the file names of the data set of ManifestAround, for (*data.Set).UseNames.
 func NamesAround(dir string, d job.Data) ([]byte, error) {
-	sum, err := digest.Parse(d.Manifest)
-	if err != nil {
-		return nil, err
-	}
-	store, _, err := storeAround(dir, sum)
+	store, m, err := storeAround(dir, d.Manifest)
 	if store == nil || err != nil {
 		return nil, err
 	}
-	return store.PackedNames(sum)
+	return store.PackedNames(m.Digest())
 }
 
 // ShardAround reads a shard from a run's folder.
@@ -90,7 +82,7 @@ func DataAround(life context.Context, dir string, recipe job.Recipe, fail func(e
 		set, err := data.OpenBuiltin(want)
 		return set, nil, err
 	}
-	store, m, err := storeAround(dir, want)
+	store, m, err := storeAround(dir, recipe.Data.Manifest)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -120,11 +112,7 @@ func (f folder) Trouble(err error) { f.fail(err) }
 // Start returns the weights or the state that a run started from. dir is the
 // run's folder or a folder in it.
 func Start(dir string, from job.Start) (*data.Blob, error) {
-	sum, err := digest.Parse(from.Manifest)
-	if err != nil {
-		return nil, err
-	}
-	store, m, err := storeAround(dir, sum)
+	store, m, err := storeAround(dir, from.Manifest)
 	if err == nil && m == nil {
 		err = fmt.Errorf("it is not in the folder of the run around %s: name that folder, as `coordinator train` made it", dir)
 	}

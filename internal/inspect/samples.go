@@ -84,13 +84,13 @@ func (t *Trained) Samples(pool *kernels.Pool, examples []Example) ([]Sample, err
 		return nil, err
 	}
 	var samples []Sample
-	viewer, size, classes := t.viewer(pool, [][]int32{{}}), preparation.Len(), t.Net.Classes()
+	pass, size, classes := t.inference(pool), preparation.Len(), t.Net.Classes()
 	for some := range slices.Chunk(examples, SamplesAtOnce) {
 		inputs, scores := make([]float32, len(some)*size), make([]float32, len(some)*classes)
 		for i, e := range some {
 			preparation.Photo(e.photo, inputs[i*size:][:size])
 		}
-		viewer.Examine(t.Params, inputs, nil, nil, scores)
+		pass.Scores(inputs, scores)
 		for i, e := range some {
 			answer, predicted := t.answerOf(scores[i*classes:][:classes])
 			samples = append(samples, Sample{

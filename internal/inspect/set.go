@@ -22,9 +22,13 @@ const runDepth = 4
 // manifestsDir is the folder of the manifests in a data.Store.
 const manifestsDir = "manifests"
 
-// storeAround searches dir and the folders above it for a data store with the manifest sum. It
-// returns nil if there is none.
-func storeAround(dir string, sum digest.Sum) (*data.Store, *data.Manifest, error) {
+// storeAround searches dir and the folders above it for a data store with the manifest of a digest.
+// It returns nil if there is none.
+func storeAround(dir, manifest string) (*data.Store, *data.Manifest, error) {
+	sum, err := digest.Parse(manifest)
+	if err != nil {
+		return nil, nil, err
+	}
 	for range runDepth {
 		store := filepath.Join(dir, rundir.Data)
 		if _, err := os.Stat(filepath.Join(store, manifestsDir, sum.String())); err == nil {
@@ -45,27 +49,19 @@ func storeAround(dir string, sum digest.Sum) (*data.Store, *data.Manifest, error
 func (t *Trained) findData() error {
 	d := t.Recipe.Data
 	if data.Builtin(d.Name) {
-		set, err := data.Open(d.Name, "")
-		if err != nil {
-			return err
-		}
-		if set.Manifest.Digest().String() != d.Manifest {
+		if !t.TrainedOn(data.Digits().Manifest) {
 			return fmt.Errorf("data set %s is not the one that %s was trained on: use the release that trained it", d.Name, t.File)
 		}
-		return t.SetData(set)
+		return t.SetData(data.Digits())
 	}
-	sum, err := digest.Parse(d.Manifest)
-	if err != nil {
-		return err
-	}
-	store, m, err := storeAround(filepath.Dir(t.File), sum)
+	store, m, err := storeAround(filepath.Dir(t.File), d.Manifest)
 	if err != nil || m == nil {
 		return err
 	}
 	return t.SetShards(*m, func(sha digest.Sum) ([]byte, error) {
 		shard, err := store.Get(sha)
 		return shard, failure.Usage(err)
-	}, func() ([]byte, error) { return store.PackedNames(sum) })
+	}, func() ([]byte, error) { return store.PackedNames(m.Digest()) })
 }
 
 // search looks for the network's data set in the places that have not been tried.
@@ -81,7 +77,8 @@ func (t *Trained) search() (err error) {
 // SearchAlso adds a way to find the network's data set, which calls SetShards. With a card, it is
 // tried only when examples are needed.
 func (t *Trained) SearchAlso(find func() error) error {
-	if t.searches = append(t.searches, find); t.card != nil {
+	t.searches = append(t.searches, find)
+	if t.card != nil {
 		return nil
 	}
 	return t.search()
@@ -165,7 +162,8 @@ func (t *Trained) TrainedOn(m data.Manifest) bool { return SameSet(m, t.Recipe.D
 // only names the classes of such a checkpoint, in its order.
 func (t *Trained) SetManifest(m data.Manifest) error {
 	if t.TrainedOn(m) {
-		if t.manifest = &m; !t.ownNames {
+		t.manifest = &m
+		if !t.ownNames {
 			t.names = ClassNamesOf(m)
 		}
 		return nil

@@ -3,6 +3,7 @@ package inspect
 import (
 	"fmt"
 
+	"convoy/internal/netplan"
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
@@ -18,6 +19,7 @@ type Summary struct {
 	FixedParams int            `json:"fixed_params"`
 	MACs        int            `json:"macs"`
 	Layers      []LayerSummary `json:"layers,omitempty"`
+	Plan        *netplan.Plan  `json:"plan,omitempty"`
 	Batch       int            `json:"batch,omitempty"`
 	Memory      *MemorySummary `json:"memory,omitempty"`
 	Defaults    *Defaults      `json:"defaults,omitempty"` // of a named model
@@ -78,6 +80,7 @@ type SummaryOptions struct {
 	Classes   int
 	Batch     int    // 0 leaves out the memory
 	Algorithm string // job.AlgorithmAuto or job.AlgorithmDirect
+	Plan      bool   // adds the operators that run
 }
 
 // Summarize builds a model and describes it.
@@ -106,6 +109,9 @@ func Summarize(m models.Model, o SummaryOptions) (Summary, error) {
 		s.Layers = append(s.Layers, LayerSummary{
 			l.Name, l.Type, l.Layer, dims(l.Out), l.Params, l.Fixed, l.MACs, l.ReceptiveField, l.Stride, l.Algorithm, activations,
 		})
+	}
+	if o.Plan {
+		s.Plan = netplan.Of(net)
 	}
 	if o.Batch > 0 {
 		b := net.Memory(o.Batch, job.Default().MicroBatches)

@@ -1,26 +1,24 @@
 // Package inspect examines trained networks: their class activation maps, their accuracy on a data
 // set, the feature maps of their layers, and the record of a run.
 //
-// It reads a run's folder, a checkpoint or an export, and never writes to them. It computes with
-// the same code as the evaluations of training (data.Preparation, nn.Pass), so loss and counts are
-// bit-identical to the run's record.
+// It reads a run's folder, a checkpoint or an export, and never writes to them. It prepares examples
+// as training does (data.Preparation) and scores them as predictions do (nn.Inference). Loss and
+// counts are bit-identical to the run's record.
 package inspect
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 
 	"convoy/data"
 	"convoy/data/figure"
 	"convoy/digest"
 	"convoy/internal/formats/card"
+	"convoy/internal/formats/statefile"
 	"convoy/internal/modelfile"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/host"
-	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/nn"
@@ -69,20 +67,8 @@ func Open(run string) (*Trained, error) {
 	return t, nil
 }
 
-func openFile(path string) (_ *Trained, err error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() {
-		return nil, errors.New("not a file: name a .safetensors file")
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	m, err := modelfile.ReadAny(f, info.Size())
+func openFile(path string) (*Trained, error) {
+	m, err := statefile.WithFile(path, modelfile.ReadAny)
 	if err != nil {
 		return nil, err
 	}
@@ -96,21 +82,18 @@ func newTrained(file string, m modelfile.Model) (*Trained, error) {
 		if err := c.Fits(in.C, in.H, in.W, m.Net.Classes()); err != nil {
 			return nil, err
 		}
-		if t.thresholds = c.Thresholds; c.Classes != nil {
+		t.thresholds = c.Thresholds
+		if c.Classes != nil {
 			t.SetClassNames(c.Classes, nil)
 		}
 	}
 	return t, t.Afford("the network", 0, "")
 }
 
-// viewer applies the test-time augmentation that an evaluation of the state uses. For multi-label
-// data, sets has the classes of each label.
-func (t *Trained) viewer(pool *kernels.Pool, sets [][]int32) *nn.Viewer {
-	pass := t.Net.NewPass(pool)
-	if t.Several() {
-		pass.SetTargets(nn.Targets{Sets: sets})
-	}
-	return pass.Viewer(t.Recipe.Views(t.Step))
+// inference returns the forward pass of package infer, with the test-time augmentation that an
+// evaluation of the state uses.
+func (t *Trained) inference(pool *kernels.Pool) *nn.Run {
+	return t.Net.NewInference(t.Params, t.Recipe.Views(t.Step)).NewRun(pool)
 }
 
 // checkpointOf finds the file to read: run itself if it is a file, the model of a finished run,
@@ -123,21 +106,12 @@ func checkpointOf(run string) (string, error) {
 	if !info.IsDir() {
 		return run, nil
 	}
-	model := filepath.Join(run, rundir.Model)
-	if _, err := os.Stat(model); err == nil {
-		return model, nil
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return "", err
-	}
-	dir, err := rundir.OnlyJob(run)
+	job, notOne := rundir.OnlyJob(run)
+	file, err := rundir.NewestState(run, job, run)
 	if err != nil {
-		return "", err
+		return "", cmp.Or(notOne, err)
 	}
-	files := rundir.ListCheckpoints(dir)
-	if len(files) == 0 {
-		return "", fmt.Errorf("run %s has no checkpoint: if it is training, wait for its first one; otherwise continue it or see why it failed with `coordinator train %s`", run, platform.Command("--resume", run))
-	}
-	return files[len(files)-1].Path, nil
+	return file, nil
 }
 
 const floatBytes = 4

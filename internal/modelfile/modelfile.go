@@ -36,25 +36,22 @@ type Model struct {
 func Read(f io.ReaderAt, size int64) (*Model, error) {
 	if h, err := safetensors.ReadHeader(f, size); err == nil && statefile.Exported(h.Meta) {
 		return exported(readTensors(f, size, h))
-	} else if isONNX(f, size) {
+	} else if IsONNX(f, size) {
 		return nil, errors.New("it is an ONNX file: convert it with `coordinator model export FILE -o model.safetensors`")
 	}
-	h, err := statefile.ReadHeader(f, size)
-	if err != nil {
-		return nil, err
-	}
-	return readCheckpoint(f, h)
+	return readCheckpoint(f, size)
 }
 
 // ReadAny is Read for ONNX exports too. Their reader would make every user's program larger.
 func ReadAny(f io.ReaderAt, size int64) (*Model, error) {
-	if isONNX(f, size) {
+	if IsONNX(f, size) {
 		return exported(readONNX(f, size))
 	}
 	return Read(f, size)
 }
 
-func isONNX(f io.ReaderAt, size int64) bool {
+// IsONNX reports whether a file is an ONNX model of any program.
+func IsONNX(f io.ReaderAt, size int64) bool {
 	head := make([]byte, onnx.HeadBytes)
 	if readAt(f, 0, head) != nil || !onnx.Is(head) {
 		return false

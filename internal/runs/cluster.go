@@ -23,14 +23,14 @@ type clusterJob struct {
 }
 
 func (j *clusterJob) ID() string                                     { return j.status.Job }
-func (j *clusterJob) Source() Source                                 { return j.finder.client }
+func (j *clusterJob) Reader() Reader                                 { return j.finder.client }
 func (j *clusterJob) Status(context.Context) (*api.JobStatus, error) { return j.status, nil }
 func (j *clusterJob) Began() int64                                   { return j.status.StartedUnixNanos }
 
 func (j *clusterJob) Recipe() ([]byte, error) { return []byte(j.status.Recipe), nil }
 
 func (j *clusterJob) Rows(ctx context.Context, from uint64) iter.Seq2[*api.LedgerRow, error] {
-	return j.Source().Rows(ctx, j.ID(), from)
+	return j.Reader().Rows(ctx, j.ID(), from)
 }
 
 func (j *clusterJob) History(ctx context.Context) ([]EpochJSON, error) {
@@ -38,12 +38,12 @@ func (j *clusterJob) History(ctx context.Context) ([]EpochJSON, error) {
 	return h.JSON(), err
 }
 
-func (j *clusterJob) Label(ctx context.Context, change *api.JobLabel) (_ job.Labels, err error) {
+func (j *clusterJob) Label(ctx context.Context, change *api.JobLabel) (_ job.Metadata, err error) {
 	s := j.status
 	if !onlyReads(change) {
 		s, err = j.finder.client.Label(ctx, j.ID(), change.Add, change.Remove, change.Notes)
 	}
-	return job.Labels{Tags: s.GetTags(), Notes: s.GetNotes()}, err
+	return job.Metadata{Tags: s.GetTags(), Notes: s.GetNotes()}, err
 }
 
 func (j *clusterJob) Model(ctx context.Context, best bool) (string, error) {
@@ -64,7 +64,7 @@ func (j *clusterJob) Model(ctx context.Context, best bool) (string, error) {
 }
 
 func (j *clusterJob) WriteModel(ctx context.Context, best bool, f *os.File) (*api.JobStatus, error) {
-	return j.Source().WriteModel(ctx, j.ID(), best, f)
+	return j.Reader().WriteModel(ctx, j.ID(), best, f)
 }
 
 func (j *clusterJob) Manifest(ctx context.Context) (*data.Manifest, error) {
@@ -72,7 +72,7 @@ func (j *clusterJob) Manifest(ctx context.Context) (*data.Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := j.Source().Manifest(ctx, recipe.Data)
+	m, err := j.Reader().Manifest(ctx, recipe.Data)
 	return &m, err
 }
 

@@ -39,7 +39,7 @@ func SweepEnding(r *api.SweepRecord) error {
 
 // WinnerOf returns the status of a trial that has won, for SweepCautions. It is nil if there is no
 // winner, or if its job cannot be read: the sweep's table outlasts it.
-func WinnerOf(ctx context.Context, from Source, r *api.SweepRecord) *api.JobStatus {
+func WinnerOf(ctx context.Context, from Reader, r *api.SweepRecord) *api.JobStatus {
 	if r.GetWinner() == 0 {
 		return nil
 	}
@@ -67,7 +67,7 @@ func AwaitPause(ctx context.Context, cl *client.Client, job string) (*api.JobSta
 // WatchTrials follows a sweep from its record last until it ends, and returns its last record. It
 // calls evaluated for a trial with new figures or a new reason, and ended, which may be nil,
 // for one that has got its outcome. Trials count from 1.
-func WatchTrials(ctx context.Context, from Source, last *api.SweepRecord, evaluated, ended func(number int, t *api.Trial)) (*api.SweepRecord, error) {
+func WatchTrials(ctx context.Context, from Reader, last *api.SweepRecord, evaluated, ended func(number int, t *api.Trial)) (*api.SweepRecord, error) {
 	err := from.WatchSweep(ctx, last.GetSweep(), func(r *api.SweepRecord) error {
 		for i, t := range r.GetTrials() {
 			was := last.GetTrials()[i]

@@ -97,7 +97,7 @@ func (f *Finder) Runs(ctx context.Context, names ...string) (list []Listed, err 
 }
 
 // Sweep returns the sweep that a name means, and the source that has it. A trial means its sweep.
-func (f *Finder) Sweep(ctx context.Context, name string) (from Source, r *api.SweepRecord, err error) {
+func (f *Finder) Sweep(ctx context.Context, name string) (from Reader, r *api.SweepRecord, err error) {
 	r, err = find(f, name, func() (*api.SweepRecord, error) {
 		dir := filepath.Clean(name)
 		if !rundir.IsSweep(dir) && (trialAt(dir) != nil || rundir.Exists(dir) && !IsFolder(dir)) {
@@ -138,7 +138,7 @@ func (f *Finder) Sweeps(ctx context.Context, names ...string) (all []*api.SweepS
 			return nil, err
 		}
 		if r != nil {
-			all = append(all, summary(r))
+			all = append(all, query.Summary(r))
 		}
 	}
 	for s, err := range NewFolders(dirs...).Sweeps(ctx) {
@@ -213,7 +213,7 @@ func (f *Finder) download(name string) (_ string, err error) {
 	return filepath.Join(f.downloads, name), nil
 }
 
-// NotFound reports whether a Source has answered that something does not exist.
+// NotFound reports whether a Reader has answered that something does not exist.
 func NotFound(err error) bool {
 	answer, ok := errors.AsType[*client.Error](err)
 	return ok && answer.Code == codes.NotFound

@@ -28,6 +28,7 @@ import (
 	"convoy/internal/runs/verify"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/system/sleep"
 	"convoy/job"
 	"convoy/models"
 )
@@ -53,7 +54,7 @@ type folder struct {
 func Open(dir string) Run { return runAt(dir) }
 
 func (r *folder) ID() string     { return r.dir }
-func (r *folder) Source() Source { return &Folders{fixed: true, runs: []*folder{r}} }
+func (r *folder) Reader() Reader { return &Folders{fixed: true, runs: []*folder{r}} }
 
 // fileSum is the SHA-256 of a checkpoint.
 type fileSum struct {
@@ -162,26 +163,23 @@ func (r *folder) checkpoints() (paths []string) {
 }
 
 func (r *folder) Model(_ context.Context, best bool) (string, error) {
-	name := platform.Quote(r.dir)
-	if r.model != "" {
-		if best {
-			return "", failure.Usagef("%s is a single checkpoint: leave out --best, or name the folder of its run", platform.Quote(r.model))
-		}
+	switch {
+	case r.model != "" && best:
+		return "", failure.Usagef("%s is a single checkpoint: leave out --best, or name the folder of its run", platform.Quote(r.model))
+	case r.model != "":
 		return r.model, nil
+	case !best:
+		path, err := rundir.NewestState(r.dir, r.job, r.home)
+		return path, failure.Usage(err)
 	}
-	paths := append([]string{filepath.Join(r.dir, rundir.Model)}, r.checkpoints()...)
-	missing := fmt.Errorf("run %s has no checkpoint: if it is training, wait for its first one; otherwise continue it or see why it failed with `%s`", name, platform.Coordinator("train", "--resume", r.home))
-	if best {
-		paths = []string{filepath.Join(r.dir, rundir.Best)}
-		if now, err := r.read(); err == nil && now.status.Best != nil && r.job != "" {
-			paths = append(paths, rundir.CheckpointAt(r.job, int(now.status.Best.Step)))
-		}
-		missing = fmt.Errorf("run %s has no best checkpoint: it has not saved an epoch, or keeps none (checkpoint.best); leave out --best for its newest checkpoint", name)
+	paths := []string{filepath.Join(r.dir, rundir.Best)}
+	if now, err := r.read(); err == nil && now.status.Best != nil && r.job != "" {
+		paths = append(paths, rundir.CheckpointAt(r.job, int(now.status.Best.Step)))
 	}
 	if i := slices.IndexFunc(paths, rundir.Exists); i >= 0 {
 		return paths[i], nil
 	}
-	return "", failure.Usage(missing)
+	return "", failure.Usagef("run %s has no best checkpoint: it has not saved an epoch, or keeps none (checkpoint.best); leave out --best for its newest checkpoint", platform.Quote(r.dir))
 }
 
 func (r *folder) WriteModel(ctx context.Context, best bool, f *os.File) (*api.JobStatus, error) {
@@ -303,7 +301,7 @@ func (r *folder) Data(life context.Context, fail func(error)) (*data.Set, *data.
 }
 
 // jobFile returns the job file of a run, and its current tags and notes.
-func (r *folder) jobFile() (job.File, job.Labels, error) {
+func (r *folder) jobFile() (job.File, job.Metadata, error) {
 	path := filepath.Join(r.dir, rundir.JobFile)
 	source, err := os.ReadFile(path)
 	if r.plan != nil && errors.Is(err, fs.ErrNotExist) {
@@ -312,13 +310,13 @@ func (r *folder) jobFile() (job.File, job.Labels, error) {
 		if !IsFolder(r.dir) {
 			err = fmt.Errorf("%s is not in the folder of a run (%s: %w): name that folder", platform.Quote(r.dir), rundir.JobFile, fs.ErrNotExist)
 		}
-		return job.File{}, job.Labels{}, err
+		return job.File{}, job.Metadata{}, err
 	}
 	file, err := job.Parse(source, path)
 	if err != nil {
-		return file, job.Labels{}, err
+		return file, job.Metadata{}, err
 	}
-	var labels job.Labels
+	var labels job.Metadata
 	if err = readJSONFile(filepath.Join(r.dir, rundir.Labels), &labels); errors.Is(err, fs.ErrNotExist) {
 		return file, file.Labels, nil
 	}
@@ -327,7 +325,7 @@ func (r *folder) jobFile() (job.File, job.Labels, error) {
 
 // Label locks the job file so that commands take turns, because the folder's own lock belongs to
 // the process that trains.
-func (r *folder) Label(ctx context.Context, change *api.JobLabel) (labels job.Labels, err error) {
+func (r *folder) Label(ctx context.Context, change *api.JobLabel) (labels job.Metadata, err error) {
 	dir := r.dir
 	if onlyReads(change) {
 		_, labels, err = r.jobFile()
@@ -342,10 +340,8 @@ func (r *folder) Label(ctx context.Context, change *api.JobLabel) (labels job.La
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	for errors.Is(platform.Lock(f), platform.ErrLocked) { // on a disk without locks, the last writer wins
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, 5*time.Millisecond) {
 			return labels, ctx.Err()
-		case <-time.After(5 * time.Millisecond):
 		}
 	}
 	if _, labels, err = r.jobFile(); err != nil {

@@ -22,13 +22,14 @@ import (
 	"convoy/internal/inspect"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/system/sleep"
 	"convoy/job"
 )
 
 // lookEvery is the time between two looks at the files of a run that is followed.
 const lookEvery = 200 * time.Millisecond
 
-// Folders is the Source of the runs and sweeps in and below some folders. Their IDs are their
+// Folders is the Reader of the runs and sweeps in and below some folders. Their IDs are their
 // paths. It opens no other path, so an ID may come from a browser. It is safe for concurrent use.
 type Folders struct {
 	dirs  []string
@@ -96,7 +97,7 @@ func (f *Folders) named(r *folder, s *api.JobStatus) *api.JobStatus {
 
 // LocalName returns a relative path for files about a job. All runs of one recipe have the same
 // job ID, so that of a run begins with the name of its folder.
-func LocalName(ctx context.Context, from Source, id string) string {
+func LocalName(ctx context.Context, from Reader, id string) string {
 	if f, ok := from.(*Folders); ok {
 		if r, err := f.run(ctx, id); err == nil {
 			home, _ := filepath.Abs(r.home) // without it, the job's ID serves
@@ -129,10 +130,8 @@ func repeat(ctx context.Context, home string, look func() (ended bool, err error
 		if !training {
 			return Stopped{home}
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, lookEvery) {
 			return ctx.Err()
-		case <-time.After(lookEvery):
 		}
 	}
 }

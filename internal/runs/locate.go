@@ -289,3 +289,9 @@ func WriteJSONFile(path string, v any) error {
 func WriteFile(path string, content []byte) error {
 	return platform.WriteFile(path, content, 0o644)
 }
+
+// WriteRecord writes the output of job.File.YAML as the job file of the run in dir, with the key
+// that marks it as a record.
+func WriteRecord(dir string, resolved []byte) error {
+	return WriteFile(filepath.Join(dir, rundir.JobFile), append([]byte("record: true\n"), resolved...))
+}

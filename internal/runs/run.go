@@ -1,7 +1,7 @@
 // Package runs reads a job's status, history and checkpoints, from a cluster or from the folder
 // that `train` made.
 //
-// A Run is one job of either kind, and a Source has many. A Finder turns the name that a user
+// A Run is one job of either kind, and a Reader has many. A Finder turns the name that a user
 // typed into them, by the same rule for every command.
 package runs
 
@@ -22,8 +22,8 @@ import (
 type Run interface {
 	// ID is the job's ID or the run's path. Users can name the run by it.
 	ID() string
-	// Source has the run under its ID. It gives the log and later statuses.
-	Source() Source
+	// Reader has the run under its ID. It gives the log and later statuses.
+	Reader() Reader
 	// Status describes the run. Of a cluster's job it is the status with which the job was found.
 	Status(ctx context.Context) (*api.JobStatus, error)
 	// Recipe returns the canonical recipe, which may be another release's. It is empty for a
@@ -37,7 +37,7 @@ type Run interface {
 	// History returns the results of the finished epochs.
 	History(ctx context.Context) ([]EpochJSON, error)
 	// Label changes the tags and notes, and returns them. An empty change needs no permission.
-	Label(ctx context.Context, change *api.JobLabel) (job.Labels, error)
+	Label(ctx context.Context, change *api.JobLabel) (job.Metadata, error)
 
 	// Model returns the path of the newest or the best checkpoint. That of a cluster's job is a
 	// download, which the Finder's Close removes.
@@ -55,8 +55,8 @@ type Run interface {
 	Record(ctx context.Context) (verify.Run, error)
 }
 
-// A Source has jobs and sweeps. It is a *client.Client, which documents the methods, or *Folders.
-type Source interface {
+// A Reader has jobs and sweeps. It is a *client.Client, which documents the methods, or *Folders.
+type Reader interface {
 	Status(ctx context.Context, job string) (*api.JobStatus, error)
 	Watch(ctx context.Context, job string, see func(*api.JobStatus) error) error
 	Rows(ctx context.Context, job string, step uint64) iter.Seq2[*api.LedgerRow, error]

@@ -208,7 +208,8 @@ func (o *reading) readLedger(r *folder, file job.File) (err error) {
 				return
 			}
 			takeRow(s, row)
-			if recent = append(recent[max(0, len(recent)-speedRows):], row); row.Evaluation {
+			recent = append(recent[max(0, len(recent)-speedRows):], row)
+			if row.Evaluation {
 				recent = recent[len(recent)-1:]
 			} else if took := row.DoneUnixNanos() - recent[0].DoneUnixNanos(); took > 0 {
 				s.ImagesPerSecond = float64(len(recent)-1) * h.recipe.Sequence().MeanBatch() * 1e9 / float64(took)

@@ -18,6 +18,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/internal/jobs/query"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -210,25 +211,9 @@ func (f *Folders) Sweeps(ctx context.Context) iter.Seq2[*api.SweepSummary, error
 			return cmp.Compare(modified(filepath.Join(b.home, rundir.Plan)), modified(filepath.Join(a.home, rundir.Plan)))
 		})
 		for _, first := range firsts {
-			if r, err := f.Sweep(ctx, first.home); !yield(summary(r), err) {
+			if r, err := f.Sweep(ctx, first.home); !yield(query.Summary(r), err) {
 				return
 			}
 		}
 	}
-}
-
-func summary(r *api.SweepRecord) *api.SweepSummary {
-	s := &api.SweepSummary{Record: r, Trials: uint32(len(r.GetTrials()))}
-	for i, t := range r.GetTrials() {
-		if t.Outcome.Ended() {
-			s.EndedTrials++
-		}
-		if i+1 == int(r.Winner) {
-			s.Winner = t
-		}
-	}
-	if r != nil {
-		r.Trials = nil
-	}
-	return s
 }

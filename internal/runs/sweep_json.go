@@ -45,7 +45,8 @@ func SweepOf(r *api.SweepRecord, cautions []Caution) SweepJSON {
 	}
 	for i, t := range r.GetTrials() {
 		trial := TrialOf(i+1, s.Keys, t)
-		if s.Trials = append(s.Trials, trial); trial.Trial == int(r.GetWinner()) {
+		s.Trials = append(s.Trials, trial)
+		if trial.Trial == int(r.GetWinner()) {
 			s.Winner = &trial
 		}
 	}

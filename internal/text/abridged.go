@@ -28,7 +28,8 @@ func Abridged(texts []string, width int) []string {
 	}
 	list, done, alike := make([]string, len(texts)), map[string]string{}, map[string]int{}
 	for i, t := range texts {
-		if list[i] = t; layout.Width(t) <= width {
+		list[i] = t
+		if layout.Width(t) <= width {
 			continue
 		}
 		if done[t] == "" {

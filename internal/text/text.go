@@ -68,9 +68,6 @@ func Local(unixNanos int64) string {
 	return If(unixNanos != 0, time.Unix(0, unixNanos).Format("2006-01-02 15:04:05"))
 }
 
-// Phase returns the name of a phase.
-func Phase(p api.Phase) string { return p.Name() }
-
 // Instant returns a time in RFC 3339 and UTC.
 func Instant(unixNanos int64) string {
 	return If(unixNanos != 0, time.Unix(0, unixNanos).UTC().Format(time.RFC3339Nano))

@@ -82,7 +82,8 @@ func mobileNetV3(size, marker string, last, hidden int, table []bneck) Model {
 func torchvisionV3(table []bneck) (renames []Rename) {
 	stage, index := -1, 0
 	for i, row := range table {
-		if index++; i == 0 || row.out != table[i-1].out {
+		index++
+		if i == 0 || row.out != table[i-1].out {
 			stage, index = stage+1, 0
 		}
 		renames = append(renames, Rename{fmt.Sprintf(`\bfeatures\.%d\.block\.`, i+1), fmt.Sprintf("blocks.%d.%d.", stage, index)})

@@ -53,9 +53,9 @@ type Job struct {
 	Unable       []string // workers that could not join it
 }
 
-// Turn is a place in the line: behind job number Behind, then by Round, then by the job's own
+// Turn is a place in the line: behind job number Behind, then by Lap, then by the job's own
 // number.
-type Turn struct{ Behind, Round, Number uint64 }
+type Turn struct{ Behind, Lap, Number uint64 }
 
 // Rules switches off rules, one for each field. Only the simulation in ps/protocol does that,
 // to show what each rule is for.

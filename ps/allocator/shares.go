@@ -69,7 +69,7 @@ func newShares(c Cluster) *shares {
 func (s *shares) lineUp() {
 	slices.SortFunc(s.claims, func(a, b *claim) int {
 		return cmp.Or(b.Priority-a.Priority,
-			cmp.Compare(a.Turn.Behind, b.Turn.Behind), cmp.Compare(a.Turn.Round, b.Turn.Round), cmp.Compare(a.Turn.Number, b.Turn.Number))
+			cmp.Compare(a.Turn.Behind, b.Turn.Behind), cmp.Compare(a.Turn.Lap, b.Turn.Lap), cmp.Compare(a.Turn.Number, b.Turn.Number))
 	})
 	found := s.Rules.NoClaim
 	for i, j := range s.claims {

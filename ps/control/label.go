@@ -12,7 +12,7 @@ func (c *FSM) label(l *api.JobLabel) {
 	if r == nil {
 		return
 	}
-	labels := job.Labels{Tags: r.Tags, Notes: r.Notes}.With(l.Add, l.Remove, l.Notes)
+	labels := job.Metadata{Tags: r.Tags, Notes: r.Notes}.With(l.Add, l.Remove, l.Notes)
 	if len(labels.Tags) <= job.MaxTags {
 		r.Tags, r.Notes = labels.Tags, labels.Notes
 		c.jobs.index(r) // not a Change: the replica would log the job's end again

@@ -168,7 +168,8 @@ func (c *FSM) HeldFor(r *api.JobRecord) string {
 		if t.Outcome != api.Outcome_OUTCOME_PENDING {
 			continue
 		}
-		if pending++; paused == "" && c.jobs.find(t.Job).GetPhase() == api.Phase_PHASE_PAUSED {
+		pending++
+		if paused == "" && c.jobs.find(t.Job).GetPhase() == api.Phase_PHASE_PAUSED {
 			paused = "; job " + t.Job + " is paused"
 		}
 	}

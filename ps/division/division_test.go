@@ -164,12 +164,12 @@ func TestMendKeepsWhatWasBegun(t *testing.T) {
 // busiest is what the busiest link of a worker carries in one direction, in gradients, with three
 // coordinators.
 func busiest(p Plan, workers []Worker) (most float64) {
-	sources, receivers := make([]Source, len(workers)), len(workers)+2
+	loads, receivers := make([]Load, len(workers)), len(workers)+2
 	for i, w := range workers {
-		sources[i].Nodes = len(p.Of(w.ID))
+		loads[i].Nodes = len(p.Of(w.ID))
 	}
-	for i, f := range Parts(Weights(sources, receivers), len(workers)) {
-		own := float64(sources[i].Nodes)
+	for i, f := range Parts(Weights(loads, receivers), len(workers)) {
+		own := float64(loads[i].Nodes)
 		most = max(most, own*(1-f)+f*float64(receivers), f*(float64(p.Nodes())-own)+1-f)
 	}
 	return most

@@ -8,8 +8,8 @@ import (
 // wholeWeight is about the sum of the owners' weights.
 const wholeWeight = 1000
 
-// Source is what an owner has computed in a step.
-type Source struct {
+// Load is what an owner has computed in a step.
+type Load struct {
 	Nodes int
 	Rows  float64 // the size of its rows of factors, relative to that of the sums
 }
@@ -19,8 +19,8 @@ type Source struct {
 //
 // In sizes of the sums, an owner of the part f with k of all K nodes sends k(1−f) to the other
 // owners, and f and its rows to each receiver. It receives (K−k)f, and the rest of the gradient.
-func Weights(owners []Source, receivers int) []uint32 {
-	if !slices.ContainsFunc(owners, func(s Source) bool { return s != owners[0] }) {
+func Weights(owners []Load, receivers int) []uint32 {
+	if !slices.ContainsFunc(owners, func(s Load) bool { return s != owners[0] }) {
 		return nil
 	}
 	var nodes, rows float64

@@ -10,7 +10,7 @@ import (
 )
 
 // Arrival decides what a replica does that started without a log. It cannot tell the first
-// start of a cluster from the loss of its disk, so it asks the others, round after round.
+// start of a cluster from the loss of its disk, so it asks the others, poll after poll.
 //
 // It founds a cluster only if all known peers answer, and none has seen an election.
 // Every vote or acknowledgement that it may have forgotten went to a replica that has
@@ -27,18 +27,18 @@ type Arrival struct {
 	Restored bool   // its folder has a backup, with which a new cluster begins
 
 	rules   rules
-	noVote  *api.HeldResponse // a leader's answer in the last round, if it gave Self no vote
+	noVote  *api.HeldResponse // a leader's answer in the last poll, if it gave Self no vote
 	removed *api.Member       // its record, after Replace
 }
 
-// Peer is a coordinator that was asked in a round.
+// Peer is a coordinator that was asked in a poll.
 type Peer struct {
 	ID      string // "" if only its address is known
 	Address string
 	Answer  *api.HeldResponse // nil if it did not answer
 }
 
-// Course is what to do after a round.
+// Course is what to do after a poll.
 type Course int
 
 const (
@@ -50,7 +50,7 @@ const (
 	Foreign               // Leader leads another cluster than that of the folder
 )
 
-// Decision is the result of a round.
+// Decision is the result of a poll.
 type Decision struct {
 	Course Course
 	Leader *api.HeldResponse
@@ -62,7 +62,7 @@ type Decision struct {
 // by the leader or the candidates of a cluster whose members it was not told.
 const ListenFor = time.Second
 
-// Decide takes the answers of a round that began when the replica had been running for a time.
+// Decide takes the answers of a poll that began when the replica had been running for a time.
 func (a *Arrival) Decide(running time.Duration, own api.LogState, peers []Peer) Decision {
 	if a.rules.foundAtOnce {
 		return Decision{Course: Found}

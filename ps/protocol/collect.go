@@ -24,7 +24,7 @@ type collection struct {
 	before    []int // before[m] counts the examples before micro-batch m; the last entry is the total
 	form      *gradient.Form
 	unit      int  // micro-batches of the smallest node that is accepted
-	round     bool // sums are rounded to bfloat16
+	bf16      bool // sums are rounded to bfloat16
 	answerRow int  // floats of an example's answer; 0 unless the step is an evaluation that is measured
 	needed    bool // results without answers are rejected
 	allReduce bool // the step uses all-reduce, so nodes hold only digests
@@ -304,7 +304,7 @@ func (c *collection) sum(n tree.Node, pick func(tree.Node) *node, shares *[]shar
 
 // plus is the sum of two nodes.
 func (c *collection) plus(left, right *node) *node {
-	return &node{halves: [2]*node{left, right}, form: c.form, round: c.round && !c.rules.noRounding, worker: left.worker, sums: digest.Sums{
+	return &node{halves: [2]*node{left, right}, form: c.form, bf16: c.bf16 && !c.rules.noRounding, worker: left.worker, sums: digest.Sums{
 		Loss:     left.sums.Loss + right.sums.Loss,
 		Correct:  left.sums.Correct + right.sums.Correct,
 		Top5:     left.sums.Top5 + right.sums.Top5,

@@ -270,7 +270,7 @@ func TestSpeedOfTheCarrier(t *testing.T) {
 func TestMissingUnits(t *testing.T) {
 	seq := job.Sequence{Train: 5, Test: 5, Epochs: 1, Batch: 5, MicroBatches: 8}
 	c := newCollection(seq, 0, gradient.Summed(make([]float32, 2)).Form)
-	c.unit, c.round = 2, true
+	c.unit, c.bf16 = 2, true
 	if nodes := c.missing(c.root(), nil); !slices.Equal(nodes, []tree.Node{c.root()}) {
 		t.Errorf("of nothing %v is missing", nodes)
 	}
@@ -288,7 +288,7 @@ func TestMissingUnits(t *testing.T) {
 func TestCollectionRounds(t *testing.T) {
 	seq := job.Sequence{Train: 8, Test: 5, Epochs: 1, Batch: 8, MicroBatches: 8}
 	c := newCollection(seq, 0, &gradient.Form{Sums: 2, Row: 1})
-	c.unit, c.round = 2, true
+	c.unit, c.bf16 = 2, true
 	add := func(low, high uint32, data ...float32) error {
 		_, _, err := c.add(0, "w", &api.Partial{Low: low, High: high, Chunks: 1, Examples: high - low}, data)
 		return err

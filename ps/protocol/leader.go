@@ -179,7 +179,7 @@ func (l *leader) begin() {
 	l.collect.rules, l.collect.allReduce = l.m.cfg.rules, l.allReduces()
 	l.dropParts()
 	l.expectAnswers()
-	l.collect.unit, l.collect.round = l.m.job.Recipe.Unit(), l.m.job.Recipe.Rounds()
+	l.collect.unit, l.collect.bf16 = l.m.job.Recipe.Unit(), l.m.job.Recipe.BFloat16()
 	if before != nil {
 		l.collect.speed = before.speed
 		before.release()

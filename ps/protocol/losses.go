@@ -110,7 +110,8 @@ func (d *Dispatcher) countLosses(m *Machine, l *losses) (fresh *attempt) {
 		if left || !a.isBusy() {
 			continue
 		}
-		if fresh = a; l.lastAt == 0 || a.began > l.lastAt+heardWithin || d.cfg.rules.countEach {
+		fresh = a
+		if l.lastAt == 0 || a.began > l.lastAt+heardWithin || d.cfg.rules.countEach {
 			l.all = append(l.all[max(0, len(l.all)+1-maxLosses):], &api.Loss{Worker: id, Incarnation: a.hello.Incarnation, Loading: !a.holds})
 			l.lastAt = a.heard
 		}

@@ -92,7 +92,8 @@ func (l *leader) measured(ev Measured) {
 		return
 	}
 	l.measuring = measuring{}
-	if ev.row.Measured = ev.result; ev.result == nil {
+	ev.row.Measured = ev.result
+	if ev.result == nil {
 		l.ready = nil
 		l.notFinite()
 	}

@@ -14,7 +14,7 @@ type node struct {
 	data   []float32 // a gradient, or an evaluation's answers, if any; nil for a sum of two halves; read only
 	halves [2]*node  // nil unless it is a sum
 	form   *gradient.Form
-	round  bool // the sum is rounded to bfloat16
+	bf16   bool // the sum is rounded to bfloat16
 	buffer *floats.Buffer
 	sums   digest.Sums
 	worker string
@@ -73,7 +73,7 @@ func (n *node) add(dst []float32, first int) {
 		right.write(other, first)
 		tree.Add(dst, other)
 	}
-	if n.round {
+	if n.bf16 {
 		n.form.RoundBF16(dst, first)
 	}
 }

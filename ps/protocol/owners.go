@@ -49,7 +49,8 @@ func (m *Machine) worthAllReduce(workers int, form *gradient.Form) bool {
 // exchange returns the layout of the all-reduce for the current plan from a step on, or nil.
 func (o *owners) exchange(step int) *api.Exchange {
 	form := o.m.keeper.Forms().At(step)
-	if o.why = ""; !o.m.worthAllReduce(len(o.m.workers), form) {
+	o.why = ""
+	if !o.m.worthAllReduce(len(o.m.workers), form) {
 		return nil
 	}
 	healthy := o.schedule.healthy()
@@ -142,17 +143,17 @@ func (o *owners) planned() (all []share) {
 // gets smaller ones, so that no link carries much more than the others.
 func (o *owners) cut(x *api.Exchange, form *gradient.Form) {
 	r, owners := o.m.job.Recipe, int(x.Owners)
-	sources := make([]division.Source, owners)
+	loads := make([]division.Load, owners)
 	rows := float64(form.Len(r.Batch)-form.Sums) / float64(form.Sums)
 	for i, p := range x.Workers[:owners] {
-		sources[i].Rows = rows * float64(division.Share{Blocks: o.schedule.plan.assigned.Of(p.Id)}.Len()) / float64(r.MicroBatches)
+		loads[i].Rows = rows * float64(division.Share{Blocks: o.schedule.plan.assigned.Of(p.Id)}.Len()) / float64(r.MicroBatches)
 	}
 	for _, s := range x.Sources {
 		if s.Worker < x.Owners {
-			sources[s.Worker].Nodes++
+			loads[s.Worker].Nodes++
 		}
 	}
-	x.Weights = division.Weights(sources, len(x.Workers)+len(x.Replicas)-1)
+	x.Weights = division.Weights(loads, len(x.Workers)+len(x.Replicas)-1)
 	chunks := owners * o.turns(int(slices.Max(division.Parts(x.Weights, owners))*float64(form.Sums)))
 	if chunks > min(form.Sums, state.MaxChunks) || slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return !o.m.workers[p.Id].Hello.Ranges }) {
 		x.Weights, chunks = nil, min(form.Sums, owners*o.turns(form.Sums/owners))

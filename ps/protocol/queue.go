@@ -40,13 +40,14 @@ func (q *queue) front(log *control.FSM, workers int, works func(*api.JobRecord) 
 	}
 	q.working = nil
 	for _, r := range log.Active() {
-		if all[r.Submit.Job] = r; works(r) {
+		all[r.Submit.Job] = r
+		if works(r) {
 			q.working = append(q.working, r)
 		}
 	}
 	for _, r := range before {
 		if now := all[r.Submit.Job]; (now == nil || !works(now)) && !q.noTurns {
-			q.end.Round++
+			q.end.Lap++
 			q.turns[r.Submit.Owner] = q.end
 		}
 	}

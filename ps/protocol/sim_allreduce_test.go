@@ -96,16 +96,22 @@ func withAllReduce(script func(*simulation), demand func(*simulation) string) sc
 	return scenario{replicas: 3, workers: 4, microBatches: 8, chunk: 7, calm: true, together: true, adders: workersAdd, script: script, demand: demand}
 }
 
-// delayAddends holds up what the third worker sends to the first, while the second one leaves. Its
-// node is split, so under the next plan the third worker's source is another node.
+// delayAddends holds up all that workers send to each other, while one of them leaves. Its nodes go
+// to the others, so a late addend's source can be another node of its sender under the next plan.
+// That depends on the shares, so it is repeated twice a second.
 func delayAddends(sim *simulation) {
-	step, third := 1+int(sim.trainingStep()), &sim.workers[2].process
-	sim.inject = func(p *process, a any) bool {
-		if s, ok := a.(worker.SendDirect); ok && p == third && s.Message.GetAddend() != nil && s.Step >= step {
-			sim.occurred, sim.inject = 1, nil
-			sim.lastAt[route{from: third, to: &sim.workers[0].process}] = sim.now + 200*time.Millisecond
-			sim.after(0, func() { sim.workers[1].leave(3 * time.Second) })
+	var next time.Duration
+	sim.inject = func(_ *process, a any) bool {
+		if s, ok := a.(worker.SendDirect); !ok || s.Message.GetAddend() == nil || sim.now < next {
+			return false
 		}
+		sim.occurred, next = 1, sim.now+500*time.Millisecond
+		for _, from := range sim.workers {
+			for _, to := range sim.workers {
+				sim.lastAt[route{from: &from.process, to: &to.process}] = sim.now + 200*time.Millisecond
+			}
+		}
+		sim.after(0, func() { sim.workers[sim.rng.IntN(len(sim.workers))].leave(100 * time.Millisecond) })
 		return false
 	}
 }

@@ -69,7 +69,7 @@ func computeTruth(r job.Recipe, stop int) []truth {
 				data[i] /= float32(sums.Examples)
 			}
 		}
-		if r.Rounds() {
+		if r.BFloat16() {
 			floats.RoundBF16(data)
 		}
 		var measured *api.Measured

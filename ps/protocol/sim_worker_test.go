@@ -60,7 +60,12 @@ func (k *simWorker) start() {
 		Rules: k.sim.scenario.workerRules, Address: k.address, OwnSum: true,
 	})
 	k.locate()
+	var tickedAt time.Duration
 	k.every(wire.TickEvery, func() {
+		if every := k.machine.TickEvery(); every > wire.TickEvery && k.clock()-tickedAt < every {
+			return
+		}
+		tickedAt = k.clock()
 		k.step(worker.Tick{Received: k.bytesIn, Unreached: k.unreached()})
 		if k.gate.Asks() {
 			k.locate()

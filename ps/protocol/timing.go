@@ -124,7 +124,7 @@ func (l *leader) linkBytes() uint64 {
 		return 0
 	}
 	form, width := l.m.keeper.Form(), 4
-	if l.m.job.Recipe.Rounds() {
+	if l.m.job.Recipe.BFloat16() {
 		width = 2
 	}
 	whole, others := form.Len(l.m.job.Recipe.Batch), len(l.m.members.voters)-1

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"convoy/internal/system/sleep"
 	"convoy/keys"
 )
 
@@ -228,10 +229,8 @@ func (n *Node) FollowMoved(ctx context.Context, moved func(Member)) {
 				moved(other)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, foundFor/3) {
 			return
-		case <-time.After(foundFor / 3):
 		}
 	}
 }

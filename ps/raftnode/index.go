@@ -31,11 +31,8 @@ func makeIndex(dir string) error {
 		_, stable := tx.CreateBucket([]byte(metadb.StableBucket))
 		return errors.Join(meta, stable)
 	})
-	if err = errors.Join(err, db.Close()); err != nil {
+	if err = platform.Commit(db, temp, err, func() error { return robustio.Rename(temp, path) }); err != nil {
 		return fmt.Errorf("make %s: %w", path, err)
-	}
-	if err := robustio.Rename(temp, path); err != nil {
-		return err
 	}
 	return platform.SyncFolder(dir)
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
+
+	"convoy/internal/system/coalesce"
 )
 
 // Role is what this node knows of the leadership.
@@ -17,9 +19,9 @@ type Role struct {
 }
 
 // Follow calls changed with each new role until ctx ends. It calls look before that, and
-// at least ten times a second, so that its caller can notice new members first: a leader
-// must know them when it takes its first decision. While another node leads, Follow also
-// watches that node's process, see watchLeader.
+// ten times a second unless the node rests, so that its caller can notice new members first:
+// a leader must know them when it takes its first decision. While another node leads, Follow
+// also watches that node's process, see watchLeader.
 func (n *Node) Follow(ctx context.Context, look func(), changed func(Role)) {
 	observed := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(observed, false, func(o *raft.Observation) bool {
@@ -31,9 +33,6 @@ func (n *Node) Follow(ctx context.Context, look func(), changed func(Role)) {
 	})
 	n.raft.RegisterObserver(observer)
 	defer n.raft.DeregisterObserver(observer)
-	// Raft drops observations that are not read in time.
-	ticker := time.NewTicker(100 * time.Millisecond)
-	defer ticker.Stop()
 	var watches sync.WaitGroup
 	defer watches.Wait()
 	endWatch := func() {}
@@ -54,11 +53,16 @@ func (n *Node) Follow(ctx context.Context, look func(), changed func(Role)) {
 			last = now
 			changed(now)
 		}
+		pause, woken := 100*time.Millisecond, n.store.rest.ends()
+		if woken != nil {
+			pause = coalesce.Until(time.Now(), coalesce.Period)
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-observed:
-		case <-ticker.C:
+		case <-woken:
+		case <-time.After(pause): // Raft drops observations that are not read in time
 		}
 	}
 }

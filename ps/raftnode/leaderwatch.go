@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/internal/system/platform"
+	"convoy/internal/system/sleep"
 )
 
 // The kernel closes the connections of a process immediately, however it dies.
@@ -61,10 +62,7 @@ func (n *Node) awaitEnd(ctx context.Context, address string) {
 		if err == nil || platform.Refused(err) { // refused: it ended before the call
 			return
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second):
-		}
+		sleep.For(ctx, time.Second)
 	}
 }
 

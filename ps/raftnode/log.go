@@ -28,6 +28,7 @@ type logStore struct {
 	dir    string
 	seal   *seal
 	failed func(error) // told of the first write that fails; must not block
+	rest   rest        // each new entry ends it
 
 	mu  sync.Mutex
 	bad error // the error of the first failed write
@@ -133,6 +134,7 @@ func (l *logStore) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{
 
 // StoreLogs appends entries with their checksums. They are durable when it returns.
 func (l *logStore) StoreLogs(entries []*raft.Log) error {
+	l.rest.end()
 	sealed := make([]*raft.Log, len(entries))
 	for i, e := range entries {
 		s := *e

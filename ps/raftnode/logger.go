@@ -2,8 +2,6 @@ package raftnode
 
 import (
 	"fmt"
-	"io"
-	"log"
 	"slices"
 	"strings"
 	"time"
@@ -11,18 +9,15 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 
 	"convoy/internal/system/logs"
 )
 
 // hcLog lets Raft, which logs through hclog, write into a zap logger.
 type hcLog struct {
-	hclog.Logger // discards the calls that are not defined below
+	hclog.Logger // for the methods that Raft and raft-wal do not call
 	zap          *zap.Logger
 	seldom       *zap.Logger // for messages that Raft repeats at every attempt to reach a member
-	name         string
-	with         []any
 }
 
 // repeatAfter is the pause between two warnings or errors with the same message. Without it,
@@ -34,20 +29,6 @@ func newHCLog(z *zap.Logger) *hcLog {
 	return &hcLog{Logger: hclog.NewNullLogger(), zap: z, seldom: logs.Seldom(z, repeatAfter)}
 }
 
-func (l *hcLog) Log(level hclog.Level, msg string, args ...any) {
-	switch level {
-	case hclog.Error:
-		l.Error(msg, args...)
-	case hclog.Warn:
-		l.Warn(msg, args...)
-	case hclog.Info:
-		l.Info(msg, args...)
-	default:
-		l.Debug(msg, args...)
-	}
-}
-
-func (l *hcLog) Trace(string, ...any)          {}
 func (l *hcLog) Debug(msg string, args ...any) { l.zap.Debug(msg, fields(args)...) }
 
 // Info logs at debug level, because the jobs' logs already tell of new leaders.
@@ -93,41 +74,10 @@ func plain(args []any) []any {
 	return args
 }
 
-func (l *hcLog) IsTrace() bool { return false }
-func (l *hcLog) IsDebug() bool { return l.zap.Core().Enabled(zapcore.DebugLevel) }
-func (l *hcLog) IsInfo() bool  { return l.IsDebug() }
-func (l *hcLog) IsWarn() bool  { return true }
-func (l *hcLog) IsError() bool { return true }
-
-func (l *hcLog) ImpliedArgs() []any { return l.with }
-func (l *hcLog) Name() string       { return l.name }
-
 func (l *hcLog) With(args ...any) hclog.Logger {
-	return &hcLog{Logger: l.Logger, zap: l.zap.With(fields(args)...), seldom: l.seldom.With(fields(args)...), name: l.name, with: append(l.with[:len(l.with):len(l.with)], args...)}
+	return &hcLog{Logger: l.Logger, zap: l.zap.With(fields(args)...), seldom: l.seldom.With(fields(args)...)}
 }
 
 func (l *hcLog) Named(name string) hclog.Logger {
-	if l.name != "" {
-		name = l.name + "." + name
-	}
-	return l.ResetNamed(name)
-}
-
-func (l *hcLog) ResetNamed(name string) hclog.Logger {
-	return &hcLog{Logger: l.Logger, zap: l.zap.Named(name), seldom: l.seldom.Named(name), name: name, with: l.with}
-}
-
-func (l *hcLog) SetLevel(hclog.Level)  {}
-func (l *hcLog) GetLevel() hclog.Level { return hclog.Debug }
-func (l *hcLog) StandardLogger(*hclog.StandardLoggerOptions) *log.Logger {
-	return log.New(l.StandardWriter(nil), "", 0)
-}
-
-func (l *hcLog) StandardWriter(*hclog.StandardLoggerOptions) io.Writer { return zapWriter{l.zap} }
-
-type zapWriter struct{ zap *zap.Logger }
-
-func (w zapWriter) Write(b []byte) (int, error) {
-	w.zap.Debug("Raft reports", zap.ByteString("text", b))
-	return len(b), nil
+	return &hcLog{Logger: l.Logger, zap: l.zap.Named(name), seldom: l.seldom.Named(name)}
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
@@ -18,7 +17,7 @@ func TestRaftRepeatsLittle(t *testing.T) {
 	for range 1000 {
 		l.Error("failed to heartbeat to", "peer", "h:1")
 		l.Error("failed to decode incoming command", "error", "use of closed network connection")
-		l.Log(hclog.Warn, "failed to contact", "server-id", "c")
+		l.Warn("failed to contact", "server-id", "c")
 	}
 	l.With("peer", "g:1").Error("failed to install snapshot")
 	var said []string

@@ -256,6 +256,7 @@ func (n *Node) Snapshot() error {
 
 // Close leaves the group immediately, without handing leadership over.
 func (n *Node) Close() error {
+	n.Rest(false) // Raft waits for its calls
 	n.endRequests()
 	return errors.Join(n.raft.Shutdown().Error(), n.transport.Close(), n.store.Close())
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
+	"convoy/internal/system/coalesce"
 	"convoy/internal/system/disk"
 )
 
@@ -26,10 +27,8 @@ func (n *Node) PaceSnapshots(ctx context.Context) {
 		if err := n.pace(); err != nil {
 			n.host.Log.Warn("snapshots keep their pace", zap.Error(err))
 		}
-		select {
-		case <-ctx.Done():
+		if !coalesce.Sleep(ctx, 6*coalesce.Period) {
 			return
-		case <-time.After(snapshotInterval / 2):
 		}
 	}
 }

@@ -27,7 +27,7 @@ func (n *Node) openTransport(logger *hcLog) raft.Transport {
 		Timeout:         2 * time.Second,
 		Logger:          logger,
 	})
-	n.transport, n.voice = tcpTransport{t, incoming}, retrying{t}
+	n.transport, n.voice = tcpTransport{t, incoming}, retrying{t, n}
 	return n.voice
 }
 
@@ -36,7 +36,10 @@ const keptConnections = 3
 
 // retrying asks for a vote again if a kept connection has ended because the other node
 // was restarted. Raft asks each voter once, and then waits for the election's timeout.
-type retrying struct{ *raft.NetworkTransport }
+type retrying struct {
+	*raft.NetworkTransport
+	node *Node
+}
 
 func (t retrying) RequestVote(id raft.ServerID, to raft.ServerAddress, ask *raft.RequestVoteRequest, vote *raft.RequestVoteResponse) error {
 	return retry(func() error { return t.NetworkTransport.RequestVote(id, to, ask, vote) })

@@ -16,7 +16,8 @@ func Chunk(x *api.Exchange, sums, i int) (first, end int) {
 	first, end = state.Chunk(sums, int(x.Chunks)/owners, i/owners) // one chunk of each owner
 	var before, all int64
 	for owner, w := range x.Weights {
-		if all += int64(w); owner < i%owners {
+		all += int64(w)
+		if owner < i%owners {
 			before = all
 		}
 	}

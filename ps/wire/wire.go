@@ -14,6 +14,7 @@ import (
 	"convoy/internal/cluster/bus/mesh"
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/system/coalesce"
 	"convoy/internal/system/logs"
 )
 
@@ -26,6 +27,10 @@ const (
 	CreditEvery = Window / 2
 	// TickEvery is the time between two Ticks of a machine.
 	TickEvery = 20 * time.Millisecond
+	// IdleTickEvery replaces TickEvery in a process without a job. An idle worker says hello
+	// at each Tick. It must stay below a second: after that, the leaders of all releases give
+	// a worker no job, and replicas conclude that they were suspended.
+	IdleTickEvery = coalesce.Period
 	// RepairAfter is how long a gradient may be missing behind a head that says it was
 	// sent. After that it is fetched over gRPC.
 	RepairAfter = 150 * time.Millisecond
@@ -71,7 +76,7 @@ type Outbox struct {
 // Carry sets the format of vectors to that of a keeper's job.
 func (o *Outbox) Carry(k *state.Keeper) {
 	o.rounded = nil
-	if k.Job().Recipe.Rounds() {
+	if k.Job().Recipe.BFloat16() {
 		o.rounded = k.Forms()
 	}
 }

@@ -163,7 +163,9 @@ func TestConfinement(t *testing.T) {
 	for _, p := range []pod{coordinators[0], worker} {
 		all, own := p.spec.SecurityContext, p.SecurityContext
 		user := fmt.Sprintf("USER %d:%d\n", *all.RunAsUser, *all.FSGroup)
-		check(t, strings.Contains(read(t, "deploy/"+p.Name+".Dockerfile"), user), "%s does not run as its image's user", p.Name)
+		_, stage, _ := strings.Cut(read(t, "deploy/Dockerfile"), " AS "+p.Name+"\n")
+		stage, _, _ = strings.Cut(stage, "\nFROM ")
+		check(t, strings.Contains(stage, user), "%s does not run as its image's user", p.Name)
 		check(t, *all.RunAsNonRoot && all.SeccompProfile.Type == core.SeccompProfileTypeRuntimeDefault && *own.ReadOnlyRootFilesystem &&
 			!*own.AllowPrivilegeEscalation && slices.Contains(own.Capabilities.Drop, "ALL"), "%s has privileges", p.Name)
 		check(t, !p.Resources.Requests.Cpu().IsZero() && !p.Resources.Limits.Memory().IsZero(), "%s needs a CPU request and a memory limit", p.Name)

@@ -10,7 +10,7 @@ import (
 
 	"convoy/data/internal/archive"
 	"convoy/data/internal/parquet"
-	"convoy/internal/system/leftover"
+	"convoy/internal/system/junkfiles"
 )
 
 // An archive that the user names is read as a folder. If a folder holds no set, each archive
@@ -166,7 +166,7 @@ func (t *tree) mount(ctx context.Context, file, path string) error {
 	entries, err := m.ReadDir(".")
 	var names []string
 	for _, e := range entries {
-		if !leftover.Is(e.Name(), e.IsDir()) {
+		if !junkfiles.Is(e.Name(), e.IsDir()) {
 			names = append(names, e.Name())
 		}
 	}

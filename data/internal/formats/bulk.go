@@ -10,6 +10,8 @@ import (
 	"os"
 	"sync"
 
+	"convoy/data/internal/resize"
+	"convoy/internal/system/disk"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 )
@@ -17,17 +19,23 @@ import (
 // bulk gives the readers of formats access to pixels that may not fit into
 // memory. Plain files are read in place. What must be unpacked, parsed or
 // decoded first is appended to the bulk: in memory while it is small, and then
-// in a scratch file. Reads may run in parallel, but not during a write.
+// in a scratch file. It is also the archive.Spool. Reads may run in parallel, also
+// while Keep adds a file.
 type bulk struct {
 	ctx      context.Context                  // ends writes
 	dir      string                           // for the scratch file
 	progress func() (advance func(bytes int)) // begins a stage at the first Write
 
-	scratch *os.File // nil while everything is in tail
-	flushed int64    // bytes in scratch
-	tail    []byte   // the bytes after those
-	most    int      // bytes in tail
-	failed  error    // of Write; readers would blame their input for it
+	keeping sync.Mutex // held while Keep adds a file
+	buffer  []byte     // of Keep
+	fits    int64      // the size up to which Room need not ask the disk
+
+	lock    sync.RWMutex // of the content
+	scratch *os.File     // nil while everything is in tail
+	flushed int64        // bytes in scratch
+	tail    []byte       // the bytes after those
+	most    int          // bytes in tail
+	failed  error        // of Write; readers would blame their input for it
 }
 
 // bulkBuffer is the size of the writes to a scratch file.
@@ -42,11 +50,13 @@ func newBulk(ctx context.Context, o Options) *bulk {
 	return &bulk{ctx: ctx, dir: cmp.Or(o.Scratch, os.TempDir()), progress: progress, most: int(SmallBytes())}
 }
 
-func (b *bulk) close() (err error) {
+func (b *bulk) Close() (err error) {
+	b.lock.Lock()
+	defer b.lock.Unlock()
 	if b.scratch != nil {
 		err = b.scratch.Close()
 	}
-	*b = bulk{}
+	b.scratch, b.flushed, b.tail = nil, 0, nil
 	return err
 }
 
@@ -57,10 +67,34 @@ func (b *bulk) since(size int64) *io.SectionReader {
 	return io.NewSectionReader(b, size, b.size()-size)
 }
 
-// keep appends the rest of r, and returns it.
-func (b *bulk) keep(r io.Reader) (*io.SectionReader, error) {
+// Room returns an error if size more bytes would nearly fill the disk.
+func (b *bulk) Room(size int64) error {
+	b.keeping.Lock()
+	defer b.keeping.Unlock()
+	all := b.size() + size
+	if all <= max(b.fits, SmallBytes()) {
+		return nil
+	}
+	space, err := disk.Measure(b.dir)
+	if err != nil {
+		return nil // writing reports a full disk
+	}
+	spare := space.Free - space.MinFree() - size
+	if spare < 0 {
+		return fmt.Errorf("its files need at least %s in a temporary file in %s, where %s are free: %s",
+			host.Bytes(size+space.MinFree()), b.dir, host.Bytes(space.Free), b.remedy())
+	}
+	b.fits = all + min(spare, 64*bulkBuffer)
+	return nil
+}
+
+// Keep appends the rest of r, and returns it.
+func (b *bulk) Keep(r io.Reader) (*io.SectionReader, error) {
+	b.keeping.Lock()
+	defer b.keeping.Unlock()
+	b.buffer = resize.Sized(b.buffer, 1<<16)
 	start := b.size()
-	_, err := io.Copy(b, r)
+	_, err := io.CopyBuffer(b, r, b.buffer)
 	return b.since(start), err
 }
 
@@ -85,6 +119,8 @@ func (b *bulk) remedy() string {
 
 // add appends p, or changes nothing.
 func (b *bulk) add(p []byte) error {
+	b.lock.Lock()
+	defer b.lock.Unlock()
 	if n := len(b.tail) + len(p); n > b.most {
 		// A machine without a folder for scratch files can still read what fits.
 		if err := b.flush(); err != nil && (b.scratch != nil || int64(n) > host.Memory()/8) {
@@ -114,6 +150,8 @@ func (b *bulk) flush() (err error) {
 }
 
 func (b *bulk) ReadAt(p []byte, offset int64) (n int, err error) {
+	b.lock.RLock()
+	defer b.lock.RUnlock()
 	if offset < b.flushed {
 		if n, err = b.scratch.ReadAt(p[:min(int64(len(p)), b.flushed-offset)], offset); err != nil {
 			return n, err

@@ -65,7 +65,8 @@ func TestStream(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			lazy := reflect.TypeOf(got.Train) != reflect.TypeOf(want.Train)
+			cached := func(s *data.Set) bool { return !reflect.ValueOf(s.Train).Elem().FieldByName("cache").IsNil() }
+			lazy := cached(got) && !cached(want)
 			if !lazy || got.Manifest.Digest() != want.Manifest.Digest() {
 				t.Fatalf("lazy %t, manifest %+v, want %+v", lazy, got.Manifest, want.Manifest)
 			}

@@ -230,7 +230,7 @@ func pickledPixels(dict *pickle.Dict, b *bulk) (*io.SectionReader, error) {
 		return nil, fmt.Errorf("holds an array of %v: want images of %d bytes", images.shape, cifarImage)
 	}
 	if pixels == images.data {
-		return b.keep(pixels)
+		return b.Keep(pixels)
 	}
 	return pixels, nil
 }

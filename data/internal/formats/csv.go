@@ -57,7 +57,7 @@ func holdsImages(at place, name string) (square, numbers bool) {
 		t, err := openTable(file)
 		for more := 0; err == nil && t.width >= minColumns && more < 3 && !square; more++ {
 			_, square = squareOf(t.width - more)
-			numbers = !slices.ContainsFunc(t.first, func(cell string) bool { _, whole := number(cell, t.comma); return !whole })
+			numbers = !slices.ContainsFunc(t.first, func(cell string) bool { _, whole := number(cell, t.rows.Comma); return !whole })
 		}
 		return err
 	})

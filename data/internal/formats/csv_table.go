@@ -1,10 +1,8 @@
 package formats
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"convoy/data/internal/sheet"
 	"convoy/internal/system/host"
 	"convoy/internal/text/charset"
 )
@@ -22,8 +21,7 @@ import (
 // shows which column holds the labels. So the outer columns are kept as numbers
 // too.
 type table struct {
-	rows   *csv.Reader
-	comma  rune
+	rows   sheet.Scanner
 	first  []string // the first row of numbers, until row reads it
 	header []string
 	width  int // columns
@@ -31,7 +29,6 @@ type table struct {
 	kept   [][]int // the numbers in the outer columns
 	lines  []int   // each row's line in the file
 	cells  []byte  // of the last row; an outer column's values are cut to a byte
-	text   *rowLimit
 }
 
 // openTable decodes and unpacks r, finds the separator of its columns and reads
@@ -45,65 +42,38 @@ func openTable(r io.Reader) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !bytes.ContainsRune(start, '\n') && bytes.ContainsRune(start, '\r') { // rows of old Macs
-		text = bufio.NewReaderSize(lineFeeds{text}, charset.Sniffed)
-	}
-	t := &table{comma: ','}
-	for _, c := range "\t;|," {
-		if bytes.Count(start, []byte(string(c))) > 1 {
-			t.comma = c
+	comma := byte(',')
+	for _, c := range []byte("\t;|,") {
+		if bytes.Count(start, []byte{c}) > 1 {
+			comma = c
 			break
 		}
 	}
-	if !bytes.ContainsRune(start, t.comma) && bytes.Count(start, []byte(" ")) > 1 {
-		t.comma = ' '
+	if bytes.IndexByte(start, comma) < 0 && bytes.Count(start, []byte(" ")) > 1 {
+		comma = ' '
 	}
-	t.text = &rowLimit{Reader: text}
-	t.rows = csv.NewReader(t.text)
-	t.rows.Comma, t.rows.FieldsPerRecord, t.rows.LazyQuotes, t.rows.ReuseRecord = t.comma, -1, true, true
+	oldMac := !bytes.ContainsRune(start, '\n') && bytes.ContainsRune(start, '\r')
+	t := &table{rows: sheet.Scanner{Text: text, Comma: comma, Fits: rowFits, LazyQuotes: true, KeepCR: !oldMac}}
 	return t, t.begin()
 }
 
-// lineFeeds is a reader that replaces carriage returns by line feeds.
-type lineFeeds struct{ io.Reader }
-
-func (r lineFeeds) Read(b []byte) (int, error) {
-	n, err := r.Reader.Read(b)
-	for i, c := range b[:n] {
-		if c == '\r' {
-			b[i] = '\n'
-		}
+// rowFits returns an error if a row, which is read whole, does not fit into memory.
+func rowFits(bytes, _ int) error {
+	const copies = 48 // bytes of memory for a byte of a row with short cells
+	if err := host.Afford("a row of this table", copies*int64(bytes), "check that its rows and quotes end"); err != nil {
+		return fmt.Errorf("is too long: %w", err)
 	}
-	return n, err
-}
-
-// rowLimit fails if a row, which is read whole, does not fit into memory.
-type rowLimit struct {
-	io.Reader
-	bytes int64 // since the row began
-}
-
-// textCopies is about the bytes of memory for a byte of a row with short cells.
-const textCopies = 48
-
-func (r *rowLimit) Read(b []byte) (int, error) {
-	if err := host.Afford("a row of this table", textCopies*r.bytes, "check that its rows and quotes end"); err != nil {
-		return 0, err
-	}
-	n, err := r.Reader.Read(b)
-	r.bytes += int64(n)
-	return n, err
+	return nil
 }
 
 // read returns the next row that is not blank.
 func (t *table) read() ([]string, error) {
 	for {
-		t.text.bytes = 0
-		row, err := t.rows.Read()
+		row, err := t.rows.Scan()
 		if err != nil {
 			return nil, err
 		}
-		if t.comma == ' ' { // several spaces are one separator
+		if t.rows.Comma == ' ' { // several spaces are one separator
 			row = slices.DeleteFunc(row, isBlank)
 		}
 		if slices.ContainsFunc(row, func(s string) bool { return !isBlank(s) }) {
@@ -130,7 +100,7 @@ func (t *table) begin() error {
 		if len(row) < 2 || len(slices.DeleteFunc(slices.Clone(row), isBlank)) < min(3, len(row)) {
 			continue
 		}
-		if t.header == nil && isHeader(row, t.comma) {
+		if t.header == nil && isHeader(row, t.rows.Comma) {
 			for _, name := range row {
 				t.header = append(t.header, strings.Clone(strings.ToLower(strings.TrimSpace(name))))
 			}
@@ -152,7 +122,7 @@ func (t *table) begin() error {
 
 // isHeader reports whether a row holds the columns' names. Then most cells are
 // not whole numbers, or they number the columns, as pandas does.
-func isHeader(row []string, comma rune) bool {
+func isHeader(row []string, comma byte) bool {
 	names, counting := 0, len(row) >= minColumns
 	before := 0
 	for i, cell := range row {
@@ -177,12 +147,13 @@ func isIndex(name string) bool {
 // row reads the next row, and writes a byte for each cell.
 func (t *table) row(to io.Writer) (err error) {
 	row := t.first
-	if t.first = nil; row == nil {
+	t.first = nil
+	if row == nil {
 		if row, err = t.read(); err != nil {
 			return err
 		}
 	}
-	line, _ := t.rows.FieldPos(0)
+	line := t.rows.Line
 	for len(row) > t.width && isBlank(row[len(row)-1]) {
 		row = row[:len(row)-1]
 	}
@@ -196,7 +167,7 @@ func (t *table) row(to io.Writer) (err error) {
 	}
 	outer := 0
 	for i, cell := range row {
-		v, whole := number(cell, t.comma)
+		v, whole := number(cell, t.rows.Comma)
 		if outer < len(t.outer) && t.outer[outer] == i {
 			if !whole {
 				return t.wrong(line, i, cell)
@@ -219,14 +190,14 @@ func (t *table) wrong(line, column int, cell string) error {
 		name = fmt.Sprintf(" (%.40q)", t.header[column])
 	}
 	remedy := ""
-	if _, whole := number(cell, t.comma); !whole && line == t.lines[0] { // the whole column may be like this
+	if _, whole := number(cell, t.rows.Comma); !whole && line == t.lines[0] { // the whole column may be like this
 		remedy = "; remove columns that hold neither labels nor pixels"
 	}
 	return fmt.Errorf("row %d, column %d%s is %.40q: want whole numbers, and pixels from 0 to 255%s", line, column+1, name, cell, remedy)
 }
 
 // number reads a cell. Some programs write whole numbers as 12.0, or as 12,0.
-func number(cell string, comma rune) (v int, whole bool) {
+func number(cell string, comma byte) (v int, whole bool) {
 	if n := len(cell); n >= 1 && n <= 3 {
 		for _, c := range []byte(cell) {
 			if c -= '0'; c > 9 {
@@ -239,7 +210,7 @@ func number(cell string, comma rune) (v int, whole bool) {
 	return parsed(cell, comma)
 }
 
-func parsed(cell string, comma rune) (v int, whole bool) {
+func parsed(cell string, comma byte) (v int, whole bool) {
 	cell = strings.TrimSpace(cell)
 	if comma != ',' {
 		cell = strings.Replace(cell, ",", ".", 1)

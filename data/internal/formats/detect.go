@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"convoy/data/imagefile"
-	"convoy/internal/system/leftover"
+	"convoy/internal/system/junkfiles"
 )
 
 // Detect returns the name of the format that Read would find, or "".
@@ -145,7 +145,7 @@ func (t *tree) placeOf(path string) (place, error) {
 	at := place{tree: t, path: path}
 	for _, e := range entries {
 		switch {
-		case leftover.Is(e.Name(), !e.Type().IsRegular()):
+		case junkfiles.Is(e.Name(), !e.Type().IsRegular()):
 		case at.isFolder(e):
 			at.folders = append(at.folders, e.Name())
 		default:

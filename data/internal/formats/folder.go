@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"convoy/data/imagefile"
+	"convoy/internal/text"
 )
 
 // A folder of images is ROOT/SPLIT/CLASS/FILE with train, val and test, or
@@ -90,11 +91,11 @@ func findFolder(root place, top *folder, tables []string, o Options) (*listing, 
 	}
 	for at, classes := range [][]class{l.train, l.val, l.test} {
 		for i, c := range classes {
-			others = append(others, s.add(l, c, file{split: splitOrder[at], label: i})...)
+			others = append(others, s.add(l, c, file{split: Splits[at], label: i})...)
 		}
 	}
 	if n := len(others); n > 0 {
-		s.notes = append(s.notes, fmt.Sprintf("left out %s that %s, such as %s", amount(n, "file"), plural(n, "is not an image", "are not images"), others[0]))
+		s.notes = append(s.notes, fmt.Sprintf("left out %s that %s, such as %s", text.NumberOf(n, "file"), plural(n, "is not an image", "are not images"), others[0]))
 	}
 	s.noteTables(tables, others)
 	return s, nil

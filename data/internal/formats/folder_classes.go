@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"convoy/internal/text"
 )
 
 // readClasses reads the folders in at as classes.
@@ -93,7 +95,7 @@ func (l *layout) classesIn(f *folder, least int) ([]class, error) {
 	}
 	l.noteEmpty(f)
 	if n := len(f.images); n > 0 {
-		l.note("%s beside the folders of classes %s not used, such as %s", amount(n, "image"), plural(n, "is", "are"), filepath.Join(f.path, f.images[0]))
+		l.note("%s beside the folders of classes %s not used, such as %s", text.NumberOf(n, "image"), plural(n, "is", "are"), filepath.Join(f.path, f.images[0]))
 	}
 	return classes, nil
 }
@@ -119,7 +121,7 @@ func (l *layout) checkFolders(f *folder, inner []*folder) error {
 		return fmt.Errorf("%s holds no images: name the folder that holds the folders of classes", l.full(f))
 	case len(inner) == 0:
 		return fmt.Errorf("%s holds %s and no folders of classes: %s, such as %s%s; if it is one of the classes, name the folder around it",
-			l.full(f), amount(f.total, "image"), sort, filepath.Join(l.full(f), "cat"), l.table(f))
+			l.full(f), text.NumberOf(f.total, "image"), sort, filepath.Join(l.full(f), "cat"), l.table(f))
 	}
 	isSplit := func(c *folder) bool { split, _ := splitOf(c.name); return split != "" }
 	isImage := func(c *folder) bool { return isCalled(c.name, imageWords) }

@@ -3,15 +3,15 @@ package formats
 import (
 	"context"
 	"fmt"
-	"io"
 	"io/fs"
 	"path/filepath"
 	"slices"
 
 	"convoy/data/imagefile"
 
-	"convoy/internal/system/leftover"
 	"golang.org/x/text/unicode/norm"
+
+	"convoy/internal/system/junkfiles"
 )
 
 // folder describes a user's folder without leftovers. layout.go decides what
@@ -78,7 +78,7 @@ func (l *lister) list(path string, above []fs.FileInfo) (*folder, error) {
 		return f, nil
 	}
 	for _, e := range entries {
-		if leftover.Is(e.Name(), !e.Type().IsRegular()) {
+		if junkfiles.Is(e.Name(), !e.Type().IsRegular()) {
 			continue
 		}
 		l.advance(1)
@@ -121,7 +121,7 @@ func (l *lister) entry(f *folder, e fs.DirEntry, above []fs.FileInfo) error {
 		f.total += inner.total
 	case !mode.IsRegular():
 		l.note("%s is a pipe, a socket or a device, not a file, and is not used", path)
-	case imagefile.HasEnding(e.Name()) || hasImageContent(l.root, path):
+	case imagefile.HasEnding(e.Name()) || imagefile.HasSignature(l.root.Open, path):
 		f.images = append(f.images, e.Name())
 	default:
 		f.others = append(f.others, e.Name())
@@ -131,15 +131,4 @@ func (l *lister) entry(f *folder, e fs.DirEntry, above []fs.FileInfo) error {
 
 func (l *lister) note(format string, args ...any) {
 	l.notes = append(l.notes, fmt.Sprintf(format, args...))
-}
-
-// hasImageContent recognises images whose names have no image's ending.
-func hasImageContent(files fs.FS, name string) bool {
-	head := make([]byte, 12)
-	err := withFile(files, name, func(file *io.SectionReader) error {
-		head = head[:min(int64(len(head)), file.Size())]
-		_, err := io.ReadFull(file, head)
-		return err
-	})
-	return err == nil && imagefile.HasSignature(head)
 }

@@ -13,6 +13,7 @@ import (
 	"convoy/data/internal/parallel"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/host"
+	"convoy/internal/text"
 )
 
 // decoded says where a decoded image of size bytes is in the bulk. If it is not there, its
@@ -100,7 +101,7 @@ func (s *listing) count(is func(f *file) bool) (n int, first string) {
 func (s *listing) noteTransparent(o Options) bool {
 	n, first := s.count(func(f *file) bool { return f.transparent })
 	if n > 0 && o.Filled {
-		s.notes = append(s.notes, fmt.Sprintf("transparent pixels in %s, such as %s, become white: --background black makes them black", amount(n, "image"), first))
+		s.notes = append(s.notes, fmt.Sprintf("transparent pixels in %s, such as %s, become white: --background black makes them black", text.NumberOf(n, "image"), first))
 	}
 	return n > 0
 }
@@ -176,7 +177,7 @@ func (s *listing) leaveOutBroken(o Options) (skipped []string, err error) {
 		if errors.Is(f.err, imagefile.ErrTransparent) && !o.SkipBroken {
 			n, first := s.count(func(f *file) bool { return errors.Is(f.err, imagefile.ErrTransparent) })
 			return nil, fmt.Errorf("%s in %s %s transparent pixels, such as %s: choose the colour behind them with --background white or --background black",
-				amount(n, "image"), s.root, plural(n, "has", "have"), first)
+				text.NumberOf(n, "image"), s.root, plural(n, "has", "have"), first)
 		} else if f.err != nil {
 			skipped = append(skipped, fmt.Sprintf("%s (%v)", f.path, f.err))
 		}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"convoy/internal/text"
 )
 
 // sized is the images of one size.
@@ -45,7 +47,8 @@ func (s *listing) sizes(ctx context.Context, o Options) (found []sized, err erro
 // chooseSize determines how images are converted. It also checks everything about the set that
 // the headers tell.
 func (s *listing) chooseSize(ctx context.Context, o Options) (to conversion, err error) {
-	if to.Form, to.summary = o.Form, o.Summary; o.Summary != nil {
+	to.Form, to.summary = o.Form, o.Summary
+	if o.Summary != nil {
 		return to, nil
 	}
 	if o.Height != 0 && !o.KeepAspect {
@@ -116,7 +119,7 @@ func listSizes(found []sized) string {
 		list = append(list, fmt.Sprintf("%d %s %s (%s)", f.count, plural(f.count, "is", "are"), f.size(), f.first.path))
 	}
 	if n := len(found) - few; n > 0 {
-		list = append(list, amount(n, "more size"))
+		list = append(list, text.NumberOf(n, "more size"))
 	}
 	return strings.Join(list, ", ")
 }

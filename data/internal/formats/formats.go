@@ -104,56 +104,6 @@ type request struct {
 	bulk *bulk
 }
 
-// Shape is the size of an image.
-type Shape struct{ Channels, Height, Width int }
-
-// Bytes returns the size of the image's pixels.
-func (s Shape) Bytes() int { return s.Channels * s.Height * s.Width }
-
-func (s Shape) String() string {
-	return fmt.Sprintf("%d×%d %s", s.Height, s.Width, plural(s.Channels, "grey", "RGB"))
-}
-
-// Examples is a list of labelled images, whose pixels are read on demand.
-type Examples struct {
-	Labels []int32
-	// Image writes image i into pixels, channel by channel. It is safe for
-	// concurrent use.
-	Image func(i int, pixels []byte) error
-	// Sizes has the bytes of each image if they are stored photos, which Image then
-	// writes instead of pixels. Otherwise it is nil.
-	Sizes []int32
-	// Files has the path of each image below the set's folder, or is nil.
-	Files []string
-}
-
-// Len returns the number of examples.
-func (e Examples) Len() int { return len(e.Labels) }
-
-// Read writes example i into pixels and returns its label.
-func (e Examples) Read(i int, pixels []byte) (int, error) {
-	return int(e.Labels[i]), e.Image(i, pixels)
-}
-
-// Set is a data set as its files have it.
-type Set struct {
-	Shape
-	Classes     int
-	ClassNames  []string  // one for each class, or none
-	LabelSets   [][]int32 // as in data.Manifest; nil if each example has one class
-	Train, Test Examples  // Test is empty if the files have no test examples
-	Val         Examples  // empty unless the files have validation examples beside the test examples
-	// Side is not 0 if the images are photos. Shape has the size that they were reduced for.
-	Side        int
-	Summarised  bool     // the images are the results of Options.Summary
-	Transparent bool     // some images were put on the background
-	TestFolder  string   // the folder with the test examples, if they came from one
-	Skipped     []string // files that could not be read, with the reasons
-	Notes       []string // what the reader decided, for the user
-	// Close closes the files from which the pixels are read.
-	Close func() error
-}
-
 // Read reads the set called name from dir, which may also be an archive or one of its files.
 // The notes and errors are safe for a terminal. Close the set after use.
 func Read(ctx context.Context, name, dir string, o Options) (Set, error) {
@@ -167,12 +117,13 @@ func Read(ctx context.Context, name, dir string, o Options) (Set, error) {
 		return Set{}, errors.Join(escaped{files.explain(err)}, files.close())
 	}
 	b := newBulk(ctx, o)
-	closeAll := func() error { return errors.Join(b.close(), files.close()) }
+	closeAll := func() error { return errors.Join(b.Close(), files.close()) }
 	s, err := f.read(ctx, at, request{o, name, b})
 	if err = cmp.Or(b.failed, err); err != nil {
 		return Set{}, errors.Join(escaped{files.explain(err)}, closeAll())
 	}
-	if s.Notes = append(files.notes, s.Notes...); f.images {
+	s.Notes = append(files.notes, s.Notes...)
+	if f.images {
 		s.Notes = append(s.Notes, unopened(at)...)
 	}
 	for _, texts := range [][]string{s.Notes, s.Skipped} {
@@ -204,9 +155,4 @@ func (o Options) suit(f format, dir string) error {
 		return nil
 	}
 	return fmt.Errorf("%s holds a set of format %s: %s", dir, f.name, why)
-}
-
-// Split returns the examples of Train, Val or Test.
-func (s Set) Split(name string) Examples {
-	return map[string]Examples{Train: s.Train, Val: s.Val, Test: s.Test}[name]
 }

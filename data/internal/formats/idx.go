@@ -61,7 +61,7 @@ func readIDX(file *io.SectionReader, magic uint32, b *bulk) (dims []int, element
 	}
 	elements = rest(file, int64(len(header)))
 	if isPacked(file) {
-		if elements, err = b.keep(io.LimitReader(r, int64(want)+1)); err != nil {
+		if elements, err = b.Keep(io.LimitReader(r, int64(want)+1)); err != nil {
 			return nil, nil, idxReadError(err)
 		}
 	}

@@ -31,9 +31,6 @@ type file struct {
 	err error
 }
 
-// splitOrder is the order of a listing's files.
-var splitOrder = []string{Train, Val, Test}
-
 // readListed makes a set of the listed images. It sorts each split by label and otherwise keeps
 // the order, so the same images give the same set as in folders of classes.
 // The caller checks with affordExamples that the list fits into memory.
@@ -42,7 +39,7 @@ func readListed(ctx context.Context, s *listing, o request) (Set, error) {
 		return Set{}, err
 	}
 	slices.SortStableFunc(s.files, func(a, b file) int {
-		return cmp.Or(slices.Index(splitOrder, a.split)-slices.Index(splitOrder, b.split), a.label-b.label)
+		return cmp.Or(slices.Index(Splits, a.split)-slices.Index(Splits, b.split), a.label-b.label)
 	})
 	return s.scan(ctx, o)
 }

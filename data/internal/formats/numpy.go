@@ -168,7 +168,7 @@ func readNPY(r io.Reader, b *bulk) (array, error) {
 	}
 	if file, is := r.(*io.SectionReader); is {
 		a.data = rest(file, int64(len(head)+len(text)))
-	} else if a.data, err = b.keep(io.LimitReader(r, int64(n*a.width())+1)); err != nil {
+	} else if a.data, err = b.Keep(io.LimitReader(r, int64(n*a.width())+1)); err != nil {
 		return array{}, fmt.Errorf("%w: the file is damaged, fetch it again", err)
 	}
 	return a, a.check()
@@ -182,7 +182,8 @@ func arrayRole(name string) (split string, labels bool) {
 	for _, word := range wordsOf(name) {
 		rest, isY := strings.CutPrefix(word, "y")
 		labels = labels || isY && (rest == "" || splitOfWord(rest) != "") || slices.Contains([]string{"label", "labels", "target", "targets", "class", "classes"}, word)
-		if rest = strings.TrimLeft(word, "xy"); split == "" {
+		rest = strings.TrimLeft(word, "xy")
+		if split == "" {
 			split = splitOfWord(rest)
 		}
 	}

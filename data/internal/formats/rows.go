@@ -41,7 +41,8 @@ func (r rows) image(i int, pixels []byte) error {
 func (r rows) transposed(a, b int) rows {
 	order := make([]int32, a*b)
 	for i := range order {
-		if order[i] = int32(i%a*b + i/a); r.order != nil {
+		order[i] = int32(i%a*b + i/a)
+		if r.order != nil {
 			order[i] = r.order[order[i]]
 		}
 	}

@@ -80,7 +80,8 @@ func (l *labelled) openParquet(ctx context.Context, t *labelTable) error {
 		return err
 	}
 	table, images, err := parquet.Read(ctx, content)
-	if t.Table.Table, t.Hidden = table, true; err != nil || len(images) == 0 {
+	t.Table.Table, t.Hidden = table, true
+	if err != nil || len(images) == 0 {
 		return err
 	}
 	if want := l.o.Table.FileColumn; want != "" {

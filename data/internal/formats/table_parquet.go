@@ -59,7 +59,7 @@ func (l *labelled) missingShards() (notes []string) {
 // spoolImages copies the examples' images out of the Parquet files, because a compressed page cannot
 // be read in parts. Each gets the name FILE#ROW, with its own name behind that if it has one.
 func (l *labelled) spoolImages(ctx context.Context, s *listing, examples []labels.Row) error {
-	to := &spool{bulk: newBulk(ctx, l.o.Options)}
+	to := newBulk(ctx, l.o.Options)
 	l.at.tree.opened = append(l.at.tree.opened, to)
 	files, next := spooled{}, 0
 	for i, t := range l.tables {

@@ -39,7 +39,7 @@ func (l *labelled) listing(ctx context.Context) (s *listing, missing []string, e
 	s = &listing{from: l.at, root: l.at.path, classes: found.Classes, labelSets: found.Sets, files: make([]file, 0, len(found.Examples))}
 	s.notes = slices.Concat(l.notes, []string{l.origin()}, l.unused, found.Notes, l.withoutRow(rows))
 	for _, e := range found.Examples {
-		t, f := l.tables[e.Table], file{split: splitOrder[e.Split], label: e.Label}
+		t, f := l.tables[e.Table], file{split: Splits[e.Split], label: e.Label}
 		if t.content == nil {
 			f.path = l.index.images[e.Image].path
 		}
@@ -66,7 +66,7 @@ func (l *labelled) appendRows(rows []labels.Row, i int) ([]labels.Row, error) {
 	claims := map[int]claim{}
 	for at := range t.Lines {
 		split := splitOfRow(at)
-		row := labels.Row{Table: i, Index: at, Image: len(rows), Split: slices.Index(splitOrder, split)}
+		row := labels.Row{Table: i, Index: at, Image: len(rows), Split: slices.Index(Splits, split)}
 		if t.content == nil {
 			if row.Image, err = l.imageOf(t, at, split, claims); err != nil {
 				return nil, err
@@ -123,7 +123,7 @@ func (l *labelled) splitByFolders(rows []labels.Row) {
 	trains := slices.ContainsFunc(rows, func(r labels.Row) bool { return inFolder(r) == Train })
 	for i, r := range rows {
 		if trains && inFolder(r) != "" {
-			rows[i].Split = slices.Index(splitOrder, inFolder(r))
+			rows[i].Split = slices.Index(Splits, inFolder(r))
 		}
 		rows[i].Split = max(rows[i].Split, 0)
 	}
@@ -190,7 +190,7 @@ func (l *labelled) withoutRow(rows []labels.Row) (notes []string) {
 	if n == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s without a row %s not used, such as %s", amount(n, "image"), plural(n, "is", "are"), l.index.images[slices.Index(named, false)].path)}
+	return []string{fmt.Sprintf("%s without a row %s not used, such as %s", text.NumberOf(n, "image"), plural(n, "is", "are"), l.index.images[slices.Index(named, false)].path)}
 }
 
 // checkSplits returns an error if the network would be tested on a class that it cannot learn. A set

@@ -2,7 +2,6 @@ package formats
 
 import (
 	"path/filepath"
-	"strconv"
 
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
@@ -25,9 +24,6 @@ func importing(root, flag string) string {
 
 // firstOf joins the first few elements of a list.
 func firstOf(list []string) string { return text.First(list, 5) }
-
-// amount returns a number with its noun, in the plural unless n is 1.
-func amount(n int, noun string) string { return strconv.Itoa(n) + " " + plural(n, noun, noun+"s") }
 
 // plural returns one if n is 1, and several otherwise.
 func plural(n int, one, several string) string {

@@ -28,8 +28,7 @@ func newTree(b *bulk) *tree {
 	t := &tree{mounts: map[string]*mount{}}
 	if b != nil {
 		b.most = min(b.most, bulkBuffer) // the memory is for pixels
-		s := &spool{bulk: b}
-		t.opener.Spool, t.opened = s, []io.Closer{s}
+		t.opener.Spool, t.opened = b, []io.Closer{b}
 	}
 	return t
 }

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/system/leftover"
+	"convoy/internal/system/junkfiles"
 	"convoy/internal/system/platform"
 )
 
@@ -105,7 +105,7 @@ func withIncomplete(at place) []string {
 	}
 	files := slices.Clone(at.files)
 	for _, e := range entries {
-		if leftover.Is(e.Name(), e.IsDir()) && !strings.HasPrefix(e.Name(), ".") {
+		if junkfiles.Is(e.Name(), e.IsDir()) && !strings.HasPrefix(e.Name(), ".") {
 			files = append(files, e.Name())
 		}
 	}

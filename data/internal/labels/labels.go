@@ -60,7 +60,8 @@ func Read(tables []Table, rows []Row, separate string) (Set, error) {
 	if err := r.gather(); err != nil {
 		return Set{}, err
 	}
-	if r.leaveOut(r.isUnknown()); len(r.rows) == 0 {
+	r.leaveOut(r.isUnknown())
+	if len(r.rows) == 0 {
 		return Set{}, fmt.Errorf("no row of %s has a label in %s: fill them in, or choose another column with --label-column", tables[0].Name, tables[0].Labels)
 	}
 	parts, err := r.divide(separator(separate))
@@ -70,29 +71,30 @@ func Read(tables []Table, rows []Row, separate string) (Set, error) {
 	if err != nil {
 		return Set{}, fmt.Errorf("%s: %w", tables[0].Name, err)
 	}
-	several := r.areSeveral()
-	joined, err := r.join(several, separate == "")
+	multi := r.isMultiLabel()
+	joined, err := r.join(multi, separate == "")
 	if err != nil {
 		return Set{}, err
 	}
-	r.number(several || joined)
+	r.number(multi || joined)
 	return r.Set, nil
 }
 
-// areSeveral reports whether the cells have any number of labels. If they have one, it leaves out the
+// isMultiLabel reports whether the cells have any number of labels. If they have one, it leaves out the
 // empty ones.
-func (r *reader) areSeveral() bool {
-	several := r.given || slices.ContainsFunc(r.rows, func(row Row) bool { return len(r.sets[row.Label]) != 1 && row.Label != 0 })
-	if blank := func(row Row) bool { return row.Label == 0 }; !several {
+func (r *reader) isMultiLabel() bool {
+	multi := r.given || slices.ContainsFunc(r.rows, func(row Row) bool { return len(r.sets[row.Label]) != 1 && row.Label != 0 })
+	blank := func(row Row) bool { return row.Label == 0 }
+	if !multi {
 		r.leaveOut(blank)
 	} else if at := slices.IndexFunc(r.rows, blank); at >= 0 {
 		r.note("empty cells, as in %s, mean that the image has none of the classes", r.place(r.rows[at]))
 	}
-	if none := slices.IndexFunc(r.rows, func(row Row) bool { return len(r.sets[row.Label]) == 0 }); several && !r.given &&
-		!slices.ContainsFunc(r.rows, func(row Row) bool { return len(r.sets[row.Label]) > 1 }) {
-		r.note("no image has two labels, but %s has none of the classes: so each class is learned on its own, as with several labels", r.place(r.rows[none]))
+	if multi && !r.given && !slices.ContainsFunc(r.rows, func(row Row) bool { return len(r.sets[row.Label]) > 1 }) {
+		none := slices.IndexFunc(r.rows, func(row Row) bool { return len(r.sets[row.Label]) == 0 })
+		r.note("no image has two labels, but %s has none of the classes: so each class is learned on its own, as in a multi-label set", r.place(r.rows[none]))
 	}
-	return several
+	return multi
 }
 
 func (r *reader) note(format string, args ...any) {
@@ -186,7 +188,7 @@ func (r *reader) divide(s separator) ([][]string, error) {
 // join keeps one row of each image. If many images have rows with different labels and mayJoin is
 // true, the set is multi-label and each image gets the labels of all its rows. If only a few
 // images do, they count as mistakes.
-func (r *reader) join(several, mayJoin bool) (joined bool, err error) {
+func (r *reader) join(multi, mayJoin bool) (joined bool, err error) {
 	r.Examples = make([]Row, 0, len(r.rows))
 	first := make(map[int]int, len(r.rows)) // for each image, its example
 	more := map[int][]int32{}               // for some examples, the classes of further rows
@@ -219,13 +221,14 @@ func (r *reader) join(several, mayJoin bool) (joined bool, err error) {
 		return false, nil
 	}
 	labels := fmt.Sprintf("%s, with the labels %.40q and %.40q", r.both(differ[0], differ[1]), r.cells.Values[differ[0].Label], r.cells.Values[differ[1].Label])
-	if many := len(more) >= 3 && 10*len(more) >= len(r.Examples); !r.given && (several || !mayJoin || !many) {
+	if many := len(more) >= 3 && 10*len(more) >= len(r.Examples); !r.given && (multi || !mayJoin || !many) {
 		return false, fmt.Errorf("the rows of %d of %d images contradict each other: %s: correct them; if each row gives one of several labels, say so with %s",
 			len(more), len(r.Examples), labels, separator("|").flag())
 	}
 	r.note("%d of %d images get several labels from several rows: %s", len(more), len(r.Examples), labels)
 	for at := range r.Examples {
-		if e := &r.Examples[at]; more[at] != nil {
+		e := &r.Examples[at]
+		if more[at] != nil {
 			r.sets = append(r.sets, sortedSet(append(more[at], r.sets[e.Label]...)))
 			e.Label = len(r.sets) - 1
 		}
@@ -244,7 +247,7 @@ func sortedSet(classes []int32) []int32 {
 }
 
 // number keeps the classes and combinations that the examples have, and puts them in order.
-func (r *reader) number(several bool) {
+func (r *reader) number(multi bool) {
 	var labels []int // that occur
 	var classes []int32
 	seen := make([]bool, len(r.sets))
@@ -273,7 +276,7 @@ func (r *reader) number(several bool) {
 	for i, e := range r.Examples {
 		r.Examples[i].Label, _ = slices.BinarySearchFunc(r.Sets, r.sets[e.Label], slices.Compare)
 	}
-	if !several { // then set i is class i
+	if !multi { // then set i is class i
 		r.Sets = nil
 	}
 }

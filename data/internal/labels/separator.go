@@ -42,7 +42,7 @@ func findSeparator(cells []string) (s separator, note string, err error) {
 		e := s.weigh(cells)
 		switch {
 		case e.joined == 0:
-		case e.several(s):
+		case e.areLabels(s):
 			return s, fmt.Sprintf("cells such as %.60q are read as several labels, since their parts recur: %s reads each as one class", e.example, separator(job.SeparatorNone).flag()), nil
 		case !e.one(s):
 			return "", "", fmt.Errorf("%.60q may be one class or several labels: give %s for one, or %s for several", e.example, separator(job.SeparatorNone).flag(), s.flag())
@@ -74,7 +74,8 @@ func (s separator) weigh(cells []string) (e evidence) {
 		if sets[key] != nil || len(parts) == 0 {
 			continue
 		}
-		if sets[key] = parts; len(parts) > 1 && e.example == "" {
+		sets[key] = parts
+		if len(parts) > 1 && e.example == "" {
 			e.example = cell
 		}
 		for _, part := range parts {
@@ -103,9 +104,9 @@ func (s separator) weigh(cells []string) (e evidence) {
 	return e
 }
 
-// several reports whether the parts are clearly labels. Words need more than to recur, because
+// areLabels reports whether the parts are clearly labels. Words need more than to recur, because
 // they also do in "ace of spades" and "two of hearts".
-func (e evidence) several(s separator) bool {
+func (e evidence) areLabels(s separator) bool {
 	if s != job.SeparatorSpace {
 		return 2*e.recurring >= e.joined && (s != "," || e.numbers == 0 || e.extending > 0) // 0,5 may be a half
 	}

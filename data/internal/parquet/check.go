@@ -110,7 +110,8 @@ func (c *checker) nextData() error {
 		if _, err := io.ReadFull(io.NewSectionReader(c.chunk, c.offset, packed), page); err != nil {
 			return err
 		}
-		if c.offset += packed; h.Type != format.DictionaryPage {
+		c.offset += packed
+		if h.Type != format.DictionaryPage {
 			return c.data(h, page)
 		}
 		if n := int64(h.DictionaryPageHeader.V.NumValues); n > 8*size {

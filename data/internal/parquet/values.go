@@ -76,7 +76,8 @@ func (f file) chunkValues(leaf *parquet.Column, group int, use func(parquet.Valu
 			return blame(err)
 		}
 		err = eachValue(page.Values(), values, use)
-		if parquet.Release(page); err != nil {
+		parquet.Release(page)
+		if err != nil {
 			return err
 		}
 	}

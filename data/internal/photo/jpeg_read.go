@@ -206,7 +206,8 @@ func (d *decoder) readTables() (byte, error) {
 		if err != nil {
 			return 0, err
 		}
-		if d.rest = rest; marker < markMetadata {
+		d.rest = rest
+		if marker < markMetadata {
 			d.kept = append(d.kept, whole)
 		}
 	}

@@ -38,7 +38,8 @@ func (d *decoder) readScan() (s scan, err error) {
 		return s, errDamaged
 	}
 	d.rest, s.count, s.last = rest, int(b[0]), 63
-	if end := b[len(b)-3:]; d.progressive {
+	end := b[len(b)-3:]
+	if d.progressive {
 		s.first, s.last, s.refines, s.shift = int(end[0]), int(end[1]), end[2]>>4 > 0, uint(end[2]&15)
 		if s.first > s.last || s.last > 63 || s.first == 0 && s.last > 0 || s.first > 0 && s.count > 1 {
 			return s, errDamaged
@@ -78,7 +79,8 @@ func (d *decoder) decodeScan() error {
 				return err
 			}
 		}
-		if ok := d.decodeUnit(&s, n/across, n%across); d.bits.overrun() {
+		ok := d.decodeUnit(&s, n/across, n%across)
+		if d.bits.overrun() {
 			return errShort
 		} else if !ok {
 			return errDamaged

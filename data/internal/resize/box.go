@@ -56,6 +56,15 @@ type Scaler struct {
 	turned, between []byte
 }
 
+// Weights are multiples of 2⁻²², as in Pillow for bytes. Each has an error of
+// at most half a unit, so 16384 weights, the maximum, still sum up closely
+// enough to keep 255.
+const (
+	fractionBits = 22
+	roundUp      = 1 << (fractionBits - 1)
+	bothUp       = roundUp<<32 | roundUp // in both halves of a word
+)
+
 // weighing holds the weights for an axis. The channels of an image share them.
 type weighing struct {
 	axis      Axis
@@ -106,8 +115,9 @@ func (s *Scaler) both(w *[2]weighing, dst []byte, dstStride int, src []byte, src
 	across.weigh(columns, f)
 	height := down.high - down.low
 	s.turned = Sized(s.turned, columns.Keep*height)
-	s.pass(across, s.turned, height, src[(rows.First+down.low)*srcStride+columns.First+across.low:], srcStride, height)
-	s.pass(down, dst, dstStride, s.turned, height, columns.Keep)
+	s.lanes = Sized(s.lanes, max(height, across.high-across.low))
+	across.pass(s.lanes, s.turned, height, src[(rows.First+down.low)*srcStride+columns.First+across.low:], srcStride, height)
+	down.pass(s.lanes, dst, dstStride, s.turned, height, columns.Keep)
 }
 
 // scale returns the source pixels for each new one, and the factor that widens the filter.
@@ -173,22 +183,23 @@ func (s *weighing) weigh(a Axis, f Filter) {
 
 // pass resizes each of the height rows of src, and writes it as a column of dst. So two passes
 // resize an image. It computes eight rows at a time, two in each word.
-func (s *Scaler) pass(w *weighing, dst []byte, dstStride int, src []byte, srcStride, height int) {
-	s.lanes = Sized(s.lanes, w.high-w.low)
+func (w *weighing) pass(lanes [][4]uint64, dst []byte, dstStride int, src []byte, srcStride, height int) {
+	lanes = lanes[:w.high-w.low]
 	for y := 0; y < height; y += 8 {
 		y = max(0, min(y, height-8)) // the last eight may overlap the ones before
-		if height >= 8 && w.eightVectors(dst[y:], dstStride, s.lanes, src[y*srcStride:], srcStride) {
+		if height >= 8 && w.eightVectors(dst[y:], dstStride, lanes, src[y*srcStride:], srcStride) {
 			continue
 		}
 		for k := range 4 {
 			low, high := min(y+k, height-1), min(y+k+4, height-1)
-			interleave(s.lanes, k, src[low*srcStride:], src[high*srcStride:])
+			interleave(lanes, k, src[low*srcStride:], src[high*srcStride:])
 		}
 		taps := w.taps
 		for x, from := range w.spans {
-			eight := weighted(s.lanes[from.first:], taps[:from.count])
+			eight := weighted(lanes[from.first:], taps[:from.count])
 			taps = taps[from.count:]
-			if out := dst[x*dstStride+y:]; height >= 8 {
+			out := dst[x*dstStride+y:]
+			if height >= 8 {
 				binary.LittleEndian.PutUint64(out, eight)
 			} else {
 				for k := range height {

@@ -35,7 +35,7 @@ func Read(ctx context.Context, r io.Reader, h Hints) (*Table, error) {
 	case bytes.IndexByte(start, 0) >= 0:
 		return nil, errors.New("is not text: save the table as CSV in UTF-8")
 	}
-	return readCSV(ctx, &rowReader{text: text, comma: h.separator(start)}, h)
+	return readCSV(ctx, newRowReader(text, h.separator(start)), h)
 }
 
 // ErrWorkbook is the error for a spreadsheet's own format.
@@ -73,7 +73,7 @@ func (h Hints) separator(start []byte) (comma byte) {
 	}
 	best := -1
 	for _, c := range []byte(",\t;| ") {
-		rows, _ := (&rowReader{text: bufio.NewReader(bytes.NewReader(start)), comma: c}).sample() // the start may end in a quote
+		rows, _ := newRowReader(bufio.NewReader(bytes.NewReader(start)), c).sample() // the start may end in a quote
 		entries, widths, usual := 0, map[int]int{}, 0
 		for _, r := range rows {
 			if len(r.cells) < 2 {
@@ -120,7 +120,7 @@ func readCSV(ctx context.Context, r *rowReader, h Hints) (*Table, error) {
 	}
 	for {
 		for _, next := range rows {
-			if err := t.addCells(next, header, r.comma); err != nil {
+			if err := t.addCells(next, header, r.Comma); err != nil {
 				return nil, err
 			}
 		}

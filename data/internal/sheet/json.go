@@ -85,7 +85,8 @@ func readValue(d *json.Decoder) (cell string, err error) {
 	if err := d.Decode(&raw); err != nil {
 		return "", err
 	}
-	if cell = charset.UTF8(raw); raw[0] == '"' {
+	cell = charset.UTF8(raw)
+	if raw[0] == '"' {
 		err = json.Unmarshal([]byte(cell), &cell)
 	}
 	return cell, err

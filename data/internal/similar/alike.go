@@ -26,7 +26,7 @@ func toleranceOf(a, b *Print) tolerance {
 // vague reports whether only the coarse thumbnails decide.
 func (t tolerance) vague() bool { return t.side == coarseSide }
 
-// alike reports whether one image is a copy of the other, which may be mirrored, and then how
+// alike reports whether one image is a near-duplicate of the other, which may be mirrored, and then how
 // much they differ.
 func (t tolerance) alike(a, b *Print) (squares float64, ok bool) {
 	for _, mirrored := range []bool{false, true} {
@@ -37,7 +37,7 @@ func (t tolerance) alike(a, b *Print) (squares float64, ok bool) {
 	return squares, ok
 }
 
-// column returns where column x of a thumbnail is in its copy.
+// column returns where column x of a thumbnail is in its duplicate.
 func column(x, side int, mirrored bool) int {
 	if mirrored {
 		return side - 1 - x
@@ -96,7 +96,8 @@ func (t tolerance) admits(a, b []byte, mirrored bool) (squares float64, ok bool)
 	}
 	for i := range area {
 		d := float64(difference[i]) - float64(blur*float64(detail[i]))
-		if squares += float64(d * d); max(d, -d) > mostNoises*t.noise {
+		squares += float64(d * d)
+		if max(d, -d) > mostNoises*t.noise {
 			return 0, false
 		}
 	}

@@ -68,7 +68,7 @@ func Find(ctx context.Context, prints []Print, step func()) (Groups, error) {
 type links struct {
 	prints []Print
 	forest
-	// A tiny copy may resemble many images, and would join them all. So it joins only its best match.
+	// A tiny duplicate may resemble many images, and would join them all. So it joins only its best match.
 	best map[int32]match
 }
 
@@ -108,9 +108,9 @@ func (l links) groups() []int32 {
 
 // hyperplanes returns two random signs for each bit of a signature.
 func hyperplanes() (signs [2]signature) {
-	for round := range signs {
-		for word := range signs[round] {
-			signs[round][word] = xxh3.HashSeed(nil, uint64(round*signatureWords+word))
+	for k := range signs {
+		for word := range signs[k] {
+			signs[k][word] = xxh3.HashSeed(nil, uint64(k*signatureWords+word))
 		}
 	}
 	return signs
@@ -122,9 +122,9 @@ func signatureOf(p *Print, signs *[2]signature) (s signature) {
 	folded := fold(p)
 	for word := range s {
 		v := folded
-		for round := range signs {
+		for k := range signs {
 			for i := range v {
-				v[i] *= 1 - 2*int32(signs[round][word]>>i&1)
+				v[i] *= 1 - 2*int32(signs[k][word]>>i&1)
 			}
 			hadamard(&v)
 		}

@@ -95,7 +95,7 @@ func FuzzDoor(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, sent []byte) {
-		d := &Door{Admit: func(_ context.Context, r *api.AdmitRequest) *api.AdmitResponse {
+		d := &Server{Admit: func(_ context.Context, r *api.AdmitRequest) *api.AdmitResponse {
 			if proto.Size(r) > requestBytes {
 				t.Errorf("a request of %d bytes", proto.Size(r))
 			}
@@ -117,7 +117,7 @@ func FuzzDoor(f *testing.F) {
 func TestFailedAttemptsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		asked, refusal := 0, ""
-		d := &Door{Admit: func(context.Context, *api.AdmitRequest) *api.AdmitResponse {
+		d := &Server{Admit: func(context.Context, *api.AdmitRequest) *api.AdmitResponse {
 			asked++
 			return &api.AdmitResponse{Refusal: refusal}
 		}}

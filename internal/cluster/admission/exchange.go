@@ -28,8 +28,8 @@ const (
 	dialLimit     = 3 * time.Second
 )
 
-// Door answers newcomers at a coordinator's port.
-type Door struct {
+// Server answers newcomers at a coordinator's port.
+type Server struct {
 	Keys *keys.Ring
 	// Admit decides about a request. It puts a refusal into the answer.
 	Admit func(context.Context, *api.AdmitRequest) *api.AdmitResponse
@@ -40,7 +40,7 @@ type Door struct {
 }
 
 // Serve answers one connection of the protocol port.Join.
-func (d *Door) Serve(ctx context.Context, raw net.Conn) {
+func (d *Server) Serve(ctx context.Context, raw net.Conn) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeLimit)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
@@ -50,7 +50,7 @@ func (d *Door) Serve(ctx context.Context, raw net.Conn) {
 	}
 }
 
-func (d *Door) answer(ctx context.Context, conn io.ReadWriter, from net.Addr) error {
+func (d *Server) answer(ctx context.Context, conn io.ReadWriter, from net.Addr) error {
 	request := &api.AdmitRequest{}
 	if err := (protodelim.UnmarshalOptions{MaxSize: requestBytes}).UnmarshalFrom(bufio.NewReader(conn), request); err != nil {
 		return fmt.Errorf("read a newcomer's request: %w", err)

@@ -19,6 +19,7 @@ type link struct {
 	opts    Options
 	conn    *nats.Conn
 	up      atomic.Bool // conn's own IsConnected blocks during an attempt to connect
+	pinging atomic.Bool // a ping of the watchdog is unanswered
 	dialer  net.Dialer
 	socket  atomic.Pointer[socket] // the newest; nil before the first
 	refusal atomic.Pointer[error]  // why the last attempt to reconnect failed
@@ -67,7 +68,7 @@ func (n *NATS) newLink(kind string, first chan<- struct{}) (*link, error) {
 	o.SkipHostLookup = n.opts.Through != nil
 	o.Timeout = min(attemptTimeout, n.opts.Timeout)
 	l.dialer.Timeout, o.CustomDialer = o.Timeout, l
-	// Pings make an idle server speak. Only the watchdog decides that it is lost.
+	// Only the watchdog decides that a server is lost.
 	o.PingInterval, o.MaxPingsOut, o.FlusherTimeout = pingInterval, math.MaxInt, 0
 	o.ConnectedCB = func(*nats.Conn) { turn(true); first <- struct{}{} }
 	o.ReconnectedCB = func(conn *nats.Conn) {

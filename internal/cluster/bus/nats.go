@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,7 +23,7 @@ const (
 	attemptTimeout = 2 * time.Second  // limit for one attempt at one address
 	flushTimeout   = 5 * time.Minute  // limit for a round trip behind queued floats, while the server lives
 	closeTimeout   = 5 * time.Second  // limit for sending the queued messages in Close
-	pingInterval   = time.Second
+	pingInterval   = 30 * time.Second // between the pings of the NATS client; the watchdog sends its own
 	reconnectWait  = 50 * time.Millisecond
 	reconnectMore  = 200 * time.Millisecond // upper limit of the random part of the wait
 	logInterval    = 10 * time.Second       // between two log lines about the same kind of loss
@@ -56,7 +57,6 @@ type Options struct {
 	Name    string        // name of the two connections in the server's monitoring
 	Timeout time.Duration // limit for the first connection; 0 means 10 s
 	Log     *zap.Logger   // nil means no log
-	OnEvent func(Event)   // calls do not overlap; it must not block; may be nil
 
 	// Keys, if not nil, demands TLS and a coordinator's key of the server, and binds each message
 	// to its sender. With a worker's key, Worker is its ID.
@@ -67,25 +67,6 @@ type Options struct {
 	// Through, if not nil, replaces URLs. It returns the addresses of coordinators, whose ports relay
 	// to NATS: at least one, and the preferred ones first. It needs Keys.
 	Through func() []string
-}
-
-// EventKind is the kind of an Event.
-type EventKind int
-
-// These are the kinds of events.
-const (
-	Up   EventKind = iota // both connections are established
-	Down                  // a connection is lost and being re-established
-	Slow                  // a subscriber's queue was full, and messages were dropped
-)
-
-func (k EventKind) String() string { return [...]string{"up", "down", "slow"}[k] }
-
-// Event is a change that the protocol above must know of, because messages may
-// have been lost.
-type Event struct {
-	Kind    EventKind
-	Subject string // subject of the slow subscription
 }
 
 // NATS is a carrier over a nats-server. It has two connections, so that a plan
@@ -103,9 +84,9 @@ type NATS struct {
 	subs   map[*natsSub]struct{}
 	closed bool
 
-	open      atomic.Bool // true from the end of Dial to Close, while events are reported
-	eventMu   sync.Mutex
-	connected bool // as in the last event
+	open      atomic.Bool // true from the end of Dial to Close, while changes are logged
+	changeMu  sync.Mutex
+	connected bool // as last logged
 
 	published, received, lost, dropped, malformed atomic.Uint64
 	sentBytes, receivedBytes                      atomic.Uint64
@@ -118,7 +99,8 @@ var _ Carrier = (*NATS)(nil)
 // within the time limit or before ctx ends, it returns an error that names the
 // servers.
 func Dial(ctx context.Context, o Options) (*NATS, error) {
-	if o.URLs = slices.Clone(o.URLs); o.Through != nil {
+	o.URLs = slices.Clone(o.URLs)
+	if o.Through != nil {
 		o.URLs = []string{throughURL}
 	}
 	for i, u := range o.URLs { // allow spaces in a typed list
@@ -127,12 +109,8 @@ func Dial(ctx context.Context, o Options) (*NATS, error) {
 	if err := checkURLs(o.URLs); err != nil {
 		return nil, err
 	}
-	if o.Timeout == 0 {
-		o.Timeout = dialTimeout
-	}
-	if o.Log == nil {
-		o.Log = zap.NewNop()
-	}
+	o.Timeout = cmp.Or(o.Timeout, dialTimeout)
+	o.Log = cmp.Or(o.Log, zap.NewNop())
 	n := &NATS{opts: o, subs: map[*natsSub]struct{}{}}
 	up := make(chan struct{}, 2)
 	var err error
@@ -279,13 +257,13 @@ func (n *NATS) hangUp() {
 	n.unwatch()
 }
 
-// changed calls OnEvent if Connected has changed.
+// changed writes a log line if Connected has changed.
 func (n *NATS) changed() {
 	if !n.open.Load() {
 		return
 	}
-	n.eventMu.Lock()
-	defer n.eventMu.Unlock()
+	n.changeMu.Lock()
+	defer n.changeMu.Unlock()
 	now := n.Connected()
 	if now == n.connected {
 		return
@@ -293,16 +271,8 @@ func (n *NATS) changed() {
 	n.connected = now
 	if now {
 		n.opts.Log.Info("connected to NATS", zap.String("url", Redact(n.control.conn.ConnectedUrl())))
-		n.tell(Event{Kind: Up})
 	} else {
 		n.opts.Log.Warn("lost the connection to NATS, reconnecting", zap.String("url", RedactList(n.opts.URLs)))
-		n.tell(Event{Kind: Down})
-	}
-}
-
-func (n *NATS) tell(e Event) {
-	if n.opts.OnEvent != nil {
-		n.opts.OnEvent(e)
 	}
 }
 
@@ -314,11 +284,8 @@ func (n *NATS) failed(_ *nats.Conn, sub *nats.Subscription, err error) {
 		}
 		return
 	}
-	n.eventMu.Lock()
-	defer n.eventMu.Unlock()
 	subject := strings.TrimSuffix(strings.TrimSuffix(sub.Subject, bulkSuffix), anySender)
 	n.opts.Log.Warn("a subscriber is too slow, messages were dropped", zap.String("subject", subject))
-	n.tell(Event{Kind: Slow, Subject: subject})
 }
 
 // seldom allows one event in each logInterval and counts the others.

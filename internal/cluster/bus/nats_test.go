@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
 	"convoy/internal/test/patience"
@@ -45,12 +46,26 @@ func startLimited(t testing.TB, port int, payload int32) testServer {
 	return testServer{url: s.ClientURL(), port: port, stop: func() { s.Shutdown(); s.WaitForShutdown() }}
 }
 
-// dial connects to url; events, where wanted, go to the channel.
-func dial(t testing.TB, url string, events chan<- Event) *NATS {
+// The log lines about connections and slow subscribers.
+const (
+	up   = "connected to NATS"
+	down = "lost the connection to NATS, reconnecting"
+	slow = "a subscriber is too slow, messages were dropped"
+)
+
+// dial connects to url; those lines, where wanted, go to the channel.
+func dial(t testing.TB, url string, events chan<- observer.LoggedEntry) *NATS {
 	t.Helper()
 	o := Options{URLs: []string{url}, Name: "test", Timeout: patience.Limit}
 	if events != nil {
-		o.OnEvent = func(e Event) { events <- e }
+		core, seen := observer.New(zap.InfoLevel)
+		o.Log = zap.New(core, zap.Hooks(func(e zapcore.Entry) error {
+			if e.Message == up || e.Message == down || e.Message == slow {
+				lines := seen.FilterMessage(e.Message).All()
+				events <- lines[len(lines)-1]
+			}
+			return nil
+		}))
 	}
 	n, err := Dial(context.Background(), o)
 	if err != nil {
@@ -61,11 +76,11 @@ func dial(t testing.TB, url string, events chan<- Event) *NATS {
 
 func TestServerRestarts(t *testing.T) {
 	first := startServer(t, 0)
-	events := make(chan Event, 16)
+	events := make(chan observer.LoggedEntry, 16)
 	n := dial(t, first.url, events)
 	defer closeCarrier(t, n)
-	if e := wait(t, events, "first connection"); e.Kind != Up {
-		t.Fatalf("first event %v", e.Kind)
+	if e := wait(t, events, "first connection"); e.Message != up {
+		t.Fatalf("first event %v", e.Message)
 	}
 	if host := n.LocalHost(); host != "127.0.0.1" {
 		t.Errorf("local host %q", host)
@@ -75,8 +90,8 @@ func TestServerRestarts(t *testing.T) {
 	wait(t, got, "message before")
 
 	first.stop()
-	if e := wait(t, events, "loss"); e.Kind != Down {
-		t.Fatalf("event %v after the server went down", e.Kind)
+	if e := wait(t, events, "loss"); e.Message != down {
+		t.Fatalf("event %v after the server went down", e.Message)
 	}
 	if n.Connected() {
 		t.Error("connected without a server")
@@ -92,8 +107,8 @@ func TestServerRestarts(t *testing.T) {
 	late := collect(t, n, Hello("x", "w1")) // takes effect with the connection
 
 	defer startServer(t, first.port).stop()
-	if e := wait(t, events, "reconnect"); e.Kind != Up {
-		t.Fatalf("event %v after the server came back", e.Kind)
+	if e := wait(t, events, "reconnect"); e.Message != up {
+		t.Fatalf("event %v after the server came back", e.Message)
 	}
 	other := dial(t, first.url, nil)
 	defer closeCarrier(t, other)
@@ -142,7 +157,7 @@ func TestMalformedIsDropped(t *testing.T) {
 func TestSlowSubscriberIsTold(t *testing.T) {
 	s := startServer(t, 0)
 	defer s.stop()
-	events := make(chan Event, 16)
+	events := make(chan observer.LoggedEntry, 16)
 	n := dial(t, s.url, events)
 	defer closeCarrier(t, n)
 	wait(t, events, "connection")
@@ -158,8 +173,8 @@ func TestSlowSubscriberIsTold(t *testing.T) {
 	for i := range uint64(100) {
 		publish(t, n, Hello("x", "w1"), plan(i))
 	}
-	if e := wait(t, events, "slow"); e.Kind != Slow || e.Subject != Hello("x", "w1") {
-		t.Errorf("event %v of %q", e.Kind, e.Subject)
+	if e := wait(t, events, "slow"); e.Message != slow || e.ContextMap()["subject"] != Hello("x", "w1") {
+		t.Errorf("event %v of %q", e.Message, e.ContextMap()["subject"])
 	}
 	if n.Stats().Dropped == 0 {
 		t.Error("nothing counted as dropped")

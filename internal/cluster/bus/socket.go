@@ -22,10 +22,10 @@ type socket struct {
 	cancel context.CancelFunc
 	knock  *keys.Ring // set if server is a coordinator's port, which waits for TLS
 
-	heard         atomic.Bool // bytes have arrived since the watchdog's last round
+	heard         atomic.Bool // bytes have arrived since the watchdog's last tick
 	wrote         atomic.Bool // a piece of the backlog was written since then
 	answered      atomic.Bool // the server has answered a probe since then
-	silent, stuck int         // rounds; only the watchdog uses them
+	silent, stuck int         // ticks; only the watchdog uses them
 
 	mu      sync.Mutex
 	backlog []byte

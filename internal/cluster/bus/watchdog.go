@@ -5,19 +5,22 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"time"
+
+	"convoy/internal/system/coalesce"
 )
 
 // The watchdog tells a lost server from a slow link. A late pong cannot do that, because
 // pings and pongs wait behind floats. Instead any byte from the server shows that it
 // lives: on this socket, on the carrier's other one, or on a probe, which is a new
-// connection that only waits for the greeting. Counting rounds, not time, keeps a process
+// connection that only waits for the greeting. Counting ticks, not time, keeps a process
 // that was suspended from blaming the server.
 const (
-	watchInterval = 500 * time.Millisecond
-	probeRounds   = 3   // without a byte from the server, before probes start
-	silentRounds  = 6   // without a byte from the server, before it counts as lost
-	stuckRounds   = 120 // without progress on one socket of a living server
+	watchInterval = coalesce.Period
+	pingTicks     = 1  // without a byte from the server, before it is pinged
+	probeTicks    = 2  // without a byte from the server, before probes start
+	silentTicks   = 4  // without a byte from the server, before it counts as lost
+	quietTicks    = 8  // without progress on one socket of a living server, before it is pinged
+	stuckTicks    = 80 // without progress on one socket of a living server
 )
 
 // watch runs the watchdog over the links' sockets until stop is called.
@@ -25,12 +28,7 @@ func watch(links ...*link) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(watchInterval):
-			}
+		for coalesce.Sleep(ctx, watchInterval) {
 			var open []*socket
 			for _, l := range links {
 				if s := l.socket.Load(); s != nil && s.ctx.Err() == nil {
@@ -40,12 +38,20 @@ func watch(links ...*link) (stop func()) {
 			for _, s := range judge(open) {
 				running.Go(func() { s.probe(ctx) })
 			}
+			for _, l := range links {
+				if l.up.Load() && l.socket.Load().quiet() && !l.pinging.Swap(true) {
+					running.Go(func() {
+						defer l.pinging.Store(false)
+						_ = l.flush(l.conn) // the socket notes the answer
+					})
+				}
+			}
 		}
 	})
 	return func() { cancel(); running.Wait() }
 }
 
-// judge is one round. It aborts lost sockets and returns those that need a probe.
+// judge is one tick. It aborts lost sockets and returns those that need a probe.
 func judge(sockets []*socket) (doubtful []*socket) {
 	var living []string
 	for _, s := range sockets {
@@ -53,22 +59,27 @@ func judge(sockets []*socket) (doubtful []*socket) {
 		if s.answered.Swap(false) || heard {
 			living = append(living, s.server)
 		}
-		if s.stuck++; s.wrote.Swap(false) || heard {
+		s.stuck++
+		if s.wrote.Swap(false) || heard {
 			s.stuck = 0
 		}
 	}
 	for _, s := range sockets {
-		if s.silent++; slices.Contains(living, s.server) {
+		s.silent++
+		if slices.Contains(living, s.server) {
 			s.silent = 0
 		}
-		if s.silent >= silentRounds || s.stuck >= stuckRounds {
+		if s.silent >= silentTicks || s.stuck >= stuckTicks {
 			s.abort()
-		} else if s.silent >= probeRounds {
+		} else if s.silent >= probeTicks {
 			doubtful = append(doubtful, s)
 		}
 	}
 	return doubtful
 }
+
+// quiet reports whether the socket needs a ping, which makes an idle server speak.
+func (s *socket) quiet() bool { return s.silent >= pingTicks || s.stuck >= quietTicks }
 
 // probe records whether the server greets a new connection. Connecting is not a proof: the
 // system accepts connections for a frozen process too.

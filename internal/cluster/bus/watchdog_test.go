@@ -4,25 +4,27 @@ import (
 	"strings"
 	"testing"
 
-	proxy "convoy/internal/lab/local/link"
+	"go.uber.org/zap/zaptest/observer"
+
+	proxy "convoy/internal/system/link"
 )
 
 func TestJudge(t *testing.T) {
 	server := startServer(t, 0)
 	defer server.stop()
-	const never = 2 * stuckRounds
+	const never = 2 * stuckTicks
 	for name, c := range map[string]struct {
 		round func(s, other *socket)
 		probe bool
 		want  int // rounds until s is aborted
 	}{
-		"silence":              {round: func(_, _ *socket) {}, want: silentRounds},
+		"silence":              {round: func(_, _ *socket) {}, want: silentTicks},
 		"download":             {round: func(s, _ *socket) { s.heard.Store(true) }, want: never},
 		"upload":               {round: func(s, other *socket) { s.wrote.Store(true); other.heard.Store(true) }, want: never},
 		"upload with probes":   {round: func(s, _ *socket) { s.wrote.Store(true) }, probe: true, want: never},
-		"upload into silence":  {round: func(s, _ *socket) { s.wrote.Store(true) }, want: silentRounds},
-		"one socket is stuck":  {round: func(_, other *socket) { other.heard.Store(true) }, want: stuckRounds},
-		"another server lives": {round: func(_, other *socket) { other.server = "other"; other.heard.Store(true) }, want: silentRounds},
+		"upload into silence":  {round: func(s, _ *socket) { s.wrote.Store(true) }, want: silentTicks},
+		"one socket is stuck":  {round: func(_, other *socket) { other.heard.Store(true) }, want: stuckTicks},
+		"another server lives": {round: func(_, other *socket) { other.server = "other"; other.heard.Store(true) }, want: silentTicks},
 	} {
 		var both []*socket
 		for range 2 {
@@ -54,7 +56,7 @@ func TestFrozenServerIsNoticed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = p.Close() }()
-	events := make(chan Event, 16)
+	events := make(chan observer.LoggedEntry, 16)
 	n := dial(t, p.Addr(), events)
 	defer closeCarrier(t, n)
 	wait(t, events, "connection")
@@ -63,12 +65,25 @@ func TestFrozenServerIsNoticed(t *testing.T) {
 	for i := range uint32(32) {
 		publish(t, n, Gradients("x", "j"), chunk("c1", i, 128<<10))
 	}
-	if e := wait(t, events, "loss"); e.Kind != Down {
-		t.Fatalf("event %v of a frozen server", e.Kind)
+	if e := wait(t, events, "loss"); e.Message != down {
+		t.Fatalf("event %v of a frozen server", e.Message)
 	}
 	wait(t, bulk.ctx.Done(), "end of the blocked upload")
 	p.Set(func(string) proxy.Fate { return proxy.Pass })
-	if e := wait(t, events, "reconnect"); e.Kind != Up {
-		t.Fatalf("event %v after the server continued", e.Kind)
+	if e := wait(t, events, "reconnect"); e.Message != up {
+		t.Fatalf("event %v after the server continued", e.Message)
+	}
+}
+
+func TestOnlyQuietSocketsArePinged(t *testing.T) {
+	both := []*socket{{}, {}}
+	for round := 1; round <= quietTicks; round++ {
+		both[0].heard.Store(true)
+		if judge(both); both[0].quiet() || both[1].quiet() != (round == quietTicks) {
+			t.Errorf("round %d: pings on the used socket: %t, on the other: %t", round, both[0].quiet(), both[1].quiet())
+		}
+	}
+	if judge(both); !both[0].quiet() {
+		t.Error("a silent server is not pinged")
 	}
 }

@@ -160,7 +160,7 @@ func (c *Computer) Node(params []float32, t int, n tree.Node, grad []float32, fi
 	if c.job.Recipe.Local() {
 		return c.round(params, t, n, grad, 0)
 	}
-	if c.job.Recipe.Rounds() {
+	if c.job.Recipe.BFloat16() {
 		return c.rounded(params, t, n, grad, final)
 	}
 	b := c.batch(t, n)

@@ -74,7 +74,7 @@ func (f *feed) look(p *prepared) int {
 	views, inputs := f.viewsOf(t).Len(), f.inputsAt(t)
 	for k := range n {
 		v, ok := version{index: int32(p.indexAt(k))}, false
-		if !p.step.Evaluation && inputs.Mirrors(p.roundAt(k), int(v.index)) {
+		if !p.step.Evaluation && inputs.Mirrors(p.epochAt(k), int(v.index)) {
 			v.number = 1
 		}
 		if l.found, ok = f.store.find(l.found, l.shelf, v, views); !ok {

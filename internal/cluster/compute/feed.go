@@ -177,7 +177,8 @@ func (f *feed) begin() bool {
 		f.lookAhead(p)
 	}
 	p.indices, p.images, p.labels = floats.Grown(p.indices, n), floats.Grown(p.images, n*f.inputs.Len()), floats.Grown(p.labels, n)
-	if p.second = p.second[:0]; !p.step.Evaluation && f.inputsAt(b.step).Mixes() {
+	p.second = p.second[:0]
+	if !p.step.Evaluation && f.inputsAt(b.step).Mixes() {
 		p.second = floats.Grown(p.second, n)
 	}
 	p.tasks = floats.Grown(p.tasks, (n+nn.AtOnce-1)/nn.AtOnce)
@@ -245,7 +246,7 @@ func (f *feed) fill(p *prepared, low, high int) {
 		f.inputs.Evaluate(f.evaluated(p.step), indices, images, labels)
 	case f.order.balance != nil:
 		for k := range indices {
-			f.inputsAt(p.block.step).Train(f.set.Train, p.roundAt(p.place(low+k)), indices[k:k+1], images[k*size:][:size], labels[k:k+1])
+			f.inputsAt(p.block.step).Train(f.set.Train, p.epochAt(p.place(low+k)), indices[k:k+1], images[k*size:][:size], labels[k:k+1])
 		}
 	default:
 		f.inputsAt(p.block.step).Train(f.set.Train, p.step.Epoch, indices, images, labels)
@@ -271,9 +272,9 @@ func (p *prepared) indexAt(place int) int {
 	return p.order.At(p.first + place)
 }
 
-// roundAt returns the number that seeds the augmentation of the training example at a place of the
+// epochAt returns the number that seeds the augmentation of the training example at a place of the
 // block.
-func (p *prepared) roundAt(place int) int { return p.order.Round(p.step.Epoch, p.first+place) }
+func (p *prepared) epochAt(place int) int { return p.order.EpochAt(p.step.Epoch, p.first+place) }
 
 // order caches the data set's order for the epoch that was requested last.
 type order struct {

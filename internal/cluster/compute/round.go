@@ -28,13 +28,13 @@ func (c *Computer) round(params []float32, t int, n tree.Node, dst []float32, de
 		sums, second = c.round(params, t, left, dst, depth), c.halfOf(depth, len(dst))
 		sums = added(sums, c.round(params, t, right, second, depth+1))
 	}
-	rounds := c.job.Recipe.Rounds() && n.High-n.Low >= c.job.Recipe.Unit()
+	bfloat16 := c.job.Recipe.BFloat16() && n.High-n.Low >= c.job.Recipe.Unit()
 	c.leaves(len(dst), func(leaf int) {
 		part := digest.LeafAt(dst, leaf)
 		if second != nil {
 			tree.Add(part, digest.LeafAt(second, leaf))
 		}
-		if rounds {
+		if bfloat16 {
 			c.form.RoundBF16(part, leaf*digest.LeafFloats)
 		}
 	})

@@ -1,7 +1,10 @@
 package failpoint
 
 import (
+	"io"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"sync/atomic"
 
 	"github.com/rogpeppe/go-internal/robustio"
@@ -75,12 +78,34 @@ func SyncFolder(dir string) error {
 	return platform.SyncFolder(dir)
 }
 
-// Replace renames a file and replaces the file that has the new name. Windows
-// refuses this while a process, often a virus scanner, has one of them open, so
-// Replace retries for 2 s.
-func Replace(from, to string) error {
-	if err := Disk(Rename, to); err != nil {
+// A Replacement is a durable platform.Replace whose operations FailDisk can make fail.
+type Replacement struct {
+	Suffix        string      // makes the name of the temporary file, which is overwritten if it exists
+	Mode          fs.FileMode // before the umask
+	Before, After Point       // are passed around the renaming; they may be ""
+}
+
+// Write creates or replaces a file with what fill writes.
+func (r Replacement) Write(path string, fill func(io.Writer) error) error {
+	temp := path + r.Suffix
+	if err := Disk(Create, temp); err != nil {
 		return err
 	}
-	return robustio.Rename(from, to)
+	opened, err := os.OpenFile(temp, os.O_RDWR|os.O_CREATE|os.O_TRUNC, r.Mode)
+	if err != nil {
+		return err
+	}
+	f := File{opened}
+	err = platform.Commit(f, temp, fill(f), func() error {
+		Pass(r.Before)
+		if err := Disk(Rename, path); err != nil {
+			return err
+		}
+		return robustio.Rename(temp, path) // retries while a virus scanner on Windows has one of them open
+	})
+	if err != nil {
+		return err
+	}
+	Pass(r.After)
+	return SyncFolder(filepath.Dir(path))
 }

@@ -135,17 +135,11 @@ func (r *record) head() []byte { return r.h.Sum(nil) }
 
 func (r *record) bytes(b []byte) {
 	r.uint(uint64(len(b)))
-	r.write(b)
+	r.h.Write(b) // a hash never fails
 }
 
 func (r *record) uint(u uint64) {
-	r.write(binary.LittleEndian.AppendUint64(nil, u))
-}
-
-func (r *record) write(b []byte) {
-	if _, err := r.h.Write(b); err != nil {
-		panic(err) // a hash never fails
-	}
+	r.h.Write(binary.LittleEndian.AppendUint64(nil, u))
 }
 
 // chains follows both chains along the rows. A row ends its entry where the

@@ -17,7 +17,6 @@ import (
 	"io"
 	"iter"
 	"os"
-	"path/filepath"
 	"sync"
 
 	"github.com/zeebo/xxh3"
@@ -98,20 +97,10 @@ func Open(path string, chain0 digest.Sum) (*Ledger, error) {
 func create(path string, chain0 digest.Sum) error {
 	header := append([]byte(magic), chain0[:]...)
 	header = binary.LittleEndian.AppendUint64(header, xxh3.Hash(header))
-	temp, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.tmp")
-	if err != nil {
+	return failpoint.Replacement{Suffix: ".tmp", Mode: 0o600}.Write(path, func(f io.Writer) error {
+		_, err := f.Write(header)
 		return err
-	}
-	f := failpoint.File{File: temp}
-	_, err = f.Write(header)
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err == nil {
-		err = failpoint.Replace(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return failpoint.SyncFolder(filepath.Dir(path))
+	})
 }
 
 func open(f file, path string, size int64, chain0 digest.Sum) (*Ledger, error) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 
 	"convoy/api"
 	"convoy/digest"
@@ -332,11 +333,7 @@ func (k *Keeper) noteDigest() {
 }
 
 func (k *Keeper) forget() {
-	for t := range k.incoming {
-		if t < k.step {
-			delete(k.incoming, t)
-		}
-	}
+	maps.DeleteFunc(k.incoming, func(t int, _ *incoming) bool { return t < k.step })
 }
 
 // NewRow makes the row of a gradient from state t, or of an evaluation.
@@ -349,13 +346,13 @@ func (k *Keeper) NewRow(data []float32, sums digest.Sums) *api.StepRow {
 // and makes its row. total writes the sum; nil: mean holds it. finite reports whether all
 // of it is finite.
 func (k *Keeper) Mean(mean []float32, total optim.Total, sums digest.Sums) (row *api.StepRow, finite bool) {
-	g, clip, finite := k.optimizer.Mean(k.job.Recipe.Rounds(), k.vector(mean), total, sums)
+	g, clip, finite := k.optimizer.Mean(k.job.Recipe.BFloat16(), k.vector(mean), total, sums)
 	return k.row(g, clip, sums), finite
 }
 
 // MeanPart writes a part of Mean's result, before the rest of the sum has arrived.
 func (k *Keeper) MeanPart(part []float32, first int, total optim.Total) (finite bool) {
-	return k.optimizer.MeanPart(k.job.Recipe.Rounds(), k.Form(), part, first, total, k.job.Sequence.At(k.step).Examples)
+	return k.optimizer.MeanPart(k.job.Recipe.BFloat16(), k.Form(), part, first, total, k.job.Sequence.At(k.step).Examples)
 }
 
 func (k *Keeper) row(sum digest.Gradient, clip float32, sums digest.Sums) *api.StepRow {

@@ -98,7 +98,8 @@ func FetchState(ctx context.Context, from api.ReplicasClient, job string, into *
 	arrived := 0
 	err = rpc.Each(stream, func(piece *api.StatePiece) error {
 		heard()
-		if head = cmp.Or(head, piece); piece.Vector > 0 {
+		head = cmp.Or(head, piece)
+		if piece.Vector > 0 {
 			into.Enter(int(min(head.Step, maxSteps))) // a state with slots lies within a stage
 		}
 		n, err := place(append([][]float32{into.Params}, into.Slots...), piece)

@@ -129,7 +129,8 @@ func trained(given job.Input, d job.Data, mean, std []float64) Input {
 	}
 	in.Background, in.Reduce = cmp.Or(d.Photos.Background, BackgroundAuto), ReductionTo(d.Photos.Side)
 	if given.Fit == "" {
-		if in.Centre = size; !resized {
+		in.Centre = size
+		if !resized {
 			in.Fit = job.FitCrop // changes nothing after Centre, and is close to it for readers that know only fit
 		}
 	}

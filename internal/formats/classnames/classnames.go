@@ -117,7 +117,8 @@ func fromLines(text string) (l List, err error) {
 	}
 	if parts := matchAll(synset, lines); parts != nil {
 		for i, p := range parts {
-			if l.IDs = append(l.IDs, p[1]); p[2] != "" {
+			l.IDs = append(l.IDs, p[1])
+			if p[2] != "" {
 				lines[i] = p[2]
 			}
 		}

@@ -35,7 +35,8 @@ func (l List) described(descriptions map[string]any) List {
 	long := List{IDs: l.Names}
 	for _, name := range l.Names {
 		text, _ := descriptions[name].(string)
-		if long.Names = append(long.Names, trim(text)); text == "" {
+		long.Names = append(long.Names, trim(text))
+		if text == "" {
 			return l
 		}
 	}

@@ -39,7 +39,8 @@ func Fields(t reflect.Type) (all []Field) {
 		}
 		common := s.Tag.Get("common")
 		f := Field{Name: name, Type: s.Type, Optional: options == "omitempty" || options == "omitzero", ReplacedBy: cmp.Or(common, s.Tag.Get("deprecated")), index: s.Index[0]}
-		if all = append(all, f); common == "" {
+		all = append(all, f)
+		if common == "" {
 			continue
 		}
 		f.Name, f.ReplacedBy, f.divisor = common, "", divisors[name[strings.LastIndex(name, "_")+1:]]

@@ -41,7 +41,8 @@ func fitAxis(low, high float64, log bool) axis {
 
 // at returns the position of a value, from 0 to 1. It clamps values outside the axis.
 func (a axis) at(v float64) float64 {
-	if v = min(max(v, a.low), a.high); a.log {
+	v = min(max(v, a.low), a.high)
+	if a.log {
 		return math.Log(v/a.low) / math.Log(a.high/a.low)
 	}
 	return (v - a.low) / (a.high - a.low)

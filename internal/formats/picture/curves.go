@@ -61,7 +61,8 @@ func Comparison(runs []Compared, columns [][]string, split, metric, format strin
 		for i, r := range runs {
 			for _, e := range r.Epochs {
 				p := Point{float64(e.Number), value(e)}
-				if curves[i].Line = append(curves[i].Line, p); e.Number == r.Best {
+				curves[i].Line = append(curves[i].Line, p)
+				if e.Number == r.Best {
 					curves[i].Best = &p
 				}
 			}

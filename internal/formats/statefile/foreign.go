@@ -106,7 +106,8 @@ func errForeign(h *safetensors.Header) error {
 	const named = 3
 	about := "without tensors"
 	for i, t := range h.Tensors[:min(named, len(h.Tensors))] {
-		if about += ","; i == 0 {
+		about += ","
+		if i == 0 {
 			about = "with the tensors"
 		}
 		about += fmt.Sprintf(" %.60q of %s %v", t.Name, t.DType, t.Dims)

@@ -1,5 +1,5 @@
-// Package statefile reads the header of a checkpoint, and explains files that are damaged or not
-// checkpoints. Package checkpoint describes the format.
+// Package statefile reads checkpoints, and explains files that are damaged or not checkpoints.
+// Package checkpoint describes the format.
 package statefile
 
 import (
@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"strconv"
 	"strings"
 
@@ -90,6 +91,23 @@ func Seal(h *safetensors.Header) (string, error) {
 	return digest.Of(b).String(), err
 }
 
+// WithFile calls read with a regular file and its size.
+func WithFile[T any](path string, read func(f io.ReaderAt, size int64) (T, error)) (v T, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return v, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	info, err := f.Stat()
+	if err != nil {
+		return v, err
+	}
+	if !info.Mode().IsRegular() {
+		return v, errors.New("not a file: name a .safetensors file")
+	}
+	return read(f, info.Size())
+}
+
 // ReadHeader is safetensors.ReadHeader, but explains what a file is if it is not a checkpoint.
 func ReadHeader(f io.ReaderAt, size int64) (*safetensors.Header, error) {
 	h, err := safetensors.ReadHeader(f, size)
@@ -102,17 +120,19 @@ func ReadHeader(f io.ReaderAt, size int64) (*safetensors.Header, error) {
 	return h, nil
 }
 
-// MetaOf decodes a header's metadata and checks its seal.
-func MetaOf(h *safetensors.Header) (Meta, error) {
-	m, err := decodeMeta(h.Meta)
-	if err != nil {
-		return m, err
+// ReadMeta is ReadHeader, and also decodes the metadata and checks its seal.
+func ReadMeta(f io.ReaderAt, size int64) (h *safetensors.Header, m Meta, err error) {
+	if h, err = ReadHeader(f, size); err != nil {
+		return nil, m, err
+	}
+	if m, err = decodeMeta(h.Meta); err != nil {
+		return nil, m, err
 	}
 	if err := CheckSeal(h); err != nil {
-		return m, err
+		return nil, m, err
 	}
 	m.Card, err = card.Read(h.Meta)
-	return m, err
+	return h, m, err
 }
 
 // CheckSeal returns an error if the header has changed since it was written.
@@ -125,22 +145,6 @@ func CheckSeal(h *safetensors.Header) error {
 		return errRewritten
 	}
 	return Damaged(errors.Join(err, fmt.Errorf("the header's seal is %q, want %s", h.Meta[SealKey], want)))
-}
-
-// Check returns an error unless the digest of the tensors that were read is the file's.
-func (m Meta) Check(h *safetensors.Header, got digest.Sum) error {
-	switch {
-	case got == m.Digest:
-		return nil
-	case !h.Own:
-		return errRewritten
-	}
-	return changedError{got, m.Digest}
-}
-
-// OtherTensors is the error for a file whose parameters are not those of its recipe's network.
-func OtherTensors(r job.Recipe) error {
-	return fmt.Errorf("its tensors are not those of model %s as this program builds it: use the release that wrote it", r.Model)
 }
 
 // ErrDamaged is wrapped by errors about a file whose content has changed since it was written.

@@ -1,5 +1,5 @@
 // Package imagetree finds the images in folders, recursively. It recognises the same files as
-// training does. Its memory use does not depend on their number, even in one folder.
+// training does. It holds only the names in the folders that it is in: some tens of MB for a million.
 package imagetree
 
 import (
@@ -14,7 +14,7 @@ import (
 	"slices"
 
 	"convoy/data/imagefile"
-	"convoy/internal/system/leftover"
+	"convoy/internal/system/junkfiles"
 	"convoy/internal/text/printable"
 )
 
@@ -57,15 +57,11 @@ func (w walk) folder(path string, info fs.FileInfo, around []fs.FileInfo) bool {
 		w.note(path + " leads back to a folder around it and is not followed")
 		return true
 	}
-	var names sorter
-	defer names.close()
-	err := w.list(path, &names)
-	if err == nil {
-		around = append(around, info)
-		for name := range names.sorted(&err) {
-			if !w.entry(filepath.Join(path, name), around) {
-				return false
-			}
+	names, err := w.list(path)
+	around = append(around, info)
+	for _, name := range names {
+		if !w.entry(filepath.Join(path, name), around) {
+			return false
 		}
 	}
 	if cause, ok := errors.AsType[*fs.PathError](err); ok && cause.Path == path {
@@ -74,27 +70,29 @@ func (w walk) folder(path string, info fs.FileInfo, around []fs.FileInfo) bool {
 	return err == nil || w.yield(path, fmt.Errorf("folder %s: %w", printable.Text(path), err))
 }
 
-// list closes the folder before the walk enters the next one.
-func (w walk) list(path string, names *sorter) error {
+// list returns a folder's names in bytewise order. Unlike os.ReadDir it can be cancelled, and keeps
+// only the names.
+func (w walk) list(path string) (names []string, _ error) {
 	dir, err := os.Open(path)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { _ = dir.Close() }() // only read
 	for w.ctx.Err() == nil {
 		entries, err := dir.ReadDir(512)
 		if errors.Is(err, io.EOF) {
-			return nil
+			slices.Sort(names)
+			return names, nil
 		} else if err != nil {
-			return err
+			return nil, err
 		}
 		for _, e := range entries {
-			if !leftover.Is(e.Name(), !e.Type().IsRegular()) {
-				names.add(e.Name())
+			if !junkfiles.Is(e.Name(), !e.Type().IsRegular()) {
+				names = append(names, e.Name())
 			}
 		}
 	}
-	return w.ctx.Err()
+	return nil, w.ctx.Err()
 }
 
 func (w walk) entry(path string, around []fs.FileInfo) bool {
@@ -110,19 +108,8 @@ func (w walk) entry(path string, around []fs.FileInfo) bool {
 		return w.folder(path, info, around)
 	case !info.Mode().IsRegular():
 		w.note(path + " is a pipe, a socket or a device, not a file, and is not used")
-	case named || beginsLikeAnImage(path):
+	case named || imagefile.HasSignature(os.Open, path):
 		return w.yield(path, nil)
 	}
 	return w.ctx.Err() == nil
-}
-
-func beginsLikeAnImage(path string) bool {
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = f.Close() }() // only read
-	head := make([]byte, 12)
-	n, _ := io.ReadFull(f, head) // a shorter file has no signature
-	return imagefile.HasSignature(head[:n])
 }

@@ -3,10 +3,8 @@ package imagetree
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -69,37 +67,5 @@ func TestLinks(t *testing.T) {
 		"the link top/d leads nowhere and is not used; top/e.png"
 	if got := found(t.Context(), "top"); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
-	}
-}
-
-func TestSorter(t *testing.T) {
-	dir := t.TempDir()
-	for _, c := range []struct {
-		temp        string
-		names, kept int
-	}{
-		{dir, 0, 0}, {dir, runNames, 0}, {dir, 3*runNames + 5, 5}, {filepath.Join(dir, "absent"), runNames + 5, runNames + 5},
-	} {
-		t.Setenv("TMPDIR", c.temp)
-		t.Setenv("TMP", c.temp)
-		var s sorter
-		var want []string
-		for i := range c.names {
-			name := fmt.Sprint(uint32(i) * 2654435761)
-			if i%1000 == 0 {
-				name += strings.Repeat("é\n", mergeBytes)
-			}
-			s.add(name)
-			want = append(want, name)
-		}
-		if len(s.names) != c.kept {
-			t.Errorf("%d of %d names are in memory, want %d", len(s.names), c.names, c.kept)
-		}
-		var err error
-		got := slices.Collect(s.sorted(&err))
-		s.close()
-		if slices.Sort(want); err != nil || !slices.Equal(got, want) {
-			t.Errorf("%d of %d names came back, or in another order: %v", len(got), c.names, err)
-		}
 	}
 }

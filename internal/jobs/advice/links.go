@@ -106,7 +106,7 @@ func (c costs) oneMachine() Remedy {
 }
 
 func (c costs) bfloat16() Remedy {
-	if c.recipe.Rounds() {
+	if c.recipe.BFloat16() {
 		return Remedy{}
 	}
 	const setting = "wire=" + job.WireBFloat16

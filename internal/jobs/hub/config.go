@@ -127,7 +127,7 @@ func (m *Model) decode(ctx context.Context, name string, to any) error {
 		return err
 	}
 	err = json.Unmarshal(text, to)
-	if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
+	if wrong, is := errors.AsType[*json.UnmarshalTypeError](err); is {
 		err = fmt.Errorf("%s is an unexpected %s", cmp.Or(wrong.Field, "its content"), clip(wrong.Value))
 	}
 	if err != nil {
@@ -190,7 +190,8 @@ func (m *Model) timm(ctx context.Context) (c Config, err error) {
 // transformers reads the files of a model of Transformers. A key that is missing has the value
 // that Transformers gives it.
 func (m *Model) transformers(ctx context.Context, kind string) (c Config, err error) {
-	if c.Architecture = "Transformers' " + kind; kind != "resnet" {
+	c.Architecture = "Transformers' " + kind
+	if kind != "resnet" {
 		return c, nil
 	}
 	net := struct {

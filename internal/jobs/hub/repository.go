@@ -18,6 +18,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
+	"convoy/internal/system/sleep"
 	"convoy/models/zoo"
 )
 
@@ -90,7 +91,8 @@ func (r *repository) explain(err error) error {
 // resolve sets the commit.
 func (r *repository) resolve(ctx context.Context) (err error) {
 	cached := r.commitOf(r.revision)
-	if r.commit = cached; cached == r.revision {
+	r.commit = cached
+	if cached == r.revision {
 		return nil
 	}
 	for _, file := range append([]string{configFile}, weightFiles...) {
@@ -211,9 +213,10 @@ func (r *repository) download(ctx context.Context, d download.File, e entry, pat
 		r.Note(fmt.Sprintf("waiting for another process that downloads %s", r.name))
 	}
 	for errors.Is(err, platform.ErrLocked) {
-		if err = r.wait(ctx, 100*time.Millisecond); err == nil {
-			unlock, err = r.lock(e.tag)
+		if !sleep.For(ctx, 100*time.Millisecond) {
+			return ctx.Err()
 		}
+		unlock, err = r.lock(e.tag)
 	}
 	if err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 
 	"convoy/internal/system/download"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/sleep"
 )
 
 // Hub is a server of repositories, and the cache for its files.
@@ -145,18 +146,9 @@ func (h *Hub) stat(ctx context.Context, u *url.URL) (e entry, err error) {
 		if try == maxQuestions {
 			return e, h.unreachable(err)
 		}
-		if err := h.wait(ctx, cmp.Or(h.Pause, time.Second)); err != nil {
-			return e, err
+		if !sleep.For(ctx, cmp.Or(h.Pause, time.Second)) {
+			return e, ctx.Err()
 		}
-	}
-}
-
-func (h *Hub) wait(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
 	}
 }
 

@@ -72,7 +72,8 @@ func parseCondition(source string, now time.Time) (c condition, err error) {
 		if err != nil {
 			return c, err
 		}
-		if c.values = append(c.values, v); c.key.kind == instant && ordered {
+		c.values = append(c.values, v)
+		if c.key.kind == instant && ordered {
 			alternatives[i] = time.UnixMicro(int64(v.Number * 1e6)).UTC().Format(time.RFC3339Nano)
 			c.portable = c.key.Name + c.operator + strings.Join(alternatives, "|")
 		}

@@ -158,7 +158,8 @@ func lossOf(s *api.Scores) value { return numeric(s.GetLoss(), s != nil) }
 var aliases = func() map[string]string {
 	all := map[string]string{"id": "job", "tags": "tag", "test_top5": "top5", "best.epoch": "best_epoch"}
 	for _, name := range measure.Names() {
-		if all["val_"+name] = "validation_" + name; name != measure.Loss {
+		all["val_"+name] = "validation_" + name
+		if name != measure.Loss {
 			all["test_"+name] = name
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"convoy/api"
 )
 
@@ -108,4 +110,21 @@ func (s *shortlist) trim() {
 	if len(s.places) >= s.size {
 		s.places, s.full = s.places[:s.size], true
 	}
+}
+
+// Summary returns a sweep's entry in a list, which has only the winner of its trials. r may be nil.
+func Summary(r *api.SweepRecord) *api.SweepSummary {
+	s := &api.SweepSummary{Record: proto.CloneOf(r), Trials: uint32(len(r.GetTrials()))}
+	for i, t := range r.GetTrials() {
+		if t.Outcome.Ended() {
+			s.EndedTrials++
+		}
+		if i+1 == int(r.Winner) {
+			s.Winner = t
+		}
+	}
+	if r != nil {
+		s.Record.Trials = nil
+	}
+	return s
 }

@@ -41,9 +41,11 @@ func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 		return f, r, f.Errorf("optimizer.type", "%w", err)
 	}
 	net, err := models.ForRecipe(r)
-	if errors.Is(err, models.ErrStage) && !f.Gives("stages") && len(f.Stages) == 2 {
+	if errors.Is(err, models.ErrStage) && len(f.Stages) == 2 {
 		// The defaults train the head first, but this network has no backbone, or a frozen head.
-		f.Stages = f.Stages[1:]
+		if err := f.Choose(job.OriginWeights, "stages=["+f.Stages[1].String()+"]"); err != nil {
+			return f, r, err
+		}
 		r.Stages = f.Stages
 		net, err = models.ForRecipe(r)
 	}

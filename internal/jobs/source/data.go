@@ -30,8 +30,10 @@ func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
 	if err != nil || !needsValidation(*f, set.Manifest) {
 		return set, err
 	}
-	f.Data.Validation = thresholdShare
-	if set, err = o.divided(ctx, f, set, optionsOf(*f).IgnoreCopies); err == nil {
+	if err := f.Choose(job.OriginData, "data.validation="+thresholdShare.String()); err != nil {
+		return nil, errors.Join(err, set.Close())
+	}
+	if set, err = o.divided(ctx, f, set, optionsOf(*f).IgnoreDuplicates); err == nil {
 		set.Notes = append(set.Notes, fmt.Sprintf("%d training images are set aside for validation, where each class's threshold is chosen: --validation none trains on all", set.Manifest.Val))
 	}
 	return set, err
@@ -40,7 +42,7 @@ func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
 // A multi-label job with at least leastForThresholds training examples holds out thresholdShare of
 // them to choose its thresholds.
 const (
-	thresholdShare     = job.ValidationUnit / 10
+	thresholdShare     = job.Validation(job.ValidationUnit / 10)
 	leastForThresholds = 100
 )
 
@@ -53,7 +55,7 @@ func needsValidation(f job.File, m data.Manifest) bool {
 // divided gives a set the validation split that f asks for, and stores in f how to get the same splits
 // again. The result replaces found.
 func (o Opener) divided(ctx context.Context, f *job.File, found *data.Set, ignoreCopies bool) (*data.Set, error) {
-	options := data.Options{Val: f.Data.Validation, IgnoreCopies: ignoreCopies}
+	options := data.Options{Val: f.Data.Validation, IgnoreDuplicates: ignoreCopies}
 	if o.Progress != nil {
 		options.Progress = o.Progress
 		defer o.Progress("", 0, 0)
@@ -63,7 +65,8 @@ func (o Opener) divided(ctx context.Context, f *job.File, found *data.Set, ignor
 		return nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(f.Errorf("data.validation", "%w", err), found.Close())))
 	}
 	m := set.Manifest
-	if f.Data.Name = m.Name; m.Val > 0 {
+	f.Data.Name = m.Name
+	if m.Val > 0 {
 		f.Data.Validation = cmp.Or(m.ForRecipe().ValShare, job.ValidationAuto)
 	}
 	if set.Regrouped {
@@ -85,7 +88,7 @@ func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options)
 	if err != nil {
 		return nil, err
 	}
-	set, err := o.divided(ctx, f, found, options.IgnoreCopies)
+	set, err := o.divided(ctx, f, found, options.IgnoreDuplicates)
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +108,7 @@ func optionsOf(f job.File) data.Options {
 	o := data.Options{
 		TestSplit: f.Data.TestSplit, Val: f.Data.Validation, Background: imagefile.Background(f.Data.Background), Transparent: true,
 		FitHeight: f.Input.Height, FitWidth: f.Input.Width, KeepAspect: f.Input.Fit != "", CropPct: f.Input.CropPct, HugeBytes: hugeBytes,
-		Table: f.Data.Table, IgnoreCopies: f.Data.Copies == job.CopiesIgnore || f.Data.Copies == "" && f.Recorded(),
+		Table: f.Data.Table, IgnoreDuplicates: f.Data.Copies == job.CopiesIgnore || f.Data.Copies == "" && f.Recorded(),
 	}
 	if f.Recorded() { // its job must get the same examples again; none has run on more bytes
 		o.Val, o.HugeBytes = cmp.Or(o.Val, job.ValidationNone), data.MaxResidentBytes
@@ -185,10 +188,10 @@ func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*d
 		return nil, failure.Usage(f.Errorf("data.dir", "%w", err))
 	}
 	if m := set.Manifest; m.HasPhotos() && f.Input.Fit == "" && !data.IsImported(dir) {
-		f.Input.Fit = job.FitSquash
+		err = f.Choose(job.OriginData, "input.fit="+job.FitSquash)
 		set.Notes = append(set.Notes, fmt.Sprintf("the images are far larger than %d×%d, so they are stored reduced, and then squashed: %s", m.Height, m.Width, data.KeepShape))
 	}
-	return set, nil
+	return set, err
 }
 
 // normalName lets users write a set's name as in --data Fashion_MNIST.

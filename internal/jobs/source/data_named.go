@@ -80,7 +80,8 @@ func (o Opener) toEvaluate(ctx context.Context, f job.File, whole bool) (*data.S
 // was. A recipe does not say whether duplicates were kept in one split, so it tries both ways. A
 // set that cannot be divided like that is a different set.
 func (o Opener) dividedLike(ctx context.Context, f job.File, was job.Data) *data.Set {
-	if f.Data.Validation = was.ValShare; was.Val == 0 {
+	f.Data.Validation = was.ValShare
+	if was.Val == 0 {
 		f.Data.Validation = job.ValidationNone
 	}
 	for _, f.Data.Copies = range []string{job.CopiesTogether, job.CopiesIgnore} {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"regexp"
 	"slices"
 
 	"convoy/client"
@@ -97,7 +98,7 @@ func (o Opener) Job(ctx context.Context, f job.File) (Job, error) {
 // Sweep is Job for each trial.
 func (o Opener) Sweep(ctx context.Context, s job.Sweep) (Sweep, error) {
 	opened, c := Sweep{Sweep: s}, newCache(o)
-	opened.Trials = slices.Clone(s.Trials)
+	opened.Trials, c.trials = slices.Clone(s.Trials), true
 	var givens []*given
 	for i := range opened.Trials { // before the data sets, which can take minutes
 		f := &opened.Trials[i].File
@@ -143,10 +144,11 @@ type cache struct {
 	sets    map[string]*data.Set  // by the digest of their manifest
 	blobs   map[string]*data.Blob // loaded weights, likewise
 	noted   map[string]bool
+	trials  bool // the jobs are those of a sweep
 }
 
 func newCache(o Opener) *cache {
-	return &cache{o, map[DataKey]Job{}, map[string]*given{}, map[string]*data.Set{}, map[string]*data.Blob{}, map[string]bool{}}
+	return &cache{o, map[DataKey]Job{}, map[string]*given{}, map[string]*data.Set{}, map[string]*data.Blob{}, map[string]bool{}, false}
 }
 
 // abandon closes what was opened before err.
@@ -157,6 +159,9 @@ func (c *cache) abandon(ctx context.Context, err error) error {
 	return interruption(ctx, err)
 }
 
+// changedValues matches the values in the notes of job.File.SideEffects.
+var changedValues = regexp.MustCompile(` \([^()]* → [^()]*\)`)
+
 // job opens a job that is configured. g is nil if it has no weights.
 func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 	var given *weights.Source
@@ -165,7 +170,8 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 		if err != nil {
 			return Job{}, weightsError(ctx, &f, err)
 		}
-		if given = g.source; stored != nil {
+		given = g.source
+		if stored != nil {
 			return *stored, nil
 		}
 		if err := given.Check(f); err != nil {
@@ -180,7 +186,12 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 	if err != nil {
 		return Job{}, failure.Usage(err)
 	}
-	c.notes(slices.Concat(j.Notes, set.Notes)...)
+	for _, note := range slices.Concat(j.Notes, set.Notes) {
+		if c.trials { // each has other values
+			note = changedValues.ReplaceAllString(note, "")
+		}
+		c.notes(note)
+	}
 	if advice.PhotosFromScratch(j.File, set.Manifest.ForRecipe()) {
 		c.notes("the network starts from random weights; on photos, --pretrained is usually far more accurate")
 	}

@@ -144,13 +144,10 @@ func (c *cache) settle(name string, f *job.File, g *given) error {
 		return fmt.Errorf("config.json of %s: %w", platform.Quote(name), err)
 	case f.Input.Height == 0:
 		return fmt.Errorf("%s does not specify the input size: give it as in --set input.resize=224 --set input.fit=crop", platform.Quote(name))
-	case g.config.Architecture != "" && !f.Gives("input.normalize"):
+	case g.config.Architecture != "" && f.Input.Normalize == job.NormalizeAuto && !f.Gives("input.normalize"):
 		return fmt.Errorf("%s does not say how pixels were normalised: give it as in --set input.normalize=imagenet", platform.Quote(name))
 	case len(taken) > 0:
 		c.notes(origin + strings.Join(taken, ", "))
-	}
-	if !f.Gives("input.normalize") {
-		f.Input.Normalize = job.NormalizeAuto
 	}
 	return nil
 }

@@ -44,7 +44,8 @@ func (o Opener) Configure(ctx context.Context, f job.File) (job.File, error) {
 
 // configure is Configure. It returns nil for a job without weights.
 func (c *cache) configure(ctx context.Context, f *job.File) (g *given, err error) {
-	if f.ResolvePretrained(); f.Pretrained {
+	f.ResolvePretrained()
+	if f.Pretrained {
 		return nil, failure.Usage(f.Check())
 	}
 	if _, err := resolve.Model(*f); err != nil && (f.Model != "" || f.Weights.From == "") {

@@ -50,7 +50,8 @@ type step struct {
 func stepOf(t *api.Timing, r job.Recipe) step {
 	s := step{Timing: t, recipe: r}
 	for _, w := range t.Workers {
-		if s.compute = max(s.compute, w.ComputeSeconds); w.MicroBatches > 0 {
+		s.compute = max(s.compute, w.ComputeSeconds)
+		if w.MicroBatches > 0 {
 			s.busy++
 		}
 	}
@@ -132,7 +133,7 @@ func (s step) thin(seconds float64) bool {
 
 func (s step) thinLink(seconds float64) finding {
 	remedies := []string{"a faster link"}
-	if !s.recipe.Rounds() {
+	if !s.recipe.BFloat16() {
 		remedies = append(remedies, "`wire: bf16`")
 	}
 	where := ""

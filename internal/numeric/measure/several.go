@@ -36,7 +36,8 @@ func cuts(list []ranked) iter.Seq[Class] {
 	return func(yield func(Class) bool) {
 		c := Class{Examples: positives(list)}
 		for i, e := range list {
-			if c.Predicted++; e.has {
+			c.Predicted++
+			if e.has {
 				c.Correct++
 			}
 			if (i+1 == len(list) || list[i+1].score != e.score) && !yield(c) {

@@ -35,6 +35,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"convoy/internal/system/platform"
 )
 
 // The entries of a run's folder.
@@ -92,6 +94,19 @@ func LastState(run string) string {
 		return ""
 	}
 	return run
+}
+
+// NewestState returns the model of a finished run, or else the newest checkpoint of its job, which
+// may be "" before it starts. home is the folder that continues the run: its own, or its sweep's.
+func NewestState(run, job, home string) (string, error) {
+	if model := filepath.Join(run, Model); Exists(model) {
+		return model, nil
+	}
+	if list := ListCheckpoints(job); job != "" && len(list) > 0 {
+		return list[len(list)-1].Path, nil
+	}
+	return "", fmt.Errorf("run %s has no checkpoint: if it is training, wait for its first one; otherwise continue it or see why it failed with `%s`",
+		platform.Quote(run), platform.Coordinator("train", "--resume", home))
 }
 
 // Models returns the model and the best checkpoint of a finished run, as far as they exist. With

@@ -111,7 +111,8 @@ func (r Run) Verify(ctx context.Context, o Options) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	if report.Start = from.step; from.step < report.From {
+	report.Start = from.step
+	if from.step < report.From {
 		o.Note(fmt.Sprintf("no checkpoint of state %d; recomputing from state %d", report.From, from.step))
 	}
 	began := time.Now()
@@ -166,7 +167,7 @@ func (r Run) record(initial digest.Sum) (*record, error) {
 		}
 	}
 	for row, err := range ledger.Checked(rec.chain0, rows) {
-		if broken := new(ledger.BrokenError); errors.As(err, &broken) {
+		if broken, is := errors.AsType[*ledger.BrokenError](err); is {
 			rec.broken = &Difference{Step: int(broken.Step), Field: Field{broken.Chain, hex.EncodeToString(broken.Held), hex.EncodeToString(broken.Computed)}}
 			return rec, nil
 		}

@@ -15,6 +15,8 @@ import (
 	"net/url"
 	"os"
 	"time"
+
+	"convoy/internal/system/sleep"
 )
 
 // MaxTries is the number of attempts without progress before a download fails.
@@ -79,10 +81,10 @@ func (d *download) run(ctx context.Context) (size int64, err error) {
 			}
 			begun, farthest, try = false, 0, 0
 		}
-		if permanent := (refused{}); errors.As(err, &permanent) && try > 0 {
+		if permanent, is := errors.AsType[refused](err); is && try > 0 {
 			return 0, permanent.error
 		}
-		if local := (*fs.PathError)(nil); ctx.Err() != nil || errors.As(err, &local) || d.cutOff(err) {
+		if ctx.Err() != nil || errors.As(err, new(*fs.PathError)) || d.cutOff(err) {
 			return 0, err
 		}
 		if at := d.size(); at >= farthest+further {
@@ -94,10 +96,8 @@ func (d *download) run(ctx context.Context) (size int64, err error) {
 		if d.Trouble != nil {
 			d.Trouble(err)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return 0, ctx.Err()
-		case <-time.After(pause):
 		}
 		pause *= 2
 	}
@@ -106,8 +106,8 @@ func (d *download) run(ctx context.Context) (size int64, err error) {
 // cutOff reports whether the host cannot be reached at all. A retry would then
 // only delay the error that the user must act on.
 func (d *download) cutOff(err error) bool {
-	dial, untrusted := (*net.OpError)(nil), (*tls.CertificateVerificationError)(nil)
-	return errors.As(err, &untrusted) || !d.answered && errors.As(err, &dial) && dial.Op != "read"
+	dial, is := errors.AsType[*net.OpError](err)
+	return errors.As(err, new(*tls.CertificateVerificationError)) || !d.answered && is && dial.Op != "read"
 }
 
 // size returns the number of bytes downloaded so far.
@@ -182,7 +182,7 @@ func (d *download) ask(ctx context.Context, have int64) (*http.Response, error) 
 		request.Header.Set("Range", fmt.Sprintf("bytes=%d-", have))
 	}
 	response, err := d.Client.Do(request)
-	if failed := (*url.Error)(nil); errors.As(err, &failed) {
+	if failed, is := errors.AsType[*url.Error](err); is {
 		err = failed.Err // the caller's error contains the address
 	}
 	if cause := context.Cause(ctx); err != nil && cause != nil {

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"bufio"
 	"io/fs"
 	"math"
 	"path"
@@ -43,7 +42,7 @@ func cgroupMemory(system fs.FS) int64 {
 func hierarchies(system fs.FS) (found []hierarchy) {
 	two := hierarchy{file: "memory.max"}
 	one := hierarchy{file: "memory.limit_in_bytes"}
-	for line := range lines(system, "proc/self/cgroup") { // 4:memory:/group, or 0::/group
+	for _, line := range lines(system, "proc/self/cgroup") { // 4:memory:/group, or 0::/group
 		switch parts := strings.SplitN(line, ":", 3); {
 		case len(parts) < 3:
 		case parts[1] == "":
@@ -52,7 +51,7 @@ func hierarchies(system fs.FS) (found []hierarchy) {
 			one.group = parts[2]
 		}
 	}
-	for line := range lines(system, "proc/self/mountinfo") {
+	for _, line := range lines(system, "proc/self/mountinfo") {
 		// 30 24 0:26 /root /sys/fs/cgroup rw,nosuid … - cgroup2 cgroup rw
 		where, what, _ := strings.Cut(line, " - ")
 		at, kind := strings.Fields(where), strings.Fields(what)
@@ -77,17 +76,7 @@ func hierarchies(system fs.FS) (found []hierarchy) {
 
 func has(list, word string) bool { return strings.Contains(","+list+",", ","+word+",") }
 
-func lines(system fs.FS, name string) func(yield func(string) bool) {
-	return func(yield func(string) bool) {
-		f, err := system.Open(name)
-		if err != nil {
-			return // no such kernel
-		}
-		defer func() { _ = f.Close() }() // only read
-		for scan := bufio.NewScanner(f); scan.Scan(); {
-			if !yield(scan.Text()) {
-				return
-			}
-		}
-	}
+func lines(system fs.FS, name string) []string {
+	text, _ := fs.ReadFile(system, name) // other kernels have no such file
+	return strings.Split(string(text), "\n")
 }

@@ -1,6 +1,6 @@
 // Package platform hides differences between Linux, macOS and Windows: locking or replacing a file,
 // syncing a folder, recognising refused connections, ports in use and full disks, quoting
-// commands for the shell, and escape sequences on a terminal.
+// commands for the shell, CPU priority, and escape sequences on a terminal.
 package platform
 
 import "errors"

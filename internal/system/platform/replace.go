@@ -27,14 +27,26 @@ func Replace(path string, mode fs.FileMode, fill func(*os.File) error) error {
 	if err = fill(f); err == nil && mode != 0o600 { // it has that mode, and some mounts refuse Chmod
 		err = f.Chmod(mode)
 	}
+	return Commit(f, f.Name(), err, func() error { return robustio.Rename(f.Name(), path) })
+}
+
+// A TempFile is open, and does not have its final name yet.
+type TempFile interface {
+	Sync() error
+	Close() error
+}
+
+// Commit ends the atomic replacement of a file: it syncs and closes f, whose path is temp, and
+// then calls rename. err is the result of writing f. After any error Commit removes f.
+func Commit(f TempFile, temp string, err error, rename func() error) error {
 	if err == nil {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = robustio.Rename(f.Name(), path)
+		err = rename()
 	}
 	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
+		return errors.Join(err, os.RemoveAll(temp))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -26,5 +27,39 @@ func TestFailedReplaceLeavesOnlyTheOldFile(t *testing.T) {
 	err = WriteFile(filepath.Join(dir, "missing", "file"), nil, 0o600)
 	if !errors.As(err, new(CreateError)) || !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("without a folder: %v", err)
+	}
+}
+
+// brokenFile logs its operations, and fails one.
+type brokenFile struct {
+	fail string
+	log  []string
+}
+
+func (f *brokenFile) do(operation string) error {
+	f.log = append(f.log, operation)
+	if operation == f.fail {
+		return io.ErrShortWrite
+	}
+	return nil
+}
+
+func (f *brokenFile) Sync() error  { return f.do("sync") }
+func (f *brokenFile) Close() error { return f.do("close") }
+
+func TestCommitRenamesOnlyADurableFile(t *testing.T) {
+	for fail, want := range map[string]string{
+		"": "write sync close rename", "write": "write close", "sync": "write sync close",
+		"close": "write sync close", "rename": "write sync close rename",
+	} {
+		temp, f := filepath.Join(t.TempDir(), "temp"), &brokenFile{fail: fail}
+		if err := os.WriteFile(temp, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		err := Commit(f, temp, f.do("write"), func() error { return f.do("rename") })
+		_, gone := os.Stat(temp)
+		if got, failed := strings.Join(f.log, " "), fail != ""; got != want || errors.Is(err, io.ErrShortWrite) != failed || (gone != nil) != failed {
+			t.Errorf("if %q fails: %s, error %v, the temporary file: %v", fail, got, err, gone)
+		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"net"
 	"os"
 	"strconv"
-	"strings"
 	"sync"
 )
 
@@ -56,16 +55,9 @@ func claim(address string) (net.Listener, error) {
 // firstEphemeral returns the first port that the system uses for outgoing connections.
 func firstEphemeral() int {
 	const usual = 32768
-	text, err := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
-	if err != nil {
-		return usual
-	}
-	fields := strings.Fields(string(text))
-	if len(fields) == 0 {
-		return usual
-	}
-	first, err := strconv.Atoi(fields[0])
-	if err != nil || first < firstPort+tries {
+	text, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range") // only Linux has it
+	var first int
+	if _, err := fmt.Sscan(string(text), &first); err != nil || first < firstPort+tries {
 		return usual
 	}
 	return first

@@ -24,7 +24,7 @@ type layers struct {
 
 // TestLayers keeps the table true: a package imports only what stands below it,
 // and along a row only what the line "row arrows:" names. Packages in folders
-// below one of the table's belong to it. The table leaves "internal/" out of a
+// below one of the table's belong to it. The table leaves "cmd/internal/" and "internal/" out of a
 // package's path. The packages in internal/test are for tests.
 func TestLayers(t *testing.T) {
 	text, err := os.ReadFile(top + "/ARCHITECTURE.md")
@@ -83,13 +83,16 @@ func parseLayers(text string) (layers, error) {
 
 // owner is the package of the table that pkg belongs to, or "".
 func (l layers) owner(pkg string) string {
-	for p := strings.TrimPrefix(pkg, "internal/"); p != "."; p = path.Dir(p) {
+	for p := strings.TrimPrefix(strings.TrimPrefix(pkg, "cmd/internal/"), "internal/"); p != "."; p = path.Dir(p) {
 		if _, found := l.row[p]; found {
 			return p
 		}
 	}
 	return ""
 }
+
+// forTests reports whether pkg is in a folder internal/test, at the top or below a package.
+func forTests(pkg string) bool { return strings.Contains("/"+pkg, "/internal/test/") }
 
 // violations lists every import that the table does not allow, every package
 // that it lacks, and whatever in it is not real.
@@ -99,7 +102,7 @@ func (l layers) violations(imports map[string][]string) (found []string) {
 	for _, pkg := range slices.Sorted(maps.Keys(imports)) {
 		from := l.owner(pkg)
 		owners[from] = true
-		if strings.HasPrefix(pkg, "internal/test/") {
+		if forTests(pkg) {
 			continue
 		}
 		if from == "" {
@@ -109,7 +112,7 @@ func (l layers) violations(imports map[string][]string) (found []string) {
 		for _, imported := range imports[pkg] {
 			to := l.owner(imported)
 			switch {
-			case strings.HasPrefix(imported, "internal/test/"):
+			case forTests(imported):
 				say("%s imports %s, which is for tests", pkg, imported)
 			case to == "":
 				say("%s imports %s, which is not in the table", pkg, imported)

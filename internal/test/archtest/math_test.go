@@ -19,13 +19,13 @@ import (
 // cosmetic are the folders that may use inexact functions and fused arithmetic, each with the
 // reason why that changes neither a model nor a score. All other packages are checked.
 var cosmetic = map[string]string{
-	"bench":                    "measures speed and rounding errors",
+	"cmd/benchmarks":           "measures speed and rounding errors",
 	"data/internal/glyphgen":   "draws the glyphs, which are committed",
 	"internal/formats/picture": "draws charts",
 	"internal/jobs/advice":     "only writes hints",
-	"internal/lab/chaos":       "chooses faults at random",
-	"internal/lab/scaling":     "measures and estimates times",
-	"internal/lab/speed":       "measures speed",
+	"cmd/internal/lab/chaos":   "chooses faults at random",
+	"cmd/internal/lab/scaling": "measures and estimates times",
+	"cmd/internal/lab/speed":   "measures speed",
 	"internal/system/host":     "reads and writes sizes of memory",
 	"internal/system/ports":    "chooses ports at random",
 	"internal/test":            "is not part of the programs",

@@ -26,7 +26,7 @@ import (
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/bus/embedded"
 	"convoy/internal/cluster/metrics"
-	"convoy/internal/lab/local/link"
+	"convoy/internal/system/link"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/testkeys"
 	"convoy/internal/test/testports"

@@ -11,7 +11,7 @@ import (
 
 	"convoy/api"
 	"convoy/coordinator"
-	"convoy/internal/lab/local/link"
+	"convoy/internal/system/link"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/testports"
 	"convoy/ps"
@@ -105,7 +105,8 @@ func (c *Cluster) WaitLevel(id, job string) {
 		}
 		var own, most uint64
 		for _, r := range s.Replicas {
-			if most = max(most, r.Step); r.Id == id && r.Job == job {
+			most = max(most, r.Step)
+			if r.Id == id && r.Job == job {
 				own = r.Step
 			}
 		}

@@ -112,7 +112,7 @@ func TestPrerequisites(t *testing.T) {
 		tutorial = "# T\n## A\n```console\n$ a\n```\n## B c\n```console\n$ b\n```\n```text\n$ c\n```"
 		guide    = "[the tutorial's b](../tutorial.md#b-c), [see also](../tutorial.md#a)"
 	)
-	if got := prerequisites(guide, tutorial); len(got) != 1 || got[0].command != "b" {
+	if got := prerequisites("docs/guides/g.md", map[string]string{"docs/guides/g.md": guide, "docs/tutorial.md": tutorial}); len(got) != 1 || got[0].command != "b" {
 		t.Errorf("steps %v, want only b", got)
 	}
 }

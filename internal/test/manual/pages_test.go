@@ -51,7 +51,7 @@ func TestTranscripts(t *testing.T) {
 			if commands += len(steps); len(steps) > 0 {
 				t.Run(path.Base(page), func(t *testing.T) {
 					t.Parallel()
-					testPage(t, page, text, prerequisites(text, pages["docs/tutorial.md"]), steps)
+					testPage(t, page, text, prerequisites(page, pages), steps)
 				})
 			}
 		}
@@ -69,7 +69,7 @@ func testPage(t *testing.T, page, text string, before, steps []step) {
 	sh, edits := startShell(t, sandbox(t)), []edit(nil)
 	for _, s := range before {
 		if out, failed := sh.run(t, s.command); failed {
-			t.Fatalf("%s: the tutorial's `%s` fails:\n%s", page, s.command, out)
+			t.Fatalf("%s builds on `%s`, which fails:\n%s", page, s.command, out)
 		}
 	}
 	for _, s := range steps {

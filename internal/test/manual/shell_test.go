@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"convoy/client"
 	"convoy/internal/test/testports"
 )
 
@@ -37,14 +38,14 @@ var forDownloads = regexp.MustCompile(`(?i)^(HF_ENDPOINT|HF_HUB_\w+_TIMEOUT|HTTP
 
 func startShell(t *testing.T, p place) *shell {
 	t.Helper()
-	s := &shell{place: p, outputs: t.TempDir(), ports: map[string]string{}}
+	s := &shell{place: p, outputs: t.TempDir(), ports: map[string]string{client.DefaultAddress: testports.Address(t)}}
 	c := exec.Command("sh")
 	c.Dir, c.SysProcAttr = p.dir, &syscall.SysProcAttr{Setpgid: true}
 	c.Env = []string{
 		"PATH=" + p.bin + string(filepath.ListSeparator) + os.Getenv("PATH"), "TERM=dumb", "COLUMNS=80",
 		"HOME=" + p.dir, "TMPDIR=" + t.TempDir(),
-		"GOMAXPROCS=1",                                           // the pages run side by side
-		"CONVOY_ADDR=" + testports.Address(t), "CONVOY_HTTP=off", // no default port, which a real cluster may have
+		"GOMAXPROCS=1", // the pages run side by side
+		"CONVOY_ADDR=" + s.ports[client.DefaultAddress], "CONVOY_HTTP=off", // no default port, which a real cluster may have
 	}
 	for _, setting := range os.Environ() {
 		if forDownloads.MatchString(setting) {
@@ -119,7 +120,7 @@ func TestShellEndsBackgroundProcesses(t *testing.T) {
 		if held, err = os.Open(fifo); err != nil {
 			t.Fatal(err)
 		}
-		const port = "127.0.0.1:7070"
+		const port = "127.0.0.1:7080"
 		if out, failed := sh.run(t, "echo $word "+port+"; false"); out != "kept "+port+"\n" || !failed || sh.ports[port] == "" {
 			t.Errorf("output %q, failed %v, ports %v", out, failed, sh.ports)
 		}

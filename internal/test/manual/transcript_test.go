@@ -7,6 +7,7 @@
 package manual
 
 import (
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -78,15 +79,15 @@ func transcript(text string) (all []step) {
 	return all
 }
 
-// buildsOn matches the link with which a guide says that its examples continue a section of the
-// tutorial, such as [the tutorial's cluster](../tutorial.md#start-a-cluster).
-var buildsOn = regexp.MustCompile(`\[the tutorial's [^\]]+\]\(\.\./tutorial\.md#([^)]+)\)`)
+// buildsOn matches the link with which a guide says that its examples continue a section of another
+// page, such as [the tutorial's cluster](../tutorial.md#start-a-cluster) or [the example cluster](…).
+var buildsOn = regexp.MustCompile(`\[the (?:tutorial's|example) [^\]]+\]\(([^#)]+)#([^)]+)\)`)
 
-// prerequisites returns the steps of the tutorial that a reader types before those of a guide.
-func prerequisites(guide, tutorial string) (all []step) {
-	for _, m := range buildsOn.FindAllStringSubmatch(guide, -1) {
-		for section := range strings.SplitSeq(tutorial, "\n## ") {
-			if anchors("## " + section)[0] == m[1] {
+// prerequisites returns the steps of other pages that a reader types before those of a guide.
+func prerequisites(guide string, pages map[string]string) (all []step) {
+	for _, m := range buildsOn.FindAllStringSubmatch(pages[guide], -1) {
+		for section := range strings.SplitSeq(pages[path.Join(path.Dir(guide), m[1])], "\n## ") {
+			if anchors("## " + section)[0] == m[2] {
 				all = append(all, transcript(section)...)
 			}
 		}

@@ -167,7 +167,7 @@ func work(net *nn.Net, examples int) float64 {
 // used lists the types of layers and the features of a job.
 func used(r job.Recipe, net *nn.Net) []string {
 	has := map[string]bool{
-		"factors": r.Form(net.Layout()).Row > 0, "factors by link": r.Factors == job.FactorsByLink, "bf16": r.Rounds(),
+		"factors": r.Form(net.Layout()).Row > 0, "factors by link": r.Factors == job.FactorsByLink, "bf16": r.BFloat16(),
 		"frozen layers": len(r.Weights.Freeze) > 0, "stages": len(r.Stages) > 1, "views": r.Evaluation != job.Evaluation{}, "augment": r.Augment != job.Augment{},
 		"resized_crop": r.Augment.ResizedCrop > 0, "trivial": r.Augment.Trivial, "mixing": r.Augment.Mixes(), "drop_last": r.LastBatch.Drop, "share_last": r.LastBatch.Share,
 		"local_steps": r.Local(),

@@ -122,7 +122,7 @@ func gradientOf(c *compute.Computer, keeper *state.Keeper, nodes ...tree.Node) (
 			continue
 		}
 		tree.Add(total[:form.Sums], sent[:form.Sums])
-		if total = append(total, form.Rows(sent)...); keeper.Job().Recipe.Rounds() {
+		if total = append(total, form.Rows(sent)...); keeper.Job().Recipe.BFloat16() {
 			form.RoundBF16(total, 0)
 		}
 	}

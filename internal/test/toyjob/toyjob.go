@@ -103,7 +103,7 @@ func Partial(j *state.Job, t int, n tree.Node, params []float32) (data []float32
 		}
 		return examples > 0
 	}
-	if j.Recipe.Rounds() {
+	if j.Recipe.BFloat16() {
 		roundedSum(j.Recipe.Unit(), n, data, scratch, leaf)
 	} else {
 		tree.Sum(n, data, scratch, leaf)
@@ -118,7 +118,7 @@ func Partial(j *state.Job, t int, n tree.Node, params []float32) (data []float32
 	for e := range sums.Examples {
 		data = append(data, factors(t, first+e, params)...)
 	}
-	if j.Recipe.Rounds() {
+	if j.Recipe.BFloat16() {
 		floats.RoundBF16(data[Floats:])
 	}
 	return data, sums

@@ -9,6 +9,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/internal/cluster/bus"
+	"convoy/internal/system/sleep"
 	"convoy/keys"
 )
 
@@ -66,9 +68,7 @@ type Server struct {
 
 // Start starts a server, which runs until Shutdown.
 func Start(o Options) (*Server, error) {
-	if o.Log == nil {
-		o.Log = zap.NewNop()
-	}
+	o.Log = cmp.Or(o.Log, zap.NewNop())
 	s := new(Server)
 	if err := s.start(&o); err != nil {
 		return nil, err
@@ -128,10 +128,8 @@ func (s *Server) endStaleRoutes(ctx context.Context, o Options) {
 		s.stop()
 		for err := s.start(&o); err != nil; err = s.start(&o) {
 			o.Log.Error("restart embedded NATS", zap.Error(err))
-			select {
-			case <-ctx.Done():
+			if !sleep.For(ctx, startTimeout) {
 				return
-			case <-time.After(startTimeout):
 			}
 		}
 	}
@@ -139,13 +137,12 @@ func (s *Server) endStaleRoutes(ctx context.Context, o Options) {
 
 // server checks o and converts it to the options of nats-server.
 func (o Options) server() (*server.Options, error) {
-	if o.Host == "" {
-		o.Host = "127.0.0.1"
-	}
+	o.Host = cmp.Or(o.Host, "127.0.0.1")
+	// For port 0, nats-server would use its default port.
 	opts := &server.Options{
 		ServerName:             o.Name,
 		Host:                   o.Host,
-		Port:                   anyPort(o.Port),
+		Port:                   cmp.Or(o.Port, server.RANDOM_PORT),
 		MaxPayload:             bus.MaxPayload,
 		MaxPending:             maxPending,
 		ReconnectErrorReports:  server.DEFAULT_CONNECT_ERROR_REPORTS, // a removed coordinator stays a route
@@ -164,7 +161,7 @@ func (o Options) server() (*server.Options, error) {
 		return opts, nil
 	}
 	opts.Cluster = server.ClusterOpts{
-		Name: o.ClusterName, Host: o.Host, Port: anyPort(o.ClusterPort), Advertise: o.Advertise,
+		Name: o.ClusterName, Host: o.Host, Port: cmp.Or(o.ClusterPort, server.RANDOM_PORT), Advertise: o.Advertise,
 		WriteDeadline: routeStall, WriteTimeout: server.WriteTimeoutPolicyRetry, MaxPingsOut: routePings,
 	}
 	for _, route := range o.Routes {
@@ -175,15 +172,6 @@ func (o Options) server() (*server.Options, error) {
 		opts.Routes = append(opts.Routes, u)
 	}
 	return opts, nil
-}
-
-// anyPort converts 0 to any free port. nats-server would use its default port
-// for 0.
-func anyPort(port int) int {
-	if port == 0 {
-		return server.RANDOM_PORT
-	}
-	return port
 }
 
 // free returns an error if the port is taken. 0 (no cluster) and -1 are always

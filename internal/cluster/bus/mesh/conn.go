@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/internal/cluster/bus"
+	"convoy/internal/system/sleep"
 )
 
 const lengthBytes = 4
@@ -107,7 +108,7 @@ func (c *conn) beat(congested bool) {
 
 // probe exchanges greetings with the peer after a delay, unless it has shown life by then.
 func (c *conn) probe(delay time.Duration) {
-	if !sleep(c.peer.ctx, delay) || c.heard.Load() || c.starved.Load() {
+	if !sleep.For(c.peer.ctx, delay) || c.heard.Load() || c.starved.Load() {
 		return
 	}
 	if s, err := c.peer.dial(farewell); err == nil {

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/internal/cluster/bus"
+	"convoy/internal/system/sleep"
 )
 
 // The handshake has three lines. The dialer greets. The listener greets once the dialer
@@ -83,7 +84,7 @@ func (m *Mesh) handshake(ctx context.Context, tcp net.Conn, side bus.Side, part 
 // redial keeps a connection to p until p leaves the set.
 func (p *peer) redial() {
 	warned := false
-	for wait := time.Duration(0); sleep(p.ctx, wait); wait = min(max(2*wait, firstBackoff), maxBackoff) {
+	for wait := time.Duration(0); sleep.For(p.ctx, wait); wait = min(max(2*wait, firstBackoff), maxBackoff) {
 		s, err := p.dial(confirmation)
 		if err == nil {
 			p.serve(s)
@@ -123,7 +124,7 @@ func (m *Mesh) accept() {
 	for i := 0; ; i = (i + 1) % maxHandshakes {
 		tcp, err := m.listener.Accept()
 		if err != nil {
-			if !sleep(m.ctx, maxBackoff) {
+			if !sleep.For(m.ctx, maxBackoff) {
 				return
 			}
 			m.opts.Log.Warn("cannot accept connections from peers", zap.Error(err))

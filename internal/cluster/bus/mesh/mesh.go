@@ -16,6 +16,7 @@
 package mesh
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ import (
 
 	"convoy/internal/cluster/bus"
 	"convoy/internal/system/logs"
+	"convoy/internal/system/sleep"
 	"convoy/keys"
 )
 
@@ -93,10 +95,7 @@ func open(o Options, t timing) (*Mesh, error) {
 	if o.Name == "" || o.Receive == nil {
 		return nil, errors.New("a mesh needs a name and a function that receives")
 	}
-	if o.Log == nil {
-		o.Log = zap.NewNop()
-	}
-	o.Log = logs.Seldom(o.Log, logInterval)
+	o.Log = logs.Seldom(cmp.Or(o.Log, zap.NewNop()), logInterval)
 	m := &Mesh{opts: o, timing: t, peers: map[string]*peer{}, added: make(chan struct{})}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	if o.Listen != "" {
@@ -235,7 +234,7 @@ func (m *Mesh) Close() error {
 
 // watch runs the heartbeats of all connections from one timer.
 func (m *Mesh) watch() {
-	for sleep(m.ctx, m.timing.beat) {
+	for sleep.For(m.ctx, m.timing.beat) {
 		m.beat()
 	}
 }
@@ -250,15 +249,5 @@ func (m *Mesh) beat() {
 		} else if p.unreached() {
 			p.dropAll()
 		}
-	}
-}
-
-// sleep waits for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }

@@ -1,0 +1,94 @@
+package benchmarks
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"convoy/cmd/internal/lab/speed"
+	"convoy/internal/formats/onnx"
+)
+
+// inferSeconds is the time of one figure.
+const inferSeconds = 0.8
+
+// The runtimes that infer.py measures.
+const onnxRuntime, openVINO = "onnxruntime", "openvino"
+
+// The labels of a model's two rows.
+const manyImages, oneImage = "images/s", "ms for one image"
+
+func inferencePart() part {
+	return part{
+		name: "inference", heading: "Inference", measure: inference,
+		subjects: []string{"resnet18", "resnet50", "mobilenet-v2", "mobilenet-v3-small", "mobilenet-v3-large", "mobilenet-v4-small", "mobilenet-v4-medium", "efficientnet-b0", "convnext-tiny"},
+		columns: append(labels("model", "figure", "each rival's version, streams × batch"),
+			figure("Convoy", "convoy"), figure("ONNX Runtime", onnxRuntime), figure("OpenVINO", openVINO),
+			timesAsFast("× ONNX Runtime", onnxRuntime), timesAsFast("× OpenVINO", openVINO)),
+	}
+}
+
+// timesAsFast says how many times as fast as a rival Convoy is, turn by turn.
+func timesAsFast(heading, rival string) column {
+	return column{heading, func(r row) string {
+		if r.Labels[1] == oneImage {
+			return ratios(r.Figures[rival], r.Figures["convoy"])
+		}
+		return ratios(r.Figures["convoy"], r.Figures[rival])
+	}}
+}
+
+// inferred is what `bench infer` and infer.py print.
+type inferred struct {
+	rate
+	Latency float64 `json:"latency_seconds"`
+	Version string  `json:"version"`
+	Setting string  `json:"setting"`
+}
+
+// inference measures a model in Convoy, and its export in the other runtimes, in turn.
+func inference(ctx context.Context, m *machine, model string) ([]row, error) {
+	many, one := newRow(model, manyImages, ""), newRow(model, oneImage, "")
+	last := map[string]inferred{}
+	measure := func(program string, args ...string) error {
+		var r inferred
+		err := m.measure(ctx, &r, append(args, "--threads", fmt.Sprint(cores), "--seconds", fmt.Sprint(inferSeconds))...)
+		last[program] = r
+		if err == nil {
+			many.add(program, r.ImagesPerSec)
+			one.add(program, 1000*r.Latency)
+		}
+		return err
+	}
+	err := inScratch(func(dir string) error {
+		file := filepath.Join(dir, "model.onnx")
+		if err := exportUntrained(model, file); err != nil {
+			return err
+		}
+		rival := func(runtime string) func() error { // the first turn finds its best setting
+			return func() error {
+				return measure(runtime, python, "bench/torch/infer.py", "--runtime", runtime, "--model", file, "--setting="+last[runtime].Setting)
+			}
+		}
+		ours := func() error { return measure("convoy", coordinator, "bench", "infer", "--model", model, "-o", "json") }
+		return m.inTurn(ours, rival(onnxRuntime), rival(openVINO))
+	})
+	a, b := last[onnxRuntime], last[openVINO]
+	many.Labels[2] = strings.ReplaceAll(fmt.Sprintf("%s, %s; %s, %s", a.Version, a.Setting, b.Version, b.Setting), "x", " × ")
+	return []row{many, one}, err
+}
+
+// exportUntrained writes the network that `bench infer` measures as an ONNX file.
+func exportUntrained(model, path string) error {
+	layers, net, params, err := speed.Untrained(model, false)
+	if err != nil {
+		return err
+	}
+	file, err := onnx.Encode(layers, net, params, nil)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, file, 0o644)
+}

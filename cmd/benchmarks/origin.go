@@ -1,0 +1,78 @@
+package benchmarks
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"runtime"
+	"strings"
+	"time"
+
+	"convoy/internal/text"
+)
+
+// origin says where and when figures were measured.
+type origin struct {
+	Date     string    `json:"date"`     // UTC
+	Revision string    `json:"revision"` // of Convoy
+	CPU      string    `json:"cpu"`
+	CPUs     int       `json:"cpus"`
+	OS       string    `json:"os"`
+	Go       string    `json:"go"`
+	Torch    string    `json:"torch,omitempty"`
+	Others   []float64 `json:"other_cores,omitempty"`
+}
+
+// dirty follows a revision that was measured with uncommitted changes.
+const dirty = "-dirty"
+
+// String completes the sentence "Measured …".
+func (o origin) String() string {
+	return fmt.Sprintf("on %s at commit %s (%s, %d CPUs; %s, %s%s)", o.Date, o.Revision, o.CPU, o.CPUs, o.OS, o.Go, text.If(o.Torch != "", ", PyTorch "+o.Torch))
+}
+
+// origin describes the measurement that has just ended.
+func (m *machine) origin() origin {
+	o := origin{
+		Date: time.Now().UTC().Format(time.DateOnly), CPU: cpu(), CPUs: runtime.NumCPU(), OS: firstLine("uname", "-sr"), Go: runtime.Version(), Others: m.others,
+		Revision: firstLine("git", "log", "-1", "--format=%h", "--abbrev=12"),
+	}
+	if exec.Command("git", "diff", "--quiet", "HEAD", "--", ":!bench/results", ":!*.md").Run() != nil {
+		o.Revision += dirty
+	}
+	if m.torch {
+		o.Torch = firstLine(python, "-c", "import importlib.metadata as m; print(m.version('torch'))")
+	}
+	return o
+}
+
+// firstLine returns the first line that a command prints, or "unknown".
+func firstLine(name string, args ...string) string {
+	b, err := exec.Command(name, args...).Output()
+	line, _, _ := strings.Cut(strings.TrimSpace(string(b)), "\n")
+	if err != nil || line == "" {
+		return "unknown"
+	}
+	return line
+}
+
+// cpu names the processor. Virtual machines give several kinds one name, so family and model follow it.
+func cpu() string {
+	info := cpuinfo()
+	value := func(key string) string {
+		if m := regexp.MustCompile(`(?m)^` + key + `\s*:\s*(.*)$`).FindStringSubmatch(info); m != nil {
+			return m[1]
+		}
+		return ""
+	}
+	if value("model name") == "" {
+		return "unknown, " + runtime.GOARCH
+	}
+	return fmt.Sprintf("%s, family %s, model %s", value("model name"), value("cpu family"), value("model"))
+}
+
+func cpuinfo() string {
+	b, _ := os.ReadFile("/proc/cpuinfo") // only Linux has it
+	return string(b)
+}

@@ -1,0 +1,116 @@
+package benchmarks
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// The committed pages show the committed figures.
+func TestPagesAreCurrent(t *testing.T) {
+	for _, name := range []string{"avx2", "avx512", clusters} {
+		want, err := folder("../../bench/results").page(name)
+		got, failed := os.ReadFile("../../bench/results/" + name + ".md")
+		if err := errors.Join(err, failed); err != nil || string(got) != want {
+			t.Errorf("%s.md differs from its raw files (%v): run `go run ./bench`", name, err)
+		}
+	}
+}
+
+// A page has the tables of the raw files that exist, and keeps the text around them.
+func TestPage(t *testing.T) {
+	results, p := folder(t.TempDir()), stepsPart()
+	p.page = "neon"
+	r := row{[]string{"vgg11/4", "32"}, map[string][]float64{"convoy": {80, 90, 70}, "nchw": {60}, "nhwc": {45, 40, 50}, "limit": {135}, "bfloat16": {100, 100, 100}}}
+	path := filepath.Join(string(results), "neon.md")
+	err := errors.Join(os.WriteFile(path, []byte("A note.\n"), 0o644), results.write(p, "vgg11/4", record{origin{Revision: "abc"}, []row{r}}), results.writePages())
+	page, failed := os.ReadFile(path)
+	if err := errors.Join(err, failed); err != nil {
+		t.Fatal(err)
+	}
+	// NCHW is faster, but was not measured in all turns, and bfloat16 has a ratio of its own. The
+	// compiled step has no column.
+	for _, want := range []string{"A note.\n", "| vgg11/4 | 32 | 80.0 (70.0–90.0) | 60.0 | 45.0 (40.0–50.0) | **1.78 (1.40–2.25)** | 135 | 3.00 | 100 (100–100) | **0.80 (0.70–0.90)** |", "at commit abc"} {
+		if !strings.Contains(string(page), want) {
+			t.Errorf("%q is missing in\n%s", want, page)
+		}
+	}
+	if again, err := results.page("neon"); again != string(page) {
+		t.Errorf("written again it differs (%v):\n%s", err, again)
+	}
+}
+
+// A table says which of its rows describe older kernels, even after git has lost their history.
+func TestOlderRowsAreMarked(t *testing.T) {
+	results, p := folder(t.TempDir()), stepsPart()
+	p.page = "neon"
+	for model, revision := range map[string]string{"lenet": "old", "alexnet": "new", "nin": "old"} {
+		if err := results.write(p, model, record{origin{Revision: revision}, []row{newRow(model, 32)}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := regexp.MustCompile(`- lenet, nin: .* commit old .*Older kernels.* 7 .*\n- alexnet: .* commit new .*\)\.\n\n\| model`)
+	for _, history := range []map[string]age{{"old": {Kernels: 7}, "new": {Cluster: 3}}, nil} {
+		if err := results.updateAges(func(revision string) age { return history[revision] }); err != nil {
+			t.Fatal(err)
+		}
+		if page, err := results.page("neon"); !want.MatchString(page) {
+			t.Errorf("with the history %v the page is (%v)\n%s", history, err, page)
+		}
+	}
+}
+
+func TestChoose(t *testing.T) {
+	got, err := choose([]string{"steps:vgg11,lenet", "bytes"})
+	if err != nil || len(got) != 2 || !slices.Equal(got[0].subjects, []string{"vgg11", "lenet"}) || len(got[1].subjects) != 4 {
+		t.Errorf("%v, %v", got, err)
+	}
+	for arg, advice := range map[string]string{"step": "steps, train", "steps:lenot": "lenet, lenet-relu"} {
+		if _, err := choose([]string{arg}); err == nil || !strings.Contains(err.Error(), advice) {
+			t.Errorf("%s: %v", arg, err)
+		}
+	}
+}
+
+func TestDisturbedMeasurementsAreRepeated(t *testing.T) {
+	var m machine
+	calls := 0
+	if err := m.quietly(func() (float64, error) { calls++; return 1 - 0.3*float64(calls), nil }); calls != 3 || len(m.others) != 1 || err != nil {
+		t.Errorf("%d calls, %v, %v", calls, m.others, err)
+	}
+	busy := func() (float64, error) { calls++; return 1, nil }
+	if err := m.quietly(busy); err == nil || calls != 3+attempts {
+		t.Errorf("%d calls, %v", calls, err)
+	}
+	m.disturbed = true
+	if err := m.quietly(busy); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestTorchSettings(t *testing.T) {
+	for _, c := range []struct {
+		implementation, flags string
+		want                  bool
+	}{
+		{"avx512", "avx512f avx512_bf16 clzero", true},
+		{"avx512", "avx512f avx512_vnni", false},
+		{"avx2", "avx2 avx512_bf16", false},
+		{"neon", "asimd i8mm bf16\n", true},
+		{"neon", "asimd asimdhp", false},
+	} {
+		if got := slices.Contains(torchSettings(c.implementation, c.flags), autocast); got != c.want {
+			t.Errorf("%+v: autocast %t", c, got)
+		}
+	}
+	r := row{Figures: map[string][]float64{"nchw": {70}, "nhwc": {70}, "compiled": {70, 85}, "bfloat16": {10}}}
+	for _, s := range torchSettings("neon", "bf16") {
+		if got := s.hopeless(r, 100); got != (s.name == "nchw") || s.hopeless(row{}, 100) {
+			t.Errorf("%s: hopeless %t", s.name, got)
+		}
+	}
+}

@@ -1,0 +1,173 @@
+// Package cli holds the command-line code that both programs share: exit codes, signals, flags that
+// environment variables can set, and the version.
+//
+// Exit code 0 means success, 2 that the command line or an input is wrong, 130 that the
+// program was interrupted, and 1 any other error. Errors go to stderr as one sentence that
+// ends with what to do. WithDetailedCodes adds the codes 3 and 4.
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"runtime"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"convoy/client"
+	"convoy/internal/formats/jsonout"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
+	"convoy/kernels"
+)
+
+// The exit codes.
+const (
+	ok          = 0
+	failed      = 1
+	badInput    = 2
+	interrupted = 130
+)
+
+// Main runs a program with the process's arguments and streams, and returns its exit code. The first
+// SIGINT or SIGTERM cancels the context. The second one ends the process.
+func Main(program string, run func(ctx context.Context, args []string, stdout, stderr io.Writer) error) int {
+	TendMemory()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(ctx, stop)
+	return Exit(program, os.Stderr, run(ctx, os.Args[1:], os.Stdout, os.Stderr))
+}
+
+// Execute runs the command that args name and returns its error. If the error suggests a flag that
+// the command lacks, Execute adds which command of root or of programs has that flag.
+func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, stderr io.Writer, programs ...*cobra.Command) error {
+	for _, w := range []io.Writer{stdout, stderr} {
+		if f, ok := w.(*os.File); ok {
+			platform.ShowEscapes(f)
+		}
+	}
+	started := false
+	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
+		started = true
+		fit(c)
+		return failure.Usage(kernels.CheckVariable())
+	}
+	fitHelp(root)
+	root.SilenceErrors, root.SilenceUsage = true, true
+	root.CompletionOptions.HiddenDefaultCmd = true
+	if runtime.GOOS == "windows" {
+		args = expanded(root, args)
+	}
+	root.SetArgs(joined(root, args))
+	root.SetOut(stdout)
+	root.SetErr(stderr)
+	command, err := root.ExecuteContextC(ctx)
+	if err != nil && !started { // flags or arguments, which cobra checked
+		err = failure.Usagef("%w; see `%s --help`", mistyped(command, args, err), command.CommandPath())
+	} else if err != nil {
+		if more := placed(command, err.Error(), args, programs...); more != "" {
+			err = fmt.Errorf("%w%s", err, more)
+		}
+	}
+	if err != nil && asksForJSON(args) {
+		return jsonError{err}
+	}
+	return err
+}
+
+// Exit prints err on stderr and returns its exit code.
+func Exit(program string, stderr io.Writer, err error) int {
+	if err == nil {
+		return ok
+	}
+	code, message := failed, printable.Error(err)
+	switch detailed, isDetailed := errors.AsType[detailedError](err); {
+	case isDetailed:
+		code = detailed.code
+	case errors.Is(err, failure.ErrUsage) || client.BadInput(err):
+		code = badInput
+	case errors.Is(err, failure.ErrInterrupted):
+		code = interrupted
+	case errors.Is(err, context.Canceled):
+		code, message = interrupted, "interrupted"
+	}
+	// If stderr is gone too, only the exit code is left.
+	_, _ = fmt.Fprintf(layout.Fitted(stderr), "%s: %s\n", program, message)
+	if errors.As(err, new(jsonError)) {
+		_ = jsonout.Line(stderr, Failure{errorNames[cmp.Or(detailOf(err), code)], message, code})
+	}
+	return code
+}
+
+// Group returns a command that only has subcommands.
+func Group(use, short, long string, commands ...*cobra.Command) *cobra.Command {
+	c := &cobra.Command{
+		Use: use, Short: short, Long: long,
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	// cobra would accept an unknown subcommand as an argument.
+	c.Args = func(c *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return nil
+		}
+		did := ""
+		if near := c.SuggestionsFor(args[0]); len(near) > 0 {
+			did = fmt.Sprintf(" (did you mean %q?)", near[0])
+		}
+		return fmt.Errorf("unknown command %q for %q%s", args[0], c.CommandPath(), did)
+	}
+	c.SuggestionsMinimumDistance = 2
+	c.AddCommand(commands...)
+	return c
+}
+
+// The exit codes that --detailed-exit-codes splits off from 1. They are optional because
+// scripts rely on 1.
+const (
+	unreachable = 3
+	cancelled   = 4
+)
+
+// detailedError is an error with a detailed exit code.
+type detailedError struct {
+	error
+	code int
+}
+
+func (e detailedError) Unwrap() error { return e.error }
+
+// WithDetailedCodes gives root the flag --detailed-exit-codes and calls execute. If the flag
+// or its environment variable is set, it marks the error for Exit.
+func WithDetailedCodes(root *cobra.Command, execute func() error) error {
+	var flags pflag.FlagSet
+	wanted := flags.Bool("detailed-exit-codes", false, "exit with 3 if the cluster is unreachable, and with 4 if the job was cancelled")
+	if err := FromEnvironment(&flags); err != nil {
+		return err
+	}
+	root.PersistentFlags().AddFlagSet(&flags)
+	err := execute()
+	if code := detailOf(err); *wanted && code != 0 {
+		return detailedError{err, code}
+	}
+	return err
+}
+
+// detailOf returns the detailed exit code of an error, 0 if it has none.
+func detailOf(err error) int {
+	switch {
+	case errors.Is(err, failure.ErrCancelled):
+		return cancelled
+	case errors.Is(err, failure.ErrUnreachable), errors.As(err, new(*client.UnreachableError)):
+		return unreachable
+	}
+	return 0
+}

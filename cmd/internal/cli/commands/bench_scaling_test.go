@@ -1,0 +1,91 @@
+package commands
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"convoy/api"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/lab/scaling"
+	"convoy/internal/test/clustertest"
+	"convoy/internal/test/skip"
+)
+
+// scalingOn returns the arguments that measure a small job on a cluster.
+func scalingOn(t *testing.T, c *clustertest.Cluster, more ...string) []string {
+	t.Helper()
+	set := filepath.Join(t.TempDir(), "bars")
+	must(t, writeIDX(set, 200, 20))
+	return append([]string{"bench", "scaling", "--addr", c.Addresses(), "--data", set, "--batch", "16", "--lr", "0.001", "--seconds", "1", "-o", "json"}, more...)
+}
+
+func wantJobs(t *testing.T, c *clustertest.Cluster, n int) {
+	t.Helper()
+	jobs, err := c.Client.List(t.Context())
+	if must(t, err); len(jobs) != n {
+		t.Errorf("the cluster has %d jobs, want %d: %v", len(jobs), n, jobs)
+	}
+}
+
+func awaitWorkers(c *clustertest.Cluster, n int) {
+	c.Eventually("the leader hears all workers", func(ctx context.Context) bool {
+		s, err := c.Client.Cluster(ctx)
+		return err == nil && len(s.GetWorkers()) == n
+	})
+}
+
+func TestScalingMeasuresACluster(t *testing.T) {
+	skip.Long(t)
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
+	awaitWorkers(c, 2)
+	waiting := c.Submit(clustertest.OnWorkers(9, clustertest.Job(1, 1)), clustertest.Small())
+	code, out, errs := ran(t, scalingOn(t, c)...)
+	if code != 0 || !strings.Contains(errs, "measuring cluster test (3 coordinators, 2 workers)") || !strings.Contains(errs, waiting) {
+		t.Fatalf("exit code %d, want 0, the cluster and the other job:\n%s", code, errs)
+	}
+	r := decode[scaling.Result](t, out)
+	if len(r.Points) != 2 || !r.OneHash || r.Data != "bars" || r.Verdict == "" || r.Points[1].Workers != 2 || len(r.Points[0].ComputedBy) == 0 {
+		t.Errorf("want 1 and 2 workers with one digest: %s", out)
+	}
+	wantJobs(t, c, 1)
+	if code, _, errs := ran(t, scalingOn(t, c, "--workers", "3")...); code != 2 || !strings.Contains(errs, "the cluster's 2") {
+		t.Errorf("3 of 2 workers: exit code %d, %s", code, errs)
+	}
+}
+
+func TestInterruptedScalingKeepsItsResultsAndRemovesItsJob(t *testing.T) {
+	skip.Long(t)
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
+	awaitWorkers(c, 2)
+	plot := filepath.Join(t.TempDir(), "scaling.svg")
+	args := scalingOn(t, c, "--plot", plot)
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	var out, errs bytes.Buffer
+	ended := make(chan error, 1)
+	go func() { ended <- run(ctx, args, &out, &errs) }()
+	c.Eventually("the job for two workers runs", func(ctx context.Context) bool {
+		jobs, err := c.Client.List(ctx)
+		if err != nil || len(jobs) != 1 {
+			return false
+		}
+		s, err := c.Client.Status(ctx, jobs[0].Job)
+		return err == nil && s.Phase == api.Phase_PHASE_RUNNING && strings.Contains(s.JobFile, "min: 2")
+	})
+	interrupt()
+	err := <-ended
+	if code := cli.Exit("coordinator", &errs, err); code != 130 {
+		t.Errorf("exit code %d, want that of an interrupt: %s", code, &errs)
+	}
+	if r := decode[scaling.Result](t, out.String()); len(r.Points) != 1 || r.Problem == "" {
+		t.Errorf("want the first point and the problem: %s", &out)
+	}
+	if svg, err := os.ReadFile(plot); err != nil || !bytes.Contains(svg, []byte("lenet-relu on bars")) {
+		t.Errorf("the plot does not name the job: %v", err)
+	}
+	wantJobs(t, c, 0)
+}

@@ -1,0 +1,126 @@
+package benchcmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/lab/scaling"
+	"convoy/internal/formats/picture"
+	"convoy/internal/system/failure"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+)
+
+// toAccuracy is `bench scaling --to-accuracy`.
+func (f *scalingOptions) toAccuracy(c *cobra.Command, args []string) error {
+	if name := cmp.Or(f.givenJobFlag(c, "model", "set", "job"), firstGiven(c, "mode", "wire", "wire-unit", "simulate-compute")); name != "" {
+		return failure.Usagef("with --to-accuracy the jobs have their own settings: leave out --%s; --set changes a job file", name)
+	}
+	if len(args) == 0 {
+		return failure.Usagef("--to-accuracy needs jobs: name job files such as examples/lenet.yaml, or folders of runs")
+	}
+	g := scaling.Goal{Options: f.o, Accuracy: f.accuracy, Links: f.links, Calculate: f.calculate}
+	g.Model, f.curves.sets = textOf(c, "model"), c.Flag("set").Value.(pflag.SliceValue).GetSlice()
+	if !c.Flags().Changed("replicas") {
+		g.Replicas = []int{3}
+	}
+	if err := g.Check(); err != nil {
+		return failure.Usage(err)
+	}
+	plot, err := outfile.ClaimPicture(c, f.plot, picture.Formats, args...)
+	if err == nil {
+		err = g.CheckLinks()
+	}
+	if err != nil {
+		return err
+	}
+	curves, err := f.curves.curves(c, args)
+	if err != nil {
+		return err
+	}
+	overload, err := g.Overload(c.Context())
+	if err != nil {
+		return err
+	}
+	if overload != "" {
+		cli.Note(c, overload)
+	}
+	t, err := scaling.ToAccuracy(c.Context(), g, curves, func(e scaling.Estimate) {
+		_, _ = fmt.Fprintf(c.ErrOrStderr(), "%s, %s%s: %s s an epoch\n", e.Folder, text.NumberOf(e.Workers, "worker"), text.If(e.Link != "", ", "+e.Link), text.Significant(e.EpochSeconds))
+	})
+	if len(t.Estimates) == 0 {
+		return err
+	}
+	return errors.Join(err, f.output.Show(c, t, func(w io.Writer) error { return PrintTimes(w, t) }), draw(plot, timesPicture(t)))
+}
+
+// bases explain the figures of scaling.Estimate.
+var bases = [][]string{
+	{scaling.Alone, "only the arithmetic, as measured on this machine"},
+	{scaling.Simulated, "real processes and traffic, but workers sleep for the measured arithmetic"},
+	{scaling.Calculated, "the measured arithmetic, and the least time that the bytes need on the busiest link"},
+}
+
+const notReached = "not reached"
+
+// PrintTimes prints the tables of `bench scaling --to-accuracy`.
+func PrintTimes(w io.Writer, t scaling.Times) error {
+	out := cli.Printer{To: w}
+	out.Printf("time to an accuracy of %s; %s, %s a worker%s\n\n", text.Percent(t.Accuracy),
+		text.NumberOf(t.Replicas, "coordinator"), text.NumberOf(t.Threads, "thread"), linkFaults(t.Delay, 100*t.Loss))
+	rows := [][]string{{"RUN", "MODEL", "BATCH", "LOCAL STEPS", "WIRE", "EPOCHS", "BEST", "EPOCHS NEEDED"}}
+	for _, r := range t.Runs {
+		needed := cmp.Or(text.If(r.Needed > 0, fmt.Sprint(r.Needed)), notReached)
+		rows = append(rows, []string{runName(t, r.Folder), r.Model, fmt.Sprint(r.Batch), fmt.Sprint(r.LocalSteps), r.Wire, fmt.Sprint(r.Epochs), text.Percent(r.Best), needed})
+	}
+	out.Table(layout.Table{Second: "EPOCHS"}, rows)
+	out.Printf("\n")
+	rows = [][]string{{"RUN", "WORKERS", "LINK", "TIME", "SPEED-UP", "BASIS", "LOCAL STEPS", "EPOCH S", "COMPUTE MS", "OVERHEAD MS"}}
+	for _, e := range t.Estimates {
+		took, speedUp := notReached, "-"
+		if !math.IsNaN(e.Seconds) {
+			took, speedUp = text.Roughly(time.Duration(e.Seconds*float64(time.Second))), text.Significant(e.SpeedUp)
+		}
+		rows = append(rows, []string{
+			runName(t, e.Folder), fmt.Sprint(e.Workers), linkName(e), took, speedUp, e.Basis, fmt.Sprint(t.Of(e).LocalSteps),
+			text.Significant(e.EpochSeconds), text.Significant(1000 * e.Compute), text.Significant(1000 * e.Overhead),
+		})
+	}
+	out.Table(layout.Table{Keys: 3, Second: "EPOCH S"}, rows)
+	out.Printf("\n")
+	out.Pairs(slices.DeleteFunc(slices.Clone(bases), func(b []string) bool {
+		return !slices.ContainsFunc(t.Estimates, func(e scaling.Estimate) bool { return e.Basis == b[0] })
+	}))
+	if t.Model != "" {
+		out.Printf("\nThe times are those of %s, which was not trained: its epochs are assumed to be those of the runs.\n", t.Model)
+	}
+	out.Printf("\n%s\n", t.Verdict)
+	return out.Err
+}
+
+// runName returns the last element of a run's folder if that tells it from the others.
+func runName(t scaling.Times, folder string) string {
+	name := filepath.Base(folder)
+	if slices.ContainsFunc(t.Runs, func(r scaling.Training) bool { return r.Folder != folder && filepath.Base(r.Folder) == name }) {
+		return folder
+	}
+	return name
+}
+
+func linkName(e scaling.Estimate) string {
+	if e.Basis == scaling.Alone {
+		return "none"
+	}
+	return cmp.Or(e.Link, "loopback")
+}

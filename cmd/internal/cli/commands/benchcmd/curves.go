@@ -1,0 +1,174 @@
+package benchcmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/inputs"
+	"convoy/cmd/internal/lab/scaling"
+	"convoy/internal/jobs/source"
+	"convoy/internal/runs"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/job"
+	"convoy/train"
+)
+
+// curveFlags say how job files become runs.
+type curveFlags struct {
+	localSteps []int
+	sets       []string
+	folder     string // keeps the runs
+}
+
+// A subject is a run's folder, or a job that may not have one yet.
+type subject struct {
+	dir  string
+	file *job.File // nil: the folder was named, and is only read
+}
+
+// curves returns the curve of each run and of each job with each number of local steps. It checks
+// all of them before it trains any.
+func (f curveFlags) curves(c *cobra.Command, args []string) (curves []scaling.Curve, err error) {
+	var all []subject
+	for _, arg := range args {
+		some, err := f.subjects(c, arg)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, some...)
+	}
+	if !slices.ContainsFunc(all, func(s subject) bool { return s.file != nil }) && len(f.localSteps)+len(f.sets) > 0 {
+		return nil, failure.Usagef("--local-steps and --set change job files, and a run keeps its settings: leave them out, or name the run's %s", rundir.JobFile)
+	}
+	for _, s := range all {
+		if slices.ContainsFunc(curves, func(known scaling.Curve) bool { return known.Run == s.dir }) {
+			continue
+		}
+		if err := s.train(c); err != nil {
+			return nil, err
+		}
+		curve, err := curveOf(c.Context(), s.dir)
+		if err != nil {
+			return nil, err
+		}
+		if n := len(curve.Accuracies); n < curve.Recipe.Epochs {
+			cli.Note(c, fmt.Sprintf("%s has only %d of its %d epochs", platform.Quote(s.dir), n, curve.Recipe.Epochs))
+		}
+		curves = append(curves, curve)
+	}
+	return curves, nil
+}
+
+// subjects returns what an argument names.
+func (f curveFlags) subjects(c *cobra.Command, arg string) (all []subject, err error) {
+	if info, err := os.Stat(arg); err == nil && info.IsDir() {
+		if !rundir.IsRun(arg) || rundir.IsSweep(arg) {
+			return nil, failure.Usagef("%s is not a run: name a folder that `train` made for one job, or a job file", platform.Quote(arg))
+		}
+		_, err := curveOf(c.Context(), arg)
+		return []subject{{dir: filepath.Clean(arg)}}, err
+	}
+	opener := inputs.Opener(c, nil)
+	for i := range max(1, len(f.localSteps)) {
+		sets := f.sets
+		if len(f.localSteps) > 0 {
+			sets = append(slices.Clone(sets), fmt.Sprint("local_steps=", f.localSteps[i]))
+		}
+		file, err := source.ReadJobFile(arg, sets)
+		if err != nil {
+			return nil, err
+		}
+		j, err := opener.Job(c.Context(), file)
+		if err != nil {
+			return nil, err
+		}
+		j.Close()
+		opener.Note = nil // the others would repeat its notes
+		if err := scaling.CheckRecipe(j.Recipe); err != nil {
+			return nil, failure.Usagef("%s: %w", platform.Quote(arg), err)
+		}
+		own := filepath.Join(f.folder, j.File.Name+"-"+j.Recipe.Hash().String()[:8])
+		all = append(all, subject{cmp.Or(f.kept(c.Context(), j.Recipe), own), &file})
+	}
+	return all, nil
+}
+
+// kept returns the folder of the saved run of a recipe that has progressed furthest, or "".
+func (f curveFlags) kept(ctx context.Context, r job.Recipe) (dir string) {
+	entries, _ := os.ReadDir(f.folder) // without the folder there is no run
+	var furthest uint64
+	for _, e := range entries {
+		path := filepath.Join(f.folder, e.Name())
+		if !rundir.IsRun(path) || rundir.IsSweep(path) {
+			continue
+		}
+		run := runs.Open(path)
+		if recipe, err := run.Recipe(); err != nil || !bytes.Equal(recipe, r.Canonical()) {
+			continue
+		}
+		s, err := run.Status(ctx)
+		if usable := s.GetPhase() == api.Phase_PHASE_FINISHED || s.GetPhase() == api.Phase_PHASE_PAUSED; err == nil && usable && s.Step > furthest {
+			dir, furthest = path, s.Step
+		}
+	}
+	return dir
+}
+
+// train finishes a job's run. One that diverges has a curve too.
+func (s subject) train(c *cobra.Command) (err error) {
+	if s.file == nil {
+		return nil
+	}
+	var epoch uint32
+	o := train.Options{Events: func(e train.Event) {
+		if step, ok := e.(train.Step); ok && step.Status.GetEpoch() > epoch {
+			epoch = step.Status.GetEpoch()
+			_, _ = fmt.Fprintf(c.ErrOrStderr(), "training %s: epoch %d of %d\n", platform.Quote(s.dir), epoch, step.Status.GetEpochs())
+		}
+	}}
+	if rundir.IsRun(s.dir) {
+		cli.Note(c, "reusing the run in "+platform.Quote(s.dir))
+		_, err = train.Resume(c.Context(), s.dir, o)
+	} else {
+		o.Dir, o.Workers = s.dir, max(1, s.file.Workers.Min)
+		_, err = train.Run(c.Context(), *s.file, o)
+	}
+	if errors.Is(err, train.ErrDiverged) {
+		cli.Note(c, err.Error())
+		return nil
+	}
+	return err
+}
+
+// curveOf reads a run. Validation examples decide if it has any.
+func curveOf(ctx context.Context, dir string) (c scaling.Curve, err error) {
+	run := runs.Open(dir)
+	c.Run, c.Data = dir, run.Data
+	recipe, err := run.Recipe()
+	if err != nil {
+		return c, err
+	}
+	if c.Recipe, err = job.ParseRecipe(recipe); err == nil {
+		err = scaling.CheckRecipe(c.Recipe)
+	}
+	if err != nil {
+		return c, failure.Usagef("%s: %w", platform.Quote(dir), err)
+	}
+	epochs, err := run.History(ctx)
+	for _, e := range epochs {
+		c.Accuracies = append(c.Accuracies, cmp.Or(e.Validation(), e.Test()).GetAccuracy())
+	}
+	return c, err
+}

@@ -1,0 +1,84 @@
+package benchcmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/lab/speed"
+	"convoy/internal/formats/jsonout"
+	"convoy/internal/system/failure"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+)
+
+func inferCommand() *cobra.Command {
+	var run measurement
+	var names []string
+	var batch int
+	c := &cobra.Command{
+		Use:   "infer",
+		Short: "Measure inference throughput and latency",
+		Long: `Measures the forward pass, without decoding or preprocessing. Throughput is in
+images/s for a large number of images. Latency is the median time for a single
+image on all threads. Weights and images are random, and the input size is the
+one in the network's paper.`,
+		Example: `  coordinator bench infer
+  coordinator bench infer --model resnet18,vgg16 --threads 1 -o json`,
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if len(names) == 0 {
+				return failure.Usage(errors.New("--model is empty: name a network, such as resnet18"))
+			}
+			var all []speed.InferOptions
+			for _, name := range names {
+				o := speed.InferOptions{Model: name, Direct: run.algorithm.Direct(), Batch: batch, Threads: run.threads, Time: run.time()}
+				if err := o.Check(); err != nil {
+					return failure.Usage(err)
+				}
+				all = append(all, o)
+			}
+			return measureInference(c, all, run.output)
+		},
+	}
+	c.Flags().StringSliceVar(&names, "model", []string{"resnet18", "resnet50", "mobilenet-v2"}, "networks to measure")
+	c.Flags().IntVar(&batch, "batch", 8, "batch size per thread when measuring throughput")
+	run.flags(c, 2)
+	return c
+}
+
+// measureInference prints each network's result when it is ready.
+func measureInference(c *cobra.Command, all []speed.InferOptions, output cli.Output) error {
+	for i, o := range all {
+		r, err := speed.Infer(c.Context(), o)
+		switch {
+		case err != nil:
+		case output == cli.JSON:
+			err = jsonout.Line(c.OutOrStdout(), r)
+		default:
+			err = printInference(c.OutOrStdout(), r, i == 0)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func printInference(w io.Writer, r speed.InferResult, first bool) error {
+	if !first {
+		if _, err := fmt.Fprintln(w); err != nil {
+			return err
+		}
+	}
+	return layout.Pairs(w, [][]string{
+		{"model", fmt.Sprintf("%s, %d×%d×%d, %d classes", r.Model, r.Input[0], r.Input[1], r.Input[2], r.Classes)},
+		{"threads", fmt.Sprint(r.Threads)},
+		{"kernels", fmt.Sprintf("%s, algorithm %s", r.Implementation, r.Algorithm)},
+		{"images/s", fmt.Sprintf("%s (%s to %s) in batches of %d", text.Significant(r.ImagesPerSec), text.Significant(r.Min), text.Significant(r.Max), r.Batch)},
+		{"one image", text.Significant(1000*r.Latency) + " ms"},
+	})
+}

@@ -1,0 +1,243 @@
+package benchcmd
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/inputs"
+	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/cli/remote"
+	"convoy/cmd/internal/lab/local/hosts"
+	"convoy/cmd/internal/lab/scaling"
+	"convoy/internal/formats/jsonout"
+	"convoy/internal/formats/picture"
+	"convoy/internal/system/failure"
+	"convoy/internal/text"
+	"convoy/job"
+)
+
+// scalingOptions are the flags of `bench scaling`, as they are typed.
+type scalingOptions struct {
+	o       scaling.Options
+	mode    string
+	seconds float64
+	plot    string
+	output  cli.Output
+	links   hosts.Rates
+	local   bool
+	cluster remote.Flags
+
+	job      inputs.Job
+	jobFlags []string // the names of those that job has added
+
+	accuracy  float64
+	calculate bool
+	curves    curveFlags
+}
+
+func scalingCommand() *cobra.Command {
+	var f scalingOptions
+	c := &cobra.Command{
+		Use:   "scaling [JOB.yaml|RUN]...",
+		Short: "Measure how distributed training scales with the cluster's size",
+		Long: `Trains a job for a few seconds with each number of workers. Prints throughput,
+speed-up, efficiency, how the workers spend their time, the common digest, and
+a verdict. If one size fails, the results before it are still printed.
+
+The job is a job file, a run's folder, or the flags of ` + "`train`" + `. Of a job with
+stages, such as fine-tuning, the last stage is measured. With no more than
+--model, --batch and --micro-batches, the network trains on generated images.
+
+With --addr or a login, the command measures that cluster, on
+1 to all of its workers unless you give --workers. It deletes its jobs
+afterwards. If no cluster is named, it starts a cluster of real processes on
+this machine for each number of workers and of coordinators. So it does with
+--local, and with the flags for such clusters: --replicas, --threads,
+--link-rate, --worker-bin and --to-accuracy. On Linux each worker gets its own
+cores while there are enough.
+
+With --simulate-compute workers sleep instead of computing, while all traffic is
+real: that measures the coordination, with up to 64 workers. It starts clusters
+on this machine unless you give --addr.
+
+With --link-rate each coordinator and worker has a network link of its own, as
+on separate computers. The link has that bandwidth in each direction.
+Coordinators then run the NATS servers. The command also prints the busiest
+link, how many gradients it carried in a step, and the bytes on all links
+relative to those that the protocol needs. This needs root on Linux. The
+machine's own network interfaces are not used.
+
+With --to-accuracy it estimates how long jobs take to reach an accuracy, for
+each number of workers and each link. A job file is trained in this process,
+once for each of --local-steps. Its run stays in --runs, where later calls reuse
+or resume it. You can also name a run's folder, which is not changed. A worker's
+compute time is measured on this machine. Then a cluster of workers that sleep
+for that time measures the rest of a step, or --calculate derives it from the
+size of the traffic. A single worker is assumed to have no network traffic.
+--model times another network, and assumes that it needs the same epochs.`,
+		Example: `  coordinator bench scaling --addr 192.168.1.20:7070 --data photos --pretrained --plot scaling.svg
+  coordinator bench scaling --local examples/lenet.yaml
+  coordinator bench scaling --workers 1,2 --replicas 1,3 --model lenet
+  coordinator bench scaling --workers 2 --replicas 3 --model alexnet --batch 32 -o json
+  coordinator bench scaling --workers 1,4,16,64 --simulate-compute 50ms --plot coordination.svg
+  sudo coordinator bench scaling --link-rate 1gbit --model nin --simulate-compute 1s
+  sudo coordinator bench scaling examples/lenet.yaml --to-accuracy 0.95 --local-steps 1,8 --workers 4 --link-rate 10mbit,1gbit`,
+		RunE: f.run,
+	}
+	flags := c.Flags()
+	f.cluster.Flags(c, client.DefaultTimeout)
+	flags.BoolVar(&f.local, "local", false, "start clusters on this machine, even if a cluster is named")
+	flags.StringVar(&f.mode, "mode", string(scaling.Strong), "scaling mode: strong keeps the total batch size fixed, weak keeps the batch size per worker fixed")
+	flags.IntSliceVar(&f.o.Workers, "workers", []int{1, 2}, "worker counts to measure")
+	flags.IntSliceVar(&f.o.Replicas, "replicas", []int{1, 3}, "coordinator counts to measure; --to-accuracy takes a single count, and uses 3 unless you give one")
+	flags.IntVar(&f.o.Threads, "threads", 1, "threads per worker")
+	flags.Float64Var(&f.seconds, "seconds", 10, "duration of each measurement in seconds, after the warm-up")
+	flags.StringVar(&f.o.Wire, "wire", "", "number format in which gradients are sent: fp32, the default, or bf16")
+	flags.IntVar(&f.o.WireUnit, "wire-unit", 0, "with --wire bf16, the number of micro-batches that are summed before rounding")
+	flags.Var(cli.DurationFlag(&f.o.Simulate), "simulate-compute", "let each worker sleep this long in each step instead of computing")
+	flags.Var(&f.links, "link-rate", "limit each process to this network bandwidth, such as 100mbit or 1gbit (needs root on Linux); --to-accuracy takes a list")
+	flags.Var(cli.DurationFlag(&f.o.Delay), "link-delay", "with --link-rate, the one-way latency between processes")
+	flags.Float64Var(&f.o.Loss, "packet-loss", 0, "with --link-rate, the `percent` of packets that are lost (needs nftables)")
+	flags.Float64Var(&f.accuracy, "to-accuracy", 0, "estimate the time until the named jobs reach this accuracy, a `fraction` such as 0.9")
+	flags.IntSliceVar(&f.curves.localSteps, "local-steps", nil, "the job's local_steps; --to-accuracy takes a list, and trains each job file with each")
+	flags.StringVar(&f.curves.folder, "runs", "runs", "with --to-accuracy, the `folder` that keeps the runs")
+	flags.BoolVar(&f.calculate, "calculate", false, "with --to-accuracy, calculate the communication time instead of measuring it on clusters")
+	cli.Alias(flags, "link", "link-rate")
+	cli.Alias(flags, "loss", "packet-loss")
+	f.addJobFlags(flags)
+	workerBinFlag(c, &f.o.Worker)
+	flags.StringVar(&f.plot, "plot", "", "SVG or PNG file for a chart of the results")
+	outfile.Flag(c)
+	f.output.Flag(c)
+	return c
+}
+
+func (f *scalingOptions) run(c *cobra.Command, args []string) error {
+	f.o.Mode = scaling.Mode(f.mode)
+	f.o.Time = time.Duration(min(max(f.seconds, 0), 1e6) * float64(time.Second))
+	if f.job.File != "" {
+		args = append(args, f.job.File)
+	}
+	local, err := f.startsClusters(c)
+	if err != nil {
+		return err
+	}
+	name := firstGiven(c, "runs", "calculate")
+	switch {
+	case c.Flags().Changed("to-accuracy"):
+		return f.toAccuracy(c, args)
+	case name != "":
+		return failure.Usagef("--%s applies only with --to-accuracy: add that flag, or leave this one out", name)
+	case len(args) > 1:
+		return failure.Usagef("%d jobs: name one, or add --to-accuracy", len(args))
+	case len(f.curves.localSteps) > 1:
+		return failure.Usagef("--local-steps: give one number, or add --to-accuracy")
+	case len(f.links) > 1:
+		return failure.Usagef("--link-rate %s: give one rate, or add --to-accuracy", f.links)
+	case len(f.links) == 1:
+		f.o.Link = f.links[0]
+	}
+	file, err := f.readJob(c, args)
+	if err != nil {
+		return err
+	}
+	plot, err := outfile.ClaimPicture(c, f.plot, picture.Formats, args...)
+	if err != nil {
+		return err
+	}
+	if local {
+		return f.throughput(c, file, plot)
+	}
+	return f.cluster.WithProgress(c, func(cl *client.Client) (err error) {
+		if f.o.Existing, err = scaling.Inspect(c.Context(), cl); errors.As(err, new(*client.UnreachableError)) {
+			return fmt.Errorf("%w; add --local to start a cluster on this machine instead", err)
+		} else if err != nil {
+			return err
+		}
+		f.o.Existing.Owner, f.o.Existing.Note = cli.UserName(), func(note string) { cli.Note(c, note) }
+		return f.throughput(c, file, plot)
+	})
+}
+
+// startsClusters reports whether the command starts its own clusters instead of using the user's.
+func (f *scalingOptions) startsClusters(c *cobra.Command) (bool, error) {
+	name := firstGiven(c, "replicas", "threads", "link-rate", "link-delay", "packet-loss", "worker-bin", "to-accuracy")
+	if f.local {
+		name = "local"
+	}
+	if !c.Flags().Changed("addr") {
+		return name != "" || c.Flags().Changed("simulate-compute") || !remote.LoggedIn(), nil // released scripts may have CONVOY_ADDR set
+	}
+	if name != "" {
+		return false, failure.Usagef("--%s is for clusters that the command starts on this machine, and --addr names another: leave one out", name)
+	}
+	return false, nil
+}
+
+// firstGiven returns the first of some flags that the command line has, or "".
+func firstGiven(c *cobra.Command, names ...string) string {
+	if i := slices.IndexFunc(names, c.Flags().Changed); i >= 0 {
+		return names[i]
+	}
+	return ""
+}
+
+// throughput measures the images/s of each size. file is nil for the job on generated images.
+func (f *scalingOptions) throughput(c *cobra.Command, file *job.File, plot *outfile.PictureFile) error {
+	o, where := f.o, "clusters of processes on this machine"
+	everySize := o.Existing != nil && !c.Flags().Changed("workers")
+	if everySize {
+		o.Workers = o.Sizes()
+	}
+	if err := o.CheckClusters(); err != nil { // before the data set, which can take minutes
+		return failure.Usage(err)
+	}
+	if o.Existing != nil {
+		where = fmt.Sprintf("%s at %s", o.Existing, f.cluster.Address)
+	}
+	log := cli.Printer{To: c.ErrOrStderr()} // progress is not worth a failure
+	log.Printf("measuring %s\n", where)
+	if file != nil {
+		opener := inputs.Opener(c, &f.cluster)
+		opener.ClusterData = o.Existing != nil
+		j, err := opener.Job(c.Context(), *file)
+		if err != nil {
+			return err
+		}
+		defer j.Close()
+		o.Subject = &scaling.Subject{File: j.File, Set: j.Set, Initial: j.Initial}
+		if everySize {
+			o.Workers = o.Sizes() // the job may occupy fewer
+		}
+	}
+	if err := o.Check(); err != nil {
+		return failure.Usage(err)
+	}
+	for _, w := range o.Warnings() {
+		cli.Note(c, w)
+	}
+	r, err := scaling.Run(c.Context(), o, func(p scaling.Point) {
+		log.Printf("%s: %s images/s (%s to %s)\n", p.Size(), text.Significant(p.ImagesPerSec), text.Significant(p.Min), text.Significant(p.Max))
+		if p.AddedWhy != "" {
+			cli.Note(c, "the leader added the sums, because "+p.AddedWhy)
+		}
+	})
+	if len(r.Points) == 0 {
+		return err
+	}
+	if r.Mode == scaling.Strong && !r.OneHash {
+		err = errors.Join(err, fmt.Errorf("the runs have different digests after %d steps: a machine computes wrongly, or the programs are of different releases", r.Points[0].DigestStep))
+	}
+	if f.output == cli.JSON {
+		err = errors.Join(err, jsonout.Line(c.OutOrStdout(), r))
+	} else {
+		err = errors.Join(err, PrintScaling(c.OutOrStdout(), r))
+	}
+	return errors.Join(err, draw(plot, scalingPicture(r)))
+}

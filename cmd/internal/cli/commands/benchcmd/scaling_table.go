@@ -1,0 +1,92 @@
+package benchcmd
+
+import (
+	"fmt"
+	"io"
+	"runtime"
+	"strings"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/lab/scaling"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+)
+
+// jobOf names the job of a result.
+func jobOf(r scaling.Result) string { return r.Model + text.If(r.Data != "", " on "+r.Data) }
+
+// conditions says how and where a result was measured.
+func conditions(r scaling.Result) string {
+	where := fmt.Sprintf("one machine with %s (%s)", text.NumberOf(r.CPUs, "CPU"), runtime.GOARCH)
+	if r.Cluster != "" {
+		where = "cluster " + r.Cluster
+	}
+	return fmt.Sprintf("%s scaling, %s", r.Mode, where) +
+		text.If(r.Threads > 0, ", "+text.NumberOf(r.Threads, "thread")+" a worker") +
+		text.If(r.SimulateMS > 0, fmt.Sprintf("; computing is simulated by sleeping %d ms", r.SimulateMS)) +
+		text.If(r.Link != "", fmt.Sprintf("; each process has a link of %s", r.Link)) +
+		linkFaults(r.Delay, r.Loss)
+}
+
+// linkFaults continues a heading with the links' delay in seconds and their loss in percent.
+func linkFaults(delay, loss float64) string {
+	return text.If(delay > 0, fmt.Sprintf("; links delay packets by %.4g ms", 1000*delay)) + text.If(loss > 0, fmt.Sprintf("; links lose %.4g %% of the packets", loss))
+}
+
+// PrintScaling prints the tables of `bench scaling`.
+func PrintScaling(w io.Writer, r scaling.Result) error {
+	out := cli.Printer{To: w}
+	out.Printf("%s, %s\n\n", jobOf(r), conditions(r))
+	rows := [][]string{{"COORDINATORS", "WORKERS", "IMAGES/S", "SPEED-UP", "EFFICIENCY", "MIN", "MAX", "MS/STEP", "BATCH", "COMPUTE", "WAIT", "COMMUNICATION", "DIGEST"}}
+	for _, p := range r.Points {
+		rows = append(rows, []string{
+			fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), text.Significant(p.ImagesPerSec), fmt.Sprintf("%.2f", p.SpeedUp), wholePercent(p.Efficiency),
+			text.Significant(p.Min), text.Significant(p.Max), text.Significant(p.StepMS), fmt.Sprint(p.Batch),
+			wholePercent(p.Compute), wholePercent(p.Wait), wholePercent(p.Communication),
+			text.Short(p.Digest),
+		})
+	}
+	out.Table(layout.Table{Keys: 2, Second: "BATCH"}, rows)
+	out.Printf("\n")
+	out.Table(layout.Table{Keys: 2, Second: "BUSIEST LINK"}, stepCosts(r))
+	out.Printf("\n")
+	if r.Mode == scaling.Strong && r.OneHash {
+		out.Printf("one digest for all of them after %d steps\n", r.Points[0].DigestStep)
+	}
+	for _, d := range r.Disturbances {
+		out.Printf("warning: %s\n", d)
+	}
+	out.Printf("%s\n", r.Verdict)
+	return out.Err
+}
+
+// stepCosts returns a table of what a step costs in time, on the cores and on the links.
+func stepCosts(r scaling.Result) [][]string {
+	rows := [][]string{{"COORDINATORS", "WORKERS", "ADDED BY", "OVERHEAD MS", "CPU MS"}}
+	if r.Cluster != "" {
+		rows[0][4] = "COMPUTED BY"
+	}
+	if r.Link != "" {
+		rows[0] = append(rows[0], "BUSIEST LINK", "GRADIENTS", "CARRIED/NEEDED", "WITHOUT HEADERS")
+	}
+	for _, p := range r.Points {
+		last := "-"
+		if r.Cluster != "" {
+			last = text.First(p.ComputedBy, 4)
+		} else if p.CPUMS > 0 {
+			last = text.Significant(p.CPUMS)
+		}
+		row := []string{fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), string(p.AddedBy), text.Significant(p.OverheadMS), last}
+		if t := p.Traffic; t != nil {
+			link := t.BusiestLink
+			if strings.HasPrefix(link, t.Leader+" ") {
+				link += ", leader"
+			}
+			row = append(row, link, text.Significant(t.BusiestGradients), text.Significant(t.CarriedNeeded), text.Significant(t.PayloadNeeded))
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+func wholePercent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }

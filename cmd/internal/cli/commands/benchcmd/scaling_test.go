@@ -1,0 +1,56 @@
+package benchcmd
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"convoy/cmd/internal/lab/scaling"
+	"convoy/internal/formats/picture"
+)
+
+// Only measurements with --link-rate have the columns and the curve of links.
+func TestScalingShowsLinks(t *testing.T) {
+	r := scaling.Result{Model: "nin", Points: []scaling.Point{{Replicas: 3, Workers: 8, AddedBy: scaling.ByLeader, OverheadMS: 200, CPUMS: 300, CoreLoad: 0.75}}}
+	shown := func() string {
+		t.Helper()
+		var b strings.Builder
+		if err := PrintScaling(&b, r); err != nil {
+			t.Fatal(err)
+		}
+		return strings.Join(strings.Fields(b.String()), " ")
+	}
+	if text := shown(); strings.Contains(text, "LINK") || len(scalingPanels(r)) != 3 {
+		t.Errorf("links are shown without --link-rate: %s", text)
+	}
+	r.Link, r.Delay, r.Loss = "1gbit", 0.02, 0.5
+	r.Points[0].Traffic = &scaling.Traffic{Leader: "r1", BusiestLink: "r1 in", BusiestGradients: 15.83, CarriedNeeded: 1.556, PayloadNeeded: 1.5}
+	text := shown()
+	for _, want := range []string{"each process has a link of 1gbit; links delay packets by 20 ms; links lose 0.5 %", "BUSIEST LINK GRADIENTS CARRIED/NEEDED", "leader 200 300 r1 in, leader 15.8 1.56 1.50"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q is missing in: %s", want, text)
+		}
+	}
+	if s := scalingPanels(r)[3].Series; len(s) != 1 || s[0].Points[0].X != 8 || s[0].Points[0].Y != 15.83 {
+		t.Errorf("curves %+v", s)
+	}
+}
+
+func TestTimesHaveAChartForEachLink(t *testing.T) {
+	times := scaling.Times{Accuracy: 0.9, Runs: []scaling.Training{{Folder: "a", Needed: 3}, {Folder: "b", Epochs: 5}}}
+	for folder, seconds := range map[string]float64{"a": 1200, "b": math.NaN()} {
+		times.Estimates = append(times.Estimates,
+			scaling.Estimate{Folder: folder, Workers: 1, Basis: scaling.Alone, Seconds: seconds},
+			scaling.Estimate{Folder: folder, Workers: 8, Link: "10mbit", Basis: scaling.Simulated, Seconds: 2 * seconds},
+			scaling.Estimate{Folder: folder, Workers: 8, Link: "1gbit", Basis: scaling.Simulated, Seconds: seconds / 4})
+	}
+	panels := timePanels(times)
+	if len(panels) != 2 || panels[1].Title != "minutes on 1gbit (simulated)" {
+		t.Fatalf("%+v", panels)
+	}
+	reached, missed := panels[1].Series[0], panels[1].Series[1]
+	if !slices.Equal(reached.Points, []picture.Point{{X: 1, Y: 20}, {X: 8, Y: 5}}) || !strings.Contains(missed.Name, "not reached in 5 epochs") {
+		t.Errorf("%+v", panels[1])
+	}
+}

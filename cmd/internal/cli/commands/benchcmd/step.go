@@ -1,0 +1,96 @@
+package benchcmd
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"runtime/pprof"
+
+	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/lab/speed"
+	"convoy/internal/formats/jsonout"
+	"convoy/internal/system/failure"
+	"convoy/internal/text/layout"
+	"convoy/job"
+)
+
+func stepCommand() *cobra.Command {
+	var run measurement
+	var o speed.StepOptions
+	var profile string
+	c := &cobra.Command{
+		Use:   "step",
+		Short: "Measure a training step of a worker",
+		Long: `Measures a worker's training step without communication. That includes the
+forward and backward pass of each micro-batch, summing and hashing the
+gradients, the optimizer step, and hashing the state in the steps that need it.
+Images and labels are random. The result is the median of five measurements.`,
+		Example: `  coordinator bench step --model lenet-relu
+  coordinator bench step --model lenet --batch 256 --threads 2 --seconds 10 -o json`,
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			o.Direct, o.Threads, o.Time = run.algorithm.Direct(), run.threads, run.time()
+			if !c.Flags().Changed("batch") {
+				o.Batch = speed.DefaultBatch(o.Model)
+			}
+			if examples := job.DefaultsFor(o.Model, job.Data{}).MicroBatch; !c.Flags().Changed("micro-batches") {
+				o.MicroBatches = job.MicroBatchesOf(o.Batch, examples)
+			}
+			if err := o.Check(); err != nil {
+				return failure.Usage(err)
+			}
+			stop, err := startProfile(c, profile)
+			if err != nil {
+				return err
+			}
+			r, err := speed.Step(c.Context(), o)
+			if err = errors.Join(err, stop()); err != nil {
+				return err
+			}
+			if run.output == cli.JSON {
+				return jsonout.Line(c.OutOrStdout(), r)
+			}
+			return printStep(c.OutOrStdout(), r)
+		},
+	}
+	c.Flags().StringVar(&o.Model, "model", "lenet-relu", "network to measure")
+	c.Flags().IntVar(&o.Batch, "batch", 0, "batch size (default 256, 128, 32, 16 or 8, by model)")
+	c.Flags().IntVar(&o.MicroBatches, "micro-batches", 8, "micro-batches per batch, a power of two; as in a job, the default can be lower with batch normalisation")
+	c.Flags().StringVar(&profile, "cpu-profile", "", "write a profile to this file, for go tool pprof")
+	outfile.Flag(c)
+	run.flags(c, 5)
+	return c
+}
+
+// startProfile starts a CPU profile, unless path is empty.
+func startProfile(c *cobra.Command, path string) (stop func() error, err error) {
+	if path == "" {
+		return func() error { return nil }, nil
+	}
+	file, err := outfile.Claim(c, path, outfile.Profile)
+	if err != nil {
+		return nil, err
+	}
+	var profile bytes.Buffer
+	return func() error {
+		pprof.StopCPUProfile()
+		return file.Write(profile.Bytes())
+	}, pprof.StartCPUProfile(&profile)
+}
+
+func printStep(w io.Writer, r speed.StepResult) error {
+	return layout.Pairs(w, [][]string{
+		{"model", r.Model},
+		{"batch", fmt.Sprintf("%d in %d micro-batches", r.Batch, r.MicroBatches)},
+		{"threads", fmt.Sprint(r.Threads)},
+		{"kernels", fmt.Sprintf("%s, algorithm %s", r.Implementation, r.Algorithm)},
+		{"images/s", fmt.Sprintf("%.4g (%.4g to %.4g)", r.ImagesPerSec, r.Min, r.Max)},
+		{"ms a step", fmt.Sprintf("%.4g", r.MS)},
+		{"GFLOP/s", fmt.Sprintf("%.4g", r.GFLOPS)},
+		{"loss", fmt.Sprintf("%.4g", r.Loss)},
+	})
+}

@@ -1,0 +1,181 @@
+package clustercmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
+
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/cli/progress"
+	"convoy/cmd/internal/cli/remote"
+	"convoy/cmd/internal/cli/serving"
+	"convoy/coordinator"
+	"convoy/internal/cluster/backup"
+	"convoy/internal/runs/protected"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/host"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+)
+
+func backupCommand(r *remote.Flags) *cobra.Command {
+	var o cli.Output
+	c := &cobra.Command{
+		Use:   "backup FILE",
+		Short: "Back up a cluster's jobs, models and data sets to one file",
+		Long: `Writes the jobs of a running cluster to a tar file, with their ledgers, logs,
+newest and best checkpoints, and data sets. Jobs continue meanwhile. FILE
+appears, or replaces an earlier backup, only after the whole backup has been
+checked. The backup contains no TLS keys. Restore it with
+` + "`coordinator cluster restore`" + `.`,
+		Example: "  coordinator cluster backup convoy.tar",
+		Args:    cli.One("a file such as convoy.tar"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if args[0] == "-" {
+				return failure.Usagef("- is not a regular file: name one, such as convoy.tar, or /dev/stdout")
+			}
+			file, err := outfile.Claim(c, args[0], outfile.Backup)
+			if err != nil {
+				return err
+			}
+			return r.WithProgress(c, func(cl *client.Client) error {
+				contents, err := saveBackup(c, cl, file)
+				if err != nil {
+					return backupError(args[0], err)
+				}
+				return showBackup(c.OutOrStdout(), o, args[0], contents, "written")
+			})
+		},
+	}
+	outfile.Flag(c)
+	progress.Flag(c)
+	o.Flag(c)
+	return c
+}
+
+// saveBackup downloads a backup and checks it before it puts the file in its place.
+func saveBackup(c *cobra.Command, cl *client.Client, file *outfile.File) (contents backup.Contents, err error) {
+	err = file.Fill(func(f *os.File) error {
+		if err := cl.Backup(c.Context(), f); err != nil {
+			return err
+		}
+		if _, err := f.Seek(0, io.SeekStart); err != nil {
+			return err
+		}
+		meter := progress.Start(c, "checking the backup", progress.Bytes)
+		defer meter.Close()
+		contents, err = coordinator.CheckBackup(c.Context(), meter.File(f))
+		return err
+	})
+	return contents, err
+}
+
+func backupError(path string, err error) error {
+	switch {
+	case errors.As(err, new(backup.Unusable)):
+		return failure.Usagef("%s: %w", path, err)
+	case platform.Full(err):
+		return fmt.Errorf("%w: free that disk, or choose another one", err)
+	}
+	return err
+}
+
+// BackupJSON is what `cluster backup` and `cluster restore` print.
+type BackupJSON struct {
+	File string `json:"file"`
+	backup.Head
+	Jobs       int `json:"job_count"`
+	Unfinished int `json:"unfinished_job_count"`
+	Sweeps     int `json:"sweep_count"`
+	Sets       int `json:"data_set_count"`
+}
+
+func showBackup(w io.Writer, o cli.Output, path string, c backup.Contents, outcome string) error {
+	b := BackupJSON{File: path, Head: c.Head, Jobs: len(c.State.Jobs), Sweeps: len(c.State.Sweeps), Sets: len(backup.Sets(c.State))}
+	for _, j := range c.State.Jobs {
+		if !j.Phase.Ended() {
+			b.Unfinished++
+		}
+	}
+	if o == cli.JSON {
+		return cli.WriteJSON(w, b)
+	}
+	return layout.Pairs(w, [][]string{
+		{"backup", path + ": " + outcome},
+		{"cluster", c.Cluster + ", " + text.Local(c.Begun.UnixNano())},
+		{"jobs", fmt.Sprintf("%d (%d unfinished)", b.Jobs, b.Unfinished)},
+		{"sweeps", fmt.Sprint(b.Sweeps)},
+		{"data sets", fmt.Sprint(b.Sets)},
+	})
+}
+
+// aBackup describes the argument of `cluster restore`.
+const aBackup = "a file that `coordinator cluster backup` wrote"
+
+type restoreOptions struct {
+	store              string
+	check, noRetention bool
+	output             cli.Output
+}
+
+func restoreCommand() *cobra.Command {
+	var o restoreOptions
+	c := &cobra.Command{
+		Use:   "restore FILE --store DIR",
+		Short: "Restore a backup into the data folder of a new cluster",
+		Long: `Unpacks a backup into a new or empty data folder. Do this with the same file for
+each coordinator of the new cluster, then start them as for any new cluster.
+Their number, names and addresses can differ from the old cluster's. Jobs that
+were running continue from their checkpoints and produce the same models.`,
+		Example: `  coordinator cluster restore convoy.tar --store /var/lib/convoy
+  coordinator cluster restore convoy.tar --check`,
+		Args: cli.One(aBackup),
+		RunE: func(c *cobra.Command, args []string) error { return o.run(c, args[0]) },
+	}
+	serving.StoreFlag(c.Flags(), &o.store, "", "data folder of a coordinator of the new cluster")
+	c.Flags().BoolVar(&o.check, "check", false, "only check that the file is complete and intact")
+	c.Flags().BoolVar(&o.noRetention, "no-retention", false, "drop the retention policy, so that the new cluster deletes nothing")
+	progress.Flag(c)
+	o.output.Flag(c)
+	return c
+}
+
+func (o restoreOptions) run(c *cobra.Command, path string) error {
+	if o.check == (o.store != "") {
+		return failure.Usagef("give either --store DIR to restore the backup, or --check to only check it")
+	}
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return failure.Usagef("%s is a folder: name %s", path, aBackup)
+	}
+	if err := protected.CheckFolder(o.store); err != nil {
+		return err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return failure.Usagef("%w: name %s", err, aBackup)
+	}
+	defer func() { _ = f.Close() }() // only read
+	var contents backup.Contents
+	outcome, meter := "intact", progress.Start(c, "reading the backup", progress.Bytes)
+	if o.check {
+		contents, err = coordinator.CheckBackup(c.Context(), meter.File(f))
+	} else {
+		host.PrivateFiles()
+		contents, err = coordinator.Restore(c.Context(), meter.File(f), o.store, !o.noRetention)
+		outcome = "restored; restore it for each coordinator, then start them with `coordinator serve`"
+	}
+	if meter.Close(); err != nil {
+		return backupError(path, err)
+	}
+	if proto.Size(contents.State.Retention) > 0 {
+		cli.Note(c, "the backup has a retention policy, which deletes old jobs once the cluster runs: to keep them, restore with --no-retention")
+	}
+	return showBackup(c.OutOrStdout(), o.output, path, contents, outcome)
+}

@@ -1,0 +1,96 @@
+package clustercmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/serving"
+	"convoy/coordinator"
+	"convoy/internal/system/platform"
+	"convoy/ps"
+)
+
+func recoverCommand() *cobra.Command {
+	var dir string
+	var yes bool
+	var o cli.Output
+	c := &cobra.Command{
+		Use:   "recover --store DIR",
+		Short: "Continue with one coordinator after a majority is lost",
+		Long: `Makes a stopped coordinator the only member of its cluster, given its data
+folder. Then start it again and add others. It keeps its jobs, data sets and
+checkpoints; data that was stored only on the other coordinators is lost.
+
+Use it only if a majority is permanently lost. If the coordinators still have
+their data folders and only their addresses changed, nothing is lost: start all
+of them with the new addresses in --peers.`,
+		Example: "  coordinator cluster recover --store /var/lib/convoy",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return coordinator.Remains(dir, func(r *ps.Remains) error {
+				return recoverCluster(c, o, r, dir, yes)
+			})
+		},
+	}
+	serving.StoreFlag(c.Flags(), &dir, serving.DefaultStore, "data folder of a coordinator that is stopped")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "recover; without this flag the command only shows what would be lost")
+	o.Flag(c)
+	return c
+}
+
+// RecoveryJSON is what `cluster recover` prints.
+type RecoveryJSON struct {
+	Cluster   string   `json:"cluster"`
+	Replica   string   `json:"replica"`
+	Term      uint64   `json:"term"`
+	Index     uint64   `json:"log_index"`
+	Removed   []string `json:"removed_replicas"`
+	Recovered bool     `json:"recovered"`
+}
+
+func recoverCluster(c *cobra.Command, o cli.Output, r *ps.Remains, dir string, yes bool) error {
+	j := RecoveryJSON{Cluster: r.Cluster, Replica: r.Replica, Term: r.Term, Index: r.Index, Recovered: yes}
+	var others []string
+	for _, m := range r.Members {
+		if m.ID != r.Replica {
+			j.Removed, others = append(j.Removed, m.ID), append(others, fmt.Sprintf("%s (%s)", m.ID, m.Address))
+		}
+	}
+	w := c.OutOrStdout()
+	if o == cli.JSON {
+		w = c.ErrOrStderr()
+	}
+	if err := warnOfRecovery(w, r, others); err != nil {
+		return err
+	}
+	if !yes {
+		err := errors.New("nothing has changed yet: to recover, run `" + platform.Coordinator("cluster", "recover", "--store", dir, "--yes") + "`")
+		if o == cli.JSON {
+			return errors.Join(err, cli.WriteJSON(c.OutOrStdout(), j))
+		}
+		return err
+	}
+	if err := r.Recover(dir); err != nil {
+		return err
+	}
+	return o.Print(c, j, "coordinator %s is the only member: start it with `coordinator serve`, its usual flags and --raft-listen, without --join and --peers", r.Replica)
+}
+
+// warnOfRecovery prints what a data folder has, and what happens to the other members.
+func warnOfRecovery(w io.Writer, r *ps.Remains, others []string) error {
+	out := cli.Printer{To: w}
+	out.Printf("coordinator %s of cluster %s: its log ends with entry %d of term %d\n", r.Replica, r.Cluster, r.Index, r.Term)
+	if len(others) > 0 {
+		out.Printf(`WARNING: the cluster will continue without %s.
+  - Decisions that this coordinator has not received are lost. Recover from the folder whose log ends with the highest term, and then with the highest entry.
+  - Delete the other folders. If you start coordinators with them again, they form a second cluster with the same jobs.
+  - If only the addresses changed, start all coordinators with the new addresses in --peers instead. Then nothing is lost.
+`, strings.Join(others, " and "))
+	}
+	return out.Err
+}

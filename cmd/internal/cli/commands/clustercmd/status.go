@@ -1,0 +1,160 @@
+package clustercmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+)
+
+func statusCommand(r *remote.Flags) *cobra.Command {
+	var o cli.Output
+	return o.With(&cobra.Command{
+		Use:   "status",
+		Short: "Show coordinators and workers",
+		Long: `Shows which coordinator leads, which ones are reachable and connected to NATS,
+and what each worker computes. The stage of a coordinator is "joining" while it
+still copies data, "ready" just before it gets a vote, and then "voter".`,
+		Example: "  coordinator cluster status --addr 10.0.0.5:7070",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return r.With(func(cl *client.Client) error {
+				s, err := cl.Cluster(c.Context())
+				if err != nil {
+					return err
+				}
+				return o.Show(c, clusterOf(s), func(w io.Writer) error { return PrintCluster(w, s) })
+			})
+		},
+	})
+}
+
+// PrintCluster prints the tables of `cluster status`.
+func PrintCluster(w io.Writer, s *api.ClusterStatus) error {
+	leader := cmp.Or(s.GetLeader(), "none: a majority of the coordinators must run and reach each other")
+	out := cli.Printer{To: w}
+	out.Printf("cluster %s, leader %s, term %d\n\n", s.GetCluster(), leader, s.GetTerm())
+	rows := [][]string{{"COORDINATOR", "ADDRESS", "RAFT", "STAGE", "REACHABLE", "NATS", "JOB", "STATE", "RELEASE", "PAGE", "PROBLEM"}}
+	for _, r := range s.GetReplicas() {
+		rows = append(rows, []string{
+			r.GetId(), r.GetAddress(), r.GetRaftAddress(), r.GetStage(), yesNo(r.GetReachable()), yesNo(r.GetNats()),
+			r.GetJob(), heldStep(r.GetJob(), r.GetStep()), r.GetRelease(), r.GetPage().GetUrl(), r.GetProblem(),
+		})
+	}
+	out.Table(layout.Table{Wrapped: []string{"PROBLEM"}, Second: "JOB"}, rows)
+	if len(s.GetWorkers()) == 0 {
+		out.Printf("\nno workers: start some with `worker`\n")
+		return out.Err
+	}
+	out.Printf("\n")
+	rows = [][]string{{"WORKER", "THREADS", "JOB", "STATE", "MICRO-BATCHES", "PROBLEM"}}
+	for _, k := range s.GetWorkers() {
+		rows = append(rows, []string{
+			k.GetId(), fmt.Sprint(k.GetThreads()), k.GetJob(), text.If(!k.GetReserve(), heldStep(k.GetJob(), k.GetStep())),
+			shareOf(k), k.GetProblem(),
+		})
+	}
+	out.Table(layout.Table{Wrapped: []string{"PROBLEM"}}, rows)
+	return out.Err
+}
+
+// heldStep returns the step of the state that a process holds, "" if it has no job.
+func heldStep(job string, step uint64) string { return text.If(job != "", fmt.Sprint(step)) }
+
+// shareOf lists a worker's micro-batches.
+func shareOf(w *api.WorkerStatus) string {
+	if w.GetReserve() {
+		return "in reserve"
+	}
+	var spans []string
+	for _, r := range rangesOf(w) {
+		spans = append(spans, text.Span(r.Low, r.High))
+	}
+	return strings.Join(spans, ",")
+}
+
+// rangesOf returns a worker's micro-batches. A leader of an earlier release names only one range.
+func rangesOf(w *api.WorkerStatus) (all []rangeJSON) {
+	for _, r := range w.GetRanges() {
+		all = append(all, rangeJSON{r.GetLow(), r.GetHigh()})
+	}
+	if all == nil && w.GetLow() < w.GetHigh() {
+		return []rangeJSON{{w.GetLow(), w.GetHigh()}}
+	}
+	return all
+}
+
+func yesNo(b bool) string {
+	if b {
+		return "yes"
+	}
+	return "no"
+}
+
+// ClusterJSON is what `cluster status` and the commands that change the members print.
+type ClusterJSON struct {
+	Cluster           string        `json:"cluster"`
+	Leader            string        `json:"leader"`
+	Term              uint64        `json:"term"`
+	ArithmeticVersion uint32        `json:"arithmetic_version"`
+	Replicas          []replicaJSON `json:"replicas"`
+	Workers           []workerJSON  `json:"workers"`
+}
+
+type replicaJSON struct {
+	ID          string `json:"id" common:"replica"`
+	Address     string `json:"address"`
+	RaftAddress string `json:"raft_address"`
+	Stage       string `json:"stage"` // joining, ready, voter
+	Reachable   bool   `json:"reachable"`
+	NATS        bool   `json:"nats"`
+	Job         string `json:"job,omitempty"`
+	Step        uint64 `json:"step"`
+	Release     string `json:"release,omitempty"`
+	Page        string `json:"url,omitempty"` // its URL
+	Problem     string `json:"problem,omitempty"`
+}
+
+type workerJSON struct {
+	ID      string      `json:"id" common:"worker"`
+	Job     string      `json:"job,omitempty"`
+	Step    uint64      `json:"step"`
+	Threads uint32      `json:"threads"`
+	Low     uint32      `json:"low"` // of the first range
+	High    uint32      `json:"high"`
+	Ranges  []rangeJSON `json:"ranges,omitempty"` // of its micro-batches
+	Reserve bool        `json:"reserve,omitempty"`
+	Problem string      `json:"problem,omitempty"`
+}
+
+type rangeJSON struct {
+	Low  uint32 `json:"low"`
+	High uint32 `json:"high"`
+}
+
+func clusterOf(s *api.ClusterStatus) ClusterJSON {
+	j := ClusterJSON{
+		Cluster: s.GetCluster(), Leader: s.GetLeader(), Term: s.GetTerm(), ArithmeticVersion: s.GetArithmeticVersion(),
+		Replicas: []replicaJSON{}, Workers: []workerJSON{},
+	}
+	for _, r := range s.GetReplicas() {
+		j.Replicas = append(j.Replicas, replicaJSON{
+			r.GetId(), r.GetAddress(), r.GetRaftAddress(), r.GetStage(), r.GetReachable(), r.GetNats(), r.GetJob(), r.GetStep(), r.GetRelease(), r.GetPage().GetUrl(), r.GetProblem(),
+		})
+	}
+	for _, w := range s.GetWorkers() {
+		j.Workers = append(j.Workers, workerJSON{
+			w.GetId(), w.GetJob(), w.GetStep(), w.GetThreads(), w.GetLow(), w.GetHigh(), rangesOf(w), w.GetReserve(), w.GetProblem(),
+		})
+	}
+	return j
+}

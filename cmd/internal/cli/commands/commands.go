@@ -1,0 +1,63 @@
+// Package commands is the command line of the coordinator program.
+//
+// Each group of commands has a package below this one, and each command or family of small commands
+// has a file: jobcmd/submit.go has `coordinator job submit`. The tests here type commands as users
+// do.
+package commands
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+	_ "golang.org/x/crypto/x509roots/fallback" // for https where the system has no root certificates, as in the image
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/commands/benchcmd"
+	"convoy/cmd/internal/cli/commands/clustercmd"
+	"convoy/cmd/internal/cli/commands/datacmd"
+	"convoy/cmd/internal/cli/commands/doctorcmd"
+	"convoy/cmd/internal/cli/commands/jobcmd"
+	"convoy/cmd/internal/cli/commands/keyscmd"
+	"convoy/cmd/internal/cli/commands/modelcmd"
+	"convoy/cmd/internal/cli/commands/servecmd"
+	"convoy/cmd/internal/cli/commands/tokencmd"
+	"convoy/cmd/internal/cli/commands/traincmd"
+	"convoy/cmd/internal/cli/commands/workercmd"
+	"convoy/cmd/internal/lab/local"
+	"convoy/internal/system/panics"
+)
+
+// Main runs the command that the process was started with, and returns its exit code.
+func Main() int {
+	if os.Args[0] == local.WorkerName { // for `cluster up`, since `go run` builds only one program
+		return workercmd.Main()
+	}
+	return cli.Main("coordinator", run)
+}
+
+func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
+	c := root()
+	addCompletion(c)
+	return cli.WithDetailedCodes(c, func() (err error) {
+		if caught := panics.Catch(func() { err = cli.Execute(ctx, c, args, stdout, stderr, workercmd.Command()) }); caught != nil {
+			return fmt.Errorf("%w: please report this with the command and its job file", caught)
+		}
+		return err
+	})
+}
+
+func root() *cobra.Command {
+	return cli.Group("coordinator", "Distributed, deterministic CNN training on CPUs",
+		`Convoy trains convolutional neural networks (CNNs) on CPUs, on one machine or
+distributed over many. Training is deterministic: the same job gives the same
+model, bit for bit, with any number of workers and even if some of them crash.
+
+Start with `+"`coordinator train`"+`, which needs no cluster and no download.`,
+		traincmd.Command(), servecmd.Command(), servecmd.NATSCommand(), benchcmd.ChaosCommand(),
+		jobcmd.Command(), clustercmd.Command(), tokencmd.Command(), tokencmd.LoginCommand(), tokencmd.LogoutCommand(),
+		keyscmd.Command(), modelcmd.Command(), datacmd.Command(),
+		benchcmd.Command(), doctorcmd.Command(), servecmd.HealthcheckCommand(), cli.Version("coordinator"), jobFileTopic())
+}

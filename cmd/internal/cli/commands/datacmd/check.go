@@ -1,0 +1,183 @@
+package datacmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/inputs"
+	"convoy/cmd/internal/cli/progress"
+	"convoy/data"
+	"convoy/internal/jobs/source"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
+)
+
+// CheckedJSON is what `data check -o json` prints.
+type CheckedJSON struct {
+	Name     string      `json:"data"`
+	Train    int         `json:"train_examples"`
+	Val      int         `json:"validation_examples"`
+	Test     int         `json:"test_examples"`
+	Classes  int         `json:"classes"`
+	Findings []FaultJSON `json:"findings"`
+}
+
+// FaultJSON is a data.Finding.
+type FaultJSON struct {
+	Kind    string     `json:"kind"`
+	Serious bool       `json:"serious"`
+	Text    string     `json:"text"`
+	Remedy  string     `json:"remedy"`
+	Cases   []CaseJSON `json:"cases"`
+}
+
+// CaseJSON is a data.Case.
+type CaseJSON struct {
+	Text   string        `json:"text"`
+	Images []LocatedJSON `json:"members,omitempty"`
+}
+
+// LocatedJSON is a data.Located.
+type LocatedJSON struct {
+	Split   string   `json:"split"`
+	Index   int      `json:"example"`
+	File    string   `json:"file,omitempty"`
+	Classes []string `json:"class_names"`
+	Height  int      `json:"height"`
+	Width   int      `json:"width"`
+}
+
+func checkCommand() *cobra.Command {
+	var out cli.Output
+	var o data.Options
+	c := &cobra.Command{
+		Use:   "check SOURCE",
+		Short: "Find duplicates, conflicting labels and unusual images",
+		Long: `Checks the data set SOURCE in its original files, and changes nothing. It finds
+exact duplicates and near-duplicates (re-encoded, resized or mirrored images),
+both within a split and leaked across splits. It also finds conflicting labels,
+tiny, imbalanced and missing classes, unusual sizes, blank images and unreadable
+files.
+
+The exit code is 1 if a finding is serious. The text output shows the first
+cases of each finding, and -o json lists all of them.`,
+		Example: "  coordinator data check ~/flowers\n  coordinator data check sets/cifar10 -o json",
+		Args:    cli.One("a set's folder or file"),
+		RunE: func(c *cobra.Command, args []string) error {
+			checked, err := examine(c, args[0], o)
+			if err != nil {
+				return err
+			}
+			if err := out.Show(c, checked, checked.print); err != nil {
+				return err
+			}
+			if slices.ContainsFunc(checked.Findings, func(f FaultJSON) bool { return f.Serious }) {
+				return fmt.Errorf("data set %q has serious problems: fix them before you trust a result", checked.Name)
+			}
+			return nil
+		},
+	}
+	c.Flags().StringVar(&o.Format, "format", data.FormatAuto, strings.Join(data.Formats(), ", "))
+	c.Flags().BoolVar(&o.Nested, "nested", false, "use the top-level folders as classes even if several of them have the same subfolders")
+	inputs.TableFlags(c, &o.Table)
+	out.Flag(c)
+	progress.Flag(c)
+	return c
+}
+
+func examine(c *cobra.Command, from string, o data.Options) (CheckedJSON, error) {
+	name, dir, err := locateSet(from)
+	if err != nil {
+		return CheckedJSON{}, failure.Usage(err)
+	}
+	meter := progress.NewStages(c)
+	o.Progress = inputs.OnMeter(meter)
+	e, err := data.Examine(c.Context(), name, dir, o)
+	meter.Close()
+	if c.Context().Err() != nil {
+		return CheckedJSON{}, failure.Interruptedf("interrupted: nothing was changed")
+	} else if err != nil {
+		return CheckedJSON{}, failure.Usage(err)
+	}
+	checked := CheckedJSON{name, e.Train, e.Val, e.Test, e.Classes, []FaultJSON{}}
+	for _, f := range e.Findings {
+		cases := make([]CaseJSON, len(f.Cases))
+		for i, one := range f.Cases {
+			cases[i].Text = one.Detail
+			for _, image := range one.Images {
+				cases[i].Images = append(cases[i].Images, LocatedJSON(image))
+			}
+		}
+		checked.Findings = append(checked.Findings, FaultJSON{f.Kind, f.Serious, f.Summary, f.Remedy, cases})
+	}
+	return checked, cli.PrintNotes(c.ErrOrStderr(), e.Notes)
+}
+
+// locateSet returns the name and the place of a set: the built-in one, files, or a fetched one.
+func locateSet(from string) (name, dir string, err error) {
+	if data.Builtin(from) {
+		return from, "", nil
+	}
+	if _, err := os.Stat(from); !errors.Is(err, os.ErrNotExist) {
+		name, err = data.FolderName(from)
+		return name, from, err
+	}
+	if dir, found := source.Fetched(from); found {
+		return filepath.Base(dir), dir, nil
+	}
+	return "", "", fmt.Errorf("there is no %s: name a data set's folder or file, or one from `coordinator data fetch`", platform.Quote(from))
+}
+
+// These are the cases of a finding, and the images of a case, that the text shows.
+const shownCases, shownImages = 5, 4
+
+func (j CheckedJSON) print(w io.Writer) error {
+	out := cli.Printer{To: w}
+	out.Printf("data set %s: %d training%s%s images, %s\n", j.Name, j.Train,
+		text.If(j.Val > 0, fmt.Sprintf(", %d validation", j.Val)), text.If(j.Test > 0, fmt.Sprintf(" and %d test", j.Test)),
+		fmt.Sprintf("%d class%s", j.Classes, text.If(j.Classes != 1, "es")))
+	if len(j.Findings) == 0 {
+		out.Printf("no copies or other faults found\n")
+	}
+	for _, f := range j.Findings {
+		out.Printf("\n%s: %s\n", cmp.Or(text.If(f.Serious, "serious"), "warning"), f.Text)
+		for _, c := range f.Cases[:min(len(f.Cases), shownCases)] {
+			out.Printf("  %s\n", printable.Text(c.line(f.Kind == data.FoundDifferentLabels)))
+		}
+		if more := len(f.Cases) - shownCases; more > 0 {
+			out.Printf("  and %d more, which -o json lists\n", more)
+		}
+		out.Printf("  remedy: %s\n", f.Remedy)
+	}
+	return out.Err
+}
+
+// line names a case's first images. In a large group, it prefers those of other splits or labels.
+func (c CaseJSON) line(labelled bool) string {
+	images := c.Images
+	if len(images) > shownImages {
+		images = slices.CompactFunc(slices.Clone(images), func(a, b LocatedJSON) bool { return a.Split == b.Split && slices.Equal(a.Classes, b.Classes) })
+		if len(images) == 1 {
+			images = c.Images
+		}
+		images = images[:min(len(images), shownImages)]
+	}
+	var names []string
+	for _, m := range images {
+		name := cmp.Or(m.File, fmt.Sprintf("%s image %d", m.Split, m.Index))
+		names = append(names, name+text.If(labelled, " ("+labelText(m.Classes)+")"))
+	}
+	more := len(c.Images) - len(images)
+	return c.Text + text.If(names != nil, ": "+strings.Join(names, ", ")) + text.If(more > 0, fmt.Sprintf(" and %d more", more))
+}

@@ -1,0 +1,66 @@
+package commands
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/internal/text/layout"
+	"convoy/job"
+)
+
+var jobFileIntroduction = []string{
+	"A job file is YAML. Only `model` and `data` are required. A dot in a key stands for nesting: " +
+		"write `optimizer: {lr: 0.1}` in the file, or `--set optimizer.lr=0.1` on the command line.",
+	"Each built-in model has tuned defaults for the learning rate, momentum, gradient clipping, schedule, " +
+		"initialisation, input normalisation, batch size and micro-batches. Setting `optimizer.lr` turns all of them off, " +
+		"even if you set it to its default. A job that starts from pretrained weights has fine-tuning defaults instead. " +
+		"Setting `optimizer.lr` turns those off too, unless the weights come from `model.pretrained`, or you name a repository or folder with a config.json.",
+	"Setting any `augment` key replaces the whole default augmentation. Whenever a key changes the default of another, a note says so, " +
+		"except for the keys that choose the model, the weights and the data. " +
+		"`coordinator job submit FILE --dry-run` prints the values that a job will use, and where each comes from.",
+}
+
+// jobFileTopic is `coordinator help job-file`. tools/man parses its indentation.
+func jobFileTopic() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "job-file",
+		Short: "Job file keys, sweep keys and layer types",
+	}
+	c.SetHelpFunc(func(c *cobra.Command, _ []string) {
+		width := layout.Page(c.OutOrStdout())
+		var lines []string
+		write := func(indent int, text string) {
+			for _, line := range layout.Wrap(text, width-indent) {
+				lines = append(lines, strings.Repeat(" ", indent)+line)
+			}
+		}
+		list := func(indent int, keys []job.Key) {
+			for _, k := range keys {
+				write(indent, k.Name)
+				write(indent+4, k.Meaning)
+				write(indent+4, fmt.Sprintf("Type: %s. Default: %s.", k.Type, k.Default))
+			}
+		}
+		for _, paragraph := range jobFileIntroduction {
+			write(0, paragraph)
+			lines = append(lines, "")
+		}
+		lines = append(lines, "Keys of a job:")
+		list(2, job.Keys())
+		lines = append(lines, "", "Keys of a stage:")
+		list(2, job.StageKeys())
+		lines = append(lines, "", "Keys of a sweep:")
+		list(2, job.SweepKeys())
+		lines = append(lines, "", "Types of layers:")
+		for _, kind := range job.LayerTypes() {
+			meaning, attributes := job.LayerKeys(kind)
+			write(2, kind)
+			write(6, meaning)
+			list(6, attributes)
+		}
+		c.Println(strings.Join(lines, "\n"))
+	})
+	return c
+}

@@ -1,0 +1,114 @@
+package jobcmd
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/cmd/internal/cli"
+	"convoy/internal/jobs/query"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
+	"convoy/job"
+)
+
+// A column is a heading followed by a cell for each job.
+type column []string
+
+func columnOf[J any](heading string, jobs []J, cell func(J) string) column {
+	c := column{heading}
+	for _, j := range jobs {
+		c = append(c, printable.Text(cell(j)))
+	}
+	return c
+}
+
+// hasOther reports whether any job's cell differs from a text.
+func (c column) hasOther(than string) bool {
+	return slices.ContainsFunc(c[1:], func(cell string) bool { return cell != than })
+}
+
+func (c column) abridged(width int) column {
+	return append(column{c[0]}, text.Abridged(c[1:], width)...)
+}
+
+func tagsOf(s *api.JobStatus) string { return strings.Join(s.GetTags(), ",") }
+
+func leadingValue(s *api.Scores) string { return text.Metric(s, s.Leading()) }
+
+// printJobs prints a table of at least one job. The usual columns are followed by the named keys
+// and, if automatic is true, by the settings that differ between the jobs.
+func printJobs(c *cobra.Command, jobs []*api.JobStatus, named []query.Key, automatic bool) error {
+	w := c.OutOrStdout()
+	var tests, validations []*api.Scores
+	for _, s := range jobs {
+		tests, validations = append(tests, s.Test()), append(validations, s.Validation)
+	}
+	leading := text.Leading(slices.Concat(tests, validations)...)
+	heading, key := strings.ToUpper(leading), cmp.Or(text.If(leading == text.Words(job.MetricMeanAP), job.MetricMeanAP), leading)
+	rows := [][]string{{"JOB", "PHASE", "EPOCH", "STEP", "LOSS", heading, "SUBMITTED"}}
+	for i, s := range jobs {
+		rows = append(rows, []string{
+			printable.Text(s.GetJob()), s.GetPhase().Name(), text.Of(s.GetEpoch(), s.GetEpochs()), text.Of(s.GetStep(), s.GetSteps()),
+			text.TrainLoss(s), leadingValue(tests[i]), cli.TimeCell(w, s.GetSubmittedUnixNanos()),
+		})
+	}
+	shown := []string{"job", "phase", "epoch", "step", "train_loss", key, "submitted", "tag"}
+	add := func(more column) {
+		shown = append(shown, more[0])
+		for i, cell := range more {
+			rows[i] = append(rows[i], cell)
+		}
+	}
+	if validated := columnOf("validation_"+key, validations, leadingValue); validated.hasOther("") {
+		rows[0][slices.Index(rows[0], heading)] = "TEST " + heading
+		add(validated)
+		rows[0][len(rows[0])-1] = "VAL " + heading
+	}
+	for _, k := range named {
+		if !slices.Contains(shown, k.Name) {
+			add(columnOf(k.Name, jobs, k.Show))
+		}
+	}
+	var extra []string
+	if automatic {
+		for _, more := range differingColumns(jobs) {
+			if !slices.Contains(shown, more[0]) && more.hasOther("") {
+				add(more.abridged(cli.CellRoom(w)))
+				extra = append(extra, more[0])
+			}
+		}
+	}
+	if tags := columnOf("tags", jobs, tagsOf); tags.hasOther("") {
+		add(tags)
+	}
+	return (&layout.Table{Wrapped: []string{"tags", "notes"}, Optional: optionalColumns(extra, named)}).Print(w, rows)
+}
+
+// optionalColumns returns the headings of the columns that a narrow list of jobs may drop, least
+// important first. Two of the differing settings matter more than the step. Keys that the user
+// named stay.
+func optionalColumns(differences []string, named []query.Key) []string {
+	n := min(2, len(differences))
+	all := slices.Concat([]string{"LOSS"}, differences[:n], []string{"tags", "STEP"}, differences[n:], []string{"SUBMITTED"})
+	slices.Reverse(all)
+	headings := map[string]string{"train_loss": "LOSS", "tag": "tags", "step": "STEP", "submitted": "SUBMITTED"}
+	return slices.DeleteFunc(all, func(heading string) bool {
+		return slices.ContainsFunc(named, func(k query.Key) bool { return headings[k.Name] == heading })
+	})
+}
+
+// differingColumns returns columns for what differs between jobs.
+func differingColumns(jobs []*api.JobStatus) (columns []column) {
+	if owner := columnOf("owner", jobs, (*api.JobStatus).GetOwner); owner.hasOther(owner[1]) {
+		columns = append(columns, owner)
+	}
+	for _, k := range query.Differing(jobs) {
+		columns = append(columns, columnOf(k.Name, jobs, k.Show))
+	}
+	return columns
+}

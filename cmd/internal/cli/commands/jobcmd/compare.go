@@ -1,0 +1,239 @@
+package jobcmd
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
+
+	"convoy/api"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/formats/picture"
+	"convoy/internal/jobs/query"
+	"convoy/internal/runs"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
+	"convoy/job"
+)
+
+// drawnWidth is the number of characters of a name or a setting in the picture.
+const drawnWidth = 32
+
+func compareCommand(r *remote.Flags) *cobra.Command {
+	var out cli.Destination
+	c := &cobra.Command{
+		Use:   "compare JOB|SWEEP|RUN...",
+		Short: "Compare the settings, results and curves of jobs or runs",
+		Long: `Prints the settings that differ between jobs, their best epochs and the results
+of their last ones. --out also draws them, with the curves by epoch, in one
+picture. JOB is a cluster's job, and SWEEP selects all trials of a sweep. RUN is
+the folder of a run, or one with several runs in it. They may be mixed, and may
+still be training.`,
+		Example: "  coordinator job compare runs/lenet-1 runs/lenet-2 lenet-relu-k3v9qa\n  coordinator job compare runs -o runs.png",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			file, err := outfile.ClaimPicture(c, out.Path, picture.Formats)
+			if err != nil {
+				return err
+			}
+			jobs, err := readComparison(c, r, args)
+			if err == nil && file != nil {
+				err = jobs.draw(c, file)
+			}
+			if err != nil {
+				return err
+			}
+			return out.Show(c, jobs.json(), jobs.print)
+		},
+	}
+	out.Flag(c, "SVG or PNG file to write")
+	outfile.Flag(c)
+	return c
+}
+
+// comparison has at least one job.
+type comparison []compared
+
+type compared struct {
+	Status *api.JobStatus
+	Epochs []runs.EpochJSON
+}
+
+func (o compared) Last() runs.EpochJSON { return o.Epochs[len(o.Epochs)-1] }
+
+func (jobs comparison) statuses() (all []*api.JobStatus) {
+	for _, o := range jobs {
+		all = append(all, o.Status)
+	}
+	return all
+}
+
+func readComparison(c *cobra.Command, r *remote.Flags, names []string) (jobs comparison, err error) {
+	err = r.WithFinder(c, func(f *runs.Finder) error {
+		for _, name := range names {
+			found, err := f.Runs(c.Context(), name)
+			if err != nil {
+				return err
+			}
+			if len(found) == 0 {
+				return failure.Usagef("%s has no runs: name a folder that `coordinator train` made", platform.Quote(name))
+			}
+			for _, l := range found {
+				epochs, err := l.Run.History(c.Context())
+				if err != nil {
+					return err
+				}
+				jobs = append(jobs, compared{proto.CloneOf(l.Status), epochs})
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	sets := map[string]bool{}
+	for _, o := range jobs {
+		if o.Status.Best == nil && len(o.Epochs) > 0 { // it keeps no best checkpoint
+			o.Status.Best = runs.Best(o.Status, o.Epochs, o.Last().Deciding().Leading())
+		}
+		if recipe, err := job.ParseRecipe([]byte(o.Status.Recipe)); err == nil {
+			sets[recipe.Data.Manifest] = true
+		}
+	}
+	if len(sets) > 1 {
+		cli.Note(c, "the data sets of these jobs differ, so their results may not be comparable")
+	}
+	return jobs, nil
+}
+
+func (jobs comparison) settings(width int) (columns []column) {
+	all := jobs.statuses()
+	for _, k := range query.Differing(all) {
+		columns = append(columns, columnOf(k.Name, all, k.Show).abridged(width))
+	}
+	return columns
+}
+
+// result returns a column that is empty for jobs without a whole epoch.
+func (jobs comparison) result(heading string, cell func(compared) string) column {
+	return columnOf(heading, jobs, func(o compared) string {
+		if len(o.Epochs) == 0 {
+			return ""
+		}
+		return cell(o)
+	})
+}
+
+// headline returns the results that both the table and the picture have.
+func (jobs comparison) headline() []column {
+	split := text.If(jobs.split() != api.SplitOf(nil), jobs.split()+" ")
+	var deciding []string
+	for _, o := range jobs {
+		deciding = append(deciding, runs.DecidingMetrics(o.Status.JobFile)...)
+	}
+	each := func(prefix string, of func(compared) *api.Scores) (columns []column) {
+		for _, metric := range text.Shown(deciding, jobs.lastScores()...) {
+			columns = append(columns, jobs.result(prefix+text.Words(metric), func(o compared) string { return text.Metric(of(o), metric) }))
+		}
+		return columns
+	}
+	best := func(o compared) *api.Scores { return o.Status.Best.Deciding() }
+	columns := slices.Concat(
+		[]column{jobs.result("best epoch", func(o compared) string { return fmt.Sprint(o.Status.Best.Epoch) })},
+		each("best "+split, best),
+		[]column{
+			jobs.result("its "+jobs.split()+" loss", func(o compared) string { return text.Loss(best(o).Loss) }),
+			jobs.result("last epoch", func(o compared) string { return text.Of(uint32(o.Last().Epoch), o.Status.Epochs) }),
+		},
+		each("last "+split, func(o compared) *api.Scores { return o.Last().Deciding() }))
+	if split != "" {
+		columns = append(columns, each("last test ", func(o compared) *api.Scores { return o.Status.Test() })...)
+	}
+	return columns
+}
+
+// lastScores returns the figures of the jobs' last epochs.
+func (jobs comparison) lastScores() (all []*api.Scores) {
+	for _, o := range jobs {
+		if len(o.Epochs) > 0 {
+			all = append(all, o.Last().Deciding())
+		}
+	}
+	return all
+}
+
+// split names the examples by which the jobs compare their epochs.
+func (jobs comparison) split() string {
+	return api.SplitOfAll(jobs, func(o compared) bool { return runs.DataOf([]byte(o.Status.Recipe)).ValidationExamples > 0 })
+}
+
+// print prints the jobs side by side, so each of the columns becomes a line.
+func (jobs comparison) print(w io.Writer) error {
+	all := jobs.statuses()
+	lines := slices.Concat([]column{columnOf("job", all, (*api.JobStatus).GetJob)}, jobs.settings(cli.CellRoom(w)), jobs.headline(), []column{
+		jobs.result("last test loss", func(o compared) string { return text.If(o.Last().Test() != nil, text.Loss(o.Last().Test().GetLoss())) }),
+		jobs.result("last train loss", func(o compared) string { return text.Loss(o.Last().TrainLoss) }),
+		jobs.result("seconds", func(o compared) string { return fmt.Sprintf("%.1f", runs.Seconds(o.Epochs)) }),
+		columnOf("phase", all, func(s *api.JobStatus) string { return s.Phase.Name() }),
+		columnOf("tags", all, tagsOf).abridged(cli.CellRoom(w)),
+		columnOf("notes", all, (*api.JobStatus).GetNotes).abridged(cli.CellRoom(w)),
+	})
+	var rows [][]string
+	for _, line := range lines {
+		if line.hasOther("") {
+			rows = append(rows, line)
+		}
+	}
+	out := cli.Printer{To: w, Err: cli.SideBySide(w, rows)}
+	out.Printf("%s", runs.Remarks("", runs.CautionsOf(all...)))
+	return out.Err
+}
+
+func (jobs comparison) draw(c *cobra.Command, file *outfile.PictureFile) error {
+	names := columnOf("", jobs.statuses(), (*api.JobStatus).GetJob).abridged(drawnWidth)
+	runs := make([]picture.Compared, len(jobs))
+	for i, o := range jobs {
+		runs[i] = picture.Compared{Name: names[i+1], Best: int(o.Status.Best.GetEpoch())}
+		for _, e := range o.Epochs {
+			leading, _ := e.Deciding().Metric(e.Deciding().Leading())
+			runs[i].Epochs = append(runs[i].Epochs, picture.Epoch{Number: e.Epoch, TrainLoss: e.TrainLoss, Loss: e.Deciding().Loss, Accuracy: leading})
+		}
+	}
+	var columns [][]string
+	for _, more := range append(jobs.headline(), jobs.settings(drawnWidth)...) {
+		columns = append(columns, more)
+	}
+	content, err := picture.Comparison(runs, columns, jobs.split(), text.Leading(jobs.lastScores()...), file.Format)
+	if err != nil {
+		return failure.Usage(err)
+	}
+	if err := file.Write(content); err != nil {
+		return err
+	}
+	cli.Note(c, "drawn into "+file.Path)
+	return nil
+}
+
+// ComparedJSON is one job as `job compare -o json` prints it.
+type ComparedJSON struct {
+	runs.StatusJSON
+	Settings map[string]any   `json:"settings"` // those that differ; nil if the job has none
+	History  []runs.EpochJSON `json:"history"`
+}
+
+func (jobs comparison) json() (list []ComparedJSON) {
+	keys := query.Differing(jobs.statuses())
+	for _, o := range jobs {
+		j := ComparedJSON{runs.StatusOf(o.Status), map[string]any{}, o.Epochs}
+		for _, k := range keys {
+			j.Settings[k.Name] = runs.SettingJSON(k.Show(o.Status))
+		}
+		list = append(list, j)
+	}
+	return list
+}

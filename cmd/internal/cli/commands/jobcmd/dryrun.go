@@ -1,0 +1,71 @@
+package jobcmd
+
+import (
+	"cmp"
+	"encoding/json"
+	"io"
+
+	"convoy/cmd/internal/cli"
+	"convoy/internal/jobs/source"
+	"convoy/internal/runs"
+	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
+	"convoy/job"
+)
+
+// DryRunJSON is what `job submit --dry-run -o json` prints.
+type DryRunJSON struct {
+	JobFile    string          `json:"job_file"`
+	Values     []job.Value     `json:"values"`
+	Recipe     json.RawMessage `json:"recipe"`
+	RecipeHash string          `json:"recipe_hash"`
+	runs.DataJSON
+}
+
+func dryRunOf(j source.Job) DryRunJSON {
+	return DryRunJSON{string(j.File.YAML()), j.File.Values(), j.Recipe.Canonical(), j.Recipe.Hash().String(), runs.AboutSet(j.Set)}
+}
+
+// printDryRun prints what would be submitted. The text is itself a job file: origins, data and
+// recipe are comments. They have their own lines, because scripts read the values with sed.
+func printDryRun(w io.Writer, o cli.Output, j source.Job) error {
+	dry := dryRunOf(j)
+	if o == cli.JSON {
+		return cli.WriteJSON(w, dry)
+	}
+	pretty, err := json.MarshalIndent(dry.Recipe, "# ", "  ")
+	if err != nil {
+		return err
+	}
+	out := cli.Printer{To: layout.Raw(w)}
+	out.Printf("%s\n", dry.JobFile)
+	out.Err = cmp.Or(out.Err, printOrigins(w, j))
+	out.Printf("\n# data %s\n# recipe %s\n# %s\n", dry.DataJSON, dry.RecipeHash, pretty)
+	return out.Err
+}
+
+// printOrigins prints, as comments, the values of a job or of a sweep's trials by their origin.
+func printOrigins(w io.Writer, jobs ...source.Job) error {
+	has := map[job.Value]bool{} // the keys and origins, without values
+	first := jobs[0].File.Values()
+	for _, j := range jobs {
+		for i, v := range j.File.Values() {
+			if v.Value != first[i].Value {
+				first[i].Value = "(depends on the trial)"
+			}
+			has[job.Value{Key: v.Key, Origin: v.Origin}] = true
+		}
+	}
+	out := cli.Printer{To: layout.Raw(w)}
+	const row = "# %-8s %-24s %s\n"
+	out.Printf(row, "ORIGIN", "KEY", "VALUE")
+	for _, from := range []job.Origin{job.OriginTyped, job.OriginWeights, job.OriginData, job.OriginModel} {
+		for _, v := range first {
+			if has[job.Value{Key: v.Key, Origin: from}] {
+				out.Printf(row, from, v.Key, printable.Text(cmp.Or(v.Value, "none")))
+			}
+		}
+	}
+	out.Printf("# %-8s %s\n", job.OriginDefault, "all other keys")
+	return out.Err
+}

@@ -1,0 +1,48 @@
+// Package jobcmd implements the commands of `coordinator job`.
+package jobcmd
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/remote"
+	"convoy/cmd/internal/cli/storage"
+	"convoy/internal/runs"
+	"convoy/internal/system/platform"
+)
+
+func Command() *cobra.Command {
+	var r remote.Flags
+	c := cli.Group("job", "Submit, follow and control jobs of a cluster",
+		`These commands talk to the coordinators of a cluster (see `+"`coordinator serve`"+`).
+Name any of them: the others forward calls to the leader.
+
+Read-only commands also take the folder of a run (RUN), without a cluster. A JOB
+is given by its ID, a prefix of the ID, or its name. A SWEEP is given by its ID
+or its folder. It selects the winning trial, or all trials in commands that list
+jobs.`,
+		jobSubmitCommand(&r), listCommand(&r), statusCommand(&r), watchCommand(&r), logsCommand(&r),
+		compareCommand(&r), tagCommand(&r), noteCommand(&r),
+		storage.JobUsageCommand(&r), deleteCommand(&r),
+		pauseCommand(&r), resumeCommand(&r), cancelCommand(&r), modelCommand(&r), historyCommand(&r), ledgerCommand(&r), verifyCommand(&r), diffCommand(&r), plotCommand(&r))
+	c.AddCommand(jobSweepCommand(&r), webCommand(&r), reportCommand(&r))
+	r.Flags(c, client.DefaultTimeout)
+	return c
+}
+
+// changeCluster is r.With for a command that changes jobs or sweeps. Related commands accept
+// folders, so a folder gets a specific error here. The usual advice to start a coordinator would
+// mislead.
+func changeCluster(r *remote.Flags, names []string, do func(*client.Client) error) error {
+	err := r.With(do)
+	if i := slices.IndexFunc(names, runs.IsFolder); i >= 0 && runs.NotInCluster(err) {
+		return errors.Join(fmt.Errorf("%s is a folder, but this command is for a cluster: `%s` shows the runs in it",
+			platform.Quote(names[i]), platform.Coordinator("job", "list", platform.Operand(names[i]))), err)
+	}
+	return err
+}

@@ -1,0 +1,138 @@
+package jobcmd
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/cluster/ledger"
+	"convoy/internal/formats/picture"
+	"convoy/internal/runs"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
+	"convoy/job"
+)
+
+func plotCommand(r *remote.Flags) *cobra.Command {
+	var out cli.Destination
+	c := &cobra.Command{
+		Use:   "plot JOB|SWEEP|RUN...",
+		Short: "Plot the learning curves of one or more runs",
+		Long: `Plots the training loss by step and the validation accuracy by epoch, or the
+test accuracy if there is no validation split. Multi-label jobs show mAP
+instead. Several runs share one picture. RUN is the folder of a run, which may
+still be training; JOB is the id of a cluster's job. The file name ends in .svg
+or .png.`,
+		Example: `  coordinator job plot runs/lenet-relu-1 -o curves.svg
+  coordinator job plot runs/lenet-1 runs/lenet-relu-1 -o both.png
+  coordinator job plot lenet-relu-k3v9qa --addr 10.0.0.5:7070 -o job.png`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if out.Path == "" {
+				return failure.Usagef("name the file to draw into with -o")
+			}
+			file, err := outfile.ClaimPicture(c, out.Path, picture.Formats)
+			if err != nil {
+				return err
+			}
+			var drawn []picture.Run
+			var evaluated []*api.Scores
+			err = r.WithFinder(c, func(f *runs.Finder) error {
+				for _, name := range args {
+					curves, last, err := curvesOf(c.Context(), f, name)
+					if err != nil {
+						return err
+					}
+					drawn, evaluated = append(drawn, curves), append(evaluated, last)
+				}
+				return nil
+			})
+			if err != nil {
+				return err
+			}
+			content, err := picture.Curves(drawn, splitOf(drawn), text.Leading(evaluated...), file.Format)
+			if err != nil {
+				return err
+			}
+			if err := file.Write(content); err != nil {
+				return err
+			}
+			return printCurves(c, out, drawn, text.Leading(evaluated...))
+		},
+	}
+	out.Flag(c, "SVG or PNG file to write")
+	outfile.Flag(c)
+	return c
+}
+
+// curvesOf returns a run's training loss by step, its primary metric by epoch, and the last epoch's
+// metrics.
+func curvesOf(ctx context.Context, f *runs.Finder, name string) (curves picture.Run, last *api.Scores, err error) {
+	run, err := f.Run(ctx, name)
+	if err != nil {
+		return curves, nil, err
+	}
+	curves.Name = filepath.Base(run.ID())
+	var tally ledger.Tally
+	canonical, err := run.Recipe()
+	if err != nil {
+		return curves, nil, err
+	}
+	if recipe, err := job.ParseRecipe(canonical); err == nil { // else each row is one step
+		tally.Sequence = recipe.Sequence()
+	}
+	for row, err := range run.Rows(ctx, 0) {
+		if err != nil {
+			return curves, nil, err
+		}
+		if row.GetExamples() == 0 {
+			return curves, nil, failure.Usagef("the ledger's row of step %d has no examples: see `%s`", row.GetStep(), platform.Coordinator("job", "ledger", platform.Operand(name)))
+		}
+		if e, ended := tally.Add(row); ended {
+			last = e.Deciding()
+			leading, _ := last.Metric(last.Leading())
+			curves.Accuracy = append(curves.Accuracy, picture.Point{X: float64(e.Epoch), Y: leading})
+			curves.Validated = e.Validation != nil
+		} else if !row.GetEvaluation() {
+			curves.Loss = append(curves.Loss, picture.Point{X: float64(tally.TrainingSteps), Y: ledger.MeanLoss(row)})
+		}
+	}
+	if len(curves.Loss) == 0 {
+		return curves, nil, fmt.Errorf("%s has no training steps yet: wait until its first ones are committed", platform.Quote(name))
+	}
+	return curves, last, nil
+}
+
+func splitOf(drawn []picture.Run) string {
+	return api.SplitOfAll(drawn, func(r picture.Run) bool { return r.Validated })
+}
+
+// printCurves prints what was drawn.
+func printCurves(c *cobra.Command, out cli.Destination, drawn []picture.Run, metric string) error {
+	if out.Output == cli.JSON {
+		return cli.WriteJSON(c.OutOrStdout(), cli.FileJSON{File: out.Path})
+	}
+	rows := [][]string{{"RUN", "STEPS", "LOSS", "EPOCHS", strings.ToUpper(metric)}}
+	if split := splitOf(drawn); split != api.SplitOf(nil) {
+		rows[0][4] = strings.ToUpper(split + " " + metric)
+	}
+	for _, r := range drawn {
+		last, accuracy := r.Loss[len(r.Loss)-1], ""
+		if n := len(r.Accuracy); n > 0 {
+			accuracy = text.Percent(r.Accuracy[n-1].Y)
+		}
+		rows = append(rows, []string{r.Name, fmt.Sprint(int(last.X)), text.Loss(last.Y), fmt.Sprint(len(r.Accuracy)), accuracy})
+	}
+	if err := cli.Table(c.OutOrStdout(), rows); err != nil {
+		return err
+	}
+	return out.Print(c, nil, "drawn into %s", out.Path)
+}

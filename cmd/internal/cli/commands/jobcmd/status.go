@@ -1,0 +1,215 @@
+package jobcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/follow"
+	"convoy/cmd/internal/cli/progress"
+	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/jobs/advice"
+	"convoy/internal/runs"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
+	"convoy/job"
+)
+
+func statusCommand(r *remote.Flags) *cobra.Command {
+	var o cli.Output
+	var why bool
+	c := &cobra.Command{
+		Use:     "status JOB|SWEEP|RUN",
+		Short:   "Show the status of a job or run",
+		Long:    "Shows a job's phase, progress, loss, accuracy and digest, and the reason if it is waiting.",
+		Example: "  coordinator job status lenet-relu-k3v9qa\n  coordinator job status runs/lenet-relu-1 -o json | jq .test_accuracy",
+		Args:    cli.One(remote.ARun),
+		RunE: func(c *cobra.Command, args []string) error {
+			return r.WithRun(c, args[0], func(run runs.Run) error {
+				s, err := run.Status(c.Context())
+				if err != nil {
+					return err
+				}
+				if why && o != cli.JSON {
+					if _, local := run.Reader().(*runs.Folders); local && (s.Reason == "" || s.Phase.Ended()) {
+						return layout.Printf(c.OutOrStdout(), "run %s is %s: its folder does not record where the time of a step goes, but the page of `coordinator train --web` shows it\n", s.Job, s.Phase.Name())
+					}
+					return PrintWhy(c.OutOrStdout(), s)
+				}
+				return showStatus(c, run.Reader(), o, s, runs.DataOf([]byte(s.GetRecipe())))
+			})
+		},
+	}
+	c.Flags().BoolVar(&why, "why", false, "show where the time of the last steps went, and what would make them faster")
+	o.Flag(c)
+	return c
+}
+
+func showStatus(c *cobra.Command, from runs.Reader, o cli.Output, s *api.JobStatus, about runs.DataJSON) error {
+	w, j := c.OutOrStdout(), runs.Reviewed(s, from.Rows(c.Context(), s.GetJob(), 0))
+	j.DataJSON = about
+	if o == cli.JSON {
+		return cli.WriteJSON(w, j)
+	}
+	out := cli.Printer{To: w, Err: printStatus(w, s, about)}
+	out.Printf("%s", runs.Remarks(j.Advice, j.Cautions))
+	return out.Err
+}
+
+// rounds says how the steps of a job with local steps relate to its training steps.
+func rounds(s *api.JobStatus) string {
+	r, err := job.ParseRecipe([]byte(s.GetRecipe()))
+	return text.If(err == nil && r.Local(), ", in rounds; training step "+text.Of(s.GetTrainingSteps(), s.GetTrainingStepsTotal()))
+}
+
+func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON) error {
+	phase := s.GetPhase().Name()
+	if s.GetReason() != "" {
+		phase += ": " + strings.TrimPrefix(s.GetReason(), phase+": ")
+	}
+	rows := [][]string{
+		{"job", printable.Text(s.GetJob())},
+		{"phase", printable.Text(phase)},
+		{"data", about.String()},
+		{"epoch", text.Of(s.GetEpoch(), s.GetEpochs())},
+		{"step", text.Of(s.GetStep(), s.GetSteps()) + rounds(s)},
+		{"committed", fmt.Sprint(s.GetCommitted())},
+		{"loss", text.TrainLoss(s)}, // of the last step; an epoch's mean is its train loss
+	}
+	deciding := runs.DecidingMetrics(s.GetJobFile())
+	rows = append(rows, evaluationRows(s, deciding)...)
+	rows = append(rows, [][]string{
+		{"images/s", text.Rate(s.GetImagesPerSecond())},
+		{"workers", workers(s)},
+		{"digest", text.At(s.GetDigest(), s.GetDigestStep())},
+		{"checkpoint", text.At(s.GetCheckpointSha256(), s.GetCheckpointStep())},
+		{"recipe", s.GetRecipeHash()},
+		{"submitted", text.Local(s.GetSubmittedUnixNanos())},
+		{"started", text.Local(s.GetStartedUnixNanos())},
+		{"ended", text.Local(s.GetEndedUnixNanos())},
+	}...)
+	for _, row := range [][]string{
+		{"best", runs.BestOf(s).Describe(deciding)},
+		{"sums", s.GetSums()},
+		{"scaling", s.GetScaling()},
+		{"owner", s.GetOwner()},
+		{"priority", fmt.Sprint(s.GetPriority())},
+		{"sweep", s.GetSweep()},
+		{"tags", tagsOf(s)},
+	} {
+		if row[1] != "" {
+			rows = append(rows, []string{row[0], printable.Text(row[1])})
+		}
+	}
+	return layout.Pairs(w, append(rows, notesRows(s.GetNotes())...))
+}
+
+// evaluationRows returns the figures of a job's last evaluations.
+func evaluationRows(s *api.JobStatus, deciding []string) (rows [][]string) {
+	validation, metrics := s.GetValidation(), text.Shown(deciding, s.GetValidation(), s.Test())
+	if validation != nil {
+		for _, f := range text.Results(validation, metrics, s.HasValidationTop5) {
+			rows = append(rows, []string{"validation " + f[0], f[1]})
+		}
+	}
+	test := text.Results(s.Test(), metrics, s.GetHasTestTop5())
+	if s.GetHasTest() && s.GetPhase() == api.Phase_PHASE_FINISHED {
+		test[1][1] += follow.OfLastState(s.GetEpoch(), runs.BestOf(s), validation != nil) // after the loss
+	}
+	for _, f := range test {
+		rows = append(rows, []string{"test " + f[0], f[1]})
+	}
+	return rows
+}
+
+// workers returns how many workers compute, or took part in a job that has ended, and what
+// each has contributed.
+func workers(s *api.JobStatus) string {
+	parts := []string{}
+	for _, id := range slices.Sorted(maps.Keys(s.GetWorkersUsed())) {
+		parts = append(parts, fmt.Sprintf("%s %d", id, s.GetWorkersUsed()[id]))
+	}
+	count := fmt.Sprint(s.GetWorkers())
+	if s.GetPhase().Ended() {
+		count = text.Grouped(len(parts))
+	}
+	if len(parts) == 0 {
+		return count
+	}
+	return fmt.Sprintf("%s (partials: %s)", count, strings.Join(parts, ", "))
+}
+
+// PrintWhy shows the mean step of each worker, the cause, and the remedies for slow links.
+func PrintWhy(w io.Writer, s *api.JobStatus) error {
+	t := s.GetTiming()
+	if t == nil {
+		reason := "steps are measured only while a job takes them"
+		if s.GetReason() != "" && !s.GetPhase().Ended() {
+			reason = printable.Text(s.GetReason())
+		}
+		_, err := fmt.Fprintf(w, "job %s is %s: %s\n", printable.Text(s.GetJob()), s.GetPhase().Name(), reason)
+		return err
+	}
+	ms := func(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) }
+	rows := [][]string{{"WORKER", "SHARE", "COMPUTE", "SEND", "WAIT", "FOR"}}
+	for _, k := range t.Workers {
+		rows = append(rows, []string{k.Worker, fmt.Sprint(k.MicroBatches), ms(k.ComputeSeconds), ms(k.SendSeconds), ms(k.WaitSeconds), k.WaitsFor})
+	}
+	out := cli.Printer{To: w, Err: cli.Table(w, rows, "FOR")}
+	out.Printf("\n%s\n", t.Why)
+	for _, r := range advice.ForLinks(s) {
+		out.Printf("\n%s\n", r.Text)
+	}
+	return out.Err
+}
+
+func watchCommand(r *remote.Flags) *cobra.Command {
+	var o cli.Output
+	var x follow.Reporters
+	c := &cobra.Command{
+		Use:   "watch JOB|SWEEP|RUN",
+		Short: "Follow a job until it ends",
+		Long: `Shows a job's progress on stderr until it ends, then its status on stdout. It
+reconnects if a coordinator stops. Exit code 0 means that the job finished, 1
+that it failed, was cancelled, or is suspect because its machines disagree. The
+exit code is also 1 for an unfinished run whose process has stopped.`,
+		Example: "  coordinator job watch lenet-relu-k3v9qa",
+		Args:    cli.One(remote.ARun),
+		RunE: func(c *cobra.Command, args []string) error {
+			return r.WithRun(c, args[0], func(run runs.Run) error {
+				return watch(c, run.Reader(), run.ID(), o, &x, "")
+			})
+		},
+	}
+	o.Flag(c)
+	x.Attach(c)
+	return c
+}
+
+// watch shows a job's progress until it ends, and then its status. testSource says where its
+// test examples come from, which the cluster does not know.
+func watch(c *cobra.Command, from runs.Reader, job string, o cli.Output, x *follow.Reporters, testSource string) error {
+	finish := x.FollowJob(c.Context(), from, job)
+	last, err := follow.Job(c.Context(), from, job, progress.New(c.ErrOrStderr()))
+	defer finish(last)
+	if errors.Is(err, context.Canceled) {
+		return failure.Interruptedf("interrupted: the job continues; see `%s`", platform.Coordinator("job", "watch", platform.Operand(job)))
+	}
+	if err != nil && !errors.As(err, new(runs.Stopped)) {
+		return err
+	}
+	about := runs.DataOf([]byte(last.GetRecipe()))
+	about.TestSource = testSource
+	return errors.Join(showStatus(c, from, o, last, about), runs.Ending(last), err)
+}

@@ -1,0 +1,177 @@
+package jobcmd
+
+import (
+	"crypto/rand"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/follow"
+	"convoy/cmd/internal/cli/inputs"
+	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/cli/progress"
+	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/jobs/source"
+	"convoy/internal/runs"
+	"convoy/internal/system/platform"
+	"convoy/internal/text/printable"
+	"convoy/job"
+)
+
+// submitFlags are the flags that `job submit` and `job sweep` share.
+type submitFlags struct {
+	output           cli.Output
+	reporters        follow.Reporters
+	dryRun, watching bool
+}
+
+// attach adds the flags to a command that has its RunE.
+func (f *submitFlags) attach(c *cobra.Command, dryRunUsage, watchUsage string) {
+	progress.Flag(c)
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, dryRunUsage)
+	c.Flags().BoolVar(&f.watching, "watch", false, watchUsage)
+	f.output.Flag(c)
+	f.reporters.Attach(c)
+}
+
+// jobFlags are the flags of `job submit`.
+type jobFlags struct {
+	submitFlags
+	job inputs.Job
+	out string
+}
+
+func jobSubmitCommand(r *remote.Flags) *cobra.Command {
+	var f jobFlags
+	c := &cobra.Command{
+		Use:   "submit [FILE]",
+		Short: "Submit a job",
+		Long: `Checks a job, uploads the parts of the data set that the cluster does not have,
+submits the job and prints its id. Describe the job with the flags of ` + "`train`" + `,
+with a job file, or with both. The model has the same digest as with ` + "`train`" + `.
+
+Data and model.weights are read on this machine. You can also use a data set
+that the cluster already stores: give its name or digest from ` + "`data list`" + `. To
+start from the weights of one of the cluster's jobs, set model.weights to that
+job.`,
+		Example: `  coordinator job submit --data photos --pretrained --out model.safetensors
+  coordinator job submit examples/lenet.yaml --lr 0.05 --seed 7 --watch
+  coordinator job submit examples/lenet.yaml --dry-run`,
+		Args: f.takeFile,
+		RunE: func(c *cobra.Command, _ []string) error { return f.run(c, r) },
+	}
+	f.job.Flags(c.Flags())
+	c.Flags().StringVar(&f.out, "out", "", "follow the job until it ends, and download its model to this safetensors file")
+	outfile.Flag(c)
+	f.attach(c, "print the resolved job file, the origins of its values and its recipe, and submit nothing", "follow the job until it ends")
+	return c
+}
+
+// takeFile reads the argument as the value of --job. Unlike `train`, the command needs a file or a
+// setting, because the default job would occupy a cluster that others share.
+func (f *jobFlags) takeFile(c *cobra.Command, args []string) error {
+	switch {
+	case len(args) == 0 && (f.job.File != "" || len(f.job.Overrides()) > 0):
+		return nil
+	case len(args) != 1 || args[0] == "":
+		return fmt.Errorf("%d arguments: want one job file such as examples/lenet.yaml, or flags such as --data photos", len(args))
+	case f.job.File != "":
+		return fmt.Errorf("%s and --job both name a job file: leave one out", platform.Quote(args[0]))
+	}
+	f.job.File = args[0]
+	return nil
+}
+
+func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
+	file, err := f.job.Read()
+	if err != nil {
+		return err
+	}
+	var model *outfile.File
+	if c.Flags().Changed("out") { // claimed first, so that a wrong path costs no training
+		if model, err = outfile.Claim(c, f.out, outfile.Checkpoint, f.job.File, file.Weights.From, file.Data.Dir); err != nil {
+			return err
+		}
+		f.watching = true
+	}
+	in, err := jobOpener(c, r).Job(c.Context(), file)
+	if err != nil {
+		return err
+	}
+	if f.dryRun {
+		return printDryRun(c.OutOrStdout(), f.output, in)
+	}
+	return r.WithProgress(c, func(cl *client.Client) error {
+		s, err := cl.Submit(c.Context(), in.Submission(strings.ToLower(rand.Text()), cli.UserName()))
+		if err != nil {
+			return err
+		}
+		if err := f.show(c, cl, in, s); err != nil || model == nil {
+			return err
+		}
+		return fetchModel(c, cl, s.GetJob(), model)
+	})
+}
+
+// fetchModel downloads the model of a finished job. It reports on stderr, since stdout has the
+// job's status.
+func fetchModel(c *cobra.Command, cl *client.Client, id string, model *outfile.File) error {
+	err := model.Fill(func(to *os.File) error {
+		_, err := cl.WriteModel(c.Context(), id, false, to)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("%w; the cluster keeps the model: download it with `%s`", err, platform.Coordinator("job", "model", id))
+	}
+	_, err = fmt.Fprintf(c.ErrOrStderr(), "model %s\n", printable.Text(model.Path))
+	return err
+}
+
+// jobOpener returns the opener of jobs for a cluster, which can name its data sets.
+func jobOpener(c *cobra.Command, r *remote.Flags) source.Opener {
+	o := inputs.Opener(c, r)
+	o.ClusterData = true
+	return o
+}
+
+// show reports on a job that was just submitted, and follows it if that is wanted.
+func (f *jobFlags) show(c *cobra.Command, cl *client.Client, in source.Job, s *api.JobStatus) error {
+	notes := cli.Printer{To: c.ErrOrStderr()}
+	if fleet, err := cl.Cluster(c.Context()); err == nil { // the job is submitted in any case
+		for _, warning := range WorkerWarnings(in.File, fleet) {
+			notes.Printf("warning: %s\n", warning)
+		}
+	}
+	about := runs.AboutSet(in.Set)
+	notes.Printf("data %s\n", about)
+	if f.watching {
+		notes.Printf("job %s\n", s.GetJob())
+	}
+	switch {
+	case notes.Err != nil:
+		return notes.Err
+	case f.watching:
+		return watch(c, cl, s.GetJob(), f.output, &f.reporters, about.TestSource)
+	case f.output == cli.JSON:
+		return showStatus(c, cl, f.output, s, about)
+	}
+	if _, err := fmt.Fprintln(c.OutOrStdout(), s.GetJob()); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(c.ErrOrStderr(), "follow it with `coordinator job watch %s`\n", s.GetJob())
+	return err
+}
+
+// WorkerWarnings returns warnings about a job that would waste the current workers.
+func WorkerWarnings(file job.File, s *api.ClusterStatus) []string {
+	n := len(s.GetWorkers())
+	if file.Workers.Max > 0 {
+		n = min(n, file.Workers.Max)
+	}
+	return file.Warnings(n)
+}

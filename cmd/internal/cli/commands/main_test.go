@@ -1,0 +1,182 @@
+package commands
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"image"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime/debug"
+	"strconv"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+	"go.uber.org/goleak"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/joining"
+	"convoy/digest"
+	"convoy/internal/formats/picture"
+	"convoy/internal/test/binaries"
+	"convoy/internal/test/testports"
+)
+
+// leakChecked fails a run of tests that passed but left goroutines behind.
+type leakChecked struct{ m *testing.M }
+
+func (l leakChecked) Run() int {
+	debug.SetGCPercent(400) // a small heap with much garbage
+	code := l.m.Run()
+	if err := errors.Join(goleak.Find(), binaries.Clean()); code == 0 && err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	return code
+}
+
+func TestMain(m *testing.M) {
+	_ = os.Unsetenv("COLUMNS")                                                            // the tests expect the output of a pipe
+	_ = os.Setenv(joining.ConfigVariable, filepath.Join(os.TempDir(), "convoy-no-login")) // not this user's login
+	testscript.Main(leakChecked{m}, map[string]func(){"coordinator": func() { os.Exit(Main()) }})
+}
+
+// TestScript runs testdata/script: what a user types and what comes back.
+func TestScript(t *testing.T) {
+	testscript.Run(t, testscript.Params{
+		Dir:                 "testdata/script",
+		RequireExplicitExec: true,
+		Setup: func(env *testscript.Env) error { // a mistyped name must not reach a cluster on this machine
+			env.Setenv("CONVOY_ADDR", testports.Address(t))
+			env.Setenv("HF_HUB_OFFLINE", "1") // nor Hugging Face
+			env.Setenv("GOMAXPROCS", os.Getenv("GOMAXPROCS"))
+			env.Setenv("CLOSED1", testports.Address(t))
+			env.Setenv("CLOSED2", testports.Address(t))
+			return nil
+		},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){
+			"exits":    exits,
+			"idx":      idx,
+			"pictures": pictures,
+			"digit":    digit,
+			"forge":    forge,
+			"same":     sameMatch,
+		},
+	})
+}
+
+// exits checks the exit code of a command: exits 2 coordinator train --lr x.
+func exits(ts *testscript.TestScript, neg bool, args []string) {
+	want, err := strconv.Atoi(args[0])
+	ts.Check(err)
+	err = ts.Exec(args[1], args[2:]...)
+	code := 0
+	if err != nil {
+		var exit interface{ ExitCode() int }
+		ok := false
+		if exit, ok = err.(interface{ ExitCode() int }); !ok {
+			ts.Fatalf("%v", err)
+		}
+		code = exit.ExitCode()
+	}
+	if (code == want) == neg {
+		ts.Fatalf("exit code %d, want %d", code, want)
+	}
+	ts.Check(wrongAdviceOf(args[2:], ts.ReadFile("stderr")))
+}
+
+// sameMatch compares what a pattern, or its group, finds first in two files: same PATTERN A B.
+func sameMatch(ts *testscript.TestScript, _ bool, args []string) {
+	pattern := regexp.MustCompile(args[0])
+	a, b := pattern.FindStringSubmatch(ts.ReadFile(args[1])), pattern.FindStringSubmatch(ts.ReadFile(args[2]))
+	if a == nil || b == nil || a[len(a)-1] != b[len(b)-1] {
+		ts.Fatalf("%q and %q", a, b)
+	}
+}
+
+// idx writes a small data set into a folder: idx DIR TRAIN TEST.
+func idx(ts *testscript.TestScript, _ bool, args []string) {
+	train, err := strconv.Atoi(args[1])
+	ts.Check(err)
+	test, err := strconv.Atoi(args[2])
+	ts.Check(err)
+	ts.Check(writeIDX(ts.MkAbs(args[0]), train, test))
+}
+
+// pictures writes N grey pictures into a folder: pictures DIR N.
+func pictures(ts *testscript.TestScript, _ bool, args []string) {
+	n, err := strconv.Atoi(args[1])
+	ts.Check(err)
+	dir := ts.MkAbs(args[0])
+	ts.Check(os.MkdirAll(dir, 0o755))
+	for i := range n {
+		img := image.NewGray(image.Rect(0, 0, 16, 16))
+		for at := range img.Pix {
+			img.Pix[at] = byte(i*at + len(dir))
+		}
+		copy(img.Pix, digest.Of([]byte(args[0])).String()[:8]) // no folder has copies of another's
+		b, err := picture.PNG(img)
+		ts.Check(err)
+		ts.Check(os.WriteFile(filepath.Join(dir, fmt.Sprintf("%d.png", i)), b, 0o644))
+	}
+}
+
+// writeIDX writes the four files of an easy data set of 28 × 28 images: class k
+// has a bright bar at row 2k.
+func writeIDX(dir string, train, test int) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	for prefix, n := range map[string]int{"train": train, "t10k": test} {
+		images := []byte{0, 0, 8, 3, 0, 0, byte(n >> 8), byte(n), 0, 0, 0, 28, 0, 0, 0, 28}
+		labels := []byte{0, 0, 8, 1, 0, 0, byte(n >> 8), byte(n)}
+		for i := range n {
+			class := i % 10
+			image := make([]byte, 28*28)
+			for x := range 28 {
+				image[(2*class+i%3)*28+x] = byte(200 + i%50)
+			}
+			image[len(image)-1] = byte(len(prefix)) // no test image is a copy of a training image
+			images = append(images, image...)
+			labels = append(labels, byte(class))
+		}
+		for name, content := range map[string][]byte{"images-idx3-ubyte": images, "labels-idx1-ubyte": labels} {
+			if err := os.WriteFile(filepath.Join(dir, prefix+"-"+name), content, 0o644); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// ran runs a command and returns its exit code and what it wrote.
+func ran(t *testing.T, args ...string) (code int, stdout, stderr string) {
+	t.Helper()
+	var out, errs bytes.Buffer
+	code = cli.Exit("coordinator", &errs, run(t.Context(), args, &out, &errs))
+	if err := wrongAdviceOf(args, errs.String()); err != nil {
+		t.Errorf("%q: %v\n%s", args, err, &errs)
+	}
+	return code, out.String(), errs.String()
+}
+
+// decode reads a JSON value into T.
+func decode[T any](t *testing.T, text string) (v T) {
+	t.Helper()
+	if err := json.Unmarshal([]byte(text), &v); err != nil {
+		t.Fatalf("%v: %s", err, text)
+	}
+	return v
+}
+
+// command runs a command that succeeds and returns its stdout.
+func command(t *testing.T, args ...string) string {
+	t.Helper()
+	var stdout, stderr bytes.Buffer
+	if err := run(t.Context(), args, &stdout, &stderr); err != nil {
+		t.Fatalf("%v: %v", args, err)
+	}
+	return stdout.String()
+}

@@ -1,0 +1,235 @@
+package modelcmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/cli/progress"
+	"convoy/data"
+	"convoy/internal/formats/picture"
+	"convoy/internal/inspect"
+	"convoy/internal/runs"
+	"convoy/internal/runs/protected"
+	"convoy/internal/system/failure"
+	"convoy/kernels"
+)
+
+// evalFlags are the flags of `model eval`.
+type evalFlags struct {
+	networkFlags
+	split, confusion, album string
+	mistakes, threads       int
+	output                  cli.Output
+}
+
+// mostInAlbum is the largest number of mistakes in a picture.
+const mostInAlbum = 1000
+
+func evalCommand() *cobra.Command {
+	var f evalFlags
+	c := &cobra.Command{
+		Use:   "eval RUN|JOB|FILE",
+		Short: "Evaluate a trained network on a data set",
+		Long: `Computes the loss and the metrics of a trained network on a data set's test
+examples, precision and recall of each class, the confusion matrix, and the most
+confident mistakes. Those are often mislabelled examples; --split train finds
+them in the training data. The results equal, bit for bit, what the run recorded
+at the end of that epoch. With more than 20 classes the text shows only the
+worst ones; -o json has all. For a cluster's job the command downloads the
+examples that it evaluates.
+
+--data evaluates other images, of any size. If they have no test split, all of
+them are evaluated. Their classes are matched with the network's by name.` + networkHelp,
+		Example: `  coordinator model eval runs/lenet-relu-1
+  coordinator model eval runs/lenet-relu-1 --confusion confusion.png
+  coordinator model eval runs/pets --data new-photos
+  coordinator model eval runs/pets --split all --mistakes 30 --mistakes-picture mistakes.png
+  coordinator model eval lenet-relu-k3v9qa --best --addr 10.0.0.5:7070
+  coordinator model eval model.safetensors --data mnist --data-dir ~/mnist -o json`,
+		Args: cli.One(aNetwork),
+		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
+	}
+	c.Flags().StringVar(&f.split, "split", data.Test, "examples to evaluate: test, val, train or all")
+	c.Flags().StringVar(&f.confusion, "confusion", "", "PNG file for the confusion matrix")
+	c.Flags().IntVar(&f.mistakes, "mistakes", 10, "number of the most confident mistakes to show")
+	c.Flags().StringVar(&f.album, "mistakes-picture", "", "PNG file for the images of those mistakes")
+	c.Flags().IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
+	f.flags(c)
+	outfile.Flag(c)
+	f.output.Flag(c)
+	return c
+}
+
+func (f *evalFlags) check() error {
+	switch {
+	case !slices.Contains([]string{data.Test, data.Val, data.Train, inspect.All}, f.split):
+		return failure.Usagef("--split %s: want %s, %s, %s or %s", f.split, data.Test, data.Val, data.Train, inspect.All)
+	case f.mistakes < 0:
+		return failure.Usagef("--mistakes %d: want 0 or more", f.mistakes)
+	case f.album != "" && (f.mistakes == 0 || f.mistakes > mostInAlbum):
+		return failure.Usagef("--mistakes %d: want 1 to %d for --mistakes-picture", f.mistakes, mostInAlbum)
+	case f.album != "" && f.confusion != "" && samePlace(f.album, f.confusion):
+		return failure.Usagef("--confusion and --mistakes-picture name the same file: name two")
+	}
+	return nil
+}
+
+func samePlace(a, b string) bool {
+	first, err := protected.Resolve(a)
+	second, _ := protected.Resolve(b) // claiming the files says what is wrong with them
+	return err == nil && first == second
+}
+
+func (f *evalFlags) run(c *cobra.Command, name string) error {
+	if err := f.check(); err != nil {
+		return err
+	}
+	confusion, err := outfile.ClaimPicture(c, f.confusion, outfile.OnlyPNG, name, f.data.Name, f.data.Dir)
+	if err != nil {
+		return err
+	}
+	album, err := outfile.ClaimPicture(c, f.album, outfile.OnlyPNG, name, f.data.Name, f.data.Dir)
+	if err != nil {
+		return err
+	}
+	return f.withNetwork(c, name, func(t *inspect.Trained, s subject) (err error) {
+		if s.set == nil {
+			if s.set, err = t.Set(); err != nil {
+				return failure.Usage(err)
+			}
+		}
+		r, err := f.evaluate(c, t, s)
+		if err == nil && confusion != nil {
+			err = confusion.Draw(r.Picture(r.title(), r.names).Draw)
+		}
+		if err == nil && album != nil {
+			err = r.drawMistakes(album, s.set)
+		}
+		switch {
+		case err != nil:
+			return err
+		case f.output == cli.JSON:
+			return cli.WriteJSON(c.OutOrStdout(), r.json())
+		}
+		return r.print(c.OutOrStdout())
+	})
+}
+
+// suits returns an error if the flags request something that the network or the data set lacks.
+func (f *evalFlags) suits(t *inspect.Trained, m data.Manifest) error {
+	const perCell = 40 // bytes: the number, and its text with and without indentation
+	switch n := int64(t.Net.Classes()); {
+	case f.split == data.Val && m.Val == 0 && t.TrainedOn(m):
+		return failure.Usagef("--split %s: the data set %s has no validation examples: leave out --split, or train with --set data.validation=0.1", f.split, m.Name)
+	case f.split == data.Val && m.Val == 0:
+		return failure.Usagef("--split %s: the data set %s has no validation examples: leave out --split", f.split, m.Name)
+	case t.Several() && f.confusion != "":
+		return failure.Usagef("--confusion: a multi-label model has no confusion matrix: leave it out, and see the mistakes with --mistakes-picture")
+	case !t.Several() && f.output == cli.JSON:
+		return t.Afford(fmt.Sprintf("the confusion matrix of %d classes in JSON", n), perCell*n*n, "leave out -o json")
+	}
+	return nil
+}
+
+func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r evaluated, err error) {
+	r = evaluated{network: t, data: s.set.Manifest, split: f.split, names: t.ClassNames()}
+	if err := f.suits(t, r.data); err != nil {
+		return r, err
+	}
+	if r.split == data.Train && r.data.Train == 0 { // a folder without splits
+		r.split = inspect.All
+	}
+	var thresholds string
+	err = cli.WithPool(f.threads, func(pool *kernels.Pool) (err error) {
+		if thresholds, err = s.findThresholds(c, t, pool); err != nil {
+			return err
+		}
+		meter := progress.Start(c, "evaluating", "examples")
+		defer meter.Close()
+		r.Evaluation, err = t.Evaluate(c.Context(), pool, s.set, inspect.EvalOptions{Split: r.split, Mistakes: f.mistakes, Progress: meter.Count})
+		return err
+	})
+	if err != nil {
+		return r, err
+	}
+	own := t.TrainedOn(r.data)
+	switch {
+	case !own:
+		for _, n := range s.set.Notes { // the network, not a flag, decides how images are fitted
+			note(c, strings.Replace(n, ": "+data.KeepShape, ", as in training", 1))
+		}
+	case r.split == inspect.All:
+		note(c, "the network was trained on most of these examples, so the figures are better than those for new images")
+	case r.split == data.Test && (f.data.Name != "" || f.data.Dir != ""):
+		note(c, r.data.Name+" is the data set that the network was trained on, so only the job's test examples count: --split all takes all")
+	}
+	note(c, append(r.Notes, thresholds)...)
+	r.cautions = runs.CautionsFor(runs.Evaluated{
+		Scores: r.Figures(), Examples: r.Examples, Split: strings.TrimSpace(r.kind()), Recipe: t.Recipe,
+		Name: func(class int) string { return r.names[class] },
+	})
+	if own && (r.split == data.Test || r.split == data.Val) {
+		r.cautions = append(r.cautions, s.copies(c)...)
+	}
+	return r, nil
+}
+
+// copies returns the run's caution about duplicates of training examples (data leakage), if it has
+// one.
+func (s subject) copies(c *cobra.Command) []runs.Caution {
+	status, err := s.run.Status(c.Context())
+	if err != nil { // a checkpoint outside its run
+		return nil
+	}
+	return slices.DeleteFunc(runs.CautionsOf(status), func(c runs.Caution) bool { return c.Kind != runs.Copies })
+}
+
+// evaluated is the result of `model eval`.
+type evaluated struct {
+	inspect.Evaluation
+	network  *inspect.Trained
+	data     data.Manifest
+	split    string
+	names    []string // of the network's classes
+	cautions []runs.Caution
+}
+
+// whole reports whether the split has all examples of the set.
+func (r evaluated) whole() bool {
+	return r.split == inspect.All || r.data.Train+r.data.Val == 0
+}
+
+// state says which values the network has.
+func (r evaluated) state() string {
+	if r.network.IsPublished() {
+		return "the published weights"
+	}
+	return fmt.Sprintf("state %d", r.network.Step)
+}
+
+func (r evaluated) hasTop5() bool { return len(r.names) > inspect.TopN && !r.Result.Several }
+
+func (r evaluated) title() string {
+	title := fmt.Sprintf("%s on %s", r.network.Recipe.Model, r.data.Name)
+	if r.whole() {
+		return title
+	}
+	return title + ", " + r.split
+}
+
+func (r evaluated) drawMistakes(file *outfile.PictureFile, set *data.Set) error {
+	images, err := inspect.Pictures(set, r.Mistakes, picture.AlbumSide)
+	if err != nil {
+		return err
+	}
+	album := r.album()
+	for i, img := range images {
+		album.Photos[i].Image = img
+	}
+	return file.Draw(album.Draw)
+}

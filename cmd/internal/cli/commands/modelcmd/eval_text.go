@@ -1,0 +1,190 @@
+package modelcmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"convoy/cmd/internal/cli"
+	"convoy/internal/formats/picture"
+	"convoy/internal/inspect"
+	"convoy/internal/runs"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
+)
+
+// With up to printedClasses classes all are printed, otherwise the worst ones.
+const (
+	printedClasses = 20
+	printedWorst   = 10
+)
+
+func (r evaluated) print(w io.Writer) error {
+	names := make([]string, len(r.names))
+	for i, name := range r.names {
+		names[i] = printable.Text(name)
+	}
+	r.names = text.Abridged(names, cli.CellRoom(w))
+	out := cli.Printer{To: w}
+	out.Pairs(r.figureRows())
+	r.printClasses(&out)
+	if len(r.Mistakes) > 0 {
+		out.Printf("\nthe most confident mistakes; check whether their labels are right\n")
+		out.Table(layout.Table{Wrapped: []string{"LABELS"}}, r.mistakeRows())
+	}
+	out.Printf("%s", runs.Remarks("", r.cautions))
+	return out.Err
+}
+
+func (r evaluated) figureRows() [][]string {
+	figures := r.Figures()
+	rows := [][]string{
+		{"model", fmt.Sprintf("%s, %s of %s", r.network.Recipe.Model, r.state(), r.network.File)},
+		{"data", r.data.Name + ", " + r.examples()},
+		{"loss", text.Loss(r.Loss())},
+	}
+	if !r.Result.Several {
+		rows = append(rows, []string{"accuracy", text.Percent(r.Accuracy())})
+	}
+	if r.hasTop5() {
+		rows = append(rows, []string{"top-5", text.Percent(figures.Top5)})
+	}
+	for _, v := range r.Result.Values() {
+		rows = append(rows, []string{text.Words(v.Name), text.Percent(v.Value)})
+	}
+	return rows
+}
+
+// examples says which were evaluated.
+func (r evaluated) examples() string {
+	switch {
+	case r.LeftOut > 0:
+		return fmt.Sprintf("%d of %s", r.Examples, text.NumberOf(r.Examples+r.LeftOut, r.kind()+"example"))
+	case r.kind() == "" && r.Examples > 1:
+		return fmt.Sprintf("all %d examples", r.Examples)
+	}
+	return text.NumberOf(r.Examples, r.kind()+"example")
+}
+
+// kind is the word before "examples", with its space. It is empty if they are the whole set.
+func (r evaluated) kind() string { return text.If(!r.whole(), r.split+" ") }
+
+func (r evaluated) printClasses(out *cli.Printer) {
+	few, worst := len(r.names) <= printedClasses, "recall"
+	if r.Result.Several {
+		worst = "average precision"
+	}
+	if few {
+		out.Printf("\n")
+		out.Table(layout.Table{}, r.classRows(r.Scores()))
+	} else {
+		scores := slices.DeleteFunc(r.Worst(printedWorst), func(s inspect.ClassScore) bool { return s.Examples == 0 })
+		out.Printf("\nthe %d of %d classes with the lowest %s\n", len(scores), len(r.names), worst)
+		out.Table(layout.Table{}, r.classRows(scores))
+	}
+	switch {
+	case r.Result.Several:
+	case few:
+		out.Printf("\nrows are the classes, columns the predictions\n")
+		out.Table(layout.Table{Right: true}, r.matrixRows())
+	case r.Correct < r.Examples:
+		out.Printf("\nthe most frequent confusions\n")
+		out.Table(layout.Table{}, r.pairRows())
+	}
+}
+
+func (r evaluated) classRows(scores []inspect.ClassScore) [][]string {
+	rows := [][]string{{"CLASS", "EXAMPLES", "PRECISION", "RECALL"}}
+	if r.Result.Several {
+		rows[0] = append(rows[0], "AVERAGE PRECISION", "THRESHOLD")
+	}
+	for _, s := range scores {
+		row := []string{
+			r.names[s.Class], strconv.Itoa(s.Examples), percentCell(s.Precision), percentCell(s.Recall),
+			percentCell(s.AveragePrecision), percentCell(s.Threshold),
+		}
+		rows = append(rows, row[:len(rows[0])])
+	}
+	return rows
+}
+
+func percentCell(share *float64) string {
+	if share == nil {
+		return ""
+	}
+	return text.Percent(*share)
+}
+
+// matrixRows returns the confusion matrix.
+func (r evaluated) matrixRows() [][]string {
+	rows := [][]string{{""}}
+	for i, counts := range r.Confusion.Matrix(1) {
+		rows[0] = append(rows[0], fmt.Sprintf("%2d", i))
+		row := []string{strconv.Itoa(i)}
+		if r.names[i] != row[0] {
+			row[0] += " " + r.names[i]
+		}
+		for _, n := range counts {
+			cell := strconv.Itoa(n)
+			if n == 0 {
+				cell = "·"
+			}
+			row = append(row, cell)
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+func (r evaluated) pairRows() [][]string {
+	rows := [][]string{{"CLASS", "PREDICTED", "EXAMPLES"}}
+	for _, m := range r.Confusion.Frequent(printedWorst) {
+		rows = append(rows, []string{r.names[m.Class], r.names[m.Predicted], strconv.Itoa(m.Examples)})
+	}
+	return rows
+}
+
+func (r evaluated) mistakeRows() [][]string {
+	rows := [][]string{{"EXAMPLE", "CLASS", "PREDICTED", "PROBABILITY"}}
+	if r.Result.Several {
+		rows[0][1], rows[0][2] = "LABELS", "MISTAKE"
+	}
+	for _, m := range r.Mistakes {
+		given, answer := "", r.names[m.Class]
+		if r.Result.Several {
+			given, answer = printable.Text(r.network.Names(m.Labels)), verdict(m)+" "+answer
+		} else {
+			given = r.names[m.Labels[0]]
+		}
+		rows = append(rows, []string{printable.Text(exampleOf(m)), given, answer, text.Percent(m.Probability)})
+	}
+	return rows
+}
+
+func verdict(m inspect.Mistake) string {
+	if m.Missed {
+		return "missed"
+	}
+	return "predicted"
+}
+
+// exampleOf names the example of a mistake by its file, or else by its index.
+func exampleOf(m inspect.Mistake) string {
+	return cmp.Or(m.File, fmt.Sprintf("%s example %d", m.Split, m.Index))
+}
+
+// album returns the mistakes' captions, without their images.
+func (r evaluated) album() picture.Album {
+	a := picture.Album{Title: "the most confident mistakes of " + r.title(), Lines: []string{r.examples() + text.If(len(r.Mistakes) == 0, ", and no mistake")}}
+	for _, m := range r.Mistakes {
+		a.Photos = append(a.Photos, picture.Captioned{File: exampleOf(m), Caption: []string{
+			"labelled " + r.network.Names(m.Labels),
+			fmt.Sprintf("%s %s", verdict(m), r.names[m.Class]),
+			"probability " + text.Percent(m.Probability),
+		}})
+	}
+	return a
+}

@@ -1,0 +1,124 @@
+package modelcmd
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/outfile"
+	"convoy/infer"
+	"convoy/internal/formats/picture"
+	"convoy/internal/inspect"
+	"convoy/internal/system/failure"
+	"convoy/internal/text"
+)
+
+// explainFlags are the flags of `model explain`.
+type explainFlags struct {
+	imageFlags
+	class string
+	out   cli.Destination
+}
+
+func explainCommand() *cobra.Command {
+	var f explainFlags
+	c := &cobra.Command{
+		Use:   "explain RUN|JOB|FILE IMAGE",
+		Short: "Draw a class activation map (CAM) for an image",
+		Long: `Draws a class activation map over an image, and shows the prediction. Yellow
+marks the regions that contribute most to the score of the most probable class,
+or of --class. Parts that were cropped before the network saw the image are
+grey. The image is read as by ` + "`coordinator model predict`" + `.` + networkHelp,
+		Example: `  coordinator model explain runs/pets photo.jpg -o map.png
+  coordinator model explain runs/pets photo.jpg --class dog -o map.png`,
+		Args: cobra.ExactArgs(2),
+		RunE: func(c *cobra.Command, args []string) error {
+			if f.out.Path == "" {
+				return failure.Usagef("name the file to draw into with -o")
+			}
+			file, err := outfile.ClaimPicture(c, f.out.Path, outfile.OnlyPNG, f.inputs(args)...)
+			if err != nil {
+				return err
+			}
+			return f.withClassifier(c, args[0], func(m classifier) error { return f.draw(c, file, m, args[1]) })
+		},
+	}
+	c.Flags().StringVar(&f.class, "class", "", "class to explain, by name or number (default the most probable one)")
+	f.flags(c)
+	f.out.Flag(c, "PNG file to write")
+	outfile.Flag(c)
+	return c
+}
+
+// ExplanationJSON is the result of `model explain`.
+type ExplanationJSON struct {
+	File string `json:"file"`
+	PredictionJSON
+	Explained classJSON `json:"explained"`
+}
+
+func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m classifier, path string) error {
+	shown := choice{Description: m.Describe()}
+	class, err := classCalled(f.class, shown.Classes)
+	if err != nil {
+		return err
+	}
+	in, err := m.prepare(c, path)
+	if err != nil {
+		return err
+	}
+	content, err := os.ReadFile(in.Image().Name)
+	if err != nil {
+		return failure.Usage(err)
+	}
+	e, drawn, err := inspect.Explain(c.Context(), m.Model, in, content, class)
+	if err != nil {
+		return cmp.Or(c.Context().Err(), failure.Usage(err))
+	}
+	short := func(name string) string { return text.Abridged([]string{name}, 60)[0] }
+	g := picture.Grid{Title: short(e.Class.Name) + ": " + text.Percent(e.Class.Probability), Tiles: []picture.Tile{{Image: drawn}}, Scale: 1}
+	if best := e.Best(); best.Index != e.Class.Index {
+		g.Lines = append(g.Lines, fmt.Sprintf("the most probable class is %s, %s", short(best.Name), text.Percent(best.Probability)))
+	}
+	g.Lines = append(g.Lines, shown.Network+" on "+short(filepath.Base(e.Image.Name)), e.Legend())
+	if err := file.Draw(g.Draw); err != nil {
+		return err
+	}
+	if f.out.Output != cli.JSON {
+		if err := (textFormat{c.OutOrStdout(), shown}).answer(e.Answer); err != nil {
+			return err
+		}
+	}
+	return f.out.Print(c, ExplanationJSON{file.Path, shown.json(e.Answer), shown.classJSON(e.Class)}, "%s: the map of %s", file.Path, e.Class.Name)
+}
+
+// classCalled returns the class of --class. A name takes precedence over a number. In a list of
+// synonyms, such as ImageNet's "tabby, tabby cat", any one matches.
+func classCalled(given string, names []string) (int, error) {
+	if given == "" {
+		return infer.Best, nil
+	}
+	isGiven := func(word string) bool { return strings.EqualFold(strings.TrimSpace(word), given) }
+	for _, fits := range []func(string) bool{
+		func(name string) bool { return name == given },
+		func(name string) bool { return isGiven(name) || slices.ContainsFunc(strings.Split(name, ","), isGiven) },
+	} {
+		if i := slices.IndexFunc(names, fits); i >= 0 {
+			if k := slices.IndexFunc(names[i+1:], fits); k >= 0 {
+				return 0, failure.Usagef("--class %q fits the classes %d and %d: give the number", given, i, i+1+k)
+			}
+			return i, nil
+		}
+	}
+	if i, err := strconv.Atoi(given); err == nil && i >= 0 && i < len(names) {
+		return i, nil
+	}
+	return 0, failure.Usagef("--class %q: name one of %s, or a number from 0 to %d", given, text.First(names, 10), len(names)-1)
+}

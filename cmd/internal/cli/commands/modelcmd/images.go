@@ -1,0 +1,217 @@
+package modelcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"sync"
+	"sync/atomic"
+
+	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli/progress"
+	"convoy/infer"
+	"convoy/internal/inspect"
+	"convoy/internal/inspect/imagetree"
+	"convoy/internal/system/failure"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
+)
+
+// imageFlags are the flags of the commands that give a network the user's images.
+type imageFlags struct {
+	networkFlags
+	options infer.Options
+}
+
+func (f *imageFlags) flags(c *cobra.Command) {
+	f.networkFlags.flags(c)
+	c.Flags().BoolVar(&f.options.Invert, "invert", false, "invert the image, swapping light and dark")
+	c.Flags().BoolVar(&f.options.AsIs, "as-is", false, "use the whole image, instead of cropping and centring a figure such as a digit")
+	c.Flags().IntVar(&f.options.Threads, "threads", 0, "number of compute threads (default: one for each core)")
+}
+
+// inputs returns what a command with these arguments reads.
+func (f *imageFlags) inputs(args []string) []string {
+	return append([]string{f.data.Name, f.data.Dir}, args...)
+}
+
+// A classifier is a network that is ready for the user's images.
+type classifier struct {
+	*infer.Model
+	lightHint string // completes "FILE is light at its border, "; "" if that does no harm
+}
+
+// withClassifier calls do with the network that a name means.
+func (f *imageFlags) withClassifier(c *cobra.Command, name string, do func(classifier) error) error {
+	return f.withNetwork(c, name, func(t *inspect.Trained, s subject) error {
+		if err := s.prepare(c, t, f.options.Threads); err != nil {
+			return err
+		}
+		m, err := f.classifier(c, t)
+		if err != nil {
+			return err
+		}
+		return do(m)
+	})
+}
+
+func (f *imageFlags) classifier(c *cobra.Command, t *inspect.Trained) (m classifier, err error) {
+	f.options.Background = f.data.Background
+	if m.Model, err = t.Model(f.options); err != nil {
+		return m, failure.Usage(err)
+	}
+	if err := t.FigureTrouble(); err != nil && !f.options.AsIs {
+		warn(c, "%v, so whole images are used: name the set with --data", err)
+	}
+	if t.TrainedOnDark() {
+		remedy := "--invert exchanges light and dark"
+		if f.options.Invert {
+			remedy = "leave out --invert"
+		}
+		m.lightHint = "but the network was trained on light figures on a dark background: " + remedy
+	}
+	return m, nil
+}
+
+// warnIfLight says if an image does not look like the examples that the network was trained on.
+func (m classifier) warnIfLight(c *cobra.Command, image infer.ImageInfo) {
+	if image.Light && m.lightHint != "" {
+		warn(c, "%s is light at its border, %s", image.Name, m.lightHint)
+	}
+}
+
+// warn ignores errors: the answers matter more than a warning.
+func warn(c *cobra.Command, format string, args ...any) {
+	_, _ = fmt.Fprintln(c.ErrOrStderr(), "warning:", printable.Sprintf(format, args...))
+}
+
+func imageError(path string, err error) error { return failure.Usagef("image %s: %w", path, err) }
+
+// prepare reads one image. Given a folder, it reads the folder's first image.
+func (m classifier) prepare(c *cobra.Command, path string) (*infer.Input, error) {
+	for file, err := range imagetree.Files(c.Context(), []string{path}, func(text string) { note(c, text) }) {
+		if err != nil {
+			return nil, failure.Usage(err)
+		}
+		in, err := m.Prepare(c.Context(), infer.File(file))
+		if err != nil {
+			return nil, cmp.Or(c.Context().Err(), imageError(file, err))
+		}
+		m.warnIfLight(c, in.Image())
+		return in, nil
+	}
+	return nil, c.Context().Err()
+}
+
+// fewImages is the most images that the warnings about light ones name, or a command's error.
+const fewImages = 20
+
+// A survey runs a model on all images below some paths, and counts the results. It shows a progress
+// meter, so print only through meter.Above until end is called.
+type survey struct {
+	c     *cobra.Command
+	model classifier
+	paths []string
+	meter *progress.Meter
+
+	total        atomic.Int64 // 0 until the files are counted
+	stopCounting func()
+	folderErrors sync.Map // by the place in the order, until the result of that place has come
+
+	read, unread, light int
+	firstErrors         []error
+}
+
+func startSurvey(c *cobra.Command, m classifier, what string, paths []string) *survey {
+	s := &survey{c: c, model: m, paths: paths, meter: progress.Start(c, what, "images")}
+	ctx, cancel := context.WithCancel(c.Context())
+	var counting sync.WaitGroup
+	s.stopCounting = func() { cancel(); counting.Wait() }
+	if !progress.Off(c) { // beside the work, because a large tree takes minutes on a slow disk
+		counting.Go(func() {
+			n := int64(0)
+			for _, err := range imagetree.Files(ctx, paths, func(string) {}) {
+				_ = err // the walk that reads the files reports it
+				n++
+			}
+			s.total.Store(n)
+		})
+	}
+	return s
+}
+
+// sources has an element for each row. A folder with an error passes as a file, which keeps its place.
+func (s *survey) sources() iter.Seq[infer.Source] {
+	return func(yield func(infer.Source) bool) {
+		place := 0
+		for path, err := range imagetree.Files(s.c.Context(), s.paths, func(text string) { s.meter.Above(func() { note(s.c, text) }) }) {
+			if err != nil {
+				s.folderErrors.Store(place, err)
+			}
+			place++
+			if !yield(infer.File(path)) {
+				return
+			}
+		}
+	}
+}
+
+// record takes the result of the next source, and returns the error for its row.
+func (s *survey) record(image infer.ImageInfo, err error) error {
+	place := s.read + s.unread
+	s.meter.Set(int64(place+1), s.total.Load())
+	switch ofFolder, found := s.folderErrors.LoadAndDelete(place); {
+	case found:
+		err = ofFolder.(error)
+		s.fail(failure.Usage(err))
+	case err != nil:
+		s.fail(imageError(image.Name, err))
+	case image.Light:
+		if s.light++; s.light <= fewImages {
+			s.meter.Above(func() { s.model.warnIfLight(s.c, image) })
+		}
+		fallthrough
+	default:
+		s.read++
+	}
+	return err
+}
+
+func (s *survey) fail(err error) {
+	if s.unread++; s.unread <= fewImages {
+		s.firstErrors = append(s.firstErrors, err)
+	} else {
+		s.meter.Above(func() { warn(s.c, "%v", err) })
+	}
+}
+
+// complete returns an error if the results are not worth a file.
+func (s *survey) complete() error {
+	if err := s.c.Context().Err(); err != nil || s.read > 0 {
+		return err
+	}
+	return s.failures()
+}
+
+// failures returns the errors of the unread files, or nil.
+func (s *survey) failures() error {
+	err := errors.Join(s.firstErrors...)
+	if s.unread > fewImages {
+		err = errors.Join(err, failure.Usagef("%d of %d files cannot be read: the warnings above name the others", s.unread, s.read+s.unread))
+	}
+	return err
+}
+
+func (s *survey) summary() string {
+	return text.NumberOf(s.read, "image") + text.If(s.unread > 0, ", and "+text.NumberOf(s.unread, "unreadable file"))
+}
+
+func (s *survey) end() {
+	s.stopCounting()
+	if s.meter.Close(); s.light > fewImages && s.model.lightHint != "" {
+		warn(s.c, "%d of %d images are light at their borders, %s", s.light, s.read, s.model.lightHint)
+	}
+}

@@ -1,0 +1,200 @@
+// Package modelcmd implements the commands of `coordinator model`. Package inspect does their work.
+package modelcmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/inputs"
+	"convoy/cmd/internal/cli/progress"
+	"convoy/cmd/internal/cli/remote"
+	"convoy/data"
+	"convoy/digest"
+	"convoy/internal/formats/classnames"
+	"convoy/internal/inspect"
+	"convoy/internal/jobs/source"
+	"convoy/internal/runs"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/internal/text/printable"
+	"convoy/kernels"
+)
+
+// DefaultClasses is the number of classes that a model is shown with.
+const DefaultClasses = 10
+
+// Command returns `coordinator model`.
+func Command() *cobra.Command {
+	return cli.Group("model", "List models; evaluate, run, serve and export trained ones",
+		"`list`"+` and `+"`summary`"+` show the models that a job file or `+"`train --model`"+` can
+name. The other commands use a trained network, or export it for other programs.
+They compute on this machine, and connect to a cluster only to download from a
+job that you name.`,
+		listCommand(), summaryCommand(), predictCommand(), embedCommand(), explainCommand(), evalCommand(), featuresCommand(), exportCommand(), serveCommand())
+}
+
+// How to name a trained network, in help texts and in errors.
+const (
+	networkHelp = `
+
+The network is the newest checkpoint of a run's folder or a cluster's job, a
+checkpoint file, or an exported model. For a sweep, its winning trial is used.
+You can also name pretrained weights: ORG/NAME on Hugging Face, a downloaded
+folder, a file with --model, or a model that has --pretrained weights, such as
+resnet18. A file or a job of that name takes precedence.`
+	aNetwork = "a run's folder, a .safetensors or .onnx file, a cluster's job, a sweep, or published weights"
+)
+
+// networkFlags are the flags of the commands that use a trained network.
+type networkFlags struct {
+	best       bool
+	classNames string
+	published  publishedFlags
+	data       inputs.DataFlags
+	cluster    remote.Flags
+	// plainUnreachable leaves the exit code at 1 if no cluster answers, as `model export` has it.
+	plainUnreachable bool
+}
+
+func (f *networkFlags) flags(c *cobra.Command) {
+	c.Flags().BoolVar(&f.best, "best", false, "use the best epoch's checkpoint")
+	c.Flags().StringVar(&f.classNames, "class-names", "", "file of class names, one per line or as JSON (default the network's own)")
+	f.published.flags(c)
+	f.data.Flags(c, "the run's own")
+	f.cluster.Flags(c, client.DefaultTimeout)
+	progress.Flag(c)
+}
+
+// A subject is what the arguments and flags of a command name.
+type subject struct {
+	run runs.Run  // nil for published weights
+	set *data.Set // nil unless the flags name one
+}
+
+// withNetwork resolves a name and the flags, and calls do with the resulting network.
+func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*inspect.Trained, subject) error) error {
+	if f.published.meant(c, name) {
+		return f.withPublished(c, name, do)
+	}
+	found := false
+	err := f.cluster.WithRun(c, name, func(run runs.Run) error {
+		found = true
+		if err := f.published.unused(name); err != nil {
+			return err
+		}
+		t, err := f.open(c, run)
+		if err != nil {
+			return err
+		}
+		return f.use(c, t, run, do)
+	})
+	unreachable := !found && errors.As(err, new(*client.UnreachableError)) && !c.Flags().Changed("addr")
+	switch {
+	case (unreachable || !found && runs.NotFound(err)) && source.PinOf(name) != "":
+		return f.withPublished(c, name, do)
+	case unreachable && !f.plainUnreachable: // most likely a mistyped path
+		return failure.Usagef("%s is not a file or folder%s, and %w", platform.Quote(name), pinHint(name), err)
+	}
+	return err
+}
+
+func (f *networkFlags) withPublished(c *cobra.Command, name string, do func(*inspect.Trained, subject) error) error {
+	if f.best {
+		return failure.Usagef("--best: %s is not a run or a job: leave it out", platform.Quote(name))
+	}
+	t, err := f.published.open(c, name)
+	if err != nil {
+		return err
+	}
+	return f.use(c, t, nil, do)
+}
+
+// use gives a network the names and the data set of the flags, and calls do.
+func (f *networkFlags) use(c *cobra.Command, t *inspect.Trained, run runs.Run, do func(*inspect.Trained, subject) error) error {
+	if f.classNames != "" {
+		names, err := classnames.ReadFile(f.classNames, t.Net.Classes())
+		if err != nil {
+			return failure.Usagef("--class-names %s: %w", platform.Quote(f.classNames), err)
+		}
+		t.SetClassNames(names.Names, names.IDs)
+	}
+	if t.IsPublished() && !t.KnowsNames() {
+		note(c, "the weights do not name their classes, so these have numbers: --class-names FILE names them")
+	}
+	set, err := f.data.Open(c, t.Recipe)
+	if err == nil && set != nil {
+		err = failure.Usage(t.SetData(set))
+	}
+	if err != nil {
+		return err
+	}
+	return do(t, subject{run, set})
+}
+
+// open reads a run's network. A cluster supplies its job's data set.
+func (f *networkFlags) open(c *cobra.Command, run runs.Run) (*inspect.Trained, error) {
+	ctx := c.Context()
+	path, err := run.Model(ctx, f.best)
+	if err != nil {
+		return nil, err
+	}
+	t, err := openFile(path)
+	cluster, downloaded := run.Reader().(*client.Client)
+	if err != nil || !downloaded {
+		return t, err
+	}
+	_ = os.Remove(path) // in case a signal ends the process; otherwise WithRun removes it
+	t.File = run.ID()
+	return t, t.SearchAlso(func() error {
+		m, err := cluster.Manifest(ctx, t.Recipe.Data)
+		if err == nil {
+			err = t.SetShards(m, func(sha digest.Sum) ([]byte, error) { return cluster.Shard(ctx, sha) },
+				func() ([]byte, error) { return cluster.FileNames(ctx, t.Recipe.Data) })
+		}
+		if err != nil && f.data.Name == "" && f.data.Dir == "" {
+			return fmt.Errorf("data set %s of job %s: %w; or name the set with --data", t.Recipe.Data.Name, run.ID(), err)
+		}
+		return nil
+	})
+}
+
+// prepare is for commands that do not evaluate the data set in the flags. It tells the user how that
+// set was used, and finds the thresholds.
+func (s subject) prepare(c *cobra.Command, t *inspect.Trained, threads int) error {
+	if s.set != nil {
+		note(c, t.NamingNote(s.set.Manifest))
+	}
+	return cli.WithPool(threads, func(pool *kernels.Pool) error {
+		why, err := s.findThresholds(c, t, pool)
+		note(c, why)
+		return err
+	})
+}
+
+// findThresholds sets a multi-label network's decision thresholds for its checkpoint. If there are
+// none, it returns a note.
+func (s subject) findThresholds(c *cobra.Command, t *inspect.Trained, pool *kernels.Pool) (string, error) {
+	if !t.Several() {
+		return "", nil
+	}
+	_ = t.ReadThresholds(c.Context(), s.run.Rows) // without a ledger, the validation examples give the same ones
+	meter := progress.Start(c, "choosing thresholds", "examples")
+	defer meter.Close()
+	why, err := t.ChooseThresholds(c.Context(), pool, meter.Count)
+	return why, cmp.Or(c.Context().Err(), err)
+}
+
+// note prints those notes that are not empty.
+func note(c *cobra.Command, notes ...string) {
+	for _, n := range notes {
+		if n != "" {
+			cli.Note(c, printable.Text(n))
+		}
+	}
+}

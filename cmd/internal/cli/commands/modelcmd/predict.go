@@ -1,0 +1,177 @@
+package modelcmd
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/cli/progress"
+	"convoy/cmd/internal/formats/csvout"
+	"convoy/internal/system/failure"
+	"convoy/internal/text/layout"
+)
+
+// predictFlags are the flags of `model predict`.
+type predictFlags struct {
+	imageFlags
+	choice choice
+	out    cli.Destination
+}
+
+func predictCommand() *cobra.Command {
+	var f predictFlags
+	c := &cobra.Command{
+		Use:   "predict RUN|JOB|FILE IMAGE...",
+		Short: "Classify images with a trained network",
+		Long: `Shows the five most probable classes of each image. Images are PNG, JPEG, GIF,
+BMP, WebP, TIFF or PNM files. Folders are read recursively, in alphabetical
+order. Each image is converted to grey or RGB and resized like the examples that
+the network was trained on.
+
+If those examples are single figures on black, such as MNIST's digits, the
+command finds the figure in the image, cuts it out and centres it in the same
+way. The line above the classes says so. --as-is uses the whole image instead;
+--invert then swaps light and dark.
+
+A multi-label network gives each class an independent probability. All classes
+above their thresholds are shown, and marked as the image's labels.
+
+-o csv prints the columns file, label, score and error. An image has a row for
+its most probable class, or for each of its labels. -o jsonl prints a line of
+JSON for each image. A file that cannot be read gets a row with its error, and
+the exit code is 2.` + networkHelp,
+		Example: `  coordinator model predict runs/lenet-relu-1 seven.png
+  coordinator model predict runs/lenet-relu-1 scan.tif photo.jpg -o json
+  coordinator model predict runs/lenet-relu-1 scans --top 3 -o answers.csv`,
+		Args: cli.AtLeast(2, "a run's folder, a checkpoint or a cluster's job, and the images"),
+		RunE: f.run,
+	}
+	c.Flags().IntVar(&f.choice.top, "top", 0, "number of classes to show for each image (default 5, and 1 in CSV)")
+	c.Flags().BoolVar(&f.choice.all, "all-scores", false, "show all classes; in CSV each gets a column")
+	f.flags(c)
+	f.out.Flag(c, "file to write, .csv, .jsonl or .json", cli.JSONLines, cli.CSV)
+	outfile.Flag(c)
+	return c
+}
+
+func (f *predictFlags) run(c *cobra.Command, args []string) error {
+	if c.Flags().Changed("top") && f.choice.top < 1 {
+		return failure.Usagef("--top %d: want 1 or more; --all-scores shows all classes", f.choice.top)
+	}
+	if f.choice.top > 0 && f.choice.all {
+		return failure.Usagef("--top and --all-scores contradict each other: leave out one")
+	}
+	file, format, err := f.claim(c, args)
+	if err != nil {
+		return err
+	}
+	return f.withClassifier(c, args[0], func(m classifier) error {
+		f.choice.Description = m.Describe()
+		s := startSurvey(c, m, "classifying", args[1:])
+		if file == nil {
+			defer s.end()
+			return cmp.Or(f.print(c, s, format), c.Context().Err(), s.failures())
+		}
+		err := file.Fill(func(to *os.File) error { return f.fill(to, s, format) })
+		if s.end(); err != nil {
+			return err
+		}
+		return cmp.Or(f.out.Print(c, cli.FileJSON{File: file.Path}, "%s: %s", file.Path, s.summary()), s.failures())
+	})
+}
+
+// claim returns the file that -o names, or nil, and the format of the predictions. If a path is
+// given too, -o json sets the format of the command's own report, as in other commands.
+func (f *predictFlags) claim(c *cobra.Command, args []string) (file *outfile.File, format string, err error) {
+	format = string(f.out.Output)
+	if f.out.Path == "" {
+		return nil, format, nil
+	}
+	if format != cli.CSV && format != cli.JSONLines {
+		if format, err = outfile.FormatOf(c, f.out.Path, cli.CSV, cli.JSONLines, cli.JSON); err != nil {
+			return nil, "", failure.Usagef("%w, or give -o a format: text, wide, json, jsonl or csv", err)
+		}
+	}
+	file, err = outfile.Claim(c, f.out.Path, outfile.Predictions, f.inputs(args)...)
+	return file, format, err
+}
+
+func (f *predictFlags) format(name string, to io.Writer) format {
+	switch name {
+	case cli.JSON:
+		return &arrayFormat{cli.JSONList{To: to}, f.choice}
+	case cli.JSONLines:
+		return linesFormat{to, f.choice}
+	case cli.CSV:
+		return &csvFormat{Writer: csvout.Writer{To: to}, choice: f.choice}
+	}
+	return textFormat{to, f.choice}
+}
+
+// print writes to stdout while it classifies. After an interruption the output is short, but valid.
+func (f *predictFlags) print(c *cobra.Command, s *survey, format string) error {
+	out := &rowBuffer{to: c.OutOrStdout(), meter: s.meter}
+	if format != cli.Text && format != cli.Wide {
+		out.to = layout.Raw(out.to)
+	}
+	return cmp.Or(classify(s, f.format(format, out)), out.flush())
+}
+
+func (f *predictFlags) fill(to *os.File, s *survey, format string) error {
+	out := bufio.NewWriter(to)
+	rows := f.format(format, out)
+	err := cmp.Or(classify(s, rows), s.complete(), out.Flush())
+	if table, ok := rows.(*csvFormat); ok && err == nil && !outfile.IsStream(s.c, f.out.Path) {
+		return table.MarkFile(to)
+	}
+	return err
+}
+
+// classify writes all results, or those before an interruption. Its error is that of writing.
+func classify(s *survey, to format) error {
+	ctx := s.c.Context()
+	for a, err := range s.model.PredictAll(ctx, s.sources()) {
+		if ctx.Err() != nil {
+			break
+		}
+		if why := s.record(a.Image, err); why != nil {
+			err = to.unread(a.Image.Name, why)
+		} else {
+			err = to.answer(a)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return to.end()
+}
+
+// A rowBuffer collects writes for a moment. It never splits a write, so the output has only whole
+// rows however the process ends. That includes SIGPIPE, which comes while the meter's line is
+// erased.
+type rowBuffer struct {
+	to      io.Writer
+	meter   *progress.Meter
+	rows    bytes.Buffer
+	flushed time.Time
+}
+
+func (b *rowBuffer) Write(row []byte) (int, error) {
+	if b.rows.Write(row); b.rows.Len() < 64<<10 && time.Since(b.flushed) < 100*time.Millisecond {
+		return len(row), nil
+	}
+	return len(row), b.flush()
+}
+
+func (b *rowBuffer) flush() (err error) {
+	b.meter.Above(func() { _, err = b.rows.WriteTo(b.to) })
+	b.flushed = time.Now()
+	return err
+}

@@ -1,0 +1,210 @@
+package modelcmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/formats/csvout"
+	"convoy/infer"
+	"convoy/internal/formats/jsonout"
+	"convoy/internal/inspect"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
+)
+
+// A format writes predictions one by one. It writes nothing before the first.
+type format interface {
+	answer(infer.Answer) error
+	unread(path string, why error) error
+	end() error
+}
+
+// A choice says which classes of an image are shown.
+type choice struct {
+	infer.Description
+	top int // 0 for the format's default
+	all bool
+}
+
+func (c choice) of(a infer.Answer) []infer.Class {
+	if c.all {
+		return a.Top(len(c.Classes))
+	}
+	return a.Leading(cmp.Or(c.top, inspect.TopN))
+}
+
+// textFormat is for people. They find unread files on stderr.
+type textFormat struct {
+	to io.Writer
+	choice
+}
+
+func (textFormat) unread(string, error) error { return nil }
+func (textFormat) end() error                 { return nil }
+
+func (f textFormat) answer(a infer.Answer) error {
+	var lines strings.Builder
+	lines.WriteString(strings.TrimSuffix(printable.Sprintf("%s, %d×%d: %s", a.Image.Name, a.Image.Width, a.Image.Height, a.Image.Changes), ": "))
+	labelled := false
+	for _, c := range f.of(a) {
+		lines.WriteString(printable.Sprintf("\n  %6.2f %%  %s", 100*c.Probability, c.Name))
+		lines.WriteString(text.If(c.Label, fmt.Sprintf("  ← label (above %s)", text.Percent(c.Threshold))))
+		labelled = labelled || c.Label
+	}
+	_, err := fmt.Fprintln(f.to, lines.String()+text.If(f.Several && !labelled, "\n  no class is above its threshold"))
+	return err
+}
+
+// PredictionJSON is one image of `model predict -o json` or `-o jsonl`.
+type PredictionJSON struct {
+	Image       string      `json:"image"`
+	Height      int         `json:"height"` // of the file, in pixels
+	Width       int         `json:"width"`
+	Predictions []classJSON `json:"predictions"` // the most probable first
+	// Labels is set only for multi-label models. It lists the classes above their thresholds, and may
+	// be empty.
+	Labels *[]string `json:"labels,omitempty"`
+	// Changes to the image; empty if there were none.
+	Turned     bool     `json:"turned,omitempty"`     // upright, as the camera recorded
+	Background string   `json:"background,omitempty"` // behind transparent pixels
+	Figure     *boxJSON `json:"figure,omitempty"`     // the part that was cut out and centred
+	Inverted   bool     `json:"inverted,omitempty"`   // the figure was darker than its ground
+}
+
+// boxJSON is a part of an image, in pixels from its upper left corner.
+type boxJSON struct {
+	X      int `json:"x"`
+	Y      int `json:"y"`
+	Width  int `json:"width"`
+	Height int `json:"height"`
+}
+
+type classJSON struct {
+	Class       int      `json:"class"`
+	Name        string   `json:"name"`
+	Probability float64  `json:"probability"`
+	Threshold   *float64 `json:"threshold,omitempty"` // for multi-label models
+}
+
+// UnreadJSON is the line of `model predict -o jsonl` for a file without an answer.
+type UnreadJSON struct {
+	Image string `json:"image"`
+	Error string `json:"error"`
+}
+
+func (c choice) json(a infer.Answer) PredictionJSON {
+	p, changes := a.Image, a.Image.Changes
+	j := PredictionJSON{Image: p.Name, Height: p.Height, Width: p.Width, Turned: changes.Turned, Background: changes.Background, Inverted: changes.Inverted}
+	if c.Several {
+		j.Labels = &[]string{}
+	}
+	for _, class := range c.of(a) {
+		j.Predictions = append(j.Predictions, c.classJSON(class))
+		if class.Label {
+			*j.Labels = append(*j.Labels, class.Name)
+		}
+	}
+	if at := changes.Figure; !at.Empty() {
+		j.Figure = &boxJSON{at.Min.X, at.Min.Y, at.Dx(), at.Dy()}
+	}
+	return j
+}
+
+func (c choice) classJSON(class infer.Class) classJSON {
+	j := classJSON{Class: class.Index, Name: class.Name, Probability: class.Probability}
+	if c.Several {
+		j.Threshold = &class.Threshold
+	}
+	return j
+}
+
+// linesFormat is JSON Lines.
+type linesFormat struct {
+	to io.Writer
+	choice
+}
+
+func (f linesFormat) answer(a infer.Answer) error { return jsonout.Line(f.to, f.json(a)) }
+func (linesFormat) end() error                    { return nil }
+
+func (f linesFormat) unread(path string, why error) error {
+	return jsonout.Line(f.to, UnreadJSON{path, why.Error()})
+}
+
+// arrayFormat is one indented list. Its readers rely on a prediction in each element, so it leaves
+// out unread files.
+type arrayFormat struct {
+	cli.JSONList
+	choice
+}
+
+func (f *arrayFormat) answer(a infer.Answer) error { return f.Add(f.json(a)) }
+func (*arrayFormat) unread(string, error) error    { return nil }
+func (f *arrayFormat) end() error                  { return f.End() }
+
+// csvFormat has a row for an image's most probable class, or for each of its top classes. For a
+// multi-label model it has a row for each label, or one row without a label.
+type csvFormat struct {
+	csvout.Writer
+	choice
+	begun bool
+}
+
+func (*csvFormat) end() error { return nil }
+
+func (f *csvFormat) answer(a infer.Answer) error {
+	var scores []string
+	if f.all {
+		for _, p := range a.Probabilities() {
+			scores = append(scores, shortest(p))
+		}
+	}
+	classes := a.Labels()
+	switch {
+	case len(classes) == 0:
+		return f.row(a.Image.Name, "", "", "", scores)
+	case f.top > 0 && f.Several:
+		classes = classes[:min(f.top, len(classes))]
+	case f.top > 0:
+		classes = a.Top(f.top)
+	}
+	for _, c := range classes {
+		if err := f.row(a.Image.Name, c.Name, shortest(c.Probability), "", scores); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// shortest returns the fewest digits that give x back.
+func shortest(x float64) string { return strconv.FormatFloat(x, 'g', -1, 64) }
+
+func (f *csvFormat) unread(path string, why error) error {
+	return f.row(path, "", "", why.Error(), make([]string, len(f.scored())))
+}
+
+// scored returns the classes that have a column.
+func (f *csvFormat) scored() []string {
+	if f.all {
+		return f.Classes
+	}
+	return nil
+}
+
+func (f *csvFormat) row(path, label, score, problem string, scores []string) error {
+	if !f.begun {
+		f.begun = true
+		headings := []string{"file", "label", "score", "error"}
+		for _, name := range f.scored() {
+			headings = append(headings, "score_"+name) // a class may be called "file"
+		}
+		if err := f.Row(headings...); err != nil {
+			return err
+		}
+	}
+	return f.Row(append([]string{csvout.Path(path), csvout.Text(label), score, csvout.Text(problem)}, scores...)...)
+}

@@ -1,0 +1,148 @@
+package modelcmd
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"go.uber.org/zap"
+
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/page"
+	"convoy/cmd/internal/web/auth"
+	"convoy/data/imagefile"
+	"convoy/infer"
+	"convoy/infer/inferhttp"
+	"convoy/internal/cluster/metrics"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/panics"
+)
+
+// servedPixels is the default of --max-pixels: more than the 50 megapixels of phones.
+const servedPixels = 64_000_000
+
+type serveFlags struct {
+	imageFlags
+	listening page.ModelFlags
+	logging   cli.Logging
+	limits    inferhttp.Options
+}
+
+func serveCommand() *cobra.Command {
+	f := serveFlags{limits: inferhttp.Options{MaxBytes: inferhttp.DefaultMaxBytes, UploadTimeout: inferhttp.DefaultUploadTimeout}}
+	var own pflag.FlagSet // variables set these, as in the other servers
+	c := &cobra.Command{
+		Use:   "serve RUN|JOB|FILE",
+		Short: "Serve a model for inference over HTTP",
+		Long: `Runs an HTTP inference server. POST /predict takes an image as the request body
+or as a file in a multipart form. It returns [{"label", "score"}], highest score
+first, so Hugging Face's InferenceClient works with it. The web UI at / shows
+class activation maps. GET /health, /model and /metrics describe the server. On
+SIGTERM it finishes the requests in progress and exits.
+
+To listen on an address other than loopback, it needs HTTPS with a token or with
+keys, or --insecure. With --require-key, it asks the coordinators at --addr
+which keys are revoked.` + networkHelp,
+		Example: `  coordinator model serve runs/lenet-relu-1
+  coordinator model serve model.safetensors --listen :8443 --token-file token \
+      --http-cert site.crt --http-key site.key`,
+		Args: cli.One(aNetwork),
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := cli.FromEnvironment(&own); err != nil {
+				return err
+			}
+			return f.run(c, args[0])
+		},
+	}
+	f.listening.Flags(&own)
+	own.Var(cli.SizeFlag(&f.limits.MaxBytes), "max-bytes", "maximum size of a request; all uploads together may use 16 times as much memory")
+	own.IntVar(&f.options.MaxPixels, "max-pixels", servedPixels, "maximum number of pixels in an image; each thread may need 10 bytes per pixel")
+	own.IntVar(&f.limits.MaxWaiting, "max-waiting", inferhttp.DefaultMaxWaiting, "maximum number of uploaded requests that wait for a response")
+	own.Var(cli.DurationFlag(&f.limits.UploadTimeout), "upload-timeout", "maximum duration of an upload")
+	f.logging.Flags(&own)
+	c.Flags().AddFlagSet(&own)
+	f.imageFlags.flags(c)
+	own.AddFlag(c.Flag("threads"))
+	return c
+}
+
+func (f *serveFlags) check() error {
+	switch {
+	case f.limits.MaxBytes == 0 || f.limits.MaxBytes > 512<<20:
+		return failure.Usagef("--max-bytes: want more than 0 and at most 512MiB")
+	case f.options.MaxPixels < 1 || f.options.MaxPixels > imagefile.MaxPixels:
+		return failure.Usagef("--max-pixels %d: want 1 to %d", f.options.MaxPixels, imagefile.MaxPixels)
+	case f.limits.MaxWaiting < 1:
+		return failure.Usagef("--max-waiting %d: want 1 or more", f.limits.MaxWaiting)
+	case f.limits.UploadTimeout <= 0 || f.limits.UploadTimeout > auth.AnswerLimit/2:
+		return failure.Usagef("--upload-timeout %v: want a time above 0, up to %v", f.limits.UploadTimeout, auth.AnswerLimit/2)
+	}
+	return nil
+}
+
+// run listens before it opens the model, so that a wrong flag costs no download.
+func (f *serveFlags) run(c *cobra.Command, name string) error {
+	log, err := f.logging.Open()
+	if err = cmp.Or(err, f.check()); err != nil {
+		return err
+	}
+	d, callers, err := f.listening.Listen(f.cluster.TLS, log)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	var model *infer.Model // outlives the connection to a cluster, and the data set
+	if err := f.withClassifier(c, name, func(m classifier) error { model = m.Model; return nil }); err != nil {
+		return err
+	}
+	routes, err := f.routes(model, callers, log)
+	if err != nil {
+		return err
+	}
+	serve := func() error {
+		log.Info("serving the model", zap.String("url", d.Page().Url), zap.String("path", name))
+		err := d.Serve(c.Context(), routes)
+		log.Info("stopped")
+		return err
+	}
+	if callers.Keys == nil {
+		return serve()
+	}
+	cl, err := client.Dial(f.cluster.Address, client.Options{Keys: callers.Keys})
+	if err != nil {
+		return err
+	}
+	return cli.KeepConnected(c.Context(), cl, log, serve)
+}
+
+// routes adds metrics and the log to the model's handler.
+func (f *serveFlags) routes(model *infer.Model, callers auth.Callers, log *zap.Logger) (http.Handler, error) {
+	var h *inferhttp.Handler
+	counted := metrics.NewModelServer(func() int { return h.Waiting() })
+	if counted.Release(cli.Release()); callers.Keys != nil {
+		counted.Key(callers.Keys.SavedExpires)
+	}
+	o := f.limits
+	o.Authorize, o.OnBatch = callers.Check, counted.Computed
+	o.OnAnswer = func(o inferhttp.Outcome) {
+		counted.Answered(o.Route, o.Status, o.Took)
+		if p, is := errors.AsType[*panics.Error](o.Err); is {
+			log.Error("a request panicked", zap.Error(p), zap.String("stack", p.Stack))
+		} else if o.Status == http.StatusInternalServerError {
+			log.Error("a request failed", zap.Error(o.Err))
+		} else if o.Err != nil {
+			log.Debug("a request was refused", zap.Error(o.Err))
+		}
+	}
+	h, err := inferhttp.New(model, o)
+	if err != nil {
+		return nil, err
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/", h)
+	mux.Handle("GET /metrics", callers.Only(counted.Page()))
+	return mux, nil
+}

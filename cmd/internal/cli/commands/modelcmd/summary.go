@@ -1,0 +1,330 @@
+package modelcmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/inspect"
+	"convoy/internal/jobs/resolve"
+	"convoy/internal/jobs/source"
+	"convoy/internal/netplan"
+	"convoy/internal/runs"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/host"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+	"convoy/job"
+	"convoy/models"
+	"convoy/nn"
+)
+
+func listCommand() *cobra.Command {
+	var o cli.Output
+	return o.With(&cobra.Command{
+		Use:   "list",
+		Short: "List the built-in models",
+		Long: `Lists the built-in models with their input size, their number of parameters for
+ten classes, the multiply-adds per image (MACS), the default learning rate, and
+the weights that --pretrained downloads.`,
+		Example: "  coordinator model list",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			list := []inspect.Summary{}
+			rows := [][]string{{"MODEL", "INPUT", "PARAMETERS", "MACS", "LR", "ABOUT"}}
+			for _, m := range models.All() {
+				s, err := inspect.Summarize(m, inspect.SummaryOptions{Input: m.Input, Classes: DefaultClasses, Algorithm: job.AlgorithmAuto})
+				if err != nil {
+					return err
+				}
+				s.Layers = nil
+				list = append(list, s)
+				if p := s.Pretrained; p != nil {
+					m.Doc += fmt.Sprintf("; --pretrained: %s (%s)", p.Repository, p.Licence)
+				}
+				rows = append(rows, []string{m.Name, m.Input.String(), text.Grouped(s.Params), text.Grouped(s.MACs), fmt.Sprint(s.Defaults.LR), m.Doc})
+			}
+			if o == cli.JSON {
+				return cli.WriteJSON(c.OutOrStdout(), list)
+			}
+			return (&layout.Table{Wrapped: []string{"ABOUT"}, Second: "ABOUT"}).Print(c.OutOrStdout(), rows)
+		},
+	})
+}
+
+// summaryFlags are the flags of `model summary`.
+type summaryFlags struct {
+	inspect.SummaryOptions
+	auxiliary bool
+	published publishedFlags
+	cluster   remote.Flags
+}
+
+// The same limits as a recipe has.
+const (
+	maxClasses = 1 << 16
+	maxValues  = 1 << 26
+	maxBatch   = 1 << 20
+)
+
+func summaryCommand() *cobra.Command {
+	var o cli.Output
+	s := summaryFlags{SummaryOptions: inspect.SummaryOptions{Algorithm: job.AlgorithmAuto}}
+	c := &cobra.Command{
+		Use:   "summary MODEL|JOB.yaml|RUN|JOB",
+		Short: "Show a model layer by layer",
+		Long: `Shows the layers of a network. Name a built-in model, pretrained weights, a job
+file, a run's folder, a checkpoint, an exported model or a cluster's job. A
+job's network is shown for that job's data. For a sweep, its winning trial is
+used. The name of a built-in model always means that model.
+
+Each line has the shape of the output (channels × height × width), the
+parameters, the multiply-adds for one example (MACS), the receptive field in
+pixels (FIELD) and its stride, the algorithm, and the memory of the output
+(ACTIVATIONS) for one example or for --batch examples. A layer whose algorithm
+is "fused" is computed together with the previous one and has no output in
+memory. With --batch the command also shows the memory that training takes.
+
+--plan adds the operators that run in training and in inference, for a network
+without frozen layers. Each line has the layers that one operator computes, its
+convolution algorithms, and the rewrites (fusions) that made it. A last table
+explains the rewrites. One that decides bits changes how results are rounded.`,
+		Example: `  coordinator model summary lenet
+  coordinator model summary vgg11/4 --input 3x64x64 --classes 100
+  coordinator model summary googlenet --auxiliary
+  coordinator model summary resnet18 --plan
+  coordinator model summary examples/network.yaml
+  coordinator model summary runs/lenet-relu-1
+  coordinator model summary alexnet --batch 32 -o json`,
+		Args: cli.One("a model's name (see `coordinator model list`), a job file, a run or a cluster's job"),
+		RunE: func(c *cobra.Command, args []string) error {
+			switch {
+			case s.Classes < 2 || s.Classes > maxClasses:
+				return failure.Usagef("--classes %d: want 2 to %d", s.Classes, maxClasses)
+			case c.Flags().Changed("batch") && (s.Batch < 1 || s.Batch > maxBatch):
+				return failure.Usagef("--batch %d: want 1 to %d examples", s.Batch, maxBatch)
+			}
+			m, err := s.model(c, args[0])
+			if err != nil {
+				return err
+			}
+			sum, err := inspect.Summarize(m, s.SummaryOptions)
+			if err != nil {
+				return failure.Usage(err)
+			}
+			return o.Show(c, sum, func(w io.Writer) error { return printSummary(w, sum) })
+		},
+	}
+	c.Flags().Var((*imageShape)(&s.Input), "input", "channels, height and width of an image, as in 3x32x32 (default: that of the model, or of the job's data)")
+	c.Flags().IntVar(&s.Classes, "classes", DefaultClasses, "number of classes (default for a job: that of its data)")
+	c.Flags().IntVar(&s.Batch, "batch", 0, "batch size for which to estimate memory")
+	c.Flags().BoolVar(&s.Plan, "plan", false, "also show the fused operators that run, and the rewrites that made them")
+	c.Flags().BoolVar(&s.auxiliary, "auxiliary", false, "include the model's auxiliary classifiers")
+	c.Flags().Var((*cli.Algorithm)(&s.Algorithm), "algorithm", "convolution algorithm: auto or direct")
+	s.published.flags(c)
+	s.cluster.Flags(c, client.DefaultTimeout)
+	o.Flag(c)
+	return c
+}
+
+// model finds the model that a name means, and fills in the flags that were not given.
+func (s *summaryFlags) model(c *cobra.Command, name string) (models.Model, error) {
+	if ext := filepath.Ext(name); ext == ".yaml" || ext == ".yml" {
+		m, err := s.ofJobFile(c, name)
+		return m, failure.Usage(err)
+	}
+	r := job.Recipe{Model: name}
+	if _, unknown := models.Of(r); unknown != nil {
+		var err error
+		if r, err = s.recipe(c, name); err == nil {
+			err = failure.Usage(s.adopt(c.Flags(), r))
+		}
+		if _, absent := os.Stat(name); err != nil && absent != nil && !c.Flags().Changed("addr") { // most likely a mistyped model
+			err = errors.Join(unknown, failure.Usagef("it is not a run or a job either: %v", err))
+		}
+		if err != nil {
+			return models.Model{}, err
+		}
+	} else if err := s.published.unused(name); err != nil {
+		return models.Model{}, err
+	}
+	r.Auxiliary = r.Auxiliary || s.auxiliary
+	m, err := models.Of(r)
+	s.Input = cmp.Or(s.Input, m.Input)
+	return m, failure.Usage(err)
+}
+
+// recipe returns that of a trained network.
+func (s *summaryFlags) recipe(c *cobra.Command, name string) (r job.Recipe, err error) {
+	var t *inspect.Trained
+	switch base, _, _ := strings.Cut(name, "/"); {
+	case s.published.meant(c, name) && !slices.Contains(models.Names(), base): // vgg11/3 is a mistyped model
+		t, err = s.published.open(c, name)
+	case s.published.unused(name) != nil:
+		return r, s.published.unused(name)
+	case inspect.IsExport(name):
+		t, err = openFile(name)
+	default:
+		err = s.cluster.WithRun(c, name, func(run runs.Run) error {
+			canonical, err := run.Recipe()
+			if err == nil {
+				r, err = job.ParseRecipe(canonical)
+			}
+			return failure.Usage(err)
+		})
+	}
+	if t != nil {
+		r = t.Recipe
+	}
+	return r, err
+}
+
+// ofJobFile opens the job's data only if the flags do not describe it.
+func (s *summaryFlags) ofJobFile(c *cobra.Command, path string) (models.Model, error) {
+	f, err := source.ReadJobFile(path, nil)
+	if err == nil {
+		f, err = source.Opener{}.Configure(c.Context(), f)
+	}
+	if err != nil {
+		return models.Model{}, err
+	}
+	f.Auxiliary = f.Auxiliary || s.auxiliary
+	m, err := resolve.Model(f)
+	if err != nil {
+		return m, err
+	}
+	var d job.Data
+	if s.Input == (nn.Shape{}) || !c.Flags().Changed("classes") {
+		set, err := source.Opener{}.Data(c.Context(), &f)
+		if err != nil {
+			return m, fmt.Errorf("%w; or give --input and --classes", err)
+		}
+		d = set.Manifest.ForRecipe()
+	}
+	return m, s.adopt(c.Flags(), f.Recipe(d))
+}
+
+// adopt fills the settings that the flags leave unset from a recipe.
+func (s *summaryFlags) adopt(flags *pflag.FlagSet, r job.Recipe) (err error) {
+	if !flags.Changed("algorithm") {
+		s.Algorithm = r.Algorithm
+	}
+	if !flags.Changed("classes") {
+		s.Classes = r.Data.Classes
+	}
+	if s.Input == (nn.Shape{}) {
+		s.Input, err = models.ShapeOf(r)
+	}
+	return err
+}
+
+// imageShape is the --input flag.
+type imageShape nn.Shape
+
+func (s *imageShape) Type() string { return "CxHxW" }
+
+func (s *imageShape) String() string {
+	if *s == (imageShape{}) {
+		return ""
+	}
+	return strings.ReplaceAll(nn.Shape(*s).String(), "×", "x")
+}
+
+func (s *imageShape) Set(text string) error {
+	text = strings.ReplaceAll(text, "×", "x")
+	if _, err := fmt.Sscanf(text+"\n", "%dx%dx%d\n", &s.C, &s.H, &s.W); err != nil || min(s.C, s.H, s.W) < 1 {
+		return errors.New("want channels, height and width, as in 3x32x32")
+	}
+	if s.C > maxValues/s.H/s.W {
+		return fmt.Errorf("want at most %d values", maxValues)
+	}
+	return nil
+}
+
+func shapeOf(d [3]int) string { return nn.Shape{C: d[0], H: d[1], W: d[2]}.String() }
+
+func printSummary(w io.Writer, s inspect.Summary) error {
+	out := cli.Printer{To: w}
+	out.Printf("%s for images of %s and %d classes\n\n", s.Model, shapeOf(s.Input), s.Classes)
+	rows := [][]string{{"LAYER", "TYPE", "OUTPUT", "PARAMETERS", "MACS", "FIELD", "STRIDE", "ALGORITHM", "ACTIVATIONS"}}
+	examples, total := max(1, s.Batch), 0
+	for _, l := range s.Layers {
+		total += l.Activations
+		rows = append(rows, []string{
+			l.Name, l.Layer, shapeOf(l.Output), parameters(l.Params, l.FixedParams), text.Grouped(l.MACs),
+			strconv.Itoa(l.ReceptiveField), strconv.Itoa(l.Stride), l.Algorithm, sizeCell(examples * l.Activations),
+		})
+	}
+	rows = append(rows, []string{"total", "", "", parameters(s.Params, s.FixedParams), text.Grouped(s.MACs), "", "", "", sizeCell(examples * total)})
+	out.Table(layout.Table{Wrapped: []string{"TYPE"}, Second: "FIELD"}, rows)
+	if s.Defaults != nil {
+		out.Printf("\ndefaults for batches of 256: %s\n", s.Defaults)
+	}
+	if p := s.Pretrained; p != nil {
+		out.Printf("pretrained weights: %s, licence %s\n", p.Repository, p.Licence)
+	}
+	if s.Plan != nil {
+		printPlan(&out, s.Plan)
+	}
+	if s.Memory == nil {
+		return out.Err
+	}
+	out.Printf("\nmemory to train on %d examples in %d micro-batches, without the optimizer's and up to 50 MiB for each thread\n\n", s.Batch, job.Default().MicroBatches)
+	m := s.Memory
+	out.Pairs([][]string{
+		{"parameters", sizeCell(m.Parameters)},
+		{"gradient", sizeCell(m.Gradient)},
+		{"packed weights and scratch", sizeCell(m.Packed)},
+		{"activations", sizeCell(m.Activations)},
+		{"gradients of activations", sizeCell(m.ActivationGradients)},
+		{"total", sizeCell(m.Total)},
+	})
+	return out.Err
+}
+
+func printPlan(out *cli.Printer, p *netplan.Plan) {
+	listed := func(names []string) string { return strings.Join(slices.Compact(slices.Clone(names)), ", ") }
+	operators := func(purpose string, list []netplan.Operator) {
+		rows := [][]string{{"OPERATOR", "LAYERS", "ALGORITHM", "REWRITES"}}
+		for _, o := range list {
+			name := strings.Repeat("· ", o.Depth) + strings.Join(o.Types, " + ")
+			rows = append(rows, []string{name, listed(o.Layers), listed(o.Algorithms), listed(o.Rewrites)})
+		}
+		out.Printf("\noperators for %s\n\n", purpose)
+		out.Table(layout.Table{Wrapped: rows[0]}, rows)
+	}
+	operators("training", p.Training)
+	operators("inference", p.Inference)
+	rows := [][]string{{"REWRITE", "DECIDES BITS", "EFFECT"}}
+	for _, r := range p.Rewrites {
+		rows = append(rows, []string{r.Name, cmp.Or(text.If(r.DecidesBits, "yes"), "no"), r.Effect})
+	}
+	out.Printf("\n")
+	out.Table(layout.Table{Wrapped: []string{"EFFECT"}}, rows)
+}
+
+// parameters writes the number of trained parameters, and of fixed ones if there are any.
+func parameters(trained, fixed int) string {
+	switch {
+	case fixed == 0:
+		return text.Grouped(trained)
+	case trained == 0:
+		return text.Grouped(fixed) + " fixed"
+	}
+	return text.Grouped(trained) + " + " + text.Grouped(fixed) + " fixed"
+}
+
+// sizeCell is empty for 0 bytes.
+func sizeCell(n int) string { return text.If(n != 0, host.Bytes(int64(n))) }

@@ -1,0 +1,159 @@
+// Package tokencmd implements the commands of `coordinator token`, and `login` and `logout`.
+package tokencmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/joining"
+	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/cluster/admission"
+	"convoy/internal/system/failure"
+	"convoy/internal/text/layout"
+	"convoy/keys"
+)
+
+// Command returns `coordinator token`.
+func Command() *cobra.Command {
+	var r remote.Flags
+	c := cli.Group("token", "Create, list and revoke tokens for joining a cluster",
+		`A token lets a worker, a coordinator or a person join a cluster with one command.
+The newcomer exchanges it for a key, and does not need it again. These commands
+need the login or the key of an admin, or a coordinator's key.`,
+		createCommand(&r), listCommand(&r), revokeCommand(&r), enableCommand(&r))
+	r.Flags(c, client.DefaultTimeout)
+	return c
+}
+
+// CreatedJSON is what `token create` prints.
+type CreatedJSON struct {
+	ID      string    `json:"token_id"`
+	Role    keys.Role `json:"role"`
+	Expires time.Time `json:"expires"`
+	Token   string    `json:"token"`
+	Command string    `json:"command"`
+}
+
+type createOptions struct {
+	role                 string
+	seconds              int64
+	uses                 int
+	authority, advertise string
+}
+
+func createCommand(r *remote.Flags) *cobra.Command {
+	var o cli.Output
+	f := createOptions{seconds: int64(admission.DefaultValid / time.Second)}
+	c := &cobra.Command{
+		Use:   "create",
+		Short: "Create a token, and print the command that uses it",
+		Long: `Creates a token, and prints the command to run on the new machine. The token is
+secret, and is shown only once.
+
+With --authority the command needs no running cluster. The cluster lists such a
+token after its first use.`,
+		Example: `  coordinator token create
+  coordinator token create --role user --uses 30 --valid 7d
+  coordinator token create --authority keys --advertise 10.0.0.1:7070`,
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			j, err := f.create(c.Context(), r)
+			if err != nil {
+				return err
+			}
+			return o.Show(c, j, func(w io.Writer) error {
+				_, err := fmt.Fprintln(layout.Raw(w), j.Command) // a wrapped line could not be pasted
+				return err
+			})
+		},
+	}
+	c.Flags().StringVar(&f.role, "role", string(keys.Worker), "who may join with it: worker, coordinator, user or admin")
+	c.Flags().Var(cli.AgeFlag(&f.seconds), "valid", "how long the token can be used")
+	c.Flags().IntVar(&f.uses, "uses", 0, "how many may join with it (default: any number)")
+	c.Flags().StringVar(&f.authority, "authority", "", "sign with the authority in this folder, without asking the cluster")
+	c.Flags().StringVar(&f.advertise, "advertise", "", "addresses to print in the command, host:port,… (default: those of the coordinators)")
+	o.Flag(c)
+	return c
+}
+
+func (f createOptions) create(ctx context.Context, r *remote.Flags) (j CreatedJSON, err error) {
+	if err := admission.CheckTerms(keys.Role(f.role), f.seconds, f.uses); err != nil {
+		return j, failure.Usage(err)
+	}
+	addresses, err := client.Addresses(cmp.Or(f.advertise, r.Address))
+	if err != nil {
+		return j, failure.Usage(err)
+	}
+	var t admission.Token
+	if f.authority != "" {
+		t, err = f.offline()
+	} else {
+		err = r.With(func(cl *client.Client) error {
+			text, err := cl.CreateToken(ctx, keys.Role(f.role), time.Duration(f.seconds)*time.Second, uint16(f.uses))
+			if err != nil {
+				return err
+			}
+			if _, err := cl.Cluster(ctx); err == nil && f.advertise == "" && len(cl.Members()) > 0 {
+				addresses = cl.Members()
+			}
+			t, err = admission.ParseToken(text)
+			return err
+		})
+	}
+	if err != nil {
+		return j, err
+	}
+	return CreatedJSON{t.ID, t.Role, t.Expires, t.Text(), joining.Line(t.Role, addresses, t.Text())}, nil
+}
+
+func (f createOptions) offline() (admission.Token, error) {
+	a, err := keys.OpenAuthority(f.authority)
+	if err != nil {
+		return admission.Token{}, failure.Usage(err)
+	}
+	return admission.NewToken(a.Issuer, keys.Role(f.role), f.seconds, f.uses)
+}
+
+func enableCommand(r *remote.Flags) *cobra.Command {
+	var o cli.Output
+	return o.With(&cobra.Command{
+		Use:   "enable DIR",
+		Short: "Let a cluster with hand-made keys take tokens",
+		Long: `Gives the running cluster the certificate authority from ` + "`coordinator keys init`" + `.
+Every coordinator then stores its private key, so anyone who steals a
+coordinator's data folder can make any key. This cannot be undone. A cluster
+from ` + "`serve --init`" + ` has its authority already.
+
+Repeat the command after ` + "`coordinator keys add`" + `, so that no newcomer gets the
+name of a new key.`,
+		Example: "  coordinator token enable keys --addr 10.0.0.1",
+		Args:    cli.One("the authority's folder"),
+		RunE: func(c *cobra.Command, args []string) error {
+			a, err := keys.OpenAuthority(args[0])
+			if err != nil {
+				return failure.Usage(err)
+			}
+			ring, err := a.Ring()
+			if err != nil {
+				return err
+			}
+			var list *api.TokenList
+			err = r.WithKey(ring, func(cl *client.Client) (err error) {
+				list, err = cl.EnableTokens(c.Context(), a)
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			return o.Print(c, tokensOf(list), "the cluster takes tokens: make one with `coordinator token create`")
+		},
+	})
+}

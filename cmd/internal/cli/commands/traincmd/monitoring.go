@@ -1,0 +1,163 @@
+package traincmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/follow"
+	"convoy/cmd/internal/cli/page"
+	"convoy/cmd/internal/cli/progress"
+	"convoy/coordinator"
+	"convoy/internal/cluster/metrics"
+	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
+	"convoy/train"
+)
+
+// monitoring shows a run: on stderr, in the web UI, as metrics, and to TensorBoard and a webhook.
+type monitoring struct {
+	web       bool
+	http      page.Flags
+	probes    cli.Probes
+	security  cli.Security
+	reporters follow.Reporters
+	share     sharing
+
+	c       *cobra.Command
+	meter   *progress.Stages
+	showing sync.Mutex // guards meter and steps, which notes about other machines interrupt
+	steps   progress.Progress
+	sweep   *api.SweepRecord // as it was at its start
+	// These are set while the cluster runs.
+	ctx    context.Context
+	client *client.Client
+	finish func() // ends the reporters
+}
+
+// attach adds the flags to a command that has its RunE.
+func (m *monitoring) attach(c *cobra.Command) {
+	c.Flags().BoolVar(&m.web, "web", false, "serve the web UI on this machine, and print its links; --http implies it")
+	m.http.Flags(c.Flags())
+	m.probes.Flags(c.Flags())
+	m.security.InsecureFlag(c.Flags(), "allow --http, --metrics-listen and --pprof-listen beyond loopback, without encryption or keys")
+	m.share.flags(c.Flags())
+	m.reporters.Attach(c)
+}
+
+// start sets the hooks of o. It opens the ports first, so that a port conflict does not leave a run
+// folder behind.
+func (m *monitoring) start(c *cobra.Command, o *train.Options) (stop func(), err error) {
+	if err := cmp.Or(m.probes.Check(m.security), m.security.CheckLocal("--metrics-listen", m.probes.Metrics)); err != nil {
+		return nil, err
+	}
+	replica := metrics.NewReplica()
+	replica.Release(cli.Release())
+	stopProbes, err := m.probes.Serve(replica.Page(), func(url string) { cli.Note(c, "listening at "+url) })
+	if err != nil {
+		return nil, err
+	}
+	if o.Share, err = m.share.open(); err != nil {
+		stopProbes()
+		return nil, err
+	}
+	m.c, m.meter = c, progress.NewStages(c)
+	o.Events, o.Around = m.show, m.around
+	o.Configure = func(cfg *coordinator.Config) { cfg.Metrics = replica }
+	withoutPage := func() {
+		if m.meter.Close(); o.Share != nil {
+			_ = o.Share.Close() // the run may have closed it
+		}
+		stopProbes()
+	}
+	if !m.web && !m.http.Fixed() {
+		return withoutPage, nil
+	}
+	web, err := m.http.OpenPersonal(nil)
+	if err != nil {
+		withoutPage()
+		return nil, err
+	}
+	o.Around = func(ctx context.Context, cl *client.Client, train func(context.Context) error) error {
+		m.meter.Close()
+		web.Announce(c)
+		return web.During(ctx, cl, func(ctx context.Context) error { return m.around(ctx, cl, train) })
+	}
+	return func() { web.Close(); withoutPage() }, nil
+}
+
+// around ends the reporters after train, so a webhook's receiver finds the model written.
+func (m *monitoring) around(ctx context.Context, cl *client.Client, train func(context.Context) error) error {
+	m.ctx, m.client, m.steps, m.finish = ctx, cl, progress.None{}, func() {}
+	watching, stop := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	if m.share.on {
+		watcher.Go(func() { watchHelpers(watching, cl, m.say) })
+	}
+	err := train(ctx)
+	stop()
+	watcher.Wait()
+	_ = m.steps.Close()
+	m.finish()
+	return err
+}
+
+// show ignores write errors, because the run is worth finishing if stderr is gone.
+func (m *monitoring) show(event train.Event) {
+	m.showing.Lock()
+	defer m.showing.Unlock()
+	if p, ok := event.(train.Progress); ok {
+		m.meter.Show(p.What, progress.Unit(p.Unit), p.Done, p.Total)
+		return
+	}
+	m.meter.Close()
+	stderr, quiet := m.c.ErrOrStderr(), progress.Off(m.c)
+	switch e := event.(type) {
+	case train.Note:
+		cli.Note(m.c, string(e))
+	case train.Warning:
+		m.print("warning: %s\n", e)
+	case train.Shared:
+		_, _ = fmt.Fprintln(layout.Raw(stderr), m.share.invitation(e)) // a wrapped line could not be pasted
+	case train.Started:
+		job := e.Status.GetJob()
+		m.print("data %s\njob %s, folder %s\n", e.Data, job, printable.Text(e.Dir))
+		if !quiet {
+			m.steps = progress.Patient(progress.New(stderr))
+		}
+		m.reporters.Within(e.Dir)
+		finish := m.reporters.FollowJob(m.ctx, m.client, job)
+		m.finish = func() {
+			last, _ := m.client.Status(m.ctx, job) // if the cluster has failed, the command says why
+			finish(last)
+		}
+	case train.Step:
+		_ = m.steps.Show(e.Status)
+	case train.SweepStarted:
+		m.print("folder %s, --workers %d --threads %d\n%s\n", printable.Text(e.Dir), e.Workers, e.Threads, follow.SweepLine(e.Record))
+		m.reporters.Within(e.Dir)
+		m.sweep, m.finish = e.Record, m.reporters.FollowTrials(m.ctx, m.client, e.Record)
+	case train.TrialEvaluated:
+		if !quiet {
+			m.print("%s\n", follow.TrialLine(m.sweep, e.Number, e.Trial))
+		}
+	}
+}
+
+// say prints a line above the progress.
+func (m *monitoring) say(line string) {
+	m.showing.Lock()
+	defer m.showing.Unlock()
+	m.meter.Close()
+	m.steps.Interrupt(func() { m.print("%s\n", printable.Text(line)) })
+}
+
+func (m *monitoring) print(format string, args ...any) {
+	_, _ = fmt.Fprintf(m.c.ErrOrStderr(), format, args...)
+}

@@ -1,0 +1,120 @@
+package traincmd
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/follow"
+	"convoy/cmd/internal/cli/inputs"
+	"convoy/internal/jobs/advice"
+	"convoy/internal/jobs/source"
+	"convoy/internal/runs"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
+	"convoy/job"
+	"convoy/train"
+)
+
+func printResult(c *cobra.Command, o cli.Output, res *train.Result) error {
+	w := c.OutOrStdout()
+	if o == cli.JSON {
+		noteCautions(c, res.Cautions)
+		return cli.WriteJSON(w, res.Summary)
+	}
+	jobFile, _ := os.ReadFile(filepath.Join(res.Dir, rundir.JobFile)) // without it, fewer metrics are shown
+	deciding := runs.DecidingMetrics(string(jobFile))
+	out := cli.Printer{To: w, Err: follow.PrintHistory(w, res.History, deciding...)}
+	out.Printf("\n")
+	trainLoss := res.TrainLoss
+	if n := len(res.History); n > 0 {
+		trainLoss = res.History[n-1].TrainLoss // as in the table above
+	}
+	rows := slices.Concat([][]string{{"data", res.DataJSON.String()}}, metricRows(res, deciding), [][]string{
+		{"train loss", text.Loss(trainLoss)},
+		{"images/s", text.Rate(res.ImagesPerSecond)},
+		{"digest", res.Digest},
+		{"model", layout.Whole(res.ModelFile)},
+	})
+	if b := res.Best; b != nil && b.Epoch != res.Epochs {
+		rows = append(rows, []string{"best", printable.Text(b.File) + ": " + b.Describe(deciding)})
+	}
+	if res.Reason != "" {
+		rows = append(rows, []string{"finished", res.Reason})
+	}
+	out.Pairs(rows)
+	out.Printf("%s", runs.Remarks(res.Advice, res.Cautions))
+	printNextSteps(&out, res.Dir, res.Recipe)
+	return out.Err
+}
+
+// noteCautions tells the person whose JSON goes to a file or a program.
+func noteCautions(c *cobra.Command, cautions []runs.Caution) {
+	for _, caution := range cautions {
+		cli.Note(c, caution.Text)
+	}
+}
+
+func metricRows(res *train.Result, deciding []string) (rows [][]string) {
+	v, test := res.Validation(), res.Test()
+	metrics := text.Shown(deciding, v, test)
+	add := func(split string, s *api.Scores, remark string) {
+		for i, metric := range metrics {
+			if s != nil {
+				rows = append(rows, []string{split + " " + text.Words(metric), text.Metric(s, metric) + text.If(i == 0, remark)})
+			}
+		}
+	}
+	add("validation", v, "")
+	add("test", test, follow.OfLastState(res.Epochs, res.Best, v != nil))
+	return rows
+}
+
+// printNextSteps names what to do with a finished run. Each command has its own line, so that
+// users can copy it: zsh and cmd would read a comment after it as arguments.
+func printNextSteps(out *cli.Printer, dir string, recipe []byte) {
+	out.To = layout.Raw(out.To)
+	out.Printf("\nWhat next?\n")
+	step := func(what string, args ...string) { out.Printf("  %s:\n    %s\n", what, platform.Coordinator(args...)) }
+	path := filepath.Join(dir, rundir.JobFile)
+	f, errFile := source.ReadJobFile(path, nil)
+	r, errRecipe := job.ParseRecipe(recipe)
+	if errFile == nil && errRecipe == nil && advice.PhotosFromScratch(f, r.Data) {
+		step("start from pretrained weights, usually far more accurate", slices.Concat([]string{"train", "--data", cmp.Or(f.Data.Dir, f.Data.Name)}, labelFlags(f), []string{"--pretrained"})...)
+	}
+	step("evaluate each class", "model", "eval", dir)
+	step("classify your own image", "model", "predict", dir, "IMAGE")
+	step("export for other programs", "model", "export", dir, "--out", filepath.Base(dir)+".onnx")
+	step("two workers, the same digest", "train", "--job", path, "--workers", "2")
+}
+
+// labelFlags returns the flags with which another job reads and weighs the labels as f does.
+func labelFlags(f job.File) []string {
+	flags := inputs.TableArguments(f.Data.Table)
+	if !f.ClassWeights.IsZero() {
+		flags = append(flags, "--class-weights", f.ClassWeights.String())
+	}
+	if f.Sampling == job.SamplingBalanced {
+		flags = append(flags, "--sampling", f.Sampling)
+	}
+	return flags
+}
+
+func printSweep(c *cobra.Command, o cli.Output, res *train.SweepResult) error {
+	w := c.OutOrStdout()
+	if o == cli.JSON {
+		noteCautions(c, res.Cautions)
+	}
+	if res.ModelFile == "" {
+		return follow.PrintSweep(w, o, res.Record, res.Cautions)
+	}
+	return follow.PrintSweep(w, o, res.Record, res.Cautions, []string{"model", layout.Whole(res.ModelFile)}, []string{"job file", layout.Whole(res.JobFile)})
+}

@@ -1,0 +1,172 @@
+// Package traincmd implements `coordinator train`: its flags and what it prints.
+package traincmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/inputs"
+	"convoy/cmd/internal/cli/progress"
+	"convoy/internal/cluster/failpoint"
+	"convoy/internal/jobs/source"
+	"convoy/internal/runs"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/train"
+)
+
+// trainFlags are the flags of `train`.
+type trainFlags struct {
+	job              inputs.Job
+	sweep            string
+	out, resume      string
+	workers, threads int
+	features         int64
+	output           cli.Output
+	monitor          monitoring
+}
+
+// Command returns `train`.
+func Command() *cobra.Command {
+	var f trainFlags
+	c := &cobra.Command{
+		Use:   "train",
+		Short: "Train or fine-tune a network on this machine",
+		Long: `Trains a network in this process. Without flags it trains lenet-relu on digits,
+a built-in data set. Use --data for your own images, and add --pretrained for
+transfer learning. ` + "`coordinator help job-file`" + ` lists the keys for --set, and
+explains how the defaults are chosen.
+
+Progress goes to stderr and the result to stdout. The run's folder has
+everything that --resume needs. Ctrl-C saves the current step and exits;
+pressing it again exits immediately.
+
+With --share it prints a command by which other machines join as workers, at any
+time. Without that flag it opens no port.
+
+Training is deterministic: neither --workers nor --threads changes the model. It
+uses the same code as a cluster: a Raft log with one voter, a parameter server
+and one or more workers.`,
+		Example: `  coordinator train
+  coordinator train --data photos --resize 64 --epochs 10
+  coordinator train --data photos --pretrained
+  coordinator train --data photos --pretrained --share
+  coordinator train --data photos --weights timm/resnet50.a1_in1k
+  coordinator train --workers 4 --out runs/four -o json
+  coordinator train --sweep examples/sweep.yaml
+  coordinator train --resume runs/four`,
+		Args: noTrainArgument,
+		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
+	}
+	f.job.Flags(c.Flags())
+	c.Flags().StringVar(&f.sweep, "sweep", "", "run the hyperparameter search in this sweep file, by default with one worker per core")
+	c.Flags().IntVar(&f.workers, "workers", 1, "number of data-parallel workers in this process")
+	c.Flags().IntVar(&f.threads, "threads", 0, "threads per worker (default: the cores divided by the workers)")
+	cli.FeatureMemoryFlag(c.Flags(), &f.features)
+	c.Flags().StringVar(&f.out, "out", "", "folder for the run, new or empty (default runs/NAME-N)")
+	c.Flags().StringVar(&f.resume, "resume", "", "resume the run in this folder")
+	progress.Flag(c)
+	f.output.Flag(c)
+	f.monitor.attach(c)
+	return c
+}
+
+// noTrainArgument rejects arguments, and names the flag that was probably meant.
+func noTrainArgument(_ *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	flag := "--data"
+	info, err := os.Stat(args[0])
+	switch {
+	case err == nil && runs.Resumable(args[0]):
+		flag = "--resume"
+	case slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(args[0]))):
+		flag = "--job"
+	case err != nil || !info.IsDir():
+		return fmt.Errorf("%s is not a flag: train takes only flags, such as --model lenet5", platform.Quote(args[0]))
+	}
+	return fmt.Errorf("%s needs its flag: %s", platform.Quote(args[0]), platform.Command(flag, args[0]))
+}
+
+func (f *trainFlags) run(c *cobra.Command) error {
+	if f.workers < 1 || f.threads < 0 {
+		return failure.Usagef("--workers %d --threads %d: want at least 1 worker, and 0 threads (the default) or more", f.workers, f.threads)
+	}
+	if err := failure.Usage(failpoint.Arm(os.Getenv(failpoint.Variable))); err != nil {
+		return err
+	}
+	if err := cli.FromEnvironment(c.Flags(), cli.FeatureMemory); err != nil {
+		return err
+	}
+	if filepath.Base(f.resume) == rundir.JobFile { // a job.yaml selects its run
+		f.resume = filepath.Dir(f.resume)
+	}
+	opener := inputs.Opener(c, nil)
+	o := train.Options{Dir: f.out, Threads: f.threads, FeatureMemory: cmp.Or(f.features, -1), Fetch: opener.Fetch, Cluster: opener.Cluster}
+	if c.Flags().Changed("workers") {
+		o.Workers = f.workers
+	}
+	stop, err := f.monitor.start(c, &o)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	if f.sweep != "" || f.resume != "" && rundir.IsSweep(f.resume) {
+		result, err := f.trainSweep(c.Context(), o)
+		if result == nil {
+			return err
+		}
+		return errors.Join(printSweep(c, f.output, result), err)
+	}
+	result, err := f.trainJob(c.Context(), o)
+	if err != nil {
+		return err
+	}
+	if result.Stored {
+		f.monitor.print("the run in %s has already finished\n", platform.Quote(result.Dir))
+		f.monitor.reporters.ReportFolder(c.Context(), result.Dir)
+	}
+	return printResult(c, f.output, result)
+}
+
+func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Result, error) {
+	switch {
+	case f.resume != "" && f.job.File != "":
+		return nil, failure.Usagef("--resume continues the run in %s with its own settings: leave out --out and --job", platform.Quote(f.resume))
+	case f.resume != "":
+		return train.Resume(ctx, f.resume, o, f.job.Overrides()...)
+	}
+	file, err := f.job.Read()
+	if err != nil {
+		return nil, err
+	}
+	return train.Run(ctx, file, o)
+}
+
+func (f *trainFlags) trainSweep(ctx context.Context, o train.Options) (*train.SweepResult, error) {
+	overrides := f.job.Overrides()
+	switch {
+	case f.resume != "" && (f.sweep != "" || f.job.File != "" || f.out != "" || len(overrides) > 0):
+		return nil, failure.Usagef("--resume continues a sweep with its own settings: leave out --sweep, --job, --out and all settings; to train a trial further, name the trial's folder")
+	case f.resume != "":
+		return train.ResumeSweep(ctx, f.resume, o)
+	case f.job.File != "":
+		return nil, failure.Usagef("the file of --sweep has the job's settings too: leave out --job")
+	}
+	sweep, err := source.ReadSweepFile(f.sweep, overrides)
+	if err != nil {
+		return nil, err
+	}
+	return train.Sweep(ctx, sweep, o)
+}

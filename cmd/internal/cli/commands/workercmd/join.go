@@ -1,0 +1,84 @@
+package workercmd
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/pflag"
+	"go.uber.org/zap"
+
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/joining"
+	"convoy/internal/system/failure"
+	"convoy/keys"
+)
+
+// read completes the flags from the environment, whose CONVOY_JOIN may be meant for this machine's
+// coordinator.
+func (f *options) read(flags *pflag.FlagSet) error {
+	joinTyped, tokenTyped := flags.Changed("join"), f.token.Given()
+	if err := cli.FromEnvironment(flags); err != nil {
+		return err
+	}
+	if !joinTyped && (flags.Changed("addr") || flags.Changed("nats")) {
+		f.join = ""
+	}
+	switch {
+	case f.join == "" && tokenTyped:
+		return failure.Usagef("--token without --join: give the address of a coordinator, as in the line that has the token")
+	case f.join != "" && flags.Changed("insecure") && f.security.Insecure():
+		return failure.Usagef("--join always uses TLS: leave out --insecure, or use --addr and --nats for a cluster without keys")
+	}
+	return nil
+}
+
+// joinCluster finds or gets the key for --join, and sets the flags that follow from it. With --tls
+// there is no membership.
+func (f *options) joinCluster(ctx context.Context, log *zap.Logger) (m *joining.Membership, err error) {
+	addresses, err := client.Addresses(f.join)
+	if err != nil {
+		return nil, failure.Usage(err)
+	}
+	f.addr = f.join
+	if f.security.Dir != "" && !f.token.Given() {
+		return nil, nil
+	}
+	token, err := f.token.Read(keys.Worker)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := joining.Folder("workers")
+	if err != nil {
+		return nil, err
+	}
+	if token == nil {
+		return savedMembership(dir, addresses)
+	}
+	m, _, err = joining.Application{
+		Dir: filepath.Join(dir, fmt.Sprintf("%x", token.Pin[:8])), Addresses: addresses, Token: *token, Suggested: joining.MachineName(), Log: log,
+	}.Join(ctx)
+	return m, err
+}
+
+// savedMembership returns the membership that has one of the addresses. Each run of `train --share`
+// is another cluster at the same address, so it takes the newest.
+func savedMembership(dir string, addresses []string) (newest *joining.Membership, _ error) {
+	var changed time.Time
+	entries, _ := os.ReadDir(dir) // none before the first join
+	for _, e := range entries {
+		m, err := joining.Load(filepath.Join(dir, e.Name()))
+		info, gone := e.Info()
+		if err == nil && gone == nil && m != nil && m.Has(addresses) && info.ModTime().After(changed) {
+			newest, changed = m, info.ModTime()
+		}
+	}
+	if newest == nil {
+		return nil, failure.Usagef("this user has no key for the cluster at %s: add --token with a token from `coordinator token create` or `train --share`", addresses[0])
+	}
+	newest.Typed = addresses
+	return newest, nil
+}

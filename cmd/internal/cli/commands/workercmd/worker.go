@@ -1,0 +1,220 @@
+// Package workercmd is the command line of the worker program.
+package workercmd
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"go.uber.org/zap"
+
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/joining"
+	"convoy/data"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/compute"
+	"convoy/internal/cluster/failpoint"
+	"convoy/internal/cluster/metrics"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/host"
+	"convoy/internal/system/platform"
+	"convoy/keys"
+	"convoy/worker"
+)
+
+// Main runs the command that the process was started with, and returns its exit code.
+func Main() int {
+	return cli.Main("worker", func(ctx context.Context, args []string, stdout, stderr io.Writer) error {
+		return cli.Execute(ctx, Command(), args, stdout, stderr)
+	})
+}
+
+// options are the program's flags.
+type options struct {
+	addr, join                string
+	token                     joining.TokenFlags
+	nats                      cli.URLs
+	cluster, id               string
+	threads                   int
+	background                bool
+	cache                     string
+	cacheSize, memory         int64 // bytes
+	features                  int64
+	logging                   cli.Logging
+	probes                    cli.Probes
+	peerListen, peerAdvertise string
+	security                  cli.Security
+}
+
+// Command returns the program's command.
+func Command() *cobra.Command {
+	f := options{nats: cli.URLs{List: []string{"nats://127.0.0.1:4222"}}, cacheSize: cli.DefaultCacheBytes, memory: data.MaxResidentBytes}
+	c := &cobra.Command{
+		Use:   "worker",
+		Short: "Compute gradients for a cluster",
+		Long: `Joins a cluster and computes the gradients for its share of each batch. Start
+one on each machine, at any time: it waits for its cluster. If a worker is
+interrupted, the others take over its share.
+
+With --join it needs only outgoing connections to one port of the coordinators.
+It exchanges the token for a key, and keeps that in your configuration folder or
+in CONVOY_CONFIG, so a restart needs no token.
+
+Every flag can be set by an environment variable: CONVOY_NATS sets --nats.`,
+		Example: "  worker --join 10.0.0.1:7070 --token cv1-…\n  worker --tls keys/lab --addr 10.0.0.1:7070,10.0.0.2:7070,10.0.0.3:7070 --nats nats://10.0.0.9:4222",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if err := f.read(c.Flags()); err != nil {
+				return err
+			}
+			return f.run(c.Context())
+		},
+	}
+	c.AddCommand(cli.Version("worker"))
+	flags := c.Flags()
+	flags.StringVar(&f.join, "join", "", "address of a coordinator, host:port,…; replaces --addr and --nats, and with --token also --tls")
+	f.token.Flags(flags)
+	f.security.Flags(flags)
+	flags.StringVar(&f.addr, "addr", client.DefaultAddress, "addresses of all coordinators, host:port,…")
+	flags.Var(&f.nats, "nats", "URLs of the NATS servers that the coordinators use")
+	cli.ClusterFlag(flags, &f.cluster)
+	flags.StringVar(&f.id, "id", "", "this worker's name, unique in the cluster (default: the machine's name, the process id and four random letters)")
+	flags.IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
+	flags.BoolVar(&f.background, "background", false, "compute at the lowest CPU priority, so that other programs keep their speed")
+	flags.StringVar(&f.cache, "cache", cli.DefaultCache(), "folder in which to cache data set shards; several workers can share it")
+	flags.Var(cli.MebibytesFlag(&f.cacheSize), "cache-size", "maximum disk space for cached shards, 0 for no limit")
+	flags.Var(cli.MebibytesFlag(&f.memory), "data-memory", "maximum memory for a data set, reduced if training needs the memory; the rest of the set is read from --cache")
+	cli.FeatureMemoryFlag(flags, &f.features)
+	flags.StringVar(&f.peerListen, "peer-listen", "", "address to listen on for the all-reduce between workers: host:port, :port or off (default: a free port on the address that reaches NATS)")
+	flags.StringVar(&f.peerAdvertise, "peer-advertise", "", "host:port at which other workers reach this one, if it differs from --peer-listen")
+	f.probes.Flags(flags)
+	f.logging.Flags(flags)
+	return c
+}
+
+func (f options) run(ctx context.Context) error {
+	if f.threads < 0 {
+		return failure.Usagef("--threads %d: want 1 or more, or 0 for all cores", f.threads)
+	}
+	if f.memory < 1<<20 || f.memory > data.MaxResidentBytes {
+		return failure.Usagef("--data-memory %s: want 1 MiB to %s", host.Bytes(f.memory), host.Bytes(data.MaxResidentBytes))
+	}
+	if err := cmp.Or(f.probes.Check(f.security), f.checkPeer()); err != nil {
+		return err
+	}
+	if err := failure.Usage(failpoint.Arm(os.Getenv(failpoint.Variable))); err != nil {
+		return err
+	}
+	if f.background {
+		if err := platform.LowerPriority(); err != nil {
+			return fmt.Errorf("--background: lower the priority: %w", err)
+		}
+	}
+	log, err := f.logging.Open()
+	if err != nil {
+		return err
+	}
+	var member *joining.Membership
+	if f.join != "" {
+		if member, err = f.joinCluster(ctx, log); errors.Is(err, context.Canceled) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	if member != nil {
+		f.addr, f.cluster, f.security.Dir = strings.Join(member.Addresses(), ","), member.Cluster, member.Dir
+	}
+	ring, err := f.openKey(member != nil)
+	if err != nil {
+		return err
+	}
+	log = log.With(zap.String("worker", f.id))
+	count := metrics.NewWorker()
+	count.Release(cli.Release())
+	stopProbes, err := f.probes.Serve(count.Page(), cli.LogURL(log))
+	if err != nil {
+		return err
+	}
+	defer stopProbes()
+	cl, err := client.Dial(f.addr, client.Options{Keys: ring})
+	if err != nil {
+		return err
+	}
+	if member != nil {
+		keeping, stop := context.WithCancel(ctx)
+		var kept sync.WaitGroup
+		kept.Go(func() { member.Keep(keeping, cl, log) })
+		defer func() { stop(); kept.Wait() }()
+	}
+	return cli.KeepConnected(ctx, cl, log, func() error {
+		return f.work(ctx, cl, worker.Config{
+			ID: f.id, Cluster: f.cluster, Threads: cmp.Or(f.threads, runtime.GOMAXPROCS(0)), Cache: f.cache, CacheBytes: f.cacheSize, DataMemory: f.memory,
+			Features: compute.NewKept(f.features), Advertise: f.peerAdvertise, Keys: ring, Replicas: cl.Connections, Metrics: count, Log: log,
+		})
+	})
+}
+
+// work waits for NATS, and then runs a worker until ctx ends.
+func (f options) work(ctx context.Context, cl *client.Client, cfg worker.Config) error {
+	if err := cfg.Check(); err != nil {
+		return err
+	}
+	nats := bus.Options{URLs: f.nats.List, Name: f.cluster + " worker " + f.id, Keys: cfg.Keys, Worker: f.id, Log: cfg.Log}
+	if f.join != "" {
+		nats.Through = cl.Known
+	}
+	carrier, err := bus.Await(ctx, nats)
+	if errors.Is(err, context.Canceled) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	cfg.Carrier, cfg.Listen = carrier, f.peerAddress(carrier.LocalHost())
+	w, err := worker.New(cfg)
+	if err == nil {
+		err = w.Run(ctx)
+	}
+	return errors.Join(err, carrier.Close())
+}
+
+// openKey returns the key or nil, and chooses a name that it allows. A key from a token has the
+// machine's name already.
+func (f *options) openKey(fromToken bool) (*keys.Ring, error) {
+	ring, err := f.security.Open(keys.Worker, append([]string{f.addr, f.probes.Metrics, f.peerAddress("")}, f.nats.List...)...)
+	switch {
+	case ring == nil:
+		f.id = cmp.Or(f.id, defaultID(machineName()))
+	case f.id == "" && fromToken:
+		f.id = defaultID(ring.Self().Name)
+	case f.id == "":
+		f.id = defaultID(ring.Self().Name + "-" + machineName())
+	case !ring.Self().Covers(f.id):
+		err = failure.Usagef("--id %s: the key allows only %s, and names that begin with %[2]s-", f.id, ring.Self().Name)
+	}
+	return ring, err
+}
+
+var notInName = regexp.MustCompile(`[^a-z0-9_-]+`)
+
+func machineName() string {
+	name, _ := os.Hostname() // "" if it fails
+	return strings.Trim(notInName.ReplaceAllString(strings.ToLower(cmp.Or(name, "worker")), "-"), "-")
+}
+
+// defaultID adds the process id and random letters to a name. Containers in the host's network
+// share its name, and all are process 1.
+func defaultID(name string) string {
+	return name[:min(len(name), 40)] + "-" + strconv.Itoa(os.Getpid()) + "-" + strings.ToLower(rand.Text()[:4])
+}

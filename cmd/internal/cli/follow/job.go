@@ -1,0 +1,71 @@
+// Package follow reports the progress of jobs and sweeps: as lines and tables on the terminal, as
+// TensorBoard's event files, and to webhooks.
+package follow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"convoy/api"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/progress"
+	"convoy/internal/runs"
+	"convoy/internal/text"
+	"convoy/job"
+)
+
+// Job passes a job's statuses to p until the job ends, and returns the last one.
+func Job(ctx context.Context, cl runs.Reader, job string, p progress.Progress) (*api.JobStatus, error) {
+	var last *api.JobStatus
+	err := cl.Watch(ctx, job, func(s *api.JobStatus) error {
+		last = s
+		return p.Show(s)
+	})
+	return last, errors.Join(err, p.Close())
+}
+
+// PrintHistory prints a table of epochs, with the evaluations by which they are compared. deciding
+// is as in text.Shown.
+func PrintHistory(w io.Writer, history []runs.EpochJSON, deciding ...string) error {
+	var last runs.EpochJSON
+	if len(history) > 0 {
+		last = history[len(history)-1]
+	}
+	rows := make([][]string, 1+len(history))
+	add := func(heading string, cell func(runs.EpochJSON) string) {
+		rows[0] = append(rows[0], heading)
+		for i, e := range history {
+			rows[1+i] = append(rows[1+i], cell(e))
+		}
+	}
+	evaluated := func(heading, metric string) {
+		add(heading, func(e runs.EpochJSON) string { return text.Metric(e.Deciding(), metric) })
+	}
+	top5 := func(e runs.EpochJSON) string {
+		return text.If(cmp.Or(e.ValidationTop5, e.TestTop5) != nil, text.Percent(e.Deciding().Top5))
+	}
+	metrics, several := text.Shown(deciding, last.Deciding()), last.Deciding().Several()
+	add("EPOCH", func(e runs.EpochJSON) string { return fmt.Sprint(e.Epoch) })
+	add("LR", func(e runs.EpochJSON) string { return fmt.Sprintf("%.4g", e.LearningRate) })
+	add("TRAIN LOSS", func(e runs.EpochJSON) string { return text.Loss(e.TrainLoss) })
+	if !several {
+		add("TRAIN ACCURACY", func(e runs.EpochJSON) string { return text.Percent(e.TrainAccuracy) })
+	}
+	evaluated(cmp.Or(text.If(last.Validation() != nil, "VAL"), "TEST")+" LOSS", job.MetricLoss)
+	for _, metric := range metrics {
+		evaluated(cmp.Or(text.If(metric == job.MetricAccuracy && !several, "TOP-1"), text.Heading(metric)), metric)
+	}
+	if len(metrics) == 1 || top5(last) != "" {
+		add("TOP-5", top5)
+	}
+	add("SECONDS", func(e runs.EpochJSON) string { return fmt.Sprintf("%.1f", e.Seconds) })
+	return cli.Table(w, rows)
+}
+
+// OfLastState says which state a test figure describes. It is empty if the job reports no other one.
+func OfLastState(epoch uint32, best *runs.BestJSON, validated bool) string {
+	return text.If(validated || best != nil && best.Epoch != epoch, fmt.Sprintf(" (the last state, epoch %d)", epoch))
+}

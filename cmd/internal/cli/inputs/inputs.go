@@ -1,0 +1,133 @@
+// Package inputs opens data sets and weights for commands: it adds flags, notes, progress and
+// prompts to package source.
+package inputs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/progress"
+	"convoy/cmd/internal/cli/remote"
+	"convoy/data"
+	"convoy/data/fetch"
+	"convoy/data/imagefile"
+	"convoy/internal/jobs/source"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/host"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
+	"convoy/job"
+)
+
+// Opener returns the opener of a command. It prints on stderr, and on a terminal it offers to
+// fetch a published set. r is nil if the command has no flags for a cluster.
+func Opener(c *cobra.Command, r *remote.Flags) source.Opener {
+	o := source.Opener{
+		Note:     func(text string) { cli.Note(c, text) },
+		Progress: OnMeter(progress.NewStages(c)),
+		Cluster:  func(do func(*client.Client) error) error { return cmp.Or(r, remote.Default()).WithProgress(c, do) },
+		Fetch: func(ctx context.Context, name, dir string) (bool, error) {
+			in, out := c.InOrStdin(), c.ErrOrStderr()
+			set, _ := fetch.Find(source.Fetchable(), name)
+			if !progress.IsTerminal(in) || !progress.IsTerminal(out) || !Agreed(ctx, in, out, set) {
+				return false, nil
+			}
+			_, err := FetchInto(c, set, dir, FetchFlags{})
+			return true, err
+		},
+	}
+	if c.Flags().Lookup("data-dir") != nil {
+		o.DirSetting = "--data-dir"
+	}
+	return o
+}
+
+// OnMeter shows the stages of reading a data set.
+func OnMeter(meter *progress.Stages) data.ProgressFunc {
+	return func(stage data.Stage, done, total int64) {
+		meter.Show(string(stage), progress.Unit(stage.Unit()), done, total)
+	}
+}
+
+// DataFlags name a data set for a trained network.
+type DataFlags struct {
+	Name, Dir, Background string
+	Table                 job.Table
+}
+
+// Flags adds the flags to c. unset describes their default.
+func (d *DataFlags) Flags(c *cobra.Command, unset string) {
+	c.Flags().StringVar(&d.Name, "data", "", "name or folder of the data set (default "+unset+")")
+	c.Flags().StringVar(&d.Dir, "data-dir", "", "folder that holds the data set's files")
+	c.Flags().StringVar(&d.Background, "background", "", "colour behind transparent pixels: white or black (default white)")
+	TableFlags(c, &d.Table)
+}
+
+// Open opens the data set that the flags name, for a network that was trained by r. It returns
+// nil if they name none.
+func (d *DataFlags) Open(c *cobra.Command, r job.Recipe) (*data.Set, error) {
+	if b := imagefile.Background(d.Background); b != imagefile.None && b != imagefile.White && b != imagefile.Black {
+		return nil, failure.Usagef("--background %q: want %s or %s", b, imagefile.White, imagefile.Black)
+	}
+	if d.Name == "" && d.Dir == "" {
+		if d.Table != (job.Table{}) {
+			return nil, failure.Usagef("--labels and the flags for its columns say how to read a folder: name that with --data")
+		}
+		return nil, nil
+	}
+	return Opener(c, nil).ForRecipe(c.Context(), job.Source{Name: d.Name, Dir: d.Dir, Background: d.Background, Table: d.Table}, r)
+}
+
+// FetchFlags are the flags of `data fetch`.
+type FetchFlags struct {
+	Out    cli.Destination
+	Mirror string
+}
+
+// FetchInto fetches set into dir and shows the progress.
+func FetchInto(c *cobra.Command, set fetch.Set, dir string, f FetchFlags) (fetch.Got, error) {
+	meter := progress.Start(c, "downloading "+set.Name, progress.Bytes)
+	got, err := set.Fetch(c.Context(), dir, fetch.Options{
+		Mirror: f.Mirror,
+		Progress: func(file string, done, total int64) {
+			meter.Stage("downloading "+file, progress.Bytes)
+			meter.Set(done, total)
+		},
+		Trouble: func(why error) { meter.Above(func() { cli.Note(c, why.Error()+": trying again") }) },
+	})
+	meter.Close()
+	again := "coordinator data fetch " + set.Name
+	again += text.If(f.Out.Path != "", " -o "+platform.Quote(f.Out.Path))
+	again += text.If(f.Mirror != "", " --mirror "+platform.Quote(f.Mirror))
+	if c.Context().Err() != nil {
+		return fetch.Got{}, failure.Interruptedf("interrupted: the part of %s that arrived is kept: continue with `%s`", set.Name, again)
+	}
+	if errors.As(err, new(fetch.Unreachable)) {
+		return fetch.Got{}, failure.Unreachablef("data set %q: %w: check the network and run `%s` again; behind a firewall set HTTPS_PROXY, name a copy with --mirror, or copy the files from %s to %s yourself",
+			set.Name, err, again, set.Hosts[0], dir)
+	}
+	if err != nil {
+		return fetch.Got{}, fmt.Errorf("data set %q: %w", set.Name, err)
+	}
+	return got, nil
+}
+
+// Agreed asks whether to download set. It returns false if ctx ends.
+func Agreed(ctx context.Context, in io.Reader, out io.Writer, set fetch.Set) bool {
+	from := set.Hosts[0]
+	if u, err := url.Parse(from); err == nil {
+		from = u.Host
+	}
+	// A write error only means that the prompt gets no answer.
+	_, _ = fmt.Fprintf(out, "data set %q is not here: download %s from %s? [Y/n] ", set.Name, host.Bytes(set.Bytes()), from)
+	line, err := cli.Answer(ctx, in)
+	return err == nil && (line == "" || line == "y" || line == "yes")
+}

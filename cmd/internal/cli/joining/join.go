@@ -1,0 +1,146 @@
+package joining
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/cluster/admission"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/logs"
+	"convoy/internal/system/platform"
+	"convoy/internal/system/sleep"
+	"convoy/keys"
+)
+
+// Application is a request for a key.
+type Application struct {
+	Dir       string // for the key
+	Addresses []string
+	Token     admission.Token
+	Name      string // the key's name; "" means Suggested, with a number if that is taken
+	Suggested string
+	Routes    bool // the applicant is a coordinator with an embedded NATS server
+	// Log is told why no coordinator has admitted the applicant yet. It may be nil.
+	Log *zap.Logger
+}
+
+const retryEvery = 500 * time.Millisecond
+
+// Join returns the folder's membership, and uses the token unless the folder has a key that the
+// cluster accepts. It tries until ctx ends or a coordinator refuses. local is this machine's IP
+// address on the way to the cluster, if the token was used.
+func (a Application) Join(ctx context.Context) (m *Membership, local string, err error) {
+	unlock, err := lock(ctx, a.Dir)
+	if err != nil {
+		return nil, "", err
+	}
+	defer unlock()
+	if m, _ = Load(a.Dir); m != nil && a.holdsKey(ctx) { // a damaged file is replaced
+		m.Typed = a.Addresses
+		return m, "", m.Save()
+	}
+	applicant, err := keys.Apply(a.Dir, a.Token.Pin)
+	if err != nil {
+		return nil, "", failure.Usage(err)
+	}
+	request := &api.AdmitRequest{Token: a.Token.Text(), Name: cmp.Or(a.Name, KeyName(a.Suggested)), ExactName: a.Name != "", NeedsRoutes: a.Routes}
+	if request.SigningRequest, err = applicant.Request(); err != nil {
+		return nil, "", err
+	}
+	answer, local, err := a.redeem(ctx, applicant, request)
+	if err != nil {
+		return nil, "", err
+	}
+	m = &Membership{Dir: a.Dir, Cluster: answer.Cluster, Typed: a.Addresses, Learned: answer.Addresses}
+	return m, local, m.Save()
+}
+
+// holdsKey keeps a key while the cluster is down, so that the same command can restart a process.
+func (a Application) holdsKey(ctx context.Context) bool {
+	ring, err := keys.Open(a.Dir)
+	if err != nil || ring.Pin() != a.Token.Pin || ring.Valid(a.Token.Role) != nil || a.Name != "" && ring.Self().Name != a.Name {
+		return false
+	}
+	cl, err := client.Dial(strings.Join(a.Addresses, ","), client.Options{Keys: ring})
+	if err != nil {
+		return false
+	}
+	defer func() { _ = cl.Close() }() // it has changed nothing
+	return !errors.Is(cl.RefreshKey(ctx), client.ErrKeyRefused)
+}
+
+// redeem gives up only if all addresses refuse, since one of them may have passed to another server.
+func (a Application) redeem(ctx context.Context, applicant *keys.Applicant, request *api.AdmitRequest) (*api.AdmitResponse, string, error) {
+	seldom := logs.Seldom(cmp.Or(a.Log, zap.NewNop()), time.Minute)
+	for last := error(nil); ; {
+		var refusal, trouble error
+		for _, address := range a.Addresses {
+			answer, local, err := admission.Redeem(ctx, address, applicant, request)
+			switch _, refused := errors.AsType[admission.Refusal](err); {
+			case err == nil:
+				return answer, local, nil
+			case errors.Is(err, admission.ErrDenied):
+				return nil, "", failure.Usage(err)
+			case refused:
+				refusal = cmp.Or(refusal, err)
+			case ctx.Err() == nil || last == nil:
+				trouble = cmp.Or(trouble, err)
+			}
+		}
+		last = cmp.Or(trouble, last)
+		if trouble == nil && refusal != nil {
+			return nil, "", failure.Usage(refusal)
+		}
+		if ctx.Err() == nil {
+			seldom.Warn("waiting to join", zap.Error(last))
+		}
+		if !sleep.For(ctx, retryEvery) {
+			return nil, "", fmt.Errorf("no coordinator has answered the token (%v): check the address, and that a firewall lets its port through: %w", last, ctx.Err())
+		}
+	}
+}
+
+// lock lets only one of several workers that start together use the token.
+func lock(ctx context.Context, dir string) (unlock func(), err error) {
+	err = os.MkdirAll(dir, 0o700)
+	var f *os.File
+	if err == nil {
+		f, err = os.OpenFile(filepath.Join(dir, "join.lock"), os.O_RDWR|os.O_CREATE, 0o600)
+	}
+	if err != nil {
+		return nil, failure.Usagef("folder for the key: %w: set %s, or --store for a coordinator, to one that this user may write", err, ConfigVariable)
+	}
+	for errors.Is(platform.Lock(f), platform.ErrLocked) { // a file system without locks goes on
+		if !sleep.For(ctx, retryEvery/5) {
+			return nil, errors.Join(ctx.Err(), f.Close())
+		}
+	}
+	return func() { _ = f.Close() }, nil // nothing was written
+}
+
+var notInName = regexp.MustCompile(`[^a-z0-9]+`)
+
+// KeyName turns the name of a machine or a user into that of a key. It has no hyphen, because a
+// worker's key node would cover node-1.
+func KeyName(name string) string {
+	name = strings.Trim(notInName.ReplaceAllString(strings.ToLower(name), "_"), "_")
+	return cmp.Or(name[:min(len(name), keys.MaxName)], "unnamed")
+}
+
+// MachineName returns this machine's name without its domain.
+func MachineName() string {
+	name, _ := os.Hostname() // "" if it fails
+	name, _, _ = strings.Cut(name, ".")
+	return name
+}

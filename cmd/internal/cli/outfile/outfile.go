@@ -1,0 +1,165 @@
+// Package outfile writes the output files of commands, and decides which files may be overwritten.
+//
+//   - A file appears whole or not at all. A symbolic link leads to the file that is written.
+//   - The files of a run, a sweep, an imported set, a key or a coordinator are never written,
+//     even if they do not exist yet. Nor is an input of the command.
+//   - An empty file is replaced, and so is Convoy's own earlier output of the same Kind.
+//   - Any other file is replaced only with --overwrite.
+//   - Standard output, a pipe or a device gets the content once it is complete.
+package outfile
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"convoy/internal/runs/protected"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+)
+
+const flagName = "overwrite"
+
+// Flag gives c the flag --overwrite. Call it for each command that calls Claim.
+func Flag(c *cobra.Command) {
+	c.Flags().Bool(flagName, false, "replace an existing file even if it is not an earlier output of this kind")
+}
+
+// A File is a place that a command may write to.
+type File struct {
+	Path string // as the user named it
+
+	kind      Kind
+	inputs    []string
+	overwrite bool
+	stdout    *os.File // if Path is another name for it
+}
+
+// Claim returns an error unless c may write path. Call it before the long work. inputs are the
+// files and folders that c reads. If path is c's standard output, c prints to stderr from then on.
+func Claim(c *cobra.Command, path string, kind Kind, inputs ...string) (*File, error) {
+	overwrite, err := c.Flags().GetBool(flagName)
+	if err != nil {
+		return nil, err
+	}
+	if path == "" {
+		return nil, failure.Usagef("the name of the file to write is empty: name one")
+	}
+	f := &File{Path: path, kind: kind, inputs: inputs, overwrite: overwrite, stdout: stdoutAt(c, path)}
+	if IsStream(c, path) {
+		return f, f.claimStream(c)
+	}
+	place, err := f.check()
+	if err != nil {
+		return nil, err
+	}
+	probe, err := os.CreateTemp(filepath.Dir(place), platform.TempPrefix+"*")
+	if err != nil {
+		return nil, f.unwritable(err)
+	}
+	return f, errors.Join(probe.Close(), os.Remove(probe.Name()))
+}
+
+// check applies the rule, and returns the path without links.
+func (f *File) check() (place string, err error) {
+	if place, err = protected.Resolve(f.Path); err != nil {
+		return "", f.unwritable(err)
+	}
+	name := platform.Quote(f.Path)
+	info, err := os.Stat(place)
+	switch {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return "", f.unwritable(err)
+	case err == nil && !info.Mode().IsRegular(), err != nil && os.IsPathSeparator(f.Path[len(f.Path)-1]):
+		return "", failure.Usagef("%s is not a regular file: name one", name)
+	}
+	if owner := protected.By(place); owner != "" {
+		return "", failure.Usagef("%s belongs to %s: name another file%s", name, owner, f.kind.where)
+	}
+	if err != nil || info.Size() == 0 {
+		return place, nil
+	}
+	earlier := f.kind.holds(place)
+	switch {
+	case isAmong(info, f.inputs), !earlier && liesIn(place, f.inputs):
+		return "", failure.Usagef("%s is an input of this command: name another file", name)
+	case f.overwrite:
+	case !earlier:
+		return "", failure.Usagef("%s exists and is not %s: name another file%s, or replace it with --%s", name, f.kind.name, f.kind.where, flagName)
+	case info.Mode()&0o222 == 0:
+		return "", failure.Usagef("%s is write-protected: name another file%s, or replace it with --%s", name, f.kind.where, flagName)
+	}
+	return place, nil
+}
+
+func (f *File) unwritable(err error) error {
+	if cause, ok := errors.AsType[*fs.PathError](err); ok {
+		err = cause.Err // without the temporary name
+	}
+	return failure.Usagef("write %s: %w: name a file in a folder that exists, can be written and has room", platform.Quote(f.Path), err)
+}
+
+// Write is Fill for content in memory.
+func (f *File) Write(content []byte) error {
+	return f.Fill(func(to *os.File) error {
+		if _, err := to.Write(content); err != nil {
+			return f.unwritable(err)
+		}
+		return nil
+	})
+}
+
+// Fill lets fill write a temporary file, which it may also read and rewind, and then moves it into
+// place. It repeats the overwrite check first, because another file may have appeared meanwhile.
+func (f *File) Fill(fill func(*os.File) error) error {
+	if f.stdout != nil || isPipeOrDevice(f.Path) {
+		return f.fillStream(fill)
+	}
+	place, err := f.check()
+	if err != nil {
+		return err
+	}
+	mode := f.kind.mode
+	if old, err := os.Stat(place); err == nil && old.Size() > 0 {
+		mode &= old.Mode() | 0o600 // a private file stays private
+	}
+	err = platform.Replace(place, mode, func(to *os.File) error {
+		if err := fill(to); err != nil {
+			return err
+		}
+		_, err := f.check()
+		return err
+	})
+	switch {
+	case errors.As(err, new(platform.CreateError)):
+		return f.unwritable(err)
+	case err != nil || !f.kind.durable:
+		return err
+	}
+	return platform.SyncFolder(filepath.Dir(place))
+}
+
+// isAmong reports whether one of the paths is a name of the file.
+func isAmong(file fs.FileInfo, paths []string) bool {
+	return slices.ContainsFunc(paths, func(path string) bool {
+		info, err := os.Stat(path)
+		return err == nil && os.SameFile(file, info)
+	})
+}
+
+// liesIn reports whether a resolved path is below one of the folders. Those of runs do not count,
+// because commands read only the files that protected.By knows.
+func liesIn(place string, folders []string) bool {
+	for filepath.Dir(place) != place {
+		place = filepath.Dir(place)
+		if info, err := os.Stat(place); err == nil && isAmong(info, folders) && rundir.Keeper(place, rundir.Jobs) == "" {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,158 @@
+// Package remote has the flags of commands that talk to a cluster, and connects to it.
+package remote
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/joining"
+	"convoy/cmd/internal/cli/progress"
+	"convoy/internal/runs"
+	"convoy/internal/system/failure"
+	"convoy/internal/text/printable"
+	"convoy/keys"
+)
+
+// Flags has the flags of the commands that talk to a cluster.
+type Flags struct {
+	Address string
+	TLS     string // folder of the key
+	Timeout time.Duration
+	waits   *pflag.Flag // --timeout; if it is given, the command waits for a coordinator to start
+	addr    *pflag.Flag
+	login   *joining.Membership // nil unless the command goes to the login's cluster
+}
+
+// Default is the cluster of a command without these flags.
+func Default() *Flags {
+	return &Flags{
+		Address: cmp.Or(os.Getenv(client.AddressVariable), client.DefaultAddress), TLS: os.Getenv(keys.Variable),
+		Timeout: client.DefaultTimeout, waits: &pflag.Flag{}, addr: &pflag.Flag{},
+	}
+}
+
+func (r *Flags) Flags(c *cobra.Command, timeout time.Duration) {
+	c.PersistentFlags().StringVar(&r.TLS, "tls", Default().TLS, "folder of your key, if the cluster uses TLS; "+keys.Variable+" or the login sets the default")
+	r.AddressFlags(c, timeout)
+}
+
+func (r *Flags) AddressFlags(c *cobra.Command, timeout time.Duration) {
+	c.PersistentFlags().StringVar(&r.Address, "addr", Default().Address,
+		"addresses of coordinators, host:port,…; one is enough; "+client.AddressVariable+" or the login sets the default")
+	r.Timeout = timeout
+	c.PersistentFlags().Var(cli.DurationFlag(&r.Timeout), "timeout", "how long to wait for an answer; if given, also wait for a coordinator to start instead of failing immediately")
+	r.waits, r.addr = c.PersistentFlags().Lookup("timeout"), c.PersistentFlags().Lookup("addr")
+}
+
+// With connects to the cluster and calls do.
+func (r *Flags) With(do func(*client.Client) error) error { return r.with(nil, do) }
+
+// WithProgress is With for a command that uploads or downloads. It shows how far that has come.
+func (r *Flags) WithProgress(c *cobra.Command, do func(*client.Client) error) error {
+	report, done := transfers(c)
+	defer done()
+	return r.with(report, do)
+}
+
+func (r *Flags) with(report func(client.Progress), do func(*client.Client) error) error {
+	cl, hangUp, err := r.dial(report)
+	if err != nil {
+		return err
+	}
+	return hangUp(do(cl))
+}
+
+// WithKey is With for a key that is open. It may be nil.
+func (r *Flags) WithKey(ring *keys.Ring, do func(*client.Client) error) error {
+	if err := r.UseLogin(); err != nil {
+		return err
+	}
+	cl, hangUp, err := r.dialWith(ring, nil)
+	if err != nil {
+		return err
+	}
+	return hangUp(do(cl))
+}
+
+func (r *Flags) dial(report func(client.Progress)) (*client.Client, func(error) error, error) {
+	if err := r.UseLogin(); err != nil {
+		return nil, nil, err
+	}
+	ring, err := cli.OpenKey(r.TLS, keys.Roles()...)
+	if err != nil {
+		return nil, nil, err
+	}
+	return r.dialWith(ring, report)
+}
+
+// dialWith returns a client, and a function that takes the command's error and closes the client.
+// After a success that function also renews the key if it is due.
+func (r *Flags) dialWith(ring *keys.Ring, report func(client.Progress)) (*client.Client, func(error) error, error) {
+	if r.Timeout <= 0 {
+		return nil, nil, failure.Usagef("--timeout %v: want a time above 0, such as 10s", r.Timeout)
+	}
+	c, err := client.Dial(r.Address, client.Options{Timeout: r.Timeout, FailFast: !r.waits.Changed, Keys: ring, Progress: report})
+	return c, func(err error) error {
+		if err == nil && ring != nil && ring.Due() {
+			if failed := c.RefreshKey(context.Background()); failed != nil {
+				_, err = fmt.Fprintln(os.Stderr, "warning:", failed)
+			}
+		}
+		if r.login != nil {
+			_ = r.login.Learn(c) // the known addresses have just worked
+		}
+		return errors.Join(err, c.Close())
+	}, err
+}
+
+// transfers shows each upload or download until it is complete, or done is called.
+func transfers(c *cobra.Command) (report func(client.Progress), done func()) {
+	stages := progress.NewStages(c)
+	return func(p client.Progress) {
+		if stages.Show(p.What, progress.Bytes, p.Done, p.Total); p.Done == p.Total && p.Total > 0 {
+			stages.Close()
+		}
+	}, stages.Close
+}
+
+// ARun says how to name a run on the command line; see runs.Finder.
+const ARun = cli.AJob + ", a sweep, or the folder of a run or sweep"
+
+// WithRun calls do with the run that a name means.
+func (r *Flags) WithRun(c *cobra.Command, name string, do func(runs.Run) error) error {
+	return r.WithFinder(c, func(f *runs.Finder) error {
+		run, err := f.Run(c.Context(), name)
+		if err != nil {
+			return err
+		}
+		return do(run)
+	})
+}
+
+// WithFinder calls do with a finder, which connects to the cluster only if a name needs it.
+func (r *Flags) WithFinder(c *cobra.Command, do func(*runs.Finder) error) error {
+	report, done := transfers(c)
+	defer done()
+	finish := func(err error) error { return err }
+	f := &runs.Finder{
+		Note: func(text string) { cli.Note(c, printable.Text(text)) },
+		Dial: func() (*client.Client, error) {
+			cl, hangUp, err := r.dial(report)
+			if err == nil {
+				finish = hangUp
+			}
+			return cl, err
+		},
+	}
+	err := do(f)
+	return errors.Join(finish(err), f.Close())
+}

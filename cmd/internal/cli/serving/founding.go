@@ -1,0 +1,221 @@
+package serving
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"convoy/client"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/joining"
+	"convoy/coordinator"
+	"convoy/internal/cluster/admission"
+	"convoy/internal/cluster/port"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/internal/text/layout"
+	"convoy/keys"
+	"convoy/ps"
+)
+
+// onePort has the flags of a coordinator that keeps its key in its data folder, and serves all
+// protocols at one port.
+type onePort struct {
+	on        bool
+	init      bool
+	authority string
+	token     joining.TokenFlags
+	saved     *joining.Membership // nil before the first start
+	named     bool                // --id was given
+}
+
+func (o *onePort) flags(flags *pflag.FlagSet) {
+	flags.BoolVar(&o.init, "init", false, "found a cluster with TLS on one port of all interfaces, and print the lines by which others join; later starts may repeat it")
+	flags.StringVar(&o.authority, "authority", "", "with --init, use this folder from coordinator keys init, and print no tokens (default: a new authority in --store)")
+	o.token.Flags(flags)
+}
+
+// separatePorts are the flags that have no meaning with one port.
+var separatePorts = []string{"peers", "raft-listen", "raft-advertise", "nats-listen", "nats-cluster-listen", "nats-routes", "tls", "insecure"}
+
+// readOnePort decides whether this coordinator uses one port, and completes the flags from its last
+// start.
+func (f *Flags) readOnePort(flags *pflag.FlagSet) (err error) {
+	o := &f.one
+	if o.saved, err = joining.Load(filepath.Join(f.Store, rundir.Key)); err != nil {
+		return err
+	}
+	o.on, o.named = o.init || o.token.Given() && len(f.join) > 0 || o.saved != nil, flags.Changed("id")
+	switch separate := slices.IndexFunc(separatePorts, flags.Changed); {
+	case o.authority != "" && !o.init:
+		return failure.Usagef("--authority without --init: give a running cluster its authority with `coordinator token enable`")
+	case !o.on && o.token.Given():
+		return failure.Usagef("--token without --join: give the address of a coordinator, as in the line that has the token")
+	case !o.on:
+		return nil
+	case o.init && len(f.join) > 0:
+		return failure.Usagef("--init and --join: found a new cluster, or join one")
+	case separate >= 0:
+		return failure.Usagef("--%s does not apply to a coordinator that was started with --init or a token, which has its key in --store and uses only the port of --listen: leave it out", separatePorts[separate])
+	}
+	last := cmp.Or(o.saved, &joining.Membership{Cluster: f.cluster})
+	if !flags.Changed("listen") {
+		f.listen = cmp.Or(last.Listen, ":"+client.DefaultPort)
+	}
+	if !flags.Changed("cluster") {
+		f.cluster = last.Cluster
+	}
+	if f.listen == last.Listen {
+		f.advertise = cmp.Or(f.advertise, last.Advertise)
+	}
+	return nil
+}
+
+// KeyFolder returns the folder of this coordinator's key, or "" if it has none yet.
+func (f Flags) KeyFolder() string {
+	if f.one.saved != nil {
+		return f.one.saved.Dir
+	}
+	return f.security.Dir
+}
+
+// OnePort reports whether this coordinator keeps its key in its data folder.
+func (f Flags) OnePort() bool { return f.one.on }
+
+// enrol opens the port, gets the key, and completes cfg. The port comes first, so that a conflict
+// does not use up a token.
+func (f Flags) enrol(ctx context.Context, cfg *coordinator.Config) (m *joining.Membership, err error) {
+	token, err := f.one.token.Read(keys.Coordinator)
+	if err != nil {
+		return nil, err
+	}
+	if folder, _ := ps.ReadIdentity(cfg.Dir); folder.UID != "" && f.one.saved == nil && (token != nil || !f.one.named) {
+		return nil, failure.Usagef("%s has the data of coordinator %s, which was started without --init or a token: use an empty --store, or give that cluster tokens with `coordinator token enable`", platform.Quote(cfg.Dir), folder.Replica)
+	}
+	if cfg.Listener, err = coordinator.Listen(cfg.Listen); err != nil {
+		return nil, err
+	}
+	var local string
+	switch m = f.one.saved; {
+	case m != nil:
+	case f.one.init:
+		m, err = f.found(cfg)
+	default:
+		m, local, err = f.apply(ctx, cfg, *token)
+	}
+	if err == nil {
+		err = f.complete(cfg, m, token, local)
+	}
+	if err != nil {
+		return nil, errors.Join(err, cfg.Listener.Close())
+	}
+	return m, nil
+}
+
+func (f Flags) wantedName() string {
+	if f.one.named {
+		return f.ID
+	}
+	return ""
+}
+
+func (f Flags) found(cfg *coordinator.Config) (*joining.Membership, error) {
+	dir, name := filepath.Join(cfg.Dir, rundir.Key), cmp.Or(f.wantedName(), joining.KeyName(joining.MachineName()))
+	a, err := f.openAuthority()
+	if err == nil {
+		err = a.Provide(dir, keys.Identity{Role: keys.Coordinator, Name: name})
+	}
+	return &joining.Membership{Dir: dir, Cluster: cfg.Cluster}, failure.Usage(err)
+}
+
+func (f Flags) openAuthority() (*keys.Authority, error) {
+	if f.one.authority != "" {
+		return keys.OpenAuthority(f.one.authority)
+	}
+	return keys.InitOrOpen(filepath.Join(f.Store, rundir.Authority))
+}
+
+func (f Flags) apply(ctx context.Context, cfg *coordinator.Config, token admission.Token) (*joining.Membership, string, error) {
+	return joining.Application{
+		Dir: filepath.Join(cfg.Dir, rundir.Key), Addresses: cfg.Join, Token: token,
+		Name: f.wantedName(), Suggested: joining.MachineName(), Routes: cfg.Embedded != nil, Log: cfg.Log,
+	}.Join(ctx)
+}
+
+// complete takes name and addresses from the membership, and saves those of this start. local is
+// the address from which this machine has reached the cluster, or "".
+func (f Flags) complete(cfg *coordinator.Config, m *joining.Membership, token *admission.Token, local string) (err error) {
+	if cfg.Keys, err = cli.OpenKey(m.Dir, keys.Coordinator); err != nil {
+		return err
+	}
+	if token != nil && token.Pin != cfg.Keys.Pin() {
+		return failure.Usagef("%s belongs to another cluster than the token: use an empty --store", platform.Quote(cfg.Dir))
+	}
+	cfg.ID = cmp.Or(f.wantedName(), cfg.Keys.Self().Name)
+	if f.one.saved == nil {
+		cfg.Cluster = m.Cluster
+	}
+	if host, number, _ := net.SplitHostPort(cfg.Listener.Addr().String()); local != "" && net.ParseIP(host).IsUnspecified() {
+		cfg.Advertise = cmp.Or(cfg.Advertise, net.JoinHostPort(local, number))
+	}
+	cfg.Advertise = cmp.Or(cfg.Advertise, port.Reachable(cfg.Listener.Addr()))
+	if len(cfg.Join) > 0 {
+		m.Typed = cfg.Join
+	}
+	cfg.Join = slices.DeleteFunc(m.Addresses(), func(a string) bool { return a == cfg.Advertise || a == m.Advertise })
+	host, _, _ := net.SplitHostPort(cfg.Listen)
+	_, number, _ := net.SplitHostPort(cfg.Listener.Addr().String()) // port 0 must not change with each start
+	before := *m
+	if m.Listen, m.Advertise = net.JoinHostPort(host, number), cfg.Advertise; before.Listen == m.Listen && before.Advertise == m.Advertise && f.one.saved != nil {
+		return nil // a coordinator must start on a full disk
+	}
+	return m.Save()
+}
+
+// invite gives the cluster its authority. If the cluster has no token yet, it prints some.
+func (f Flags) invite(ctx context.Context, cl *client.Client, address string, out io.Writer) error {
+	if f.one.saved != nil && f.one.authority == "" && !rundir.Exists(filepath.Join(f.Store, rundir.Authority)) {
+		return nil // it has joined, or its operator has taken the folder away
+	}
+	a, err := f.openAuthority()
+	if err != nil {
+		return err
+	}
+	known, err := cl.EnableTokens(ctx, a)
+	if err != nil || len(known.Tokens) > 0 || f.one.authority != "" {
+		return err
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, "Cluster %s runs at %s. These lines are secret, and valid for %.0f hours.\n", f.cluster, address, admission.DefaultValid.Hours())
+	for _, i := range []struct {
+		role keys.Role
+		uses uint16
+		what string
+	}{
+		{keys.Coordinator, 4, "To add a coordinator (three survive the loss of one), run there:"},
+		{keys.Worker, 0, "To add a worker, run there:"},
+		{keys.Admin, 1, "To submit jobs and manage the cluster, run on your computer:"},
+		{keys.User, 0, "To let others submit jobs, send them:"},
+	} {
+		token, err := cl.CreateToken(ctx, i.role, admission.DefaultValid, i.uses)
+		if err != nil {
+			return err
+		}
+		line := joining.Line(i.role, []string{address}, token)
+		if i.role == keys.Coordinator && f.worker.on {
+			line += " --worker"
+		}
+		fmt.Fprintf(&text, "\n%s\n  %s\n", i.what, line)
+	}
+	_, err = fmt.Fprintln(layout.Raw(out), text.String()) // a wrapped line could not be pasted
+	return err
+}

@@ -1,0 +1,146 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"convoy/api"
+	"convoy/internal/cluster/ledger"
+	"convoy/internal/formats/picture"
+	"convoy/internal/numeric/measure"
+	"convoy/internal/runs"
+	"convoy/job"
+)
+
+const (
+	maxEpochs = 100     // in a table
+	maxRead   = 250_000 // rows at a time, so that the curves of a long job appear in parts
+)
+
+// history sums up the first rows of a ledger in fixed memory.
+type history struct {
+	Epochs []epoch // the last ones
+
+	recipe *job.Recipe // nil if this release cannot read it
+	metric string      // that chooses the best epoch
+	best   epoch
+
+	loss, accuracy, rate picture.Trace            // of the training steps
+	evaluated            map[string]picture.Trace // by metric
+	next                 uint64                   // the first unread step
+	cut                  bool                     // at maxRead
+	tally                ledger.Tally
+	startUnixNanos       int64
+	seconds              float64 // from the first step to the last
+}
+
+type epoch struct {
+	*api.Evaluated
+	TrainingSteps                     int
+	Seconds, TrainLoss, TrainAccuracy float64
+}
+
+func newHistory(j *api.JobStatus) *history {
+	h := &history{metric: leadingOf(j), evaluated: map[string]picture.Trace{}}
+	if recipe, err := job.ParseRecipe([]byte(j.Recipe)); err == nil {
+		h.recipe, h.tally.Sequence = &recipe, recipe.Sequence()
+	}
+	if file, err := job.Parse([]byte(j.JobFile), "job file"); err == nil {
+		h.metric = cmp.Or(file.BestBy(), h.metric)
+	}
+	return h
+}
+
+func (h *history) add(row *api.LedgerRow) {
+	at := row.DoneUnixNanos()
+	h.next, h.startUnixNanos = row.Step+1, cmp.Or(h.startUnixNanos, at)
+	h.seconds = max(h.seconds, float64(at-h.startUnixNanos)/1e9) // a new leader's clock may be behind
+	sum, ended := h.tally.Add(row)
+	steps := h.tally.TrainingSteps
+	if !row.Evaluation {
+		h.loss.Add(float64(steps), h.seconds, ledger.MeanLoss(row))
+		h.accuracy.Add(float64(steps), h.seconds, 100*float64(row.Correct)/float64(max(1, row.Examples)))
+		if h.recipe != nil && row.Step < uint64(h.recipe.Sequence().Len()) {
+			h.rate.Add(float64(steps), h.seconds, float64(h.recipe.LearningRate(int(row.Step))))
+		}
+	}
+	if !ended {
+		return
+	}
+	e := epoch{api.NewEvaluated(row.Step+1, row.Epoch, sum.Validation, sum.Test), steps, h.seconds, sum.TrainLoss, sum.TrainAccuracy}
+	for _, m := range measure.Metrics {
+		if value, measured := plotted(sum.Deciding(), m.Name); measured {
+			trace := h.evaluated[m.Name]
+			trace.Add(float64(steps), h.seconds, value)
+			h.evaluated[m.Name] = trace
+		}
+	}
+	if ledger.Beats(e.Evaluated, h.best.Evaluated, h.metric, 0) {
+		h.best = e
+	}
+	h.Epochs = keepLast(h.Epochs, e, maxEpochs)
+}
+
+// plotted returns a metric's value as charts have it: a share in percent.
+func plotted(s *api.Scores, metric string) (value float64, measured bool) {
+	value, measured = s.Metric(metric)
+	if metric != measure.Loss {
+		value *= 100
+	}
+	return value, measured
+}
+
+// keepLast appends an element, and keeps at most n.
+func keepLast[T any](list []T, element T, n int) []T {
+	return append(list[max(0, len(list)-n+1):], element)
+}
+
+// history returns as much of a job's history as is known. It reads each row only once.
+func (v *visit) history(j *api.JobStatus) *history {
+	if j.Committed == 0 {
+		return new(history)
+	}
+	var version uint64
+	if !j.Phase.Running() || v.Over() {
+		version = j.Committed
+	}
+	h, err := v.page.histories.get(v.ctx, identity(j), version, func(ctx context.Context, old *history) (*history, time.Duration, error) {
+		return readOn(ctx, v.page.reader, j, old)
+	})
+	if v.note(err); h == nil {
+		return new(history)
+	}
+	if h.cut && err == nil {
+		v.Pending = true
+	}
+	return h
+}
+
+// readOn returns old, which may be nil, with the rows that follow it.
+func readOn(ctx context.Context, c runs.Reader, j *api.JobStatus, old *history) (*history, time.Duration, error) {
+	var h *history
+	switch {
+	case old == nil:
+		h = newHistory(j)
+	case old.next >= j.Committed && !old.cut:
+		return old, often, nil
+	default:
+		h = new(*old)
+		h.Epochs, h.evaluated, h.cut = slices.Clone(h.Epochs), maps.Clone(h.evaluated), false
+	}
+	end := h.next + maxRead
+	for row, err := range c.Rows(ctx, j.Job, h.next) {
+		if err != nil {
+			return nil, 0, err
+		}
+		if h.cut = h.next >= end; h.cut {
+			return h, 0, nil
+		}
+		h.add(row)
+	}
+	// Browsers take longer to paint curves than all else, and a long curve hardly changes in a tick.
+	return h, min(max(time.Duration(h.seconds/20*float64(time.Second)), often), seldom), nil
+}

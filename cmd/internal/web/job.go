@@ -1,0 +1,207 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
+
+	"convoy/api"
+	"convoy/internal/jobs/advice"
+	"convoy/internal/jobs/query"
+	"convoy/internal/numeric/measure"
+	"convoy/internal/runs"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
+	"convoy/job"
+)
+
+// jobView has the data of a job's views. Each fills in its own fields, and a report all.
+type jobView struct {
+	*visit
+	Run      run
+	Curves   curves
+	Network  networkView
+	Mistakes mistakesView
+	Photo    photoView
+	Log      eventLog
+	Ledger   ledgerPage
+}
+
+// ofJob returns a view with a job's heading above some parts, whose data fill collects.
+func (v *visit) ofJob(id string, fill func(*jobView), parts ...string) view {
+	j := v.status(id)
+	if j == nil {
+		return v.blank()
+	}
+	data := &jobView{visit: v, Run: run{JobStatus: j}}
+	fill(data)
+	return view{j.Job, data, append([]string{"job"}, parts...)}
+}
+
+func (v *visit) job(id string) view {
+	return v.ofJob(id, func(d *jobView) {
+		d.Run.History = v.history(d.Run.JobStatus)
+		d.Curves = v.curves("Curves", []run{d.Run}).inFull()
+	}, "curves", "timing", "results")
+}
+
+// Unsaid returns the cautions of a kind that the job's heading does not have.
+func (d *jobView) Unsaid(cautions []runs.Caution) []runs.Caution {
+	said := d.Run.Cautions()
+	return slices.DeleteFunc(slices.Clone(cautions), func(c runs.Caution) bool {
+		return slices.ContainsFunc(said, func(s runs.Caution) bool { return s.Kind == c.Kind })
+	})
+}
+
+type comparison struct {
+	*visit
+	Curves   curves
+	Settings []query.Key // that differ
+}
+
+func (v *visit) compare(ids []string) view {
+	if len(ids) > maxRuns {
+		return v.failed(refusal(codes.InvalidArgument, "%d jobs cannot be told apart in one chart: choose at most %d", len(ids), maxRuns))
+	}
+	var jobs []*api.JobStatus
+	for _, id := range ids {
+		if j := v.status(id); j != nil {
+			jobs = append(jobs, j)
+		}
+	}
+	if len(jobs) == 0 {
+		return v.blank()
+	}
+	c := comparison{v, v.curves("Curves", runsOf(jobs...)).inFull(), query.Differing(jobs)}
+	return view{"Comparison", c, []string{"compare", "curves", "differences"}}
+}
+
+// Report returns all views of a job as one file. It examines the newest checkpoint or the best one.
+// If that fails, the file says why.
+func Report(ctx context.Context, reader runs.Reader, job string, best bool) ([]byte, error) {
+	j, err := reader.Status(ctx, job)
+	if err != nil {
+		return nil, err
+	}
+	shown := proto.CloneOf(j)
+	shown.Job = printable.Text(j.Job) // that of a run is its folder
+	v := &visit{Static: true}
+	d := &jobView{visit: v, Run: run{JobStatus: shown, History: newHistory(j)}}
+	if err := reader.Logs(ctx, j.Job, false, d.Log.add); err != nil && !errors.Is(err, runs.ErrNoLog) {
+		return nil, err
+	}
+	for row, err := range reader.Rows(ctx, j.Job, 0) {
+		if err != nil {
+			return nil, err
+		}
+		d.Run.History.add(row)
+		d.Ledger.Rows = keepLast(d.Ledger.Rows, row, pageRows)
+		d.Ledger.Pager.Total++
+	}
+	d.Curves = v.curves("Curves", []run{d.Run}).inFull()
+	var loaded download
+	if err = loaded.renew(ctx, reader, j, best); err == nil {
+		d.Network.Drawing, err = loaded.model.draw("", 0)
+	}
+	if err != nil {
+		d.Network.Note = "The network is not drawn: " + err.Error()
+	} else if d.Mistakes.Examination, err = loaded.examine(ctx, reader, atRest); err != nil {
+		d.Mistakes.Note = "The mistakes are not shown: " + err.Error()
+	}
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	return v.document(view{shown.Job, d, []string{"job", "curves", "timing", "mistakes", "network", "results", "log", "ledger"}})
+}
+
+// run is a job as templates see it.
+type run struct {
+	*api.JobStatus
+	Index   int      // chooses its colour and dashes
+	History *history // nil unless its curves are shown
+}
+
+func runsOf(jobs ...*api.JobStatus) (runs []run) {
+	for i, j := range jobs {
+		runs = append(runs, run{JobStatus: j, Index: i})
+	}
+	return runs
+}
+
+func (r run) Paused() bool { return r.Phase == api.Phase_PHASE_PAUSED }
+
+// Validates reports whether the job has validation examples.
+func (r run) Validates() bool { return dataOf(r.JobStatus).Val > 0 }
+
+// Cautions says why the job's result may mislead.
+func (r run) Cautions() []runs.Caution { return runs.CautionsOf(r.shown()) }
+
+// shown returns the status with the best epoch that the web UI names, also for a job that keeps
+// none.
+func (r run) shown() *api.JobStatus {
+	if r.Best != nil || r.History == nil || r.BestEpoch() == nil {
+		return r.JobStatus
+	}
+	s := proto.CloneOf(r.JobStatus)
+	s.Best = r.BestEpoch().Evaluated
+	return s
+}
+
+// Left estimates the time to the end, "" if the job takes no steps.
+func (r run) Left() string {
+	recipe, err := job.ParseRecipe([]byte(r.Recipe))
+	if err != nil || r.Phase != api.Phase_PHASE_RUNNING || r.Workers == 0 || r.ImagesPerSecond <= 0 {
+		return ""
+	}
+	epochs := (float64(r.TrainingStepsTotal) - float64(r.TrainingSteps)) / float64(recipe.Sequence().BatchesPerEpoch())
+	seconds := min(epochs*float64(recipe.Sequence().Trained())/r.ImagesPerSecond, 1e9)
+	return text.Roughly(time.Duration(seconds * float64(time.Second)))
+}
+
+// Took returns the time from start to end, "" if there is none.
+func (r run) Took() string {
+	if r.StartedUnixNanos == 0 || r.EndedUnixNanos == 0 {
+		return ""
+	}
+	return text.Roughly(time.Duration(r.EndedUnixNanos - r.StartedUnixNanos))
+}
+
+// BestEpoch returns the epoch by which the job chooses its best checkpoint, or else the best one in
+// the leading metric. It is nil before the first evaluation.
+func (r run) BestEpoch() *epoch {
+	if len(r.History.Epochs) == 0 {
+		return nil
+	}
+	return &r.History.best
+}
+
+// BestFigure returns the figure by which the BestEpoch was chosen.
+func (r run) BestFigure() string {
+	return labelled(r.History.best.Deciding(), r.History.metric, measure.Accuracy)
+}
+
+// Remedies returns suggestions for a job that is limited by network bandwidth.
+func (r run) Remedies() []advice.Remedy { return advice.ForLinks(r.JobStatus) }
+
+// bar is a worker's mean step. The ends of its parts are in percent of the longest bar.
+type bar struct {
+	*api.WorkerTiming
+	ComputeEnd, SendEnd, WaitEnd int
+}
+
+func (r run) Bars() (bars []bar) {
+	longest := 1e-9
+	for _, w := range r.Timing.GetWorkers() {
+		longest = max(longest, w.ComputeSeconds+w.SendSeconds+w.WaitSeconds)
+	}
+	at := func(seconds float64) int { return int(100*seconds/longest + 0.5) }
+	for _, w := range r.Timing.GetWorkers() {
+		sent := w.ComputeSeconds + w.SendSeconds
+		bars = append(bars, bar{w, at(w.ComputeSeconds), at(sent), at(sent + w.WaitSeconds)})
+	}
+	return bars
+}

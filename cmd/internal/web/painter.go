@@ -1,0 +1,211 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"convoy/api"
+	"convoy/data"
+	"convoy/internal/inspect"
+	"convoy/internal/runs"
+	"convoy/internal/system/host"
+	"convoy/job"
+	"convoy/models"
+	"convoy/optim"
+)
+
+const (
+	maxModelBytes = 256 << 20 // of a checkpoint, the activations and the examples
+	maxMACs       = 2e9       // of an example
+
+	// These values limit the CPU time spent on drawing. A drawing incurs a pause of restFactor times
+	// its duration. A drawing that a visitor requests may start before earlier pauses are over. An
+	// automatic refresh must wait, and uses followFactor, because an open page requests refreshes as
+	// long as the job runs.
+	restFactor   = 50
+	followFactor = 200
+	maxCredit    = 10 * time.Minute
+
+	keepModel = time.Minute
+)
+
+var errResting = errors.New("the time for drawings is used up")
+
+// A painter draws and evaluates networks inside a process that has more urgent work: one at a time,
+// on one thread, and in a bounded share of the time.
+type painter struct {
+	mu sync.Mutex
+	// Each has its own account, because one evaluation costs as much as many drawings.
+	drawingsPaid, examinationsPaid, photosPaid time.Time
+	loaded                                     download
+	forget                                     *time.Timer
+}
+
+func (p *painter) paint(ctx context.Context, c runs.Reader, j *api.JobStatus, layer string, chosen int, following bool) (d *drawing, err error) {
+	err = p.work(ctx, c, j, &p.drawingsPaid, following, func() (err error) {
+		d, err = p.loaded.model.draw(layer, chosen)
+		return err
+	})
+	return d, err
+}
+
+func (p *painter) examine(ctx context.Context, c runs.Reader, j *api.JobStatus, within effort, following bool) (x *examination, err error) {
+	err = p.work(ctx, c, j, &p.examinationsPaid, following, func() (err error) {
+		x, err = p.loaded.examine(ctx, c, within)
+		return err
+	})
+	if errors.Is(ctx.Err(), context.Canceled) && err != nil { // the visitor has left
+		err = errResting
+	}
+	return x, err
+}
+
+// work loads a job's newest checkpoint and calls do, if an account allows it.
+func (p *painter) work(ctx context.Context, c runs.Reader, j *api.JobStatus, paid *time.Time, following bool, do func() error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	began := time.Now()
+	debt := max(paid.Sub(began), 0)
+	if debt > maxCredit || following && debt > 0 {
+		return errResting
+	}
+	if err := cmp.Or(ctx.Err(), checkSize(j)); err != nil {
+		return err
+	}
+	defer p.forgetLater()
+	if err := p.loaded.renew(ctx, c, j, false); err != nil {
+		*paid = began.Add(debt + restFactor*min(time.Since(began), time.Second)) // it has mostly waited
+		return err
+	}
+	factor := time.Duration(restFactor)
+	if following {
+		factor = followFactor
+	}
+	defer func() { *paid = began.Add(debt + factor*time.Since(began)) }()
+	return do()
+}
+
+// lifeOf returns how long the result of a painter's work holds.
+func lifeOf(err error) time.Duration {
+	switch {
+	case errors.Is(err, errResting):
+		return 0
+	case err != nil:
+		return seldom
+	}
+	return 24 * time.Hour
+}
+
+// forgetLater frees the model unless another drawing follows soon.
+func (p *painter) forgetLater() {
+	if p.forget != nil {
+		p.forget.Stop()
+	}
+	p.forget = time.AfterFunc(keepModel, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.loaded = download{}
+	})
+}
+
+// checkSize needs only the recipe, so it can refuse a network before its download.
+func checkSize(j *api.JobStatus) error {
+	r, err := job.ParseRecipe([]byte(j.Recipe))
+	if err != nil {
+		return err
+	}
+	net, err := models.ForRecipe(r)
+	if err != nil {
+		return err
+	}
+	pass := net.Memory(inspect.SamplesAtOnce, 1)
+	state := pass.Parameters * (1 + len(optim.RuleFor(r).Slots()))
+	examples := inspect.MaxSamples * (r.Data.Channels*r.Data.Height*r.Data.Width + 4*net.Input().Len())
+	need, err := models.NeedOf(r)
+	if err != nil {
+		return err
+	}
+	// Jobs together leave a fifth of the memory, and a single one may leave less.
+	room := min(maxModelBytes, host.Memory()/8, host.Memory()-need.CoordinatorFor(1))
+	if int64(state+pass.Activations+examples) > room || net.MACs() > maxMACs {
+		return refusal(codes.FailedPrecondition,
+			"the network is too large to examine beside the training: do that on your machine with `coordinator job report %s -o run.html`", j.Job)
+	}
+	return nil
+}
+
+// download is a copy of a job's model.
+type download struct {
+	model    model
+	sha256   string // of its checkpoint
+	data     job.Data
+	manifest data.Manifest
+	examples []inspect.Example
+}
+
+// renew fetches the missing parts of a job's newest or best checkpoint, and of its examples.
+func (d *download) renew(ctx context.Context, c runs.Reader, j *api.JobStatus, best bool) error {
+	_, sha256 := j.Checkpoint(best)
+	if d.sha256 == sha256 && sha256 != "" {
+		return nil
+	}
+	d.model, d.sha256 = model{}, "" // never two in memory
+	t, err := fetchCheckpoint(ctx, c, j.Job, best)
+	if err != nil {
+		return err
+	}
+	if d.data != t.Recipe.Data {
+		m, err := c.Manifest(ctx, t.Recipe.Data)
+		if err != nil {
+			return err
+		}
+		examples, err := inspect.ChooseExamples(ctx, m, c.Shard)
+		if err != nil {
+			return err
+		}
+		d.data, d.manifest, d.examples = t.Recipe.Data, m, examples
+	}
+	if err := t.SetManifest(d.manifest); err != nil {
+		return err
+	}
+	if err := setThresholds(ctx, c, j, t); err != nil {
+		return err
+	}
+	if d.model, err = classify(t, d.examples); err == nil {
+		d.sha256 = sha256
+	}
+	return err
+}
+
+// setThresholds gives a multi-label network the thresholds of its own evaluation, or those of the
+// job's last one if its checkpoint is from the middle of an epoch.
+func setThresholds(ctx context.Context, c runs.Reader, j *api.JobStatus, t *inspect.Trained) error {
+	if !t.Several() || t.Step == 0 {
+		return nil
+	}
+	t.SetThresholds(j.Validation.GetMeasured().GetThresholds())
+	for row, err := range c.Rows(ctx, j.Job, uint64(t.Step-1)) {
+		t.SetThresholds(row.GetMeasured().GetThresholds())
+		return err
+	}
+	return nil
+}
+
+func fetchCheckpoint(ctx context.Context, c runs.Reader, job string, best bool) (*inspect.Trained, error) {
+	f, err := os.CreateTemp("", "convoy-page-*.safetensors")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.Remove(f.Name()) }()
+	_, err = c.WriteModel(ctx, job, best, f) // a fast job may have a newer one than its status said
+	if err = errors.Join(err, f.Close()); err != nil {
+		return nil, err
+	}
+	return inspect.Open(f.Name())
+}

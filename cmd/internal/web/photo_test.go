@@ -1,0 +1,87 @@
+package web
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"convoy/infer"
+	"convoy/internal/runs"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/host"
+	"convoy/internal/text"
+	"convoy/keys"
+)
+
+func postPhoto(t *testing.T, p *Page, v Visitor, url string, body io.Reader, code int, texts ...string) {
+	t.Helper()
+	w := httptest.NewRecorder()
+	p.ServeHTTP(w, httptest.NewRequestWithContext(WithVisitor(t.Context(), v), "POST", url, body))
+	html := !strings.HasPrefix(w.Header().Get("Content-Type"), "text/plain")
+	for _, want := range texts {
+		if got := w.Body.String(); w.Code != code || !strings.Contains(got, want) || html && strings.Contains(got, "<s>") {
+			t.Errorf("%s: status %d, want %d with %q and no markup in\n%.200s … %s", url, w.Code, code, want, got, got[max(0, len(got)-900):])
+		}
+	}
+}
+
+func TestAPhotoGetsTheAnswerOfTheModelsFile(t *testing.T) {
+	dir := trained(t, "", func(bright bool, _ int) string { return map[bool]string{false: "<s>dark", true: "<s>bright"}[bright] })
+	p, v := ReadOnly(runs.Open(dir).Reader()), visit{Query: map[string][]string{}}
+	url := "/photo" + v.With("job", dir)
+	expect(t, p, get(url), 200, "Drop a photo", "20 MiB")
+
+	photo := "P5 40 30 255\n" + strings.Repeat("\xd0\xf0", 600)
+	file, err := os.ReadFile(filepath.Join(dir, rundir.Model))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := infer.Read(bytes.NewReader(file), infer.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, err := m.PredictBytes(t.Context(), []byte(photo))
+	if err != nil {
+		t.Fatal(err)
+	}
+	post := func(query, body string, code int, texts ...string) {
+		t.Helper()
+		postPhoto(t, p, Visitor{}, url+query, strings.NewReader(body), code, texts...)
+	}
+	post("", photo, 200, "map of &lt;s&gt;bright", "data:image/png;base64,", text.Percent(a.Best().Probability), fmt.Sprintf(`value="%v"`, a.Best().Probability))
+	post("&class=1", photo, 200, "map of &lt;s&gt;dark")
+	post("&class=2", photo, 400, "no class 2")
+	post("&class=x", photo, 400, "want a whole number")
+	post("", "no photo", 400, "not an image")
+	post("", photo[:100], 400, "damaged")
+	post("", "P5 16000 8000 255\n", 413, "16000×8000 pixels")
+	post("", strings.Repeat("x", maxPhotoBytes+1), 413, host.Bytes(maxPhotoBytes))
+
+	p.painter.photosPaid = time.Now().Add(2 * maxCredit)
+	post("", photo, 429, "small share")
+	for range maxPhotos {
+		p.photos <- struct{}{}
+	}
+	post("", photo, 429, "other photos are waiting")
+}
+
+// unread fails a test if it is read.
+type unread struct{ *testing.T }
+
+func (u unread) Read([]byte) (int, error) {
+	u.Error("a refused photo was read")
+	return 0, io.EOF
+}
+
+func TestOnlyTheOwnerMayPostAPhoto(t *testing.T) {
+	p := New(newFake(t, "lenet-relu"))
+	postPhoto(t, p, Visitor{Name: "stranger", Role: keys.User}, "/photo?job=a", unread{t}, 403, "only the owner")
+	postPhoto(t, p, Visitor{WatchOnly: true}, "/photo?job=a", unread{t}, 403, "only for watching")
+	postPhoto(t, p, Visitor{}, "/photo", unread{t}, 400, "names no job")
+}

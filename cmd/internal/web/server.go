@@ -1,0 +1,165 @@
+// Package web is the web UI. It shows jobs and the runs in folders in a browser, live or as one
+// file. It reads and changes a cluster only through a client, so roles and the audit log apply as
+// they do to commands.
+//
+// A view is a function that collects data, and a file of templates that render its parts. An open
+// page's stream repeats both, and sends the parts that have changed. Views get their data from
+// memos, so the load on a cluster does not grow with the number of people who watch a job.
+package web
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/runs"
+)
+
+// Cluster is the part of client.Client that the web UI uses.
+type Cluster interface {
+	runs.Reader
+	Cluster(context.Context) (*api.ClusterStatus, error)
+	Usage(context.Context, *api.UsageRequest) (*api.UsageResponse, error)
+
+	Submit(context.Context, client.Submission) (*api.JobStatus, error)
+	Pause(ctx context.Context, job string) (*api.JobStatus, error)
+	Resume(ctx context.Context, job string) (*api.JobStatus, error)
+	Cancel(ctx context.Context, job string) (*api.JobStatus, error)
+	CancelSweep(ctx context.Context, sweep string) (*api.SweepRecord, error)
+}
+
+// Page serves the web UI at "/". Its links and redirects are relative, so any prefix may be
+// stripped.
+type Page struct {
+	// Downloads lets the form download pretrained weights. Only a client's page may.
+	Downloads bool
+
+	// OpenOnRun is for a cluster that exists for one run or sweep: "/" shows it, and Finish says
+	// that it is over. Set it before the first request.
+	OpenOnRun bool
+
+	reader  runs.Reader
+	cluster Cluster // the same, or nil if it reads folders
+	mux     http.ServeMux
+	streams chan struct{} // an element for each open stream
+	photos  chan struct{} // an element for each photo that has no answer yet
+	finish  sync.Once
+	over    chan struct{}
+	changes atomic.Int64 // that visitors have made; each outdates the statuses and lists
+	crowded atomic.Bool  // a list has had manyJobs
+	painter painter
+
+	statuses     memo[*api.JobStatus]
+	lists        memo[list]
+	machines     memo[*api.ClusterStatus]
+	sweepList    memo[[]*api.SweepSummary]
+	sweeps       memo[*api.SweepRecord]
+	sets         memo[[]*api.SetUsage]
+	histories    memo[*history]
+	logs         memo[eventLog]
+	ledgers      memo[[]*api.LedgerRow]
+	drawings     memo[*drawing]
+	examinations memo[*examination]
+	updates      memo[update]
+}
+
+// views has the views by their paths.
+var views = map[string]func(*visit) view{
+	"":         (*visit).home,
+	"jobs":     (*visit).overview,
+	"sweep":    (*visit).sweep,
+	"network":  (*visit).network,
+	"mistakes": (*visit).mistakes,
+	"photo":    (*visit).photo,
+	"log":      (*visit).log,
+	"ledger":   (*visit).ledger,
+	"submit":   (*visit).form,
+}
+
+// ReadOnly returns a page that shows the jobs of a reader, without machines, forms or buttons.
+func ReadOnly(reader runs.Reader) *Page {
+	p := &Page{reader: reader, streams: make(chan struct{}, maxStreams), photos: make(chan struct{}, maxPhotos), over: make(chan struct{})}
+	p.drawings.size, p.lists.size, p.logs.size, p.sweeps.size = 32, 64, 64, 64
+	p.examinations.size, p.examinations.patience = 8, tick
+	p.mux.HandleFunc("GET /{$}", p.show)
+	p.mux.HandleFunc("GET /{view}", p.show)
+	p.mux.HandleFunc("GET /events", p.events)
+	p.mux.HandleFunc("POST /photo", p.classifyPhoto)
+	return p
+}
+
+// New returns the web UI of a cluster.
+func New(c Cluster) *Page {
+	p := ReadOnly(c)
+	p.cluster = c
+	p.mux.HandleFunc("POST /submit", p.submit)
+	p.mux.HandleFunc("POST /pause", action(p, "./", "job", c.Pause))
+	p.mux.HandleFunc("POST /resume", action(p, "./", "job", c.Resume))
+	p.mux.HandleFunc("POST /cancel", action(p, "./", "job", c.Cancel))
+	p.mux.HandleFunc("POST /cancel-sweep", action(p, "sweep", "sweep", c.CancelSweep))
+	return p
+}
+
+func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Security-Policy", policy(VisitorOf(r.Context()).Elsewhere))
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	p.mux.ServeHTTP(w, r)
+}
+
+// Finish makes every stream send a last update and return. It does not wait: call it while the
+// cluster still answers, then wait for the streams with http.Server.Shutdown.
+func (p *Page) Finish() {
+	p.finish.Do(func() {
+		p.changes.Add(1)
+		close(p.over)
+	})
+}
+
+func (p *Page) finished() bool {
+	select {
+	case <-p.over:
+		return true
+	default:
+		return false
+	}
+}
+
+// paintAfter is how long a browser waits for data. Its stream brings the rest. Other clients
+// open no stream, so they wait for all.
+const paintAfter = 150 * time.Millisecond
+
+func (p *Page) show(w http.ResponseWriter, r *http.Request) {
+	ctx := r.Context()
+	if strings.Contains(r.Header.Get("Accept"), "text/html") {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, paintAfter)
+		defer cancel()
+	}
+	v := p.newVisit(ctx, r.PathValue("view"), r.URL.Query())
+	v.respond(w, v.collect())
+}
+
+// action changes the job or sweep that the query names under key, and leads to its view.
+func action[T any](p *Page, path, key string, do func(context.Context, string) (T, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		v := p.newVisit(r.Context(), path, r.URL.Query())
+		if _, err := do(r.Context(), v.Query.Get(key)); err != nil {
+			v.Static = true
+			v.respond(w, v.failed(err))
+			return
+		}
+		p.changed(w, path+"?"+v.Query.Encode())
+	}
+}
+
+// changed leads to a relative URL, which http.Redirect would make absolute.
+func (p *Page) changed(w http.ResponseWriter, to string) {
+	p.changes.Add(1)
+	w.Header().Set("Location", to)
+	w.WriteHeader(http.StatusSeeOther)
+}

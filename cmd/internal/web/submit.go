@@ -1,0 +1,181 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/data"
+	"convoy/digest"
+	"convoy/internal/jobs/resolve"
+	"convoy/internal/jobs/source"
+	"convoy/internal/system/failure"
+	"convoy/job"
+	"convoy/models/zoo"
+)
+
+const (
+	maxFormBytes = 256 << 10
+	firstJob     = "model: lenet-relu\ndata: digits\nepochs: 3\noptimizer:\n  lr: 0.2\n"
+	fineTuning   = "model:\n  name: " + zoo.DefaultPretrained + "\n  pretrained: true\ndata: %s\n"
+)
+
+// draft is the form for a job.
+type draft struct {
+	*visit
+	ID   string // makes a double click submit only one job
+	File string
+	Set  string // the manifest's digest of the chosen data set, or ""
+	Sets []*api.SetUsage
+}
+
+var errNoSubmit = refusal(codes.PermissionDenied, "this page takes no jobs: it is only for watching, or belongs to one run")
+
+// form offers a first job, one that fine-tunes pretrained weights, or the file of the job that the query names.
+func (v *visit) form() view {
+	v.Static, v.ctx = true, context.WithoutCancel(v.ctx) // no stream would bring late data
+	if !v.MaySubmit() {
+		return v.failed(errNoSubmit)
+	}
+	d := draft{visit: v, ID: rand.Text(), File: firstJob, Sets: v.heldSets()}
+	if v.Query.Has("pretrained") {
+		name := "photos"
+		if len(d.Sets) > 0 {
+			name, d.Set = d.Sets[0].Name, d.Sets[0].Manifest
+		}
+		d.File = fmt.Sprintf(fineTuning, strconv.Quote(name))
+	}
+	if id := v.Query.Get("job"); id != "" {
+		j := v.status(id)
+		if r, err := job.ParseRecipe([]byte(j.GetRecipe())); err == nil {
+			d.File, d.Set = j.JobFile, r.Data.Manifest
+		}
+	}
+	return d.view()
+}
+
+func (d draft) view() view { return view{"New job", d, []string{"submit"}} }
+
+// heldSets returns the data sets that were uploaded to the cluster.
+func (v *visit) heldSets() []*api.SetUsage {
+	return ask(v, &v.page.sets, "", nil, func(ctx context.Context) ([]*api.SetUsage, time.Duration, error) {
+		usage, err := v.page.cluster.Usage(ctx, &api.UsageRequest{Sets: true})
+		return slices.DeleteFunc(usage.GetSets(), func(s *api.SetUsage) bool { return s.Kind != api.SetKind_SET_KIND_DATA }), 0, err
+	})
+}
+
+func (p *Page) submit(w http.ResponseWriter, r *http.Request) {
+	v := p.newVisit(r.Context(), "submit", nil)
+	v.Static = true
+	if !v.MaySubmit() {
+		v.respond(w, v.failed(errNoSubmit))
+		return
+	}
+	d := draft{visit: v, Sets: v.heldSets()}
+	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
+	var s client.Submission
+	err := d.read(r)
+	if err == nil {
+		s, err = d.submission()
+	}
+	if err != nil {
+		v.Problem = refusal(codes.InvalidArgument, "%v", err)
+	} else if j, err := p.cluster.Submit(r.Context(), s); err != nil {
+		v.Problem = err
+	} else {
+		p.changed(w, "./?job="+url.QueryEscape(j.Job))
+		return
+	}
+	v.respond(w, d.view())
+}
+
+// read takes a posted form. An uploaded file replaces the text.
+func (d *draft) read(r *http.Request) error {
+	if err := cmp.Or(r.ParseForm(), r.ParseMultipartForm(maxFormBytes)); err != nil && !errors.Is(err, http.ErrNotMultipart) {
+		return fmt.Errorf("%w: send a job file of less than %d KiB", err, maxFormBytes>>10)
+	}
+	d.ID, d.File, d.Set = cmp.Or(r.PostFormValue("id"), rand.Text()), r.PostFormValue("file"), r.PostFormValue("set")
+	upload, _, err := r.FormFile("upload")
+	if err != nil {
+		return nil // there is none
+	}
+	content, err := io.ReadAll(upload)
+	d.File = string(content)
+	return errors.Join(err, upload.Close())
+}
+
+// submission checks the job. Neither it nor the cluster opens a path that the file names.
+func (d *draft) submission() (client.Submission, error) {
+	s := client.Submission{
+		// The content counts, because people go back to a form and change it.
+		RequestID: digest.Of([]byte(d.ID + d.Set + d.File)).String(),
+		File:      []byte(d.File), Owner: cmp.Or(d.Visitor.Name, "web"),
+	}
+	f, err := job.Parse(s.File, "job file")
+	if err != nil || d.Set == "" && f.Data.Dir == "" && f.Data.TestSplit == "" && data.Builtin(f.Data.Name) {
+		return s, err
+	}
+	set, err := d.heldSet(f.Data)
+	if err != nil {
+		return s, f.Errorf("data", "%v: choose a data set from the list, or upload yours with `coordinator job submit`", err)
+	}
+	m, err := d.page.cluster.Manifest(d.ctx, job.Data{Manifest: set.Manifest})
+	if err != nil {
+		return s, fmt.Errorf("data set %s: %w", set.Name, err)
+	}
+	if f.Data.Name != m.Name {
+		f.Data = job.Source{Name: m.Name, Window: f.Data.Window}
+	}
+	if source.WantsPinned(f) {
+		f, s.Initial, err = d.withPinned(f, m)
+	} else {
+		f, _, err = resolve.Job(f, m)
+	}
+	if err == nil {
+		s.File, s.Held = f.YAML(), &m
+	}
+	return s, err
+}
+
+// withPinned loads a job's pretrained weights.
+func (d *draft) withPinned(f job.File, m data.Manifest) (job.File, *data.Blob, error) {
+	j, err := source.Opener{Offline: !d.page.Downloads}.Pinned(d.ctx, f, m)
+	if errors.Is(err, failure.ErrUnreachable) && !d.page.Downloads {
+		err = errors.New("a coordinator downloads no weights: open this form with `coordinator job web` on your machine, or use `coordinator job submit --pretrained`")
+	}
+	return j.File, j.Initial, err
+}
+
+// heldSet returns the data set that was chosen, or else the one that the file names.
+func (d *draft) heldSet(named job.Source) (*api.SetUsage, error) {
+	if d.Set == "" && named.Dir != "" {
+		return nil, errors.New("the page reads no folders")
+	}
+	if d.Set == "" && named.TestSplit != "" {
+		return nil, errors.New("test_split needs a folder, because the cluster's data sets are already split")
+	}
+	meant := slices.DeleteFunc(slices.Clone(d.Sets), func(set *api.SetUsage) bool {
+		return set.Manifest != d.Set && (d.Set != "" || set.Name != named.Name)
+	})
+	switch {
+	case len(meant) == 1:
+		return meant[0], nil
+	case len(meant) > 1:
+		return nil, fmt.Errorf("the cluster has %d data sets named %.40q", len(meant), named.Name)
+	case d.Set != "":
+		return nil, errors.New("the chosen data set was deleted")
+	}
+	return nil, fmt.Errorf("the cluster has no data set %.40q", named.Name)
+}

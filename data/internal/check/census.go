@@ -1,0 +1,82 @@
+package check
+
+import (
+	"fmt"
+
+	"github.com/zeebo/xxh3"
+
+	"convoy/data/internal/formats"
+	"convoy/data/internal/shard"
+	"convoy/data/internal/similar"
+	"convoy/internal/text/printable"
+)
+
+// A Census finds the exact duplicates in a set while its shards are read.
+type Census struct {
+	counts formats.Counts
+	hashes []xxh3.Uint128
+	labels []int32
+}
+
+// NewCensus returns an empty Census.
+func NewCensus(c formats.Counts) *Census {
+	return &Census{c, make([]xxh3.Uint128, c.All()), make([]int32, c.All())}
+}
+
+// Add counts a shard. Several goroutines may add different shards. A nil Census counts nothing.
+func (c *Census) Add(s *shard.Shard) {
+	if c == nil {
+		return
+	}
+	first := c.counts.Start(s.Split) + s.First
+	for i := range s.Count {
+		c.hashes[first+i], c.labels[first+i] = xxh3.Hash128(s.Image(i)), int32(s.Label(i))
+	}
+}
+
+// splitNouns name the splits in a sentence.
+var splitNouns = map[string]string{formats.Train: "training", formats.Val: "validation", formats.Test: "test"}
+
+// SeeCheck ends a note about duplicates.
+const SeeCheck = ": see `coordinator data check`"
+
+// Report returns how many validation and test images equal a training image, and notes about all
+// duplicates. It calls files, which returns the paths of a split or nil, only for a note.
+func (c *Census) Report(files func(split string) ([]string, error)) (val, test int, notes []string) {
+	m := c.counts
+	leaks, conflicts := map[string][][2]int{}, map[int32]bool{}
+	var conflict [2]int
+	for at, first := range similar.FirstEqual(c.hashes) {
+		if at >= m.Train && int(first) < m.Train {
+			split, _ := m.Place(at)
+			leaks[split] = append(leaks[split], [2]int{at, int(first)})
+		}
+		if c.labels[at] != c.labels[first] {
+			if len(conflicts) == 0 {
+				conflict = [2]int{int(first), at}
+			}
+			conflicts[first] = true
+		}
+	}
+	name := func(at int) string {
+		split, i := m.Place(at)
+		if paths, err := files(split); err == nil && paths != nil { // a damaged list is reported where it is needed
+			return printable.Text(paths[i])
+		}
+		return fmt.Sprintf("%s image %d", splitNouns[split], i)
+	}
+	note := func(fact string, pair [2]int) {
+		notes = append(notes, fmt.Sprintf("%s (%s = %s)%s", fact, name(pair[0]), name(pair[1]), SeeCheck))
+	}
+	for _, split := range []string{formats.Test, formats.Val} {
+		if n := len(leaks[split]); n == 1 {
+			note(fmt.Sprintf("1 of %d %s images is a duplicate of a training image", m.Len(split), splitNouns[split]), leaks[split][0])
+		} else if n > 1 {
+			note(fmt.Sprintf("%d of %d %s images are duplicates of training images", n, m.Len(split), splitNouns[split]), leaks[split][0])
+		}
+	}
+	if n := len(conflicts); n > 0 {
+		note(counting(n, "image occurs", "images occur")+" with different labels", conflict)
+	}
+	return len(leaks[formats.Val]), len(leaks[formats.Test]), notes
+}

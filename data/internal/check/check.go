@@ -1,0 +1,117 @@
+// Package check finds faults in a data set. Examine is `data check`. A Census is the cheap part that
+// runs whenever a set is opened.
+package check
+
+import (
+	"context"
+	"fmt"
+
+	"convoy/data/internal/formats"
+	"convoy/data/internal/photo"
+	"convoy/data/internal/resize"
+	"convoy/data/internal/similar"
+	"convoy/internal/system/host"
+)
+
+// Finding is data.Finding, with numbers for its images.
+type Finding struct {
+	Kind            string
+	Serious         bool
+	Summary, Remedy string
+	Cases           []Case
+}
+
+// Case is one instance of a Finding.
+type Case struct {
+	Detail string
+	Images []int // see formats.Counts.Place
+}
+
+// These are the kinds of findings.
+const (
+	Unreadable      = "unreadable"
+	AcrossSplits    = "copies_across_splits"
+	DifferentLabels = "different_labels"
+	WithinSplit     = "copies_within_split"
+	UntrainedClass  = "untrained_classes"
+	UntestedClass   = "untested_classes"
+	TinyClass       = "tiny_classes"
+	Imbalance       = "imbalance"
+	OddSize         = "odd_sizes"
+	Blank           = "blank"
+)
+
+// These are the stages that Examine reports.
+const (
+	StageThumbnails = "making thumbnails"
+	StageCompare    = "comparing images"
+)
+
+// Summary is the formats.Options.Summary with which Examine wants image files to be read.
+func Summary(m resize.Planes) []byte {
+	p := similar.PrintOf(m)
+	return p[:]
+}
+
+// Examine returns a set's faults, the serious ones first, and the print of each image. names has one
+// for each class, and begin is as in formats.Options.
+func Examine(ctx context.Context, files formats.Set, names []string, begin func(stage string, total int) func(int)) (_ []Finding, _ []similar.Print, err error) {
+	e := examined{files: files, counts: files.Counts(), names: names}
+	if err := e.print(ctx, begin(StageThumbnails, e.counts.All())); err != nil {
+		return nil, nil, err
+	}
+	advance := begin(StageCompare, similar.Steps)
+	if e.groups, err = similar.Find(ctx, e.prints, func() { advance(1) }); err != nil {
+		return nil, nil, err
+	}
+	return e.findings(), e.prints, nil
+}
+
+// examined is a set with the prints of its images, in the order of formats.Splits.
+type examined struct {
+	counts formats.Counts
+	names  []string // of the classes
+	files  formats.Set
+	prints []similar.Print
+	groups similar.Groups
+}
+
+// examineBytes is about the memory that an example needs while its set is examined.
+const examineBytes = 640
+
+func (e *examined) print(ctx context.Context, advance func(int)) error {
+	if err := host.Afford(fmt.Sprintf("comparing %d images", e.counts.All()), int64(e.counts.All())*examineBytes, "check them on another machine"); err != nil {
+		return err
+	}
+	e.prints = make([]similar.Print, e.counts.All())
+	for _, split := range formats.Splits {
+		prints := e.prints[e.counts.Start(split):]
+		err := e.files.Split(split).Each(ctx, e.files.Bytes(), advance, func(i int, stored []byte) (err error) {
+			prints[i], err = e.printOf(stored)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (e *examined) printOf(stored []byte) (p similar.Print, err error) {
+	m := resize.Planes{Pixels: stored, Channels: e.files.Channels, Height: e.files.Height, Width: e.files.Width}
+	if e.files.Summarised {
+		return similar.Print(stored), nil
+	} else if e.files.Side > 0 {
+		m.Pixels = nil
+		if err := photo.Decode(&m, stored, m.Channels); err != nil {
+			return p, err
+		}
+	}
+	return similar.PrintOf(m), nil
+}
+
+// example returns the split of an image, and its label.
+func (e *examined) example(at int) (split string, label int32) {
+	split, i := e.counts.Place(at)
+	return split, e.files.Split(split).Labels[i]
+}

@@ -1,0 +1,59 @@
+package store
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+// TestStagesAreCleared: what a killed import left goes, what a living one or a young
+// one of another release fills stays.
+func TestStagesAreCleared(t *testing.T) {
+	parent := t.TempDir()
+	to := filepath.Join(parent, "set")
+	living, err := NewStage(to)
+	if err != nil {
+		t.Fatal(err)
+	}
+	killed, err := NewStage(to)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(killed.Dir, "x"), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := killed.lock.Close(); err != nil { // as the system does for a process that ends
+		t.Fatal(err)
+	}
+	for name, age := range map[string]time.Duration{".temp-set-1": 0, ".temp-set-2": 2 * abandoned} {
+		if err := os.Mkdir(filepath.Join(parent, name), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		then := time.Now().Add(-age)
+		if err := os.Chtimes(filepath.Join(parent, name), then, then); err != nil {
+			t.Fatal(err)
+		}
+	}
+	next, err := NewStage(to)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := next.Finish(); err != nil {
+		t.Fatal(err)
+	}
+	if err := next.Close(); err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range map[string]bool{
+		living.Dir: true, killed.Dir: false, killed.lock.Name(): false, to: true, next.lock.Name(): false,
+		filepath.Join(parent, ".temp-set-1"): true, filepath.Join(parent, ".temp-set-2"): false,
+	} {
+		if _, err := os.Stat(path); (err == nil) != want {
+			t.Errorf("%s: %v, want it there: %v", path, err, want)
+		}
+	}
+	if err := living.Close(); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,5 +1,0 @@
-//go:build !amd64 || purego
-
-package data
-
-func prefetch([]byte) {}

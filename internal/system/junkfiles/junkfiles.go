@@ -1,0 +1,37 @@
+// Package junkfiles recognises junk files: the hidden and system files among a user's images.
+package junkfiles
+
+import (
+	"slices"
+	"strings"
+)
+
+// names lists, in lower case, the files and folders that operating
+// systems, network disks, synchronisation and other tools create next to a
+// user's files.
+var names = []string{
+	// Windows
+	"thumbs.db", "thumbs.db:encryptable", "ehthumbs.db", "ehthumbs_vista.db", "desktop.ini", "$recycle.bin",
+	"recycler", "recycled", "system volume information", "found.000", "found.001", "found.002", "autorun.inf", "$windows.~bt",
+	// macOS
+	"__macosx", "icon\r", "network trash folder", "temporary items", "thevolumesettingsfolder", "_ds_store",
+	// Linux, and network disks of Synology, QNAP and others
+	"lost+found", "@eadir", "#recycle", "#snapshot", "@recycle", "@recently-snapshot", "@tmp", "@__thumb", "@sharebin", "@synoresource", "~snapshot",
+	// synchronisation
+	"onedrivetemp", "_gsdata_", "_vti_cnf",
+	// images and cameras
+	"picasa.ini", "zbthumbnail.info", "canonmsc",
+	// notebooks and programs
+	"__pycache__", "node_modules", "cvs", "paxheader", "paxheaders",
+}
+
+// scrapEndings lists the endings of incomplete files and of editors' backups.
+var scrapEndings = []string{"~", ".part", ".partial", ".crdownload", ".download", ".tmp", ".temp"}
+
+// Is reports whether a file or folder with this name cannot be an
+// intended part of a data set. Names that start with a dot are hidden.
+func Is(name string, isFolder bool) bool {
+	small := strings.ToLower(name)
+	return strings.HasPrefix(small, ".") || strings.HasPrefix(small, "~$") || slices.Contains(names, small) ||
+		!isFolder && slices.ContainsFunc(scrapEndings, func(end string) bool { return strings.HasSuffix(small, end) })
+}

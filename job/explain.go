@@ -1,0 +1,139 @@
+package job
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"convoy/gradient"
+)
+
+// Value is the value of a key in a resolved job.
+type Value struct {
+	Key    string `json:"key"`
+	Value  string `json:"value"` // as Setting.In returns it
+	Origin Origin `json:"origin"`
+}
+
+// Values returns the value and the origin of each of Settings.
+func (f File) Values() []Value {
+	var all []Value
+	for i, text := range SettingsIn(f.YAML()) {
+		s := settings()[i]
+		v := Value{s.Key, text, f.Origin(s.Key)}
+		switch {
+		case v.Origin != OriginDefault || text == s.initial || f.chosen(s.Key) != "":
+		case s.Key == "name":
+			v.Origin = OriginModel
+		case parent(s.Key) == "data": // opening a set spells out what it found
+			v.Origin = OriginData
+		case parent(s.Key) == "model": // kept when a shorthand replaced the model
+			v.Origin = OriginTyped
+		case parent(s.Key) == "input": // it belongs to the normalisation
+			v.Origin = f.Origin("input.normalize")
+		}
+		all = append(all, v)
+	}
+	return all
+}
+
+// subject reports whether a key says what is trained: model, weights or data. Defaults are meant
+// to follow these keys.
+func subject(key string) bool {
+	return parent(key) == "data" || slices.Contains([]string{"name", "model.name", "model.layers", "model.weights", "model.pretrained"}, key)
+}
+
+// SideEffects returns notes on the values that typed keys have changed besides their own. f is
+// resolved for d, and layout is that of its network.
+func (f File) SideEffects(d Data, layout []gradient.Tensor) (notes []string) {
+	if f.origin == nil || f.origin.read == nil {
+		return nil
+	}
+	if dropped := f.dropped(); dropped != nil {
+		notes = append(notes, "overrides also change the job file's "+strings.Join(dropped, ", "))
+	}
+	stages := len(f.Stages)
+	f.ApplyDefaults(d)
+	if len(f.Stages) > stages {
+		notes = append(notes, "stages: the head is not trained first, because it is frozen or the network has no backbone")
+	}
+	if causes, changes := f.changedDefaults(d, layout); causes != nil && !f.origin.record {
+		notes = append(notes, fmt.Sprintf("setting %s also changes %s: set any that you want to keep", strings.Join(causes, " and "), strings.Join(changes, ", ")))
+	}
+	return notes
+}
+
+// changedDefaults returns the defaults that differ from those of a job with the same subject, and
+// the typed keys that cause this. It knows no rule of the resolver, so it misses none.
+func (f File) changedDefaults(d Data, layout []gradient.Tensor) (causes, changes []string) {
+	now, usual := f.Values(), f.valuesWith(d, layout)
+	var changed, typed []int
+	for i, v := range now {
+		switch {
+		case subject(v.Key):
+		case v.Origin == OriginTyped:
+			typed = append(typed, i)
+		case parent(v.Key) == "input" && v.Origin.rank() >= OriginData.rank(): // weights and images have their own notes
+		case v.Value != usual[i].Value && !slices.Contains(adamKeys, v.Key): // those only come and go with Adam
+			changed, changes = append(changed, i), append(changes, change(v.Key, usual[i].Value, v.Value))
+		}
+	}
+	if changed == nil {
+		return nil, nil
+	}
+	for _, i := range typed {
+		v := now[i]
+		if settings()[i].Zero == nil && !strings.HasPrefix(v.Value, "[") { // a list
+			v.Value = "[" + v.Value + "]"
+		}
+		alone := f.valuesWith(d, layout, v.Key+"="+v.Value)
+		if slices.ContainsFunc(changed, func(i int) bool { return alone[i].Value != usual[i].Value }) {
+			causes = append(causes, v.Key)
+		}
+	}
+	if causes == nil && typed != nil {
+		causes = []string{"several keys together"}
+	}
+	return causes, changes
+}
+
+// valuesWith returns the values of a job that has only the subject of f and these overrides.
+func (f File) valuesWith(d Data, layout []gradient.Tensor, overrides ...string) []Value {
+	u := unread("")
+	u.Model, u.Layers, u.Data, u.Weights.From = f.Model, f.Layers, f.Data, f.Weights.From
+	for _, o := range overrides {
+		_ = u.Set(o) // a value that is invalid by itself changes nothing
+	}
+	u.resolve()
+	if f.published() {
+		_, _ = u.Adopt(f.Model, f.origin.published) // f itself may have replaced what is invalid
+	}
+	u.ApplyDefaults(d)
+	layout = slices.Clone(layout)
+	for i := range layout {
+		layout[i].Frozen = layout[i].Frozen && len(u.Weights.Freeze) > 0
+	}
+	u.ProtectLastBatch(d, layout)
+	return u.Values()
+}
+
+// dropped lists the values of the job file that an override of another key has replaced.
+func (f File) dropped() (changes []string) {
+	read := f.origin.read
+	for _, k := range keys {
+		was, at := read.origin.at[k.path], f.origin.at[k.path]
+		if k.get != nil && was != "" && (at == "" || at == was) && !subject(k.path) && f.chosen(k.path) != OriginWeights && k.get(read) != k.get(&f) {
+			changes = append(changes, change(k.path, textOf(k.get(read)), textOf(k.get(&f))))
+		}
+	}
+	return changes
+}
+
+// change describes the change of a key. The values of stages are too long for a note.
+func change(key, from, to string) string {
+	if key == "stages" {
+		return key
+	}
+	return fmt.Sprintf("%s (%s → %s)", key, cmp.Or(from, "none"), cmp.Or(to, "none"))
+}

@@ -1,0 +1,122 @@
+package job
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// origins records where the values of a File come from. Copies of a File share it, so clone it
+// before a change.
+type origins struct {
+	filename   string
+	read       *File             // the file before overrides and defaults
+	at         map[string]string // path of a typed key → "lenet.yaml:2:8" or the override
+	overridden map[string]bool   // paths of keys that an override set
+	chosen     map[string]Origin // paths of keys that the resolver set
+
+	published []string // the input that the weights were published with; nil for other weights
+	record    bool     // the file is a run's record
+	splits    bool     // it has the settings of a data folder, and no override has replaced them
+}
+
+// clone returns a copy that may be changed. o may be nil.
+func (o *origins) clone() *origins {
+	var n origins
+	if o != nil {
+		n = *o
+	}
+	n.at, n.overridden, n.chosen = copyOf(n.at), copyOf(n.overridden), copyOf(n.chosen)
+	return &n
+}
+
+func copyOf[V any](m map[string]V) map[string]V {
+	n := map[string]V{}
+	maps.Copy(n, m)
+	return n
+}
+
+// without returns a copy of o in which some keys do not count as typed.
+func (o *origins) without(keys ...string) *origins {
+	n := o.clone()
+	maps.DeleteFunc(n.at, func(key, _ string) bool { return slices.Contains(keys, key) })
+	return n
+}
+
+// override returns a copy of o in which text sets path. A mapping changes only the keys that it
+// has, whereas a shorthand stands for its whole group.
+func (o *origins) override(path, text string) *origins {
+	n := o.clone()
+	if short := shorthands[path]; short != "" && !strings.Contains(text, "{") {
+		maps.DeleteFunc(n.at, func(key, _ string) bool { return strings.HasPrefix(key, path+".") })
+		n.at[short], n.overridden[short] = text, true
+	}
+	n.at[path], n.overridden[path] = text, true
+	n.splits = n.splits && path != "data"
+	return n
+}
+
+// At returns the place where a key ("model", "data.name") got its value:
+// "lenet.yaml:2:8", or the override, or the file's name if the file leaves the
+// key out. It returns "" for a File that was not parsed. Packages that later
+// find a value wrong begin their errors with this place.
+func (f File) At(path string) string {
+	if f.origin == nil {
+		return ""
+	}
+	for p := path; p != ""; p = parent(p) {
+		if at := f.origin.at[p]; at != "" {
+			return at
+		}
+	}
+	return f.origin.filename
+}
+
+// Errorf returns fmt.Errorf's error with At(path) in front.
+func (f File) Errorf(path, format string, args ...any) error {
+	err := fmt.Errorf(format, args...)
+	if at := f.At(path); at != "" {
+		return fmt.Errorf("%s: %w", at, err)
+	}
+	return err
+}
+
+// Overridden reports whether an override set a key, not the file or a default.
+func (f File) Overridden(path string) bool { return f.origin != nil && f.origin.overridden[path] }
+
+// Gives reports whether the file or an override sets a key, or a key below it.
+func (f File) Gives(key string) bool {
+	if f.origin == nil {
+		return false
+	}
+	for at := range f.origin.at {
+		if at == key || strings.HasPrefix(at, key+".") {
+			return true
+		}
+	}
+	return false
+}
+
+// alwaysWritten has the keys that File.YAML has written in every release. A file that has them all
+// is a record even without the key record. Older runs lack that key, and so do the files in a
+// cluster's log, which older coordinators must be able to read.
+var alwaysWritten = strings.Fields(`name model data epochs batch micro_batches seed algorithm loss
+	optimizer.lr optimizer.weight_decay optimizer.decay_biases optimizer.clip_norm
+	schedule.type schedule.warmup_epochs schedule.warmup_steps schedule.scale_batch
+	workers.min workers.max checkpoint.every checkpoint.keep`)
+
+// recognise decides whether a file that was just read is a record. Overrides have no part in that.
+func (f *File) recognise() {
+	if !f.Gives("record") {
+		f.origin.record = !slices.ContainsFunc(alwaysWritten, func(key string) bool { return !f.Gives(key) })
+	}
+	f.origin.splits = f.Gives("data.dir") || f.Gives("data.window")
+	read := *f
+	f.origin.read = &read
+}
+
+// Recorded reports whether f is the record of a job on a folder, such as a run's job.yaml. Such a
+// file names every choice that its job made, so a default that it does not name must not change
+// which examples are read.
+func (f File) Recorded() bool { return f.origin != nil && f.origin.record && f.origin.splits }
