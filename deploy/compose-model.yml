@@ -1,6 +1,5 @@
 # One model behind HTTP, with a token.
 #
-#   make images
 #   export CONVOY_MODEL=$PWD/model.safetensors CONVOY_TOKEN=$(openssl rand -hex 16)
 #   docker compose -f deploy/compose-model.yml up --detach
 #   curl --oauth2-bearer $CONVOY_TOKEN --data-binary @photo.jpg http://127.0.0.1:8080/predict
@@ -10,6 +9,7 @@
 #   CONVOY_MODEL        the absolute path of the model's file; user 65532 must be able to read it
 #   CONVOY_TOKEN        what callers must send
 #   CONVOY_MODEL_PORT   the port on this machine's loopback: 8080
+#   CONVOY_GO_IMAGE     the image that compiles Convoy: golang:1.26
 #
 # To publish the port beyond loopback, mount a certificate and its key, replace --insecure by
 # --http-cert and --http-key, and begin the health check's URL with https://.
@@ -17,6 +17,13 @@
 services:
   model:
     image: convoy-coordinator
+    pull_policy: never
+    build:
+      context: ..
+      dockerfile: deploy/Dockerfile
+      target: coordinator
+      args:
+        GO_IMAGE: ${CONVOY_GO_IMAGE:-golang:1.26}
     restart: unless-stopped
     stop_grace_period: 45s # it finishes its requests, and an upload may take 30 s
     command: [model, serve, /model.safetensors, --listen, "0.0.0.0:8080", --insecure]

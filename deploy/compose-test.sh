@@ -2,10 +2,13 @@
 # Shows on a compose cluster with keys that one job has one hash: trains lenet-relu on
 # digits with three coordinators and four workers; on the way kills a worker, a
 # follower, the leader and NATS, and starts each again; compares the digest and
-# the model file with those of a run in one process. Called by `make
-# compose-test` from the root of the checkout, once the images and
-# bin/coordinator are built.
+# the model file with those of a run in one process. Then it follows
+# docs/guides/docker-compose.md: the client, the caches, a worker outside, a reboot
+# and a removed coordinator. With a commit as argument, it only shows that the volumes of
+# that commit's cluster open. Called by `make compose-test` and `make compose-upgrade`
+# from the root of the checkout, once bin has the programs.
 #
+#   CONVOY_GO_IMAGE  the image that compiles; one of this machine's Go unless given
 #   COMPOSE          the command, such as "docker compose"
 #   CONVOY_PORT_1    host ports of the coordinators, to _3; any free ones unless given
 #   CONVOY_PAGE_1    the same for their pages
@@ -17,7 +20,8 @@ EPOCHS=${EPOCHS:-20}
 PATIENCE=${PATIENCE:-180} # seconds for what must happen next
 project=convoytest$$
 work=$(mktemp -d)
-started=
+started= outside=
+workers=4 # in the cluster
 
 say() { echo "compose-test: $*"; }
 die() {
@@ -25,11 +29,18 @@ die() {
 	exit 1
 }
 
-compose() { $COMPOSE --project-name "$project" --file deploy/compose.yml "$@"; }
+file=$PWD/deploy/compose.yml
+compose() { $COMPOSE --project-name "$project" --file "$file" "$@"; }
+up() { compose up --detach "$@" >"$work/up" 2>&1 || die "$(cat "$work/up")"; }
+down() { compose down >"$work/down" 2>&1 || die "$(cat "$work/down")"; }
+
+# client ARG... runs the command line in a container, from a private folder of the host.
+client() (cd "$work/home" && compose run --rm -T coordinator "$@")
 
 finish() {
 	local code=$?
 	trap - EXIT
+	[ -z "$outside" ] || kill "$outside" || true
 	if [ -n "$started" ]; then
 		if [ "$code" -ne 0 ]; then
 			compose ps || true
@@ -71,14 +82,14 @@ coordinator() { bin/coordinator "$@"; }
 status() { coordinator job status "$job" --output json; }
 container() { compose ps --all --quiet "$1"; }
 
-# ready succeeds once somebody leads, three coordinators are well and four
+# ready succeeds once somebody leads, three coordinators are well and the
 # workers have said hello.
 ready() {
 	coordinator cluster status --output json >"$work/cluster" &&
 		[ -n "$(field leader <"$work/cluster")" ] &&
 		[ "$(grep -c '"reachable": true' "$work/cluster")" -eq 3 ] &&
 		[ "$(grep -c '"nats": true' "$work/cluster")" -eq 3 ] &&
-		[ "$(grep -c '"threads":' "$work/cluster")" -ge 4 ]
+		[ "$(grep -c '"threads":' "$work/cluster")" -ge "$workers" ]
 }
 
 healthy() {
@@ -165,6 +176,48 @@ page() (
 	cat <&3
 )
 
+# cached prints the files in each worker's cache.
+cached() {
+	local id
+	for id in $(container worker); do docker cp "$id:/cache" - | tar --list | grep -v '/$' | sort; done
+}
+
+answers() { (exec 3<>"/dev/tcp/$1/$2") 2>/dev/null; }
+
+# photos_job ARG... trains on the host's folder through the client.
+photos_job() {
+	client job submit --data photos --resize 28 --epochs 2 --batch 4 --micro-batches 4 --no-progress "$@" \
+		>"$work/submit" 2>&1 || die "the client: $(cat "$work/submit")"
+}
+
+# upgrade COMMIT starts that commit's cluster, and opens its volumes with this checkout's files.
+upgrade() {
+	local new=$file digest
+	mkdir "$work/old"
+	git archive "$1" | tar --extract --directory "$work/old"
+	(cd "$work/old" && deploy/images.sh >/dev/null)
+	file=$work/old/deploy/compose.yml workers=1
+	up
+	docker cp "$(container keys):/authority/admin/." "$CONVOY_TLS"
+	await "cluster of $1" ready
+	job=$(coordinator job submit --epochs 1 2>/dev/null)
+	await "end of the job" finished
+	digest=$(field digest <"$work/status")
+	coordinator job model "$job" --out "$work/old.safetensors" >/dev/null
+	down
+	file=$new
+	up --build
+	await "upgraded cluster for the old key" ready
+	client job model "$job" --out new.safetensors >/dev/null
+	cmp "$work/old.safetensors" "$work/home/new.safetensors" || die "the old job has another model"
+	job=$(coordinator job submit --epochs 1 2>/dev/null)
+	await "end of a new job" finished
+	[ "$(field digest <"$work/status")" = "$digest" ] || die "the upgraded cluster computes another digest"
+	compose run --rm -T --entrypoint /coordinator keys token enable /authority
+	client token create >/dev/null
+	say "passed: the volumes of $1 open, with their job and keys, and the cluster takes tokens"
+}
+
 for port in CONVOY_{PORT,PAGE}_{1,2,3}; do
 	export "$port=${!port:-$(free_port)}"
 done
@@ -176,11 +229,28 @@ data: digits
 epochs: $EPOCHS
 JOB
 
+mkdir -p "$work"/home/photos/{a,b}
+for n in 1 2 3 4 5; do
+	cp infer/testdata/bars.jpg "$work/home/photos/a/$n.jpg"
+	cp infer/testdata/stripes.jpg "$work/home/photos/b/$n.jpg"
+done
+chmod -R go= "$work/home"
+[ "$(id -u)" -ne 0 ] || chown -R 4321:4322 "$work/home"
+export CONVOY_TLS=$work/key
+unset CONVOY_PUBLISH
+if [ -z "${CONVOY_GO_IMAGE:-}" ]; then
+	export CONVOY_GO_IMAGE=convoy-go
+	tools/go-image.sh "$CONVOY_GO_IMAGE" >/dev/null
+fi
+
 say "starting project $project with $($COMPOSE version 2>/dev/null | head -n 1)"
 started=yes
-compose up --detach --scale worker=4 >"$work/up" 2>&1 || die "$(cat "$work/up")"
+if [ "$#" -gt 0 ]; then
+	upgrade "$1"
+	exit
+fi
+up --build --scale worker=4
 await "healthy coordinators" healthy
-export CONVOY_TLS=$work/key
 docker cp "$(container keys):/authority/admin/." "$CONVOY_TLS"
 await "complete cluster" ready
 if CONVOY_TLS='' coordinator job list >"$work/refusal" 2>&1 || ! grep -q -e --tls "$work/refusal"; then
@@ -221,10 +291,51 @@ done <"$work/kills"
 [ "$(wc -l <"$work/kills")" -eq 4 ] || die "$(wc -l <"$work/kills") kills, want 4"
 coordinator job model "$job" --out "$work/cluster.safetensors" >/dev/null
 
-compose stop --timeout 5 >/dev/null 2>&1 || die "the cluster does not stop"
+photos_job --out model.safetensors
+[ "$(stat -c %u:%g "$work/home/model.safetensors")" = "$(stat -c %u:%g "$work/home")" ] || die "the model has another owner than its folder"
+client job model "$job" --out /cache/kept.safetensors >/dev/null
+say "the client trains on a folder of the host, whose owner gets the model"
+host=$(docker network inspect --format '{{(index .IPAM.Config 0).Gateway}}' bridge) # this machine, but not its loopback
+! answers "$host" "$CONVOY_PORT_1" || die "the port is published unasked"
+cache=$(cached | sort -u) || die "the workers' cache is empty"
+
+down
 say "training the same in one process"
 coordinator train --job "$work/job.yaml" --out "$work/run" --no-progress --output json >"$work/train"
 here=$(field digest <"$work/train") there=$(field digest <"$work/status")
 [ -n "$here" ] && [ "$here" = "$there" ] || die "digest $there in the cluster, $here in one process"
 cmp "$work/cluster.safetensors" "$(field model_file <"$work/train")" || die "the model files differ"
-say "passed: digest $here and the model file are the same"
+say "digest $here and the model file are the same"
+
+export CONVOY_PUBLISH=0.0.0.0
+workers=2
+up --scale worker=2
+[ "$(cached)" = "$cache"$'\n'"$cache" ] || die "the workers have lost their cache"
+client model predict /cache/kept.safetensors photos/a/1.jpg >/dev/null || die "the client has lost its cache"
+say "the caches survive down and up"
+! answers "$host" "$CONVOY_PAGE_1" || die "the web UI is published without TLS"
+compose run --rm -T --entrypoint /coordinator keys token enable /authority >/dev/null
+line=$(client token create --advertise "${CONVOY_ADDR//127.0.0.1/$host}")
+# shellcheck disable=SC2086 # the line has several words
+env -u CONVOY_TLS -u CONVOY_ADDR CONVOY_CONFIG="$work/config" bin/$line --threads 1 --cache "$work/cache" 2>"$work/outside" &
+outside=$! workers=3
+await "worker from outside" ready
+
+if [ -n "${ENGINE_DIR:-}" ]; then
+	tools/engine.sh --restart
+	await "cluster after the reboot" ready
+	say "the cluster returns after a restart of the engine"
+else
+	say "LEFT OUT: the reboot, which needs the engine of tools/engine.sh"
+fi
+
+# Docker restarts a removed coordinator. That must not cause an election.
+restarted() { [ "$(docker inspect --format '{{.RestartCount}}' "$1")" -ge 2 ]; }
+term() { coordinator cluster status --output json | field term | grep .; }
+coordinator cluster remove c1 >/dev/null
+before=$(term)
+photos_job --set workers.min=3 --out outside.safetensors
+say "a job that needs the worker outside finishes without c1"
+await "restarts of the removed coordinator" restarted "$(container c1)"
+[ "$(term)" = "$before" ] || die "the removed coordinator has caused an election"
+say "passed"

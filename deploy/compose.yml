@@ -1,31 +1,28 @@
 # Three coordinators, a NATS server and any number of workers on one machine, with keys.
 #
-#   make images
 #   docker compose -f deploy/compose.yml up --detach --scale worker=4
-#   docker compose -f deploy/compose.yml cp keys:/authority/admin/. ~/convoy-key
-#   go run ./cmd/coordinator job submit examples/lenet.yaml --watch --tls ~/convoy-key
-#   go run ./cmd/coordinator job web --link --tls ~/convoy-key
+#   docker compose -f deploy/compose.yml run --rm coordinator job submit --data photos --pretrained --out model.safetensors
 #
-# Written for Compose v2 and docker-compose 1.29 alike, hence without a version
-# and without a name. Set from the environment:
-#
-#   CONVOY_PORT_1 to _3   the coordinators' ports on this machine's loopback:
-#                         7070 (the default of every client), 7080 and 7090
-#   CONVOY_PAGE_1 to _3   their pages' ports there: 7076, 7077 and 7078
-#   CONVOY_THREADS        goroutines of each worker; 1, since several workers
-#                         share this machine
-#   CONVOY_WEBHOOK        and CONVOY_WEBHOOK_SECRET: see docs/guides/monitor.md
+# docs/guides/docker-compose.md lists the variables. Written for Compose v2 and docker-compose 1.29
+# alike, hence without a version and without a name.
 
-# A coordinator that `coordinator cluster remove` has taken out ends with exit code 0,
-# and `on-failure` leaves it so. That policy does not start containers after a reboot
-# either: run the first command again then.
+# Only one service builds each image, because parallel builds of one name can conflict.
+x-build: &build
+  context: ..
+  dockerfile: deploy/Dockerfile
+  args:
+    GO_IMAGE: ${CONVOY_GO_IMAGE:-golang:1.26}
+
+x-image: &image
+  image: convoy-coordinator
+  pull_policy: never
 
 x-keys: &after-keys
   keys: {condition: service_completed_successfully}
 
 x-coordinator: &coordinator
-  image: convoy-coordinator
-  restart: on-failure
+  <<: *image
+  restart: unless-stopped # on-failure would not start it after a reboot
   stop_grace_period: 30s # it hands over what it leads and finishes what it writes
   depends_on:
     <<: *after-keys
@@ -48,9 +45,10 @@ x-coordinator: &coordinator
     start_period: 20s
 
 services:
-  # Makes the keys that are missing, and ends. Only this container sees the authority.
+  # Makes the keys that are missing, and ends. No server mounts the authority.
   keys:
-    image: convoy-coordinator
+    <<: *image
+    build: {<<: *build, target: coordinator}
     entrypoint: [/coordinator, keys]
     command:
       - init
@@ -74,22 +72,22 @@ services:
   c1:
     <<: *coordinator
     command: [serve, --id, c1, --store, /data, --advertise, "c1:7070", --raft-advertise, "c1:7071", --http-url, "http://127.0.0.1:${CONVOY_PAGE_1:-7076}"]
-    ports: ["127.0.0.1:${CONVOY_PORT_1:-7070}:7070", "127.0.0.1:${CONVOY_PAGE_1:-7076}:7075"]
+    ports: ["${CONVOY_PUBLISH:-127.0.0.1}:${CONVOY_PORT_1:-7070}:7070", "127.0.0.1:${CONVOY_PAGE_1:-7076}:7075"]
     volumes: ["c1:/data", "key-c1:/key"]
   c2:
     <<: *coordinator
     command: [serve, --id, c2, --store, /data, --advertise, "c2:7070", --raft-advertise, "c2:7071", --http-url, "http://127.0.0.1:${CONVOY_PAGE_2:-7077}"]
-    ports: ["127.0.0.1:${CONVOY_PORT_2:-7080}:7070", "127.0.0.1:${CONVOY_PAGE_2:-7077}:7075"]
+    ports: ["${CONVOY_PUBLISH:-127.0.0.1}:${CONVOY_PORT_2:-7080}:7070", "127.0.0.1:${CONVOY_PAGE_2:-7077}:7075"]
     volumes: ["c2:/data", "key-c2:/key"]
   c3:
     <<: *coordinator
     command: [serve, --id, c3, --store, /data, --advertise, "c3:7070", --raft-advertise, "c3:7071", --http-url, "http://127.0.0.1:${CONVOY_PAGE_3:-7078}"]
-    ports: ["127.0.0.1:${CONVOY_PORT_3:-7090}:7070", "127.0.0.1:${CONVOY_PAGE_3:-7078}:7075"]
+    ports: ["${CONVOY_PUBLISH:-127.0.0.1}:${CONVOY_PORT_3:-7090}:7070", "127.0.0.1:${CONVOY_PAGE_3:-7078}:7075"]
     volumes: ["c3:/data", "key-c3:/key"]
 
   # It has no health check; its clients connect again and again.
   nats:
-    image: convoy-coordinator
+    <<: *image
     restart: unless-stopped
     depends_on: *after-keys
     command: [nats, --tls, /key, --listen, "0.0.0.0:4222", --addr, "c1:7070,c2:7070,c3:7070"]
@@ -97,12 +95,36 @@ services:
 
   worker:
     image: convoy-worker
+    pull_policy: never
+    build: {<<: *build, target: worker}
     restart: unless-stopped
     depends_on: [nats, c1, c2, c3]
     command: [--tls, /key, --cache, /cache, --addr, "c1:7070,c2:7070,c3:7070", --nats, "nats://nats:4222"]
     environment:
       CONVOY_THREADS: ${CONVOY_THREADS:-1}
-    volumes: ["key-worker:/key"]
+    volumes: ["key-worker:/key", "worker-cache:/cache"]
+
+  # The command line, for `run`: it works in the host's current folder, with the admin's key.
+  # It has no depends_on, with which `run` could recreate or rescale the cluster's containers.
+  coordinator:
+    <<: *image
+    profiles: [client]
+    user: "0:0" # until asowner becomes the owner of /work
+    cap_drop: [ALL]
+    cap_add: [SETUID, SETGID, DAC_OVERRIDE]
+    entrypoint: [/asowner, /coordinator]
+    command: [--help]
+    working_dir: /work
+    environment:
+      CONVOY_ADDR: c1,c2,c3
+      CONVOY_TLS: /authority/admin
+      HOME: /cache
+      HF_ENDPOINT:
+      HF_TOKEN:
+    volumes:
+      - {type: bind, source: "${PWD:-..}", target: /work}
+      - authority:/authority:ro
+      - client-cache:/cache
 
 volumes:
   c1:
@@ -114,3 +136,5 @@ volumes:
   key-c3:
   key-nats:
   key-worker:
+  worker-cache:
+  client-cache:

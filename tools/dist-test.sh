@@ -1,7 +1,8 @@
 #!/bin/bash
 # Installs the files of dist in three clean Debian containers that run systemd: one gets the
 # .deb, one the .rpm and one the archive. Each trains alone. Then their services form a
-# cluster with keys, which must reach the same digest. A removal must leave the data.
+# cluster with keys, which must reach the same digest. A removal must leave the data. At last
+# they form another cluster with tokens.
 # Called by `make dist-test` once dist and bin/debian.tar are built.
 set -euo pipefail
 
@@ -96,8 +97,8 @@ on tar "systemctl stop $services; rm -r /var/lib/convoy/data"
 say "without settings the services are a cluster of one"
 
 for m in "${machines[@]}"; do
-	on "$m" "sed -i '/CONVOY_HTTP_/d; s/^#CONVOY/CONVOY/; s/ID=a/ID=$m/; s/PEERS=.*/PEERS=deb=deb,rpm=rpm,tar=tar/; s/=10\..*/=deb,rpm,tar/' /etc/convoy/*.env
-		echo CONVOY_THREADS=1 >>/etc/convoy/worker.env"
+	on "$m" "printf 'CONVOY_%s\\n' ID=$m PEERS=deb=deb,rpm=rpm,tar=tar TLS=/var/lib/convoy/key HTTP=:7075 >>/etc/convoy/coordinator.env
+		printf 'CONVOY_%s\\n' {ADDR,NATS}=deb,rpm,tar TLS=/var/lib/convoy-worker/key PEER_LISTEN=:7072 THREADS=1 >>/etc/convoy/worker.env"
 done
 on deb "systemctl start convoy-coordinator"
 await deb "systemctl is-failed convoy-coordinator"
@@ -145,4 +146,29 @@ for m in "${machines[@]}"; do
 	on "$m" "${install[$m]}; cp settings/* /etc/convoy; systemctl start convoy-coordinator" >/dev/null
 done
 await deb "$has_job"
-say "passed: after a removal and a new installation the cluster has its keys and its job"
+say "after a removal and a new installation the cluster has its keys and its job"
+
+for m in "${machines[@]}"; do
+	on "$m" "systemctl stop $services; rm -r /var/lib/convoy/*; sed -i /^CONVOY/d /etc/convoy/*.env"
+done
+authority=/var/lib/convoy/authority
+on deb "coordinator keys init $authority && chown -R convoy: /var/lib/convoy
+	printf '%s\\n' CONVOY_INIT=true CONVOY_AUTHORITY=$authority >>/etc/convoy/coordinator.env
+	systemctl enable --now --quiet convoy-coordinator" >/dev/null
+token() { on deb "coordinator token create --authority $authority --advertise deb --role $1" | grep -o 'cv1-[^ ]*'; }
+join() { on "$1" "printf '%s\\n' CONVOY_JOIN=deb CONVOY_TOKEN=$(token "$2") ${3:-} >>/etc/convoy/$2.env; systemctl enable --now --quiet convoy-$2"; }
+for m in "${machines[@]}"; do
+	[ "$m" = deb ] || join "$m" coordinator
+	join "$m" worker CONVOY_BACKGROUND=true
+done
+on deb "coordinator login deb --token $(token admin)" >/dev/null
+logged_in="unset CONVOY_ADDR;"
+await deb "$logged_in ${whole/ --tls keys\/ada/}"
+for m in "${machines[@]}"; do
+	on "$m" "sed -i /^CONVOY_TOKEN/d /etc/convoy/*.env; systemctl restart $services"
+	await deb "$logged_in ${whole/ --tls keys\/ada/}"
+	on "$m" "! journalctl | grep cv1-"
+	on "$m" "cut -d ' ' -f 19 /proc/\$(systemctl show --value --property MainPID convoy-worker)/stat | grep -x 19" >/dev/null
+done
+on deb "$logged_in timeout 300 coordinator job submit run/job.yaml --watch --no-progress --output json | grep $want" >/dev/null
+say "passed: services join by token and restart without it, and no token is in a journal"
