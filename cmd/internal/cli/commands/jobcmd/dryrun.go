@@ -3,7 +3,9 @@ package jobcmd
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"io"
+	"strings"
 
 	"convoy/cmd/internal/cli"
 	"convoy/internal/jobs/source"
@@ -57,12 +59,18 @@ func printOrigins(w io.Writer, jobs ...source.Job) error {
 		}
 	}
 	out := cli.Printer{To: layout.Raw(w)}
-	const row = "# %-8s %-24s %s\n"
-	out.Printf(row, "ORIGIN", "KEY", "VALUE")
+	row := func(from job.Origin, key, value string) {
+		head := fmt.Sprintf("%-8s %-24s", from, key)
+		for _, line := range layout.Wrap(value, layout.Page(w)-len("# "+head+" ")) {
+			out.Printf("# %s %s\n", head, line)
+			head = strings.Repeat(" ", len(head))
+		}
+	}
+	row("ORIGIN", "KEY", "VALUE")
 	for _, from := range []job.Origin{job.OriginTyped, job.OriginWeights, job.OriginData, job.OriginModel} {
 		for _, v := range first {
 			if has[job.Value{Key: v.Key, Origin: from}] {
-				out.Printf(row, from, v.Key, printable.Text(cmp.Or(v.Value, "none")))
+				row(from, v.Key, printable.Text(cmp.Or(v.Value, "none")))
 			}
 		}
 	}
