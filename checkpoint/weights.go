@@ -10,6 +10,7 @@ import (
 
 	"convoy/internal/formats/safetensors"
 	"convoy/internal/formats/statefile"
+	"convoy/internal/lists"
 	"convoy/internal/system/host"
 )
 
@@ -83,10 +84,7 @@ func ReadWeights(path string) (w Weights, err error) {
 	if len(networks) == 1 || networks[0].Usual {
 		return networks[0].Weights, nil
 	}
-	var keys []string
-	for _, n := range networks {
-		keys = append(keys, n.Key)
-	}
+	keys := lists.Map(networks, func(n Network) string { return n.Key })
 	return w, fmt.Errorf("weights %q: it has weights under each of the keys %.40q: ReadNetworks returns them all", path, keys)
 }
 

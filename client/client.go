@@ -26,6 +26,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cluster/rpc"
+	"convoy/internal/lists"
 	"convoy/internal/system/sleep"
 	"convoy/keys"
 )
@@ -143,11 +144,7 @@ func (c *Client) connect(address string) (replica, error) {
 // services. Close closes them.
 func (c *Client) Connections() []grpc.ClientConnInterface {
 	known := c.replicas()
-	list := make([]grpc.ClientConnInterface, len(known))
-	for i, r := range known {
-		list[i] = r.conn
-	}
-	return list
+	return lists.Map(known, func(r replica) grpc.ClientConnInterface { return r.conn })
 }
 
 // Close ends all running calls and closes the connections.

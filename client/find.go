@@ -9,6 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/jobs/query"
+	"convoy/internal/lists"
 	"convoy/internal/text/suggest"
 )
 
@@ -60,10 +61,7 @@ func find(name string, search func(Query) ([]*api.JobStatus, int, error)) (strin
 
 // newest names the first of jobs, which are the newest of a total.
 func newest(jobs []*api.JobStatus, total int) string {
-	var list []string
-	for _, j := range jobs[:min(len(jobs), mostNamed)] {
-		list = append(list, j.GetJob())
-	}
+	list := lists.Map(jobs[:min(len(jobs), mostNamed)], (*api.JobStatus).GetJob)
 	more := ""
 	if n := total - len(list); n > 0 {
 		more = fmt.Sprintf(" and %d older ones", n)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
+	"convoy/internal/lists"
 )
 
 const (
@@ -28,11 +29,8 @@ const (
 func (c *Client) replicas() []replica { return *c.known.Load() }
 
 // Known returns the addresses that Dial was given, and then those that the client has learned.
-func (c *Client) Known() (addresses []string) {
-	for _, r := range c.replicas() {
-		addresses = append(addresses, r.address)
-	}
-	return addresses
+func (c *Client) Known() []string {
+	return lists.Map(c.replicas(), func(r replica) string { return r.address })
 }
 
 // Members returns the coordinators' own addresses, as the client has last heard them.

@@ -14,6 +14,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/lists"
 	"convoy/job"
 )
 
@@ -201,10 +202,7 @@ func Ask[T any](ctx context.Context, known func() []grpc.ClientConnInterface, li
 type reasons []error
 
 func (r reasons) Error() string {
-	var texts []string
-	for _, err := range r {
-		texts = append(texts, text(err))
-	}
+	texts := lists.Map(r, text)
 	slices.Sort(texts)
 	return strings.Join(slices.Compact(texts), "; ")
 }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
+	"convoy/internal/lists"
 )
 
 func (s *jobService) Cancel(ctx context.Context, req *api.JobRequest) (*api.JobStatus, error) {
@@ -27,10 +28,7 @@ func (s *jobService) CancelSweep(ctx context.Context, req *api.SweepRequest) (*a
 	if err != nil || r.Ended {
 		return r, err
 	}
-	var trials []string
-	for _, t := range r.Trials {
-		trials = append(trials, t.Job)
-	}
+	trials := lists.Map(r.Trials, (*api.Trial).GetJob)
 	entry := &api.Entry{Body: &api.Entry_SweepCancel{SweepCancel: &api.SweepCancel{Sweep: r.Sweep}}}
 	if err := s.cancel(ctx, entry, req.GetPatient(), trials...); err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/lists"
 	"convoy/job"
 	"convoy/ps/control"
 )
@@ -138,10 +139,7 @@ func (v *inventory) setToDelete(name string) (*api.SetUsage, error) {
 	case len(fits) == 1:
 		return fits[0].SetUsage, nil
 	case len(fits) > 1:
-		var digests []string
-		for _, s := range fits[:min(len(fits), mostNamed)] {
-			digests = append(digests, s.Manifest[:12])
-		}
+		digests := lists.Map(fits[:min(len(fits), mostNamed)], func(s storedSet) string { return s.Manifest[:12] })
 		return nil, status.Errorf(codes.NotFound, "%q matches %d data sets (%s): give the manifest that `coordinator data list` shows", name, len(fits), strings.Join(digests, ", "))
 	case data.Builtin(name):
 		return nil, status.Errorf(codes.FailedPrecondition, "data set %s is built in and takes no space: `coordinator data list` shows the stored sets", name)

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
+	"convoy/internal/lists"
 )
 
 const (
@@ -61,10 +62,7 @@ func (s *storageService) retain(ctx context.Context, grace time.Duration) error 
 		return err
 	}
 	for batch := range slices.Chunk(jobs, mostListed) {
-		var ids []string
-		for _, j := range batch {
-			ids = append(ids, j.Submit.Job)
-		}
+		ids := lists.Map(batch, func(j storedJob) string { return j.Submit.Job })
 		if err := s.deleteJobs(ctx, ids, policy); err != nil {
 			return err
 		}

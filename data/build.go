@@ -8,6 +8,7 @@ import (
 	"convoy/data/internal/parallel"
 	"convoy/data/internal/shard"
 	"convoy/digest"
+	"convoy/internal/lists"
 	"convoy/internal/system/host"
 	"convoy/job"
 )
@@ -82,7 +83,7 @@ func (m *Manifest) divide(target int, files formats.Set) error {
 		if n := m.counts().All() / m.format().PerShard(target); n <= MaxManifestBytes/entry || m.HasPhotos() {
 			m.Shards = nil
 			for _, split := range formats.Splits {
-				m.Shards = append(m.Shards, mapped(m.format().Cut(split, m.Len(split), files.Split(split).Sizes, target), shardOf)...)
+				m.Shards = append(m.Shards, lists.Map(m.format().Cut(split, m.Len(split), files.Split(split).Sizes, target), shardOf)...)
 			}
 			// Digests and sums of pixels are still missing.
 			if len(m.Canonical())+64*len(m.Shards)+64*m.Channels <= MaxManifestBytes {

@@ -8,6 +8,7 @@ import (
 	"convoy/data/imagefile"
 	"convoy/data/internal/check"
 	"convoy/data/internal/formats"
+	"convoy/internal/lists"
 )
 
 // Examination is what Examine has found.
@@ -84,17 +85,9 @@ func Examine(ctx context.Context, name, dir string, o Options) (found Examinatio
 		}
 		return l
 	}
-	return Examination{n.Train, n.Val, n.Test, files.Classes, mapped(findings, func(f check.Finding) Finding {
-		return Finding{f.Kind, f.Serious, f.Summary, f.Remedy, mapped(f.Cases, func(c check.Case) Case { return Case{c.Detail, mapped(c.Images, locate)} })}
+	return Examination{n.Train, n.Val, n.Test, files.Classes, lists.Map(findings, func(f check.Finding) Finding {
+		return Finding{f.Kind, f.Serious, f.Summary, f.Remedy, lists.Map(f.Cases, func(c check.Case) Case { return Case{c.Detail, lists.Map(c.Images, locate)} })}
 	}), files.Notes}, nil
-}
-
-// mapped returns f of each element, or nil if there are none.
-func mapped[A, B any](list []A, f func(A) B) (results []B) {
-	for _, a := range list {
-		results = append(results, f(a))
-	}
-	return results
 }
 
 // readToExamine returns a set's examples. Those from image files are prints.

@@ -6,6 +6,7 @@ import (
 
 	"convoy/data/internal/shard"
 	"convoy/digest"
+	"convoy/internal/lists"
 	"convoy/internal/system/panics"
 )
 
@@ -76,7 +77,7 @@ func newLazy(ctx context.Context, m Manifest, limit int64, from shard.Source) *L
 	if from.ReadAt != nil {
 		limit -= m.IndexBytes()
 	}
-	return &Lazy{ctx: ctx, manifest: &m, shards: shard.NewCache(m.format(), mapped(m.Shards, Shard.entry), limit, from)}
+	return &Lazy{ctx: ctx, manifest: &m, shards: shard.NewCache(m.format(), lists.Map(m.Shards, Shard.entry), limit, from)}
 }
 
 // openLarge returns a set that holds at most about memory bytes, and reads its examples from this

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 )
 
@@ -36,11 +37,7 @@ func (a Answer) Probabilities() []float64 {
 	if !a.classes.multiLabel {
 		return measure.Softmax(a.Scores)
 	}
-	p := make([]float64, len(a.Scores))
-	for i, score := range a.Scores {
-		p[i] = measure.Probability(score)
-	}
-	return p
+	return lists.Map(a.Scores, measure.Probability)
 }
 
 // Best returns the most probable class. It is the zero Class for the Answer that comes with an error.

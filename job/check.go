@@ -174,10 +174,5 @@ func (w Wire) unit() int {
 
 // printable reports whether s is UTF-8 without control characters.
 func printable(s string) bool {
-	for _, r := range s {
-		if r < ' ' || r == 0x7f || r == utf8.RuneError {
-			return false
-		}
-	}
-	return true
+	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == utf8.RuneError })
 }

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"convoy/internal/lists"
 	"convoy/internal/text/suggest"
 	"convoy/nn"
 )
@@ -218,10 +219,7 @@ func valueText(value any) string {
 		if len(*v) == 0 {
 			return ""
 		}
-		var layers []string
-		for _, l := range *v {
-			layers = append(layers, written(nn.SpecOf(l)))
-		}
+		layers := lists.Map(*v, func(l nn.Layer) string { return written(nn.SpecOf(l)) })
 		return "[" + strings.Join(layers, ", ") + "]"
 	case encoding.TextMarshaler:
 		text, err := v.MarshalText()

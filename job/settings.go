@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"convoy/internal/lists"
 )
 
 // A Setting reads one key from resolved job files, the output of File.YAML. That form is so
@@ -85,11 +87,7 @@ func SettingsIn(resolved []byte) []string {
 	for path, value := range valuesIn(resolved) {
 		given[string(path)] = value
 	}
-	values := make([]string, len(settings()))
-	for i, s := range settings() {
-		values[i] = s.from(func(key string) []byte { return given[key] })
-	}
-	return values
+	return lists.Map(settings(), func(s Setting) string { return s.from(func(key string) []byte { return given[key] }) })
 }
 
 // from returns the setting's value. given returns what the file has under a key.

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
+
+	"convoy/internal/lists"
 )
 
 // A stageKey is a key of a stage. read sets its field; a value that names the default leaves it zero.
@@ -65,11 +67,7 @@ var stageKeys = []stageKey{
 
 // StageKeys describes the keys of each of a job's stages.
 func StageKeys() []Key {
-	all := make([]Key, len(stageKeys))
-	for i, k := range stageKeys {
-		all[i] = k.Key
-	}
-	return all
+	return lists.Map(stageKeys, func(k stageKey) Key { return k.Key })
 }
 
 func aboveZero(path string, n ast.Node) (float32, error) {
@@ -189,10 +187,7 @@ func (s *Stage) read(name string, n ast.Node, last bool) error {
 }
 
 func unknownInStage(stage, key string) error {
-	var names []string
-	for _, k := range stageKeys {
-		names = append(names, k.Name)
-	}
+	names := lists.Map(stageKeys, func(k stageKey) string { return k.Name })
 	return fmt.Errorf("unknown key %q: the keys of a stage are %s", clip(stage+"."+key), strings.Join(names, ", "))
 }
 

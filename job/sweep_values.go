@@ -11,6 +11,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/token"
 
+	"convoy/internal/lists"
 	"convoy/internal/numeric/fmath"
 	"convoy/internal/numeric/rng"
 )
@@ -188,11 +189,7 @@ func (s *search) draws() (points [][]ast.Node, err error) {
 }
 
 func texts(nodes []ast.Node) []string {
-	all := make([]string, len(nodes))
-	for i, n := range nodes {
-		all[i] = oneLine(n)
-	}
-	return all
+	return lists.Map(nodes, oneLine)
 }
 
 // oneLine writes a value in YAML's flow style.
@@ -201,10 +198,7 @@ func oneLine(n ast.Node) string {
 		return "[" + strings.Join(texts(list.Values), ", ") + "]"
 	}
 	if entries, ok := entriesOf(n); ok {
-		var all []string
-		for _, e := range entries {
-			all = append(all, oneLine(e.Key)+": "+oneLine(e.Value))
-		}
+		all := lists.Map(entries, func(e *ast.MappingValueNode) string { return oneLine(e.Key) + ": " + oneLine(e.Value) })
 		return "{" + strings.Join(all, ", ") + "}"
 	}
 	text := n.GetToken().Value

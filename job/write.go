@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"convoy/internal/lists"
 )
 
 // YAML writes the resolved file: every key that applies, in a fixed order.
@@ -204,9 +206,5 @@ func uncounted(text string, most int) string {
 
 // quotedList writes texts as a list in one line.
 func quotedList(texts []string) string {
-	list := make([]string, len(texts))
-	for i, text := range texts {
-		list[i] = quoted(text)
-	}
-	return "[" + strings.Join(list, ", ") + "]"
+	return "[" + strings.Join(lists.Map(texts, quoted), ", ") + "]"
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"convoy/internal/lists"
 	"convoy/kernels/internal/pooling"
 	"convoy/kernels/internal/tensor"
 )
@@ -169,10 +170,7 @@ func within(limit int, what, remedy string, dims ...int) error {
 	if left > 0 {
 		return nil
 	}
-	sides := make([]string, len(dims))
-	for i, d := range dims {
-		sides[i] = strconv.Itoa(d)
-	}
+	sides := lists.Map(dims, strconv.Itoa)
 	return fmt.Errorf("%s has %s values, the limit is %d: %s", what, strings.Join(sides, "×"), limit, remedy)
 }
 

@@ -19,6 +19,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"convoy/internal/lists"
 )
 
 // Variable is the environment variable that names a key's folder.
@@ -39,11 +41,7 @@ const (
 func Roles() []Role { return []Role{Coordinator, Worker, User, Admin} }
 
 func anyOf(roles []Role) string {
-	names := make([]string, len(roles))
-	for i, r := range roles {
-		names[i] = string(r)
-	}
-	return strings.Join(names, " or ")
+	return strings.Join(lists.Map(roles, func(r Role) string { return string(r) }), " or ")
 }
 
 // Identity is the holder of a key.

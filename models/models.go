@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"convoy/internal/lists"
 	"convoy/internal/text/suggest"
 	"convoy/models/zoo"
 	"convoy/nn"
@@ -17,19 +18,13 @@ import (
 type Model zoo.Model
 
 // All lists the models in the order in which they are shown.
-func All() (all []Model) {
-	for _, m := range zoo.All {
-		all = append(all, Model(m))
-	}
-	return all
+func All() []Model {
+	return lists.Map(zoo.All, func(m zoo.Model) Model { return Model(m) })
 }
 
 // Names lists the models' names.
-func Names() (names []string) {
-	for _, m := range zoo.All {
-		names = append(names, m.Name)
-	}
-	return names
+func Names() []string {
+	return lists.Map(zoo.All, func(m zoo.Model) string { return m.Name })
 }
 
 // Lookup finds a model by its name. vgg11/4 is the variant of vgg11 with a quarter of the

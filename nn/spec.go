@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+
+	"convoy/internal/lists"
 )
 
 // forms lists the layers that a job file can have, in the order in which errors and
@@ -50,11 +52,7 @@ type Attribute struct {
 
 // Types lists the types of layers that a job file can have.
 func Types() []string {
-	names := make([]string, len(forms))
-	for i, f := range forms {
-		names[i] = f.kind
-	}
-	return names
+	return lists.Map(forms, func(f form) string { return f.kind })
 }
 
 // NewSpec returns the Spec of a type of layer, with all settings 0, or nil if there

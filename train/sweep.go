@@ -11,6 +11,7 @@ import (
 	"convoy/client"
 	"convoy/digest"
 	"convoy/internal/jobs/source"
+	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
@@ -120,10 +121,7 @@ func (s *sweepRun) train(ctx context.Context) (*SweepResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	var files []job.File
-	for _, t := range planned.Trials {
-		files = append(files, t.File)
-	}
+	files := lists.Map(planned.Trials, func(t job.Trial) job.File { return t.File })
 	result := &SweepResult{Dir: s.Dir}
 	var trials []endedTrial
 	err = s.withCluster(ctx, files, s.plan.Need, func(ctx context.Context, c localCluster) (err error) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/lists"
 	"convoy/internal/text/printable"
 	"convoy/models"
 )
@@ -102,10 +103,7 @@ func (c *choices) choose() (*plan, error) {
 }
 
 func keysOf(plans []*plan) string {
-	var keys []string
-	for _, p := range plans {
-		keys = append(keys, p.key())
-	}
+	keys := lists.Map(plans, (*plan).key)
 	slices.Sort(keys)
 	return listed(slices.Compact(keys))
 }

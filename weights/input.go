@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"convoy/data"
+	"convoy/internal/lists"
 	"convoy/job"
 	"convoy/nn"
 )
@@ -154,10 +155,7 @@ func (p *plan) inputs() inputs {
 // varianceOf returns kᵀCk for a kernel of three colours. C is a product of one factor for each
 // axis, so each axis is filtered by itself.
 func varianceOf(kernel []float32, height, width int) (variance float64) {
-	ck := make([]float64, len(kernel))
-	for i, k := range kernel {
-		ck[i] = float64(k)
-	}
+	ck := lists.Map(kernel, func(k float32) float64 { return float64(k) })
 	spread := func(length, stride int) { // multiplies by adjacent^distance along an axis
 		for start := range ck {
 			if start/stride%length != 0 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"convoy/internal/lists"
 	"convoy/models/zoo"
 )
 
@@ -23,11 +24,8 @@ func rewrite(name string, rules []rule) string {
 	return name
 }
 
-func compile(renames []zoo.Rename) (rules []rule) {
-	for _, r := range renames {
-		rules = append(rules, rule{regexp.MustCompile(r.Pattern), r.With})
-	}
-	return rules
+func compile(renames []zoo.Rename) []rule {
+	return lists.Map(renames, func(r zoo.Rename) rule { return rule{regexp.MustCompile(r.Pattern), r.With} })
 }
 
 // wrappers are the parts that DataParallel, AveragedModel and torch.compile add to names.

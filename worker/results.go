@@ -8,6 +8,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/state"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/tree"
 	"convoy/job"
@@ -99,11 +100,7 @@ func (r *results) due(seq job.Sequence, ranges []tree.Node, unit, widest int) []
 
 // result returns the result of exactly this node, or nil.
 func (r *results) result(n tree.Node) *result {
-	i := slices.IndexFunc(r.done, func(d *result) bool { return d.Node == n })
-	if i < 0 {
-		return nil
-	}
-	return r.done[i]
+	return lists.Find(r.done, func(d *result) bool { return d.Node == n })
 }
 
 // wantCopy schedules a node to be computed as a whole, or to be sent again if it is done.

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"convoy/data"
+	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/suggest"
 	"convoy/job"
@@ -127,11 +128,8 @@ const mostListed = 10
 
 func listed(names []string) string { return text.First(names, mostListed) }
 
-func quoted(names []string) (list []string) {
-	for _, name := range names {
-		list = append(list, strconv.Quote(name))
-	}
-	return list
+func quoted(names []string) []string {
+	return lists.Map(names, strconv.Quote)
 }
 
 // withHints quotes names, and adds the most similar of own to those that are listed.

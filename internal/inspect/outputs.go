@@ -9,6 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/data"
+	"convoy/internal/lists"
 	"convoy/kernels"
 )
 
@@ -102,9 +103,5 @@ func (t *Trained) Names(classes []int32) string {
 	if len(classes) == 0 {
 		return "no label"
 	}
-	names := make([]string, len(classes))
-	for i, class := range classes {
-		names[i] = t.names[class]
-	}
-	return strings.Join(names, ", ")
+	return strings.Join(lists.Map(classes, func(class int32) string { return t.names[class] }), ", ")
 }

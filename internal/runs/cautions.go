@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"convoy/api"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/fmath"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/text"
@@ -254,10 +255,7 @@ func (e Evaluated) name(class uint32) string { return cmp.Or(e.Name(int(class)),
 
 // classList writes the classes that are never predicted: "ant", "bee" or 3 other classes.
 func classList(c Caution) string {
-	var items []string
-	for _, name := range c.Unpredicted {
-		items = append(items, fmt.Sprintf("%.40q", name))
-	}
+	items := lists.Map(c.Unpredicted, func(name string) string { return fmt.Sprintf("%.40q", name) })
 	if more := c.UnpredictedCount - len(items); more > 0 {
 		items = append(items, fmt.Sprintf("%d other class%s", more, text.If(more > 1, "es")))
 	}
@@ -313,10 +311,7 @@ func chosenByTest(chosen ...string) []Caution {
 	if len(chosen) == 0 {
 		return nil
 	}
-	var words []string
-	for _, what := range chosen {
-		words = append(words, chosenWords[what])
-	}
+	words := lists.Map(chosen, func(what string) string { return chosenWords[what] })
 	figures := "its figures are"
 	if !slices.Equal(chosen, []string{chosenBest}) {
 		figures = "the test figures are"

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"convoy/api"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 )
 
@@ -37,11 +38,8 @@ func (all Metrics) measured() *api.Measured {
 
 // Probabilities converts multi-label thresholds from logits to probabilities, for text and JSON
 // output.
-func Probabilities(thresholds []float32) (list []float64) {
-	for _, score := range thresholds {
-		list = append(list, measure.Probability(score))
-	}
-	return list
+func Probabilities(thresholds []float32) []float64 {
+	return lists.Map(thresholds, measure.Probability)
 }
 
 // ValidationJSON has the figures of the validation examples. It is empty in a job without them.

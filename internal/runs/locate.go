@@ -13,6 +13,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/internal/cluster/ledger"
 	"convoy/internal/formats/jsonout"
+	"convoy/internal/lists"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -150,10 +151,7 @@ func trialsIn(dir string) (trials []*folder, err error) {
 // trialAt returns the trial that a clean path names, or nil.
 func trialAt(dir string) *folder {
 	trials, _ := trialsIn(filepath.Dir(dir)) // most folders are not in a sweep
-	if i := slices.IndexFunc(trials, func(t *folder) bool { return t.dir == dir }); i >= 0 {
-		return trials[i]
-	}
-	return nil
+	return lists.Find(trials, func(t *folder) bool { return t.dir == dir })
 }
 
 // hasRuns reports whether a path that exists is a run, a part of one, or a folder with some.

@@ -14,6 +14,7 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/lists"
 	"convoy/internal/runs/verify"
 	"convoy/job"
 )
@@ -81,9 +82,6 @@ type Listed struct {
 }
 
 // Statuses returns the statuses of runs.
-func Statuses(list []Listed) (all []*api.JobStatus) {
-	for _, l := range list {
-		all = append(all, l.Status)
-	}
-	return all
+func Statuses(list []Listed) []*api.JobStatus {
+	return lists.Map(list, func(l Listed) *api.JobStatus { return l.Status })
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"convoy/api"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 )
 
@@ -89,14 +90,11 @@ func Results(s *api.Scores, metrics []string, hasTop5 bool) (figures [][2]string
 
 // Figures returns the words and the value of each metric that is Shown of an evaluation, and none
 // if s is nil.
-func Figures(s *api.Scores, deciding ...string) (figures [][2]string) {
+func Figures(s *api.Scores, deciding ...string) [][2]string {
 	if s == nil {
 		return nil
 	}
-	for _, metric := range Shown(deciding, s) {
-		figures = append(figures, [2]string{Words(metric), Metric(s, metric)})
-	}
-	return figures
+	return lists.Map(Shown(deciding, s), func(metric string) [2]string { return [2]string{Words(metric), Metric(s, metric)} })
 }
 
 // Listed writes the figures that have a value in a row, with a separator between them:

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"convoy/api"
+	"convoy/internal/lists"
 )
 
 // Tokens returns what the cluster needs to admit newcomers, or nil if it takes no tokens. Each
@@ -30,10 +31,7 @@ func Token(s *api.TokenState, id string) (record *api.TokenRecord, used uint32) 
 
 // Key returns the record of the key with a serial number, or nil.
 func Key(s *api.TokenState, serial []byte) *api.KeyRecord {
-	if i := slices.IndexFunc(s.GetKeys(), func(k *api.KeyRecord) bool { return bytes.Equal(k.Serial, serial) }); i >= 0 {
-		return s.Keys[i]
-	}
-	return nil
+	return lists.Find(s.GetKeys(), func(k *api.KeyRecord) bool { return bytes.Equal(k.Serial, serial) })
 }
 
 // enableTokens forgets the tokens and keys of another authority, which no process accepts.

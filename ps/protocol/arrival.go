@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/lists"
 )
 
 // Arrival decides what a replica does that started without a log. It cannot tell the first
@@ -154,10 +155,7 @@ func (a *Arrival) withLeader(leader, before *api.HeldResponse) Decision {
 
 // record returns this replica among the members of an answer, or nil.
 func (a *Arrival) record(h *api.HeldResponse) *api.Member {
-	if i := slices.IndexFunc(h.GetMembers(), func(m *api.Member) bool { return m.Id == a.Self }); i >= 0 {
-		return h.Members[i]
-	}
-	return nil
+	return lists.Find(h.GetMembers(), func(m *api.Member) bool { return m.Id == a.Self })
 }
 
 func (a *Arrival) isForeign(h *api.HeldResponse) bool {

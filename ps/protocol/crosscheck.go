@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"convoy/internal/lists"
 	"convoy/internal/numeric/rng"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/logs"
@@ -90,11 +91,7 @@ func (x *crosscheck) agreed() (n uint32) {
 }
 
 func (x *crosscheck) find(n tree.Node) *check {
-	i := slices.IndexFunc(x.checks, func(c *check) bool { return c.node == n })
-	if i < 0 {
-		return nil
-	}
-	return x.checks[i]
+	return lists.Find(x.checks, func(c *check) bool { return c.node == n })
 }
 
 // of returns the check of a node, a new one if there is none.

@@ -12,6 +12,7 @@ import (
 	"convoy/api"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/state"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/logs"
 	"convoy/job"
@@ -286,10 +287,7 @@ func (s *scheduler) reassignedTo(id string) string {
 
 // spans lists micro-batches for people.
 func spans(blocks []tree.Node) string {
-	var all []string
-	for _, r := range division.Ranges(blocks) {
-		all = append(all, fmt.Sprintf("%d-%d", r.Low, r.High-1))
-	}
+	all := lists.Map(division.Ranges(blocks), func(r tree.Node) string { return fmt.Sprintf("%d-%d", r.Low, r.High-1) })
 	return strings.Join(all, ",")
 }
 

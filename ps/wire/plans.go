@@ -3,6 +3,7 @@ package wire
 import (
 	"convoy/api"
 	"convoy/internal/cluster/state"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/tree"
 )
 
@@ -26,11 +27,8 @@ func Chunk(x *api.Exchange, sums, i int) (first, end int) {
 }
 
 // Blocks converts nodes for a message.
-func Blocks(nodes []tree.Node) (blocks []*api.Block) {
-	for _, n := range nodes {
-		blocks = append(blocks, &api.Block{Low: uint32(n.Low), High: uint32(n.High)})
-	}
-	return blocks
+func Blocks(nodes []tree.Node) []*api.Block {
+	return lists.Map(nodes, func(n tree.Node) *api.Block { return &api.Block{Low: uint32(n.Low), High: uint32(n.High)} })
 }
 
 // span is a part of a message that names micro-batches.

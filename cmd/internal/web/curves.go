@@ -5,6 +5,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/formats/picture"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/runs"
 )
@@ -114,10 +115,7 @@ func (c *curves) addMetric(metric string, detail bool) {
 
 // add lays out a chart with a curve for each run.
 func (c *curves) add(shown chart, scale picture.Scale, curveOf func(*history) picture.Curve) {
-	var all []picture.Curve
-	for _, r := range c.Runs {
-		all = append(all, curveOf(r.History))
-	}
+	all := lists.Map(c.Runs, func(r run) picture.Curve { return curveOf(r.History) })
 	shown.Chart = picture.NewChart(all, scale)
 	c.Charts = append(c.Charts, shown)
 }
@@ -135,9 +133,5 @@ func (c curves) Several() bool {
 
 // Cautions says why the runs' results may mislead.
 func (c curves) Cautions() []runs.Caution {
-	var all []*api.JobStatus
-	for _, r := range c.Runs {
-		all = append(all, r.shown())
-	}
-	return runs.CautionsOf(all...)
+	return runs.CautionsOf(lists.Map(c.Runs, run.shown)...)
 }

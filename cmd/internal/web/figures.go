@@ -7,6 +7,7 @@ import (
 	"unicode"
 
 	"convoy/api"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/text"
 	"convoy/job"
@@ -95,11 +96,7 @@ func (r run) Figures() []figure {
 
 // Metrics returns the columns of the table of epochs, without the losses.
 func (r run) Metrics() []string {
-	var all []*api.Scores
-	for _, e := range r.History.Epochs {
-		all = append(all, e.Deciding())
-	}
-	return shownMetrics(r.Leading(), r.deciding(), all...)
+	return shownMetrics(r.Leading(), r.deciding(), lists.Map(r.History.Epochs, epoch.Deciding)...)
 }
 
 // Metrics returns the rows of a comparison's results, without the losses.

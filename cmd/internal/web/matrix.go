@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"convoy/internal/inspect"
+	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 )
@@ -50,10 +51,7 @@ func matrixOf(counts inspect.Confusion, names []string) *matrix {
 		return nil
 	}
 	m := &matrix{Part: len(classes) < len(counts)}
-	var short []string
-	for _, class := range classes {
-		short = append(short, printable.Text(names[class]))
-	}
+	short := lists.Map(classes, func(class int) string { return printable.Text(names[class]) })
 	short = text.Abridged(short, nameWidth)
 	for i, class := range classes {
 		row, all := matrixRow{Name: names[class], Short: short[i]}, 0

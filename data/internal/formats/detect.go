@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"convoy/data/imagefile"
+	"convoy/internal/lists"
 	"convoy/internal/system/junkfiles"
 )
 
@@ -43,10 +44,7 @@ func detect(ctx context.Context, t *tree, dir, want string) (place, format, erro
 	case len(found) == 1:
 		return found[0].at, found[0].format, nil
 	case len(found) > 1:
-		var names []string
-		for _, f := range found {
-			names = append(names, f.at.path)
-		}
+		names := lists.Map(found, func(f located) string { return f.at.path })
 		return place{}, format{}, fmt.Errorf("%s holds several data sets: name the folder of one of them: %s", dir, firstOf(names))
 	case len(list) == 1 && list[0].name == want: // its reader reports what is missing
 		return root, list[0], nil
@@ -63,10 +61,7 @@ func detect(ctx context.Context, t *tree, dir, want string) (place, format, erro
 	if root.named == "" && slices.ContainsFunc(root.files, imagefile.HasEnding) { // the reader of folders reports that the folders of classes are missing
 		return root, folderFormat, nil
 	}
-	var files []string
-	for _, f := range formats {
-		files = append(files, f.files)
-	}
+	files := lists.Map(formats, func(f format) string { return f.files })
 	return place{}, format{}, fmt.Errorf("%s holds no set: want %s, or what `coordinator data import` wrote", dir, strings.Join(files, ", "))
 }
 

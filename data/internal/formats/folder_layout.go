@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/lists"
 	"convoy/internal/system/platform"
 )
 
@@ -137,11 +138,8 @@ func (l *layout) sharesClasses(f *folder, others []*folder) bool {
 	return !slices.ContainsFunc(l.classFolders(f), func(c *folder) bool { return !slices.Contains(names, c.name) })
 }
 
-func namesOf(folders []*folder) (names []string) {
-	for _, f := range folders {
-		names = append(names, f.name)
-	}
-	return names
+func namesOf(folders []*folder) []string {
+	return lists.Map(folders, func(f *folder) string { return f.name })
 }
 
 // readSplits finds the classes in the folder train, and the other splits next
@@ -276,10 +274,7 @@ func (l *layout) heldOut(f *folder) ([]class, error) {
 		found = slices.Delete(found, at, at+1)
 	}
 	if len(found) > 0 {
-		var only []string
-		for _, c := range found {
-			only = append(only, c.name)
-		}
+		only := lists.Map(found, func(c class) string { return c.name })
 		text := "only " + f.name + " has " + firstOf(only)
 		if len(missing) > 0 {
 			text = "only the training examples have " + firstOf(missing) + "; " + text

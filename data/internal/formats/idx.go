@@ -13,6 +13,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"convoy/internal/lists"
 )
 
 // The IDX format is described on the MNIST page (LeCun, Cortes and Burges,
@@ -257,10 +259,7 @@ func readIDXSet(_ context.Context, at place, o request) (s Set, err error) {
 // chooseIDX returns the set to read if a folder holds several: the one with the
 // user's name for the data set, or MNIST's own names, or the only one.
 func chooseIDX(name, dir string, files []idxFile) (string, error) {
-	var sets []string
-	for _, f := range files {
-		sets = append(sets, f.set)
-	}
+	sets := lists.Map(files, func(f idxFile) string { return f.set })
 	slices.Sort(sets)
 	switch sets = slices.Compact(sets); {
 	case slices.Contains(sets, name):

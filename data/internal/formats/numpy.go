@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"convoy/internal/lists"
 )
 
 // numpy has two file formats (numpy.lib.format). An .npy file holds one array.
@@ -224,10 +226,7 @@ func arraySet(list []namedArray, o request) (Set, error) {
 	for _, split := range []string{Train, Test, Val} {
 		p := splits[split]
 		if (p.images == nil) != (p.labels == nil) || split == Train && p.images == nil {
-			var names []string
-			for _, a := range list {
-				names = append(names, fmt.Sprintf("%s %v", a.name, a.shape))
-			}
+			names := lists.Map(list, func(a namedArray) string { return fmt.Sprintf("%s %v", a.name, a.shape) })
 			return Set{}, fmt.Errorf("holds %s: want images and labels of each split, named x_train, y_train, x_test and y_test", firstOf(names))
 		}
 	}

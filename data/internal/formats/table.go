@@ -12,6 +12,7 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/sheet"
+	"convoy/internal/lists"
 	"convoy/internal/system/platform"
 	"convoy/job"
 )
@@ -254,10 +255,7 @@ func (l *labelled) isNamed(path string) bool {
 
 // readTables reads the tables that have labels. Training comes first, and decides about the columns.
 func (l *labelled) readTables(ctx context.Context, paths []string) error {
-	var list []*labelTable
-	for _, path := range paths {
-		list = append(list, &labelTable{path: path, part: l.partOf(path)})
-	}
+	list := lists.Map(paths, func(path string) *labelTable { return &labelTable{path: path, part: l.partOf(path)} })
 	order := []string{Train, "", Val, Test}
 	slices.SortStableFunc(list, func(a, b *labelTable) int {
 		return cmp.Or(slices.Index(order, a.split)-slices.Index(order, b.split), a.rank-b.rank)

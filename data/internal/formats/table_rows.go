@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"convoy/data/internal/labels"
+	"convoy/internal/lists"
 	"convoy/internal/text"
 )
 
@@ -93,10 +94,7 @@ func (l *labelled) imageOf(t *labelTable, row int, split string, claims map[int]
 		return labels.Missing, nil
 	}
 	if len(found) > 1 {
-		var paths []string
-		for _, i := range found {
-			paths = append(paths, l.index.images[i].path)
-		}
+		paths := lists.Map(found, func(i int) string { return l.index.images[i].path })
 		return 0, fmt.Errorf("%s names %.80q, which may be %s: write the whole path in the table, or remove the other files", t.Place(row), t.Files.Cell(row), firstOf(paths))
 	}
 	if !strings.Contains(name, "/") {
@@ -155,10 +153,7 @@ func (l *labelled) missing(found labels.Set) (list []string, err error) {
 
 // origin says where the labels come from.
 func (l *labelled) origin() string {
-	var paths []string
-	for _, t := range l.tables {
-		paths = append(paths, t.path)
-	}
+	paths := lists.Map(l.tables, func(t *labelTable) string { return t.path })
 	t := l.tables[0]
 	columns := fmt.Sprintf("images in the column %s, labels in %s", t.Files, t.Labels)
 	if t.splits != nil {

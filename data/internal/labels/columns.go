@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"convoy/data/internal/sheet"
+	"convoy/internal/lists"
 	"convoy/internal/text"
 )
 
@@ -20,11 +21,7 @@ type Columns []*sheet.Column
 const few = 5
 
 func (cs Columns) String() string {
-	var names []string
-	for _, c := range cs {
-		names = append(names, c.String())
-	}
-	return text.First(names, few)
+	return text.First(lists.Map(cs, (*sheet.Column).String), few)
 }
 
 // IsHeading reports whether a heading says that its column holds labels, as class_id and fine_label do.

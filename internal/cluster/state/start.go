@@ -7,6 +7,7 @@ import (
 
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
 	"convoy/job"
 	"convoy/optim"
@@ -20,11 +21,7 @@ var Absent = math.Float32frombits(0x7fc00000)
 // optimizer's slots, and its pages are the leaves of the state's digest. It refers to s, which
 // must not change.
 func ToBlob(s *optim.State) (*data.Blob, error) {
-	slots := make([][]byte, len(s.Slots))
-	for i, slot := range s.Slots {
-		slots[i] = floats.Bytes(slot)
-	}
-	return data.NewBlob(floats.Bytes(s.Params), slots...)
+	return data.NewBlob(floats.Bytes(s.Params), lists.Map(s.Slots, floats.Bytes)...)
 }
 
 // StoredBlob opens the blob that a job starts from.

@@ -17,6 +17,7 @@ import (
 	"math"
 	"slices"
 
+	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
 	"convoy/nn"
 )
@@ -40,10 +41,7 @@ func Encode(model nn.Chain, net *nn.Net, params []float32, metadata map[string]s
 	}
 	body := g.body.bytes(graphNode, nodeProto("Identity", "logits", []string{out.name}, nil)).text(graphName, "convoy").
 		bytes(graphInput, batchProto("images", in.C, in.H, in.W)).bytes(graphOutput, batchProto("logits", out.C))
-	var entries []message
-	for _, key := range slices.Sorted(maps.Keys(metadata)) {
-		entries = append(entries, entryProto(key, metadata[key]))
-	}
+	entries := lists.Map(slices.Sorted(maps.Keys(metadata)), func(key string) message { return entryProto(key, metadata[key]) })
 	file := modelProto(body, entries)
 	if len(file) > math.MaxInt32 {
 		return nil, errors.New("the network needs more than the 2 GiB of an ONNX file: export it as safetensors")

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/text/transform"
 
 	"convoy/internal/formats/classnames"
+	"convoy/internal/lists"
 	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/models/zoo"
@@ -320,11 +321,7 @@ func (c *Config) normalize(mean, std []float64) {
 func number(v float64) string { return strconv.FormatFloat(float64(float32(v)), 'f', -1, 32) }
 
 func numbers(values []float64) string {
-	var list []string
-	for _, v := range values {
-		list = append(list, number(v))
-	}
-	return "[" + strings.Join(list, ", ") + "]"
+	return "[" + strings.Join(lists.Map(values, number), ", ") + "]"
 }
 
 // Licence returns the licence of the weights as their model card or c states it, "" if neither does.

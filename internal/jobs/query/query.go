@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/lists"
 )
 
 // NewestFirst is the sort key for the reverse order of submission.
@@ -71,11 +72,8 @@ func Parse(where, sort []string, now time.Time) (*Query, error) {
 }
 
 // Where returns the conditions for a machine that may be in another time zone.
-func (q *Query) Where() (conditions []string) {
-	for _, c := range q.where {
-		conditions = append(conditions, c.portable)
-	}
-	return conditions
+func (q *Query) Where() []string {
+	return lists.Map(q.where, func(c condition) string { return c.portable })
 }
 
 // Keys returns the keys that q sorts and filters by.
@@ -90,16 +88,13 @@ func (q *Query) Keys() (keys []Key) {
 }
 
 // Select filters and sorts jobs that are in the order of submission.
-func (q *Query) Select(all []*api.JobStatus) (jobs []*api.JobStatus) {
+func (q *Query) Select(all []*api.JobStatus) []*api.JobStatus {
 	records := make([]*api.JobRecord, len(all))
 	for i, s := range all {
 		records[i] = recordOf(s, uint64(i))
 	}
 	statusOf := func(r *api.JobRecord) *api.JobStatus { return all[r.Number] }
-	for _, r := range q.pageAfter(records, statusOf, nil, len(all)).Records {
-		jobs = append(jobs, statusOf(r))
-	}
-	return jobs
+	return lists.Map(q.pageAfter(records, statusOf, nil, len(all)).Records, statusOf)
 }
 
 // place is a job's position in the order of a query.

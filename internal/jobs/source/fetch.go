@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"convoy/data/fetch"
+	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/job"
 )
@@ -18,11 +19,8 @@ var Fetchable = fetch.Sets
 const DatasetsVariable = "CONVOY_DATASETS"
 
 // FetchNames returns the names of the sets that can be fetched.
-func FetchNames() (names []string) {
-	for _, s := range Fetchable() {
-		names = append(names, s.Name)
-	}
-	return names
+func FetchNames() []string {
+	return lists.Map(Fetchable(), func(s fetch.Set) string { return s.Name })
 }
 
 // FetchedDir returns the default folder for a fetched set.

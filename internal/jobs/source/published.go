@@ -12,6 +12,7 @@ import (
 	"convoy/data"
 	"convoy/internal/jobs/hub"
 	"convoy/internal/jobs/resolve"
+	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
@@ -115,10 +116,7 @@ func (c *cache) find(ctx context.Context, f *job.File) (g *given, err error) {
 // neighbour suggests a path that is spelled almost like a missing one.
 func neighbour(path string) string {
 	entries, _ := os.ReadDir(filepath.Dir(path)) // then there is none
-	var names []string
-	for _, e := range entries {
-		names = append(names, e.Name())
-	}
+	names := lists.Map(entries, os.DirEntry.Name)
 	if near := suggest.Closest(filepath.Base(path), names); near != "" {
 		return fmt.Sprintf(" (did you mean %s?)", platform.Quote(filepath.Join(filepath.Dir(path), near)))
 	}

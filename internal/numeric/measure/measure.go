@@ -3,7 +3,11 @@
 // get bit-identical results on every machine. The definitions are those of scikit-learn.
 package measure
 
-import "slices"
+import (
+	"slices"
+
+	"convoy/internal/lists"
+)
 
 // These are the names of the metrics.
 const (
@@ -35,11 +39,8 @@ var Metrics = []Metric{
 }
 
 // Names returns the names of Metrics.
-func Names() (names []string) {
-	for _, m := range Metrics {
-		names = append(names, m.Name)
-	}
-	return names
+func Names() []string {
+	return lists.Map(Metrics, func(m Metric) string { return m.Name })
 }
 
 // Find returns the metric with a name.

@@ -8,17 +8,14 @@ import (
 	"strings"
 	"unicode"
 
+	"convoy/internal/lists"
 	"convoy/internal/text/printable"
 )
 
 // Command quotes the words of a command for the user's shell, so that a command in a message
 // works when it is pasted.
 func Command(words ...string) string {
-	quoted := make([]string, len(words))
-	for i, w := range words {
-		quoted[i] = Quote(w)
-	}
-	return strings.Join(quoted, " ")
+	return strings.Join(lists.Map(words, Quote), " ")
 }
 
 // Quote quotes one word for the user's shell.

@@ -26,6 +26,7 @@ import (
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/bus/embedded"
 	"convoy/internal/cluster/metrics"
+	"convoy/internal/lists"
 	"convoy/internal/system/link"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/testkeys"
@@ -165,11 +166,7 @@ func (c *Cluster) startNATS() {
 // Addresses are those that clients find the replicas at, with commas between. A
 // cluster of one replica has none.
 func (c *Cluster) Addresses() string {
-	var list []string
-	for _, p := range c.Members {
-		list = append(list, p.Address)
-	}
-	return strings.Join(list, ",")
+	return strings.Join(lists.Map(c.Members, func(p raftnode.Member) string { return p.Address }), ",")
 }
 
 // AddWorker starts one more worker and returns its name.

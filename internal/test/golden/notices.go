@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"convoy/internal/lists"
 )
 
 // Notices fails unless a test of the running package fails as soon as one
@@ -53,11 +55,7 @@ func expectedIn(t *testing.T, b []byte) []string {
 	meta, tensors, err := parse(b)
 	must(t, err)
 	if list, ok := meta["expected"].([]any); ok {
-		names := make([]string, len(list))
-		for i, name := range list {
-			names[i] = name.(string)
-		}
-		return names
+		return lists.Map(list, func(name any) string { return name.(string) })
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(tensors)), func(name string) bool { // of a whole model
 		return name == "x" || name == "labels" || strings.HasPrefix(name, "param.")

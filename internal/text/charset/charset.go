@@ -10,6 +10,8 @@ import (
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"convoy/internal/lists"
 )
 
 // Sniffed is the number of bytes that are read to recognise a file: more than one row.
@@ -43,9 +45,5 @@ func UTF8(cell []byte) string {
 	if utf8.Valid(cell) {
 		return string(cell)
 	}
-	letters := make([]rune, len(cell))
-	for i, b := range cell {
-		letters[i] = charmap.Windows1252.DecodeByte(b)
-	}
-	return string(letters)
+	return string(lists.Map(cell, charmap.Windows1252.DecodeByte))
 }

@@ -1,6 +1,10 @@
 package layout
 
-import "strings"
+import (
+	"strings"
+
+	"convoy/internal/lists"
+)
 
 type column struct {
 	heading      string
@@ -63,10 +67,8 @@ func least(columns []column, wrapped int) int {
 
 // share returns the widths of columns. Spare room goes to the wrapped ones in turn, and then to
 // headings of two lines.
-func share(columns []column, room int) (widths []int) {
-	for _, c := range columns {
-		widths = append(widths, c.least(tight))
-	}
+func share(columns []column, room int) []int {
+	widths := lists.Map(columns, func(c column) int { return c.least(tight) })
 	spare := room - least(columns, tight)
 	for grown := true; grown; {
 		grown = false

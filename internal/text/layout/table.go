@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/lists"
 	"convoy/internal/text/printable"
 )
 
@@ -38,15 +39,9 @@ func (t *Table) Print(w io.Writer, rows [][]string) error {
 	room, known := Room(w), len(t.omitted)
 	columns := t.choose(t.columnsOf(rows), room)
 	parts := t.split(columns, room)
-	var blocks []string
-	for _, part := range parts {
-		blocks = append(blocks, t.render(part, room, len(parts) > 1))
-	}
+	blocks := lists.Map(parts, func(part []column) string { return t.render(part, room, len(parts) > 1) })
 	for i := 1; parts == nil && i < len(rows); i++ {
-		var record [][]string
-		for _, c := range columns {
-			record = append(record, []string{c.heading, c.cells[i-1]})
-		}
+		record := lists.Map(columns, func(c column) []string { return []string{c.heading, c.cells[i-1]} })
 		blocks, t.printed = append(blocks, pairs(record, room)), nil
 	}
 	if _, err := io.WriteString(Raw(w), strings.Join(blocks, "\n")); err != nil || len(t.omitted) == known {
@@ -144,10 +139,7 @@ func (t *Table) render(columns []column, room int, several bool) string {
 			b.WriteString(strings.TrimRight(line, " ") + "\n")
 		}
 	}
-	var headings []string
-	for _, c := range columns {
-		headings = append(headings, c.heading)
-	}
+	headings := lists.Map(columns, func(c column) string { return c.heading })
 	if several || !slices.Equal(headings, t.printed) {
 		row(column.headingLines)
 	}

@@ -20,6 +20,7 @@ import (
 	"convoy/data"
 	"convoy/internal/jobs/query"
 	"convoy/internal/jobs/source"
+	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/platform"
@@ -33,18 +34,12 @@ import (
 
 func (tab) models() []string { return models.Names() }
 
-func (tab) roles() (names []string) {
-	for _, role := range keys.Roles() {
-		names = append(names, string(role))
-	}
-	return names
+func (tab) roles() []string {
+	return lists.Map(keys.Roles(), func(role keys.Role) string { return string(role) })
 }
 
-func (tab) settings() (names []string) {
-	for _, s := range job.Settings() {
-		names = append(names, s.Key+"=")
-	}
-	return names
+func (tab) settings() []string {
+	return lists.Map(job.Settings(), func(s job.Setting) string { return s.Key + "=" })
 }
 
 func (tab) publishedSets() []string { return append(source.FetchNames(), "digits") }
@@ -77,11 +72,8 @@ func (t tab) conditions() []string {
 	return prefixed(key+"=", values)
 }
 
-func prefixed(prefix string, names []string) (all []string) {
-	for _, name := range names {
-		all = append(all, prefix+name)
-	}
-	return all
+func prefixed(prefix string, names []string) []string {
+	return lists.Map(names, func(name string) string { return prefix + name })
 }
 
 // holders returns the names of the keys that the authority in the first argument can revoke.
@@ -124,15 +116,12 @@ func (t tab) runs() []string {
 	})
 }
 
-func (t tab) layers() (names []string) {
+func (t tab) layers() []string {
 	net, err := t.network()
 	if err != nil {
 		return nil
 	}
-	for _, l := range net.Layers() {
-		names = append(names, cobra.CompletionWithDesc(l.Name, l.Layer))
-	}
-	return names
+	return lists.Map(net.Layers(), func(l nn.Info) string { return cobra.CompletionWithDesc(l.Name, l.Layer) })
 }
 
 // network returns that of the run in the first argument, or else of --model. It reads no weights.

@@ -9,6 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/cmd/internal/cli"
+	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -77,14 +78,9 @@ func figureColumns(r *api.SweepRecord) (headings []string, cells func(*api.Trial
 		}
 		return t.Validation
 	}
-	var all []*api.Scores
-	for _, t := range r.GetTrials() {
-		all = append(all, ranking(t))
-	}
+	all := lists.Map(r.GetTrials(), ranking)
 	metrics := append(text.Shown([]string{r.GetPlan().GetMetric()}, all...), job.MetricLoss)
-	for _, metric := range metrics {
-		headings = append(headings, text.If(validates, "VAL ")+text.Heading(metric))
-	}
+	headings = lists.Map(metrics, func(metric string) string { return text.If(validates, "VAL ") + text.Heading(metric) })
 	tested := metrics[max(0, slices.Index(metrics[:len(metrics)-1], r.GetPlan().GetMetric()))]
 	if validates {
 		headings = append(headings, "TEST "+text.Heading(tested))

@@ -3,6 +3,7 @@ package inputs
 import (
 	"github.com/spf13/cobra"
 
+	"convoy/internal/lists"
 	"convoy/job"
 )
 
@@ -41,9 +42,6 @@ func TableArguments(t job.Table) (args []string) {
 }
 
 // tableSettings returns the same flags for a command that has one.
-func tableSettings() (list []*setting) {
-	for _, f := range tableFlags(&job.Table{}) {
-		list = append(list, &f.setting)
-	}
-	return list
+func tableSettings() []*setting {
+	return lists.Map(tableFlags(&job.Table{}), func(f tableFlag) *setting { return &f.setting })
 }

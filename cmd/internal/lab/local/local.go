@@ -25,6 +25,7 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/lab/local/hosts"
+	"convoy/internal/lists"
 	"convoy/keys"
 )
 
@@ -213,10 +214,7 @@ func (c *Cluster) AddWorker() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var replicas []string
-	for _, r := range c.replicas {
-		replicas = append(replicas, c.addresses[r].known)
-	}
+	replicas := lists.Map(c.replicas, func(r string) string { return c.addresses[r].known })
 	flags := []string{
 		"--id", id, "--addr", strings.Join(replicas, ","), "--nats", "nats://" + nats,
 		"--threads", fmt.Sprint(c.o.Threads), "--cache", filepath.Join(c.o.Dir, id),
@@ -265,11 +263,7 @@ func (c *Cluster) Workers() []string {
 
 // Addresses returns the coordinators' gRPC addresses, host:port,….
 func (c *Cluster) Addresses() string {
-	var own []string
-	for _, r := range c.replicas {
-		own = append(own, c.addresses[r].own)
-	}
-	return strings.Join(own, ",")
+	return strings.Join(lists.Map(c.replicas, func(r string) string { return c.addresses[r].own }), ",")
 }
 
 // Close kills all processes and waits for them. It removes a temporary folder, unless a

@@ -9,6 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/internal/lists"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 )
@@ -43,10 +44,7 @@ func Inspect(ctx context.Context, cl *client.Client) (*Existing, error) {
 // find returns the ids of the jobs that meet a condition.
 func (e *Existing) find(ctx context.Context, condition string) (ids []string, err error) {
 	jobs, _, err := e.client.Search(ctx, client.Query{Where: []string{condition}})
-	for _, j := range jobs {
-		ids = append(ids, j.GetJob())
-	}
-	return ids, err
+	return lists.Map(jobs, (*api.JobStatus).GetJob), err
 }
 
 // String names the cluster and counts its members.

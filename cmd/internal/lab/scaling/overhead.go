@@ -12,6 +12,7 @@ import (
 	"convoy/client"
 	"convoy/cmd/internal/lab/local"
 	"convoy/data"
+	"convoy/internal/lists"
 	"convoy/job"
 	"convoy/weights"
 )
@@ -139,8 +140,6 @@ func stepEnds(ctx context.Context, cluster *local.Cluster, id string, n int, lim
 		return nil, err
 	}
 	rows, err := readLedger(ctx, cluster.Client(), id, n)
-	for _, row := range rows {
-		ends = append(ends, time.Duration(row.DoneUnixNanos()))
-	}
+	ends = lists.Map(rows, func(row *api.LedgerRow) time.Duration { return time.Duration(row.DoneUnixNanos()) })
 	return ends, err
 }

@@ -3,7 +3,6 @@ package benchcmd
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,6 +16,7 @@ import (
 	"convoy/cmd/internal/lab/scaling"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/picture"
+	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/job"
@@ -182,10 +182,7 @@ func (f *scalingOptions) startsClusters(c *cobra.Command) (bool, error) {
 
 // firstGiven returns the first of some flags that the command line has, or "".
 func firstGiven(c *cobra.Command, names ...string) string {
-	if i := slices.IndexFunc(names, c.Flags().Changed); i >= 0 {
-		return names[i]
-	}
-	return ""
+	return lists.Find(names, c.Flags().Changed)
 }
 
 // throughput measures the images/s of each size. file is nil for the job on generated images.

@@ -12,6 +12,7 @@ import (
 	"convoy/client"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
@@ -75,18 +76,13 @@ func shareOf(w *api.WorkerStatus) string {
 	if w.GetReserve() {
 		return "in reserve"
 	}
-	var spans []string
-	for _, r := range rangesOf(w) {
-		spans = append(spans, text.Span(r.Low, r.High))
-	}
+	spans := lists.Map(rangesOf(w), func(r rangeJSON) string { return text.Span(r.Low, r.High) })
 	return strings.Join(spans, ",")
 }
 
 // rangesOf returns a worker's micro-batches. A leader of an earlier release names only one range.
-func rangesOf(w *api.WorkerStatus) (all []rangeJSON) {
-	for _, r := range w.GetRanges() {
-		all = append(all, rangeJSON{r.GetLow(), r.GetHigh()})
-	}
+func rangesOf(w *api.WorkerStatus) []rangeJSON {
+	all := lists.Map(w.GetRanges(), func(r *api.Block) rangeJSON { return rangeJSON{r.GetLow(), r.GetHigh()} })
 	if all == nil && w.GetLow() < w.GetHigh() {
 		return []rangeJSON{{w.GetLow(), w.GetHigh()}}
 	}

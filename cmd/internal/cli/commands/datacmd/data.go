@@ -13,6 +13,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/storage"
 	"convoy/data"
+	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
@@ -108,9 +109,6 @@ func classesOf(w io.Writer, m data.Manifest) string {
 func labelText(classes []string) string { return cmp.Or(strings.Join(classes, ", "), "no class") }
 
 func perChannel(values []float64) string {
-	text := make([]string, len(values))
-	for i, v := range values {
-		text[i] = strconv.FormatFloat(v, 'f', 4, 64)
-	}
+	text := lists.Map(values, func(v float64) string { return strconv.FormatFloat(v, 'f', 4, 64) })
 	return strings.Join(text, " ")
 }

@@ -18,6 +18,7 @@ import (
 	"convoy/data"
 	"convoy/internal/formats/picture"
 	"convoy/internal/jobs/source"
+	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
@@ -153,10 +154,7 @@ func (f sampleFlags) grid(set *data.Set) (g picture.Grid, files []string, err er
 	for k := range n {
 		var names []string
 		for _, label := range readExample(p, from, &order, k, pixels) {
-			var classes []string
-			for _, class := range m.ClassesOf(int(label)) {
-				classes = append(classes, classNames[class])
-			}
+			classes := lists.Map(m.ClassesOf(int(label)), func(class int32) string { return classNames[class] })
 			names = append(names, labelText(classes))
 		}
 		g.Tiles = append(g.Tiles, picture.Tile{Image: tile(pixels, m), Label: strings.Join(names, " + ")})

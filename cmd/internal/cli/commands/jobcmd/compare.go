@@ -14,6 +14,7 @@ import (
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/formats/picture"
 	"convoy/internal/jobs/query"
+	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -66,11 +67,8 @@ type compared struct {
 
 func (o compared) Last() runs.EpochJSON { return o.Epochs[len(o.Epochs)-1] }
 
-func (jobs comparison) statuses() (all []*api.JobStatus) {
-	for _, o := range jobs {
-		all = append(all, o.Status)
-	}
-	return all
+func (jobs comparison) statuses() []*api.JobStatus {
+	return lists.Map(jobs, func(o compared) *api.JobStatus { return o.Status })
 }
 
 func readComparison(c *cobra.Command, r *remote.Flags, names []string) (jobs comparison, err error) {
@@ -111,12 +109,9 @@ func readComparison(c *cobra.Command, r *remote.Flags, names []string) (jobs com
 	return jobs, nil
 }
 
-func (jobs comparison) settings(width int) (columns []column) {
+func (jobs comparison) settings(width int) []column {
 	all := jobs.statuses()
-	for _, k := range query.Differing(all) {
-		columns = append(columns, columnOf(k.Name, all, k.Show).abridged(width))
-	}
-	return columns
+	return lists.Map(query.Differing(all), func(k query.Key) column { return columnOf(k.Name, all, k.Show).abridged(width) })
 }
 
 // result returns a column that is empty for jobs without a whole epoch.

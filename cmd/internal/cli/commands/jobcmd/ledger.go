@@ -15,6 +15,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/formats/jsonout"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
@@ -269,10 +270,7 @@ func ledgerCells(r RowJSON) []string {
 	if r.Took != nil {
 		took = fmt.Sprintf("%.3f", *r.Took)
 	}
-	var who []string
-	for _, s := range r.Shares {
-		who = append(who, s.Worker+" "+text.Span(s.Low, s.High))
-	}
+	who := lists.Map(r.Shares, func(s shareJSON) string { return s.Worker + " " + text.Span(s.Low, s.High) })
 	if r.Audited > 0 {
 		who = append(who, fmt.Sprintf("%d audited", r.Audited))
 	}

@@ -19,6 +19,7 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/jobs/source"
+	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -296,10 +297,7 @@ func sweepSummaries(ctx context.Context, f *runs.Finder, sweeps []*api.SweepSumm
 }
 
 func printSweeps(w io.Writer, sweeps []*api.SweepSummary) error {
-	var tests []*api.Scores
-	for _, s := range sweeps {
-		tests = append(tests, s.GetWinner().Test())
-	}
+	tests := lists.Map(sweeps, func(s *api.SweepSummary) *api.Scores { return s.GetWinner().Test() })
 	rows := [][]string{{"SWEEP", "OWNER", "PHASE", "ENDED", "WINNER", strings.ToUpper(text.Leading(tests...)), "LOSS", "SUBMITTED"}}
 	for i, s := range sweeps {
 		r, test := s.GetRecord(), tests[i]

@@ -10,6 +10,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/internal/formats/picture"
 	"convoy/internal/inspect"
+	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -23,10 +24,7 @@ const (
 )
 
 func (r evaluated) print(w io.Writer) error {
-	names := make([]string, len(r.names))
-	for i, name := range r.names {
-		names[i] = printable.Text(name)
-	}
+	names := lists.Map(r.names, printable.Text)
 	r.names = text.Abridged(names, cli.CellRoom(w))
 	out := cli.Printer{To: w}
 	out.Pairs(r.figureRows())

@@ -17,6 +17,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"convoy/internal/lists"
 )
 
 // Traffic is what a host has sent and received over its link, in bytes.
@@ -90,11 +92,7 @@ func (all *Rates) Set(text string) error {
 
 // String writes the rates as Set reads them.
 func (all Rates) String() string {
-	texts := make([]string, len(all))
-	for i, r := range all {
-		texts[i] = r.String()
-	}
-	return strings.Join(texts, ",")
+	return strings.Join(lists.Map(all, Rate.String), ",")
 }
 
 // Type names the flag's value in the help.

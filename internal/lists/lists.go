@@ -1,0 +1,21 @@
+// Package lists has the functions on slices that package slices lacks.
+package lists
+
+import "slices"
+
+// Map returns f of each element, in order. For an empty list it returns nil.
+func Map[A, B any](list []A, f func(A) B) []B {
+	results := slices.Grow([]B(nil), len(list))
+	for _, a := range list {
+		results = append(results, f(a))
+	}
+	return results
+}
+
+// Find returns the first element that matches, or the zero value if none does.
+func Find[T any](list []T, matches func(T) bool) (none T) {
+	if i := slices.IndexFunc(list, matches); i >= 0 {
+		return list[i]
+	}
+	return none
+}
