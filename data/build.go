@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -76,9 +77,7 @@ func (m *Manifest) divide(target int, files formats.Set) error {
 	if err := m.checkLabelSetsFit(); err != nil {
 		return err
 	}
-	if target == 0 {
-		target = shardTarget
-	}
+	target = cmp.Or(target, shardTarget)
 	for ; ; target *= 2 {
 		if n := m.counts().All() / m.format().PerShard(target); n <= MaxManifestBytes/entry || m.HasPhotos() {
 			m.Shards = nil

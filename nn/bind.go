@@ -73,10 +73,7 @@ func (w window) of(v []float32) []float32 {
 
 // param takes the next window, for a tensor of the layer being bound.
 func (b *binder) param(name string, role gradient.Role, init initializer, dims ...int) window {
-	n := 1
-	for _, d := range dims {
-		n *= d
-	}
+	n := gradient.Tensor{Dims: dims}.Len()
 	w := window{b.params, b.params + n, b.frozen[b.name()] || b.frozen[b.name()+"."+name]}
 	if !w.frozen {
 		b.trained += n

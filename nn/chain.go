@@ -1,6 +1,7 @@
 package nn
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 
@@ -22,10 +23,7 @@ func (Chain) kind() string { return "chain" }
 // members returns the layers with their names, those of inner chains included.
 func (l Chain) members() (members []Named) {
 	l.each("", func(layer Layer, name string) {
-		if name == "" {
-			name = strconv.Itoa(len(members))
-		}
-		members = append(members, Named{name, layer})
+		members = append(members, Named{cmp.Or(name, strconv.Itoa(len(members))), layer})
 	})
 	return members
 }

@@ -1,5 +1,7 @@
 package nn
 
+import "convoy/internal/numeric/tree"
+
 // Memory is the memory that a Pass and its caller use for training, in bytes. It does not
 // include the work space of the pool's threads (up to 50 MiB each with VGG) and the
 // optimizer's slots.
@@ -21,10 +23,7 @@ const floatBytes = 4
 // Memory returns the memory for the gradient of a number of examples. The number of
 // micro-batches is a power of two.
 func (n *Net) Memory(examples, microBatches int) Memory {
-	cuts := make([]int, microBatches+1)
-	for m := range cuts {
-		cuts[m] = m * examples / microBatches
-	}
+	cuts := tree.Cuts(examples, microBatches)
 	op := n.plan(forTraining)
 	m := Memory{Parameters: floatBytes * n.params, Gradient: floatBytes * n.Form(examples).Len(examples)}
 	m.Packed, m.Activations = op.memory(cuts)

@@ -1,6 +1,7 @@
 package ps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,9 +77,7 @@ func (l *leadership) Propose(ctx context.Context, e *api.Entry) error {
 	if err := l.awaitVersion(ctx, e); err != nil {
 		return err
 	}
-	if e.UnixNanos == 0 {
-		e.UnixNanos = time.Now().UnixNano()
-	}
+	e.UnixNanos = cmp.Or(e.UnixNanos, time.Now().UnixNano())
 	b, err := proto.Marshal(e)
 	if err != nil {
 		return fmt.Errorf("encode an entry: %w", err)

@@ -1,6 +1,7 @@
 package ps
 
 import (
+	"cmp"
 	"context"
 	"math"
 
@@ -17,9 +18,7 @@ type sending struct {
 // newSending lets the copies take a tenth of the memory, where 0 is unknown. A larger copy is
 // sent by itself.
 func newSending(memory int64) sending {
-	if memory == 0 {
-		memory = math.MaxInt64
-	}
+	memory = cmp.Or(memory, math.MaxInt64)
 	return sending{memory / 10, semaphore.NewWeighted(memory / 10)}
 }
 

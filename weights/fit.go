@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
+	"convoy/internal/lists"
 	"convoy/internal/text/printable"
 	"convoy/models"
 	"convoy/nn"
@@ -243,11 +243,4 @@ func (p *plan) lines(file []*layer) (lines []string) {
 }
 
 // listed formats the first of some names that come from a file.
-func listed(names []string) string {
-	const shown = 6
-	text := printable.Text(strings.Join(names[:min(len(names), shown)], ", "))
-	if len(names) > shown {
-		text += fmt.Sprintf(" and %d more", len(names)-shown)
-	}
-	return text
-}
+func listed(names []string) string { return printable.Text(lists.First(names, 6)) }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"convoy/checkpoint"
+	"convoy/gradient"
 	"convoy/nn"
 )
 
@@ -33,13 +34,7 @@ type array struct {
 	unread error // why a file's tensor has no values
 }
 
-func (a array) len() int {
-	n := 1
-	for _, d := range a.dims {
-		n *= d
-	}
-	return n
-}
+func (a array) len() int { return gradient.Tensor{Dims: a.dims}.Len() }
 
 // counter is a tensor of PyTorch's batch normalisation that no result depends on.
 const counter = "num_batches_tracked"

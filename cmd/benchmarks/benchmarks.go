@@ -6,6 +6,7 @@
 package benchmarks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -63,9 +64,7 @@ func run(ctx context.Context, m machine, args []string) error {
 	}
 	var failed []error // a subject that fails keeps its earlier file, and the others continue
 	for _, p := range chosen {
-		if p.page == "" {
-			p.page = kernels.Implementation()
-		}
+		p.page = cmp.Or(p.page, kernels.Implementation())
 		for _, subject := range p.subjects {
 			m.others, m.torch = nil, false
 			rows, err := p.measure(ctx, &m, subject)

@@ -11,7 +11,6 @@ import (
 
 	"convoy/data"
 	"convoy/internal/lists"
-	"convoy/internal/text"
 	"convoy/internal/text/suggest"
 	"convoy/job"
 )
@@ -126,7 +125,7 @@ func folded(name string) string {
 // mostListed is the number of classes that a message names.
 const mostListed = 10
 
-func listed(names []string) string { return text.First(names, mostListed) }
+func listed(names []string) string { return lists.First(names, mostListed) }
 
 func quoted(names []string) []string {
 	return lists.Map(names, strconv.Quote)

@@ -9,6 +9,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/numeric/tree"
 	"convoy/internal/system/failure"
 	"convoy/kernels"
 	"convoy/nn"
@@ -75,7 +76,7 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *data.Se
 		return Evaluation{}, err
 	}
 	e := count.finish(t.thresholds, o.choose)
-	e.LossSum, e.Notes = nn.SumLosses(count.losses, cuts(e.Examples, t.Recipe.MicroBatches)), t.matchNotes(m, labels.match, e.LeftOut)
+	e.LossSum, e.Notes = nn.SumLosses(count.losses, tree.Cuts(e.Examples, t.Recipe.MicroBatches)), t.matchNotes(m, labels.match, e.LeftOut)
 	if e.Examples == 0 {
 		return Evaluation{}, failure.Usagef("no image of %s is left to evaluate: %s; it knows %s", m.Name, e.Notes[0], listed(quoted(t.names)))
 	}
@@ -124,15 +125,6 @@ func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, count *tally,
 		}
 	}
 	return nil
-}
-
-// cuts returns the boundaries of an evaluation's micro-batches (see job.Sequence).
-func cuts(n, microBatches int) []int {
-	list := make([]int, microBatches+1)
-	for m := range list {
-		list[m] = m * n / microBatches
-	}
-	return list
 }
 
 // A tally collects the network's answers.

@@ -13,6 +13,7 @@ import (
 	"convoy/data"
 	"convoy/digest"
 	"convoy/infer"
+	"convoy/internal/numeric/tree"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
@@ -97,7 +98,7 @@ func batchOf(t *testing.T, tr *Trained, set *data.Set, n int) nn.Batch {
 	for i := range indices {
 		indices[i] = i * set.Test.Len() / n
 	}
-	b := nn.Batch{Images: make([]float32, n*p.Len()), Labels: make([]int32, n), Cuts: cuts(n, tr.Recipe.MicroBatches)}
+	b := nn.Batch{Images: make([]float32, n*p.Len()), Labels: make([]int32, n), Cuts: tree.Cuts(n, tr.Recipe.MicroBatches)}
 	p.Evaluate(set.Test, indices, b.Images, b.Labels)
 	return b
 }

@@ -1,7 +1,11 @@
 // Package lists has the functions on slices that package slices lacks.
 package lists
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
 
 // Map returns f of each element, in order. For an empty list it returns nil.
 func Map[A, B any](list []A, f func(A) B) []B {
@@ -18,4 +22,12 @@ func Find[T any](list []T, matches func(T) bool) (none T) {
 		return list[i]
 	}
 	return none
+}
+
+// First joins the first n texts of a list, and counts the others.
+func First(list []string, n int) string {
+	if len(list) <= n {
+		return strings.Join(list, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(list[:n], ", "), len(list)-n)
 }

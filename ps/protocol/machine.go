@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"time"
@@ -53,15 +54,9 @@ type MachineConfig struct {
 }
 
 func (c *MachineConfig) setDefaults() {
-	if c.ChunkFloats == 0 {
-		c.ChunkFloats = state.ChunkFloats
-	}
-	if c.AllReduceFrom == 0 {
-		c.AllReduceFrom = allReduceFrom
-	}
-	if c.Silence == 0 {
-		c.Silence = 300 * time.Millisecond
-	}
+	c.ChunkFloats = cmp.Or(c.ChunkFloats, state.ChunkFloats)
+	c.AllReduceFrom = cmp.Or(c.AllReduceFrom, allReduceFrom)
+	c.Silence = cmp.Or(c.Silence, 300*time.Millisecond)
 	if c.Quarantined == nil {
 		c.Quarantined = Quarantine{}
 	}

@@ -72,10 +72,7 @@ func (s *scheduler) transferTime() float64 {
 // transferTimeOfSums is that of a training step's node without the rows of its examples, which
 // count as part of what an example costs.
 func (s *scheduler) transferTimeOfSums() float64 {
-	speed := s.collect.speed
-	if speed == 0 {
-		speed = wireSpeed
-	}
+	speed := cmp.Or(s.collect.speed, wireSpeed)
 	return float64(4*s.collect.form.Sums) / speed
 }
 

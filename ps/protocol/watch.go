@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"convoy/api"
+	"convoy/internal/lists"
 )
 
 const (
@@ -129,13 +129,7 @@ func (d *Dispatcher) anyAble(r *api.JobRecord) bool {
 }
 
 // some lists the first few names.
-func some(names []string) string {
-	const most = 4
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return strings.Join(names, ", ")
-}
+func some(names []string) string { return lists.First(names, 4) }
 
 // trainedSoFar ends a verdict on a job that has a state to download, or is about to save one.
 func trainedSoFar(r *api.JobRecord, step int) string {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"runtime"
 
 	"convoy/internal/system/failure"
@@ -12,10 +13,7 @@ func WithPool(threads int, do func(*kernels.Pool) error) error {
 	if threads < 0 {
 		return failure.Usagef("--threads %d: want 0 (the default) or more", threads)
 	}
-	if threads == 0 {
-		threads = runtime.GOMAXPROCS(0)
-	}
-	pool := kernels.NewPool(threads)
+	pool := kernels.NewPool(cmp.Or(threads, runtime.GOMAXPROCS(0)))
 	defer pool.Close()
 	return do(pool)
 }

@@ -185,9 +185,7 @@ func arrayRole(name string) (split string, labels bool) {
 		rest, isY := strings.CutPrefix(word, "y")
 		labels = labels || isY && (rest == "" || splitOfWord(rest) != "") || slices.Contains([]string{"label", "labels", "target", "targets", "class", "classes"}, word)
 		rest = strings.TrimLeft(word, "xy")
-		if split == "" {
-			split = splitOfWord(rest)
-		}
+		split = cmp.Or(split, splitOfWord(rest))
 	}
 	return split, labels
 }

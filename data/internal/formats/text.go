@@ -3,8 +3,8 @@ package formats
 import (
 	"path/filepath"
 
+	"convoy/internal/lists"
 	"convoy/internal/system/platform"
-	"convoy/internal/text"
 	"convoy/internal/text/printable"
 )
 
@@ -23,7 +23,7 @@ func importing(root, flag string) string {
 }
 
 // firstOf joins the first few elements of a list.
-func firstOf(list []string) string { return text.First(list, 5) }
+func firstOf(list []string) string { return lists.First(list, 5) }
 
 // plural returns one if n is 1, and several otherwise.
 func plural(n int, one, several string) string {

@@ -11,7 +11,6 @@ import (
 
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
-	"convoy/internal/text"
 )
 
 // Columns are the columns of a table that hold labels. There are none if it has no labels.
@@ -21,7 +20,7 @@ type Columns []*sheet.Column
 const few = 5
 
 func (cs Columns) String() string {
-	return text.First(lists.Map(cs, (*sheet.Column).String), few)
+	return lists.First(lists.Map(cs, (*sheet.Column).String), few)
 }
 
 // IsHeading reports whether a heading says that its column holds labels, as class_id and fine_label do.

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"convoy/data/internal/sheet"
-	"convoy/internal/text"
+	"convoy/internal/lists"
 )
 
 // spelling is one of the ways in which a class is written.
@@ -74,10 +74,10 @@ func (r *reader) chooseSpellings(spellings [][]spelling) {
 		folded[Fold(best.text)], r.Classes = best.text, append(r.Classes, best.text)
 	}
 	if len(merged) > 0 {
-		r.note("labels that are only written differently are read as one class: %s", text.First(merged, few))
+		r.note("labels that are only written differently are read as one class: %s", lists.First(merged, few))
 	}
 	if len(apart) > 0 {
-		r.note("these are different classes: %s", text.First(apart, few))
+		r.note("these are different classes: %s", lists.First(apart, few))
 	}
 }
 
@@ -91,7 +91,7 @@ func (r *reader) checkMeasured() error {
 		}
 	}
 	if len(fractions) > most && 2*len(fractions) > len(r.Classes) {
-		return fmt.Errorf("the labels are numbers such as %s, and a network learns classes here: choose a column of classes with --label-column", text.First(fractions, few))
+		return fmt.Errorf("the labels are numbers such as %s, and a network learns classes here: choose a column of classes with --label-column", lists.First(fractions, few))
 	}
 	return nil
 }

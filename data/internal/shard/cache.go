@@ -11,6 +11,7 @@ import (
 	"convoy/data/internal/formats"
 	"convoy/data/internal/resize"
 	"convoy/internal/system/panics"
+	"convoy/internal/system/sleep"
 )
 
 // A Source provides the shards of a Cache. Its functions must be safe for concurrent use.
@@ -211,10 +212,7 @@ func (c *Cache) fetch(ctx context.Context, e Entry) (s *Shard, _ error) {
 			break
 		}
 		c.Trouble(err)
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, retryPause)
 	}
 	return nil, ctx.Err()
 }

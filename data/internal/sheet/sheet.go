@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"convoy/internal/lists"
 	"convoy/internal/system/host"
-	"convoy/internal/text"
 )
 
 // These are the limits of a table.
@@ -199,5 +199,5 @@ func Describe(columns []*Column) string {
 		}
 		names = append(names, name)
 	}
-	return text.First(names, most)
+	return lists.First(names, most)
 }

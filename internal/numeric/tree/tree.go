@@ -31,6 +31,15 @@ func (n Node) Children() (left, right Node) {
 	return Node{n.Low, mid}, Node{mid, n.High}
 }
 
+// Cuts returns the boundaries of m micro-batches that divide n examples evenly.
+func Cuts(n, m int) []int {
+	cuts := make([]int, m+1)
+	for i := range cuts {
+		cuts[i] = i * n / m
+	}
+	return cuts
+}
+
 // Cover returns the fewest nodes that make up [low, high), in order.
 func Cover(low, high int) []Node {
 	var nodes []Node

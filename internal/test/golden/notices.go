@@ -1,6 +1,7 @@
 package golden
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"maps"
@@ -77,9 +78,7 @@ func altered(t *testing.T, b []byte, name string) []byte {
 	for i := range len(data) / 4 {
 		top = max(top, at(i), -at(i))
 	}
-	if top == 0 {
-		top = 1
-	}
+	top = cmp.Or(top, 1)
 	middle := len(data) / 8
 	binary.LittleEndian.PutUint32(data[4*middle:], math.Float32bits(at(middle)+top/100))
 	return b

@@ -11,6 +11,7 @@ import (
 	"convoy/client"
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
+	"convoy/internal/system/sleep"
 	"convoy/internal/text"
 )
 
@@ -120,8 +121,8 @@ func (e *Existing) awaitStart(ctx context.Context, id string) error {
 			e.Note(fmt.Sprintf("job %s has not started: %s", id, why))
 			explained = true
 		}
-		if err := sleep(ctx, poll); err != nil {
-			return err
+		if !sleep.For(ctx, poll) {
+			return context.Cause(ctx)
 		}
 	}
 }

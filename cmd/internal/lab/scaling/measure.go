@@ -13,6 +13,7 @@ import (
 	"convoy/cmd/internal/lab/local"
 	"convoy/cmd/internal/lab/local/hosts"
 	"convoy/internal/system/host"
+	"convoy/internal/system/sleep"
 )
 
 const (
@@ -158,20 +159,11 @@ func readLedger(ctx context.Context, cl *client.Client, id string, n int) (rows 
 		if len(rows) >= n {
 			return rows[:n], nil
 		}
-		if err := sleep(ctx, poll); err != nil {
-			return nil, err
+		if !sleep.For(ctx, poll) {
+			return nil, context.Cause(ctx)
 		}
 	}
 }
 
 // poll is the time between two questions to a cluster.
 const poll = 100 * time.Millisecond
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}

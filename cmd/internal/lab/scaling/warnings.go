@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"convoy/cmd/internal/lab/local"
+	"convoy/internal/lists"
 	"convoy/internal/system/host"
+	"convoy/internal/system/sleep"
 	"convoy/internal/text"
 	"convoy/job"
 )
@@ -62,7 +64,7 @@ func (o Options) mostShares() int {
 func (o Options) clusterWarnings() (w []string) {
 	if e := o.Existing; e != nil {
 		if len(e.jobs) > 0 {
-			w = append(w, fmt.Sprintf("other jobs are running or waiting (%s): they and the benchmark slow each other down", text.First(e.jobs, 3)))
+			w = append(w, fmt.Sprintf("other jobs are running or waiting (%s): they and the benchmark slow each other down", lists.First(e.jobs, 3)))
 		}
 		for _, worker := range e.workers {
 			if problem := worker.GetProblem(); problem != "" {
@@ -98,9 +100,9 @@ func busyCores(ctx context.Context) (float64, error) {
 	if !known {
 		return 0, nil
 	}
-	err := sleep(ctx, 500*time.Millisecond)
+	sleep.For(ctx, 500*time.Millisecond)
 	after, _ := host.Busy(runtime.NumCPU())
-	return min(float64(runtime.NumCPU()), (after-before).Seconds()/time.Since(began).Seconds()), err
+	return min(float64(runtime.NumCPU()), (after-before).Seconds()/time.Since(began).Seconds()), context.Cause(ctx)
 }
 
 // overload returns a warning if other programs use cores that a measurement needs, else "".

@@ -3,6 +3,7 @@ package speed
 import (
 	"slices"
 
+	"convoy/internal/numeric/tree"
 	"convoy/kernels"
 )
 
@@ -35,7 +36,7 @@ func convolutionCalls(pool *kernels.Pool, c *kernels.Convolution, l Layer) [dire
 	if s.NoBias {
 		b, gb = nil, nil
 	}
-	cuts := cuts(n, l.microBatches())
+	cuts := tree.Cuts(n, l.microBatches())
 	// A stride that exceeds the kernel skips pixels.
 	used := x.V[:n*s.C*min(s.H, s.OutH()*s.KH)*min(s.W, s.OutW()*s.KW)]
 	forth, back, weights := c.Multiplications()
@@ -54,7 +55,7 @@ func fullyConnectedCalls(pool *kernels.Pool, l Layer) [directions]call {
 	gx, y := kernels.Floats(n*s.I), kernels.Floats(n*s.O)
 	w, b := noise(s.Weights()), noise(s.O)
 	gw, gb := kernels.Floats(s.Weights()), kernels.Floats(s.O)
-	cuts := cuts(n, l.microBatches())
+	cuts := tree.Cuts(n, l.microBatches())
 	return [directions]call{
 		pack:            {run: func() { c.Pack(pool, w) }},
 		forward:         {func() { c.Forward(pool, n, x, w, b, false, y) }, l.flops(forward), reading(x, w, b).writing(y)},
@@ -72,7 +73,7 @@ func laneCalls(pool *kernels.Pool, l Layer) [directions]call {
 		weights, biases = append(weights, noise(s.Conv.Weights())), append(biases, noise(s.Conv.O))
 		gw, gb = append(gw, kernels.Floats(s.Conv.Weights())), append(gb, kernels.Floats(s.Conv.O))
 	}
-	cuts := cuts(n, l.microBatches())
+	cuts := tree.Cuts(n, l.microBatches())
 	forth := reading(slices.Concat([][]float32{x}, weights, biases)...).writing(y)
 	back := reading(slices.Concat([][]float32{x, gy}, weights[1:])...).writing(slices.Concat(gw, gb)...)
 	return [directions]call{

@@ -199,15 +199,6 @@ func rate(seconds []float64, flops int, p Peak) Rate {
 	}
 }
 
-// cuts returns the boundaries of m micro-batches of n examples.
-func cuts(n, m int) []int {
-	c := make([]int, m+1)
-	for i := range c {
-		c[i] = i * n / m
-	}
-	return c
-}
-
 // noise returns n normally distributed numbers. Long slices repeat the same ones.
 func noise(n int) []float32 {
 	const distinct = 1 << 16

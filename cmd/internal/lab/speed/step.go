@@ -12,6 +12,7 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/tree"
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/kernels"
@@ -195,7 +196,7 @@ func newStepper(net *nn.Net, pool *kernels.Pool, o StepOptions) *stepper {
 func randomBatch(net *nn.Net, n, m int) nn.Batch {
 	b := nn.Batch{
 		Images: noise(n * net.Input().Len()), Labels: make([]int32, n),
-		Cuts: cuts(n, m), Seed: seed,
+		Cuts: tree.Cuts(n, m), Seed: seed,
 	}
 	r := rand.New(rand.NewPCG(seed, 0))
 	for i := range b.Labels {

@@ -8,6 +8,7 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/lab/scaling"
+	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
@@ -72,7 +73,7 @@ func stepCosts(r scaling.Result) [][]string {
 	for _, p := range r.Points {
 		last := "-"
 		if r.Cluster != "" {
-			last = text.First(p.ComputedBy, 4)
+			last = lists.First(p.ComputedBy, 4)
 		} else if p.CPUMS > 0 {
 			last = text.Significant(p.CPUMS)
 		}

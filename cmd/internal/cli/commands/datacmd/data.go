@@ -102,7 +102,7 @@ func classesOf(w io.Writer, m data.Manifest) string {
 	if len(m.ClassNames) == 0 {
 		return count
 	}
-	return fmt.Sprintf("%s: %s", count, printable.Text(text.First(text.Abridged(m.ClassNames, cli.CellRoom(w)), 10)))
+	return fmt.Sprintf("%s: %s", count, printable.Text(lists.First(text.Abridged(m.ClassNames, cli.CellRoom(w)), 10)))
 }
 
 // labelText names the classes of an example.

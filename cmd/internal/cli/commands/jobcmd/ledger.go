@@ -1,6 +1,7 @@
 package jobcmd
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"io"
@@ -131,9 +132,7 @@ func Timed(rows iter.Seq2[*api.LedgerRow, error], start int64, wanted Steps) ite
 			if wanted.to >= 0 && row.GetStep() >= uint64(wanted.to) {
 				return
 			}
-			if start == 0 {
-				start = row.DoneUnixNanos()
-			}
+			start = cmp.Or(start, row.DoneUnixNanos())
 			t := timedRow{LedgerRow: row, since: seconds(row.DoneUnixNanos() - start)}
 			switch {
 			case row.GetStep() == 0:

@@ -16,6 +16,7 @@ import (
 	"convoy/infer"
 	"convoy/internal/formats/picture"
 	"convoy/internal/inspect"
+	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 )
@@ -120,5 +121,5 @@ func classCalled(given string, names []string) (int, error) {
 	if i, err := strconv.Atoi(given); err == nil && i >= 0 && i < len(names) {
 		return i, nil
 	}
-	return 0, failure.Usagef("--class %q: name one of %s, or a number from 0 to %d", given, text.First(names, 10), len(names)-1)
+	return 0, failure.Usagef("--class %q: name one of %s, or a number from 0 to %d", given, lists.First(names, 10), len(names)-1)
 }
