@@ -13,6 +13,7 @@ import (
 
 	"convoy/api"
 	"convoy/data"
+	"convoy/internal/lists"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
 	"convoy/job"
@@ -201,9 +202,7 @@ func (s *storageService) Usage(ctx context.Context, req *api.UsageRequest) (*api
 		return nil, err
 	}
 	reply.Count, reply.Bytes = uint32(len(v.jobs)), v.jobBytes()
-	for _, j := range usagePage(v.largestJobs(), req) {
-		reply.Jobs = append(reply.Jobs, j.usage())
-	}
+	reply.Jobs = lists.Map(usagePage(v.largestJobs(), req), storedJob.usage)
 	return reply, nil
 }
 

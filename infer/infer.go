@@ -27,6 +27,7 @@ import (
 	"convoy/data/imagefile"
 	"convoy/data/prepare"
 	"convoy/internal/formats/card"
+	"convoy/internal/lists"
 	"convoy/internal/modelfile"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/system/host"
@@ -212,14 +213,11 @@ type Description struct {
 func (m *Model) Describe() Description {
 	f, in := m.file, m.file.Net.Input()
 	preparation, _ := json.Marshal(f.Card.Input) // it was read as JSON, or checked
-	d := Description{
+	return Description{
 		Network: f.Recipe.Model, Parameters: f.Net.NumParams() - f.Net.NumStatistics(), Step: f.Step, Digest: f.Digest.String(),
 		Classes: slices.Clone(m.classes.names), MultiLabel: m.classes.multiLabel, Several: m.classes.multiLabel, Features: m.network.FeatureLen(),
 		Channels: in.C, Height: in.H, Width: in.W, Preparation: string(preparation),
 		Threads: m.cores.all(), MaxPixels: m.steps.MaxPixels(), Batch: m.batch * m.cores.all(),
+		Thresholds: lists.Map(m.classes.thresholds, measure.Probability),
 	}
-	for _, score := range m.classes.thresholds {
-		d.Thresholds = append(d.Thresholds, measure.Probability(score))
-	}
-	return d
 }

@@ -100,9 +100,7 @@ func (p *parameter) divide(n int) {
 	for i := 1; i < n-1; i++ {
 		all = append(all, p.round(p.between(p.low, p.high, float64(i)/float64(n-1))))
 	}
-	for _, v := range slices.Compact(append(all, p.high)) {
-		p.values = append(p.values, p.number(v))
-	}
+	p.values = lists.Map(slices.Compact(append(all, p.high)), p.number)
 }
 
 // between returns the number at a share of the way from low to high.

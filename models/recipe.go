@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"slices"
 
+	"convoy/gradient"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
 	"convoy/job"
 	"convoy/nn"
@@ -142,11 +144,8 @@ func ZerosOf(net *nn.Net, r job.Recipe) *optim.State {
 	return optim.StateFor(r, layoutOf(net), floats.Make(net.NumParams()))
 }
 
-func layoutOf(net *nn.Net) (layout []optim.Tensor) {
-	for _, t := range net.Layout() {
-		layout = append(layout, optim.Tensor(t))
-	}
-	return layout
+func layoutOf(net *nn.Net) []optim.Tensor {
+	return lists.Map(net.Layout(), func(t gradient.Tensor) optim.Tensor { return optim.Tensor(t) })
 }
 
 // ZerosFor is Zeros for a recipe: what a state of its job is read into.

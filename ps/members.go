@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
+	"convoy/internal/lists"
 	"convoy/ps/raftnode"
 )
 
@@ -131,18 +132,14 @@ func (m *members) identify(ctx context.Context, address string) (id, cluster str
 
 // records converts members for an answer.
 func records(all []raftnode.Member) []*api.Member {
-	list := make([]*api.Member, len(all))
-	for i, m := range all {
-		list[i] = &api.Member{Id: m.ID, Address: m.Address, RaftAddress: m.RaftAddress, Voter: m.Voter}
-	}
-	return list
+	return lists.Map(all, func(m raftnode.Member) *api.Member {
+		return &api.Member{Id: m.ID, Address: m.Address, RaftAddress: m.RaftAddress, Voter: m.Voter}
+	})
 }
 
 // membersOf returns the members that an answer lists.
 func membersOf(h *api.HeldResponse) []raftnode.Member {
-	list := make([]raftnode.Member, len(h.GetMembers()))
-	for i, m := range h.GetMembers() {
-		list[i] = raftnode.Member{ID: m.Id, Address: m.Address, RaftAddress: m.RaftAddress, Voter: m.Voter}
-	}
-	return list
+	return lists.Map(h.GetMembers(), func(m *api.Member) raftnode.Member {
+		return raftnode.Member{ID: m.Id, Address: m.Address, RaftAddress: m.RaftAddress, Voter: m.Voter}
+	})
 }

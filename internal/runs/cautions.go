@@ -143,10 +143,7 @@ func (e Evaluated) answers() []Caution {
 	if m.GetLabels() == 0 {
 		return nil
 	}
-	c := Caution{Kind: NoBetterThanCommonest, UnpredictedCount: int(m.Unpredicted)}
-	for _, class := range m.SomeUnpredicted {
-		c.Unpredicted = append(c.Unpredicted, e.name(class))
-	}
+	c := Caution{Kind: NoBetterThanCommonest, Unpredicted: lists.Map(m.SomeUnpredicted, e.name), UnpredictedCount: int(m.Unpredicted)}
 	if e.Scores.Several() {
 		c.Text = e.likeEqualScores()
 	} else if c.Text = e.likeCommonest(); c.Text != "" {

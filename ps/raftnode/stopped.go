@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
+	"convoy/internal/lists"
 	"convoy/internal/runs/rundir"
 )
 
@@ -88,10 +89,7 @@ func (n *Stopped) read(dir string, logger *hcLog) error {
 }
 
 func (n *Stopped) take(c raft.Configuration) {
-	n.Members = nil
-	for _, s := range c.Servers {
-		n.Members = append(n.Members, memberOf(s))
-	}
+	n.Members = lists.Map(c.Servers, memberOf)
 }
 
 // Reset makes id the only member of its cluster, and appends a command.

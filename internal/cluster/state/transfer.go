@@ -11,6 +11,7 @@ import (
 	"convoy/api"
 	"convoy/digest"
 	"convoy/internal/cluster/rpc"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
 	"convoy/optim"
 )
@@ -29,10 +30,7 @@ func (k *Keeper) Copy() *Copy { return k.Snapshot()() }
 // Snapshot is Copy without waiting. The function that it returns copies the state, and may
 // run beside the keeper.
 func (k *Keeper) Snapshot() func() *Copy {
-	now, c := k.State().Snapshot(), &Copy{Step: k.step, Chain: k.chain}
-	for _, r := range k.rows {
-		c.Rows = append(c.Rows, proto.CloneOf(r))
-	}
+	now, c := k.State().Snapshot(), &Copy{Step: k.step, Chain: k.chain, Rows: lists.Map(k.rows, proto.CloneOf)}
 	return func() *Copy {
 		c.State = now.State()
 		return c

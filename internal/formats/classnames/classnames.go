@@ -14,6 +14,7 @@ import (
 	"strings"
 	"unicode"
 
+	"convoy/internal/lists"
 	"convoy/internal/text/charset"
 )
 
@@ -123,9 +124,7 @@ func fromLines(text string) (l List, err error) {
 			}
 		}
 	}
-	for _, line := range lines {
-		l.Names = append(l.Names, unquoted(line))
-	}
+	l.Names = lists.Map(lines, unquoted)
 	return l, nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"convoy/client"
 	"convoy/cmd/internal/lab/local"
 	"convoy/cmd/internal/lab/local/hosts"
+	"convoy/internal/lists"
 	"convoy/internal/system/host"
 	"convoy/internal/system/sleep"
 )
@@ -100,9 +101,7 @@ func (w *sampler) take(ctx context.Context, id string, limit time.Duration, p *P
 	if err != nil {
 		return err
 	}
-	for _, row := range rows {
-		p.chains = append(p.chains, row.GetChain())
-	}
+	p.chains = lists.Map(rows, (*api.LedgerRow).GetChain)
 	p.rate(w.samples, rows)
 	p.count(rows[first.rows:])
 	p.shares(id, w.before, w.after)

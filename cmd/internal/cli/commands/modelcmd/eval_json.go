@@ -3,6 +3,7 @@ package modelcmd
 import (
 	"convoy/data"
 	"convoy/internal/inspect"
+	"convoy/internal/lists"
 	"convoy/internal/runs"
 )
 
@@ -73,7 +74,7 @@ func (r evaluated) json() EvaluationJSON {
 		Model: r.network.Recipe.Model, Checkpoint: r.network.File, Step: r.network.Step, Digest: r.network.Digest.String(),
 		Data: r.data.Name, Manifest: r.data.Digest().String(), Split: r.split,
 		Examples: r.Examples, Loss: r.Loss(), LossSum: r.LossSum, Correct: r.Correct, LeftOut: r.LeftOut,
-		Accuracy: r.Accuracy(), Top5: figures.Top5, Confusion: r.Confusion.Matrix(1), Cautions: r.cautions, Mistakes: []mistakeJSON{},
+		Accuracy: r.Accuracy(), Top5: figures.Top5, Confusion: r.Confusion.Matrix(1), Cautions: r.cautions, Mistakes: lists.Map(r.Mistakes, r.mistakeJSON),
 	}
 	var top5 *float64
 	if r.hasTop5() {
@@ -91,9 +92,6 @@ func (r evaluated) json() EvaluationJSON {
 	}
 	for i, s := range r.Scores() {
 		j.Classes = append(j.Classes, scoreJSON{i, r.names[i], s.Examples, s.Predicted, s.Correct, s.Precision, s.Recall, s.AveragePrecision, s.Threshold})
-	}
-	for _, m := range r.Mistakes {
-		j.Mistakes = append(j.Mistakes, r.mistakeJSON(m))
 	}
 	return j
 }
