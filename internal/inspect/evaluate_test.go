@@ -127,8 +127,8 @@ func TestThresholdsAreThoseOfTheState(t *testing.T) {
 				}
 			}
 		})
-		if err != nil || !slices.Equal(tr.Thresholds(), want) {
-			t.Errorf("state %d has thresholds %v, want %v; %v", step, tr.Thresholds(), want, err)
+		if err != nil || !slices.Equal(tr.thresholds, want) {
+			t.Errorf("state %d has thresholds %v, want %v; %v", step, tr.thresholds, want, err)
 		}
 	}
 }

@@ -43,9 +43,6 @@ func (t *Trained) SetThresholds(scores []float32) {
 	}
 }
 
-// Thresholds returns the thresholds that were set or found, or nil. Do not change the result.
-func (t *Trained) Thresholds() []float32 { return t.thresholds }
-
 // Rows returns the rows of a job's ledger from a step on.
 type Rows func(ctx context.Context, from uint64) iter.Seq2[*api.LedgerRow, error]
 

@@ -218,13 +218,6 @@ func (l *Ledger) Next() uint64 {
 	return l.tail.step
 }
 
-// Chain returns c(Next), the result chain after the last row.
-func (l *Ledger) Chain() digest.Sum {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.tail.result
-}
-
 // Append adds rows. The first must not be after Next. Rows that the ledger already has are
 // skipped if they are equal. After an error no row has been added, and the error names the
 // step. Rows are durable after Sync.

@@ -112,11 +112,11 @@ func TestRowsReadBack(t *testing.T) {
 	defer shut(t, again)
 	check(t, again, 0, rows)
 	if again.Torn() != 0 || again.Chain0() != start || !bytes.Equal(rows[len(rows)-1].Chain, chainOf(again)) {
-		t.Errorf("torn %d, begins with %s, ends with %s", again.Torn(), again.Chain0(), again.Chain())
+		t.Errorf("torn %d, begins with %s, ends with %s", again.Torn(), again.Chain0(), again.tail.result)
 	}
 }
 
-func chainOf(l *Ledger) []byte { c := l.Chain(); return c[:] }
+func chainOf(l *Ledger) []byte { c := l.tail.result; return c[:] }
 
 func TestRowsAreWhole(t *testing.T) {
 	rows := run()

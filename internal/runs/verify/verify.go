@@ -65,7 +65,6 @@ type Report struct {
 	From, To int           // steps [From, To)
 	Start    int           // the state that computing started from
 	Verified int           // number of steps that agree with the record
-	Steps    int           // number of recorded steps
 	Took     time.Duration // of computing
 	// First is the first step that differs, nil if there is none. A has the ledger's values,
 	// B the computed ones. It can be before From, because computing may start earlier and
@@ -93,12 +92,11 @@ func (r Run) Verify(ctx context.Context, o Options) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	report := Report{From: o.From, To: o.To, Steps: len(rec.rows), First: rec.broken}
+	report := Report{From: o.From, To: o.To, First: rec.broken}
 	if report.To < 0 {
 		report.To = len(rec.rows)
 	}
 	if rec.broken != nil {
-		report.Steps = rec.broken.Step
 		return report, nil
 	}
 	if len(rec.rows) == 0 {

@@ -140,6 +140,5 @@ func stepEnds(ctx context.Context, cluster *local.Cluster, id string, n int, lim
 		return nil, err
 	}
 	rows, err := readLedger(ctx, cluster.Client(), id, n)
-	ends = lists.Map(rows, func(row *api.LedgerRow) time.Duration { return time.Duration(row.DoneUnixNanos()) })
-	return ends, err
+	return lists.Map(rows, func(row *api.LedgerRow) time.Duration { return time.Duration(row.DoneUnixNanos()) }), err
 }

@@ -202,10 +202,6 @@ func (s *Server) ClusterURL() string {
 	return ""
 }
 
-// Routes returns the number of connections to other servers. Two servers have
-// several.
-func (s *Server) Routes() int { return s.server.Load().NumRoutes() }
-
 // Pipe connects a client in this process. It needs no key, and may do everything.
 func (s *Server) Pipe() (net.Conn, error) { return s.server.Load().InProcessConn() }
 

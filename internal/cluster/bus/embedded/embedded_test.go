@@ -80,7 +80,7 @@ func TestThreeServersAreOne(t *testing.T) {
 	second := start(t, Options{Name: "n2", ClusterName: "x", Routes: routes})
 	third := start(t, Options{Name: "n3", ClusterName: "x", Routes: routes})
 	crosses(t, dial(t, second.ClientURL()), dial(t, third.ClientURL())) // they learn of each other
-	if third.Routes() == 0 {
+	if third.routes() == 0 {
 		t.Error("no routes")
 	}
 	first.Shutdown()
@@ -89,8 +89,8 @@ func TestThreeServersAreOne(t *testing.T) {
 
 func TestAlone(t *testing.T) {
 	s := start(t, Options{})
-	if s.ClusterURL() != "" || s.Routes() != 0 {
-		t.Errorf("a server alone has cluster address %q and %d routes", s.ClusterURL(), s.Routes())
+	if s.ClusterURL() != "" || s.routes() != 0 {
+		t.Errorf("a server alone has cluster address %q and %d routes", s.ClusterURL(), s.routes())
 	}
 	crosses(t, dial(t, s.ClientURL()), dial(t, s.ClientURL()))
 }
@@ -122,3 +122,6 @@ func TestStartRefuses(t *testing.T) {
 		}
 	}
 }
+
+// routes returns the number of connections to other servers. Two servers have several.
+func (s *Server) routes() int { return s.server.Load().NumRoutes() }

@@ -92,8 +92,8 @@ func TestKeysOfRoutes(t *testing.T) {
 				}
 				core, logs := observer.New(zap.WarnLevel)
 				s := routed(t, first, second, zap.New(core))[0]
-				until(t, "the route is decided", func() bool { return s.Routes() > 0 || logs.FilterMessage("connection refused").Len() > 0 })
-				return s.Routes() > 0
+				until(t, "the route is decided", func() bool { return s.routes() > 0 || logs.FilterMessage("connection refused").Len() > 0 })
+				return s.routes() > 0
 			})
 		})
 	}
@@ -109,7 +109,7 @@ func TestRevocationEndsRoutes(t *testing.T) {
 		crosses(t, inside, dialWith(t, both[1-own].ClientURL(), bus.Options{Keys: rings[1-own]}))
 		before := s.server.Load()
 		must(t, rings[own].Revoke(a.Revoked(other)...))
-		until(t, "the routes end", func() bool { return both[1-own].Routes() == 0 && s.server.Load() != before })
+		until(t, "the routes end", func() bool { return both[1-own].routes() == 0 && s.server.Load() != before })
 		crosses(t, dialWith(t, url, bus.Options{Keys: rings[own]}), inside)
 	}
 }
