@@ -27,12 +27,9 @@ func identityPath(dir string) string { return filepath.Join(dir, rundir.Identity
 // that does not say it.
 func ReadIdentity(dir string) (Identity, error) {
 	var id Identity
-	b, err := os.ReadFile(identityPath(dir))
+	err := platform.ReadJSON(identityPath(dir), &id)
 	if errors.Is(err, fs.ErrNotExist) {
 		return id, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &id)
 	}
 	if err != nil {
 		return id, fmt.Errorf("read whose folder %s is: %w; give another folder if it is not this coordinator's", dir, err)

@@ -4,13 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"convoy/api"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 )
 
 // Result is the outcome of a run that has finished.
@@ -87,15 +87,13 @@ func (res *Result) write(s *api.JobStatus) error {
 // storedResult returns the result of the run, nil if it has not finished.
 func (r *run) storedResult() (*Result, error) {
 	path := filepath.Join(r.Dir, rundir.Result)
-	b, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
 	var res Summary
-	if err := json.Unmarshal(b, &res); err != nil {
+	switch err := platform.ReadJSON(path, &res); {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, nil
+	case errors.As(err, new(*fs.PathError)):
+		return nil, err
+	case err != nil:
 		return nil, failure.Usagef("%s: %w: remove the file and resume again, which writes a new one", path, err)
 	}
 	res.Locate(r.Dir)     // the folder may have moved

@@ -156,8 +156,7 @@ func (r *run) edited(differences []job.KeyDifference) error {
 // recorded describes the data of the run. Folders of earlier releases have only the recipe.
 func (r *run) recorded(s *api.JobStatus) Data {
 	var about Data
-	b, err := os.ReadFile(filepath.Join(r.Dir, rundir.About))
-	if err == nil && json.Unmarshal(b, &about) == nil {
+	if platform.ReadJSON(filepath.Join(r.Dir, rundir.About), &about) == nil {
 		return about
 	}
 	return runs.DataOf([]byte(s.GetRecipe()))

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"convoy/internal/runs"
 )
 
 // An age counts the commits that have changed the measured code since a revision. Ages are stored
@@ -42,7 +44,7 @@ func (a age) warning(page string) string {
 
 // ages returns the stored age of each revision.
 func (f folder) ages() (ages map[string]age, err error) {
-	err = readJSON(filepath.Join(string(f), agesFile), &ages)
+	err = runs.ReadJSONFile(filepath.Join(string(f), agesFile), &ages)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -60,7 +62,7 @@ func (f folder) updateAges(ageOf func(revision string) age) error {
 	ages := map[string]age{}
 	for _, path := range paths {
 		var r record
-		if err := readJSON(path, &r); err != nil {
+		if err := runs.ReadJSONFile(path, &r); err != nil {
 			return err
 		}
 		revision := r.Origin.Revision

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"convoy/internal/runs"
 )
 
 // A record is the raw file of one subject.
@@ -39,17 +41,6 @@ func writeJSON(path string, v any) error {
 		return err
 	}
 	return os.WriteFile(path, append(b, '\n'), 0o644)
-}
-
-func readJSON(path string, into any) error {
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	if err := json.Unmarshal(b, into); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	return nil
 }
 
 // writePages writes the page of each folder of raw files.
@@ -83,7 +74,7 @@ func (f folder) page(name string) (string, error) {
 		var notes []note
 		for _, subject := range p.subjects {
 			var r record
-			err := readJSON(f.path(name, p, subject), &r)
+			err := runs.ReadJSONFile(f.path(name, p, subject), &r)
 			if errors.Is(err, fs.ErrNotExist) {
 				continue
 			}

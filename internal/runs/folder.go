@@ -317,7 +317,7 @@ func (r *folder) jobFile() (job.File, job.Metadata, error) {
 		return file, job.Metadata{}, err
 	}
 	var labels job.Metadata
-	if err = readJSONFile(filepath.Join(r.dir, rundir.Labels), &labels); errors.Is(err, fs.ErrNotExist) {
+	if err = ReadJSONFile(filepath.Join(r.dir, rundir.Labels), &labels); errors.Is(err, fs.ErrNotExist) {
 		return file, file.Labels, nil
 	}
 	return file, labels, err

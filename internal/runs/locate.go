@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -275,21 +277,25 @@ func modified(path string) int64 {
 
 func Resumable(dir string) bool { return rundir.IsRun(dir) || rundir.IsSweep(dir) }
 
+// ReadJSONFile names the file and the remedy if its content is damaged.
+func ReadJSONFile(path string, into any) error {
+	err := platform.ReadJSON(path, into)
+	if err == nil || errors.As(err, new(*fs.PathError)) {
+		return err
+	}
+	return fmt.Errorf("%s is damaged (%w): restore or remove it", path, err)
+}
+
 func WriteJSONFile(path string, v any) error {
 	var b bytes.Buffer
 	if err := jsonout.Write(&b, v); err != nil {
 		return err
 	}
-	return WriteFile(path, b.Bytes())
-}
-
-// WriteFile replaces a small file. After a crash the file is old or new, never partial.
-func WriteFile(path string, content []byte) error {
-	return platform.WriteFile(path, content, 0o644)
+	return platform.WriteFile(path, b.Bytes(), 0o644)
 }
 
 // WriteRecord writes the output of job.File.YAML as the job file of the run in dir, with the key
 // that marks it as a record.
 func WriteRecord(dir string, resolved []byte) error {
-	return WriteFile(filepath.Join(dir, rundir.JobFile), append([]byte("record: true\n"), resolved...))
+	return platform.WriteFile(filepath.Join(dir, rundir.JobFile), append([]byte("record: true\n"), resolved...), 0o644)
 }

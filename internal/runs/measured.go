@@ -10,6 +10,7 @@ import (
 	"convoy/api"
 	"convoy/internal/cluster/ledger"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/platform"
 )
 
 // A run's result has its metrics, but not all the inputs of its cautions. So the job's folder keeps
@@ -21,7 +22,7 @@ func WriteMeasured(dir string, s *api.JobStatus) error {
 	if err != nil {
 		return err
 	}
-	return WriteFile(rundir.Measured(rundir.Job(dir, s.Job)), content)
+	return platform.WriteFile(rundir.Measured(rundir.Job(dir, s.Job)), content, 0o644)
 }
 
 // storedMeasured returns nil if the file is missing, as in folders of earlier releases, or damaged.

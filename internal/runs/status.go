@@ -152,7 +152,7 @@ func (o *reading) readEvents(r *folder) {
 // readResult reads the result of a run that has finished.
 func (o *reading) readResult(dir string) error {
 	var res Result
-	if err := readJSONFile(filepath.Join(dir, rundir.Result), &res); err != nil {
+	if err := ReadJSONFile(filepath.Join(dir, rundir.Result), &res); err != nil {
 		return err
 	}
 	recipe, err := o.takeRecipe(res.Recipe)
@@ -262,17 +262,6 @@ func (o *reading) takeRecipe(source []byte) (job.Recipe, error) {
 	s.Epochs = uint32(r.Epochs)
 	s.Steps, s.TrainingStepsTotal = uint64(seq.Len()), uint64(seq.BatchesBefore(seq.Len()))
 	return r, nil
-}
-
-func readJSONFile(path string, into any) error {
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	if err := json.Unmarshal(b, into); err != nil {
-		return fmt.Errorf("%s is damaged (%w): restore or remove it", path, err)
-	}
-	return nil
 }
 
 // events returns the job's log. It is empty if there is none.

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"iter"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -49,10 +47,7 @@ type PlannedTrial struct {
 // ReadSweepPlan reads the plan in a sweep's folder.
 func ReadSweepPlan(dir string) (p SweepPlan, err error) {
 	path := filepath.Join(dir, rundir.Plan)
-	b, err := os.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(b, &p)
-	}
+	err = platform.ReadJSON(path, &p)
 	if err == nil && (len(p.Trials) == 0 || slices.ContainsFunc(p.Trials, func(t PlannedTrial) bool { return len(t.Values) != len(p.Keys) })) {
 		err = errors.New("its trials are incomplete")
 	}
@@ -136,7 +131,7 @@ func (f *Folders) Sweep(ctx context.Context, id string) (*api.SweepRecord, error
 func readTable(r *api.SweepRecord) error {
 	var table SweepJSON
 	path := filepath.Join(r.Sweep, rundir.Table)
-	if err := readJSONFile(path, &table); err != nil {
+	if err := ReadJSONFile(path, &table); err != nil {
 		return err
 	}
 	if len(table.Trials) != len(r.Trials) {

@@ -3,7 +3,6 @@
 package joining
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -54,13 +53,10 @@ type Membership struct {
 // Load returns the membership in a folder, or nil if there is none.
 func Load(dir string) (*Membership, error) {
 	path := filepath.Join(dir, membershipFile)
-	text, err := os.ReadFile(path)
+	m := &Membership{Dir: dir}
+	err := platform.ReadJSON(path, m)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
-	}
-	m := &Membership{Dir: dir}
-	if err == nil {
-		err = json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), m)
 	}
 	if err == nil && m.Cluster == "" {
 		err = errors.New("it names no cluster")
