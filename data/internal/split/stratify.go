@@ -1,7 +1,6 @@
 package split
 
 import (
-	"math"
 	"slices"
 
 	"convoy/data/internal/formats"
@@ -58,7 +57,11 @@ func (a Aside) stratify(s strata, draw uint64) []bool {
 	}
 	aside, decided := make([]bool, len(s.labels)), make([]bool, len(s.labels))
 	taken, undecided := make([]int, len(s.sizes)), slices.Clone(s.sizes)
-	for class := rarest(undecided); class >= 0; class = rarest(undecided) {
+	queue := make(tournament, 2*len(undecided))
+	for c, n := range undecided {
+		queue.set(c, n)
+	}
+	for class := queue.rarest(); undecided[class] > 0; class = queue.rarest() {
 		for _, i := range members[class] {
 			if decided[i] {
 				continue
@@ -66,6 +69,7 @@ func (a Aside) stratify(s strata, draw uint64) []bool {
 			var noneAside, noneKept bool
 			for _, c := range s.of(int(i)) {
 				undecided[c]--
+				queue.set(int(c), undecided[c])
 				if undecided[c] == 0 {
 					noneAside, noneKept = noneAside || taken[c] == 0, noneKept || taken[c] == s.sizes[c]-1
 				}
@@ -81,13 +85,17 @@ func (a Aside) stratify(s strata, draw uint64) []bool {
 	return aside
 }
 
-// rarest returns the first class with the fewest undecided examples, or −1 if all are decided.
-func rarest(undecided []int) (class int) {
-	class, fewest := -1, math.MaxInt
-	for c, n := range undecided {
-		if n > 0 && n < fewest {
-			class, fewest = c, n
-		}
+// A tournament is a binary tree with a leaf for each class, and its root at index 1. A node has the
+// smallest key below it: the undecided examples in its high half, and the class in its low half.
+type tournament []uint64
+
+func (t tournament) set(class, undecided int) {
+	leaf := len(t)/2 + class
+	t[leaf] = uint64(undecided-1)<<32 | uint64(class) // 0 wraps around, so decided classes come last
+	for i := leaf / 2; i > 0; i /= 2 {
+		t[i] = min(t[2*i], t[2*i+1])
 	}
-	return class
 }
+
+// rarest returns the first class with the fewest undecided examples, or any if all are decided.
+func (t tournament) rarest() int { return int(uint32(t[1])) }
