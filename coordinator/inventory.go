@@ -193,9 +193,7 @@ func (s *storageService) Usage(ctx context.Context, req *api.UsageRequest) (*api
 	reply := &api.UsageResponse{Disks: s.shards.disks(ctx)}
 	if req.GetSets() {
 		reply.Count, reply.Blobs, reply.Bytes = uint32(len(v.sets)), v.blobs, v.setBytes
-		for _, set := range usagePage(v.largestSets(), req) {
-			reply.Sets = append(reply.Sets, set.SetUsage)
-		}
+		reply.Sets = lists.Map(usagePage(v.largestSets(), req), func(set storedSet) *api.SetUsage { return set.SetUsage })
 		return reply, nil
 	}
 	if err := s.measure(ctx, v.jobs); err != nil {

@@ -80,9 +80,7 @@ func Examine(ctx context.Context, name, dir string, o Options) (found Examinatio
 		if examples.Files != nil {
 			l.File = examples.Files[l.Index]
 		}
-		for _, class := range m.ClassesOf(int(examples.Labels[l.Index])) {
-			l.Classes = append(l.Classes, names[class])
-		}
+		l.Classes = lists.Map(m.ClassesOf(int(examples.Labels[l.Index])), func(class int32) string { return names[class] })
 		return l
 	}
 	return Examination{n.Train, n.Val, n.Test, files.Classes, lists.Map(findings, func(f check.Finding) Finding {

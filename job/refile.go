@@ -1,14 +1,14 @@
 package job
 
+import "cmp"
+
 // FileOf returns a job file that gives the recipe r. Settings that a recipe
 // does not contain have their defaults: the data's folder, workers,
 // checkpoints, audit. A job file has no key for Factors.
 func FileOf(r Recipe) File {
 	f := Default()
 	f.Name, f.Model, f.Auxiliary, f.Layers = r.Model, r.Model, r.Auxiliary, r.Layers
-	if r.Init != "" {
-		f.Init = r.Init
-	}
+	f.Init = cmp.Or(r.Init, f.Init)
 	f.Weights, f.Stages = r.Weights, r.Stages
 	f.Data.Name, f.Data.Window, f.Input, f.Augment = r.Data.Name, r.Window, r.Input, r.Augment
 	f.Epochs, f.Batch, f.MicroBatches, f.Seed = r.Epochs, r.Batch, r.MicroBatches, r.Seed

@@ -122,8 +122,7 @@ func syntaxError(filename string, err error) error {
 	if strings.Contains(err.Error(), "escape character") {
 		remedy = "between double quotes a backslash starts an escape sequence, so write a path without quotes"
 	}
-	var at yaml.Error
-	if errors.As(err, &at) {
+	if at, ok := errors.AsType[yaml.Error](err); ok {
 		return fmt.Errorf("%s: not valid YAML (%s): %s", position(filename, at.GetToken()), at.GetMessage(), remedy)
 	}
 	return fmt.Errorf("%s: not valid YAML (%w): %s", filename, err, remedy)

@@ -107,9 +107,7 @@ func newForm[L Layer](example L, in Shape, meaning string, attributes ...attribu
 			return nil
 		}
 		s := &Spec{Type: example.kind(), Meaning: meaning, layer: func() Layer { return *v }}
-		for _, a := range attributes {
-			s.Attributes = append(s.Attributes, a.of(v))
-		}
+		s.Attributes = lists.Map(attributes, func(a attribute[L]) Attribute { return a.of(v) })
 		return s
 	}
 	return form{kind: example.kind(), of: of, example: example, in: in}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -13,6 +12,7 @@ import (
 
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/inspect"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/host"
@@ -134,7 +134,7 @@ func (d *runData) restoreShard(store *data.Store, sha digest.Sum) (b []byte, err
 	d.repairing.Lock()
 	defer d.repairing.Unlock()
 	is := func(s data.Shard) bool { return s.Digest() == sha }
-	if b, err = d.cached(sha); err != nil {
+	if b, err = inspect.ShardIn(filepath.Join(d.dir, rundir.Cache, "shards"), sha); err != nil { // older releases' workers made this copy
 		set := d.origin(func(m data.Manifest) bool { return slices.ContainsFunc(m.Shards, is) })
 		if set == nil {
 			return nil, fmt.Errorf("shard %.8s is damaged or missing", sha)
@@ -145,19 +145,6 @@ func (d *runData) restoreShard(store *data.Store, sha digest.Sum) (b []byte, err
 	}
 	d.log.Warn("a shard was damaged or missing, and is restored", zap.Stringer("shard", sha))
 	return b, store.Put(sha, b)
-}
-
-// cached returns a shard from the copy that the workers of older releases made.
-func (d *runData) cached(sha digest.Sum) ([]byte, error) {
-	dir := filepath.Join(d.dir, rundir.Cache, "shards")
-	if _, err := os.Stat(dir); err != nil {
-		return nil, err
-	}
-	cache, err := data.OpenStore(dir)
-	if err != nil {
-		return nil, err
-	}
-	return cache.Get(sha)
 }
 
 // restoreManifest returns missing if no set has the manifest.

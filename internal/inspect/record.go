@@ -58,10 +58,9 @@ func NamesAround(dir string, d job.Data) ([]byte, error) {
 	return store.PackedNames(m.Digest())
 }
 
-// ShardAround reads a shard from a run's folder.
-func ShardAround(run string, sha digest.Sum) ([]byte, error) {
-	dir := filepath.Join(run, rundir.Data)
-	if _, err := os.Stat(filepath.Join(dir, manifestsDir)); err != nil { // OpenStore would make it
+// ShardIn reads a shard from the store in dir, if there is one.
+func ShardIn(dir string, sha digest.Sum) ([]byte, error) {
+	if _, err := os.Stat(filepath.Join(dir, "shards")); err != nil { // OpenStore would make it
 		return nil, err
 	}
 	store, err := data.OpenStore(dir)

@@ -20,6 +20,7 @@ import (
 	"convoy/data"
 	"convoy/digest"
 	"convoy/internal/inspect"
+	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/system/sleep"
@@ -246,7 +247,7 @@ func (f *Folders) Manifest(ctx context.Context, d job.Data) (data.Manifest, erro
 func (f *Folders) Shard(ctx context.Context, sha digest.Sum) (shard []byte, err error) {
 	err = os.ErrNotExist
 	for _, r := range f.all(ctx) {
-		if shard, err = inspect.ShardAround(r.home, sha); err == nil {
+		if shard, err = inspect.ShardIn(filepath.Join(r.home, rundir.Data), sha); err == nil {
 			break
 		}
 	}

@@ -78,7 +78,7 @@ func parseList(cell string) (items []string, is bool) {
 	}
 	items, rest := nil, cell[1:len(cell)-1]
 	ends := ","
-	if !strings.Contains(rest, ",") && !slices.ContainsFunc(strings.Fields(rest), func(s string) bool { return !isNumber(s) }) {
+	if !strings.Contains(rest, ",") && !slices.ContainsFunc(strings.Fields(rest), func(s string) bool { return !sheet.IsNumber(s) }) {
 		ends = " \n"
 	}
 	for {

@@ -58,7 +58,7 @@ func Choose(t *sheet.Table, free Columns, want string) (Columns, error) {
 	}
 	// A class may have a column for its number and one for its name.
 	if !slices.ContainsFunc(found, func(c *sheet.Column) bool { return !parallel(c, found[0]) }) {
-		if names := found.where(func(c *sheet.Column) bool { return c.Count(isNumber) == 0 }); len(names) == 1 {
+		if names := found.where(func(c *sheet.Column) bool { return c.Count(sheet.IsNumber) == 0 }); len(names) == 1 {
 			return names, nil
 		}
 	}
@@ -107,7 +107,7 @@ func guess(free Columns) Columns {
 // countsRows reports whether a column without a heading numbers the rows.
 func countsRows(c *sheet.Column) bool {
 	cells, distinct := c.Size()
-	return c.Heading == "" && c.Number == 1 && distinct == len(c.Cells) && c.Count(isNumber) == cells
+	return c.Heading == "" && c.Number == 1 && distinct == len(c.Cells) && c.Count(sheet.IsNumber) == cells
 }
 
 // parallel reports whether two columns divide the rows in the same way. Values are numbered as they
@@ -163,11 +163,6 @@ func markOf(cell string) mark {
 		return minus
 	}
 	return noMark
-}
-
-func isNumber(cell string) bool {
-	_, err := strconv.ParseFloat(cell, 64)
-	return err == nil
 }
 
 // plainNumber removes the decimals from a whole number that a spreadsheet wrote as 1.0 or 1,00.

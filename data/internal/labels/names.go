@@ -86,7 +86,7 @@ func (r *reader) checkMeasured() error {
 	const most = 20 // grades such as 1.5 may be classes
 	var fractions []string
 	for _, name := range r.Classes {
-		if strings.ContainsAny(name, ".,") && isNumber(strings.Replace(name, ",", ".", 1)) {
+		if strings.ContainsAny(name, ".,") && sheet.IsNumber(strings.Replace(name, ",", ".", 1)) {
 			fractions = append(fractions, name)
 		}
 	}

@@ -2,6 +2,7 @@ package parquet
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"encoding/binary"
 	"errors"
@@ -80,9 +81,7 @@ func (f file) checker(leaf *parquet.Column, group int) (*checker, error) {
 	g := &f.Metadata().RowGroups[group]
 	about := &g.Columns[leaf.Index()].MetaData
 	start := about.DataPageOffset
-	if about.DictionaryPageOffset != 0 {
-		start = about.DictionaryPageOffset
-	}
+	start = cmp.Or(about.DictionaryPageOffset, start)
 	if start < 0 || about.TotalCompressedSize < 0 || about.TotalCompressedSize > f.Size()-start {
 		return nil, fmt.Errorf("the column %s lies outside the file", leaf.Name())
 	}

@@ -175,7 +175,7 @@ func (h Hints) divide(rows []row) (header row, rest []row) {
 	}
 	for i := min(entry, len(rows)-1); at < 0 && i >= 0; i-- {
 		r := rows[i]
-		if h.numbersColumns(r, rows[i+1:]) || i < entry && r.filled() > 1 && !isNumber(r.cells[0]) && !recurs(r, rows[i+1:]) {
+		if h.numbersColumns(r, rows[i+1:]) || i < entry && r.filled() > 1 && !IsNumber(r.cells[0]) && !recurs(r, rows[i+1:]) {
 			at = i
 		}
 	}
@@ -193,7 +193,7 @@ func (h Hints) divide(rows []row) (header row, rest []row) {
 func recurs(r row, below []row) bool {
 	return slices.ContainsFunc(below, func(b row) bool {
 		for i, cell := range r.cells[:min(len(r.cells), len(b.cells))] {
-			if cell != "" && cell == b.cells[i] && !isNumber(cell) {
+			if cell != "" && cell == b.cells[i] && !IsNumber(cell) {
 				return !slices.Equal(r.cells, b.cells)
 			}
 		}
@@ -220,7 +220,8 @@ func lacksFirst(header row, rows []row, h Hints) bool {
 	return header.width() > 1 && !h.IsHeading(header.cells[0]) && !slices.ContainsFunc(rows, func(r row) bool { return r.width() != header.width()+1 })
 }
 
-func isNumber(cell string) bool {
+// IsNumber reports whether a cell is an integer or a floating-point number.
+func IsNumber(cell string) bool {
 	_, err := strconv.ParseFloat(cell, 64)
 	return err == nil
 }

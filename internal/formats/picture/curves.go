@@ -1,6 +1,10 @@
 package picture
 
-import "fmt"
+import (
+	"fmt"
+
+	"convoy/internal/lists"
+)
 
 // Run has the curves of one training run.
 type Run struct {
@@ -21,10 +25,7 @@ func Curves(runs []Run, split, metric, format string) ([]byte, error) {
 		for _, p := range r.Loss {
 			loss.Add(p.X, 0, p.Y)
 		}
-		var accuracy Curve
-		for _, p := range r.Accuracy {
-			accuracy.Line = append(accuracy.Line, Point{p.X, 100 * p.Y})
-		}
+		accuracy := Curve{Line: lists.Map(r.Accuracy, func(p Point) Point { return Point{p.X, 100 * p.Y} })}
 		names = append(names, r.Name)
 		losses, accuracies = append(losses, loss.Curve(false, DefaultSmoothing)), append(accuracies, accuracy)
 	}

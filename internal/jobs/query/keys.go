@@ -12,6 +12,7 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/text/suggest"
 	"convoy/job"
@@ -189,14 +190,9 @@ func Lookup(name string) (Key, error) {
 }
 
 // Names lists all keys: the results, and then the settings.
-func Names() (names []string) {
-	for _, k := range results {
-		names = append(names, k.Name)
-	}
-	for _, s := range job.Settings() {
-		names = append(names, s.Name())
-	}
-	return names
+func Names() []string {
+	names := lists.Map(results, func(k Key) string { return k.Name })
+	return append(names, lists.Map(job.Settings(), job.Setting.Name)...)
 }
 
 func unknown(name string) error {

@@ -77,14 +77,9 @@ func (q *Query) Where() []string {
 }
 
 // Keys returns the keys that q sorts and filters by.
-func (q *Query) Keys() (keys []Key) {
-	for _, k := range q.order {
-		keys = append(keys, k.Key)
-	}
-	for _, c := range q.where {
-		keys = append(keys, c.key)
-	}
-	return keys
+func (q *Query) Keys() []Key {
+	keys := lists.Map(q.order, func(k sortKey) Key { return k.Key })
+	return append(keys, lists.Map(q.where, func(c condition) Key { return c.key })...)
 }
 
 // Select filters and sorts jobs that are in the order of submission.
@@ -116,9 +111,7 @@ func (q *Query) placeOf(j subject) (place, bool) {
 			return p, false
 		}
 	}
-	for _, k := range q.order {
-		p.Values = append(p.Values, k.of(j))
-	}
+	p.Values = lists.Map(q.order, func(k sortKey) value { return k.of(j) })
 	return p, true
 }
 

@@ -181,11 +181,11 @@ func TestVerify(t *testing.T) {
 		want     Report
 		note     string
 	}{
-		{0, -1, Report{From: 0, To: 24, Start: 0, Verified: 24, Steps: 24}, ""},
-		{16, 20, Report{From: 16, To: 20, Start: 16, Verified: 4, Steps: 24}, ""},
-		{19, -1, Report{From: 19, To: 24, Start: 16, Verified: 5, Steps: 24}, "no checkpoint of state 19; recomputing from state 16"},
-		{9, 10, Report{From: 9, To: 10, Start: 8, Verified: 1, Steps: 24}, "no checkpoint of state 9; recomputing from state 8"},
-		{0, 3, Report{From: 0, To: 3, Start: 0, Verified: 3, Steps: 24}, ""},
+		{0, -1, Report{From: 0, To: 24, Start: 0, Verified: 24}, ""},
+		{16, 20, Report{From: 16, To: 20, Start: 16, Verified: 4}, ""},
+		{19, -1, Report{From: 19, To: 24, Start: 16, Verified: 5}, "no checkpoint of state 19; recomputing from state 16"},
+		{9, 10, Report{From: 9, To: 10, Start: 8, Verified: 1}, "no checkpoint of state 9; recomputing from state 8"},
+		{0, 3, Report{From: 0, To: 3, Start: 0, Verified: 3}, ""},
 	} {
 		report, notes, err := verified(t, r.run(), c.from, c.to)
 		report.Took = 0

@@ -15,7 +15,7 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// An Kernels is the GEMM micro-kernels of one instruction set, with a size of tiles that suits it.
+// Kernels has the GEMM micro-kernels of one instruction set, with a size of tiles that suits it.
 type Kernels struct {
 	*tileVectors
 	*matrixVectors

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/cpu"
 )
 
-// An Set is an instruction set. All give bit-identical results, and differ only in speed.
+// A Set is an instruction set. All give bit-identical results, and differ only in speed.
 type Set int
 
 // Generic is the reference in Go. The names are the suffixes of the functions in package simd.
@@ -27,7 +27,7 @@ const (
 
 func (s Set) String() string { return [...]string{"generic", "neon", "avx2", "avx512"}[s] }
 
-// An Table has some inner loops for each instruction set. A package declares it with the generic
+// A Table has some inner loops for each instruction set. A package declares it with the generic
 // loops, and its generated files loops_*.go add the others.
 type Table[T any] [sets]T
 

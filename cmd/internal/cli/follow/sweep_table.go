@@ -85,10 +85,8 @@ func figureColumns(r *api.SweepRecord) (headings []string, cells func(*api.Trial
 	if validates {
 		headings = append(headings, "TEST "+text.Heading(tested))
 	}
-	return headings, func(t *api.Trial) (row []string) {
-		for _, metric := range metrics {
-			row = append(row, text.Metric(ranking(t), metric))
-		}
+	return headings, func(t *api.Trial) []string {
+		row := lists.Map(metrics, func(metric string) string { return text.Metric(ranking(t), metric) })
 		return append(row, text.Metric(t.Test(), tested))[:len(headings)]
 	}
 }

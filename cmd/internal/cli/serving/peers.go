@@ -1,6 +1,7 @@
 package serving
 
 import (
+	"cmp"
 	"net"
 	"strings"
 
@@ -73,9 +74,7 @@ func (f Flags) peerList() ([]raftnode.Member, error) {
 		}
 		if p.ID == f.ID {
 			self = true
-			if f.raftAdvertise != "" {
-				p.RaftAddress = f.raftAdvertise
-			}
+			p.RaftAddress = cmp.Or(f.raftAdvertise, p.RaftAddress)
 		}
 		list = append(list, p)
 	}

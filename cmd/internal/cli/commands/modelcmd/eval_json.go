@@ -98,11 +98,8 @@ func (r evaluated) json() EvaluationJSON {
 
 func (r evaluated) mistakeJSON(m inspect.Mistake) mistakeJSON {
 	j := mistakeJSON{
-		File: m.File, Split: m.Split, Index: m.Index, Labels: []string{},
+		File: m.File, Split: m.Split, Index: m.Index, Labels: lists.Map(m.Labels, func(class int32) string { return r.names[class] }),
 		Class: m.Class, Name: r.names[m.Class], Missed: m.Missed, Probability: m.Probability,
-	}
-	for _, class := range m.Labels {
-		j.Labels = append(j.Labels, r.names[class])
 	}
 	if !r.Result.Several {
 		j.LabelProbability = &m.LabelProbability
