@@ -218,3 +218,19 @@ func TestNoKeyChangesAnotherInSilence(t *testing.T) {
 		}
 	}
 }
+
+func TestLongOriginsContinueAsComments(t *testing.T) {
+	t.Setenv("COLUMNS", "80")
+	out := command(t, "job", "submit", "--dry-run", "--data", "digits",
+		"--set", "model={layers: [{type: conv, out: 2, kernel: 3}, {type: relu}, {type: flatten}, {type: linear, out: 10}]}")
+	_, origins, _ := strings.Cut(out, "VALUE\n")
+	origins, _, _ = strings.Cut(origins, "\n\n")
+	if !strings.Contains(origins, "linear") {
+		t.Fatalf("the origins lack the last layer:\n%s", out)
+	}
+	for line := range strings.SplitSeq(origins, "\n") {
+		if len(line) > 80 || !strings.HasPrefix(line, "# ") {
+			t.Errorf("%q is not a comment of at most 80 columns", line)
+		}
+	}
+}

@@ -61,7 +61,7 @@ func printOrigins(w io.Writer, jobs ...source.Job) error {
 	out := cli.Printer{To: layout.Raw(w)}
 	row := func(from job.Origin, key, value string) {
 		head := fmt.Sprintf("%-8s %-24s", from, key)
-		for _, line := range layout.Wrap(value, layout.Page(w)-len("# "+head+" ")) {
+		for _, line := range layout.Wrap(value, layout.Room(w)-len("# "+head+" ")) {
 			out.Printf("# %s %s\n", head, line)
 			head = strings.Repeat(" ", len(head))
 		}
