@@ -130,7 +130,7 @@ func TestAClusterFromTokens(t *testing.T) {
 	typed(t, strings.TrimPrefix(founder.prints(`coordinator login .*`), "coordinator"))
 	joins := founder.prints(`coordinator serve --join .*`) + " --store b --http off --worker --threads 1 --listen " + second
 	other := runBeside(t, joins)
-	helper := runBeside(t, founder.prints(`worker --join .*`))
+	helper := runBeside(t, founder.prints(`worker --join .*`)+" --id upstairs")
 	want := decode[runs.Result](t, typed(t, "train --job job.yaml --no-progress -o json")).Digest
 	trains := func() {
 		t.Helper()
@@ -140,6 +140,9 @@ func TestAClusterFromTokens(t *testing.T) {
 		}
 	}
 	trains()
+	if status := typed(t, "cluster status"); !strings.Contains(status, "-upstairs ") {
+		t.Errorf("no worker has the name from --id:\n%s", status)
+	}
 
 	helper.stop()
 	other.stop()

@@ -89,7 +89,7 @@ Every flag can be set by an environment variable: CONVOY_NATS sets --nats.`,
 	flags.StringVar(&f.addr, "addr", client.DefaultAddress, "addresses of all coordinators, host:port,…")
 	flags.Var(&f.nats, "nats", "URLs of the NATS servers that the coordinators use")
 	cli.ClusterFlag(flags, &f.cluster)
-	flags.StringVar(&f.id, "id", "", "this worker's name, unique in the cluster (default: the machine's name, the process id and four random letters)")
+	flags.StringVar(&f.id, "id", "", "this worker's name, unique in the cluster; if its key came from a token, the key's name goes before it (default: the machine's name, the process id and four random letters)")
 	flags.IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
 	flags.BoolVar(&f.background, "background", false, "compute at the lowest CPU priority, so that other programs keep their speed")
 	flags.StringVar(&f.cache, "cache", cli.DefaultCache(), "folder in which to cache data set shards; several workers can share it")
@@ -200,6 +200,8 @@ func (f *options) openKey(fromToken bool) (*keys.Ring, error) {
 		f.id = defaultID(ring.Self().Name)
 	case f.id == "":
 		f.id = defaultID(ring.Self().Name + "-" + machineName())
+	case !ring.Self().Covers(f.id) && fromToken: // the cluster chose the key's name
+		f.id = ring.Self().Name + "-" + f.id
 	case !ring.Self().Covers(f.id):
 		err = failure.Usagef("--id %s: the key allows only %s, and names that begin with %[2]s-", f.id, ring.Self().Name)
 	}
