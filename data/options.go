@@ -62,6 +62,11 @@ type Options struct {
 	Whole bool
 	// Table says how to read labels from a table or from Parquet files.
 	Table job.Table
+	// Layout says what the files mean, where that is not evident.
+	Layout job.Layout
+	// Recorded reads the set of a run again. Files with several plausible meanings are otherwise an
+	// error. With Recorded they get the meaning that a run without these options has given them.
+	Recorded bool
 
 	// Scratch is the folder for a temporary file, if a large set's pixels must be
 	// unpacked, parsed or decoded. "" is the system's.
@@ -151,7 +156,7 @@ func (o Options) forReader() formats.Options {
 		Form:   formats.Form{Background: o.background(), RGB: o.RGB, Height: o.Height, Width: o.Width},
 		Format: o.Format, TestSplit: o.TestSplit, Scratch: o.Scratch,
 		Coarse: o.Coarse, SkipBroken: o.SkipBroken, Nested: o.Nested, FitHeight: o.FitHeight, FitWidth: o.FitWidth,
-		Whole: o.Whole, Table: o.Table,
+		Whole: o.Whole, Table: o.Table, Layout: o.Layout, Recorded: o.Recorded,
 		NoVal: o.Val == job.ValidationNone, Side: o.side(), KeepAspect: o.KeepAspect, Reduces: o.reduces, Filled: o.Background == "",
 		Begin: func(stage string, total int) func(int) { return begin(o.Progress, Stage(stage), total) },
 		Fits: func(s formats.Set, n int) error {

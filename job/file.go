@@ -75,6 +75,8 @@ type Source struct {
 	Background string
 	// Table says how to read labels that are not the names of folders.
 	Table Table
+	// Layout says what the files mean, where that is not evident.
+	Layout Layout
 	// Copies says whether duplicate images stay in one split when examples are set aside:
 	// CopiesTogether or CopiesIgnore. "" is CopiesTogether, except in a Recorded file.
 	Copies string

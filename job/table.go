@@ -19,6 +19,12 @@ type Table struct {
 	// Separator divides a multi-label cell into its labels. It may also be SeparatorSpace or
 	// SeparatorNone.
 	Separator string
+	// In PresenceColumn, 0 says that a row's label is absent. GroupColumn names groups, such as
+	// patients, that stay in one split. Both may be TableNone.
+	PresenceColumn, GroupColumn string
+	// Blank and Uncertain say what an empty mark and one such as -1 mean: MarkAbsent, MarkPresent
+	// or MarkSkip.
+	Blank, Uncertain string
 }
 
 // These are the keywords that the fields of a Table accept.
@@ -26,7 +32,12 @@ const (
 	TableNone      = "none"
 	SeparatorSpace = "space"
 	SeparatorNone  = "none" // a cell is one label
+	MarkAbsent     = "absent"
+	MarkPresent    = "present"
+	MarkSkip       = "skip" // the image is left out
 )
+
+var marks = []string{MarkAbsent, MarkPresent, MarkSkip}
 
 // maxSeparator is the length of Table.Separator in bytes at most.
 const maxSeparator = 16

@@ -13,6 +13,7 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/resize"
+	"convoy/internal/jobs/reading"
 	"convoy/internal/text/printable"
 	"convoy/job"
 )
@@ -72,6 +73,8 @@ type Options struct {
 	FitHeight, FitWidth        int
 	NoVal, Whole               bool
 	Table                      job.Table
+	Layout                     job.Layout
+	Recorded                   bool
 	// A folder's images become photos whose shorter side has at most Side pixels: images of
 	// different sizes with KeepAspect, and n images of one shape if Reduces says so.
 	Side       int
@@ -107,6 +110,24 @@ type request struct {
 // Read reads the set called name from dir, which may also be an archive or one of its files.
 // The notes and errors are safe for a terminal. Close the set after use.
 func Read(ctx context.Context, name, dir string, o Options) (Set, error) {
+	s, err := readAsGiven(ctx, name, dir, o)
+	doubt, ok := errors.AsType[*reading.Doubt](err)
+	if !ok || !o.Recorded {
+		return s, err
+	}
+	given := reading.Reading{Table: o.Table, Layout: o.Layout}
+	for _, c := range doubt.Choices {
+		if next := given.With(c.Add); c.Assumed && next != given {
+			o.Table, o.Layout = next.Table, next.Layout
+			s, err = Read(ctx, name, dir, o)
+			s.Notes = append(s.Notes, printable.Text(fmt.Sprintf("%s: the run's job file is read as with %s", doubt.Question, c.Add)))
+			break
+		}
+	}
+	return s, err
+}
+
+func readAsGiven(ctx context.Context, name, dir string, o Options) (Set, error) {
 	o.Begin(StageList, 0)
 	files := newTree(newBulk(ctx, o))
 	at, f, err := detect(ctx, files, dir, o.Format)

@@ -7,6 +7,7 @@ import (
 
 	"convoy/data/internal/parallel"
 	"convoy/data/internal/resize"
+	"convoy/internal/jobs/reading"
 )
 
 // Shape is the size of an image.
@@ -78,8 +79,21 @@ type Set struct {
 	TestFolder  string   // the folder with the test examples, if they came from one
 	Skipped     []string // files that could not be read, with the reasons
 	Notes       []string // what the reader decided, for the user
+	// LabelsFrom says where the labels came from, such as "the column dx of metadata.csv".
+	LabelsFrom string
+	// Reading has what was given or inferred about the labels. Given as options, it reads the same set.
+	Reading reading.Reading
+	// Attributes are the columns of the tables that name neither files, labels nor splits.
+	Attributes []Attribute
 	// Close closes the files from which the pixels are read.
 	Close func() error
+}
+
+// Attribute is a column that says more about the images.
+type Attribute struct {
+	Name string // as a flag names it
+	// Of returns the cell of one of Examples.Files, "" if it has none.
+	Of func(file string) string
 }
 
 // Split returns the examples of Train, Val or Test.

@@ -19,6 +19,7 @@ import (
 	"convoy/data"
 	"convoy/data/fetch"
 	"convoy/data/imagefile"
+	"convoy/internal/jobs/reading"
 	"convoy/internal/jobs/source"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
@@ -60,7 +61,7 @@ func OnMeter(meter *progress.Stages) data.ProgressFunc {
 // DataFlags name a data set for a trained network.
 type DataFlags struct {
 	Name, Dir, Background string
-	Table                 job.Table
+	Reading               reading.Reading
 }
 
 // Flags adds the flags to c. unset describes their default.
@@ -68,7 +69,7 @@ func (d *DataFlags) Flags(c *cobra.Command, unset string) {
 	c.Flags().StringVar(&d.Name, "data", "", "name or folder of the data set (default "+unset+")")
 	c.Flags().StringVar(&d.Dir, "data-dir", "", "folder that holds the data set's files")
 	c.Flags().StringVar(&d.Background, "background", "", "colour behind transparent pixels: white or black (default white)")
-	TableFlags(c, &d.Table)
+	ReadingFlags(c, d.Reading.Fields())
 }
 
 // Open opens the data set that the flags name, for a network that was trained by r. It returns
@@ -78,12 +79,12 @@ func (d *DataFlags) Open(c *cobra.Command, r job.Recipe) (*data.Set, error) {
 		return nil, failure.Usagef("--background %q: want %s or %s", b, imagefile.White, imagefile.Black)
 	}
 	if d.Name == "" && d.Dir == "" {
-		if d.Table != (job.Table{}) {
+		if d.Reading != (reading.Reading{}) {
 			return nil, failure.Usagef("--labels and the flags for its columns say how to read a folder: name that with --data")
 		}
 		return nil, nil
 	}
-	return Opener(c, nil).ForRecipe(c.Context(), job.Source{Name: d.Name, Dir: d.Dir, Background: d.Background, Table: d.Table}, r)
+	return Opener(c, nil).ForRecipe(c.Context(), d.Reading.Source(job.Source{Name: d.Name, Dir: d.Dir, Background: d.Background}), r)
 }
 
 // FetchFlags are the flags of `data fetch`.

@@ -14,11 +14,15 @@ import (
 type setting struct {
 	flag, key, kind, usage string
 	text                   string
+	next                   func(old, given string) string // if not nil, gives the text of a repeated flag
 }
 
 func (s *setting) String() string { return s.text }
 func (s *setting) Type() string   { return s.kind }
 func (s *setting) Set(text string) error {
+	if s.next != nil {
+		text = s.next(s.text, text)
+	}
 	s.text = text
 	return nil
 }
@@ -31,7 +35,7 @@ type Settings struct {
 }
 
 func settings() []*setting {
-	return append(tableSettings(), []*setting{
+	return append(readingSettings(), []*setting{
 		{flag: "model", key: "model", kind: "name", usage: "network to train (default lenet-relu)"},
 		{flag: "auxiliary", key: "model.auxiliary", kind: "bool", usage: "train the model's auxiliary classifiers too"},
 		{flag: "weights", key: "model.weights", kind: "source", usage: "start from the weights in a .safetensors or .pt file, a folder, a cluster's job, or ORG/NAME on Hugging Face"},

@@ -16,6 +16,7 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
+	"convoy/internal/jobs/reading"
 	"convoy/internal/jobs/source"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -90,7 +91,7 @@ cases of each finding, and -o json lists all of them.`,
 	}
 	c.Flags().StringVar(&o.Format, "format", data.FormatAuto, strings.Join(data.Formats(), ", "))
 	c.Flags().BoolVar(&o.Nested, "nested", false, "use the top-level folders as classes even if several of them have the same subfolders")
-	inputs.TableFlags(c, &o.Table)
+	inputs.ReadingFlags(c, reading.Fields(&o.Table, &o.Layout))
 	out.Flag(c)
 	progress.Flag(c)
 	return c

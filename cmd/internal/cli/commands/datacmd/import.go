@@ -14,6 +14,7 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
+	"convoy/internal/jobs/reading"
 	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -63,7 +64,7 @@ only once it is complete.`,
 	flags.StringVar((*string)(&f.o.Background), "background", "", "colour behind transparent pixels: white or black; with --keep-aspect the default is white")
 	flags.BoolVar(&f.o.SkipBroken, "skip-broken", false, "leave out images that cannot be read, and list them")
 	flags.BoolVar(&f.o.Coarse, "coarse", false, "use CIFAR-100's 20 superclasses instead of its 100 classes")
-	inputs.TableFlags(c, &f.o.Table)
+	inputs.ReadingFlags(c, reading.Fields(&f.o.Table, &f.o.Layout))
 	progress.Flag(c)
 	return c
 }

@@ -17,6 +17,7 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
 	"convoy/internal/formats/picture"
+	"convoy/internal/jobs/reading"
 	"convoy/internal/jobs/source"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
@@ -35,7 +36,7 @@ type sampleFlags struct {
 	out     cli.Destination
 	augment string // job file
 	seed    uint64
-	table   job.Table
+	reading reading.Reading
 }
 
 // SampleJSON is what `data sample -o json` prints.
@@ -77,7 +78,7 @@ examples came from image files, it lists those.`,
 			if err != nil {
 				return err
 			}
-			set, err := inputs.Opener(c, nil).Shown(c.Context(), job.Source{Name: args[0], Table: f.table}, sampleSide)
+			set, err := inputs.Opener(c, nil).Shown(c.Context(), f.reading.Source(job.Source{Name: args[0]}), sampleSide)
 			if err != nil {
 				return err
 			}
@@ -102,7 +103,7 @@ examples came from image files, it lists those.`,
 	c.Flags().StringVar(&f.split, "split", data.Train, "split to sample from: train, val or test")
 	c.Flags().Uint64Var(&f.seed, "seed", 1, "random seed for choosing the examples")
 	c.Flags().StringVar(&f.augment, "augment", "", "apply the augmentation of this job file, as in its first epoch")
-	inputs.TableFlags(c, &f.table)
+	inputs.ReadingFlags(c, f.reading.Fields())
 	f.out.Flag(c, "PNG file to write")
 	outfile.Flag(c)
 	progress.Flag(c)

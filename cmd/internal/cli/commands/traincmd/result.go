@@ -11,8 +11,8 @@ import (
 	"convoy/api"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
-	"convoy/cmd/internal/cli/inputs"
 	"convoy/internal/jobs/advice"
+	"convoy/internal/jobs/reading"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
@@ -98,7 +98,7 @@ func printNextSteps(out *cli.Printer, dir string, recipe []byte) {
 
 // labelFlags returns the flags with which another job reads and weighs the labels as f does.
 func labelFlags(f job.File) []string {
-	flags := inputs.TableArguments(f.Data.Table)
+	flags := reading.Of(f.Data).Arguments()
 	if !f.ClassWeights.IsZero() {
 		flags = append(flags, "--class-weights", f.ClassWeights.String())
 	}

@@ -1,0 +1,65 @@
+// Package reading describes what the files of a data set mean. A reading is a value: flags give
+// it, messages print it, and a run's job file records it.
+package reading
+
+import (
+	"fmt"
+	"regexp"
+
+	"convoy/internal/system/platform"
+	"convoy/job"
+)
+
+// Reading says how to read a set. Empty fields are inferred from the files.
+type Reading struct {
+	job.Table
+	job.Layout
+}
+
+// Of returns the reading of a job's data set.
+func Of(s job.Source) Reading { return Reading{s.Table, s.Layout} }
+
+// Source returns s with this reading.
+func (r Reading) Source(s job.Source) job.Source {
+	s.Table, s.Layout = r.Table, r.Layout
+	return s
+}
+
+// With returns r as it is when the flags of later follow its own on a command line.
+func (r Reading) With(later Reading) Reading {
+	fields := r.Fields()
+	for i, f := range later.Fields() {
+		if *f.Value != "" {
+			*fields[i].Value = f.Next(*fields[i].Value, *f.Value)
+		}
+	}
+	return r
+}
+
+// Arguments returns the flags and values that give r.
+func (r Reading) Arguments() (args []string) {
+	for _, f := range r.Fields() {
+		if *f.Value != "" {
+			args = append(args, "--"+f.Flag, *f.Value)
+		}
+	}
+	return args
+}
+
+// String returns the arguments, quoted for a shell.
+func (r Reading) String() string { return platform.Command(r.Arguments()...) }
+
+// Pattern compiles the value of --label-pattern or --group-pattern. The result returns what the first
+// group finds in a path, or "".
+func Pattern(flag, expression string) (func(path string) string, error) {
+	re, err := regexp.Compile(expression)
+	if err != nil || re.NumSubexp() == 0 {
+		return nil, fmt.Errorf("%s %s: want a regular expression with the wanted part in parentheses, such as '([a-z]+)_'", flag, platform.Quote(expression))
+	}
+	return func(path string) string {
+		if found := re.FindStringSubmatch(path); found != nil {
+			return found[1]
+		}
+		return ""
+	}, nil
+}
