@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"slices"
 	"unicode/utf8"
+
+	"convoy/internal/jobs/reading"
 )
 
 // listing is a set as a list of image files with their labels.
@@ -19,6 +21,11 @@ type listing struct {
 	// testFolder and valFolder hold these splits. They are "" if no folder does.
 	testFolder, valFolder string
 	notes                 []string
+
+	// These are as in Set.
+	attributes []Attribute
+	labelsFrom string
+	reading    reading.Reading
 }
 
 // file is an image file of a set. scan fills in what decoding it shows.
@@ -41,7 +48,9 @@ func readListed(ctx context.Context, s *listing, o request) (Set, error) {
 	slices.SortStableFunc(s.files, func(a, b file) int {
 		return cmp.Or(slices.Index(Splits, a.split)-slices.Index(Splits, b.split), a.label-b.label)
 	})
-	return s.scan(ctx, o)
+	set, err := s.scan(ctx, o)
+	set.Attributes, set.LabelsFrom, set.Reading = s.attributes, s.labelsFrom, s.reading
+	return set, err
 }
 
 func (s *listing) checkLimits(o Options) error {

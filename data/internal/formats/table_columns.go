@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -21,6 +22,7 @@ type labelTable struct {
 	part
 	path   string        // below the set's folder, or absolute
 	splits *sheet.Column // may be nil
+	groups *sheet.Column // likewise
 	// content is a Parquet file whose column of files holds the images themselves, or nil.
 	content *io.SectionReader
 }
@@ -51,10 +53,12 @@ func (l *labelled) open(ctx context.Context, t *labelTable) (why string, err err
 	if t.splits, err = l.splitColumn(t); err != nil {
 		return "", err
 	}
+	var noGroups error // matters only in a table with labels
+	t.groups, noGroups = l.groupColumn(t)
 	if t.Labels, err = l.labelColumns(t); err == nil && len(t.Labels) == 0 {
 		return fmt.Sprintf("it has no labels, unless --label-column names them: %s", sheet.Describe(t.Columns)), nil
 	}
-	return "", err
+	return "", cmp.Or(noGroups, err)
 }
 
 func (l *labelled) openText(ctx context.Context, t *labelTable) error {
@@ -181,7 +185,7 @@ func severalFileColumns(found []*sheet.Column) error {
 // labelColumns returns the columns of labels. Later tables follow the first.
 func (l *labelled) labelColumns(t *labelTable) (labels.Columns, error) {
 	free := slices.DeleteFunc(slices.Clone(t.Columns), func(c *sheet.Column) bool {
-		return c == t.Files || c == t.splits || l.o.Table.SplitColumn == job.TableNone && isSplitHeading(c.Heading) && c.Heading != l.o.Table.LabelColumn
+		return c == t.Files || c == t.splits || c == t.groups || l.o.Table.SplitColumn == job.TableNone && isSplitHeading(c.Heading) && c.Heading != l.o.Table.LabelColumn
 	})
 	if len(l.tables) > 0 {
 		return l.tables[0].Labels.In(free), nil

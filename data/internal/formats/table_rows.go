@@ -52,6 +52,7 @@ func (l *labelled) listing(ctx context.Context) (s *listing, missing []string, e
 	if l.tables[0].content != nil {
 		err = l.spoolImages(ctx, s, found.Examples)
 	}
+	s.attributes = l.attributes(s.files, found.Examples)
 	return s, missing, err
 }
 
@@ -159,14 +160,8 @@ func (l *labelled) origin() string {
 	if t.splits != nil {
 		columns += fmt.Sprintf(", splits in %s", t.splits)
 	}
-	var others []string
-	for _, c := range t.Columns {
-		if cells, _ := c.Size(); cells > 0 && c != t.Files && c != t.splits && !slices.Contains(t.Labels, c) {
-			others = append(others, c.String())
-		}
-	}
-	if len(others) > 0 {
-		columns += "; not used: " + firstOf(others)
+	if others := t.unusedColumns(); len(others) > 0 {
+		columns += "; not used: " + labels.Columns(others).String()
 	}
 	return fmt.Sprintf("read %s: %s", firstOf(paths), columns)
 }

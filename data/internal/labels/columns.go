@@ -77,7 +77,7 @@ func wanted(t *sheet.Table, free Columns, want string) (found Columns, err error
 			return nil, fmt.Errorf("--label-column: %w", err)
 		}
 		if !slices.Contains(free, c) {
-			return nil, fmt.Errorf("--label-column: the column %s holds the images or their splits: the others are %s", c, sheet.Describe(free))
+			return nil, fmt.Errorf("--label-column: the column %s holds the images, their splits or their groups: the others are %s", c, sheet.Describe(free))
 		}
 		found = append(found, c)
 	}

@@ -30,6 +30,8 @@ type Table struct {
 	Columns []*Column
 	Lines   []int32 // the number by which a message names each row
 	bytes   int64   // about the memory that the columns need
+
+	headings map[string][]*Column // by their heading in lower case
 }
 
 // Column is a column of text. A list is in JSON's notation.
@@ -74,6 +76,12 @@ func (t *Table) AddColumn(heading string) (*Column, error) {
 		table: t, index: map[string]int32{"": 0},
 	}
 	t.Columns = append(t.Columns, c)
+	if t.headings == nil {
+		t.headings = map[string][]*Column{}
+	}
+	if key := strings.ToLower(heading); key != "" {
+		t.headings[key] = append(t.headings[key], c)
+	}
 	return c, nil
 }
 
@@ -152,7 +160,23 @@ func (c *Column) Size() (cells, distinct int) {
 	return cells, distinct
 }
 
-// String returns the name by which a flag chooses the column.
+// Flag returns the value with which a flag chooses the column, also in a list: its heading, or else
+// its number.
+func (c *Column) Flag() string {
+	const longest = 100 // bytes
+	finds := func(name string) bool { found, _ := c.table.Find(name); return found == c }
+	awkward := func(r rune) bool { return r == ',' || !unicode.IsPrint(r) }
+	if c.Heading != "" && c.Heading != "none" && len(c.Heading) <= longest && !strings.ContainsFunc(c.Heading, awkward) && finds(c.Heading) {
+		return c.Heading
+	}
+	number := strconv.Itoa(c.Number)
+	for !finds(number) { // another column has this heading
+		number = "0" + number
+	}
+	return number
+}
+
+// String names the column in a message.
 func (c *Column) String() string {
 	if c.Heading == "" {
 		return strconv.Itoa(c.Number)
@@ -173,8 +197,9 @@ func Key(heading string) string {
 // Find returns the column with a heading, in any letter case, or else with a number from 1.
 func (t *Table) Find(name string) (*Column, error) {
 	name = Clean(name)
-	for _, equal := range []func(a, b string) bool{func(a, b string) bool { return a == b }, strings.EqualFold} {
-		found := slices.DeleteFunc(slices.Clone(t.Columns), func(c *Column) bool { return name == "" || !equal(c.Heading, name) })
+	alike := t.headings[strings.ToLower(name)]
+	exact := slices.DeleteFunc(slices.Clone(alike), func(c *Column) bool { return c.Heading != name })
+	for _, found := range [][]*Column{exact, alike} {
 		if len(found) > 1 {
 			return nil, fmt.Errorf("the columns %d and %d are both called %q: name one by its number", found[0].Number, found[1].Number, name)
 		} else if len(found) == 1 {
