@@ -1,7 +1,7 @@
 package reading
 
 import (
-	"strings"
+	"errors"
 
 	"convoy/internal/text/printable"
 )
@@ -21,11 +21,16 @@ type Choice struct {
 }
 
 // Error shows each choice, with its flags on a line of their own.
-func (d *Doubt) Error() string {
-	var b strings.Builder
-	b.WriteString(printable.Text(d.Question) + ". Add the flags that say what is meant:")
+func (d *Doubt) Error() string { return errors.Join(d.Unwrap()...).Error() }
+
+// Unwrap returns the lines of the message, because printable.Error keeps only the line breaks
+// between joined errors.
+func (d *Doubt) Unwrap() (lines []error) {
+	add := func(line string) { lines = append(lines, errors.New(printable.Text(line))) }
+	add(d.Question + ". Add the flags that say what is meant:")
 	for _, c := range d.Choices {
-		b.WriteString("\n  " + printable.Text(c.Meaning) + ":\n    " + c.Add.String())
+		add("  " + c.Meaning + ":")
+		add("    " + c.Add.String())
 	}
-	return b.String()
+	return lines
 }

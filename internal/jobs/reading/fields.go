@@ -18,11 +18,13 @@ func (f Field) Key() string { return "data." + strings.ReplaceAll(f.Flag, "-", "
 
 // Next returns the value after the flag has been repeated. Only patterns to exclude add up.
 func (f Field) Next(old, given string) string {
-	if f.Flag == "exclude" && old != "" && given != "" {
+	if f.addsUp() && old != "" && given != "" {
 		return old + "," + given
 	}
 	return given
 }
+
+func (f Field) addsUp() bool { return f.Flag == "exclude" }
 
 // Fields lists the parts of r.
 func (r *Reading) Fields() []Field { return Fields(&r.Table, &r.Layout) }

@@ -36,6 +36,23 @@ func (r Reading) With(later Reading) Reading {
 	return r
 }
 
+// Without returns r without all that given decides.
+func (r Reading) Without(given Reading) Reading {
+	fields := r.Fields()
+	for i, f := range given.Fields() {
+		if *f.Value != "" && (!f.addsUp() || *f.Value == job.TableNone || *f.Value == *fields[i].Value) {
+			*fields[i].Value = ""
+		}
+	}
+	if given.Path != "" || given.LabelPattern != "" {
+		r.Path, r.LabelPattern = "", ""
+	}
+	if given.GroupColumn != "" || given.GroupPattern != "" {
+		r.GroupColumn, r.GroupPattern = "", ""
+	}
+	return r
+}
+
 // Arguments returns the flags and values that give r.
 func (r Reading) Arguments() (args []string) {
 	for _, f := range r.Fields() {

@@ -65,10 +65,16 @@ func hang(text string, width int, indent string) (lines []string) {
 	return append(lines, line)
 }
 
+// pasted matches a line of flags that users copy. It must stay one line.
+var pasted = regexp.MustCompile(`^    --[a-z]`)
+
 // Lines wraps each line of a text, and indents its continuation.
 func Lines(text string, width int) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
+		if pasted.MatchString(line) {
+			continue
+		}
 		indent := line[:len(line)-len(strings.TrimLeft(line, " "))]
 		lines[i] = strings.Join(hang(line, width, indent+gap), "\n")
 	}
