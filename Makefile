@@ -90,7 +90,7 @@ flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without roo
 
 .PHONY: release-check
 release-check: ## all that CI does not run; needs root
-	$(MAKE) --keep-going platforms vet-systems windows avx512 faults networks random-jobs interop fuzz dist-test compose-upgrade kubernetes-test
+	$(MAKE) --keep-going platforms vet-systems windows avx512 faults networks random-jobs layouts interop fuzz dist-test compose-upgrade kubernetes-test
 
 .PHONY: check
 check: format vet lint layers generated manifests released purego arm64 race ## everything that has to hold before a commit is pushed
@@ -192,6 +192,10 @@ monitoring: $(PROMTOOL) ## metrics, alerts and the dashboard's queries under pro
 .PHONY: readme
 readme: ## README's two commands as a stranger runs them, in a copy of this checkout
 	tools/in-copy.sh tools/readme.sh
+
+.PHONY: layouts
+layouts: ## 5,000 generated layouts of data sets, from seed FIRST
+	go test -vet=off -count=1 ./internal/test/layouts -first $(FIRST) -layouts 5000
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME (10s)
