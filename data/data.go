@@ -48,6 +48,10 @@ type Set struct {
 	// Notes tells the user what was decided while reading the files, such as
 	// which files were left out. File names in it are quoted for a terminal.
 	Notes []string
+	// LabelsFrom says where the labels came from, such as "the column dx of metadata.csv".
+	// Separator is the job.Table.Separator that was given or inferred. Both are empty for built-in
+	// and imported sets.
+	LabelsFrom, Separator string
 	// Duplicates counts the validation and test examples that are duplicates of training
 	// examples. It is zero for sets that are not read whole when they are opened.
 	Duplicates Duplicates

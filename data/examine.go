@@ -17,6 +17,7 @@ type Examination struct {
 	Classes          int
 	Findings         []Finding // the serious ones first
 	Notes            []string  // see Set
+	Overview         Overview
 }
 
 // Finding is one kind of fault, with all its cases.
@@ -59,9 +60,9 @@ type Located struct {
 // Examine looks for faults in the set called name: duplicates and near-duplicates, tiny or
 // missing classes, odd sizes, blank images and unreadable files. It reads the files as they are,
 // and sets no examples aside. Images may have any size. It uses only the options Format, Nested,
-// Table, Scratch and Progress.
+// Table, Layout, Scratch and Progress.
 func Examine(ctx context.Context, name, dir string, o Options) (found Examination, err error) {
-	o = Options{Format: o.Format, Nested: o.Nested, Table: o.Table, Scratch: o.Scratch, Progress: o.Progress, Whole: true, Background: imagefile.White}
+	o = Options{Format: o.Format, Nested: o.Nested, Table: o.Table, Layout: o.Layout, Scratch: o.Scratch, Progress: o.Progress, Whole: true, Background: imagefile.White}
 	files, err := readToExamine(ctx, name, dir, o)
 	if err != nil {
 		return found, err
@@ -85,7 +86,7 @@ func Examine(ctx context.Context, name, dir string, o Options) (found Examinatio
 	}
 	return Examination{n.Train, n.Val, n.Test, files.Classes, lists.Map(findings, func(f check.Finding) Finding {
 		return Finding{f.Kind, f.Serious, f.Summary, f.Remedy, lists.Map(f.Cases, func(c check.Case) Case { return Case{c.Detail, lists.Map(c.Images, locate)} })}
-	}), files.Notes}, nil
+	}), files.Notes, overviewOf(m, files)}, nil
 }
 
 // readToExamine returns a set's examples. Those from image files are prints.

@@ -115,6 +115,7 @@ func (s source) open(ctx context.Context, memory int64) (set *Set, err error) {
 // explain gives a set that was built from s all that its manifest does not say.
 func (s source) explain(set *Set) {
 	set.Notes, set.testFolder, set.names, set.Regrouped = slices.Clip(s.files.Notes), s.files.TestFolder, s.names(), s.regrouped
+	set.LabelsFrom, set.Separator = s.files.LabelsFrom, s.files.Reading.Separator
 	set.noteDuplicates(s.census)
 }
 

@@ -18,6 +18,7 @@ import (
 	"convoy/data"
 	"convoy/internal/jobs/reading"
 	"convoy/internal/jobs/source"
+	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
@@ -32,6 +33,17 @@ type CheckedJSON struct {
 	Test     int         `json:"test_examples"`
 	Classes  int         `json:"classes"`
 	Findings []FaultJSON `json:"findings"`
+
+	LabelsFrom  string             `json:"labels_from,omitempty"`
+	ClassNames  []string           `json:"class_names"`
+	ClassCounts []int              `json:"class_counts"`
+	Samples     []LabelledFileJSON `json:"labelled_files,omitempty"`
+}
+
+// LabelledFileJSON is a data.Sample.
+type LabelledFileJSON struct {
+	File    string   `json:"file"`
+	Classes []string `json:"class_names"`
 }
 
 // FaultJSON is a data.Finding.
@@ -65,22 +77,24 @@ func checkCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "check SOURCE",
 		Short: "Find duplicates, conflicting labels and unusual images",
-		Long: `Checks the data set SOURCE in its original files, and changes nothing. It finds
-exact duplicates and near-duplicates (re-encoded, resized or mirrored images),
-both within a split and leaked across splits. It also finds conflicting labels,
-tiny, imbalanced and missing classes, unusual sizes, blank images and unreadable
-files.
+		Long: `Checks the data set SOURCE in its original files, and changes nothing. It shows
+where the labels come from, the classes, and a few files with their labels.
+
+It finds exact duplicates and near-duplicates (re-encoded, resized or mirrored
+images), both within a split and leaked across splits. It also finds conflicting
+labels, tiny, imbalanced and missing classes, unusual sizes, blank images and
+unreadable files.
 
 The exit code is 1 if a finding is serious. The text output shows the first
 cases of each finding, and -o json lists all of them.`,
 		Example: "  coordinator data check ~/flowers\n  coordinator data check sets/cifar10 -o json",
 		Args:    cli.One("a set's folder or file"),
 		RunE: func(c *cobra.Command, args []string) error {
-			checked, err := examine(c, args[0], o)
+			checked, overview, err := examine(c, args[0], o)
 			if err != nil {
 				return err
 			}
-			if err := out.Show(c, checked, checked.print); err != nil {
+			if err := out.Show(c, checked, func(w io.Writer) error { return checked.print(w, overview) }); err != nil {
 				return err
 			}
 			if slices.ContainsFunc(checked.Findings, func(f FaultJSON) bool { return f.Serious }) {
@@ -97,21 +111,22 @@ cases of each finding, and -o json lists all of them.`,
 	return c
 }
 
-func examine(c *cobra.Command, from string, o data.Options) (CheckedJSON, error) {
+func examine(c *cobra.Command, from string, o data.Options) (_ CheckedJSON, overview []string, _ error) {
 	name, dir, err := locateSet(from)
 	if err != nil {
-		return CheckedJSON{}, failure.Usage(err)
+		return CheckedJSON{}, nil, failure.Usage(err)
 	}
 	meter := progress.NewStages(c)
 	o.Progress = inputs.OnMeter(meter)
 	e, err := data.Examine(c.Context(), name, dir, o)
 	meter.Close()
 	if c.Context().Err() != nil {
-		return CheckedJSON{}, failure.Interruptedf("interrupted: nothing was changed")
+		return CheckedJSON{}, nil, failure.Interruptedf("interrupted: nothing was changed")
 	} else if err != nil {
-		return CheckedJSON{}, failure.Usage(err)
+		return CheckedJSON{}, nil, failure.Usage(err)
 	}
-	checked := CheckedJSON{name, e.Train, e.Val, e.Test, e.Classes, []FaultJSON{}}
+	samples := lists.Map(e.Overview.Samples, func(s data.Sample) LabelledFileJSON { return LabelledFileJSON(s) })
+	checked := CheckedJSON{name, e.Train, e.Val, e.Test, e.Classes, []FaultJSON{}, e.Overview.LabelsFrom, e.Overview.Names, e.Overview.Counts, samples}
 	for _, f := range e.Findings {
 		cases := make([]CaseJSON, len(f.Cases))
 		for i, one := range f.Cases {
@@ -122,7 +137,7 @@ func examine(c *cobra.Command, from string, o data.Options) (CheckedJSON, error)
 		}
 		checked.Findings = append(checked.Findings, FaultJSON{f.Kind, f.Serious, f.Summary, f.Remedy, cases})
 	}
-	return checked, cli.PrintNotes(c.ErrOrStderr(), e.Notes)
+	return checked, e.Overview.Lines(), cli.PrintNotes(c.ErrOrStderr(), e.Notes)
 }
 
 // locateSet returns the name and the place of a set: the built-in one, files, or a fetched one.
@@ -143,11 +158,14 @@ func locateSet(from string) (name, dir string, err error) {
 // These are the cases of a finding, and the images of a case, that the text shows.
 const shownCases, shownImages = 5, 4
 
-func (j CheckedJSON) print(w io.Writer) error {
+func (j CheckedJSON) print(w io.Writer, overview []string) error {
 	out := cli.Printer{To: w}
 	out.Printf("data set %s: %d training%s%s images, %s\n", j.Name, j.Train,
 		text.If(j.Val > 0, fmt.Sprintf(", %d validation", j.Val)), text.If(j.Test > 0, fmt.Sprintf(" and %d test", j.Test)),
 		fmt.Sprintf("%d class%s", j.Classes, text.If(j.Classes != 1, "es")))
+	for _, line := range overview {
+		out.Printf("  %s\n", line)
+	}
 	if len(j.Findings) == 0 {
 		out.Printf("no copies or other faults found\n")
 	}
