@@ -84,7 +84,7 @@ func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options)
 	if d := &f.Data; d.Name == data.DigitsWithVal && d.Dir == "" && d.Validation != 0 && d.Validation != job.ValidationAuto {
 		d.Name = data.Digits().Manifest.Name
 	}
-	found, err := o.find(ctx, f, options)
+	found, err := o.findLikeEarlier(ctx, f, options)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +141,7 @@ func DataKeyOf(f job.File) DataKey { return DataKey{f.Data.Name, f.Data.Dir, opt
 // adoptData stores in f what Opener.Data has decided for a file with the same DataKey.
 func adoptData(f *job.File, opened job.File) {
 	f.Data.Name, f.Data.Dir, f.Data.Validation = opened.Data.Name, opened.Data.Dir, opened.Data.Validation
-	f.Data.Table, f.Data.Copies = opened.Data.Table, cmp.Or(f.Data.Copies, opened.Data.Copies)
+	f.Data.Table, f.Data.Layout, f.Data.Copies = opened.Data.Table, opened.Data.Layout, cmp.Or(f.Data.Copies, opened.Data.Copies)
 	f.Input.Fit = cmp.Or(f.Input.Fit, opened.Input.Fit)
 }
 
@@ -180,7 +180,7 @@ func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*d
 		f.Data.Name = normalName(f.Data.Name)
 	}
 	f.Data.Table.Path = locateTable(f)
-	options.Table = f.Data.Table
+	options.Table, options.Layout = f.Data.Table, f.Data.Layout
 	set, err := data.Stream(ctx, f.Data.Name, dir, options)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -188,6 +188,7 @@ func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*d
 	if err != nil {
 		return nil, failure.Usage(f.Errorf("data.dir", "%w", err))
 	}
+	recordSeparator(f, set)
 	if m := set.Manifest; m.HasPhotos() && f.Input.Fit == "" && !data.IsImported(dir) {
 		err = f.Choose(job.OriginData, "input.fit="+job.FitSquash)
 		set.Notes = append(set.Notes, fmt.Sprintf("the images are far larger than %d×%d, so they are stored reduced, and then squashed: %s", m.Height, m.Width, data.KeepShape))

@@ -34,6 +34,7 @@ func (o Opener) Shown(ctx context.Context, from job.Source, side int) (*data.Set
 func (o Opener) ForRecipe(ctx context.Context, from job.Source, r job.Recipe) (*data.Set, error) {
 	f, was := fileFor(from, r), r.Data
 	set, err := o.toEvaluate(ctx, f, true)
+	o.Note = nil // further attempts read the same files
 	if err != nil || inspect.SameSet(set.Manifest, was) {
 		return set, err
 	}
@@ -73,6 +74,7 @@ func fileFor(from job.Source, r job.Recipe) job.File {
 func (o Opener) toEvaluate(ctx context.Context, f job.File, whole bool) (*data.Set, error) {
 	options := optionsOf(f)
 	options.HugeBytes, options.Whole = 0, whole
+	options.Recorded = o.earlier.data.Dir != "" && o.earlier.data.Dir == folderOf(f)
 	return o.dataWith(ctx, &f, options)
 }
 

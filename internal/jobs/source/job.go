@@ -178,7 +178,7 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 			return Job{}, failure.Usage(err)
 		}
 	}
-	set, err := c.dataOf(ctx, &f)
+	set, err := c.dataOf(ctx, &f, g)
 	if err != nil {
 		return Job{}, err
 	}
@@ -199,19 +199,37 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 }
 
 // dataOf is Opener.Data, but opens each set only once.
-func (c *cache) dataOf(ctx context.Context, f *job.File) (*data.Set, error) {
+func (c *cache) dataOf(ctx context.Context, f *job.File, g *given) (*data.Set, error) {
 	key := DataKeyOf(*f)
 	first, ok := c.data[key]
 	if !ok {
-		set, err := c.Data(ctx, f)
+		set, err := c.likeWeights(ctx, *f, g).Data(ctx, f)
 		if err != nil {
 			return nil, err
 		}
 		first = Job{File: *f, Set: shared(c.sets, set.Manifest.Digest().String(), set)}
 		c.data[key] = first
+		if err := c.overview(ctx, *f, set); err != nil {
+			return nil, failure.Usage(err)
+		}
 	}
 	adoptData(f, first.File)
 	return first.Set, nil
+}
+
+// overviewBytes is the size of the largest imported set whose shards are read for an overview.
+const overviewBytes = 1 << 30
+
+// overview shows how the files of a job were understood.
+func (c *cache) overview(ctx context.Context, f job.File, set *data.Set) error {
+	if f.Data.Dir == "" || data.IsImported(f.Data.Dir) && set.Manifest.Bytes() > overviewBytes {
+		return nil
+	}
+	o, err := set.Overview(ctx)
+	if err == nil {
+		c.notes(o.Lines()...)
+	}
+	return err
 }
 
 // shared returns the first set or blob that was given for a manifest.

@@ -32,6 +32,8 @@ type Opener struct {
 	ClusterData bool
 	// Offline takes published weights only from the cache.
 	Offline bool
+
+	earlier memory // see Like
 }
 
 func (o Opener) note(text string) {

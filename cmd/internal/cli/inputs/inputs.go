@@ -21,6 +21,7 @@ import (
 	"convoy/data/imagefile"
 	"convoy/internal/jobs/reading"
 	"convoy/internal/jobs/source"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
@@ -73,8 +74,8 @@ func (d *DataFlags) Flags(c *cobra.Command, unset string) {
 }
 
 // Open opens the data set that the flags name, for a network that was trained by r. It returns
-// nil if they name none.
-func (d *DataFlags) Open(c *cobra.Command, r job.Recipe) (*data.Set, error) {
+// nil if they name none. run is nil if the network has none.
+func (d *DataFlags) Open(c *cobra.Command, r job.Recipe, run runs.Run) (*data.Set, error) {
 	if b := imagefile.Background(d.Background); b != imagefile.None && b != imagefile.White && b != imagefile.Black {
 		return nil, failure.Usagef("--background %q: want %s or %s", b, imagefile.White, imagefile.Black)
 	}
@@ -84,7 +85,7 @@ func (d *DataFlags) Open(c *cobra.Command, r job.Recipe) (*data.Set, error) {
 		}
 		return nil, nil
 	}
-	return Opener(c, nil).ForRecipe(c.Context(), d.Reading.Source(job.Source{Name: d.Name, Dir: d.Dir, Background: d.Background}), r)
+	return Opener(c, nil).Like(c.Context(), run).ForRecipe(c.Context(), d.Reading.Source(job.Source{Name: d.Name, Dir: d.Dir, Background: d.Background}), r)
 }
 
 // FetchFlags are the flags of `data fetch`.

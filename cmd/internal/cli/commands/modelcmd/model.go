@@ -127,7 +127,7 @@ func (f *networkFlags) use(c *cobra.Command, t *inspect.Trained, run runs.Run, d
 	if t.IsPublished() && !t.KnowsNames() {
 		note(c, "the weights do not name their classes, so these have numbers: --class-names FILE names them")
 	}
-	set, err := f.data.Open(c, t.Recipe)
+	set, err := f.data.Open(c, t.Recipe, run)
 	if err == nil && set != nil {
 		err = failure.Usage(t.SetData(set))
 	}
