@@ -31,6 +31,8 @@ var keys = []key{
 	columnKey("data.presence_column", func(f *File) *string { return &f.Data.Table.PresenceColumn }, "Column in which 0 says that the row's label is absent, such as Confidence. none ignores it.").or("detected"),
 	wordKey("data.blank", func(f *File) *string { return &f.Data.Table.Blank }, marks, "Meaning of an empty mark in the label table. skip leaves the image out.").or("detected"),
 	wordKey("data.uncertain", func(f *File) *string { return &f.Data.Table.Uncertain }, marks, "Meaning of an uncertain mark, such as -1. skip leaves the image out.").or("required if there are any"),
+	lineKey("data.unlabelled", func(f *File) *string { return &f.Data.Table.Unlabelled }, "Cells of the label table that stand for a missing label, with commas between them. none makes NA or -1 a class.").or("detected"),
+	wordKey("data.label_spelling", func(f *File) *string { return &f.Data.Table.Spelling }, []string{SpellingExact, SpellingLoose}, "exact keeps labels such as Cat and cat, or 1 and 01, apart. loose merges them.").or("detected"),
 	patternKey("data.label_pattern", func(f *File) *string { return &f.Data.Layout.LabelPattern }, "Takes labels from file names: the part of each path that the parentheses match.").or("none"),
 	lineKey("data.exclude", func(f *File) *string { return &f.Data.Layout.Exclude }, "Files and folders to leave out, as patterns with commas between them.").or("none"),
 	pathKey("data.train_from", func(f *File) *string { return &f.Data.Layout.TrainFrom }, noCheck, "Folder or table in the data set that has the training examples.").or("detected"),

@@ -25,6 +25,10 @@ type Table struct {
 	// Blank and Uncertain say what an empty mark and one such as -1 mean: MarkAbsent, MarkPresent
 	// or MarkSkip.
 	Blank, Uncertain string
+	// Unlabelled lists the cells that stand for a missing label, with commas between them, or is TableNone.
+	Unlabelled string
+	// Spelling says whether labels such as Cat and cat, or 1 and 01, differ: SpellingExact or SpellingLoose.
+	Spelling string
 }
 
 // These are the keywords that the fields of a Table accept.
@@ -35,6 +39,8 @@ const (
 	MarkAbsent     = "absent"
 	MarkPresent    = "present"
 	MarkSkip       = "skip" // the image is left out
+	SpellingExact  = "exact"
+	SpellingLoose  = "loose"
 )
 
 var marks = []string{MarkAbsent, MarkPresent, MarkSkip}

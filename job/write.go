@@ -73,7 +73,7 @@ func (w *writer) data() {
 	w.keys(d.Validation != 0, "data.", "validation")
 	w.used("data.", "background")
 	for _, name := range strings.Fields("labels file_column label_column split_column label_separator presence_column blank uncertain " +
-		"label_pattern exclude train_from val_from test_from encoding group_column group_pattern") {
+		"unlabelled label_spelling label_pattern exclude train_from val_from test_from encoding group_column group_pattern") {
 		k := lookup("data." + name)
 		w.line(*k.text(w.f) != "", k.path, uncounted(k.written(w.f), 0))
 	}

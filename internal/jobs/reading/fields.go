@@ -45,6 +45,8 @@ func Fields(t *job.Table, l *job.Layout) []Field {
 		{"presence-column", "column", &t.PresenceColumn, "column in which 0 says that the row's label is absent, such as Confidence; none ignores it"},
 		{"blank", "meaning", &t.Blank, "meaning of an empty mark in the label table: absent, present, or skip to leave the image out"},
 		{"uncertain", "meaning", &t.Uncertain, "meaning of an uncertain mark, such as -1: absent, present, or skip to leave the image out"},
+		{"unlabelled", "cells", &t.Unlabelled, "comma-separated cells that stand for a missing label, such as unknown; none makes NA or -1 a class"},
+		{"label-spelling", "rule", &t.Spelling, "exact keeps a table's labels such as Cat and cat, or 1 and 01, apart; loose merges them"},
 		{"encoding", "name", &l.Encoding, "encoding of tables and file names that are not Unicode, such as gbk or shift_jis"},
 		{"group-column", "column", &t.GroupColumn, "column that names groups, such as patients, whose images must stay in one split; none says that there are none"},
 		{"group-pattern", "regexp", &l.GroupPattern, "take groups from file names: the part of each path that the parentheses match, as in '(patient[0-9]+)'"},
