@@ -78,12 +78,14 @@ func (LogState) EnumDescriptor() ([]byte, []int) {
 }
 
 type SubmitRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"` // 16 to 64 characters of [0-9a-z-]
-	JobFile       []byte                 `protobuf:"bytes,2,opt,name=job_file,json=jobFile,proto3" json:"job_file,omitempty"`       // YAML, in the form that job.Parse reads
-	Manifest      []byte                 `protobuf:"bytes,3,opt,name=manifest,proto3" json:"manifest,omitempty"`                    // JSON of data.Manifest; empty for built-in data
-	Owner         string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`                          // the user's name, for fair shares of the workers
-	Copies        *Copies                `protobuf:"bytes,5,opt,name=copies,proto3" json:"copies,omitempty"`                        // in the data set
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	RequestId string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"` // 16 to 64 characters of [0-9a-z-]
+	JobFile   []byte                 `protobuf:"bytes,2,opt,name=job_file,json=jobFile,proto3" json:"job_file,omitempty"`       // YAML, in the form that job.Parse reads
+	Manifest  []byte                 `protobuf:"bytes,3,opt,name=manifest,proto3" json:"manifest,omitempty"`                    // JSON of data.Manifest; empty for built-in data
+	Owner     string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`                          // the user's name, for fair shares of the workers
+	Copies    *Copies                `protobuf:"bytes,5,opt,name=copies,proto3" json:"copies,omitempty"`                        // in the data set
+	// Width divided by height, of at most 64 training photos; empty if all images have one size.
+	AspectRatios  []float32 `protobuf:"fixed32,10,rep,packed,name=aspect_ratios,json=aspectRatios,proto3" json:"aspect_ratios,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -149,6 +151,13 @@ func (x *SubmitRequest) GetOwner() string {
 func (x *SubmitRequest) GetCopies() *Copies {
 	if x != nil {
 		return x.Copies
+	}
+	return nil
+}
+
+func (x *SubmitRequest) GetAspectRatios() []float32 {
+	if x != nil {
+		return x.AspectRatios
 	}
 	return nil
 }
@@ -1403,6 +1412,9 @@ type JobStatus struct {
 	TestMeasured      *Measured         `protobuf:"bytes,132,opt,name=test_measured,json=testMeasured,proto3" json:"test_measured,omitempty"`
 	ClassNames        map[uint32]string `protobuf:"bytes,133,rep,name=class_names,json=classNames,proto3" json:"class_names,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of the classes that the last evaluation's Measured mentions
 	Copies            *Copies           `protobuf:"bytes,134,opt,name=copies,proto3" json:"copies,omitempty"`
+	Course            *Course           `protobuf:"bytes,150,opt,name=course,proto3" json:"course,omitempty"`                                          // unset for a job of an earlier release
+	SecondsLeft       float64           `protobuf:"fixed64,151,opt,name=seconds_left,json=secondsLeft,proto3" json:"seconds_left,omitempty"`           // estimated time to the last epoch's end; 0 if unknown, or if the job takes no steps
+	AspectRatios      []float32         `protobuf:"fixed32,152,rep,packed,name=aspect_ratios,json=aspectRatios,proto3" json:"aspect_ratios,omitempty"` // as in SubmitRequest
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1783,6 +1795,27 @@ func (x *JobStatus) GetClassNames() map[uint32]string {
 func (x *JobStatus) GetCopies() *Copies {
 	if x != nil {
 		return x.Copies
+	}
+	return nil
+}
+
+func (x *JobStatus) GetCourse() *Course {
+	if x != nil {
+		return x.Course
+	}
+	return nil
+}
+
+func (x *JobStatus) GetSecondsLeft() float64 {
+	if x != nil {
+		return x.SecondsLeft
+	}
+	return 0
+}
+
+func (x *JobStatus) GetAspectRatios() []float32 {
+	if x != nil {
+		return x.AspectRatios
 	}
 	return nil
 }
@@ -2931,14 +2964,16 @@ var File_jobs_proto protoreflect.FileDescriptor
 const file_jobs_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\fscores.proto\x1a\vsweep.proto\"\xa6\x01\n" +
+	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\fscores.proto\x1a\vsweep.proto\"\xcb\x01\n" +
 	"\rSubmitRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x19\n" +
 	"\bjob_file\x18\x02 \x01(\fR\ajobFile\x12\x1a\n" +
 	"\bmanifest\x18\x03 \x01(\fR\bmanifest\x12\x14\n" +
 	"\x05owner\x18\x04 \x01(\tR\x05owner\x12)\n" +
-	"\x06copies\x18\x05 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\"8\n" +
+	"\x06copies\x18\x05 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\x12#\n" +
+	"\raspect_ratios\x18\n" +
+	" \x03(\x02R\faspectRatios\"8\n" +
 	"\x0eSubmitResponse\x12&\n" +
 	"\x03job\x18\x01 \x01(\v2\x14.convoy.v1.JobStatusR\x03job\"\x83\x01\n" +
 	"\vListRequest\x12\x14\n" +
@@ -3030,7 +3065,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\fwait_seconds\x18\n" +
 	" \x01(\x01R\vwaitSeconds\x12(\n" +
 	"\x06ranges\x18\v \x03(\v2\x10.convoy.v1.BlockR\x06ranges\x12\x18\n" +
-	"\areserve\x18\f \x01(\bR\areserve\"\xc0\x0e\n" +
+	"\areserve\x18\f \x01(\bR\areserve\"\xb6\x0f\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -3089,7 +3124,10 @@ const file_jobs_proto_rawDesc = "" +
 	"\rtest_measured\x18\x84\x01 \x01(\v2\x13.convoy.v1.MeasuredR\ftestMeasured\x12F\n" +
 	"\vclass_names\x18\x85\x01 \x03(\v2$.convoy.v1.JobStatus.ClassNamesEntryR\n" +
 	"classNames\x12*\n" +
-	"\x06copies\x18\x86\x01 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\x1a>\n" +
+	"\x06copies\x18\x86\x01 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\x12*\n" +
+	"\x06course\x18\x96\x01 \x01(\v2\x11.convoy.v1.CourseR\x06course\x12\"\n" +
+	"\fseconds_left\x18\x97\x01 \x01(\x01R\vsecondsLeft\x12$\n" +
+	"\raspect_ratios\x18\x98\x01 \x03(\x02R\faspectRatios\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a=\n" +
@@ -3299,15 +3337,16 @@ var file_jobs_proto_goTypes = []any{
 	(Cause)(0),                     // 48: convoy.v1.Cause
 	(*Scores)(nil),                 // 49: convoy.v1.Scores
 	(*Measured)(nil),               // 50: convoy.v1.Measured
-	(*StepRow)(nil),                // 51: convoy.v1.StepRow
-	(*JobLabel)(nil),               // 52: convoy.v1.JobLabel
-	(*SubmitSweepRequest)(nil),     // 53: convoy.v1.SubmitSweepRequest
-	(*SweepRequest)(nil),           // 54: convoy.v1.SweepRequest
-	(*ListSweepsRequest)(nil),      // 55: convoy.v1.ListSweepsRequest
-	(*Ack)(nil),                    // 56: convoy.v1.Ack
-	(*LedgerRow)(nil),              // 57: convoy.v1.LedgerRow
-	(*SweepRecord)(nil),            // 58: convoy.v1.SweepRecord
-	(*ListSweepsResponse)(nil),     // 59: convoy.v1.ListSweepsResponse
+	(*Course)(nil),                 // 51: convoy.v1.Course
+	(*StepRow)(nil),                // 52: convoy.v1.StepRow
+	(*JobLabel)(nil),               // 53: convoy.v1.JobLabel
+	(*SubmitSweepRequest)(nil),     // 54: convoy.v1.SubmitSweepRequest
+	(*SweepRequest)(nil),           // 55: convoy.v1.SweepRequest
+	(*ListSweepsRequest)(nil),      // 56: convoy.v1.ListSweepsRequest
+	(*Ack)(nil),                    // 57: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 58: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 59: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 60: convoy.v1.ListSweepsResponse
 }
 var file_jobs_proto_depIdxs = []int32{
 	42, // 0: convoy.v1.SubmitRequest.copies:type_name -> convoy.v1.Copies
@@ -3328,85 +3367,86 @@ var file_jobs_proto_depIdxs = []int32{
 	50, // 15: convoy.v1.JobStatus.test_measured:type_name -> convoy.v1.Measured
 	40, // 16: convoy.v1.JobStatus.class_names:type_name -> convoy.v1.JobStatus.ClassNamesEntry
 	42, // 17: convoy.v1.JobStatus.copies:type_name -> convoy.v1.Copies
-	26, // 18: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
-	41, // 19: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
-	0,  // 20: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
-	18, // 21: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
-	51, // 22: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
-	51, // 23: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
-	1,  // 24: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
-	3,  // 25: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
-	6,  // 26: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
-	6,  // 27: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
-	8,  // 28: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
-	6,  // 29: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
-	7,  // 30: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
-	7,  // 31: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	6,  // 32: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	11, // 33: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	12, // 34: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	14, // 35: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	15, // 36: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	16, // 37: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	21, // 38: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	23, // 39: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	52, // 40: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
-	53, // 41: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
-	54, // 42: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
-	54, // 43: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
-	55, // 44: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
-	54, // 45: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
-	25, // 46: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	29, // 47: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	31, // 48: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	56, // 49: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	11, // 50: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	6,  // 51: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	28, // 52: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	34, // 53: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	36, // 54: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	38, // 55: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	23, // 56: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	21, // 57: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	2,  // 58: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	5,  // 59: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	20, // 60: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	20, // 61: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	9,  // 62: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	20, // 63: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	20, // 64: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	20, // 65: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	10, // 66: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	57, // 67: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	13, // 68: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	13, // 69: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 70: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 71: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	22, // 72: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	24, // 73: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	20, // 74: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
-	58, // 75: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	58, // 76: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
-	58, // 77: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
-	59, // 78: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	58, // 79: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
-	27, // 80: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	30, // 81: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	32, // 82: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	33, // 83: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	57, // 84: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	9,  // 85: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	10, // 86: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	35, // 87: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	37, // 88: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	24, // 89: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	24, // 90: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	22, // 91: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	58, // [58:92] is the sub-list for method output_type
-	24, // [24:58] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	51, // 18: convoy.v1.JobStatus.course:type_name -> convoy.v1.Course
+	26, // 19: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
+	41, // 20: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
+	0,  // 21: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
+	18, // 22: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
+	52, // 23: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
+	52, // 24: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
+	1,  // 25: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
+	3,  // 26: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
+	6,  // 27: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
+	6,  // 28: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
+	8,  // 29: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
+	6,  // 30: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
+	7,  // 31: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
+	7,  // 32: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
+	6,  // 33: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	11, // 34: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	12, // 35: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	14, // 36: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	15, // 37: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	16, // 38: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	21, // 39: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	23, // 40: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	53, // 41: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
+	54, // 42: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
+	55, // 43: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
+	55, // 44: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
+	56, // 45: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
+	55, // 46: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
+	25, // 47: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	29, // 48: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	31, // 49: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	57, // 50: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	11, // 51: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	6,  // 52: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	28, // 53: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	34, // 54: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	36, // 55: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	38, // 56: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	23, // 57: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	21, // 58: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	2,  // 59: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	5,  // 60: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	20, // 61: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	20, // 62: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	9,  // 63: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	20, // 64: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	20, // 65: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	20, // 66: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	10, // 67: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	58, // 68: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	13, // 69: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	13, // 70: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 71: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 72: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	22, // 73: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	24, // 74: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	20, // 75: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
+	59, // 76: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	59, // 77: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
+	59, // 78: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
+	60, // 79: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	59, // 80: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
+	27, // 81: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	30, // 82: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	32, // 83: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	33, // 84: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	58, // 85: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	9,  // 86: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	10, // 87: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	35, // 88: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	37, // 89: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	24, // 90: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	24, // 91: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	22, // 92: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	59, // [59:93] is the sub-list for method output_type
+	25, // [25:59] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_jobs_proto_init() }

@@ -760,8 +760,9 @@ type JobSubmit struct {
 	Sweep           string                 `protobuf:"bytes,15,opt,name=sweep,proto3" json:"sweep,omitempty"`                                         // ID of the sweep whose trial it is, or empty
 	Tags            []string               `protobuf:"bytes,60,rep,name=tags,proto3" json:"tags,omitempty"`                                           // of the job file; JobRecord has the current ones
 	Notes           string                 `protobuf:"bytes,61,opt,name=notes,proto3" json:"notes,omitempty"`
-	Copies          *Copies                `protobuf:"bytes,130,opt,name=copies,proto3" json:"copies,omitempty"` // as the client has counted them
-	Card            *CardFacts             `protobuf:"bytes,140,opt,name=card,proto3" json:"card,omitempty"`     // unset if an earlier release accepted the job
+	Copies          *Copies                `protobuf:"bytes,130,opt,name=copies,proto3" json:"copies,omitempty"`                                          // as the client has counted them
+	Card            *CardFacts             `protobuf:"bytes,140,opt,name=card,proto3" json:"card,omitempty"`                                              // unset if an earlier release accepted the job
+	AspectRatios    []float32              `protobuf:"fixed32,150,rep,packed,name=aspect_ratios,json=aspectRatios,proto3" json:"aspect_ratios,omitempty"` // as in SubmitRequest
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -925,6 +926,13 @@ func (x *JobSubmit) GetCopies() *Copies {
 func (x *JobSubmit) GetCard() *CardFacts {
 	if x != nil {
 		return x.Card
+	}
+	return nil
+}
+
+func (x *JobSubmit) GetAspectRatios() []float32 {
+	if x != nil {
+		return x.AspectRatios
 	}
 	return nil
 }
@@ -1698,6 +1706,7 @@ type CommittedRow struct {
 	Audited        uint32                 `protobuf:"varint,8,opt,name=audited,proto3" json:"audited,omitempty"`                            // blocks that a second worker computed too, with the same result
 	PublishedUs    uint32                 `protobuf:"varint,9,opt,name=published_us,json=publishedUs,proto3" json:"published_us,omitempty"` // microseconds from the gradient's publication to the entry's proposal; 0 if unknown
 	Measured       *Measured              `protobuf:"bytes,10,opt,name=measured,proto3" json:"measured,omitempty"`                          // of an evaluation
+	TookUs         uint64                 `protobuf:"varint,11,opt,name=took_us,json=tookUs,proto3" json:"took_us,omitempty"`               // as in LedgerRow
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1800,6 +1809,13 @@ func (x *CommittedRow) GetMeasured() *Measured {
 		return x.Measured
 	}
 	return nil
+}
+
+func (x *CommittedRow) GetTookUs() uint64 {
+	if x != nil {
+		return x.TookUs
+	}
+	return 0
 }
 
 // Share is one accepted partial: micro-batches [low, high), computed by a
@@ -3449,6 +3465,7 @@ type JobRecord struct {
 	// record has any.
 	Thresholds    []float32 `protobuf:"fixed32,133,rep,packed,name=thresholds,proto3" json:"thresholds,omitempty"`
 	Carded        bool      `protobuf:"varint,140,opt,name=carded,proto3" json:"carded,omitempty"` // its checkpoints have a card; the log decides it at the submission
+	Course        *Course   `protobuf:"bytes,150,opt,name=course,proto3" json:"course,omitempty"`  // set for a job submitted in version 4 of the log or later; only its rows have took_us
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3789,6 +3806,13 @@ func (x *JobRecord) GetCarded() bool {
 		return x.Carded
 	}
 	return false
+}
+
+func (x *JobRecord) GetCourse() *Course {
+	if x != nil {
+		return x.Course
+	}
+	return nil
 }
 
 // Standing is what a job's evaluations so far decide.
@@ -4251,6 +4275,7 @@ type LedgerRow struct {
 	Validation     bool                   `protobuf:"varint,17,opt,name=validation,proto3" json:"validation,omitempty"`                      // an evaluation of the validation examples, not of the test examples
 	Final          bool                   `protobuf:"varint,18,opt,name=final,proto3" json:"final,omitempty"`                                // the one evaluation of the test examples that follows validated epochs
 	Measured       *Measured              `protobuf:"bytes,19,opt,name=measured,proto3" json:"measured,omitempty"`                           // of an evaluation
+	TookUs         uint64                 `protobuf:"varint,20,opt,name=took_us,json=tookUs,proto3" json:"took_us,omitempty"`                // microseconds of work on the step, without pauses and waits for workers; 0 if unknown
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -4418,6 +4443,13 @@ func (x *LedgerRow) GetMeasured() *Measured {
 	return nil
 }
 
+func (x *LedgerRow) GetTookUs() uint64 {
+	if x != nil {
+		return x.TookUs
+	}
+	return 0
+}
+
 var File_log_proto protoreflect.FileDescriptor
 
 const file_log_proto_rawDesc = "" +
@@ -4471,7 +4503,7 @@ const file_log_proto_rawDesc = "" +
 	"\rtokens_enable\x18\x82\x01 \x01(\v2\x17.convoy.v1.TokensEnableH\x00R\ftokensEnable\x126\n" +
 	"\ttoken_put\x18\x83\x01 \x01(\v2\x16.convoy.v1.TokenRecordH\x00R\btokenPut\x123\n" +
 	"\ttoken_use\x18\x84\x01 \x01(\v2\x13.convoy.v1.TokenUseH\x00R\btokenUseB\x06\n" +
-	"\x04body\"\xc9\x04\n" +
+	"\x04body\"\xef\x04\n" +
 	"\tJobSubmit\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x10\n" +
@@ -4495,7 +4527,8 @@ const file_log_proto_rawDesc = "" +
 	"\x04tags\x18< \x03(\tR\x04tags\x12\x14\n" +
 	"\x05notes\x18= \x01(\tR\x05notes\x12*\n" +
 	"\x06copies\x18\x82\x01 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\x12)\n" +
-	"\x04card\x18\x8c\x01 \x01(\v2\x14.convoy.v1.CardFactsR\x04card\"J\n" +
+	"\x04card\x18\x8c\x01 \x01(\v2\x14.convoy.v1.CardFactsR\x04card\x12$\n" +
+	"\raspect_ratios\x18\x96\x01 \x03(\x02R\faspectRatios\"J\n" +
 	"\tCardFacts\x12\x1e\n" +
 	"\n" +
 	"background\x18\x01 \x01(\tR\n" +
@@ -4557,7 +4590,7 @@ const file_log_proto_rawDesc = "" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12!\n" +
 	"\fchain_before\x18\x03 \x01(\fR\vchainBefore\x12+\n" +
 	"\x04rows\x18\x04 \x03(\v2\x17.convoy.v1.CommittedRowR\x04rows\x12\x18\n" +
-	"\aworkers\x18\x05 \x03(\tR\aworkers\"\xd7\x02\n" +
+	"\aworkers\x18\x05 \x03(\tR\aworkers\"\xf0\x02\n" +
 	"\fCommittedRow\x12'\n" +
 	"\x0fgradient_digest\x18\x01 \x01(\fR\x0egradientDigest\x12\x19\n" +
 	"\bloss_sum\x18\x02 \x01(\x01R\alossSum\x12\x18\n" +
@@ -4569,7 +4602,8 @@ const file_log_proto_rawDesc = "" +
 	"\aaudited\x18\b \x01(\rR\aaudited\x12!\n" +
 	"\fpublished_us\x18\t \x01(\rR\vpublishedUs\x12/\n" +
 	"\bmeasured\x18\n" +
-	" \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\"E\n" +
+	" \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\x12\x17\n" +
+	"\atook_us\x18\v \x01(\x04R\x06tookUs\"E\n" +
 	"\x05Share\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\rR\x06worker\x12\x10\n" +
 	"\x03low\x18\x02 \x01(\rR\x03low\x12\x12\n" +
@@ -4686,7 +4720,7 @@ const file_log_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
 	"\x06serial\x18\x03 \x01(\fR\x06serial\x12\x14\n" +
-	"\x05token\x18\x04 \x01(\tR\x05token\"\xc4\r\n" +
+	"\x05token\x18\x04 \x01(\tR\x05token\"\xf0\r\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
@@ -4743,7 +4777,8 @@ const file_log_proto_rawDesc = "" +
 	"\n" +
 	"thresholds\x18\x85\x01 \x03(\x02R\n" +
 	"thresholds\x12\x17\n" +
-	"\x06carded\x18\x8c\x01 \x01(\bR\x06carded\x1a>\n" +
+	"\x06carded\x18\x8c\x01 \x01(\bR\x06carded\x12*\n" +
+	"\x06course\x18\x96\x01 \x01(\v2\x11.convoy.v1.CourseR\x06course\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x83\x01\n" +
@@ -4793,7 +4828,7 @@ const file_log_proto_rawDesc = "" +
 	"\x11checkpoint_sha256\x18\b \x01(\fR\x10checkpointSha256\x12\x18\n" +
 	"\aproblem\x18\t \x01(\tR\aproblem\x12/\n" +
 	"\x04best\x18\n" +
-	" \x01(\v2\x1b.convoy.v1.CheckpointRecordR\x04best\"\xc6\x04\n" +
+	" \x01(\v2\x1b.convoy.v1.CheckpointRecordR\x04best\"\xdf\x04\n" +
 	"\tLedgerRow\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x1e\n" +
 	"\n" +
@@ -4819,7 +4854,8 @@ const file_log_proto_rawDesc = "" +
 	"validation\x18\x11 \x01(\bR\n" +
 	"validation\x12\x14\n" +
 	"\x05final\x18\x12 \x01(\bR\x05final\x12/\n" +
-	"\bmeasured\x18\x13 \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured*G\n" +
+	"\bmeasured\x18\x13 \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\x12\x17\n" +
+	"\atook_us\x18\x14 \x01(\x04R\x06tookUs*G\n" +
 	"\x05Cause\x12\x15\n" +
 	"\x11CAUSE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eCAUSE_DIVERGED\x10\x01\x12\x13\n" +
@@ -4911,6 +4947,7 @@ var file_log_proto_goTypes = []any{
 	(*SweepRecord)(nil),      // 54: convoy.v1.SweepRecord
 	(*Measured)(nil),         // 55: convoy.v1.Measured
 	(*Scores)(nil),           // 56: convoy.v1.Scores
+	(*Course)(nil),           // 57: convoy.v1.Course
 }
 var file_log_proto_depIdxs = []int32{
 	4,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
@@ -4983,21 +5020,22 @@ var file_log_proto_depIdxs = []int32{
 	56, // 67: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
 	55, // 68: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
 	2,  // 69: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
-	46, // 70: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	46, // 71: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	56, // 72: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
-	55, // 73: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
-	18, // 74: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	55, // 75: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
-	20, // 76: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	18, // 77: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	55, // 78: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
-	14, // 79: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
-	80, // [80:80] is the sub-list for method output_type
-	80, // [80:80] is the sub-list for method input_type
-	80, // [80:80] is the sub-list for extension type_name
-	80, // [80:80] is the sub-list for extension extendee
-	0,  // [0:80] is the sub-list for field type_name
+	57, // 70: convoy.v1.JobRecord.course:type_name -> convoy.v1.Course
+	46, // 71: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	46, // 72: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	56, // 73: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
+	55, // 74: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
+	18, // 75: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	55, // 76: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
+	20, // 77: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	18, // 78: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	55, // 79: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
+	14, // 80: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	81, // [81:81] is the sub-list for method output_type
+	81, // [81:81] is the sub-list for method input_type
+	81, // [81:81] is the sub-list for extension type_name
+	81, // [81:81] is the sub-list for extension extendee
+	0,  // [0:81] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }

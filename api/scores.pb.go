@@ -202,6 +202,161 @@ func (x *Measured) GetRarestExamples() uint32 {
 	return 0
 }
 
+// Course sums up how a job's training has gone.
+type Course struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Last   *EpochSummary          `protobuf:"bytes,1,opt,name=last,proto3" json:"last,omitempty"`     // the last finished epoch
+	Staged *EpochSummary          `protobuf:"bytes,2,opt,name=staged,proto3" json:"staged,omitempty"` // the best of the epochs with which earlier stages have ended
+	// The sums of the training steps since the last evaluation.
+	LossSum       float64 `protobuf:"fixed64,3,opt,name=loss_sum,json=lossSum,proto3" json:"loss_sum,omitempty"`
+	Correct       uint64  `protobuf:"varint,4,opt,name=correct,proto3" json:"correct,omitempty"`
+	Examples      uint64  `protobuf:"varint,5,opt,name=examples,proto3" json:"examples,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Course) Reset() {
+	*x = Course{}
+	mi := &file_scores_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Course) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Course) ProtoMessage() {}
+
+func (x *Course) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Course.ProtoReflect.Descriptor instead.
+func (*Course) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Course) GetLast() *EpochSummary {
+	if x != nil {
+		return x.Last
+	}
+	return nil
+}
+
+func (x *Course) GetStaged() *EpochSummary {
+	if x != nil {
+		return x.Staged
+	}
+	return nil
+}
+
+func (x *Course) GetLossSum() float64 {
+	if x != nil {
+		return x.LossSum
+	}
+	return 0
+}
+
+func (x *Course) GetCorrect() uint64 {
+	if x != nil {
+		return x.Correct
+	}
+	return 0
+}
+
+func (x *Course) GetExamples() uint64 {
+	if x != nil {
+		return x.Examples
+	}
+	return 0
+}
+
+// EpochSummary has the main figures of a finished epoch.
+type EpochSummary struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Epoch         uint32                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`                                       // from 1
+	Stage         uint32                 `protobuf:"varint,2,opt,name=stage,proto3" json:"stage,omitempty"`                                       // index of the stage of its last training step
+	TrainLoss     float64                `protobuf:"fixed64,3,opt,name=train_loss,json=trainLoss,proto3" json:"train_loss,omitempty"`             // mean over the epoch's training examples
+	TrainAccuracy float64                `protobuf:"fixed64,4,opt,name=train_accuracy,json=trainAccuracy,proto3" json:"train_accuracy,omitempty"` // 0 to 1
+	Score         float64                `protobuf:"fixed64,5,opt,name=score,proto3" json:"score,omitempty"`                                      // accuracy or, for multi-label data, mAP of its evaluation
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EpochSummary) Reset() {
+	*x = EpochSummary{}
+	mi := &file_scores_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EpochSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EpochSummary) ProtoMessage() {}
+
+func (x *EpochSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EpochSummary.ProtoReflect.Descriptor instead.
+func (*EpochSummary) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *EpochSummary) GetEpoch() uint32 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *EpochSummary) GetStage() uint32 {
+	if x != nil {
+		return x.Stage
+	}
+	return 0
+}
+
+func (x *EpochSummary) GetTrainLoss() float64 {
+	if x != nil {
+		return x.TrainLoss
+	}
+	return 0
+}
+
+func (x *EpochSummary) GetTrainAccuracy() float64 {
+	if x != nil {
+		return x.TrainAccuracy
+	}
+	return 0
+}
+
+func (x *EpochSummary) GetScore() float64 {
+	if x != nil {
+		return x.Score
+	}
+	return 0
+}
+
 // Metric is a figure with a name, such as balanced_accuracy.
 type Metric struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -213,7 +368,7 @@ type Metric struct {
 
 func (x *Metric) Reset() {
 	*x = Metric{}
-	mi := &file_scores_proto_msgTypes[2]
+	mi := &file_scores_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -225,7 +380,7 @@ func (x *Metric) String() string {
 func (*Metric) ProtoMessage() {}
 
 func (x *Metric) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[2]
+	mi := &file_scores_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -238,7 +393,7 @@ func (x *Metric) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metric.ProtoReflect.Descriptor instead.
 func (*Metric) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{2}
+	return file_scores_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Metric) GetName() string {
@@ -266,7 +421,7 @@ type Copies struct {
 
 func (x *Copies) Reset() {
 	*x = Copies{}
-	mi := &file_scores_proto_msgTypes[3]
+	mi := &file_scores_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -278,7 +433,7 @@ func (x *Copies) String() string {
 func (*Copies) ProtoMessage() {}
 
 func (x *Copies) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[3]
+	mi := &file_scores_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -291,7 +446,7 @@ func (x *Copies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copies.ProtoReflect.Descriptor instead.
 func (*Copies) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{3}
+	return file_scores_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Copies) GetValidation() uint32 {
@@ -329,7 +484,20 @@ const file_scores_proto_rawDesc = "" +
 	"thresholds\x12\x1c\n" +
 	"\toccurring\x18\a \x01(\rR\toccurring\x12\x16\n" +
 	"\x06labels\x18\b \x01(\rR\x06labels\x12'\n" +
-	"\x0frarest_examples\x18\t \x01(\rR\x0erarestExamples\"2\n" +
+	"\x0frarest_examples\x18\t \x01(\rR\x0erarestExamples\"\xb7\x01\n" +
+	"\x06Course\x12+\n" +
+	"\x04last\x18\x01 \x01(\v2\x17.convoy.v1.EpochSummaryR\x04last\x12/\n" +
+	"\x06staged\x18\x02 \x01(\v2\x17.convoy.v1.EpochSummaryR\x06staged\x12\x19\n" +
+	"\bloss_sum\x18\x03 \x01(\x01R\alossSum\x12\x18\n" +
+	"\acorrect\x18\x04 \x01(\x04R\acorrect\x12\x1a\n" +
+	"\bexamples\x18\x05 \x01(\x04R\bexamples\"\x96\x01\n" +
+	"\fEpochSummary\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\rR\x05epoch\x12\x14\n" +
+	"\x05stage\x18\x02 \x01(\rR\x05stage\x12\x1d\n" +
+	"\n" +
+	"train_loss\x18\x03 \x01(\x01R\ttrainLoss\x12%\n" +
+	"\x0etrain_accuracy\x18\x04 \x01(\x01R\rtrainAccuracy\x12\x14\n" +
+	"\x05score\x18\x05 \x01(\x01R\x05score\"2\n" +
 	"\x06Metric\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value\"<\n" +
@@ -351,21 +519,25 @@ func file_scores_proto_rawDescGZIP() []byte {
 	return file_scores_proto_rawDescData
 }
 
-var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_scores_proto_goTypes = []any{
-	(*Scores)(nil),   // 0: convoy.v1.Scores
-	(*Measured)(nil), // 1: convoy.v1.Measured
-	(*Metric)(nil),   // 2: convoy.v1.Metric
-	(*Copies)(nil),   // 3: convoy.v1.Copies
+	(*Scores)(nil),       // 0: convoy.v1.Scores
+	(*Measured)(nil),     // 1: convoy.v1.Measured
+	(*Course)(nil),       // 2: convoy.v1.Course
+	(*EpochSummary)(nil), // 3: convoy.v1.EpochSummary
+	(*Metric)(nil),       // 4: convoy.v1.Metric
+	(*Copies)(nil),       // 5: convoy.v1.Copies
 }
 var file_scores_proto_depIdxs = []int32{
 	1, // 0: convoy.v1.Scores.measured:type_name -> convoy.v1.Measured
-	2, // 1: convoy.v1.Measured.metrics:type_name -> convoy.v1.Metric
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	4, // 1: convoy.v1.Measured.metrics:type_name -> convoy.v1.Metric
+	3, // 2: convoy.v1.Course.last:type_name -> convoy.v1.EpochSummary
+	3, // 3: convoy.v1.Course.staged:type_name -> convoy.v1.EpochSummary
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_scores_proto_init() }
@@ -379,7 +551,7 @@ func file_scores_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scores_proto_rawDesc), len(file_scores_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -32,7 +32,13 @@ func Loss(loss float64) string {
 	return fmt.Sprintf("%.4f", loss)
 }
 
-func TrainLoss(s *api.JobStatus) string { return If(s.GetHasTrainLoss(), Loss(s.GetTrainLoss())) }
+// TrainLoss writes the loss of a job's last step or, once it has finished, the mean of its last epoch.
+func TrainLoss(s *api.JobStatus) string {
+	if last := s.GetCourse().GetLast(); last != nil && s.GetPhase() == api.Phase_PHASE_FINISHED {
+		return Loss(last.TrainLoss)
+	}
+	return If(s.GetHasTrainLoss(), Loss(s.GetTrainLoss()))
+}
 
 func TestLoss(s *api.JobStatus) string { return If(s.GetHasTest(), Loss(s.GetTestLoss())) }
 
