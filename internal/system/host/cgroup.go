@@ -11,10 +11,10 @@ import (
 // A hierarchy of control groups is where a Linux process finds the memory limits of
 // its containers: version 2 has one for everything, version 1 one for memory.
 type hierarchy struct {
-	group string // of this process, as in /proc/self/cgroup
-	file  string // which holds a group's limit
-	mount string // where the hierarchy's files are, without the leading slash
-	root  string // the group whose files are at mount
+	group string   // of this process, as in /proc/self/cgroup
+	files []string // which hold a group's limits
+	mount string   // where the hierarchy's files are, without the leading slash
+	root  string   // the group whose files are at mount
 }
 
 // cgroupMemory is the least limit of the process's group and all groups around it,
@@ -25,8 +25,9 @@ func cgroupMemory(system fs.FS) int64 {
 		// A group that the process cannot see, above its container, reads "/..".
 		below := path.Clean("/" + strings.TrimPrefix(path.Clean("/"+h.group), strings.TrimSuffix(h.root, "/")))
 		for {
-			if text, err := fs.ReadFile(system, path.Join(h.mount, below, h.file)); err == nil {
-				if n, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil { // not "max"
+			for _, file := range h.files {
+				limit := lines(system, path.Join(h.mount, below, file))[0]
+				if n, err := strconv.ParseUint(limit, 10, 64); err == nil { // not "max"
 					least = min(least, known(n))
 				}
 			}
@@ -40,8 +41,8 @@ func cgroupMemory(system fs.FS) int64 {
 }
 
 func hierarchies(system fs.FS) (found []hierarchy) {
-	two := hierarchy{file: "memory.max"}
-	one := hierarchy{file: "memory.limit_in_bytes"}
+	two := hierarchy{files: []string{"memory.max", "memory.high"}} // above high, the kernel stalls the process
+	one := hierarchy{files: []string{"memory.limit_in_bytes"}}
 	for _, line := range lines(system, "proc/self/cgroup") { // 4:memory:/group, or 0::/group
 		switch parts := strings.SplitN(line, ":", 3); {
 		case len(parts) < 3:

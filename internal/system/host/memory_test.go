@@ -30,6 +30,13 @@ func TestCgroupMemory(t *testing.T) {
 			"sys/fs/cgroup/user.slice/me/run.scope/memory.max": "max\n",
 			"sys/fs/cgroup/other.slice/memory.max":             "1\n",
 		}, 1 << 30},
+		{"throttling begins below the limit", map[string]string{
+			"proc/self/cgroup":              "0::/a/b\n",
+			"proc/self/mountinfo":           "30 22 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n",
+			"sys/fs/cgroup/a/memory.high":   "1048576\n",
+			"sys/fs/cgroup/a/b/memory.high": "max\n",
+			"sys/fs/cgroup/a/b/memory.max":  "2097152\n",
+		}, 1 << 20},
 		{"version 1 in a container that sees the host's names", map[string]string{
 			"proc/self/cgroup":                           "12:cpu,cpuacct:/docker/f00\n4:memory:/docker/f00\n0::/system.slice/docker.service\n",
 			"proc/self/mountinfo":                        "40 30 0:31 /docker/f00 /sys/fs/cgroup/cpu,cpuacct ro - cgroup cgroup rw,cpu,cpuacct\n41 30 0:32 /docker/f00 /sys/fs/cgroup/memory ro master:15 - cgroup cgroup rw,memory\n",
