@@ -29,6 +29,9 @@ const (
 // Options are a Handler's settings. The zero value lets everyone in, with the default limits.
 // The Model's Options limit pixels and threads.
 type Options struct {
+	// Name is what /model and the web UI call the model, such as its file.
+	Name string
+
 	// MaxBytes limits a request's body. All bodies together may have 16 times as much in memory, not
 	// counting the first 256 KiB of each.
 	MaxBytes int64
@@ -68,8 +71,7 @@ const statusGone = 499
 // batch to fill. A Handler has no goroutines while it is idle. docs/guides/serve-a-model.md
 // describes the requests.
 type Handler struct {
-	model   *infer.Model
-	about   infer.Description
+	model   current
 	options Options
 	room    atomic.Int64 // bytes that uploads may still take
 	queue   queue
@@ -85,8 +87,8 @@ func New(m *infer.Model, o Options) (*Handler, error) {
 	}
 	o.MaxBytes, o.MaxWaiting = cmp.Or(o.MaxBytes, DefaultMaxBytes), cmp.Or(o.MaxWaiting, DefaultMaxWaiting)
 	o.UploadTimeout = cmp.Or(o.UploadTimeout, DefaultUploadTimeout)
-	about := m.Describe()
-	h := &Handler{model: m, about: about, options: o, queue: queue{places: o.MaxWaiting, idle: about.Threads}}
+	first := &served{Model: m, about: m.Describe()}
+	h := &Handler{model: current{served: first}, options: o, queue: queue{places: o.MaxWaiting, idle: first.about.Threads}}
 	h.room.Store(roomInUploads * o.MaxBytes)
 	return h, nil
 }
@@ -100,7 +102,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if route == "" && r.Method == http.MethodPost { // InferenceClient posts to the URL as it is given
 		route = "predict"
 	}
-	w.Header().Set("X-Content-Type-infer.Options", "nosniff")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
 	body := h.startUpload(w, r)
 	var answer response
 	err := catching(func() (err error) {
@@ -176,7 +178,7 @@ func (h *Handler) classify(r *http.Request, explain bool, body *upload) (respons
 	case explain:
 		return asJSON(t.explanation)
 	}
-	return asJSON(t.predictions(t.answer, h.about.MultiLabel))
+	return asJSON(t.predictions(t.answer))
 }
 
 func (h *Handler) busy() error {

@@ -211,7 +211,7 @@ func TestHandlerRefusesWithTheCause(t *testing.T) {
 		wantRefusal(t, record(h, c.r), c.status, c.cause)
 	}
 	answerOf[[]predictionJSON](t, record(h, posting("/predict", file)))
-	if _, err := New(h.model, Options{MaxBytes: 1 << 62}); err == nil {
+	if _, err := New(h.model.served.Model, Options{MaxBytes: 1 << 62}); err == nil {
 		t.Error("a limit that overflows is accepted")
 	}
 }

@@ -26,7 +26,7 @@ const defaultTop = 5
 
 // predictions lists the best classes. For a multi-label model the pipeline gives sigmoids, and so
 // do we. Without top_k the list also has all further labels, so that none is lost.
-func (t *ticket) predictions(a infer.Answer, multiLabel bool) (list []predictionJSON) {
+func (t *ticket) predictions(a infer.Answer) (list []predictionJSON) {
 	var classes []infer.Class
 	if t.top == 0 {
 		classes = a.Leading(defaultTop)
@@ -50,7 +50,7 @@ func (t *ticket) predictions(a infer.Answer, multiLabel bool) (list []prediction
 		if t.explain {
 			p.Class = &c.Index
 		}
-		if multiLabel {
+		if t.multiLabel {
 			p.Threshold, p.AboveThreshold = &c.Threshold, &c.Label
 		}
 		list = append(list, p)
@@ -71,15 +71,15 @@ type explanationJSON struct {
 const pictureSide = 720
 
 // explain draws the map of a prepared ticket.
-func (h *Handler) explain(t *ticket, file []byte) (j explanationJSON, _ error) {
-	if n := len(h.about.Classes); t.class >= n {
+func (m *served) explain(t *ticket, file []byte) (j explanationJSON, _ error) {
+	if n := len(m.about.Classes); t.class >= n {
 		return j, refuse(http.StatusBadRequest, "class %d: want 0 to %d", t.class, n-1)
 	}
-	e, err := h.model.Explain(t.ctx, t.input, t.class)
+	e, err := m.Explain(t.ctx, t.input, t.class)
 	if err != nil {
 		return j, err
 	}
-	j.Predictions, j.Class, j.Label = t.predictions(e.Answer, h.about.MultiLabel), e.Class.Index, e.Class.Name
+	j.Predictions, j.Class, j.Label = t.predictions(e.Answer), e.Class.Index, e.Class.Name
 	picture, err := e.Draw(file, pictureSide)
 	if err != nil {
 		return j, refusal{err, http.StatusBadRequest}
@@ -92,6 +92,7 @@ func (h *Handler) explain(t *ticket, file []byte) (j explanationJSON, _ error) {
 
 // descriptionJSON is the answer of /model.
 type descriptionJSON struct {
+	Name       string          `json:"name,omitempty"`
 	Network    string          `json:"network"`
 	Parameters int             `json:"parameters"`
 	Step       int             `json:"step"`
@@ -106,9 +107,11 @@ type descriptionJSON struct {
 }
 
 func (h *Handler) describe() descriptionJSON {
-	d := h.about
+	m := h.model.take()
+	defer m.users.Done()
+	d := m.about
 	return descriptionJSON{
-		d.Network, d.Parameters, d.Step, d.Digest, d.Classes, d.MultiLabel, d.Thresholds, json.RawMessage(d.Preparation),
+		h.options.Name, d.Network, d.Parameters, d.Step, d.Digest, d.Classes, d.MultiLabel, d.Thresholds, json.RawMessage(d.Preparation),
 		h.options.MaxBytes, d.MaxPixels, h.options.MaxWaiting,
 	}
 }

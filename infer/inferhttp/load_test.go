@@ -57,7 +57,7 @@ func (c *crowd) release(t *testing.T, batches ...int) {
 func TestWaitingRequestsShareABatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, began := newCrowd(t, Options{MaxWaiting: 7}, nil), time.Now()
-		c.about.Batch = 4
+		c.model.served.about.Batch = 4
 		var answers []*httptest.ResponseRecorder
 		for seed := range uint64(6) {
 			answers = append(answers, c.send(posting("/predict", noiseFile(seed, 9, 9))))
@@ -69,7 +69,7 @@ func TestWaitingRequestsShareABatch(t *testing.T) {
 		}
 		wantRefusal(t, broken, http.StatusBadRequest, "not an image")
 		for seed, w := range answers {
-			wantClasses(t, w, predicted(t, c.model, noiseFile(uint64(seed), 9, 9)).Top(5), probabilityOf)
+			wantClasses(t, w, predicted(t, c.model.served.Model, noiseFile(uint64(seed), 9, 9)).Top(5), probabilityOf)
 		}
 	})
 }

@@ -19,6 +19,7 @@ type ticket struct {
 	contentType string
 	body        *upload
 
+	multiLabel  bool // of the model that answers
 	input       *infer.Input
 	answer      infer.Answer
 	explanation explanationJSON
@@ -113,24 +114,27 @@ func (h *Handler) await(t *ticket) error {
 // alternate between them, and batches would stay small.
 func (h *Handler) work() {
 	for t := h.queue.next(true); t != nil; t = h.queue.next(true) {
+		m := h.model.take()
 		var batch []*ticket
 		for taken := 1; t != nil; taken++ { // bad images count, or they could delay a batch for ever
-			if h.prepare(t) {
+			if h.prepare(m, t) {
 				batch = append(batch, t)
 			}
 			t = nil
-			if taken < h.about.Batch/h.about.Threads {
+			if taken < m.about.Batch/m.about.Threads {
 				t = h.queue.next(false)
 			}
 		}
-		h.score(batch)
+		h.score(m, batch)
+		m.users.Done()
 	}
 }
 
 var scratches = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // prepare reports whether a ticket needs scores. Otherwise it has finished the ticket.
-func (h *Handler) prepare(t *ticket) bool {
+func (h *Handler) prepare(m *served, t *ticket) bool {
+	t.multiLabel = m.about.MultiLabel
 	scratch := scratches.Get().(*bytes.Buffer)
 	defer scratches.Put(scratch)
 	scratch.Reset()
@@ -139,10 +143,10 @@ func (h *Handler) prepare(t *ticket) bool {
 		file, err := t.unpack(t.contentType, t.body.reader(), scratch)
 		t.body.release()
 		if err == nil {
-			t.input, err = h.model.Prepare(t.ctx, infer.Bytes(file))
+			t.input, err = m.Prepare(t.ctx, infer.Bytes(file))
 		}
 		if err == nil && t.explain {
-			t.explanation, err = h.explain(t, file)
+			t.explanation, err = m.explain(t, file)
 		}
 		return err
 	})
@@ -154,7 +158,7 @@ func (h *Handler) prepare(t *ticket) bool {
 }
 
 // score finishes the tickets of a batch. It stops computing when all their clients have gone.
-func (h *Handler) score(all []*ticket) {
+func (h *Handler) score(m *served, all []*ticket) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	var batch []*ticket
@@ -182,7 +186,7 @@ func (h *Handler) score(all []*ticket) {
 		if h.options.OnBatch != nil {
 			h.options.OnBatch(len(inputs))
 		}
-		answers, err = h.model.Score(ctx, inputs...)
+		answers, err = m.Score(ctx, inputs...)
 		return err
 	})
 	for i, t := range batch {
@@ -191,7 +195,7 @@ func (h *Handler) score(all []*ticket) {
 			t.answer = answers[i]
 			h.finish(t, nil)
 		case len(batch) > 1: // a panic costs only the request that causes it
-			h.score(batch[i : i+1])
+			h.score(m, batch[i:i+1])
 		case ctx.Err() != nil:
 			h.finish(t, t.ctx.Err())
 		default:

@@ -6,23 +6,39 @@ const percent = share => (100 * share).toFixed(1) + " %";
 
 let photo; // the file that the page shows
 let asking; // aborts the request that is under way
+let named; // the text that names the model
+
+function credentials() {
+  const token = $("token").value.trim();
+  return token ? { Authorization: "Bearer " + token } : {};
+}
+
+// nameModel shows which model the server has, and reports whether that has changed.
+async function nameModel() {
+  const response = await fetch("model", { headers: credentials() });
+  if (response.status === 401) askForToken();
+  if (!response.ok) return false;
+  const m = await response.json(), before = named;
+  const state = m.step > 0 && `step ${m.step}, digest ${m.digest.slice(0, 12)}`;
+  $("model").textContent = named = [m.name, m.network, `${m.classes.length} classes`, state].filter(Boolean).join(" · ");
+  return named !== before;
+}
 
 // ask sends the photo. Without a class, the server explains the most probable one.
 async function ask(chosen) {
   asking?.abort();
   const { signal } = asking = new AbortController();
-  const token = $("token").value.trim();
   $("problem").textContent = "";
   if (chosen === undefined) {
     $("answer").hidden = true;
     $("status").textContent = "Classifying…";
   }
   try {
+    if (await nameModel()) chosen = undefined; // the list has the classes of another model
     const response = await fetch(chosen === undefined ? "explain" : "explain?class=" + chosen, {
       method: "POST", body: photo, signal,
-      headers: { "Content-Type": "application/octet-stream", ...token && { Authorization: "Bearer " + token } },
+      headers: { "Content-Type": "application/octet-stream", ...credentials() },
     });
-    if (response.status === 401) askForToken();
     const answer = await response.json().catch(() => ({ error: `the server answers with status ${response.status}` }));
     if (answer.error) throw new Error(answer.error);
     if (chosen === undefined) list(answer.predictions);
@@ -90,4 +106,4 @@ addEventListener("drop", event => {
   take(event.dataTransfer.files);
 });
 
-fetch("model", { method: "HEAD" }).then(response => response.status === 401 && askForToken(), () => {});
+nameModel().catch(() => {}); // a photo shows what is wrong

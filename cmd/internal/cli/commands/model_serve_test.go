@@ -33,6 +33,7 @@ var servedImage = "P5 28 28 255\n" + strings.Repeat("\x00\x00\x00\x00\xff\xff\x8
 type modelServer struct {
 	*exec.Cmd
 	url string
+	log *bufio.Scanner
 }
 
 func serveModel(t *testing.T, args ...string) modelServer {
@@ -42,14 +43,21 @@ func serveModel(t *testing.T, args ...string) modelServer {
 	must(t, err)
 	must(t, s.Start())
 	t.Cleanup(func() { _, _ = s.Process.Kill(), s.Wait() }) // it may have ended
-	for lines := bufio.NewScanner(log); lines.Scan(); {
-		if t.Log(lines.Text()); strings.Contains(lines.Text(), "serving the model") {
-			s.url = decode[struct{ URL string }](t, lines.Text()).URL
-			return s
+	s.log = bufio.NewScanner(log)
+	s.url = decode[struct{ URL string }](t, s.logged(t, "serving the model")).URL
+	return s
+}
+
+// logged returns the next line of the log that has a text.
+func (s modelServer) logged(t *testing.T, text string) string {
+	t.Helper()
+	for s.log.Scan() {
+		if t.Log(s.log.Text()); strings.Contains(s.log.Text(), text) {
+			return s.log.Text()
 		}
 	}
 	t.Fatal("the server ended")
-	return s
+	return ""
 }
 
 // wants sends a request such as "POST predict", with names and values of headers.
@@ -69,6 +77,9 @@ func (s modelServer) wants(t *testing.T, secure *tls.Config, status int, request
 	if answer.StatusCode != status {
 		t.Errorf("%s %q: %s %s, want %d", request, headers, answer.Status, body, status)
 	}
+	if status >= 400 && decode[struct{ Error string }](t, body).Error == "" {
+		t.Errorf("%s %q: %s names no error", request, headers, body)
+	}
 	return body
 }
 
@@ -80,6 +91,7 @@ func TestModelServe(t *testing.T) {
 	model := filepath.Join(run, "model.safetensors")
 	for name, test := range map[string]func(*testing.T, string){
 		"loopback": testServeOnLoopback, "shutdown": testServeFinishesRequests, "token": testServeWithAToken, "keys": testServeWithKeys,
+		"reload": testServeReloads,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, model) })
 	}
@@ -103,6 +115,7 @@ func testServeOnLoopback(t *testing.T, file string) {
 	s.wants(t, nil, 400, "POST predict?top_k=x")
 	s.wants(t, nil, 403, "POST predict", "Sec-Fetch-Site", "cross-site")
 	s.wants(t, nil, 403, "GET model", "Host", "rebound.example")
+	s.wants(t, nil, 403, "OPTIONS predict", "Access-Control-Request-Method", "POST")
 	page := s.wants(t, nil, 200, "GET metrics")
 	for _, line := range []string{
 		`requests_total{code="200",route="predict"} 1`, `requests_total{code="400",route="predict"} 1`,
@@ -115,6 +128,28 @@ func testServeOnLoopback(t *testing.T, file string) {
 	for url, want := range map[string]int{s.url: 0, s.url + "health": 0, s.url + "other": 1, "http://" + testports.Address(t): 1, "8080": 2} {
 		if code, _, stderr := ran(t, "healthcheck", "--url", url, "--timeout", "1m"); code != want {
 			t.Errorf("healthcheck of %s: exit code %d, want %d: %s", url, code, want, stderr)
+		}
+	}
+}
+
+func testServeReloads(t *testing.T, file string) {
+	served, other := filepath.Join(t.TempDir(), "served.safetensors"), filepath.Join(t.TempDir(), "run")
+	trained(t, append(small(t), "--seed", "77", "--out", other)...)
+	first, second := contentOf(t, file), contentOf(t, filepath.Join(other, "model.safetensors"))
+	must(t, os.WriteFile(served, first, 0o600))
+	s := serveModel(t, served)
+	before := s.wants(t, nil, 200, "POST predict")
+	for _, step := range []struct {
+		content []byte
+		logged  string
+		same    bool
+	}{{second[:len(second)/2], "kept the previous model", true}, {second, "replaced the model", false}, {first, "replaced the model", true}} {
+		must(t, os.WriteFile(served, step.content, 0o600))
+		must(t, s.Process.Signal(syscall.SIGHUP))
+		s.wants(t, nil, 200, "POST predict")
+		line := s.logged(t, `"path"`)
+		if got := s.wants(t, nil, 200, "POST predict"); !strings.Contains(line, step.logged) || (got == before) != step.same {
+			t.Errorf("after %s the answer is %s, and was %s", line, got, before)
 		}
 	}
 }

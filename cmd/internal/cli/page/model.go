@@ -50,7 +50,7 @@ func (f *ModelFlags) Listen(keyDir string, log *zap.Logger) (*auth.Listener, aut
 	if err != nil {
 		return nil, callers, failure.Usagef("--listen: %w: name a free host:port of this machine", err)
 	}
-	cfg.Log = log
+	cfg.Log, cfg.API = log, true
 	d, err := auth.New(l, cfg)
 	return d, callers, err
 }

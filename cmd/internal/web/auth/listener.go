@@ -54,6 +54,7 @@ type Config struct {
 	// Site it also shows the ring's own certificate.
 	Callers *keys.Ring
 	AnyHost bool // a browser gains nothing by DNS rebinding, so the listener has any name
+	API     bool // the callers are programs, so refusals are JSON
 
 	Log *zap.Logger // nil means no log
 }
@@ -65,6 +66,7 @@ type Listener struct {
 	socket  net.Listener
 	callers *keys.Ring
 	anyHost bool
+	api     bool
 	url     *url.URL
 	local   bool // url works only on this machine
 	log     *zap.Logger
@@ -74,7 +76,7 @@ type Listener struct {
 // New takes over a TCP listener, also if it fails. It writes no file.
 func New(socket net.Listener, cfg Config) (_ *Listener, err error) {
 	at := socket.Addr().(*net.TCPAddr)
-	l := &Listener{Site: cfg.Site, socket: socket, callers: cfg.Callers, anyHost: cfg.AnyHost, url: cfg.URL, log: cmp.Or(cfg.Log, zap.NewNop())}
+	l := &Listener{Site: cfg.Site, socket: socket, callers: cfg.Callers, anyHost: cfg.AnyHost, api: cfg.API, url: cfg.URL, log: cmp.Or(cfg.Log, zap.NewNop())}
 	selfSign := cfg.SelfSign && cfg.Site == nil && !at.IP.IsLoopback()
 	if l.url == nil {
 		host := cmp.Or(cfg.Host, specific(at.IP).String())
@@ -189,16 +191,27 @@ func (l *Listener) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 func (l *Listener) ownSiteOnly(next http.Handler) http.Handler {
 	forms := http.NewCrossOriginProtection()
 	_ = forms.AddTrustedOrigin(l.url.Scheme + "://" + l.url.Host) // a proxy may change Host; the URL is valid
-	next = forms.Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Referrer-Policy", "strict-origin") // with no-referrer, forms would have no Origin
 		w.Header().Set("Cache-Control", "no-store")
-		if host := hostOf(r); !l.anyHost && net.ParseIP(host) == nil && !Loopback(host) && !strings.EqualFold(host, l.url.Hostname()) {
-			refuse(w, "The page does not know this host name. Use its IP address, or give it the name with --http-url.")
-			return
+		preflight := r.Method == http.MethodOptions && r.Header.Get("Access-Control-Request-Method") != ""
+		switch host := hostOf(r); {
+		case !l.anyHost && net.ParseIP(host) == nil && !Loopback(host) && !strings.EqualFold(host, l.url.Hostname()):
+			l.forbid(w, "The server does not know this host name. Use its IP address, or give it the name with --http-url.")
+		case preflight || forms.Check(r) != nil:
+			l.forbid(w, "The server refuses cross-origin requests from browsers. Call it from your backend, or through your site's own proxy.")
+		default:
+			next.ServeHTTP(w, r)
 		}
-		next.ServeHTTP(w, r)
 	})
+}
+
+func (l *Listener) forbid(w http.ResponseWriter, why string) {
+	if l.api {
+		refuseCaller(w, http.StatusForbidden, why)
+	} else {
+		refuse(w, why)
+	}
 }
 
 func refuse(w http.ResponseWriter, why string) {

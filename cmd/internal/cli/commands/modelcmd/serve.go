@@ -4,6 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -41,7 +45,8 @@ func serveCommand() *cobra.Command {
 or as a file in a multipart form. It returns [{"label", "score"}], highest score
 first, so Hugging Face's InferenceClient works with it. The web UI at / shows
 class activation maps. GET /health, /model and /metrics describe the server. On
-SIGTERM it finishes the requests in progress and exits.
+SIGTERM it finishes the requests in progress and exits. On SIGHUP it reads the
+model again without losing a request, and keeps the old one if that fails.
 
 To listen on an address other than loopback, it needs HTTPS with a token or with
 keys, or --insecure. With --require-key, it asks the coordinators at --addr
@@ -89,21 +94,29 @@ func (f *serveFlags) run(c *cobra.Command, name string) error {
 	if err = cmp.Or(err, f.check()); err != nil {
 		return err
 	}
+	hangups := make(chan os.Signal, 1) // one that comes while a model is read causes another reading
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
 	d, callers, err := f.listening.Listen(f.cluster.TLS, log)
 	if err != nil {
 		return err
 	}
 	defer d.Close()
-	var model *infer.Model // outlives the connection to a cluster, and the data set
-	if err := f.withClassifier(c, name, func(m classifier) error { model = m.Model; return nil }); err != nil {
+	model, err := f.load(c, name)
+	if err != nil {
 		return err
 	}
-	routes, err := f.routes(model, callers, log)
+	digest := model.Describe().Digest
+	if f.limits.Name = name; filepath.IsAbs(name) { // callers need not know this machine's folders
+		f.limits.Name = filepath.Base(name)
+	}
+	h, routes, err := f.routes(model, callers, log)
 	if err != nil {
 		return err
 	}
 	serve := func() error {
-		log.Info("serving the model", zap.String("url", d.Page().Url), zap.String("path", name))
+		defer f.reloadOn(c, hangups, name, h, log)()
+		log.Info("serving the model", zap.String("url", d.Page().Url), zap.String("path", name), zap.String("digest", digest))
 		err := d.Serve(c.Context(), routes)
 		log.Info("stopped")
 		return err
@@ -119,8 +132,7 @@ func (f *serveFlags) run(c *cobra.Command, name string) error {
 }
 
 // routes adds metrics and the log to the model's handler.
-func (f *serveFlags) routes(model *infer.Model, callers auth.Callers, log *zap.Logger) (http.Handler, error) {
-	var h *inferhttp.Handler
+func (f *serveFlags) routes(model *infer.Model, callers auth.Callers, log *zap.Logger) (h *inferhttp.Handler, _ http.Handler, err error) {
 	counted := metrics.NewModelServer(func() int { return h.Waiting() })
 	if counted.Release(cli.Release()); callers.Keys != nil {
 		counted.Key(callers.Keys.SavedExpires)
@@ -137,12 +149,11 @@ func (f *serveFlags) routes(model *infer.Model, callers auth.Callers, log *zap.L
 			log.Debug("a request was refused", zap.Error(o.Err))
 		}
 	}
-	h, err := inferhttp.New(model, o)
-	if err != nil {
-		return nil, err
+	if h, err = inferhttp.New(model, o); err != nil {
+		return nil, nil, err
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/", h)
 	mux.Handle("GET /metrics", callers.Only(counted.Page()))
-	return mux, nil
+	return h, mux, nil
 }
