@@ -412,11 +412,19 @@ func (x *Metric) GetValue() float64 {
 
 // Copies counts examples whose image is also among the training examples.
 type Copies struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Validation    uint32                 `protobuf:"varint,1,opt,name=validation,proto3" json:"validation,omitempty"`
-	Test          uint32                 `protobuf:"varint,2,opt,name=test,proto3" json:"test,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Validation uint32                 `protobuf:"varint,1,opt,name=validation,proto3" json:"validation,omitempty"`
+	Test       uint32                 `protobuf:"varint,2,opt,name=test,proto3" json:"test,omitempty"`
+	// The other leaks, as in data.Leaks.
+	NearValidation    uint32 `protobuf:"varint,3,opt,name=near_validation,json=nearValidation,proto3" json:"near_validation,omitempty"`
+	NearTest          uint32 `protobuf:"varint,4,opt,name=near_test,json=nearTest,proto3" json:"near_test,omitempty"`
+	GroupedValidation uint32 `protobuf:"varint,5,opt,name=grouped_validation,json=groupedValidation,proto3" json:"grouped_validation,omitempty"`
+	GroupedTest       uint32 `protobuf:"varint,6,opt,name=grouped_test,json=groupedTest,proto3" json:"grouped_test,omitempty"`
+	TrainedValidation uint32 `protobuf:"varint,7,opt,name=trained_validation,json=trainedValidation,proto3" json:"trained_validation,omitempty"`
+	TrainedTest       uint32 `protobuf:"varint,8,opt,name=trained_test,json=trainedTest,proto3" json:"trained_test,omitempty"`
+	Untraced          bool   `protobuf:"varint,9,opt,name=untraced,proto3" json:"untraced,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Copies) Reset() {
@@ -463,6 +471,55 @@ func (x *Copies) GetTest() uint32 {
 	return 0
 }
 
+func (x *Copies) GetNearValidation() uint32 {
+	if x != nil {
+		return x.NearValidation
+	}
+	return 0
+}
+
+func (x *Copies) GetNearTest() uint32 {
+	if x != nil {
+		return x.NearTest
+	}
+	return 0
+}
+
+func (x *Copies) GetGroupedValidation() uint32 {
+	if x != nil {
+		return x.GroupedValidation
+	}
+	return 0
+}
+
+func (x *Copies) GetGroupedTest() uint32 {
+	if x != nil {
+		return x.GroupedTest
+	}
+	return 0
+}
+
+func (x *Copies) GetTrainedValidation() uint32 {
+	if x != nil {
+		return x.TrainedValidation
+	}
+	return 0
+}
+
+func (x *Copies) GetTrainedTest() uint32 {
+	if x != nil {
+		return x.TrainedTest
+	}
+	return 0
+}
+
+func (x *Copies) GetUntraced() bool {
+	if x != nil {
+		return x.Untraced
+	}
+	return false
+}
+
 var File_scores_proto protoreflect.FileDescriptor
 
 const file_scores_proto_rawDesc = "" +
@@ -500,12 +557,19 @@ const file_scores_proto_rawDesc = "" +
 	"\x05score\x18\x05 \x01(\x01R\x05score\"2\n" +
 	"\x06Metric\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05value\"<\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value\"\xc2\x02\n" +
 	"\x06Copies\x12\x1e\n" +
 	"\n" +
 	"validation\x18\x01 \x01(\rR\n" +
 	"validation\x12\x12\n" +
-	"\x04test\x18\x02 \x01(\rR\x04testB\x10Z\x0econvoy/api;apib\x06proto3"
+	"\x04test\x18\x02 \x01(\rR\x04test\x12'\n" +
+	"\x0fnear_validation\x18\x03 \x01(\rR\x0enearValidation\x12\x1b\n" +
+	"\tnear_test\x18\x04 \x01(\rR\bnearTest\x12-\n" +
+	"\x12grouped_validation\x18\x05 \x01(\rR\x11groupedValidation\x12!\n" +
+	"\fgrouped_test\x18\x06 \x01(\rR\vgroupedTest\x12-\n" +
+	"\x12trained_validation\x18\a \x01(\rR\x11trainedValidation\x12!\n" +
+	"\ftrained_test\x18\b \x01(\rR\vtrainedTest\x12\x1a\n" +
+	"\buntraced\x18\t \x01(\bR\buntracedB\x10Z\x0econvoy/api;apib\x06proto3"
 
 var (
 	file_scores_proto_rawDescOnce sync.Once
