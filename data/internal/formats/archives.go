@@ -125,7 +125,7 @@ func parquetWithImages(ctx context.Context, at place, name string) bool {
 	if !isParquet(name) {
 		return false
 	}
-	content, err := at.tree.content(at.join(name))
+	content, err := at.tree.content(at.tree.firstPiece(at.join(name)))
 	if err != nil {
 		return false // the reader reports it
 	}

@@ -92,6 +92,7 @@ func (l *lister) list(path string, above []fs.FileInfo) (*folder, error) {
 		}
 	}
 	f.total += len(f.images)
+	f.joinPartitions()
 	return f, nil
 }
 

@@ -29,7 +29,7 @@ func (l *labelled) groupColumn(t *labelTable) (*sheet.Column, error) {
 func (t *labelTable) unusedColumns() []*sheet.Column {
 	return slices.DeleteFunc(slices.Clone(t.Columns), func(c *sheet.Column) bool {
 		cells, _ := c.Size()
-		return cells == 0 || c == t.Files || c == t.splits || c == t.groups || slices.Contains(t.Labels, c)
+		return cells == 0 && c.Holds == "" || t.hasRole(c) || slices.Contains(t.Labels, c)
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"convoy/data/internal/labels"
 	"convoy/data/internal/parquet"
 	"convoy/data/internal/sheet"
+	"convoy/internal/lists"
 	"convoy/job"
 )
 
@@ -25,6 +26,9 @@ type labelTable struct {
 	groups *sheet.Column // likewise
 	// content is a Parquet file whose column of files holds the images themselves, or nil.
 	content *io.SectionReader
+	pieces  []piece // one for each of Pieces
+	// folders says in which folder each file is, if names repeat. It may be nil.
+	folders *sheet.Column
 }
 
 // open reads a table and chooses its columns. If it has no labels of the images, it says why.
@@ -47,12 +51,17 @@ func (l *labelled) open(ctx context.Context, t *labelTable) (why string, err err
 		if t.Files, err = l.fileColumn(t); err != nil {
 			return "", err
 		} else if t.Files == nil {
+			if c := lists.Find(t.Columns, func(c *sheet.Column) bool { return c.Holds == parquet.ImageLists }); c != nil {
+				return "", errImageLists(c)
+			}
 			return fmt.Sprintf("none of its columns names the images here, unless --file-column says so: %s", sheet.Describe(t.Columns)), nil
 		}
+		t.folders = l.index.folderColumn(t)
 	}
 	if t.splits, err = l.splitColumn(t); err != nil {
 		return "", err
 	}
+	t.Presence = l.presenceColumn(t)
 	var noGroups error // matters only in a table with labels
 	t.groups, noGroups = l.groupColumn(t)
 	if t.Labels, err = l.labelColumns(t); err == nil && len(t.Labels) == 0 {
@@ -78,61 +87,6 @@ func (l *labelled) openText(ctx context.Context, t *labelTable) error {
 	return err
 }
 
-func (l *labelled) openParquet(ctx context.Context, t *labelTable) error {
-	content, err := l.at.tree.content(l.full(t.path))
-	if err != nil {
-		return err
-	}
-	table, images, err := parquet.Read(ctx, content)
-	t.Table.Table, t.Hidden = table, true
-	if err != nil || len(images) == 0 {
-		return err
-	}
-	if want := l.o.Table.FileColumn; want != "" {
-		if t.Files, err = t.Find(want); err != nil {
-			return fmt.Errorf("--file-column: %w", err)
-		}
-	} else if found := bestHeadings(images); len(found) == 1 {
-		t.Files = found[0]
-	} else {
-		return severalFileColumns(found)
-	}
-	if slices.Contains(images, t.Files) {
-		t.content = content
-	}
-	return nil
-}
-
-// fileHeadings lists the keys of the headings of files, the surest first.
-var fileHeadings = [][]string{
-	{"filename", "file", "filepath", "path", "imagepath", "imgpath", "imagefile", "imagefilename", "imagename", "imgname", "fname", "filenames", "files"},
-	{"image", "img", "images", "picture", "photo", "imageid", "imgid", "imageindex", "fileid"},
-	{"id", "name", "idcode"},
-}
-
-// headingRank returns the index into fileHeadings, or a greater number.
-func headingRank(heading string) int {
-	key := sheet.Key(heading)
-	if key == "" || key == "unnamed" || key == "index" { // row numbers
-		return len(fileHeadings) + 1
-	}
-	for rank, keys := range fileHeadings {
-		if slices.Contains(keys, key) {
-			return rank
-		}
-	}
-	return len(fileHeadings)
-}
-
-// bestHeadings returns the columns whose headings most surely say that they have files.
-func bestHeadings(columns []*sheet.Column) []*sheet.Column {
-	best := len(fileHeadings) + 1
-	for _, c := range columns {
-		best = min(best, headingRank(c.Heading))
-	}
-	return slices.DeleteFunc(slices.Clone(columns), func(c *sheet.Column) bool { return headingRank(c.Heading) > best })
-}
-
 // isHeading reports whether a cell is a usual heading, or one that a flag names.
 func (l *labelled) isHeading(cell string) bool {
 	t := l.o.Table
@@ -144,53 +98,31 @@ func (l *labelled) isHeading(cell string) bool {
 		slices.ContainsFunc(named, func(name string) bool { return strings.EqualFold(name, cell) })
 }
 
-// fileColumn returns the column that names the images, or nil.
-func (l *labelled) fileColumn(t *labelTable) (*sheet.Column, error) {
-	if want := l.o.Table.FileColumn; want != "" {
-		c, err := t.Find(want)
-		if err != nil && len(l.tables) == 0 && (t.split != "" || l.isNamed(t.path)) {
-			return nil, fmt.Errorf("--file-column: %w", err)
-		}
-		return c, nil
+// presenceColumn returns the column of --presence-column, or nil.
+func (l *labelled) presenceColumn(t *labelTable) *sheet.Column {
+	if want := l.o.Table.PresenceColumn; want != job.TableNone {
+		c, _ := t.Find(want) // listing checks that some table has it
+		return c
 	}
-	counts, most := make([]int, len(t.Columns)), 0
-	for i, c := range t.Columns {
-		if !labels.IsHeading(c.Heading) && !c.Named {
-			counts[i] = l.index.named(c)
-			most = max(most, counts[i])
-		}
-	}
-	// Labels such as 1 and 2 may name images too, but fewer.
-	found := slices.DeleteFunc(slices.Clone(t.Columns), func(c *sheet.Column) bool { return 2*counts[c.Number-1] <= most })
-	withEnding := func(c *sheet.Column) bool { return 2*c.Count(imagefile.HasEnding) > len(c.Cells) }
-	if most == 0 && t.split != Test { // the error then says that the files are missing
-		found = slices.DeleteFunc(slices.Clone(t.Columns), func(c *sheet.Column) bool { return !withEnding(c) })
-	}
-	if slices.ContainsFunc(found, withEnding) {
-		found = slices.DeleteFunc(found, func(c *sheet.Column) bool { return !withEnding(c) })
-	}
-	if found = bestHeadings(found); len(found) == 0 {
-		return nil, nil
-	}
-	if slices.ContainsFunc(found[1:], func(c *sheet.Column) bool { return !l.index.agree(c, found[0]) }) {
-		return nil, severalFileColumns(found)
-	}
-	return found[0], nil
-}
-
-func severalFileColumns(found []*sheet.Column) error {
-	return fmt.Errorf("the images may be in the columns %s: choose with --file-column, such as --file-column %q", sheet.Describe(found), found[0].String())
+	return nil
 }
 
 // labelColumns returns the columns of labels. Later tables follow the first.
 func (l *labelled) labelColumns(t *labelTable) (labels.Columns, error) {
+	named, _ := t.Find(l.o.Table.LabelColumn) // labels.Choose reports the error
 	free := slices.DeleteFunc(slices.Clone(t.Columns), func(c *sheet.Column) bool {
-		return c == t.Files || c == t.splits || c == t.groups || l.o.Table.SplitColumn == job.TableNone && isSplitHeading(c.Heading) && c.Heading != l.o.Table.LabelColumn
+		return t.hasRole(c) || c.Holds != "" || c != named && (l.o.Table.SplitColumn == job.TableNone && isSplitHeading(c.Heading) ||
+			!labels.IsHeading(c.Heading) && 2*c.Count(imagefile.HasEnding) > len(c.Cells))
 	})
 	if len(l.tables) > 0 {
-		return l.tables[0].Labels.In(free), nil
+		return l.tables[0].Labels.In(t.Table.Table, free), nil
 	}
 	return labels.Choose(t.Table.Table, free, l.o.Table.LabelColumn)
+}
+
+// hasRole reports whether a column is read for something other than labels.
+func (t *labelTable) hasRole(c *sheet.Column) bool {
+	return c == t.Files || c == t.splits || c == t.groups || c == t.Presence
 }
 
 // folder returns the folder in which a table lies, with slashes. It is "." outside the set's folder.

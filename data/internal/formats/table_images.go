@@ -11,7 +11,6 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/labels"
-	"convoy/data/internal/sheet"
 	"convoy/internal/text/charset"
 )
 
@@ -22,6 +21,7 @@ type imageIndex struct {
 	folders map[string]bool // their names in lower case
 	depth   int             // the most parts of a path
 	tails   map[tailKind]map[string][]int
+	uploads map[string][]string // see beforeUpload
 }
 
 // indexed is an image file.
@@ -173,45 +173,15 @@ func (x *imageIndex) find(name string, t *labelTable, split string) (found []int
 			return strings.HasSuffix(own, "/"+name) || strings.HasSuffix(withoutEnding(own), "/"+name)
 		},
 	} {
-		if len(found) > 1 && slices.ContainsFunc(found, func(i int) bool { return better(x.images[i]) }) {
-			found = slices.DeleteFunc(found, func(i int) bool { return !better(x.images[i]) })
-		}
+		found = preferring(found, func(i int) bool { return better(x.images[i]) })
 	}
 	return found, shortened
 }
 
 // has reports whether a cell names an image here.
-func (x *imageIndex) has(cell string) bool {
-	found, _ := x.matching(tidy(cell))
-	return len(found) > 0
-}
+func (x *imageIndex) has(cell string) bool { return len(x.meant(cell)) > 0 }
 
 // isEntry reports whether a cell names an image, here or elsewhere.
 func (x *imageIndex) isEntry(cell string) bool {
 	return imagefile.HasEnding(cell) && !strings.ContainsAny(cell, ",;|\t") || x.has(cell)
-}
-
-// sampledCells is the number of a column's cells that show whether it names images.
-const sampledCells = 1000
-
-// named estimates how many images a column names.
-func (x *imageIndex) named(c *sheet.Column) (n int) {
-	step := 1 + len(c.Values)/sampledCells
-	for i := 1; i < len(c.Values); i += step {
-		if x.has(c.Values[i]) {
-			n += step
-		}
-	}
-	return n
-}
-
-// agree reports whether two columns name the same images.
-func (x *imageIndex) agree(a, b *sheet.Column) bool {
-	for row := 0; row < len(a.Cells); row += 1 + len(a.Cells)/sampledCells {
-		first, _ := x.matching(tidy(a.Cell(row)))
-		if second, _ := x.matching(tidy(b.Cell(row))); !slices.Equal(first, second) {
-			return false
-		}
-	}
-	return true
 }

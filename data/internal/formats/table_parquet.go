@@ -2,6 +2,7 @@ package formats
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -14,7 +15,90 @@ import (
 
 	"convoy/data/internal/labels"
 	"convoy/data/internal/parquet"
+	"convoy/data/internal/sheet"
+	"convoy/internal/text"
+	"convoy/job"
 )
+
+// piece is one of the files of a Parquet table.
+type piece struct {
+	content *io.SectionReader
+	images  map[*sheet.Column]int // for the table's columns of images, their number in this file
+}
+
+func (l *labelled) openParquet(ctx context.Context, t *labelTable) error {
+	full := l.full(t.path)
+	paths, err := l.at.tree.piecesOf(full)
+	if err != nil {
+		return err
+	}
+	t.Table.Table, t.Hidden, t.Pieces, t.pieces = &sheet.Table{}, true, nil, nil
+	splitOfFile := func(path string) string { return partOf(filepath.Base(path)).split }
+	bySplit := !slices.ContainsFunc(paths, func(path string) bool { return path == full || splitOfFile(path) == "" })
+	for _, path := range paths {
+		below, err := filepath.Rel(filepath.Dir(full), path)
+		name := filepath.Join(filepath.Dir(t.path), below)
+		keys := keysOf(name)
+		if filepath.IsAbs(name) {
+			keys = keysOf(below)
+		}
+		if bySplit {
+			keys = append(keys, parquet.Key{Heading: "split", Cell: splitOfFile(path)})
+		}
+		if err = cmp.Or(err, l.addPiece(ctx, t, name, keys)); err != nil {
+			return fmt.Errorf("%s%w", text.If(path != full, below+": "), err)
+		}
+	}
+	return t.chooseImages(l.o.Table.FileColumn)
+}
+
+// addPiece appends the rows of a file to t.
+func (l *labelled) addPiece(ctx context.Context, t *labelTable, name string, keys []parquet.Key) error {
+	content, err := l.at.tree.content(l.full(name))
+	if err != nil {
+		return err
+	}
+	table, images, err := parquet.Read(ctx, content, keys...)
+	if err != nil {
+		return err
+	}
+	t.Pieces = append(t.Pieces, labels.Piece{Name: name, First: len(t.Lines)})
+	if len(t.pieces) == 0 {
+		t.Table.Table = table
+	} else {
+		err = t.Append(table)
+	}
+	p := piece{content, map[*sheet.Column]int{}}
+	for _, c := range images {
+		p.images[t.Like(c)] = c.Number
+	}
+	t.pieces = append(t.pieces, p)
+	return err
+}
+
+// chooseImages finds the column that holds the examples' images, if one does. want is --file-column.
+func (t *labelTable) chooseImages(want string) (err error) {
+	images := sheet.Where(t.Columns, func(c *sheet.Column) bool { return c.Holds == parquet.OneImage })
+	slices.SortStableFunc(images, byHeading)
+	if c, _ := t.Find(want); c != nil && c.Holds == parquet.ImageLists {
+		return errImageLists(c)
+	} else if len(images) == 0 {
+		return nil
+	}
+	if want == "" {
+		t.Files, err = onlyFileColumn(preferring(images, func(c *sheet.Column) bool { return !headsCompanions(c) }))
+	} else if t.Files, err = t.Find(want); err != nil {
+		err = fmt.Errorf("--file-column: %w", err)
+	}
+	if slices.Contains(images, t.Files) {
+		t.content = t.pieces[0].content
+	}
+	return err
+}
+
+func errImageLists(c *sheet.Column) error {
+	return fmt.Errorf("the column %s holds lists of images, and an example is one image: give each image a row, as explode(%q) does in pandas", c, c.Heading)
+}
 
 // checkParquet returns an error if the files that hold images belong to several sets, as the
 // configurations of a repository on Hugging Face do.
@@ -22,7 +106,8 @@ func (l *labelled) checkParquet() error {
 	var sets []string
 	for _, t := range l.tables {
 		if first := l.tables[0]; (t.content == nil) != (first.content == nil) {
-			return fmt.Errorf("%s and %s in %s may both be meant: choose one with --labels, or move the other away", first.path, t.path, l.at.path)
+			return labels.Doubt(fmt.Sprintf("%s and %s in %s may both be meant", first.path, t.path, l.at.path),
+				labels.Choice("the labels in "+first.Labels.String(), job.Table{Path: first.path}, false), labels.Choice("the labels in "+t.Labels.String(), job.Table{Path: t.path}, false))
 		}
 		dir := filepath.Dir(t.path)
 		if filepath.Base(dir) == t.name || folderPart(filepath.Base(dir)).split != "" {
@@ -61,25 +146,29 @@ func (l *labelled) missingShards() (notes []string) {
 func (l *labelled) spoolImages(ctx context.Context, s *listing, examples []labels.Row) error {
 	to := newBulk(ctx, l.o.Options)
 	l.at.tree.opened = append(l.at.tree.opened, to)
-	files, next := spooled{}, 0
+	files := spooled{}
+	for i, e := range examples {
+		s.files[i].path = l.tables[e.Table].imageName(e.Index)
+		files[s.files[i].path] = nil
+	}
 	for i, t := range l.tables {
-		isNext := func() bool { return next < len(examples) && examples[next].Table == i }
-		if !isNext() {
+		if _, used := slices.BinarySearchFunc(examples, i, func(e labels.Row, i int) int { return e.Table - i }); !used {
 			continue
 		}
-		err := to.Room(t.content.Size())
-		if err == nil {
-			err = parquet.Images(ctx, t.content, t.Files, func(row int, image []byte) (err error) {
-				if isNext() && examples[next].Index == row {
-					s.files[next].path = t.imageName(row)
-					files[s.files[next].path], err = to.Keep(bytes.NewReader(image))
-					next++
-				}
-				return err
-			})
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", l.full(t.path), err)
+		for k, p := range t.pieces {
+			err := to.Room(p.content.Size())
+			if column := p.images[t.Files]; err == nil && column > 0 {
+				err = parquet.Images(ctx, p.content, column, func(row int, image []byte) (err error) {
+					name := t.imageName(t.Pieces[k].First + row)
+					if _, wanted := files[name]; wanted {
+						files[name], err = to.Keep(bytes.NewReader(image))
+					}
+					return err
+				})
+			}
+			if err != nil {
+				return fmt.Errorf("%s: %w", l.full(t.Pieces[k].Name), err)
+			}
 		}
 	}
 	s.from = files
@@ -87,7 +176,7 @@ func (l *labelled) spoolImages(ctx context.Context, s *listing, examples []label
 }
 
 func (t *labelTable) imageName(row int) string {
-	name := fmt.Sprintf("%s#%d", t.path, t.Lines[row])
+	name := fmt.Sprintf("%s#%d", t.FileOf(row), t.Lines[row])
 	if own := path.Base(tidy(t.Files.Cell(row))); path.Ext(own) != "" && own != "." {
 		name += fmt.Sprintf("-%.200s", own)
 	}

@@ -15,7 +15,7 @@ import (
 
 // listing joins the tables' rows with the images. With SkipBroken it also lists the missing files.
 func (l *labelled) listing(ctx context.Context) (s *listing, missing []string, err error) {
-	if err := l.checkParquet(); err != nil {
+	if err := cmp.Or(l.checkParquet(), l.checkPresence()); err != nil {
 		return nil, nil, err
 	}
 	var rows []labels.Row
@@ -30,7 +30,7 @@ func (l *labelled) listing(ctx context.Context) (s *listing, missing []string, e
 		tables = append(tables, t.Table)
 	}
 	l.splitByFolders(rows)
-	found, err := labels.Read(tables, slices.Clone(rows), l.o.Table.Separator)
+	found, err := labels.Read(tables, rows, l.o.Table)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -52,7 +52,7 @@ func (l *labelled) listing(ctx context.Context) (s *listing, missing []string, e
 	if l.tables[0].content != nil {
 		err = l.spoolImages(ctx, s, found.Examples)
 	}
-	s.attributes = l.attributes(s.files, found.Examples)
+	s.attributes, s.labelsFrom, s.reading = l.attributes(s.files, found.Examples), l.labelsFrom(), l.inEffect(found.Reading)
 	return s, missing, err
 }
 
@@ -84,13 +84,17 @@ const noSplit = -1
 // claim is a row that names an image with a folder.
 type claim struct {
 	row       int
+	name      string
 	shortened bool
 }
 
 // imageOf returns the image of a row, or labels.Missing.
 func (l *labelled) imageOf(t *labelTable, row int, split string, claims map[int]claim) (int, error) {
-	name := tidy(t.Files.Cell(row))
+	name := l.index.nameIn(t.Files.Cell(row))
 	found, shortened := l.index.find(name, t, split)
+	if t.folders != nil {
+		found = l.index.inFolder(name, t.folders.Cell(row))
+	}
 	if len(found) == 0 {
 		return labels.Missing, nil
 	}
@@ -98,15 +102,18 @@ func (l *labelled) imageOf(t *labelTable, row int, split string, claims map[int]
 		paths := lists.Map(found, func(i int) string { return l.index.images[i].path })
 		return 0, fmt.Errorf("%s names %.80q, which may be %s: write the whole path in the table, or remove the other files", t.Place(row), t.Files.Cell(row), firstOf(paths))
 	}
-	if !strings.Contains(name, "/") {
+	if !strings.ContainsAny(t.Files.Cell(row), `/\`) {
 		return found[0], nil
 	}
 	before, claimed := claims[found[0]]
-	if other := tidy(t.Files.Cell(before.row)); claimed && (shortened || before.shortened) && !strings.EqualFold(path.Dir(other), path.Dir(name)) {
+	if cell, other := t.Files.Cell(row), t.Files.Cell(before.row); claimed && cell != other && uploaded.MatchString(cell) && t.Labels[0].Cell(row) != t.Labels[0].Cell(before.row) {
+		return 0, fmt.Errorf("%s and row %d give different labels to two uploads of %s: remove one row, or put the uploaded files here", t.Place(row), t.Lines[before.row], name)
+	}
+	if other := before.name; claimed && (shortened || before.shortened) && !strings.EqualFold(path.Dir(other), path.Dir(name)) {
 		return 0, fmt.Errorf("%s names %.80q and row %d names %.80q, and only %s is here: add the missing folder, or correct the paths",
 			t.Place(row), name, t.Lines[before.row], other, l.index.images[found[0]].path)
 	}
-	claims[found[0]] = claim{row, shortened}
+	claims[found[0]] = claim{row, name, shortened}
 	return found[0], nil
 }
 
@@ -150,20 +157,6 @@ func (l *labelled) missing(found labels.Set) (list []string, err error) {
 		}
 	}
 	return nil, fmt.Errorf("%d of %d rows name an image that is missing in %s: %s: %s", n, n+len(found.Examples), l.at.path, firstOf(list), remedy)
-}
-
-// origin says where the labels come from.
-func (l *labelled) origin() string {
-	paths := lists.Map(l.tables, func(t *labelTable) string { return t.path })
-	t := l.tables[0]
-	columns := fmt.Sprintf("images in the column %s, labels in %s", t.Files, t.Labels)
-	if t.splits != nil {
-		columns += fmt.Sprintf(", splits in %s", t.splits)
-	}
-	if others := t.unusedColumns(); len(others) > 0 {
-		columns += "; not used: " + labels.Columns(others).String()
-	}
-	return fmt.Sprintf("read %s: %s", firstOf(paths), columns)
 }
 
 // withoutRow returns a note about the images that no table names.

@@ -9,6 +9,8 @@ import (
 
 	"convoy/data/internal/labels"
 	"convoy/data/internal/sheet"
+	"convoy/internal/jobs/reading"
+	"convoy/internal/lists"
 	"convoy/job"
 )
 
@@ -94,22 +96,34 @@ func (l *labelled) splitColumn(t *labelTable) (*sheet.Column, error) {
 		}
 		return c, nil
 	}
+	named, _ := t.Find(l.o.Table.LabelColumn) // labels.Choose reports the error
 	found := slices.DeleteFunc(slices.Clone(t.Columns), func(c *sheet.Column) bool {
-		if c == t.Files || labels.IsHeading(c.Heading) || strings.EqualFold(c.String(), l.o.Table.LabelColumn) {
+		if c == t.Files || labels.IsHeading(c.Heading) || c == named {
 			return true
 		}
 		cells, distinct := c.Size()
 		isWord := func(cell string) bool { return len(wordsOf(cell)) <= 2 && splitIn(c, cell) != "" }
 		return cells == 0 || !isSplitHeading(c.Heading) && (distinct > 16 || 10*c.Count(isWord) < 9*cells)
 	})
-	switch len(found) {
-	case 0:
+	if len(found) == 0 {
 		return nil, nil
-	case 1:
+	}
+	splitsOf := func(c *sheet.Column) []string {
+		return lists.Map(c.Values, func(cell string) string { return splitIn(c, cell) })
+	}
+	if !slices.ContainsFunc(found[1:], func(c *sheet.Column) bool {
+		return !slices.Equal(c.Cells, found[0].Cells) || !slices.Equal(splitsOf(c), splitsOf(found[0]))
+	}) {
 		return found[0], nil
 	}
-	return nil, fmt.Errorf("the splits may be in the columns %s: choose with --split-column, such as --split-column %q", sheet.Describe(found), found[0].String())
+	choices := lists.Map(found, func(c *sheet.Column) reading.Choice {
+		trains := c.Count(func(cell string) bool { return splitIn(c, cell) == Train })
+		return labels.Choice(fmt.Sprintf("%s (%d of %d rows train)", c, trains, len(c.Cells)), job.Table{SplitColumn: c.Flag()}, false)
+	})
+	return nil, labels.Doubt(fmt.Sprintf("the splits may be in the columns %s", labels.Columns(found)), append(choices, withoutSplits)...)
 }
+
+var withoutSplits = labels.Choice("read no splits from the table", job.Table{SplitColumn: job.TableNone}, false)
 
 // rowSplits returns a function that gives a row's split, or "" if the table says nothing.
 func (t *labelTable) rowSplits() (func(row int) string, error) {
@@ -123,7 +137,7 @@ func (t *labelTable) rowSplits() (func(row int) string, error) {
 			continue
 		}
 		if splits[at] = splitIn(c, c.Cell(row)); splits[at] == "" {
-			return nil, fmt.Errorf("%s has %.40q in the column %s: want train, val or test; --split-column none reads no splits from the table", t.Place(row), c.Cell(row), c)
+			return nil, labels.Doubt(fmt.Sprintf("%s has %.40q in the column %s, and a split is train, val or test", t.Place(row), c.Cell(row), c), withoutSplits)
 		}
 	}
 	return func(row int) string { return splits[c.Cells[row]] }, nil

@@ -56,6 +56,7 @@ func (t *tree) Open(path string) (fs.File, error) {
 }
 
 func (t *tree) Stat(path string) (fs.FileInfo, error) {
+	path = t.firstPiece(path)
 	if m, name := t.resolve(path); m != nil {
 		return m.Stat(name)
 	}

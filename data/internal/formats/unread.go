@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"convoy/internal/system/junkfiles"
@@ -23,7 +24,8 @@ var Converter string
 type unread struct {
 	name  string
 	files *regexp.Regexp // matches names in lower case
-	// remedy is "" if Converter reads the files. FILE stands for the file's path, quoted for a shell.
+	// remedy is "" if Converter reads the files. FILE stands for the file's path, quoted for a shell,
+	// FOLDER for its folder, quoted for Python, and SPLIT for the split that this names.
 	remedy string
 }
 
@@ -32,6 +34,10 @@ var unreadSets = []unread{
 	{"an archive", regexp.MustCompile(`\.tar\.(z|lz|lz4|lzma|lzo|br)$`), "unpack it with `tar -xf FILE` and name the folder that comes out"},
 	{"an archive", regexp.MustCompile(`\.(rar|7z|(zip|7z)\.001)$`), "unpack it with `7z x FILE` and name the folder that comes out"},
 	{"an incomplete download", regexp.MustCompile(`\.(part|partial|crdownload|download)$`), "let the browser finish it, or download it again"},
+	{
+		"Arrow, as save_to_disk writes it", regexp.MustCompile(`\.arrow$`),
+		`save each split as Parquet, as in datasets.load_from_disk(FOLDER).to_parquet("parquet/SPLIT.parquet"), and name the folder parquet`,
+	},
 	{"SVHN in MATLAB's format", regexp.MustCompile(`^(train|test|extra)_32x32\.mat$`), ""},
 	{"a MATLAB file", regexp.MustCompile(`\.mat$`), ""},
 	{"TensorFlow's TFRecord", regexp.MustCompile(`\.tfrec(ords?)?(-\d+-of-\d+)?(\.gz)?$`), ""},
@@ -49,7 +55,7 @@ func notRead(root place, depth int) error {
 	if path == "" {
 		return nil
 	}
-	remedy := strings.ReplaceAll(u.remedy, "FILE", platform.Quote(path))
+	remedy := strings.NewReplacer("FILE", platform.Quote(path), "FOLDER", strconv.Quote(filepath.Dir(path)), "SPLIT", cmp.Or(partOf(filepath.Base(filepath.Dir(path))).split, Train)).Replace(u.remedy)
 	if m, _ := root.tree.resolve(path); m != nil {
 		return fmt.Errorf("%s holds %s, which is %s: unpack the archive, and name the folder that comes out", m.file, filepath.Base(path), u.name)
 	} else if remedy == "" {

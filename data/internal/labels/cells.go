@@ -9,63 +9,121 @@ import (
 	"strings"
 
 	"convoy/data/internal/sheet"
+	"convoy/job"
 )
 
-// cellsOf returns a function that gives the labels of a row as one cell.
-func (t Table) cellsOf() func(row int) (string, error) {
-	switch {
-	case len(t.Labels) == 1:
-		return func(row int) (string, error) { return t.Labels[0].Cell(row), nil }
-	case t.Labels.areMarks():
-		return t.marked()
+// divide returns the labels in each distinct cell.
+func (r *reader) divide() ([][]string, error) {
+	cells := make([]string, len(r.cells.Values))
+	for _, row := range r.rows {
+		cells[row.Label] = r.cell(row)
 	}
-	return func(row int) (string, error) { // as in label1, label2
-		var items []string
-		for _, c := range t.Labels {
-			cell := c.Cell(row)
-			if list, is := parseList(cell); is {
-				items = append(items, list...)
-			} else if cell != "" && !sheet.IsNull(cell) {
-				items = append(items, cell)
-			}
+	parts, err := r.parseLists(cells)
+	if err != nil {
+		return nil, err
+	}
+	var plain []string
+	s, written := separator(r.o.Separator), false
+	for i, cell := range cells {
+		if parts[i] == nil && cell != "" {
+			plain = append(plain, cell)
 		}
-		return sheet.List(items), nil
+		written = written || parts[i] != nil && !r.listed[i]
+		if _, is := parseChoices(cell); is { // Label Studio writes one label as it is
+			s = cmp.Or(s, job.SeparatorNone)
+		}
 	}
+	if s == "" {
+		var note string
+		if s, note, err = findSeparator(plain); err != nil {
+			return nil, err
+		} else if note != "" {
+			r.note("%s", note)
+		}
+	}
+	if s != job.SeparatorNone || !written && len(plain) > 0 {
+		r.Reading.Separator = string(s)
+	}
+	for i, cell := range cells {
+		if parts[i] == nil && cell != "" {
+			parts[i] = s.split(cell)
+		}
+	}
+	return parts, nil
 }
 
-// marked is cellsOf for a column for each class. An empty cell means no, unless the table has
-// another way to say that.
-func (t Table) marked() func(row int) (string, error) {
-	marks, counts := make([][]mark, len(t.Labels)), map[mark]int{}
-	for i, c := range t.Labels {
-		for at, v := range c.Values {
-			marks[i] = append(marks[i], markOf(v))
-			counts[markOf(v)] += c.Counts[at]
+// parseLists returns the items of each cell that is a list, and nil for the others. Brackets without
+// quotes may be part of a name, as in (none) or (0, 2).
+func (r *reader) parseLists(cells []string) ([][]string, error) {
+	lists, all, whole := make([][]string, len(cells)), true, r.o.Separator == job.SeparatorNone
+	for i, cell := range cells {
+		items, is := parseList(cell)
+		switch {
+		case is:
+			lists[i] = append([]string{}, items...)
+		case !whole && (strings.HasPrefix(cell, "[") && hasQuotes(cell) || strings.HasPrefix(cell, `{"`) || strings.HasPrefix(cell, "[[")):
+			return nil, fmt.Errorf(`the label %.60q is neither a name nor a list of names: write cat or ["cat", "dog"], or choose another column with --label-column`, cell)
+		case cell != "":
+			all = false
 		}
 	}
-	return func(row int) (string, error) {
-		var items []string
-		var wrong *sheet.Column
-		blank := 0
-		for i, c := range t.Labels {
-			cell := c.Cell(row)
-			switch m := marks[i][c.Cells[row]]; {
-			case m == yes:
-				items = append(items, cmp.Or(c.Heading, strconv.Itoa(c.Number)))
-			case m == no, m == minus && counts[no] == 0:
-			case cell != "" && !sheet.IsNull(cell):
-				wrong = c
-			case counts[no]+counts[minus] > 0:
-				blank, wrong = blank+1, c
-			}
+	// Among names, a list of quoted names is a list whatever the separator: that is about the names.
+	keepQuoted := !whole || !all || !slices.ContainsFunc(lists, func(list []string) bool { return len(list) > 1 })
+	var bare []int
+	for i, cell := range cells {
+		switch {
+		case lists[i] == nil || r.listed[i] || keepQuoted && (hasQuotes(cell) || len(lists[i]) == 0):
+		case whole || !all && cell[0] != '[':
+			lists[i] = nil
+		default:
+			bare = append(bare, i)
 		}
-		if blank == len(t.Labels) {
-			return sheet.Null, nil
-		} else if wrong != nil {
-			return "", fmt.Errorf("%s has %.40q in the column %s: want 1 or 0 in each class's column, or choose the columns with --label-column", t.Place(row), wrong.Cell(row), wrong)
-		}
-		return sheet.List(items), nil
 	}
+	if r.o.Separator != "" || len(bare) == 0 || !mayBeNames(cells, lists, bare) {
+		return lists, nil
+	}
+	return nil, oneOrSeveral(cells[bare[0]], r.freeSeparator(), true)
+}
+
+func hasQuotes(cell string) bool { return strings.ContainsAny(cell, `"'`) }
+
+// mayBeNames reports whether the lists without quotes may be ranges, colours or other names. Lists of
+// labels differ in length, or share their items.
+func mayBeNames(cells []string, lists [][]string, bare []int) bool {
+	occurs, most := map[string]int{}, 0
+	for _, i := range bare {
+		if len(lists[i]) < 2 || len(lists[i]) != len(lists[bare[0]]) {
+			return false
+		}
+		for _, item := range lists[i] {
+			occurs[item]++
+			most = max(most, occurs[item])
+		}
+	}
+	return cells[bare[0]][0] == '(' || most <= 2 && len(occurs) > len(bare) // neighbouring ranges share an end
+}
+
+// freeSeparator returns a separator that divides no cell. It says only that the set is multi-label.
+func (r *reader) freeSeparator() separator {
+	s := "|"
+	for _, cell := range r.cells.Values {
+		for strings.Contains(cell, s) {
+			s += "|"
+		}
+	}
+	return separator(s)
+}
+
+// parseChoices reads the object in which Label Studio lists several labels.
+func parseChoices(cell string) (items []string, is bool) {
+	if !strings.HasPrefix(cell, "{") {
+		return nil, false
+	}
+	key, list, _ := strings.Cut(strings.TrimSuffix(cell[1:], "}"), ":")
+	if list = strings.TrimSpace(list); strings.Trim(key, "\"' \t\r\n") != "choices" || !strings.HasPrefix(list, "[") {
+		return nil, false
+	}
+	return parseList(list)
 }
 
 // parseList reads a list as JSON, Python and NumPy write it.
@@ -75,6 +133,9 @@ func parseList(cell string) (items []string, is bool) {
 	}
 	if json.Unmarshal([]byte(cell), &items) == nil {
 		return items, true
+	}
+	if chosen, is := parseChoices(cell); is {
+		return chosen, true
 	}
 	items, rest := nil, cell[1:len(cell)-1]
 	ends := ","
@@ -115,56 +176,4 @@ func cutQuoted(s string) (item, rest string, closed bool) {
 		return "", "", false
 	}
 	return b.String(), rest[1:], true
-}
-
-// parseLists returns the items of each cell that is a list, and nil for the others. Brackets without
-// quotes may be part of a name, as in (none), unless all cells have them.
-func parseLists(cells []string) ([][]string, error) {
-	lists, all := make([][]string, len(cells)), true
-	for i, cell := range cells {
-		items, is := parseList(cell)
-		switch {
-		case is:
-			lists[i] = append([]string{}, items...)
-		case strings.HasPrefix(cell, "[") && strings.ContainsAny(cell, `"'`) || strings.HasPrefix(cell, `{"`) || strings.HasPrefix(cell, "[["):
-			return nil, fmt.Errorf(`the label %.60q is neither a name nor a list of names: write cat or ["cat", "dog"], or choose another column with --label-column`, cell)
-		case cell != "":
-			all = false
-		}
-	}
-	for i, cell := range cells {
-		if !all && len(lists[i]) > 0 && cell[0] != '[' && !strings.ContainsAny(cell, `"'`) {
-			lists[i] = nil
-		}
-	}
-	if all {
-		numberMarks(lists)
-	}
-	return lists, nil
-}
-
-// numberMarks replaces lists such as [0, 1, 1], which have a mark for each class, by the numbers of
-// their classes.
-func numberMarks(lists [][]string) {
-	length, repeats := 0, false
-	for _, list := range lists {
-		if list == nil {
-			continue
-		}
-		if length != 0 && len(list) != length || len(list) < 2 || slices.ContainsFunc(list, func(s string) bool { return markOf(s) != yes && markOf(s) != no }) {
-			return
-		}
-		length, repeats = len(list), repeats || len(list) > 2 || list[0] >= list[1]
-	}
-	for i, list := range lists {
-		if list == nil || !repeats {
-			continue
-		}
-		lists[i] = []string{}
-		for class, s := range list {
-			if markOf(s) == yes {
-				lists[i] = append(lists[i], strconv.Itoa(class))
-			}
-		}
-	}
 }

@@ -1,9 +1,10 @@
 // Package labels finds the labels in tables, and turns them into classes. It decides which columns
 // hold them, and whether the set is single-label or multi-label. Where a table can be read in two
-// ways, it returns an error that names the flag. It knows images only by number.
+// ways, it returns a reading.Doubt. It knows images only by number.
 package labels
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -16,53 +17,32 @@ import (
 // Columns are the columns of a table that hold labels. There are none if it has no labels.
 type Columns []*sheet.Column
 
-// few is the number of examples in a message.
-const few = 5
-
 func (cs Columns) String() string {
 	return lists.First(lists.Map(cs, (*sheet.Column).String), few)
 }
 
-// IsHeading reports whether a heading says that its column holds labels, as class_id and fine_label do.
-func IsHeading(heading string) bool {
-	key := sheet.Key(heading)
-	for _, end := range []string{"ids", "id", "names", "name", "idx", "index", "str", "text"} {
-		key = strings.TrimSuffix(key, end)
+// Flag returns the value of --label-column that chooses these columns of t. It has ranges of numbers
+// if the headings have more than longest bytes.
+func (cs Columns) Flag(t *sheet.Table, longest int) string {
+	flag := strings.Join(lists.Map(cs, (*sheet.Column).Flag), ",")
+	if len(cs) == 1 {
+		return flag
 	}
-	return key == "y" || slices.ContainsFunc([]string{"label", "labels", "class", "classes", "category", "categories", "target", "targets", "tag", "tags"},
-		func(word string) bool { return strings.HasSuffix(key, word) })
-}
-
-// otherHeadings are the keys of columns that are not labels, unless the user says so.
-var otherHeadings = []string{
-	"id", "index", "idx", "unnamed", "indexlevel", "row", "no", "nr", "width", "height", "size", "url", "source", "license", "licence", "author",
-	"date", "time", "timestamp", "fold", "kfold", "comment", "comments", "note", "notes", "description", "caption", "xmin", "xmax", "ymin", "ymax",
-}
-
-// Choose returns the columns of labels among the free ones, which hold neither files nor splits.
-// want is the value of --label-column.
-func Choose(t *sheet.Table, free Columns, want string) (Columns, error) {
-	if want != "" {
-		return wanted(t, free, want)
+	if _, err := t.Find(flag); err != nil && len(flag) <= longest {
+		return flag
 	}
-	free = free.where(func(c *sheet.Column) bool { cells, _ := c.Size(); return cells > 0 || IsHeading(c.Heading) })
-	found := free.where(func(c *sheet.Column) bool { return c.Named })
-	if len(found) == 0 {
-		found = free.where(func(c *sheet.Column) bool { return IsHeading(c.Heading) })
-	}
-	if len(found) == 0 {
-		found = guess(free)
-	}
-	if len(found) < 2 || found.areMarks() {
-		return found, nil
-	}
-	// A class may have a column for its number and one for its name.
-	if !slices.ContainsFunc(found, func(c *sheet.Column) bool { return !parallel(c, found[0]) }) {
-		if names := found.where(func(c *sheet.Column) bool { return c.Count(sheet.IsNumber) == 0 }); len(names) == 1 {
-			return names, nil
+	var runs []string
+	for first, last := 0, 0; first < len(cs); first = last + 1 {
+		for last = first; last+1 < len(cs) && cs[last+1].Number == cs[last].Number+1; {
+			last++
 		}
+		run := fmt.Sprintf("%d-%d", cs[first].Number, cs[last].Number)
+		for _, err := t.Find(run); err == nil; _, err = t.Find(run) { // it is a heading too
+			run = "0" + run
+		}
+		runs = append(runs, run)
 	}
-	return nil, fmt.Errorf("the labels may be in the columns %s: choose with --label-column, such as --label-column %q", sheet.Describe(found), found[0].String())
+	return strings.Join(runs, ",")
 }
 
 // wanted returns the columns that the user has named. A heading may itself have a comma.
@@ -72,115 +52,79 @@ func wanted(t *sheet.Table, free Columns, want string) (found Columns, err error
 		names = strings.Split(want, ",")
 	}
 	for _, name := range names {
-		c, err := t.Find(name)
+		run, err := findRun(t, name)
 		if err != nil {
 			return nil, fmt.Errorf("--label-column: %w", err)
 		}
-		if !slices.Contains(free, c) {
-			return nil, fmt.Errorf("--label-column: the column %s holds the images, their splits or their groups: the others are %s", c, sheet.Describe(free))
+		for _, c := range run {
+			if c.Holds != "" {
+				return nil, fmt.Errorf("--label-column: the column %s holds %s: the others are %s", c, c.Holds, sheet.Describe(free))
+			} else if !slices.Contains(free, c) {
+				return nil, fmt.Errorf("--label-column: the column %s holds the images, their splits or their groups: the others are %s", c, sheet.Describe(free))
+			} else if !slices.Contains(found, c) {
+				found = append(found, c)
+			}
 		}
-		found = append(found, c)
 	}
 	return found, nil
 }
 
-// guess returns the columns that may hold labels by their content.
-func guess(free Columns) Columns {
-	found := free.where(func(c *sheet.Column) bool {
-		other := slices.Contains(otherHeadings, sheet.Key(c.Heading)) && !(isMarks(c) && len(free.where(isMarks)) > 2)
-		return !other && !countsRows(c)
-	})
-	// Labels repeat, and they differ. A class's column may be all 0.
-	likely := found.where(func(c *sheet.Column) bool {
-		cells, distinct := c.Size()
-		return isMarks(c) || distinct > 1 && distinct < cells
-	})
-	if len(likely) == 0 {
-		return found
+// findRun returns the column with a name, or else those of a range such as 6-19.
+func findRun(t *sheet.Table, name string) (Columns, error) {
+	c, err := t.Find(name)
+	from, to, _ := strings.Cut(name, "-")
+	first, errFirst := strconv.Atoi(from)
+	last, errLast := strconv.Atoi(to)
+	if err != nil && errFirst == nil && errLast == nil && 1 <= first && first <= last && last <= len(t.Columns) {
+		return t.Columns[first-1 : last], nil
 	}
-	if marks := likely.where(isMarks); len(marks) == 1 && len(likely) > 1 {
-		return likely.where(func(c *sheet.Column) bool { _, distinct := c.Size(); return distinct > 1 })
-	}
-	return likely
+	return Columns{c}, err
 }
 
-// countsRows reports whether a column without a heading numbers the rows.
-func countsRows(c *sheet.Column) bool {
-	cells, distinct := c.Size()
-	return c.Heading == "" && c.Number == 1 && distinct == len(c.Cells) && c.Count(sheet.IsNumber) == cells
-}
-
-// parallel reports whether two columns divide the rows in the same way. Values are numbered as they
-// first occur, so their cells are then equal.
-func parallel(a, b *sheet.Column) bool { return slices.Equal(a.Cells, b.Cells) }
-
-// In returns the columns of another table of the set that correspond to cs.
-func (cs Columns) In(free Columns) Columns {
-	same := free.where(func(c *sheet.Column) bool {
-		return slices.ContainsFunc(cs, func(l *sheet.Column) bool { return strings.EqualFold(l.String(), c.String()) })
-	})
+// In returns the free columns of another table of the set that correspond to cs.
+func (cs Columns) In(t *sheet.Table, free Columns) Columns {
+	like := lists.Map(cs, t.Like)
+	same := sheet.Where(free, func(c *sheet.Column) bool { return slices.Contains(like, c) })
 	if cs.areMarks() && len(same) > 0 && len(same) < len(cs) { // the tables may have different classes
-		return free.where(isMarks)
+		return sheet.Where(free, isMarks)
 	}
-	if found := free.where(func(c *sheet.Column) bool { return IsHeading(c.Heading) }); len(same) == 0 && len(found) == 1 {
+	if found := sheet.Where(free, isHeaded); len(same) == 0 && len(found) == 1 {
 		return found
 	}
 	return same
 }
 
-func (cs Columns) where(is func(*sheet.Column) bool) Columns {
-	return slices.DeleteFunc(slices.Clone(cs), func(c *sheet.Column) bool { return !is(c) })
-}
-
-// areMarks reports whether each column stands for a class, and marks the images that have it.
-func (cs Columns) areMarks() bool { return len(cs) > 1 && len(cs.where(isMarks)) == len(cs) }
-
-// isMarks reports whether nearly all cells of a column say yes or no. The others are then mistakes
-// to report, and no reason to drop the class.
-func isMarks(c *sheet.Column) bool {
-	cells, _ := c.Size()
-	marks := c.Count(func(cell string) bool { return markOf(cell) != noMark })
-	return !c.Named && (10*marks >= 9*cells || marks > 3 && marks == cells-1)
-}
-
-// mark is what a cell in a class's column says.
-type mark int
-
-const (
-	noMark mark = iota
-	yes
-	no
-	minus // no, unless the column has other words for that
-)
-
-func markOf(cell string) mark {
-	switch strings.ToLower(plainNumber(cell)) {
-	case "1", "+1", "true", "yes", "x", "wahr", "vrai":
-		return yes
-	case "0", "false", "no", "falsch", "faux":
-		return no
-	case "-1", "−1":
-		return minus
+// classes returns roughly the classes that the columns give, for a message.
+func (cs Columns) classes() (names []string) {
+	if cs.meanMarks() {
+		return cs.headings()
 	}
-	return noMark
-}
-
-// plainNumber removes the decimals from a whole number that a spreadsheet wrote as 1.0 or 1,00.
-func plainNumber(cell string) string {
-	if at := strings.IndexAny(cell, ".,"); at > 0 && at < len(cell)-1 && strings.Trim(cell[at+1:], "0") == "" {
-		if _, err := strconv.Atoi(cell[:at]); err == nil {
-			return cell[:at]
+	for _, c := range cs {
+		for cell := range c.Filled() {
+			items, is := parseList(cell)
+			if !is {
+				items = []string{cell}
+			}
+			names = append(names, items...)
 		}
 	}
-	return cell
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
-// Fold returns the same text for cells that differ only in letter case, in spaces, or in how they
-// write a whole number.
-func Fold(cell string) string {
-	cell = plainNumber(cell)
-	if digits := strings.TrimLeft(cell, "0"); cell != "" && strings.Trim(digits, "0123456789") == "" {
-		return cell[min(len(cell)-len(digits), len(cell)-1):]
+// headings returns the class of each column of marks. Equal headings get their columns' numbers.
+func (cs Columns) headings() []string {
+	own := func(c *sheet.Column) string { return cmp.Or(c.Heading, strconv.Itoa(c.Number)) }
+	counts := map[string]int{}
+	for _, c := range cs {
+		counts[own(c)]++
 	}
-	return strings.ToLower(strings.Join(strings.Fields(cell), " "))
+	return lists.Map(cs, func(c *sheet.Column) string {
+		if counts[own(c)] > 1 {
+			return fmt.Sprintf("%s (%d)", own(c), c.Number)
+		}
+		return own(c)
+	})
 }
+
+func (cs Columns) all(is func(*sheet.Column) bool) bool { return len(sheet.Where(cs, is)) == len(cs) }

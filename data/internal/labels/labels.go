@@ -2,11 +2,16 @@ package labels
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 
 	"convoy/data/internal/sheet"
+	"convoy/internal/jobs/reading"
+	"convoy/internal/lists"
+	"convoy/internal/text"
 	"convoy/job"
 )
 
@@ -18,10 +23,28 @@ type Table struct {
 	Labels Columns
 	// Hidden means that -1 stands for a label that is kept secret, as on Hugging Face.
 	Hidden bool
+	// Presence is the column of --presence-column, or nil.
+	Presence *sheet.Column
+	// Pieces are the files of a partitioned table.
+	Pieces []Piece
+}
+
+// Piece is a file that has some rows of a table.
+type Piece struct {
+	Name  string
+	First int // row
+}
+
+// FileOf returns the name of the file that has a row.
+func (t Table) FileOf(row int) string {
+	if len(t.Pieces) == 0 {
+		return t.Name
+	}
+	return t.Pieces[sort.Search(len(t.Pieces), func(i int) bool { return t.Pieces[i].First > row })-1].Name
 }
 
 // Place names a row in a message.
-func (t Table) Place(row int) string { return fmt.Sprintf("row %d of %s", t.Lines[row], t.Name) }
+func (t Table) Place(row int) string { return fmt.Sprintf("row %d of %s", t.Lines[row], t.FileOf(row)) }
 
 // Row is a row of one of the tables.
 type Row struct {
@@ -41,6 +64,7 @@ type Set struct {
 	Examples []Row     // the first row of each image that has labels
 	Missing  []Row     // rows with labels and without an image
 	Notes    []string
+	Reading  job.Table // the options, with what was inferred about the cells
 }
 
 // reader holds the steps of Read.
@@ -50,21 +74,36 @@ type reader struct {
 	rows   []Row         // Label is an index into cells, and later into sets
 	cells  *sheet.Column // the labels of each row
 	sets   [][]int32     // indices into Classes
-	given  bool          // the user has said that the set is multi-label
+	listed map[int]bool  // the cells whose brackets are not the user's text
+	o      job.Table
+	given  bool // the user has said that the set is multi-label
 }
 
-// Read turns the labels in rows into classes. separate is the value of --label-separator.
-// It changes rows.
-func Read(tables []Table, rows []Row, separate string) (Set, error) {
-	r := &reader{tables: tables, rows: rows, given: separate != "" && separate != job.SeparatorNone}
-	if err := r.gather(); err != nil {
-		return Set{}, err
+// Read turns the labels in rows into classes, as far as o leaves that open.
+func Read(tables []Table, rows []Row, o job.Table) (Set, error) {
+	set, err := readAsGiven(tables, rows, o)
+	if doubt, is := errors.AsType[*reading.Doubt](err); is {
+		for i, c := range doubt.Choices {
+			if set, err := readAsGiven(tables, rows, reading.Reading{Table: o}.With(c.Add).Table); err == nil {
+				doubt.Choices[i].Meaning += fmt.Sprintf(" (%s in %s)", text.NumberOf(len(set.Examples), "image"), described(set.Classes))
+			}
+		}
 	}
-	r.leaveOut(r.isUnknown())
+	return set, err
+}
+
+func readAsGiven(tables []Table, rows []Row, o job.Table) (Set, error) {
+	r := &reader{tables: tables, rows: slices.Clone(rows), listed: map[int]bool{}, o: o, given: o.Separator != "" && o.Separator != job.SeparatorNone}
+	r.Reading = o
+	for _, step := range []func() error{r.gather, r.readVectors, r.readFinding, r.readPresence, r.leaveOutUnlabelled} {
+		if err := step(); err != nil {
+			return Set{}, err
+		}
+	}
 	if len(r.rows) == 0 {
 		return Set{}, fmt.Errorf("no row of %s has a label in %s: fill them in, or choose another column with --label-column", tables[0].Name, tables[0].Labels)
 	}
-	parts, err := r.divide(separator(separate))
+	parts, err := r.divide()
 	if err == nil {
 		err = r.name(parts)
 	}
@@ -72,9 +111,12 @@ func Read(tables []Table, rows []Row, separate string) (Set, error) {
 		return Set{}, fmt.Errorf("%s: %w", tables[0].Name, err)
 	}
 	multi := r.isMultiLabel()
-	joined, err := r.join(multi, separate == "")
+	joined, err := r.join(multi)
 	if err != nil {
 		return Set{}, err
+	}
+	if joined || !multi && r.Reading.Separator != job.SeparatorNone { // the flag would say more than was inferred
+		r.Reading.Separator = o.Separator
 	}
 	r.number(multi || joined)
 	return r.Set, nil
@@ -83,9 +125,11 @@ func Read(tables []Table, rows []Row, separate string) (Set, error) {
 // isMultiLabel reports whether the cells have any number of labels. If they have one, it leaves out the
 // empty ones.
 func (r *reader) isMultiLabel() bool {
-	multi := r.given || slices.ContainsFunc(r.rows, func(row Row) bool { return len(r.sets[row.Label]) != 1 && row.Label != 0 })
+	multi := r.given || slices.ContainsFunc(r.rows, func(row Row) bool {
+		return len(r.sets[row.Label]) != 1 && (row.Label != 0 || r.o.Blank == job.MarkAbsent)
+	})
 	blank := func(row Row) bool { return row.Label == 0 }
-	if !multi {
+	if !multi || r.o.Blank == job.MarkSkip {
 		r.leaveOut(blank)
 	} else if at := slices.IndexFunc(r.rows, blank); at >= 0 {
 		r.note("empty cells, as in %s, mean that the image has none of the classes", r.place(r.rows[at]))
@@ -103,92 +147,76 @@ func (r *reader) note(format string, args ...any) {
 
 func (r *reader) place(row Row) string { return r.tables[row.Table].Place(row.Index) }
 
+// cell returns the labels of a row as text.
+func (r *reader) cell(row Row) string { return r.cells.Values[row.Label] }
+
+// set changes the cell of row i. listed means that it is a list, if it looks like one.
+func (r *reader) set(i int, cell string, listed bool) error {
+	err := r.cells.Set(i, cell)
+	if r.rows[i].Label = int(r.cells.Cells[i]); listed {
+		r.listed[r.rows[i].Label] = true
+	}
+	return err
+}
+
+// counts returns how many rows have each distinct cell: in all splits, and in the first that has rows.
+func (r *reader) counts() (rows, trains []int) {
+	rows, trains = make([]int, len(r.cells.Values)), make([]int, len(r.cells.Values))
+	first := 2
+	for _, row := range r.rows {
+		first = min(first, row.Split)
+	}
+	for _, row := range r.rows {
+		if rows[row.Label]++; row.Split == first {
+			trains[row.Label]++
+		}
+	}
+	return rows, trains
+}
+
 // gather puts the labels of all tables into one column.
 func (r *reader) gather() (err error) {
 	all := &sheet.Table{Lines: make([]int32, len(r.rows))}
 	if r.cells, err = all.AddColumn(""); err != nil {
 		return err
 	}
-	var cellOf []func(int) (string, error)
-	for _, t := range r.tables {
-		cellOf = append(cellOf, t.cellsOf())
-	}
+	cellOf := lists.Map(r.tables, r.cellsOf)
 	for i, row := range r.rows {
+		columns := r.tables[row.Table].Labels
 		cell, err := cellOf[row.Table](row.Index)
-		if err = cmp.Or(err, r.cells.Set(i, cell)); err != nil {
+		if err = cmp.Or(err, r.set(i, cell, len(columns) > 1 || columns[0].Lists)); err != nil {
 			return err
 		}
-		r.rows[i].Label = int(r.cells.Cells[i])
 	}
 	return nil
 }
 
-// isUnknown returns a function that reports whether a row is unlabelled. In a multi-label set an
-// empty cell may also mean that no class applies, unless all cells of the split are empty.
-func (r *reader) isUnknown() func(Row) bool {
-	null := func(row Row) bool { return sheet.IsNull(r.cells.Values[row.Label]) }
-	minus := func(row Row) bool { return plainNumber(r.cells.Values[row.Label]) == "-1" }
-	var filled [3]bool
-	minusTrains := false
-	for _, row := range r.rows {
-		filled[row.Split] = filled[row.Split] || row.Label != 0 && !null(row) && r.cells.Values[row.Label] != "[]"
-		minusTrains = minusTrains || row.Split == 0 && minus(row)
+// cellsOf returns a function that gives the labels of a row as one cell.
+func (r *reader) cellsOf(t Table) func(row int) (string, error) {
+	switch {
+	case len(t.Labels) == 1:
+		return func(row int) (string, error) { return t.Labels[0].Cell(row), nil }
+	case t.Labels.meanMarks():
+		return r.marked(t)
 	}
-	fromZero := slices.Contains(r.cells.Values, "0") // else the classes may be -1 and 1
-	return func(row Row) bool {
-		return !filled[row.Split] || null(row) || minus(row) && (filled[0] && !minusTrains || r.tables[row.Table].Hidden && (fromZero || !filled[0]))
-	}
-}
-
-// leaveOut removes rows without a label.
-func (r *reader) leaveOut(unknown func(Row) bool) {
-	at, before := slices.IndexFunc(r.rows, unknown), len(r.rows)
-	if at < 0 {
-		return
-	}
-	first := r.place(r.rows[at])
-	r.rows = slices.DeleteFunc(r.rows, unknown)
-	r.note("rows without a label are left out: %d of %d, such as %s", before-len(r.rows), before, first)
-}
-
-// divide returns the labels in each distinct cell, and counts the rows that are left.
-func (r *reader) divide(s separator) ([][]string, error) {
-	clear(r.cells.Counts)
-	cells := make([]string, len(r.cells.Values))
-	for _, row := range r.rows {
-		r.cells.Counts[row.Label]++
-		cells[row.Label] = r.cells.Values[row.Label]
-	}
-	parts, err := parseLists(cells)
-	if err != nil {
-		return nil, err
-	}
-	if s == "" {
-		var plain []string
-		for i, cell := range cells {
-			if parts[i] == nil && cell != "" {
-				plain = append(plain, cell)
+	return func(row int) (string, error) { // as in label1, label2
+		var items []string
+		for _, c := range t.Labels {
+			cell := c.Cell(row)
+			if list, is := parseList(cell); is {
+				items = append(items, list...)
+			} else if cell != "" && !r.isNull(cell) {
+				items = append(items, cell)
 			}
 		}
-		var note string
-		if s, note, err = findSeparator(plain); err != nil {
-			return nil, err
-		} else if note != "" {
-			r.note("%s", note)
-		}
+		return sheet.List(items), nil
 	}
-	for i, cell := range cells {
-		if parts[i] == nil && cell != "" {
-			parts[i] = s.split(cell)
-		}
-	}
-	return parts, nil
 }
 
-// join keeps one row of each image. If many images have rows with different labels and mayJoin is
-// true, the set is multi-label and each image gets the labels of all its rows. If only a few
-// images do, they count as mistakes.
-func (r *reader) join(multi, mayJoin bool) (joined bool, err error) {
+// join keeps one row of each image. If many images have rows with different labels and no flag says
+// otherwise, the set is multi-label and each image gets the labels of all its rows. If only a few
+// images do, they may be mistakes.
+func (r *reader) join(multi bool) (joined bool, err error) {
 	r.Examples = make([]Row, 0, len(r.rows))
 	first := make(map[int]int, len(r.rows)) // for each image, its example
 	more := map[int][]int32{}               // for some examples, the classes of further rows
@@ -204,7 +232,10 @@ func (r *reader) join(multi, mayJoin bool) (joined bool, err error) {
 		case r.Examples[at].Split != row.Split:
 			return false, fmt.Errorf("%s, in different splits: remove one of the rows", r.both(r.Examples[at], row))
 		case r.Examples[at].Table != row.Table:
-			return false, fmt.Errorf("%s: choose one of the tables with --labels", r.both(r.Examples[at], row))
+			return false, Doubt(r.both(r.Examples[at], row), lists.Map([]Row{r.Examples[at], row}, func(row Row) reading.Choice {
+				t := r.tables[row.Table]
+				return Choice(fmt.Sprintf("the labels of %s (%s)", t.Name, described(t.Labels.classes())), job.Table{Path: t.Name}, false)
+			})...)
 		case slices.Equal(r.sets[r.Examples[at].Label], r.sets[row.Label]):
 			repeated = append(repeated, row)
 		default:
@@ -221,9 +252,15 @@ func (r *reader) join(multi, mayJoin bool) (joined bool, err error) {
 		return false, nil
 	}
 	labels := fmt.Sprintf("%s, with the labels %.40q and %.40q", r.both(differ[0], differ[1]), r.cells.Values[differ[0].Label], r.cells.Values[differ[1].Label])
-	if many := len(more) >= 3 && 10*len(more) >= len(r.Examples); !r.given && (multi || !mayJoin || !many) {
-		return false, fmt.Errorf("the rows of %d of %d images contradict each other: %s: correct them; if each row gives one of several labels, say so with %s",
-			len(more), len(r.Examples), labels, separator("|").flag())
+	many := len(more) >= 3 && 10*len(more) >= len(r.Examples)
+	if sure := many && !multi && r.o.Separator == ""; !r.given && r.tables[0].Presence == nil && (!sure || r.hasVotes()) {
+		s := r.Reading.Separator
+		if s == "" || s == job.SeparatorNone {
+			s = string(r.freeSeparator())
+		}
+		add := job.Table{Separator: s, Blank: text.If(r.o.Blank == "" && !multi && r.cells.Counts[0] > 0, job.MarkSkip)}
+		return false, Doubt(fmt.Sprintf("the rows of %d of %d images contradict each other: %s: correct them if these are mistakes", len(more), len(r.Examples), labels),
+			Choice("each row gives one of several labels", add, sure))
 	}
 	r.note("%d of %d images get several labels from several rows: %s", len(more), len(r.Examples), labels)
 	for at := range r.Examples {
@@ -234,6 +271,14 @@ func (r *reader) join(multi, mayJoin bool) (joined bool, err error) {
 		}
 	}
 	return true, nil
+}
+
+// hasVotes reports whether several people have labelled the images, so that rows may disagree.
+func (r *reader) hasVotes() bool {
+	return slices.ContainsFunc(r.tables[0].Columns, func(c *sheet.Column) bool {
+		_, distinct := c.Size()
+		return distinct > 1 && hasWord(c, annotatorWords)
+	})
 }
 
 // both says that two rows are about one image.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"convoy/data/internal/sheet"
+	"convoy/job"
 )
 
 // read reads a table with / between its rows and = between its cells, whose first column names the images.
@@ -25,7 +26,7 @@ func read(t *testing.T, text, column, separate string) (Set, error) {
 	for i, image := range table.Files.Cells {
 		rows = append(rows, Row{Index: i, Image: int(image)})
 	}
-	return Read([]Table{table}, rows, separate)
+	return Read([]Table{table}, rows, job.Table{Separator: separate})
 }
 
 // shown lists each example's class, or its several classes in brackets.
@@ -63,7 +64,7 @@ var cases = map[string]struct{ table, column, separator, want, says string }{
 		table: column("clear primary", "clear primary water", "haze primary", "haze primary water", "clear water", "cloudy"),
 		want:  "[clear+primary]/[clear+primary+water]/[haze+primary]/[haze+primary+water]/[clear+water]/[cloudy]", says: "as several labels",
 	},
-	"cards":          {table: column("ace of spades", "two of spades", "ace of hearts", "two of hearts", "joker"), says: "--label-separator none for one, or --label-separator space"},
+	"cards":          {table: column("ace of spades", "two of spades", "ace of hearts", "two of hearts", "joker"), says: "--label-separator none"},
 	"too few words":  {table: column("clear primary", "primary", "haze primary"), says: "may be one class or several"},
 	"one, as told":   {table: column("hot dog", "dog"), separator: "none", want: "hot dog/dog"},
 	"several, told":  {table: column("cat dog", "cat", ""), separator: "space", want: "[cat+dog]/[cat]/[]", says: "empty cells"},
@@ -81,7 +82,7 @@ var cases = map[string]struct{ table, column, separator, want, says string }{
 	"crosses":        {table: "f=dog=cat/a=x=x/b==x/c=x", want: pets},
 	"one mark":       {table: "f=dog=cat=ox/a=1=0=0/b=0=1=0/c", want: "dog/cat", says: "row 5 of t.csv"},
 	"no mark":        {table: "f=dog=cat/a=1=0/b=0=1/c=0=0", want: "[dog]/[cat]/[]", says: "has none of the classes"},
-	"uncertain":      {table: "f=dog=cat/a=1=0/b=-1=1", says: `"-1" in the column dog`},
+	"uncertain":      {table: "f=dog=cat/a=1=0/b=-1=1", says: "--uncertain absent"},
 	"a wrong mark":   {table: "f=dog=cat/a=1=0/b=0=1/c=0=1/d=0=1/e=2=0", says: `"2" in the column dog`},
 	"rows":           {table: "f=label/a=cat/b=cat/a=dog/b=dog/c=ox/c=cat/d=ox", want: "[cat+dog]/[cat+dog]/[cat+ox]/[ox]", says: "from several rows"},
 	"contradiction":  {table: "f=label/a=cat/b=cat/a=dog", says: `row 3 of t.csv and row 5 of t.csv both name "a"`},
@@ -91,7 +92,7 @@ var cases = map[string]struct{ table, column, separator, want, says string }{
 	"no labels":      {table: column("", "NaN"), says: "no row of t.csv has a label in label"},
 	"spellings":      {table: column("Sea  lion", "sea lion", "sea lion", "1.0", "1"), want: "sea lion/sea lion/sea lion/1/1", says: `"Sea  lion" as "sea lion"`},
 	"letters":        {table: column("a", "A"), want: "a/A", says: "different classes"},
-	"two columns":    {table: "f=breed=colour/a=pug=red/b=pug=red/c=cur=tan", says: `breed ("pug"), colour ("red"): choose with --label-column`},
+	"two columns":    {table: "f=breed=colour/a=pug=red/b=pug=red/c=cur=tan", says: `breed (2 classes: "cur", "pug")`},
 	"by heading":     {table: "f=breed=colour/a=pug=red/b=cur=tan", column: "Colour", want: "red/tan"},
 	"by numbers":     {table: "f=one=two/a=dog=cat/b=cat/c=dog", column: "2,3", want: pets},
 	"no such column": {table: column("cat"), column: "kind", says: `no column "kind": the columns are f`},

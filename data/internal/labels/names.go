@@ -2,31 +2,38 @@ package labels
 
 import (
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
+	"convoy/job"
 )
 
 // spelling is one of the ways in which a class is written.
 type spelling struct {
-	text string
-	rows int
+	text         string
+	rows, trains int // of all splits, and of the first
 }
 
-// name finds the classes of each cell's parts. Parts that differ only in letter case or spaces are one
-// class, which gets the commonest spelling.
+// name finds the classes of each cell's parts. Parts that differ only in letter case, in spaces or in
+// how they write a number are one class if that is how people mistype.
 func (r *reader) name(parts [][]string) error {
-	exact := r.tables[0].Labels[0].Named
+	exact := r.o.Spelling == job.SpellingExact || r.o.Spelling == "" && r.tables[0].Labels[0].Named
+	rows, trains := r.counts()
 	classes, at := map[string]int32{}, map[string]int{}
 	var spellings [][]spelling
 	r.sets = make([][]int32, len(parts))
 	for i, list := range parts {
 		for _, part := range list {
-			part, key := keyOf(sheet.Clean(part), exact)
-			if part == "" {
+			if part = sheet.Clean(part); part == "" {
 				continue
+			}
+			key := part
+			if !exact && utf8.RuneCountInString(part) > 1 { // a and A are classes of handwriting
+				key = Fold(part)
 			}
 			class, known := classes[key]
 			if !known {
@@ -35,46 +42,78 @@ func (r *reader) name(parts [][]string) error {
 			if _, known := at[part]; !known {
 				at[part], spellings[class] = len(spellings[class]), append(spellings[class], spelling{text: part})
 			}
-			spellings[class][at[part]].rows += r.cells.Counts[i]
+			s := &spellings[class][at[part]]
+			s.rows, s.trains = s.rows+rows[i], s.trains+trains[i]
 			r.sets[i] = append(r.sets[i], class)
 		}
 		r.sets[i] = sortedSet(r.sets[i])
 	}
-	r.chooseSpellings(spellings)
-	return r.checkMeasured()
-}
-
-// keyOf returns a label's text, and the key that it shares with the others of its class. Single
-// letters keep their case, because a and A are classes of handwriting.
-func keyOf(label string, exact bool) (text, key string) {
-	if exact || utf8.RuneCountInString(label) == 1 {
-		return label, label
+	r.chooseSpellings(spellings, exact)
+	if err := r.checkMeasured(); err != nil || r.o.Spelling != "" {
+		return err
 	}
-	return plainNumber(label), Fold(label)
+	return checkMerged(spellings)
 }
 
-func (r *reader) chooseSpellings(spellings [][]spelling) {
-	var merged, apart []string
-	folded := map[string]string{}
+// checkMerged returns a doubt if a second spelling is about as frequent as a class.
+func checkMerged(spellings [][]spelling) error {
+	smallest := 0
 	for _, list := range spellings {
-		best := list[0]
+		rows := 0
 		for _, s := range list {
-			if s.rows > best.rows {
-				best = s
+			rows += s.trains
+		}
+		if rows > 0 && (smallest == 0 || rows < smallest) {
+			smallest = rows
+		}
+	}
+	for _, list := range spellings {
+		usual := slices.MaxFunc(list, func(a, b spelling) int { return a.trains - b.trains })
+		for _, s := range list {
+			rare := s.trains <= 1 || 20*s.trains <= usual.trains || 3*s.trains <= usual.trains && 3*s.trains <= smallest
+			spaced := slices.Equal(strings.Fields(s.text), strings.Fields(usual.text))
+			if s != usual && (len(spellings) == 1 || !rare && !spaced) {
+				return Doubt(fmt.Sprintf("%.40q and %.40q, in %d and %d rows, may be one class or two", usual.text, s.text, usual.rows, s.rows),
+					Choice("one class", job.Table{Spelling: job.SpellingLoose}, true), Choice("two classes", job.Table{Spelling: job.SpellingExact}, false))
 			}
 		}
+	}
+	return nil
+}
+
+// commonest returns the name of a class with these spellings.
+func commonest(list []spelling) string {
+	rows := map[string]int{}
+	for _, s := range list {
+		rows[plainNumber(s.text)] += s.rows
+	}
+	return plainNumber(slices.MaxFunc(list, func(a, b spelling) int { return rows[plainNumber(a.text)] - rows[plainNumber(b.text)] }).text)
+}
+
+func (r *reader) chooseSpellings(spellings [][]spelling, exact bool) {
+	var merged, apart []string
+	alike := map[string]string{}
+	for _, list := range spellings {
+		name := list[0].text
+		if !exact {
+			name = commonest(list)
+		}
 		for _, s := range list {
-			if s != best {
-				merged = append(merged, fmt.Sprintf("%.40q as %.40q", s.text, best.text))
+			if s.text != name && len(list) > 1 {
+				merged = append(merged, fmt.Sprintf("%.40q as %.40q", s.text, name))
 			}
 		}
-		if other, found := folded[Fold(best.text)]; found {
-			apart = append(apart, fmt.Sprintf("%.40q and %.40q", other, best.text))
+		key := Fold(name)
+		if strings.Contains(key, ".") && sheet.IsNumber(key) {
+			key = strings.TrimRight(key, "0")
 		}
-		folded[Fold(best.text)], r.Classes = best.text, append(r.Classes, best.text)
+		if other, found := alike[key]; found {
+			apart = append(apart, fmt.Sprintf("%.40q and %.40q", other, name))
+		}
+		alike[key], r.Classes = name, append(r.Classes, name)
 	}
 	if len(merged) > 0 {
-		r.note("labels that are only written differently are read as one class: %s", lists.First(merged, few))
+		r.note("labels that are only written differently are read as one class: %s; %s keeps them apart", lists.First(merged, few), flags(job.Table{Spelling: job.SpellingExact}))
 	}
 	if len(apart) > 0 {
 		r.note("these are different classes: %s", lists.First(apart, few))
@@ -94,4 +133,24 @@ func (r *reader) checkMeasured() error {
 		return fmt.Errorf("the labels are numbers such as %s, and a network learns classes here: choose a column of classes with --label-column", lists.First(fractions, few))
 	}
 	return nil
+}
+
+// plainNumber removes the decimals from a whole number that a spreadsheet wrote as 1.0 or 1,00.
+func plainNumber(cell string) string {
+	if at := strings.IndexAny(cell, ".,"); at > 0 && at < len(cell)-1 && strings.Trim(cell[at+1:], "0") == "" {
+		if _, err := strconv.Atoi(cell[:at]); err == nil {
+			return cell[:at]
+		}
+	}
+	return cell
+}
+
+// Fold returns the same text for cells that differ only in letter case, in spaces, or in how they
+// write a whole number.
+func Fold(cell string) string {
+	cell = plainNumber(cell)
+	if digits := strings.TrimLeft(cell, "0"); cell != "" && strings.Trim(digits, "0123456789") == "" {
+		return cell[min(len(cell)-len(digits), len(cell)-1):]
+	}
+	return strings.ToLower(strings.Join(strings.Fields(cell), " "))
 }

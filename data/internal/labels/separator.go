@@ -19,7 +19,7 @@ func (s separator) split(cell string) (parts []string) {
 	case job.SeparatorSpace:
 		return strings.Fields(cell)
 	}
-	for part := range strings.SplitSeq(plainNumber(cell), string(s)) {
+	for part := range strings.SplitSeq(cell, string(s)) {
 		if part = strings.TrimSpace(part); part != "" {
 			parts = append(parts, part)
 		}
@@ -27,13 +27,8 @@ func (s separator) split(cell string) (parts []string) {
 	return parts
 }
 
-// flag returns the flag that chooses s, for any shell.
-func (s separator) flag() string {
-	if s == job.SeparatorSpace || s == job.SeparatorNone {
-		return "--label-separator " + string(s)
-	}
-	return fmt.Sprintf("--label-separator %q", string(s))
-}
+// flag returns the flag that chooses s.
+func (s separator) flag() string { return flags(job.Table{Separator: string(s)}) }
 
 // findSeparator decides whether distinct cells hold several labels, as "clear primary" does, or one,
 // as "golden retriever" does. The note says what it has decided.
@@ -42,15 +37,37 @@ func findSeparator(cells []string) (s separator, note string, err error) {
 		e := s.weigh(cells)
 		switch {
 		case e.joined == 0:
+		case e.areLabels(s) && s == "," && areQualified(cells):
+			return "", "", oneOrSeveral(e.example, s, true)
 		case e.areLabels(s):
 			return s, fmt.Sprintf("cells such as %.60q are read as several labels, since their parts recur: %s reads each as one class", e.example, separator(job.SeparatorNone).flag()), nil
 		case !e.one(s):
-			return "", "", fmt.Errorf("%.60q may be one class or several labels: give %s for one, or %s for several", e.example, separator(job.SeparatorNone).flag(), s.flag())
+			return "", "", oneOrSeveral(e.example, s, false)
 		case note == "":
 			note = fmt.Sprintf("cells such as %.60q are read as one class: %s reads them as several labels", e.example, s.flag())
 		}
 	}
 	return job.SeparatorNone, note, nil
+}
+
+// oneOrSeveral returns the doubt about a cell that s would divide.
+func oneOrSeveral(cell string, s separator, assumed bool) error {
+	return Doubt(fmt.Sprintf("%.60q may be one class or several labels", cell),
+		Choice("one class", job.Table{Separator: job.SeparatorNone}, false), Choice("several labels", job.Table{Separator: string(s)}, assumed))
+}
+
+// areQualified reports whether no word behind a comma ever comes first, as in "Smith, Ann" and "apple, red".
+func areQualified(cells []string) bool {
+	first, later := map[string]bool{}, map[string]bool{}
+	for _, cell := range cells {
+		for i, part := range separator(",").split(Fold(cell)) {
+			first[part], later[part] = first[part] || i == 0, later[part] || i > 0
+			if first[part] && later[part] {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // evidence describes the distinct cells that a separator would divide.

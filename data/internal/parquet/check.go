@@ -75,6 +75,9 @@ type checker struct {
 	chunk  *io.SectionReader
 	offset int64 // of the next page
 	values int64 // in the pages from there on
+	// empty means that the last page has no values other than these nulls.
+	empty bool
+	nulls int64
 }
 
 func (f file) checker(leaf *parquet.Column, group int) (*checker, error) {
@@ -149,6 +152,10 @@ func (c *checker) data(h format.PageHeader, page []byte) (err error) {
 		return fmt.Errorf("a page of the column %s claims %d values", c.leaf.Name(), n)
 	}
 	c.values -= n
+	c.nulls, c.empty = n, n == 0 || h.Type == format.DataPageV2 && int64(v2.NumNulls) == n
+	if n == 0 && len(page) == 0 {
+		return nil
+	}
 	var levels [2][]byte // of repetition and definition
 	if h.Type == format.DataPageV2 {
 		levels, page, err = c.partsV2(v2, page, int(h.UncompressedPageSize))
@@ -174,7 +181,10 @@ func (c *checker) partsV1(h format.DataPageHeader, page []byte, size int) (level
 		if most == 0 {
 			continue
 		}
-		if encodings[i] != format.RLE || len(page) < 4 || int64(binary.LittleEndian.Uint32(page)) > int64(len(page)-4) {
+		if encodings[i] != format.RLE {
+			return levels, nil, unsupported{fmt.Sprintf("levels in the encoding %v", encodings[i])}
+		}
+		if len(page) < 4 || int64(binary.LittleEndian.Uint32(page)) > int64(len(page)-4) {
 			return levels, nil, errLevels
 		}
 		end := 4 + int(binary.LittleEndian.Uint32(page))
@@ -232,7 +242,7 @@ func (c *checker) unpack(packed []byte, size int) (page []byte, err error) {
 	case codec == format.Brotli:
 		page, err = io.ReadAll(io.LimitReader(brotli.NewReader(r), int64(size)+1))
 	default:
-		return nil, fmt.Errorf("the compression %v is not read; snappy, zstd and gzip are", codec)
+		return nil, unsupported{fmt.Sprintf("the outdated or unknown compression %v", codec)}
 	}
 	if err == nil && len(page) != size {
 		err = errPageSize

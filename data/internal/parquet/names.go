@@ -3,6 +3,8 @@ package parquet
 import (
 	"encoding/json"
 	"fmt"
+
+	"convoy/data/internal/sheet"
 )
 
 // feature describes a column in the metadata that Hugging Face's datasets writes.
@@ -50,8 +52,9 @@ func namesIn(raw json.RawMessage) []string {
 // distinct adds the class's number to names that are empty or occur twice, which would else become one class.
 func distinct(names []string) []string {
 	counts := map[string]int{"": 1}
-	for _, name := range names {
-		counts[name]++
+	for class, name := range names {
+		names[class] = sheet.Clean(name)
+		counts[names[class]]++
 	}
 	for class, name := range names {
 		if counts[name] > 1 {

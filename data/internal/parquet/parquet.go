@@ -6,10 +6,12 @@
 package parquet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"unicode/utf8"
 
@@ -31,12 +33,19 @@ type file struct {
 type damaged struct{ why error }
 
 func (d damaged) Error() string {
-	return fmt.Sprintf("is damaged (%.200v): download it again", d.why)
+	return fmt.Sprintf("is damaged or uses a rare feature (%.200v): download it again, or if other programs read it, %s", d.why, saveAgain)
 }
+
+// unsupported is an error for a valid file.
+type unsupported struct{ what string }
+
+func (u unsupported) Error() string { return "has " + u.what + ", which is not read: " + saveAgain }
+
+const saveAgain = "save it again, with read_table and write_table of pyarrow.parquet"
 
 // blame returns the library's error as the file's.
 func blame(err error) error {
-	if err == nil || errors.As(err, &host.Shortage{}) {
+	if err == nil || errors.As(err, &host.Shortage{}) || errors.As(err, &unsupported{}) {
 		return err
 	}
 	return damaged{err}
@@ -59,10 +68,40 @@ func with(ctx context.Context, content *io.SectionReader, use func(file) error) 
 	return err
 }
 
+// These are values of sheet.Column.Holds.
+const (
+	OneImage   = "images"
+	ImageLists = "lists of images"
+	nested     = "nested or long values"
+)
+
+// Key is a column that a partition leaves out of its files, since all their rows have one cell.
+type Key struct{ Heading, Cell string }
+
+// add appends the column, unless the file has it. names are those of its classes, if any.
+func (k Key) add(t *sheet.Table, names []string) error {
+	if slices.ContainsFunc(t.Columns, func(c *sheet.Column) bool { return c.Heading == sheet.Clean(k.Heading) }) {
+		return nil
+	}
+	c, err := t.AddColumn(sheet.Clean(k.Heading))
+	if err != nil {
+		return err
+	}
+	if class, err := strconv.Atoi(k.Cell); err == nil && names != nil && class < len(names) {
+		if c.Named, c.Lists, k.Cell = true, true, sheet.Null; class >= 0 {
+			k.Cell = sheet.List(names[class : class+1])
+		}
+	}
+	for row := 0; row < len(t.Lines) && err == nil; row++ {
+		err = c.Set(row, k.Cell)
+	}
+	return err
+}
+
 // Read returns a file's table, and those of its columns that hold images. The cells of these have the
 // images' names, if any. Columns of other types than numbers, text and lists of them stay empty.
 // Its errors continue the file's name.
-func Read(ctx context.Context, content *io.SectionReader) (t *sheet.Table, images []*sheet.Column, err error) {
+func Read(ctx context.Context, content *io.SectionReader, keys ...Key) (t *sheet.Table, images []*sheet.Column, err error) {
 	t = &sheet.Table{}
 	err = with(ctx, content, func(f file) error {
 		rows, err := f.rows()
@@ -85,7 +124,12 @@ func Read(ctx context.Context, content *io.SectionReader) (t *sheet.Table, image
 			if err != nil {
 				return err
 			} else if isImage {
-				images = append(images, c)
+				c.Holds, images = OneImage, append(images, c)
+			}
+		}
+		for _, k := range keys {
+			if err := k.add(t, names[k.Heading]); err != nil {
+				return err
 			}
 		}
 		return nil
@@ -93,11 +137,11 @@ func Read(ctx context.Context, content *io.SectionReader) (t *sheet.Table, image
 	return t, images, err
 }
 
-// Images calls keep with the content of each row's image in a column that Read has returned.
+// Images calls keep with the content of each row's image in the column with this number, which Read has returned.
 // The content is valid during the call, and empty if the row has none.
-func Images(ctx context.Context, content *io.SectionReader, c *sheet.Column, keep func(row int, image []byte) error) error {
+func Images(ctx context.Context, content *io.SectionReader, column int, keep func(row int, image []byte) error) error {
 	return with(ctx, content, func(f file) error {
-		return f.values(bytesOf(f.Root().Columns()[c.Number-1]), func(row int, v parquet.Value) error {
+		return f.values(bytesOf(f.Root().Columns()[column-1]), func(row int, v parquet.Value) error {
 			if v.IsNull() {
 				return keep(row, nil)
 			}
@@ -134,18 +178,22 @@ func (f file) readField(field *parquet.Column, c *sheet.Column, names []string) 
 		}
 		isImage = len(first) > 0 && (content != field || !utf8.Valid(first))
 	}
+	if content := cmp.Or(leaf.Column("bytes"), leaf); content.Leaf() && content.MaxRepetitionLevel() > 0 && isBinary(content) {
+		if first, err := f.first(content); err != nil || content != leaf || !utf8.Valid(first) {
+			c.Holds = ImageLists
+			return false, err
+		}
+	}
 	if isImage || field.Column("bytes") != nil {
 		leaf = field.Column("path")
 	}
-	if leaf == nil || !leaf.Leaf() || leaf.MaxRepetitionLevel() > 1 {
+	if leaf == nil || !leaf.Leaf() || leaf.MaxRepetitionLevel() > 1 || !f.isShort(leaf) {
+		if field.Column("bytes") == nil {
+			c.Holds = nested
+		}
 		return isImage, nil
 	}
-	if leaf.MaxRepetitionLevel() == 1 {
-		if short, err := f.isShort(leaf); err != nil || !short {
-			return isImage, err
-		}
-	}
-	c.Named = names != nil
+	c.Named, c.Lists = names != nil, names != nil || leaf.MaxRepetitionLevel() > 0
 	return isImage, f.readCells(field, leaf, c, names)
 }
 
@@ -168,17 +216,13 @@ func (f file) first(leaf *parquet.Column) (value []byte, err error) {
 }
 
 // isShort reports whether a column's lists may be labels. Long ones are embeddings or pixels.
-func (f file) isShort(leaf *parquet.Column) (bool, error) {
+func (f file) isShort(leaf *parquet.Column) bool {
 	const most = 256 // items of a row, on average
 	var items int64
 	for _, group := range f.RowGroups() {
 		items += group.ColumnChunks()[leaf.Index()].NumValues()
 	}
-	if items > most*f.NumRows() || !isBinary(leaf) {
-		return items <= most*f.NumRows(), nil
-	}
-	first, err := f.first(leaf)
-	return utf8.Valid(first), err
+	return leaf.MaxRepetitionLevel() == 0 || items <= most*f.NumRows()
 }
 
 // readCells reads values or lists of them. If the values are the numbers of classes, names has

@@ -39,7 +39,7 @@ func readAll(t testing.TB, b []byte) (columns []string, images int, err error) {
 		columns = append(columns, strings.TrimSpace(strings.Join(cells, " ")))
 	}
 	for _, c := range found {
-		err = Images(t.Context(), content, c, func(_ int, image []byte) error {
+		err = Images(t.Context(), content, c.Number, func(_ int, image []byte) error {
 			if bytes.HasPrefix(image, []byte("\x89PNG")) {
 				images++
 			}
@@ -58,8 +58,8 @@ func TestRead(t *testing.T) {
 	}
 	cases := map[string]result{
 		"first":   {[]string{`label: ["dog"] ["cat"] ["dog"] ["cat"]`, "image: 0.png 1.png 2.png 3.png"}, 4},
-		"hidden":  {[]string{"label: null null null null", "image: 8.png 9.png 10.png 11.png"}, 4},
-		"several": {[]string{`labels: ["dog","cat"] [] null ["tench, Tinca"] ["cat"]`, "image: 0.png 1.png 2.png 3.png 4.png"}, 5},
+		"hidden":  {[]string{"label: <null> <null> <null> <null>", "image: 8.png 9.png 10.png 11.png"}, 4},
+		"several": {[]string{`labels: ["dog","cat"] [] <null> ["tench, Tinca"] ["cat"]`, "image: 0.png 1.png 2.png 3.png 4.png"}, 5},
 	}
 	for _, codec := range codecs {
 		cases[codec] = result{[]string{"jpg:", "kind:" + strings.Repeat(" dog cat", 4), "embedding:"}, 8}

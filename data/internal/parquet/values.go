@@ -72,11 +72,19 @@ func (f file) chunkValues(leaf *parquet.Column, group int, use func(parquet.Valu
 			return blame(err)
 		}
 		page, err := pages.ReadPage()
-		if err != nil {
-			return blame(err)
+		switch {
+		case err == nil:
+			err = eachValue(page.Values(), values, use)
+			parquet.Release(page)
+		case !check.empty:
+			err = blame(err)
+		case check.nulls > 0 && leaf.MaxRepetitionLevel() > 0:
+			err = unsupported{"a page of empty lists without compressed bytes"}
+		default: // the library cannot decompress 0 bytes
+			for err = nil; check.nulls > 0 && err == nil; check.nulls-- {
+				err = use(parquet.NullValue())
+			}
 		}
-		err = eachValue(page.Values(), values, use)
-		parquet.Release(page)
 		if err != nil {
 			return err
 		}

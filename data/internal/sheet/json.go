@@ -61,7 +61,7 @@ func (t *Table) readObject(d *json.Decoder, columns map[string]*Column) error {
 			return err
 		}
 		heading := Clean(fmt.Sprint(key))
-		cell, err := readValue(d)
+		cell, isList, err := readValue(d)
 		if err == nil && columns[heading] == nil {
 			columns[heading], err = t.AddColumn(heading)
 		}
@@ -71,6 +71,7 @@ func (t *Table) readObject(d *json.Decoder, columns map[string]*Column) error {
 		if columns[heading].Cells[at] != 0 {
 			return fmt.Errorf("the key %.40q occurs twice", heading)
 		}
+		columns[heading].Lists = columns[heading].Lists || isList
 		if err := columns[heading].Set(at, cell); err != nil {
 			return err
 		}
@@ -80,14 +81,17 @@ func (t *Table) readObject(d *json.Decoder, columns map[string]*Column) error {
 }
 
 // readValue returns the text of a string, and other values as they are written.
-func readValue(d *json.Decoder) (cell string, err error) {
+func readValue(d *json.Decoder) (cell string, isList bool, err error) {
 	var raw json.RawMessage
 	if err := d.Decode(&raw); err != nil {
-		return "", err
+		return "", false, err
 	}
 	cell = charset.UTF8(raw)
-	if raw[0] == '"' {
+	switch raw[0] {
+	case 'n':
+		cell = Null
+	case '"':
 		err = json.Unmarshal([]byte(cell), &cell)
 	}
-	return cell, err
+	return cell, raw[0] == '[', err
 }

@@ -5,6 +5,7 @@
 package sheet
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"iter"
@@ -39,7 +40,11 @@ type Column struct {
 	Number  int    // from 1
 	Heading string // "" if it has none
 	// Named means that the file declares the cells to be lists of classes, with exact names.
-	Named  bool
+	Named bool
+	// Lists means that the file's format has lists, and this column uses them.
+	Lists bool
+	// Holds says what the file has here if that is not text, such as "images".
+	Holds  string
 	Values []string // the distinct cells; the first is ""
 	Counts []int    // how many cells have each value
 	Cells  []int32  // for each row, an index into Values
@@ -49,11 +54,11 @@ type Column struct {
 }
 
 // Null is the text of a cell without a value, in formats that tell it from an empty one.
-const Null = "null"
+const Null = "<null>"
 
 // IsNull reports whether a cell says that it has no value, as programs write that.
 func IsNull(cell string) bool {
-	return slices.Contains([]string{Null, "NULL", "NaN", "nan", "NA", "<NA>", "N/A", "n/a", "#N/A", `\N`, "?"}, cell)
+	return slices.Contains([]string{Null, "null", "NULL", "NaN", "nan", "NA", "<NA>", "N/A", "n/a", "#N/A", `\N`, "?"}, cell)
 }
 
 // List returns the cell that lists these texts.
@@ -93,6 +98,51 @@ func (t *Table) AddRow(line int) (int, error) {
 		c.Counts[0]++
 	}
 	return len(t.Lines) - 1, t.afford(8 * int64(1+len(t.Columns)))
+}
+
+// Append appends the rows of another table. It matches the columns by their headings.
+func (t *Table) Append(other *Table) (err error) {
+	first := len(t.Lines)
+	for _, line := range other.Lines {
+		if _, err := t.AddRow(int(line)); err != nil {
+			return err
+		}
+	}
+	for _, from := range other.Columns {
+		to := t.Like(from)
+		if to == nil {
+			if to, err = t.AddColumn(from.Heading); err != nil {
+				return err
+			}
+		}
+		to.Named, to.Lists, to.Holds = to.Named || from.Named, to.Lists || from.Lists, cmp.Or(to.Holds, from.Holds)
+		for row := range from.Cells {
+			if err := to.Set(first+row, from.Cell(row)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Like returns the column that corresponds to one of another table, or nil.
+func (t *Table) Like(c *Column) *Column {
+	if c.Heading == "" {
+		return lists.Find(t.Columns, func(own *Column) bool { return own.Heading == "" && own.Number == c.Number })
+	}
+	key := strings.ToLower(c.Heading)
+	for _, equal := range []func(*Column) bool{func(o *Column) bool { return o.Heading == c.Heading }, func(*Column) bool { return true }} {
+		here, there := Where(t.headings[key], equal), Where(c.table.headings[key], equal)
+		if len(here) >= len(there) {
+			return here[slices.Index(there, c)]
+		}
+	}
+	return nil
+}
+
+// Where returns the columns of which something is true.
+func Where[S ~[]*Column](columns S, is func(*Column) bool) S {
+	return slices.DeleteFunc(slices.Clone(columns), func(c *Column) bool { return !is(c) })
 }
 
 // afford counts memory, and returns an error if the table has outgrown the machine.
@@ -166,7 +216,7 @@ func (c *Column) Flag() string {
 	const longest = 100 // bytes
 	finds := func(name string) bool { found, _ := c.table.Find(name); return found == c }
 	awkward := func(r rune) bool { return r == ',' || !unicode.IsPrint(r) }
-	if c.Heading != "" && c.Heading != "none" && len(c.Heading) <= longest && !strings.ContainsFunc(c.Heading, awkward) && finds(c.Heading) {
+	if c.Heading != "" && c.Heading != "none" && c.Heading[0] != '[' && len(c.Heading) <= longest && !strings.ContainsFunc(c.Heading, awkward) && finds(c.Heading) {
 		return c.Heading
 	}
 	number := strconv.Itoa(c.Number)
@@ -198,7 +248,7 @@ func Key(heading string) string {
 func (t *Table) Find(name string) (*Column, error) {
 	name = Clean(name)
 	alike := t.headings[strings.ToLower(name)]
-	exact := slices.DeleteFunc(slices.Clone(alike), func(c *Column) bool { return c.Heading != name })
+	exact := Where(alike, func(c *Column) bool { return c.Heading == name })
 	for _, found := range [][]*Column{exact, alike} {
 		if len(found) > 1 {
 			return nil, fmt.Errorf("the columns %d and %d are both called %q: name one by its number", found[0].Number, found[1].Number, name)
@@ -218,6 +268,10 @@ func Describe(columns []*Column) string {
 	var names []string
 	for _, c := range columns {
 		name := c.String()
+		if c.Holds != "" {
+			names = append(names, name+" ("+c.Holds+")")
+			continue
+		}
 		for v := range c.Filled() {
 			name += fmt.Sprintf(" (%.30q)", v)
 			break

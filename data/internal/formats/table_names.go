@@ -1,0 +1,111 @@
+package formats
+
+import (
+	"net/url"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"convoy/data/imagefile"
+	"convoy/data/internal/labels"
+)
+
+// Labelling tools write the address under which they served an image, not its path.
+
+// pathIn returns the path of the image in an address, as in /local-files/?d=cats/1.png or
+// https://host/1.png?signature=…. Other cells stay as they are.
+func pathIn(cell string) string {
+	before, query, found := strings.Cut(cell, "?")
+	if !found {
+		return cell
+	} else if imagefile.HasEnding(before) {
+		return before
+	}
+	for pair := range strings.SplitSeq(query, "&") {
+		if _, value, _ := strings.Cut(pair, "="); imagefile.HasEnding(value) {
+			return value
+		}
+	}
+	return cell
+}
+
+// uploaded matches the path that Label Studio gives an uploaded file.
+var uploaded = regexp.MustCompile(`(?:^|/)upload/(?:\d+/)?[0-9a-f]{8}-([^/]+)$`)
+
+// nameIn returns the tidy name of the image that a cell means. A file with the cell's own name comes first.
+func (x *imageIndex) nameIn(cell string) string {
+	if !strings.ContainsAny(cell, "?%+") && !strings.Contains(cell, "upload") || len(x.endingWith(tidy(cell))) > 0 {
+		return tidy(cell)
+	}
+	names := []string{tidy(pathIn(cell))}
+	for _, unescape := range []func(string) (string, error){url.PathUnescape, url.QueryUnescape} {
+		if name, err := unescape(pathIn(cell)); err == nil {
+			names = append(names, tidy(name))
+		}
+	}
+	best, fewest := tidy(cell), 0
+	for _, name := range names {
+		if found, _ := x.matching(name); len(found) > 0 && (fewest == 0 || len(found) < fewest) {
+			best, fewest = name, len(found)
+		}
+	}
+	if m := uploaded.FindStringSubmatch(names[min(1, len(names)-1)]); m != nil && fewest == 0 {
+		return x.beforeUpload(m[1])
+	}
+	return best
+}
+
+// beforeUpload returns the name that a file had before an upload removed its spaces and punctuation.
+func (x *imageIndex) beforeUpload(name string) string {
+	if len(x.endingWith(name)) > 0 {
+		return name
+	}
+	if x.uploads == nil {
+		x.uploads = map[string][]string{}
+		for _, image := range x.images {
+			own := path.Base(image.key)
+			if key := strings.Map(inUpload, own); !slices.Contains(x.uploads[key], own) {
+				x.uploads[key] = append(x.uploads[key], own)
+			}
+		}
+	}
+	if own := x.uploads[strings.ToLower(name)]; len(own) == 1 {
+		return own[0]
+	}
+	return name
+}
+
+func inUpload(r rune) rune {
+	switch {
+	case r == ' ':
+		return '_'
+	case unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("-_.", r):
+		return r
+	}
+	return -1
+}
+
+// meant returns the images that a cell may mean, in order. Do not change the result.
+func (x *imageIndex) meant(cell string) []int {
+	found, _ := x.matching(x.nameIn(cell))
+	return found
+}
+
+// inFolder returns the images of a name that lie somewhere in a folder. Do not change the result.
+func (x *imageIndex) inFolder(name, folder string) []int {
+	if folder == "" {
+		return nil
+	}
+	if found := x.endingWith(path.Join(tidy(folder), name)); len(found) > 0 {
+		return found
+	}
+	found := x.endingWith(name)
+	if len(found) > maxAlike {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(found), func(i int) bool {
+		return !slices.ContainsFunc(strings.Split(path.Dir(x.images[i].key), "/"), func(part string) bool { return labels.Fold(part) == labels.Fold(folder) })
+	})
+}

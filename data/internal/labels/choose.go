@@ -1,0 +1,196 @@
+package labels
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"convoy/data/internal/sheet"
+	"convoy/internal/jobs/reading"
+	"convoy/job"
+)
+
+// Choose returns the columns of labels among the free ones, which have no other role. want is the
+// value of --label-column. Without it, the likeliest columns are taken if they have no rival.
+func Choose(t *sheet.Table, free Columns, want string) (Columns, error) {
+	if want != "" {
+		return wanted(t, free, want)
+	}
+	free = sheet.Where(free, func(c *sheet.Column) bool { cells, _ := c.Size(); return cells > 0 || isHeaded(c) })
+	found := sheet.Where(free, func(c *sheet.Column) bool { return c.Named })
+	if len(found) == 0 {
+		found = sheet.Where(free, isHeaded)
+	}
+	if len(found) == 0 {
+		found = guess(free)
+	}
+	if len(found) == 0 {
+		return nil, nil
+	}
+	best, others := found.asOne(), rivals(found, free)
+	if best != nil && len(others) == 0 && !best.areSeparate() {
+		return best, nil
+	}
+	return nil, whichColumns(t, append(others, found...), best)
+}
+
+// guess returns the columns that may hold labels by their content.
+func guess(free Columns) Columns {
+	manyMarks := len(sheet.Where(free, isMarks)) > 2
+	found := sheet.Where(free, func(c *sheet.Column) bool {
+		other := slices.Contains(otherHeadings, sheet.Key(c.Heading)) && !(manyMarks && isMarks(c))
+		return !other && !countsRows(c)
+	})
+	// Labels repeat, and they differ. A class's column may be all 0.
+	likely := sheet.Where(found, func(c *sheet.Column) bool {
+		cells, distinct := c.Size()
+		return isMarks(c) || differs(c) && distinct < cells
+	})
+	if len(likely) == 0 {
+		return found
+	}
+	if marks := sheet.Where(likely, isMarks); len(marks) == 1 && len(likely) > 1 {
+		likely = sheet.Where(likely, differs)
+	}
+	if rest := sheet.Where(likely, func(c *sheet.Column) bool { return stem(c.Heading) != "annotator" }); len(rest) > 0 {
+		return rest
+	}
+	return likely
+}
+
+// differs reports whether a column may have two classes.
+func differs(c *sheet.Column) bool {
+	_, distinct := c.Size()
+	return distinct > 1 || distinct == 1 && !isMarks(c) && slices.ContainsFunc(c.Values, mayBeClass)
+}
+
+// countsRows reports whether a column without a heading numbers the rows.
+func countsRows(c *sheet.Column) bool {
+	cells, distinct := c.Size()
+	return c.Heading == "" && c.Number == 1 && distinct == len(c.Cells) && c.Count(sheet.IsNumber) == cells
+}
+
+// parallel reports whether two columns divide the rows in the same way. Values are numbered as they
+// first occur, so their cells are then equal.
+func parallel(a, b *sheet.Column) bool { return slices.Equal(a.Cells, b.Cells) }
+
+// asOne returns the columns to read if all of cs make up one labelling, and else nil.
+func (cs Columns) asOne() Columns {
+	if len(cs) < 2 || cs.areMarks() {
+		return cs
+	}
+	if !cs.all(func(c *sheet.Column) bool { return parallel(c, cs[0]) }) {
+		return nil
+	}
+	// A class may have a column for its number and one for its name.
+	if names := sheet.Where(cs, func(c *sheet.Column) bool { return c.Count(sheet.IsNumber) == 0 }); len(names) > 0 {
+		cs = names
+	}
+	if cs.all(func(c *sheet.Column) bool { return slices.Equal(c.Values, cs[0].Values) }) {
+		return cs[:1]
+	}
+	return nil
+}
+
+// areSeparate reports whether columns of marks may answer different questions, as label and target
+// or malignant and sex do.
+func (cs Columns) areSeparate() bool {
+	return len(cs) > 1 && !cs.areNumbered() && slices.ContainsFunc(cs, func(c *sheet.Column) bool {
+		return rank(c) <= rankSomeLabel || slices.Contains([]string{"sex", "gender", "diagnosis", "dx"}, sheet.Key(c.Heading))
+	}) && !cs.areOneHot()
+}
+
+// areNumbered reports whether the headings differ only in a number, as label1 and label2 do.
+func (cs Columns) areNumbered() bool {
+	return len(cs) > 1 && cs.all(func(c *sheet.Column) bool {
+		return sheet.Key(c.Heading) != "" && sheet.Key(c.Heading) == sheet.Key(cs[0].Heading) && strings.ContainsAny(c.Heading, "0123456789")
+	})
+}
+
+// rivals returns the columns that may be the labels as well as those that were found, and give others.
+func rivals(found, free Columns) Columns {
+	first := slices.MinFunc(found, func(a, b *sheet.Column) int { return rank(a) - rank(b) })
+	if !first.Named && !isHeaded(first) { // all plausible columns were found
+		return nil
+	}
+	marks := sheet.Where(free, isMarks)
+	// A class may be called target or price_tag, and y may be a coordinate.
+	amongClasses := isMarks(first) && (rank(first) == rankSomeClass || len(marks) > 2 && marks.areOneHot())
+	coordinate := sheet.Key(first.Heading) == "y" && slices.ContainsFunc(free, func(c *sheet.Column) bool { return sheet.Key(c.Heading) == "x" })
+	return sheet.Where(free, func(c *sheet.Column) bool {
+		switch {
+		case slices.Contains(found, c):
+			return false
+		case amongClasses && isMarks(c):
+			return true
+		case !differs(c) || parallel(c, first):
+			return false
+		}
+		return coordinate || rank(c) < min(rank(first), rankOther) || isRevision(c, first)
+	})
+}
+
+// isRevision reports whether c is another version of the labels, such as label_corrected.
+func isRevision(c, labels *sheet.Column) bool {
+	if !hasWord(c, labelWords) && rank(c) != rankSubject && !hasWord(c, []string{"truth"}) || strings.Contains(sheet.Key(c.Heading), "pred") {
+		return false
+	}
+	known := map[string]bool{}
+	for cell := range labels.Filled() {
+		known[cell] = true
+	}
+	cells, _ := c.Size()
+	return 10*c.Count(func(cell string) bool { return known[cell] }) >= 9*cells
+}
+
+// whichColumns returns the doubt among columns. assumed may be nil.
+func whichColumns(t *sheet.Table, found, assumed Columns) error {
+	const most, width = 12, 56 // choices, and bytes of one
+	slices.SortFunc(found, func(a, b *sheet.Column) int { return a.Number - b.Number })
+	var options []Columns
+	if found.areNumbered() {
+		options = append(options, found)
+	}
+	marks := sheet.Where(found, saysYesOrNo)
+	for _, group := range []Columns{sheet.Where(marks, func(c *sheet.Column) bool { return rank(c) != rankOrigin }), marks} {
+		if len(group) > 1 {
+			options = append(options, group)
+		}
+	}
+	for _, c := range found {
+		if len(marks) <= few || !slices.Contains(marks, c) || rank(c) < rankOther {
+			options = append(options, Columns{c})
+		}
+	}
+	slices.SortStableFunc(options, func(a, b Columns) int { return cmp.Compare(a.unlikeliness(), b.unlikeliness()) })
+	options = slices.CompactFunc(options[:min(most, len(options))], slices.Equal)
+	if assumed != nil && !slices.ContainsFunc(options, func(o Columns) bool { return slices.Equal(o, assumed) }) {
+		options = append(options, assumed)
+	}
+	var choices []reading.Choice
+	for _, o := range options {
+		what := o.String()
+		if o.meanMarks() {
+			what = "a column for each class"
+		}
+		choices = append(choices, Choice(fmt.Sprintf("%s (%s)", what, described(o.classes())), job.Table{LabelColumn: o.Flag(t, width)}, slices.Equal(o, assumed)))
+	}
+	return Doubt("the labels may be in the columns "+found.String(), choices...)
+}
+
+// unlikeliness orders the choices: by heading, and then names that repeat before other cells.
+func (cs Columns) unlikeliness() int {
+	if len(cs) > 1 {
+		return 4*rankSubject + 3
+	}
+	n := 4 * rank(cs[0])
+	cells, distinct := cs[0].Size()
+	if 3*distinct > cells {
+		n += 2
+	}
+	if cs[0].Count(sheet.IsNumber) == cells {
+		n++
+	}
+	return n
+}

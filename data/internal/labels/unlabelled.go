@@ -1,0 +1,129 @@
+package labels
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"convoy/data/internal/sheet"
+	"convoy/internal/jobs/reading"
+	"convoy/internal/lists"
+	"convoy/job"
+)
+
+// mayBeClass reports whether a cell is a word for a missing value that people also use as a name.
+func mayBeClass(cell string) bool { return sheet.IsNull(cell) && !strings.ContainsAny(cell, `<#\`) }
+
+func isMinus(cell string) bool { return plainNumber(cell) == "-1" }
+
+// isNull reports whether a cell stands for a missing label, by --unlabelled or else by custom.
+func (r *reader) isNull(cell string) bool {
+	if r.o.Unlabelled == "" || sheet.IsNull(cell) && !mayBeClass(cell) {
+		return sheet.IsNull(cell)
+	}
+	return r.o.Unlabelled != job.TableNone && slices.ContainsFunc(separator(",").split(r.o.Unlabelled), func(word string) bool {
+		return plainNumber(word) == plainNumber(cell) || sheet.List([]string{word}) == cell
+	})
+}
+
+// asClasses returns the flag that makes some cells classes, and leaves the others as custom has them.
+func (r *reader) asClasses(is func(cell string) bool, more ...string) job.Table {
+	words := slices.DeleteFunc(slices.Clone(r.cells.Values), func(cell string) bool { return !mayBeClass(cell) || is(cell) })
+	return job.Table{Unlabelled: cmp.Or(strings.Join(append(words, more...), ","), job.TableNone)}
+}
+
+// filledSplits reports for each split whether it has labels. In a multi-label set an empty cell means
+// that no class applies, unless all cells of the split are empty.
+func (r *reader) filledSplits() (filled [3]bool) {
+	for _, row := range r.rows {
+		filled[row.Split] = filled[row.Split] || row.Label != 0 && !r.isNull(r.cell(row)) && r.cell(row) != "[]"
+	}
+	return filled
+}
+
+// leaveOutUnlabelled removes the rows whose cell says that the label is missing or withheld.
+func (r *reader) leaveOutUnlabelled() error {
+	filled, cells := r.filledSplits(), r.cells.Values
+	_, trains := r.counts()
+	null, minusTrains := lists.Map(cells, r.isNull), false
+	for i, cell := range cells {
+		minusTrains = minusTrains || isMinus(cell) && trains[i] > 0
+	}
+	withheld := r.o.Unlabelled == "" && r.tables[0].Hidden && (slices.Contains(cells, "0") || !filled[0]) // else the classes may be -1 and 1
+	for i, cell := range cells {
+		null[i] = null[i] || isMinus(cell) && (withheld || !minusTrains) || sheet.IsNull(cell) && trains[i] == 0
+	}
+	if r.o.Unlabelled == "" {
+		if err := r.checkNull(null, trains); err != nil {
+			return err
+		}
+	}
+	r.leaveOut(func(row Row) bool { return !filled[row.Split] || null[row.Label] })
+	return nil
+}
+
+// checkNull returns a doubt if cells that would be left out look like a class. It notes classes that
+// look like missing labels.
+func (r *reader) checkNull(null []bool, trains []int) error {
+	var classes, doubted, minuses []string
+	smallest := len(r.rows)
+	for i, cell := range r.cells.Values {
+		if i > 0 && !null[i] && trains[i] > 0 {
+			classes, smallest = append(classes, cell), min(smallest, trains[i])
+		}
+	}
+	for i, cell := range r.cells.Values {
+		switch {
+		case trains[i] == 0 || len(classes) == 0:
+		case null[i] && isMinus(cell):
+			doubted, minuses = append(doubted, cell), []string{"-1"}
+		case null[i] && mayBeClass(cell) && fitsAmong(cell, classes, trains[i] > 1 && 3*trains[i] >= smallest):
+			doubted = append(doubted, cell)
+		case len(classes) > 2 && (isMinus(cell) || cell == "None" || slices.Contains([]string{"unknown", "unlabeled", "unlabelled"}, Fold(cell))):
+			r.note("%q is read as a class: %s leaves its rows out", cell, flags(r.asClasses(isMinus, plainNumber(cell))))
+		}
+	}
+	if len(doubted) == 0 {
+		return nil
+	}
+	choices := []reading.Choice{
+		Choice("a missing label", r.asClasses(isMinus, minuses...), true),
+		Choice("a class", r.asClasses(func(cell string) bool { return slices.Contains(doubted, cell) }), false),
+	}
+	for i := 0; len(doubted) > 1 && i < len(doubted); i++ {
+		choices = append(choices, Choice(fmt.Sprintf("only %s is a class", doubted[i]), r.asClasses(func(cell string) bool { return cell == doubted[i] }), false))
+	}
+	return Doubt(fmt.Sprintf("in %s, %s may be a class or stand for a missing label", r.tables[0].Name, strings.Join(doubted, " or ")), choices...)
+}
+
+// fitsAmong reports whether a word such as NA may be one more class: it is a frequent name among
+// names, a code among codes, or one of the labels in another cell.
+func fitsAmong(word string, classes []string, frequent bool) bool {
+	names, codes := 0, 0
+	for _, class := range classes {
+		if slices.Contains(strings.FieldsFunc(class, func(r rune) bool { return strings.ContainsRune("|;, ", r) }), word) {
+			return true
+		}
+		if !sheet.IsNumber(class) && class[0] != '[' {
+			if names++; len(class) == len(word) && strings.ToUpper(class+word) == class+word {
+				codes++
+			}
+		}
+	}
+	return frequent && (names > 0 || len(classes) == 1) || 2*codes > len(classes)
+}
+
+// leaveOut removes rows without a label.
+func (r *reader) leaveOut(unknown func(Row) bool) {
+	at, before := slices.IndexFunc(r.rows, unknown), len(r.rows)
+	if at < 0 {
+		return
+	}
+	first, cell := r.place(r.rows[at]), r.cell(r.rows[at])
+	if mayBeClass(cell) && r.o.Unlabelled == "" {
+		first += fmt.Sprintf("; %s makes %s a class", flags(r.asClasses(func(other string) bool { return other == cell })), cell)
+	}
+	r.rows = slices.DeleteFunc(r.rows, unknown)
+	r.note("rows without a label are left out: %d of %d, such as %s", before-len(r.rows), before, first)
+}
