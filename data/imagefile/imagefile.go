@@ -20,6 +20,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"convoy/data/internal/codec"
 )
 
 // Header describes an image. It can be read without decoding pixels.
@@ -32,8 +34,8 @@ type Header struct {
 // These limits keep a small file from requesting unlimited memory. Photographs
 // have up to about 100 megapixels.
 const (
-	MaxSide   = 1 << 14
-	MaxPixels = 128 << 20
+	MaxSide   = codec.MaxSide   // 2¹⁴
+	MaxPixels = codec.MaxPixels // 2²⁷
 )
 
 func (h Header) check() error {

@@ -8,7 +8,11 @@ import (
 	"fmt"
 	"image"
 	"image/jpeg"
+	"io"
 	"slices"
+
+	"convoy/data/internal/codec"
+	"convoy/data/internal/resize"
 )
 
 // jpegFrame holds what the segments before the pixels say.
@@ -108,11 +112,31 @@ func decodeJPEG(content []byte) (image.Image, error) {
 	return readJPEG(content)
 }
 
-// readJPEG decodes with image/jpeg.
+// readJPEG decodes with image/jpeg. It mends a file that is complete, but not as the standard says.
 func readJPEG(content []byte) (image.Image, error) {
 	m, err := jpeg.Decode(bytes.NewReader(content))
+	if err != nil {
+		m, err = readMended(content, err)
+	}
 	if rare, is := errors.AsType[jpeg.UnsupportedError](err); is {
 		return nil, convert(fmt.Sprintf("JPEG of a rare kind (%s)", string(rare)))
+	}
+	return m, err
+}
+
+// readMended decodes a file that image/jpeg has refused.
+func readMended(content []byte, refused error) (image.Image, error) {
+	c := new(codec.Codec)
+	mended, err := c.Mend(content)
+	if errors.Is(err, codec.ErrShort) {
+		return nil, io.ErrUnexpectedEOF
+	} else if err != nil {
+		return nil, refused
+	}
+	m, err := jpeg.Decode(bytes.NewReader(mended))
+	// image/jpeg miscounts restart intervals in scans of one component, which progressive files have.
+	if p := new(resize.Planes); err != nil && c.DecodeJPEG(p, mended) == nil {
+		return p.Image(), nil
 	}
 	return m, err
 }

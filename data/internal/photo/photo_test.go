@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"convoy/data/imagefile"
+	"convoy/data/internal/codec"
 	"convoy/data/internal/resize"
 	"convoy/digest"
 	"convoy/internal/test/allocs"
@@ -67,11 +68,7 @@ func hills(channels, height, width int) (m resize.Planes) {
 
 // fileOf returns a JPEG file of any size, with an orientation.
 func fileOf(m resize.Planes, o imagefile.Orientation) []byte {
-	m.Pixels = slices.Clone(m.Pixels)
-	if m.Channels == 3 {
-		toLumaChroma(m)
-	}
-	file := new(encoder).compress(m)
+	file := new(codec.Codec).Compress(m, min(m.Height, m.Width))
 	exif := fmt.Sprintf("\xff\xe1\x00\x22Exif\x00\x00MM\x00*\x00\x00\x00\x08\x00\x01\x01\x12\x00\x03\x00\x00\x00\x01\x00%c\x00\x00\x00\x00\x00\x00", o)
 	return slices.Concat(file[:2], []byte(exif), file[2:])
 }
@@ -131,7 +128,7 @@ func TestReducedPhotosAreUpright(t *testing.T) {
 			t.Fatal(err)
 		}
 		var want resize.Planes
-		height, width := Size(full.Height, full.Width, side)
+		height, width := codec.Size(full.Height, full.Width, side)
 		want.Reshape(full.Channels, height, width)
 		source := resize.Planes{Pixels: full.Pixels, Channels: full.Channels, Height: full.Height, Width: full.Width}
 		new(resize.Scaler).Box(want, source, resize.Box{Height: full.Height, Width: full.Width}, resize.Bicubic)
@@ -160,30 +157,6 @@ func TestNoiseStaysWithinTheLimit(t *testing.T) {
 	}
 }
 
-func TestCodesHaveAtMostSixteenBits(t *testing.T) {
-	frequencies := [256]int{1, 2}
-	for i := 2; i < 30; i++ {
-		frequencies[i] = frequencies[i-1] + frequencies[i-2] + 1
-	}
-	var c codes
-	var back table
-	segment := c.define(nil, &frequencies)
-	if n, ok := back.define(segment[:16], segment[16:]); n != 30 || !ok {
-		t.Fatalf("%d symbols, valid: %t", n, ok)
-	}
-	var w writer
-	for s := range 30 {
-		w.put(uint32(c[s].bits), uint(c[s].length))
-	}
-	var r reader
-	r.start(w.finish())
-	for s := range uint(30) {
-		if got := r.symbol(&back); got != s {
-			t.Fatalf("symbol %d, want %d", got, s)
-		}
-	}
-}
-
 func TestBrokenFilesAreExplained(t *testing.T) {
 	file := sample(t, "half")
 	if _, err := Encode(file[:len(file)-40], 16, imagefile.None); err == nil || !strings.Contains(err.Error(), "download it again") {
@@ -195,10 +168,10 @@ func TestBrokenFilesAreExplained(t *testing.T) {
 }
 
 // checkDamaged: the result must not depend on what a codec has decoded before.
-func checkDamaged(t *testing.T, used *codec, stored []byte) {
+func checkDamaged(t *testing.T, used *work, stored []byte) {
 	var got, want resize.Planes
-	if err := used.decode(&got, stored); err == nil {
-		if err := new(codec).decode(&want, stored); err != nil || !bytes.Equal(got.Pixels, want.Pixels) {
+	if err := used.Decode(&got, stored); err == nil {
+		if err := new(work).Decode(&want, stored); err != nil || !bytes.Equal(got.Pixels, want.Pixels) {
 			t.Fatalf("%q gives other pixels in a new codec: %v", stored, err)
 		}
 	}
@@ -212,13 +185,13 @@ func storedSamples(t testing.TB) [][]byte {
 }
 
 func TestDamagedBytes(t *testing.T) {
-	used := new(codec)
+	used := new(work)
 	for _, stored := range storedSamples(t) {
 		for i, v := range stored {
 			if i > 200 && i%5 != 0 { // behind the tables
 				continue
 			}
-			if err := used.decode(new(resize.Planes), stored[:i]); err == nil {
+			if err := used.Decode(new(resize.Planes), stored[:i]); err == nil {
 				t.Fatalf("%d of %d bytes are decoded", i, len(stored))
 			}
 			for _, stored[i] = range []byte{0, 0x3f, v ^ 1, 0xff} {
@@ -233,7 +206,7 @@ func FuzzDecode(f *testing.F) {
 	for _, stored := range storedSamples(f) {
 		f.Add(stored)
 	}
-	used := new(codec)
+	used := new(work)
 	f.Fuzz(func(t *testing.T, file []byte) {
 		checkDamaged(t, used, file)
 		if stored, err := Encode(file, 6, imagefile.White); err == nil {
@@ -243,9 +216,9 @@ func FuzzDecode(f *testing.F) {
 }
 
 func TestDecodingReusesMemory(t *testing.T) {
-	c, m := new(codec), new(resize.Planes)
+	c, m := new(work), new(resize.Planes)
 	for _, stored := range storedSamples(t) {
-		if n := allocs.Steady(func() { _ = c.decode(m, stored) }); n > 0 {
+		if n := allocs.Steady(func() { _ = c.Decode(m, stored) }); n > 0 {
 			t.Errorf("%v allocations", n)
 		}
 	}

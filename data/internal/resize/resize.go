@@ -4,8 +4,6 @@ package resize
 import (
 	"fmt"
 	"unsafe"
-
-	"convoy/data/imagefile"
 )
 
 // Image returns an image at another size, as Resizer does it. pixels has
@@ -46,8 +44,8 @@ type Resizer struct {
 // are 1 to 16384 pixels.
 func New(height, width, toHeight, toWidth int) *Resizer {
 	for _, side := range []int{height, width, toHeight, toWidth} {
-		if side < 1 || side > imagefile.MaxSide {
-			panic(fmt.Sprintf("data: resize %d×%d to %d×%d: sides are 1 to %d", height, width, toHeight, toWidth, imagefile.MaxSide))
+		if side < 1 || side > MaxSide {
+			panic(fmt.Sprintf("data: resize %d×%d to %d×%d: sides are 1 to %d", height, width, toHeight, toWidth, MaxSide))
 		}
 	}
 	return &Resizer{

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/data/imagefile"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/property"
 
@@ -73,7 +72,7 @@ func TestResizeProperties(t *testing.T) {
 			}
 		}
 	})
-	for _, from := range []int{1, 16, 255, imagefile.MaxSide} {
+	for _, from := range []int{1, 16, 255, MaxSide} {
 		for _, to := range []int{1, 3, 257} {
 			for _, v := range []byte{0, 1, 128, 255} {
 				got := Image(bytes.Repeat([]byte{v}, from), 1, 1, from, 1, to)

@@ -1,4 +1,4 @@
-package photo
+package codec
 
 import "slices"
 
@@ -20,7 +20,7 @@ var zigzag = func() (order [64]uint8) {
 
 // scan is a pass over the blocks of some components.
 type scan struct {
-	components  [3]*component
+	components  [maxComponents]*component
 	count       int
 	first, last int  // coefficients, in a progressive file
 	refines     bool // it adds one bit to coefficients
@@ -81,7 +81,7 @@ func (d *decoder) decodeScan() error {
 		}
 		ok := d.decodeUnit(&s, n/across, n%across)
 		if d.bits.overrun() {
-			return errShort
+			return ErrShort
 		} else if !ok {
 			return errDamaged
 		}

@@ -1,5 +1,5 @@
 //go:build !amd64 || purego
 
-package photo
+package codec
 
 func toRGBVectors(_, _, _, _, _, _ []byte) (done int) { return 0 }

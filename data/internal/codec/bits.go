@@ -1,4 +1,4 @@
-package photo
+package codec
 
 import (
 	"bytes"
@@ -61,8 +61,11 @@ func (r *reader) read(n uint) int32 {
 	return r.take(n)
 }
 
+// taken returns the number of bits that were taken.
+func (r *reader) taken() int { return 8*r.next - int(r.have) }
+
 // overrun reports whether more bits were taken than the data has.
-func (r *reader) overrun() bool { return 8*r.next-int(r.have) > 8*(len(r.data)-len(padding)) }
+func (r *reader) overrun() bool { return r.taken() > 8*(len(r.data)-len(padding)) }
 
 // writer appends bits to data, the highest first.
 type writer struct {

@@ -1,4 +1,4 @@
-package photo
+package codec
 
 import (
 	"encoding/binary"
@@ -21,11 +21,11 @@ func isLossless(stored []byte) bool { return len(stored) > 0 && stored[0] == los
 
 func losslessShape(stored []byte) (channels, height, width int, err error) {
 	if len(stored) < losslessHead {
-		return 0, 0, 0, errShort
+		return 0, 0, 0, ErrShort
 	}
 	channels, height, width = int(stored[1]), number(stored[2:]), number(stored[4:])
 	if channels*height*width > 8*len(stored) { // a value takes a bit or more
-		return 0, 0, 0, errShort
+		return 0, 0, 0, ErrShort
 	}
 	return channels, height, width, checkShape(channels, height, width)
 }
@@ -108,7 +108,7 @@ func (r *reader) decodeLossless(dst *resize.Planes, stored []byte) error {
 		}
 	}
 	if r.overrun() {
-		return errShort
+		return ErrShort
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package photo
+package codec
 
 import (
 	"bytes"
@@ -44,7 +44,7 @@ func (e *encoder) compress(m resize.Planes) []byte {
 	for ; ; step += (step + 2) / 3 {
 		e.setSteps(step)
 		e.tokenise(m)
-		if file := e.write(m); len(file) <= limit(m.Height, m.Width) || step >= maxStep {
+		if file := e.write(m); len(file) <= Limit(m.Height, m.Width) || step >= maxStep {
 			return file
 		}
 	}

@@ -1,6 +1,6 @@
 //go:build !purego
 
-package photo
+package codec
 
 import "golang.org/x/sys/cpu"
 

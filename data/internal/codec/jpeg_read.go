@@ -1,4 +1,4 @@
-package photo
+package codec
 
 import (
 	"bytes"
@@ -24,11 +24,16 @@ const (
 	markAdobe       = 0xee
 )
 
+// ErrShort is the error for a file that lacks some of its pixels.
+var ErrShort = errors.New("it ends too early")
+
 var (
-	errShort   = errors.New("it ends too early")
 	errDamaged = errors.New("it is damaged")
 	errUnusual = errors.New("it is a JPEG of an unusual kind")
 )
+
+// maxComponents is that of CMYK.
+const maxComponents = 4
 
 // maxScans limits the passes over a progressive file's blocks. Encoders write about ten.
 const maxScans = 100
@@ -38,6 +43,8 @@ const maxScans = 100
 type decoder struct {
 	rest []byte   // of the file
 	kept [][]byte // the parts before it, without metadata
+	// anyFrame admits all colours and all subsampling. Such a file can be checked, but not painted.
+	anyFrame bool
 
 	frame
 	quantisers [4][64]int32 // row by row
@@ -45,7 +52,7 @@ type decoder struct {
 	interval   int          // units between restarts; 0 if there are none
 
 	components []component
-	memory     [3]component
+	memory     [maxComponents]component
 	bits       reader
 	chroma     []byte // a row of each, at full width
 }
@@ -55,7 +62,8 @@ type frame struct {
 	height, width int
 	channels      int
 	progressive   bool
-	down, across  int // blocks of luma in a unit, which has one block of each chroma
+	down, across  int  // blocks in a unit, of the component that has the most
+	usual         bool // grey, or YCbCr with one block of each chroma for up to 2 × 2 of luma
 }
 
 // component is the luma or one chroma.
@@ -109,13 +117,13 @@ func segment(file []byte) (marker byte, whole, rest []byte, err error) {
 	}
 	switch {
 	case len(file) < 2:
-		return 0, nil, nil, errShort
+		return 0, nil, nil, ErrShort
 	case file[0] != 0xff:
 		return 0, nil, nil, errDamaged
 	case file[1] >= markRestart && file[1] <= markEnd:
 		return file[1], file[:2], file[2:], nil
 	case len(file) < 4 || len(file) < 2+number(file[2:]):
-		return 0, nil, nil, errShort
+		return 0, nil, nil, ErrShort
 	case number(file[2:]) < 2:
 		return 0, nil, nil, errDamaged
 	}
@@ -136,6 +144,9 @@ func jpegShape(file []byte) (channels, height, width int, err error) {
 		}
 		if marker >= markBaseline && marker <= markProgressive {
 			f, err := readFrame(marker, whole[4:], len(rest))
+			if err == nil && !f.usual {
+				err = errUnusual
+			}
 			return f.channels, f.height, f.width, err
 		}
 		file = rest
@@ -148,20 +159,19 @@ func readFrame(marker byte, b []byte, remaining int) (frame, error) {
 		return frame{}, errDamaged
 	}
 	f := frame{height: number(b[1:]), width: number(b[3:]), channels: int(b[5]), progressive: marker == markProgressive, down: 1, across: 1}
-	if err := checkShape(f.channels, f.height, f.width); err != nil {
+	if err := checkShape(1, f.height, f.width); err != nil {
 		return frame{}, err
 	}
-	if f.channels == 3 {
-		f.across, f.down = int(b[7]>>4), int(b[7]&15)
-		if b[10] != 0x11 || b[13] != 0x11 || b[6] == 'R' {
-			return frame{}, errUnusual
-		}
+	for i := range f.channels {
+		down, across := sampling(b, i)
+		f.down, f.across = max(f.down, down), max(f.across, across)
 	}
-	if b[0] != 8 || min(f.across, f.down) < 1 || max(f.across, f.down) > 2 {
+	if b[0] != 8 || f.channels > maxComponents || max(f.across, f.down) > 4 {
 		return frame{}, errUnusual
 	}
+	f.usual = f.channels == 1 || f.channels == 3 && b[10] == 0x11 && b[13] == 0x11 && b[6] != 'R' && max(f.across, f.down) <= 2
 	if ceil(f.height, 8)*ceil(f.width, 8) > 8*remaining { // a block takes a bit or more
-		return frame{}, errShort
+		return frame{}, ErrShort
 	}
 	return f, nil
 }
@@ -200,7 +210,7 @@ func (d *decoder) readTables() (byte, error) {
 			err = d.readQuantisers(b)
 		case marker == markInterval && len(b) == 2:
 			d.interval = number(b)
-		case marker < markMetadata, marker == markAdobe && len(b) >= 12 && string(b[:5]) == "Adobe" && b[11] != 1: // not YCbCr
+		case marker < markMetadata, !d.anyFrame && marker == markAdobe && len(b) >= 12 && string(b[:5]) == "Adobe" && b[11] != 1: // not YCbCr
 			err = errUnusual
 		}
 		if err != nil {
@@ -216,23 +226,33 @@ func (d *decoder) readTables() (byte, error) {
 func (d *decoder) setFrame(marker byte, b []byte, remaining int) (err error) {
 	if d.frame, err = readFrame(marker, b, remaining); err != nil {
 		return err
+	} else if !d.usual && !d.anyFrame {
+		return errUnusual
 	}
 	d.components = d.memory[:d.channels]
 	for i := range d.components {
 		p := &d.components[i]
 		p.id, p.quantiser, p.side, p.seen = b[6+3*i], b[8+3*i]&3, 8, false
-		p.rows, p.columns = newExtent(d.height, d.down, i > 0), newExtent(d.width, d.across, i > 0)
+		down, across := sampling(b, i)
+		if min(down, across) == 0 || d.down%down != 0 || d.across%across != 0 {
+			return errUnusual
+		}
+		p.rows, p.columns = newExtent(d.height, down, d.down), newExtent(d.width, across, d.across)
 	}
 	return nil
 }
 
-func newExtent(pixels, lumaBlocks int, chroma bool) extent {
-	e := extent{image: pixels, factor: 1, unit: lumaBlocks}
-	if chroma {
-		e.factor, e.unit = lumaBlocks, 1
+// sampling returns the blocks that component i of a frame's segment has in a unit.
+func sampling(b []byte, i int) (down, across int) {
+	if b[5] == 1 {
+		return 1, 1
 	}
-	e.blocks = ceil(pixels, 8*lumaBlocks) * e.unit
-	return e
+	return int(b[7+3*i] & 15), int(b[7+3*i] >> 4)
+}
+
+// newExtent takes the blocks in a unit: the component's own, and the most that any has.
+func newExtent(pixels, own, most int) extent {
+	return extent{image: pixels, factor: most / own, unit: own, blocks: ceil(pixels, 8*most) * own}
 }
 
 func (d *decoder) readQuantisers(b []byte) error {
@@ -297,7 +317,7 @@ func (d *decoder) finish() error {
 	for i := range d.components {
 		p := &d.components[i]
 		if !p.seen {
-			return errShort
+			return ErrShort
 		}
 		if !d.progressive {
 			continue
@@ -331,8 +351,8 @@ func (d *decoder) stripped() []byte {
 	return append(file, 0xff, markEnd)
 }
 
-// decodeJPEG decodes a file at its full size, to grey or RGB.
-func (d *decoder) decodeJPEG(dst *resize.Planes, file []byte) error {
+// DecodeJPEG decodes a file at its full size, to grey or RGB.
+func (d *decoder) DecodeJPEG(dst *resize.Planes, file []byte) error {
 	if err := d.open(file); err != nil {
 		return err
 	}
