@@ -53,6 +53,8 @@ type Spool interface {
 type Opener struct {
 	// Without a Spool, a compressed tar shows only the names of its first files.
 	Spool Spool
+	// Decode, if not nil, converts a name to UTF-8, or returns it as it is.
+	Decode func(name string, inZIP bool) string
 
 	packed, unpacked, memory int64 // bytes
 	entries                  int
@@ -82,6 +84,13 @@ func (o *Opener) Open(ctx context.Context, file *io.SectionReader, nested bool) 
 		return nil, err
 	}
 	return b.finish(), nil
+}
+
+func (o *Opener) decoded(name string, inZIP bool) string {
+	if o.Decode == nil {
+		return name
+	}
+	return o.Decode(name, inZIP)
 }
 
 func fromStart(file *io.SectionReader) *io.SectionReader {

@@ -142,6 +142,7 @@ func (s *tarStream) readAll() error {
 		case err != nil && err != tar.ErrInsecurePath:
 			return err
 		}
+		h.Name, h.Linkname = s.decoded(h.Name, false), s.decoded(h.Linkname, false)
 		if err := s.admit(h.Name, uint64(h.Size)); err != nil {
 			return err
 		}

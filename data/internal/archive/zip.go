@@ -43,7 +43,7 @@ func (b *builder) readZIP(file *io.SectionReader, start []byte) error {
 	}
 	guessed := ""
 	for _, f := range r.File {
-		name, sure := nameOf(f)
+		name, sure := b.nameOf(f)
 		if !sure {
 			guessed = cmp.Or(guessed, name)
 		}
@@ -89,7 +89,7 @@ func (f failing) Read([]byte) (int, error) { return 0, damaged(f.err) }
 
 // nameOf returns an entry's name in UTF-8, and whether its encoding is known. Many programs
 // write UTF-8 without saying so.
-func nameOf(f *zip.File) (name string, sure bool) {
+func (b *builder) nameOf(f *zip.File) (name string, sure bool) {
 	le := binary.LittleEndian
 	for extra := f.Extra; len(extra) >= 4; {
 		end := min(4+int(le.Uint16(extra[2:])), len(extra))
@@ -99,8 +99,8 @@ func nameOf(f *zip.File) (name string, sure bool) {
 		}
 		extra = extra[end:]
 	}
-	if utf8.ValidString(f.Name) {
-		return f.Name, true
+	if name = b.decoded(f.Name, true); utf8.ValidString(name) {
+		return name, true
 	}
 	letters := make([]rune, len(f.Name))
 	for i := range letters {
@@ -127,7 +127,7 @@ func (b *builder) zipEntry(name string, f *zip.File) error {
 			return damaged(err)
 		}
 		target, err := io.ReadAll(io.LimitReader(r, maxName+1))
-		return cmp.Or(damaged(errors.Join(err, r.Close())), b.addLink(name, string(target)))
+		return cmp.Or(damaged(errors.Join(err, r.Close())), b.addLink(name, b.decoded(string(target), true)))
 	}
 	return b.add(name, &node{size: int64(f.UncompressedSize64), content: &zipped{file: f, spool: b.Spool}})
 }

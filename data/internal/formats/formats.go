@@ -110,7 +110,7 @@ type request struct {
 // Read reads the set called name from dir, which may also be an archive or one of its files.
 // The notes and errors are safe for a terminal. Close the set after use.
 func Read(ctx context.Context, name, dir string, o Options) (Set, error) {
-	s, err := readAsGiven(ctx, name, dir, o)
+	s, err := readDecoded(ctx, name, dir, o)
 	doubt, ok := errors.AsType[*reading.Doubt](err)
 	if !ok || !o.Recorded {
 		return s, err
@@ -127,9 +127,8 @@ func Read(ctx context.Context, name, dir string, o Options) (Set, error) {
 	return s, err
 }
 
-func readAsGiven(ctx context.Context, name, dir string, o Options) (Set, error) {
+func readAsGiven(ctx context.Context, files *tree, name, dir string, o Options) (Set, error) {
 	o.Begin(StageList, 0)
-	files := newTree(newBulk(ctx, o))
 	at, f, err := detect(ctx, files, dir, o.Format)
 	if err == nil {
 		err = o.suit(f, dir)

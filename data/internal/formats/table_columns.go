@@ -74,17 +74,10 @@ func (l *labelled) openText(ctx context.Context, t *labelTable) error {
 	if err := l.indexImages(ctx); err != nil {
 		return err
 	}
-	f, err := l.at.tree.Open(l.full(t.path))
-	if err != nil {
+	return l.at.tree.withText(ctx, l.full(t.path), func(r io.Reader) (err error) {
+		t.Table.Table, err = sheet.Read(ctx, r, sheet.Hints{IsEntry: l.index.isEntry, IsHeading: l.isHeading})
 		return err
-	}
-	defer func() { _ = f.Close() }() // nothing was written
-	r, err := unpacked(f)
-	if err != nil {
-		return err
-	}
-	t.Table.Table, err = sheet.Read(ctx, r, sheet.Hints{IsEntry: l.index.isEntry, IsHeading: l.isHeading})
-	return err
+	})
 }
 
 // isHeading reports whether a cell is a usual heading, or one that a flag names.

@@ -25,7 +25,7 @@ func perPet(pattern string, first, end int) (list []string) {
 	for i := first; i < end; i++ {
 		list = append(list, strings.NewReplacer(
 			"{n}", fmt.Sprint(i), "{nn}", fmt.Sprintf("%02d", i), "{pet}", []string{"dog", "cat"}[i%2], "{split}", []string{"train", "test"}[i/8],
-			"{cat}", fmt.Sprint(i%2), "{dog}", fmt.Sprint(1-i%2),
+			"{cat}", fmt.Sprint(i%2), "{dog}", fmt.Sprint(1-i%2), "{other}", fmt.Sprint(i^1), "{half}", fmt.Sprint(i/2),
 		).Replace(pattern))
 	}
 	return list

@@ -9,8 +9,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"convoy/data/internal/archive"
+	"convoy/data/internal/codepage"
 )
 
 // tree gives the readers their files: those on the disk, and those in the archives that it has
@@ -21,11 +24,16 @@ type tree struct {
 	mounts map[string]*mount // by the clean path at which they are shown
 	notes  []string
 	opened []io.Closer
+
+	decoder    codepage.Decoder
+	diskPaths  sync.Map // for the paths with a decoded name
+	hasRenamed atomic.Bool
 }
 
 // newTree returns a tree that unpacks into b what it must. Without b it only lists archives.
 func newTree(b *bulk) *tree {
 	t := &tree{mounts: map[string]*mount{}}
+	t.opener.Decode = t.decoder.Name
 	if b != nil {
 		b.most = min(b.most, bulkBuffer) // the memory is for pixels
 		t.opener.Spool, t.opened = b, []io.Closer{b}
@@ -52,7 +60,7 @@ func (t *tree) Open(path string) (fs.File, error) {
 	if m, name := t.resolve(path); m != nil {
 		return m.Open(name)
 	}
-	return os.Open(path)
+	return os.Open(t.onDisk(path))
 }
 
 func (t *tree) Stat(path string) (fs.FileInfo, error) {
@@ -60,14 +68,14 @@ func (t *tree) Stat(path string) (fs.FileInfo, error) {
 	if m, name := t.resolve(path); m != nil {
 		return m.Stat(name)
 	}
-	return os.Stat(path)
+	return os.Stat(t.onDisk(path))
 }
 
 func (t *tree) ReadDir(path string) (entries []fs.DirEntry, err error) {
 	if m, name := t.resolve(path); m != nil {
 		entries, err = m.ReadDir(name)
 	} else {
-		entries, err = os.ReadDir(path)
+		entries, err = t.readDisk(path)
 	}
 	if len(t.mounts) == 0 {
 		return entries, err
@@ -110,7 +118,7 @@ func (t *tree) content(path string) (*io.SectionReader, error) {
 		}
 		return file, nil
 	}
-	f, err := os.Open(path)
+	f, err := os.Open(t.onDisk(path))
 	if err != nil {
 		return nil, err
 	}

@@ -10,23 +10,32 @@ import (
 	"convoy/job"
 )
 
-// read reads a table with / between its rows and = between its cells, whose first column names the images.
-func read(t *testing.T, text, column, separate string) (Set, error) {
+// parse reads a table with / between its rows and = between its cells, whose first column names the images.
+func parse(t *testing.T, text string) (*sheet.Table, error) {
 	text = "sep=\t\n" + strings.NewReplacer("/", "\n", "=", "\t").Replace(text)
 	is := func(cell string) bool { return cell == "f" }
-	s, err := sheet.Read(t.Context(), strings.NewReader(text), sheet.Hints{IsHeading: is, IsEntry: func(string) bool { return false }})
+	return sheet.Read(t.Context(), strings.NewReader(text), sheet.Hints{IsHeading: is, IsEntry: func(string) bool { return false }})
+}
+
+func read(t *testing.T, text, column, separate string) (Set, error) {
+	return readWith(t, text, job.Table{LabelColumn: column, Separator: separate})
+}
+
+func readWith(t *testing.T, text string, o job.Table) (Set, error) {
+	s, err := parse(t, text)
 	if err != nil || len(s.Columns) == 0 {
 		return Set{}, err
 	}
 	table := Table{Table: s, Name: "t.csv", Files: s.Columns[0]}
-	if table.Labels, err = Choose(s, s.Columns[1:], column); err != nil || len(table.Labels) == 0 {
+	if table.Labels, err = Choose(s, s.Columns[1:], o.LabelColumn); err != nil || len(table.Labels) == 0 {
 		return Set{}, err
 	}
+	table.Presence, _ = s.Find(o.PresenceColumn) // nil for none
 	var rows []Row
 	for i, image := range table.Files.Cells {
 		rows = append(rows, Row{Index: i, Image: int(image)})
 	}
-	return Read([]Table{table}, rows, job.Table{Separator: separate})
+	return Read([]Table{table}, rows, o)
 }
 
 // shown lists each example's class, or its several classes in brackets.

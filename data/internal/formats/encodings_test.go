@@ -1,0 +1,102 @@
+package formats_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/text/encoding/ianaindex"
+
+	"convoy/data"
+	"convoy/internal/test/datafiles"
+	"convoy/job"
+)
+
+func encoded(t *testing.T, encoding, text string) string {
+	e, err := ianaindex.IANA.Encoding(encoding)
+	if err == nil {
+		text, err = e.NewEncoder().String(text)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+// translated renames the classes in the paths and tables of the pets.
+func translated(t *testing.T, files petFiles, cat, dog, inNames, inTables string) petFiles {
+	words, result := strings.NewReplacer("cat", cat, "dog", dog), petFiles{}
+	for path, content := range files {
+		if filepath.Ext(path) != ".png" {
+			content = []byte(encoded(t, inTables, words.Replace(string(content))))
+		}
+		result[encoded(t, inNames, words.Replace(path))] = content
+	}
+	return result
+}
+
+// TestEncodings: the advice gives the set that the same files give in UTF-8.
+func TestEncodings(t *testing.T) {
+	folders := pets(t, "{pet}/{n}.png", 8, nil)
+	csv := pets(t, "{n}.png", 8, petFiles{"a.csv": petRows("file|label", "{n}.png|{pet}", 0, 8)})
+	jsonl := pets(t, "{n}.png", 8, petFiles{"a.jsonl": petRows("", `{"file": "{n}.png", "label": "{pet}"}`, 0, 8)})
+	both := pets(t, "images/{pet}{n}.png", 8, petFiles{"a.csv": petRows("file,label", "{pet}{n}.png,{pet}", 0, 8)})
+	for _, c := range []struct{ cat, dog, encoding, inZIP string }{
+		{"猫", "狗", "gbk", "gbk"},                // the first is valid UTF-8
+		{"ポスト", "図表", "shift_jis", "shift_jis"}, // with the bytes | and \
+		{"고양이", "개", "euc-kr", "euc-kr"},
+		{"貓", "狗", "big5", "big5"},
+		{"кошка", "рак", "windows-1251", "cp866"},
+		{"кошка", "собака", "koi8-r", "koi8-r"},
+		{"żółw", "łoś", "windows-1250", "cp852"},
+		{"γάτα", "σκύλος", "windows-1253", "windows-1253"},
+		{"Käfer", "écureuil à 20 °C", "windows-1252", "cp437"},
+	} {
+		in := func(files petFiles, names string) petFiles {
+			return translated(t, files, c.cat, c.dog, names, c.encoding)
+		}
+		cases := map[string]petCase{
+			"CSV": {files: in(csv, "utf-8")}, "JSON": {files: in(jsonl, "utf-8")}, "paths": {files: in(both, "utf-8")},
+			"ZIP":          {files: petFiles{"a.zip": asZIP(t, in(folders, c.inZIP))}, named: "a.zip"},
+			"table in ZIP": {files: petFiles{"a.zip": asZIP(t, in(both, c.inZIP))}, named: "a.zip"},
+			"tar":          {files: petFiles{"a.tar": asTar(t, in(folders, c.encoding))}, named: "a.tar"},
+		}
+		if keepsBytes(t) {
+			cases["disk"] = petCase{files: in(folders, c.encoding)}
+		}
+		want := digestOf(t, petCase{files: translated(t, folders, c.cat, c.dog, "utf-8", "utf-8")})
+		for name, set := range cases {
+			if got, asked := set.answers(t, want); len(got) == 0 || (asked == nil) != (c.encoding == "windows-1252") {
+				t.Errorf("%s in %s: read by %q after: %v", name, c.encoding, got, asked)
+			}
+		}
+	}
+}
+
+// keepsBytes reports whether the file system takes names that are not Unicode.
+func keepsBytes(t *testing.T) bool {
+	dir := t.TempDir()
+	if os.Mkdir(filepath.Join(dir, "\xff"), 0o755) != nil {
+		return false
+	}
+	entries, err := os.ReadDir(dir)
+	return err == nil && entries[0].Name() == "\xff"
+}
+
+func TestEncodingThatIsNotAsked(t *testing.T) {
+	comments := []byte(encoded(t, "gbk", string(petRows("file,label,note", "{n}.png,{pet},狗", 0, 8))))
+	sameAsFolders(t, "{pet}/{n}.png", 8, map[string]petCase{
+		"comments": {files: pets(t, "{n}.png", 8, petFiles{"a.csv": comments})},
+		"files":    {files: petFiles{"a.zip": asZIP(t, pets(t, "{pet}/\xb9\xb7{n}.png", 8, nil))}, named: "a.zip"},
+	})
+	files := translated(t, pets(t, "{n}.png", 8, petFiles{"a.csv": petRows("file,label", "{n}.png,{pet}", 0, 8)}), "猫", "狗", "utf-8", "gbk")
+	if set, err := (petCase{files: files, o: data.Options{Recorded: true}}).open(t); err != nil || !slices.Equal(set.Manifest.ClassNames, []string{"¹·", "è"}) {
+		t.Errorf("a run's job file gives %v, %v", set, err)
+	}
+	_, err := petCase{files: files}.open(t)
+	datafiles.CheckError(t, err, []string{"Chinese (狗, 猫)", "--encoding gbk"})
+	_, err = petCase{files: files, o: data.Options{Layout: job.Layout{Encoding: "klingon"}}}.open(t)
+	datafiles.CheckError(t, err, []string{"klingon", "shift_jis"})
+}
