@@ -52,6 +52,8 @@ type Set struct {
 	// Separator is the job.Table.Separator that was given or inferred. Both are empty for built-in
 	// and imported sets.
 	LabelsFrom, Separator string
+	// LabelTable is the job.Table.Path that was inferred, if Options.Recorded needs it to read the same set.
+	LabelTable string
 	// Duplicates counts the validation and test examples that are duplicates of training
 	// examples. It is zero for sets that are not read whole when they are opened.
 	Duplicates Duplicates

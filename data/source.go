@@ -116,6 +116,9 @@ func (s source) open(ctx context.Context, memory int64) (set *Set, err error) {
 func (s source) explain(set *Set) {
 	set.Notes, set.testFolder, set.names, set.Regrouped = slices.Clip(s.files.Notes), s.files.TestFolder, s.names(), s.regrouped
 	set.LabelsFrom, set.Separator = s.files.LabelsFrom, s.files.Reading.Separator
+	if s.files.Departs {
+		set.LabelTable = s.files.Reading.Path
+	}
 	set.noteDuplicates(s.census)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"convoy/data/internal/archive"
 	"convoy/data/internal/parquet"
+	"convoy/internal/jobs/reading"
 	"convoy/internal/system/junkfiles"
 )
 
@@ -43,7 +44,7 @@ func (t *tree) openArchives(ctx context.Context, path string) error {
 		if err == nil && namesLabels(ctx, root) {
 			root, err = root.inner(".") // a named table's images lie beside it
 		}
-		if err != nil || root.named != "" || hasImages(root, maxWrappers) {
+		if err != nil || root.named != "" || hasExamples(root) {
 			return err
 		}
 		found := archivesIn(root, maxWrappers)
@@ -79,6 +80,40 @@ func (t *tree) isFile(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
+func (t *tree) isFolder(path string) bool {
+	info, err := t.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+// shown returns the folder as which an archive is shown. Other paths stay as they are.
+func (t *tree) shown(path string) string {
+	stem, _ := archive.Stem(filepath.Base(path))
+	if folder := filepath.Join(filepath.Dir(path), stem); t.mounts[folder] != nil && t.mounts[folder].file == filepath.Clean(path) {
+		return folder
+	}
+	return path
+}
+
+// openNamed shows the archives that a flag names as folders, even beside unpacked images.
+func (v *inventory) openNamed(ctx context.Context, want string) error {
+	t := v.at.tree
+	globs, _ := parseGlobs(want) // it may be a path, and no pattern
+	for _, file := range archivesIn(v.at, maxWrappers) {
+		named := file == v.full(want) || file == filepath.Clean(want) || slices.ContainsFunc(globs, func(g glob) bool { return g.reach(t.excluded.below(file)) != "" })
+		if !named || t.shown(file) != file {
+			continue
+		}
+		shown, err := t.pathFor(file)
+		if err == nil {
+			err = t.mount(ctx, file, shown)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // archivesIn returns the paths of the archives at a place and in its folders, down to the
 // given depth.
 func archivesIn(at place, depth int) (paths []string) {
@@ -105,8 +140,16 @@ func holdsSet(ctx context.Context, at place) bool {
 		return true
 	}
 	top, _, err := listFolder(ctx, at, func(int) {})
-	if err != nil || top.total > min(len(top.images), maxPreviews) {
+	if err != nil {
 		return true // the reader reports the error
+	}
+	previews, x := 0, &at.tree.excluded
+	for path := range top.imagePaths() {
+		if dir := filepath.Dir(path); !x.has(x.below(at.join(path))) {
+			if previews++; previews > maxPreviews || dir != "." && !projectWords.occurIn(dir) {
+				return true
+			}
+		}
 	}
 	return slices.ContainsFunc(tablesIn(top, tableDepth), func(path string) bool { return parquetWithImages(ctx, at, path) })
 }
@@ -138,7 +181,7 @@ func (t *tree) pathFor(file string) (string, error) {
 	stem, _ := archive.Stem(filepath.Base(file))
 	path := filepath.Join(filepath.Dir(file), stem)
 	if other := t.mounts[path]; other != nil {
-		return "", fmt.Errorf("%s and %s may both be meant: name the one, or move the other away", other.file, file)
+		return "", t.excluded.oneOf(fmt.Sprintf("%s and %s may both be meant", other.file, file), []string{other.file, file})
 	}
 	if _, err := t.Stat(path); err == nil {
 		return file, nil
@@ -185,7 +228,7 @@ func (t *tree) mount(ctx context.Context, file, path string) error {
 func unopened(at place) []string {
 	names := slices.DeleteFunc(slices.Clone(at.files), func(name string) bool {
 		stem, is := archive.Stem(name)
-		return !is || slices.Contains(at.folders, stem)
+		return !is || at.tree.isFolder(at.join(stem))
 	})
 	if len(names) == 0 {
 		return nil
@@ -195,7 +238,7 @@ func unopened(at place) []string {
 
 // explain adds to an error that names a path in an archive, since no command takes that path.
 func (t *tree) explain(err error) error {
-	if errors.Is(err, archive.ErrDamaged) {
+	if errors.Is(err, archive.ErrDamaged) || errors.As(err, new(*reading.Doubt)) {
 		return err
 	}
 	var files []string

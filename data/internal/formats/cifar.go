@@ -60,8 +60,8 @@ const (
 )
 
 var (
-	cifar10Format  = format{name: CIFAR10, files: "CIFAR-10's (data_batch_1.bin, or the Python version)", detect: isCIFAR10, read: readCIFAR10}
-	cifar100Format = format{name: CIFAR100, files: "CIFAR-100's (train.bin, or the Python version)", detect: isCIFAR100, read: readCIFAR100}
+	cifar10Format  = format{name: CIFAR10, files: "CIFAR-10's (data_batch_1.bin, or the Python version)", labels: "CIFAR-10's records", detect: isCIFAR10, read: readCIFAR10}
+	cifar100Format = format{name: CIFAR100, files: "CIFAR-100's (train.bin, or the Python version)", labels: "CIFAR-100's records", detect: isCIFAR100, read: readCIFAR100}
 )
 
 // isCIFAR10 reports whether the folder holds either version of CIFAR-10.

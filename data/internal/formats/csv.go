@@ -26,7 +26,7 @@ func isTable(name string) bool {
 // CSV is the format of tables with an image in each row.
 const CSV = "csv"
 
-var csvFormat = format{name: CSV, files: "a table with a row of pixels for each image", detect: isCSV, read: readCSV, loose: true}
+var csvFormat = format{name: CSV, files: "a table with a row of pixels for each image", labels: "the column beside the pixels", detect: isCSV, read: readCSV, loose: true}
 
 // isCSV reports whether the folder holds a table of images.
 func isCSV(at place) bool { return len(imageTables(at)) > 0 }

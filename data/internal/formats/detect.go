@@ -37,15 +37,13 @@ func detect(ctx context.Context, t *tree, dir, want string) (place, format, erro
 		list = slices.DeleteFunc(list, func(f format) bool { return f.name != want })
 	}
 	found := find(root, slices.DeleteFunc(slices.Clone(list), func(f format) bool { return f.images }), maxWrappers)
-	if slices.ContainsFunc(found, func(l located) bool { return l.format.loose && l.format.name != want }) && hasImages(root, maxWrappers) {
-		found = slices.DeleteFunc(found, func(l located) bool { return l.format.loose })
-	}
+	found = weighArrays(root, found, want)
 	switch {
 	case len(found) == 1:
 		return found[0].at, found[0].format, nil
 	case len(found) > 1:
 		names := lists.Map(found, func(f located) string { return f.at.path })
-		return place{}, format{}, fmt.Errorf("%s holds several data sets: name the folder of one of them: %s", dir, firstOf(names))
+		return place{}, format{}, t.excluded.oneOf(dir+" holds several data sets: name the folder of one of them, or leave out the others", names)
 	case len(list) == 1 && list[0].name == want: // its reader reports what is missing
 		return root, list[0], nil
 	case root.named == "" && isImages(root):
@@ -63,6 +61,39 @@ func detect(ctx context.Context, t *tree, dir, want string) (place, format, erro
 	}
 	files := lists.Map(formats, func(f format) string { return f.files })
 	return place{}, format{}, fmt.Errorf("%s holds no set: want %s, or what `coordinator data import` wrote", dir, strings.Join(files, ", "))
+}
+
+// weighArrays decides between sets of arrays and the images beside them, and notes what is left. Loose
+// files are more often features of the images than a set.
+func weighArrays(root place, found []located, want string) []located {
+	if len(found) == 0 {
+		return nil
+	}
+	t, images := root.tree, hasExamples(root)
+	found = slices.DeleteFunc(found, func(l located) bool {
+		unused := images && l.format.loose && l.format.name != want
+		if unused {
+			t.notes = append(t.notes, fmt.Sprintf("the %s files in %s are not used, since there are images: to read one, name it as the data set", l.format.name, l.at.path))
+		}
+		return unused
+	})
+	if len(found) == 1 && root.named == "" && (images || besideImages(root) || hasParquet(root)) {
+		t.notes = append(t.notes, fmt.Sprintf("image files and Parquet files are not used, since %s has a set of format %s: to read them, leave that out with --exclude", found[0].at.path, found[0].format.name))
+	}
+	return found
+}
+
+// hasExamples reports whether the images at a place may be a set, and not only the figures of a repository.
+func hasExamples(at place) bool {
+	n := len(slices.DeleteFunc(slices.Clone(at.files), func(name string) bool { return !imagefile.HasEnding(name) }))
+	return n > maxPreviews && hasTable(at) && !isCSV(at) || slices.ContainsFunc(at.folders, func(name string) bool {
+		if only := at; !projectWords.spell(name) {
+			only.folders = []string{name}
+			return hasImages(only, maxWrappers)
+		}
+		inner, err := at.inner(name)
+		return err == nil && (len(inner.files) > maxPreviews && besideImages(inner) || len(inner.folders) > 1 && hasImages(inner, maxWrappers-1))
+	})
 }
 
 // located is a place and the format of its files.
@@ -141,6 +172,7 @@ func (t *tree) placeOf(path string) (place, error) {
 	for _, e := range entries {
 		switch {
 		case junkfiles.Is(e.Name(), !e.Type().IsRegular()):
+		case len(t.excluded.globs) > 0 && t.excluded.has(t.excluded.below(at.join(e.Name()))):
 		case at.isFolder(e):
 			at.folders = append(at.folders, e.Name())
 		default:
@@ -163,9 +195,5 @@ func (p place) ReadDir(name string) ([]fs.DirEntry, error) { return p.tree.ReadD
 
 // isFolder reports whether e is a folder or a link to one.
 func (p place) isFolder(e fs.DirEntry) bool {
-	if e.Type().IsRegular() {
-		return false
-	}
-	info, err := p.Stat(e.Name())
-	return err == nil && info.IsDir()
+	return !e.Type().IsRegular() && p.tree.isFolder(p.join(e.Name()))
 }

@@ -2,14 +2,15 @@ package formats
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 
 	"convoy/data/imagefile"
+	"convoy/data/internal/sheet"
+	"convoy/internal/lists"
 	"convoy/internal/text"
+	"convoy/job"
 )
 
 // A folder of images is ROOT/SPLIT/CLASS/FILE with train, val and test, or
@@ -26,45 +27,75 @@ var folderFormat = format{name: Folder, files: "folders of classes with images",
 // isImages reports whether the folder holds folders, which may be classes.
 func isImages(at place) bool { return len(at.folders) > 0 }
 
-// readImages reads folders of classes. If the folders are not classes, a table may have the labels.
-func readImages(ctx context.Context, at place, o request) (Set, error) {
-	l := &labelled{at: at, o: o}
-	if o.asksForTable() {
-		return l.read(ctx)
-	}
-	if err := l.list(ctx); err != nil {
-		return Set{}, err
-	}
-	var tables []string
-	if !o.asksForFolders() {
-		tables = tablesIn(l.top, tableDepth)
-	}
-	var unlabelled noTables
-	if len(tables) > 0 && !namesClasses(l.top, o.Options) {
-		if set, err := l.read(ctx); !errors.As(err, &unlabelled) {
-			return set, err
-		}
-	}
-	s, err := findFolder(at, l.top, tables, o.Options)
-	if err != nil {
-		if unlabelled.error != nil {
-			err = fmt.Errorf("%w. Without a table: %w", unlabelled, err)
-		}
-		return Set{}, explainFolder(at, err)
-	}
-	s.notes, o.TestSplit = append(l.notes, s.notes...), "" // the layout has chosen it
-	set, err := readListed(ctx, s, o)
-	if err != nil {
-		return Set{}, explainFolder(at, err)
-	}
-	return set, nil
+// namesClasses reports whether the folders are the classes of a set to train on.
+func (v *inventory) namesClasses() bool {
+	o := v.o.Options
+	o.Whole = false // which takes any folder of images for a class
+	_, err := findLayout("", v.top, o)
+	return err == nil
 }
 
-// namesClasses reports whether the folders in top are the classes of a set to train on.
-func namesClasses(top *folder, o Options) bool {
-	o.Whole = false // which takes any folder of images for a class
-	_, err := findLayout("", top, o)
-	return err == nil
+// proposeFolders reads the folders as classes.
+func (v *inventory) proposeFolders() (*proposal, error) {
+	s, err := v.listFolders(v.o.Options)
+	if err != nil {
+		return nil, err
+	}
+	p := s.proposal(labelsIn(job.TableNone))
+	p.customary, p.plausible = !v.o.Whole || v.namesClasses(), v.namesLikeClasses(s)
+	p.firm = p.plausible
+	return p, nil
+}
+
+// namesLikeClasses reports whether most images lie in folders that are neither named like storage nor
+// numbered archives, as train/0.tar is.
+func (v *inventory) namesLikeClasses(s *listing) bool {
+	storage, mounts := storageNames(s.classes), v.at.tree.mounts
+	stored, _ := s.count(func(f *file) bool {
+		return storage[f.label] || len(mounts) > 1 && sheet.IsNumber(s.classes[f.label]) && mounts[v.at.join(filepath.Dir(f.path))] != nil
+	})
+	return 2*stored <= len(s.files) && len(s.classes) > 1
+}
+
+// listFolders lists the images in folders of classes. Each source of a split has its own.
+func (v *inventory) listFolders(o Options) (*listing, error) {
+	if len(v.sources) == 0 {
+		return findFolder(v.at, v.top, o)
+	}
+	apart, folders := setOf(lists.Map(v.sources, func(s source) string { return s.path })), v.top.byPath()
+	var parts []*listing
+	o.Whole = true
+	for _, from := range append([]source{{}}, v.sources...) {
+		f := v.prune(folders[from.path], noClass, func(path string) bool { return apart[path] })
+		if f.total == 0 {
+			continue
+		}
+		s, err := findFolder(v.at, f, o)
+		if from.detected && len(parts) > 0 && (err != nil || !slices.Contains(merge(parts).classes, s.classes[0])) {
+			parts[0].notes = append(parts[0].notes, fmt.Sprintf("the folder %s is not used: its images are not in folders of the classes", f.path))
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		s.restoreVal()
+		parts = append(parts, s)
+	}
+	if len(parts) == 0 {
+		return findFolder(v.at, v.top, o) // which says that there are no images
+	}
+	return merge(parts), nil
+}
+
+// restoreVal undoes the use of a validation folder for the test, since a source may have test examples.
+func (s *listing) restoreVal() {
+	if split, _ := splitOf(filepath.Base(s.testFolder)); split != Val {
+		return
+	}
+	for i, f := range s.files {
+		if f.split == Test {
+			s.files[i].split = Val
+		}
+	}
 }
 
 // explainFolder replaces an error if the folder holds a set of another kind.
@@ -78,13 +109,14 @@ func explainFolder(at place, err error) error {
 	return err
 }
 
-// findFolder finds the classes and files in root, which top lists. It notes the tables beside them.
-func findFolder(root place, top *folder, tables []string, o Options) (*listing, error) {
+// findFolder finds the classes and files in root, which top lists.
+func findFolder(root place, top *folder, o Options) (*listing, error) {
 	l, err := findLayout(root.path, top, o)
 	if err != nil {
 		return nil, err
 	}
 	s := &listing{from: root, root: root.path, testFolder: l.testFolder, valFolder: l.valFolder, notes: l.notes}
+	s.labelsFrom, s.testChosen, s.deeper = "the folder names", true, l.deeper
 	var others []string
 	for _, c := range l.train {
 		s.classes = append(s.classes, c.name)
@@ -97,7 +129,6 @@ func findFolder(root place, top *folder, tables []string, o Options) (*listing, 
 	if n := len(others); n > 0 {
 		s.notes = append(s.notes, fmt.Sprintf("left out %s that %s, such as %s", text.NumberOf(n, "file"), plural(n, "is not an image", "are not images"), others[0]))
 	}
-	s.noteTables(tables, others)
 	return s, nil
 }
 

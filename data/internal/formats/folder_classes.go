@@ -94,9 +94,7 @@ func (l *layout) classesIn(f *folder, least int) ([]class, error) {
 		return nil, l.wrongNumber(f, classes)
 	}
 	l.noteEmpty(f)
-	if n := len(f.images); n > 0 {
-		l.note("%s beside the folders of classes %s not used, such as %s", text.NumberOf(n, "image"), plural(n, "is", "are"), filepath.Join(f.path, f.images[0]))
-	}
+	l.noteLoose(f)
 	return classes, nil
 }
 
@@ -129,13 +127,13 @@ func (l *layout) checkFolders(f *folder, inner []*folder) error {
 	// Inside a split, the folders of classes may have any name.
 	splits = splits && !isSplit(f)
 	onlyImages := !slices.ContainsFunc(inner, func(c *folder) bool { return !isImage(c) })
-	besideMarkings := slices.ContainsFunc(f.folders, func(c *folder) bool { return c.total > 0 && !slices.Contains(inner, c) })
+	besideMarkings := slices.ContainsFunc(f.folders, func(c *folder) bool { return c.total > 0 && isCalled(c.name, markingWords) })
 	if !splits && !(onlyImages && (len(inner) == 1 || besideMarkings)) {
 		return nil
 	}
-	if at := slices.IndexFunc(inner, l.holdsClasses); splits && at >= 0 {
-		return fmt.Errorf("%s holds %s and no folder of training examples: call that one train, or name a folder to be divided, such as %s",
-			l.full(f), firstOf(namesOf(inner)), l.full(inner[at]))
+	if splits && slices.ContainsFunc(inner, l.holdsClasses) {
+		return doubtSplit(fmt.Sprintf("%s holds %s and no folder that is called train", l.full(f), firstOf(namesOf(inner))), Train,
+			slices.DeleteFunc(inner, func(c *folder) bool { return !l.holdsClasses(c) }))
 	}
 	for _, c := range inner {
 		if only := l.holding(c); len(only) == 1 && len(c.images) == 0 {
@@ -176,24 +174,20 @@ func (l *layout) checkNested(f *folder, inner []*folder) ([]*folder, error) {
 		}
 	}
 	slices.Sort(shared)
-	// Names that several folders share are the classes, unless the outer
-	// folders are.
-	remedy := func(of []string) string {
-		return fmt.Sprintf("call the folder of training examples train and the other test, or name the one to read, such as %s; if %s are the classes, use %s, and train on that folder",
-			l.full(nested[0]), firstOf(of), importing(l.root, "--nested"))
-	}
 	switch {
-	case len(nested) == 0:
-		return inner, nil
 	case len(shared) > 1:
-		return nil, fmt.Errorf("in %s, several folders hold folders called %s: %s", l.full(f), firstOf(shared), remedy(namesOf(nested)))
+		return nil, l.doubtLevels(fmt.Sprintf("in %s, several folders hold folders called %s", l.full(f), firstOf(shared)), inner, false)
 	case len(nested) == 1 && l.sharesClasses(nested[0], inner): // as when an archive was unpacked twice
 		l.note("the folder %s is not used: it holds the same classes once more", nested[0].path)
 		return slices.DeleteFunc(inner, func(c *folder) bool { return c == nested[0] }), nil
 	case len(nested) == 1 && len(inner) == 2 && len(nested[0].images) == 0:
 		parts := namesOf(l.classFolders(nested[0]))
-		return nil, fmt.Errorf("in %s, only %s holds folders of its own, %s: %s", l.full(f), nested[0].name, firstOf(parts), remedy(namesOf(inner)))
+		return nil, l.doubtLevels(fmt.Sprintf("in %s, only %s holds folders of its own, %s", l.full(f), nested[0].name, firstOf(parts)), inner, false)
+	case len(nested) > 0:
+		l.note("the images of %s are in several folders, which are read as one class", firstOf(namesOf(nested)))
 	}
-	l.note("the images of %s are in several folders, which are read as one class", firstOf(namesOf(nested)))
+	if l.deeper == nil {
+		l.deeper = l.doubtDeeper(f, inner)
+	}
 	return inner, nil
 }

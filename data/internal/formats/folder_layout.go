@@ -2,12 +2,15 @@ package formats
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
+	"convoy/internal/text"
 )
 
 // class is a class of a folder of images.
@@ -28,10 +31,17 @@ type layout struct {
 	train, val, test      []class // the same classes; val and test are nil if no folder holds them
 	testFolder, valFolder string  // paths below the root
 	notes                 []string
+	noted                 map[string]bool
+	known                 map[string]bool // the classes of train, in lower case
+	deeper                *reading.Doubt  // as in listing
+}
+
+func newLayout(root string, o Options) *layout {
+	return &layout{root: root, o: o, noted: map[string]bool{}}
 }
 
 func findLayout(root string, top *folder, o Options) (*layout, error) {
-	l := &layout{root: root, o: o}
+	l := newLayout(root, o)
 	for at := top; ; {
 		train, err := l.trainIn(at)
 		if err != nil {
@@ -45,9 +55,10 @@ func findLayout(root string, top *folder, o Options) (*layout, error) {
 			continue
 		}
 		inner := l.holding(at)
-		if len(inner) != 1 || len(at.images) > 0 || len(l.holding(inner[0])) == 0 {
+		if len(inner) != 1 || len(at.images) > min(maxPreviews, inner[0].total/2) || len(l.holding(inner[0])) == 0 {
 			return l, l.readClasses(at)
 		}
+		l.noteLoose(at)
 		l.noteEmpty(at)
 		at = inner[0]
 	}
@@ -58,8 +69,8 @@ func (l *layout) full(f *folder) string { return filepath.Join(l.root, f.path) }
 
 // note adds a sentence to the notes, unless they already contain it.
 func (l *layout) note(format string, args ...any) {
-	if text := fmt.Sprintf(format, args...); !slices.Contains(l.notes, text) {
-		l.notes = append(l.notes, text)
+	if text := fmt.Sprintf(format, args...); !l.noted[text] {
+		l.notes, l.noted[text] = append(l.notes, text), true
 	}
 }
 
@@ -125,7 +136,7 @@ func (l *layout) trainIn(at *folder) (*folder, error) {
 	case len(train) == 1:
 		return train[0], nil
 	case len(train) > 1:
-		return nil, fmt.Errorf("%s holds several folders of training examples, %s: give the right one the name train", l.full(at), firstOf(namesOf(train)))
+		return nil, doubtSplit(fmt.Sprintf("%s holds several folders of training examples, %s", l.full(at), firstOf(namesOf(train))), Train, train)
 	case len(heldOut) > 0 && len(other) == 1 && l.sharesClasses(other[0], l.classFolders(heldOut[0])):
 		return other[0], nil
 	}
@@ -134,8 +145,8 @@ func (l *layout) trainIn(at *folder) (*folder, error) {
 
 // sharesClasses reports whether all classes in f have the name of one of others.
 func (l *layout) sharesClasses(f *folder, others []*folder) bool {
-	names := namesOf(others)
-	return !slices.ContainsFunc(l.classFolders(f), func(c *folder) bool { return !slices.Contains(names, c.name) })
+	names := setOf(namesOf(others))
+	return !slices.ContainsFunc(l.classFolders(f), func(c *folder) bool { return !names[c.name] })
 }
 
 func namesOf(folders []*folder) []string {
@@ -148,13 +159,13 @@ func (l *layout) readSplits(at, train *folder) (err error) {
 	if l.train, err = l.classesIn(l.within(train, noClass), 2); err != nil {
 		return err
 	}
+	l.known = setOf(lists.Map(l.train, func(c class) string { return strings.ToLower(c.name) }))
 	chosen, others := l.chooseTest(at, train)
 	if l.o.TestSplit != "" && len(chosen) == 0 {
 		return fmt.Errorf("%s has no folder of classes that is called %s: the folders there are %s", l.full(at), l.o.TestSplit, firstOf(namesOf(at.folders)))
 	}
 	if len(chosen) > 1 {
-		return fmt.Errorf("%s holds several folders of test examples, %s: choose one with --test-split %s",
-			l.full(at), firstOf(namesOf(chosen)), platform.Quote(chosen[0].name))
+		return doubtSplit(fmt.Sprintf("%s holds several folders of test examples, %s", l.full(at), firstOf(namesOf(chosen))), Test, chosen)
 	}
 	if len(chosen) == 1 {
 		if l.test, err = l.heldOut(chosen[0]); err != nil {
@@ -175,6 +186,7 @@ func (l *layout) readSplits(at, train *folder) (err error) {
 		}
 	}
 	l.noteEmpty(at)
+	l.noteLoose(at)
 	return nil
 }
 
@@ -213,7 +225,7 @@ func (l *layout) chooseTest(at, train *folder) (chosen, others []*folder) {
 
 // isClass reports whether the training examples have a class with this name.
 func (l *layout) isClass(name string) bool {
-	return slices.ContainsFunc(l.train, func(c class) bool { return strings.EqualFold(c.name, name) })
+	return l.known[strings.ToLower(name)]
 }
 
 // hasLabels reports whether the images of a held-out folder are in folders of
@@ -255,36 +267,46 @@ func (l *layout) heldOut(f *folder) ([]class, error) {
 	if err != nil {
 		return nil, err
 	}
-	classes := make([]class, len(l.train))
-	var missing []string
-	for i, c := range l.train {
-		// Windows and macOS treat names as equal that differ only in case.
-		at := slices.IndexFunc(found, func(t class) bool { return t.name == c.name })
-		if at < 0 {
-			at = slices.IndexFunc(found, func(t class) bool {
-				return strings.EqualFold(t.name, c.name) && !slices.ContainsFunc(l.train, func(c class) bool { return c.name == t.name })
-			})
+	classes, left, trained := make([]class, len(l.train)), map[string][]*folder{}, setOf(lists.Map(l.train, func(c class) string { return c.name }))
+	otherCase := map[string]string{} // Windows and macOS treat names as equal that differ only in case
+	for _, c := range slices.Backward(found) {
+		if left[c.name] = c.folders; !trained[c.name] {
+			otherCase[strings.ToLower(c.name)] = c.name
 		}
-		classes[i].name = c.name
-		if at < 0 {
-			missing = append(missing, c.name)
-			continue
-		}
-		classes[i].folders = found[at].folders
-		found = slices.Delete(found, at, at+1)
 	}
-	if len(found) > 0 {
-		only := lists.Map(found, func(c class) string { return c.name })
+	var missing, renamed []string
+	for i, c := range l.train {
+		name := c.name
+		if other := otherCase[strings.ToLower(name)]; left[name] == nil && left[other] != nil {
+			name, renamed = other, append(renamed, other+" as "+name)
+		} else if left[name] == nil {
+			missing = append(missing, name)
+		}
+		classes[i] = class{c.name, left[name]}
+		delete(left, name)
+	}
+	if len(renamed) > 0 {
+		l.note("the classes in %s differ in letter case: read %s", f.path, firstOf(renamed))
+	}
+	if len(left) > 0 {
+		only := slices.Sorted(maps.Keys(left))
 		text := "only " + f.name + " has " + firstOf(only)
 		if len(missing) > 0 {
 			text = "only the training examples have " + firstOf(missing) + "; " + text
 		}
-		return nil, fmt.Errorf("the classes in %s differ: %s: give the folders of a class the same name, or move away the folders that are not classes", l.full(f), text)
+		return nil, fmt.Errorf("the classes in %s differ: %s: give the folders of a class the same name, or leave out the folders that are not classes with --exclude", l.full(f), text)
 	}
 	if len(missing) > 0 {
 		l.note("%s has no images of %s: the accuracy says nothing about them", f.path, firstOf(missing))
 	}
 	return classes, nil
+}
+
+// noteLoose adds a note about the images that lie in f itself.
+func (l *layout) noteLoose(f *folder) {
+	if n := len(f.images); n > 0 {
+		l.note("%s beside the folders of classes %s not used, such as %s", text.NumberOf(n, "image"), plural(n, "is", "are"), filepath.Join(f.path, f.images[0]))
+	}
 }
 
 // noteEmpty adds a note about the folders in f that hold no images.
@@ -300,7 +322,7 @@ func (l *layout) noteEmpty(f *folder) {
 // withoutImages returns the paths of the folders in f that hold no images.
 func (f *folder) withoutImages() (paths []string) {
 	for _, inner := range f.folders {
-		if inner.total == 0 && inner.err == nil {
+		if inner.total == 0 && inner.err == nil && !inner.emptied {
 			paths = append(paths, inner.path)
 		}
 	}

@@ -35,7 +35,7 @@ func layoutOf(t *testing.T, paths string, o Options) (*listing, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return findFolder(root, top, nil, o)
+	return findFolder(root, top, o)
 }
 
 // TestLayouts reads folders as people download and unpack them. The answer has the
@@ -78,7 +78,7 @@ func TestLayouts(t *testing.T) {
 		"face masks":           {files: "mask/1.png no_mask/1.png", want: "[mask no_mask] 2"},
 		"empty class":          {files: "cat/1.png dog/1.png New%20folder/", want: "[cat dog] 2", notes: []string{"New folder is not used: it holds no images"}},
 		"test lacks a class":   {files: "train/a/1.png train/b/1.png test/a/1.png", want: "[a b] 2 test 1", notes: []string{"test has no images of b"}},
-		"letter case":          {files: "train/Cat/1.png train/Dog/1.png test/cat/1.png test/dog/1.png", want: "[Cat Dog] 2 test 2"},
+		"letter case":          {files: "train/Cat/1.png train/Dog/1.png test/cat/1.png test/dog/1.png", want: "[Cat Dog] 2 test 2", notes: []string{"read cat as Cat"}},
 		"images beside":        {files: "cat/1.png dog/1.png preview.png", want: "[cat dog] 2", notes: []string{"1 image beside the folders of classes is not used, such as preview.png"}},
 		"composed":             {files: "train/Vo\u0308gel/1.png train/Katzen/1.png test/V\u00f6gel/1.png test/Katzen/1.png", want: "[Katzen V\u00f6gel] 2 test 2"},
 		"composed twice":       {files: "Vo\u0308gel/1.png V\u00f6gel/2.png Katzen/1.png", want: "[Katzen V\u00f6gel] 3", notes: []string{"are called V\u00f6gel"}},
@@ -129,11 +129,11 @@ func TestLayoutErrors(t *testing.T) {
 		"one class":           {files: "train/cat/1.png test/cat/1.png", want: []string{"only one class, cat"}},
 		"one with images":     {files: "cat/1.png dog/notes.txt", want: []string{"only one class, cat, and no images in dog"}},
 		"one folder":          {files: "cat/1.png", want: []string{"only one class, cat"}},
-		"sets by colour":      {files: "color/a/1.png color/b/1.png gray/a/1.png gray/b/1.png", want: []string{"folders called a, b", "/color; if color, gray are the classes", "--nested"}},
-		"examples beside":     {files: "Dataset/0/1.png Dataset/1/1.png Examples/1.png", want: []string{"only Dataset holds folders of its own, 0, 1", "/Dataset"}},
-		"two tests":           {files: "train/a/1.png train/b/1.png Test/a/1.png Test/b/1.png testing/a/1.png testing/b/1.png", want: []string{"several folders of test examples, Test, testing", "--test-split Test"}},
-		"two trains":          {files: "train_1/a/1.png train_1/b/1.png train_2/a/1.png train_2/b/1.png", want: []string{"train_1, train_2", "the name train"}},
-		"no train":            {files: "Val/a/1.png Val/b/1.png test/a/1.png test/b/1.png", want: []string{"holds Val, test and no folder of training examples: call that one train", "/Val"}},
+		"sets by colour":      {files: "color/a/1.png color/b/1.png gray/a/1.png gray/b/1.png", want: []string{"folders called a, b", "--exclude ./gray", "are the classes (color, gray)"}},
+		"examples beside":     {files: "Dataset/0/1.png Dataset/1/1.png Examples/1.png", want: []string{"only Dataset holds folders of its own, 0, 1", "are the classes (0, 1)"}},
+		"two tests":           {files: "train/a/1.png train/b/1.png Test/a/1.png Test/b/1.png testing/a/1.png testing/b/1.png", want: []string{"several folders of test examples, Test, testing", "--test-from Test"}},
+		"two trains":          {files: "train_1/a/1.png train_1/b/1.png train_2/a/1.png train_2/b/1.png", want: []string{"train_1, train_2", "--train-from train_1"}},
+		"no train":            {files: "Val/a/1.png Val/b/1.png test/a/1.png test/b/1.png", want: []string{"holds Val, test and no folder that is called train", "--train-from Val"}},
 		"no such split":       {files: "train/a/1.png train/b/1.png test/a/1.png test/b/1.png", o: Options{TestSplit: Val}, want: []string{"no folder of classes that is called val"}},
 		"a split without any": {files: "a/1.png b/1.png", o: Options{TestSplit: Val}, want: []string{"leave out the test split"}},
 		"no images":           {files: "docs/a.txt", want: []string{"holds no images"}},

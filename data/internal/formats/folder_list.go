@@ -23,6 +23,7 @@ type folder struct {
 	images  []string  // files that are images according to their ending or content, in the same order
 	others  []string  // other files
 	total   int       // number of images in this folder and all folders inside it
+	emptied bool      // all its images are left out
 	err     error     // why the folder cannot be listed
 }
 

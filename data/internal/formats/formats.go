@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/resize"
@@ -20,8 +21,9 @@ import (
 
 // A format is one of the forms in which a set's files are distributed.
 type format struct {
-	name  string
-	files string // describes its files, for the error if no format matches
+	name   string
+	files  string // describes its files, for the error if no format matches
+	labels string // says where its labels are, unless it has image files
 	// detect reports whether the files at a place have this format.
 	detect func(at place) bool
 	read   func(ctx context.Context, at place, o request) (Set, error)
@@ -115,7 +117,7 @@ func Read(ctx context.Context, name, dir string, o Options) (Set, error) {
 	if !ok || !o.Recorded {
 		return s, err
 	}
-	given := reading.Reading{Table: o.Table, Layout: o.Layout}
+	given := o.given()
 	for _, c := range doubt.Choices {
 		if next := given.With(c.Add); c.Assumed && next != given {
 			o.Table, o.Layout = next.Table, next.Layout
@@ -129,9 +131,12 @@ func Read(ctx context.Context, name, dir string, o Options) (Set, error) {
 
 func readAsGiven(ctx context.Context, files *tree, name, dir string, o Options) (Set, error) {
 	o.Begin(StageList, 0)
+	if err := files.exclude(dir, o.Layout.Exclude); err != nil {
+		return Set{}, errors.Join(escaped{err}, files.close())
+	}
 	at, f, err := detect(ctx, files, dir, o.Format)
 	if err == nil {
-		err = o.suit(f, dir)
+		err = o.suit(f, at, dir)
 	}
 	if err != nil {
 		return Set{}, errors.Join(escaped{files.explain(err)}, files.close())
@@ -142,9 +147,11 @@ func readAsGiven(ctx context.Context, files *tree, name, dir string, o Options) 
 	if err = cmp.Or(b.failed, err); err != nil {
 		return Set{}, errors.Join(escaped{files.explain(err)}, closeAll())
 	}
-	s.Notes = append(files.notes, s.Notes...)
+	s.Notes = slices.Concat(files.notes, s.Notes, files.excluded.notes())
 	if f.images {
 		s.Notes = append(s.Notes, unopened(at)...)
+	} else {
+		s.LabelsFrom, s.Reading = f.labels, o.given()
 	}
 	for _, texts := range [][]string{s.Notes, s.Skipped} {
 		for i := range texts {
@@ -153,26 +160,4 @@ func readAsGiven(ctx context.Context, files *tree, name, dir string, o Options) 
 	}
 	s.Close = closeAll
 	return s, nil
-}
-
-// suit returns an error if an option does not apply to the format of dir.
-func (o Options) suit(f format, dir string) error {
-	var why string
-	switch {
-	case (o.Height != 0 || o.SkipBroken || o.RGB) && !f.images:
-		why = "resizing, RGB and leaving out broken files are for folders of images"
-	case o.TestSplit != "" && !f.images:
-		why = "a test split is chosen among folders of images"
-	case o.asksForTable() && !f.images:
-		why = "--labels and the flags for its columns are for image files and Parquet"
-	case o.asksForTable() && o.Format == Folder:
-		why = "--labels and the flags for its columns are for the format " + Table
-	case o.Table.Path == job.TableNone && o.Table != job.Table{Path: job.TableNone}:
-		why = "--labels none reads no table: leave out the flags for its columns"
-	case o.Coarse && f.name != CIFAR100:
-		why = "coarse classes are CIFAR-100's"
-	default:
-		return nil
-	}
-	return fmt.Errorf("%s holds a set of format %s: %s", dir, f.name, why)
 }

@@ -218,7 +218,7 @@ func startsAsIDX(t *tree, path string) bool {
 // IDX is the format of MNIST's files.
 const IDX = "idx"
 
-var idxFormat = format{name: IDX, files: "MNIST's or EMNIST's IDX files", detect: isIDX, read: readIDXSet}
+var idxFormat = format{name: IDX, files: "MNIST's or EMNIST's IDX files", labels: "the IDX label files", detect: isIDX, read: readIDXSet}
 
 func isIDX(at place) bool { return len(idxFiles(at)) > 0 }
 

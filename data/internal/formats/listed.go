@@ -21,8 +21,13 @@ type listing struct {
 	// testFolder and valFolder hold these splits. They are "" if no folder does.
 	testFolder, valFolder string
 	notes                 []string
+	testChosen            bool           // Options.TestSplit has been obeyed
+	tables                []string       // that were read, or tried
+	missing               []string       // files that rows name
+	deeper                *reading.Doubt // if folders inside the classes may be the real ones
 
 	// These are as in Set.
+	departs    bool
 	attributes []Attribute
 	labelsFrom string
 	reading    reading.Reading

@@ -33,7 +33,7 @@ type namedArray struct {
 // Numpy is the format of numpy's arrays.
 const Numpy = "numpy"
 
-var numpyFormat = format{name: Numpy, files: "an .npz file", detect: isNumpy, read: readNumpy, loose: true}
+var numpyFormat = format{name: Numpy, files: "an .npz file", labels: "the label arrays", detect: isNumpy, read: readNumpy, loose: true}
 
 // isNumpy reports whether the folder holds one .npz file, or .npy files with
 // labels and with images.

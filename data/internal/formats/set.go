@@ -83,6 +83,8 @@ type Set struct {
 	LabelsFrom string
 	// Reading has what was given or inferred about the labels. Given as options, it reads the same set.
 	Reading reading.Reading
+	// Departs means that Options.Recorded would read other labels, unless it is given Reading.Path.
+	Departs bool
 	// Attributes are the columns of the tables that name neither files, labels nor splits.
 	Attributes []Attribute
 	// Close closes the files from which the pixels are read.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,12 +13,10 @@ import (
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
-	"convoy/job"
 )
 
 // A table of labels has a row for each image, with its file and its labels. Kaggle, Hugging Face and
 // Roboflow put such tables beside the images. A Parquet file is a table that may also hold the images.
-// Folders of classes come first: a table beside them is only read if a flag asks for it.
 
 // These are the formats of images whose labels are in tables.
 const (
@@ -28,8 +25,8 @@ const (
 )
 
 var (
-	tableFormat   = format{name: Table, files: "images with a table of their labels", detect: hasTable, read: readLabelled, images: true}
-	parquetFormat = format{name: Parquet, files: "Parquet files", detect: hasParquet, read: readLabelled, images: true}
+	tableFormat   = format{name: Table, files: "images with a table of their labels", detect: hasTable, read: readImages, images: true}
+	parquetFormat = format{name: Parquet, files: "Parquet files", detect: hasParquet, read: readImages, images: true}
 )
 
 func hasParquet(at place) bool { return slices.ContainsFunc(at.files, isParquet) }
@@ -95,148 +92,94 @@ func tablesIn(f *folder, depth int) (paths []string) {
 	return paths
 }
 
-// tableDepth is the number of levels in which tables are searched: the wrappers, and a split.
+// tableDepth is the number of levels in which tables are usual: the wrappers, and a split.
 const tableDepth = maxWrappers + 1
 
-// asksForTable reports whether a flag says that the labels are in a table.
-func (o Options) asksForTable() bool {
-	return o.Table != job.Table{} && o.Table.Path != job.TableNone
+// usualTables returns the tables with usual names in usual places.
+func (v *inventory) usualTables() []string {
+	depth := tableDepth
+	if v.top.total == 0 { // partitions of Parquet may have any depth
+		depth = maxDepth
+	}
+	return slices.DeleteFunc(tablesIn(v.top, depth), func(path string) bool { return v.o.Format == Parquet && !isParquet(path) })
 }
 
-// asksForFolders reports whether a flag says that folders name the classes.
-func (o Options) asksForFolders() bool { return o.Table.Path == job.TableNone || o.Format == Folder }
-
-// noteTables names the tables that lie beside folders of classes. The files inside these have their
-// own note.
-func (s *listing) noteTables(paths, inside []string) {
-	slices.Sort(inside)
-	paths = slices.DeleteFunc(paths, func(path string) bool { _, found := slices.BinarySearch(inside, path); return found })
-	if len(paths) == 0 {
-		return
-	}
-	remedy := "--labels " + platform.Quote(paths[0]) + " reads the labels from it"
-	if _, ending := endingOf(paths[0]); isWorkbook(ending) {
-		remedy = "to read the labels from it, save it as CSV and name that with --labels"
-	}
-	s.notes = append(s.notes, fmt.Sprintf("the %s %s %s not used, since the folders name the classes: %s",
-		plural(len(paths), "table", "tables"), firstOf(paths), plural(len(paths), "is", "are"), remedy))
-}
-
-// readLabelled reads a set whose labels are surely in tables.
-func readLabelled(ctx context.Context, at place, o request) (Set, error) {
-	if o.Table.Path == job.TableNone {
-		return Set{}, fmt.Errorf("--labels none asks for folders of classes, and %s has its labels in a table: leave out the flag", at.join(at.named))
-	}
-	return (&labelled{at: at, o: o}).read(ctx)
-}
-
-// labelled reads a set from its tables.
+// labelled reads a set from some of its tables.
 type labelled struct {
-	at     place
-	o      request
-	top    *folder     // nil until it is needed, since a Parquet file may lie among any files
-	index  *imageIndex // likewise
-	tables []*labelTable
-	unused []string // why the other tables are not read
-	notes  []string
+	*inventory
+	o        request         // its own copy
+	named    map[string]bool // the tables that the user has named
+	together map[string]bool // the tables that are known to be no rivals
+	parts    map[string]part // the splits that flags give to tables
+	tables   []*labelTable
+	firsts   []*labelTable // the first of each split
+	unused   []string      // why the other tables are not read
+	notes    []string
+}
+
+// reader returns a reader of tables. The user has named some.
+func (v *inventory) reader(named ...string) *labelled {
+	return &labelled{inventory: v, o: v.o, named: setOf(named)}
 }
 
 // noTables is the error if no table has labels of the images.
 type noTables struct{ error }
 
-func (l *labelled) read(ctx context.Context) (Set, error) {
-	paths, err := l.findTables(ctx)
-	if err != nil {
-		return Set{}, err
-	}
+// read lists the examples in tables, whose paths are below the set's folder or absolute.
+func (l *labelled) read(ctx context.Context, paths ...string) (*listing, error) {
+	paths = slices.Compact(slices.SortedFunc(slices.Values(paths), listedFirst))
 	if err := l.readTables(ctx, paths); err != nil {
-		return Set{}, err
+		return nil, err
 	}
 	if len(l.tables) == 0 {
 		why := cmp.Or(strings.Join(l.unused[:min(len(l.unused), 5)], "; "), "want a file of CSV, JSON Lines or Parquet, or name one with --labels")
-		return Set{}, noTables{fmt.Errorf("%s has no table with labels of its images: %s", l.at.path, why)}
+		return nil, noTables{fmt.Errorf("%s has no table with labels of its images: %s", l.at.path, why)}
 	}
 	s, missing, err := l.listing(ctx)
 	if err != nil {
-		return Set{}, err
-	}
-	set, err := readListed(ctx, s, l.o)
-	set.Skipped = append(missing, set.Skipped...)
-	return set, err
-}
-
-// list lists the set's folder, once.
-func (l *labelled) list(ctx context.Context) (err error) {
-	if l.top == nil {
-		l.top, l.notes, err = listFolder(ctx, l.at, l.o.Begin(StageList, 0))
-	}
-	return err
-}
-
-// findTables returns the paths of the tables to read, below the set's folder or absolute. A named table
-// of training examples brings the tables of the other splits with it.
-func (l *labelled) findTables(ctx context.Context) ([]string, error) {
-	want := l.o.Table.Path
-	if l.at.named != "" && want == "" {
-		return []string{l.at.named}, nil
-	}
-	if err := l.list(ctx); err != nil {
 		return nil, err
 	}
-	paths := tablesIn(l.top, tableDepth)
-	if l.o.Format == Parquet {
-		paths = slices.DeleteFunc(paths, func(path string) bool { return !isParquet(path) })
-	}
-	if want == "" {
-		return paths, nil
-	}
-	chosen, err := l.locate(want)
-	if err != nil {
-		return nil, fmt.Errorf("--labels %s: %w; the tables in %s are: %s", platform.Quote(want), err, l.at.path, cmp.Or(firstOf(paths), "none"))
-	}
-	found := []string{chosen}
-	for _, path := range paths {
-		switch held := partOf(path).split; {
-		case path == chosen:
-		case partOf(chosen).split == Train && (held == Val || held == Test) && strings.EqualFold(filepath.Ext(path), filepath.Ext(chosen)):
-			found = append(found, path)
-		default:
-			l.leave(path, "--labels names "+chosen)
-		}
-	}
-	return found, nil
+	s.missing, s.tables = missing, paths
+	return s, nil
 }
 
-// locate finds the file of --labels in the set's folder, or else from the working directory.
-func (l *labelled) locate(want string) (string, error) {
-	path := l.full(want)
-	info, err := l.at.tree.Stat(path)
-	if err != nil {
-		path = want
-		info, err = l.at.tree.Stat(path)
+// listedFirst orders paths as a walk does: a folder's files come before its folders.
+func listedFirst(a, b string) int {
+	folders := func(path string) []string {
+		dir, _ := filepath.Split(path)
+		return strings.Split(dir, string(filepath.Separator))
 	}
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return "", errors.New("there is no such file")
-	case err != nil:
-		return "", err
-	case info.IsDir():
-		return "", errors.New("this is a folder: name the table's file")
-	}
-	root, errRoot := filepath.Abs(l.at.path)
-	path, err = filepath.Abs(path)
-	if below, errBelow := filepath.Rel(root, path); errBelow == nil && filepath.IsLocal(below) {
-		path = below
-	}
-	return path, cmp.Or(errRoot, err)
+	return cmp.Or(slices.Compare(folders(a), folders(b)), strings.Compare(a, b))
 }
 
-// full returns the path by which a table is opened.
-func (l *labelled) full(path string) string {
-	if filepath.IsAbs(path) {
-		return path
+// readNamed reads the tables of --labels. A single table of training examples brings those of the other
+// splits with it.
+func (v *inventory) readNamed(ctx context.Context, tables []*surveyed) (*listing, error) {
+	want := v.o.Table.Path
+	paths, err := v.locate(want)
+	if err == nil && slices.ContainsFunc(paths, func(path string) bool { return v.at.tree.isFolder(v.full(path)) }) {
+		err = errors.New("this is a folder: name the table's file")
 	}
-	return l.at.join(path)
+	if err != nil {
+		return nil, fmt.Errorf("--labels %s: %w; the tables in %s are: %s", platform.Quote(want), err, v.at.path, cmp.Or(firstOf(tablesIn(v.top, maxDepth)), "none"))
+	}
+	l := v.reader(paths...)
+	if len(paths) == 1 {
+		paths = append(paths, v.heldOutBeside(paths[0])...)
+	}
+	l.leaveGroups(paths, tables)
+	return l.read(ctx, paths...)
+}
+
+// heldOutBeside returns the validation and test tables that belong to a table of training examples.
+func (v *inventory) heldOutBeside(train string) []string {
+	if partOf(train).split != Train {
+		return nil
+	}
+	return slices.DeleteFunc(v.usualTables(), func(path string) bool {
+		held := partOf(path).split
+		return held != Val && held != Test || !strings.EqualFold(filepath.Ext(path), filepath.Ext(train))
+	})
 }
 
 // leave records why a table is not read.
@@ -245,21 +188,20 @@ func (l *labelled) leave(path, why string) {
 }
 
 // isNamed reports whether the user has named this table.
-func (l *labelled) isNamed(path string) bool {
-	if l.o.Table.Path == "" {
-		return l.at.named != ""
-	}
-	chosen, _ := l.locate(l.o.Table.Path) // findTables has found it
-	return path == chosen
+func (l *labelled) isNamed(path string) bool { return l.named[path] }
+
+// trainingFirst orders tables by split, and then by how surely their names mean it.
+func trainingFirst(a, b *labelTable) int {
+	order := []string{Train, "", Val, Test}
+	return cmp.Or(slices.Index(order, a.split)-slices.Index(order, b.split), a.rank-b.rank)
 }
 
 // readTables reads the tables that have labels. Training comes first, and decides about the columns.
 func (l *labelled) readTables(ctx context.Context, paths []string) error {
-	list := lists.Map(paths, func(path string) *labelTable { return &labelTable{path: path, part: l.partOf(path)} })
-	order := []string{Train, "", Val, Test}
-	slices.SortStableFunc(list, func(a, b *labelTable) int {
-		return cmp.Or(slices.Index(order, a.split)-slices.Index(order, b.split), a.rank-b.rank)
+	list := lists.Map(paths, func(path string) *labelTable {
+		return &labelTable{path: path, part: cmp.Or(l.parts[path], l.partOf(path))}
 	})
+	slices.SortStableFunc(list, trainingFirst)
 	for _, t := range list {
 		why, err := l.displaced(t), error(nil)
 		if why == "" {
@@ -274,24 +216,34 @@ func (l *labelled) readTables(ctx context.Context, paths []string) error {
 		case why != "":
 			l.leave(t.path, why)
 		default:
-			l.tables = append(l.tables, t)
+			l.take(t)
 		}
 	}
 	return nil
 }
 
+// take adds a table, in the order of trainingFirst.
+func (l *labelled) take(t *labelTable) {
+	if len(l.tables) == 0 || l.tables[len(l.tables)-1].split != t.split {
+		l.firsts = append(l.firsts, t)
+	}
+	l.tables = append(l.tables, t)
+}
+
 // displaced says why a table is not read after those that are, or returns "".
 func (l *labelled) displaced(t *labelTable) string {
-	if strings.Contains(strings.ToLower(filepath.Base(t.path)), "submission") && !l.isNamed(t.path) {
+	if l.isNamed(t.path) || l.together[t.path] {
+		return ""
+	} else if strings.Contains(strings.ToLower(filepath.Base(t.path)), "submission") {
 		return "it is an answer for a competition"
 	}
-	for _, other := range l.tables {
+	for _, other := range l.firsts {
 		if other.split == Train && t.split == "" || other.split == t.split && other.rank < t.rank {
-			remedy := "--labels " + platform.Quote(t.path) + " reads it instead"
-			if t.split == Test {
-				remedy = "--test-split " + platform.Quote(t.name) + " chooses it"
+			flag := "--labels"
+			if t.split == Val || t.split == Test {
+				flag = "--" + t.split + "-from"
 			}
-			return fmt.Sprintf("%s is read; %s", other.path, remedy)
+			return fmt.Sprintf("%s is read; %s reads it instead", other.path, platform.Command(flag, t.path))
 		}
 	}
 	return ""

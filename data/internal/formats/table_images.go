@@ -22,6 +22,7 @@ type imageIndex struct {
 	depth   int             // the most parts of a path
 	tails   map[tailKind]map[string][]int
 	uploads map[string][]string // see beforeUpload
+	omitted map[string]bool     // by path; such an image is a row's last resort
 }
 
 // indexed is an image file.
@@ -46,9 +47,9 @@ func (l *labelled) indexImages(ctx context.Context) error {
 	if err := l.list(ctx); err != nil {
 		return err
 	}
-	l.index = &imageIndex{folders: map[string]bool{}, tails: map[tailKind]map[string][]int{}}
-	l.index.images = make([]indexed, 0, l.top.total)
-	l.index.add(l.top, 1, false)
+	l.index = &imageIndex{folders: map[string]bool{}, tails: map[tailKind]map[string][]int{}, omitted: l.omitted}
+	l.index.images = make([]indexed, 0, l.all.total)
+	l.index.add(l.all, 1, false)
 	return affordExamples(len(l.index.images), 2*fileBytes)
 }
 
@@ -171,6 +172,10 @@ func (x *imageIndex) find(name string, t *labelTable, split string) (found []int
 		func(m indexed) bool {
 			own := "/" + tidy(m.path)
 			return strings.HasSuffix(own, "/"+name) || strings.HasSuffix(withoutEnding(own), "/"+name)
+		},
+		func(m indexed) bool { return !x.omitted[m.path] },
+		func(m indexed) bool {
+			return !slices.ContainsFunc(strings.Split(path.Dir(m.key), "/"), companionWords.spell)
 		},
 	} {
 		found = preferring(found, func(i int) bool { return better(x.images[i]) })

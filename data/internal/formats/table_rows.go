@@ -72,6 +72,8 @@ func (l *labelled) appendRows(rows []labels.Row, i int) ([]labels.Row, error) {
 		if t.content == nil {
 			if row.Image, err = l.imageOf(t, at, split, claims); err != nil {
 				return nil, err
+			} else if l.omits(t.Files.Cell(at), row.Image) {
+				continue
 			}
 		}
 		rows = append(rows, row)
@@ -88,19 +90,24 @@ type claim struct {
 	shortened bool
 }
 
+// imagesOf returns the name in a row, and what imageIndex.find returns for it.
+func (l *labelled) imagesOf(t *labelTable, row int, split string) (name string, found []int, shortened bool) {
+	name = l.index.nameIn(t.Files.Cell(row))
+	if found, shortened = l.index.find(name, t, split); t.folders != nil {
+		found = preferring(l.index.inFolder(name, t.folders.Cell(row)), func(i int) bool { return !l.omits("", i) })
+	}
+	return name, found, shortened
+}
+
 // imageOf returns the image of a row, or labels.Missing.
 func (l *labelled) imageOf(t *labelTable, row int, split string, claims map[int]claim) (int, error) {
-	name := l.index.nameIn(t.Files.Cell(row))
-	found, shortened := l.index.find(name, t, split)
-	if t.folders != nil {
-		found = l.index.inFolder(name, t.folders.Cell(row))
-	}
+	name, found, shortened := l.imagesOf(t, row, split)
 	if len(found) == 0 {
 		return labels.Missing, nil
 	}
-	if len(found) > 1 {
+	if len(found) > 1 && slices.ContainsFunc(found, func(i int) bool { return !l.omits("", i) }) {
 		paths := lists.Map(found, func(i int) string { return l.index.images[i].path })
-		return 0, fmt.Errorf("%s names %.80q, which may be %s: write the whole path in the table, or remove the other files", t.Place(row), t.Files.Cell(row), firstOf(paths))
+		return 0, doubtNamesakes(fmt.Sprintf("%s names %.80q, which may be %s: write the whole path in the table, or leave out the other files", t.Place(row), t.Files.Cell(row), firstOf(paths)), paths)
 	}
 	if !strings.ContainsAny(t.Files.Cell(row), `/\`) {
 		return found[0], nil
@@ -164,7 +171,7 @@ func (l *labelled) withoutRow(rows []labels.Row) (notes []string) {
 	if l.tables[0].content != nil {
 		return l.missingShards()
 	}
-	named, n := make([]bool, len(l.index.images)), len(l.index.images)
+	named, n := lists.Map(l.index.images, func(m indexed) bool { return l.omitted[m.path] }), l.top.total
 	for _, r := range rows {
 		if r.Image != labels.Missing && !named[r.Image] {
 			named[r.Image], n = true, n-1

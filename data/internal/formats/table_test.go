@@ -151,7 +151,7 @@ func TestLabelTableErrors(t *testing.T) {
 		"ambiguous":    {files: with(petFiles{"labels.csv": labels, "images/1.jpg": nil}), says: []string{"row 3 of labels.csv", "1.jpg", "1.png"}},
 		"other folder": {files: pets(t, "{pet}/{n}.png", 8, petFiles{"a.csv": petRows("", "cat/{n}.png,{pet}", 0, 8)}), o: table(job.Table{Path: "a.csv"}), says: []string{"4 of 8 rows"}},
 		"lost folder":  {files: with(petFiles{"a.csv": []byte("cat/1.png,cat\ndog/1.png,dog\n")}), says: []string{"add the missing folder"}},
-		"two tables":   {files: with(petFiles{"a.csv": labels, "b.csv": labels}), says: []string{"a.csv", "b.csv", "--labels"}},
+		"two tables":   {files: with(petFiles{"a.csv": labels, "b.csv": petRows("id,label", "{n},{cat}", 0, 8)}), says: []string{"a.csv", "b.csv", "--labels"}},
 		"two splits":   {files: with(petFiles{"train.csv": labels, "test.csv": labels}), says: []string{"in different splits"}},
 		"unseen class": {files: with(petFiles{"train.csv": petRows("id,label", "{n},{pet}", 0, 7), "test.csv": []byte("id,label\n7,ox")}), says: []string{"the class ox"}},
 		"two columns":  {files: with(petFiles{"a.csv": petRows("left,right,label", "{n}.png,{cat}{n}/{dog}.png,{pet}", 0, 3)}), says: []string{"--file-column"}},

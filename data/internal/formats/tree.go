@@ -28,11 +28,14 @@ type tree struct {
 	decoder    codepage.Decoder
 	diskPaths  sync.Map // for the paths with a decoded name
 	hasRenamed atomic.Bool
+
+	made     spooled // tables that were joined from other files
+	excluded exclusion
 }
 
 // newTree returns a tree that unpacks into b what it must. Without b it only lists archives.
 func newTree(b *bulk) *tree {
-	t := &tree{mounts: map[string]*mount{}}
+	t := &tree{mounts: map[string]*mount{}, made: spooled{}}
 	t.opener.Decode = t.decoder.Name
 	if b != nil {
 		b.most = min(b.most, bulkBuffer) // the memory is for pixels
@@ -57,6 +60,9 @@ func (t *tree) resolve(path string) (m *mount, name string) {
 }
 
 func (t *tree) Open(path string) (fs.File, error) {
+	if t.made[path] != nil {
+		return t.made.Open(path)
+	}
 	if m, name := t.resolve(path); m != nil {
 		return m.Open(name)
 	}

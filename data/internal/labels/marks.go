@@ -56,6 +56,9 @@ func markIn(cell string) mark {
 	return markOf(cell)
 }
 
+// IsYes reports whether a cell in a class's column says that the image has the class.
+func IsYes(cell string) bool { return markIn(cell) == yes }
+
 // nearlyAll reports whether nearly all cells of a column are marks. The others are then mistakes to
 // report, and no reason to drop the class.
 func nearlyAll(c *sheet.Column, read func(string) mark) bool {

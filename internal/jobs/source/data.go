@@ -189,6 +189,7 @@ func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*d
 		return nil, failure.Usage(f.Errorf("data.dir", "%w", err))
 	}
 	recordSeparator(f, set)
+	f.Data.Table.Path = cmp.Or(f.Data.Table.Path, set.LabelTable)
 	if m := set.Manifest; m.HasPhotos() && f.Input.Fit == "" && !data.IsImported(dir) {
 		err = f.Choose(job.OriginData, "input.fit="+job.FitSquash)
 		set.Notes = append(set.Notes, fmt.Sprintf("the images are far larger than %d×%d, so they are stored reduced, and then squashed: %s", m.Height, m.Width, data.KeepShape))

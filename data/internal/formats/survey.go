@@ -1,0 +1,213 @@
+package formats
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"convoy/data/internal/labels"
+	"convoy/data/internal/sheet"
+	"convoy/internal/jobs/reading"
+)
+
+// surveyed is what a table says when it is read on its own.
+type surveyed struct {
+	*labelTable
+	ending  string         // if it was joined from sidecars
+	usual   bool           // the customary reading tries it
+	images  []string       // for each row its image, or ""
+	size    int            // the number of rows with an image
+	columns labels.Columns // that may hold labels
+	sure    bool           // their headings say so
+	aside   bool           // they seem to describe the files, as sizes and credits do
+	faulty  bool           // it may have labels, but cannot be read or joined with the images
+	why     string         // it has no labels of the images
+}
+
+var proseWords = vocabulary("readme license licence copying notice changelog requirement")
+
+// candidates returns the files at any depth that may be tables or lists of images.
+func (v *inventory) candidates(sidecars map[string]bool) (paths []string) {
+	for f := range v.top.walk {
+		var texts []string
+		for _, name := range f.others {
+			stem, ending := endingOf(name)
+			switch path := filepath.Join(f.path, name); {
+			case sidecars[path] || v.o.Format == Parquet && !isParquet(name):
+			case mayHoldLabels(name):
+				paths = append(paths, path)
+			case (isAnyText(ending) || ending == ".lst") && !proseWords.occurIn(stem):
+				texts = append(texts, path)
+			}
+		}
+		if len(texts) <= maxTables {
+			paths = append(paths, texts...)
+		}
+	}
+	return paths
+}
+
+// survey reads every table on its own. A table's faults are findings, not errors.
+func (v *inventory) survey(ctx context.Context) (tables []*surveyed, err error) {
+	sidecars := map[string]bool{}
+	for _, ending := range sidecarEndings {
+		_, files := v.sidecars(ending)
+		if files = slices.Compact(files); len(files) < 2 || v.o.Format == Parquet {
+			continue
+		}
+		for _, file := range files {
+			sidecars[file] = true
+		}
+		if l, path, err := v.joinSidecars(ctx, ending); err != nil {
+			tables = append(tables, &surveyed{labelTable: &labelTable{path: path}, faulty: true, why: err.Error()})
+		} else {
+			tables = append(tables, l.examine(ctx, path))
+		}
+		tables[len(tables)-1].ending = ending
+	}
+	usual := setOf(v.usualTables())
+	for _, path := range v.candidates(sidecars) {
+		if ctx.Err() != nil {
+			break
+		}
+		t := v.reader().examine(ctx, path)
+		t.usual, t.faulty = usual[path], t.faulty && mayHoldLabels(filepath.Base(path))
+		tables = append(tables, t)
+	}
+	return tables, ctx.Err()
+}
+
+func setOf(list []string) map[string]bool {
+	set := make(map[string]bool, len(list))
+	for _, s := range list {
+		set[s] = true
+	}
+	return set
+}
+
+// examine finds the images of a table, and the columns that may label them.
+func (l *labelled) examine(ctx context.Context, path string) *surveyed {
+	t := &surveyed{labelTable: &labelTable{path: path, part: l.partOf(path)}}
+	if t.why = l.displaced(t.labelTable); t.why != "" {
+		return t
+	}
+	group := l.o.Table.GroupColumn
+	l.o.Table.GroupColumn = "" // it may be in another table
+	why, err := l.open(ctx, t.labelTable)
+	l.o.Table.GroupColumn = group
+	doubt, undecided := errors.AsType[*reading.Doubt](err)
+	if undecided && t.Files == nil && len(doubt.Choices) > 0 { // the user is asked if this table is chosen
+		if next := l.o.given().With(doubt.Choices[0].Add); next != l.o.given() {
+			l.o.Table, l.o.Layout = next.Table, next.Layout
+			return l.examine(ctx, path)
+		}
+	}
+	if t.why = why; t.Files != nil {
+		l.findImages(t)
+	}
+	_, ending := endingOf(path)
+	switch {
+	case err != nil && (t.Files == nil || l.o.Table.LabelColumn != "" && !undecided):
+		t.why, t.faulty = err.Error(), t.Files == nil && !isAnyText(ending)
+	case why != "":
+	case t.content == nil && l.isBareList(ctx, t):
+		t.why = "it has no labels"
+	case t.size == 0:
+		t.why, t.faulty = "none of its rows names one of the images", len(l.omitted) == 0
+	default:
+		t.weighColumns(l.o.Table.LabelColumn != "", group)
+	}
+	return t
+}
+
+func (l *labelled) findImages(t *surveyed) {
+	if t.content != nil {
+		t.size = len(t.Lines)
+		return
+	}
+	t.images = make([]string, len(t.Lines))
+	for row := range t.Lines {
+		split := t.split
+		if t.splits != nil {
+			split = splitIn(t.splits, t.splits.Cell(row))
+		}
+		if _, found, _ := l.imagesOf(t.labelTable, row, split); len(found) == 1 && !l.omits("", found[0]) {
+			t.images[row] = l.index.images[found[0]].path
+			t.size++
+		}
+	}
+}
+
+// weighColumns keeps the columns that most likely hold labels. named means that the user has chosen them.
+func (t *surveyed) weighColumns(named bool, group string) {
+	where := func(is func(c *sheet.Column) bool) labels.Columns {
+		return slices.DeleteFunc(slices.Clone(t.columns), func(c *sheet.Column) bool { return !is(c) })
+	}
+	if t.columns = t.Labels; len(t.columns) == 0 {
+		t.columns = t.unusedColumns()
+	}
+	stem, _ := endingOf(filepath.Base(t.path))
+	sure := where(func(c *sheet.Column) bool { return named || c.Named || labels.IsHeading(c.Heading) })
+	likely := where(func(c *sheet.Column) bool { return !strings.EqualFold(c.String(), group) && !describesFiles(c) })
+	switch {
+	case len(t.Labels) > 1: // a column for each class
+		t.sure, t.aside = named, len(likely) == 0 && !named
+	case len(sure) > 0:
+		t.columns, t.sure = sure, true
+	case len(likely) > 0 && !slices.ContainsFunc(wordsOf(stem), func(w string) bool { return asideWords[w] && !storageWords[w] }):
+		t.columns = likely
+	default:
+		t.aside = true
+	}
+}
+
+// describesFiles reports whether a column has credits, identifiers or measurements.
+func describesFiles(c *sheet.Column) bool {
+	cells, _ := c.Size()
+	words := wordsOf(c.Heading)
+	return asideWords.occurIn(c.Heading) || len(words) > 0 && words[len(words)-1] == "id" ||
+		2*c.Count(func(cell string) bool { return sheet.IsNumber(cell) && strings.Contains(labels.Fold(cell), ".") }) > cells
+}
+
+// labelled reports whether t may have labels of some images.
+func (t *surveyed) labelled() bool { return len(t.columns) > 0 }
+
+// column returns t's column that corresponds to one of another table, or nil.
+func (t *surveyed) column(like *sheet.Column) *sheet.Column {
+	if c, err := t.Find(like.Flag()); err == nil && c != t.Files {
+		return c
+	} else if t.sure {
+		return t.columns[0]
+	}
+	return nil
+}
+
+// addTo adds the labels that t has in a column to a view.
+func (t *surveyed) addTo(v view, c *sheet.Column) {
+	for row, image := range t.images {
+		label := c.Cell(row)
+		if len(t.Labels) > 1 {
+			label = t.marked(row)
+		}
+		switch before := v[image]; {
+		case image == "" || label == "" || sheet.IsNull(label) || before == label || len(before) > MaxClassName:
+		case before == "":
+			v[image] = label
+		default:
+			v[image] = before + "+" + label
+		}
+	}
+}
+
+// marked names the classes that a row marks.
+func (t *surveyed) marked(row int) string {
+	var names []string
+	for _, c := range t.Labels {
+		if labels.IsYes(c.Cell(row)) {
+			names = append(names, c.String())
+		}
+	}
+	return strings.Join(names, "+")
+}
