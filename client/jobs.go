@@ -51,6 +51,7 @@ func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 	if err != nil {
 		return nil, err
 	}
+	request.AspectRatios = s.Data.AspectRatios()
 	response, err := call(ctx, c, ManifestLimit(c.timeout, request.Manifest), replica.Submit, request)
 	if err == nil {
 		c.putNames(ctx, s.Data)

@@ -58,9 +58,14 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 	if err != nil {
 		return nil, err
 	}
+	ratios := map[*data.Set][]float32{}
+	for set := range sent {
+		ratios[set] = set.AspectRatios()
+	}
 	for i, t := range s.Sweep.Trials {
 		trial := &api.TrialRequest{JobFile: t.File.YAML(), Values: t.Values}
 		if i < len(s.Data) {
+			trial.AspectRatios = ratios[s.Data[i]]
 			trial.Manifest, trial.Copies = sent[s.Data[i]], copiesIn(s.Data[i])
 		}
 		request.Trials = append(request.Trials, trial)

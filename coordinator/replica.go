@@ -6,6 +6,7 @@ import (
 	"net"
 
 	"convoy/api"
+	"convoy/internal/jobs/resolve"
 	"convoy/internal/system/host"
 	"convoy/models"
 	"convoy/ps"
@@ -91,6 +92,7 @@ func openReplica(cfg Config, raftListener net.Listener, p *connections) (replica
 		Complete:    models.Complete,
 		Zeros:       models.ZerosFor,
 		Input:       models.InputOf,
+		Costs:       resolve.Costs,
 		Fits:        cfg.fits,
 		Memory:      host.Memory(),
 		IdleMemory:  models.ProcessBytes,

@@ -3,7 +3,9 @@ package coordinator
 import (
 	"context"
 	"fmt"
+	"math"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -17,6 +19,7 @@ import (
 	"convoy/data"
 	"convoy/digest"
 	"convoy/internal/cluster/state"
+	"convoy/internal/jobs/crop"
 	"convoy/internal/jobs/resolve"
 	"convoy/job"
 	"convoy/keys"
@@ -54,7 +57,7 @@ func (s *jobService) Submit(ctx context.Context, req *api.SubmitRequest) (*api.S
 	if err != nil {
 		return nil, invalid(err)
 	}
-	entry, err := s.submitEntry(ctx, req.GetRequestId(), req.GetOwner(), file, recipe, req.GetCopies())
+	entry, err := s.submitEntry(ctx, req.GetRequestId(), req.GetOwner(), file, recipe, req)
 	if err != nil {
 		return nil, err
 	}
@@ -125,9 +128,19 @@ func manifestOf(file job.File, given []byte) (data.Manifest, error) {
 	return m, err
 }
 
+// dataFacts is a request with what the client has measured in a job's data set.
+type dataFacts interface {
+	GetCopies() *api.Copies
+	GetAspectRatios() []float32
+}
+
 // submitEntry returns the log entry that submits a job, without its needs and its figures' box: see
 // room.admit and figureBox.
-func (s *jobService) submitEntry(ctx context.Context, requestID, owner string, file job.File, recipe job.Recipe, copies *api.Copies) (*api.Entry, error) {
+func (s *jobService) submitEntry(ctx context.Context, requestID, owner string, file job.File, recipe job.Recipe, facts dataFacts) (*api.Entry, error) {
+	copies, ratios := facts.GetCopies(), facts.GetAspectRatios()
+	if len(ratios) > crop.Samples || slices.ContainsFunc(ratios, func(r float32) bool { return !(r > 0 && r <= math.MaxFloat32) }) {
+		return nil, status.Errorf(codes.InvalidArgument, "aspect_ratios: want at most %d finite numbers above 0", crop.Samples)
+	}
 	if d := recipe.Data; int64(copies.GetValidation()) > int64(d.Val) || int64(copies.GetTest()) > int64(d.Test) {
 		return nil, status.Errorf(codes.InvalidArgument, "%d validation and %d test examples are copies, of %d and %d: count them in the job's data set", copies.GetValidation(), copies.GetTest(), d.Val, d.Test)
 	}
@@ -146,7 +159,7 @@ func (s *jobService) submitEntry(ctx context.Context, requestID, owner string, f
 		CheckpointEvery: uint64(file.Checkpoint.Every), CheckpointKeep: uint32(file.Checkpoint.Keep), CheckpointBest: file.BestBy(),
 		WorkersMin: uint32(file.Workers.Min), WorkersMax: uint32(file.Workers.Max), Audit: file.Audit,
 		Priority: int32(file.Priority), Owner: owner, Tags: file.Labels.Tags, Notes: file.Labels.Notes, Copies: copies,
-		Card: &api.CardFacts{Background: file.Data.Background},
+		Card: &api.CardFacts{Background: file.Data.Background}, AspectRatios: ratios,
 	}}}
 	if n := proto.Size(entry); n > maxEntry {
 		return nil, status.Errorf(codes.InvalidArgument, "the job takes %d bytes of the log, at most %d: shorten model.layers", n, maxEntry)

@@ -144,7 +144,7 @@ func (s *jobService) checkTrials(ctx context.Context, id string, req *api.Submit
 		if err := t.recipe.Data.CheckMetric(req.Plan.Metric); err != nil {
 			return t, fmt.Errorf("the sweep's metric %w", err)
 		}
-		entry, err := s.submitEntry(ctx, "", req.Owner, file, t.recipe, given.GetCopies())
+		entry, err := s.submitEntry(ctx, "", req.Owner, file, t.recipe, given)
 		if err != nil {
 			return t, err
 		}

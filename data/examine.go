@@ -39,6 +39,7 @@ const (
 	FoundTinyClass       = check.TinyClass
 	FoundImbalance       = check.Imbalance
 	FoundOddSize         = check.OddSize
+	FoundLong            = check.Long
 	FoundBlank           = check.Blank
 )
 

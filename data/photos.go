@@ -9,6 +9,7 @@ import (
 	"convoy/data/internal/resize"
 	"convoy/data/internal/shard"
 	"convoy/data/prepare"
+	"convoy/internal/jobs/crop"
 	"convoy/job"
 )
 
@@ -50,6 +51,29 @@ type photoSplit struct {
 }
 
 func (s photoSplit) Len() int { return s.stored.Len() }
+
+// AspectRatios returns width ÷ height for a fixed sample of at most 64 training photos. It returns nil if
+// all images have the manifest's size, or if they would have to be downloaded. s may be nil.
+func (s *Set) AspectRatios() (ratios []float32) {
+	if s == nil || s.life != nil && s.cache == nil {
+		return nil
+	}
+	photos, ok := s.Train.(photoSplit)
+	if !ok {
+		return nil
+	}
+	var stored []byte
+	all := int64(photos.Len())
+	n := min(all, crop.Samples)
+	for k := range n {
+		first, end := k*all/n, (k+1)*all/n
+		stored, _ = photos.stored.Record(int(first+k%(end-first)), stored) // shapes may alternate
+		if _, height, width, err := photo.Shape(stored); err == nil {      // training reports a damaged photo
+			ratios = append(ratios, float32(width)/float32(height))
+		}
+	}
+	return ratios
+}
 
 // photoWork is the memory for decoding one photo.
 type photoWork struct {

@@ -68,6 +68,9 @@ func (r *Replica) applied(c control.Change) {
 	r.loop.post(func() {
 		r.notifier.note()
 		r.jobs.applied = max(r.jobs.applied, c.Index)
+		if len(c.Rows) > 0 {
+			r.jobs.committed(c.Jobs[0].Submit.Job, c.Rows)
+		}
 		for _, record := range c.Jobs {
 			if text := turning(record); text != "" && r.leadership.role.Leading {
 				r.journal.writeLine(record.Submit.Job, logs.Event("job changed phase", zap.String("phase", record.Phase.Name()), zap.Uint64("step", record.Committed)),

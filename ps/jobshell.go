@@ -17,6 +17,7 @@ import (
 	"convoy/internal/cluster/failpoint"
 	"convoy/internal/cluster/metrics"
 	"convoy/internal/cluster/state"
+	"convoy/internal/jobs/pace"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/panics"
@@ -58,6 +59,8 @@ type jobShell struct {
 	unable  func(job string, err error)
 	saves   chan protocol.WriteCheckpoint
 	speed   speed
+	pace    *pace.Pace    // nil before the first state
+	left    time.Duration // as pace has estimated it
 	timing  *api.Timing
 	timedAt time.Duration
 

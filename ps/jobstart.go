@@ -38,12 +38,13 @@ func (s *jobShell) prepare(record *api.JobRecord) {
 		}
 	}
 	known := s.ledgers.chains(record, keeper.Step())
+	pace := s.paceAfter(record)
 	keeper.Share(s.cfg.Pool)
 	s.loop.post(func() {
 		if s.closed {
 			return
 		}
-		s.known = known
+		s.known, s.pace = known, pace
 		for _, file := range saved {
 			s.step(file)
 		}

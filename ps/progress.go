@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/jobs/pace"
 	"convoy/internal/jobs/why"
 	"convoy/job"
 	"convoy/ps/protocol"
@@ -53,11 +54,12 @@ type progress struct {
 	sums, scaling   string // status texts, from Machine.Sums and Machine.Scaling
 	imagesPerSecond float64
 	timing          *api.Timing
+	left            time.Duration
 }
 
 // progress returns how far the job is. It runs in the loop.
 func (s *jobShell) progress() *progress {
-	p := &progress{sums: s.machine.Sums(), scaling: s.machine.Scaling(), timing: s.explain()}
+	p := &progress{sums: s.machine.Sums(), scaling: s.machine.Scaling(), timing: s.explain(), left: s.left}
 	if k := s.keeper(); k != nil {
 		p.step, p.figures = k.Step(), s.machine.Figures()
 		p.imagesPerSecond = s.speed.add(time.Now(), imagesBefore(k.Job().Sequence, k.Step()))
@@ -66,6 +68,34 @@ func (s *jobShell) progress() *progress {
 		p.waiting += s.fleet.unable()
 	}
 	return p
+}
+
+// pacedRows is how many of its last rows a job that continues learns its pace from.
+const pacedRows = 4096
+
+// paceAfter returns the pace of a job's committed steps.
+func (s *jobShell) paceAfter(record *api.JobRecord) *pace.Pace {
+	var costs []pace.Cost
+	if s.cfg.Costs != nil {
+		costs = s.cfg.Costs(s.job.Recipe)
+	}
+	p := pace.New(s.job.Recipe, costs, s.cfg.OneJob)
+	for row, err := range s.ledgers.rows(record, record.Committed-min(record.Committed, pacedRows), false) {
+		if err == nil { // the next steps give an estimate too
+			p.Add(row)
+		}
+	}
+	return p
+}
+
+// committed renews the estimate of a job's time left. It runs in the loop.
+func (j *jobs) committed(id string, rows []*api.LedgerRow) {
+	if s := j.shells[id]; s != nil && s.pace != nil {
+		for _, row := range rows {
+			s.pace.Add(row)
+		}
+		s.left = s.pace.Left()
+	}
 }
 
 const explainEvery = 500 * time.Millisecond
@@ -89,6 +119,9 @@ func (p *progress) addTo(j *api.JobStatus) {
 	j.Sums, j.Scaling = p.sums, p.scaling
 	if p.waiting == "" {
 		j.Timing = p.timing
+	}
+	if p.waiting == "" && p.workers > 0 {
+		j.SecondsLeft = p.left.Seconds()
 	}
 	f := p.figures
 	if f.HasTrain {

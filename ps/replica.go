@@ -18,6 +18,7 @@ import (
 	"convoy/internal/cluster/bus/mesh"
 	"convoy/internal/cluster/metrics"
 	"convoy/internal/cluster/state"
+	"convoy/internal/jobs/pace"
 	"convoy/internal/runs/rundir"
 	"convoy/job"
 	"convoy/optim"
@@ -47,6 +48,8 @@ type Config struct {
 	Zeros func(job.Recipe) (*optim.State, error)
 	// Input returns a recipe's input with the defaults of its model, for the cards of checkpoints.
 	Input func(job.Recipe) (job.Input, error)
+	// Costs returns what the stages of a recipe cost, for the time left. Nil means that they are alike.
+	Costs func(job.Recipe) []pace.Cost
 	// Fits returns an error if the coordinator id, with this much memory in bytes, has no
 	// room for a recipe's job. A memory of 0 is unknown. Nil means that every job fits.
 	Fits   func(r job.Recipe, id string, memory int64) error

@@ -57,7 +57,7 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 		Step: record.Committed, Committed: record.Committed,
 		HasTrainLoss: record.HasTrainLoss, TrainLoss: record.TrainLoss,
 		HasTest: record.HasTest, TestLoss: record.TestLoss, TestAccuracy: record.TestAccuracy, TestTop5: record.TestTop5, Validation: record.Validation,
-		TestMeasured: record.TestMeasured, Copies: record.Submit.Copies,
+		TestMeasured: record.TestMeasured, Copies: record.Submit.Copies, Course: record.Course, AspectRatios: record.Submit.AspectRatios,
 		WorkersUsed: maps.Clone(record.WorkersUsed), DigestStep: record.LastDigestStep,
 		SubmittedUnixNanos: record.SubmittedUnixNanos, StartedUnixNanos: record.StartedUnixNanos, EndedUnixNanos: record.EndedUnixNanos,
 		CheckpointStep: record.Checkpoint.GetStep(), CheckpointSha256: hex.EncodeToString(record.Checkpoint.GetSha256()),

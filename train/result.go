@@ -45,21 +45,17 @@ type (
 	Caution = runs.Caution
 )
 
-// result returns the result of a finished job whose files go to dir. speed is the
-// throughput in images per second, 0 if it was not measured.
-func (r *run) result(c localCluster, dir string, s *api.JobStatus, speed float64) (*Result, error) {
+// result returns the result of a finished job whose files go to dir.
+func (r *run) result(c localCluster, dir string, s *api.JobStatus) (*Result, error) {
 	h, err := runs.HistoryFrom(s, c.Rows(c.life, s.GetJob(), 0))
 	if err != nil {
 		return nil, err
-	}
-	if wall := float64(s.GetEndedUnixNanos()-s.GetStartedUnixNanos()) / 1e9; speed == 0 && wall > 0 {
-		speed = float64(s.GetTrainingSteps()) * float64(r.file.Batch) / wall
 	}
 	res := Summary{
 		Job: s.GetJob(), Model: r.file.Model, DataJSON: r.about,
 		Recipe: json.RawMessage(s.GetRecipe()), RecipeHash: s.GetRecipeHash(),
 		Workers: r.Workers, WorkersUsed: s.GetWorkersUsed(),
-		Epochs: s.GetEpoch(), Steps: s.GetTrainingSteps(), ImagesPerSecond: speed,
+		Epochs: s.GetEpoch(), Steps: s.GetTrainingSteps(), ImagesPerSecond: h.ImagesPerSecond(),
 		TrainLoss: s.GetTrainLoss(), TestAccuracy: s.GetTestAccuracy(), TestLoss: s.GetTestLoss(), Digest: s.GetDigest(),
 		Best: runs.BestOf(s), StoppedEarly: s.GetStoppedEarly(), Reason: s.GetReason(), History: h.JSON(),
 		Thresholds: h.Thresholds(s.GetEpoch()), Cautions: runs.CautionsOf(s),

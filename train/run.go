@@ -7,13 +7,11 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"convoy/api"
 	"convoy/coordinator"
 	"convoy/data"
 	"convoy/internal/jobs/advice"
-	"convoy/internal/jobs/pace"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
@@ -90,10 +88,8 @@ func (r *run) follow(ctx context.Context, c localCluster) (*Result, error) {
 		return nil, err
 	}
 	r.emit(Started{r.Dir, r.about, last})
-	var speed pace.Pace
 	err = c.Watch(ctx, last.GetJob(), func(s *api.JobStatus) error {
 		last = s
-		speed.See(time.Now(), s)
 		r.emit(Step{s})
 		return nil
 	})
@@ -109,8 +105,7 @@ func (r *run) follow(ctx context.Context, c localCluster) (*Result, error) {
 	if last, err = r.writeModels(c, last.GetJob()); err != nil {
 		return nil, err
 	}
-	steps := r.file.Recipe(job.Data{Train: r.about.TrainExamples}).Sequence()
-	result, err := r.result(c, r.Dir, last, speed.ImagesPerSecond(float64(steps.Trained())/float64(max(1, steps.BatchesPerEpoch()))))
+	result, err := r.result(c, r.Dir, last)
 	if err != nil {
 		return nil, err
 	}

@@ -33,7 +33,7 @@ func (s *sweepRun) results(c localCluster, r *api.SweepRecord) (all []endedTrial
 			if finished.file, err = job.Parse([]byte(t.status.GetJobFile()), "the sweep's log"); err != nil {
 				return nil, err
 			}
-			if t.result, err = finished.result(c, t.dir, t.status, 0); err != nil {
+			if t.result, err = finished.result(c, t.dir, t.status); err != nil {
 				return nil, err
 			}
 		}

@@ -29,6 +29,11 @@ type Caution struct {
 	// These are for NeverPredicted, and for NoBetterThanCommonest, which includes it.
 	Unpredicted      []string `json:"unpredicted_classes,omitempty"` // the first five
 	UnpredictedCount int      `json:"unpredicted_count,omitempty"`
+	// These are for Cropped.
+	CroppedImages float64 `json:"cropped_images_share,omitempty"`
+	CroppedLength float64 `json:"cropped_length_share,omitempty"`
+	// BetterEpoch is for WorseStage.
+	BetterEpoch int `json:"better_epoch,omitempty"`
 	// These are for FewExamples. There is no interval for multi-label data.
 	Examples int       `json:"examples,omitempty"`
 	Interval []float64 `json:"accuracy_interval,omitempty"`
@@ -129,7 +134,7 @@ func ofLastEvaluation(s *api.JobStatus) []Caution {
 	if e.Scores == nil {
 		return nil
 	}
-	return append(CautionsFor(e), copies(s.Copies, e.Recipe.Data)...)
+	return append(append(e.harms(s), CautionsFor(e)...), copies(s.Copies, e.Recipe.Data)...)
 }
 
 // A normal variable exceeds its mean by oneSided standard deviations in 5 % of all cases, and differs

@@ -11,13 +11,15 @@ import (
 	"convoy/internal/jobs/advice"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/platform"
+	"convoy/internal/text"
 	"convoy/job"
 )
 
 // EpochJSON is an epoch as -o json prints it.
 type EpochJSON struct {
-	Epoch         int     `json:"epoch"` // 1-based
-	LearningRate  float32 `json:"lr"`    // of the last training step
+	Epoch         int     `json:"epoch"`                    // 1-based
+	Stage         int     `json:"training_stage,omitempty"` // of the last training step, from 1; 0 unless the job has several
+	LearningRate  float32 `json:"lr"`                       // of the last training step
 	TrainLoss     float64 `json:"train_loss"`
 	TrainAccuracy float64 `json:"train_accuracy"` // 0 to 1
 	ValidationJSON
@@ -67,7 +69,41 @@ func (h History) JSON() []EpochJSON {
 		list[i].TestMetrics = MetricsOf(e.Test)
 		list[i].TestLoss, list[i].TestAccuracy, list[i].TestTop5 = fieldsOf(e.Test, withTop5)
 	}
-	return list
+	return withStages(list, h.recipe)
+}
+
+// withStages sets the stages of epochs, which the results of earlier releases lack.
+func withStages(epochs []EpochJSON, r job.Recipe) []EpochJSON {
+	for i := 0; i < len(epochs) && len(r.Stages) > 1; i++ {
+		epochs[i].Stage = r.StageAt((i+1)*r.Sequence().PerEpoch()-1).Index + 1
+	}
+	return epochs
+}
+
+// courseOf sums up a run's epochs as a cluster does those of a job.
+func courseOf(epochs []EpochJSON) *api.Course {
+	c := &api.Course{}
+	for _, e := range epochs {
+		ledger.EndEpoch(c, ledger.Epoch{Epoch: e.Epoch, Stage: max(0, e.Stage-1), TrainLoss: e.TrainLoss, TrainAccuracy: e.TrainAccuracy, Test: e.Deciding()})
+	}
+	return c
+}
+
+// ImagesPerSecond returns the training examples of all epochs, divided by their time.
+func (h History) ImagesPerSecond() float64 {
+	var took time.Duration
+	for _, e := range h.epochs {
+		took += e.Took
+	}
+	if took == 0 {
+		return 0
+	}
+	return float64(len(h.epochs)) * float64(h.recipe.Sequence().Trained()) / took.Seconds()
+}
+
+// Left writes the time that a job has left, "" if it is not known.
+func Left(s *api.JobStatus) string {
+	return text.If(s.GetSecondsLeft() > 0, text.Roughly(time.Duration(s.GetSecondsLeft()*float64(time.Second))))
 }
 
 // Best returns the first of a job's best epochs by a metric, or nil if there is no epoch.

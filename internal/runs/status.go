@@ -18,6 +18,8 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cluster/ledger"
+	"convoy/internal/jobs/pace"
+	"convoy/internal/jobs/resolve"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -110,6 +112,7 @@ func (o *reading) fill(r *folder) error {
 		if v := s.Validation; v != nil {
 			v.Measured = cmp.Or(o.measured.GetValidation().GetMeasured(), v.Measured)
 		}
+		s.Course, s.AspectRatios = courseOf(o.epochs), o.measured.GetAspectRatios()
 		s.ClassNames, s.Copies = o.measured.GetClassNames(), o.measured.GetCopies()
 	}
 	if s.Best == nil && s.JobFile != "" && file.BestBy() != "" {
@@ -160,7 +163,7 @@ func (o *reading) readResult(dir string) error {
 		return fmt.Errorf("%s: %w", rundir.Result, err)
 	}
 	s, seq := o.status, recipe.Sequence()
-	o.epochs = res.History
+	o.epochs = withStages(res.History, recipe)
 	s.Phase, s.Reason, s.StoppedEarly = api.Phase_PHASE_FINISHED, res.Reason, res.StoppedEarly
 	s.Epoch, s.TrainingSteps, s.TrainingStepsTotal = res.Epochs, res.Steps, res.Steps
 	s.Step = uint64(max(0, int(res.Epochs)-seq.Before) * seq.PerEpoch())
@@ -201,6 +204,10 @@ func (o *reading) readLedger(r *folder, file job.File) (err error) {
 		return err
 	}
 	var recent []*api.LedgerRow
+	var progress *pace.Pace
+	if s.Phase == api.Phase_PHASE_RUNNING {
+		progress = pace.New(h.recipe, resolve.Costs(h.recipe), MadeByTrain(r.dir))
+	}
 	s.WorkersUsed = map[string]uint64{}
 	h.epochs, err = ledger.History(h.recipe, func(yield func(*api.LedgerRow, error) bool) {
 		for row, err := range r.Rows(context.Background(), 0) {
@@ -208,6 +215,9 @@ func (o *reading) readLedger(r *folder, file job.File) (err error) {
 				return
 			}
 			takeRow(s, row)
+			if progress != nil {
+				progress.Add(row)
+			}
 			recent = append(recent[max(0, len(recent)-speedRows):], row)
 			if row.Evaluation {
 				recent = recent[len(recent)-1:]
@@ -228,7 +238,9 @@ func (o *reading) readLedger(r *folder, file job.File) (err error) {
 	if rung := r.rung(o.epochs); s.Phase == api.Phase_PHASE_RUNNING && rung > 0 && s.Step == uint64(rung*seq.PerEpoch()) && s.Step < s.Steps {
 		s.Phase, s.Reason = api.Phase_PHASE_QUEUED, "waiting for the other trials of its sweep"
 	}
-	if s.Phase != api.Phase_PHASE_RUNNING {
+	if s.Phase == api.Phase_PHASE_RUNNING {
+		s.SecondsLeft = progress.Left().Seconds()
+	} else {
 		s.Workers, s.ImagesPerSecond = 0, 0
 	}
 	return err

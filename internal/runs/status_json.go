@@ -27,6 +27,7 @@ type StatusJSON struct {
 	Epoch              uint32          `json:"epoch"` // 1-based
 	Epochs             uint32          `json:"epochs"`
 	TrainLoss          *float64        `json:"train_loss"`
+	EpochTrainLoss     *float64        `json:"epoch_train_loss,omitempty"`
 	ValidationJSON
 	TestAccuracy     *float64          `json:"test_accuracy"` // 0 to 1
 	TestLoss         *float64          `json:"test_loss"`
@@ -34,6 +35,7 @@ type StatusJSON struct {
 	TestMetrics      Metrics           `json:"test_metrics,omitempty"`
 	Thresholds       []float64         `json:"thresholds,omitempty"` // multi-label only, as probabilities
 	ImagesPerSecond  float64           `json:"images_per_second"`
+	SecondsLeft      float64           `json:"seconds_left,omitempty"`
 	Digest           string            `json:"digest,omitempty"`
 	DigestStep       uint64            `json:"digest_step"`
 	Workers          uint32            `json:"workers" common:"worker_count"`
@@ -66,8 +68,8 @@ func StatusOf(s *api.JobStatus) StatusJSON {
 		Step:       s.GetStep(), Steps: s.GetSteps(), Committed: s.GetCommitted(),
 		TrainingSteps: s.GetTrainingSteps(), TrainingStepsTotal: s.GetTrainingStepsTotal(),
 		Epoch: s.GetEpoch(), Epochs: s.GetEpochs(),
-		ImagesPerSecond: s.GetImagesPerSecond(),
-		Digest:          s.GetDigest(), DigestStep: s.GetDigestStep(),
+		ImagesPerSecond: s.GetImagesPerSecond(), SecondsLeft: s.GetSecondsLeft(),
+		Digest: s.GetDigest(), DigestStep: s.GetDigestStep(),
 		Workers: s.GetWorkers(), WorkersUsed: s.GetWorkersUsed(), Sums: s.GetSums(), Scaling: s.GetScaling(), Timing: timingOf(s),
 		Submitted: text.Instant(s.GetSubmittedUnixNanos()), Started: text.Instant(s.GetStartedUnixNanos()), Ended: text.Instant(s.GetEndedUnixNanos()),
 		CheckpointSHA256: s.GetCheckpointSha256(), CheckpointStep: s.GetCheckpointStep(),
@@ -81,6 +83,9 @@ func StatusOf(s *api.JobStatus) StatusJSON {
 	}
 	if s.GetHasTrainLoss() {
 		j.TrainLoss = &s.TrainLoss
+	}
+	if last := s.GetCourse().GetLast(); last != nil {
+		j.EpochTrainLoss = &last.TrainLoss
 	}
 	j.TestLoss, j.TestAccuracy, j.TestTop5 = fieldsOf(s.Test(), s.GetHasTestTop5())
 	return j

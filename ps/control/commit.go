@@ -33,6 +33,9 @@ func (c *FSM) commit(s *api.StepCommit, now int64) []*api.LedgerRow {
 	rows := ledger.FromCommit(seq, s, now, r.RecordChain)
 	for _, row := range rows {
 		c.row(r, row)
+		if r.Course != nil {
+			ledger.Follow(r.Course, row, &recipe)
+		}
 		r.Standing = ledger.After(r.Standing, row, &recipe, r.Submit.CheckpointBest)
 	}
 	if seq.Val > 0 && r.Standing.GetStopStep() > 0 {

@@ -31,7 +31,7 @@ func (c *FSM) submit(s *api.JobSubmit, sweep *api.SweepPlan, now int64) {
 		c.state.Submitted++
 		c.jobs.put(&api.JobRecord{
 			Submit: s, Number: c.state.Submitted, Phase: api.Phase_PHASE_QUEUED, SubmittedUnixNanos: now, Tags: s.Tags, Notes: s.Notes,
-			Measuring: c.measuring(s, sweep), Carded: s.Card != nil && c.state.Version >= 3,
+			Measuring: c.measuring(s, sweep), Carded: s.Card != nil && c.state.Version >= 3, Course: c.newCourse(),
 		})
 	}
 }

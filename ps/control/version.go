@@ -8,9 +8,9 @@ import (
 
 // Version is the newest version of the log. In version 1, one job is active at a time, and no entry
 // says which. In versions 1 and 2, a job ends without saving its state, rows have no Measured, and
-// checkpoints have no card. Version 4 adds tokens. A replica ignores entries and fields that it does
-// not know, and its state would differ from then on. So a cluster keeps its version until all
-// members know the next one.
+// checkpoints have no card. Version 4 adds tokens, the times of steps and a job's course. A replica
+// ignores entries and fields that it does not know, and its state would differ from then on. So a
+// cluster keeps its version until all members know the next one.
 const Version = 4
 
 // Has reports whether the log has reached a version.
@@ -49,6 +49,14 @@ func Needs(e *api.Entry) uint32 {
 		return 2
 	}
 	return 1
+}
+
+// newCourse returns the course of a new job, or nil if some replicas may not keep one.
+func (c *FSM) newCourse() *api.Course {
+	if c.state.Version < 4 {
+		return nil
+	}
+	return &api.Course{}
 }
 
 func (c *FSM) begin(b *api.ClusterBegin) {

@@ -39,6 +39,7 @@ type leader struct {
 	fan      fanout
 	log      proposals
 	watch    stopwatch
+	clock    workClock
 
 	ready     *state.Gradient // the current step's finished gradient, not yet published; else nil
 	measuring measuring       // holds back ready until its evaluation metrics are computed; else zero
@@ -121,6 +122,7 @@ func (l *leader) collecting() bool {
 }
 
 func (l *leader) advance() {
+	defer func() { l.clock.set(l.m.out.Now, l.working()) }()
 	if !l.adoption.done {
 		if l.m.running() {
 			l.m.follow()
@@ -282,7 +284,7 @@ func (l *leader) publish() {
 	} else {
 		l.fan.start(g)
 	}
-	l.log.published(t, int(l.m.record.Committed))
+	l.log.published(t, int(l.m.record.Committed), l.took())
 	l.schedule.published()
 	l.m.out.Do(Again{})
 }

@@ -45,10 +45,11 @@ type proposals struct {
 type published struct {
 	step int
 	at   time.Duration
+	took time.Duration // the work on it; 0 if the job's rows have no such times
 }
 
-func (p *proposals) published(step, committed int) {
-	p.times = append(p.times, published{step, p.out.Now})
+func (p *proposals) published(step, committed int, took time.Duration) {
+	p.times = append(p.times, published{step, p.out.Now, took})
 	p.trim(committed)
 }
 
@@ -186,18 +187,19 @@ func (p *proposals) commit(k *state.Keeper, r *api.JobRecord) *api.StepCommit {
 	return c
 }
 
-// date writes into the rows how long ago this leader published them.
+// date writes into the rows how long ago this leader published them, and how long they took.
 func (p *proposals) date(c *api.StepCommit) {
 	for _, out := range p.times {
 		if i := out.step - int(c.First); i >= 0 && i < len(c.Rows) {
 			age := (p.out.Now - out.at).Microseconds()
 			c.Rows[i].PublishedUs = uint32(min(max(age, 1), math.MaxUint32))
+			c.Rows[i].TookUs = uint64(out.took.Microseconds())
 		}
 	}
 }
 
 // datedBytes is what date may add to a row.
-const datedBytes = 6
+const datedBytes = 13
 
 // newCommit makes an entry of as many rows as fit into it.
 func newCommit(id string, rows []*api.StepRow) *api.StepCommit {

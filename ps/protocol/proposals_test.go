@@ -57,7 +57,7 @@ func TestCommitsAreSmallAndWhole(t *testing.T) {
 		rows := drawRows(t, rapid.IntRange(1, maxUncommitted).Draw(t, "rows"))
 		c := newCommit(toyjob.ID, rows)
 		for _, r := range c.Rows {
-			r.PublishedUs = math.MaxUint32
+			r.PublishedUs, r.TookUs = math.MaxUint32, 1<<40
 		}
 		b, err := proto.Marshal(&api.Entry{Body: &api.Entry_StepCommit{StepCommit: c}, UnixNanos: 1 << 62})
 		if err != nil || len(b) > 4000 || len(c.Rows) == 0 {
@@ -104,7 +104,7 @@ func TestCommitCoversWhatAMajorityHolds(t *testing.T) {
 	}
 	for range 3 {
 		m.keeper.Apply(toyGradient(m, 1))
-		m.lead.log.times = append(m.lead.log.times, published{m.keeper.Step() - 1, now})
+		m.lead.log.times = append(m.lead.log.times, published{m.keeper.Step() - 1, now, 0})
 	}
 	ack := func(id string, n uint64) Received {
 		return Receipt(&api.Ack{Job: toyjob.ID, Replica: id, Received: n, Applied: n})

@@ -78,7 +78,7 @@ func (l *leader) waiting() string {
 		return l.log.waitingToRest(l.m.keeper, l.m.record)
 	case (!l.m.goesOn() || l.ready != nil && l.m.awaitsModel()) && l.m.out.Now-l.movedAt >= long:
 		return "waiting for a majority of the coordinators to write the last checkpoint"
-	case l.schedule.plan.waiting != "" && l.m.out.Now-l.schedule.plan.lacking >= long: // workers fall silent for a moment on busy machines
+	case l.lacksWorkers():
 		return l.schedule.plan.waiting
 	case l.ready == nil:
 		return l.checks.waiting()

@@ -115,7 +115,16 @@ func (c *curves) addMetric(metric string, detail bool) {
 
 // add lays out a chart with a curve for each run.
 func (c *curves) add(shown chart, scale picture.Scale, curveOf func(*history) picture.Curve) {
-	all := lists.Map(c.Runs, func(r run) picture.Curve { return curveOf(r.History) })
+	all := lists.Map(c.Runs, func(r run) picture.Curve {
+		curve := curveOf(r.History)
+		curve.Stages = lists.Map(r.History.stages, func(s stageStart) float64 {
+			if c.ByTime {
+				return s.seconds
+			}
+			return s.steps
+		})
+		return curve
+	})
 	shown.Chart = picture.NewChart(all, scale)
 	c.Charts = append(c.Charts, shown)
 }
@@ -125,6 +134,11 @@ func (c curves) Split() string { return api.SplitOfAll(c.Runs, run.Validates) }
 
 // Validates reports whether any of the runs has validation examples.
 func (c curves) Validates() bool { return slices.ContainsFunc(c.Runs, run.Validates) }
+
+// Staged reports whether any of the runs has begun a later stage.
+func (c curves) Staged() bool {
+	return slices.ContainsFunc(c.Runs, func(r run) bool { return len(r.History.stages) > 0 })
+}
 
 // Several reports whether any of the runs is multi-label.
 func (c curves) Several() bool {

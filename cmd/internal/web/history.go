@@ -33,20 +33,28 @@ type history struct {
 	next                 uint64                   // the first unread step
 	cut                  bool                     // at maxRead
 	tally                ledger.Tally
-	startUnixNanos       int64
-	seconds              float64 // from the first step to the last
+	stages               []stageStart // of all but the first
+	seconds              float64      // of all steps
 }
 
 type epoch struct {
 	*api.Evaluated
 	TrainingSteps                     int
 	Seconds, TrainLoss, TrainAccuracy float64
+	Took                              time.Duration // of this epoch; Seconds includes the earlier ones
+	Stage                             int           // from 1
 }
+
+// stageStart is where a stage begins on the curves.
+type stageStart struct{ steps, seconds float64 }
+
+// Staged reports whether the job has several stages.
+func (h *history) Staged() bool { return h.recipe != nil && len(h.recipe.Stages) > 1 }
 
 func newHistory(j *api.JobStatus) *history {
 	h := &history{metric: leadingOf(j), evaluated: map[string]picture.Trace{}}
 	if recipe, err := job.ParseRecipe([]byte(j.Recipe)); err == nil {
-		h.recipe, h.tally.Sequence = &recipe, recipe.Sequence()
+		h.recipe, h.tally.Recipe = &recipe, &recipe
 	}
 	if file, err := job.Parse([]byte(j.JobFile), "job file"); err == nil {
 		h.metric = cmp.Or(file.BestBy(), h.metric)
@@ -55,10 +63,11 @@ func newHistory(j *api.JobStatus) *history {
 }
 
 func (h *history) add(row *api.LedgerRow) {
-	at := row.DoneUnixNanos()
-	h.next, h.startUnixNanos = row.Step+1, cmp.Or(h.startUnixNanos, at)
-	h.seconds = max(h.seconds, float64(at-h.startUnixNanos)/1e9) // a new leader's clock may be behind
+	if h.Staged() && !row.Evaluation && h.recipe.StageAt(int(row.Step)).Index > len(h.stages) {
+		h.stages = append(slices.Clip(h.stages), stageStart{float64(h.tally.TrainingSteps), h.seconds})
+	}
 	sum, ended := h.tally.Add(row)
+	h.next, h.seconds = row.Step+1, h.tally.Took.Seconds()
 	steps := h.tally.TrainingSteps
 	if !row.Evaluation {
 		h.loss.Add(float64(steps), h.seconds, ledger.MeanLoss(row))
@@ -70,7 +79,7 @@ func (h *history) add(row *api.LedgerRow) {
 	if !ended {
 		return
 	}
-	e := epoch{api.NewEvaluated(row.Step+1, row.Epoch, sum.Validation, sum.Test), steps, h.seconds, sum.TrainLoss, sum.TrainAccuracy}
+	e := epoch{api.NewEvaluated(row.Step+1, row.Epoch, sum.Validation, sum.Test), steps, h.seconds, sum.TrainLoss, sum.TrainAccuracy, sum.Took.Round(time.Millisecond), sum.Stage + 1}
 	for _, m := range measure.Metrics {
 		if value, measured := plotted(sum.Deciding(), m.Name); measured {
 			trace := h.evaluated[m.Name]

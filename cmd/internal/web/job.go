@@ -16,7 +16,6 @@ import (
 	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
-	"convoy/job"
 )
 
 // jobView has the data of a job's views. Each fills in its own fields, and a report all.
@@ -152,15 +151,7 @@ func (r run) shown() *api.JobStatus {
 }
 
 // Left estimates the time to the end, "" if the job takes no steps.
-func (r run) Left() string {
-	recipe, err := job.ParseRecipe([]byte(r.Recipe))
-	if err != nil || r.Phase != api.Phase_PHASE_RUNNING || r.Workers == 0 || r.ImagesPerSecond <= 0 {
-		return ""
-	}
-	epochs := (float64(r.TrainingStepsTotal) - float64(r.TrainingSteps)) / float64(recipe.Sequence().BatchesPerEpoch())
-	seconds := min(epochs*float64(recipe.Sequence().Trained())/r.ImagesPerSecond, 1e9)
-	return text.Roughly(time.Duration(seconds * float64(time.Second)))
-}
+func (r run) Left() string { return runs.Left(r.JobStatus) }
 
 // Took returns the time from start to end, "" if there is none.
 func (r run) Took() string {

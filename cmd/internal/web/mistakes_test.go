@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"convoy/api"
 	"convoy/data"
@@ -177,4 +178,14 @@ func TestAnEffortBoundsTheExamples(t *testing.T) {
 			t.Errorf("%s: %d examples, want %d", name, got, c.want)
 		}
 	}
+}
+
+func TestOnlyABusyProcessRationsMistakes(t *testing.T) {
+	p, _, link := pageOf(t, trained(t, "", func(bright bool, _ int) string { return fmt.Sprint(bright) }))
+	p.painter.examinationsPaid = time.Now().Add(2 * maxCredit)
+	expect(t, p, get(link("mistakes")), 200, "The mistakes will follow")
+	idle := ReadOnly(p.reader)
+	idle.Dedicate()
+	idle.painter.examinationsPaid = p.painter.examinationsPaid
+	expect(t, idle, get(link("mistakes")), 200, "Confusion matrix")
 }

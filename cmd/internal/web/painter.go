@@ -32,14 +32,19 @@ const (
 	followFactor = 200
 	maxCredit    = 10 * time.Minute
 
+	// A dedicated process limits only its automatic refreshes: the job may train on the same machine.
+	dedicatedFactor = 10
+
 	keepModel = time.Minute
 )
 
 var errResting = errors.New("the time for drawings is used up")
 
-// A painter draws and evaluates networks inside a process that has more urgent work: one at a time,
-// on one thread, and in a bounded share of the time.
+// A painter draws and evaluates networks, one at a time and on one thread. In a process that has more
+// urgent work, it takes only a bounded share of the time and the memory.
 type painter struct {
+	dedicated bool // see Page.Dedicate
+
 	mu sync.Mutex
 	// Each has its own account, because one evaluation costs as much as many drawings.
 	drawingsPaid, examinationsPaid, photosPaid time.Time
@@ -72,10 +77,13 @@ func (p *painter) work(ctx context.Context, c runs.Reader, j *api.JobStatus, pai
 	defer p.mu.Unlock()
 	began := time.Now()
 	debt := max(paid.Sub(began), 0)
+	if p.dedicated && !following {
+		debt = 0
+	}
 	if debt > maxCredit || following && debt > 0 {
 		return errResting
 	}
-	if err := cmp.Or(ctx.Err(), checkSize(j)); err != nil {
+	if err := cmp.Or(ctx.Err(), p.checkSize(j)); err != nil {
 		return err
 	}
 	defer p.forgetLater()
@@ -84,7 +92,9 @@ func (p *painter) work(ctx context.Context, c runs.Reader, j *api.JobStatus, pai
 		return err
 	}
 	factor := time.Duration(restFactor)
-	if following {
+	if p.dedicated {
+		factor = dedicatedFactor
+	} else if following {
 		factor = followFactor
 	}
 	defer func() { *paid = began.Add(debt + factor*time.Since(began)) }()
@@ -115,7 +125,7 @@ func (p *painter) forgetLater() {
 }
 
 // checkSize needs only the recipe, so it can refuse a network before its download.
-func checkSize(j *api.JobStatus) error {
+func (p *painter) checkSize(j *api.JobStatus) error {
 	r, err := job.ParseRecipe([]byte(j.Recipe))
 	if err != nil {
 		return err
@@ -127,13 +137,17 @@ func checkSize(j *api.JobStatus) error {
 	pass := net.Memory(inspect.SamplesAtOnce, 1)
 	state := pass.Parameters * (1 + len(optim.RuleFor(r).Slots()))
 	examples := inspect.MaxSamples * (r.Data.Channels*r.Data.Height*r.Data.Width + 4*net.Input().Len())
+	bytes := int64(state + pass.Activations + examples)
+	if p.dedicated {
+		return host.Afford("examining the network", bytes, "open the page on another machine")
+	}
 	need, err := models.NeedOf(r)
 	if err != nil {
 		return err
 	}
 	// Jobs together leave a fifth of the memory, and a single one may leave less.
 	room := min(maxModelBytes, host.Memory()/8, host.Memory()-need.CoordinatorFor(1))
-	if int64(state+pass.Activations+examples) > room || net.MACs() > maxMACs {
+	if bytes > room || net.MACs() > maxMACs {
 		return refusal(codes.FailedPrecondition,
 			"the network is too large to examine beside the training: do that on your machine with `coordinator job report %s -o run.html`", j.Job)
 	}

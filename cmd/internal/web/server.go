@@ -105,6 +105,10 @@ func New(c Cluster) *Page {
 	return p
 }
 
+// Dedicate says that the process only serves the page, so that it draws and evaluates whatever visitors
+// ask for. Call it before the first request.
+func (p *Page) Dedicate() { p.painter.dedicated = true }
+
 func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Security-Policy", policy(VisitorOf(r.Context()).Elsewhere))
 	w.Header().Set("X-Content-Type-Options", "nosniff")

@@ -34,7 +34,7 @@ func FromCommit(seq job.Sequence, c *api.StepCommit, unixNanos int64, recordChai
 			Step: c.First + uint64(i), Evaluation: step.Evaluation, Validation: step.Validation, Final: step.Final, Epoch: uint32(step.Epoch) + 1,
 			Chain: bytes.Clone(chain[:]), GradientDigest: r.GradientDigest,
 			LossSum: r.LossSum, Correct: r.Correct, Top5: r.Top5, Examples: r.Examples, StateDigest: r.StateDigest, Audited: r.Audited,
-			Workers: workers, Shares: shares, UnixNanos: unixNanos, PublishedUs: r.PublishedUs, RecordChain: recordChain, Measured: r.Measured,
+			Workers: workers, Shares: shares, UnixNanos: unixNanos, PublishedUs: r.PublishedUs, TookUs: r.TookUs, RecordChain: recordChain, Measured: r.Measured,
 		}
 	}
 	return rows
@@ -67,8 +67,8 @@ func nameOf(table []string, worker uint32) string {
 // RecordChain returns the head of the record chain after an entry. It is the SHA-256 of the
 // previous head (nil before the first entry), the proposer's clock, and the entry's steps,
 // sums, digests, times, audits and shares with the names of the workers. It does not cover
-// the job's ID, so it can be recomputed from the rows. Nor does it cover Measured, which released
-// clients do not know.
+// the job's ID, so it can be recomputed from the rows. Nor does it cover Measured and TookUs, which
+// released clients do not know.
 func RecordChain(prev []byte, entry *api.StepCommit, unixNanos int64) []byte {
 	r := newRecord(prev, entry.First, entry.ChainBefore, unixNanos)
 	var shares []*api.Share

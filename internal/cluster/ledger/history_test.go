@@ -40,8 +40,8 @@ func TestHistory(t *testing.T) {
 		{Step: 5, Epoch: 2, Evaluation: true, LossSum: 1, Correct: 7, Top5: 10, Examples: 10, UnixNanos: 9e9},
 	}
 	want := []Epoch{
-		{1, 0.5, 1.8, 0.4, nil, &api.Scores{Loss: 0.5, Accuracy: 0.3, Top5: 0.9}, 2 * time.Second},
-		{2, 0.25, 1, 0.8, nil, &api.Scores{Loss: 0.1, Accuracy: 0.7, Top5: 1}, 5 * time.Second},
+		{1, 0, 0.5, 1.8, 0.4, nil, &api.Scores{Loss: 0.5, Accuracy: 0.3, Top5: 0.9}, 2 * time.Second},
+		{2, 0, 0.25, 1, 0.8, nil, &api.Scores{Loss: 0.1, Accuracy: 0.7, Top5: 1}, 5 * time.Second},
 	}
 	for n, epochs := range map[int]int{0: 0, 2: 0, 3: 1, 5: 1, 6: 2} {
 		got, err := History(r, each(rows[:n], nil))
@@ -81,5 +81,40 @@ func TestHistoryLeavesOutBreaks(t *testing.T) {
 		if err != nil || len(got) != 2 || got[0].Took != c.first || got[1].Took != c.second {
 			t.Errorf("a break %s: %+v, %v, want %v and %v", name, got, err, c.first, c.second)
 		}
+	}
+}
+
+// Rounds and later stages are slow, but they are no breaks.
+func TestSecondsOfRoundsAndStages(t *testing.T) {
+	r := job.Recipe{Data: job.Data{Train: 64, Test: 32}, Epochs: 2, Batch: 4, MicroBatches: 1, LocalSteps: 8, Stages: []job.Stage{{Epochs: 1}, {}}}
+	for measured, first := range map[bool]time.Duration{true: 300 * time.Millisecond, false: 200 * time.Millisecond} {
+		var rows []*api.LedgerRow
+		at := int64(1e18)
+		for step, ms := range []int64{100, 100, 100, 15000, 15000, 1000} {
+			at += ms * 1e6
+			row := &api.LedgerRow{Step: uint64(step), Epoch: uint32(step/3 + 1), Evaluation: step%3 == 2, Examples: 32, UnixNanos: at}
+			if measured {
+				row.TookUs, at = uint64(1000*ms), at+2e9 // a pause that is too short to stand out
+			}
+			rows = append(rows, row)
+		}
+		got, err := History(r, each(rows, nil))
+		if err != nil || len(got) != 2 || got[0].Took != first || got[1].Took != 31*time.Second || got[1].Stage != 1 {
+			t.Errorf("measured %v: %+v, %v", measured, got, err)
+		}
+	}
+}
+
+func TestCourseKeepsTheBestEndOfAStage(t *testing.T) {
+	r := job.Recipe{Data: job.Data{Train: 6, Test: 10}, Epochs: 4, Batch: 4, MicroBatches: 1, Stages: []job.Stage{{Epochs: 2}, {Epochs: 1}, {}}}
+	c := &api.Course{}
+	for i, right := range []uint32{10, 9, 8, 7} {
+		step := uint64(3 * i)
+		Follow(c, &api.LedgerRow{Step: step, LossSum: float64(right), Correct: 3, Examples: 4}, &r)
+		Follow(c, &api.LedgerRow{Step: step + 1, LossSum: 2, Examples: 2}, &r)
+		Follow(c, &api.LedgerRow{Step: step + 2, Epoch: uint32(i + 1), Evaluation: true, Correct: right, Examples: 10}, &r)
+	}
+	if l := c.Last; c.Staged.Epoch != 2 || c.Staged.Score != 0.9 || l.Stage != 2 || l.TrainLoss != 1.5 || l.TrainAccuracy != 0.5 {
+		t.Error(c)
 	}
 }

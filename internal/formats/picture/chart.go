@@ -30,6 +30,8 @@ type Curve struct {
 	Line Path
 	Band Path   // the outline of all values: along the highest, and back along the lowest
 	Best *Point // gets a ring
+	// Stages has the X at which each later stage of the training begins. They get upright lines.
+	Stages []float64
 
 	bars Path // the lower and the upper end of each error bar
 }
@@ -106,6 +108,11 @@ func (p plane) chart(curves []Curve) Chart {
 			continue
 		}
 		s.Curve = Curve{Line: p.places(c.Line), Band: p.places(c.Band), bars: p.places(c.bars)}
+		for _, x := range c.Stages {
+			if x <= p.x.high {
+				s.Stages = append(s.Stages, p.place(Point{X: x}).X)
+			}
+		}
 		if len(s.Line) <= dotted {
 			s.Dots = s.Line
 		}

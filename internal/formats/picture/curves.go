@@ -2,6 +2,7 @@ package picture
 
 import (
 	"fmt"
+	"slices"
 
 	"convoy/internal/lists"
 )
@@ -12,7 +13,13 @@ type Run struct {
 	Loss      []Point // of training, by training step
 	Accuracy  []Point // of the evaluations, 0 to 1, by epoch
 	Validated bool    // they are of validation examples
+	Stages    []Stage
 }
+
+// Stage says after how many training steps and epochs a later stage begins.
+type Stage struct{ Steps, Epochs float64 }
+
+const stagesKey = "; upright line: next stage"
 
 // Curves draws the training losses and the accuracies of runs side by side, and encodes the picture
 // in one of Formats. Each loss is a pale band around its moving average. split names the examples
@@ -26,8 +33,12 @@ func Curves(runs []Run, split, metric, format string) ([]byte, error) {
 			loss.Add(p.X, 0, p.Y)
 		}
 		accuracy := Curve{Line: lists.Map(r.Accuracy, func(p Point) Point { return Point{p.X, 100 * p.Y} })}
+		smooth := loss.Curve(false, DefaultSmoothing)
+		for _, s := range r.Stages {
+			smooth.Stages, accuracy.Stages, names[0] = append(smooth.Stages, s.Steps), append(accuracy.Stages, s.Epochs), "run"+stagesKey
+		}
 		names = append(names, r.Name)
-		losses, accuracies = append(losses, loss.Curve(false, DefaultSmoothing)), append(accuracies, accuracy)
+		losses, accuracies = append(losses, smooth), append(accuracies, accuracy)
 	}
 	return drawSheet(format, frame{legend: legend{names}},
 		panelOf("training loss", "training step", losses, Automatic), panelOf(split+" "+metric+", %", "epoch", accuracies, Linear))
@@ -38,6 +49,7 @@ type Compared struct {
 	Name   string
 	Epochs []Epoch
 	Best   int // the number of its best epoch
+	Stages []Stage
 }
 
 // Epoch has the results of one epoch.
@@ -57,9 +69,13 @@ func Comparison(runs []Compared, columns [][]string, split, metric, format strin
 	for _, r := range runs {
 		names = append(names, r.Name)
 	}
+	if slices.ContainsFunc(runs, func(r Compared) bool { return len(r.Stages) > 0 }) {
+		names[0] += stagesKey
+	}
 	byEpoch := func(title string, scale Scale, value func(Epoch) float64) panel {
 		curves := make([]Curve, len(runs))
 		for i, r := range runs {
+			curves[i].Stages = lists.Map(r.Stages, func(s Stage) float64 { return s.Epochs })
 			for _, e := range r.Epochs {
 				p := Point{float64(e.Number), value(e)}
 				curves[i].Line = append(curves[i].Line, p)

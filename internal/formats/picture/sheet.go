@@ -130,6 +130,9 @@ func (s sheet) stroke(c Stroke, pixels func(...Point) Path) {
 		x, low, high := bar[0].X, bar[0].Y, bar[1].Y
 		s.line(Path{{x - 4, low}, {x + 4, low}, {x, low}, {x, high}, {x - 4, high}, {x + 4, high}}, thin)
 	}
+	for _, x := range c.Stages {
+		s.line(pixels(Point{x, 0}, Point{x, 100}), style{own.colour, 1.2, []float64{3, 4}})
+	}
 	s.line(pixels(c.Line...), own)
 	for _, dot := range pixels(c.Dots...) {
 		s.line(Path{dot, dot}, style{own.colour, 7, nil})

@@ -84,7 +84,7 @@ func recordOf(s *api.JobStatus, number uint64) *api.JobRecord {
 		Submit: &api.JobSubmit{Job: s.Job, Name: s.Name, Owner: s.Owner, Sweep: s.Sweep, JobFile: []byte(s.JobFile), Recipe: []byte(s.Recipe)},
 		Number: number, Phase: s.Phase, Tags: s.Tags, Notes: s.Notes, Committed: s.Step, LastDigest: sum, Best: s.Best, Validation: s.Validation,
 		HasTrainLoss: s.HasTrainLoss, TrainLoss: s.TrainLoss, HasTest: s.HasTest, TestLoss: s.TestLoss, TestAccuracy: s.TestAccuracy, TestMeasured: s.TestMeasured,
-		SubmittedUnixNanos: s.SubmittedUnixNanos, StartedUnixNanos: s.StartedUnixNanos, EndedUnixNanos: s.EndedUnixNanos,
+		Course: s.Course, SubmittedUnixNanos: s.SubmittedUnixNanos, StartedUnixNanos: s.StartedUnixNanos, EndedUnixNanos: s.EndedUnixNanos,
 	}
 }
 
@@ -112,6 +112,7 @@ var results = slices.Concat([]Key{
 	{"accuracy", share, func(j subject) value { return numeric(j.TestAccuracy, j.HasTest) }},
 	{"top5", share, func(j subject) value { s := j.status(); return numeric(s.TestTop5, s.HasTestTop5) }},
 	{"train_loss", number, func(j subject) value { return numeric(j.TrainLoss, j.HasTrainLoss) }},
+	{"epoch_train_loss", number, func(j subject) value { e := j.Course.GetLast(); return numeric(e.GetTrainLoss(), e != nil) }},
 	{"test_loss", number, func(j subject) value { return numeric(j.TestLoss, j.HasTest) }},
 	{"validation_accuracy", share, func(j subject) value { return accuracyOf(j.Validation) }},
 	{"validation_loss", number, func(j subject) value { return lossOf(j.Validation) }},

@@ -10,6 +10,7 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/internal/jobs/advice"
+	"convoy/internal/jobs/crop"
 	"convoy/internal/jobs/resolve"
 	"convoy/internal/system/failure"
 	"convoy/job"
@@ -191,6 +192,9 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 			note = changedValues.ReplaceAllString(note, "")
 		}
 		c.notes(note)
+	}
+	if lost := crop.InJob(j.Recipe, set.AspectRatios); lost != (crop.Loss{}) {
+		c.notes("the centre crop " + lost.String() + "; if their ends matter, add `" + crop.Flags(j.Recipe.Input) + "`")
 	}
 	if advice.PhotosFromScratch(j.File, set.Manifest.ForRecipe()) {
 		c.notes("the network starts from random weights; on photos, --pretrained is usually far more accurate")

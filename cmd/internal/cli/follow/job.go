@@ -61,6 +61,9 @@ func PrintHistory(w io.Writer, history []runs.EpochJSON, deciding ...string) err
 	if len(metrics) == 1 || top5(last) != "" {
 		add("TOP-5", top5)
 	}
+	if last.Stage > 0 {
+		add("STAGE", func(e runs.EpochJSON) string { return fmt.Sprint(e.Stage) })
+	}
 	add("SECONDS", func(e runs.EpochJSON) string { return fmt.Sprintf("%.1f", e.Seconds) })
 	return cli.Table(w, rows)
 }

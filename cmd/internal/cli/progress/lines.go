@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/jobs/pace"
 	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -21,7 +20,6 @@ const lineInterval = 2 * time.Second
 type lines struct {
 	w       io.Writer
 	now     func() time.Time
-	pace    pace.Pace
 	last    time.Time // of the last line
 	shown   *api.JobStatus
 	results results
@@ -29,11 +27,10 @@ type lines struct {
 
 func (l *lines) Show(s *api.JobStatus) error {
 	now := l.now()
-	l.pace.See(now, s)
 	if !l.due(now, s) {
 		return nil
 	}
-	out := line(s, l.pace.Left(s))
+	out := line(s)
 	for _, test := range []bool{false, true} {
 		if now := text.Listed(l.results.of(s, test), "  "); now != "" && now != text.Listed(l.results.of(l.shown, test), "  ") {
 			out += "\n  " + now
@@ -84,13 +81,13 @@ func position(s *api.JobStatus) string {
 }
 
 // line writes how far the training is.
-func line(s *api.JobStatus, left time.Duration) string {
+func line(s *api.JobStatus) string {
 	out := position(s)
 	out += text.If(s.GetHasTrainLoss(), "  loss "+text.TrainLoss(s))
 	if t := text.Rate(s.GetImagesPerSecond()); t != "" {
 		out += "  " + t + " images/s"
 	}
-	out += text.If(left > 0, "  "+text.Roughly(left)+" left")
+	out += text.If(runs.Left(s) != "", "  "+runs.Left(s)+" left")
 	out += text.If(s.GetPhase() != api.Phase_PHASE_RUNNING, "  "+s.GetPhase().Name())
 	out += text.If(s.GetReason() != "", "  ("+printable.Text(s.GetReason())+")")
 	return out

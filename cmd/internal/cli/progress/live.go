@@ -8,10 +8,9 @@ import (
 	"runtime"
 	"strings"
 	"sync"
-	"time"
 
 	"convoy/api"
-	"convoy/internal/jobs/pace"
+	"convoy/internal/runs"
 	"convoy/internal/system/sleep"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -48,7 +47,7 @@ func newLive(terminal *os.File) *live {
 func (l *live) Show(s *api.JobStatus) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.view.see(time.Now(), s)
+	l.view.status = s
 	return nil
 }
 
@@ -83,15 +82,9 @@ func (l *live) Close() error {
 // view turns statuses into text for a terminal.
 type view struct {
 	colors  bool // whether it may use 256 of them
-	pace    pace.Pace
 	status  *api.JobStatus
 	shown   string
 	results results
-}
-
-func (v *view) see(now time.Time, s *api.JobStatus) {
-	v.status = s
-	v.pace.See(now, s)
 }
 
 // span is text with a style, which is a parameter of ECMA-48's "select graphic rendition".
@@ -147,7 +140,7 @@ func (v *view) lines(width int) [][]span {
 		lines = [][]span{{{strong, s.GetJob()}}, {{plain, head}}}
 	}
 	const speedWidth = len("  images/s 123456  left 10h00m")
-	speed := facts("  ", [][2]string{{"images/s", text.Rate(s.GetImagesPerSecond())}, {"left", leftText(v.pace.Left(s))}})
+	speed := facts("  ", [][2]string{{"images/s", text.Rate(s.GetImagesPerSecond())}, {"left", runs.Left(s)}})
 	lines = append(lines, append(v.bar(min(width-2-speedWidth, 60)), speed...),
 		facts("", append([][2]string{{"loss", text.TrainLoss(s)}}, v.results.of(s, s.Validation == nil || s.HasTest)...)))
 	if s.GetReason() != "" {
@@ -183,5 +176,3 @@ func (v *view) bar(width int) (bar []span) {
 	}
 	return append(bar, span{faint, strings.Repeat("░", cells-len(bar))}, span{plain, percent})
 }
-
-func leftText(d time.Duration) string { return text.If(d > 0, text.Roughly(d)) }

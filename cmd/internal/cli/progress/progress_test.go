@@ -38,6 +38,7 @@ func trainingStatus(step uint64, loss float64) *api.JobStatus {
 	return &api.JobStatus{
 		Job: "lenet-k3v9qa", Phase: api.Phase_PHASE_RUNNING, Epoch: uint32(step/48) + 1, Epochs: 2, Step: step, Steps: 94,
 		TrainingSteps: min(step, 92), TrainingStepsTotal: 92, TrainLoss: loss, HasTrainLoss: true, ImagesPerSecond: 5120.4,
+		SecondsLeft: map[uint64]float64{20: 7.6, 48: 3.2, 49: 3.1}[step],
 	}
 }
 
@@ -48,7 +49,7 @@ func withAccuracy(s *api.JobStatus, accuracy float64) *api.JobStatus {
 }
 
 func withReason(s *api.JobStatus, reason string) *api.JobStatus {
-	s.Reason = reason
+	s.Reason, s.SecondsLeft = reason, 0
 	return s
 }
 
@@ -114,10 +115,7 @@ func TestPatient(t *testing.T) {
 }
 
 func TestView(t *testing.T) {
-	var v view
-	for _, h := range history[:8] {
-		v.see(time.Unix(1e9, 0).Add(h.at), h.status)
-	}
+	v := view{status: history[7].status}
 	const (
 		head  = "lenet-k3v9qa  epoch 2/2  step 49/94\n"
 		facts = "loss 0.8000  test loss 0.1875  accuracy 81.25 %  top-5 90.62 %\n"
@@ -141,7 +139,7 @@ func TestView(t *testing.T) {
 			t.Errorf("%d columns: %q, want %q", tt.width, got, tt.want)
 		}
 	}
-	v.see(time.Unix(2e9, 0), withReason(trainingStatus(50, 1), "a\n\x1b[2J"))
+	v.status = withReason(trainingStatus(50, 1), "a\n\x1b[2J")
 	if got := v.redraw(100); !strings.Contains(got, `a\n\x1b[2J`) {
 		t.Errorf("a reason acts on the terminal: %q", got)
 	}

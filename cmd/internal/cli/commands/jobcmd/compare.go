@@ -193,7 +193,7 @@ func (jobs comparison) draw(c *cobra.Command, file *outfile.PictureFile) error {
 	names := columnOf("", jobs.statuses(), (*api.JobStatus).GetJob).abridged(drawnWidth)
 	runs := make([]picture.Compared, len(jobs))
 	for i, o := range jobs {
-		runs[i] = picture.Compared{Name: names[i+1], Best: int(o.Status.Best.GetEpoch())}
+		runs[i] = picture.Compared{Name: names[i+1], Best: int(o.Status.Best.GetEpoch()), Stages: stagesOf([]byte(o.Status.Recipe))}
 		for _, e := range o.Epochs {
 			leading, _ := e.Deciding().Metric(e.Deciding().Leading())
 			runs[i].Epochs = append(runs[i].Epochs, picture.Epoch{Number: e.Epoch, TrainLoss: e.TrainLoss, Loss: e.Deciding().Loss, Accuracy: leading})

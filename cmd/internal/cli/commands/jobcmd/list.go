@@ -43,9 +43,9 @@ folders. They are in the order of submission, with the settings that differ.
 A condition is a key, one of = != < <= > >= ~ (contains), and a value. * stands
 for any text, and | separates alternatives. A key is a job file key, such as
 optimizer.lr, or one of: job, owner, sweep, tag, phase, step, epoch, accuracy,
-top5, train_loss, test_loss, validation_accuracy, validation_loss,
-best_accuracy, best_loss, best_epoch, submitted, started, ended, age, duration,
-images_per_second, digest, recipe_hash.
+top5, train_loss, epoch_train_loss, test_loss, validation_accuracy,
+validation_loss, best_accuracy, best_loss, best_epoch, submitted, started,
+ended, age, duration, images_per_second, digest, recipe_hash.
 
 accuracy and top5 are measured on the test split. The best_ keys use the
 validation split, or the test split if there is none. The metrics

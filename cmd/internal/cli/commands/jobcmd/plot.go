@@ -14,6 +14,8 @@ import (
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/cluster/ledger"
 	"convoy/internal/formats/picture"
+	"convoy/internal/jobs/pace"
+	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -73,6 +75,19 @@ or .png.`,
 	return c
 }
 
+// stagesOf returns where the later stages of a canonical recipe begin. Another release's has none.
+func stagesOf(canonical []byte) []picture.Stage {
+	r, err := job.ParseRecipe(canonical)
+	if err != nil {
+		return nil
+	}
+	seq := r.Sequence()
+	return lists.Map(pace.Stages(r)[1:], func(s job.StageSpan) picture.Stage {
+		before, _ := r.BatchesOf(s)
+		return picture.Stage{Steps: float64(before - seq.BatchesBefore(0)), Epochs: float64(before) / float64(seq.BatchesPerEpoch())}
+	})
+}
+
 // curvesOf returns a run's training loss by step, its primary metric by epoch, and the last epoch's
 // metrics.
 func curvesOf(ctx context.Context, f *runs.Finder, name string) (curves picture.Run, last *api.Scores, err error) {
@@ -86,8 +101,9 @@ func curvesOf(ctx context.Context, f *runs.Finder, name string) (curves picture.
 	if err != nil {
 		return curves, nil, err
 	}
+	curves.Stages = stagesOf(canonical)
 	if recipe, err := job.ParseRecipe(canonical); err == nil { // else each row is one step
-		tally.Sequence = recipe.Sequence()
+		tally.Recipe = &recipe
 	}
 	for row, err := range run.Rows(ctx, 0) {
 		if err != nil {

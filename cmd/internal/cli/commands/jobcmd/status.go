@@ -85,7 +85,7 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON) error {
 		{"epoch", text.Of(s.GetEpoch(), s.GetEpochs())},
 		{"step", text.Of(s.GetStep(), s.GetSteps()) + rounds(s)},
 		{"committed", fmt.Sprint(s.GetCommitted())},
-		{"loss", text.TrainLoss(s)}, // of the last step; an epoch's mean is its train loss
+		{"loss", text.TrainLoss(s)},
 	}
 	deciding := runs.DecidingMetrics(s.GetJobFile())
 	rows = append(rows, evaluationRows(s, deciding)...)
@@ -100,6 +100,7 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON) error {
 		{"ended", text.Local(s.GetEndedUnixNanos())},
 	}...)
 	for _, row := range [][]string{
+		{"time left", runs.Left(s)},
 		{"best", runs.BestOf(s).Describe(deciding)},
 		{"sums", s.GetSums()},
 		{"scaling", s.GetScaling()},

@@ -120,6 +120,7 @@ func (f *webFlags) serve(c *cobra.Command, ring *keys.Ring, shown *web.Page, cl 
 		return err
 	}
 	defer p.Close()
+	shown.Dedicate()
 	if cl != nil {
 		if _, err := cl.Cluster(c.Context()); err != nil {
 			return orRunsHere(err, "job", "web", "runs")

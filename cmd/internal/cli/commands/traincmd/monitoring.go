@@ -16,6 +16,7 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/coordinator"
 	"convoy/internal/cluster/metrics"
+	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/train"
@@ -35,6 +36,7 @@ type monitoring struct {
 	showing sync.Mutex // guards meter and steps, which notes about other machines interrupt
 	steps   progress.Progress
 	sweep   *api.SweepRecord // as it was at its start
+	dir     string           // of the run or the sweep, once it has started
 	// These are set while the cluster runs.
 	ctx    context.Context
 	client *client.Client
@@ -87,7 +89,11 @@ func (m *monitoring) start(c *cobra.Command, o *train.Options) (stop func(), err
 	o.Around = func(ctx context.Context, cl *client.Client, train func(context.Context) error) error {
 		m.meter.Close()
 		web.Announce(c)
-		return web.During(ctx, cl, func(ctx context.Context) error { return m.around(ctx, cl, train) })
+		err := web.During(ctx, cl, func(ctx context.Context) error { return m.around(ctx, cl, train) })
+		if m.dir != "" {
+			cli.Note(c, fmt.Sprintf("the page has ended with the training: open it again with `%s`", platform.Coordinator("job", "web", platform.Operand(m.dir))))
+		}
+		return err
 	}
 	return func() { web.Close(); withoutPage() }, nil
 }
@@ -126,6 +132,7 @@ func (m *monitoring) show(event train.Event) {
 	case train.Shared:
 		_, _ = fmt.Fprintln(layout.Raw(stderr), m.share.invitation(e)) // a wrapped line could not be pasted
 	case train.Started:
+		m.dir = e.Dir
 		job := e.Status.GetJob()
 		m.print("data %s\njob %s, folder %s\n", e.Data, job, printable.Text(e.Dir))
 		if !quiet {
@@ -140,6 +147,7 @@ func (m *monitoring) show(event train.Event) {
 	case train.Step:
 		_ = m.steps.Show(e.Status)
 	case train.SweepStarted:
+		m.dir = e.Dir
 		m.print("folder %s, --workers %d --threads %d\n%s\n", printable.Text(e.Dir), e.Workers, e.Threads, follow.SweepLine(e.Record))
 		m.reporters.Within(e.Dir)
 		m.sweep, m.finish = e.Record, m.reporters.FollowTrials(m.ctx, m.client, e.Record)

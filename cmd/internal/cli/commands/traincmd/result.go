@@ -90,8 +90,13 @@ func printNextSteps(out *cli.Printer, dir string, recipe []byte) {
 	if errFile == nil && errRecipe == nil && advice.PhotosFromScratch(f, r.Data) {
 		step("start from pretrained weights, usually far more accurate", slices.Concat([]string{"train", "--data", cmp.Or(f.Data.Dir, f.Data.Name)}, labelFlags(f), []string{"--pretrained"})...)
 	}
-	step("evaluate each class", "model", "eval", dir)
+	if errFile == nil && f.Data.Dir != "" {
+		step("find duplicates and other faults in the data", slices.Concat([]string{"data", "check", f.Data.Dir}, reading.Of(f.Data).Arguments())...)
+	}
+	step("evaluate each class, and draw the worst mistakes", "model", "eval", dir, "--mistakes-picture", "mistakes.png")
 	step("classify your own image", "model", "predict", dir, "IMAGE")
+	step("see which parts of it decide", "model", "explain", dir, "IMAGE", "--out", "map.png")
+	step("serve predictions over HTTP", "model", "serve", dir)
 	step("export for other programs", "model", "export", dir, "--out", filepath.Base(dir)+".onnx")
 	step("two workers, the same digest", "train", "--job", path, "--workers", "2")
 }

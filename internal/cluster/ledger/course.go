@@ -1,0 +1,29 @@
+package ledger
+
+import (
+	"convoy/api"
+	"convoy/job"
+)
+
+// Follow adds the next row to a job's course. All replicas get the same result.
+func Follow(c *api.Course, row *api.LedgerRow, r *job.Recipe) {
+	train := totals{c.LossSum, c.Correct, c.Examples}
+	switch {
+	case row.Final:
+	case row.Evaluation:
+		EndEpoch(c, train.epoch(row, r.StageAt(int(row.Step)).Index))
+		train = totals{}
+	default:
+		train.add(row)
+	}
+	c.LossSum, c.Correct, c.Examples = train.lossSum, train.correct, train.examples
+}
+
+// EndEpoch adds the next finished epoch to a job's course.
+func EndEpoch(c *api.Course, e Epoch) {
+	if last := c.Last; last != nil && int(last.Stage) < e.Stage && last.Score >= c.Staged.GetScore() {
+		c.Staged = last
+	}
+	score, _ := e.Deciding().Metric(e.Deciding().Leading())
+	c.Last = &api.EpochSummary{Epoch: uint32(e.Epoch), Stage: uint32(e.Stage), TrainLoss: e.TrainLoss, TrainAccuracy: e.TrainAccuracy, Score: score}
+}

@@ -1,0 +1,102 @@
+package pace
+
+import (
+	"math"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"convoy/api"
+	"convoy/job"
+)
+
+// A machine takes the steps of a job with real caches. A forward pass through the backbone takes 30 ms.
+type machine struct {
+	workers    int
+	breakAt    int  // a step, or 0
+	forgets    bool // in the break
+	cachesNone bool
+}
+
+func (m machine) rows(r job.Recipe, costs []Cost) (rows []*api.LedgerRow) {
+	seq, random, cached, at := r.Sequence(), rand.New(rand.NewPCG(1, 2)), map[[3]int]bool{}, int64(1e18)
+	var order []int
+	for t := range seq.Len() {
+		step, frozen, ms := seq.At(t), costs[r.StageAt(t).Index].Training.Frozen > 0, 0.0
+		if step.Index == 0 {
+			order = random.Perm(seq.Train)
+		}
+		if t == m.breakAt {
+			if at += 3600e9; m.forgets {
+				clear(cached)
+			}
+		}
+		for i := range step.Examples {
+			key, cost := [3]int{-1 - i}, 30.0
+			if !step.Evaluation {
+				if key = [3]int{order[seq.First(step.Index)+i], i % m.workers}; r.AugmentAt(t).Flip {
+					key[2] = random.IntN(2)
+				}
+			}
+			if !frozen && !step.Evaluation {
+				cost = 100 // more than the costs say
+			} else if frozen && cached[key] && !step.Final {
+				cost = 0.02
+			}
+			ms, cached[key] = ms+cost, !m.cachesNone
+		}
+		at += int64(ms * 1e6)
+		rows = append(rows, &api.LedgerRow{
+			Step: uint64(t), Evaluation: step.Evaluation, Final: step.Final, Examples: uint32(step.Examples),
+			UnixNanos: at, TookUs: uint64(1000 * ms), Workers: make([]string, m.workers),
+		})
+	}
+	return rows
+}
+
+func TestLeft(t *testing.T) {
+	head := Cost{Training: Pass{Always: 0.003, Frozen: 1}, Evaluation: Pass{Always: 0.001, Frozen: 1}}
+	whole := Cost{Training: Pass{Always: 3}, Evaluation: Pass{Always: 1}}
+	staged := func(epochs float32) func(*job.Recipe) {
+		return func(r *job.Recipe) { r.Stages = []job.Stage{{Epochs: epochs}, {}} }
+	}
+	for name, c := range map[string]struct {
+		change  func(*job.Recipe)
+		costs   []Cost
+		machine machine
+		from    int // the first step after which the rest can be known
+	}{
+		"all layers":         {costs: []Cost{whole}},
+		"large evaluations":  {change: func(r *job.Recipe) { r.Data.Val, r.Data.Test = 9000, 50000 }, costs: []Cost{whole}},
+		"rounds":             {change: func(r *job.Recipe) { r.LocalSteps = 16 }, costs: []Cost{whole}},
+		"frozen":             {costs: []Cost{head}},
+		"frozen, with flips": {change: func(r *job.Recipe) { r.Augment.Flip = true }, costs: []Cost{head}},
+		"four caches":        {costs: []Cost{head}, machine: machine{workers: 4}},
+		"no cache":           {costs: []Cost{head}, machine: machine{cachesNone: true}, from: 82},
+		"two stages":         {change: staged(8), costs: []Cost{head, whole}},
+		"part of an epoch":   {change: staged(0.4), costs: []Cost{head, whole}},
+		"continued":          {change: func(r *job.Recipe) { staged(3)(r); r.Schedule.Start.Epochs = 5 }, costs: []Cost{head, whole}},
+		"pause":              {costs: []Cost{whole}, machine: machine{breakAt: 100}},
+		"resumed":            {costs: []Cost{head}, machine: machine{breakAt: 100, forgets: true}, from: 100},
+		"new leader":         {change: staged(8), costs: []Cost{head, whole}, machine: machine{breakAt: 100}},
+	} {
+		r := job.Recipe{Data: job.Data{Train: 2560, Test: 1000}, Epochs: 10, Batch: 64, MicroBatches: 4}
+		if c.change != nil {
+			c.change(&r)
+		}
+		c.machine.workers = max(1, c.machine.workers)
+		rows, p := c.machine.rows(r, c.costs), New(r, c.costs, false)
+		var left time.Duration
+		for _, row := range rows {
+			left += time.Duration(row.TookUs) * time.Microsecond
+		}
+		for step, row := range rows {
+			p.Add(row)
+			left -= time.Duration(row.TookUs) * time.Microsecond
+			if got := p.Left(); step >= c.from && math.Abs((got-left).Seconds()) > 0.2*left.Seconds()+2 {
+				t.Errorf("%s: %v left after step %d, want %v", name, got, step, left)
+				break
+			}
+		}
+	}
+}
