@@ -45,7 +45,7 @@ func zipWith(t *testing.T, method uint16, files petFiles) []byte {
 
 func asZIP(t *testing.T, files petFiles) []byte { return zipWith(t, zip.Deflate, files) }
 
-func asTar(t *testing.T, files petFiles, links ...*tar.Header) []byte {
+func asTar(t testing.TB, files petFiles, links ...*tar.Header) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)

@@ -61,6 +61,9 @@ const maxChoices = 8
 // audit returns a doubt if a reading may take other files for examples, or merge classes.
 func (v *inventory) audit(s *listing, p *proposal) error {
 	s.noteAlike()
+	if p.flags.Path == job.TableNone && !p.plausible && !p.confirmed && len(s.classes) > 1 && !v.o.asksForFolders() {
+		s.notes = append(s.notes, fmt.Sprintf("the folders %s are read as classes: if they only store the files, name the labels with --labels or --label-pattern", firstOf(s.classes)))
+	}
 	if !v.at.tree.excluded.complete {
 		if doubt := s.doubtExamples(); doubt != nil {
 			doubt.Choices = append(doubt.Choices, reading.Choice{Meaning: "every image is an example", Add: excluding(job.TableNone), Assumed: true})
@@ -166,10 +169,10 @@ func (s *listing) byFolder(see func(dir string, files []file)) {
 func (s *listing) companionFiles() (derived, channels []*suspect) {
 	added, parts := suspects{}, suspects{}
 	s.byFolder(func(dir string, files []file) {
-		bare, plain, coloured := map[family]bool{}, map[family]bool{}, map[family]int{}
+		bare, plain, coloured := map[string]int{}, map[family]bool{}, map[family]int{}
 		affixes := lists.Map(files, func(f file) []affix { return affixesOf(f.path[len(dir):]) })
 		for i, f := range files {
-			bare[family{withoutEnding(f.path[len(dir):]), f.label}] = true
+			bare[withoutEnding(f.path[len(dir):])] = f.label
 			for _, a := range affixes[i] {
 				key := family{a.base, f.label}
 				if plain[key] = plain[key] || !companionWords[a.word]; a.isChannel() {
@@ -179,7 +182,9 @@ func (s *listing) companionFiles() (derived, channels []*suspect) {
 		}
 		for i, f := range files {
 			for _, a := range affixes[i] {
-				if key := (family{a.base, f.label}); bare[key] && (a.before == "" || isTelling(a.word)) || (bare[key] || plain[key]) && companionWords[a.word] {
+				key := family{a.base, f.label}
+				label, extends := bare[a.base] // a pattern may have made the word a part of the label
+				if extends && (a.before == "" || label == f.label && isTelling(a.word)) || (extends || plain[key]) && companionWords[a.word] {
 					added.add(a.word, a.pattern(), f.path)
 					break
 				} else if coloured[key] > 1 && a.isChannel() {
@@ -225,11 +230,15 @@ func (s *listing) twins() []*suspect {
 func (s *listing) companionFolders() []*suspect {
 	marked, classes := map[string][]file{}, setOf(s.classes)
 	var plain [][]file
+	around, inClasses := s.around(), map[string]bool{} // the names in marked folders that are classes
 	s.byFolder(func(dir string, files []file) {
-		names := strings.Split(slashed(dir), "/")
+		names := strings.Split(slashed(dir[len(around):]), "/")
 		slices.Reverse(names)
 		if name := lists.Find(names, companionWords.endIn); name != "" {
 			marked[name] = append(marked[name], files...)
+			for i := 0; classes[name] && i < len(files); i++ {
+				inClasses[withoutEnding(files[i].path[len(dir):])] = true
+			}
 		} else {
 			plain = append(plain, files)
 		}
@@ -252,7 +261,7 @@ func (s *listing) companionFolders() []*suspect {
 		for _, f := range files {
 			base := filepath.Base(f.path)
 			stem := cmp.Or(lists.Find(affixesOf(base), func(a affix) bool { return companionWords[a.word] }).base, withoutEnding(base))
-			if label, repeats := owners[stem]; repeats {
+			if label, repeats := owners[stem]; repeats || inClasses[stem] && !classes[name] {
 				found.add(name, literal(name), f.path)
 				sources[name][label] = true
 			}
@@ -267,7 +276,7 @@ func (s *listing) companionFolders() []*suspect {
 
 // strayClasses returns the class folders that seem to hold a repository's figures, or images without a class.
 func (s *listing) strayClasses() []*suspect {
-	if s.labelSets != nil || len(s.classes) < 3 {
+	if len(s.tables) > 0 || len(s.classes) < 3 {
 		return nil
 	}
 	counts, stray := s.counts(), map[int]bool{}
@@ -277,10 +286,8 @@ func (s *listing) strayClasses() []*suspect {
 	}
 	found := suspects{}
 	for _, f := range s.files {
-		if class := s.classes[f.label]; stray[f.label] {
-			if at := strings.LastIndex("/"+slashed(f.path), "/"+class+"/"); at >= 0 {
-				found.add(class, exactly(slashed(f.path)[:at+len(class)]), f.path)
-			}
+		if dir := filepath.Dir(f.path); stray[f.label] && slices.Contains(strings.Split(slashed(dir), "/"), s.classes[f.label]) {
+			found.add(s.classes[f.label], exactly(dir)+"/*"+literal(filepath.Ext(f.path)), f.path) // the folder may also hold classes
 		}
 	}
 	return found.sorted(func(string, *suspect) bool {

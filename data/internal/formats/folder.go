@@ -27,12 +27,13 @@ var folderFormat = format{name: Folder, files: "folders of classes with images",
 // isImages reports whether the folder holds folders, which may be classes.
 func isImages(at place) bool { return len(at.folders) > 0 }
 
-// namesClasses reports whether the folders are the classes of a set to train on.
+// namesClasses reports whether the folders are so clearly the classes of a set to train on that the
+// customary reading ignores tables.
 func (v *inventory) namesClasses() bool {
 	o := v.o.Options
 	o.Whole = false // which takes any folder of images for a class
-	_, err := findLayout("", v.top, o)
-	return err == nil
+	l, err := findLayout("", v.top, o)
+	return err == nil && !l.pastImages
 }
 
 // proposeFolders reads the folders as classes.
@@ -42,8 +43,10 @@ func (v *inventory) proposeFolders() (*proposal, error) {
 		return nil, err
 	}
 	p := s.proposal(labelsIn(job.TableNone))
-	p.customary, p.plausible = !v.o.Whole || v.namesClasses(), v.namesLikeClasses(s)
-	p.firm = p.plausible
+	p.customary, p.plausible = len(v.sources) > 0 || len(v.usualTables()) == 0 || v.namesClasses(), v.namesLikeClasses(s)
+	if p.firm = p.plausible; !p.customary {
+		s.reading, s.departs = p.flags, true
+	}
 	return p, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/system/platform"
 	"convoy/internal/text"
 )
 
@@ -178,7 +179,7 @@ func (l *layout) checkNested(f *folder, inner []*folder) ([]*folder, error) {
 	case len(shared) > 1:
 		return nil, l.doubtLevels(fmt.Sprintf("in %s, several folders hold folders called %s", l.full(f), firstOf(shared)), inner, false)
 	case len(nested) == 1 && l.sharesClasses(nested[0], inner): // as when an archive was unpacked twice
-		l.note("the folder %s is not used: it holds the same classes once more", nested[0].path)
+		l.note("the folder %s is not used: it holds the same classes once more; if they are test examples, add --test-from %s", nested[0].path, platform.Quote(nested[0].path))
 		return slices.DeleteFunc(inner, func(c *folder) bool { return c == nested[0] }), nil
 	case len(nested) == 1 && len(inner) == 2 && len(nested[0].images) == 0:
 		parts := namesOf(l.classFolders(nested[0]))

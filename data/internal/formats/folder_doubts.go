@@ -38,6 +38,9 @@ func (l *layout) doubtLevels(question string, outer []*folder, assumed bool) *re
 		names := slices.Compact(slices.Sorted(slices.Values(namesOf(folders))))
 		d.Choices = append(d.Choices, reading.Choice{Meaning: fmt.Sprintf(meaning, firstOf(names)), Add: flags})
 	}
+	if others := slices.DeleteFunc(slices.Clone(outer), func(f *folder) bool { return f.total > maxPreviews || !projectWords.spell(f.name) }); len(others) > 0 && len(others) < len(outer) {
+		add(excluding(exactly(pathsOf(others)...)), "the images in %s are not examples", others...)
+	}
 	top, below := outer[0].depth(), inner[0].depth()
 	even := !slices.ContainsFunc(inner, func(f *folder) bool { return f.depth() != below })
 	if even {
@@ -52,13 +55,11 @@ func (l *layout) doubtLevels(question string, outer []*folder, assumed bool) *re
 	}
 	add(levels(top, top), "the outer folders are the classes (%s)", outer...)
 	d.Choices[len(d.Choices)-1].Assumed = assumed
-	if len(setOf(namesOf(inner))) == len(inner) {
-		return d
-	}
-	if even {
+	shared := len(setOf(namesOf(inner))) < len(inner)
+	if even && shared {
 		add(levels(top, below), "both names make up a class, as in %s", &folder{name: nested[0].name + "/" + inner[0].name})
 	}
-	for i := 0; i < len(nested) && len(outer) <= maxChoices; i++ {
+	for i := 0; i < len(nested) && len(outer) > 1 && len(outer) <= maxChoices && (shared || len(nested) == 1); i++ {
 		others := slices.DeleteFunc(slices.Clone(outer), func(f *folder) bool { return f == nested[i] })
 		patterns := lists.Map(others, func(f *folder) string { return "./" + strings.Repeat("*/", top) + literal(f.name) }) // in every split
 		add(excluding(strings.Join(patterns, ",")), "only %s holds examples", nested[i])

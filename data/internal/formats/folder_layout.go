@@ -33,6 +33,7 @@ type layout struct {
 	notes                 []string
 	noted                 map[string]bool
 	known                 map[string]bool // the classes of train, in lower case
+	pastImages            bool            // a wrapper has images of its own
 	deeper                *reading.Doubt  // as in listing
 }
 
@@ -58,6 +59,7 @@ func findLayout(root string, top *folder, o Options) (*layout, error) {
 		if len(inner) != 1 || len(at.images) > min(maxPreviews, inner[0].total/2) || len(l.holding(inner[0])) == 0 {
 			return l, l.readClasses(at)
 		}
+		l.pastImages = l.pastImages || len(at.images) > 0
 		l.noteLoose(at)
 		l.noteEmpty(at)
 		at = inner[0]

@@ -129,15 +129,7 @@ func (v *inventory) listByPattern(label func(path string) string) *listing {
 // splitByPaths gives each file the split that one of its folders names. The folders around all files
 // and the folder of the class say nothing.
 func (s *listing) splitByPaths() {
-	if len(s.files) == 0 {
-		return
-	}
-	around := filepath.Dir(s.files[0].path) + string(filepath.Separator)
-	for _, f := range s.files {
-		for !strings.HasPrefix(f.path, around) {
-			around, _ = filepath.Split(around[:len(around)-1])
-		}
-	}
+	around := s.around()
 	known := map[[2]string]string{}
 	for i, f := range s.files {
 		dir, class := filepath.Dir(f.path[len(around):]), s.classes[f.label]
@@ -147,6 +139,20 @@ func (s *listing) splitByPaths() {
 		}
 		s.files[i].split = known[key]
 	}
+}
+
+// around returns the folder that holds all files, with a separator at its end, or "".
+func (s *listing) around() string {
+	if len(s.files) == 0 {
+		return ""
+	}
+	around := filepath.Dir(s.files[0].path) + string(filepath.Separator)
+	for _, f := range s.files {
+		for !strings.HasPrefix(f.path, around) {
+			around, _ = filepath.Split(around[:len(around)-1])
+		}
+	}
+	return around
 }
 
 // checkLearnable returns an error if the network would be tested on a class that it cannot learn.

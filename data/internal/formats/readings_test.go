@@ -133,6 +133,7 @@ func TestPlainLayoutsDoNotStop(t *testing.T) {
 		"one-hot table":       {files: inClasses + "; a.csv:file,cat,dog|{nn}.png,{cat},{dog}"},
 		"credits":             {files: inClasses + "; info.csv:file,photographer|{nn}.png,Ann{part}", says: "info.csv is not used"},
 		"sizes and labels":    {files: "img/{nn}.png; a.csv:file,bytes|{nn}.png,10{part}; b.csv" + byName, says: "a.csv is not used"},
+		"credits and preview": {files: "set/{pet}/{nn}.png; !preview.png; info.csv:file,photographer|{nn}.png,Ann{part}"},
 		"captions":            {files: inClasses + "; {pet}/{nn}.txt=pet number {n}"},
 		"boxes":               {files: inClasses + "; {pet}/{nn}.txt={part} 0.5 0.5 0.2 0.2"},
 		"features":            {files: inClasses + "; features.npz=PK", says: "numpy files"},
@@ -170,14 +171,17 @@ func TestReadingsCompete(t *testing.T) {
 
 func TestCompanions(t *testing.T) {
 	stories := map[string]story{
-		"channels":  {files: "{pet}/{nn}_green.png; !{pet}/{nn}_red.png; !{pet}/{nn}_blue.png", answer: "_green.png are examples"},
-		"endings":   {files: inClasses + "; !{pet}/{nn}.bmp", answer: "*.bmp"},
-		"tree":      {files: "rgb/{pet}/{nn}.png; !depth/{pet}/{nn}.png", answer: "only rgb"},
-		"examples":  {files: "0-10 " + inClasses + "; 10-12 {pet}/09_mask.png", answer: "--exclude none"},
-		"rows":      {files: "a/{nn}.png; !b/x{nn}.png; a.csv:file,label|{nn}.png,{pet}\nx{nn}.png,ox", flags: "--exclude b", says: "leaves out 12 images"},
-		"table":     {files: inClasses + "; a.csv:file,label|{nn}.png,{part}", flags: "--exclude *.csv,typo", says: "typo matches nothing"},
-		"archive":   {files: "a.tar/{pet}/{nn}.png; b.zip=broken", flags: "--exclude b.zip"},
-		"any depth": {files: inClasses + "; !cat/a/b/[1,2].png", flags: `--exclude cat/**/\[1\,2].png`},
+		"channels":   {files: "{pet}/{nn}_green.png; !{pet}/{nn}_red.png; !{pet}/{nn}_blue.png", answer: "_green.png are examples"},
+		"in names":   {files: "{nn}_{pet}.png; !{nn}_{pet}_mask.png", flags: `--label-pattern \d_(.+)\.png`, answer: "they are not"},
+		"wrapper":    {files: "face_mask/{pet}/{nn}.png; !face_mask/{pet}/thumbs/{nn}.png", answer: "they are not"},
+		"repository": {files: "src/data/{pet}/{nn}.png; !doc/a.png", answer: "./doc"},
+		"endings":    {files: inClasses + "; !{pet}/{nn}.bmp", answer: "*.bmp"},
+		"tree":       {files: "rgb/{pet}/{nn}.png; !depth/{pet}/{nn}.png", answer: "only rgb"},
+		"examples":   {files: "0-10 " + inClasses + "; 10-12 {pet}/09_mask.png", answer: "--exclude none"},
+		"rows":       {files: "a/{nn}.png; !b/x{nn}.png; a.csv:file,label|{nn}.png,{pet}\nx{nn}.png,ox", flags: "--exclude b", says: "leaves out 12 images"},
+		"table":      {files: inClasses + "; a.csv:file,label|{nn}.png,{part}", flags: "--exclude *.csv,typo", says: "typo matches nothing"},
+		"archive":    {files: "a.tar/{pet}/{nn}.png; b.zip=broken", flags: "--exclude b.zip"},
+		"any depth":  {files: inClasses + "; !cat/a/b/[1,2].png", flags: `--exclude cat/**/\[1\,2].png`},
 	}
 	for _, other := range []string{
 		"!{pet}/{nn}_mask.png", "0-1 !{pet}/{nn}_Segmentation_1.png", "!{pet}/thumb_{nn}.png", "!{pet}/{nn}.thermal.png", "!{pet}/ground_truth/{nn}.png",
