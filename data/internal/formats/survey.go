@@ -129,11 +129,7 @@ func (l *labelled) findImages(t *surveyed) {
 	}
 	t.images = make([]string, len(t.Lines))
 	for row := range t.Lines {
-		split := t.split
-		if t.splits != nil {
-			split = splitIn(t.splits, t.splits.Cell(row))
-		}
-		if _, found, _ := l.imagesOf(t.labelTable, row, split); len(found) == 1 && !l.omits("", found[0]) {
+		if _, found, _ := l.imagesOf(t.labelTable, row, t.splitAt(row)); len(found) == 1 && !l.omits("", found[0]) {
 			t.images[row] = l.index.images[found[0]].path
 			t.size++
 		}

@@ -56,10 +56,12 @@ func (l *labelled) open(ctx context.Context, t *labelTable) (why string, err err
 			}
 			return fmt.Sprintf("none of its columns names the images here, unless --file-column says so: %s", sheet.Describe(t.Columns)), nil
 		}
-		t.folders = l.index.folderColumn(t)
 	}
 	if t.splits, err = l.splitColumn(t); err != nil {
 		return "", err
+	}
+	if t.content == nil {
+		t.folders = l.index.folderColumn(t)
 	}
 	t.Presence = l.presenceColumn(t)
 	var noGroups error // matters only in a table with labels

@@ -92,7 +92,7 @@ func (x *imageIndex) joinOf(c *sheet.Column) join {
 	return j
 }
 
-// runs reports whether the column counts the rows up or down, with few gaps.
+// runs reports whether the column may number the rows: in any order, and with few gaps.
 func (j join) runs() bool {
 	numbers := make([]int, 0, len(j.Values))
 	for cell := range j.Filled() {
@@ -102,10 +102,7 @@ func (j join) runs() bool {
 		}
 		numbers = append(numbers, n)
 	}
-	if !slices.IsSorted(numbers) {
-		slices.Reverse(numbers)
-	}
-	return len(numbers) > 1 && slices.IsSorted(numbers) && numbers[len(numbers)-1]-numbers[0] < 2*len(numbers)
+	return len(numbers) > 1 && slices.Max(numbers)-slices.Min(numbers) < 2*len(numbers)
 }
 
 // rivals reports whether j is as plausible as the best join. Numbers name files by accident.
@@ -187,14 +184,19 @@ func onlyFileColumn(found []*sheet.Column) (*sheet.Column, error) {
 // folderColumn returns the column that says in which folder each file is, if names repeat among the
 // folders and the columns that could say so agree. Otherwise it returns nil.
 func (x *imageIndex) folderColumn(t *labelTable) (best *sheet.Column) {
-	if j := x.joinOf(t.Files); j.sure == j.named {
+	repeat := false
+	for row := 0; row < len(t.Lines) && !repeat; row += 1 + len(t.Lines)/sampledCells {
+		found, _ := x.find(x.nameIn(t.Files.Cell(row)), t, t.splitAt(row))
+		repeat = len(found) > 1
+	}
+	if !repeat {
 		return nil
 	}
 	var chosen []int
 	for _, c := range t.Columns {
 		var images []int
 		for row := range t.Lines {
-			found := x.inFolder(x.nameIn(t.Files.Cell(row)), c.Cell(row))
+			found := x.inFolder(t, row, c)
 			if len(found) == 1 {
 				images = append(images, found[0])
 			} else if x.has(t.Files.Cell(row)) {

@@ -111,6 +111,24 @@ func TestPartitions(t *testing.T) {
 	}
 }
 
+func TestSeveralSetsInParquet(t *testing.T) {
+	set := petCase{files: petFiles{"a/train.parquet": parquetFile(t, "first"), "b/train/0.parquet": parquetFile(t, "second")}}
+	for _, name := range []string{"first", "second", "gzip"} { // the last has the images of both
+		if flags, asked := set.answers(t, digestOf(t, petCase{files: petFiles{"a.parquet": parquetFile(t, name)}})); len(flags) != 2 {
+			t.Errorf("no advice reads %s: %v", name, asked)
+		}
+	}
+}
+
+// TestNamesRepeatInSplits: labels say in which folder a training image is, but do not lead a test row there.
+func TestNamesRepeatInSplits(t *testing.T) {
+	files := pets(t, "train/{pet}/{half}.png", 8, petFiles{"train.csv": petRows("file,label", "{half}.png,{pet}", 0, 8), "test.csv": petRows("file,label", "{n}.png,{pet}", 0, 4)})
+	for i := range 4 {
+		files[fmt.Sprintf("test/%d.png", i)] = datafiles.Grey(t, 2, 2, byte(10+20*(8+i)))
+	}
+	sameAsFolders(t, "{split}/{pet}/{nn}.png", 12, map[string]petCase{"": {files: files, o: table(job.Table{Path: "train.csv"})}})
+}
+
 func TestColumnsOfImages(t *testing.T) {
 	type pair struct {
 		Image, Side, Mask []byte

@@ -10,6 +10,7 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/labels"
+	"convoy/data/internal/sheet"
 )
 
 // Labelling tools write the address under which they served an image, not its path.
@@ -93,15 +94,16 @@ func (x *imageIndex) meant(cell string) []int {
 	return found
 }
 
-// inFolder returns the images of a name that lie somewhere in a folder. Do not change the result.
-func (x *imageIndex) inFolder(name, folder string) []int {
+// inFolder returns those of a row's images that lie in the folder that c names. Do not change the result.
+func (x *imageIndex) inFolder(t *labelTable, row int, c *sheet.Column) []int {
+	name, folder := x.nameIn(t.Files.Cell(row)), c.Cell(row)
 	if folder == "" {
 		return nil
 	}
-	if found := x.endingWith(path.Join(tidy(folder), name)); len(found) > 0 {
+	if found, shortened := x.find(path.Join(tidy(folder), name), t, t.splitAt(row)); len(found) > 0 && !shortened {
 		return found
 	}
-	found := x.endingWith(name)
+	found, _ := x.find(name, t, t.splitAt(row))
 	if len(found) > maxAlike {
 		return nil
 	}

@@ -16,6 +16,7 @@ import (
 	"convoy/data/internal/labels"
 	"convoy/data/internal/parquet"
 	"convoy/data/internal/sheet"
+	"convoy/internal/jobs/reading"
 	"convoy/internal/text"
 	"convoy/job"
 )
@@ -104,21 +105,25 @@ func errImageLists(c *sheet.Column) error {
 // configurations of a repository on Hugging Face do.
 func (l *labelled) checkParquet() error {
 	var sets []string
+	doubt := &reading.Doubt{Question: l.at.path + " holds several data sets"}
 	for _, t := range l.tables {
 		if first := l.tables[0]; (t.content == nil) != (first.content == nil) {
 			return labels.Doubt(fmt.Sprintf("%s and %s in %s may both be meant", first.path, t.path, l.at.path),
-				labels.Choice("the labels in "+first.Labels.String(), job.Table{Path: first.path}, false), labels.Choice("the labels in "+t.Labels.String(), job.Table{Path: t.path}, false))
+				labels.Choice(first.Labels.Described(), job.Table{Path: first.path}, false), labels.Choice(t.Labels.Described(), job.Table{Path: t.path}, false))
 		}
 		dir := filepath.Dir(t.path)
 		if filepath.Base(dir) == t.name || folderPart(filepath.Base(dir)).split != "" {
 			dir = filepath.Dir(dir)
 		}
-		if dir = l.full(dir); t.content != nil && !slices.Contains(sets, dir) {
-			sets = append(sets, dir)
+		if t.content != nil && !slices.Contains(sets, dir) {
+			files := path.Join(literal(dir), text.If(dir != filepath.Dir(t.path), "*"), "*"+literal(filepath.Ext(t.path)))
+			meaning := fmt.Sprintf("%s (%s)", l.full(dir), t.Labels.Described())
+			sets, doubt.Choices = append(sets, dir), append(doubt.Choices, labels.Choice(meaning, job.Table{Path: "./" + files}, false))
 		}
 	}
 	if len(sets) > 1 && l.o.Table.Path == "" {
-		return fmt.Errorf("%s holds several data sets: name the folder of one of them: %s", l.at.path, firstOf(sets))
+		doubt.Choices = append(doubt.Choices, labels.Choice("they are parts of one set", job.Table{Path: "*" + filepath.Ext(l.tables[0].path)}, false))
+		return doubt
 	}
 	return nil
 }

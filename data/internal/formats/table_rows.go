@@ -94,7 +94,7 @@ type claim struct {
 func (l *labelled) imagesOf(t *labelTable, row int, split string) (name string, found []int, shortened bool) {
 	name = l.index.nameIn(t.Files.Cell(row))
 	if found, shortened = l.index.find(name, t, split); t.folders != nil {
-		found = preferring(l.index.inFolder(name, t.folders.Cell(row)), func(i int) bool { return !l.omits("", i) })
+		found = l.index.inFolder(t, row, t.folders)
 	}
 	return name, found, shortened
 }

@@ -125,6 +125,14 @@ func (l *labelled) splitColumn(t *labelTable) (*sheet.Column, error) {
 
 var withoutSplits = labels.Choice("read no splits from the table", job.Table{SplitColumn: job.TableNone}, false)
 
+// splitAt returns the split that the table gives a row, or "".
+func (t *labelTable) splitAt(row int) string {
+	if t.splits == nil {
+		return t.split
+	}
+	return splitIn(t.splits, t.splits.Cell(row))
+}
+
 // rowSplits returns a function that gives a row's split, or "" if the table says nothing.
 func (t *labelTable) rowSplits() (func(row int) string, error) {
 	c := t.splits

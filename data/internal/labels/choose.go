@@ -174,7 +174,7 @@ func whichColumns(t *sheet.Table, found, assumed Columns) error {
 		if o.meanMarks() {
 			what = "a column for each class"
 		}
-		choices = append(choices, Choice(fmt.Sprintf("%s (%s)", what, described(o.classes())), job.Table{LabelColumn: o.Flag(t, width)}, slices.Equal(o, assumed)))
+		choices = append(choices, Choice(fmt.Sprintf("%s (%s)", what, o.Described()), job.Table{LabelColumn: o.Flag(t, width)}, slices.Equal(o, assumed)))
 	}
 	return Doubt("the labels may be in the columns "+found.String(), choices...)
 }

@@ -94,11 +94,12 @@ func (cs Columns) In(t *sheet.Table, free Columns) Columns {
 	return same
 }
 
-// classes returns roughly the classes that the columns give, for a message.
-func (cs Columns) classes() (names []string) {
+// Described says roughly which classes the columns give.
+func (cs Columns) Described() string {
 	if cs.meanMarks() {
-		return cs.headings()
+		return described(cs.headings())
 	}
+	var names []string
 	for _, c := range cs {
 		for cell := range c.Filled() {
 			items, is := parseList(cell)
@@ -109,7 +110,7 @@ func (cs Columns) classes() (names []string) {
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names)
+	return described(slices.Compact(names))
 }
 
 // headings returns the class of each column of marks. Equal headings get their columns' numbers.

@@ -184,7 +184,7 @@ func (r *reader) gather() (err error) {
 	for i, row := range r.rows {
 		columns := r.tables[row.Table].Labels
 		cell, err := cellOf[row.Table](row.Index)
-		if err = cmp.Or(err, r.set(i, cell, len(columns) > 1 || columns[0].Lists)); err != nil {
+		if err = cmp.Or(err, r.set(i, cell, len(columns) > 1 || columns[0].Lists && strings.HasPrefix(cell, "["))); err != nil {
 			return err
 		}
 	}
@@ -234,7 +234,7 @@ func (r *reader) join(multi bool) (joined bool, err error) {
 		case r.Examples[at].Table != row.Table:
 			return false, Doubt(r.both(r.Examples[at], row), lists.Map([]Row{r.Examples[at], row}, func(row Row) reading.Choice {
 				t := r.tables[row.Table]
-				return Choice(fmt.Sprintf("the labels of %s (%s)", t.Name, described(t.Labels.classes())), job.Table{Path: t.Name}, false)
+				return Choice(fmt.Sprintf("the labels of %s (%s)", t.Name, t.Labels.Described()), job.Table{Path: t.Name}, false)
 			})...)
 		case slices.Equal(r.sets[r.Examples[at].Label], r.sets[row.Label]):
 			repeated = append(repeated, row)

@@ -72,6 +72,25 @@ func TestRead(t *testing.T) {
 	}
 }
 
+// TestOlderWriters changes two files into what other libraries write.
+func TestOlderWriters(t *testing.T) {
+	empty := fixture(t, "nulls")
+	empty[bytes.IndexByte(empty, 0x12)] = 0x11 // the first page says that its 0 bytes of values are compressed
+	if columns, _, err := readAll(t, empty); err != nil || !slices.Equal(columns, []string{"note: <null> <null> a"}) {
+		t.Errorf("an empty page: %q, %v", columns, err)
+	}
+	_, _, err := readAll(t, bytes.ReplaceAll(fixture(t, "lz4"), []byte("jpg\x15\x0e"), []byte("jpg\x15\x0a")))
+	if err == nil || strings.Contains(err.Error(), "damaged") || !strings.Contains(err.Error(), "LZ4") {
+		t.Errorf("Hadoop's LZ4: %v", err)
+	}
+}
+
+func TestRepeatedNames(t *testing.T) {
+	if got := distinct([]string{"crane", "Crane", "crane "}); !slices.Equal(got, []string{"crane (0)", "Crane", "crane (2)"}) {
+		t.Errorf("%q", got)
+	}
+}
+
 func TestNotWhole(t *testing.T) {
 	whole := fixture(t, "first")
 	list := []byte("\x15\x02\x19\xfc\xff\xff\xff\xff\x07") // a schema of 2³¹ elements

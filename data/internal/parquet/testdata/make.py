@@ -47,3 +47,4 @@ for codec in "none", "snappy", "gzip", "zstd", "brotli", "lz4":
     plain(codec, columns, compression=codec, data_page_version="2.0" if second else "1.0",
           use_dictionary=codec != "gzip", row_group_size=5, write_statistics=False)
 plain("paths", {"label": labels, "image": [{"bytes": None, "path": f"/home/ann/{i}.png"} for i in TRAIN]})
+plain("nulls", {"note": [None, None, "a"]}, data_page_version="2.0", use_dictionary=False, write_statistics=False, max_rows_per_page=2)
