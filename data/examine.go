@@ -31,6 +31,7 @@ type Finding struct {
 // These are the kinds of findings.
 const (
 	FoundUnreadable      = check.Unreadable
+	FoundPartlyRead      = check.PartlyRead
 	FoundAcrossSplits    = check.AcrossSplits
 	FoundDifferentLabels = check.DifferentLabels
 	FoundWithinSplit     = check.WithinSplit

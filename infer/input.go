@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 
+	"convoy/data/imagefile"
 	"convoy/data/prepare"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
@@ -44,6 +45,15 @@ func Bytes(file []byte) Source { return Source{file: file} }
 // differently from the import of the training images.
 func Image(m image.Image) Source { return Source{image: m} }
 
+// bytes returns about how much memory a source holds.
+func (s Source) bytes() int64 {
+	var size image.Point
+	if s.image != nil {
+		_ = panics.Catch(func() { size = s.image.Bounds().Size() }) // preparing it reports the panic
+	}
+	return int64(len(s.file)) + max(0, 4*int64(size.X)*int64(size.Y))
+}
+
 // ImageInfo says how an image was read. Coordinates count from the upper left corner of the upright
 // image.
 type ImageInfo struct {
@@ -56,6 +66,8 @@ type ImageInfo struct {
 	// Light is true if the model takes grey images of one size, and this one is lighter at its border
 	// than inside. A model of light figures on black then needs Options.Invert.
 	Light bool
+	// Lost has the parts of the file that the network did not get, such as further pages.
+	Lost imagefile.Loss
 }
 
 // Changes are the changes to an image besides resizing it.
@@ -96,7 +108,7 @@ type Input struct {
 func (in *Input) Image() ImageInfo {
 	f := in.fitted
 	return ImageInfo{
-		Name: in.name, Height: f.Height, Width: f.Width, Seen: f.Seen, Light: f.Light,
+		Name: in.name, Height: f.Height, Width: f.Width, Seen: f.Seen, Light: f.Light, Lost: f.Lost,
 		Changes: Changes{Turned: f.Turned, Background: string(f.Background), Figure: f.Figure, Inverted: f.Inverted},
 	}
 }

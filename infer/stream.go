@@ -5,6 +5,10 @@ import (
 	"iter"
 	"slices"
 	"sync"
+
+	"golang.org/x/sync/semaphore"
+
+	"convoy/internal/system/host"
 )
 
 // PredictAll classifies any number of images on all cores, in constant memory. It yields a result for
@@ -33,11 +37,12 @@ func (m *Model) EmbedAll(ctx context.Context, sources iter.Seq[Source]) iter.Seq
 
 // A task is one image of a stream.
 type task struct {
-	source Source
-	info   ImageInfo
-	result []float32
-	err    error
-	done   chan struct{}
+	source  Source
+	release func() // call it when the source has been decoded
+	info    ImageInfo
+	result  []float32
+	err     error
+	done    chan struct{}
 }
 
 // stream has a worker for each core. Each decodes a batch of images and computes it, so that some
@@ -81,13 +86,20 @@ func receive[T any](ctx context.Context, c <-chan T) (v T, ok bool) {
 	return v, ok && ctx.Err() == nil
 }
 
-// feed sends a task for each source to all queues, and closes them.
+// feed sends a task for each source to all queues, and closes them. It waits while the sources that are not
+// yet decoded hold too much memory.
 func feed(ctx context.Context, sources iter.Seq[Source], queues ...chan<- *task) {
 	for _, q := range queues {
 		defer close(q)
 	}
+	most := min(256<<20, host.Memory()/16)
+	memory := semaphore.NewWeighted(most)
 	for s := range sources {
-		t := &task{source: s, info: ImageInfo{Name: s.Name}, done: make(chan struct{})}
+		held := min(most, s.bytes())
+		if memory.Acquire(ctx, held) != nil {
+			return
+		}
+		t := &task{source: s, release: func() { memory.Release(held) }, info: ImageInfo{Name: s.Name}, done: make(chan struct{})}
 		for _, q := range queues {
 			select {
 			case q <- t:
@@ -105,6 +117,7 @@ func (m *Model) work(ctx context.Context, t *task, open <-chan *task, o output) 
 		in := m.spareInput()
 		t.err = m.prepare(ctx, t.source, in)
 		t.source = (Source{})
+		t.release()
 		if t.err == nil {
 			tasks, inputs = append(tasks, t), append(inputs, in)
 		} else {

@@ -6,19 +6,21 @@ import (
 	"fmt"
 )
 
-// directory is the first directory of a TIFF file or of Exif data: its entries
+// directory is a directory of a TIFF file or of Exif data: its entries
 // by tag.
 type directory struct {
 	file
-	order   binary.ByteOrder
-	entries map[int][]byte // 12 bytes each: tag, type, count, and the values or their offset
+	order       binary.ByteOrder
+	entries     map[int][]byte // 12 bytes each: tag, type, count, and the values or their offset
+	start, next int64          // offsets; next is 0 for the last directory
 }
 
 // entrySize is the size of an entry in bytes.
 const entrySize = 12
 
+// newDirectory reads the first directory.
 func newDirectory(f file) (directory, error) {
-	d := directory{file: f, entries: map[int][]byte{}}
+	d := directory{file: f}
 	head, err := f.at(0, 8)
 	if err != nil {
 		return d, err
@@ -31,22 +33,31 @@ func newDirectory(f file) (directory, error) {
 	default:
 		return d, errors.New("no byte order")
 	}
-	start := int64(d.order.Uint32(head[4:]))
-	count, err := f.at(start, 2)
+	err = d.read(int64(d.order.Uint32(head[4:])))
+	return d, err
+}
+
+// read replaces d by the directory at an offset.
+func (d *directory) read(start int64) error {
+	count, err := d.at(start, 2)
 	if err != nil {
-		return d, err
+		return err
 	}
-	list, err := f.upTo(start+2, entrySize*int(d.order.Uint16(count)))
+	list, err := d.upTo(start+2, entrySize*int(d.order.Uint16(count))+4)
 	if err != nil {
-		return d, err
+		return err
 	}
+	d.entries, d.start, d.next = map[int][]byte{}, start, 0
 	for ; len(list) >= entrySize; list = list[entrySize:] {
 		tag := int(d.order.Uint16(list))
 		if d.entries[tag] == nil {
 			d.entries[tag] = list[:entrySize]
 		}
 	}
-	return d, nil
+	if len(list) == 4 {
+		d.next = int64(d.order.Uint32(list))
+	}
+	return nil
 }
 
 // maxValues is the maximum number of values in a tag, enough for the strips or

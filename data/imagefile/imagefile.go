@@ -57,16 +57,17 @@ type format struct {
 	// header reads the size of the stored image and its orientation.
 	header func(f file) (Header, error)
 	decode func(content []byte) (image.Image, error)
+	unread func(content []byte) Loss
 }
 
 var formats = []format{
-	{"PNG", starts("\x89PNG\r\n\x1a\n"), pngHeader, decodePNG},
-	{"JPEG", starts("\xff\xd8"), jpegHeader, decodeJPEG},
-	{"GIF", starts("GIF87a", "GIF89a"), gifHeader, decodeGIF},
-	{"BMP", isBMP, bmpHeader, decodeBMP},
-	{"WebP", isWebP, webpHeader, decodeWebP},
-	{"TIFF", isTIFF, tiffHeader, decodeTIFF},
-	{"PNM", isPNM, pnmHeader, decodePNM},
+	{"PNG", starts("\x89PNG\r\n\x1a\n"), pngHeader, decodePNG, pngUnread},
+	{"JPEG", starts("\xff\xd8"), jpegHeader, decodeJPEG, jpegUnread},
+	{"GIF", starts("GIF87a", "GIF89a"), gifHeader, decodeGIF, gifUnread},
+	{"BMP", isBMP, bmpHeader, decodeBMP, nothingUnread},
+	{"WebP", isWebP, webpHeader, decodeWebP, webpUnread},
+	{"TIFF", isTIFF, tiffHeader, decodeTIFF, tiffUnread},
+	{"PNM", isPNM, pnmHeader, decodePNM, pnmUnread},
 }
 
 // sniffed is the number of bytes at a file's start that are needed to recognise
@@ -120,6 +121,7 @@ type Image struct {
 	Channels    int // 1 is grey, 3 is RGB
 	Pixels      []byte
 	Transparent bool // some pixels were transparent and have the background's colour mixed in
+	Lost        Loss
 }
 
 // Decode decodes an image file. It blends transparent pixels with the
@@ -139,7 +141,7 @@ func Decode(content []byte, on Background) (*Image, error) {
 	if !eightBits(m) {
 		return nil, moreBits(16)
 	}
-	p := &Image{Header: h}
+	p := &Image{Header: h, Lost: found.unread(content)}
 	if err := p.fill(m, on); err != nil {
 		return nil, err
 	}

@@ -19,7 +19,8 @@ import (
 type jpegFrame struct {
 	Header
 	components int
-	adobe      bool // the file has Adobe's segment
+	adobe      bool   // the file has Adobe's segment
+	pictures   []byte // the list of an MPO file's images
 }
 
 func jpegHeader(f file) (Header, error) {
@@ -55,12 +56,16 @@ func readFrame(f file) (frame jpegFrame, err error) {
 			if err := frame.start(f, at+4, marker); err != nil {
 				return frame, err
 			}
-		case marker == 0xe1 || marker == 0xee:
+		case marker == 0xe1 || marker == 0xe2 || marker == 0xee:
 			segment, err := f.at(at+4, max(0, length-2))
 			if err != nil {
 				return frame, err
 			}
 			switch {
+			case marker == 0xe2:
+				if has(segment, 0, "MPF\x00") {
+					frame.pictures = segment[4:]
+				}
 			case has(segment, 0, "Exif\x00") && len(segment) > 6 && frame.Orientation == 0:
 				frame.Orientation = exifOrientation(segment[6:])
 			case has(segment, 0, "http://ns.adobe.com/xap/1.0/\x00") && xmp == 0:

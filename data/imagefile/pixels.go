@@ -62,6 +62,9 @@ func (p *Image) fill(m image.Image, on Background) error {
 			red[x], green[x], blue[x] = c[0], c[1], c[2]
 		}
 	}
+	if p.Transparent {
+		p.Lost |= p.blendLoss(func(y int) []byte { return read(at.Min.Y+y, buffer) }, at.Dy(), width, on)
+	}
 	if model := m.ColorModel(); model == color.GrayModel || model == color.Gray16Model {
 		p.Channels, p.Pixels = 1, p.Pixels[:area]
 	}
@@ -77,6 +80,11 @@ func over(v, a uint8, ground uint32) uint8 {
 // any format.
 func moreBits(bits int) error {
 	return unsupported{fmt.Sprintf("the image has %d bits a channel, and 8 are read: convert it, for example with ImageMagick: magick OLD -depth 8 NEW.png", bits)}
+}
+
+// moreBands returns the error for multispectral images.
+func moreBands(n int) error {
+	return unsupported{fmt.Sprintf("the image has %d channels, and grey or RGB is read: %s", n, chooseBands)}
 }
 
 // eightBits reports whether an image from a decoder has 8 bits a channel.

@@ -65,7 +65,9 @@ func parsePNM(content []byte) (p pnm, err error) {
 		return p, err
 	case p.greatest > 255:
 		return p, moreBits(16)
-	case p.greatest < 1 || p.depth < 1 || p.depth > 4:
+	case p.depth > 4:
+		return p, moreBands(p.depth)
+	case p.greatest < 1 || p.depth < 1:
 		return p, fmt.Errorf("%d channels up to the value %d", p.depth, p.greatest)
 	}
 	return p, nil
@@ -106,6 +108,9 @@ func (p *pnm) pam() error {
 		key, value, _ := strings.Cut(strings.TrimSpace(string(line)), " ")
 		if key == "ENDHDR" {
 			return nil
+		}
+		if key == "TUPLTYPE" && strings.Contains(value, "CMYK") { // black would be taken for opacity
+			return convert("PAM with colours as CMYK")
 		}
 		if into := numbers[key]; into != nil {
 			v, err := strconv.Atoi(strings.TrimSpace(value))
@@ -173,10 +178,12 @@ func (p *pnm) samples() ([]byte, error) {
 			y, x := i/p.width, i%p.width
 			values[i] = 1 - p.rest[y*row+x/8]>>(7-x%8)&1
 		}
+		p.rest = p.rest[row*p.height:]
 	default:
 		if copy(values, p.rest) < len(values) {
 			return nil, errRows
 		}
+		p.rest = p.rest[len(values):]
 	}
 	p.widen(values)
 	return values, nil

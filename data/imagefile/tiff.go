@@ -39,6 +39,7 @@ const (
 	tagSampleFormat  = 339
 	tagJPEGTables    = 347
 	tagXMP           = 700
+	tagDepth         = 32997 // of a volume
 	tagRawDimensions = 50706 // DNG's version
 )
 
@@ -51,6 +52,9 @@ const (
 	asCMYK      = 5
 	asYCbCr     = 6
 )
+
+// tiffChannels has the number of samples that each meaning needs.
+var tiffChannels = map[int]int{whiteIsZero: 1, blackIsZero: 1, asRGB: 3, asPalette: 1, asCMYK: 4, asYCbCr: 3}
 
 // tiffFile holds the content of the directory.
 type tiffFile struct {
@@ -124,11 +128,18 @@ func parseTIFF(f file) (t tiffFile, err error) {
 
 // checkColours determines the meaning of the channels.
 func (t *tiffFile) checkColours() error {
-	wanted := map[int]int{whiteIsZero: 1, blackIsZero: 1, asRGB: 3, asPalette: 1, asCMYK: 4, asYCbCr: 3}[t.colours]
+	wanted := tiffChannels[t.colours]
+	bits, err := t.values(tagBits)
 	switch {
+	case err != nil:
+		return err
+	case len(slices.Compact(bits[:min(len(bits), t.samples)])) > 1:
+		return convert("TIFF whose channels have different numbers of bits")
 	case wanted == 0:
 		return convert("TIFF with colours of a rare kind")
-	case t.samples < wanted || t.samples > 8:
+	case t.samples > 8:
+		return moreBands(t.samples)
+	case t.samples < wanted:
 		return fmt.Errorf("%d channels", t.samples)
 	case t.colours == asYCbCr && t.compression != packedJPEG:
 		return convert("TIFF with colours as YCbCr")
@@ -177,6 +188,9 @@ func (t *tiffFile) image(m *image.NRGBA) (image.Image, error) {
 			for c := range 3 {
 				p[c] = byte(min(255, (uint32(p[c])*255+uint32(p[3])/2)/uint32(p[3])))
 			}
+		}
+		if t.colours == whiteIsZero {
+			p[0], p[1], p[2] = 255-p[0], 255-p[1], 255-p[2]
 		}
 	}
 	return m, nil

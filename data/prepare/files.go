@@ -75,6 +75,7 @@ type Fitted struct {
 	Figure        image.Rectangle      // the part that was cut out and centred, if any
 	Inverted      bool                 // a dark figure became light
 	Light         bool                 // the example is grey, and its border is lighter than the rest
+	Lost          imagefile.Loss
 }
 
 // File prepares an image file. It reuses the memory of dst. It waits while other goroutines use too
@@ -150,7 +151,11 @@ const keptBytes = 16 << 20
 // example returns what the import makes of an image.
 func (f *Files) example(w *Work, dst *Fitted, h imagefile.Header, file []byte, decode decoder) (example resize.Planes, err error) {
 	side := photo.SideOf(h.Height, h.Width, f.side)
-	switch own := h.Format == "JPEG" && !f.oneSize; { // which has no transparent pixels, and a faster way
+	own := h.Format == "JPEG" && !f.oneSize // which has no transparent pixels, and a faster way
+	if own {
+		dst.Lost = imagefile.Unread(file)
+	}
+	switch {
 	case own && f.side > 0:
 		err = photo.Reduce(&w.photo, file, h, side)
 		example = w.photo
@@ -192,6 +197,7 @@ func (f *Files) visible(dst *Fitted, decode decoder) (resize.Planes, error) {
 	if err != nil {
 		return resize.Planes{}, err
 	}
+	dst.Lost = m.Lost
 	if m.Transparent {
 		dst.Background = on
 	}

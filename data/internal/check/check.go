@@ -30,6 +30,7 @@ type Case struct {
 // These are the kinds of findings.
 const (
 	Unreadable      = "unreadable"
+	PartlyRead      = "partly_read"
 	AcrossSplits    = "copies_across_splits"
 	DifferentLabels = "different_labels"
 	WithinSplit     = "copies_within_split"

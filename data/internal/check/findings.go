@@ -22,7 +22,7 @@ const (
 )
 
 func (e *examined) findings() []Finding {
-	all := slices.Concat([]Finding{e.unreadable()}, e.duplicates(), e.classes(), []Finding{e.oddSizes(), e.long(), e.blank()})
+	all := slices.Concat([]Finding{e.unreadable()}, e.partlyRead(), e.duplicates(), e.classes(), []Finding{e.oddSizes(), e.long(), e.blank()})
 	var serious, others []Finding
 	for _, f := range all {
 		switch {

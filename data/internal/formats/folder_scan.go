@@ -80,7 +80,12 @@ func (s *listing) scan(ctx context.Context, o request) (Set, error) {
 	}
 	s.noteSquashed(to, o.Options)
 	transparent := s.noteTransparent(o.Options)
+	losses, err := s.noteLosses(o.Options)
+	if err != nil {
+		return Set{}, err
+	}
 	set := s.set(first.shape)
+	set.Losses = losses
 	set.Skipped, set.Side, set.Transparent, set.Summarised = skipped, to.side, transparent, o.Summary != nil
 	set.Train, set.Val, set.Test = s.examples(Train, to, o.bulk), s.examples(Val, to, o.bulk), s.examples(Test, to, o.bulk)
 	return set, nil

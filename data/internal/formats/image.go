@@ -39,6 +39,8 @@ type read struct {
 	shape         Shape // as its set describes it
 	height, width int32 // in the file
 	transparent   bool
+	lost          imagefile.Loss
+	spoiled       imagefile.Loss // those of lost that falsify its pixels
 }
 
 // load converts an image file.
@@ -84,6 +86,7 @@ func (c conversion) convert(file io.ReaderAt, size int64) (b []byte, r read, err
 		r.shape = Shape{1, 1, len(b)}
 	}
 	r.height, r.width = int32(h.Height), int32(h.Width)
+	r.spoiled = r.lost & spoiling(h.Format)
 	return b, r, err
 }
 
@@ -100,7 +103,7 @@ func (f Form) pixels(content []byte) ([]byte, read, error) {
 	if f.RGB && s.Channels == 1 {
 		pixels, s.Channels = slices.Concat(pixels, pixels, pixels), 3
 	}
-	return pixels, read{shape: s, transparent: p.Transparent}, nil
+	return pixels, read{shape: s, transparent: p.Transparent, lost: p.Lost}, nil
 }
 
 // photo returns the stored photo. A grey one stays grey, also in an RGB set.
@@ -108,11 +111,12 @@ func (c conversion) photo(content []byte, h imagefile.Header) (stored []byte, r 
 	side := photo.SideOf(h.Height, h.Width, c.side)
 	if h.Format == "JPEG" { // which has no transparent pixels, and a faster way
 		stored, err = photo.Encode(content, side, c.Background)
+		r.lost = imagefile.Unread(content)
 	} else {
 		var p *imagefile.Image
 		if p, err = imagefile.Decode(content, c.Background); err == nil {
 			stored = photo.EncodePixels(resize.Planes{Pixels: p.Pixels, Channels: p.Channels, Height: p.Height, Width: p.Width}, side)
-			r.transparent = p.Transparent
+			r.transparent, r.lost = p.Transparent, p.Lost
 		}
 	}
 	if err != nil {

@@ -87,6 +87,8 @@ type Set struct {
 	Departs bool
 	// Attributes are the columns of the tables that name neither files, labels nor splits.
 	Attributes []Attribute
+	// Losses lists the files that are read only in part. With Options.Summary, no note tells of them.
+	Losses []Loss
 	// Close closes the files from which the pixels are read.
 	Close func() error
 }

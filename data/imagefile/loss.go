@@ -1,0 +1,105 @@
+package imagefile
+
+import "strings"
+
+// Loss is a set of parts that a file has, and its decoded pixels lack.
+type Loss uint8
+
+// These are the kinds of losses.
+const (
+	LostPages      Loss = 1 << iota // further images of a TIFF, PNM or MPO file, other than thumbnails
+	LostFrames                      // further frames of an animation
+	LostBands                       // channels besides grey, RGB or CMYK and their opacity
+	LostInBlend                     // most pixels are translucent, so the alpha channel may be a band of data
+	LostUnderAlpha                  // all pixels are transparent, but have different colours
+	LostOnWhite                     // the image is visible only on a black background
+	LostOnBlack                     // the image is visible only on a white background
+)
+
+const removeAlpha = "remove the alpha channel with `magick OLD -alpha off NEW.png`"
+
+var lossTexts = map[Loss]string{
+	LostPages:      "only the first of several pages is read: save each with `magick OLD NEW-%d.png`, or join three channels with `magick OLD -combine NEW.png`",
+	LostFrames:     "only the first frame of an animation is read: save each with `magick OLD -coalesce NEW-%d.png`",
+	LostBands:      "extra channels, such as infrared, are not read: " + chooseBands,
+	LostInBlend:    "the alpha channel looks like data, such as infrared or depth, and fades the colours into the background: " + removeAlpha,
+	LostUnderAlpha: "all pixels are transparent, so their colours are lost: " + removeAlpha,
+	LostOnWhite:    "the content is in the alpha channel, and vanishes on white: train, import or predict with --background black",
+	LostOnBlack:    "the content is in the alpha channel, and vanishes on black: train, import or predict with --background white",
+}
+
+const chooseBands = "choose three bands with `gdal_translate -b 1 -b 2 -b 3 OLD NEW.png`"
+
+// Kinds returns each loss of the set alone.
+func (l Loss) Kinds() (kinds []Loss) {
+	for kind := LostPages; kind <= LostOnBlack; kind <<= 1 {
+		if l&kind != 0 {
+			kinds = append(kinds, kind)
+		}
+	}
+	return kinds
+}
+
+// String says for each kind what is lost and, after a colon, what to do.
+func (l Loss) String() string {
+	var texts []string
+	for _, kind := range l.Kinds() {
+		texts = append(texts, lossTexts[kind])
+	}
+	return strings.Join(texts, "; ")
+}
+
+// Unread returns the pages, frames and bands that Decode leaves out of a readable file.
+func Unread(content []byte) Loss {
+	found, _, err := open(fileOf(content))
+	if err != nil {
+		return 0
+	}
+	return found.unread(content)
+}
+
+func lossIf(lost bool, kind Loss) Loss {
+	if lost {
+		return kind
+	}
+	return 0
+}
+
+// faint is the largest difference between values that is almost invisible.
+const faint = 25
+
+// span is the range of some values.
+type span struct{ belowWhite, high uint8 }
+
+func (s *span) add(v uint8) { s.belowWhite, s.high = max(s.belowWhite, 255-v), max(s.high, v) }
+func (s span) varies() bool { return int(s.high)+int(s.belowWhite)-255 > faint }
+
+// blendLoss returns what p has lost by blending the rows of an image with a background.
+func (p *Image) blendLoss(row func(y int) []byte, height, width int, on Background) Loss {
+	var channels [4]span
+	var blended span
+	translucent := 0
+	for y := range height {
+		for pixels := row(y)[:4*width]; len(pixels) > 0; pixels = pixels[4:] {
+			for c := range channels {
+				channels[c].add(pixels[c])
+			}
+			if a := pixels[3]; a > 0 && a < 255-faint {
+				translucent++
+			}
+		}
+	}
+	for _, v := range p.Pixels {
+		blended.add(v)
+	}
+	alpha, coloured := channels[3], channels[0].varies() || channels[1].varies() || channels[2].varies()
+	switch {
+	case coloured && alpha.high <= faint:
+		return LostUnderAlpha
+	case alpha.varies() && on == White && blended.belowWhite <= faint:
+		return LostOnWhite
+	case alpha.varies() && on == Black && blended.high <= faint:
+		return LostOnBlack
+	}
+	return lossIf(coloured && 3*translucent > 2*height*width, LostInBlend)
+}

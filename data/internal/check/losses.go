@@ -1,0 +1,20 @@
+package check
+
+import (
+	"strings"
+
+	"convoy/data/internal/formats"
+	"convoy/internal/lists"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
+)
+
+func (e *examined) partlyRead() []Finding {
+	return lists.Map(e.files.Losses, func(l formats.Loss) Finding {
+		what, remedy, _ := strings.Cut(l.Kind.String(), ": ")
+		return Finding{
+			Kind: PartlyRead, Summary: "in " + text.NumberOf(len(l.Files), "image") + ", " + what, Remedy: remedy,
+			Cases: lists.Map(l.Files, func(file string) Case { return Case{Detail: printable.Text(file)} }),
+		}
+	})
+}

@@ -1,0 +1,52 @@
+package formats
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"convoy/data/imagefile"
+)
+
+// Loss lists the files that lose one kind of part.
+type Loss struct {
+	Kind  imagefile.Loss
+	Files []string
+}
+
+// spoiling returns the losses that leave wrong pixels, and not only fewer. PNG and WebP define their
+// fourth channel as opacity, but programs that write TIFF call any fourth band alpha.
+func spoiling(format string) imagefile.Loss {
+	const blank = imagefile.LostUnderAlpha | imagefile.LostOnWhite | imagefile.LostOnBlack
+	if format == "TIFF" {
+		return blank | imagefile.LostInBlend
+	}
+	return blank
+}
+
+// noteLosses adds a note for each kind of loss. It returns an error if a background that the user has
+// not chosen spoils most images.
+func (s *listing) noteLosses(o Options) (losses []Loss, _ error) {
+	var all imagefile.Loss
+	for i := range s.files {
+		all |= s.files[i].lost
+	}
+	for _, kind := range all.Kinds() {
+		l, spoiled := Loss{Kind: kind}, 0
+		for i := range s.files {
+			if f := &s.files[i]; f.lost&kind != 0 {
+				l.Files = append(l.Files, filepath.ToSlash(f.path))
+				if f.spoiled&kind != 0 {
+					spoiled++
+				}
+			}
+		}
+		note := fmt.Sprintf("in %d of %d images, such as %s, %v", len(l.Files), len(s.files), l.Files[0], kind)
+		if 2*spoiled > len(s.files) && o.Filled && !o.Recorded {
+			return nil, fmt.Errorf("%s: %s; --background white accepts the loss", s.root, note)
+		}
+		if losses = append(losses, l); o.Summary == nil {
+			s.notes = append(s.notes, note)
+		}
+	}
+	return losses, nil
+}
