@@ -80,7 +80,7 @@ type mender struct {
 }
 
 func (m *mender) rewrite() error {
-	if !isJPEG(m.rest) {
+	if !IsJPEG(m.rest) {
 		return errDamaged
 	}
 	m.out = append(make([]byte, 0, len(m.rest)+512), 0xff, markStart)

@@ -131,10 +131,11 @@ func segment(file []byte) (marker byte, whole, rest []byte, err error) {
 	return file[1], file[:n], file[n:], nil
 }
 
-func isJPEG(file []byte) bool { return bytes.HasPrefix(file, []byte{0xff, markStart}) }
+// IsJPEG reports whether a file or a stored photo begins as a JPEG file.
+func IsJPEG(file []byte) bool { return bytes.HasPrefix(file, []byte{0xff, markStart}) }
 
 func jpegShape(file []byte) (channels, height, width int, err error) {
-	if !isJPEG(file) {
+	if !IsJPEG(file) {
 		return 0, 0, 0, errDamaged
 	}
 	for {
@@ -178,7 +179,7 @@ func readFrame(marker byte, b []byte, remaining int) (frame, error) {
 
 // open reads a file up to its first scan.
 func (d *decoder) open(file []byte) error {
-	if !isJPEG(file) {
+	if !IsJPEG(file) {
 		return errDamaged
 	}
 	d.rest, d.kept, d.components, d.interval = file[2:], append(d.kept[:0], file[:2]), nil, 0

@@ -225,7 +225,7 @@ func (t *table) finish(cells io.ReaderAt) (tabled, error) {
 	if label >= 0 {
 		drop = append(drop, label)
 	}
-	done := tabled{size: t.width - len(drop)}
+	done := tabled{count: len(t.lines), size: t.width - len(drop)}
 	for k, column := range t.outer {
 		if column == label {
 			done.numbers = t.kept[k]
@@ -262,7 +262,7 @@ func (t *table) columns() (label int, drop []int) {
 			drop = append(drop, i)
 		}
 	}
-	if label >= 0 {
+	if label >= 0 || t.onlyNumbersRows(drop) {
 		return label, drop
 	}
 	drop = nil
@@ -280,6 +280,15 @@ func (t *table) columns() (label int, drop []int) {
 		return t.width - 1, drop
 	}
 	return first, drop
+}
+
+// onlyNumbersRows reports whether one column with distinct values leaves a square image, and so no labels.
+func (t *table) onlyNumbersRows(index []int) bool {
+	if _, square := squareOf(t.width - 1); !square || len(index) != 1 {
+		return false
+	}
+	ids := t.kept[slices.Index(t.outer, index[0])]
+	return len(slices.Compact(slices.Sorted(slices.Values(ids)))) == len(ids)
 }
 
 // pixelName matches a column's name that ends in a pixel's number, or its row

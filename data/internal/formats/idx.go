@@ -298,11 +298,11 @@ func readIDXSplit(at place, set string, files []idxFile, train bool, b *bulk) (E
 	if err != nil {
 		return Examples{}, Shape{}, err
 	}
-	images, shape := rows{from: pixels, width: dims[1] * dims[2]}, Shape{1, dims[1], dims[2]}
+	images, shape := uprightIDX(set, dims, pixels)
 	e, isEMNIST := emnistOf(set)
 	hint := "; EMNIST's files need their own names, such as emnist-letters-train-labels-idx1-ubyte"
 	if isEMNIST {
-		images, shape, hint = images.transposed(dims[1], dims[2]), Shape{1, dims[2], dims[1]}, ""
+		hint = ""
 	}
 	labels := make([]int32, len(numbers))
 	for i, n := range numbers {
@@ -314,6 +314,15 @@ func readIDXSplit(at place, set string, files []idxFile, train bool, b *bulk) (E
 		labels[i] = int32(class)
 	}
 	return Examples{Labels: labels, Image: images.image}, shape, nil
+}
+
+// uprightIDX returns the images of a set's file.
+func uprightIDX(set string, dims []int, pixels io.ReaderAt) (rows, Shape) {
+	images := rows{from: pixels, width: dims[1] * dims[2]}
+	if _, isEMNIST := emnistOf(set); isEMNIST {
+		return images.transposed(dims[1], dims[2]), Shape{1, dims[2], dims[1]}
+	}
+	return images, Shape{1, dims[1], dims[2]}
 }
 
 // readIDXOne reads the images or the labels of a split. If there are several

@@ -62,20 +62,10 @@ func readNumpy(_ context.Context, at place, o request) (Set, error) {
 	var list []namedArray
 	where := at.path
 	for _, name := range at.files {
-		var found []namedArray
-		var err error
-		switch strings.ToLower(filepath.Ext(name)) {
-		case ".npz":
+		if strings.EqualFold(filepath.Ext(name), ".npz") {
 			where = at.join(name)
-			found, err = readNPZ(at.tree, where, o.bulk)
-		case ".npy":
-			var f *io.SectionReader
-			if f, err = at.tree.content(at.join(name)); err == nil {
-				var a array
-				a, err = readNPY(f, o.bulk)
-				found = []namedArray{nameArray(name, a)}
-			}
 		}
+		found, err := readArrays(at.tree, at.join(name), o.bulk)
 		if err != nil {
 			return Set{}, fmt.Errorf("%s: %w", at.join(name), err)
 		}
@@ -94,6 +84,25 @@ func readNumpy(_ context.Context, at place, o request) (Set, error) {
 		return Set{}, cmp.Or(other, fmt.Errorf("%s: %w", where, err))
 	}
 	return s, nil
+}
+
+// readArrays reads an .npz or .npy file. Other files have no arrays.
+func readArrays(t *tree, path string, b *bulk) ([]namedArray, error) {
+	switch strings.ToLower(filepath.Ext(path)) {
+	case ".npz":
+		return readNPZ(t, path, b)
+	case ".npy":
+		file, err := t.content(path)
+		if err != nil {
+			return nil, err
+		}
+		a, err := readNPY(file, b)
+		if err != nil {
+			return nil, err
+		}
+		return []namedArray{nameArray(filepath.Base(path), a)}, nil
+	}
+	return nil, nil
 }
 
 // readNPZ reads the arrays of an archive.
@@ -250,17 +259,25 @@ func arraySet(list []namedArray, o request) (Set, error) {
 
 // arraySplit combines images and labels to a split.
 func arraySplit(images, labels *namedArray, b *bulk) (t tabled, err error) {
-	if t.numbers, err = labels.numbers(b); err != nil {
+	numbers, err := labels.numbers(b)
+	if err != nil {
 		return t, fmt.Errorf("%s: %w", labels.name, err)
 	}
+	if n := len(numbers); n == 0 || images.shape[0] != n {
+		return t, fmt.Errorf("%s is %v and %s has %d: want as many images as labels", images.name, images.shape, labels.name, n)
+	}
+	t, err = arrayImages(images, b)
+	t.numbers = numbers
+	return t, err
+}
+
+// arrayImages reads an array of one or more images.
+func arrayImages(images *namedArray, b *bulk) (t tabled, err error) {
 	if t.pixels.from, err = images.bytes(b); err != nil {
 		return t, fmt.Errorf("%s: %w", images.name, err)
 	}
-	n := len(t.numbers)
-	if n == 0 || images.shape[0] != n {
-		return t, fmt.Errorf("%s is %v and %s has %d: want as many images as labels", images.name, images.shape, labels.name, n)
-	}
-	t.pixels.width = images.len() / n
+	t.count = images.shape[0]
+	t.pixels.width = images.len() / t.count
 	isColour := func(side int) bool { return side == 1 || side == 3 }
 	switch shape := images.shape; {
 	case len(shape) == 2:

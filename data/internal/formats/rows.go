@@ -53,6 +53,7 @@ func (r rows) transposed(a, b int) rows {
 // tabled is a split read from tables or arrays: pixels, and a number for each
 // image's class.
 type tabled struct {
+	count       int // of images
 	numbers     []int
 	pixels      rows
 	shape       Shape
@@ -71,13 +72,8 @@ func (t *tables) leftOut(name, why string) { t.notes = append(t.notes, name+" le
 
 // set combines the splits to a set.
 func (t tables) set() (Set, error) {
-	if size := max(t.train.size, t.train.shape.Bytes()); size > MaxImageBytes {
-		return Set{}, fmt.Errorf("its images have %d values, and an example has at most %d: make them smaller", size, MaxImageBytes)
-	}
-	if t.train.size != 0 {
-		if err := t.findShape(); err != nil {
-			return Set{}, err
-		}
+	if err := t.checkShape(); err != nil {
+		return Set{}, err
 	}
 	shape := t.train.shape
 	if len(t.test.numbers) > 0 && t.test.shape != shape {
@@ -95,6 +91,17 @@ func (t tables) set() (Set, error) {
 		s.ClassNames = knownClasses(s)
 	}
 	return s, nil
+}
+
+// checkShape finds the images' shape if it is unknown.
+func (t *tables) checkShape() error {
+	if size := max(t.train.size, t.train.shape.Bytes()); size > MaxImageBytes {
+		return fmt.Errorf("its images have %d values, and an example has at most %d: make them smaller", size, MaxImageBytes)
+	}
+	if t.train.size == 0 {
+		return nil
+	}
+	return t.findShape()
 }
 
 // checkVal leaves the validation examples out if they are not like the others, whose labels
@@ -123,10 +130,15 @@ func (t tabled) examples(class func(int) int32) Examples {
 	for i, n := range t.numbers {
 		labels[i] = class(n)
 	}
+	return Examples{Labels: labels, Image: t.planar().image}
+}
+
+// planar returns the images channel by channel.
+func (t tabled) planar() rows {
 	if s := t.shape; t.interleaved && s.Channels > 1 {
-		t.pixels = t.pixels.transposed(s.Height*s.Width, s.Channels)
+		return t.pixels.transposed(s.Height*s.Width, s.Channels)
 	}
-	return Examples{Labels: labels, Image: t.pixels.image}
+	return t.pixels
 }
 
 // findShape determines the images' shape from their number of values. They
@@ -167,7 +179,7 @@ func (t tabled) looksInterleaved() (bool, error) {
 	side := t.shape.Height
 	pixels := make([]byte, 3*side*side)
 	var planes, together int
-	for i := range min(enough, len(t.numbers)) {
+	for i := range min(enough, t.count) {
 		if err := t.pixels.image(i, pixels); err != nil {
 			return false, err
 		}

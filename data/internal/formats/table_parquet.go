@@ -181,8 +181,13 @@ func (l *labelled) spoolImages(ctx context.Context, s *listing, examples []label
 }
 
 func (t *labelTable) imageName(row int) string {
-	name := fmt.Sprintf("%s#%d", t.FileOf(row), t.Lines[row])
-	if own := path.Base(tidy(t.Files.Cell(row))); path.Ext(own) != "" && own != "." {
+	return rowName(t.FileOf(row), int(t.Lines[row]), t.Files.Cell(row))
+}
+
+// rowName returns the name of the image in a file's row. given is its own name there, or "".
+func rowName(file string, number int, given string) string {
+	name := fmt.Sprintf("%s#%d", file, number)
+	if own := path.Base(tidy(given)); path.Ext(own) != "" && own != "." {
 		name += fmt.Sprintf("-%.200s", own)
 	}
 	return name

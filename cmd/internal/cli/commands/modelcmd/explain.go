@@ -3,7 +3,6 @@ package modelcmd
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -71,11 +70,11 @@ func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m class
 	if err != nil {
 		return err
 	}
-	in, err := m.prepare(c, path)
+	in, found, err := m.prepare(c, path)
 	if err != nil {
 		return err
 	}
-	content, err := os.ReadFile(in.Image().Name)
+	content, err := fileOf(found)
 	if err != nil {
 		return failure.Usage(err)
 	}

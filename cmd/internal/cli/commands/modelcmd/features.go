@@ -86,7 +86,7 @@ func (f *featureFlags) grid(c *cobra.Command, t *inspect.Trained, images []strin
 	if err != nil {
 		return g, err
 	}
-	in, err := m.prepare(c, images[0])
+	in, _, err := m.prepare(c, images[0])
 	if err != nil {
 		return g, err
 	}

@@ -1,20 +1,26 @@
 package modelcmd
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"image/png"
 	"iter"
+	"maps"
+	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli/progress"
+	"convoy/data"
+	"convoy/data/imagefile"
 	"convoy/infer"
 	"convoy/internal/inspect"
-	"convoy/internal/inspect/imagetree"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -90,20 +96,67 @@ func warn(c *cobra.Command, format string, args ...any) {
 
 func imageError(path string, err error) error { return failure.Usagef("image %s: %w", path, err) }
 
-// prepare reads one image. Given a folder, it reads the folder's first image.
-func (m classifier) prepare(c *cobra.Command, path string) (*infer.Input, error) {
-	for file, err := range imagetree.Files(c.Context(), []string{path}, func(text string) { note(c, text) }) {
+func sourceOf(m data.Image) infer.Source {
+	s := infer.File(m.Path)
+	if m.Pixels != nil {
+		s = infer.Image(m.Pixels)
+	} else if m.Content != nil {
+		s = infer.Bytes(m.Content)
+	}
+	s.Name = m.Name
+	return s
+}
+
+// fileOf returns an image as the content of a file.
+func fileOf(m data.Image) ([]byte, error) {
+	if m.Path != "" {
+		return os.ReadFile(m.Path)
+	} else if m.Pixels == nil {
+		return m.Content, nil
+	}
+	var file bytes.Buffer
+	err := png.Encode(&file, m.Pixels)
+	return file.Bytes(), err
+}
+
+// prepare reads one image. Given a folder or a container, it reads the first image there.
+func (m classifier) prepare(c *cobra.Command, path string) (*infer.Input, data.Image, error) {
+	for found, err := range data.Images(c.Context(), []string{path}, func(text string) { note(c, text) }) {
 		if err != nil {
-			return nil, failure.Usage(err)
+			return nil, found, failure.Usage(err)
 		}
-		in, err := m.Prepare(c.Context(), infer.File(file))
+		in, err := m.Prepare(c.Context(), sourceOf(found))
 		if err != nil {
-			return nil, cmp.Or(c.Context().Err(), imageError(file, err))
+			return nil, found, cmp.Or(c.Context().Err(), imageError(found.Name, err))
 		}
 		m.warnIfLight(c, in.Image())
-		return in, nil
+		lost := losses{}
+		lost.add(in.Image())
+		lost.warn(c, 1)
+		return in, found, nil
 	}
-	return nil, c.Context().Err()
+	return nil, data.Image{}, c.Context().Err()
+}
+
+// losses counts the images that are read only in part, by the kind of loss.
+type losses map[imagefile.Loss]struct {
+	count int
+	first string
+}
+
+func (l losses) add(image infer.ImageInfo) {
+	for _, kind := range image.Lost.Kinds() {
+		files := l[kind]
+		files.count, files.first = files.count+1, cmp.Or(files.first, image.Name)
+		l[kind] = files
+	}
+}
+
+func (l losses) warn(c *cobra.Command, read int) {
+	for _, kind := range slices.Sorted(maps.Keys(l)) {
+		files := l[kind]
+		warn(c, "in %s%s, %v", text.If(read > 1, fmt.Sprintf("%d of %d images, such as ", files.count, read)), files.first, kind)
+	}
 }
 
 // fewImages is the most images that the warnings about light ones name, or a command's error.
@@ -119,40 +172,34 @@ type survey struct {
 
 	total        atomic.Int64 // 0 until the files are counted
 	stopCounting func()
-	folderErrors sync.Map // by the place in the order, until the result of that place has come
+	walkErrors   sync.Map // by the place in the order, until the result of that place has come
 
 	read, unread, light int
+	lost                losses
 	firstErrors         []error
 }
 
 func startSurvey(c *cobra.Command, m classifier, what string, paths []string) *survey {
-	s := &survey{c: c, model: m, paths: paths, meter: progress.Start(c, what, "images")}
+	s := &survey{c: c, model: m, paths: paths, lost: losses{}, meter: progress.Start(c, what, "images")}
 	ctx, cancel := context.WithCancel(c.Context())
 	var counting sync.WaitGroup
 	s.stopCounting = func() { cancel(); counting.Wait() }
 	if !progress.Off(c) { // beside the work, because a large tree takes minutes on a slow disk
-		counting.Go(func() {
-			n := int64(0)
-			for _, err := range imagetree.Files(ctx, paths, func(string) {}) {
-				_ = err // the walk that reads the files reports it
-				n++
-			}
-			s.total.Store(n)
-		})
+		counting.Go(func() { s.total.Store(int64(data.CountImages(ctx, paths))) })
 	}
 	return s
 }
 
-// sources has an element for each row. A folder with an error passes as a file, which keeps its place.
+// sources has an element for each row. A folder or a container with an error passes as a file, which keeps its place.
 func (s *survey) sources() iter.Seq[infer.Source] {
 	return func(yield func(infer.Source) bool) {
 		place := 0
-		for path, err := range imagetree.Files(s.c.Context(), s.paths, func(text string) { s.meter.Above(func() { note(s.c, text) }) }) {
+		for found, err := range data.Images(s.c.Context(), s.paths, func(text string) { s.meter.Above(func() { note(s.c, text) }) }) {
 			if err != nil {
-				s.folderErrors.Store(place, err)
+				s.walkErrors.Store(place, err)
 			}
 			place++
-			if !yield(infer.File(path)) {
+			if !yield(sourceOf(found)) {
 				return
 			}
 		}
@@ -163,9 +210,9 @@ func (s *survey) sources() iter.Seq[infer.Source] {
 func (s *survey) record(image infer.ImageInfo, err error) error {
 	place := s.read + s.unread
 	s.meter.Set(int64(place+1), s.total.Load())
-	switch ofFolder, found := s.folderErrors.LoadAndDelete(place); {
+	switch ofWalk, found := s.walkErrors.LoadAndDelete(place); {
 	case found:
-		err = ofFolder.(error)
+		err = ofWalk.(error)
 		s.fail(failure.Usage(err))
 	case err != nil:
 		s.fail(imageError(image.Name, err))
@@ -176,6 +223,7 @@ func (s *survey) record(image infer.ImageInfo, err error) error {
 		fallthrough
 	default:
 		s.read++
+		s.lost.add(image)
 	}
 	return err
 }
@@ -214,4 +262,5 @@ func (s *survey) end() {
 	if s.meter.Close(); s.light > fewImages && s.model.lightHint != "" {
 		warn(s.c, "%d of %d images are light at their borders, %s", s.light, s.read, s.model.lightHint)
 	}
+	s.lost.warn(s.c, s.read)
 }

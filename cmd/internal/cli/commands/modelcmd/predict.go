@@ -35,6 +35,10 @@ BMP, WebP, TIFF or PNM files. Folders are read recursively, in alphabetical
 order. Each image is converted to grey or RGB and resized like the examples that
 the network was trained on.
 
+You can also name an archive, WebDataset shards, Parquet files, arrays, a table
+of pixels or an imported set. They need no labels. Their images get names such
+as pets.zip/cat/1.jpg and test.parquet#7.
+
 If those examples are single figures on black, such as MNIST's digits, the
 command finds the figure in the image, cuts it out and centres it in the same
 way. The line above the classes says so. --as-is uses the whole image instead;

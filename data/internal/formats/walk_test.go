@@ -1,4 +1,4 @@
-package imagetree
+package formats_test
 
 import (
 	"context"
@@ -7,9 +7,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"convoy/data"
 )
 
-func put(t *testing.T, content string, paths ...string) {
+func putTexts(t *testing.T, content string, paths ...string) {
 	t.Helper()
 	for _, path := range paths {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(content), 0o600)); err != nil {
@@ -18,33 +20,33 @@ func put(t *testing.T, content string, paths ...string) {
 	}
 }
 
-// found returns files, errors and notes in their order.
-func found(ctx context.Context, paths ...string) string {
+// walked returns files, errors and notes in their order.
+func walked(ctx context.Context, paths ...string) string {
 	var all []string
-	for file, err := range Files(ctx, paths, func(note string) { all = append(all, note) }) {
+	for m, err := range data.Images(ctx, paths, func(note string) { all = append(all, note) }) {
 		if err != nil {
-			file = err.Error()
+			m.Name = err.Error()
 		}
-		all = append(all, file)
+		all = append(all, m.Name)
 	}
 	return filepath.ToSlash(strings.Join(all, "; "))
 }
 
-func TestFiles(t *testing.T) {
+func TestWalkFolders(t *testing.T) {
 	t.Chdir(t.TempDir())
-	put(t, "text", "top/b.PNG", "top/a/z.jpg", "top/a/deep/y.gif", "top/c/x.bmp", "top/B.png", "top/notes.txt", "empty/in/notes.txt",
+	putTexts(t, "text", "top/b.PNG", "top/a/z.jpg", "top/a/deep/y.gif", "top/c/x.bmp", "top/B.png", "top/notes.txt", "empty/in/notes.txt",
 		"top/.a.png", "top/.git/a.png", "top/__MACOSX/a.png", "top/a/@eaDir/a.jpg")
-	put(t, "\xff\xd8\xff", "top/download", "top/half.jpg.part")
+	putTexts(t, "\xff\xd8\xff", "top/download", "top/half.jpg.part")
 	want := "absent; top/B.png; top/a/deep/y.gif; top/a/z.jpg; top/b.PNG; top/c/x.bmp; top/download; " +
 		"folder empty has no images: name an image file; top/.a.png"
-	if got := found(t.Context(), "absent", "top", "empty", "top/.a.png"); got != want {
+	if got := walked(t.Context(), "absent", "top", "empty", "top/.a.png"); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	n := 0
-	for _, err := range Files(ctx, []string{"top", "empty", "absent"}, nil) {
+	for _, err := range data.Images(ctx, []string{"top", "empty", "absent"}, nil) {
 		if n++; err != nil {
 			t.Error(err)
 		}
@@ -55,9 +57,9 @@ func TestFiles(t *testing.T) {
 	}
 }
 
-func TestLinks(t *testing.T) {
+func TestWalkLinks(t *testing.T) {
 	t.Chdir(t.TempDir())
-	put(t, "", "top/a/1.png", "outside/2.png")
+	putTexts(t, "", "top/a/1.png", "outside/2.png")
 	for link, to := range map[string]string{"top/a/up": "..", "top/b": "../outside", "top/c.png": "a/1.png", "top/d": "gone", "top/e.png": "gone"} {
 		if err := os.Symlink(filepath.FromSlash(to), link); err != nil {
 			t.Skip(err)
@@ -65,7 +67,7 @@ func TestLinks(t *testing.T) {
 	}
 	want := "top/a/1.png; top/a/up leads back to a folder around it and is not followed; top/b/2.png; top/c.png; " +
 		"the link top/d leads nowhere and is not used; top/e.png"
-	if got := found(t.Context(), "top"); got != want {
+	if got := walked(t.Context(), "top"); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }

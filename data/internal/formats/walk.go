@@ -1,0 +1,231 @@
+package formats
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"image"
+	"io"
+	"io/fs"
+	"iter"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"convoy/data/imagefile"
+	"convoy/internal/system/junkfiles"
+)
+
+// WalkedImage is data.Image.
+type WalkedImage struct {
+	Name, Path string
+	Content    []byte
+	Pixels     image.Image
+}
+
+// Walk finds images without their labels, for data.Images. Of folders on the disk it holds only the
+// names in those that it is in: some tens of MB for a million.
+type Walk struct {
+	Note   func(string)
+	Closed bool // containers are yielded by name, and not opened
+	// These recognise and open the folder of an imported set.
+	IsImported   func(dir string) bool
+	OpenImported func(dir string) (Set, error)
+}
+
+// Images yields the images at the paths, in their order.
+func (o Walk) Images(ctx context.Context, paths []string) iter.Seq2[WalkedImage, error] {
+	return func(yield func(WalkedImage, error) bool) {
+		ctx, stop := context.WithCancel(ctx)
+		defer stop()
+		w := &walker{Walk: o, ctx: ctx, stop: stop, yield: yield, files: newTree(nil)}
+		for _, path := range paths {
+			if ctx.Err() == nil {
+				w.root(path)
+			}
+		}
+	}
+}
+
+// walker is a Walk under way. Its context also ends when the consumer stops.
+type walker struct {
+	Walk
+	ctx   context.Context
+	stop  func()
+	yield func(WalkedImage, error) bool
+	files *tree
+	count int // of what was yielded
+}
+
+// give yields an image or an error. It returns an error if the walk has ended.
+func (w *walker) give(m WalkedImage, err error) error {
+	if err != nil {
+		m, err = WalkedImage{Name: m.Name}, escaped{err}
+	}
+	if w.count++; w.ctx.Err() == nil && !w.yield(m, err) {
+		w.stop()
+	}
+	return w.ctx.Err()
+}
+
+func (w *walker) fail(path string, err error) {
+	_ = w.give(WalkedImage{Name: path}, err) // the loops watch the context
+}
+
+func (w *walker) inArchive() bool { return len(w.files.mounts) > 0 }
+
+func (w *walker) root(path string) {
+	before := w.count
+	info, err := os.Stat(path)
+	switch {
+	case err == nil && info.IsDir():
+		if w.search(path); w.count == before {
+			w.fail(path, fmt.Errorf("folder %s has no images: name an image file", path))
+		}
+	case err != nil || !info.Mode().IsRegular() || w.isImage(path):
+		w.file(path)
+	default:
+		c, is := w.containerAt(path)
+		if !is {
+			w.file(path) // reading it says what is wrong
+		} else if w.open(c); w.count == before {
+			w.fail(path, fmt.Errorf("%s has no images: %s", path, c.want))
+		}
+	}
+}
+
+// passed has the entries of a search that are not images.
+type passed struct {
+	images bool     // the search has found some
+	paths  []string // all others until then; afterwards only archives, Parquet files and imported sets
+}
+
+// search yields the images below a folder. As in training, containers count only if there are none:
+// a set often lies beside the archive that it came from.
+func (w *walker) search(path string) {
+	var p passed
+	w.entry(path, nil, &p)
+	var rows, archives []container
+	for _, other := range p.paths {
+		if w.ctx.Err() != nil || p.images && (w.Closed || !w.isPlainContainer(other)) || w.isPackedCopy(other) {
+			continue
+		}
+		if c, is := w.containerAt(other); is && w.files.isArchive(other) {
+			archives = append(archives, c)
+		} else if is && !(p.images && isParquet(other) && !w.parquetHasImages(other)) {
+			rows = append(rows, c)
+		}
+	}
+	var left []string
+	for _, group := range [][]container{rows, archives} {
+		before := w.count
+		for _, c := range group {
+			if p.images && !w.inArchive() { // nobody can name what is in an archive
+				left = append(left, c.path)
+			} else {
+				w.open(c)
+			}
+		}
+		p.images = p.images || w.count > before
+	}
+	if n := len(left); n > 0 && w.ctx.Err() == nil {
+		w.Note(fmt.Sprintf("%s %s not opened, since %s has other images: name %s too", firstOf(left), plural(n, "is", "are"), path, plural(n, "it", "them")))
+	}
+}
+
+func (w *walker) folder(path string, info fs.FileInfo, around []fs.FileInfo, p *passed) {
+	if slices.ContainsFunc(around, func(outer fs.FileInfo) bool { return sameFile(outer, info) }) {
+		w.Note(path + " leads back to a folder around it and is not followed")
+		return
+	}
+	names, err := w.list(path)
+	around = append(around, info)
+	for i := 0; i < len(names) && w.ctx.Err() == nil; i++ {
+		w.entry(filepath.Join(path, names[i]), around, p)
+	}
+	if cause, ok := errors.AsType[*fs.PathError](err); ok && cause.Path == path {
+		err = cause.Err
+	}
+	if err != nil {
+		w.fail(path, fmt.Errorf("folder %s: %w", path, err))
+	}
+}
+
+// list returns a folder's names in bytewise order. Unlike os.ReadDir it can be cancelled, and keeps
+// only the names.
+func (w *walker) list(path string) (names []string, _ error) {
+	add := func(entries []fs.DirEntry) {
+		for _, e := range entries {
+			if !junkfiles.Is(e.Name(), !e.Type().IsRegular()) {
+				names = append(names, e.Name())
+			}
+		}
+	}
+	if w.inArchive() {
+		entries, err := w.files.ReadDir(path)
+		add(entries)
+		return names, err
+	}
+	dir, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = dir.Close() }() // only read
+	for w.ctx.Err() == nil {
+		entries, err := dir.ReadDir(512)
+		if errors.Is(err, io.EOF) {
+			slices.Sort(names)
+			return names, nil
+		} else if err != nil {
+			return nil, err
+		}
+		add(entries)
+	}
+	return nil, w.ctx.Err()
+}
+
+func (w *walker) entry(path string, around []fs.FileInfo, p *passed) {
+	switch info, err := w.files.Stat(path); {
+	case err != nil && imagefile.HasEnding(path):
+		w.file(path)
+	case errors.Is(err, fs.ErrNotExist):
+		w.Note("the link " + path + " leads nowhere and is not used")
+	case err != nil:
+		w.Note(fmt.Sprintf("%s is not used: %v", path, errors.Unwrap(err)))
+	case info.IsDir():
+		if w.IsImported(path) {
+			p.paths = append(p.paths, path)
+		}
+		w.folder(path, info, around, p)
+	case !info.Mode().IsRegular():
+		w.Note(path + " is a pipe, a socket or a device, not a file, and is not used")
+	case w.isImage(path):
+		p.images = true
+		w.file(path)
+	case !p.images || w.isPlainContainer(path):
+		p.paths = append(p.paths, path)
+	}
+}
+
+func (w *walker) isImage(path string) bool {
+	return imagefile.HasEnding(path) || imagefile.HasSignature(w.files.Open, path)
+}
+
+// file yields an image file. The consumer reads those on the disk, on several cores.
+func (w *walker) file(path string) {
+	m := WalkedImage{Name: path}
+	if !w.inArchive() {
+		m.Path = path
+	} else if err := withFile(w.files, path, func(file *io.SectionReader) error {
+		if file.Size() > maxImageFile {
+			return fmt.Errorf("more than %d bytes: unpack it", maxImageFile)
+		}
+		m.Content = make([]byte, file.Size())
+		_, err := io.ReadFull(file, m.Content)
+		return err
+	}); err != nil {
+		w.fail(path, fmt.Errorf("image %s: %w", path, err))
+		return
+	}
+	_ = w.give(m, nil) // the loops watch the context
+}

@@ -1,0 +1,60 @@
+package data
+
+import (
+	"context"
+	"errors"
+	"image"
+	"iter"
+
+	"convoy/data/internal/formats"
+)
+
+// Image is an image that Images has found. One of Path, Content and Pixels is set, and the caller
+// owns it.
+type Image struct {
+	// Name is a path, which may lead into a container: pets.zip/cat/1.jpg. For a row it ends in #
+	// and the row's number, from 1.
+	Name    string
+	Path    string      // of a file on the disk, which has not been read
+	Content []byte      // an image file from a container
+	Pixels  image.Image // from an array, a table or an imported set
+}
+
+// Images yields the images at some paths one by one, and ignores their labels. A path is an image
+// file, a folder, or a container: an archive, a file of one of Formats, or an imported set.
+//
+// Folders and archives are walked depth first, in bytewise order of the names in each folder. Links
+// are followed, except those to an ancestor. Containers in a folder are opened if it has no image
+// files. What cannot be read comes with its Name and an error, and so does a path without any image.
+// Images calls note for skipped entries that the user may expect. The sequence ends when ctx does.
+func Images(ctx context.Context, paths []string, note func(string)) iter.Seq2[Image, error] {
+	walk := formats.Walk{Note: note, IsImported: IsImported, OpenImported: func(dir string) (formats.Set, error) { return importedImages(ctx, dir) }}
+	return func(yield func(Image, error) bool) {
+		walk.Images(ctx, paths)(func(m formats.WalkedImage, err error) bool { return yield(Image(m), err) })
+	}
+}
+
+// CountImages returns the length of the sequence of Images, or 0 if it would have to open a container.
+func CountImages(ctx context.Context, paths []string) (n int) {
+	for m, err := range (formats.Walk{Note: func(string) {}, Closed: true, IsImported: IsImported}).Images(ctx, paths) {
+		if n++; err == nil && m.Path == "" {
+			return 0
+		}
+	}
+	return n
+}
+
+func importedImages(ctx context.Context, dir string) (files formats.Set, err error) {
+	name, err := FolderName(dir)
+	if err != nil {
+		return files, err
+	}
+	set, err := Stream(ctx, name, dir, Options{})
+	if err != nil {
+		return files, err
+	}
+	if files, err = set.asFiles(ctx, func(string, []byte) {}); err != nil {
+		err = errors.Join(err, set.Close())
+	}
+	return files, err
+}
