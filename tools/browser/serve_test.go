@@ -60,6 +60,7 @@ func TestDroppingAPhotoOnTheServer(t *testing.T) {
 	b.do(chromedp.KeyEvent(token + kb.Enter))
 	b.shows("#classes li:first-child", across) // as text
 	b.shows("#classes li:first-child", fmt.Sprintf("%.1f %%", 100*predicted[0].Predictions[0].Probability))
+	b.shows("#model", "run · ")
 	const picture = `document.querySelector("#picture")`
 	b.until(picture + ".naturalWidth == 720 && " + picture + ".naturalHeight == 480")
 
