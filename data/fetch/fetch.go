@@ -35,7 +35,7 @@ type Options struct {
 	Trouble func(why error)
 
 	Client *http.Client  // default: a client that uses the proxy variables
-	Pause  time.Duration // pause before the first retry, doubled before each later one; default 1 s
+	Pause  time.Duration // pause before the first retry, doubled before the next three; default 1 s
 	Stall  time.Duration // time without data after which a connection counts as lost; default 30 s
 }
 
@@ -132,6 +132,9 @@ func (f File) fetch(ctx context.Context, hosts []string, dir string, o Options) 
 		}
 		if local := (*fs.PathError)(nil); errors.As(err, &local) {
 			return 0, fmt.Errorf("%w: make room there, or name another folder", err)
+		}
+		if failed, is := errors.AsType[*download.Failure](err); is && failed.Host != d.From.Host {
+			err = fmt.Errorf("redirected to %s: %w", failed.Host, err)
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", d.From.Redacted(), err))
 	}

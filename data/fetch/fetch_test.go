@@ -180,7 +180,7 @@ func TestBroken(t *testing.T) {
 				if at > 0 {
 					w.WriteHeader(http.StatusPartialContent)
 				}
-				end := min(len(file)-1, at+11<<17) // a little more than counts as getting further
+				end := min(len(file)-1, at+11<<17)
 				if !ranges {
 					end = min(len(file)-1, (7-left)*11<<17)
 				}
@@ -283,6 +283,9 @@ func TestFetchErrors(t *testing.T) {
 			}
 			if sent.requests != c.asks {
 				t.Errorf("%d requests, want %d", sent.requests, c.asks)
+			}
+			if left := listed(t, dir); len(left) > 0 {
+				t.Errorf("the failure leaves %v", left)
 			}
 		})
 	}

@@ -1,12 +1,7 @@
 package hub
 
 import (
-	"crypto/sha1"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -87,24 +82,6 @@ func (c cache) tagOf(path string) string {
 		}
 	}
 	return ""
-}
-
-// hasTag reports whether a file has the digest that a tag is.
-func hasTag(path, tag string) bool {
-	info, err := os.Stat(path)
-	if err != nil || !info.Mode().IsRegular() {
-		return false
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	sum, start := sha256.New(), ""
-	if len(tag) == 2*sha1.Size {
-		sum, start = sha1.New(), fmt.Sprintf("blob %d\x00", info.Size())
-	}
-	_, err = io.Copy(sum, io.MultiReader(strings.NewReader(start), f))
-	return errors.Join(err, f.Close()) == nil && hex.EncodeToString(sum.Sum(nil)) == tag
 }
 
 // lock acquires a blob's write lock, or returns platform.ErrLocked. On a file system without locks

@@ -250,7 +250,9 @@ func TestRefusals(t *testing.T) {
 		{"503", answer(503)},
 		{"no valid commit", answer(200)},
 		{"no valid commit", answer(200, "X-Repo-Commit", "../../../up", "ETag", tag)},
-		{"no valid commit", answer(200, "X-Repo-Commit", hubtest.Commit, "ETag", "../../../up")},
+		{"not the published file", answer(200, "X-Repo-Commit", hubtest.Commit, "ETag", "../../../up")},
+		{"limits downloads (402 Payment Required: 1 TB a month)", answer(402, "X-Error-Code", "EgressLimitReached", "X-Error-Message", "1 TB a month")},
+		{"asks to wait 24h", answer(429, "Retry-After", "86400")},
 		{"too many redirects", answer(302, "Location", "/again")},
 		{"the limit is", answer(200, "X-Repo-Commit", hubtest.Commit, "ETag", tag, "X-Linked-Size", "999999999999")},
 		{"several shards", only("model.safetensors.index.json")},
@@ -260,7 +262,7 @@ func TestRefusals(t *testing.T) {
 			storage(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })(s, h)
 			h.Stall = 5 * time.Millisecond
 		}},
-		{"no answer for 5ms", func(s *hubtest.Server, h *Hub) {
+		{"no answer for 30ms", func(s *hubtest.Server, h *Hub) {
 			s.Meddle = func(_ http.ResponseWriter, r *http.Request) bool { <-r.Context().Done(); return true }
 			h.Patience = 5 * time.Millisecond
 		}},
@@ -281,7 +283,7 @@ func TestFullDisk(t *testing.T) {
 	start(t)
 	r := repository{Hub: hubOf(t), name: name}
 	r.cache = cacheOf(r.Cache, name)
-	errs := []error{r.download(t.Context(), r.fileOf(configFile, entry{tag: tag}, 1), entry{tag: tag, bytes: 1 << 62}, r.snapshot(hubtest.Commit, configFile))}
+	errs := []error{r.download(t.Context(), r.fileOf(configFile, entry{tag: tag}, 1), entry{tag: tag, bytes: 1 << 62}, configFile)}
 	if os.PathSeparator == '/' {
 		errs = append(errs, &fs.PathError{Err: syscall.ENOSPC})
 	}
@@ -306,8 +308,12 @@ func TestPinnedDigestDecides(t *testing.T) {
 	defer func(all []zoo.Model) { zoo.All = all }(zoo.All)
 	zoo.All = []zoo.Model{{Pretrained: pin}}
 	s, h := start(t), hubOf(t)
-	s.Files[safetensorsFile] = []byte("others")
+	delete(s.Files, configFile)
 	_, err := get(t, h, pin.Address())
+	says(t, err, "does not find config.json")
+
+	s.Files[configFile], s.Files[safetensorsFile] = []byte(hubtest.ResNet18), []byte("others")
+	_, err = get(t, h, pin.Address())
 	says(t, err, "not the pinned file")
 
 	s.Commit, s.Files[safetensorsFile] = strings.Repeat("d", 40), values
@@ -325,6 +331,26 @@ func TestIsName(t *testing.T) {
 	for _, name := range []string{"resnet18", "a/b/c", "./a", "../a", "/a/b", "a/b.pt", "a/B.SafeTensors", "a/b@", "a/b@../c", "a--b/c", `a\b`, "~/a", "a/b c", "a/b@c?d", "a/b\n"} {
 		if IsName(name) {
 			t.Errorf("%s is no name", name)
+		}
+	}
+}
+
+func TestNameIn(t *testing.T) {
+	for address, want := range map[string]string{
+		"hf-hub:a/b":    "a/b@main",
+		"hf_hub:a/b@v1": "a/b@v1",
+		"hf://a/b":      "a/b@main",
+		"hf.co/a/b/":    "a/b@main",
+		"https://huggingface.co/a/b.c?library=timm":                             "a/b.c@main",
+		"https://huggingface.co/a/b/tree/refs%2Fpr%2F1":                         "a/b@refs/pr/1",
+		"https://huggingface.co/a/b/resolve/v1/model.safetensors?download=true": "a/b@v1",
+		"https://huggingface.co/a/b/resolve/v1/other.pt":                        "",
+		"https://huggingface.co/datasets/a/b":                                   "",
+		"https://example.org/a/b":                                               "",
+		"hf-hub:../b":                                                           "",
+	} {
+		if got := NameIn(address); got != want && (want != "" || got != address) {
+			t.Errorf("%s is %s, want %q", address, got, want)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -17,7 +18,6 @@ import (
 
 	"convoy/internal/system/download"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/sleep"
 )
 
 // Hub is a server of repositories, and the cache for its files.
@@ -26,13 +26,17 @@ type Hub struct {
 	Cache    string
 	Token    string // is sent only to Endpoint's scheme, host and port
 	Offline  bool
+	Optional bool // the caller may do without the files, so a failure to connect is not retried
 
-	Patience time.Duration // for an answer about a file; default 10 s
+	Patience time.Duration // for the first answer about a file; default 10 s
 	Stall    time.Duration // see download.File
-	Pause    time.Duration // before a retry; default 1 s
+	Pause    time.Duration // see download.Retries
 
 	Note     func(text string)
 	Progress func(done, total int64) // of a file of weights; may be nil
+
+	reached    bool // the endpoint has answered
+	staleToken bool // it has refused the token, and answered without it
 }
 
 // FromEnvironment returns the hub that huggingface_hub's variables describe. expand replaces ~
@@ -86,16 +90,37 @@ func seconds(variable string) time.Duration {
 }
 
 // RoundTrip adds the token to each request for the endpoint. Adding it only here keeps a redirect
-// from leaking it to another host.
+// from leaking it to another host. Hugging Face refuses an expired token even for public files, so
+// a refused request is repeated without it.
 func (h *Hub) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Del("Referer") // it may be a signed address
-	if h.Token != "" && origin(r.URL) == origin(h.Endpoint) {
-		r.Header.Set("Authorization", "Bearer "+h.Token)
+	r.Close = true          // leave no idle connection behind
+	if h.Token == "" || origin(r.URL) != origin(h.Endpoint) {
+		return http.DefaultTransport.RoundTrip(r)
 	}
-	r.Close = true // leave no idle connection behind
-	return http.DefaultTransport.RoundTrip(r)
+	signed := r.Clone(r.Context())
+	signed.Header.Set("Authorization", "Bearer "+h.Token)
+	refused, err := http.DefaultTransport.RoundTrip(signed)
+	if err != nil || refused.StatusCode != http.StatusUnauthorized && refused.StatusCode != http.StatusForbidden {
+		return refused, err
+	}
+	_ = refused.Body.Close() // only its header is used
+	refused.Body = http.NoBody
+	response, err := http.DefaultTransport.RoundTrip(r)
+	switch {
+	case err != nil, h.staleToken, download.Transient(response.StatusCode):
+	case response.StatusCode < http.StatusBadRequest, response.Header.Get("X-Error-Code") == "EntryNotFound":
+		h.staleToken = true
+		h.Note(fmt.Sprintf("%s refuses %s: public files are downloaded without it", h.Endpoint.Host, yourToken))
+	default:
+		_ = response.Body.Close() // the first refusal says more
+		return refused, nil
+	}
+	return response, err
 }
+
+const yourToken = "your token (HF_TOKEN, or the file token in HF_HOME)"
 
 func origin(u *url.URL) [3]string {
 	return [3]string{u.Scheme, strings.ToLower(u.Hostname()), cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])}
@@ -104,13 +129,6 @@ func origin(u *url.URL) [3]string {
 // address returns the URL of a file.
 func (h *Hub) address(repository, revision, file string) *url.URL {
 	return h.Endpoint.JoinPath(repository, "resolve", url.PathEscape(revision), file)
-}
-
-// entry is the server's metadata for a file.
-type entry struct {
-	commit string
-	tag    string // SHA-256 of a large file, git's SHA-1 of a small one
-	bytes  int64  // 0 if it is unknown
 }
 
 var (
@@ -126,40 +144,41 @@ type absence struct {
 
 func (absence) Is(target error) bool { return target == errAbsent }
 
-// transient is an answer that may differ next time.
-type transient struct{ error }
-
 const (
-	maxQuestions = 3
 	maxRedirects = 10
+	// morePatience multiplies Hub.Patience in retries. A mirror may fetch a file before it answers.
+	morePatience = 6
 )
 
-// stat asks the server about a file. If there is no answer, the error is a failure.ErrUnreachable.
-func (h *Hub) stat(ctx context.Context, u *url.URL) (e entry, err error) {
+// stat asks the server about a file, and with insist repeats a request that may succeed later. If
+// there is no answer, the error is a failure.ErrUnreachable.
+func (h *Hub) stat(ctx context.Context, u *url.URL, insist bool) (entry, error) {
 	if h.Offline {
-		return e, failure.Unreachablef("HF_HUB_OFFLINE forbids downloads: unset it")
+		return entry{}, failure.Unreachablef("HF_HUB_OFFLINE forbids downloads: unset it")
 	}
-	for try := 1; ; try++ {
-		if e, err = h.head(ctx, u); !errors.As(err, &transient{}) {
-			return e, err
-		}
-		if try == maxQuestions {
-			return e, h.unreachable(err)
-		}
-		if !sleep.For(ctx, cmp.Or(h.Pause, time.Second)) {
-			return e, ctx.Err()
-		}
+	patience := cmp.Or(h.Patience, 10*time.Second)
+	retries := download.Retries{Pause: h.Pause, Trouble: h.trouble}
+	e, err := h.head(ctx, u, patience)
+	for insist && !h.cutOff(err) && retries.Wait(ctx, err) {
+		e, err = h.head(ctx, u, morePatience*patience)
 	}
+	if err != nil {
+		return entry{}, cmp.Or(ctx.Err(), h.advise(err))
+	}
+	return e, nil
 }
 
-func (h *Hub) unreachable(why error) error {
-	return failure.Unreachablef("no download from %s (%w): check the network and try again; behind a firewall set HTTPS_PROXY, name a mirror with HF_ENDPOINT, or name a downloaded folder", h.Endpoint.Host, why)
+// cutOff reports whether a retry would only delay the error, as on a machine without a network.
+func (h *Hub) cutOff(err error) bool {
+	lookup, is := errors.AsType[*net.DNSError](err)
+	return !h.reached && (is && !lookup.IsTimeout || h.Optional && download.NoConnection(err))
 }
+
+func (h *Hub) trouble(why error) { h.Note(why.Error() + ": trying again") }
 
 // head follows redirects until an answer describes the file.
-func (h *Hub) head(caller context.Context, u *url.URL) (e entry, err error) {
-	patience := cmp.Or(h.Patience, 10*time.Second)
-	ctx, cancel := context.WithTimeoutCause(caller, patience, fmt.Errorf("no answer for %v", patience))
+func (h *Hub) head(ctx context.Context, u *url.URL, patience time.Duration) (e entry, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("no answer for %v", patience))
 	defer cancel()
 	client := http.Client{Transport: h, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	for range maxRedirects {
@@ -171,48 +190,59 @@ func (h *Hub) head(caller context.Context, u *url.URL) (e entry, err error) {
 		request.Header.Set("User-Agent", "convoy")
 		response, err := client.Do(request)
 		if err != nil {
-			return e, cmp.Or(caller.Err(), h.unreachable(cmp.Or(context.Cause(ctx), errors.Unwrap(err), err)))
+			return e, &download.Failure{Host: u.Host, Err: cmp.Or(context.Cause(ctx), errors.Unwrap(err), err)}
 		}
 		_ = response.Body.Close() // the answer to HEAD has none
-		if response.StatusCode >= http.StatusBadRequest {
-			return e, h.refusal(response)
+		if h.reached = true; response.StatusCode >= http.StatusBadRequest {
+			return e, download.Refusal(response)
 		}
-		header := response.Header
-		e.commit, e.tag = cmp.Or(e.commit, header.Get("X-Repo-Commit")), cmp.Or(e.tag, header.Get("X-Linked-Etag"))
-		e.bytes, _ = strconv.ParseInt(header.Get("X-Linked-Size"), 10, 64) // 0 if there is none
-		if response.StatusCode == http.StatusOK {
-			e.tag, e.bytes = cmp.Or(e.tag, header.Get("ETag")), cmp.Or(e.bytes, response.ContentLength)
-		} else if u, err = response.Location(); err == nil && (e.commit == "" || e.tag == "" || e.bytes == 0) {
+		e.learn(response)
+		// The address of a storage host may be signed only for GET.
+		if u, err = response.Location(); err == nil && response.StatusCode != http.StatusOK &&
+			(e.commit == "" || e.tag == "" || e.bytes == 0 && origin(u) == origin(h.Endpoint)) {
 			continue
 		}
-		e.tag, e.bytes = strings.Trim(strings.TrimPrefix(e.tag, "W/"), `"`), max(e.bytes, 0)
-		if !commitPattern.MatchString(e.commit) || !tagPattern.MatchString(e.tag) { // both become paths
-			return entry{}, h.unreachable(errors.New("its answer has no valid commit and digest, perhaps because your network requires a login"))
+		if !commitPattern.MatchString(e.commit) { // it becomes a path
+			return e, errors.New("its answer has no valid commit, perhaps because your network requires a login")
 		}
 		return e, nil
 	}
-	return e, h.unreachable(errors.New("too many redirects"))
+	return e, errors.New("too many redirects")
 }
 
-// refusal explains an error status.
-func (h *Hub) refusal(response *http.Response) error {
-	code, commit := response.Header.Get("X-Error-Code"), response.Header.Get("X-Repo-Commit")
-	status := fmt.Sprint(response.StatusCode, " ", http.StatusText(response.StatusCode))
-	token := "set HF_TOKEN to a token that may read it"
+func unreachable(host string, why error) error {
+	return failure.Unreachablef("no download from %s (%w): check the network and try again; behind a firewall set HTTPS_PROXY, name a mirror with HF_ENDPOINT, or name a downloaded folder", host, why)
+}
+
+// advise gives the error of a request its kind and its remedy.
+func (h *Hub) advise(err error) error {
+	f, is := errors.AsType[*download.Failure](err)
+	if !is {
+		return unreachable(h.Endpoint.Host, err)
+	}
+	code, commit := f.Header.Get("X-Error-Code"), f.Header.Get("X-Repo-Commit")
+	token, higher := "set HF_TOKEN to a token that may read it", ", or set HF_TOKEN to a valid token for a higher limit"
 	if h.Token != "" {
-		token = "check that your token (HF_TOKEN, or the file token in HF_HOME) is valid and may read it"
+		token = "check that " + yourToken + " is valid and may read it"
+	}
+	if h.Token != "" && !h.staleToken {
+		higher = ""
 	}
 	switch {
-	case download.Transient(response.StatusCode):
-		return transient{errors.New(status)}
+	case f.Status == http.StatusTooManyRequests, f.Status == http.StatusPaymentRequired, code == "EgressLimitReached":
+		return failure.Unreachablef("%s limits downloads (%w): try again later%s", f.Host, err, higher)
+	case download.Transient(f.Status):
+		return failure.Unreachablef("%s has a problem (%w): try again later, or name a mirror with HF_ENDPOINT", f.Host, err)
 	case code == "GatedRepo":
-		return fmt.Errorf("the repository is gated: accept its terms on its page at %s, and %s", h.Endpoint.Host, token)
+		return fmt.Errorf("the repository is gated (%w): accept its terms on its page at %s, and %s", err, f.Host, token)
 	case code == "RevisionNotFound":
 		return absence{error: errors.New("the repository has no such revision: name a branch, a tag or a commit after the @")}
 	case code == "EntryNotFound" && commitPattern.MatchString(commit):
 		return absence{errAbsent, commit}
-	case response.StatusCode == http.StatusNotFound:
-		return absence{error: fmt.Errorf("%s has no such model (%s): check its name", h.Endpoint.Host, status)}
+	case f.Status == http.StatusNotFound:
+		return absence{error: fmt.Errorf("%s has no such model (%w): check its name", f.Host, err)}
+	case f.Status != http.StatusUnauthorized && f.Status != http.StatusForbidden, f.Host != h.Endpoint.Host && code == "":
+		return unreachable(f.Host, err)
 	}
-	return fmt.Errorf("%s has no such repository, or refuses it (%s): check its name; if it is private, %s", h.Endpoint.Host, status, token)
+	return fmt.Errorf("%s has no such repository, or refuses it (%w): check its name; if it is private, %s", f.Host, err, token)
 }

@@ -5,25 +5,15 @@ package download
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
+	"strings"
 	"time"
-
-	"convoy/internal/system/sleep"
-)
-
-// MaxTries is the number of attempts without progress before a download fails.
-// further is the number of bytes that counts as progress.
-const (
-	MaxTries = 5
-	further  = 1 << 20 // bytes
 )
 
 // File is a file to download.
@@ -37,9 +27,11 @@ type File struct {
 	Progress func(done, total int64)
 	// Trouble receives the reason for each retry. It may be nil.
 	Trouble func(why error)
+	// Reached says that the host has answered before. Otherwise a failure to connect is not retried.
+	Reached bool
 
 	Client *http.Client  // default: a client that uses the proxy variables
-	Pause  time.Duration // before the first retry, doubled before each later one; default 1 s
+	Pause  time.Duration // see Retries
 	Stall  time.Duration // time without data after which a connection counts as lost; default 30 s
 }
 
@@ -47,67 +39,53 @@ type File struct {
 // *fs.PathError. After an error, Part keeps what a later call can continue.
 func (f File) Get(ctx context.Context) (size int64, err error) {
 	f.Client = cmp.Or(f.Client, &http.Client{})
-	f.Pause, f.Stall = cmp.Or(f.Pause, time.Second), cmp.Or(f.Stall, 30*time.Second)
-	return (&download{File: f}).run(ctx)
+	f.Stall = cmp.Or(f.Stall, 30*time.Second)
+	return (&download{f}).run(ctx)
 }
 
-// Transient reports whether a request with this status may succeed if it is repeated.
-func Transient(status int) bool {
-	return status >= 500 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
-}
+// These are the errors for a complete download that is not File.Right.
+var (
+	ErrDiffers = errors.New("the download is not the published file: its digest differs")
+	ErrWebPage = errors.New("the server sent a web page instead of the file, as networks do that want you to log in")
+)
+
+// errRange means that a server cannot continue the part.
+var errRange = errors.New("its answer has no valid Content-Range")
 
 // download is one call of Get.
-type download struct {
-	File
-	answered bool // the host answered at least once
-}
-
-// refused is an error that a retry would not change.
-type refused struct{ error }
+type download struct{ File }
 
 func (d *download) run(ctx context.Context) (size int64, err error) {
-	farthest, pause := d.size(), d.Pause
-	begun := farthest > 0 // by an earlier call, perhaps from another host
-	for try := 1; ; try++ {
-		size, err := d.attempt(ctx)
-		if err == nil {
-			if err = d.check(); err == nil {
-				return size, nil
-			}
-			// The part that was downloaded earlier may not match the rest.
-			// Start again once.
-			if removeErr := os.Remove(d.Part); removeErr != nil || !begun {
-				return 0, errors.Join(err, removeErr)
-			}
-			begun, farthest, try = false, 0, 0
+	retries := Retries{Pause: d.Pause, Trouble: d.Trouble}
+	farthest, restarted := d.size(), false
+	for {
+		continues := d.size() > 0
+		if size, err = d.attempt(ctx); err == nil {
+			err = d.check()
 		}
-		if permanent, is := errors.AsType[refused](err); is && try > 0 {
-			return 0, permanent.error
-		}
-		if ctx.Err() != nil || errors.As(err, new(*fs.PathError)) || d.cutOff(err) {
-			return 0, err
-		}
-		if at := d.size(); at >= farthest+further {
-			farthest, try, pause = at, 0, d.Pause
-		}
-		if try == MaxTries {
-			return 0, err
-		}
-		if d.Trouble != nil {
-			d.Trouble(err)
-		}
-		if !sleep.For(ctx, pause) {
+		switch {
+		case err == nil:
+			return size, nil
+		case ctx.Err() != nil:
 			return 0, ctx.Err()
+		case errors.As(err, new(*fs.PathError)), !d.Reached && NoConnection(err):
+			return 0, err
+		case !errors.As(err, new(*Failure)): // the content is wrong, perhaps only that of an earlier attempt
+			if err := os.Remove(d.Part); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return 0, err
+			}
+			if !continues || restarted {
+				return 0, err
+			}
+			farthest, restarted = 0, true
+			continue
+		case d.size() > farthest:
+			farthest, retries.failed = d.size(), 0
 		}
-		pause *= 2
+		if !retries.Wait(ctx, err) {
+			return 0, cmp.Or(ctx.Err(), err)
+		}
 	}
-}
-
-// cutOff reports whether the host cannot be reached at all. A retry would then
-// only delay the error that the user must act on.
-func (d *download) cutOff(err error) bool {
-	dial, is := errors.AsType[*net.OpError](err)
-	return errors.As(err, new(*tls.CertificateVerificationError)) || !d.answered && is && dial.Op != "read"
 }
 
 // size returns the number of bytes downloaded so far.
@@ -133,37 +111,27 @@ func (d *download) attempt(ctx context.Context) (size int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	d.answered = true
+	d.Reached = true
 	defer func() { err = errors.Join(err, response.Body.Close()) }()
 	at := int64(0)
 	switch response.StatusCode {
 	case http.StatusOK:
 	case http.StatusPartialContent:
-		if _, err := fmt.Sscanf(response.Header.Get("Content-Range"), "bytes %d-", &at); err != nil || at > have {
-			return 0, refused{errors.New("its answer has no valid Content-Range")}
+		if _, err := fmt.Sscanf(response.Header.Get("Content-Range"), "bytes %d-", &at); err != nil || at < 0 || at > have {
+			return 0, errRange
 		}
 	case http.StatusRequestedRangeNotSatisfiable: // the part has all bytes of the file, or too many
 		return have, nil
 	default:
-		if Transient(response.StatusCode) {
-			return 0, errors.New(response.Status)
-		}
-		return 0, refused{errors.New(response.Status)}
+		return 0, Refusal(response)
 	}
 	out, err := os.OpenFile(d.Part, os.O_CREATE|os.O_WRONLY, 0o644)
 	if err != nil {
 		return 0, err
 	}
-	total := int64(0)
-	if response.ContentLength > 0 {
-		total = at + response.ContentLength
-	}
-	size, err = d.copy(ctx, out, response.Body, at, total, stalled)
+	size, err = d.copy(ctx, out, response, at, stalled)
 	if err == nil {
 		err = out.Truncate(size)
-	}
-	if cause := context.Cause(ctx); err != nil && cause != nil {
-		err = cause
 	}
 	return size, errors.Join(err, out.Close())
 }
@@ -183,21 +151,26 @@ func (d *download) ask(ctx context.Context, have int64) (*http.Response, error) 
 	}
 	response, err := d.Client.Do(request)
 	if failed, is := errors.AsType[*url.Error](err); is {
-		err = failed.Err // the caller's error contains the address
-	}
-	if cause := context.Cause(ctx); err != nil && cause != nil {
-		err = cause
+		host := d.From.Host
+		if last, err := url.Parse(failed.URL); err == nil { // only its host, because it may be signed
+			host = cmp.Or(last.Host, host)
+		}
+		return nil, &Failure{Host: host, Err: cmp.Or(context.Cause(ctx), failed.Err)}
 	}
 	return response, err
 }
 
 // copy writes what arrives to out, starting at position at, and returns the end
 // position.
-func (d *download) copy(ctx context.Context, out *os.File, in io.Reader, at, total int64, stalled *time.Timer) (int64, error) {
+func (d *download) copy(ctx context.Context, out *os.File, from *http.Response, at int64, stalled *time.Timer) (int64, error) {
+	total := int64(0)
+	if from.ContentLength > 0 {
+		total = at + from.ContentLength
+	}
 	limit := 2*d.Bytes + 1<<20 // allow for other compression, but not for an endless file
 	buffer := make([]byte, 256<<10)
 	for {
-		n, err := in.Read(buffer)
+		n, err := from.Body.Read(buffer)
 		stalled.Reset(d.Stall)
 		if n > 0 {
 			if _, err := out.WriteAt(buffer[:n], at); err != nil {
@@ -208,33 +181,35 @@ func (d *download) copy(ctx context.Context, out *os.File, in io.Reader, at, tot
 				d.Progress(at, total)
 			}
 		}
-		switch {
-		case ctx.Err() != nil:
-			return at, ctx.Err()
+		switch err = cmp.Or(context.Cause(ctx), err); {
 		case at > limit:
-			return at, refused{fmt.Errorf("it sends more than %d bytes, the published file has %d", limit, d.Bytes)}
+			return at, fmt.Errorf("it sends more than %d bytes, the published file has %d", limit, d.Bytes)
 		case err == io.EOF:
 			return at, nil
 		case err != nil:
-			return at, err
+			return at, &Failure{Host: from.Request.URL.Host, Err: err}
 		}
 	}
 }
 
 // check compares the digest of the downloaded file with the published one.
 func (d *download) check() error {
-	if d.Right(d.Part) {
+	switch {
+	case d.Right(d.Part):
 		return nil
+	case IsWebPage(d.Part):
+		return ErrWebPage
 	}
-	var start [1]byte
-	if f, err := os.Open(d.Part); err == nil {
-		_, _ = f.Read(start[:]) // start stays 0 if the file is empty
-		if err := f.Close(); err != nil {
-			return err
-		}
+	return ErrDiffers
+}
+
+// IsWebPage reports whether a file is text that begins with a tag.
+func IsWebPage(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
 	}
-	if start[0] == '<' {
-		return refused{errors.New("the server sent a web page instead of the file, as networks do that want you to log in")}
-	}
-	return refused{errors.New("the download is not the published file: its digest differs")}
+	start, err := io.ReadAll(io.LimitReader(f, 512))
+	text := strings.TrimLeft(string(start), "\ufeff \t\r\n")
+	return errors.Join(err, f.Close()) == nil && strings.HasPrefix(text, "<") && !strings.ContainsRune(text, 0)
 }
