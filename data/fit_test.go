@@ -78,6 +78,17 @@ func TestCentreBetweenTwoPixels(t *testing.T) {
 	}
 }
 
+func TestBorderHasTheMeanColour(t *testing.T) {
+	for _, order := range []string{job.OrderRGB, job.OrderBGR} {
+		in := job.Input{Height: 2, Width: 1, Fit: job.FitBorder, Order: order, Normalize: job.NormalizeCustom}
+		got := make([]float32, 6)
+		EvaluationOf(job.Data{Channels: 3, Height: 1, Width: 1}, in, []float64{0.2, 0.4, 1}, []float64{1, 1, 1}).Image([]byte{0, 0, 0}, got)
+		if want := [6]float32{-0.2, 0, -0.4, 0, -1, 0}; [6]float32(got) != want {
+			t.Errorf("%s: a black pixel above a bar gives %v, want %v", order, got, want)
+		}
+	}
+}
+
 func TestOrderAndOwnMoments(t *testing.T) {
 	caffe := job.Input{Normalize: job.NormalizeCustom, Mean: [3]float32{104. / 255, 117. / 255, 123. / 255}, Std: [3]float32{1. / 255, 1. / 255, 1. / 255}}
 	for in, want := range map[job.Input][]float32{

@@ -109,6 +109,9 @@ func (f File) valuesWith(d Data, layout []gradient.Tensor, overrides ...string) 
 	if f.published() {
 		_, _ = u.Adopt(f.Model, f.origin.published) // f itself may have replaced what is invalid
 	}
+	if f.origin.inherited != nil {
+		_, _ = u.Inherit(*f.origin.inherited) // f has taken the same values
+	}
 	u.ApplyDefaults(d)
 	layout = slices.Clone(layout)
 	for i := range layout {

@@ -16,6 +16,9 @@ const (
 	FitCrop   = "crop"   // cover the input, and cut off what sticks out
 	FitPad    = "pad"    // show the whole photo between black bars
 	FitSquash = "squash" // stretch it
+	// FitBorder is FitPad with bars of the normalisation's mean colour, as in timm. Only the metadata
+	// of a published model has it, and no recipe.
+	FitBorder = "border"
 )
 
 // These are the filters for resizing. They are Pillow's, with antialiasing.

@@ -93,11 +93,46 @@ var normalizeKeys = []string{"input.normalize", "input.mean", "input.std"}
 // "input.resize=224". Keys that the job sets keep their values. Adopt returns the settings that
 // it took.
 func (f *File) Adopt(model string, input []string) (taken []string, err error) {
-	own := *f
 	if !f.NamesModel() {
 		taken = append(taken, "model="+model)
 	}
+	own := *f
 	f.publish(model, input)
+	more, err := f.takeInput(own, input)
+	return append(taken, more...), err
+}
+
+// Inherit is Adopt for weights that Convoy has trained with the recipe r. It leaves the
+// normalisation to weights.Load, which knows the channels of the images.
+func (f *File) Inherit(r Recipe) (taken []string, err error) {
+	own := *f
+	f.origin = f.origin.clone()
+	f.origin.inherited = &r
+	if !f.NamesModel() {
+		f.claim(OriginWeights, "model.name", "model.layers")
+		f.setModel(r.Model, r.Layers)
+		taken = append(taken, "model="+r.Model)
+	}
+	more, err := f.takeInput(own, r.geometry())
+	return append(taken, more...), err
+}
+
+// geometry returns the settings by which a recipe brings images to its network's size.
+func (r Recipe) geometry() (settings []string) {
+	f := File{Input: r.Input}
+	if r.Input.Fit != "" { // the size may be that of an imported set
+		f.Input.Height, f.Input.Width = r.Input.Resized(r.Data)
+	}
+	for name := range strings.FieldsSeq("resize fit crop_pct crop_rounding filter pad") {
+		if k := lookup("input." + name); k.get(&f) != k.get(&File{}) {
+			settings = append(settings, k.path+"="+k.written(&f))
+		}
+	}
+	return settings
+}
+
+// takeInput applies those settings that the job own leaves open, and returns them.
+func (f *File) takeInput(own File, input []string) (taken []string, err error) {
 	for _, setting := range input {
 		key, _, _ := strings.Cut(setting, "=")
 		switch {
@@ -107,7 +142,7 @@ func (f *File) Adopt(model string, input []string) (taken []string, err error) {
 			}
 		case own.Gives(key), own.origin == nil && key == "input.resize" && own.Input.Height != 0:
 			continue
-		case key != "input.resize" && f.Input.Height == 0: // there is no size to fit photos to
+		case key != "input.resize" && key != "input.pad" && f.Input.Height == 0: // there is no size to fit photos to
 			continue
 		case key == "input.crop_pct" && !slices.Contains(input, "input.fit="+f.Input.Fit): // it belongs to another fit
 			continue

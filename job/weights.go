@@ -3,6 +3,7 @@ package job
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
@@ -53,11 +54,11 @@ func (r Recipe) LoadedFor() string {
 	return digest.Of(append(part.Canonical(), from...)).String()[:16]
 }
 
+var onHuggingFace = regexp.MustCompile(`^(hf://|https?://(www\.)?(huggingface|hf)\.co/)`)
+
 func checkWeightsFrom(f *File) error {
 	switch from := f.Weights.From; {
-	case strings.HasPrefix(from, "https://huggingface.co/"), strings.HasPrefix(from, "hf://"):
-		return fmt.Errorf("model.weights %q is an address: give only the repository, as in timm/resnet18.a1_in1k", clip(from))
-	case strings.Contains(from, "://"):
+	case strings.Contains(from, "://") && !onHuggingFace.MatchString(from):
 		return fmt.Errorf("model.weights %q is an address: download the file, and name it", clip(from))
 	case from != "" && f.Schedule.Start != Start{}:
 		return errors.New("the job continues another one, whose state has the weights: leave out model.weights or schedule.start")

@@ -148,8 +148,12 @@ func (c *choices) refuse(p *plan) error {
 	if len(p.taken) > 0 && !p.whole {
 		remedy += "; model.weights_partial=true starts with what fits"
 	}
-	err := fmt.Errorf("%s: %s", cause, remedy)
-	for _, line := range p.lines(p.file) {
+	return withLines(fmt.Errorf("%s: %s", cause, remedy), p.lines(p.file))
+}
+
+// withLines puts indented lines below an error. A line break within one error would be escaped.
+func withLines(err error, lines []string) error {
+	for _, line := range lines {
 		err = errors.Join(err, errors.New("  "+line))
 	}
 	return err
@@ -201,6 +205,9 @@ func (c *choices) notes(p *plan) []string {
 		notes = append(notes, fmt.Sprintf(takenNote+"%s; left: %s; model.weights_key chooses", taken, keysOf(left)))
 	}
 	notes = append(notes, p.lines(file)...)
+	if p.classes.note != "" && slices.ContainsFunc(p.layers, func(l *layer) bool { return l.head && p.taken[l] != nil }) {
+		notes = append(notes, p.classes.note)
+	}
 	if flaw := p.flaw(); flaw != "" {
 		notes = append(notes, "the weights are partial: "+flaw)
 	}

@@ -16,7 +16,7 @@ import (
 type target struct {
 	net             *nn.Net
 	layers          []*layer
-	otherClasses    bool // the weights have other names for the classes
+	classes         head
 	keepsStatistics bool
 	partial         bool // job.Weights.Partial
 	whole           bool // no layer may be new, so partial would not help
@@ -65,9 +65,9 @@ func planOf(t target, from part) (*plan, error) {
 			p.missing = append(p.missing, l.name)
 		case from.tensor("weight") != nil && slices.Equal(from.dims(), unknownDims): // it may fit, and usable refuses it
 			p.take(l, from)
-		case l.head && (t.otherClasses || from.dims()[0] != t.net.Classes()):
+		case l.head && !t.keepsHead(from):
 			p.head = append(p.head, l.name)
-		case !l.fits(from):
+		case !t.classes.asGiven(l).fits(from):
 			p.misfit = append(p.misfit, fmt.Sprintf("%s (%s, given %s)", l.name, shape(l.dims()), shape(from.dims())))
 		default:
 			p.take(l, from)
@@ -135,11 +135,11 @@ func (p *plan) withoutStatistics() *layer {
 }
 
 // each calls do for the tensors that get values, until it fails.
-func (p *plan) each(do func(to array, from *layer, a array) error) error {
+func (p *plan) each(do func(l *layer, to array, from *layer, a array) error) error {
 	for _, l := range p.layers {
 		for _, to := range l.tensors {
 			if from := p.taken[l]; from != nil && from.tensor(to.name) != nil {
-				if err := do(to, from, *from.tensor(to.name)); err != nil {
+				if err := do(l, to, from, *from.tensor(to.name)); err != nil {
 					return err
 				}
 			}
@@ -150,7 +150,7 @@ func (p *plan) each(do func(to array, from *layer, a array) error) error {
 
 // usable returns an error if the plan takes values that are unread or impossible.
 func (p *plan) usable() error {
-	return p.each(func(_ array, from *layer, a array) error {
+	return p.each(func(_ *layer, _ array, from *layer, a array) error {
 		if a.unread != nil {
 			return fmt.Errorf("tensor %q: %w", from.fullName(a), a.unread)
 		}
@@ -176,7 +176,11 @@ func (l *layer) checkValues(a array) error {
 
 // apply writes the values of a usable plan into the target's layers.
 func (p *plan) apply() error {
-	return p.each(func(to array, from *layer, a array) error {
+	return p.each(func(l *layer, to array, from *layer, a array) error {
+		if l.head && p.classes.rows != nil {
+			p.classes.copyRows(to, a)
+			return nil
+		}
 		if to.name == "running_var" && p.extraEpsilon > 0 {
 			for i, v := range a.values {
 				to.values[i] = v + p.extraEpsilon

@@ -10,6 +10,7 @@ import (
 	"convoy/data"
 	"convoy/internal/lists"
 	"convoy/job"
+	"convoy/models/zoo"
 	"convoy/nn"
 )
 
@@ -25,7 +26,7 @@ func (s *Source) suit(f *job.File, p *plan, channels int) (notes []string, err e
 	}
 	note := ""
 	if own := f.Input.Normalize; own == job.NormalizeAuto {
-		in, why := s.normalisation(p, seen, f.Input.Order)
+		in, why := s.normalisation(p, seen, f.Model, f.Input.Order)
 		if channels != 1 && channels != 3 {
 			in.Order = ""
 			if in.Normalize == job.NormalizeImageNet || in.Normalize == job.NormalizeCustom {
@@ -61,8 +62,8 @@ func described(in job.Input) string {
 }
 
 // normalisation returns the best guess of how the weights' inputs were normalised, with its
-// reason. order is the job's.
-func (s *Source) normalisation(p *plan, seen inputs, order string) (in job.Input, why string) {
+// reason. model and order are the job's.
+func (s *Source) normalisation(p *plan, seen inputs, model, order string) (in job.Input, why string) {
 	shown := "because the statistics of " + seen.layer + " show "
 	switch centred := math.Abs(seen.mean) < seen.deviation/2; {
 	case s.input.Normalize != "":
@@ -85,8 +86,19 @@ func (s *Source) normalisation(p *plan, seen inputs, order string) (in job.Input
 		return job.Input{Normalize: job.NormalizeImageNet}, "because the weights seem to be trained on ImageNet"
 	case seen.deviation > 0.6 && seen.deviation < 2 && centred:
 		return job.Input{Normalize: job.NormalizeImageNet}, shown + "inputs with about its mean and deviation"
+	case p.ofPublishedNetwork(model):
+		return job.Input{Normalize: job.NormalizeImageNet}, "because timm and torchvision train this network with it: set it if the weights had another"
 	}
 	return job.Input{Normalize: job.NormalizeUnit}, "because the weights do not say how they were trained: set it if that was another"
+}
+
+// ofPublishedNetwork reports whether the weights are for colour images, and for one of timm's networks
+// that keeps no statistics of its inputs, such as ConvNeXt.
+func (p *plan) ofPublishedNetwork(model string) bool {
+	m, _ := zoo.Find(model)
+	first := p.taken[p.layers[0]]
+	return m.Names.Timm != "" && first != nil && len(first.dims()) == 4 && first.dims()[1] == 3 &&
+		!slices.ContainsFunc(p.layers, func(l *layer) bool { return l.tensor("running_var") != nil })
 }
 
 // ofImageNet reports whether layers take colour images, and have a fully connected layer for

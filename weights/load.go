@@ -7,7 +7,6 @@ import (
 
 	"convoy/data"
 	"convoy/internal/cluster/state"
-	"convoy/internal/inspect"
 	"convoy/internal/jobs/resolve"
 	"convoy/internal/system/host"
 	"convoy/job"
@@ -60,7 +59,7 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 		return j, nil
 	}
 	l := loader{j, set, s, net, &optim.State{}}
-	if err := l.load(before.Digest); err != nil {
+	if err := l.load(before); err != nil {
 		return j, err
 	}
 	j = l.Job
@@ -110,8 +109,8 @@ type loader struct {
 	given  *optim.State
 }
 
-// load sets the job's weights. recorded is the digest that its file had of them, or "".
-func (l *loader) load(recorded string) (err error) {
+// load sets the job's weights. recorded is what its file said of them.
+func (l *loader) load(recorded job.Loaded) (err error) {
 	if l.source != nil {
 		if err := l.source.check(); err != nil {
 			return l.File.Errorf("model.weights", "%w", err)
@@ -141,30 +140,47 @@ func (l *loader) load(recorded string) (err error) {
 
 // take loads one of the source's networks. If one has the recorded digest, that is the one: a
 // run's job file gives the same job again, whatever a new job would take or refuse.
-func (l *loader) take(recorded string) error {
-	s, w := l.source, l.File.Weights
-	c, err := s.choices(target{
-		net: l.net, layers: layersOf(l.net, l.given.Params), partial: w.Partial, keepsStatistics: keepsStatistics(l.Recipe),
-		otherClasses: s.Classes != nil && !slices.Equal(s.Classes, inspect.ClassNamesOf(l.set.Manifest)),
-	}, w.Key)
+func (l *loader) take(recorded job.Loaded) error {
+	c, err := l.choices(l.source.headFor(l.set.Manifest))
 	if err != nil {
 		return misfit(l.File, err)
 	}
-	chosen, refusal := c.choose()
-	if recorded != "" {
-		for _, p := range append([]*plan{chosen}, c.named...) {
-			if other := *l; p != nil && len(p.taken) > 0 && p.usable() == nil && other.fill(p) == nil && l.given.Digest().String() == recorded {
-				other.Notes = append(c.notes(p), other.Notes...)
-				*l = other
+	if recorded.Digest != "" && l.repeat(c, recorded.Digest) {
+		return nil
+	}
+	if recorded.For == l.Recipe.LoadedFor() { // earlier releases took all of a classifier or none of it
+		for _, classes := range []head{{}, {renewed: true}} {
+			if c, err := l.choices(classes); err == nil && l.repeat(c, recorded.Digest) {
 				return nil
 			}
 		}
 	}
+	chosen, refusal := c.choose()
 	if refusal != nil {
 		return misfit(l.File, refusal)
 	}
 	l.Notes = append(c.notes(chosen), l.Notes...)
 	return l.fill(chosen)
+}
+
+func (l *loader) choices(classes head) (*choices, error) {
+	w := l.File.Weights
+	return l.source.choices(target{
+		net: l.net, layers: layersOf(l.net, l.given.Params), classes: classes, partial: w.Partial, keepsStatistics: keepsStatistics(l.Recipe),
+	}, w.Key)
+}
+
+// repeat loads the choice whose values have a digest, and reports whether there is one.
+func (l *loader) repeat(c *choices, digest string) bool {
+	chosen, _ := c.choose() // nil if a new job would be refused
+	for _, p := range append([]*plan{chosen}, c.named...) {
+		if other := *l; p != nil && len(p.taken) > 0 && p.usable() == nil && other.fill(p) == nil && l.given.Digest().String() == digest {
+			other.Notes = append(c.notes(p), other.Notes...)
+			*l = other
+			return true
+		}
+	}
+	return false
 }
 
 // keepsStatistics reports whether a job may normalise by running statistics while it trains.

@@ -43,6 +43,9 @@ func (s *Source) Network(f job.File) (n Network, err error) {
 	if first == nil || head == nil {
 		return n, errors.New("the weights have no classifier: fine-tune them with `coordinator train --weights`")
 	}
+	if head.dims()[0] == 1 {
+		return n, errors.New("the classifier has one output, and Convoy needs at least two classes: fine-tune the weights with `coordinator train --weights`")
+	}
 	channels := first.dims()[1]
 	if n.Notes, err = s.suit(&f, p, channels); err != nil {
 		return n, err
@@ -89,7 +92,7 @@ func wholly(r job.Recipe, from part) ([]float32, error) {
 		if names := modelsFor([]*plan{p}); names != "" && names != r.Model {
 			remedy = "they are those of " + names + ", so name that model"
 		}
-		return nil, fmt.Errorf("the weights are not exactly those of %s: %s\n  %s", r.Model, remedy, strings.Join(lines, "\n  "))
+		return nil, withLines(fmt.Errorf("the weights are not exactly those of %s: %s", r.Model, remedy), lines)
 	}
 	if err := p.usable(); err != nil {
 		return nil, err

@@ -28,14 +28,17 @@ import (
 type Source struct {
 	checkpoint.Weights
 	Classes []string // names; nil if they are unknown
+	Aliases []string // another name for each class, such as its synset; may be nil
 
 	// A file can have several dictionaries of tensors. Weights is the first.
 	key     string
 	unusual bool
 	others  []checkpoint.Network
 
-	input   job.Input // zero if it is unknown
-	changed bool      // it is a checkpoint that fails its checks
+	recipe   job.Recipe // zero if the file is not from Convoy
+	ownOrder bool       // Convoy has trained the classifier, with the classes in the order of its data set
+	input    job.Input  // zero if it is unknown
+	changed  bool       // it is a checkpoint that fails its checks
 }
 
 // Open reads the weights of a run's folder, a checkpoint, an export, any other safetensors file, or
@@ -62,7 +65,7 @@ func Open(path string) (*Source, error) {
 	}
 	if r, err := job.ParseRecipe([]byte(w.Meta[export.RecipeKey])); err == nil {
 		if in, err := models.InputOf(r); err == nil {
-			s.input = in
+			s.recipe, s.input, s.ownOrder = r, in, !inspect.IsPublished(r)
 		}
 	}
 	return s, nil
@@ -73,13 +76,16 @@ func sourceOf(t *inspect.Trained) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{Weights: checkpoint.Weights{Tensors: tensorsOf(p.Net, p.Params), Ordered: true}}
+	s := &Source{Weights: checkpoint.Weights{Tensors: tensorsOf(p.Net, p.Params), Ordered: true}, recipe: t.Recipe, ownOrder: !t.IsPublished()}
 	if t.KnowsNames() {
 		s.Classes = t.ClassNames()
 	}
 	s.input, err = models.InputOf(t.Recipe)
 	return s, err
 }
+
+// Recipe returns the recipe of the weights, if Convoy wrote their file.
+func (s *Source) Recipe() (_ job.Recipe, ok bool) { return s.recipe, s.recipe.Model != "" }
 
 func (s *Source) dictionaries() []checkpoint.Network {
 	return append([]checkpoint.Network{{Weights: s.Weights, Key: s.key, Usual: !s.unusual}}, s.others...)

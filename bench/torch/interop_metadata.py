@@ -69,11 +69,14 @@ def fit(image: Image.Image, how: How) -> Image.Image:
     if how["fit"] == "crop" and size[0] == size[1]:
         size = [size[0] * n // min(image.size) for n in image.size]
     elif how["fit"] != "squash":
-        ratio = {"crop": min, "pad": max}[how["fit"]](image.width / size[0], image.height / size[1])
+        ratio = {"crop": min, "pad": max, "border": max}[how["fit"]](image.width / size[0], image.height / size[1])
         size = [max(1, round(n / ratio)) for n in image.size]
     rounded = {"even": round, "down": math.floor}[how["crop_rounding"]]
     left, top = (rounded((n - most) / 2) if n > most else -((most - n) // 2) for n, most in zip(size, room))
-    return resized(image, size, how["filter"], how.get("width_first", False)).crop((left, top, left + room[0], top + room[1]))
+    mean = how["mean"][::-1] if how["order"] == "bgr" else how["mean"]
+    fitted = Image.new(image.mode, room, tuple(round(255 * m) for m in mean) if how["fit"] == "border" else 0)
+    fitted.paste(resized(image, size, how["filter"], how.get("width_first", False)), (-left, -top))
+    return fitted
 
 
 def normalize(image: Image.Image, how: How) -> numpy.ndarray:

@@ -42,7 +42,7 @@ func ForExamples(in job.Input, d job.Data, mean, deviation []float64) *Examples 
 	}
 	e.toHeight, e.toWidth = in.Size(d)
 	if in.Fit != "" {
-		e.fitter = newFitter(in, d)
+		e.fitter = newFitter(in, d, mean)
 	} else if h, w := in.Resized(d); h != d.Height || w != d.Width {
 		e.resizer = resize.New(d.Height, d.Width, h, w)
 	}

@@ -2,6 +2,7 @@ package prepare
 
 import (
 	"math"
+	"slices"
 
 	"convoy/data/internal/resize"
 	"convoy/job"
@@ -9,17 +10,28 @@ import (
 
 // fitter brings an image of any size to the size of the network's input, as job.Input.Fit says.
 // It resizes once, and computes only the pixels that it keeps. Sizes and their rounding are those
-// of timm's evaluation, whose crop modes center, border and squash are crop, pad and squash here.
+// of timm's evaluation, whose crop mode center is crop here.
 type fitter struct {
 	fit                       string
 	round                     func(float64) float64 // of the centre
 	filter                    resize.Filter
-	channels, height, width   int // of the result
-	scaledHeight, scaledWidth int // job.Input.Scaled
+	channels, height, width   int    // of the result
+	scaledHeight, scaledWidth int    // job.Input.Scaled
+	bars                      []byte // their value in each channel
 }
 
-func newFitter(in job.Input, d job.Data) *fitter {
-	f := &fitter{fit: in.Fit, channels: d.Channels, round: math.RoundToEven}
+// newFitter takes the mean of Moments.
+func newFitter(in job.Input, d job.Data, mean []float64) *fitter {
+	f := &fitter{fit: in.Fit, channels: d.Channels, round: math.RoundToEven, bars: make([]byte, d.Channels)}
+	if in.Fit == job.FitBorder {
+		f.fit = job.FitPad
+		for c := range f.bars {
+			f.bars[c] = byte(math.RoundToEven(255 * min(max(mean[c], 0), 1)))
+		}
+		if in.Order == job.OrderBGR {
+			slices.Reverse(f.bars)
+		}
+	}
 	if in.CropRounding == job.RoundDown {
 		f.round = math.Floor
 	}
@@ -36,10 +48,13 @@ func (f *fitter) whole(s *resize.Scaler, dst []byte, src resize.Planes) {
 	height, width := f.size(src.Height, src.Width)
 	rows, top := f.centred(src.Height, height, f.height)
 	columns, left := f.centred(src.Width, width, f.width)
-	if rows.Keep < f.height || columns.Keep < f.width {
-		clear(dst)
-	}
-	for c := range f.channels {
+	for c, bar := range f.bars {
+		if rows.Keep < f.height || columns.Keep < f.width {
+			plane := dst[c*f.height*f.width:][:f.height*f.width]
+			for i := range plane {
+				plane[i] = bar
+			}
+		}
 		s.Plane(dst[(c*f.height+top)*f.width+left:], f.width, src.Plane(c), src.Width, rows, columns, f.filter)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"mime/multipart"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -196,6 +197,8 @@ func TestHandlerRefusesWithTheCause(t *testing.T) {
 		{posting("/predict", noiseFile(1, 11, 10)[:60]), 413, "pixels"},
 		{posting("/predict?top_k=0", file), 400, "top_k"},
 		{posting("/predict?function_to_apply=exp", file), 400, "softmax"},
+		{posting("/explain?index=7", file), 400, "0 to 6"},
+		{posting("/explain?index=1&class=1", file), 400, "leave out one"},
 		{posting("/explain?class=7", file), 400, "0 to 6"},
 		{posting("/", `{"inputs": [`), 400, "JSON"},
 		{posting("/", `{"inputs": "a/photo.jpg"}`), 400, "neither URLs nor paths"},
@@ -256,8 +259,8 @@ func TestHandlerExplainsAnUprightPhoto(t *testing.T) {
 	}
 	const turned = "\xff\xd8\xff\xe1\x00\x22Exif\x00\x00MM\x00*\x00\x00\x00\x08\x00\x01\x01\x12\x00\x03\x00\x00\x00\x01\x00\x06\x00\x00\x00\x00\x00\x00"
 	photo, m := turned+file.String()[2:], servedModel(t, infer.Options{})
-	h, top := handlerOf(t, m, Options{}), predicted(t, m, photo).Top(2)
-	for path, want := range map[string]infer.Class{"/explain": top[0], fmt.Sprint("/explain?class=", top[1].Index): top[1]} {
+	h, top := handlerOf(t, m, Options{}), predicted(t, m, photo).Top(3)
+	for path, want := range map[string]infer.Class{"/explain": top[0], fmt.Sprint("/explain?class=", top[1].Index): top[1], fmt.Sprint("/explain?index=", top[2].Index): top[2], "/explain?class=" + url.QueryEscape(top[2].Name): top[2]} {
 		e := answerOf[explanationJSON](t, record(h, posting(path, photo)))
 		if second := e.Predictions[1]; e.Label != want.Name || e.Class != want.Index || *second.Class != top[1].Index || second.Score != top[1].Probability {
 			t.Errorf("%s explains %d %s, with %v", path, e.Class, e.Label, e.Predictions)

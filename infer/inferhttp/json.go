@@ -72,10 +72,11 @@ const pictureSide = 720
 
 // explain draws the map of a prepared ticket.
 func (m *served) explain(t *ticket, file []byte) (j explanationJSON, _ error) {
-	if n := len(m.about.Classes); t.class >= n {
-		return j, refuse(http.StatusBadRequest, "class %d: want 0 to %d", t.class, n-1)
+	class, err := t.explained(m.about.Classes)
+	if err != nil {
+		return j, err
 	}
-	e, err := m.Explain(t.ctx, t.input, t.class)
+	e, err := m.Explain(t.ctx, t.input, class)
 	if err != nil {
 		return j, err
 	}

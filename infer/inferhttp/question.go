@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"convoy/infer"
+	"convoy/internal/formats/classnames"
 )
 
 // question has the parameters of a request. Their names are those of Hugging Face's task
@@ -20,14 +21,15 @@ import (
 type question struct {
 	top      int    // top_k; 0 if it is not given
 	function string // function_to_apply, or ""
-	class    int    // to explain, or Best
+	class    string // to explain, or ""
+	index    int    // of the class to explain, or Best
 }
 
-var parameters = []string{"top_k", "function_to_apply", "class"}
+var parameters = []string{"top_k", "function_to_apply", "class", "index"}
 
 // questionOf reads the parameters in a request's URL.
 func questionOf(r *http.Request) (question, error) {
-	q, query := question{class: infer.Best}, r.URL.Query()
+	q, query := question{index: infer.Best}, r.URL.Query()
 	for _, name := range parameters {
 		if query.Has(name) {
 			if err := q.set(name, query.Get(name)); err != nil {
@@ -46,7 +48,9 @@ func (q *question) set(name, value string) error {
 	case "top_k":
 		q.top, ok, want = n, err == nil && n > 0, "a whole number above 0"
 	case "class":
-		q.class, ok, want = n, err == nil && n >= 0, "the number of a class, from 0"
+		q.class, ok, want = value, value != "", "the name of a class"
+	case "index":
+		q.index, ok, want = n, err == nil && n >= 0, "the index of a class, from 0"
 	case "function_to_apply":
 		q.function, ok, want = value, slices.Contains([]string{"softmax", "sigmoid", "none"}, value), "softmax, sigmoid or none"
 	}
@@ -54,6 +58,23 @@ func (q *question) set(name, value string) error {
 		return refuse(http.StatusBadRequest, "%s %.40q: want %s", name, value, want)
 	}
 	return nil
+}
+
+// explained returns the index of the class to explain, or Best.
+func (q question) explained(classes []string) (int, error) {
+	switch {
+	case q.index >= len(classes):
+		return 0, refuse(http.StatusBadRequest, "index %d: want 0 to %d", q.index, len(classes)-1)
+	case q.class == "":
+		return q.index, nil
+	case q.index != infer.Best:
+		return 0, refuse(http.StatusBadRequest, "class and index both choose a class: leave out one")
+	}
+	class, err := classnames.List{Names: classes}.Find(q.class)
+	if err != nil {
+		return 0, refuse(http.StatusBadRequest, "class %v", err)
+	}
+	return class, nil
 }
 
 const howToSend = "send an image as the body (`curl --data-binary @FILE`) or as a form's file (`curl -F file=@FILE`)"
@@ -77,7 +98,7 @@ func (q *question) unpack(contentType string, body io.Reader, scratch *bytes.Buf
 
 // unpackForm takes the form's only file, whatever its field is called.
 func (q *question) unpackForm(form *multipart.Reader, file *bytes.Buffer) error {
-	const maxFields, maxValue = 64, 64
+	const maxFields, maxValue = 64, 1024
 	for range maxFields {
 		part, err := form.NextPart()
 		var value []byte

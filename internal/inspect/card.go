@@ -60,8 +60,9 @@ func PublishedData(in job.Input, channels, classes int) job.Data {
 }
 
 // Published returns the network of weights that were trained elsewhere. It reads full-size photos.
-// r has PublishedData and a normalisation, and name is for messages.
-func Published(name string, r job.Recipe, params []float32) (*Trained, error) {
+// r has PublishedData and a normalisation, and name is for messages. With border, job.FitBorder
+// replaces its fit.
+func Published(name string, r job.Recipe, params []float32, border bool) (*Trained, error) {
 	net, err := models.ForRecipe(r)
 	if err != nil {
 		return nil, err
@@ -71,8 +72,14 @@ func Published(name string, r job.Recipe, params []float32) (*Trained, error) {
 		return nil, err
 	}
 	c.Input = card.Whole(r.Input, c.Input.Mean, c.Input.Std)
+	if border {
+		c.Input.Fit = job.FitBorder
+	}
 	return newTrained(name, modelfile.Model{Recipe: r, Digest: digest.Of(floats.Bytes(params)), Net: net, Params: params, Card: c})
 }
 
 // IsPublished reports whether the network is that of Published, or an export of it.
-func (t *Trained) IsPublished() bool { return t.Recipe.Data.Manifest == digest.Sum{}.String() }
+func (t *Trained) IsPublished() bool { return IsPublished(t.Recipe) }
+
+// IsPublished reports whether a recipe has PublishedData.
+func IsPublished(r job.Recipe) bool { return r.Data.Manifest == digest.Sum{}.String() }

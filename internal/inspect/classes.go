@@ -4,28 +4,26 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
-
-	"golang.org/x/text/cases"
-	"golang.org/x/text/unicode/norm"
 
 	"convoy/data"
+	"convoy/internal/formats/classnames"
 	"convoy/internal/lists"
 	"convoy/internal/text/suggest"
 	"convoy/job"
 )
 
 // unknown marks a class or a label of a data set that the network does not have.
-const unknown = -1
+const unknown = classnames.Unknown
 
 // A match says which of the network's classes the classes of a data set are.
 type match struct {
 	classes []int32 // for each class of the set; may be unknown
 	// byPosition is true if only one side has names, or if the network's are not known.
 	byPosition bool
+	byValue    bool // the network has no names, and those of the set are numbers
 }
 
-// match finds a data set's classes among the network's: by name, unless there are none to compare.
+// match finds a data set's classes among the network's: by name or value, or else by position.
 func (t *Trained) match(m data.Manifest) (match, error) {
 	n := t.Recipe.Data.Classes
 	inOrder := match{classes: make([]int32, m.Classes), byPosition: !t.TrainedOn(m)}
@@ -34,6 +32,13 @@ func (t *Trained) match(m data.Manifest) (match, error) {
 	}
 	if t.TrainedOn(m) {
 		return inOrder, nil
+	}
+	own, theirs := t.names, ClassNamesOf(m)
+	// Other programs train output k for label k, whereas Convoy sorts labels as text.
+	placeholders := classnames.Displaced(own) == unknown && !t.numbered() // LABEL_0 and so on
+	unnamed := t.IsPublished() && (!t.KnowsNames() || placeholders)
+	if classes := classnames.ByValue(n, theirs); unnamed && named(m) && classes != nil {
+		return match{classes: classes, byValue: true}, nil
 	}
 	if !t.KnowsNames() {
 		if m.Classes == n || !named(m) && m.Classes < n {
@@ -45,12 +50,10 @@ func (t *Trained) match(m data.Manifest) (match, error) {
 		}
 		return match{}, fmt.Errorf("data set %s has %d classes, the network %d, whose names are not known%s", m.Name, m.Classes, n, remedy)
 	}
-	own, theirs := t.names, ClassNamesOf(m)
-	found := match{classes: byName(own, theirs)}
-	t.matchOtherNames(found.classes, theirs)
-	unnamed := t.numbered() && (t.manifest == nil || !named(*t.manifest))
+	found := match{classes: classnames.List{Names: own, IDs: t.aliases, Synonyms: t.IsPublished()}.Match(theirs)}
+	unnamed = unnamed || t.numbered() && (t.manifest == nil || !named(*t.manifest))
 	switch {
-	case !named(m) && !numbers(own) && m.Classes <= n, unnamed && !found.some() && m.Classes == n:
+	case !named(m) && !classnames.Numbers(own...) && m.Classes <= n, unnamed && !found.some() && m.Classes == n:
 		return inOrder, nil
 	case !found.some():
 		return match{}, fmt.Errorf("data set %s has none of the network's classes. It has %s, and the network has %s: give its classes the network's names",
@@ -59,68 +62,11 @@ func (t *Trained) match(m data.Manifest) (match, error) {
 	return found, nil
 }
 
-// matchOtherNames looks up the still unmatched names of theirs in the classes' aliases. For
-// pretrained weights, each synonym in a name such as "tench, Tinca tinca" also matches, unless
-// another class has it too. Underscores match spaces there.
-func (t *Trained) matchOtherNames(classes []int32, theirs []string) {
-	spell := func(name string) string { return folded(strings.ReplaceAll(strings.TrimSpace(name), "_", " ")) }
-	lookUp(classes, theirs, spell, len(t.names), func(class int) (names []string) {
-		if t.IsPublished() {
-			names = strings.Split(t.names[class], ",")
-		}
-		if class < len(t.aliases) {
-			names = append(names, t.aliases[class])
-		}
-		return names
-	})
-}
-
-// lookUp sets those classes of theirs that are unknown, if exactly one of the network's n classes has
-// a name with the same spelling.
-func lookUp(classes []int32, theirs []string, spell func(string) string, n int, namesOf func(class int) []string) {
-	index := map[string]int32{}
-	for class := range int32(n) {
-		for _, name := range namesOf(int(class)) {
-			other, taken := index[spell(name)]
-			index[spell(name)] = class
-			if taken && other != class {
-				index[spell(name)] = unknown
-			}
-		}
-	}
-	for i, name := range theirs {
-		if class, ok := index[spell(name)]; ok && classes[i] == unknown {
-			classes[i] = class
-		}
-	}
-}
-
 func (m match) some() bool {
 	return slices.ContainsFunc(m.classes, func(c int32) bool { return c != unknown })
 }
 
 func named(m data.Manifest) bool { return len(m.ClassNames) == m.Classes }
-
-func numbers(names []string) bool {
-	return !slices.ContainsFunc(names, func(name string) bool { return strings.Trim(name, "0123456789") != "" })
-}
-
-// byName returns the index in own of each of theirs. An equal name wins. Otherwise letter case,
-// Unicode composition and a number's leading zeros may differ, if only one of own fits.
-func byName(own, theirs []string) []int32 {
-	classes := slices.Repeat([]int32{unknown}, len(theirs))
-	for _, spell := range []func(string) string{strings.Clone, norm.NFC.String, folded} {
-		lookUp(classes, theirs, spell, len(own), func(class int) []string { return own[class:][:1] })
-	}
-	return classes
-}
-
-func folded(name string) string {
-	if n, err := strconv.ParseUint(name, 10, 64); err == nil {
-		return strconv.FormatUint(n, 10)
-	}
-	return norm.NFC.String(cases.Fold().String(norm.NFD.String(name)))
-}
 
 // mostListed is the number of classes that a message names.
 const mostListed = 10
@@ -135,7 +81,7 @@ func quoted(names []string) []string {
 func withHints(names, own []string) []string {
 	list := quoted(names)
 	for i, name := range names[:min(len(names), mostListed)] {
-		if near := suggest.Closest(name, own); near != "" && !numbers([]string{name}) {
+		if near := suggest.Closest(name, own); near != "" && !classnames.Numbers(name) {
 			list[i] += fmt.Sprintf(" (did you mean %q?)", near)
 		}
 	}
@@ -186,6 +132,9 @@ func (t *Trained) matchNotes(m data.Manifest, found match, left int) (notes []st
 		}
 	}
 	switch list := listed(withHints(strangers, t.names)); {
+	case found.byValue:
+		last := slices.Index(found.classes, slices.Max(found.classes))
+		notes = append(notes, fmt.Sprintf("the network's classes have no names, so the labels of %s are matched by value, such as %s with output %d: --class-names gives another order", m.Name, m.ClassNames[last], found.classes[last]))
 	case found.byPosition && !named(m):
 		notes = append(notes, fmt.Sprintf("the classes of %s have no names, so they are matched by their numbers", m.Name))
 	case found.byPosition:

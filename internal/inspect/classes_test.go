@@ -24,6 +24,7 @@ func TestMatch(t *testing.T) {
 	for _, c := range []struct {
 		own, theirs string
 		outside     bool // the checkpoint is outside its run
+		published   bool
 		want        string
 	}{
 		{own: "apple frog sky", theirs: "frog sky sun", want: `[1 2 -1] left out 1 of the images, because the network does not know their classes: "sun"`},
@@ -38,10 +39,17 @@ func TestMatch(t *testing.T) {
 		{own: "#2", theirs: "cat dog", want: "[0 1] the names of the network's classes are not known"},
 		{own: "#3", theirs: "cat dog", want: "has none of the network's classes"},
 		{own: "cat dog", theirs: "ant bee", outside: true, want: "[0 1] the names of the network's classes are not known"},
+		{own: "#12", theirs: "1 10 2", outside: true, published: true, want: "[1 10 2] the network's classes have no names"},
+		{own: "#3", theirs: "10 8 9", outside: true, published: true, want: "such as 10 with output 2"},
+		{own: "LABEL_0 LABEL_1 LABEL_2", theirs: "2.0 1.0", published: true, want: "[2 1] the"},
+		{own: "10 8 9", theirs: "10 8 9", outside: true, want: "[0 1 2] the names"},
 		{own: "cat dog", theirs: "cat", outside: true, want: "has 1 classes, the network 2"},
 	} {
 		own, theirs := classesCalled("old", c.own), classesCalled("new", c.theirs)
 		tr := &Trained{Recipe: job.Recipe{Data: job.Data{Classes: own.Classes}}, outputs: outputs{names: ClassNamesOf(own)}}
+		if c.published {
+			tr.Recipe.Data = PublishedData(job.Input{Height: 8, Width: 8}, 3, own.Classes)
+		}
 		if !c.outside {
 			tr.manifest = &own
 		}
@@ -56,6 +64,9 @@ func TestMatch(t *testing.T) {
 		}
 		if err := tr.SetManifest(theirs); !c.outside && (err != nil || !slices.Equal(tr.ClassNames(), ClassNamesOf(own))) {
 			t.Errorf("%s on %s: renamed to %v, %v", c.own, c.theirs, tr.ClassNames(), err)
+		}
+		if again, _ := tr.match(theirs); !slices.Equal(again.classes, found.classes) || c.outside && err == nil && tr.names[found.classes[0]] != theirs.ClassNames[0] {
+			t.Errorf("%s on %s: %v with the names %v", c.own, c.theirs, again.classes, tr.names)
 		}
 	}
 }

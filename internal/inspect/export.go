@@ -10,6 +10,7 @@ import (
 	"gorgonia.org/tensor"
 
 	"convoy/checkpoint"
+	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/export"
 	"convoy/internal/formats/onnx"
 	"convoy/internal/formats/statefile"
@@ -63,6 +64,9 @@ func (t *Trained) Export(format string) (file []byte, notes []string, err error)
 	}
 	if m.Card.Classes == nil && t.card == nil {
 		notes = append(notes, "the file has no names of classes, because the checkpoint is outside its run's folder: name the data set with --data")
+	}
+	if names, i := m.Card.Classes, classnames.Displaced(m.Card.Classes); i != unknown && classnames.Numbers(names...) {
+		notes = append(notes, fmt.Sprintf("an output's index is not its label: output %d is class %s; the list classes in the file's metadata has their order", i, names[i]))
 	}
 	if nn.Views(m.Card.Input.Views) != (nn.Views{}) {
 		notes = append(notes, "the exported network sees each image once: its metadata has evaluation.flip and evaluation.shift as the step views, which other programs must apply themselves")

@@ -21,27 +21,26 @@ type Mistake struct {
 	Missed           bool
 	Probability      float64 // of Class
 	LabelProbability float64 // of the example's class; 0 for multi-label models
-
-	confidence float64
+	Margin           float64 // in logits; mistakes are ranked by it
 }
 
-// wrongClass describes an example whose class does not have the greatest score. Its confidence is
-// the margin between the two scores, the logarithm of the ratio of their probabilities. Unlike the
+// wrongClass describes an example whose class does not have the greatest score. Its margin is
+// the difference of the two scores, the logarithm of the ratio of their probabilities. Unlike the
 // greatest probability, that is also high if the label is ruled out and other classes are in doubt.
 func wrongClass(labels []int32, scores []float32) Mistake {
 	p, class := measure.Softmax(scores), measure.Greatest(scores)
 	margin := float64(scores[class]) - float64(scores[labels[0]])
-	return Mistake{Labels: labels, Class: class, Probability: p[class], LabelProbability: p[labels[0]], confidence: margin}
+	return Mistake{Labels: labels, Class: class, Probability: p[class], LabelProbability: p[labels[0]], Margin: margin}
 }
 
 // wrongLabels returns the false positives and false negatives of a multi-label example. The
-// confidence is the distance of a score from its threshold, so that rare classes with low
+// margin is the distance of a score from its threshold, so that rare classes with low
 // thresholds count alike.
 func wrongLabels(labels []int32, scores, thresholds []float32) (list []Mistake) {
 	for class, score := range scores {
 		above := float64(score) - float64(outputs{thresholds: thresholds}.threshold(class))
 		if _, has := slices.BinarySearch(labels, int32(class)); has != (above > 0) {
-			list = append(list, Mistake{Labels: labels, Class: class, Missed: has, Probability: measure.Probability(score), confidence: max(above, -above)})
+			list = append(list, Mistake{Labels: labels, Class: class, Missed: has, Probability: measure.Probability(score), Margin: max(above, -above)})
 		}
 	}
 	return list
@@ -63,7 +62,7 @@ func (r *ranking) add(at Place, mistakes ...Mistake) {
 }
 
 func (r *ranking) first() []Mistake {
-	slices.SortStableFunc(r.list, func(a, b Mistake) int { return cmp.Compare(b.confidence, a.confidence) })
+	slices.SortStableFunc(r.list, func(a, b Mistake) int { return cmp.Compare(b.Margin, a.Margin) })
 	return r.list[:min(r.most, len(r.list))]
 }
 

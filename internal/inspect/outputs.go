@@ -73,6 +73,8 @@ func (t *Trained) ChooseThresholds(ctx context.Context, pool *kernels.Pool, prog
 	switch {
 	case !t.Several() || t.thresholds != nil:
 		return "", nil
+	case t.IsPublished():
+		return half + "the weights were published without any", nil
 	case t.Recipe.Data.Val == 0:
 		return half + "the job had no validation examples to choose them: train with --set data.validation=0.1", nil
 	}

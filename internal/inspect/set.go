@@ -159,7 +159,7 @@ func (t *Trained) TrainedOn(m data.Manifest) bool { return SameSet(m, t.Recipe.D
 
 // SetManifest tells the network about a data set. A checkpoint without a card needs the
 // manifest of the set that it was trained on; SetManifest provides it if m is that set. Another set
-// only names the classes of such a checkpoint, in its order.
+// only names the classes of such a checkpoint, by value or in its order.
 func (t *Trained) SetManifest(m data.Manifest) error {
 	if t.TrainedOn(m) {
 		t.manifest = &m
@@ -171,9 +171,12 @@ func (t *Trained) SetManifest(m data.Manifest) error {
 	if t.KnowsNames() {
 		return nil
 	}
-	_, err := t.match(m)
+	found, err := t.match(m)
 	if err == nil && named(m) {
-		t.names = ClassNamesOf(m)
+		t.names = ClassNamesOf(data.Manifest{Classes: len(t.names)})
+		for i, class := range found.classes {
+			t.names[class] = m.ClassNames[i]
+		}
 	}
 	return err
 }
@@ -185,6 +188,9 @@ func (t *Trained) NamingNote(m data.Manifest) string {
 	}
 	other := fmt.Sprintf("%s is not the data set that the network was trained on", m.Name)
 	if !t.KnowsNames() && named(m) {
+		if found, err := t.match(m); err == nil && found.byValue {
+			return other + ", whose classes have no names, so its labels name them by value"
+		}
 		return other + ", whose names of classes are not known, so its names are taken by position: check that their order is that of training"
 	}
 	return other + ", so it does not name the classes"
@@ -209,6 +215,9 @@ func (t *Trained) input() (in job.Input, mean, std []float64, err error) {
 	}
 	switch {
 	case t.card != nil:
+		if t.card.Input.Fit == job.FitBorder {
+			in.Fit = job.FitBorder
+		}
 		return in, t.card.Input.Mean, t.card.Input.Std, nil
 	case t.manifest != nil:
 		mean, std, err = data.InputMoments(*t.manifest, in)

@@ -35,7 +35,7 @@ async function ask(chosen) {
   }
   try {
     if (await nameModel()) chosen = undefined; // the list has the classes of another model
-    const response = await fetch(chosen === undefined ? "explain" : "explain?class=" + chosen, {
+    const response = await fetch(chosen === undefined ? "explain" : "explain?index=" + chosen, {
       method: "POST", body: photo, signal,
       headers: { "Content-Type": "application/octet-stream", ...credentials() },
     });

@@ -46,7 +46,7 @@ func (in Input) check() error {
 	_, examples := in.Job()
 	height, width := in.Size()
 	if err := cmp.Or(
-		oneOf("fit", in.Fit, job.FitCrop, job.FitPad, job.FitSquash),
+		oneOf("fit", in.Fit, job.FitCrop, job.FitPad, job.FitSquash, job.FitBorder),
 		within("crop_pct", in.CropPct, 0.25, 1),
 		oneOf("crop_rounding", in.Rounding, job.RoundEven, job.RoundDown),
 		oneOf("filter", in.Filter, job.FilterBilinear, job.FilterBicubic),

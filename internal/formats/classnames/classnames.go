@@ -1,5 +1,6 @@
 // Package classnames reads the names of a network's classes from the files in which they are
-// published: lists, ImageNet's synset files, JSON, and the config.json of timm and Transformers.
+// published: lists, ImageNet's synset files, JSON, and the config.json of timm and Transformers. It
+// also decides which class a name means, for all commands.
 package classnames
 
 import (
@@ -22,7 +23,12 @@ import (
 type List struct {
 	Names []string
 	IDs   []string // such as ImageNet's n01440764, by which folders are often named; nil if there are none
+	// Synonyms is true if a name may list several, as "tench, Tinca tinca" does.
+	Synonyms bool
 }
+
+// Any is the number of classes with which Read accepts a list of any length.
+const Any = -1
 
 // maxBytes bounds a file. The names of 21,000 classes take 2 MB.
 const maxBytes = 16 << 20
@@ -74,9 +80,9 @@ var (
 )
 
 func (l List) check(classes int) error {
-	if n := len(l.Names); n == classes+1 {
+	if n := len(l.Names); n == classes+1 && classes != Any {
 		return fmt.Errorf("it has %d names, but the network has %d classes: remove the first, %.40q, if that is a heading or a background class", n, classes, l.Names[0])
-	} else if n != classes {
+	} else if n != classes && classes != Any {
 		return fmt.Errorf("it has %d names, but the network has %d classes: give one name for each class, in the order of its outputs", n, classes)
 	}
 	if class := slices.Index(l.Names, ""); class >= 0 {

@@ -30,12 +30,12 @@ func TestForms(t *testing.T) {
 	for text, synsets := range forms {
 		l, err := Read(strings.NewReader(text), 3)
 		if err != nil || !slices.Equal(l.Names, []string{"tench, Tinca", "café", "crane"}) || synsets != (len(l.IDs) == 3 && l.IDs[0] == "n01440764") {
-			t.Errorf("%q gives %q, %v", text, l, err)
+			t.Errorf("%q gives %v, %v", text, l, err)
 		}
 	}
 	for _, names := range [][]string{{"20 km/h", "30 km/h", "50 km/h"}, {"2", "0", "1"}, {"[none]", "a", "a"}, {"n01440764", "n01443537", "n01484850"}} {
 		if l, err := Read(strings.NewReader(strings.Join(names, "\n")), 3); err != nil || !slices.Equal(l.Names, names) {
-			t.Errorf("%q gives %q, %v", names, l, err)
+			t.Errorf("%q gives %v, %v", names, l, err)
 		}
 	}
 }
@@ -53,7 +53,7 @@ func TestRefusals(t *testing.T) {
 		"\x89PNG\r\n\x1a\n\x01\nb":     "not a text file",
 	} {
 		if l, err := Read(strings.NewReader(text), 3); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q gives %q, %v; want an error with %q", text, l, err, want)
+			t.Errorf("%q gives %v, %v; want an error with %q", text, l, err, want)
 		}
 	}
 }
@@ -64,7 +64,7 @@ func FuzzRead(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		if l, err := Read(strings.NewReader(text), 3); err == nil && (len(l.Names) != 3 || l.IDs != nil && len(l.IDs) != 3) {
-			t.Errorf("%q for 3 classes", l)
+			t.Errorf("%v for 3 classes", l)
 		}
 	})
 }

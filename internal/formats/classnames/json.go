@@ -19,15 +19,40 @@ func fromJSON(text []byte) (List, error) {
 		return List{}, fmt.Errorf("it is not valid JSON (%w): correct it, or write one name in each line", err)
 	}
 	config, _ := v.(map[string]any)
-	for _, key := range []string{"id2label", "label_names", "labels", "classes"} {
+	if timm, ok := config["pretrained_cfg"].(map[string]any); ok { // the outer keys win
+		maps.Copy(timm, config)
+		config = timm
+	}
+	for _, key := range []string{"id2label", "label_names", "labels", "classes", "label2id"} {
 		switch inner := config[key].(type) {
 		case []any, map[string]any:
+			spellNumbers(key, inner)
 			l, err := fromValue(inner)
 			descriptions, _ := config["label_descriptions"].(map[string]any)
 			return l.described(descriptions), err
 		}
 	}
 	return fromValue(v)
+}
+
+// spellNumbers turns the labels under a key of a config.json into text, if they are JSON numbers. In
+// an object other than id2label, numbers are indices.
+func spellNumbers(key string, labels any) {
+	spelled := func(label any) any {
+		if n, ok := label.(float64); ok {
+			return strconv.FormatFloat(n, 'f', -1, 64)
+		}
+		return label
+	}
+	list, _ := labels.([]any)
+	for i, label := range list {
+		list[i] = spelled(label)
+	}
+	if object, ok := labels.(map[string]any); ok && key == "id2label" {
+		for index, label := range object {
+			object[index] = spelled(label)
+		}
+	}
 }
 
 // described takes timm's descriptions as the names, if all classes have one.

@@ -8,9 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -32,8 +30,16 @@ const maxSmall = 16 << 20 // bytes
 type Config struct {
 	Architecture string   // in the publisher's words; "" if there is no config.json of timm or Transformers
 	Model        string   // the same network in Convoy; "" if there is none
-	Input        []string // settings of a job file, such as "input.resize=224"; only what the files state
-	licence      string
+	Input        []string // settings of a job file, such as "input.resize=224"
+	Border       bool     // the bars of input.fit=pad have the mean colour
+	MultiLabel   bool
+
+	// OtherInput and OtherOutput are the settings for images and for scores that Convoy cannot obey.
+	// Those for the network are part of Architecture.
+	OtherInput, OtherOutput []string
+	Unknown                 []string // keys that the table of settings lacks
+
+	licence string
 }
 
 // Architectures lists the networks whose published weights can be used, by timm's names.
@@ -48,18 +54,16 @@ func Architectures() (names []string) {
 
 // Config reads config.json, and preprocessor_config.json if the model is of Transformers.
 func (m *Model) Config(ctx context.Context) (c Config, err error) {
-	var head struct {
-		Architecture any `json:"architecture"`
-		ModelType    any `json:"model_type"`
-	}
-	if err := m.decode(ctx, configFile, &head); err != nil {
+	var all map[string]any
+	if err := m.decode(ctx, configFile, &all); err != nil {
 		return c, err
 	}
+	c.MultiLabel = all["problem_type"] == multiLabel
 	switch {
-	case isText(head.Architecture):
-		c, err = m.timm(ctx)
-	case isText(head.ModelType):
-		c, err = m.transformers(ctx, fmt.Sprint(head.ModelType))
+	case textOf(all["architecture"]) != "":
+		err = m.timm(ctx, &c, all)
+	case textOf(all["model_type"]) != "":
+		err = m.transformers(ctx, &c, all)
 	default:
 		return c, nil
 	}
@@ -88,9 +92,9 @@ func (m *Model) Classes(ctx context.Context, n int) (l classnames.List, err erro
 	return l, nil
 }
 
-func isText(v any) bool {
+func textOf(v any) string {
 	text, _ := v.(string)
-	return text != ""
+	return text
 }
 
 // clip makes a publisher's text fit for a message.
@@ -148,149 +152,55 @@ type timmInput struct {
 	Licence       string    `json:"license"`
 }
 
-// harmlessArguments are those of timm's model_args that leave the network as Convoy has it, or
-// whose effect shows in the shapes of the weights.
-var harmlessArguments = []string{"num_classes", "in_chans", "img_size", "drop_rate", "drop_path_rate", "drop_block_rate", "zero_init_last"}
-
-func (m *Model) timm(ctx context.Context) (c Config, err error) {
-	var file struct {
+// timm reads a config.json of timm, whose settings are all. A missing crop or filter is timm's default.
+func (m *Model) timm(ctx context.Context, c *Config, all map[string]any) error {
+	in := timmInput{Interpolation: job.FilterBicubic, CropPct: 0.875}
+	file := struct {
 		Architecture string         `json:"architecture"`
-		Pool         string         `json:"global_pool"`
 		Arguments    map[string]any `json:"model_args"`
 		Input        *timmInput     `json:"pretrained_cfg"`
-	}
+	}{Input: &in}
 	if err := m.decode(ctx, configFile, &file); err != nil {
-		return c, err
+		return err
 	}
-	if file.Input == nil { // older files have its keys at the top
-		file.Input = &timmInput{}
-		if err := m.decode(ctx, configFile, file.Input); err != nil {
-			return c, err
+	inner, nested := all["pretrained_cfg"].(map[string]any)
+	if !nested { // older files have its keys at the top
+		if err := m.decode(ctx, configFile, &in); err != nil {
+			return err
 		}
 	}
-	in := file.Input
 	name, _, _ := strings.Cut(file.Architecture, ".") // without the tag of the weights
 	c.Architecture, c.licence = cmp.Or(name, file.Architecture), in.Licence
-	if pool := cmp.Or(file.Pool, "avg"); pool != "avg" {
-		c.Architecture += " global_pool=" + pool
-	}
-	for _, key := range slices.Sorted(maps.Keys(file.Arguments)) {
-		if value := file.Arguments[key]; !slices.Contains(harmlessArguments, key) && (key != "global_pool" || value != "avg") {
-			c.Architecture += fmt.Sprintf(" %s=%v", key, value)
-		}
-	}
+	c.account(inTimm, all)
+	c.account(inTimm, inner)
+	c.account(inArguments, file.Arguments)
+	c.Border, c.MultiLabel = in.CropMode == "border", c.MultiLabel || inner["problem_type"] == multiLabel
 	if len(in.Size) == 3 {
-		mode := cmp.Or(in.CropMode, "center") // timm had no other before it had the key
-		fit := cmp.Or(map[string]string{"center": job.FitCrop, "border": job.FitPad}[mode], mode)
+		fit := cmp.Or(map[string]string{"squash": job.FitSquash, "border": job.FitPad}[in.CropMode], job.FitCrop)
 		c.fit(in.Size[1], in.Size[2], fit, in.CropPct, in.Interpolation)
 	}
 	c.normalize(in.Mean, in.Std)
-	return c, nil
+	return nil
 }
 
 // transformers reads the files of a model of Transformers. A key that is missing has the value
 // that Transformers gives it.
-func (m *Model) transformers(ctx context.Context, kind string) (c Config, err error) {
-	c.Architecture = "Transformers' " + kind
-	if kind != "resnet" {
-		return c, nil
+func (m *Model) transformers(ctx context.Context, c *Config, all map[string]any) error {
+	if kind := textOf(all["model_type"]); kind != "resnet" {
+		c.Architecture = "Transformers' " + kind
+		return nil
 	}
 	net := struct {
-		Block        string `json:"layer_type"`
-		Depths       []int  `json:"depths"`
-		Widths       []int  `json:"hidden_sizes"`
-		Stem         int    `json:"embedding_size"`
-		Activation   string `json:"hidden_act"`
-		HalvesFirst  bool   `json:"downsample_in_first_stage"`
-		HalvesBefore bool   `json:"downsample_in_bottleneck"`
-	}{"bottleneck", []int{3, 4, 6, 3}, []int{256, 512, 1024, 2048}, 64, "relu", false, false}
+		Block  string `json:"layer_type"`
+		Depths []int  `json:"depths"`
+		Widths []int  `json:"hidden_sizes"`
+	}{"bottleneck", []int{3, 4, 6, 3}, []int{256, 512, 1024, 2048}}
 	if err := m.decode(ctx, configFile, &net); err != nil {
-		return c, err
+		return err
 	}
 	c.Architecture = fmt.Sprintf("resnet %s %v %v", net.Block, net.Depths, net.Widths)
-	if net.Stem != 64 || net.Activation != "relu" || net.HalvesFirst || net.HalvesBefore {
-		c.Architecture += fmt.Sprintf(" embedding_size=%d hidden_act=%s downsample_in_first_stage=%t downsample_in_bottleneck=%t", net.Stem, net.Activation, net.HalvesFirst, net.HalvesBefore)
-	}
-	p := preprocessor{Resizes: true, Rescales: true, Normalizes: true, Factor: 1.0 / 255}
-	if err := m.decode(ctx, preprocessorFile, &p); err != nil {
-		return c, err
-	}
-	p.describe(&c)
-	return c, nil
-}
-
-// preprocessor is Transformers' preprocessor_config.json.
-type preprocessor struct {
-	Kind       string    `json:"image_processor_type"`
-	OldKind    string    `json:"feature_extractor_type"`
-	Resizes    bool      `json:"do_resize"`
-	Size       sides     `json:"size"`
-	Resample   *int      `json:"resample"` // Pillow's number of the filter
-	CropPct    float64   `json:"crop_pct"`
-	Crops      bool      `json:"do_center_crop"`
-	CropSize   sides     `json:"crop_size"`
-	Rescales   bool      `json:"do_rescale"`
-	Factor     float64   `json:"rescale_factor"`
-	Normalizes bool      `json:"do_normalize"`
-	Mean       []float64 `json:"image_mean"`
-	Std        []float64 `json:"image_std"`
-}
-
-// sides is a size of Transformers. What one number means depends on the preprocessor.
-type sides struct {
-	Height   int `json:"height"`
-	Width    int `json:"width"`
-	Shortest int `json:"shortest_edge"`
-	number   int
-}
-
-func (s *sides) UnmarshalJSON(text []byte) error {
-	if !bytes.HasPrefix(text, []byte("{")) {
-		return json.Unmarshal(text, &s.number)
-	}
-	type fields sides
-	return json.Unmarshal(text, (*fields)(s))
-}
-
-// convNextWarps is the size from which ConvNeXt's preprocessor, which ResNets use, squashes.
-const convNextWarps = 384
-
-var pillowFilters = map[int]string{0: "nearest", 1: "lanczos", 2: job.FilterBilinear, 3: job.FilterBicubic, 4: "box", 5: "hamming"}
-
-func (p preprocessor) describe(c *Config) {
-	filter := ""
-	if p.Resample != nil {
-		filter = cmp.Or(pillowFilters[*p.Resample], strconv.Itoa(*p.Resample))
-	}
-	convNext := strings.HasPrefix(cmp.Or(p.Kind, p.OldKind), "ConvNext")
-	side, crop := cmp.Or(p.Size.Shortest, p.Size.number), cmp.Or(p.CropSize.Height, p.CropSize.number)
-	switch square := p.CropSize.Height == p.CropSize.Width; {
-	case !p.Resizes:
-	case convNext && side >= convNextWarps:
-		c.fit(side, side, job.FitSquash, 0, filter)
-	case convNext && side > 0:
-		c.fit(side, side, job.FitCrop, cmp.Or(p.CropPct, 0.875), filter)
-	case p.Size.Height > 0 && !p.Crops:
-		c.fit(p.Size.Height, p.Size.Width, job.FitSquash, 0, filter)
-	case p.Size.Shortest > 0 && p.Crops && square: // rounded down, so that crop ÷ share rounds down to side
-		c.fit(crop, crop, job.FitCrop, float64(crop*1e5/side)/1e5, filter)
-	}
-	if slices.Contains(c.Input, "input.fit="+job.FitCrop) {
-		c.Input = append(c.Input, "input.crop_rounding="+job.RoundDown)
-	}
-	white := 255.0 // what the preprocessor makes of it, before it normalises
-	if p.Rescales {
-		white *= p.Factor
-	}
-	if !p.Normalizes {
-		p.Mean, p.Std = []float64{0}, []float64{1}
-	}
-	for _, values := range [][]float64{p.Mean, p.Std} {
-		for i := range values {
-			values[i] /= white
-		}
-	}
-	c.normalize(p.Mean, p.Std)
+	c.account(inTransformers, all)
+	return m.preprocessing(ctx, c)
 }
 
 // fit adds the settings that bring a photo to the network's size. A zero value is not stated.

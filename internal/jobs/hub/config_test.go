@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -27,7 +28,7 @@ func TestConfig(t *testing.T) {
 	for _, c := range []struct{ config, preprocessor, model, input string }{
 		{hubtest.ResNet18, "{}", "resnet18", timm},
 		{"\ufeff" + strings.Replace(hubtest.ResNet18, "resnet18", "mobilenetv2_100.ra", 1), "{}", "mobilenet-v2", timm},
-		{`{"architecture": "resnet34", "input_size": [3, 64, 48], "crop_mode": "border"}`, "{}", "resnet34", "resize=64x48 fit=pad"},
+		{`{"architecture": "resnet34", "input_size": [3, 64, 48], "crop_mode": "border"}`, "{}", "resnet34", "resize=64x48 fit=pad crop_pct=0.875 filter=bicubic"},
 		{`{"architecture": "mobilenetv3_small_100"}`, "{}", "mobilenet-v3-small", ""},
 		{`{"architecture": "mobilenetv4_conv_medium"}`, "{}", "mobilenet-v4-medium", ""},
 		{`{"architecture": "efficientnet_b0"}`, "{}", "efficientnet-b0", ""},
@@ -35,7 +36,7 @@ func TestConfig(t *testing.T) {
 		{`{"architecture": "convnext_tiny.in12k_ft_in1k"}`, "{}", "convnext-tiny", ""},
 		{`{"architecture": "convnext_atto_ols"}`, "{}", "", ""},
 		{`{"architecture": "resnet18d"}`, "{}", "", ""},
-		{`{"architecture": "resnet18", "model_args": {"num_classes": 3}}`, "{}", "resnet18", ""},
+		{`{"architecture": "resnet18", "model_args": {"num_classes": 3, "bn_momentum": 0.01}}`, "{}", "resnet18", ""},
 		{`{"architecture": "resnet18", "model_args": {"act_layer": "silu"}}`, "{}", "", ""},
 		{`{"architecture": "resnet18", "global_pool": "max"}`, "{}", "", ""},
 		{`{"architecture": {"depth": 18}, "mean": "yes"}`, "{}", "", ""},
@@ -44,9 +45,11 @@ func TestConfig(t *testing.T) {
 		{`{"model_type": "resnet", "depths": [3, 4, 23, 3]}`, "{}", "", ""},
 		{`{"model_type": "resnet", "layer_type": "basic", "depths": [2, 2, 2, 2], "hidden_sizes": [64, 128, 256, 512]}`, "{}", "resnet18", ""},
 		{resNet, `{"feature_extractor_type": "ConvNextFeatureExtractor", "size": 224, "crop_pct": 0.875, "resample": 3, ` + imageNet + "}", "resnet50", "resize=224 fit=crop crop_pct=0.875 filter=bicubic crop_rounding=down normalize=imagenet"},
-		{resNet, `{"image_processor_type": "ConvNextImageProcessor", "size": {"shortest_edge": 384}, "rescale_factor": 0.00392156862745098, ` + imageNet + "}", "resnet50", "resize=384 fit=squash normalize=imagenet"},
+		{resNet, `{"image_processor_type": "ConvNextImageProcessor", "size": {"shortest_edge": 384}, "rescale_factor": 0.00392156862745098, ` + imageNet + "}", "resnet50", "resize=384 fit=squash filter=bicubic normalize=imagenet"},
 		{resNet, `{"size": {"shortest_edge": 232}, "do_center_crop": true, "crop_size": 224, "resample": 2}`, "resnet50", "resize=224 fit=crop crop_pct=0.96551 filter=bilinear crop_rounding=down"},
 		{resNet, `{"size": {"height": 96, "width": 64}, "do_normalize": false}`, "resnet50", "resize=96x64 fit=squash normalize=custom mean=[0] std=[1]"},
+		{resNet, `{"image_processor_type": "DeiTImageProcessorFast", "size": 256}`, "resnet50", "resize=224 fit=squash crop_pct=0.875 filter=bicubic crop_rounding=down"},
+		{`{"model_type": "resnet", "auto_map": {"AutoModel": "own.Net"}}`, "{}", "", ""},
 		{resNet, `{"do_rescale": false, "image_mean": [127.5], "image_std": [51]}`, "resnet50", "normalize=custom mean=[0.5] std=[0.2]"},
 	} {
 		got, err := Local(folderOf(t, configFile, c.config, preprocessorFile, c.preprocessor)).Config(t.Context())
@@ -57,6 +60,23 @@ func TestConfig(t *testing.T) {
 	for _, wrong := range []string{"", "[]", hubtest.ResNet18[:50], `{"architecture": "resnet18", "pretrained_cfg": {"mean": "0.5"}}`} {
 		_, err := Local(folderOf(t, configFile, wrong)).Config(t.Context())
 		says(t, err, "cannot be read")
+	}
+}
+
+func TestEverySettingIsAccountedFor(t *testing.T) {
+	const timm, resNet = `"architecture": "resnet18", `, `"model_type": "resnet"`
+	for _, c := range []struct{ config, preprocessor, want string }{
+		{timm + `"num_features": 512, "pretrained_cfg": {"tag": "a1", "test_crop_pct": 1, "label_offset": null}`, "", "[] [] []"},
+		{timm + `"a": 1, "pretrained_cfg": {"b": 2, "crop_mode": "pad", "label_offset": 1}`, "", "[crop_mode=pad] [label_offset=1] [a b]"},
+		{resNet + `, "problem_type": "regression"`, `"do_pad": true, "sharpen": 1`, "[do_pad=true] [problem_type=regression] [sharpen]"},
+		{resNet, `"image_processor_type": "LevitImageProcessor"`, "[image_processor_type=LevitImageProcessor] [] []"},
+		{resNet, `"size": {"shortest_edge": 8, "longest_edge": 9}, "do_center_crop": true, "crop_size": 8`, "longest_edge"},
+		{resNet, `"image_processor_type": "ConvNextImageProcessor", "size": 9, "do_center_crop": true, "crop_size": 8`, `"crop_size":8`},
+	} {
+		config, err := Local(folderOf(t, configFile, "{"+c.config+"}", preprocessorFile, "{"+c.preprocessor+"}")).Config(t.Context())
+		if got := fmt.Sprint(config.OtherInput, config.OtherOutput, config.Unknown); err != nil || config.Model == "" || !strings.Contains(got, c.want) {
+			t.Errorf("%+v: %s, %v", c, got, err)
+		}
 	}
 }
 

@@ -29,13 +29,14 @@ func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 	if v := f.Data.Validation; v > 0 && v != m.ForRecipe().ValShare || v == job.ValidationNone && m.Val > 0 {
 		return f, job.Recipe{}, f.Errorf("data.validation", "data set %q is stored with other splits than data.validation %v: submit the job with `coordinator job submit`, which divides it", m.Name, v)
 	}
+	var err error
+	if f.ClassWeights, err = forClasses(f.ClassWeights, m.NamesOfClasses()); err != nil {
+		return f, job.Recipe{}, f.Errorf("class_weights", "%w", err)
+	}
 	f.ApplyDefaults(m.ForRecipe())
 	r := f.Recipe(m.ForRecipe())
 	if err := cmp.Or(f.Fits(r.Data), r.Check()); err != nil {
 		return f, r, err
-	}
-	if err := f.ClassWeights.CheckNames(m.NamesOfClasses()); err != nil {
-		return f, r, f.Errorf("class_weights", "%w", err)
 	}
 	if err := optim.Check(r.Optimizer); err != nil {
 		return f, r, f.Errorf("optimizer.type", "%w", err)

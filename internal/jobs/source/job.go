@@ -89,7 +89,7 @@ func (o Opener) Job(ctx context.Context, f job.File) (Job, error) {
 	if err != nil {
 		return Job{}, err
 	}
-	j, err := c.job(ctx, f, g)
+	j, err := c.jobOrHeir(ctx, f, g)
 	if err != nil {
 		return j, c.abandon(ctx, err)
 	}
@@ -114,7 +114,7 @@ func (o Opener) Sweep(ctx context.Context, s job.Sweep) (Sweep, error) {
 	}
 	var sets []job.Data
 	for i, t := range opened.Trials {
-		j, err := c.job(ctx, t.File, givens[i])
+		j, err := c.jobOrHeir(ctx, t.File, givens[i])
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return Sweep{}, c.abandon(ctx, s.InTrial(i, err))
 		}
@@ -182,6 +182,9 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 	set, err := c.dataOf(ctx, &f, g)
 	if err != nil {
 		return Job{}, err
+	}
+	if g != nil {
+		c.followRun(&f, g, set.Manifest.Classes)
 	}
 	j, err := weights.Load(f, set, given)
 	if err != nil {

@@ -37,6 +37,7 @@ func PinOf(name string) string {
 // revision.
 func IsPublished(ctx context.Context, name string) bool {
 	if !rundir.Exists(name) {
+		name = hub.NameIn(name)
 		org, _, _ := strings.Cut(name, "/")
 		return hub.IsName(name) && (strings.Contains(name, "@") || org != "runs" && !rundir.Exists(org))
 	}
@@ -104,7 +105,10 @@ func (c *cache) network(ctx context.Context, name string, f *job.File) (*inspect
 		return nil, fmt.Errorf("weights %s: %w", platform.Quote(name), err)
 	}
 	c.notes(n.Notes...)
-	t, err := inspect.Published(name, n.Recipe, n.Params)
+	if g.config.MultiLabel {
+		n.Recipe.Data.Target = job.TargetSeveral
+	}
+	t, err := inspect.Published(name, n.Recipe, n.Params, g.config.Border && !f.Gives("input.fit"))
 	if err != nil || g.model == nil {
 		return t, err
 	}
@@ -128,6 +132,8 @@ func (c *cache) settle(name string, f *job.File, g *given) error {
 		return g.contradiction(f)
 	case described && f.NamesModel() && f.Model != model:
 		return fmt.Errorf("the config.json of %s describes %s: leave out --model", platform.Quote(name), model)
+	case len(g.config.OtherOutput) > 0:
+		return fmt.Errorf("%s has %s, so its outputs are not the scores of its classes: fine-tune it with `coordinator train --weights %[1]s`", platform.Quote(name), strings.Join(g.config.OtherOutput, " and "))
 	case !described && !f.NamesModel():
 		return fmt.Errorf("%s has no config.json that names its network: name it with --model", platform.Quote(name))
 	case !described:
@@ -138,7 +144,13 @@ func (c *cache) settle(name string, f *job.File, g *given) error {
 		input = append([]string{fmt.Sprintf("input.resize=%dx%d", m.Input.H, m.Input.W)}, torchvisionInput...)
 		origin = "no config.json says how photos were fitted, so this follows torchvision unless --set says otherwise: "
 	}
+	if err := c.checkSettings(f, g); err != nil {
+		return err
+	}
 	taken, err := f.Adopt(model, input)
+	if i := slices.Index(taken, "input.fit="+job.FitPad); i >= 0 && g.config.Border {
+		taken[i] += " with bars of the mean colour"
+	}
 	switch {
 	case err != nil:
 		return fmt.Errorf("config.json of %s: %w", platform.Quote(name), err)

@@ -21,7 +21,7 @@ func WantsPinned(f job.File) bool {
 // holds. It opens no path that the job names, so the job may come from a visitor.
 func (o Opener) Pinned(ctx context.Context, f job.File, m data.Manifest) (j weights.Job, err error) {
 	c, g := newCache(o), &given{}
-	if g.model, g.config, err = c.fromHub(ctx, f.Weights.From); err != nil {
+	if g.model, g.config, err = c.fromHub(ctx, f.Weights.From, true); err != nil {
 		return j, err
 	}
 	if err := c.adopt(&f, g); err != nil {
@@ -31,7 +31,7 @@ func (o Opener) Pinned(ctx context.Context, f job.File, m data.Manifest) (j weig
 	if err != nil {
 		return j, err
 	}
-	if g.source, err = weights.Open(path); err != nil {
+	if err := c.open(ctx, g, path); err != nil {
 		return j, err
 	}
 	return weights.Load(f, &data.Set{Manifest: m}, g.source)

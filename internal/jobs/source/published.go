@@ -33,7 +33,8 @@ type given struct {
 }
 
 // Configure gives f the model and the input that its weights were published with, and checks
-// the model. It downloads no weights, and a job that names a model does not need them to exist.
+// the model. It downloads weights only if they must name the model, and a job that names
+// one does not need them to exist.
 func (o Opener) Configure(ctx context.Context, f job.File) (job.File, error) {
 	if f.Weights.Loaded != (job.Loaded{}) && !f.Overridden("model.weights") && f.NamesModel() {
 		_, err := resolve.Model(f)
@@ -64,8 +65,11 @@ func (c *cache) configure(ctx context.Context, f *job.File) (g *given, err error
 	case err != nil:
 	case g.model != nil:
 		err = c.adopt(f, g)
-	case g.missing != nil && !MayBeJob(from) && (f.Model == "" || strings.Contains(from, "@") && f.Weights.Loaded == job.Loaded{}):
+	case g.missing != nil && !MayBeJob(from) && (f.Model == "" || strings.Contains(hub.NameIn(from), "@") && f.Weights.Loaded == job.Loaded{}):
 		err = g.missing
+	}
+	if err == nil && !f.NamesModel() {
+		err = c.inherit(ctx, f, g)
 	}
 	if err == nil && f.Model == "" {
 		err = errors.New("no model is given, and no config.json of the weights names one: give model.name too")
@@ -88,7 +92,7 @@ func weightsError(ctx context.Context, f *job.File, err error) error {
 func (c *cache) find(ctx context.Context, f *job.File) (g *given, err error) {
 	from, g := f.Weights.From, &given{}
 	g.path, g.missing = findPath(f, from, "model.weights")
-	switch {
+	switch from = hub.NameIn(from); {
 	case g.missing == nil:
 		if !rundir.IsRun(g.path) && !rundir.IsSweep(g.path) {
 			g.model = hub.Local(g.path)
@@ -102,11 +106,13 @@ func (c *cache) find(ctx context.Context, f *job.File) (g *given, err error) {
 		}
 		return g, err
 	case MayBeJob(from):
+	case strings.Contains(from, "://"):
+		g.missing = errors.New("the address is not that of a model's page: name the repository, as in timm/resnet18.a1_in1k, or download the file and name it")
 	case !hub.IsName(from) || strings.HasPrefix(from, "runs/"):
 		g.missing = fmt.Errorf("%w%s: %s", g.missing, neighbour(from), wantWeights)
 	default:
 		local := g.missing
-		if g.model, g.config, g.missing = c.fromHub(ctx, from); g.missing != nil && !strings.Contains(from, "@") {
+		if g.model, g.config, g.missing = c.fromHub(ctx, from, f.Weights.Loaded != job.Loaded{}); g.missing != nil && !strings.Contains(from, "@") {
 			g.missing = fmt.Errorf("%w%s, nor such weights from Hugging Face: %w", local, neighbour(from), g.missing)
 		}
 	}
@@ -123,12 +129,13 @@ func neighbour(path string) string {
 	return ""
 }
 
-func (c *cache) fromHub(ctx context.Context, name string) (*hub.Model, hub.Config, error) {
+// fromHub opens a repository. For optional, see hub.Hub.
+func (c *cache) fromHub(ctx context.Context, name string, optional bool) (*hub.Model, hub.Config, error) {
 	h, err := hub.FromEnvironment(Expanded)
 	if err != nil {
 		return nil, hub.Config{}, err
 	}
-	h.Offline = h.Offline || c.Offline
+	h.Offline, h.Optional = h.Offline || c.Offline, optional
 	h.Note = func(text string) { c.notes(text) }
 	if c.Progress != nil {
 		h.Progress = func(done, total int64) { c.Progress(data.StageDownload, done, total) }
@@ -148,6 +155,9 @@ func (c *cache) fromHub(ctx context.Context, name string) (*hub.Model, hub.Confi
 func (c *cache) adopt(f *job.File, g *given) error {
 	f.Weights.From = g.model.Address
 	if g.config.Architecture == "" {
+		if g.path == "" || rundir.Exists(filepath.Join(g.path, "config.json")) {
+			c.notes(fmt.Sprintf("found no config.json of timm or Transformers for %s: check that the job prepares images as the weights need", g.model.Name))
+		}
 		return nil
 	}
 	// Weights from a file are loaded into whichever network the job names. A job that sets its own
@@ -166,11 +176,34 @@ func (c *cache) adopt(f *job.File, g *given) error {
 		c.notes(fmt.Sprintf("the config.json beside the weights is not used in a job with its own model and learning rate: name the folder %s to prepare images as it says", platform.Quote(filepath.Dir(g.path))))
 		return nil
 	}
+	if err := c.checkSettings(f, g); err != nil {
+		return err
+	}
 	taken, err := f.Adopt(g.config.Model, g.config.Input)
 	if err != nil {
 		return fmt.Errorf("config.json of %s: %w", g.model.Name, err)
 	}
 	c.notes(inputNotes(f, g.config.Input, taken)...)
+	if g.config.Border && f.Input.Fit == job.FitPad {
+		c.notes("the weights were published with bars of the mean colour (crop_mode border), but the job trains and predicts with black ones")
+	}
+	return nil
+}
+
+// checkSettings refuses a published preprocessing that Convoy lacks, unless f has its own. It notes
+// unknown settings.
+func (c *cache) checkSettings(f *job.File, g *given) error {
+	if keys := g.config.Unknown; len(keys) > 0 {
+		c.notes(fmt.Sprintf("%s has settings that Convoy does not know and ignores: %s; if the publisher's code reads them, its scores may differ", g.model.Name, lists.First(keys, 10)))
+	}
+	if len(g.config.OtherInput) == 0 {
+		return nil
+	}
+	lacks := fmt.Sprintf("%s prepares images with %s, which Convoy does not support", g.model.Name, strings.Join(g.config.OtherInput, " and "))
+	if !f.Gives("input.resize") || !f.Gives("input.fit") {
+		return fmt.Errorf("%s: choose the preprocessing yourself, as in --set input.resize=224 --set input.fit=crop", lacks)
+	}
+	c.notes(lacks + ": your settings apply instead")
 	return nil
 }
 

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"strings"
 
 	"convoy/client"
+	"convoy/internal/formats/classnames"
 	"convoy/internal/inspect"
 	"convoy/internal/runs"
 	"convoy/internal/system/platform"
@@ -30,8 +32,7 @@ func (c *cache) read(ctx context.Context, f *job.File, g *given) (stored *Job, e
 		path, missing = c.published(ctx, g)
 	}
 	if missing == nil {
-		g.source, err = weights.Open(path)
-		return nil, err
+		return nil, c.open(ctx, g, path)
 	}
 	if j, ok := c.withStoredWeights(ctx, *f); ok {
 		c.notes(fmt.Sprintf("%s is not on this machine: the job starts from the copy of its weights in the run's folder", platform.Quote(from)))
@@ -44,9 +45,30 @@ func (c *cache) read(ctx context.Context, f *job.File, g *given) (stored *Job, e
 	return nil, err
 }
 
+// open sets g.source to the weights in a file, with the classes that their config.json names.
+func (c *cache) open(ctx context.Context, g *given, path string) (err error) {
+	if g.source, err = weights.Open(path); err != nil || g.model == nil {
+		return err
+	}
+	switch l, err := g.model.Classes(ctx, classnames.Any); {
+	case len(g.config.OtherOutput) > 0:
+		g.source.Classes = []string{} // no output belongs to a class
+		c.notes(fmt.Sprintf("%s has %s, so its classifier is not used", g.model.Name, strings.Join(g.config.OtherOutput, " and ")))
+	case errors.Is(err, classnames.ErrNone):
+	case err != nil:
+		c.notes(err.Error())
+	case classnames.Displaced(l.Names) != classnames.Unknown: // LABEL_0, LABEL_1 and so on are no names
+		g.source.Classes, g.source.Aliases = l.Names, l.IDs
+	}
+	return nil
+}
+
 // withStoredWeights opens the job file of a run with the weights in the run's folder. It fails if a
 // setting has changed that they depend on.
 func (o Opener) withStoredWeights(ctx context.Context, f job.File) (j Job, ok bool) {
+	if !f.NamesModel() { // a run's job file does
+		return j, false
+	}
 	blob, err := inspect.Start(filepath.Dir(f.At("")), f.Recipe(job.Data{}).Stored())
 	if err != nil {
 		return j, false

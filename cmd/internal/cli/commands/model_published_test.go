@@ -82,6 +82,36 @@ func TestPublishedWeightsPredictAsTheyAre(t *testing.T) {
 	wantAll(t, 2, "model eval net", "name one with --data")
 }
 
+func TestPublishedSettings(t *testing.T) {
+	publish(t)
+	const predict = "model predict net new/red/a.png"
+	config, err := os.ReadFile("net/config.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	with := func(setting string) {
+		if err := os.WriteFile("net/config.json", []byte(strings.Replace(string(config), "{", "{"+setting+",", 1)), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	says(t, 0, "model summary hf-hub:org/net", "2 classes")
+	says(t, 0, "train --data new --epochs 1 --weights net", "2 of 2 classes")
+	with(`"problem_type": "multi_label_classification", "sharpen": 2`)
+	says(t, 0, "model export net -o m.safetensors", "ignores: sharpen")
+	if w, err := checkpoint.ReadWeights("m.safetensors"); err != nil || !strings.Contains(w.Meta["output"], "sigmoid") {
+		t.Errorf("output %s, %v", w.Meta["output"], err)
+	}
+	says(t, 0, "model eval m.safetensors --data new", "mAP")
+	with(`"problem_type": "regression"`)
+	says(t, 2, predict, "problem_type=regression")
+	says(t, 0, "train --data new --epochs 1 --weights net", "4 of 5 layers")
+	with(`"crop_border_pixels": 2`)
+	says(t, 2, predict, "crop_border_pixels=2")
+	says(t, 0, predict+" --set input.resize=28 --set input.fit=crop", "your settings apply")
+	with(`"id2label": {"0": 1, "1": 0}`)
+	says(t, 0, "model export net -o m.onnx", "output 0 is class 1")
+}
+
 // TestPredictWithPinnedWeights downloads 47 MB.
 func TestPredictWithPinnedWeights(t *testing.T) {
 	skip.Offline(t)

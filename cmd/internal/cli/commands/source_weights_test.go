@@ -60,3 +60,20 @@ func TestTrainFromWeights(t *testing.T) {
 		t.Errorf("it continued from %+v", continuedRecipe(t, r))
 	}
 }
+
+func TestWeightsBringTheirNetwork(t *testing.T) {
+	amongFiles(t, "job.yaml", "model: {layers: [{type: conv, out: 4, kernel: 3}, {type: flatten}, {type: linear, out: 2}]}")
+	for i, name := range strings.Fields("two/b two/c three/a three/b three/c") {
+		glowing(t, name+"/1.png", i, 8, 1)
+		glowing(t, name+"/2.png", i, 8, 2)
+	}
+	const train = "train --epochs 1 --threads 1 "
+	says(t, 0, train+"--job job.yaml --data two --resize 6 --fit pad --out run")
+	for _, from := range []string{"run", "run/" + rundir.Model} {
+		says(t, 0, train+"--data three --weights "+from, "input.resize=6, input.fit=pad", "2 of 2 layers", "2 of 3 classes", "new: a")
+	}
+	says(t, 0, train+"--data three --weights run --resize 7", "1 of 2 layers")
+	says(t, 0, train+"--job job.yaml --data two --weights run", "add --set input.resize=6 --set input.fit=pad")
+	says(t, 0, train+"--data two --resize 28 --out default")
+	says(t, 0, train+"--data two --weights default", "5 of 5 layers")
+}

@@ -56,8 +56,8 @@ func TestPrintedEvaluation(t *testing.T) {
 	}
 	r.network.Recipe.Model, r.Result = "lenet", resultOf(r.Confusion)
 	r.Mistakes = []inspect.Mistake{
-		{File: "dog/\x1b.png", Labels: []int32{1}, Class: 0, Probability: 0.99},
-		{Place: inspect.Place{Split: "test", Index: 7}, Labels: []int32{0}, Class: 2, Probability: 0.5},
+		{File: "dog/\x1b.png", Labels: []int32{1}, Class: 0, Probability: 0.99, Margin: 4.6},
+		{Place: inspect.Place{Split: "test", Index: 7}, Labels: []int32{0}, Class: 2, Probability: 0.5, Margin: 0.25},
 	}
 	var out bytes.Buffer
 	if err := r.print(&out); err != nil {
@@ -81,10 +81,10 @@ rows are the classes, columns the predictions
 1 dog   1   3   1
 2       ·   ·   ·
 
-the most confident mistakes; check whether their labels are right
-EXAMPLE         CLASS  PREDICTED  PROBABILITY
-dog/\x1b.png    dog    cat        99.00 %
-test example 7  cat    2          50.00 %
+the most confident mistakes, by logit margin; check whether their labels are right
+EXAMPLE         CLASS  PREDICTED  PROBABILITY  MARGIN
+dog/\x1b.png    dog    cat        99.00 %      4.60
+test example 7  cat    2          50.00 %      0.25
 `
 	if out.String() != want {
 		t.Errorf("printed\n%s\nwant\n%s", out.String(), want)

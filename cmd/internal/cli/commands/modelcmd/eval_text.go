@@ -30,7 +30,7 @@ func (r evaluated) print(w io.Writer) error {
 	out.Pairs(r.figureRows())
 	r.printClasses(&out)
 	if len(r.Mistakes) > 0 {
-		out.Printf("\nthe most confident mistakes; check whether their labels are right\n")
+		out.Printf("\nthe most confident mistakes, by logit margin; check whether their labels are right\n")
 		out.Table(layout.Table{Wrapped: []string{"LABELS"}}, r.mistakeRows())
 	}
 	out.Printf("%s", runs.Remarks("", r.cautions))
@@ -146,7 +146,7 @@ func (r evaluated) pairRows() [][]string {
 }
 
 func (r evaluated) mistakeRows() [][]string {
-	rows := [][]string{{"EXAMPLE", "CLASS", "PREDICTED", "PROBABILITY"}}
+	rows := [][]string{{"EXAMPLE", "CLASS", "PREDICTED", "PROBABILITY", "MARGIN"}}
 	if r.Result.Several {
 		rows[0][1], rows[0][2] = "LABELS", "MISTAKE"
 	}
@@ -157,7 +157,7 @@ func (r evaluated) mistakeRows() [][]string {
 		} else {
 			given = r.names[m.Labels[0]]
 		}
-		rows = append(rows, []string{printable.Text(exampleOf(m)), given, answer, text.Percent(m.Probability)})
+		rows = append(rows, []string{printable.Text(exampleOf(m)), given, answer, text.Percent(m.Probability), fmt.Sprintf("%.2f", m.Margin)})
 	}
 	return rows
 }
@@ -182,6 +182,7 @@ func (r evaluated) album() picture.Album {
 			"labelled " + r.network.Names(m.Labels),
 			fmt.Sprintf("%s %s", verdict(m), r.names[m.Class]),
 			"probability " + text.Percent(m.Probability),
+			fmt.Sprintf("logit margin %.2f", m.Margin),
 		}})
 	}
 	return a

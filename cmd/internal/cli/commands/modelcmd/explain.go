@@ -4,18 +4,15 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
-	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/infer"
+	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/picture"
 	"convoy/internal/inspect"
-	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 )
@@ -99,26 +96,14 @@ func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m class
 	return f.out.Print(c, ExplanationJSON{file.Path, shown.json(e.Answer), shown.classJSON(e.Class)}, "%s: the map of %s", file.Path, e.Class.Name)
 }
 
-// classCalled returns the class of --class. A name takes precedence over a number. In a list of
-// synonyms, such as ImageNet's "tabby, tabby cat", any one matches.
+// classCalled returns the class of --class.
 func classCalled(given string, names []string) (int, error) {
 	if given == "" {
 		return infer.Best, nil
 	}
-	isGiven := func(word string) bool { return strings.EqualFold(strings.TrimSpace(word), given) }
-	for _, fits := range []func(string) bool{
-		func(name string) bool { return name == given },
-		func(name string) bool { return isGiven(name) || slices.ContainsFunc(strings.Split(name, ","), isGiven) },
-	} {
-		if i := slices.IndexFunc(names, fits); i >= 0 {
-			if k := slices.IndexFunc(names[i+1:], fits); k >= 0 {
-				return 0, failure.Usagef("--class %q fits the classes %d and %d: give the number", given, i, i+1+k)
-			}
-			return i, nil
-		}
+	class, err := classnames.List{Names: names}.Find(given)
+	if err != nil {
+		return 0, failure.Usagef("--class %w", err)
 	}
-	if i, err := strconv.Atoi(given); err == nil && i >= 0 && i < len(names) {
-		return i, nil
-	}
-	return 0, failure.Usagef("--class %q: name one of %s, or a number from 0 to %d", given, lists.First(names, 10), len(names)-1)
+	return class, nil
 }

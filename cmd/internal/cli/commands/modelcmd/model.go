@@ -183,7 +183,9 @@ func (s subject) findThresholds(c *cobra.Command, t *inspect.Trained, pool *kern
 	if !t.Several() {
 		return "", nil
 	}
-	_ = t.ReadThresholds(c.Context(), s.run.Rows) // without a ledger, the validation examples give the same ones
+	if s.run != nil {
+		_ = t.ReadThresholds(c.Context(), s.run.Rows) // without a ledger, the validation examples give the same ones
+	}
 	meter := progress.Start(c, "choosing thresholds", "examples")
 	defer meter.Close()
 	why, err := t.ChooseThresholds(c.Context(), pool, meter.Count)

@@ -1,0 +1,30 @@
+package resolve
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"convoy/internal/formats/classnames"
+	"convoy/job"
+)
+
+// forClasses spells the names in w as the data set does, because workers look them up exactly.
+func forClasses(w job.ClassWeights, classes []string) (job.ClassWeights, error) {
+	if len(w.ByName) == 0 {
+		return w, nil
+	}
+	given, byName := slices.Sorted(maps.Keys(w.ByName)), map[string]float32{}
+	for i, class := range (classnames.List{Names: classes}).Match(given) {
+		name := given[i]
+		if class != classnames.Unknown {
+			name = classes[class]
+		}
+		if _, twice := byName[name]; twice {
+			return w, fmt.Errorf("class_weights gives class %q in two spellings: remove one", name)
+		}
+		byName[name] = w.ByName[given[i]]
+	}
+	w.ByName = byName
+	return w, w.CheckNames(classes)
+}

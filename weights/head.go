@@ -1,0 +1,95 @@
+package weights
+
+import (
+	"fmt"
+	"slices"
+
+	"convoy/data"
+	"convoy/internal/formats/classnames"
+)
+
+// head says which outputs of a given classifier the classes of a job start from. The zero value takes
+// a classifier of the right size as it is.
+type head struct {
+	renewed bool // all classes are new
+	// rows has the given output for each class, or classnames.Unknown. It applies to a classifier with
+	// that many outputs.
+	rows    []int32
+	outputs int
+	note    string // says how the classes were matched, if the classifier is taken
+}
+
+// headFor matches the classes of a data set with those of the source.
+func (s *Source) headFor(m data.Manifest) head {
+	names := m.NamesOfClasses()
+	h := head{outputs: len(s.Classes)}
+	switch {
+	case slices.Equal(s.Classes, names):
+		return head{}
+	case s.Classes == nil:
+		// Convoy sorts labels as text, whereas other programs train output k for label k.
+		if h.rows = classnames.ByValue(len(names), names); h.rows == nil || s.ownOrder {
+			return head{note: "the given classifier has no names of classes, so its outputs are matched by position"}
+		}
+		if slices.IsSorted(h.rows) {
+			return head{}
+		}
+		h.outputs, h.note = len(names), "the given classifier has no names of classes, so its outputs are matched with the labels by value"
+		return h
+	case m.ClassNames == nil && len(names) != len(s.Classes): // their numbers agree by chance
+		return head{renewed: true}
+	}
+	h.rows = classnames.List{Names: s.Classes, IDs: s.Aliases, Synonyms: !s.ownOrder}.Match(names)
+	var fresh []string
+	for class, row := range h.rows {
+		if row == classnames.Unknown {
+			fresh = append(fresh, names[class])
+		}
+	}
+	kept := len(names) - len(fresh)
+	if kept == 0 || 2*kept < min(len(names), h.outputs) { // it is another task, as with one flower that ImageNet has too
+		return head{renewed: true}
+	}
+	h.note = fmt.Sprintf("%d of %d classes start from the given classifier, matched by name", kept, len(names))
+	if len(fresh) > 0 {
+		h.note += "; new: " + listed(fresh)
+	}
+	return h
+}
+
+// keepsHead reports whether a layer of the classifier starts from a file's layer.
+func (t target) keepsHead(from *layer) bool {
+	if t.classes.rows == nil {
+		return !t.classes.renewed && from.dims()[0] == t.net.Classes()
+	}
+	mixing := 0 // in a second such layer, as in NiN, the columns would have to move too
+	for _, other := range t.layers {
+		if other.head && len(other.dims()) > 1 {
+			mixing++
+		}
+	}
+	return mixing == 1 && from.dims()[0] == t.classes.outputs
+}
+
+// asGiven returns a layer with the shapes that a file must have for it.
+func (h head) asGiven(l *layer) *layer {
+	if !l.head || h.rows == nil {
+		return l
+	}
+	given := *l
+	given.first, given.tensors = false, slices.Clone(l.tensors)
+	for i, a := range given.tensors {
+		given.tensors[i].dims = append([]int{h.outputs}, a.dims[1:]...)
+	}
+	return &given
+}
+
+// copyRows gives each class its row of a tensor. It leaves the rows of new classes as they are.
+func (h head) copyRows(to, from array) {
+	n := len(to.values) / len(h.rows)
+	for class, row := range h.rows {
+		if row != classnames.Unknown {
+			copy(to.values[class*n:][:n], from.values[int(row)*n:])
+		}
+	}
+}
