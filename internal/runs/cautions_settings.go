@@ -87,6 +87,9 @@ func falls(from, to float64, n int, least float64) bool {
 	return from-to > max(least, oneSided*math.Sqrt(variance))
 }
 
+// poorTuning is a score that fine-tuning exceeds on most sets.
+const poorTuning = 0.8
+
 // mirrored is for a job that was never evaluated without mirroring, so that the harm is only possible.
 func (e Evaluated) mirrored(c *api.Course) []Caution {
 	r := e.Recipe
@@ -94,7 +97,11 @@ func (e Evaluated) mirrored(c *api.Course) []Caution {
 	if n := len(r.Stages); n > 0 {
 		flips = r.Stages[n-1].Augmentation(r.Augment).Flip
 	}
-	if !flips || c.GetLast() == nil || c.Staged != nil || e.answers() == nil || e.Scores.Measured.Unequal() {
+	if !flips || c.GetLast() == nil || c.Staged != nil {
+		return nil
+	}
+	guesses := e.answers() != nil && !e.Scores.Measured.Unequal()
+	if tunedBadly := len(r.Stages) > 1 && c.Last.Score < poorTuning; !guesses && !tunedBadly {
 		return nil
 	}
 	return []Caution{{Kind: Mirrored, Text: "The training mirrored half of the images. " + stopMirroring}}

@@ -10,15 +10,17 @@ import (
 
 func TestHarmfulSettings(t *testing.T) {
 	for name, c := range map[string]struct {
-		flip, long, unstaged bool
-		before, after, train float64 // the first stage ends with all training examples right
-		kind, advice         string
+		flip, long, unstaged, short bool
+		before, after, train        float64 // the first stage ends with all training examples right
+		kind, advice                string
 	}{
 		"better":             {flip: true, before: 0.72, after: 0.74, train: 0.8},
 		"chance":             {flip: true, before: 0.9, after: 0.88, train: 0.9},
 		"arrows":             {flip: true, before: 1, after: 0.81, train: 0.67, kind: WorseStage, advice: "100.00 % after epoch 3 to 81.00 %. " + stopMirroring},
 		"arrows, with luck":  {flip: true, before: 1, after: 1, train: 0.67, kind: WorseStage, advice: stopMirroring},
 		"arrows, one stage":  {flip: true, unstaged: true, after: 0.5, train: 0.5, kind: Mirrored, advice: stopMirroring},
+		"arrows, one epoch":  {flip: true, short: true, after: 0.67, kind: Mirrored, advice: stopMirroring},
+		"flowers, one epoch": {flip: true, short: true, after: 0.88},
 		"forgetting":         {before: 0.9, after: 0.7, train: 1, kind: WorseStage, advice: "%. Try a lower --lr, or `--freeze backbone`."},
 		"long photos":        {long: true, before: 0.6, after: 0.6, train: 1, kind: Cropped, advice: "--fit pad"},
 		"long, but unharmed": {long: true, before: 0.99, after: 0.99, train: 1},
@@ -36,7 +38,10 @@ func TestHarmfulSettings(t *testing.T) {
 			s.AspectRatios[0] = 4
 		}
 		if c.unstaged {
-			r.Stages, s.Course.Staged = nil, nil
+			r.Stages = nil
+		}
+		if c.unstaged || c.short {
+			s.Course.Staged = nil
 		}
 		measured := &api.Measured{Labels: 300, Occurring: 2, CommonestExamples: 150, RarestExamples: 150}
 		got := Evaluated{Scores: &api.Scores{Accuracy: c.after, Measured: measured}, Examples: 300, Recipe: r, Name: func(int) string { return "" }}.harms(s)

@@ -49,6 +49,7 @@ func TestAllViewsAgreeOnAStagedRunOfLongPhotos(t *testing.T) {
 	}
 	loss := text.Loss(epochs[2].TrainLoss)
 	wantAll(t, 0, "job status run", loss, caution)
+	wantAll(t, 0, "job plot run -o run.svg", loss)
 	command(t, "job", "report", "run", "-o", "run.html")
 	page, err := os.ReadFile("run.html")
 	must(t, err)
@@ -58,14 +59,14 @@ func TestAllViewsAgreeOnAStagedRunOfLongPhotos(t *testing.T) {
 		}
 	}
 
+	_, steps, _ := strings.Cut(printed, "What next?")
 	for _, next := range []string{"data check ", "model eval ", "model explain "} {
-		_, args, _ := strings.Cut(printed, "    coordinator "+next)
+		_, args, _ := strings.Cut(steps, next)
 		args, _, _ = strings.Cut(args, "\n")
+		words := strings.Fields(strings.Replace(args, "IMAGE", "strips/good/0.png", 1))
 		if next == "data check " { // a temporary folder's path may be quoted
-			args = strings.Trim(args, `'"`)
-			command(t, "data", "check", args)
-			continue
+			words = []string{strings.Trim(args, `'"`)}
 		}
-		command(t, strings.Fields(next+strings.Replace(args, "IMAGE", "strips/good/0.png", 1))...)
+		command(t, append(strings.Fields(next), words...)...)
 	}
 }

@@ -1,6 +1,7 @@
 package jobcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -46,14 +47,21 @@ or .png.`,
 				return err
 			}
 			var drawn []picture.Run
+			var losses []string
 			var evaluated []*api.Scores
 			err = r.WithFinder(c, func(f *runs.Finder) error {
 				for _, name := range args {
-					curves, last, err := curvesOf(c.Context(), f, name)
+					run, err := f.Run(c.Context(), name)
+					if err != nil {
+						return err
+					}
+					curves, last, err := curvesOf(c.Context(), run, name)
 					if err != nil {
 						return err
 					}
 					drawn, evaluated = append(drawn, curves), append(evaluated, last)
+					s, _ := run.Status(c.Context()) // a ledger outside its folder has none
+					losses = append(losses, text.TrainLoss(s))
 				}
 				return nil
 			})
@@ -67,7 +75,7 @@ or .png.`,
 			if err := file.Write(content); err != nil {
 				return err
 			}
-			return printCurves(c, out, drawn, text.Leading(evaluated...))
+			return printCurves(c, out, drawn, losses, text.Leading(evaluated...))
 		},
 	}
 	out.Flag(c, "SVG or PNG file to write")
@@ -90,11 +98,7 @@ func stagesOf(canonical []byte) []picture.Stage {
 
 // curvesOf returns a run's training loss by step, its primary metric by epoch, and the last epoch's
 // metrics.
-func curvesOf(ctx context.Context, f *runs.Finder, name string) (curves picture.Run, last *api.Scores, err error) {
-	run, err := f.Run(ctx, name)
-	if err != nil {
-		return curves, nil, err
-	}
+func curvesOf(ctx context.Context, run runs.Run, name string) (curves picture.Run, last *api.Scores, err error) {
 	curves.Name = filepath.Base(run.ID())
 	var tally ledger.Tally
 	canonical, err := run.Recipe()
@@ -132,7 +136,7 @@ func splitOf(drawn []picture.Run) string {
 }
 
 // printCurves prints what was drawn.
-func printCurves(c *cobra.Command, out cli.Destination, drawn []picture.Run, metric string) error {
+func printCurves(c *cobra.Command, out cli.Destination, drawn []picture.Run, losses []string, metric string) error {
 	if out.Output == cli.JSON {
 		return cli.WriteJSON(c.OutOrStdout(), cli.FileJSON{File: out.Path})
 	}
@@ -140,12 +144,12 @@ func printCurves(c *cobra.Command, out cli.Destination, drawn []picture.Run, met
 	if split := splitOf(drawn); split != api.SplitOf(nil) {
 		rows[0][4] = strings.ToUpper(split + " " + metric)
 	}
-	for _, r := range drawn {
+	for i, r := range drawn {
 		last, accuracy := r.Loss[len(r.Loss)-1], ""
 		if n := len(r.Accuracy); n > 0 {
 			accuracy = text.Percent(r.Accuracy[n-1].Y)
 		}
-		rows = append(rows, []string{r.Name, fmt.Sprint(int(last.X)), text.Loss(last.Y), fmt.Sprint(len(r.Accuracy)), accuracy})
+		rows = append(rows, []string{r.Name, fmt.Sprint(int(last.X)), cmp.Or(losses[i], text.Loss(last.Y)), fmt.Sprint(len(r.Accuracy)), accuracy})
 	}
 	if err := cli.Table(c.OutOrStdout(), rows); err != nil {
 		return err
