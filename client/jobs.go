@@ -59,12 +59,18 @@ func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 	return response.GetJob(), err
 }
 
-// copiesIn returns nil for a set without copies, and for nil.
+// copiesIn returns nil for a set without leaks, and for nil.
 func copiesIn(set *data.Set) *api.Copies {
-	if set == nil || set.Duplicates == (data.Duplicates{}) {
+	if set == nil || set.Duplicates == (data.Duplicates{}) && set.Leaks == (data.Leaks{}) {
 		return nil
 	}
-	return &api.Copies{Validation: uint32(set.Duplicates.Val), Test: uint32(set.Duplicates.Test)}
+	l := set.Leaks
+	return &api.Copies{
+		Validation: uint32(set.Duplicates.Val), Test: uint32(set.Duplicates.Test),
+		NearValidation: uint32(l.Near.Val), NearTest: uint32(l.Near.Test),
+		GroupedValidation: uint32(l.Grouped.Val), GroupedTest: uint32(l.Grouped.Test),
+		TrainedValidation: uint32(l.Trained.Val), TrainedTest: uint32(l.Trained.Test), Untraced: l.Untraced,
+	}
 }
 
 // Status returns a job's status.

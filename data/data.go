@@ -26,6 +26,7 @@ import (
 	"convoy/data/internal/check"
 	"convoy/data/internal/formats"
 	"convoy/data/internal/shard"
+	"convoy/data/internal/split"
 	"convoy/internal/system/host"
 	"convoy/internal/text/suggest"
 )
@@ -61,7 +62,13 @@ type Set struct {
 	Copies Duplicates
 	// Regrouped reports that the splits differ from those with Options.IgnoreDuplicates.
 	Regrouped bool
+	// Leaks counts the other ways in which validation and test examples depend on the training.
+	Leaks Leaks
 
+	groupings      []split.Grouping          // all given, or all suspected
+	grouped        bool                      // the options' groups are among them
+	groupNote      string                    // among Notes
+	roles          map[string][]split.Role   // of each split; nil except after After
 	duplicateNotes []string                  // those of Notes that another split outdates
 	testFolder     string                    // folder with the test examples, if they came from one
 	names          func() (fileNames, error) // may be nil

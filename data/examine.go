@@ -8,6 +8,7 @@ import (
 	"convoy/data/imagefile"
 	"convoy/data/internal/check"
 	"convoy/data/internal/formats"
+	"convoy/data/internal/split"
 	"convoy/internal/lists"
 )
 
@@ -33,6 +34,7 @@ const (
 	FoundUnreadable      = check.Unreadable
 	FoundPartlyRead      = check.PartlyRead
 	FoundAcrossSplits    = check.AcrossSplits
+	FoundSharedGroups    = check.SharedGroups
 	FoundDifferentLabels = check.DifferentLabels
 	FoundWithinSplit     = check.WithinSplit
 	FoundUntrainedClass  = check.UntrainedClass
@@ -59,20 +61,24 @@ type Located struct {
 	Height, Width int // pixels
 }
 
-// Examine looks for faults in the set called name: duplicates and near-duplicates, tiny or
-// missing classes, odd sizes, blank images and unreadable files. It reads the files as they are,
+// Examine looks for faults in the set called name: duplicates and near-duplicates, divided groups,
+// tiny or missing classes, odd sizes, blank images and unreadable files. It reads the files as they are,
 // and sets no examples aside. Images may have any size. It uses only the options Format, Nested,
 // Table, Layout, Scratch and Progress.
 func Examine(ctx context.Context, name, dir string, o Options) (found Examination, err error) {
 	o = Options{Format: o.Format, Nested: o.Nested, Table: o.Table, Layout: o.Layout, Scratch: o.Scratch, Progress: o.Progress, Whole: true, Background: imagefile.White}
-	files, err := readToExamine(ctx, name, dir, o)
+	files, stored, err := readToExamine(ctx, name, dir, o)
 	if err != nil {
 		return found, err
 	}
 	defer func() { err = errors.Join(err, files.Close()) }()
 	m, n := describe(files), files.Counts()
 	names := m.NamesOfClasses()
-	findings, prints, err := check.Examine(ctx, files, names, o.forReader().Begin)
+	groups, err := examineGroups(ctx, &files, stored, o)
+	if err != nil {
+		return found, fmt.Errorf("data set %q: %w", name, err)
+	}
+	findings, prints, err := check.Examine(ctx, files, names, groups, o.forReader().Begin)
 	if err != nil {
 		return found, fmt.Errorf("data set %q: %w", name, err)
 	}
@@ -91,8 +97,25 @@ func Examine(ctx context.Context, name, dir string, o Options) (found Examinatio
 	}), files.Notes, overviewOf(m, files)}, nil
 }
 
-// readToExamine returns a set's examples. Those from image files are prints.
-func readToExamine(ctx context.Context, name, dir string, o Options) (files formats.Set, err error) {
+// examineGroups looks for groups in several splits. It takes the results of readToExamine.
+func examineGroups(ctx context.Context, files *formats.Set, stored *Set, o Options) (f check.Finding, err error) {
+	test := split.Aside{Of10000: defaultValidation}
+	if stored != nil {
+		if stored, err = stored.withGroups(o); err != nil {
+			return f, err
+		}
+		return check.Groups(ctx, *files, stored.groupings, test, stored.Manifest.setAside(stored.Leaks.Grouped))
+	}
+	groupings, err := split.GroupingsOf(files, o.Table.GroupColumn, o.Layout.GroupPattern)
+	if err != nil {
+		return f, err
+	}
+	return check.Groups(ctx, *files, groupings, test, false)
+}
+
+// readToExamine returns a set's examples. Those from image files are prints. It also returns the set
+// itself if that is built in or imported.
+func readToExamine(ctx context.Context, name, dir string, o Options) (files formats.Set, set *Set, err error) {
 	if !Builtin(name) && !IsImported(dir) {
 		reader := o.forReader()
 		reader.Summary = check.Summary
@@ -100,17 +123,17 @@ func readToExamine(ctx context.Context, name, dir string, o Options) (files form
 			files, err = formats.Read(ctx, name, dir, reader)
 		}
 		if err != nil {
-			return files, fmt.Errorf("data set %q: %w", name, err)
+			return files, nil, fmt.Errorf("data set %q: %w", name, err)
 		}
-		return files, nil
+		return files, nil, nil
 	}
-	set, err := Stream(ctx, name, dir, o)
+	set, err = Stream(ctx, name, dir, o)
 	if err != nil {
-		return files, err
+		return files, nil, err
 	}
 	advance := begin(o.Progress, StageLabels, set.Manifest.counts().All())
 	if files, err = set.asFiles(ctx, func(string, []byte) { advance(1) }); err != nil {
-		return files, errors.Join(err, set.Close())
+		return files, nil, errors.Join(err, set.Close())
 	}
-	return files, nil
+	return files, set, nil
 }

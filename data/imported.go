@@ -69,7 +69,7 @@ func (s source) write(ctx context.Context, dir string) (Manifest, error) {
 	if err != nil {
 		return Manifest{}, err
 	}
-	if err := to.PutNames(&Set{Manifest: m, names: s.names()}); err != nil {
+	if err := errors.Join(to.PutNames(&Set{Manifest: m, names: s.names()}), s.writeGroups(dir)); err != nil {
 		return Manifest{}, err
 	}
 	return m, to.PutManifest(m)
@@ -88,7 +88,7 @@ func IsImported(dir string) bool {
 // Keeps reports whether dir holds an imported set or a Store, and the named entry of dir
 // belongs to it.
 func Keeps(dir, entry string) bool {
-	return (entry == store.Shards || entry == store.Manifests || entry == store.Names) && IsImported(dir)
+	return (entry == store.Shards || entry == store.Manifests || entry == store.Names || entry == groupsFile) && IsImported(dir)
 }
 
 // importedManifest reads the manifest of the set in dir. It changes nothing
@@ -151,6 +151,9 @@ func openImported(ctx context.Context, name, dir string, memory int64, p Progres
 	set.names = sync.OnceValues(func() (fileNames, error) { return (&Store{store.Dir(dir)}).names(m) })
 	if c != nil {
 		set.noteDuplicates(c)
+	}
+	if err := set.readGroups(dir); err != nil {
+		return nil, err
 	}
 	return set, nil
 }

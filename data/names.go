@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"sync"
 
-	"convoy/data/internal/formats"
 	"convoy/data/internal/store"
 	"convoy/digest"
 	"convoy/internal/system/platform"
@@ -40,13 +39,9 @@ func (s *Set) Files(split string) ([]string, error) {
 // PackedNames returns the paths of all splits in the form in which they are stored and sent. It
 // returns nil if they are unknown.
 func (s *Set) PackedNames() ([]byte, error) {
-	var all []string
-	for _, split := range formats.Splits {
-		files, err := s.Files(split)
-		if err != nil || len(files) != s.Manifest.Len(split) {
-			return nil, err
-		}
-		all = append(all, files...)
+	all, err := s.allFiles()
+	if all == nil {
+		return nil, err
 	}
 	return store.PackNames(all)
 }

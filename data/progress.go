@@ -23,7 +23,7 @@ const (
 	StageShard  Stage = "making shards"
 	StageCheck  Stage = "checking shards"
 
-	StageThumbnails Stage = check.StageThumbnails // these two are Examine's
+	StageThumbnails Stage = check.StageThumbnails // also when earlier images are recognised
 	StageCompare    Stage = check.StageCompare
 
 	StageDownload Stage = "downloading weights" // before a job's set is opened

@@ -24,7 +24,9 @@ type source struct {
 	progress  Progress                // of build; may be nil
 	files     formats.Set             // empty unless the set comes from files
 	census    *check.Census           // that build fills; may be nil
-	regrouped bool                    // see Set
+	regrouped bool                    // see Set, also for the rest
+	groupings []split.Grouping
+	roles     map[string][]split.Role
 }
 
 // openSource finds the set called name in dir. After it succeeds, close the
@@ -46,16 +48,28 @@ func openSource(ctx context.Context, name, dir string, o Options) (source, error
 	if files.Transparent && about.HasPhotos() {
 		about.Photos.Background = string(o.background())
 	}
-	d := split.Divider{Files: files, IgnoreDuplicates: o.IgnoreDuplicates || o.IgnoreCopies, Begin: func(n int) func(int) { return begin(o.Progress, StageCopies, n) }}
+	d := o.divider()
+	d.Files = files
 	if err := o.divide(ctx, &d, &about); err != nil {
 		return source{}, errors.Join(fmt.Errorf("data set %q: %w", name, err), files.Close())
 	}
 	return newSource(about, d, o.Progress), nil
 }
 
+// divider returns one that still lacks its files.
+func (o Options) divider() split.Divider {
+	return split.Divider{IgnoreDuplicates: o.IgnoreDuplicates || o.IgnoreCopies, Begin: func(n int) func(int) { return begin(o.Progress, StageCopies, n) }}
+}
+
 // divide makes the splits that the options ask for, and records how in the manifest.
-func (o Options) divide(ctx context.Context, d *split.Divider, m *Manifest) error {
+func (o Options) divide(ctx context.Context, d *split.Divider, m *Manifest) (err error) {
 	files := &d.Files
+	if !o.Whole {
+		if d.Groupings, err = split.GroupingsOf(files, o.Table.GroupColumn, o.Layout.GroupPattern); err != nil {
+			return err
+		}
+	}
+	files.Attributes = nil // the set need not hold their tables
 	if o.Whole && files.Test.Len() == 0 {
 		files.Train, files.Test = formats.Examples{}, files.Train
 	}
@@ -87,7 +101,7 @@ func newSource(about Manifest, d split.Divider, p Progress) source {
 	about.Train, about.Val, about.Test = files.Train.Len(), files.Val.Len(), files.Test.Len()
 	return source{
 		about: about, read: map[string]shard.Reader{Train: files.Train.Read, Val: files.Val.Read, Test: files.Test.Read}, progress: p, files: files,
-		census: check.NewCensus(files.Counts()), regrouped: d.Regrouped,
+		census: check.NewCensus(files.Counts()), regrouped: d.Regrouped, groupings: d.Groupings, roles: d.Roles,
 	}
 }
 
@@ -119,7 +133,10 @@ func (s source) explain(set *Set) {
 	if s.files.Departs {
 		set.LabelTable = s.files.Reading.Path
 	}
+	set.groupings, set.grouped, set.roles = s.groupings, true, s.roles
 	set.noteDuplicates(s.census)
+	set.noteGroups()
+	set.countTrained()
 }
 
 // names returns a function that gives the names of the files, and holds nothing else of them.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/zeebo/xxh3"
@@ -49,21 +50,33 @@ func (s *Set) WithValidation(ctx context.Context, v job.Validation, p Progress) 
 	return s.Divided(ctx, Options{Val: v, Progress: p})
 }
 
-// Divided is like WithValidation, but takes its settings from o.Val,
-// o.IgnoreDuplicates and o.Progress.
+// Divided is like WithValidation, but takes its settings from o.Val, o.IgnoreDuplicates,
+// o.Progress and, for an imported set, the groups of o.Table and o.Layout. It chooses the splits that
+// were set aside again if they divide groups, or have images that After has found to be trained.
 func (s *Set) Divided(ctx context.Context, o Options) (*Set, error) {
-	switch m, v := s.Manifest, o.Val; {
+	m := s.Manifest
+	s, err := s.withGroups(o)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", m.Title(), err)
+	}
+	switch v := o.Val; {
 	case v == job.ValidationNone && m.ValAside != nil:
 		return nil, fmt.Errorf("%s has a validation split that was set aside at its import: leave out the validation, or import it again", m.Title())
 	case v == job.ValidationNone && m.Val > 0:
 		without := *s
 		without.Val, without.Manifest.Val, without.Duplicates.Val, without.Copies.Val = nil, 0, 0, 0
 		without.Manifest.Shards = slices.DeleteFunc(slices.Clone(m.Shards), func(s Shard) bool { return s.Split == Val })
+		without.Leaks.Near.Val, without.Leaks.Trained.Val = 0, 0
+		without.noteGroups()
 		return &without, nil
-	case v <= 0 || v == m.valShare():
+	case v > 0 && v != m.valShare() && m.Val > 0:
+		return nil, fmt.Errorf("%s: %w", m.Title(), split.ErrOwnVal)
+	case v > 0 && v != m.valShare():
+		m.ValAside = &Aside{Of10000: int(v)}
+	case !s.hasAvoidableLeaks():
 		return s, nil
 	}
-	divided, err := s.withValAside(ctx, o)
+	divided, err := s.dividedAs(ctx, m, o)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Manifest.Title(), err)
 	}
@@ -78,18 +91,14 @@ func (m Manifest) valShare() job.Validation {
 	return job.Validation(m.ValAside.Of10000)
 }
 
-// withValAside reads the labels of a set without a validation split, and divides its examples like
-// those of files.
-func (s *Set) withValAside(ctx context.Context, o Options) (_ source, err error) {
-	m := s.Manifest
-	if m.Val > 0 {
-		return source{}, split.ErrOwnVal
-	}
+// dividedAs reads the labels of a set, and sets examples aside as m says, like those of files. The
+// test split stays unless the set has leaks.
+func (s *Set) dividedAs(ctx context.Context, m Manifest, o Options) (_ source, err error) {
 	if m.Builtin() {
 		m.Name, m.Generator = DigitsWithVal, 0
 	}
-	m.ValAside = &Aside{Of10000: int(o.Val)}
-	d := split.Divider{IgnoreDuplicates: o.IgnoreDuplicates || o.IgnoreCopies, Regrouped: s.Regrouped}
+	d := o.divider()
+	d.Regrouped, d.Groupings, d.Roles, d.LaterVal = s.Regrouped, s.groupings, maps.Clone(s.roles), int(m.valShare())
 	advance := begin(o.Progress, StageLabels, m.counts().All())
 	d.Files, err = s.asFiles(ctx, func(name string, stored []byte) {
 		advance(1)
@@ -97,7 +106,14 @@ func (s *Set) withValAside(ctx context.Context, o Options) (_ source, err error)
 			d.Hashes = append(d.Hashes, xxh3.Hash128(stored))
 		}
 	})
-	if err == nil {
+	if s.Manifest.ValAside != nil {
+		d.Recall(Val)
+	}
+	if err == nil && m.Validation != nil && s.hasAvoidableLeaks() {
+		d.Recall(Test)
+		err = d.SetTestAside(ctx, split.Aside(*m.Validation))
+	}
+	if err == nil && m.ValAside != nil {
 		err = d.SetValAside(ctx, split.Aside(*m.ValAside))
 	}
 	return newSource(m, d, o.Progress), err
@@ -109,7 +125,7 @@ func (s *Set) asFiles(ctx context.Context, see func(split string, stored []byte)
 	files = formats.Set{
 		Shape: m.shape(), Side: m.Photos.Side,
 		Classes: m.Classes, ClassNames: m.ClassNames, LabelSets: m.LabelSets, TestFolder: s.testFolder, LabelsFrom: s.LabelsFrom, Close: s.Close,
-		Notes: slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return slices.Contains(s.duplicateNotes, note) }),
+		Notes: slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return note == s.groupNote || slices.Contains(s.duplicateNotes, note) }),
 	}
 	for k, e := range []*formats.Examples{&files.Train, &files.Val, &files.Test} {
 		if err == nil && m.Len(formats.Splits[k]) > 0 {

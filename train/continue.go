@@ -46,7 +46,7 @@ func (s *session) continueFrom(ctx context.Context, name, path string, overrides
 	if err = cmp.Or(failure.Usage(err), checkFree(s.Dir)); err != nil {
 		return nil, err
 	}
-	j, err := s.source.Resolve(ctx, file)
+	j, err := s.source.Continuing(path, p.about.Recipe.Data).Resolve(ctx, file)
 	if err != nil {
 		return nil, err
 	}
@@ -84,12 +84,13 @@ func (s *session) trainContinued(ctx context.Context, j source.Job) (*Result, er
 	if err := s.makeFolder(j.File.Name); err != nil {
 		return nil, err
 	}
-	if err := prepare(s.Dir, j.File, j.Initial); err != nil {
+	if err := prepare(s.Dir, j); err != nil {
 		if !named {
 			err = errors.Join(err, os.Remove(s.Dir))
 		}
 		return nil, err
 	}
+	s.source.Home = s.Dir
 	from := j.File.Schedule.Start
 	s.emit(Note(fmt.Sprintf("a new job continues from epoch %d of %s, state %s", from.Epochs, platform.Quote(from.Run), from.State)))
 	return (&run{session: s, file: j.File}).train(ctx)
@@ -216,7 +217,7 @@ func (p *previousRun) start(r job.Recipe) (job.Start, *data.Blob, error) {
 
 // prepare fills the folder of a new run. It writes the state that the run starts from, and
 // the job file last, because that makes the folder a run.
-func prepare(dir string, file job.File, blob *data.Blob) (err error) {
+func prepare(dir string, j source.Job) (err error) {
 	content := filepath.Join(dir, rundir.Data)
 	defer func() {
 		if err != nil {
@@ -227,8 +228,8 @@ func prepare(dir string, file job.File, blob *data.Blob) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := store.PutBlob(blob); err != nil {
+	if err := errors.Join(store.PutBlob(j.Initial), j.KeepLineage(dir)); err != nil {
 		return err
 	}
-	return runs.WriteRecord(dir, file.YAML())
+	return runs.WriteRecord(dir, j.File.YAML())
 }

@@ -44,7 +44,7 @@ type runData struct {
 type lostData struct{ error }
 
 func newRunData(ctx context.Context, s *session, files []job.File, need models.Need, log *zap.Logger, lose func(error)) *runData {
-	d := &runData{ctx: ctx, source: source.Opener{Scratch: s.Dir}, dir: s.Dir, workers: s.Workers, need: need, log: log, lose: lose}
+	d := &runData{ctx: ctx, source: source.Opener{Scratch: s.Dir, Home: s.Dir}, dir: s.Dir, workers: s.Workers, need: need, log: log, lose: lose}
 	d.store = sync.OnceValues(func() (*data.Store, error) { return data.OpenStore(filepath.Join(s.Dir, rundir.Data)) })
 	var shards data.ExampleSource = d
 	if s.wrapSource != nil {
@@ -183,14 +183,16 @@ func (d *runData) close() (err error) {
 	return err
 }
 
-// keepNames stores in a run's folder which file each example came from.
-func keepNames(dir string, jobs ...source.Job) error {
+// keepOrigins stores in a run's folder which file each example came from, and which images
+// have trained the initial weights.
+func keepOrigins(dir string, jobs ...source.Job) error {
 	store, err := data.OpenStore(filepath.Join(dir, rundir.Data))
 	kept := map[*data.Set]bool{}
 	for _, j := range jobs {
 		if err == nil && !kept[j.Set] {
 			kept[j.Set], err = true, store.PutNames(j.Set)
 		}
+		err = errors.Join(err, j.KeepLineage(dir))
 	}
 	return err
 }

@@ -179,7 +179,7 @@ func (s *sweepRun) begin(ctx context.Context, c localCluster, planned job.Sweep)
 		}
 	}
 	defer opened.Close()
-	if err := keepNames(s.Dir, opened.Jobs...); err != nil {
+	if err := keepOrigins(s.Dir, opened.Jobs...); err != nil {
 		return nil, err
 	}
 	return c.SubmitSweep(ctx, opened.Submission(s.plan.RequestID, ""))

@@ -48,6 +48,7 @@ const TopN = 5
 type EvalOptions struct {
 	Split    string                // data.Train, data.Val, data.Test or All; "" is data.Test
 	Most     int                   // examples, which are spread evenly over the split; 0 takes all
+	Only     []Place               // if not nil, these examples replace those of the split
 	AtOnce   int                   // examples in a pass; 0 takes as many as is fastest
 	Mistakes int                   // how many to keep
 	Progress func(done, total int) // may be nil
@@ -67,6 +68,9 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *data.Se
 	examples, err := selectionOf(set, cmp.Or(o.Split, data.Test), o.Most)
 	if err != nil {
 		return Evaluation{}, failure.Usage(err)
+	}
+	if o.Only != nil {
+		examples.only, examples.n = o.Only, len(o.Only)
 	}
 	count := &tally{form: t.Recipe.Data.Answers(), labelling: labels, examples: examples, worst: ranking{most: o.Mistakes}}
 	if err := t.Afford("the evaluation", count.bytes(), "take fewer examples"); err != nil {

@@ -22,7 +22,8 @@ type Place struct {
 type selection struct {
 	set    *data.Set
 	splits []string
-	n, all int // n are spread evenly over all of the splits
+	n, all int     // n are spread evenly over all of the splits
+	only   []Place // or else they are these
 }
 
 func selectionOf(set *data.Set, split string, most int) (selection, error) {
@@ -44,6 +45,9 @@ func selectionOf(set *data.Set, split string, most int) (selection, error) {
 }
 
 func (s selection) place(i int) Place {
+	if s.only != nil {
+		return s.only[i]
+	}
 	p := Place{Index: int(int64(i) * int64(s.all) / int64(s.n))}
 	for _, p.Split = range s.splits {
 		n := s.set.Manifest.Len(p.Split)

@@ -101,12 +101,20 @@ func (t *Trained) Set() (*data.Set, error) {
 // SetShards is SetData for a set whose shards get reads. It is called only for those that are used.
 // names is for data.Set.UseNames.
 func (t *Trained) SetShards(m data.Manifest, get func(digest.Sum) ([]byte, error), names func() ([]byte, error)) error {
-	set, err := lazily(m, m.Needs(max(1, runtime.GOMAXPROCS(0)/2)), get) // a shard for each thread, and some to spare
+	set, err := InOrder(m, get, names)
 	if err != nil {
 		return err
 	}
-	set.UseNames(names)
 	return t.SetData(set)
+}
+
+// InOrder opens a set that all threads read in order. Its arguments are those of SetShards.
+func InOrder(m data.Manifest, get func(digest.Sum) ([]byte, error), names func() ([]byte, error)) (*data.Set, error) {
+	set, err := lazily(m, m.Needs(max(1, runtime.GOMAXPROCS(0)/2)), get) // a shard for each thread, and some to spare
+	if err == nil {
+		set.UseNames(names)
+	}
+	return set, err
 }
 
 // lazily opens a set for reading in order, with limit bytes of shards in memory. It ends at its

@@ -37,7 +37,7 @@ type Caution struct {
 	// These are for FewExamples. There is no interval for multi-label data.
 	Examples int       `json:"examples,omitempty"`
 	Interval []float64 `json:"accuracy_interval,omitempty"`
-	// These are for Copies.
+	// These are for the kinds of leakage.
 	ValidationCopies int `json:"validation_copies,omitempty"`
 	TestCopies       int `json:"test_copies,omitempty"`
 
@@ -134,7 +134,7 @@ func ofLastEvaluation(s *api.JobStatus) []Caution {
 	if e.Scores == nil {
 		return nil
 	}
-	return append(append(e.harms(s), CautionsFor(e)...), copies(s.Copies, e.Recipe.Data)...)
+	return append(append(e.harms(s), CautionsFor(e)...), leaks(s.Copies, e.Recipe.Data)...)
 }
 
 // A normal variable exceeds its mean by oneSided standard deviations in 5 % of all cases, and differs
@@ -263,24 +263,6 @@ func classList(c Caution) string {
 	}
 	last := len(items) - 1
 	return strings.Join(items[:last], ", ") + text.If(last > 0, " or ") + items[last]
-}
-
-// copies cautions about leakage if at least 1 % of a split's examples are duplicates of training
-// examples. Fewer cannot change a metric by a percentage point, and published sets have some.
-func copies(counted *api.Copies, d job.Data) []Caution {
-	c := Caution{Kind: Copies, ValidationCopies: int(counted.GetValidation()), TestCopies: int(counted.GetTest())}
-	var parts []string
-	add := func(n, of int, split string) {
-		if n > 0 && 100*n >= of {
-			parts = append(parts, fmt.Sprintf("%d of the %d %s examples", n, of, split))
-		}
-	}
-	add(c.ValidationCopies, d.Val, "validation")
-	if add(c.TestCopies, d.Test, "test"); len(parts) == 0 {
-		return nil
-	}
-	c.Text = fmt.Sprintf("The training examples include copies of %s, so the figures are optimistic. Find them with `coordinator data check`.", strings.Join(parts, " and "))
-	return []Caution{c}
 }
 
 // These are the kinds of model selection that can use the test split.

@@ -32,6 +32,7 @@ const (
 	Unreadable      = "unreadable"
 	PartlyRead      = "partly_read"
 	AcrossSplits    = "copies_across_splits"
+	SharedGroups    = "groups_across_splits"
 	DifferentLabels = "different_labels"
 	WithinSplit     = "copies_within_split"
 	UntrainedClass  = "untrained_classes"
@@ -55,17 +56,17 @@ func Summary(m resize.Planes) []byte {
 }
 
 // Examine returns a set's faults, the serious ones first, and the print of each image. names has one
-// for each class, and begin is as in formats.Options.
-func Examine(ctx context.Context, files formats.Set, names []string, begin func(stage string, total int) func(int)) (_ []Finding, _ []similar.Print, err error) {
+// for each class, groups is the result of Groups, and begin is as in formats.Options.
+func Examine(ctx context.Context, files formats.Set, names []string, groups Finding, begin func(stage string, total int) func(int)) (_ []Finding, _ []similar.Print, err error) {
 	e := examined{files: files, counts: files.Counts(), names: names}
 	if err := e.print(ctx, begin(StageThumbnails, e.counts.All())); err != nil {
 		return nil, nil, err
 	}
 	advance := begin(StageCompare, similar.Steps)
-	if e.groups, err = similar.Find(ctx, e.prints, func() { advance(1) }); err != nil {
+	if e.groups, err = similar.Find(ctx, e.prints, e.load, func() { advance(1) }); err != nil {
 		return nil, nil, err
 	}
-	return e.findings(), e.prints, nil
+	return e.findings(groups), e.prints, nil
 }
 
 // examined is a set with the prints of its images, in the order of formats.Splits.
@@ -99,16 +100,38 @@ func (e *examined) print(ctx context.Context, advance func(int)) error {
 }
 
 func (e *examined) printOf(stored []byte) (p similar.Print, err error) {
-	m := resize.Planes{Pixels: stored, Channels: e.files.Channels, Height: e.files.Height, Width: e.files.Width}
 	if e.files.Summarised {
 		return similar.Print(stored), nil
-	} else if e.files.Side > 0 {
-		m.Pixels = nil
-		if err := photo.Decode(&m, stored, m.Channels); err != nil {
-			return p, err
-		}
+	}
+	m, err := e.decode(stored)
+	if err != nil {
+		return p, err
 	}
 	return similar.PrintOf(m), nil
+}
+
+func (e *examined) decode(stored []byte) (m resize.Planes, err error) {
+	if e.files.Side > 0 {
+		err = photo.Decode(&m, stored, e.files.Channels)
+		return m, err
+	}
+	return resize.Planes{Pixels: stored, Channels: e.files.Channels, Height: e.files.Height, Width: e.files.Width}, nil
+}
+
+// load is the set's similar.Loader.
+func (e *examined) load(at int) (resize.Planes, error) {
+	split, i := e.counts.Place(at)
+	examples, size := e.files.Split(split), e.files.Bytes()
+	if e.files.Summarised {
+		return examples.Original(i)
+	} else if examples.Sizes != nil {
+		size = int(examples.Sizes[i])
+	}
+	stored := make([]byte, size)
+	if err := examples.Image(i, stored); err != nil {
+		return resize.Planes{}, err
+	}
+	return e.decode(stored)
 }
 
 // example returns the split of an image, and its label.

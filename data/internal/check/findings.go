@@ -21,8 +21,8 @@ const (
 	harmless = 1000
 )
 
-func (e *examined) findings() []Finding {
-	all := slices.Concat([]Finding{e.unreadable()}, e.partlyRead(), e.duplicates(), e.classes(), []Finding{e.oddSizes(), e.long(), e.blank()})
+func (e *examined) findings(groups Finding) []Finding {
+	all := slices.Concat([]Finding{e.unreadable()}, e.partlyRead(), e.duplicates(), []Finding{groups}, e.classes(), []Finding{e.oddSizes(), e.long(), e.blank()})
 	var serious, others []Finding
 	for _, f := range all {
 		switch {
@@ -101,14 +101,10 @@ func (e *examined) duplicates() []Finding {
 	if e.counts.Test == 0 && nearRepeats*harmless > e.counts.Train {
 		within.Serious, within.Remedy = true, "keep one of each: when test images are set aside, only equal images stay together"
 	}
-	var parts []string
-	for _, split := range []string{formats.Test, formats.Val} {
-		if n := leaked[split]; n > 0 {
-			across.Serious = across.Serious || n*harmless > e.counts.Len(split)
-			parts = append(parts, fmt.Sprintf("%d of %d %s images", n, e.counts.Len(split), splitNouns[split]))
-		}
+	for split, n := range leaked {
+		across.Serious = across.Serious || n*harmless > e.counts.Len(split)
 	}
-	across.Summary = "duplicates of images in another split: " + strings.Join(parts, " and ")
+	across.Summary = "duplicates of images in another split: " + HeldOut(leaked[formats.Val], leaked[formats.Test], e.counts)
 	labels.Summary = counting(len(labels.Cases), "image occurs", "images occur") + " with different labels"
 	within.Summary = counting(repeats, "image repeats", "images repeat") + " another of the same split"
 	return []Finding{across, labels, within}

@@ -11,6 +11,7 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/parallel"
+	"convoy/data/internal/resize"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
@@ -137,6 +138,13 @@ func (s *listing) examples(split string, to conversion, b *bulk) (e Examples) {
 		if to.side > 0 {
 			e.Sizes = append(e.Sizes, f.kept.size)
 		}
+	}
+	e.Original = func(i int) (resize.Planes, error) {
+		pixels, r, err := conversion{Form: to.Form}.load(s.from, files[i].path)
+		if err != nil {
+			err = escaped{fmt.Errorf("%s: %w", filepath.Join(s.root, files[i].path), err)}
+		}
+		return resize.Planes{Pixels: pixels, Channels: r.shape.Channels, Height: r.shape.Height, Width: r.shape.Width}, err
 	}
 	e.Image = func(i int, pixels []byte) error {
 		if k := files[i].kept; k.there {

@@ -31,6 +31,8 @@ type Examples struct {
 	Sizes []int32
 	// Files has the path of each image below the set's folder, or is nil.
 	Files []string
+	// Original decodes the file of image i again, if the set is Summarised.
+	Original func(i int) (resize.Planes, error)
 }
 
 // Len returns the number of examples.

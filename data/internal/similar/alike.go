@@ -23,18 +23,16 @@ func toleranceOf(a, b *Print) tolerance {
 	return t
 }
 
-// vague reports whether only the coarse thumbnails decide.
-func (t tolerance) vague() bool { return t.side == coarseSide }
-
-// alike reports whether one image is a near-duplicate of the other, which may be mirrored, and then how
-// much they differ.
-func (t tolerance) alike(a, b *Print) (squares float64, ok bool) {
+// alike reports whether one image looks like a near-duplicate of the other, which may be mirrored,
+// and then the mean square of their difference.
+func alike(a, b *Print) (squares float64, ok bool) {
+	t := toleranceOf(a, b)
 	for _, mirrored := range []bool{false, true} {
 		if !ok && t.near(a[coarseAt:], b[coarseAt:], mirrored) && t.sameColours(a, b, mirrored) {
 			squares, ok = t.admits(a[t.at:], b[t.at:], mirrored)
 		}
 	}
-	return squares, ok
+	return squares / float64(t.side*t.side), ok
 }
 
 // column returns where column x of a thumbnail is in its duplicate.

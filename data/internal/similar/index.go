@@ -11,6 +11,7 @@ import (
 const (
 	// A signature has 64 bits in each word, and each half of a word is the key of one order.
 	signatureWords = 8
+	orders         = 2 * signatureWords
 	// neighbours is the number of images before it that an image is compared with in each order.
 	neighbours = 12
 	// mostBits is the largest Hamming distance between the signatures of
@@ -20,18 +21,9 @@ const (
 
 type signature [signatureWords]uint64
 
-// Groups maps each image to the first image of its group. Equal groups exact duplicates. Near
-// groups the images that a chain of duplicates or near-duplicates connects. Blank images match
-// only their exact duplicates.
-type Groups struct{ Equal, Near []int32 }
-
-// Steps is the number of times that Find calls its step.
-const Steps = 2 * signatureWords
-
-// Find groups images by their prints. Its only error is that of ctx.
-func Find(ctx context.Context, prints []Print, step func()) (Groups, error) {
-	equal := FirstEqual(hashesOf(prints))
-	l := links{prints, slices.Clone(equal), map[int32]match{}}
+// eachAlike calls see for the pairs of neighbours whose prints are alike, possibly several times. It
+// leaves out blank images, and those that equal an earlier one. It calls step after each order.
+func eachAlike(ctx context.Context, prints []Print, equal []int32, step func(), see func(a, b int32, distance float64)) error {
 	signatures, planes := make([]signature, len(prints)), hyperplanes()
 	var order []uint64 // a key above an image's index
 	for i := range prints {
@@ -40,9 +32,9 @@ func Find(ctx context.Context, prints []Print, step func()) (Groups, error) {
 		}
 	}
 	sorted := make([]signature, len(order))
-	for key := range Steps {
+	for key := range orders {
 		if err := ctx.Err(); err != nil {
-			return Groups{}, err
+			return err
 		}
 		for k, entry := range order {
 			i := uint32(entry)
@@ -54,56 +46,18 @@ func Find(ctx context.Context, prints []Print, step func()) (Groups, error) {
 		}
 		for k, entry := range order {
 			for before := max(0, k-neighbours); before < k; before++ {
-				if sorted[k].distance(&sorted[before]) <= mostBits {
-					l.compare(int32(entry), int32(order[before]))
+				if sorted[k].distance(&sorted[before]) > mostBits {
+					continue
+				}
+				a, b := int32(entry), int32(order[before])
+				if distance, ok := alike(&prints[a], &prints[b]); ok {
+					see(a, b, distance)
 				}
 			}
 		}
 		step()
 	}
-	return Groups{equal, l.groups()}, nil
-}
-
-// links joins duplicates into groups.
-type links struct {
-	prints []Print
-	forest
-	// A tiny duplicate may resemble many images, and would join them all. So it joins only its best match.
-	best map[int32]match
-}
-
-type match struct {
-	image   int32
-	squares float64
-}
-
-func (l links) compare(a, b int32) {
-	if l.root(a) == l.root(b) {
-		return
-	}
-	t := toleranceOf(&l.prints[a], &l.prints[b])
-	switch squares, ok := t.alike(&l.prints[a], &l.prints[b]); {
-	case ok && t.vague():
-		if l.prints[a].area() > l.prints[b].area() {
-			a, b = b, a
-		}
-		if best, found := l.best[a]; !found || squares < best.squares {
-			l.best[a] = match{b, squares}
-		}
-	case ok:
-		l.join(a, b)
-	}
-}
-
-// groups returns the first image of each image's group.
-func (l links) groups() []int32 {
-	for tiny, m := range l.best {
-		l.join(tiny, m.image)
-	}
-	for i := range l.forest {
-		l.forest[i] = l.root(int32(i))
-	}
-	return l.forest
+	return nil
 }
 
 // hyperplanes returns two random signs for each bit of a signature.
@@ -165,20 +119,4 @@ func (s *signature) distance(t *signature) (n int) {
 		n += bits.OnesCount64(s[word] ^ t[word])
 	}
 	return n
-}
-
-// forest has each image's parent. A group's root is its first image.
-type forest []int32
-
-func (f forest) root(i int32) int32 {
-	for f[i] != i {
-		f[i] = f[f[i]]
-		i = f[i]
-	}
-	return i
-}
-
-func (f forest) join(a, b int32) {
-	a, b = f.root(a), f.root(b)
-	f[max(a, b)] = min(a, b)
 }

@@ -10,11 +10,13 @@ import (
 func TestManyImagesAlike(t *testing.T) {
 	const each = 500
 	random := rand.New(rand.NewPCG(1, 2))
+	var images []resize.Planes
 	image := func(pixel func(i int) int) Print {
 		m := resize.Planes{Pixels: make([]byte, 16*16), Channels: 1, Height: 16, Width: 16}
 		for i := range m.Pixels {
 			m.Pixels[i] = byte(pixel(i))
 		}
+		images = append(images, m)
 		return PrintOf(m)
 	}
 	var prints []Print
@@ -24,7 +26,7 @@ func TestManyImagesAlike(t *testing.T) {
 			image(func(int) int { return k % 2 }),                      // two blank ones
 			image(func(int) int { return random.IntN(256) }))
 	}
-	groups, err := Find(t.Context(), prints, func() {})
+	groups, err := Find(t.Context(), prints, func(i int) (resize.Planes, error) { return images[i], nil }, func() {})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,8 @@
 // turns these into signatures (Charikar, 2002), so that near-duplicates share most bits. The
 // signatures are sorted by several keys, and each image is compared with a fixed number of its
 // neighbours in each order (as in the LSH forest of Bawa, Condie and Ganesan, 2005). A comparison
-// of the thumbnails confirms each match. Results are the same on every machine.
+// of the thumbnails, and then of the pixels, confirms each match. Results
+// are the same on every machine.
 package similar
 
 import (
@@ -41,7 +42,7 @@ const (
 )
 
 // Print is an image's fingerprint, by which its duplicates are found. It is plain bytes, so that
-// readers can keep it in place of the pixels.
+// readers can keep it in place of the pixels. Runs store prints, so their form must not change.
 type Print [printEnd]byte
 
 // Size returns the image's size in pixels.

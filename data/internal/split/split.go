@@ -1,18 +1,23 @@
 // Package split holds examples out from training, for the test and for validation. Splits are
-// stratified by class, and keep duplicates together. They depend only on the seed, the labels and
-// which images are equal.
+// stratified by class, and keep duplicates and groups together. They depend only on the seed, the
+// labels, the groups, which images are equal, and which have trained the job's weights.
 package split
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/zeebo/xxh3"
 
 	"convoy/data/internal/formats"
 	"convoy/data/internal/similar"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/rng"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
 	"convoy/job"
 )
 
@@ -31,7 +36,14 @@ type Divider struct {
 	Hashes []xxh3.Uint128
 	Begin  func(images int) (advance func(n int))
 
-	Regrouped bool // keeping duplicates together has changed a split
+	Groupings []Grouping
+	// Roles has those of each split's examples, or is nil. Trained images are set aside only if there
+	// are no others. The test split leaves enough of the others for a validation split of LaterVal
+	// in 10,000.
+	Roles    map[string][]Role
+	LaterVal int
+
+	Regrouped bool // keeping duplicates together may have changed a split
 }
 
 // SetTestAside takes a part of every class's training examples as test examples. A set
@@ -69,19 +81,15 @@ func (d *Divider) strata() strata {
 	return newStrata(d.Files.Train.Labels, d.Files.Classes, d.Files.LabelSets)
 }
 
-// take removes the marked examples from the training examples and returns them. It keeps
-// duplicates together.
+// take removes the marked examples from the training examples and returns them. It chooses others
+// if those would leak.
 func (d *Divider) take(ctx context.Context, a Aside, s strata, aside []bool, split string) (e formats.Examples, err error) {
-	if !d.IgnoreDuplicates {
-		if err := d.hash(ctx); err != nil {
-			return e, err
-		}
-		// If each class has only duplicates of one image, the choice stays, and the notes count the
-		// duplicates.
-		together := slices.Clone(aside)
-		if a.regroup(together, s, similar.FirstEqual(d.Hashes), drawOf(split)) && slices.Contains(together, true) {
-			aside, d.Regrouped = together, true
-		}
+	first, err := d.duplicates(ctx)
+	if err != nil {
+		return e, err
+	}
+	if aside, err = d.separate(a, s, aside, first, split); err != nil {
+		return e, err
 	}
 	var kept, taken []int
 	for i := range aside {
@@ -92,13 +100,113 @@ func (d *Divider) take(ctx context.Context, a Aside, s strata, aside []bool, spl
 		}
 	}
 	e = selected(d.Files.Train, taken)
+	if d.Roles != nil {
+		d.Roles[split] = pick(d.Roles[formats.Train], taken)
+	}
 	d.keep(kept)
 	return e, nil
+}
+
+// duplicates maps each training example to the first one that must stay with it as a duplicate.
+func (d *Divider) duplicates(ctx context.Context) ([]int32, error) {
+	if !d.IgnoreDuplicates {
+		err := d.hash(ctx)
+		return similar.FirstEqual(d.Hashes), err
+	}
+	first := make([]int32, d.Files.Train.Len())
+	for i := range first {
+		first[i] = int32(i)
+	}
+	return first, nil
+}
+
+// separate returns a choice of examples that does not leak. first is the result of duplicates.
+func (d *Divider) separate(a Aside, s strata, aside []bool, first []int32, split string) ([]bool, error) {
+	images, later, grouped := distinct(first), 0, false
+	var flags []string
+	for _, g := range d.Groupings {
+		if g.Given {
+			groups := g.First(d.Files.Train.Files)
+			connect(first, groups)
+			flags, grouped = append(flags, g.Flag()), grouped || distinct(groups) < len(groups)
+		}
+	}
+	if split == formats.Test {
+		later = d.LaterVal
+	}
+	var dealt []bool
+	if d.Roles != nil {
+		dealt = a.deal(s, a.units(s, first, d.Roles[formats.Train], split), later)
+	}
+	if grouped && !slices.Contains(dealt, true) {
+		dealt = a.deal(s, a.units(s, first, nil, split), 0)
+	}
+	switch {
+	case slices.Contains(dealt, true):
+		d.Regrouped = d.Regrouped || images < len(first)
+		d.noteMissing(s, aside, dealt, split)
+		return dealt, nil
+	case grouped:
+		return nil, fmt.Errorf("%s leaves %s, and each has all images of a class, so none can be set aside for the %s split: name smaller groups, or add images of other groups",
+			strings.Join(flags, " "), text.NumberOf(distinct(first), "group"), split)
+	}
+	// If each class has only duplicates of one image, the choice stays, and the notes count the
+	// duplicates.
+	if together := slices.Clone(aside); a.regroup(together, s, first, drawOf(split)) && slices.Contains(together, true) {
+		aside, d.Regrouped = together, true
+	}
+	return aside, nil
+}
+
+// noteMissing names the classes that have examples in the usual choice, but not in the dealt one.
+func (d *Divider) noteMissing(s strata, usual, dealt []bool, split string) {
+	had, has := make([]bool, len(s.sizes)), make([]bool, len(s.sizes))
+	for i := range usual {
+		for _, c := range s.of(i) {
+			had[c], has[c] = had[c] || usual[i], has[c] || dealt[i]
+		}
+	}
+	var missing []string
+	for c := range len(s.sizes) - 1 {
+		if had[c] && !has[c] && c < len(d.Files.ClassNames) {
+			missing = append(missing, printable.Text(d.Files.ClassNames[c]))
+		} else if had[c] && !has[c] {
+			missing = append(missing, fmt.Sprint("class ", c))
+		}
+	}
+	if missing != nil {
+		d.Files.Notes = append(d.Files.Notes, fmt.Sprintf("the %s split has no image of %s, because none is independent of the training: add some", split, lists.First(missing, 5)))
+	}
+}
+
+// Recall returns the validation or test examples to the training examples, to be set aside again.
+func (d *Divider) Recall(split string) {
+	a, b := d.Files.Train, d.Files.Split(split)
+	d.Hashes, d.Files.Train = nil, formats.Examples{
+		Labels: slices.Concat(a.Labels, b.Labels), Sizes: slices.Concat(a.Sizes, b.Sizes), Files: slices.Concat(a.Files, b.Files),
+		Image: func(i int, pixels []byte) error {
+			if i < a.Len() {
+				return a.Image(i, pixels)
+			}
+			return b.Image(i-a.Len(), pixels)
+		},
+	}
+	if split == formats.Val {
+		d.Files.Val = formats.Examples{}
+	} else {
+		d.Files.Test = formats.Examples{}
+	}
+	if d.Roles != nil {
+		d.Roles[formats.Train], d.Roles[split] = slices.Concat(d.Roles[formats.Train], d.Roles[split]), nil
+	}
 }
 
 // keep leaves the training examples at indices, in that order.
 func (d *Divider) keep(indices []int) {
 	d.Files.Train, d.Hashes = selected(d.Files.Train, indices), pick(d.Hashes, indices)
+	if d.Roles != nil {
+		d.Roles[formats.Train] = pick(d.Roles[formats.Train], indices)
+	}
 }
 
 func (d *Divider) hash(ctx context.Context) error {

@@ -24,8 +24,15 @@ import (
 // Data opens the data set of f, and stores in f what it has decided: the set's name and folder,
 // and whatever else a run's job file needs to open the same set again. If only a folder is
 // given, the set is named after it. If only a name is given, it may be a folder's path.
+// It holds out no image that trained the weights of a run's job file.
 // A large set is not in memory: check its Err after reading examples.
 func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
+	set, _, err := o.untrainedData(ctx, f)
+	return set, err
+}
+
+// usualData is Data for a job whose weights have seen none of the images.
+func (o Opener) usualData(ctx context.Context, f *job.File) (*data.Set, error) {
 	set, err := o.dataWith(ctx, f, optionsOf(*f))
 	if err != nil || !needsValidation(*f, set.Manifest) {
 		return set, err
@@ -55,11 +62,8 @@ func needsValidation(f job.File, m data.Manifest) bool {
 // divided gives a set the validation split that f asks for, and stores in f how to get the same splits
 // again. The result replaces found.
 func (o Opener) divided(ctx context.Context, f *job.File, found *data.Set, ignoreCopies bool) (*data.Set, error) {
-	options := data.Options{Val: f.Data.Validation, IgnoreDuplicates: ignoreCopies}
-	if o.Progress != nil {
-		options.Progress = o.Progress
-		defer o.Progress("", 0, 0)
-	}
+	options := data.Options{Val: f.Data.Validation, IgnoreDuplicates: ignoreCopies, Table: f.Data.Table, Layout: f.Data.Layout, Progress: o.progress()}
+	defer o.endProgress()
 	set, err := found.Divided(ctx, options)
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(f.Errorf("data.validation", "%w", err), found.Close())))
@@ -76,11 +80,8 @@ func (o Opener) divided(ctx context.Context, f *job.File, found *data.Set, ignor
 }
 
 func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options) (*data.Set, error) {
-	options.Scratch = o.scratch()
-	if o.Progress != nil {
-		options.Progress = o.Progress
-		defer o.Progress("", 0, 0)
-	}
+	options.Scratch, options.Progress = o.scratch(), o.progress()
+	defer o.endProgress()
 	if d := &f.Data; d.Name == data.DigitsWithVal && d.Dir == "" && d.Validation != 0 && d.Validation != job.ValidationAuto {
 		d.Name = data.Digits().Manifest.Name
 	}

@@ -40,7 +40,7 @@ func (o Opener) ForRecipe(ctx context.Context, from job.Source, r job.Recipe) (*
 	}
 	m := set.Manifest
 	if n := was.Train + was.Val + was.Test; m.Classes == was.Classes && (m.Train+m.Val+m.Test == n || m.Train+m.Test == n) {
-		if own := o.dividedLike(ctx, f, was); own != nil {
+		if own := o.dividedLike(ctx, f, r); own != nil {
 			return own, set.Close()
 		}
 	}
@@ -79,9 +79,12 @@ func (o Opener) toEvaluate(ctx context.Context, f job.File, whole bool) (*data.S
 }
 
 // dividedLike divides the set of f into splits as a job does, and returns it if the result equals
-// was. A recipe does not say whether duplicates were kept in one split, so it tries both ways. A
+// r's. A recipe does not say whether duplicates were kept in one split, so it tries both ways. A
 // set that cannot be divided like that is a different set.
-func (o Opener) dividedLike(ctx context.Context, f job.File, was job.Data) *data.Set {
+func (o Opener) dividedLike(ctx context.Context, f job.File, r job.Recipe) *data.Set {
+	was := r.Data
+	l, _ := storedLineage(o.earlier.run, r) // without it, only the usual splits are tried
+	defer o.endProgress()
 	f.Data.Validation = was.ValShare
 	if was.Val == 0 {
 		f.Data.Validation = job.ValidationNone
@@ -90,6 +93,11 @@ func (o Opener) dividedLike(ctx context.Context, f job.File, was job.Data) *data
 		set, err := o.toEvaluate(ctx, f, false)
 		if err != nil {
 			continue
+		}
+		if l != nil && !inspect.SameSet(set.Manifest, was) {
+			if again, err := o.avoiding(ctx, &f, set, l); err == nil {
+				set = again
+			}
 		}
 		if inspect.SameSet(set.Manifest, was) {
 			return set

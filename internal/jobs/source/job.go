@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 
@@ -23,6 +24,8 @@ type Job struct {
 	Set     *data.Set
 	Recipe  job.Recipe
 	Initial *data.Blob // the weights to upload, nil if there are none
+
+	lineage *lineage // of those weights; may be nil
 }
 
 // Upload returns the data set to send to a cluster, nil if it is built in.
@@ -72,7 +75,7 @@ func (o Opener) Resolve(ctx context.Context, f job.File) (j Job, err error) {
 	if f, err = o.Configure(ctx, f); err != nil {
 		return j, err
 	}
-	if j.Set, err = o.Data(ctx, &f); err != nil {
+	if j.Set, j.lineage, err = o.untrainedData(ctx, &f); err != nil {
 		return j, interruption(ctx, err)
 	}
 	if j.File, j.Recipe, err = resolve.Job(f, j.Set.Manifest); err != nil {
@@ -140,16 +143,22 @@ func interruption(ctx context.Context, err error) error {
 // once.
 type cache struct {
 	Opener
-	data    map[DataKey]Job       // the first job with these settings
+	data    map[splitKey]Job      // the first job with these settings
 	weights map[string]*given     // by model.weights
-	sets    map[string]*data.Set  // by the digest of their manifest
-	blobs   map[string]*data.Blob // loaded weights, likewise
+	sets    map[string]*data.Set  // by the digest of their manifest, and their leaks
+	blobs   map[string]*data.Blob // loaded weights, by that digest
 	noted   map[string]bool
 	trials  bool // the jobs are those of a sweep
 }
 
+// splitKey is equal for jobs that get the same splits of a data set.
+type splitKey struct {
+	DataKey
+	origin
+}
+
 func newCache(o Opener) *cache {
-	return &cache{o, map[DataKey]Job{}, map[string]*given{}, map[string]*data.Set{}, map[string]*data.Blob{}, map[string]bool{}, false}
+	return &cache{o, map[splitKey]Job{}, map[string]*given{}, map[string]*data.Set{}, map[string]*data.Blob{}, map[string]bool{}, false}
 }
 
 // abandon closes what was opened before err.
@@ -173,13 +182,13 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 		}
 		given = g.source
 		if stored != nil {
-			return *stored, nil
+			return *stored, c.countNear(ctx, *stored)
 		}
 		if err := given.Check(f); err != nil {
 			return Job{}, failure.Usage(err)
 		}
 	}
-	set, err := c.dataOf(ctx, &f, g)
+	set, seen, err := c.dataOf(ctx, &f, g)
 	if err != nil {
 		return Job{}, err
 	}
@@ -202,26 +211,40 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 	if advice.PhotosFromScratch(j.File, set.Manifest.ForRecipe()) {
 		c.notes("the network starts from random weights; on photos, --pretrained is usually far more accurate")
 	}
-	return Job{j.File, set, j.Recipe, shared(c.blobs, j.Recipe.Stored().Manifest, j.Initial)}, nil
+	return Job{j.File, set, j.Recipe, shared(c.blobs, j.Recipe.Stored().Manifest, j.Initial), seen}, nil
 }
 
-// dataOf is Opener.Data, but opens each set only once.
-func (c *cache) dataOf(ctx context.Context, f *job.File, g *given) (*data.Set, error) {
-	key := DataKeyOf(*f)
+// dataOf is Opener.untrainedData, but opens each set only once.
+func (c *cache) dataOf(ctx context.Context, f *job.File, g *given) (*data.Set, *lineage, error) {
+	key := splitKey{DataKey: DataKeyOf(*f)}
+	if g != nil && (g.path != "" || g.model == nil) {
+		key.origin.name = f.Weights.From
+	}
 	first, ok := c.data[key]
 	if !ok {
-		set, err := c.likeWeights(ctx, *f, g).Data(ctx, f)
+		o := c.likeWeights(ctx, *f, g)
+		o.origin = key.origin
+		set, l, err := o.untrainedData(ctx, f)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		first = Job{File: *f, Set: shared(c.sets, set.Manifest.Digest().String(), set)}
+		first = Job{File: *f, Set: shared(c.sets, fmt.Sprint(set.Manifest.Digest(), set.Leaks), set), lineage: l}
 		c.data[key] = first
-		if err := c.overview(ctx, *f, set); err != nil {
-			return nil, failure.Usage(err)
+		if err := cmp.Or(c.countNear(ctx, first), c.overview(ctx, *f, set)); err != nil {
+			return nil, nil, failure.Usage(err)
 		}
 	}
 	adoptData(f, first.File)
-	return first.Set, nil
+	return first.Set, first.lineage, nil
+}
+
+// countNear looks for near-duplicates across the splits, unless the set is built in or the cluster's.
+func (o Opener) countNear(ctx context.Context, j Job) error {
+	if j.File.Data.Dir == "" {
+		return nil
+	}
+	defer o.endProgress()
+	return j.Set.CountNearDuplicates(ctx, o.progress())
 }
 
 // overviewBytes is the size of the largest imported set whose shards are read for an overview.

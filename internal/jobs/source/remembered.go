@@ -21,6 +21,7 @@ import (
 type memory struct {
 	data    job.Source
 	classes []string // nil if they are unknown
+	run     string   // its ID
 }
 
 // Like returns an opener that reads files as a run did, where that fits them and the user says
@@ -37,7 +38,7 @@ func (o Opener) Like(ctx context.Context, run runs.Run) Opener {
 	if err != nil {
 		return o
 	}
-	o.earlier = memory{data: f.Data}
+	o.earlier = memory{run: run.ID(), data: f.Data}
 	if reading.Of(f.Data) == (reading.Reading{}) {
 		return o
 	}

@@ -32,8 +32,11 @@ type Opener struct {
 	ClusterData bool
 	// Offline takes published weights only from the cache.
 	Offline bool
+	// Home is the folder of the run whose job is opened again. The default is that of the job file.
+	Home string
 
 	earlier memory // see Like
+	origin  origin
 }
 
 func (o Opener) note(text string) {

@@ -174,19 +174,22 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 		Name: func(class int) string { return r.names[class] },
 	})
 	if own && (r.split == data.Test || r.split == data.Val) {
-		r.cautions = append(r.cautions, s.copies(c)...)
+		r.cautions = append(r.cautions, s.leaks(c)...)
+	} else if !own && s.run != nil {
+		trained, err := f.trainedAmong(c, r, s)
+		r.cautions = append(r.cautions, trained...)
+		return r, err
 	}
 	return r, nil
 }
 
-// copies returns the run's caution about duplicates of training examples (data leakage), if it has
-// one.
-func (s subject) copies(c *cobra.Command) []runs.Caution {
+// leaks returns the run's cautions about data leakage.
+func (s subject) leaks(c *cobra.Command) []runs.Caution {
 	status, err := s.run.Status(c.Context())
 	if err != nil { // a checkpoint outside its run
 		return nil
 	}
-	return slices.DeleteFunc(runs.CautionsOf(status), func(c runs.Caution) bool { return c.Kind != runs.Copies })
+	return slices.DeleteFunc(runs.CautionsOf(status), func(c runs.Caution) bool { return !c.IsLeak() })
 }
 
 // evaluated is the result of `model eval`.

@@ -1,0 +1,55 @@
+package modelcmd
+
+import (
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"convoy/api"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/inputs"
+	"convoy/data"
+	"convoy/internal/inspect"
+	"convoy/internal/runs"
+	"convoy/internal/system/failure"
+	"convoy/kernels"
+)
+
+// trainedAmong cautions if the network was trained on some of the examples of another set than its
+// own, and gives the figure for the rest.
+func (f *evalFlags) trainedAmong(c *cobra.Command, r evaluated, s subject) ([]runs.Caution, error) {
+	set, err := inputs.Opener(c, nil).Trained(c.Context(), s.run, s.set)
+	if err != nil {
+		return nil, err
+	}
+	var others []inspect.Place
+	examples := 0
+	for _, split := range []string{data.Train, data.Val, data.Test} {
+		for i := 0; i < r.data.Len(split) && (r.split == split || r.split == inspect.All); i++ {
+			if examples++; !set.Trained(split, i) {
+				others = append(others, inspect.Place{Split: split, Index: i})
+			}
+		}
+	}
+	if len(others) == examples {
+		// Evaluating a model's file on new images is usual, and needs no caution.
+		if was := r.network.Recipe.Data; set.Leaks.Untraced && (r.data.Name == was.Name || examples >= was.Train) {
+			return []runs.Caution{runs.UnknownTraining()}, nil
+		}
+		return nil, nil
+	}
+	var rest *api.Scores
+	if others != nil {
+		err = cli.WithPool(f.threads, func(pool *kernels.Pool) error {
+			e, err := r.network.Evaluate(c.Context(), pool, s.set, inspect.EvalOptions{Split: r.split, Only: others})
+			if err == nil {
+				rest = e.Figures()
+			}
+			return err
+		})
+	}
+	if errors.Is(err, failure.ErrUsage) { // the others are all of classes that the network lacks
+		err = nil
+	}
+	return []runs.Caution{runs.EvaluatedOnTrained(examples-len(others), examples, rest)}, err
+}

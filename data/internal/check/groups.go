@@ -1,0 +1,111 @@
+package check
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"convoy/data/internal/formats"
+	"convoy/data/internal/split"
+	"convoy/internal/text/printable"
+)
+
+// Shared counts the held-out images whose group also has training images.
+type Shared struct {
+	split.Grouping
+	Val, Test int
+	of        formats.Counts
+}
+
+// MostShared returns the grouping that leaks most. files has the paths of all splits.
+func MostShared(groupings []split.Grouping, files []string, n formats.Counts) (most Shared) {
+	for _, g := range groupings {
+		s := Shared{Grouping: g, of: n}
+		for at, first := range g.First(files) {
+			switch {
+			case at < n.Train || int(first) >= n.Train:
+			case at < n.Train+n.Val:
+				s.Val++
+			default:
+				s.Test++
+			}
+		}
+		if s.Val+s.Test > most.Val+most.Test {
+			most = s
+		}
+	}
+	return most
+}
+
+// HeldOut writes numbers of validation and test images: "3 of 20 test images".
+func HeldOut(val, test int, of formats.Counts) string {
+	var parts []string
+	for _, split := range []string{formats.Test, formats.Val} {
+		if n := (formats.Counts{Val: val, Test: test}).Len(split); n > 0 {
+			parts = append(parts, fmt.Sprintf("%d of %d %s images", n, of.Len(split), splitNouns[split]))
+		}
+	}
+	return strings.Join(parts, " and ")
+}
+
+// Summary says what is shared.
+func (s Shared) Summary() string {
+	what := "the column " + s.Column
+	if s.Column == "" {
+		what = "the part " + s.Pattern + " of the paths"
+	}
+	verb := "seems to name"
+	if s.Given {
+		verb = "names"
+	}
+	return printable.Text(fmt.Sprintf("%s %s groups, and training images share theirs with %s", what, verb, HeldOut(s.Val, s.Test, s.of)))
+}
+
+// Remedy says what to do. aside is whether a split that leaks was set aside, and is not the set's own.
+func (s Shared) Remedy(aside bool) string {
+	remedy := "the splits are the set's own, so move each group into one of them"
+	if aside {
+		remedy = "keep each group in one split with `" + s.Flag() + "`"
+	} else if !s.Given {
+		remedy += ", or merge them and add `" + s.Flag() + "`"
+	}
+	if !s.Given {
+		remedy += "; `--group-column none` says that there are no groups"
+	}
+	return remedy
+}
+
+// Groups returns the finding about groups in several splits, which may have no cases. If the set has
+// no test examples, it tries the split that a job would make. aside is as for Shared.Remedy.
+func Groups(ctx context.Context, set formats.Set, groupings []split.Grouping, test split.Aside, aside bool) (Finding, error) {
+	d, f := split.Divider{Files: set, IgnoreDuplicates: true, Groupings: groupings}, Finding{Kind: SharedGroups}
+	if len(groupings) == 0 {
+		return f, nil
+	}
+	tried := set.Test.Len() == 0
+	if tried {
+		if err := d.SetTestAside(ctx, test); err != nil {
+			return f, err
+		}
+	}
+	files := split.AllFiles(d.Files)
+	s := MostShared(groupings, files, d.Files.Counts())
+	if s.Of == nil {
+		return f, nil
+	}
+	f.Serious, f.Summary, f.Remedy = s.Given, s.Summary(), s.Remedy(aside || tried)
+	if tried {
+		f.Summary += ", once those are set aside"
+	}
+	members := map[string][]int{}
+	for at, file := range split.AllFiles(set) {
+		members[s.Of(file)] = append(members[s.Of(file)], at)
+	}
+	for _, first := range slices.Compact(slices.Sorted(slices.Values(s.First(files)[s.of.Train:]))) {
+		if group := s.Of(files[first]); int(first) < s.of.Train {
+			f.Cases = append(f.Cases, Case{fmt.Sprintf("group %.40q", group), members[group]})
+		}
+	}
+	return f, nil
+}

@@ -1,0 +1,84 @@
+package similar
+
+import (
+	"context"
+	"slices"
+
+	"github.com/zeebo/xxh3"
+)
+
+// Named has the prints of a set's images, and the hashes of their paths, which are 0 if unknown.
+type Named struct {
+	Prints []Print
+	Names  []uint64
+}
+
+// Recognise finds the images of an earlier version of a set among the present ones, which may have
+// other names and sizes. It calls found with the indices of each pair. Only prints are left of the
+// earlier images, so a match is not sure if other earlier images look nearly as much like it.
+//
+// Splits follow from the result, so a change here changes the digests of runs.
+func Recognise(ctx context.Context, earlier, present Named, found func(was, is int, sure bool)) error {
+	byHash, byName := map[xxh3.Uint128]int{}, map[uint64]int{}
+	for is := range slices.Backward(present.Prints) {
+		byHash[present.Prints[is].hash()], byName[present.Names[is]] = is, is
+	}
+	delete(byName, 0)
+	var left []int // the earlier images that are still open, and then the present ones
+	var prints []Print
+	taken := make([]bool, len(present.Prints))
+	for was := range earlier.Prints {
+		p := &earlier.Prints[was]
+		is, same := byHash[p.hash()]
+		if !same {
+			is, same = byName[earlier.Names[was]]
+			same = same && unchanged(p, &present.Prints[is])
+		}
+		if same {
+			taken[is] = true
+			found(was, is, true)
+		} else {
+			left, prints = append(left, was), append(prints, *p)
+		}
+	}
+	n := len(left)
+	for is := range present.Prints {
+		if n > 0 && !taken[is] {
+			left, prints = append(left, is), append(prints, present.Prints[is])
+		}
+	}
+	return byLooks(ctx, prints, int32(n), func(a, b int32, sure bool) { found(left[a], left[b], sure) })
+}
+
+// unchanged reports whether two files of one name show the same. Thumbnails without any detail are
+// never alike, but the name makes up for that.
+func unchanged(a, b *Print) bool {
+	_, ok := alike(a, b)
+	return ok || a.area() != b.area() && tolerance{noise: 1.5}.near(a[coarseAt:], b[coarseAt:], false)
+}
+
+// byLooks pairs the first n prints with the later ones.
+func byLooks(ctx context.Context, prints []Print, n int32, found func(a, b int32, sure bool)) error {
+	matches, rivals, equal := make([]shortlist, len(prints)), make([]shortlist, n), FirstEqual(hashesOf(prints))
+	err := eachAlike(ctx, prints, equal, func() {}, func(a, b int32, distance float64) {
+		lists := matches
+		if max(a, b) < n {
+			lists = rivals
+		}
+		if min(a, b) < n {
+			lists[a].add(b, distance)
+			lists[b].add(a, distance)
+		}
+	})
+	for i, first := range equal {
+		if best := matches[first]; best != nil {
+			a, b := min(int32(i), best[0].image), max(int32(i), best[0].image)
+			rival := rivals[equal[a]]
+			found(a, b, rival == nil || 3*best[0].distance < rival[0].distance)
+		}
+	}
+	return err
+}
+
+// Equal returns for each image the first one with the same pixels.
+func (n Named) Equal() []int32 { return FirstEqual(hashesOf(n.Prints)) }

@@ -1,0 +1,105 @@
+package split
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"convoy/data/internal/formats"
+	"convoy/internal/jobs/reading"
+	"convoy/internal/lists"
+	"convoy/internal/text/printable"
+	"convoy/job"
+)
+
+// A Grouping says which images belong together, such as those of one patient.
+type Grouping struct {
+	Column  string `json:"column,omitempty"`
+	Pattern string `json:"pattern,omitempty"` // if there is no column
+	// Given groups stay in one split. The others only look like groups, and cause warnings.
+	Given bool `json:"given"`
+	// Of returns the group of one of formats.Examples.Files, "" if it has none.
+	Of func(file string) string `json:"-"`
+}
+
+// Flag returns the flag that gives g, for a shell.
+func (g Grouping) Flag() string {
+	return reading.Reading{Table: job.Table{GroupColumn: g.Column}, Layout: job.Layout{GroupPattern: g.Pattern}}.String()
+}
+
+// First returns for each file the index of the first one in its group.
+func (g Grouping) First(files []string) []int32 {
+	first, seen := make([]int32, len(files)), map[string]int32{}
+	for i, file := range files {
+		group := g.Of(file)
+		if _, found := seen[group]; !found || group == "" {
+			seen[group] = int32(i)
+		}
+		first[i] = seen[group]
+	}
+	return first
+}
+
+// AllFiles returns the paths of all splits, or nil unless all examples have one.
+func AllFiles(set formats.Set) []string {
+	if files := slices.Concat(set.Train.Files, set.Val.Files, set.Test.Files); len(files) == set.Counts().All() {
+		return files
+	}
+	return nil
+}
+
+// GroupingsOf returns the groups that a column and a pattern name, or else those that the set
+// seems to have. It adds notes to the set.
+func GroupingsOf(set *formats.Set, column, pattern string) ([]Grouping, error) {
+	if column == "" && pattern == "" {
+		return suspects(*set), nil
+	}
+	columns := lists.Map(set.Attributes, func(a formats.Attribute) Grouping { return Grouping{Column: a.Name, Of: a.Of} })
+	given, notes, err := Given(AllFiles(*set), columns, column, pattern)
+	set.Notes = append(set.Notes, notes...)
+	return given, err
+}
+
+// ErrNoColumn is the error of Given for a column that is not among the known ones.
+var ErrNoColumn = errors.New("the labels do not come from a table with this column")
+
+// Given returns the groups that a column and a pattern name, of which each may be empty.
+func Given(files []string, known []Grouping, column, pattern string) (given []Grouping, notes []string, err error) {
+	if column != "" && column != job.TableNone {
+		given = append(given, Grouping{Column: column, Given: true, Of: lists.Find(known, func(g Grouping) bool { return g.Column == column }).Of})
+	}
+	if pattern != "" {
+		of, err := reading.Pattern("--group-pattern", pattern)
+		if err != nil {
+			return nil, nil, err
+		}
+		given = append(given, Grouping{Pattern: pattern, Given: true, Of: of})
+	}
+	for _, g := range given {
+		if len(files) == 0 {
+			return nil, nil, fmt.Errorf("%s: groups need the images' file names, which are not known here: leave it out, or name a folder of images", g.Flag())
+		} else if g.Of == nil {
+			return nil, nil, fmt.Errorf("%s: %w: name the table with --labels, or take groups from file names with --group-pattern", g.Flag(), ErrNoColumn)
+		}
+		without := slices.DeleteFunc(slices.Clone(files), func(file string) bool { return g.Of(file) != "" })
+		switch first := g.First(files); {
+		case len(without) == len(files):
+			return nil, nil, fmt.Errorf("%s finds no group for any image, such as %s: correct it, or leave it out", g.Flag(), printable.Text(files[0]))
+		case len(without) > 0:
+			notes = append(notes, fmt.Sprintf("%s finds no group for %d of %d images, such as %s: each is a group of its own", g.Flag(), len(without), len(files), printable.Text(without[0])))
+		case distinct(first) == len(files):
+			notes = append(notes, fmt.Sprintf("%s puts each image in a group of its own, such as %.40q, so it changes nothing", g.Flag(), g.Of(files[0])))
+		}
+	}
+	return given, notes, nil
+}
+
+// distinct counts the groups in a result of First.
+func distinct(first []int32) (n int) {
+	for i, f := range first {
+		if int(f) == i {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,91 @@
+package split
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"path"
+	"strconv"
+	"testing"
+
+	"github.com/zeebo/xxh3"
+
+	"convoy/data/internal/formats"
+)
+
+func TestGroupsAreStratified(t *testing.T) {
+	for _, sets := range [][][]int32{nil, {{}, {0}, {0, 1}, {0, 2}, {1, 3}, {4}, {2, 5}, {6, 7}}} {
+		random := rand.New(rand.NewPCG(1, 2))
+		label := func() int32 { return random.Int32N(1 + random.Int32N(8)) }
+		d := Divider{Files: formats.Set{Classes: 8, LabelSets: sets}, Groupings: []Grouping{{Given: true, Of: path.Dir}}}
+		for group, e := 0, &d.Files.Train; group < 1_000; group++ {
+			usual := label()
+			for range 1 + random.IntN(8) {
+				image := strconv.Itoa(random.IntN(100_000)) // some are equal
+				e.Labels = append(e.Labels, []int32{usual, usual, label()}[random.IntN(3)])
+				e.Files, d.Hashes = append(e.Files, fmt.Sprint(group, "/", image)), append(d.Hashes, xxh3.HashString128(image))
+			}
+		}
+		sizes := ClassSizes(d.Files, formats.Train)
+		if err := cmp.Or(d.SetTestAside(t.Context(), Aside{Of10000: 2_000}), d.SetValAside(t.Context(), Aside{Of10000: 2_500})); err != nil {
+			t.Fatal(err)
+		}
+		home := map[string]string{}
+		for _, split := range formats.Splits {
+			for _, file := range d.Files.Split(split).Files {
+				group, image := path.Split(file)
+				if cmp.Or(home[group], split) != split || cmp.Or(home[image], split) != split {
+					t.Fatalf("the group or the image of %s is in two splits", file)
+				}
+				home[group], home[image] = split, split
+			}
+			for class, n := range ClassSizes(d.Files, split) {
+				if off := n - sizes[class]/5; split != formats.Train && max(off, -off) > 2 {
+					t.Errorf("%s has %d of the %d examples of class %d, want a fifth", split, n, sizes[class], class)
+				}
+			}
+		}
+	}
+}
+
+func TestSuspects(t *testing.T) {
+	var set formats.Set
+	for i := range 120 {
+		set.Train.Files, set.Train.Labels = append(set.Train.Files, strconv.Itoa(i)), append(set.Train.Labels, int32(i/60))
+	}
+	threes, codes := func(i int) any { return i / 3 }, func(i int) any { return fmt.Sprint("K", i/3) }
+	for _, c := range []struct {
+		heading string
+		cell    func(int) any
+		want    bool
+	}{
+		{"Patient ID", threes, true},
+		{"StudyInstanceUID", threes, true},
+		{"subject", func(i int) any { return i % 5 }, true},
+		{"tree_id", threes, true},
+		{"Kennung", codes, true},
+		{"Patient Age", threes, false},
+		{"age_group", threes, false},
+		{"width", threes, false},
+		{"species_id", threes, false},
+		{"lesion", func(i int) any { return i / 60 }, false},
+		{"patient_id", func(i int) any { return i }, false},
+		{"site_id", func(i int) any { return i % 3 }, false},
+		{"camera", func(i int) any { return fmt.Sprint("D", i%12) }, false},
+	} {
+		set.Attributes = []formats.Attribute{{Name: c.heading, Of: func(file string) string {
+			i, _ := strconv.Atoi(file) // see above
+			return fmt.Sprint(c.cell(i))
+		}}}
+		if got := suspects(set) != nil; got != c.want {
+			t.Errorf("%s looks like groups: %t", c.heading, got)
+		}
+	}
+	set.Attributes = nil
+	for i := range set.Train.Files {
+		set.Train.Files[i] = fmt.Sprintf("scans/patient%03d/%d.png", i/3, i)
+	}
+	if got := suspects(set); len(got) != 1 || got[0].Pattern != "(patient[0-9]+)" {
+		t.Errorf("in paths: %v", got)
+	}
+}

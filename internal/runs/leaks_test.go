@@ -1,0 +1,16 @@
+package runs
+
+import (
+	"strings"
+	"testing"
+
+	"convoy/api"
+	"convoy/job"
+)
+
+func TestLeaks(t *testing.T) {
+	got := leaks(&api.Copies{NearTest: 10, GroupedValidation: 7, TrainedTest: 9}, job.Data{Val: 100, Test: 1_000})
+	if len(got) != 2 || got[0].Kind != NearCopies || got[0].TestCopies != 10 || got[1].Kind != SharedGroups || !strings.Contains(got[1].Text, "7 of the 100 validation") {
+		t.Errorf("cautions %+v", got)
+	}
+}
