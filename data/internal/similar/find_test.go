@@ -90,3 +90,17 @@ func TestOtherPartsAreNotRecognised(t *testing.T) {
 		t.Errorf("matches by whether they are sure: %v; %v", matches, err)
 	}
 }
+
+func TestPlainImagesAreRecognisedAtAnotherSize(t *testing.T) {
+	var sizes [2]Named
+	for i := range 20 {
+		n, side := &sizes[i%2], 30+i%2*10
+		m := resize.Planes{Pixels: bytes.Repeat([]byte{byte(i / 2 * 5)}, side*side), Channels: 1, Height: side, Width: side}
+		n.Prints, n.Names = append(n.Prints, PrintOf(m)), append(n.Names, 0)
+	}
+	right := make([]bool, 10)
+	err := Recognise(t.Context(), sizes[0], sizes[1], func(was, is int, sure bool) { right[was] = sure && was == is })
+	if err != nil || slices.Contains(right, false) {
+		t.Errorf("recognised %v; %v", right, err)
+	}
+}

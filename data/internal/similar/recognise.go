@@ -50,17 +50,20 @@ func Recognise(ctx context.Context, earlier, present Named, found func(was, is i
 	return byLooks(ctx, prints, int32(n), func(a, b int32, sure bool) { found(left[a], left[b], sure) })
 }
 
+// plainNoise bounds how much the coarse thumbnails of an image with little detail differ at two sizes.
+const plainNoise = 1.5
+
 // unchanged reports whether two files of one name show the same. Thumbnails without any detail are
 // never alike, but the name makes up for that.
 func unchanged(a, b *Print) bool {
 	_, ok := alike(a, b)
-	return ok || a.area() != b.area() && tolerance{noise: 1.5}.near(a[coarseAt:], b[coarseAt:], false)
+	return ok || a.area() != b.area() && tolerance{noise: plainNoise}.near(a[coarseAt:], b[coarseAt:], false)
 }
 
 // byLooks pairs the first n prints with the later ones.
 func byLooks(ctx context.Context, prints []Print, n int32, found func(a, b int32, sure bool)) error {
 	matches, rivals, equal := make([]shortlist, len(prints)), make([]shortlist, n), FirstEqual(hashesOf(prints))
-	err := eachAlike(ctx, prints, equal, func() {}, func(a, b int32, distance float64) {
+	see := func(a, b int32, distance float64) {
 		lists := matches
 		if max(a, b) < n {
 			lists = rivals
@@ -68,6 +71,18 @@ func byLooks(ctx context.Context, prints []Print, n int32, found func(a, b int32
 		if min(a, b) < n {
 			lists[a].add(b, distance)
 			lists[b].add(a, distance)
+		}
+	}
+	err := eachAlike(ctx, prints, equal, func() {}, see)
+	var open []int32
+	for i, first := range equal {
+		if int(first) == i && matches[i] == nil {
+			open = append(open, first)
+		}
+	}
+	eachPlain(prints, open, func(a, b int32, distance float64) {
+		if max(a, b) < n || prints[a].area() != prints[b].area() { // at one size, the hashes would be equal
+			see(a, b, distance)
 		}
 	})
 	for i, first := range equal {
@@ -78,6 +93,31 @@ func byLooks(ctx context.Context, prints []Print, n int32, found func(a, b int32
 		}
 	}
 	return err
+}
+
+// eachPlain is eachAlike for images with too little detail for a signature, such as those of the sea.
+// It compares each with its neighbours by brightness, and wants almost equal thumbnails.
+func eachPlain(prints []Print, images []int32, see func(a, b int32, distance float64)) {
+	const window = 128
+	order, t := make([]int64, len(images)), tolerance{noise: plainNoise}
+	for k, i := range images {
+		order[k] = sumOf(prints[i][fineAt:coarseAt])<<32 | int64(i)
+	}
+	slices.Sort(order)
+	for k, entry := range order {
+		for _, before := range order[max(0, k-window):k] {
+			a, b := &prints[int32(entry)], &prints[int32(before)]
+			if !t.near(a[coarseAt:], b[coarseAt:], false) || !t.sameColours(a, b, false) {
+				continue
+			}
+			squares := 0
+			for i := coarseAt; i < printEnd; i++ {
+				d := int(int8(a[i] - b[i]))
+				squares += d * d
+			}
+			see(int32(entry), int32(before), float64(squares)/(printEnd-coarseAt))
+		}
+	}
 }
 
 // Equal returns for each image the first one with the same pixels.
