@@ -44,11 +44,11 @@ func (t *tree) openArchives(ctx context.Context, path string) error {
 		if err == nil && namesLabels(ctx, root) {
 			root, err = root.inner(".") // a named table's images lie beside it
 		}
-		if err != nil || root.named != "" || hasExamples(root) {
+		if err != nil || root.named != "" {
 			return err
 		}
 		found := archivesIn(root, maxWrappers)
-		if len(found) == 0 || holdsSet(ctx, root) {
+		if len(found) == 0 || holdsSet(ctx, root, found) {
 			return nil
 		}
 		if len(t.mounts)+len(found) > maxArchives {
@@ -133,8 +133,9 @@ func archivesIn(at place, depth int) (paths []string) {
 	return paths
 }
 
-// holdsSet reports whether a set may be read at a place without its archives.
-func holdsSet(ctx context.Context, at place) bool {
+// holdsSet reports whether a set may be read at a place without its archives. A few images
+// beside or above all archives, or among a repository's files, are previews.
+func holdsSet(ctx context.Context, at place, archives []string) bool {
 	list := slices.DeleteFunc(slices.Clone(formats), func(f format) bool { return f.images })
 	if len(find(at, list, maxWrappers)) > 0 {
 		return true
@@ -146,7 +147,10 @@ func holdsSet(ctx context.Context, at place) bool {
 	previews, x := 0, &at.tree.excluded
 	for path := range top.imagePaths() {
 		if dir := filepath.Dir(path); !x.has(x.below(at.join(path))) {
-			if previews++; previews > maxPreviews || dir != "." && !projectWords.occurIn(dir) {
+			elsewhere := func(file string) bool {
+				return dir != "." && !strings.HasPrefix(file, at.join(dir)+string(filepath.Separator))
+			}
+			if previews++; previews > maxPreviews || slices.ContainsFunc(archives, elsewhere) && !projectWords.occurIn(dir) {
 				return true
 			}
 		}

@@ -77,7 +77,7 @@ func readCSV(ctx context.Context, at place, o request) (Set, error) {
 		split, _ := splitOf(strings.TrimSuffix(name, filepath.Ext(name)))
 		split = cmp.Or(split, Train)
 		if other := from[split]; other != "" {
-			return Set{}, fmt.Errorf("%s and %s in %s may both be meant: name the one, or move the other away", other, name, at.path)
+			return Set{}, at.tree.excluded.oneOf(fmt.Sprintf("%s and %s in %s may both be meant", other, name, at.path), []string{at.join(other), at.join(name)})
 		}
 		from[split] = name
 	}

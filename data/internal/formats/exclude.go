@@ -68,18 +68,25 @@ func (x *exclusion) notes() (notes []string) {
 }
 
 // oneOf returns the doubt about paths of the tree of which only one can be read.
-func (x *exclusion) oneOf(question string, paths []string) error {
+func (x *exclusion) oneOf(question string, paths []string) *reading.Doubt {
 	d := &reading.Doubt{Question: question}
-	for _, path := range paths {
+	for _, path := range paths[:min(len(paths), maxWrapped)] {
 		var others []string
 		for _, other := range paths {
-			if other != path {
-				others = append(others, x.below(other))
+			if below, err := filepath.Rel(other, path); err != nil || !filepath.IsLocal(below) {
+				others = append(others, exactly(x.below(other)))
+			} else if other != path { // a folder around it
+				others = append(others, exactly(x.below(other))+"/*.*")
 			}
 		}
-		d.Choices = append(d.Choices, reading.Choice{Meaning: "the set is " + path, Add: excluding(exactly(others...))})
+		d.Choices = append(d.Choices, reading.Choice{Meaning: "only " + path + " is meant", Add: excluding(strings.Join(others, ","))})
 	}
 	return d
+}
+
+// oneSet is oneOf for the folders of several sets in dir.
+func (x *exclusion) oneSet(dir string, folders []string) *reading.Doubt {
+	return x.oneOf(dir+" holds several data sets: name the folder of one of them, or leave out the others", folders)
 }
 
 // doubtNamesakes asks which of several images of one name is meant. A choice leaves out all images that

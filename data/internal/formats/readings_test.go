@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/data/internal/formats"
 	"convoy/internal/jobs/reading"
 	"convoy/internal/test/datafiles"
 )
@@ -160,6 +161,8 @@ func TestReadingsCompete(t *testing.T) {
 		"names in storage":  {files: "batch{part}/{pet} ({nn}).png", answer: "(cat, dog)"},
 		"names at the end":  {files: "anna{part}/{nn}_{pet}.png", answer: "(cat, dog)"},
 		"WebDataset":        {files: shards + ".cls={pet}; !assets/figure.png"},
+		"wrapped shards":    {files: "set/{part}.tar/{nn}.png; set/{part}.tar/{nn}.cls={pet}; !set/preview.png"},
+		"rival columns":     {files: "img/{nn}.png; a.csv:file,label|{nn}.png,{part}; b.csv:file,cat,dog|{nn}.png,{cat},{dog}", answer: "b.csv"},
 		"JSON fields":       {files: shards + `.json={"a": {"kind": "{pet}"}, "light": "l{part}"}`, answer: "--label-column a.kind"},
 		"a folder of texts": {files: "images/{nn}.png; labels/{nn}.txt={pet}\r\n"},
 		"any ending":        {files: "{nn}.png; {nn}.png.kind={pet}", flags: "--labels .kind"},
@@ -255,5 +258,41 @@ func TestFlagsThatDoNotFit(t *testing.T) {
 	} {
 		_, err := openAs(t, c[0], flagsIn(c[1]), false)
 		datafiles.CheckError(t, err, c[2:])
+	}
+}
+
+// TestGroupsFromAnotherTable: the column of groups need not be in the source of the labels.
+func TestGroupsFromAnotherTable(t *testing.T) {
+	for _, files := range [][]string{{inClasses}, {"img/{nn}.png", "a.csv" + byName}} {
+		set, err := formats.Read(t.Context(), "some", laidOut(t, append(files, "b.csv:file,Home|{nn}.png,h{part}")...), formats.Options{
+			Table: flagsIn("--group-column home").Table, Begin: func(string, int) func(int) { return func(int) {} }, Fits: func(formats.Set, int) error { return nil },
+			Reduces: func(formats.Shape, int) bool { return false },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if a := set.Attributes; set.Close() != nil || set.Classes != 2 || len(a) != 1 || a[0].Name != "home" || a[0].Of(set.Train.Files[2]) != "h1" {
+			t.Errorf("%s: classes %q, attributes %v", files, set.ClassNames, a)
+		}
+	}
+}
+
+// TestParquetAmongOthers: each way to read Parquet files beside other examples has its flags.
+func TestParquetAmongOthers(t *testing.T) {
+	want := mustOpen(t, laidOut(t, "0-8 "+inClasses), data.Options{}).Manifest.Digest()
+	for answer, files := range map[string]petFiles{
+		"a.parquet":        pets(t, "{pet}/{n}.png", 12, petFiles{"a.parquet": parquetFile(t, "zstd")}),
+		"--exclude ./b":    {"a/train.parquet": parquetFile(t, "zstd"), "b/train.parquet": parquetFile(t, "test")},
+		"parts of one set": {"a/0.parquet": parquetFile(t, "first"), "b/0.parquet": parquetFile(t, "second")},
+	} {
+		dir := datafiles.Write(t, files)
+		_, err := openAs(t, dir, reading.Reading{}, false)
+		if set, err := openAs(t, dir, choiceWith(t, err, answer), false); err != nil || set.Manifest.Digest() != want {
+			t.Errorf("%s: another set, or %v", answer, err)
+		}
+	}
+	dir := datafiles.Write(t, petFiles{"a.parquet": parquetFile(t, "zstd"), "b/0.parquet": parquetFile(t, "test")})
+	if set, err := openAs(t, dir, flagsIn("--test-from b"), false); err != nil || set.Manifest.Train != 8 || set.Manifest.Test != 4 {
+		t.Errorf("--test-from: %+v, %v", set, err)
 	}
 }

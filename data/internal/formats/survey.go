@@ -161,10 +161,11 @@ func (t *surveyed) weighColumns(named bool, group string) {
 
 // describesFiles reports whether a column has credits, identifiers or measurements.
 func describesFiles(c *sheet.Column) bool {
-	cells, _ := c.Size()
+	const grades = 20 // such as 1.5, which may be classes
+	cells, distinct := c.Size()
 	words := wordsOf(c.Heading)
 	return asideWords.occurIn(c.Heading) || len(words) > 0 && words[len(words)-1] == "id" ||
-		2*c.Count(func(cell string) bool { return sheet.IsNumber(cell) && strings.Contains(labels.Fold(cell), ".") }) > cells
+		distinct > min(grades, cells/2) && 2*c.Count(func(cell string) bool { return sheet.IsNumber(cell) && strings.Contains(labels.Fold(cell), ".") }) > cells
 }
 
 // labelled reports whether t may have labels of some images.

@@ -30,6 +30,7 @@ func (v *inventory) proposeTables(ctx context.Context, tables []*surveyed, folde
 	usual := v.customaryTables(tables)
 	groups := groupTables(tables, usual)
 	hasFolders := folders != nil && folders.customary
+	var main *proposal
 	for _, g := range groups {
 		p := v.proposeGroup(ctx, g, tables)
 		if p == nil {
@@ -37,7 +38,12 @@ func (v *inventory) proposeTables(ctx context.Context, tables []*surveyed, folde
 		}
 		p.customary = !hasFolders && slices.Equal(g, usual)
 		p.sure, p.firm = g[0].sure || len(g[0].Labels) > 1, p.customary || g[0].ending == sidecarEndings[0]
-		if p.heldOut && (folders == nil || !folders.plausible) || len(found) > 0 && found[0].firm && found[0].plausible && !g[0].sure && !shareClass(found[0], p) {
+		// Beside train.csv or the .cls files, a table of other things only describes the images.
+		describes := main != nil && !g[0].sure && !g[0].mentions(main)
+		if main == nil && p.firm && p.plausible && (g[0].split == Train || g[0].ending != "") {
+			main = p
+		}
+		if describes || p.heldOut && (folders == nil || !folders.plausible) {
 			p.plausible = false
 		}
 		found = append(found, p)
@@ -65,20 +71,15 @@ func (v *inventory) proposeFaulty(ctx context.Context, tables []*surveyed, folde
 	return []*proposal{p}
 }
 
-// shareClass reports whether two readings have a class of one name, as two versions of a table do.
-func shareClass(a, b *proposal) bool {
+// mentions reports whether t names a class of a reading, as another version of its table would.
+func (t *surveyed) mentions(p *proposal) bool {
 	names := map[string]int{}
-	for _, v := range a.views() {
+	for _, v := range p.views() {
 		maps.Copy(names, v.counts())
 	}
-	for _, v := range b.views() {
-		for _, label := range v {
-			if names[label] > 0 {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(t.columns, func(c *sheet.Column) bool {
+		return names[c.Heading] > 0 || c.Count(func(cell string) bool { return names[strings.Trim(cell, `[]"'`)] > 0 }) > 0
+	})
 }
 
 // customaryTables returns the tables that the customary reading takes.

@@ -121,7 +121,7 @@ func (l *labelled) checkParquet() error {
 			sets, doubt.Choices = append(sets, dir), append(doubt.Choices, labels.Choice(meaning, job.Table{Path: "./" + files}, false))
 		}
 	}
-	if len(sets) > 1 && l.o.Table.Path == "" {
+	if len(sets) > 1 && len(l.named) == 0 {
 		doubt.Choices = append(doubt.Choices, labels.Choice("they are parts of one set", job.Table{Path: "*" + filepath.Ext(l.tables[0].path)}, false))
 		return doubt
 	}
