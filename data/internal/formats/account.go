@@ -21,13 +21,14 @@ func (v *inventory) account(ctx context.Context, s *listing, p *proposal, tables
 	unused := slices.DeleteFunc(slices.Clone(tables), func(t *surveyed) bool { return read[t.path] })
 	flags := map[*surveyed]string{}
 	for _, g := range slices.Backward(groupTables(tables, v.customaryTables(tables))) {
-		if split := g[0].split; split == Train || split == "" { // never advise training on held-out examples
+		if split := g[0].split; !g[0].aside && (split == Train || split == "") { // never advise training on held-out examples
 			flag := v.flagFor(g, tables)
 			for _, t := range g {
 				flags[t] = flag
 			}
 		}
 	}
+	noted := v.noteSplitLists(ctx, s, p, unused)
 	var reasons []string
 	paths := map[string][]string{}
 	for _, t := range unused {
@@ -37,7 +38,7 @@ func (v *inventory) account(ctx context.Context, s *listing, p *proposal, tables
 		} else if flags[t] != "" && !t.aside {
 			why += fmt.Sprintf("; %s reads them from there", labelsIn(flags[t]))
 		}
-		if t.labelled() || t.faulty || mayHoldLabels(filepath.Base(t.path)) {
+		if t.labelled() || t.faulty || mayHoldLabels(filepath.Base(t.path)) && !slices.Contains(noted, t.path) {
 			if paths[why] = append(paths[why], t.path); len(paths[why]) == 1 {
 				reasons = append(reasons, why)
 			}
@@ -51,7 +52,6 @@ func (v *inventory) account(ctx context.Context, s *listing, p *proposal, tables
 		n := len(paths[why])
 		s.notes = append(s.notes, fmt.Sprintf("the %s %s %s not used: %s", plural(n, "table", "tables"), firstOf(paths[why]), plural(n, "is", "are"), why))
 	}
-	v.noteSplitLists(ctx, s, p, unused)
 	return v.addAttributes(s, unused)
 }
 

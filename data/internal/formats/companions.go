@@ -282,7 +282,9 @@ func (s *listing) strayClasses() []*suspect {
 	counts, stray := s.counts(), map[int]bool{}
 	most := slices.Max(counts)
 	for i, class := range s.classes {
-		stray[i] = unlabelledWords.spell(class) || (projectWords.spell(class) || isCalled(class, imageWords)) && 2*counts[i] <= most
+		split, rank := splitOf(class)
+		unlabelled := unlabelledWords.spell(class) || split == Test && rank < 2 && s.testFolder == ""
+		stray[i] = unlabelled || (projectWords.spell(class) || isCalled(class, imageWords)) && 2*counts[i] <= most
 	}
 	found := suspects{}
 	for _, f := range s.files {

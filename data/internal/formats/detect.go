@@ -43,7 +43,7 @@ func detect(ctx context.Context, t *tree, dir, want string) (place, format, erro
 		return found[0].at, found[0].format, nil
 	case len(found) > 1:
 		names := lists.Map(found, func(f located) string { return f.at.path })
-		return place{}, format{}, t.excluded.oneSet(dir, names)
+		return place{}, format{}, t.excluded.oneOf(dir+" holds several data sets: name the folder of one of them, or leave out the others", names)
 	case len(list) == 1 && list[0].name == want: // its reader reports what is missing
 		return root, list[0], nil
 	case root.named == "" && isImages(root):

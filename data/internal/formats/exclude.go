@@ -73,20 +73,13 @@ func (x *exclusion) oneOf(question string, paths []string) *reading.Doubt {
 	for _, path := range paths[:min(len(paths), maxWrapped)] {
 		var others []string
 		for _, other := range paths {
-			if below, err := filepath.Rel(other, path); err != nil || !filepath.IsLocal(below) {
+			if other != path {
 				others = append(others, exactly(x.below(other)))
-			} else if other != path { // a folder around it
-				others = append(others, exactly(x.below(other))+"/*.*")
 			}
 		}
 		d.Choices = append(d.Choices, reading.Choice{Meaning: "only " + path + " is meant", Add: excluding(strings.Join(others, ","))})
 	}
 	return d
-}
-
-// oneSet is oneOf for the folders of several sets in dir.
-func (x *exclusion) oneSet(dir string, folders []string) *reading.Doubt {
-	return x.oneOf(dir+" holds several data sets: name the folder of one of them, or leave out the others", folders)
 }
 
 // doubtNamesakes asks which of several images of one name is meant. A choice leaves out all images that
@@ -100,6 +93,9 @@ func doubtNamesakes(question string, paths []string) error {
 		own := setOf(strings.Split(slashed(path), "/"))
 		patterns := lists.Map(slices.Delete(slices.Clone(paths), i, i+1), func(other string) string {
 			if name := lists.Find(strings.Split(slashed(filepath.Dir(other)), "/"), func(name string) bool { return !own[name] && name != "." }); name != "" {
+				if stem := strings.TrimRight(name, "0123456789"); stem != name && !strings.Contains("/"+slashed(path), "/"+stem) {
+					return "**/" + literal(stem) + "[0-9]*/*" // all parts of the copy
+				}
 				return "**/" + literal(name)
 			} else if ending := filepath.Ext(other); ending != filepath.Ext(path) && ending != "" {
 				return "*" + literal(ending)

@@ -123,7 +123,7 @@ func (l *layout) trainIn(at *folder) (*folder, error) {
 	for _, f := range at.folders {
 		split, rank := splitOf(f.name)
 		switch {
-		case !l.holdsClasses(f):
+		case !l.holdsClasses(f) || isCalled(f.name, markingWords):
 		case split == "":
 			other = append(other, f)
 		case split != Train:

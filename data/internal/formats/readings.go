@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -97,9 +98,16 @@ func (v *inventory) choose(ctx context.Context, tables []*surveyed) (*proposal, 
 	case len(left) == 1 && !left[0].guessed:
 		return left[0], nil
 	case noFolders != nil && left[0].guessed:
-		doubt = &reading.Doubt{Question: fmt.Sprintf("%v. But the file names may hold the labels", noFolders)}
+		_, err := v.customary(ctx) // which also says what the tables lack
+		if errors.As(err, new(*reading.Doubt)) {
+			err = nil
+		}
+		doubt = &reading.Doubt{Question: fmt.Sprintf("%v. But the file names may hold the labels", cmp.Or(err, noFolders))}
 	default:
 		doubt = &reading.Doubt{Question: v.at.path + " can be read in ways that give different labels"}
+		if !left[0].plausible && left[0].customary { // storage, or credits
+			left = append(left[1:], left[0])
+		}
 	}
 	doubt.Choices = append(doubt.Choices, lists.Map(left, func(p *proposal) reading.Choice { return p.choice(v.top.total) })...)
 	return nil, doubt

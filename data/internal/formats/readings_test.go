@@ -148,6 +148,7 @@ func TestReadingsCompete(t *testing.T) {
 	const parts, shards = "HAM_images_part_{part}/{nn}.png; ", "shard-00{part}.tar/{nn}.png; shard-00{part}.tar/{nn}"
 	tell(t, inClasses, map[string]story{
 		"storage":           {files: parts + "meta.csv:image_id,dx|{nn},{pet}"},
+		"a JSON map":        {files: parts + "labels.json={" + strings.Join(spread(`"{nn}.png": "{pet}"`, 0, 12), ",") + "}"},
 		"dates":             {files: "2024-05-1{part}/{nn}.png; answers.txt:|{nn}.png {pet}"},
 		"repository":        {files: "!doc/a.png; src/a/b/c/d/img/{nn}.png; src/a/b/c/d/labels.csv" + byName},
 		"unknown storage":   {files: "anna{part}/{nn}.png; a.csv" + byName, answer: "--labels a.csv"},
@@ -174,21 +175,23 @@ func TestReadingsCompete(t *testing.T) {
 
 func TestCompanions(t *testing.T) {
 	stories := map[string]story{
-		"channels":   {files: "{pet}/{nn}_green.png; !{pet}/{nn}_red.png; !{pet}/{nn}_blue.png", answer: "_green.png are examples"},
-		"in names":   {files: "{nn}_{pet}.png; !{nn}_{pet}_mask.png", flags: `--label-pattern \d_(.+)\.png`, answer: "they are not"},
-		"wrapper":    {files: "face_mask/{pet}/{nn}.png; !face_mask/{pet}/thumbs/{nn}.png", answer: "they are not"},
-		"repository": {files: "src/data/{pet}/{nn}.png; !doc/a.png", answer: "./doc"},
-		"endings":    {files: inClasses + "; !{pet}/{nn}.bmp", answer: "*.bmp"},
-		"tree":       {files: "rgb/{pet}/{nn}.png; !depth/{pet}/{nn}.png", answer: "only rgb"},
-		"examples":   {files: "0-10 " + inClasses + "; 10-12 {pet}/09_mask.png", answer: "--exclude none"},
-		"rows":       {files: "a/{nn}.png; !b/x{nn}.png; a.csv:file,label|{nn}.png,{pet}\nx{nn}.png,ox", flags: "--exclude b", says: "leaves out 12 images"},
-		"table":      {files: inClasses + "; a.csv:file,label|{nn}.png,{part}", flags: "--exclude *.csv,typo", says: "typo matches nothing"},
-		"archive":    {files: "a.tar/{pet}/{nn}.png; b.zip=broken", flags: "--exclude b.zip"},
-		"any depth":  {files: inClasses + "; !cat/a/b/[1,2].png", flags: `--exclude cat/**/\[1\,2].png`},
+		"channels":         {files: "{pet}/{nn}_green.png; !{pet}/{nn}_red.png; !{pet}/{nn}_blue.png", answer: "_green.png are examples"},
+		"in names":         {files: "{nn}_{pet}.png; !{nn}_{pet}_mask.png", flags: `--label-pattern \d_(.+)\.png`, answer: "they are not"},
+		"wrapper":          {files: "face_mask/{pet}/{nn}.png; !face_mask/{pet}/thumbs/{nn}.png", answer: "they are not"},
+		"repository":       {files: "src/data/{pet}/{nn}.png; !doc/a.png", answer: "./doc"},
+		"beside the table": {files: "images/{nn}.png; !annotations/trimaps/{nn}.png; annotations/list.txt:|{nn} {pet}"},
+		"a copy in parts":  {files: "a_{part}/{nn}.png; !b_{part}/{nn}.png; a.csv" + byName, flags: "--labels a.csv", answer: "**/b_"},
+		"endings":          {files: inClasses + "; !{pet}/{nn}.bmp", answer: "*.bmp"},
+		"tree":             {files: "rgb/{pet}/{nn}.png; !depth/{pet}/{nn}.png", answer: "only rgb"},
+		"examples":         {files: "0-10 " + inClasses + "; 10-12 {pet}/09_mask.png", answer: "--exclude none"},
+		"rows":             {files: "a/{nn}.png; !b/x{nn}.png; a.csv:file,label|{nn}.png,{pet}\nx{nn}.png,ox", flags: "--exclude b", says: "leaves out 12 images"},
+		"table":            {files: inClasses + "; a.csv:file,label|{nn}.png,{part}", flags: "--exclude *.csv,typo", says: "typo matches nothing"},
+		"archive":          {files: "a.tar/{pet}/{nn}.png; b.zip=broken", flags: "--exclude b.zip"},
+		"any depth":        {files: inClasses + "; !cat/a/b/[1,2].png", flags: `--exclude cat/**/\[1\,2].png`},
 	}
 	for _, other := range []string{
 		"!{pet}/{nn}_mask.png", "0-1 !{pet}/{nn}_Segmentation_1.png", "!{pet}/thumb_{nn}.png", "!{pet}/{nn}.thermal.png", "!{pet}/ground_truth/{nn}.png",
-		"!masks/{nn}.png", "!{pet} GT/{nn}.png", "!docs/figure.png", "!unlabeled/x{nn}.png",
+		"!masks/{nn}.png", "!{pet} GT/{nn}.png", "!docs/figure.png", "!unlabeled/x{nn}.png", "!test/x{nn}.png",
 	} {
 		stories[other] = story{files: inClasses + "; " + other, answer: "they are not examples"}
 	}
@@ -282,7 +285,7 @@ func TestParquetAmongOthers(t *testing.T) {
 	want := mustOpen(t, laidOut(t, "0-8 "+inClasses), data.Options{}).Manifest.Digest()
 	for answer, files := range map[string]petFiles{
 		"a.parquet":        pets(t, "{pet}/{n}.png", 12, petFiles{"a.parquet": parquetFile(t, "zstd")}),
-		"--exclude ./b":    {"a/train.parquet": parquetFile(t, "zstd"), "b/train.parquet": parquetFile(t, "test")},
+		"--labels ./a/":    {"a/train.parquet": parquetFile(t, "zstd"), "b/train.parquet": parquetFile(t, "test")},
 		"parts of one set": {"a/0.parquet": parquetFile(t, "first"), "b/0.parquet": parquetFile(t, "second")},
 	} {
 		dir := datafiles.Write(t, files)

@@ -150,15 +150,15 @@ func (list splitList) of(split string) (images []string) {
 }
 
 // noteSplitLists names the flags that take the splits from unused tables, if s has none of its own.
-func (v *inventory) noteSplitLists(ctx context.Context, s *listing, p *proposal, unused []*surveyed) {
+// It returns these tables.
+func (v *inventory) noteSplitLists(ctx context.Context, s *listing, p *proposal, unused []*surveyed) (paths []string) {
 	unused = slices.DeleteFunc(slices.Clone(unused), func(t *surveyed) bool { return t.ending != "" || !t.mayListSplits() })
 	if len(unused) == 0 || v.o.namesSources() || s.inSplit(Train) < len(s.files) {
-		return
+		return nil
 	}
 	examples := s.paths()
 	slices.SortStableFunc(unused, func(a, b *surveyed) int { return a.rank - b.rank })
 	var flags reading.Reading
-	var paths []string
 	listed := 0
 	for _, t := range unused {
 		list, err := v.reader().readList(ctx, t)
@@ -176,7 +176,7 @@ func (v *inventory) noteSplitLists(ctx context.Context, s *listing, p *proposal,
 		}
 	}
 	if flags.ValFrom == "" && flags.TestFrom == "" {
-		return
+		return nil
 	}
 	if listed < len(examples) && folderPart(filepath.Dir(flags.TrainFrom)).split == Train { // it lists one folder
 		flags.TrainFrom, paths = "", slices.DeleteFunc(paths, func(path string) bool { return filepath.ToSlash(path) == flags.TrainFrom })
@@ -185,6 +185,7 @@ func (v *inventory) noteSplitLists(ctx context.Context, s *listing, p *proposal,
 		flags = p.flags.With(flags)
 	}
 	s.notes = append(s.notes, fmt.Sprintf("the splits in %s are not used: to use them, add %s", firstOf(slices.Compact(paths)), flags))
+	return paths
 }
 
 // paths returns the listed files.

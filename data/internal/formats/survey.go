@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
@@ -115,7 +116,7 @@ func (l *labelled) examine(ctx context.Context, path string) *surveyed {
 	case t.content == nil && l.isBareList(ctx, t):
 		t.why = "it has no labels"
 	case t.size == 0:
-		t.why, t.faulty = "none of its rows names one of the images", len(l.omitted) == 0
+		t.why, t.faulty = "no row matches exactly one image", len(l.omitted) == 0
 	default:
 		t.weighColumns(l.o.Table.LabelColumn != "", group)
 	}
@@ -206,5 +207,5 @@ func (t *surveyed) marked(row int) string {
 			names = append(names, c.String())
 		}
 	}
-	return strings.Join(names, "+")
+	return cmp.Or(strings.Join(names, "+"), "none")
 }

@@ -150,6 +150,9 @@ func (x *imageIndex) matching(name string) (found []int, shortened bool) {
 // the file is missing or the name is ambiguous.
 func (x *imageIndex) find(name string, t *labelTable, split string) (found []int, shortened bool) {
 	dir := tidy(t.folder())
+	if annotationWords[strings.ToLower(path.Base(dir))] && !strings.HasPrefix(name, "../") { // the images in there are masks
+		dir = path.Dir(dir)
+	}
 	if dir != "." {
 		found = x.endingWith(path.Join(dir, name))
 	}

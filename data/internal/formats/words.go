@@ -22,6 +22,8 @@ var (
 	// companionWords mark images that were derived from others.
 	companionWords = vocabulary(`seg segmented segmap thumb thumbnail tn preview depth depthmap disparity normalmap alpha matte overlay
 		superpixel anno annot annotated contour edge heatmap saliency labelid instanceid truth`, markingWords...)
+	// annotationWords name folders that hold both tables and masks.
+	annotationWords = vocabulary("annotation segmentation groundtruth ground_truth gt")
 	// channelWords mark the files of an image that is stored channel by channel.
 	channelWords = vocabulary("red green blue yellow r g b c w ch channel band nir ir dapi gfp rfp fitc")
 	// copyWords mark altered copies, which are examples.

@@ -29,7 +29,11 @@ func Read(ctx context.Context, r io.Reader, h Hints) (*Table, error) {
 	case err != nil:
 		return nil, err
 	case jsonStart.Match(start[:min(len(start), 256)]):
-		return readJSON(ctx, text, bytes.TrimSpace(start)[0] == '[')
+		t, err := readJSON(ctx, text, bytes.TrimSpace(start)[0] == '[')
+		if err != nil {
+			return nil, err
+		}
+		return h.byKeys(t)
 	case bytes.HasPrefix(start, []byte("PK\x03\x04")) || bytes.HasPrefix(start, []byte("\xd0\xcf\x11\xe0")):
 		return nil, ErrWorkbook
 	case bytes.IndexByte(start, 0) >= 0:
