@@ -148,10 +148,14 @@ func (l *labelled) fileColumn(t *labelTable) (*sheet.Column, error) {
 	} else if most == 0 { // the error then says that the files are missing
 		return paths, nil
 	}
-	// Labels such as 1 and 2 may name images too, but fewer.
-	found := slices.DeleteFunc(all, func(j join) bool { return 2*j.named <= most && (!j.paths || j.named == 0) })
+	// Labels such as 1 and 2 may name images too, but fewer. So do paths if an image has several rows.
+	found := slices.DeleteFunc(all, func(j join) bool {
+		return 2*j.named <= most && (!j.paths || 2*j.named < len(j.Values) || headingRank(j.Heading) > headedAnyName)
+	})
 	found = preferring(found, func(j join) bool { return !headsCompanions(j.Column) && 10*j.markings < 9*j.named })
-	found = preferring(found, func(j join) bool { return 2*j.named > most })
+	if !slices.ContainsFunc(found, func(j join) bool { return j.numbers && j.named == most }) {
+		found = preferring(found, func(j join) bool { return 2*j.named > most })
+	}
 	best := preferring(preferring(found, func(j join) bool { return j.paths }), func(j join) bool { return !j.numbers })[0]
 	rivals := []*sheet.Column{best.Column}
 	for _, j := range found {

@@ -22,6 +22,9 @@ func Choose(t *sheet.Table, free Columns, want string) (Columns, error) {
 	if len(found) == 0 {
 		found = sheet.Where(free, isHeaded)
 	}
+	if rest := sheet.Where(found, func(c *sheet.Column) bool { return !isCoordinate(c, free) }); len(rest) > 0 {
+		found = rest
+	}
 	if len(found) == 0 {
 		found = guess(free)
 	}
@@ -117,7 +120,7 @@ func rivals(found, free Columns) Columns {
 	marks := sheet.Where(free, isMarks)
 	// A class may be called target or price_tag, and y may be a coordinate.
 	amongClasses := isMarks(first) && (rank(first) == rankSomeClass || len(marks) > 2 && marks.areOneHot())
-	coordinate := sheet.Key(first.Heading) == "y" && slices.ContainsFunc(free, func(c *sheet.Column) bool { return sheet.Key(c.Heading) == "x" })
+	coordinate := isCoordinate(first, free)
 	return sheet.Where(free, func(c *sheet.Column) bool {
 		switch {
 		case slices.Contains(found, c):
@@ -127,13 +130,36 @@ func rivals(found, free Columns) Columns {
 		case !differs(c) || parallel(c, first):
 			return false
 		}
-		return coordinate || rank(c) < min(rank(first), rankOther) || isRevision(c, first)
+		return coordinate || rank(c) < min(rank(first), rankOther) || isRevision(c, first) || tellsApart(c, first)
 	})
+}
+
+// tellsApart reports whether c has codes of the classes, and a few more than these have names: ImageNet
+// has two cranes.
+func tellsApart(c, labels *sheet.Column) bool {
+	_, codes := c.Size()
+	_, names := labels.Size()
+	if !hasWord(c, []string{"synset", "wnid", "code", "taxon"}) || codes <= names || codes > names+1+names/10 {
+		return false
+	}
+	nameOf := map[int32]int32{}
+	for row, code := range c.Cells {
+		if name, seen := nameOf[code]; seen && name != labels.Cells[row] {
+			return false
+		}
+		nameOf[code] = labels.Cells[row]
+	}
+	return true
+}
+
+// isCoordinate reports whether c is called y, and another column x.
+func isCoordinate(c *sheet.Column, among Columns) bool {
+	return sheet.Key(c.Heading) == "y" && slices.ContainsFunc(among, func(c *sheet.Column) bool { return sheet.Key(c.Heading) == "x" })
 }
 
 // isRevision reports whether c is another version of the labels, such as label_corrected.
 func isRevision(c, labels *sheet.Column) bool {
-	if !hasWord(c, labelWords) && rank(c) != rankSubject && !hasWord(c, []string{"truth"}) || strings.Contains(sheet.Key(c.Heading), "pred") {
+	if !hasWord(c, labelWords) && !hasWord(c, []string{"truth", "gt"}) && (rank(c) != rankSubject || c.Count(sheet.IsNumber) > 0) || strings.Contains(sheet.Key(c.Heading), "pred") {
 		return false
 	}
 	known := map[string]bool{}

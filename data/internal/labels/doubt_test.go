@@ -21,6 +21,9 @@ func outcomes(t *testing.T, table string, o job.Table, flags string) (list []str
 		}
 		return []string{flags + shown(set)}
 	}
+	if !strings.HasSuffix(err.Error(), doubt.Error()) {
+		t.Errorf("%q does not show its doubt", err)
+	}
 	for _, c := range doubt.Choices {
 		next := reading.Reading{Table: o}.With(c.Add).Table
 		if next == o {
@@ -61,6 +64,10 @@ func TestMeanings(t *testing.T) {
 		"None":           {column("None", "Mild", "unknown"), "None/Mild/unknown"},
 		"case":           {column("Ab", "Ab", "ab", "ab", "c"), "*loose Ab/Ab/Ab/Ab/c; exact Ab/Ab/ab/ab/c"},
 		"zeros":          {column("1", "1", "01", "01", "2"), "*loose 1/1/1/1/2; exact 1/1/01/01/2"},
+		"careless":       {column("cat", "cat", "Cat", "Cat", "CAT", "ox"), "cat/cat/cat/cat/cat/ox"},
+		"joined tables":  {column("1", "1", "1.0", "1.0", "2", "2.0"), "1/1/1/1/2/2"},
+		"codes":          {"f=synset=label/a=n1=crane/b=n2=crane/c=n3=ox", "*label crane/crane/ox; synset n1/n2/n3"},
+		"corners":        {"f=x1=y1=class/a=3=4=cat/b=5=4=dog/c=5=6=dog", "cat/dog/dog"},
 		"near names":     {column("1.1", "1.10", "C", "C++"), "1.1/1.10/C/C++"},
 	} {
 		if got := strings.Join(outcomes(t, c[0], job.Table{}, ""), "; "); got != c[1] {
@@ -78,6 +85,7 @@ func TestGivenMeanings(t *testing.T) {
 	}{
 		{chest, job.Table{LabelColumn: "2-3", Blank: "absent", Uncertain: "present"}, "[p]/[q]/[p]/[]"},
 		{chest, job.Table{LabelColumn: "p", Blank: "absent"}, "absent 1/0/0/0; skip 1/0/0; present 1/0/1/0; *none 1/0/-1/0"},
+		{"f=p=q/a=1=0.5/b=0=1", job.Table{LabelColumn: "p,q"}, "absent p/q; skip q; present [p+q]/[q]"},
 		{column("0,1,1", "['a', 'b']"), job.Table{Separator: "none"}, "[0,1,1]/[a+b]"},
 		{column("['a', 'b']", "['a']"), job.Table{Separator: "none"}, "['a', 'b']/['a']"},
 		{column("cat", "unknown", "-1.0", "NA"), job.Table{Unlabelled: "unknown,-1"}, "cat/NA"},

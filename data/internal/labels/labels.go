@@ -107,7 +107,9 @@ func readAsGiven(tables []Table, rows []Row, o job.Table) (Set, error) {
 	if err == nil {
 		err = r.name(parts)
 	}
-	if err != nil {
+	if doubt, is := errors.AsType[*reading.Doubt](err); is { // wrapping would fix its text before Read completes it
+		return Set{}, Doubt(fmt.Sprintf("in %s, %s", tables[0].Name, doubt.Question), doubt.Choices...)
+	} else if err != nil {
 		return Set{}, fmt.Errorf("%s: %w", tables[0].Name, err)
 	}
 	multi := r.isMultiLabel()

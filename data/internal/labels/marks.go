@@ -47,7 +47,7 @@ func markIn(cell string) mark {
 		return yes
 	case "n", "f", "nein", "non", "absent":
 		return no
-	case "?", "u", "uncertain", "unsure", "maybe":
+	case "?", "u", "uncertain", "unsure", "maybe", "0.5":
 		return unsure
 	}
 	if cell == "" || sheet.IsNull(cell) {
@@ -76,8 +76,13 @@ func (cs Columns) areMarks() bool { return len(cs) > 1 && cs.all(isMarks) }
 // meanMarks reports whether columns that are read together stand for classes, and do not name them.
 func (cs Columns) meanMarks() bool {
 	return len(cs) > 1 && (cs.all(saysYesOrNo) || slices.ContainsFunc(cs, func(c *sheet.Column) bool {
-		return c.Heading != "" && !isHeaded(c) && differs(c) && isMarks(c)
+		return c.Heading != "" && !isHeaded(c) && differs(c) && isMarks(c) || c.Count(isProbability) > 0
 	}))
+}
+
+func isProbability(cell string) bool {
+	x, err := strconv.ParseFloat(cell, 64)
+	return err == nil && 0 < x && x < 1
 }
 
 // areOneHot reports whether each row has one yes.

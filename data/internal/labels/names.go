@@ -55,10 +55,14 @@ func (r *reader) name(parts [][]string) error {
 	return checkMerged(spellings)
 }
 
-// checkMerged returns a doubt if a second spelling is about as frequent as a class.
+// checkMerged returns a doubt if a second spelling is about as frequent as a class. Extra spaces, a
+// word in three letter cases, and .0 behind several numbers are never meant to tell classes apart.
 func checkMerged(spellings [][]spelling) error {
-	smallest := 0
+	smallest, decimals := 0, 0
 	for _, list := range spellings {
+		if len(list) > 1 && plainNumber(list[0].text) == plainNumber(list[1].text) {
+			decimals++
+		}
 		rows := 0
 		for _, s := range list {
 			rows += s.trains
@@ -71,8 +75,9 @@ func checkMerged(spellings [][]spelling) error {
 		usual := slices.MaxFunc(list, func(a, b spelling) int { return a.trains - b.trains })
 		for _, s := range list {
 			rare := s.trains <= 1 || 20*s.trains <= usual.trains || 3*s.trains <= usual.trains && 3*s.trains <= smallest
-			spaced := slices.Equal(strings.Fields(s.text), strings.Fields(usual.text))
-			if s != usual && (len(spellings) == 1 || !rare && !spaced) {
+			careless := slices.Equal(strings.Fields(s.text), strings.Fields(usual.text)) ||
+				len(list) > 2 && utf8.RuneCountInString(sheet.Key(s.text)) > 2 || decimals > 1 && plainNumber(s.text) == plainNumber(usual.text)
+			if s != usual && (len(spellings) == 1 || !rare && !careless) {
 				return Doubt(fmt.Sprintf("%.40q and %.40q, in %d and %d rows, may be one class or two", usual.text, s.text, usual.rows, s.rows),
 					Choice("one class", job.Table{Spelling: job.SpellingLoose}, true), Choice("two classes", job.Table{Spelling: job.SpellingExact}, false))
 			}
