@@ -186,7 +186,8 @@ func (r *repository) file(ctx context.Context, name string, most int64, pinned s
 	if err == nil {
 		_ = os.Remove(r.absent(r.commit, name)) // a mark that stays counts only without the server
 	}
-	switch e.tag = cmp.Or(pinned, e.tag); {
+	e.tag = cmp.Or(pinned, e.tag)
+	switch {
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	case copied && (err != nil || e.describes(name, path)):

@@ -193,7 +193,8 @@ func (h *Hub) head(ctx context.Context, u *url.URL, patience time.Duration) (e e
 			return e, &download.Failure{Host: u.Host, Err: cmp.Or(context.Cause(ctx), errors.Unwrap(err), err)}
 		}
 		_ = response.Body.Close() // the answer to HEAD has none
-		if h.reached = true; response.StatusCode >= http.StatusBadRequest {
+		h.reached = true
+		if response.StatusCode >= http.StatusBadRequest {
 			return e, download.Refusal(response)
 		}
 		e.learn(response)
