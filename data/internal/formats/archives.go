@@ -48,6 +48,9 @@ func (t *tree) openArchives(ctx context.Context, path string) error {
 			return err
 		}
 		found := archivesIn(root, maxWrappers)
+		if len(found) == 0 && len(t.mounts) == 0 { // shards in a repository lie deeper
+			found = archivesIn(root, 2*maxWrappers)
+		}
 		if len(found) == 0 || holdsSet(ctx, root, found) {
 			return nil
 		}

@@ -162,7 +162,7 @@ func TestReadingsCompete(t *testing.T) {
 		"names in storage":  {files: "batch{part}/{pet} ({nn}).png", answer: "(cat, dog)"},
 		"names at the end":  {files: "anna{part}/{nn}_{pet}.png", answer: "(cat, dog)"},
 		"WebDataset":        {files: shards + ".cls={pet}; !assets/figure.png"},
-		"wrapped shards":    {files: "set/{part}.tar/{nn}.png; set/{part}.tar/{nn}.cls={pet}; !set/preview.png"},
+		"wrapped shards":    {files: "a/b/c/d/{part}.tar/{nn}.png; a/b/c/d/{part}.tar/{nn}.cls={pet}; !a/preview.png"},
 		"rival columns":     {files: "img/{nn}.png; a.csv:file,label|{nn}.png,{part}; b.csv:file,cat,dog|{nn}.png,{cat},{dog}", answer: "b.csv"},
 		"JSON fields":       {files: shards + `.json={"a": {"kind": "{pet}"}, "light": "l{part}"}`, answer: "--label-column a.kind"},
 		"a folder of texts": {files: "images/{nn}.png; labels/{nn}.txt={pet}\r\n"},
