@@ -110,9 +110,11 @@ func (s *Set) After(ctx context.Context, seen Seen, p Progress) (*Set, error) {
 	roles, equal := slices.Repeat([]split.Role{split.Unused}, len(present.Prints)), present.Equal()
 	for _, records := range seen {
 		err := similar.Recognise(ctx, namedIn(records), present, func(was, is int, sure bool) {
-			role := split.Unsure
-			if sure {
-				role = split.Role(records[was*seenBytes])
+			role := split.Role(records[was*seenBytes])
+			if !sure && role == split.Trained {
+				role = split.Unsure
+			} else if !sure {
+				return
 			}
 			roles[equal[is]] = min(roles[equal[is]], role)
 		})
@@ -134,7 +136,7 @@ func (s *Set) countTrained() {
 		return len(slices.DeleteFunc(slices.Clone(s.roles[name]), func(r split.Role) bool { return r != role }))
 	}
 	s.Leaks.Trained = Duplicates{count(Val, split.Trained), count(Test, split.Trained)}
-	s.Leaks.Untraced = 20*(count(Val, split.Unsure)+count(Test, split.Unsure)) > s.Manifest.Val+s.Manifest.Test
+	s.Leaks.Untraced = 100*(count(Val, split.Unsure)+count(Test, split.Unsure)) > s.Manifest.Val+s.Manifest.Test
 }
 
 // Trained reports whether After has recognised an example as one that trained the weights.

@@ -18,14 +18,14 @@ const (
 	Trained Role = iota
 	Validated
 	Tested
-	Unsure // it looks like several earlier images
+	Unsure // it looks like a trained image, but also like others
 	Unused
 )
 
 // preferred lists the roles that a split may take. It first takes those that it had before, so
 // that figures stay comparable and new images train.
 var preferred = map[string][]Role{
-	formats.Test: {Tested, Unused, Unsure, Validated},
+	formats.Test: {Tested, Unused, Validated, Unsure},
 	formats.Val:  {Validated, Tested, Unused, Unsure},
 }
 
