@@ -66,7 +66,8 @@ func (s *Set) CountNearDuplicates(ctx context.Context, p Progress) error {
 		return spread(len(slices.DeleteFunc(originals, func(k int) bool { return k < 0 })), len(originals), m.Len(split))
 	}
 	n := Duplicates{count(Val), count(Test)}
-	if s.Leaks.Near = n; n.Val > 0 && 100*n.Val >= m.Val || 100*n.Test >= m.Test {
+	s.Leaks.Near = n
+	if n.Val > 0 && 100*n.Val >= m.Val || 100*n.Test >= m.Test {
 		s.Notes = append(slices.Clip(s.Notes), fmt.Sprintf("the training images include near-duplicates of %s%s%s",
 			text.If(max(m.Val, m.Test) > soughtImages, "about "), check.HeldOut(n.Val, n.Test, m.counts()), check.SeeCheck))
 	}

@@ -40,7 +40,7 @@ func leaks(n *api.Copies, d job.Data) (all []Caution) {
 	add(SharedGroups, n.GetGroupedValidation(), n.GetGroupedTest(), "Training examples share a group, such as a patient, with",
 		"Keep each group in one split: `coordinator data check` lists the groups and says how.")
 	add(TrainedBefore, n.GetTrainedValidation(), n.GetTrainedTest(), "The initial weights were trained on", "Hold out images that no earlier run has trained on.")
-	if n.GetUntraced() {
+	if n.GetUntraced() && !slices.ContainsFunc(all, func(c Caution) bool { return c.Kind == TrainedBefore }) {
 		all = append(all, UnknownTraining())
 	}
 	return all

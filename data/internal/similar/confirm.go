@@ -154,10 +154,12 @@ func (p pair) ownGrain() bool {
 				a, b := laplacian(p.a, i), laplacian(p.b, i)
 				aa, bb, ab = aa+a*a, bb+b*b, ab+a*b
 			}
-			if blocks++; min(aa, bb) <= rounding {
+			blocks++
+			if min(aa, bb) <= rounding {
 				continue
 			}
-			if grainy++; max(aa, bb) < 2*min(aa, bb) && ab < 0 { // as for half of all independent blocks
+			grainy++
+			if max(aa, bb) < 2*min(aa, bb) && ab < 0 { // as for half of all independent blocks
 				own++
 			}
 		}

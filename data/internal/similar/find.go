@@ -92,7 +92,8 @@ func (f finder) partners(ctx context.Context, candidates []shortlist) ([]int32, 
 	partners := make([]int32, len(candidates))
 	var open []int32
 	for i, list := range candidates {
-		if partners[i] = int32(i); list != nil {
+		partners[i] = int32(i)
+		if list != nil {
 			open = append(open, int32(i))
 		}
 	}

@@ -41,7 +41,8 @@ func suspects(set formats.Set) (found []Grouping) {
 	for _, file := range []string{files[0], files[len(files)-1]} {
 		if part := sourceInPath.FindStringSubmatch(file); part != nil && found == nil {
 			g := Grouping{Pattern: "(" + part[1] + "[0-9]+)"}
-			if g.Of, _ = reading.Pattern("", g.Pattern); g.plausible(part[1], files, labels) { // the pattern is valid
+			g.Of, _ = reading.Pattern("", g.Pattern) // the pattern is valid
+			if g.plausible(part[1], files, labels) {
 				found = append(found, g)
 			}
 		}

@@ -191,7 +191,8 @@ func (o Opener) readSets(ctx context.Context, l *lineage) error {
 		if err == nil {
 			images, err = l.Images.With(ctx, set, o.progress())
 		}
-		if l.Lost = l.Lost || err != nil; err == nil {
+		l.Lost = l.Lost || err != nil
+		if err == nil {
 			l.Images = images
 		}
 	}

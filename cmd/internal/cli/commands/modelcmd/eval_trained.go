@@ -26,7 +26,8 @@ func (f *evalFlags) trainedAmong(c *cobra.Command, r evaluated, s subject) ([]ru
 	examples := 0
 	for _, split := range []string{data.Train, data.Val, data.Test} {
 		for i := 0; i < r.data.Len(split) && (r.split == split || r.split == inspect.All); i++ {
-			if examples++; !set.Trained(split, i) {
+			examples++
+			if !set.Trained(split, i) {
 				others = append(others, inspect.Place{Split: split, Index: i})
 			}
 		}
