@@ -19,8 +19,9 @@ type proposal struct {
 	flags  reading.Reading // that choose it
 	size   int             // the number of images that it explains
 	// views returns the labels. A table has a view for each column that may hold them.
-	views func() []view
-	list  func() (*listing, error)
+	views  func() []view
+	list   func() (*listing, error)
+	deeper *reading.Doubt // as in listing
 
 	plausible bool // the labels look like classes, not like storage or credits
 	customary bool // it is the reading of inventory.customary, on which digests depend

@@ -91,6 +91,9 @@ func (v *inventory) choose(ctx context.Context, tables []*surveyed) (*proposal, 
 	all, noFolders := v.propose(ctx, tables)
 	left := compare(all)
 	doubt, undecided := errors.AsType[*reading.Doubt](noFolders)
+	if len(all) > 0 && all[0].deeper != nil && !slices.Contains(left, all[0]) { // the outer folders have lost, but the inner ones may not
+		doubt, undecided = all[0].deeper, true
+	}
 	switch {
 	case undecided && (len(left) == 0 || !v.settles(left[0], doubt)):
 	case len(left) == 0:
@@ -171,7 +174,7 @@ func (v *inventory) customary(ctx context.Context) (*listing, error) {
 // proposal returns s as a proposal.
 func (s *listing) proposal(flags reading.Reading) *proposal {
 	return &proposal{
-		source: s.labelsFrom, flags: flags, size: len(s.files), list: func() (*listing, error) { return s, nil },
+		source: s.labelsFrom, flags: flags, size: len(s.files), deeper: s.deeper, list: func() (*listing, error) { return s, nil },
 		views: sync.OnceValue(func() []view {
 			labels := make(view, len(s.files))
 			for _, f := range s.files {

@@ -153,6 +153,7 @@ func TestReadingsCompete(t *testing.T) {
 		"repository":        {files: "!doc/a.png; src/a/b/c/d/img/{nn}.png; src/a/b/c/d/labels.csv" + byName},
 		"unknown storage":   {files: "anna{part}/{nn}.png; a.csv" + byName, answer: "--labels a.csv"},
 		"another subject":   {files: inClasses + "; a.csv:file,weather|{nn}.png,fog{part}", answer: "--labels none"},
+		"deeper subject":    {files: "data/{pet}/{nn}.png; !data/a.png; !assets/a.png; a.csv:file,weather|{nn}.png,fog{part}", answer: "inner folders"},
 		"swapped names":     {files: inClasses + "; a.csv:file,cat,dog|{nn}.png,{dog},{cat}", answer: "--labels none"},
 		"rival table":       {files: "img/{nn}.png; train.csv:file,label|{nn}.png,{part}; train_fixed.csv" + byName, answer: "train_fixed"},
 		"parts":             {files: "anna{part}/{nn}.png; 0-6 a1.csv" + byName + "; 6-12 a2.csv" + byName, answer: "a2.csv"},
