@@ -33,7 +33,7 @@ sampling: balanced`, pets)
 	if err != nil {
 		t.Fatal(err)
 	}
-	table := Table{"my [1].csv", "2", "cat,7,sea lion", "set, v2", "\t"}
+	table := Table{Path: "my [1].csv", FileColumn: "2", LabelColumn: "cat,7,sea lion", SplitColumn: "set, v2", Separator: "\t"}
 	weights := map[string]float32{"cat": 10, "007": 0.5, "true": 2, "a: {b}, c!": 3, "Möwe": 4}
 	again, err := Parse(f.YAML(), "job.yaml")
 	if err != nil {
