@@ -51,7 +51,7 @@ func compare(all []*proposal) (left []*proposal) {
 		lead := left[0]
 		weaker := lead.plausible && !p.plausible
 		switch {
-		case weaker && p.customary: // only clear evidence changes a digest
+		case weaker && p.customary && !p.heldOut: // only clear evidence changes a digest
 			how := relate(lead, p)
 			if sole := len(lead.views()) == 1; sole && how == same {
 				left[0], p.confirmed = p, true

@@ -79,7 +79,7 @@ func (v view) cutsAcross(other view) bool {
 	}
 	labels, images := 0, 0
 	for label, n := range v.counts() {
-		if shared[label] && isTelling(label) && !channelWords.spell(label) && !strings.ContainsAny(label, "0123456789") {
+		if shared[label] && isTelling(label) && !channelWords.spell(label) && !viewWords.spell(label) && !strings.ContainsAny(label, "0123456789") {
 			labels, images = labels+1, images+n
 		}
 	}

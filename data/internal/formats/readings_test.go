@@ -140,8 +140,23 @@ func TestPlainLayoutsDoNotStop(t *testing.T) {
 		"features":            {files: inClasses + "; features.npz=PK", says: "numpy files"},
 		"equal tables":        {files: "img/{nn}.png; a.csv" + byName + "; b.tsv" + byName},
 		"cameras' names":      {files: "0-6 {pet}/DSC_{nn}.png; 6-12 {pet}/IMG_{nn}.png"},
+		"views":               {files: "0-4 {pet}/{nn}_left.png; 4-8 {pet}/{nn}_right.png; 8-12 {pet}/{nn}_left.png"},
+		"coordinates":         {files: inClasses + "; list_bbox.csv:file,x_1,y_1|{nn}.png,{n},{part}"},
 		"dates in classes":    {files: "{pet}/{pet}_day{part}/{nn}.png"},
 	})
+}
+
+func TestLabelsBesideStorageFoldersAreNeverPassedOver(t *testing.T) {
+	const stored = "batch{part}/{nn}.png"
+	_, err := openAs(t, laidOut(t, stored, "labels.csv:key,label|other{nn}x,{pet}"), reading.Reading{}, false)
+	choiceWith(t, err, "--labels labels.csv")
+}
+
+func TestATestTableDoesNotDisplaceTheOthers(t *testing.T) {
+	dir := laidOut(t, "images/{nn}.png", "0-8 lists/trainval.txt"+byName, "8-12 lists/test.txt"+byName)
+	if m := mustOpen(t, dir, data.Options{}).Manifest; m.Train != 8 || m.Test != 4 {
+		t.Errorf("%d training and %d test examples, want 8 and 4", m.Train, m.Test)
+	}
 }
 
 func TestReadingsCompete(t *testing.T) {

@@ -146,7 +146,10 @@ func (t *surveyed) weighColumns(named bool, group string) {
 		t.columns = t.unusedColumns()
 	}
 	stem, _ := endingOf(filepath.Base(t.path))
-	sure := where(func(c *sheet.Column) bool { return named || c.Named || labels.IsHeading(c.Heading) })
+	placed := slices.ContainsFunc(t.Columns, func(c *sheet.Column) bool { return c != t.Files && sheet.Key(c.Heading) == "x" }) // then y is a coordinate
+	sure := where(func(c *sheet.Column) bool {
+		return named || c.Named || labels.IsHeading(c.Heading) && (!placed || sheet.Key(c.Heading) != "y")
+	})
 	likely := where(func(c *sheet.Column) bool { return !strings.EqualFold(c.String(), group) && !describesFiles(c) })
 	switch {
 	case len(t.Labels) > 1: // a column for each class

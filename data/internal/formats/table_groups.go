@@ -54,7 +54,10 @@ func (v *inventory) proposeTables(ctx context.Context, tables []*surveyed, folde
 // proposeFaulty keeps a table in question that cannot be read or joined with the images, so that its
 // fault does not make the folders classes. folders may be nil.
 func (v *inventory) proposeFaulty(ctx context.Context, tables []*surveyed, folders *proposal) []*proposal {
-	t := lists.Find(tables, func(t *surveyed) bool { return t.faulty && t.split != Val && t.split != Test })
+	t := lists.Find(tables, func(t *surveyed) bool {
+		unjoined := t.Table.Table != nil && t.Files == nil && t.content == nil && minorShare*len(t.Lines) > v.top.total && mayHoldLabels(filepath.Base(t.path))
+		return (t.faulty || unjoined) && t.split != Val && t.split != Test
+	})
 	if t == nil {
 		return nil
 	}

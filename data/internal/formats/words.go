@@ -26,6 +26,8 @@ var (
 	annotationWords = vocabulary("annotation segmentation groundtruth ground_truth gt")
 	// channelWords mark the files of an image that is stored channel by channel.
 	channelWords = vocabulary("red green blue yellow r g b c w ch channel band nir ir dapi gfp rfp fitc")
+	// viewWords tell the photos of one object apart.
+	viewWords = vocabulary("left right front back top bottom side frontal lateral rear")
 	// copyWords mark altered copies, which are examples.
 	copyWords = vocabulary("copy kopie aug augmented flip flipped mirror mirrored rot rotated crop cropped resized v")
 	// cameraWords occur in file names whatever the images show.

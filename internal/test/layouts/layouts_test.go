@@ -13,6 +13,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/jobs/reading"
+	"convoy/internal/jobs/source"
 	"convoy/internal/lists"
 	"convoy/job"
 )
@@ -51,10 +52,13 @@ func TestLayouts(t *testing.T) {
 
 // follow reads the set as a person does who knows its labels. It returns the number of stops.
 func (l *layout) follow(t *testing.T, root string, r reading.Reading, stops int) (int, error) {
-	set, err := open(t.Context(), root, r)
+	set, f, err := open(t.Context(), root, r)
 	if err == nil {
 		if err = l.compare(set); err == nil {
 			t.Logf("right: %.12s %s", set.Manifest.Digest().String(), r)
+			if err := resume(t.Context(), f, set.Manifest); err != nil {
+				t.Errorf("with %s, the job file does not open the set again: %v", r, err)
+			}
 		}
 		return 0, errors.Join(err, set.Close())
 	}
@@ -77,22 +81,36 @@ func (l *layout) follow(t *testing.T, root string, r reading.Reading, stops int)
 	return 0, errors.Join(failures...)
 }
 
-// open passes the reading through flags and a job file, as `train` and its resumption do.
-func open(ctx context.Context, root string, r reading.Reading) (*data.Set, error) {
-	var overrides []string
+// open reads a set as `train` does with the flags of r. It also returns the completed job file.
+func open(ctx context.Context, root string, r reading.Reading) (*data.Set, job.File, error) {
+	overrides := []string{"data=" + root, "data.validation=auto"}
 	for _, f := range r.Fields() {
 		if *f.Value != "" {
 			overrides = append(overrides, f.Key()+"="+*f.Value)
 		}
 	}
 	f, err := job.ParseOverrides(overrides...)
-	if err == nil {
-		f, err = job.Parse(f.YAML(), "job.yaml")
-	}
 	if err != nil {
-		return nil, err
+		return nil, f, err
 	}
-	return data.OpenWith(ctx, "set", root, data.Options{Table: f.Data.Table, Layout: f.Data.Layout})
+	set, err := source.Opener{}.Data(ctx, &f)
+	return set, f, err
+}
+
+// resume returns an error unless the record of f gives the same set.
+func resume(ctx context.Context, f job.File, want data.Manifest) error {
+	f, err := job.Parse(append([]byte("record: true\n"), f.YAML()...), "job.yaml")
+	if err != nil {
+		return err
+	}
+	set, err := source.Opener{}.Data(ctx, &f)
+	if err != nil {
+		return err
+	}
+	if set.Manifest.Digest() != want.Digest() {
+		err = errors.New("it reads " + set.LabelsFrom)
+	}
+	return errors.Join(err, set.Close())
 }
 
 // compare returns an error unless the set has exactly the true examples, labels and splits.
@@ -132,7 +150,7 @@ func BenchmarkRead(b *testing.B) {
 			b.Run(fmt.Sprintf("seed=%d/scale=%d", seed, scale), func(b *testing.B) {
 				root := generate(seed, scale).write(b.TempDir())
 				for b.Loop() {
-					if set, err := open(b.Context(), root, reading.Reading{}); err == nil {
+					if set, _, err := open(b.Context(), root, reading.Reading{}); err == nil {
 						check(set.Close())
 					} else if !errors.As(err, new(*reading.Doubt)) {
 						b.Fatal(err)
