@@ -37,7 +37,8 @@ func Images(ctx context.Context, paths []string, note func(string)) iter.Seq2[Im
 // CountImages returns the length of the sequence of Images, or 0 if it would have to open a container.
 func CountImages(ctx context.Context, paths []string) (n int) {
 	for m, err := range (formats.Walk{Note: func(string) {}, Closed: true, IsImported: IsImported}).Images(ctx, paths) {
-		if n++; err == nil && m.Path == "" {
+		n++
+		if err == nil && m.Path == "" {
 			return 0
 		}
 	}

@@ -167,7 +167,8 @@ func (m *mender) copyScan(whole []byte) error {
 		if i < 0 {
 			return errDamaged
 		}
-		if i += from; m.renumbered {
+		i += from
+		if m.renumbered {
 			entry[0], from = byte(i+1), i+1
 		}
 		if shift == 0 {

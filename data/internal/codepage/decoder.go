@@ -42,7 +42,8 @@ const maxPhrases = 1 << 18
 // Use takes the value of --encoding: one name, or those for tables and for file names with a comma.
 func (d *Decoder) Use(flag string) error {
 	tables, names, paired := strings.Cut(flag, ",")
-	if d.paired = paired; !paired {
+	d.paired = paired
+	if !paired {
 		names = tables
 	}
 	var errTables, errNames error

@@ -76,7 +76,8 @@ func (v *inventory) addAttributes(s *listing, tables []*surveyed) error {
 			} else if c == t.Files || c == t.splits || c.Heading == "" || !t.aside && slices.Contains(t.Labels, c) {
 				continue
 			}
-			if columns[name] = append(columns[name], cells{t.images, c}); !known[name] {
+			columns[name] = append(columns[name], cells{t.images, c})
+			if !known[name] {
 				names, known[name] = append(names, name), true
 			}
 		}

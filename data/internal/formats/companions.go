@@ -175,7 +175,8 @@ func (s *listing) companionFiles() (derived, channels []*suspect) {
 			bare[withoutEnding(f.path[len(dir):])] = f.label
 			for _, a := range affixes[i] {
 				key := family{a.base, f.label}
-				if plain[key] = plain[key] || !companionWords[a.word]; a.isChannel() {
+				plain[key] = plain[key] || !companionWords[a.word]
+				if a.isChannel() {
 					coloured[key]++
 				}
 			}

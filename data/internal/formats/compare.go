@@ -69,7 +69,8 @@ func compare(all []*proposal) (left []*proposal) {
 func likelier(a, b *proposal) int {
 	weight := func(p *proposal) (w int) {
 		for _, is := range []bool{p.plausible, p.customary, p.firm} {
-			if w *= 2; is {
+			w *= 2
+			if is {
 				w++
 			}
 		}

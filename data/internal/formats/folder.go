@@ -44,7 +44,8 @@ func (v *inventory) proposeFolders() (*proposal, error) {
 	}
 	p := s.proposal(labelsIn(job.TableNone))
 	p.customary, p.plausible = len(v.sources) > 0 || len(v.usualTables()) == 0 || v.namesClasses(), v.namesLikeClasses(s)
-	if p.firm = p.plausible; !p.customary {
+	p.firm = p.plausible
+	if !p.customary {
 		s.reading, s.departs = p.flags, true
 	}
 	return p, nil

@@ -272,7 +272,8 @@ func (l *layout) heldOut(f *folder) ([]class, error) {
 	classes, left, trained := make([]class, len(l.train)), map[string][]*folder{}, setOf(lists.Map(l.train, func(c class) string { return c.name }))
 	otherCase := map[string]string{} // Windows and macOS treat names as equal that differ only in case
 	for _, c := range slices.Backward(found) {
-		if left[c.name] = c.folders; !trained[c.name] {
+		left[c.name] = c.folders
+		if !trained[c.name] {
 			otherCase[strings.ToLower(c.name)] = c.name
 		}
 	}

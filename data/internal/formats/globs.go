@@ -73,7 +73,8 @@ func (g glob) reach(name string) string {
 			continue
 		}
 		for i, name := range slices.Backward(names) {
-			if matched[i+1] = matched[i]; matched[i] {
+			matched[i+1] = matched[i]
+			if matched[i] {
 				matched[i+1], _ = path.Match(element, slashed(name)) // parseGlobs has checked it
 			}
 		}

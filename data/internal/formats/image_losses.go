@@ -44,7 +44,8 @@ func (s *listing) noteLosses(o Options) (losses []Loss, _ error) {
 		if 2*spoiled > len(s.files) && o.Filled && !o.Recorded {
 			return nil, fmt.Errorf("%s: %s; --background white accepts the loss", s.root, note)
 		}
-		if losses = append(losses, l); o.Summary == nil {
+		losses = append(losses, l)
+		if o.Summary == nil {
 			s.notes = append(s.notes, note)
 		}
 	}

@@ -124,7 +124,8 @@ func (v *inventory) settles(table *proposal, levels *reading.Doubt) bool {
 		if label, err := reading.Pattern("", c.Add.LabelPattern); err == nil {
 			s := v.listByPattern(label)
 			p := s.proposal(c.Add)
-			if p.plausible = v.namesLikeClasses(s); relate(table, p) >= equivalent {
+			p.plausible = v.namesLikeClasses(s)
+			if relate(table, p) >= equivalent {
 				return table.plausible && !table.heldOut
 			}
 			wins = wins && len(compare([]*proposal{table, p})) == 1 && minorShare*table.size >= p.size

@@ -241,7 +241,8 @@ func (d *division) readRest(ctx context.Context) (*listing, error) {
 			kept = append(kept, f)
 		}
 	}
-	if s.files = kept; len(unused) > 0 {
+	s.files = kept
+	if len(unused) > 0 {
 		s.notes = append(s.notes, fmt.Sprintf("the sources of the splits leave out %s, such as %s", text.NumberOf(len(unused), "image"), unused[0]))
 	}
 	return s, nil

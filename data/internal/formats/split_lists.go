@@ -87,7 +87,8 @@ func (l *labelled) listOfRows(t *surveyed) (list splitList) {
 		if cell := t.Files.Cell(row); image == "" && !l.index.has(cell) {
 			list.missing = append(list.missing, cell)
 		} else if image != "" {
-			if list.images = append(list.images, image); t.splits != nil {
+			list.images = append(list.images, image)
+			if t.splits != nil {
 				list.splits = append(list.splits, splitIn(t.splits, t.splits.Cell(row)))
 			}
 		}
@@ -169,7 +170,8 @@ func (v *inventory) noteSplitLists(ctx context.Context, s *listing, p *proposal,
 		for i, from := range sourceFlags(&flags.Layout) {
 			images := list.of(Splits[i])
 			if *from == "" && len(images) > 0 && (list.splits != nil || t.split == Splits[i]) && (known || t.labelled() && !t.aside) {
-				if *from, paths = t.flag(), append(paths, t.path); known {
+				*from, paths = t.flag(), append(paths, t.path)
+				if known {
 					listed += len(images)
 				}
 			}

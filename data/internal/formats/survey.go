@@ -105,7 +105,8 @@ func (l *labelled) examine(ctx context.Context, path string) *surveyed {
 			return l.examine(ctx, path)
 		}
 	}
-	if t.why = why; t.Files != nil {
+	t.why = why
+	if t.Files != nil {
 		l.findImages(t)
 	}
 	_, ending := endingOf(path)

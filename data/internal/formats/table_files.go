@@ -81,7 +81,8 @@ func (x *imageIndex) joinOf(c *sheet.Column) join {
 		if len(found) == 0 {
 			continue
 		}
-		if j.named += step; len(found) == 1 {
+		j.named += step
+		if len(found) == 1 {
 			j.sure += step
 			if x.images[found[0]].marking {
 				j.markings += step
@@ -169,7 +170,8 @@ func (l *labelled) fileColumn(t *labelTable) (*sheet.Column, error) {
 			best = j
 		}
 	}
-	if rivals[0] = best.Column; paths != nil && best.numbers && headingRank(best.Heading) >= headedAnyName && best.runs() && !slices.Contains(rivals, paths) {
+	rivals[0] = best.Column
+	if paths != nil && best.numbers && headingRank(best.Heading) >= headedAnyName && best.runs() && !slices.Contains(rivals, paths) {
 		rivals = append(rivals, paths)
 	}
 	return onlyFileColumn(rivals)

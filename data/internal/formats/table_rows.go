@@ -93,7 +93,8 @@ type claim struct {
 // imagesOf returns the name in a row, and what imageIndex.find returns for it.
 func (l *labelled) imagesOf(t *labelTable, row int, split string) (name string, found []int, shortened bool) {
 	name = l.index.nameIn(t.Files.Cell(row))
-	if found, shortened = l.index.find(name, t, split); t.folders != nil {
+	found, shortened = l.index.find(name, t, split)
+	if t.folders != nil {
 		found = l.index.inFolder(t, row, t.folders)
 	}
 	return name, found, shortened

@@ -62,7 +62,8 @@ func (w *walker) give(m WalkedImage, err error) error {
 	if err != nil {
 		m, err = WalkedImage{Name: m.Name}, escaped{err}
 	}
-	if w.count++; w.ctx.Err() == nil && !w.yield(m, err) {
+	w.count++
+	if w.ctx.Err() == nil && !w.yield(m, err) {
 		w.stop()
 	}
 	return w.ctx.Err()

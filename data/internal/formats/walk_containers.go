@@ -73,7 +73,8 @@ func (w *walker) open(c container) {
 		w.files = newTree(newBulk(w.ctx, quiet))
 	}
 	err := c.read(c.path, b)
-	if err = errors.Join(cmp.Or(b.failed, err), b.Close()); w.files != outer {
+	err = errors.Join(cmp.Or(b.failed, err), b.Close())
+	if w.files != outer {
 		err, w.files = errors.Join(err, w.files.close()), outer
 	}
 	if err != nil && !strings.HasPrefix(err.Error(), c.path) {

@@ -155,7 +155,8 @@ func (r *reader) cell(row Row) string { return r.cells.Values[row.Label] }
 // set changes the cell of row i. listed means that it is a list, if it looks like one.
 func (r *reader) set(i int, cell string, listed bool) error {
 	err := r.cells.Set(i, cell)
-	if r.rows[i].Label = int(r.cells.Cells[i]); listed {
+	r.rows[i].Label = int(r.cells.Cells[i])
+	if listed {
 		r.listed[r.rows[i].Label] = true
 	}
 	return err
@@ -169,7 +170,8 @@ func (r *reader) counts() (rows, trains []int) {
 		first = min(first, row.Split)
 	}
 	for _, row := range r.rows {
-		if rows[row.Label]++; row.Split == first {
+		rows[row.Label]++
+		if row.Split == first {
 			trains[row.Label]++
 		}
 	}

@@ -123,7 +123,8 @@ func (r *reader) legendOf(n tally) legend {
 		l[blank] = m
 	}
 	if m, given := meanings[r.o.Uncertain]; given {
-		if l[unsure] = m; l[minus] != no || n[unsure] == 0 {
+		l[unsure] = m
+		if l[minus] != no || n[unsure] == 0 {
 			l[minus] = m
 		}
 	}

@@ -106,7 +106,8 @@ func fitsAmong(word string, classes []string, frequent bool) bool {
 			return true
 		}
 		if !sheet.IsNumber(class) && class[0] != '[' {
-			if names++; len(class) == len(word) && strings.ToUpper(class+word) == class+word {
+			names++
+			if len(class) == len(word) && strings.ToUpper(class+word) == class+word {
 				codes++
 			}
 		}

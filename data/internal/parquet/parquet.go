@@ -88,7 +88,8 @@ func (k Key) add(t *sheet.Table, names []string) error {
 		return err
 	}
 	if class, err := strconv.Atoi(k.Cell); err == nil && names != nil && class < len(names) {
-		if c.Named, c.Lists, k.Cell = true, true, sheet.Null; class >= 0 {
+		c.Named, c.Lists, k.Cell = true, true, sheet.Null
+		if class >= 0 {
 			k.Cell = sheet.List(names[class : class+1])
 		}
 	}

@@ -107,7 +107,8 @@ func (f *serveFlags) run(c *cobra.Command, name string) error {
 		return err
 	}
 	digest := model.Describe().Digest
-	if f.limits.Name = name; filepath.IsAbs(name) { // callers need not know this machine's folders
+	f.limits.Name = name
+	if filepath.IsAbs(name) { // callers need not know this machine's folders
 		f.limits.Name = filepath.Base(name)
 	}
 	h, routes, err := f.routes(model, callers, log)
