@@ -32,12 +32,12 @@ func (r *Reading) Fields() []Field { return Fields(&r.Table, &r.Layout) }
 // Fields lists the parts of the reading that t and l make up.
 func Fields(t *job.Table, l *job.Layout) []Field {
 	return []Field{
-		{"labels", "file", &t.Path, "label table, such as a CSV file, or none to use folder names as labels (default: the table that is found)"},
+		{"labels", "file", &t.Path, "label table such as a CSV file, a pattern of several, the ending of per-image label files such as .cls, or none to use folder names (default: detected)"},
 		{"label-pattern", "regexp", &l.LabelPattern, "take labels from file names: the part of each path that the parentheses match, as in '([a-z]+)_[0-9]+'"},
-		{"exclude", "patterns", &l.Exclude, "leave out files and folders that match these comma-separated patterns, such as '*_mask.png'; may be repeated"},
-		{"train-from", "path", &l.TrainFrom, "folder or table in the data set that has the training examples"},
-		{"val-from", "path", &l.ValFrom, "folder or table in the data set that has the validation examples"},
-		{"test-from", "path", &l.TestFrom, "folder or table in the data set that has the test examples"},
+		{"exclude", "patterns", &l.Exclude, "leave out files and folders that match these comma-separated patterns, such as '*_mask.png'; may be repeated; none says that all other images are examples"},
+		{"train-from", "path", &l.TrainFrom, "folder, archive, table or list in the data set that has the training examples"},
+		{"val-from", "path", &l.ValFrom, "folder, archive, table or list in the data set that has the validation examples"},
+		{"test-from", "path", &l.TestFrom, "folder, archive, table or list in the data set that has the test examples"},
 		{"file-column", "column", &t.FileColumn, "name or number of the label table's column that names the images"},
 		{"label-column", "column", &t.LabelColumn, "label column of the table, or a comma-separated list with one column per class"},
 		{"split-column", "column", &t.SplitColumn, "column of the label table that says train, val or test; none ignores it"},

@@ -81,7 +81,7 @@ func (d *DataFlags) Open(c *cobra.Command, r job.Recipe, run runs.Run) (*data.Se
 	}
 	if d.Name == "" && d.Dir == "" {
 		if d.Reading != (reading.Reading{}) {
-			return nil, failure.Usagef("--labels and the flags for its columns say how to read a folder: name that with --data")
+			return nil, failure.Usagef("%s says how to read a folder: name that with --data", d.Reading.Arguments()[0])
 		}
 		return nil, nil
 	}

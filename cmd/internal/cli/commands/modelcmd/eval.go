@@ -44,7 +44,9 @@ worst ones; -o json has all. For a cluster's job the command downloads the
 examples that it evaluates.
 
 --data evaluates other images, of any size. If they have no test split, all of
-them are evaluated. Their classes are matched with the network's by name.` + networkHelp,
+them are evaluated. Their classes are matched with the network's by name. The
+files are read with the run's flags for labels, where those fit. The command
+also reads the run's own data set, to count the images that trained the network.` + networkHelp,
 		Example: `  coordinator model eval runs/lenet-relu-1
   coordinator model eval runs/lenet-relu-1 --confusion confusion.png
   coordinator model eval runs/pets --data new-photos
