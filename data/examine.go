@@ -74,6 +74,9 @@ func Examine(ctx context.Context, name, dir string, o Options) (found Examinatio
 	defer func() { err = errors.Join(err, files.Close()) }()
 	m, n := describe(files), files.Counts()
 	names := m.NamesOfClasses()
+	if stored != nil {
+		files.Notes = append(files.Notes, o.reading().Unused()...)
+	}
 	groups, err := examineGroups(ctx, &files, stored, o)
 	if err != nil {
 		return found, fmt.Errorf("data set %q: %w", name, err)

@@ -8,6 +8,7 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/formats"
+	"convoy/internal/jobs/reading"
 	"convoy/job"
 )
 
@@ -110,8 +111,10 @@ func (o Options) check() error {
 	case o.CropPct != 0 && !(o.CropPct >= 0.25 && o.CropPct <= 1):
 		return fmt.Errorf("crop_pct %v: want 0.25 to 1", o.CropPct)
 	}
-	return cmp.Or(checkResize(o.Height, o.Width), checkResize(o.FitHeight, o.FitWidth))
+	return cmp.Or(checkResize(o.Height, o.Width), checkResize(o.FitHeight, o.FitWidth), o.reading().Check())
 }
+
+func (o Options) reading() reading.Reading { return reading.Reading{Table: o.Table, Layout: o.Layout} }
 
 func checkResize(height, width int) error {
 	if (height == 0) != (width == 0) || min(height, width) < 0 || max(height, width) > maxSide {

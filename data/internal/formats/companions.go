@@ -62,6 +62,12 @@ const maxChoices = 8
 func (v *inventory) audit(s *listing, p *proposal) error {
 	s.noteAlike()
 	if p.flags.Path == job.TableNone && !p.plausible && !p.confirmed && len(s.classes) > 1 && !v.o.asksForFolders() {
+		if file := v.unreadLabels(); file != "" {
+			return &reading.Doubt{
+				Question: fmt.Sprintf("the folders of %s seem only to store the images, and files such as %s cannot be read as their labels: if they are, write the labels into a CSV file and name it with --labels", s.root, file),
+				Choices:  []reading.Choice{p.choice(v.top.total)},
+			}
+		}
 		s.notes = append(s.notes, fmt.Sprintf("the folders %s are read as classes: if they only store the files, name the labels with --labels or --label-pattern", firstOf(s.classes)))
 	}
 	if !v.at.tree.excluded.complete {
@@ -125,14 +131,15 @@ type affix struct {
 
 var (
 	suffixed = regexp.MustCompile(`^(.*?[^-_. ])([-_. ]+(\pL+)[-_]?(\d{0,3}))$`)
-	attached = regexp.MustCompile(`^(.*\d)((?:[-_. ]*(\pL+))+())$`) // 12mask, 12_ground_truth
+	attached = regexp.MustCompile(`^(.*\d)((?:[-_. ]*(\pL+))+())$`)       // 12mask, 12_ground_truth
+	rescaled = regexp.MustCompile(`^(.*?[^-_. @])([-_. @]+\d+(x)\d*())$`) // 12-150x150, 12@2x
 	prefixed = regexp.MustCompile(`^((\pL+)[-_. ]+)(.+)$`)
 )
 
 // affixesOf returns the ways to divide a file's name.
 func affixesOf(name string) (found []affix) {
 	stem := withoutEnding(name)
-	for _, re := range []*regexp.Regexp{suffixed, attached} {
+	for _, re := range []*regexp.Regexp{rescaled, suffixed, attached} {
 		if m := re.FindStringSubmatch(stem); m != nil && (found == nil || found[0].base != m[1]) {
 			found = append(found, affix{base: m[1], word: strings.ToLower(m[3]), number: m[4], after: name[len(m[1]):]})
 		}
@@ -230,12 +237,17 @@ func (s *listing) twins() []*suspect {
 // suspect if it repeats names that are unique, from several classes or like other such classes.
 func (s *listing) companionFolders() []*suspect {
 	marked, classes := map[string][]file{}, setOf(s.classes)
+	// Beside a class such as JPEGImages, SegmentationClass is suspect in any case.
+	isMarked, generic := companionWords.endIn, slices.ContainsFunc(s.classes, func(class string) bool { return isCalled(class, imageWords) })
+	if generic {
+		isMarked = companionWords.occurIn
+	}
 	var plain [][]file
 	around, inClasses := s.around(), map[string]bool{} // the names in marked folders that are classes
 	s.byFolder(func(dir string, files []file) {
 		names := strings.Split(slashed(dir[len(around):]), "/")
 		slices.Reverse(names)
-		if name := lists.Find(names, companionWords.endIn); name != "" {
+		if name := lists.Find(names, isMarked); name != "" {
 			marked[name] = append(marked[name], files...)
 			for i := 0; classes[name] && i < len(files); i++ {
 				inClasses[withoutEnding(files[i].path[len(dir):])] = true
@@ -271,7 +283,7 @@ func (s *listing) companionFolders() []*suspect {
 	}
 	return found.sorted(func(name string, k *suspect) bool {
 		paired := len(found) > 1 && 2*len(found) == len(classes) && len(wordsOf(name)) > 1 // cat, cat_masks, dog, dog_masks
-		return 2*k.count > len(marked[name]) && (!classes[name] || len(sources[name]) > 1 || paired)
+		return 2*k.count > len(marked[name]) && (!classes[name] || len(sources[name]) > 1 || paired || generic)
 	})
 }
 

@@ -73,7 +73,7 @@ func weighArrays(root place, found []located, want string) []located {
 	found = slices.DeleteFunc(found, func(l located) bool {
 		unused := images && l.format.loose && l.format.name != want
 		if unused {
-			t.notes = append(t.notes, fmt.Sprintf("the %s files in %s are not used, since there are images: to read one, name it as the data set", l.format.name, l.at.path))
+			t.notes = append(t.notes, fmt.Sprintf("the %s files of pixels or features in %s are not used, since there are images: to read one, name it as the data set", l.format.name, l.at.path))
 		}
 		return unused
 	})

@@ -150,6 +150,21 @@ func TestLabelsBesideStorageFoldersAreNeverPassedOver(t *testing.T) {
 	const stored = "batch{part}/{nn}.png"
 	_, err := openAs(t, laidOut(t, stored, "labels.csv:key,label|other{nn}x,{pet}"), reading.Reading{}, false)
 	choiceWith(t, err, "--labels labels.csv")
+	for _, unknown := range []string{"0-1 imagelabels.mat=MATLAB", "batch{part}/{nn}.xml=<name>{pet}</name>"} {
+		dir := laidOut(t, stored, unknown)
+		_, err = openAs(t, dir, reading.Reading{}, false)
+		if _, err := openAs(t, dir, choiceWith(t, err, "--labels none"), false); err != nil {
+			t.Errorf("%s: %v", unknown, err)
+		}
+	}
+}
+
+func TestOtherSizesAndSegmentationsAreNoExamples(t *testing.T) {
+	tell(t, inClasses, map[string]story{
+		"thumbnails": {files: inClasses + "; !{pet}/{nn}-150x150.png; !{pet}/{nn}@2x.png", answer: "they are not examples"},
+	})
+	_, err := openAs(t, laidOut(t, "JPEGImages/{nn}.png", "!SegmentationClass/{nn}.png"), reading.Reading{}, false)
+	choiceWith(t, err, "--exclude SegmentationClass")
 }
 
 func TestATestTableDoesNotDisplaceTheOthers(t *testing.T) {

@@ -50,6 +50,23 @@ func (v *inventory) candidates(sidecars map[string]bool) (paths []string) {
 	return paths
 }
 
+// unreadLabels returns a file that may have labels in a format that no reader knows, or "": one that
+// is named so, or one of as many as there are images.
+func (v *inventory) unreadLabels() string {
+	count := map[string]int{}
+	for f := range v.top.walk {
+		for _, name := range f.others {
+			stem, ending := endingOf(name)
+			count[ending]++
+			named := labels.IsHeading(stem) || annotationWords.occurIn(stem)
+			if named && !isAnyText(ending) && !mayHoldLabels(name) || count[ending] > max(v.top.total/2, 1) {
+				return filepath.Join(f.path, name)
+			}
+		}
+	}
+	return ""
+}
+
 // survey reads every table on its own. A table's faults are findings, not errors.
 func (v *inventory) survey(ctx context.Context) (tables []*surveyed, err error) {
 	sidecars := map[string]bool{}

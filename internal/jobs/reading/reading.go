@@ -5,6 +5,8 @@ package reading
 import (
 	"fmt"
 	"regexp"
+	"slices"
+	"strings"
 
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -65,6 +67,28 @@ func (r Reading) Arguments() (args []string) {
 
 // String returns the arguments, quoted for a shell.
 func (r Reading) String() string { return platform.Command(r.Arguments()...) }
+
+// Check returns an error if a field that takes one of some words has another. Job files check that
+// when they are read.
+func (r Reading) Check() error {
+	marks := []string{job.MarkAbsent, job.MarkPresent, job.MarkSkip}
+	words := map[*string][]string{&r.Blank: marks, &r.Uncertain: marks, &r.Spelling: {job.SpellingExact, job.SpellingLoose}}
+	for _, f := range r.Fields() {
+		if valid := words[f.Value]; valid != nil && *f.Value != "" && !slices.Contains(valid, *f.Value) {
+			return fmt.Errorf("--%s %q: choose one of %s", f.Flag, *f.Value, strings.Join(valid, ", "))
+		}
+	}
+	return nil
+}
+
+// Unused returns a note if r has flags that cannot change a built-in or imported set.
+func (r Reading) Unused() []string {
+	r.GroupColumn, r.GroupPattern = "", ""
+	if r == (Reading{}) {
+		return nil
+	}
+	return []string{fmt.Sprintf("`%s` has no effect on a built-in or imported data set: name the original files instead", r)}
+}
 
 // Pattern compiles the value of --label-pattern or --group-pattern. The result returns what the first
 // group finds in a path, or "".

@@ -13,6 +13,7 @@ import (
 	"convoy/data"
 	"convoy/data/fetch"
 	"convoy/data/imagefile"
+	"convoy/internal/jobs/reading"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -88,6 +89,11 @@ func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options)
 	found, err := o.findLikeEarlier(ctx, f, options)
 	if err != nil {
 		return nil, err
+	}
+	if found.LabelsFrom == "" {
+		for _, note := range reading.Of(f.Data).Unused() {
+			o.note(note)
+		}
 	}
 	set, err := o.divided(ctx, f, found, options.IgnoreDuplicates)
 	if err != nil {
