@@ -39,6 +39,7 @@ func (t *tree) openArchives(ctx context.Context, path string) error {
 			return err
 		}
 	}
+	named := len(t.mounts)
 	for {
 		root, err := t.placeOf(path)
 		if err == nil && namesLabels(ctx, root) {
@@ -48,7 +49,7 @@ func (t *tree) openArchives(ctx context.Context, path string) error {
 			return err
 		}
 		found := archivesIn(root, maxWrappers)
-		if len(found) == 0 && len(t.mounts) == 0 { // shards in a repository lie deeper
+		if len(found) == 0 && len(t.mounts) == named { // shards in a repository lie deeper
 			found = archivesIn(root, 2*maxWrappers)
 		}
 		if len(found) == 0 || holdsSet(ctx, root, found) {

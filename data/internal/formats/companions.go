@@ -174,7 +174,8 @@ func (s *listing) byFolder(see func(dir string, files []file)) {
 // companionFiles returns the images whose names add a word to that of an image beside them, and those
 // that are the channels of one image.
 func (s *listing) companionFiles() (derived, channels []*suspect) {
-	added, parts := suspects{}, suspects{}
+	added, narrow, parts := suspects{}, suspects{}, suspects{}
+	overreach := false // mask_* would also match the original mask_1
 	s.byFolder(func(dir string, files []file) {
 		bare, plain, coloured := map[string]int{}, map[family]bool{}, map[family]int{}
 		affixes := lists.Map(files, func(f file) []affix { return affixesOf(f.path[len(dir):]) })
@@ -194,6 +195,8 @@ func (s *listing) companionFiles() (derived, channels []*suspect) {
 				label, extends := bare[a.base] // a pattern may have made the word a part of the label
 				if extends && (a.before == "" || label == f.label && isTelling(a.word)) || (extends || plain[key]) && companionWords[a.word] {
 					added.add(a.word, a.pattern(), f.path)
+					narrow.add(a.word, literal(a.before)+digitRuns.ReplaceAllString(literal(a.base), "*")+literal(a.after), f.path)
+					overreach = overreach || a.before != "" && strings.HasPrefix(a.base, a.before)
 					break
 				} else if coloured[key] > 1 && a.isChannel() {
 					parts.add(a.word+a.number, a.pattern(), f.path)
@@ -202,6 +205,9 @@ func (s *listing) companionFiles() (derived, channels []*suspect) {
 			}
 		}
 	})
+	if overreach {
+		added = narrow
+	}
 	derived = added.sorted(func(word string, k *suspect) bool { return companionWords[word] || !copyWords[word] && s.isMany(k) })
 	channels = parts.sorted(func(_ string, k *suspect) bool { return k.count > 1 && 4*len(parts)*k.count >= len(s.files) })
 	return derived, channels

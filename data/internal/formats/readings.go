@@ -121,10 +121,9 @@ func (v *inventory) choose(ctx context.Context, tables []*surveyed) (*proposal, 
 func (v *inventory) settles(table *proposal, levels *reading.Doubt) bool {
 	wins := true
 	for _, c := range levels.Choices {
-		if label, err := reading.Pattern("", c.Add.LabelPattern); err == nil {
-			s := v.listByPattern(label)
-			p := s.proposal(c.Add)
-			p.plausible = v.namesLikeClasses(s)
+		p, err := v.proposeLevel(c.Add)
+		wins = wins && (table.sure || !errors.As(err, new(*reading.Doubt)))
+		if p != nil {
 			if relate(table, p) >= equivalent {
 				return table.plausible && !table.heldOut
 			}
@@ -132,6 +131,29 @@ func (v *inventory) settles(table *proposal, levels *reading.Doubt) bool {
 		}
 	}
 	return table.plausible && (wins || table.customary && table.sure)
+}
+
+// proposeLevel returns the classes that the folders give with a pattern or without some of them, or nil.
+func (v *inventory) proposeLevel(flags reading.Reading) (*proposal, error) {
+	if label, err := reading.Pattern("", flags.LabelPattern); err == nil {
+		s := v.listByPattern(label)
+		p := s.proposal(flags)
+		p.plausible = v.namesLikeClasses(s)
+		return p, nil
+	}
+	globs, err := parseGlobs(flags.Exclude)
+	if err != nil || len(globs) == 0 {
+		return nil, err
+	}
+	excluded := func(path string) bool {
+		return slices.ContainsFunc(globs, func(g glob) bool { return g.reach(path) != "" })
+	}
+	p, err := v.without(excluded, excluded).proposeFolders()
+	if err != nil || !p.plausible || 2*p.size <= v.top.total {
+		return nil, err
+	}
+	p.customary = false
+	return p, nil
 }
 
 // propose asks every reader. It also says why the folders are not classes, if they are not.

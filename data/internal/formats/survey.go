@@ -135,6 +135,8 @@ func (l *labelled) examine(ctx context.Context, path string) *surveyed {
 		t.why = "it has no labels"
 	case t.size == 0:
 		t.why, t.faulty = "no row matches exactly one image", len(l.omitted) == 0
+	case t.size == 1 && len(t.Lines) > 2 && len(l.omitted) == 0 && !l.index.joinOf(t.Files).paths: // such as a heading loss, and loss.png
+		t.why = "only one of its rows names an image"
 	default:
 		t.weighColumns(l.o.Table.LabelColumn != "", group)
 	}

@@ -33,6 +33,11 @@ type indexed struct {
 	marking bool   // its folder is called masks, or the like
 }
 
+// amongCompanions reports whether one of its folders is called thumbnails, or the like.
+func (m indexed) amongCompanions() bool {
+	return slices.ContainsFunc(strings.Split(path.Dir(m.key), "/"), companionWords.spell)
+}
+
 // tailKind says how much of a path is compared: its last parts, with or without the ending.
 type tailKind struct {
 	parts  int
@@ -166,9 +171,12 @@ func (x *imageIndex) find(name string, t *labelTable, split string) (found []int
 	if t.split == Train && t.splits == nil && !strings.Contains(name, "/") { // test images may have the same numbers
 		found = slices.DeleteFunc(found, func(i int) bool { return x.images[i].split == Test })
 	}
+	beside := func(m indexed) bool { return strings.HasPrefix(m.key, strings.ToLower(dir)+"/") }
 	for _, better := range []func(indexed) bool{
-		func(m indexed) bool { return strings.HasPrefix(m.key, strings.ToLower(dir)+"/") },
-		func(m indexed) bool { return strings.Count(m.key, "/") == strings.Count(path.Join(dir, name), "/") },
+		beside,
+		func(m indexed) bool {
+			return strings.Count(m.key, "/") == strings.Count(path.Join(dir, name), "/") && (dir == "." || beside(m) || !m.amongCompanions())
+		},
 		func(m indexed) bool { return !m.marking },
 		func(m indexed) bool { return m.split == split },
 		func(m indexed) bool { return m.split == Train },
@@ -177,9 +185,7 @@ func (x *imageIndex) find(name string, t *labelTable, split string) (found []int
 			return strings.HasSuffix(own, "/"+name) || strings.HasSuffix(withoutEnding(own), "/"+name)
 		},
 		func(m indexed) bool { return !x.omitted[m.path] },
-		func(m indexed) bool {
-			return !slices.ContainsFunc(strings.Split(path.Dir(m.key), "/"), companionWords.spell)
-		},
+		func(m indexed) bool { return !m.amongCompanions() },
 	} {
 		found = preferring(found, func(i int) bool { return better(x.images[i]) })
 	}

@@ -14,8 +14,11 @@ func TestEveryFieldSurvivesAJobFile(t *testing.T) {
 	var r Reading
 	var overrides []string
 	for i, f := range r.Fields() {
-		if *f.Value = fmt.Sprint(`(\d), "a" #: `, i); f.Kind == "meaning" {
+		*f.Value = fmt.Sprint(`(\d), "a" #: `, i)
+		if f.Kind == "meaning" {
 			*f.Value = job.MarkSkip
+		} else if f.Kind == "rule" {
+			*f.Value = job.SpellingExact
 		}
 		overrides = append(overrides, f.Key()+"="+*f.Value)
 	}

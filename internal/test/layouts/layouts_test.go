@@ -24,13 +24,20 @@ var (
 	keep  = flag.String("keep", "", "a folder in which to keep the layouts")
 )
 
+// rare has seeds whose difficulties seldom meet. They always run.
+var rare = []int{4045, 5282, 6498, 8828, 9224, 10215, 11631}
+
 // mostStops is the number of questions that a person will answer for one set.
 const mostStops = 5
 
 func TestLayouts(t *testing.T) {
 	var plain int
 	var byStops [mostStops + 1]int
-	for seed := *first; seed < *first+*count; seed++ {
+	seeds := slices.Clone(rare)
+	for i := range *count {
+		seeds = append(seeds, *first+i)
+	}
+	for _, seed := range slices.Compact(slices.Sorted(slices.Values(seeds))) {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			l, dir := generate(uint64(seed), 1), t.TempDir()
 			if *keep != "" {
