@@ -75,7 +75,8 @@ func TestWalkContainers(t *testing.T) {
 		if got := contents(t, path); len(got) != want.entries || !strings.Contains(strings.Join(got, " "), want.has) {
 			t.Errorf("%s: %q, want %v", path, got, want)
 		}
-		for range data.Images(t.Context(), []string{path, path}, func(string) {}) {
+		for _, err := range data.Images(t.Context(), []string{path, path}, func(string) {}) {
+			t.Logf("%s begins with the error %v", path, err)
 			break // a further image would panic
 		}
 	}

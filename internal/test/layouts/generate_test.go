@@ -87,26 +87,26 @@ func (l *layout) suffers(n int, difficulty string) bool {
 	return has
 }
 
-// generate returns the layout of a seed. Scale multiplies the number of its examples.
-func generate(seed uint64, scale int) *layout {
+// generate returns the layout of a seed.
+func generate(seed uint64) *layout {
 	l := &layout{Rand: rand.New(rand.NewPCG(seed, 45)), files: map[string][]byte{}}
 	l.tame = l.IntN(4) == 0
 	l.classes = pick(l, words...)
 	switch {
 	case l.suffers(7, "labels in names"):
-		l.draw(seed, scale)
+		l.draw(seed)
 		l.inNames()
 	case l.suffers(7, "a label file for each image"):
 		l.classes = pick(l, numbers[:3], numbers, l.classes)
-		l.draw(seed, scale)
+		l.draw(seed)
 		l.inLabelFiles()
 	case l.has(3, "class folders"):
 		l.chooseClasses(awkward)
-		l.draw(seed, scale)
+		l.draw(seed)
 		l.inFolders()
 	default:
 		l.chooseClasses(slices.Concat(awkward, cased))
-		l.draw(seed, scale)
+		l.draw(seed)
 		l.inTables()
 	}
 	l.addStrays()
@@ -126,7 +126,7 @@ func (l *layout) chooseClasses(awkward [][]string) {
 }
 
 // draw makes the examples. Every split has every class.
-func (l *layout) draw(seed uint64, scale int) {
+func (l *layout) draw(seed uint64) {
 	splits := []string{data.Train}
 	if l.has(2, "splits") {
 		names := pick(l, []string{"train", "test", "val"}, []string{"Training", "Testing", "Validation"}, []string{"train", "test", "valid"})
@@ -139,12 +139,11 @@ func (l *layout) draw(seed uint64, scale int) {
 			if split == data.Train {
 				n += 24/len(l.classes) + l.IntN(3)
 			}
-			for range n * scale {
+			for range n {
 				l.examples = append(l.examples, example{split: split, labels: []string{class}})
 			}
 		}
 	}
-	// A generator of its own keeps the other choices independent of the scale.
 	rand.New(rand.NewPCG(seed, 1)).Shuffle(len(l.examples), func(i, k int) { l.examples[i], l.examples[k] = l.examples[k], l.examples[i] })
 }
 

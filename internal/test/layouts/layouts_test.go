@@ -39,7 +39,7 @@ func TestLayouts(t *testing.T) {
 	}
 	for _, seed := range slices.Compact(slices.Sorted(slices.Values(seeds))) {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
-			l, dir := generate(uint64(seed), 1), t.TempDir()
+			l, dir := generate(uint64(seed)), t.TempDir()
 			if *keep != "" {
 				dir = filepath.Join(*keep, strconv.Itoa(seed))
 			}
@@ -90,7 +90,7 @@ func (l *layout) follow(t *testing.T, root string, r reading.Reading, stops int)
 
 // open reads a set as `train` does with the flags of r. It also returns the completed job file.
 func open(ctx context.Context, root string, r reading.Reading) (*data.Set, job.File, error) {
-	overrides := []string{"data=" + root, "data.validation=auto"}
+	overrides := []string{"data=" + root}
 	for _, f := range r.Fields() {
 		if *f.Value != "" {
 			overrides = append(overrides, f.Key()+"="+*f.Value)
@@ -148,22 +148,4 @@ func (l *layout) compare(set *data.Set) error {
 		return misread("the classes are %q, want %q", names, l.classes)
 	}
 	return nil
-}
-
-// BenchmarkRead reads the same layouts with about 2,000 and 20,000 tiny images, up to the first stop.
-func BenchmarkRead(b *testing.B) {
-	for seed := range uint64(12) {
-		for _, scale := range []int{50, 500} {
-			b.Run(fmt.Sprintf("seed=%d/scale=%d", seed, scale), func(b *testing.B) {
-				root := generate(seed, scale).write(b.TempDir())
-				for b.Loop() {
-					if set, _, err := open(b.Context(), root, reading.Reading{}); err == nil {
-						check(set.Close())
-					} else if !errors.As(err, new(*reading.Doubt)) {
-						b.Fatal(err)
-					}
-				}
-			})
-		}
-	}
 }
