@@ -32,7 +32,7 @@ func (r *Reading) Fields() []Field { return Fields(&r.Table, &r.Layout) }
 // Fields lists the parts of the reading that t and l make up.
 func Fields(t *job.Table, l *job.Layout) []Field {
 	return []Field{
-		{"labels", "file", &t.Path, "label table such as a CSV file, a pattern of several, the ending of per-image label files such as .cls, or none to use folder names (default: detected)"},
+		{"labels", "file", &t.Path, "label table such as a CSV file, a pattern of several, the ending of per-image label files such as .cls, or none to use folder names (default: the table that is found)"},
 		{"label-pattern", "regexp", &l.LabelPattern, "take labels from file names: the part of each path that the parentheses match, as in '([a-z]+)_[0-9]+'"},
 		{"exclude", "patterns", &l.Exclude, "leave out files and folders that match these comma-separated patterns, such as '*_mask.png'; may be repeated; none says that all other images are examples"},
 		{"train-from", "path", &l.TrainFrom, "folder, archive, table or list in the data set that has the training examples"},
