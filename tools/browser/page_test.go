@@ -45,6 +45,7 @@ type status struct {
 	Phase, Digest              string
 	Epoch, Epochs, Step, Steps int
 	TrainLoss                  float64 `json:"train_loss"`
+	EpochLoss                  float64 `json:"epoch_train_loss"`
 	TestLoss                   float64 `json:"test_loss"`
 	TestAccuracy               float64 `json:"test_accuracy"`
 	ImagesPerSecond            float64 `json:"images_per_second"`
@@ -77,7 +78,7 @@ func (b *tab) showsResult(s status) {
 	b.shows("h1", "finished")
 	b.shows("#settings", s.Digest)
 	b.want(`[...document.querySelectorAll("#summary dd")].filter(d => !/balanced/.test(d.previousSibling.textContent)).slice(0, 5).map(d => d.textContent)`,
-		fmt.Sprintf("%.2f %%,%.4f,%d/%d,%d/%d,%.0f", 100*s.TestAccuracy, s.TrainLoss, s.Epoch, s.Epochs, s.Step, s.Steps, s.ImagesPerSecond))
+		fmt.Sprintf("%.2f %%,%.4f,%d/%d,%d/%d,%.0f", 100*s.TestAccuracy, s.EpochLoss, s.Epoch, s.Epochs, s.Step, s.Steps, s.ImagesPerSecond))
 	b.shows("#epochs tr:last-child", fmt.Sprintf("%d\t%.2f %%\t", s.Epochs, 100*s.TestAccuracy))
 	b.shows("#epochs tr:last-child", fmt.Sprintf("\t%.4f\t", s.TestLoss))
 	b.press(".chart", kb.ArrowLeft)
