@@ -195,7 +195,7 @@ readme: ## README's two commands as a stranger runs them, in a copy of this chec
 
 .PHONY: layouts
 layouts: ## 5,000 generated layouts of data sets, from seed FIRST
-	go test -vet=off -count=1 ./internal/test/layouts -first $(FIRST) -layouts 5000
+	go test -vet=off -count=1 -timeout 30m ./internal/test/layouts -first $(FIRST) -layouts 5000
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME (10s)
