@@ -9,6 +9,13 @@ import (
 	"testing"
 )
 
+// The programs inherit the test's environment, and must neither use nor fill the user's caches.
+func init() {
+	if err := os.Setenv("CONVOY_USER_CACHE", "off"); err != nil {
+		panic(err)
+	}
+}
+
 // dir is "" until the programs are built.
 var dir string
 
