@@ -41,7 +41,7 @@ func (s *shardService) removeDeleted(sets map[digest.Sum]control.Set) (err error
 			deletions[sum] = set.Deletions
 		}
 	}
-	return errors.Join(err, s.store.RemoveDeleted(deletions))
+	return errors.Join(err, s.store.RemoveDeleted(deletions), s.index.Tidy())
 }
 
 func (s *shardService) Collect(_ context.Context, req *api.CollectRequest) (*api.CollectResponse, error) {
@@ -55,7 +55,7 @@ func (s *shardService) Collect(_ context.Context, req *api.CollectRequest) (*api
 	}
 	s.removing.Lock()
 	defer s.removing.Unlock()
-	if err := s.store.RemoveAbandoned(committed, time.Now()); err != nil {
+	if err := errors.Join(s.store.RemoveAbandoned(committed, time.Now()), s.index.Tidy()); err != nil {
 		return nil, s.missing(err)
 	}
 	return &api.CollectResponse{}, nil

@@ -184,7 +184,7 @@ func (s *shardService) fetchShard(ctx context.Context, sum digest.Sum) error {
 		if err != nil {
 			return err
 		}
-		if err := s.store.Put(sum, reply.GetData()); err != nil {
+		if err := s.keepShard(sum, reply.GetData()); err != nil {
 			return err
 		}
 		s.cfg.Metrics.Repaired(metrics.Shard, 1)

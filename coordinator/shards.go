@@ -17,6 +17,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/cluster/shardindex"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
 	"convoy/ps/raftnode"
@@ -32,6 +33,7 @@ type shardService struct {
 	api.UnimplementedFileNamesServer
 	*node
 	store    *data.Store
+	index    *shardindex.Index
 	digits   digest.Sum                 // of the built-in data set's manifest
 	recheck  chan struct{}              // something is to be fetched: see recheckShards
 	looked   atomic.Pointer[shardsLook] // nil until completeShards has looked
@@ -44,7 +46,8 @@ func openShards(n *node) (*shardService, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &shardService{node: n, store: store, digits: data.Digits().Manifest.Digest(), recheck: make(chan struct{}, 1)}, store.Sweep()
+	index := shardindex.New(filepath.Join(n.cfg.Dir, rundir.Data, "indexes"), store)
+	return &shardService{node: n, store: store, index: index, digits: data.Digits().Manifest.Digest(), recheck: make(chan struct{}, 1)}, store.Sweep()
 }
 
 // builtin reports whether every process generates the data of a manifest.
@@ -105,10 +108,20 @@ func (s *shardService) StoreShard(_ context.Context, req *api.PutShardRequest) (
 	if d := s.space(); short(d, int64(len(req.GetData()))) && !s.store.Has(sum) {
 		return nil, status.Errorf(codes.ResourceExhausted, "%s: %s", shortage(d), disk.Advice)
 	}
-	if err := s.store.Put(sum, req.GetData()); err != nil {
+	if err := s.keepShard(sum, req.GetData()); err != nil {
 		return nil, s.unwritable(err)
 	}
 	return &api.PutShardResponse{}, nil
+}
+
+// keepShard stores a shard. It indexes it too, so that no job's first step waits for that, unless
+// all workers are in this process and read the shards themselves.
+func (s *shardService) keepShard(sum digest.Sum, content []byte) error {
+	err := s.store.Put(sum, content)
+	if err == nil && (!s.cfg.InProcess || s.cfg.OnePort) {
+		_, _ = s.index.Add(sum, content) // a blob's manifest is stored as a shard, and has no examples
+	}
+	return err
 }
 
 func (s *shardService) Lacking(_ context.Context, req *api.MissingShardsRequest) (*api.MissingShardsResponse, error) {
