@@ -72,6 +72,10 @@ type Options struct {
 	// Scratch is the folder for a temporary file, if a large set's pixels must be
 	// unpacked, parsed or decoded. "" is the system's.
 	Scratch string
+	// PhotoCache is a folder in which prepared photos are kept, up to 16 GiB, so that later calls
+	// prepare only new and changed files. Processes may share it. It changes no result, and
+	// causes no error. "" keeps none.
+	PhotoCache string
 	// Progress receives the progress of reading the files. It may be nil.
 	Progress Progress
 }
@@ -157,7 +161,7 @@ func (o Options) reduces(s formats.Shape, n int) bool {
 func (o Options) forReader() formats.Options {
 	return formats.Options{
 		Form:   formats.Form{Background: o.background(), RGB: o.RGB, Height: o.Height, Width: o.Width},
-		Format: o.Format, TestSplit: o.TestSplit, Scratch: o.Scratch,
+		Format: o.Format, TestSplit: o.TestSplit, Scratch: o.Scratch, PhotoCache: o.PhotoCache,
 		Coarse: o.Coarse, SkipBroken: o.SkipBroken, Nested: o.Nested, FitHeight: o.FitHeight, FitWidth: o.FitWidth,
 		Whole: o.Whole, Table: o.Table, Layout: o.Layout, Recorded: o.Recorded,
 		NoVal: o.Val == job.ValidationNone, Side: o.side(), KeepAspect: o.KeepAspect, Reduces: o.reduces, Filled: o.Background == "",

@@ -44,7 +44,7 @@ type runData struct {
 type lostData struct{ error }
 
 func newRunData(ctx context.Context, s *session, files []job.File, need models.Need, log *zap.Logger, lose func(error)) *runData {
-	d := &runData{ctx: ctx, source: source.Opener{Scratch: s.Dir, Home: s.Dir}, dir: s.Dir, workers: s.Workers, need: need, log: log, lose: lose}
+	d := &runData{ctx: ctx, source: source.Opener{Scratch: s.Dir, PhotoCache: s.PhotoCache, Home: s.Dir}, dir: s.Dir, workers: s.Workers, need: need, log: log, lose: lose}
 	d.store = sync.OnceValues(func() (*data.Store, error) { return data.OpenStore(filepath.Join(s.Dir, rundir.Data)) })
 	var shards data.ExampleSource = d
 	if s.wrapSource != nil {

@@ -50,6 +50,8 @@ type Options struct {
 	// Fetch is called if the job names a published data set, such as cifar10, that is not on this
 	// machine. It downloads the set into dir, or declines by returning false. Nil declines.
 	Fetch func(ctx context.Context, name, dir string) (bool, error)
+	// PhotoCache is as in data.Options: a folder that keeps prepared photos for later calls.
+	PhotoCache string
 	// Cluster calls do with the client of a cluster. It is used if model.weights is not a path, to
 	// take the weights of the job of that name. Nil means that there is no cluster.
 	Cluster func(do func(*client.Client) error) error
@@ -97,7 +99,7 @@ func in[R any](ctx context.Context, o Options, resumed string, do func(*session)
 	}
 	s := &session{Options: o}
 	s.source = source.Opener{
-		Scratch: cmp.Or(o.Dir, resumed, runsFolder), DirSetting: "--data-dir", Fetch: o.Fetch, Cluster: o.Cluster,
+		Scratch: cmp.Or(o.Dir, resumed, runsFolder), PhotoCache: o.PhotoCache, DirSetting: "--data-dir", Fetch: o.Fetch, Cluster: o.Cluster,
 		Note: func(text string) { s.emit(Note(text)) },
 		Progress: func(stage data.Stage, done, total int64) {
 			if stage != "" {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"convoy/cmd/internal/cli"
 	"convoy/internal/system/host"
 )
 
@@ -117,13 +118,13 @@ func timed(ctx context.Context, into any, args ...string) (own time.Duration, ot
 	return own, watch(own), nil
 }
 
-// pinned returns a program that runs on the first cores.
+// pinned returns a program that runs on the first cores, and gains nothing from earlier runs.
 func pinned(ctx context.Context, args ...string) *exec.Cmd {
 	if taskset, err := exec.LookPath("taskset"); err == nil && runtime.NumCPU() > cores {
 		args = append([]string{taskset, "--cpu-list", fmt.Sprintf("0-%d", cores-1)}, args...)
 	}
 	c := exec.CommandContext(ctx, args[0], args[1:]...)
-	c.Stderr, c.Env = os.Stderr, append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1")
+	c.Stderr, c.Env = os.Stderr, append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1", cli.UserCacheVariable+"="+cli.UserCacheOff)
 	return c
 }
 

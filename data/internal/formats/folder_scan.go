@@ -54,6 +54,7 @@ func (s *listing) scan(ctx context.Context, o request) (Set, error) {
 	if err != nil {
 		return Set{}, err
 	}
+	to.useCache(o.PhotoCache, len(s.files))
 	keep := keeper(o.bulk, len(s.files))
 	err = s.eachFile(ctx, o.Begin(StageDecode, len(s.files)), func(f *file) error {
 		var pixels []byte

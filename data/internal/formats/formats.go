@@ -71,6 +71,7 @@ const (
 type Options struct {
 	Form
 	Format, TestSplit, Scratch string
+	PhotoCache                 string
 	Coarse, SkipBroken, Nested bool
 	FitHeight, FitWidth        int
 	NoVal, Whole               bool

@@ -9,6 +9,7 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/photo"
+	"convoy/data/internal/photocache"
 	"convoy/data/internal/resize"
 )
 
@@ -32,6 +33,7 @@ type conversion struct {
 	Form
 	side    int
 	summary func(resize.Planes) []byte // see Options
+	cache   *photocache.Cache          // for this conversion; may be nil
 }
 
 // read is what decoding shows of a file.
@@ -76,6 +78,14 @@ func (c conversion) convert(file io.ReaderAt, size int64) (b []byte, r read, err
 	if _, err := io.ReadFull(io.NewSectionReader(file, 0, size), content); err != nil {
 		return nil, r, err
 	}
+	if c.cache != nil && worthCaching(h) {
+		return c.cached(content, h)
+	}
+	return c.prepare(content, h)
+}
+
+// prepare converts the content of a file with the header h.
+func (c conversion) prepare(content []byte, h imagefile.Header) (b []byte, r read, err error) {
 	if c.side > 0 {
 		b, r, err = c.photo(content, h)
 	} else {

@@ -81,7 +81,7 @@ func (o Opener) divided(ctx context.Context, f *job.File, found *data.Set, ignor
 }
 
 func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options) (*data.Set, error) {
-	options.Scratch, options.Progress = o.scratch(), o.progress()
+	options.Scratch, options.PhotoCache, options.Progress = o.scratch(), o.PhotoCache, o.progress()
 	defer o.endProgress()
 	if d := &f.Data; d.Name == data.DigitsWithVal && d.Dir == "" && d.Validation != 0 && d.Validation != job.ValidationAuto {
 		d.Name = data.Digits().Manifest.Name

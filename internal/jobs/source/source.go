@@ -17,6 +17,8 @@ type Opener struct {
 	// Scratch is a folder on the disk where large sets are unpacked; it need not exist yet. The
 	// default, the system's folder for temporary files, may be small or in memory.
 	Scratch string
+	// PhotoCache is as in data.Options.
+	PhotoCache string
 	// DirSetting tells users how to name a data set's folder. The default is the job file's key.
 	DirSetting string
 	// Note receives the decisions that a user should know of.

@@ -33,9 +33,10 @@ import (
 // fetch a published set. r is nil if the command has no flags for a cluster.
 func Opener(c *cobra.Command, r *remote.Flags) source.Opener {
 	o := source.Opener{
-		Note:     func(text string) { cli.Note(c, text) },
-		Progress: OnMeter(progress.NewStages(c)),
-		Cluster:  func(do func(*client.Client) error) error { return cmp.Or(r, remote.Default()).WithProgress(c, do) },
+		PhotoCache: PhotoCache(),
+		Note:       func(text string) { cli.Note(c, text) },
+		Progress:   OnMeter(progress.NewStages(c)),
+		Cluster:    func(do func(*client.Client) error) error { return cmp.Or(r, remote.Default()).WithProgress(c, do) },
 		Fetch: func(ctx context.Context, name, dir string) (bool, error) {
 			in, out := c.InOrStdin(), c.ErrOrStderr()
 			set, _ := fetch.Find(source.Fetchable(), name)
@@ -51,6 +52,9 @@ func Opener(c *cobra.Command, r *remote.Flags) source.Opener {
 	}
 	return o
 }
+
+// PhotoCache returns the folder of the user's prepared photos, "" if there is to be none.
+func PhotoCache() string { return cli.UserCache("photos") }
 
 // OnMeter shows the stages of reading a data set.
 func OnMeter(meter *progress.Stages) data.ProgressFunc {

@@ -18,6 +18,7 @@ import (
 	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/job"
 )
@@ -41,7 +42,11 @@ of images has the form SOURCE/CLASS, or SOURCE/SPLIT/CLASS with train, val and
 test. Labels may also be in a table beside the images, or in Parquet files with
 them. If a set has no test examples, a fraction of each class is held out as the
 test split. Files that are left out are listed on stderr. The new folder appears
-only once it is complete.`,
+only once it is complete.
+
+Prepared photos are cached, so the next import prepares only new and changed
+ones, also after an interruption. The variable ` + cli.UserCacheVariable + ` names the
+folder for this cache, and the value ` + cli.UserCacheOff + ` turns it off.`,
 		Example: `  coordinator data import ~/cifar-10-batches-bin --name cifar10 -o sets/cifar10
   coordinator data import ~/flowers --name flowers --resize 224 --keep-aspect -o sets/flowers
   coordinator train --data cifar10 --data-dir sets/cifar10 --model nin`,
@@ -81,7 +86,7 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 		return failure.Usage(err)
 	}
 	meter := progress.NewStages(c)
-	f.o.Progress = inputs.OnMeter(meter)
+	f.o.PhotoCache, f.o.Progress = inputs.PhotoCache(), inputs.OnMeter(meter)
 	f.o.Progress.Report(data.StageList, 0, 0) // finding the name lists folders too
 	if f.name == "" {
 		f.name = data.DefaultName(from, f.o.Format)
@@ -90,7 +95,8 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 	meter.Close()
 	if err != nil {
 		if c.Context().Err() != nil {
-			return failure.Interruptedf("interrupted: nothing was written to %s", f.out.Path)
+			return failure.Interruptedf("interrupted: nothing was written to %s%s", f.out.Path,
+				text.If(f.o.PhotoCache != "", "; the same command takes the photos that are prepared from the cache"))
 		}
 		return failure.Usage(err)
 	}

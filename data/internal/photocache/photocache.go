@@ -1,0 +1,180 @@
+// Package photocache keeps prepared photos on disk, so that reading a set again prepares only the
+// files that are new or changed.
+//
+// An entry is named by the SHA-256 of all that decides its bytes: the program, the settings and the
+// content of the photo's file. It ends with a checksum of its name and content. So processes share
+// the folder without locks, renaming or syncing: an entry that is partial or damaged counts as
+// missing. No failure of the cache reaches its caller.
+//
+// As in ccache, each of 256 subfolders has its part of the limit, so making room lists only few files.
+package photocache
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/zeebo/xxh3"
+
+	"convoy/digest"
+	"convoy/internal/system/disk"
+)
+
+const (
+	// Limit is the size of a full cache, in bytes.
+	Limit = 16 << 30
+
+	folders       = 256
+	checksumBytes = 16
+	// clockSlack covers file systems that round the times of files.
+	clockSlack = 2 * time.Second
+)
+
+// A Cache serves one reading of a set. It is safe for concurrent use.
+type Cache struct {
+	dir     string
+	prefix  digest.Sum // of the program and the settings
+	photos  int64
+	limit   int64
+	spare   int64     // bytes on the disk
+	since   time.Time // entries that were used since then are not evicted
+	folders [folders]folder
+}
+
+// folder is what this process knows of a subfolder.
+type folder struct {
+	sync.Mutex
+	bytes     int64
+	unlisted  int64   // bytes that it may still offer before it lists the folder again
+	evictable []entry // in the order of eviction
+}
+
+type entry struct {
+	key       digest.Sum
+	size, day int64 // of its last use
+}
+
+// Open returns the cache in dir, of at most limit bytes, for a set of this many photos. settings
+// describes how they are prepared. It returns nil if dir is "" or cannot be created.
+func Open(dir string, limit int64, settings string, photos int) *Cache {
+	if dir == "" || os.MkdirAll(dir, 0o700) != nil {
+		return nil
+	}
+	space, _ := disk.Measure(dir) // without it nothing is added
+	return &Cache{
+		dir: dir, prefix: digest.Of([]byte(program() + settings)), photos: int64(photos), limit: limit,
+		spare: space.Free - space.MinFree(), since: time.Now().Add(-clockSlack),
+	}
+}
+
+// program tells builds apart, since another decoder may give other bytes. The size stands in for
+// changes that are not committed.
+var program = sync.OnceValue(func() string {
+	var size int64
+	if path, err := os.Executable(); err == nil {
+		if info, err := os.Stat(path); err == nil {
+			size = info.Size()
+		}
+	}
+	build, _ := debug.ReadBuildInfo()
+	return fmt.Sprintln(build, size)
+})
+
+// Key names the entry for a photo's file.
+func (c *Cache) Key(file []byte) digest.Sum {
+	h := sha256.New()
+	h.Write(c.prefix[:])
+	h.Write(file)
+	return digest.Sum(h.Sum(nil))
+}
+
+func (c *Cache) path(key digest.Sum) string {
+	name := key.String()
+	return filepath.Join(c.dir, name[:2], name)
+}
+
+func checksum(key digest.Sum, content []byte) []byte {
+	sum := xxh3.Hash128Seed(content, xxh3.Hash(key[:])).Bytes()
+	return sum[:]
+}
+
+// Get returns what Put has stored, or nil.
+func (c *Cache) Get(key digest.Sum) []byte {
+	path := c.path(key)
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > c.limit/folders {
+		return nil
+	}
+	b, err := os.ReadFile(path)
+	end := len(b) - checksumBytes
+	if err != nil || end < 0 || !bytes.Equal(b[end:], checksum(key, b[:end])) {
+		return nil
+	}
+	_ = os.Chtimes(path, time.Time{}, time.Now()) // a cache that cannot be written still serves
+	return b[:end:end]
+}
+
+// Put stores an entry if there is room. It leaves the disk enough for the set's temporary file
+// and its shards.
+func (c *Cache) Put(key digest.Sum, content []byte) {
+	size, path := int64(len(content)+checksumBytes), c.path(key)
+	if set := size * c.photos; 2*set+min(set, c.limit) > c.spare {
+		return
+	}
+	f := &c.folders[key[0]]
+	f.Lock()
+	defer f.Unlock()
+	if c.makeRoom(f, filepath.Dir(path), size) {
+		_ = os.WriteFile(path, slices.Concat(content, checksum(key, content)), 0o600) // Get detects a part of it
+	}
+}
+
+// makeRoom evicts entries until size more bytes fit into a subfolder, and counts those. It spares the
+// entries of the set that is being read, so a set that is larger than the cache keeps a part there.
+func (c *Cache) makeRoom(f *folder, dir string, size int64) bool {
+	limit := c.limit / folders
+	if f.unlisted -= size; f.unlisted < 0 { // other processes add entries too
+		if os.MkdirAll(dir, 0o700) != nil || f.list(dir, c.since) != nil {
+			return false
+		}
+		f.unlisted = limit / 16
+	}
+	for size <= limit && f.bytes+size > limit && len(f.evictable) > 0 {
+		old := f.evictable[0]
+		f.evictable = f.evictable[1:]
+		path := c.path(old.key)
+		if info, err := os.Stat(path); err != nil || info.ModTime().Before(c.since) && os.Remove(path) == nil {
+			f.bytes -= old.size
+		}
+	}
+	if f.bytes+size > limit {
+		return false
+	}
+	f.bytes += size
+	return true
+}
+
+// list orders the entries by the day of their last use, and then by their random names. In the
+// exact order of use, each miss would evict the photo that is needed next.
+func (f *folder) list(dir string, since time.Time) error {
+	entries, err := os.ReadDir(dir)
+	f.bytes, f.evictable = 0, nil
+	for _, e := range entries {
+		info, gone := e.Info()
+		key, foreign := digest.Parse(e.Name())
+		if gone != nil || foreign != nil {
+			continue
+		}
+		if f.bytes += info.Size(); info.ModTime().Before(since) {
+			f.evictable = append(f.evictable, entry{key, info.Size(), info.ModTime().Unix() / (24 * 60 * 60)})
+		}
+	}
+	slices.SortStableFunc(f.evictable, func(a, b entry) int { return cmp.Compare(a.day, b.day) })
+	return err
+}
