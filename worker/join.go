@@ -121,7 +121,9 @@ func (m *Machine) joined(ev Joined) {
 		m.job, m.widest = ev.Job, cmp.Or(ev.Widest, ev.Job.Recipe.MicroBatches)
 		m.problem, m.ofPanic = "", false
 		m.mayUpdateAhead, m.limits = ev.UpdateAhead, ev.Limits
-		m.out.Do(FetchState{m.out.Job})
+		if m.joining = !m.plan.reserve; m.joining {
+			m.out.Do(FetchState{m.out.Job})
+		}
 	}
 }
 

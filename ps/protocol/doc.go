@@ -13,7 +13,8 @@
 //
 //   - scheduler: which worker computes which micro-batches. It owns the plan, the workers'
 //     speeds and their progress with the step, and finds stragglers and lost results.
-//   - sizing: how many workers help. The scheduler keeps the others in reserve.
+//   - sizing: how many workers help. The scheduler keeps the others in reserve (reserve.go),
+//     where they usually have no state (standby.go).
 //   - liveness: the failure detector. It decides whether a silent worker is gone,
 //     or its messages wait in a queue.
 //   - owners: whether the leader sums the partials, or the workers all-reduce them.

@@ -61,6 +61,7 @@ func newLeader(m *Machine) *leader {
 	l.schedule = scheduler{
 		out: &m.out, job: m.job, submit: m.record.Submit, workers: m.workers, quarantine: m.cfg.Quarantined,
 		live: &l.live, versions: m.cfg.Plans, lastSent: l.fan.lastSent, measuring: m.record.Measuring,
+		forms:      func() *state.Forms { return m.keeper.Forms() },
 		reassigned: map[string]string{}, waited: map[string]time.Duration{}, reserve: newReserve(m.job.Recipe, m.record.Submit),
 	}
 	l.owners, l.addedBy = owners{m: m, schedule: &l.schedule, receipts: &l.receipts}, addedByLeader

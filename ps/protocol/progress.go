@@ -24,13 +24,10 @@ type progress struct {
 
 // begin starts to watch the workers' progress with the step that c collects.
 func (s *scheduler) begin(c *collection) {
-	if s.collect != nil && s.collect.form != c.form { // another stage, whose steps take another time
-		s.reserve.fleet, s.reserve.enough = nil, 0
+	if s.collect != nil && s.collect.form != c.form {
 		s.interval, s.publishedAt = 0, 0
-		for _, w := range s.workers {
-			w.speed = speed{}
-		}
 	}
+	s.enter(c.form)
 	s.collect = c
 	s.step = progress{
 		begun: s.out.Now, heard: map[string]time.Duration{}, done: map[string]bool{}, busy: map[string]time.Duration{},

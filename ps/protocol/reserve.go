@@ -2,12 +2,14 @@ package protocol
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
 	"go.uber.org/zap"
 
 	"convoy/api"
+	"convoy/internal/lists"
 	"convoy/internal/system/logs"
 	"convoy/job"
 	"convoy/ps/division"
@@ -16,20 +18,28 @@ import (
 // auditors is how many workers a job with audits keeps: the third one decides.
 const auditors = 3
 
-// reserve are the healthy workers that get no blocks, because they would not help. During a
-// trial they follow the job. After it they stand by: they keep its data, but no state, and take no
-// gradients. To replace a lost worker they fetch the state.
+// A worker in reserve replaces one with blocks if it is this much faster.
+const (
+	swapWithState    = 1.5
+	swapWithoutState = 2
+)
+
+// reserve are the healthy workers that get no blocks, because the job has no more of them, or
+// because they would not help. standby.go says which of them follow the job all the same.
 type reserve struct {
-	sizing  sizing
-	fleet   []string // the workers that it was measured for
-	resting []string // those in reserve
+	sizing   sizing
+	recalled bool     // all workers are active until the next measurement
+	fleet    []string // the workers that it was measured for
+	resting  []string // those in reserve, the most useful first
 
 	enough  int           // workers that were as fast as more, 0 if unknown
 	foundAt time.Duration // when that last held
 }
 
 func newReserve(r job.Recipe, submit *api.JobSubmit) reserve {
-	return reserve{sizing: sizing{batch: r.Batch, least: leastKept(submit), most: r.MicroBatches / r.Unit()}}
+	least, most := leastKept(submit), r.MicroBatches/r.Unit()
+	audited := int(math.Ceil(float64(submit.Audit) * float64(most)))
+	return reserve{sizing: sizing{batch: r.Batch, least: least, most: most, useful: max(least, most+audited)}}
 }
 
 // leastKept is how many workers a job keeps even if fewer would be as fast.
@@ -49,69 +59,90 @@ func (r *reserve) helps(now time.Duration) int {
 	return r.sizing.most
 }
 
-// active returns the workers of a fleet that get blocks. Another fleet is measured again.
-func (r *reserve) active(fleet []string) []string {
-	if !slices.Equal(fleet, r.fleet) {
-		r.fleet, r.resting = slices.Clone(fleet), nil
-		r.sizing.reset()
+// keeps is how many workers may be active.
+func (r *reserve) keeps() int {
+	if r.recalled {
+		return maxWorkers
 	}
-	return slices.DeleteFunc(fleet, func(id string) bool { return slices.Contains(r.resting, id) })
+	return cmp.Or(r.sizing.limit, r.sizing.useful)
 }
 
-// resize measures the step that is being published, and reports whether other workers get
-// blocks or stand by from the next one on. The slowest ones go into the reserve.
+// forget drops all measurements.
+func (r *reserve) forget() {
+	r.fleet, r.enough = nil, 0
+	r.sizing.reset()
+}
+
+// active returns the workers of a fleet that are not in reserve. Another fleet is measured again,
+// unless the job has too little arithmetic for any fleet.
+func (s *scheduler) active(fleet []string) []string {
+	r := &s.reserve
+	if !slices.Equal(fleet, r.fleet) {
+		r.fleet, r.sizing.fleet = slices.Clone(fleet), len(fleet)
+		if !r.sizing.saturated() {
+			r.sizing.reset()
+		}
+		s.rest()
+	}
+	resting := slices.Sorted(slices.Values(r.resting))
+	return slices.DeleteFunc(fleet, func(id string) bool { return inOrder(resting, id) })
+}
+
+// inOrder reports whether a sorted list has a name.
+func inOrder(ids []string, id string) bool {
+	_, is := slices.BinarySearch(ids, id)
+	return is
+}
+
+// rest puts the slowest workers into the reserve.
+func (s *scheduler) rest() {
+	r := &s.reserve
+	workers, _ := s.rate(r.fleet)
+	for i, w := range workers {
+		if s.workers[w.ID].Hello.Reserve {
+			workers[i].Each *= swapWithoutState
+		} else if !inOrder(s.plan.workers, w.ID) {
+			workers[i].Each *= swapWithState
+		}
+	}
+	slices.SortStableFunc(workers, func(a, b division.Worker) int { return cmp.Compare(a.Each, b.Each) })
+	r.resting = lists.Map(workers[min(r.keeps(), len(workers)):], func(w division.Worker) string { return w.ID })
+}
+
+// resize measures the step that is being published, and reports whether other workers may be
+// active from the next one on.
 func (s *scheduler) resize() (changed bool) {
 	if s.evaluates() || s.publishedAt <= s.plan.at || s.step.arithmetic == 0 {
 		return false
 	}
 	r, z := &s.reserve, &s.reserve.sizing
 	s.eligible() // the fleet may have changed since the last tick
-	if slices.ContainsFunc(r.fleet, func(id string) bool { return s.workers[id].Hello.Reserve && !slices.Contains(r.resting, id) }) {
+	if slices.ContainsFunc(r.fleet, func(id string) bool { return s.workers[id].Hello.Reserve && !s.standsBy(id) }) {
 		return false // it still fetches the state
 	}
-	before, tried := z.limit, z.trying
+	limit, count := z.limit, z.count
+	z.allReduce = s.collect.allReduce
 	if z.add(cost{len(s.plan.assigned), s.out.Now - s.publishedAt, s.step.arithmetic}) {
 		s.out.Note(logs.Event("scaling measured", zap.Int("step", s.collect.step)), "step %d: %s", s.collect.step, z)
 	}
 	if z.limit > 0 && !z.trying {
 		r.enough, r.foundAt = z.limit, s.out.Now
 	}
-	if z.limit == before {
-		return z.trying != tried
+	if z.limit == limit && z.count == count {
+		return false
 	}
-	workers, _ := s.rate(r.fleet)
-	slices.SortStableFunc(workers, func(a, b division.Worker) int { return cmp.Compare(a.Each, b.Each) })
-	r.resting = nil
-	for i, w := range workers {
-		if z.limit > 0 && i >= z.limit {
-			r.resting = append(r.resting, w.ID)
-		}
-	}
-	return true
+	resting := r.resting
+	r.recalled = false
+	s.rest()
+	return !slices.Equal(resting, r.resting)
 }
-
-// setStandby revises the plan if other workers stand by from a step on. Those of earlier releases
-// cannot.
-func (s *scheduler) setStandby(step int) {
-	var ids []string
-	for _, id := range s.reserve.resting {
-		if !s.reserve.sizing.trying && s.workers[id].Hello.Ranges {
-			ids = append(ids, id)
-		}
-	}
-	if !slices.Equal(ids, s.plan.standby) {
-		s.revise(step)
-		s.plan.standby = ids
-	}
-}
-
-func (s *scheduler) standsBy(id string) bool { return slices.Contains(s.plan.standby, id) }
 
 // recall ends the reserve if a straggler has held up the step for long. The straggler may hang,
 // and may be the only active worker.
 func (s *scheduler) recall(late string) {
 	limit := behindAfter + 2*s.patience(late, s.expected(late, s.plan.assigned.Of(late)))
 	if len(s.reserve.resting) > 0 && s.live.passed(s.began(), limit) {
-		s.reserve.fleet, s.reserve.enough = nil, 0
+		s.reserve.forget()
+		s.reserve.recalled = true
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
+	"convoy/gradient"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/state"
 	"convoy/internal/lists"
@@ -37,11 +38,14 @@ type scheduler struct {
 	live       *liveness
 	versions   *uint64              // the highest plan version issued here; shared by all jobs, and only grows
 	lastSent   func() time.Duration // when the last gradient was sent, which workers wait for
+	forms      func() *state.Forms
 
 	version     uint64 // stamped on outgoing plans, also invitations before the first; at most *versions
 	plan        plan
 	reserve     reserve
-	collect     *collection // the current step's results; nil before the first step
+	stage       *gradient.Form // that of the steps that are planned
+	opened      *gradient.Form // that of the step that was published last
+	collect     *collection    // the current step's results; nil before the first step
 	step        progress
 	reassigned  map[string]string        // by departed worker: a status text that says where its blocks went
 	waited      map[string]time.Duration // how long workers' results have waited for those of others
@@ -57,7 +61,7 @@ type plan struct {
 	revised  bool   // workers have not been sent this version
 	assigned division.Plan
 	begun    division.Plan // the round's original assignment, if assigned was mended mid-round; else nil
-	standby  []string      // workers that take no gradients
+	standby  []string      // workers that take no gradients, sorted
 	exchange *api.Exchange // the layout of the all-reduce; nil if the leader sums the partials
 	workers  []string      // the eligible workers when the plan was made, sorted
 	step     int           // the first step to which this version applies
@@ -106,7 +110,7 @@ func (s *scheduler) eligible() []string {
 	if most := int(s.submit.WorkersMax); most > 0 && len(ids) > most {
 		ids = ids[:most]
 	}
-	return slices.DeleteFunc(s.reserve.active(ids), func(id string) bool { return s.workers[id].Hello.Reserve })
+	return slices.DeleteFunc(s.active(ids), func(id string) bool { return s.workers[id].Hello.Reserve })
 }
 
 // replan replaces the plan if the eligible workers have changed. If there are none, the old
@@ -174,8 +178,13 @@ func (s *scheduler) unable() string {
 // it. next is the step after it. The plan goes out before the gradient that the workers wait
 // for: in the middle of a step they would compute what others have begun.
 func (s *scheduler) retune(next int) {
+	s.opened = s.collect.form
+	if next == s.job.Sequence.Len() {
+		return
+	}
 	switch {
-	case next == s.job.Sequence.Len():
+	case s.enter(s.forms().At(next)):
+		s.replan(next, 0)
 	case s.plan.begun != nil:
 		s.plan.workers = nil // so that the mended plan is replaced
 		s.replan(next, 0)
@@ -183,6 +192,10 @@ func (s *scheduler) retune(next int) {
 		s.replan(next, 0)
 	case s.out.Now-s.plan.retuned >= retuneEvery && slices.Equal(s.eligible(), s.plan.workers):
 		s.setPlan(s.plan.workers, s.faster(s.plan.workers, s.plan.assigned), next)
+	}
+	if len(s.reserve.resting) > 0 {
+		s.eligible()
+		s.setStandby(next)
 	}
 }
 

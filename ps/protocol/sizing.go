@@ -1,10 +1,13 @@
 package protocol
 
 import (
+	"cmp"
 	"fmt"
 	"math/bits"
 	"slices"
 	"time"
+
+	"convoy/internal/text"
 )
 
 const (
@@ -17,15 +20,23 @@ const (
 	trialEvery = 100
 	asFast     = 1.02 // steps up to this factor slower count as equally fast
 	tooSlow    = 1.25 // a slowdown beyond this factor brings all workers back
+	// Spare workers are tried as owners if arithmetic is at most ownersBelow of a step. They stay
+	// if steps then take at most ownersGain of the time.
+	ownersBelow, ownersGain = 0.6, 0.95
 )
 
 // sizing finds out how many workers help a job. A step's overhead depends on links, brokers
 // and shared cores, so sizing measures it: it tries half as many workers for a few steps,
-// and goes on halving while steps are as fast.
+// and goes on halving while steps are as fast. If all help, and the job has spare workers, it
+// tries those as owners of chunks. If steps have next to no arithmetic, it tries the fewest
+// workers immediately (quick.go).
 type sizing struct {
-	batch int
-	least int // workers that the job keeps
-	most  int // workers that its micro-batches can occupy
+	batch     int
+	least     int  // workers that the job keeps
+	most      int  // workers that its micro-batches can occupy
+	useful    int  // workers that its blocks and audits can occupy, or that it must keep
+	fleet     int  // workers that it has
+	allReduce bool // its steps use all-reduce
 
 	limit int // workers that get blocks; 0: all
 	steps []cost
@@ -35,6 +46,8 @@ type sizing struct {
 	all, kept, rejected cost // step costs with all workers, with the fewest that are as fast, and with too few
 	fastest             time.Duration
 	trying              bool
+	owning              bool // spare workers own chunks
+	quick               quickTrial
 }
 
 // cost is what a training step takes with some workers.
@@ -51,30 +64,59 @@ func (c cost) share() float64 {
 	return min(1, c.arithmetic.Seconds()/c.step.Seconds())
 }
 
+// allArithmetic is at most what all workers together compute.
+func (c cost) allArithmetic() time.Duration { return time.Duration(c.workers) * c.arithmetic }
+
+// trivial reports whether the arithmetic of all workers together takes less than the rest of the step.
+func (c cost) trivial() bool { return c.allArithmetic() < c.step-c.arithmetic }
+
+// middle returns the step with the median duration. It sorts the steps.
+func middle(steps []cost) cost {
+	slices.SortFunc(steps, func(a, b cost) int { return cmp.Compare(a.step, b.step) })
+	return steps[len(steps)/2]
+}
+
+// saturated reports whether the fewest workers compute, and no others could gain much.
+func (z *sizing) saturated() bool { return z.limit == z.least && !z.trying && z.kept.trivial() }
+
 // reset forgets all measurements, and gives blocks to all workers.
-func (z *sizing) reset() { *z = sizing{batch: z.batch, least: z.least, most: z.most} }
+func (z *sizing) reset() {
+	*z = sizing{batch: z.batch, least: z.least, most: z.most, useful: z.useful, fleet: z.fleet}
+}
 
 // add takes a step, and may change the limit. It reports whether a search has ended.
 func (z *sizing) add(c cost) (decided bool) {
+	switch {
+	case z.quick.before.workers > 0:
+		return z.judgeFewest(c)
+	case !z.trying && z.tryFewest(c):
+		return false
+	}
 	z.steps, z.spent = append(z.steps, c), z.spent+c.step
 	if len(z.steps) < sizingSteps || z.spent < sizingTime {
 		return false
 	}
-	slices.SortFunc(z.steps, func(a, b cost) int { return int(a.step - b.step) })
-	median := z.steps[len(z.steps)/2]
+	median := middle(z.steps)
 	z.steps, z.spent = z.steps[:0], 0
 	z.count++
 	switch {
+	case z.trying && z.owning:
+		if z.trying, z.owning = false, median.step.Seconds() <= ownersGain*z.all.step.Seconds(); z.owning {
+			z.kept = median
+		}
+		return true
 	case z.trying && median.step.Seconds() > asFast*z.fastest.Seconds():
 		z.rejected, z.trying, z.limit = median, false, z.kept.workers
 		if z.kept == z.all {
-			z.limit = 0
+			z.limit, z.owning = 0, z.allReduce && z.fleet > z.useful && z.all.share() <= ownersBelow
+			z.trying = z.owning
 		}
-		return true
+		return !z.trying
 	case z.trying:
 		z.kept, z.fastest = median, min(z.fastest, median.step)
 		z.halve()
 		return !z.trying
+	case z.saturated() && median.trivial():
 	case z.count > trialEvery || z.limit > 0 && median.step.Seconds() > tooSlow*z.all.step.Seconds():
 		z.reset()
 	case z.count <= firstTrial:
@@ -96,20 +138,26 @@ func (z *sizing) halve() {
 	}
 }
 
-// String says what a step costs and what more workers gain, "" before it is measured.
+// String says what a step costs and what more workers gain, "" while neither is known.
 func (z *sizing) String() string {
 	c := z.kept
 	if c.workers == 0 {
-		return ""
+		return text.If(z.fleet > z.useful, "more workers need more micro_batches")
 	}
 	share := c.share()
 	costs := fmt.Sprintf("a step takes %.1f ms, %.0f %% of it arithmetic", 1000*c.step.Seconds(), 100*share)
+	if c.workers < z.all.workers && c.trivial() {
+		return fmt.Sprintf("%s as fast as %d: a step has little to compute for what it sends; %s", workersAre(c.workers), z.all.workers, costs)
+	}
 	if c.workers < z.all.workers && z.all.step.Seconds() > tooSlow*c.step.Seconds() {
 		return fmt.Sprintf("%s as fast as %d, which spend %.0f %% of a step on sending gradients and waiting: the links are slow for batch %d; %s",
 			workersAre(c.workers), z.all.workers, 100*(1-z.all.share()), z.batch, costs)
 	}
 	if c.workers < z.all.workers {
 		return fmt.Sprintf("%s as fast as %d: batch %d is small for this network; %s", workersAre(c.workers), z.all.workers, z.batch, costs)
+	}
+	if z.owning && !z.trying {
+		return fmt.Sprintf("spare workers add gradients, which is %.2f times as fast; %s", z.all.step.Seconds()/c.step.Seconds(), costs)
 	}
 	if r := z.rejected; r.workers > 0 {
 		costs = fmt.Sprintf("%s %.2f times as fast as %d; %s", workersAre(c.workers), r.step.Seconds()/c.step.Seconds(), r.workers, costs)

@@ -19,7 +19,7 @@ func (s *story) runFor(d, overhead time.Duration) {
 		for _, a := range plan {
 			for _, node := range a.Blocks {
 				r := s.result(a.Worker, node, false)
-				r.GetPartial().ComputeNanos = uint64(8*time.Millisecond) * uint64(r.GetPartial().Examples)
+				r.GetPartial().ComputeNanos = uint64(80 * time.Millisecond / n)
 				s.step(r)
 			}
 		}

@@ -96,6 +96,9 @@ func (s *scheduler) measure(a division.Share, computed time.Duration) {
 	if w == nil || examples == 0 || s.plan.at > s.step.begun { // it may have had results before this plan
 		return
 	}
+	if s.sharesFeatures(s.collect.form) { // the step may have waited for minutes
+		return
+	}
 	took := computed.Seconds()
 	if computed <= 0 && s.step.again[a.Worker] == nil { // a lost message says nothing of it
 		took = (s.out.Now - s.began()).Seconds()

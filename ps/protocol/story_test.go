@@ -13,6 +13,7 @@ import (
 	"convoy/internal/cluster/bus"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/test/toyjob"
+	"convoy/job"
 	"convoy/ps/division"
 	"convoy/ps/wire"
 )
@@ -31,6 +32,11 @@ func newStory(t *testing.T, workers int, change func(*api.JobSubmit)) *story {
 	t.Helper()
 	r := toyjob.Recipe(4)
 	r.Epochs, r.Schedule.WarmupSteps = 200, 0
+	return newStoryOf(t, r, workers, change)
+}
+
+func newStoryOf(t *testing.T, r job.Recipe, workers int, change func(*api.JobSubmit)) *story {
+	t.Helper()
 	if change == nil {
 		change = func(*api.JobSubmit) {}
 	}

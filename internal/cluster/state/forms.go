@@ -37,5 +37,8 @@ func (f *Forms) At(t int) *gradient.Form {
 	return f.stages[f.recipe.StageAt(t).Index]
 }
 
+// Of returns the form of a stage's gradients.
+func (f *Forms) Of(stage int) *gradient.Form { return f.stages[stage] }
+
 // Any reports whether one of the forms has a property.
 func (f *Forms) Any(has func(*gradient.Form) bool) bool { return slices.ContainsFunc(f.stages, has) }

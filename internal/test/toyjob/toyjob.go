@@ -24,6 +24,8 @@ const (
 	Floats = 40
 	// Wide is a model with one more layer, whose gradient travels as its factors.
 	Wide = "wide toy"
+	// Deep is a model for stages whose backbone is large, and must stay frozen.
+	Deep = "deep toy"
 )
 
 // backbone is the number of parameters that the first of Stages freezes.
@@ -36,6 +38,9 @@ func layout(r job.Recipe) []optim.Tensor {
 	tensors := []optim.Tensor{{Name: "0.weight", Dims: []int{Floats}}}
 	if len(r.Stages) > 0 {
 		tensors = []optim.Tensor{{Name: "0.weight", Dims: []int{1, backbone}}, {Name: "1.weight", Dims: []int{1, Floats - backbone}}}
+	}
+	if r.Model == Deep {
+		tensors[0].Dims[0] = 100
 	}
 	if r.Model == Wide {
 		tensors = append(tensors,

@@ -1,0 +1,181 @@
+package protocol
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"convoy/api"
+	"convoy/gradient"
+	"convoy/internal/test/toyjob"
+	"convoy/job"
+)
+
+// takeSteps runs steps in which a worker takes some time for an example, and the rest takes overhead for
+// each worker with blocks.
+func (s *story) takeSteps(steps int, computes func(id string) time.Duration, overhead time.Duration) {
+	for range steps {
+		plan := slices.Clone(s.m.lead.schedule.plan.assigned)
+		longest := time.Duration(0)
+		for _, a := range plan {
+			longest = max(longest, computes(a.Worker)*time.Duration(s.m.lead.schedule.examples(a.Blocks)))
+		}
+		s.pass(longest + time.Duration(len(plan))*overhead)
+		for _, a := range plan {
+			for _, node := range a.Blocks {
+				r := s.result(a.Worker, node, false)
+				r.GetPartial().ComputeNanos = uint64(computes(a.Worker)) * uint64(r.GetPartial().Examples)
+				s.step(r)
+			}
+		}
+	}
+}
+
+func computing(d time.Duration) func(string) time.Duration {
+	return func(string) time.Duration { return d }
+}
+
+// roles says which workers have blocks, and which stand by.
+func (s *story) roles() string {
+	var active []string
+	for _, a := range s.m.lead.schedule.plan.assigned {
+		active = append(active, a.Worker)
+	}
+	return fmt.Sprint(active, s.m.lead.schedule.plan.standby)
+}
+
+func (s *story) expectRoles(when, want string) {
+	s.t.Helper()
+	if got := s.roles(); got != want {
+		s.t.Errorf("%s: with blocks and standing by are %s, want %s", when, got, want)
+	}
+}
+
+// twoBlocks is a recipe with two micro-batches and some stages. The toy network's head has 12 of its
+// 40 parameters, so three of its gradients are smaller than the parameters.
+func twoBlocks(stages ...job.Stage) job.Recipe {
+	r := toyjob.Recipe(2)
+	r.Epochs, r.Schedule.WarmupSteps, r.Stages = 200, 0, stages
+	return r
+}
+
+func headFor(epochs float32) job.Stage {
+	return job.Stage{Epochs: epochs, Freeze: []string{gradient.Backbone}}
+}
+
+func TestWorkersBeyondTheBlocksStandBy(t *testing.T) {
+	for want, change := range map[string]func(*api.JobSubmit){
+		"[w1 w2] [w3 w4 w5]": nil,
+		"[w1 w2] [w4 w5]":    func(s *api.JobSubmit) { s.WorkersMin = 3 },
+		"[w1 w2] [w5]":       func(s *api.JobSubmit) { s.Audit = 1 },
+	} {
+		s := newStoryOf(t, twoBlocks(), 5, change)
+		s.expectRoles("before the first step", want)
+		if says := s.m.Scaling(); says != "more workers need more micro_batches" {
+			t.Errorf("the status says %q", says)
+		}
+	}
+}
+
+func TestSpareWorkersReplaceOthers(t *testing.T) {
+	s := newStoryOf(t, twoBlocks(), 4, nil)
+	s.workers = s.workers[1:]
+	s.pass(400 * time.Millisecond)
+	s.expectRoles("without w1", "[w2 w3] [w4]")
+
+	s.workers = append(s.workers, "w0")
+	s.pass(100 * time.Millisecond)
+	s.expectRoles("with a new worker", "[w2 w3] [w0 w4]")
+
+	s.takeSteps(40, func(id string) time.Duration {
+		if id == "w2" {
+			return 60 * time.Millisecond
+		}
+		return 20 * time.Millisecond
+	}, 0)
+	s.expectRoles("with a slow w2", "[w0 w3] [w2 w4]")
+}
+
+func TestAWorkerThatJoinsLateFetchesNoState(t *testing.T) {
+	s := newStoryOf(t, twoBlocks(), 2, nil)
+	loading := hello("w3", 0)
+	loading.GetHello().Ready = false
+	s.step(loading)
+	s.step(Tick{})
+	s.expectRoles("while w3 loads the job", "[w1 w2] [w3]")
+}
+
+func TestATrivialStageTakesOneWorker(t *testing.T) {
+	const brief, overhead = 10 * time.Microsecond, 300 * time.Microsecond
+	s := newStoryOf(t, twoBlocks(headFor(20), job.Stage{}), 4, nil)
+	s.expectRoles("before the features are computed", "[w1 w2] []")
+	s.takeSteps(1, computing(time.Minute), overhead)
+	s.expectRoles("after the first step", "[w1 w2] [w3 w4]")
+	if speed := s.m.workers["w1"].speed.train; speed != 0 {
+		t.Errorf("the first step has given w1 a speed of %g s", speed)
+	}
+	s.takeSteps(40, computing(brief), overhead)
+	s.expectRoles("after 40 steps", "[w1] [w2 w3 w4]")
+	if says := s.m.Scaling(); !strings.HasPrefix(says, "1 worker is as fast as 2") {
+		t.Errorf("the status says %q", says)
+	}
+	left := func() int {
+		step := s.m.keeper.Step()
+		return s.m.job.Recipe.StageAt(0).End - s.m.job.Sequence.TrainingBefore(step)
+	}
+	for left() > 3 {
+		s.takeSteps(1, computing(brief), overhead)
+	}
+	s.expectRoles("shortly before the next stage", "[w1] [w3 w4]")
+	for s.m.job.Recipe.StageAt(s.m.keeper.Step()).Index == 0 {
+		s.takeSteps(1, computing(brief), overhead)
+	}
+	s.expectRoles("in the next stage", "[w1 w2] [w3 w4]")
+}
+
+// A worker keeps its state if following the rest of a stage costs less than fetching it.
+func TestTheReserveFollowsACheapStage(t *testing.T) {
+	r := twoBlocks(headFor(20), job.Stage{})
+	r.Model = toyjob.Deep
+	s := newStoryOf(t, r, 4, nil)
+	s.takeSteps(40, computing(10*time.Microsecond), 300*time.Microsecond)
+	s.expectRoles("after 40 steps", "[w1] [w3 w4]")
+}
+
+func TestAQuickTrialIsMeasured(t *testing.T) {
+	z := sizing{batch: 8, least: 1, most: 2, useful: 2, fleet: 2}
+	trials := 0
+	for range 1000 {
+		if z.limit == 1 {
+			trials++
+			z.add(cost{1, 1200 * time.Microsecond, 400 * time.Microsecond})
+		} else {
+			z.add(cost{2, time.Millisecond, 200 * time.Microsecond})
+		}
+	}
+	if z.limit != 0 && !z.trying || trials == 0 || trials > 500 {
+		t.Errorf("one worker is slower, but had %d of 1000 steps, and the limit is %d", trials, z.limit)
+	}
+}
+
+func TestSpareWorkersOwnChunksIfThatIsFaster(t *testing.T) {
+	for withOwners, want := range map[time.Duration]bool{800 * time.Millisecond: true, 990 * time.Millisecond: false} {
+		z, tried := sizing{batch: 8, least: 1, most: 2, useful: 2, fleet: 4, allReduce: true}, false
+		for range 60 {
+			switch {
+			case z.owning:
+				tried = true
+				z.add(cost{2, withOwners, 500 * time.Millisecond})
+			case z.limit == 1:
+				z.add(cost{1, 1500 * time.Millisecond, time.Second})
+			default:
+				z.add(cost{2, time.Second, 500 * time.Millisecond})
+			}
+		}
+		if !tried || z.owning != want || z.trying {
+			t.Errorf("steps of %v instead of 1s: tried %v, owning %v: %s", withOwners, tried, z.owning, &z)
+		}
+	}
+}
