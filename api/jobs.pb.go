@@ -1238,6 +1238,7 @@ type WorkerStatus struct {
 	WaitSeconds    float64                `protobuf:"fixed64,10,opt,name=wait_seconds,json=waitSeconds,proto3" json:"wait_seconds,omitempty"`         // under this leader, time in which its share was complete and another worker's was not
 	Ranges         []*Block               `protobuf:"bytes,11,rep,name=ranges,proto3" json:"ranges,omitempty"`                                        // its micro-batches in the current plan
 	Reserve        bool                   `protobuf:"varint,12,opt,name=reserve,proto3" json:"reserve,omitempty"`                                     // it has no state, and takes no gradients
+	Loading        *Loading               `protobuf:"bytes,13,opt,name=loading,proto3" json:"loading,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1356,6 +1357,13 @@ func (x *WorkerStatus) GetReserve() bool {
 	return false
 }
 
+func (x *WorkerStatus) GetLoading() *Loading {
+	if x != nil {
+		return x.Loading
+	}
+	return nil
+}
+
 // JobStatus is a job as the leader sees it: the state in Raft and the progress
 // since the last commit.
 type JobStatus struct {
@@ -1415,6 +1423,7 @@ type JobStatus struct {
 	Course            *Course           `protobuf:"bytes,150,opt,name=course,proto3" json:"course,omitempty"`                                          // unset for a job of an earlier release
 	SecondsLeft       float64           `protobuf:"fixed64,151,opt,name=seconds_left,json=secondsLeft,proto3" json:"seconds_left,omitempty"`           // estimated time to the last epoch's end; 0 if unknown, or if the job takes no steps
 	AspectRatios      []float32         `protobuf:"fixed32,152,rep,packed,name=aspect_ratios,json=aspectRatios,proto3" json:"aspect_ratios,omitempty"` // as in SubmitRequest
+	Extraction        *Extraction       `protobuf:"bytes,153,opt,name=extraction,proto3" json:"extraction,omitempty"`                                  // while its next step waits for the features of frozen layers
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1816,6 +1825,13 @@ func (x *JobStatus) GetSecondsLeft() float64 {
 func (x *JobStatus) GetAspectRatios() []float32 {
 	if x != nil {
 		return x.AspectRatios
+	}
+	return nil
+}
+
+func (x *JobStatus) GetExtraction() *Extraction {
+	if x != nil {
+		return x.Extraction
 	}
 	return nil
 }
@@ -2964,7 +2980,7 @@ var File_jobs_proto protoreflect.FileDescriptor
 const file_jobs_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\fscores.proto\x1a\vsweep.proto\"\xcb\x01\n" +
+	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\rworkers.proto\x1a\fscores.proto\x1a\vsweep.proto\"\xcb\x01\n" +
 	"\rSubmitRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x19\n" +
@@ -3050,7 +3066,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\aWebPage\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x14\n" +
 	"\x05local\x18\x02 \x01(\bR\x05local\x12 \n" +
-	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\"\xcd\x02\n" +
+	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\"\xfb\x02\n" +
 	"\fWorkerStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -3065,7 +3081,8 @@ const file_jobs_proto_rawDesc = "" +
 	"\fwait_seconds\x18\n" +
 	" \x01(\x01R\vwaitSeconds\x12(\n" +
 	"\x06ranges\x18\v \x03(\v2\x10.convoy.v1.BlockR\x06ranges\x12\x18\n" +
-	"\areserve\x18\f \x01(\bR\areserve\"\xb6\x0f\n" +
+	"\areserve\x18\f \x01(\bR\areserve\x12,\n" +
+	"\aloading\x18\r \x01(\v2\x12.convoy.v1.LoadingR\aloading\"\xee\x0f\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -3127,7 +3144,10 @@ const file_jobs_proto_rawDesc = "" +
 	"\x06copies\x18\x86\x01 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\x12*\n" +
 	"\x06course\x18\x96\x01 \x01(\v2\x11.convoy.v1.CourseR\x06course\x12\"\n" +
 	"\fseconds_left\x18\x97\x01 \x01(\x01R\vsecondsLeft\x12$\n" +
-	"\raspect_ratios\x18\x98\x01 \x03(\x02R\faspectRatios\x1a>\n" +
+	"\raspect_ratios\x18\x98\x01 \x03(\x02R\faspectRatios\x126\n" +
+	"\n" +
+	"extraction\x18\x99\x01 \x01(\v2\x15.convoy.v1.ExtractionR\n" +
+	"extraction\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a=\n" +
@@ -3331,22 +3351,24 @@ var file_jobs_proto_goTypes = []any{
 	(*Copies)(nil),                 // 42: convoy.v1.Copies
 	(*Ending)(nil),                 // 43: convoy.v1.Ending
 	(*Block)(nil),                  // 44: convoy.v1.Block
-	(Phase)(0),                     // 45: convoy.v1.Phase
-	(*Evaluated)(nil),              // 46: convoy.v1.Evaluated
-	(*Timing)(nil),                 // 47: convoy.v1.Timing
-	(Cause)(0),                     // 48: convoy.v1.Cause
-	(*Scores)(nil),                 // 49: convoy.v1.Scores
-	(*Measured)(nil),               // 50: convoy.v1.Measured
-	(*Course)(nil),                 // 51: convoy.v1.Course
-	(*StepRow)(nil),                // 52: convoy.v1.StepRow
-	(*JobLabel)(nil),               // 53: convoy.v1.JobLabel
-	(*SubmitSweepRequest)(nil),     // 54: convoy.v1.SubmitSweepRequest
-	(*SweepRequest)(nil),           // 55: convoy.v1.SweepRequest
-	(*ListSweepsRequest)(nil),      // 56: convoy.v1.ListSweepsRequest
-	(*Ack)(nil),                    // 57: convoy.v1.Ack
-	(*LedgerRow)(nil),              // 58: convoy.v1.LedgerRow
-	(*SweepRecord)(nil),            // 59: convoy.v1.SweepRecord
-	(*ListSweepsResponse)(nil),     // 60: convoy.v1.ListSweepsResponse
+	(*Loading)(nil),                // 45: convoy.v1.Loading
+	(Phase)(0),                     // 46: convoy.v1.Phase
+	(*Evaluated)(nil),              // 47: convoy.v1.Evaluated
+	(*Timing)(nil),                 // 48: convoy.v1.Timing
+	(Cause)(0),                     // 49: convoy.v1.Cause
+	(*Scores)(nil),                 // 50: convoy.v1.Scores
+	(*Measured)(nil),               // 51: convoy.v1.Measured
+	(*Course)(nil),                 // 52: convoy.v1.Course
+	(*Extraction)(nil),             // 53: convoy.v1.Extraction
+	(*StepRow)(nil),                // 54: convoy.v1.StepRow
+	(*JobLabel)(nil),               // 55: convoy.v1.JobLabel
+	(*SubmitSweepRequest)(nil),     // 56: convoy.v1.SubmitSweepRequest
+	(*SweepRequest)(nil),           // 57: convoy.v1.SweepRequest
+	(*ListSweepsRequest)(nil),      // 58: convoy.v1.ListSweepsRequest
+	(*Ack)(nil),                    // 59: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 60: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 61: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 62: convoy.v1.ListSweepsResponse
 }
 var file_jobs_proto_depIdxs = []int32{
 	42, // 0: convoy.v1.SubmitRequest.copies:type_name -> convoy.v1.Copies
@@ -3358,95 +3380,97 @@ var file_jobs_proto_depIdxs = []int32{
 	19, // 6: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
 	18, // 7: convoy.v1.ReplicaStatus.page:type_name -> convoy.v1.WebPage
 	44, // 8: convoy.v1.WorkerStatus.ranges:type_name -> convoy.v1.Block
-	45, // 9: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
-	39, // 10: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
-	46, // 11: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
-	47, // 12: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
-	48, // 13: convoy.v1.JobStatus.cause:type_name -> convoy.v1.Cause
-	49, // 14: convoy.v1.JobStatus.validation:type_name -> convoy.v1.Scores
-	50, // 15: convoy.v1.JobStatus.test_measured:type_name -> convoy.v1.Measured
-	40, // 16: convoy.v1.JobStatus.class_names:type_name -> convoy.v1.JobStatus.ClassNamesEntry
-	42, // 17: convoy.v1.JobStatus.copies:type_name -> convoy.v1.Copies
-	51, // 18: convoy.v1.JobStatus.course:type_name -> convoy.v1.Course
-	26, // 19: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
-	41, // 20: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
-	0,  // 21: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
-	18, // 22: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
-	52, // 23: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
-	52, // 24: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
-	1,  // 25: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
-	3,  // 26: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
-	6,  // 27: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
-	6,  // 28: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
-	8,  // 29: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
-	6,  // 30: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
-	7,  // 31: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
-	7,  // 32: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	6,  // 33: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	11, // 34: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	12, // 35: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	14, // 36: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	15, // 37: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	16, // 38: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	21, // 39: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	23, // 40: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	53, // 41: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
-	54, // 42: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
-	55, // 43: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
-	55, // 44: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
-	56, // 45: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
-	55, // 46: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
-	25, // 47: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	29, // 48: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	31, // 49: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	57, // 50: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	11, // 51: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	6,  // 52: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	28, // 53: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	34, // 54: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	36, // 55: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	38, // 56: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	23, // 57: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	21, // 58: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	2,  // 59: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	5,  // 60: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	20, // 61: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	20, // 62: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	9,  // 63: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	20, // 64: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	20, // 65: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	20, // 66: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	10, // 67: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	58, // 68: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	13, // 69: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	13, // 70: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 71: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 72: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	22, // 73: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	24, // 74: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	20, // 75: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
-	59, // 76: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	59, // 77: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
-	59, // 78: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
-	60, // 79: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	59, // 80: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
-	27, // 81: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	30, // 82: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	32, // 83: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	33, // 84: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	58, // 85: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	9,  // 86: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	10, // 87: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	35, // 88: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	37, // 89: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	24, // 90: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	24, // 91: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	22, // 92: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	59, // [59:93] is the sub-list for method output_type
-	25, // [25:59] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	45, // 9: convoy.v1.WorkerStatus.loading:type_name -> convoy.v1.Loading
+	46, // 10: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
+	39, // 11: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
+	47, // 12: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
+	48, // 13: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
+	49, // 14: convoy.v1.JobStatus.cause:type_name -> convoy.v1.Cause
+	50, // 15: convoy.v1.JobStatus.validation:type_name -> convoy.v1.Scores
+	51, // 16: convoy.v1.JobStatus.test_measured:type_name -> convoy.v1.Measured
+	40, // 17: convoy.v1.JobStatus.class_names:type_name -> convoy.v1.JobStatus.ClassNamesEntry
+	42, // 18: convoy.v1.JobStatus.copies:type_name -> convoy.v1.Copies
+	52, // 19: convoy.v1.JobStatus.course:type_name -> convoy.v1.Course
+	53, // 20: convoy.v1.JobStatus.extraction:type_name -> convoy.v1.Extraction
+	26, // 21: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
+	41, // 22: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
+	0,  // 23: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
+	18, // 24: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
+	54, // 25: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
+	54, // 26: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
+	1,  // 27: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
+	3,  // 28: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
+	6,  // 29: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
+	6,  // 30: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
+	8,  // 31: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
+	6,  // 32: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
+	7,  // 33: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
+	7,  // 34: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
+	6,  // 35: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	11, // 36: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	12, // 37: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	14, // 38: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	15, // 39: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	16, // 40: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	21, // 41: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	23, // 42: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	55, // 43: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
+	56, // 44: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
+	57, // 45: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
+	57, // 46: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
+	58, // 47: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
+	57, // 48: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
+	25, // 49: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	29, // 50: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	31, // 51: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	59, // 52: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	11, // 53: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	6,  // 54: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	28, // 55: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	34, // 56: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	36, // 57: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	38, // 58: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	23, // 59: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	21, // 60: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	2,  // 61: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	5,  // 62: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	20, // 63: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	20, // 64: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	9,  // 65: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	20, // 66: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	20, // 67: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	20, // 68: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	10, // 69: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	60, // 70: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	13, // 71: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	13, // 72: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 73: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 74: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	22, // 75: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	24, // 76: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	20, // 77: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
+	61, // 78: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	61, // 79: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
+	61, // 80: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
+	62, // 81: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	61, // 82: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
+	27, // 83: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	30, // 84: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	32, // 85: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	33, // 86: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	60, // 87: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	9,  // 88: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	10, // 89: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	35, // 90: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	37, // 91: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	24, // 92: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	24, // 93: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	22, // 94: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	61, // [61:95] is the sub-list for method output_type
+	27, // [27:61] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_jobs_proto_init() }
@@ -3456,6 +3480,7 @@ func file_jobs_proto_init() {
 	}
 	file_log_proto_init()
 	file_timing_proto_init()
+	file_workers_proto_init()
 	file_scores_proto_init()
 	file_sweep_proto_init()
 	file_jobs_proto_msgTypes[6].OneofWrappers = []any{}

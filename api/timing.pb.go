@@ -32,8 +32,8 @@ type Timing struct {
 	Workers       []*WorkerTiming        `protobuf:"bytes,5,rep,name=workers,proto3" json:"workers,omitempty"`
 	LinkBytes     uint64                 `protobuf:"varint,6,opt,name=link_bytes,json=linkBytes,proto3" json:"link_bytes,omitempty"`             // over the busiest link; 0 if all workers are on loopback
 	EnoughWorkers uint32                 `protobuf:"varint,7,opt,name=enough_workers,json=enoughWorkers,proto3" json:"enough_workers,omitempty"` // that are as fast as all; 0 if that is not known of fewer
-	// cause is arithmetic, slow_worker, thin_link, too_many_workers, short_steps
-	// or coordinators.
+	// cause is arithmetic, slow_worker, thin_link, too_many_workers, short_steps,
+	// coordinators or data.
 	Cause         string  `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`
 	Gain          float64 `protobuf:"fixed64,9,opt,name=gain,proto3" json:"gain,omitempty"` // the share of a step that the remedy saves at most, 0 to 1
 	Why           string  `protobuf:"bytes,10,opt,name=why,proto3" json:"why,omitempty"`    // for people: cause, gain and remedy in one sentence
@@ -151,6 +151,7 @@ type WorkerTiming struct {
 	WaitsFor       string                 `protobuf:"bytes,5,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`                     // the other worker that was last most often
 	MicroBatches   uint32                 `protobuf:"varint,6,opt,name=micro_batches,json=microBatches,proto3" json:"micro_batches,omitempty"`        // in the plan
 	ExampleSeconds float64                `protobuf:"fixed64,7,opt,name=example_seconds,json=exampleSeconds,proto3" json:"example_seconds,omitempty"` // that it computes for one example; 0 if unknown
+	DataSeconds    float64                `protobuf:"fixed64,8,opt,name=data_seconds,json=dataSeconds,proto3" json:"data_seconds,omitempty"`          // the part of compute_seconds in which it waits for examples
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -234,6 +235,13 @@ func (x *WorkerTiming) GetExampleSeconds() float64 {
 	return 0
 }
 
+func (x *WorkerTiming) GetDataSeconds() float64 {
+	if x != nil {
+		return x.DataSeconds
+	}
+	return 0
+}
+
 var File_timing_proto protoreflect.FileDescriptor
 
 const file_timing_proto_rawDesc = "" +
@@ -251,7 +259,7 @@ const file_timing_proto_rawDesc = "" +
 	"\x05cause\x18\b \x01(\tR\x05cause\x12\x12\n" +
 	"\x04gain\x18\t \x01(\x01R\x04gain\x12\x10\n" +
 	"\x03why\x18\n" +
-	" \x01(\tR\x03why\"\x80\x02\n" +
+	" \x01(\tR\x03why\"\xa3\x02\n" +
 	"\fWorkerTiming\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12'\n" +
 	"\x0fcompute_seconds\x18\x02 \x01(\x01R\x0ecomputeSeconds\x12!\n" +
@@ -259,7 +267,8 @@ const file_timing_proto_rawDesc = "" +
 	"\fwait_seconds\x18\x04 \x01(\x01R\vwaitSeconds\x12\x1b\n" +
 	"\twaits_for\x18\x05 \x01(\tR\bwaitsFor\x12#\n" +
 	"\rmicro_batches\x18\x06 \x01(\rR\fmicroBatches\x12'\n" +
-	"\x0fexample_seconds\x18\a \x01(\x01R\x0eexampleSecondsB\x10Z\x0econvoy/api;apib\x06proto3"
+	"\x0fexample_seconds\x18\a \x01(\x01R\x0eexampleSeconds\x12!\n" +
+	"\fdata_seconds\x18\b \x01(\x01R\vdataSecondsB\x10Z\x0econvoy/api;apib\x06proto3"
 
 var (
 	file_timing_proto_rawDescOnce sync.Once

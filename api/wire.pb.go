@@ -393,6 +393,8 @@ type Hello struct {
 	Reserve           bool                   `protobuf:"varint,21,opt,name=reserve,proto3" json:"reserve,omitempty"`                               // it has given up its state in reserve, and not fetched one since
 	OwnSum            bool                   `protobuf:"varint,22,opt,name=own_sum,json=ownSum,proto3" json:"own_sum,omitempty"`                   // it knows Plan.alone, and gradients cost it a transfer
 	Alone             bool                   `protobuf:"varint,23,opt,name=alone,proto3" json:"alone,omitempty"`                                   // it takes no gradients, and needs rows and heads at its inbox
+	Loading           *Loading               `protobuf:"bytes,24,opt,name=loading,proto3" json:"loading,omitempty"`                                // unset if it has downloaded nothing for its job
+	Extraction        *Extraction            `protobuf:"bytes,25,opt,name=extraction,proto3" json:"extraction,omitempty"`                          // while it takes part in one
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -586,6 +588,20 @@ func (x *Hello) GetAlone() bool {
 		return x.Alone
 	}
 	return false
+}
+
+func (x *Hello) GetLoading() *Loading {
+	if x != nil {
+		return x.Loading
+	}
+	return nil
+}
+
+func (x *Hello) GetExtraction() *Extraction {
+	if x != nil {
+		return x.Extraction
+	}
+	return nil
 }
 
 // Plan is valid until a plan with a higher term or version replaces it, even
@@ -1117,6 +1133,7 @@ type Partial struct {
 	ComputeNanos  uint64                 `protobuf:"varint,12,opt,name=compute_nanos,json=computeNanos,proto3" json:"compute_nanos,omitempty"` // time that the worker has computed in this step; 0 if unknown
 	Digest        []byte                 `protobuf:"bytes,13,opt,name=digest,proto3" json:"digest,omitempty"`                                  // of the node, in place of its floats if owners add them
 	Answers       bool                   `protobuf:"varint,14,opt,name=answers,proto3" json:"answers,omitempty"`                               // the floats are the answers of an evaluation (measure.Form), and never rounded
+	DataNanos     uint64                 `protobuf:"varint,15,opt,name=data_nanos,json=dataNanos,proto3" json:"data_nanos,omitempty"`          // the part of compute_nanos in which it has waited for examples
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1247,6 +1264,13 @@ func (x *Partial) GetAnswers() bool {
 		return x.Answers
 	}
 	return false
+}
+
+func (x *Partial) GetDataNanos() uint64 {
+	if x != nil {
+		return x.DataNanos
+	}
+	return 0
 }
 
 // Probe asks the leader whether chunks of a node were lost. It travels behind
@@ -1670,7 +1694,7 @@ var File_wire_proto protoreflect.FileDescriptor
 const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"wire.proto\x12\tconvoy.v1\x1a\tlog.proto\"\x9b\x05\n" +
+	"wire.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\rworkers.proto\"\x9b\x05\n" +
 	"\bEnvelope\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x10.convoy.v1.HelloH\x00R\x05hello\x12%\n" +
 	"\x04plan\x18\x02 \x01(\v2\x0f.convoy.v1.PlanH\x00R\x04plan\x12%\n" +
@@ -1694,7 +1718,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04body\"5\n" +
 	"\x05Exact\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x16\n" +
-	"\x06values\x18\x02 \x03(\x02R\x06values\"\xed\x04\n" +
+	"\x06values\x18\x02 \x03(\x02R\x06values\"\xd2\x05\n" +
 	"\x05Hello\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12-\n" +
 	"\x12arithmetic_version\x18\x02 \x01(\rR\x11arithmeticVersion\x12\x18\n" +
@@ -1719,7 +1743,11 @@ const file_wire_proto_rawDesc = "" +
 	"\x06ranges\x18\x14 \x01(\bR\x06ranges\x12\x18\n" +
 	"\areserve\x18\x15 \x01(\bR\areserve\x12\x17\n" +
 	"\aown_sum\x18\x16 \x01(\bR\x06ownSum\x12\x14\n" +
-	"\x05alone\x18\x17 \x01(\bR\x05alone\"\xf9\x02\n" +
+	"\x05alone\x18\x17 \x01(\bR\x05alone\x12,\n" +
+	"\aloading\x18\x18 \x01(\v2\x12.convoy.v1.LoadingR\aloading\x125\n" +
+	"\n" +
+	"extraction\x18\x19 \x01(\v2\x15.convoy.v1.ExtractionR\n" +
+	"extraction\"\xf9\x02\n" +
 	"\x04Plan\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x10\n" +
@@ -1764,7 +1792,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x10\n" +
 	"\x03low\x18\x02 \x01(\rR\x03low\x12\x12\n" +
 	"\x04high\x18\x03 \x01(\rR\x04high\x12\x12\n" +
-	"\x04copy\x18\x04 \x01(\bR\x04copy\"\xe4\x02\n" +
+	"\x04copy\x18\x04 \x01(\bR\x04copy\"\x83\x03\n" +
 	"\aPartial\x12\x1f\n" +
 	"\vrecipe_hash\x18\x01 \x01(\fR\n" +
 	"recipeHash\x12\x12\n" +
@@ -1781,7 +1809,9 @@ const file_wire_proto_rawDesc = "" +
 	"\x04top5\x18\v \x01(\rR\x04top5\x12#\n" +
 	"\rcompute_nanos\x18\f \x01(\x04R\fcomputeNanos\x12\x16\n" +
 	"\x06digest\x18\r \x01(\fR\x06digest\x12\x18\n" +
-	"\aanswers\x18\x0e \x01(\bR\aanswers\"o\n" +
+	"\aanswers\x18\x0e \x01(\bR\aanswers\x12\x1d\n" +
+	"\n" +
+	"data_nanos\x18\x0f \x01(\x04R\tdataNanos\"o\n" +
 	"\x05Probe\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x10\n" +
 	"\x03low\x18\x02 \x01(\rR\x03low\x12\x12\n" +
@@ -1850,8 +1880,10 @@ var file_wire_proto_goTypes = []any{
 	(*Credit)(nil),      // 14: convoy.v1.Credit
 	(*StepRow)(nil),     // 15: convoy.v1.StepRow
 	(*Ack)(nil),         // 16: convoy.v1.Ack
-	(*Block)(nil),       // 17: convoy.v1.Block
-	(*Share)(nil),       // 18: convoy.v1.Share
+	(*Loading)(nil),     // 17: convoy.v1.Loading
+	(*Extraction)(nil),  // 18: convoy.v1.Extraction
+	(*Block)(nil),       // 19: convoy.v1.Block
+	(*Share)(nil),       // 20: convoy.v1.Share
 }
 var file_wire_proto_depIdxs = []int32{
 	2,  // 0: convoy.v1.Envelope.hello:type_name -> convoy.v1.Hello
@@ -1867,17 +1899,19 @@ var file_wire_proto_depIdxs = []int32{
 	6,  // 10: convoy.v1.Envelope.addend:type_name -> convoy.v1.Addend
 	7,  // 11: convoy.v1.Envelope.part:type_name -> convoy.v1.Part
 	1,  // 12: convoy.v1.Envelope.exact:type_name -> convoy.v1.Exact
-	4,  // 13: convoy.v1.Plan.exchange:type_name -> convoy.v1.Exchange
-	17, // 14: convoy.v1.Plan.ranges:type_name -> convoy.v1.Block
-	5,  // 15: convoy.v1.Exchange.workers:type_name -> convoy.v1.Peer
-	18, // 16: convoy.v1.Exchange.sources:type_name -> convoy.v1.Share
-	15, // 17: convoy.v1.Gradient.row:type_name -> convoy.v1.StepRow
-	13, // 18: convoy.v1.Head.quarantined:type_name -> convoy.v1.Quarantined
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	17, // 13: convoy.v1.Hello.loading:type_name -> convoy.v1.Loading
+	18, // 14: convoy.v1.Hello.extraction:type_name -> convoy.v1.Extraction
+	4,  // 15: convoy.v1.Plan.exchange:type_name -> convoy.v1.Exchange
+	19, // 16: convoy.v1.Plan.ranges:type_name -> convoy.v1.Block
+	5,  // 17: convoy.v1.Exchange.workers:type_name -> convoy.v1.Peer
+	20, // 18: convoy.v1.Exchange.sources:type_name -> convoy.v1.Share
+	15, // 19: convoy.v1.Gradient.row:type_name -> convoy.v1.StepRow
+	13, // 20: convoy.v1.Head.quarantined:type_name -> convoy.v1.Quarantined
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -1886,6 +1920,7 @@ func file_wire_proto_init() {
 		return
 	}
 	file_log_proto_init()
+	file_workers_proto_init()
 	file_wire_proto_msgTypes[0].OneofWrappers = []any{
 		(*Envelope_Hello)(nil),
 		(*Envelope_Plan)(nil),

@@ -152,14 +152,7 @@ func (c *Client) fetchCheckpoint(ctx context.Context, from api.ReplicasClient, r
 
 // Manifest downloads the manifest of a job's data set.
 func (c *Client) Manifest(ctx context.Context, d job.Data) (data.Manifest, error) {
-	if data.Builtin(d.Name) {
-		return data.Digits().Manifest, nil
-	}
-	sum, err := digest.Parse(d.Manifest)
-	if err != nil {
-		return data.Manifest{}, err
-	}
-	return c.Sets().manifest(ctx, sum)
+	return c.Sets().Manifest(ctx, d)
 }
 
 // Shard downloads one of the shards that a manifest lists.

@@ -90,6 +90,18 @@ func (s Sets) Blob(ctx context.Context, from job.Start) (*data.Blob, error) {
 	return data.OpenBlob(m, func(sha digest.Sum) ([]byte, error) { return source.Get(ctx, sha) })
 }
 
+// Manifest downloads the manifest of a job's data set.
+func (s Sets) Manifest(ctx context.Context, d job.Data) (data.Manifest, error) {
+	if data.Builtin(d.Name) {
+		return data.Digits().Manifest, nil
+	}
+	sum, err := digest.Parse(d.Manifest)
+	if err != nil {
+		return data.Manifest{}, err
+	}
+	return s.manifest(ctx, sum)
+}
+
 func (s Sets) manifest(ctx context.Context, want digest.Sum) (data.Manifest, error) {
 	return Ask(ctx, s.Replicas, 10*time.Second, func(ctx context.Context, conn grpc.ClientConnInterface) (data.Manifest, error) {
 		answer, err := api.NewShardsClient(conn).FetchManifest(ctx, &api.FetchManifestRequest{Digest: want[:]})

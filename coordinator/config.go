@@ -74,13 +74,18 @@ type Config struct {
 	MinFree int64 // bytes of the disk that new jobs and data must leave free; 0 means the default of package disk
 	Reserve bool  // keep a file that is released when the disk is full
 
-	named   bool                                                                         // Advertise was configured
-	seed    []byte                                                                       // the state from a backup, or nil
-	pool    optim.Runner                                                                 // shares out the replica's arithmetic
-	lacks   func() string                                                                // what the replica lacks besides ps's own files
-	carrier bus.Carrier                                                                  // replaces the configured one
-	dial    func(ctx context.Context, address string) (net.Conn, error)                  // replaces TCP
-	open    func(cfg Config, raftListener net.Listener, p *connections) (replica, error) // nil opens a *ps.Replica
+	// FeatureCache is the folder for the outputs of frozen layers; "" means one in Dir. Several
+	// processes may share it.
+	FeatureCache string
+
+	named       bool                                                                         // Advertise was configured
+	seed        []byte                                                                       // the state from a backup, or nil
+	pool        optim.Runner                                                                 // shares out the replica's arithmetic
+	lacks       func() string                                                                // what the replica lacks besides ps's own files
+	quarantined func(worker, incarnation string)                                             // see ps.Config
+	carrier     bus.Carrier                                                                  // replaces the configured one
+	dial        func(ctx context.Context, address string) (net.Conn, error)                  // replaces TCP
+	open        func(cfg Config, raftListener net.Listener, p *connections) (replica, error) // nil opens a *ps.Replica
 }
 
 const (

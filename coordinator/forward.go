@@ -72,6 +72,8 @@ var leaderCalls = map[string]struct{ leaderless, fresh bool }{
 
 	api.FileNames_PutNames_FullMethodName: {},
 
+	api.Features_ShareFeatures_FullMethodName: {},
+
 	api.Keys_Revoke_FullMethodName: {fresh: true},
 
 	api.Tokens_EnableTokens_FullMethodName: {fresh: true},

@@ -86,6 +86,7 @@ func openReplica(cfg Config, raftListener net.Listener, p *connections) (replica
 		Pool:        cfg.pool,
 		Raft:        raftnode.Config{Members: members, Seed: cfg.seed, Listener: raftListener, Election: cfg.Election, Keys: cfg.Keys},
 		Join:        cfg.Join,
+		Quarantined: cfg.quarantined,
 		Lacks:       cfg.lacks,
 		Dial:        p.to,
 		Initial:     models.Initial,

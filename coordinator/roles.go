@@ -83,6 +83,8 @@ var permits = map[string]permit{
 	api.Tokens_Admit_FullMethodName:        {},
 
 	api.Replicas_FetchGradient_FullMethodName: {roles: machines},
+	api.Examples_FetchExamples_FullMethodName: {roles: machines},
+	api.Features_ShareFeatures_FullMethodName: {roles: machines},
 	api.Replicas_FetchState_FullMethodName:    {roles: machines},
 
 	api.Replicas_Acknowledge_FullMethodName: {},

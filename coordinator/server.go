@@ -36,13 +36,14 @@ const stopLimit = 3 * time.Second
 type Server struct {
 	*node
 	*links
-	shards  *shardService
-	storage *storageService
-	jobs    *jobService
-	keys    *keyService
-	joiner  *joiner
-	grpc    *grpc.Server
-	health  *health.Server
+	shards   *shardService
+	features *featureService
+	storage  *storageService
+	jobs     *jobService
+	keys     *keyService
+	joiner   *joiner
+	grpc     *grpc.Server
+	health   *health.Server
 }
 
 // Open locks the run folder, opens the listeners, connects to NATS and opens the replica.
@@ -77,6 +78,7 @@ func Open(cfg Config) (_ *Server, err error) {
 	if s.shards, err = openShards(n); err != nil {
 		return nil, err
 	}
+	s.features = openFeatures(s.shards)
 	s.storage = &storageService{node: n, shards: s.shards, sizes: jobSizes{bytes: map[uint64]int64{}}}
 	s.jobs = &jobService{node: n, shards: s.shards, storage: s.storage}
 	raft, err := s.openListeners()
@@ -95,7 +97,7 @@ func Open(cfg Config) (_ *Server, err error) {
 	if err := s.openCarrier(); err != nil {
 		return nil, err
 	}
-	s.cfg.lacks = s.shards.lackingShards
+	s.cfg.lacks, s.cfg.quarantined = s.shards.lackingShards, s.features.quarantined
 	open := s.cfg.open
 	if open == nil {
 		// Only a real replica gets a pool. Its threads poll the clock, so a test's fake clock would stop.
@@ -141,6 +143,8 @@ func (s *Server) newGRPC() {
 	api.RegisterKeysServer(s.grpc, s.keys)
 	api.RegisterTokensServer(s.grpc, &tokenService{node: s.node, links: s.links})
 	api.RegisterShardsServer(s.grpc, s.shards)
+	api.RegisterExamplesServer(s.grpc, &exampleService{shards: s.shards})
+	api.RegisterFeaturesServer(s.grpc, s.features)
 	api.RegisterFileNamesServer(s.grpc, s.shards)
 	s.health = health.NewServer()
 	s.health.SetServingStatus("", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
@@ -175,6 +179,7 @@ func (s *Server) Run(ctx context.Context) error {
 		return nil
 	})
 	group.Go(func() error { return s.shards.completeShards(ctx) })
+	group.Go(func() error { s.features.tidy(ctx); return nil })
 	group.Go(func() error { s.watchHealth(ctx); return nil })
 	if s.cfg.Keys != nil {
 		group.Go(func() error { return s.keys.tendKeys(ctx) })

@@ -3,6 +3,7 @@ package models
 import (
 	"slices"
 
+	"convoy/data/builtin"
 	"convoy/job"
 	"convoy/nn"
 )
@@ -18,6 +19,10 @@ type Features struct {
 	Epoch       int // the last epoch that uses them
 	Examples    int
 	Versions    int // entries per example: mirror images in training, views in evaluations
+	// Shared says that workers compute them all before the stage's first step, each example once in
+	// the cluster. Otherwise each worker computes those that its steps need.
+	Shared bool
+	Final  bool // they belong to the test that follows validated epochs
 }
 
 // EachBytes is the memory for one version of one example: the values, their place in a map, and the
@@ -49,6 +54,15 @@ func CutOf(net *nn.Net, evaluation bool) nn.Cut {
 	return nn.Cut{}
 }
 
+// Features are shared if computing an example's takes clearly longer than its messages, and if they
+// are no larger than a photo.
+const sharedMACs, sharedBytes = 4 << 20, 64 << 10
+
+// worthSharing is false for the built-in set, whose examples coordinators do not know.
+func (f Features) worthSharing(r job.Recipe) bool {
+	return f.Cut.MACs >= sharedMACs && floatBytes*f.Cut.Shape.Len()*f.Versions <= sharedBytes && r.Data.Name != builtin.Name
+}
+
 // Repeats reports whether an augmentation gives an example no other version than its mirror image.
 func Repeats(a job.Augment) bool { return a == job.Augment{Flip: a.Flip, Alternate: a.Alternate} }
 
@@ -70,12 +84,18 @@ func FeaturesOf(net *nn.Net, r job.Recipe) (all []Features, err error) {
 			if a.Flip {
 				f.Versions = 2
 			}
+			f.Shared = f.worthSharing(r) && s.End-s.First >= f.Versions*per // else some are never needed
 			all = withUse(all, f, frozen)
 		}
 		if first < end {
 			views := r.Views((end-seq.Before)*seq.PerEpoch() - 1)
 			f := Features{Cut: CutOf(staged, true), Evaluation: true, Epoch: end - 1, Examples: seq.At(seq.PerEpoch() - 1).Examples, Versions: views.Len()}
+			f.Shared = f.worthSharing(r) && (len(r.Stages) > 0 || r.Optimizer.Average == job.Average{}) // which may round frozen values
 			all = withUse(all, f, frozen)
+			if f.Shared && r.Data.Val > 0 && end == seq.Epochs {
+				f.Final, f.Examples = true, r.Data.Test
+				all = withUse(all, f, frozen)
+			}
 		}
 	}
 	return all, nil
@@ -90,9 +110,16 @@ func withUse(all []Features, f Features, frozen []int) []Features {
 	for f.First > 0 && frozen[f.First-1] >= f.Cut.Operators {
 		f.First--
 	}
-	i := slices.IndexFunc(all, func(o Features) bool { return o.Cut == f.Cut && o.Evaluation == f.Evaluation && o.First == f.First })
+	i := slices.IndexFunc(all, func(o Features) bool {
+		return o.Cut == f.Cut && o.Evaluation == f.Evaluation && o.Final == f.Final && o.First == f.First
+	})
 	if i < 0 {
 		return append(all, f)
+	}
+	if f.Versions != all[i].Versions && !f.Evaluation { // a stage without flips has no mirror images to share
+		f.Shared = false
+	} else {
+		f.Shared = f.Shared || all[i].Shared
 	}
 	f.Versions = max(f.Versions, all[i].Versions)
 	all[i] = f

@@ -173,7 +173,7 @@ func (f *fleet) status(assigned func(worker string) (ranges []tree.Node, waited 
 		status := &api.WorkerStatus{
 			Id: name, Job: w.Job, Step: w.Hello.Step, Threads: w.Hello.Threads, Problem: cmp.Or(f.unfit(name, w), w.Hello.Warning),
 			UpSeconds: time.Duration(w.Hello.UpNanos).Seconds(), ComputeSeconds: time.Duration(w.Hello.ComputeNanos).Seconds(),
-			Ranges: wire.Blocks(ranges), Reserve: w.Hello.Reserve, WaitSeconds: waited.Seconds(),
+			Ranges: wire.Blocks(ranges), Reserve: w.Hello.Reserve, WaitSeconds: waited.Seconds(), Loading: w.Hello.Loading,
 		}
 		if len(ranges) > 0 {
 			status.Low, status.High = status.Ranges[0].Low, status.Ranges[0].High

@@ -51,18 +51,19 @@ type shellConfig struct {
 // goroutine. Slow work runs in background tasks, whose results return as events.
 type jobShell struct {
 	shellConfig
-	job     *state.Job
-	machine *protocol.Machine
-	dir     string
-	record  *api.JobRecord
-	known   map[int]digest.Sum // c(t+1) of steps that were committed before the state was lost
-	unable  func(job string, err error)
-	saves   chan protocol.WriteCheckpoint
-	speed   speed
-	pace    *pace.Pace    // nil before the first state
-	left    time.Duration // as pace has estimated it
-	timing  *api.Timing
-	timedAt time.Duration
+	job        *state.Job
+	machine    *protocol.Machine
+	dir        string
+	record     *api.JobRecord
+	known      map[int]digest.Sum // c(t+1) of steps that were committed before the state was lost
+	unable     func(job string, err error)
+	saves      chan protocol.WriteCheckpoint
+	speed      speed
+	pace       *pace.Pace    // nil before the first state
+	left       time.Duration // as pace has estimated it
+	extracting extracting
+	timing     *api.Timing
+	timedAt    time.Duration
 
 	ctx       context.Context // ends when the shell is closed
 	stop      context.CancelFunc
@@ -190,6 +191,11 @@ func (s *jobShell) step(ev protocol.Event) {
 			return
 		}
 		ev = nil
+		for worker, q := range s.fleet.quarantined {
+			if s.cfg.Quarantined != nil {
+				s.cfg.Quarantined(worker, q.Incarnation)
+			}
+		}
 		for _, a := range actions {
 			if _, again := a.(protocol.Again); again {
 				ev = a

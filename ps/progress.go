@@ -55,6 +55,7 @@ type progress struct {
 	imagesPerSecond float64
 	timing          *api.Timing
 	left            time.Duration
+	extraction      *api.Extraction
 }
 
 // progress returns how far the job is. It runs in the loop.
@@ -67,7 +68,26 @@ func (s *jobShell) progress() *progress {
 	if p.workers, p.waiting = s.machine.Planned(); p.workers == 0 && p.waiting != "" {
 		p.waiting += s.fleet.unable()
 	}
+	if p.extraction = s.machine.Extraction(); p.extraction == nil {
+		s.extracting = extracting{}
+	} else if s.pace != nil {
+		p.left = s.extracting.left(s.clock(), p.extraction, s.pace)
+	}
 	return p
+}
+
+// extracting is when an extraction was first seen, and how far it was.
+type extracting struct {
+	since time.Duration
+	first *api.Extraction
+}
+
+// left returns the job's time left, judged by the speed of its extraction.
+func (e *extracting) left(now time.Duration, x *api.Extraction, p *pace.Pace) time.Duration {
+	if e.first == nil || x.Done < e.first.Done {
+		*e = extracting{now, x}
+	}
+	return p.LeftDuring(float64(e.first.Done)/float64(x.Total), float64(x.Done)/float64(x.Total), now-e.since)
 }
 
 // pacedRows is how many of its last rows a job that continues learns its pace from.
@@ -116,7 +136,7 @@ func (s *jobShell) explain() *api.Timing {
 func (p *progress) addTo(j *api.JobStatus) {
 	j.Step = max(j.Step, uint64(p.step))
 	j.Reason, j.Workers, j.ImagesPerSecond = p.waiting, uint32(p.workers), p.imagesPerSecond
-	j.Sums, j.Scaling = p.sums, p.scaling
+	j.Sums, j.Scaling, j.Extraction = p.sums, p.scaling, p.extraction
 	if p.waiting == "" {
 		j.Timing = p.timing
 	}

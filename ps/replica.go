@@ -63,9 +63,12 @@ type Config struct {
 	Pool optim.Runner
 	// Lacks says what else this replica must have before it may vote, "" for nothing. Nil
 	// means that there is nothing else.
-	Lacks   func() string
-	Metrics *metrics.Replica // nil means none
-	Log     *zap.Logger
+	Lacks func() string
+	// Quarantined, if not nil, is called for each worker that computes wrongly, again and again,
+	// and before other workers hear of it. It must not wait.
+	Quarantined func(worker, incarnation string)
+	Metrics     *metrics.Replica // nil means none
+	Log         *zap.Logger
 }
 
 // ErrKilled as the cause of Run's context makes a replica stop as a crash would: it does not

@@ -52,7 +52,7 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 	if err != nil {
 		return err
 	}
-	cfg := coordinator.Config{InProcess: true, ID: replicaID, Cluster: clusterName, Dir: s.Dir, Log: log}
+	cfg := coordinator.Config{InProcess: true, ID: replicaID, Cluster: clusterName, Dir: s.Dir, FeatureCache: s.FeatureCache, Log: log}
 	var authority *keys.Authority
 	if s.Share != nil {
 		if authority, err = s.share(&cfg); err != nil {
@@ -95,7 +95,7 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 	if lost, is := errors.AsType[lostData](context.Cause(watching)); is && err != nil {
 		err = lost
 	}
-	return errors.Join(err, sets.close(), closeLog())
+	return errors.Join(err, os.RemoveAll(filepath.Join(s.Dir, rundir.Features)), sets.close(), closeLog())
 }
 
 // openLog opens the log in a run's folder. Two processes may append to one

@@ -41,6 +41,10 @@ type Options struct {
 	// of frozen first layers for later epochs. The default is 16 GiB, and a negative number
 	// disables the cache. It takes at most half of the memory that the job leaves.
 	FeatureMemory int64
+	// FeatureCache is a folder in which those outputs also stay for later runs with the same frozen
+	// layers and preparation, up to 16 GiB. Several processes can share it. By default they stay in
+	// the run's folder until the call returns.
+	FeatureCache string
 	// Share, if not nil, lets workers of other machines join through this listener, always with TLS.
 	// The event [Shared] has their token. The caller closes the listener if the call has not.
 	Share net.Listener

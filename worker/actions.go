@@ -8,6 +8,7 @@ import (
 
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/failpoint"
+	"convoy/worker/internal/stream"
 )
 
 // carryOut executes one of the machine's actions. Slow work runs in the background, and its
@@ -27,13 +28,15 @@ func (w *Worker) carryOut(a Action) {
 	case bus.Refused:
 		w.refused(a)
 	case Join:
-		wanted := w.turn.want(w.ctx)
+		wanted, meter := w.turn.want(w.ctx), &stream.Meter{Total: w.cfg.Metrics.DataBytes}
+		w.meter = meter
 		w.answer(a.Job, func(context.Context) Event {
 			failpoint.PassIn(a.Job, failpoint.Build)
-			return w.join(wanted, a.Job)
+			return w.join(wanted, a.Job, meter)
 		})
 	case Drop:
 		w.turn.giveUp()
+		w.meter = nil
 		if current := w.current; current != nil {
 			// Beside the loop: close waits for a delivery, which may wait for the loop.
 			w.task(func(context.Context) { current.close() })
@@ -51,6 +54,10 @@ func (w *Worker) carryOut(a Action) {
 		w.counts.begins(a.Step)
 		current := w.current
 		w.task(func(context.Context) { w.work(current, a) })
+	case Extract:
+		w.counts.spent(w.counts.metrics.Waiting)
+		current := w.current
+		w.task(func(context.Context) { w.extract(current, a) })
 	case Listen:
 		w.listenTo(w.current, a.On)
 	default:

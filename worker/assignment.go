@@ -22,34 +22,40 @@ import (
 	"convoy/kernels"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/worker/internal/stream"
 )
 
 // assignment is what a worker has of its job: the data, the bound network, and the
 // subscription to the gradients.
 type assignment struct {
-	job       *state.Job
-	net       *nn.Net
-	computer  *compute.Computer
-	budget    models.Budget
-	differed  int // see Compute; poolLock guards it
-	gradients subscription
-	drop      func() // ends the reuse of buffers
+	job        *state.Job
+	net        *nn.Net
+	computer   *compute.Computer
+	budget     models.Budget
+	differed   int         // see Compute; poolLock guards it
+	extraction *extraction // of the stage that had one last
+	gradients  subscription
+	drop       func() // ends the reuse of buffers
 
 	ctx    context.Context // of the job
 	cancel context.CancelFunc
-	lazy   *data.Lazy // nil if the whole data set is in memory
+	data   jobData
+	meter  *stream.Meter
 
 	poolLock *poolLock // the worker's, for the pool and the computer
-	free     func()    // frees the work space of the pool, and ends the job's turn
+	free     func()    // waits for the data's loads, frees the work space of the pool, and ends the job's turn
 }
 
 // assign binds a job's network and data to a pool.
-func (w *Worker) assign(ctx context.Context, j *state.Job, net *nn.Net, set *data.Set, lazy *data.Lazy, pool *kernels.Pool) (*assignment, error) {
-	c, err := compute.New(ctx, j, net, set, lazy, pool)
+func (w *Worker) assign(ctx context.Context, j *state.Job, net *nn.Net, d jobData, pool *kernels.Pool) (*assignment, error) {
+	c, err := compute.New(ctx, j, net, d.set, d.lazy, pool)
 	if err != nil {
 		return nil, err
 	}
-	return &assignment{job: j, net: net, computer: c, lazy: lazy, poolLock: &w.poolLock}, nil
+	if d.stream != nil {
+		c.LoadWith(d.stream)
+	}
+	return &assignment{job: j, net: net, computer: c, data: d, poolLock: &w.poolLock}, nil
 }
 
 // close returns once the job computes and loads nothing more.
@@ -59,9 +65,6 @@ func (a *assignment) close() {
 	a.poolLock.acquire()
 	defer a.poolLock.release()
 	a.computer.Close()
-	if a.lazy != nil {
-		a.lazy.Wait()
-	}
 	a.drop()
 	a.free()
 }
@@ -69,8 +72,8 @@ func (a *assignment) close() {
 // join prepares a job. It subscribes to the gradients before it fetches the state, so that
 // none is missed between the two. If the NATS servers do not know of the subscription in
 // time, the machine fetches what it missed. It returns nil if ctx ends first.
-func (w *Worker) join(ctx context.Context, id string) Event {
-	a, err := w.prepare(ctx, id)
+func (w *Worker) join(ctx context.Context, id string, meter *stream.Meter) Event {
+	a, err := w.prepare(ctx, id, meter)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil
@@ -78,7 +81,7 @@ func (w *Worker) join(ctx context.Context, id string) Event {
 		return Joined{ID: id, Err: err}
 	}
 	b := a.budget
-	return prepared{Joined{ID: id, Job: a.job, Widest: b.Widest, UpdateAhead: w.updatesAhead(a), Limits: Limits{b.Ahead, b.Early, !b.Copy}}, a}
+	return prepared{Joined{ID: id, Job: a.job, Widest: b.Widest, UpdateAhead: w.updatesAhead(a), Shares: a.computer.Shares(), Limits: Limits{b.Ahead, b.Early, !b.Copy}}, a}
 }
 
 func (w *Worker) recipe(ctx context.Context, id string) (job.Recipe, error) {
@@ -91,7 +94,7 @@ func (w *Worker) recipe(ctx context.Context, id string) (job.Recipe, error) {
 	return job.ParseRecipe([]byte(status.Recipe))
 }
 
-func (w *Worker) prepare(ctx context.Context, id string) (*assignment, error) {
+func (w *Worker) prepare(ctx context.Context, id string, meter *stream.Meter) (*assignment, error) {
 	recipe, err := w.recipe(ctx, id)
 	if err != nil {
 		return nil, err
@@ -116,21 +119,17 @@ func (w *Worker) prepare(ctx context.Context, id string) (*assignment, error) {
 		return nil, err
 	}
 	host.MakeRoom(budget.Bytes - models.ProcessBytes)
-	open := w.cfg.Data
-	if open == nil {
-		open = w.sets(budget.Data).Open
-	}
-	set, lazy, err := open(ctx, life, recipe)
+	d, err := w.openData(ctx, life, recipe, budget.Data, meter)
 	if err != nil {
 		return nil, fmt.Errorf("data set %s: %w", recipe.Data.Name, err)
 	}
 	pool, leave := w.poolOf(id, budget.Threads)
-	free = func() { leave(); w.turn.end() }
-	a, err := w.assign(ctx, state.NewJob(id, recipe), net, set, lazy, pool)
+	free = func() { d.wait(); leave(); w.turn.end() }
+	a, err := w.assign(ctx, state.NewJob(id, recipe), net, d, pool)
 	if err != nil {
 		return nil, err
 	}
-	a.ctx, a.cancel, a.budget, a.free = life, end, budget, free
+	a.ctx, a.cancel, a.budget, a.free, a.meter = life, end, budget, free, meter
 	if budget.Evaluated > 0 {
 		a.computer.LimitEvaluation(budget.Evaluated)
 	}
@@ -183,17 +182,6 @@ func (w *Worker) budget(net *nn.Net, r job.Recipe) (models.Budget, error) {
 func (w *Worker) updatesAhead(a *assignment) bool {
 	at, err := netip.ParseAddrPort(w.mesh.Address())
 	return err == nil && !at.Addr().IsLoopback() && a.budget.Copy
-}
-
-// sets opens data sets within the limits of this worker, and holds at most the given bytes.
-func (w *Worker) sets(bytes int64) client.Sets {
-	return client.Sets{
-		Replicas: w.cfg.Replicas, Cache: w.cfg.Cache, CacheBytes: w.cfg.CacheBytes, Memory: min(bytes, w.cfg.DataMemory),
-		Trouble: func(err error) {
-			w.cfg.Log.Warn("no coordinator gives a shard, trying again: are they reachable?", zap.Error(err))
-		},
-		Cached: w.cached,
-	}
 }
 
 // fetchState gets the job's state from one replica. It gives up if the job is dropped.

@@ -61,18 +61,19 @@ func (t *poolLock) yield() bool {
 // work computes nodes. Then, while the leader finishes the step, it prepares the inputs
 // that the same plan needs in the next one.
 func (w *Worker) work(a *assignment, c Compute) {
+	waited := a.meter.Waited() // Rest may hold the lock while it waits for this step's examples
 	a.poolLock.acquire()
 	defer a.poolLock.release()
 	w.onPool(a, func() {
 		a.computer.StopAt(c.Stop)
 		a.computer.SimulateFor(c.EvenShare)
-		if c.Differed != a.differed {
-			a.differed = c.Differed
-			a.computer.Forget()
-		}
+		a.forgetIf(c.Differed)
 		a.computer.Plan(c.Step, c.Nodes)
 		failpoint.Step(a.ctx, a.job.ID, c.Step)
-		a.compute(a.ctx, c, w.post)
+		a.compute(a.ctx, c, func(done Computed) {
+			done.Waited = a.meter.Waited() - waited
+			w.post(done)
+		})
 	})
 	w.post(Idle{})
 	runtime.Gosched() // with one core, the results leave before inputs are prepared
@@ -85,6 +86,14 @@ func (w *Worker) work(a *assignment, c Compute) {
 	}
 }
 
+// forgetIf discards what was computed from frozen layers if Compute.Differed has changed.
+func (a *assignment) forgetIf(differed int) {
+	if differed != a.differed {
+		a.differed = differed
+		a.computer.Forget()
+	}
+}
+
 // onPool runs f, which uses the pool, unless the job was dropped. After a panic the assignment
 // computes nothing more, and the pool is ready for the next one.
 func (w *Worker) onPool(a *assignment, f func()) {
@@ -92,6 +101,7 @@ func (w *Worker) onPool(a *assignment, f func()) {
 		return
 	}
 	err := panics.Catch(f)
+	w.cfg.Metrics.Features.Add(float64(a.computer.Forwarded()))
 	if err == nil {
 		return
 	}
@@ -107,7 +117,7 @@ func (w *Worker) onPool(a *assignment, f func()) {
 // compute computes the nodes one after the other. It posts each result, and before that
 // the parts that are final. A result has its own memory, because the bus and the leader
 // share it.
-func (a *assignment) compute(ctx context.Context, c Compute, post func(Event)) {
+func (a *assignment) compute(ctx context.Context, c Compute, post func(Computed)) {
 	for _, n := range c.Nodes {
 		if ctx.Err() != nil {
 			return
@@ -131,7 +141,7 @@ func (a *assignment) compute(ctx context.Context, c Compute, post func(Event)) {
 
 // early returns a function that posts a result whenever more of its chunks are final, so
 // that they are sent while backward continues. It is nil for a single chunk, and for answers.
-func early(ctx context.Context, c Compute, part Computed, post func(Event)) func(from int) {
+func early(ctx context.Context, c Compute, part Computed, post func(Computed)) func(from int) {
 	chunks := state.Chunks(len(part.Data), c.ChunkFloats)
 	if chunks < 2 || c.Answers {
 		return nil

@@ -1,6 +1,8 @@
 package worker
 
 import (
+	"time"
+
 	"convoy/api"
 	"convoy/digest"
 	"convoy/internal/cluster/bus"
@@ -20,6 +22,7 @@ type (
 	Tick struct {
 		Received  uint64   // bytes so far
 		Unreached []string // peers without a connection
+		Loading   *api.Loading
 	}
 	// Again is an event that the machine asks for. It follows the events that are waiting.
 	Again struct{}
@@ -33,6 +36,7 @@ type (
 		Widest int // most micro-batches that fit into memory; 0: all
 		// UpdateAhead lets updates begin while the gradient arrives, which takes memory.
 		UpdateAhead bool
+		Shares      bool // some stage begins with an extraction
 		Limits      Limits
 		Err         error
 	}
@@ -57,6 +61,13 @@ type (
 		From   int            // Data is final from here on; 0: the node is done
 		Buffer *floats.Buffer // the pooled memory behind Data, or nil
 		Sums   digest.Sums    // once the node is done
+		Waited time.Duration  // for examples, since the Compute began
+	}
+	// Extracted answers Extract, before its Idle.
+	Extracted struct {
+		Extract
+		Progress *api.Extraction // nil if it is not known
+		Over     bool            // no further turn is needed
 	}
 	// Idle says that the Compute is done, and no longer reads the state.
 	Idle struct{}
@@ -108,9 +119,17 @@ type (
 		Nodes       []tree.Node
 		State       *optim.State
 		ChunkFloats int  // floats per chunk; a Computed is worth sending only for whole chunks
-		Differed    int  // how many earlier states differed from the leader's
+		Differed    int  // changes whenever what was computed from earlier states is suspect
 		Answers     bool // the step is an evaluation, and its results have the answers as Data
 		EvenShare   int  // see api.Plan
+	}
+	// Extract takes one turn of the pass in which the job's workers share the features of a stage's
+	// frozen layers. The machine does not change the state before Idle.
+	Extract struct {
+		Step, Stage int
+		State       *optim.State
+		Differed    int  // see Compute
+		Download    bool // this worker needs all features
 	}
 	// Locate asks any replica who leads.
 	Locate struct{ Job string }

@@ -105,6 +105,7 @@ func (m *Machine) headed(term uint64, h *api.Head) error {
 		return bus.OtherStep
 	}
 	m.heardAt, m.headStep, m.headSent = m.out.Now, int(h.Step), wire.Sent(h)
+	m.distrust(h.Quarantined)
 	m.headStop = cmp.Or(int(min(h.StopStep, h.Step)), m.headStop)
 	if chain := m.keeper.Chain(); m.headStep == m.keeper.Step() && !bytes.Equal(h.Chain, chain[:]) && len(m.computing) == 0 {
 		m.out.Do(logs.Event("the leader has another state, fetching it", zap.String("job", m.out.Job), zap.Int("step", m.headStep)))

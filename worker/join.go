@@ -94,6 +94,7 @@ func (m *Machine) drop() {
 	}
 	m.out.Job, m.job, m.reserved, m.deaf = "", nil, false, false
 	m.joining, m.fetching, m.problem, m.differs, m.panics, m.ofPanic = false, false, "", 0, 0, false
+	m.sharing = sharing{}
 	m.dropState()
 }
 
@@ -120,6 +121,7 @@ func (m *Machine) joined(ev Joined) {
 	default:
 		m.job, m.widest = ev.Job, cmp.Or(ev.Widest, ev.Job.Recipe.MicroBatches)
 		m.problem, m.ofPanic = "", false
+		m.sharing = sharing{on: ev.Shares, distrusted: map[string]bool{}}
 		m.mayUpdateAhead, m.limits = ev.UpdateAhead, ev.Limits
 		if m.joining = !m.plan.reserve; m.joining {
 			m.out.Do(FetchState{m.out.Job})

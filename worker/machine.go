@@ -81,6 +81,8 @@ type Machine struct {
 	panics   int    // panics in this job since the worker last completed a step
 	warning  string // a problem that does not keep it from working
 
+	sharing sharing
+
 	peers          []mesh.Peer // the direct connections that the current plan needs
 	links          Tick        // the last Tick, with the state of the direct connections
 	exchange       exchange
@@ -88,7 +90,7 @@ type Machine struct {
 	mayUpdateAhead bool
 	again          bool // an Again is under way
 
-	computing    []tree.Node   // the nodes of the running Compute, nil while idle; the state must not change meanwhile
+	computing    []tree.Node   // the nodes of the running Compute, an empty one for Extract, nil while idle; the state must not change meanwhile
 	computeBegun time.Duration // when the running Compute began
 	computeTime  time.Duration // the total time of all finished Computes
 	results      results
@@ -136,6 +138,8 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		m.fetchedGradient(ev)
 	case Computed:
 		m.computed(ev)
+	case Extracted:
+		m.extracted(ev)
 	case Idle:
 		m.computing = nil
 		m.computeTime += m.out.Now - m.computeBegun
@@ -202,7 +206,11 @@ func (m *Machine) hello(leaving bool) {
 		Ranges: true, OwnSum: m.cfg.OwnSum, Alone: m.alone(), Reserve: m.reserved, Idle: m.reserved && m.plan.reserve,
 		Address: m.cfg.Address, Unreached: m.links.Unreached[:min(len(m.links.Unreached), wire.MaxUnreached)],
 	}
+	if l := m.links.Loading; l != nil && m.out.Job != "" {
+		h.Loading = &api.Loading{Bytes: l.Bytes, OfBytes: l.OfBytes, WaitedNanos: l.WaitedNanos, WaitingNanos: l.WaitingNanos, Trouble: cut(l.Trouble)}
+	}
 	if m.keeper != nil {
+		h.Extraction = m.sharing.progress
 		h.Ready, h.Step, h.Idle = true, uint64(m.keeper.Step()), len(m.computing) == 0
 	}
 	m.out.Send(bus.Hello(m.cfg.Cluster, m.cfg.Self), &api.Envelope{Body: &api.Envelope_Hello{Hello: h}})
@@ -287,15 +295,12 @@ func (m *Machine) compute() {
 		return
 	}
 	nodes := m.results.due(seq, m.plan.ranges, m.job.Recipe.Unit(), m.widest)
-	if len(nodes) == 0 {
+	if m.extract(t, len(nodes) > 0) || len(nodes) == 0 {
 		return
 	}
 	m.computing, m.computeBegun = nodes, m.out.Now
-	c := Compute{Step: t, Stop: seq.Stop, Nodes: nodes, State: m.keeper.State(), ChunkFloats: m.cfg.ChunkFloats, Differed: m.differs}
+	c := Compute{Step: t, Stop: seq.Stop, Nodes: nodes, State: m.keeper.State(), ChunkFloats: m.cfg.ChunkFloats, Differed: m.differed()}
 	c.Answers, c.EvenShare = m.plan.answers && seq.At(t).Evaluation, m.plan.evenShare
-	if m.refetch {
-		c.Differed-- // the current state is the last one that differed, not an earlier one
-	}
 	m.out.Do(c)
 }
 

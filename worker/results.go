@@ -237,6 +237,7 @@ func (m *Machine) sendPartial(d *result, p *api.Partial, first int, data []float
 	chain := m.keeper.Chain()
 	p.RecipeHash, p.Step, p.Chain = m.job.Hash[:], uint64(d.Step), chain[:]
 	p.Low, p.High, p.ComputeNanos = uint32(d.Node.Low), uint32(d.Node.High), uint64(d.took)
+	p.DataNanos = uint64(min(d.Waited, d.took))
 	p.LossSum, p.Correct, p.Top5, p.Examples = d.Sums.Loss, uint32(d.Sums.Correct), uint32(d.Sums.Top5), uint32(d.Sums.Examples)
 	p.Answers = len(data) > 0 && m.keeper.Job().Sequence.At(d.Step).Evaluation
 	m.out.SendFloats(bus.ReplicaIn(m.cfg.Cluster, m.plan.leader), &api.Envelope{Body: &api.Envelope_Partial{Partial: p}}, first, data, buffer)

@@ -37,6 +37,7 @@ import (
 	"convoy/kernels"
 	"convoy/keys"
 	"convoy/ps/wire"
+	"convoy/worker/internal/stream"
 )
 
 // Config sets up a worker.
@@ -44,12 +45,11 @@ type Config struct {
 	ID      string // one word, unique in the cluster
 	Cluster string
 	Threads int    // goroutines that compute; 0 means 1
-	Cache   string // folder for the shards of data sets; empty keeps none on disk
-	// CacheBytes bounds the shards in Cache; 0 keeps all.
+	Cache   string // folder for the examples and shards of data sets; empty keeps none on disk
+	// CacheBytes bounds the files in Cache; 0 keeps all.
 	CacheBytes int64
-	// DataMemory bounds the shards held in memory, in bytes; 0 is
-	// data.MaxResidentBytes, which is also the most. A larger set is loaded
-	// piece by piece, for which its job needs data.window.
+	// DataMemory bounds the part of a data set that is held in memory, in bytes; 0 is
+	// data.MaxResidentBytes, which is also the most.
 	DataMemory int64
 	// Data opens the data sets of jobs like client.Sets.Open, in place of Cache and
 	// DataMemory. It may be nil.
@@ -119,6 +119,7 @@ type Worker struct {
 	ctx      context.Context
 	stop     context.CancelFunc
 	current  *assignment          // the job, nil without one; owned by the loop
+	meter    *stream.Meter        // of the job that is joined or being joined, else nil; owned by the loop
 	busy     atomic.Int64         // when the loop began its event, in nanoseconds after started; 0: it is idle
 	hello    atomic.Pointer[Send] // the last one sent
 	counts   counts               // owned by the loop
@@ -273,7 +274,7 @@ func (w *Worker) loop(ctx context.Context, beats *time.Ticker) {
 			for range len(w.inbox) { // what came before the tick
 				(<-w.inbox)()
 			}
-			w.step(Tick{Received: w.mesh.Stats().ReceivedBytes, Unreached: w.mesh.Unreached()})
+			w.step(Tick{Received: w.mesh.Stats().ReceivedBytes, Unreached: w.mesh.Unreached(), Loading: w.meter.Loading()})
 			if w.gate.Asks() && time.Since(w.locating.at) >= askEvery {
 				w.locate("")
 			}
@@ -376,7 +377,7 @@ func (w *Worker) settle(j prepared) {
 		w.task(func(context.Context) { j.assignment.close() })
 		return
 	}
-	w.current = j.assignment
+	w.current, w.meter = j.assignment, j.assignment.meter
 	w.counts.joined()
 }
 

@@ -36,6 +36,8 @@ type StatusJSON struct {
 	Thresholds       []float64         `json:"thresholds,omitempty"` // multi-label only, as probabilities
 	ImagesPerSecond  float64           `json:"images_per_second"`
 	SecondsLeft      float64           `json:"seconds_left,omitempty"`
+	FeaturesDone     uint32            `json:"features_done,omitempty"`
+	FeaturesTotal    uint32            `json:"features_total,omitempty"`
 	Digest           string            `json:"digest,omitempty"`
 	DigestStep       uint64            `json:"digest_step"`
 	Workers          uint32            `json:"workers" common:"worker_count"`
@@ -69,6 +71,7 @@ func StatusOf(s *api.JobStatus) StatusJSON {
 		TrainingSteps: s.GetTrainingSteps(), TrainingStepsTotal: s.GetTrainingStepsTotal(),
 		Epoch: s.GetEpoch(), Epochs: s.GetEpochs(),
 		ImagesPerSecond: s.GetImagesPerSecond(), SecondsLeft: s.GetSecondsLeft(),
+		FeaturesDone: s.GetExtraction().GetDone(), FeaturesTotal: s.GetExtraction().GetTotal(),
 		Digest: s.GetDigest(), DigestStep: s.GetDigestStep(),
 		Workers: s.GetWorkers(), WorkersUsed: s.GetWorkersUsed(), Sums: s.GetSums(), Scaling: s.GetScaling(), Timing: timingOf(s),
 		Submitted: text.Instant(s.GetSubmittedUnixNanos()), Started: text.Instant(s.GetStartedUnixNanos()), Ended: text.Instant(s.GetEndedUnixNanos()),
@@ -107,6 +110,7 @@ type workerTimingJSON struct {
 	Worker         string  `json:"worker"`
 	MicroBatches   uint32  `json:"micro_batches"`
 	ComputeSeconds float64 `json:"compute_seconds"`
+	DataSeconds    float64 `json:"data_seconds,omitempty"`
 	SendSeconds    float64 `json:"send_seconds"`
 	WaitSeconds    float64 `json:"wait_seconds"`
 	WaitsFor       string  `json:"waits_for,omitempty"`
@@ -119,7 +123,7 @@ func timingOf(s *api.JobStatus) *timingJSON {
 	}
 	j := &timingJSON{Steps: t.Steps, StepSeconds: t.StepSeconds, HoldSeconds: t.HoldSeconds, Cause: t.Cause, Gain: t.Gain, Why: t.Why, Remedies: advice.ForLinks(s)}
 	for _, k := range t.Workers {
-		j.Workers = append(j.Workers, workerTimingJSON{k.Worker, k.MicroBatches, k.ComputeSeconds, k.SendSeconds, k.WaitSeconds, k.WaitsFor})
+		j.Workers = append(j.Workers, workerTimingJSON{k.Worker, k.MicroBatches, k.ComputeSeconds, k.DataSeconds, k.SendSeconds, k.WaitSeconds, k.WaitsFor})
 	}
 	return j
 }

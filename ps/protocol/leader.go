@@ -310,6 +310,7 @@ func (l *leader) partial(msg bus.Message, p *api.Partial) error {
 		l.movedAt = l.m.out.Now
 		l.live.moved(l.m.workers[worker])
 		l.schedule.received(worker, wire.Node(p), time.Duration(p.ComputeNanos))
+		l.watch.waitedForData(worker, time.Duration(p.DataNanos))
 	} else {
 		err = bus.Duplicate
 	}

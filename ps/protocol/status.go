@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -79,9 +80,9 @@ func (l *leader) waiting() string {
 	case (!l.m.goesOn() || l.ready != nil && l.m.awaitsModel()) && l.m.out.Now-l.movedAt >= long:
 		return "waiting for a majority of the coordinators to write the last checkpoint"
 	case l.lacksWorkers():
-		return l.schedule.plan.waiting
+		return l.schedule.plan.waiting + l.schedule.downloading()
 	case l.ready == nil:
-		return l.checks.waiting()
+		return cmp.Or(l.checks.waiting(), l.schedule.waitingForData())
 	case l.m.out.Now-max(l.movedAt, l.schedule.plan.at) < long || l.measuring.row != nil:
 		return ""
 	case l.receipts.held(t) < t:

@@ -21,8 +21,9 @@ type stopwatch struct {
 	assigned division.Plan
 	steps    []timedStep
 	spent    time.Duration
-	readyAt  time.Duration // when the step's gradient was complete
-	heldBy   []string      // coordinators that lacked the gradient before it then
+	data     map[string]time.Duration // by worker: how long it has waited for examples in this step
+	readyAt  time.Duration            // when the step's gradient was complete
+	heldBy   []string                 // coordinators that lacked the gradient before it then
 }
 
 type timedStep struct {
@@ -31,7 +32,17 @@ type timedStep struct {
 	workers    []timedWorker // like assigned
 }
 
-type timedWorker struct{ computed, waited time.Duration }
+type timedWorker struct{ computed, waited, data time.Duration }
+
+// waitedForData notes what a worker's result says of the step so far.
+func (w *stopwatch) waitedForData(worker string, took time.Duration) {
+	if took > w.data[worker] {
+		if w.data == nil {
+			w.data = map[string]time.Duration{}
+		}
+		w.data[worker] = took
+	}
+}
 
 // timeReady notes that the step's gradient is complete.
 func (l *leader) timeReady() {
@@ -44,6 +55,7 @@ func (l *leader) timeReady() {
 // timeStep takes the step that is being published.
 func (l *leader) timeStep() {
 	s, w, now := &l.schedule, &l.watch, l.m.out.Now
+	defer clear(w.data)
 	if s.evaluates() || s.publishedAt == 0 || s.plan.at > s.step.begun || w.readyAt < s.step.begun || len(s.plan.assigned) == 0 {
 		return
 	}
@@ -63,7 +75,7 @@ func (l *leader) timeStep() {
 		}
 	}
 	for i, a := range w.assigned {
-		step.workers[i] = timedWorker{s.step.computed[a.Worker], arrived(step.last) - arrived(i) + step.held}
+		step.workers[i] = timedWorker{s.step.computed[a.Worker], arrived(step.last) - arrived(i) + step.held, w.data[a.Worker]}
 		if s.step.helped[a.Worker] && !s.step.done[a.Worker] {
 			step.workers[i].computed = w.readyAt - s.step.begun
 		}
@@ -100,6 +112,7 @@ func (m *Machine) Timing() *api.Timing {
 		}
 		for _, step := range w.steps {
 			own.ComputeSeconds += step.workers[i].computed.Seconds() / n
+			own.DataSeconds += step.workers[i].data.Seconds() / n
 			own.WaitSeconds += step.workers[i].waited.Seconds() / n
 		}
 		own.SendSeconds, own.MicroBatches = max(0, t.StepSeconds-own.ComputeSeconds-own.WaitSeconds), uint32(w.assigned[i].Len())

@@ -23,6 +23,7 @@ const (
 // one, so a job that advances never fails for its workers.
 type watch struct {
 	step       int
+	extracted  uint32        // examples whose features were done
 	aloneSince time.Duration // since when no other worker could try; 0 if one could
 	losses     losses
 	verdict    string // why the job fails, or ""
@@ -51,6 +52,9 @@ func (d *Dispatcher) judge(active []*api.JobRecord) {
 		if !m.awaitsWorkers() {
 			w.suspend()
 			continue
+		}
+		if done := m.Extraction().GetDone(); done > w.extracted { // the step may take hours, but it advances
+			w.extracted, w.losses.all = done, nil
 		}
 		if w.verdict == "" {
 			w.verdict = d.judgePanics(r, w)

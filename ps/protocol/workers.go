@@ -29,7 +29,7 @@ type Worker struct {
 	At    time.Duration // when Hello arrived
 
 	heard     time.Duration // when it last sent or acknowledged a chunk
-	since     time.Duration // when it was first seen at its step
+	since     time.Duration // when it was first seen at its step, or its extraction last advanced
 	clock     wire.Clock
 	receiving bool          // chunks have reached it since the hello before
 	gone      bool          // see liveness.gone
@@ -72,7 +72,7 @@ func (all Workers) Check(from string, h *api.Hello, now time.Duration) error {
 	switch {
 	case before != nil && before.Hello.Incarnation != h.Incarnation && now-before.At < twinAfter:
 		return bus.OtherSender
-	case len(h.Incarnation) > MaxIncarnation || len(h.Problem) > wire.MaxProblem || len(h.Address) > maxAddress || len(h.Unreached) > wire.MaxUnreached:
+	case len(h.Incarnation) > MaxIncarnation || max(len(h.Problem), len(h.Loading.GetTrouble())) > wire.MaxProblem || len(h.Address) > maxAddress || len(h.Unreached) > wire.MaxUnreached:
 		return bus.Malformed
 	case before == nil && len(all) >= maxWorkers:
 		return bus.OtherSender
@@ -97,7 +97,7 @@ func (all Workers) hello(now time.Duration, msg bus.Message, step uint64) error 
 			w.clock = before.clock
 			w.receiving = h.Received > before.Hello.Received && h.Step+1 >= step
 		}
-		if h.Step == before.Hello.Step {
+		if h.Step == before.Hello.Step && !extracts(before.Hello, h) {
 			w.since = before.since
 		}
 		if h.Step < step && !w.receiving && !h.Reserve {

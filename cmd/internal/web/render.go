@@ -64,6 +64,8 @@ var templates = sync.OnceValue(func() *template.Template {
 		"outcome": text.Outcome, "sweepPhase": text.SweepPhase, "size": host.Bytes, "join": strings.Join, "meanLoss": ledger.MeanLoss,
 		"name": printable.Text, "metric": text.Metric, "words": text.Words, "heading": heading, "labelled": labelled,
 		"whyLagging": runs.WhyLagging,
+		"loading":    runs.Loading,
+		"extracting": runs.Extracting,
 
 		"ms": func(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) },
 	}).ParseFS(files, "templates/*.html"))

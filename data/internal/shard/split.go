@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sort"
 )
@@ -13,6 +14,8 @@ type Split struct {
 	size    int     // of an image that is not a photo
 
 	held []*Shard // for each entry; nil if they come from the cache
+
+	records Records // nil unless single examples come from elsewhere
 
 	cache *Cache
 	ctx   context.Context // of its loads
@@ -35,6 +38,20 @@ func (c *Cache) Split(ctx context.Context, split string) *Split {
 	other := func(e Entry) bool { return e.Split != split }
 	base := slices.IndexFunc(c.entries, func(e Entry) bool { return !other(e) })
 	return &Split{entries: slices.DeleteFunc(slices.Clone(c.entries), other), size: c.format.Bytes(), cache: c, ctx: ctx, base: base}
+}
+
+// Records provides single examples. Its methods must be safe for concurrent use.
+type Records interface {
+	// Record returns the checked image of example i as it is stored, in the memory of buffer if
+	// that is large enough, and its label. The image is empty if it is no longer available.
+	Record(split string, i int, buffer []byte) (stored []byte, label int)
+	// Labels returns the labels of all examples of a split.
+	Labels(ctx context.Context, split string) ([]int32, error)
+}
+
+// Streamed returns a split of a set with these shards, whose examples come from records.
+func (f Format) Streamed(entries []Entry, split string, records Records) *Split {
+	return &Split{entries: slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Split != split }), size: f.Bytes(), records: records}
 }
 
 // Len returns the number of examples.
@@ -61,6 +78,9 @@ func (r *Split) Example(i int, pixels []byte) int {
 // Record returns example i as it is stored, in the memory of buffer if that is large enough. It is
 // empty if the split's context has ended.
 func (r *Split) Record(i int, buffer []byte) (stored []byte, label int) {
+	if r.records != nil {
+		return r.records.Record(r.entries[0].Split, i, buffer)
+	}
 	k, i := r.find(i)
 	if r.cache != nil {
 		return r.cache.record(r.ctx, r.base+k, i, buffer)
@@ -70,7 +90,7 @@ func (r *Split) Record(i int, buffer []byte) (stored []byte, label int) {
 
 // Prefetch starts to load example i into the processor's cache, if the split is in memory.
 func (r *Split) Prefetch(i int) {
-	if r.cache == nil {
+	if r.held != nil {
 		k, i := r.find(i)
 		Prefetch(r.held[k].Image(i))
 	}
@@ -78,6 +98,9 @@ func (r *Split) Prefetch(i int) {
 
 // Content returns a copy of the shard that has example i.
 func (r *Split) Content(i int) ([]byte, error) {
+	if r.records != nil {
+		return nil, errors.New("a streamed set has no shards")
+	}
 	k, _ := r.find(i)
 	if r.cache == nil {
 		return slices.Clone(r.held[k].Content), nil
@@ -91,6 +114,9 @@ func (r *Split) Content(i int) ([]byte, error) {
 
 // Labels returns all labels. It loads each shard at most once.
 func (r *Split) Labels(ctx context.Context) (labels []int32, err error) {
+	if r.records != nil {
+		return r.records.Labels(ctx, r.entries[0].Split)
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if r.cache != nil {

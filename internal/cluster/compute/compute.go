@@ -45,10 +45,12 @@ type Computer struct {
 	done   <-chan struct{} // see AbandonWhen
 	limit  int             // see LimitEvaluation; 0: none
 
-	keepable []models.Features
-	offered  int64     // bytes offered to the feature cache
-	features []float32 // of the block that is computed
-	labels   []int32
+	keepable    []models.Features
+	frontDigest digest.Sum // see frontDigestOf
+	forwarded   int        // see Forwarded
+	offered     int64      // bytes offered to the feature cache
+	features    []float32  // of the block that is computed
+	labels      []int32
 
 	planned  int         // micro-batches in the plan
 	halves   [][]float32 // right halves of sums that are rounded, or of a round
@@ -76,6 +78,10 @@ func New(ctx context.Context, j *state.Job, net *nn.Net, set *data.Set, lazy *da
 	}
 	c := assemble(j, net, set, inputs, pool)
 	c.feed.job, c.feed.lazy = j.ID, lazy
+	c.feed.onlyFetches = j.Recipe.Simulated() > 0 && failpoint.Speeds() != failpoint.Speed{}
+	if c.frontDigest, err = frontDigestOf(j.Recipe, set.Manifest, in); err != nil {
+		return nil, err
+	}
 	if err := c.prepareClasses(ctx); err != nil {
 		return nil, err
 	}
@@ -110,7 +116,7 @@ func (c *Computer) LimitEvaluation(examples int) {
 // earlier plan are discarded unless this plan starts with them.
 func (c *Computer) Plan(t int, nodes []tree.Node) {
 	c.enter(t)
-	if c.job.Recipe.Simulated() > 0 {
+	if c.sleeps() {
 		c.planned = 0
 		for _, n := range nodes {
 			c.planned += n.High - n.Low
@@ -150,8 +156,10 @@ func (c *Computer) Params(s *optim.State, t int) []float32 {
 func (c *Computer) Node(params []float32, t int, n tree.Node, grad []float32, final func(from int)) digest.Sums {
 	c.pass.StartAt(c.feed.cutAt(t))
 	switch {
-	case c.job.Recipe.Simulated() > 0:
+	case c.sleeps():
 		return c.simulated(t, n, grad)
+	case c.feed.onlyFetches && c.feed.cutAt(t).Operators == 0:
+		return c.atSpeed(t, n, grad)
 	case c.job.Sequence.At(t).Evaluation:
 		failpoint.PassIn(c.job.ID, failpoint.Evaluate)
 		return digest.Sums(c.evaluate(params, t, n, grad))

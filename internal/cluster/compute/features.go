@@ -49,12 +49,12 @@ type lookup struct {
 // shelfOf returns the shelf for the examples of a step whose stage has the given cut, or nil.
 func (f *feed) shelfOf(t int, cut nn.Cut) *shelf {
 	step := f.sequence.At(t)
-	if f.store == nil || step.Final || !step.Evaluation && !models.Repeats(f.recipe.AugmentAt(t)) {
+	if f.store == nil || !step.Evaluation && !models.Repeats(f.recipe.AugmentAt(t)) {
 		return nil
 	}
 	stage := f.recipe.StageAt(t).Index
 	for _, sh := range f.store.shelves {
-		if sh.Cut == cut && sh.Evaluation == step.Evaluation && sh.holdsIn(stage) {
+		if sh.Cut == cut && sh.Evaluation == step.Evaluation && sh.Final == step.Final && sh.holdsIn(stage) {
 			return sh
 		}
 	}
@@ -128,7 +128,7 @@ func (c *Computer) toFeatures(params []float32, b *nn.Batch) {
 	}
 	if len(b.Labels) > 0 {
 		cuts, keep := c.keeping(p, cut)
-		c.pass.Viewer(views).Features(params, !p.step.Evaluation, *b, cuts, func(at, k, view int, values []float32) {
+		c.forward(views, params, !p.step.Evaluation, *b, cuts, func(at, k, view int, values []float32) {
 			e := example{values, p.labels[k]}
 			if keep(at, k, view, e); cuts[at] == cut {
 				set(p.place(k), view, e)
@@ -136,6 +136,22 @@ func (c *Computer) toFeatures(params []float32, b *nn.Batch) {
 		})
 	}
 	b.Images, b.Labels, b.Ready = c.features, c.labels, nil
+}
+
+// forward passes a batch through the frozen layers: see nn.Viewer.Features.
+func (c *Computer) forward(views nn.Views, params []float32, training bool, b nn.Batch, cuts []nn.Cut, see func(cut, example, view int, values []float32)) {
+	c.forwarded += len(b.Labels) * views.Len()
+	if c.feed.onlyFetches {
+		forwardAtSpeed(views, b, cuts, see)
+	} else {
+		c.pass.Viewer(views).Features(params, training, b, cuts, see)
+	}
+}
+
+// Forwarded returns how many images have passed through frozen first layers since the last call.
+func (c *Computer) Forwarded() (images int) {
+	images, c.forwarded = c.forwarded, 0
+	return images
 }
 
 // keeping returns the cuts at which to take the features of a block's prepared examples, which end
@@ -152,7 +168,7 @@ func (c *Computer) keeping(p *prepared, own nn.Cut) (cuts []nn.Cut, keep func(at
 		case !sh.holdsIn(stage):
 		case sh.Cut == c.feed.cuts[stage].of(sh.Evaluation) && sh.Epoch > p.step.Epoch:
 			first = append(first, sh)
-		case sh.Evaluation == p.step.Evaluation && sh.Cut.Operators < own.Operators:
+		case sh.Evaluation == p.step.Evaluation && sh.Final == p.step.Final && sh.Cut.Operators < own.Operators:
 			cuts, shelves = append(cuts, sh.Cut), append(shelves, sh)
 		}
 	}

@@ -25,7 +25,7 @@ func (s *counted) Example(i int, pixels []byte) int {
 	return s.patterns.Example(i+s.Len(), pixels)
 }
 
-const frozenTrain, frozenTest = 21, 5
+const frozenTrain, frozenVal, frozenTest = 21, 3, 5
 
 // frozenRecipe has six epochs of a network whose layers 0 and 2 are convolutions.
 func frozenRecipe() job.Recipe {
@@ -59,6 +59,9 @@ func newFrozenJob(t *testing.T, r job.Recipe, setUp func(*Computer)) *frozenJob 
 	}
 	net.Init(1, f.params)
 	set := &data.Set{Manifest: data.Manifest{Train: frozenTrain, Test: frozenTest, Channels: 3, Height: 6, Width: 6}, Train: f.train, Test: f.test}
+	if r.Data.Val > 0 {
+		set.Manifest.Val, set.Val = frozenVal, &counted{patterns: patterns{frozenVal}}
+	}
 	for i := range f.computers {
 		c, err := New(t.Context(), f.job, net, set, nil, kernels.NewPool(1))
 		if err != nil {

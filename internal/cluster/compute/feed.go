@@ -1,6 +1,7 @@
 package compute
 
 import (
+	"iter"
 	"runtime"
 	"slices"
 	"sync"
@@ -39,6 +40,13 @@ type feed struct {
 	lazy   *data.Lazy // nil if the whole set is in memory
 	looked [2]int     // epoch and window of the last prefetch; starts with epoch −1
 
+	onlyFetches bool           // examples are not prepared, because the machine is simulated
+	loader      Loader         // nil unless examples are streamed
+	announced   map[block]bool // to the loader, and not begun before the last block
+
+	step       int         // of the plan
+	nodes      []tree.Node // likewise
+	piece      int         // see follow
 	plan       []block
 	next       int // index in plan
 	now, ahead *prepared
@@ -99,32 +107,46 @@ const largestBlockBytes = 10_000_000
 // the same plan needs in the next step. The blocks of an evaluation have a
 // multiple of piece examples, unless that is too large.
 func (f *feed) follow(t int, nodes []tree.Node, piece int) {
-	f.plan, f.next = f.plan[:0], 0
-	for _, n := range nodes {
-		f.add(t, n, piece)
-	}
+	f.step, f.nodes, f.piece, f.next = t, append(f.nodes[:0], nodes...), piece, 0
+	f.plan = slices.AppendSeq(f.plan[:0], f.blocks(t, nodes))
 	if t+1 < f.sequence.Len() {
-		end := len(f.plan)
-		f.add(t+1, nodes[0], piece)
-		f.plan = f.plan[:min(end+1, len(f.plan))]
+		for b := range f.blocks(t+1, nodes[:1]) {
+			f.plan = append(f.plan, b)
+			break
+		}
 	}
 }
 
-func (f *feed) add(t int, n tree.Node, piece int) {
-	if f.recipe.Local() && !f.sequence.At(t).Evaluation {
-		f.addRound(t, n)
-		return
+// blocks yields the blocks of some nodes of step t.
+func (f *feed) blocks(t int, nodes []tree.Node) iter.Seq[block] {
+	return func(yield func(block) bool) {
+		evaluation := f.sequence.At(t).Evaluation
+		for _, n := range nodes {
+			if f.recipe.Local() && !evaluation {
+				if !f.roundBlocks(t, n, yield) {
+					return
+				}
+				continue
+			}
+			first, end := f.positions(t, n)
+			count := end - first
+			size := count
+			if evaluation {
+				size = f.forwardBlock()
+			}
+			for low := 0; low < count; low += size {
+				if !yield(block{t, n, low, min(low+size, count)}) {
+					return
+				}
+			}
+		}
 	}
-	first, end := f.positions(t, n)
-	count := end - first
-	size := count
-	if f.sequence.At(t).Evaluation {
-		size = max(1, evaluationBytes/4/f.inputs.Len()/piece) * piece
-		size = min(size, max(1, largestBlockBytes/4/f.inputs.Len()))
-	}
-	for low := 0; low < count; low += size {
-		f.plan = append(f.plan, block{t, n, low, min(low+size, count)})
-	}
+}
+
+// forwardBlock returns the number of examples in a block that no backward pass follows.
+func (f *feed) forwardBlock() int {
+	size := max(1, evaluationBytes/4/f.inputs.Len()/f.piece) * f.piece
+	return min(size, max(1, largestBlockBytes/4/f.inputs.Len()))
 }
 
 // positions returns the positions [low, high) of a node's examples.
@@ -167,12 +189,8 @@ func (f *feed) begin() bool {
 		return true
 	}
 	f.stop()
-	low, _ := f.positions(b.step, b.node)
-	p.block, p.step, p.first = b, f.sequence.At(b.step), low+b.low
-	if !p.step.Evaluation {
-		p.order = f.order.of(p.step.Epoch)
-	}
-	n := f.look(p)
+	f.announce()
+	n := f.locate(p, b)
 	if n > 0 && !p.step.Evaluation {
 		f.lookAhead(p)
 	}
@@ -187,6 +205,16 @@ func (f *feed) begin() bool {
 	}
 	p.over.Store(false)
 	return true
+}
+
+// locate sets p to a block's place in its split, and returns how many examples it has to prepare.
+func (f *feed) locate(p *prepared, b block) int {
+	low, _ := f.positions(b.step, b.node)
+	p.block, p.step, p.first = b, f.sequence.At(b.step), low+b.low
+	if !p.step.Evaluation {
+		p.order = f.order.of(p.step.Epoch)
+	}
+	return f.look(p)
 }
 
 // stop cancels the preparation of the block ahead and discards it.
@@ -242,6 +270,9 @@ func (f *feed) fill(p *prepared, low, high int) {
 	size := f.inputs.Len()
 	indices, images, labels := p.indices[low:high], p.images[low*size:high*size], p.labels[low:high]
 	switch {
+	case f.onlyFetches:
+		f.fetch(p.step, indices)
+		return
 	case p.step.Evaluation:
 		f.inputs.Evaluate(f.evaluated(p.step), indices, images, labels)
 	case f.order.balance != nil:

@@ -88,6 +88,13 @@ func (s *store) close(bytes int64) {
 	}
 }
 
+// holds reports whether the store may grow to so many bytes.
+func (s *store) holds(bytes int64) bool {
+	s.kept.lock.Lock()
+	defer s.kept.lock.Unlock()
+	return bytes <= min(s.offered, s.kept.limit-s.kept.used+s.used)
+}
+
 func (s *store) count(bytes int64) { s.used, s.kept.used = s.used+bytes, s.kept.used+bytes }
 
 // empty frees the shelves for which drop returns true.

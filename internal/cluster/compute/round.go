@@ -75,16 +75,17 @@ func (c *Computer) replicaAt(params []float32, t int) *optim.Replica {
 	return c.replica
 }
 
-// addRound plans a block for each local step of a node's replicas.
-func (f *feed) addRound(t int, n tree.Node) {
+// roundBlocks yields a block for each local step of a node's replicas, until yield returns false.
+func (f *feed) roundBlocks(t int, n tree.Node, yield func(block) bool) bool {
 	first, _ := f.positions(t, n)
 	for m := n.Low; m < n.High; m++ {
 		for k := range f.sequence.Batches(t) {
-			if low, high := f.sequence.LocalPositions(t, m, k); low < high {
-				f.plan = append(f.plan, block{t, n, low - first, high - first})
+			if low, high := f.sequence.LocalPositions(t, m, k); low < high && !yield(block{t, n, low - first, high - first}) {
+				return false
 			}
 		}
 	}
+	return true
 }
 
 func (c *Computer) abandoned() bool {

@@ -82,7 +82,8 @@ type armament struct {
 func Arm(value string) error {
 	armed.Store(nil)
 	traps.Store(nil)
-	if value == "" || armInJobs(value) {
+	speed.Store(nil)
+	if value == "" || armSpeed(value) || armInJobs(value) {
 		return nil
 	}
 	name, n := counted(value)

@@ -14,6 +14,7 @@ import (
 const (
 	Build        Point = "build"         // a worker is about to build the network and load the data
 	Examples     Point = "examples"      // a thread prepares examples
+	Extract      Point = "extract"       // a worker computes features to share
 	Compute      Point = "compute"       // a worker computes a node of a training step
 	Evaluate     Point = "evaluate"      // a worker computes a node of an evaluation
 	WorkerUpdate Point = "worker-update" // a worker has a gradient to apply, or a chunk to add
@@ -21,7 +22,7 @@ const (
 	Update       Point = "update"        // a coordinator has applied a gradient
 )
 
-var inJobs = []Point{Build, Examples, Compute, Evaluate, WorkerUpdate, Initialise, Update}
+var inJobs = []Point{Build, Examples, Extract, Compute, Evaluate, WorkerUpdate, Initialise, Update}
 
 // traps are the points in jobs that are armed, or nil.
 var traps atomic.Pointer[[]*trap]

@@ -124,6 +124,10 @@ type Worker struct {
 	Computing, Waiting prometheus.Counter
 	// Joins counts the jobs that it has joined, the same one again included.
 	Joins prometheus.Counter
+	// DataBytes counts the examples and shards that it has downloaded.
+	DataBytes prometheus.Counter
+	// Features counts the images that it has passed through frozen first layers.
+	Features prometheus.Counter
 }
 
 // NewWorker returns a worker's metrics, all 0.
@@ -136,7 +140,9 @@ func NewWorker() *Worker {
 		Computing: seconds.WithLabelValues("computing"),
 		Waiting:   seconds.WithLabelValues("waiting"),
 		Joins:     counter("convoy_worker_joins_total", "Jobs joined."),
+		DataBytes: counter("convoy_worker_data_bytes_total", "Bytes of data sets downloaded."),
+		Features:  counter("convoy_worker_features_total", "Images passed through frozen first layers here."),
 	}
-	w.registry.MustRegister(seconds, w.Steps, w.Images, w.Joins)
+	w.registry.MustRegister(seconds, w.Steps, w.Images, w.Joins, w.DataBytes, w.Features)
 	return w
 }

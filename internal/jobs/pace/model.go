@@ -11,6 +11,7 @@ import (
 type Cost struct {
 	Training, Evaluation Pass
 	Update               float64 // one step of the optimizer
+	Extraction           float64 // before the first step: the frozen work of all shared passes
 }
 
 // Pass is the work for one example.
@@ -18,6 +19,7 @@ type Pass struct {
 	Always float64
 	Frozen float64 // which the feature cache saves once it has the example
 	Since  int     // index of the stage in which the cache begins to fill
+	Shared bool    // an extraction fills it
 }
 
 // Steps of one kind are equally fast for their work.
@@ -75,7 +77,16 @@ func (m model) step(t int) load {
 	if step := m.seq.At(t); step.Evaluation {
 		return m.evaluations(s, step.Epoch, step.Epoch+1)
 	}
-	return m.training(s, n, n+1)
+	l := m.training(s, n, n+1)
+	if first := m.extraction(s); n == s.First && first.work > 0 {
+		return load{first.kind, first.work + l.work}
+	}
+	return l
+}
+
+// extraction returns the work before a stage's first step.
+func (m model) extraction(s job.StageSpan) load {
+	return load{kind{stage: s.Index}, m.costs[s.Index].Extraction}
 }
 
 // from returns the work of step t and all later ones. It takes equal epochs together.
@@ -84,6 +95,9 @@ func (m model) from(t int) (all []load) {
 		return nil
 	}
 	for _, s := range m.stages {
+		if s.First >= m.seq.TrainingBefore(t) {
+			all = append(all, m.extraction(s))
+		}
 		for n := max(s.First, m.seq.TrainingBefore(t)); n < s.End; {
 			end := s.End
 			if m.costs[s.Index].Training.Frozen > 0 && m.missing(s, n) > 0 {
@@ -102,7 +116,10 @@ func (m model) from(t int) (all []load) {
 	if m.seq.Val > 0 {
 		last := len(m.stages) - 1
 		pass, views := m.costs[last].Evaluation, m.recipe.Views(m.seq.ModelStep()).Len()
-		all = append(all, load{kind{stage: last, evaluation: true}, float64(m.seq.Test*views) * (pass.Always + pass.Frozen)})
+		if pass.Shared {
+			pass.Frozen = 0
+		}
+		all = append(all, load{kind{last, true, pass.Shared}, float64(m.seq.Test*views) * (pass.Always + pass.Frozen)})
 	}
 	return all
 }
@@ -125,6 +142,9 @@ func (m model) training(s job.StageSpan, first, end int) load {
 func (m model) missing(s job.StageSpan, n int) float64 {
 	const negligible = 0.01
 	pass := m.costs[s.Index].Training
+	if pass.Shared {
+		return 0
+	}
 	since := m.filling(pass)
 	epochs := n/m.per - since/m.per
 	if pass.Frozen == 0 || epochs <= 0 {
@@ -149,7 +169,7 @@ func (m model) filling(p Pass) int { return max(m.stages[p.Since].First, m.empti
 func (m model) evaluations(s job.StageSpan, first, end int) load {
 	pass, t := m.costs[s.Index].Evaluation, stepOf(m.seq, (first+1)*m.per)-1
 	views := m.recipe.Views(t)
-	warm := pass.Frozen > 0 && first > m.filling(pass)/m.per && views == m.recipe.Views(t-m.seq.PerEpoch())
+	warm := pass.Shared || pass.Frozen > 0 && first > m.filling(pass)/m.per && views == m.recipe.Views(t-m.seq.PerEpoch())
 	each := pass.Always
 	if !warm {
 		each += pass.Frozen

@@ -93,6 +93,18 @@ func (p *Pace) Left() time.Duration {
 	return time.Duration(min(seconds, 1e9) * float64(time.Second))
 }
 
+// LeftDuring is Left while the next step waits for its extraction, which has gone from one share
+// of its work to another in some time.
+func (p *Pace) LeftDuring(from, to float64, took time.Duration) time.Duration {
+	work := p.extraction(p.recipe.StageAt(p.next)).work
+	if to <= from || work == 0 || took < Least {
+		return p.Left()
+	}
+	during := *p
+	during.usual, during.took = rate{work: (to - from) * work, seconds: took.Seconds()}, took
+	return max(0, during.Left()-time.Duration(to/(to-from)*float64(took)))
+}
+
 func (p *Pace) seconds(l load) float64 {
 	if r := cmp.Or(p.rates[l.kind], p.usual); r.work > 0 {
 		return l.work * r.seconds / r.work

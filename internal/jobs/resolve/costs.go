@@ -27,20 +27,28 @@ func Costs(r job.Recipe) (costs []pace.Cost) {
 	if err != nil {
 		return nil
 	}
+	extracted := make([]bool, len(features))
 	for _, s := range pace.Stages(r) {
 		net, err := models.ForStage(whole, s.Stage)
 		if err != nil {
 			return nil
 		}
 		c := uncached(net)
-		for _, f := range features {
+		for i, f := range features {
 			pass := &c.Training
 			if f.Evaluation {
 				pass = &c.Evaluation
 			}
 			repeats := f.Evaluation || models.Repeats(s.Augmentation(r.Augment))
-			if saved := float64(f.Cut.MACs); repeats && f.First <= s.Index && s.Index <= f.Last && f.Cut == models.CutOf(net, f.Evaluation) {
-				*pass = pace.Pass{Always: pass.Always - saved, Frozen: saved, Since: f.First}
+			if !repeats || s.Index < f.First || f.Last < s.Index || f.Cut != models.CutOf(net, f.Evaluation) {
+				continue
+			}
+			saved := float64(f.Cut.MACs)
+			if f.Shared && !extracted[i] {
+				c.Extraction, extracted[i] = c.Extraction+float64(saved*float64(f.Examples*f.Versions)), true
+			}
+			if !f.Final {
+				*pass = pace.Pass{Always: pass.Always - saved, Frozen: saved, Since: f.First, Shared: f.Shared}
 			}
 		}
 		costs = append(costs, c)

@@ -21,6 +21,7 @@ const (
 	TooManyWorkers = "too_many_workers"
 	ShortSteps     = "short_steps"
 	Coordinators   = "coordinators"
+	Data           = "data"
 )
 
 const (
@@ -76,7 +77,7 @@ func LinksLimit(t *api.Timing, r job.Recipe) (seconds float64, limit bool) {
 // Explain sets t's cause, gain and sentence.
 func Explain(t *api.Timing, r job.Recipe) {
 	s := stepOf(t, r)
-	best := slices.MaxFunc([]finding{s.slowWorker(), s.sending(), s.coordinators()}, func(a, b finding) int { return cmp.Compare(a.gain, b.gain) })
+	best := slices.MaxFunc([]finding{s.data(), s.slowWorker(), s.sending(), s.coordinators()}, func(a, b finding) int { return cmp.Compare(a.gain, b.gain) })
 	switch {
 	case best.gain >= worthNaming:
 	case t.EnoughWorkers > 0:
@@ -102,7 +103,7 @@ func (s step) slowWorker() finding {
 	}
 	slices.SortFunc(known, func(a, b *api.WorkerTiming) int { return cmp.Compare(a.ExampleSeconds, b.ExampleSeconds) })
 	slow, usual, sharing := known[len(known)-1], known[(len(known)-1)/2].ExampleSeconds, s.busy
-	if slow.ExampleSeconds < slowFrom*usual {
+	if slow.ExampleSeconds < slowFrom*usual || slow.DataSeconds > slow.ComputeSeconds/4 {
 		return finding{}
 	}
 	if slow.MicroBatches == 0 {
@@ -112,6 +113,17 @@ func (s step) slowWorker() finding {
 	return finding{SlowWorker, gain, fmt.Sprintf("%s takes %.1f times as long as the others for an example, and computes %d of %d micro-batches: "+
 		"stop other programs on its machine, check its --threads, or replace it, to save up to %s.",
 		slow.Worker, slow.ExampleSeconds/usual, slow.MicroBatches, s.recipe.MicroBatches, s.part(gain*s.StepSeconds))}
+}
+
+// data finds the worker that waits longest for its examples.
+func (s step) data() (f finding) {
+	for _, w := range s.Workers {
+		if gain := s.share(w.DataSeconds); gain > f.gain {
+			f = finding{Data, gain, fmt.Sprintf("Waiting for examples takes %s, longest for %s: faster links or disks for the coordinators, "+
+				"more coordinators, or a larger --cache-size save up to that share.", s.part(w.DataSeconds), w.Worker)}
+		}
+	}
+	return f
 }
 
 func (s step) sending() finding {

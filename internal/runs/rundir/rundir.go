@@ -15,7 +15,8 @@
 //	restoring, restored          the state from a backup, until the new cluster has begun
 //	key/                         the key and the cluster's addresses, after --init, a token or --share
 //	authority/                   the cluster's certificate authority, after --init or --share
-//	data/                        the data sets, in a data.Store
+//	data/                        the data sets, in a data.Store, and the indexes of their shards
+//	features/                    a cache of the outputs of frozen layers
 //	jobs/ID/ledger               the record of the job's steps
 //	jobs/ID/events.log           what `job logs` prints
 //	jobs/ID/measured.json        what the cautions of a finished run follow from
@@ -60,6 +61,7 @@ const (
 	Key       = "key"
 	Authority = "authority"
 	Data      = "data"
+	Features  = "features"
 	Jobs      = "jobs"
 	Plan      = "sweep-plan.json"
 	Table     = "sweep.json"

@@ -44,8 +44,8 @@ func (l *lines) Show(s *api.JobStatus) error {
 func (l *lines) due(now time.Time, s *api.JobStatus) bool {
 	before := l.shown
 	switch {
-	case before == nil:
-		return s.GetHasTrainLoss() || s.GetReason() != ""
+	case before == nil: // an extraction is worth a line once its speed is known
+		return s.GetHasTrainLoss() || s.GetReason() != "" || s.GetExtraction() != nil && s.GetSecondsLeft() > 0
 	case s.GetPhase().Ended() && !before.GetPhase().Ended(), s.GetReason() != "" && s.GetReason() != before.GetReason():
 		return true
 	case s.GetHasTrainLoss() && !before.GetHasTrainLoss():
@@ -53,7 +53,7 @@ func (l *lines) due(now time.Time, s *api.JobStatus) bool {
 	case isNew(s.Test(), before.Test()), isNew(s.GetValidation(), before.GetValidation()):
 		return true
 	}
-	return now.Sub(l.last) >= lineInterval && s.GetStep() != before.GetStep()
+	return now.Sub(l.last) >= lineInterval && (s.GetStep() != before.GetStep() || runs.Extracting(s) != runs.Extracting(before))
 }
 
 // isNew reports whether an evaluation differs from the one before in its leading metric.
@@ -89,6 +89,7 @@ func line(s *api.JobStatus) string {
 	}
 	out += text.If(runs.Left(s) != "", "  "+runs.Left(s)+" left")
 	out += text.If(s.GetPhase() != api.Phase_PHASE_RUNNING, "  "+s.GetPhase().Name())
+	out += text.If(s.GetExtraction() != nil, "  ("+runs.Extracting(s)+")")
 	out += text.If(s.GetReason() != "", "  ("+printable.Text(s.GetReason())+")")
 	return out
 }

@@ -1,6 +1,7 @@
 package progress
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -143,8 +144,8 @@ func (v *view) lines(width int) [][]span {
 	speed := facts("  ", [][2]string{{"images/s", text.Rate(s.GetImagesPerSecond())}, {"left", runs.Left(s)}})
 	lines = append(lines, append(v.bar(min(width-2-speedWidth, 60)), speed...),
 		facts("", append([][2]string{{"loss", text.TrainLoss(s)}}, v.results.of(s, s.Validation == nil || s.HasTest)...)))
-	if s.GetReason() != "" {
-		for _, line := range layout.Wrap(printable.Text(s.GetReason()), width) {
+	if why := cmp.Or(printable.Text(s.GetReason()), runs.Extracting(s)); why != "" {
+		for _, line := range layout.Wrap(why, width) {
 			lines = append(lines, []span{{plain, line}})
 		}
 	}

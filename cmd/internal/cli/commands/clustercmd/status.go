@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +15,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
@@ -57,12 +60,15 @@ func PrintCluster(w io.Writer, s *api.ClusterStatus) error {
 		return out.Err
 	}
 	out.Printf("\n")
-	rows = [][]string{{"WORKER", "THREADS", "JOB", "STATE", "MICRO-BATCHES", "PROBLEM"}}
+	rows = [][]string{{"WORKER", "THREADS", "JOB", "STATE", "MICRO-BATCHES", "DOWNLOADED", "PROBLEM"}}
 	for _, k := range s.GetWorkers() {
 		rows = append(rows, []string{
 			k.GetId(), fmt.Sprint(k.GetThreads()), k.GetJob(), text.If(!k.GetReserve(), heldStep(k.GetJob(), k.GetStep())),
-			shareOf(k), k.GetProblem(),
+			shareOf(k), runs.Loading(k), k.GetProblem(),
 		})
+	}
+	if !slices.ContainsFunc(s.GetWorkers(), func(k *api.WorkerStatus) bool { return k.Loading != nil }) {
+		rows = lists.Map(rows, func(row []string) []string { return slices.Delete(row, 5, 6) })
 	}
 	out.Table(layout.Table{Wrapped: []string{"PROBLEM"}}, rows)
 	return out.Err
@@ -130,6 +136,9 @@ type workerJSON struct {
 	Ranges  []rangeJSON `json:"ranges,omitempty"` // of its micro-batches
 	Reserve bool        `json:"reserve,omitempty"`
 	Problem string      `json:"problem,omitempty"`
+
+	DownloadedBytes uint64  `json:"downloaded_bytes,omitempty"`
+	DataWaitSeconds float64 `json:"data_wait_seconds,omitempty"`
 }
 
 type rangeJSON struct {
@@ -150,6 +159,7 @@ func clusterOf(s *api.ClusterStatus) ClusterJSON {
 	for _, w := range s.GetWorkers() {
 		j.Workers = append(j.Workers, workerJSON{
 			w.GetId(), w.GetJob(), w.GetStep(), w.GetThreads(), w.GetLow(), w.GetHigh(), rangesOf(w), w.GetReserve(), w.GetProblem(),
+			w.GetLoading().GetBytes(), time.Duration(w.GetLoading().GetWaitedNanos()).Seconds(),
 		})
 	}
 	return j

@@ -1,6 +1,7 @@
 package jobcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/jobs/advice"
+	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -100,6 +102,7 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON) error {
 		{"ended", text.Local(s.GetEndedUnixNanos())},
 	}...)
 	for _, row := range [][]string{
+		{"now", runs.Extracting(s)},
 		{"time left", runs.Left(s)},
 		{"best", runs.BestOf(s).Describe(deciding)},
 		{"sums", s.GetSums()},
@@ -159,13 +162,17 @@ func PrintWhy(w io.Writer, s *api.JobStatus) error {
 		if s.GetReason() != "" && !s.GetPhase().Ended() {
 			reason = printable.Text(s.GetReason())
 		}
+		reason = cmp.Or(runs.Extracting(s), reason)
 		_, err := fmt.Fprintf(w, "job %s is %s: %s\n", printable.Text(s.GetJob()), s.GetPhase().Name(), reason)
 		return err
 	}
 	ms := func(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) }
-	rows := [][]string{{"WORKER", "SHARE", "COMPUTE", "SEND", "WAIT", "FOR"}}
+	rows := [][]string{{"WORKER", "SHARE", "COMPUTE", "OF THAT DATA", "SEND", "WAIT", "FOR"}}
 	for _, k := range t.Workers {
-		rows = append(rows, []string{k.Worker, fmt.Sprint(k.MicroBatches), ms(k.ComputeSeconds), ms(k.SendSeconds), ms(k.WaitSeconds), k.WaitsFor})
+		rows = append(rows, []string{k.Worker, fmt.Sprint(k.MicroBatches), ms(k.ComputeSeconds), ms(k.DataSeconds), ms(k.SendSeconds), ms(k.WaitSeconds), k.WaitsFor})
+	}
+	if !slices.ContainsFunc(t.Workers, func(k *api.WorkerTiming) bool { return k.DataSeconds > 0 }) {
+		rows = lists.Map(rows, func(row []string) []string { return slices.Delete(row, 3, 4) })
 	}
 	out := cli.Printer{To: w, Err: cli.Table(w, rows, "FOR")}
 	out.Printf("\n%s\n", t.Why)

@@ -113,7 +113,10 @@ func (f *trainFlags) run(c *cobra.Command) error {
 		f.resume = filepath.Dir(f.resume)
 	}
 	opener := inputs.Opener(c, nil)
-	o := train.Options{Dir: f.out, Threads: f.threads, FeatureMemory: cmp.Or(f.features, -1), Fetch: opener.Fetch, PhotoCache: opener.PhotoCache, Cluster: opener.Cluster}
+	o := train.Options{
+		Dir: f.out, Threads: f.threads, FeatureMemory: cmp.Or(f.features, -1), FeatureCache: cli.UserCache("features"),
+		Fetch: opener.Fetch, PhotoCache: opener.PhotoCache, Cluster: opener.Cluster,
+	}
 	if c.Flags().Changed("workers") {
 		o.Workers = f.workers
 	}

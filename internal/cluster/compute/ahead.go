@@ -1,0 +1,79 @@
+package compute
+
+import (
+	"iter"
+
+	"convoy/data"
+	"convoy/job"
+)
+
+// A Loader fetches examples before they are read.
+type Loader interface {
+	data.Records
+	// Expect begins to fetch examples of a split, in this order.
+	Expect(split string, indices []int)
+	// Window is how many examples may be expected and unread at a time.
+	Window() int
+}
+
+// LoadWith makes the Computer announce the examples that it will read. Call it before the first Plan.
+func (c *Computer) LoadWith(l Loader) { c.feed.loader = l }
+
+// Examples are announced up to stepsAhead steps early, which hides a slow answer. Those of later
+// steps would be fetched in vain whenever the plan changes. Beyond the next block, mostAhead
+// examples are enough for that.
+const stepsAhead, mostAhead = 4, 512
+
+// announce tells the loader the examples of the plan's next block, and of those that follow it
+// if the plan stays.
+func (f *feed) announce() {
+	if f.loader == nil {
+		return
+	}
+	before, window, count := f.announced, f.loader.Window(), 0
+	f.announced = make(map[block]bool, len(before))
+	var p prepared
+	for b := range f.coming() {
+		n := b.high - b.low
+		if count += n; len(f.announced) > 0 && count > window || len(f.announced) > 1 && count > mostAhead {
+			return
+		}
+		if f.announced[b] = true; before[b] {
+			continue
+		}
+		indices := make([]int, min(f.locate(&p, b), window))
+		for k := range indices {
+			indices[k] = p.indexAt(p.place(k))
+		}
+		f.loader.Expect(splitOf(p.step), indices)
+	}
+}
+
+// coming yields the blocks from the plan's next one on, up to stepsAhead after the plan's step.
+func (f *feed) coming() iter.Seq[block] {
+	return func(yield func(block) bool) {
+		for _, b := range f.plan[f.next:] {
+			if b.step == f.step && !yield(b) {
+				return
+			}
+		}
+		for t := f.step + 1; t <= f.step+stepsAhead && t < f.sequence.Len(); t++ {
+			for b := range f.blocks(t, f.nodes) {
+				if !yield(b) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// splitOf returns the name of the split that a step reads.
+func splitOf(step job.Step) string {
+	switch {
+	case step.Validation:
+		return data.Val
+	case step.Evaluation:
+		return data.Test
+	}
+	return data.Train
+}

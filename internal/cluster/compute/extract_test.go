@@ -1,0 +1,162 @@
+package compute
+
+import (
+	"slices"
+	"testing"
+
+	"convoy/data"
+	"convoy/digest"
+	"convoy/internal/numeric/tree"
+	"convoy/job"
+	"convoy/nn"
+)
+
+// sharedRecipe is frozenRecipe with a backbone that is worth sharing.
+func sharedRecipe() job.Recipe {
+	r := frozenRecipe()
+	r.Layers = job.List(nn.Chain{
+		nn.Conv{Out: 128, Kernel: 3, Pad: 1}, nn.Conv{Out: 128, Kernel: 3, Pad: 1}, nn.ReLU{}, nn.GlobalAvgPool{}, nn.Linear{Out: 2},
+	})
+	r.Weights.Freeze, r.Epochs = []string{nn.Backbone}, 3
+	return r
+}
+
+func keepAlone(c *Computer) { c.Keep(NewKept(DefaultKeptBytes), 1<<20) }
+
+// TestExtract: features that another Computer has extracted give the same bits, and no step reads an image.
+func TestExtract(t *testing.T) {
+	for name, change := range map[string]func(r *job.Recipe){
+		"plain":         func(*job.Recipe) {},
+		"mirror images": func(r *job.Recipe) { r.Augment.Flip = true },
+		"views":         func(r *job.Recipe) { r.Evaluation = job.Evaluation{Flip: true, Shift: 1, Views: job.ViewsLast} },
+		"validation":    func(r *job.Recipe) { r.Data.Val = frozenVal },
+		"stages": func(r *job.Recipe) {
+			r.Weights.Freeze, r.Stages = nil, []job.Stage{{Epochs: 1, Freeze: []string{nn.Backbone}}, {Freeze: []string{nn.Backbone}}}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := sharedRecipe()
+			change(&r)
+			steps := r.Sequence().Len()
+			want := newFrozenJob(t, r, fromImages).run(t, 0, steps)
+			helper, f := newFrozenJob(t, r, keepAlone), newFrozenJob(t, r, keepAlone)
+			for k, from := range helper.computers[0].Shared(helper.params, 0) {
+				indices := make([]int, from.Examples)
+				for i := range indices {
+					indices[i] = len(indices) - 1 - i
+				}
+				labels, err := helper.computers[0].feed.set.Labels(t.Context(), from.Split)
+				if err != nil {
+					t.Fatal(err)
+				}
+				for at, values := range from.Extract(helper.params, indices) {
+					if !slices.Equal(values, from.Get(indices[at])) {
+						t.Fatalf("%s example %d is not cached", from.Split, indices[at])
+					}
+					for _, c := range f.computers {
+						c.Shared(f.params, 0)[k].Put(indices[at], labels[indices[at]], values)
+					}
+				}
+			}
+			if !slices.Equal(f.run(t, 0, steps), want) {
+				t.Error("other bits")
+			}
+			if n := f.computers[0].Forwarded() + f.computers[1].Forwarded(); n > 0 {
+				t.Errorf("%d images passed the frozen layers again", n)
+			}
+		})
+	}
+}
+
+// TestSharedKey: the key changes with all that decides the features, and with nothing else.
+func TestSharedKey(t *testing.T) {
+	key := func(change func(*job.Recipe), edit func(params []float32)) digest.Sum {
+		r := sharedRecipe()
+		change(&r)
+		f := newFrozenJob(t, r, keepAlone)
+		edit(f.params)
+		return f.computers[0].Shared(f.params, 0)[0].Key
+	}
+	same, kept := func(*job.Recipe) {}, func([]float32) {}
+	plain := key(same, kept)
+	for name, c := range map[string]struct {
+		key   digest.Sum
+		equal bool
+	}{
+		"training": {key(func(r *job.Recipe) { r.Seed, r.Batch, r.Epochs, r.Optimizer.LR, r.Data.Manifest = 7, 4, 9, 1, "other" }, kept), true},
+		"stages": {key(func(r *job.Recipe) {
+			r.Weights.Freeze, r.Stages = nil, []job.Stage{{Epochs: 1, Freeze: []string{nn.Backbone}}, {}}
+		}, kept), true},
+		"head":          {key(same, func(p []float32) { p[len(p)-1]++ }), true},
+		"backbone":      {key(same, func(p []float32) { p[0]++ }), false},
+		"normalisation": {key(func(r *job.Recipe) { r.Input.Normalize = job.NormalizeImageNet }, kept), false},
+		"algorithm":     {key(func(r *job.Recipe) { r.Algorithm = job.AlgorithmDirect }, kept), false},
+		"mirror images": {key(func(r *job.Recipe) { r.Augment.Flip = true }, kept), false},
+	} {
+		if (c.key == plain) != c.equal {
+			t.Errorf("%s: equal keys is %t", name, !c.equal)
+		}
+	}
+}
+
+func TestNothingIsSharedWithoutRoom(t *testing.T) {
+	f := newFrozenJob(t, sharedRecipe(), func(c *Computer) { c.Keep(NewKept(DefaultKeptBytes), 1000) })
+	if shared := f.computers[0].Shared(f.params, 0); shared != nil {
+		t.Errorf("%d shelves in 1000 bytes", len(shared))
+	}
+}
+
+// announcements is a Loader, and the splits that are read through it.
+type announcements struct {
+	data.Records
+	t        *testing.T
+	window   int
+	expected map[string][]int // and not read yet
+}
+
+func (a *announcements) Window() int { return a.window }
+
+func (a *announcements) Expect(split string, indices []int) {
+	a.expected[split] = append(a.expected[split], indices...)
+	if n := len(a.expected[data.Train]) + len(a.expected[data.Test]); n > a.window {
+		a.t.Errorf("%d examples are expected, the window is %d", n, a.window)
+	}
+}
+
+type announced struct {
+	data.Split
+	name string
+	by   *announcements
+}
+
+func (s announced) Example(i int, pixels []byte) int {
+	if at := slices.Index(s.by.expected[s.name], i); at < 0 {
+		s.by.t.Errorf("%s example %d was not announced", s.name, i)
+	} else {
+		s.by.expected[s.name] = slices.Delete(s.by.expected[s.name], at, at+1)
+	}
+	return s.Split.Example(i, pixels)
+}
+
+// TestAnnounce: exactly the examples that are read are announced, some steps ahead and within the window.
+func TestAnnounce(t *testing.T) {
+	for _, c := range []struct{ window, localSteps, ahead int }{{4, 0, 0}, {100, 0, 13}, {100, 2, 21}} {
+		r := frozenRecipe()
+		r.LocalSteps = c.localSteps
+		f := newFrozenJob(t, r, fromImages)
+		computer, set := f.computers[0], f.computers[0].feed.set
+		a := &announcements{t: t, window: c.window, expected: map[string][]int{}}
+		set.Train, set.Test = announced{set.Train, data.Train, a}, announced{set.Test, data.Test, a}
+		computer.LoadWith(a)
+		for step, n := 0, (tree.Node{Low: 1, High: 2}); step < r.Sequence().Len(); step++ {
+			computer.Plan(step, []tree.Node{n})
+			computer.Node(f.params, step, n, make([]float32, computer.GradientLen(step, n)), nil)
+			if ahead := len(a.expected[data.Train]) + len(a.expected[data.Test]); step == 0 && ahead < c.ahead {
+				t.Errorf("%+v: only %d examples are announced after the first step", c, ahead)
+			}
+		}
+		if left := slices.Concat(a.expected[data.Train], a.expected[data.Test]); len(left) > 0 {
+			t.Errorf("%+v: %v were announced in vain", c, left)
+		}
+	}
+}

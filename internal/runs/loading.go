@@ -1,0 +1,40 @@
+package runs
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"convoy/api"
+	"convoy/internal/system/host"
+	"convoy/internal/text"
+)
+
+// Extracting writes how far a job's workers are with the features of its frozen layers, or "".
+func Extracting(s *api.JobStatus) string {
+	x := s.GetExtraction()
+	if x == nil {
+		return ""
+	}
+	return fmt.Sprintf("computing the frozen layers' features: %s of %s images", text.Grouped(int(x.Done)), text.Grouped(int(x.Total)))
+}
+
+// Loading writes what a worker has downloaded for its job, and how long it has waited for that.
+// It returns "" if there is nothing.
+func Loading(w *api.WorkerStatus) string {
+	l := w.GetLoading()
+	if l == nil {
+		return ""
+	}
+	parts := []string{host.Bytes(int64(l.Bytes))}
+	if l.OfBytes > 0 {
+		parts[0] += " of " + host.Bytes(int64(l.OfBytes))
+	}
+	if waited := time.Duration(l.WaitedNanos); waited >= time.Second {
+		parts = append(parts, "waited "+text.Roughly(waited))
+	}
+	if time.Duration(l.WaitingNanos) >= time.Second {
+		parts = append(parts, "waits now")
+	}
+	return strings.Join(parts, ", ")
+}

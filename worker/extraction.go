@@ -1,0 +1,170 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/cluster/compute"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/system/sleep"
+)
+
+const (
+	// A claim should take a thread about a tenth of a second, so that its call costs little. It has
+	// leastClaim to mostClaim examples, and at most claimBytes of features.
+	claimMACs             = 4e9
+	leastClaim, mostClaim = 16, 1024
+	claimBytes            = 2 << 20
+	// shareLimit allows for a leader that first reads the index of a large set.
+	shareLimit = 2 * time.Minute
+	// After mostFailures calls in a row, a worker goes on by itself. sharePause lies between two.
+	mostFailures = 50
+	sharePause   = 100 * time.Millisecond
+)
+
+// An extraction is this worker's part in the pass that computes a stage's frozen features once for
+// the cluster. The leader's part is in package coordinator. poolLock guards it.
+type extraction struct {
+	stage, differed int
+	shelves         []*compute.Shared // none if the worker goes on by itself
+	request         *api.ShareFeaturesRequest
+	failures        int
+}
+
+// extract takes one turn of an extraction: it computes the examples that it claimed in the last
+// one, while those that it claims now are fetched.
+func (w *Worker) extract(a *assignment, x Extract) {
+	a.poolLock.acquire()
+	defer a.poolLock.release()
+	w.onPool(a, func() {
+		a.forgetIf(x.Differed)
+		if e := a.extraction; e == nil || e.stage != x.Stage || e.differed != x.Differed {
+			a.extraction = w.beginExtraction(a, x)
+		}
+		done := Extracted{Extract: x, Over: true}
+		if len(a.extraction.shelves) > 0 {
+			done.Progress, done.Over = w.takeTurn(a, a.extraction, x)
+		}
+		if a.ctx.Err() == nil {
+			w.post(done)
+		}
+	})
+	w.post(Idle{})
+}
+
+func (w *Worker) beginExtraction(a *assignment, x Extract) *extraction {
+	e := &extraction{stage: x.Stage, differed: x.Differed, shelves: a.computer.Shared(x.State.Params, x.Step)}
+	e.request = &api.ShareFeaturesRequest{Job: a.job.ID, Worker: w.cfg.ID, Incarnation: w.gate.Incarnation, Client: rand.Uint64() | 1, Want: mostClaim}
+	for _, s := range e.shelves {
+		e.request.Shelves = append(e.request.Shelves, &api.FeatureShelf{Key: s.Key[:], Split: s.Split, Floats: uint32(s.Floats)})
+		want := max(leastClaim, a.budget.Threads*max(4, int(claimMACs/float64(s.MACs()))))
+		e.request.Want = min(e.request.Want, uint32(min(want, claimBytes/(4*s.Floats))))
+	}
+	return e
+}
+
+// takeTurn reports whether the pass is over for this worker.
+func (w *Worker) takeTurn(a *assignment, e *extraction, x Extract) (_ *api.Extraction, over bool) {
+	req := e.request
+	req.Download = x.Download
+	reply, err := client.Ask(a.ctx, w.cfg.Replicas, shareLimit, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.ShareFeaturesResponse, error) {
+		return api.NewFeaturesClient(conn).ShareFeatures(ctx, req)
+	})
+	if err == nil {
+		err = e.take(reply)
+	}
+	if err != nil {
+		return nil, w.failedTurn(a, e, err)
+	}
+	e.failures, req.Session, req.Cursor, req.Delivered = 0, reply.Session, reply.Cursor, nil
+	if reply.Done == reply.Total {
+		req.Held = nil // others were faster
+		return nil, len(reply.Features) == 0
+	}
+	if a.data.stream != nil {
+		e.byShelf(reply.Claimed, func(s *compute.Shared, indices []int, _ int) {
+			a.data.stream.Expect(s.Split, slices.DeleteFunc(indices, func(i int) bool { return s.Get(i) != nil }))
+		})
+	}
+	e.byShelf(req.Held, func(s *compute.Shared, indices []int, first int) {
+		deliver := func(i int, values []float32) {
+			req.Delivered = append(req.Delivered, &api.Feature{Example: uint32(first + i), Values: floats.Bytes(values)})
+		}
+		indices = slices.DeleteFunc(indices, func(i int) bool { // a new leader lacks what this worker has
+			values := s.Get(i)
+			if values != nil {
+				deliver(i, values)
+			}
+			return values != nil
+		})
+		for k, values := range s.Extract(x.State.Params, indices) {
+			deliver(indices[k], values)
+		}
+	})
+	req.Held = reply.Claimed
+	return &api.Extraction{Done: reply.Done, Total: reply.Total}, false
+}
+
+// failedTurn reports whether the worker gives the pass up. It then computes the features that it
+// lacks when a step needs them.
+func (w *Worker) failedTurn(a *assignment, e *extraction, err error) (over bool) {
+	refused := slices.Contains([]codes.Code{codes.FailedPrecondition, codes.InvalidArgument, codes.PermissionDenied, codes.Unimplemented}, status.Code(err))
+	if e.failures++; !refused && e.failures < mostFailures {
+		sleep.For(a.ctx, sharePause)
+		return false
+	}
+	w.cfg.Log.Info("features are not shared", zap.String("job", a.job.ID), zap.Error(err))
+	e.shelves = nil
+	return true
+}
+
+// locate returns the shelf of an example of the pass, and the number of the shelf's first one.
+func (e *extraction) locate(example uint32) (_ *compute.Shared, first int) {
+	for _, s := range e.shelves {
+		if int(example) < first+s.Examples {
+			return s, first
+		}
+		first += s.Examples
+	}
+	return nil, first
+}
+
+// byShelf calls f for each run of examples on one shelf, with their indices in its split.
+func (e *extraction) byShelf(examples []uint32, f func(s *compute.Shared, indices []int, first int)) {
+	for len(examples) > 0 {
+		s, first := e.locate(examples[0])
+		var indices []int
+		for ; len(examples) > 0 && first <= int(examples[0]) && int(examples[0]) < first+s.Examples; examples = examples[1:] {
+			indices = append(indices, int(examples[0])-first)
+		}
+		f(s, indices, first)
+	}
+}
+
+var errOtherPass = errors.New("the leader's answer does not fit the job")
+
+// take checks a reply, and caches its features.
+func (e *extraction) take(reply *api.ShareFeaturesResponse) error {
+	if slices.ContainsFunc(reply.Claimed, func(example uint32) bool { s, _ := e.locate(example); return s == nil }) {
+		return errOtherPass
+	}
+	for _, f := range reply.Features {
+		s, first := e.locate(f.Example)
+		values, err := floats.View(f.Values)
+		if s == nil || err != nil || len(values) != s.Floats {
+			return errOtherPass
+		}
+		s.Put(int(f.Example)-first, int32(f.Label), values)
+	}
+	return nil
+}
