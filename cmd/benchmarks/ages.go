@@ -34,7 +34,7 @@ func ageInGit(revision string) age {
 // warning returns the sentence that marks a page's figures as old, or "".
 func (a age) warning(page string) string {
 	switch {
-	case page == clusters && a != age{}:
+	case (page == clusters || page == dataPage) && a != age{}:
 		return fmt.Sprintf(" **Older code:** at least %d of the later commits changed the cluster, and %d the kernels or layers.", a.Cluster, a.Kernels)
 	case a.Kernels > 0:
 		return fmt.Sprintf(" **Older kernels:** at least %d of the later commits changed the kernels or layers.", a.Kernels)

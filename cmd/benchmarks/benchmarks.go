@@ -34,6 +34,7 @@ func parts() []part {
 	return []part{
 		stepsPart(), trainPart(), inferencePart(), roundingPart(), accuracyPart(), fineTuningPart(),
 		recoveryPart(), replicasPart(), keysPart(), ddpPart(), computingPart(), sleepingPart(), bytesPart(), unevenPart(), roundsPart(),
+		streamingPart(), wholeJobsPart(),
 	}
 }
 
@@ -42,7 +43,7 @@ func Main() {
 	var m machine
 	flag.IntVar(&m.turns, "turns", 5, "how often each figure is measured")
 	flag.BoolVar(&m.disturbed, "disturbed", false, "accept figures although other processes use the cores")
-	flag.StringVar(&m.photos, "photos", "", "for accuracy and fine-tuning: a folder with train/CLASS/FILE and test/CLASS/FILE")
+	flag.StringVar(&m.photos, "photos", "", "for accuracy, fine-tuning and whole-jobs: a folder with train/CLASS/FILE and test/CLASS/FILE")
 	flag.StringVar(&m.runs, "runs", "", "for rounds: folders of ResNet-20's runs with commas between them, the synchronous one first")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)

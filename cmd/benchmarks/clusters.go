@@ -94,13 +94,19 @@ func withKeys(ctx context.Context, m *machine, batch string) (_ []row, err error
 func speedOfJob(ctx context.Context, c *client.Client, s client.Submission) (float64, error) {
 	last, err := c.Submit(ctx, s)
 	if err == nil {
-		err = c.Watch(ctx, last.Job, func(s *api.JobStatus) error {
-			last = s
-			return nil
-		})
+		last, err = finished(ctx, c, last.Job)
 	}
+	return last.GetImagesPerSecond(), err
+}
+
+// finished waits for the end of a job, and returns an error unless it has finished.
+func finished(ctx context.Context, c *client.Client, id string) (last *api.JobStatus, err error) {
+	err = c.Watch(ctx, id, func(s *api.JobStatus) error {
+		last = s
+		return nil
+	})
 	if err == nil && last.Phase != api.Phase_PHASE_FINISHED {
 		err = fmt.Errorf("job %s is %s: %s", last.Job, last.Phase.Name(), last.Reason)
 	}
-	return last.GetImagesPerSecond(), err
+	return last, err
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"convoy/cmd/internal/cli"
+	"convoy/internal/cluster/failpoint"
 	"convoy/internal/system/host"
 )
 
@@ -34,10 +35,11 @@ const (
 
 // machine runs programs and watches what else uses the cores.
 type machine struct {
-	turns     int
-	disturbed bool // disturbed measurements count
-	photos    string
-	runs      string
+	turns      int
+	disturbed  bool // disturbed measurements count
+	photos     string
+	runs       string
+	photoSpeed failpoint.Speed // once it is measured
 
 	// Of the current subject:
 	others []float64 // cores that other processes used, for each call

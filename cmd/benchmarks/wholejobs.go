@@ -1,0 +1,159 @@
+package benchmarks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/cmd/internal/lab/local"
+	"convoy/internal/cluster/failpoint"
+	"convoy/internal/jobs/source"
+	"convoy/job"
+	"convoy/train"
+)
+
+// wholeJobs has the settings of each subject on eight machines, and on one.
+var wholeJobs = map[string]struct{ eight, one []string }{
+	"head":         {[]string{"model.freeze=backbone"}, []string{"model.freeze=backbone"}},
+	"head-planned": {[]string{"model.freeze=backbone", "plan_for=8"}, []string{"model.freeze=backbone"}},
+	"all-layers":   {[]string{"plan_for=8"}, nil},
+}
+
+func wholeJobsPart() part {
+	return part{
+		name: "whole-jobs", heading: "Fine-tuning on eight machines, with simulated computation", page: dataPage,
+		subjects: []string{"head", "head-planned", "all-layers"}, measure: wholeJob,
+		columns: append(labels("job", "photos", "ms for a photo: forward, training"),
+			figure("one machine, seconds", "one"), figure("eight", "eight"), ratio("speed-up", "one", "eight")),
+	}
+}
+
+// tuning returns the job file that fine-tunes ResNet-18 on the photos.
+func (m *machine) tuning(settings ...string) (job.File, error) {
+	return job.ParseOverrides(append([]string{"model.name=resnet18", "model.pretrained=true", "data.name=photos", "data.dir=" + m.photos}, settings...)...)
+}
+
+// wholeJob runs a job from its submission to its last checkpoint, in turn in one process and on a new
+// cluster. Both sleep in place of the network's passes, for as long as this machine takes.
+func wholeJob(ctx context.Context, m *machine, subject string) (_ []row, err error) {
+	if m.photos == "" {
+		return nil, errors.New("name the photos with --photos")
+	}
+	if m.photoSpeed == (failpoint.Speed{}) {
+		if m.photoSpeed, err = m.measureSpeed(ctx); err != nil {
+			return nil, err
+		}
+	}
+	const simulated = "simulate_compute_ms=1"
+	one, err := m.tuning(append(wholeJobs[subject].one, simulated)...)
+	eight, failed := m.tuning(append(wholeJobs[subject].eight, simulated)...)
+	if err = errors.Join(err, failed); err != nil {
+		return nil, err
+	}
+	j, err := source.Opener{}.Job(ctx, eight)
+	if err != nil {
+		return nil, err
+	}
+	defer j.Close()
+	s, d := m.photoSpeed, j.Recipe.Data
+	speed := fmt.Sprintf("speed:%v:%v", s.Forward, s.Training)
+	r := newRow(subject, d.Train+d.Val+d.Test, fmt.Sprintf("%.1f, %.1f", 1000*s.Forward.Seconds(), 1000*s.Training.Seconds()))
+	return []row{r}, m.inTurn(func() error {
+		err := errors.Join(failpoint.Arm(speed), inProcess(ctx, one, func(ctx context.Context, c *client.Client, id string) error {
+			return addDuration(ctx, c, id, r, "one")
+		}))
+		return errors.Join(err, failpoint.Arm(""))
+	}, func() error {
+		c, err := startMachines(ctx, func(string) []string { return []string{failpoint.Variable + "=" + speed} })
+		if err != nil {
+			return err
+		}
+		return errors.Join(onMachines(ctx, c, j.Submission("", ""), r), c.Close())
+	})
+}
+
+func onMachines(ctx context.Context, c *local.Cluster, s client.Submission, r row) error {
+	if err := errors.Join(upload(ctx, c, s), coldWorkers(ctx, c)); err != nil {
+		return err
+	}
+	status, err := submit(ctx, c.Client(), s)
+	if err != nil {
+		return err
+	}
+	return addDuration(ctx, c.Client(), status.Job, r, "eight")
+}
+
+// addDuration waits for a job, and adds the time from its submission to its end to a figure.
+func addDuration(ctx context.Context, c *client.Client, id string, r row, figure string) error {
+	s, err := finished(ctx, c, id)
+	if err == nil {
+		r.add(figure, time.Duration(s.EndedUnixNanos-s.SubmittedUnixNanos).Seconds())
+	}
+	return err
+}
+
+// inProcess trains a job as `coordinator train` does, and meanwhile calls see. It stops the job
+// once see returns.
+func inProcess(ctx context.Context, f job.File, see func(ctx context.Context, c *client.Client, id string) error) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	around := func(life context.Context, c *client.Client, run func(context.Context) error) error {
+		ended := make(chan error, 1)
+		go func() { ended <- run(life) }()
+		var jobs []*api.JobStatus
+		for len(jobs) == 0 && len(ended) == 0 {
+			time.Sleep(100 * time.Millisecond)
+			jobs, _ = c.List(life) // it may not lead yet
+		}
+		var err error
+		if len(jobs) > 0 {
+			err = see(life, c, jobs[0].Job)
+		}
+		stop()
+		if failed := <-ended; len(jobs) == 0 {
+			return failed
+		}
+		return err
+	}
+	return inScratch(func(dir string) error {
+		_, err := train.Run(ctx, f, train.Options{Dir: filepath.Join(dir, "run"), Threads: cores, Around: around})
+		return err
+	})
+}
+
+// measuredSteps is how many steps of all layers measureSpeed waits for.
+const measuredSteps = 24
+
+var errMeasured = errors.New("measured")
+
+// measureSpeed begins the default job for real. Its first step waits for the features of all
+// photos, and later ones train all layers.
+func (m *machine) measureSpeed(ctx context.Context) (speed failpoint.Speed, err error) {
+	f, err := m.tuning()
+	if err != nil {
+		return speed, err
+	}
+	err = inProcess(ctx, f, func(ctx context.Context, c *client.Client, id string) error {
+		var r job.Recipe
+		err := c.Watch(ctx, id, func(s *api.JobStatus) (err error) {
+			if r, err = job.ParseRecipe([]byte(s.Recipe)); err != nil || s.Timing == nil || r.Sequence().TrainingBefore(int(s.Step)) < r.LastStage().First+measuredSteps {
+				return err
+			}
+			speed.Training = time.Duration(s.Timing.Workers[0].ExampleSeconds * float64(time.Second))
+			return errMeasured
+		})
+		if !errors.Is(err, errMeasured) {
+			return errors.Join(err, errors.New("the job is too short to measure: take 4,000 photos"))
+		}
+		for row, err := range c.Rows(ctx, id, 0) {
+			speed.Forward = time.Duration(row.GetTookUs()) * time.Microsecond / time.Duration(r.Data.Train+r.Data.Test)
+			return err
+		}
+		return nil
+	})
+	return speed, err
+}
