@@ -76,7 +76,7 @@ func (s *jobShell) progress() *progress {
 	return p
 }
 
-// extracting is when an extraction was first seen, and how far it was.
+// extracting is when an extraction was first seen with results, and how far it was.
 type extracting struct {
 	since time.Duration
 	first *api.Extraction
@@ -84,7 +84,7 @@ type extracting struct {
 
 // left returns the job's time left, judged by the speed of its extraction.
 func (e *extracting) left(now time.Duration, x *api.Extraction, p *pace.Pace) time.Duration {
-	if e.first == nil || x.Done < e.first.Done {
+	if e.first.GetDone() == 0 || x.Done < e.first.Done {
 		*e = extracting{now, x}
 	}
 	return p.LeftDuring(float64(e.first.Done)/float64(x.Total), float64(x.Done)/float64(x.Total), now-e.since)

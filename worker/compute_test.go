@@ -52,7 +52,7 @@ func TestJobsTakeTurns(t *testing.T) {
 			t.Fatal(err)
 		}
 		about := data.Manifest{Train: 37, Channels: 1, Height: 1, Width: 1}
-		a, err := w.assign(t.Context(), j, net, &data.Set{Manifest: about, Train: slow(37), Test: slow(3)}, nil, w.pool)
+		a, err := w.assign(t.Context(), j, net, jobData{set: &data.Set{Manifest: about, Train: slow(37), Test: slow(3)}}, w.pool)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -99,7 +99,7 @@ func TestPoolLock(t *testing.T) {
 func TestEarly(t *testing.T) {
 	ctx, end := context.WithCancel(context.Background())
 	var posted []int
-	post := func(ev Event) { posted = append(posted, ev.(Computed).From) }
+	post := func(c Computed) { posted = append(posted, c.From) }
 	part := Computed{Data: make([]float32, 40)}
 	if early(ctx, Compute{ChunkFloats: 40}, part, post) != nil {
 		t.Error("one chunk is posted before it is final")

@@ -3,7 +3,7 @@ package worker
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
+	"hash/maphash"
 	"slices"
 	"time"
 
@@ -64,7 +64,8 @@ func (w *Worker) extract(a *assignment, x Extract) {
 
 func (w *Worker) beginExtraction(a *assignment, x Extract) *extraction {
 	e := &extraction{stage: x.Stage, differed: x.Differed, shelves: a.computer.Shared(x.State.Params, x.Step)}
-	e.request = &api.ShareFeaturesRequest{Job: a.job.ID, Worker: w.cfg.ID, Incarnation: w.gate.Incarnation, Client: rand.Uint64() | 1, Want: mostClaim}
+	random := maphash.String(maphash.MakeSeed(), w.cfg.ID) | 1
+	e.request = &api.ShareFeaturesRequest{Job: a.job.ID, Worker: w.cfg.ID, Incarnation: w.gate.Incarnation, Client: random, Want: mostClaim}
 	for _, s := range e.shelves {
 		e.request.Shelves = append(e.request.Shelves, &api.FeatureShelf{Key: s.Key[:], Split: s.Split, Floats: uint32(s.Floats)})
 		want := max(leastClaim, a.budget.Threads*max(4, int(claimMACs/float64(s.MACs()))))

@@ -25,7 +25,7 @@ func TestRefusals(t *testing.T) {
 	}
 	far := head(k)
 	far.GetHead().Step = 1 << 63
-	short := stream(gradientOf(k))[0].(Received)
+	short := broadcast(gradientOf(k))[0].(Received)
 	short.Data = short.Data[1:]
 	for name, c := range map[string]struct {
 		message Received
@@ -105,7 +105,7 @@ func FuzzMachine(f *testing.F) {
 		for _, s := range exchangeStories(k) {
 			f.Add(wiretest.Bytes(messages(s.messages...)...), late)
 		}
-		f.Add(wiretest.Bytes(messages(stream(gradientOf(k))...)...), late)
+		f.Add(wiretest.Bytes(messages(broadcast(gradientOf(k))...)...), late)
 		f.Add(wiretest.Bytes(messages(planFor(1, 2, 0, 4), head(k), planFor(1, 3, 2, 3), other(planFor(2, 1, 0, 1)))...), late)
 		f.Add(wiretest.Bytes(messages(
 			from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{Step: 2, High: 2, Copy: true}}}, nil),

@@ -33,7 +33,7 @@ func TestGradientsAheadAreLimited(t *testing.T) {
 	var gradients []Event
 	for range 4 {
 		g := gradientOf(k)
-		gradients = append(gradients, stream(g)...)
+		gradients = append(gradients, broadcast(g)...)
 		k.Apply(g)
 	}
 	for early, want := range map[int]int{3: 4, 2: 0} {

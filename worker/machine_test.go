@@ -76,8 +76,8 @@ func head(k *state.Keeper) Received {
 	return from("r1", 1, &api.Envelope{Body: &api.Envelope_Head{Head: &api.Head{RecipeHash: hash[:], Leader: "r1", Step: uint64(k.Step()), Chain: chain[:]}}}, nil)
 }
 
-// stream is a gradient as the leader sends it: one chunk with the row, or only the row.
-func stream(g *state.Gradient) []Event {
+// broadcast is a gradient as the leader sends it: one chunk with the row, or only the row.
+func broadcast(g *state.Gradient) []Event {
 	if len(g.Data) == 0 {
 		return []Event{from("r1", 1, &api.Envelope{Body: &api.Envelope_Row{Row: g.Row}}, nil)}
 	}
@@ -173,7 +173,7 @@ func TestEarlyMessagesAreKept(t *testing.T) {
 	fetched := k.Copy()
 	for range 2 {
 		g := gradientOf(k)
-		d.step(stream(g)...)
+		d.step(broadcast(g)...)
 		k.Apply(g)
 	}
 	c := asked[Compute](d.step(FetchedState{Job: testID, Copy: fetched}))
@@ -189,7 +189,7 @@ func TestStateIsLeftAloneWhileComputing(t *testing.T) {
 	d := joined(t, k, 0, 0, 4)
 	before := d.m.keeper.State().Digest()
 	g := gradientOf(k)
-	d.step(stream(g)...)
+	d.step(broadcast(g)...)
 	d.step(planFor(1, 2, 0, 1), Tick{})
 	if d.m.keeper.Step() != 0 || d.m.keeper.State().Digest() != before || len(asked[Compute](d.got)) != 0 {
 		t.Fatal("the state moved under the computation")
@@ -280,7 +280,7 @@ func TestOfferToALeaderThatIsBehind(t *testing.T) {
 	behind := []Received{head(k)}
 	for range 2 {
 		g := gradientOf(k)
-		d.step(stream(g)...)
+		d.step(broadcast(g)...)
 		k.Apply(g)
 		behind = append(behind, head(k))
 	}
@@ -417,7 +417,7 @@ func TestDifferingStateIsReplaced(t *testing.T) {
 	spoil := func() {
 		g := gradientOf(k)
 		g.Row.StateDigest = make([]byte, 32)
-		if len(asked[FetchGradient](d.step(stream(g)...))) != 1 || len(asked[FetchState](d.got)) != 0 {
+		if len(asked[FetchGradient](d.step(broadcast(g)...))) != 1 || len(asked[FetchState](d.got)) != 0 {
 			t.Fatalf("a row from the bus is believed: %v", d.got)
 		}
 		d.step(FetchedGradient{Job: testID, Gradient: g})
@@ -447,7 +447,7 @@ func TestForgedRowsAreHarmless(t *testing.T) {
 		forged := *g
 		forged.Row = proto.CloneOf(g.Row)
 		forged.Row.StateDigest = make([]byte, 32)
-		d.step(stream(&forged)...)
+		d.step(broadcast(&forged)...)
 		d.step(FetchedGradient{Job: testID, Gradient: g})
 		k.Apply(g)
 		if d.m.problem != "" || d.m.differs != 0 || d.m.keeper.Step() != k.Step() {

@@ -103,7 +103,7 @@ func TestWantsOvertakeTheGradient(t *testing.T) {
 		}
 		g := gradientOf(k)
 		k.Apply(g)
-		c := asked[Compute](d.step(stream(g)...))
+		c := asked[Compute](d.step(broadcast(g)...))
 		if len(c) != 1 || !slices.Equal(c[0].Nodes, want) {
 			t.Fatalf("step %d computes %v, want %v", step, c, want)
 		}
@@ -128,7 +128,7 @@ func TestPlansForTheNextStep(t *testing.T) {
 	if c := asked[Compute](d.step(next, Tick{})); len(c) != 0 {
 		t.Fatalf("it computes %v of a step whose gradient is out", c)
 	}
-	c := asked[Compute](d.step(stream(gradientOf(k))...))
+	c := asked[Compute](d.step(broadcast(gradientOf(k))...))
 	if len(c) != 1 || c[0].Step != 1 || !slices.Equal(c[0].Nodes, tree.Cover(0, 4)) {
 		t.Errorf("it computes %v of step 1, want [0,4)", c)
 	}

@@ -30,7 +30,8 @@ func (m *Machine) extract(t int, hasNodes bool) bool {
 }
 
 func (m *Machine) extracted(ev Extracted) {
-	if ev.State = nil; ev.Progress != nil || ev.Over {
+	ev.State = nil
+	if ev.Progress != nil || ev.Over {
 		m.sharing.progress = ev.Progress
 	}
 	m.sharing.last = ev

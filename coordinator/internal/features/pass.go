@@ -3,8 +3,8 @@ package features
 import (
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -26,7 +26,7 @@ const (
 // A pass divides the examples of some shelves among workers, and collects their features.
 type pass struct {
 	store    store
-	session  uint64
+	session  uint64 // random, not 0
 	examples []example
 	finished []delivery // in their order; an example is in it again if its record was lost
 	done     int
@@ -65,7 +65,7 @@ type claim struct {
 
 // newPass returns a pass without examples.
 func newPass(s store) *pass {
-	return &pass{store: s, session: rand.Uint64() | 1, claims: map[uint64]*claim{}, changed: make(chan struct{})}
+	return &pass{store: s, session: maphash.String(maphash.MakeSeed(), "") | 1, claims: map[uint64]*claim{}, changed: make(chan struct{})}
 }
 
 // add adds a shelf's examples, and returns the bytes that those need which the store lacks.

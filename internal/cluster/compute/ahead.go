@@ -38,7 +38,8 @@ func (f *feed) announce() {
 		if count += n; len(f.announced) > 0 && count > window || len(f.announced) > 1 && count > mostAhead {
 			return
 		}
-		if f.announced[b] = true; before[b] {
+		f.announced[b] = true
+		if before[b] {
 			continue
 		}
 		indices := make([]int, min(f.locate(&p, b), window))

@@ -77,7 +77,8 @@ func (c *Computer) frozenDigest(params []float32) digest.Sum {
 	h := sha256.New()
 	for at := 0; at < len(params); {
 		span := c.form.Frozen(at, len(params))
-		if at = span.End; span.First < span.End {
+		at = span.End
+		if span.First < span.End {
 			h.Write(fmt.Append(nil, span)) // a hash never fails
 			h.Write(floats.Bytes(params[span.First:span.End]))
 		}

@@ -100,3 +100,19 @@ func TestLeft(t *testing.T) {
 		}
 	}
 }
+
+// TestLeftWithExtraction: 3,560 images take 30 ms each before the first step, and the second stage three times that.
+func TestLeftWithExtraction(t *testing.T) {
+	r := job.Recipe{Data: job.Data{Train: 2560, Test: 1000}, Epochs: 3, Batch: 64, MicroBatches: 4, Stages: []job.Stage{{Epochs: 2}, {}}}
+	shared := Pass{Frozen: 1, Shared: true}
+	p := New(r, []Cost{{Training: shared, Evaluation: shared, Extraction: 3560}, {Training: Pass{Always: 3}, Evaluation: Pass{Always: 1}}}, false)
+	const each = 30 * time.Millisecond
+	rest := (3*2560 + 1000) * each
+	if got, want := p.LeftDuring(0.25, 0.5, 890*each), 1780*each+rest; (got - want).Abs() > time.Second {
+		t.Errorf("%v left in the middle of the extraction, want %v", got, want)
+	}
+	p.Add(&api.LedgerRow{Examples: 64, UnixNanos: 1e18, TookUs: uint64((3560 * each).Microseconds())})
+	if got := p.Left(); (got - rest).Abs() > time.Second {
+		t.Errorf("%v left after the first step, want %v", got, rest)
+	}
+}

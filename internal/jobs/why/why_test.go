@@ -34,6 +34,7 @@ func TestCauses(t *testing.T) {
 		{with(timing(20, 20), func(t *api.Timing) { t.LinkBytes = 1e6 }), ThinLink, "100 Mbit/s"},
 		{with(timing(20, 20), func(t *api.Timing) { t.LinkBytes = 1e8 }), TooManyWorkers, "80 %"},
 		{with(timing(80, 80), func(t *api.Timing) { t.EnoughWorkers = 1 }), TooManyWorkers, "{max: 1}"},
+		{with(timing(30, 90), func(t *api.Timing) { t.Workers[1].DataSeconds = 0.06 }), Data, "60 % of a step of 100.0 ms, longest for w2"},
 		{timing(20), ShortSteps, "batch 256"},
 		{with(timing(20), func(t *api.Timing) { t.HoldSeconds, t.HeldBy = 0.07, "b" }), Coordinators, "(b) takes 70 %"},
 	} {

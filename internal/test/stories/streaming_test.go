@@ -15,6 +15,7 @@ import (
 
 	"convoy/api"
 	"convoy/data"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/compute"
 	"convoy/internal/cluster/metrics"
 	"convoy/internal/lists"
@@ -219,4 +220,38 @@ func TestKilledWhileLoading(t *testing.T) {
 			clustertest.CheckLedger(t, c.Rows(id), done)
 		})
 	}
+}
+
+// TestQuarantineDropsFeatures: once an audit has found a worker wrong, what it delivered for an
+// earlier job is computed again.
+func TestQuarantineDropsFeatures(t *testing.T) {
+	skip.LongStory(t)
+	t.Parallel()
+	var wrong atomic.Bool
+	c := clustertest.Start(t, clustertest.Config{Wrap: func(id string, c bus.Carrier) bus.Carrier { return sometimes{c, &wrong, id == "w1"} }})
+	p, set := &tap{}, noiseSet(t, 0)
+	p.addWorkers(c, 1)
+	want := c.WaitDone(c.Submit(frozenJob, set)).Digest
+	p.addWorkers(c, 2)
+	wrong.Store(true)
+	c.WaitDone(c.Submit(clustertest.OnWorkers(3, streamedJob+"audit: 1\n"), set))
+	_, before := p.counts()
+	got := c.WaitDone(c.Submit(frozenJob, set)).Digest
+	if _, after := p.counts(); after-before < noiseTrain+noiseTest || got != want {
+		t.Errorf("%d features were computed again; digest %s, want %s", after-before, got, want)
+	}
+}
+
+// sometimes spoils the results of a faulty worker once it has gone wrong.
+type sometimes struct {
+	bus.Carrier
+	wrong  *atomic.Bool
+	faulty bool
+}
+
+func (s sometimes) Publish(subject string, m bus.Message) error {
+	if s.faulty && s.wrong.Load() {
+		return spoils{s.Carrier}.Publish(subject, m)
+	}
+	return s.Carrier.Publish(subject, m)
 }

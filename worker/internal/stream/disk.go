@@ -57,7 +57,8 @@ func (d *diskCache) write(ctx context.Context) {
 			room = max(size, d.limit/16)
 			err = d.store.Trim(d.limit - room)
 		}
-		if room -= size; err == nil {
+		room -= size
+		if err == nil {
 			err = d.store.Cache(e.sum, e.image)
 		}
 		if err != nil || failed {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sort"
 	"sync"
@@ -72,6 +71,7 @@ type fetcher struct {
 	lock   sync.Mutex
 	failed map[grpc.ClientConnInterface]time.Time
 	limit  time.Duration
+	calls  int
 }
 
 func newFetcher(m *data.Manifest, replicas func() []grpc.ClientConnInterface) *fetcher {
@@ -120,13 +120,15 @@ func (f *fetcher) request(split string, indices []int, d detail) *api.FetchExamp
 	return request
 }
 
-// inTurn returns the coordinators in a random order, which spreads the load, but those last that
+// inTurn returns the coordinators in rotation, which spreads the load, but those last that
 // have just failed. A hung one would otherwise delay a share of all calls.
 func (f *fetcher) inTurn() ([]grpc.ClientConnInterface, time.Duration) {
-	conns := slices.Clone(f.replicas())
-	rand.Shuffle(len(conns), func(i, j int) { conns[i], conns[j] = conns[j], conns[i] })
+	conns := f.replicas()
 	f.lock.Lock()
 	defer f.lock.Unlock()
+	f.calls++
+	first := f.calls % len(conns)
+	conns = slices.Concat(conns[first:], conns[:first])
 	for conn, at := range f.failed {
 		if time.Since(at) > avoidFor {
 			delete(f.failed, conn)

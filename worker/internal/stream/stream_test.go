@@ -161,7 +161,7 @@ func TestFaultyCoordinator(t *testing.T) {
 				faulty.fault = fault
 				s, end := open(t, Options{Memory: 1 << 20}, faulty, good)
 				defer end()
-				if epoch(t, s, 0); faulty.calls.Load() != 1 { // of 25, each of which tosses a coin
+				if epoch(t, s, 0); faulty.calls.Load() != 1 {
 					t.Errorf("it was asked %d times", faulty.calls.Load())
 				}
 			})
