@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -17,8 +18,8 @@ import (
 	"convoy/internal/system/platform"
 )
 
-// An imported set is a Store that holds one manifest and its shards. Its folder
-// appears only when it is complete.
+// An imported set is a Store that holds one manifest and its shards, as files or in
+// packs. Its folder appears only when it is complete.
 
 // Imported describes the set that ImportFiles wrote.
 type Imported struct {
@@ -65,7 +66,12 @@ func (s source) write(ctx context.Context, dir string) (Manifest, error) {
 	if err != nil {
 		return Manifest{}, err
 	}
-	m, err := s.build(ctx, func(_ int, b []byte, sum digest.Sum) error { return to.Put(sum, b) })
+	m, err := s.plan()
+	if err == nil && s.packs(m) {
+		m, err = s.writePacks(ctx, m, to.dir)
+	} else if err == nil {
+		m, err = s.build(ctx, func(_ int, b []byte, sum digest.Sum) error { return to.Put(sum, b) })
+	}
 	if err != nil {
 		return Manifest{}, err
 	}
@@ -77,18 +83,17 @@ func (s source) write(ctx context.Context, dir string) (Manifest, error) {
 
 // IsImported reports whether dir holds an imported set.
 func IsImported(dir string) bool {
-	for _, kind := range []string{store.Shards, store.Manifests} {
-		if info, err := os.Stat(filepath.Join(dir, kind)); err != nil || !info.IsDir() {
-			return false
-		}
+	has := func(kind string) bool {
+		info, err := os.Stat(filepath.Join(dir, kind))
+		return err == nil && info.IsDir()
 	}
-	return true
+	return has(store.Manifests) && (has(store.Shards) || has(store.Indexes)) // a copy may lack an empty folder
 }
 
 // Keeps reports whether dir holds an imported set or a Store, and the named entry of dir
 // belongs to it.
 func Keeps(dir, entry string) bool {
-	return (entry == store.Shards || entry == store.Manifests || entry == store.Names || entry == groupsFile) && IsImported(dir)
+	return slices.Contains([]string{store.Shards, store.Packs, store.Indexes, store.Manifests, store.Names, groupsFile}, entry) && IsImported(dir)
 }
 
 // importedManifest reads the manifest of the set in dir. It changes nothing
@@ -208,7 +213,12 @@ type importedFiles struct {
 }
 
 func (f importedFiles) read(e shard.Entry) ([]byte, error) {
-	return readBounded(filepath.Join(f.dir, store.Shards, e.SHA256), MaxShardBytes)
+	dir, sha := store.Dir(f.dir), shardOf(e).Digest()
+	b, err := readBounded(dir.Path(store.Shards, sha), MaxShardBytes)
+	if _, unpacked := os.Stat(dir.Folder(store.Indexes)); errors.Is(err, os.ErrNotExist) && unpacked == nil {
+		return dir.Unpack(sha)
+	}
+	return b, err
 }
 
 func (f importedFiles) checked(e shard.Entry) (*shard.Shard, error) {

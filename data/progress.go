@@ -21,6 +21,7 @@ const (
 	StageLabels Stage = "reading labels"
 	StageCopies Stage = "looking for copies"
 	StageShard  Stage = "making shards"
+	stagePack   Stage = "writing packs"
 	StageCheck  Stage = "checking shards"
 
 	StageThumbnails Stage = check.StageThumbnails // also when earlier images are recognised
@@ -33,7 +34,7 @@ const (
 func (s Stage) Unit() string {
 	return cmp.Or(map[Stage]string{
 		StageUnpack: "bytes", StageDownload: "bytes", StageLabels: "examples", StageCopies: "examples",
-		StageShard: "examples", StageCheck: "shards", StageThumbnails: "examples", StageCompare: "passes",
+		StageShard: "examples", stagePack: "examples", StageCheck: "shards", StageThumbnails: "examples", StageCompare: "passes",
 	}[s], "files")
 }
 

@@ -26,6 +26,9 @@ type Dir string
 const (
 	Shards    = "shards"
 	Manifests = "manifests"
+	// An imported set may have Packs and Indexes in place of Shards.
+	Packs   = "packs"
+	Indexes = "pack-index"
 	// Names says which files a set's examples came from. The names are not part of the content, so
 	// renaming a file changes no digest. A set's list is named like its manifest.
 	Names = "names"
@@ -44,6 +47,9 @@ func (d Dir) Path(kind string, sum digest.Sum) string {
 // Size returns the size of a file, or −1 if there is none.
 func (d Dir) Size(kind string, sum digest.Sum) int64 {
 	info, err := os.Stat(d.Path(kind, sum))
+	if errors.Is(err, fs.ErrNotExist) && kind == Shards {
+		return d.packedSize(sum)
+	}
 	if err != nil || !info.Mode().IsRegular() {
 		return -1
 	}
@@ -54,6 +60,9 @@ func (d Dir) Size(kind string, sum digest.Sum) int64 {
 func (d Dir) Get(kind string, sum digest.Sum, limit int64) ([]byte, error) {
 	path := d.Path(kind, sum)
 	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) && kind == Shards {
+		return d.getPacked(sum)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, ErrMissing
 	}
@@ -90,17 +99,26 @@ func (d Dir) Put(kind string, sum digest.Sum, b []byte) error {
 
 // ReadAt is data.Store.ReadAt.
 func (d Dir) ReadAt(sha digest.Sum, p []byte, offset int64) error {
-	// A file that stayed open could not be removed on Windows, and would keep its
-	// space elsewhere.
-	f, err := os.Open(d.Path(Shards, sha))
+	err := readFileAt(d.Path(Shards, sha), p, offset)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = ErrMissing
-	} else if err == nil {
-		_, err = f.ReadAt(p, offset)
-		err = errors.Join(err, f.Close())
+		var x Index
+		if x, err = d.index(sha); err == nil {
+			err = d.readPacked(x, p, offset)
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("read shard %.8s: %w", sha, err)
 	}
 	return nil
+}
+
+// readFileAt opens the file each time. One that stayed open could not be removed on Windows, and
+// would keep its space elsewhere.
+func readFileAt(path string, p []byte, offset int64) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	_, err = f.ReadAt(p, offset)
+	return errors.Join(err, f.Close())
 }

@@ -1,0 +1,27 @@
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+	"hash/crc32"
+	"testing"
+
+	"convoy/digest"
+)
+
+// An index with a right checksum is rejected, or is what Bytes writes.
+func FuzzIndex(f *testing.F) {
+	whole := Index{[]byte("head"), []byte("tail"), []Packed{{digest.Sum{1}, 2, 3, 4, digest.Sum{5}}}}.Bytes()
+	if x, ok := parseIndex(whole); !ok || x.size() != 11 {
+		f.Fatalf("index %+v, %v", x, ok)
+	}
+	f.Add(whole[:len(whole)-4])
+	f.Add(whole[:40])
+	f.Add([]byte(indexMagic + "\xff\xff\xff\xff\xff\xff\xff\xff"))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		b = binary.LittleEndian.AppendUint32(b[:len(b):len(b)], crc32.Checksum(b, castagnoli))
+		if x, ok := parseIndex(b); ok && !bytes.Equal(x.Bytes(), b) {
+			t.Errorf("%x is read as %+v", b, x)
+		}
+	})
+}

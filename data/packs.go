@@ -1,0 +1,118 @@
+package data
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/zeebo/xxh3"
+
+	"convoy/data/internal/formats"
+	"convoy/data/internal/parallel"
+	"convoy/data/internal/shard"
+	"convoy/data/internal/store"
+	"convoy/digest"
+	"convoy/internal/system/platform"
+)
+
+// One new image changes nearly all shards: each has the index of its first example, and examples are
+// held out by position. So an imported set keeps its images in packs, in the order of their files' names
+// and whatever their split. The images' digests decide where a pack ends (content-defined chunking, as in
+// LBFS: Muthitacharoen, Chen and Mazières, 2001). A new image then changes one pack, or a few.
+const (
+	// A pack has at least leastPack bytes, and on average about twice as many.
+	leastPack = 256 << 10
+	// leastPacked is the mean size from which images are packed. Their index then takes less than 1 %.
+	leastPacked = 8 << 10
+)
+
+// packs reports whether an import keeps the images of s in packs. m is its plan.
+func (s source) packs(m Manifest) bool {
+	return s.files.Train.Files != nil && m.Bytes() >= leastPacked*int64(m.counts().All())
+}
+
+// toPack is an image on its way into a pack.
+type toPack struct {
+	*store.Packed
+	file, split string
+	i           int
+	hash        uint64 // by which a file that changes meanwhile is noticed
+}
+
+// writePacks is build with a sink that writes packs and indexes. m is the plan of s.
+func (s source) writePacks(ctx context.Context, m Manifest, to store.Dir) (Manifest, error) {
+	indexes, images := make([]store.Index, len(m.Shards)), make([]toPack, m.counts().All())
+	built, err := s.build(ctx, func(at int, b []byte, _ digest.Sum) error {
+		all, err := shard.Examples(b)
+		if err != nil {
+			return err
+		}
+		sh, last := m.Shards[at], all[len(all)-1]
+		x := store.Index{Head: slices.Clone(b[:all[0].Offset]), Tail: slices.Clone(b[last.Offset+last.Size:]), Examples: make([]store.Packed, len(all))}
+		files, first := s.files.Split(sh.Split).Files, m.counts().Start(sh.Split)
+		for k, e := range all {
+			i := sh.First + k
+			x.Examples[k] = store.Packed{Size: uint32(e.Size), Label: uint32(e.Label), Sum: e.Sum}
+			images[first+i] = toPack{&x.Examples[k], files[i], sh.Split, i, xxh3.Hash(b[e.Offset:][:e.Size])}
+		}
+		indexes[at] = x
+		return nil
+	})
+	if err != nil {
+		return Manifest{}, err
+	}
+	if err := errors.Join(os.Mkdir(to.Folder(store.Packs), 0o755), os.Mkdir(to.Folder(store.Indexes), 0o755)); err != nil {
+		return Manifest{}, err
+	}
+	packs, advance := cutPacks(images), begin(s.progress, stagePack, len(images))
+	err = parallel.For(ctx, len(packs), len(packs), func(k int) error {
+		defer advance(len(packs[k]))
+		return s.writePack(packs[k], to)
+	})
+	if err == nil {
+		err = parallel.For(ctx, len(indexes), len(indexes), func(at int) error {
+			return platform.WriteFile(to.Path(store.Indexes, built.Shards[at].Digest()), indexes[at].Bytes(), 0o644)
+		})
+	}
+	return built, errors.Join(err, platform.SyncFolder(to.Folder(store.Packs)), platform.SyncFolder(to.Folder(store.Indexes)))
+}
+
+// cutPacks sorts images by their files' names, and divides them into packs.
+func cutPacks(images []toPack) (packs [][]toPack) {
+	slices.SortStableFunc(images, func(a, b toPack) int { return strings.Compare(a.file, b.file) })
+	first, bytes := 0, 0
+	for i, e := range images {
+		bytes += int(e.Size)
+		chosen := binary.LittleEndian.Uint32(e.Sum[:])%leastPack < e.Size // as likely as the image is large
+		if bytes >= leastPack && chosen || bytes >= shardTarget || i == len(images)-1 {
+			packs, first, bytes = append(packs, images[first:i+1]), i+1, 0
+		}
+	}
+	return packs
+}
+
+// writePack writes one pack, and completes the records of its images.
+func (s source) writePack(images []toPack, to store.Dir) error {
+	size := uint32(0)
+	for _, e := range images {
+		e.Offset, size = size, size+e.Size
+	}
+	pack := make([]byte, size)
+	for _, e := range images {
+		image := pack[e.Offset:][:e.Size]
+		if _, err := s.read[e.split](e.i, image); err != nil {
+			return err
+		}
+		if xxh3.Hash(image) != e.hash {
+			return formats.ErrChanged
+		}
+	}
+	sum := digest.Of(pack)
+	for _, e := range images {
+		e.Pack = sum
+	}
+	return platform.WriteFile(to.Path(store.Packs, sum), pack, 0o644)
+}
