@@ -207,7 +207,8 @@ type UsageRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sets          bool                   `protobuf:"varint,1,opt,name=sets,proto3" json:"sets,omitempty"` // list data sets and blobs instead of jobs
 	Offset        uint32                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"` // 0 means 1000, which is also the most
+	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`     // 0 means 1000, which is also the most
+	Compare       bool                   `protobuf:"varint,4,opt,name=compare,proto3" json:"compare,omitempty"` // count the changes between the versions of a data set
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -261,6 +262,13 @@ func (x *UsageRequest) GetLimit() uint32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *UsageRequest) GetCompare() bool {
+	if x != nil {
+		return x.Compare
+	}
+	return false
 }
 
 type UsageResponse struct {
@@ -432,19 +440,23 @@ func (x *JobUsage) GetBlob() string {
 }
 
 type SetUsage struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Manifest      string                 `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"` // 64 hex digits
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`         // a blob's means nothing
-	Bytes         int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	OwnBytes      int64                  `protobuf:"varint,4,opt,name=own_bytes,json=ownBytes,proto3" json:"own_bytes,omitempty"` // in shards that no other set has
-	Jobs          uint32                 `protobuf:"varint,5,opt,name=jobs,proto3" json:"jobs,omitempty"`                         // that use it
-	NeededBy      string                 `protobuf:"bytes,6,opt,name=needed_by,json=neededBy,proto3" json:"needed_by,omitempty"`  // a job that prevents its deletion, or empty
-	Deletions     uint64                 `protobuf:"varint,7,opt,name=deletions,proto3" json:"deletions,omitempty"`               // see DataRecord
-	UsedUnixNanos int64                  `protobuf:"varint,8,opt,name=used_unix_nanos,json=usedUnixNanos,proto3" json:"used_unix_nanos,omitempty"`
-	Kind          SetKind                `protobuf:"varint,9,opt,name=kind,proto3,enum=convoy.v1.SetKind" json:"kind,omitempty"`
-	SeveralLabels bool                   `protobuf:"varint,10,opt,name=several_labels,json=severalLabels,proto3" json:"several_labels,omitempty"` // for an image
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Manifest          string                 `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"` // 64 hex digits
+	Name              string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`         // a blob's means nothing
+	Bytes             int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	OwnBytes          int64                  `protobuf:"varint,4,opt,name=own_bytes,json=ownBytes,proto3" json:"own_bytes,omitempty"` // in shards that no other set has
+	Jobs              uint32                 `protobuf:"varint,5,opt,name=jobs,proto3" json:"jobs,omitempty"`                         // that use it
+	NeededBy          string                 `protobuf:"bytes,6,opt,name=needed_by,json=neededBy,proto3" json:"needed_by,omitempty"`  // a job that prevents its deletion, or empty
+	Deletions         uint64                 `protobuf:"varint,7,opt,name=deletions,proto3" json:"deletions,omitempty"`               // see DataRecord
+	UsedUnixNanos     int64                  `protobuf:"varint,8,opt,name=used_unix_nanos,json=usedUnixNanos,proto3" json:"used_unix_nanos,omitempty"`
+	Kind              SetKind                `protobuf:"varint,9,opt,name=kind,proto3,enum=convoy.v1.SetKind" json:"kind,omitempty"`
+	SeveralLabels     bool                   `protobuf:"varint,10,opt,name=several_labels,json=severalLabels,proto3" json:"several_labels,omitempty"` // for an image
+	Examples          uint32                 `protobuf:"varint,11,opt,name=examples,proto3" json:"examples,omitempty"`                                // of all splits; 0 for a blob
+	UploadedUnixNanos int64                  `protobuf:"varint,12,opt,name=uploaded_unix_nanos,json=uploadedUnixNanos,proto3" json:"uploaded_unix_nanos,omitempty"`
+	Previous          string                 `protobuf:"bytes,13,opt,name=previous,proto3" json:"previous,omitempty"` // the manifest of the set of this name that was uploaded before it, or empty
+	Change            *SetChange             `protobuf:"bytes,14,opt,name=change,proto3" json:"change,omitempty"`     // since previous; unset if that is not known yet, or the caller may not read both
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *SetUsage) Reset() {
@@ -547,6 +559,87 @@ func (x *SetUsage) GetSeveralLabels() bool {
 	return false
 }
 
+func (x *SetUsage) GetExamples() uint32 {
+	if x != nil {
+		return x.Examples
+	}
+	return 0
+}
+
+func (x *SetUsage) GetUploadedUnixNanos() int64 {
+	if x != nil {
+		return x.UploadedUnixNanos
+	}
+	return 0
+}
+
+func (x *SetUsage) GetPrevious() string {
+	if x != nil {
+		return x.Previous
+	}
+	return ""
+}
+
+func (x *SetUsage) GetChange() *SetChange {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+// SetChange counts images, whatever their labels and splits.
+type SetChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Added         uint32                 `protobuf:"varint,1,opt,name=added,proto3" json:"added,omitempty"`
+	Removed       uint32                 `protobuf:"varint,2,opt,name=removed,proto3" json:"removed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetChange) Reset() {
+	*x = SetChange{}
+	mi := &file_storage_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetChange) ProtoMessage() {}
+
+func (x *SetChange) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetChange.ProtoReflect.Descriptor instead.
+func (*SetChange) Descriptor() ([]byte, []int) {
+	return file_storage_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *SetChange) GetAdded() uint32 {
+	if x != nil {
+		return x.Added
+	}
+	return 0
+}
+
+func (x *SetChange) GetRemoved() uint32 {
+	if x != nil {
+		return x.Removed
+	}
+	return 0
+}
+
 type DeleteJobsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Jobs          []string               `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"` // IDs; in a dry run also names that only one job has
@@ -558,7 +651,7 @@ type DeleteJobsRequest struct {
 
 func (x *DeleteJobsRequest) Reset() {
 	*x = DeleteJobsRequest{}
-	mi := &file_storage_proto_msgTypes[7]
+	mi := &file_storage_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -570,7 +663,7 @@ func (x *DeleteJobsRequest) String() string {
 func (*DeleteJobsRequest) ProtoMessage() {}
 
 func (x *DeleteJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[7]
+	mi := &file_storage_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -583,7 +676,7 @@ func (x *DeleteJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{7}
+	return file_storage_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DeleteJobsRequest) GetJobs() []string {
@@ -618,7 +711,7 @@ type DeleteDataRequest struct {
 
 func (x *DeleteDataRequest) Reset() {
 	*x = DeleteDataRequest{}
-	mi := &file_storage_proto_msgTypes[8]
+	mi := &file_storage_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -630,7 +723,7 @@ func (x *DeleteDataRequest) String() string {
 func (*DeleteDataRequest) ProtoMessage() {}
 
 func (x *DeleteDataRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[8]
+	mi := &file_storage_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -643,7 +736,7 @@ func (x *DeleteDataRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDataRequest.ProtoReflect.Descriptor instead.
 func (*DeleteDataRequest) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{8}
+	return file_storage_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DeleteDataRequest) GetSet() string {
@@ -680,7 +773,7 @@ type Deletion struct {
 
 func (x *Deletion) Reset() {
 	*x = Deletion{}
-	mi := &file_storage_proto_msgTypes[9]
+	mi := &file_storage_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -692,7 +785,7 @@ func (x *Deletion) String() string {
 func (*Deletion) ProtoMessage() {}
 
 func (x *Deletion) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[9]
+	mi := &file_storage_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -705,7 +798,7 @@ func (x *Deletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deletion.ProtoReflect.Descriptor instead.
 func (*Deletion) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{9}
+	return file_storage_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Deletion) GetJobs() []*JobUsage {
@@ -746,7 +839,7 @@ type RetainRequest struct {
 
 func (x *RetainRequest) Reset() {
 	*x = RetainRequest{}
-	mi := &file_storage_proto_msgTypes[10]
+	mi := &file_storage_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -758,7 +851,7 @@ func (x *RetainRequest) String() string {
 func (*RetainRequest) ProtoMessage() {}
 
 func (x *RetainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[10]
+	mi := &file_storage_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -771,7 +864,7 @@ func (x *RetainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetainRequest.ProtoReflect.Descriptor instead.
 func (*RetainRequest) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{10}
+	return file_storage_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RetainRequest) GetPolicy() *Retention {
@@ -798,7 +891,7 @@ type RetainResponse struct {
 
 func (x *RetainResponse) Reset() {
 	*x = RetainResponse{}
-	mi := &file_storage_proto_msgTypes[11]
+	mi := &file_storage_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -810,7 +903,7 @@ func (x *RetainResponse) String() string {
 func (*RetainResponse) ProtoMessage() {}
 
 func (x *RetainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[11]
+	mi := &file_storage_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -823,7 +916,7 @@ func (x *RetainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetainResponse.ProtoReflect.Descriptor instead.
 func (*RetainResponse) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{11}
+	return file_storage_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RetainResponse) GetPolicy() *Retention {
@@ -848,7 +941,7 @@ type SpaceRequest struct {
 
 func (x *SpaceRequest) Reset() {
 	*x = SpaceRequest{}
-	mi := &file_storage_proto_msgTypes[12]
+	mi := &file_storage_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -860,7 +953,7 @@ func (x *SpaceRequest) String() string {
 func (*SpaceRequest) ProtoMessage() {}
 
 func (x *SpaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[12]
+	mi := &file_storage_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -873,7 +966,7 @@ func (x *SpaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceRequest.ProtoReflect.Descriptor instead.
 func (*SpaceRequest) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{12}
+	return file_storage_proto_rawDescGZIP(), []int{13}
 }
 
 // DiskSpace describes the disk of a coordinator's data folder, in bytes.
@@ -890,7 +983,7 @@ type DiskSpace struct {
 
 func (x *DiskSpace) Reset() {
 	*x = DiskSpace{}
-	mi := &file_storage_proto_msgTypes[13]
+	mi := &file_storage_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -902,7 +995,7 @@ func (x *DiskSpace) String() string {
 func (*DiskSpace) ProtoMessage() {}
 
 func (x *DiskSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[13]
+	mi := &file_storage_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -915,7 +1008,7 @@ func (x *DiskSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskSpace.ProtoReflect.Descriptor instead.
 func (*DiskSpace) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{13}
+	return file_storage_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DiskSpace) GetReplica() string {
@@ -962,7 +1055,7 @@ type CollectRequest struct {
 
 func (x *CollectRequest) Reset() {
 	*x = CollectRequest{}
-	mi := &file_storage_proto_msgTypes[14]
+	mi := &file_storage_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -974,7 +1067,7 @@ func (x *CollectRequest) String() string {
 func (*CollectRequest) ProtoMessage() {}
 
 func (x *CollectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[14]
+	mi := &file_storage_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -987,7 +1080,7 @@ func (x *CollectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectRequest.ProtoReflect.Descriptor instead.
 func (*CollectRequest) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{14}
+	return file_storage_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CollectRequest) GetManifests() [][]byte {
@@ -1005,7 +1098,7 @@ type CollectResponse struct {
 
 func (x *CollectResponse) Reset() {
 	*x = CollectResponse{}
-	mi := &file_storage_proto_msgTypes[15]
+	mi := &file_storage_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1017,7 +1110,7 @@ func (x *CollectResponse) String() string {
 func (*CollectResponse) ProtoMessage() {}
 
 func (x *CollectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_proto_msgTypes[15]
+	mi := &file_storage_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1030,7 +1123,7 @@ func (x *CollectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectResponse.ProtoReflect.Descriptor instead.
 func (*CollectResponse) Descriptor() ([]byte, []int) {
-	return file_storage_proto_rawDescGZIP(), []int{15}
+	return file_storage_proto_rawDescGZIP(), []int{16}
 }
 
 var File_storage_proto protoreflect.FileDescriptor
@@ -1043,11 +1136,12 @@ const file_storage_proto_rawDesc = "" +
 	"\x06packed\x18\x02 \x01(\fR\x06packed\"\x12\n" +
 	"\x10PutNamesResponse\"+\n" +
 	"\x11FetchNamesRequest\x12\x16\n" +
-	"\x06digest\x18\x01 \x01(\fR\x06digest\"P\n" +
+	"\x06digest\x18\x01 \x01(\fR\x06digest\"j\n" +
 	"\fUsageRequest\x12\x12\n" +
 	"\x04sets\x18\x01 \x01(\bR\x04sets\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"\xcf\x01\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x18\n" +
+	"\acompare\x18\x04 \x01(\bR\acompare\"\xcf\x01\n" +
 	"\rUsageResponse\x12'\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x13.convoy.v1.JobUsageR\x04jobs\x12'\n" +
 	"\x04sets\x18\x02 \x03(\v2\x13.convoy.v1.SetUsageR\x04sets\x12\x14\n" +
@@ -1061,7 +1155,7 @@ const file_storage_proto_rawDesc = "" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12(\n" +
 	"\x10ended_unix_nanos\x18\x04 \x01(\x03R\x0eendedUnixNanos\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12\x12\n" +
-	"\x04blob\x18\x06 \x01(\tR\x04blob\"\xb3\x02\n" +
+	"\x04blob\x18\x06 \x01(\tR\x04blob\"\xc9\x03\n" +
 	"\bSetUsage\x12\x1a\n" +
 	"\bmanifest\x18\x01 \x01(\tR\bmanifest\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -1073,7 +1167,14 @@ const file_storage_proto_rawDesc = "" +
 	"\x0fused_unix_nanos\x18\b \x01(\x03R\rusedUnixNanos\x12&\n" +
 	"\x04kind\x18\t \x01(\x0e2\x12.convoy.v1.SetKindR\x04kind\x12%\n" +
 	"\x0eseveral_labels\x18\n" +
-	" \x01(\bR\rseveralLabels\"g\n" +
+	" \x01(\bR\rseveralLabels\x12\x1a\n" +
+	"\bexamples\x18\v \x01(\rR\bexamples\x12.\n" +
+	"\x13uploaded_unix_nanos\x18\f \x01(\x03R\x11uploadedUnixNanos\x12\x1a\n" +
+	"\bprevious\x18\r \x01(\tR\bprevious\x12,\n" +
+	"\x06change\x18\x0e \x01(\v2\x14.convoy.v1.SetChangeR\x06change\";\n" +
+	"\tSetChange\x12\x14\n" +
+	"\x05added\x18\x01 \x01(\rR\x05added\x12\x18\n" +
+	"\aremoved\x18\x02 \x01(\rR\aremoved\"g\n" +
 	"\x11DeleteJobsRequest\x12\x12\n" +
 	"\x04jobs\x18\x01 \x03(\tR\x04jobs\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12%\n" +
@@ -1137,7 +1238,7 @@ func file_storage_proto_rawDescGZIP() []byte {
 }
 
 var file_storage_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_storage_proto_goTypes = []any{
 	(SetKind)(0),              // 0: convoy.v1.SetKind
 	(*NameList)(nil),          // 1: convoy.v1.NameList
@@ -1147,52 +1248,54 @@ var file_storage_proto_goTypes = []any{
 	(*UsageResponse)(nil),     // 5: convoy.v1.UsageResponse
 	(*JobUsage)(nil),          // 6: convoy.v1.JobUsage
 	(*SetUsage)(nil),          // 7: convoy.v1.SetUsage
-	(*DeleteJobsRequest)(nil), // 8: convoy.v1.DeleteJobsRequest
-	(*DeleteDataRequest)(nil), // 9: convoy.v1.DeleteDataRequest
-	(*Deletion)(nil),          // 10: convoy.v1.Deletion
-	(*RetainRequest)(nil),     // 11: convoy.v1.RetainRequest
-	(*RetainResponse)(nil),    // 12: convoy.v1.RetainResponse
-	(*SpaceRequest)(nil),      // 13: convoy.v1.SpaceRequest
-	(*DiskSpace)(nil),         // 14: convoy.v1.DiskSpace
-	(*CollectRequest)(nil),    // 15: convoy.v1.CollectRequest
-	(*CollectResponse)(nil),   // 16: convoy.v1.CollectResponse
-	(Phase)(0),                // 17: convoy.v1.Phase
-	(*Retention)(nil),         // 18: convoy.v1.Retention
+	(*SetChange)(nil),         // 8: convoy.v1.SetChange
+	(*DeleteJobsRequest)(nil), // 9: convoy.v1.DeleteJobsRequest
+	(*DeleteDataRequest)(nil), // 10: convoy.v1.DeleteDataRequest
+	(*Deletion)(nil),          // 11: convoy.v1.Deletion
+	(*RetainRequest)(nil),     // 12: convoy.v1.RetainRequest
+	(*RetainResponse)(nil),    // 13: convoy.v1.RetainResponse
+	(*SpaceRequest)(nil),      // 14: convoy.v1.SpaceRequest
+	(*DiskSpace)(nil),         // 15: convoy.v1.DiskSpace
+	(*CollectRequest)(nil),    // 16: convoy.v1.CollectRequest
+	(*CollectResponse)(nil),   // 17: convoy.v1.CollectResponse
+	(Phase)(0),                // 18: convoy.v1.Phase
+	(*Retention)(nil),         // 19: convoy.v1.Retention
 }
 var file_storage_proto_depIdxs = []int32{
 	6,  // 0: convoy.v1.UsageResponse.jobs:type_name -> convoy.v1.JobUsage
 	7,  // 1: convoy.v1.UsageResponse.sets:type_name -> convoy.v1.SetUsage
-	14, // 2: convoy.v1.UsageResponse.disks:type_name -> convoy.v1.DiskSpace
-	17, // 3: convoy.v1.JobUsage.phase:type_name -> convoy.v1.Phase
+	15, // 2: convoy.v1.UsageResponse.disks:type_name -> convoy.v1.DiskSpace
+	18, // 3: convoy.v1.JobUsage.phase:type_name -> convoy.v1.Phase
 	0,  // 4: convoy.v1.SetUsage.kind:type_name -> convoy.v1.SetKind
-	6,  // 5: convoy.v1.Deletion.jobs:type_name -> convoy.v1.JobUsage
-	7,  // 6: convoy.v1.Deletion.sets:type_name -> convoy.v1.SetUsage
-	18, // 7: convoy.v1.RetainRequest.policy:type_name -> convoy.v1.Retention
-	18, // 8: convoy.v1.RetainResponse.policy:type_name -> convoy.v1.Retention
-	10, // 9: convoy.v1.RetainResponse.due:type_name -> convoy.v1.Deletion
-	4,  // 10: convoy.v1.Storage.Usage:input_type -> convoy.v1.UsageRequest
-	8,  // 11: convoy.v1.Storage.DeleteJobs:input_type -> convoy.v1.DeleteJobsRequest
-	9,  // 12: convoy.v1.Storage.DeleteData:input_type -> convoy.v1.DeleteDataRequest
-	11, // 13: convoy.v1.Storage.Retain:input_type -> convoy.v1.RetainRequest
-	13, // 14: convoy.v1.Disks.Space:input_type -> convoy.v1.SpaceRequest
-	15, // 15: convoy.v1.Disks.Collect:input_type -> convoy.v1.CollectRequest
-	1,  // 16: convoy.v1.FileNames.PutNames:input_type -> convoy.v1.NameList
-	1,  // 17: convoy.v1.FileNames.StoreNames:input_type -> convoy.v1.NameList
-	3,  // 18: convoy.v1.FileNames.FetchNames:input_type -> convoy.v1.FetchNamesRequest
-	5,  // 19: convoy.v1.Storage.Usage:output_type -> convoy.v1.UsageResponse
-	10, // 20: convoy.v1.Storage.DeleteJobs:output_type -> convoy.v1.Deletion
-	10, // 21: convoy.v1.Storage.DeleteData:output_type -> convoy.v1.Deletion
-	12, // 22: convoy.v1.Storage.Retain:output_type -> convoy.v1.RetainResponse
-	14, // 23: convoy.v1.Disks.Space:output_type -> convoy.v1.DiskSpace
-	16, // 24: convoy.v1.Disks.Collect:output_type -> convoy.v1.CollectResponse
-	2,  // 25: convoy.v1.FileNames.PutNames:output_type -> convoy.v1.PutNamesResponse
-	2,  // 26: convoy.v1.FileNames.StoreNames:output_type -> convoy.v1.PutNamesResponse
-	1,  // 27: convoy.v1.FileNames.FetchNames:output_type -> convoy.v1.NameList
-	19, // [19:28] is the sub-list for method output_type
-	10, // [10:19] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	8,  // 5: convoy.v1.SetUsage.change:type_name -> convoy.v1.SetChange
+	6,  // 6: convoy.v1.Deletion.jobs:type_name -> convoy.v1.JobUsage
+	7,  // 7: convoy.v1.Deletion.sets:type_name -> convoy.v1.SetUsage
+	19, // 8: convoy.v1.RetainRequest.policy:type_name -> convoy.v1.Retention
+	19, // 9: convoy.v1.RetainResponse.policy:type_name -> convoy.v1.Retention
+	11, // 10: convoy.v1.RetainResponse.due:type_name -> convoy.v1.Deletion
+	4,  // 11: convoy.v1.Storage.Usage:input_type -> convoy.v1.UsageRequest
+	9,  // 12: convoy.v1.Storage.DeleteJobs:input_type -> convoy.v1.DeleteJobsRequest
+	10, // 13: convoy.v1.Storage.DeleteData:input_type -> convoy.v1.DeleteDataRequest
+	12, // 14: convoy.v1.Storage.Retain:input_type -> convoy.v1.RetainRequest
+	14, // 15: convoy.v1.Disks.Space:input_type -> convoy.v1.SpaceRequest
+	16, // 16: convoy.v1.Disks.Collect:input_type -> convoy.v1.CollectRequest
+	1,  // 17: convoy.v1.FileNames.PutNames:input_type -> convoy.v1.NameList
+	1,  // 18: convoy.v1.FileNames.StoreNames:input_type -> convoy.v1.NameList
+	3,  // 19: convoy.v1.FileNames.FetchNames:input_type -> convoy.v1.FetchNamesRequest
+	5,  // 20: convoy.v1.Storage.Usage:output_type -> convoy.v1.UsageResponse
+	11, // 21: convoy.v1.Storage.DeleteJobs:output_type -> convoy.v1.Deletion
+	11, // 22: convoy.v1.Storage.DeleteData:output_type -> convoy.v1.Deletion
+	13, // 23: convoy.v1.Storage.Retain:output_type -> convoy.v1.RetainResponse
+	15, // 24: convoy.v1.Disks.Space:output_type -> convoy.v1.DiskSpace
+	17, // 25: convoy.v1.Disks.Collect:output_type -> convoy.v1.CollectResponse
+	2,  // 26: convoy.v1.FileNames.PutNames:output_type -> convoy.v1.PutNamesResponse
+	2,  // 27: convoy.v1.FileNames.StoreNames:output_type -> convoy.v1.PutNamesResponse
+	1,  // 28: convoy.v1.FileNames.FetchNames:output_type -> convoy.v1.NameList
+	20, // [20:29] is the sub-list for method output_type
+	11, // [11:20] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_storage_proto_init() }
@@ -1207,7 +1310,7 @@ func file_storage_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_storage_proto_rawDesc), len(file_storage_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -105,6 +105,7 @@ type replica struct {
 	api.TokensClient
 	api.ReplicasClient
 	api.FileNamesClient
+	api.PatchesClient
 }
 
 // Dial returns a client for the coordinators at addresses, a comma-separated list of
@@ -137,6 +138,7 @@ func (c *Client) connect(address string) (replica, error) {
 	return replica{
 		address, conn, api.NewJobsClient(conn), api.NewExperimentsClient(conn), api.NewOperationsClient(conn),
 		api.NewStorageClient(conn), api.NewKeysClient(conn), api.NewTokensClient(conn), api.NewReplicasClient(conn), api.NewFileNamesClient(conn),
+		api.NewPatchesClient(conn),
 	}, nil
 }
 

@@ -2,15 +2,18 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/cluster/shardpatch"
 )
 
 // ManifestLimit returns the time limit of a call with a manifest, given that of other calls.
@@ -34,8 +37,8 @@ func (c *Client) PutBlob(ctx context.Context, blob *data.Blob) error {
 	return nil
 }
 
-// upload sends the shards of a data set or a blob that the cluster lacks, and returns the
-// canonical manifest.
+// upload sends the shards of a data set or a blob that the cluster lacks, without the images that
+// it has in other sets. It returns the canonical manifest.
 func (c *Client) upload(ctx context.Context, m data.Manifest, read func(data.Shard) ([]byte, error)) ([]byte, error) {
 	manifest := m.Canonical()
 	response, err := call(ctx, c, ManifestLimit(c.timeout, manifest), replica.MissingShards, &api.MissingShardsRequest{Manifest: manifest})
@@ -47,11 +50,12 @@ func (c *Client) upload(ctx context.Context, m data.Manifest, read func(data.Sha
 		missing[fmt.Sprintf("%x", sum)] = true
 	}
 	m.Shards = slices.DeleteFunc(slices.Clone(m.Shards), func(s data.Shard) bool { return !missing[s.SHA256] })
+	known := c.knownImages(ctx, manifest, m)
 	meter := newMeter(c.progress, "uploading "+m.Title(), m.Bytes())
 	for _, shard := range m.Shards {
 		content, err := read(shard)
 		if err == nil {
-			err = c.putShard(ctx, shard.Digest(), content)
+			err = c.putPatched(ctx, known.Patch(shard.Digest(), content), content)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("upload shard %.8s of %s: %w", shard.SHA256, m.Title(), err)
@@ -59,6 +63,32 @@ func (c *Client) upload(ctx context.Context, m data.Manifest, read func(data.Sha
 		meter.add(shard.Bytes)
 	}
 	return manifest, nil
+}
+
+// knownImages asks which images the cluster has in other sets. missing lists the shards to upload.
+func (c *Client) knownImages(ctx context.Context, manifest []byte, missing data.Manifest) *shardpatch.Known {
+	known := &shardpatch.Known{}
+	limit := ManifestLimit(c.timeout, manifest)
+	// After an error, as from an earlier release, more bytes are sent. The upload reports a lost cluster.
+	_, _ = stream[api.ShardImages]{
+		open: func(ctx context.Context, r replica) (grpc.ServerStreamingClient[api.ShardImages], error) {
+			return r.KnownImages(ctx, &api.KnownImagesRequest{Manifest: manifest, MissingBytes: missing.Bytes()})
+		},
+		take:     func(list *api.ShardImages) error { known.Add(list); return nil },
+		patience: patience{limit, limit},
+	}.read(ctx, c.attempts(limit))
+	return known
+}
+
+// putPatched sends a shard's patch if that has bases, and its content if it must.
+func (c *Client) putPatched(ctx context.Context, patch *api.Patch, content []byte) error {
+	if len(patch.Bases) > 0 {
+		_, err := call(ctx, c, max(uploadTimeout, c.timeout), replica.PutPatch, patch)
+		if e, answered := errors.AsType[*Error](err); !answered || !shardpatch.Refused(e.Code) {
+			return err
+		}
+	}
+	return c.putShard(ctx, digest.Sum(patch.Sha256), content)
 }
 
 func (c *Client) putShard(ctx context.Context, sum digest.Sum, content []byte) error {

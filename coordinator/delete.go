@@ -13,6 +13,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/jobs/versions"
 	"convoy/internal/lists"
 	"convoy/job"
 	"convoy/ps/control"
@@ -128,7 +129,7 @@ func (s *storageService) DeleteData(ctx context.Context, req *api.DeleteDataRequ
 // setToDelete finds a data set or a blob. Blobs have no names of their own. But earlier releases
 // listed them under one, so that is accepted if no data set has it.
 func (v *inventory) setToDelete(name string) (*api.SetUsage, error) {
-	const leastDigits, mostNamed = 8, 8
+	const leastDigits = 8
 	fits := slices.DeleteFunc(v.largestSets(), func(s storedSet) bool {
 		return (name == "" || s.Name != name) && (len(name) < leastDigits || !strings.HasPrefix(s.Manifest, name))
 	})
@@ -139,8 +140,8 @@ func (v *inventory) setToDelete(name string) (*api.SetUsage, error) {
 	case len(fits) == 1:
 		return fits[0].SetUsage, nil
 	case len(fits) > 1:
-		digests := lists.Map(fits[:min(len(fits), mostNamed)], func(s storedSet) string { return s.Manifest[:12] })
-		return nil, status.Errorf(codes.NotFound, "%q matches %d data sets (%s): give the manifest that `coordinator data list` shows", name, len(fits), strings.Join(digests, ", "))
+		choices := versions.Describe(lists.Map(fits, func(s storedSet) *api.SetUsage { return s.SetUsage }))
+		return nil, status.Errorf(codes.NotFound, "%q matches %d data sets, %s: give the manifest that `coordinator data list` shows", name, len(fits), choices)
 	case data.Builtin(name):
 		return nil, status.Errorf(codes.FailedPrecondition, "data set %s is built in and takes no space: `coordinator data list` shows the stored sets", name)
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -259,6 +260,7 @@ func (f *fake) FetchLog(_ *api.JobRequest, ss grpc.ServerStreamingServer[api.Log
 type network struct {
 	mu        sync.Mutex
 	listeners map[string]*bufconn.Listener
+	bytes     atomic.Int64 // of all connections
 }
 
 func (n *network) listen(address string) net.Listener {
@@ -276,7 +278,11 @@ func (n *network) dial(ctx context.Context, address string) (net.Conn, error) {
 	if !ok {
 		return nil, fmt.Errorf("nobody listens on %s", address)
 	}
-	return l.DialContext(ctx)
+	conn, err := l.DialContext(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return countedConn{conn, &n.bytes}, nil
 }
 
 // cluster is some servers around fakes; r1 leads at first.

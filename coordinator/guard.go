@@ -119,10 +119,7 @@ func (s *guard) checkRequest(ctx context.Context, method string, req any) error 
 		}
 		return status.Errorf(codes.NotFound, "there is no sweep %.80q: `job sweep list` shows the sweeps", req.Sweep)
 	case interface{ GetDigest() []byte }: // of a set's manifest
-		set := hex.EncodeToString(req.GetDigest())
-		if slices.ContainsFunc(log.Jobs(), func(r *api.JobRecord) bool {
-			return r.Submit.Owner == who.Name && (r.DataSet == set || r.StartSet == set)
-		}) {
+		if s.readableSets(ctx)(hex.EncodeToString(req.GetDigest())) {
 			return nil
 		}
 	case interface{ GetJob() string }:
@@ -130,6 +127,22 @@ func (s *guard) checkRequest(ctx context.Context, method string, req any) error 
 		return cmp.Or(err, mayManage(ctx, "job "+j.GetJob(), j.GetOwner()))
 	}
 	return status.Errorf(codes.PermissionDenied, "%v has no job with this data: ask its owner or an admin", who)
+}
+
+// readableSets returns a function that reports whether the caller may read the set of a manifest's
+// digest. Users may read those of their jobs.
+func (s *node) readableSets(ctx context.Context) func(manifest string) bool {
+	who := caller(ctx)
+	if who.Role != keys.User {
+		return func(string) bool { return true }
+	}
+	own := map[string]bool{}
+	for _, r := range s.replica.FSM().Jobs() {
+		if r.Submit.Owner == who.Name {
+			own[r.DataSet], own[r.StartSet] = true, true
+		}
+	}
+	return func(manifest string) bool { return own[manifest] }
 }
 
 // mayManage refuses a user who is not the owner.

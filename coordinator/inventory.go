@@ -27,8 +27,9 @@ const mostListed = 1000
 type storageService struct {
 	api.UnimplementedStorageServer
 	*node
-	shards *shardService
-	sizes  jobSizes
+	shards  *shardService
+	sizes   jobSizes
+	changes sync.Map // an *api.SetChange for each pair of manifests that compare has counted
 }
 
 // storedJob is a job with its size on this coordinator's disk.
@@ -71,6 +72,7 @@ func (s *storageService) inventory() *inventory {
 	for _, set := range v.sets {
 		set.OwnBytes = v.own(set)
 	}
+	v.linkVersions()
 	records := log.Jobs()
 	v.jobs = make([]storedJob, 0, len(records))
 	for _, r := range records {
@@ -81,13 +83,14 @@ func (s *storageService) inventory() *inventory {
 
 func (v *inventory) addSet(manifest string, set control.Set, m data.Manifest) {
 	stored := storedSet{
-		SetUsage:  &api.SetUsage{Manifest: manifest, Name: m.Name, Deletions: set.Deletions, UsedUnixNanos: max(set.Committed, set.Used)},
+		SetUsage:  &api.SetUsage{Manifest: manifest, Name: m.Name, Deletions: set.Deletions, UploadedUnixNanos: set.Committed, UsedUnixNanos: max(set.Committed, set.Used)},
 		committed: time.Unix(0, set.Committed), files: map[string]int64{},
 	}
 	if m.IsBlob() {
 		stored.Kind, v.blobs = api.SetKind_SET_KIND_BLOB, v.blobs+1
 	} else if m.Name != "" {
 		stored.Kind, stored.SeveralLabels = api.SetKind_SET_KIND_DATA, m.Target == job.TargetSeveral
+		stored.Examples = uint32(m.Train + m.Val + m.Test)
 	}
 	for _, shard := range m.Shards {
 		v.addFile(stored, shard.SHA256, int64(shard.Bytes))
@@ -194,6 +197,9 @@ func (s *storageService) Usage(ctx context.Context, req *api.UsageRequest) (*api
 	if req.GetSets() {
 		reply.Count, reply.Blobs, reply.Bytes = uint32(len(v.sets)), v.blobs, v.setBytes
 		reply.Sets = lists.Map(usagePage(v.largestSets(), req), func(set storedSet) *api.SetUsage { return set.SetUsage })
+		if req.GetCompare() {
+			s.compare(ctx, reply.Sets)
+		}
 		return reply, nil
 	}
 	if err := s.measure(ctx, v.jobs); err != nil {

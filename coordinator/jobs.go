@@ -127,12 +127,7 @@ func (s *jobService) PutShard(ctx context.Context, req *api.PutShardRequest) (*a
 	if _, err := checkShard(req); err != nil {
 		return nil, err
 	}
-	err := s.shards.onMajority(ctx, askLimit, "the shard is stored", "start the coordinators that are missing and send it again",
-		func(ctx context.Context, c storeClient) error {
-			_, err := c.StoreShard(ctx, req)
-			return err
-		})
-	if err != nil {
+	if err := s.shards.putOnMajority(ctx, nil, req); err != nil {
 		return nil, err
 	}
 	return &api.PutShardResponse{}, nil

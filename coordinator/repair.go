@@ -126,7 +126,7 @@ func (s *shardService) completeSet(ctx context.Context, sum digest.Sum) error {
 	if err != nil {
 		return err
 	}
-	for _, shard := range s.store.Lacking(m) {
+	for _, shard := range s.fetchPatches(ctx, m) {
 		if err := disk.Room(s.cfg.Dir, int64(shard.Bytes)); err != nil {
 			return err
 		}
@@ -137,17 +137,23 @@ func (s *shardService) completeSet(ctx context.Context, sum digest.Sum) error {
 	return nil
 }
 
-// sendShard copies a shard to another coordinator.
-func (s *shardService) sendShard(ctx context.Context, to storeClient, sum []byte) error {
-	sha, err := sumOf(sum)
-	if err != nil {
-		return err
+// sendShards copies some shards of m to another coordinator.
+func (s *shardService) sendShards(ctx context.Context, to storeClient, m data.Manifest, sums [][]byte) error {
+	known := s.known(ctx, s.basesFor(ctx, m, m.Bytes()*int64(len(sums))/int64(len(m.Shards))))
+	for _, sum := range sums {
+		sha, err := sumOf(sum)
+		if err != nil {
+			return err
+		}
+		b, err := s.store.Get(sha)
+		if err == nil {
+			err = to.store(ctx, known.Patch(sha, b), &api.PutShardRequest{Sha256: sum, Data: b})
+		}
+		if err != nil {
+			return err
+		}
 	}
-	b, err := s.store.Get(sha)
-	if err == nil {
-		_, err = to.StoreShard(ctx, &api.PutShardRequest{Sha256: sum, Data: b})
-	}
-	return err
+	return nil
 }
 
 func (s *shardService) fetchManifest(ctx context.Context, sum digest.Sum) (m data.Manifest, err error) {

@@ -44,6 +44,8 @@ var permits = map[string]permit{
 	api.Jobs_Cluster_FullMethodName:           {roles: people},
 	api.Jobs_MissingShards_FullMethodName:     {roles: people},
 	api.Jobs_PutShard_FullMethodName:          {roles: people},
+	api.Patches_KnownImages_FullMethodName:    {roles: people},
+	api.Patches_PutPatch_FullMethodName:       {roles: people},
 	api.Storage_Usage_FullMethodName:          {roles: people},
 
 	grpc_reflection_v1.ServerReflection_ServerReflectionInfo_FullMethodName:      {roles: people},
@@ -93,6 +95,8 @@ var permits = map[string]permit{
 	api.Shards_StoreManifest_FullMethodName: {},
 	api.Shards_StoreShard_FullMethodName:    {},
 	api.Shards_Lacking_FullMethodName:       {},
+	api.Patches_StorePatch_FullMethodName:   {},
+	api.Patches_FetchPatches_FullMethodName: {},
 	api.FileNames_StoreNames_FullMethodName: {},
 	api.Disks_Space_FullMethodName:          {},
 	api.Disks_Collect_FullMethodName:        {},

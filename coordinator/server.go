@@ -146,6 +146,7 @@ func (s *Server) newGRPC() {
 	api.RegisterExamplesServer(s.grpc, &exampleService{shards: s.shards})
 	api.RegisterFeaturesServer(s.grpc, s.features)
 	api.RegisterFileNamesServer(s.grpc, s.shards)
+	api.RegisterPatchesServer(s.grpc, s.shards)
 	s.health = health.NewServer()
 	s.health.SetServingStatus("", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
 	grpc_health_v1.RegisterHealthServer(s.grpc, s.health)

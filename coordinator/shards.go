@@ -31,6 +31,7 @@ type shardService struct {
 	api.UnimplementedShardsServer
 	api.UnimplementedDisksServer
 	api.UnimplementedFileNamesServer
+	api.UnimplementedPatchesServer
 	*node
 	store    *data.Store
 	index    *shardindex.Index
@@ -188,14 +189,14 @@ func parseManifest(b []byte) (data.Manifest, error) {
 	return m, nil
 }
 
-// localConn is a connection to this coordinator's shardService, whose calls are all unary.
+// localConn is a connection to this coordinator's shardService, for its unary calls.
 type localConn struct {
 	grpc.ClientConnInterface
 	service *shardService
 }
 
 func (l localConn) Invoke(ctx context.Context, method string, req, reply any, _ ...grpc.CallOption) error {
-	methods := slices.Concat(api.Shards_ServiceDesc.Methods, api.Disks_ServiceDesc.Methods, api.FileNames_ServiceDesc.Methods)
+	methods := slices.Concat(api.Shards_ServiceDesc.Methods, api.Disks_ServiceDesc.Methods, api.FileNames_ServiceDesc.Methods, api.Patches_ServiceDesc.Methods)
 	i := slices.IndexFunc(methods, func(m grpc.MethodDesc) bool { return m.MethodName == path.Base(method) })
 	out, err := methods[i].Handler(l.service, ctx, func(in any) error {
 		proto.Merge(in.(proto.Message), req.(proto.Message))
@@ -212,6 +213,7 @@ type storeClient struct {
 	api.ShardsClient
 	api.DisksClient
 	api.FileNamesClient
+	api.PatchesClient
 }
 
 // shardsAt returns the store of a coordinator, which may be this one.
@@ -220,7 +222,7 @@ func (s *shardService) shardsAt(m raftnode.Member) (_ storeClient, err error) {
 	if m.ID != s.cfg.ID {
 		conn, err = s.conns.to(m.Address)
 	}
-	return storeClient{api.NewShardsClient(conn), api.NewDisksClient(conn), api.NewFileNamesClient(conn)}, err
+	return storeClient{api.NewShardsClient(conn), api.NewDisksClient(conn), api.NewFileNamesClient(conn), api.NewPatchesClient(conn)}, err
 }
 
 // invalid is the answer to a request that can never succeed.

@@ -196,12 +196,10 @@ func (s *jobService) commitData(ctx context.Context, m data.Manifest) error {
 				if missing := len(reply.GetSha256()); err == nil && missing > 0 && gathered != nil {
 					err = fmt.Errorf("%d of %d shards are missing", missing, len(m.Shards))
 				}
-				for _, sum := range reply.GetSha256() {
-					if err == nil {
-						err = s.shards.sendShard(ctx, c, sum)
-					}
+				if err != nil || len(reply.GetSha256()) == 0 {
+					return err
 				}
-				return err
+				return s.shards.sendShards(ctx, c, m, reply.GetSha256())
 			})
 		if err != nil {
 			return err

@@ -21,6 +21,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/jobs/resolve"
 	"convoy/internal/jobs/source"
+	"convoy/internal/jobs/versions"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/models/zoo"
@@ -72,7 +73,8 @@ func (d draft) view() view { return view{"New job", d, []string{"submit"}} }
 func (v *visit) heldSets() []*api.SetUsage {
 	return ask(v, &v.page.sets, "", nil, func(ctx context.Context) ([]*api.SetUsage, time.Duration, error) {
 		usage, err := v.page.cluster.Usage(ctx, &api.UsageRequest{Sets: true})
-		return slices.DeleteFunc(usage.GetSets(), func(s *api.SetUsage) bool { return s.Kind != api.SetKind_SET_KIND_DATA }), 0, err
+		sets := slices.DeleteFunc(usage.GetSets(), func(s *api.SetUsage) bool { return s.Kind != api.SetKind_SET_KIND_DATA })
+		return versions.NewestFirst(sets), 0, err
 	})
 }
 

@@ -9,8 +9,8 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/jobs/versions"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/host"
 	"convoy/internal/text"
 	"convoy/job"
 )
@@ -41,16 +41,13 @@ func (o Opener) heldSets(ctx context.Context, name string) (found []*api.SetUsag
 	return found, err
 }
 
-// openHeld opens the only one of the sets that f can mean, and stores its name in f. The set
+// openHeld opens the only one of the sets that f can mean, and stores its name in f. It does not choose
+// the newest, which may be another user's, or not the one that a job file was written for. The set
 // downloads examples only if they are read, as for a whitening layer, and until ctx ends.
 func (o Opener) openHeld(ctx context.Context, f *job.File, held []*api.SetUsage) (*data.Set, error) {
 	if len(held) > 1 {
-		var choices []string
-		for _, s := range held {
-			choices = append(choices, fmt.Sprintf("%s (%s)", text.Short(s.Manifest), host.Bytes(s.Bytes)))
-		}
 		return nil, failure.Usage(f.Errorf("data.name", "%q matches %d data sets of the cluster, %s: name one by its digest, as in --data %s",
-			f.Data.Name, len(held), strings.Join(choices, ", "), text.Short(held[0].Manifest)))
+			f.Data.Name, len(held), versions.Describe(held), text.Short(versions.NewestFirst(held)[0].Manifest)))
 	}
 	var m data.Manifest
 	err := o.Cluster(func(cl *client.Client) (err error) {

@@ -60,10 +60,13 @@ func TestDataThatTheClusterHolds(t *testing.T) {
 	}
 
 	command(t, "job", "submit", "job.yaml", "--data-dir", "other") // a second set named pets
-	for name, want := range map[string]string{"pets": "matches 2 data sets.*" + sum, "cats": "needs the folder.*data list", sum[:7]: "needs the folder"} {
+	for name, want := range map[string]string{"pets": `matches 2 data sets.*\(110 examples, uploaded .*` + sum + ` \(100 examples, uploaded `, "cats": "needs the folder.*data list", sum[:7]: "needs the folder"} {
 		if code, _, stderr := ran(t, "job", "submit", "job.yaml", "--data", name); code != 2 || !regexp.MustCompile(want).MatchString(stderr) {
 			t.Errorf("%s: exit code %d, %s", name, code, stderr)
 		}
+	}
+	if _, list, _ := ran(t, "data", "list"); !regexp.MustCompile(`NEW +REMOVED\npets .* 110 +\d+ +\d+\npets +` + sum + `.* 100 +- +-\n`).MatchString(list) {
+		t.Errorf("the list lacks the versions:\n%s", list)
 	}
 	must(writeIDX("pets", 90, 30))
 	if got, err := dryRun(t, "job.yaml"); err != nil || got.TrainExamples != 90 {

@@ -32,13 +32,14 @@ Jobs share these weights, so ` + "`coordinator data list`" + ` shows their size.
 
 func DataListCommand() *cobra.Command {
 	var r remote.Flags
-	c := listingStorage(&r, &api.UsageRequest{Sets: true}, &cobra.Command{
+	c := listingStorage(&r, &api.UsageRequest{Sets: true, Compare: true}, &cobra.Command{
 		Use:   "list",
 		Short: "List the data sets of a cluster, largest first",
 		Long: `Lists the data sets that a cluster stores, and the free space of each
 coordinator. Rows of the kind "weights" are the starting points of jobs:
 pretrained weights, or the state of a continued run. OWN is the space that a row
-does not share with any other.`,
+does not share with any other. A second table lists the sets that share a name,
+newest first, with the images that are NEW and REMOVED since the one before.`,
 		Example: "  coordinator data list --addr 10.0.0.5:7070",
 	})
 	r.Flags(c, client.DefaultTimeout)
@@ -77,6 +78,9 @@ func printUsage(w io.Writer, request *api.UsageRequest, u *api.UsageResponse) er
 		more = fmt.Sprintf("; --offset %d shows the next ones", next)
 	}
 	out.Printf("%s, %s on each coordinator%s\n\n", count, host.Bytes(u.Bytes), more)
+	if out.Err == nil {
+		out.Err = printVersions(w, u.Sets)
+	}
 	rows := [][]string{{"COORDINATOR", "FREE", "DISK", "PROBLEM"}}
 	for _, d := range u.Disks {
 		row := []string{d.Replica, "", "", printable.Text(d.Problem)}
@@ -146,15 +150,20 @@ type jobUsageJSON struct {
 }
 
 type setUsageJSON struct {
-	Name     string `json:"data"`
-	Kind     string `json:"data_kind,omitempty"`
-	Manifest string `json:"manifest"`
-	Bytes    int64  `json:"bytes"`
-	OwnBytes int64  `json:"own_bytes"`
-	Jobs     uint32 `json:"job_count"`
-	Used     string `json:"used,omitempty"`
-	NeededBy string `json:"needed_by,omitempty"`
-	Several  bool   `json:"several_labels,omitempty"`
+	Name     string  `json:"data"`
+	Kind     string  `json:"data_kind,omitempty"`
+	Manifest string  `json:"manifest"`
+	Bytes    int64   `json:"bytes"`
+	OwnBytes int64   `json:"own_bytes"`
+	Jobs     uint32  `json:"job_count"`
+	Used     string  `json:"used,omitempty"`
+	NeededBy string  `json:"needed_by,omitempty"`
+	Several  bool    `json:"several_labels,omitempty"`
+	Examples uint32  `json:"examples,omitempty"`
+	Uploaded string  `json:"uploaded,omitempty"`
+	Previous string  `json:"previous_manifest,omitempty"`
+	Added    *uint32 `json:"new_examples,omitempty"`
+	Removed  *uint32 `json:"removed_examples,omitempty"`
 }
 
 func storedOf(jobs []*api.JobUsage, sets []*api.SetUsage, bytes int64) storedJSON {
@@ -163,7 +172,13 @@ func storedOf(jobs []*api.JobUsage, sets []*api.SetUsage, bytes int64) storedJSO
 		all.Jobs[i] = jobUsageJSON{j.Job, j.Bytes, j.Phase.Name(), j.Owner, text.Instant(j.EndedUnixNanos), j.Blob}
 	}
 	for i, s := range sets {
-		all.Sets[i] = setUsageJSON{s.Name, kinds[s.Kind], s.Manifest, s.Bytes, s.OwnBytes, s.Jobs, text.Instant(s.UsedUnixNanos), s.NeededBy, s.SeveralLabels}
+		all.Sets[i] = setUsageJSON{
+			s.Name, kinds[s.Kind], s.Manifest, s.Bytes, s.OwnBytes, s.Jobs, text.Instant(s.UsedUnixNanos), s.NeededBy, s.SeveralLabels,
+			s.Examples, text.Instant(s.UploadedUnixNanos), s.Previous, nil, nil,
+		}
+		if s.Change != nil {
+			all.Sets[i].Added, all.Sets[i].Removed = &s.Change.Added, &s.Change.Removed
+		}
 	}
 	return all
 }
