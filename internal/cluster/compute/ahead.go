@@ -2,8 +2,10 @@ package compute
 
 import (
 	"iter"
+	"slices"
 
 	"convoy/data"
+	"convoy/internal/numeric/tree"
 	"convoy/job"
 )
 
@@ -18,6 +20,14 @@ type Loader interface {
 
 // LoadWith makes the Computer announce the examples that it will read. Call it before the first Plan.
 func (c *Computer) LoadWith(l Loader) { c.feed.loader = l }
+
+// Standing says which micro-batches the later steps will have. Other nodes of a plan help out in one
+// step, so nothing is fetched ahead for them. Without a call, all nodes stay.
+func (c *Computer) Standing(ranges []tree.Node) { c.feed.standing = ranges }
+
+func (f *feed) stands(n tree.Node) bool {
+	return f.standing == nil || slices.ContainsFunc(f.standing, n.Overlaps)
+}
 
 // Examples are announced up to stepsAhead steps early, which hides a slow answer. Those of later
 // steps would be fetched in vain whenever the plan changes. Beyond the next block, mostAhead
@@ -58,8 +68,9 @@ func (f *feed) coming() iter.Seq[block] {
 				return
 			}
 		}
+		nodes := slices.DeleteFunc(slices.Clone(f.nodes), func(n tree.Node) bool { return !f.stands(n) })
 		for t := f.step + 1; t <= f.step+stepsAhead && t < f.sequence.Len(); t++ {
-			for b := range f.blocks(t, f.nodes) {
+			for b := range f.blocks(t, nodes) {
 				if !yield(b) {
 					return
 				}

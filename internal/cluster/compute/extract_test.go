@@ -149,6 +149,12 @@ func TestAnnounce(t *testing.T) {
 		set.Train, set.Test = announced{set.Train, data.Train, a}, announced{set.Test, data.Test, a}
 		computer.LoadWith(a)
 		for step, n := 0, (tree.Node{Low: 1, High: 2}); step < r.Sequence().Len(); step++ {
+			computer.Standing([]tree.Node{n})
+			if helped := (tree.Node{High: 1}); step == 1 {
+				clear(a.expected) // they are announced again, which a Loader ignores
+				computer.Plan(step, []tree.Node{helped})
+				computer.Node(f.params, step, helped, make([]float32, computer.GradientLen(step, helped)), nil)
+			}
 			computer.Plan(step, []tree.Node{n})
 			computer.Node(f.params, step, n, make([]float32, computer.GradientLen(step, n)), nil)
 			if ahead := len(a.expected[data.Train]) + len(a.expected[data.Test]); step == 0 && ahead < c.ahead {

@@ -42,6 +42,7 @@ type feed struct {
 
 	onlyFetches bool           // examples are not prepared, because the machine is simulated
 	loader      Loader         // nil unless examples are streamed
+	standing    []tree.Node    // see Computer.Standing
 	announced   map[block]bool // to the loader, and not begun before the last block
 
 	step       int         // of the plan
@@ -109,7 +110,7 @@ const largestBlockBytes = 10_000_000
 func (f *feed) follow(t int, nodes []tree.Node, piece int) {
 	f.step, f.nodes, f.piece, f.next = t, append(f.nodes[:0], nodes...), piece, 0
 	f.plan = slices.AppendSeq(f.plan[:0], f.blocks(t, nodes))
-	if t+1 < f.sequence.Len() {
+	if t+1 < f.sequence.Len() && f.stands(nodes[0]) {
 		for b := range f.blocks(t+1, nodes[:1]) {
 			f.plan = append(f.plan, b)
 			break
