@@ -71,7 +71,7 @@ func (f File) changedDefaults(d Data, layout []gradient.Tensor) (causes, changes
 	var changed, typed []int
 	for i, v := range now {
 		switch {
-		case subject(v.Key):
+		case subject(v.Key), v.Origin == OriginPlan: // a plan has its own note
 		case v.Origin == OriginTyped:
 			typed = append(typed, i)
 		case parent(v.Key) == "input" && v.Origin.rank() >= OriginData.rank(): // weights and images have their own notes
@@ -98,12 +98,18 @@ func (f File) changedDefaults(d Data, layout []gradient.Tensor) (causes, changes
 	return causes, changes
 }
 
-// valuesWith returns the values of a job that has only the subject of f and these overrides.
+// valuesWith returns the values of a job that has only the subject and the plan of f, and these
+// overrides.
 func (f File) valuesWith(d Data, layout []gradient.Tensor, overrides ...string) []Value {
 	u := unread("")
 	u.Model, u.Layers, u.Data, u.Weights.From = f.Model, f.Layers, f.Data, f.Weights.From
 	for _, o := range overrides {
 		_ = u.Set(o) // a value that is invalid by itself changes nothing
+	}
+	for _, k := range keys {
+		if f.chosen(k.path) == OriginPlan {
+			_ = u.Choose(OriginPlan, k.path+"="+k.written(&f)) // f has taken the same value
+		}
 	}
 	u.resolve()
 	if f.published() {

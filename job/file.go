@@ -24,6 +24,7 @@ type File struct {
 	Batch        int       // examples in a training step, default 256
 	MicroBatches int       // M, a power of two, default 8
 	LastBatch    LastBatch // default: kept, or shared if that protects batch normalisation
+	PlanFor      int       // machines to choose the batch and more for; default 0, no plan. YAML has only the result.
 	Seed         uint64    // default 1
 	Algorithm    string    // for convolutions: AlgorithmAuto (default) or AlgorithmDirect
 	Loss         string    // loss function; default LossAuto, the model's own
@@ -238,7 +239,13 @@ func (f File) init() string {
 // with this number of workers.
 func (f File) Warnings(workers int) []string {
 	all := f.noisyStatistics()
+	if f.LocalSteps > 1 && f.Weights.From != "" && !f.Weights.Partial {
+		all = append(all, "local steps cost much accuracy in fine-tuning, and more CPU time: leave out local_steps, and give --plan-for the number of machines, which saves exchanges by a larger batch")
+	}
 	if text := Uneven(f.MicroBatches, workers); text != "" {
+		if f.PlanFor != workers {
+			text += fmt.Sprintf("; `--plan-for %d` chooses it", workers)
+		}
 		all = append(all, text)
 	}
 	switch {

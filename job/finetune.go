@@ -23,6 +23,9 @@ const (
 	tuningRate, tuningBatch = 0.005, 16
 	// Sets below fewPhotos get a lower rate. The network would memorise them, and be too sure.
 	fewPhotos = 400
+	// A planned batch leaves all layers few steps. They need a short momentum, and a higher rate in
+	// the first layers.
+	plannedBeta1, plannedFirstLayer = 0.6, 0.02
 	// sgdFactor converts Adam's rates to those of SGD with momentum.
 	sgdFactor = 10
 )
@@ -103,6 +106,12 @@ func (f *File) chooseStages(d Data, head, perEpoch float64, headOnly bool) {
 	tuning := Stage{Statistics: StatisticsGiven, BackboneLRFactor: [2]float32{0.01, 0.1}, Warmup: 0.2}
 	if f.Schedule.WarmupEpochs > 0 || f.Schedule.WarmupSteps > 0 {
 		probe.Warmup, tuning.Warmup = 0, 0
+	}
+	if f.chosen("batch") == OriginPlan && !headOnly {
+		tuning.BackboneLRFactor[0] = plannedFirstLayer
+		if f.Optimizer.adam() {
+			choose(f, OriginPlan, "optimizer.beta1", &f.Optimizer.Beta1, Given(plannedBeta1))
+		}
 	}
 	stages := []Stage{tuning}
 	if headOnly {

@@ -134,3 +134,17 @@ func TestWrongLocalSteps(t *testing.T) {
 		}
 	}
 }
+
+func TestLocalStepsWarnInFineTuning(t *testing.T) {
+	for overrides, want := range map[string]bool{
+		"local_steps=4 model.weights=w.pt": true,
+		"local_steps=4":                    false,
+		"model.weights=w.pt":               false,
+		"local_steps=4 model.weights=w.pt model.weights_partial=true": false,
+	} {
+		f, _ := tuned(t, 4000, strings.Fields(overrides)...)
+		if got := strings.Join(f.Warnings(1), "\n"); strings.Contains(got, "local steps cost") != want {
+			t.Errorf("%s: %q", overrides, got)
+		}
+	}
+}

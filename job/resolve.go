@@ -15,6 +15,7 @@ import (
 //	Choose            the images        validation split and fit; normalisation, from the weights
 //	ApplyDefaults     the set's size    fineTune or fromScratch, then chooseMetric
 //	ProtectLastBatch  the network       share_last
+//	Choose            a step's cost     with plan_for: batch, micro-batches, epochs and wire format
 //
 // All of them write through claim, which applies the order of precedence and records the origin.
 
@@ -24,6 +25,7 @@ type Origin string
 // These are the origins, in their order of precedence.
 const (
 	OriginTyped   Origin = "typed"   // the job file, an override or a flag
+	OriginPlan    Origin = "plan"    // the machines of plan_for
 	OriginWeights Origin = "weights" // how pretrained weights were published, and the defaults of fine-tuning
 	OriginData    Origin = "data"    // the data set's size, labels or files
 	OriginModel   Origin = "model"   // the model's tuned defaults
@@ -32,7 +34,9 @@ const (
 
 // rank is higher for an origin that takes precedence. The last two are equal: one step chooses
 // between them, and may choose again.
-func (o Origin) rank() int { return slices.Index([]Origin{OriginData, OriginWeights, OriginTyped}, o) }
+func (o Origin) rank() int {
+	return slices.Index([]Origin{OriginData, OriginWeights, OriginPlan, OriginTyped}, o)
+}
 
 // Origin returns where the value of a key comes from.
 func (f File) Origin(key string) Origin {

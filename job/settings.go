@@ -23,7 +23,7 @@ type Setting struct {
 	initial string // the default
 }
 
-// Settings lists the keys of a job file, without tags, notes and record. Do not change the result.
+// Settings lists the keys of a job file, without tags, notes, record and plan_for. Do not change the result.
 func Settings() []Setting { return settings() }
 
 // spelledOut returns Default with values in the fields whose zero value stands for a default.
@@ -38,7 +38,7 @@ func spelledOut() File {
 var settings = sync.OnceValue(func() (all []Setting) {
 	f := spelledOut()
 	for _, k := range keys {
-		if k.path == "tags" || k.path == "notes" || k.path == "record" || strings.HasPrefix(k.path, "model.loaded.") {
+		if k.path == "tags" || k.path == "notes" || k.path == "record" || k.path == "plan_for" || strings.HasPrefix(k.path, "model.loaded.") {
 			continue
 		}
 		s := Setting{Key: k.path}

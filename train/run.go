@@ -45,6 +45,11 @@ func Run(ctx context.Context, file job.File, o Options) (*Result, error) {
 		if err := coordinator.CheckMemory(r.opened.Recipe, s.Workers); err != nil {
 			return nil, err
 		}
+		if s.Share != nil { // at least one more machine is expected, and perhaps one like this
+			if warning := advice.ForMachines(r.file, r.opened.Recipe, max(2, r.file.PlanFor, r.file.Workers.Min), s.Workers*s.Threads); warning != "" {
+				s.emit(Warning(warning))
+			}
+		}
 		r.opened.Set.DrawAhead() // while the coordinator starts
 		if err := s.makeFolder(r.file.Name); err != nil {
 			return nil, err

@@ -163,7 +163,7 @@ func (z *sizing) String() string {
 		costs = fmt.Sprintf("%s %.2f times as fast as %d; %s", workersAre(c.workers), r.step.Seconds()/c.step.Seconds(), r.workers, costs)
 	}
 	if c.workers >= z.most {
-		return costs + "; more workers need more micro_batches"
+		return costs + "; more workers need more micro_batches (--plan-for)"
 	}
 	// At best the arithmetic divides evenly, and the rest of the step stays as it is.
 	return fmt.Sprintf("%s; one more worker gains at most %.0f %%", costs, 100*share/(float64(c.workers+1)-share))

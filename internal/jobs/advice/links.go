@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"convoy/api"
+	"convoy/internal/jobs/resolve"
 	"convoy/internal/jobs/why"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -16,6 +17,7 @@ import (
 // The kinds of remedies.
 const (
 	LocalSteps = "local_steps"
+	PlanFor    = "plan_for"
 	BFloat16   = "bf16"
 	OneMachine = "one_machine"
 )
@@ -56,13 +58,24 @@ func ForLinks(s *api.JobStatus) (all []Remedy) {
 	if alone.SpeedUp > 1 {
 		all = append(all, alone)
 	}
-	for _, other := range []Remedy{c.localSteps(int(s.Step), max(links, c.exchange), alone.SpeedUp), c.bfloat16()} {
+	seldom := c.localSteps(int(s.Step), max(links, c.exchange), alone.SpeedUp)
+	if fineTunes(s) { // local steps would cost much accuracy
+		seldom = c.plan(len(t.Workers), max(links, c.exchange), alone.SpeedUp)
+	}
+	for _, other := range []Remedy{seldom, c.bfloat16()} {
 		if other.SpeedUp >= worthTrying {
 			all = append(all, other)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Remedy) int { return cmp.Compare(b.SpeedUp, a.SpeedUp) })
 	return all
+}
+
+// fineTunes reports whether a job starts from pretrained weights. Its recipe does not tell them from
+// the kernels of a whitening layer.
+func fineTunes(s *api.JobStatus) bool {
+	f, err := job.Parse([]byte(s.JobFile), s.Job)
+	return err == nil && f.Weights.From != "" && !f.Weights.Partial
 }
 
 // costs are in seconds.
@@ -112,6 +125,24 @@ func (c costs) bfloat16() Remedy {
 	const setting = "wire=" + job.WireBFloat16
 	gain := c.batch / (c.compute + c.exchange/2/batchesInStep(c.recipe))
 	return Remedy{BFloat16, setting, gain, fmt.Sprintf("Submitted with `--set %s`, an epoch would be about %.1f times as fast, or less if the links' delay is the limit. That rounds what workers send, so it trains a slightly different model.", setting, gain)}
+}
+
+// plan proposes the largest batch that plan_for would give a fine-tuning job. exchange and alone are
+// as for localSteps.
+func (c costs) plan(workers int, exchange, alone float64) Remedy {
+	batch := resolve.LargestTuningBatch(c.recipe.Data.Train)
+	if batch <= c.recipe.Batch || c.recipe.Local() || workers < 2 {
+		return Remedy{}
+	}
+	if !c.recipe.BFloat16() {
+		exchange /= 2
+	}
+	gain := c.batch / (c.shared + exchange*float64(c.recipe.Batch)/float64(batch))
+	if gain < worthTrying*alone {
+		return Remedy{}
+	}
+	return Remedy{PlanFor, fmt.Sprint("plan_for=", workers), gain, fmt.Sprintf("Submitted with `--plan-for %d`, and without a batch or learning rate of its own, an epoch would be up to %.1f times as fast. "+
+		"That trains another model, with batches of up to %d examples and usually about the same accuracy.", workers, gain, batch)}
 }
 
 // localSteps proposes the shortest local SGD rounds in which computation dominates. t is the job's

@@ -18,6 +18,7 @@ func limited(t *testing.T, busy int, further float64, overrides ...string) *api.
 		t.Fatal(err)
 	}
 	r := f.Recipe(job.Data{Name: "digits", Manifest: strings.Repeat("0", 64), Train: 1 << 16, Test: 8, Classes: 10, Channels: 1, Height: 28, Width: 28})
+	r.Weights = job.Weights{} // they are not loaded
 	if err := r.Check(); err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +30,7 @@ func limited(t *testing.T, busy int, further float64, overrides ...string) *api.
 			w.MicroBatches, w.ComputeSeconds, w.ExampleSeconds = uint32(8/busy), compute, 0.8/float64(r.Batch)
 		}
 	}
-	return &api.JobStatus{Recipe: string(r.Canonical()), Timing: timing}
+	return &api.JobStatus{Recipe: string(r.Canonical()), JobFile: string(f.YAML()), Timing: timing}
 }
 
 func TestForLinks(t *testing.T) {
@@ -49,17 +50,19 @@ func TestForLinks(t *testing.T) {
 		"short rounds":            {limited(t, 8, 0.36, "local_steps=4"), "local_steps=16 1.55, wire=bf16 1.31", ""},
 		"the longest rounds":      {limited(t, 8, 3.2, "local_steps=32"), "wire=bf16 1.33", ""},
 		// A round would send 10 times the bytes of these factors.
-		"factors":           {limited(t, 8, 0.3, "model=alexnet", "input.resize=224", "batch=32"), "local_steps=32 2.00, wire=bf16 1.60", ""},
-		"arithmetic limits": {limited(t, 8, 0.02), "", ""},
-		"loopback":          {loopback, "", ""},
-		"fast links":        {fast, "", ""},
-		"not measured":      {&api.JobStatus{}, "", ""},
+		"factors":                      {limited(t, 8, 0.3, "model=alexnet", "input.resize=224", "batch=32"), "local_steps=32 2.00, wire=bf16 1.60", ""},
+		"fine-tuning":                  {limited(t, 8, 0.3, "model.weights=w.pt"), "plan_for=8 2.91, wire=bf16 1.60", "batches of up to 1024"},
+		"fine-tuning in large batches": {limited(t, 8, 0.3, "model.weights=w.pt", "batch=1024"), "wire=bf16 1.60", ""},
+		"arithmetic limits":            {limited(t, 8, 0.02), "", ""},
+		"loopback":                     {loopback, "", ""},
+		"fast links":                   {fast, "", ""},
+		"not measured":                 {&api.JobStatus{}, "", ""},
 	} {
 		var got, texts []string
 		for _, r := range ForLinks(c.status) {
 			what := r.Kind
 			if r.Setting != "" {
-				if what = r.Setting; new(job.Default()).Set(what) != nil || !strings.Contains(r.Text, "`--set "+what+"`") {
+				if what = r.Setting; new(job.Default()).Set(what) != nil || !strings.Contains(r.Text, strings.Replace("`--set "+what+"`", "set plan_for=", "plan-for ", 1)) {
 					t.Errorf("%s: %s cannot be pasted from: %s", name, what, r.Text)
 				}
 			}

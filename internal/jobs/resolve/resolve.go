@@ -17,9 +17,18 @@ import (
 )
 
 // Job fills in the values of f that depend on the data set, and returns the recipe. It builds the
-// network once, so that a job that cannot be trained is rejected here and not on a worker. Errors
+// network, so that a job that cannot be trained is rejected here and not on a worker. Errors
 // begin with the position in the job file.
 func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
+	if !wantsPlan(f) {
+		return complete(f, m)
+	}
+	_, best, err := plan(f, m)
+	return best.file, best.recipe, err
+}
+
+// complete is Job without a plan.
+func complete(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 	if err := m.TooLarge(f.Data.Window, data.MaxResidentBytes); err != nil {
 		return f, job.Recipe{}, f.Errorf("data", "data set %q: %w", f.Data.Name, err)
 	}

@@ -199,7 +199,7 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 	if err != nil {
 		return Job{}, failure.Usage(err)
 	}
-	for _, note := range slices.Concat(j.Notes, set.Notes) {
+	for _, note := range slices.Concat(j.Notes, set.Notes, resolve.PlanNotes(f, set.Manifest)) {
 		if c.trials { // each has other values
 			note = changedValues.ReplaceAllString(note, "")
 		}

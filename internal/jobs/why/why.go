@@ -152,20 +152,20 @@ func (s step) thinLink(seconds float64) finding {
 	if w := slices.MaxFunc(s.Workers, func(a, b *api.WorkerTiming) int { return cmp.Compare(a.SendSeconds, b.SendSeconds) }); s.busy > 1 {
 		where = ", longest for " + w.Worker
 	}
-	return finding{ThinLink, s.share(seconds), fmt.Sprintf("The network takes %s%s, and carries %s at an estimated %.0f Mbit/s: %s or a larger batch saves up to that share.",
+	return finding{ThinLink, s.share(seconds), fmt.Sprintf("The network takes %s%s, and carries %s at an estimated %.0f Mbit/s: %s or a larger batch (--plan-for) saves up to that share.",
 		s.part(seconds), where, host.Bytes(int64(s.LinkBytes)), 8*float64(s.LinkBytes)/seconds/1e6, strings.Join(remedies, ", "))}
 }
 
 func (s step) tooMany() finding {
 	all, enough := len(s.Workers), int(s.EnoughWorkers)
 	if blocks := s.recipe.MicroBatches / s.recipe.Unit(); enough == blocks && s.share(s.rest) < muchSending {
-		return finding{TooManyWorkers, 0, fmt.Sprintf("Only %d of %d workers can share a step: raise micro_batches, or leave the others to other jobs.", blocks, all)}
+		return finding{TooManyWorkers, 0, fmt.Sprintf("Only %d of %d workers can share a step: raise micro_batches, as `--plan-for %[2]d` does, or leave the others to other jobs.", blocks, all)}
 	}
 	remedy := "fewer workers (workers.max)"
 	if enough > 0 {
 		remedy = fmt.Sprintf("`workers: {max: %d}`", enough)
 	}
-	return finding{TooManyWorkers, s.share(s.rest), fmt.Sprintf("%d workers are too many for batch %d, and their messages and updates take %s: use %s or a larger batch to save up to that share.",
+	return finding{TooManyWorkers, s.share(s.rest), fmt.Sprintf("%d workers are too many for batch %d, and their messages and updates take %s: use %s or a larger batch (--plan-for) to save up to that share.",
 		all, s.recipe.Batch, s.part(s.rest), remedy)}
 }
 
@@ -180,7 +180,7 @@ func (s step) coordinators() finding {
 func (s step) arithmetic() finding {
 	remedy := "twice as many workers or cores"
 	if 2*s.busy > s.recipe.MicroBatches/s.recipe.Unit() {
-		remedy = "twice as many cores, or twice as many workers and micro_batches,"
+		remedy = "twice as many cores, or twice as many workers and micro_batches (--plan-for),"
 	}
 	gain := s.share(s.compute / 2)
 	return finding{Arithmetic, gain, fmt.Sprintf("Arithmetic takes %s, so nothing holds the job up: %s save up to %.0f %%.", s.part(s.compute), remedy, 100*gain)}

@@ -27,11 +27,12 @@ func TestUnsuitedWorkers(t *testing.T) {
 		{4, 0, ""},
 		{5, 0, "8 micro-batches divide badly among 5 workers: the busiest computes 2, efficiency 0.80; use 4 workers, or another micro_batches, which is part of the recipe"},
 		{6, 0, "efficiency 0.67"},
+		{16, 0, "`--plan-for 16` chooses it"},
 		{6, 4, ""},
 	} {
 		f := job.Default()
 		f.Workers.Max = c.most
-		got := strings.Join(jobcmd.WorkerWarnings(f, &api.ClusterStatus{Workers: make([]*api.WorkerStatus, c.workers)}), "; ")
+		got := strings.Join(jobcmd.WorkerWarnings(f, job.Recipe{}, &api.ClusterStatus{Workers: make([]*api.WorkerStatus, c.workers)}), "; ")
 		if (c.want == "") != (got == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%d workers, at most %d: %q, want %q", c.workers, c.most, got, c.want)
 		}

@@ -53,6 +53,7 @@ func settings() []*setting {
 		{flag: "epochs", key: "epochs", kind: "n", usage: "number of epochs (default 3, or 3 to 12 when fine-tuning)"},
 		{flag: "batch", key: "batch", kind: "n", usage: "batch size, over all workers (default 256, less for small data sets and when fine-tuning)"},
 		{flag: "micro-batches", key: "micro_batches", kind: "n", usage: "number of micro-batches into which a batch is split for the workers, a power of two; changes the model (default 8, fewer for some small batches)"},
+		{flag: "plan-for", key: "plan_for", kind: "n", usage: "choose batch, micro-batches, learning rates, epochs and wire format for up to this many machines on links of 1 Gbit/s; changes the model"},
 		{flag: "local-steps", key: "local_steps", kind: "n", usage: "local SGD for slow networks: optimizer steps between synchronisations; changes the model (default 1)"},
 		{flag: "optimizer", key: "optimizer.type", kind: "name", usage: "optimizer: sgd, adam or adamw (default sgd, or adamw when fine-tuning)"},
 		{flag: "lr", key: "optimizer.lr", kind: "x", usage: "learning rate; setting it turns off the model's other tuned defaults, see coordinator help job-file (default the model's own)"},

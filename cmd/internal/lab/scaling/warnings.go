@@ -28,7 +28,7 @@ func (o Options) Warnings() (w []string) {
 func (o Options) jobWarnings() (w []string) {
 	workers := slices.Max(o.Workers)
 	if limit := o.mostShares(); limit > 0 && (limit < workers || o.Existing != nil && limit == workers && limit < len(o.Existing.workers)) {
-		w = append(w, fmt.Sprintf("the job's micro-batches occupy at most %s: raise --micro-batches to use more", text.NumberOf(limit, "worker")))
+		w = append(w, fmt.Sprintf("the job's micro-batches occupy at most %s: raise --micro-batches to use more, or give --plan-for", text.NumberOf(limit, "worker")))
 	} else if uneven := job.Uneven(o.microBatches(workers), workers); uneven != "" {
 		w = append(w, uneven)
 	}

@@ -16,6 +16,7 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/jobs/advice"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
 	"convoy/internal/system/platform"
@@ -143,7 +144,7 @@ func jobOpener(c *cobra.Command, r *remote.Flags) source.Opener {
 func (f *jobFlags) show(c *cobra.Command, cl *client.Client, in source.Job, s *api.JobStatus) error {
 	notes := cli.Printer{To: c.ErrOrStderr()}
 	if fleet, err := cl.Cluster(c.Context()); err == nil { // the job is submitted in any case
-		for _, warning := range WorkerWarnings(in.File, fleet) {
+		for _, warning := range WorkerWarnings(in.File, in.Recipe, fleet) {
 			notes.Printf("warning: %s\n", warning)
 		}
 	}
@@ -168,10 +169,18 @@ func (f *jobFlags) show(c *cobra.Command, cl *client.Client, in source.Job, s *a
 }
 
 // WorkerWarnings returns warnings about a job that would waste the current workers.
-func WorkerWarnings(file job.File, s *api.ClusterStatus) []string {
+func WorkerWarnings(file job.File, r job.Recipe, s *api.ClusterStatus) []string {
 	n := len(s.GetWorkers())
 	if file.Workers.Max > 0 {
 		n = min(n, file.Workers.Max)
 	}
-	return file.Warnings(n)
+	cores := 1
+	for _, w := range s.GetWorkers() {
+		cores = max(cores, int(w.GetThreads()))
+	}
+	all := file.Warnings(n)
+	if warning := advice.ForMachines(file, r, n, cores); warning != "" {
+		all = append(all, warning)
+	}
+	return all
 }

@@ -52,7 +52,8 @@ everything that --resume needs. Ctrl-C saves the current step and exits;
 pressing it again exits immediately.
 
 With --share it prints a command by which other machines join as workers, at any
-time. Without that flag it opens no port.
+time. Without that flag it opens no port. --plan-for chooses the settings with
+which a number of machines are faster than one.
 
 Training is deterministic: neither --workers nor --threads changes the model. It
 uses the same code as a cluster: a Raft log with one voter, a parameter server
@@ -60,7 +61,7 @@ and one or more workers.`,
 		Example: `  coordinator train
   coordinator train --data photos --resize 64 --epochs 10
   coordinator train --data photos --pretrained
-  coordinator train --data photos --pretrained --share
+  coordinator train --data photos --pretrained --share --plan-for 4
   coordinator train --data photos --weights timm/resnet50.a1_in1k
   coordinator train --workers 4 --out runs/four -o json
   coordinator train --sweep examples/sweep.yaml
