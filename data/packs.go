@@ -24,7 +24,7 @@ import (
 // LBFS: Muthitacharoen, Chen and Mazières, 2001). A new image then changes one pack, or a few.
 const (
 	// A pack has at least leastPack bytes, and on average about twice as many.
-	leastPack = 256 << 10
+	leastPack = 128 << 10
 	// leastPacked is the mean size from which images are packed. Their index then takes less than 1 %.
 	leastPacked = 8 << 10
 )

@@ -117,11 +117,14 @@ func isoMedia(head []byte) (k kind) {
 
 // text recognises text files that were saved under an image's name.
 func text(head []byte) error {
-	start := bytes.ToLower(bytes.TrimSpace(bytes.TrimPrefix(head, []byte("\xef\xbb\xbf"))))
+	var markup []byte
+	if start := bytes.TrimSpace(bytes.TrimPrefix(head, []byte("\xef\xbb\xbf"))); has(start, 0, "<") {
+		markup = bytes.ToLower(start)
+	}
 	switch {
-	case bytes.HasPrefix(start, []byte("<")) && (bytes.Contains(start, []byte("<svg")) || bytes.Contains(start, []byte("<!doctype svg"))):
+	case bytes.Contains(markup, []byte("<svg")), bytes.Contains(markup, []byte("<!doctype svg")):
 		return convert("a drawing in SVG")
-	case bytes.HasPrefix(start, []byte("<!doctype html")), bytes.HasPrefix(start, []byte("<")) && bytes.Contains(start, []byte("<html")):
+	case bytes.HasPrefix(markup, []byte("<!doctype html")), bytes.Contains(markup, []byte("<html")):
 		return unsupported{"this is a web page, not an image: download the image itself"}
 	case has(head, 0, "\xff\xfe", "\xfe\xff"), isText(head):
 		return unsupported{"this is a text file, not an image: remove it, or download the image again"}

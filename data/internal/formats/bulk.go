@@ -129,6 +129,9 @@ func (b *bulk) add(p []byte) error {
 			b.most = n + bulkBuffer
 		}
 	}
+	if n := len(b.tail) + len(p); n > cap(b.tail) { // append grows by quarters, and would copy all four times
+		b.tail = append(make([]byte, 0, max(n, min(2*n, b.most))), b.tail...)
+	}
 	b.tail = append(b.tail, p...)
 	return nil
 }

@@ -74,11 +74,16 @@ func (c conversion) convert(file io.ReaderAt, size int64) (b []byte, r read, err
 		return nil, r, err
 	}
 	defer reserved.Release()
-	content := make([]byte, size)
+	buffer, cached := new([]byte), c.cache != nil && worthCaching(h)
+	if cached { // whose result is never a part of the file
+		buffer = fileBuffers.Get().(*[]byte)
+		defer fileBuffers.Put(buffer)
+	}
+	content := resize.Sized(*buffer, int(size))
 	if _, err := io.ReadFull(io.NewSectionReader(file, 0, size), content); err != nil {
 		return nil, r, err
 	}
-	if c.cache != nil && worthCaching(h) {
+	if *buffer = content; cached {
 		return c.cached(content, h)
 	}
 	return c.prepare(content, h)

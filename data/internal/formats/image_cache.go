@@ -3,6 +3,7 @@ package formats
 import (
 	"encoding/binary"
 	"fmt"
+	"sync"
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/photocache"
@@ -10,6 +11,9 @@ import (
 
 // worthCaching reports whether decoding an image takes much longer than reading a file of the cache.
 func worthCaching(h imagefile.Header) bool { return int64(h.Height)*int64(h.Width) > 128*128 }
+
+// fileBuffers saves an allocation for each file, which costs a cached photo as much as reading it.
+var fileBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // useCache makes c keep its results for a set of n files in dir, unless that is "".
 func (c *conversion) useCache(dir string, n int) {
@@ -26,7 +30,7 @@ type cachedRead struct {
 	Lost, Spoiled           imagefile.Loss
 }
 
-// cached is prepare with the cache. Errors are not kept.
+// cached is prepare with the cache. Errors are not kept. The result shares no memory with content.
 func (c conversion) cached(content []byte, h imagefile.Header) ([]byte, read, error) {
 	var was cachedRead
 	key := c.cache.Key(content)
@@ -38,11 +42,12 @@ func (c conversion) cached(content []byte, h imagefile.Header) ([]byte, read, er
 	}
 	b, r, err := c.prepare(content, h)
 	if err != nil {
-		return b, r, err
+		return nil, r, err
 	}
 	was = cachedRead{int32(r.shape.Channels), int32(r.shape.Height), int32(r.shape.Width), r.height, r.width, r.transparent, r.lost, r.spoiled}
-	if entry, err = binary.Append(b[:len(b):len(b)], binary.LittleEndian, was); err == nil {
-		c.cache.Put(key, entry)
+	if entry, err = binary.Append(b[:len(b):len(b)], binary.LittleEndian, was); err != nil {
+		return nil, r, err
 	}
-	return b, r, err
+	c.cache.Put(key, entry)
+	return entry[:len(b)], r, nil
 }
