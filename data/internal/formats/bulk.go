@@ -130,7 +130,7 @@ func (b *bulk) add(p []byte) error {
 		}
 	}
 	if n := len(b.tail) + len(p); n > cap(b.tail) { // append grows by quarters, and would copy all four times
-		b.tail = append(make([]byte, 0, max(n, min(2*n, b.most))), b.tail...)
+		b.tail = append(make([]byte, 0, min(2*n, max(b.most, n+n/4))), b.tail...)
 	}
 	b.tail = append(b.tail, p...)
 	return nil

@@ -1,7 +1,7 @@
 // Package photocache keeps prepared photos on disk, so that reading a set again prepares only the
 // files that are new or changed.
 //
-// An entry is named by the SHA-256 of all that decides its bytes: the program, the settings and the
+// An entry is named by a hash of all that decides its bytes: the program, the settings and the
 // content of the photo's file. It ends with a checksum of its name and content. So processes share
 // the folder without locks, renaming or syncing: an entry that is partial or damaged counts as
 // missing. No failure of the cache reaches its caller.
@@ -12,7 +12,9 @@ package photocache
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -25,6 +27,7 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/system/disk"
+	"convoy/internal/system/platform"
 )
 
 const (
@@ -40,7 +43,8 @@ const (
 // A Cache serves one reading of a set. It is safe for concurrent use.
 type Cache struct {
 	dir     string
-	prefix  digest.Sum // of the program and the settings
+	prefix  digest.Sum  // of the program and the settings
+	mac     cipher.AEAD // see Key
 	photos  int64
 	limit   int64
 	spare   int64     // bytes on the disk
@@ -67,9 +71,13 @@ func Open(dir string, limit int64, settings string, photos int) *Cache {
 	if dir == "" || os.MkdirAll(dir, 0o700) != nil {
 		return nil
 	}
+	mac, err := macIn(dir)
+	if err != nil {
+		return nil
+	}
 	space, _ := disk.Measure(dir) // without it nothing is added
 	return &Cache{
-		dir: dir, prefix: digest.Of([]byte(program() + settings)), photos: int64(photos), limit: limit,
+		dir: dir, prefix: digest.Of([]byte(program() + settings)), mac: mac, photos: int64(photos), limit: limit,
 		spare: space.Free - space.MinFree(), since: time.Now().Add(-clockSlack),
 	}
 }
@@ -87,12 +95,32 @@ var program = sync.OnceValue(func() string {
 	return fmt.Sprintln(build, size)
 })
 
-// Key names the entry for a photo's file.
+// macIn returns the cipher with the cache's secret, and creates a secret that is missing. With another
+// secret all entries count as missing.
+func macIn(dir string) (cipher.AEAD, error) {
+	const secretBytes = 16
+	path := filepath.Join(dir, "secret")
+	if info, err := os.Stat(path); err != nil || info.Size() != secretBytes {
+		if err := platform.WriteFile(path, []byte(rand.Text()[:secretBytes]), 0o600); err != nil {
+			return nil, err
+		}
+	}
+	secret, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	block, err := aes.NewCipher(secret)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCM(block)
+}
+
+// Key names the entry for a photo's file. SHA-256 of the whole file would be the largest cost of a
+// cached photo. GMAC is several times faster, and without the secret no two files can be made to
+// collide. Its nonce may repeat, because no tag is revealed.
 func (c *Cache) Key(file []byte) digest.Sum {
-	h := sha256.New()
-	h.Write(c.prefix[:])
-	h.Write(file)
-	return digest.Sum(h.Sum(nil))
+	return digest.Of(c.mac.Seal(slices.Clone(c.prefix[:]), make([]byte, c.mac.NonceSize()), nil, file))
 }
 
 func (c *Cache) path(key digest.Sum) string {

@@ -44,7 +44,7 @@ func readSet(t *testing.T, dir string, room int64, photos ...int) (misses int) {
 		} else if !bytes.Equal(got, content) {
 			t.Errorf("photo %d has other bytes", i)
 		}
-		if n := disk.Size(dir); n > room*entryBytes {
+		if n := disk.Size(filepath.Join(dir, "00")); n > room*entryBytes {
 			t.Fatalf("the cache has %d bytes, want at most %d", n, room*entryBytes)
 		}
 	}
@@ -107,6 +107,21 @@ func TestDamageIsAMiss(t *testing.T) {
 		if c.Put(key, content); !bytes.Equal(c.Get(key), content) {
 			t.Errorf("an entry that is %s is not replaced", name)
 		}
+	}
+}
+
+func TestKeys(t *testing.T) {
+	dir := t.TempDir()
+	key := func(settings, file string) digest.Sum { return Open(dir, Limit, settings, 1).Key([]byte(file)) }
+	first := key("a", "file")
+	if key("a", "file") != first || key("b", "file") == first || key("a", "file\x00") == first || key("a", "fine") == first {
+		t.Error("a key must depend on the settings and the file, and on nothing else")
+	}
+	if err := os.Truncate(filepath.Join(dir, "secret"), 3); err != nil {
+		t.Fatal(err)
+	}
+	if again := key("a", "file"); again == first || again != key("a", "file") {
+		t.Error("a damaged secret is not replaced once")
 	}
 }
 
