@@ -63,32 +63,27 @@ func (r *results) add(c Computed, took time.Duration) {
 // without the ones that are done or have no examples. They are whole units of
 // micro-batches, and none is wider than widest.
 func (r *results) due(seq job.Sequence, ranges []tree.Node, unit, widest int) []tree.Node {
-	open := make([]bool, seq.MicroBatches)
+	var open []int // the first micro-batches of units
 	for _, n := range slices.Concat(ranges, r.wanted) {
-		for i := n.Low; i < min(n.High, len(open)); i++ {
-			open[i] = true
+		for i := n.Low / unit * unit; n.Low < n.High && i < min(n.High, seq.MicroBatches); i += unit {
+			if !slices.ContainsFunc(r.done, func(d *result) bool { return d.Node.Low <= i && i < d.Node.High }) {
+				open = append(open, i)
+			}
 		}
 	}
-	for i := range open { // whole units
-		open[i] = open[i] || slices.Contains(open[i/unit*unit:(i/unit+1)*unit], true)
-	}
-	for _, d := range r.done {
-		for i := d.Node.Low; i < d.Node.High; i++ {
-			open[i] = false
-		}
-	}
+	slices.Sort(open)
 	var nodes []tree.Node
-	for i := 0; i < len(open); {
-		j := i
-		for j < len(open) && open[j] {
-			j++
+	for open = slices.Compact(open); len(open) > 0; {
+		run := 1
+		for run < len(open) && open[run] == open[0]+run*unit {
+			run++
 		}
-		for _, n := range tree.CoverUpTo(i, j, widest) {
+		for _, n := range tree.CoverUpTo(open[0], open[0]+run*unit, widest) {
 			if state.Examples(seq, r.step, n.Low, n.High) > 0 {
 				nodes = append(nodes, n)
 			}
 		}
-		i = max(j, i+1)
+		open = open[run:]
 	}
 	for _, n := range r.copies {
 		if n.High-n.Low <= widest && r.result(n) == nil && !slices.Contains(nodes, n) && state.Examples(seq, r.step, n.Low, n.High) > 0 {

@@ -18,14 +18,14 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
-// maxUnits bounds the search for a plan: more micro-batches than that are given out in
-// blocks of several.
-const maxUnits = 128
+// The search for a plan is bounded: more micro-batches than maxUnits are given out in blocks of
+// several, as long as there are unitsEach blocks for each worker.
+const maxUnits, unitsEach = 128, 4
 
 // Worker is what a plan needs to know of a worker.
 type Worker struct {
 	ID     string
-	Each   float64 // seconds for a micro-batch
+	Each   float64 // seconds for a micro-batch, above 0
 	Widest int     // most micro-batches that it computes as one node; 0: all
 	// Adjacent says that it takes only one range of micro-batches, as earlier releases do.
 	Adjacent bool
@@ -113,12 +113,12 @@ func (b Batch) Evenly(workers []Worker) Plan {
 		counts[i] = (i+1)*units/len(counts) - i*units/len(counts)
 	}
 	if most := slices.Max(counts); most > 2 && units <= maxUnits && !anyAdjacent(workers) {
-		cost := slices.Repeat([]float64{math.Inf(1)}, units+1)
+		cost := slices.Repeat([]float64{math.Inf(1)}, most+1)
 		for n := 1; n <= most; n++ {
 			blocks := bits.OnesCount(uint(n))
 			cost[n] = float64(blocks*blocks*units*units + n*n)
 		}
-		_, counts = cheapest(slices.Repeat([][]float64{cost}, len(workers)), math.Inf(1), func(sum, x float64) float64 { return sum + x })
+		_, counts = cheapest(slices.Repeat([][]float64{cost}, len(workers)), units, math.Inf(1), func(sum, x float64) float64 { return sum + x })
 		slices.Sort(counts)
 	}
 	for i := range counts {
@@ -140,19 +140,38 @@ func anyAdjacent(workers []Worker) bool {
 // among those the one with the most equal times. So a share is rounded to fewer blocks where
 // bytes cost more than balance gains. A worker that would slow down the others gets nothing.
 func (b Batch) Fastest(workers []Worker) Plan {
-	unit := max(b.Unit, b.MicroBatches/maxUnits)
-	costs := make([][]float64, len(workers))
+	unit := b.Unit
+	for b.MicroBatches/unit > maxUnits && b.MicroBatches/(2*unit) >= unitsEach*len(workers) {
+		unit *= 2
+	}
+	costs, limit := make([][]float64, len(workers)), b.atMost(workers, unit)
 	for i, w := range workers {
-		for n := 0; n <= b.MicroBatches; n += unit {
+		for n := 0; n <= b.MicroBatches && float64(w.Each*float64(n)) <= limit; n += unit {
 			costs[i] = append(costs[i], b.seconds(w, n))
 		}
 	}
-	worst, _ := cheapest(costs, math.Inf(1), math.Max)
-	_, counts := cheapest(costs, worst, func(sum, x float64) float64 { return sum + float64(x*x) })
+	worst, _ := cheapest(costs, b.MicroBatches/unit, limit, func(worst, x float64) float64 { return max(worst, x) })
+	_, counts := cheapest(costs, b.MicroBatches/unit, worst, func(sum, x float64) float64 { return sum + float64(x*x) })
 	for i := range counts {
 		counts[i] *= unit
 	}
 	return layOut(workers, counts)
+}
+
+// atMost is a time that the fastest plan does not exceed: that of shares in proportion to the
+// workers' speeds, rounded up.
+func (b Batch) atMost(workers []Worker, unit int) (seconds float64) {
+	rate := 0.0
+	for _, w := range workers {
+		rate += 1 / w.Each
+	}
+	for _, w := range workers {
+		share := int(float64(b.MicroBatches)/(w.Each*rate)) + unit
+		for n := unit; n <= min(share, b.MicroBatches); n += unit {
+			seconds = max(seconds, b.seconds(w, n))
+		}
+	}
+	return seconds
 }
 
 // Seconds is how long the slowest worker of a plan takes to compute and send its share.
@@ -181,10 +200,9 @@ func (w Worker) nodes(n int) int {
 }
 
 // cheapest divides the units among the workers so that their joined costs are least, and each
-// is at most limit. costs[i][n] is that of n units for worker i, up to all of them. It is dynamic
+// is at most limit. costs[i][n] is that of n units for worker i, up to the most that it may get. It is dynamic
 // programming over the workers.
-func cheapest(costs [][]float64, limit float64, join func(total, next float64) float64) (least float64, counts []int) {
-	units := len(costs[0]) - 1
+func cheapest(costs [][]float64, units int, limit float64, join func(total, next float64) float64) (least float64, counts []int) {
 	best := slices.Repeat([]float64{math.Inf(1)}, units+1) // of the workers so far, by their units
 	best[0] = 0
 	takes := make([][]int, len(costs))
@@ -192,7 +210,7 @@ func cheapest(costs [][]float64, limit float64, join func(total, next float64) f
 		next := slices.Repeat([]float64{math.Inf(1)}, units+1)
 		takes[i] = make([]int, units+1)
 		for all := range next {
-			for n, cost := range own[:all+1] {
+			for n, cost := range own[:min(all+1, len(own))] {
 				if total := join(best[all-n], cost); cost <= limit && total < next[all] {
 					next[all], takes[i][all] = total, n
 				}

@@ -192,3 +192,13 @@ func TestNoLinkCarriesMoreThanThreeGradients(t *testing.T) {
 		}
 	}
 }
+
+// A large cluster has more workers than a small one has units.
+func TestFastestUsesManyWorkers(t *testing.T) {
+	workers := equal(256)
+	workers[7].Each = 2
+	b := Batch{MicroBatches: 1024, Unit: 1}
+	if p := b.Fastest(workers); len(p) != len(workers) || b.Seconds(p, workers) != 5 {
+		t.Errorf("%d workers take %g s, want %d and 5 s", len(p), b.Seconds(p, workers), len(workers))
+	}
+}

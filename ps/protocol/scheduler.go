@@ -24,6 +24,9 @@ import (
 const (
 	retuneEvery = time.Second // between two looks at the workers' speeds
 	retuneGain  = 0.9         // a new plan must shorten a step to at most this fraction
+	// New workers wait admitEvery for each worker that is there. After a second they would report
+	// that the others do not accept their connections.
+	admitEvery, admitWithin = 2 * time.Millisecond, 500 * time.Millisecond
 )
 
 // scheduler decides which worker computes which micro-batches. It owns the current plan
@@ -66,6 +69,7 @@ type plan struct {
 	workers  []string      // the eligible workers when the plan was made, sorted
 	step     int           // the first step to which this version applies
 	at       time.Duration // when it was made
+	admitted time.Duration // when its workers last changed
 	retuned  time.Duration // when it was last compared with the workers' speeds
 	waiting  string        // why too few workers are ready, or ""
 	lacking  time.Duration // when waiting became non-empty
@@ -131,9 +135,10 @@ func (s *scheduler) replan(step, committed int) {
 		return
 	}
 	s.plan.waiting = ""
-	if slices.Equal(ids, s.plan.workers) {
+	if slices.Equal(ids, s.plan.workers) || s.admitsLater(ids) {
 		return
 	}
+	s.plan.admitted = s.out.Now
 	if text := job.Uneven(s.job.Recipe.MicroBatches, len(ids)); text != "" && len(ids) != len(s.plan.workers) {
 		s.out.Note(logs.Event("shares are uneven", zap.Int("step", step)), "%s", text)
 	}
@@ -142,6 +147,14 @@ func (s *scheduler) replan(step, committed int) {
 	} else {
 		s.divide(ids, step)
 	}
+}
+
+// admitsLater reports whether new workers should wait, so that one plan admits many. Every worker
+// gets a plan that names all others, and the step's all-reduce begins again.
+func (s *scheduler) admitsLater(ids []string) bool {
+	before := s.plan.workers
+	return len(ids) < 2*len(before) && s.out.Now-s.plan.admitted < min(time.Duration(len(before))*admitEvery, admitWithin) &&
+		!slices.ContainsFunc(before, func(id string) bool { return !inOrder(ids, id) })
 }
 
 // divide makes a plan from a step on that does not depend on the current one.

@@ -120,3 +120,17 @@ func TestHellosAreAnswered(t *testing.T) {
 		}
 	}
 }
+
+func TestOnePlanAdmitsManyWorkers(t *testing.T) {
+	s := newStoryOf(t, toyjob.Recipe(128), 100, nil)
+	plan := &s.m.lead.schedule.plan
+	first := plan.version
+	for i := range 20 {
+		s.workers = append(s.workers, fmt.Sprint("x", i))
+		s.pass(wire.TickEvery)
+	}
+	s.pass(admitWithin)
+	if plans := plan.version - first; len(plan.assigned) != 120 || plans > 3 {
+		t.Errorf("%d plans have admitted %d of 20 workers", plans, len(plan.assigned)-100)
+	}
+}

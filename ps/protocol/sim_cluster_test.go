@@ -124,7 +124,7 @@ func (p *process) later(d time.Duration, do func()) {
 func (p *process) begin() {
 	p.up, p.started, p.crashIn, p.frozen = true, p.sim.now, 0, 0
 	p.lives++
-	p.peers, p.bytesIn, p.sim.byInbox[p.inbox] = nil, 0, p
+	p.peers, p.wanted, p.bytesIn, p.sim.byInbox[p.inbox] = nil, nil, 0, p
 	for _, f := range p.hanging {
 		p.sim.after(time.Millisecond, f)
 	}
@@ -280,6 +280,7 @@ func (p *process) publish(subject string, m bus.Message) {
 	if sim.natsDown || p.mute {
 		return
 	}
+	p.load.sent(m)
 	gradients := subject == bus.Gradients(simCluster, m.Job)
 	for _, r := range sim.replicas {
 		if subject == r.inbox || m.GetHello() != nil || (gradients && r.machineOf(m.Job) != nil) {
@@ -314,6 +315,7 @@ func (sim *simulation) deliver(from, to *process, subject string, m bus.Message,
 	sim.lastAt[key] = at
 	arrive := func() {
 		if !sim.natsDown && !to.deaf {
+			to.load.received(m)
 			do()
 		}
 	}

@@ -12,12 +12,13 @@ import (
 // port is a process's end of the network.
 type port struct {
 	inbox    string
-	address  string                   // for direct connections, new at every start; "" for a replica
-	peers    []mesh.Peer              // that its machine wants connections to
-	seen     map[string]time.Duration // when each was last connected, or first wanted
-	bytesIn  uint64                   // over direct connections
-	in, out  time.Duration            // until when its link is busy
+	address  string                 // for direct connections, new at every start; "" for a replica
+	peers    []mesh.Peer            // that its machine wants connections to
+	wanted   map[string]*connection // the same, by name
+	bytesIn  uint64                 // over direct connections
+	in, out  time.Duration          // until when its link is busy
 	receives func(bus.Message)
+	load     *load // nil unless it is counted
 }
 
 // transmit returns when a message has passed the links of both processes. On slow links all
@@ -35,29 +36,38 @@ func (sim *simulation) transmit(from, to *process, m bus.Message) time.Duration 
 	return to.in
 }
 
+// connection is one that a machine wants.
+type connection struct {
+	address string
+	seen    time.Duration // when it was last connected, or first wanted
+}
+
 func (p *process) connect(peers []mesh.Peer) {
-	seen := map[string]time.Duration{}
+	wanted := map[string]*connection{}
 	for _, peer := range peers {
-		if seen[peer.Name] = p.sim.now; slices.Contains(p.peers, peer) {
-			seen[peer.Name] = p.seen[peer.Name]
+		c := p.wanted[peer.Name]
+		if c == nil || c.address != peer.Address {
+			c = &connection{peer.Address, p.sim.now}
 		}
+		wanted[peer.Name] = c
 	}
-	p.peers, p.seen = peers, seen
+	p.peers, p.wanted = peers, wanted
 }
 
 // connected reports whether both processes want a connection, and the network allows it.
 func (p *process) connected(o *process) bool {
 	wants := func(a, b *process) bool {
-		return a.up && slices.Contains(a.peers, mesh.Peer{Name: b.inbox, Address: b.address}) && a.sim.open(a, b, directNet)
+		c := a.wanted[b.inbox]
+		return a.up && c != nil && c.address == b.address && a.sim.open(a, b, directNet)
 	}
 	return wants(p, o) && wants(o, p)
 }
 
 func (p *process) unreached() (names []string) {
 	for _, peer := range p.peers {
-		if p.connected(p.sim.byInbox[peer.Name]) {
-			p.seen[peer.Name] = p.sim.now
-		} else if peer.Name != p.inbox && p.sim.now-p.seen[peer.Name] > time.Second {
+		if c := p.wanted[peer.Name]; p.connected(p.sim.byInbox[peer.Name]) {
+			c.seen = p.sim.now
+		} else if peer.Name != p.inbox && p.sim.now-c.seen > time.Second {
 			names = append(names, peer.Name)
 		}
 	}
@@ -81,11 +91,12 @@ func (p *process) sendDirect(a worker.SendDirect) {
 func (p *process) sendTo(to *process, m bus.Message) {
 	sim := p.sim
 	if !p.connected(to) {
-		if at, wanted := p.seen[to.inbox]; wanted && sim.now-at < time.Second {
+		if c := p.wanted[to.inbox]; c != nil && sim.now-c.seen < time.Second {
 			p.later(100*time.Millisecond, func() { p.sendTo(to, m) })
 		}
 		return
 	}
+	p.load.sent(m)
 	at := sim.transmit(p, to, m) + sim.between(100*time.Microsecond, 2*time.Millisecond)
 	if sim.faulty && sim.chance(0.002) { // TCP repairs a loss
 		at += sim.between(0, 300*time.Millisecond)
@@ -95,6 +106,7 @@ func (p *process) sendTo(to *process, m bus.Message) {
 	to.later(sim.lastAt[key]-sim.now, func() {
 		if p.connected(to) {
 			to.bytesIn += uint64(4 * len(m.Data))
+			to.load.received(m)
 			to.receives(m)
 		}
 	})

@@ -228,7 +228,7 @@ func (r *simReplica) dispatch(ev Event) {
 	if !r.up {
 		return
 	}
-	for _, a := range r.dispatcher.Step(r.clock(), ev) {
+	for _, a := range timed(r.load, r.dispatcher.Step, r.clock(), ev) {
 		if tell, is := a.(Tell); is {
 			r.shell(tell.Job).step(tell.Event)
 			continue

@@ -143,7 +143,7 @@ func (r *simShell) answer(d time.Duration, do func()) {
 func (r *simShell) step(ev Event) {
 	for ev != nil && r.machine != nil {
 		m := r.machine
-		actions := m.Step(r.clock(), ev)
+		actions := timed(r.load, m.Step, r.clock(), ev)
 		ev = nil
 		r.sim.invariants.state(r)
 		for _, a := range actions {

@@ -26,20 +26,21 @@ type simWorker struct {
 	wants        string     // the job that it has joined, or is joining
 	unsubscribed bool       // from its gradients
 	joins        int
-	computes     *state.Job // of the last Compute
-	truth        []truth    // of that job
-	refuses      string     // a job that it cannot join
-	joinsOther   bool       // the next state that it fetches has another history
-	onOther      bool       // it continues from such a state
-	slow         int        // how many times slower than others; 0: not
-	errorRate    float64    // share of its results with a flipped bit
-	errors       int        // number of those
-	addsWrongly  bool       // as an owner
-	hangs        bool       // its next gradient is wrong, and the last element takes a second
-	earlier      bool       // its release knows no answers, ranges or weights
-	stuck        bool       // its next computation never ends
-	computed     int        // examples of rounds
-	bane         *bane      // what a job does to it, or nil
+	computes     *state.Job    // of the last Compute
+	truth        []truth       // of that job
+	refuses      string        // a job that it cannot join
+	joinsOther   bool          // the next state that it fetches has another history
+	onOther      bool          // it continues from such a state
+	slow         int           // how many times slower than others; 0: not
+	steady       time.Duration // that a forward pass takes for a micro-batch; 0: a random time for a node
+	errorRate    float64       // share of its results with a flipped bit
+	errors       int           // number of those
+	addsWrongly  bool          // as an owner
+	hangs        bool          // its next gradient is wrong, and the last element takes a second
+	earlier      bool          // its release knows no answers, ranges or weights
+	stuck        bool          // its next computation never ends
+	computed     int           // examples of rounds
+	bane         *bane         // what a job does to it, or nil
 }
 
 func newSimWorker(sim *simulation, id string) *simWorker {
@@ -108,7 +109,7 @@ func (k *simWorker) locate() {
 }
 
 func (k *simWorker) step(ev worker.Event) {
-	for _, a := range k.machine.Step(k.clock(), ev) {
+	for _, a := range timed(k.load, k.machine.Step, k.clock(), ev) {
 		if _, counted := a.(bus.Refused); counted {
 			continue
 		}
@@ -278,6 +279,9 @@ func (k *simWorker) compute(c worker.Compute, i int) {
 
 // takes is how long the forward pass of a node takes.
 func (k *simWorker) takes(j *state.Job, t int, n tree.Node) time.Duration {
+	if k.steady > 0 {
+		return k.steady * time.Duration(n.High-n.Low)
+	}
 	takes := k.sim.between(time.Millisecond, 40*time.Millisecond)
 	if step := j.Sequence.At(t); j.Recipe.Local() && !step.Evaluation {
 		examples := state.Examples(j.Sequence, t, n.Low, n.High)

@@ -76,7 +76,7 @@ func (w workload) measureArithmetic(ctx context.Context, c Curve, workers []int,
 	defer pool.Close()
 	s := stopwatch{ctx: ctx, clock: wallTime, length: length, steps: r.Sequence(), params: models.ZerosOf(w.net, r).Params}
 	if threads == 1 {
-		s.clock = ownTime
+		s.clock = host.OwnTime
 	}
 	w.net.Init(seed, s.params)
 	if s.computer, err = compute.New(ctx, state.NewJob("bench", r), w.net, set, lazy, pool); err != nil {

@@ -1,4 +1,4 @@
-package scaling
+package host
 
 import (
 	"runtime"
@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownTime returns the CPU time of a function that computes on the calling thread. Other programs
+// OwnTime returns the CPU time of a function that computes on the calling thread. Other programs
 // on its core do not count.
-func ownTime(do func()) time.Duration {
+func OwnTime(do func()) time.Duration {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	now := func() time.Duration {
