@@ -20,6 +20,7 @@ type sizes struct {
 	state    int64
 	gradient int64 // of a whole batch
 	partial  int64 // the sums of a node; the rows of all nodes together are those of a gradient
+	products int64 // of a gradient's factors, if they are worth keeping
 	blocks   int   // the most nodes of a step
 	levels   int   // of the tree above them
 
@@ -35,6 +36,7 @@ func sizesOf(net *nn.Net, r job.Recipe) sizes {
 		net: net, recipe: r, blocks: max(1, r.MicroBatches/r.Unit()),
 		state:    floatBytes * stateFloats(form, r),
 		gradient: floatBytes * int64(form.Len(r.Batch)), partial: floatBytes * int64(form.Sums),
+		products: floatBytes * int64(optim.KeptFloats(optim.RuleFor(r), form, r.Batch)),
 	}
 	s.levels = bits.Len(uint(s.blocks)) - 1
 	// Narrow nodes have fewer activations, but each keeps its result until the step ends.
@@ -50,10 +52,10 @@ func (s sizes) need() Need {
 	nodes, fetched := s.recipe.MicroBatches/s.thrifty, 2*s.shard()
 	n := Need{
 		// The state, a copy that is being written or sent, and part of the next copy. A
-		// gradient that arrives, one that is applied, and one that is kept for others. The
-		// copies of a shard that is uploaded. An evaluation's answers: in partials, joined, and
+		// gradient that arrives, one that is applied, and one that is kept for others, and the products
+		// of its factors. The copies of a shard that is uploaded. An evaluation's answers: in partials, joined, and
 		// repeated by a second worker.
-		Coordinator: ProcessBytes + s.state*9/4 + 3*s.gradient + 5*s.shard() + 3*s.answers(),
+		Coordinator: ProcessBytes + s.state*9/4 + 3*s.gradient + s.products + 5*s.shard() + 3*s.answers(),
 		FirstWorker: int64(nodes-1) * s.partial,
 		// Each cut between two shares makes up to one more node on each level. A worker may also
 		// repeat a node of another, and fetch a shard.

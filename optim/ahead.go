@@ -32,21 +32,20 @@ const (
 //
 // s is then between two states. Do not read it or take a Snapshot until Apply, with the same
 // arguments, has done the rest, or Undo has restored it. The old values take the memory of
-// one more state. Ahead does nothing if the rule clips, because that needs all of g.
+// one more state. A rule that clips needs all of g, so Ahead then leaves s as it is. After
+// KeepProducts it multiplies the factors.
 func (o *Optimizer) Ahead(s *State, g gradient.Vector, at Step, have func(first, end int) bool) (more bool) {
 	if o.rule.MaxNorm() != 0 {
-		return false
+		return o.squareAhead(s, g, have)
 	}
 	o.begin(s, g, at)
 	defer o.end()
 	a := &o.ahead
 	if a.state == nil {
-		span := o.factors.span()
-		a.done = floats.Grown(a.done, (digest.Leaves(g.Params)+span-1)/span)
-		clear(a.done)
+		a.done = o.factors.noneDone(a.done)
 	}
 	rows := len(g.Data) > g.Sums && have(g.Sums, len(g.Data))
-	more = o.chooseSlice(have, rows)
+	more = o.chooseSlice(a.done, have, rows)
 	if len(a.slice) == 0 {
 		return false
 	}
@@ -85,15 +84,15 @@ func (o *Optimizer) Undo() {
 
 // chooseSlice lists the next tasks whose gradient has arrived, and reports whether it left
 // any out. Every thread gets as many.
-func (o *Optimizer) chooseSlice(have func(first, end int) bool, rows bool) (more bool) {
+func (o *Optimizer) chooseSlice(done []bool, have func(first, end int) bool, rows bool) (more bool) {
 	threads := 1
 	if r, ok := o.runner.(interface{ Threads() int }); ok {
 		threads = r.Threads()
 	}
 	a, total := &o.ahead, 0
 	a.slice = a.slice[:0]
-	for task, done := range a.done {
-		if done || o.state.fixed(o.factors.part(task, o.grad.Params)) {
+	for task := range done {
+		if done[task] || o.state.fixed(o.factors.part(task, o.grad.Params)) {
 			continue
 		}
 		work, arrived := o.workOf(task, have, rows)

@@ -52,6 +52,13 @@ func (f *factors) span() int {
 	return factorSpan
 }
 
+// noneDone returns a flag for each task, all false, in the memory of done.
+func (f *factors) noneDone(done []bool) []bool {
+	done = floats.Grown(done, (digest.Leaves(f.form.Params)+f.span()-1)/f.span())
+	clear(done)
+	return done
+}
+
 // part returns the range of a task's parameters, of n in all.
 func (f *factors) part(task, n int) (low, high int) {
 	size := f.span() * digest.LeafFloats
@@ -78,6 +85,13 @@ var written = sync.Pool{New: func() any { return new([]float32) }}
 
 // squareLeaves sums the squares of a task's leaves of the gradient.
 func (o *Optimizer) squareLeaves(task int) {
+	keeps := o.kept.rows != nil
+	if keeps {
+		if o.kept.done[task] {
+			return
+		}
+		o.kept.done[task] = true
+	}
 	low, high := o.factors.part(task, o.grad.Params)
 	if o.grad.Unfrozen(low) == o.grad.Unfrozen(high) {
 		clear(o.squares[low/digest.LeafFloats : digest.Leaves(high)])
@@ -92,6 +106,9 @@ func (o *Optimizer) squareLeaves(task int) {
 			o.copySums(dst, at)
 		} else {
 			p.Write(dst, at-p.first)
+		}
+		if p != nil && keeps {
+			copy(o.kept.window(at, end), dst)
 		}
 		at = end
 	}

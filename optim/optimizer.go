@@ -27,6 +27,7 @@ type Optimizer struct {
 	gradientTask, squaresTask, updates func(task int)
 	aheadTask                          func(i int)
 	ahead                              ahead
+	kept                               kept
 	stageDigests                       stageDigests
 
 	// The state of the current call.
@@ -70,12 +71,16 @@ func New(r Rule, runner Runner) *Optimizer {
 func (o *Optimizer) Apply(s *State, g gradient.Vector, at Step, wantDigest bool) (sum digest.Sum) {
 	o.begin(s, g, at)
 	defer o.end()
-	if !o.ahead.hasRows(g) {
+	if !o.kept.whole || !o.kept.of(g) {
+		o.kept.rows = nil
+	}
+	if o.kept.rows == nil && !o.ahead.hasRows(g) {
 		o.factors.take(g)
 	}
 	o.digest = wantDigest && s.stage == nil
 	o.overState()
 	o.ahead.forget()
+	o.kept.rows = nil
 	if wantDigest {
 		sum = o.sum()
 	}
@@ -132,10 +137,9 @@ func (o *Optimizer) clip(g gradient.Vector, divisor int) float32 {
 		return 1
 	}
 	o.grad = g
-	o.factors.take(g)
-	o.squares = floats.Grown(o.squares, digest.Leaves(g.Params))
+	o.beginSquares(g)
 	o.run(len(o.squares), o.factors.span(), o.squaresTask)
-	o.grad = gradient.Vector{}
+	o.grad, o.kept.whole = gradient.Vector{}, true
 	total := 0.0
 	for _, s := range o.squares {
 		total += s

@@ -74,10 +74,13 @@ func (o *Optimizer) updateAlike(s *span, low, high int) {
 	params := o.state.Params[gap:]
 	for low < high {
 		end, product := o.factors.next(low, high)
-		if product == nil {
+		switch {
+		case product == nil:
 			first, last := o.grad.Window(low, end)
 			kernels.Apply(rule, s.scalars, params, o.state.Slots, low-gap, o.grad.Data[first:last])
-		} else {
+		case o.kept.rows != nil:
+			kernels.Apply(rule, s.scalars, params, o.state.Slots, low-gap, o.kept.window(low, end))
+		default:
 			product.Apply(rule, s.scalars, params, o.state.Slots, low-gap, end-low, low-product.first)
 		}
 		low = end

@@ -163,6 +163,9 @@ func (m *Machine) takeState() {
 	if m.keeper == nil {
 		m.keeper, m.joinedAt = state.NewKeeper(m.job, c.State, c.Step, c.Chain), c.Step
 		m.keeper.Share(m.cfg.Runner)
+		if !m.limits.OneState { // a job that clips does not use the second state for updates
+			m.keeper.KeepProducts()
+		}
 		m.keeper.LimitAhead(cmp.Or(m.limits.Ahead, state.MaxAhead))
 		m.out.Carry(m.keeper)
 		m.problem = "" // a fetch that failed before

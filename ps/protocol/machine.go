@@ -113,6 +113,7 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		m.received(ev.Message)
 	case Prepared:
 		m.keeper = ev.Keeper
+		m.keeper.KeepProducts()
 		m.out.Carry(m.keeper)
 		m.noteStop()
 		m.noteFigures(nil)
@@ -166,6 +167,9 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		panic(fmt.Sprintf("protocol: unknown event %T", ev))
 	}
 	m.advance()
+	if m.keeper != nil {
+		m.keeper.MultiplyAhead() // the factors come first, while workers compute the other layers
+	}
 	committed := m.record.Committed
 	if m.cfg.rules.eagerSaves {
 		committed = math.MaxUint64

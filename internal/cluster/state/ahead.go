@@ -16,6 +16,13 @@ func (k *Keeper) UpdateAhead() (more bool) {
 	return k.optimizer.Ahead(k.state, k.vector(p.buffer.Floats), at, p.has)
 }
 
+// MultiplyAhead does as much of UpdateAhead as is possible without changing the state: it multiplies
+// the factors of a gradient that will be clipped.
+func (k *Keeper) MultiplyAhead() {
+	for k.job.Rule.MaxNorm() != 0 && k.UpdateAhead() {
+	}
+}
+
 func (k *Keeper) undo() {
 	k.optimizer.Undo()
 	k.ahead = nil

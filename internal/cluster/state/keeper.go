@@ -39,7 +39,7 @@ func (g *Gradient) Step() int { return int(g.Row.Step) }
 type Keeper struct {
 	job       *Job
 	forms     *Forms
-	cuts      []int // the boundaries of the step's micro-batches
+	cuts      []int // the boundaries of the step's micro-batches; empty until they are needed
 	optimizer *optim.Optimizer
 	state     *optim.State
 	step      int
@@ -81,6 +81,9 @@ func NewKeeper(j *Job, s *optim.State, step int, chain digest.Sum) *Keeper {
 // Share divides the arithmetic on states and gradients among r's threads. The bits do not
 // change. r must not be used elsewhere during a call of the keeper.
 func (k *Keeper) Share(r optim.Runner) { k.optimizer = optim.New(k.job.Rule, r) }
+
+// KeepProducts lets the keeper use the memory that optim.KeptFloats says. Call it after Share.
+func (k *Keeper) KeepProducts() { k.optimizer.KeepProducts() }
 
 // LimitAhead makes the keeper buffer fewer gradients beyond the next one than MaxAhead.
 func (k *Keeper) LimitAhead(gradients int) { k.window = min(gradients, MaxAhead) }
@@ -140,7 +143,9 @@ func (k *Keeper) vector(data []float32) gradient.Vector {
 	if len(data) == 0 {
 		return gradient.Vector{Form: k.Form()}
 	}
-	k.cuts = k.job.Sequence.Cuts(k.cuts[:0], k.step, 0, k.job.Recipe.MicroBatches)
+	if len(k.cuts) == 0 {
+		k.cuts = k.job.Sequence.Cuts(k.cuts, k.step, 0, k.job.Recipe.MicroBatches)
+	}
 	return gradient.Vector{Form: k.Form(), Cuts: k.cuts, Data: data}
 }
 
@@ -332,7 +337,9 @@ func (k *Keeper) noteDigest() {
 	}
 }
 
+// forget drops what belongs to earlier steps.
 func (k *Keeper) forget() {
+	k.cuts = k.cuts[:0]
 	maps.DeleteFunc(k.incoming, func(t int, _ *incoming) bool { return t < k.step })
 }
 

@@ -2,6 +2,7 @@ package stories
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"convoy/internal/test/clustertest"
@@ -48,5 +49,27 @@ func TestFactorsHaveOneHash(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// TestKeptProductsHaveOneHash: in a large batch that is clipped, coordinators multiply the factors
+// while the sums arrive. The bits are those of a job without all-reduce.
+func TestKeptProductsHaveOneHash(t *testing.T) {
+	skip.Under(t, skip.Race, "it is about bits")
+	t.Parallel()
+	const file = "model: {layers: [{type: flatten}, {type: linear, out: 1200}, {type: relu}, {type: linear, out: 10}]}\n" +
+		"data: {name: small, dir: .}\nepochs: 4\nbatch: 300\noptimizer: {lr: 0.05, momentum: 0.5, clip_norm: 0.1}\n"
+	set := clustertest.Digits(870, 16, 1<<20)
+	alone := clustertest.Start(t, clustertest.Config{Workers: 1})
+	want := alone.WaitDone(alone.Submit(file, set))
+	if !strings.Contains(want.Recipe, `"factors"`) {
+		t.Fatalf("the job has no factors: %s", want.Recipe)
+	}
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
+	job := c.Submit(file+"workers: {min: 2}\n", set)
+	c.WaitStep(job, 5)
+	c.Kill(c.Leader())
+	if done := c.WaitDone(job); done.Digest != want.Digest {
+		t.Errorf("digest %s, want %s", done.Digest, want.Digest)
 	}
 }
