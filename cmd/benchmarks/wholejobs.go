@@ -101,6 +101,7 @@ func addDuration(ctx context.Context, c *client.Client, id string, r row, figure
 func inProcess(ctx context.Context, f job.File, see func(ctx context.Context, c *client.Client, id string) error) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	var seen error
 	around := func(life context.Context, c *client.Client, run func(context.Context) error) error {
 		ended := make(chan error, 1)
 		go func() { ended <- run(life) }()
@@ -109,19 +110,18 @@ func inProcess(ctx context.Context, f job.File, see func(ctx context.Context, c 
 			time.Sleep(100 * time.Millisecond)
 			jobs, _ = c.List(life) // it may not lead yet
 		}
-		var err error
 		if len(jobs) > 0 {
-			err = see(life, c, jobs[0].Job)
+			seen = see(life, c, jobs[0].Job)
 		}
 		stop()
-		if failed := <-ended; len(jobs) == 0 {
-			return failed
-		}
-		return err
+		return <-ended
 	}
 	return inScratch(func(dir string) error {
 		_, err := train.Run(ctx, f, train.Options{Dir: filepath.Join(dir, "run"), Threads: cores, Around: around})
-		return err
+		if errors.Is(err, train.ErrInterrupted) {
+			return seen
+		}
+		return errors.Join(err, seen)
 	})
 }
 
