@@ -18,7 +18,6 @@ import (
 	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
-	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/job"
 )
@@ -95,8 +94,7 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 	meter.Close()
 	if err != nil {
 		if c.Context().Err() != nil {
-			return failure.Interruptedf("interrupted: nothing was written to %s%s", f.out.Path,
-				text.If(f.o.PhotoCache != "", "; the same command takes the photos that are prepared from the cache"))
+			return failure.Interruptedf("interrupted: nothing was written to %s", f.out.Path)
 		}
 		return failure.Usage(err)
 	}
