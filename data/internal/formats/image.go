@@ -83,7 +83,8 @@ func (c conversion) convert(file io.ReaderAt, size int64) (b []byte, r read, err
 	if _, err := io.ReadFull(io.NewSectionReader(file, 0, size), content); err != nil {
 		return nil, r, err
 	}
-	if *buffer = content; cached {
+	if cached {
+		*buffer = content
 		return c.cached(content, h)
 	}
 	return c.prepare(content, h)

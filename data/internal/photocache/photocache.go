@@ -199,7 +199,8 @@ func (f *folder) list(dir string, since time.Time) error {
 		if gone != nil || foreign != nil {
 			continue
 		}
-		if f.bytes += info.Size(); info.ModTime().Before(since) {
+		f.bytes += info.Size()
+		if info.ModTime().Before(since) {
 			f.evictable = append(f.evictable, entry{key, info.Size(), info.ModTime().Unix() / (24 * 60 * 60)})
 		}
 	}

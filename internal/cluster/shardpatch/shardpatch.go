@@ -104,7 +104,8 @@ func Apply(patch *api.Patch, store *data.Store, limit int) (digest.Sum, []byte, 
 	}
 	content := make([]byte, 0, size)
 	for _, p := range patch.Pieces {
-		if content = append(content, p.Data...); p.Length == 0 {
+		content = append(content, p.Data...)
+		if p.Length == 0 {
 			continue
 		}
 		at := len(content)
