@@ -15,8 +15,8 @@ import (
 )
 
 // TestGrownSet uploads a further version of a set at each stage of an upgrade. Released coordinators
-// take no patches, and have not indexed what they store.
-func TestGrownSet(t *testing.T) { each(t, testGrownSet) }
+// take no patches, and have not indexed what they store. Beside format 1, an upgraded leader takes no job.
+func TestGrownSet(t *testing.T) { since(t, 2, testGrownSet) }
 
 func testGrownSet(t *testing.T, old *release) {
 	now, r := binaries.Build(t), startRolling(t, old, false)
@@ -42,7 +42,7 @@ func testGrownSet(t *testing.T, old *release) {
 	r.upgrade("c")
 	r.lead("a")
 	grow(now, 1)
-	if list := r.command(now, "data", "list", "-o", "json"); strings.Count(list, `"new_examples": 1,`) != 3 {
-		t.Errorf("want three versions with one new example each:\n%s", list)
-	}
+	r.await("three versions with one new example each", func() bool {
+		return strings.Count(r.command(now, "data", "list", "-o", "json"), `"new_examples": 1,`) == 3
+	})
 }
