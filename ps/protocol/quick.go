@@ -38,7 +38,8 @@ func (z *sizing) tryFewest(c cost) bool {
 	if !done || !median.trivial() || q.tooMuch > 0 && median.allArithmetic() > q.tooMuch/2 {
 		return false
 	}
-	q.before, q.limit, z.limit, z.trying = median, z.limit, z.least, true
+	q.before, q.limit = median, z.limit
+	z.last, z.limit, z.trying = median, z.least, true
 	return true
 }
 
@@ -58,7 +59,8 @@ func (z *sizing) judgeFewest(c cost) bool {
 		q.slower++
 	default:
 		z.reset()
-		z.limit, z.count, z.all, z.kept, z.fastest = z.least, firstTrial, before, median, median.step
+		z.limit, z.count = z.least, firstTrial
+		z.all, z.kept, z.last, z.fastest = before, median, median, median.step
 		return true
 	}
 	return false

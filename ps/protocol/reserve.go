@@ -99,6 +99,9 @@ func (s *scheduler) rest() {
 	r := &s.reserve
 	workers, _ := s.rate(r.fleet)
 	for i, w := range workers {
+		if r.sizing.last.trivial() { // such speeds are mostly noise, and not worth a fetch of the state
+			workers[i].Each = 1
+		}
 		if s.workers[w.ID].Hello.Reserve {
 			workers[i].Each *= swapWithoutState
 		} else if !inOrder(s.plan.workers, w.ID) {

@@ -43,6 +43,7 @@ type sizing struct {
 	spent time.Duration // the total duration of steps
 	count int           // measurements since all workers last got blocks
 
+	last                cost // the newest measurement
 	all, kept, rejected cost // step costs with all workers, with the fewest that are as fast, and with too few
 	fastest             time.Duration
 	trying              bool
@@ -98,7 +99,7 @@ func (z *sizing) add(c cost) (decided bool) {
 	}
 	median := middle(z.steps)
 	z.steps, z.spent = z.steps[:0], 0
-	z.count++
+	z.count, z.last = z.count+1, median
 	switch {
 	case z.trying && z.owning:
 		if z.trying, z.owning = false, median.step.Seconds() <= ownersGain*z.all.step.Seconds(); z.owning {

@@ -140,7 +140,12 @@ func TestTheReserveFollowsACheapStage(t *testing.T) {
 	r := twoBlocks(headFor(20), job.Stage{})
 	r.Model = toyjob.Deep
 	s := newStoryOf(t, r, 4, nil)
-	s.takeSteps(40, computing(10*time.Microsecond), 300*time.Microsecond)
+	s.takeSteps(40, func(id string) time.Duration { // w2 seems slow, but its state is worth more
+		if id == "w2" {
+			return 20 * time.Microsecond
+		}
+		return 5 * time.Microsecond
+	}, 300*time.Microsecond)
 	s.expectRoles("after 40 steps", "[w1] [w3 w4]")
 }
 
