@@ -56,7 +56,8 @@ func (o *Optimizer) beginSquares(g gradient.Vector) {
 	}
 	o.factors.take(g)
 	o.squares = floats.Grown(o.squares, digest.Leaves(g.Params))
-	if k.rows, k.whole = nil, false; !o.keeps(g) {
+	k.rows, k.whole = nil, false
+	if !o.keeps(g) {
 		return
 	}
 	if n := KeptFloats(o.rule, g.Form, g.Examples()); len(k.products) < n {

@@ -75,7 +75,8 @@ func (s *scheduler) sharesFeatures(form *gradient.Form) bool {
 // whether the stage is another one.
 func (s *scheduler) enter(form *gradient.Form) bool {
 	before := s.stage
-	if s.stage = form; before == nil || before == form {
+	s.stage = form
+	if before == nil || before == form {
 		return false
 	}
 	s.reserve.forget()
