@@ -234,3 +234,14 @@ func TestLongOriginsContinueAsComments(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanForSaysWhatItChooses(t *testing.T) {
+	usual, _ := resolves(t, "--model", "resnet20")
+	planned, ok := resolves(t, "--model", "resnet20", "--plan-for", "64", "--seed", "2")
+	if !ok || !slices.Contains(planned.Values, job.Value{Key: "wire.format", Value: job.WireBFloat16, Origin: job.OriginPlan}) {
+		t.Fatalf("values %v, notes:\n%s", planned.Values, planned.notes)
+	}
+	if silent := silentChanges("seed", usual, planned); silent != nil || !strings.Contains(planned.notes, "machines are about") {
+		t.Errorf("it changes %q; its notes:\n%s", silent, planned.notes)
+	}
+}
