@@ -143,7 +143,7 @@ func (z *sizing) halve() {
 func (z *sizing) String() string {
 	c := z.kept
 	if c.workers == 0 {
-		return text.If(z.fleet > z.useful, "more workers need more micro_batches")
+		return text.If(z.fleet > z.useful, "more workers need more micro_batches (--plan-for)")
 	}
 	share := c.share()
 	costs := fmt.Sprintf("a step takes %.1f ms, %.0f %% of it arithmetic", 1000*c.step.Seconds(), 100*share)

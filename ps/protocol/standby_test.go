@@ -73,7 +73,7 @@ func TestWorkersBeyondTheBlocksStandBy(t *testing.T) {
 	} {
 		s := newStoryOf(t, twoBlocks(), 5, change)
 		s.expectRoles("before the first step", want)
-		if says := s.m.Scaling(); says != "more workers need more micro_batches" {
+		if says := s.m.Scaling(); says != "more workers need more micro_batches (--plan-for)" {
 			t.Errorf("the status says %q", says)
 		}
 	}
