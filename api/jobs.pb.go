@@ -2560,6 +2560,7 @@ func (x *GradientPiece) GetData() []byte {
 type FetchStateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	UnlessBusy    bool                   `protobuf:"varint,2,opt,name=unless_busy,json=unlessBusy,proto3" json:"unless_busy,omitempty"` // answer RESOURCE_EXHAUSTED while another large state is being sent
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2599,6 +2600,13 @@ func (x *FetchStateRequest) GetJob() string {
 		return x.Job
 	}
 	return ""
+}
+
+func (x *FetchStateRequest) GetUnlessBusy() bool {
+	if x != nil {
+		return x.UnlessBusy
+	}
+	return false
 }
 
 type StatePiece struct {
@@ -3214,9 +3222,11 @@ const file_jobs_proto_rawDesc = "" +
 	"\rGradientPiece\x12$\n" +
 	"\x03row\x18\x01 \x01(\v2\x12.convoy.v1.StepRowR\x03row\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x12\n" +
-	"\x04data\x18\x03 \x01(\fR\x04data\"%\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\"F\n" +
 	"\x11FetchStateRequest\x12\x10\n" +
-	"\x03job\x18\x01 \x01(\tR\x03job\"\xb8\x01\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1f\n" +
+	"\vunless_busy\x18\x02 \x01(\bR\n" +
+	"unlessBusy\"\xb8\x01\n" +
 	"\n" +
 	"StatePiece\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x14\n" +

@@ -272,7 +272,7 @@ func (s *jobShell) carryOut(a protocol.Action, decided time.Time) {
 	case protocol.FetchState:
 		blank := s.machine.Keeper().Blank()
 		s.ask(a.From, 0, func(ctx context.Context, c api.ReplicasClient) protocol.Event {
-			got, err := state.FetchState(ctx, c, s.id(), blank)
+			got, err := state.FetchState(ctx, c, &api.FetchStateRequest{Job: s.id()}, func() *optim.State { return blank })
 			return protocol.FetchedState{Copy: got, Err: err}
 		}, func(err error) protocol.Event { return protocol.FetchedState{Err: err} })
 	case protocol.Measure:

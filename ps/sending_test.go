@@ -2,6 +2,7 @@ package ps
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,7 +15,7 @@ func TestCopiesOfStatesWaitForRoom(t *testing.T) {
 			t.Helper()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			done, err := s.await(ctx, bytes)
+			done, err := s.await(ctx, bytes, false)
 			if (err == nil) != want {
 				t.Fatalf("a copy of %d bytes: %v, want room: %t", bytes, err, want)
 			}
@@ -32,4 +33,25 @@ func TestCopiesOfStatesWaitForRoom(t *testing.T) {
 		send(1<<40, true)
 		send(1<<40, true)
 	})
+}
+
+func TestBusyWithALargeState(t *testing.T) {
+	s := newSending(0)
+	send := func(bytes int64, unlessBusy bool, want error) (done func()) {
+		t.Helper()
+		done, err := s.await(t.Context(), bytes, unlessBusy)
+		if !errors.Is(err, want) {
+			t.Fatalf("a copy of %d bytes, unless busy: %t: %v, want %v", bytes, unlessBusy, err, want)
+		}
+		return done
+	}
+	send(largeState-1, true, nil)
+	first := send(largeState, true, nil)
+	send(largeState, true, errBusy)
+	second := send(largeState, false, nil)
+	send(largeState-1, true, nil)
+	first()
+	send(largeState, true, errBusy)
+	second()
+	send(largeState, true, nil)
 }

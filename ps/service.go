@@ -3,6 +3,7 @@ package ps
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 
 	"google.golang.org/grpc"
@@ -100,7 +101,10 @@ func (s *service) FetchGradient(req *api.FetchGradientRequest, out grpc.ServerSt
 
 // FetchState sends a consistent copy of the state.
 func (s *service) FetchState(req *api.FetchStateRequest, out grpc.ServerStreamingServer[api.StatePiece]) error {
-	done, err := s.roomForState(out.Context(), req.Job)
+	done, err := s.roomForState(out.Context(), req)
+	if errors.Is(err, errBusy) {
+		return status.Errorf(codes.ResourceExhausted, "replica %s: %v", s.cfg.ID, err)
+	}
 	if err != nil {
 		return status.Error(codes.Unavailable, err.Error())
 	}

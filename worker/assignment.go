@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -182,22 +181,4 @@ func (w *Worker) budget(net *nn.Net, r job.Recipe) (models.Budget, error) {
 func (w *Worker) updatesAhead(a *assignment) bool {
 	at, err := netip.ParseAddrPort(w.mesh.Address())
 	return err == nil && !at.Addr().IsLoopback() && a.budget.Copy
-}
-
-// fetchState gets the job's state from one replica. It gives up if the job is dropped.
-func (a *assignment) fetchState(ctx context.Context, from api.ReplicasClient) (*state.Copy, error) {
-	if err := cmp.Or(a.ctx.Err(), a.gradients.settle()); err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(a.ctx, cancel)()
-	return state.FetchState(ctx, from, a.job.ID, models.ZerosOf(a.net, a.job.Recipe))
-}
-
-func (w *Worker) fetchGradient(ctx context.Context, f FetchGradient) Event {
-	g, err := client.Ask(ctx, w.cfg.Replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*state.Gradient, error) {
-		return state.FetchGradient(ctx, api.NewReplicasClient(conn), f.Job, f.Step)
-	})
-	return FetchedGradient{Job: f.Job, Gradient: g, Err: err}
 }

@@ -22,8 +22,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"convoy/api"
-	"convoy/client"
 	"convoy/data"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/bus/mesh"
@@ -379,14 +377,4 @@ func (w *Worker) settle(j prepared) {
 	}
 	w.current, w.meter = j.assignment, j.assignment.meter
 	w.counts.joined()
-}
-
-func (w *Worker) fetchState(ctx context.Context, id string, a *assignment) Event {
-	if a == nil {
-		return FetchedState{Job: id, Err: errors.New("the job is not joined")}
-	}
-	got, err := client.Ask(ctx, w.cfg.Replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*state.Copy, error) {
-		return a.fetchState(ctx, api.NewReplicasClient(conn))
-	})
-	return FetchedState{Job: id, Copy: got, Err: err}
 }

@@ -99,7 +99,7 @@ func TestStagedStatesTravel(t *testing.T) {
 			t.Errorf("state %d has %d bytes, want %d", step, got, want)
 		}
 		snapshots, digests = append(snapshots, s.Snapshot()), append(digests, s.Digest())
-		fetched, err := FetchState(t.Context(), &fakeReplica{states: sent(t, k)}, "job-1", k.Blank())
+		fetched, err := FetchState(t.Context(), &fakeReplica{states: sent(t, k)}, &api.FetchStateRequest{Job: "job-1"}, k.Blank)
 		if err != nil {
 			t.Fatalf("state %d: %v", step, err)
 		}

@@ -82,21 +82,23 @@ func untilSilent(ctx context.Context, silence time.Duration) (_ context.Context,
 	}
 }
 
-// FetchState reads a state from a replica into a blank state of its job, which the result
-// keeps, and checks its digest. It gives up after a silence of stateSilence.
-func FetchState(ctx context.Context, from api.ReplicasClient, job string, into *optim.State) (*Copy, error) {
+// FetchState reads a state from a replica into a blank state of its job, which it asks for
+// unless the replica refuses, and checks its digest. It gives up after a silence of stateSilence.
+func FetchState(ctx context.Context, from api.ReplicasClient, req *api.FetchStateRequest, blank func() *optim.State) (*Copy, error) {
 	ctx, heard, stop := untilSilent(ctx, stateSilence)
 	defer stop()
-	stream, err := from.FetchState(ctx, &api.FetchStateRequest{Job: job})
+	stream, err := from.FetchState(ctx, req)
 	if err != nil {
 		return nil, fmt.Errorf("fetch the state: %w", err)
 	}
 	var head *api.StatePiece
-	c := &Copy{State: into}
+	var into *optim.State
 	arrived := 0
 	err = rpc.Each(stream, func(piece *api.StatePiece) error {
 		heard()
-		head = cmp.Or(head, piece)
+		if head == nil {
+			head, into = piece, blank()
+		}
 		if piece.Vector > 0 {
 			into.Enter(int(min(head.Step, maxSteps))) // a state with slots lies within a stage
 		}
@@ -107,18 +109,20 @@ func FetchState(ctx context.Context, from api.ReplicasClient, job string, into *
 	if err != nil {
 		return nil, fmt.Errorf("fetch the state: %w", cmp.Or(context.Cause(ctx), err))
 	}
+	if head == nil {
+		into = blank()
+	}
 	if missing := into.Bytes()/4 - int64(arrived); head == nil || missing != 0 {
 		return nil, fmt.Errorf("fetch the state: %d floats are missing; it is fetched again", missing)
 	}
 	chain, ok := digest.FromBytes(head.Chain)
-	if sum := c.State.Digest(); !ok || string(sum[:]) != string(head.Digest) {
+	if sum := into.Digest(); !ok || string(sum[:]) != string(head.Digest) {
 		return nil, fmt.Errorf("fetch the state of step %d: it arrived with digest %s, its sender says %x", head.Step, sum, head.Digest)
 	}
 	if head.Step > maxSteps {
 		return nil, fmt.Errorf("fetch the state: its step %d is beyond any job's last", head.Step)
 	}
-	c.Step, c.Chain, c.Rows = int(head.Step), chain, head.Rows
-	return c, nil
+	return &Copy{State: into, Step: int(head.Step), Chain: chain, Rows: head.Rows}, nil
 }
 
 func place(vectors [][]float32, p *api.StatePiece) (int, error) {

@@ -64,7 +64,7 @@ func sent(t *testing.T, k *Keeper) []*api.StatePiece {
 func TestStateIsFetched(t *testing.T) {
 	k := keeperAt(t, 3)
 	k.Committed(1)
-	c, err := FetchState(t.Context(), &fakeReplica{states: sent(t, k)}, "job-1", k.Blank())
+	c, err := FetchState(t.Context(), &fakeReplica{states: sent(t, k)}, &api.FetchStateRequest{Job: "job-1"}, k.Blank)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func TestDamagedStatesAreRefused(t *testing.T) {
 		k := keeperAt(t, 3)
 		f := &fakeReplica{states: sent(t, k)}
 		c.change(f)
-		if got, err := FetchState(t.Context(), f, "job-1", k.Blank()); err == nil || !strings.Contains(err.Error(), c.want) {
+		if got, err := FetchState(t.Context(), f, &api.FetchStateRequest{Job: "job-1"}, k.Blank); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, %v, want an error with %q", name, got, err, c.want)
 		}
 	}
@@ -162,10 +162,10 @@ func TestStatesMayTakeLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := keeperAt(t, 3)
 		pieces := fakeReplica{states: sent(t, k)}
-		if _, err := FetchState(t.Context(), &slowly{pieces, stateSilence - time.Second}, "job-1", k.Blank()); err != nil {
+		if _, err := FetchState(t.Context(), &slowly{pieces, stateSilence - time.Second}, &api.FetchStateRequest{Job: "job-1"}, k.Blank); err != nil {
 			t.Errorf("a slow transfer is given up: %v", err)
 		}
-		_, err := FetchState(t.Context(), &slowly{pieces, stateSilence + time.Second}, "job-1", k.Blank())
+		_, err := FetchState(t.Context(), &slowly{pieces, stateSilence + time.Second}, &api.FetchStateRequest{Job: "job-1"}, k.Blank)
 		if err == nil || !strings.Contains(err.Error(), "nothing came for 1m0s") {
 			t.Errorf("a silent transfer ends with %v", err)
 		}

@@ -1,0 +1,66 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/cluster/state"
+	"convoy/internal/system/sleep"
+	"convoy/models"
+	"convoy/optim"
+)
+
+// All workers of a job ask for its state at the same moment. For up to queueLimit each looks for a
+// replica that is not sending one. So all replicas' links are used, and the first workers can begin
+// early. The limit keeps a receiver with a slow link from holding up the others.
+const (
+	queueLimit = 2 * time.Second
+	queuePause = 20 * time.Millisecond
+)
+
+func (w *Worker) fetchState(ctx context.Context, id string, a *assignment) Event {
+	if a == nil {
+		return FetchedState{Job: id, Err: errors.New("the job is not joined")}
+	}
+	blank := func() *optim.State { return models.ZerosOf(a.net, a.job.Recipe) }
+	got, err := queue(ctx, w.cfg.Replicas, func(ctx context.Context, from api.ReplicasClient, unlessBusy bool) (*state.Copy, error) {
+		if err := cmp.Or(a.ctx.Err(), a.gradients.settle()); err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(a.ctx, cancel)()
+		return state.FetchState(ctx, from, &api.FetchStateRequest{Job: id, UnlessBusy: unlessBusy}, blank)
+	})
+	return FetchedState{Job: id, Copy: got, Err: err}
+}
+
+// queue asks the replicas until one gives a state, or until all fail for other reasons than being busy.
+func queue(ctx context.Context, replicas func() []grpc.ClientConnInterface, fetch func(_ context.Context, _ api.ReplicasClient, unlessBusy bool) (*state.Copy, error)) (*state.Copy, error) {
+	for begun := time.Now(); ; sleep.For(ctx, queuePause) {
+		patient, busy := time.Since(begun) < queueLimit, false
+		got, err := client.Ask(ctx, replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*state.Copy, error) {
+			got, err := fetch(ctx, api.NewReplicasClient(conn), patient)
+			busy = busy || status.Code(err) == codes.ResourceExhausted
+			return got, err
+		})
+		if err == nil || !patient || !busy {
+			return got, err
+		}
+	}
+}
+
+func (w *Worker) fetchGradient(ctx context.Context, f FetchGradient) Event {
+	g, err := client.Ask(ctx, w.cfg.Replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*state.Gradient, error) {
+		return state.FetchGradient(ctx, api.NewReplicasClient(conn), f.Job, f.Step)
+	})
+	return FetchedGradient{Job: f.Job, Gradient: g, Err: err}
+}
