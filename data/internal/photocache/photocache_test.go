@@ -26,9 +26,12 @@ func sameFolder(i int) (digest.Sum, []byte) {
 func readSet(t *testing.T, dir string, room int64, photos ...int) (misses int) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "*", "*"))
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, file := range files {
-		var info os.FileInfo
-		if info, err = os.Stat(file); err == nil {
+		info, err := os.Stat(file)
+		if err == nil {
 			err = os.Chtimes(file, time.Time{}, info.ModTime().Truncate(24*time.Hour).Add(-48*time.Hour))
 		}
 		if err != nil {
