@@ -27,7 +27,7 @@ import (
 
 // The calls that each role may make, apart from the table that the coordinators use.
 const (
-	workerCalls = "Status Held Machine Refresh FetchGradient FetchState FetchManifest FetchShard"
+	workerCalls = "Status Held Machine Refresh FetchGradient FetchState FetchManifest FetchShard FetchExamples ShareFeatures"
 	userCalls   = "Status Held Machine Refresh FetchShard Submit SubmitSweep List Watch Logs Rows Sweep WatchSweep ListSweeps Cluster MissingShards PutShard KnownImages PutPatch Usage"
 	ownerCalls  = userCalls + " Cancel Pause Resume Label Model CancelSweep DeleteJobs FetchCheckpoint FetchManifest PutNames FetchNames"
 	adminCalls  = ownerCalls + " AddReplica RemoveReplica TransferLeader DeleteData Retain Revoke Backup EnableTokens CreateToken ListTokens RevokeTokens Evict"
@@ -68,6 +68,7 @@ func TestRoles(t *testing.T) {
 		"admin":             {at(a.Key(keys.Admin, "root")), adminCalls, codes.PermissionDenied},
 		"coordinator":       {at(a.Key(keys.Coordinator, "r1")), "all", codes.PermissionDenied},
 	} {
+		fields["worker"] = map[string]string{"worker": "lab", "coordinator": "r1-worker"}[name]
 		for _, m := range allCalls() {
 			err := call(ctx, test.conn, m, fields)
 			moved()
@@ -76,6 +77,10 @@ func TestRoles(t *testing.T) {
 				t.Errorf("%s, %s: %v; allowed: %v", name, m.Name(), err, may)
 			}
 		}
+	}
+	_, err = api.NewFeaturesClient(at(a.Key(keys.Worker, "lab"))).ShareFeatures(ctx, &api.ShareFeaturesRequest{Worker: "other"})
+	if status.Code(err) != codes.PermissionDenied {
+		t.Errorf("features in another worker's name: %v", err)
 	}
 	if reason := c.Status(fields["job"].(string)).Reason; reason != "cancelled by user ada" {
 		t.Errorf("the job was %q", reason)
