@@ -124,7 +124,7 @@ cluster() {
 	await "three voters" has "cluster status" '"stage": "voter"' 3
 	await "three workers" has "cluster status" '"threads"' 3
 	for n in 1 2 3; do limit "pc$n" "${LINK:-20mbit}"; done
-	start pc4 "$(typed "$section" 4)"
+	start pc4 "$(typed "$section" 4) --set workers.min=3" # or the slow links leave it one worker
 	submitter=$pid
 	await "job" first >"$work/id"
 	id=$(cat "$work/id")
