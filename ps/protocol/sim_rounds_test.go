@@ -3,6 +3,7 @@ package protocol
 import (
 	"flag"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"testing"
@@ -56,18 +57,26 @@ func randomReserves(sim *simulation) {
 // keepOnly has the leader find that some workers are as fast as all, which takes more steps than a
 // simulated job has.
 func (sim *simulation) keepOnly(workers int) {
-	l := sim.leader()
-	if l == nil {
-		return
-	}
-	for _, s := range l.shells {
-		if s.machine == nil || s.machine.lead == nil {
-			continue
-		}
-		if r := &s.machine.lead.schedule.reserve; max(workers, r.sizing.least) < len(r.fleet) {
+	for job, r := range sim.reserves() {
+		if max(workers, r.sizing.least) < len(r.fleet) {
 			r.sizing.limit, r.sizing.count, r.sizing.all = max(workers, r.sizing.least), firstTrial, cost{len(r.fleet), time.Hour, time.Hour}
 			r.resting = slices.Clone(r.fleet[r.sizing.limit:])
-			sim.trace("%v: %v go into the reserve of %s", sim.now, r.resting, s.job.id)
+			sim.trace("%v: %v go into the reserve of %s", sim.now, r.resting, job)
+		}
+	}
+}
+
+// reserves yields those of the leader's jobs, each with its job's ID.
+func (sim *simulation) reserves() iter.Seq2[string, *reserve] {
+	return func(yield func(string, *reserve) bool) {
+		l := sim.leader()
+		if l == nil {
+			return
+		}
+		for _, s := range l.shells {
+			if s.machine != nil && s.machine.lead != nil && !yield(s.job.id, &s.machine.lead.schedule.reserve) {
+				return
+			}
 		}
 	}
 }
@@ -150,14 +159,21 @@ var reserveScenarios = map[string]scenario{
 func init() { maps.Copy(scenarios, reserveScenarios) }
 
 // withReserve has one of three workers compute alone for a while. None of them may be sent a
-// gradient or fetch one then. After that comes a fault.
+// gradient or fetch one then, unless a much faster one takes its place. After that comes a fault.
 func withReserve(fault func(*simulation)) scenario {
 	const from, quiet, until = 2 * time.Second, 3 * time.Second, 4 * time.Second
 	s := sharing(3, func(sim *simulation) { sim.recipe.Epochs, sim.submit.WorkersMin = 10, 1 }, nil)
 	s.script = func(sim *simulation) {
 		sim.after(from, func() { sim.keepOnly(1) })
+		swapped := false
 		sim.after(quiet, func() {
 			sim.inject = func(p *process, a any) bool {
+				for _, r := range sim.reserves() {
+					swapped = swapped || slices.Contains(r.resting, sim.workers[0].id)
+				}
+				if swapped {
+					return false
+				}
 				switch a.(type) {
 				case worker.FetchGradient, worker.FetchState:
 					sim.violated("waste: %s fetches", p.id)
@@ -169,8 +185,8 @@ func withReserve(fault func(*simulation)) scenario {
 			}
 		})
 		sim.after(until, func() {
-			if sim.inject = nil; sim.workers[0].job == nil || sim.workers[2].job == nil {
-				sim.occurred = 0 // the job is over, or a worker has not joined it
+			if sim.inject = nil; swapped || sim.workers[0].job == nil || sim.workers[2].job == nil {
+				sim.occurred = 0 // another worker computes, the job is over, or a worker has not joined it
 			}
 			fault(sim)
 		})
