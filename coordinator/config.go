@@ -37,6 +37,9 @@ type Config struct {
 	// stay in memory, and Listen, RaftListen, Members and NATS are not used. With OnePort it
 	// serves Listener after all, so that workers of other machines can join.
 	InProcess bool
+	// Replicated lets other coordinators join one that has InProcess and OnePort. Without Join, such
+	// a coordinator always begins as the only member: its folder is all that outlasts the others.
+	Replicated bool
 	// OnePort puts Raft and the routes of embedded NATS on the port of the API, where every
 	// coordinator with Keys serves workers and newcomers. It needs Keys. With Join, a coordinator
 	// with an empty folder adds itself to the cluster.
@@ -113,6 +116,9 @@ func (c Config) checked() (Config, error) {
 	if c.Dir == "" {
 		return c, errors.New("no run folder is named: give one that this process may write to")
 	}
+	if c.Replicated && !(c.InProcess && c.OnePort) {
+		return c, errors.New("the setting Replicated needs InProcess and OnePort")
+	}
 	if c.OnePort && c.Keys == nil {
 		return c, errors.New("one port for all protocols needs a key")
 	}
@@ -151,6 +157,9 @@ func (c Config) checked() (Config, error) {
 	return c, nil
 }
 
+// alone reports whether this coordinator has no address that its log could give to others.
+func (c Config) alone() bool { return c.InProcess && !c.Replicated }
+
 // Listen opens a listener for Config.Listener.
 func Listen(address string) (net.Listener, error) { return listen("gRPC API", address) }
 
@@ -170,13 +179,13 @@ func listen(what, address string) (net.Listener, error) {
 // openListeners opens the configured listeners, and sets the address that others use. raft
 // is nil for a single coordinator.
 func (c *Config) openListeners() (calls, raft net.Listener, err error) {
-	if c.InProcess && c.OnePort {
+	if c.alone() && c.OnePort {
 		own := c.Listener.Addr().String()
 		c.Advertise = inProcessAddress // the run's log keeps one address, shared or not
 		c.dial = func(ctx context.Context, _ string) (net.Conn, error) { return rpc.DialTCP(ctx, own) }
 		return c.Listener, nil, nil
 	}
-	if c.InProcess {
+	if c.alone() {
 		memory := bufconn.Listen(inProcessBuffer)
 		c.Advertise = inProcessAddress
 		c.dial = func(ctx context.Context, _ string) (net.Conn, error) { return memory.DialContext(ctx) }

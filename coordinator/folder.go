@@ -11,6 +11,7 @@ import (
 	"convoy/internal/system/host"
 	"convoy/keys"
 	"convoy/ps"
+	"convoy/ps/raftnode"
 )
 
 // Other users of the machine may not read data sets, checkpoints and logs. The folder of
@@ -36,6 +37,15 @@ func (c Config) closeFolder() error {
 		}
 	}
 	return nil
+}
+
+// forgetTasks removes the replicas of an allocation that has ended from the log of its run. Their
+// folders are gone. A step that only they had is computed again, with the same result.
+func (c Config) forgetTasks() error {
+	if !c.InProcess || len(c.Join) > 0 || !rundir.IsDistributed(c.Dir) {
+		return nil
+	}
+	return ps.Isolate(c.Dir, raftnode.Member{ID: c.ID, Address: inProcessAddress, Voter: true})
 }
 
 // Remains opens the data folder of a stopped coordinator and calls do with what it has of

@@ -66,7 +66,7 @@ func (s *links) openCarrier() error {
 
 func (s *links) startNATS(o embedded.Options) (err error) {
 	o.Keys, o.Log = s.cfg.Keys, cmp.Or(o.Log, s.log)
-	if s.cfg.OnePort && !s.cfg.InProcess {
+	if s.cfg.OnePort && !s.cfg.alone() {
 		o.Name, o.ClusterName, o.Advertise, o.Routes = s.cfg.ID, s.cfg.Cluster, s.cfg.Advertise, s.cfg.routes()
 	}
 	if s.nats, err = embedded.Start(o); err == nil {
@@ -77,7 +77,7 @@ func (s *links) startNATS(o embedded.Options) (err error) {
 
 // Addr is the address that the gRPC API listens on.
 func (s *links) Addr() string {
-	if s.cfg.InProcess {
+	if s.cfg.alone() {
 		return inProcessAddress
 	}
 	return s.listener.Addr().String()

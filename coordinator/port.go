@@ -21,7 +21,7 @@ func (s *links) sharePort(raft net.Listener) net.Listener {
 	s.port.Handle(port.Join, (&admission.Server{Keys: s.cfg.Keys, Admit: s.askLeaderToAdmit, Refused: s.refusedKey}).Serve)
 	s.port.Relay(port.NATS, s.dialNATS)
 	s.port.Relay(port.Route, s.dialRoute)
-	if s.cfg.OnePort && !s.cfg.InProcess {
+	if s.cfg.OnePort && !s.cfg.alone() {
 		return s.port.Listen(port.Raft)
 	}
 	return raft

@@ -72,6 +72,9 @@ func Open(cfg Config) (_ *Server, err error) {
 	if err := cfg.closeFolder(); err != nil {
 		return nil, err
 	}
+	if err := cfg.forgetTasks(); err != nil {
+		return nil, err
+	}
 	if err := s.keys.openKeys(); err != nil {
 		return nil, err
 	}

@@ -2,7 +2,9 @@ package ps
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -54,4 +56,21 @@ func (r *Remains) Recover(dir string) error {
 	}
 	r.UID = uid
 	return WriteIdentity(dir, r.Identity)
+}
+
+// Isolate is Recover for a folder whose log may have any members, even without self. It does nothing
+// if the log has not begun, or has only self.
+func Isolate(dir string, self raftnode.Member) error {
+	if id, err := ReadIdentity(dir); err != nil || id.UID == "" || !raftnode.HasLog(dir) {
+		return err
+	}
+	r, err := OpenRemains(dir)
+	if err != nil {
+		return err
+	}
+	if only := []raftnode.Member{self}; !slices.Equal(r.Members, only) {
+		r.Members = only
+		err = r.Recover(dir)
+	}
+	return errors.Join(err, r.Close())
 }

@@ -18,6 +18,7 @@ import (
 	"convoy/coordinator"
 	"convoy/internal/beside"
 	"convoy/internal/cluster/compute"
+	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
@@ -26,9 +27,6 @@ import (
 	"convoy/models"
 	"convoy/worker"
 )
-
-// clusterName is the name of the cluster inside this process.
-const clusterName = "convoy"
 
 // pauseLimit is how long an interrupted run may take to save its state.
 const pauseLimit = 2 * time.Minute
@@ -52,7 +50,7 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 	if err != nil {
 		return err
 	}
-	cfg := coordinator.Config{InProcess: true, ID: replicaID, Cluster: clusterName, Dir: s.Dir, FeatureCache: s.FeatureCache, Log: log}
+	cfg := coordinator.Config{InProcess: true, ID: runs.ReplicaID, Cluster: runs.ClusterName, Dir: s.Dir, FeatureCache: s.FeatureCache, Log: log}
 	var authority *keys.Authority
 	if s.Share != nil {
 		if authority, err = s.share(&cfg); err != nil {
@@ -79,7 +77,7 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 			if err != nil {
 				return err
 			}
-			if authority != nil {
+			if authority != nil && !cfg.Replicated { // the tasks of a distributed run read the folder's key
 				err = s.invite(life, own, authority)
 			}
 			if err == nil {
@@ -123,7 +121,7 @@ func (s *session) serve(ctx context.Context, server *coordinator.Server, ring *k
 	for n := range s.Workers {
 		id := s.workerID(n + 1)
 		cfg := worker.Config{
-			ID: id, Cluster: clusterName, Threads: s.Threads, Beside: s.Workers, Data: sets.open, Features: kept(),
+			ID: id, Cluster: runs.ClusterName, Threads: s.Threads, Beside: s.Workers, Data: sets.open, Features: kept(),
 			Keys: ring, Replicas: cl.Connections, Log: log.With(zap.String("worker", id)),
 		}
 		group.Go(func() error { return beside.Work(ctx, server, cfg) })

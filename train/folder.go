@@ -10,6 +10,7 @@ import (
 
 	"convoy/internal/runs"
 	"convoy/internal/runs/protected"
+	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
@@ -28,7 +29,7 @@ func checkFree(out string) error {
 		return nil
 	case err != nil:
 		return failure.Usagef("--out %s: %w: name a folder that is new or empty", platform.Quote(out), err)
-	case len(entries) == 0:
+	case len(entries) == 0, rundir.IsDistributed(out) && !runs.Resumable(out): // its tasks have met, but not begun
 		return nil
 	case runs.Resumable(out):
 		return failure.Usagef("%s already has a run: resume it with `%s`, or name another folder", platform.Quote(out), resumeCommand(out))

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
 
@@ -25,9 +26,9 @@ func LockFolder(dir string) (unlock func() error, err error) {
 		holder := holderOf(f)
 		err = errors.Join(err, f.Close())
 		if errors.Is(err, platform.ErrLocked) {
-			return nil, fmt.Errorf("run folder %s belongs to a running process (%s): stop it or choose another folder", dir, holder)
+			return nil, failure.Mark(fmt.Errorf("run folder %s belongs to a running process (%s): stop it or choose another folder", dir, holder), platform.ErrLocked)
 		}
-		return nil, fmt.Errorf("run folder %s cannot be locked: %w: choose a folder on a local disk", dir, err)
+		return nil, fmt.Errorf("run folder %s cannot be locked: %w: choose a folder on a local disk, or on a file system that is mounted with locks, such as Lustre with -o flock", dir, err)
 	}
 	if err = f.Truncate(0); err == nil {
 		_, err = fmt.Fprintf(f, "%d\n", os.Getpid())

@@ -13,8 +13,9 @@
 //	raft/, raft.seal, snapshots/ Raft's log and snapshots
 //	reserve                      space that `serve` releases when the disk is full
 //	restoring, restored          the state from a backup, until the new cluster has begun
-//	key/                         the key and the cluster's addresses, after --init, a token or --share
-//	authority/                   the cluster's certificate authority, after --init or --share
+//	key/                         the key and the cluster's addresses, after --init, a token, --share or --distributed
+//	authority/                   the cluster's certificate authority, after --init, --share or --distributed
+//	tasks/                       where the tasks of --distributed meet, and their logs
 //	data/                        the data sets, in a data.Store, and the indexes of their shards
 //	features/                    a cache of the outputs of frozen layers
 //	jobs/ID/ledger               the record of the job's steps
@@ -60,6 +61,7 @@ const (
 	Restored  = "restored"
 	Key       = "key"
 	Authority = "authority"
+	Tasks     = "tasks"
 	Data      = "data"
 	Features  = "features"
 	Jobs      = "jobs"
@@ -85,6 +87,13 @@ func IsRun(dir string) bool { return Exists(filepath.Join(dir, JobFile)) }
 
 // IsSweep reports whether dir is a folder that `coordinator train --sweep` made.
 func IsSweep(dir string) bool { return Exists(filepath.Join(dir, Plan)) }
+
+// IsDistributed reports whether `coordinator train --distributed` has used dir. Its mark has a name
+// that no user's folder has.
+func IsDistributed(dir string) bool { return Exists(TasksMark(dir)) }
+
+// TasksMark returns the folder in which the tasks of a distributed run claim dir.
+func TasksMark(dir string) string { return filepath.Join(dir, Tasks, "convoy-claims") }
 
 // LastState returns the file with the last state of a finished run, or run itself if it is a
 // file; "" if there is none.
@@ -193,7 +202,7 @@ func OnlyJob(run string) (string, error) {
 var (
 	// served are the entries of every folder, trained those that only runs and sweeps have.
 	served  = []string{Lock, Identity, Raft, RaftSeal, Snapshots, Reserve, Restoring, Restored, Key, Authority, Data, Jobs}
-	trained = []string{JobFile, About, Labels, Result, Model, Best, Log, Cache, Plan, Table}
+	trained = []string{JobFile, About, Labels, Result, Model, Best, Log, Cache, Tasks, Plan, Table}
 )
 
 // Keeper returns "run", "sweep" or "coordinator's data" if dir is such a folder and has, or will
