@@ -84,6 +84,9 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 	return err
 }
 
+// ErrReported marks an error that another process prints. Exit only returns its code.
+var ErrReported = errors.New("reported by another process")
+
 // Exit prints err on stderr and returns its exit code.
 func Exit(program string, stderr io.Writer, err error) int {
 	if err == nil {
@@ -99,6 +102,9 @@ func Exit(program string, stderr io.Writer, err error) int {
 		code = interrupted
 	case errors.Is(err, context.Canceled):
 		code, message = interrupted, "interrupted"
+	}
+	if errors.Is(err, ErrReported) {
+		return code
 	}
 	// If stderr is gone too, only the exit code is left.
 	_, _ = fmt.Fprintf(layout.Fitted(stderr), "%s: %s\n", program, message)

@@ -2,16 +2,17 @@ package host
 
 import (
 	"math"
+	"os"
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
 )
 
 // Memory returns how many bytes this process can use: the smallest of the machine's memory, the
-// limits of its containers and of the process, and GOMEMLIMIT. It returns math.MaxInt64 if
+// limits of its containers, of its Slurm task and of the process, and GOMEMLIMIT. It returns math.MaxInt64 if
 // the system does not say.
 var Memory = sync.OnceValue(func() int64 {
-	return min(systemMemory(), debug.SetMemoryLimit(-1))
+	return min(systemMemory(), slurmMemory(os.Getenv), debug.SetMemoryLimit(-1))
 })
 
 // MakeRoom returns garbage to the system if this many more bytes would not fit otherwise. Call it

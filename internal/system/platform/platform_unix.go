@@ -38,3 +38,6 @@ func ShowEscapes(*os.File) {}
 
 // Full reports whether err means that the disk or the user's quota is full.
 func Full(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+
+// Warnings are the signals by which batch systems announce the end of a job.
+var Warnings = []os.Signal{syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGUSR2}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"os"
+	"syscall"
 
 	"golang.org/x/sys/windows"
 )
@@ -43,3 +44,6 @@ func ShowEscapes(f *os.File) {
 func Full(err error) bool {
 	return errors.Is(err, windows.ERROR_DISK_FULL) || errors.Is(err, windows.ERROR_HANDLE_DISK_FULL) || errors.Is(err, windows.ERROR_DISK_QUOTA_EXCEEDED)
 }
+
+// Warnings are the signals by which batch systems announce the end of a job.
+var Warnings = []os.Signal{syscall.SIGTERM}

@@ -45,6 +45,7 @@ type monitoring struct {
 
 // attach adds the flags to a command that has its RunE.
 func (m *monitoring) attach(c *cobra.Command) {
+	m.c, m.meter, m.steps = c, progress.NewStages(c), progress.None{}
 	c.Flags().BoolVar(&m.web, "web", false, "serve the web UI on this machine, and print its links; --http implies it")
 	m.http.Flags(c.Flags())
 	m.probes.Flags(c.Flags())
@@ -55,7 +56,8 @@ func (m *monitoring) attach(c *cobra.Command) {
 
 // start sets the hooks of o. It opens the ports first, so that a port conflict does not leave a run
 // folder behind.
-func (m *monitoring) start(c *cobra.Command, o *train.Options) (stop func(), err error) {
+func (m *monitoring) start(o *train.Options) (stop func(), err error) {
+	c := m.c
 	if err := cmp.Or(m.probes.Check(m.security), m.security.CheckLocal("--metrics-listen", m.probes.Metrics)); err != nil {
 		return nil, err
 	}
@@ -65,17 +67,10 @@ func (m *monitoring) start(c *cobra.Command, o *train.Options) (stop func(), err
 	if err != nil {
 		return nil, err
 	}
-	if o.Share, err = m.share.open(); err != nil {
-		stopProbes()
-		return nil, err
-	}
-	m.c, m.meter = c, progress.NewStages(c)
 	o.Events, o.Around = m.show, m.around
 	o.Configure = func(cfg *coordinator.Config) { cfg.Metrics = replica }
 	withoutPage := func() {
-		if m.meter.Close(); o.Share != nil {
-			_ = o.Share.Close() // the run may have closed it
-		}
+		m.meter.Close()
 		stopProbes()
 	}
 	if !m.web && !m.http.Fixed() {
@@ -100,7 +95,7 @@ func (m *monitoring) start(c *cobra.Command, o *train.Options) (stop func(), err
 
 // around ends the reporters after train, so a webhook's receiver finds the model written.
 func (m *monitoring) around(ctx context.Context, cl *client.Client, train func(context.Context) error) error {
-	m.ctx, m.client, m.steps, m.finish = ctx, cl, progress.None{}, func() {}
+	m.ctx, m.client, m.finish = ctx, cl, func() {}
 	watching, stop := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	if m.share.on {
@@ -109,7 +104,10 @@ func (m *monitoring) around(ctx context.Context, cl *client.Client, train func(c
 	err := train(ctx)
 	stop()
 	watcher.Wait()
+	m.showing.Lock()
 	_ = m.steps.Close()
+	m.steps = progress.None{}
+	m.showing.Unlock()
 	m.finish()
 	return err
 }
@@ -132,13 +130,12 @@ func (m *monitoring) show(event train.Event) {
 	case train.Shared:
 		_, _ = fmt.Fprintln(layout.Raw(stderr), m.share.invitation(e)) // a wrapped line could not be pasted
 	case train.Started:
-		m.dir = e.Dir
+		m.begin(e.Dir)
 		job := e.Status.GetJob()
 		m.print("data %s\njob %s, folder %s\n", e.Data, job, printable.Text(e.Dir))
 		if !quiet {
 			m.steps = progress.Patient(progress.New(stderr))
 		}
-		m.reporters.Within(e.Dir)
 		finish := m.reporters.FollowJob(m.ctx, m.client, job)
 		m.finish = func() {
 			last, _ := m.client.Status(m.ctx, job) // if the cluster has failed, the command says why
@@ -147,14 +144,21 @@ func (m *monitoring) show(event train.Event) {
 	case train.Step:
 		_ = m.steps.Show(e.Status)
 	case train.SweepStarted:
-		m.dir = e.Dir
+		m.begin(e.Dir)
 		m.print("folder %s, --workers %d --threads %d\n%s\n", printable.Text(e.Dir), e.Workers, e.Threads, follow.SweepLine(e.Record))
-		m.reporters.Within(e.Dir)
 		m.sweep, m.finish = e.Record, m.reporters.FollowTrials(m.ctx, m.client, e.Record)
 	case train.TrialEvaluated:
 		if !quiet {
 			m.print("%s\n", follow.TrialLine(m.sweep, e.Number, e.Trial))
 		}
+	}
+}
+
+// begin notes the run's folder. A distributed run may start several times.
+func (m *monitoring) begin(dir string) {
+	if m.dir == "" {
+		m.dir = dir
+		m.reporters.Within(dir)
 	}
 }
 

@@ -33,7 +33,7 @@ type sharing struct {
 
 func (s *sharing) flags(flags *pflag.FlagSet) {
 	flags.BoolVar(&s.on, "share", false, "let other machines join as workers, and print the command for them; uses TLS")
-	flags.StringVar(&s.listen, "listen", "", "with --share, the address to listen on (default: port "+client.DefaultPort+" of all interfaces, or a free port)")
+	flags.StringVar(&s.listen, "listen", "", "with --share, the address to listen on (default: port "+client.DefaultPort+" of all interfaces, or a free port); with --distributed, HOST:0")
 	flags.StringVar(&s.advertise, "advertise", "", "with --share, the host:port to print for other machines (default: this machine's IP address)")
 }
 

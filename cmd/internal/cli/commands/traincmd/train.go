@@ -22,6 +22,7 @@ import (
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/job"
 	"convoy/train"
 )
 
@@ -33,12 +34,13 @@ type trainFlags struct {
 	workers, threads int
 	features         int64
 	output           cli.Output
-	monitor          monitoring
+	distributed      bool
+	monitor          *monitoring
 }
 
 // Command returns `train`.
 func Command() *cobra.Command {
-	var f trainFlags
+	f := trainFlags{monitor: &monitoring{}}
 	c := &cobra.Command{
 		Use:   "train",
 		Short: "Train or fine-tune a network on this machine",
@@ -55,6 +57,11 @@ With --share it prints a command by which other machines join as workers, at any
 time. Without that flag it opens no port. --plan-for chooses the settings with
 which a number of machines are faster than one.
 
+With --distributed, srun or an Indexed Job starts the same command on each node.
+The tasks meet in the folder of --out, which all nodes must share. SIGTERM,
+SIGUSR1 and SIGUSR2 save the step, and the same command continues the run on any
+number of nodes.
+
 Training is deterministic: neither --workers nor --threads changes the model. It
 uses the same code as a cluster: a Raft log with one voter, a parameter server
 and one or more workers.`,
@@ -62,6 +69,7 @@ and one or more workers.`,
   coordinator train --data photos --resize 64 --epochs 10
   coordinator train --data photos --pretrained
   coordinator train --data photos --pretrained --share --plan-for 4
+  srun coordinator train --distributed --data photos --out runs/a
   coordinator train --data photos --weights timm/resnet50.a1_in1k
   coordinator train --workers 4 --out runs/four -o json
   coordinator train --sweep examples/sweep.yaml
@@ -76,6 +84,7 @@ and one or more workers.`,
 	cli.FeatureMemoryFlag(c.Flags(), &f.features)
 	c.Flags().StringVar(&f.out, "out", "", "folder for the run, new or empty (default runs/NAME-N)")
 	c.Flags().StringVar(&f.resume, "resume", "", "resume the run in this folder")
+	c.Flags().BoolVar(&f.distributed, "distributed", false, "train one run with all tasks that Slurm or Kubernetes has started; repeating the command continues it")
 	progress.Flag(c)
 	f.output.Flag(c)
 	f.monitor.attach(c)
@@ -121,25 +130,41 @@ func (f *trainFlags) run(c *cobra.Command) error {
 	if c.Flags().Changed("workers") {
 		o.Workers = f.workers
 	}
-	stop, err := f.monitor.start(c, &o)
+	if f.distributed {
+		return f.runTask(c, o)
+	}
+	noteIdleTasks(c)
+	l, err := f.monitor.share.open()
+	if err != nil {
+		return err
+	} else if l != nil {
+		defer func() { _ = l.Close() }() // the run may have closed it
+	}
+	return f.train(c.Context(), c, o, func(o *train.Options) { o.Share = l })
+}
+
+// train trains or resumes a job or a sweep, and prints the result. share lets other machines help.
+func (f *trainFlags) train(ctx context.Context, c *cobra.Command, o train.Options, share func(*train.Options)) error {
+	stop, err := f.monitor.start(&o)
 	if err != nil {
 		return err
 	}
 	defer stop()
+	share(&o)
 	if f.sweep != "" || f.resume != "" && rundir.IsSweep(f.resume) {
-		result, err := f.trainSweep(c.Context(), o)
+		result, err := f.trainSweep(ctx, o)
 		if result == nil {
 			return err
 		}
 		return errors.Join(printSweep(c, f.output, result), err)
 	}
-	result, err := f.trainJob(c.Context(), o)
+	result, err := f.trainJob(ctx, o)
 	if err != nil {
 		return err
 	}
 	if result.Stored {
 		f.monitor.print("the run in %s has already finished\n", platform.Quote(result.Dir))
-		f.monitor.reporters.ReportFolder(c.Context(), result.Dir)
+		f.monitor.reporters.ReportFolder(ctx, result.Dir)
 	}
 	return printResult(c, f.output, result)
 }
@@ -159,18 +184,22 @@ func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Resu
 }
 
 func (f *trainFlags) trainSweep(ctx context.Context, o train.Options) (*train.SweepResult, error) {
-	overrides := f.job.Overrides()
 	switch {
-	case f.resume != "" && (f.sweep != "" || f.job.File != "" || f.out != "" || len(overrides) > 0):
+	case f.resume != "" && (f.sweep != "" || f.job.File != "" || f.out != "" || len(f.job.Overrides()) > 0):
 		return nil, failure.Usagef("--resume continues a sweep with its own settings: leave out --sweep, --job, --out and all settings; to train a trial further, name the trial's folder")
 	case f.resume != "":
 		return train.ResumeSweep(ctx, f.resume, o)
-	case f.job.File != "":
-		return nil, failure.Usagef("the file of --sweep has the job's settings too: leave out --job")
 	}
-	sweep, err := source.ReadSweepFile(f.sweep, overrides)
+	sweep, err := f.readSweep()
 	if err != nil {
 		return nil, err
 	}
 	return train.Sweep(ctx, sweep, o)
+}
+
+func (f *trainFlags) readSweep() (job.Sweep, error) {
+	if f.job.File != "" {
+		return job.Sweep{}, failure.Usagef("the file of --sweep has the job's settings too: leave out --job")
+	}
+	return source.ReadSweepFile(f.sweep, f.job.Overrides())
 }

@@ -1,0 +1,83 @@
+package traincmd
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"os/signal"
+	"runtime"
+
+	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/distributed"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/host"
+	"convoy/internal/system/platform"
+	"convoy/train"
+)
+
+// runTask runs this process as one task of a distributed run.
+func (f *trainFlags) runTask(c *cobra.Command, o train.Options) error {
+	task, err := distributed.ReadTask(os.Getenv)
+	if err != nil {
+		return err
+	}
+	t := distributed.Options{
+		Task: task, Dir: cmp.Or(f.out, f.resume), Workers: o.Workers, Threads: o.Threads, FeatureMemory: max(o.FeatureMemory, 0), Say: f.monitor.say,
+	}
+	if t.Host, err = f.checkTask(); err != nil {
+		return task.Once(err)
+	}
+	asked, err := f.request()
+	if err == nil {
+		err = asked.checkWorkers(t.Dir, task.Tasks*cmp.Or(o.Workers, 1))
+	}
+	if err != nil {
+		return task.Once(err)
+	}
+	if cores := host.SlurmCores(os.Getenv); cores > 0 && cores < runtime.GOMAXPROCS(0) && os.Getenv("GOMAXPROCS") == "" {
+		runtime.GOMAXPROCS(cores)
+	}
+	t.Train = func(ctx context.Context, share func(*train.Options)) error {
+		now, o := *f, o
+		if repeats, err := asked.repeats(ctx, c, t.Dir); err != nil {
+			return err
+		} else if repeats {
+			now, o.Dir = trainFlags{resume: t.Dir, output: f.output, monitor: f.monitor}, ""
+		}
+		return now.train(ctx, c, o, share)
+	}
+	// An engine may repeat its signal, so these stay caught while the step is saved.
+	ctx, stop := signal.NotifyContext(c.Context(), platform.Warnings...)
+	defer stop()
+	return distributed.Run(ctx, t)
+}
+
+// checkTask checks the flags that mean something else with --distributed, and returns the host of
+// --listen.
+func (f *trainFlags) checkTask() (string, error) {
+	s := f.monitor.share
+	switch {
+	case f.out == "" && f.resume == "":
+		return "", failure.Usagef("--distributed needs --out: name a folder that all nodes share, such as runs/a")
+	case f.out == "" && (len(f.job.Overrides()) > 0 || f.job.File != "" || f.sweep != ""):
+		return "", failure.Usagef("--distributed --resume takes no settings: leave them out, or give --out a folder in which to train a finished run further")
+	case s.on || s.advertise != "":
+		return "", failure.Usagef("--distributed finds its machines by itself: leave out --share and --advertise")
+	case s.listen == "":
+		return "", nil
+	}
+	address, port, err := cli.HostPort("--listen", s.listen)
+	if err == nil && port != 0 {
+		err = failure.Usagef("--listen %s: with --distributed the tasks take free ports: give the port 0", s.listen)
+	}
+	return address, err
+}
+
+// noteIdleTasks warns if srun has started several copies of a command that is not distributed.
+func noteIdleTasks(c *cobra.Command) {
+	if task, err := distributed.ReadTask(os.Getenv); err == nil && task.OneOutput && task.Tasks > 1 && task.Number == 0 {
+		cli.Note(c, "each of srun's tasks trains by itself: add --distributed and --out to train one run on all of them")
+	}
+}

@@ -1,0 +1,142 @@
+package traincmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli/inputs"
+	"convoy/digest"
+	"convoy/internal/jobs/source"
+	"convoy/internal/runs"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/job"
+)
+
+// request is what a distributed command asks for. Repeating it continues the run in its folder.
+type request struct {
+	// mark is the same for the same settings. It spares a repeated command the import of its data.
+	mark string
+	// Without a job or a sweep, the command continues another run.
+	file  *job.File
+	sweep *job.Sweep
+}
+
+// request reads the files that the flags name.
+func (f *trainFlags) request() (r request, err error) {
+	if f.out == "" {
+		return r, nil // --resume, without settings
+	}
+	given := slices.Concat([]string{f.resume}, f.job.Overrides())
+	for _, path := range []string{f.job.File, f.sweep} {
+		text, _ := os.ReadFile(path) // reading it as a job says what is wrong
+		given = append(given, path, string(text))
+	}
+	r.mark = digest.Of(fmt.Appendf(nil, "%q", given)).String()
+	switch {
+	case f.resume != "":
+	case f.sweep != "":
+		r.sweep = new(job.Sweep)
+		*r.sweep, err = f.readSweep()
+	default:
+		r.file = new(job.File)
+		*r.file, err = f.job.Read()
+	}
+	return r, err
+}
+
+// checkWorkers returns an error if a new run would wait for ever.
+func (r request) checkWorkers(dir string, workers int) error {
+	if r.file != nil && r.file.Workers.Min > workers && !runs.Resumable(dir) {
+		return failure.Usagef("the job asks for at least %d workers (workers.min), and the tasks have %d: start more tasks, or lower it", r.file.Workers.Min, workers)
+	}
+	return nil
+}
+
+// repeats reports whether dir has the run that is asked for, and returns an error if it has another.
+func (r request) repeats(ctx context.Context, c *cobra.Command, dir string) (bool, error) {
+	path := filepath.Join(dir, rundir.Tasks, "request")
+	repeats := runs.Resumable(dir)
+	if last, _ := os.ReadFile(path); repeats && (r.mark == "" || r.mark == string(last)) { // a run of plain `train` has none
+		return true, nil
+	}
+	if repeats {
+		differences, err := r.differences(ctx, c, dir)
+		if err != nil {
+			return false, err
+		}
+		if len(differences) > 0 {
+			return false, failure.Usagef("%s has a run with other settings (%s): repeat its command, continue it with `%s`, or give --out another folder",
+				platform.Quote(dir), strings.Join(differences, "; "), platform.Coordinator("train", "--distributed", "--resume", dir))
+		}
+	}
+	return repeats, platform.WriteFile(path, []byte(r.mark), 0o600)
+}
+
+// differences completes the request as for a new run, and compares that with the folder's record.
+func (r request) differences(ctx context.Context, c *cobra.Command, dir string) ([]string, error) {
+	opener := inputs.Opener(c, nil)
+	opener.Scratch, opener.Note = dir, func(string) {}
+	switch isSweep := rundir.IsSweep(dir); {
+	case r.file != nil && !isSweep:
+		recorded, err := source.ReadJobFile(filepath.Join(dir, rundir.JobFile), nil)
+		if err != nil {
+			return nil, err
+		}
+		asked, err := opener.Job(ctx, *r.file)
+		if err != nil {
+			return nil, err
+		}
+		defer asked.Close()
+		return fileDifferences("", asked.File, recorded), nil
+	case r.sweep != nil && isSweep:
+		return r.sweepDifferences(ctx, opener, dir)
+	case isSweep:
+		return []string{"it is a sweep"}, nil
+	}
+	return []string{"it was started by another kind of command"}, nil
+}
+
+func (r request) sweepDifferences(ctx context.Context, opener source.Opener, dir string) ([]string, error) {
+	plan, err := runs.ReadSweepPlan(dir)
+	if err != nil {
+		return nil, err
+	}
+	recorded, err := plan.Sweep(dir)
+	if err != nil {
+		return nil, err
+	}
+	if len(recorded.Trials) != len(r.sweep.Trials) {
+		return []string{fmt.Sprintf("it has %d trials, not %d", len(recorded.Trials), len(r.sweep.Trials))}, nil
+	}
+	asked, err := opener.Sweep(ctx, *r.sweep)
+	if err != nil {
+		return nil, err
+	}
+	defer asked.Close()
+	if asked.Metric != recorded.Metric || !slices.Equal(asked.Rungs, recorded.Rungs) {
+		return []string{"it compares its trials in another way"}, nil
+	}
+	for i, j := range asked.Jobs {
+		if list := fileDifferences(fmt.Sprintf("in trial %d, ", i+1), j.File, recorded.Trials[i].File); len(list) > 0 {
+			return list, nil
+		}
+	}
+	return nil, nil
+}
+
+// fileDifferences names the first few, since one setting can change many defaults.
+func fileDifferences(prefix string, asked, recorded job.File) (list []string) {
+	for _, d := range job.FileDifferences(asked, recorded) {
+		list = append(list, fmt.Sprintf("%s%s is %s, not %s", prefix, d.Key, cmp.Or(d.B, "left out"), cmp.Or(d.A, "left out")))
+	}
+	return list[:min(len(list), 4)]
+}

@@ -1,0 +1,134 @@
+package distributed
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/internal/system/sleep"
+)
+
+const (
+	beatEvery = time.Second
+	// An owner counts as dead if its claim has not changed for goneAfter while its port is closed, or for
+	// silentAfter while it does not answer.
+	goneAfter, silentAfter = 3 * beatEvery, 20 * beatEvery
+	// unreachedBeats is how many beats a task sees before it gives up connecting to their owner.
+	unreachedBeats = 10
+	// signalSpread is how much later than another task this one may get the same signal.
+	signalSpread = 2 * time.Second
+	// firstClaimLimit is how long the other tasks wait for task 0.
+	firstClaimLimit = 2 * time.Minute
+)
+
+// meeting is what a task has found: a link to a claim's owner, a claim that has its End, or the claim
+// that this task has replaced.
+type meeting struct {
+	claim
+	owns bool
+	link *link
+}
+
+// watch remembers how long a claim has been as it is.
+type watch struct {
+	last      claim
+	unchanged time.Duration
+	beats     int // how often it has changed under the same owner
+	at        time.Time
+}
+
+// see counts at most the time of one look, because an engine may suspend all tasks for hours.
+func (w *watch) see(c claim) {
+	switch {
+	case c.Number != w.last.Number || w.at.IsZero():
+		w.unchanged, w.beats = 0, 0
+	case c.Beat != w.last.Beat:
+		w.unchanged, w.beats = 0, w.beats+1
+	default:
+		w.unchanged += min(time.Since(w.at), 2*dialLimit)
+	}
+	w.last, w.at = c, time.Now()
+}
+
+// meet waits until this task has a part in the run.
+func (p *process) meet(ctx context.Context) (*meeting, error) {
+	// All tasks together look at the folder at most about 500 times a second.
+	pause := min(max(50*time.Millisecond, time.Duration(p.Task.Tasks)*2*time.Millisecond), beatEvery)
+	for w, begun := (watch{}), time.Now(); ; {
+		c, err := p.claims.latest()
+		if err != nil {
+			return nil, p.Task.Once(fmt.Errorf("look for the run's other tasks: %w", err))
+		}
+		w.see(c)
+		if m, err := p.look(ctx, &w); m != nil || err != nil {
+			return m, err
+		}
+		if !p.met && p.Task.Number > 0 && time.Since(begun) > firstClaimLimit {
+			return nil, fmt.Errorf("%v has waited %v for task 0 to write into %s: give --out a folder that all nodes share, or see why task 0 has not started",
+				p.Task, firstClaimLimit, platform.Quote(p.Dir))
+		}
+		if !sleep.For(ctx, pause) {
+			return nil, p.Task.Once(failure.Interruptedf("interrupted while the tasks were meeting: repeat the command to continue"))
+		}
+	}
+}
+
+// look decides what to do about the latest claim. It returns nil to wait.
+func (p *process) look(ctx context.Context, w *watch) (*meeting, error) {
+	c := w.last
+	ours := c.Owner.Allocation == p.Task.Allocation
+	if c.End != nil && ours && !c.End.interrupted() && (p.met || p.Task.Number > 0) { // a new task 0 prints the result again
+		return &meeting{claim: c}, nil
+	}
+	p.met = p.met || ours
+	if c.Number == 0 || c.End != nil {
+		return p.tryClaim(ctx, w, 0)
+	}
+	l, refused := p.reach(ctx, c)
+	if l != nil && ours && c.Owner.Number != p.Task.Number {
+		return &meeting{claim: c, link: l}, nil
+	}
+	if l != nil {
+		l.close()
+	}
+	switch lives := l != nil || w.beats > 0 && w.unchanged == 0; {
+	case lives && !ours && !c.Stopping && c.Beat > 0:
+		return nil, p.Task.Once(failure.Usagef("%s is being trained by %v (%s): wait until that has ended, or give --out another folder", platform.Quote(p.Dir), c.Owner, c.Owner.Allocation))
+	case lives && l == nil && !c.Stopping && w.beats > unreachedBeats:
+		return nil, fmt.Errorf("%v cannot reach %v at %v: the nodes must be able to connect to each other's TCP ports", p.Task, c.Owner, c.Addresses)
+	case lives:
+		return nil, nil
+	case refused:
+		return p.tryClaim(ctx, w, goneAfter)
+	}
+	return p.tryClaim(ctx, w, silentAfter)
+}
+
+func (p *process) reach(ctx context.Context, c claim) (l *link, refused bool) {
+	if len(c.Addresses) == 0 || p.key() == nil {
+		return nil, false
+	}
+	return dial(ctx, p.ring, c.Addresses)
+}
+
+// tryClaim claims the folder once its claim has not changed for a time. Task 0 is the first owner of
+// an allocation, so that tasks which do not share the folder cannot each train by themselves.
+func (p *process) tryClaim(ctx context.Context, w *watch, after time.Duration) (*meeting, error) {
+	if p.Task.Number > 0 {
+		// The low numbers come first, so that the tasks seldom race.
+		after = max(after, signalSpread) + time.Duration(min(p.Task.Number, 10))*100*time.Millisecond
+	}
+	if !p.met && p.Task.Number > 0 || w.unchanged < after || ctx.Err() != nil {
+		return nil, nil
+	}
+	won, err := p.claims.take(w.last.Number + 1)
+	if err != nil {
+		return nil, failure.Usagef("folder for the run: %w: name one with --out that all nodes can write", err)
+	} else if !won {
+		return nil, nil
+	}
+	p.met = true
+	return &meeting{claim: w.last, owns: true}, nil
+}
