@@ -172,6 +172,9 @@ func Open(name, dir string) (*Set, error) {
 // its files: an imported set or one of Formats. The options say how to read
 // files. They do not affect built-in or imported sets.
 //
+// dir may be s3://bucket/prefix. The AWS_* variables and profiles then give server and
+// credentials, and ctx must last as long as examples are read from there.
+//
 // OpenWith checks all examples and holds them in memory, so later reads cannot
 // fail. The exception is a set of more than MaxResidentBytes, or than half of
 // the process's memory: its examples are read when they are needed, and a file
@@ -198,8 +201,11 @@ func open(ctx context.Context, name, dir string, o Options, memory int64) (*Set,
 		return Digits(), nil
 	case dir == "":
 		return nil, NeedsFolder(name)
-	case IsImported(dir):
-		return openImported(ctx, name, dir, memory, o.Progress)
+	}
+	if imported, err := isImported(ctx, dir); err != nil {
+		return nil, err
+	} else if imported {
+		return openImported(ctx, name, dir, memory, o)
 	}
 	s, err := openSource(ctx, name, dir, o)
 	if err != nil {

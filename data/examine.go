@@ -119,7 +119,11 @@ func examineGroups(ctx context.Context, files *formats.Set, stored *Set, o Optio
 // readToExamine returns a set's examples. Those from image files are prints. It also returns the set
 // itself if that is built in or imported.
 func readToExamine(ctx context.Context, name, dir string, o Options) (files formats.Set, set *Set, err error) {
-	if !Builtin(name) && !IsImported(dir) {
+	imported, err := isImported(ctx, dir)
+	if err != nil {
+		return files, nil, err
+	}
+	if !Builtin(name) && !imported {
 		reader := o.forReader()
 		reader.Summary = check.Summary
 		if err = o.check(); err == nil {

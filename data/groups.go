@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -14,7 +13,6 @@ import (
 	"convoy/data/internal/formats"
 	"convoy/data/internal/split"
 	"convoy/internal/lists"
-	"convoy/internal/system/platform"
 )
 
 // allFiles returns the paths of all splits, or nil if some are unknown.
@@ -79,7 +77,7 @@ type storedGrouping struct {
 	First []int32 `json:"first"` // see split.Grouping.First
 }
 
-func (s source) writeGroups(dir string) error {
+func (s source) writeGroups(to destination) error {
 	if len(s.groupings) == 0 {
 		return nil
 	}
@@ -88,14 +86,14 @@ func (s source) writeGroups(dir string) error {
 	if err != nil {
 		return err
 	}
-	return platform.WriteFile(filepath.Join(dir, groupsFile), b, 0o644)
+	return to.Put(groupsFile, b)
 }
 
 // readGroups gives an imported set its groups, if it has any.
-func (s *Set) readGroups(dir string) error {
+func (s *Set) readGroups(from fs.FS, dir string) error {
 	var stored []storedGrouping
 	path := filepath.Join(dir, groupsFile)
-	b, err := os.ReadFile(path)
+	b, err := fs.ReadFile(from, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {

@@ -51,11 +51,11 @@ func TestOpenLarge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	unread, err := openImported(t.Context(), "cifar10", to, 1, nil)
+	unread, err := openImported(t.Context(), "cifar10", to, 1, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	set, err := openImported(t.Context(), "cifar10", to, 1, nil)
+	set, err := openImported(t.Context(), "cifar10", to, 1, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func TestOpenLarge(t *testing.T) {
 	}
 	unread.Test.Example(0, make([]byte, datafiles.CIFARImage))
 	datafiles.CheckError(t, unread.Err(), []string{to, "data verify"})
-	_, err = openImported(t.Context(), "cifar10", to, 1, nil)
+	_, err = openImported(t.Context(), "cifar10", to, 1, Options{})
 	datafiles.CheckError(t, err, []string{to, "data verify"})
 }
 

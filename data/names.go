@@ -55,15 +55,11 @@ func (s *Store) PutNames(set *Set) error {
 	return s.PutPackedNames(set.Manifest.Digest(), packed)
 }
 
-// names reads what PutNames has stored.
-func (s *Store) names(m Manifest) (fileNames, error) {
-	packed, err := s.PackedNames(m.Digest())
-	if err != nil || packed == nil {
-		return nil, err
-	}
+// unpackNames parses what PutNames has stored at path.
+func unpackNames(packed []byte, m Manifest, path string) (fileNames, error) {
 	names := fileNames{}
 	if err := store.ScanNames(packed, m.counts().All(), math.MaxInt64, names.adder(m)); err != nil {
-		return nil, fmt.Errorf("the list of file names %s is damaged (%w): remove it, or import the data set again", s.dir.Path(store.Names, m.Digest()), err)
+		return nil, fmt.Errorf("the list of file names %s is damaged (%w): remove it, or import the data set again", path, err)
 	}
 	return names, nil
 }

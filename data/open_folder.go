@@ -1,7 +1,7 @@
 package data
 
 import (
-	"os"
+	"context"
 	"path/filepath"
 	"strings"
 
@@ -21,30 +21,57 @@ func OpenFolder(dir string) (*Set, error) {
 
 // FolderName returns the name that OpenFolder gives the set in dir.
 func FolderName(dir string) (string, error) {
-	if !IsImported(dir) {
-		return DefaultName(dir, FormatAuto), nil
+	found, err := Identify(context.Background(), dir, FormatAuto)
+	return found.Name, err
+}
+
+// Identity is what Identify finds.
+type Identity struct {
+	Name     string // an imported set's own, or else DefaultName
+	Imported bool
+}
+
+// Identify names the set in dir, whose files have one of Formats unless it is imported. Unlike
+// IsImported and DefaultName, it reports that an s3:// address cannot be read, and it ends with ctx.
+func Identify(ctx context.Context, dir, format string) (found Identity, err error) {
+	if found.Imported, err = isImported(ctx, dir); err != nil {
+		return found, err
 	}
-	m, err := importedManifest(dir)
-	return m.Name, err
+	if !found.Imported {
+		found.Name, err = defaultName(ctx, dir, format)
+		return found, err
+	}
+	f, err := readImported(ctx, dir, "")
+	if err != nil {
+		return found, err
+	}
+	found.Name = f.manifest.Name
+	return found, f.files.Close()
 }
 
 // DefaultName returns the name of the set in dir if the user gives none:
 // cifar10, cifar100 or the name of the folder, or of the file without its ending.
 func DefaultName(dir, format string) string {
-	if found := formats.Detect(dir, format); found == FormatCIFAR10 || found == FormatCIFAR100 {
-		return found
+	name, _ := defaultName(context.Background(), dir, format) // opening the set reports it
+	return name
+}
+
+func defaultName(ctx context.Context, dir, format string) (string, error) {
+	found, isFile, err := formats.Detect(ctx, dir, format)
+	if found == FormatCIFAR10 || found == FormatCIFAR100 {
+		return found, err
 	}
-	if full, err := filepath.Abs(dir); err == nil {
+	if full, err := filepath.Abs(dir); err == nil { // an address keeps its last part
 		dir = full
 	}
-	if info, err := os.Stat(dir); err == nil && !info.IsDir() { // mnist.npz becomes mnist
+	if isFile { // mnist.npz becomes mnist
 		stem, isArchive := archive.Stem(dir)
 		dir = stem
 		if !isArchive {
 			dir = strings.TrimSuffix(dir, filepath.Ext(dir))
 		}
 	}
-	return nameOf(filepath.Base(dir))
+	return nameOf(filepath.Base(dir)), err
 }
 
 // nameOf derives a set's name from a folder's name: in lower case, with a dash

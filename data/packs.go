@@ -3,8 +3,6 @@ package data
 import (
 	"context"
 	"encoding/binary"
-	"errors"
-	"os"
 	"slices"
 	"strings"
 
@@ -15,7 +13,6 @@ import (
 	"convoy/data/internal/shard"
 	"convoy/data/internal/store"
 	"convoy/digest"
-	"convoy/internal/system/platform"
 )
 
 // One new image changes nearly all shards: each has the index of its first example, and examples are
@@ -43,7 +40,7 @@ type toPack struct {
 }
 
 // writePacks is build with a sink that writes packs and indexes. m is the plan of s.
-func (s source) writePacks(ctx context.Context, m Manifest, to store.Dir) (Manifest, error) {
+func (s source) writePacks(ctx context.Context, m Manifest, to destination) (Manifest, error) {
 	indexes, images := make([]store.Index, len(m.Shards)), make([]toPack, m.counts().All())
 	built, err := s.build(ctx, func(at int, b []byte, _ digest.Sum) error {
 		all, err := shard.Examples(b)
@@ -64,9 +61,6 @@ func (s source) writePacks(ctx context.Context, m Manifest, to store.Dir) (Manif
 	if err != nil {
 		return Manifest{}, err
 	}
-	if err := errors.Join(os.Mkdir(to.Folder(store.Packs), 0o755), os.Mkdir(to.Folder(store.Indexes), 0o755)); err != nil {
-		return Manifest{}, err
-	}
 	packs, advance := cutPacks(images), begin(s.progress, stagePack, len(images))
 	err = parallel.For(ctx, len(packs), len(packs), func(k int) error {
 		defer advance(len(packs[k]))
@@ -74,10 +68,10 @@ func (s source) writePacks(ctx context.Context, m Manifest, to store.Dir) (Manif
 	})
 	if err == nil {
 		err = parallel.For(ctx, len(indexes), len(indexes), func(at int) error {
-			return platform.WriteFile(to.Path(store.Indexes, built.Shards[at].Digest()), indexes[at].Bytes(), 0o644)
+			return to.Put(storedName(store.Indexes, built.Shards[at].Digest()), indexes[at].Bytes())
 		})
 	}
-	return built, errors.Join(err, platform.SyncFolder(to.Folder(store.Packs)), platform.SyncFolder(to.Folder(store.Indexes)))
+	return built, err
 }
 
 // cutPacks sorts images by their files' names, and divides them into packs.
@@ -95,7 +89,7 @@ func cutPacks(images []toPack) (packs [][]toPack) {
 }
 
 // writePack writes one pack, and completes the records of its images.
-func (s source) writePack(images []toPack, to store.Dir) error {
+func (s source) writePack(images []toPack, to destination) error {
 	size := uint32(0)
 	for _, e := range images {
 		e.Offset, size = size, size+e.Size
@@ -114,5 +108,5 @@ func (s source) writePack(images []toPack, to store.Dir) error {
 	for _, e := range images {
 		e.Pack = sum
 	}
-	return platform.WriteFile(to.Path(store.Packs, sum), pack, 0o644)
+	return to.Put(storedName(store.Packs, sum), pack)
 }

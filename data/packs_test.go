@@ -63,7 +63,7 @@ func TestPackedShardsAreTheSame(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, memory := range []int64{1, 1 << 30} {
-				got, err := openImported(t.Context(), "album", dir, memory, nil)
+				got, err := openImported(t.Context(), "album", dir, memory, Options{})
 				if err != nil || !IsImported(dir) || got.Manifest.Digest() != want.Manifest.Digest() {
 					t.Fatalf("another set, or %v", err)
 				}

@@ -18,7 +18,7 @@ var keys = []key{
 	choiceKey("model.init", func(f *File) *string { return &f.Init }, inits, ownOr(inits), "Weight initialisation. auto uses the model's own method if it has one, otherwise Xavier.").or(byModel(InitAuto)),
 	customKey("model.layers", "list of layers", nil, setLayers, checkLayers, "Custom architecture, layer by layer. The last layer must have one output per class."),
 	textKey("data.name", func(f *File) *string { return &f.Data.Name }, checkDataName, "Name of the data set, such as digits.").or("required, unless data.dir is set"),
-	pathKey("data.dir", func(f *File) *string { return &f.Data.Dir }, noCheck, "Folder of the data set. A relative path is looked up in the current folder, then beside the job file."),
+	pathKey("data.dir", func(f *File) *string { return &f.Data.Dir }, noCheck, "Folder of the data set, or s3://bucket/prefix. A relative path is looked up in the current folder, then beside the job file."),
 	wholeKey("data.window", func(f *File) *int { return &f.Data.Window }, 0, maxDataWindow, "Shuffles examples within a window of this many shards. 0 shuffles the whole data set."),
 	textKey("data.test_split", func(f *File) *string { return &f.Data.TestSplit }, checkTestSplit, "Split to test on: test, val or a subfolder's name.").or("test"),
 	customKey("data.validation", "a fraction, auto or none", func(f *File) any { return f.Data.Validation.String() }, setValidation, checkValidation, "Fraction of each class to hold out for validation. auto uses the data set's own validation split, if it has one."),

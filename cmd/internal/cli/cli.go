@@ -23,6 +23,7 @@ import (
 	"convoy/client"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
@@ -59,6 +60,7 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		started = true
 		fit(c)
+		c.SetContext(objects.WithTrouble(c.Context(), func(why error) { Note(c, why.Error()) }))
 		return failure.Usage(kernels.CheckVariable())
 	}
 	fitHelp(root)

@@ -12,6 +12,7 @@ import (
 	"convoy/data/internal/parquet"
 	"convoy/internal/jobs/reading"
 	"convoy/internal/system/junkfiles"
+	"convoy/internal/system/objects"
 )
 
 // An archive that the user names is read as a folder. If a folder holds no set, each archive
@@ -246,7 +247,7 @@ func unopened(at place) []string {
 
 // explain adds to an error that names a path in an archive, since no command takes that path.
 func (t *tree) explain(err error) error {
-	if errors.Is(err, archive.ErrDamaged) || errors.As(err, new(*reading.Doubt)) {
+	if errors.Is(err, archive.ErrDamaged) || errors.As(err, new(*reading.Doubt)) || errors.As(err, new(*objects.Error)) {
 		return err
 	}
 	var files []string

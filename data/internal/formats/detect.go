@@ -9,16 +9,23 @@ import (
 	"strings"
 
 	"convoy/data/imagefile"
+	"convoy/data/internal/bucket"
 	"convoy/internal/lists"
 	"convoy/internal/system/junkfiles"
 )
 
-// Detect returns the name of the format that Read would find, or "".
-func Detect(dir, want string) string {
+// Detect returns the name of the format that Read would find, or "", and whether dir is a file. It
+// returns an error only if S3 cannot be read; Read reports the others.
+func Detect(ctx context.Context, dir, want string) (format string, isFile bool, err error) {
+	if dir, err = bucket.Path(dir); err != nil {
+		return "", false, err
+	}
 	files := newTree(nil)
+	files.connect(ctx, "")
 	defer func() { _ = files.close() }() // nothing was written
-	_, f, _ := detect(context.Background(), files, dir, want)
-	return f.name
+	info, missing := files.system.Stat(dir)
+	_, f, _ := detect(ctx, files, dir, want)
+	return f.name, missing == nil && !info.IsDir(), files.system.Err()
 }
 
 // detect finds a set's files, in dir or in folders inside it, and their format.

@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -12,6 +13,7 @@ import (
 
 	"convoy/data/internal/codepage"
 	"convoy/internal/jobs/reading"
+	"convoy/internal/system/objects"
 )
 
 // A tree shows names and tables in UTF-8 if --encoding says what they are in. So the readers see the
@@ -20,12 +22,13 @@ import (
 // readDecoded reads a set, and asks for its encoding if that matters. A run's job file keeps its guess.
 func readDecoded(ctx context.Context, name, dir string, o Options) (Set, error) {
 	files := newTree(newBulk(ctx, o))
+	files.connect(ctx, cmp.Or(o.Scratch, os.TempDir()))
 	if err := files.decoder.Use(o.Layout.Encoding); err != nil {
 		return Set{}, errors.Join(err, files.close())
 	}
 	s, err := readAsGiven(ctx, files, name, dir, o)
 	switch {
-	case ctx.Err() != nil || o.Recorded && (err == nil || errors.As(err, new(*reading.Doubt))):
+	case errors.As(err, new(*objects.Error)), ctx.Err() != nil || o.Recorded && (err == nil || errors.As(err, new(*reading.Doubt))):
 		return s, err
 	case err == nil:
 		notes, err := files.decoder.Check(s.ClassNames)
@@ -54,13 +57,13 @@ func (r renamed) Name() string { return r.name }
 // readDisk lists a folder on the disk. A name stays as it is if another entry has its decoded form.
 func (t *tree) readDisk(path string) ([]fs.DirEntry, error) {
 	dir := t.onDisk(path)
-	entries, err := os.ReadDir(dir)
+	entries, err := t.system.ReadDir(dir)
 	for i, e := range entries {
 		name := t.decoder.Name(e.Name(), false)
 		if name == e.Name() {
 			continue
 		}
-		if _, err := os.Lstat(filepath.Join(dir, name)); err != nil {
+		if _, err := t.system.Lstat(filepath.Join(dir, name)); err != nil {
 			t.hasRenamed.Store(true)
 			t.diskPaths.Store(filepath.Join(path, name), filepath.Join(dir, e.Name()))
 			entries[i] = renamed{e, name}

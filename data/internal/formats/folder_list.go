@@ -12,6 +12,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"convoy/internal/system/junkfiles"
+	"convoy/internal/text"
 )
 
 // folder describes a user's folder without leftovers. layout.go decides what
@@ -78,7 +79,12 @@ func (l *lister) list(path string, above []fs.FileInfo) (*folder, error) {
 		f.err = err
 		return f, nil
 	}
-	for _, e := range entries {
+	reach := l.root.ahead(len(entries), func(i int) string { // the files whose signatures are read
+		e := entries[i]
+		return text.If(!imagefile.HasEnding(e.Name()) && !junkfiles.Is(e.Name(), e.IsDir()), filepath.Join(path, e.Name()))
+	}, headBytes)
+	for i, e := range entries {
+		reach(i)
 		if junkfiles.Is(e.Name(), !e.Type().IsRegular()) {
 			continue
 		}

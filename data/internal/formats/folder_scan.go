@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"convoy/data/imagefile"
+	"convoy/data/internal/bucket"
 	"convoy/data/internal/parallel"
 	"convoy/data/internal/resize"
 	"convoy/internal/system/disk"
@@ -56,7 +57,7 @@ func (s *listing) scan(ctx context.Context, o request) (Set, error) {
 	}
 	to.useCache(o.PhotoCache, len(s.files))
 	keep := keeper(o.bulk, len(s.files))
-	err = s.eachFile(ctx, o.Begin(StageDecode, len(s.files)), func(f *file) error {
+	err = s.eachFile(ctx, maxImageFile, o.Begin(StageDecode, len(s.files)), func(f *file) error {
 		var pixels []byte
 		pixels, f.read, f.err = to.load(s.from, f.path)
 		if errors.As(f.err, &host.Shortage{}) { // the file is not broken, and other machines would not skip it
@@ -113,10 +114,15 @@ func (s *listing) noteTransparent(o Options) bool {
 	return n > 0
 }
 
-// eachFile calls do for every file, on all cores.
-func (s *listing) eachFile(ctx context.Context, advance func(files int), do func(f *file) error) error {
+// eachFile calls do for every file, on all cores. do reads about the first bytes of it.
+func (s *listing) eachFile(ctx context.Context, bytes int64, advance func(files int), do func(f *file) error) error {
+	reach := func(int) {}
+	if at, is := s.from.(place); is {
+		reach = at.ahead(len(s.files), func(i int) string { return s.files[i].path }, bytes)
+	}
 	return parallel.For(ctx, len(s.files), len(s.files), func(i int) error {
 		defer advance(1)
+		reach(i)
 		return do(&s.files[i])
 	})
 }
@@ -143,7 +149,7 @@ func (s *listing) examples(split string, to conversion, b *bulk) (e Examples) {
 	e.Original = func(i int) (resize.Planes, error) {
 		pixels, r, err := conversion{Form: to.Form}.load(s.from, files[i].path)
 		if err != nil {
-			err = escaped{fmt.Errorf("%s: %w", filepath.Join(s.root, files[i].path), err)}
+			err = s.fileError(files[i], err)
 		}
 		return resize.Planes{Pixels: pixels, Channels: r.shape.Channels, Height: r.shape.Height, Width: r.shape.Width}, err
 	}
@@ -162,12 +168,17 @@ func (s *listing) examples(split string, to conversion, b *bulk) (e Examples) {
 			err = ErrChanged
 		}
 		if err != nil {
-			return escaped{fmt.Errorf("%s: %w", filepath.Join(s.root, files[i].path), err)}
+			return s.fileError(files[i], err)
 		}
 		copy(pixels, again)
 		return nil
 	}
 	return e
+}
+
+// fileError is for a file that is read again after Read has returned.
+func (s *listing) fileError(f file, err error) error {
+	return bucket.ShownError(escaped{fmt.Errorf("%s: %w", filepath.Join(s.root, f.path), err)})
 }
 
 // mixesGrey converts grey images to RGB if others are in colour. This loses

@@ -23,7 +23,7 @@ func (s sized) size() string { return fmt.Sprintf("%d×%d", s.first.shape.Height
 // frequent first. It ignores files whose header cannot be read: decoding them
 // reports the error.
 func (s *listing) sizes(ctx context.Context, o Options) (found []sized, err error) {
-	err = s.eachFile(ctx, o.Begin(StageSizes, len(s.files)), func(f *file) error {
+	err = s.eachFile(ctx, headBytes, o.Begin(StageSizes, len(s.files)), func(f *file) error {
 		if h, err := imageHeader(s.from, f.path); err == nil {
 			f.shape = Shape{3, h.Height, h.Width} // a header does not tell whether an image is grey
 		}

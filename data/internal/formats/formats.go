@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"convoy/data/imagefile"
+	"convoy/data/internal/bucket"
 	"convoy/data/internal/resize"
 	"convoy/internal/jobs/reading"
 	"convoy/internal/text/printable"
@@ -110,9 +111,21 @@ type request struct {
 	bulk *bulk
 }
 
-// Read reads the set called name from dir, which may also be an archive or one of its files.
-// The notes and errors are safe for a terminal. Close the set after use.
-func Read(ctx context.Context, name, dir string, o Options) (Set, error) {
+// Read reads the set called name from dir, which may also be an archive, one of its files, or an s3://
+// address. The notes and errors are safe for a terminal. Close the set after use.
+func Read(ctx context.Context, name, dir string, o Options) (s Set, err error) {
+	for _, path := range []*string{&dir, &o.Table.Path, &o.Layout.TrainFrom, &o.Layout.ValFrom, &o.Layout.TestFrom} {
+		if *path, err = bucket.Path(*path); err != nil {
+			return Set{}, escaped{err}
+		}
+	}
+	s, err = readAssuming(ctx, name, dir, o)
+	s.showAddresses()
+	return s, bucket.ShownError(err)
+}
+
+// readAssuming answers the doubts about a recorded set as its run did.
+func readAssuming(ctx context.Context, name, dir string, o Options) (Set, error) {
 	s, err := readDecoded(ctx, name, dir, o)
 	doubt, ok := errors.AsType[*reading.Doubt](err)
 	if !ok || !o.Recorded {
@@ -122,7 +135,7 @@ func Read(ctx context.Context, name, dir string, o Options) (Set, error) {
 	for _, c := range doubt.Choices {
 		if next := given.With(c.Add); c.Assumed && next != given {
 			o.Table, o.Layout = next.Table, next.Layout
-			s, err = Read(ctx, name, dir, o)
+			s, err = readAssuming(ctx, name, dir, o)
 			s.Notes = append(s.Notes, printable.Text(fmt.Sprintf("%s: the run's job file is read as with %s", doubt.Question, c.Add)))
 			break
 		}
@@ -139,16 +152,16 @@ func readAsGiven(ctx context.Context, files *tree, name, dir string, o Options) 
 	if err == nil {
 		err = o.suit(f, at, dir)
 	}
-	if err != nil {
+	if err = cmp.Or(files.system.Err(), err); err != nil {
 		return Set{}, errors.Join(escaped{files.explain(err)}, files.close())
 	}
 	b := newBulk(ctx, o)
 	closeAll := func() error { return errors.Join(b.Close(), files.close()) }
 	s, err := f.read(ctx, at, request{o, name, b})
-	if err = cmp.Or(b.failed, err); err != nil {
+	if err = cmp.Or(files.system.Err(), b.failed, err); err != nil {
 		return Set{}, errors.Join(escaped{files.explain(err)}, closeAll())
 	}
-	s.Notes = slices.Concat(files.notes, s.Notes, files.excluded.notes())
+	s.Notes = slices.Concat(files.system.Notes(), files.notes, s.Notes, files.excluded.notes())
 	if f.images {
 		s.Notes = append(s.Notes, unopened(at)...)
 	} else {

@@ -90,7 +90,9 @@ func (v *inventory) joinSidecars(ctx context.Context, ending string) (l *labelle
 		return l, path, err
 	}
 	rows := make([][]byte, len(images))
+	reach := v.at.ahead(len(files), func(i int) string { return files[i] }, headBytes)
 	err = parallel.For(ctx, len(rows), len(rows), func(i int) error {
+		reach(i)
 		fields, err := v.readSidecar(ctx, files[i])
 		if err != nil {
 			return fmt.Errorf("%s: %w: correct the file, or leave it out with --exclude", v.at.join(files[i]), err)

@@ -13,10 +13,11 @@ import (
 	"sync/atomic"
 
 	"convoy/data/internal/archive"
+	"convoy/data/internal/bucket"
 	"convoy/data/internal/codepage"
 )
 
-// tree gives the readers their files: those on the disk, and those in the archives that it has
+// tree gives the readers their files: those on the disk or in S3, and those in the archives that it has
 // opened. It is an fs.FS, except that its names are paths of the operating system, as messages
 // show them, and need not be UTF-8.
 type tree struct {
@@ -24,6 +25,7 @@ type tree struct {
 	mounts map[string]*mount // by the clean path at which they are shown
 	notes  []string
 	opened []io.Closer
+	system *bucket.Files // the disk, and S3 after connect
 
 	decoder    codepage.Decoder
 	diskPaths  sync.Map // for the paths with a decoded name
@@ -66,7 +68,7 @@ func (t *tree) Open(path string) (fs.File, error) {
 	if m, name := t.resolve(path); m != nil {
 		return m.Open(name)
 	}
-	return os.Open(t.onDisk(path))
+	return t.system.Open(t.onDisk(path))
 }
 
 func (t *tree) Stat(path string) (fs.FileInfo, error) {
@@ -74,7 +76,7 @@ func (t *tree) Stat(path string) (fs.FileInfo, error) {
 	if m, name := t.resolve(path); m != nil {
 		return m.Stat(name)
 	}
-	return os.Stat(t.onDisk(path))
+	return t.system.Stat(t.onDisk(path))
 }
 
 func (t *tree) ReadDir(path string) (entries []fs.DirEntry, err error) {
@@ -124,7 +126,7 @@ func (t *tree) content(path string) (*io.SectionReader, error) {
 		}
 		return file, nil
 	}
-	f, err := os.Open(t.onDisk(path))
+	f, err := t.system.Open(t.onDisk(path))
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"convoy/internal/jobs/reading"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/suggest"
@@ -173,18 +174,15 @@ func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*d
 		return nil, failure.Usage(f.Errorf("data.dir", "%w", err))
 	}
 	f.Data.Dir = dir
-	switch {
-	case f.Data.TestSplit != "" && data.IsImported(dir):
+	if f.Data.TestSplit != "" && data.IsImported(dir) {
 		return nil, settled
-	case f.Data.Name == "" && data.IsImported(dir):
-		if f.Data.Name, err = data.FolderName(dir); err != nil {
-			return nil, failure.Usage(f.Errorf("data.dir", "%w", err))
+	}
+	if f.Data.Name = normalName(f.Data.Name); f.Data.Name == "" {
+		found, err := data.Identify(ctx, dir, data.FormatAuto)
+		if err != nil {
+			return nil, cmp.Or(ctx.Err(), failure.Usage(f.Errorf("data.dir", "%w", err)))
 		}
-	default:
-		if f.Data.Name == "" {
-			f.Data.Name = data.DefaultName(dir, data.FormatAuto)
-		}
-		f.Data.Name = normalName(f.Data.Name)
+		f.Data.Name = found.Name
 	}
 	f.Data.Table.Path = locateTable(f)
 	options.Table, options.Layout = f.Data.Table, f.Data.Layout
@@ -281,8 +279,12 @@ func chooseData(f *job.File) error {
 	return nil
 }
 
-// locate finds the folder data.dir.
+// locate finds the folder data.dir. It does not look whether an address exists.
 func locate(f *job.File) (string, error) {
+	if address := Expanded(f.Data.Dir); objects.IsAddress(address) {
+		at, err := objects.Parse(address)
+		return at.String(), err
+	}
 	dir, err := findPath(f, f.Data.Dir, "data.dir", "data.name")
 	if err != nil {
 		return "", fmt.Errorf("%w: name the folder that holds the data set's files", err)
@@ -295,7 +297,7 @@ func locate(f *job.File) (string, error) {
 // not on disk: it may be in an archive.
 func locateTable(f *job.File) string {
 	path := f.Data.Table.Path
-	if path == "" || path == job.TableNone {
+	if path == "" || path == job.TableNone || objects.IsAddress(path) {
 		return path
 	}
 	if _, err := os.Stat(filepath.Join(f.Data.Dir, path)); err == nil && filepath.IsLocal(path) {

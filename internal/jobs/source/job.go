@@ -14,6 +14,8 @@ import (
 	"convoy/internal/jobs/crop"
 	"convoy/internal/jobs/resolve"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/objects"
+	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/weights"
 )
@@ -230,12 +232,21 @@ func (c *cache) dataOf(ctx context.Context, f *job.File, g *given) (*data.Set, *
 		}
 		first = Job{File: *f, Set: shared(c.sets, fmt.Sprint(set.Manifest.Digest(), set.Leaks), set), lineage: l}
 		c.data[key] = first
-		if err := cmp.Or(c.countNear(ctx, first), c.overview(ctx, *f, set)); err != nil {
+		if isLargeInS3(*f, set) {
+			c.notes(fmt.Sprintf("%s is not searched for duplicates, which would download it: `coordinator data check %s` does that", set.Manifest.Name, platform.Quote(f.Data.Dir)))
+		} else if err := cmp.Or(c.countNear(ctx, first), c.overview(ctx, *f, set)); err != nil {
 			return nil, nil, failure.Usage(err)
 		}
 	}
 	adoptData(f, first.File)
 	return first.Set, first.lineage, nil
+}
+
+// searchedInS3 is the size of the largest imported set that is downloaded to look at its examples.
+const searchedInS3 = 64 << 20
+
+func isLargeInS3(f job.File, set *data.Set) bool {
+	return objects.IsAddress(f.Data.Dir) && set.Manifest.Bytes() > searchedInS3 && data.IsImported(f.Data.Dir)
 }
 
 // countNear looks for near-duplicates across the splits, unless the set is built in or the cluster's.
@@ -252,7 +263,7 @@ const overviewBytes = 1 << 30
 
 // overview shows how the files of a job were understood.
 func (c *cache) overview(ctx context.Context, f job.File, set *data.Set) error {
-	if f.Data.Dir == "" || data.IsImported(f.Data.Dir) && set.Manifest.Bytes() > overviewBytes {
+	if f.Data.Dir == "" || set.Manifest.Bytes() > overviewBytes && data.IsImported(f.Data.Dir) {
 		return nil
 	}
 	o, err := set.Overview(ctx)

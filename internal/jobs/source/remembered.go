@@ -14,6 +14,7 @@ import (
 	"convoy/internal/jobs/reading"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/objects"
 	"convoy/job"
 )
 
@@ -124,7 +125,7 @@ func (m memory) parts(dir string, given reading.Reading) (parts []reading.Readin
 	if dir != m.data.Dir {
 		// A table elsewhere has the labels of other images, even if these have the same names.
 		for _, path := range []*string{&r.Path, &r.TrainFrom, &r.ValFrom, &r.TestFrom} {
-			if filepath.IsAbs(*path) || rundir.Exists(*path) && !rundir.Exists(filepath.Join(dir, *path)) {
+			if filepath.IsAbs(*path) || objects.IsAddress(*path) || rundir.Exists(*path) && !rundir.Exists(filepath.Join(dir, *path)) {
 				*path = ""
 			}
 		}

@@ -133,6 +133,14 @@ func (c *Client) ReadAt(ctx context.Context, o Object, p []byte, offset int64) e
 	})
 }
 
+// Delete removes an object, if it exists.
+func (c *Client) Delete(ctx context.Context, at Address) error {
+	return c.do(ctx, "delete", at, func(a attempt) error {
+		_, err := c.s3.DeleteObject(a.ctx, &s3.DeleteObjectInput{Bucket: &at.Bucket, Key: &at.Key}, a.options)
+		return err
+	})
+}
+
 // Put creates or replaces an object. Readers see all of the content or none of it.
 func (c *Client) Put(ctx context.Context, at Address, content []byte) error {
 	sum := md5.Sum(content) // the one checksum that all servers verify

@@ -71,7 +71,7 @@ type DataFlags struct {
 
 // Flags adds the flags to c. unset describes their default.
 func (d *DataFlags) Flags(c *cobra.Command, unset string) {
-	c.Flags().StringVar(&d.Name, "data", "", "name or folder of the data set (default "+unset+")")
+	c.Flags().StringVar(&d.Name, "data", "", "name, folder or s3://bucket/prefix of the data set (default "+unset+")")
 	c.Flags().StringVar(&d.Dir, "data-dir", "", "folder that holds the data set's files")
 	c.Flags().StringVar(&d.Background, "background", "", "colour behind transparent pixels: white or black (default white)")
 	ReadingFlags(c, d.Reading.Fields())

@@ -2,6 +2,7 @@ package datacmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -20,6 +21,7 @@ import (
 	"convoy/internal/jobs/source"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -111,9 +113,13 @@ cases of each finding, and -o json lists all of them.`,
 	return c
 }
 
+var errInterrupted = failure.Interruptedf("interrupted: nothing was changed")
+
 func examine(c *cobra.Command, from string, o data.Options) (_ CheckedJSON, overview []string, _ error) {
-	name, dir, err := locateSet(from)
-	if err != nil {
+	name, dir, err := locateSet(c.Context(), from)
+	if c.Context().Err() != nil {
+		return CheckedJSON{}, nil, errInterrupted
+	} else if err != nil {
 		return CheckedJSON{}, nil, failure.Usage(err)
 	}
 	meter := progress.NewStages(c)
@@ -121,7 +127,7 @@ func examine(c *cobra.Command, from string, o data.Options) (_ CheckedJSON, over
 	e, err := data.Examine(c.Context(), name, dir, o)
 	meter.Close()
 	if c.Context().Err() != nil {
-		return CheckedJSON{}, nil, failure.Interruptedf("interrupted: nothing was changed")
+		return CheckedJSON{}, nil, errInterrupted
 	} else if err != nil {
 		return CheckedJSON{}, nil, failure.Usage(err)
 	}
@@ -141,13 +147,13 @@ func examine(c *cobra.Command, from string, o data.Options) (_ CheckedJSON, over
 }
 
 // locateSet returns the name and the place of a set: the built-in one, files, or a fetched one.
-func locateSet(from string) (name, dir string, err error) {
+func locateSet(ctx context.Context, from string) (name, dir string, err error) {
 	if data.Builtin(from) {
 		return from, "", nil
 	}
-	if _, err := os.Stat(from); !errors.Is(err, os.ErrNotExist) {
-		name, err = data.FolderName(from)
-		return name, from, err
+	if _, err := os.Stat(from); objects.IsAddress(from) || !errors.Is(err, os.ErrNotExist) {
+		found, err := data.Identify(ctx, from, data.FormatAuto)
+		return found.Name, from, err
 	}
 	if dir, found := source.Fetched(from); found {
 		return filepath.Base(dir), dir, nil

@@ -2,6 +2,7 @@ package datacmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	"convoy/internal/jobs/reading"
 	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
 	"convoy/job"
@@ -43,6 +45,9 @@ them. If a set has no test examples, a fraction of each class is held out as the
 test split. Files that are left out are listed on stderr. The new folder appears
 only once it is complete.
 
+SOURCE and the new folder may be s3://bucket/prefix. There the manifest is
+written last, and repeating the command continues an interrupted import.
+
 Prepared photos are cached, so the next import prepares only new and changed
 ones, also after an interruption. The variable ` + cli.UserCacheVariable + ` names the
 folder for this cache, and the value ` + cli.UserCacheOff + ` turns it off.`,
@@ -53,7 +58,7 @@ folder for this cache, and the value ` + cli.UserCacheOff + ` turns it off.`,
 		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
 	}
 	flags := c.Flags()
-	f.out.Flag(c, "folder to write, new or empty")
+	f.out.Flag(c, "folder or s3://bucket/prefix to write, new or empty")
 	flags.StringVar(&f.name, "name", "", "the set's name in job files (default SOURCE's, or cifar10, cifar100)")
 	flags.StringVar(&f.o.Format, "format", data.FormatAuto, strings.Join(data.Formats(), ", "))
 	flags.StringVar(&f.validation, "validation", "", "fraction of each class to hold out: as the test split if the set has none (default 0.1), otherwise as the validation split")
@@ -87,13 +92,12 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 	meter := progress.NewStages(c)
 	f.o.PhotoCache, f.o.Progress = inputs.PhotoCache(), inputs.OnMeter(meter)
 	f.o.Progress.Report(data.StageList, 0, 0) // finding the name lists folders too
-	if f.name == "" {
-		f.name = data.DefaultName(from, f.o.Format)
-	}
-	done, err := data.ImportFiles(c.Context(), f.name, from, f.out.Path, f.o)
+	done, err := f.write(c.Context(), from)
 	meter.Close()
 	if err != nil {
-		if c.Context().Err() != nil {
+		if c.Context().Err() != nil && objects.IsAddress(f.out.Path) {
+			return failure.Interruptedf("interrupted: %s has no set yet; the same command continues the import", f.out.Path)
+		} else if c.Context().Err() != nil {
 			return failure.Interruptedf("interrupted: nothing was written to %s", f.out.Path)
 		}
 		return failure.Usage(err)
@@ -113,6 +117,17 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 		more = append([][]string{{"left out", strconv.Itoa(n) + " files"}}, more...)
 	}
 	return printManifest(c.OutOrStdout(), done.Manifest, done.TestFrom, more)
+}
+
+func (f *importFlags) write(ctx context.Context, from string) (data.Imported, error) {
+	if f.name == "" {
+		found, err := data.Identify(ctx, from, f.o.Format)
+		if err != nil {
+			return data.Imported{}, err
+		}
+		f.name = found.Name
+	}
+	return data.ImportFiles(ctx, f.name, from, f.out.Path, f.o)
 }
 
 // parse reads the flags that need more than a number.
