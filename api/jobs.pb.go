@@ -1883,6 +1883,7 @@ func (x *MissingShardsRequest) GetManifest() []byte {
 type MissingShardsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sha256        [][]byte               `protobuf:"bytes,1,rep,name=sha256,proto3" json:"sha256,omitempty"`
+	Placed        bool                   `protobuf:"varint,2,opt,name=placed,proto3" json:"placed,omitempty"` // the set lies at a place; Places.PlaceSet ends that after an upload
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1922,6 +1923,13 @@ func (x *MissingShardsResponse) GetSha256() [][]byte {
 		return x.Sha256
 	}
 	return nil
+}
+
+func (x *MissingShardsResponse) GetPlaced() bool {
+	if x != nil {
+		return x.Placed
+	}
+	return false
 }
 
 type PutShardRequest struct {
@@ -3163,9 +3171,10 @@ const file_jobs_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"2\n" +
 	"\x14MissingShardsRequest\x12\x1a\n" +
-	"\bmanifest\x18\x01 \x01(\fR\bmanifest\"/\n" +
+	"\bmanifest\x18\x01 \x01(\fR\bmanifest\"G\n" +
 	"\x15MissingShardsResponse\x12\x16\n" +
-	"\x06sha256\x18\x01 \x03(\fR\x06sha256\"=\n" +
+	"\x06sha256\x18\x01 \x03(\fR\x06sha256\x12\x16\n" +
+	"\x06placed\x18\x02 \x01(\bR\x06placed\"=\n" +
 	"\x0fPutShardRequest\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"\x12\n" +

@@ -1354,10 +1354,12 @@ func (x *Retention) GetMaxBytes() int64 {
 	return 0
 }
 
-// DataCommit records that a majority has all shards of a data set on disk.
+// DataCommit records that a majority has all shards of a data set on disk. With a place, a majority
+// has only the manifest. A set that lies at a place can be committed again: at another, or without one.
 type DataCommit struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	ManifestDigest []byte                 `protobuf:"bytes,1,opt,name=manifest_digest,json=manifestDigest,proto3" json:"manifest_digest,omitempty"`
+	Place          string                 `protobuf:"bytes,2,opt,name=place,proto3" json:"place,omitempty"`           // see Places
 	Deletions      uint64                 `protobuf:"varint,70,opt,name=deletions,proto3" json:"deletions,omitempty"` // see DataRecord
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -1398,6 +1400,13 @@ func (x *DataCommit) GetManifestDigest() []byte {
 		return x.ManifestDigest
 	}
 	return nil
+}
+
+func (x *DataCommit) GetPlace() string {
+	if x != nil {
+		return x.Place
+	}
+	return ""
 }
 
 func (x *DataCommit) GetDeletions() uint64 {
@@ -1476,6 +1485,7 @@ type DataRecord struct {
 	Deleted            bool                   `protobuf:"varint,2,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	CommittedUnixNanos int64                  `protobuf:"varint,3,opt,name=committed_unix_nanos,json=committedUnixNanos,proto3" json:"committed_unix_nanos,omitempty"`
 	UsedUnixNanos      int64                  `protobuf:"varint,4,opt,name=used_unix_nanos,json=usedUnixNanos,proto3" json:"used_unix_nanos,omitempty"` // the latest end of a deleted job that used it
+	Place              string                 `protobuf:"bytes,5,opt,name=place,proto3" json:"place,omitempty"`                                         // where it lies; empty if the coordinators store it
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1536,6 +1546,13 @@ func (x *DataRecord) GetUsedUnixNanos() int64 {
 		return x.UsedUnixNanos
 	}
 	return 0
+}
+
+func (x *DataRecord) GetPlace() string {
+	if x != nil {
+		return x.Place
+	}
+	return ""
 }
 
 // JobStart records the start of the chain, after a majority has computed the
@@ -4561,22 +4578,24 @@ const file_log_proto_rawDesc = "" +
 	"\tRetention\x12&\n" +
 	"\x0fmax_age_seconds\x18\x01 \x01(\x03R\rmaxAgeSeconds\x12\x19\n" +
 	"\bmax_jobs\x18\x02 \x01(\x03R\amaxJobs\x12\x1b\n" +
-	"\tmax_bytes\x18\x03 \x01(\x03R\bmaxBytes\"S\n" +
+	"\tmax_bytes\x18\x03 \x01(\x03R\bmaxBytes\"i\n" +
 	"\n" +
 	"DataCommit\x12'\n" +
-	"\x0fmanifest_digest\x18\x01 \x01(\fR\x0emanifestDigest\x12\x1c\n" +
+	"\x0fmanifest_digest\x18\x01 \x01(\fR\x0emanifestDigest\x12\x14\n" +
+	"\x05place\x18\x02 \x01(\tR\x05place\x12\x1c\n" +
 	"\tdeletions\x18F \x01(\x04R\tdeletions\"t\n" +
 	"\n" +
 	"DataDelete\x12\x1a\n" +
 	"\bmanifest\x18\x01 \x01(\tR\bmanifest\x12\x1c\n" +
 	"\tdeletions\x18\x02 \x01(\x04R\tdeletions\x12,\n" +
-	"\x06policy\x18\x03 \x01(\v2\x14.convoy.v1.RetentionR\x06policy\"\x9e\x01\n" +
+	"\x06policy\x18\x03 \x01(\v2\x14.convoy.v1.RetentionR\x06policy\"\xb4\x01\n" +
 	"\n" +
 	"DataRecord\x12\x1c\n" +
 	"\tdeletions\x18\x01 \x01(\x04R\tdeletions\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\bR\adeleted\x120\n" +
 	"\x14committed_unix_nanos\x18\x03 \x01(\x03R\x12committedUnixNanos\x12&\n" +
-	"\x0fused_unix_nanos\x18\x04 \x01(\x03R\rusedUnixNanos\"\xa5\x01\n" +
+	"\x0fused_unix_nanos\x18\x04 \x01(\x03R\rusedUnixNanos\x12\x14\n" +
+	"\x05place\x18\x05 \x01(\tR\x05place\"\xa5\x01\n" +
 	"\bJobStart\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1f\n" +
 	"\vrecipe_hash\x18\x02 \x01(\fR\n" +

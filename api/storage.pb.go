@@ -455,6 +455,7 @@ type SetUsage struct {
 	UploadedUnixNanos int64                  `protobuf:"varint,12,opt,name=uploaded_unix_nanos,json=uploadedUnixNanos,proto3" json:"uploaded_unix_nanos,omitempty"`
 	Previous          string                 `protobuf:"bytes,13,opt,name=previous,proto3" json:"previous,omitempty"` // the manifest of the set of this name that was uploaded before it, or empty
 	Change            *SetChange             `protobuf:"bytes,14,opt,name=change,proto3" json:"change,omitempty"`     // since previous; unset if that is not known yet, or the caller may not read both
+	Place             string                 `protobuf:"bytes,15,opt,name=place,proto3" json:"place,omitempty"`       // where it lies, if the coordinators do not store it; bytes then has no shards
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -585,6 +586,13 @@ func (x *SetUsage) GetChange() *SetChange {
 		return x.Change
 	}
 	return nil
+}
+
+func (x *SetUsage) GetPlace() string {
+	if x != nil {
+		return x.Place
+	}
+	return ""
 }
 
 // SetChange counts images, whatever their labels and splits.
@@ -1155,7 +1163,7 @@ const file_storage_proto_rawDesc = "" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12(\n" +
 	"\x10ended_unix_nanos\x18\x04 \x01(\x03R\x0eendedUnixNanos\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12\x12\n" +
-	"\x04blob\x18\x06 \x01(\tR\x04blob\"\xc9\x03\n" +
+	"\x04blob\x18\x06 \x01(\tR\x04blob\"\xdf\x03\n" +
 	"\bSetUsage\x12\x1a\n" +
 	"\bmanifest\x18\x01 \x01(\tR\bmanifest\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -1171,7 +1179,8 @@ const file_storage_proto_rawDesc = "" +
 	"\bexamples\x18\v \x01(\rR\bexamples\x12.\n" +
 	"\x13uploaded_unix_nanos\x18\f \x01(\x03R\x11uploadedUnixNanos\x12\x1a\n" +
 	"\bprevious\x18\r \x01(\tR\bprevious\x12,\n" +
-	"\x06change\x18\x0e \x01(\v2\x14.convoy.v1.SetChangeR\x06change\";\n" +
+	"\x06change\x18\x0e \x01(\v2\x14.convoy.v1.SetChangeR\x06change\x12\x14\n" +
+	"\x05place\x18\x0f \x01(\tR\x05place\";\n" +
 	"\tSetChange\x12\x14\n" +
 	"\x05added\x18\x01 \x01(\rR\x05added\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\rR\aremoved\"g\n" +

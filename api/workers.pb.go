@@ -26,6 +26,7 @@ type FetchExamplesRequest struct {
 	Shards        []*ShardExamples       `protobuf:"bytes,1,rep,name=shards,proto3" json:"shards,omitempty"`
 	Digests       bool                   `protobuf:"varint,2,opt,name=digests,proto3" json:"digests,omitempty"` // labels are always sent
 	Images        bool                   `protobuf:"varint,3,opt,name=images,proto3" json:"images,omitempty"`
+	Spans         bool                   `protobuf:"varint,4,opt,name=spans,proto3" json:"spans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -77,6 +78,13 @@ func (x *FetchExamplesRequest) GetDigests() bool {
 func (x *FetchExamplesRequest) GetImages() bool {
 	if x != nil {
 		return x.Images
+	}
+	return false
+}
+
+func (x *FetchExamplesRequest) GetSpans() bool {
+	if x != nil {
+		return x.Spans
 	}
 	return false
 }
@@ -136,8 +144,10 @@ func (x *ShardExamples) GetExamples() []uint32 {
 type FetchExamplesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Labels        []uint32               `protobuf:"varint,1,rep,packed,name=labels,proto3" json:"labels,omitempty"`
-	Digests       [][]byte               `protobuf:"bytes,2,rep,name=digests,proto3" json:"digests,omitempty"` // SHA-256 of each image
-	Images        [][]byte               `protobuf:"bytes,3,rep,name=images,proto3" json:"images,omitempty"`   // as the shard stores them
+	Digests       [][]byte               `protobuf:"bytes,2,rep,name=digests,proto3" json:"digests,omitempty"`         // SHA-256 of each image
+	Images        [][]byte               `protobuf:"bytes,3,rep,name=images,proto3" json:"images,omitempty"`           // as the shard stores them
+	Offsets       []uint32               `protobuf:"varint,4,rep,packed,name=offsets,proto3" json:"offsets,omitempty"` // for spans: where each image is in its shard, in bytes
+	Sizes         []uint32               `protobuf:"varint,5,rep,packed,name=sizes,proto3" json:"sizes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -189,6 +199,20 @@ func (x *FetchExamplesResponse) GetDigests() [][]byte {
 func (x *FetchExamplesResponse) GetImages() [][]byte {
 	if x != nil {
 		return x.Images
+	}
+	return nil
+}
+
+func (x *FetchExamplesResponse) GetOffsets() []uint32 {
+	if x != nil {
+		return x.Offsets
+	}
+	return nil
+}
+
+func (x *FetchExamplesResponse) GetSizes() []uint32 {
+	if x != nil {
+		return x.Sizes
 	}
 	return nil
 }
@@ -657,18 +681,21 @@ var File_workers_proto protoreflect.FileDescriptor
 
 const file_workers_proto_rawDesc = "" +
 	"\n" +
-	"\rworkers.proto\x12\tconvoy.v1\"z\n" +
+	"\rworkers.proto\x12\tconvoy.v1\"\x90\x01\n" +
 	"\x14FetchExamplesRequest\x120\n" +
 	"\x06shards\x18\x01 \x03(\v2\x18.convoy.v1.ShardExamplesR\x06shards\x12\x18\n" +
 	"\adigests\x18\x02 \x01(\bR\adigests\x12\x16\n" +
-	"\x06images\x18\x03 \x01(\bR\x06images\"C\n" +
+	"\x06images\x18\x03 \x01(\bR\x06images\x12\x14\n" +
+	"\x05spans\x18\x04 \x01(\bR\x05spans\"C\n" +
 	"\rShardExamples\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1a\n" +
-	"\bexamples\x18\x02 \x03(\rR\bexamples\"a\n" +
+	"\bexamples\x18\x02 \x03(\rR\bexamples\"\x91\x01\n" +
 	"\x15FetchExamplesResponse\x12\x16\n" +
 	"\x06labels\x18\x01 \x03(\rR\x06labels\x12\x18\n" +
 	"\adigests\x18\x02 \x03(\fR\adigests\x12\x16\n" +
-	"\x06images\x18\x03 \x03(\fR\x06images\"\xd5\x02\n" +
+	"\x06images\x18\x03 \x03(\fR\x06images\x12\x18\n" +
+	"\aoffsets\x18\x04 \x03(\rR\aoffsets\x12\x14\n" +
+	"\x05sizes\x18\x05 \x03(\rR\x05sizes\"\xd5\x02\n" +
 	"\x14ShareFeaturesRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06worker\x18\x02 \x01(\tR\x06worker\x12 \n" +

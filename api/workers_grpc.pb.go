@@ -26,7 +26,8 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Examples streams a data set to workers. Any coordinator answers from its own disk.
+// Examples streams a data set to workers. Any coordinator answers from its own disk, or from
+// the place where the set lies.
 type ExamplesClient interface {
 	// FetchExamples returns up to 65,536 examples in the order of the request. The error is
 	// NOT_FOUND if one of their shards is missing or damaged here.
@@ -55,7 +56,8 @@ func (c *examplesClient) FetchExamples(ctx context.Context, in *FetchExamplesReq
 // All implementations must embed UnimplementedExamplesServer
 // for forward compatibility.
 //
-// Examples streams a data set to workers. Any coordinator answers from its own disk.
+// Examples streams a data set to workers. Any coordinator answers from its own disk, or from
+// the place where the set lies.
 type ExamplesServer interface {
 	// FetchExamples returns up to 65,536 examples in the order of the request. The error is
 	// NOT_FOUND if one of their shards is missing or damaged here.

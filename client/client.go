@@ -67,6 +67,8 @@ type Options struct {
 	// Progress, if not nil, is called during uploads and downloads of data sets, weights, models
 	// and backups, by the goroutine that makes the call.
 	Progress func(Progress)
+	// Note, if not nil, is told why a data set is uploaded although it has a place.
+	Note func(text string)
 	// Keys is the caller's key for a cluster with TLS; nil means none.
 	Keys *keys.Ring
 	// OnBehalf returns the person in whose name a call is made; nil means the holder of Keys. It
@@ -81,6 +83,7 @@ type Client struct {
 	keys     *keys.Ring
 	behalf   onBehalf
 	progress func(Progress)
+	note     func(string)
 	known    atomic.Pointer[[]replica]
 	members  atomic.Pointer[[]string] // as last reported; nil before that
 	current  atomic.Pointer[string]   // address of the replica that answered last
@@ -106,6 +109,7 @@ type replica struct {
 	api.ReplicasClient
 	api.FileNamesClient
 	api.PatchesClient
+	api.PlacesClient
 }
 
 // Dial returns a client for the coordinators at addresses, a comma-separated list of
@@ -119,7 +123,7 @@ func Dial(addresses string, o Options) (*Client, error) {
 	if o.OnBehalf != nil && (o.Keys == nil || o.Keys.Self().Role != keys.Coordinator) {
 		return nil, errors.New("only a coordinator's key can call in another's name")
 	}
-	c := &Client{timeout: cmp.Or(o.Timeout, DefaultTimeout), dialer: o.Dialer, keys: o.Keys, behalf: o.OnBehalf, progress: o.Progress, conns: map[string]replica{}, named: list}
+	c := &Client{timeout: cmp.Or(o.Timeout, DefaultTimeout), dialer: o.Dialer, keys: o.Keys, behalf: o.OnBehalf, progress: o.Progress, note: o.Note, conns: map[string]replica{}, named: list}
 	c.current.Store(&list[0])
 	c.failFast.Store(o.FailFast || o.Prompt)
 	if err := c.use(list); err != nil {
@@ -138,7 +142,7 @@ func (c *Client) connect(address string) (replica, error) {
 	return replica{
 		address, conn, api.NewJobsClient(conn), api.NewExperimentsClient(conn), api.NewOperationsClient(conn),
 		api.NewStorageClient(conn), api.NewKeysClient(conn), api.NewTokensClient(conn), api.NewReplicasClient(conn), api.NewFileNamesClient(conn),
-		api.NewPatchesClient(conn),
+		api.NewPatchesClient(conn), api.NewPlacesClient(conn),
 	}, nil
 }
 

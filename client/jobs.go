@@ -19,7 +19,8 @@ type Submission struct {
 	// with the same ID returns the same job.
 	RequestID string
 	File      []byte // YAML, as job.Parse reads it
-	// Data is the data set to upload; nil for a built-in set.
+	// Data is the data set; nil for a built-in set. The cluster reads it at Data.Place if it may.
+	// Otherwise it is uploaded.
 	Data *data.Set
 	// Held is the manifest of a set that the cluster already has. It takes the place of Data.
 	Held *data.Manifest
@@ -43,7 +44,7 @@ func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 	if s.Held != nil {
 		request.Manifest = s.Held.Canonical()
 	} else if s.Data != nil {
-		request.Manifest, err = c.upload(ctx, s.Data.Manifest, s.Data.Shard)
+		request.Manifest, err = c.provide(ctx, s.Data)
 	}
 	if blob := cmp.Or(s.Initial, s.Start.AsBlob()); blob != nil && err == nil {
 		err = c.PutBlob(ctx, blob)

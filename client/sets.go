@@ -34,6 +34,18 @@ type Sets struct {
 	Cached func(error)
 	// Progress is as in Options. A lazy set reports nothing, since it is never downloaded whole.
 	Progress func(Progress)
+	// Shortcut, if not nil, is tried before the coordinators.
+	Shortcut Shortcut
+	// Fetched, if not nil, is called with the result of each attempt to download a shard.
+	Fetched func(error)
+}
+
+// A Shortcut reads shards without the coordinators. Its methods report whether they could.
+type Shortcut interface {
+	// Shard returns a checked shard.
+	Shard(ctx context.Context, sha digest.Sum) ([]byte, bool)
+	// Part fills b with the bytes of a shard from offset on.
+	Part(ctx context.Context, sha digest.Sum, b []byte, offset int64) bool
 }
 
 // Sets returns the cluster's data sets, without a cache and with the client's Progress.
@@ -138,16 +150,10 @@ func (s *shardSource) get(ctx context.Context, sha digest.Sum) ([]byte, error) {
 			return b, nil
 		}
 	}
-	b, err := Ask(ctx, s.sets.Replicas, time.Minute, func(ctx context.Context, conn grpc.ClientConnInterface) ([]byte, error) {
-		answer, err := api.NewShardsClient(conn).FetchShard(ctx, &api.FetchShardRequest{Sha256: sha[:]})
-		if err != nil {
-			return nil, err
-		}
-		if digest.Of(answer.Data) != sha {
-			return nil, errors.New("the coordinator sent the wrong bytes")
-		}
-		return answer.Data, nil
-	})
+	b, err := s.download(ctx, sha)
+	if s.sets.Fetched != nil {
+		s.sets.Fetched(err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("shard %s: %w", sha, err)
 	}
@@ -157,11 +163,32 @@ func (s *shardSource) get(ctx context.Context, sha digest.Sum) ([]byte, error) {
 	return b, nil
 }
 
+func (s *shardSource) download(ctx context.Context, sha digest.Sum) ([]byte, error) {
+	if s.sets.Shortcut != nil {
+		if b, ok := s.sets.Shortcut.Shard(ctx, sha); ok {
+			return b, nil
+		}
+	}
+	return Ask(ctx, s.sets.Replicas, time.Minute, func(ctx context.Context, conn grpc.ClientConnInterface) ([]byte, error) {
+		answer, err := api.NewShardsClient(conn).FetchShard(ctx, &api.FetchShardRequest{Sha256: sha[:]})
+		if err != nil {
+			return nil, err
+		}
+		if digest.Of(answer.Data) != sha {
+			return nil, errors.New("the coordinator sent the wrong bytes")
+		}
+		return answer.Data, nil
+	})
+}
+
 // ReadExample reads an example from the cache, or else from a replica. So the cache may be
 // smaller than the set.
 func (s *shardSource) ReadExample(ctx context.Context, shard data.Shard, i int, pixels []byte) error {
 	sha, offset := shard.Digest(), shard.Offset(i)
 	if s.cache != nil && s.cache.ReadAt(sha, pixels, offset) == nil {
+		return nil
+	}
+	if s.sets.Shortcut != nil && s.sets.Shortcut.Part(ctx, sha, pixels, offset) {
 		return nil
 	}
 	request := &api.FetchShardRequest{Sha256: sha[:], Offset: uint32(offset), Length: uint32(len(pixels))}

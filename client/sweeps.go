@@ -41,7 +41,7 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 	for _, set := range s.Data {
 		if _, ok := sent[set]; !ok && err == nil {
 			var manifest []byte
-			manifest, err = c.upload(ctx, set.Manifest, set.Shard)
+			manifest, err = c.provide(ctx, set)
 			sent[set], request.Manifests = uint32(len(request.Manifests)), append(request.Manifests, manifest)
 			limit = ManifestLimit(limit, manifest)
 		}

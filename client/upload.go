@@ -42,7 +42,7 @@ func (c *Client) PutBlob(ctx context.Context, blob *data.Blob) error {
 func (c *Client) upload(ctx context.Context, m data.Manifest, read func(data.Shard) ([]byte, error)) ([]byte, error) {
 	manifest := m.Canonical()
 	response, err := call(ctx, c, ManifestLimit(c.timeout, manifest), replica.MissingShards, &api.MissingShardsRequest{Manifest: manifest})
-	if err != nil || len(response.GetSha256()) == 0 {
+	if err != nil || len(response.GetSha256()) == 0 && !response.GetPlaced() {
 		return manifest, err
 	}
 	missing := map[string]bool{}
@@ -62,7 +62,10 @@ func (c *Client) upload(ctx context.Context, m data.Manifest, read func(data.Sha
 		}
 		meter.add(shard.Bytes)
 	}
-	return manifest, nil
+	if response.GetPlaced() { // its jobs need not depend on that place any more
+		_, err = c.placeSet(ctx, manifest, "")
+	}
+	return manifest, err
 }
 
 // knownImages asks which images the cluster has in other sets. missing lists the shards to upload.

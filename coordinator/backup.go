@@ -42,7 +42,7 @@ type operationsService struct {
 // If a file has gone meanwhile, it takes the newer state and copies what that adds.
 func (s *operationsService) Backup(_ *api.BackupRequest, ss grpc.ServerStreamingServer[api.Piece]) error {
 	ctx, out := ss.Context(), bufio.NewWriterSize(rpc.Pieces{To: ss}, rpc.PieceBytes)
-	head := backup.Head{Format: backup.FormatFor(s.shards.store, s.shards.committedSets()), Cluster: s.cfg.Cluster, Release: s.cfg.Release, Begun: time.Now().UTC()}
+	head := backup.Head{Format: backup.FormatFor(s.shards.store.Store, s.shards.committedSets()), Cluster: s.cfg.Cluster, Release: s.cfg.Release, Begun: time.Now().UTC()}
 	c := copier{s, backup.NewWriter(out, head)}
 	if err := out.Flush(); err != nil { // the client waits only briefly for the first piece
 		return err
@@ -82,9 +82,9 @@ func (c copier) copyFiles(ctx context.Context, state *api.Control) (missing erro
 		missing = cmp.Or(missing, c.copyCheckpoints(ctx, j), c.copyRows(j))
 	}
 	for _, sum := range backup.Sets(state) {
-		err := c.to.Set(c.shards.store, sum)
+		err := c.to.Set(c.shards.store.Store, state, sum)
 		if err != nil && c.replica.FSM().Sets()[sum].Present {
-			err = cmp.Or(c.shards.completeSet(ctx, sum), c.to.Set(c.shards.store, sum))
+			err = cmp.Or(c.shards.completeSet(ctx, sum), c.to.Set(c.shards.store.Store, state, sum))
 		}
 		if err != nil {
 			missing = cmp.Or(missing, fmt.Errorf("data set %.8s (%w)", sum, err))

@@ -29,6 +29,9 @@ func (s *shardService) figureBox(ctx context.Context, m data.Manifest) (uint32, 
 	}
 	box := figure.BoxOf(m.Height, m.Width, set.Test)
 	if err := context.Cause(ctx); err != nil {
+		if s.placed(m.Digest()) {
+			return 0, status.Errorf(codes.FailedPrecondition, "coordinator %s cannot read %s: %v", s.cfg.ID, m.Title(), err)
+		}
 		return 0, status.Errorf(codes.Unavailable, "read the test examples of %s: %v: submit again", m.Title(), err)
 	}
 	return uint32(box), nil

@@ -18,6 +18,7 @@ import (
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/bus/embedded"
 	"convoy/internal/cluster/metrics"
+	"convoy/internal/cluster/place"
 	"convoy/internal/cluster/port"
 	"convoy/internal/cluster/rpc"
 	"convoy/internal/system/platform"
@@ -81,6 +82,14 @@ type Config struct {
 	// processes may share it.
 	FeatureCache string
 
+	// Places has the folders and s3://bucket/prefix addresses below which this coordinator may read
+	// data sets where they lie, instead of storing them. All coordinators should have the same.
+	Places []string
+	// Unreadable, if not nil, is told each time that a set cannot be read at its place, unless waiting
+	// may help. Its jobs wait either way.
+	Unreadable func(error)
+
+	allowed     *place.Allowed                                                               // Places
 	named       bool                                                                         // Advertise was configured
 	seed        []byte                                                                       // the state from a backup, or nil
 	pool        optim.Runner                                                                 // shares out the replica's arithmetic
@@ -118,6 +127,10 @@ func (c Config) checked() (Config, error) {
 	}
 	if c.Replicated && !(c.InProcess && c.OnePort) {
 		return c, errors.New("the setting Replicated needs InProcess and OnePort")
+	}
+	var err error
+	if c.allowed, err = place.Allow(c.Places...); err != nil {
+		return c, err
 	}
 	if c.OnePort && c.Keys == nil {
 		return c, errors.New("one port for all protocols needs a key")

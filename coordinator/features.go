@@ -6,15 +6,19 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
 	"convoy/coordinator/internal/features"
+	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/cluster/place"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
 )
@@ -73,19 +77,23 @@ func (s *featureService) examples(manifest digest.Sum, split string) (all []feat
 		return nil, err
 	}
 	m, err := s.shards.store.Manifest(manifest)
-	for _, shard := range m.Shards {
-		if shard.Split != split {
-			continue
-		}
-		examples, err := s.shards.index.All(shard)
-		if err != nil {
-			return nil, err
-		}
-		for _, e := range examples {
-			all = append(all, features.Example{Image: e.Sum, Label: e.Label})
-		}
+	if err != nil {
+		return nil, err
 	}
-	return all, err
+	shards := slices.DeleteFunc(m.Shards, func(shard data.Shard) bool { return shard.Split != split })
+	all = make([]features.Example, m.Len(split))
+	reads, ctx := errgroup.WithContext(context.Background())
+	reads.SetLimit(place.Requests)
+	for _, shard := range shards {
+		reads.Go(func() error {
+			examples, err := s.shards.index.All(ctx, shard)
+			for i, e := range examples {
+				all[shard.First+i] = features.Example{Image: e.Sum, Label: e.Label}
+			}
+			return err
+		})
+	}
+	return all, reads.Wait()
 }
 
 // quarantined is ps.Config.Quarantined.

@@ -42,7 +42,7 @@ const retryPause = 50 * time.Millisecond
 //
 // The forwarder may make a call twice, so each must allow that. Submit has a request id. A
 // second Cancel finds the job cancelled, and a second Pause or Resume finds another turn. A
-// second Label, AddReplica or RemoveReplica finds nothing to do, like a second PutNames.
+// second Label, AddReplica or RemoveReplica finds nothing to do, like a second PutNames or PlaceSet.
 // TransferLeader says from whom. A second deletion finds a tombstone, and a second Admit its key.
 // A second CreateToken leaves a token whose secret reaches no caller. The others change nothing twice.
 var leaderCalls = map[string]struct{ leaderless, fresh bool }{
@@ -71,6 +71,9 @@ var leaderCalls = map[string]struct{ leaderless, fresh bool }{
 	api.Jobs_TransferLeader_FullMethodName: {},
 
 	api.FileNames_PutNames_FullMethodName: {},
+
+	api.Places_PlaceSet_FullMethodName: {fresh: true},
+	api.Places_FindSet_FullMethodName:  {},
 
 	api.Features_ShareFeatures_FullMethodName: {},
 

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
+	"convoy/digest"
 	"convoy/keys"
 )
 
@@ -167,6 +168,8 @@ func (s *guard) logChange(ctx context.Context, method string, req, reply any, er
 	case *api.SubmitSweepRequest:
 		submitted, _ := reply.(*api.SweepRecord)
 		about = submitted.GetSweep()
+	case *api.PlaceSetRequest: // the log has the place if it is allowed; another name may hold a secret
+		about = digest.Of(req.Manifest).String()
 	case *api.TokensEnable: // it has private keys
 	case proto.Message:
 		about = protojson.MarshalOptions{}.Format(req)

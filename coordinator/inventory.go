@@ -92,8 +92,13 @@ func (v *inventory) addSet(manifest string, set control.Set, m data.Manifest) {
 		stored.Kind, stored.SeveralLabels = api.SetKind_SET_KIND_DATA, m.Target == job.TargetSeveral
 		stored.Examples = uint32(m.Train + m.Val + m.Test)
 	}
-	for _, shard := range m.Shards {
-		v.addFile(stored, shard.SHA256, int64(shard.Bytes))
+	stored.Place = set.Place
+	if set.Place != "" {
+		v.addFile(stored, manifest, int64(len(m.Canonical())))
+	} else {
+		for _, shard := range m.Shards {
+			v.addFile(stored, shard.SHA256, int64(shard.Bytes))
+		}
 	}
 	v.sets[manifest] = stored
 }

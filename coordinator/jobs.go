@@ -107,7 +107,7 @@ func (s *jobService) MissingShards(ctx context.Context, req *api.MissingShardsRe
 			}
 		}
 	}
-	reply := &api.MissingShardsResponse{}
+	reply := &api.MissingShardsResponse{Placed: s.shards.placed(m.Digest())}
 	need := s.majority()
 	var missing int64 // bytes
 	for _, shard := range m.Shards {

@@ -75,8 +75,8 @@ func TestFileNamesStayWithTheirSet(t *testing.T) {
 	}
 
 	var file bytes.Buffer
-	w, dir := backup.NewWriter(&file, backup.Head{Format: backup.FormatFor(leader.shards.store, []digest.Sum{sum})}), t.TempDir()
-	if err := cmp.Or(w.Set(leader.shards.store, sum), w.Finish(&api.Control{Manifests: [][]byte{sum[:]}})); err != nil {
+	w, dir := backup.NewWriter(&file, backup.Head{Format: backup.FormatFor(leader.shards.store.Store, []digest.Sum{sum})}), t.TempDir()
+	if err := cmp.Or(w.Set(leader.shards.store.Store, &api.Control{}, sum), w.Finish(&api.Control{Manifests: [][]byte{sum[:]}})); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := backup.Read(c.ctx(), &file, dir); err != nil {

@@ -75,8 +75,11 @@ func (s *shardService) listImages(ctx context.Context, sets []data.Manifest, tak
 			if err := ctx.Err(); err != nil {
 				return status.FromContextError(err).Err()
 			}
-			examples, err := s.index.All(shard)
-			if err != nil || !s.store.Has(shard.Digest()) {
+			if !s.store.Has(shard.Digest()) {
+				continue
+			}
+			examples, err := s.index.All(ctx, shard)
+			if err != nil {
 				continue
 			}
 			if err := take(shardpatch.List(shard.Digest(), examples)); err != nil {
@@ -108,7 +111,7 @@ func (s *shardService) KnownImages(req *api.KnownImagesRequest, stream grpc.Serv
 
 // assemble returns the shard that a patch describes.
 func (s *shardService) assemble(patch *api.Patch) (*api.PutShardRequest, error) {
-	sum, content, err := shardpatch.Apply(patch, s.store, maxShard)
+	sum, content, err := shardpatch.Apply(patch, s.store.Store, maxShard)
 	if errors.Is(err, shardpatch.ErrInvalid) {
 		return nil, status.Errorf(codes.InvalidArgument, "%v: send the whole shard", err)
 	} else if err != nil {
@@ -217,7 +220,7 @@ func (s *shardService) fetchPatchesFrom(ctx context.Context, c storeClient, shar
 		} else if err != nil {
 			return err
 		}
-		sum, content, err := shardpatch.Apply(patch, s.store, maxShard)
+		sum, content, err := shardpatch.Apply(patch, s.store.Store, maxShard)
 		if err == nil { // otherwise a base is missing here, which the next patch may not need
 			if err := disk.Room(s.cfg.Dir, int64(len(content))); err != nil {
 				return err

@@ -56,7 +56,7 @@ func (s *shardService) completeShards(ctx context.Context) error {
 		complete, lacks := true, ""
 		sets := s.replica.FSM().Sets()
 		if !maps.Equal(sets, tidied) {
-			err := s.removeDeleted(sets)
+			err := errors.Join(s.notePlaces(), s.removeDeleted(sets))
 			if complete = err == nil; complete {
 				tidied = sets
 			} else if told != err.Error() {
@@ -115,7 +115,7 @@ func (s *shardService) readThrough(ctx context.Context, sum digest.Sum) bool {
 	return true
 }
 
-// completeSet fetches a manifest and those of its shards that are missing.
+// completeSet fetches a manifest and, unless the set lies at a place, the shards that are missing.
 func (s *shardService) completeSet(ctx context.Context, sum digest.Sum) error {
 	m, err := s.store.Manifest(sum)
 	if errors.Is(err, data.ErrMissing) {
@@ -123,9 +123,14 @@ func (s *shardService) completeSet(ctx context.Context, sum digest.Sum) error {
 			err = s.store.PutManifest(m)
 		}
 	}
-	if err != nil {
+	if err != nil || s.placed(sum) {
 		return err
 	}
+	return s.fetchShards(ctx, m)
+}
+
+// fetchShards copies the shards of m that are missing here from other coordinators.
+func (s *shardService) fetchShards(ctx context.Context, m data.Manifest) error {
 	for _, shard := range s.fetchPatches(ctx, m) {
 		if err := disk.Room(s.cfg.Dir, int64(shard.Bytes)); err != nil {
 			return err
@@ -173,10 +178,11 @@ func (s *shardService) fetchManifest(ctx context.Context, sum digest.Sum) (m dat
 	return m, err
 }
 
-// shard returns a shard from this coordinator's store. It fetches one that is missing or damaged.
+// shard returns a shard from this coordinator's store or its place. It fetches one that is missing or
+// damaged in the store.
 func (s *shardService) shard(ctx context.Context, sum digest.Sum) ([]byte, error) {
-	if b, err := s.store.Get(sum); err == nil {
-		return b, nil
+	if b, err := s.store.Shard(ctx, sum); err == nil || s.store.Placed(sum) {
+		return b, err
 	}
 	if err := s.fetchShard(ctx, sum); err != nil {
 		return nil, err

@@ -53,6 +53,7 @@ var permits = map[string]permit{
 
 	api.Jobs_Submit_FullMethodName:             {roles: people, logged: true},
 	api.Experiments_SubmitSweep_FullMethodName: {roles: people, logged: true},
+	api.Places_PlaceSet_FullMethodName:         {roles: people, logged: true},
 
 	api.Jobs_Cancel_FullMethodName:              {roles: people, own: true, logged: true},
 	api.Jobs_Pause_FullMethodName:               {roles: people, own: true, logged: true},
@@ -86,6 +87,7 @@ var permits = map[string]permit{
 
 	api.Replicas_FetchGradient_FullMethodName: {roles: machines},
 	api.Examples_FetchExamples_FullMethodName: {roles: machines},
+	api.Places_FindSet_FullMethodName:         {roles: machines},
 	api.Features_ShareFeatures_FullMethodName: {roles: machines},
 	api.Replicas_FetchState_FullMethodName:    {roles: machines},
 

@@ -147,6 +147,7 @@ func (s *Server) newGRPC() {
 	api.RegisterTokensServer(s.grpc, &tokenService{node: s.node, links: s.links})
 	api.RegisterShardsServer(s.grpc, s.shards)
 	api.RegisterExamplesServer(s.grpc, &exampleService{shards: s.shards})
+	api.RegisterPlacesServer(s.grpc, placeService{jobService: s.jobs})
 	api.RegisterFeaturesServer(s.grpc, s.features)
 	api.RegisterFileNamesServer(s.grpc, s.shards)
 	api.RegisterPatchesServer(s.grpc, s.shards)

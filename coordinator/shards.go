@@ -18,6 +18,7 @@ import (
 	"convoy/data"
 	"convoy/digest"
 	"convoy/internal/cluster/shardindex"
+	"convoy/internal/cluster/shardstore"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
 	"convoy/ps/raftnode"
@@ -33,20 +34,22 @@ type shardService struct {
 	api.UnimplementedFileNamesServer
 	api.UnimplementedPatchesServer
 	*node
-	store    *data.Store
+	store    *shardstore.Store
 	index    *shardindex.Index
 	digits   digest.Sum                 // of the built-in data set's manifest
 	recheck  chan struct{}              // something is to be fetched: see recheckShards
 	looked   atomic.Pointer[shardsLook] // nil until completeShards has looked
 	removing sync.RWMutex               // held for reading while a manifest is stored
+	noting   sync.Mutex                 // see notePlaces
 }
 
 // openShards removes what a crash left in the store, so the caller must have locked the folder.
 func openShards(n *node) (*shardService, error) {
-	store, err := data.OpenStore(filepath.Join(n.cfg.Dir, rundir.Data))
+	store, err := shardstore.Open(filepath.Join(n.cfg.Dir, rundir.Data), n.cfg.allowed)
 	if err != nil {
 		return nil, err
 	}
+	store.Unreadable = n.cfg.Unreadable
 	index := shardindex.New(filepath.Join(n.cfg.Dir, rundir.Data, "indexes"), store)
 	return &shardService{node: n, store: store, index: index, digits: data.Digits().Manifest.Digest(), recheck: make(chan struct{}, 1)}, store.Sweep()
 }
@@ -69,20 +72,22 @@ func (s *shardService) FetchManifest(_ context.Context, req *api.FetchManifestRe
 	return &api.FetchManifestResponse{Manifest: m.Canonical()}, nil
 }
 
-func (s *shardService) FetchShard(_ context.Context, req *api.FetchShardRequest) (*api.FetchShardResponse, error) {
+func (s *shardService) FetchShard(ctx context.Context, req *api.FetchShardRequest) (*api.FetchShardResponse, error) {
 	sum, err := sumOf(req.GetSha256())
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel := inTime(ctx)
+	defer cancel()
 	var b []byte
 	switch n := req.GetLength(); {
 	case n == 0:
-		b, err = s.store.Get(sum)
+		b, err = s.store.Shard(ctx, sum)
 	case n > maxShard:
 		return nil, status.Errorf(codes.InvalidArgument, "%d bytes of shard %.8s: want at most %d", n, sum, maxShard)
 	default:
 		b = make([]byte, n)
-		err = s.store.ReadAt(sum, b, int64(req.GetOffset()))
+		err = s.store.Part(ctx, sum, b, int64(req.GetOffset()))
 	}
 	if err != nil {
 		return nil, s.missing(err)
@@ -145,6 +150,9 @@ func (s *shardService) missing(err error) error {
 	if errors.Is(err, data.ErrMissing) {
 		s.recheckShards()
 		return status.Errorf(codes.NotFound, "coordinator %s: %v: ask another coordinator", s.cfg.ID, err)
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return status.Errorf(codes.DeadlineExceeded, "coordinator %s is still reading shards: their disk or place is slow, or does not answer", s.cfg.ID)
 	}
 	return status.Errorf(codes.Internal, "coordinator %s: %v", s.cfg.ID, err)
 }

@@ -170,26 +170,30 @@ func (s *jobService) submitEntry(ctx context.Context, requestID, owner string, f
 // commitData makes sure that a majority of the replicas has a data set or a blob, and records
 // that in the log. It refuses any job while the disks are full.
 func (s *jobService) commitData(ctx context.Context, m data.Manifest) error {
-	sum := m.Digest()
 	if err := s.storage.hasSpace(ctx, "a new job", 0); err != nil {
 		return err
 	}
-	set := s.replica.FSM().Sets()[sum]
-	if set.Present {
-		return nil
+	if set := s.replica.FSM().Sets()[m.Digest()]; !set.Present {
+		return s.storeData(ctx, m, set.Deletions)
 	}
+	return nil
+}
+
+// storeData is commitData for a set that the coordinators do not store yet.
+func (s *jobService) storeData(ctx context.Context, m data.Manifest, deletions uint64) error {
+	sum := m.Digest()
 	if !m.Builtin() {
 		manifest := m.Canonical()
 		// Each shard is on a majority of the replicas, but not always on the same
 		// majority. So this replica gathers all shards and sends the others those that
 		// they lack. The error below reports shards that this replica could not get.
-		gathered := s.shards.keepManifest(m, set.Deletions)
+		gathered := s.shards.keepManifest(m, deletions)
 		if gathered == nil {
-			gathered = s.shards.completeSet(ctx, sum)
+			gathered = s.shards.fetchShards(ctx, m)
 		}
 		err := s.shards.onMajority(ctx, client.ManifestLimit(askLimit, manifest), "the upload of "+m.Title()+" is complete", "send the shards that MissingShards lists, and submit again",
 			func(ctx context.Context, c storeClient) error {
-				if _, err := c.StoreManifest(ctx, &api.StoreManifestRequest{Manifest: manifest, Deletions: set.Deletions}); err != nil {
+				if _, err := c.StoreManifest(ctx, &api.StoreManifestRequest{Manifest: manifest, Deletions: deletions}); err != nil {
 					return err
 				}
 				reply, err := c.Lacking(ctx, &api.MissingShardsRequest{Manifest: manifest})
@@ -205,7 +209,7 @@ func (s *jobService) commitData(ctx context.Context, m data.Manifest) error {
 			return err
 		}
 	}
-	return s.propose(ctx, &api.Entry{Body: &api.Entry_DataCommit{DataCommit: &api.DataCommit{ManifestDigest: sum[:], Deletions: set.Deletions}}})
+	return s.propose(ctx, &api.Entry{Body: &api.Entry_DataCommit{DataCommit: &api.DataCommit{ManifestDigest: sum[:], Deletions: deletions}}})
 }
 
 // commitStart makes sure that a majority of the replicas has the state that a job starts from,

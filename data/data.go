@@ -46,6 +46,9 @@ type Set struct {
 	Train, Test Split
 	// Val is the validation split, or nil if Manifest.Val is 0.
 	Val Split
+	// Place is where the set's shards lie as in a Store: a folder or s3://bucket/prefix, such as that
+	// of an imported set. It is empty if they do not. It is not part of the set's digest.
+	Place string
 	// Notes tells the user what was decided while reading the files, such as
 	// which files were left out. File names in it are quoted for a terminal.
 	Notes []string

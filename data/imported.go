@@ -114,7 +114,7 @@ func openImported(ctx context.Context, name, dir string, memory int64, o Options
 	if err != nil {
 		return nil, err
 	}
-	set.names = sync.OnceValues(f.names)
+	set.Place, set.names = dir, sync.OnceValues(f.names)
 	if objects.IsAddress(dir) {
 		_, _ = set.names() // while the files are open; Set.Files reports the error
 	}

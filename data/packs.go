@@ -13,6 +13,7 @@ import (
 	"convoy/data/internal/shard"
 	"convoy/data/internal/store"
 	"convoy/digest"
+	"convoy/internal/formats/packs"
 )
 
 // One new image changes nearly all shards: each has the index of its first example, and examples are
@@ -33,7 +34,7 @@ func (s source) packs(m Manifest) bool {
 
 // toPack is an image on its way into a pack.
 type toPack struct {
-	*store.Packed
+	*packs.Example
 	file, split string
 	i           int
 	hash        uint64 // by which a file that changes meanwhile is noticed
@@ -41,18 +42,18 @@ type toPack struct {
 
 // writePacks is build with a sink that writes packs and indexes. m is the plan of s.
 func (s source) writePacks(ctx context.Context, m Manifest, to destination) (Manifest, error) {
-	indexes, images := make([]store.Index, len(m.Shards)), make([]toPack, m.counts().All())
+	indexes, images := make([]packs.Index, len(m.Shards)), make([]toPack, m.counts().All())
 	built, err := s.build(ctx, func(at int, b []byte, _ digest.Sum) error {
 		all, err := shard.Examples(b)
 		if err != nil {
 			return err
 		}
 		sh, last := m.Shards[at], all[len(all)-1]
-		x := store.Index{Head: slices.Clone(b[:all[0].Offset]), Tail: slices.Clone(b[last.Offset+last.Size:]), Examples: make([]store.Packed, len(all))}
+		x := packs.Index{Head: slices.Clone(b[:all[0].Offset]), Tail: slices.Clone(b[last.Offset+last.Size:]), Examples: make([]packs.Example, len(all))}
 		files, first := s.files.Split(sh.Split).Files, m.counts().Start(sh.Split)
 		for k, e := range all {
 			i := sh.First + k
-			x.Examples[k] = store.Packed{Size: uint32(e.Size), Label: uint32(e.Label), Sum: e.Sum}
+			x.Examples[k] = packs.Example{Size: uint32(e.Size), Label: uint32(e.Label), Sum: e.Sum}
 			images[first+i] = toPack{&x.Examples[k], files[i], sh.Split, i, xxh3.Hash(b[e.Offset:][:e.Size])}
 		}
 		indexes[at] = x
@@ -61,10 +62,10 @@ func (s source) writePacks(ctx context.Context, m Manifest, to destination) (Man
 	if err != nil {
 		return Manifest{}, err
 	}
-	packs, advance := cutPacks(images), begin(s.progress, stagePack, len(images))
-	err = parallel.For(ctx, len(packs), len(packs), func(k int) error {
-		defer advance(len(packs[k]))
-		return s.writePack(packs[k], to)
+	cut, advance := cutPacks(images), begin(s.progress, stagePack, len(images))
+	err = parallel.For(ctx, len(cut), len(cut), func(k int) error {
+		defer advance(len(cut[k]))
+		return s.writePack(cut[k], to)
 	})
 	if err == nil {
 		err = parallel.For(ctx, len(indexes), len(indexes), func(at int) error {
@@ -75,17 +76,17 @@ func (s source) writePacks(ctx context.Context, m Manifest, to destination) (Man
 }
 
 // cutPacks sorts images by their files' names, and divides them into packs.
-func cutPacks(images []toPack) (packs [][]toPack) {
+func cutPacks(images []toPack) (cut [][]toPack) {
 	slices.SortStableFunc(images, func(a, b toPack) int { return strings.Compare(a.file, b.file) })
 	first, bytes := 0, 0
 	for i, e := range images {
 		bytes += int(e.Size)
 		chosen := binary.LittleEndian.Uint32(e.Sum[:])%leastPack < e.Size // as likely as the image is large
 		if bytes >= leastPack && chosen || bytes >= shardTarget || i == len(images)-1 {
-			packs, first, bytes = append(packs, images[first:i+1]), i+1, 0
+			cut, first, bytes = append(cut, images[first:i+1]), i+1, 0
 		}
 	}
-	return packs
+	return cut
 }
 
 // writePack writes one pack, and completes the records of its images.

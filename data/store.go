@@ -58,9 +58,14 @@ func (s *Store) PutManifest(m Manifest) error {
 }
 
 // PutBlob stores a blob's shards, and then its manifest.
-func (s *Store) PutBlob(blob *Blob) error {
-	for _, shard := range blob.Manifest().Shards {
-		b, err := blob.Shard(shard)
+func (s *Store) PutBlob(blob *Blob) error { return s.putAll(blob.Manifest(), blob.Shard) }
+
+// PutSet is PutBlob for a data set. The store's folder can then be the set's Place.
+func (s *Store) PutSet(set *Set) error { return s.putAll(set.Manifest, set.Shard) }
+
+func (s *Store) putAll(m Manifest, read func(Shard) ([]byte, error)) error {
+	for _, shard := range m.Shards {
+		b, err := read(shard)
 		if err == nil {
 			err = s.Put(shard.Digest(), b)
 		}
@@ -68,7 +73,7 @@ func (s *Store) PutBlob(blob *Blob) error {
 			return err
 		}
 	}
-	return s.PutManifest(blob.Manifest())
+	return s.PutManifest(m)
 }
 
 // Blob opens the blob whose manifest has this digest. If a shard is missing, the

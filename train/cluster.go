@@ -57,16 +57,19 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 			return errors.Join(err, closeLog())
 		}
 	}
+	watching, interrupt := context.WithCancelCause(ctx)
+	defer interrupt(nil)
+	sets := newRunData(ctx, s, files, need, log, interrupt) // lost data saves the state like an interrupt
 	if s.Configure != nil {
 		s.Configure(&cfg)
+	}
+	if err := sets.allow(&cfg); err != nil {
+		return errors.Join(err, closeLog())
 	}
 	server, err := coordinator.Open(cfg)
 	if err != nil {
 		return errors.Join(err, closeLog())
 	}
-	watching, interrupt := context.WithCancelCause(ctx)
-	defer interrupt(nil)
-	sets := newRunData(ctx, s, files, need, log, interrupt) // lost data saves the state like an interrupt
 	err = s.serve(context.WithoutCancel(ctx), server, cfg.Keys, sets, s.kept(files), log, func(life context.Context, cl *client.Client) error {
 		train := func(life context.Context) error {
 			ctx, cancel := context.WithCancel(life)
@@ -77,7 +80,7 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 			if err != nil {
 				return err
 			}
-			if authority != nil && !cfg.Replicated { // the tasks of a distributed run read the folder's key
+			if err = sets.move(life, own); err == nil && authority != nil && !cfg.Replicated { // the tasks of a distributed run read the folder's key
 				err = s.invite(life, own, authority)
 			}
 			if err == nil {
@@ -118,10 +121,11 @@ func (s *session) serve(ctx context.Context, server *coordinator.Server, ring *k
 		cancel()
 		return errors.Join(err, group.Wait())
 	}
+	sets.cluster = cl
 	for n := range s.Workers {
 		id := s.workerID(n + 1)
 		cfg := worker.Config{
-			ID: id, Cluster: runs.ClusterName, Threads: s.Threads, Beside: s.Workers, Data: sets.open, Features: kept(),
+			ID: id, Cluster: runs.ClusterName, Threads: s.Threads, Beside: s.Workers, Data: sets.open, Places: sets.places, Features: kept(),
 			Keys: ring, Replicas: cl.Connections, Log: log.With(zap.String("worker", id)),
 		}
 		group.Go(func() error { return beside.Work(ctx, server, cfg) })

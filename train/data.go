@@ -7,9 +7,11 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"go.uber.org/zap"
 
+	"convoy/client"
 	"convoy/data"
 	"convoy/digest"
 	"convoy/internal/inspect"
@@ -35,6 +37,12 @@ type runData struct {
 	store   func() (*data.Store, error)
 	shared  *data.Shared
 
+	cluster *client.Client // gives the shards of sets at places
+	places  []string       // that the coordinator may read
+	movedTo string         // see session
+	moving  atomic.Bool    // the cluster does not know movedTo yet
+	fetched sync.Map       // has the digests of the shards that cluster gives
+
 	repairing sync.Mutex
 	files     []job.File  // whose sets were not opened yet
 	origins   []*data.Set // those that were
@@ -44,7 +52,7 @@ type runData struct {
 type lostData struct{ error }
 
 func newRunData(ctx context.Context, s *session, files []job.File, need models.Need, log *zap.Logger, lose func(error)) *runData {
-	d := &runData{ctx: ctx, source: source.Opener{Scratch: s.Dir, PhotoCache: s.PhotoCache, Home: s.Dir}, dir: s.Dir, workers: s.Workers, need: need, log: log, lose: lose}
+	d := &runData{ctx: ctx, source: source.Opener{Scratch: s.Dir, PhotoCache: s.PhotoCache, Home: s.Dir}, dir: s.Dir, workers: s.Workers, need: need, log: log, lose: lose, movedTo: s.movedTo}
 	d.store = sync.OnceValues(func() (*data.Store, error) { return data.OpenStore(filepath.Join(s.Dir, rundir.Data)) })
 	var shards data.ExampleSource = d
 	if s.wrapSource != nil {
@@ -82,8 +90,17 @@ func (d *runData) open(ctx, life context.Context, r job.Recipe) (set *data.Set, 
 	if err != nil {
 		m, err = d.restoreManifest(store, sum, err)
 	}
+	memory := worthHolding(m, need.Max(d.need).SharedData(host.Memory(), d.workers))
+	if err == nil && d.remote(store, m) {
+		if m.HasPhotos() || m.Bytes() > memory {
+			return nil, nil, nil // each worker streams its examples, and fetches them ahead
+		}
+		for _, shard := range m.Shards {
+			d.fetched.Store(shard.Digest(), nil)
+		}
+	}
 	if err == nil {
-		set, lazy, err = d.shared.Open(ctx, life, m, worthHolding(m, need.Max(d.need).SharedData(host.Memory(), d.workers)))
+		set, lazy, err = d.shared.Open(ctx, life, m, memory)
 	}
 	if err != nil && ctx.Err() == nil {
 		d.Trouble(err)
@@ -103,7 +120,10 @@ func worthHolding(m data.Manifest, available int64) int64 {
 }
 
 // Get returns a shard.
-func (d *runData) Get(_ context.Context, sha digest.Sum) ([]byte, error) {
+func (d *runData) Get(ctx context.Context, sha digest.Sum) ([]byte, error) {
+	if _, remote := d.fetched.Load(sha); remote {
+		return d.fetch(ctx, sha)
+	}
 	store, err := d.store()
 	if err != nil {
 		return nil, err
@@ -126,6 +146,9 @@ func (d *runData) ReadExample(_ context.Context, s data.Shard, i int, pixels []b
 
 // Trouble ends the run, because another attempt would fail too.
 func (d *runData) Trouble(err error) {
+	if errors.As(err, &unfetched{}) {
+		return
+	}
 	d.lose(lostData{fmt.Errorf("the data set in %s cannot be read: %w: put the set's own files back where the job file names them, and continue with `%s`",
 		platform.Quote(d.dir), err, resumeCommand(d.dir))})
 }
@@ -134,7 +157,7 @@ func (d *runData) restoreShard(store *data.Store, sha digest.Sum) (b []byte, err
 	d.repairing.Lock()
 	defer d.repairing.Unlock()
 	is := func(s data.Shard) bool { return s.Digest() == sha }
-	if b, err = inspect.ShardIn(filepath.Join(d.dir, rundir.Cache, "shards"), sha); err != nil { // older releases' workers made this copy
+	if b, err = inspect.ShardsIn(d.ctx, filepath.Join(d.dir, rundir.Cache, "shards"))(sha); err != nil { // older releases' workers made this copy
 		set := d.origin(func(m data.Manifest) bool { return slices.ContainsFunc(m.Shards, is) })
 		if set == nil {
 			return nil, fmt.Errorf("shard %.8s is damaged or missing", sha)

@@ -25,7 +25,8 @@ import (
 //
 // With overrides, as in [job.Parse], it continues a finished run as a new job in o.Dir. They must
 // give the total of epochs, as in "epochs=20", and path may also be a checkpoint from the end of
-// an epoch. An unfinished run takes only overrides that change nothing.
+// an epoch. An unfinished run takes only overrides that change nothing, and the new place of a set
+// that it reads in place, as in "data.dir=s3://bucket/set".
 func Resume(ctx context.Context, path string, o Options, overrides ...string) (*Result, error) {
 	return in(ctx, o, path, func(s *session) (*Result, error) {
 		s.setWorkers(1)
@@ -38,7 +39,7 @@ func Resume(ctx context.Context, path string, o Options, overrides ...string) (*
 		if s.Dir != "" {
 			return nil, failure.Usagef("--resume continues the run in %s with its own settings: leave out --out and --job", platform.Quote(path))
 		}
-		file, err := resumable(path, overrides)
+		file, err := resumable(path, s.takeMove(path, overrides))
 		if err != nil {
 			return nil, err
 		}

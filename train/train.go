@@ -93,6 +93,7 @@ var (
 type session struct {
 	Options  // Dir is empty until the folder is made, unless the caller has named it
 	source   source.Opener
+	movedTo  string // the new place of a resumed run's set, or ""
 	emitting sync.Mutex
 }
 

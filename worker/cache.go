@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strings"
 
 	"go.uber.org/zap"
 
@@ -38,7 +39,7 @@ func (w *Worker) cached(err error) {
 		text = cacheTrouble(w.cfg.Cache, err)
 	}
 	w.call(func() {
-		if text == w.machine.warning {
+		if text == w.warnings.cache {
 			return
 		}
 		if text == "" {
@@ -46,8 +47,19 @@ func (w *Worker) cached(err error) {
 		} else {
 			w.cfg.Log.Warn("this worker goes on without its cache", zap.String("path", w.cfg.Cache), zap.String("error", text))
 		}
-		w.step(Warned{text})
+		w.warnings.cache = text
+		w.warn()
 	})
+}
+
+// warnings are a worker's problems that do not keep it from working.
+type warnings struct{ cache, place string }
+
+// warn tells the machine of a change in the warnings.
+func (w *Worker) warn() {
+	if text := cut(strings.Trim(w.warnings.cache+"; "+w.warnings.place, "; ")); text != w.machine.warning {
+		w.step(Warned{text})
+	}
 }
 
 func cacheTrouble(folder string, err error) string {

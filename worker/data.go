@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 
 	"go.uber.org/zap"
@@ -32,9 +33,11 @@ func (d jobData) wait() {
 // openData opens a job's data set, of which it holds at most the given bytes, until life ends. It
 // streams the examples, unless they are tiny or the coordinators cannot.
 func (w *Worker) openData(ctx, life context.Context, r job.Recipe, bytes int64, meter *stream.Meter) (d jobData, err error) {
+	w.placed(nil)
 	if w.cfg.Data != nil {
-		d.set, d.lazy, err = w.cfg.Data(ctx, life, r)
-		return d, err
+		if d.set, d.lazy, err = w.cfg.Data(ctx, life, r); d.set != nil || err != nil {
+			return d, err
+		}
 	}
 	sets := w.sets(bytes, meter)
 	if !data.Builtin(r.Data.Name) {
@@ -42,9 +45,16 @@ func (w *Worker) openData(ctx, life context.Context, r job.Recipe, bytes int64, 
 		if err != nil {
 			return d, err
 		}
-		if stream.Suits(m) && stream.Offered(ctx, w.cfg.Replicas()) {
+		direct, err := stream.Find(ctx, m.Digest(), w.cfg.Replicas, w.allowed, w.placed)
+		if err != nil {
+			return d, err
+		}
+		if direct != nil {
+			sets.Shortcut = direct
+		}
+		if stream.Suits(m, direct != nil) && stream.Offered(ctx, w.cfg.Replicas()) {
 			d.stream = stream.New(life, m, stream.Options{
-				Replicas: sets.Replicas, Memory: sets.Memory, Cache: w.openCache(), CacheBytes: sets.CacheBytes,
+				Replicas: sets.Replicas, Direct: direct, Memory: sets.Memory, Cache: w.openCache(), CacheBytes: sets.CacheBytes,
 				Meter: meter, Trouble: sets.Trouble, Cached: sets.Cached,
 			})
 			d.set = data.FromRecords(life, m, d.stream)
@@ -64,13 +74,29 @@ func (w *Worker) sets(bytes int64, meter *stream.Meter) client.Sets {
 		Trouble: func(err error) {
 			w.cfg.Log.Warn("no coordinator gives the data, trying again: are they reachable?", zap.Error(err))
 		},
-		Cached: w.cached,
+		Cached: w.cached, Fetched: meter.Fetched,
 		Progress: func(p client.Progress) {
 			meter.Whole(p.Total)
 			meter.Downloaded(int(p.Done - loaded))
 			loaded = p.Done
 		},
 	}
+}
+
+// placed notes whether the place of the job's set can be read. The warning outlasts the job, until
+// the next one begins.
+func (w *Worker) placed(err error) {
+	text := ""
+	if err != nil {
+		text = fmt.Sprintf("it asks the coordinators for the data: %v", err)
+	}
+	w.call(func() {
+		if text != "" && text != w.warnings.place {
+			w.cfg.Log.Warn("this worker cannot read the data set at its place, and asks the coordinators", zap.Error(err))
+		}
+		w.warnings.place = text
+		w.warn()
+	})
 }
 
 // openCache returns the store in which client.Sets caches shards, or nil.

@@ -28,6 +28,7 @@ import (
 	"convoy/internal/cluster/compute"
 	"convoy/internal/cluster/failpoint"
 	"convoy/internal/cluster/metrics"
+	"convoy/internal/cluster/place"
 	"convoy/internal/cluster/state"
 	"convoy/internal/system/coalesce"
 	"convoy/internal/system/host"
@@ -49,8 +50,11 @@ type Config struct {
 	// DataMemory bounds the part of a data set that is held in memory, in bytes; 0 is
 	// data.MaxResidentBytes, which is also the most.
 	DataMemory int64
+	// Places has the folders and s3://bucket/prefix addresses below which this worker may read data
+	// sets where they lie. It gets other sets from the coordinators.
+	Places []string
 	// Data opens the data sets of jobs like client.Sets.Open, in place of Cache and
-	// DataMemory. It may be nil.
+	// DataMemory. It may be nil, or return nothing to leave a set to the worker.
 	Data func(ctx, life context.Context, r job.Recipe) (*data.Set, *data.Lazy, error)
 	// Features keeps the outputs of frozen layers. The workers of a process can share it, unless
 	// they audit each other. If it is nil, the worker has its own, with the default limit.
@@ -120,7 +124,9 @@ type Worker struct {
 	meter    *stream.Meter        // of the job that is joined or being joined, else nil; owned by the loop
 	busy     atomic.Int64         // when the loop began its event, in nanoseconds after started; 0: it is idle
 	hello    atomic.Pointer[Send] // the last one sent
-	counts   counts               // owned by the loop
+	warnings warnings             // owned by the loop
+	allowed  *place.Allowed
+	counts   counts // owned by the loop
 }
 
 // New returns a worker that listens. After it succeeds, call Run.
@@ -141,6 +147,9 @@ func New(cfg Config) (*Worker, error) {
 	w := &Worker{poolLock: newPoolLock(), turn: newTurn(), counts: counts{metrics: cfg.Metrics}, cfg: cfg, inbox: make(chan func(), 1024), done: make(chan struct{}), started: time.Now()}
 	w.gate = &Gate{Cluster: cfg.Cluster, Self: cfg.ID, Incarnation: fmt.Sprintf("%016x-%s", w.started.UnixNano(), rand.Text())}
 	var err error
+	if w.allowed, err = place.Allow(cfg.Places...); err != nil {
+		return nil, err
+	}
 	if w.mesh, err = mesh.Open(mesh.Options{Name: bus.WorkerIn(cfg.Cluster, cfg.ID), Listen: cfg.Listen, Receive: w.receive, Keys: cfg.Keys, Log: cfg.Log}); err != nil {
 		return nil, err
 	}

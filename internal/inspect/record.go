@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/cluster/shardstore"
 	"convoy/internal/cluster/state"
 	"convoy/internal/runs/rundir"
 	"convoy/job"
@@ -58,16 +60,22 @@ func NamesAround(dir string, d job.Data) ([]byte, error) {
 	return store.PackedNames(m.Digest())
 }
 
-// ShardIn reads a shard from the store in dir, if there is one.
-func ShardIn(dir string, sha digest.Sum) ([]byte, error) {
-	if _, err := os.Stat(filepath.Join(dir, "shards")); err != nil { // OpenStore would make it
-		return nil, err
+// ShardsIn returns a function that reads a shard from the store in dir, if there is one, or from the
+// place where the store says that its set lies.
+func ShardsIn(ctx context.Context, dir string) func(digest.Sum) ([]byte, error) {
+	open := sync.OnceValues(func() (*shardstore.Store, error) {
+		if _, err := os.Stat(filepath.Join(dir, "shards")); err != nil { // opening would make it
+			return nil, err
+		}
+		return shardstore.OpenOwn(dir)
+	})
+	return func(sha digest.Sum) ([]byte, error) {
+		store, err := open()
+		if err != nil {
+			return nil, err
+		}
+		return store.Shard(ctx, sha)
 	}
-	store, err := data.OpenStore(dir)
-	if err != nil {
-		return nil, err
-	}
-	return store.Get(sha)
 }
 
 // DataAround opens the data set of ManifestAround. A set that does not fit into memory can be
@@ -88,7 +96,7 @@ func DataAround(life context.Context, dir string, recipe job.Recipe, fail func(e
 	if m == nil {
 		return nil, nil, fmt.Errorf("it is not in a run's folder around %s: name it with --data", dir)
 	}
-	if lacking := store.Lacking(*m); len(lacking) > 0 {
+	if lacking := store.Lacking(*m); len(lacking) > 0 && !store.Placed(lacking[0].Digest()) {
 		return nil, nil, fmt.Errorf("%d of its %d shards are not in the run's folder around %s: name it with --data", len(lacking), len(m.Shards), dir)
 	}
 	return data.OpenShards(life, life, *m, recipe.Window, 0, folder{store, fail})
@@ -96,14 +104,16 @@ func DataAround(life context.Context, dir string, recipe job.Recipe, fail func(e
 
 // folder reads shards from a store that does not change.
 type folder struct {
-	store *data.Store
+	store *shardstore.Store
 	fail  func(error)
 }
 
-func (f folder) Get(_ context.Context, sha digest.Sum) ([]byte, error) { return f.store.Get(sha) }
+func (f folder) Get(ctx context.Context, sha digest.Sum) ([]byte, error) {
+	return f.store.Shard(ctx, sha)
+}
 
-func (f folder) ReadExample(_ context.Context, s data.Shard, i int, pixels []byte) error {
-	return f.store.ReadAt(s.Digest(), pixels, s.Offset(i))
+func (f folder) ReadExample(ctx context.Context, s data.Shard, i int, pixels []byte) error {
+	return f.store.Part(ctx, s.Digest(), pixels, s.Offset(i))
 }
 
 func (f folder) Trouble(err error) { f.fail(err) }
@@ -118,5 +128,5 @@ func Start(dir string, from job.Start) (*data.Blob, error) {
 	if err != nil {
 		return nil, fmt.Errorf("state %s to start from: %w", from.State, err)
 	}
-	return state.StoredBlob(store, from)
+	return state.StoredBlob(store.Store, from)
 }

@@ -10,6 +10,7 @@ import (
 
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/cluster/shardstore"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/job"
@@ -24,7 +25,7 @@ const manifestsDir = "manifests"
 
 // storeAround searches dir and the folders above it for a data store with the manifest of a digest.
 // It returns nil if there is none.
-func storeAround(dir, manifest string) (*data.Store, *data.Manifest, error) {
+func storeAround(dir, manifest string) (*shardstore.Store, *data.Manifest, error) {
 	sum, err := digest.Parse(manifest)
 	if err != nil {
 		return nil, nil, err
@@ -32,7 +33,7 @@ func storeAround(dir, manifest string) (*data.Store, *data.Manifest, error) {
 	for range runDepth {
 		store := filepath.Join(dir, rundir.Data)
 		if _, err := os.Stat(filepath.Join(store, manifestsDir, sum.String())); err == nil {
-			s, err := data.OpenStore(store)
+			s, err := shardstore.OpenOwn(store)
 			if err != nil {
 				return nil, nil, err
 			}
@@ -59,7 +60,7 @@ func (t *Trained) findData() error {
 		return err
 	}
 	return t.SetShards(*m, func(sha digest.Sum) ([]byte, error) {
-		shard, err := store.Get(sha)
+		shard, err := store.Shard(context.Background(), sha)
 		return shard, failure.Usage(err)
 	}, func() ([]byte, error) { return store.PackedNames(m.Digest()) })
 }

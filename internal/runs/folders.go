@@ -247,7 +247,7 @@ func (f *Folders) Manifest(ctx context.Context, d job.Data) (data.Manifest, erro
 func (f *Folders) Shard(ctx context.Context, sha digest.Sum) (shard []byte, err error) {
 	err = os.ErrNotExist
 	for _, r := range f.all(ctx) {
-		if shard, err = inspect.ShardIn(filepath.Join(r.home, rundir.Data), sha); err == nil {
+		if shard, err = inspect.ShardsIn(ctx, filepath.Join(r.home, rundir.Data))(sha); err == nil {
 			break
 		}
 	}

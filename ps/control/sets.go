@@ -13,7 +13,8 @@ import (
 
 // A Set is a data set, or stored values that jobs start from. See api.DataRecord.
 type Set struct {
-	Present         bool // a majority has it on disk
+	Present         bool   // a majority has it on disk
+	Place           string // where it lies; then a majority has only its manifest
 	Deletions       uint64
 	Committed, Used int64 // Unix nanoseconds; 0 if unknown
 }
@@ -25,7 +26,7 @@ func (c *FSM) Sets() map[digest.Sum]Set {
 	sets := map[digest.Sum]Set{}
 	for name, r := range c.state.Sets {
 		if sum, err := digest.Parse(name); err == nil {
-			sets[sum] = Set{Deletions: r.Deletions, Committed: r.CommittedUnixNanos, Used: r.UsedUnixNanos}
+			sets[sum] = Set{Place: r.Place, Deletions: r.Deletions, Committed: r.CommittedUnixNanos, Used: r.UsedUnixNanos}
 		}
 	}
 	for _, b := range c.state.Manifests {
@@ -64,13 +65,19 @@ func (c *FSM) manifestIndex(sum []byte) int {
 
 func (c *FSM) commitSet(d *api.DataCommit, now int64) {
 	name := hex.EncodeToString(d.ManifestDigest)
-	if c.manifestIndex(d.ManifestDigest) >= 0 || c.state.Sets[name].GetDeletions() != d.Deletions {
+	if c.state.Sets[name].GetDeletions() != d.Deletions {
+		return
+	}
+	if c.manifestIndex(d.ManifestDigest) >= 0 {
+		if r := c.state.Sets[name]; r.GetPlace() != "" { // a stored set stays stored
+			r.Place = d.Place
+		}
 		return
 	}
 	c.state.Manifests = append(c.state.Manifests, d.ManifestDigest)
 	if c.state.Version > 1 {
 		r := c.setRecord(name)
-		r.Deleted, r.CommittedUnixNanos = false, now
+		r.Deleted, r.CommittedUnixNanos, r.Place = false, now, d.Place
 	}
 }
 
@@ -88,7 +95,7 @@ func (c *FSM) dropSet(name string) {
 	if i := c.manifestIndex(sum); err == nil && i >= 0 {
 		c.state.Manifests = slices.Delete(c.state.Manifests, i, i+1)
 		r := c.setRecord(name)
-		r.Deleted = true
+		r.Deleted, r.Place = true, ""
 		r.Deletions++
 	}
 }

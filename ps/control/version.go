@@ -8,10 +8,10 @@ import (
 
 // Version is the newest version of the log. In version 1, one job is active at a time, and no entry
 // says which. In versions 1 and 2, a job ends without saving its state, rows have no Measured, and
-// checkpoints have no card. Version 4 adds tokens, the times of steps and a job's course. A replica
-// ignores entries and fields that it does not know, and its state would differ from then on. So a
-// cluster keeps its version until all members know the next one.
-const Version = 4
+// checkpoints have no card. Version 4 adds tokens, the times of steps and a job's course, and version
+// 5 data sets that lie at places. A replica ignores entries and fields that it does not know, and its
+// state would differ from then on. So a cluster keeps its version until all members know the next one.
+const Version = 5
 
 // Has reports whether the log has reached a version.
 func (c *FSM) Has(version uint32) bool {
@@ -41,6 +41,8 @@ func Needs(e *api.Entry) uint32 {
 		return s != nil && (hasLaterWords(s.Recipe) || needsMeasured(s, part.GetSweep().GetPlan()))
 	}
 	switch {
+	case e.GetDataCommit().GetPlace() != "":
+		return 5
 	case e.GetTokensEnable() != nil: // the other entries about tokens come after it
 		return 4
 	case later(e.GetJobSubmit()) || slices.ContainsFunc(part.GetJobs(), later):

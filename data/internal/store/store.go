@@ -13,6 +13,7 @@ import (
 	"github.com/rogpeppe/go-internal/robustio"
 
 	"convoy/digest"
+	"convoy/internal/formats/packs"
 	"convoy/internal/system/platform"
 )
 
@@ -101,7 +102,7 @@ func (d Dir) Put(kind string, sum digest.Sum, b []byte) error {
 func (d Dir) ReadAt(sha digest.Sum, p []byte, offset int64) error {
 	err := readFileAt(d.Path(Shards, sha), p, offset)
 	if errors.Is(err, fs.ErrNotExist) {
-		var x Index
+		var x packs.Index
 		if x, err = d.index(sha); err == nil {
 			err = d.readPacked(x, p, offset)
 		}

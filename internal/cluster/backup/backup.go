@@ -4,7 +4,7 @@
 //	jobs/ID/checkpoints/step-N.safetensors
 //	jobs/ID/rows-N                         an api.BackupRows: the ledger from step N on
 //	jobs/ID/events.log
-//	data/manifests/SHA, data/shards/SHA
+//	data/manifests/SHA, data/shards/SHA    without the shards of sets that lie at places
 //	data/names/SHA                         the file names of the set with that manifest
 //	state                                  an api.Control: the state of the log
 //	SHA256SUMS                             of all entries before it, for sha256sum
@@ -98,17 +98,18 @@ func Sets(state *api.Control) (all []digest.Sum) {
 
 // Writer writes a backup. After its first error it writes nothing, and Err returns that error.
 type Writer struct {
-	out  *tar.Writer
-	head Head
-	sums []byte
-	has  map[string]bool   // by name
-	rows map[string]uint64 // how many, by job
-	err  error
+	out    *tar.Writer
+	head   Head
+	sums   []byte
+	has    map[string]bool     // by name
+	rows   map[string]uint64   // how many, by job
+	placed map[digest.Sum]bool // sets without their shards, which a later state may need
+	err    error
 }
 
 // NewWriter begins a backup.
 func NewWriter(to io.Writer, head Head) *Writer {
-	w := &Writer{out: tar.NewWriter(to), head: head, has: map[string]bool{}, rows: map[string]uint64{}}
+	w := &Writer{out: tar.NewWriter(to), head: head, has: map[string]bool{}, rows: map[string]uint64{}, placed: map[digest.Sum]bool{}}
 	text, err := json.Marshal(head)
 	w.fail(err)
 	w.addBytes(headName, append(text, '\n'))
@@ -169,16 +170,16 @@ func (w *Writer) Events(job string, lines []*api.LogLine) {
 	w.addBytes(eventsName(job), text)
 }
 
-// Set adds what it lacks of a set. The error is the store's.
-func (w *Writer) Set(store *data.Store, sum digest.Sum) error {
-	if w.has[manifestsName+sum.String()] {
+// Set adds what it lacks of one of a state's sets. The error is the store's.
+func (w *Writer) Set(store *data.Store, state *api.Control, sum digest.Sum) error {
+	if w.has[manifestsName+sum.String()] && !w.placed[sum] {
 		return nil
 	}
 	m, err := store.Manifest(sum)
 	if err != nil {
 		return err
 	}
-	for _, shard := range m.Shards {
+	for _, shard := range stored(state, sum, m.Shards) {
 		if name := shardsName + shard.SHA256; !w.has[name] && w.err == nil {
 			b, err := store.Get(shard.Digest())
 			if err != nil {
@@ -192,7 +193,16 @@ func (w *Writer) Set(store *data.Store, sum digest.Sum) error {
 		w.addBytes(namesName+sum.String(), names)
 	}
 	w.addBytes(manifestsName+sum.String(), m.Canonical())
+	w.placed[sum] = state.Sets[sum.String()].GetPlace() != ""
 	return nil
+}
+
+// stored returns the shards of a set that a backup has: none if the set lies at a place.
+func stored(state *api.Control, sum digest.Sum, shards []data.Shard) []data.Shard {
+	if state.Sets[sum.String()].GetPlace() != "" {
+		return nil
+	}
+	return shards
 }
 
 // Finish ends the backup with a state whose files were all added.

@@ -214,7 +214,7 @@ func (r *reader) complete() error {
 		if names, has := r.files[namesName+sum.String()]; has {
 			needed[namesName+sum.String()] = names
 		}
-		for _, shard := range r.shards[name] {
+		for _, shard := range stored(r.State, sum, r.shards[name]) {
 			needed[shardsName+shard.SHA256] = shard.Digest()
 		}
 	}

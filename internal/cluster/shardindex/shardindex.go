@@ -11,6 +11,7 @@
 package shardindex
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ import (
 
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/cluster/shardstore"
 )
 
 const (
@@ -35,11 +37,20 @@ var ErrNoExample = errors.New("no such example")
 // An Index serves the shards of one store. It is safe for concurrent use.
 type Index struct {
 	dir   string
-	store *data.Store
+	store *shardstore.Store
+	// turns keep callers from reading the same shard at the same time, and bound their memory. A
+	// shard's first byte chooses one.
+	turns [16]chan struct{}
 }
 
 // New returns the index that is kept in dir. The folder is created when it is first needed.
-func New(dir string, store *data.Store) *Index { return &Index{dir, store} }
+func New(dir string, store *shardstore.Store) *Index {
+	x := &Index{dir: dir, store: store}
+	for i := range x.turns {
+		x.turns[i] = make(chan struct{}, 1)
+	}
+	return x
+}
 
 func (x *Index) path(shard digest.Sum) string { return filepath.Join(x.dir, shard.String()) }
 
@@ -72,11 +83,21 @@ func checksum(shard digest.Sum, i int, record []byte) uint32 {
 
 // Examples returns some examples of a shard, counted from its first. If the shard is needed for
 // that and is missing or damaged, the error wraps data.ErrMissing.
-func (x *Index) Examples(shard digest.Sum, which []int) ([]data.StoredExample, error) {
+func (x *Index) Examples(ctx context.Context, shard digest.Sum, which []int) ([]data.StoredExample, error) {
 	if found, ok := x.read(shard, which); ok {
 		return found, nil
 	}
-	content, err := x.store.Get(shard)
+	turn := x.turns[int(shard[0])%len(x.turns)]
+	select {
+	case turn <- struct{}{}:
+		defer func() { <-turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if found, ok := x.read(shard, which); ok {
+		return found, nil
+	}
+	content, err := x.store.Shard(ctx, shard)
 	if err != nil {
 		return nil, err
 	}
@@ -95,12 +116,12 @@ func (x *Index) Examples(shard digest.Sum, which []int) ([]data.StoredExample, e
 }
 
 // All returns all examples of a shard that a manifest lists.
-func (x *Index) All(s data.Shard) ([]data.StoredExample, error) {
+func (x *Index) All(ctx context.Context, s data.Shard) ([]data.StoredExample, error) {
 	which := make([]int, s.Count)
 	for i := range which {
 		which[i] = i
 	}
-	return x.Examples(s.Digest(), which)
+	return x.Examples(ctx, s.Digest(), which)
 }
 
 // read reports false unless the file has intact records of these examples.
@@ -132,29 +153,14 @@ func (x *Index) read(shard digest.Sum, which []int) (found []data.StoredExample,
 	return found, true
 }
 
-// Image returns the checked image of one of a shard's examples. If that is damaged, the store
-// drops the shard, and the error wraps data.ErrMissing.
-func (x *Index) Image(shard digest.Sum, e data.StoredExample) ([]byte, error) {
-	image := make([]byte, e.Size)
-	if x.store.ReadAt(shard, image, int64(e.Offset)) == nil && digest.Of(image) == e.Sum {
-		return image, nil
-	}
-	content, err := x.store.Get(shard)
-	if err != nil {
-		return nil, err
-	}
-	copy(image, content[e.Offset:])
-	return image, nil
-}
-
-// Tidy removes the indexes of shards that the store no longer has.
+// Tidy removes the indexes of shards that are neither in the store nor at a place.
 func (x *Index) Tidy() error {
 	files, err := os.ReadDir(x.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, f := range files {
-		if shard, foreign := digest.Parse(f.Name()); foreign == nil && !x.store.Has(shard) {
+		if shard, foreign := digest.Parse(f.Name()); foreign == nil && !x.store.Has(shard) && !x.store.Placed(shard) {
 			err = errors.Join(err, os.RemoveAll(x.path(shard)))
 		}
 	}

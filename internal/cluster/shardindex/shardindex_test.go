@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/internal/cluster/place"
+	"convoy/internal/cluster/shardstore"
 )
 
 type ramps int
@@ -33,18 +35,21 @@ func TestDamage(t *testing.T) {
 	set, err := data.Import(data.Manifest{Name: "ramps", Classes: 3, Channels: 1, Height: 2, Width: 3}, ramps(3), ramps(1))
 	must(t, err)
 	dir, shard := t.TempDir(), set.Manifest.Shards[0]
-	store, err := data.OpenStore(dir)
+	store, err := shardstore.OpenOwn(dir)
 	must(t, err)
 	content, err := set.Shard(shard)
 	must(t, errors.Join(err, store.Put(shard.Digest(), content)))
 	x := New(filepath.Join(dir, "indexes"), store)
+	imageOf := func(e data.StoredExample) ([]byte, error) {
+		return store.Image(t.Context(), place.Example{Shard: shard.Digest(), Offset: e.Offset, Size: e.Size, Sum: e.Sum})
+	}
 	check := func() (last data.StoredExample) {
-		all, err := x.All(shard)
+		all, err := x.All(t.Context(), shard)
 		must(t, err)
 		for i, e := range all {
 			want := make([]byte, 6)
 			label := set.Train.Example(i, want)
-			if image, err := x.Image(shard.Digest(), e); err != nil || e.Label != label || !bytes.Equal(image, want) {
+			if image, err := imageOf(e); err != nil || e.Label != label || !bytes.Equal(image, want) {
 				t.Fatalf("example %d is %v with label %d (%v)", i, image, e.Label, err)
 			}
 		}
@@ -59,12 +64,12 @@ func TestDamage(t *testing.T) {
 		must(t, os.WriteFile(x.path(shard.Digest()), damaged, 0o600))
 		check()
 	}
-	if _, err := x.Examples(shard.Digest(), []int{3}); !errors.Is(err, ErrNoExample) {
+	if _, err := x.Examples(t.Context(), shard.Digest(), []int{3}); !errors.Is(err, ErrNoExample) {
 		t.Errorf("an example beyond the shard: %v", err)
 	}
 	content[last.Offset]++
 	must(t, os.WriteFile(filepath.Join(dir, "shards", shard.SHA256), content, 0o600))
-	if _, err := x.Image(shard.Digest(), last); !errors.Is(err, data.ErrMissing) || store.Has(shard.Digest()) {
+	if _, err := imageOf(last); !errors.Is(err, data.ErrMissing) || store.Has(shard.Digest()) {
 		t.Errorf("a damaged image: %v", err)
 	}
 	must(t, x.Tidy())

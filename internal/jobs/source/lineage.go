@@ -212,7 +212,7 @@ func (o Opener) openEarlier(ctx context.Context, s earlierSet) (*data.Set, error
 		if m == nil || err != nil {
 			return nil, errors.Join(errOutOfReach, err)
 		}
-		return inspect.InOrder(*m, func(sha digest.Sum) ([]byte, error) { return inspect.ShardIn(filepath.Join(dir, rundir.Data), sha) },
+		return inspect.InOrder(*m, inspect.ShardsIn(ctx, filepath.Join(dir, rundir.Data)),
 			func() ([]byte, error) { return inspect.NamesAround(dir, s.Data) })
 	}
 	if o.Cluster == nil || s.near != "" {

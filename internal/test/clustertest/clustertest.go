@@ -48,6 +48,7 @@ type Config struct {
 	Threads     int      // of each worker; 0 means 1
 	ChunkFloats int      // of a chunk on the wire; 0 means the default
 	DataMemory  int64    // bytes of shards that a worker holds, and keeps on disk; 0 means the default
+	Places      []string // that all processes may read
 	// Wrap puts something between a worker and its carrier; nil: nothing.
 	Wrap func(worker string, c bus.Carrier) bus.Carrier
 }
@@ -110,7 +111,7 @@ func Start(t testing.TB, cfg Config) *Cluster {
 func (c *Cluster) startAlone() {
 	server, err := coordinator.Open(coordinator.Config{
 		InProcess: true, ID: "r1", Cluster: Name, Dir: filepath.Join(c.Dir, "r1"), Log: c.log, ChunkFloats: c.cfg.ChunkFloats,
-		Keys: c.Authority.Key(keys.Coordinator, "r1"),
+		Keys: c.Authority.Key(keys.Coordinator, "r1"), Places: c.cfg.Places,
 	})
 	c.Must(err, "open the coordinator")
 	c.Replicas["r1"] = run(server.Run)
@@ -141,7 +142,7 @@ func (c *Cluster) startReplicas() {
 func (c *Cluster) StartReplica(cfg coordinator.Config, apiListener, raftListener net.Listener) {
 	c.T.Helper()
 	cfg.Cluster, cfg.Dir = Name, filepath.Join(c.Dir, cfg.ID)
-	cfg.Listener, cfg.RaftListener = apiListener, raftListener
+	cfg.Listener, cfg.RaftListener, cfg.Places = apiListener, raftListener, c.cfg.Places
 	cfg.NATS, cfg.Log, cfg.ChunkFloats = []string{c.natsFor(cfg.ID)}, c.log, c.cfg.ChunkFloats
 	cfg.Metrics, cfg.Keys = metrics.NewReplica(), c.Authority.Key(keys.Coordinator, cfg.ID)
 	if c.cfg.Steady {
@@ -184,7 +185,7 @@ func (c *Cluster) AddWorkerWith(change func(*worker.Config)) string {
 	cfg := worker.Config{
 		ID: id, Cluster: Name, Threads: c.cfg.Threads, Log: c.log, ChunkFloats: c.cfg.ChunkFloats,
 		Cache: filepath.Join(c.Dir, id), DataMemory: c.cfg.DataMemory, CacheBytes: c.cfg.DataMemory, Replicas: c.Client.Connections,
-		Metrics: metrics.NewWorker(),
+		Metrics: metrics.NewWorker(), Places: c.cfg.Places,
 	}
 	if c.cfg.Keys {
 		cfg.Keys = c.Authority.Key(keys.Worker, id)

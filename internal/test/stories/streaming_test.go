@@ -64,6 +64,7 @@ optimizer: {lr: 0.1}
 // A tap sees the calls of workers to coordinators, and their metrics.
 type tap struct {
 	before  func(ctx context.Context, worker, method string) // may be nil
+	after   func(reply any)                                  // may be nil
 	metrics []*metrics.Worker
 }
 
@@ -76,6 +77,9 @@ type tapped struct {
 func (c tapped) Invoke(ctx context.Context, method string, in, out any, options ...grpc.CallOption) error {
 	if c.tap.before != nil {
 		c.tap.before(ctx, c.worker, path.Base(method))
+	}
+	if c.tap.after != nil {
+		defer c.tap.after(out)
 	}
 	return c.ClientConnInterface.Invoke(ctx, method, in, out, options...)
 }

@@ -59,7 +59,7 @@ func (d *diskCache) write(ctx context.Context) {
 		}
 		room -= size
 		if err == nil {
-			err = d.store.Cache(e.sum, e.image)
+			err = d.store.Cache(e.stored.Sum, e.image)
 		}
 		if err != nil || failed {
 			d.report(err)

@@ -17,6 +17,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/cluster/place"
 	"convoy/job"
 )
 
@@ -48,9 +49,9 @@ func Offered(ctx context.Context, replicas []grpc.ClientConnInterface) bool {
 
 // An example is what a coordinator has sent of one.
 type example struct {
-	label int
-	sum   digest.Sum
-	image []byte
+	label  int
+	stored place.Example
+	image  []byte
 }
 
 // A detail is how much of each example is fetched.
@@ -59,6 +60,7 @@ type detail int
 const (
 	labels detail = iota
 	digests
+	spans // with digests
 	images
 )
 
@@ -93,7 +95,7 @@ func (f *fetcher) fetch(ctx context.Context, split string, indices []int, d deta
 		cancel()
 		var got []example
 		if err == nil {
-			got, err = f.check(reply, len(indices), d)
+			got, err = f.check(request, reply, len(indices), d)
 		}
 		if f.note(conn, err); err == nil {
 			return got, nil
@@ -107,7 +109,7 @@ func (f *fetcher) fetch(ctx context.Context, split string, indices []int, d deta
 }
 
 func (f *fetcher) request(split string, indices []int, d detail) *api.FetchExamplesRequest {
-	request, shards, last := &api.FetchExamplesRequest{Digests: d >= digests, Images: d == images}, f.shards[split], -1
+	request, shards, last := &api.FetchExamplesRequest{Digests: d >= digests, Spans: d == spans, Images: d == images}, f.shards[split], -1
 	for _, i := range indices {
 		at := sort.Search(len(shards), func(k int) bool { return shards[k].First > i }) - 1
 		if at != last {
@@ -147,8 +149,9 @@ func (f *fetcher) note(conn grpc.ClientConnInterface, err error) {
 }
 
 // check returns the examples of a reply if they fit the manifest and their digests.
-func (f *fetcher) check(reply *api.FetchExamplesResponse, n int, d detail) ([]example, error) {
-	if len(reply.Labels) != n || d >= digests && len(reply.Digests) != n || d == images && len(reply.Images) != n {
+func (f *fetcher) check(request *api.FetchExamplesRequest, reply *api.FetchExamplesResponse, n int, d detail) ([]example, error) {
+	if len(reply.Labels) != n || d >= digests && len(reply.Digests) != n || d == images && len(reply.Images) != n ||
+		d == spans && (len(reply.Offsets) != n || len(reply.Sizes) != n) {
 		return nil, fmt.Errorf("a coordinator sent an incomplete answer for %d examples", n)
 	}
 	m, all := f.manifest, make([]example, n)
@@ -159,21 +162,32 @@ func (f *fetcher) check(reply *api.FetchExamplesResponse, n int, d detail) ([]ex
 	for k := range all {
 		e, intact := example{label: int(reply.Labels[k])}, int(reply.Labels[k]) < known
 		if d >= digests && intact {
-			e.sum, intact = digest.FromBytes(reply.Digests[k])
+			e.stored.Sum, intact = digest.FromBytes(reply.Digests[k])
+		}
+		if d == spans && intact {
+			e.stored.Offset, e.stored.Size = int(reply.Offsets[k]), int(reply.Sizes[k])
+			intact = f.fits(e.stored.Size)
 		}
 		if d == images && intact {
 			e.image = reply.Images[k]
-			intact = digest.Of(e.image) == e.sum && f.fits(e.image)
+			intact = digest.Of(e.image) == e.stored.Sum && f.fits(len(e.image))
 		}
 		if !intact {
 			return nil, errors.New("a coordinator sent a damaged example")
 		}
 		all[k] = e
 	}
+	k := 0
+	for _, shard := range request.Shards {
+		for _, i := range shard.Examples {
+			all[k].stored.Shard, all[k].stored.Number = digest.Sum(shard.Sha256), int(i)
+			k++
+		}
+	}
 	return all, nil
 }
 
-// fits reports whether an image has a size that the set allows.
-func (f *fetcher) fits(image []byte) bool {
-	return len(image) == f.manifest.ImageBytes() || f.manifest.HasPhotos() && len(image) > 0
+// fits reports whether the set allows an image of this many bytes.
+func (f *fetcher) fits(bytes int) bool {
+	return bytes == f.manifest.ImageBytes() || f.manifest.HasPhotos() && 0 < bytes && bytes <= data.MaxShardBytes
 }

@@ -42,19 +42,44 @@ func (m *Meter) tried(trouble string) (changed bool) {
 	return changed
 }
 
+// Fetched notes the result of an attempt to fetch a shard. The time from a failure to the next
+// success counts as a wait.
+func (m *Meter) Fetched(err error) {
+	m.lock.Lock()
+	defer m.lock.Unlock()
+	switch was := m.trouble != ""; {
+	case err != nil && !was:
+		m.begin()
+	case err == nil && was:
+		m.end()
+	}
+	m.trouble = ""
+	if err != nil {
+		m.trouble = err.Error()
+	}
+}
+
 // wait counts the time until done is called. Waits that overlap count once.
 func (m *Meter) wait() (done func()) {
 	m.lock.Lock()
 	defer m.lock.Unlock()
-	if m.waiters++; m.waiters == 1 {
-		m.since = time.Now()
-	}
+	m.begin()
 	return func() {
 		m.lock.Lock()
 		defer m.lock.Unlock()
-		if m.waiters--; m.waiters == 0 {
-			m.waited += time.Since(m.since)
-		}
+		m.end()
+	}
+}
+
+func (m *Meter) begin() {
+	if m.waiters++; m.waiters == 1 {
+		m.since = time.Now()
+	}
+}
+
+func (m *Meter) end() {
+	if m.waiters--; m.waiters == 0 {
+		m.waited += time.Since(m.since)
 	}
 }
 

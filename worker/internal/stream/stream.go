@@ -5,6 +5,9 @@
 // a bounded cache on disk. Each image is compared with the digest that a coordinator took from
 // the checked shard. One that is damaged or missing is fetched from another coordinator, and a
 // reader waits until then.
+//
+// If the set lies at a place, the coordinators send only labels, digests and offsets, and the Stream
+// reads the images there. What it cannot read there, it asks the coordinators for.
 package stream
 
 import (
@@ -24,6 +27,9 @@ import (
 const (
 	// tinyImage is a disk's block. Sets of smaller images are cheaper to send and cache in shards.
 	tinyImage = 4 << 10
+	// tinyPlaced takes its place for a set at a place, so that a coordinator's index of the examples
+	// stays well under 1 % of the set.
+	tinyPlaced = 8 << 10
 	// A call fetches up to callBytes or callImages, and up to calls run at a time.
 	callBytes, callImages, calls = 1 << 20, 256, 4
 	// callLabels is the number of labels in one call.
@@ -34,8 +40,11 @@ const (
 	retryPause = 250 * time.Millisecond
 )
 
-// Suits reports whether a set should be streamed.
-func Suits(m data.Manifest) bool {
+// Suits reports whether a set should be streamed. placed says that it lies at a place.
+func Suits(m data.Manifest, placed bool) bool {
+	if placed {
+		return meanBytes(m) >= tinyPlaced
+	}
 	return meanBytes(m) >= tinyImage
 }
 
@@ -44,6 +53,7 @@ func meanBytes(m data.Manifest) int64 { return m.Bytes() / int64(m.Train+m.Val+m
 // Options set up a Stream.
 type Options struct {
 	Replicas   func() []grpc.ClientConnInterface
+	Direct     *Direct     // nil unless the set lies at a place
 	Memory     int64       // bytes of examples to hold
 	Cache      *data.Store // nil keeps nothing on disk
 	CacheBytes int64       // bounds Cache; 0 keeps all
@@ -78,7 +88,8 @@ type key struct {
 // that if the stream's life has ended.
 type entry struct {
 	key
-	example
+	label int
+	image []byte
 	ready chan struct{}
 	place *list.Element // in recent
 }
@@ -187,24 +198,47 @@ func (s *Stream) Labels(ctx context.Context, split string) (all []int32, _ error
 	return all, nil
 }
 
-// load fills a batch from the disk, and the rest from the coordinators.
+// load fills a batch from the disk, then from the set's place, and the rest from the coordinators.
 func (s *Stream) load(b batch) {
+	var known []example
+	if s.o.Direct != nil {
+		known = s.fetchBatch(b, spans)
+	} else if s.disk != nil {
+		known = s.fetchBatch(b, digests)
+	}
 	if s.disk != nil {
-		var missing batch
-		for k, e := range s.fetchBatch(b, digests) {
-			if e.image = s.disk.get(e.sum); s.from.fits(e.image) {
-				s.finish(b[k], e)
-			} else {
-				missing = append(missing, b[k])
-			}
+		for k := range known {
+			known[k].image = s.disk.get(known[k].stored.Sum)
 		}
-		b = missing
+		b, known = s.finishSome(b, known, s.finish)
+	}
+	if s.o.Direct != nil && s.life.Err() == nil {
+		s.o.Direct.fill(s.life, known)
+		b, _ = s.finishSome(b, known, s.downloaded)
 	}
 	for k, e := range s.fetchBatch(b, images) {
-		if s.finish(b[k], e); e.image != nil {
-			s.o.Meter.Downloaded(len(e.image))
-			s.disk.put(e)
+		s.downloaded(b[k], e)
+	}
+}
+
+// finishSome calls finish for the entries whose examples have images, and returns the others.
+func (s *Stream) finishSome(b batch, got []example, finish func(*entry, example)) (rest batch, lacking []example) {
+	for k, e := range got {
+		if s.from.fits(len(e.image)) {
+			finish(b[k], e)
+		} else {
+			e.image = nil
+			rest, lacking = append(rest, b[k]), append(lacking, e)
 		}
+	}
+	return rest, lacking
+}
+
+// downloaded is finish for an example that was not on the disk.
+func (s *Stream) downloaded(e *entry, got example) {
+	if s.finish(e, got); got.image != nil {
+		s.o.Meter.Downloaded(len(got.image))
+		s.disk.put(got)
 	}
 }
 
@@ -244,7 +278,7 @@ func (s *Stream) fetch(ctx context.Context, split string, indices []int, d detai
 func (s *Stream) finish(e *entry, got example) {
 	s.lock.Lock()
 	defer s.lock.Unlock()
-	e.example, e.place = got, s.recent.PushBack(e)
+	e.label, e.image, e.place = got.label, got.image, s.recent.PushBack(e)
 	close(e.ready)
 	for s.bytes += int64(len(got.image)) - s.mean; s.bytes > s.o.Memory && s.recent.Len() > 0; {
 		oldest := s.recent.Remove(s.recent.Front()).(*entry)

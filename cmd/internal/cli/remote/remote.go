@@ -54,17 +54,17 @@ func (r *Flags) AddressFlags(c *cobra.Command, timeout time.Duration) {
 }
 
 // With connects to the cluster and calls do.
-func (r *Flags) With(do func(*client.Client) error) error { return r.with(nil, do) }
+func (r *Flags) With(do func(*client.Client) error) error { return r.with(client.Options{}, do) }
 
 // WithProgress is With for a command that uploads or downloads. It shows how far that has come.
 func (r *Flags) WithProgress(c *cobra.Command, do func(*client.Client) error) error {
 	report, done := transfers(c)
 	defer done()
-	return r.with(report, do)
+	return r.with(client.Options{Progress: report, Note: func(text string) { cli.Note(c, text) }}, do)
 }
 
-func (r *Flags) with(report func(client.Progress), do func(*client.Client) error) error {
-	cl, hangUp, err := r.dial(report)
+func (r *Flags) with(o client.Options, do func(*client.Client) error) error {
+	cl, hangUp, err := r.dial(o)
 	if err != nil {
 		return err
 	}
@@ -76,14 +76,14 @@ func (r *Flags) WithKey(ring *keys.Ring, do func(*client.Client) error) error {
 	if err := r.UseLogin(); err != nil {
 		return err
 	}
-	cl, hangUp, err := r.dialWith(ring, nil)
+	cl, hangUp, err := r.dialWith(ring, client.Options{})
 	if err != nil {
 		return err
 	}
 	return hangUp(do(cl))
 }
 
-func (r *Flags) dial(report func(client.Progress)) (*client.Client, func(error) error, error) {
+func (r *Flags) dial(o client.Options) (*client.Client, func(error) error, error) {
 	if err := r.UseLogin(); err != nil {
 		return nil, nil, err
 	}
@@ -91,16 +91,17 @@ func (r *Flags) dial(report func(client.Progress)) (*client.Client, func(error) 
 	if err != nil {
 		return nil, nil, err
 	}
-	return r.dialWith(ring, report)
+	return r.dialWith(ring, o)
 }
 
 // dialWith returns a client, and a function that takes the command's error and closes the client.
 // After a success that function also renews the key if it is due.
-func (r *Flags) dialWith(ring *keys.Ring, report func(client.Progress)) (*client.Client, func(error) error, error) {
+func (r *Flags) dialWith(ring *keys.Ring, o client.Options) (*client.Client, func(error) error, error) {
 	if r.Timeout <= 0 {
 		return nil, nil, failure.Usagef("--timeout %v: want a time above 0, such as 10s", r.Timeout)
 	}
-	c, err := client.Dial(r.Address, client.Options{Timeout: r.Timeout, FailFast: !r.waits.Changed, Keys: ring, Progress: report})
+	o.Timeout, o.FailFast, o.Keys = r.Timeout, !r.waits.Changed, ring
+	c, err := client.Dial(r.Address, o)
 	return c, func(err error) error {
 		if err == nil && ring != nil && ring.Due() {
 			if failed := c.RefreshKey(context.Background()); failed != nil {
@@ -146,7 +147,7 @@ func (r *Flags) WithFinder(c *cobra.Command, do func(*runs.Finder) error) error 
 	f := &runs.Finder{
 		Note: func(text string) { cli.Note(c, printable.Text(text)) },
 		Dial: func() (*client.Client, error) {
-			cl, hangUp, err := r.dial(report)
+			cl, hangUp, err := r.dial(client.Options{Progress: report})
 			if err == nil {
 				finish = hangUp
 			}

@@ -45,6 +45,7 @@ type Flags struct {
 	natsListen, natsClusterListen string
 	natsRoutes                    []string
 	MinFree                       int64 // bytes
+	places                        cli.Places
 	page                          page.Flags
 	probes                        cli.Probes
 	webhook                       follow.WebhookFlags
@@ -62,6 +63,7 @@ func (f *Flags) Flags(flags *pflag.FlagSet) {
 	flags.StringVar(&f.ID, "id", "r1", "this coordinator's name, unique in the cluster; with --init or a token the default is the machine's name")
 	StoreFlag(flags, &f.Store, DefaultStore, "this coordinator's data folder, for its log, ledgers, checkpoints and data sets; each coordinator needs its own")
 	flags.Var(cli.SizeFlag(&f.MinFree), "min-free", "refuse new jobs and data that would leave less than this much free disk space, such as 20GB (default: a twentieth of the disk, at most 1GiB)")
+	f.places.Flags(flags)
 	cli.ClusterFlag(flags, &f.cluster)
 	f.page.Flags(flags)
 	f.page.TlsFlags(flags)
@@ -100,7 +102,7 @@ func (f *Flags) Read(flags *pflag.FlagSet) (coordinator.Config, error) {
 	if f.worker.on && (f.worker.threads < 0 || f.worker.threads > 1024) {
 		return coordinator.Config{}, failure.Usagef("--threads %d: want 1 to 1024, or 0 for all cores", f.worker.threads)
 	}
-	if err := cmp.Or(f.readOnePort(flags), f.atOwnHost(flags)); err != nil {
+	if err := cmp.Or(f.places.Check(), f.readOnePort(flags), f.atOwnHost(flags)); err != nil {
 		return coordinator.Config{}, err
 	}
 	return f.config()
@@ -117,7 +119,7 @@ func (f Flags) config() (coordinator.Config, error) {
 			return cfg, err
 		}
 	}
-	cfg.Listen, cfg.MinFree, cfg.Reserve = f.listen, f.MinFree, true
+	cfg.Listen, cfg.MinFree, cfg.Reserve, cfg.Places = f.listen, f.MinFree, true, f.places
 	var err error
 	if cfg.Members, err = f.peerList(); err != nil {
 		return cfg, err

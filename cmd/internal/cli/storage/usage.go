@@ -5,6 +5,7 @@ package storage
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -124,6 +125,7 @@ func printStored(w io.Writer, jobs []*api.JobUsage, sets []*api.SetUsage) error 
 			name, text.Short(s.Manifest), kinds[s.Kind] + text.If(s.SeveralLabels, ", several labels"), host.Bytes(s.Bytes), host.Bytes(s.OwnBytes), fmt.Sprint(s.Jobs), cli.TimeCell(w, s.UsedUnixNanos), s.NeededBy,
 		})
 	}
+	setRows = withPlaces(setRows, sets)
 	for _, rows := range [][][]string{jobRows, setRows} {
 		if len(rows) > 1 {
 			if err := (&layout.Table{Optional: []string{"ENDED", "USED", "OWN"}}).Print(w, rows); err != nil {
@@ -132,6 +134,17 @@ func printStored(w io.Writer, jobs []*api.JobUsage, sets []*api.SetUsage) error 
 		}
 	}
 	return nil
+}
+
+// withPlaces adds a column to a table of sets if any of them lies at a place.
+func withPlaces(rows [][]string, sets []*api.SetUsage) [][]string {
+	if slices.ContainsFunc(sets, func(s *api.SetUsage) bool { return s.Place != "" }) {
+		rows[0] = append(rows[0], "PLACE")
+		for i, s := range sets {
+			rows[i+1] = append(rows[i+1], printable.Text(s.Place))
+		}
+	}
+	return rows
 }
 
 type storedJSON struct {
@@ -164,6 +177,7 @@ type setUsageJSON struct {
 	Previous string  `json:"previous_manifest,omitempty"`
 	Added    *uint32 `json:"new_examples,omitempty"`
 	Removed  *uint32 `json:"removed_examples,omitempty"`
+	Place    string  `json:"data_place,omitempty"`
 }
 
 func storedOf(jobs []*api.JobUsage, sets []*api.SetUsage, bytes int64) storedJSON {
@@ -174,7 +188,7 @@ func storedOf(jobs []*api.JobUsage, sets []*api.SetUsage, bytes int64) storedJSO
 	for i, s := range sets {
 		all.Sets[i] = setUsageJSON{
 			s.Name, kinds[s.Kind], s.Manifest, s.Bytes, s.OwnBytes, s.Jobs, text.Instant(s.UsedUnixNanos), s.NeededBy, s.SeveralLabels,
-			s.Examples, text.Instant(s.UploadedUnixNanos), s.Previous, nil, nil,
+			s.Examples, text.Instant(s.UploadedUnixNanos), s.Previous, nil, nil, s.Place,
 		}
 		if s.Change != nil {
 			all.Sets[i].Added, all.Sets[i].Removed = &s.Change.Added, &s.Change.Removed

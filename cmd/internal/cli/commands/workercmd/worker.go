@@ -51,6 +51,7 @@ type options struct {
 	cache                     string
 	cacheSize, memory         int64 // bytes
 	features                  int64
+	places                    cli.Places
 	logging                   cli.Logging
 	probes                    cli.Probes
 	peerListen, peerAdvertise string
@@ -95,6 +96,7 @@ Every flag can be set by an environment variable: CONVOY_NATS sets --nats.`,
 	flags.StringVar(&f.cache, "cache", cli.DefaultCache(), "folder in which to cache data sets; several workers can share it")
 	flags.Var(cli.MebibytesFlag(&f.cacheSize), "cache-size", "maximum disk space for cached data sets, 0 for no limit")
 	flags.Var(cli.MebibytesFlag(&f.memory), "data-memory", "maximum memory for a data set, reduced if training needs the memory; the rest of the set is read from --cache or the coordinators")
+	f.places.Flags(flags)
 	cli.FeatureMemoryFlag(flags, &f.features)
 	flags.StringVar(&f.peerListen, "peer-listen", "", "address to listen on for the all-reduce between workers: host:port, :port or off (default: a free port on the address that reaches NATS)")
 	flags.StringVar(&f.peerAdvertise, "peer-advertise", "", "host:port at which other workers reach this one, if it differs from --peer-listen")
@@ -110,7 +112,7 @@ func (f options) run(ctx context.Context) error {
 	if f.memory < 1<<20 || f.memory > data.MaxResidentBytes {
 		return failure.Usagef("--data-memory %s: want 1 MiB to %s", host.Bytes(f.memory), host.Bytes(data.MaxResidentBytes))
 	}
-	if err := cmp.Or(f.probes.Check(f.security), f.checkPeer()); err != nil {
+	if err := cmp.Or(f.probes.Check(f.security), f.checkPeer(), f.places.Check()); err != nil {
 		return err
 	}
 	if err := failure.Usage(failpoint.Arm(os.Getenv(failpoint.Variable))); err != nil {
@@ -161,7 +163,7 @@ func (f options) run(ctx context.Context) error {
 	return cli.KeepConnected(ctx, cl, log, func() error {
 		return f.work(ctx, cl, worker.Config{
 			ID: f.id, Cluster: f.cluster, Threads: cmp.Or(f.threads, runtime.GOMAXPROCS(0)), Cache: f.cache, CacheBytes: f.cacheSize, DataMemory: f.memory,
-			Features: compute.NewKept(f.features), Advertise: f.peerAdvertise, Keys: ring, Replicas: cl.Connections, Metrics: count, Log: log,
+			Features: compute.NewKept(f.features), Places: f.places, Advertise: f.peerAdvertise, Keys: ring, Replicas: cl.Connections, Metrics: count, Log: log,
 		})
 	})
 }
