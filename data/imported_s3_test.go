@@ -19,7 +19,7 @@ import (
 // importable has a set that is stored in shards, and one in packs.
 func importable(t *testing.T) map[string]string {
 	return map[string]string{
-		store.Shards: datafiles.Write(t, datafiles.TwoClasses(t)), store.Packs: datafiles.Write(t, noisyPhotos(map[string][]byte{}, 0, 60)),
+		store.Shards: datafiles.Write(t, datafiles.TwoClasses(t)), store.Packs: datafiles.Write(t, datafiles.NoisyPhotos(60)),
 	}
 }
 
@@ -79,7 +79,7 @@ func TestImportToS3(t *testing.T) {
 }
 
 func TestInterruptedImportToS3(t *testing.T) {
-	s, files := s3test.Start(t), noisyPhotos(map[string][]byte{}, 0, 200)
+	s, files := s3test.Start(t), datafiles.NoisyPhotos(200)
 	s.Meddle(func(w http.ResponseWriter, r *http.Request) bool {
 		last := r.Method == http.MethodPut && strings.Contains(r.URL.Path, store.Manifests)
 		if last {
@@ -99,7 +99,7 @@ func TestInterruptedImportToS3(t *testing.T) {
 		}
 		return false
 	})
-	grown := datafiles.Write(t, noisyPhotos(files, 200, 201))
+	grown := datafiles.Write(t, datafiles.NoisyPhotos(201))
 	importTo(t, grown, "s3://sets/set")
 	again := packs.Swap(0)
 	importTo(t, grown, "s3://sets/fresh")

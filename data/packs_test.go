@@ -3,8 +3,6 @@ package data
 import (
 	"bytes"
 	"errors"
-	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
@@ -12,16 +10,6 @@ import (
 	"convoy/data/internal/store"
 	"convoy/internal/test/datafiles"
 )
-
-// noisyPhotos adds files of 12 kB, whose names sort in no order.
-func noisyPhotos(files map[string][]byte, first, end int) map[string][]byte {
-	for i := first; i < end; i++ {
-		pixels := make([]byte, 3*64*64)
-		_, _ = rand.NewChaCha8([32]byte{byte(i), byte(i >> 8)}).Read(pixels) // never fails
-		files[fmt.Sprintf("c%d/%x.ppm", i%2, pixels[:4])] = append([]byte("P6 64 64 255\n"), pixels...)
-	}
-	return files
-}
 
 func packsIn(t *testing.T, dir string) map[string]int64 {
 	t.Helper()
@@ -40,9 +28,8 @@ func packsIn(t *testing.T, dir string) map[string]int64 {
 }
 
 func TestNewImagesChangeFewPacks(t *testing.T) {
-	files := noisyPhotos(map[string][]byte{}, 0, 1000)
-	before := packsIn(t, mustImport(t, datafiles.Write(t, files), Options{}))
-	after := packsIn(t, mustImport(t, datafiles.Write(t, noisyPhotos(files, 1000, 1002)), Options{Shuffle: true, Seed: 1}))
+	before := packsIn(t, mustImport(t, datafiles.Write(t, datafiles.NoisyPhotos(1000)), Options{}))
+	after := packsIn(t, mustImport(t, datafiles.Write(t, datafiles.NoisyPhotos(1002)), Options{Shuffle: true, Seed: 1}))
 	changed := 0
 	for name := range after {
 		if before[name] == 0 {
@@ -55,7 +42,7 @@ func TestNewImagesChangeFewPacks(t *testing.T) {
 }
 
 func TestPackedShardsAreTheSame(t *testing.T) {
-	from := datafiles.Write(t, noisyPhotos(map[string][]byte{}, 0, 60))
+	from := datafiles.Write(t, datafiles.NoisyPhotos(60))
 	for name, o := range map[string]Options{"pixels": {Shuffle: true}, "photos": {KeepAspect: true, Height: 55, Width: 55}} {
 		t.Run(name, func(t *testing.T) {
 			want, dir := mustStream(t, from, o), mustImport(t, from, o)
@@ -93,7 +80,7 @@ func TestPackedShardsAreTheSame(t *testing.T) {
 }
 
 func TestDamagedPacks(t *testing.T) {
-	from := datafiles.Write(t, noisyPhotos(map[string][]byte{}, 0, 10))
+	from := datafiles.Write(t, datafiles.NoisyPhotos(10))
 	harms := map[string]func(path string, b []byte) error{
 		"removed": func(path string, _ []byte) error { return os.Remove(path) },
 		"cut":     func(path string, b []byte) error { return os.WriteFile(path, b[:len(b)/2], 0o644) },

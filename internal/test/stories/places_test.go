@@ -3,8 +3,6 @@ package stories
 import (
 	"bytes"
 	"context"
-	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -28,13 +26,7 @@ import (
 
 // packedAt imports photos of 12 kB into dir, where they lie in packs.
 func packedAt(t *testing.T, dir string) *data.Set {
-	files := map[string][]byte{}
-	for i := range 200 {
-		pixels := make([]byte, 3*64*64)
-		_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(pixels) // never fails
-		files[fmt.Sprintf("c%d/%d.ppm", i%2, i)] = append([]byte("P6 64 64 255\n"), pixels...)
-	}
-	if _, err := data.ImportFiles(t.Context(), "noise", datafiles.Write(t, files), dir, data.Options{}); err != nil {
+	if _, err := data.ImportFiles(t.Context(), "noise", datafiles.Write(t, datafiles.NoisyPhotos(200)), dir, data.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	set, err := data.OpenFolder(dir)
