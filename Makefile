@@ -90,7 +90,7 @@ flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without roo
 
 .PHONY: release-check
 release-check: ## all that CI does not run; needs root
-	$(MAKE) --keep-going platforms vet-systems windows avx512 faults networks random-jobs layouts interop fuzz dist-test compose-upgrade kubernetes-test
+	$(MAKE) --keep-going platforms vet-systems windows avx512 faults networks random-jobs layouts interop fuzz dist-test compose-upgrade s3-test kubernetes-test
 
 .PHONY: check
 check: format vet lint layers generated manifests released purego arm64 race ## everything that has to hold before a commit is pushed
@@ -227,6 +227,15 @@ compose-test: build ## a Compose cluster through four kills and a reboot, with i
 compose-upgrade: build ## the volumes of the released Compose cluster open; needs root
 	tools/need.sh dockerd:docker.io iptables ip:iproute2 $(filter docker-compose,$(COMPOSE))
 	COMPOSE="$(COMPOSE)" $(ENGINE) deploy/compose-test.sh 6ad6f9c3
+
+bin/seaweedfs:
+	@command -v micromamba >/dev/null || { echo "install micromamba, which fetches SeaweedFS from conda-forge"; exit 1; }
+	micromamba create --yes --quiet --prefix "$(CURDIR)/$@" --override-channels --channel conda-forge seaweedfs=4.18 || { rm -rf $@; exit 1; }
+
+.PHONY: s3-test
+s3-test: build bin/seaweedfs ## data sets in a real S3 server, through its restart and a changed object
+	tools/need.sh curl
+	tools/s3-test.sh
 
 bin/kubernetes:
 	@command -v micromamba >/dev/null || { echo "install micromamba, which fetches Kubernetes from conda-forge"; exit 1; }
