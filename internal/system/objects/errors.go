@@ -79,7 +79,7 @@ func (c *Client) explain(err error, verb string, at Address, signed bool) error 
 	a := answerOf(err)
 	switch a.code {
 	case "NoSuchBucket":
-		return fail(ErrNoBucket, at, "%s has no bucket %q: check its name and AWS_ENDPOINT_URL, or create it", c.server, at.Bucket)
+		return fail(ErrNoBucket, Address{Bucket: at.Bucket}, "%s has no bucket %q: check its name and AWS_ENDPOINT_URL, or create it", c.server, at.Bucket)
 	case "NoSuchKey":
 		return fail(ErrNoObject, at, "there is no such object: check the address, or restore the object")
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken":

@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"convoy/internal/test/binaries"
+	"convoy/internal/test/s3test"
 	"convoy/internal/test/skip"
 )
 
@@ -44,14 +45,14 @@ func rewrite(t *testing.T, page, text string, edits []edit) {
 // and wants every line that the page shows.
 func TestTranscripts(t *testing.T) {
 	skip.Long(t) // the commands train for a minute
-	pages, commands := documents(t), 0
+	pages, commands, s3 := documents(t), 0, s3test.Start(t)
 	t.Run("pages", func(t *testing.T) {
 		for page, text := range pages {
 			steps := transcript(text)
 			if commands += len(steps); len(steps) > 0 {
 				t.Run(path.Base(page), func(t *testing.T) {
 					t.Parallel()
-					testPage(t, page, text, prerequisites(page, pages), steps)
+					testPage(t, s3, page, text, prerequisites(page, pages), steps)
 				})
 			}
 		}
@@ -62,11 +63,15 @@ func TestTranscripts(t *testing.T) {
 }
 
 // testPage stops at the first wrong step, because the later ones may wait for what it should have done.
-func testPage(t *testing.T, page, text string, before, steps []step) {
+func testPage(t *testing.T, s3 *s3test.Server, page, text string, before, steps []step) {
 	if slices.ContainsFunc(slices.Concat(before, steps), func(s step) bool { return strings.Contains(s.command, "--pretrained") }) {
 		skip.Offline(t)
 	}
-	sh, edits := startShell(t, sandbox(t)), []edit(nil)
+	p := sandbox(t)
+	if p.s3 = slices.ContainsFunc(slices.Concat(before, steps), func(s step) bool { return strings.Contains(s.command, "s3://") }); p.s3 {
+		s3.PutFolder("pets", filepath.Join(p.dir, "pets"))
+	}
+	sh, edits := startShell(t, p), []edit(nil)
 	for _, s := range before {
 		if out, failed := sh.run(t, s.command); failed {
 			t.Fatalf("%s builds on `%s`, which fails:\n%s", page, s.command, out)
@@ -90,7 +95,10 @@ func testPage(t *testing.T, page, text string, before, steps []step) {
 }
 
 // place is where a reader types: a folder with the examples, and the programs.
-type place struct{ dir, bin, goRun string }
+type place struct {
+	dir, bin, goRun string
+	s3              bool // the shell gets the variables of s3test
+}
 
 func sandbox(t *testing.T) place {
 	t.Helper()

@@ -48,7 +48,7 @@ func startShell(t *testing.T, p place) *shell {
 		"CONVOY_ADDR=" + s.ports[client.DefaultAddress], "CONVOY_HTTP=off", // no default port, which a real cluster may have
 	}
 	for _, setting := range os.Environ() {
-		if forDownloads.MatchString(setting) {
+		if forDownloads.MatchString(setting) || p.s3 && strings.HasPrefix(setting, "AWS_") {
 			c.Env = append(c.Env, setting)
 		}
 	}
