@@ -90,7 +90,7 @@ flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without roo
 
 .PHONY: release-check
 release-check: ## all that CI does not run; needs root
-	$(MAKE) --keep-going platforms vet-systems windows avx512 faults networks random-jobs layouts interop fuzz dist-test compose-upgrade s3-test kubernetes-test
+	$(MAKE) --keep-going platforms vet-systems windows avx512 faults networks random-jobs layouts interop fuzz dist-test compose-upgrade s3-test slurm-test kubernetes-test
 
 .PHONY: check
 check: format vet lint layers generated manifests released purego arm64 race ## everything that has to hold before a commit is pushed
@@ -247,6 +247,11 @@ kubernetes-test: build bin/kubernetes ## deploy/kubernetes on a real node, throu
 	tools/need.sh dockerd:docker.io iptables containerd runc /usr/lib/cni/bridge:containernetworking-plugins catatonit ip:iproute2 openssl
 	$(ENGINE) sh -c 'tools/go-image.sh convoy-go && CONVOY_GO_IMAGE=convoy-go deploy/images.sh bin/images.tar'
 	tools/node.sh deploy/kubernetes-test.sh
+
+.PHONY: slurm-test
+slurm-test: build ## deploy/slurm on a real Slurm with three nodes, through requeues and a kill; needs root
+	tools/need.sh slurmctld:slurm-wlm munged:munge ip:iproute2
+	tools/slurm.sh deploy/slurm/test.sh
 
 .PHONY: computers
 computers: build ## README's second machine and cluster, typed into network namespaces with firewalls

@@ -32,6 +32,7 @@ type repository struct {
 	*Hub
 	cache
 	name, revision, commit string
+	asked                  string            // the name with its revision, as it was given
 	sha256                 string            // that the weights must have; "" if they are not pinned
 	away                   error             // why the server is asked again only for files that the cache lacks
 	answers                map[string]answer // by commit and file, so that a job sees one state of the server
@@ -49,7 +50,7 @@ func (h *Hub) Open(ctx context.Context, name string) (*Model, error) {
 	if !IsName(name) {
 		return nil, fmt.Errorf("%q is not a repository: write ORG/NAME or ORG/NAME@REVISION", clip(name))
 	}
-	r := &repository{Hub: h, answers: map[string]answer{}}
+	r := &repository{Hub: h, asked: name, answers: map[string]answer{}}
 	r.name, r.revision, _ = strings.Cut(name, "@")
 	r.revision, r.cache = cmp.Or(r.revision, mainBranch), cacheOf(h.Cache, r.name)
 	m := &Model{Name: r.name, files: r}
@@ -75,7 +76,8 @@ func (h *Hub) Open(ctx context.Context, name string) (*Model, error) {
 // explain adds context to an error.
 func (r *repository) explain(err error) error {
 	if errors.Is(err, failure.ErrUnreachable) {
-		return fmt.Errorf("%s is not complete in the cache %s, and %w", r.name, platform.Quote(r.Cache), err)
+		return fmt.Errorf("%s is not complete in the cache %s, and %w; for a machine without internet, fill a shared or copied cache from another one with `%s`",
+			r.name, platform.Quote(r.Cache), err, platform.Coordinator("model", "summary", r.asked))
 	}
 	return fmt.Errorf("%s: %w", r.name, err)
 }

@@ -74,6 +74,19 @@ func (r *running) stop() {
 	<-r.ended
 }
 
+// wait stops the command if it does not end by itself.
+func (r *running) wait() {
+	for {
+		select {
+		case <-r.written:
+		case <-r.ended:
+			return
+		case <-time.After(patience.Limit):
+			r.stop()
+		}
+	}
+}
+
 // prints waits for a match, and returns it.
 func (r *running) prints(pattern string) string {
 	r.t.Helper()

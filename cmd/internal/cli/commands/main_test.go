@@ -2,6 +2,7 @@ package commands
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"runtime/debug"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.uber.org/goleak"
@@ -19,7 +21,10 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/digest"
+	"convoy/internal/cluster/failpoint"
 	"convoy/internal/formats/picture"
+	"convoy/internal/runs/rundir"
+	"convoy/internal/system/sleep"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/testports"
 )
@@ -40,7 +45,23 @@ func (l leakChecked) Run() int {
 func TestMain(m *testing.M) {
 	_ = os.Unsetenv("COLUMNS")                                                            // the tests expect the output of a pipe
 	_ = os.Setenv(joining.ConfigVariable, filepath.Join(os.TempDir(), "convoy-no-login")) // not this user's login
-	testscript.Main(leakChecked{m}, map[string]func(){"coordinator": func() { os.Exit(Main()) }})
+	testscript.Main(leakChecked{m}, map[string]func(){"coordinator": program})
+}
+
+// brakeVariable names a file. While it exists, each step of a test's own process takes a quarter of a
+// second longer.
+const brakeVariable = "TEST_BRAKE"
+
+// program is `coordinator` in the processes that tests start.
+func program() {
+	if brake := os.Getenv(brakeVariable); brake != "" {
+		failpoint.OnStep("", func(ctx context.Context, _ int) {
+			if rundir.Exists(brake) {
+				sleep.For(ctx, 250*time.Millisecond)
+			}
+		})
+	}
+	os.Exit(Main())
 }
 
 // TestScript runs testdata/script: what a user types and what comes back.

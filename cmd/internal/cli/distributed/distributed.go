@@ -16,6 +16,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"time"
 
 	"convoy/cmd/internal/cli"
 	"convoy/internal/runs"
@@ -85,9 +86,11 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 }
 
-// Once marks an error that all tasks have, so that only the first prints it into a common output.
+// Once marks an error that all tasks have, so that only the first prints it into a common output. The
+// others give it time for that, because an engine may kill all tasks when one exits.
 func (t Task) Once(err error) error {
 	if err != nil && t.OneOutput && t.Number > 0 {
+		time.Sleep(signalSpread / 2)
 		return failure.Mark(err, cli.ErrReported)
 	}
 	return err

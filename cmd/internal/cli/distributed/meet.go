@@ -57,6 +57,7 @@ func (p *process) meet(ctx context.Context) (*meeting, error) {
 	// All tasks together look at the folder at most about 500 times a second.
 	pause := min(max(50*time.Millisecond, time.Duration(p.Task.Tasks)*2*time.Millisecond), beatEvery)
 	for w, begun := (watch{}), time.Now(); ; {
+		signalled := ctx.Err() != nil // perhaps because another task has failed, so it looks once more
 		c, err := p.claims.latest()
 		if err != nil {
 			return nil, p.Task.Once(fmt.Errorf("look for the run's other tasks: %w", err))
@@ -69,9 +70,10 @@ func (p *process) meet(ctx context.Context) (*meeting, error) {
 			return nil, fmt.Errorf("%v has waited %v for task 0 to write into %s: give --out a folder that all nodes share, or see why task 0 has not started",
 				p.Task, firstClaimLimit, platform.Quote(p.Dir))
 		}
-		if !sleep.For(ctx, pause) {
+		if signalled {
 			return nil, p.Task.Once(failure.Interruptedf("interrupted while the tasks were meeting: repeat the command to continue"))
 		}
+		sleep.For(ctx, pause)
 	}
 }
 
@@ -86,7 +88,7 @@ func (p *process) look(ctx context.Context, w *watch) (*meeting, error) {
 	if c.Number == 0 || c.End != nil {
 		return p.tryClaim(ctx, w, 0)
 	}
-	l, refused := p.reach(ctx, c)
+	l, refused := p.reach(context.WithoutCancel(ctx), c)
 	if l != nil && ours && c.Owner.Number != p.Task.Number {
 		return &meeting{claim: c, link: l}, nil
 	}

@@ -3,6 +3,8 @@ package traincmd
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"os/signal"
 	"runtime"
@@ -19,6 +21,9 @@ import (
 
 // runTask runs this process as one task of a distributed run.
 func (f *trainFlags) runTask(c *cobra.Command, o train.Options) error {
+	// An engine may repeat its signal, so these stay caught while the step is saved.
+	ctx, stop := signal.NotifyContext(c.Context(), platform.Warnings...)
+	defer stop()
 	task, err := distributed.ReadTask(os.Getenv)
 	if err != nil {
 		return err
@@ -46,11 +51,12 @@ func (f *trainFlags) runTask(c *cobra.Command, o train.Options) error {
 		} else if repeats {
 			now, o.Dir = trainFlags{resume: t.Dir, output: f.output, monitor: f.monitor}, ""
 		}
-		return now.train(ctx, c, o, share)
+		err := now.train(ctx, c, o, share)
+		if errors.Is(err, train.ErrInterrupted) {
+			err = fmt.Errorf("%w; repeating this command also continues the run", err)
+		}
+		return err
 	}
-	// An engine may repeat its signal, so these stay caught while the step is saved.
-	ctx, stop := signal.NotifyContext(c.Context(), platform.Warnings...)
-	defer stop()
 	return distributed.Run(ctx, t)
 }
 
