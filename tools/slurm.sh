@@ -5,7 +5,7 @@
 # The command starts in the user's home, which all nodes share. Each node has its own /tmp, and two
 # cores. Like many real nodes, each also has an address that the others cannot reach, and a name that
 # leads to loopback. All of it lives in new namespaces, so no packet leaves, and every process ends with
-# this script. Writing a node's number to the file in POWER_OFF cuts that node's power.
+# this script. Write "off 1" or "on 1" to the file that POWER names to switch the power of node 1.
 set -euo pipefail
 
 if [ "$1" != --inside ]; then
@@ -48,15 +48,27 @@ node() {
 	for link in lo unused nowhere eth0; do ip -n "$name" link set "$link" up; done
 	mkdir "$lab/spool-$name"
 	hosts | sed "s/^10.35.0.$1 /127.0.1.1 /" >"$lab/hosts-$name"
-	nsenter --net="/run/netns/$name" unshare --uts --mount sh -c \
-		"hostname $name && mount -t tmpfs none /tmp && mount --bind $lab/hosts-$name /etc/hosts && exec slurmd -D -N $name" &>"$lab/$name.log" &
+	boot "$name"
 }
 
-power_off() {
-	local number
-	read -r number <"$lab/power"
-	ip link set "to$number" down # first, so that no connection is closed
-	ip netns pids "n$number" | xargs kill -KILL
+# boot NAME
+boot() {
+	local name=$1
+	nsenter --net="/run/netns/$name" unshare --uts --mount sh -c \
+		"hostname $name && mount -t tmpfs none /tmp && mount --bind $lab/hosts-$name /etc/hosts && exec slurmd -b -D -N $name" &>"$lab/$name.log" &
+}
+
+switch_power() {
+	local to number
+	while read -r to number <"$lab/power"; do
+		if [ "$to" = off ]; then
+			ip link set "to$number" down # first, so that no connection is closed
+			ip netns pids "n$number" | xargs kill -KILL || true # some end by themselves
+		else
+			ip link set "to$number" up
+			boot "n$number"
+		fi
+	done
 }
 
 mount -t tmpfs -o mode=755 none /run
@@ -96,6 +108,7 @@ SchedulerParameters=sched_interval=1,batch_sched_delay=0
 # The strictest setting: one task's exit ends the others.
 KillOnBadExit=1
 SlurmdTimeout=30
+ReturnToService=2
 NodeName=n[1-3] NodeAddr=10.35.0.[1-3] CPUs=2 RealMemory=2000
 PartitionName=all Nodes=ALL Default=YES MaxTime=INFINITE State=UP
 CONF
@@ -108,8 +121,8 @@ for number in 1 2 3; do node "$number"; done
 idle() { [ "$(sinfo --noheader --Node --format=%t | grep -cx idle)" -eq 3 ]; }
 await idle
 mkfifo --mode=666 "$lab/power"
-power_off &
+switch_power &
 disown -a
 cd "$lab/home"
 setpriv --reuid "$uid" --regid "$uid" --clear-groups \
-	env -i HOME="$lab/home" USER="$user" PATH="$lab/bin:/usr/bin:/bin" SLURM_CONF="$SLURM_CONF" POWER_OFF="$lab/power" "$@"
+	env -i HOME="$lab/home" USER="$user" PATH="$lab/bin:/usr/bin:/bin" SLURM_CONF="$SLURM_CONF" POWER="$lab/power" "$@"

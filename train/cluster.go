@@ -28,6 +28,8 @@ import (
 	"convoy/worker"
 )
 
+const copying = "copying into the run's folder"
+
 // pauseLimit is how long an interrupted run may take to save its state.
 const pauseLimit = 2 * time.Minute
 
@@ -36,6 +38,8 @@ type localCluster struct {
 	*client.Client
 	// life ends only if the cluster fails, so jobs can be saved after an interrupt.
 	life context.Context
+	// replicated says that other processes, which see the run's folder, may join as replicas.
+	replicated bool
 }
 
 // interrupted reports whether ctx, a context from withCluster, has ended while the cluster works.
@@ -75,7 +79,7 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 			ctx, cancel := context.WithCancel(life)
 			defer cancel()
 			defer context.AfterFunc(watching, cancel)()
-			copied := func(p client.Progress) { s.emit(Progress{"copying into the run's folder", "bytes", p.Done, p.Total}) }
+			copied := func(p client.Progress) { s.emit(Progress{copying, "bytes", p.Done, p.Total}) }
 			own, err := client.Dial(server.Addr(), client.Options{Dialer: server.Dial, Keys: cfg.Keys, Progress: copied})
 			if err != nil {
 				return err
@@ -84,7 +88,7 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 				err = s.invite(life, own, authority)
 			}
 			if err == nil {
-				err = do(ctx, localCluster{own, life})
+				err = do(ctx, localCluster{own, life, cfg.Replicated})
 			}
 			return errors.Join(err, own.Close())
 		}

@@ -15,6 +15,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/cluster/place"
 	"convoy/internal/cluster/shardstore"
+	"convoy/internal/jobs/source"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
@@ -23,7 +24,8 @@ import (
 )
 
 // A run reads an imported set in S3 where it lies. Its folder then has the set's manifest and
-// place, but no shards.
+// place, but no shards. A distributed run does the same with an imported folder, and makes its own
+// store the place of any other set. So its other replicas copy no set.
 
 // placesOf returns where the sets of the run in dir lie, by manifest.
 func placesOf(dir string) (map[digest.Sum]string, error) {
@@ -36,10 +38,14 @@ func (d *runData) allow(cfg *coordinator.Config) error {
 	known, err := placesOf(d.dir)
 	cfg.Places = slices.AppendSeq(cfg.Places, maps.Values(known))
 	for _, f := range d.files {
-		if objects.IsAddress(f.Data.Dir) {
+		if objects.IsAddress(f.Data.Dir) || cfg.Replicated && f.Data.Dir != "" && data.IsImported(f.Data.Dir) {
 			cfg.Places = append(cfg.Places, f.Data.Dir)
 		}
 	}
+	if cfg.Replicated {
+		cfg.Places = append(cfg.Places, ownPlace(d.dir))
+	}
+	d.restoreOwn(known)
 	if d.movedTo != "" {
 		cfg.Places = append(cfg.Places, d.movedTo)
 		d.moving.Store(true)
@@ -51,6 +57,50 @@ func (d *runData) allow(cfg *coordinator.Config) error {
 		}
 	}
 	return err
+}
+
+func ownPlace(dir string) string { return place.Spellings(filepath.Join(dir, rundir.Data))[0] }
+
+// placeSets puts the sets of a distributed run into its store, unless they have a place.
+func (s *session) placeSets(ctx context.Context, c localCluster, jobs ...source.Job) error {
+	for _, j := range jobs {
+		set := j.Upload()
+		if !c.replicated || set == nil || set.Place != "" {
+			continue
+		}
+		store, err := data.OpenStore(ownPlace(s.Dir))
+		if err != nil {
+			return err
+		}
+		var done int64
+		for _, shard := range set.Manifest.Shards {
+			b, err := set.Shard(shard)
+			if err = cmp.Or(err, ctx.Err()); err == nil {
+				err = store.Put(shard.Digest(), b)
+			}
+			if err != nil {
+				return fmt.Errorf("copy %s into the run's folder: %w", set.Manifest.Title(), err)
+			}
+			done += int64(shard.Bytes)
+			s.emit(Progress{copying, "bytes", done, set.Manifest.Bytes()})
+		}
+		set.Place = ownPlace(s.Dir)
+	}
+	return nil
+}
+
+// restoreOwn makes the shards again that a set lacks whose place is the run's own store.
+func (d *runData) restoreOwn(known map[digest.Sum]string) {
+	for sum, at := range known {
+		store, err := d.store()
+		if err != nil || at != ownPlace(d.dir) {
+			continue
+		}
+		m, _ := store.Manifest(sum) // without it no shard is lacking, and a worker restores it
+		for _, shard := range store.Lacking(m) {
+			_, _ = d.restoreShard(store, shard.Digest()) // the step that needs it reports that it is missing
+		}
+	}
 }
 
 // takeMove removes the override that names a new place for the set of the run in dir.

@@ -140,7 +140,7 @@ func (r *run) begin(ctx context.Context, c localCluster) (*api.JobStatus, error)
 	defer j.Close()
 	r.about = runs.AboutSet(j.Set)
 	err := errors.Join(
-		keepOrigins(r.Dir, j),
+		keepOrigins(r.Dir, j), r.placeSets(ctx, c, j),
 		runs.WriteRecord(r.Dir, j.File.YAML()),
 		runs.WriteJSONFile(filepath.Join(r.Dir, rundir.About), r.about))
 	if err != nil {

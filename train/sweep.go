@@ -3,6 +3,7 @@ package train
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"runtime"
@@ -179,7 +180,7 @@ func (s *sweepRun) begin(ctx context.Context, c localCluster, planned job.Sweep)
 		}
 	}
 	defer opened.Close()
-	if err := keepOrigins(s.Dir, opened.Jobs...); err != nil {
+	if err := errors.Join(keepOrigins(s.Dir, opened.Jobs...), s.placeSets(ctx, c, opened.Jobs...)); err != nil {
 		return nil, err
 	}
 	return c.SubmitSweep(ctx, opened.Submission(s.plan.RequestID, ""))

@@ -34,6 +34,8 @@ submit() { id=$(sbatch --parsable --output="$1.out" "${@:2}" "$batch" "${job[@]}
 
 gone() { [ -z "$(squeue --noheader --jobs="$1")" ]; }
 
+restarted() { scontrol show job "$1" | grep -q Restarts=1; }
+
 # ends ID CODE
 ends() {
 	await "end of job $1" gone "$1"
@@ -145,13 +147,13 @@ offline() {
 	say "nodes without internet say how to fill the cache"
 }
 
-# The first node also runs the batch script, so Slurm requeues the job. That node stays off.
+# The first node also runs the batch script, so Slurm requeues the job.
 power() {
-	submit power --nodes=2-3
-	says power '3 tasks on 3 nodes'
+	submit power
 	replicated power
-	echo 1 >"$POWER_OFF"
-	says power '2 tasks on 2 nodes'
+	echo off 1 >"$POWER"
+	await "requeue of job $id" restarted "$id"
+	echo on 1 >"$POWER"
 	ends "$id" 0
 	same power
 	say "a job whose first node loses its power gives the digest"

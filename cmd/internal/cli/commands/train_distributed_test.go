@@ -142,6 +142,10 @@ func TestDistributedRun(t *testing.T) {
 	b.job = append(b.job, "--epochs", "30")
 	tasks := b.srun(3, "--set", "workers.min=3")
 	tasks[0].prints(threeReplicas)
+	stores, _ := filepath.Glob(filepath.Join(b.tmp, "*", "task*", rundir.Data, "manifests", "*"))
+	if copies, _ := filepath.Glob(filepath.Join(b.tmp, "*", "task*", rundir.Data, "shards", "*")); len(stores) != 2 || len(copies) > 0 {
+		t.Errorf("the other replicas have the manifests %q and the shards %q", stores, copies)
+	}
 	b.release()
 	output := exitWith(t, 0, tasks...)
 	mustFind(t, `(?s)"workers_used": {\s+"r1-task1-.*"r1-task2-.*"r1-w1"`, output)
@@ -155,6 +159,30 @@ func TestDistributedRun(t *testing.T) {
 	}
 	mustFind(t, `has a run with other settings \(seed is 1, not 2\)`, exitWith(t, 2, b.srun(3, "--set", "workers.min=3", "--seed", "2")...))
 	mustFind(t, `workers.min is 3, not 1`, exitWith(t, 2, b.srun(1)...)) // a flag that is left out counts too
+}
+
+// No replica stores an imported set, and the run can be moved.
+func TestDistributedImportedSet(t *testing.T) {
+	skip.LongStory(t)
+	b, set := newBatch(t), filepath.Join(t.TempDir(), "set")
+	imported := runBeside(t, "coordinator data import "+b.job[slices.Index(b.job, "--data-dir")+1]+" --out "+set)
+	if imported.wait(); imported.err != nil {
+		t.Fatal(imported.err)
+	}
+	b.job = []string{"train", "--data", set, "--batch", "16", "--epochs", "60", "--threads", "1", "-o", "json"}
+	tasks := b.srun(3)
+	tasks[0].prints(threeReplicas)
+	signalAll(t, syscall.SIGTERM, tasks...)
+	exitWith(t, 130, tasks...)
+	if shards, _ := os.ReadDir(filepath.Join(b.dir, rundir.Data, "shards")); len(shards) > 0 {
+		t.Errorf("the run's folder has %d shards", len(shards))
+	}
+	if err := os.Rename(b.dir, b.dir+"-moved"); err != nil {
+		t.Fatal(err)
+	}
+	b.dir += "-moved"
+	b.release()
+	b.hasDigestOfTrain(exitWith(t, 0, b.srun(2)...))
 }
 
 func TestDistributedRefusals(t *testing.T) {
@@ -219,6 +247,10 @@ func TestDistributedRequeue(t *testing.T) {
 		if err != nil || !rundir.Exists(rundir.CheckpointAt(job, saved)) {
 			t.Fatalf("no checkpoint of step %d: %v", saved, err)
 		}
+	}
+	shards, _ := filepath.Glob(filepath.Join(b.dir, rundir.Data, "shards", "*"))
+	if len(shards) == 0 || os.Remove(shards[0]) != nil {
+		t.Fatalf("no shard to lose: %q", shards)
 	}
 	b.release()
 	b.hasDigestOfTrain(exitWith(t, 0, b.srun(3)...))

@@ -94,7 +94,7 @@ func (g *guest) obey(n notice, l *link, owner Task) error {
 	}
 	if n.Replica != "" && n.Replica != g.requested && g.replica.name == "" {
 		g.requested = n.Replica
-		g.replica.start(n.Replica, func(ctx context.Context) error { return g.replicate(ctx, n.Replica, hostOf(l.LocalAddr()), addresses) })
+		g.replica.start(n.Replica, func(ctx context.Context) error { return g.replicate(ctx, n, hostOf(l.LocalAddr()), addresses) })
 	}
 	if g.client != nil && !slices.Equal(addresses, g.addresses) && !g.learn(addresses) {
 		g.stopWorkers()
@@ -105,7 +105,7 @@ func (g *guest) obey(n notice, l *link, owner Task) error {
 	cl, err := client.Dial(strings.Join(addresses, ","), client.Options{Keys: g.ring})
 	if err == nil {
 		g.client = cl
-		g.workers.start("workers", func(ctx context.Context) error { return g.work(ctx, cl, n.Workers) })
+		g.workers.start("workers", func(ctx context.Context) error { return g.work(ctx, cl, n) })
 	}
 	return err
 }
@@ -140,9 +140,9 @@ func (g *guest) open() (err error) {
 }
 
 // work runs as many workers as the owner, if this task has the cores.
-func (g *guest) work(ctx context.Context, cl *client.Client, owners int) error {
+func (g *guest) work(ctx context.Context, cl *client.Client, n notice) error {
 	cores := runtime.GOMAXPROCS(0)
-	workers := cmp.Or(g.Workers, max(1, min(owners, cores)))
+	workers := cmp.Or(g.Workers, max(1, min(n.Workers, cores)))
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { cl.KeepUp(ctx); return nil })
 	for range workers {
@@ -151,7 +151,7 @@ func (g *guest) work(ctx context.Context, cl *client.Client, owners int) error {
 		cfg := worker.Config{
 			ID: id, Cluster: runs.ClusterName, Threads: cmp.Or(g.Threads, cores/workers, 1), Beside: workers,
 			Cache: filepath.Join(g.scratch, "cache"), CacheBytes: cli.DefaultCacheBytes, Features: compute.NewKept(g.FeatureMemory / int64(workers)),
-			Keys: g.ring, Replicas: cl.Connections, Log: g.log.With(zap.String("worker", id)),
+			Places: n.Places, Keys: g.ring, Replicas: cl.Connections, Log: g.log.With(zap.String("worker", id)),
 		}
 		group.Go(func() error { return runWorker(ctx, cl, cfg) })
 	}
@@ -172,12 +172,13 @@ func runWorker(ctx context.Context, cl *client.Client, cfg worker.Config) error 
 }
 
 // replicate runs a replica at an address of this node, until the owner removes it from the cluster.
-func (g *guest) replicate(ctx context.Context, name, host string, join []string) (err error) {
+func (g *guest) replicate(ctx context.Context, n notice, host string, join []string) (err error) {
+	name := n.Replica
 	dir := filepath.Join(g.scratch, name)
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	cfg := coordinator.Config{
 		ID: name, Cluster: runs.ClusterName, Release: cli.Release(), Dir: dir, OnePort: true, Listen: net.JoinHostPort(host, "0"),
-		Join: join, Embedded: &embedded.Options{}, Log: g.log,
+		Join: join, Places: n.Places, Embedded: &embedded.Options{}, Log: g.log,
 	}
 	authority, err := keys.OpenAuthority(filepath.Join(g.Dir, rundir.Authority))
 	if err == nil {

@@ -6,7 +6,10 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,7 +17,9 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/coordinator"
+	"convoy/internal/cluster/shardstore"
 	"convoy/internal/runs"
+	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/sleep"
 	"convoy/train"
@@ -151,7 +156,11 @@ func (s *session) rejoin() error {
 }
 
 func (s *session) invite(workers int) {
-	s.guests.change(func() { s.guests.common.Address, s.guests.common.Workers = s.address, workers })
+	places, _ := shardstore.Places(filepath.Join(s.Dir, rundir.Data)) // without them, the guests ask this task for data
+	s.guests.change(func() {
+		n := &s.guests.common
+		n.Address, n.Workers, n.Places = s.address, workers, slices.Sorted(maps.Values(places))
+	})
 }
 
 // replicated keeps the replicas while train runs, and then brings all that they have into the folder.

@@ -26,10 +26,11 @@ type report struct {
 // notice is what the owner tells a guest, at first and after each change.
 type notice struct {
 	Cluster   cluster
-	Address   string // of the owner's coordinator, "" until it trains
-	Workers   int    // how many the owner runs
-	Replica   string // the name of a replica that the guest is to run, or ""
-	Dismissed bool   // the run goes on without the guest
+	Address   string   // of the owner's coordinator, "" until it trains
+	Workers   int      // how many the owner runs
+	Places    []string // where the run's data sets lie
+	Replica   string   // the name of a replica that the guest is to run, or ""
+	Dismissed bool     // the run goes on without the guest
 	End       *outcome
 }
 
