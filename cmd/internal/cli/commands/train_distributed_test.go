@@ -192,7 +192,8 @@ func TestDistributedRefusals(t *testing.T) {
 		`at least 3 workers`:               {"--set", "workers.min=3"},
 		`give the port 0`:                  {"--listen", "127.0.0.1:7070"},
 		`leave out --share`:                {"--share"},
-		`needs --out`:                      {"--out", ""},
+		`--epochs needs --out`:             {"--out", "", "--resume", b.dir},
+		`--distributed needs --out`:        {"--out", ""},
 		`missing`:                          {"--data-dir", filepath.Join(b.tmp, "missing")},
 	} {
 		mustFind(t, pattern, exitWith(t, 2, b.srun(2, flags...)...))

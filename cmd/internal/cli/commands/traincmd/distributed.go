@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -48,7 +50,7 @@ func (f *trainFlags) runTask(c *cobra.Command, o train.Options) error {
 		now, o := *f, o
 		if repeats, err := asked.repeats(ctx, c, t.Dir); err != nil {
 			return err
-		} else if repeats {
+		} else if repeats && f.out != "" {
 			now, o.Dir = trainFlags{resume: t.Dir, output: f.output, monitor: f.monitor}, ""
 		}
 		err := now.train(ctx, c, o, share)
@@ -67,8 +69,8 @@ func (f *trainFlags) checkTask() (string, error) {
 	switch {
 	case f.out == "" && f.resume == "":
 		return "", failure.Usagef("--distributed needs --out: name a folder that all nodes share, such as runs/a")
-	case f.out == "" && (len(f.job.Overrides()) > 0 || f.job.File != "" || f.sweep != ""):
-		return "", failure.Usagef("--distributed --resume takes no settings: leave them out, or give --out a folder in which to train a finished run further")
+	case f.out == "" && slices.ContainsFunc(f.job.Overrides(), func(o string) bool { return strings.HasPrefix(o, "epochs=") }):
+		return "", failure.Usagef("--distributed --resume with --epochs needs --out: name a folder in which to train the finished run further")
 	case s.on || s.advertise != "":
 		return "", failure.Usagef("--distributed finds its machines by itself: leave out --share and --advertise")
 	case s.listen == "":

@@ -33,7 +33,7 @@ type request struct {
 // request reads the files that the flags name.
 func (f *trainFlags) request() (r request, err error) {
 	if f.out == "" {
-		return r, nil // --resume, without settings
+		return r, nil // --resume checks its settings itself
 	}
 	given := slices.Concat([]string{f.resume}, f.job.Overrides())
 	for _, path := range []string{f.job.File, f.sweep} {
