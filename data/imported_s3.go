@@ -37,7 +37,8 @@ func isImportedInS3(ctx context.Context, address string) (bool, error) {
 		return true, nil
 	case has(store.Shards) || has(store.Packs):
 		return false, fmt.Errorf("%s has an imported set without its manifest: wait for the import or the copy to finish, or repeat it", address)
-	case errors.Is(files.Err(), objects.ErrCredentials): // they may suffice to read a single file
+	case files.Err() != nil && !errors.Is(files.Err(), objects.ErrUnreachable):
+		// The address itself may be readable, as a single file. If not, the error should name it.
 		alone := bucket.New(ctx, 0, "")
 		_, _ = alone.Stat(dir)
 		return false, errors.Join(alone.Err(), alone.Close())

@@ -198,6 +198,9 @@ case_mistakes() {
 	refused 'has no bucket "other"' coordinator train --data s3://other/photos
 	refused 'has no bucket "other"' coordinator data import photos -o s3://other/photos
 	refused "there is no object at or below s3://sets/fotos" coordinator train --data s3://sets/fotos
+	refused "has no server or credentials" coordinator train --data "s3://$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY@sets/photos"
+	refused "name a folder in place of s3://sets/run" coordinator train --out s3://sets/run
+	refused "not read from S3" coordinator model predict runs/folder s3://sets/photos
 	AWS_SECRET_ACCESS_KEY=convoy-test-secret-2 refused "rejects the credentials" coordinator train --data s3://sets/photos
 	AWS_ACCESS_KEY_ID=CONVOYTESTKEY2 refused "rejects the credentials" coordinator data check s3://sets/photos
 	AWS_ACCESS_KEY_ID='' refused "none were found" coordinator data import s3://sets/photos -o unwritten

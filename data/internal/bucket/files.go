@@ -42,9 +42,13 @@ type Files struct {
 func New(ctx context.Context, memory int64, scratch string) *Files {
 	f := &Files{listed: map[string]*node{}}
 	f.ctx, f.stop = context.WithCancel(ctx)
-	f.client = sync.OnceValues(func() (*objects.Client, error) { return objects.New(f.ctx, objects.Config{}) })
+	f.client = sync.OnceValues(func() (*objects.Client, error) { return connect(f.ctx) })
 	f.blocks = newCache(memory, scratch, f.fetch)
 	return f
+}
+
+func connect(ctx context.Context) (*objects.Client, error) {
+	return objects.New(ctx, objects.Config{Trouble: objects.TroubleOf(ctx)})
 }
 
 // Err returns why a request has failed. Check it after reading: a reader may have taken such a file

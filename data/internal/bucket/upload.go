@@ -39,7 +39,7 @@ func NewUpload(ctx context.Context, address string, isLeftover func(name string)
 		return nil, err
 	}
 	u := &Upload{to: addressOf(path), isLeftover: isLeftover}
-	if u.client, err = objects.New(ctx, objects.Config{}); err != nil {
+	if u.client, err = connect(ctx); err != nil {
 		return nil, err
 	}
 	if u.before, err = u.leftovers(ctx); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/internal/system/junkfiles"
+	"convoy/internal/system/objects"
 )
 
 // WalkedImage is data.Image.
@@ -79,6 +80,8 @@ func (w *walker) root(path string) {
 	before := w.count
 	info, err := os.Stat(path)
 	switch {
+	case err != nil && objects.IsAddress(path):
+		w.fail(path, errors.New("images to predict are not read from S3: copy them to a folder"))
 	case err == nil && info.IsDir():
 		if w.search(path); w.count == before {
 			w.fail(path, fmt.Errorf("folder %s has no images: name an image file", path))

@@ -253,6 +253,11 @@ func (o Opener) scratch() string {
 // chooseData decides whether f names a built-in set, a fetched set or a folder.
 func chooseData(f *job.File) error {
 	d := &f.Data
+	for _, given := range []string{d.Name, d.Dir, d.Table.Path, d.Layout.TrainFrom, d.Layout.ValFrom, d.Layout.TestFrom} {
+		if _, err := objects.Parse(Expanded(given)); err != nil && objects.IsAddress(given) {
+			return err // f.Errorf would quote a password
+		}
+	}
 	if name := strings.ToLower(d.Name); data.Builtin(name) {
 		d.Name = name
 	}

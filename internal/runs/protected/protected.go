@@ -14,6 +14,7 @@ import (
 	"convoy/data"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/keys"
 )
@@ -82,10 +83,14 @@ func By(place string) string {
 }
 
 // CheckFolder returns an error if a folder that a command will fill belongs to a run, a sweep, an
-// imported set, a key or a coordinator. These commands replace no files.
+// imported set, a key or a coordinator. These commands replace no files. It also rejects an s3://
+// address, which would become a folder called s3:.
 func CheckFolder(path string) error {
 	if path == "" {
 		return nil
+	}
+	if objects.IsAddress(path) {
+		return failure.Usagef("only `coordinator data import` writes to S3: name a folder in place of %s, and copy it there afterwards", platform.Quote(path))
 	}
 	place, err := Resolve(path)
 	if owner := By(place); err == nil && owner != "" { // the command reports other errors

@@ -37,16 +37,21 @@ type Config struct {
 	Patience time.Duration
 	// Stall is the time without data after which a connection counts as lost; default 30 s.
 	Stall time.Duration
-	// Trouble is told once for each outage that requests are being repeated. The default is the
-	// function of WithTrouble, if there is one.
+	// Trouble is told once for each outage that requests are being repeated. It may be nil.
 	Trouble func(why error)
 }
 
 type troubleKey struct{}
 
-// WithTrouble gives a Config.Trouble to the clients that a library makes with the returned context.
+// WithTrouble carries a command's Config.Trouble through the public API of package data.
 func WithTrouble(ctx context.Context, trouble func(why error)) context.Context {
 	return context.WithValue(ctx, troubleKey{}, trouble)
+}
+
+// TroubleOf returns the function of WithTrouble, or nil.
+func TroubleOf(ctx context.Context) func(why error) {
+	trouble, _ := ctx.Value(troubleKey{}).(func(error))
+	return trouble
 }
 
 // Client talks to the store that the environment names. It is safe for concurrent use.
@@ -63,9 +68,6 @@ type Client struct {
 // requests are not signed, which public buckets allow.
 func New(ctx context.Context, c Config) (*Client, error) {
 	c.Patience, c.Stall = cmp.Or(c.Patience, 2*time.Minute), cmp.Or(c.Stall, 30*time.Second)
-	if c.Trouble == nil {
-		c.Trouble, _ = ctx.Value(troubleKey{}).(func(error))
-	}
 	transport := awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
 		t.MaxIdleConns, t.MaxIdleConnsPerHost = connections, connections
 	})

@@ -113,7 +113,7 @@ func (c *Client) explain(err error, verb string, at Address, signed bool) error 
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return fail(ErrRefused, at, "%s does not use TLS: begin AWS_ENDPOINT_URL with http://", c.server)
 	}
-	return fail(ErrUnreachable, at, "%s does not answer (%v)", c.server, cause(err))
+	return fail(ErrUnreachable, Address{Bucket: at.Bucket}, "%s does not answer (%v)", c.server, cause(err))
 }
 
 // cause returns an error of the network without the SDK's layers and the request's URL.

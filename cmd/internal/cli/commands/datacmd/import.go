@@ -1,7 +1,6 @@
 package datacmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -86,7 +85,11 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 	if f.out.Path == "" {
 		return failure.Usagef("data import writes a folder: name one with -o, for example -o %s", platform.Quote(filepath.Join("sets", filepath.Base(from))))
 	}
-	if err := cmp.Or(f.parse(), protected.CheckFolder(f.out.Path)); err != nil {
+	err := f.parse()
+	if err == nil && !objects.IsAddress(f.out.Path) {
+		err = protected.CheckFolder(f.out.Path)
+	}
+	if err != nil {
 		return failure.Usage(err)
 	}
 	meter := progress.NewStages(c)
