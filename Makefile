@@ -134,7 +134,7 @@ generated: ## generated code is what its sources generate
 	$(STATIC) tools/generated.sh
 
 .PHONY: manifests
-manifests: build ## the files for Kubernetes and systemd fit the API's types and the programs; man pages
+manifests: build bin/helm ## the chart and the files for Kubernetes and systemd fit the API's types and the programs; man pages
 	go -C tools test -vet=off -count=1 -gcflags "k8s.io/...=-l -N -dwarf=false" ./...
 
 .PHONY: released
@@ -228,22 +228,24 @@ compose-upgrade: build ## the volumes of the released Compose cluster open; need
 	tools/need.sh dockerd:docker.io iptables ip:iproute2 $(filter docker-compose,$(COMPOSE))
 	COMPOSE="$(COMPOSE)" $(ENGINE) deploy/compose-test.sh 6ad6f9c3
 
-bin/seaweedfs:
-	@command -v micromamba >/dev/null || { echo "install micromamba, which fetches SeaweedFS from conda-forge"; exit 1; }
-	micromamba create --yes --quiet --prefix "$(CURDIR)/$@" --override-channels --channel conda-forge seaweedfs=4.18 || { rm -rf $@; exit 1; }
+bin/helm: CONDA := kubernetes-helm=4
+bin/kubernetes: CONDA := kubernetes-server=1.34 kubernetes-client=1.34 etcd coredns
+bin/seaweedfs: CONDA := seaweedfs=4.18
+bin/helm bin/kubernetes bin/seaweedfs:
+	@command -v micromamba >/dev/null || { echo "install micromamba, which fetches $(CONDA) from conda-forge"; exit 1; }
+	micromamba create --yes --quiet --prefix "$(CURDIR)/$@" --override-channels --channel conda-forge $(CONDA) || { rm -rf $@; exit 1; }
 
 .PHONY: s3-test
 s3-test: build bin/seaweedfs ## data sets in a real S3 server, through its restart and a changed object
 	tools/need.sh curl
 	tools/s3-test.sh
 
-bin/kubernetes:
-	@command -v micromamba >/dev/null || { echo "install micromamba, which fetches Kubernetes from conda-forge"; exit 1; }
-	micromamba create --yes --quiet --prefix "$(CURDIR)/$@" --override-channels --channel conda-forge \
-		kubernetes-server=1.34 kubernetes-client=1.34 etcd coredns || { rm -rf $@; exit 1; }
+.PHONY: kubernetes-manifests
+kubernetes-manifests: bin/helm ## deploy/kubernetes: generate the manifests from deploy/chart
+	deploy/manifests.sh deploy/kubernetes
 
 .PHONY: kubernetes-test
-kubernetes-test: build bin/kubernetes ## deploy/kubernetes on a real node, through the loss of a pod and a volume; needs root
+kubernetes-test: build bin/helm bin/kubernetes ## the chart and the manifests on a real node, through the loss of pods; needs root
 	tools/need.sh dockerd:docker.io iptables containerd runc /usr/lib/cni/bridge:containernetworking-plugins catatonit ip:iproute2 openssl
 	$(ENGINE) sh -c 'tools/go-image.sh convoy-go && CONVOY_GO_IMAGE=convoy-go deploy/images.sh bin/images.tar'
 	tools/node.sh deploy/kubernetes-test.sh

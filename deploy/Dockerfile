@@ -16,7 +16,7 @@ WORKDIR /src
 COPY . .
 ARG VERSION
 RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X convoy/cmd/internal/cli.version=$VERSION" \
-    -o /out/bin/ ./cmd/... ./internal/system/asowner
+    -o /out/bin/ ./cmd/... ./internal/system/asowner ./internal/system/mksecrets
 
 FROM scratch AS worker
 COPY --from=build --chown=65532:65532 /out/worker/ /
@@ -27,7 +27,7 @@ CMD ["--cache", "/cache"]
 
 FROM scratch AS coordinator
 COPY --from=build --chown=65532:65532 /out/coordinator/ /
-COPY --from=build /out/bin/coordinator /out/bin/asowner /
+COPY --from=build /out/bin/coordinator /out/bin/asowner /out/bin/mksecrets /
 USER 65532:65532
 EXPOSE 7070 7071 7075
 VOLUME /data

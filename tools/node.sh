@@ -1,15 +1,16 @@
 #!/bin/bash
 # tools/node.sh COMMAND... runs a command beside a Kubernetes of one node: etcd, the control
-# plane, a kubelet with containerd, cluster DNS and four local volumes. Pods must meet the
-# `restricted` level. There is no kube-proxy, so only headless services work, and no registry:
-# the command imports its images with `ctr`, among them convoy-pause for the pods' sandboxes.
+# plane, a kubelet with containerd, cluster DNS and eight local volumes. Pods must meet the
+# `restricted` level. There is no kube-proxy, so only headless services and that of the API work,
+# and no registry: the command imports its images with `ctr`, among them convoy-pause for the pods'
+# sandboxes.
 #
 # Node and command have their own namespaces, without a route out, and their own control
 # group. Both are gone afterwards. Needs root, and the programs that `make kubernetes-test`
 # installs; KUBERNETES names the folder of those from conda-forge.
 set -euo pipefail
 
-net=10.199.1
+net=10.199.1 services=10.199.2
 PATIENCE=${PATIENCE:-300} # seconds for what must happen next
 PATH=$(realpath "${KUBERNETES:-bin/kubernetes}")/bin:$PATH
 
@@ -94,6 +95,7 @@ isolate() {
 	ip link set lo up
 	ip link add pods type bridge
 	ip address add "$net.1/24" dev pods
+	ip address add "$services.1/32" dev pods # the API's service
 	ip link set pods up
 	unset {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
 }
@@ -126,7 +128,7 @@ control_plane() {
 	cat >"$KUBECONFIG" <<-YAML
 		---
 		{apiVersion: v1, kind: Config, current-context: node,
-		 clusters: [{name: node, cluster: {server: "https://$net.1:6443", certificate-authority: $work/apiserver.crt}}],
+		 clusters: [{name: node, cluster: {server: "https://$net.1", certificate-authority: $work/apiserver.crt}}],
 		 users: [{name: admin, user: {token: "$token"}}],
 		 contexts: [{name: node, context: {cluster: node, user: admin}}]}
 	YAML
@@ -136,12 +138,13 @@ control_plane() {
 		  {apiVersion: pod-security.admission.config.k8s.io/v1, kind: PodSecurityConfiguration, defaults: {enforce: restricted}}}]}
 	YAML
 	start etcd --data-dir "$work/etcd"
-	start kube-apiserver --etcd-servers http://127.0.0.1:2379 --advertise-address "$net.1" --cert-dir "$work" \
-		--service-cluster-ip-range 10.199.2.0/24 --token-auth-file "$work/tokens" --authorization-mode RBAC \
+	start kube-apiserver --etcd-servers http://127.0.0.1:2379 --advertise-address "$net.1" --secure-port 443 --cert-dir "$work" \
+		--service-cluster-ip-range "$services.0/24" --token-auth-file "$work/tokens" --authorization-mode RBAC \
 		--admission-control-config-file "$work/admission.yaml" --kubelet-preferred-address-types InternalIP \
 		--service-account-issuer node --service-account-{signing-,}key-file="$work/accounts.key"
 	await "API server" kubectl get --raw /readyz
-	start kube-controller-manager --kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port 0 --flex-volume-plugin-dir "$work/plugins"
+	start kube-controller-manager --kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port 0 --flex-volume-plugin-dir "$work/plugins" \
+		--root-ca-file "$work/apiserver.crt"
 	start kube-scheduler --kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port 0
 }
 
@@ -149,7 +152,7 @@ node() {
 	mkdir "$work/cni"
 	cat >"$work/cni/pods.conf" <<-JSON
 		{"cniVersion": "1.0.0", "name": "pods", "type": "bridge", "bridge": "pods",
-		 "ipam": {"type": "host-local", "ranges": [[{"subnet": "$net.0/24"}]]}}
+		 "ipam": {"type": "host-local", "ranges": [[{"subnet": "$net.0/24"}]], "routes": [{"dst": "$services.1/32", "gw": "$net.1"}]}}
 	JSON
 	cat >"$work/containerd.toml" <<-TOML
 		version = 2
@@ -193,12 +196,12 @@ volumes() {
 		{"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "kubernetes.io/no-provisioner",
 		 "metadata": {"name": "local", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}}
 	YAML
-	for volume in volume-{1..4}; do
+	for volume in volume-{1..8}; do
 		mkdir "$work/$volume"
 		cat <<-YAML
 			---
 			{apiVersion: v1, kind: PersistentVolume, metadata: {name: $volume}, spec: {
-			  storageClassName: local, capacity: {storage: 1Ti}, accessModes: [ReadWriteOnce], local: {path: $work/$volume},
+			  storageClassName: local, capacity: {storage: 1Ti}, accessModes: [ReadWriteOnce, ReadWriteMany], local: {path: $work/$volume},
 			  nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: Exists}]}]}}}}
 		YAML
 	done | kubectl create --filename -

@@ -1,3 +1,13 @@
+# Generated from deploy/chart by `make kubernetes-manifests`.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: coordinator
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: convoy-coordinator}
+---
 # Gives each coordinator a fixed name, such as coordinator-0.coordinators.
 apiVersion: v1
 kind: Service
@@ -13,15 +23,6 @@ spec:
     - {name: nats, port: 4222, targetPort: nats}
     - {name: routes, port: 6222, targetPort: routes}
     - {name: page, port: 7075, targetPort: page}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: coordinator
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app.kubernetes.io/name: convoy-coordinator}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -39,15 +40,16 @@ spec:
       labels: {app.kubernetes.io/name: convoy-coordinator}
     spec:
       automountServiceAccountToken: false
-      enableServiceLinks: false
       terminationGracePeriodSeconds: 30
+      enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -59,6 +61,10 @@ spec:
       containers:
         - name: coordinator
           image: convoy-coordinator
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           args:
             - serve
             - --id=$(POD_NAME)
@@ -99,17 +105,16 @@ spec:
             exec:
               command: [/coordinator, healthcheck, "--addr=127.0.0.1:7070"]
             timeoutSeconds: 5
-          resources: # no limit on CPU: a throttled leader delays every step
-            requests: {cpu: "1", memory: 4Gi}
-            limits: {memory: 4Gi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+          resources:
+            limits:
+              memory: 4Gi
+            requests:
+              cpu: "1"
+              memory: 4Gi
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tmp, mountPath: /tmp}
-            # The pods of a StatefulSet share one template, so each mounts all three keys.
+            # The pods of a StatefulSet share one template, so each mounts all coordinators' keys.
             - {name: key-0, mountPath: /keys/coordinator-0, readOnly: true}
             - {name: key-1, mountPath: /keys/coordinator-1, readOnly: true}
             - {name: key-2, mountPath: /keys/coordinator-2, readOnly: true}

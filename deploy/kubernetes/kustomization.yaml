@@ -1,5 +1,5 @@
-# A cluster of three coordinators and 1 to 8 workers. docs/guides/install.md shows how to make
-# the namespace and the secrets first.
+# A cluster of three coordinators and 1 to 8 workers. docs/guides/kubernetes.md shows how to
+# make the namespace and the secrets first.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: convoy

@@ -1,3 +1,4 @@
+# Generated from deploy/chart by `make kubernetes-manifests`.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -10,18 +11,23 @@ spec: # without replicas, which the autoscaler sets
       labels: {app.kubernetes.io/name: convoy-worker}
     spec:
       automountServiceAccountToken: false
-      enableServiceLinks: false
       terminationGracePeriodSeconds: 30
+      enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
       containers:
         - name: worker
           image: convoy-worker
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           args:
             - --addr=coordinator-0.coordinators:7070,coordinator-1.coordinators:7070,coordinator-2.coordinators:7070
             - --nats=coordinator-0.coordinators:4222,coordinator-1.coordinators:4222,coordinator-2.coordinators:4222
@@ -48,12 +54,11 @@ spec: # without replicas, which the autoscaler sets
           readinessProbe:
             tcpSocket: {port: metrics}
           resources:
-            requests: {cpu: "2", memory: 4Gi}
-            limits: {memory: 4Gi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+            limits:
+              memory: 4Gi
+            requests:
+              cpu: "2"
+              memory: 4Gi
           volumeMounts:
             - {name: cache, mountPath: /cache}
             - {name: tmp, mountPath: /tmp}

@@ -1,19 +1,17 @@
 // Package deploy checks the files of ../../deploy against Kubernetes' types, each other, and
-// the programs in ../../bin. `make manifests` builds those and runs it.
+// the programs in ../../bin. `make manifests` builds those, installs Helm there, and runs it.
 package deploy
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
 
-	apps "k8s.io/api/apps/v1"
-	autoscaling "k8s.io/api/autoscaling/v2"
 	core "k8s.io/api/core/v1"
-	policy "k8s.io/api/policy/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/json"
 	"sigs.k8s.io/yaml"
@@ -58,49 +56,29 @@ func TestDecodeIsStrict(t *testing.T) {
 	}
 }
 
-type cluster struct {
-	images       []string
-	service      core.Service
-	budget       policy.PodDisruptionBudget
-	coordinators apps.StatefulSet
-	workers      apps.Deployment
-	autoscaler   autoscaling.HorizontalPodAutoscaler
-}
-
-// load reads the files that the kustomization names, and wants each object once.
-func load(t *testing.T) (c cluster) {
-	var k struct {
-		meta.TypeMeta
-		Namespace string              `json:"namespace"`
-		Resources []string            `json:"resources"`
-		Images    []map[string]string `json:"images"`
-	}
-	must(t, decode(read(t, "deploy/kubernetes/kustomization.yaml"), &k))
-	for _, image := range k.Images {
-		c.images = append(c.images, image["name"])
-	}
-	missing := map[string]any{
-		"v1 Service": &c.service, "policy/v1 PodDisruptionBudget": &c.budget, "apps/v1 StatefulSet": &c.coordinators,
-		"apps/v1 Deployment": &c.workers, "autoscaling/v2 HorizontalPodAutoscaler": &c.autoscaler,
-	}
-	for _, file := range k.Resources {
-		for text := range strings.SplitSeq(read(t, "deploy/kubernetes/"+file), "\n---\n") {
-			var head meta.TypeMeta
-			must(t, yaml.Unmarshal([]byte(text), &head))
-			kind := head.APIVersion + " " + head.Kind
-			if missing[kind] == nil {
-				t.Fatalf("%s: unexpected %s", file, kind)
-			}
-			if err := decode(text, missing[kind]); err != nil {
-				t.Fatalf("%s: %s: %v", file, kind, err)
-			}
-			delete(missing, kind)
+// objects decodes the documents of a manifest. It wants exactly one for each key of into, which is
+// a kind, or a kind and a name.
+func objects(t *testing.T, manifest string, into map[string]any) {
+	t.Helper()
+	missing := maps.Clone(into)
+	for text := range strings.SplitSeq(manifest, "\n---\n") {
+		var head meta.PartialObjectMetadata
+		must(t, yaml.Unmarshal([]byte(text), &head))
+		kind := head.APIVersion + " " + head.Kind
+		if missing[kind] == nil {
+			kind += " " + head.Name
 		}
+		if missing[kind] == nil {
+			t.Fatalf("unexpected %s", kind)
+		}
+		if err := decode(text, missing[kind]); err != nil {
+			t.Fatalf("%s: %v", kind, err)
+		}
+		delete(missing, kind)
 	}
 	for kind := range missing {
 		t.Fatalf("there is no %s", kind)
 	}
-	return c
 }
 
 // checkCommand has the real program parse a command line, and looks up the flag of each variable.
