@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"convoy/cmd/internal/cli/commands"
+	_ "convoy/cmd/internal/glibc" // for batch systems that set ulimit
 )
 
 func main() { os.Exit(commands.Main()) }

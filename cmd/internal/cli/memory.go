@@ -24,12 +24,19 @@ const headroom = 20
 // leastHeadroom is for the shards and chunks that are allocated while a collection runs.
 const leastHeadroom = 16 << 20
 
+// memoryPerCore is the least memory for each core that Go uses. Each has a thread and caches in the
+// allocator, and may load a shard of the data set while the others load theirs.
+const memoryPerCore = 16 << 20
+
 // TendMemory makes Go collect garbage at a fixed amount instead of in proportion to the bytes
 // in use. A state and its gradients can take a gigabyte without any pointers to follow, and a
 // NATS server with an almost empty heap would collect a hundred times a step. It also sets a
 // memory limit below the machine's or the container's. It does not change GOGC or GOMEMLIMIT
-// if the user has set them.
+// if the user has set them. A small process on a large machine also gets fewer cores.
 func TendMemory() {
+	if cores := max(2, host.Memory()/memoryPerCore); cores < int64(runtime.GOMAXPROCS(0)) {
+		runtime.GOMAXPROCS(int(cores))
+	}
 	if limit := host.Memory(); os.Getenv("GOMEMLIMIT") == "" && limit < math.MaxInt64 {
 		debug.SetMemoryLimit(limit - max(limit/headroom, min(leastHeadroom, limit/4)))
 	}

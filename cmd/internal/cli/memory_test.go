@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"convoy/internal/system/host"
 	"convoy/internal/test/patience"
 )
 
@@ -13,6 +14,20 @@ func TestGarbageIsBounded(t *testing.T) {
 	for live, want := range map[uint64]int{0: 600, 1 << 20: 600, 8 << 20: 300, 24 << 20: 100, 96 << 20: 25, 1 << 40: 10} {
 		if got := percentFor(live); got != want {
 			t.Errorf("%d bytes in use: %d %%, want %d", live, got, want)
+		}
+	}
+}
+
+func TestCoresFitTheMemory(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "off") // so that only the cores change
+	defer runtime.SetDefaultGOMAXPROCS()
+	defer func(before func() int64) { host.Memory = before }(host.Memory)
+	for memory, want := range map[int64]int{1 << 20: 2, 96 << 20: 6, 1 << 30: 16} {
+		runtime.GOMAXPROCS(16)
+		host.Memory = func() int64 { return memory }
+		TendMemory()
+		if got := runtime.GOMAXPROCS(0); got != want {
+			t.Errorf("%d bytes: %d cores of 16, want %d", memory, got, want)
 		}
 	}
 }

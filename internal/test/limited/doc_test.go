@@ -1,3 +1,3 @@
-// Package limited runs the programs in real control groups, with no more memory than a job is
-// said to need. It needs Linux and the right to make a group, and is skipped otherwise.
+// Package limited runs the programs with no more memory than a job is said to need, in real control
+// groups and under ulimit. It needs Linux. Tests in groups are skipped without the right to make one.
 package limited

@@ -1,10 +1,8 @@
 package limited
 
 import (
-	"bytes"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -12,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"convoy/internal/system/host"
 	"convoy/internal/test/patience"
 )
 
@@ -84,32 +81,11 @@ func (g group) remove(t *testing.T) {
 	}
 }
 
-// A process runs alone in a group.
-type process struct {
-	group
-	name   string
-	cmd    *exec.Cmd
-	output bytes.Buffer
-	ended  chan struct{}
-	err    error // valid once it has ended
-	peak   int64 // likewise
-}
-
-// start runs a program with so many bytes of memory. The test's end kills it.
-func start(t *testing.T, name string, limit int64, args ...string) *process {
+// inGroup is a starter that limits a program with a control group.
+func inGroup(t *testing.T, name string, limit int64, args ...string) *process {
 	t.Helper()
-	p := &process{group: newGroup(t, limit), name: name, ended: make(chan struct{})}
-	enter := []string{"-c", `echo $$ >"$0" && exec "$@"`, filepath.Join(p.dir, "cgroup.procs")}
-	p.cmd = exec.Command("/bin/sh", append(enter, args...)...)
-	p.cmd.Env = append(os.Environ(), "GOMEMLIMIT=", "GOGC=")
-	p.cmd.Stdout, p.cmd.Stderr = &p.output, &p.output
-	must(t, p.cmd.Start())
-	go p.watch()
-	t.Cleanup(func() {
-		_ = p.cmd.Process.Kill() // it may have ended
-		<-p.ended
-	})
-	return p
+	g := newGroup(t, limit)
+	return start(t, name, g, fmt.Sprintf("echo $$ >'%s'", filepath.Join(g.dir, "cgroup.procs")), args)
 }
 
 var (
@@ -117,45 +93,16 @@ var (
 	killed    = regexp.MustCompile(`(?m)^oom_kill [1-9]`)
 )
 
-// watch samples the memory that the system cannot take back, until the process ends. The
-// kernel's own peak includes cached files.
-func (p *process) watch() {
-	defer close(p.ended)
-	exited := make(chan error)
-	go func() { exited <- p.cmd.Wait() }()
-	for tick := time.Tick(20 * time.Millisecond); ; {
-		select {
-		case p.err = <-exited:
-			return
-		case <-tick:
-		}
-		stat, _ := os.ReadFile(filepath.Join(p.dir, "memory.stat")) // the peak is only logged
-		if found := anonymous.FindSubmatch(stat); found != nil {
-			bytes, _ := strconv.ParseInt(string(found[1]), 10, 64)
-			p.peak = max(p.peak, bytes)
-		}
-	}
-}
+func (g group) allowed() int64 { return g.bytes }
 
-// check waits for the process's end, and requires that it ended well.
-func (p *process) check(t *testing.T) {
-	t.Helper()
-	<-p.ended
-	events, err := os.ReadFile(filepath.Join(p.dir, p.events))
-	must(t, err)
-	line := fmt.Sprintf("%s: at most %s of %s", p.name, host.Bytes(p.peak), host.Bytes(p.bytes))
-	if p.err != nil || killed.Match(events) {
-		t.Errorf("%s: %v\n%s\n%s", line, p.err, events, &p.output)
-		return
-	}
-	t.Log(line)
-}
+// used returns the memory that the system cannot take back. The kernel's own peak includes cached
+// files.
+func (g group) used(int) int64 { return number(filepath.Join(g.dir, "memory.stat"), anonymous) }
 
-// stop ends a server, and checks it.
-func (p *process) stop(t *testing.T) {
-	t.Helper()
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Errorf("%s has ended early", p.name)
+func (g group) exceeded() error {
+	events, err := os.ReadFile(filepath.Join(g.dir, g.events))
+	if killed.Match(events) {
+		return fmt.Errorf("killed for lack of memory:\n%s", events)
 	}
-	p.check(t)
+	return err
 }

@@ -74,7 +74,7 @@ func TestTheNeedSuffices(t *testing.T) {
 	newGroup(t, 1<<30)
 	for _, s := range shapes {
 		t.Run(s.name, func(t *testing.T) {
-			r := &run{shape: s, t: t, dir: t.TempDir(), bin: binaries.Build(t)}
+			r := &run{shape: s, t: t, dir: t.TempDir(), bin: binaries.Build(t), start: inGroup}
 			r.prepare()
 			if set := int64(s.train * s.side * s.side); s.name == "large set" && set < 2*r.need.Together(s.workers) {
 				t.Fatalf("a set of %d bytes is not large for %+v", set, r.need)
@@ -89,6 +89,7 @@ type run struct {
 	shape
 	t        *testing.T
 	dir, bin string
+	start    starter
 	need     models.Need
 	digest   string
 }
@@ -139,19 +140,20 @@ func digestIn(t *testing.T, text []byte) string {
 }
 
 func (r *run) trainLimited(t *testing.T) {
-	start(t, "train", r.need.Together(r.workers), append([]string{r.coordinator()}, r.training("limited")...)...).check(t)
+	must(t, os.RemoveAll(r.path("limited")))
+	r.start(t, "train", r.need.Together(r.workers), append([]string{r.coordinator()}, r.training("limited")...)...).check(t)
 	if got := r.digestOf(t, "limited"); got != r.digest {
 		t.Errorf("digest %s, want %s", got, r.digest)
 	}
 }
 
 func (r *run) clusterLimited(t *testing.T) {
-	addr, nats := testports.Address(t), testports.Address(t)
-	all := []*process{start(t, "coordinator", r.need.CoordinatorFor(r.workers),
-		r.coordinator(), "serve", "--data", r.path("data"), "--listen", addr, "--nats-listen", nats, "--http", "off")}
+	addr, nats, cache := testports.Address(t), testports.Address(t), t.TempDir()
+	all := []*process{r.start(t, "coordinator", r.need.CoordinatorFor(r.workers),
+		r.coordinator(), "serve", "--data", t.TempDir(), "--listen", addr, "--nats-listen", nats, "--http", "off")}
 	for range r.workers {
-		all = append(all, start(t, "worker", r.need.Worker,
-			filepath.Join(r.bin, "worker"), "--addr", addr, "--nats", nats, "--cache", r.path("cache"), "--threads", strconv.Itoa(r.threads)))
+		all = append(all, r.start(t, "worker", r.need.Worker,
+			filepath.Join(r.bin, "worker"), "--addr", addr, "--nats", nats, "--cache", cache, "--threads", strconv.Itoa(r.threads)))
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()

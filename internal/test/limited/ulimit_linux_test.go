@@ -1,0 +1,58 @@
+package limited
+
+import (
+	"fmt"
+	"os/exec"
+	"regexp"
+	"testing"
+
+	"convoy/internal/test/binaries"
+	"convoy/internal/test/skip"
+)
+
+// A ulimit is a bound that the shell sets.
+type ulimit struct {
+	flag  string
+	field *regexp.Regexp // finds the KiB that count in /proc/PID/status
+	bytes int64
+}
+
+func (u ulimit) allowed() int64 { return u.bytes }
+func (u ulimit) used(pid int) int64 {
+	return number(fmt.Sprintf("/proc/%d/status", pid), u.field) << 10
+}
+func (u ulimit) exceeded() error { return nil }
+
+// start runs a program as on a batch system's node with 256 cores and large stacks.
+func (u ulimit) start(t *testing.T, name string, args []string) *process {
+	t.Helper()
+	return start(t, name, u, fmt.Sprintf("export GOMAXPROCS=256 && ulimit -s 1048576 && ulimit %s %d", u.flag, u.bytes>>10+1), args)
+}
+
+// These starters set about the least limit that leaves the memory, according to docs/reference/memory.md.
+var ulimits = map[string]starter{
+	"-d": func(t *testing.T, name string, limit int64, args ...string) *process {
+		return ulimit{"-d", regexp.MustCompile(`VmData:\s*(\d+)`), limit * 5 / 2}.start(t, name, args)
+	},
+	"-v": func(t *testing.T, name string, limit int64, args ...string) *process {
+		return ulimit{"-v", regexp.MustCompile(`VmSize:\s*(\d+)`), 2*limit + 1400<<20}.start(t, name, args)
+	},
+}
+
+// TestTheNeedSufficesUnderUlimit trains on a set that does not fit. Its programs come from a
+// plain `go build`, which links the C library, and so needs more than the static ones of make.
+func TestTheNeedSufficesUnderUlimit(t *testing.T) {
+	skip.Long(t)
+	skip.Under(t, skip.Race|skip.Emulation, "it only starts the programs")
+	if out, err := exec.Command("/bin/sh", "-c", "ulimit -s 1048576").CombinedOutput(); err != nil {
+		t.Skipf("the stack's hard limit is too low: %s", out)
+	}
+	t.Setenv("TEST_BIN", "")
+	r := &run{shape: shapes[0], t: t, dir: t.TempDir(), bin: binaries.Build(t)}
+	r.prepare()
+	for flag, start := range ulimits {
+		r.start = start
+		t.Run("train"+flag, r.trainLimited)
+		t.Run("cluster"+flag, r.clusterLimited)
+	}
+}
