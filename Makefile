@@ -245,7 +245,7 @@ kubernetes-manifests: bin/helm ## deploy/kubernetes: generate the manifests from
 	deploy/manifests.sh deploy/kubernetes
 
 .PHONY: kubernetes-test
-kubernetes-test: build bin/helm bin/kubernetes ## the chart and the manifests on a real node, through the loss of pods; needs root
+kubernetes-test: build bin/helm bin/kubernetes ## the Indexed Job, the chart and the manifests on a real node, through the loss of pods; needs root
 	tools/need.sh dockerd:docker.io iptables containerd runc /usr/lib/cni/bridge:containernetworking-plugins catatonit ip:iproute2 openssl
 	$(ENGINE) sh -c 'tools/go-image.sh convoy-go && CONVOY_GO_IMAGE=convoy-go deploy/images.sh bin/images.tar'
 	tools/node.sh deploy/kubernetes-test.sh

@@ -4,14 +4,15 @@
 # run in one process. `make kubernetes-test` calls it within tools/node.sh, once bin has the
 # coordinator, Helm and images.tar. PARTS chooses among:
 #
+#   indexed    loses a worker's pod and pod 0, and is continued by a second Job
 #   chart      loses the leader's pod, is upgraded, uninstalled and installed again
 #   manifests  lose the leader's pod, then the next leader's pod with its volume
 #
-# The files differ from the shipped ones only in their requests, so that the pods fit two cores.
-# EPOCHS is the job's length.
+# The files differ from the shipped ones only in the job that they train, and in their resources, so
+# that the pods fit two cores. EPOCHS is the job's length.
 set -euo pipefail
 
-PARTS=${PARTS:-chart manifests}
+PARTS=${PARTS:-indexed chart manifests}
 EPOCHS=${EPOCHS:-8}
 PATIENCE=${PATIENCE:-300} # seconds for what must happen next
 top=$PWD
@@ -69,7 +70,7 @@ volume() { kube get pvc "data-$1" --output jsonpath='{.spec.volumeName}'; }
 
 # ask is the coordinator's command with JSON. A forwarded port ends with its pod.
 ask() {
-	kill -0 "$forward" 2>/dev/null || {
+	[ "$part" = indexed ] || kill -0 "$forward" 2>/dev/null || {
 		eval "$(shown "Without Helm" | grep port-forward)" >/dev/null 2>&1
 		forward=$!
 	}
@@ -95,12 +96,12 @@ past() {
 	[ "$step" -ge "$1" ]
 }
 
-# strike WHAT COMMAND... does something to the leader while the job runs.
+# strike WHAT POD COMMAND... does something to a pod while the job runs.
 strike() {
 	await "progress before $1" past $((step + 20))
 	[ "$phase" = running ] || die "the job ended before $1: raise EPOCHS"
-	say "$1, $leader, at step $step"
-	"${@:2}" "$leader" >>typed 2>&1
+	say "$1, $2, at step $step"
+	"${@:3}" "$2" >>typed 2>&1
 	await "answer after $1" past 0
 	await "progress after $1" past $((step + 20))
 }
@@ -126,16 +127,21 @@ submit() {
 	await "whole cluster" whole 2
 	say "three coordinators and two workers run"
 	job=$(coordinator job submit job.yaml 2>>typed) step=0
-	strike "the loss of the leader's pod" kube delete pod
+	strike "the loss of the leader's pod" "$leader" kube delete pod
 	await pause ask job pause "$job"
 	await "whole cluster with the new pod" whole 2
+}
+
+# finished waits until the job has finished.
+finished() {
+	phase= # ask again, since the last answer may be the cluster's
+	until [ "$phase" = finished ]; do await progress past $((step + 100)); done
 }
 
 # conclude waits for the job, and checks its result.
 conclude() {
 	local digest steps restarts
-	phase= # ask again, since the last answer was the cluster's
-	until [ "$phase" = finished ]; do await progress past $((step + 100)); done
+	finished
 	digest=$(field digest <answer) steps=$(field steps <answer)
 	await ledger ask job ledger "$job"
 	[ "$(wc -l <answer)" -eq "$steps" ] || die "the ledger has $(wc -l <answer) rows, want $steps"
@@ -143,6 +149,40 @@ conclude() {
 	restarts=$(kube get pods --output jsonpath='{..restartCount}')
 	[[ $restarts =~ ^0(\ 0)+$ ]] || die "containers were restarted: $restarts"
 	same "$digest" "$part.safetensors"
+}
+
+pod() { kube get pods --selector "batch.kubernetes.io/job-completion-index=$1" --output jsonpath='{.items[0].metadata.name}'; }
+printed() { kube logs "$(pod "$1")" | grep -E "$2" >&2; }
+is() { kube wait --for "condition=$1" --timeout 5s job/train >&2; }
+
+indexed() {
+	local index outcome
+	kubectl create namespace convoy >>typed
+	eval "$(shown "One run as an Indexed Job" | grep apply)" >>typed
+	await "bound volume" kube wait --for jsonpath=.status.phase=Bound --timeout 5s pvc/runs >/dev/null
+	job=$(kubectl get pv "$(kube get pvc runs --output jsonpath='{.spec.volumeName}')" --output jsonpath='{.spec.local.path}')/digits step=0
+	await "three replicas" printed 0 "has 3 replicas"
+	for index in 3 0; do
+		strike "the loss of pod $index" "$(pod "$index")" kube delete pod
+		await "new pod $index" printed "$index" "works for|step [0-9]"
+	done
+	[ -z "$(kube get job/train --output jsonpath='{.status.failed}')" ] || die "a deleted pod counts as a failure"
+	strike "the end of the Job" "$(pod 0)" follow "Continue the run"
+	finished
+	await "complete Job" is complete
+	same "$(field digest <answer)" "$job/model.safetensors"
+	eval "$(shown "One run as an Indexed Job" | grep logs)" >logs
+	grep -q "digest .*$(field digest <alone)" logs || die "no pod prints the digest: $(cat logs)"
+
+	follow "Continue the run"
+	await "complete Job for the finished run" is complete
+	printed 0 "digest .*$(field digest <alone)" 2>>typed && ! printed 0 "step [0-9].*left" || die "the Job did not return the finished result"
+	sed -i 's/- --epochs=.*/&0/' deploy/kubernetes-job/job.yaml
+	follow "Continue the run"
+	await "failed Job for other settings" is failed
+	outcome=$(kube get job/train --output jsonpath='{.status.conditions[?(@.type=="Failed")].reason}')
+	[ "$outcome" = PodFailurePolicy ] || die "wrong input has ended the Job by $outcome"
+	say "a third Job returns the result, and one with other settings fails"
 }
 
 # noted WORDS prints the command of the chart's notes that has these words.
@@ -181,7 +221,7 @@ manifests() {
 	forward=$!
 	submit
 	await resumption ask job resume "$job"
-	strike "the loss of the leader's volume" lose_volume
+	strike "the loss of the leader's volume" "$leader" lose_volume
 	await "whole cluster with the new volume" whole 2
 	say "all three vote again, and $leader leads"
 	conclude
@@ -195,6 +235,7 @@ done
 cp -r "$top/deploy" .
 sed -i 's/requests: {cpu: .*}/requests: {cpu: 300m, memory: 256Mi}/' deploy/chart/values.yaml
 sed -i '/requests:$/,+2{s/cpu: .*/cpu: 300m/; s/memory: .*/memory: 256Mi/}' deploy/kubernetes/*.yaml
+sed -i "s/limits: {cpu: .*}/limits: {cpu: 400m, memory: 512Mi}/; s/^\( *\)- --data=digits/&\n\1- --epochs=$EPOCHS/" deploy/kubernetes-job/job.yaml
 
 cat >job.yaml <<JOB
 name: kubernetes-test
