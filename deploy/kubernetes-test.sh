@@ -4,7 +4,7 @@
 # run in one process. `make kubernetes-test` calls it within tools/node.sh, once bin has the
 # coordinator, Helm and images.tar. PARTS chooses among:
 #
-#   indexed    loses a worker's pod and pod 0, and is continued by a second Job
+#   indexed    loses a worker's pod and pod 0, and is continued by a Job of two pods
 #   chart      loses the leader's pod, is upgraded, uninstalled and installed again
 #   manifests  lose the leader's pod, then the next leader's pod with its volume
 #
@@ -167,7 +167,9 @@ indexed() {
 		await "new pod $index" printed "$index" "works for|step [0-9]"
 	done
 	[ -z "$(kube get job/train --output jsonpath='{.status.failed}')" ] || die "a deleted pod counts as a failure"
+	sed -i -E 's/^( *(completions|parallelism|value): "?)4/\12/; s/cpu: 250m/cpu: 1/' deploy/kubernetes-job/job.yaml
 	strike "the end of the Job" "$(pod 0)" follow "Continue the run"
+	await "two tasks" printed 0 "2 tasks on 2 nodes"
 	finished
 	await "complete Job" is complete
 	same "$(field digest <answer)" "$job/model.safetensors"
@@ -235,7 +237,8 @@ done
 cp -r "$top/deploy" .
 sed -i 's/requests: {cpu: .*}/requests: {cpu: 300m, memory: 256Mi}/' deploy/chart/values.yaml
 sed -i '/requests:$/,+2{s/cpu: .*/cpu: 300m/; s/memory: .*/memory: 256Mi/}' deploy/kubernetes/*.yaml
-sed -i "s/limits: {cpu: .*}/limits: {cpu: 400m, memory: 512Mi}/; s/^\( *\)- --data=digits/&\n\1- --epochs=$EPOCHS/" deploy/kubernetes-job/job.yaml
+# The low limit also keeps the run from finishing before deleted pods are replaced.
+sed -i "s/limits: {cpu: .*}/limits: {cpu: 250m, memory: 512Mi}/; s/^\( *\)- --data=digits/&\n\1- --epochs=$EPOCHS/" deploy/kubernetes-job/job.yaml
 
 cat >job.yaml <<JOB
 name: kubernetes-test
