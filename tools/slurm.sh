@@ -107,7 +107,7 @@ SlurmdParameters=config_overrides
 SchedulerParameters=sched_interval=1,batch_sched_delay=0
 # The strictest setting: one task's exit ends the others.
 KillOnBadExit=1
-SlurmdTimeout=30
+SlurmdTimeout=60
 ReturnToService=2
 NodeName=n[1-3] NodeAddr=10.35.0.[1-3] CPUs=2 RealMemory=2000
 PartitionName=all Nodes=ALL Default=YES MaxTime=INFINITE State=UP

@@ -126,6 +126,7 @@ together() {
 	coordinator train --distributed "${job[@]}" --out runs/right &>second.out || code=$?
 	[ "$code" -eq 2 ] && grep -q 'is being trained by task 0 on n1' second.out || die "a second allocation gives the exit code $code"
 	for name in "${tasks[@]}"; do wait "$name" || die "a job on shared nodes has failed"; done
+	grep -q '"threads":1' runs/left/log.jsonl && grep -q '"threads":1' runs/left/tasks/task-1.jsonl || die "a task does not keep to its one core"
 	same left
 	same right
 	say "two jobs share their nodes, and a second allocation for one folder is refused"
@@ -140,6 +141,12 @@ sweep() {
 	say "a sweep gives the same winner"
 }
 
+memory() {
+	! srun --nodes=2 --mem=200 coordinator train --distributed --model alexnet --resize 224 --out runs/memory &>memory.out || die "AlexNet fits into 200 MiB"
+	grep -q 'needs about .* of memory' memory.out || die "a job that exceeds its memory is not refused"
+	say "a task keeps to its memory"
+}
+
 offline() {
 	local code=0
 	srun --nodes=2 coordinator train --distributed --weights timm/resnet18.a1_in1k --out runs/offline &>offline.out || code=$?
@@ -152,6 +159,7 @@ power() {
 	submit power
 	replicated power
 	echo off 1 >"$POWER"
+	await "takeover by another task" grep -q '"Host":"n[23]"' runs/power/tasks/convoy-claims/2
 	await "requeue of job $id" restarted "$id"
 	echo on 1 >"$POWER"
 	ends "$id" 0
@@ -161,5 +169,5 @@ power() {
 
 [ "$(id -u)" -ne 0 ] || die "run this as an ordinary user"
 coordinator train "${job[@]}" --out runs/plain &>plain.out
-[ $# -gt 0 ] || set -- start three requeued fewer killed together sweep offline power
+[ $# -gt 0 ] || set -- start three requeued fewer killed together sweep memory offline power
 for part; do "$part"; done

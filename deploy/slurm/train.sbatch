@@ -12,11 +12,12 @@
 #SBATCH --time=04:00:00
 #SBATCH --signal=USR1@120
 #SBATCH --requeue
-#SBATCH --no-kill
 #SBATCH --open-mode=append
 
-# The other tasks go on if one is lost. Some releases of srun do not inherit --cpus-per-task.
-srun --no-kill --kill-on-bad-exit=0 --wait=0 ${SLURM_CPUS_PER_TASK:+--cpus-per-task="$SLURM_CPUS_PER_TASK"} \
+# The other tasks go on if one is killed. If a node fails, Slurm requeues the job. Do not add --no-kill:
+# after the loss of the first node, such a job can stay idle until its time limit.
+# Some releases of srun do not inherit --cpus-per-task.
+srun --kill-on-bad-exit=0 --wait=0 ${SLURM_CPUS_PER_TASK:+--cpus-per-task="$SLURM_CPUS_PER_TASK"} \
 	coordinator train --distributed "$@"
 code=$?
 

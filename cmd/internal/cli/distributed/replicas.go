@@ -59,7 +59,8 @@ func (r *replicas) tend(ctx context.Context) error {
 	}
 	r.guests.dismissLeavers(r.members)
 	if own(status).GetStage() == voter {
-		wanted := r.guests.appoint()
+		r.guests.appoint()
+		wanted := r.guests.appointed()
 		r.tell(others, wanted)
 		arrange(ctx, r.client, status, wanted)
 	}
@@ -108,21 +109,29 @@ func arrange(ctx context.Context, cl *client.Client, status *api.ClusterStatus, 
 	}
 }
 
-// appoint asks the guests that are to run replicas, and returns the names of those.
-func (g *guests) appoint() (names []string) {
+// appoint tells the guests which of them are to run replicas.
+func (g *guests) appoint() {
 	g.change(func() {
 		chosen := choose(g.self.Node, slices.DeleteFunc(slices.Clone(g.visits), func(v *visit) bool { return v.Unfit != "" || g.leaves(v) }))
 		for _, v := range g.visits {
 			if !slices.Contains(chosen, v) {
 				v.replica = ""
-				continue
-			}
-			if v.replica == "" { // a replica that was removed never returns under its name
+			} else if v.replica == "" { // a replica that was removed never returns under its name
 				v.replica = fmt.Sprintf("task%d_%s", v.Task.Number, strings.ToLower(rand.Text()[:4]))
 			}
-			names = append(names, v.replica)
 		}
 	})
+}
+
+// appointed returns the names of the replicas that the guests are to run.
+func (g *guests) appointed() (names []string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, v := range g.visits {
+		if v.replica != "" {
+			names = append(names, v.replica)
+		}
+	}
 	return names
 }
 
@@ -147,18 +156,22 @@ func choose(ownNode int, fit []*visit) (chosen []*visit) {
 func (s *session) gather(ctx context.Context, cl *client.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, gatherLimit)
 	defer cancel()
+	// A replica that is about to add itself would go on trying after the cluster has ended.
+	expected, begun := s.guests.appointed(), time.Now()
 	for r := (replicas{session: s, client: cl}); ; {
 		status, err := cl.Cluster(ctx)
 		others := othersOf(status)
+		members := lists.Map(others, (*api.ReplicaStatus).GetId)
+		expected = slices.DeleteFunc(expected, func(name string) bool { return slices.Contains(members, name) || time.Since(begun) > askLimit })
 		switch {
 		case status.GetLeader() == "":
 			if r.leaderless() != nil {
 				return errNoMajority
 			}
-		case len(others) == 0:
+		case len(others)+len(expected) == 0:
 			return nil
 		default:
-			r.led, r.members = time.Now(), lists.Map(others, (*api.ReplicaStatus).GetId)
+			r.led, r.members = time.Now(), members
 			if err = s.hasCheckpoints(ctx, cl); err == nil && own(status).GetStage() == voter {
 				arrange(ctx, cl, status, nil)
 			}
