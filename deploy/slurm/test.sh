@@ -142,7 +142,8 @@ sweep() {
 }
 
 memory() {
-	! srun --nodes=2 --mem=200 coordinator train --distributed --model alexnet --resize 224 --out runs/memory &>memory.out || die "AlexNet fits into 200 MiB"
+	id=$(sbatch --parsable --output=memory.out --mem=200 "$batch" --model alexnet --out runs/memory)
+	ends "$id" 2
 	grep -q 'needs about .* of memory' memory.out || die "a job that exceeds its memory is not refused"
 	say "a task keeps to its memory"
 }

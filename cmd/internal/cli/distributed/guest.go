@@ -99,7 +99,8 @@ func (g *guest) obey(n notice, l *link, owner Task) error {
 	if g.client != nil && !slices.Equal(addresses, g.addresses) && !g.learn(addresses) {
 		g.stopWorkers()
 	}
-	if g.addresses = addresses; g.client != nil {
+	g.addresses = addresses
+	if g.client != nil {
 		return nil
 	}
 	cl, err := client.Dial(strings.Join(addresses, ","), client.Options{Keys: g.ring})

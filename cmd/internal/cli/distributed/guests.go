@@ -107,7 +107,8 @@ func (g *guests) attend(ctx context.Context, l *link) {
 	})
 	for r := v.report; ; {
 		g.take(v, r)
-		if r = (report{}); l.in.Decode(&r) != nil {
+		r = report{}
+		if l.in.Decode(&r) != nil {
 			return
 		}
 	}
@@ -121,7 +122,8 @@ func (g *guests) inform(ctx context.Context, l *link, v *visit) {
 		n.Replica, n.Dismissed = v.replica, v.dismissed
 		return sent == nil || !reflect.DeepEqual(n, *sent)
 	}); {
-		if sent = new(n); l.send(n) != nil {
+		sent = new(n)
+		if l.send(n) != nil {
 			return
 		}
 	}

@@ -77,7 +77,8 @@ func (o *owner) receive(ctx context.Context, background *sync.WaitGroup) (err er
 	if err != nil {
 		return err
 	}
-	if o.hosts = ownHosts(); !net.ParseIP(hostOf(l.Addr())).IsUnspecified() {
+	o.hosts = ownHosts()
+	if !net.ParseIP(hostOf(l.Addr())).IsUnspecified() {
 		o.hosts = []string{hostOf(l.Addr())}
 	}
 	background.Go(func() { o.guests.serve(ctx, l, o.ring) })
