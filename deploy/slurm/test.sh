@@ -142,8 +142,8 @@ sweep() {
 }
 
 memory() {
-	id=$(sbatch --parsable --output=memory.out --mem=200 "$batch" --model alexnet --out runs/memory)
-	ends "$id" 2
+	id=$(sbatch --parsable --output=memory.out --mem=200 "$batch" --model alexnet --resize 224 --out runs/memory)
+	ends "$id" 1
 	grep -q 'needs about .* of memory' memory.out || die "a job that exceeds its memory is not refused"
 	say "a task keeps to its memory"
 }
