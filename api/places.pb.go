@@ -77,6 +77,7 @@ type PlaceSetResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Declined      string                 `protobuf:"bytes,1,opt,name=declined,proto3" json:"declined,omitempty"`                  // why the caller must upload the set; empty if it need not
 	NoPlaces      bool                   `protobuf:"varint,2,opt,name=no_places,json=noPlaces,proto3" json:"no_places,omitempty"` // the leader allows no place at all
+	Stored        bool                   `protobuf:"varint,3,opt,name=stored,proto3" json:"stored,omitempty"`                     // the coordinators store the set; an upload sends only what they have lost
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -121,6 +122,13 @@ func (x *PlaceSetResponse) GetDeclined() string {
 func (x *PlaceSetResponse) GetNoPlaces() bool {
 	if x != nil {
 		return x.NoPlaces
+	}
+	return false
+}
+
+func (x *PlaceSetResponse) GetStored() bool {
+	if x != nil {
+		return x.Stored
 	}
 	return false
 }
@@ -220,10 +228,11 @@ const file_places_proto_rawDesc = "" +
 	"\fplaces.proto\x12\tconvoy.v1\"C\n" +
 	"\x0fPlaceSetRequest\x12\x1a\n" +
 	"\bmanifest\x18\x01 \x01(\fR\bmanifest\x12\x14\n" +
-	"\x05place\x18\x02 \x01(\tR\x05place\"K\n" +
+	"\x05place\x18\x02 \x01(\tR\x05place\"c\n" +
 	"\x10PlaceSetResponse\x12\x1a\n" +
 	"\bdeclined\x18\x01 \x01(\tR\bdeclined\x12\x1b\n" +
-	"\tno_places\x18\x02 \x01(\bR\bnoPlaces\"9\n" +
+	"\tno_places\x18\x02 \x01(\bR\bnoPlaces\x12\x16\n" +
+	"\x06stored\x18\x03 \x01(\bR\x06stored\"9\n" +
 	"\x0eFindSetRequest\x12'\n" +
 	"\x0fmanifest_digest\x18\x01 \x01(\fR\x0emanifestDigest\"'\n" +
 	"\x0fFindSetResponse\x12\x14\n" +

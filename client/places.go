@@ -20,11 +20,11 @@ func (c *Client) provide(ctx context.Context, set *data.Set) ([]byte, error) {
 		return c.upload(ctx, set.Manifest, set.Shard)
 	}
 	answer, err := c.offer(ctx, set.Manifest, set.Place)
-	if err != nil || answer.Declined == "" {
+	if err != nil || answer.Declined == "" && !answer.Stored {
 		return set.Manifest.Canonical(), err
 	}
 	// In a cluster without places, uploading a folder is nothing to remark on.
-	if c.note != nil && (!answer.NoPlaces || objects.IsAddress(set.Place)) {
+	if c.note != nil && !answer.Stored && (!answer.NoPlaces || objects.IsAddress(set.Place)) {
 		c.note(fmt.Sprintf("%s is uploaded, not read in place: %s", set.Manifest.Title(), answer.Declined))
 	}
 	return c.upload(ctx, set.Manifest, set.Shard)

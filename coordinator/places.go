@@ -43,6 +43,7 @@ func (s placeService) PlaceSet(ctx context.Context, req *api.PlaceSetRequest) (*
 	reply, set := &api.PlaceSetResponse{NoPlaces: s.cfg.allowed.None()}, s.replica.FSM().Sets()[m.Digest()]
 	switch {
 	case set.Present && set.Place == "":
+		reply.Stored = true
 		return reply, nil
 	case req.GetPlace() == "":
 		return reply, cmp.Or(s.storeData(ctx, m, set.Deletions), s.shards.notePlaces())

@@ -10,6 +10,7 @@ import (
 	"convoy/data/internal/shard"
 	"convoy/data/prepare"
 	"convoy/internal/jobs/crop"
+	"convoy/internal/system/objects"
 	"convoy/job"
 )
 
@@ -55,7 +56,7 @@ func (s photoSplit) Len() int { return s.stored.Len() }
 // AspectRatios returns width ÷ height for a fixed sample of at most 64 training photos. It returns nil if
 // all images have the manifest's size, or if they would have to be downloaded. s may be nil.
 func (s *Set) AspectRatios() (ratios []float32) {
-	if s == nil || s.life != nil && s.cache == nil {
+	if s == nil || s.life != nil && (s.cache == nil || objects.IsAddress(s.Place)) {
 		return nil
 	}
 	photos, ok := s.Train.(photoSplit)

@@ -71,6 +71,9 @@ func (o Opener) divided(ctx context.Context, f *job.File, found *data.Set, ignor
 		return nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(f.Errorf("data.validation", "%w", err), found.Close())))
 	}
 	m := set.Manifest
+	if set.Place == "" && (objects.IsAddress(found.Place) || found.Place != "" && o.ClusterData) {
+		set.Notes = append(set.Notes, fmt.Sprintf("this job's splits differ from those of the import, so %s is copied and cannot be read in place: import it with the job's splits, as with --validation, to avoid that", m.Name))
+	}
 	f.Data.Name = m.Name
 	if m.Val > 0 {
 		f.Data.Validation = cmp.Or(m.ForRecipe().ValShare, job.ValidationAuto)

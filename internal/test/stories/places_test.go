@@ -213,6 +213,18 @@ func TestSetOutsideThePlacesIsUploaded(t *testing.T) {
 	wantDigest(t, c.WaitDone(job), streamedJob, set)
 }
 
+// TestImportedSetRepairsItsUpload: a stored set is not taken for one that needs no upload.
+func TestImportedSetRepairsItsUpload(t *testing.T) {
+	t.Parallel()
+	c, set := clustertest.Start(t, clustertest.Config{}), shardsAt(t, t.TempDir(), 24)
+	c.Submit(streamedJob, set)
+	first := set.Manifest.Shards[0]
+	c.Must(os.Remove(filepath.Join(c.Dir, "r1", rundir.Data, "shards", first.SHA256)), "lose a shard")
+	c.Submit(streamedJob, set)
+	_, err := c.Client.Shard(t.Context(), first.Digest())
+	c.Must(err, "fetch the shard")
+}
+
 // TestPlacedSetOutlivesCoordinators: a newcomer, a new leader and a restored backup read it too.
 func TestPlacedSetOutlivesCoordinators(t *testing.T) {
 	skip.LongStory(t)
