@@ -151,8 +151,13 @@ func (s *shardService) missing(err error) error {
 		s.recheckShards()
 		return status.Errorf(codes.NotFound, "coordinator %s: %v: ask another coordinator", s.cfg.ID, err)
 	}
-	if errors.Is(err, context.DeadlineExceeded) {
+	switch {
+	case errors.Is(err, context.Canceled):
+		return status.FromContextError(err).Err()
+	case errors.Is(err, context.DeadlineExceeded):
 		return status.Errorf(codes.DeadlineExceeded, "coordinator %s is still reading shards: their disk or place is slow, or does not answer", s.cfg.ID)
+	case errors.Is(err, shardstore.ErrPlace): // it names no coordinator, so the answers of all read as one
+		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return status.Errorf(codes.Internal, "coordinator %s: %v", s.cfg.ID, err)
 }

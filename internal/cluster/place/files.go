@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -136,9 +137,22 @@ func (b bucket) with(ctx context.Context, name string, use func(*objects.Client)
 		return changed(b.path(name))
 	case errors.Is(err, objects.ErrCredentials):
 		b.s3.rejected()
+		fallthrough
+	case errors.Is(err, objects.ErrNoBucket), errors.Is(err, objects.ErrUnreachable):
+		return ofPlace{err, strings.Replace(err.Error(), b.path(name), b.at.String(), 1)}
 	}
 	return err
 }
+
+// ofPlace is an error that any object of a place would have. It names the place, so that all reads
+// give one message.
+type ofPlace struct {
+	err  error
+	text string
+}
+
+func (e ofPlace) Error() string { return e.text }
+func (e ofPlace) Unwrap() error { return e.err }
 
 // renewAfter is how long a client is used although its credentials are rejected.
 const renewAfter = 5 * time.Second

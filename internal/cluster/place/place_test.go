@@ -2,12 +2,15 @@ package place
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"convoy/digest"
+	"convoy/internal/test/s3test"
 )
 
 func must(t *testing.T, err error) {
@@ -82,4 +85,28 @@ func TestLinks(t *testing.T) {
 	if len(texts) != 1 {
 		t.Errorf("the errors differ: %v", texts)
 	}
+}
+
+func TestCorrectedProfile(t *testing.T) {
+	content, profile := []byte("shard"), filepath.Join(t.TempDir(), "credentials")
+	sha := digest.Of(content)
+	s3test.Start(t).Put("set/shards/"+sha.String(), content)
+	t.Setenv("AWS_ACCESS_KEY_ID", "")
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", profile)
+	use := func(key string) {
+		must(t, os.WriteFile(profile, fmt.Appendf(nil, "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n", key, s3test.SecretKey), 0o600))
+	}
+	a, err := Allow("s3://sets")
+	must(t, err)
+	p, err := a.Open("s3://sets/set")
+	must(t, err)
+	use("WRONG")
+	if _, err := p.Shard(t.Context(), sha); !Lasting(err) || !strings.HasPrefix(err.Error(), "s3://sets/set: ") {
+		t.Fatalf("with a wrong key: %v", err)
+	}
+	use(s3test.AccessKey)
+	a.s3.at = time.Time{}            // as after renewAfter
+	_, _ = p.Shard(t.Context(), sha) // the old client's last attempt
+	_, err = p.Shard(t.Context(), sha)
+	must(t, err)
 }

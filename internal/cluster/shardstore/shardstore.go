@@ -18,10 +18,14 @@ import (
 	"convoy/data"
 	"convoy/digest"
 	"convoy/internal/cluster/place"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
 
 const placesDir = "places"
+
+// ErrPlace is wrapped by the errors of places.
+var ErrPlace = errors.New("a place cannot be read")
 
 // A Store is safe for concurrent use.
 type Store struct {
@@ -152,7 +156,10 @@ func (s *Store) orPlace(own error, sha digest.Sum, read func(*place.Place) error
 	if place.Lasting(first) && s.Unreadable != nil {
 		s.Unreadable(first)
 	}
-	return cmp.Or(first, own)
+	if first == nil {
+		return own
+	}
+	return failure.Mark(first, ErrPlace)
 }
 
 // Shard returns a checked shard. The error wraps data.ErrMissing if it is neither here nor of a

@@ -14,6 +14,7 @@ type Meter struct {
 	lock      sync.Mutex
 	bytes, of int64
 	trouble   string
+	troubled  time.Time // when trouble was last given
 	waiters   int
 	since     time.Time // when the first of them began
 	waited    time.Duration
@@ -34,11 +35,18 @@ func (m *Meter) Whole(bytes int64) {
 	m.of = bytes
 }
 
+// keepTrouble is how long a reason stays after it was last given. Several fetches may fail in turn,
+// each for another file.
+const keepTrouble = 3 * time.Second
+
 // tried notes the result of an attempt to fetch examples, and reports whether it is news.
 func (m *Meter) tried(trouble string) (changed bool) {
 	m.lock.Lock()
 	defer m.lock.Unlock()
-	changed, m.trouble = trouble != m.trouble, trouble
+	if trouble != "" && m.trouble != "" && trouble != m.trouble && time.Since(m.troubled) < keepTrouble {
+		return false
+	}
+	changed, m.trouble, m.troubled = trouble != m.trouble, trouble, time.Now()
 	return changed
 }
 

@@ -57,6 +57,7 @@ type patient struct {
 	progress Progress
 	mu       sync.Mutex
 	held     *api.JobStatus // has waited since timer was set
+	overdue  bool           // the wait has been shown
 	timer    *time.Timer
 }
 
@@ -70,9 +71,12 @@ func (p *patient) Show(s *api.JobStatus) error {
 		return p.progress.Show(s)
 	case before != nil && before.GetStep() == s.GetStep():
 		p.held = s // the timer runs, or has run
+		if p.overdue && s.GetReason() != before.GetReason() {
+			return p.progress.Show(s)
+		}
 		return nil
 	}
-	p.held = s
+	p.held, p.overdue = s, false
 	if p.timer != nil {
 		p.timer.Stop()
 	}
@@ -80,6 +84,7 @@ func (p *patient) Show(s *api.JobStatus) error {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.held != nil {
+			p.overdue = true
 			_ = p.progress.Show(p.held) // if that fails, the next status fails too
 		}
 	})

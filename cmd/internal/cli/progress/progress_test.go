@@ -108,7 +108,8 @@ func TestPatient(t *testing.T) {
 			show(withReason(trainingStatus(9, 1), "waiting for workers"))
 			time.Sleep(time.Second)
 		}
-		if err := p.Close(); err != nil || !strings.Contains(out.String(), "waiting") {
+		show(withReason(trainingStatus(9, 1), "waiting for data"))
+		if err := p.Close(); err != nil || !strings.Contains(out.String(), "waiting for workers") || !strings.Contains(out.String(), "waiting for data") {
 			t.Errorf("a job that waits: %v\n%s", err, out.String())
 		}
 	})
