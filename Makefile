@@ -236,7 +236,7 @@ bin/helm bin/kubernetes bin/seaweedfs:
 	micromamba create --yes --quiet --prefix "$(CURDIR)/$@" --override-channels --channel conda-forge $(CONDA) || { rm -rf $@; exit 1; }
 
 .PHONY: s3-test
-s3-test: build bin/seaweedfs ## data sets in a real S3 server, through its restart and a changed object
+s3-test: build bin/seaweedfs ## data sets in a real S3 server, also streamed by a cluster, through its faults
 	tools/need.sh curl
 	tools/s3-test.sh
 

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Shows with a real S3 server, SeaweedFS, that a data set in a bucket trains like its folder, and that
 # each failure is explained. Called by `make s3-test`. The server listens on loopback only, on PORT and
-# the seven ports after it. Needs Linux. Name cases to run only those.
+# the 19 ports after it. Needs Linux. Name cases to run only those.
 set -euo pipefail
 
 top=$PWD
@@ -55,13 +55,15 @@ upload() {
 	find "$@" -type f -printf "upload-file = %p\nurl = $AWS_ENDPOINT_URL/sets/%p\n" | s3 --retry 5 --parallel --parallel-max 8 --no-progress-meter --config -
 }
 
+# start_server [NAME] starts the server with the objects that it had under that name.
 start_server() {
-	mkdir -p server
-	cat >server/users.json <<-END
+	local dir=server/${1:-main}
+	mkdir -p "$dir"
+	cat >"$dir/users.json" <<-END
 		{"identities": [{"name": "test", "actions": ["Admin"],
 		  "credentials": [{"accessKey": "$AWS_ACCESS_KEY_ID", "secretKey": "$AWS_SECRET_ACCESS_KEY"}]}]}
 	END
-	(cd server && exec weed server -dir . -ip 127.0.0.1 -ip.bind 127.0.0.1 -master.telemetry=false \
+	(cd "$dir" && exec weed server -dir . -ip 127.0.0.1 -ip.bind 127.0.0.1 -master.telemetry=false \
 		-master.port $((PORT + 2)) -master.port.grpc $((PORT + 3)) -master.volumeSizeLimitMB 256 -master.electionTimeout 1s \
 		-volume.port $((PORT + 4)) -volume.port.grpc $((PORT + 5)) -volume.max 32 -volume.minFreeSpace 100MiB -volume.preStopSeconds 0 \
 		-filer.port $((PORT + 6)) -filer.port.grpc $((PORT + 7)) -filer.localSocket "$PWD/filer.sock" \
@@ -206,6 +208,140 @@ case_mistakes() {
 	AWS_ACCESS_KEY_ID='' refused "none were found" coordinator data import s3://sets/photos -o unwritten
 }
 
+# placed imports the photos to s3://sets/open/photos, once. Its packs are in placed/packs too.
+placed() {
+	[ ! -d placed ] || return 0
+	coordinator data import photos -o placed --resize 55 --keep-aspect >>logs/import 2>&1 || die "$(cat logs/import)"
+	coordinator data import photos -o s3://sets/open/photos --resize 55 --keep-aspect >>logs/import 2>&1 || die "$(cat logs/import)"
+	coordinator train --data placed "${streamed[@]}" --out runs/placed -o json >logs/placed.json 2>logs/placed.log || die "$(cat logs/placed.log)"
+	pack=packs/$(find placed/packs -type f -printf '%s %f\n' | sort -n | tail -n 1 | cut -d ' ' -f 2)
+	head -c "$(stat -c %s "placed/$pack")" /dev/urandom >noise
+}
+streamed=(--model lenet5 --resize 28 --fit crop --epochs 8)
+
+put() { s3 --retry 5 --upload-file "$1" "$AWS_ENDPOINT_URL/sets/open/photos/$pack"; }
+
+# share STORE wants a data store to have under 1 % of the set.
+share() {
+	local kept all
+	kept=$(find "$1" -type f -exec cat {} + | wc -c) all=$(cat placed/packs/* | wc -c)
+	[ $((100 * kept)) -lt "$all" ] || die "$1 has $kept bytes for a set of $all"
+	say "$1 has $kept bytes for a set of $all: $(awk "BEGIN { printf \"%.2f\", 100 * $kept / $all }") %"
+}
+
+# waits WORDS wants the cluster's job to give the words as its reason.
+waits() {
+	has_reason() { coordinator job status "$id" -o json >logs/status && grep '"reason"' logs/status | grep -qF -- "$1"; }
+	await "reason with \"$1\"" has_reason "$1"
+	cat logs/status >>logs/all-status
+	say "$(grep -m 1 '"reason"' logs/status | cut -c 14-330)"
+}
+
+# advances wants it to take further steps.
+advances() {
+	step() { coordinator job status "$id" -o json | sed -n 's/^  "step": \([0-9]*\),$/\1/p'; }
+	local from
+	from=$(step)
+	further() { [ "$(step)" -gt $((from + 2)) ]; }
+	await "step after $from" further
+}
+
+case_cluster() {
+	placed
+	local digest id name i peers='' routes='' nats='' addr='' pids=() at=$((PORT + 8))
+	digest=$(field digest <logs/placed.json)
+	for i in 0 1 2; do
+		addr+=,127.0.0.1:$((at + 4 * i)) nats+=,nats://127.0.0.1:$((at + 4 * i + 2)) routes+=,nats://127.0.0.1:$((at + 4 * i + 3))
+		peers+=,r$i=127.0.0.1:$((at + 4 * i))/127.0.0.1:$((at + 4 * i + 1))
+	done
+	local -x CONVOY_ADDR=${addr#,} CONVOY_DATA_PLACE=s3://sets/open
+	for i in 0 1 2; do
+		coordinator serve --id "r$i" --store "cluster/r$i" --http off --peers "${peers#,}" --nats-routes "${routes#,}" \
+			--listen "127.0.0.1:$((at + 4 * i))" --raft-listen "127.0.0.1:$((at + 4 * i + 1))" \
+			--nats-listen "127.0.0.1:$((at + 4 * i + 2))" --nats-cluster-listen "127.0.0.1:$((at + 4 * i + 3))" 2>"logs/r$i.log" &
+		pids+=($!)
+	done
+	# They hold little, so every epoch comes from the server. The last one has wrong credentials.
+	local worker=(worker --nats "${nats#,}" --threads 1 --cache '' --data-memory 2MiB)
+	for name in w1 w2; do
+		"${worker[@]}" --id "$name" 2>"logs/$name.log" &
+		pids+=($!)
+	done
+	AWS_SECRET_ACCESS_KEY=convoy-test-secret-3 "${worker[@]}" --id w3 2>logs/w3.log &
+	pids+=($!)
+	await "cluster" coordinator healthcheck --addr "127.0.0.1:$at" >/dev/null
+	id=$(coordinator job submit --timeout 1m --data s3://sets/open/photos "${streamed[@]}" --set workers.min=3 2>logs/submit) || die "$(cat logs/submit)"
+	advances
+	explains() { coordinator cluster status -o json | grep -q 'asks the coordinators for the data.*rejects the credentials'; }
+	await "word from the worker without access" explains
+	! grep 'cannot read the data set' logs/w1.log logs/w2.log >&3 || die "a worker with access does not read in place"
+
+	kill_server
+	waits "does not answer"
+	start_server empty
+	waits 'has no bucket \"sets\"'
+	kill_server
+	AWS_SECRET_ACCESS_KEY=convoy-test-secret-2 start_server
+	waits "rejects the credentials"
+	kill_server
+	start_server
+	advances
+	put noise
+	waits "s3://sets/open/photos/$pack has changed"
+	put "placed/$pack"
+	timeout $((5 * PATIENCE)) coordinator job watch "$id" >logs/watch 2>&1 || die "$(cat logs/watch)"
+	coordinator job status "$id" -o json >logs/cluster.json
+	same cluster
+	for i in 0 1 2; do share "cluster/r$i/data"; done
+
+	# A client needs no access to the place.
+	AWS_SECRET_ACCESS_KEY=convoy-test-secret-3 coordinator job verify "$id" >logs/verify 2>&1 || die "$(cat logs/verify)"
+	AWS_SECRET_ACCESS_KEY=convoy-test-secret-3 coordinator model eval "$id" >logs/eval 2>&1 || die "$(cat logs/eval)"
+	coordinator data list | grep -q s3://sets/open/photos || die "data list lacks the place"
+	coordinator cluster backup backup.tar >logs/backup 2>&1 || die "$(cat logs/backup)"
+	coordinator data import photos --name private -o s3://sets/open-not/photos >>logs/import 2>&1
+	coordinator job submit --data s3://sets/open-not/photos "${job[@]}" >/dev/null 2>logs/submit || die "$(cat logs/submit)"
+	say "$(grep 'is uploaded' logs/submit)"
+	grep -q 'is uploaded.*--data-place' logs/submit || die "no note about the upload: $(cat logs/submit)"
+	kill "${pids[@]}"
+	wait "${pids[@]}"
+}
+
+case_streamed() {
+	placed
+	local digest pid job=("${streamed[@]}")
+	digest=$(field digest <logs/placed.json)
+	train streamed s3://sets/open/photos &
+	pid=$!
+	await "first epoch" grep -q 'epoch' logs/streamed.log
+	kill -INT "$pid"
+	! wait "$pid" || die "the run has ended before the interrupt"
+	resume() { coordinator train --resume runs/streamed -o json "$@" >logs/streamed.json 2>logs/streamed.log; }
+	stops() {
+		! resume || die "the run goes on, want \"$1\""
+		grep -F -- "$1" logs/streamed.log | grep -qF -- --resume || die "want \"$1\": $(cat logs/streamed.log)"
+		cat logs/streamed.log >>logs/all-refused
+		say "$(tail -n 1 logs/streamed.log)"
+	}
+	AWS_SECRET_ACCESS_KEY=convoy-test-secret-2 stops "rejects the credentials"
+	put noise
+	stops "s3://sets/open/photos/$pack has changed"
+	put "placed/$pack"
+	kill_server
+	start_server empty
+	stops 'has no bucket "sets"'
+	kill_server
+	resume &
+	pid=$!
+	await "note about the server" grep -q 'does not answer' logs/streamed.log
+	start_server
+	wait "$pid" || die "$(cat logs/streamed.log)"
+	same streamed
+	share runs/streamed/data
+	coordinator job verify runs/streamed >logs/verify 2>&1 || die "$(cat logs/verify)"
+	coordinator model eval runs/streamed >logs/eval 2>&1 || die "$(cat logs/eval)"
+}
+
 mkdir -p logs photos/cat photos/dog
 for ((i = 0; i < IMAGES; i += 2)); do
 	image "photos/cat/$((1000 + i)).ppm"
@@ -218,7 +354,7 @@ upload photos
 digest=$(field digest <logs/folder.json)
 say "$IMAGES images are in s3://sets/photos; their folder gives the digest ${digest:0:12}"
 
-[ "$#" -gt 0 ] || set -- folders resume import restart changed mistakes
+[ "$#" -gt 0 ] || set -- folders resume import restart changed mistakes cluster streamed
 for name in "$@"; do "case_$name"; done
 
 if grep -rlF -e "$AWS_ACCESS_KEY_ID" -e "$AWS_SECRET_ACCESS_KEY" --exclude-dir server . >&3; then
