@@ -20,7 +20,7 @@ const maxName = 512
 
 // ErrOutside is wrapped by the error for a place, or a symbolic link, that leads out of the allowed
 // places. The error is the same whatever exists there.
-var ErrOutside = errors.New("outside the places that --" + Flag + " allows")
+var ErrOutside = errors.New("outside the places that the operator has allowed with `--" + Flag + "`")
 
 // Allowed is the places that a process may read, with all that is below them. It is safe for
 // concurrent use.

@@ -183,7 +183,7 @@ func TestWorkerWithoutThePlace(t *testing.T) {
 	done := c.WaitDone(c.Submit(clustertest.OnWorkers(2, streamedJob), set))
 	wantDigest(t, done, streamedJob, set)
 	c.Eventually("the worker says why", func(ctx context.Context) bool {
-		return strings.Contains(workerProblem(ctx, c, id), set.Place+" is outside the places that --data-place allows")
+		return strings.Contains(workerProblem(ctx, c, id), set.Place+" is outside the places that the operator has allowed")
 	})
 }
 
