@@ -5,6 +5,8 @@ package main
 import (
 	"os"
 
+	_ "golang.org/x/crypto/x509roots/fallback" // for S3 where the system has no root certificates, as in the image
+
 	"convoy/cmd/internal/cli/commands/workercmd"
 	_ "convoy/cmd/internal/glibc" // for batch systems that set ulimit
 )

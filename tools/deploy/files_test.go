@@ -99,6 +99,13 @@ func checkCommand(t *testing.T, line, variables []string) {
 	}
 }
 
+// The images have no files with root certificates, which S3, webhooks and downloads need.
+func TestProgramsHaveRootCertificates(t *testing.T) {
+	for _, name := range []string{"coordinator", "worker"} {
+		check(t, strings.Contains(read(t, "bin/"+name), "x509roots/fallback"), "%s has none", name)
+	}
+}
+
 func TestSystemdUnits(t *testing.T) {
 	start, variable := regexp.MustCompile(`\nExecStart=(.*)`), regexp.MustCompile(`CONVOY_\w+`)
 	for _, name := range []string{"coordinator", "worker"} {
