@@ -342,6 +342,24 @@ case_streamed() {
 	coordinator model eval runs/streamed >logs/eval 2>&1 || die "$(cat logs/eval)"
 }
 
+# Three tasks of --distributed read the set in place.
+case_tasks() {
+	placed
+	local digest i pids=() job=("${streamed[@]}" --distributed --listen 127.0.0.1:0 --set workers.min=3)
+	local -x CONVOY_TASKS=3 CONVOY_ALLOCATION=one
+	digest=$(field digest <logs/placed.json)
+	CONVOY_TASK=0 train tasks s3://sets/open/photos &
+	pids+=($!)
+	for i in 1 2; do
+		CONVOY_TASK=$i coordinator train --data s3://sets/open/photos "${job[@]}" --out runs/tasks 2>"logs/task$i.log" &
+		pids+=($!)
+	done
+	for i in "${pids[@]}"; do wait "$i" || die "$(cat logs/task*.log)"; done
+	same tasks
+	share runs/tasks/data
+	! grep 'cannot read the data set' runs/tasks/tasks/*.jsonl >&3 || die "a task does not read in place"
+}
+
 mkdir -p logs photos/cat photos/dog
 for ((i = 0; i < IMAGES; i += 2)); do
 	image "photos/cat/$((1000 + i)).ppm"
@@ -354,7 +372,7 @@ upload photos
 digest=$(field digest <logs/folder.json)
 say "$IMAGES images are in s3://sets/photos; their folder gives the digest ${digest:0:12}"
 
-[ "$#" -gt 0 ] || set -- folders resume import restart changed mistakes cluster streamed
+[ "$#" -gt 0 ] || set -- folders resume import restart changed mistakes cluster streamed tasks
 for name in "$@"; do "case_$name"; done
 
 if grep -rlF -e "$AWS_ACCESS_KEY_ID" -e "$AWS_SECRET_ACCESS_KEY" --exclude-dir server . >&3; then

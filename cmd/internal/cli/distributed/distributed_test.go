@@ -1,6 +1,7 @@
 package distributed
 
 import (
+	"context"
 	"errors"
 	"net"
 	"os"
@@ -88,7 +89,7 @@ func TestOneTaskGetsEachClaim(t *testing.T) {
 func TestMeetingWithoutLocks(t *testing.T) {
 	other := claim{Number: 1, Owner: Task{Allocation: "other"}, Beat: 1}
 	meet := func(t *testing.T, number int, beats bool) (*meeting, time.Duration, error) {
-		p := &process{Options: Options{Task: Task{Allocation: "this", Number: number, Tasks: 500}}, claims: claims(t.TempDir())}
+		p := &process{Options: Options{Task: Task{Allocation: "this", Number: number, Tasks: 500, Together: true}}, claims: claims(t.TempDir())}
 		if err := p.claims.write(other); err != nil {
 			t.Fatal(err)
 		}
@@ -116,6 +117,18 @@ func TestMeetingWithoutLocks(t *testing.T) {
 		}
 		if _, _, err := meet(t, 1, false); err == nil || !strings.Contains(err.Error(), "a folder that all nodes share") {
 			t.Errorf("without task 0: %v", err)
+		}
+	})
+}
+
+func TestAPodWaitsForTaskZero(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var said []string
+		p := &process{Options: Options{Task: Task{Allocation: "this", Number: 1, Tasks: 500}, Say: func(line string) { said = append(said, line) }}, claims: claims(t.TempDir())}
+		ctx, cancel := context.WithTimeout(t.Context(), 3*firstClaimLimit)
+		defer cancel()
+		if _, err := p.meet(ctx); !errors.Is(err, failure.ErrInterrupted) || len(said) != 1 {
+			t.Errorf("said %q: %v", said, err)
 		}
 	})
 }

@@ -19,7 +19,7 @@ const (
 	unreachedBeats = 10
 	// signalSpread is how much later than another task this one may get the same signal.
 	signalSpread = 2 * time.Second
-	// firstClaimLimit is how long the other tasks wait for task 0.
+	// firstClaimLimit is how long the other tasks wait for task 0 before they say so.
 	firstClaimLimit = 2 * time.Minute
 )
 
@@ -56,7 +56,7 @@ func (w *watch) see(c claim) {
 func (p *process) meet(ctx context.Context) (*meeting, error) {
 	// All tasks together look at the folder at most about 500 times a second.
 	pause := min(max(50*time.Millisecond, time.Duration(p.Task.Tasks)*2*time.Millisecond), beatEvery)
-	for w, begun := (watch{}), time.Now(); ; {
+	for w, begun, told := (watch{}), time.Now(), false; ; {
 		signalled := ctx.Err() != nil // perhaps because another task has failed, so it looks once more
 		c, err := p.claims.latest()
 		if err != nil {
@@ -66,9 +66,14 @@ func (p *process) meet(ctx context.Context) (*meeting, error) {
 		if m, err := p.look(ctx, &w); m != nil || err != nil {
 			return m, err
 		}
-		if !p.met && p.Task.Number > 0 && time.Since(begun) > firstClaimLimit {
-			return nil, fmt.Errorf("%v has waited %v for task 0 to write into %s: give --out a folder that all nodes share, or see why task 0 has not started",
+		if !p.met && p.Task.Number > 0 && !told && time.Since(begun) > firstClaimLimit {
+			late := fmt.Errorf("%v has waited %v for task 0 to write into %s: give --out a folder that all nodes share, or see why task 0 has not started",
 				p.Task, firstClaimLimit, platform.Quote(p.Dir))
+			if p.Task.Together {
+				return nil, late
+			}
+			p.Say(late.Error())
+			told = true
 		}
 		if signalled {
 			return nil, p.Task.Once(failure.Interruptedf("interrupted while the tasks were meeting: repeat the command to continue"))

@@ -30,6 +30,8 @@ type Task struct {
 	Nodes      int
 	// OneOutput says that the engine merges what the tasks print.
 	OneOutput bool
+	// Together says that it starts all tasks at the same time. A pod may wait for a node for hours.
+	Together bool
 }
 
 func (t Task) String() string { return fmt.Sprintf("task %d on %s", t.Number, t.Host) }
@@ -52,7 +54,8 @@ func ReadTask(getenv func(string) string) (Task, error) {
 		t.Allocation = fmt.Sprintf("Slurm job %s.%s, restart %s, srun's port %s",
 			v.text("SLURM_JOB_ID"), v.text("SLURM_STEP_ID"), cmp.Or(getenv("SLURM_RESTART_COUNT"), "0"), getenv("SLURM_SRUN_COMM_PORT"))
 		t.Tasks, t.Nodes = v.number("SLURM_STEP_NUM_TASKS", 1, mostTasks), v.number("SLURM_STEP_NUM_NODES", 1, mostTasks)
-		t.Number, t.Node, t.OneOutput = v.number("SLURM_PROCID", 0, t.Tasks-1), v.number("SLURM_NODEID", 0, t.Nodes-1), true
+		t.Number, t.Node = v.number("SLURM_PROCID", 0, t.Tasks-1), v.number("SLURM_NODEID", 0, t.Nodes-1)
+		t.OneOutput, t.Together = true, true
 	case getenv("SLURM_JOB_ID") != "":
 		return t, failure.Usagef("--distributed: Slurm has not started this process as a task, so the job's other nodes would stay idle: put srun before the command")
 	case getenv(indexVariable) != "" || getenv(TaskVariable) != "":
