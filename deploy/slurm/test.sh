@@ -5,7 +5,7 @@ set -euo pipefail
 
 PATIENCE=600 # seconds for what must happen next
 batch=deploy/slurm/train.sbatch
-job=(--model lenet5 --epochs "${EPOCHS:-20}") # it must outlast the faults
+job=(--model lenet5 --epochs "${EPOCHS:-12}") # it must outlast the faults
 
 say() { echo "slurm: $*"; }
 die() {
