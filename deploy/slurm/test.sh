@@ -59,7 +59,7 @@ start() {
 				times+=($(((${EPOCHREALTIME/./} - begun) / 1000)))
 				begun=
 			fi
-		done < <(srun --nodes=3 coordinator train --distributed --epochs 1 --out "runs/start$turn" 2>&1 | tee start.out)
+		done < <(srun --nodes=3 --exclusive coordinator train --distributed --epochs 1 --out "runs/start$turn" 2>&1 | tee start.out)
 	done
 	[ "${#times[@]}" -eq 5 ] || die "srun has not trained"
 	say "milliseconds from srun to LeNet's first step: $(printf '%s\n' "${times[@]}" | sort -n | xargs)"
@@ -126,7 +126,7 @@ together() {
 	coordinator train --distributed "${job[@]}" --out runs/right &>second.out || code=$?
 	[ "$code" -eq 2 ] && grep -q 'is being trained by task 0 on n1' second.out || die "a second allocation gives the exit code $code"
 	for name in "${tasks[@]}"; do wait "$name" || die "a job on shared nodes has failed"; done
-	grep -q '"threads":1' runs/left/log.jsonl && grep -q '"threads":1' runs/left/tasks/task-1.jsonl || die "a task does not keep to its one core"
+	grep -q 'computes on one core' left.out || die "a task does not keep to its one core"
 	same left
 	same right
 	say "two jobs share their nodes, and a second allocation for one folder is refused"

@@ -43,9 +43,7 @@ func (f *trainFlags) runTask(c *cobra.Command, o train.Options) error {
 	if err != nil {
 		return task.Once(err)
 	}
-	if cores := host.SlurmCores(os.Getenv); cores > 0 && cores < runtime.GOMAXPROCS(0) && os.Getenv("GOMAXPROCS") == "" {
-		runtime.GOMAXPROCS(cores)
-	}
+	keepToCores(c, task)
 	t.Train = func(ctx context.Context, share func(*train.Options)) error {
 		now, o := *f, o
 		if repeats, err := asked.repeats(ctx, c, t.Dir); err != nil {
@@ -60,6 +58,18 @@ func (f *trainFlags) runTask(c *cobra.Command, o train.Options) error {
 		return err
 	}
 	return distributed.Run(ctx, t)
+}
+
+// keepToCores limits this process to the cores that Slurm has given it, which is one by default.
+func keepToCores(c *cobra.Command, task distributed.Task) {
+	cores := host.SlurmCores(os.Getenv)
+	if cores == 0 || os.Getenv("GOMAXPROCS") != "" {
+		return
+	}
+	runtime.GOMAXPROCS(min(cores, runtime.GOMAXPROCS(0)))
+	if runtime.GOMAXPROCS(0) == 1 && task.Number == 0 {
+		cli.Note(c, "this task computes on one core: Slurm gives it more with --exclusive or --cpus-per-task")
+	}
 }
 
 // checkTask checks the flags that mean something else with --distributed, and returns the host of
