@@ -96,7 +96,7 @@ func (g *guest) obey(n notice, l *link, owner Task) error {
 		g.requested = n.Replica
 		g.replica.start(n.Replica, func(ctx context.Context) error { return g.replicate(ctx, n, hostOf(l.LocalAddr()), addresses) })
 	}
-	if g.client != nil && !slices.Equal(addresses, g.addresses) && !g.learn(addresses) {
+	if g.client != nil && !slices.Equal(addresses, g.addresses) && !g.learn() {
 		g.stopWorkers()
 	}
 	g.addresses = addresses
@@ -112,12 +112,12 @@ func (g *guest) obey(n notice, l *link, owner Task) error {
 }
 
 // learn reports whether the workers' client has found out that the replicas have changed.
-func (g *guest) learn(addresses []string) bool {
+func (g *guest) learn() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), writeLimit)
 	defer cancel()
 	_, err := g.client.Cluster(ctx)
 	if err != nil {
-		g.log.Warn("the known coordinators do not answer", zap.Strings("addresses", addresses), zap.Error(err))
+		g.log.Warn("the known coordinators do not answer", zap.Error(err))
 	}
 	return err == nil
 }
