@@ -88,6 +88,9 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 	case now.jobs[j.Job] != nil && !record.Phase.Ended():
 		now.jobs[j.Job].addTo(j)
 	}
+	if record.Phase == api.Phase_PHASE_QUEUED { // the log may have admitted it before its machine has a reason
+		j.Reason = cmp.Or(j.Reason, "starting")
+	}
 	if !record.Phase.Ended() {
 		j.Place = uint32(slices.Index(s.activity.Load().line, j.Job) + 1)
 	}
