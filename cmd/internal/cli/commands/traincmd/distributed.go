@@ -68,7 +68,7 @@ func keepToCores(c *cobra.Command, task distributed.Task) {
 	}
 	runtime.GOMAXPROCS(min(cores, runtime.GOMAXPROCS(0)))
 	if runtime.GOMAXPROCS(0) == 1 && task.Number == 0 {
-		cli.Note(c, "this task computes on one core: Slurm gives it more with --exclusive or --cpus-per-task")
+		cli.Note(c, "this task computes on one core: ask Slurm for more with `srun --exclusive` or `srun --cpus-per-task=N`")
 	}
 }
 
