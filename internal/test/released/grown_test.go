@@ -7,9 +7,11 @@ import (
 	"image"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"convoy/api"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/datafiles"
 )
@@ -41,6 +43,10 @@ func testGrownSet(t *testing.T, old *release) {
 	r.upgrade("b")
 	r.upgrade("c")
 	r.lead("a")
+	r.await("b and c to be back", func() bool {
+		s, err := r.client.Cluster(t.Context())
+		return err == nil && s.Leader == "a" && !slices.ContainsFunc(s.Replicas, func(c *api.ReplicaStatus) bool { return !c.Reachable })
+	})
 	grow(now, 1)
 	r.await("three versions with one new example each", func() bool {
 		return strings.Count(r.command(now, "data", "list", "-o", "json"), `"new_examples": 1,`) == 3

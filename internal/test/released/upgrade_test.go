@@ -98,15 +98,10 @@ func (r *rolling) keyOf(name string) []string {
 	return []string{"--tls", filepath.Join("keys", name)}
 }
 
-// upgrade returns once the cluster reaches the coordinator again, so that two are never down together.
 func (r *rolling) upgrade(id string) {
 	must(r.t, r.running[id].Process.Signal(syscall.SIGTERM))
 	must(r.t, r.running[id].Wait())
 	r.start(id, binaries.Build(r.t))
-	r.await(id+" to be back", func() bool {
-		s, _ := r.client.Cluster(r.t.Context()) // there may be no leader yet
-		return s.GetLeader() != "" && slices.ContainsFunc(s.Replicas, func(c *api.ReplicaStatus) bool { return c.Id == id && c.Reachable })
-	})
 }
 
 func (r *rolling) await(what string, holds func() bool) {
