@@ -7,11 +7,9 @@ import (
 	"image"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
-	"convoy/api"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/datafiles"
 )
@@ -43,10 +41,7 @@ func testGrownSet(t *testing.T, old *release) {
 	r.upgrade("b")
 	r.upgrade("c")
 	r.lead("a")
-	r.await("b and c to be back", func() bool {
-		s, err := r.client.Cluster(t.Context())
-		return err == nil && s.Leader == "a" && !slices.ContainsFunc(s.Replicas, func(c *api.ReplicaStatus) bool { return !c.Reachable })
-	})
+	r.allBack()
 	grow(now, 1)
 	r.await("three versions with one new example each", func() bool {
 		return strings.Count(r.command(now, "data", "list", "-o", "json"), `"new_examples": 1,`) == 3

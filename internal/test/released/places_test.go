@@ -24,6 +24,7 @@ func testSetInPlace(t *testing.T, old *release) {
 		r.args[id] = append(r.args[id], "--data-place", "sets")
 		r.upgrade(id)
 		r.lead("a")
+		r.allBack()
 	}
 	var uploaded string
 	inPlace := func() bool {

@@ -149,6 +149,14 @@ func (r *rolling) lead(id string) {
 	})
 }
 
+// allBack waits until the leader reaches every coordinator. An upload needs a majority of them.
+func (r *rolling) allBack() {
+	r.await("all coordinators to be back", func() bool {
+		s, err := r.client.Cluster(r.t.Context())
+		return err == nil && s.Leader != "" && !slices.ContainsFunc(s.Replicas, func(c *api.ReplicaStatus) bool { return !c.Reachable })
+	})
+}
+
 // own returns the status of a job as one coordinator has it, or nil.
 func (r *rolling) own(id, job string) *api.JobStatus {
 	if r.direct[id] == nil {
