@@ -2,9 +2,9 @@ package kernels
 
 import (
 	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // AffineForward computes y = scale[c]·x + shift[c] for each channel c of each

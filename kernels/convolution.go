@@ -3,12 +3,12 @@ package kernels
 import (
 	"fmt"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/depthwise"
 	"convoy/kernels/internal/direct"
 	"convoy/kernels/internal/norm"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 	"convoy/kernels/internal/winograd"
 )
 

@@ -1,8 +1,8 @@
 package kernels
 
 import (
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // SGD is one step of stochastic gradient descent.

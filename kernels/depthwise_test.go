@@ -8,12 +8,12 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"convoy/internal/numeric/threads"
 	"convoy/internal/test/skip"
 	"convoy/kernels/internal/depthwise"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
 	"convoy/kernels/internal/test/kerneltest"
-	"convoy/kernels/internal/threads"
 )
 
 func depthwiseConv(c, h, w, kernel, stride, pad int) Conv {

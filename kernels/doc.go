@@ -43,7 +43,6 @@
 //	gemm         the micro-kernels of matrix multiplication, their packing and prefetching
 //	strips       how a convolution runs its neighbours' passes on strips that are in the cache
 //	split        how outputs are divided among tasks, and sums into K blocks
-//	threads      the pool of goroutines, and their scratch memory
 //	tensor       feature maps and shapes
 //	isa          the choice of an instruction set
 //	gen, simd    the generator of the assembly, and its output

@@ -4,10 +4,10 @@ import (
 	"math"
 	"testing"
 
+	"convoy/internal/numeric/threads"
 	"convoy/internal/test/skip"
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/test/kerneltest"
-	"convoy/kernels/internal/threads"
 )
 
 // eachThreads runs f with several numbers of threads.

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"unsafe"
 
+	"convoy/internal/numeric/floats"
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/linear"
@@ -99,12 +100,12 @@ func (f *LinearFactors) Set(rows []float32, pitch int, cuts []int) {
 	}
 	f.leaves = gemm.TreeLeaves(f.leaves, cuts)
 	f.stack = gemm.TreeStack(cuts, f.gemm)
-	f.ones = tensor.Grow(f.ones, f.n)
+	f.ones = floats.GrownAligned(f.ones, f.n)
 	for i := range f.ones {
 		f.ones[i] = 1
 	}
 	panels := (f.s.I + f.panel - 1) / f.panel
-	f.packed = tensor.Grow(f.packed, panels*f.n*f.panel+tensor.VectorGroup)
+	f.packed = floats.GrownAligned(f.packed, panels*f.n*f.panel+tensor.VectorGroup)
 	for i := range panels {
 		for n := range f.n {
 			x := rows[n*pitch:][:f.s.I]
@@ -169,8 +170,8 @@ var freeWindows = sync.Pool{New: func() any { return new(factorsWindow) }}
 func (f *LinearFactors) window(first int) *factorsWindow {
 	w := freeWindows.Get().(*factorsWindow)
 	w.LinearFactors, w.first = f, first
-	w.block = tensor.Grow(w.block, blockTiles*f.gemm.Rows*blockPitch)
-	w.waiting = tensor.Grow(w.waiting, f.stack)
+	w.block = floats.GrownAligned(w.block, blockTiles*f.gemm.Rows*blockPitch)
+	w.waiting = floats.GrownAligned(w.waiting, f.stack)
 	return w
 }
 
@@ -223,7 +224,7 @@ func (w *factorsWindow) useWithin(low, high, at, rows, width int) {
 
 // gather makes the output gradients of each tile contiguous.
 func (w *factorsWindow) gather(o, rows int) {
-	w.gy = tensor.Grow(w.gy, w.n*rows)
+	w.gy = floats.GrownAligned(w.gy, w.n*rows)
 	tiles := split.Even(rows, w.tile)
 	for q := range tiles.Parts {
 		r, n := tiles.Part(q)
@@ -251,7 +252,7 @@ func (w *factorsWindow) sums(o, rows, column, width int) {
 // biases handles the biases of outputs [low, high), as a row whose inputs are all 1.
 func (w *factorsWindow) biases(low, high int) {
 	for low < high {
-		w.gy = tensor.Grow(w.gy, w.n*blockColumns)
+		w.gy = floats.GrownAligned(w.gy, w.n*blockColumns)
 		width := min(high-low, blockColumns)
 		for n := range w.n {
 			copy(w.gy[n*blockColumns:][:width], w.rows[n*w.pitch+w.s.I+low:])

@@ -7,8 +7,8 @@ import (
 
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/fmath"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // SoftmaxCrossEntropy computes, for each example n of logits [N][classes],

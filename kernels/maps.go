@@ -1,6 +1,7 @@
 package kernels
 
 import (
+	"convoy/internal/numeric/floats"
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/tensor"
 )
@@ -22,7 +23,7 @@ func (m Maps) inner() tensor.Maps { return tensor.Maps(m) }
 func (m Maps) check(op, name string, pixels, c int) { m.inner().Check(op, name, pixels, c) }
 
 // Floats returns n zeros, aligned to the size of a cache line and of the widest vectors.
-func Floats(n int) []float32 { return tensor.Floats(n) }
+func Floats(n int) []float32 { return floats.Aligned(n) }
 
 // AddMaps computes sum += x for c channels of each pixel.
 func AddMaps(p *Pool, pixels, c int, x, sum Maps) {

@@ -1,6 +1,6 @@
 package kernels
 
-import "convoy/kernels/internal/threads"
+import "convoy/internal/numeric/threads"
 
 // A Pool runs the tasks of one operation at a time on a fixed set of goroutines: the caller
 // and threads−1 others, which live until Close. It also owns the scratch memory and tables of

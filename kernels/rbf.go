@@ -3,9 +3,9 @@ package kernels
 import (
 	"fmt"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // RBF is the shape of a layer of Euclidean radial basis functions, which

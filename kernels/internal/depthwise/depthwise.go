@@ -6,11 +6,12 @@ import (
 	"math"
 	"unsafe"
 
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // Plan computes a convolution in which each channel is a group with one output. It has the
@@ -114,7 +115,7 @@ func (d *Pass) Pack(s tensor.Conv, w []float32) {
 		d.plan()
 	}
 	lanes, kernel := d.loops.lanes, s.KH*s.KW
-	d.Weights = tensor.Grow(d.Weights, tensor.Round16(s.C)*d.taps)
+	d.Weights = floats.GrownAligned(d.Weights, tensor.Round16(s.C)*d.taps)
 	for c := 0; c < s.C; c += lanes {
 		to := d.Weights[c*d.taps:]
 		for i := range d.Phases {

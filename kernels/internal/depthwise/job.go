@@ -3,10 +3,10 @@ package depthwise
 import (
 	"unsafe"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // A callState is the forward pass of a depthwise convolution, or one or both of its gradients.

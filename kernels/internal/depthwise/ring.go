@@ -3,6 +3,7 @@ package depthwise
 import (
 	"unsafe"
 
+	"convoy/internal/numeric/floats"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
 )
@@ -148,7 +149,7 @@ func (a *lookahead) add(m tensor.Maps, b band, height, width, channel, channels 
 	f.lines = uintptr(tensor.Round16(channels) / 16)
 	if m.Pitch == channels {
 		const run = 4 // lines
-		f.pitch, f.lines, n = run*tensor.Alignment, run, (n*channels+16*run-1)/(16*run)
+		f.pitch, f.lines, n = run*floats.Alignment, run, (n*channels+16*run-1)/(16*run)
 	}
 	a.maps[a.n] = fetchedMaps{f, uintptr(n), uintptr((n + a.bursts - 1) / a.bursts)}
 	a.n++

@@ -3,11 +3,11 @@ package direct
 import (
 	"unsafe"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // mapFloats is about how many inputs and outputs a block has if the weights stay in the cache.

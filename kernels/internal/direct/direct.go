@@ -13,12 +13,12 @@
 package direct
 
 import (
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/depthwise"
 	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // A Plan computes the three directions of one layer, and transforms no

@@ -3,13 +3,13 @@ package direct
 import (
 	"fmt"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/depthwise"
 	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/norm"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // A Stage is a convolution with its activation.

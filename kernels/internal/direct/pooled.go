@@ -1,11 +1,12 @@
 package direct
 
 import (
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/pooling"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // A PooledConvolution computes a few rows of a convolution at a time, and pools them while they are in the cache.
@@ -44,7 +45,7 @@ func (q *PooledConvolution) Forward(p *threads.Pool, n int, x tensor.Maps, e ten
 		return
 	}
 	for len(q.threads) < p.Threads() {
-		strip := tensor.Floats(((q.Rows-1)*q.s.StrideH + q.s.KH) * q.s.W * q.s.C)
+		strip := floats.Aligned(((q.Rows-1)*q.s.StrideH + q.s.KH) * q.s.W * q.s.C)
 		q.threads = append(q.threads, pooledThread{alone: threads.NewPool(1), strip: strip})
 	}
 	q.x, q.y, q.epilogue, q.bands = x, y, e, split.Partition{N: q.s.OutH(), Parts: 1}

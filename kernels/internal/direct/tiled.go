@@ -3,11 +3,12 @@ package direct
 import (
 	"unsafe"
 
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // A Correlation computes maps of rows×width pixels by direct convolution, as an implicit GEMM:
@@ -114,7 +115,7 @@ func (c *Correlation) Pack(p *threads.Pool, w []float32) {
 	if c.kBlocks == nil {
 		c.kBlocks = split.KBlocks(c.kh, c.kw*c.channels)
 	}
-	c.panels = tensor.Grow(c.panels, gemm.Padded(c.outputs, c.gemm.Cols)*c.depth())
+	c.panels = floats.GrownAligned(c.panels, gemm.Padded(c.outputs, c.gemm.Cols)*c.depth())
 	c.unpacked = w
 	c.sparse = c.canSkip()
 	p.Run((c.outputs+c.gemm.Cols-1)/c.gemm.Cols, (*packJob)(c))

@@ -3,9 +3,9 @@ package elementwise
 import (
 	"unsafe"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 var (

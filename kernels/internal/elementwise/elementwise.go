@@ -7,9 +7,9 @@ import (
 	"sync"
 	"unsafe"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // Rows is the argument of an elementwise inner loop, which computes n elements

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"unsafe"
 
+	"convoy/internal/numeric/floats"
 	"convoy/kernels/internal/isa"
-	"convoy/kernels/internal/tensor"
 	"convoy/kernels/internal/test/kerneltest"
 )
 
@@ -65,7 +65,7 @@ func TestTrees(t *testing.T) {
 				columns := 16 * (1 + (i+rows)%5)
 				a, b := z.Floats(n*(rows+2)), z.Floats(n*90)
 				run := func(i *Kernels) []float32 {
-					c, stack := tensor.Floats(rows*96), tensor.Floats(TreeStack(cut, Active()))
+					c, stack := floats.Aligned(rows*96), floats.Aligned(TreeStack(cut, Active()))
 					i.Tree(&TreeTile{
 						A: unsafe.Pointer(&a[0]), AStep: uintptr(4 * (rows + 2)),
 						B: unsafe.Pointer(&b[0]), BStep: 4 * 90,
@@ -89,7 +89,7 @@ func BenchmarkTree(b *testing.B) {
 				const panels = 2
 				cuts := []int{0, n, 2 * n, 3 * n, 4 * n, 5 * n, 6 * n, 7 * n, 8 * n}
 				leaves, width := TreeLeaves(nil, cuts), panels*impl.Cols
-				x, y, z, stack := tensor.Floats(8*n*impl.Rows), tensor.Floats(8*n*width), tensor.Floats(impl.Rows*width), tensor.Floats(TreeStack(cuts, impl))
+				x, y, z, stack := floats.Aligned(8*n*impl.Rows), floats.Aligned(8*n*width), floats.Aligned(impl.Rows*width), floats.Aligned(TreeStack(cuts, impl))
 				t := TreeTile{Leaves: unsafe.Pointer(&leaves[0]), Count: 8, Stack: unsafe.Pointer(&stack[0])}
 				for b.Loop() {
 					t.A, t.AStep, t.B, t.BStep = unsafe.Pointer(&x[0]), uintptr(4*impl.Rows), unsafe.Pointer(&y[0]), uintptr(4*width)

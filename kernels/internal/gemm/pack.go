@@ -3,9 +3,9 @@ package gemm
 import (
 	"unsafe"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // matrices is the argument of a transposition: dst[c][r] = src[r][c] for 16·rows × 16·columns

@@ -3,6 +3,7 @@ package gemm
 import (
 	"unsafe"
 
+	"convoy/internal/numeric/floats"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
 )
@@ -23,7 +24,7 @@ type Prefetch struct {
 }
 
 // IterationBytes is two cache lines.
-const IterationBytes = 2 * tensor.Alignment
+const IterationBytes = 2 * floats.Alignment
 
 // maxPairs is how many pairs of lines an iteration fetches at most. Short sums need several.
 const maxPairs = 4

@@ -3,11 +3,11 @@ package gemm
 import (
 	"unsafe"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // After a ReLU, half of the inputs or more are zeros. The loops of this file leave their products

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"unsafe"
 
+	"convoy/internal/numeric/floats"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
@@ -88,9 +89,9 @@ func checkTiles(t *testing.T, fast, slow *micros, columns, fuses bool) {
 // A prefetch changes no result, so only its position shows that it keeps pace with the tiles.
 func TestPrefetchEndsWithItsIterations(t *testing.T) {
 	const k, calls = 21, 5
-	a, c := tensor.Floats(k), tensor.Floats(16)
+	a, c := floats.Aligned(k), floats.Aligned(16)
 	kerneltest.EachAssembly(t, func(t *testing.T) {
-		later := tensor.Floats(calls*Active().Iterations(k)*3*IterationBytes/4 - 1) // three pairs of lines in an iteration
+		later := floats.Aligned(calls*Active().Iterations(k)*3*IterationBytes/4 - 1) // three pairs of lines in an iteration
 		arg := Tile{A: unsafe.Pointer(&a[0]), B: unsafe.Pointer(&a[0]), C: unsafe.Pointer(&c[0]), K: k, Segs: 1}
 		f := &arg.Fetch[1]
 		f.Spread(later, calls*Active().Iterations(k))
@@ -107,10 +108,10 @@ func TestPrefetchEndsWithItsIterations(t *testing.T) {
 func TestRunEndsWhereAPrefetchIsRenewed(t *testing.T) {
 	const k, tiles = 16, 12
 	kerneltest.EachAssembly(t, func(t *testing.T) {
-		a, c := tensor.Floats(tiles*k), tensor.Floats(tiles*16)
+		a, c := floats.Aligned(tiles*k), floats.Aligned(tiles*16)
 		arg := Tile{A: unsafe.Pointer(&a[0]), ARow: 4 * k, B: unsafe.Pointer(&a[0]), C: unsafe.Pointer(&c[0]), CRow: 4 * 16, K: k, Segs: 1}
 		var ahead FetchQueue
-		m := tensor.Maps{V: tensor.Floats(64 * 16), Pitch: 16}
+		m := tensor.Maps{V: floats.Aligned(64 * 16), Pitch: 16}
 		ahead.Fetch(&arg, 0, m, m, strips.Strip{Pixel: 0, Pixels: 64, Channel: 0, Channels: 16}, tiles*Active().Iterations(k))
 		if n := arg.Run(Active(), Active().TileRows[1][1], tiles, &ahead); n != tiles/2 {
 			t.Errorf("the first maps are fetched in %d tiles, want %d", n, tiles/2)
@@ -132,7 +133,7 @@ func BenchmarkTiles(b *testing.B) {
 			for _, rows := range []int{impl.Rows, (impl.Rows + 1) / 2, 3, 1} {
 				b.Run(fmt.Sprintf("%s/%s/%dx%d", set, []string{"rows", "columns"}[form], rows, impl.Cols), func(b *testing.B) {
 					const k = 128
-					x, y, z := tensor.Floats(MaxRows*k), tensor.Floats(impl.Cols*k), tensor.Floats(MaxRows*impl.Cols)
+					x, y, z := floats.Aligned(MaxRows*k), floats.Aligned(impl.Cols*k), floats.Aligned(MaxRows*impl.Cols)
 					t := Tile{
 						A: unsafe.Pointer(&x[0]), ARow: 4 * k, AStep: uintptr(4 * rows),
 						B: unsafe.Pointer(&y[0]), BStep: uintptr(4 * impl.Cols),

@@ -4,12 +4,12 @@ import (
 	"math/bits"
 	"unsafe"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // backwardJob is the job of Backward. A task takes one group from the last stage to the

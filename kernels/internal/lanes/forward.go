@@ -3,9 +3,9 @@ package lanes
 import (
 	"unsafe"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // forwardJob is the job of Forward. A task takes one group through all stages.

@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"math"
 
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // Pooling is how a stage pools its activated convolution.
@@ -142,7 +143,7 @@ func (l *Plan) Backward(p *threads.Pool, gy []float32, gw, gb [][]float32) {
 	for i, s := range l.stages {
 		tensor.Length(op, "gw", len(gw[i]), s.Conv.Weights())
 		tensor.Length(op, "gb", len(gb[i]), s.Biases())
-		s.sums = tensor.Grow(s.sums, len(l.groups)*s.gradient*lane)
+		s.sums = floats.GrownAligned(s.sums, len(l.groups)*s.gradient*lane)
 	}
 	small, large, more := l.backwardSizes()
 	p.Reserve(small + large + more)
@@ -304,7 +305,7 @@ func (s *stage) pack(w []float32) {
 	c := s.Conv
 	taps := c.C * c.KH * c.KW
 	s.panels = lanePanels(s.panels, c.O, loops.Active().laneMost, taps)
-	s.weights = tensor.Grow(s.weights, len(w))
+	s.weights = floats.GrownAligned(s.weights, len(w))
 	for _, p := range s.panels {
 		to := s.weights[p.at:]
 		for o := range p.outputs {
@@ -350,7 +351,7 @@ func (p lanePhase) pair(i int) (low, high int) {
 func (s *stage) packBackward(w []float32) {
 	c := s.Conv
 	s.dataPanels = lanePanels(s.dataPanels, c.C, loops.Active().laneMost, 0)
-	s.dataWeights = tensor.Grow(s.dataWeights, len(w))
+	s.dataWeights = floats.GrownAligned(s.dataWeights, len(w))
 	at := 0
 	for _, ph := range s.phases[0] {
 		for _, pw := range s.phases[1] {

@@ -3,8 +3,8 @@ package lanes
 import (
 	"unsafe"
 
+	"convoy/internal/numeric/floats"
 	"convoy/kernels/internal/isa"
-	"convoy/kernels/internal/tensor"
 )
 
 // laneMaps are feature maps of groups of examples, [group][c][padded h][padded
@@ -24,7 +24,7 @@ func (m *laneMaps) floats() int { return m.c * m.planeBytes() / laneBytes }
 
 // reserve allocates memory for some groups. New memory is zero, and so is the
 // padding.
-func (m *laneMaps) reserve(groups int) { m.v = tensor.Grow(m.v, groups*m.floats()*lane) }
+func (m *laneMaps) reserve(groups int) { m.v = floats.GrownAligned(m.v, groups*m.floats()*lane) }
 
 // at returns the address of channel c at row y and column x of a group's maps.
 // The place may lie in the padding.

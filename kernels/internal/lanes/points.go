@@ -3,6 +3,7 @@ package lanes
 import (
 	"unsafe"
 
+	"convoy/internal/numeric/floats"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
@@ -297,10 +298,10 @@ func (m *backwardPoints) take(space []float32) {
 func (s *stage) packPoints(w []float32, backward bool) {
 	c := s.Conv
 	s.panels = lanePanels(s.panels, c.O, loops.Active().laneMost, points*c.C*c.KH)
-	s.weights = tensor.Grow(s.weights, points*c.O*c.C*c.KH)
+	s.weights = floats.GrownAligned(s.weights, points*c.O*c.C*c.KH)
 	if backward {
 		s.dataPanels = lanePanels(s.dataPanels, c.C, loops.Active().laneMost, points*c.O*c.KH)
-		s.dataWeights = tensor.Grow(s.dataWeights, len(s.weights))
+		s.dataWeights = floats.GrownAligned(s.dataWeights, len(s.weights))
 	}
 	for _, p := range s.panels {
 		for o := range p.outputs {

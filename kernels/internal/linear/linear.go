@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"unsafe"
 
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/direct"
 	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // A Plan computes one layer, as kernels.FullyConnected describes it. Each direction is a GEMM.
@@ -93,7 +94,7 @@ func (l *Plan) Forward(p *threads.Pool, n int, x, w, b []float32, relu bool, y [
 	}
 	l.call = arguments{n: n, x: x, w: w, b: b, y: y, low: tensor.LowOf(relu)}
 	call := &l.call
-	l.xt = tensor.Grow(l.xt, gemm.Padded(call.n, l.gemm.Cols)*l.s.I)
+	l.xt = floats.GrownAligned(l.xt, gemm.Padded(call.n, l.gemm.Cols)*l.s.I)
 	p.Reserve(max(16*transposeChunk, groupTiles*gemm.MaxRows*gemm.Padded(call.n, l.gemm.Cols)))
 	call.inputs = split.Even(l.s.I, transposeChunk)
 	call.examples = split.Even(gemm.Padded(call.n, 16)/16, 1)
@@ -142,7 +143,7 @@ func (l *Plan) BackwardWeights(p *threads.Pool, x, gy []float32, cuts []int, gw,
 	call := &l.call
 	l.makeTail()
 	if l.packedFloats(call.n) > 0 {
-		l.packed = tensor.Grow(l.packed, l.packedFloats(call.n))
+		l.packed = floats.GrownAligned(l.packed, l.packedFloats(call.n))
 		p.Run((l.s.I+treeChunk(call.n)-1)/treeChunk(call.n), (*chunkJob)(l))
 	}
 	l.leaves = gemm.TreeLeaves(l.leaves, call.cuts)
@@ -219,7 +220,7 @@ func (j *chunkJob) Do(_ *threads.Thread, task int) {
 
 // makeTail fills tail.
 func (l *Plan) makeTail() {
-	l.tail = tensor.Grow(l.tail, 16*l.call.n)
+	l.tail = floats.GrownAligned(l.tail, 16*l.call.n)
 	clear(l.tail)
 	whole := l.s.I &^ 15
 	for n := range l.call.n {
@@ -245,7 +246,7 @@ func (j *weightsJob) Do(th *threads.Thread, task int) {
 	}
 	t := linearTrees.Of(th)
 	stream := uintptr(0)
-	if len(call.gw) >= streamFloats && uintptr(unsafe.Pointer(&call.gw[0]))%tensor.Alignment == 0 && s.I%16 == 0 {
+	if len(call.gw) >= streamFloats && uintptr(unsafe.Pointer(&call.gw[0]))%floats.Alignment == 0 && s.I%16 == 0 {
 		stream = 1
 	}
 	whole, chunk := s.I&^15, treeChunk(call.n)

@@ -1,9 +1,10 @@
 package norm
 
 import (
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // A Channelwise is the plan of a function of each value with constants for each channel.
@@ -28,7 +29,7 @@ func (w *Channelwise) prepare() {
 	if w.table != nil {
 		return
 	}
-	w.table = tensor.Floats(columnPlanes * w.plane)
+	w.table = floats.Aligned(columnPlanes * w.plane)
 	for i := range w.width() {
 		w.table[planeScale*w.plane+i] = w.scale
 	}

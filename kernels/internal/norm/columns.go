@@ -4,11 +4,11 @@ import (
 	"math"
 	"unsafe"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // columns is the argument of the inner loops of Channelwise and Normalisation. They walk

@@ -1,10 +1,11 @@
 package norm
 
 import (
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // A Gate is the plan of a product of maps with a factor for each example and channel.
@@ -87,7 +88,7 @@ func (g *Gate) begin(op string, pass columnPass, vector []float32) {
 	n := tensor.Examples(op, "a vector", len(vector), g.c)
 	pass.check(op, n*g.area)
 	for i := len(g.spans); i < n; i++ {
-		g.spans = append(g.spans, &span{table: tensor.Floats(columnPlanes * g.plane)})
+		g.spans = append(g.spans, &span{table: floats.Aligned(columnPlanes * g.plane)})
 		g.spans[i].place(g.folding, i*g.area, (i+1)*g.area)
 	}
 	g.pass, g.listens = stripPass{pass, g.spans[:n]}, false
@@ -109,7 +110,7 @@ func (g *Gate) set(to int, v []float32) {
 func (g *Gate) run(p *threads.Pool) {
 	tasks := len(g.pass.spans) * g.pieces(g.area)
 	if g.pass.sums() {
-		g.partial = tensor.Grow(g.partial, tasks*g.c)
+		g.partial = floats.GrownAligned(g.partial, tasks*g.c)
 	}
 	p.Run(tasks, (*gateJob)(g))
 	g.pass, g.to = stripPass{}, strips.Sink{}

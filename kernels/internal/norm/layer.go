@@ -5,10 +5,11 @@ import (
 	"math"
 	"unsafe"
 
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // A LayerNormalisation is the plan of a normalisation of each pixel over its channels.
@@ -64,7 +65,7 @@ func (n *LayerNormalisation) Backward(p *threads.Pool, pixels int, cuts []int, s
 		n.cut(cuts[m]*pixels, end*pixels)
 	}
 	width := 2 * n.width
-	n.sums = tensor.Grow(n.sums, width*len(n.pieces))
+	n.sums = floats.GrownAligned(n.sums, width*len(n.pieces))
 	n.run(p, x, gy, gx)
 
 	next := 0
@@ -83,7 +84,7 @@ func (n *LayerNormalisation) Backward(p *threads.Pool, pixels int, cuts []int, s
 func (n *LayerNormalisation) set(op string, to int, v []float32) {
 	tensor.Length(op, "a vector of parameters", len(v), n.c)
 	if n.table == nil {
-		n.table = tensor.Floats(pixelPlanes * n.width)
+		n.table = floats.Aligned(pixelPlanes * n.width)
 		for c := range n.c {
 			n.table[pixelPresent*n.width+c] = 1
 		}

@@ -5,9 +5,9 @@ import (
 	"unsafe"
 
 	"convoy/internal/numeric/fmath"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // LRN is local response normalisation, as kernels.LRN describes it.

@@ -3,11 +3,11 @@ package norm
 import (
 	"unsafe"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // MeasureChannels does the summing pass of several batch normalisations for channels [first, end) of x.

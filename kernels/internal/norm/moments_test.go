@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"testing"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/tensor"
 	"convoy/kernels/internal/test/kerneltest"
-	"convoy/kernels/internal/threads"
 )
 
 // TestMeasureChannelsKeepsTheBits compares plans that share their measurements with plans that

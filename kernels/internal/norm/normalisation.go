@@ -8,9 +8,10 @@ import (
 	"math"
 	"slices"
 
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // Shape is the shape of a normalisation, as kernels.Norm describes it.
@@ -232,7 +233,7 @@ func (u *normUnit) place(n *Normalisation, low, high int) {
 	if u.n == nil {
 		v := make([]float64, unitVectors*n.c)
 		u.sums, u.products, u.variance, u.inverse = tensor.Plane(v, 0, n.c), tensor.Plane(v, 1, n.c), tensor.Plane(v, 2, n.c), tensor.Plane(v, 3, n.c)
-		u.n, u.table = n, tensor.Floats(columnPlanes*n.plane)
+		u.n, u.table = n, floats.Aligned(columnPlanes*n.plane)
 	}
 	u.span.place(n.folding, low, high)
 }

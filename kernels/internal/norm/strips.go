@@ -6,10 +6,11 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // A span is successive pixels that have one table of coefficients, and sums of their own.
@@ -30,7 +31,7 @@ type progress struct {
 func (u *span) place(f folding, low, high int) {
 	n := f.pieces(high - low)
 	u.low, u.high = low, high
-	u.pieces, u.progress = tensor.Grow(u.pieces, 2*f.plane*n), slices.Grow(u.progress[:0], n)[:n]
+	u.pieces, u.progress = floats.GrownAligned(u.pieces, 2*f.plane*n), slices.Grow(u.progress[:0], n)[:n]
 }
 
 // A stripPass is a columnPass that other operations run strip by strip. It is the formula of a

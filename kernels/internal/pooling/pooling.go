@@ -6,8 +6,8 @@ import (
 	"unsafe"
 
 	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // Shape is the shape of a pooling, as kernels.Pool2D describes it.
@@ -101,7 +101,7 @@ var Streamed = 1 << 23
 
 func (j *job) streams() bool {
 	return !j.add && j.n*j.s.In() >= Streamed && j.y.Pitch%tensor.VectorGroup == 0 && j.s.C%tensor.VectorGroup == 0 &&
-		uintptr(unsafe.Pointer(unsafe.SliceData(j.y.V)))%tensor.Alignment == 0
+		uintptr(unsafe.Pointer(unsafe.SliceData(j.y.V)))%floats.Alignment == 0
 }
 
 func (j *job) Do(th *threads.Thread, task int) {

@@ -4,9 +4,9 @@ import (
 	"math/bits"
 
 	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // Piece is the size of a K block: the most products that one FMA chain accumulates.

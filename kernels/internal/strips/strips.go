@@ -6,8 +6,8 @@
 package strips
 
 import (
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // A Strip is some channels of successive pixels. Pixels count over all examples.

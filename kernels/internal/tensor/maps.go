@@ -47,24 +47,6 @@ func (m Maps) CopyTo(dst Maps, pixels, c int) {
 	}
 }
 
-// Alignment is the size in bytes of a cache line and of the widest vectors.
-const Alignment = 64
-
-// Floats returns n zeros, aligned to the size of a cache line and of the widest vectors.
-func Floats(n int) []float32 {
-	v := floats.Make(n + Alignment/4)
-	skip := -int(uintptr(unsafe.Pointer(&v[0]))/4) & (Alignment/4 - 1)
-	return v[skip : skip+n : skip+n]
-}
-
-// Grow returns v with length n if it has the capacity, else new memory without v's elements.
-func Grow(v []float32, n int) []float32 {
-	if cap(v) < n {
-		return Floats(n)
-	}
-	return v[:n]
-}
-
 // VectorGroup is the unit of the generated loops, which compute a multiple of
 // it. The generic version computes the rest of a row, with the same bits.
 const VectorGroup = 16
@@ -115,7 +97,7 @@ func PadBias(memory *[]float32, n int, bias []float32, positive bool) []float32 
 	if bias == nil && !positive {
 		return nil
 	}
-	*memory = Grow(*memory, n+VectorGroup)
+	*memory = floats.GrownAligned(*memory, n+VectorGroup)
 	padded := *memory
 	clear(padded[copy(padded, bias):])
 	for i := 0; positive && i < n; i++ {

@@ -3,10 +3,11 @@ package winograd
 import (
 	"unsafe"
 
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // packDepth is how many input channels a task of packing gathers at a time.
@@ -18,7 +19,7 @@ func (q *pass) pack(p *threads.Pool, w []float32) {
 		q.packCompact(p, w)
 		return
 	}
-	q.u = tensor.Grow(q.u, points*q.uSize)
+	q.u = floats.GrownAligned(q.u, points*q.uSize)
 	q.w = w
 	p.Reserve(transformTemp + q.packSpace())
 	p.Run(q.panels()*q.packSlices(), (*packJob)(q))
@@ -106,7 +107,7 @@ func (q *pass) compactWeights(o, k int) []float32 {
 }
 
 func (q *pass) packCompact(p *threads.Pool, w []float32) {
-	q.u = tensor.Grow(q.u, q.taps*q.taps*q.k*tensor.Round16(q.o))
+	q.u = floats.GrownAligned(q.u, q.taps*q.taps*q.k*tensor.Round16(q.o))
 	q.w = w
 	p.Reserve(q.packSpace())
 	p.Run(q.panels()*q.chains().Parts, (*compactPack)(q))

@@ -3,10 +3,10 @@ package winograd
 import (
 	"unsafe"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // A pass computes output maps from input maps: forward, or backward-data.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"unsafe"
 
+	"convoy/internal/numeric/floats"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/tensor"
 	"convoy/kernels/internal/test/kerneltest"
@@ -93,11 +94,11 @@ func BenchmarkTransforms(b *testing.B) {
 		impl := &loops[set]
 		for form, s := range Sequences {
 			b.Run(fmt.Sprintf("%s/%d→%d", set, s.In, s.Out), func(b *testing.B) {
-				src, dst := tensor.Floats(36*80), tensor.Floats(36*80)
+				src, dst := floats.Aligned(36*80), floats.Aligned(36*80)
 				t := transform{
 					src: unsafe.Pointer(&src[0]), srcRow: 6 * 80 * 4, srcColumn: 80 * 4,
 					dst: unsafe.Pointer(&dst[0]), dstRow: 6 * 80 * 4, dstColumn: 80 * 4,
-					temp: unsafe.Pointer(&tensor.Floats(transformTemp)[0]), constants: &factors, groups: 4, low: tensor.NoLow,
+					temp: unsafe.Pointer(&floats.Aligned(transformTemp)[0]), constants: &factors, groups: 4, low: tensor.NoLow,
 				}
 				for b.Loop() {
 					impl.transforms[form](&t)

@@ -3,11 +3,12 @@ package winograd
 import (
 	"unsafe"
 
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // A gradient is the backward-weights of winograd. A task transforms tiles of x and gy
@@ -274,7 +275,7 @@ type biasGradient struct {
 
 func (g *biasGradient) run(p *threads.Pool, gy tensor.Maps, cuts []int, gb []float32) {
 	g.gy, g.pieces = gy, split.NewPixelPieces(g.s).Summands(g.pieces, cuts)
-	g.sums = tensor.Grow(g.sums, len(g.pieces)*g.width())
+	g.sums = floats.GrownAligned(g.sums, len(g.pieces)*g.width())
 	p.Reserve(split.Piece * g.gemm.Cols)
 	p.Run(len(g.pieces), (*biasJob)(g))
 	sum := func(i int) []float32 { return tensor.Plane(g.sums, i, g.width()) }

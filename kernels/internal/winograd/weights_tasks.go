@@ -4,11 +4,12 @@ import (
 	"math"
 	"math/bits"
 
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // If the sums of all weights at all points are few, a task computes the whole gradient of a
@@ -64,7 +65,7 @@ func (g *gradient) batchSpace() int {
 
 func (g *gradient) runBatches() {
 	p, n := g.pool, g.batches()
-	g.sums = tensor.Grow(g.sums, n*g.batchTaps())
+	g.sums = floats.GrownAligned(g.sums, n*g.batchTaps())
 	p.Reserve(g.batchSpace())
 	p.Run(n, (*batchJob)(g))
 	p.Run(g.blocks(), (*totalJob)(g))
@@ -221,7 +222,7 @@ func (g *gradient) runParts() {
 	g.divide(g.pool.Threads())
 	g.measure()
 	parts := g.partRows.Parts * g.partPanels.Parts
-	g.memory = tensor.Grow(g.memory, parts*g.partSize())
+	g.memory = floats.GrownAligned(g.memory, parts*g.partSize())
 	g.pool.Reserve(g.partScratch())
 	g.pool.Run(parts, (*partsJob)(g))
 }

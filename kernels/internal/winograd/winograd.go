@@ -3,10 +3,10 @@
 package winograd
 
 import (
+	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
-	"convoy/kernels/internal/threads"
 )
 
 // A Plan computes a convolution with Winograd's F(m×m, r×r), where the stride is 1, r is 3

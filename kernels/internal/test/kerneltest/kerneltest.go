@@ -5,9 +5,9 @@ import (
 	"math"
 	"testing"
 
+	"convoy/internal/numeric/threads"
 	"convoy/internal/test/skip"
 	"convoy/kernels/internal/isa"
-	"convoy/kernels/internal/threads"
 )
 
 // NewPool returns a pool that ends with the test.

@@ -1,6 +1,8 @@
 package threads
 
-import "convoy/kernels/internal/tensor"
+import (
+	"convoy/internal/numeric/floats"
+)
 
 // A Thread is the memory of one goroutine of a pool.
 type Thread struct {
@@ -28,13 +30,13 @@ func (p *Pool) Caller() *Thread { return &p.threads[0] }
 // grows to the largest operation seen and stays.
 func (p *Pool) Reserve(n int) {
 	for i := range p.threads {
-		p.threads[i].scratch = tensor.Grow(p.threads[i].scratch, n)
+		p.threads[i].scratch = floats.GrownAligned(p.threads[i].scratch, n)
 	}
 }
 
 // Shared returns n floats that all tasks of an operation may use, over several runs.
 func (p *Pool) Shared(n int) []float32 {
-	p.shared = tensor.Grow(p.shared, n)
+	p.shared = floats.GrownAligned(p.shared, n)
 	return p.shared
 }
 
@@ -63,7 +65,7 @@ func NewLocal[T any]() Local[T] {
 	localMakers = append(localMakers, func() any {
 		type padded struct {
 			value T
-			_     [tensor.Alignment]byte // no cache line belongs to two threads
+			_     [floats.Alignment]byte // no cache line belongs to two threads
 		}
 		return &new(padded).value
 	})
