@@ -20,17 +20,19 @@ func newThread(index int) Thread {
 }
 
 // Thread returns thread i. Use its memory only between runs.
-func (p *Pool) Thread(i int) *Thread { return &p.threads[i] }
+func (p *Pool) Thread(i int) *Thread { return &p.members[i].Thread }
 
 // Caller returns the thread of the goroutine that starts operations.
-func (p *Pool) Caller() *Thread { return &p.threads[0] }
+func (p *Pool) Caller() *Thread { return &p.members[0].Thread }
 
 // Reserve makes room for n floats for each thread. Call it before run, so that
 // memory does not grow depending on which thread takes which task. The memory
 // grows to the largest operation seen and stays.
 func (p *Pool) Reserve(n int) {
-	for i := range p.threads {
-		p.threads[i].scratch = floats.GrownAligned(p.threads[i].scratch, n)
+	for _, m := range p.members {
+		if cap(m.scratch) < n { // otherwise nothing is written to another core's cache line
+			m.scratch = floats.Aligned(n)
+		}
 	}
 }
 

@@ -1,0 +1,94 @@
+package threads
+
+import (
+	"reflect"
+	"runtime"
+	"strings"
+	"time"
+)
+
+// NewTimedPool returns a pool that divides work as one with that many threads does, but computes all of
+// it on the caller's goroutine. Time tells how long each part took. The pool needs no Close.
+func NewTimedPool(threads int) *Pool {
+	p := unstartedPool(threads)
+	p.trace = &trace{}
+	return p
+}
+
+// A Span is a part of what a timed pool has computed: some serial work, and then a run, a call of
+// Teams, or nothing.
+type Span struct {
+	Name, Phase string // from the last call of Begin
+	Threads     int    // of the pool or team
+	Serial      time.Duration
+
+	Job   string          // the type of a run's job
+	Tasks []time.Duration // of a run
+
+	Teams int
+	Items [][]Span // of a call of Teams
+}
+
+// Time calls f, which uses the timed pool, and returns its spans. They cover all of the call.
+func (p *Pool) Time(f func()) []Span {
+	runtime.LockOSThread() // the clock may be the thread's
+	defer runtime.UnlockOSThread()
+	t := p.trace
+	*t = trace{last: clock()}
+	f()
+	t.add(p, Span{Serial: t.lap()})
+	spans := t.spans
+	*t = trace{}
+	return spans
+}
+
+// A trace is the spans of a timed pool so far. Its teams share it.
+type trace struct {
+	spans       []Span
+	name, phase string
+	last        time.Duration // the clock at the end of the last part
+}
+
+// lap returns the time since the end of the last part.
+func (t *trace) lap() time.Duration {
+	before := t.last
+	t.last = clock()
+	return t.last - before
+}
+
+// add appends a span. The time that this takes belongs to none.
+func (t *trace) add(p *Pool, s Span) {
+	s.Name, s.Phase, s.Threads = t.name, t.phase, len(p.members)
+	t.spans = append(t.spans, s)
+	t.last = clock()
+}
+
+func (t *trace) begin(p *Pool, name, phase string) {
+	t.add(p, Span{Serial: t.lap()})
+	t.name, t.phase = name, phase
+}
+
+// run gives all tasks the caller's memory, which stays in the cache as each real core's would.
+func (t *trace) run(p *Pool, tasks int, j Job) {
+	s := Span{Serial: t.lap(), Tasks: make([]time.Duration, tasks), Job: strings.TrimPrefix(reflect.TypeOf(j).String(), "*")}
+	t.last = clock()
+	for i := range tasks {
+		j.Do(p.Caller(), i)
+		s.Tasks[i] = t.lap()
+	}
+	t.add(p, s)
+}
+
+// teams gives the items to the teams in turn. No thread changes its team.
+func (t *trace) teams(c *crew) {
+	s, outer := Span{Serial: t.lap(), Teams: len(c.teams)}, *t
+	for i := range c.taken {
+		k := i % len(c.teams)
+		t.spans, t.name, t.phase = nil, outer.name, outer.phase
+		c.job.Item(c.teams[k], k, i)
+		t.add(c.teams[k], Span{Serial: t.lap()})
+		s.Items = append(s.Items, t.spans)
+	}
+	*t = outer
+	t.add(c.pool, s)
+}

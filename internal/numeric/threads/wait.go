@@ -1,0 +1,72 @@
+package threads
+
+import (
+	"runtime"
+	"sync/atomic"
+	"time"
+)
+
+// patience bounds how long a goroutine polls for work, or for others to finish theirs,
+// before it parks. It takes tens of microseconds to wake a parked goroutine, and Linux
+// often puts its thread on the core that woke it, where the two then take turns for a
+// whole step. So patience is longer than a leader needs to finish a gradient between two
+// steps.
+//
+// A goroutine that polls lets others run, but only every turn: yielding takes a lock that all cores
+// share, and can move the goroutine away from its cache.
+const (
+	patience = 1500 * time.Microsecond
+	turn     = 20 * time.Microsecond
+	looks    = 200 // polls between two readings of the clock
+)
+
+// await reports whether done becomes true before patience ends.
+func (p *Pool) await(done func() bool) bool {
+	var begin time.Time
+	for yielded := time.Duration(0); ; {
+		for range looks {
+			if done() {
+				return true
+			}
+		}
+		if begin.IsZero() {
+			begin = time.Now()
+		}
+		switch waited := time.Since(begin); {
+		case waited > patience:
+			return false
+		case p.crowded || waited > yielded+turn:
+			runtime.Gosched()
+			yielded = waited
+		}
+	}
+}
+
+// A sleeper is a goroutine that parks until another one has news for it.
+type sleeper struct {
+	parked atomic.Bool
+	bell   chan struct{}
+}
+
+// doze announces that the goroutine will park. It returns false, and takes that back, if there is
+// news already. Whichever side resets parked decides whether the goroutine must be woken.
+func (s *sleeper) doze(news func() bool) bool {
+	s.parked.Store(true)
+	return !news() || !s.parked.CompareAndSwap(true, false)
+}
+
+// sleep parks until wake, unless there is news.
+func (s *sleeper) sleep(news func() bool) {
+	if s.doze(news) {
+		<-s.bell
+	}
+}
+
+// rouse reports whether the goroutine has parked. Then the caller must wake it.
+func (s *sleeper) rouse() bool { return s.parked.Load() && s.parked.CompareAndSwap(true, false) }
+
+func (s *sleeper) wake() {
+	if s.rouse() {
+		s.bell <- struct{}{}
+	}
+}
