@@ -252,6 +252,7 @@ func (c *chain) packLink(i int, r *run) {
 		op = l.standIn
 	}
 	if p, ok := op.(packer); ok && (i == 0 || !c.links[i-1].replaced(r)) {
+		r.begin(l, "packing")
 		p.pack(r)
 	}
 	for _, inner := range l.inner {
@@ -293,6 +294,7 @@ func (c *chain) forwardPart(first, end int, r *run, x, y kernels.Maps) (_ kernel
 			return x, false
 		}
 		l := c.links[i]
+		r.begin(l, "forward")
 		op, out := l.op, c.place(i, r, x, y)
 		if l.replaced(r) {
 			i++
@@ -336,6 +338,7 @@ func (c *chain) backward(r *run, _, _, gy, gx kernels.Maps, add bool) {
 			return
 		}
 		l := c.links[i]
+		r.begin(l, "backward")
 		to, adds := kernels.Maps{}, false
 		switch {
 		case i == c.first && !c.wantsInput:

@@ -5,6 +5,7 @@ import (
 
 	"convoy/gradient"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/numeric/tree"
 	"convoy/kernels"
 )
@@ -114,6 +115,9 @@ func (r *run) microBatches() []int {
 	r.whole[1] = r.n
 	return r.whole[:]
 }
+
+// begin is called before a link computes. Threads of other teams may join the pool here.
+func (r *run) begin(l *link, phase string) { (*threads.Pool)(r.pool).Begin(l.layers[0].Name, phase) }
 
 func (r *run) abandoned() bool {
 	select {

@@ -1,6 +1,7 @@
 package picture
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -36,12 +37,14 @@ type Panel struct {
 type Scaling struct {
 	Title  string
 	Lines  []string // below the title
+	Unit   string   // what the panels count from left to right; unset: workers
 	Panels []Panel
 }
 
 // Encode draws the picture in one of Formats.
 func (s Scaling) Encode(format string) ([]byte, error) {
 	var drawn []panel
+	unit := cmp.Or(s.Unit, "workers")
 	names := []string{" "} // no heading
 	for i, p := range s.Panels {
 		var curves []Curve
@@ -59,11 +62,11 @@ func (s Scaling) Encode(format string) ([]byte, error) {
 			curves, all = append(curves, c), finitePoints(all, c.Line, c.bars)
 		}
 		plane, ideal := p.plane(all)
-		drawn = append(drawn, panel{plane.chart(curves), p.Title, "workers", plane.places(ideal)})
+		drawn = append(drawn, panel{plane.chart(curves), p.Title, unit, plane.places(ideal)})
 	}
 	guided := slices.ContainsFunc(s.Panels, func(p Panel) bool { return p.Ideal != NoIdeal })
 	if guided {
-		names = append(names, "ideal: N workers are N times as fast as one")
+		names = append(names, "ideal: N "+unit+" are N times as fast as one")
 	}
 	return drawSheet(format, frame{s.Title, s.Lines, legend{names}, guided}, drawn...)
 }

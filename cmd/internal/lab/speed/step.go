@@ -12,6 +12,7 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/host"
 	"convoy/job"
@@ -83,12 +84,8 @@ func Step(ctx context.Context, o StepOptions) (StepResult, error) {
 	if err := o.Check(); err != nil {
 		return StepResult{}, err
 	}
-	net, err := build(o.Model, o.Direct)
+	net, _, err := o.network()
 	if err != nil {
-		return StepResult{}, err
-	}
-	m := net.Memory(o.Batch, o.MicroBatches) // the optimizer's velocity and work space come on top
-	if err := afford(o.Model, o.Batch, (m.Total()+m.Parameters)/5*6); err != nil {
 		return StepResult{}, err
 	}
 	pool := kernels.NewPool(o.Threads)
@@ -111,6 +108,16 @@ func Step(ctx context.Context, o StepOptions) (StepResult, error) {
 		GFLOPS: float64(stepFLOPs(net)) * images / median / 1e9,
 		MS:     1000 * median, Loss: s.loss,
 	}, nil
+}
+
+// network returns the network and the memory of its step, unless that does not fit.
+func (o StepOptions) network() (*nn.Net, nn.Memory, error) {
+	net, err := build(o.Model, o.Direct)
+	if err != nil {
+		return nil, nn.Memory{}, err
+	}
+	m := net.Memory(o.Batch, o.MicroBatches) // the optimizer's velocity and work space come on top
+	return net, m, afford(o.Model, o.Batch, (m.Total()+m.Parameters)/5*6)
 }
 
 // afford returns an error if a measurement of the given size does not fit into memory.
@@ -159,6 +166,7 @@ func stepFLOPs(net *nn.Net) int {
 
 // A stepper takes step after step on the same examples.
 type stepper struct {
+	pool   *threads.Pool
 	keeper *state.Keeper
 	pass   *nn.Pass
 	batch  nn.Batch
@@ -181,6 +189,7 @@ func newStepper(net *nn.Net, pool *kernels.Pool, o StepOptions) *stepper {
 	initial := models.Zeros(net, j.Rule)
 	net.Init(seed, initial.Params)
 	s := &stepper{
+		pool:   (*threads.Pool)(pool),
 		keeper: state.NewKeeper(j, initial, steadyState, digest.Sum{}),
 		pass:   net.NewPass(pool),
 		batch:  randomBatch(net, o.Batch, o.MicroBatches),
@@ -208,7 +217,9 @@ func randomBatch(net *nn.Net, n, m int) nn.Batch {
 func (s *stepper) step() {
 	s.batch.Step = s.keeper.Step()
 	sums := s.pass.Gradient(s.keeper.State().Params, s.batch, s.grad)
+	s.pool.Begin("mean and digest of the gradient", "")
 	row, _ := s.keeper.Mean(s.grad, nil, digest.Sums(sums))
+	s.pool.Begin("update", "")
 	s.keeper.Apply(&state.Gradient{Row: row, Data: s.grad})
 	s.keeper.Committed(s.keeper.Step())
 	s.loss = sums.Loss / float64(sums.Examples)

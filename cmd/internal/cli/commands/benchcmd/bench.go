@@ -15,10 +15,11 @@ func Command() *cobra.Command {
 	return cli.Group("bench", "Benchmark training, inference and scaling",
 		"`step`"+` and `+"`kernels`"+` measure a worker's training step and the kernels of each
 layer on random data, without a cluster. `+"`infer`"+` measures inference throughput
-and latency. `+"`scaling`"+` measures distributed training on your cluster, or on
-clusters that it starts on this machine. bench/README.md describes the method
-and compares the results with PyTorch.`,
-		stepCommand(), kernelsCommand(), inferCommand(), scalingCommand())
+and latency. `+"`cores`"+` shows what more threads gain. `+"`scaling`"+` measures
+distributed training on your cluster, or on clusters that it starts on this
+machine. bench/README.md describes the method and compares the results with
+PyTorch.`,
+		stepCommand(), kernelsCommand(), inferCommand(), coresCommand(), scalingCommand())
 }
 
 func workerBinFlag(c *cobra.Command, path *string) {
@@ -36,6 +37,10 @@ type measurement struct {
 func (r *measurement) flags(c *cobra.Command, seconds float64) {
 	c.Flags().IntVar(&r.threads, "threads", runtime.GOMAXPROCS(0), "number of compute threads")
 	c.Flags().Float64Var(&r.seconds, "seconds", seconds, "seconds to spend on each result, which is the median of five measurements")
+	r.commonFlags(c)
+}
+
+func (r *measurement) commonFlags(c *cobra.Command) {
 	r.algorithm = "auto"
 	c.Flags().Var(&r.algorithm, "algorithm", "convolution algorithm: auto or direct")
 	r.output.Flag(c)

@@ -33,13 +33,7 @@ Images and labels are random. The result is the median of five measurements.`,
   coordinator bench step --model lenet --batch 256 --threads 2 --seconds 10 -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			o.Direct, o.Threads, o.Time = run.algorithm.Direct(), run.threads, run.time()
-			if !c.Flags().Changed("batch") {
-				o.Batch = speed.DefaultBatch(o.Model)
-			}
-			if examples := job.DefaultsFor(o.Model, job.Data{}).MicroBatch; !c.Flags().Changed("micro-batches") {
-				o.MicroBatches = job.MicroBatchesOf(o.Batch, examples)
-			}
+			run.complete(c, &o)
 			if err := o.Check(); err != nil {
 				return failure.Usage(err)
 			}
@@ -57,13 +51,28 @@ Images and labels are random. The result is the median of five measurements.`,
 			return printStep(c.OutOrStdout(), r)
 		},
 	}
-	c.Flags().StringVar(&o.Model, "model", "lenet-relu", "network to measure")
-	c.Flags().IntVar(&o.Batch, "batch", 0, "batch size (default 256, 128, 32, 16 or 8, by model)")
-	c.Flags().IntVar(&o.MicroBatches, "micro-batches", 8, "micro-batches per batch, a power of two; as in a job, the default can be lower with batch normalisation")
+	stepFlags(c, &o)
 	c.Flags().StringVar(&profile, "cpu-profile", "", "write a profile to this file, for go tool pprof")
 	outfile.Flag(c)
 	run.flags(c, 5)
 	return c
+}
+
+func stepFlags(c *cobra.Command, o *speed.StepOptions) {
+	c.Flags().StringVar(&o.Model, "model", "lenet-relu", "network to measure")
+	c.Flags().IntVar(&o.Batch, "batch", 0, "batch size (default 256, 128, 32, 16 or 8, by model)")
+	c.Flags().IntVar(&o.MicroBatches, "micro-batches", 8, "micro-batches per batch, a power of two; as in a job, the default can be lower with batch normalisation")
+}
+
+// complete adds the shared flags to o, and the defaults of stepFlags that depend on the model.
+func (r *measurement) complete(c *cobra.Command, o *speed.StepOptions) {
+	o.Direct, o.Threads, o.Time = r.algorithm.Direct(), r.threads, r.time()
+	if !c.Flags().Changed("batch") {
+		o.Batch = speed.DefaultBatch(o.Model)
+	}
+	if examples := job.DefaultsFor(o.Model, job.Data{}).MicroBatch; !c.Flags().Changed("micro-batches") {
+		o.MicroBatches = job.MicroBatchesOf(o.Batch, examples)
+	}
 }
 
 // startProfile starts a CPU profile, unless path is empty.
