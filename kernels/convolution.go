@@ -94,8 +94,8 @@ func (c *Convolution) Pack(p *Pool, w []float32, backward bool) {
 	c.algorithm.Pack(p.inner(), w, backward)
 }
 
-// Share takes the place of Pack for Forward: c reads the packed weights of another plan of the same
-// convolution. Both may then compute at the same time, but neither may be packed again.
+// Share takes the place of Pack: c reads the packed weights of another plan of the same convolution.
+// Both may then compute at the same time. Do not pack c, and call Share again after each Pack of from.
 func (c *Convolution) Share(from *Convolution) {
 	if c.s != from.s {
 		panic(fmt.Sprintf("kernels: Convolution.Share: %+v cannot use the weights of %+v", c.s, from.s))

@@ -134,11 +134,11 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// TestSplitMemory: a worker with an uneven share has a node that its threads split, and a narrower
-// one that they do not.
+// TestSplitMemory: teams hold no more than Memory and SplitMemory say, also for a worker with an uneven
+// share, whose nodes differ.
 func TestSplitMemory(t *testing.T) {
 	skip.Under(t, skip.Emulation, "memory is allocated alike everywhere")
-	const examples, threads = 64, 4
+	const examples, threads = 64, microBatches
 	s := newStep(t, "resnet20", 32, examples, threads)
 	before := heap()
 	s.take()
@@ -147,8 +147,8 @@ func TestSplitMemory(t *testing.T) {
 	s.take()
 	got, m := heap()-before, s.net.Memory(examples, microBatches)
 	runtime.KeepAlive(s)
-	low := m.Packed + m.Activations + m.Gradients
-	if high := low + s.net.SplitMemory(examples, microBatches, threads); got <= low || got > high {
+	low, workSpace := m.Packed+m.Activations+m.Gradients, threads*int(sizes{net: s.net}.workSpace())
+	if high := low + s.net.SplitMemory(examples, microBatches, threads) + workSpace; got <= low || got > high {
 		t.Errorf("the heap grows by %d bytes, want between %d and %d", got, low, high)
 	}
 }

@@ -134,7 +134,7 @@ func (b *binder) link(l Layer, in Shape) (*link, error) {
 	_, aside := l.(Auxiliary)
 	weighs := slices.ContainsFunc(b.tensors[len(before.tensors):], func(p parameter) bool { return p.Role == gradient.Weight })
 	bound := &link{
-		op: op, layer: l, layers: []*Info{info}, inner: b.inner, in: in, out: op.out(), first: before.params,
+		op: op, layer: l, layers: []*Info{info}, inner: b.inner, in: in, out: op.out(), first: before.params, params: b.params - before.params,
 		macs: macsOf(b.infos[len(before.infos):]), learns: learns, random: b.drops > before.drops, weighs: weighs && !aside,
 	}
 	b.inner = before.inner

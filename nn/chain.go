@@ -111,6 +111,7 @@ type link struct {
 	in, out  Shape
 
 	first  int // the offset of its first parameter in the flat vector
+	params int // how many it has
 	macs   int // multiply-adds of one example's forward pass
 	learns bool
 	random bool // it draws random numbers in training, as dropout does
@@ -242,24 +243,6 @@ func (c *chain) traits() traits {
 		}
 	}
 	return t
-}
-
-// packLink packs the weights that link i and the chains inside it use in a pass.
-func (c *chain) packLink(i int, r *run) {
-	l := c.links[i]
-	op := l.op
-	if l.replaced(r) {
-		op = l.standIn
-	}
-	if p, ok := op.(packer); ok && (i == 0 || !c.links[i-1].replaced(r)) {
-		r.begin(l, "packing")
-		p.pack(r)
-	}
-	for _, inner := range l.inner {
-		for k := range inner.links {
-			inner.packLink(k, r)
-		}
-	}
 }
 
 // reorders reports whether images must be turned into maps. With one channel or one

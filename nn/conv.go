@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"convoy/gradient"
+	"convoy/internal/numeric/floats"
 	"convoy/kernels"
 )
 
@@ -121,6 +122,7 @@ func (p *convParams) kernels(params []float32) []float32 {
 // gathered copies it to its place if the layer has a table.
 func (p *convParams) gradient(r *run) []float32 {
 	if p.table != nil {
+		p.table.grad = floats.Grown(p.table.grad, p.table.all)
 		return p.table.grad
 	}
 	return r.gradientOf(p.weights)

@@ -3,6 +3,7 @@ package nn
 import (
 	"fmt"
 	"iter"
+	"sync"
 
 	"convoy/internal/numeric/floats"
 	"convoy/kernels"
@@ -21,17 +22,18 @@ func (p *Pass) Piece() int { return p.piece }
 // EvaluatedAtOnce returns how many examples an evaluation with the given threads holds at a time,
 // unless it is limited.
 func (n *Net) EvaluatedAtOnce(threads int) int {
-	p := n.NewPass(nil)
-	if n.small() && threads > 1 {
-		return max(p.piece, threads*splitExamples)
+	piece := n.NewPass(nil).piece
+	teams, examples := n.forwardTeams(threads, piece)
+	if n.small() {
+		return max(piece, teams*examples)
 	}
-	return p.piece
+	return piece + (teams-1)*examples // the first team's maps grow to a piece if it computes alone
 }
 
 // LimitEvaluation makes evaluations hold at most that many examples at a time, at least one. The
 // pass then also does without SplitMemory. That saves memory and changes no bits.
 func (p *Pass) LimitEvaluation(examples int) {
-	p.piece, p.undivided = max(1, min(p.piece, examples)), true
+	p.piece, p.limited = max(1, min(p.piece, examples)), true
 }
 
 // Evaluate computes the sums that Gradient returns, without dropout.
@@ -39,8 +41,8 @@ func (p *Pass) Evaluate(params []float32, b Batch) Sums {
 	n := p.check(params, b)
 	p.begin(params, false)
 	p.losses = floats.Grown(p.losses, n)
-	hits := p.Viewer(Views{}).evaluate(b, p.losses)
-	p.end()
+	hits := p.evaluate(Views{}, b, p.losses)
+	p.run.params = nil
 	return p.sums(hits, b.Cuts)
 }
 
@@ -64,40 +66,55 @@ func (v *Viewer) EvaluateBlocks(params []float32, cuts []int, blocks iter.Seq[Ba
 		if end > n || len(b.Images) != len(b.Labels)*size {
 			panic(fmt.Sprintf("nn: a block of %d labels and %d values after %d of %d examples, want %v each", len(b.Labels), len(b.Images), at, n, p.in()))
 		}
-		hits.Add(v.evaluate(b, p.losses[at:end]))
+		hits.Add(p.evaluate(v.views, b, p.losses[at:end]))
 		at = end
 	}
 	if at != n {
 		panic(fmt.Sprintf("nn: blocks of %d examples, the cuts divide %d", at, n))
 	}
-	p.end()
+	p.run.params = nil
 	return p.sums(hits, cuts)
 }
 
-// evaluate computes the losses of some examples, Piece of them at a time.
-func (v *Viewer) evaluate(b Batch, losses []float64) (hits kernels.Hits) {
-	p := v.pass
-	if v.views == (Views{}) && p.net.small() && !p.undivided && p.run.pool.Threads() > 1 {
-		return p.parts().evaluate(p.run.pool, p.run.params, b, losses)
-	}
-	b.share(p.run.pool)
-	size := v.size()
-	for low := 0; low < len(b.Labels); low += p.piece {
-		high := min(low+p.piece, len(b.Labels))
-		outputs, h := v.forward(b.Images[low*size:high*size], b.Labels[low:high], losses[low:high])
-		hits.Add(h)
-		p.report(b, low, outputs)
-	}
-	return hits
+// An evaluation is the state of a call of evaluate.
+type evaluation struct {
+	views  Views
+	batch  Batch
+	losses []float64
+	lock   sync.Mutex
+	hits   kernels.Hits
+	piece  func(team *Pass, low, high int) // compute, bound once
 }
 
-// report calls b.Scored with the outputs of b's examples from first on, which it may change.
-func (p *Pass) report(b Batch, first int, outputs []float32) {
+// evaluate computes the losses of some examples.
+func (p *Pass) evaluate(views Views, b Batch, losses []float64) kernels.Hits {
+	e := &p.evaluation
+	if e.piece == nil {
+		e.piece = e.compute
+	}
+	e.views, e.batch, e.losses, e.hits = views, b, losses, kernels.Hits{}
+	p.inPieces(len(b.Labels), p.op.start, len(p.op.links), e.piece)
+	e.batch, e.losses = Batch{}, nil
+	return e.hits
+}
+
+func (e *evaluation) compute(team *Pass, low, high int) {
+	b := e.batch.Slice(low, high)
+	b.share(team.run.pool)
+	outputs, hits := team.forwardViews(e.views, b.Images, b.Labels, e.losses[low:high])
+	team.report(b, outputs)
+	e.lock.Lock()
+	defer e.lock.Unlock()
+	e.hits.Add(hits)
+}
+
+// report calls b.Scored with the outputs of b's examples, which it may change.
+func (p *Pass) report(b Batch, outputs []float32) {
 	if b.Scored == nil {
 		return
 	}
 	p.op.toScores(outputs)
 	for i, classes := 0, p.net.Classes(); i*classes < len(outputs); i++ {
-		b.Scored(b.First+first+i, outputs[i*classes:][:classes])
+		b.Scored(b.First+i, outputs[i*classes:][:classes])
 	}
 }

@@ -21,7 +21,7 @@ const evidenceSide = 16
 // is one pixel of these maps, or several if they have more than 16 rows or columns. Views do not
 // apply.
 func (r *Run) Evidence(image []float32, class int) (evidence []float32, height, width int, err error) {
-	e := r.opened().together
+	e := r.opened().engines[0]
 	f := e.of
 	switch {
 	case len(image) != f.net.in.Len():

@@ -30,11 +30,10 @@ func (v *Viewer) Examine(params, images []float32, labels []int32, losses []floa
 		labels, losses = make([]int32, n), make([]float64, n)
 	}
 	p.begin(params, false)
-	for low := 0; low < n; low += p.piece {
-		high := min(low+p.piece, n)
-		outputs, _ := v.forward(images[low*size:high*size], labels[low:high], losses[low:high])
+	p.inPieces(n, p.op.start, len(p.op.links), func(team *Pass, low, high int) {
+		outputs, _ := team.forwardViews(v.views, images[low*size:high*size], labels[low:high], losses[low:high])
 		copy(scores[low*classes:], outputs)
-	}
+	})
 	p.run.params = nil
 	p.op.toScores(scores)
 }

@@ -23,18 +23,28 @@ func (n *Net) Form(batch int) *gradient.Form { return gradient.New(n.Layout(), b
 // A target is where operators write the gradients of their parameters.
 type target struct {
 	form *gradient.Form // nil: no layer has factors
-	v    []float32
+	sums []float32
+	rows []float32 // of the examples
 }
 
-// check panics unless the length fits a gradient of n examples and params parameters.
-func (g target) check(params, n int) {
-	want := params
+// targetOf returns the parts of a gradient of n examples. It panics unless the length fits.
+func targetOf(form *gradient.Form, v []float32, params, n int) target {
+	sums, want := params, params
+	if form != nil {
+		sums, want = form.Sums, form.Len(n)
+	}
+	if len(v) != want || form != nil && form.Params != params {
+		panic(fmt.Sprintf("nn: a gradient of %d elements, want %d for %d parameters and %d examples", len(v), want, params, n))
+	}
+	return target{form, v[:sums], v[sums:]}
+}
+
+// examples returns g with only the rows of examples [low, high).
+func (g target) examples(low, high int) target {
 	if g.form != nil {
-		want = g.form.Len(n)
+		g.rows = g.rows[low*g.form.Row : high*g.form.Row]
 	}
-	if len(g.v) != want || g.form != nil && g.form.Params != params {
-		panic(fmt.Sprintf("nn: a gradient of %d elements, want %d for %d parameters and %d examples", len(g.v), want, params, n))
-	}
+	return g
 }
 
 // gradientOf returns the elements for the gradient of a window of parameters. For a frozen
@@ -47,16 +57,16 @@ func (r *run) gradientOf(w window) []float32 {
 	case r.grad.form != nil && w.size() > 0:
 		w.low, w.high = r.grad.form.Window(w.low, w.high)
 	}
-	return w.of(r.grad.v)
+	return w.of(r.grad.sums)
 }
 
-// final returns from which element on the gradient of n examples is final, once that of
-// the parameters from first on is.
-func (g target) final(first, n int) int {
+// final returns from which element on the gradient is final, once that of the parameters
+// from first on is.
+func (g target) final(first int) int {
 	if g.form == nil {
 		return first
 	}
-	return g.form.Final(first, n)
+	return g.form.Final(first, len(g.rows)/max(g.form.Row, 1))
 }
 
 // product returns the factors' place for the layer with the weights w, or nil if its
@@ -74,7 +84,7 @@ func (g target) product(w window) *gradient.Product {
 
 // factors writes a product's factors into the examples' rows.
 func (r *run) factors(p *gradient.Product, x, gy kernels.Maps) {
-	row := r.grad.form.Rows(r.grad.v)[p.At:]
+	row := r.grad.rows[p.At:]
 	kernels.CopyMaps(r.pool, r.n, p.In, x, kernels.Maps{V: row, Pitch: r.grad.form.Row})
 	kernels.CopyMaps(r.pool, r.n, p.Out, gy, kernels.Maps{V: row[p.In:], Pitch: r.grad.form.Row})
 }

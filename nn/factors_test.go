@@ -79,13 +79,12 @@ func TestFactors(t *testing.T) {
 	}
 }
 
-// TestFormOfASmallNetwork: without factors threads share the micro-batches of a small
-// network out as they do without a form, and with them they do not.
+// TestFormOfASmallNetwork: threads share out the micro-batches of a small network, with and without factors.
 func TestFormOfASmallNetwork(t *testing.T) {
 	for _, c := range []struct{ out, products int }{{100, 0}, {260, 1}} {
 		net := build(t, Chain{Flatten{}, Linear{Out: c.out}, ReLU{}, Linear{Out: 3}}, Shape{1, 16, 16})
 		form, params := net.Form(8), initial(net)
-		if len(form.Products) != c.products || net.params > splitParams {
+		if len(form.Products) != c.products || net.params > smallParams {
 			t.Fatalf("%d layers have factors, want %d", len(form.Products), c.products)
 		}
 		b := batchOf(net, 8, 8)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"convoy/internal/numeric/floats"
 	"convoy/kernels"
 )
 
@@ -44,31 +45,10 @@ type front struct {
 	holds int // calls of HoldFrozen
 }
 
-// A packing says when and for what weights were packed.
-type packing struct {
-	holds    int
-	training bool
-}
-
 // HoldFrozen promises that the parameters of the frozen first layers stay the same until the next
 // call. So p packs them once instead of in every pass. Training and evaluations may have
 // different ones.
 func (p *Pass) HoldFrozen() { p.front.holds++ }
-
-// pack packs the weights of links [first, end), except those that are held.
-func (p *Pass) pack(first, end int) {
-	now := packing{p.front.holds, p.run.training}
-	for i := first; i < end; i++ {
-		frozen := i < len(p.packed)
-		if frozen && now.holds > 0 && p.packed[i] == now {
-			continue
-		}
-		p.op.packLink(i, &p.run)
-		if frozen {
-			p.packed[i] = now
-		}
-	}
-}
 
 // StartAt makes p skip the layers before a cut, which must be no later than the network's own.
 // From then on a Batch's Images are the features at the cut; for a Viewer, those of each of an
@@ -85,33 +65,58 @@ func (p *Pass) in() Shape {
 
 // Features computes the features of each view of a batch's images, as training does or as an
 // evaluation does. The cuts are in ascending order. For each of them, example and view it calls
-// see, with values that are valid during the call. Once the pass is abandoned, it calls see no
-// more. No backward pass follows, so it holds only Piece examples at a time. The blocks of
-// EvaluateBlocks may call it while they are made.
+// see, with values that are valid during the call. Once the pass is abandoned, it
+// calls see no more. No backward pass follows, so it holds only as many examples as an evaluation.
+// The blocks of EvaluateBlocks may call it while they are made.
 func (v *Viewer) Features(params []float32, training bool, b Batch, cuts []Cut, see func(cut, example, view int, values []float32)) {
 	p, r, size := v.pass, &v.pass.run, v.pass.net.in.Len()
 	if len(params) != p.net.params || len(b.Images) != len(b.Labels)*size {
 		panic(fmt.Sprintf("nn: features of %d values for %d labels with %d parameters, want %v each and %d", len(b.Images), len(b.Labels), len(params), p.net.in, p.net.params))
 	}
-	defer func(before []float32) { r.params, r.cuts = before, nil }(r.params)
-	r.params, r.training, r.cuts = params, training, r.whole[:]
+	defer func(before []float32) { r.params = before }(r.params)
+	r.params, r.training = params, training
 	p.pack(0, cuts[len(cuts)-1].Operators)
-	b.share(r.pool)
-	for low := 0; low < len(b.Labels); low += p.piece {
-		r.n = min(p.piece, len(b.Labels)-low)
-		r.whole[1] = r.n
-		for k, w := range v.views.list() {
-			x, first := p.reorder(v.draw(w, b.Images[low*size:][:r.n*size], r.n)), 0
+	teams, piece := p.piecesOf(len(b.Labels))
+	for low := 0; low < len(b.Labels); low += teams * piece {
+		n, views := min(teams*piece, len(b.Labels)-low), v.views.list()
+		values := p.features(b.Slice(low, low+n), views, cuts)
+		for k := range views {
 			for c, cut := range cuts {
-				x, _ = p.op.forwardPart(first, cut.Operators, r, x, kernels.Maps{})
 				if r.abandoned() {
 					return
 				}
-				for i := range r.n {
-					see(c, low+i, k, example(x.V, i, cut.Shape))
+				for i := range n {
+					see(c, low+i, k, example(values, i, cut.Shape))
 				}
-				first = cut.Operators
+				values = values[n*cut.Shape.Len():]
 			}
 		}
 	}
+}
+
+// features returns those of a batch as [view][cut][example].
+func (p *Pass) features(b Batch, views []view, cuts []Cut) []float32 {
+	n, each := len(b.Labels), 0
+	for _, cut := range cuts {
+		each += cut.Shape.Len()
+	}
+	p.cutValues = floats.Grown(p.cutValues, len(views)*n*each)
+	p.inPieces(n, 0, cuts[len(cuts)-1].Operators, func(team *Pass, low, high int) {
+		r, piece, to := &team.run, b.Slice(low, high), p.cutValues
+		piece.share(r.pool)
+		r.n, r.whole[1], r.cuts = high-low, high-low, r.whole[:]
+		defer func() { r.cuts = nil }()
+		for _, w := range views {
+			x, first := team.reorder(team.draw(w, piece.Images, r.n)), 0
+			for _, cut := range cuts {
+				if x, _ = team.op.forwardPart(first, cut.Operators, r, x, kernels.Maps{}); r.abandoned() {
+					return
+				}
+				s := cut.Shape
+				kernels.CopyMaps(r.pool, r.n*s.pixels(), s.C, x, kernels.Maps{V: to[low*s.Len():], Pitch: s.C})
+				first, to = cut.Operators, to[n*s.Len():]
+			}
+		}
+	})
+	return p.cutValues
 }

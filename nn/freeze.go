@@ -47,7 +47,7 @@ func (n *Net) clearFrozen(g target) {
 	}
 	for _, t := range n.tensors {
 		if t.Frozen {
-			clear(g.v[t.Offset:][:t.Len])
+			clear(g.sums[t.Offset:][:t.Len])
 		}
 	}
 }

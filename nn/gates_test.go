@@ -28,7 +28,7 @@ func TestGoldenGates(t *testing.T) {
 			c.Near(t, "y", y, 2e-6)
 			c.Near(t, "gx", gx, 2e-6)
 			for _, p := range b.tensors {
-				c.Near(t, "grad."+p.Name, r.grad.v[p.Offset:][:p.Len], 1e-5)
+				c.Near(t, "grad."+p.Name, r.grad.sums[p.Offset:][:p.Len], 1e-5)
 			}
 		})
 	}

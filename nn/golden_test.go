@@ -33,7 +33,7 @@ func TestGoldenConcat(t *testing.T) {
 			d := c.Dims(name)
 			s := Shape{d[1], d[2], d[3]}
 			g := &given{s, c.F32(name), make([]float32, len(c.F32(name)))}
-			b.chains = append(b.chains, &chain{wantsInput: true, links: []*link{{op: g, traits: g.traits(), out: s}}})
+			b.chains = append(b.chains, &chain{wantsInput: true, links: []*link{{op: g, layers: []*Info{{}}, traits: g.traits(), out: s}}})
 			b.shape = Shape{b.shape.C + s.C, s.H, s.W}
 		}
 		r := run{pool: pool(t, 2), n: c.Dims("y")[0]}

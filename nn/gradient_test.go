@@ -91,7 +91,7 @@ func checkGradient(t *testing.T, layer Layer, in Shape) {
 	objective()
 	gx := kernels.Maps{V: make([]float32, len(x.V)), Pitch: in.C}
 	backward(gx, false)
-	grad := append([]float32(nil), m.grad.v...)
+	grad := append([]float32(nil), m.grad.sums...)
 	compare(t, "input", gx.V, x.V, objective)
 	b, _ := bindInBranch(t, layer, in, true)
 	for _, p := range b.tensors {
@@ -116,7 +116,7 @@ func checkGradient(t *testing.T, layer Layer, in Shape) {
 	op.pack(alone)
 	op.forward(alone, x, y)
 	op.backward(alone, x, y, kernels.Maps{V: gy, Pitch: y.Pitch}, kernels.Maps{}, false)
-	if !sameBits(alone.grad.v, grad) {
+	if !sameBits(alone.grad.sums, grad) {
 		t.Error("the parameters' gradient depends on whether the input's is wanted")
 	}
 }
@@ -127,7 +127,7 @@ type branch struct {
 	chain *chain
 }
 
-func (b branch) pack(r *run) { b.chain.packLink(0, r) }
+func (b branch) pack(r *run) { new(packJob).pack(b.chain.packers(nil, 0, 1, r), r) }
 
 // bindInBranch binds and plans a layer as a part of a network. below says that the gradient of its
 // input is needed.
@@ -149,7 +149,7 @@ func bound(t *testing.T, layer Layer, in Shape, below bool) (*run, branch) {
 	return &run{
 		given: &Targets{},
 		pool:  pool(t, 2), training: true, step: 3, first: 5,
-		params: uniform(b.params, 1), grad: target{v: uniform(b.params, 2)},
+		params: uniform(b.params, 1), grad: target{sums: uniform(b.params, 2)},
 	}, op
 }
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels"
 )
 
@@ -68,19 +68,18 @@ func (f *Inference) FeatureLen() int {
 // A Run computes with an Inference. It serves one caller at a time, and allocates nothing once its
 // buffers have grown.
 //
-// If there are many images, each thread takes some of them through the whole network and waits for
-// no other. For the images that are left over, all threads share each layer.
+// If there are many images, teams of threads take some of them through the whole network, and wait
+// for no other team.
 type Run struct {
-	of       *Inference
-	together *engine
-	apart    []*engine // a single-threaded engine for each thread; nil until first used
-	open     *Run      // the Run of Inference.open; nil until needed
+	of      *Inference
+	pool    *kernels.Pool
+	engines []*engine // for each team; all but the first are nil until they are used
+	open    *Run      // the Run of Inference.open; nil until needed
+	done    <-chan struct{}
 
 	// The state of the current call.
 	request        request
-	images, groups int // how many images the apart engines compute, and in how many groups
-	next           atomic.Int64
-	takeTask       func(thread int)
+	images, groups int
 }
 
 // NewRun returns a Run that computes on pool. Several can share one pool if only one computes at
@@ -94,14 +93,14 @@ func (f *Inference) NewRun(pool *kernels.Pool) *Run {
 			}
 		}
 	})
-	r := &Run{of: f, together: f.newEngine(pool), apart: make([]*engine, pool.Threads())}
-	r.takeTask = r.take
+	r := &Run{of: f, pool: pool, engines: make([]*engine, pool.Threads())}
+	r.engines[0] = f.newEngine(pool)
 	return r
 }
 
 // AbandonWhen makes r skip all further layers while done is closed. The results of such a call
 // are undefined. Another channel, or nil, makes r usable again.
-func (r *Run) AbandonWhen(done <-chan struct{}) { r.together.run.done = done }
+func (r *Run) AbandonWhen(done <-chan struct{}) { r.done, r.engines[0].run.done = done, done }
 
 // opened returns the Run in which features and last maps are visible.
 func (r *Run) opened() *Run {
@@ -109,15 +108,15 @@ func (r *Run) opened() *Run {
 		return r
 	}
 	if r.open == nil {
-		r.open = r.of.open().NewRun(r.together.run.pool)
+		r.open = r.of.open().NewRun(r.pool)
 	}
-	r.open.AbandonWhen(r.together.run.done)
+	r.open.AbandonWhen(r.done)
 	return r.open
 }
 
 // Scores computes the scores [N][Classes] of images [N][C][H][W]. Pass.Examine says what they mean.
 func (r *Run) Scores(images, scores []float32) {
-	op := r.together.op
+	op := r.engines[0].op
 	r.answer(request{images: images, out: scores, end: len(op.links), size: op.out().C})
 	op.toScores(scores)
 }
@@ -126,8 +125,8 @@ func (r *Run) Scores(images, scores []float32) {
 // are those of Targets; only BinaryCrossEntropy reads them.
 func (r *Run) Losses(scores []float32, labels []int32, sets [][]int32, losses []float64) {
 	outputs := slices.Clone(scores)
-	r.together.op.toScores(outputs) // which is its own inverse
-	r.of.net.lossOf(r.together.run.pool, r.of.net.Classes(), outputs, labels, Targets{Sets: sets}, losses, nil)
+	r.engines[0].op.toScores(outputs) // which is its own inverse
+	r.of.net.lossOf(r.pool, r.of.net.Classes(), outputs, labels, Targets{Sets: sets}, losses, nil)
 }
 
 // Features computes the embeddings: the input of the last layer with weights, [N][FeatureLen], for
@@ -139,31 +138,26 @@ func (r *Run) Features(images, features []float32) {
 }
 
 func (r *Run) answer(q request) {
-	in, g, pool := r.of.net.in, r.of.grouping, r.together.run.pool
-	n, threads := len(q.out)/q.size, pool.Threads()
+	in, g, n := r.of.net.in, r.of.grouping, len(q.out)/q.size
 	if len(q.out) != n*q.size || len(q.images) != n*in.Len() {
 		panic(fmt.Sprintf("nn: images of %d values and results of %d, want %v and %d each", len(q.images), len(q.out), in, q.size))
 	}
-	r.request, r.images = q, 0
-	if each := n / threads; threads > 1 && each >= g.apart {
-		r.images, r.groups = each*threads, (each+g.group-1)/g.group*threads
-		r.next.Store(0)
-		pool.Run(threads, r.takeTask)
-	}
-	for low := r.images; low < n; low += g.group {
-		r.together.compute(&r.request, low, min(low+g.group, n))
-	}
-	r.request = request{}
+	teams := max(min(r.pool.Threads(), n/g.apart), 1)
+	r.request, r.images, r.groups = q, n, (n+teams*g.group-1)/(teams*g.group)*teams
+	pool := (*threads.Pool)(r.pool)
+	pool.Begin("teams", "")
+	pool.Teams(teams, r.groups, (*groupJob)(r))
+	r.request, r.engines[0].run.pool = request{}, r.pool
 }
 
-// take computes groups of images until none are left.
-func (r *Run) take(thread int) {
-	if r.apart[thread] == nil {
-		r.apart[thread] = r.of.newEngine(kernels.NewPool(1)) // which starts no goroutine
+// A groupJob computes a group of images per item.
+type groupJob Run
+
+func (j *groupJob) Item(pool *threads.Pool, team, i int) {
+	if j.engines[team] == nil {
+		j.engines[team] = j.of.newEngine((*kernels.Pool)(pool))
 	}
-	e := r.apart[thread]
-	e.run.done = r.together.run.done
-	for i := int(r.next.Add(1)); i <= r.groups; i = int(r.next.Add(1)) {
-		e.compute(&r.request, (i-1)*r.images/r.groups, i*r.images/r.groups)
-	}
+	e := j.engines[team]
+	e.run.pool, e.run.done = (*kernels.Pool)(pool), j.done
+	e.compute(&j.request, i*j.images/j.groups, (i+1)*j.images/j.groups)
 }

@@ -20,11 +20,7 @@ func (f *Inference) newEngine(pool *kernels.Pool) *engine {
 	op, packers := f.net.planInference()
 	e := &engine{of: f, op: op, run: run{pool: pool, params: f.params}}
 	for i, p := range packers {
-		if s, ok := p.(sharer); ok {
-			s.share(f.packers[i])
-		} else {
-			p.pack(&e.run)
-		}
+		borrow(p, f.packers[i], &e.run)
 	}
 	return e
 }

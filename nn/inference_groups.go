@@ -9,7 +9,7 @@ type grouping struct {
 	early int // images that go through the early operators together
 	late  int // the first late operator
 	group int // images that go through the late operators together, at most
-	// apart is how many images each thread needs at least to compute without the others. With
+	// apart is how many images each team of threads needs at least. With
 	// fewer, it is faster if each thread reads only its part of the weights.
 	apart int
 }

@@ -44,10 +44,10 @@ func TestGoldenBatchNorm(t *testing.T) {
 		n := op.operator.(*batchNorm)
 		c.Near(t, "y", y, 2e-6)
 		c.Near(t, "gx", gx, 1e-5)
-		c.Near(t, "gweight", n.scale.of(r.grad.v), 1e-5)
-		c.Near(t, "gbias", n.shift.of(r.grad.v), 1e-5)
+		c.Near(t, "gweight", n.scale.of(r.grad.sums), 1e-5)
+		c.Near(t, "gbias", n.shift.of(r.grad.sums), 1e-5)
 		for i := n.mean.low; i < n.variance.high; i++ {
-			r.params[i] += float32(momentum * (r.grad.v[i]/float32(r.n) - r.params[i]))
+			r.params[i] += float32(momentum * (r.grad.sums[i]/float32(r.n) - r.params[i]))
 		}
 		c.Near(t, "running_mean1", n.mean.of(r.params), 2e-6)
 		c.Near(t, "running_var1", n.variance.of(r.params), 2e-6)

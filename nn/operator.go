@@ -61,7 +61,7 @@ type holder interface {
 // A packer is an operator that prepares its weights for the kernels once a pass, before forward.
 type packer interface{ pack(r *run) }
 
-// A sharer is a packer that can use what the same operator in another plan of an Inference has
+// A sharer is a packer that can use what the same operator in another plan of the network has
 // packed. The other packers have little to prepare, and do so in each plan.
 type sharer interface{ share(from packer) }
 

@@ -30,7 +30,8 @@ type Batch struct {
 	// are in Images and Labels. Several goroutines call it. nil: all are there.
 	Ready func(low, high int)
 	// Final is called during the backward pass: the gradient is final from element from
-	// on. It is not called with 0, since Gradient returns then. May be nil.
+	// on. It is not called with 0, since Gradient returns then. Calls do not overlap, but may come
+	// from any goroutine. May be nil, which is faster.
 	Final func(from int)
 	// Scored is called during an evaluation with the scores of the example at each position of the
 	// step's whole batch, as Examine gives them. They are valid during the call. Several goroutines
@@ -50,13 +51,6 @@ func (b Batch) Slice(low, high int) Batch {
 		b.Second = b.Second[low:high]
 	}
 	return b
-}
-
-// ready waits for all examples.
-func (b *Batch) ready() {
-	if b.Ready != nil {
-		b.Ready(b.First, b.First+len(b.Labels))
-	}
 }
 
 // share waits for all examples, which the pool's goroutines prepare.
@@ -93,6 +87,7 @@ type run struct {
 	cuts        []int
 	training    bool           // backward follows
 	final       func(from int) // see Batch
+	progress    progress       // takes the place of final if teams compute
 	seed        uint64
 	step, first int
 	labels      []int32                                     // one for each example; set only during a training pass
@@ -100,7 +95,7 @@ type run struct {
 	observe     func(layer string, s Shape, y kernels.Maps) // sees every output, or nil
 	done        <-chan struct{}                             // see AbandonWhen
 
-	given     *Targets // set by SetTargets, and shared with the split's passes
+	given     *Targets // set by SetTargets, and shared with the other teams' passes
 	mixing    mixing
 	gradients [][2][]float32 // by depth of the chain and side
 	scratch   []float32      // for one operator at a time
@@ -130,8 +125,12 @@ func (r *run) abandoned() bool {
 
 // computed calls Batch.Final: the gradients of all parameters from first on are final.
 func (r *run) computed(first int) {
-	if r.final != nil && first > 0 {
-		r.final(r.grad.final(first, r.n))
+	switch {
+	case first == 0 || r.abandoned():
+	case r.progress.of != nil:
+		r.progress.of.final(r.progress.node, first, r.pool)
+	case r.final != nil:
+		r.final(r.grad.final(first))
 	}
 }
 
@@ -158,18 +157,28 @@ func same(x, y kernels.Maps) bool { return &x.V[0] == &y.V[0] }
 // Pass runs a network's forward and backward passes. Its buffers grow to the largest
 // batch and are used again. It serves one caller at a time.
 type Pass struct {
-	net       *Net
-	op        *chain
-	run       run
-	piece     int  // see Piece
-	undivided bool // no split that needs more memory, see LimitEvaluation
-	losses    []float64
-	images    []float32 // the input converted to NHWC, if that differs from NCHW
-	logits    []float32
-	gy        []float32
-	split     *split    // per-thread passes for networks with few weights; nil until needed
-	front     *front    // the state of the frozen first layers, shared with the split's passes
-	packed    []packing // for each link of the frozen first layers, how it last packed
+	net          *Net
+	op           *chain
+	pool         *kernels.Pool // all threads; run has those of the first team while there are teams
+	run          run
+	piece        int  // see Piece
+	limited      bool // see LimitEvaluation
+	losses       []float64
+	images       []float32 // the input converted to NHWC, if that differs from NCHW
+	logits       []float32
+	gy           []float32
+	cutValues    []float32 // see features
+	viewed, mean []float32 // a view of the inputs, and the outputs' mean over the views
+
+	front   *front       // the state of the frozen first layers, shared with the other teams' passes
+	packed  []packing    // for each link of the frozen first layers, how it last packed
+	packers []linkPacker // of the current call
+	packing packJob
+
+	teams      teams
+	nodes      nodeGradient
+	pieces     pieceWork
+	evaluation evaluation
 }
 
 // NewPass returns a Pass that computes on pool. Several can share one pool if only one
@@ -179,7 +188,7 @@ func (n *Net) NewPass(pool *kernels.Pool) *Pass {
 	_, activations := op.memory([]int{0, 1})
 	piece := max(1, min(evaluationPiece, evaluationBytes/max(1, activations)))
 	return &Pass{
-		net: n, op: op, piece: piece, front: &front{}, packed: make([]packing, op.cut(false).Operators),
+		net: n, op: op, pool: pool, piece: piece, front: &front{}, packed: make([]packing, op.cut(false).Operators),
 		run: run{pool: pool, given: &Targets{}},
 	}
 }
@@ -196,26 +205,25 @@ func (p *Pass) AbandonWhen(done <-chan struct{}) { p.run.done = done }
 // change grad: such a node is left out of the tree.
 func (p *Pass) Gradient(params []float32, b Batch, grad []float32) Sums {
 	n := p.check(params, b)
-	target{b.Form, grad}.check(p.net.params, n)
+	to := targetOf(b.Form, grad, p.net.params, n)
 	if n == 0 {
 		return Sums{}
 	}
-	if leaves := p.leavesOf(b); leaves > 1 {
-		return p.parts().gradient(p.run.pool, leaves, params, b, grad)
-	}
-	b.share(p.run.pool)
 	p.begin(params, true)
+	defer func() { p.run.params, p.run.final = nil, nil }()
+	if nodes := p.nodesOf(b); nodes > 1 {
+		return p.nodes.compute(p, nodes, b, to)
+	}
 	p.run.final = b.Final
-	sums := p.gradient(b, grad)
-	p.run.params, p.run.final = nil, nil
-	return sums
+	return p.gradient(b, to)
 }
 
-// gradient is Gradient of at least one example, after begin.
-func (p *Pass) gradient(b Batch, grad []float32) Sums {
+// gradient is Gradient of at least one example by one team, whose weights are packed.
+func (p *Pass) gradient(b Batch, grad target) Sums {
 	n := len(b.Labels)
 	r := &p.run
-	r.grad, r.cuts = target{b.Form, grad}, b.Cuts
+	b.share(r.pool)
+	r.grad, r.cuts = grad, b.Cuts
 	p.net.clearFrozen(r.grad)
 	r.seed, r.step, r.first = b.Seed, b.Step, b.First
 	p.gy = floats.Grown(p.gy, n*p.net.Classes())
@@ -223,7 +231,7 @@ func (p *Pass) gradient(b Batch, grad []float32) Sums {
 	r.labels, r.losses, r.mixing.second = b.Labels, p.losses, b.Second
 	hits := p.forward(b.Images, b.Labels, p.losses, p.gy)
 	p.op.backward(r, kernels.Maps{}, kernels.Maps{}, kernels.Maps{V: p.gy, Pitch: p.net.Classes()}, kernels.Maps{}, false)
-	r.grad, r.cuts, r.labels, r.losses, r.mixing.second = target{}, nil, nil, nil, nil
+	r.grad, r.progress, r.cuts, r.labels, r.losses, r.mixing.second = target{}, progress{}, nil, nil, nil, nil
 	return p.sums(hits, b.Cuts)
 }
 
@@ -232,14 +240,6 @@ func (p *Pass) begin(params []float32, training bool) {
 	p.run.params, p.run.training = params, training
 	p.op.start = p.front.start.Operators
 	p.pack(p.op.start, len(p.op.links))
-}
-
-// end releases the parameters.
-func (p *Pass) end() {
-	p.run.params = nil
-	if p.split != nil {
-		p.split.end()
-	}
 }
 
 // forward computes the losses of some examples and, unless gy is nil, the gradients of

@@ -42,9 +42,7 @@ func TestStripsKeepTheBits(t *testing.T) {
 			t.Errorf("frozen %v: %d bytes of activations, want fewer than %d", frozen, left, stored)
 		}
 		want, got := make([]float32, len(params)), make([]float32, len(params))
-		plain.begin(params, true)
-		p.begin(params, true) // Gradient would split so small a network
-		if p.gradient(b, got) != plain.gradient(b, want) || !sameBits(got, want) {
+		if p.Gradient(params, b, got) != plain.Gradient(params, b, want) || !sameBits(got, want) {
 			t.Errorf("frozen %v: the gradient differs", frozen)
 		}
 		scores := func(p *Pass) []float32 {

@@ -73,7 +73,7 @@ type connections struct {
 	size    int   // weights per kernel
 	all     int   // weights of all kernels
 
-	weights, grad []float32 // of all kernels, from the first expand on
+	weights, grad []float32 // of all kernels, from their first use on
 }
 
 // connect returns the connections for kernels of a size, and their initial values.
@@ -99,7 +99,7 @@ func (t Table) connect(out, size int, i Init) (*connections, initializer) {
 // expand returns the weights of all kernels.
 func (c *connections) expand(connected []float32) []float32 {
 	if c.weights == nil {
-		c.weights, c.grad = make([]float32, c.all), make([]float32, c.all)
+		c.weights = make([]float32, c.all)
 	}
 	for i, k := range c.kernels {
 		copy(c.weights[k*c.size:][:c.size], connected[i*c.size:])

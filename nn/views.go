@@ -58,9 +58,8 @@ func (v view) write(dst, src []float32, s Shape) {
 
 // A Viewer evaluates with a Pass, and averages the outputs over views.
 type Viewer struct {
-	pass         *Pass
-	views        Views
-	images, mean []float32
+	pass  *Pass
+	views Views
 }
 
 // Viewer returns a Viewer that computes with p.
@@ -76,46 +75,45 @@ func (v *Viewer) size() int {
 }
 
 // draw returns a view of n images.
-func (v *Viewer) draw(w view, images []float32, n int) []float32 {
+func (p *Pass) draw(w view, images []float32, n int) []float32 {
 	if w.shift == 0 && !w.flip {
 		return images
 	}
-	in := v.pass.net.in
-	v.images = floats.Grown(v.images, n*in.Len())
-	drawn := v.images
-	v.pass.run.pool.Run(n, func(i int) { w.write(drawn[i*in.Len():], images[i*in.Len():], in) })
+	in := p.net.in
+	p.viewed = floats.Grown(p.viewed, n*in.Len())
+	drawn := p.viewed
+	p.run.pool.Run(n, func(i int) { w.write(drawn[i*in.Len():], images[i*in.Len():], in) })
 	return drawn
 }
 
 // gather returns the features of view k from those of all views of n examples.
-func (v *Viewer) gather(k int, features []float32, n int) []float32 {
-	size, all := v.pass.in().Len(), v.size()
-	v.images = floats.Grown(v.images, n*size)
+func (p *Pass) gather(k int, features []float32, n int) []float32 {
+	size, all := p.in().Len(), len(features)/n
+	p.viewed = floats.Grown(p.viewed, n*size)
 	for i := range n {
-		copy(v.images[i*size:][:size], features[i*all+k*size:])
+		copy(p.viewed[i*size:][:size], features[i*all+k*size:])
 	}
-	return v.images
+	return p.viewed
 }
 
-// forward computes the mean outputs [N][Classes] of at most Piece examples, and their losses.
-func (v *Viewer) forward(images []float32, labels []int32, losses []float64) ([]float32, kernels.Hits) {
-	p, n := v.pass, len(labels)
-	classes := p.net.Classes()
-	if v.views == (Views{}) {
+// forwardViews computes the mean outputs [N][Classes] of a piece, and their losses.
+func (p *Pass) forwardViews(views Views, images []float32, labels []int32, losses []float64) ([]float32, kernels.Hits) {
+	n, classes := len(labels), p.net.Classes()
+	if views == (Views{}) {
 		hits := p.forward(images, labels, losses, nil)
 		return p.logits[:n*classes], hits
 	}
-	v.mean = floats.Grown(v.mean, n*classes)
-	clear(v.mean)
-	for k, w := range v.views.list() {
+	p.mean = floats.Grown(p.mean, n*classes)
+	clear(p.mean)
+	for k, w := range views.list() {
 		if p.front.start.Operators > 0 {
-			p.forward(v.gather(k, images, n), labels, losses, nil)
+			p.forward(p.gather(k, images, n), labels, losses, nil)
 		} else {
-			p.forward(v.draw(w, images, n), labels, losses, nil)
+			p.forward(p.draw(w, images, n), labels, losses, nil)
 		}
-		for i := range v.mean {
-			v.mean[i] += float32(w.weight * p.logits[i])
+		for i := range p.mean {
+			p.mean[i] += float32(w.weight * p.logits[i])
 		}
 	}
-	return v.mean, p.run.loss(p.net.lossOf, classes, v.mean, labels, losses, nil)
+	return p.mean, p.run.loss(p.net.lossOf, classes, p.mean, labels, losses, nil)
 }

@@ -27,6 +27,7 @@ type Pool struct {
 	shared []float32 // scratch memory that outlives a task, but not an operation
 	crew   *crew     // its teams; nil until it has had some
 	of     *crew     // nil unless it is a team
+	deputy *Pool     // see Delegate
 	trace  *trace    // nil unless it is timed
 
 	// gate is generation<<gateShift | open | number of helpers inside. A helper enters a run
@@ -116,6 +117,9 @@ func (p *Pool) Reset() {
 // Run calls j.Do for each task, in any order and several at a time, and returns after the last. The
 // caller keeps j, so that nothing is allocated.
 func (p *Pool) Run(tasks int, j Job) {
+	if p.deputy != nil {
+		p = p.deputy
+	}
 	p.claim()
 	defer p.busy.Store(false)
 	switch {

@@ -9,6 +9,7 @@ type Thread struct {
 	Index   int // below the pool's Threads
 	scratch []float32
 	locals  []any
+	alone   *Pool
 }
 
 func newThread(index int) Thread {
@@ -17,6 +18,14 @@ func newThread(index int) Thread {
 		th.locals[i] = create()
 	}
 	return th
+}
+
+// Alone returns a pool of one thread, on which a task can run whole operations.
+func (th *Thread) Alone() *Pool {
+	if th.alone == nil {
+		th.alone = unstartedPool(1)
+	}
+	return th.alone
 }
 
 // Thread returns thread i. Use its memory only between runs.

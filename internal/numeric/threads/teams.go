@@ -51,6 +51,14 @@ func (p *Pool) Begin(name, phase string) {
 	}
 }
 
+// Delegate lets a team compute the runs of p, until it is called with nil. So an item can call code that
+// knows only the whole pool. One team at a time may do so.
+func (p *Pool) Delegate(team *Pool) {
+	if team != p {
+		p.deputy = team
+	}
+}
+
 // A crew is the teams of a pool. The first member of a team leads it: it computes the items, and the
 // others help with its runs.
 type crew struct {

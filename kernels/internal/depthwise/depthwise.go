@@ -61,7 +61,7 @@ func (d *Plan) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, 
 func (*Plan) Strips() bool                 { return true }
 func (*Plan) Fuses(e tensor.Epilogue) bool { return e.Shortcut.V == nil }
 func (*Plan) Compact()                     {}
-func (d *Plan) Share(from any)             { d.forth = from.(*Plan).forth }
+func (d *Plan) Share(from any)             { d.forth, d.back = from.(*Plan).forth, from.(*Plan).back }
 
 func (d *Plan) Multiplications() (int, int, int) { return d.s.Multiplications() }
 

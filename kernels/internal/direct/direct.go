@@ -116,7 +116,16 @@ func (d *Plan) backwardData(p *threads.Pool, n int, gy strips.Input, e tensor.Ep
 func (*Plan) Strips() bool               { return true }
 func (*Plan) Fuses(tensor.Epilogue) bool { return true }
 func (d *Plan) Compact()                 { d.forth.planSparse() }
-func (d *Plan) Share(from any)           { d.forth.Share(&from.(*Plan).forth) }
+
+func (d *Plan) Share(from any) {
+	packed := from.(*Plan)
+	if d.forth.Share(&packed.forth); d.back == nil && packed.back != nil {
+		d.back = newPhases(d.s, d.rows, d.columns)
+	}
+	for i := range packed.back {
+		d.back[i].Share(&packed.back[i])
+	}
+}
 
 func (d *Plan) Multiplications() (int, int, int) { return d.s.Multiplications() }
 

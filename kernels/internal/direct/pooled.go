@@ -24,7 +24,6 @@ type PooledConvolution struct {
 
 // A pooledThread is the memory of a thread.
 type pooledThread struct {
-	alone *threads.Pool
 	conv  Correlation
 	strip []float32
 }
@@ -46,7 +45,7 @@ func (q *PooledConvolution) Forward(p *threads.Pool, n int, x tensor.Maps, e ten
 	}
 	for len(q.threads) < p.Threads() {
 		strip := floats.Aligned(((q.Rows-1)*q.s.StrideH + q.s.KH) * q.s.W * q.s.C)
-		q.threads = append(q.threads, pooledThread{alone: threads.NewPool(1), strip: strip})
+		q.threads = append(q.threads, pooledThread{strip: strip})
 	}
 	q.x, q.y, q.epilogue, q.bands = x, y, e, split.Partition{N: q.s.OutH(), Parts: 1}
 	if p.Threads() > 1 {
@@ -73,7 +72,7 @@ func (j *pooledJob) Do(th *threads.Thread, task int) {
 		copy(t.strip, t.strip[(end-top-kept)*line:][:kept*line])
 		top, end = low, high
 		if top+kept < end {
-			q.convolve(t, x, top+kept, end, tensor.Maps{V: t.strip[kept*line:], Pitch: s.C})
+			q.convolve(th, t, x, top+kept, end, tensor.Maps{V: t.strip[kept*line:], Pitch: s.C})
 		}
 		part := *s
 		part.H, part.PadH = end-top, top+s.PadH-row*s.StrideH
@@ -82,9 +81,9 @@ func (j *pooledJob) Do(th *threads.Thread, task int) {
 }
 
 // convolve computes rows [first, end) of the convolution of one example.
-func (q *PooledConvolution) convolve(t *pooledThread, x tensor.Maps, first, end int, y tensor.Maps) {
+func (q *PooledConvolution) convolve(th *threads.Thread, t *pooledThread, x tensor.Maps, first, end int, y tensor.Maps) {
 	c := &t.conv
 	*c = q.conv.forth
 	c.top, c.rows, c.out.h = c.top+first*c.strideH, end-first, end-first
-	c.Run(t.alone, 1, strips.Input{Maps: x}, q.epilogue, strips.Sink{Maps: y})
+	c.Run(th.Alone(), 1, strips.Input{Maps: x}, q.epilogue, strips.Sink{Maps: y})
 }

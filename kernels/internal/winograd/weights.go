@@ -30,7 +30,7 @@ type gradient struct {
 	starts []int // the first piece of each micro-batch that has examples, and the number of pieces
 	cuts   []int
 	gw     []float32
-	sums   []float32 // of micro-batches
+	sums   []float32 // of micro-batches, in the pool's memory
 	cached bool      // whether a piece's tiles stay in the cache, so that the maps are prefetched instead
 	bias   biasGradient
 
@@ -38,7 +38,7 @@ type gradient struct {
 	partRows, partPanels split.Partition // groups of 16 input channels, and panels
 	blockTiles, runTiles int             // of the largest block, and of a micro-batch in one
 	keptPoints, keptRows int             // floats of sums at the points, and blocks of rows, that outlive a block
-	memory               []float32       // [part]
+	memory               []float32       // [part], in the pool's memory
 }
 
 // A piece is some tiles whose products make one FMA chain.
@@ -88,31 +88,6 @@ func (g *gradient) tapsSize() int { return g.s.KH * g.s.KW * g.sumSize() }
 // would fill it, because push adds that sum to the others instead.
 func (g *gradient) stackSize() int { return max(split.StackDepth(g.cuts)-1, 1) * g.tapsSize() }
 
-func (g *gradient) bytes(cuts []int) int {
-	g.cuts = shortened(cuts, max(plannedTiles/(len(cuts)-1)/g.x.grid.tiles(), 1))
-	defer func() { g.cuts, g.pieces, g.starts = nil, nil, nil }()
-	g.cut()
-	if g.byBatches(1) {
-		return 4 * g.batches() * g.batchTaps()
-	}
-	g.divide(1)
-	g.measure()
-	return 4 * g.partSize()
-}
-
-// plannedTiles is how many tiles bytes cuts into pieces. They fill many blocks, and further
-// blocks use the same memory.
-const plannedTiles = 1 << 18
-
-// shortened returns the cuts of micro-batches that have at most the given number of their examples.
-func shortened(cuts []int, examples int) []int {
-	short := make([]int, len(cuts))
-	for m := range len(cuts) - 1 {
-		short[m+1] = short[m] + min(cuts[m+1]-cuts[m], examples)
-	}
-	return short
-}
-
 // run computes gw and gb.
 func (g *gradient) run(p *threads.Pool, x, gy tensor.Maps, cuts []int, gw, gb []float32) {
 	g.pool, g.x.maps, g.gy.maps, g.cuts, g.gw = p, x, gy, cuts, gw
@@ -127,7 +102,7 @@ func (g *gradient) run(p *threads.Pool, x, gy tensor.Maps, cuts []int, gw, gb []
 	if gb != nil {
 		g.bias.run(p, gy, cuts, gb)
 	}
-	g.pool, g.x.maps, g.gy.maps, g.cuts, g.gw = nil, tensor.Maps{}, tensor.Maps{}, nil, nil
+	g.pool, g.x.maps, g.gy.maps, g.cuts, g.gw, g.sums, g.memory = nil, tensor.Maps{}, tensor.Maps{}, nil, nil, nil, nil
 }
 
 // cut lists the pieces of the call.

@@ -4,7 +4,6 @@ import (
 	"math"
 	"math/bits"
 
-	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/gemm"
@@ -65,7 +64,7 @@ func (g *gradient) batchSpace() int {
 
 func (g *gradient) runBatches() {
 	p, n := g.pool, g.batches()
-	g.sums = floats.GrownAligned(g.sums, n*g.batchTaps())
+	g.sums = p.Shared(n * g.batchTaps())
 	p.Reserve(g.batchSpace())
 	p.Run(n, (*batchJob)(g))
 	p.Run(g.blocks(), (*totalJob)(g))
@@ -222,7 +221,7 @@ func (g *gradient) runParts() {
 	g.divide(g.pool.Threads())
 	g.measure()
 	parts := g.partRows.Parts * g.partPanels.Parts
-	g.memory = floats.GrownAligned(g.memory, parts*g.partSize())
+	g.memory = g.pool.Shared(parts * g.partSize())
 	g.pool.Reserve(g.partScratch())
 	g.pool.Run(parts, (*partsJob)(g))
 }

@@ -150,6 +150,7 @@ func (w *Plan) Compact()                     { w.Forth.makeCompact() }
 func (w *Plan) Share(from any) {
 	q, packed := &w.Forth, &from.(*Plan).Forth
 	q.Gemm, q.Compact, q.BlockTiles, q.u = packed.Gemm, packed.Compact, packed.BlockTiles, packed.u
+	w.Back.u = from.(*Plan).Back.u
 }
 
 func (w *Plan) Multiplications() (forward, backwardData, backwardWeights int) {
@@ -157,9 +158,7 @@ func (w *Plan) Multiplications() (forward, backwardData, backwardWeights int) {
 	return pairs * w.Forth.grid.neededPoints(), pairs * w.Back.grid.neededPoints(), pairs * w.Forth.grid.tiles() * points
 }
 
-func (w *Plan) Bytes(cuts []int) int {
-	return w.Forth.bytes() + w.Back.bytes() + w.Gradient.bytes(cuts)
-}
+func (w *Plan) Bytes([]int) int { return w.Forth.bytes() + w.Back.bytes() }
 
 // A local is a thread's arguments of the inner loops.
 type local struct {
