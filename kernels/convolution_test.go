@@ -2,6 +2,7 @@ package kernels
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"convoy/internal/test/skip"
@@ -9,6 +10,7 @@ import (
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
 	"convoy/kernels/internal/test/kerneltest"
+	"convoy/kernels/internal/winograd"
 )
 
 // convs are shapes with every kind of edge: one pixel, kernels as large as the
@@ -347,7 +349,7 @@ func checkAlgorithm(t *testing.T, s Conv, n int, seed uint32, reference convolut
 	})
 }
 
-// Layers that exceed the cache are cut into blocks and nodes. The reference would take long
+// Layers that exceed the cache are cut into blocks. The reference would take long
 // for all of their results, so it computes one output and one channel.
 func TestLargeConvolutions(t *testing.T) {
 	skip.Under(t, skip.Emulation, "blocks are the same everywhere")
@@ -387,5 +389,37 @@ func TestConvolutionOfNothing(t *testing.T) {
 		c.Pack(p, Floats(s.Weights()), true)
 		c.Forward(p, 0, Maps{nil, s.C}, Floats(s.O), true, Maps{nil, s.O})
 		c.BackwardData(p, 0, Maps{nil, s.O}, Maps{nil, s.C}, false)
+	}
+}
+
+// Many threads take different pieces of a sum, or share Winograd's transforms, in several waves.
+func TestWeightGradientsOnManyThreads(t *testing.T) {
+	skip.Under(t, skip.Emulation, "tasks are the same everywhere")
+	for _, s := range []Conv{
+		squareConv(16, 40, 96, 1, 1, 0), squareConv(144, 30, 200, 1, 1, 0), squareConv(3, 61, 40, 7, 2, 3), squareConv(40, 7, 24, 1, 1, 0),
+		squareConv(16, 32, 16, 3, 1, 1), squareConv(72, 27, 40, 3, 1, 1), squareConv(256, 7, 128, 3, 1, 1), squareConv(24, 12, 40, 5, 1, 2),
+	} {
+		for i, cuts := range [][]int{{0, 9}, {0, 0, 2, 8, 9}} {
+			s.NoBias = i == 0
+			z, n := kerneltest.Noise(1), cuts[len(cuts)-1]
+			x, gy, w := Maps{z.Floats(n * s.In()), s.C}, Maps{z.Floats(n * s.Out()), s.O}, z.Floats(s.Weights())
+			gradients := func(threads int, c *Convolution) []float32 {
+				p, gw, gx := newPool(t, threads), kerneltest.Stale(len(w)), Maps{kerneltest.Stale(len(x.V)), s.C}
+				var gb []float32
+				if !s.NoBias {
+					gb = kerneltest.Stale(s.O)
+				}
+				c.Pack(p, w, true)
+				c.BackwardStrips(p, Source{Maps: x}, Source{Maps: gy}, cuts, gw, gb, Sink{Maps: gx}, false)
+				return slices.Concat(gw, gb, gx.V)
+			}
+			want := gradients(1, NewConvolution(s, false))
+			for _, threads := range []int{2, 7, 16, 64} {
+				kerneltest.SameBits(t, fmt.Sprint(name(s), cuts, threads), gradients(threads, NewConvolution(s, false)), want)
+				if winograd.Pays(s.inner()) {
+					kerneltest.SameBits(t, fmt.Sprint(name(s), cuts, threads, "small"), gradients(threads, newWinogradPlan(s, false, true)), want)
+				}
+			}
+		}
 	}
 }

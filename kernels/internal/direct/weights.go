@@ -19,14 +19,16 @@ import (
 // The rows of a tile are numbers of the run (kw, c) under a kernel row, its columns are
 // outputs, and its products are over pixels.
 type weightGradient struct {
-	s       tensor.Conv
-	gemm    *gemm.Kernels
-	pieces  split.PixelPieces
-	threads int // the number of threads for which division was computed
+	s      tensor.Conv
+	gemm   *gemm.Kernels
+	pieces split.PixelPieces
 	// The spans of the panels, which are computed together. Each has one unless the call is sparse.
 	spans split.Partition
 	division
-	call weightCall
+	byPieces bool            // threads take different pieces: see weights_pieces.go
+	summands []split.Summand // all pieces, if there are several threads
+	divided  [2]int          // the threads and summands for which division was computed
+	call     weightCall
 }
 
 type weightCall struct {
@@ -34,8 +36,7 @@ type weightCall struct {
 	x, gy  strips.Input
 	cuts   []int
 	gw, gb []float32
-	nodes  int          // the number of subtrees of micro-batches, each with its own tasks
-	shared []float32    // the gradients of all nodes but the first
+	wave   wave
 	data   *Correlation // backward-data, if the tasks compute it too
 	sparse bool         // it skips the zeros of x: see sparse.go
 }
@@ -46,50 +47,33 @@ func newWeightGradient(s tensor.Conv) weightGradient {
 
 // prepare divides the next call of run.
 func (g *weightGradient) prepare(call weightCall) {
-	nodes, threads := divideTree(g.s, call.cuts, call.pool.Threads())
 	panels := split.Even(g.s.O, g.gemm.Cols).Parts
 	spans := split.Partition{N: panels, Parts: panels}
-	g.call, g.call.nodes = call, nodes
+	g.call, g.summands = call, g.summands[:0]
 	if g.call.sparse = g.skipsZeros(); g.call.sparse {
 		spans = g.gemm.Spans(g.s.O)
 	}
-	if g.threads != threads || g.spans != spans {
-		g.threads, g.spans = threads, spans
-		g.division = g.divide(threads)
+	threads := call.pool.Threads()
+	if threads > 1 {
+		g.summands = g.pieces.Summands(g.summands, call.cuts)
+	}
+	if now := [2]int{threads, len(g.summands)}; g.divided != now || g.spans != spans {
+		g.divided, g.spans = now, spans
+		g.choose(threads)
 	}
 }
 
 func (g *weightGradient) run() {
-	p, nodes := g.call.pool, g.call.nodes
-	g.call.shared = p.Shared((nodes - 1) * (len(g.call.gw) + len(g.call.gb)))
-	p.Reserve(g.scratch())
-	p.Run(nodes*g.tasks(), (*weightJob)(g))
-	g.call.addNodes()
+	g.call.pool.Reserve(g.scratch())
+	if g.byPieces {
+		g.runPieces()
+	} else {
+		g.call.pool.Run(g.tasks(), (*weightJob)(g))
+	}
 	g.call = weightCall{}
 }
 
-// node returns the memory for the gradients of a node.
-func (c *weightCall) node(i int) (gw, gb []float32) {
-	if i == 0 {
-		return c.gw, c.gb
-	}
-	v := tensor.Plane(c.shared, i-1, len(c.gw)+len(c.gb))
-	return v[:len(c.gw)], v[len(c.gw):]
-}
-
-// addNodes adds the gradients of the nodes as tree.Sum does.
-func (c *weightCall) addNodes() {
-	for step := 1; step < c.nodes; step *= 2 {
-		for i := 0; i < c.nodes; i += 2 * step {
-			gw, gb := c.node(i)
-			w, b := c.node(i + step)
-			elementwise.AddMaps(c.pool, 1, len(w), tensor.Maps{V: w, Pitch: len(w)}, tensor.Maps{V: gw, Pitch: len(w)})
-			elementwise.AddMaps(c.pool, 1, len(b), tensor.Maps{V: b, Pitch: len(b)}, tensor.Maps{V: gb, Pitch: len(b)})
-		}
-	}
-}
-
-// A weightJob computes a node's gradients of a block of weights per task.
+// A weightJob computes the gradients of a block of weights per task.
 type weightJob weightGradient
 
 // A weightBlock is the block of a task: its first kernel row, channel and output, how many of
@@ -116,23 +100,33 @@ type weightBlock struct {
 
 func (j *weightJob) Do(th *threads.Thread, task int) {
 	g := (*weightGradient)(j)
-	call := &g.call
+	b, stack := g.begin(th, task)
+	g.sum(b, g.call.cuts, stack)
+	for o := 0; o < b.outputs; o += g.gemm.Cols {
+		g.write(b, o)
+	}
+	b.release()
+}
+
+// begin returns block i with the thread's memory, and the rest of that. Call release afterwards.
+func (g *weightGradient) begin(th *threads.Thread, i int) (b *weightBlock, rest []float32) {
 	l := localOf(th)
-	b := &l.weights
-	g.take(b, task%g.tasks())
-	node, batches := task/g.tasks(), (len(call.cuts)-1)/call.nodes
+	b = &l.weights
+	g.take(b, i)
 	space := th.Space(g.scratch())
 	x, gy, data := g.xFloats(g.division), g.gyFloats(), g.dataFloats()
 	b.l, b.x, b.gy, b.data = l, space[:x], space[x:][:gy], space[x+gy:][:data]
 	space = space[x+gy+data:]
 	masked, carry := g.sparseFloats()
 	b.tile, b.masked, b.carry = &l.tile, space[:masked], space[masked:][:carry]
-	if call.sparse {
+	if g.call.sparse {
 		b.tile = &l.sparse.Tile
 	}
-	g.sum(b, call.cuts[node*batches:][:batches+1], space[masked+carry:])
-	g.write(b, node)
-	l.release()
+	return b, space[masked+carry:]
+}
+
+func (b *weightBlock) release() {
+	b.l.release()
 	*b = weightBlock{}
 }
 
@@ -153,12 +147,7 @@ func (g *weightGradient) sum(b *weightBlock, cuts []int, stack []float32) {
 		b.sums = tensor.Plane(stack, depth, size)
 		for p := low; p < high; b.add = true {
 			q := g.pieces.Next(p, high)
-			if g.call.data != nil {
-				g.addBoth(b, q)
-			} else {
-				g.prefetch(b, q)
-				g.addPiece(b, q)
-			}
+			g.add(b, q)
 			p += q.Pixels()
 		}
 		for i := range additions {
@@ -166,6 +155,16 @@ func (g *weightGradient) sum(b *weightBlock, cuts []int, stack []float32) {
 		}
 	}
 	b.sums = stack[:size]
+}
+
+// add does all that the call asks for a piece.
+func (g *weightGradient) add(b *weightBlock, q split.PixelPiece) {
+	if g.call.data != nil {
+		g.addBoth(b, q)
+	} else {
+		g.prefetch(b, q)
+		g.addPiece(b, q)
+	}
 }
 
 // addPiece adds the products of a piece's pixels to the sums.
@@ -258,22 +257,18 @@ func (g *weightGradient) addBias(b *weightBlock, q split.PixelPiece) {
 	}
 }
 
-// write copies the sums to the gradients of a node.
-func (g *weightGradient) write(b *weightBlock, node int) {
+// write copies the sums of the block's panel from output o on to the gradients.
+func (g *weightGradient) write(b *weightBlock, o int) {
 	s, cols := &g.s, g.gemm.Cols
-	gw, gb := g.call.node(node)
 	channels, kernel, pitch := b.run/s.KW, s.KH*s.KW, s.Weights()/s.O
-	gw = gw[b.output*pitch+b.channel%s.Group().C*kernel+b.row*s.KW:]
-	for o := 0; o < b.outputs; o += cols {
-		width := gemm.PanelWidth(b.outputs-o, cols)
-		sums := gemm.TapSums{
-			V: b.sums[o*b.rows*b.run:], Taps: b.rows * s.KW, Step: channels * width,
-			Channels: channels, Width: width, Outputs: min(width, b.outputs-o),
-		}
-		sums.Write(b.l.th, g.gemm, gw[o*pitch:], pitch, kernel, b.gy)
+	width := gemm.PanelWidth(b.outputs-o, cols)
+	sums := gemm.TapSums{
+		V: b.sums[o*b.rows*b.run:], Taps: b.rows * s.KW, Step: channels * width,
+		Channels: channels, Width: width, Outputs: min(width, b.outputs-o),
 	}
+	sums.Write(b.l.th, g.gemm, g.call.gw[(b.output+o)*pitch+b.channel%s.Group().C*kernel+b.row*s.KW:], pitch, kernel, b.gy)
 	if b.bias {
-		copy(gb[b.output:][:b.outputs], b.sums[gemm.Padded(b.outputs, cols)*b.rows*b.run:])
+		copy(g.call.gb[b.output+o:][:sums.Outputs], b.sums[gemm.Padded(b.outputs, cols)*b.rows*b.run+o:])
 	}
 }
 
@@ -283,7 +278,7 @@ func (g *weightGradient) write(b *weightBlock, node int) {
 // carries reports whether the tasks of the call can compute backward-data too. Each must have all
 // weights, which stay in its cache, and each thread must have a task.
 func (g *weightGradient) carries(back phases) bool {
-	return g.s.Pointwise() && g.threads == 1 && g.tasks() == 1 && back[0].cached()
+	return g.s.Pointwise() && (g.byPieces || g.call.pool.Threads() == 1) && g.tasks() == 1 && back[0].cached()
 }
 
 // dataFloats returns the floats of a task's loaded gradients and narrow tile.

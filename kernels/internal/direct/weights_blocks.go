@@ -21,20 +21,19 @@ type division struct {
 // second-level cache.
 const maxBlock = 288 << 10
 
-// divideTree returns how many nodes of the tree get tasks of their own, and how many threads
-// share a node. Threads with different nodes read different maps. This pays if the maps of
-// each node are much larger than its gradient, and about equally large.
-func divideTree(s tensor.Conv, cuts []int, threads int) (nodes, sharing int) {
-	batches := len(cuts) - 1
-	for nodes = 1; threads%(2*nodes) == 0 && nodes < batches; nodes *= 2 {
-		for m, step := 0, batches/(2*nodes); m < batches; m += step {
-			n := cuts[m+step] - cuts[m]
-			if n*(s.In()+s.Out()) < 8*s.Weights() || 8*2*nodes*n < 7*cuts[batches] {
-				return nodes, threads / nodes
-			}
-		}
+// choose decides whether threads take different pieces, and how the weights are divided.
+func (g *weightGradient) choose(threads int) {
+	g.division, g.byPieces = g.divide(threads), false
+	if len(g.summands) < 2 {
+		return
 	}
-	return nodes, threads / nodes
+	blocks, d := g.cost(g.division, threads), g.divide(split.Even(threads, len(g.summands)).Parts)
+	if g.s.Pointwise() && d.tasks() == 1 { // otherwise backward-data passes over the maps again
+		blocks += float64(2*(g.s.C+g.s.O)) / float64(threads)
+	}
+	if g.piecesCost(d, threads) < blocks {
+		g.division, g.byPieces = d, true
+	}
 }
 
 // divide returns the division with the shortest time by a simple model
@@ -65,6 +64,11 @@ func (g *weightGradient) largest(d division) (channels, outputs, weights int) {
 
 // cost estimates how many cycles an output pixel takes on the busiest thread.
 func (g *weightGradient) cost(d division, threads int) float64 {
+	return g.cycles(d) * float64((d.tasks()+threads-1)/threads)
+}
+
+// cycles estimates how long an output pixel takes for a block.
+func (g *weightGradient) cycles(d division) float64 {
 	s := &g.s
 	channels, outputs, weights := g.largest(d)
 	products := weights * outputs / 16
@@ -79,7 +83,7 @@ func (g *weightGradient) cost(d division, threads int) float64 {
 	if d.kernelRows.Parts > 1 { // such blocks are written without vectors
 		cycles += products / 4
 	}
-	return float64(cycles) * float64((d.tasks()+threads-1)/threads)
+	return float64(cycles)
 }
 
 func (d division) tasks() int { return d.kernelRows.Parts * d.channels.Parts * d.shares.Parts }

@@ -35,8 +35,9 @@ type Normalisation struct {
 	scale, shift []float32
 	summing      stripPass
 	final        columnPass
-	shared       *normUnit // the unit that all threads work on
-	given        []float32 // the coefficients of given statistics, or nil
+	shared       *normUnit       // the unit that all threads work on
+	added        split.Partition // divides its channels among the tasks that add its pieces
+	given        []float32       // the coefficients of given statistics, or nil
 
 	// The state of the sinks and inputs.
 	listens bool // a sink has begun the summing pass of the next call
@@ -192,7 +193,7 @@ func (n *Normalisation) run(p *threads.Pool, op string) {
 	p.Run(whole, (*unitsJob)(n))
 	for i := whole; i < len(n.units); i++ {
 		n.shared = &n.units[i]
-		n.shared.compute(func(pieces int) { p.Run(pieces, (*sharedUnitJob)(n)) })
+		n.shared.compute(func(pieces int) { p.Run(pieces, (*sharedUnitJob)(n)) }, func() { n.addShared(p) })
 	}
 	n.scale, n.shift, n.summing, n.final = nil, nil, stripPass{}, columnPass{}
 }
@@ -206,13 +207,32 @@ func (j *unitsJob) Do(th *threads.Thread, task int) {
 		for i := range pieces {
 			u.computePiece(th, i)
 		}
-	})
+	}, func() { u.addPieces(0, j.c) })
 }
 
 // A sharedUnitJob computes one piece of a unit per task.
 type sharedUnitJob Normalisation
 
 func (j *sharedUnitJob) Do(th *threads.Thread, task int) { j.shared.computePiece(th, task) }
+
+// addShared adds the pieces of the unit that all threads work on.
+func (n *Normalisation) addShared(p *threads.Pool) {
+	groups := split.Even(n.c, lineChannels).Parts
+	n.added = split.Partition{N: groups, Parts: min(groups, p.Threads(), len(n.shared.pieces)/addedFloats+1)}
+	p.Run(n.added.Parts, (*addJob)(n))
+}
+
+const (
+	lineChannels = 8       // whose totals fill a cache line
+	addedFloats  = 4 << 10 // that a task adds at least
+)
+
+// An addJob adds the pieces' sums of some channels per task.
+type addJob Normalisation
+
+func (j *addJob) Do(_ *threads.Thread, task int) {
+	j.shared.addPieces(lineChannels*j.added.From(task), min(lineChannels*j.added.From(task+1), j.c))
+}
 
 // A normUnit is the pixels over which a Normalisation measures, with what it measured.
 type normUnit struct {
@@ -238,12 +258,13 @@ func (u *normUnit) place(n *Normalisation, low, high int) {
 	u.span.place(n.folding, low, high)
 }
 
-// compute runs both passes of the plan's call. each calls computePiece for all pieces.
-func (u *normUnit) compute(each func(pieces int)) {
+// compute runs both passes of the plan's call. each calls computePiece for all pieces, and add
+// calls addPieces for all channels.
+func (u *normUnit) compute(each func(pieces int), add func()) {
 	n := u.n
 	if n.given != nil {
 		each(n.pieces(u.high - u.low))
-		u.addPieces()
+		add()
 		return
 	}
 	forward := n.summing.form == formMoments
@@ -255,7 +276,7 @@ func (u *normUnit) compute(each func(pieces int)) {
 		each(len(u.progress))
 	}
 	u.summed = true
-	u.addPieces()
+	add()
 	size := 1 // channels that are measured together
 	if n.s.Groups > 0 {
 		size = n.c / n.s.Groups
@@ -326,16 +347,18 @@ func (u *normUnit) guess(x tensor.Maps, mean []float32) {
 	}
 }
 
-// addPieces adds the sums of all pieces and of all pixels of a row.
-func (u *normUnit) addPieces() {
-	n := u.n
-	for i, total := range [...][]float64{u.sums, u.products} {
-		clear(total)
-		for first := i * n.plane; first < len(u.pieces); first += 2 * n.plane {
-			for pixel := range n.pixels {
-				for c, v := range tensor.Plane(u.pieces[first:], pixel, len(total)) {
-					total[c] += float64(v)
-				}
+// addPieces adds the sums of all pieces and of all pixels of a row, for channels [low, high).
+func (u *normUnit) addPieces(low, high int) {
+	n, sums, products := u.n, u.sums[low:high], u.products[low:high]
+	clear(sums)
+	clear(products)
+	for first := low; first < len(u.pieces); first += 2 * n.plane {
+		for pixel := range n.pixels {
+			row := u.pieces[first+pixel*n.c:]
+			a, b := row[:len(sums)], row[n.plane:][:len(sums)]
+			for c := range sums {
+				sums[c] += float64(a[c])
+				products[c] += float64(b[c])
 			}
 		}
 	}

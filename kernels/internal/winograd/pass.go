@@ -127,7 +127,7 @@ func (q *pass) divide(tiles, threads int) {
 		return (tiles + weightTiles) * (q.Gemm.Cols*panels + transformProducts)
 	})
 	q.blocks.Parts *= split.Even(q.blocks.Longest(), q.BlockTiles).Parts
-	q.runs = split.Partition{N: q.blocks.Parts, Parts: min(q.blocks.Parts, 4*threads)}
+	q.runs = split.Partition{N: q.blocks.Parts, Parts: min(q.blocks.Parts, 8*threads)}
 	if threads == 1 { // only within a task does a block prefetch the next
 		q.runs.Parts = 1
 	}

@@ -15,7 +15,7 @@ import (
 // and sums their products for some rows c of a panel of outputs o. It does so at all 36
 // points, so that the sums can be transformed and added in the tree without leaving the core's
 // cache. A task is a part of the weights (runParts) or, if the weights are few, a micro-batch
-// (runBatches).
+// (runBatches). Many threads share the transforms instead (runWaves).
 type gradient struct {
 	s           tensor.Conv
 	gemm        *gemm.Kernels
@@ -33,6 +33,8 @@ type gradient struct {
 	sums   []float32 // of micro-batches, in the pool's memory
 	cached bool      // whether a piece's tiles stay in the cache, so that the maps are prefetched instead
 	bias   biasGradient
+
+	wave wave // for runWaves
 
 	// For runParts.
 	partRows, partPanels split.Partition // groups of 16 input channels, and panels
@@ -94,9 +96,12 @@ func (g *gradient) run(p *threads.Pool, x, gy tensor.Maps, cuts []int, gw, gb []
 	g.cut()
 	batches := g.byBatches(p.Threads())
 	g.cached = batches && g.chain < tileChain
-	if batches {
+	switch g.divide(p.Threads()); {
+	case batches:
 		g.runBatches()
-	} else {
+	case g.sharesTransforms(p.Threads()):
+		g.runWaves()
+	default:
 		g.runParts()
 	}
 	if gb != nil {
@@ -145,18 +150,18 @@ func (g *gradient) rowTiles(rows, width int) split.Tiling {
 	return split.NewTiling(rows, g.gemm.Rows)
 }
 
-// multiply adds pieces of a micro-batch to the sums at all points. v and d hold the
+// multiply adds pieces of a micro-batch to the sums at points [low, high). v and d hold the
 // transformed tiles from tile first on.
-func (g *gradient) multiply(t *gemm.Tile, s *blockSums, v, d planeBlock, first int, pieces []piece) {
+func (g *gradient) multiply(t *gemm.Tile, s *blockSums, v, d planeBlock, first int, pieces []piece, low, high int) {
 	size, rows, f := g.sumSize(), g.rowTiles(s.rows, s.width), &g.gemm.TileColumns[s.width/16]
 	t.ARow, t.AStep, t.BStep = 4, uintptr(4*v.pitch), uintptr(4*d.pitch)
 	t.CRow, t.InitRow, t.Low = uintptr(4*s.width), uintptr(4*s.width), tensor.NoLow
 	tiles := tilesOf(pieces)
 	iterations := rows.Parts * g.gemm.Iterations(tiles)
-	for point := range points {
-		if next := point + 1; next < points && !g.cached {
-			t.Fetch[0].Spread(d.v[next*d.size:][:tiles*d.pitch], iterations)
-			t.Fetch[1].Spread(v.v[next*v.size:][:tiles*v.pitch], iterations)
+	for point := low; point < high; point++ {
+		if next, skipped := point+1, pieces[0].first-first; next < high && !g.cached {
+			t.Fetch[0].Spread(d.v[next*d.size+skipped*d.pitch:][:tiles*d.pitch], iterations)
+			t.Fetch[1].Spread(v.v[next*v.size+skipped*v.pitch:][:tiles*v.pitch], iterations)
 		}
 		sums := s.points[point*size:][:s.rows*s.width]
 		for _, p := range pieces {
@@ -197,6 +202,17 @@ func (g *gradient) setChain(t *gemm.Tile, point, tiles int) {
 	}
 	t.K, t.Segs = uintptr(period-skip), uintptr(segs)
 	t.ASeg, t.BSeg = uintptr(skip)*t.AStep, uintptr(skip)*t.BStep
+}
+
+// close follows the products of some pieces. It pushes the sums if the last one ends a micro-batch, and
+// writes the gradients if it ends the call.
+func (g *gradient) close(th *threads.Thread, s *blockSums, end piece, last bool) {
+	if end.closes {
+		g.push(th, s, end)
+	}
+	if last {
+		g.write(th, s, s.spare)
+	}
 }
 
 // push transforms a micro-batch's sums to taps, and pushes them on the stack or adds them to

@@ -94,7 +94,7 @@ func (j *batchJob) Do(th *threads.Thread, task int) {
 			}
 			for c := 0; c < g.s.C; c += g.blockRows() {
 				s := g.blockSum(c, o, sums)
-				g.multiply(&l.tile, &s, v.block(c), d.block(0), first, piece)
+				g.multiply(&l.tile, &s, v.block(c), d.block(0), first, piece, 0, points)
 			}
 		}
 	}
@@ -178,9 +178,12 @@ const transformProducts = 32
 // divide cuts the weights into a part for each thread.
 func (g *gradient) divide(threads int) {
 	g.partRows, g.partPanels = split.Grid(threads, tensor.Round16(g.s.C)/16, g.panels(), func(groups, panels int) int {
-		return (16*groups + transformProducts) * (g.gemm.Cols*panels + transformProducts)
+		return partCost(16*groups, g.gemm.Cols*panels)
 	})
 }
+
+// partCost estimates the time for a tile and some input channels and outputs, in products at a point.
+func partCost(rows, outputs int) int { return rows*outputs + (rows+outputs)*transformProducts }
 
 // measure computes how much memory the parts need at a time, and how much of it they keep from
 // one block of tiles to the next.
@@ -188,7 +191,7 @@ func (g *gradient) measure() {
 	g.blockTiles, g.runTiles, g.keptPoints, g.keptRows = 0, 0, 0, 1
 	var block, run []piece
 	for rest := g.pieces; len(rest) > 0; {
-		block, rest = g.nextBlock(rest)
+		block, rest = nextBlock(rest, g.partTiles())
 		g.blockTiles = max(g.blockTiles, tilesOf(block))
 		if len(rest) > 0 {
 			g.keptRows = (16*g.partRows.Longest() + g.blockRows() - 1) / g.blockRows()
@@ -218,7 +221,6 @@ func (g *gradient) partSize() int {
 func (g *gradient) partScratch() int { return tileScratch + g.pointsSize() + g.tapsSize() }
 
 func (g *gradient) runParts() {
-	g.divide(g.pool.Threads())
 	g.measure()
 	parts := g.partRows.Parts * g.partPanels.Parts
 	g.memory = g.pool.Shared(parts * g.partSize())
@@ -226,10 +228,14 @@ func (g *gradient) runParts() {
 	g.pool.Run(parts, (*partsJob)(g))
 }
 
-// nextBlock splits the pieces of a block off pieces: whole micro-batches, or a part of one
-// that is too large.
-func (g *gradient) nextBlock(pieces []piece) (block, rest []piece) {
-	limit := g.BlockFloats / (points * g.gemm.Cols * g.partPanels.Longest())
+// partTiles returns how many tiles a block of a part should have at most.
+func (g *gradient) partTiles() int {
+	return g.BlockFloats / (points * g.gemm.Cols * g.partPanels.Longest())
+}
+
+// nextBlock splits the pieces of a block of about limit tiles off pieces: whole micro-batches, or a
+// part of one that is too large.
+func nextBlock(pieces []piece, limit int) (block, rest []piece) {
 	n, tiles, whole := 0, 0, 0
 	for n < len(pieces) && (n == 0 || tiles+pieces[n].tiles <= limit) {
 		tiles += pieces[n].tiles
@@ -278,7 +284,7 @@ func (j *partsJob) Do(th *threads.Thread, task int) {
 	p.kept, p.tiles = memory[:kept], memory[kept:]
 	for rest := g.pieces; len(rest) > 0; {
 		var block []piece
-		block, rest = g.nextBlock(rest)
+		block, rest = nextBlock(rest, g.partTiles())
 		p.add(block, len(rest) == 0)
 	}
 	p.l.tile = gemm.Tile{}
@@ -317,13 +323,8 @@ func (p *part) add(block []piece, last bool) {
 			for o := p.o; o < p.oEnd; o += g.gemm.Cols {
 				s, b := p.sum(c, x.c, o), d.block(o-p.o)
 				b.v = b.v[(begin-first)*b.pitch:]
-				g.multiply(&p.l.tile, &s, v.block(0), b, begin, run)
-				if end := run[len(run)-1]; end.closes {
-					g.push(p.th, &s, end)
-				}
-				if last && len(runs) == 0 {
-					g.write(p.th, &s, p.spare)
-				}
+				g.multiply(&p.l.tile, &s, v.block(0), b, begin, run, 0, points)
+				g.close(p.th, &s, run[len(run)-1], last && len(runs) == 0)
 			}
 		}
 	}
