@@ -118,6 +118,9 @@ func NewLanes(stages []LaneStage) *Lanes {
 // backward is set, for Backward.
 func (l *Lanes) Pack(w [][]float32, backward bool) { l.plan.Pack(w, backward) }
 
+// Share is to Lanes what Convolution.Share is to a Convolution.
+func (l *Lanes) Share(from *Lanes) { l.plan.Share(from.plan) }
+
 // Forward computes y, the output [N][O][H][W] of the last stage, from the images x,
 // [N][C][H][W], with the biases b of each stage. cuts are the boundaries of the micro-batches.
 // The plan keeps what Backward needs.

@@ -126,6 +126,11 @@ func (o *lanes) pack(r *run) {
 	o.plan.Pack(o.w, r.training)
 }
 
+func (o *lanes) share(from packer) {
+	o.plan.Share(from.(*lanes).plan)
+	copy(o.b, from.(*lanes).b)
+}
+
 func (o *lanes) forward(r *run, x, y kernels.Maps) {
 	cuts := r.microBatches()
 	if !o.turned() {

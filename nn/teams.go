@@ -14,8 +14,8 @@ import (
 // and teams_forward.go the passes that no backward pass follows.
 
 // Each node of a gradient reads all weights, and writes a gradient that must be added. That costs
-// little beside nodeProducts multiply-adds for each weight in the forward pass. Halving a team of n
-// threads gains more, the larger it is, and so needs only an n-th of them.
+// little beside nodeProducts multiply-adds for each weight in the forward pass. Halving a team gains
+// more, the larger it is. So a team of two needs only half of them, and one of four or more a quarter.
 const nodeProducts = 1 << 10
 
 // A small network's weights and gradients stay in the cache, so nodes cost next to nothing. The maps
@@ -43,7 +43,7 @@ func (n *Net) nodes(examples, microBatches, threads, macs int, streamed bool) in
 	nodes := 1
 	for ; nodes < microBatches; nodes *= 2 {
 		half, team := examples/(2*nodes), threads/nodes
-		pays := half*macs*max(team, 1) >= nodeProducts*n.params && 2*nodes <= 4*threads
+		pays := half*macs*min(max(team, 1), 4) >= nodeProducts*n.params && 2*nodes <= 4*threads
 		if n.small() {
 			pays = nodes < threads || half >= smallExamples && nodes < smallNodes
 		}

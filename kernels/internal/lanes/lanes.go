@@ -117,6 +117,17 @@ func (l *Plan) Pack(w [][]float32, backward bool) {
 	}
 }
 
+func (l *Plan) Share(from *Plan) {
+	tensor.Length("Lanes.Share", "from", len(from.stages), len(l.stages))
+	for i, s := range l.stages {
+		packed := from.stages[i]
+		if s.Stage != packed.Stage {
+			panic(fmt.Sprintf("kernels: Lanes.Share: %+v cannot use the weights of %+v", s.Stage, packed.Stage))
+		}
+		s.panels, s.weights, s.dataPanels, s.dataWeights = packed.panels, packed.weights, packed.dataPanels, packed.dataWeights
+	}
+}
+
 func (l *Plan) Forward(p *threads.Pool, cuts []int, x []float32, b [][]float32, y []float32) {
 	const op = "Lanes.Forward"
 	first := l.stages[0].Conv

@@ -22,12 +22,11 @@ func (q *pass) pack(p *threads.Pool, w []float32) {
 	q.u = floats.GrownAligned(q.u, points*q.uSize)
 	q.w = w
 	p.Reserve(transformTemp + q.packSpace())
-	p.Run(q.panels()*q.packSlices(), (*packJob)(q))
+	q.slices = split.Even(q.k, 4*packDepth)
+	q.slices.Parts = max(q.slices.Parts, p.Parts(q.panels(), q.k/packDepth))
+	p.Run(q.panels()*q.slices.Parts, (*packJob)(q))
 	q.w = nil
 }
-
-// packSlices returns into how many tasks the input channels of a panel are cut.
-func (q *pass) packSlices() int { return (q.k + 4*packDepth - 1) / (4 * packDepth) }
 
 func (q *pass) packSpace() int { return 2 * q.taps * q.taps * packDepth * q.Gemm.Cols }
 
@@ -36,7 +35,7 @@ type packJob pass
 
 func (j *packJob) Do(th *threads.Thread, task int) {
 	q := (*pass)(j)
-	slices := split.Partition{N: q.k, Parts: q.packSlices()}
+	slices := q.slices
 	o, slice := task/slices.Parts*q.Gemm.Cols, task%slices.Parts
 	space := th.Space(transformTemp + q.packSpace())
 	taps, width := space[transformTemp:], q.panelWidth(o)

@@ -35,7 +35,8 @@ type pass struct {
 	BlockTiles int
 
 	// Arguments and division of the call.
-	w []float32
+	w      []float32
+	slices split.Partition // divides the input channels of a panel among the tasks that pack it
 	tensor.Epilogue
 	blocks  split.Partition // divides the tiles of all examples into blocks
 	runs    split.Partition // divides the blocks among tasks

@@ -15,7 +15,8 @@ import (
 // and sums their products for some rows c of a panel of outputs o. It does so at all 36
 // points, so that the sums can be transformed and added in the tree without leaving the core's
 // cache. A task is a part of the weights (runParts) or, if the weights are few, a micro-batch
-// (runBatches). Many threads share the transforms instead (runWaves).
+// (runBatches). Many threads take pieces of a micro-batch instead (runPieces), or share the
+// transforms (runWaves).
 type gradient struct {
 	s           tensor.Conv
 	gemm        *gemm.Kernels
@@ -25,16 +26,17 @@ type gradient struct {
 	BatchTiles  int // the fewest tiles for which a micro-batch becomes a task
 
 	// Arguments and sums of the call.
-	pool   *threads.Pool
-	pieces []piece
-	starts []int // the first piece of each micro-batch that has examples, and the number of pieces
-	cuts   []int
-	gw     []float32
-	sums   []float32 // of micro-batches, in the pool's memory
-	cached bool      // whether a piece's tiles stay in the cache, so that the maps are prefetched instead
-	bias   biasGradient
+	pool    *threads.Pool
+	pieces  []piece
+	longest int   // tiles of a piece
+	starts  []int // the first piece of each micro-batch that has examples, and the number of pieces
+	cuts    []int
+	gw      []float32
+	sums    []float32 // of micro-batches or pieces, in the pool's memory
+	cached  bool      // whether a piece's tiles stay in the cache, so that the maps are prefetched instead
+	bias    biasGradient
 
-	wave wave // for runWaves
+	wave wave // for runPieces and runWaves
 
 	// For runParts.
 	partRows, partPanels split.Partition // groups of 16 input channels, and panels
@@ -95,10 +97,13 @@ func (g *gradient) run(p *threads.Pool, x, gy tensor.Maps, cuts []int, gw, gb []
 	g.pool, g.x.maps, g.gy.maps, g.cuts, g.gw = p, x, gy, cuts, gw
 	g.cut()
 	batches := g.byBatches(p.Threads())
-	g.cached = batches && g.chain < tileChain
+	pieces := !batches && p.Threads() > 1 && g.byPieces(p.Threads())
+	g.cached = (batches || pieces) && g.chain < tileChain
 	switch g.divide(p.Threads()); {
 	case batches:
 		g.runBatches()
+	case pieces:
+		g.runPieces()
 	case g.sharesTransforms(p.Threads()):
 		g.runWaves()
 	default:
@@ -112,7 +117,7 @@ func (g *gradient) run(p *threads.Pool, x, gy tensor.Maps, cuts []int, gw, gb []
 
 // cut lists the pieces of the call.
 func (g *gradient) cut() {
-	g.pieces, g.starts = g.pieces[:0], append(g.starts[:0], 0)
+	g.pieces, g.starts, g.longest = g.pieces[:0], append(g.starts[:0], 0), 0
 	tiles := g.x.grid.tiles()
 	examples, parts := max(g.chain/tiles, 1), split.Even(tiles, g.chain).Parts // one of them is 1
 	for m, high := range g.cuts[1:] {
@@ -125,7 +130,7 @@ func (g *gradient) cut() {
 				if p.closes = p.first+n == high*tiles; p.closes {
 					p.additions, g.starts = additions, append(g.starts, len(g.pieces)+1)
 				}
-				g.pieces = append(g.pieces, p)
+				g.pieces, g.longest = append(g.pieces, p), max(g.longest, n)
 			}
 		}
 	}

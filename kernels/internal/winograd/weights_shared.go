@@ -42,12 +42,10 @@ func (g *gradient) byPoints() bool {
 func (g *gradient) nextWave(pieces []piece) (wave, rest []piece) {
 	c, o := g.s.C, g.s.O
 	limit := min(max(g.pool.Threads()*waveFloats/(points*(c+o)), min(4*c*o/(c+o), 256)), g.BlockFloats)
-	if g.byPoints() {
-		run, _ := nextRun(pieces)
-		wave, _ = nextBlock(run, limit)
-		return wave, pieces[len(wave):]
+	if wave, _ = nextBlock(pieces, limit); g.byPoints() {
+		wave, _ = nextRun(wave)
 	}
-	return nextBlock(pieces, limit)
+	return wave, pieces[len(wave):]
 }
 
 func (g *gradient) runWaves() {
@@ -63,7 +61,7 @@ func (g *gradient) runWaves() {
 	if kept > 0 {
 		w.kept = memory[:kept]
 	}
-	p.Reserve(tileScratch + g.tapsSize() + g.blockFloats())
+	p.Reserve(g.waveSpace())
 	for rest := g.pieces; len(rest) > 0; {
 		w.pieces, rest = g.nextWave(rest)
 		tiles, free := tilesOf(w.pieces), memory[kept:]
@@ -94,9 +92,12 @@ func (g *gradient) multiplyWave() {
 // blockFloats returns the floats of a block's sums at the points and of its stack.
 func (g *gradient) blockFloats() int { return g.pointsSize() + g.stackSize() }
 
+// waveSpace returns the scratch floats of a task.
+func (g *gradient) waveSpace() int { return tileScratch + g.tapsSize() + g.blockFloats() }
+
 // waveSums returns the sums of block i.
 func (g *gradient) waveSums(th *threads.Thread, i int) blockSums {
-	space := th.Space(tileScratch + g.tapsSize() + g.blockFloats())
+	space := th.Space(g.waveSpace())
 	own := space[tileScratch+g.tapsSize():]
 	if g.wave.kept != nil {
 		own = tensor.Plane(g.wave.kept, i, g.blockFloats())

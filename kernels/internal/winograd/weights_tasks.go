@@ -48,17 +48,9 @@ func (g *gradient) byBatches(threads int) bool {
 // batches returns the number of micro-batches that have examples.
 func (g *gradient) batches() int { return len(g.starts) - 1 }
 
-// longest returns the number of tiles of the longest piece.
-func (g *gradient) longest() (n int) {
-	for _, p := range g.pieces {
-		n = max(n, p.tiles)
-	}
-	return n
-}
-
 // batchSpace returns the scratch floats of a task.
 func (g *gradient) batchSpace() int {
-	n := g.longest()
+	n := g.longest
 	return tileScratch + planesFloats(n, g.s.C, g.blockRows()) + planesFloats(n, g.gemm.Cols, g.gemm.Cols) + g.batchSums()
 }
 
@@ -75,30 +67,13 @@ type batchJob gradient
 
 func (j *batchJob) Do(th *threads.Thread, task int) {
 	g := (*gradient)(j)
-	l, rest := locals.Of(th), th.Space(g.batchSpace())
-	scratch, rest := rest[:tileScratch], rest[tileScratch:]
-	sums, rest := rest[:g.batchSums()], rest[g.batchSums():]
+	scratch := th.Space(g.batchSpace())
+	sums := scratch[len(scratch)-g.batchSums():]
 	pieces := g.pieces[g.starts[task]:g.starts[task+1]]
-	for i := range pieces {
-		piece := pieces[i : i+1]
-		first, end := piece[0].first, piece[0].first+piece[0].tiles
-		tiles := g.x.grid.walk(first, end-first)
-		v, rest := newPlanes(rest, piece[0].tiles, g.s.C, g.blockRows())
-		g.x.transform(l, scratch, tiles, &v)
-		for o := 0; o < g.s.O; o += g.gemm.Cols {
-			gy := g.gy.window(o, g.gemm.Cols)
-			d, _ := newPlanes(rest, piece[0].tiles, gy.c, tensor.Round16(gy.c))
-			gy.transform(l, scratch, tiles, &d)
-			if g.cached {
-				g.prefetch(&l.tile, pieces[i:], o)
-			}
-			for c := 0; c < g.s.C; c += g.blockRows() {
-				s := g.blockSum(c, o, sums)
-				g.multiply(&l.tile, &s, v.block(c), d.block(0), first, piece, 0, points)
-			}
-		}
+	for i, p := range pieces {
+		g.addPiece(th, p, pieces[i+1:], sums)
 	}
-	l.tile = gemm.Tile{}
+	locals.Of(th).tile = gemm.Tile{}
 	for o := 0; o < g.s.O; o += g.gemm.Cols {
 		for c := 0; c < g.s.C; c += g.blockRows() {
 			s := g.blockSum(c, o, sums)
@@ -108,16 +83,35 @@ func (j *batchJob) Do(th *threads.Thread, task int) {
 	}
 }
 
-// prefetch makes t fetch the maps that are transformed after the panel from output o on of
-// the first of some pieces.
-func (g *gradient) prefetch(t *gemm.Tile, pieces []piece, o int) {
-	p := pieces[0]
+// addPiece transforms the tiles of a piece, and adds their products to the sums of all blocks. The
+// thread computes the following pieces next.
+func (g *gradient) addPiece(th *threads.Thread, p piece, following []piece, sums []float32) {
+	l, rest := locals.Of(th), th.Space(g.batchSpace())
+	scratch, tiles := rest[:tileScratch], g.x.grid.walk(p.first, p.tiles)
+	v, rest := newPlanes(rest[tileScratch:], p.tiles, g.s.C, g.blockRows())
+	g.x.transform(l, scratch, tiles, &v)
+	for o := 0; o < g.s.O; o += g.gemm.Cols {
+		gy := g.gy.window(o, g.gemm.Cols)
+		d, _ := newPlanes(rest, p.tiles, gy.c, tensor.Round16(gy.c))
+		gy.transform(l, scratch, tiles, &d)
+		if g.cached {
+			g.prefetch(&l.tile, p, following, o)
+		}
+		for c := 0; c < g.s.C; c += g.blockRows() {
+			s := g.blockSum(c, o, sums)
+			g.multiply(&l.tile, &s, v.block(c), d.block(0), p.first, []piece{p}, 0, points)
+		}
+	}
+}
+
+// prefetch makes t fetch the maps that are transformed after a piece's panel from output o on.
+func (g *gradient) prefetch(t *gemm.Tile, p piece, following []piece, o int) {
 	iterations := points * g.rowTiles(g.s.C, min(g.gemm.Cols, tensor.Round16(g.s.O-o))).Parts * g.gemm.Iterations(p.tiles)
 	if o += g.gemm.Cols; o >= g.s.O {
-		if len(pieces) == 1 {
+		if len(following) == 0 {
 			return
 		}
-		o, p = 0, pieces[1]
+		o, p = 0, following[0]
 		g.x.prefetch(&t.Fetch[1], p.first, p.first+p.tiles, iterations)
 	}
 	gy := g.gy.window(o, g.gemm.Cols)
