@@ -34,7 +34,7 @@ func parts() []part {
 	return []part{
 		stepsPart(), trainPart(), inferencePart(), roundingPart(), accuracyPart(), fineTuningPart(),
 		recoveryPart(), replicasPart(), keysPart(), ddpPart(), computingPart(), sleepingPart(), bytesPart(), unevenPart(), roundsPart(),
-		streamingPart(), wholeJobsPart(),
+		streamingPart(), wholeJobsPart(), manyCoresPart(), twoCoresPart(),
 	}
 }
 

@@ -29,8 +29,10 @@ func torchModel(model string) []string {
 // the less the machine drifts within it.
 const stepSeconds = 1.2
 
-func stepCommand(model string) []string {
-	return strings.Fields(fmt.Sprintf("%s bench step --model %s --batch %d --threads %d --seconds %g -o json", coordinator, model, batches[model], cores, stepSeconds))
+func stepCommand(model string) []string { return stepOn(model, batches[model], cores) }
+
+func stepOn(model string, batch, threads int) []string {
+	return strings.Fields(fmt.Sprintf("%s bench step --model %s --batch %d --threads %d --seconds %g -o json", coordinator, model, batch, threads, stepSeconds))
 }
 
 // A torchSetting is a way to run PyTorch's step. Its JSON has arguments of prepare in torch/step.py.

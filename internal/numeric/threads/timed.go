@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"runtime"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -53,8 +54,20 @@ type trace struct {
 func (t *trace) lap() time.Duration {
 	before := t.last
 	t.last = clock()
-	return t.last - before
+	return max(t.last-before-clockCost(), 0)
 }
+
+// clockCost is the shortest time between two readings of the clock.
+var clockCost = sync.OnceValue(func() time.Duration {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	least := time.Hour
+	for range 100 {
+		before := clock()
+		least = min(least, clock()-before)
+	}
+	return least
+})
 
 // add appends a span. The time that this takes belongs to none.
 func (t *trace) add(p *Pool, s Span) {
@@ -79,13 +92,14 @@ func (t *trace) run(p *Pool, tasks int, j Job) {
 	t.add(p, s)
 }
 
-// teams gives the items to the teams in turn. No thread changes its team.
+// teams gives the items to the teams in turn. No thread changes its team. As in run, all use the same
+// memory: that of the second team, since the first may have less to prepare.
 func (t *trace) teams(c *crew) {
 	s, outer := Span{Serial: t.lap(), Teams: len(c.teams)}, *t
 	for i := range c.taken {
 		k := i % len(c.teams)
 		t.spans, t.name, t.phase = nil, outer.name, outer.phase
-		c.job.Item(c.teams[k], k, i)
+		c.job.Item(c.teams[k], 1, i)
 		t.add(c.teams[k], Span{Serial: t.lap()})
 		s.Items = append(s.Items, t.spans)
 	}

@@ -6,6 +6,7 @@ package cores
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"runtime/debug"
@@ -34,6 +35,9 @@ const (
 func (o Options) Check() error {
 	if o.Only != "" && o.Only != Training && o.Only != Prediction {
 		return fmt.Errorf("--only %q: want %s or %s", o.Only, Training, Prediction)
+	}
+	if len(o.Threads) == 0 {
+		return errors.New("--threads is empty: want at least one number")
 	}
 	for i, n := range o.Threads {
 		if o.Step.Threads = n; i > 0 && n <= o.Threads[i-1] {
