@@ -17,7 +17,7 @@ type Pool struct {
 	members []*member // the first is the caller
 	job     Job       // the current run's work; written only while the gate is closed
 	tasks   int64     // how many tasks it has
-	crowded bool      // it has more goroutines than can run at a time
+	cores   int64     // goroutines that can run at a time
 	busy    atomic.Bool
 	failed  atomic.Pointer[failure]
 	closed  atomic.Bool
@@ -86,7 +86,7 @@ func unstartedPool(threads int) *Pool {
 	if threads < 1 || threads > gateInside {
 		panic(fmt.Sprintf("kernels: a pool of %d threads", threads))
 	}
-	p := emptyPool(threads > runtime.GOMAXPROCS(0))
+	p := emptyPool()
 	for range threads {
 		p.members = append(p.members, &member{idle: sleeper{bell: make(chan struct{}, 1)}, between: sleeper{bell: make(chan struct{}, 1)}})
 	}
@@ -94,8 +94,8 @@ func unstartedPool(threads int) *Pool {
 	return p
 }
 
-func emptyPool(crowded bool) *Pool {
-	return &Pool{crowded: crowded, caller: sleeper{bell: make(chan struct{}, 1)}}
+func emptyPool() *Pool {
+	return &Pool{cores: int64(runtime.GOMAXPROCS(0)), caller: sleeper{bell: make(chan struct{}, 1)}}
 }
 
 // Threads returns the number of goroutines. That of a team can grow in Begin.
@@ -202,6 +202,8 @@ func (p *Pool) wake(n int) {
 // help runs a member until the pool closes. In a pool on demand it ends instead of parking.
 func (p *Pool) help(m *member) {
 	defer p.exited.Done()
+	awake.Add(1)
+	defer awake.Add(-1)
 	var seen uint64 // generation of the last run it was in
 	news := func() bool { return p.opened(p.gate.Load(), seen) || p.closed.Load() }
 	for !p.closed.Load() {
@@ -209,7 +211,9 @@ func (p *Pool) help(m *member) {
 		case p.await(news):
 			p.visit(m, &seen)
 		case m.start == nil:
+			awake.Add(-1)
 			m.idle.sleep(news)
+			awake.Add(1)
 		case m.idle.doze(news):
 			return
 		}

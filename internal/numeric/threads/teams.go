@@ -82,7 +82,7 @@ func (c *crew) form(teams, items int, j TeamJob) {
 	}
 	for k, t := range c.teams {
 		if t == nil {
-			t = emptyPool(c.pool.crowded)
+			t = emptyPool()
 			t.of, t.trace, t.members = c, c.pool.trace, make([]*member, 0, len(all))
 			c.teams[k] = t
 		}

@@ -13,12 +13,16 @@ import (
 // steps.
 //
 // A goroutine that polls lets others run, but only every turn: yielding takes a lock that all cores
-// share, and can move the goroutine away from its cache.
+// share, and can move the goroutine away from its cache. It yields at once if the helpers of all pools
+// outnumber the cores.
 const (
 	patience = 1500 * time.Microsecond
 	turn     = 20 * time.Microsecond
 	looks    = 200 // polls between two readings of the clock
 )
+
+// awake counts the helpers of all pools that have not parked.
+var awake atomic.Int64
 
 // await reports whether done becomes true before patience ends.
 func (p *Pool) await(done func() bool) bool {
@@ -35,7 +39,7 @@ func (p *Pool) await(done func() bool) bool {
 		switch waited := time.Since(begin); {
 		case waited > patience:
 			return false
-		case p.crowded || waited > yielded+turn:
+		case awake.Load() >= p.cores || waited > yielded+turn:
 			runtime.Gosched()
 			yielded = waited
 		}
