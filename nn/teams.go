@@ -13,10 +13,13 @@ import (
 // This file has the rules for how many teams pay. teams_gradient.go computes a gradient with them,
 // and teams_forward.go the passes that no backward pass follows.
 
-// Each node of a gradient reads all weights, and writes a gradient that must be added. That costs
-// little beside nodeProducts multiply-adds for each weight in the forward pass. Halving a team gains
-// more, the larger it is. So a team of two needs only half of them, and one of four or more a quarter.
-const nodeProducts = 1 << 10
+// Each node of a gradient reads all weights, and writes a gradient that must be added. So a node is halved
+// only if each half has enough multiply-adds for each weight, in its forward pass. The larger its team,
+// the more the halves gain. A single thread gains only that their maps are smaller.
+var halfProducts = [...]int{2048, 2048, 512, 512, 256} // by the team's threads; the last is for all above
+
+// pieceProducts is the same for a piece of a forward pass.
+const pieceProducts = 1024
 
 // A small network's weights and gradients stay in the cache, so nodes cost next to nothing. The maps
 // of smallExamples examples stay there too.
@@ -43,7 +46,7 @@ func (n *Net) nodes(examples, microBatches, threads, macs int, streamed bool) in
 	nodes := 1
 	for ; nodes < microBatches; nodes *= 2 {
 		half, team := examples/(2*nodes), threads/nodes
-		pays := half*macs*min(max(team, 1), 4) >= nodeProducts*n.params && 2*nodes <= 4*threads
+		pays := half*macs >= halfProducts[min(team, len(halfProducts)-1)]*n.params && 2*nodes <= max(4*threads, 8)
 		if n.small() {
 			pays = nodes < threads || half >= smallExamples && nodes < smallNodes
 		}
@@ -66,7 +69,7 @@ func (n *Net) forwardTeams(threads, piece int) (teams, examples int) {
 	case n.small():
 		return threads, min(smallExamples, piece/2)
 	}
-	return min(threads, mostForwardTeams), min(nodeProducts*n.params/max(n.MACs(), 1)+1, piece/2)
+	return min(threads, mostForwardTeams), min(pieceProducts*n.params/max(n.MACs(), 1)+1, piece/2)
 }
 
 // SplitMemory returns the bytes that a Pass with some threads may use besides Memory, unless

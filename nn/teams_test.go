@@ -33,7 +33,7 @@ func TestNodesOfABatch(t *testing.T) {
 		{"a small network has one for each thread", 16, 2, 8, 8, 4, false, 4},
 		{"and more if they fit the cache better", 16, 2, 256, 8, 1, true, 8},
 		{"threads take several each", 128, 32, 128, 8, 2, false, 8},
-		{"but not many", 128, 32, 128, 32, 1, false, 4},
+		{"but not many", 128, 32, 128, 32, 1, false, 8},
 		{"a streamed gradient has one for each team", 128, 32, 128, 8, 2, true, 2},
 		{"also with an odd number of threads", 128, 32, 128, 8, 5, true, 4},
 		{"a micro-batch is never divided", 128, 32, 128, 2, 16, false, 2},
@@ -61,7 +61,7 @@ func undivided(t *testing.T, net *Net, params []float32, b Batch, length int) ([
 // TestTeamsKeepTheBits: a pass goes from teams to one team and back as the size of a worker's node
 // changes, and its weights change in between.
 func TestTeamsKeepTheBits(t *testing.T) {
-	net := convolutions(t, 128, 16)
+	net := convolutions(t, 128, 24)
 	for _, threads := range []int{1, 2, 3, 7, 16} {
 		params, p := initial(net), net.NewPass(pool(t, threads))
 		for _, cuts := range [][]int{{0, 4, 8, 12, 16}, {0, 2}, {0, 0, 0, 0, 5, 9, 9, 9, 16}, {0, 1, 1, 16, 16}} {
