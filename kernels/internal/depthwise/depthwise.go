@@ -165,6 +165,9 @@ type Filtering struct {
 	narrow []float32 // for the outputs of a vector for which the maps have too few channels
 }
 
+// Attach makes the loops advance the prefetches of the thread that runs them. Call it before Filter.
+func (f *Filtering) Attach(th *threads.Thread) { f.a.fetch = unsafe.Pointer(strips.LineFetchOf(th)) }
+
 // A phaseRows is some rows of a phase, whose inputs are in a ring.
 type phaseRows struct {
 	*phase

@@ -185,7 +185,8 @@ func (j *job) begin(th *threads.Thread, block int) (*taskState, []float32) {
 	t, scratch := tasks.Of(th), th.Space(j.scratch)
 	*t = taskState{job: j, th: th, channel: 16 * j.blocks.From(block), ins: j.inRing, xs: j.xRing}
 	t.channels, t.ahead.loop = min(16*j.blocks.From(block+1), j.s.C)-t.channel, loops.Active().fetchPixels
-	t.a.fetch, t.sums.fetch = &t.ahead.run, &t.ahead.run
+	t.Attach(th)
+	t.ahead.lines, t.sums.fetch = strips.LineFetchOf(th), t.a.fetch
 	t.Table, scratch = TakeOffsets(scratch, j.lines)
 	t.xTable, scratch = TakeOffsets(scratch, j.xLines)
 	t.narrow = scratch[:j.narrow]
@@ -279,7 +280,11 @@ func (t *taskState) compute(steps band) {
 			continue
 		}
 		rows := d.Locate(&t.Filtering, p, &t.ins, steps.low, n, out)
-		for c, some := 0, 16*max(burstVectors/(n*p.h.N), 1); c < t.channels; c += some {
+		some := t.channels // unless there are bursts
+		if t.ahead.n > 0 {
+			some = 16 * max(burstVectors/(n*p.h.N), 1)
+		}
+		for c := 0; c < t.channels; c += some {
 			d.Filter(&t.Filtering, &rows, &t.Epilogue, t.channel+c, c, min(some, t.channels-c))
 			t.ahead.step()
 		}

@@ -108,7 +108,7 @@ func (b band) pixels(height, width int) (first, n int) {
 
 // A lookahead prefetches the maps of the next strip in small bursts between the loops of this one,
 // so that memory and arithmetic work at the same time. A core with few line buffers waits for most of
-// a burst, so loops that can prefetch contiguous maps themselves get these instead.
+// a burst, so contiguous maps go to the thread's strips.LineFetch instead, if the loops advance it.
 type lookahead struct {
 	loop  func(a *pixelFetch)
 	maps  [6]fetchedMaps
@@ -116,10 +116,7 @@ type lookahead struct {
 	steps int // since begin
 	// bursts is how many steps the last strip had. The next will have about as many.
 	bursts int
-
-	run     lineFetch    // that the loops advance
-	runs    [6]lineFetch // that follow it, from the last to the first
-	waiting int          // entries of runs that have not started
+	lines  *strips.LineFetch
 }
 
 // fetchedMaps are the pixels of one operand that are left to fetch, and those of a burst.
@@ -131,7 +128,7 @@ type fetchedMaps struct {
 // begin ends the last strip, and forgets its maps.
 func (a *lookahead) begin() {
 	a.bursts, a.steps, a.n = max(a.steps, 4), 0, 0
-	a.run, a.waiting = lineFetch{}, 0
+	a.lines.Clear()
 }
 
 // add adds some channels of a band of m, which may be empty.
@@ -142,8 +139,7 @@ func (a *lookahead) add(m tensor.Maps, b band, height, width, channel, channels 
 	}
 	f := pixelFetch{at: uintptr(m.At(first, channel)), pitch: uintptr(4 * m.Pitch)}
 	if m.Pitch == channels && wholeRow() > 0 {
-		a.runs[a.waiting] = lineFetch{f.at, f.at + uintptr(4*n*channels)}
-		a.waiting++
+		a.lines.Push(m.At(first, channel), n*channels)
 		return
 	}
 	f.lines = uintptr(tensor.Round16(channels) / 16)
@@ -155,13 +151,9 @@ func (a *lookahead) add(m tensor.Maps, b band, height, width, channel, channels 
 	a.n++
 }
 
-// step prefetches one burst of each of the maps, and gives the loops their next run if they need one.
+// step prefetches one burst of each of the maps.
 func (a *lookahead) step() {
 	a.steps++
-	if a.run.at >= a.run.end && a.waiting > 0 {
-		a.waiting--
-		a.run = a.runs[a.waiting]
-	}
 	for i := range a.n {
 		m := &a.maps[i]
 		if m.pixels = min(m.left, m.burst); m.pixels > 0 {

@@ -31,7 +31,7 @@ type depthwiseFilter struct {
 	linesRow, vector   uintptr // from row to row in lines, and from vector to vector in weights
 	add, bounded       uintptr // 0 or 1; without bounded, low and high do not apply
 	low, high          float32
-	fetch              *lineFetch // or nil
+	fetch              unsafe.Pointer // a strips.LineFetch
 }
 
 // A depthwiseSums is the argument of a loop that continues the FMA chains of the gradients of one
@@ -48,12 +48,8 @@ type depthwiseSums struct {
 	xPixel, gyPixel uintptr
 	xBack           uintptr // (stride − columns)·xPixel
 	linesRow        uintptr
-	fetch           *lineFetch // or nil
+	fetch           unsafe.Pointer // a strips.LineFetch
 }
-
-// A lineFetch is contiguous memory of which the loops of AVX2 prefetch a few cache lines in each tile,
-// at about the rate of memory. They advance at while it is below end.
-type lineFetch struct{ at, end uintptr }
 
 // A pixelFetch is the argument of a loop that prefetches the first cache lines of some pixels into the
 // second-level cache.
@@ -100,7 +96,7 @@ func (v *depthwiseVectors) lineShape(columns, stride int, sums bool) lineShape {
 var loops = isa.Table[depthwiseVectors]{isa.Generic: genericDepthwise()}
 
 // wholeRow returns up to how many floats of a step tasks take all channels. It is 0 unless the
-// loops advance a lineFetch, which needs whole rows.
+// loops advance a strips.LineFetch, which needs whole rows.
 func wholeRow() int {
 	if isa.Active == isa.AVX2 {
 		return 24 << 10

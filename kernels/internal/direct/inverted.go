@@ -289,6 +289,7 @@ func (j *invertedJob) Do(th *threads.Thread, task int) {
 		return v
 	}
 	t := invertedTask{invertedJob: j, l: l, expanded: j.ring}
+	l.filtering.Attach(th)
 	l.filtering.Table, scratch = depthwise.TakeOffsets(scratch, j.lines())
 	scratch = t.expanded.Begin(scratch)
 	t.filteredStrip = tensor.Maps{V: take(j.stripFloats()), Pitch: j.pitch}

@@ -19,7 +19,7 @@ type value struct {
 	load    *instruction // if it comes from memory and is not loaded yet
 	changed bool         // an FMA adds to it
 	same    *value       // of the equal load just before its own, or nil
-	readers int          // that are not emitted yet
+	readers []int        // the indices of the instructions that read it and are not emitted yet
 	held    vec
 }
 
@@ -33,20 +33,16 @@ type instruction struct {
 
 // allocated emits body, which has no labels, with registers from free in place of the virtual ones.
 // A load moves down to its first reader, so body must not change its address or memory in between.
-// If the registers are too few, allocated emits nothing and returns false.
-func (a *asm) allocated(free []vec, body func()) bool {
+// It may overwrite stack.
+func (a *asm) allocated(free []vec, stack ptr, body func()) {
 	code := parse(a.captured(body))
 	shareLoads(code)
-	r := allocator{free: slices.Clone(free)}
+	r := allocator{asm: a, free: slices.Clone(free), stack: stack}
 	for _, in := range code {
 		if !in.loads() {
 			r.emit(in)
 		}
 	}
-	if !r.exhausted {
-		a.text.WriteString(r.text.String())
-	}
-	return !r.exhausted
 }
 
 func parse(text string) (code []*instruction) {
@@ -75,10 +71,10 @@ func (in *instruction) loads() bool {
 }
 
 // shareLoads lets successive loads of one place share a value, unless an FMA changes it. It also
-// counts the readers of all values.
+// lists the readers of all values.
 func shareLoads(code []*instruction) {
 	var last *instruction // the load whose value the next may share
-	for _, in := range code {
+	for index, in := range code {
 		if !in.loads() {
 			last = nil
 			for i, v := range in.values {
@@ -87,7 +83,7 @@ func shareLoads(code []*instruction) {
 				}
 			}
 			for _, v := range in.read() {
-				v.readers++
+				v.readers = append(v.readers, index)
 			}
 			continue
 		}
@@ -111,35 +107,67 @@ func (in *instruction) read() []*value {
 	return slices.DeleteFunc(values, func(v *value) bool { return v == nil })
 }
 
-// An allocator emits instructions in order. A register is free after its value's last reader.
+// An allocator emits instructions in order. A register is free after its value's last reader. If none is
+// free, the value that is read last is spilled to the stack (Belady's rule).
 type allocator struct {
-	free      []vec
-	exhausted bool
-	text      strings.Builder
+	*asm
+	free  []vec
+	live  []*value // that have a register
+	stack ptr
+	slots int // of the stack, in use
 }
 
 func (r *allocator) emit(in *instruction) {
+	// A value with one reader needs no register if it can be that instruction's operand in memory.
+	if v := in.values[0]; len(in.operands) == 3 && v != nil && v.load != nil && v.load.op == "VMOVUPS" && len(v.readers) == 1 {
+		in.operands[0], in.values[0] = v.load.operands[0], nil
+	}
 	for _, v := range in.read() {
-		if load := v.load; load != nil {
+		if v.load != nil {
+			r.hold(v)
+			r.line("%s %s, Y%d", v.load.op, v.load.operands[0], v.held)
 			v.load = nil
-			r.emit(load)
 		}
 	}
 	for _, v := range in.read() {
-		if v.readers--; v.readers == 0 {
-			r.free = append(r.free, v.held)
+		if v.readers = v.readers[1:]; len(v.readers) == 0 {
+			r.drop(v)
 		}
 	}
 	if in.defines {
-		if r.exhausted = r.exhausted || len(r.free) == 0; r.exhausted {
-			return
-		}
-		in.values[len(in.values)-1].held, r.free = r.free[0], r.free[1:]
+		r.hold(in.values[len(in.values)-1])
 	}
 	for i, v := range in.values {
 		if v != nil {
 			in.operands[i] = fmt.Sprintf("Y%d", v.held)
 		}
 	}
-	fmt.Fprintf(&r.text, "\t%s %s\n", in.op, strings.Join(in.operands, ", "))
+	r.line("%s %s", in.op, strings.Join(in.operands, ", "))
+}
+
+// hold gives a value a register.
+func (r *allocator) hold(v *value) {
+	if len(r.free) == 0 {
+		r.spill(slices.MaxFunc(r.live, func(a, b *value) int { return a.readers[0] - b.readers[0] }))
+	}
+	v.held, r.free, r.live = r.free[0], r.free[1:], append(r.live, v)
+}
+
+// drop takes a value's register back.
+func (r *allocator) drop(v *value) {
+	r.free, r.live = append(r.free, v.held), slices.DeleteFunc(r.live, func(w *value) bool { return w == v })
+}
+
+// spill moves a value to the stack, whose slots are aligned so that none spans two cache lines.
+func (r *allocator) spill(v *value) {
+	if r.slots == 0 {
+		r.line("LEAQ %d(SP), %s", r.bytes()-1, r.stack)
+		r.line("ANDQ $%d, %s", -r.bytes(), r.stack)
+	}
+	slot := at(r.stack, r.slots*r.bytes())
+	r.slots++
+	r.frame = max(r.frame, (r.slots+1)*r.bytes())
+	r.store(v.held, slot)
+	v.load = &instruction{op: "VMOVUPS", operands: []string{slot.String()}}
+	r.drop(v)
 }

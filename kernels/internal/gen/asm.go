@@ -39,6 +39,7 @@ type asm struct {
 	text   *strings.Builder
 	args   ptr // the argument struct
 	labels int
+	frame  int // bytes of stack
 
 	freePointers []ptr
 	freeVectors  []vec

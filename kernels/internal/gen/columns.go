@@ -49,16 +49,19 @@ type columnKernel struct {
 	maps, pitches                 map[rune]ptr
 	coefficients, plane, p, count ptr
 	sums, threePlanes             ptr  // one of them
-	single                        bool // the row has no group
+	single                        bool // the loop has no groups of rows
 	offset                        int  // bytes of the present vector in the iteration
 	row                           int  // in its group
 	d                             vec  // x − mean
+	ahead                         lineFetcher
 }
 
 // A rowGroup is successive rows that are computed together, each with its own registers. They share
 // the loads of coefficients, constants and sums, and hide each other's latencies. Only AVX2 has groups of
 // several rows: for sums, which are in the cache, and for long activations, whose constants it has no
 // registers to keep. The other loops wait for memory, which delivers one row after the other faster.
+// For a long activation, a group has both vectors of an iteration of each row, because three chains
+// leave the core waiting.
 type rowGroup []*columnKernel
 
 // maxGroup is how many rows an address can reach with a pitch and its double.
@@ -82,26 +85,22 @@ func (k *columnKernel) emit() {
 		k.threePlanes = k.pointer()
 		k.line("LEAQ %v, %s", mem{base: k.plane, index: k.plane, scale: 2}, k.threePlanes)
 	}
-	if k.target.name != "avx2" || !k.fusedActivation.long() && !k.summing || len(k.freePointers) < len(k.operands) {
+	k.single = k.target.name != "avx2" || !k.fusedActivation.long() && !k.summing || len(k.freePointers) < len(k.operands)
+	if !k.single {
+		for _, o := range k.operands {
+			k.pitches[o] = k.argument(offsetOf("columns.n"))
+			k.shiftLeft(k.pitches[o], 2)
+			k.addArgument(k.pitches[o], operandField("skips", o))
+		}
+	}
+	k.ahead = k.beginLineFetch(offsetOf("columns.fetch"))
+	if k.single {
 		k.loop(rows, func() { k.rows(1) })
-		return
+	} else {
+		k.groups(rows, maxGroup, func() { k.rows(maxGroup) }, func(int) {})
+		k.unrolledAs(rows, 2, func() { k.rows(2) }, func(int) { k.rows(1) }, func(int) {})
 	}
-	for _, o := range k.operands {
-		k.pitches[o] = k.argument(offsetOf("columns.n"))
-		k.shiftLeft(k.pitches[o], 2)
-		k.addArgument(k.pitches[o], operandField("skips", o))
-	}
-	n := maxGroup
-	for !k.fits(n) {
-		n--
-	}
-	k.unrolledAs(rows, n, func() { k.rows(n) }, func(int) { k.rows(1) }, func(int) {})
-}
-
-// fits reports whether the registers suffice for a group of n rows.
-func (k *columnKernel) fits(n int) (fits bool) {
-	k.captured(func() { fits = k.vectorOfRows(n) })
-	return fits
+	k.ahead.finish()
 }
 
 // rows computes a group of n rows, and advances to the next.
@@ -113,9 +112,10 @@ func (k *columnKernel) rows(n int) {
 	k.loadPointer(k.count, k.args, offsetOf("columns.n"))
 	k.shiftRight(k.count, 4)
 	k.loop(k.count, func() {
-		for k.offset = 0; k.offset < 64; k.offset += k.bytes() {
-			k.vectorOfRows(n)
-		}
+		text := k.captured(func() { k.iteration(n) })
+		k.text.WriteString(text)
+		// A cycle has about 2.5 instructions. Long formulas need no more than a line for each of their own.
+		k.ahead.advance(min(strings.Count(text, "\n")*2/5+2, n*lineCycles))
 		for _, o := range k.operands {
 			k.fetchAhead(o, n)
 			k.addConst(k.maps[o], 64)
@@ -141,16 +141,18 @@ func (k *columnKernel) fetchAhead(o rune, n int) {
 	k.prefetch(at(k.maps[o], columnsAhead))
 }
 
-// vectorOfRows computes the present vector of n rows, if the registers suffice.
-func (k *columnKernel) vectorOfRows(n int) bool {
-	if k.single = n == 1; k.single {
-		k.body(rowGroup{k})
-		return true
+// iteration computes 16 columns of n rows.
+func (k *columnKernel) iteration(n int) {
+	if k.single {
+		for k.offset = 0; k.offset < cacheLine; k.offset += k.bytes() {
+			k.body(rowGroup{k})
+		}
+		return
 	}
-	g := make(rowGroup, n)
+	g := make(rowGroup, n*cacheLine/k.bytes())
 	for i := range g {
 		row := *k
-		row.fusedKernel, row.row, row.d = k.virtual(i), i, virtual(k.d, i)
+		row.fusedKernel, row.row, row.offset, row.d = k.virtual(i), i%n, i/n*k.bytes(), virtual(k.d, i)
 		g[i] = &row
 	}
 	var free []vec
@@ -159,7 +161,12 @@ func (k *columnKernel) vectorOfRows(n int) bool {
 			free = append(free, v)
 		}
 	}
-	return k.allocated(free, func() { k.body(g) })
+	if k.fusedActivation.long() {
+		n = len(g)
+	}
+	for part := range slices.Chunk(g, n) {
+		k.allocated(free, k.p, func() { k.body(part) })
+	}
 }
 
 func (k *columnKernel) operand(o rune) mem { return k.inRow(k.maps[o], o, k.row, k.offset) }
@@ -230,6 +237,11 @@ func (g rowGroup) each(f func(k *columnKernel)) {
 
 // sum adds v and v·d of the rows to the sums, in order.
 func (g rowGroup) sum(v func(k *columnKernel) vec) {
+	if next := slices.IndexFunc(g, func(k *columnKernel) bool { return k.offset != g[0].offset }); next > 0 {
+		g[:next].sum(v)
+		g[next:].sum(v)
+		return
+	}
 	k, s := g[0], g[0].t[0]
 	k.addMem(s, v(k), k.inPlane(k.sums, 0), s)
 	for _, row := range g[1:] {

@@ -53,23 +53,12 @@ func fetchPixels(a *asm) {
 	})
 }
 
-// fetchLines advances the lineFetch that an argument points to, after a tile of some pixels. The loops
-// with the most lines have no registers for it.
-func (a *asm) fetchLines(field, pixels int) {
-	if a.target.name != "avx2" || len(a.freePointers) < 2 {
-		return
-	}
-	f, p, done := a.argument(field), a.pointer(), a.label()
-	defer a.free(f, p)
-	a.jumpIfZero(f, done)
-	a.loadPointer(p, f, offsetOf("lineFetch.at"))
-	a.line("CMPQ %s, %v", p, at(f, offsetOf("lineFetch.end")))
-	a.line("JCC %s", done)
-	lines := 3 * ((pixels + 3) / 4)
-	each(lines, func(i int) { a.prefetchSecond(at(p, i*cacheLine)) })
-	a.addConst(p, lines*cacheLine)
-	a.line("MOVQ %s, %v", p, at(f, offsetOf("lineFetch.at")))
-	a.place(done)
+// fetchLines advances the LineFetch that an argument points to, after a tile of some pixels with some
+// products each. The loops with the most lines have no registers for it.
+func (a *asm) fetchLines(field, pixels, products int) {
+	f := a.beginLineFetch(field)
+	f.advance(pixels * (products + 4) / 2) // two products in a cycle, and about two cycles for the rest
+	f.finish()
 }
 
 // A filterKernel is the registers of a loop of depthwiseFilter. It computes all rows for one vector
@@ -110,7 +99,7 @@ func (k *filterKernel) emit() {
 		k.loadPointer(tiles, k.args, filterField("tiles"))
 		k.loop(tiles, func() {
 			k.multiply()
-			k.fetchLines(filterField("fetch"), len(k.sums))
+			k.fetchLines(filterField("fetch"), len(k.sums), len(k.taps)*len(k.taps))
 			k.finish()
 			k.addArgument(k.in, filterField("inTile"))
 		})
@@ -242,7 +231,7 @@ func (k *sumsKernel) emit(tile int) {
 		k.loadPointer(pixels, k.args, sumsField("pixels"))
 		k.unrolledAs(pixels, tile, func() {
 			k.tile(tile)
-			k.fetchLines(sumsField("fetch"), tile)
+			k.fetchLines(sumsField("fetch"), tile, len(k.sums))
 		}, func(int) { k.tile(1) }, func(int) {
 			for _, p := range k.lines {
 				k.addArgument(p, sumsField("xBack"))

@@ -98,9 +98,12 @@ func (e *exponential) parts(v vec, t []vec) {
 }
 
 // sigmoid replaces x by its sigmoid.
-func (e *exponential) sigmoid(x vec, t []vec) {
+func (e *exponential) sigmoid(x vec, t []vec) { e.sigmoidOf(x, x, t) }
+
+// sigmoidOf sets x to the sigmoid of u.
+func (e *exponential) sigmoidOf(x, u vec, t []vec) {
 	scale, c := t[0], t[1]
-	e.xor(x, x, e.get(c, "sign"))
+	e.xor(x, u, e.get(c, "sign"))
 	e.atLeast(x, e.get(c, "sigmoidLow"), scale)
 	e.atMost(x, e.get(c, "sigmoidTop"), scale)
 	e.parts(x, t)

@@ -143,14 +143,11 @@ func (k *fusedKernel) rampSlope() {
 	k.keep(k.gateSlope, k.holds, k.gateSlope)
 }
 
-func (k *fusedKernel) logistic(slope bool) {
-	k.copy(k.gate, k.u)
-	k.squash(slope)
-}
+func (k *fusedKernel) logistic(slope bool) { k.squash(k.u, slope) }
 
-// squash replaces the gate by its sigmoid.
-func (k *fusedKernel) squash(slope bool) {
-	k.sigmoid(k.gate, k.t)
+// squash sets the gate to the sigmoid of v.
+func (k *fusedKernel) squash(v vec, slope bool) {
+	k.sigmoidOf(k.gate, v, k.t)
 	if slope {
 		k.subv(k.gateSlope, k.get(k.t[0], "one"), k.gate)
 		k.mulv(k.gateSlope, k.gate, k.gateSlope)
@@ -164,7 +161,7 @@ func (k *fusedKernel) cubicLogistic(slope bool) {
 		return k.t[0]
 	}
 	k.mulv(k.gate, k.u, parabola("geluCubic"))
-	k.squash(slope)
+	k.squash(k.gate, slope)
 	if slope {
 		k.mulv(k.gateSlope, k.gateSlope, parabola("geluCubic3"))
 	}

@@ -119,7 +119,11 @@ func (w *writer) kernel(entry, name, parameter string, body func(a *asm)) {
 	a.loadFrame(a.args, argument+"+0(FP)")
 	body(a)
 	a.end()
-	fmt.Fprintf(&w.code, "\n// func %s(%s)\nTEXT ·%s(SB), NOSPLIT, $0-8\n%s", function, parameter, function, a.text.String())
+	frame := "NOSPLIT, $0"
+	if a.frame > 0 {
+		frame = fmt.Sprintf("$%d", a.frame)
+	}
+	fmt.Fprintf(&w.code, "\n// func %s(%s)\nTEXT ·%s(SB), %s-8\n%s", function, parameter, function, frame, a.text.String())
 	fmt.Fprintf(&w.declarations, "\n//go:noescape\nfunc %s(%s unsafe.Pointer)\n", function, argument)
 	w.set(entry, fmt.Sprintf("isa.Typed[%s](simd.%s)", pointee, function))
 }

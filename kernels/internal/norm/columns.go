@@ -8,6 +8,7 @@ import (
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/split"
+	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
 )
 
@@ -21,6 +22,7 @@ type columns struct {
 	plane       uintptr // bytes from one coefficient or sum of a column to the next
 	rows, n     uintptr // n is a multiple of tensor.VectorGroup for generated loops
 	slope       float32
+	fetch       unsafe.Pointer // the thread's strips.LineFetch
 }
 
 // set makes maps an operand, from a place on. Rows of a.n values are pitch floats apart.
@@ -76,6 +78,13 @@ var (
 	columnLoops = isa.Table[columnVectors]{isa.Generic: genericColumns()}
 	columnArgs  = threads.NewLocal[columns]()
 )
+
+// columnsOf returns the argument for a thread's loops.
+func columnsOf(th *threads.Thread) *columns {
+	a := columnArgs.Of(th)
+	a.fetch = unsafe.Pointer(strips.LineFetchOf(th))
+	return a
+}
 
 func genericColumns() (v columnVectors) {
 	for f := range columnForm(columnForms) {
@@ -183,7 +192,7 @@ func (p *columnPass) run(th *threads.Thread, low, high int, sums []float32) {
 
 // add is run, but continues the sums. low is the first pixel of a row.
 func (p *columnPass) add(th *threads.Thread, low, high int, sums []float32) {
-	a, dense := columnArgs.Of(th), true
+	a, dense := columnsOf(th), true
 	for _, m := range p.maps {
 		dense = dense && (m.V == nil || m.Pitch == p.c)
 	}
@@ -206,7 +215,7 @@ func (p *columnPass) rows(a *columns, pixel, rows, first, n int, sums []float32)
 		if rows*n == 0 {
 			return
 		}
-		*a = columns{table: unsafe.Pointer(&p.table[first+from]), plane: uintptr(4 * p.plane), rows: uintptr(rows), n: uintptr(n), slope: p.activation.Slope}
+		*a = columns{table: unsafe.Pointer(&p.table[first+from]), plane: uintptr(4 * p.plane), rows: uintptr(rows), n: uintptr(n), slope: p.activation.Slope, fetch: a.fetch}
 		if sums != nil {
 			a.sums = unsafe.Pointer(&sums[first+from])
 		}

@@ -55,7 +55,7 @@ func (p *stripPass) input() strips.Input {
 }
 
 func (p *stripPass) Fill(th *threads.Thread, dst tensor.Maps, s strips.Strip) {
-	a, g := columnArgs.Of(th), p.maps[columnG]
+	a, g := columnsOf(th), p.maps[columnG]
 	dense := s.Channels == p.c && dst.Pitch == p.c && p.maps[columnX].Pitch == p.c && (g.V == nil || g.Pitch == p.c)
 	for spans, end := p.from(s.Pixel), s.Pixel+s.Pixels; s.Pixel < end; spans = spans[1:] {
 		u := spans[0]
