@@ -91,6 +91,9 @@ func checkDepthwiseStrips(t *testing.T, s Conv, n int, seed uint32, threads int)
 		got = &doubling{Maps: gx0.clone(), begun: func() {}}
 		gotW, gotB := kerneltest.Stale(len(w)), kerneltest.Stale(s.C)
 		d.BackwardStrips(p, x.source(), gy.source(), cuts, gotW, gotB, Sink{got.Maps, strips.Sink{Listener: got}}, add)
+		if threads > 1 && !got.started.Swap(true) { // threads that divide the channels leave all to the listener's owner
+			got.Finished(nil, strips.Strip{Pixel: 0, Pixels: in, Channel: 0, Channels: s.C})
+		}
 		same(t, "gx", got.V, gx.V)
 		same(t, "gw", gotW, gw)
 		same(t, "gb", gotB, gb)

@@ -63,6 +63,7 @@ func TestStrips(t *testing.T) {
 		{s: squareConv(17, 7, 6, 1, 2, 1), cuts: []int{0, 1, 3}, kind: FusedReLU},
 		{s: squareConv(7, 6, 33, 3, 1, 0), cuts: []int{0, 9}, kind: FusedReLU, add: true},
 		{s: depthwise, cuts: []int{0, 2, 3}, kind: FusedReLU6},
+		{s: depthwise, cuts: []int{0, 11}, kind: FusedSiLU}, // threads divide the channels of uneven pieces
 	} {
 		want := c.compute(newPool(t, 1), false)
 		kerneltest.EachImpl(t, func(t *testing.T) {
