@@ -4,6 +4,11 @@ package threads
 
 import "time"
 
+// CanImagine says whether this system has what Imagine needs.
+const CanImagine = false
+
+func systemThread() int { return 0 }
+
 var started = time.Now()
 
 // clock returns the time since the program began.

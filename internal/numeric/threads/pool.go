@@ -1,6 +1,7 @@
 // Package threads runs the tasks of an operation on a pool of goroutines, and owns their scratch
 // memory. The kernels start no other goroutines. A pool can also work in teams (teams.go), and a
-// timed pool shows what more cores would gain (timed.go).
+// timed pool shows what more cores would gain (timed.go), also to a whole program (imagine.go). For
+// is the parallel loop of code that has no pool.
 package threads
 
 import (
@@ -65,6 +66,9 @@ type failure struct{ value any }
 
 func NewPool(threads int) *Pool {
 	p := unstartedPool(threads)
+	if p.trace != nil {
+		return p
+	}
 	p.exited.Add(threads - 1)
 	for _, m := range p.members[1:] {
 		go p.help(m)
@@ -90,6 +94,9 @@ func unstartedPool(threads int) *Pool {
 	for range threads {
 		p.members = append(p.members, &member{idle: sleeper{bell: make(chan struct{}, 1)}, between: sleeper{bell: make(chan struct{}, 1)}})
 	}
+	if m := imagined.Load(); m != nil && threads > 1 {
+		p.trace = &trace{of: m}
+	}
 	p.Reset()
 	return p
 }
@@ -103,7 +110,9 @@ func (p *Pool) Threads() int { return len(p.members) }
 
 func (p *Pool) Close() {
 	p.closed.Store(true)
-	p.wake(len(p.members))
+	if p.trace == nil {
+		p.wake(len(p.members))
+	}
 	p.exited.Wait()
 }
 

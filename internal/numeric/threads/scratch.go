@@ -1,6 +1,8 @@
 package threads
 
 import (
+	"math/bits"
+
 	"convoy/internal/numeric/floats"
 )
 
@@ -88,3 +90,8 @@ func (l Local[T]) Of(th *Thread) *T { return th.locals[l.index].(*T) }
 
 // TaskFloats is about how many elements a task of a cheap operation has.
 const TaskFloats = 1 << 14
+
+// PerTask returns how many items of some floats each make a task: a power of two, at most limit.
+func PerTask(floats, limit int) int {
+	return min(limit, 1<<(bits.Len(uint(max(1, TaskFloats/max(1, floats))))-1))
+}

@@ -115,7 +115,7 @@ func TestATimedPoolRecordsRunsAndTeams(t *testing.T) {
 	if len(spans) != 4 {
 		t.Fatalf("%d spans, want the start, the run, the teams and the end", len(spans))
 	}
-	if s := spans[1]; s.Name != "a" || s.Phase != "forward" || s.Threads != 8 || len(s.Tasks) != 3 || s.Job != "threads.tasks" {
+	if s := spans[1]; s.Name != "a" || s.Phase != "forward" || s.Threads != 8 || len(s.Tasks) != 3 || s.Job != "threads.TestATimedPoolRecordsRunsAndTeams" {
 		t.Errorf("the run is %+v", s)
 	}
 	if s := spans[2]; s.Teams != 2 || len(s.Items) != 4 || s.Items[3][0].Threads != 4 || len(s.Items[3][0].Tasks) != 3 {

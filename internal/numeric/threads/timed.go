@@ -23,7 +23,7 @@ type Span struct {
 	Threads     int    // of the pool or team
 	Serial      time.Duration
 
-	Job   string          // the type of a run's job
+	Job   string          // the type of a run's job, or its function
 	Tasks []time.Duration // of a run
 
 	Teams int
@@ -48,7 +48,13 @@ type trace struct {
 	spans       []Span
 	name, phase string
 	last        time.Duration // the clock at the end of the last part
+
+	of   *imagination // nil if the pool's owner calls Time
+	open bool         // the imagination is timing it
 }
+
+// unwatched reports whether a run must begin the timing itself.
+func (t *trace) unwatched() bool { return t.of != nil && !t.open }
 
 // lap returns the time since the end of the last part.
 func (t *trace) lap() time.Duration {
@@ -77,13 +83,19 @@ func (t *trace) add(p *Pool, s Span) {
 }
 
 func (t *trace) begin(p *Pool, name, phase string) {
-	t.add(p, Span{Serial: t.lap()})
+	if !t.unwatched() {
+		t.add(p, Span{Serial: t.lap()})
+	}
 	t.name, t.phase = name, phase
 }
 
 // run gives all tasks the caller's memory, which stays in the cache as each real core's would.
 func (t *trace) run(p *Pool, tasks int, j Job) {
-	s := Span{Serial: t.lap(), Tasks: make([]time.Duration, tasks), Job: strings.TrimPrefix(reflect.TypeOf(j).String(), "*")}
+	if t.unwatched() {
+		t.of.time(t, func() { t.run(p, tasks, j) })
+		return
+	}
+	s := Span{Serial: t.lap(), Tasks: make([]time.Duration, tasks), Job: nameOf(j)}
 	t.last = clock()
 	for i := range tasks {
 		j.Do(p.Caller(), i)
@@ -92,9 +104,37 @@ func (t *trace) run(p *Pool, tasks int, j Job) {
 	t.add(p, s)
 }
 
+// nameOf returns the name of a job's type, or of its function if it is one.
+func nameOf(j Job) string {
+	v := reflect.ValueOf(j)
+	if l, is := j.(*loop); is {
+		v = reflect.ValueOf(l.named)
+	}
+	if v.Kind() == reflect.Func {
+		return ShortName(runtime.FuncForPC(v.Pointer()).Name())
+	}
+	return strings.TrimPrefix(v.Type().String(), "*")
+}
+
+// ShortName shortens the runtime's name of a function to package, type and name. A closure has the
+// name of the function around it.
+func ShortName(function string) string {
+	function, _, _ = strings.Cut(function, "[")
+	for _, suffix := range []string{".func", ".gowrap", "-"} {
+		function, _, _ = strings.Cut(function[strings.LastIndex(function, "/")+1:], suffix)
+	}
+	return punctuation.Replace(function)
+}
+
+var punctuation = strings.NewReplacer("(*", "", ")", "")
+
 // teams gives the items to the teams in turn. No thread changes its team. As in run, all use the same
 // memory: that of the second team, since the first may have less to prepare.
 func (t *trace) teams(c *crew) {
+	if t.unwatched() {
+		t.of.time(t, func() { t.teams(c) })
+		return
+	}
 	s, outer := Span{Serial: t.lap(), Teams: len(c.teams)}, *t
 	for i := range c.taken {
 		k := i % len(c.teams)

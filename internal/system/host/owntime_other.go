@@ -11,3 +11,8 @@ func OwnTime(do func()) time.Duration {
 	do()
 	return time.Since(began)
 }
+
+var started = time.Now()
+
+// ProcessTime returns the wall time since this process began, for the same reason.
+func ProcessTime() time.Duration { return time.Since(started) }

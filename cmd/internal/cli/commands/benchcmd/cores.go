@@ -20,6 +20,7 @@ func coresCommand() *cobra.Command {
 	var run measurement
 	var o cores.Options
 	var plot string
+	var whole wholeRun
 	c := &cobra.Command{
 		Use:   "cores",
 		Short: "Show how speed grows with the number of threads",
@@ -30,9 +31,15 @@ the other, times each, and counts only the longest path. Then it names the
 serial parts and the operators with too few tasks.
 
 The estimate charges each barrier a fixed cost. It assumes that the memory
-delivers the traffic in the table, and that each thread has a whole core.`,
+delivers the traffic in the table, and that each thread has a whole core.
+
+With --data or another flag of ` + "`train`" + `, it estimates a whole run instead, from
+reading the images to writing the model (only on Linux). It trains the job on
+one core in a temporary folder, once for one thread and once for each of
+--threads, by default 16. All that is not a timed task counts as serial.`,
 		Example: `  coordinator bench cores --model resnet18 --plot cores.svg
-  coordinator bench cores --model mobilenet-v2 --batch 128 --threads 16,64 --only training -o json`,
+  coordinator bench cores --model mobilenet-v2 --batch 128 --threads 16,64 --only training -o json
+  coordinator bench cores --data photos --pretrained`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			run.complete(c, &o.Step)
@@ -42,6 +49,9 @@ delivers the traffic in the table, and that each thread has a whole core.`,
 			file, err := outfile.ClaimPicture(c, plot, picture.Formats)
 			if err != nil {
 				return err
+			}
+			if whole.wanted(c) {
+				return whole.run(c, o.Threads, file, run.output)
 			}
 			r, err := cores.Measure(c.Context(), o)
 			if err != nil {
@@ -63,6 +73,7 @@ delivers the traffic in the table, and that each thread has a whole core.`,
 	c.Flags().StringVar(&plot, "plot", "", "SVG or PNG file for a chart of the results")
 	outfile.Flag(c)
 	run.commonFlags(c)
+	whole.flags(c)
 	return c
 }
 
@@ -91,9 +102,10 @@ func barrierCost() string {
 	return fmt.Sprintf("Estimates charge a barrier %v, and %v for each thread.", cores.BarrierBase, cores.BarrierPerThread)
 }
 
+func percent(share float64) string { return fmt.Sprintf("%.1f %%", 100*share) }
+
 // printPoints prints a table of points, and the losses of the last.
 func printPoints(w io.Writer, points []cores.Point) error {
-	percent := func(share float64) string { return fmt.Sprintf("%.1f %%", 100*share) }
 	rows := [][]string{{"THREADS", "MEASURED", "ESTIMATED", "BUSY THREADS", "SERIAL", "FEW TASKS", "BARRIERS", "ASSUMED TRAFFIC"}}
 	for _, p := range points {
 		e, measured, traffic := p.Estimated, "-", "-"
@@ -112,11 +124,15 @@ func printPoints(w io.Writer, points []cores.Point) error {
 		return err
 	}
 	last := points[len(points)-1]
-	if _, err := fmt.Fprintf(w, "\nWhere %s would wait:\n", text.NumberOf(last.Threads, "thread")); err != nil {
+	return printLosses(w, last.Threads, last.Estimated)
+}
+
+func printLosses(w io.Writer, threads int, e cores.Estimate) error {
+	if _, err := fmt.Fprintf(w, "\nWhere %s would wait:\n", text.NumberOf(threads, "thread")); err != nil {
 		return err
 	}
-	rows = [][]string{{"TIME", "CAUSE", "PART", "KERNEL"}}
-	for _, l := range last.Estimated.Losses {
+	rows := [][]string{{"TIME", "CAUSE", "PART", "KERNEL"}}
+	for _, l := range e.Losses {
 		rows = append(rows, []string{percent(l.Share), l.Cause, l.Name, l.Kernel})
 	}
 	return new(layout.Table).Print(w, rows)

@@ -23,12 +23,18 @@ func (f *scalingOptions) addJobFlags(flags *pflag.FlagSet) {
 	f.job.Flags(shared)
 	shared.Lookup("batch").Usage = "batch size; per worker with --mode weak (default 256, 128, 32, 16 or 8, by model, or the job's own)"
 	shared.Lookup("micro-batches").Usage = "micro-batches per batch, a power of two (default 8, or more for more workers, or the job's own)"
+	f.jobFlags = addMissing(flags, shared)
+}
+
+// addMissing adds those of the shared flags that flags lacks, and returns their names.
+func addMissing(flags, shared *pflag.FlagSet) (names []string) {
 	shared.VisitAll(func(flag *pflag.Flag) {
 		if flags.Lookup(flag.Name) == nil {
 			flags.AddFlag(flag)
-			f.jobFlags = append(f.jobFlags, flag.Name)
+			names = append(names, flag.Name)
 		}
 	})
+	return names
 }
 
 // givenJobFlag returns a flag of `train` that the command line has, besides some, or "".

@@ -1,0 +1,126 @@
+package cores
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+
+	"convoy/internal/numeric/threads"
+	"convoy/internal/system/host"
+	"convoy/job"
+	"convoy/kernels"
+	"convoy/train"
+)
+
+// WholeResult is the result of MeasureWhole.
+type WholeResult struct {
+	Model            string       `json:"model"`
+	Implementation   string       `json:"implementation"`
+	BarrierBase      float64      `json:"barrier_seconds"`
+	BarrierPerThread float64      `json:"barrier_seconds_per_thread"`
+	Digest           string       `json:"digest"`
+	Points           []WholePoint `json:"points"` // the first is for one thread
+}
+
+// A WholePoint is the estimate of a whole run with some threads.
+type WholePoint struct {
+	Threads     int          `json:"threads"`
+	Seconds     float64      `json:"seconds"`
+	Serial      float64      `json:"serial_seconds"` // of CPU time outside all tasks
+	Idle        float64      `json:"idle_seconds"`   // in which the process waits for a disk or a timer
+	Estimated   Estimate     `json:"estimated"`
+	SerialParts []SerialPart `json:"serial_parts"`
+}
+
+// ErrNoWhole means that this system cannot time the tasks of a whole run.
+var ErrNoWhole = errors.New("the estimate of a whole run needs Linux: leave out the job's settings to time a step")
+
+// MeasureWhole estimates the time of `train`, from the data set's files to the model's. It trains the
+// job on one core, once for one thread and once for each number, with empty caches of photos and
+// features. All that is not a task of a pool or of a parallel loop counts as serial, even if it could
+// overlap with other work, and so does idle time. begin is called before each run.
+//
+// It changes the whole process while it runs.
+func MeasureWhole(ctx context.Context, file job.File, o train.Options, counts []int, begin func(threads int)) (WholeResult, error) {
+	if !threads.CanImagine {
+		return WholeResult{}, ErrNoWhole
+	}
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	r := WholeResult{Implementation: kernels.Implementation(), BarrierBase: BarrierBase.Seconds(), BarrierPerThread: BarrierPerThread.Seconds()}
+	var alone time.Duration
+	for i, n := range append([]int{1}, counts...) {
+		if i > 0 && n == 1 {
+			continue
+		}
+		begin(n)
+		p, s, err := timeWhole(n, func(dir string) error {
+			o.Dir, o.PhotoCache, o.FeatureCache = filepath.Join(dir, "run"), filepath.Join(dir, "photos"), filepath.Join(dir, "features")
+			result, err := train.Run(ctx, file, o)
+			if err != nil {
+				return err
+			}
+			if i > 0 && result.Digest != r.Digest {
+				return errors.New("the runs have different digests: this machine computes wrongly, or the data set has changed")
+			}
+			r.Model, r.Digest = result.Model, result.Digest
+			return nil
+		})
+		if ctx.Err() != nil { // train's advice is to resume a folder that is gone
+			err = ctx.Err()
+		}
+		if err != nil {
+			return WholeResult{}, err
+		}
+		if i == 0 {
+			alone = s.Path
+		}
+		p.Estimated = s.Estimate(n, alone)
+		r.Points = append(r.Points, p)
+	}
+	return r, nil
+}
+
+// timeWhole calls run with a temporary folder, as if there were n cores.
+func timeWhole(n int, run func(dir string) error) (p WholePoint, s *Schedule, err error) {
+	dir, err := os.MkdirTemp("", "convoy-cores-")
+	if err != nil {
+		return p, nil, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	debug.FreeOSMemory() // a new process also has to ask for its memory
+	profile, err := startProfile()
+	if err != nil {
+		return p, nil, err
+	}
+	s = new(Schedule)
+	before := readClocks()
+	timed := threads.Imagine(n, s.Add, func() { err = run(dir) })
+	after := readClocks()
+	parts := profile.stop()
+
+	// Each of the two is too long: the first by the time that other programs had the core, and the
+	// second by long system calls.
+	cpu := after.cpu - before.cpu
+	idle := max(0, min(after.wall.Sub(before.wall)-cpu, after.idle-before.idle))
+	s.Add([]threads.Span{{Name: "outside all tasks", Threads: n, Serial: cpu - timed + idle}})
+	return WholePoint{Threads: n, Seconds: s.Path.Seconds(), Serial: (cpu - timed).Seconds(), Idle: idle.Seconds(), SerialParts: parts}, s, err
+}
+
+// clocks are the times of this process so far.
+type clocks struct {
+	wall time.Time
+	cpu  time.Duration
+	idle time.Duration // in which Go's scheduler had no goroutine to run
+}
+
+func readClocks() clocks {
+	runtime.GC() // only a collection updates the metric
+	idle := []metrics.Sample{{Name: "/cpu/classes/idle:cpu-seconds"}}
+	metrics.Read(idle)
+	return clocks{time.Now(), host.ProcessTime(), time.Duration(idle[0].Value.Float64() * float64(time.Second))}
+}

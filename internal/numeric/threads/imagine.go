@@ -1,0 +1,70 @@
+package threads
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Cores returns the number of threads for which this process divides its work by default.
+func Cores() int {
+	if m := imagined.Load(); m != nil {
+		return m.cores
+	}
+	return runtime.GOMAXPROCS(0)
+}
+
+// Imagine calls f as if the process had that many cores: Cores returns the number, and each new pool
+// of several threads is timed, as is each call of For. see gets the spans of each run and each call
+// of Teams, one at a time. They have no serial work before them. Work that a task divides again is
+// part of that task. Imagine returns the CPU time that tasks, timing and see have taken together.
+//
+// It needs CanImagine, and changes the whole process. Its pools must not be used afterwards.
+func Imagine(cores int, see func([]Span), f func()) time.Duration {
+	m := &imagination{cores: cores, see: see, timing: map[int]bool{}}
+	if !CanImagine || !imagined.CompareAndSwap(nil, m) {
+		panic("threads: Imagine needs Linux, and serves one caller at a time")
+	}
+	defer imagined.Store(nil)
+	f()
+	m.lock.Lock()
+	defer m.lock.Unlock()
+	return m.spent
+}
+
+var imagined atomic.Pointer[imagination]
+
+// An imagination is a call of Imagine.
+type imagination struct {
+	cores int
+	see   func([]Span)
+
+	lock   sync.Mutex
+	timing map[int]bool // the system's threads that are in a timed run
+	spent  time.Duration
+}
+
+// time calls f, which adds spans to t. Goroutines that take turns on a core do not disturb each
+// other's times, since each keeps its thread.
+func (m *imagination) time(t *trace, f func()) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	thread, began := systemThread(), clock()
+	m.lock.Lock()
+	nested := m.timing[thread]
+	m.timing[thread] = true
+	m.lock.Unlock()
+	defer func() {
+		m.lock.Lock()
+		defer m.lock.Unlock()
+		if !nested {
+			delete(m.timing, thread)
+			m.see(t.spans)
+			m.spent += clock() - began
+		}
+		t.spans, t.open = t.spans[:0], false
+	}()
+	t.open, t.last = true, clock()
+	f()
+}
