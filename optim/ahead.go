@@ -85,11 +85,7 @@ func (o *Optimizer) Undo() {
 // chooseSlice lists the next tasks whose gradient has arrived, and reports whether it left
 // any out. Every thread gets as many.
 func (o *Optimizer) chooseSlice(done []bool, have func(first, end int) bool, rows bool) (more bool) {
-	threads := 1
-	if r, ok := o.runner.(interface{ Threads() int }); ok {
-		threads = r.Threads()
-	}
-	a, total := &o.ahead, 0
+	a, total, threads := &o.ahead, 0, o.threads()
 	a.slice = a.slice[:0]
 	for task := range done {
 		if done[task] || o.state.fixed(o.factors.part(task, o.grad.Params)) {

@@ -98,8 +98,10 @@ var optimizers = []SGD{
 func TestOptimizer(t *testing.T) {
 	const n = sharedLeaves*digest.LeafFloats + 77
 	pool := kernels.NewPool(3)
+	crowd := kernels.NewPool(16) // divides leaves into pieces
+	defer crowd.Close()
 	defer pool.Close()
-	for _, runner := range []Runner{nil, pool} {
+	for _, runner := range []Runner{nil, pool, crowd} {
 		for _, o := range optimizers {
 			u := New(o, runner)
 			want := StateOf(o, weights(n), wave(n, 1))

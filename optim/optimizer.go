@@ -25,6 +25,7 @@ type Optimizer struct {
 	slots                              int
 	runner                             Runner
 	gradientTask, squaresTask, updates func(task int)
+	meanPieces, updatePieces           func(i int)
 	aheadTask                          func(i int)
 	ahead                              ahead
 	kept                               kept
@@ -50,7 +51,7 @@ type Optimizer struct {
 // called for several parts at a time.
 type Total func(dst []float32, first int)
 
-// sharedLeaves is the smallest number of leaves that is worth several threads.
+// sharedLeaves is the smallest number of leaves that is worth a few threads.
 const sharedLeaves = 8
 
 // maxFactor is the power of 2 that no factor may reach. No sum of products of smaller
@@ -62,7 +63,7 @@ const maxFactor = 50
 func New(r Rule, runner Runner) *Optimizer {
 	o := &Optimizer{rule: r, slots: len(r.Slots()), runner: runner, leaves: make([][]digest.Leaf, 1)}
 	o.gradientTask, o.squaresTask, o.updates = o.gradientLeaf, o.squareLeaves, o.stateLeaves
-	o.aheadTask = o.saveAndUpdate
+	o.aheadTask, o.meanPieces, o.updatePieces = o.saveAndUpdate, o.meanPiece, o.updatePiece
 	return o
 }
 
@@ -78,7 +79,13 @@ func (o *Optimizer) Apply(s *State, g gradient.Vector, at Step, wantDigest bool)
 		o.factors.take(g)
 	}
 	o.digest = wantDigest && s.stage == nil
-	o.overState()
+	if n := len(s.Params); o.inPieces(n) && len(g.Products) == 0 && o.ahead.state == nil {
+		o.runner.Run(piecesOf(n), o.updatePieces)
+		o.update = false
+	}
+	if o.update || o.digest {
+		o.overState()
+	}
 	o.ahead.forget()
 	o.kept.rows = nil
 	if wantDigest {
@@ -120,6 +127,10 @@ func (o *Optimizer) Gradient(g gradient.Vector, sums digest.Sums) (sum digest.Gr
 	o.grad = g
 	count := digest.Leaves(len(g.Data))
 	o.leaves[0] = floats.Grown(o.leaves[0], count)
+	if o.divisor != 0 && o.inPieces(len(g.Data)) {
+		o.runner.Run(piecesOf(len(g.Data)), o.meanPieces)
+		o.divisor = 0
+	}
 	o.run(count, 1, o.gradientTask)
 	o.grad = gradient.Vector{}
 	return digest.OfGradientLeaves(o.leaves[0], sums), o.clip(g, 1)
@@ -172,7 +183,7 @@ func (o *Optimizer) MeanPart(round bool, f *gradient.Form, part []float32, first
 // run calls task for count leaves, span at a time.
 func (o *Optimizer) run(count, span int, task func(int)) {
 	tasks := (count + span - 1) / span
-	if o.runner != nil && count >= sharedLeaves {
+	if o.runner != nil && (count >= sharedLeaves || tasks > 1 && o.threads() >= manyThreads) {
 		o.runner.Run(tasks, task)
 		return
 	}

@@ -14,7 +14,7 @@ import (
 // TestSnapshots: each stays what it was, whoever copies which leaf, while the state goes on.
 func TestSnapshots(t *testing.T) {
 	const n = 3*sharedLeaves*digest.LeafFloats + 77
-	pool := kernels.NewPool(3)
+	pool := kernels.NewPool(manyThreads)
 	defer pool.Close()
 	for _, runner := range []Runner{nil, pool} {
 		o := SGD{Momentum: 0.9}
