@@ -232,7 +232,7 @@ func (r *Replica) fail(err error) {
 // this replica. The error is then ErrRemoved. A leader first hands leadership over, unless
 // the context's cause is ErrKilled.
 func (r *Replica) Run(ctx context.Context) error {
-	r.jobs.cfg.ChunkFloats = bus.FitChunk(r.cfg.Carrier, cmp.Or(r.cfg.ChunkFloats, state.ChunkFloats))
+	r.jobs.cfg.ChunkFloats = state.ChunkFloatsOn(r.cfg.Carrier, r.cfg.ChunkFloats)
 	unsubscribe, err := r.messenger.subscribe(r.receive)
 	var broken error
 	if err == nil {

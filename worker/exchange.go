@@ -145,7 +145,7 @@ func (m *Machine) sendRows(d *result) {
 		before = state.Examples(m.job.Sequence, d.Step, 0, d.Node.Low)
 	}
 	first := form.Len(before)
-	for part := range slices.Chunk(form.Rows(d.Data), m.cfg.ChunkFloats) {
+	for part := range slices.Chunk(form.Rows(d.Data), state.DirectChunkFloats(m.cfg.ChunkFloats)) {
 		m.sendPart(first, part, d.Buffer)
 		first += len(part)
 	}

@@ -143,7 +143,7 @@ func New(cfg Config) (*Worker, error) {
 	if cfg.Metrics == nil {
 		cfg.Metrics = metrics.NewWorker()
 	}
-	cfg.ChunkFloats = bus.FitChunk(cfg.Carrier, cmp.Or(cfg.ChunkFloats, state.ChunkFloats))
+	cfg.ChunkFloats = state.ChunkFloatsOn(cfg.Carrier, cfg.ChunkFloats)
 	w := &Worker{poolLock: newPoolLock(), turn: newTurn(), counts: counts{metrics: cfg.Metrics}, cfg: cfg, inbox: make(chan func(), 1024), done: make(chan struct{}), started: time.Now()}
 	w.gate = &Gate{Cluster: cfg.Cluster, Self: cfg.ID, Incarnation: fmt.Sprintf("%016x-%s", w.started.UnixNano(), rand.Text())}
 	var err error

@@ -163,7 +163,7 @@ func (o *owners) cut(x *api.Exchange, form *gradient.Form) {
 
 // turns is the number of chunks for an owner of some floats.
 func (o *owners) turns(floats int) int {
-	most := o.m.cfg.ChunkFloats
+	most := state.DirectChunkFloats(o.m.cfg.ChunkFloats)
 	return max((floats+most)/most, min(turns, floats/max(1, most/turns)))
 }
 

@@ -11,7 +11,7 @@ import (
 const localQueue = 1 << 14
 
 // Local is the carrier inside one process. All subscribers receive the same
-// message; nothing is copied.
+// message; nothing is copied, so it may have any length.
 type Local struct {
 	mu     sync.RWMutex
 	subs   map[*localSub]struct{}
@@ -40,7 +40,7 @@ func (l *Local) Publish(subject string, m Message) error {
 	if err := checkSubject(subject, false); err != nil {
 		return err
 	}
-	if err := m.Check(); err != nil {
+	if err := m.checkContent(); err != nil {
 		return err
 	}
 	l.mu.RLock()

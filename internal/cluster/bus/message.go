@@ -55,6 +55,17 @@ func (m Message) width() int {
 // frame would exceed MaxPayload, or the head says bfloat16 and the floats have
 // more bits. Check does not check the meaning of fields.
 func (m Message) Check() error {
+	if err := m.checkContent(); err != nil {
+		return err
+	}
+	if total := prefixBytes + proto.Size(m.Envelope) + m.width()*len(m.Data); total > MaxPayload {
+		return fmt.Errorf("a message of %d bytes is longer than %d: send smaller chunks", total, MaxPayload)
+	}
+	return nil
+}
+
+// checkContent is Check for a message of any length.
+func (m Message) checkContent() error {
 	if m.Envelope == nil || m.Body == nil {
 		return errors.New("the message has no body")
 	}
@@ -65,9 +76,6 @@ func (m Message) Check() error {
 		if err := CheckName(m.Job); err != nil {
 			return fmt.Errorf("job: %w", err)
 		}
-	}
-	if total := prefixBytes + proto.Size(m.Envelope) + m.width()*len(m.Data); total > MaxPayload {
-		return fmt.Errorf("a message of %d bytes is longer than %d: send smaller chunks", total, MaxPayload)
 	}
 	if len(m.Data) > 0 && !m.vector() {
 		return fmt.Errorf("%d floats follow a message of kind %T", len(m.Data), m.Body)

@@ -110,7 +110,7 @@ func TestEncodeAppends(t *testing.T) {
 	}
 }
 
-// badMessages do not pass Check, and no carrier may take them.
+// badMessages do not pass Check, and no carrier may take them. Only Local takes any length.
 func badMessages() map[string]Message {
 	finer := chunk("c1", 0, 4)
 	finer.Bf16 = true

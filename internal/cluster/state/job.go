@@ -8,7 +8,10 @@
 package state
 
 import (
+	"cmp"
+
 	"convoy/digest"
+	"convoy/internal/cluster/bus"
 	"convoy/job"
 	"convoy/optim"
 )
@@ -44,6 +47,26 @@ func (j *Job) update(t int, lr, clip float32) optim.Step {
 // ChunkFloats is the default size of a chunk on the wire: 512 kB, well below the payload
 // limit of NATS.
 const ChunkFloats = 128 << 10
+
+// ChunkFloatsOn returns the size of a chunk on a carrier. wanted is 0 for the default. Inside a process
+// that is the whole vector: the receiver then shares its memory, while one thread would have to copy chunks.
+func ChunkFloatsOn(c bus.Carrier, wanted int) int {
+	if _, local := c.(*bus.Local); local && wanted == 0 {
+		return wholeVector
+	}
+	return bus.FitChunk(c, cmp.Or(wanted, ChunkFloats))
+}
+
+const wholeVector = 1 << 30
+
+// DirectChunkFloats returns the size of a chunk on the direct connections of an all-reduce, given
+// that on the carrier.
+func DirectChunkFloats(size int) int {
+	if size == wholeVector {
+		return ChunkFloats
+	}
+	return size
+}
 
 // Chunks is the number of chunks for n floats, with at most size floats in each.
 func Chunks(n, size int) int { return (n + size - 1) / size }
