@@ -16,6 +16,7 @@ package checkpoint
 
 import (
 	"bufio"
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"hash"
@@ -28,6 +29,7 @@ import (
 	"convoy/internal/formats/safetensors"
 	"convoy/internal/formats/statefile"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/job"
 	"convoy/optim"
 )
@@ -151,22 +153,26 @@ func entries(s *optim.State, slots []string) (list []safetensors.Entry) {
 	return list
 }
 
-// stream writes the file's bytes, and hashes each piece while it is in the cache.
+// stream writes the file's bytes. A second core hashes them meanwhile, which takes about as long.
 func stream(f io.Writer, sha hash.Hash, head []byte, s *optim.State) error {
 	const piece = 256 << 10 // bytes
-	out := bufio.NewWriterSize(io.MultiWriter(f, sha), piece)
-	if _, err := out.Write(head); err != nil {
-		return err
-	}
-	for _, v := range append([][]float32{s.Params}, s.Slots...) {
-		failpoint.Pass(failpoint.DuringWrite)
-		for b := range slices.Chunk(floats.Bytes(v), piece) {
-			if _, err := out.Write(b); err != nil {
-				return err
+	return threads.For(context.Background(), 2, 2, func(task int) error {
+		out := bufio.NewWriterSize([]io.Writer{f, sha}[task], piece)
+		if _, err := out.Write(head); err != nil {
+			return err
+		}
+		for _, v := range append([][]float32{s.Params}, s.Slots...) {
+			if task == 0 {
+				failpoint.Pass(failpoint.DuringWrite)
+			}
+			for b := range slices.Chunk(floats.Bytes(v), piece) {
+				if _, err := out.Write(b); err != nil {
+					return err
+				}
 			}
 		}
-	}
-	return out.Flush()
+		return out.Flush()
+	})
 }
 
 // Load reads a checkpoint into a state of the same network and optimizer, and checks all

@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,8 @@ import (
 	"convoy/internal/formats/safetensors"
 	"convoy/internal/formats/statefile"
 	"convoy/internal/lists"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/system/host"
 )
 
@@ -118,15 +121,16 @@ func readNetworks(f io.ReaderAt, size int64) ([]Network, error) {
 // weightsOf reads the tensors of a safetensors file.
 func weightsOf(h *safetensors.Header, f io.ReaderAt) (Weights, error) {
 	w, total := Weights{Meta: h.Meta}, 0
-	var values, largest int64
+	var values int64
 	for _, t := range h.Tensors {
 		if decoders[t.DType] != nil && !statefile.IsSlot(t.Name) {
-			values, largest = values+int64(t.Count), max(largest, t.High-t.Low)
+			values += int64(t.Count)
 		}
 	}
-	if err := afford(4*values + largest); err != nil {
+	if err := afford(4 * values); err != nil {
 		return w, err
 	}
+	var pieces []piece
 	for _, t := range h.Tensors {
 		if t.Count == 0 || statefile.IsSlot(t.Name) {
 			continue
@@ -141,14 +145,36 @@ func weightsOf(h *safetensors.Header, f io.ReaderAt) (Weights, error) {
 		if total += t.Count; total > maxWeights {
 			return w, fmt.Errorf("the file has more than %d values: save only the weights of the network", maxWeights)
 		}
-		b, err := readAt(f, h.Start+t.Low, t.High-t.Low)
-		if err != nil {
-			return w, err
+		values := make([]float32, t.Count)
+		for first := 0; first < t.Count; first += pieceValues {
+			at := h.Start + t.Low + int64(first)*int64(elementBytes(t.DType))
+			pieces = append(pieces, piece{values[first:min(first+pieceValues, t.Count)], t.DType, at})
 		}
-		values := gather(make([]float32, 0, t.Count), b, t.DType, []int{t.Count}, []int{1})
 		w.Tensors = append(w.Tensors, NewNamed(t.Name, t.Dims, values))
 	}
-	return w, nil
+	return w, threads.For(context.Background(), len(pieces), len(pieces), func(i int) error { return pieces[i].read(f) })
+}
+
+// A piece is some values of a tensor, with their type and place in the file.
+type piece struct {
+	values []float32
+	dtype  string
+	at     int64
+}
+
+// pieceValues bounds the memory that each core needs to read a piece.
+const pieceValues = 1 << 16
+
+func (p piece) read(f io.ReaderAt) error {
+	b := floats.Bytes(p.values) // float32 needs no conversion
+	if p.dtype != "F32" {
+		b = make([]byte, len(p.values)*elementBytes(p.dtype))
+	}
+	_, err := io.ReadFull(io.NewSectionReader(f, p.at, int64(len(b))), b)
+	if p.dtype != "F32" {
+		gather(p.values[:0], b, p.dtype, []int{len(p.values)}, []int{1})
+	}
+	return err
 }
 
 // unconvertible is the error of a tensor that is intact, but not for us.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"google.golang.org/grpc/reflection"
 
 	"convoy/api"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/logs"
@@ -104,7 +104,7 @@ func Open(cfg Config) (_ *Server, err error) {
 	open := s.cfg.open
 	if open == nil {
 		// Only a real replica gets a pool. Its threads poll the clock, so a test's fake clock would stop.
-		pool := kernels.NewPool(runtime.GOMAXPROCS(0))
+		pool := kernels.NewPool(threads.Cores())
 		s.release = append(s.release, func() error { pool.Close(); return nil })
 		s.cfg.pool = pool
 		open = openReplica

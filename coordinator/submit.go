@@ -223,14 +223,17 @@ func (s *jobService) commitStart(ctx context.Context, r job.Recipe) error {
 	if err != nil {
 		return err
 	}
-	blob, err := data.OpenBlob(m, s.shards.store.Get)
-	if err != nil {
+	if _, err := data.OpenBlob(m, s.shards.store.Get); err != nil { // before it is recorded
 		return status.Errorf(codes.InvalidArgument, "state %s to start from: %v: submit the job together with its weights, or the run that it continues", start.State, err)
 	}
 	if err := s.commitData(ctx, m); err != nil {
 		return err
 	}
-	if err := s.shards.completeSet(ctx, m.Digest()); err != nil { // commitData skips a recorded set, which this replica may lack
+	var blob *data.Blob
+	if err = s.shards.completeSet(ctx, m.Digest()); err == nil { // commitData skips a recorded set, which this replica may lack
+		blob, err = s.shards.store.Blob(m.Digest())
+	}
+	if err != nil {
 		return status.Errorf(codes.Unavailable, "state %s to start from: %v: submit again", start.State, err)
 	}
 	net, err := models.ForRecipe(r)

@@ -1,11 +1,13 @@
 package data
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 
 	"convoy/digest"
+	"convoy/internal/numeric/threads"
 )
 
 // This file has the encoding of blobs, and no other file knows it.
@@ -30,7 +32,10 @@ var ErrBlobSize = errors.New("the blob has another size")
 
 // A Blob is a list of byte strings, its parts, such as the weights that a job starts from.
 // Like a data set it has a manifest and shards, so the same code stores, sends and repairs both.
-type Blob struct{ encoded *Set }
+type Blob struct {
+	encoded *Set
+	inStore bool // several goroutines may get its shards
+}
 
 // IsBlob reports whether the manifest is a blob's. No job can use a data set that looks like
 // one, since a blob has one class and a job needs two. Names never decide the kind.
@@ -54,7 +59,7 @@ func NewBlob(first []byte, others ...[]byte) (*Blob, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cut a blob into shards: %w", err)
 	}
-	return &Blob{encoded}, nil
+	return &Blob{encoded: encoded}, nil
 }
 
 type pages [][]byte
@@ -85,7 +90,7 @@ func OpenBlob(m Manifest, get func(sha digest.Sum) ([]byte, error)) (*Blob, erro
 	if !m.IsBlob() {
 		return nil, fmt.Errorf("manifest %.8s is that of data set %q, not of a blob", m.Digest(), m.Name)
 	}
-	return &Blob{&Set{Manifest: m, stored: func(s Shard) ([]byte, error) { return get(s.Digest()) }}}, nil
+	return &Blob{encoded: &Set{Manifest: m, stored: func(s Shard) ([]byte, error) { return get(s.Digest()) }}}, nil
 }
 
 // Manifest lists the blob's shards. Its digest names the blob in a store and in a recipe.
@@ -94,25 +99,34 @@ func (b *Blob) Manifest() Manifest { return b.encoded.Manifest }
 // Shard returns the bytes of one of the manifest's shards. The caller owns them.
 func (b *Blob) Shard(s Shard) ([]byte, error) { return b.encoded.Shard(s) }
 
-// Read passes the pages of all parts to take, in order, and holds one shard at a time. A blob
-// does not store where its parts end, so the caller gives their number and their common size
-// in bytes.
+// Read passes the pages of all parts to take, in order. It holds one shard at a time, or a few if it
+// can read them from a Store on several cores. A blob does not store where its parts end, so the
+// caller gives their number and their common size in bytes.
 func (b *Blob) Read(parts, size int, take func(part, page int, content []byte)) error {
 	m, each, at := b.Manifest(), (size+BlobPage-1)/BlobPage, 0
 	if m.Train != max(1, each) || m.Test != max(1, each*(parts-1)) {
 		return ErrBlobSize
 	}
-	for _, shard := range m.Shards {
-		content, err := b.Shard(shard)
+	together := 1
+	if b.inStore {
+		together = min(threads.Cores(), shardsAtOnce(m), 16)
+	}
+	contents := make([][]byte, together)
+	for shards := range slices.Chunk(m.Shards, together) {
+		err := threads.For(context.Background(), len(shards), together, func(k int) (err error) {
+			if contents[k], err = b.Shard(shards[k]); err == nil && len(contents[k]) != shards[k].Bytes {
+				err = fmt.Errorf("shard %.8s has %d bytes, want %d", shards[k].SHA256, len(contents[k]), shards[k].Bytes)
+			}
+			return err
+		})
 		if err != nil {
 			return err
 		}
-		if len(content) != shard.Bytes {
-			return fmt.Errorf("shard %.8s has %d bytes, want %d", shard.SHA256, len(content), shard.Bytes)
-		}
-		for i := 0; i < shard.Count && at < each*parts; i, at = i+1, at+1 {
-			page := at % each
-			take(at/each, page, content[shard.Offset(i):][:min(BlobPage, size-page*BlobPage)])
+		for k, shard := range shards {
+			for i := 0; i < shard.Count && at < each*parts; i, at = i+1, at+1 {
+				page := at % each
+				take(at/each, page, contents[k][shard.Offset(i):][:min(BlobPage, size-page*BlobPage)])
+			}
 		}
 	}
 	return nil
@@ -127,5 +141,5 @@ func (s *Set) AsBlob() *Blob {
 	if s == nil {
 		return nil
 	}
-	return &Blob{s}
+	return &Blob{encoded: s}
 }

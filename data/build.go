@@ -6,10 +6,10 @@ import (
 	"fmt"
 
 	"convoy/data/internal/formats"
-	"convoy/data/internal/parallel"
 	"convoy/data/internal/shard"
 	"convoy/digest"
 	"convoy/internal/lists"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/system/host"
 	"convoy/job"
 )
@@ -46,11 +46,14 @@ func (s source) build(ctx context.Context, sink func(at int, b []byte, sum diges
 		s.census.Add(made)
 		sum := digest.Of(made.Content)
 		m.Shards[at].SHA256 = sum.String()
-		if sums[at], err = sumsOf(m, made); err != nil || sink == nil {
-			return err
+		if sums[at] = sumsOf(m, made); sink == nil {
+			return nil
 		}
 		return sink(at, made.Content, sum)
 	})
+	if err == nil && m.HasPhotos() {
+		sums, err = s.sumsOfPhotos(ctx, m)
+	}
 	if err != nil {
 		return Manifest{}, err
 	}
@@ -62,11 +65,13 @@ func (s source) build(ctx context.Context, sink func(at int, b []byte, sum diges
 	return m, m.Check()
 }
 
-// eachShard is parallel.For for the shards of m, on as many cores as have memory for
-// a few copies of one.
+// eachShard is threads.For for the shards of m.
 func eachShard(ctx context.Context, m Manifest, do func(at int) error) error {
-	return parallel.For(ctx, len(m.Shards), int(max(1, host.Memory()/16/int64(m.Shards[0].Bytes))), do)
+	return threads.For(ctx, len(m.Shards), shardsAtOnce(m), do)
 }
+
+// shardsAtOnce returns how many cores have memory for a few copies of one of m's shards.
+func shardsAtOnce(m Manifest) int { return int(max(1, host.Memory()/16/int64(m.Shards[0].Bytes))) }
 
 // divide fills in the shards, without their digests. A shard has target bytes,
 // or more if the manifest would otherwise exceed MaxManifestBytes. files has the

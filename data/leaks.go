@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"convoy/data/internal/check"
-	"convoy/data/internal/parallel"
 	"convoy/data/internal/resize"
 	"convoy/data/internal/similar"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/text"
 )
 
@@ -80,15 +80,17 @@ func spread(k, n, all int) int { return int(int64(k) * int64(all) / int64(n)) }
 // eachImage calls see for n images that are spread evenly over a split, on all cores.
 func (s *Set) eachImage(ctx context.Context, split string, n int, advance func(int), see func(k int, image resize.Planes, label int) error) error {
 	const run = 128 // images that a goroutine reads in order
-	from, runs := s.Split(split), (n+run-1)/run
-	return parallel.For(ctx, runs, runs, func(r int) (err error) {
+	from, cores := s.Split(split), n
+	if s.cache != nil { // each may load a shard
+		cores = shardsAtOnce(s.Manifest)
+	}
+	return threads.ForRanges(ctx, n, run, cores, func(first, end int) (err error) {
 		var p Photo
-		end := min((r+1)*run, n)
-		for k := r * run; k < end && err == nil; k++ {
+		for k := first; k < end && err == nil; k++ {
 			label := s.readImage(from, spread(k, n, from.Len()), &p)
 			err = see(k, p.planes(s.Manifest.Channels), label)
 		}
-		advance(end - r*run)
+		advance(end - first)
 		return cmp.Or(s.Err(), err)
 	})
 }

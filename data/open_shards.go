@@ -7,6 +7,7 @@ import (
 	"convoy/data/internal/check"
 	"convoy/data/internal/shard"
 	"convoy/digest"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/system/host"
 )
 
@@ -33,16 +34,26 @@ func fromShards(m Manifest, c *check.Census, get func(at int) ([]byte, error)) (
 	if err := host.Afford(fmt.Sprintf("data set %q", m.Name), m.Bytes(), ""); err != nil {
 		return nil, err
 	}
-	held := make([]*shard.Shard, len(m.Shards))
-	for at, s := range m.Shards {
-		b, err := get(at)
-		if err != nil {
-			return nil, fmt.Errorf("shard %.8s of %q: %w", s.SHA256, m.Name, err)
+	held, contents := make([]*shard.Shard, len(m.Shards)), make([][]byte, len(m.Shards))
+	for first := 0; first < len(held); { // a shard for each core at a time, so that damage ends the reading early
+		end, unread := first, error(nil)
+		for ; end < min(first+threads.Cores(), len(held)) && unread == nil; end++ {
+			contents[end], unread = get(end)
 		}
-		if held[at], err = m.format().Decode(s.entry(), b); err != nil {
+		err := threads.For(context.Background(), end-first, end-first, func(k int) (err error) {
+			at := first + k
+			if at == end-1 && unread != nil { // the damage of an earlier shard comes first
+				return fmt.Errorf("shard %.8s of %q: %w", m.Shards[at].SHA256, m.Name, unread)
+			}
+			if held[at], err = m.format().Decode(m.Shards[at].entry(), contents[at]); err == nil {
+				c.Add(held[at])
+			}
+			return err
+		})
+		if err != nil {
 			return nil, err
 		}
-		c.Add(held[at])
+		first = end
 	}
 	return setOf(m, func(split string) *shard.Split { return shard.Held(held, split) }), nil
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"convoy/data/internal/formats"
-	"convoy/data/internal/parallel"
 	"convoy/data/internal/shard"
 	"convoy/data/internal/store"
 	"convoy/digest"
 	"convoy/internal/formats/packs"
+	"convoy/internal/numeric/threads"
 )
 
 // One new image changes nearly all shards: each has the index of its first example, and examples are
@@ -63,12 +63,12 @@ func (s source) writePacks(ctx context.Context, m Manifest, to destination) (Man
 		return Manifest{}, err
 	}
 	cut, advance := cutPacks(images), begin(s.progress, stagePack, len(images))
-	err = parallel.For(ctx, len(cut), len(cut), func(k int) error {
+	err = threads.For(ctx, len(cut), len(cut), func(k int) error {
 		defer advance(len(cut[k]))
 		return s.writePack(cut[k], to)
 	})
 	if err == nil {
-		err = parallel.For(ctx, len(indexes), len(indexes), func(at int) error {
+		err = threads.For(ctx, len(indexes), len(indexes), func(at int) error {
 			return to.Put(storedName(store.Indexes, built.Shards[at].Digest()), indexes[at].Bytes())
 		})
 	}

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"context"
 	"fmt"
 	"sync"
 
@@ -10,6 +11,7 @@ import (
 	"convoy/data/internal/shard"
 	"convoy/data/prepare"
 	"convoy/internal/jobs/crop"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/system/objects"
 	"convoy/job"
 )
@@ -80,6 +82,7 @@ func (s *Set) AspectRatios() (ratios []float32) {
 type photoWork struct {
 	stored []byte
 	whole  resize.Planes
+	centre resize.Planes
 	scaler resize.Scaler
 }
 
@@ -117,23 +120,26 @@ func (s photoSplit) decode(i int, w *photoWork, into *resize.Planes) (label int)
 // change the mean and the deviation, and each must be decoded.
 const summedPhotos = 256
 
-// addPhotos adds the centres of a shard's photos to sums, if they are among summedPhotos that
-// are spread evenly over the training examples.
-func addPhotos(sums []PixelSums, m Manifest, s *shard.Shard) error {
-	w := photoWorks.Get().(*photoWork)
-	defer photoWorks.Put(w)
-	var centre resize.Planes
+// sumsOfPhotos returns the sums of the centres of summedPhotos that are spread evenly over the
+// training examples. Each is a task, since a small set has fewer shards than a machine has cores.
+func (s source) sumsOfPhotos(ctx context.Context, m Manifest) ([][]PixelSums, error) {
 	n, all := int64(m.summed()), int64(m.Train)
-	for i := range s.Count {
-		if at := int64(s.First + i); at*n/all == (at+1)*n/all {
-			continue
-		}
-		if err := photo.Decode(&w.whole, s.Image(i), m.Channels); err != nil {
+	sums := make([][]PixelSums, n)
+	return sums, threads.For(ctx, len(sums), len(sums), func(k int) error {
+		w := photoWorks.Get().(*photoWork)
+		defer photoWorks.Put(w)
+		i := int((int64(k+1)*all - 1) / n) // the last of the k-th of n equal parts
+		w.stored = resize.Sized(w.stored, int(s.files.Train.Sizes[i]))
+		if _, err := s.read[Train](i, w.stored); err != nil {
 			return err
 		}
-		centre.Reshape(m.Channels, m.Height, m.Width)
-		prepare.Centre(&w.scaler, centre, w.whole)
-		addPixels(sums, centre.Pixels, m.Height*m.Width)
-	}
-	return nil
+		if err := photo.Decode(&w.whole, w.stored, m.Channels); err != nil {
+			return err
+		}
+		w.centre.Reshape(m.Channels, m.Height, m.Width)
+		prepare.Centre(&w.scaler, w.centre, w.whole)
+		sums[k] = make([]PixelSums, m.Channels)
+		addPixels(sums[k], w.centre.Pixels, m.Height*m.Width)
+		return nil
+	})
 }

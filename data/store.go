@@ -86,7 +86,11 @@ func (s *Store) Blob(sum digest.Sum) (*Blob, error) {
 	if lacking := s.Lacking(m); len(lacking) > 0 {
 		return nil, fmt.Errorf("shard %.8s: %w", lacking[0].SHA256, ErrMissing)
 	}
-	return OpenBlob(m, s.Get)
+	blob, err := OpenBlob(m, s.Get)
+	if err == nil {
+		blob.inStore = true
+	}
+	return blob, err
 }
 
 // Has reports whether a shard exists. Only Get checks whether it is intact.

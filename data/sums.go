@@ -27,19 +27,16 @@ func (s *PixelSums) add(t PixelSums) {
 // examples. It keeps the sum of their squares below 2⁶⁴.
 const maxPlane = math.MaxUint64 / (255 * 255)
 
-// sumsOf returns what a shard adds to its manifest's sums.
-func sumsOf(m Manifest, s *shard.Shard) (sums []PixelSums, _ error) {
-	if s.Split != Train {
-		return nil, nil
+// sumsOf returns what a shard adds to its manifest's sums. Those of photos come from sumsOfPhotos.
+func sumsOf(m Manifest, s *shard.Shard) []PixelSums {
+	if s.Split != Train || m.HasPhotos() {
+		return nil
 	}
-	sums = make([]PixelSums, m.Channels)
-	if m.HasPhotos() {
-		return sums, addPhotos(sums, m, s)
-	}
+	sums := make([]PixelSums, m.Channels)
 	for i := range s.Count {
 		addPixels(sums, s.Image(i), m.Height*m.Width)
 	}
-	return sums, nil
+	return sums
 }
 
 // addPixels adds images of len(sums) channels × area pixels to sums.

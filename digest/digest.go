@@ -17,6 +17,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 )
 
 // LeafFloats is the number of float32 values in a leaf. Changing it changes
@@ -58,18 +59,23 @@ type Vector struct {
 }
 
 // Tensors returns the digest of vectors, including their names and lengths. tag
-// identifies the format.
+// identifies the format. It hashes long vectors on all cores.
 func Tensors(tag string, vectors ...Vector) Sum {
-	h := sha256.New()
-	writeText(h, tag)
-	for _, v := range vectors {
-		writeHead(h, v.Name, len(v.Floats))
-		for i := range Leaves(len(v.Floats)) {
-			writeLeaf(h, LeafOf(LeafAt(v.Floats, i)))
-		}
+	hashed := make([]Hashed, len(vectors))
+	for i, v := range vectors {
+		leaves := make([]Leaf, Leaves(len(v.Floats)))
+		threads.Split(len(leaves), leavesPerTask, func(low, high int) {
+			for k := low; k < high; k++ {
+				leaves[k] = LeafOf(LeafAt(v.Floats, k))
+			}
+		})
+		hashed[i] = Hashed{v.Name, len(v.Floats), leaves}
 	}
-	return Sum(h.Sum(nil))
+	return OfLeaves(tag, hashed...)
 }
+
+// leavesPerTask makes a task long enough to be worth a goroutine.
+const leavesPerTask = 16
 
 // A Leaf is the digest of LeafFloats values, or of fewer at the end of a
 // vector.

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"runtime"
 	"slices"
 
 	"convoy/internal/numeric/rng"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels"
 )
 
@@ -209,7 +209,7 @@ func (n *Net) InitSome(seed uint64, dst []float32, wanted func(Tensor) bool) {
 	if len(dst) != n.params {
 		panic(fmt.Sprintf("nn: initial parameters into %d elements, want %d", len(dst), n.params))
 	}
-	pool := kernels.NewPool(runtime.GOMAXPROCS(0))
+	pool := kernels.NewPool(threads.Cores())
 	defer pool.Close()
 	for i, p := range n.tensors {
 		if !wanted(p.Tensor) {

@@ -39,7 +39,7 @@ type Batch struct {
 	Scored func(position int, scores []float32)
 }
 
-// AtOnce is how many examples one call of Ready asks for.
+// AtOnce is the most examples that one call of Ready asks for. Large images come in fewer.
 const AtOnce = 16
 
 // Slice returns the batch of examples [low, high) of b, which must not be empty. The caller sets
@@ -59,7 +59,8 @@ func (b *Batch) share(pool *kernels.Pool) {
 		return
 	}
 	ready, first, n := b.Ready, b.First, len(b.Labels)
-	pool.Run((n+AtOnce-1)/AtOnce, func(i int) { ready(first+i*AtOnce, first+min((i+1)*AtOnce, n)) })
+	each := threads.PerTask(len(b.Images)/max(1, n), AtOnce)
+	pool.Run((n+each-1)/each, func(i int) { ready(first+i*each, first+min((i+1)*each, n)) })
 }
 
 // Sums are the sums over examples besides the gradient.

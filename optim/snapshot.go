@@ -7,6 +7,7 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 )
 
 // A Snapshot is a copy-on-write view of a state. Taking it copies nothing. Each leaf is
@@ -44,11 +45,14 @@ func (s *State) Snapshot() *Snapshot {
 	return c
 }
 
-// State copies the leaves that are left, and returns the state.
+// State copies the leaves that are left, on all cores, and returns the state.
 func (c *Snapshot) State() *State {
-	for i := range c.leaves {
-		c.keep(i)
-	}
+	const leavesPerTask = 32 // a huge page, which one thread should touch first
+	threads.Split(len(c.leaves), leavesPerTask, func(low, high int) {
+		for i := low; i < high; i++ {
+			c.keep(i)
+		}
+	})
 	return c.to
 }
 

@@ -150,9 +150,7 @@ func (s *jobShell) initial() (*optim.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	for i := range first.Params {
-		first.Params[i] = state.Absent
-	}
+	state.MarkAbsent(first.Params)
 	if err := state.Load(s.job.Recipe, blob, first); err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"convoy/client"
 	"convoy/coordinator"
@@ -16,8 +17,10 @@ import (
 	"convoy/internal/cluster/place"
 	"convoy/internal/cluster/shardstore"
 	"convoy/internal/jobs/source"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/host"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -61,30 +64,55 @@ func (d *runData) allow(cfg *coordinator.Config) error {
 
 func ownPlace(dir string) string { return place.Spellings(filepath.Join(dir, rundir.Data))[0] }
 
-// placeSets puts the sets of a distributed run into its store, unless they have a place.
+// placeSets puts the sets and weights of jobs into the run's store on all cores, which spares their
+// upload. In a distributed run that store becomes the place of sets that have none. A run that other
+// machines may join uploads all else, since its coordinator then indexes the shards for them.
 func (s *session) placeSets(ctx context.Context, c localCluster, jobs ...source.Job) error {
+	alone := s.Share == nil && !c.replicated
 	for _, j := range jobs {
-		set := j.Upload()
-		if !c.replicated || set == nil || set.Place != "" {
-			continue
+		if set := j.Upload(); set != nil && set.Place == "" && (alone || c.replicated) {
+			if err := s.copyShards(ctx, set.Manifest, set.Shard); err != nil {
+				return err
+			}
+			if c.replicated {
+				set.Place = ownPlace(s.Dir)
+			}
 		}
-		store, err := data.OpenStore(ownPlace(s.Dir))
+		if j.Initial != nil && alone {
+			if err := s.copyShards(ctx, j.Initial.Manifest(), j.Initial.Shard); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// copyShards writes the shards that the run's store lacks.
+func (s *session) copyShards(ctx context.Context, m data.Manifest, read func(data.Shard) ([]byte, error)) error {
+	store, err := data.OpenStore(ownPlace(s.Dir))
+	if err != nil {
+		return err
+	}
+	m.Shards = store.Lacking(m)
+	var counting sync.Mutex
+	done, all := int64(0), m.Bytes()
+	const bytesPerCore = 256 << 20 // of the machine's memory, for a few copies of the largest shards
+	err = threads.For(ctx, len(m.Shards), int(host.Memory()/bytesPerCore), func(i int) error {
+		b, err := read(m.Shards[i])
+		if err == nil {
+			err = store.Put(m.Shards[i].Digest(), b)
+		}
 		if err != nil {
 			return err
 		}
-		var done int64
-		for _, shard := range set.Manifest.Shards {
-			b, err := set.Shard(shard)
-			if err = cmp.Or(err, ctx.Err()); err == nil {
-				err = store.Put(shard.Digest(), b)
-			}
-			if err != nil {
-				return fmt.Errorf("copy %s into the run's folder: %w", set.Manifest.Title(), err)
-			}
-			done += int64(shard.Bytes)
-			s.emit(Progress{copying, "bytes", done, set.Manifest.Bytes()})
-		}
-		set.Place = ownPlace(s.Dir)
+		counting.Lock()
+		defer counting.Unlock()
+		done += int64(len(b))
+		s.emit(Progress{copying, "bytes", done, all})
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("copy %s into the run's folder: %w", m.Title(), err)
 	}
 	return nil
 }

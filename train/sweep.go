@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"runtime"
 
 	"convoy/api"
 	"convoy/client"
 	"convoy/digest"
 	"convoy/internal/jobs/source"
 	"convoy/internal/lists"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
@@ -109,7 +109,7 @@ func newPlan(s source.Sweep) (runs.SweepPlan, error) {
 }
 
 func (s *sweepRun) checkWorkers() error {
-	s.setWorkers(s.plan.Workers(runtime.GOMAXPROCS(0), s.Threads, host.Memory()))
+	s.setWorkers(s.plan.Workers(threads.Cores(), s.Threads, host.Memory()))
 	if s.Workers < s.plan.MinWorkers && s.Share == nil {
 		return failure.Usagef("--workers %d: a trial needs at least %d (workers.min or audit)", s.Workers, s.plan.MinWorkers)
 	}

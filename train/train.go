@@ -16,13 +16,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"runtime"
 	"sync"
 
 	"convoy/client"
 	"convoy/coordinator"
 	"convoy/data"
 	"convoy/internal/jobs/source"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -138,7 +138,7 @@ func resumeCommand(dir string) string { return platform.Coordinator("train", "--
 // setWorkers fills in the defaults of Workers and Threads.
 func (s *session) setWorkers(byDefault int) {
 	s.Workers = cmp.Or(s.Workers, byDefault)
-	s.Threads = cmp.Or(s.Threads, runtime.GOMAXPROCS(0)/s.Workers, 1)
+	s.Threads = cmp.Or(s.Threads, threads.Cores()/s.Workers, 1)
 }
 
 func (s *session) emit(e Event) {

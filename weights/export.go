@@ -2,11 +2,11 @@ package weights
 
 import (
 	"context"
-	"runtime"
 	"slices"
 
 	"convoy/data"
 	"convoy/internal/inspect"
+	"convoy/internal/numeric/threads"
 	"convoy/kernels"
 )
 
@@ -44,7 +44,7 @@ func ExportWith(ctx context.Context, path, format string, o ExportOptions) (file
 	if err != nil {
 		return nil, nil, err
 	}
-	pool := kernels.NewPool(runtime.GOMAXPROCS(0))
+	pool := kernels.NewPool(threads.Cores())
 	defer pool.Close()
 	t.SetThresholds(o.Thresholds)
 	note, err := t.ChooseThresholds(ctx, pool, nil)

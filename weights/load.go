@@ -193,9 +193,7 @@ func keepsStatistics(r job.Recipe) bool {
 // p may be nil.
 func (l *loader) fill(p *plan) error {
 	params := l.given.Params
-	for i := range params {
-		params[i] = state.Absent
-	}
+	state.MarkAbsent(params)
 	if p != nil {
 		notes, err := l.source.suit(&l.File, p, l.set.Manifest.Channels)
 		if err != nil {

@@ -11,8 +11,8 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/bucket"
-	"convoy/data/internal/parallel"
 	"convoy/data/internal/resize"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
@@ -120,7 +120,7 @@ func (s *listing) eachFile(ctx context.Context, bytes int64, advance func(files 
 	if at, is := s.from.(place); is {
 		reach = at.ahead(len(s.files), func(i int) string { return s.files[i].path }, bytes)
 	}
-	return parallel.For(ctx, len(s.files), len(s.files), func(i int) error {
+	return threads.For(ctx, len(s.files), len(s.files), func(i int) error {
 		defer advance(1)
 		reach(i)
 		return do(&s.files[i])

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"convoy/data/internal/parallel"
 	"convoy/data/internal/resize"
 	"convoy/internal/jobs/reading"
+	"convoy/internal/numeric/threads"
 )
 
 // Shape is the size of an image.
@@ -47,11 +47,10 @@ func (e Examples) Read(i int, pixels []byte) (int, error) {
 // image that is not a photo.
 func (e Examples) Each(ctx context.Context, size int, advance func(int), see func(i int, stored []byte) error) error {
 	const run = 256 // images that a goroutine reads in order
-	runs := (e.Len() + run - 1) / run
-	return parallel.For(ctx, runs, runs, func(r int) error {
-		stored, end := make([]byte, size), min((r+1)*run, e.Len())
-		defer advance(end - r*run)
-		for i := r * run; i < end; i++ {
+	return threads.ForRanges(ctx, e.Len(), run, e.Len(), func(first, end int) error {
+		stored := make([]byte, size)
+		defer advance(end - first)
+		for i := first; i < end; i++ {
 			if e.Sizes != nil {
 				stored = resize.Sized(stored, int(e.Sizes[i]))
 			}

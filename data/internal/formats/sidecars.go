@@ -14,8 +14,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"convoy/data/internal/parallel"
 	"convoy/data/internal/sheet"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/text/charset"
 )
 
@@ -91,7 +91,7 @@ func (v *inventory) joinSidecars(ctx context.Context, ending string) (l *labelle
 	}
 	rows := make([][]byte, len(images))
 	reach := v.at.ahead(len(files), func(i int) string { return files[i] }, headBytes)
-	err = parallel.For(ctx, len(rows), len(rows), func(i int) error {
+	err = threads.For(ctx, len(rows), len(rows), func(i int) error {
 		reach(i)
 		fields, err := v.readSidecar(ctx, files[i])
 		if err != nil {

@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
-	"convoy/data/internal/parallel"
 	"convoy/data/internal/resize"
+	"convoy/internal/numeric/threads"
 )
 
 // Groups maps each image to the first image of its group. Equal groups exact duplicates. Near groups
@@ -39,7 +39,7 @@ func Find(ctx context.Context, prints []Print, load Loader, step func()) (Groups
 	}
 	step()
 	chains, originals := f.chains(partners), slices.Clone(partners)
-	err = parallel.For(ctx, len(chains), len(chains), func(k int) error { return f.cut(ctx, chains[k], originals) })
+	err = threads.For(ctx, len(chains), len(chains), func(k int) error { return f.cut(ctx, chains[k], originals) })
 	step()
 	near, first := make([]int32, len(prints)), make([]int32, len(prints))
 	for i, e := range slices.Backward(equal) {
@@ -97,7 +97,7 @@ func (f finder) partners(ctx context.Context, candidates []shortlist) ([]int32, 
 			open = append(open, int32(i))
 		}
 	}
-	return partners, parallel.For(ctx, len(open), len(open), func(k int) error {
+	return partners, threads.For(ctx, len(open), len(open), func(k int) error {
 		for _, c := range candidates[open[k]] {
 			if same, err := f.confirm(open[k], c.image); same || err != nil {
 				partners[open[k]] = c.image

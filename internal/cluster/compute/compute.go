@@ -107,7 +107,7 @@ func (c *Computer) AbandonWhen(done <-chan struct{}) {
 // LimitEvaluation is nn.Pass.LimitEvaluation for all stages, so training does without SplitMemory
 // too. Call it before the first Plan.
 func (c *Computer) LimitEvaluation(examples int) {
-	c.limit = examples
+	c.limit, c.feed.leastBlock = examples, 0
 	c.pass.LimitEvaluation(examples)
 }
 

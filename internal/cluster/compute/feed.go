@@ -10,6 +10,7 @@ import (
 	"convoy/data"
 	"convoy/internal/cluster/failpoint"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/panics"
 	"convoy/job"
@@ -24,15 +25,17 @@ import (
 // busy. If examples are not ready in time, the thread that needs them prepares
 // them, which also puts them in that core's cache.
 type feed struct {
-	job       string // its ID
-	sequence  job.Sequence
-	set       *data.Set
-	inputs    *data.Preparation
-	recipe    job.Recipe
-	augmented map[job.Augment]*data.Preparation // inputs for each augmentation of the recipe
-	pool      *kernels.Pool
-	order     order
-	idle      bool // the machine has cores that the pool does not use
+	job        string // its ID
+	sequence   job.Sequence
+	set        *data.Set
+	inputs     *data.Preparation
+	recipe     job.Recipe
+	augmented  map[job.Augment]*data.Preparation // inputs for each augmentation of the recipe
+	pool       *kernels.Pool
+	order      order
+	leastBlock int  // examples in a block without a backward pass
+	perTask    int  // examples
+	idle       bool // the machine has cores that the pool does not use
 
 	cuts  []stageCuts // by stage
 	store *store      // the feature cache, or nil
@@ -76,7 +79,7 @@ type prepared struct {
 	lookup
 	second []nn.SecondLabel // empty unless the examples are mixed
 
-	// A task is a few examples. The pool's threads take tasks and prepare them,
+	// A task is a few examples, as many as nn asks for at a time. The pool's threads take tasks and prepare them,
 	// and so does the goroutine that runs in parallel, if there is one.
 	tasks  []atomic.Uint32 // open, taken or done
 	beside sync.WaitGroup
@@ -87,7 +90,11 @@ func newFeed(r job.Recipe, set *data.Set, inputs *data.Preparation, pool *kernel
 	f := &feed{
 		looked: [2]int{-1, 0}, recipe: r, augmented: map[job.Augment]*data.Preparation{r.Augment: inputs},
 		sequence: r.Sequence(), set: set, inputs: inputs, pool: pool, order: newOrder(r, &set.Manifest),
-		idle: runtime.GOMAXPROCS(0) > pool.Threads(), now: &prepared{},
+		idle: threads.Cores() > pool.Threads(), now: &prepared{},
+		perTask: threads.PerTask(inputs.Len(), nn.AtOnce),
+	}
+	if pool.Threads() > 1 {
+		f.leastBlock = leastPerThread * pool.Threads()
 	}
 	f.ahead = f.now
 	if f.idle {
@@ -104,9 +111,13 @@ const evaluationBytes = 2 << 20
 // worker of a process would otherwise hold hundreds of MB of large images.
 const largestBlockBytes = 10_000_000
 
+// leastPerThread is how many examples such a block has for each thread, whatever their size, unless
+// memory is short. With fewer, the threads would often wait for each other.
+const leastPerThread = 4
+
 // follow plans the blocks for nodes of step t, and last the first block that
 // the same plan needs in the next step. The blocks of an evaluation have a
-// multiple of piece examples, unless that is too large.
+// multiple of piece examples, unless that is too large or too small.
 func (f *feed) follow(t int, nodes []tree.Node, piece int) {
 	f.step, f.nodes, f.piece, f.next = t, append(f.nodes[:0], nodes...), piece, 0
 	f.plan = slices.AppendSeq(f.plan[:0], f.blocks(t, nodes))
@@ -147,7 +158,7 @@ func (f *feed) blocks(t int, nodes []tree.Node) iter.Seq[block] {
 // forwardBlock returns the number of examples in a block that no backward pass follows.
 func (f *feed) forwardBlock() int {
 	size := max(1, evaluationBytes/4/f.inputs.Len()/f.piece) * f.piece
-	return min(size, max(1, largestBlockBytes/4/f.inputs.Len()))
+	return max(1, f.leastBlock, min(size, largestBlockBytes/4/f.inputs.Len()))
 }
 
 // positions returns the positions [low, high) of a node's examples.
@@ -174,8 +185,8 @@ func (f *feed) take() *prepared {
 // returns true.
 func (f *feed) rest(enough func() bool) {
 	if f.begin() {
-		p, threads := f.ahead, f.pool.Threads()
-		f.pool.Run(threads, func(i int) { f.prepare(p, i*len(p.tasks)/threads, len(p.tasks), enough) })
+		p := f.ahead
+		f.pool.Run(len(p.tasks), func(i int) { f.prepare(p, i, i+1, enough) })
 	}
 }
 
@@ -200,7 +211,7 @@ func (f *feed) begin() bool {
 	if !p.step.Evaluation && f.inputsAt(b.step).Mixes() {
 		p.second = floats.Grown(p.second, n)
 	}
-	p.tasks = floats.Grown(p.tasks, (n+nn.AtOnce-1)/nn.AtOnce)
+	p.tasks = floats.Grown(p.tasks, (n+f.perTask-1)/f.perTask)
 	for i := range p.tasks {
 		p.tasks[i].Store(open)
 	}
@@ -235,7 +246,7 @@ const (
 // ready returns after examples [low, high) of p are prepared. It prepares those
 // that no other goroutine has started. It passes on the panic of any task.
 func (f *feed) ready(p *prepared, low, high int) {
-	first, end := low/nn.AtOnce, (high+nn.AtOnce-1)/nn.AtOnce
+	first, end := low/f.perTask, (high+f.perTask-1)/f.perTask
 	f.prepare(p, first, end, never)
 	for i := range p.tasks[first:end] {
 		for p.tasks[first+i].Load() != done {
@@ -254,7 +265,7 @@ func never() bool { return false }
 func (f *feed) prepare(p *prepared, first, end int, enough func() bool) {
 	for i := first; i < end && !enough(); i++ {
 		if p.tasks[i].CompareAndSwap(open, taken) {
-			if err := panics.Catch(func() { f.fill(p, i*nn.AtOnce, min((i+1)*nn.AtOnce, len(p.labels))) }); err != nil {
+			if err := panics.Catch(func() { f.fill(p, i*f.perTask, min((i+1)*f.perTask, len(p.labels))) }); err != nil {
 				f.failed.CompareAndSwap(nil, err)
 			}
 			p.tasks[i].Store(done)

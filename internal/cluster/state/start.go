@@ -9,6 +9,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/job"
 	"convoy/optim"
 )
@@ -16,6 +17,15 @@ import (
 // Absent marks the parameters that pretrained weights do not set. Weights are finite, so it
 // is a NaN.
 var Absent = math.Float32frombits(0x7fc00000)
+
+// MarkAbsent sets all parameters to Absent.
+func MarkAbsent(params []float32) {
+	threads.Split(len(params), 1<<19, func(low, high int) {
+		for i := low; i < high; i++ {
+			params[i] = Absent
+		}
+	})
+}
 
 // ToBlob returns a state that jobs can start from. The blob's parts are the parameters and the
 // optimizer's slots, and its pages are the leaves of the state's digest. It refers to s, which

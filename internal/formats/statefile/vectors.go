@@ -1,17 +1,16 @@
 package statefile
 
 import (
+	"context"
 	"fmt"
 	"io"
-	"runtime"
 	"slices"
-
-	"golang.org/x/sync/errgroup"
 
 	"convoy/digest"
 	"convoy/gradient"
 	"convoy/internal/formats/safetensors"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/optim"
 )
 
@@ -57,17 +56,16 @@ func (m Meta) Vectors(h *safetensors.Header, layout []gradient.Tensor) ([]Vector
 // Read reads the file's Vectors on all cores, and checks the state's digest.
 func (m Meta) Read(f io.ReaderAt, h *safetensors.Header, vectors []Vector) error {
 	const leavesPerTask = 64
-	var tasks errgroup.Group
-	tasks.SetLimit(runtime.GOMAXPROCS(0))
+	var tasks []func() error
 	hashed := make([]digest.Hashed, len(vectors))
 	for i, v := range vectors {
 		leaves := make([]digest.Leaf, digest.Leaves(v.Len()))
 		hashed[i] = digest.Hashed{Name: v.Name, Len: v.Len(), Leaves: leaves}
 		for first := 0; first < len(leaves); first += leavesPerTask {
-			tasks.Go(func() error { return v.readLeaves(f, h.Start, leaves[:min(first+leavesPerTask, len(leaves))], first) })
+			tasks = append(tasks, func() error { return v.readLeaves(f, h.Start, leaves[:min(first+leavesPerTask, len(leaves))], first) })
 		}
 	}
-	if err := tasks.Wait(); err != nil {
+	if err := threads.For(context.Background(), len(tasks), len(tasks), func(i int) error { return tasks[i]() }); err != nil {
 		return err
 	}
 	switch got := digest.OfLeaves(optim.DigestTag, hashed...); {
