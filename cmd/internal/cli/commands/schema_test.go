@@ -27,6 +27,7 @@ import (
 	"convoy/cmd/internal/cli/page"
 	"convoy/cmd/internal/cli/storage"
 	"convoy/cmd/internal/lab/chaos"
+	"convoy/cmd/internal/lab/cores"
 	"convoy/cmd/internal/lab/scaling"
 	"convoy/cmd/internal/lab/speed"
 	"convoy/internal/formats/jsonout"
@@ -40,7 +41,7 @@ var update = flag.Bool("update", false, "write "+schemaFile+" instead of compari
 
 // outputs has the type that each command prints, by the names of their definitions.
 var outputs = map[string]any{
-	"bench-infer": speed.InferResult{}, "bench-kernels": speed.KernelsResult{}, "bench-scaling": scaling.Result{}, "bench-scaling-to-accuracy": scaling.Times{}, "bench-step": speed.StepResult{}, "chaos": chaos.Report{},
+	"bench-cores": cores.Result{}, "bench-cores-whole": cores.WholeResult{}, "bench-infer": speed.InferResult{}, "bench-kernels": speed.KernelsResult{}, "bench-scaling": scaling.Result{}, "bench-scaling-to-accuracy": scaling.Times{}, "bench-step": speed.StepResult{}, "chaos": chaos.Report{},
 	"cluster-add cluster-remove cluster-status cluster-transfer-leader": clustercmd.ClusterJSON{},
 	"cluster-backup cluster-restore":                                    clustercmd.BackupJSON{}, "cluster-recover": clustercmd.RecoveryJSON{}, "cluster-retention": clustercmd.RetentionJSON{},
 	"data-delete job-delete": storage.DeletionJSON{}, "data-list job-usage": storage.UsageJSON{},
