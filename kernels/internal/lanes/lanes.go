@@ -238,6 +238,10 @@ type stage struct {
 	dataPanels  []lanePanel
 	dataWeights []float32
 
+	// If sums are computed at points:
+	values           []float32 // of the kernels' rows, [o][c][kh][point]
+	order, dataOrder []int32   // for each packed weight, its place in values
+
 	sums []float32 // [group][weights and biases][16]
 }
 

@@ -26,7 +26,9 @@ func (r pointReference) row(t *pointTable, maps []float32, ch, h, w, row, tile, 
 }
 
 func (r pointReference) kernel(o, ch, kh int) [points]float32 {
-	return kernelValues((*[pointTaps]float32)(r.w[((o*r.C+ch)*r.KH+kh)*pointTaps:]))
+	var v [points]float32
+	kernelValues(&v, (*[pointTaps]float32)(r.w[((o*r.C+ch)*r.KH+kh)*pointTaps:]))
+	return v
 }
 
 // each calls f for each row of each tile of some channels.
