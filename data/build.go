@@ -46,7 +46,8 @@ func (s source) build(ctx context.Context, sink func(at int, b []byte, sum diges
 		s.census.Add(made)
 		sum := digest.Of(made.Content)
 		m.Shards[at].SHA256 = sum.String()
-		if sums[at] = sumsOf(m, made); sink == nil {
+		sums[at] = sumsOf(m, made)
+		if sink == nil {
 			return nil
 		}
 		return sink(at, made.Content, sum)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -12,9 +11,7 @@ import (
 
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/host"
-	"convoy/job"
 	"convoy/kernels"
-	"convoy/train"
 )
 
 // WholeResult is the result of MeasureWhole.
@@ -40,13 +37,16 @@ type WholePoint struct {
 // ErrNoWhole means that this system cannot time the tasks of a whole run.
 var ErrNoWhole = errors.New("the estimate of a whole run needs Linux: leave out the job's settings to time a step")
 
-// MeasureWhole estimates the time of `train`, from the data set's files to the model's. It trains the
-// job on one core, once for one thread and once for each number, with empty caches of photos and
-// features. All that is not a task of a pool or of a parallel loop counts as serial, even if it could
-// overlap with other work, and so does idle time. begin is called before each run.
+// A Run trains a job with threads.Cores threads, from the data set's files to the model's. It keeps
+// its folder and its caches in dir, which is empty.
+type Run func(dir string) (model, digest string, err error)
+
+// MeasureWhole estimates the time of a run. It calls run on one core, once for one thread and once for
+// each number. All that is not a task of a pool or of a parallel loop counts as serial, even if it could
+// overlap with other work, and so does idle time.
 //
 // It changes the whole process while it runs.
-func MeasureWhole(ctx context.Context, file job.File, o train.Options, counts []int, begin func(threads int)) (WholeResult, error) {
+func MeasureWhole(ctx context.Context, counts []int, run Run) (WholeResult, error) {
 	if !threads.CanImagine {
 		return WholeResult{}, ErrNoWhole
 	}
@@ -57,18 +57,13 @@ func MeasureWhole(ctx context.Context, file job.File, o train.Options, counts []
 		if i > 0 && n == 1 {
 			continue
 		}
-		begin(n)
 		p, s, err := timeWhole(n, func(dir string) error {
-			o.Dir, o.PhotoCache, o.FeatureCache = filepath.Join(dir, "run"), filepath.Join(dir, "photos"), filepath.Join(dir, "features")
-			result, err := train.Run(ctx, file, o)
-			if err != nil {
-				return err
-			}
-			if i > 0 && result.Digest != r.Digest {
+			model, digest, err := run(dir)
+			if err == nil && i > 0 && digest != r.Digest {
 				return errors.New("the runs have different digests: this machine computes wrongly, or the data set has changed")
 			}
-			r.Model, r.Digest = result.Model, result.Digest
-			return nil
+			r.Model, r.Digest = model, digest
+			return err
 		})
 		if ctx.Err() != nil { // train's advice is to resume a folder that is gone
 			err = ctx.Err()

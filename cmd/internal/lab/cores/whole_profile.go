@@ -125,7 +125,8 @@ func (m message) fields(field protowire.Number) (values []message) {
 		if kind == protowire.BytesType {
 			value, _ = protowire.ConsumeBytes(value)
 		}
-		if m = m[size:]; number == field {
+		m = m[size:]
+		if number == field {
 			values = append(values, value)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -15,6 +16,7 @@ import (
 	"convoy/cmd/internal/lab/cores"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/picture"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -64,8 +66,16 @@ func (w *wholeRun) run(c *cobra.Command, counts []int, plot *outfile.PictureFile
 		return err
 	}
 	opener, log := inputs.Opener(c, nil), cli.Printer{To: c.ErrOrStderr()}
-	r, err := cores.MeasureWhole(c.Context(), file, train.Options{Fetch: opener.Fetch, Cluster: opener.Cluster}, counts, func(threads int) {
-		log.Printf("training on one core, with the tasks of %s\n", text.NumberOf(threads, "thread"))
+	r, err := cores.MeasureWhole(c.Context(), counts, func(dir string) (model, digest string, err error) {
+		log.Printf("training on one core, with the tasks of %s\n", text.NumberOf(threads.Cores(), "thread"))
+		result, err := train.Run(c.Context(), file, train.Options{
+			Dir: filepath.Join(dir, "run"), PhotoCache: filepath.Join(dir, "photos"), FeatureCache: filepath.Join(dir, "features"),
+			Fetch: opener.Fetch, Cluster: opener.Cluster,
+		})
+		if err != nil {
+			return "", "", err
+		}
+		return result.Model, result.Digest, nil
 	})
 	if errors.Is(err, cores.ErrNoWhole) {
 		return failure.Usage(err)
