@@ -77,8 +77,9 @@ func (v *Viewer) Features(params []float32, training bool, b Batch, cuts []Cut, 
 	r.params, r.training = params, training
 	p.pack(0, cuts[len(cuts)-1].Operators)
 	teams, piece := p.piecesOf(len(b.Labels))
-	for low := 0; low < len(b.Labels); low += teams * piece {
-		n, views := min(teams*piece, len(b.Labels)-low), v.views.list()
+	rounds, views := (len(b.Labels)+teams*piece-1)/(teams*piece), v.views.list()
+	for low, n := 0, 0; rounds > 0; low, rounds = low+n, rounds-1 {
+		n = (len(b.Labels) - low + rounds - 1) / rounds
 		values := p.features(b.Slice(low, low+n), views, cuts)
 		for k := range views {
 			for c, cut := range cuts {

@@ -13,11 +13,16 @@ func (w *pieceWork) item(team *Pass, i int) {
 // piecesOf returns how many teams compute a forward pass over n examples, and how many of those each
 // takes at a time.
 func (p *Pass) piecesOf(n int) (teams, size int) {
-	teams, size = p.net.forwardTeams(p.pool.Threads(), p.piece)
-	if teams = min(teams, (n+size/2)/size); teams <= 1 || p.limited {
+	most, size := p.net.forwardTeams(p.pool.Threads(), p.piece)
+	if most = min(most, n/((size+1)/2)); most <= 1 || p.limited {
 		return 1, p.piece
 	}
-	return teams, size
+	for teams = most; 2*teams > most; teams-- { // equal teams finish together
+		if p.pool.Threads()%teams == 0 {
+			return teams, size
+		}
+	}
+	return most, size
 }
 
 // inPieces calls compute for pieces of n examples, several at a time. They use links [first, end), which

@@ -31,7 +31,6 @@ type assignment struct {
 	net        *nn.Net
 	computer   *compute.Computer
 	budget     models.Budget
-	remote     bool        // the gradient may cross a link
 	differed   int         // see Compute; poolLock guards it
 	extraction *extraction // of the stage that had one last
 	gradients  subscription
@@ -130,7 +129,6 @@ func (w *Worker) prepare(ctx context.Context, id string, meter *stream.Meter) (*
 		return nil, err
 	}
 	a.ctx, a.cancel, a.budget, a.free, a.meter = life, end, budget, free, meter
-	a.remote = w.cfg.Beside == 0 || w.linked()
 	if budget.Evaluated > 0 {
 		a.computer.LimitEvaluation(budget.Evaluated)
 	}
@@ -180,10 +178,7 @@ func (w *Worker) budget(net *nn.Net, r job.Recipe) (models.Budget, error) {
 // updatesAhead reports whether updates should begin while gradients arrive. That copies the
 // state in every step, so it needs the memory, and a network to wait for: on loopback the
 // cores move the chunks, and the copy would only slow them down.
-func (w *Worker) updatesAhead(a *assignment) bool { return w.linked() && a.budget.Copy }
-
-// linked reports whether the worker reaches others over a network, and not only over loopback.
-func (w *Worker) linked() bool {
+func (w *Worker) updatesAhead(a *assignment) bool {
 	at, err := netip.ParseAddrPort(w.mesh.Address())
-	return err == nil && !at.Addr().IsLoopback()
+	return err == nil && !at.Addr().IsLoopback() && a.budget.Copy
 }

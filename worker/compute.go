@@ -132,11 +132,7 @@ func (a *assignment) compute(ctx context.Context, c Compute, post func(Computed)
 			done.Buffer = floats.GetBuffer(length)
 			done.Data = done.Buffer.Floats
 		}
-		var final func(from int)
-		if a.remote || n.High-n.Low < a.job.Recipe.MicroBatches { // otherwise no link waits, and teams are faster without
-			final = early(ctx, c, done, post)
-		}
-		done.Sums = a.computer.Node(a.computer.Params(c.State, c.Step), c.Step, n, done.Data, final)
+		done.Sums = a.computer.Node(a.computer.Params(c.State, c.Step), c.Step, n, done.Data, early(ctx, c, done, post))
 		if ctx.Err() != nil {
 			return // the result is invalid
 		}

@@ -131,24 +131,13 @@ func (s *store) find(found []example, sh *shelf, first version, count int) (_ []
 func (s *store) put(sh *shelf, v version, e example, first []*shelf) {
 	s.kept.lock.Lock()
 	defer s.kept.lock.Unlock()
-	if !s.takes(sh, v, first) {
-		return
-	}
-	s.kept.lock.Unlock() // all threads of a pass put examples, and the copy takes longest
-	e.values = slices.Clone(e.values)
-	s.kept.lock.Lock()
-	if s.takes(sh, v, first) {
-		sh.examples[v] = e
-		s.count(sh.EachBytes())
-	}
-}
-
-// takes reports whether put has room for a version that sh lacks. The caller holds the lock.
-func (s *store) takes(sh *shelf, v version, first []*shelf) bool {
 	need := sh.EachBytes()
 	for _, other := range first {
 		need += other.Bytes() - other.bytes()
 	}
-	_, has := sh.examples[v]
-	return !has && int(v.number) < sh.Versions && s.used+need <= s.offered && s.kept.used+need <= s.kept.limit
+	if _, has := sh.examples[v]; has || int(v.number) >= sh.Versions || s.used+need > s.offered || s.kept.used+need > s.kept.limit {
+		return
+	}
+	sh.examples[v] = example{slices.Clone(e.values), e.label}
+	s.count(sh.EachBytes())
 }

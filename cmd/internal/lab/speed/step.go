@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"runtime"
 	"strings"
 	"time"
 
@@ -120,8 +121,13 @@ func (o StepOptions) network() (*nn.Net, nn.Memory, error) {
 	return net, m, afford(o.Model, o.Batch, (m.Total()+m.Parameters)/5*6)
 }
 
-// afford returns an error if a measurement of the given size does not fit into memory.
+// afford returns an error if a measurement of the given size does not fit into memory, beside
+// what the process holds for another one.
 func afford(model string, batch, bytes int) error {
+	var held runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&held)
+	bytes += int(held.HeapAlloc)
 	return host.Afford(fmt.Sprintf("measuring %s with %d examples", model, batch), int64(bytes), "take a smaller batch or model")
 }
 
