@@ -8,8 +8,8 @@
 // The kernels are deterministic. The same arguments give bit-identical results on
 // every CPU and for any number of goroutines:
 //
-//   - Goroutines split outputs, never sums, and the lanes of a vector hold different
-//     outputs.
+//   - Goroutines split outputs, and the lanes of a vector hold different outputs. Goroutines
+//     split a sum only into its K blocks (see below), which are then added in the same order.
 //   - The order of a sum follows from the geometry of one example. A sum is an FMA chain
 //     that starts at +0 and is cut after at most 256 products. These K blocks, which the
 //     code also calls pieces, are added in order. One uncut chain has several times the

@@ -110,7 +110,8 @@ func (p *Pass) features(b Batch, views []view, cuts []Cut) []float32 {
 		for _, w := range views {
 			x, first := team.reorder(team.draw(w, piece.Images, r.n)), 0
 			for _, cut := range cuts {
-				if x, _ = team.op.forwardPart(first, cut.Operators, r, x, kernels.Maps{}); r.abandoned() {
+				x, _ = team.op.forwardPart(first, cut.Operators, r, x, kernels.Maps{})
+				if r.abandoned() {
 					return
 				}
 				s := cut.Shape

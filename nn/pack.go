@@ -54,7 +54,8 @@ func (p *Pass) pack(first, end int) {
 		if frozen && now.holds > 0 && p.packed[i] == now {
 			continue
 		}
-		if list = p.op.packers(list, i, i+1, &p.run); frozen {
+		list = p.op.packers(list, i, i+1, &p.run)
+		if frozen {
 			p.packed[i] = now
 		}
 	}

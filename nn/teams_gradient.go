@@ -122,7 +122,8 @@ type progress struct {
 // final notes that a node's gradient is final from a parameter on. The last team to get there adds
 // that part, and reports it.
 func (g *nodeGradient) final(n *node, first int, team *kernels.Pool) {
-	if n.first.Store(int64(first)); !g.lock.TryLock() {
+	n.first.Store(int64(first))
+	if !g.lock.TryLock() {
 		return // a later layer reports this one too
 	}
 	defer g.lock.Unlock()

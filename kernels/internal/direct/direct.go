@@ -119,7 +119,8 @@ func (d *Plan) Compact()                 { d.forth.planSparse() }
 
 func (d *Plan) Share(from any) {
 	packed := from.(*Plan)
-	if d.forth.Share(&packed.forth); d.back == nil && packed.back != nil {
+	d.forth.Share(&packed.forth)
+	if d.back == nil && packed.back != nil {
 		d.back = newPhases(d.s, d.rows, d.columns)
 	}
 	for i := range packed.back {

@@ -50,7 +50,8 @@ func (u *normUnit) compute(each func(pieces int), measure func()) {
 		each(len(u.progress))
 	}
 	u.summed = true
-	if measure(); forward {
+	measure()
+	if forward {
 		copy(n.of(u.table, planeShift), n.shift)
 		n.repeat(u.table, planeMean, planeShift)
 	} else {
@@ -119,7 +120,8 @@ func (u *normUnit) guess(x tensor.Maps, mean []float32) {
 
 // measure turns the sums of the pieces into the coefficients of channels [low, high), unless these are given.
 func (u *normUnit) measure(low, high int) {
-	switch u.addPieces(low, high); {
+	u.addPieces(low, high)
+	switch {
 	case u.n.given != nil:
 	case u.n.summing.form == formMoments:
 		u.normalise(low, high)

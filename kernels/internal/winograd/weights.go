@@ -99,7 +99,8 @@ func (g *gradient) run(p *threads.Pool, x, gy tensor.Maps, cuts []int, gw, gb []
 	batches := g.byBatches(p.Threads())
 	pieces := !batches && p.Threads() > 1 && g.byPieces(p.Threads())
 	g.cached = (batches || pieces) && g.chain < tileChain
-	switch g.divide(p.Threads()); {
+	g.divide(p.Threads())
+	switch {
 	case batches:
 		g.runBatches()
 	case pieces:

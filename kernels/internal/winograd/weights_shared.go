@@ -42,7 +42,8 @@ func (g *gradient) byPoints() bool {
 func (g *gradient) nextWave(pieces []piece) (wave, rest []piece) {
 	c, o := g.s.C, g.s.O
 	limit := min(max(g.pool.Threads()*waveFloats/(points*(c+o)), min(4*c*o/(c+o), 256)), g.BlockFloats)
-	if wave, _ = nextBlock(pieces, limit); g.byPoints() {
+	wave, _ = nextBlock(pieces, limit)
+	if g.byPoints() {
 		wave, _ = nextRun(wave)
 	}
 	return wave, pieces[len(wave):]
@@ -53,7 +54,8 @@ func (g *gradient) runWaves() {
 	most, kept := 0, 0
 	for rest := g.pieces; len(rest) > 0; {
 		w.pieces, rest = g.nextWave(rest)
-		if most = max(most, tilesOf(w.pieces)); len(rest) > 0 || g.byPoints() {
+		most = max(most, tilesOf(w.pieces))
+		if len(rest) > 0 || g.byPoints() {
 			kept = g.blocks() * g.blockFloats()
 		}
 	}

@@ -40,7 +40,8 @@ func (o Options) Check() error {
 		return errors.New("--threads is empty: want at least one number")
 	}
 	for i, n := range o.Threads {
-		if o.Step.Threads = n; i > 0 && n <= o.Threads[i-1] {
+		o.Step.Threads = n
+		if i > 0 && n <= o.Threads[i-1] {
 			return fmt.Errorf("--threads has %d after %d: want ascending numbers", n, o.Threads[i-1])
 		}
 		if err := o.Step.Check(); err != nil {
