@@ -16,6 +16,7 @@ import (
 	"convoy/internal/cluster/compute"
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/kernels"
@@ -142,13 +143,13 @@ func (w *Worker) prepare(ctx context.Context, id string, meter *stream.Meter) (*
 	return a, nil
 }
 
-// poolOf returns a pool with the given threads for a job, and a function that frees its work space.
-func (w *Worker) poolOf(id string, threads int) (pool *kernels.Pool, leave func()) {
-	if threads == w.pool.Threads() {
+// poolOf returns a pool of n threads for a job, and a function that frees its work space.
+func (w *Worker) poolOf(id string, n int) (pool *kernels.Pool, leave func()) {
+	if n == w.pool.Threads() {
 		return w.pool, w.pool.Reset
 	}
-	w.cfg.Log.Warn("memory is short, so fewer threads compute", zap.String("job", id), zap.Int("count", threads))
-	pool = kernels.NewPool(threads)
+	w.cfg.Log.Warn("memory is short, so fewer threads compute", zap.String("job", id), zap.Int("count", n))
+	pool = kernels.NewPool(n)
 	return pool, pool.Close
 }
 
@@ -172,7 +173,7 @@ func (w *Worker) budget(net *nn.Net, r job.Recipe) (models.Budget, error) {
 	if builtin {
 		w.turn.kept = max(w.turn.kept, need.Data)
 	}
-	return models.BudgetOf(net, r, w.cfg.Threads, memory), nil
+	return models.BudgetOf(net, r, threads.Usable(w.cfg.Threads), memory), nil
 }
 
 // updatesAhead reports whether updates should begin while gradients arrive. That copies the

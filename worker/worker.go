@@ -30,6 +30,7 @@ import (
 	"convoy/internal/cluster/metrics"
 	"convoy/internal/cluster/place"
 	"convoy/internal/cluster/state"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/system/coalesce"
 	"convoy/internal/system/host"
 	"convoy/job"
@@ -174,8 +175,8 @@ const stopLimit = 100 * time.Millisecond
 // network computes for many seconds between two looks at ctx. That ends later, and its
 // result is dropped.
 func (w *Worker) Run(ctx context.Context) error {
-	w.pool = kernels.NewPool(w.cfg.Threads)
-	statePool := kernels.NewPool(w.cfg.Threads) // for the machine, since pool may be busy
+	w.pool = kernels.NewPool(threads.Usable(w.cfg.Threads))
+	statePool := kernels.NewPool(w.pool.Threads()) // for the machine, since pool may be busy
 	w.machine.cfg.Runner = statePool
 	leave, err := w.listen()
 	if err != nil {

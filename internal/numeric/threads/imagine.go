@@ -15,6 +15,10 @@ func Cores() int {
 	return runtime.GOMAXPROCS(0)
 }
 
+// Usable returns how many of some threads can run at a time. More would only divide the work further,
+// and take turns.
+func Usable(threads int) int { return min(threads, Cores()) }
+
 // Imagine calls f as if the process had that many cores: Cores returns the number, and each new pool
 // of several threads is timed, as is each call of For. see gets the spans of each run and each call
 // of Teams, one at a time. They have no serial work before them. Work that a task divides again is

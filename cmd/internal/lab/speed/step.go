@@ -89,7 +89,7 @@ func Step(ctx context.Context, o StepOptions) (StepResult, error) {
 	if err != nil {
 		return StepResult{}, err
 	}
-	pool := kernels.NewPool(o.Threads)
+	pool := kernels.NewPool(threads.Usable(o.Threads)) // as in a worker
 	defer pool.Close()
 	s := newStepper(net, pool, o)
 	s.step() // all buffers grow
