@@ -44,7 +44,7 @@ import (
 type Config struct {
 	ID      string // one word, unique in the cluster
 	Cluster string
-	Threads int    // goroutines that compute; 0 means 1
+	Threads int    // goroutines that compute, at most one for each core; 0 means 1
 	Cache   string // folder for the examples and shards of data sets; empty keeps none on disk
 	// CacheBytes bounds the files in Cache; 0 keeps all.
 	CacheBytes int64

@@ -13,9 +13,14 @@ const CanImagine = true
 func systemThread() int { return unix.Gettid() }
 
 // clock returns the CPU time of the calling thread, so other work on the machine does not count.
-func clock() time.Duration {
+func clock() time.Duration { return read(unix.CLOCK_THREAD_CPUTIME_ID) }
+
+// otherThreads returns the CPU time of all other threads of the process.
+func otherThreads() time.Duration { return read(unix.CLOCK_PROCESS_CPUTIME_ID) - clock() }
+
+func read(id uintptr) time.Duration {
 	var t unix.Timespec
-	// Every Linux has this clock. A call that Go's scheduler knew of would keep its monitor busy.
-	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_THREAD_CPUTIME_ID, uintptr(unsafe.Pointer(&t)), 0)
+	// Every Linux has both clocks. A call that Go's scheduler knew of would keep its monitor busy.
+	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, id, uintptr(unsafe.Pointer(&t)), 0)
 	return time.Duration(t.Nano())
 }

@@ -13,3 +13,5 @@ var started = time.Now()
 
 // clock returns the time since the program began.
 func clock() time.Duration { return time.Since(started) }
+
+func otherThreads() time.Duration { return 0 }

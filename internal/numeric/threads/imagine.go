@@ -22,7 +22,7 @@ func Usable(threads int) int { return min(threads, Cores()) }
 // Imagine calls f as if the process had that many cores: Cores returns the number, and each new pool
 // of several threads is timed, as is each call of For. see gets the spans of each run and each call
 // of Teams, one at a time. They have no serial work before them. Work that a task divides again is
-// part of that task. Imagine returns the CPU time that tasks, timing and see have taken together.
+// part of that task. Imagine returns the CPU time that the spans, timing and see have taken together.
 //
 // It needs CanImagine, and changes the whole process. Its pools must not be used afterwards.
 func Imagine(cores int, see func([]Span), f func()) time.Duration {
@@ -46,6 +46,7 @@ type imagination struct {
 
 	lock   sync.Mutex
 	timing map[int]bool // the system's threads that are in a timed run
+	begun  int          // timed runs
 	spent  time.Duration
 }
 
@@ -54,16 +55,24 @@ type imagination struct {
 func (m *imagination) time(t *trace, f func()) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	thread, began := systemThread(), clock()
+	thread, began, others := systemThread(), clock(), otherThreads()
 	m.lock.Lock()
-	nested := m.timing[thread]
+	nested, only := m.timing[thread], len(m.timing) == 0
 	m.timing[thread] = true
+	if !nested {
+		m.begun++
+	}
+	number := m.begun
 	m.lock.Unlock()
 	defer func() {
 		m.lock.Lock()
 		defer m.lock.Unlock()
 		if !nested {
 			delete(m.timing, thread)
+			if only && number == m.begun && len(t.spans) > 0 { // otherwise they include another run's tasks
+				t.spans[0].Beside = max(otherThreads()-others, 0)
+				m.spent += t.spans[0].Beside
+			}
 			m.see(t.spans)
 			m.spent += clock() - began
 		}

@@ -28,6 +28,8 @@ type Span struct {
 
 	Teams int
 	Items [][]Span // of a call of Teams
+
+	Beside time.Duration // what other goroutines computed meanwhile; only Imagine measures it
 }
 
 // Time calls f, which uses the timed pool, and returns its spans. They cover all of the call.

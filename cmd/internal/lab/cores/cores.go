@@ -188,8 +188,8 @@ func (c *comparison) estimate(ctx context.Context, n int) (Estimate, error) {
 	var alone []time.Duration
 	var calls [][]threads.Span
 	err = c.turns(ctx, func() {
-		alone = append(alone, pool.Time(c.alone.Call)[0].Serial) // by the same clock
-		calls = append(calls, pool.Time(w.Call))
+		alone = append(alone, timed(pool, c.alone)[0].Serial) // by the same clock
+		calls = append(calls, timed(pool, w))
 	})
 	if err != nil {
 		return Estimate{}, err
@@ -199,6 +199,16 @@ func (c *comparison) estimate(ctx context.Context, n int) (Estimate, error) {
 	e := s.Estimate(n, median(alone))
 	e.BytesPerSecond, c.times = float64(w.Bytes)/s.Path.Seconds(), append(c.times, alone...)
 	return e, nil
+}
+
+// timed returns the spans of a call. It repeats a short one, since the other work has just filled the
+// caches. A real step follows one like itself.
+func timed(pool *threads.Pool, w speed.Work) []threads.Span {
+	begin := time.Now()
+	if spans := pool.Time(w.Call); time.Since(begin) > shortestCalls {
+		return spans
+	}
+	return pool.Time(w.Call)
 }
 
 // shortestCalls is how long a turn calls real threads at least, since they begin asleep.

@@ -82,8 +82,11 @@ func (s *Schedule) follow(spans []threads.Span) (path time.Duration, barriers in
 		if len(lengths) == 1 {
 			cause = Serial
 		}
-		path += longest
 		s.idle[Part{name, span.Job, cause}] += n*longest - sum
+		// Other goroutines take their share of the cores, and are serial work if they last longer.
+		length := max(longest+span.Beside/n, span.Beside)
+		s.idle[Part{Name: "other goroutines", Cause: Serial}] += n*(length-longest) - span.Beside
+		path, s.Work = path+length, s.Work+span.Beside
 		if len(lengths) > 1 && n > 1 {
 			path, barriers = path+barrier(span.Threads), barriers+1
 			s.idle[Part{Name: "all operators", Cause: Barriers}] += n * barrier(span.Threads)

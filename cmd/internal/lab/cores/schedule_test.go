@@ -44,3 +44,14 @@ func TestADisturbedTaskDoesNotCount(t *testing.T) {
 		t.Errorf("the tasks take %v, want the medians 3ms and 2ms", got)
 	}
 }
+
+func TestOtherGoroutinesAreOneMoreTask(t *testing.T) {
+	for beside, want := range map[time.Duration]time.Duration{2 * ms: 9 * ms, 20 * ms: 20 * ms} {
+		var s Schedule
+		span := run("a", 2, 0, 8*ms, 8*ms)
+		span.Beside = beside
+		if s.Add([]threads.Span{span}); s.Path != want+barrier(2) {
+			t.Errorf("beside %v the path is %v, want %v and a barrier", beside, s.Path, want)
+		}
+	}
+}

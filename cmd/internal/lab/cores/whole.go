@@ -28,7 +28,7 @@ type WholeResult struct {
 type WholePoint struct {
 	Threads     int          `json:"threads"`
 	Seconds     float64      `json:"seconds"`
-	Serial      float64      `json:"serial_seconds"` // of CPU time outside all tasks
+	Serial      float64      `json:"serial_seconds"` // of CPU time while no task runs
 	Idle        float64      `json:"idle_seconds"`   // in which the process waits for a disk or a timer
 	Estimated   Estimate     `json:"estimated"`
 	SerialParts []SerialPart `json:"serial_parts"`
@@ -42,8 +42,8 @@ var ErrNoWhole = errors.New("the estimate of a whole run needs Linux: leave out 
 type Run func(dir string) (model, digest string, err error)
 
 // MeasureWhole estimates the time of a run. It calls run on one core, once for one thread and once for
-// each number. All that is not a task of a pool or of a parallel loop counts as serial, even if it could
-// overlap with other work, and so does idle time.
+// each number. What other goroutines compute during the tasks of a pool or of a parallel loop counts as one
+// more task. All other work counts as serial, and so does idle time.
 //
 // It changes the whole process while it runs.
 func MeasureWhole(ctx context.Context, counts []int, run Run) (WholeResult, error) {

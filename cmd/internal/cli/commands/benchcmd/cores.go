@@ -36,7 +36,8 @@ delivers the traffic in the table, and that each thread has a whole core.
 With --data or another flag of ` + "`train`" + `, it estimates a whole run instead, from
 reading the images to writing the model (only on Linux). It trains the job on
 one core in a temporary folder, once for one thread and once for each of
---threads, by default 16. All that is not a timed task counts as serial.`,
+--threads, by default 16. Background work during timed tasks counts as one
+more task. All other time counts as serial.`,
 		Example: `  coordinator bench cores --model resnet18 --plot cores.svg
   coordinator bench cores --model mobilenet-v2 --batch 128 --threads 16,64 --only training -o json
   coordinator bench cores --data photos --pretrained`,

@@ -112,8 +112,8 @@ func printWhole(w io.Writer, r cores.WholeResult) error {
 		return cmp.Or(err, new(layout.Table).Print(w, rows))
 	}
 	return cmp.Or(
-		table(fmt.Sprintf("%s\nDigest %s.\n%s\nAll time outside tasks counts as serial, and so does idle time.\n", wholeConditions(r), r.Digest, barrierCost()), rows),
-		printLosses(w, last.Threads, last.Estimated), table("\nThe largest parts outside tasks:", parts))
+		table(fmt.Sprintf("%s\nDigest %s.\n%s\nAll time in which no task runs counts as serial.\n", wholeConditions(r), r.Digest, barrierCost()), rows),
+		printLosses(w, last.Threads, last.Estimated), table("\nThe largest parts that are not tasks, background work included:", parts))
 }
 
 func wholePicture(r cores.WholeResult) picture.Scaling {
