@@ -17,7 +17,9 @@ type grouping struct {
 const (
 	earlyFloats        = 128 << 10 // of the largest maps of the early images: half a second-level cache
 	minGroup, maxGroup = 8, 64
-	laneImages         = 16 // that the lanes compute at a time
+	// Reading more weights than any cache holds takes longer than fewProducts multiply-adds with each.
+	cachedParams, fewProducts = 16 << 20, 64
+	laneImages                = 16 // that the lanes compute at a time
 )
 
 // newGrouping returns the grouping for a network's chain and its number of parameters.
@@ -33,6 +35,13 @@ func newGrouping(c *chain, params int) grouping {
 			break
 		}
 		largest = max(largest, l.in.Len(), l.out.Len())
+	}
+	macs := 0
+	for _, l := range c.links {
+		macs += l.macs
+	}
+	if params > cachedParams && macs < fewProducts*params {
+		g.apart = minGroup
 	}
 	g.early = min(max(earlyFloats/largest, 1), maxGroup)
 	if _, ok := c.links[0].op.(*lanes); ok {

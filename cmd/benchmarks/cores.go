@@ -39,7 +39,7 @@ func manyCores(ctx context.Context, m *machine, model string) ([]row, error) {
 		return func() error {
 			var result lab.Result
 			// With one core, it measures no real threads.
-			command := fmt.Sprintf("env GOMAXPROCS=1 %s bench cores --model %s --batch %d --only %s --threads %s --seconds 4 -o json",
+			command := fmt.Sprintf("env GOMAXPROCS=1 %s bench cores --model %s --batch %d --only %s --threads %s --seconds 6 -o json",
 				coordinator, model, times*coresBatches[model], work, threads)
 			if _, err := call(ctx, &result, strings.Fields(command)...); err != nil {
 				return err
