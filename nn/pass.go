@@ -215,7 +215,7 @@ func (p *Pass) Gradient(params []float32, b Batch, grad []float32) Sums {
 	if nodes := p.nodesOf(b); nodes > 1 {
 		return p.nodes.compute(p, nodes, b, to)
 	}
-	p.run.final = b.Final
+	p.run.final, p.run.progress = b.Final, progress{}
 	return p.gradient(b, to)
 }
 
@@ -232,7 +232,7 @@ func (p *Pass) gradient(b Batch, grad target) Sums {
 	r.labels, r.losses, r.mixing.second = b.Labels, p.losses, b.Second
 	hits := p.forward(b.Images, b.Labels, p.losses, p.gy)
 	p.op.backward(r, kernels.Maps{}, kernels.Maps{}, kernels.Maps{V: p.gy, Pitch: p.net.Classes()}, kernels.Maps{}, false)
-	r.grad, r.progress, r.cuts, r.labels, r.losses, r.mixing.second = target{}, progress{}, nil, nil, nil, nil
+	r.grad, r.cuts, r.labels, r.losses, r.mixing.second = target{}, nil, nil, nil, nil
 	return p.sums(hits, b.Cuts)
 }
 

@@ -107,6 +107,7 @@ func (g *nodeGradient) item(team *Pass, i int) {
 	if len(n.batch.Labels) == 0 {
 		return
 	}
+	team.run.progress = progress{}
 	if g.batch.Final != nil {
 		team.run.progress = progress{g, n}
 	}
