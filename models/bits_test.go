@@ -68,6 +68,24 @@ func TestMobileNetworksHaveOneDigest(t *testing.T) {
 	}
 }
 
+// TestManyThreadsChangeNoBit: teams, and the finer division of operators, give the digest of one thread.
+func TestManyThreadsChangeNoBit(t *testing.T) {
+	skip.Long(t)
+	skip.Under(t, skip.Race|skip.Emulation, "computes for minutes there; nn and kernels test the same on small networks")
+	for name, side := range map[string]int{"lenet5": 32, "nin": 67, "googlenet": 32, "resnet20": 32, "densenet-d2l": 32, "efficientnet-b0": 64, "convnext-atto": 32} {
+		t.Run(name, func(t *testing.T) {
+			workers, initial := newWorkers(t, name, side, 1)
+			whole := [][2]int{{0, microBatches}}
+			want := threeSteps(workers, initial, whole, true)
+			for _, threads := range []int{7, 16, 64} {
+				if got := threeSteps([]*step{newStep(t, name, side, 13, threads)}, initial, whole, true); got != want {
+					t.Errorf("%d threads end at %s, one at %s", threads, got, want)
+				}
+			}
+		})
+	}
+}
+
 // newWorkers returns workers that compute steps of 13 examples, number i with i+1 threads,
 // and a model's first parameters.
 func newWorkers(t *testing.T, name string, side, n int) (workers []*step, initial []float32) {
