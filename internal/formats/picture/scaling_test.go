@@ -14,7 +14,7 @@ func TestScaling(t *testing.T) {
 		{Title: "speed-up", Ideal: Proportional, Series: []Series{{Points: []Point{{1, 0.25}, {16, 2}}}}},
 		{Title: "efficiency", Ideal: Complete, Series: []Series{{Points: []Point{{1, 25}}}}}, // one point spans no axis
 	}
-	picture := Scaling{"Scaling of nin", []string{"Use two."}, panels}
+	picture := Scaling{Title: "Scaling of nin", Lines: []string{"Use two."}, Panels: panels}
 	first, err := picture.Encode("svg")
 	if err != nil {
 		t.Fatal(err)
