@@ -395,6 +395,9 @@ func TestConvolutionOfNothing(t *testing.T) {
 // Many threads take different pieces of a sum, or share Winograd's transforms, in several waves.
 func TestWeightGradientsOnManyThreads(t *testing.T) {
 	skip.Under(t, skip.Emulation, "tasks are the same everywhere")
+	if Implementation() == "generic" {
+		t.Skip("computes for minutes without assembly, and tasks are the same everywhere")
+	}
 	for _, s := range []Conv{
 		squareConv(16, 40, 96, 1, 1, 0), squareConv(144, 30, 200, 1, 1, 0), squareConv(3, 61, 40, 7, 2, 3), squareConv(40, 7, 24, 1, 1, 0),
 		squareConv(16, 32, 16, 3, 1, 1), squareConv(72, 27, 40, 3, 1, 1), squareConv(256, 7, 128, 3, 1, 1), squareConv(24, 12, 40, 5, 1, 2),
