@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"convoy/internal/test/allocs"
+	"convoy/internal/test/skip"
 )
 
 // convolutions is a network with 9·width² parameters, and a few more.
@@ -61,6 +62,7 @@ func undivided(t *testing.T, net *Net, params []float32, b Batch, length int) ([
 // TestTeamsKeepTheBits: a pass goes from teams to one team and back as the size of a worker's node
 // changes, and its weights change in between.
 func TestTeamsKeepTheBits(t *testing.T) {
+	skip.Under(t, skip.Emulation, "teams are the same everywhere")
 	net := convolutions(t, 128, 24)
 	for _, threads := range []int{1, 2, 3, 7, 16} {
 		params, p := initial(net), net.NewPass(pool(t, threads))
@@ -79,6 +81,7 @@ func TestTeamsKeepTheBits(t *testing.T) {
 }
 
 func TestTeamsAllocateNothing(t *testing.T) {
+	skip.Under(t, skip.Emulation, "teams are the same everywhere")
 	net := convolutions(t, 128, 16)
 	params, b, p := initial(net), batchOf(net, 16, 4), net.NewPass(pool(t, 2))
 	grad := make([]float32, len(params))
@@ -90,6 +93,7 @@ func TestTeamsAllocateNothing(t *testing.T) {
 // TestTeamsStreamTheGradient: what Final reports has its last bits, rows of factors too, and Final may
 // use the pool.
 func TestTeamsStreamTheGradient(t *testing.T) {
+	skip.Under(t, skip.Emulation, "teams are the same everywhere")
 	net := build(t, Chain{
 		Conv{Out: 32, Kernel: 3, Pad: 1},
 		ReLU{},
@@ -128,6 +132,7 @@ func TestTeamsStreamTheGradient(t *testing.T) {
 }
 
 func TestTeamsEvaluateAsOneThreadDoes(t *testing.T) {
+	skip.Under(t, skip.Emulation, "teams are the same everywhere")
 	net := convolutions(t, 128, 16)
 	params, b := initial(net), batchOf(net, 37, 4)
 	want := net.NewPass(pool(t, 1)).Evaluate(params, b)
