@@ -60,7 +60,7 @@ func (s *Schedule) Add(spans []threads.Span) {
 // follow returns the length of a pool's or a team's spans, and their barriers.
 func (s *Schedule) follow(spans []threads.Span) (path time.Duration, barriers int) {
 	for _, span := range spans {
-		n, name := time.Duration(span.Threads), strings.TrimSpace(span.Name+" "+span.Phase)
+		n, name := time.Duration(span.Threads), cmp.Or(strings.TrimSpace(span.Name+" "+span.Phase), "start")
 		path, s.Work = path+span.Serial, s.Work+span.Serial
 		s.idle[Part{name, span.Job, Serial}] += (n - 1) * span.Serial
 		lengths, clocks, within := span.Tasks, make([]time.Duration, cmp.Or(span.Teams, span.Threads)), 0
