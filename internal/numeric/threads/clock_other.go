@@ -9,6 +9,8 @@ const CanImagine = false
 
 func systemThread() int { return 0 }
 
+func stalled(int) bool { return false }
+
 var started = time.Now()
 
 // clock returns the time since the program began.

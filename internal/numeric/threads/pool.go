@@ -59,7 +59,9 @@ type member struct {
 
 	team    atomic.Pointer[Pool] // while its pool works in teams: the one that it helps, or nil
 	between sleeper              // it waits for a run of that team
-	_       [floats.Alignment]byte
+
+	computesOn atomic.Int64 // the system's thread while it works in a run, else 0
+	_          [floats.Alignment]byte
 }
 
 type failure struct{ value any }
@@ -153,10 +155,14 @@ func (p *Pool) claim() {
 func (p *Pool) share(tasks int, j Job) {
 	p.job, p.tasks = j, int64(tasks)
 	p.next.Store(0)
+	p.members[0].compute()
 	p.gate.Store((p.gate.Load()>>gateShift+1)<<gateShift | gateOpen)
 	p.wake(tasks)
 	p.work(p.members[0])
 	p.shut()
+	if p.of == nil { // a team's leader goes on with its item
+		p.members[0].rest()
+	}
 	p.job = nil
 	if f := p.failed.Swap(nil); f != nil {
 		panic(f.value)
@@ -239,7 +245,9 @@ func (p *Pool) visit(m *member, seen *uint64) {
 		return
 	}
 	*seen = g >> gateShift
+	m.compute()
 	p.work(m)
+	m.rest()
 	if p.gate.Add(^uint64(0))&(gateOpen|gateInside) == 0 {
 		p.caller.wake()
 	}

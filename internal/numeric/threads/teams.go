@@ -46,8 +46,11 @@ func (p *Pool) Begin(name, phase string) {
 	switch {
 	case p.trace != nil:
 		p.trace.begin(p, name, phase)
-	case p.of != nil && p.of.spare.Load() > 0:
-		p.of.recruit(p)
+	case p.of != nil:
+		p.members[0].compute()
+		if p.of.spare.Load() > 0 {
+			p.of.recruit(p)
+		}
 	}
 }
 
@@ -119,6 +122,7 @@ func (c *crew) serve(m *member) {
 			c.lead(t, k)
 		}
 	}
+	m.rest()
 	var t *Pool
 	var seen uint64
 	news := func() bool {
