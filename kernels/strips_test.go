@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"convoy/internal/test/skip"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/test/kerneltest"
@@ -48,6 +49,44 @@ func (c sandwich) compute(p *Pool, strips bool) (results [][]float32) {
 	gscale, gshift := kerneltest.Stale(s.C), kerneltest.Stale(s.C)
 	first.Gradients(gscale, gshift)
 	return [][]float32{last.V, gw, gb, gx.V, gscale, gshift}
+}
+
+// TestFusedDepthwise has rows that are long enough for the fused loops of AVX2, and pieces that end
+// within them.
+func TestFusedDepthwise(t *testing.T) {
+	if !slices.Contains(isa.Available, isa.AVX2) {
+		t.Skip("only AVX2 has them")
+	}
+	skip.Under(t, skip.Bochs, "has no loops for AVX-512")
+	defer func(set isa.Set) { isa.Active = set }(isa.Active)
+	isa.Active = isa.AVX2
+	for i, c := range []struct{ channels, height, width, kernel, stride, pad int }{
+		{112, 40, 29, 3, 1, 1},
+		{32, 23, 97, 3, 1, 1},
+		{16, 12, 301, 5, 1, 2},
+		{48, 65, 67, 3, 2, 1},
+		{96, 66, 64, 5, 2, 2},
+		{64, 46, 50, 7, 1, 3},
+		{128, 70, 68, 1, 2, 0},
+		{48, 75, 91, 4, 3, 0},
+		{112, 46, 44, 3, 1, 3},
+		{48, 34, 65, 9, 1, 4}, {32, 23, 97, 3, 1, 1},
+	} {
+		s := Conv{
+			C: c.channels, O: c.channels, Groups: c.channels, H: c.height, W: c.width, KH: c.kernel, KW: c.kernel,
+			StrideH: c.stride, StrideW: c.stride, PadH: c.pad, PadW: c.pad,
+		}
+		both := sandwich{s: s, cuts: []int{0, 3, 7}, kind: []FusedKind{FusedReLU6, FusedReLU, FusedIdentity}[i%3], groups: i % 4 / 3 * 2}
+		if i == 10 {
+			both.gap = 4 // sweeps need whole lines, so nothing is fused
+		}
+		want := both.compute(newPool(t, 1), false)
+		for _, threads := range []int{1, 2, 3} {
+			for j, got := range both.compute(newPool(t, threads), true) {
+				kerneltest.SameBits(t, name([]any{c, threads, j}), got, want[j])
+			}
+		}
+	}
 }
 
 func TestStrips(t *testing.T) {

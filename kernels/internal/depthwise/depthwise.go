@@ -163,6 +163,7 @@ type Filtering struct {
 	a      depthwiseFilter
 	Table  []uintptr
 	narrow []float32 // for the outputs of a vector for which the maps have too few channels
+	tape   *tape     // if it is not nil, it gets the calls of the loops
 }
 
 // Attach makes the loops advance the prefetches of the thread that runs them. Call it before Filter.
@@ -250,7 +251,11 @@ func (d *Pass) vectors(f *Filtering, r *phaseRows, e *tensor.Epilogue, channel, 
 			}
 			a.in, a.out = unsafe.Pointer(&r.ring.v[q*d.in.strideW*r.ring.pitch+c]), unsafe.Pointer(&out[q*r.outPixel])
 			a.inTile, a.outSkip = uintptr(pixels*shape.stride)*a.inPixel, uintptr(4*(r.outRow-int(a.tiles)*pixels*r.outPixel))
-			shape.filter[pixels](a)
+			if f.tape != nil {
+				f.tape.filters = append(f.tape.filters, call[depthwiseFilter]{shape.filter[pixels], *a})
+			} else {
+				shape.filter[pixels](a)
+			}
 		}
 	}
 }

@@ -29,6 +29,7 @@ type callState struct {
 type job struct {
 	callState
 	layout
+	fusion
 
 	strips []strip
 	pieces []split.Summand // only for gw: each is one FMA chain for each weight
@@ -43,12 +44,15 @@ type job struct {
 type layout struct {
 	blocks        split.Partition // divides the channels, in units of 16
 	rows          int             // the most rows in a strip
+	pitch         int             // of a ring with all channels of a block
 	inRing, xRing RowRing
+	rings         int // of each kind: one, or one for each 16 channels if the loops are fused
 	inRows        extent
 	inStride      int
-	// The lengths of the tables of lines, and of the narrow outputs.
-	lines, xLines, narrow int
-	scratch               int // floats of all this memory
+	// The lengths of the tables of lines, of the narrow outputs, and of the outputs of fused loops.
+	lines, xLines, narrow, stage int
+	tables                       int // of the length lines
+	scratch                      int // floats of all this memory
 }
 
 // A strip is some rows of the convolution's output, or the steps of backward-data if gw is
@@ -91,7 +95,7 @@ func (j *job) run(call callState) {
 		}
 		j.runUnits(0, len(j.strips))
 	}
-	j.callState = callState{}
+	j.callState, j.fusion = callState{}, fusion{}
 }
 
 // divide chooses the blocks of channels and the height of the strips.
@@ -109,6 +113,9 @@ func (j *job) divide() {
 		}
 	}
 	j.rows = min(max(stripFloats/(row*j.blockChannels()), 1), s.OutH(), split.Even(j.n*s.OutH(), j.tasks()).Parts)
+	if j.fusion = j.fuse(row); j.fused() {
+		j.rows = 1
+	}
 }
 
 // blocksFor returns how many blocks of channels give all threads an even share of small maps.
@@ -154,6 +161,7 @@ func (j *job) layOut() {
 	if pitch%64 == 0 {
 		pitch = OddPitch(pitch)
 	}
+	j.pitch, j.rings, j.tables, j.stage = pitch, 1, 1, 0
 	in, columns, width := strided{s.OutH(), s.OutW(), 1, 1}, extent{0, 1}, s.OutW()
 	j.inRows, j.xRing, j.lines, j.xLines, j.narrow = extent{0, 1}, RowRing{}, j.rows, 0, 0
 	if d := j.pass; d != nil {
@@ -161,6 +169,10 @@ func (j *job) layOut() {
 		width = max(width, split.Even(d.Out.W, d.Out.strideW).Parts)
 		steps := j.rows + max(d.steps()-s.OutH(), 0)
 		j.lines, j.narrow = j.inRows.length(steps, in.strideH)*s.KW, steps*width*tensor.VectorGroup
+		if j.fused() {
+			pitch, j.rings, j.tables = tensor.VectorGroup, s.C/tensor.VectorGroup, 1+len(d.Phases)
+			j.stage = steps * d.Out.strideH * d.Out.W * pitch
+		}
 	}
 	j.inStride = in.strideH
 	j.inRing = NewRowRing(in.h, in.W, columns.low, columns.length(width, in.strideW), j.inRows.length(j.rows, in.strideH), pitch)
@@ -168,7 +180,7 @@ func (j *job) layOut() {
 		rows := (j.rows-1)*s.StrideH + s.KH
 		j.xRing, j.xLines = NewRowRing(s.H, s.W, -s.PadW, (s.OutW()-1)*s.StrideW+s.KW, rows, pitch), rows*s.KW
 	}
-	j.scratch = OffsetFloats(j.lines) + OffsetFloats(j.xLines) + j.inRing.Floats() + j.xRing.Floats() + j.narrow + j.sampleFloats()
+	j.scratch = OffsetFloats(j.tables*j.lines) + OffsetFloats(j.xLines) + j.rings*(j.inRing.Floats()+j.xRing.Floats()) + j.stage + j.narrow + j.sampleFloats()
 	j.pool.Reserve(j.scratch)
 }
 
@@ -193,6 +205,7 @@ type taskState struct {
 	channel, channels int
 	ins, xs           RowRing
 	xTable            []uintptr
+	staged            []float32
 	Filtering
 	sums   depthwiseSums
 	unused [tensor.VectorGroup]float32 // takes the sums of the bias from all loops but one
@@ -206,15 +219,16 @@ func (j *job) begin(th *threads.Thread, block int) (*taskState, []float32) {
 	t.channels, t.ahead.loop = min(16*j.blocks.From(block+1), j.s.C)-t.channel, loops.Active().fetchPixels
 	t.Attach(th)
 	t.ahead.lines, t.sums.fetch = strips.LineFetchOf(th), t.a.fetch
-	t.Table, scratch = TakeOffsets(scratch, j.lines)
+	t.Table, scratch = TakeOffsets(scratch, j.tables*j.lines)
 	t.xTable, scratch = TakeOffsets(scratch, j.xLines)
+	t.staged, scratch = scratch[:j.stage], scratch[j.stage:]
 	t.narrow = scratch[:j.narrow]
 	return t, scratch[j.narrow:]
 }
 
 func (j *job) Do(th *threads.Thread, task int) {
 	t, scratch := j.begin(th, task%j.blocks.Parts)
-	t.xs.Begin(t.ins.Begin(scratch))
+	t.xs.beginAll(t.ins.beginAll(scratch, j.rings), j.rings)
 	first, end := j.first+j.ranges.From(task/j.blocks.Parts), j.first+j.ranges.From(task/j.blocks.Parts+1)
 	if j.gw != nil {
 		first, end = j.starts[first], j.starts[end]
@@ -225,14 +239,14 @@ func (j *job) Do(th *threads.Thread, task int) {
 		if i+1 < end {
 			t.lookAhead(s, &j.strips[i+1])
 		}
-		t.ins.load(t, &j.in, j.inBand(s))
-		if j.gw != nil {
-			t.xs.load(t, &j.x, j.xBand(s))
-			t.addProducts(s, i == j.starts[s.piece])
+		if begins := j.gw != nil && i == j.starts[s.piece]; j.fused() {
+			t.fuseStrip(s, begins)
+		} else {
+			t.compute(s, begins)
 		}
-		if steps := j.steps(s); steps.low < steps.high {
-			t.compute(steps)
-		}
+	}
+	if t.tape != nil {
+		t.tape.forget()
 	}
 	*t = taskState{}
 }
@@ -275,40 +289,65 @@ func (t *taskState) lookAhead(s, next *strip) {
 		if read.V != nil && t.x.V != nil && &read.V[0] == &t.x.V[0] {
 			read = tensor.Maps{}
 		}
-		add(t.outBand(t.steps(next)), t.pass.Out.h, t.pass.Out.W, t.out.Maps, read)
+		out := t.out.Maps
+		if t.fused() { // its stores go past the cache
+			out = tensor.Maps{}
+		}
+		add(t.outBand(t.steps(next)), t.pass.Out.h, t.pass.Out.W, out, read)
 	}
 }
 
 // burstVectors is about how many vectors of outputs are computed between two bursts of prefetches.
 const burstVectors = 64
 
-// compute computes some steps of the pass, and reports them.
-func (t *taskState) compute(steps band) {
-	d := t.pass
-	pixel, pixels := t.outBand(steps).pixels(d.Out.h, d.Out.W)
-	out := t.out.From(pixel).Window(t.channel)
-	if !t.Add && !d.reachesAll() {
-		for q := range pixels {
+// compute computes a strip, one loop after the other. begins says that it is the first of its piece.
+func (t *taskState) compute(s *strip, begins bool) {
+	t.ins.load(t, &t.in, t.inBand(s))
+	if t.gw != nil {
+		t.xs.load(t, &t.x, t.xBand(s))
+		t.addProducts(s, begins, t.channels)
+	}
+	steps := t.steps(s)
+	done := t.outputs(steps)
+	if done.Pixels == 0 {
+		return
+	}
+	out := t.out.From(done.Pixel).Window(t.channel)
+	if !t.Add && !t.pass.reachesAll() {
+		for q := range done.Pixels {
 			clear(out.From(q).V[:t.channels])
 		}
 	}
-	for i := range d.Phases {
-		p := &d.Phases[i]
-		n := min(steps.high, p.v.N) - steps.low
-		if n <= 0 {
-			continue
-		}
-		rows := d.Locate(&t.Filtering, p, &t.ins, steps.low, n, out)
-		some := t.channels // unless there are bursts
-		if t.ahead.n > 0 {
-			some = 16 * max(burstVectors/(n*p.h.N), 1)
-		}
-		for c := 0; c < t.channels; c += some {
-			d.Filter(&t.Filtering, &rows, &t.Epilogue, t.channel+c, c, min(some, t.channels-c))
-			t.ahead.step()
-		}
+	for i := range t.pass.Phases {
+		t.filter(&t.pass.Phases[i], steps, out, t.channels)
 	}
-	t.out.Finished(t.th, strips.Strip{Pixel: pixel, Pixels: pixels, Channel: t.channel, Channels: t.channels})
+	t.out.Finished(t.th, done)
+}
+
+// outputs returns what some steps write.
+func (t *taskState) outputs(steps band) strips.Strip {
+	if steps.low >= steps.high {
+		return strips.Strip{}
+	}
+	pixel, pixels := t.outBand(steps).pixels(t.pass.Out.h, t.pass.Out.W)
+	return strips.Strip{Pixel: pixel, Pixels: pixels, Channel: t.channel, Channels: t.channels}
+}
+
+// filter computes some steps of a phase, for the task's first channels.
+func (t *taskState) filter(p *phase, steps band, out tensor.Maps, channels int) {
+	n := min(steps.high, p.v.N) - steps.low
+	if n <= 0 {
+		return
+	}
+	rows := t.pass.Locate(&t.Filtering, p, &t.ins, steps.low, n, out)
+	some := channels // unless there are bursts
+	if t.ahead.n > 0 {
+		some = 16 * max(burstVectors/(n*p.h.N), 1)
+	}
+	for c := 0; c < channels; c += some {
+		t.pass.Filter(&t.Filtering, &rows, &t.Epilogue, t.channel+c, c, min(some, channels-c))
+		t.ahead.step()
+	}
 }
 
 // A sampleJob computes the samples of the forward pass's sink. A task has some of them in one block.
@@ -319,7 +358,7 @@ func (j *job) sampleFloats() int {
 	if len(j.out.Samples) == 0 {
 		return 0
 	}
-	return tensor.Round16((j.s.KH+2)*j.s.KW*j.inRing.pitch) + tensor.VectorGroup
+	return tensor.Round16((j.s.KH+2)*j.s.KW*j.pitch) + tensor.VectorGroup
 }
 
 func (sj *sampleJob) Do(th *threads.Thread, task int) {
@@ -331,7 +370,7 @@ func (sj *sampleJob) Do(th *threads.Thread, task int) {
 		row := pixel / d.Out.W
 		step := strip{band: band{row / d.Out.h, row % d.Out.h, row%d.Out.h + 1}}
 		p.h.N, p.h.First = 1, pixel%d.Out.W*s.StrideW-s.PadW
-		t.ins = NewRowRing(s.H, s.W, p.h.First, s.KW, s.KH, j.inRing.pitch)
+		t.ins = NewRowRing(s.H, s.W, p.h.First, s.KW, s.KH, j.pitch)
 		t.ins.Begin(scratch)
 		t.ins.load(t, &j.in, j.xBand(&step))
 		rows := d.Locate(&t.Filtering, &p, &t.ins, step.low, 1, j.out.From(pixel).Window(t.channel))

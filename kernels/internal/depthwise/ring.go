@@ -1,6 +1,7 @@
 package depthwise
 
 import (
+	"iter"
 	"unsafe"
 
 	"convoy/internal/numeric/floats"
@@ -46,20 +47,39 @@ func (r *RowRing) Begin(scratch []float32) []float32 {
 	return scratch[len(r.v):]
 }
 
+// beginAll makes n rings, one behind the other, of which r is the first.
+func (r *RowRing) beginAll(scratch []float32, n int) []float32 {
+	for i := n - 1; i >= 0; i-- {
+		r.Begin(scratch[i*r.Floats():])
+	}
+	return scratch[n*r.Floats():]
+}
+
 // Row returns the pixels of row h, without the zeros around them.
 func (r *RowRing) Row(h int) tensor.Maps {
 	return tensor.Maps{V: r.v, Pitch: r.pitch}.From(r.slot(h % r.rows))
 }
 
-// load brings the rows of b into the ring. Within an example, neither end of the rows may go back.
+// load brings the rows of b into the ring.
 func (r *RowRing) load(t *taskState, from *strips.Input, b band) {
-	if b.example != r.example {
-		r.example, r.end = b.example, 0
-	}
-	for r.end = max(r.end, b.low); r.end < min(b.high, r.height) && r.inside > 0; r.end++ {
-		pixel := (b.example*r.height+r.end)*r.width + max(r.left, 0)
-		from.Load(t.th, r.Row(r.end), strips.Strip{Pixel: pixel, Pixels: r.inside, Channel: t.channel, Channels: t.channels})
+	for row, pixel := range r.missing(b) {
+		from.Load(t.th, row, strips.Strip{Pixel: pixel, Pixels: r.inside, Channel: t.channel, Channels: t.channels})
 		t.ahead.step()
+	}
+}
+
+// missing yields the rows of b that the ring lacks, each with its first pixel in the maps. The caller
+// must load them. Within an example, neither end of the rows may go back.
+func (r *RowRing) missing(b band) iter.Seq2[tensor.Maps, int] {
+	return func(yield func(tensor.Maps, int) bool) {
+		if b.example != r.example {
+			r.example, r.end = b.example, 0
+		}
+		for r.end = max(r.end, b.low); r.end < min(b.high, r.height) && r.inside > 0; r.end++ {
+			if !yield(r.Row(r.end), (b.example*r.height+r.end)*r.width+max(r.left, 0)) {
+				return
+			}
+		}
 	}
 }
 

@@ -47,8 +47,9 @@ func (j *job) cutPieces() {
 	}
 }
 
-// addProducts continues the chains of a strip's piece, or begins them.
-func (t *taskState) addProducts(strip *strip, begins bool) {
+// addProducts continues the chains of a strip's piece, or begins them. It calls the loops for the task's
+// first channels.
+func (t *taskState) addProducts(strip *strip, begins bool, channels int) {
 	s, a, lanes := t.s, &t.sums, loops.Active().lanes
 	taps, rows, shape := s.KH*s.KW, strip.high-strip.low, loops.Active().lineShape(s.KW, s.StrideW, true)
 	sums := t.pieceSums(strip.piece)[t.channel*(taps+1):]
@@ -62,13 +63,17 @@ func (t *taskState) addProducts(strip *strip, begins bool) {
 	a.xPixel, a.gyPixel = uintptr(4*shape.step*t.xs.pitch), uintptr(4*t.ins.pitch)
 	a.xBack, a.linesRow = uintptr(shape.stride-shape.columns)*a.xPixel, unsafe.Sizeof(a.rows)*uintptr(s.StrideH*shape.lines)
 	groups := split.NewTiling(s.KH*shape.lines, shape.mostLines)
-	for c := 0; c < t.channels; c += lanes {
+	for c := 0; c < channels; c += lanes {
 		a.x, a.gy = unsafe.Pointer(&t.xs.v[c]), unsafe.Pointer(&t.ins.v[c])
 		a.bias = unsafe.Pointer(&sums[c*(taps+1)+taps*lanes])
 		for i := range groups.Parts {
 			line, n := groups.Part(i)
 			a.lines, a.sums = unsafe.Pointer(&t.xTable[line]), unsafe.Pointer(&sums[c*(taps+1)+line*shape.columns*lanes])
-			shape.sums[n](a)
+			if t.tape != nil {
+				t.tape.sums = append(t.tape.sums, call[depthwiseSums]{shape.sums[n], *a})
+			} else {
+				shape.sums[n](a)
+			}
 			a.bias = unsafe.Pointer(&t.unused)
 		}
 		if c%16 == 0 {

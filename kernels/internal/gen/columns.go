@@ -45,6 +45,7 @@ type columnKernel struct {
 	*fusedKernel
 	operands                      string
 	summing                       bool
+	moves                         bool // it stores the summed operand to y, past the cache
 	body                          func(g rowGroup)
 	maps, pitches                 map[rune]ptr
 	coefficients, plane, p, count ptr
@@ -54,6 +55,7 @@ type columnKernel struct {
 	row                           int  // in its group
 	d                             vec  // x − mean
 	ahead                         lineFetcher
+	pinned                        map[mem]vec // coefficients and sums that stay in registers
 }
 
 // A rowGroup is successive rows that are computed together, each with its own registers. They share
@@ -81,9 +83,8 @@ func (k *columnKernel) emit() {
 	k.plane, k.p, k.d = k.argument(offsetOf("columns.plane")), k.pointer(), k.vector()
 	if k.summing {
 		k.sums = k.pointer()
-	} else if strings.Contains(k.operands, "g") && !k.arm() {
-		k.threePlanes = k.pointer()
-		k.line("LEAQ %v, %s", mem{base: k.plane, index: k.plane, scale: 2}, k.threePlanes)
+	} else {
+		k.loadThreePlanes()
 	}
 	k.single = k.target.name != "avx2" || !k.fusedActivation.long() && !k.summing || len(k.freePointers) < len(k.operands)
 	if !k.single {
@@ -101,6 +102,14 @@ func (k *columnKernel) emit() {
 		k.unrolledAs(rows, 2, func() { k.rows(2) }, func(int) { k.rows(1) }, func(int) {})
 	}
 	k.ahead.finish()
+}
+
+// loadThreePlanes sets threePlanes, if the loop needs it.
+func (k *columnKernel) loadThreePlanes() {
+	if strings.Contains(k.operands, "g") && !k.arm() {
+		k.threePlanes = k.pointer()
+		k.line("LEAQ %v, %s", mem{base: k.plane, index: k.plane, scale: 2}, k.threePlanes)
+	}
 }
 
 // rows computes a group of n rows, and advances to the next.
@@ -151,22 +160,32 @@ func (k *columnKernel) iteration(n int) {
 	}
 	g := make(rowGroup, n*cacheLine/k.bytes())
 	for i := range g {
-		row := *k
-		row.fusedKernel, row.row, row.offset, row.d = k.virtual(i), i%n, i/n*k.bytes(), virtual(k.d, i)
-		g[i] = &row
-	}
-	var free []vec
-	for v := range vec(k.vectors) {
-		if v != k.nought && !slices.Contains(slices.Collect(maps.Values(k.kept)), v) {
-			free = append(free, v)
-		}
+		g[i] = k.virtualRow(i, i%n, i/n*k.bytes())
 	}
 	if k.fusedActivation.long() {
 		n = len(g)
 	}
 	for part := range slices.Chunk(g, n) {
-		k.allocated(free, k.p, func() { k.body(part) })
+		k.allocated(k.spare(), k.p, func() { k.body(part) })
 	}
+}
+
+// virtualRow returns copy i of k, with virtual registers, for one vector of a row.
+func (k *columnKernel) virtualRow(i, row, offset int) *columnKernel {
+	c := *k
+	c.fusedKernel, c.row, c.offset, c.d = k.virtual(i), row, offset, virtual(k.d, i)
+	return &c
+}
+
+// spare returns the registers that hold nothing from one iteration to the next.
+func (k *columnKernel) spare() (free []vec) {
+	held := slices.Concat([]vec{k.nought}, slices.Collect(maps.Values(k.kept)), slices.Collect(maps.Values(k.pinned)))
+	for v := range vec(k.vectors) {
+		if !slices.Contains(held, v) {
+			free = append(free, v)
+		}
+	}
+	return free
 }
 
 func (k *columnKernel) operand(o rune) mem { return k.inRow(k.maps[o], o, k.row, k.offset) }
@@ -202,8 +221,17 @@ func (k *columnKernel) withCoefficient(op string, plane int, d, x vec, registers
 		k.line("%s %v, %s, %s", op, k.inPlane(k.coefficients, plane), k.reg(x), k.reg(d))
 		return
 	}
-	k.load(k.t[0], k.inPlane(k.coefficients, plane))
-	registers(d, x, k.t[0])
+	registers(d, x, k.fromPlane(k.coefficients, plane))
+}
+
+// fromPlane returns a register with the present vector of a plane: its own, or t[0].
+func (k *columnKernel) fromPlane(base ptr, plane int) vec {
+	m := k.inPlane(base, plane)
+	if v, ok := k.pinned[m]; ok {
+		return v
+	}
+	k.load(k.t[0], m)
+	return k.t[0]
 }
 
 // affine computes u = FMA(d, a, b), with a and b from two planes that follow each other.
@@ -212,9 +240,13 @@ func (k *columnKernel) affine(plane int) {
 		k.load(k.u, k.inPlane(k.coefficients, plane+1))
 		k.withCoefficient("VFMADD231PS", plane, k.u, k.d, k.fma)
 	} else {
-		k.load(k.t[0], k.inPlane(k.coefficients, plane))
-		k.load(k.u, k.inPlane(k.coefficients, plane+1))
-		k.fma(k.u, k.d, k.t[0])
+		factor := k.fromPlane(k.coefficients, plane)
+		if v, ok := k.pinned[k.inPlane(k.coefficients, plane+1)]; ok {
+			k.copy(k.u, v)
+		} else {
+			k.load(k.u, k.inPlane(k.coefficients, plane+1))
+		}
+		k.fma(k.u, k.d, factor)
 	}
 	if _, ok := k.maps['z']; ok {
 		k.addMem(k.u, k.u, k.operand('z'), k.t[0])
@@ -224,6 +256,9 @@ func (k *columnKernel) affine(plane int) {
 // difference computes d.
 func (k *columnKernel) difference() {
 	k.load(k.d, k.operand('x'))
+	if k.moves && !strings.Contains(k.operands, "g") {
+		k.storeStream(k.d, k.operand('y'))
+	}
 	k.withCoefficient("VSUBPS", 0, k.d, k.d, k.subv)
 }
 
@@ -243,6 +278,11 @@ func (g rowGroup) sum(v func(k *columnKernel) vec) {
 		return
 	}
 	k, s := g[0], g[0].t[0]
+	if sum, ok := k.pinned[k.inPlane(k.sums, 0)]; ok {
+		k.addv(sum, v(k), sum)
+		k.fma(k.pinned[k.inPlane(k.sums, 1)], v(k), k.d)
+		return
+	}
 	k.addMem(s, v(k), k.inPlane(k.sums, 0), s)
 	for _, row := range g[1:] {
 		k.addv(s, v(row), s)
@@ -277,6 +317,10 @@ func (g rowGroup) slope() {
 		if k.fusedActivation.backward != nil {
 			k.affine(1)
 			k.fusedActivation.backward(k.fusedKernel)
+		}
+		if k.moves {
+			k.storeStream(k.g, k.operand('y'))
+		} else if k.fusedActivation.backward != nil {
 			k.store(k.g, k.operand('g'))
 		}
 	})

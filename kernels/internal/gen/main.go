@@ -32,6 +32,7 @@ var groups = []group{
 	{"pooling", "internal/pooling", "loops", poolings},
 	{"lrn", "internal/norm", "lrnLoops", normalisations},
 	{"columns", "internal/norm", "columnLoops", columnLoops},
+	{"sweeps", "internal/norm", "sweepLoops", sweepLoops},
 	{"pixels", "internal/norm", "pixelLoops", pixelLoops},
 	{"copies", "internal/elementwise", "copyLoops", copies},
 	{"peak", ".", "peaks", peaks},
@@ -77,7 +78,7 @@ func write(arch string) error {
 	}
 	for folder, entries := range tables {
 		text := "package " + path.Base(path.Join("kernels", folder)) + "\nimport (\n"
-		for _, name := range []string{"elementwise", "gemm", "isa", "simd"} {
+		for _, name := range []string{"elementwise", "gemm", "isa", "simd", "strips"} {
 			if strings.Contains(entries, name+".") {
 				text += "\"convoy/kernels/internal/" + name + "\"\n"
 			}

@@ -7,6 +7,7 @@ package norm
 import (
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/simd"
+	"convoy/kernels/internal/strips"
 )
 
 func init() {
@@ -94,6 +95,14 @@ func init() {
 	columnLoops[isa.AVX2][formSlopeOfSum][8] = isa.Typed[columns](simd.ColumnSlopeOfSumHardSwishAVX2)
 	columnLoops[isa.AVX2][formInput][0] = isa.Typed[columns](simd.ColumnInputAVX2)
 	columnLoops[isa.AVX2][formInputAdded][0] = isa.Typed[columns](simd.ColumnInputAddedAVX2)
+	sweepLoops[isa.AVX2][formValue][0] = isa.Typed[strips.Sweep](simd.SweepValueAVX2)
+	sweepLoops[isa.AVX2][formValue][1] = isa.Typed[strips.Sweep](simd.SweepValueReLUAVX2)
+	sweepLoops[isa.AVX2][formValue][2] = isa.Typed[strips.Sweep](simd.SweepValueReLU6AVX2)
+	sweepLoops[isa.AVX2][formInput][0] = isa.Typed[strips.Sweep](simd.SweepInputAVX2)
+	sweepLoops[isa.AVX2][formMoments][0] = isa.Typed[strips.Sweep](simd.SweepMomentsAVX2)
+	sweepLoops[isa.AVX2][formSlope][0] = isa.Typed[strips.Sweep](simd.SweepSlopeAVX2)
+	sweepLoops[isa.AVX2][formSlope][1] = isa.Typed[strips.Sweep](simd.SweepSlopeReLUAVX2)
+	sweepLoops[isa.AVX2][formSlope][2] = isa.Typed[strips.Sweep](simd.SweepSlopeReLU6AVX2)
 	pixelLoops[isa.AVX512].normalisePixels = isa.Typed[pixelRows](simd.NormalisePixelsAVX512)
 	pixelLoops[isa.AVX512].differentiatePixels = isa.Typed[pixelRows](simd.DifferentiatePixelsAVX512)
 	pixelLoops[isa.AVX2].normalisePixels = isa.Typed[pixelRows](simd.NormalisePixelsAVX2)

@@ -1,6 +1,7 @@
 package norm
 
 import (
+	"iter"
 	"slices"
 	"sort"
 	"sync/atomic"
@@ -25,6 +26,7 @@ type span struct {
 type progress struct {
 	front  atomic.Int64 // its first pixels that are finished; the whole rows among them are summed
 	values atomic.Int64 // that were reported
+	swept  int          // the end of the last strip whose sweeps sum it
 }
 
 // place sets the span's pixels and makes room for its sums.
@@ -112,20 +114,42 @@ func (*stripPass) Begin() {}
 // Finished sums a strip immediately if it continues its piece. Otherwise the thread that completes
 // the piece sums it. Either way a piece is summed in the order of its pixels.
 func (p *stripPass) Finished(th *threads.Thread, s strips.Strip) {
-	for spans, end := p.from(s.Pixel), s.Pixel+s.Pixels; s.Pixel < end; {
-		u := spans[0]
-		i := (s.Pixel - u.low) / p.piece
-		first := u.low + i*p.piece
-		size := min(p.piece, u.high-first)
-		low, high := s.Pixel-first, min(end-first, size)
-		if s.Channels == p.c && u.progress[i].front.Load() == int64(low) {
-			p.advance(th, u, i, high)
+	for q := range p.parts(s.Pixel, s.Pixels) {
+		at := &q.span.progress[q.piece]
+		switch continues := s.Channels == p.c && at.front.Load() == int64(q.low); {
+		case continues && at.swept == q.high:
+			at.front.Store(int64(q.high))
+		case continues:
+			p.advance(th, q.span, q.piece, q.high)
 		}
-		if u.progress[i].values.Add(int64((high-low)*s.Channels)) == int64(size*p.c) {
-			p.advance(th, u, i, size)
+		// On amd64, an atomic operation also completes the sweeps' stores past the cache.
+		if at.values.Add(int64((q.high-q.low)*s.Channels)) == int64(q.size*p.c) {
+			p.advance(th, q.span, q.piece, q.size)
 		}
-		if s.Pixel = first + high; s.Pixel == u.high {
-			spans = spans[1:]
+	}
+}
+
+// A part is the pixels of a strip that lie in one piece.
+type part struct {
+	span               *span
+	piece, first, size int // its index in the span, its first pixel and its length
+	low, high          int // counted from first
+}
+
+// parts cuts some pixels where pieces end.
+func (p *stripPass) parts(pixel, pixels int) iter.Seq[part] {
+	return func(yield func(part) bool) {
+		for spans, end := p.from(pixel), pixel+pixels; pixel < end; {
+			q := part{span: spans[0], piece: (pixel - spans[0].low) / p.piece}
+			q.first = q.span.low + q.piece*p.piece
+			q.size = min(p.piece, q.span.high-q.first)
+			q.low, q.high = pixel-q.first, min(end-q.first, q.size)
+			if !yield(q) {
+				return
+			}
+			if pixel = q.first + q.high; pixel == q.span.high {
+				spans = spans[1:]
+			}
 		}
 	}
 }

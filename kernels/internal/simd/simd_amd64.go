@@ -529,6 +529,30 @@ func ColumnInputAVX2(a unsafe.Pointer)
 func ColumnInputAddedAVX2(a unsafe.Pointer)
 
 //go:noescape
+func SweepValueAVX2(s unsafe.Pointer)
+
+//go:noescape
+func SweepValueReLUAVX2(s unsafe.Pointer)
+
+//go:noescape
+func SweepValueReLU6AVX2(s unsafe.Pointer)
+
+//go:noescape
+func SweepInputAVX2(s unsafe.Pointer)
+
+//go:noescape
+func SweepMomentsAVX2(s unsafe.Pointer)
+
+//go:noescape
+func SweepSlopeAVX2(s unsafe.Pointer)
+
+//go:noescape
+func SweepSlopeReLUAVX2(s unsafe.Pointer)
+
+//go:noescape
+func SweepSlopeReLU6AVX2(s unsafe.Pointer)
+
+//go:noescape
 func NormalisePixelsAVX512(a unsafe.Pointer)
 
 //go:noescape
