@@ -71,7 +71,7 @@ type packJob struct {
 }
 
 // sharedParams is how many parameters a layer has at least if several threads pack it.
-const sharedParams = 1 << 15
+const sharedParams = 1 << 16
 
 func (j *packJob) pack(list []linkPacker, r *run) {
 	n, total := r.pool.Threads(), 0
