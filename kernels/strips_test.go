@@ -70,7 +70,8 @@ func TestFusedDepthwise(t *testing.T) {
 		{128, 70, 68, 1, 2, 0},
 		{48, 75, 91, 4, 3, 0},
 		{112, 46, 44, 3, 1, 3},
-		{48, 34, 65, 9, 1, 4}, {32, 23, 97, 3, 1, 1},
+		{48, 34, 65, 9, 1, 4},
+		{32, 23, 97, 3, 1, 1},
 	} {
 		s := Conv{
 			C: c.channels, O: c.channels, Groups: c.channels, H: c.height, W: c.width, KH: c.kernel, KW: c.kernel,

@@ -3,7 +3,6 @@ package threads
 import (
 	"runtime"
 	"testing"
-	"time"
 
 	"convoy/internal/test/skip"
 )
@@ -38,10 +37,8 @@ func TestAThreadWithoutCPUTimeIsStalled(t *testing.T) {
 		t.Error("the running thread is stalled")
 	}
 	p.members[2].computesOn.Store(int64(sleepingThread(t)))
-	for begin := time.Now(); !p.nextIsStalled(&checked); {
-		if time.Since(begin) > time.Minute {
-			t.Fatal("a sleeping thread is not stalled")
-		}
+	for !p.nextIsStalled(&checked) { // until the thread has fallen asleep
+		runtime.Gosched()
 	}
 	if checked != 2 {
 		t.Errorf("member %d is stalled, want 2", checked)

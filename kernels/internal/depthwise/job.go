@@ -113,7 +113,8 @@ func (j *job) divide() {
 		}
 	}
 	j.rows = min(max(stripFloats/(row*j.blockChannels()), 1), s.OutH(), split.Even(j.n*s.OutH(), j.tasks()).Parts)
-	if j.fusion = j.fuse(row); j.fused() {
+	j.fusion = j.fuse(row)
+	if j.fused() {
 		j.rows = 1
 	}
 }

@@ -59,7 +59,8 @@ func (p *stripPass) Sweeps(th *threads.Thread, list []strips.Sweep, local []floa
 			continue
 		}
 		sums := tensor.Plane(q.span.pieces, q.piece, 2*p.plane)
-		if at.swept = q.high; q.low == 0 {
+		at.swept = q.high
+		if q.low == 0 {
 			clear(sums)
 		}
 		for i := range min(p.pixels, high-low) {
