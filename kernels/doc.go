@@ -1,6 +1,6 @@
 // Package kernels computes the layers of convolutional networks on float32: convolution and
 // fully connected layers in all three directions (forward, backward-data and
-// backward-weights), pooling, activations, normalisation, dropout, the losses and the
+// backward-weights), attention, pooling, activations, normalisation, dropout, the losses and the
 // optimizer's update. Feature maps are NHWC (Maps). At the front of a network with few
 // channels, the lanes of the vectors hold 16 images (Lanes). Weights and their gradients are
 // in PyTorch's order.
@@ -34,6 +34,7 @@
 //	winograd     F(4×4,3×3) and F(2×2,5×5)
 //	lanes        16 images in the lanes of the vectors
 //	linear       fully connected layers
+//	attention    scaled dot-product attention
 //	norm         normalisations and gates, with their residual sums and activations
 //	pooling      max and average pooling
 //	elementwise  activations, dropout, copies and the optimizers' updates

@@ -42,6 +42,7 @@ var groups = []group{
 	{"sparse", "internal/gemm", "sparseLoops", sparse},
 	{"lanes", "internal/lanes", "loops", lanes},
 	{"depthwise", "internal/depthwise", "loops", depthwise},
+	{"softmax", "internal/attention", "softmaxLoops", softmaxLoops},
 }
 
 func main() {

@@ -2240,3 +2240,15 @@ func Depthwise7Stride2Tile8AVX2(a unsafe.Pointer)
 
 //go:noescape
 func Depthwise7Stride2Sums1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func SoftmaxAVX512(a unsafe.Pointer)
+
+//go:noescape
+func SoftmaxGradientAVX512(a unsafe.Pointer)
+
+//go:noescape
+func SoftmaxAVX2(a unsafe.Pointer)
+
+//go:noescape
+func SoftmaxGradientAVX2(a unsafe.Pointer)

@@ -857,3 +857,9 @@ func Depthwise7Stride2Sums2NEON(a unsafe.Pointer)
 
 //go:noescape
 func Depthwise7Stride2Sums3NEON(a unsafe.Pointer)
+
+//go:noescape
+func SoftmaxNEON(a unsafe.Pointer)
+
+//go:noescape
+func SoftmaxGradientNEON(a unsafe.Pointer)
