@@ -43,6 +43,8 @@ var pinnedLayers = []struct {
 	{nn.GroupNorm{Groups: 1}, "70d8d2b1d596", "c7ae4bdb74e3"},
 	{nn.LayerNorm{}, "dd1df97ce743", "d0f0b53fb5da"},
 	{nn.LayerScale{Initial: 0.5}, "697a56177767", "ccb983970c64"},
+	{nn.Attention{Heads: 1}, "0d91e3d767d7", "9d017e980969"},
+	{nn.PositionEmbedding{Side: 3}, "30dc112392e9", "c4f0f08f0896"},
 	{nn.Multiply{Factor: 0.3}, "dea3135ccabc", "60df0f7f5a09"},
 	{nn.ReLU{}, "78cf144e9f00", "57c8f06d7683"},
 	{nn.LeakyReLU{Slope: 0.2}, "4de2b4a019e9", "35004e49ca11"},
@@ -65,9 +67,13 @@ var pinnedLayers = []struct {
 }
 
 var (
-	denseLayer = nn.Block{Layers: nn.Chain{nn.BatchNorm{}, nn.ReLU{}, nn.Conv{Out: 16, Kernel: 1}}}
-	depthwise  = nn.Conv{Out: channels, Kernel: 3, Pad: 1, Groups: channels}
-	inverted   = nn.Residual{Layers: nn.Chain{stem, nn.BatchNorm{}, nn.ReLU6{}, depthwise, nn.BatchNorm{}, nn.ReLU6{}, stem, nn.BatchNorm{}}}
+	denseLayer  = nn.Block{Layers: nn.Chain{nn.BatchNorm{}, nn.ReLU{}, nn.Conv{Out: 16, Kernel: 1}}}
+	depthwise   = nn.Conv{Out: channels, Kernel: 3, Pad: 1, Groups: channels}
+	inverted    = nn.Residual{Layers: nn.Chain{stem, nn.BatchNorm{}, nn.ReLU6{}, depthwise, nn.BatchNorm{}, nn.ReLU6{}, stem, nn.BatchNorm{}}}
+	transformer = nn.Chain{
+		nn.Residual{Layers: nn.Chain{nn.LayerNorm{}, nn.Attention{Heads: 2}, nn.LayerScale{Initial: 0.5}}},
+		nn.Residual{Layers: nn.Chain{nn.LayerNorm{}, nn.Conv{Out: 48, Kernel: 1}, nn.GELU{}, nn.Conv{Out: 32, Kernel: 1}, nn.LayerScale{Initial: 0.5}}},
+	}
 )
 
 // pinnedNetworks has the algorithms of convolutions, and the layers that need a certain place.
@@ -88,6 +94,7 @@ var pinnedNetworks = []struct {
 	{"whole input", "", nn.Chain{stem, nn.Conv{Out: 17, Kernel: 4}, head}, "b85399d6ca81", "82884d192b15"},
 	{"linear", "", nn.Chain{nn.Flatten{}, nn.Linear{Out: 35}, nn.ReLU{}, nn.Linear{Out: 17}}, "cb3153f26657", "8cf01d2c3d32"},
 	{"ReLU6", "", nn.Chain{stem, nn.Multiply{Factor: 4}, nn.ReLU6{}, head}, "a3494b496fca", "8bc2f6bd57df"}, // reaches 6
+	{"DINOv2", "", nn.Chain{nn.Conv{Out: 32, Kernel: 1}, nn.PositionEmbedding{Side: 5}, transformer, nn.LayerNorm{}, nn.TokenPool{}, nn.Linear{Out: 3}}, "8da811e2d601", "fc88131e3833"},
 	{"whiten", "", nn.Chain{nn.Whiten{Kernel: 2}, head}, "b0b18ca26d90", "f5c9bba3038e"},
 	{"auxiliary", "", nn.Chain{stem, nn.Auxiliary{Chain: head, Weight: 0.3}, head}, "385b80f19bd8", "86dbe2c0e78b"},
 	{"RBF", "", nn.Chain{stem, nn.GlobalAvgPool{}, nn.RBF{Out: 3, Codes: slices.Collect(slices.Chunk(uniform(3*channels, 1), channels)), Trainable: true}}, "7e97505dc009", "c850fb1a697a"},

@@ -123,7 +123,8 @@ func TestInit(t *testing.T) {
 	for _, name := range Names() {
 		_, err := Of(job.Recipe{Model: name, Init: job.InitHe})
 		own := name == "lenet5" || name == "lenet5-codes" || name == "alexnet-2012" || strings.HasPrefix(name, "vgg") ||
-			strings.HasPrefix(name, "mobilenet") || strings.HasPrefix(name, "convnext") || name == "efficientnet-b0" ||
+			strings.HasPrefix(name, "mobilenet") || strings.HasPrefix(name, "convnext") || strings.HasPrefix(name, "dinov2") ||
+			name == "efficientnet-b0" ||
 			slices.Contains(strings.Fields("resnet18 resnet34 resnet50 resnet20 resnet32 resnet56 densenet121"), name)
 		if refused := err != nil && strings.Contains(err.Error(), "leave out model.init"); refused != own {
 			t.Errorf("%s with he: %v", name, err)

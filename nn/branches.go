@@ -17,6 +17,11 @@ func (Branches) kind() string     { return "branches" }
 func (Branches) composite()       {}
 
 func (l Branches) bind(b *binder, in Shape) (operator, error) {
+	return l.concatenate(b, in, func(i int, bind func() error) error { return b.within(strconv.Itoa(i), bind) })
+}
+
+// concatenate binds the branches. within calls bind with the name of branch i.
+func (l Branches) concatenate(b *binder, in Shape, within func(i int, bind func() error) error) (operator, error) {
 	if len(l) == 0 {
 		return nil, fmt.Errorf("layer %s (%s): give it at least one branch", b.name(), l)
 	}
@@ -26,7 +31,7 @@ func (l Branches) bind(b *binder, in Shape) (operator, error) {
 	for i, c := range l {
 		b.below, b.field = below, field
 		var chain *chain
-		err := b.within(strconv.Itoa(i), func() (err error) { chain, err = c.chain(b, in); return err })
+		err := within(i, func() (err error) { chain, err = c.chain(b, in); return err })
 		if err != nil {
 			return nil, err
 		}

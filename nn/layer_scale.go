@@ -19,6 +19,7 @@ type LayerScale struct {
 	// OfBlock names the tensor after the Residual around the layer, as in timm's ConvNeXt:
 	// i.gamma instead of i.j.gamma.
 	OfBlock bool
+	Tensor  string // another name for the tensor
 }
 
 const defaultLayerScale = 1e-6
@@ -42,7 +43,7 @@ func (l LayerScale) bind(b *binder, in Shape) (operator, error) {
 	return &layerScale{
 		channelwise: newChannelwise(in, 1, kernels.FusedActivation{}),
 		gradients:   kernels.NewNormalisation(kernels.Norm{C: in.C, Pixels: in.pixels()}),
-		gamma:       b.param("gamma", gradient.Scale, initializer{scale: float64(cmp.Or(l.Initial, defaultLayerScale))}, in.C),
+		gamma:       b.param(cmp.Or(l.Tensor, "gamma"), gradient.Scale, initializer{scale: float64(cmp.Or(l.Initial, defaultLayerScale))}, in.C),
 	}, nil
 }
 

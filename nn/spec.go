@@ -17,7 +17,7 @@ var forms = []form{
 	batchNormForm, groupNormForm, geluForm, siluForm, leakyReLUForm, relu6Form, multiplyForm,
 	blockForm, residualForm, widenForm, denseForm, whitenForm,
 	hardSwishForm, hardSigmoidForm, squeezeExciteForm, stochasticDepthForm,
-	layerNormForm, layerScaleForm,
+	layerNormForm, layerScaleForm, attentionForm, positionEmbeddingForm, tokenPoolForm,
 }
 
 // A Spec is a layer as a job file writes it: a type, and attributes with names.

@@ -17,7 +17,7 @@ var All = []Model{
 	leNetBN, vgg11BN, vgg13BN, vgg16BN, vgg19BN,
 	resNet18, resNet34, resNet50, resNet20, resNet32, resNet56, bookResNet18, denseNet121, bookDenseNet, mobileNetV2,
 	mobileNetV3Small, mobileNetV3Large, mobileNetV4Small, mobileNetV4Medium, efficientNetB0,
-	convNeXtAtto, convNeXtTiny,
+	convNeXtAtto, convNeXtTiny, dinoV2Small, dinoV2Base,
 }
 
 // Find returns the model with a name.
