@@ -3,7 +3,10 @@ package models
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
+	"strconv"
+	"strings"
 
 	"convoy/kernels"
 	"convoy/nn"
@@ -19,6 +22,9 @@ const (
 // Build binds the model to images of a shape. If they are too small, the error names the
 // layer that has no input left, and the smallest square that works.
 func (m Model) Build(classes int, in nn.Shape, o nn.Options) (*nn.Net, error) {
+	if err := m.checkPatches(in); err != nil {
+		return nil, err
+	}
 	layers := m.Layers(classes)
 	net, err := nn.Build(layers, in, o)
 	if tooSmall(err) {
@@ -33,6 +39,23 @@ func (m Model) Build(classes int, in nn.Shape, o nn.Options) (*nn.Net, error) {
 		return nil, fmt.Errorf("it has %d parameters, at most %d can be trained: take fewer channels", net.NumParams(), maxParams)
 	}
 	return net, nil
+}
+
+// checkPatches refuses images whose last rows or columns the model would not see.
+func (m Model) checkPatches(in nn.Shape) error {
+	p := m.Patch
+	if p == 0 || in.H%p == 0 && in.W%p == 0 {
+		return nil
+	}
+	size := func(round int) string {
+		h, w := max(p, (in.H+round)/p*p), max(p, (in.W+round)/p*p)
+		if h == w {
+			return strconv.Itoa(h)
+		}
+		return fmt.Sprintf("%dx%d", h, w)
+	}
+	return fmt.Errorf("images of %d×%d do not divide into patches of %d×%[3]d: resize them to a multiple of %[3]d, such as %s",
+		in.H, in.W, p, strings.Join(slices.Compact([]string{size(0), size(p - 1)}), " or "))
 }
 
 func tooSmall(err error) bool { return errors.As(err, new(kernels.TooSmall)) }

@@ -1,6 +1,7 @@
 package weights
 
 import (
+	"strings"
 	"testing"
 
 	"convoy/checkpoint"
@@ -43,6 +44,34 @@ func TestTorchvisionsMobileNetV3(t *testing.T) {
 			if v := l.tensor("running_var"); v != nil && (l.name != "blocks.2.1.bn3" || v.values[39] != c.variance) {
 				t.Errorf("%s gives %s the variance %v, want blocks.2.1.bn3 with %v", from.name, l.name, v.values[39], c.variance)
 			}
+		}
+	}
+}
+
+// Transformers names DINOv2's layers in one way in its files and in another in a state_dict, and
+// adds a prefix if the network has a classifier.
+func TestTransformersDINOv2(t *testing.T) {
+	m, err := models.Lookup("dinov2-small")
+	if err != nil {
+		t.Fatal(err)
+	}
+	target, _ := sketch(m)
+	target.sketched = false // so the plan lists every layer
+	inMemory := strings.NewReplacer("attention.query", "q_proj", "attention.key", "k_proj", "attention.value", "v_proj", "output.dense", "o_proj")
+	for prefix, spell := range map[string]func(string) string{"": strings.Clone, "dinov2.": strings.Clone, "module.dinov2.": inMemory.Replace} {
+		given := []checkpoint.Unread{{Name: prefix + "embeddings.mask_token", Dims: []int{1, 384}}} // these need no values
+		for _, x := range target.net.Tensors() {
+			if !strings.HasPrefix(x.Name, "classifier.") {
+				x.Name = prefix + spell(x.Name)
+			}
+			given = append(given, checkpoint.Unread{Name: x.Name, Dims: x.Dims})
+		}
+		p, err := planOf(target, part{file: layersIn(checkpoint.Weights{Unread: given})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if lines := p.lines(p.file); len(lines) > 0 || p.how != matchedByName {
+			t.Errorf("prefix %q: matched by %s: %q", prefix, p.how, lines)
 		}
 	}
 }

@@ -87,17 +87,17 @@ func (s *Source) normalisation(p *plan, seen inputs, model, order string) (in jo
 	case seen.deviation > 0.6 && seen.deviation < 2 && centred:
 		return job.Input{Normalize: job.NormalizeImageNet}, shown + "inputs with about its mean and deviation"
 	case p.ofPublishedNetwork(model):
-		return job.Input{Normalize: job.NormalizeImageNet}, "because timm and torchvision train this network with it: set it if the weights had another"
+		return job.Input{Normalize: job.NormalizeImageNet}, "because this network is published with it: set it if the weights had another"
 	}
 	return job.Input{Normalize: job.NormalizeUnit}, "because the weights do not say how they were trained: set it if that was another"
 }
 
-// ofPublishedNetwork reports whether the weights are for colour images, and for one of timm's networks
+// ofPublishedNetwork reports whether the weights are for colour images, and for a published network
 // that keeps no statistics of its inputs, such as ConvNeXt.
 func (p *plan) ofPublishedNetwork(model string) bool {
 	m, _ := zoo.Find(model)
 	first := p.taken[p.layers[0]]
-	return m.Names.Timm != "" && first != nil && len(first.dims()) == 4 && first.dims()[1] == 3 &&
+	return cmp.Or(m.Names.Timm, m.Names.Transformers) != "" && first != nil && len(first.dims()) == 4 && first.dims()[1] == 3 &&
 		!slices.ContainsFunc(p.layers, func(l *layer) bool { return l.tensor("running_var") != nil })
 }
 

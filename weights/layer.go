@@ -36,8 +36,9 @@ type array struct {
 
 func (a array) len() int { return gradient.Tensor{Dims: a.dims}.Len() }
 
-// counter is a tensor of PyTorch's batch normalisation that no result depends on.
-const counter = "num_batches_tracked"
+// inert are the tensors that no result depends on: the counter of PyTorch's batch normalisation,
+// and the token that hides patches in DINOv2's pretraining.
+var inert = []string{"num_batches_tracked", "mask_token"}
 
 // split separates the name of a layer from that of its tensor.
 func split(name string) (layer, tensor string) {
@@ -50,7 +51,7 @@ func layersIn(w checkpoint.Weights) (layers []*layer) {
 	named := map[string]*layer{}
 	add := func(full string, a array) {
 		var name string
-		if name, a.name = split(full); a.name == counter {
+		if name, a.name = split(full); slices.Contains(inert, a.name) {
 			return
 		}
 		if a.name == "layer_scale" && len(a.dims) == 3 && a.len() == a.dims[0] { // as torchvision has it

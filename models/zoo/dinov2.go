@@ -10,8 +10,14 @@ import (
 // vision transformers ViT-S/14 and ViT-B/14 of table 17. Names and initial weights are those of
 // Transformers' Dinov2ForImageClassification.
 var (
-	dinoV2Small = dinoV2{width: 384, heads: 6, blocks: 12}.model("small")
-	dinoV2Base  = dinoV2{width: 768, heads: 12, blocks: 12}.model("base")
+	dinoV2Small = dinoV2{width: 384, heads: 6, blocks: 12}.model("small", Pin{
+		Repository: "facebook/dinov2-small", Commit: "ed25f3a31f01632728cabb09d1542f84ab7b0056", Licence: "apache-2.0",
+		SHA256: "ae1e99fcefd534ed978cdeb8326f08030c96e28b7a81ffcbc98a857c84d14be1",
+	})
+	dinoV2Base = dinoV2{width: 768, heads: 12, blocks: 12}.model("base", Pin{
+		Repository: "facebook/dinov2-base", Commit: "f9e44c814b77203eaa57a6bdbbd535f21ede1415", Licence: "apache-2.0",
+		SHA256: "d73036b56966966d07975d696bde331762f37297e2f095de8cea0040c3aa0841",
+	})
 )
 
 type dinoV2 struct{ width, heads, blocks int }
@@ -19,15 +25,27 @@ type dinoV2 struct{ width, heads, blocks int }
 // A patch has a side of dinoPatch pixels. The positions were trained on images of 518 pixels.
 const dinoPatch, dinoSide = 14, 518 / 14
 
-func (d dinoV2) model(size string) Model {
+func (d dinoV2) model(size string, pin Pin) Model {
 	return Model{
 		Name:     "dinov2-" + size,
 		Doc:      fmt.Sprintf("DINOv2 (2023), a vision transformer with %d channels, as in Transformers; 224×224 images", d.width),
 		Defaults: Defaults{LR: 0.02, Momentum: 0.9, ClipNorm: 1, Schedule: "cosine", Init: "auto", Normalize: "dataset"},
 		Input:    imageNet,
+		Patch:    dinoPatch,
+		Names:    transformersDINOv2,
 		Layers:   d.layers,
-	}
+	}.published("", fmt.Sprintf("dinov2 (width %d, %d blocks, %d heads)", d.width, d.blocks, d.heads), pin)
 }
+
+// transformersDINOv2 reads a network with a classifier, and the state_dict of Transformers 5, whose
+// attention has other names than in its files.
+var transformersDINOv2 = Names{Marker: `encoder\.layer\.0\.layer_scale1$`, Renames: []Rename{
+	{`(^|\.)dinov2\.`, "$1"},
+	{`\.q_proj$`, ".attention.query"},
+	{`\.k_proj$`, ".attention.key"},
+	{`\.v_proj$`, ".attention.value"},
+	{`\.o_proj$`, ".output.dense"},
+}}
 
 func (d dinoV2) layers(classes int) nn.Chain {
 	var blocks nn.Chain

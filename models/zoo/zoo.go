@@ -36,6 +36,7 @@ type Model struct {
 	Doc    string                     // one line
 	Layers func(classes int) nn.Chain // the network for a number of classes
 	Input  nn.Shape                   // the size in the paper; others can work too
+	Patch  int                        // the sides of images must be multiples of it; 0 if any size will do
 
 	// Low and High are what the pixel values 0 and 255 become, if the paper defines a
 	// range. Smaller images then get a border of pixel value 0 up to the size of Input.
@@ -92,7 +93,7 @@ func batchNormalised(lr, clip float32) Defaults {
 // to every file, since it may load a file into another network than the one it was made for.
 type Names struct {
 	// Timm is the network's architecture in timm's config.json. Transformers describes it as
-	// Transformers' config.json does: type, block, depths and widths. Each is "" unless that
+	// Transformers' config.json does, in the words of package hub. Each is "" unless that
 	// network computes the same as this one.
 	Timm, Transformers string
 	// Sections says that torchvision names the numbered layers features.N and classifier.N.

@@ -183,26 +183,6 @@ func (m *Model) timm(ctx context.Context, c *Config, all map[string]any) error {
 	return nil
 }
 
-// transformers reads the files of a model of Transformers. A key that is missing has the value
-// that Transformers gives it.
-func (m *Model) transformers(ctx context.Context, c *Config, all map[string]any) error {
-	if kind := textOf(all["model_type"]); kind != "resnet" {
-		c.Architecture = "Transformers' " + kind
-		return nil
-	}
-	net := struct {
-		Block  string `json:"layer_type"`
-		Depths []int  `json:"depths"`
-		Widths []int  `json:"hidden_sizes"`
-	}{"bottleneck", []int{3, 4, 6, 3}, []int{256, 512, 1024, 2048}}
-	if err := m.decode(ctx, configFile, &net); err != nil {
-		return err
-	}
-	c.Architecture = fmt.Sprintf("resnet %s %v %v", net.Block, net.Depths, net.Widths)
-	c.account(inTransformers, all)
-	return m.preprocessing(ctx, c)
-}
-
 // fit adds the settings that bring a photo to the network's size. A zero value is not stated.
 func (c *Config) fit(height, width int, fit string, cropPct float64, filter string) {
 	size := strconv.Itoa(height)

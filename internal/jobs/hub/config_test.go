@@ -22,6 +22,7 @@ func folderOf(t *testing.T, files ...string) string {
 func TestConfig(t *testing.T) {
 	const (
 		resNet   = `{"model_type": "resnet"}`
+		dinov2   = `{"model_type": "dinov2", "image_size": 518, `
 		imageNet = `"image_mean": [0.485, 0.456, 0.406], "image_std": [0.229, 0.224, 0.225]`
 		timm     = "resize=32 fit=crop crop_pct=0.9 filter=bicubic normalize=custom mean=[0.5, 0.5, 0.5] std=[0.25, 0.25, 0.25]"
 	)
@@ -49,6 +50,14 @@ func TestConfig(t *testing.T) {
 		{resNet, `{"size": {"shortest_edge": 232}, "do_center_crop": true, "crop_size": 224, "resample": 2}`, "resnet50", "resize=224 fit=crop crop_pct=0.96551 filter=bilinear crop_rounding=down"},
 		{resNet, `{"size": {"height": 96, "width": 64}, "do_normalize": false}`, "resnet50", "resize=96x64 fit=squash normalize=custom mean=[0] std=[1]"},
 		{resNet, `{"image_processor_type": "DeiTImageProcessorFast", "size": 256}`, "resnet50", "resize=224 fit=squash crop_pct=0.875 filter=bicubic crop_rounding=down"},
+		{dinov2 + `"hidden_size": 384, "num_attention_heads": 6}`, `{"image_processor_type": "BitImageProcessor", "size": {"shortest_edge": 256}, ` + imageNet + "}", "dinov2-small", "resize=224 fit=crop crop_pct=0.875 filter=bicubic crop_rounding=down normalize=imagenet"},
+		{dinov2 + `"architectures": ["Dinov2ForImageClassification"], "mlp_ratio": 4.0, "drop_path_rate": 0.1}`, "{}", "dinov2-base", ""},
+		{dinov2 + `"hidden_size": 384}`, "{}", "", ""},
+		{dinov2 + `"use_swiglu_ffn": true}`, "{}", "", ""},
+		{dinov2 + `"hidden_act": "gelu_new"}`, "{}", "", ""},
+		{dinov2 + `"layer_norm_eps": 1e-5}`, "{}", "", ""},
+		{`{"model_type": "dinov2"}`, "{}", "", ""}, // its positions are for 224 pixels
+		{`{"model_type": "dinov2_with_registers", "image_size": 518}`, "{}", "", ""},
 		{`{"model_type": "resnet", "auto_map": {"AutoModel": "own.Net"}}`, "{}", "", ""},
 		{resNet, `{"do_rescale": false, "image_mean": [127.5], "image_std": [51]}`, "resnet50", "normalize=custom mean=[0.5] std=[0.2]"},
 	} {

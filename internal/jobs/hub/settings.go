@@ -13,10 +13,11 @@ type place int
 const (
 	inTimm         place = 1 << iota // timm's config.json, and its pretrained_cfg
 	inArguments                      // its model_args
-	inTransformers                   // Transformers' config.json
-	inPreprocessor                   // its preprocessor_config.json
+	inResNet                         // Transformers' config.json of a ResNet
+	inDINOv2                         // and of a DINOv2
+	inPreprocessor                   // Transformers' preprocessor_config.json
 
-	inConfig = inTimm | inTransformers // Transformers saves timm's models with the keys of both
+	inConfig = inTimm | inResNet | inDINOv2 // Transformers saves timm's models with the keys of both
 )
 
 // An effect is what a setting does to a model's scores.
@@ -33,12 +34,27 @@ const (
 )
 
 // settings has the keys that timm 1.0 and Transformers 4 and 5 write for the supported networks.
+// The first row with a key applies.
 var settings = []struct {
 	in     place
 	effect effect
 	keys   string
 	values string // that Convoy supports
 }{
+	{inDINOv2, obeyed, "hidden_size num_hidden_layers num_attention_heads", ""},
+	{inDINOv2, onNetwork, "architectures", `[Dinov2Model] [Dinov2Backbone] [Dinov2ForImageClassification]
+		[FlaxDinov2Model] [FlaxDinov2ForImageClassification]`},
+	{inDINOv2, onNetwork, "image_size", "518"},
+	{inDINOv2, onNetwork, "patch_size", "14"},
+	{inDINOv2, onNetwork, "mlp_ratio", "4"},
+	{inDINOv2, onNetwork, "hidden_act", "gelu gelu_python"},
+	{inDINOv2, onNetwork, "layer_norm_eps", "1e-06"},
+	{inDINOv2, onNetwork, "qkv_bias", "true"},
+	{inDINOv2, onNetwork, "use_swiglu_ffn", "false"},
+	{inDINOv2, onNetwork, "num_register_tokens", "0"},
+	{inDINOv2, harmless, `hidden_dropout_prob attention_probs_dropout_prob drop_path_rate layerscale_value use_mask_token head_dim
+		apply_layernorm reshape_hidden_states`, ""},
+
 	{inConfig, obeyed, "architecture model_type id2label label2id label_names label_descriptions labels classes", ""},
 	{inConfig, onOutput, "problem_type", "single_label_classification " + multiLabel},
 	{inConfig, onOutput, "label_offset", "0"},
@@ -62,10 +78,10 @@ var settings = []struct {
 	{inArguments, harmless, `num_classes in_chans img_size drop_rate drop_path_rate drop_block_rate drop_connect_rate proj_drop_rate
 		bn_momentum zero_init_last head_init_scale memory_efficient scriptable exportable no_jit`, ""},
 
-	{inTransformers, obeyed, "layer_type depths hidden_sizes", ""},
-	{inTransformers, onNetwork, "embedding_size", "64"},
-	{inTransformers, onNetwork, "hidden_act", "relu"},
-	{inTransformers, onNetwork, "downsample_in_first_stage downsample_in_bottleneck", "false"},
+	{inResNet, obeyed, "layer_type depths hidden_sizes", ""},
+	{inResNet, onNetwork, "embedding_size", "64"},
+	{inResNet, onNetwork, "hidden_act", "relu"},
+	{inResNet, onNetwork, "downsample_in_first_stage downsample_in_bottleneck", "false"},
 
 	{inPreprocessor, obeyed, `image_processor_type feature_extractor_type do_resize size default_to_square resample crop_pct
 		do_center_crop crop_size do_rescale rescale_factor do_normalize image_mean image_std`, ""},

@@ -216,7 +216,7 @@ func (g *given) contradiction(f *job.File) error {
 		if strings.HasPrefix(g.config.Architecture, "tf_") {
 			cause = ", because timm's tf_ networks pad their maps asymmetrically"
 		}
-		return fmt.Errorf("%s has the architecture %s, which Convoy does not have%s: choose weights of timm's %s, or of Transformers' ResNet-18, 34 or 50",
+		return fmt.Errorf("%s has the architecture %s, which Convoy does not have%s: choose weights of timm's %s, of Transformers' ResNet-18, 34 or 50, or of facebook/dinov2-small or dinov2-base",
 			g.model.Name, g.config.Architecture, cause, strings.Join(hub.Architectures(), ", "))
 	case f.NamesModel() && f.Model != model:
 		return fmt.Errorf("%s has weights of %s, but the job's model is %s: choose model %[2]s, or other weights", g.model.Name, model, f.Model)
