@@ -21,7 +21,13 @@ type Network struct {
 // Network gives the named model of f all of its weights, with the source's own classifier. f needs
 // input.resize. Without input.normalize the weights decide it, as in Load. Unlike Load, Network
 // leaves no layer random and adapts none.
-func (s *Source) Network(f job.File) (n Network, err error) {
+func (s *Source) Network(f job.File) (Network, error) { return s.network(f, false) }
+
+// Backbone is Network for callers that need only features. If the source has no classifier, the
+// network gets one of zeros with two classes.
+func (s *Source) Backbone(f job.File) (Network, error) { return s.network(f, true) }
+
+func (s *Source) network(f job.File, backbone bool) (n Network, err error) {
 	if err := s.check(); err != nil {
 		return n, err
 	}
@@ -39,24 +45,31 @@ func (s *Source) Network(f job.File) (n Network, err error) {
 	if err != nil {
 		return n, err
 	}
-	first, head := p.paired[t.layers[0]], p.paired[t.layers[len(t.layers)-1]]
-	if first == nil || head == nil {
-		return n, errors.New("the weights have no classifier: fine-tune them with `coordinator train --weights`")
-	}
-	if head.dims()[0] == 1 {
+	last, classes := t.layers[len(t.layers)-1], t.net.Classes()
+	first, head := p.paired[t.layers[0]], p.paired[last]
+	var optional []string
+	switch {
+	case first == nil || head == nil && !backbone:
+		return n, errors.New("the weights have no classifier: fine-tune them with `coordinator train --weights`, or take their features with `coordinator model embed`")
+	case head == nil:
+		optional, n.Notes = []string{last.name}, []string{"the weights have no classifier, so the last layer is an untrained one for two classes"}
+	case head.dims()[0] == 1:
 		return n, errors.New("the classifier has one output, and Convoy needs at least two classes: fine-tune the weights with `coordinator train --weights`")
+	default:
+		classes = head.dims()[0]
 	}
 	channels := first.dims()[1]
-	if n.Notes, err = s.suit(&f, p, channels); err != nil {
+	notes, err := s.suit(&f, p, channels)
+	if err != nil {
 		return n, err
 	}
-	if n.Recipe, err = publishedRecipe(f, channels, head.dims()[0]); err != nil {
+	if n.Recipe, err = publishedRecipe(f, channels, classes); err != nil {
 		return n, err
 	}
-	if n.Params, err = wholly(n.Recipe, p.part); err != nil {
+	if n.Params, err = wholly(n.Recipe, p.part, optional); err != nil {
 		return n, err
 	}
-	n.Notes = append(n.Notes, slices.DeleteFunc(c.notes(p), func(note string) bool { return !strings.HasPrefix(note, takenNote) })...)
+	n.Notes = slices.Concat(notes, n.Notes, slices.DeleteFunc(c.notes(p), func(note string) bool { return !strings.HasPrefix(note, takenNote) }))
 	return n, nil
 }
 
@@ -76,8 +89,9 @@ func publishedRecipe(f job.File, channels, classes int) (job.Recipe, error) {
 	return r, r.Check()
 }
 
-// wholly returns the parameters of a recipe's network, if a part of a file is that network.
-func wholly(r job.Recipe, from part) ([]float32, error) {
+// wholly returns the parameters of a recipe's network, if a part of a file is that network. The
+// part may lack the optional layers, whose parameters are then zeros.
+func wholly(r job.Recipe, from part, optional []string) ([]float32, error) {
 	net, err := models.ForRecipe(r)
 	if err != nil {
 		return nil, err
@@ -87,6 +101,7 @@ func wholly(r job.Recipe, from part) ([]float32, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.missing = slices.DeleteFunc(p.missing, func(name string) bool { return slices.Contains(optional, name) })
 	if lines := p.lines(p.file); len(p.adapted)+len(p.head)+len(p.misfit)+len(p.missing) > 0 || p.leavesConvolutions() || p.leaves(2) {
 		remedy := "name the model and the size of images that they were trained with"
 		if names := modelsFor([]*plan{p}); names != "" && names != r.Model {

@@ -100,7 +100,11 @@ func (c *cache) network(ctx context.Context, name string, f *job.File) (*inspect
 	if err != nil {
 		return nil, err
 	}
-	n, err := s.Network(*f)
+	load := s.Network
+	if c.Backbone {
+		load = s.Backbone
+	}
+	n, err := load(*f)
 	if err != nil {
 		return nil, fmt.Errorf("weights %s: %w", platform.Quote(name), err)
 	}

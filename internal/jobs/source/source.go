@@ -34,6 +34,8 @@ type Opener struct {
 	ClusterData bool
 	// Offline takes published weights only from the cache.
 	Offline bool
+	// Backbone lets Network open weights without a classifier, as weights.Source.Backbone does.
+	Backbone bool
 	// Home is the folder of the run whose job is opened again. The default is that of the job file.
 	Home string
 

@@ -46,6 +46,7 @@ first convolution instead, which needs no image.` + networkHelp,
 	c.Flags().StringVar(&f.layer, "layer", "", "layer to draw")
 	c.Flags().BoolVar(&f.filters, "filters", false, "draw the kernels of the first convolution")
 	f.flags(c)
+	f.published.backbone = true
 	f.out.Flag(c, "PNG file to write")
 	outfile.Flag(c)
 	return c

@@ -124,7 +124,7 @@ func (f *networkFlags) use(c *cobra.Command, t *inspect.Trained, run runs.Run, d
 		}
 		t.SetClassNames(names.Names, names.IDs)
 	}
-	if t.IsPublished() && !t.KnowsNames() {
+	if t.IsPublished() && !t.KnowsNames() && !f.published.backbone {
 		note(c, "the weights do not name their classes, so these have numbers: --class-names FILE names them")
 	}
 	set, err := f.data.Open(c, t.Recipe, run)

@@ -26,6 +26,7 @@ import (
 type publishedFlags struct {
 	model, key string
 	sets       []string
+	backbone   bool // the command needs no classifier
 }
 
 func (f *publishedFlags) flags(c *cobra.Command) {
@@ -66,7 +67,9 @@ func (f *publishedFlags) open(c *cobra.Command, name string) (*inspect.Trained, 
 			return nil, failure.Usagef("--set %q: want a key of input, such as input.resize=224", set)
 		}
 	}
-	return inputs.Opener(c, nil).Network(c.Context(), name, append(settings, f.sets...)...)
+	o := inputs.Opener(c, nil)
+	o.Backbone = f.backbone
+	return o.Network(c.Context(), name, append(settings, f.sets...)...)
 }
 
 // pinHint helps with a name that may have been meant as a model with published weights.

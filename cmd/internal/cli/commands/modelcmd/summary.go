@@ -134,6 +134,7 @@ explains the rewrites. One that decides bits changes how results are rounded.`,
 	c.Flags().BoolVar(&s.auxiliary, "auxiliary", false, "include the model's auxiliary classifiers")
 	c.Flags().Var((*cli.Algorithm)(&s.Algorithm), "algorithm", "convolution algorithm: auto or direct")
 	s.published.flags(c)
+	s.published.backbone = true
 	s.cluster.Flags(c, client.DefaultTimeout)
 	o.Flag(c)
 	return c
