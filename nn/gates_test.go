@@ -16,21 +16,7 @@ func TestGoldenGates(t *testing.T) {
 		"squeeze_excite_silu": SqueezeExcite{Hidden: 5, SiLU: true},
 		"squeeze_excite_hard": SqueezeExcite{Hidden: 5, Hard: true},
 	} {
-		t.Run(name, func(t *testing.T) {
-			c := golden.Load(t, "testdata/"+name+".safetensors")
-			b, _ := bindInBranch(t, l, shapeOf(c), true)
-			r, op := bound(t, l, shapeOf(c), true)
-			r.cuts = []int{0, 1, 4}
-			for _, p := range b.tensors {
-				copy(r.params[p.Offset:], c.F32("param."+p.Name))
-			}
-			y, gx := through(r, op, c.F32("x"), c.F32("gy"))
-			c.Near(t, "y", y, 2e-6)
-			c.Near(t, "gx", gx, 2e-6)
-			for _, p := range b.tensors {
-				c.Near(t, "grad."+p.Name, r.grad.sums[p.Offset:][:p.Len], 1e-5)
-			}
-		})
+		t.Run(name, func(t *testing.T) { compareLayer(t, golden.Load(t, "testdata/"+name+".safetensors"), l) })
 	}
 }
 

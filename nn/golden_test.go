@@ -2,6 +2,8 @@ package nn
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"convoy/internal/test/golden"
@@ -77,4 +79,27 @@ func TestGoldenNoticesChanges(t *testing.T) {
 	golden.Notices(t, "TestGoldenConcat", "concat_*")
 	golden.Notices(t, "TestGoldenGlobalAvgPool", "gap_*")
 	golden.Notices(t, "TestGoldenBatchNorm", "batchnorm_*")
+}
+
+// compareLayer compares a layer's output and all its gradients with a case's.
+func compareLayer(t *testing.T, c golden.Case, l Layer) {
+	b, _ := bindInBranch(t, l, shapeOf(c), true)
+	r, op := bound(t, l, shapeOf(c), true)
+	r.cuts = []int{0, 1, c.Dims("x")[0]}
+	for i, p := range b.tensors {
+		p.Name = strings.TrimPrefix(p.Name, ".") // the layer itself has no name
+		b.tensors[i] = p
+		copy(r.params[p.Offset:], c.F32("param."+p.Name))
+	}
+	y, gx := throughFrom(shapeOf(c), r, op, c.F32("x"), c.F32("gy"))
+	c.Near(t, "y", y, 2e-6)
+	c.Near(t, "gx", gx, 2e-6)
+	for _, p := range b.tensors {
+		got, want := r.grad.sums[p.Offset:][:p.Len], c.F32("grad."+p.Name)
+		if p.Name == "attention.key.bias" { // softmax cancels it, so its errors are measured against the queries' bias
+			scale := slices.Max(c.F32("grad.attention.query.bias"))
+			got, want = append(slices.Clone(got), scale), append(want, scale)
+		}
+		golden.Near(t, "grad."+p.Name, got, want, 1e-5)
+	}
 }

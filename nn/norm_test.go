@@ -11,22 +11,34 @@ import (
 
 // through runs an operator that keeps the shape on images [N][C][H][W]. Without gy it evaluates.
 func through(r *run, op branch, x, gy []float32) (y, gx []float32) {
-	s := op.out()
-	r.n, r.training = len(x)/s.Len(), gy != nil
-	maps := func(images []float32) kernels.Maps {
+	return throughFrom(op.out(), r, op, x, gy)
+}
+
+// throughFrom is through for inputs of any shape. If the operator keeps it, gx replaces gy.
+func throughFrom(from Shape, r *run, op branch, x, gy []float32) (y, gx []float32) {
+	to := op.out()
+	r.n, r.training = len(x)/from.Len(), gy != nil
+	maps := func(s Shape, images []float32) kernels.Maps {
 		m := r.maps(new([]float32), s)
 		kernels.NCHWToMaps(r.pool, r.n, s.C, s.pixels(), images, m)
 		return m
 	}
-	in, out, y, gx := maps(x), maps(x), slices.Clone(x), slices.Clone(gy)
+	y = slices.Repeat([]float32{1e9}, r.n*to.Len())
+	in, out := maps(from, x), maps(to, y)
 	op.pack(r)
 	op.forward(r, in, out)
-	kernels.MapsToNCHW(r.pool, r.n, s.C, s.pixels(), out, y)
-	if r.training {
-		g := maps(gy)
-		op.backward(r, in, out, g, g, false)
-		kernels.MapsToNCHW(r.pool, r.n, s.C, s.pixels(), g, gx)
+	kernels.MapsToNCHW(r.pool, r.n, to.C, to.pixels(), out, y)
+	if !r.training {
+		return y, nil
 	}
+	above := maps(to, gy)
+	below := above
+	if from != to {
+		below = maps(from, x)
+	}
+	op.backward(r, in, out, above, below, false)
+	gx = make([]float32, len(x))
+	kernels.MapsToNCHW(r.pool, r.n, from.C, from.pixels(), below, gx)
 	return y, gx
 }
 

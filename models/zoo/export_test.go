@@ -31,6 +31,14 @@ func SmallConvNeXt() nn.Chain {
 	return convNeXt{width: 9, depths: []int{1, 1}, matrices: true}.layers(4)
 }
 
+// SmallDINOv2 is the network of bench/torch/golden_tokens.py. It has few positions, and
+// Transformers' classifier.
+func SmallDINOv2() nn.Chain {
+	layers := dinoV2{width: 12, heads: 2, blocks: 2}.layers(4)
+	layers[1], layers[len(layers)-1] = named("embeddings", nn.PositionEmbedding{Side: 5}), named("classifier", nn.Linear{Out: 4})
+	return layers
+}
+
 // OtherLayers has the layers without a golden case of their own. bench/torch/golden_layers.py
 // has the same network.
 func OtherLayers() nn.Chain {

@@ -26,6 +26,9 @@ func listOf(t *testing.T, c golden.Case) nn.Chain {
 	if c.Name == "model_convnext" {
 		return zoo.SmallConvNeXt()
 	}
+	if c.Name == "model_dinov2" {
+		return zoo.SmallDINOv2()
+	}
 	if c.Meta["layers"] == nil {
 		return zoo.GoldenResNet(c)
 	}
@@ -94,6 +97,9 @@ func TestEveryLayerHasAGoldenCase(t *testing.T) {
 		"nn/testdata/act_hard_sigmoid":                "hard_sigmoid",
 		"nn/testdata/squeeze_excite_hard":             "squeeze_excite",
 		"nn/testdata/stochastic_depth":                "stochastic_depth",
+		"nn/testdata/attention_odd":                   "attention",
+		"nn/testdata/position_embedding_oblong":       "position_embedding",
+		"nn/testdata/token_pool":                      "token_pool",
 		"models/zoo/testdata/model_convnext":          "layernorm layer_scale",
 		"models/zoo/testdata/model_inception_block":   "inception",
 		"models/zoo/testdata/model_resnet_bottleneck": "residual block",
@@ -177,7 +183,8 @@ func testGoldenModel(t *testing.T, c golden.Case, o nn.Options) {
 	near := func(prefix string, v []float32) {
 		t.Helper()
 		for _, x := range net.Tensors() {
-			if x.Role != gradient.Statistic || prefix != "grad." {
+			// Softmax cancels the keys' bias, so its gradient has only rounding errors. after3 shows that they are small.
+			if x.Role != gradient.Statistic && !strings.HasSuffix(x.Name, "key.bias") || prefix != "grad." {
 				c.Near(t, prefix+pyTorchName(x.Name), v[x.Offset:x.Offset+x.Len], bound)
 			}
 		}
