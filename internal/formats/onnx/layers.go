@@ -36,16 +36,23 @@ func (g *graph) layer(l nn.Layer, x value) value {
 		}
 		return g.concat(ends...)
 	case nn.Residual:
-		y, op := g.maps(g.layer(l.Layers, x)), "Add"
+		y, as, op := g.layer(l.Layers, x), g.maps, "Add"
+		if y.layout == ofTokens {
+			as = g.tokens
+		}
 		if len(l.Shortcut) > 0 { // OpenCV 4 fuses an Add of two convolutions, and is wrong once the batch size changes
 			op = "Sum"
 		}
-		return g.apply(op, y, g.maps(g.layer(l.Shortcut, x)).name)
+		return g.apply(op, as(y), as(g.layer(l.Shortcut, x)).name)
 	case nn.SqueezeExcite:
 		x = g.maps(x)
 		return g.apply("Mul", x, g.layer(nn.Chain{nn.GlobalAvgPool{}, l.Excitation(x.C)}, x).name)
 	case nn.DenseBlock:
 		return g.grow(l.Layers, x)
+	}
+	x, done := g.onTokens(l, x)
+	if done {
+		return x
 	}
 	return g.single(l, x)
 }
@@ -244,9 +251,12 @@ func (g *graph) batchNorm(l nn.BatchNorm, x value) value {
 
 // layerNorm puts the channels last, because ONNX's operator normalises the last axes.
 func (g *graph) layerNorm(l nn.LayerNorm, x value) value {
-	x = g.node("Transpose", x, nil, integers("perm", 0, 2, 3, 1))
-	x = g.node("LayerNormalization", x, []string{g.parameter(), g.parameter()}, integer("axis", 3), number("epsilon", cmp.Or(l.Epsilon, defaultEpsilon)))
-	return g.node("Transpose", x, nil, integers("perm", 0, 3, 1, 2))
+	return g.transpose(g.normaliseLast(l, g.transpose(x, 0, 2, 3, 1), 3), 0, 3, 1, 2)
+}
+
+// normaliseLast is layerNorm for channels that are last already, on that axis.
+func (g *graph) normaliseLast(l nn.LayerNorm, x value, axis int) value {
+	return g.node("LayerNormalization", x, []string{g.parameter(), g.parameter()}, integer("axis", axis), number("epsilon", cmp.Or(l.Epsilon, defaultEpsilon)))
 }
 
 // lrn uses ONNX's operator where runtimes accept it. For even sizes its window is not PyTorch's.
@@ -267,6 +277,6 @@ func (g *graph) rbf(l nn.RBF, x value) value {
 		_, codes = g.next()
 	}
 	d := g.apply("Sub", g.reshape(x, 1, x.C), g.weights(g.name(codesName), codes, l.Out, x.C))
-	d.C, d.flat = l.Out, true
+	d.C, d.layout = l.Out, ofVector
 	return g.apply("Neg", g.node("ReduceSumSquare", d, nil, integers("axes", 2), integer("keepdims", 0)))
 }

@@ -2,7 +2,7 @@
 //
 // The graph is in inference mode: it has no dropout, and normalises by running statistics. Its
 // input "images" is [batch][C][H][W], and its output "logits" is [batch][classes]. Equal networks
-// give equal bytes. A new type of layer adds its rule in layers.go, and a case to
+// give equal bytes. A new type of layer adds its rule in layers.go or tokens.go, and a case to
 // bench/torch/interop.py, which compares the results with ONNX Runtime's and OpenCV's.
 package onnx
 
@@ -62,9 +62,18 @@ type graph struct {
 // value is the output of a node.
 type value struct {
 	nn.Shape
-	name string
-	flat bool // [batch][C] instead of [batch][C][H][W]; package nn makes no such difference
+	name   string
+	layout layout
 }
+
+// A layout is the axes of a value. Package nn makes no such difference.
+type layout int
+
+const (
+	ofMaps   layout = iota // [batch][C][H][W]
+	ofVector               // [batch][C]
+	ofTokens               // [batch][H·W][C]
+)
 
 func (g *graph) name(kind string) string {
 	g.names++
@@ -130,24 +139,32 @@ func (g *graph) indices(values ...int) string {
 
 // reshape gives each example other sides.
 func (g *graph) reshape(x value, sides ...int) value {
-	x.flat = false
+	x.layout = ofMaps
 	return g.apply("Reshape", x, g.indices(append([]int{0}, sides...)...))
+}
+
+func (g *graph) transpose(x value, perm ...int) value {
+	return g.node("Transpose", x, nil, integers("perm", perm...))
 }
 
 // maps returns x as [batch][C][H][W].
 func (g *graph) maps(x value) value {
-	if x.flat {
+	switch x.layout {
+	case ofVector:
 		return g.reshape(x, x.C, 1, 1)
+	case ofTokens:
+		return g.reshape(g.transpose(x, 0, 2, 1), x.C, x.H, x.W)
 	}
 	return x
 }
 
 // vector returns x as [batch][C·H·W].
 func (g *graph) vector(x value) value {
-	if x.flat {
+	if x.layout == ofVector {
 		return x
 	}
-	x.Shape, x.flat = nn.Shape{C: x.Len(), H: 1, W: 1}, true
+	x = g.maps(x)
+	x.Shape, x.layout = nn.Shape{C: x.Len(), H: 1, W: 1}, ofVector
 	return g.apply("Flatten", x)
 }
 

@@ -12,6 +12,9 @@ import (
 
 // example returns a layer of a type, with small settings.
 func example(kind string) nn.Layer {
+	if kind == "token_pool" {
+		return nn.Chain{example("position_embedding"), nn.TokenPool{}}
+	}
 	s := nn.NewSpec(kind)
 	for _, a := range s.Attributes {
 		if a.Default != nil {
@@ -33,7 +36,7 @@ func example(kind string) nn.Layer {
 // TestEveryTypeHasARule also pins the files. If they change on purpose, run
 // bench/torch/interop.py, which checks their results.
 func TestEveryTypeHasARule(t *testing.T) {
-	const want = "96bb607612a7a9240ca4f1380ad5a6b1a7c8d467b4dd5911fac3605c68fe3093"
+	const want = "1dbd3f2f8753e7ecd03b60a775489f7521c3e762d823908d8b55c8236c671b0a"
 	var all []byte
 	for _, kind := range nn.Types() {
 		model, in := nn.Chain{example(kind), nn.Flatten{}, nn.Linear{Out: 2}}, nn.Shape{C: 2, H: 5, W: 4}
@@ -151,6 +154,16 @@ func TestAvoidsWhatOpenCV4GetsWrong(t *testing.T) {
 		if got := bytes.Contains(file, []byte(c.op+"_")); got != c.want || bytes.Contains(file, []byte("count_include_pad")) {
 			t.Errorf("%v on %d rows has %s: %t", c.layer, c.height, c.op, got)
 		}
+	}
+}
+
+// ONNX Runtime fuses a transformer's operators only if no Transpose of the tokens is between them.
+func TestTokensKeepTheirLayout(t *testing.T) {
+	const attribute = 5 // the field of NodeProto
+	block := nn.Residual{Layers: nn.Chain{nn.LayerNorm{}, nn.Attention{Heads: 2}, nn.Conv{Out: 2, Kernel: 1}, nn.GELU{}, nn.LayerScale{}}}
+	file, _, _ := encoded(t, nn.Chain{nn.PositionEmbedding{Side: 2}, block, block, nn.TokenPool{}, nn.Linear{Out: 2}}, nn.Shape{C: 2, H: 3, W: 2})
+	if got := bytes.Count(file, message{}.bytes(attribute, integers("perm", 0, 2, 1))); got != 1 {
+		t.Errorf("the tokens are transposed %d times, want once", got)
 	}
 }
 

@@ -77,8 +77,8 @@ func (f *File) addInitializer(field int, content message) error {
 	return err
 }
 
-// Params returns the parameters that Encode was given with the same model and net. Encode neither
-// folds nor rounds anything, so they have the same bits.
+// Params returns the parameters that Encode was given with the same model and net. Encode stores
+// every tensor unchanged, so they have the same bits.
 func (f File) Params(model nn.Chain, net *nn.Net) ([]float32, error) {
 	g := &graph{tensors: net.Tensors(), params: floats.Make(net.NumParams()), from: &f}
 	g.layer(model, value{Shape: net.Input()})
