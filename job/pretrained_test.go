@@ -13,7 +13,7 @@ func TestPretrained(t *testing.T) {
 		{"{name: lenet, pretrained: true}", "model.weights=a.pt", "lenet a.pt"},
 		{"{pretrained: true}", "input.crop_pct=0.9", "resnet18 timm"},
 		{"{pretrained: true, weights: a.pt}", "", "leave out one of them"},
-		{"{name: lenet, weights: a.pt}", "model.pretrained=true", "choose resnet18 or resnet50"},
+		{"{name: lenet, weights: a.pt}", "model.pretrained=true", "choose resnet18, resnet50, dinov2-small or dinov2-base"},
 		{"{pretrained: true}", "model.pretrained=false", "no model is given"},
 	} {
 		f, err := Parse([]byte("data: digits\nmodel: "+c.model), "a.yaml", strings.Fields(c.overrides)...)
