@@ -20,6 +20,9 @@ const evidenceSide = 16
 // Fergus, "Visualizing and understanding convolutional networks", 2014) of the last maps. A cell
 // is one pixel of these maps, or several if they have more than 16 rows or columns. Views do not
 // apply.
+//
+// In a vision transformer the cells are the tokens of the patches. The class token has no place,
+// so its share is spread evenly: the map's mean is the score.
 func (r *Run) Evidence(image []float32, class int) (evidence []float32, height, width int, err error) {
 	e := r.opened().engines[0]
 	f := e.of
@@ -32,7 +35,9 @@ func (r *Run) Evidence(image []float32, class int) (evidence []float32, height, 
 		return nil, 0, 0, errors.New("the network's input is a single pixel, so there is no map of where it looked")
 	}
 	s := e.op.shapeAt(f.lastMaps)
-	height, width = min(s.H, evidenceSide), min(s.W, evidenceSide)
+	grid := e.op.gridOf(s)
+	placeless := s.Len() - grid.Len()
+	height, width = min(grid.H, evidenceSide), min(grid.W, evidenceSide)
 	evidence = make([]float32, height*width)
 	y, ok := e.forward(0, f.lastMaps, 1, e.input(view{}, image, 1))
 	if !ok {
@@ -43,15 +48,45 @@ func (r *Run) Evidence(image []float32, class int) (evidence []float32, height, 
 	e.scoreWithout(maps, s, whole[:], class, func(int, []float32) {})
 	for row := range height {
 		e.scoreWithout(maps, s, evidence[row*width:][:width], class, func(column int, maps []float32) {
-			for y := row * s.H / height; y < (row+1)*s.H/height; y++ {
-				clear(maps[(y*s.W+column*s.W/width)*s.C : (y*s.W+(column+1)*s.W/width)*s.C])
+			left, right := column*grid.W/width, (column+1)*grid.W/width
+			for y := row * grid.H / height; y < (row+1)*grid.H/height; y++ {
+				clear(maps[placeless+(y*grid.W+left)*s.C:][:(right-left)*s.C])
 			}
 		})
 	}
 	for i, without := range evidence {
 		evidence[i] = (whole[0] - without) * float32(len(evidence))
 	}
+	if placeless > 0 {
+		centre(evidence, whole[0])
+	}
 	return evidence, height, width, nil
+}
+
+// gridOf returns how the pixels of maps lie in the image. For tokens, that is the shape of the
+// patches, which follow the class token.
+func (c *chain) gridOf(maps Shape) Shape {
+	grid := maps
+	c.walk(func(c *chain) {
+		for _, l := range c.links {
+			if e, ok := l.op.(*positionEmbedding); ok && maps.H == 1 && maps.W == l.out.W {
+				grid.H, grid.W = e.patches.H, e.patches.W
+			}
+		}
+	})
+	return grid
+}
+
+// centre shifts values to a mean.
+func centre(values []float32, mean float32) {
+	var sum float64
+	for _, v := range values {
+		sum += float64(v)
+	}
+	shift := mean - float32(sum/float64(len(values)))
+	for i := range values {
+		values[i] += shift
+	}
 }
 
 // scoreWithout computes a class's score for each of several copies of the last maps, which

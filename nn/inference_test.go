@@ -100,6 +100,7 @@ func randomLayers(r *rand.Rand, c, depth int) (layers Chain) {
 			GroupNorm{Groups: 2},
 			LayerNorm{},
 			LayerScale{Initial: 0.5},
+			Attention{Heads: 2},
 			ReLU{},
 			Tanh{},
 			SiLU{},
@@ -185,4 +186,30 @@ func TestFeaturesAndEvidence(t *testing.T) {
 			t.Errorf("%s: there is evidence for class 4 of 4", name)
 		}
 	}
+}
+
+// The evidence of a transformer is the class activation map of its patches, shifted to the score.
+func TestEvidenceOfTokens(t *testing.T) {
+	const c, height, width = 4, 2, 3
+	net, err := Build(Chain{PositionEmbedding{Side: 2}, Attention{Heads: 2}, Named{"tokens", Tanh{}}, TokenPool{}, Linear{Out: 1}}, Shape{c, height, width}, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pool, params, image := pool(t, 1), uniform(net.NumParams(), 1), uniform(net.Input().Len(), 2)
+	s, tokens, err := net.Observe(pool, params, image, "tokens")
+	if err != nil {
+		t.Fatal(err)
+	}
+	head := params[len(params)-1-2*c:]
+	want := slices.Repeat(head[2*c:], height*width) // the bias
+	for patch := range want {
+		for i := range c {
+			want[patch] += float32(head[i]*tokens[i*s.W]) + float32(head[c+i]*tokens[i*s.W+1+patch])
+		}
+	}
+	evidence, rows, columns, err := net.NewInference(params, Views{}).NewRun(pool).Evidence(image, 0)
+	if err != nil || rows != height || columns != width {
+		t.Fatalf("evidence of %d×%d, %v", rows, columns, err)
+	}
+	golden.Near(t, "evidence", evidence, want, 1e-4)
 }
