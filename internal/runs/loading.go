@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -16,7 +17,7 @@ func Extracting(s *api.JobStatus) string {
 	if x == nil {
 		return ""
 	}
-	return fmt.Sprintf("computing the frozen layers' features: %s of %s images", text.Grouped(int(x.Done)), text.Grouped(int(x.Total)))
+	return fmt.Sprintf("computing the frozen layers' features: %s of %s images", cmp.Or(text.Grouped(int(x.Done)), "0"), text.Grouped(int(x.Total)))
 }
 
 // Loading writes what a worker has downloaded for its job, and how long it has waited for that.
