@@ -33,13 +33,15 @@ func backbone(layout []Tensor) []Tensor {
 // Freeze returns a copy of a layout in which more layers are frozen. A name is that of a layer,
 // of a block that contains layers, or Backbone. It may also be a pattern, in which * stands for
 // any characters and ? for one. A pattern may begin behind any dot, so bn* matches layer1.0.bn1.
+// Two dots before a name add all earlier layers, as in ..layer3.
 func Freeze(layout []Tensor, names ...string) ([]Tensor, error) {
 	layout = slices.Clone(layout)
 	head := len(backbone(layout))
 	for _, name := range names {
+		last, upTo := strings.CutPrefix(name, "..")
 		found := false
-		for i, t := range layout {
-			if matches(name, t.Layer()) || name == Backbone && i < head {
+		for i, t := range slices.Backward(layout) {
+			if matches(last, t.Layer()) || last == Backbone && i < head || upTo && found {
 				layout[i].Frozen, layout[i].Factors, found = true, false, true
 			}
 		}
@@ -80,6 +82,13 @@ func unknownLayer(layout []Tensor, name string) error {
 	}
 	return fmt.Errorf("cannot freeze %q: no layer with parameters %s; name one of %s, or %s for all before the last",
 		name, cause, strings.Join(slices.Compact(outer), ", "), Backbone)
+}
+
+// SpareBackbone exempts the backbone's tensors from weight decay.
+func SpareBackbone(layout []Tensor) {
+	for i := range backbone(layout) {
+		layout[i].NoDecay = true
+	}
 }
 
 // ByDepth implements layer-wise learning rate decay. It sets the LRFactor of the backbone's

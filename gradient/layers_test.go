@@ -25,6 +25,8 @@ func TestFreezeMatches(t *testing.T) {
 		"layer1.*": "[layer1.0.conv1 layer1.0.bn1 layer1.0.conv2 layer1.0.bn2]",
 		"layer??":  "[layer10.0.conv1]",
 		"backbone": "[conv1 bn1 layer1.0.conv1 layer1.0.bn1 layer1.0.conv2 layer1.0.bn2 layer10.0.conv1]",
+		"..layer1": "[conv1 bn1 layer1.0.conv1 layer1.0.bn1 layer1.0.conv2 layer1.0.bn2]",
+		"..":       "no layer with parameters has this name",
 		"onv*":     "no layer with parameters matches this pattern",
 		"[*":       "no layer with parameters matches this pattern",
 		"conv2":    "no layer with parameters has this name",

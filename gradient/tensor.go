@@ -23,11 +23,17 @@ type Tensor struct {
 	Factors bool
 	// Frozen tensors keep their values during training. A Form has no gradient for them.
 	Frozen bool
-	// Momentum is the weight of a step's measurement in a Statistic.
+	// Momentum is the weight of a step's measurement in a Statistic. With 0 all steps count alike.
 	Momentum float32
 	// LRFactor multiplies the learning rate; 0 means 1.
 	LRFactor float32
+	// NoDecay exempts the tensor from weight decay.
+	NoDecay bool
 }
+
+// OfBatches reports whether the tensor belongs to a batch normalisation that measures its
+// micro-batches.
+func (t Tensor) OfBatches() bool { return t.Role == Statistic && t.Momentum > 0 && !t.Frozen }
 
 // Len is the number of elements.
 func (t Tensor) Len() int {

@@ -76,13 +76,12 @@ func (s Sequence) leastInLast() int {
 
 // measures reports whether a normalisation measures micro-batches in any stage.
 func (r Recipe) measures(layout []gradient.Tensor) bool {
-	measuring := func(t gradient.Tensor) bool { return t.Role == gradient.Statistic && !t.Frozen }
 	if len(r.Stages) == 0 {
-		return slices.ContainsFunc(layout, measuring)
+		return slices.ContainsFunc(layout, gradient.Tensor.OfBatches)
 	}
 	return slices.ContainsFunc(r.Stages, func(s Stage) bool {
 		during, _ := s.Layout(layout) // building the stage's network reports the error
-		return slices.ContainsFunc(during, measuring)
+		return slices.ContainsFunc(during, gradient.Tensor.OfBatches)
 	})
 }
 

@@ -32,8 +32,23 @@ const (
 
 // fineTune chooses the defaults of fine-tuning.
 func (f *File) fineTune(d Data) {
+	if m, _ := family(f.Model); m.Probe && !f.Gives("stages") {
+		f.probe(d)
+		return
+	}
 	headOnly := slices.Contains(f.Weights.Freeze, nn.Backbone)
-	batch := tuningBatchFor(d)
+	f.chooseTransfer(d, tuningBatchFor(d), headOnly)
+	f.chooseOptimizer()
+	perEpoch := max(1, f.Recipe(d).Sequence().BatchesPerEpoch())
+	head := headEpochs
+	if !headOnly {
+		head = min((firstSteps+perEpoch-1)/perEpoch, headEpochs)
+	}
+	f.chooseStages(d, f.chooseEpochs(head, headOnly), float64(perEpoch), headOnly)
+}
+
+// chooseTransfer chooses the batch, and what all jobs with pretrained weights have in common.
+func (f *File) chooseTransfer(d Data, batch int, headOnly bool) {
 	if f.Gives("micro_batches") {
 		batch = max(batch, f.MicroBatches)
 	}
@@ -49,14 +64,15 @@ func (f *File) fineTune(d Data) {
 	if f.published() && !headOnly && f.Input.Fit == FitCrop {
 		choose(f, OriginWeights, "augment", &f.Augment, Augment{Flip: true, ResizedCrop: 0.7})
 	}
-	f.chooseOptimizer()
+}
 
-	perEpoch := max(1, f.Recipe(d).Sequence().BatchesPerEpoch())
-	head := float64(min((firstSteps+perEpoch-1)/perEpoch, headEpochs))
-	epochs := int(head) + tuningEpochs
+// chooseEpochs chooses the length of a job whose head should train for some epochs. It returns how
+// many the head gets.
+func (f *File) chooseEpochs(wanted int, headOnly bool) (head float64) {
+	epochs, head := wanted+tuningEpochs, float64(wanted)
 	switch {
 	case headOnly:
-		epochs = headEpochs
+		epochs = wanted
 	case f.Gives("stages"):
 		epochs = int(math.Ceil(epochsBeforeLast(f.Stages))) + tuningEpochs
 	}
@@ -70,7 +86,7 @@ func (f *File) fineTune(d Data) {
 	default:
 		head = min(head, float64(f.Epochs/3))
 	}
-	f.chooseStages(d, head, float64(perEpoch), headOnly)
+	return head
 }
 
 // chooseOptimizer chooses AdamW, unless the file names an optimizer or a setting of SGD.
@@ -102,17 +118,24 @@ func (f *File) chooseStages(d Data, head, perEpoch float64, headOnly bool) {
 	if !f.Optimizer.adam() {
 		first, rate = first*sgdFactor, rate*sgdFactor
 	}
-	probe := Stage{Warmup: 0.1}
-	tuning := Stage{Statistics: StatisticsGiven, BackboneLRFactor: [2]float32{0.01, 0.1}, Warmup: 0.2}
-	if f.Schedule.WarmupEpochs > 0 || f.Schedule.WarmupSteps > 0 {
-		probe.Warmup, tuning.Warmup = 0, 0
-	}
+	tuning := Stage{BackboneLRFactor: [2]float32{0.01, 0.1}}
 	if f.chosen("batch") == OriginPlan && !headOnly {
 		tuning.BackboneLRFactor[0] = plannedFirstLayer
 		if f.Optimizer.adam() {
 			choose(f, OriginPlan, "optimizer.beta1", &f.Optimizer.Beta1, Given(plannedBeta1))
 		}
 	}
+	f.headThen(tuning, d, head, first, rate, headOnly)
+}
+
+// headThen chooses a stage in which the head trains for some epochs at the rate first. Unless
+// headOnly, the stage tuning follows at the other rate.
+func (f *File) headThen(tuning Stage, d Data, head, first, rate float64, headOnly bool) {
+	var probe Stage
+	if f.Schedule.WarmupEpochs == 0 && f.Schedule.WarmupSteps == 0 {
+		probe.Warmup, tuning.Warmup = 0.1, 0.2
+	}
+	tuning.Statistics = StatisticsGiven
 	stages := []Stage{tuning}
 	if headOnly {
 		rate, stages = first, []Stage{probe}

@@ -136,7 +136,7 @@ var keys = []key{
 	boolKey("model.pretrained", func(f *File) *bool { return &f.Pretrained }, "Downloads the model's pretrained weights, at a pinned revision, and fine-tunes them."),
 	textKey("model.weights_key", func(f *File) *string { return &f.Weights.Key }, checkWeightsKey, "Key or prefix of the state dict to load, if the weights file has several.").or("the EMA weights, otherwise the only state dict that fits"),
 	boolKey("model.weights_partial", func(f *File) *bool { return &f.Weights.Partial }, "Accepts weights that cover only part of the backbone. The other layers are initialised randomly."),
-	customKey("model.freeze", "list of names", nil, setFreeze, func(f *File) error { return Weights{Freeze: f.Weights.Freeze}.check() }, "Layers, blocks or patterns such as bn* to freeze. backbone means all but the last layer with weights."),
+	customKey("model.freeze", "list of names", nil, setFreeze, func(f *File) error { return Weights{Freeze: f.Weights.Freeze}.check() }, "Layers, blocks or patterns such as bn* to freeze. backbone means all but the last layer with weights, and ..NAME all up to that layer or block."),
 	textKey("model.loaded.digest", func(f *File) *string { return &f.Weights.Loaded.Digest }, noCheck, "Digest of the weights that were loaded into the network. Written when the job is submitted."),
 	textKey("model.loaded.manifest", func(f *File) *string { return &f.Weights.Loaded.Manifest }, noCheck, "Digest of the loaded weights' manifest. Written when the job is submitted."),
 	textKey("model.loaded.for", func(f *File) *string { return &f.Weights.Loaded.For }, noCheck, "Checksum of the settings for which the weights were loaded. Written when the job is submitted."),

@@ -86,7 +86,7 @@ func TestLastBatchIsProtectedOrReported(t *testing.T) {
 		{text: string(parse(base).YAML()), train: 336, warned: true},
 	} {
 		d := Data{Train: c.train, Test: 1}
-		layout := []gradient.Tensor{{Name: "bn.running_mean", Role: gradient.Statistic, Frozen: c.frozen}, {Name: "fc.weight", Dims: []int{2, 2}}}
+		layout := []gradient.Tensor{{Name: "bn.running_mean", Role: gradient.Statistic, Momentum: 0.1, Frozen: c.frozen}, {Name: "fc.weight", Dims: []int{2, 2}}}
 		f := parse(c.text)
 		for range 2 {
 			f.ProtectLastBatch(d, layout)

@@ -25,8 +25,9 @@ type Stage struct {
 	// BackboneLRFactor has further factors for the first and the last layer of the backbone:
 	// see gradient.ByDepth. Zeros mean 1.
 	BackboneLRFactor [2]float32 `json:"backbone_lr_factor,omitzero"`
-	Warmup           float32    `json:"warmup,omitempty"`  // share of the stage; 0 means the schedule's warm-up
-	Augment          string     `json:"augment,omitempty"` // AugmentNone, AugmentFlip, or "" for all of the job's
+	Warmup           float32    `json:"warmup,omitempty"`            // share of the stage; 0 means the schedule's warm-up
+	Augment          string     `json:"augment,omitempty"`           // AugmentNone, AugmentFlip, or "" for all of the job's
+	NoBackboneDecay  bool       `json:"no_backbone_decay,omitempty"` // weight decay applies only to the head
 }
 
 // These are the values of Stage.Statistics and Stage.Augment.
@@ -160,6 +161,9 @@ func (s Stage) Layout(layout []gradient.Tensor) ([]gradient.Tensor, error) {
 	}
 	if f := s.BackboneLRFactor; f != [2]float32{} {
 		gradient.ByDepth(layout, f[0], f[1])
+	}
+	if s.NoBackboneDecay {
+		gradient.SpareBackbone(layout)
 	}
 	return layout, nil
 }

@@ -50,6 +50,14 @@ var stageKeys = []stageKey{
 	},
 	{Key{"backbone_lr_factor", "a number above 0, or [FIRST, LAST]", "1", "Layer-wise learning rate decay: multipliers for the backbone's first and last layer, interpolated geometrically. The head keeps the full rate."}, readBackboneFactors},
 	{
+		Key{"backbone_decay", "true or false", "true", "Whether weight decay applies to the backbone too, or only to the head."},
+		func(s *Stage, path string, n ast.Node) error {
+			word, err := wordOf(path, n, "true", "false")
+			s.NoBackboneDecay = word != ""
+			return err
+		},
+	},
+	{
 		Key{"warmup", "number, " + fraction.text, "the schedule's warm-up", "Fraction of the stage that is a linear warm-up."},
 		func(s *Stage, path string, n ast.Node) (err error) {
 			s.Warmup, err = realNumber(path, n)
@@ -205,6 +213,7 @@ func (s Stage) String() string {
 	add(s.Statistics != "", "statistics", s.Statistics)
 	add(s.LRFactor != 0, "lr_factor", short(s.LRFactor))
 	add(f != [2]float32{}, "backbone_lr_factor", "["+short(f[0])+", "+short(f[1])+"]")
+	add(s.NoBackboneDecay, "backbone_decay", "false")
 	add(s.Warmup != 0, "warmup", short(s.Warmup))
 	add(s.Augment != "", "augment", s.Augment)
 	return "{" + strings.Join(all, ", ") + "}"

@@ -18,6 +18,7 @@ var forms = []form{
 	blockForm, residualForm, widenForm, denseForm, whitenForm,
 	hardSwishForm, hardSigmoidForm, squeezeExciteForm, stochasticDepthForm,
 	layerNormForm, layerScaleForm, attentionForm, positionEmbeddingForm, tokenPoolForm,
+	standardizedLinearForm,
 }
 
 // A Spec is a layer as a job file writes it: a type, and attributes with names.

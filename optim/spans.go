@@ -37,10 +37,13 @@ func (o *Optimizer) plan(at Step) {
 		case t.Role == gradient.Statistic && at.Round > 0: // the replicas have averaged it
 			s.statistic, s.scalars.LR = true, 1
 		case t.Role == gradient.Statistic:
-			s.statistic, s.scalars.LR = true, t.Momentum
+			s.statistic, s.scalars.LR = true, cmp.Or(t.Momentum, 1/float32(at.Before+1))
 		default:
 			s.scalars = scalars[t.Role]
 			s.scalars.LR *= cmp.Or(t.LRFactor, 1)
+			if t.NoDecay {
+				s.scalars.Decay = 0
+			}
 		}
 		if n := len(o.spans); n > 0 && o.spans[n-1].treatment == s.treatment {
 			o.spans[n-1].end = end

@@ -25,3 +25,20 @@ func TestStageUpdatesByDepth(t *testing.T) {
 		t.Errorf("parameters %v, velocity %v", s.Params, s.Slots)
 	}
 }
+
+// Only the head decays, and a statistic without a momentum is the mean of all steps.
+func TestStageOfAStandardizedHead(t *testing.T) {
+	r := job.Recipe{Data: job.Data{Train: 3}, Epochs: 1, Batch: 1, Optimizer: job.Optimizer{WeightDecay: 0.5}, Stages: []job.Stage{{NoBackboneDecay: true}}}
+	s := StateFor(r, []Tensor{
+		{Name: "a.weight", Dims: []int{1, 1}, Role: gradient.Weight},
+		{Name: "head.weight", Dims: []int{1, 1}, Role: gradient.Weight},
+		{Name: "head.input_mean", Dims: []int{1}, Role: gradient.Statistic},
+	}, []float32{8, 8, 100})
+	s.Enter(0)
+	for step, measured := range []float32{1, 3, 8} {
+		New(RuleOf(r.Optimizer), nil).Apply(s, gradient.Vector{Form: s.stage.form, Data: []float32{0, 0, measured}}, Step{Before: step, LR: 1, Clip: 1}, false)
+	}
+	if !slices.Equal(s.Params, []float32{8, 1, 4}) {
+		t.Errorf("parameters %v", s.Params)
+	}
+}

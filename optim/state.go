@@ -20,8 +20,9 @@ type Tensor struct {
 	Role     gradient.Role
 	Factors  bool    // the gradient can travel as factors
 	Frozen   bool    // training does not change it
-	Momentum float32 // for a running statistic: the weight of each step's measurement
+	Momentum float32 // for a running statistic: the weight of each step's measurement; 0: all count alike
 	LRFactor float32 // multiplies the learning rate; 0 means 1
+	NoDecay  bool    // weight decay does not apply
 }
 
 // Len is the number of elements.

@@ -177,7 +177,7 @@ func (l *layer) checkValues(a array) error {
 // apply writes the values of a usable plan into the target's layers.
 func (p *plan) apply() error {
 	return p.each(func(l *layer, to array, from *layer, a array) error {
-		if l.head && p.classes.rows != nil {
+		if l.head && p.classes.rows != nil && to.byClass() {
 			p.classes.copyRows(to, a)
 			return nil
 		}

@@ -3,6 +3,7 @@ package weights
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"convoy/data"
 	"convoy/internal/formats/classnames"
@@ -79,10 +80,16 @@ func (h head) asGiven(l *layer) *layer {
 	given := *l
 	given.first, given.tensors = false, slices.Clone(l.tensors)
 	for i, a := range given.tensors {
-		given.tensors[i].dims = append([]int{h.outputs}, a.dims[1:]...)
+		if a.byClass() {
+			given.tensors[i].dims = append([]int{h.outputs}, a.dims[1:]...)
+		}
 	}
 	return &given
 }
+
+// byClass reports whether a tensor of a classifier has a row for each class. The statistics of
+// nn.StandardizedLinear have none.
+func (a array) byClass() bool { return !strings.HasPrefix(a.name, "input_") }
 
 // copyRows gives each class its row of a tensor. It leaves the rows of new classes as they are.
 func (h head) copyRows(to, from array) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/internal/cluster/state"
 	"convoy/job"
@@ -55,7 +56,11 @@ func rowsOf(t *testing.T, file, classes string, s *Source) (rows, record string)
 			t.Errorf("weight %d is %v, with the biases %v", i, w, biases)
 		}
 	}
-	return fmt.Sprint(biases), string(j.File.YAML())
+	rows = fmt.Sprint(biases)
+	if mean := last.tensor("input_mean"); mean != nil {
+		rows = fmt.Sprint(biases, mean.values)
+	}
+	return rows, string(j.File.YAML())
 }
 
 func TestRowsFollowNames(t *testing.T) {
@@ -76,6 +81,15 @@ func TestRowsFollowNames(t *testing.T) {
 		if got, _ := rowsOf(t, threeClasses, c.classes, classifier(t, c.outputs, c.given)); got != c.want {
 			t.Errorf("%+v: %s", c, got)
 		}
+	}
+}
+
+// The statistics of a head belong to its inputs, and stay in their order when its rows move.
+func TestStandardizedHeadKeepsItsStatistics(t *testing.T) {
+	s := classifier(t, 3, "c a b")
+	s.Tensors = append(s.Tensors, checkpoint.NewNamed("2.input_mean", []int{4}, []float32{1, 2, 3, 4}))
+	if got, _ := rowsOf(t, strings.Replace(threeClasses, "linear", "standardized_linear", 1), "a b c", s); got != "[2 3 1] [1 2 3 4]" {
+		t.Errorf("biases and means %s", got)
 	}
 }
 

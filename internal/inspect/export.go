@@ -100,5 +100,8 @@ func stateDict(m *export.Model) []checkpoint.Named {
 			tensors = append(tensors, checkpoint.NewNamed(prefix+"weight", x.Dims, slices.Repeat([]float32{1}, x.Len)))
 		}
 	}
+	for _, t := range m.Folded() {
+		tensors = append(tensors, checkpoint.NewNamed(t.Name, t.Dims, t.Values))
+	}
 	return append(counters, tensors...) // wider types first, so that all are aligned
 }

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -127,5 +128,26 @@ func TestPublishedClassesHaveOtherNames(t *testing.T) {
 	got, err := tr.match(data.Manifest{Classes: len(theirs), ClassNames: theirs})
 	if want := []int32{0, unknown, 2, 3, unknown}; err != nil || !slices.Equal(got.classes, want) {
 		t.Errorf("classes %v, %v; want %v", got.classes, err, want)
+	}
+}
+
+// Other programs find a plain fully connected layer, and Convoy its own tensors.
+func TestStandardizedHeadIsFolded(t *testing.T) {
+	const layers = "model.layers=[{type: gap}, {type: standardized_linear, out: 10}]"
+	checkExports(t, "", layers)
+	tr, _ := exported(t, Safetensors, "", layers)
+	for i := range tr.Params {
+		tr.Params[i] = 4
+	}
+	m, err := tr.Bare(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	first := map[string]string{}
+	for _, x := range stateDict(m) {
+		first[x.Name] = fmt.Sprintf("%.1f", x.Value.Float32s()[0])
+	}
+	if first["1.weight"] != "2.0" || first["1.bias"] != "-20.0" || first["1.unfolded.weight"] != "4.0" {
+		t.Errorf("the tensors begin with %v", first)
 	}
 }

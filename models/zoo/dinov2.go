@@ -34,6 +34,7 @@ func (d dinoV2) model(size string, pin Pin) Model {
 		Patch:    dinoPatch,
 		Names:    transformersDINOv2,
 		Layers:   d.layers,
+		Probe:    true,
 	}.published("", fmt.Sprintf("dinov2 (width %d, %d blocks, %d heads)", d.width, d.blocks, d.heads), pin)
 }
 
@@ -58,7 +59,7 @@ func (d dinoV2) layers(classes int) nn.Chain {
 		blocks,
 		named("layernorm", layerNorm),
 		named("pool", nn.TokenPool{}),
-		named("classifier", nn.Linear{Out: classes}),
+		named("classifier", nn.StandardizedLinear{Out: classes}),
 	}.Initialised(nn.Gaussian(0.02, 0))
 }
 

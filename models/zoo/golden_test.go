@@ -100,6 +100,7 @@ func TestEveryLayerHasAGoldenCase(t *testing.T) {
 		"nn/testdata/attention_odd":                   "attention",
 		"nn/testdata/position_embedding_oblong":       "position_embedding",
 		"nn/testdata/token_pool":                      "token_pool",
+		"nn/testdata/standardized_linear":             "standardized_linear",
 		"models/zoo/testdata/model_convnext":          "layernorm layer_scale",
 		"models/zoo/testdata/model_inception_block":   "inception",
 		"models/zoo/testdata/model_resnet_bottleneck": "residual block",

@@ -56,6 +56,9 @@ type Model struct {
 	Names    Names
 
 	Pretrained Pin // zero if the model has no pinned weights
+	// Probe says that the features of its pretrained backbone are good as they are. By default only
+	// the head trains then, which must be an nn.StandardizedLinear: see job/probe.go.
+	Probe bool
 }
 
 // Defaults are the settings with which a network learns in the default number of epochs. The

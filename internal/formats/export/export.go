@@ -107,8 +107,12 @@ func (m *Model) TensorNames() (names []string) {
 	if m.sections {
 		spell = Sectioned(m.Net)
 	}
+	standardized := m.standardized()
 	for _, t := range m.Net.Tensors() {
 		layer, rest := split(t)
+		if slices.Contains(standardized, layer) {
+			rest = unfolded + rest
+		}
 		names = append(names, spell(layer)+rest)
 	}
 	return names

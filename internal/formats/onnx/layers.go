@@ -82,6 +82,8 @@ func (g *graph) single(l nn.Layer, x value) value {
 		x = g.node("Gemm", g.vector(x), g.withBias(g.parameter(), l.NoBias), integer("transB", 1))
 		x.C = l.Out
 		return x
+	case nn.StandardizedLinear:
+		return g.standardizedLinear(l, x)
 	case nn.MaxPool:
 		return g.window("MaxPool", x, l.Kernel, cmp.Or(l.Stride, l.Kernel), l.Pad, nil)
 	case nn.AvgPool:

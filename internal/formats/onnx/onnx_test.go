@@ -15,6 +15,9 @@ func example(kind string) nn.Layer {
 	if kind == "token_pool" {
 		return nn.Chain{example("position_embedding"), nn.TokenPool{}}
 	}
+	if kind == "standardized_linear" {
+		return nn.Chain{nn.Flatten{}, nn.StandardizedLinear{Out: 2}}
+	}
 	s := nn.NewSpec(kind)
 	for _, a := range s.Attributes {
 		if a.Default != nil {
@@ -36,7 +39,7 @@ func example(kind string) nn.Layer {
 // TestEveryTypeHasARule also pins the files. If they change on purpose, run
 // bench/torch/interop.py, which checks their results.
 func TestEveryTypeHasARule(t *testing.T) {
-	const want = "1dbd3f2f8753e7ecd03b60a775489f7521c3e762d823908d8b55c8236c671b0a"
+	const want = "edf092febd936b62eb8599ef007645661549e7c811355ce7b35db47a96119a84"
 	var all []byte
 	for _, kind := range nn.Types() {
 		model, in := nn.Chain{example(kind), nn.Flatten{}, nn.Linear{Out: 2}}, nn.Shape{C: 2, H: 5, W: 4}

@@ -156,7 +156,7 @@ func (c candidate) withBatch(batch int) []string {
 }
 
 func (c candidate) leastExamples() int {
-	if slices.ContainsFunc(c.layout, func(t gradient.Tensor) bool { return t.Role == gradient.Statistic && !t.Frozen }) {
+	if slices.ContainsFunc(c.layout, gradient.Tensor.OfBatches) {
 		return normalisedExamples
 	}
 	return fewExamples

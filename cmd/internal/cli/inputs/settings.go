@@ -41,7 +41,7 @@ func settings() []*setting {
 		{flag: "weights", key: "model.weights", kind: "source", usage: "start from the weights in a .safetensors or .pt file, a folder, a cluster's job, or ORG/NAME on Hugging Face"},
 		{flag: "pretrained", key: "model.pretrained", kind: "bool", usage: "download the model's pretrained weights and fine-tune them (default model " + zoo.DefaultPretrained + ")"},
 		{flag: "weights-key", key: "model.weights_key", kind: "key", usage: "state dict to load if the weights file has several, such as teacher"},
-		{flag: "freeze", key: "model.freeze", kind: "layers", usage: "comma-separated layers to freeze; backbone means all but the last layer with weights"},
+		{flag: "freeze", key: "model.freeze", kind: "layers", usage: "comma-separated layers to freeze; backbone means all but the last layer with weights, ..NAME all up to NAME"},
 		{flag: "data", key: "data", kind: "name", usage: "name, folder or s3://bucket/prefix of the data set (default digits, which is built in, unless the job file has one)"},
 		{flag: "data-dir", key: "data.dir", kind: "folder", usage: "folder of the data set's files; the set is named after it unless you give --data"},
 		{flag: "test-split", key: "data.test_split", kind: "name", usage: "split to test on if there are several candidates: test, val or a folder's name (default test)"},
