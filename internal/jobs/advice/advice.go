@@ -1,5 +1,6 @@
 // Package advice diagnoses a job that did not learn, and suggests a command that helps. It also
-// suggests how to speed up a job that is limited by network bandwidth.
+// names the way to a better model, and suggests how to speed up a job that is limited by network
+// bandwidth.
 package advice
 
 import (
@@ -48,10 +49,14 @@ func Of(history []ledger.Epoch, r job.Recipe, again string) string {
 }
 
 // PhotosFromScratch reports whether a job trains on what seem to be photos without pretrained
-// weights. Small grey images, such as digits, gain little from ImageNet's weights.
+// weights.
 func PhotosFromScratch(f job.File, d job.Data) bool {
-	photos := d.Channels == 3 || d.Channels == 1 && min(d.Height, d.Width) >= 48
-	return photos && f.Weights.From == "" && f.Schedule.Start == job.Start{}
+	return photos(d) && f.Weights.From == "" && f.Schedule.Start == job.Start{}
+}
+
+// photos is false for small grey images, such as digits, which gain little from pretrained weights.
+func photos(d job.Data) bool {
+	return d.Channels == 3 || d.Channels == 1 && min(d.Height, d.Width) >= 48
 }
 
 // deviations is how many standard deviations two proportions must differ by to count as different.

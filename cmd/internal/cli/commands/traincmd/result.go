@@ -52,7 +52,7 @@ func printResult(c *cobra.Command, o cli.Output, res *train.Result) error {
 	}
 	out.Pairs(rows)
 	out.Printf("%s", runs.Remarks(res.Advice, res.Cautions))
-	printNextSteps(&out, res.Dir, res.Recipe)
+	printNextSteps(&out, res)
 	return out.Err
 }
 
@@ -80,37 +80,32 @@ func metricRows(res *train.Result, deciding []string) (rows [][]string) {
 
 // printNextSteps names what to do with a finished run. Each command has its own line, so that
 // users can copy it: zsh and cmd would read a comment after it as arguments.
-func printNextSteps(out *cli.Printer, dir string, recipe []byte) {
+func printNextSteps(out *cli.Printer, res *train.Result) {
+	dir := res.Dir
 	out.To = layout.Raw(out.To)
 	out.Printf("\nWhat next?\n")
 	step := func(what string, args ...string) { out.Printf("  %s:\n    %s\n", what, platform.Coordinator(args...)) }
 	path := filepath.Join(dir, rundir.JobFile)
 	f, errFile := source.ReadJobFile(path, nil)
-	r, errRecipe := job.ParseRecipe(recipe)
-	if errFile == nil && errRecipe == nil && advice.PhotosFromScratch(f, r.Data) {
-		step("start from pretrained weights, usually far more accurate", slices.Concat([]string{"train", "--data", cmp.Or(f.Data.Dir, f.Data.Name)}, labelFlags(f), []string{"--pretrained"})...)
+	r, errRecipe := job.ParseRecipe(res.Recipe)
+	var better advice.Step
+	if errFile == nil && errRecipe == nil {
+		better = advice.Better(f, r.Data, cmp.Or(res.Validation(), res.Test()), dir)
+	}
+	if better.Args != nil {
+		step(better.What, better.Args...)
 	}
 	if errFile == nil && f.Data.Dir != "" {
 		step("find duplicates and other faults in the data", slices.Concat([]string{"data", "check", f.Data.Dir}, reading.Of(f.Data).Arguments())...)
 	}
-	step("evaluate each class, and draw the worst mistakes", "model", "eval", dir, "--mistakes-picture", "mistakes.png")
+	if mistakes := advice.Mistakes(dir); !slices.Equal(mistakes, better.Args) {
+		step("evaluate each class, and draw the worst mistakes", mistakes...)
+	}
 	step("classify your own image", "model", "predict", dir, "IMAGE")
 	step("see which parts of it decide", "model", "explain", dir, "IMAGE", "--out", "map.png")
 	step("serve predictions over HTTP", "model", "serve", dir)
 	step("export for other programs", "model", "export", dir, "--out", filepath.Base(dir)+".onnx")
 	step("two workers, the same digest", "train", "--job", path, "--workers", "2")
-}
-
-// labelFlags returns the flags with which another job reads and weighs the labels as f does.
-func labelFlags(f job.File) []string {
-	flags := reading.Of(f.Data).Arguments()
-	if !f.ClassWeights.IsZero() {
-		flags = append(flags, "--class-weights", f.ClassWeights.String())
-	}
-	if f.Sampling == job.SamplingBalanced {
-		flags = append(flags, "--sampling", f.Sampling)
-	}
-	return flags
 }
 
 func printSweep(c *cobra.Command, o cli.Output, res *train.SweepResult) error {

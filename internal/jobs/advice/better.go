@@ -1,0 +1,76 @@
+package advice
+
+import (
+	"cmp"
+	"slices"
+
+	"convoy/api"
+	"convoy/gradient"
+	"convoy/internal/jobs/reading"
+	"convoy/job"
+	"convoy/models/zoo"
+)
+
+// A Step is a command of coordinator, and what it is for.
+type Step struct {
+	What string
+	Args []string
+}
+
+const (
+	// A result is weak below weakScore.
+	weakScore = 0.9
+	// With fewer than fewPerClass training images in a class, a backbone has too little to learn from.
+	fewPerClass = 100
+
+	bestModel    = "dinov2-small"
+	beforeBlocks = "..encoder.layer.9" // leaves the last two blocks of both DINOv2 models
+)
+
+// Better returns the step that is most likely to give a better model than the run in a folder, whose
+// last evaluation is s. It returns the zero Step if the result is good, or if no step stands out.
+func Better(f job.File, d job.Data, s *api.Scores, dir string) Step {
+	m, _ := zoo.Find(f.Model)
+	switch {
+	case PhotosFromScratch(f, d):
+		return Step{"start from pretrained weights, usually far more accurate", train(f, "--pretrained")}
+	case !weak(s) || !photos(d) || f.Weights.From == "":
+		return Step{}
+	case !m.Probe:
+		return Step{"try a backbone that is usually more accurate, but predicts more slowly", train(f, "--model", bestModel, "--pretrained")}
+	case d.Train >= fewPerClass*d.Classes && slices.Contains(f.Weights.Freeze, gradient.Backbone):
+		return Step{"train the backbone's last two blocks too", train(f, "--model", f.Model, "--pretrained", "--freeze", beforeBlocks)}
+	}
+	return Step{"more images help most: see which classes need them, and whether labels are wrong", Mistakes(dir)}
+}
+
+// Mistakes returns the command that evaluates each class of a run, and draws the worst mistakes.
+func Mistakes(dir string) []string {
+	return []string{"model", "eval", dir, "--mistakes-picture", "mistakes.png"}
+}
+
+// weak looks at the balanced accuracy too, because the classes that matter are often rare.
+func weak(s *api.Scores) bool {
+	if s == nil {
+		return false
+	}
+	return slices.ContainsFunc([]string{s.Leading(), job.MetricBalancedAccuracy}, func(metric string) bool {
+		score, measured := s.Metric(metric)
+		return measured && score < weakScore
+	})
+}
+
+// train returns the command of another job that reads, weighs and fits the images as f does.
+func train(f job.File, flags ...string) []string {
+	args := append([]string{"train", "--data", cmp.Or(f.Data.Dir, f.Data.Name)}, reading.Of(f.Data).Arguments()...)
+	if !f.ClassWeights.IsZero() {
+		args = append(args, "--class-weights", f.ClassWeights.String())
+	}
+	if f.Sampling == job.SamplingBalanced {
+		args = append(args, "--sampling", f.Sampling)
+	}
+	if f.Input.Fit == job.FitPad && f.Weights.From != "" {
+		args = append(args, "--fit", job.FitPad, "--set", "input.crop_pct=1")
+	}
+	return append(args, flags...)
+}

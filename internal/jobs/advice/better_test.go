@@ -1,0 +1,51 @@
+package advice
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"convoy/api"
+	"convoy/gradient"
+	"convoy/job"
+	"convoy/models"
+)
+
+func TestBetter(t *testing.T) {
+	const dino = "model=dinov2-small model.pretrained=true"
+	for _, c := range []struct {
+		sets            string
+		channels, train int
+		accuracy        float64
+		want            string
+	}{
+		{"", 3, 300, 0.95, "train --data pets --pretrained"},
+		{"", 1, 300, 0.5, ""},
+		{"model.pretrained=true", 3, 300, 0.95, ""},
+		{"model.pretrained=true", 3, 300, 0.74, "train --data pets --model dinov2-small --pretrained"},
+		{"model.pretrained=true input.fit=pad sampling=balanced", 3, 300, 0.74, "train --data pets --sampling balanced --fit pad --set input.crop_pct=1 --model dinov2-small --pretrained"},
+		{dino, 3, 300, 0.8, "model eval run --mistakes-picture mistakes.png"},
+		{dino, 3, 3000, 0.8, "train --data pets --model dinov2-small --pretrained --freeze ..encoder.layer.9"},
+		{dino + " model.freeze=none", 3, 3000, 0.8, "model eval run --mistakes-picture mistakes.png"},
+	} {
+		f, err := job.ParseOverrides(strings.Fields("data=pets " + c.sets)...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		d := job.Data{Channels: c.channels, Height: 32, Width: 32, Train: c.train, Classes: 10}
+		if got := strings.Join(Better(f, d, &api.Scores{Accuracy: c.accuracy}, "run").Args, " "); got != c.want {
+			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
+
+func TestTwoBlocksAreLeftToTrain(t *testing.T) {
+	net, err := models.ForRecipe(job.Recipe{Model: bestModel, Data: job.Data{Channels: 3, Height: 28, Width: 28, Classes: 2}, Weights: job.Weights{Freeze: []string{beforeBlocks}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	layout := net.Layout()
+	if first := layout[slices.IndexFunc(layout, func(t gradient.Tensor) bool { return !t.Frozen })]; first.Layer() != "encoder.layer.10.norm1" {
+		t.Errorf("training begins at %s", first.Name)
+	}
+}
