@@ -212,8 +212,9 @@ interop: build ## weights and exported models against PyTorch, timm, onnxruntime
 	bench/torch/python bench/torch/interop.py --coordinator "$(CURDIR)/bin/coordinator"
 	bench/torch/python bench/torch/interop_metadata.py --coordinator "$(CURDIR)/bin/coordinator"
 	bench/torch/python bench/torch/interop_published.py --coordinator "$(CURDIR)/bin/coordinator"
+	bench/torch/python bench/torch/interop_dinov2.py features --coordinator "$(CURDIR)/bin/coordinator"
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestConverter ./data/internal/formats
-	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -v -run TestAgainstTimm ./weights
+	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -v -run 'TestAgainst(Timm|Transformers)' ./weights
 
 .PHONY: images
 images: ## the images convoy-coordinator and convoy-worker

@@ -1,6 +1,7 @@
 package weights
 
 import (
+	"cmp"
 	"math"
 	"os"
 	"os/exec"
@@ -20,14 +21,8 @@ import (
 // TestAgainstTimm loads random weights of timm and torchvision, and compares logits and gradients.
 // TEST_MODELS may name some of the models.
 func TestAgainstTimm(t *testing.T) {
-	python, dir := os.Getenv("TEST_PYTHON"), t.TempDir()
-	if python == "" {
-		t.Skip("needs TEST_PYTHON, a Python with timm: `make interop` sets it")
-	}
-	args := append([]string{"../bench/torch/interop_timm.py", dir}, strings.Fields(os.Getenv("TEST_MODELS"))...)
-	if out, err := exec.Command(python, args...).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	dir := t.TempDir()
+	runPython(t, append([]string{"../bench/torch/interop_timm.py", dir}, strings.Fields(os.Getenv("TEST_MODELS"))...)...)
 	cases, err := filepath.Glob(filepath.Join(dir, "*", "*"))
 	if err != nil || len(cases) == 0 {
 		t.Fatalf("cases %v, %v", cases, err)
@@ -35,6 +30,26 @@ func TestAgainstTimm(t *testing.T) {
 	for _, folder := range cases {
 		model, library := filepath.Base(filepath.Dir(folder)), filepath.Base(folder)
 		t.Run(model+"/"+library, func(t *testing.T) { compareWith(t, folder, model, library == "timm") })
+	}
+}
+
+// TestAgainstTransformers does the same with the published weights of DINOv2. TEST_MODELS may name
+// other sizes than the small one.
+func TestAgainstTransformers(t *testing.T) {
+	for model := range strings.FieldsSeq(cmp.Or(os.Getenv("TEST_MODELS"), "dinov2-small")) {
+		dir := t.TempDir()
+		runPython(t, "../bench/torch/interop_dinov2.py", "gradients", dir, "--model", model)
+		t.Run(model, func(t *testing.T) { compareWith(t, dir, model, true) })
+	}
+}
+
+func runPython(t *testing.T, args ...string) {
+	python := os.Getenv("TEST_PYTHON")
+	if python == "" {
+		t.Skip("needs TEST_PYTHON, a Python with timm and Transformers: `make interop` sets it")
+	}
+	if out, err := exec.Command(python, args...).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
 }
 
@@ -104,7 +119,7 @@ func paramsIn(t *testing.T, path, model string) []float32 {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := job.ParseOverrides("model="+model, "input.resize=64", "input.normalize=unit")
+	f, err := job.ParseOverrides("model="+model, "input.resize=224", "input.normalize=unit")
 	if err != nil {
 		t.Fatal(err)
 	}

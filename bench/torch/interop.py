@@ -68,7 +68,7 @@ def randomised(net, images):
             if m.weight.requires_grad:
                 m.weight.uniform_(0.5, 1)
     for name, p in net.named_parameters():
-        if name.endswith(("gamma", "layer_scale")):
+        if name.endswith(("gamma", "layer_scale", "lambda1")):
             p.uniform_(0.5, 1)
     net.train()(images)
     return net.eval()

@@ -32,6 +32,28 @@ class TransformersResNet34(transformers.ResNetForImageClassification):
         return super().forward(images).logits
 
 
+class TransformersDINOv2(nn.Module):
+    """Transformers renames tensors as it loads them, so from_pretrained takes the place of load_state_dict."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        transformers.logging.disable_progress_bar()
+        transformers.logging.set_verbosity_error()
+        config = transformers.Dinov2Config(hidden_size=384, num_attention_heads=6, image_size=518, num_labels=CLASSES)
+        self.net = transformers.Dinov2ForImageClassification(config)
+
+    def forward(self, images: torch.Tensor) -> torch.Tensor:
+        return self.net(images).logits
+
+    def state_dict(self) -> dict[str, torch.Tensor]:
+        return self.net.state_dict()
+
+    def load_state_dict(self, tensors: dict[str, torch.Tensor], strict: bool) -> None:
+        self.net, report = type(self.net).from_pretrained(None, config=self.net.config, state_dict=tensors, output_loading_info=True)
+        if strict and (missing := set(report["missing_keys"]) - {"dinov2.embeddings.mask_token"}):
+            raise RuntimeError(f"the export lacks {missing}")
+
+
 def both(model, side, network, saved="safetensors"):
     return Case(model, side, network, network, saved)
 
@@ -127,6 +149,11 @@ def layer_norm() -> nn.Sequential:
 
 LAYER_NORM = listed(f"conv, out: 20, kernel: 3; layernorm, epsilon: 0.01; layer_scale; flatten; layernorm; layer_scale; linear, out: {CLASSES}")
 
+# Attention takes maps and tokens here, and layers for maps take tokens.
+TOKENS = listed(f"""conv, out: 8, kernel: 3; residual, layers: [{{type: attention, heads: 2}}]; maxpool, kernel: 2;
+    position_embedding, side: 3; groupnorm, groups: 2; attention, heads: 4; conv, out: 6, kernel: 1, bias: false; relu;
+    token_pool; linear, out: {CLASSES}""")
+
 # PyTorch has no such layers, or does not mix vectors and maps.
 ODD_LAYERS = listed(f"""conv, out: 3, kernel: 3, table: XX./.XX/X..; subsample; scaled_tanh; subsample, max: true; flatten;
     residual, layers: [{{type: conv, out: 15, kernel: 1}}], shortcut: [{{type: widen, out: 15}}];
@@ -148,6 +175,7 @@ CASES = {
     "convnext-atto": both("convnext-atto", 48, of_timm("convnext_atto")),
     "convnext-tiny": both("convnext-tiny", 64, of_timm("convnext_tiny")),
     "convnext-tiny-vision": Case("convnext-tiny", 32, vision("convnext_tiny"), saved="pt"),
+    "dinov2-small": both("dinov2-small", 42, TransformersDINOv2),
     "vgg11-bn": both("vgg11-bn", 32, small_vgg),
     "nin-d2l": Case("nin", 67, nested_nin, nin),
     "googlenet-d2l": Case("googlenet", 80, lambda: models.googlenet(3, CLASSES), flags=["--auxiliary"]),
@@ -158,6 +186,7 @@ CASES = {
     "gates-flat": Case(listed(f"flatten; linear, out: 6; squeeze_excite, hidden: 2; hard_swish; linear, out: {CLASSES}"), 4),
     "odd-layers": Case(ODD_LAYERS, 12, flags=["--normalize", "imagenet"]),
     "layernorm": both(LAYER_NORM, 8, layer_norm),
+    "tokens": Case(TOKENS, 10),
     "resnet20": Case("resnet20", 17),
     "densenet-d2l": Case("densenet-d2l", 32),
     "lenet-bn": Case("lenet-bn", 28),
