@@ -16,7 +16,7 @@ from tuned import tune
 
 ap = argparse.ArgumentParser()
 ap.add_argument("--runtime", required=True, choices=["onnxruntime", "openvino"])
-ap.add_argument("--model", required=True, help="an ONNX file whose input is [N][3][224][224]")
+ap.add_argument("--model", required=True, nargs="+", help="ONNX files of one network, whose input is [N][3][224][224]; the fastest counts")
 ap.add_argument("--threads", type=int, default=1)
 ap.add_argument("--seconds", type=float, default=1, help="for each figure")
 ap.add_argument("--setting", help="STREAMSxBATCH")
@@ -37,24 +37,24 @@ def images(batch: int) -> np.ndarray:
     return np.random.default_rng(1).standard_normal((batch, 3, 224, 224), dtype=np.float32)
 
 
-def onnx_runtime(s: Setting) -> tuple[str, list[Call]]:
+def onnx_runtime(file: str, s: Setting) -> tuple[str, list[Call]]:
     """Returns the version, and a call for each stream. The streams share one session's weights."""
     import onnxruntime as ort
 
     options = ort.SessionOptions()
     options.intra_op_num_threads = a.threads // s.streams
     options.add_session_config_entry("session.set_denormal_as_zero", "1")
-    session = ort.InferenceSession(a.model, options, providers=["CPUExecutionProvider"])
+    session = ort.InferenceSession(file, options, providers=["CPUExecutionProvider"])
     feed = {session.get_inputs()[0].name: images(s.batch)}
     return ort.__version__, [lambda: session.run(None, feed)] * s.streams
 
 
-def openvino(s: Setting) -> tuple[str, list[Call]]:
+def openvino(file: str, s: Setting) -> tuple[str, list[Call]]:
     """The same. OpenVINO is faster with a fixed shape, and would choose bfloat16 where the CPU has it."""
     import openvino as ov
 
     core, x = ov.Core(), images(s.batch)
-    model = core.read_model(a.model)
+    model = core.read_model(file)
     model.reshape(list(x.shape))
     compiled = core.compile_model(model, "CPU", {
         "INFERENCE_PRECISION_HINT": "f32", "INFERENCE_NUM_THREADS": a.threads, "NUM_STREAMS": str(s.streams),
@@ -77,11 +77,15 @@ def median_seconds(call: Call, seconds: float) -> float:
     return statistics.median(times)
 
 
-def measure(s: Setting, seconds: float) -> tuple[str, float]:
+def measure_file(file: str, s: Setting, seconds: float) -> tuple[str, float]:
     """Returns the runtime's version and the images/s of all streams."""
-    version, calls = (openvino if a.runtime == "openvino" else onnx_runtime)(s)
+    version, calls = (openvino if a.runtime == "openvino" else onnx_runtime)(file, s)
     with ThreadPoolExecutor(s.streams) as streams:
         return version, sum(s.batch / t for t in streams.map(lambda call: median_seconds(call, seconds), calls))
+
+
+def measure(s: Setting, seconds: float) -> tuple[str, float]:
+    return max(measure_file(file, s, seconds) for file in a.model)
 
 
 if a.setting:

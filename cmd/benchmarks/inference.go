@@ -17,13 +17,17 @@ const inferSeconds = 0.8
 // The runtimes that infer.py measures.
 const onnxRuntime, openVINO = "onnxruntime", "openvino"
 
+// exporters has the programs that write a model's usual ONNX file. A rival takes that or Convoy's,
+// whichever it runs faster.
+var exporters = map[string]string{"dinov2-small": "bench/torch/export_dinov2.py"}
+
 // The labels of a model's two rows.
 const manyImages, oneImage = "images/s", "ms for one image"
 
 func inferencePart() part {
 	return part{
 		name: "inference", heading: "Inference", measure: inference,
-		subjects: []string{"resnet18", "resnet50", "mobilenet-v2", "mobilenet-v3-small", "mobilenet-v3-large", "mobilenet-v4-small", "mobilenet-v4-medium", "efficientnet-b0", "convnext-tiny"},
+		subjects: []string{"resnet18", "resnet50", "mobilenet-v2", "mobilenet-v3-small", "mobilenet-v3-large", "mobilenet-v4-small", "mobilenet-v4-medium", "efficientnet-b0", "convnext-tiny", "dinov2-small"},
 		columns: append(labels("model", "figure", "each rival's version, streams × batch"),
 			figure("Convoy", "convoy"), figure("ONNX Runtime", onnxRuntime), figure("OpenVINO", openVINO),
 			timesAsFast("× ONNX Runtime", onnxRuntime), timesAsFast("× OpenVINO", openVINO)),
@@ -63,13 +67,13 @@ func inference(ctx context.Context, m *machine, model string) ([]row, error) {
 		return err
 	}
 	err := inScratch(func(dir string) error {
-		file := filepath.Join(dir, "model.onnx")
-		if err := exportUntrained(model, file); err != nil {
+		files, err := exports(ctx, model, dir)
+		if err != nil {
 			return err
 		}
 		rival := func(runtime string) func() error { // the first turn finds its best setting
 			return func() error {
-				return measure(runtime, python, "bench/torch/infer.py", "--runtime", runtime, "--model", file, "--setting="+last[runtime].Setting)
+				return measure(runtime, append([]string{python, "bench/torch/infer.py", "--runtime", runtime, "--setting=" + last[runtime].Setting, "--model"}, files...)...)
 			}
 		}
 		ours := func() error { return measure("convoy", coordinator, "bench", "infer", "--model", model, "-o", "json") }
@@ -78,6 +82,18 @@ func inference(ctx context.Context, m *machine, model string) ([]row, error) {
 	a, b := last[onnxRuntime], last[openVINO]
 	many.Labels[2] = strings.ReplaceAll(fmt.Sprintf("%s, %s; %s, %s", a.Version, a.Setting, b.Version, b.Setting), "x", " × ")
 	return []row{many, one}, err
+}
+
+// exports writes a model's ONNX files into a folder, and returns their paths.
+func exports(ctx context.Context, model, dir string) ([]string, error) {
+	ours, theirs := filepath.Join(dir, "convoy.onnx"), filepath.Join(dir, "torch.onnx")
+	if err := exportUntrained(model, ours); err != nil || exporters[model] == "" {
+		return []string{ours}, err
+	}
+	if err := pinned(ctx, python, exporters[model], theirs).Run(); err != nil {
+		return nil, fmt.Errorf("%s: %w", exporters[model], err)
+	}
+	return []string{ours, theirs}, nil
 }
 
 // exportUntrained writes the network that `bench infer` measures as an ONNX file.
