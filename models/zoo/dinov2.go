@@ -40,7 +40,7 @@ func (d dinoV2) model(size string, pin Pin) Model {
 
 // transformersDINOv2 reads a network with a classifier, and the state_dict of Transformers 5, whose
 // attention has other names than in its files.
-var transformersDINOv2 = Names{Marker: `encoder\.layer\.0\.layer_scale1$`, Renames: []Rename{
+var transformersDINOv2 = Names{Backbone: "dinov2.", Marker: `encoder\.layer\.0\.layer_scale1$`, Renames: []Rename{
 	{`(^|\.)dinov2\.`, "$1"},
 	{`\.q_proj$`, ".attention.query"},
 	{`\.k_proj$`, ".attention.key"},

@@ -101,6 +101,8 @@ type Names struct {
 	Timm, Transformers string
 	// Sections says that torchvision names the numbered layers features.N and classifier.N.
 	Sections bool
+	// Backbone is the prefix that an export gives all layers but the last.
+	Backbone string
 	// Renames turn other names into the model's own.
 	Renames []Rename
 	// Marker is a regular expression. If it is set, Renames apply only to files in which the

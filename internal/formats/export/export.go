@@ -43,6 +43,7 @@ type Model struct {
 	Params []float32
 
 	sections bool // see zoo.Names
+	backbone string
 }
 
 // Network returns the Recipe, Layers and Net of a recipe's export. The layers are numbered as if the
@@ -57,7 +58,7 @@ func Network(r job.Recipe) (*Model, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.Layers, m.sections = model.Layers(m.Net.Classes()), model.Names.Sections
+	m.Layers, m.sections, m.backbone = model.Layers(m.Net.Classes()), model.Names.Sections, model.Names.Backbone
 	return m, nil
 }
 
@@ -103,7 +104,13 @@ func split(t nn.Tensor) (layer, rest string) {
 
 // TensorNames returns the name in a safetensors file of each of Net's tensors.
 func (m *Model) TensorNames() (names []string) {
-	spell := strings.Clone
+	head, _ := split(m.Net.Tensors()[len(m.Net.Tensors())-1])
+	spell := func(layer string) string {
+		if layer == head {
+			return layer
+		}
+		return m.backbone + layer
+	}
 	if m.sections {
 		spell = Sectioned(m.Net)
 	}
