@@ -7,6 +7,7 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/gradient"
+	"convoy/internal/formats/export"
 	"convoy/nn"
 )
 
@@ -77,7 +78,19 @@ func layersIn(w checkpoint.Weights) (layers []*layer) {
 			add(t.Name, array{dims: t.Value.Shape(), values: t.Value.Float32s()})
 		}
 	}
-	return layers
+	return unfolded(layers, named)
+}
+
+// unfolded gives a layer that an export has twice the tensors with which it was trained.
+func unfolded(layers []*layer, named map[string]*layer) []*layer {
+	return slices.DeleteFunc(layers, func(l *layer) bool {
+		name, twice := strings.CutSuffix(l.name, export.Unfolded)
+		if !twice || named[name] == nil {
+			return false
+		}
+		named[name].tensors = l.tensors
+		return true
+	})
 }
 
 // unknownDims stands for the shape of an unread tensor whose file does not tell it.

@@ -101,6 +101,12 @@ func wholly(r job.Recipe, from part, optional []string) ([]float32, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, l := range p.layers { // a plain classifier is an nn.StandardizedLinear with its initial statistics
+		if variance := l.tensor("input_var"); variance != nil {
+			copy(variance.values, slices.Repeat([]float32{1}, variance.len()))
+			optional = append(optional, l.name+".input_mean", l.name+".input_var")
+		}
+	}
 	p.missing = slices.DeleteFunc(p.missing, func(name string) bool { return slices.Contains(optional, name) })
 	if lines := p.lines(p.file); len(p.adapted)+len(p.head)+len(p.misfit)+len(p.missing) > 0 || p.leavesConvolutions() || p.leaves(2) {
 		remedy := "name the model and the size of images that they were trained with"

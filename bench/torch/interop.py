@@ -120,7 +120,7 @@ def check(case, folder):
            "--micro-batches", 1, "--threads", 1, "--out", run, *flags)
     answers = json.loads(convoy("model", "predict", run, *paths, "-o", "json"))
     logits = numpy.log([[p["probability"] for p in sorted(x["predictions"], key=lambda p: p["class"])] for x in answers])
-    if case.source:
+    if case.source and not case.standardised:
         found["in"] = difference(logits, net(images))
     if case.target:
         convoy("model", "export", run, "-o", folder / "out.safetensors")

@@ -13,7 +13,8 @@ import models
 CLASSES = 4  # `model predict` prints at most five
 
 # Convoy's model gets its weights from source(), and target() loads them back. Both are optional.
-Case = collections.namedtuple("Case", "model side source target saved flags", defaults=(None, None, "safetensors", ()))
+# A standardised head measures its inputs in training, so the run computes other logits than source().
+Case = collections.namedtuple("Case", "model side source target saved flags standardised", defaults=(None, None, "safetensors", (), False))
 
 
 def vision(name):
@@ -175,7 +176,7 @@ CASES = {
     "convnext-atto": both("convnext-atto", 48, of_timm("convnext_atto")),
     "convnext-tiny": both("convnext-tiny", 64, of_timm("convnext_tiny")),
     "convnext-tiny-vision": Case("convnext-tiny", 32, vision("convnext_tiny"), saved="pt"),
-    "dinov2-small": both("dinov2-small", 42, TransformersDINOv2),
+    "dinov2-small": Case("dinov2-small", 42, TransformersDINOv2, TransformersDINOv2, flags=["--epochs", 3], standardised=True),
     "vgg11-bn": both("vgg11-bn", 32, small_vgg),
     "nin-d2l": Case("nin", 67, nested_nin, nin),
     "googlenet-d2l": Case("googlenet", 80, lambda: models.googlenet(3, CLASSES), flags=["--auxiliary"]),

@@ -118,7 +118,7 @@ func (m *Model) TensorNames() (names []string) {
 	for _, t := range m.Net.Tensors() {
 		layer, rest := split(t)
 		if slices.Contains(standardized, layer) {
-			rest = unfolded + rest
+			rest = Unfolded + rest
 		}
 		names = append(names, spell(layer)+rest)
 	}

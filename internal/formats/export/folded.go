@@ -7,9 +7,9 @@ import (
 	"convoy/nn"
 )
 
-// Other programs have no nn.StandardizedLinear. So a safetensors file has such a layer twice: as
-// a plain fully connected layer under its name, and with its own tensors under NAME.unfolded.
-const unfolded = ".unfolded"
+// Unfolded ends the name under which a safetensors file has the tensors of an nn.StandardizedLinear.
+// Other programs have no such layer, so its own name has a plain fully connected one.
+const Unfolded = ".unfolded"
 
 // standardized returns the names of Net's nn.StandardizedLinear layers.
 func (m *Model) standardized() (names []string) {
