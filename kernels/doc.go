@@ -1,7 +1,7 @@
 // Package kernels computes the layers of convolutional networks on float32: convolution and
 // fully connected layers in all three directions (forward, backward-data and
-// backward-weights), attention, pooling, activations, normalisation, dropout, the losses and the
-// optimizer's update. Feature maps are NHWC (Maps). At the front of a network with few
+// backward-weights), attention, pooling, activations, normalisation, dropout, the losses and
+// the optimizer's update. Feature maps are NHWC (Maps). At the front of a network with few
 // channels, the lanes of the vectors hold 16 images (Lanes). Weights and their gradients are
 // in PyTorch's order.
 //

@@ -43,9 +43,8 @@ func (e *Positions) Bytes(cuts []int) int {
 	return 4*e.tokens()*e.c + 4*e.floats()*(2+split.StackDepth(cuts))
 }
 
-// Pack prepares the parameters for Forward, and returns what it adds to zeros: [1 + h·w][c]. The
-// interpolation is in float64, over rows and then columns.
-func (e *Positions) Pack(class, embedding []float32) []float32 {
+// Pack prepares the parameters for Forward. The interpolation is in float64.
+func (e *Positions) Pack(class, embedding []float32) {
 	const op = "Positions.Pack"
 	tensor.Length(op, "class", len(class), e.c)
 	tensor.Length(op, "embedding", len(embedding), e.floats())
@@ -64,7 +63,6 @@ func (e *Positions) Pack(class, embedding []float32) []float32 {
 	for i, v := range class {
 		e.table[i] += v
 	}
-	return e.table
 }
 
 // sources calls f with each row of the embedding that enters a token.

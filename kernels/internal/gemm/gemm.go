@@ -1,6 +1,6 @@
 // Package gemm has the micro-kernels of matrix multiplication (GEMM), on which packages direct,
-// winograd and linear are built. One operand is packed into panels, and a micro-kernel keeps a tile
-// of sums in registers, as in Goto and van de Geijn, "Anatomy of high-performance matrix
+// winograd, linear and attention are built. One operand is packed into panels, and a micro-kernel
+// keeps a tile of sums in registers, as in Goto and van de Geijn, "Anatomy of high-performance matrix
 // multiplication", 2008. Tile says what it computes.
 package gemm
 
