@@ -68,6 +68,19 @@ func TestMobileNetworksHaveOneDigest(t *testing.T) {
 	}
 }
 
+// TestDINOv2HasOneDigest pins three steps of all its layers, for one worker and three.
+func TestDINOv2HasOneDigest(t *testing.T) {
+	skip.Long(t)
+	skip.Under(t, skip.Race|skip.Emulation, "computes for minutes there; kernels pins the bits of a small form")
+	const golden = "db864d00c5ee13b1983de830460e3c7914fea589ebab116114cfb48345ff12d7"
+	workers, initial := newWorkers(t, "dinov2-small", 42, 3)
+	for _, shares := range [][][2]int{{{0, 8}}, {{0, 3}, {3, 4}, {4, 8}}} {
+		if got := threeSteps(workers, initial, shares, false); got != golden {
+			t.Errorf("%d workers end at %s, want %s", len(shares), got, golden)
+		}
+	}
+}
+
 // TestManyThreadsChangeNoBit: teams, and the finer division of operators, give the digest of one thread.
 func TestManyThreadsChangeNoBit(t *testing.T) {
 	skip.Long(t)

@@ -59,6 +59,8 @@ func TestDefaultsLearn(t *testing.T) {
 		{"densenet121", 32, 50},
 		{"convnext-atto", 32, 30},
 		{"convnext-tiny", 32, 30},
+		{"dinov2-small", 28, 30},
+		{"dinov2-base", 28, 30},
 		{"mobilenet-v2", 32, 150},
 		{"mobilenet-v3-small", 32, 150},
 		{"mobilenet-v3-large", 32, 150},
