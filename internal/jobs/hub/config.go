@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -143,13 +145,13 @@ func (m *Model) decode(ctx context.Context, name string, to any) error {
 
 // timmInput is timm's pretrained_cfg.
 type timmInput struct {
-	Size          []int     `json:"input_size"` // channels, height, width
-	Interpolation string    `json:"interpolation"`
-	CropPct       float64   `json:"crop_pct"`
-	CropMode      string    `json:"crop_mode"`
-	Mean          []float64 `json:"mean"`
-	Std           []float64 `json:"std"`
-	Licence       string    `json:"license"`
+	Size          []int      `json:"input_size"` // channels, height, width
+	Interpolation string     `json:"interpolation"`
+	CropPct       float64    `json:"crop_pct"`
+	CropMode      string     `json:"crop_mode"`
+	Mean          perChannel `json:"mean"`
+	Std           perChannel `json:"std"`
+	Licence       string     `json:"license"`
 }
 
 // timm reads a config.json of timm, whose settings are all. A missing crop or filter is timm's default.
@@ -196,6 +198,18 @@ func (c *Config) fit(height, width int, fit string, cropPct float64, filter stri
 	if filter != "" {
 		c.Input = append(c.Input, "input.filter="+filter)
 	}
+}
+
+// perChannel is a mean or a standard deviation for each channel.
+type perChannel []float64
+
+// UnmarshalJSON refuses a null among the numbers, which would count as 0.
+func (v *perChannel) UnmarshalJSON(text []byte) error {
+	var given []*float64
+	if json.Unmarshal(text, &given) == nil && slices.Contains(given, nil) {
+		return &json.UnmarshalTypeError{Value: "null", Type: reflect.TypeFor[float64]()}
+	}
+	return json.Unmarshal(text, (*[]float64)(v))
 }
 
 func (c *Config) normalize(mean, std []float64) {

@@ -70,6 +70,8 @@ func TestConfig(t *testing.T) {
 		_, err := Local(folderOf(t, configFile, wrong)).Config(t.Context())
 		says(t, err, "cannot be read")
 	}
+	_, err := Local(folderOf(t, configFile, `{"architecture": "resnet18", "pretrained_cfg": {"mean": [0.5, null, 0.5]}}`)).Config(t.Context())
+	says(t, err, "pretrained_cfg.mean is an unexpected null")
 }
 
 func TestEverySettingIsAccountedFor(t *testing.T) {

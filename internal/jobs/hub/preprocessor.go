@@ -13,18 +13,18 @@ import (
 
 // preprocessor is Transformers' preprocessor_config.json.
 type preprocessor struct {
-	Resizes    bool      `json:"do_resize"`
-	Size       sides     `json:"size"`
-	Square     bool      `json:"default_to_square"` // one number is both sides, not the shorter one
-	Resample   *int      `json:"resample"`          // Pillow's number of the filter
-	CropPct    float64   `json:"crop_pct"`
-	Crops      bool      `json:"do_center_crop"`
-	CropSize   sides     `json:"crop_size"`
-	Rescales   bool      `json:"do_rescale"`
-	Factor     float64   `json:"rescale_factor"`
-	Normalizes bool      `json:"do_normalize"`
-	Mean       []float64 `json:"image_mean"`
-	Std        []float64 `json:"image_std"`
+	Resizes    bool       `json:"do_resize"`
+	Size       sides      `json:"size"`
+	Square     bool       `json:"default_to_square"` // one number is both sides, not the shorter one
+	Resample   *int       `json:"resample"`          // Pillow's number of the filter
+	CropPct    float64    `json:"crop_pct"`
+	Crops      bool       `json:"do_center_crop"`
+	CropSize   sides      `json:"crop_size"`
+	Rescales   bool       `json:"do_rescale"`
+	Factor     float64    `json:"rescale_factor"`
+	Normalizes bool       `json:"do_normalize"`
+	Mean       perChannel `json:"image_mean"`
+	Std        perChannel `json:"image_std"`
 }
 
 // sides is a size of Transformers. What one number means depends on the preprocessor.
