@@ -5,14 +5,18 @@ import (
 	"slices"
 
 	"convoy/internal/lists"
-	"convoy/internal/numeric/measure"
 )
 
 // An Answer is the result for one image. The caller owns its Scores.
 type Answer struct {
 	Image ImageInfo
-	// Scores has the network's output for each class, the logits.
+	// Scores has the network's output for each class, the logits. They are not divided by a
+	// calibrated model's temperature.
 	Scores []float32
+	// Unfamiliar is true if the image is far from the training images, and so probably of none of the
+	// classes: its Distance is above Description.MaxDistance. If that is 0, both are zero.
+	Unfamiliar bool
+	Distance   float32
 
 	classes *classes
 }
@@ -30,14 +34,15 @@ type Class struct {
 }
 
 // Probabilities returns the softmax of the scores, or for a multi-label model the sigmoid of each.
+// A calibrated model first divides the scores by its temperature.
 func (a Answer) Probabilities() []float64 {
 	if a.classes == nil {
 		return nil
 	}
 	if !a.classes.multiLabel {
-		return measure.Softmax(a.Scores)
+		return a.classes.temperature.Softmax(a.Scores)
 	}
-	return lists.Map(a.Scores, measure.Probability)
+	return lists.Map(a.Scores, a.classes.temperature.Sigmoid)
 }
 
 // Best returns the most probable class. It is the zero Class for the Answer that comes with an error.
@@ -92,7 +97,7 @@ func (a Answer) ranked(n int, wanted func(int) bool) []Class {
 	for k, i := range order[:len(list)] {
 		list[k] = Class{Index: i, Name: a.classes.names[i], Score: a.Scores[i], Probability: p[i], Label: a.isLabel(i)}
 		if a.classes.multiLabel {
-			list[k].Threshold = measure.Probability(a.classes.thresholds[i])
+			list[k].Threshold = a.classes.temperature.Sigmoid(a.classes.thresholds[i])
 		}
 	}
 	return list

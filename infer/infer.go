@@ -29,7 +29,8 @@ import (
 	"convoy/internal/formats/card"
 	"convoy/internal/lists"
 	"convoy/internal/modelfile"
-	"convoy/internal/numeric/measure"
+	"convoy/internal/numeric/calibration"
+	"convoy/internal/onepass"
 	"convoy/internal/system/host"
 	"convoy/nn"
 )
@@ -59,7 +60,7 @@ type Model struct {
 	file    modelfile.Model
 	classes *classes
 	steps   *prepare.Files
-	network *nn.Inference
+	network onepass.Inference
 	cores   *cores
 	batch   int // images that one core computes together
 
@@ -150,7 +151,12 @@ func New(file modelfile.Model, o Options) (_ *Model, err error) {
 	if m.batch, err = batchOf(file.Net, m.cores.all()); err != nil {
 		return nil, err
 	}
-	m.network = file.Net.NewInference(file.Params, nn.Views(file.Card.Input.Views))
+	m.network = onepass.New(file.Net, file.Params, nn.Views(file.Card.Input.Views))
+	if c := file.Card.Calibration; c.Summary != nil {
+		if err := c.Fits(m.network.FeatureLen()); err != nil {
+			return nil, err
+		}
+	}
 	return m, nil
 }
 
@@ -166,13 +172,14 @@ func batchOf(net *nn.Net, cores int) (int, error) {
 
 // classes says what a network's outputs mean.
 type classes struct {
-	names      []string
-	multiLabel bool
-	thresholds []float32 // in logits; only for a multi-label model
+	names       []string
+	multiLabel  bool
+	thresholds  []float32 // in logits; only for a multi-label model
+	temperature calibration.Temperature
 }
 
 func classesOf(c *card.Card) *classes {
-	all := &classes{names: c.Classes, multiLabel: c.Several}
+	all := &classes{names: c.Classes, multiLabel: c.Several, temperature: c.Calibration.Temperature}
 	for i := len(all.names); i < c.Outputs; i++ {
 		all.names = append(all.names, strconv.Itoa(i))
 	}
@@ -198,6 +205,10 @@ type Description struct {
 	Thresholds []float64
 	Features   int // the length of an Embedding
 
+	// Temperature divides the scores of a model from `coordinator model calibrate`. MaxDistance is the
+	// Answer.Distance above which it calls an image unfamiliar. Each is 0 if the model has none.
+	Temperature, MaxDistance float32
+
 	Channels, Height, Width int    // of the network's input
 	Preparation             string // the steps that prepare an image, as the JSON of the file's metadata "input"
 
@@ -218,6 +229,7 @@ func (m *Model) Describe() Description {
 		Classes: slices.Clone(m.classes.names), MultiLabel: m.classes.multiLabel, Several: m.classes.multiLabel, Features: m.network.FeatureLen(),
 		Channels: in.C, Height: in.H, Width: in.W, Preparation: string(preparation),
 		Threads: m.cores.all(), MaxPixels: m.steps.MaxPixels(), Batch: m.batch * m.cores.all(),
-		Thresholds: lists.Map(m.classes.thresholds, measure.Probability),
+		Thresholds:  lists.Map(m.classes.thresholds, m.classes.temperature.Sigmoid),
+		Temperature: float32(m.classes.temperature), MaxDistance: f.Card.Calibration.MaxDistance,
 	}
 }

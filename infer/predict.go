@@ -14,9 +14,9 @@ import (
 	"convoy/data/prepare"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/onepass"
 	"convoy/internal/system/panics"
 	"convoy/kernels"
-	"convoy/nn"
 )
 
 // Predict classifies a decoded image. See Image.
@@ -43,7 +43,7 @@ func (m *Model) predict(ctx context.Context, s Source) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
-	return Answer{info, scores, m.classes}, nil
+	return m.answer(info, scores), nil
 }
 
 // Embed returns an image's features.
@@ -55,11 +55,38 @@ func (m *Model) Embed(ctx context.Context, s Source) (Embedding, error) {
 // An output is what the network computes for each image.
 type output struct {
 	len     int
-	compute func(r *nn.Run, images, results []float32)
+	compute func(r onepass.Run, images, results []float32)
 }
 
-func (m *Model) scores() output   { return output{m.file.Net.Classes(), (*nn.Run).Scores} }
-func (m *Model) features() output { return output{m.network.FeatureLen(), (*nn.Run).Features} }
+func (m *Model) features() output { return output{m.network.FeatureLen(), onepass.Run.Features} }
+
+// scores is the output for answer. If the model has a summary of its training images, an image's
+// distance follows its scores.
+func (m *Model) scores() output {
+	classes, summary := m.file.Net.Classes(), m.file.Card.Calibration.Summary
+	if summary == nil {
+		return output{classes, onepass.Run.Scores}
+	}
+	return output{classes + 1, func(r onepass.Run, images, results []float32) {
+		n := len(results) / (classes + 1)
+		scores, features := make([]float32, n*classes), make([]float32, n*summary.Features)
+		r.Both(images, scores, features)
+		for i := range n {
+			row := results[i*(classes+1):]
+			copy(row, scores[i*classes:][:classes])
+			row[classes] = summary.Distance(features[i*summary.Features:][:summary.Features])
+		}
+	}}
+}
+
+func (m *Model) answer(image ImageInfo, result []float32) Answer {
+	classes := m.file.Net.Classes()
+	a := Answer{Image: image, Scores: slices.Clip(result[:classes]), classes: m.classes}
+	if len(result) > classes {
+		a.Distance, a.Unfamiliar = result[classes], result[classes] > m.file.Card.Calibration.MaxDistance
+	}
+	return a
+}
 
 func (m *Model) one(ctx context.Context, s Source, o output) (ImageInfo, []float32, error) {
 	in := m.spareInput()
@@ -90,7 +117,7 @@ func (m *Model) Score(ctx context.Context, inputs ...*Input) ([]Answer, error) {
 	}
 	answers := make([]Answer, len(inputs))
 	for i, in := range inputs {
-		answers[i] = Answer{in.Image(), slices.Clip(scores[i*o.len:][:o.len]), m.classes}
+		answers[i] = m.answer(in.Image(), scores[i*o.len:][:o.len])
 	}
 	return answers, nil
 }
@@ -114,10 +141,13 @@ func (m *Model) Explain(ctx context.Context, in *Input, class int) (Explanation,
 	if err := m.check(in); err != nil {
 		return Explanation{}, err
 	}
-	e := Explanation{Answer: Answer{in.Image(), make([]float32, len(m.classes.names)), m.classes}}
+	var e Explanation
 	var unexplained error
-	err := m.run(ctx, []*Input{in}, func(r *nn.Run, image []float32) {
-		r.Scores(image, e.Scores)
+	err := m.run(ctx, []*Input{in}, func(r onepass.Run, image []float32) {
+		o := m.scores()
+		result := make([]float32, o.len)
+		o.compute(r, image, result)
+		e.Answer = m.answer(in.Image(), result)
 		if class == Best {
 			class = measure.Greatest(e.Scores)
 		}
@@ -147,7 +177,7 @@ func (m *Model) spread(ctx context.Context, inputs []*Input, o output, results [
 			defer m.cores.computing.Add(-1)
 			for i := int(next.Add(1)); i <= batches && err == nil; i = int(next.Add(1)) {
 				low, high := (i-1)*len(inputs)/batches, i*len(inputs)/batches
-				err = m.runCounted(ctx, inputs[low:high], func(r *nn.Run, images []float32) { o.compute(r, images, results[low*o.len:high*o.len]) })
+				err = m.runCounted(ctx, inputs[low:high], func(r onepass.Run, images []float32) { o.compute(r, images, results[low*o.len:high*o.len]) })
 			}
 			return err
 		})
@@ -157,26 +187,26 @@ func (m *Model) spread(ctx context.Context, inputs []*Input, o output, results [
 
 // fill computes the results of at most a batch of inputs.
 func (m *Model) fill(ctx context.Context, inputs []*Input, o output, results []float32) error {
-	return m.run(ctx, inputs, func(r *nn.Run, images []float32) { o.compute(r, images, results) })
+	return m.run(ctx, inputs, func(r onepass.Run, images []float32) { o.compute(r, images, results) })
 }
 
 // A runner has the buffers for computing on a number of cores.
 type runner struct {
 	cores  int
-	run    *nn.Run
+	run    onepass.Run
 	work   prepare.Work
 	images []float32
 }
 
 // run calls compute with the floats of at most a batch of inputs, on a share of the cores.
-func (m *Model) run(ctx context.Context, inputs []*Input, compute func(r *nn.Run, images []float32)) error {
+func (m *Model) run(ctx context.Context, inputs []*Input, compute func(r onepass.Run, images []float32)) error {
 	m.cores.computing.Add(1)
 	defer m.cores.computing.Add(-1)
 	return m.runCounted(ctx, inputs, compute)
 }
 
 // runCounted is run for a goroutine that cores.computing includes.
-func (m *Model) runCounted(ctx context.Context, inputs []*Input, compute func(r *nn.Run, images []float32)) error {
+func (m *Model) runCounted(ctx context.Context, inputs []*Input, compute func(r onepass.Run, images []float32)) error {
 	n, err := m.cores.takeShare(ctx)
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ func (m *Model) PredictAll(ctx context.Context, sources iter.Seq[Source]) iter.S
 			if t.err != nil {
 				return yield(Answer{Image: t.info}, t.err)
 			}
-			return yield(Answer{t.info, t.result, m.classes}, nil)
+			return yield(m.answer(t.info, t.result), nil)
 		})
 	}
 }

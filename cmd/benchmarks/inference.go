@@ -102,7 +102,7 @@ func exportUntrained(model, path string) error {
 	if err != nil {
 		return err
 	}
-	file, err := onnx.Encode(layers, net, params, nil)
+	file, err := onnx.Encode(layers, net, params, 0, nil)
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 	"net/http"
 
 	"convoy/infer"
-	"convoy/internal/numeric/measure"
 )
 
 // predictionJSON is a class in an answer.
@@ -19,6 +18,10 @@ type predictionJSON struct {
 	// Only for a multi-label model. Threshold is a probability.
 	Threshold      *float64 `json:"threshold,omitempty"`
 	AboveThreshold *bool    `json:"above_threshold,omitempty"`
+	// Only for a model that marks unfamiliar images. They are about the image, but each class repeats
+	// them, because Hugging Face's clients want a list.
+	Unfamiliar *bool    `json:"unfamiliar,omitempty"`
+	Distance   *float32 `json:"distance,omitempty"`
 }
 
 // defaultTop is that of Hugging Face's pipeline.
@@ -35,7 +38,7 @@ func (t *ticket) predictions(a infer.Answer) (list []predictionJSON) {
 	}
 	var softmax []float64
 	if t.function == "softmax" {
-		softmax = measure.Softmax(a.Scores)
+		softmax = t.temperature.Softmax(a.Scores)
 	}
 	for _, c := range classes {
 		p := predictionJSON{Label: c.Name, Score: c.Probability}
@@ -43,7 +46,7 @@ func (t *ticket) predictions(a infer.Answer) (list []predictionJSON) {
 		case "softmax":
 			p.Score = softmax[c.Index]
 		case "sigmoid":
-			p.Score = measure.Probability(c.Score)
+			p.Score = t.temperature.Sigmoid(c.Score)
 		case "none":
 			p.Score = float64(c.Score)
 		}
@@ -52,6 +55,9 @@ func (t *ticket) predictions(a infer.Answer) (list []predictionJSON) {
 		}
 		if t.multiLabel {
 			p.Threshold, p.AboveThreshold = &c.Threshold, &c.Label
+		}
+		if t.marks {
+			p.Unfamiliar, p.Distance = &a.Unfamiliar, &a.Distance
 		}
 		list = append(list, p)
 	}
@@ -105,6 +111,9 @@ type descriptionJSON struct {
 	MaxBytes   int64           `json:"max_bytes"`
 	MaxPixels  int             `json:"max_pixels"`
 	MaxWaiting int             `json:"max_waiting"`
+
+	Temperature float32 `json:"temperature,omitempty"`
+	MaxDistance float32 `json:"max_distance,omitempty"`
 }
 
 func (h *Handler) describe() descriptionJSON {
@@ -113,6 +122,6 @@ func (h *Handler) describe() descriptionJSON {
 	d := m.about
 	return descriptionJSON{
 		h.options.Name, d.Network, d.Parameters, d.Step, d.Digest, d.Classes, d.MultiLabel, d.Thresholds, json.RawMessage(d.Preparation),
-		h.options.MaxBytes, d.MaxPixels, h.options.MaxWaiting,
+		h.options.MaxBytes, d.MaxPixels, h.options.MaxWaiting, d.Temperature, d.MaxDistance,
 	}
 }

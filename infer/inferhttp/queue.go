@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"convoy/infer"
+	"convoy/internal/numeric/calibration"
 	"convoy/internal/system/panics"
 )
 
@@ -19,7 +20,10 @@ type ticket struct {
 	contentType string
 	body        *upload
 
-	multiLabel  bool // of the model that answers
+	// These describe the model that answers. A pointer to it would keep it in memory after Replace.
+	multiLabel, marks bool
+	temperature       calibration.Temperature
+
 	input       *infer.Input
 	answer      infer.Answer
 	explanation explanationJSON
@@ -134,7 +138,7 @@ var scratches = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // prepare reports whether a ticket needs scores. Otherwise it has finished the ticket.
 func (h *Handler) prepare(m *served, t *ticket) bool {
-	t.multiLabel = m.about.MultiLabel
+	t.multiLabel, t.marks, t.temperature = m.about.MultiLabel, m.about.MaxDistance > 0, calibration.Temperature(m.about.Temperature)
 	scratch := scratches.Get().(*bytes.Buffer)
 	defer scratches.Put(scratch)
 	scratch.Reset()

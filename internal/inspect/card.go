@@ -12,8 +12,8 @@ import (
 	"convoy/models"
 )
 
-// Card says how to use the network. It is the card of its file, with the names and thresholds that
-// have been set since. For the checkpoint of an earlier release it follows from the data set.
+// Card says how to use the network. It is the card of its file, with the names, thresholds and
+// calibration that have been set since. For the checkpoint of an earlier release it follows from the data set.
 func (t *Trained) Card() (_ *card.Card, err error) {
 	base := t.card
 	if base == nil {
@@ -22,7 +22,7 @@ func (t *Trained) Card() (_ *card.Card, err error) {
 		}
 	}
 	c := *base
-	c.Thresholds = t.thresholds
+	c.Thresholds, c.Calibration = t.thresholds, t.calibration
 	if t.KnowsNames() || !t.numbered() {
 		c.Classes = t.names
 	}

@@ -3,11 +3,12 @@ package inspect
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"convoy/api"
 	"convoy/data"
+	"convoy/internal/numeric/calibration"
+	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/failure"
@@ -28,6 +29,12 @@ type Evaluation struct {
 	Mistakes  []Mistake // the most confident first
 	LeftOut   int       // examples of classes that the network does not know
 	Notes     []string  // for the user, such as how the classes were matched
+
+	// Reliability is about the most probable classes, or all labels that a multi-label model predicts.
+	// Like all probabilities here it has the network's temperature, but the loss does not.
+	Reliability calibration.Reliability
+
+	temperature calibration.Temperature
 }
 
 // Loss returns the mean over the examples.
@@ -70,9 +77,9 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *data.Se
 		return Evaluation{}, failure.Usage(err)
 	}
 	if o.Only != nil {
-		examples.only, examples.n = o.Only, len(o.Only)
+		examples = examples.of(o.Only)
 	}
-	count := &tally{form: t.Recipe.Data.Answers(), labelling: labels, examples: examples, worst: ranking{most: o.Mistakes}}
+	count := &tally{form: t.Recipe.Data.Answers(), labelling: labels, examples: examples, temperature: t.calibration.Temperature, worst: ranking{most: o.Mistakes}}
 	if err := t.Afford("the evaluation", count.bytes(), "take fewer examples"); err != nil {
 		return Evaluation{}, err
 	}
@@ -92,56 +99,35 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *data.Se
 
 // examine passes the examples through the network, block by block, and counts its answers.
 func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, count *tally, o EvalOptions) error {
-	inputs, err := t.preparation()
-	if err != nil {
-		return err
-	}
-	n, size, classes := count.examples.n, t.Net.Input().Len(), t.Net.Classes()
-	block := cmp.Or(o.AtOnce, t.perPass(n))
-	labels, images := make([]int32, block), make([]float32, block*size)
-	losses, scores := make([]float64, block), make([]float32, block*classes)
-	pass := t.inference(pool)
-	for low := 0; low < n; low += block {
-		if err := ctx.Err(); err != nil {
-			return fmt.Errorf("evaluate: %w", err)
+	var losses []float64
+	var scores []float32
+	pass, classes := t.inference(pool), t.Net.Classes()
+	return t.blocks(ctx, pool, count.examples, count.labelling, o, func(b block) error {
+		losses, scores = floats.Grown(losses, len(b.labels)), floats.Grown(scores, len(b.labels)*classes)
+		pass.Scores(b.images, scores)
+		pass.Losses(scores, b.labels, count.sets, losses)
+		for k, label := range b.labels {
+			own := scores[k*classes:][:classes]
+			count.add(b.indices[k], label, losses[k], own)
+			t.judge(&count.reliability, count.temperature, calibration.Example{Scores: own, Classes: count.sets[label]})
 		}
-		if o.Progress != nil {
-			o.Progress(low, n)
-		}
-		read := labels[:min(block, n-low)]
-		t.prepare(pool, inputs, count.examples, low, images, read)
-		if err := count.examples.set.Err(); err != nil {
-			return err
-		}
-		var known []int // the examples of classes that the network has move to the front
-		for i, label := range read {
-			if own := count.labels[label]; own != unknown {
-				copy(images[len(known)*size:], images[i*size:][:size])
-				labels[len(known)], known = own, append(known, low+i)
-			}
-		}
-		if k := len(known); k > 0 {
-			pass.Scores(images[:k*size], scores[:k*classes])
-			pass.Losses(scores[:k*classes], labels[:k], count.sets, losses[:k])
-		}
-		for k, i := range known {
-			count.add(i, labels[k], losses[k], scores[k*classes:][:classes])
-		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // A tally collects the network's answers.
 type tally struct {
 	labelling
-	form     measure.Form
-	examples selection
+	form        measure.Form
+	examples    selection
+	temperature calibration.Temperature
 
 	losses        []float64
 	answers       []float32 // in form
 	seen          []seen    // only for multi-label data, where mistakes depend on the thresholds
 	correct, top5 int
 	worst         ranking
+	reliability   calibration.Reliability
 }
 
 // seen is an example of the selection with its label.
@@ -157,7 +143,7 @@ func (c *tally) add(i int, label int32, loss float64, scores []float32) {
 	c.form.Put(c.answers[at:], classes, scores)
 	if c.form.Several {
 		c.seen = append(c.seen, seen{int32(i), label})
-		if len(wrongLabels(classes, scores, nil)) == 0 {
+		if len(wrongLabels(classes, scores, nil, 0)) == 0 {
 			c.correct, c.top5 = c.correct+1, c.top5+1
 		}
 		return
@@ -174,13 +160,14 @@ func (c *tally) add(i int, label int32, loss float64, scores []float32) {
 	if measure.Greatest(scores) == int(label) {
 		c.correct++
 	} else {
-		c.worst.add(c.examples.place(i), wrongClass(classes, scores))
+		c.worst.add(c.examples.place(i), wrongClass(classes, scores, c.temperature))
 	}
 }
 
 // finish returns the evaluation, without its loss and notes.
 func (c *tally) finish(thresholds []float32, choose bool) Evaluation {
 	e := Evaluation{Examples: len(c.losses), LeftOut: c.examples.n - len(c.losses), Correct: c.correct, Top5: c.top5}
+	e.Reliability, e.temperature = c.reliability, c.temperature
 	if choose {
 		e.Result = c.form.Choosing(c.answers)
 	} else {
@@ -188,7 +175,7 @@ func (c *tally) finish(thresholds []float32, choose bool) Evaluation {
 	}
 	for k, s := range c.seen {
 		scores := c.answers[k*c.form.Row():][:c.form.Classes]
-		c.worst.add(c.examples.place(int(s.example)), wrongLabels(c.sets[s.label], scores, e.Result.Thresholds)...)
+		c.worst.add(c.examples.place(int(s.example)), wrongLabels(c.sets[s.label], scores, e.Result.Thresholds, c.temperature)...)
 	}
 	if !c.form.Several {
 		e.Confusion = make(Confusion, c.form.Classes)

@@ -1,6 +1,8 @@
 package inspect
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 
 	"convoy/data"
@@ -23,7 +25,7 @@ type selection struct {
 	set    *data.Set
 	splits []string
 	n, all int     // n are spread evenly over all of the splits
-	only   []Place // or else they are these
+	only   []Place // or else over these
 }
 
 func selectionOf(set *data.Set, split string, most int) (selection, error) {
@@ -44,11 +46,17 @@ func selectionOf(set *data.Set, split string, most int) (selection, error) {
 	return s, nil
 }
 
+// of returns the selection of some examples of the same set.
+func (s selection) of(places []Place) selection {
+	s.only, s.n, s.all = places, len(places), len(places)
+	return s
+}
+
 func (s selection) place(i int) Place {
-	if s.only != nil {
-		return s.only[i]
-	}
 	p := Place{Index: int(int64(i) * int64(s.all) / int64(s.n))}
+	if s.only != nil {
+		return s.only[p.Index]
+	}
 	for _, p.Split = range s.splits {
 		n := s.set.Manifest.Len(p.Split)
 		if p.Index < n {
@@ -95,4 +103,47 @@ func (t *Trained) prepare(pool *kernels.Pool, p *data.Preparation, s selection, 
 			p.Photo(t.converted(photo, &s.set.Manifest), images[i*size:][:size])
 		}
 	})
+}
+
+// A block has examples of classes that the network knows, ready for a pass.
+type block struct {
+	indices []int   // in their selection
+	labels  []int32 // the network's
+	images  []float32
+}
+
+// blocks calls use for each block of a selection. Of o it reads AtOnce and Progress.
+func (t *Trained) blocks(ctx context.Context, pool *kernels.Pool, s selection, l labelling, o EvalOptions, use func(block) error) error {
+	inputs, err := t.preparation()
+	if err != nil {
+		return err
+	}
+	size, most := t.Net.Input().Len(), cmp.Or(o.AtOnce, t.perPass(s.n))
+	labels, images := make([]int32, most), make([]float32, most*size)
+	for low := 0; low < s.n; low += most {
+		if err := ctx.Err(); err != nil {
+			return fmt.Errorf("evaluate: %w", err)
+		}
+		if o.Progress != nil {
+			o.Progress(low, s.n)
+		}
+		read := labels[:min(most, s.n-low)]
+		t.prepare(pool, inputs, s, low, images, read)
+		if err := s.set.Err(); err != nil {
+			return err
+		}
+		var known []int // the examples of classes that the network has move to the front
+		for i, label := range read {
+			if own := l.labels[label]; own != unknown {
+				copy(images[len(known)*size:], images[i*size:][:size])
+				labels[len(known)], known = own, append(known, low+i)
+			}
+		}
+		if k := len(known); k > 0 {
+			if err := use(block{known, labels[:k], images[:k*size]}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }

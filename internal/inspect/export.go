@@ -71,9 +71,12 @@ func (t *Trained) Export(format string) (file []byte, notes []string, err error)
 	if nn.Views(m.Card.Input.Views) != (nn.Views{}) {
 		notes = append(notes, "the exported network sees each image once: its metadata has evaluation.flip and evaluation.shift as the step views, which other programs must apply themselves")
 	}
+	if c := m.Card.Calibration; c.Summary != nil && format == ONNX {
+		notes = append(notes, "the graph divides its logits by the temperature, but only Convoy marks unfamiliar images")
+	}
 	switch format {
 	case ONNX:
-		file, err = onnx.Encode(m.Layers, m.Net, m.Params, meta)
+		file, err = onnx.Encode(m.Layers, m.Net, m.Params, float32(m.Card.Calibration.Temperature), meta)
 		return file, notes, err
 	case Safetensors:
 		meta["format"] = "pt" // Hugging Face's libraries require it

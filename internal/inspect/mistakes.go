@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"convoy/data"
+	"convoy/internal/numeric/calibration"
 	"convoy/internal/numeric/measure"
 )
 
@@ -27,8 +28,8 @@ type Mistake struct {
 // wrongClass describes an example whose class does not have the greatest score. Its margin is
 // the difference of the two scores, the logarithm of the ratio of their probabilities. Unlike the
 // greatest probability, that is also high if the label is ruled out and other classes are in doubt.
-func wrongClass(labels []int32, scores []float32) Mistake {
-	p, class := measure.Softmax(scores), measure.Greatest(scores)
+func wrongClass(labels []int32, scores []float32, t calibration.Temperature) Mistake {
+	p, class := t.Softmax(scores), measure.Greatest(scores)
 	margin := float64(scores[class]) - float64(scores[labels[0]])
 	return Mistake{Labels: labels, Class: class, Probability: p[class], LabelProbability: p[labels[0]], Margin: margin}
 }
@@ -36,11 +37,11 @@ func wrongClass(labels []int32, scores []float32) Mistake {
 // wrongLabels returns the false positives and false negatives of a multi-label example. The
 // margin is the distance of a score from its threshold, so that rare classes with low
 // thresholds count alike.
-func wrongLabels(labels []int32, scores, thresholds []float32) (list []Mistake) {
+func wrongLabels(labels []int32, scores, thresholds []float32, t calibration.Temperature) (list []Mistake) {
 	for class, score := range scores {
 		above := float64(score) - float64(outputs{thresholds: thresholds}.threshold(class))
 		if _, has := slices.BinarySearch(labels, int32(class)); has != (above > 0) {
-			list = append(list, Mistake{Labels: labels, Class: class, Missed: has, Probability: measure.Probability(score), Margin: max(above, -above)})
+			list = append(list, Mistake{Labels: labels, Class: class, Missed: has, Probability: t.Sigmoid(score), Margin: max(above, -above)})
 		}
 	}
 	return list

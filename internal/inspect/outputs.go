@@ -9,14 +9,18 @@ import (
 
 	"convoy/api"
 	"convoy/data"
+	"convoy/internal/formats/card"
 	"convoy/internal/lists"
+	"convoy/internal/numeric/calibration"
+	"convoy/internal/numeric/measure"
 	"convoy/kernels"
 )
 
 // outputs says what a network's outputs mean.
 type outputs struct {
-	names      []string  // of the classes
-	thresholds []float32 // see measure.Result; nil if they are not known
+	names       []string  // of the classes
+	thresholds  []float32 // see measure.Result; nil if they are not known
+	calibration card.Calibration
 }
 
 // ClassNames returns a name for each class, from the file's card or from the data set that the
@@ -95,6 +99,21 @@ func (o outputs) threshold(class int) float32 {
 		return 0
 	}
 	return o.thresholds[class]
+}
+
+// judge adds the network's answers for an example to r: its most probable class, or each label that a
+// multi-label model predicts.
+func (t *Trained) judge(r *calibration.Reliability, temperature calibration.Temperature, e calibration.Example) {
+	if !t.Several() {
+		best := measure.Greatest(e.Scores)
+		r.Add(temperature.Softmax(e.Scores)[best], best == int(e.Classes[0]))
+		return
+	}
+	for class, score := range e.Scores {
+		if score > t.threshold(class) {
+			r.Add(temperature.Sigmoid(score), slices.Contains(e.Classes, int32(class)))
+		}
+	}
 }
 
 // Names lists classes for people.

@@ -3,8 +3,6 @@ package inspect
 import (
 	"cmp"
 	"slices"
-
-	"convoy/internal/numeric/measure"
 )
 
 // Confusion counts examples by class, and then by the predicted class. Its rows are sparse,
@@ -62,7 +60,7 @@ func (e Evaluation) Scores() (scores []ClassScore) {
 			Precision: share(c.Correct, c.Predicted), Recall: share(c.Correct, c.Examples),
 		}
 		if e.Result.Several {
-			s.Threshold = new(measure.Probability(e.Result.Thresholds[i]))
+			s.Threshold = new(e.temperature.Sigmoid(e.Result.Thresholds[i]))
 			if c.Examples > 0 {
 				s.AveragePrecision = &c.AveragePrecision
 			}

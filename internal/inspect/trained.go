@@ -82,7 +82,7 @@ func newTrained(file string, m modelfile.Model) (*Trained, error) {
 		if err := c.Fits(in.C, in.H, in.W, m.Net.Classes()); err != nil {
 			return nil, err
 		}
-		t.thresholds = c.Thresholds
+		t.thresholds, t.calibration = c.Thresholds, c.Calibration
 		if c.Classes != nil {
 			t.SetClassNames(c.Classes, nil)
 		}

@@ -31,6 +31,7 @@ async function ask(chosen) {
   $("problem").textContent = "";
   if (chosen === undefined) {
     $("answer").hidden = true;
+    $("unfamiliar").textContent = "";
     $("status").textContent = "Classifying…";
   }
   try {
@@ -62,6 +63,7 @@ function list(predictions) {
     return item;
   }));
   $("status").textContent = `${photo.name}: ${predictions[0].label}, ${percent(predictions[0].score)}`;
+  $("unfamiliar").textContent = predictions[0].unfamiliar ? "Unfamiliar: this photo is unlike the training images, so it may be none of these classes." : "";
 }
 
 function show(answer) {

@@ -2,7 +2,7 @@
 // what the classes are called, and how scores become probabilities.
 //
 // Checkpoints and exports carry a card in their metadata, as JSON under the keys "input", "classes"
-// and "output". docs/reference/files.md describes them for other programs.
+// and "output", and "calibration" if it has one. docs/reference/files.md describes them for other programs.
 //
 // Equal cards give equal text on every machine. All replicas must write the same checkpoint, so a
 // change of that text needs a new version of the cluster's log.
@@ -16,7 +16,6 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/numeric/measure"
 	"convoy/job"
 )
 
@@ -38,6 +37,8 @@ type Card struct {
 	// Thresholds holds a multi-label model's decision threshold for each class, as a logit. It is nil
 	// if no validation chose them: then all are 0, a probability of 0.5.
 	Thresholds []float32
+
+	Calibration Calibration
 }
 
 // New returns the card of state t of a recipe. in is the recipe's input as models.InputOf resolves
@@ -85,7 +86,7 @@ type output struct {
 	Independent bool      `json:"independent"`
 	Classes     int       `json:"classes"`
 	Thresholds  []float64 `json:"thresholds,omitempty"`
-	Logits      []float32 `json:"logit_thresholds,omitempty"` // the same before the sigmoid, without rounding
+	Logits      []float32 `json:"logit_thresholds,omitempty"` // the same before temperature and sigmoid, without rounding
 	Default     bool      `json:"default_thresholds,omitempty"`
 }
 
@@ -100,7 +101,7 @@ func (c *Card) output() output {
 			logit = math.MaxFloat32
 		}
 		out.Logits[class] = min(max(logit, -math.MaxFloat32), math.MaxFloat32) // JSON has no infinity
-		out.Thresholds = append(out.Thresholds, measure.Probability(logit))
+		out.Thresholds = append(out.Thresholds, c.Calibration.Temperature.Sigmoid(logit))
 	}
 	return out
 }
@@ -113,6 +114,9 @@ func (c *Card) Write(meta map[string]string) error {
 	values := map[string]any{InputKey: described{c.Input.Steps(), c.Input}, OutputKey: c.output()}
 	if c.Classes != nil {
 		values[ClassesKey] = c.Classes
+	}
+	if c.Calibration.Temperature != 0 {
+		values[CalibrationKey] = c.Calibration.json()
 	}
 	for key, v := range values {
 		text, err := json.Marshal(v)
@@ -137,7 +141,11 @@ func Read(meta map[string]string) (*Card, error) {
 		return nil, nil
 	}
 	c, err := read(meta)
-	return c, advise(err)
+	if err != nil {
+		return c, advise(err)
+	}
+	c.Calibration, err = readCalibration(meta)
+	return c, recalibrate(err)
 }
 
 func advise(err error) error {

@@ -29,7 +29,8 @@ const (
 )
 
 // Encode returns the file of a network. net is built from model, and params are its parameters.
-func Encode(model nn.Chain, net *nn.Net, params []float32, metadata map[string]string) ([]byte, error) {
+// The logits are divided by temperature, unless that is 0.
+func Encode(model nn.Chain, net *nn.Net, params []float32, temperature float32, metadata map[string]string) ([]byte, error) {
 	g := &graph{tensors: net.Tensors(), params: params, body: make(message, 0, 4*len(params)+1<<18)}
 	in := net.Input()
 	out := g.vector(g.layer(model, value{name: "images", Shape: in}))
@@ -38,6 +39,9 @@ func Encode(model nn.Chain, net *nn.Net, params []float32, metadata map[string]s
 	}
 	if len(g.tensors) > 0 || out.C != net.Classes() {
 		return nil, fmt.Errorf("the ONNX graph leaves out %d tensors, and ends in %v for %d classes", len(g.tensors), out.Shape, net.Classes())
+	}
+	if temperature != 0 {
+		out = g.apply("Div", out, g.scalar(temperature))
 	}
 	body := g.body.bytes(graphNode, nodeProto("Identity", "logits", []string{out.name}, nil)).text(graphName, "convoy").
 		bytes(graphInput, batchProto("images", in.C, in.H, in.W)).bytes(graphOutput, batchProto("logits", out.C))

@@ -43,6 +43,11 @@ at the end of that epoch. With more than 20 classes the text shows only the
 worst ones; -o json has all. For a cluster's job the command downloads the
 examples that it evaluates.
 
+The calibration error (ECE, ten bins) is the mean distance between the
+probability of an answer and the accuracy of such answers. A table shows how
+many answers reach a probability, and how many of those are right. The answers
+of a multi-label model are the labels that it predicts.
+
 --data evaluates other images, of any size. If they have no test split, all of
 them are evaluated. Their classes are matched with the network's by name. The
 files are read with the run's flags for labels, where those fit. The command
@@ -171,6 +176,9 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 		note(c, r.data.Name+" is the data set that the network was trained on, so only the job's test examples count: --split all takes all")
 	}
 	note(c, append(r.Notes, thresholds)...)
+	if fit := t.Calibration().FittedOn; fit.Manifest == r.data.Digest().String() && (fit.Split == r.split || r.split == inspect.All) {
+		note(c, "the temperature was fitted on these images, so the calibration error is lower than that for new ones")
+	}
 	r.cautions = runs.CautionsFor(runs.Evaluated{
 		Scores: r.Figures(), Examples: r.Examples, Split: strings.TrimSpace(r.kind()), Recipe: t.Recipe,
 		Name: func(class int) string { return r.names[class] },

@@ -4,6 +4,7 @@ import (
 	"convoy/data"
 	"convoy/internal/inspect"
 	"convoy/internal/lists"
+	"convoy/internal/numeric/calibration"
 	"convoy/internal/runs"
 )
 
@@ -40,6 +41,37 @@ type EvaluationJSON struct {
 	Mistakes      []mistakeJSON  `json:"mistakes"` // the most confident first
 	Classes       []scoreJSON    `json:"classes" common:"class_scores"`
 	Confusion     [][]int        `json:"confusion"` // [class][class predicted]; empty for multi-label models
+
+	CalibrationError *float64        `json:"calibration_error,omitempty"` // none if a multi-label model predicts no label
+	Confident        []confidentJSON `json:"confident_answers"`
+	Temperature      float32         `json:"temperature,omitempty"`
+}
+
+// confidentJSON counts the answers that have at least a probability.
+type confidentJSON struct {
+	Probability float64  `json:"min_probability"`
+	Answers     int      `json:"answer_count"`
+	Share       float64  `json:"coverage"`
+	Accuracy    *float64 `json:"selective_accuracy"` // null without answers
+}
+
+func confidentOf(r calibration.Reliability) (list []confidentJSON) {
+	for i, n := range r.Above {
+		j := confidentJSON{Probability: calibration.Levels[i], Answers: n.Answers}
+		if n.Answers > 0 {
+			j.Share, j.Accuracy = float64(n.Answers)/float64(r.Answers), new(float64(n.Right)/float64(n.Answers))
+		}
+		list = append(list, j)
+	}
+	return list
+}
+
+// errorOf returns the calibration error, or nil without answers.
+func errorOf(r calibration.Reliability) *float64 {
+	if r.Answers == 0 {
+		return nil
+	}
+	return new(r.ECE())
 }
 
 type scoreJSON struct {
@@ -75,6 +107,7 @@ func (r evaluated) json() EvaluationJSON {
 		Data: r.data.Name, Manifest: r.data.Digest().String(), Split: r.split,
 		Examples: r.Examples, Loss: r.Loss(), LossSum: r.LossSum, Correct: r.Correct, LeftOut: r.LeftOut,
 		Accuracy: r.Accuracy(), Top5: figures.Top5, Confusion: r.Confusion.Matrix(1), Cautions: r.cautions, Mistakes: lists.Map(r.Mistakes, r.mistakeJSON),
+		CalibrationError: errorOf(r.Reliability), Confident: confidentOf(r.Reliability), Temperature: float32(r.network.Calibration().Temperature),
 	}
 	var top5 *float64
 	if r.hasTop5() {

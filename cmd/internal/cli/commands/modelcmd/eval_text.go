@@ -28,6 +28,7 @@ func (r evaluated) print(w io.Writer) error {
 	r.names = text.Abridged(names, cli.CellRoom(w))
 	out := cli.Printer{To: w}
 	out.Pairs(r.figureRows())
+	r.printConfident(&out)
 	r.printClasses(&out)
 	if len(r.Mistakes) > 0 {
 		out.Printf("\nthe most confident mistakes, by logit margin; check whether their labels are right\n")
@@ -53,7 +54,30 @@ func (r evaluated) figureRows() [][]string {
 	for _, v := range r.Result.Values() {
 		rows = append(rows, []string{text.Words(v.Name), text.Percent(v.Value)})
 	}
+	if r.Reliability.Answers > 0 {
+		value := fmt.Sprintf("%.3f (ECE)", r.Reliability.ECE())
+		if t := r.network.Calibration().Temperature; t != 0 {
+			value += fmt.Sprintf(", with the temperature %.3g", t)
+		}
+		rows = append(rows, []string{"calibration error", value})
+	}
 	return rows
+}
+
+// printConfident prints the accuracy against the share of answers that reach a probability.
+func (r evaluated) printConfident(out *cli.Printer) {
+	if r.Reliability.Answers == 0 {
+		return
+	}
+	rows := [][]string{{"PROBABILITY", "ANSWERS", "SHARE", "ACCURACY"}}
+	if r.Result.Several {
+		rows[0][1], rows[0][3] = "PREDICTED LABELS", "PRECISION"
+	}
+	for _, l := range confidentOf(r.Reliability) {
+		rows = append(rows, []string{fmt.Sprintf("%.0f %% or more", 100*l.Probability), strconv.Itoa(l.Answers), text.Percent(l.Share), percentCell(l.Accuracy)})
+	}
+	out.Printf("\n")
+	out.Table(layout.Table{}, rows)
 }
 
 // examples says which were evaluated.

@@ -18,23 +18,13 @@ import (
 // trainedAmong cautions if the network was trained on some of the examples of another set than its
 // own, and gives the figure for the rest.
 func (f *evalFlags) trainedAmong(c *cobra.Command, r evaluated, s subject) ([]runs.Caution, error) {
-	set, err := inputs.Opener(c, nil).Trained(c.Context(), s.run, s.set)
+	others, examples, untraced, err := s.untrained(c, r.split)
 	if err != nil {
 		return nil, err
 	}
-	var others []inspect.Place
-	examples := 0
-	for _, split := range []string{data.Train, data.Val, data.Test} {
-		for i := 0; i < r.data.Len(split) && (r.split == split || r.split == inspect.All); i++ {
-			examples++
-			if !set.Trained(split, i) {
-				others = append(others, inspect.Place{Split: split, Index: i})
-			}
-		}
-	}
 	if len(others) == examples {
 		// Evaluating a model's file on new images is usual, and needs no caution.
-		if was := r.network.Recipe.Data; set.Leaks.Untraced && (r.data.Name == was.Name || examples >= was.Train) {
+		if was := r.network.Recipe.Data; untraced && (r.data.Name == was.Name || examples >= was.Train) {
 			return []runs.Caution{runs.UnknownTraining()}, nil
 		}
 		return nil, nil
@@ -53,4 +43,22 @@ func (f *evalFlags) trainedAmong(c *cobra.Command, r evaluated, s subject) ([]ru
 		err = nil
 	}
 	return []runs.Caution{runs.EvaluatedOnTrained(examples-len(others), examples, rest)}, err
+}
+
+// untrained returns those of all examples in a split of s.set that have not trained s.run. With
+// untraced, some of them may have.
+func (s subject) untrained(c *cobra.Command, wanted string) (others []inspect.Place, all int, untraced bool, _ error) {
+	set, err := inputs.Opener(c, nil).Trained(c.Context(), s.run, s.set)
+	if err != nil {
+		return nil, 0, false, err
+	}
+	for _, split := range []string{data.Train, data.Val, data.Test} {
+		for i := 0; i < set.Manifest.Len(split) && (wanted == split || wanted == inspect.All); i++ {
+			all++
+			if !set.Trained(split, i) {
+				others = append(others, inspect.Place{Split: split, Index: i})
+			}
+		}
+	}
+	return others, all, set.Leaks.Untraced, nil
 }

@@ -84,6 +84,9 @@ func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m class
 	if best := e.Best(); best.Index != e.Class.Index {
 		g.Lines = append(g.Lines, fmt.Sprintf("the most probable class is %s, %s", short(best.Name), text.Percent(best.Probability)))
 	}
+	if e.Unfamiliar {
+		g.Lines = append(g.Lines, "the image is unfamiliar, so it may be of none of the classes")
+	}
 	g.Lines = append(g.Lines, shown.Network+" on "+short(filepath.Base(e.Image.Name)), e.Legend())
 	if err := file.Draw(g.Draw); err != nil {
 		return err

@@ -36,7 +36,7 @@ func Command() *cobra.Command {
 name. The other commands use a trained network, or export it for other programs.
 They compute on this machine, and connect to a cluster only to download from a
 job that you name.`,
-		listCommand(), summaryCommand(), predictCommand(), embedCommand(), explainCommand(), evalCommand(), featuresCommand(), exportCommand(), serveCommand())
+		listCommand(), summaryCommand(), predictCommand(), embedCommand(), explainCommand(), evalCommand(), calibrateCommand(), featuresCommand(), exportCommand(), serveCommand())
 }
 
 // How to name a trained network, in help texts and in errors.

@@ -47,6 +47,10 @@ way. The line above the classes says so. --as-is uses the whole image instead;
 A multi-label network gives each class an independent probability. All classes
 above their thresholds are shown, and marked as the image's labels.
 
+A model from ` + "`coordinator model calibrate`" + ` also marks unfamiliar images, which
+are probably of none of its classes. JSON and CSV then have the fields
+unfamiliar and distance.
+
 -o csv prints the columns file, label, score and error. An image has a row for
 its most probable class, or for each of its labels. -o jsonl prints a line of
 JSON for each image. A file that cannot be read gets a row with its error, and

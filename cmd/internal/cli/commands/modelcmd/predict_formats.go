@@ -37,6 +37,9 @@ func (c choice) of(a infer.Answer) []infer.Class {
 	return a.Leading(cmp.Or(c.top, inspect.TopN))
 }
 
+// marks reports whether the model marks unfamiliar images.
+func (c choice) marks() bool { return c.MaxDistance > 0 }
+
 // textFormat is for people. They find unread files on stderr.
 type textFormat struct {
 	to io.Writer
@@ -55,7 +58,11 @@ func (f textFormat) answer(a infer.Answer) error {
 		lines.WriteString(text.If(c.Label, fmt.Sprintf("  ← label (above %s)", text.Percent(c.Threshold))))
 		labelled = labelled || c.Label
 	}
-	_, err := fmt.Fprintln(f.to, lines.String()+text.If(f.Several && !labelled, "\n  no class is above its threshold"))
+	lines.WriteString(text.If(f.Several && !labelled, "\n  no class is above its threshold"))
+	if a.Unfamiliar {
+		fmt.Fprintf(&lines, "\n  unfamiliar, so it may be none of these: its distance %.3g is above %.3g", a.Distance, f.MaxDistance)
+	}
+	_, err := fmt.Fprintln(f.to, lines.String())
 	return err
 }
 
@@ -68,6 +75,9 @@ type PredictionJSON struct {
 	// Labels is set only for multi-label models. It lists the classes above their thresholds, and may
 	// be empty.
 	Labels *[]string `json:"labels,omitempty"`
+	// These are set only for a model that marks unfamiliar images.
+	Unfamiliar *bool    `json:"unfamiliar,omitempty"`
+	Distance   *float32 `json:"distance,omitempty"`
 	// Changes to the image; empty if there were none.
 	Turned     bool     `json:"turned,omitempty"`     // upright, as the camera recorded
 	Background string   `json:"background,omitempty"` // behind transparent pixels
@@ -101,6 +111,9 @@ func (c choice) json(a infer.Answer) PredictionJSON {
 	j := PredictionJSON{Image: p.Name, Height: p.Height, Width: p.Width, Turned: changes.Turned, Background: changes.Background, Inverted: changes.Inverted}
 	if c.Several {
 		j.Labels = &[]string{}
+	}
+	if c.marks() {
+		j.Unfamiliar, j.Distance = &a.Unfamiliar, &a.Distance
 	}
 	for _, class := range c.of(a) {
 		j.Predictions = append(j.Predictions, c.classJSON(class))
@@ -157,23 +170,26 @@ type csvFormat struct {
 func (*csvFormat) end() error { return nil }
 
 func (f *csvFormat) answer(a infer.Answer) error {
-	var scores []string
+	var more []string
+	if f.marks() {
+		more = []string{strconv.FormatBool(a.Unfamiliar), strconv.FormatFloat(float64(a.Distance), 'g', -1, 32)}
+	}
 	if f.all {
 		for _, p := range a.Probabilities() {
-			scores = append(scores, shortest(p))
+			more = append(more, shortest(p))
 		}
 	}
 	classes := a.Labels()
 	switch {
 	case len(classes) == 0:
-		return f.row(a.Image.Name, "", "", "", scores)
+		return f.row(a.Image.Name, "", "", "", more)
 	case f.top > 0 && f.Several:
 		classes = classes[:min(f.top, len(classes))]
 	case f.top > 0:
 		classes = a.Top(f.top)
 	}
 	for _, c := range classes {
-		if err := f.row(a.Image.Name, c.Name, shortest(c.Probability), "", scores); err != nil {
+		if err := f.row(a.Image.Name, c.Name, shortest(c.Probability), "", more); err != nil {
 			return err
 		}
 	}
@@ -184,27 +200,28 @@ func (f *csvFormat) answer(a infer.Answer) error {
 func shortest(x float64) string { return strconv.FormatFloat(x, 'g', -1, 64) }
 
 func (f *csvFormat) unread(path string, why error) error {
-	return f.row(path, "", "", why.Error(), make([]string, len(f.scored())))
+	return f.row(path, "", "", why.Error(), make([]string, len(f.more())))
 }
 
-// scored returns the classes that have a column.
-func (f *csvFormat) scored() []string {
-	if f.all {
-		return f.Classes
+// more returns the headings of the columns after the first four.
+func (f *csvFormat) more() (headings []string) {
+	if f.marks() {
+		headings = []string{"unfamiliar", "distance"}
 	}
-	return nil
-}
-
-func (f *csvFormat) row(path, label, score, problem string, scores []string) error {
-	if !f.begun {
-		f.begun = true
-		headings := []string{"file", "label", "score", "error"}
-		for _, name := range f.scored() {
+	if f.all {
+		for _, name := range f.Classes {
 			headings = append(headings, "score_"+name) // a class may be called "file"
 		}
-		if err := f.Row(headings...); err != nil {
+	}
+	return headings
+}
+
+func (f *csvFormat) row(path, label, score, problem string, more []string) error {
+	if !f.begun {
+		f.begun = true
+		if err := f.Row(append([]string{"file", "label", "score", "error"}, f.more()...)...); err != nil {
 			return err
 		}
 	}
-	return f.Row(append([]string{csvout.Path(path), csvout.Text(label), score, csvout.Text(problem)}, scores...)...)
+	return f.Row(append([]string{csvout.Path(path), csvout.Text(label), score, csvout.Text(problem)}, more...)...)
 }

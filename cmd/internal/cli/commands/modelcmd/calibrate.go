@@ -1,0 +1,223 @@
+package modelcmd
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/cli/progress"
+	"convoy/data"
+	"convoy/internal/inspect"
+	"convoy/internal/numeric/calibration"
+	"convoy/internal/runs"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/host"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
+	"convoy/kernels"
+)
+
+// calibrateFlags are the flags of `model calibrate`.
+type calibrateFlags struct {
+	networkFlags
+	accept  float64
+	threads int
+	out     cli.Destination
+}
+
+// calibratedFile is the default output, in the run's folder.
+const calibratedFile = "calibrated.safetensors"
+
+// With fewer than reliableFit images, the share that a threshold for 95 % accepts varies by more than
+// three points (two standard errors).
+const reliableFit = 200
+
+func calibrateCommand() *cobra.Command {
+	var f calibrateFlags
+	c := &cobra.Command{
+		Use:   "calibrate RUN|JOB|FILE",
+		Short: "Calibrate a network's probabilities, and let it mark unfamiliar images",
+		Long: `Writes a copy of a trained network whose probabilities match its accuracy
+(temperature scaling). Its predicted classes stay the same. The copy also marks
+images that are unlike the training images as unfamiliar (out-of-distribution
+detection). Name the new file in predict, serve, eval, explain and export.
+
+The fit takes images that did not train the network: the validation split if it
+has at least 20, or else the test split. --data names other labelled images. At
+most 10,000 count. The file keeps the features of at most 1,024 training images.` + networkHelp,
+		Example: `  coordinator model calibrate runs/pets
+  coordinator model calibrate runs/pets --data new-photos --accept 0.99 -o pets.safetensors`,
+		Args: cli.One(aNetwork),
+		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
+	}
+	c.Flags().Float64Var(&f.accept, "accept", 0.95, "share of the held-out images that count as familiar; 1 marks no image")
+	c.Flags().IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
+	f.out.Flag(c, ".safetensors or .onnx file to write (default "+calibratedFile+" in the run's folder)")
+	outfile.Flag(c)
+	f.flags(c)
+	return c
+}
+
+func (f *calibrateFlags) run(c *cobra.Command, name string) error {
+	if !(f.accept >= 0.5 && f.accept <= 1) {
+		return failure.Usagef("--accept %v: want a share from 0.5 to 1, such as 0.95", f.accept)
+	}
+	file, format, err := f.claim(c, name)
+	if err != nil {
+		return err
+	}
+	return f.withNetwork(c, name, func(t *inspect.Trained, s subject) error {
+		if file == nil {
+			return failure.Usagef("%s is not a run's folder: name the file to write with -o, such as -o %s", platform.Quote(name), calibratedFile)
+		}
+		r, err := f.calibrate(c, t, s)
+		if err != nil {
+			return err
+		}
+		content, notes, err := t.Export(format)
+		if err != nil {
+			return failure.Usage(err)
+		}
+		if err := file.Write(content); err != nil {
+			return err
+		}
+		note(c, notes...)
+		r.File, r.Bytes = file.Path, len(content)
+		return f.out.Show(c, r, r.print)
+	})
+}
+
+// claim returns no file if there is neither -o nor a folder for the default.
+func (f *calibrateFlags) claim(c *cobra.Command, name string) (file *outfile.File, format string, err error) {
+	path := f.out.Path
+	if path == "" {
+		if info, err := os.Stat(name); err != nil || !info.IsDir() {
+			return nil, "", nil
+		}
+		path = filepath.Join(name, calibratedFile)
+	}
+	if format, err = outfile.FormatOf(c, path, inspect.Safetensors, inspect.ONNX); err != nil {
+		return nil, "", err
+	}
+	file, err = outfile.Claim(c, path, outfile.Export, name, f.data.Name, f.data.Dir, f.classNames)
+	return file, format, err
+}
+
+func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s subject) (r CalibrationJSON, err error) {
+	if s.set == nil {
+		if s.set, err = t.Set(); err != nil {
+			return r, failure.Usage(err)
+		}
+	}
+	m := s.set.Manifest
+	o := inspect.CalibrateOptions{Split: data.Test, Accept: f.accept}
+	if m.Val >= inspect.FewestToCalibrate {
+		o.Split = data.Val
+	}
+	if o.Only, r.Cautions, err = s.heldOut(c, t, o.Split); err != nil {
+		return r, err
+	}
+	var fit inspect.Calibrated
+	err = cli.WithPool(f.threads, func(pool *kernels.Pool) error {
+		why, err := s.findThresholds(c, t, pool)
+		if note(c, why); err != nil {
+			return err
+		}
+		meter := progress.Start(c, "calibrating", "images")
+		defer meter.Close()
+		o.Progress = meter.Count
+		fit, err = t.Calibrate(c.Context(), pool, s.set, o)
+		return err
+	})
+	if err != nil {
+		return r, err
+	}
+	note(c, fit.Notes...)
+	warnAbout(c, fit)
+	r.Data, r.Split, r.Examples, r.whole = m.Name, o.Split, fit.FittedOn.Count, m.Train+m.Val == 0
+	r.Temperature, r.Before, r.After, r.Accept = float32(fit.Temperature), errorOf(fit.Before), errorOf(fit.After), f.accept
+	if fit.Summary != nil {
+		r.MaxDistance, r.Prototypes = fit.MaxDistance, fit.Summary.Len()
+	}
+	return r, nil
+}
+
+// heldOut returns the examples of a split of s.set that did not train the network, or nil for all.
+func (s subject) heldOut(c *cobra.Command, t *inspect.Trained, split string) ([]inspect.Place, []runs.Caution, error) {
+	switch {
+	case s.run == nil:
+		return nil, nil, nil
+	case t.TrainedOn(s.set.Manifest):
+		return nil, s.leaks(c), nil
+	}
+	others, all, untraced, err := s.untrained(c, split)
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case len(others) == 0 && all > 0:
+		return nil, nil, failure.Usagef("the network was trained on all %d images of %s: leave out --data, or name new images", all, s.set.Manifest.Name)
+	case len(others) < all:
+		note(c, fmt.Sprintf("left out %d of the %d images, because the network was trained on them", all-len(others), all))
+	}
+	if untraced {
+		return others, []runs.Caution{runs.UnknownTraining()}, nil
+	}
+	return others, nil, nil
+}
+
+// warnAbout says why a fit may not hold for new images.
+func warnAbout(c *cobra.Command, fit inspect.Calibrated) {
+	n := fit.FittedOn.Count
+	switch {
+	case fit.Temperature == calibration.Coldest || fit.Temperature == calibration.Hottest:
+		warn(c, "the temperature has reached its limit, so the scores say little about these images: check the network with `coordinator model eval`")
+	case fit.After.Answers > 0 && fit.After.Right == fit.After.Answers:
+		warn(c, "no answer for the %d images is wrong, so the fit assumes about one mistake: name more or harder images with --data", n)
+	case n < reliableFit:
+		warn(c, "%d images give only a rough fit: name %d or more with --data", n, reliableFit)
+	}
+}
+
+// CalibrationJSON is the result of `model calibrate`.
+type CalibrationJSON struct {
+	File        string         `json:"file"`
+	Bytes       int            `json:"bytes"`
+	Data        string         `json:"data"`
+	Split       string         `json:"split"`
+	Examples    int            `json:"examples"`
+	Temperature float32        `json:"temperature"`
+	Before      *float64       `json:"calibration_error_before,omitempty"`
+	After       *float64       `json:"calibration_error,omitempty"`
+	Accept      float64        `json:"accept"`
+	MaxDistance float32        `json:"max_distance,omitempty"`
+	Prototypes  int            `json:"prototypes,omitempty"`
+	Cautions    []runs.Caution `json:"cautions,omitempty"`
+
+	whole bool // the set has no other splits
+}
+
+func (r CalibrationJSON) print(w io.Writer) error {
+	kind := text.If(!r.whole, strings.Replace(r.Split, data.Val, "validation", 1)+" ")
+	rows := [][]string{
+		{"fitted on", fmt.Sprintf("%d %simages of %s", r.Examples, kind, r.Data)},
+		{"temperature", fmt.Sprintf("%.3g", r.Temperature)},
+	}
+	if r.After != nil {
+		rows = append(rows, []string{"calibration error", fmt.Sprintf("%.3f before, %.3f after (ECE on these images)", *r.Before, *r.After)})
+	}
+	if r.Prototypes > 0 {
+		rows = append(rows,
+			[]string{"familiar", fmt.Sprintf("within a distance of %.3g from one of %d training images", r.MaxDistance, r.Prototypes)},
+			[]string{"accepted", fmt.Sprintf("%.6g %% of images like these", 100*r.Accept)})
+	}
+	out := cli.Printer{To: w}
+	out.Pairs(append(rows, []string{"model", fmt.Sprintf("%s, %s", r.File, host.Bytes(int64(r.Bytes)))}))
+	out.Printf("%s", runs.Remarks("", r.Cautions))
+	return out.Err
+}

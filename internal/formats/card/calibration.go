@@ -1,0 +1,115 @@
+package card
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+
+	"convoy/digest"
+	"convoy/internal/numeric/calibration"
+	"convoy/internal/numeric/novelty"
+)
+
+// CalibrationKey is in the metadata of a calibrated model only. Earlier releases ignore it.
+const CalibrationKey = "calibration"
+
+// Calibration is what `model calibrate` adds to a model. The zero value is none.
+type Calibration struct {
+	Temperature calibration.Temperature
+	FittedOn    Examples
+
+	// An image is unfamiliar if its distance from Summary is above MaxDistance, which the share Accept
+	// of the held-out images stays within. Summary is nil if the model accepts all images.
+	Summary     *novelty.Summary
+	MaxDistance float32
+	Accept      float64
+}
+
+// Examples names the images of a fit.
+type Examples struct {
+	Manifest string `json:"manifest"` // the digest of their data set
+	Split    string `json:"split"`
+	Count    int    `json:"examples"`
+}
+
+// calibrationJSON is the value of CalibrationKey.
+type calibrationJSON struct {
+	Temperature calibration.Temperature `json:"temperature"`
+	FittedOn    Examples                `json:"fitted_on"`
+	Familiar    *familiarJSON           `json:"familiar,omitempty"`
+}
+
+type familiarJSON struct {
+	Method      string  `json:"method"`
+	Accept      float64 `json:"accept"`
+	MaxDistance float32 `json:"max_distance"`
+	Features    int     `json:"features"`
+	Digest      string  `json:"digest"`     // of the prototypes
+	Prototypes  string  `json:"prototypes"` // in Base64
+}
+
+// nearest is the method of package novelty. Another method needs another name, which this release rejects.
+const nearest = "nearest"
+
+const maxCalibrationText = novelty.MaxBytes*4/3 + 1<<12 // bytes
+
+func (c Calibration) json() calibrationJSON {
+	j := calibrationJSON{Temperature: c.Temperature, FittedOn: c.FittedOn}
+	if c.Summary != nil {
+		b := c.Summary.Bytes()
+		j.Familiar = &familiarJSON{nearest, c.Accept, c.MaxDistance, c.Summary.Features, digest.Of(b).String(), base64.StdEncoding.EncodeToString(b)}
+	}
+	return j
+}
+
+// readCalibration returns the zero value for a model that is not calibrated.
+func readCalibration(meta map[string]string) (c Calibration, err error) {
+	if _, ok := meta[CalibrationKey]; !ok {
+		return c, nil
+	}
+	var j calibrationJSON
+	if err := decode(meta, CalibrationKey, maxCalibrationText, &j); err != nil {
+		return c, err
+	}
+	if j.Temperature < calibration.Coldest || j.Temperature > calibration.Hottest {
+		return c, fmt.Errorf("%s.temperature: %v, want %v to %v", CalibrationKey, j.Temperature, calibration.Coldest, calibration.Hottest)
+	}
+	c = Calibration{Temperature: j.Temperature, FittedOn: j.FittedOn}
+	if f := j.Familiar; f != nil {
+		c.MaxDistance, c.Accept = f.MaxDistance, f.Accept
+		if c.Summary, err = f.summary(); err != nil {
+			return c, fmt.Errorf("%s.familiar: %w", CalibrationKey, err)
+		}
+	}
+	return c, nil
+}
+
+func (f familiarJSON) summary() (*novelty.Summary, error) {
+	switch b, err := base64.StdEncoding.DecodeString(f.Prototypes); {
+	case f.Method != nearest:
+		return nil, fmt.Errorf("the method is %.40q, want %s", f.Method, nearest)
+	case f.Accept <= 0 || f.Accept >= 1:
+		return nil, fmt.Errorf("accept is %v, want a share between 0 and 1", f.Accept)
+	case f.MaxDistance <= 0:
+		return nil, fmt.Errorf("max_distance is %v, want more than 0", f.MaxDistance)
+	case err != nil || digest.Of(b).String() != f.Digest:
+		return nil, errors.New("the prototypes are damaged")
+	default:
+		return novelty.Parse(b, f.Features)
+	}
+}
+
+// Fits returns an error if the Summary is not for a network with that many features.
+func (c Calibration) Fits(features int) error {
+	if c.Summary.Features == features {
+		return nil
+	}
+	return recalibrate(fmt.Errorf("%s is for %d features, but the network has %d", CalibrationKey, c.Summary.Features, features))
+}
+
+func recalibrate(err error) error {
+	if err != nil {
+		return fmt.Errorf("the model's metadata: %w: use the release that wrote the file, or run `coordinator model calibrate` on its run again", err)
+	}
+	return nil
+}

@@ -1,0 +1,214 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+
+	"convoy/data"
+	"convoy/internal/formats/card"
+	"convoy/internal/numeric/calibration"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/novelty"
+	"convoy/internal/onepass"
+	"convoy/internal/system/failure"
+	"convoy/kernels"
+)
+
+// FewestToCalibrate is the number of held-out images below which a fit is mostly chance.
+const FewestToCalibrate = 20
+
+// These limits bound the time and the memory of Calibrate.
+const (
+	mostHeldOut    = 10_000
+	mostScores     = 1 << 23 // of all held-out images
+	mostCandidates = 8 * novelty.MaxPrototypes
+)
+
+// CalibrateOptions say what Calibrate does.
+type CalibrateOptions struct {
+	Split string  // of the held-out images
+	Only  []Place // if not nil, these examples replace those of the split
+	// Accept is the share of the held-out images that count as familiar. With 1 all images do, and the
+	// training images are not needed.
+	Accept   float64
+	Progress func(done, total int) // may be nil
+}
+
+// Calibrated is the result of Calibrate.
+type Calibrated struct {
+	card.Calibration
+	Before, After calibration.Reliability // on the held-out images, without and with the temperature
+	Notes         []string                // for the user
+}
+
+// Calibration returns that of the network's file, or the last one of Calibrate.
+func (t *Trained) Calibration() card.Calibration { return t.calibration }
+
+// Calibrate fits a temperature on examples of a set that did not train the network, and summarises the
+// network's training images. The result replaces the network's calibration. It is bit-identical on every
+// machine.
+func (t *Trained) Calibrate(ctx context.Context, pool *kernels.Pool, set *data.Set, o CalibrateOptions) (c Calibrated, err error) {
+	m := set.Manifest
+	labels, err := t.labelling(m)
+	if err = cmp.Or(t.converts(m), err); err != nil {
+		return c, failure.Usage(err)
+	}
+	heldOut, err := selectionOf(set, o.Split, 0)
+	if err != nil {
+		return c, failure.Usage(err)
+	}
+	if o.Only != nil {
+		heldOut = heldOut.of(o.Only)
+	}
+	heldOut.n = min(heldOut.n, mostHeldOut, mostScores/t.Net.Classes())
+	if err := enough(heldOut.n, m, o.Accept); err != nil {
+		return c, err
+	}
+	w := calibrator{Trained: t, pool: pool, total: heldOut.n, progress: o.Progress}
+	network := onepass.New(t.Net, t.Params, t.Recipe.Views(t.Step))
+	w.pass, w.features = network.NewRun(pool), network.FeatureLen()
+	if o.Accept < 1 {
+		if c.Summary, err = w.summarise(ctx); err != nil {
+			return c, err
+		}
+	}
+	examples, distances, err := w.score(ctx, heldOut, labels, c.Summary)
+	if err = cmp.Or(err, enough(len(examples), m, o.Accept)); err != nil {
+		return c, err
+	}
+	c.Temperature, c.FittedOn = calibration.Fit(examples, t.Several()), card.Examples{Manifest: m.Digest().String(), Split: o.Split, Count: len(examples)}
+	if c.Summary != nil {
+		c.Accept, c.MaxDistance = o.Accept, max(novelty.Threshold(distances, o.Accept), math.SmallestNonzeroFloat32)
+	}
+	for _, e := range examples {
+		t.judge(&c.Before, 0, e)
+		t.judge(&c.After, c.Temperature, e)
+	}
+	t.calibration, c.Notes = c.Calibration, t.matchNotes(m, labels.match, heldOut.n-len(examples))
+	return c, nil
+}
+
+// enough returns an error if n held-out images of the set m are too few.
+func enough(n int, m data.Manifest, accept float64) error {
+	switch {
+	case n < FewestToCalibrate:
+		return failure.Usagef("a calibration needs at least %d images of the network's classes that did not train it, and %s has %d: name more with --data", FewestToCalibrate, m.Name, n)
+	case accept < 1 && n < novelty.Fewest(accept):
+		return failure.Usagef("--accept %v needs at least %d held-out images, and the fit has %d: lower it, or name more images with --data", accept, novelty.Fewest(accept), n)
+	}
+	return nil
+}
+
+// A calibrator passes the images of Calibrate through the network.
+type calibrator struct {
+	*Trained
+	pool     *kernels.Pool
+	pass     onepass.Run
+	features int // of an image
+
+	done, total int
+	progress    func(done, total int)
+}
+
+// blocks is Trained.blocks with the progress over all images.
+func (w *calibrator) blocks(ctx context.Context, s selection, l labelling, use func(block) error) error {
+	o := EvalOptions{AtOnce: w.perPass(min(s.n, 16*w.pool.Threads()))}
+	if w.progress != nil {
+		o.Progress = func(done, _ int) { w.progress(w.done+done, w.total) }
+	}
+	defer func() { w.done += s.n }()
+	return w.Trained.blocks(ctx, w.pool, s, l, o, use)
+}
+
+// summarise returns the prototypes of the network's training images.
+func (w *calibrator) summarise(ctx context.Context) (*novelty.Summary, error) {
+	set, err := w.Set()
+	if err != nil {
+		return nil, failure.Usagef("to mark unfamiliar images, the command needs the training images, or else --accept 1: %w", err)
+	}
+	labels, err := w.labelling(set.Manifest)
+	if err != nil {
+		return nil, err
+	}
+	chosen, err := prototypes(ctx, set)
+	if err != nil {
+		return nil, err
+	}
+	w.total += chosen.n
+	summary := new(novelty.Summary)
+	return summary, w.blocks(ctx, chosen, labels, func(b block) error {
+		features := make([]float32, len(b.labels)*w.features)
+		w.pass.Features(b.images, features)
+		for row := range slices.Chunk(features, w.features) {
+			if !summary.Add(row) {
+				return errDiverged
+			}
+		}
+		return nil
+	})
+}
+
+var errDiverged = failure.Usagef("the network's outputs are not finite, because its training has diverged: train it again with a lower --lr")
+
+// prototypes chooses the training examples of a summary. The labels take turns, so that a rare class
+// does not become unfamiliar.
+func prototypes(ctx context.Context, set *data.Set) (selection, error) {
+	candidates, err := selectionOf(set, data.Train, mostCandidates)
+	if err != nil || candidates.n <= novelty.MaxPrototypes {
+		return candidates, err
+	}
+	var photo data.Photo
+	labels, counts := make([]int, candidates.n), map[int]int{}
+	for i := 0; i < candidates.n && ctx.Err() == nil; i++ {
+		labels[i] = candidates.place(i).read(set, &photo)
+		counts[labels[i]]++
+	}
+	if err := cmp.Or(ctx.Err(), set.Err()); err != nil {
+		return candidates, err
+	}
+	// Each label gets the same quota, or all its examples. They are spread evenly over its files.
+	quota := 1
+	for taken(counts, quota) < novelty.MaxPrototypes {
+		quota++
+	}
+	var places []Place
+	met := map[int]int{}
+	for i, label := range labels {
+		if met[label]*quota%counts[label] < quota {
+			places = append(places, candidates.place(i))
+		}
+		met[label]++
+	}
+	chosen := candidates.of(places)
+	chosen.n = novelty.MaxPrototypes
+	return chosen, nil
+}
+
+func taken(counts map[int]int, quota int) (n int) {
+	for _, count := range counts {
+		n += min(count, quota)
+	}
+	return n
+}
+
+// score returns the held-out examples of classes that the network knows, and their distances from a
+// summary, which may be nil.
+func (w *calibrator) score(ctx context.Context, s selection, l labelling, summary *novelty.Summary) (examples []calibration.Example, distances []float32, _ error) {
+	classes := w.Net.Classes()
+	err := w.blocks(ctx, s, l, func(b block) error {
+		scores, features := make([]float32, len(b.labels)*classes), make([]float32, len(b.labels)*w.features)
+		if w.pass.Both(b.images, scores, features); !floats.Finite(scores) {
+			return errDiverged
+		}
+		for k, label := range b.labels {
+			examples = append(examples, calibration.Example{Scores: scores[k*classes:][:classes], Classes: l.sets[label]})
+			if summary != nil {
+				distances = append(distances, summary.Distance(features[k*w.features:][:w.features]))
+			}
+		}
+		return nil
+	})
+	return examples, distances, err
+}

@@ -1,0 +1,52 @@
+package calibration
+
+import "math"
+
+// Bins is the number of equal ranges into which the calibration error divides the probabilities.
+const Bins = 10
+
+// Levels are the probabilities at which a Reliability counts confident answers.
+var Levels = [...]float64{0.5, 0.8, 0.9, 0.95, 0.99}
+
+// A Count is a number of answers, and how many of them are right.
+type Count struct{ Answers, Right int }
+
+func (c *Count) add(right bool) {
+	if c.Answers++; right {
+		c.Right++
+	}
+}
+
+// Reliability compares the probabilities of answers with how often they are right.
+type Reliability struct {
+	Count
+	Above [len(Levels)]Count // the answers whose probability is at least each of the Levels
+
+	excess [Bins]float64 // the sum of the probabilities, minus the right answers
+}
+
+// Add counts an answer. A probability that is NaN counts as 0.
+func (r *Reliability) Add(probability float64, right bool) {
+	if math.IsNaN(probability) {
+		probability = 0
+	}
+	r.add(right)
+	for i, level := range Levels {
+		if probability >= level {
+			r.Above[i].add(right)
+		}
+	}
+	bin := min(int(probability*Bins), Bins-1)
+	if r.excess[bin] += probability; right {
+		r.excess[bin]--
+	}
+}
+
+// ECE returns the expected calibration error: the distance between a bin's mean probability and its
+// accuracy, averaged over the answers. It is 0 without answers.
+func (r *Reliability) ECE() (sum float64) {
+	for _, excess := range r.excess {
+		sum += math.Abs(excess)
+	}
+	return sum / float64(max(1, r.Answers))
+}

@@ -1,0 +1,70 @@
+// Package onepass computes the scores and the features of images together. Both are bit-identical to
+// those of nn.Run.
+//
+// Most networks end in a fully connected layer that takes their features. For them the pass stops at
+// the features, and a network of only that layer gives the scores. Other networks, and those that
+// average several views, need two passes.
+package onepass
+
+import (
+	"slices"
+
+	"convoy/kernels"
+	"convoy/nn"
+)
+
+// Inference is an nn.Inference with its last layer.
+type Inference struct {
+	*nn.Inference
+	head *nn.Inference // nil if two passes are needed
+}
+
+// New is net.NewInference.
+func New(net *nn.Net, params []float32, views nn.Views) Inference {
+	f := Inference{Inference: net.NewInference(params, views)}
+	if views == (nn.Views{}) {
+		f.head = headOf(net, params)
+	}
+	return f
+}
+
+// headOf returns the last layer as a network, or nil if that would not give the same scores.
+func headOf(net *nn.Net, params []float32) *nn.Inference {
+	layers := net.Layers()
+	last := layers[len(layers)-1]
+	// Features are computed without the lanes, which round differently.
+	if last.Linear == nil || slices.ContainsFunc(layers, func(l nn.Info) bool { return l.Stages != nil }) {
+		return nil
+	}
+	in, size := nn.Shape{C: last.Linear.I, H: 1, W: 1}, last.Params
+	head, err := nn.Build(nn.Chain{nn.Linear{Out: net.Classes(), NoBias: size == in.C*net.Classes()}}, in, nn.Options{})
+	if err != nil {
+		return nil
+	}
+	return head.NewInference(params[len(params)-size:], nn.Views{})
+}
+
+// A Run is an nn.Run that can compute both results.
+type Run struct {
+	*nn.Run
+	head *nn.Run
+}
+
+// NewRun returns a Run that computes on pool.
+func (f Inference) NewRun(pool *kernels.Pool) Run {
+	r := Run{Run: f.Inference.NewRun(pool)}
+	if f.head != nil {
+		r.head = f.head.NewRun(pool)
+	}
+	return r
+}
+
+// Both is Scores and Features.
+func (r Run) Both(images, scores, features []float32) {
+	r.Features(images, features)
+	if r.head != nil {
+		r.head.Scores(features, scores)
+	} else {
+		r.Scores(images, scores)
+	}
+}
