@@ -13,10 +13,10 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"convoy/internal/onepass"
 	"convoy/internal/test/allocs"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/skip"
-	"convoy/nn"
 )
 
 // numbered returns a small image that differs from those of other numbers.
@@ -128,7 +128,7 @@ func TestAbandonedRun(t *testing.T) {
 	in := got(m.Prepare(t.Context(), numbered(0)))
 	want, scores := got(m.Score(t.Context(), in))[0].Scores, make([]float32, 3)
 	ctx, cancel := context.WithCancel(t.Context())
-	err := m.run(ctx, []*Input{in}, func(r *nn.Run, images []float32) {
+	err := m.run(ctx, []*Input{in}, func(r onepass.Run, images []float32) {
 		cancel()
 		r.Scores(images, scores)
 	})

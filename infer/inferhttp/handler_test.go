@@ -31,6 +31,11 @@ import (
 // labels.
 func servedModel(t testing.TB, o infer.Options, thresholds ...float32) *infer.Model {
 	t.Helper()
+	return calibratedModel(t, o, card.Calibration{}, thresholds)
+}
+
+func calibratedModel(t testing.TB, o infer.Options, calibration card.Calibration, thresholds []float32) *infer.Model {
+	t.Helper()
 	net, err := nn.Build(nn.Chain{nn.Conv{Out: 4, Kernel: 3}, nn.ReLU{}, nn.GlobalAvgPool{}, nn.Linear{Out: 7}}, nn.Shape{C: 3, H: 8, W: 8}, nn.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -40,7 +45,7 @@ func servedModel(t testing.TB, o infer.Options, thresholds ...float32) *infer.Mo
 	in := job.Input{Height: 8, Width: 8, Fit: job.FitCrop, Normalize: job.NormalizeUnit}
 	c := &card.Card{
 		Input: card.Whole(in, []float64{0, 0, 0}, []float64{1, 1, 1}), Outputs: 7, Classes: strings.Fields("a b c d e f <g>"),
-		Several: thresholds != nil, Thresholds: thresholds,
+		Several: thresholds != nil, Thresholds: thresholds, Calibration: calibration,
 	}
 	m, err := infer.New(modelfile.Model{Net: net, Params: params, Card: c}, o)
 	if err != nil {

@@ -136,7 +136,7 @@ func TestThresholdsAreThoseOfTheState(t *testing.T) {
 func TestLabelsAreNeverCutOff(t *testing.T) {
 	m, scores := data.Manifest{Name: "four", Train: 64, Test: 1, Classes: 4, Channels: 1, Height: 28, Width: 28}, []float32{0, 2, 1, -4}
 	tr := mustOpen(t, write(t, "lenet-relu", m, "input.normalize=unit"))
-	tr.Recipe.Data.Target, tr.outputs = job.TargetSeveral, outputs{[]string{"a", "b", "c", "d"}, []float32{0, 3, 0, -5}}
+	tr.Recipe.Data.Target, tr.outputs = job.TargetSeveral, outputs{names: []string{"a", "b", "c", "d"}, thresholds: []float32{0, 3, 0, -5}}
 	image, err := prepared(t, tr, save(t, "a.png", 1, 1, func(int, int) color.Color { return color.Black }), infer.Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -39,7 +39,7 @@ func newVector(scale float32, values []int8) vector {
 func quantise(features []float32) (_ vector, finite bool) {
 	folded, largest := make([]float32, min(len(features), maxWidth)), float32(0)
 	for i, x := range features {
-		if i >= maxWidth && uint32(i)*0x9e3779b1>>31 == 1 { // with mixed signs, the sums keep inner products on average
+		if i >= maxWidth && negated(uint32(i)) {
 			x = -x
 		}
 		folded[i%maxWidth] += x
@@ -57,6 +57,13 @@ func quantise(features []float32) (_ vector, finite bool) {
 		}
 	}
 	return newVector(largest/math.MaxInt8, values), true
+}
+
+// negated gives each feature a pseudo-random sign, so that their sums keep inner products on average:
+// Weinberger et al., "Feature hashing for large scale multitask learning", 2009.
+func negated(feature uint32) bool {
+	h := feature * 0x9e3779b1
+	return (h^h>>15)*0x85ebca6b>>31 == 1
 }
 
 func dot(a, b []int8) (sum int32) {

@@ -1,0 +1,79 @@
+package novelty
+
+import (
+	"bytes"
+	"math"
+	"math/rand/v2"
+	"testing"
+)
+
+func TestDistance(t *testing.T) {
+	var s Summary
+	s.Add([]float32{2, 0, 0})
+	s.Add([]float32{0, -3, 0})
+	for _, c := range []struct {
+		features []float32
+		want     float64
+	}{
+		{[]float32{0, -3, 0}, 0},
+		{[]float32{0, 0, 2}, 1},
+		{[]float32{4, 0, 0}, 0.25},
+		{[]float32{0, 0, 0}, Farthest},
+		{[]float32{1, float32(math.NaN()), 0}, Farthest},
+		{[]float32{1, float32(math.Inf(-1)), 0}, Farthest},
+	} {
+		if got := s.Distance(c.features); !(math.Abs(float64(got)-c.want) < 1e-6) {
+			t.Errorf("%v: %v, want %v", c.features, got, c.want)
+		}
+	}
+	if s.Add(make([]float32, 3)); s.Distance(make([]float32, 3)) != 0 {
+		t.Error("zeros are far from zeros")
+	}
+}
+
+func TestManyFeaturesAreHashed(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	a, b := make([]float32, 50_000), make([]float32, 50_000)
+	for i := range a {
+		a[i], b[i] = r.Float32(), r.Float32() // their cosine is 3/4
+	}
+	var s Summary
+	s.Add(a)
+	read, err := Parse(s.Bytes(), len(a))
+	if err != nil || len(s.Bytes()) != MaxBytes/MaxPrototypes {
+		t.Fatalf("%d bytes: %v", len(s.Bytes()), err)
+	}
+	if d := read.Distance(b); d != s.Distance(b) || d < 0.2 || d > 0.3 {
+		t.Errorf("distance %v, before writing %v, want about 0.25", d, s.Distance(b))
+	}
+}
+
+func TestParseRejects(t *testing.T) {
+	one := []byte{0, 0, 0x80, 0x3f, 1, 2}
+	for name, c := range map[string]struct {
+		b        []byte
+		features int
+	}{
+		"empty": {nil, 2}, "short": {one[:5], 2}, "no features": {one, -4}, "too many": {bytes.Repeat(one, MaxPrototypes+1), 2},
+		"NaN": {[]byte{0, 0, 0xc0, 0x7f, 1, 2}, 2}, "negative": {[]byte{0, 0, 0x80, 0xbf, 1, 2}, 2},
+	} {
+		if _, err := Parse(c.b, c.features); err == nil {
+			t.Errorf("%s: no error", name)
+		}
+	}
+}
+
+func TestThreshold(t *testing.T) {
+	for _, c := range []struct {
+		accept       float64
+		fewest, n, k int
+	}{{0.95, 19, 19, 19}, {0.95, 19, 300, 286}, {0.9, 9, 99, 90}, {0.99, 99, 150, 150}} {
+		distances := make([]float32, c.n)
+		for i := range distances {
+			distances[i] = float32(c.n - i)
+		}
+		if got := Threshold(distances, c.accept); got != float32(c.k) || Fewest(c.accept) != c.fewest {
+			t.Errorf("%+v: threshold %v, fewest %d", c, got, Fewest(c.accept))
+		}
+	}
+}
