@@ -3,7 +3,6 @@ package inspect
 import (
 	"cmp"
 	"context"
-	"math"
 	"slices"
 
 	"convoy/data"
@@ -80,7 +79,7 @@ func (t *Trained) Calibrate(ctx context.Context, pool *kernels.Pool, set *data.S
 	}
 	c.Temperature, c.FittedOn = calibration.Fit(examples, t.Several()), card.Examples{Manifest: m.Digest().String(), Split: o.Split, Count: len(examples)}
 	if c.Summary != nil {
-		c.Accept, c.MaxDistance = o.Accept, max(novelty.Threshold(distances, o.Accept), math.SmallestNonzeroFloat32)
+		c.Accept, c.MaxDistance = o.Accept, novelty.Threshold(distances, o.Accept)
 	}
 	for _, e := range examples {
 		t.judge(&c.Before, 0, e)

@@ -33,7 +33,7 @@ func headOf(net *nn.Net, params []float32) *nn.Inference {
 	layers := net.Layers()
 	last := layers[len(layers)-1]
 	// Features are computed without the lanes, which round differently.
-	if last.Linear == nil || slices.ContainsFunc(layers, func(l nn.Info) bool { return l.Stages != nil }) {
+	if last.Type != "linear" || slices.ContainsFunc(layers, func(l nn.Info) bool { return l.Stages != nil }) {
 		return nil
 	}
 	in, size := nn.Shape{C: last.Linear.I, H: 1, W: 1}, last.Params

@@ -48,8 +48,8 @@ type familiarJSON struct {
 	Prototypes  string  `json:"prototypes"` // in Base64
 }
 
-// nearest is the method of package novelty. Another method needs another name, which this release rejects.
-const nearest = "nearest"
+// cosine is the method of package novelty. Another method needs another name, which this release rejects.
+const cosine = "cosine"
 
 const maxCalibrationText = novelty.MaxBytes*4/3 + 1<<12 // bytes
 
@@ -57,7 +57,7 @@ func (c Calibration) json() calibrationJSON {
 	j := calibrationJSON{Temperature: c.Temperature, FittedOn: c.FittedOn}
 	if c.Summary != nil {
 		b := c.Summary.Bytes()
-		j.Familiar = &familiarJSON{nearest, c.Accept, c.MaxDistance, c.Summary.Features, digest.Of(b).String(), base64.StdEncoding.EncodeToString(b)}
+		j.Familiar = &familiarJSON{cosine, c.Accept, c.MaxDistance, c.Summary.Features, digest.Of(b).String(), base64.StdEncoding.EncodeToString(b)}
 	}
 	return j
 }
@@ -86,8 +86,8 @@ func readCalibration(meta map[string]string) (c Calibration, err error) {
 
 func (f familiarJSON) summary() (*novelty.Summary, error) {
 	switch b, err := base64.StdEncoding.DecodeString(f.Prototypes); {
-	case f.Method != nearest:
-		return nil, fmt.Errorf("the method is %.40q, want %s", f.Method, nearest)
+	case f.Method != cosine:
+		return nil, fmt.Errorf("the method is %.40q, want %s", f.Method, cosine)
 	case f.Accept <= 0 || f.Accept >= 1:
 		return nil, fmt.Errorf("accept is %v, want a share between 0 and 1", f.Accept)
 	case f.MaxDistance <= 0:

@@ -34,11 +34,11 @@ func TestDamagedCalibration(t *testing.T) {
 		{`"temperature":2`, `"temperature":1e99`, "calibration.temperature has the unexpected value"},
 		{`"temperature":2`, `"temperature":NaN`, "calibration is not JSON"},
 		{`"temperature":2`, `"temperature":2` + strings.Repeat(" ", maxCalibrationText), "bytes, want at most"},
-		{`"nearest"`, `"other"`, `the method is "other"`},
+		{`"cosine"`, `"other"`, `the method is "other"`},
 		{`"accept":0.95`, `"accept":95`, "accept is 95"},
 		{`0.25`, `-1`, "max_distance is -1"},
-		{`"features":2`, `"features":3`, "6 bytes are not 1 to 1024 prototypes of 3 features"},
-		{`"prototypes":"A`, `"prototypes":"B`, "the prototypes are damaged"},
+		{`"features":2`, `"features":3`, "2 bytes are not 1 to 1024 prototypes of 3 features"},
+		{`"prototypes":"f`, `"prototypes":"B`, "the prototypes are damaged"},
 	} {
 		meta := calibratedMeta(t)
 		meta[CalibrationKey] = strings.Replace(meta[CalibrationKey], c[0], c[1], 1)

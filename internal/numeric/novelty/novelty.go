@@ -1,5 +1,5 @@
-// Package novelty detects out-of-distribution images by the distance of their features from the nearest
-// training image's: Sun et al., "Out-of-distribution detection with deep nearest neighbors", 2022.
+// Package novelty detects out-of-distribution images by the cosine distance of their features from the
+// nearest training images': Sun et al., "Out-of-distribution detection with deep nearest neighbors", 2022.
 //
 // A Summary keeps a sample of the training images, the prototypes, with one byte for each feature. Its
 // size has a bound that depends on neither the data set nor the network. Sums are of integers, so
@@ -7,7 +7,6 @@
 package novelty
 
 import (
-	"encoding/binary"
 	"fmt"
 	"math"
 	"slices"
@@ -17,23 +16,24 @@ import (
 const (
 	MaxPrototypes = 1024
 	maxWidth      = 2048 // values of a prototype; more features are hashed into as many
-	scaleBytes    = 4
-	MaxBytes      = MaxPrototypes * (scaleBytes + maxWidth)
+	MaxBytes      = MaxPrototypes * maxWidth
 )
 
-// Farthest is the largest distance. Features that are not finite have it.
-const Farthest = 1e6
+const (
+	// neighbours is the number of prototypes that a distance averages. With fewer, more foreign images
+	// pass; with more, more images of a similar class do.
+	neighbours = 3
+	farthest   = 2    // the largest distance; features that are not finite have it
+	resolution = 1e-4 // about the distance that rounding to bytes causes
+)
 
-// A vector is the features scale × values.
+// A vector is the direction of an image's features.
 type vector struct {
-	scale  float32
 	values []int8
-	length float64
+	square int32 // of its length
 }
 
-func newVector(scale float32, values []int8) vector {
-	return vector{scale, values, float64(scale) * math.Sqrt(float64(dot(values, values)))}
-}
+func newVector(values []int8) vector { return vector{values, dot(values, values)} }
 
 // quantise returns false if a feature is not finite.
 func quantise(features []float32) (_ vector, finite bool) {
@@ -56,7 +56,7 @@ func quantise(features []float32) (_ vector, finite bool) {
 			values[i] = int8(math.RoundToEven(float64(x) / float64(largest) * math.MaxInt8))
 		}
 	}
-	return newVector(largest/math.MaxInt8, values), true
+	return newVector(values), true
 }
 
 // negated gives each feature a pseudo-random sign, so that their sums keep inner products on average:
@@ -73,13 +73,9 @@ func dot(a, b []int8) (sum int32) {
 	return sum
 }
 
-// distance returns ‖a − b‖² ÷ (2 ‖a‖ ‖b‖). For equal lengths that is the cosine distance.
+// distance returns 1 − cos(a, b), which is 1 if either is zero.
 func distance(a, b vector) float64 {
-	if a.length == 0 || b.length == 0 {
-		return min(Farthest, (a.length+b.length)*math.MaxFloat64)
-	}
-	cosine := float64(a.scale) * float64(b.scale) * float64(dot(a.values, b.values)) / (a.length * b.length)
-	return max(0, float64((a.length/b.length+b.length/a.length)/2)-cosine)
+	return 1 - float64(dot(a.values, b.values))/math.Sqrt(max(1, float64(a.square)*float64(b.square)))
 }
 
 // A Summary has the prototypes of a network's training images.
@@ -100,22 +96,29 @@ func (s *Summary) Add(features []float32) (added bool) {
 	return finite
 }
 
-// Distance returns the distance of an image's features from the nearest prototype, 0 to Farthest.
+// Distance returns the mean cosine distance of an image's features from the nearest prototypes, 0 to 2.
 func (s *Summary) Distance(features []float32) float32 {
-	nearest := float64(Farthest)
-	if v, finite := quantise(features); finite {
-		for _, p := range s.prototypes {
-			nearest = min(nearest, distance(v, p))
+	v, finite := quantise(features)
+	if !finite {
+		return farthest
+	}
+	nearest := slices.Repeat([]float64{farthest}, min(neighbours, s.Len())) // in ascending order
+	for _, p := range s.prototypes {
+		if d, last := distance(v, p), len(nearest)-1; d < nearest[last] {
+			nearest[last] = d
+			slices.Sort(nearest)
 		}
 	}
-	return float32(nearest)
+	sum := 0.0
+	for _, d := range nearest {
+		sum += d
+	}
+	return float32(sum / float64(len(nearest)))
 }
 
-// Bytes returns the prototypes. Each is its scale as a little-endian float32, and a signed byte for
-// each value.
+// Bytes returns the prototypes one after the other, with a signed byte for each value.
 func (s *Summary) Bytes() (b []byte) {
 	for _, p := range s.prototypes {
-		b = binary.LittleEndian.AppendUint32(b, math.Float32bits(p.scale))
 		for _, x := range p.values {
 			b = append(b, byte(x))
 		}
@@ -125,20 +128,17 @@ func (s *Summary) Bytes() (b []byte) {
 
 // Parse reads the Bytes of a summary for that many features.
 func Parse(b []byte, features int) (*Summary, error) {
-	size := scaleBytes + min(features, maxWidth)
-	if features < 1 || len(b) == 0 || len(b)%size != 0 || len(b)/size > MaxPrototypes {
+	width := min(features, maxWidth)
+	if width < 1 || len(b) == 0 || len(b)%width != 0 || len(b)/width > MaxPrototypes {
 		return nil, fmt.Errorf("%d bytes are not 1 to %d prototypes of %d features", len(b), MaxPrototypes, features)
 	}
 	s := &Summary{Features: features}
-	for row := range slices.Chunk(b, size) {
-		scale, values := math.Float32frombits(binary.LittleEndian.Uint32(row)), make([]int8, size-scaleBytes)
-		if !(scale >= 0 && scale <= math.MaxFloat32) {
-			return nil, fmt.Errorf("prototype %d has the scale %v", s.Len(), scale)
-		}
-		for i, x := range row[scaleBytes:] {
+	for row := range slices.Chunk(b, width) {
+		values := make([]int8, width)
+		for i, x := range row {
 			values[i] = int8(x)
 		}
-		s.prototypes = append(s.prototypes, newVector(scale, values))
+		s.prototypes = append(s.prototypes, newVector(values))
 	}
 	return s, nil
 }
@@ -154,5 +154,5 @@ const rounding = 1e-6
 // conformal prediction: Vovk et al., "Algorithmic learning in a random world", 2005.
 func Threshold(distances []float32, accept float64) float32 {
 	rank := int(math.Ceil(float64(accept*float64(len(distances)+1)) - rounding))
-	return slices.Sorted(slices.Values(distances))[min(max(rank, 1), len(distances))-1]
+	return max(resolution, slices.Sorted(slices.Values(distances))[min(max(rank, 1), len(distances))-1])
 }

@@ -1,7 +1,6 @@
 package novelty
 
 import (
-	"bytes"
 	"math"
 	"math/rand/v2"
 	"testing"
@@ -9,25 +8,23 @@ import (
 
 func TestDistance(t *testing.T) {
 	var s Summary
-	s.Add([]float32{2, 0, 0})
-	s.Add([]float32{0, -3, 0})
+	for _, p := range [][]float32{{-1, 0, 0}, {2, 0, 0}, {0, -3, 0}, {5, 0, 0}} {
+		s.Add(p)
+	}
 	for _, c := range []struct {
 		features []float32
 		want     float64
 	}{
-		{[]float32{0, -3, 0}, 0},
+		{[]float32{4, 0, 0}, 1.0 / 3},
+		{[]float32{1, -1, 0}, 1 - math.Sqrt(0.5)},
 		{[]float32{0, 0, 2}, 1},
-		{[]float32{4, 0, 0}, 0.25},
-		{[]float32{0, 0, 0}, Farthest},
-		{[]float32{1, float32(math.NaN()), 0}, Farthest},
-		{[]float32{1, float32(math.Inf(-1)), 0}, Farthest},
+		{[]float32{0, 0, 0}, 1},
+		{[]float32{1, float32(math.NaN()), 0}, farthest},
+		{[]float32{1, float32(math.Inf(-1)), 0}, farthest},
 	} {
 		if got := s.Distance(c.features); !(math.Abs(float64(got)-c.want) < 1e-6) {
 			t.Errorf("%v: %v, want %v", c.features, got, c.want)
 		}
-	}
-	if s.Add(make([]float32, 3)); s.Distance(make([]float32, 3)) != 0 {
-		t.Error("zeros are far from zeros")
 	}
 }
 
@@ -49,13 +46,11 @@ func TestManyFeaturesAreHashed(t *testing.T) {
 }
 
 func TestParseRejects(t *testing.T) {
-	one := []byte{0, 0, 0x80, 0x3f, 1, 2}
 	for name, c := range map[string]struct {
 		b        []byte
 		features int
 	}{
-		"empty": {nil, 2}, "short": {one[:5], 2}, "no features": {one, -4}, "too many": {bytes.Repeat(one, MaxPrototypes+1), 2},
-		"NaN": {[]byte{0, 0, 0xc0, 0x7f, 1, 2}, 2}, "negative": {[]byte{0, 0, 0x80, 0xbf, 1, 2}, 2},
+		"empty": {nil, 2}, "short": {make([]byte, 5), 2}, "no features": {make([]byte, 4), 0}, "too many": {make([]byte, MaxPrototypes+1), 1},
 	} {
 		if _, err := Parse(c.b, c.features); err == nil {
 			t.Errorf("%s: no error", name)
