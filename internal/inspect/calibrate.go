@@ -198,7 +198,8 @@ func (w *calibrator) score(ctx context.Context, s selection, l labelling, summar
 	classes := w.Net.Classes()
 	err := w.blocks(ctx, s, l, func(b block) error {
 		scores, features := make([]float32, len(b.labels)*classes), make([]float32, len(b.labels)*w.features)
-		if w.pass.Both(b.images, scores, features); !floats.Finite(scores) {
+		w.pass.Both(b.images, scores, features)
+		if !floats.Finite(scores) {
 			return errDiverged
 		}
 		for k, label := range b.labels {

@@ -26,7 +26,7 @@ func TestCalibratedFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		meta := map[string]string{}
-		if c, err := tr.Card(); err != nil || c.Write(meta) != nil || digest.Of([]byte(meta["calibration"])).String() != "PIN" {
+		if c, err := tr.Card(); err != nil || c.Write(meta) != nil || digest.Of([]byte(meta["calibration"])).String() != "fa69d218caa0e6f92873eddc60a469f9611d08c18671e53b2bd23aad257bd36b" {
 			t.Errorf("the calibration's digest is %s: %v", digest.Of([]byte(meta["calibration"])), err)
 		}
 		file, _, err := tr.Export(ONNX)

@@ -32,16 +32,23 @@ func New(net *nn.Net, params []float32, views nn.Views) Inference {
 func headOf(net *nn.Net, params []float32) *nn.Inference {
 	layers := net.Layers()
 	last := layers[len(layers)-1]
-	// Features are computed without the lanes, which round differently.
-	if last.Type != "linear" || slices.ContainsFunc(layers, func(l nn.Info) bool { return l.Stages != nil }) {
+	if slices.ContainsFunc(layers, func(l nn.Info) bool { return l.Stages != nil }) {
+		return nil // features are computed without the lanes, which round differently
+	}
+	var layer nn.Layer
+	switch last.Type {
+	case "linear":
+		layer = nn.Linear{Out: net.Classes(), NoBias: last.Params == last.Linear.I*net.Classes()}
+	case "standardized_linear":
+		layer = nn.StandardizedLinear{Out: net.Classes()}
+	default:
 		return nil
 	}
-	in, size := nn.Shape{C: last.Linear.I, H: 1, W: 1}, last.Params
-	head, err := nn.Build(nn.Chain{nn.Linear{Out: net.Classes(), NoBias: size == in.C*net.Classes()}}, in, nn.Options{})
+	head, err := nn.Build(nn.Chain{layer}, nn.Shape{C: last.Linear.I, H: 1, W: 1}, nn.Options{})
 	if err != nil {
 		return nil
 	}
-	return head.NewInference(params[len(params)-size:], nn.Views{})
+	return head.NewInference(params[len(params)-head.NumParams():], nn.Views{})
 }
 
 // A Run is an nn.Run that can compute both results.

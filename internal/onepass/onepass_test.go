@@ -23,6 +23,7 @@ func TestBothHasTheBitsOfTwoPasses(t *testing.T) {
 		"flattened":   {nn.Chain{wide, nn.ReLU{}, nn.Flatten{}, nn.Linear{Out: 7, NoBias: true}}, nn.Views{}, true},
 		"two layers":  {nn.Chain{nn.Flatten{}, nn.Linear{Out: 40}, nn.ReLU{}, nn.Dropout{Rate: 0.5}, nn.Linear{Out: 7}}, nn.Views{}, true},
 		"normalised":  {nn.Chain{wide, nn.GlobalAvgPool{}, nn.BatchNorm{}, nn.Linear{Out: 7}}, nn.Views{}, true},
+		"probe":       {nn.Chain{wide, nn.GlobalAvgPool{}, nn.StandardizedLinear{Out: 7}}, nn.Views{}, true},
 		"views":       {nn.Chain{wide, nn.GlobalAvgPool{}, nn.Linear{Out: 7}}, nn.Views{Flip: true}, false},
 		"lanes":       {nn.Chain{nn.Conv{Out: 6, Kernel: 5}, nn.ReLU{}, nn.MaxPool{Kernel: 2}, nn.Flatten{}, nn.Linear{Out: 7}}, nn.Views{}, false},
 		"activation":  {nn.Chain{wide, nn.GlobalAvgPool{}, nn.Linear{Out: 7}, nn.ReLU{}}, nn.Views{}, false},

@@ -12,7 +12,8 @@ var Levels = [...]float64{0.5, 0.8, 0.9, 0.95, 0.99}
 type Count struct{ Answers, Right int }
 
 func (c *Count) add(right bool) {
-	if c.Answers++; right {
+	c.Answers++
+	if right {
 		c.Right++
 	}
 }
@@ -37,7 +38,8 @@ func (r *Reliability) Add(probability float64, right bool) {
 		}
 	}
 	bin := min(int(probability*Bins), Bins-1)
-	if r.excess[bin] += probability; right {
+	r.excess[bin] += probability
+	if right {
 		r.excess[bin]--
 	}
 }
