@@ -3,7 +3,7 @@
     calibration.py --coordinator bin/coordinator --work DIR --sets flowers eurosat -- --pretrained --freeze backbone
 
 A set has train/CLASS, and test/CLASS or val/CLASS. The flags after -- go to `train`. The results of
-commands are kept in DIR, so an interrupted measurement continues. bench/README.md has the method.
+commands are kept in DIR, so an interrupted measurement continues. bench/results/accuracy.md has the method.
 """
 
 import argparse
