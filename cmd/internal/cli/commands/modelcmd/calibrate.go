@@ -42,7 +42,7 @@ func calibrateCommand() *cobra.Command {
 	var f calibrateFlags
 	c := &cobra.Command{
 		Use:   "calibrate RUN|JOB|FILE",
-		Short: "Calibrate a network's probabilities, and let it mark unfamiliar images",
+		Short: "Calibrate probabilities, and mark unfamiliar images",
 		Long: `Writes a copy of a trained network whose probabilities match its accuracy
 (temperature scaling). Its predicted classes stay the same. The copy also marks
 images that are unlike the training images as unfamiliar (out-of-distribution
