@@ -30,7 +30,7 @@ kube() { kubectl --namespace convoy "$@"; }
 finish() {
 	[ "$?" -ne 0 ] || return
 	grep -v '^Handling connection' ~/typed | tail -n 20 || true
-	kube get pods,pvc --output wide || true
+	kube get deployments,statefulsets,pods,pvc --output wide || true
 	kube events --types Warning || true
 	for pod in $(kube get pods --output name); do
 		kube logs --prefix --all-containers --tail 20 "$pod" || true
@@ -209,6 +209,8 @@ chart() {
 	! helm upgrade convoy deploy/chart --namespace convoy --reuse-values --set coordinators.replicas=5 >error 2>&1 &&
 		grep -q "cannot add or remove Raft members" error || die "five coordinators were not refused: $(cat error)"
 	helm uninstall convoy --namespace convoy --cascade foreground --wait >>typed 2>&1
+	# Helm can return before a workload is gone. The next installation would adopt it, and lose it.
+	kube wait --for delete deployment/worker statefulset/coordinator --timeout "${PATIENCE}s" >>typed 2>&1
 	follow "Run on Kubernetes"
 	await "whole cluster after the second installation" whole 2
 	[ -n "$keys" ] && [ "$keys" = "$(secrets)" ] || die "the keys have changed"
