@@ -36,6 +36,7 @@ const (
 // machine runs programs and watches what else uses the cores.
 type machine struct {
 	turns      int
+	seeds      int
 	disturbed  bool // disturbed measurements count
 	photos     string
 	runs       string

@@ -1,0 +1,129 @@
+package benchmarks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"convoy/cmd/internal/cli"
+)
+
+// A backbone is a choice of pretrained network.
+type backbone struct {
+	name, flags string
+	frozen      bool // further seeds cost next to nothing
+	rival       bool // probe.py does the same
+}
+
+var backbones = []backbone{
+	{name: "resnet18", flags: "--model resnet18"},
+	{name: "resnet50", flags: "--model resnet50 --freeze backbone", frozen: true},
+	{name: "dinov2-small-112", flags: "--model dinov2-small --resize 112", frozen: true},
+	{name: "dinov2-small", flags: "--model dinov2-small", frozen: true, rival: true},
+}
+
+func backbonesPart() part {
+	p := part{
+		name: "backbones", heading: "Pretrained backbones",
+		columns: append(labels("`--pretrained` with", "photos"), figure("test accuracy, %", "convoy"), figure("CPU seconds to train", "convoy_seconds"),
+			figure("CPU ms to predict a photo", "predict_ms"),
+			figure("Python's accuracy", "python"), figure("its CPU seconds", "python_seconds"), ratio("ratio of seconds", "convoy_seconds", "python_seconds")),
+	}
+	byName := map[string]backbone{}
+	for _, b := range backbones {
+		p.subjects, byName[b.name] = append(p.subjects, b.name), b
+	}
+	p.measure = func(ctx context.Context, m *machine, subject string) (rows []row, err error) {
+		if m.photos == "" {
+			return nil, errors.New("name the photos with --photos")
+		}
+		for photos := range strings.SplitSeq(m.photos, ",") {
+			t := transfer{byName[subject], m, photos, newRow("`"+byName[subject].flags+"`", filepath.Base(photos))}
+			if err := inScratch(func(dir string) error { return t.measure(ctx, dir) }); err != nil {
+				return nil, err
+			}
+			rows = append(rows, t.row)
+		}
+		return rows, nil
+	}
+	return p
+}
+
+// A transfer measures a backbone on one set of photos. All programs get one thread, so that no
+// thread spins while it waits for another.
+type transfer struct {
+	backbone
+	m      *machine
+	photos string
+	row    row
+}
+
+// measure times each turn with empty caches. The further seeds read the last turn's features.
+func (t transfer) measure(ctx context.Context, dir string) error {
+	seed, cache := 0, ""
+	run := func() string { return filepath.Join(dir, fmt.Sprint("run-", seed)) }
+	train := func() (time.Duration, error) {
+		seed++
+		args := []string{
+			"env", cli.UserCacheVariable + "=" + cache, coordinator, "train", "--data", t.photos, "--pretrained",
+			"--seed", fmt.Sprint(seed), "--out", run(), "--threads", "1", "--no-progress", "-o", "json",
+		}
+		return t.accuracy(ctx, "convoy", append(args, strings.Fields(t.flags)...))
+	}
+	err := t.m.inTurn(func() error {
+		cache = filepath.Join(dir, fmt.Sprint("cache-", seed))
+		took, err := train()
+		t.row.add("convoy_seconds", took.Seconds())
+		return err
+	}, func() error {
+		if !t.rival {
+			return nil
+		}
+		took, err := t.accuracy(ctx, "python", t.m.pyTorch("probe.py", "--data-dir", t.photos, "--threads", "1"))
+		t.row.add("python_seconds", took.Seconds())
+		return err
+	})
+	for err == nil && t.frozen && seed < t.m.seeds {
+		_, err = train()
+	}
+	if err != nil {
+		return err
+	}
+	return t.predict(ctx, run())
+}
+
+// accuracy runs a program that prints a test accuracy, and returns its CPU time.
+func (t transfer) accuracy(ctx context.Context, who string, args []string) (time.Duration, error) {
+	var result struct {
+		Accuracy float64 `json:"test_accuracy"`
+	}
+	own, others, err := timed(ctx, &result, args...)
+	t.m.others = append(t.m.others, others)
+	t.row.add(who, 100*result.Accuracy)
+	return own, err
+}
+
+// predicted is the number of photos by which a prediction is timed.
+const predicted = 48
+
+// predict times `model predict` from a photo's file. A call with one photo tells the time to start.
+func (t transfer) predict(ctx context.Context, run string) error {
+	files, err := filepath.Glob(filepath.Join(t.photos, "train", "*", "*"))
+	if err != nil || len(files) < 2 {
+		return fmt.Errorf("%s has no photos in train/CLASS", t.photos)
+	}
+	files = files[:min(len(files), 1+predicted)]
+	var seconds []float64
+	for _, some := range [][]string{files[:1], files} {
+		c := pinned(ctx, append([]string{coordinator, "model", "predict", run, "--threads", "1"}, some...)...)
+		if err := c.Run(); err != nil {
+			return fmt.Errorf("model predict: %w", err)
+		}
+		seconds = append(seconds, (c.ProcessState.UserTime() + c.ProcessState.SystemTime()).Seconds())
+	}
+	t.row.add("predict_ms", 1000*(seconds[1]-seconds[0])/float64(len(files)-1))
+	return nil
+}
