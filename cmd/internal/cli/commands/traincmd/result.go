@@ -11,6 +11,7 @@ import (
 	"convoy/api"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
+	"convoy/internal/inspect"
 	"convoy/internal/jobs/advice"
 	"convoy/internal/jobs/reading"
 	"convoy/internal/jobs/source"
@@ -103,6 +104,9 @@ func printNextSteps(out *cli.Printer, res *train.Result) {
 	}
 	step("classify your own image", "model", "predict", dir, "IMAGE")
 	step("see which parts of it decide", "model", "explain", dir, "IMAGE", "--out", "map.png")
+	if errRecipe == nil && max(r.Data.Val, r.Data.Test) >= inspect.FewestToCalibrate {
+		step("calibrate the probabilities, and mark images of no class", "model", "calibrate", dir)
+	}
 	step("serve predictions over HTTP", "model", "serve", dir)
 	step("export for other programs", "model", "export", dir, "--out", filepath.Base(dir)+".onnx")
 	step("two workers, the same digest", "train", "--job", path, "--workers", "2")
