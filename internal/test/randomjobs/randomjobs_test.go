@@ -36,6 +36,7 @@ const (
 	rejected  = "rejected"
 	trained   = "trained"
 	overflows = "accepted, overflows by an extreme number"
+	diverges  = "accepted, diverges"
 	tooLarge  = "accepted, too large for this test"
 	failed    = "failed"
 )
@@ -64,6 +65,9 @@ func TestRandomJobs(t *testing.T) {
 	}
 	if outcomes[trained] < *seeds/2 || outcomes[rejected] < *seeds/10 {
 		t.Error("want at least half of the jobs trained, and a tenth rejected")
+	}
+	if outcomes[diverges] > 1+*seeds/1000 {
+		t.Error("want at most one job in a thousand to diverge")
 	}
 	for _, name := range append(nn.Types(), features...) {
 		if ran[name] == 0 {
@@ -106,8 +110,12 @@ func (s *sample) try(seed uint64, dir string, ran map[string]int) (outcome strin
 	if work(net, r.Data.Train+r.Data.Test) > mostWork {
 		return tooLarge, nil
 	}
-	if err = s.run(net, dir); errors.Is(err, errNotFinite) && s.extreme {
+	err = s.run(net, dir)
+	switch {
+	case errors.Is(err, errNotFinite) && s.extreme:
 		return overflows, nil
+	case errors.Is(err, errDiverged):
+		return diverges, nil
 	}
 	for _, name := range used(r, net) {
 		ran[name]++

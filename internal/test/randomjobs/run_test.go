@@ -21,7 +21,13 @@ import (
 	"convoy/weights"
 )
 
-var errNotFinite = errors.New("the loss or the gradient is not finite")
+var (
+	errNotFinite = errors.New("the loss or the gradient is not finite")
+	errDiverged  = fmt.Errorf("an earlier step had an exploding gradient, and %w", errNotFinite)
+)
+
+// exploding is the size of a gradient after whose update SGD may overflow, however right the layers are.
+const exploding = 1e12
 
 // run trains an accepted job to its end, as workers and replicas do, and exports the result.
 func (s *sample) run(net *nn.Net, dir string) error {
@@ -77,7 +83,7 @@ func (s *sample) train(keeper *state.Keeper, net *nn.Net, pool *kernels.Pool) er
 		return err
 	}
 	defer shared.Stop()
-	root := tree.Node{High: j.Recipe.MicroBatches}
+	root, overflow := tree.Node{High: j.Recipe.MicroBatches}, errNotFinite
 	for t := range j.Sequence.Len() {
 		halves := []tree.Node{root}
 		if root.High > j.Recipe.Unit() {
@@ -87,7 +93,10 @@ func (s *sample) train(keeper *state.Keeper, net *nn.Net, pool *kernels.Pool) er
 		grad, sums := gradientOf(alone, keeper, root)
 		other, otherSums := gradientOf(shared, keeper, halves...)
 		if math.IsNaN(sums.Loss-sums.Loss) || slices.ContainsFunc(grad, func(v float32) bool { return math.IsNaN(float64(v - v)) }) {
-			return fmt.Errorf("step %d: %w", t, errNotFinite)
+			return fmt.Errorf("step %d: %w", t, overflow)
+		}
+		if slices.ContainsFunc(grad, func(v float32) bool { return max(v, -v) > exploding }) {
+			overflow = errDiverged
 		}
 		if sums != otherSums || !bytes.Equal(floats.Bytes(grad), floats.Bytes(other)) {
 			return fmt.Errorf("step %d: the whole gives %+v, the halves %+v, and gradients %g apart", t, sums, otherSums, distance(grad, other))
