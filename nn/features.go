@@ -39,6 +39,28 @@ func (c *chain) cut(training bool) (cut Cut) {
 	return cut
 }
 
+// shareFrozen lets the blocks before the first trained layer use the same buffers inside. No backward
+// pass reads those, and the maps then stay in the cache.
+func (c *chain) shareFrozen() {
+	var buffers []*[]float32
+	for _, block := range c.links[:c.first] {
+		used := 0
+		for _, inner := range block.inner {
+			inner.walk(func(c *chain) {
+				for i, l := range c.links {
+					if !c.buffers(i) {
+						continue
+					}
+					if used == len(buffers) {
+						buffers = append(buffers, l.buffer)
+					}
+					l.buffer, used = buffers[used], used+1
+				}
+			})
+		}
+	}
+}
+
 // front is what the caller of a Pass has said about the frozen first layers.
 type front struct {
 	start Cut // see StartAt

@@ -186,6 +186,7 @@ type Pass struct {
 // computes at a time.
 func (n *Net) NewPass(pool *kernels.Pool) *Pass {
 	op := n.plan(forTraining)
+	op.shareFrozen()
 	_, activations := op.memory([]int{0, 1})
 	piece := max(1, min(evaluationPiece, evaluationBytes/max(1, activations)))
 	return &Pass{
