@@ -43,6 +43,10 @@ type Options struct {
 	// no reduction are stored unchanged.
 	KeepAspect bool
 	CropPct    float32
+	// SmallPhotos makes KeepAspect store these small images as Photos too. Their JPEG files then get
+	// the pixels that Pillow decodes. Otherwise each stored colour fills its whole block of pixels,
+	// which shows once the image is enlarged.
+	SmallPhotos bool
 	// Without KeepAspect, images of one size also become Photos if they are larger than
 	// FitHeight × FitWidth needs, and have more than HugeBytes in all. 0 means never.
 	HugeBytes int64
@@ -152,7 +156,7 @@ func (o Options) reduces(s formats.Shape, n int) bool {
 	side, shorter, all := o.side(), min(s.Height, s.Width), int64(n)*int64(s.Bytes())
 	larger := side > 0 && shorter > side
 	if o.KeepAspect {
-		return larger || s.Bytes() > smallImage
+		return larger || s.Bytes() > smallImage || o.SmallPhotos
 	}
 	wasteful := s.Bytes() > largeImage && shorter >= 2*side
 	return larger && o.HugeBytes > 0 && all > o.HugeBytes && (wasteful || all > MaxResidentBytes)

@@ -21,6 +21,7 @@ import (
 	"convoy/internal/text"
 	"convoy/internal/text/suggest"
 	"convoy/job"
+	"convoy/models/zoo"
 )
 
 // Data opens the data set of f, and stores in f what it has decided: the set's name and folder,
@@ -122,6 +123,8 @@ func optionsOf(f job.File) data.Options {
 		Table: f.Data.Table, Layout: f.Data.Layout, Recorded: f.Recorded(),
 		IgnoreDuplicates: f.Data.Copies == job.CopiesIgnore || f.Data.Copies == "" && f.Recorded(),
 	}
+	m, _ := zoo.Find(f.Model)
+	o.SmallPhotos = m.Probe // the other models have released digests
 	if f.Recorded() { // its job must get the same examples again; none has run on more bytes
 		o.Val, o.HugeBytes = cmp.Or(o.Val, job.ValidationNone), data.MaxResidentBytes
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/internal/test/datafiles"
 	"convoy/job"
 )
 
@@ -70,6 +71,24 @@ func TestTablesAreFoundFromAnyFolder(t *testing.T) {
 		f.Data = job.Source{Dir: dir, Table: job.Table{Path: path}}
 		if got := locateTable(&f); got != want {
 			t.Errorf("%s is recorded as %s, want %s", path, got, want)
+		}
+	}
+}
+
+// Only photos are decoded as by Pillow, but the released models must keep their data sets.
+func TestSmallImagesArePhotosForDINOv2(t *testing.T) {
+	dir := datafiles.Write(t, datafiles.TwoClasses(t))
+	for model, want := range map[string]bool{"resnet18": false, "dinov2-small": true} {
+		f, err := job.ParseOverrides("model="+model, "data.dir="+dir, "input.resize=224", "input.fit=crop")
+		if err != nil {
+			t.Fatal(err)
+		}
+		set, err := Opener{}.Data(t.Context(), &f)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if set.Manifest.HasPhotos() != want {
+			t.Errorf("%s has photos: %t", model, !want)
 		}
 	}
 }
