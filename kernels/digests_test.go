@@ -95,6 +95,7 @@ var pinnedNetworks = []struct {
 	{"linear", "", nn.Chain{nn.Flatten{}, nn.Linear{Out: 35}, nn.ReLU{}, nn.Linear{Out: 17}}, "cb3153f26657", "8cf01d2c3d32"},
 	{"ReLU6", "", nn.Chain{stem, nn.Multiply{Factor: 4}, nn.ReLU6{}, head}, "a3494b496fca", "8bc2f6bd57df"}, // reaches 6
 	{"DINOv2", "", nn.Chain{nn.Conv{Out: 32, Kernel: 1}, nn.PositionEmbedding{Side: 5}, transformer, nn.LayerNorm{}, nn.TokenPool{}, nn.Linear{Out: 3}}, "8da811e2d601", "fc88131e3833"},
+	{"standardised linear", "", nn.Chain{stem, nn.GlobalAvgPool{}, nn.StandardizedLinear{Out: 3}}, "54705f3b54ae", "85069155f247"},
 	{"whiten", "", nn.Chain{nn.Whiten{Kernel: 2}, head}, "b0b18ca26d90", "f5c9bba3038e"},
 	{"auxiliary", "", nn.Chain{stem, nn.Auxiliary{Chain: head, Weight: 0.3}, head}, "385b80f19bd8", "86dbe2c0e78b"},
 	{"RBF", "", nn.Chain{stem, nn.GlobalAvgPool{}, nn.RBF{Out: 3, Codes: slices.Collect(slices.Chunk(uniform(3*channels, 1), channels)), Trainable: true}}, "7e97505dc009", "c850fb1a697a"},
