@@ -125,7 +125,7 @@ func optionsOf(f job.File) data.Options {
 	}
 	m, _ := zoo.Find(f.Model)
 	o.SmallPhotos = m.Probe // the other models have released digests
-	if f.Recorded() { // its job must get the same examples again; none has run on more bytes
+	if f.Recorded() {       // its job must get the same examples again; none has run on more bytes
 		o.Val, o.HugeBytes = cmp.Or(o.Val, job.ValidationNone), data.MaxResidentBytes
 	}
 	return o
