@@ -213,7 +213,7 @@ func (r CalibrationJSON) print(w io.Writer) error {
 	}
 	if r.Prototypes > 0 {
 		rows = append(rows,
-			[]string{"familiar", fmt.Sprintf("within a distance of %.3g from the nearest of %d training images", r.MaxDistance, r.Prototypes)},
+			[]string{"familiar", fmt.Sprintf("at most %.3g from the nearest of %d training images", r.MaxDistance, r.Prototypes)},
 			[]string{"accepted", fmt.Sprintf("%.6g %% of images like these", 100*r.Accept)})
 	}
 	out := cli.Printer{To: w}
