@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/gradient"
 	"convoy/internal/test/skip"
 	"convoy/kernels"
 	"convoy/nn"
@@ -47,6 +48,13 @@ func checkInference(t *testing.T, net *nn.Net) {
 	net.Init(1, params)
 	for i := range images {
 		images[i] = random.Float32()
+	}
+	for _, p := range net.Tensors() { // a head that starts at 0 would hide all other layers
+		if w := params[p.Offset:][:p.Len]; p.Role == gradient.Weight && slices.Min(w) == slices.Max(w) {
+			for i := range w {
+				w[i] = random.Float32() - 0.5
+			}
+		}
 	}
 	net.NewPass(kernels.NewPool(1)).Examine(params, images, nil, nil, want)
 	f := net.NewInference(params, nn.Views{})
