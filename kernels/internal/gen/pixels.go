@@ -53,16 +53,20 @@ func (k *pixelKernel) along(body func(i, offset int), moving ...ptr) {
 	}
 }
 
-// average sets all lanes of d to the total of sums, as in laneSums.total, divided by the channels.
-func (k *pixelKernel) average(d vec, sums []vec) {
+// average sets all lanes of d to the total of sums, divided by the channels.
+func (k *pixelKernel) average(d vec, sums []vec) { k.divv(d, k.total(sums, k.t), k.channels) }
+
+// total adds 16 lanes as tensor.LaneSums.Total does. It returns the first vector, which then has the
+// result in all lanes. It overwrites t.
+func (a *asm) total(sums []vec, t vec) vec {
 	for half := len(sums) / 2; half > 0; half /= 2 {
-		each(half, func(i int) { k.addv(sums[i], sums[i], sums[half+i]) })
+		each(half, func(i int) { a.addv(sums[i], sums[i], sums[half+i]) })
 	}
-	for half := k.lanes / 2; half > 0; half /= 2 {
-		k.exchange(k.t, sums[0], half)
-		k.addv(sums[0], sums[0], k.t)
+	for half := a.lanes / 2; half > 0; half /= 2 {
+		a.exchange(t, sums[0], half)
+		a.addv(sums[0], sums[0], t)
 	}
-	k.divv(d, sums[0], k.channels)
+	return sums[0]
 }
 
 // exchange sets lane i of d to lane i xor distance of x. distance is a power of two.

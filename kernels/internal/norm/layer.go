@@ -186,19 +186,6 @@ var (
 	pixelArgs  = threads.NewLocal[pixelRows]()
 )
 
-// laneSums are the parts of a sum along a row.
-type laneSums [tensor.VectorGroup]float32
-
-// total adds the upper half of the parts to the lower one, until one is left.
-func (s laneSums) total() float32 {
-	for half := tensor.VectorGroup / 2; half > 0; half /= 2 {
-		for i := range half {
-			s[i] += s[half+i]
-		}
-	}
-	return s[0]
-}
-
 // row returns row or plane i of an operand.
 func (a *pixelRows) row(p unsafe.Pointer, i, pitch uintptr) []float32 {
 	return unsafe.Slice(isa.At(p, i*pitch, 0), a.plane/4)
@@ -206,16 +193,16 @@ func (a *pixelRows) row(p unsafe.Pointer, i, pitch uintptr) []float32 {
 
 // measure returns the mean of a row and 1/√(variance + epsilon).
 func (a *pixelRows) measure(x []float32) (mean, inverse float32) {
-	var sums, squares laneSums
+	var sums, squares tensor.LaneSums
 	for c, v := range x {
 		sums[c%tensor.VectorGroup] += v
 	}
-	mean = sums.total() / a.channels
+	mean = sums.Total() / a.channels
 	for c, present := range a.row(a.table, pixelPresent, a.plane) {
 		d := isa.FMA(-mean, present, x[c])
 		squares[c%tensor.VectorGroup] = isa.FMA(d, d, squares[c%tensor.VectorGroup])
 	}
-	return mean, a.one / float32(math.Sqrt(float64(squares.total()/a.channels+a.epsilon)))
+	return mean, a.one / float32(math.Sqrt(float64(squares.Total()/a.channels+a.epsilon)))
 }
 
 func (a *pixelRows) normalise() {
@@ -234,14 +221,14 @@ func (a *pixelRows) differentiate() {
 	for i := range a.rows {
 		x, g, y := a.row(a.x, i, a.xRow), a.row(a.g, i, a.gRow), a.row(a.y, i, a.yRow)
 		mean, inverse := a.measure(x)
-		var lifts, tilts laneSums
+		var lifts, tilts tensor.LaneSums
 		for c, v := range x {
 			h, scaled := float32((v-mean)*inverse), float32(g[c]*scale[c])
 			gscale[c], gshift[c] = isa.FMA(g[c], h, gscale[c]), gshift[c]+g[c]
 			lifts[c%tensor.VectorGroup] += scaled
 			tilts[c%tensor.VectorGroup] = isa.FMA(scaled, h, tilts[c%tensor.VectorGroup])
 		}
-		lift, tilt := lifts.total()/a.channels, tilts.total()/a.channels
+		lift, tilt := lifts.Total()/a.channels, tilts.Total()/a.channels
 		for c, v := range x {
 			y[c] = isa.FMA(-float32((v-mean)*inverse), tilt, float32(g[c]*scale[c])-lift) * inverse
 		}

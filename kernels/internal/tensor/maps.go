@@ -54,6 +54,19 @@ const VectorGroup = 16
 // Round16 returns n rounded up to whole VectorGroups.
 func Round16(n int) int { return (n + 15) &^ 15 }
 
+// LaneSums are the parts of a sum along a row. Element i of the row belongs to part i % VectorGroup.
+type LaneSums [VectorGroup]float32
+
+// Total adds the upper half of the parts to the lower one, until one is left.
+func (s LaneSums) Total() float32 {
+	for half := VectorGroup / 2; half > 0; half /= 2 {
+		for i := range half {
+			s[i] += s[half+i]
+		}
+	}
+	return s[0]
+}
+
 // Plane returns the i-th part of v, of size elements.
 func Plane[T any](v []T, i, size int) []T { return v[i*size:][:size] }
 
