@@ -134,7 +134,7 @@ func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedA
 	}
 	low, high, clamps := a.inner().Clamp()
 	if e := (tensor.Epilogue{Shortcut: z.inner(), Low: low, High: high}); clamps && c.algorithm.Fuses(e) {
-		e.Bias = c.padBias(op, p, b, true)
+		e.Bias = padBias(op, p, c.s.O, b, true)
 		c.forward(op, p, n, Source{Maps: x}, e, strips.Sink{Maps: y.inner()})
 		return
 	}
@@ -154,17 +154,17 @@ func (c *Convolution) forward(op string, p *Pool, n int, x Source, e tensor.Epil
 
 // plain returns the epilogue of Forward.
 func (c *Convolution) plain(op string, p *Pool, b []float32, relu bool) tensor.Epilogue {
-	return tensor.Epilogue{Bias: c.padBias(op, p, b, false), Low: tensor.LowOf(relu)}
+	return tensor.Epilogue{Bias: padBias(op, p, c.s.O, b, false), Low: tensor.LowOf(relu)}
 }
 
 // biases is the memory for the padded bias of a call.
 var biases = threads.NewLocal[[]float32]()
 
-func (c *Convolution) padBias(op string, p *Pool, b []float32, positive bool) []float32 {
+func padBias(op string, p *Pool, outputs int, b []float32, positive bool) []float32 {
 	if b != nil {
-		tensor.Length(op, "b", len(b), c.s.O)
+		tensor.Length(op, "b", len(b), outputs)
 	}
-	return tensor.PadBias(biases.Of(p.inner().Caller()), c.s.O, b, positive)
+	return tensor.PadBias(biases.Of(p.inner().Caller()), outputs, b, positive)
 }
 
 // BackwardData computes, for each of n examples, the gradient of the input from gy, the

@@ -34,6 +34,7 @@
 //	winograd     F(4×4,3×3) and F(2×2,5×5)
 //	lanes        16 images in the lanes of the vectors
 //	linear       fully connected layers
+//	integer      1×1 convolutions in 16-bit integers, forward only
 //	attention    scaled dot-product attention
 //	norm         normalisations and gates, with their residual sums and activations
 //	pooling      max and average pooling

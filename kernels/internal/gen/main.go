@@ -43,6 +43,7 @@ var groups = []group{
 	{"lanes", "internal/lanes", "loops", lanes},
 	{"depthwise", "internal/depthwise", "loops", depthwise},
 	{"softmax", "internal/attention", "softmaxLoops", softmaxLoops},
+	{"integer", "internal/integer", "loops", integerLoops},
 }
 
 func main() {

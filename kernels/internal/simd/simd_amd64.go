@@ -2252,3 +2252,15 @@ func SoftmaxAVX2(a unsafe.Pointer)
 
 //go:noescape
 func SoftmaxGradientAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RoundRowAVX512(a unsafe.Pointer)
+
+//go:noescape
+func MultiplyIntegersAVX512(a unsafe.Pointer)
+
+//go:noescape
+func RoundRowAVX2(a unsafe.Pointer)
+
+//go:noescape
+func MultiplyIntegersAVX2(a unsafe.Pointer)

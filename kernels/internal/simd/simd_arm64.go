@@ -863,3 +863,9 @@ func SoftmaxNEON(a unsafe.Pointer)
 
 //go:noescape
 func SoftmaxGradientNEON(a unsafe.Pointer)
+
+//go:noescape
+func RoundRowNEON(a unsafe.Pointer)
+
+//go:noescape
+func MultiplyIntegersNEON(a unsafe.Pointer)
