@@ -37,15 +37,18 @@ func (c *FSM) Mixed() bool {
 func Needs(e *api.Entry) uint32 {
 	m, part := e.ProtoReflect(), e.GetSweepPart()
 	kind := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
+	has := func(such func(*api.JobSubmit) bool) bool {
+		return e.GetJobSubmit() != nil && such(e.GetJobSubmit()) || slices.ContainsFunc(part.GetJobs(), such)
+	}
 	later := func(s *api.JobSubmit) bool {
-		return s != nil && (hasLaterWords(s.Recipe) || needsMeasured(s, part.GetSweep().GetPlan()))
+		return hasWord(s.Recipe, unknownToVersion2) || needsMeasured(s, part.GetSweep().GetPlan())
 	}
 	switch {
-	case e.GetDataCommit().GetPlace() != "":
+	case e.GetDataCommit().GetPlace() != "", has(func(s *api.JobSubmit) bool { return hasWord(s.Recipe, unknownToVersion3) }):
 		return 5
 	case e.GetTokensEnable() != nil: // the other entries about tokens come after it
 		return 4
-	case later(e.GetJobSubmit()) || slices.ContainsFunc(part.GetJobs(), later):
+	case has(later):
 		return 3
 	case kind != nil && kind.Number() > m.Descriptor().Fields().ByName("cluster_upgrade").Number():
 		return 2

@@ -30,20 +30,30 @@ var (
 	}
 )
 
-// hasLaterWords reports whether the release with version 2 of the log cannot read a recipe.
-func hasLaterWords(recipe []byte) bool {
-	var value any
-	return json.Unmarshal(recipe, &value) == nil && isLater(value)
+func unknownToVersion2(key, word string) bool {
+	choices, has := earlierChoices[key]
+	return has && !slices.Contains(choices, word) || !slices.Contains(earlierKeys, key)
 }
 
-func isLater(value any) bool {
+// unknownToVersion3 is the same for the release with version 3 of the log.
+func unknownToVersion3(key, word string) bool {
+	return key == "precision" || key == "no_backbone_decay" ||
+		key == "type" && slices.Contains([]string{"attention", "position_embedding", "standardized_linear", "token_pool"}, word)
+}
+
+// hasWord reports whether a recipe has such a key. word is its value, if that is a string.
+func hasWord(recipe []byte, such func(key, word string) bool) bool {
+	var value any
+	return json.Unmarshal(recipe, &value) == nil && contains(value, such)
+}
+
+func contains(value any, such func(key, word string) bool) bool {
 	switch value := value.(type) {
 	case []any:
-		return slices.ContainsFunc(value, isLater)
+		return slices.ContainsFunc(value, func(inner any) bool { return contains(inner, such) })
 	case map[string]any:
 		for key, inner := range value {
-			word, _ := inner.(string)
-			if choices, has := earlierChoices[key]; has && !slices.Contains(choices, word) || !slices.Contains(earlierKeys, key) || isLater(inner) {
+			if word, _ := inner.(string); such(key, word) || contains(inner, such) {
 				return true
 			}
 		}
