@@ -27,6 +27,7 @@ type File struct {
 	PlanFor      int       // machines to choose the batch and more for; default 0, no plan. YAML has only the result.
 	Seed         uint64    // default 1
 	Algorithm    string    // for convolutions: AlgorithmAuto (default) or AlgorithmDirect
+	Precision    string    // PrecisionFloat32 or PrecisionInt16; "" is float32
 	Loss         string    // loss function; default LossAuto, the model's own
 	Optimizer    Optimizer // default: lr 0.2, biases decay too, all else 0
 	Schedule     Schedule  // default constant
@@ -222,7 +223,7 @@ func (f File) Recipe(d Data) Recipe {
 		Epochs: f.Epochs, Batch: f.Batch, MicroBatches: f.MicroBatches, Seed: f.Seed, Algorithm: f.Algorithm, Loss: f.Loss,
 		LastBatch:      f.LastBatch,
 		LabelSmoothing: f.LabelSmoothing, Evaluation: f.Evaluation.canonical(), EarlyStop: f.EarlyStop.canonical(f.leadingMetric(d)),
-		ClassWeights: f.ClassWeights, Sampling: f.sampling(),
+		ClassWeights: f.ClassWeights, Sampling: unless(f.Sampling, SamplingUniform), Precision: unless(f.Precision, PrecisionFloat32),
 		Optimizer: f.Optimizer.canonical(), Schedule: f.Schedule, Stages: f.Stages, Wire: f.Wire.Format, WireUnit: f.Wire.unit(), SimulateComputeMS: f.SimulateComputeMS, ArithmeticVersion: ArithmeticVersion,
 	}.withLocalSteps(f.LocalSteps, f.Outer)
 }
@@ -309,4 +310,12 @@ func ID(name, requestID string) string {
 		id = append(id, digits[b%32])
 	}
 	return string(id)
+}
+
+// unless returns "" for a default that recipes leave out, and else the word.
+func unless(word, standard string) string {
+	if word == standard {
+		return ""
+	}
+	return word
 }

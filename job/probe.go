@@ -33,6 +33,9 @@ var afterProbe = Stage{BackboneLRFactor: [2]float32{0.003, 0.03}, NoBackboneDeca
 // probe is fineTune for these networks.
 func (f *File) probe(d Data) {
 	choose(f, OriginWeights, "model.freeze", &f.Weights.Freeze, []string{nn.Backbone})
+	if f.origin != nil && !f.origin.record { // the pass through the backbone takes nearly all of the time
+		choose(f, OriginWeights, "precision", &f.Precision, PrecisionInt16)
+	}
 	headOnly, batch := slices.Contains(f.Weights.Freeze, nn.Backbone), tuningBatchFor(d)
 	if headOnly {
 		batch = min(max(ceilDiv(d.Train, probeSteps/probeEpochs), 2), defaultBatch)

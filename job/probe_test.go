@@ -37,3 +37,19 @@ func TestProbeSuitsTheSet(t *testing.T) {
 		}
 	}
 }
+
+// A record without the key is of a run in float32.
+func TestProbeMultipliesIntegers(t *testing.T) {
+	for overrides, want := range map[string]string{"": PrecisionInt16, "model.freeze=none": PrecisionInt16, "precision=fp32": "", "model=resnet18": ""} {
+		f, d := probed(t, 500, overrides)
+		if got := f.Recipe(d).Precision; got != want {
+			t.Errorf("%q: precision %q, want %q", overrides, got, want)
+		}
+		for text, want := range map[string]string{string(f.YAML()): want, strings.Replace(string(f.YAML()), "precision: int16\n", "", 1): ""} {
+			again, err := Parse([]byte(text), "job.yaml")
+			if again.ApplyDefaults(d); err != nil || again.Recipe(d).Precision != want {
+				t.Errorf("%q: precision %q (%v), want %q from:\n%s", overrides, again.Precision, err, want, text)
+			}
+		}
+	}
+}

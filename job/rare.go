@@ -142,11 +142,3 @@ func (f File) shiftFor(d Data) Augment {
 	}
 	return Augment{Shift: min(d.Height/8, d.Width/8, maxPad)}
 }
-
-// sampling returns the recipe's sampling.
-func (f File) sampling() string {
-	if f.Sampling == SamplingUniform {
-		return ""
-	}
-	return f.Sampling
-}

@@ -37,8 +37,9 @@ type Recipe struct {
 	MicroBatches      int          `json:"micro_batches"`
 	LastBatch                      // drop_last and share_last
 	Seed              uint64       `json:"seed"`
-	Algorithm         string       `json:"algorithm"` // for convolutions: "auto" or "direct"
-	Loss              string       `json:"loss"`      // "auto" means the model's own
+	Algorithm         string       `json:"algorithm"`           // for convolutions: "auto" or "direct"
+	Precision         string       `json:"precision,omitempty"` // "" or PrecisionInt16
+	Loss              string       `json:"loss"`                // "auto" means the model's own
 	LabelSmoothing    float32      `json:"label_smoothing,omitempty"`
 	ClassWeights      ClassWeights `json:"class_weights,omitzero"`
 	Sampling          string       `json:"sampling,omitempty"` // "" or SamplingBalanced
@@ -157,6 +158,12 @@ const (
 	AlgorithmDirect = "direct" // direct convolution for all layers
 )
 
+// These are the precisions of the 1×1 convolutions that no gradient reaches: see nn.Options.Int16.
+const (
+	PrecisionFloat32 = "fp32"
+	PrecisionInt16   = "int16"
+)
+
 // These are the loss functions. A model rejects those that do not suit it.
 const (
 	LossAuto            = "auto"                 // the model's own
@@ -211,6 +218,9 @@ func (r Recipe) Check() error {
 	}
 	if r.Sampling == SamplingUniform {
 		return errors.New("sampling uniform: a recipe leaves it out")
+	}
+	if r.Precision == PrecisionFloat32 {
+		return errors.New("precision fp32: a recipe leaves it out")
 	}
 	f := FileOf(r)
 	f.Weights.From = "" // so that no key waits for the weights

@@ -12,7 +12,7 @@ func FileOf(r Recipe) File {
 	f.Weights, f.Stages = r.Weights, r.Stages
 	f.Data.Name, f.Data.Window, f.Input, f.Augment = r.Data.Name, r.Window, r.Input, r.Augment
 	f.Epochs, f.Batch, f.MicroBatches, f.Seed = r.Epochs, r.Batch, r.MicroBatches, r.Seed
-	f.Algorithm, f.Loss, f.Optimizer, f.Schedule = r.Algorithm, r.Loss, r.Optimizer, r.Schedule
+	f.Algorithm, f.Precision, f.Loss, f.Optimizer, f.Schedule = r.Algorithm, r.Precision, r.Loss, r.Optimizer, r.Schedule
 	f.Wire, f.SimulateComputeMS = Wire{Format: r.Wire, Unit: r.WireUnit}, r.SimulateComputeMS
 	f.LabelSmoothing, f.Evaluation, f.EarlyStop = r.LabelSmoothing, r.Evaluation, r.EarlyStop
 	f.Data.Validation, f.Data.Background = r.Data.ValShare, r.Data.Photos.Background

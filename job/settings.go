@@ -30,7 +30,7 @@ func Settings() []Setting { return settings() }
 func spelledOut() File {
 	f := Default()
 	f.Model, f.Optimizer.Type, f.Evaluation.Views, f.EarlyStop.Metric = Listed, OptimizerSGD, ViewsAlways, MetricAccuracy
-	f.Sampling = SamplingUniform
+	f.Sampling, f.Precision = SamplingUniform, PrecisionFloat32
 	f.Optimizer.Bias.LRFactor, f.Optimizer.Scale.LRFactor = Given(1), Given(1)
 	return f
 }

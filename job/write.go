@@ -22,7 +22,7 @@ func (f File) YAML() []byte {
 	w.keys(true, "", "epochs batch micro_batches")
 	w.used("", "drop_last share_last")
 	w.keys(true, "", "seed algorithm loss")
-	w.used("", "label_smoothing class_weights sampling")
+	w.used("", "precision label_smoothing class_weights sampling")
 	w.keys(f.Evaluation != Evaluation{}, "evaluation.", "flip shift")
 	w.used("evaluation.", "views")
 	w.keys(f.EarlyStop != EarlyStop{}, "early_stop.", "patience min_delta")

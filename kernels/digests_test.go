@@ -74,6 +74,7 @@ var (
 		nn.Residual{Layers: nn.Chain{nn.LayerNorm{}, nn.Attention{Heads: 2}, nn.LayerScale{Initial: 0.5}}},
 		nn.Residual{Layers: nn.Chain{nn.LayerNorm{}, nn.Conv{Out: 48, Kernel: 1}, nn.GELU{}, nn.Conv{Out: 32, Kernel: 1}, nn.LayerScale{Initial: 0.5}}},
 	}
+	dinoV2 = nn.Chain{nn.Conv{Out: 32, Kernel: 1}, nn.PositionEmbedding{Side: 5}, transformer, nn.LayerNorm{}, nn.TokenPool{}, nn.Linear{Out: 3}}
 )
 
 // pinnedNetworks has the algorithms of convolutions, and the layers that need a certain place.
@@ -94,7 +95,8 @@ var pinnedNetworks = []struct {
 	{"whole input", "", nn.Chain{stem, nn.Conv{Out: 17, Kernel: 4}, head}, "b85399d6ca81", "82884d192b15"},
 	{"linear", "", nn.Chain{nn.Flatten{}, nn.Linear{Out: 35}, nn.ReLU{}, nn.Linear{Out: 17}}, "cb3153f26657", "8cf01d2c3d32"},
 	{"ReLU6", "", nn.Chain{stem, nn.Multiply{Factor: 4}, nn.ReLU6{}, head}, "a3494b496fca", "8bc2f6bd57df"}, // reaches 6
-	{"DINOv2", "", nn.Chain{nn.Conv{Out: 32, Kernel: 1}, nn.PositionEmbedding{Side: 5}, transformer, nn.LayerNorm{}, nn.TokenPool{}, nn.Linear{Out: 3}}, "8da811e2d601", "fc88131e3833"},
+	{"DINOv2", "", dinoV2, "8da811e2d601", "fc88131e3833"},
+	{"DINOv2 in integers", "int16", dinoV2, "8da811e2d601", "971c8a40ed9f"},
 	{"standardised linear", "", nn.Chain{stem, nn.GlobalAvgPool{}, nn.StandardizedLinear{Out: 3}}, "54705f3b54ae", "85069155f247"},
 	{"whiten", "", nn.Chain{nn.Whiten{Kernel: 2}, head}, "b0b18ca26d90", "f5c9bba3038e"},
 	{"auxiliary", "", nn.Chain{stem, nn.Auxiliary{Chain: head, Weight: 0.3}, head}, "385b80f19bd8", "86dbe2c0e78b"},
@@ -134,7 +136,7 @@ func TestEachTypeOfLayerHasDigests(t *testing.T) {
 // layers must use the algorithm, unless that is empty.
 func checkDigests(t *testing.T, model nn.Chain, algorithm, training, inference string) {
 	kerneltest.EachImpl(t, func(t *testing.T) {
-		net, err := nn.Build(model, small, nn.Options{})
+		net, err := nn.Build(model, small, nn.Options{Int16: algorithm == "int16"})
 		if err != nil {
 			t.Fatal(err)
 		}

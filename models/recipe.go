@@ -91,7 +91,10 @@ func ForRecipe(r job.Recipe) (*nn.Net, error) {
 
 // OptionsOf says how a network is computed under a recipe.
 func OptionsOf(r job.Recipe) nn.Options {
-	return nn.Options{Direct: r.Algorithm == job.AlgorithmDirect, Loss: lossOf(r), Freezable: slices.ContainsFunc(r.Stages, freezes)}
+	return nn.Options{
+		Direct: r.Algorithm == job.AlgorithmDirect, Int16: r.Precision == job.PrecisionInt16,
+		Loss: lossOf(r), Freezable: slices.ContainsFunc(r.Stages, freezes),
+	}
 }
 
 func lossOf(r job.Recipe) nn.Loss {

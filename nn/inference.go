@@ -38,6 +38,9 @@ func (n *Net) NewInference(params []float32, views Views) *Inference {
 	f := &Inference{net: n, params: params, views: views.list(), lastMaps: -1}
 	op, packers := n.planInference()
 	f.packers, f.grouping, f.head = packers, newGrouping(op, n.params), op.head()
+	if g := &f.grouping; n.options.Int16 {
+		g.group = max(g.early, min(g.group, n.integerPiece()))
+	}
 	links := op.links
 	for i, l := range links {
 		if l.in.pixels() > 1 {

@@ -99,7 +99,10 @@ const fused = "fused"
 // round differently.
 type Options struct {
 	Direct bool // use only direct convolution
-	Loss   Loss // nil: the default for the network's last layer
+	// Int16 computes 1×1 convolutions in 16-bit integers wherever no gradient reaches them: in frozen
+	// first layers, in evaluations and in inference. It leaves out those before a BatchNorm.
+	Int16 bool
+	Loss  Loss // nil: the default for the network's last layer
 	// Freezable computes the first layers as in a network with frozen layers, so that it
 	// evaluates to the same bits before and after Freeze.
 	Freezable bool

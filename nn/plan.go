@@ -15,6 +15,7 @@ var rewrites = []*rewrite{
 	&multiplyWhole,
 	&poolFirst,
 	&foldNorm,
+	&multiplyIntegers,
 	&fuseReLU,
 	&fuseActivation,
 	&fuseSum,

@@ -62,6 +62,7 @@ func rewritten(t *testing.T) map[string]*Net {
 		"modern":     build(t, modern, Shape{3, 8, 8}),
 		"frozen":     frozen,
 		"gated":      gated,
+		"integers":   pointwiseNet(t, true, "..c"),
 		"dense":      build(t, Chain{DenseBlock{Chain{layer, layer}}, BatchNorm{}, ReLU{}, head}, Shape{8, 6, 5}),
 		"whole":      build(t, Chain{Conv{Out: 20, Kernel: 3}, GELU{}, Conv{Out: 9, Kernel: 4}, ReLU{}, Linear{Out: 5}}, Shape{3, 6, 6}),
 		"large maps": build(t, Chain{unit(64, 3, 1), ReLU{}, MaxPool{Kernel: 4}, head}, Shape{1, 52, 52}),

@@ -64,6 +64,8 @@ const mostForwardTeams = 8
 // at a time. A piece is what one Pass may hold.
 func (n *Net) forwardTeams(threads, piece int) (teams, examples int) {
 	switch {
+	case n.options.Int16 && !n.small() && piece > 1:
+		return min(threads, mostForwardTeams), min(n.integerPiece(), piece/2)
 	case threads == 1 || piece == 1:
 		return 1, piece
 	case n.small():

@@ -14,6 +14,9 @@ func (w *pieceWork) item(team *Pass, i int) {
 // takes at a time.
 func (p *Pass) piecesOf(n int) (teams, size int) {
 	most, size := p.net.forwardTeams(p.pool.Threads(), p.piece)
+	if p.pool.Threads() == 1 {
+		return 1, size
+	}
 	if most = min(most, n/((size+1)/2)); most <= 1 || p.limited {
 		return 1, p.piece
 	}

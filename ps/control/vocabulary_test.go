@@ -8,15 +8,19 @@ import (
 )
 
 func TestLaterWordsWaitForTheUpgrade(t *testing.T) {
-	for file, want := range map[string]bool{
-		"model: lenet": false,
-		"model: lenet\noptimizer: {type: adamw}\nwire: bf16\naverage: {decay: 0.9}\nschedule: {type: cosine}":           false,
-		"model: {layers: [{type: residual, layers: [{type: batchnorm}, {type: gelu}]}, {type: linear, out: 10}]}":       false,
-		"model: {layers: [{type: residual, layers: [{type: batchnorm}, {type: hard_swish}]}, {type: linear, out: 10}]}": true,
-		"model: lenet\ndrop_last: true":                               true,
-		"model: lenet\naugment: {mixup: 0.2}":                         true,
-		"model: lenet\nloss: binary-cross-entropy":                    true,
-		"model: lenet\nstages: [{epochs: 1, freeze: [backbone]}, {}]": true,
+	for file, want := range map[string]uint32{
+		"model: lenet": 1,
+		"model: lenet\noptimizer: {type: adamw}\nwire: bf16\naverage: {decay: 0.9}\nschedule: {type: cosine}":           1,
+		"model: {layers: [{type: residual, layers: [{type: batchnorm}, {type: gelu}]}, {type: linear, out: 10}]}":       1,
+		"model: {layers: [{type: residual, layers: [{type: batchnorm}, {type: hard_swish}]}, {type: linear, out: 10}]}": 3,
+		"model: lenet\ndrop_last: true":                                                                       3,
+		"model: lenet\naugment: {mixup: 0.2}":                                                                 3,
+		"model: lenet\nloss: binary-cross-entropy":                                                            3,
+		"model: lenet\nstages: [{epochs: 1, freeze: [backbone]}, {}]":                                         3,
+		"model: convnext-tiny\nprecision: fp32":                                                               1,
+		"model: convnext-tiny\nprecision: int16":                                                              5,
+		"model: {layers: [{type: residual, layers: [{type: attention, heads: 1}]}, {type: linear, out: 10}]}": 5,
+		"model: lenet\nstages: [{epochs: 1}, {backbone_decay: false}]":                                        5,
 	} {
 		f, err := job.Parse([]byte("data: digits\n"+file), "job.yaml")
 		if err != nil {
@@ -28,8 +32,8 @@ func TestLaterWordsWaitForTheUpgrade(t *testing.T) {
 			{Body: &api.Entry_JobSubmit{JobSubmit: submit}},
 			{Body: &api.Entry_SweepPart{SweepPart: &api.SweepPart{Jobs: []*api.JobSubmit{submit}}}},
 		} {
-			if (Needs(e) == 3) != want {
-				t.Errorf("%s waits for the upgrade: %t, want %t", submit.Recipe, !want, want)
+			if got := Needs(e); got != want && (got > 2 || want > 2) { // a sweep needs version 2
+				t.Errorf("%s waits for version %d, want %d", submit.Recipe, got, want)
 			}
 		}
 	}

@@ -64,7 +64,7 @@ func (c *Computer) stepOf(sh *shelf) job.Step {
 func frontDigestOf(r job.Recipe, m data.Manifest, in job.Input) (digest.Sum, error) {
 	mean, deviation, err := data.InputMoments(m, in)
 	front := job.Recipe{
-		Model: r.Model, Auxiliary: r.Auxiliary, Layers: r.Layers, Input: in, Algorithm: r.Algorithm,
+		Model: r.Model, Auxiliary: r.Auxiliary, Layers: r.Layers, Input: in, Algorithm: r.Algorithm, Precision: r.Precision,
 		Data:              job.Data{Channels: r.Data.Channels, Height: r.Data.Height, Width: r.Data.Width, Photos: r.Data.Photos},
 		SimulateComputeMS: r.SimulateComputeMS, ArithmeticVersion: r.ArithmeticVersion,
 	}
