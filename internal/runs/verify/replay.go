@@ -59,6 +59,9 @@ func newMachine(ctx context.Context, j *state.Job, from begin, chain digest.Sum,
 	}
 	computer.LimitEvaluation(j.Recipe.Batch) // so that afford covers it
 	computer.AbandonWhen(ctx.Done())         // a round can take minutes
+	// The cache is its own and starts empty, so it trusts no worker's features.
+	features := min(compute.DefaultKeptBytes, host.Memory()/16)
+	computer.Keep(compute.NewKept(features), features)
 	keeper := state.NewKeeper(j, from.state, from.step, chain)
 	keeper.Share(pool)
 	return &machine{

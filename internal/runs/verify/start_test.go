@@ -41,7 +41,7 @@ func through(t testing.TB, r job.Recipe, s *data.Set, from *optim.State) (*optim
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer m.computer.Stop()
+	defer m.computer.Close()
 	var rows []*api.StepRow
 	for range j.Sequence.Len() {
 		rows = append(rows, m.compute(0, false, nil))

@@ -269,7 +269,7 @@ func (r Run) replay(ctx context.Context, rec *record, from begin, report *Report
 	if err != nil {
 		return err
 	}
-	defer m.computer.Stop() // before the data's life ends
+	defer m.computer.Close() // before the data's life ends
 	for t := from.step; t < report.To; t++ {
 		row := m.compute(int(rec.standing.GetStopStep()), rec.rows[t].Measured != nil, rec.thresholds)
 		if err := cmp.Or(context.Cause(life), set.Err()); err != nil { // the lazy set failed, so its examples are invalid

@@ -96,7 +96,7 @@ func trainedFrom(t testing.TB, s *data.Set, r job.Recipe, initial *optim.State, 
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer m.computer.Stop()
+	defer m.computer.Close()
 	var head []byte
 	var thresholds []float32
 	entry := &api.StepCommit{}
