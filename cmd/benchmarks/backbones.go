@@ -21,7 +21,6 @@ type backbone struct {
 var backbones = []backbone{
 	{name: "resnet18", flags: "--model resnet18"},
 	{name: "resnet50", flags: "--model resnet50 --freeze backbone", frozen: true},
-	{name: "dinov2-small-112", flags: "--model dinov2-small --resize 112", frozen: true},
 	{name: "dinov2-small", flags: "--model dinov2-small", frozen: true, rival: true},
 }
 
