@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"convoy/cmd/internal/cli"
 )
@@ -64,29 +67,29 @@ type transfer struct {
 func (t transfer) measure(ctx context.Context, dir string) error {
 	seed, cache := 0, ""
 	run := func() string { return filepath.Join(dir, fmt.Sprint("run-", seed)) }
-	train := func() (time.Duration, error) {
+	train := func() contender {
 		seed++
 		args := []string{
 			"env", cli.UserCacheVariable + "=" + cache, coordinator, "train", "--data", t.photos, "--pretrained",
 			"--seed", fmt.Sprint(seed), "--out", run(), "--threads", "1", "--no-progress", "-o", "json",
 		}
-		return t.accuracy(ctx, "convoy", append(args, strings.Fields(t.flags)...))
+		return contender{"convoy", append(args, strings.Fields(t.flags)...)}
 	}
 	err := t.m.inTurn(func() error {
 		cache = filepath.Join(dir, fmt.Sprint("cache-", seed))
-		took, err := train()
-		t.row.add("convoy_seconds", took.Seconds())
-		return err
-	}, func() error {
-		if !t.rival {
-			return nil
+		all := []contender{train()}
+		if t.rival { // Convoy gets two fifths of the core, so that both end at about the same time
+			all[0].args = append([]string{"nice", "-n", "2"}, all[0].args...)
+			all = append(all, contender{"python", t.m.pyTorch("probe.py", "--data-dir", t.photos, "--threads", "1")})
 		}
-		took, err := t.accuracy(ctx, "python", t.m.pyTorch("probe.py", "--data-dir", t.photos, "--threads", "1"))
-		t.row.add("python_seconds", took.Seconds())
+		took, err := t.onOneCore(ctx, all...)
+		for i, c := range all {
+			t.row.add(c.name+"_seconds", took[i].Seconds())
+		}
 		return err
 	})
 	for err == nil && t.frozen && seed < t.m.seeds {
-		_, err = train()
+		_, err = t.onOneCore(ctx, train())
 	}
 	if err != nil {
 		return err
@@ -94,15 +97,38 @@ func (t transfer) measure(ctx context.Context, dir string) error {
 	return t.predict(ctx, run())
 }
 
-// accuracy runs a program that prints a test accuracy, and returns its CPU time.
-func (t transfer) accuracy(ctx context.Context, who string, args []string) (time.Duration, error) {
-	var result struct {
+// A contender is a program that prints a test accuracy.
+type contender struct {
+	name string
+	args []string
+}
+
+// onOneCore runs programs together, adds their accuracies to the row, and returns their CPU times. They
+// take turns of milliseconds. The speed of a virtual machine drifts by more than a tenth within the
+// minutes that one of them takes, so the ratio of two whole runs says little.
+func (t transfer) onOneCore(ctx context.Context, all ...contender) ([]time.Duration, error) {
+	took, results := make([]time.Duration, len(all)), make([]struct {
 		Accuracy float64 `json:"test_accuracy"`
+	}, len(all))
+	watch := startWatch()
+	group, ctx := errgroup.WithContext(ctx)
+	for i, c := range all {
+		if taskset, err := exec.LookPath("taskset"); err == nil {
+			c.args = append([]string{taskset, "--cpu-list", "0"}, c.args...)
+		}
+		group.Go(func() (err error) {
+			took[i], _, err = timed(ctx, &results[i], c.args...)
+			return err
+		})
 	}
-	own, others, err := timed(ctx, &result, args...)
-	t.m.others = append(t.m.others, others)
-	t.row.add(who, 100*result.Accuracy)
-	return own, err
+	err := group.Wait()
+	var own time.Duration
+	for i, c := range all {
+		t.row.add(c.name, 100*results[i].Accuracy)
+		own += took[i]
+	}
+	t.m.others = append(t.m.others, watch(own))
+	return took, err
 }
 
 // predicted is the number of photos by which a prediction is timed.
