@@ -146,7 +146,7 @@ func (r *Run) answer(q request) {
 		panic(fmt.Sprintf("nn: images of %d values and results of %d, want %v and %d each", len(q.images), len(q.out), in, q.size))
 	}
 	teams := max(min(r.pool.Threads(), n/g.apart), 1)
-	r.request, r.images, r.groups = q, n, (n+teams*g.group-1)/(teams*g.group)*teams
+	r.request, r.images, r.groups = q, n, min((n+teams*g.group-1)/(teams*g.group)*teams, n)
 	pool := (*threads.Pool)(r.pool)
 	pool.Begin("teams", "")
 	pool.Teams(teams, r.groups, (*groupJob)(r))

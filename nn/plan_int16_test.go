@@ -81,3 +81,41 @@ func TestIntegerInferenceHasTheBitsOfEvaluations(t *testing.T) {
 	checkInference(t, net, Views{}, 1, 7)
 	checkInference(t, pointwiseNet(t, true, Backbone), Views{Flip: true}, 3)
 }
+
+// A network with many products for each weight takes its images one by one, also if their number
+// is no multiple of the teams.
+func TestIntegersTakeSingleImages(t *testing.T) {
+	model := Chain{
+		Conv{Out: 256, Kernel: 1},
+		PositionEmbedding{Side: 3},
+		LayerNorm{},
+		Conv{Out: 512, Kernel: 1},
+		GELU{},
+		Conv{Out: 32, Kernel: 1},
+		Attention{Heads: 1},
+		TokenPool{},
+		StandardizedLinear{Out: 3},
+	}
+	net, err := Build(model, Shape{2, 17, 17}, Options{Int16: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const most = 7
+	params, images, want := initial(net), uniform(most*net.Input().Len(), 2), make([]float32, most*net.Classes())
+	f := net.NewInference(params, Views{})
+	if teams, size := net.forwardTeams(3, evaluationPiece); f.grouping.group != 1 || teams != 3 || size != 1 {
+		t.Fatalf("groups of %d images, and %d teams with pieces of %d", f.grouping.group, teams, size)
+	}
+	net.NewPass(pool(t, 1)).Examine(params, images, nil, nil, want)
+	for threads := 2; threads <= 3; threads++ {
+		pass, r := net.NewPass(pool(t, threads)), f.NewRun(pool(t, threads))
+		for n := 1; n <= most; n += 2 {
+			some, inferred, evaluated := images[:n*net.Input().Len()], make([]float32, n*net.Classes()), make([]float32, n*net.Classes())
+			r.Scores(some, inferred)
+			pass.Examine(params, some, nil, nil, evaluated)
+			if !sameBits(inferred, want[:len(inferred)]) || !sameBits(evaluated, inferred) {
+				t.Errorf("%d images on %d threads: scores %v and %v, want %v", n, threads, inferred, evaluated, want[:len(inferred)])
+			}
+		}
+	}
+}
