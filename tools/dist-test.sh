@@ -114,7 +114,8 @@ for m in "${machines[@]}"; do
 		install -D -m 600 -t /var/lib/convoy-worker/key keys/lab/* && chown -R convoy-worker: /var/lib/convoy-worker
 		systemctl enable --now --quiet $services"
 done
-whole="coordinator cluster status --tls keys/ada --output json | grep -cE '\"nats\": true|\"threads\":' | grep -x 6"
+# A worker whose goodbye was lost in a restart stays in the list, with 0 threads.
+whole="coordinator cluster status --tls keys/ada --output json | grep -cE '\"nats\": true|\"threads\": [1-9]' | grep -x 6"
 await deb "$whole"
 job=$(on deb "coordinator job submit run/job.yaml --tls keys/ada")
 on deb "timeout 300 coordinator job watch $job --tls keys/ada" >/dev/null
