@@ -2,8 +2,8 @@ package nn
 
 import "convoy/kernels"
 
-// multiplyIntegers rounds the factors of 1×1 convolutions to 16 bits. As with foldNorm, which keeps its
-// convolutions, that is only for passes whose gradient does not reach the layer.
+// multiplyIntegers quantises the inputs and weights of 1×1 convolutions to 16 bits, in the passes whose
+// gradient does not reach them. It leaves out the convolutions that foldNorm has taken.
 var multiplyIntegers = rewrite{
 	name: "int16", when: forBoth, decidesBits: true,
 	about: "a 1×1 convolution multiplies 16-bit integers; in training only for evaluations and frozen first layers",

@@ -35,7 +35,7 @@ func unknownToVersion2(key, word string) bool {
 	return has && !slices.Contains(choices, word) || !slices.Contains(earlierKeys, key)
 }
 
-// unknownToVersion3 is the same for the release with version 3 of the log.
+// unknownToVersion3 reports whether the release with version 3 of the log cannot read a key or its value.
 func unknownToVersion3(key, word string) bool {
 	return key == "precision" || key == "no_backbone_decay" ||
 		key == "type" && slices.Contains([]string{"attention", "position_embedding", "standardized_linear", "token_pool"}, word)

@@ -1,5 +1,5 @@
-// Package integer computes the forward pass of 1×1 convolutions in 16-bit integers. One instruction
-// of AVX2 multiplies twice as many of those as of float32.
+// Package integer computes the forward pass of 1×1 convolutions with dynamic quantisation to 16-bit
+// integers. One instruction of AVX2 multiplies twice as many of those as of float32.
 //
 // How it rounds: the channels of each pixel, and the weights of each output, are scaled to the
 // Euclidean length radius and rounded to integers. By the Cauchy–Schwarz inequality their dot product
