@@ -27,6 +27,7 @@ import (
 	"convoy/data/internal/formats"
 	"convoy/data/internal/shard"
 	"convoy/data/internal/split"
+	"convoy/internal/jobs/reading"
 	"convoy/internal/system/host"
 	"convoy/internal/text/suggest"
 )
@@ -52,6 +53,9 @@ type Set struct {
 	// Notes tells the user what was decided while reading the files, such as
 	// which files were left out. File names in it are quoted for a terminal.
 	Notes []string
+	// Warnings say where the files may mean something other than what was read, and which options
+	// would read that. They are not among the Notes.
+	Warnings []Warning
 	// LabelsFrom says where the labels came from, such as "the column dx of metadata.csv".
 	// Separator is the job.Table.Separator that was given or inferred. Both are empty for built-in
 	// and imported sets.
@@ -82,6 +86,9 @@ type Set struct {
 	cache  *shard.Cache    // nil unless a lazy set reads this machine's files
 	close  func() error    // closes the files that are open; may be nil
 }
+
+// Warning is a doubt about a set's files that has not stopped their reading. Its String is for people.
+type Warning = reading.Warning
 
 // Duplicates counts duplicates that leak across splits: validation and test
 // examples whose stored image equals a training example's.

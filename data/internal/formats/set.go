@@ -80,6 +80,8 @@ type Set struct {
 	TestFolder  string   // the folder with the test examples, if they came from one
 	Skipped     []string // files that could not be read, with the reasons
 	Notes       []string // what the reader decided, for the user
+	// Warnings say where the files may mean something else.
+	Warnings []reading.Warning
 	// LabelsFrom says where the labels came from, such as "the column dx of metadata.csv".
 	LabelsFrom string
 	// Reading has what was given or inferred about the labels. Given as options, it reads the same set.
