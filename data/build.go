@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/shard"
 	"convoy/digest"
 	"convoy/internal/lists"
@@ -77,7 +77,7 @@ func shardsAtOnce(m Manifest) int { return int(max(1, host.Memory()/16/int64(m.S
 // divide fills in the shards, without their digests. A shard has target bytes,
 // or more if the manifest would otherwise exceed MaxManifestBytes. files has the
 // sizes of photos.
-func (m *Manifest) divide(target int, files formats.Set) error {
+func (m *Manifest) divide(target int, files dataset.Set) error {
 	// entry is less than the size of any shard's entry in a manifest.
 	const entry = len(`{"sha256":"","bytes":1,"split":"test","first":0,"count":1}`) + 64
 	if err := m.checkLabelSetsFit(); err != nil {
@@ -87,7 +87,7 @@ func (m *Manifest) divide(target int, files formats.Set) error {
 	for ; ; target *= 2 {
 		if n := m.counts().All() / m.format().PerShard(target); n <= MaxManifestBytes/entry || m.HasPhotos() {
 			m.Shards = nil
-			for _, split := range formats.Splits {
+			for _, split := range dataset.Splits {
 				m.Shards = append(m.Shards, lists.Map(m.format().Cut(split, m.Len(split), files.Split(split).Sizes, target), shardOf)...)
 			}
 			// Digests and sums of pixels are still missing.

@@ -1,6 +1,6 @@
 package data
 
-import "convoy/data/internal/formats"
+import "convoy/data/internal/unread"
 
 // Converter returns a Python program that converts sets in other formats to one of Formats.
-func Converter() string { return formats.Converter }
+func Converter() string { return unread.Converter }

@@ -24,7 +24,7 @@ import (
 
 	"convoy/data/builtin"
 	"convoy/data/internal/check"
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/shard"
 	"convoy/data/internal/split"
 	"convoy/internal/jobs/reading"
@@ -201,7 +201,7 @@ func OpenWith(ctx context.Context, name, dir string, o Options) (*Set, error) {
 // a set, and reads other examples when they are needed. Check Set.Err after
 // reading examples.
 func Stream(ctx context.Context, name, dir string, o Options) (*Set, error) {
-	return open(ctx, name, dir, o, formats.SmallBytes())
+	return open(ctx, name, dir, o, dataset.SmallBytes())
 }
 
 // open holds a set in memory if it has at most memory bytes.

@@ -7,6 +7,7 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/check"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/formats"
 	"convoy/data/internal/split"
 	"convoy/internal/lists"
@@ -101,7 +102,7 @@ func Examine(ctx context.Context, name, dir string, o Options) (found Examinatio
 }
 
 // examineGroups looks for groups in several splits. It takes the results of readToExamine.
-func examineGroups(ctx context.Context, files *formats.Set, stored *Set, o Options) (f check.Finding, err error) {
+func examineGroups(ctx context.Context, files *dataset.Set, stored *Set, o Options) (f check.Finding, err error) {
 	test := split.Aside{Of10000: defaultValidation}
 	if stored != nil {
 		if stored, err = stored.withGroups(o); err != nil {
@@ -118,7 +119,7 @@ func examineGroups(ctx context.Context, files *formats.Set, stored *Set, o Optio
 
 // readToExamine returns a set's examples. Those from image files are prints. It also returns the set
 // itself if that is built in or imported.
-func readToExamine(ctx context.Context, name, dir string, o Options) (files formats.Set, set *Set, err error) {
+func readToExamine(ctx context.Context, name, dir string, o Options) (files dataset.Set, set *Set, err error) {
 	imported, err := isImported(ctx, dir)
 	if err != nil {
 		return files, nil, err

@@ -10,14 +10,14 @@ import (
 	"strconv"
 
 	"convoy/data/internal/check"
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/split"
 	"convoy/internal/lists"
 )
 
 // allFiles returns the paths of all splits, or nil if some are unknown.
 func (s *Set) allFiles() (all []string, err error) {
-	for _, split := range formats.Splits {
+	for _, split := range dataset.Splits {
 		files, err := s.Files(split)
 		if err != nil || len(files) != s.Manifest.Len(split) {
 			return nil, err

@@ -4,7 +4,8 @@ import (
 	"bytes"
 
 	"convoy/data/imagefile"
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/decode"
 	"convoy/data/internal/resize"
 )
 
@@ -20,7 +21,7 @@ type ImageForm struct {
 // file's header. If DecodeImage cannot read the file, the error says what the
 // file is.
 func ImageSize(path string) (height, width int, err error) {
-	h, err := formats.ImageHeader(path)
+	h, err := decode.Header(path)
 	return h.Height, h.Width, err
 }
 
@@ -35,7 +36,7 @@ func DecodeImage(file []byte) (pixels []byte, channels, height, width int, err e
 // DecodeImageAs reads an image file like DecodeImage and converts it to a
 // form. It waits while other goroutines use too much memory for decoding.
 func DecodeImageAs(file []byte, form ImageForm) (pixels []byte, channels, height, width int, err error) {
-	pixels, s, err := formats.Form(form).Decode(bytes.NewReader(file), int64(len(file)))
+	pixels, s, err := decode.Image(dataset.Form(form), bytes.NewReader(file), int64(len(file)))
 	return pixels, s.Channels, s.Height, s.Width, err
 }
 
@@ -58,12 +59,12 @@ func NewResizer(height, width, toHeight, toWidth int) *Resizer {
 
 // Distorts reports whether resizing an image changes its proportions visibly.
 func Distorts(height, width, toHeight, toWidth int) bool {
-	return formats.Distorts(height, width, toHeight, toWidth)
+	return decode.Distorts(height, width, toHeight, toWidth)
 }
 
 // KeepShape is the remedy if a job distorts images.
-const KeepShape = formats.KeepShape
+const KeepShape = decode.KeepShape
 
 // ErrSizes is wrapped by the error for a folder whose images have different sizes, if the
 // options give none.
-var ErrSizes = formats.ErrSizes
+var ErrSizes = decode.ErrSizes

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/digest"
 	"convoy/internal/test/datafiles"
 )
@@ -45,7 +45,7 @@ func TestDecodeImage(t *testing.T) {
 			pixels, channels, height, width, err := DecodeImage(c.file)
 			if err != nil {
 				datafiles.CheckError(t, err, []string{c.want})
-			} else if got := fmt.Sprint(formats.Shape{Channels: channels, Height: height, Width: width}, " ", pixels); got != c.want {
+			} else if got := fmt.Sprint(dataset.Shape{Channels: channels, Height: height, Width: width}, " ", pixels); got != c.want {
 				t.Errorf("decoded as %s, want %s", got, c.want)
 			}
 		})

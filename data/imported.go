@@ -14,7 +14,7 @@ import (
 
 	"convoy/data/internal/bucket"
 	"convoy/data/internal/check"
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/shard"
 	"convoy/data/internal/store"
 	"convoy/digest"
@@ -187,7 +187,7 @@ func readImported(ctx context.Context, dir, scratch string) (f importedFiles, er
 	if f.path, err = bucket.Path(dir); err != nil {
 		return f, err
 	}
-	f.dir, f.files = dir, bucket.New(ctx, formats.SmallBytes(), cmp.Or(scratch, os.TempDir()))
+	f.dir, f.files = dir, bucket.New(ctx, dataset.SmallBytes(), cmp.Or(scratch, os.TempDir()))
 	if f.manifest, err = importedManifest(f.files, f.path); err != nil {
 		return f, errors.Join(bucket.ShownError(err), f.files.Close())
 	}

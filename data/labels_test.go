@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/formats"
 	"convoy/data/internal/split"
 	"convoy/digest"
@@ -58,7 +59,7 @@ func TestMultiLabelPhotos(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files.LabelSets, files.Val = [][]int32{{}, {0, 1}}, formats.Examples{}
+	files.LabelSets, files.Val = [][]int32{{}, {0, 1}}, dataset.Examples{}
 	about := describe(files)
 	about.Name = "album"
 	set, err := newSource(about, split.Divider{Files: files}, nil).open(t.Context(), 1<<20)

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"convoy/data/imagefile"
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/shard"
 	"convoy/digest"
 	"convoy/job"
@@ -19,11 +19,11 @@ import (
 
 // These are the splits of a set.
 const (
-	Train = formats.Train
-	Test  = formats.Test
+	Train = dataset.Train
+	Test  = dataset.Test
 	// Val is the validation split, by which epochs are compared during training.
 	// Options.TestSplit accepts it like Test.
-	Val = formats.Val
+	Val = dataset.Val
 )
 
 // These limits keep a hostile manifest from making a process allocate memory
@@ -31,11 +31,11 @@ const (
 const (
 	MaxManifestBytes = 16 << 20 // of canonical JSON
 	MaxShardBytes    = shard.MaxBytes
-	maxExamples      = formats.MaxExamples
-	maxClasses       = formats.MaxClasses
+	maxExamples      = dataset.MaxExamples
+	maxClasses       = dataset.MaxClasses
 	maxChannels      = 64
 	maxSide          = imagefile.MaxSide
-	maxImageBytes    = formats.MaxImageBytes
+	maxImageBytes    = dataset.MaxImageBytes
 )
 
 // Manifest describes a data set, including the digest of every shard. Its own
@@ -124,8 +124,8 @@ func (m Manifest) format() shard.Format {
 	return f
 }
 
-func (m Manifest) shape() formats.Shape {
-	return formats.Shape{Channels: m.Channels, Height: m.Height, Width: m.Width}
+func (m Manifest) shape() dataset.Shape {
+	return dataset.Shape{Channels: m.Channels, Height: m.Height, Width: m.Width}
 }
 
 // ImageBytes returns the size of an example's pixels: channels × height ×
@@ -155,8 +155,8 @@ func (m Manifest) NamesOfClasses() []string {
 	return names
 }
 
-func (m Manifest) counts() formats.Counts {
-	return formats.Counts{Train: m.Train, Val: m.Val, Test: m.Test}
+func (m Manifest) counts() dataset.Counts {
+	return dataset.Counts{Train: m.Train, Val: m.Val, Test: m.Test}
 }
 
 // Builtin reports whether every process can make the set itself.
@@ -274,8 +274,8 @@ func (m Manifest) checkShape() error {
 		return fmt.Errorf("manifest of %q: %d class names for %d classes: want as many, or none", m.Name, len(m.ClassNames), m.Classes)
 	}
 	for _, name := range m.ClassNames {
-		if name == "" || len(name) > formats.MaxClassName || !utf8.ValidString(name) {
-			return fmt.Errorf("manifest of %q: class name %.80q: want 1 to %d bytes of UTF-8", m.Name, name, formats.MaxClassName)
+		if name == "" || len(name) > dataset.MaxClassName || !utf8.ValidString(name) {
+			return fmt.Errorf("manifest of %q: class name %.80q: want 1 to %d bytes of UTF-8", m.Name, name, dataset.MaxClassName)
 		}
 	}
 	return nil
@@ -297,7 +297,7 @@ func (m Manifest) checkKind() error {
 // checkShard checks s. The shards before it list the examples of its split up
 // to next.
 func (m Manifest) checkShard(s Shard, next int) error {
-	if !slices.Contains(formats.Splits, s.Split) {
+	if !slices.Contains(dataset.Splits, s.Split) {
 		return fmt.Errorf("split %.80q: want %q or %q, or %q", s.Split, Train, Test, Val)
 	}
 	total := m.Len(s.Split)

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"convoy/data/imagefile"
+	"convoy/data/internal/arrays"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/formats"
 	"convoy/internal/jobs/reading"
 	"convoy/job"
@@ -86,15 +88,15 @@ type Options struct {
 
 // These are the values of Options.Format.
 const (
-	FormatAuto     = formats.Auto     // detect the format
-	FormatIDX      = formats.IDX      // MNIST's files
-	FormatCIFAR10  = formats.CIFAR10  // the binary or the Python version
-	FormatCIFAR100 = formats.CIFAR100 // likewise
-	FormatNumpy    = formats.Numpy    // .npz or .npy files
-	FormatCSV      = formats.CSV      // tables with an image in each row
-	FormatParquet  = formats.Parquet  // as Hugging Face stores images
-	FormatTable    = formats.Table    // images with a table of their labels
-	FormatFolder   = formats.Folder   // a folder of images for each class
+	FormatAuto     = formats.Auto    // detect the format
+	FormatIDX      = arrays.IDX      // MNIST's files
+	FormatCIFAR10  = arrays.CIFAR10  // the binary or the Python version
+	FormatCIFAR100 = arrays.CIFAR100 // likewise
+	FormatNumpy    = arrays.Numpy    // .npz or .npy files
+	FormatCSV      = arrays.CSV      // tables with an image in each row
+	FormatParquet  = dataset.Parquet // as Hugging Face stores images
+	FormatTable    = dataset.Table   // images with a table of their labels
+	FormatFolder   = dataset.Folder  // a folder of images for each class
 )
 
 // Formats lists the valid values of Options.Format.
@@ -152,7 +154,7 @@ const (
 )
 
 // reduces reports whether n images of one shape become photos.
-func (o Options) reduces(s formats.Shape, n int) bool {
+func (o Options) reduces(s dataset.Shape, n int) bool {
 	side, shorter, all := o.side(), min(s.Height, s.Width), int64(n)*int64(s.Bytes())
 	larger := side > 0 && shorter > side
 	if o.KeepAspect {
@@ -162,15 +164,15 @@ func (o Options) reduces(s formats.Shape, n int) bool {
 	return larger && o.HugeBytes > 0 && all > o.HugeBytes && (wasteful || all > MaxResidentBytes)
 }
 
-func (o Options) forReader() formats.Options {
-	return formats.Options{
-		Form:   formats.Form{Background: o.background(), RGB: o.RGB, Height: o.Height, Width: o.Width},
+func (o Options) forReader() dataset.Options {
+	return dataset.Options{
+		Form:   dataset.Form{Background: o.background(), RGB: o.RGB, Height: o.Height, Width: o.Width},
 		Format: o.Format, TestSplit: o.TestSplit, Scratch: o.Scratch, PhotoCache: o.PhotoCache,
 		Coarse: o.Coarse, SkipBroken: o.SkipBroken, Nested: o.Nested, FitHeight: o.FitHeight, FitWidth: o.FitWidth,
 		Whole: o.Whole, Table: o.Table, Layout: o.Layout, Recorded: o.Recorded,
 		NoVal: o.Val == job.ValidationNone, Side: o.side(), KeepAspect: o.KeepAspect, Reduces: o.reduces, Filled: o.Background == "",
 		Begin: func(stage string, total int) func(int) { return begin(o.Progress, Stage(stage), total) },
-		Fits: func(s formats.Set, n int) error {
+		Fits: func(s dataset.Set, n int) error {
 			m := describe(s)
 			m.Train = n
 			return m.divide(0, s)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -36,21 +36,21 @@ const (
 
 // Overview reads the labels of all splits, as Labels does.
 func (s *Set) Overview(ctx context.Context) (_ Overview, err error) {
-	files := formats.Set{LabelsFrom: s.LabelsFrom}
-	for i, e := range []*formats.Examples{&files.Train, &files.Val, &files.Test} {
-		if e.Labels, err = s.Labels(ctx, formats.Splits[i]); err != nil {
+	files := dataset.Set{LabelsFrom: s.LabelsFrom}
+	for i, e := range []*dataset.Examples{&files.Train, &files.Val, &files.Test} {
+		if e.Labels, err = s.Labels(ctx, dataset.Splits[i]); err != nil {
 			return Overview{}, err
 		}
-		e.Files, _ = s.Files(formats.Splits[i]) // a set can be used without its list of names
+		e.Files, _ = s.Files(dataset.Splits[i]) // a set can be used without its list of names
 	}
 	return overviewOf(s.Manifest, files), nil
 }
 
-func overviewOf(m Manifest, files formats.Set) Overview {
+func overviewOf(m Manifest, files dataset.Set) Overview {
 	o := Overview{LabelsFrom: files.LabelsFrom, Names: m.NamesOfClasses(), Counts: make([]int, m.Classes)}
 	var labels []int32 // in the order in which they first occur
 	last := map[int32]string{}
-	for _, split := range formats.Splits {
+	for _, split := range dataset.Splits {
 		e := files.Split(split)
 		for i, label := range e.Labels {
 			for _, class := range m.ClassesOf(int(label)) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/shard"
 	"convoy/data/internal/store"
 	"convoy/digest"
@@ -102,7 +102,7 @@ func (s source) writePack(images []toPack, to destination) error {
 			return err
 		}
 		if xxh3.Hash(image) != e.hash {
-			return formats.ErrChanged
+			return dataset.ErrChanged
 		}
 	}
 	sum := digest.Of(pack)

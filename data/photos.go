@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/photo"
 	"convoy/data/internal/resize"
 	"convoy/data/internal/shard"
@@ -50,7 +50,7 @@ func SideFor(in job.Input) int {
 // photoSplit decodes the photos of a split.
 type photoSplit struct {
 	stored *shard.Split
-	formats.Shape
+	dataset.Shape
 }
 
 func (s photoSplit) Len() int { return s.stored.Len() }

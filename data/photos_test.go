@@ -11,7 +11,7 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/store"
 	"convoy/digest"
 	"convoy/internal/test/datafiles"
@@ -112,7 +112,7 @@ func TestWhichEqualImagesAreReduced(t *testing.T) {
 		{Options{FitHeight: 64, FitWidth: 64, KeepAspect: true, CropPct: 0.5}, 128, 128, 2, false},
 		{Options{FitHeight: 224, FitWidth: 224, KeepAspect: true}, 224, 224, 2, true},
 	} {
-		if got := c.o.reduces(formats.Shape{Channels: 3, Height: c.height, Width: c.width}, c.n); got != c.want {
+		if got := c.o.reduces(dataset.Shape{Channels: 3, Height: c.height, Width: c.width}, c.n); got != c.want {
 			t.Errorf("%+v: reduced is %t", c, got)
 		}
 	}
@@ -229,7 +229,7 @@ func TestValidationIsSetAside(t *testing.T) {
 		}
 		datafiles.SameExamples(t, divided.Test, whole.Test, whole.Manifest.ImageBytes())
 		var all []string
-		for _, split := range formats.Splits {
+		for _, split := range dataset.Splits {
 			names, _ := divided.Files(split)
 			all = append(all, names...)
 		}

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"convoy/data/internal/check"
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 )
 
 // Stage names a part of the work on a set's files, in words for a user.
@@ -14,10 +14,10 @@ type Stage string
 // These are the stages, in their order. A set passes only through those that
 // its format needs.
 const (
-	StageList   Stage = formats.StageList   // the total is unknown
-	StageUnpack Stage = formats.StageUnpack // the total is unknown
-	StageSizes  Stage = formats.StageSizes
-	StageDecode Stage = formats.StageDecode
+	StageList   Stage = dataset.StageList   // the total is unknown
+	StageUnpack Stage = dataset.StageUnpack // the total is unknown
+	StageSizes  Stage = dataset.StageSizes
+	StageDecode Stage = dataset.StageDecode
 	StageLabels Stage = "reading labels"
 	StageCopies Stage = "looking for copies"
 	StageShard  Stage = "making shards"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/resize"
 	"convoy/data/internal/similar"
 	"convoy/data/internal/split"
@@ -37,7 +37,7 @@ func (s Seen) With(ctx context.Context, set *Set, p Progress) (with Seen, err er
 	latest := make([]byte, 0, len(present.Prints)*seenBytes)
 	for at := range present.Prints {
 		name, _ := set.Manifest.counts().Place(at)
-		latest = append(latest, byte(slices.Index(formats.Splits, name)))
+		latest = append(latest, byte(slices.Index(dataset.Splits, name)))
 		latest = append(binary.LittleEndian.AppendUint64(latest, present.Names[at]), present.Prints[at][:]...)
 	}
 	for _, records := range s {
@@ -82,7 +82,7 @@ func (s *Set) named(ctx context.Context, p Progress) (n similar.Named, err error
 		n.Names[at] = xxh3.HashString(file)
 	}
 	advance := begin(p, StageThumbnails, counts.All())
-	for _, name := range formats.Splits {
+	for _, name := range dataset.Splits {
 		prints := n.Prints[counts.Start(name):]
 		err := s.eachImage(ctx, name, counts.Len(name), advance, func(i int, image resize.Planes, _ int) error {
 			prints[i] = similar.PrintOf(image)

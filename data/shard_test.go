@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/store"
 	"convoy/digest"
 	"convoy/internal/system/platform"
@@ -268,7 +268,7 @@ func TestDivide(t *testing.T) {
 		"larger still": {maxExamples, 1000, 0},
 	} {
 		m := Manifest{Name: "x", Classes: 2, Channels: 3, Height: c.side, Width: c.side, Train: c.train, Test: 1}
-		err := m.divide(0, formats.Set{})
+		err := m.divide(0, dataset.Set{})
 		if c.shard == 0 {
 			datafiles.CheckError(t, err, []string{"more than a manifest can list"})
 			continue

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"convoy/data/internal/check"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/formats"
 	"convoy/data/internal/shard"
 	"convoy/data/internal/split"
@@ -22,7 +23,7 @@ type source struct {
 	read      map[string]shard.Reader // of each split
 	shard     int                     // maximum bytes of a shard, unless one example has more; 0 means shardTarget
 	progress  Progress                // of build; may be nil
-	files     formats.Set             // empty unless the set comes from files
+	files     dataset.Set             // empty unless the set comes from files
 	census    *check.Census           // that build fills; may be nil
 	regrouped bool                    // see Set, also for the rest
 	groupings []split.Grouping
@@ -36,7 +37,7 @@ func openSource(ctx context.Context, name, dir string, o Options) (source, error
 	if err == nil && !validName(name) {
 		err = errors.New("want a name of 1 to 64 characters of a to z, 0 to 9 and -")
 	}
-	var files formats.Set
+	var files dataset.Set
 	if err == nil {
 		files, err = formats.Read(ctx, name, dir, o.forReader())
 	}
@@ -71,7 +72,7 @@ func (o Options) divide(ctx context.Context, d *split.Divider, m *Manifest) (err
 	}
 	files.Attributes = nil // the set need not hold their tables
 	if o.Whole && files.Test.Len() == 0 {
-		files.Train, files.Test = formats.Examples{}, files.Train
+		files.Train, files.Test = dataset.Examples{}, files.Train
 	}
 	if m.whole = o.Whole && files.Train.Len() == 0; m.whole {
 		return nil
@@ -147,7 +148,7 @@ func (s source) names() func() (fileNames, error) {
 
 // describe returns the part of a manifest that is known before the examples are
 // read.
-func describe(s formats.Set) Manifest {
+func describe(s dataset.Set) Manifest {
 	m := Manifest{Classes: s.Classes, ClassNames: s.ClassNames, Channels: s.Channels, Height: s.Height, Width: s.Width, Photos: job.Reduction{Side: s.Side}}
 	if s.LabelSets != nil {
 		m.Target, m.LabelSets = job.TargetSeveral, s.LabelSets
@@ -180,7 +181,7 @@ func (s source) large(ctx context.Context, memory int64) (*Set, error) {
 		Get: func(_ context.Context, e shard.Entry) ([]byte, error) {
 			made, err := s.encode(m, e)
 			if err == nil && digest.Of(made.Content).String() != e.SHA256 {
-				err = formats.ErrChanged
+				err = dataset.ErrChanged
 			}
 			if err != nil {
 				return nil, fmt.Errorf("data set %q: %w", m.Name, err)

@@ -10,7 +10,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"convoy/data/builtin"
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/split"
 	"convoy/internal/text/printable"
 	"convoy/job"
@@ -80,7 +80,7 @@ func (s *Set) Divided(ctx context.Context, o Options) (*Set, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Manifest.Title(), err)
 	}
-	return divided.open(ctx, formats.SmallBytes())
+	return divided.open(ctx, dataset.SmallBytes())
 }
 
 // valShare returns the share of the training examples that was set aside for validation, or 0.
@@ -120,22 +120,22 @@ func (s *Set) dividedAs(ctx context.Context, m Manifest, o Options) (_ source, e
 }
 
 // asFiles returns the set as a reader of files would. It passes each stored image to see.
-func (s *Set) asFiles(ctx context.Context, see func(split string, stored []byte)) (files formats.Set, err error) {
+func (s *Set) asFiles(ctx context.Context, see func(split string, stored []byte)) (files dataset.Set, err error) {
 	m := s.Manifest
-	files = formats.Set{
+	files = dataset.Set{
 		Shape: m.shape(), Side: m.Photos.Side,
 		Classes: m.Classes, ClassNames: m.ClassNames, LabelSets: m.LabelSets, TestFolder: s.testFolder, LabelsFrom: s.LabelsFrom, Close: s.Close,
 		Notes: slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return note == s.groupNote || slices.Contains(s.duplicateNotes, note) }),
 	}
-	for k, e := range []*formats.Examples{&files.Train, &files.Val, &files.Test} {
-		if err == nil && m.Len(formats.Splits[k]) > 0 {
-			*e, err = s.examplesOf(ctx, formats.Splits[k], see)
+	for k, e := range []*dataset.Examples{&files.Train, &files.Val, &files.Test} {
+		if err == nil && m.Len(dataset.Splits[k]) > 0 {
+			*e, err = s.examplesOf(ctx, dataset.Splits[k], see)
 		}
 	}
 	return files, err
 }
 
-func (s *Set) examplesOf(ctx context.Context, name string, see func(split string, stored []byte)) (e formats.Examples, err error) {
+func (s *Set) examplesOf(ctx context.Context, name string, see func(split string, stored []byte)) (e dataset.Examples, err error) {
 	split, size := s.Split(name), s.Manifest.ImageBytes()
 	read := func(i int, buffer []byte) ([]byte, int) { return buffer, split.Example(i, buffer) }
 	if photos, ok := split.(photoSplit); ok {

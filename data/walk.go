@@ -6,6 +6,7 @@ import (
 	"image"
 	"iter"
 
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/formats"
 )
 
@@ -28,7 +29,7 @@ type Image struct {
 // files. What cannot be read comes with its Name and an error, and so does a path without any image.
 // Images calls note for skipped entries that the user may expect. The sequence ends when ctx does.
 func Images(ctx context.Context, paths []string, note func(string)) iter.Seq2[Image, error] {
-	walk := formats.Walk{Note: note, IsImported: IsImported, OpenImported: func(dir string) (formats.Set, error) { return importedImages(ctx, dir) }}
+	walk := formats.Walk{Note: note, IsImported: IsImported, OpenImported: func(dir string) (dataset.Set, error) { return importedImages(ctx, dir) }}
 	return func(yield func(Image, error) bool) {
 		walk.Images(ctx, paths)(func(m formats.WalkedImage, err error) bool { return yield(Image(m), err) })
 	}
@@ -45,7 +46,7 @@ func CountImages(ctx context.Context, paths []string) (n int) {
 	return n
 }
 
-func importedImages(ctx context.Context, dir string) (files formats.Set, err error) {
+func importedImages(ctx context.Context, dir string) (files dataset.Set, err error) {
 	name, err := FolderName(dir)
 	if err != nil {
 		return files, err

@@ -5,7 +5,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/shard"
 	"convoy/data/internal/similar"
 	"convoy/internal/text/printable"
@@ -13,13 +13,13 @@ import (
 
 // A Census finds the exact duplicates in a set while its shards are read.
 type Census struct {
-	counts formats.Counts
+	counts dataset.Counts
 	hashes []xxh3.Uint128
 	labels []int32
 }
 
 // NewCensus returns an empty Census.
-func NewCensus(c formats.Counts) *Census {
+func NewCensus(c dataset.Counts) *Census {
 	return &Census{c, make([]xxh3.Uint128, c.All()), make([]int32, c.All())}
 }
 
@@ -35,7 +35,7 @@ func (c *Census) Add(s *shard.Shard) {
 }
 
 // splitNouns name the splits in a sentence.
-var splitNouns = map[string]string{formats.Train: "training", formats.Val: "validation", formats.Test: "test"}
+var splitNouns = map[string]string{dataset.Train: "training", dataset.Val: "validation", dataset.Test: "test"}
 
 // SeeCheck ends a note about duplicates.
 const SeeCheck = ": see `coordinator data check`"
@@ -68,7 +68,7 @@ func (c *Census) Report(files func(split string) ([]string, error)) (val, test i
 	note := func(fact string, pair [2]int) {
 		notes = append(notes, fmt.Sprintf("%s (%s = %s)%s", fact, name(pair[0]), name(pair[1]), SeeCheck))
 	}
-	for _, split := range []string{formats.Test, formats.Val} {
+	for _, split := range []string{dataset.Test, dataset.Val} {
 		if n := len(leaks[split]); n == 1 {
 			note(fmt.Sprintf("1 of %d %s images is a duplicate of a training image", m.Len(split), splitNouns[split]), leaks[split][0])
 		} else if n > 1 {
@@ -78,5 +78,5 @@ func (c *Census) Report(files func(split string) ([]string, error)) (val, test i
 	if n := len(conflicts); n > 0 {
 		note(counting(n, "image occurs", "images occur")+" with different labels", conflict)
 	}
-	return len(leaks[formats.Val]), len(leaks[formats.Test]), notes
+	return len(leaks[dataset.Val]), len(leaks[dataset.Test]), notes
 }

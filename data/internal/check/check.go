@@ -6,7 +6,7 @@ import (
 	"context"
 	"fmt"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/photo"
 	"convoy/data/internal/resize"
 	"convoy/data/internal/similar"
@@ -57,7 +57,7 @@ func Summary(m resize.Planes) []byte {
 
 // Examine returns a set's faults, the serious ones first, and the print of each image. names has one
 // for each class, groups is the result of Groups, and begin is as in formats.Options.
-func Examine(ctx context.Context, files formats.Set, names []string, groups Finding, begin func(stage string, total int) func(int)) (_ []Finding, _ []similar.Print, err error) {
+func Examine(ctx context.Context, files dataset.Set, names []string, groups Finding, begin func(stage string, total int) func(int)) (_ []Finding, _ []similar.Print, err error) {
 	e := examined{files: files, counts: files.Counts(), names: names}
 	if err := e.print(ctx, begin(StageThumbnails, e.counts.All())); err != nil {
 		return nil, nil, err
@@ -71,9 +71,9 @@ func Examine(ctx context.Context, files formats.Set, names []string, groups Find
 
 // examined is a set with the prints of its images, in the order of formats.Splits.
 type examined struct {
-	counts formats.Counts
+	counts dataset.Counts
 	names  []string // of the classes
-	files  formats.Set
+	files  dataset.Set
 	prints []similar.Print
 	groups similar.Groups
 }
@@ -86,7 +86,7 @@ func (e *examined) print(ctx context.Context, advance func(int)) error {
 		return err
 	}
 	e.prints = make([]similar.Print, e.counts.All())
-	for _, split := range formats.Splits {
+	for _, split := range dataset.Splits {
 		prints := e.prints[e.counts.Start(split):]
 		err := e.files.Split(split).Each(ctx, e.files.Bytes(), advance, func(i int, stored []byte) (err error) {
 			prints[i], err = e.printOf(stored)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/split"
 	"convoy/internal/text"
 )
@@ -104,7 +104,7 @@ func (e *examined) duplicates() []Finding {
 	for split, n := range leaked {
 		across.Serious = across.Serious || n*harmless > e.counts.Len(split)
 	}
-	across.Summary = "duplicates of images in another split: " + HeldOut(leaked[formats.Val], leaked[formats.Test], e.counts)
+	across.Summary = "duplicates of images in another split: " + HeldOut(leaked[dataset.Val], leaked[dataset.Test], e.counts)
 	labels.Summary = counting(len(labels.Cases), "image occurs", "images occur") + " with different labels"
 	within.Summary = counting(repeats, "image repeats", "images repeat") + " another of the same split"
 	return []Finding{across, labels, within}
@@ -115,18 +115,18 @@ func (e *examined) classes() []Finding {
 	untested := Finding{Kind: UntestedClass, Remedy: "results will say nothing about them: move some of their training images there"}
 	tiny := Finding{Kind: TinyClass, Remedy: "add images, or merge these classes with others"}
 	uneven := Finding{Kind: Imbalance, Remedy: "train with --sampling balanced or --class-weights balanced, and judge by balanced accuracy or macro F1"}
-	train, held := split.ClassSizes(e.files, formats.Train), map[string][]int{formats.Val: split.ClassSizes(e.files, formats.Val), formats.Test: split.ClassSizes(e.files, formats.Test)}
+	train, held := split.ClassSizes(e.files, dataset.Train), map[string][]int{dataset.Val: split.ClassSizes(e.files, dataset.Val), dataset.Test: split.ClassSizes(e.files, dataset.Test)}
 	largest := slices.Index(train, slices.Max(train))
 	for class, n := range train {
 		name, lacking := e.names[class], []string(nil)
-		for _, split := range []string{formats.Val, formats.Test} {
+		for _, split := range []string{dataset.Val, dataset.Test} {
 			if e.counts.Len(split) > 0 && held[split][class] == 0 {
 				lacking = append(lacking, splitNouns[split])
 			}
 		}
 		if n == 0 {
 			untrained.Cases = append(untrained.Cases, Case{Detail: name})
-			untrained.Serious = untrained.Serious || held[formats.Val][class]+held[formats.Test][class] > 0
+			untrained.Serious = untrained.Serious || held[dataset.Val][class]+held[dataset.Test][class] > 0
 			continue
 		}
 		if lacking != nil {

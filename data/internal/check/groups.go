@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/split"
 	"convoy/internal/text/printable"
 )
@@ -15,11 +15,11 @@ import (
 type Shared struct {
 	split.Grouping
 	Val, Test int
-	of        formats.Counts
+	of        dataset.Counts
 }
 
 // MostShared returns the grouping that leaks most. files has the paths of all splits.
-func MostShared(groupings []split.Grouping, files []string, n formats.Counts) (most Shared) {
+func MostShared(groupings []split.Grouping, files []string, n dataset.Counts) (most Shared) {
 	for _, g := range groupings {
 		s := Shared{Grouping: g, of: n}
 		for at, first := range g.First(files) {
@@ -39,10 +39,10 @@ func MostShared(groupings []split.Grouping, files []string, n formats.Counts) (m
 }
 
 // HeldOut writes numbers of validation and test images: "3 of 20 test images".
-func HeldOut(val, test int, of formats.Counts) string {
+func HeldOut(val, test int, of dataset.Counts) string {
 	var parts []string
-	for _, split := range []string{formats.Test, formats.Val} {
-		if n := (formats.Counts{Val: val, Test: test}).Len(split); n > 0 {
+	for _, split := range []string{dataset.Test, dataset.Val} {
+		if n := (dataset.Counts{Val: val, Test: test}).Len(split); n > 0 {
 			parts = append(parts, fmt.Sprintf("%d of %d %s images", n, of.Len(split), splitNouns[split]))
 		}
 	}
@@ -78,7 +78,7 @@ func (s Shared) Remedy(aside bool) string {
 
 // Groups returns the finding about groups in several splits, which may have no cases. If the set has
 // no test examples, it tries the split that a job would make. aside is as for Shared.Remedy.
-func Groups(ctx context.Context, set formats.Set, groupings []split.Grouping, test split.Aside, aside bool) (Finding, error) {
+func Groups(ctx context.Context, set dataset.Set, groupings []split.Grouping, test split.Aside, aside bool) (Finding, error) {
 	d, f := split.Divider{Files: set, IgnoreDuplicates: true, Groupings: groupings}, Finding{Kind: SharedGroups}
 	if len(groupings) == 0 {
 		return f, nil

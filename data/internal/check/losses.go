@@ -3,14 +3,14 @@ package check
 import (
 	"strings"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 )
 
 func (e *examined) partlyRead() []Finding {
-	return lists.Map(e.files.Losses, func(l formats.Loss) Finding {
+	return lists.Map(e.files.Losses, func(l dataset.Loss) Finding {
 		what, remedy, _ := strings.Cut(l.Kind.String(), ": ")
 		return Finding{
 			Kind: PartlyRead, Summary: "in " + text.NumberOf(len(l.Files), "image") + ", " + what, Remedy: remedy,

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/internal/test/datafiles"
 )
 
@@ -86,12 +86,12 @@ func mustOpen(t *testing.T, path string, o data.Options) *data.Set {
 
 // TestArchivesGiveOneDigest: each format is the same set in a folder, a ZIP and a tar.
 func TestArchivesGiveOneDigest(t *testing.T) {
-	replace(t, &formats.SmallBytes, 1000) // so that the scratch file is used
+	replace(t, &dataset.SmallBytes, 1000) // so that the scratch file is used
 	for name, files := range map[string]petFiles{
-		"images": datafiles.TwoClasses(t), "idx": formats.TinyIDX(), "cifar": datafiles.TinyCIFAR10(),
-		"csv": {"train.csv": []byte(formats.TableOf([]int{0, 1, 0, 1}, formats.LabelFirst))},
+		"images": datafiles.TwoClasses(t), "idx": datafiles.TinyIDX(), "cifar": datafiles.TinyCIFAR10(),
+		"csv": {"train.csv": []byte(datafiles.TableOf([]int{0, 1, 0, 1}, datafiles.LabelFirst))},
 		"npz": {"set.npz": asZIP(t, petFiles{
-			"x.npy": formats.NPY("|u1", false, datafiles.Noise(16), 4, 2, 2), "y.npy": formats.NPY("|u1", false, []byte{0, 1, 0, 1}, 4),
+			"x.npy": datafiles.NPY("|u1", false, datafiles.Noise(16), 4, 2, 2), "y.npy": datafiles.NPY("|u1", false, []byte{0, 1, 0, 1}, 4),
 		})},
 	} {
 		want := mustOpen(t, datafiles.Write(t, files), data.Options{}).Manifest.Digest()

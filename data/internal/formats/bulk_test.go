@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/internal/system/host"
 	"convoy/internal/test/datafiles"
 )
@@ -25,11 +25,11 @@ func replace(t *testing.T, f *func() int64, bytes int64) {
 
 // everyFormat returns the folder of a small set in each form that has its own way to its pixels.
 func everyFormat(t *testing.T) map[string]string {
-	packed, pickled, images := formats.TinyIDX(), map[string][]byte{}, datafiles.TwoClasses(t)
+	packed, pickled, images := datafiles.TinyIDX(), map[string][]byte{}, datafiles.TwoClasses(t)
 	for name, b := range packed {
 		packed[name] = datafiles.Gzip(t, b)
 	}
-	for _, b := range formats.Pickles(t) {
+	for _, b := range datafiles.Pickles(t) {
 		for name := range datafiles.TinyCIFAR10() {
 			pickled[strings.TrimSuffix(name, ".bin")] = b
 		}
@@ -37,16 +37,16 @@ func everyFormat(t *testing.T) map[string]string {
 	for _, class := range []string{"cat", "dog"} {
 		images["train/"+class+"/colour.png"] = datafiles.Colour(t, color.NRGBA{10, 20, 30, 255})
 	}
-	x, y := datafiles.Noise(7*2*4*3), formats.NPY("|u1", false, []byte{0, 1, 0, 1, 0, 1, 0}, 7)
+	x, y := datafiles.Noise(7*2*4*3), datafiles.NPY("|u1", false, []byte{0, 1, 0, 1, 0, 1, 0}, 7)
 	return map[string]string{
-		"idx":     datafiles.Write(t, formats.TinyIDX()),
+		"idx":     datafiles.Write(t, datafiles.TinyIDX()),
 		"idx.gz":  datafiles.Write(t, packed),
 		"cifar":   datafiles.Write(t, datafiles.TinyCIFAR10()),
 		"pickles": datafiles.Write(t, pickled),
-		"npy":     datafiles.Write(t, map[string][]byte{"x.npy": formats.NPY("|u1", false, x, 7, 2, 4, 3), "y.npy": y}),
-		"fortran": datafiles.Write(t, map[string][]byte{"x.npy": formats.NPY("|u1", true, x, 7, 2, 4, 3), "y.npy": y}),
-		"npz":     datafiles.Write(t, map[string][]byte{"a.npz": npz(t, map[string][]byte{"x": formats.NPY("<i8", true, wide(x, int64s), 7, 2, 4, 3), "y": y})}),
-		"table":   datafiles.Write(t, map[string][]byte{"train.csv": []byte(sortedColumns(formats.TableHeader + formats.TableOf([]int{0, 1, 0, 1}, formats.LabelFirst)))}),
+		"npy":     datafiles.Write(t, map[string][]byte{"x.npy": datafiles.NPY("|u1", false, x, 7, 2, 4, 3), "y.npy": y}),
+		"fortran": datafiles.Write(t, map[string][]byte{"x.npy": datafiles.NPY("|u1", true, x, 7, 2, 4, 3), "y.npy": y}),
+		"npz":     datafiles.Write(t, map[string][]byte{"a.npz": npz(t, map[string][]byte{"x": datafiles.NPY("<i8", true, wide(x, int64s), 7, 2, 4, 3), "y": y})}),
+		"table":   datafiles.Write(t, map[string][]byte{"train.csv": []byte(sortedColumns(datafiles.TableHeader + datafiles.TableOf([]int{0, 1, 0, 1}, datafiles.LabelFirst)))}),
 		"images":  datafiles.Write(t, images),
 	}
 }
@@ -60,7 +60,7 @@ func TestStream(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			replace(t, &formats.SmallBytes, min(100, int64(want.Manifest.ImageBytes())))
+			replace(t, &dataset.SmallBytes, min(100, int64(want.Manifest.ImageBytes())))
 			got, err := data.Stream(t.Context(), "some", dir, o)
 			if err != nil {
 				t.Fatal(err)
@@ -86,7 +86,7 @@ func TestStream(t *testing.T) {
 
 // TestStreamOfChangedFiles: pixels that are not those of the manifest are an error.
 func TestStreamOfChangedFiles(t *testing.T) {
-	replace(t, &formats.SmallBytes, 1)
+	replace(t, &dataset.SmallBytes, 1)
 	dir := datafiles.Write(t, datafiles.TinyCIFAR10())
 	set, err := data.Stream(t.Context(), "some", dir, data.Options{})
 	if err != nil {
@@ -96,15 +96,15 @@ func TestStreamOfChangedFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	set.Test.Example(0, make([]byte, datafiles.CIFARImage))
-	if err := errors.Join(set.Err(), set.Close()); !errors.Is(err, formats.ErrChanged) {
-		t.Errorf("%v, want %v", err, formats.ErrChanged)
+	if err := errors.Join(set.Err(), set.Close()); !errors.Is(err, dataset.ErrChanged) {
+		t.Errorf("%v, want %v", err, dataset.ErrChanged)
 	}
 }
 
 // TestWithoutScratch: without a folder for temporary files, a set is read if it fits.
 func TestWithoutScratch(t *testing.T) {
 	dirs, o := everyFormat(t), data.Options{FitHeight: 4, FitWidth: 4, Scratch: filepath.Join(t.TempDir(), "missing")}
-	replace(t, &formats.SmallBytes, 1)
+	replace(t, &dataset.SmallBytes, 1)
 	for name, dir := range dirs {
 		if _, err := data.OpenWith(t.Context(), "some", dir, o); err != nil {
 			t.Errorf("%s: %v", name, err)

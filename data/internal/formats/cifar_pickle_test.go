@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/data/internal/formats"
 	"convoy/internal/test/datafiles"
 )
 
@@ -23,7 +22,7 @@ func TestCIFARPython(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, b := range formats.Pickles(t) {
+	for name, b := range datafiles.Pickles(t) {
 		t.Run(name, func(t *testing.T) {
 			files := map[string][]byte{"batches.meta": nil}
 			for file := range binary {

@@ -9,7 +9,6 @@ import (
 	"unicode/utf16"
 
 	"convoy/data"
-	"convoy/data/internal/formats"
 	"convoy/internal/test/datafiles"
 )
 
@@ -44,8 +43,8 @@ func inUTF16(text string, order binary.AppendByteOrder) (b []byte) {
 // TestTables: a table gives the same set however it was saved.
 func TestTables(t *testing.T) {
 	labels := []int{2, 0, 1, 2, 1, 0}
-	plain := formats.TableOf(labels, formats.LabelFirst)
-	headed := formats.TableHeader + plain
+	plain := datafiles.TableOf(labels, datafiles.LabelFirst)
+	headed := datafiles.TableHeader + plain
 	want, err := data.Open("mine", datafiles.Write(t, map[string][]byte{"train.csv": []byte(headed)}))
 	if err != nil {
 		t.Fatal(err)
@@ -66,8 +65,8 @@ func TestTables(t *testing.T) {
 		"padded title":   "My digits" + strings.Repeat(",", 64) + "\n" + headed,
 		"empty rows":     each("\n", "\n\n") + strings.Repeat(",", 64) + "\n",
 		"separator last": each("\n", ",\n"), "separator named": "sep=;\n" + each(",", ";"),
-		"fractions": formats.TableOf(labels, func(i int, l string, p []string) []string {
-			return formats.LabelFirst(i, l+".0", append(p[:63:63], p[63]+".000"))
+		"fractions": datafiles.TableOf(labels, func(i int, l string, p []string) []string {
+			return datafiles.LabelFirst(i, l+".0", append(p[:63:63], p[63]+".000"))
 		}),
 		"decimal commas": strings.ReplaceAll(strings.ReplaceAll(plain, ",", ";"), ";", ",0;"),
 		"packed":         string(datafiles.Gzip(t, []byte(headed))),
@@ -78,7 +77,7 @@ func TestTables(t *testing.T) {
 			for i := range 65 {
 				names += fmt.Sprintf(",%d", i)
 			}
-			return names + "\n" + formats.TableOf(labels, func(i int, l string, p []string) []string { return append([]string{fmt.Sprint(i), l}, p...) })
+			return names + "\n" + datafiles.TableOf(labels, func(i int, l string, p []string) []string { return append([]string{fmt.Sprint(i), l}, p...) })
 		}(),
 		"pandas, no index": func() string {
 			names := "0"
@@ -87,9 +86,9 @@ func TestTables(t *testing.T) {
 			}
 			return names + "\n" + plain
 		}(),
-		"label last":       formats.TableOf(labels, func(_ int, l string, p []string) []string { return append(p, l) }),
-		"index column":     "," + formats.TableHeader + formats.TableOf(labels, func(i int, l string, p []string) []string { return append([]string{fmt.Sprint(1000 + i), l}, p...) }),
-		"index, no header": formats.TableOf(labels, func(i int, l string, p []string) []string { return append([]string{fmt.Sprint(1000 + i), l}, p...) }),
+		"label last":       datafiles.TableOf(labels, func(_ int, l string, p []string) []string { return append(p, l) }),
+		"index column":     "," + datafiles.TableHeader + datafiles.TableOf(labels, func(i int, l string, p []string) []string { return append([]string{fmt.Sprint(1000 + i), l}, p...) }),
+		"index, no header": datafiles.TableOf(labels, func(i int, l string, p []string) []string { return append([]string{fmt.Sprint(1000 + i), l}, p...) }),
 	} {
 		t.Run(name, func(t *testing.T) {
 			set, err := data.Open("mine", datafiles.Write(t, map[string][]byte{"train.csv": []byte(text)}))
@@ -105,7 +104,7 @@ func TestTables(t *testing.T) {
 
 // TestTableSplits: files are told apart by their names, and one file may be named.
 func TestTableSplits(t *testing.T) {
-	train, test := formats.TableOf([]int{0, 1, 0, 1}, formats.LabelFirst), formats.TableOf([]int{1, 0}, formats.LabelFirst)
+	train, test := datafiles.TableOf([]int{0, 1, 0, 1}, datafiles.LabelFirst), datafiles.TableOf([]int{1, 0}, datafiles.LabelFirst)
 	dir := datafiles.Write(t, map[string][]byte{"mnist_train.csv": []byte(train), "mnist_test.csv": []byte(test), "sample_submission.csv": []byte("ImageId,Label\n1,0\n")})
 	set, err := data.Open("mnist", dir)
 	if err != nil || set.Manifest.Train != 4 || set.Manifest.Test != 2 || set.Manifest.Validation != nil {
@@ -116,7 +115,7 @@ func TestTableSplits(t *testing.T) {
 		t.Errorf("one file: %v, %+v", err, one)
 	}
 	// Kaggle's test images have no labels: they are left out, and named.
-	unlabelled := formats.TableOf([]int{1, 0}, func(_ int, _ string, p []string) []string { return p })
+	unlabelled := datafiles.TableOf([]int{1, 0}, func(_ int, _ string, p []string) []string { return p })
 	s, err := data.OpenWith(t.Context(), "digits2", datafiles.Write(t, map[string][]byte{"train.csv": []byte(train), "test.csv": []byte(unlabelled)}), data.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -132,7 +131,7 @@ func TestTableSplits(t *testing.T) {
 // alphabet, where J and Z are movements.
 func TestTableLabels(t *testing.T) {
 	set, err := data.Open("signs", datafiles.Write(t, map[string][]byte{
-		"train.csv": []byte(formats.TableOf([]int{8, 10, 0}, formats.LabelFirst)), "test.csv": []byte(formats.TableOf([]int{10}, formats.LabelFirst)),
+		"train.csv": []byte(datafiles.TableOf([]int{8, 10, 0}, datafiles.LabelFirst)), "test.csv": []byte(datafiles.TableOf([]int{10}, datafiles.LabelFirst)),
 	}))
 	if err != nil {
 		t.Fatal(err)
@@ -148,8 +147,8 @@ func TestTableColours(t *testing.T) {
 	for i := range 4 {
 		a, b := []string{fmt.Sprint(i % 2)}, []string{fmt.Sprint(i % 2)}
 		for at := range 192 {
-			a = append(a, fmt.Sprint(formats.Cell(i, at/24, at/3%8, at%3)%256))
-			b = append(b, fmt.Sprint(formats.Cell(i, at%64/8, at%8, at/64)%256))
+			a = append(a, fmt.Sprint(datafiles.Cell(i, at/24, at/3%8, at%3)%256))
+			b = append(b, fmt.Sprint(datafiles.Cell(i, at%64/8, at%8, at/64)%256))
 		}
 		interleaved.WriteString(strings.Join(a, ",") + "\n")
 		planes.WriteString(strings.Join(b, ",") + "\n")
@@ -170,7 +169,7 @@ func TestTableColours(t *testing.T) {
 // TestTableOfValidation: a third table is the validation split, if its labels are the set's.
 func TestTableOfValidation(t *testing.T) {
 	table := func(labels ...int) []byte {
-		return []byte(formats.TableHeader + formats.TableOf(labels, formats.LabelFirst))
+		return []byte(datafiles.TableHeader + datafiles.TableOf(labels, datafiles.LabelFirst))
 	}
 	for label, want := range map[int]int{1: 3, 7: 0} {
 		set, err := data.Open("mine", datafiles.Write(t, map[string][]byte{"train.csv": table(0, 1, 0, 1), "valid.csv": table(0, label, 0), "test.csv": table(1, 0)}))
@@ -184,19 +183,19 @@ func TestTableOfValidation(t *testing.T) {
 }
 
 func TestTableErrors(t *testing.T) {
-	good := formats.TableHeader + formats.TableOf([]int{0, 1, 0, 1}, formats.LabelFirst)
+	good := datafiles.TableHeader + datafiles.TableOf([]int{0, 1, 0, 1}, datafiles.LabelFirst)
 	for name, c := range map[string]struct {
 		text string
 		want []string
 	}{
 		"no pixel":    {strings.Replace(good, "\n1,1,", "\n1,x,", 1), []string{"train.csv: row 3, column 2", `"pixel0"`, `is "x"`, "0 to 255"}},
-		"too bright":  {strings.Replace(good, ",63\n", ",256\n", 1) + strings.Replace(formats.TableOf([]int{1}, formats.LabelFirst), ",70\n", ",256\n", 1), []string{"row 6, column 65", `is "256"`}},
+		"too bright":  {strings.Replace(good, ",63\n", ",256\n", 1) + strings.Replace(datafiles.TableOf([]int{1}, datafiles.LabelFirst), ",70\n", ",256\n", 1), []string{"row 6, column 65", `is "256"`}},
 		"a part":      {strings.Replace(good, "\n1,1,3,", "\n1,1,0.5,", 1), []string{"row 3, column 3", `is "0.5"`}},
 		"empty cell":  {strings.Replace(good, "\n1,1,3,", "\n1,1,,", 1), []string{"row 3, column 3", `is ""`}},
 		"cut off":     {good[:len(good)-9], []string{"row 5 has", "cut off"}},
 		"no square":   {strings.ReplaceAll(good, "\n", ",7,7\n"), []string{"66 values", "want a square"}},
 		"remarks":     {strings.ReplaceAll(good, "\n", ",seen\n"), []string{"row 2, column 66", "remove columns"}},
-		"only names":  {formats.TableHeader, []string{"no rows of numbers", "a row for each image"}},
+		"only names":  {datafiles.TableHeader, []string{"no rows of numbers", "a row for each image"}},
 		"only labels": {"label\n1\n", []string{"train.csv"}},
 	} {
 		t.Run(name, func(t *testing.T) {

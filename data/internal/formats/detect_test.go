@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/data/internal/formats"
 	"convoy/internal/test/datafiles"
 )
 
@@ -34,7 +33,7 @@ func TestSeveralSets(t *testing.T) {
 	for file, b := range datafiles.TinyCIFAR10() {
 		files["cifar/"+file] = b
 	}
-	for file, b := range formats.TinyIDX() {
+	for file, b := range datafiles.TinyIDX() {
 		files["MNIST/raw/"+file] = b
 	}
 	dir := datafiles.Write(t, files)
@@ -61,7 +60,7 @@ func TestLooseFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files["features.npz"], files["extra/train.csv"] = []byte("PK"), []byte(formats.TableOf([]int{0, 1}, formats.LabelFirst))
+	files["features.npz"], files["extra/train.csv"] = []byte("PK"), []byte(datafiles.TableOf([]int{0, 1}, datafiles.LabelFirst))
 	set, err := data.Open("pets", datafiles.Write(t, files))
 	if err != nil || set.Manifest.Digest() != want.Manifest.Digest() {
 		t.Errorf("%v, or another set", err)

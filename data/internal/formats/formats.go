@@ -10,12 +10,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 
-	"convoy/data/imagefile"
+	"convoy/data/internal/arrays"
 	"convoy/data/internal/bucket"
-	"convoy/data/internal/resize"
+	"convoy/data/internal/codepage"
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/rules"
+	"convoy/data/internal/tree"
 	"convoy/internal/jobs/reading"
+	"convoy/internal/system/objects"
 	"convoy/internal/text/printable"
 	"convoy/job"
 )
@@ -26,8 +31,8 @@ type format struct {
 	files  string // describes its files, for the error if no format matches
 	labels string // says where its labels are, unless it has image files
 	// detect reports whether the files at a place have this format.
-	detect func(at place) bool
-	read   func(ctx context.Context, at place, o request) (Set, error)
+	detect func(at tree.Place) bool
+	read   func(ctx context.Context, at tree.Place, o tree.Request) (dataset.Set, error)
 	// loose means that folders of images may also contain such files, with
 	// features or measurements of the images.
 	loose bool
@@ -51,87 +56,27 @@ func Names() []string {
 	return names
 }
 
-// These are the limits of a set.
-const (
-	MaxExamples   = 1 << 28
-	MaxClasses    = 1<<16 - 1  // a label has two bytes; the last value is not a label
-	MaxClassName  = 256        // bytes
-	MaxImageBytes = 16<<20 - 1 // of one example
-)
-
-// These are the stages that readers report to Options.Begin.
-const (
-	StageList   = "listing files"
-	StageUnpack = "unpacking"
-	StageSizes  = "reading image sizes"
-	StageDecode = "decoding images"
-)
-
-// Options say how to read a set. data.Options describes the fields of the same
-// names.
-type Options struct {
-	Form
-	Format, TestSplit, Scratch string
-	PhotoCache                 string
-	Coarse, SkipBroken, Nested bool
-	FitHeight, FitWidth        int
-	NoVal, Whole               bool
-	Table                      job.Table
-	Layout                     job.Layout
-	Recorded                   bool
-	// A folder's images become photos whose shorter side has at most Side pixels: images of
-	// different sizes with KeepAspect, and n images of one shape if Reduces says so.
-	Side       int
-	KeepAspect bool
-	Reduces    func(s Shape, n int) bool
-	// Summary, if not nil, replaces the pixels of each image file by bytes of one length. Files
-	// may then have any size, and those that cannot be read are skipped.
-	Summary func(m resize.Planes) []byte
-	// Filled means that Background is a default, not the user's choice.
-	Filled bool
-	// Begin reports the start of a stage with total units, or 0 if that is
-	// unknown. Several goroutines may call advance.
-	Begin func(stage string, total int) (advance func(n int))
-	// Fits returns an error if the caller cannot store n examples like those of s.
-	// Slow readers call it before they decode anything.
-	Fits func(s Set, n int) error
-}
-
-// Form says how to convert an image. It is data.ImageForm.
-type Form struct {
-	Background    imagefile.Background
-	RGB           bool
-	Height, Width int
-}
-
-// request is what a format's reader gets.
-type request struct {
-	Options
-	name string // the user's name for the set
-	bulk *bulk
-}
-
 // Read reads the set called name from dir, which may also be an archive, one of its files, or an s3://
 // address. The notes and errors are safe for a terminal. Close the set after use.
-func Read(ctx context.Context, name, dir string, o Options) (s Set, err error) {
+func Read(ctx context.Context, name, dir string, o dataset.Options) (s dataset.Set, err error) {
 	for _, path := range []*string{&dir, &o.Table.Path, &o.Layout.TrainFrom, &o.Layout.ValFrom, &o.Layout.TestFrom} {
 		if *path, err = bucket.Path(*path); err != nil {
-			return Set{}, escaped{err}
+			return dataset.Set{}, dataset.Escape(err)
 		}
 	}
 	s, err = readAssuming(ctx, name, dir, o)
-	s.showAddresses()
+	showAddresses(&s)
 	return s, bucket.ShownError(err)
 }
 
 // readAssuming answers the doubts about a recorded set as its run did.
-func readAssuming(ctx context.Context, name, dir string, o Options) (Set, error) {
+func readAssuming(ctx context.Context, name, dir string, o dataset.Options) (dataset.Set, error) {
 	s, err := readDecoded(ctx, name, dir, o)
 	doubt, ok := errors.AsType[*reading.Doubt](err)
 	if !ok || !o.Recorded {
 		return s, err
 	}
-	given := o.given()
+	given := o.Given()
 	for _, c := range doubt.Choices {
 		if next := given.With(c.Add); c.Assumed && next != given {
 			o.Table, o.Layout = next.Table, next.Layout
@@ -143,29 +88,29 @@ func readAssuming(ctx context.Context, name, dir string, o Options) (Set, error)
 	return s, err
 }
 
-func readAsGiven(ctx context.Context, files *tree, name, dir string, o Options) (Set, error) {
-	o.Begin(StageList, 0)
-	if err := files.exclude(dir, o.Layout.Exclude); err != nil {
-		return Set{}, errors.Join(escaped{err}, files.close())
+func readAsGiven(ctx context.Context, files *tree.Tree, name, dir string, o dataset.Options) (dataset.Set, error) {
+	o.Begin(dataset.StageList, 0)
+	if err := files.Exclude(dir, o.Layout.Exclude); err != nil {
+		return dataset.Set{}, errors.Join(dataset.Escape(err), files.Close())
 	}
 	at, f, err := detect(ctx, files, dir, o.Format)
 	if err == nil {
-		err = o.suit(f, at, dir)
+		err = suit(o, f, at, dir)
 	}
-	if err = cmp.Or(files.system.Err(), err); err != nil {
-		return Set{}, errors.Join(escaped{files.explain(err)}, files.close())
+	if err = cmp.Or(files.System.Err(), err); err != nil {
+		return dataset.Set{}, errors.Join(dataset.Escape(files.Explain(err)), files.Close())
 	}
-	b := newBulk(ctx, o)
-	closeAll := func() error { return errors.Join(b.Close(), files.close()) }
-	s, err := f.read(ctx, at, request{o, name, b})
-	if err = cmp.Or(files.system.Err(), b.failed, err); err != nil {
-		return Set{}, errors.Join(escaped{files.explain(err)}, closeAll())
+	b := tree.NewSpool(ctx, o)
+	closeAll := func() error { return errors.Join(b.Close(), files.Close()) }
+	s, err := f.read(ctx, at, tree.Request{Options: o, Name: name, Spool: b})
+	if err = cmp.Or(files.System.Err(), b.Failed, err); err != nil {
+		return dataset.Set{}, errors.Join(dataset.Escape(files.Explain(err)), closeAll())
 	}
-	s.Notes = slices.Concat(files.system.Notes(), files.notes, s.Notes, files.excluded.notes())
+	s.Notes = slices.Concat(files.System.Notes(), files.Notes, s.Notes, files.Excluded.Notes())
 	if f.images {
 		s.Notes = append(s.Notes, unopened(at)...)
 	} else {
-		s.LabelsFrom, s.Reading = f.labels, o.given()
+		s.LabelsFrom, s.Reading = f.labels, o.Given()
 	}
 	for _, texts := range [][]string{s.Notes, s.Skipped} {
 		for i := range texts {
@@ -174,4 +119,97 @@ func readAsGiven(ctx context.Context, files *tree, name, dir string, o Options) 
 	}
 	s.Close = closeAll
 	return s, nil
+}
+
+var (
+	cifar10Format  = format{name: arrays.CIFAR10, files: "CIFAR-10's (data_batch_1.bin, or the Python version)", labels: "CIFAR-10's records", detect: arrays.IsCIFAR10, read: arrays.ReadCIFAR10}
+	cifar100Format = format{name: arrays.CIFAR100, files: "CIFAR-100's (train.bin, or the Python version)", labels: "CIFAR-100's records", detect: arrays.IsCIFAR100, read: arrays.ReadCIFAR100}
+)
+
+var csvFormat = format{name: arrays.CSV, files: "a table with a row of pixels for each image", labels: "the column beside the pixels", detect: arrays.IsCSV, read: arrays.ReadCSV, loose: true}
+
+// A tree shows names and tables in UTF-8 if --encoding says what they are in. So the readers see the
+// same set as after a conversion.
+
+// readDecoded reads a set, and asks for its encoding if that matters. A run's job file keeps its guess.
+func readDecoded(ctx context.Context, name, dir string, o dataset.Options) (dataset.Set, error) {
+	files := tree.New(tree.NewSpool(ctx, o))
+	files.Connect(ctx, cmp.Or(o.Scratch, os.TempDir()))
+	if err := files.Decoder.Use(o.Layout.Encoding); err != nil {
+		return dataset.Set{}, errors.Join(err, files.Close())
+	}
+	s, err := readAsGiven(ctx, files, name, dir, o)
+	switch {
+	case errors.As(err, new(*objects.Error)), ctx.Err() != nil || o.Recorded && (err == nil || errors.As(err, new(*reading.Doubt))):
+		return s, err
+	case err == nil:
+		notes, err := files.Decoder.Check(s.ClassNames)
+		if err != nil {
+			return dataset.Set{}, errors.Join(err, s.Close())
+		}
+		s.Notes = append(s.Notes, notes...)
+		return s, nil
+	}
+	if err = files.Decoder.Explain(err); err == codepage.ErrWestern {
+		o.Layout.Encoding = codepage.Western
+		s, err = readDecoded(ctx, name, dir, o)
+		s.Notes = append(s.Notes, "names that are not in UTF-8 are read as windows-1252: --encoding names another encoding")
+	}
+	return s, err
+}
+
+// suit returns an error if an option does not apply to the files at a place.
+func suit(o dataset.Options, f format, at tree.Place, dir string) error {
+	forImages, byPaths := o.Given(), o.Table.Path == job.TableNone || o.Layout.LabelPattern != ""
+	forImages.Exclude, forImages.Table = "", job.Table{}
+	var why string
+	switch {
+	case (o.Height != 0 || o.SkipBroken || o.RGB) && !f.images:
+		why = "resizing, RGB and leaving out broken files are for folders of images"
+	case o.TestSplit != "" && !f.images:
+		why = "a test split is chosen among folders of images"
+	case (o.AsksForTable() || o.AsksForGroups()) && !f.images:
+		why = "--labels and the flags for its columns are for image files and Parquet"
+	case forImages != reading.Reading{} && !f.images:
+		why = forImages.Arguments()[0] + " is for image files and Parquet: leave it out"
+	case o.AsksForTable() && o.Format == dataset.Folder:
+		why = "--labels and the flags for its columns are for the format " + dataset.Table
+	case o.Table.Path == job.TableNone && o.NamesColumns() && !o.NamesSources():
+		why = "--labels none reads no table: leave out the flags for its columns"
+	case byPaths && f.images && (at.Named != "" || o.Format == dataset.Table || o.Format == dataset.Parquet):
+		why = "its labels are in a table: leave out --labels none and --label-pattern"
+	case o.Layout.LabelPattern != "" && o.AsksForTable() && (o.Table.Path != "" || !o.NamesSources()):
+		why = "--label-pattern reads no table: leave out --labels and the flags for its columns"
+	case o.Layout.TestFrom != "" && o.TestSplit != "":
+		why = "--test-from and --test-split both choose the test examples: leave out one"
+	case o.Coarse && f.name != arrays.CIFAR100:
+		why = "coarse classes are CIFAR-100's"
+	default:
+		return nil
+	}
+	return fmt.Errorf("%s holds a set of format %s: %s", dir, f.name, why)
+}
+
+var folderFormat = format{name: dataset.Folder, files: "folders of classes with images", detect: isImages, read: rules.Read, images: true}
+
+var idxFormat = format{name: arrays.IDX, files: "MNIST's or EMNIST's IDX files", labels: "the IDX label files", detect: arrays.IsIDX, read: arrays.ReadIDX}
+
+var numpyFormat = format{name: arrays.Numpy, files: "an .npz file", labels: "the label arrays", detect: arrays.IsNumpy, read: arrays.ReadNumpy, loose: true}
+
+var (
+	tableFormat   = format{name: dataset.Table, files: "images with a table of their labels", detect: hasTable, read: rules.Read, images: true}
+	parquetFormat = format{name: dataset.Parquet, files: "Parquet files", detect: hasParquet, read: rules.Read, images: true}
+)
+
+// showAddresses gives back the addresses that Read has turned into paths.
+func showAddresses(s *dataset.Set) {
+	for _, texts := range [][]string{s.Notes, s.Skipped} {
+		for i := range texts {
+			texts[i] = bucket.Shown(texts[i])
+		}
+	}
+	s.LabelsFrom, s.TestFolder = bucket.Shown(s.LabelsFrom), bucket.Shown(s.TestFolder)
+	if bucket.Has(s.Reading.Path) {
+		s.Reading.Path = bucket.Shown(s.Reading.Path)
+	}
 }

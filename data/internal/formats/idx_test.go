@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/data/internal/formats"
 	"convoy/internal/test/datafiles"
 )
 
@@ -42,7 +41,7 @@ func TestOpenIDX(t *testing.T) {
 	} {
 		t.Run(spelling, func(t *testing.T) {
 			files := map[string][]byte{}
-			for name, b := range formats.TinyIDX() {
+			for name, b := range datafiles.TinyIDX() {
 				name, b = rename(name, b)
 				files[name] = b
 			}
@@ -103,22 +102,22 @@ func TestOpenIDXErrors(t *testing.T) {
 		},
 		"images as labels":    {func(f map[string][]byte) { f[labels] = f[images] }, []string{labels, "a file of images, labels belong here"}},
 		"label out of range":  {func(f map[string][]byte) { f[labels][9] = 10 }, []string{labels, "label 1 is 10", "0 to 9"}},
-		"counts differ":       {func(f map[string][]byte) { f[labels] = formats.IDXBytes(formats.IDXLabels, []byte{1, 2}, 2) }, []string{images, "3 images", labels, "2 labels"}},
-		"zero images":         {func(f map[string][]byte) { f[images] = formats.IDXBytes(formats.IDXImages, nil, 0, 2, 3) }, []string{images, "holds no examples"}},
-		"zero height":         {func(f map[string][]byte) { f[images] = formats.IDXBytes(formats.IDXImages, nil, 3, 0, 3) }, []string{images, "dimension 1", "is 0"}},
-		"absurd count":        {func(f map[string][]byte) { f[images] = formats.IDXBytes(formats.IDXImages, nil, 1<<31, 2, 3) }, []string{images, "dimension 0", "2147483648"}},
-		"absurd width":        {func(f map[string][]byte) { f[images] = formats.IDXBytes(formats.IDXImages, nil, 3, 2, 1<<20) }, []string{images, "dimension 2"}},
-		"absurd product":      {func(f map[string][]byte) { f[images] = formats.IDXBytes(formats.IDXImages, nil, 1<<24, 2048, 2048) }, []string{images, "announces"}},
-		"large but truncated": {func(f map[string][]byte) { f[images] = formats.IDXBytes(formats.IDXImages, nil, 1<<20, 28, 28) }, []string{images, "truncated: 0 of 822083584"}},
+		"counts differ":       {func(f map[string][]byte) { f[labels] = datafiles.IDXBytes(datafiles.IDXLabels, []byte{1, 2}, 2) }, []string{images, "3 images", labels, "2 labels"}},
+		"zero images":         {func(f map[string][]byte) { f[images] = datafiles.IDXBytes(datafiles.IDXImages, nil, 0, 2, 3) }, []string{images, "holds no examples"}},
+		"zero height":         {func(f map[string][]byte) { f[images] = datafiles.IDXBytes(datafiles.IDXImages, nil, 3, 0, 3) }, []string{images, "dimension 1", "is 0"}},
+		"absurd count":        {func(f map[string][]byte) { f[images] = datafiles.IDXBytes(datafiles.IDXImages, nil, 1<<31, 2, 3) }, []string{images, "dimension 0", "2147483648"}},
+		"absurd width":        {func(f map[string][]byte) { f[images] = datafiles.IDXBytes(datafiles.IDXImages, nil, 3, 2, 1<<20) }, []string{images, "dimension 2"}},
+		"absurd product":      {func(f map[string][]byte) { f[images] = datafiles.IDXBytes(datafiles.IDXImages, nil, 1<<24, 2048, 2048) }, []string{images, "announces"}},
+		"large but truncated": {func(f map[string][]byte) { f[images] = datafiles.IDXBytes(datafiles.IDXImages, nil, 1<<20, 28, 28) }, []string{images, "truncated: 0 of 822083584"}},
 		"test set of another shape": {
 			func(f map[string][]byte) {
-				f["t10k-images-idx3-ubyte"] = formats.IDXBytes(formats.IDXImages, []byte("ABCDEFGHIJKL"), 2, 3, 2)
+				f["t10k-images-idx3-ubyte"] = datafiles.IDXBytes(datafiles.IDXImages, []byte("ABCDEFGHIJKL"), 2, 3, 2)
 			},
 			[]string{"2×3", "3×2", "one set"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			files := formats.TinyIDX()
+			files := datafiles.TinyIDX()
 			c.change(files)
 			_, err := data.Open("mnist", datafiles.Write(t, files))
 			datafiles.CheckError(t, err, append(c.want, `data set "mnist"`))
@@ -133,7 +132,7 @@ func TestOpenErrors(t *testing.T) {
 		want      []string
 	}{
 		{"digit", "", []string{`data set "digit" needs the folder`, `did you mean "digits", which is built in?`}},
-		{"My set", datafiles.Write(t, formats.TinyIDX()), []string{`data set "My set"`, "a to z, 0 to 9 and -"}},
+		{"My set", datafiles.Write(t, datafiles.TinyIDX()), []string{`data set "My set"`, "a to z, 0 to 9 and -"}},
 		{"mnist", "", []string{"needs the folder", "--data-dir"}},
 		{"mnist", "/nowhere/at/all", []string{"/nowhere/at/all", "name the folder"}},
 		{"fashion-mnist", file, []string{"no", "folder"}},
@@ -166,7 +165,7 @@ func TestMNIST(t *testing.T) {
 // TestKaggle: files beside folders of the same names, which hold them too.
 func TestKaggle(t *testing.T) {
 	files := map[string][]byte{}
-	for name, b := range formats.TinyIDX() {
+	for name, b := range datafiles.TinyIDX() {
 		files["archive/"+name+"/"+name] = b
 		files["archive/"+strings.Replace(name, "-idx", ".idx", 1)] = b
 	}
@@ -175,7 +174,7 @@ func TestKaggle(t *testing.T) {
 	if err != nil || set.Train.Len() != 3 {
 		t.Fatal(err)
 	}
-	clean, err := data.Open("mnist", datafiles.Write(t, formats.TinyIDX()))
+	clean, err := data.Open("mnist", datafiles.Write(t, datafiles.TinyIDX()))
 	if err != nil || set.Manifest.Digest() != clean.Manifest.Digest() {
 		t.Errorf("%v: the digest differs from that of the plain files", err)
 	}
@@ -187,7 +186,7 @@ func TestKaggle(t *testing.T) {
 
 // TestCopies: a broken copy does not count, and another set's file is no copy.
 func TestCopies(t *testing.T) {
-	files := formats.TinyIDX()
+	files := datafiles.TinyIDX()
 	images := files["train-images-idx3-ubyte"]
 	files["train-images-idx3-ubyte (1)"] = images
 	files["train-images-idx3-ubyte"] = images[:20]
@@ -209,8 +208,8 @@ func TestEMNIST(t *testing.T) {
 		files := map[string][]byte{"emnist-" + which + "-mapping.txt": []byte("0 48\n")}
 		for _, split := range []string{"train", "test"} {
 			// Two rows of three, which are an upright image of three rows of two.
-			files["emnist-"+which+"-"+split+"-images-idx3-ubyte.gz"] = datafiles.Gzip(t, formats.IDXBytes(formats.IDXImages, []byte("abcdefABCDEF"), 2, 2, 3))
-			files["emnist-"+which+"-"+split+"-labels-idx1-ubyte.gz"] = datafiles.Gzip(t, formats.IDXBytes(formats.IDXLabels, labels, 2))
+			files["emnist-"+which+"-"+split+"-images-idx3-ubyte.gz"] = datafiles.Gzip(t, datafiles.IDXBytes(datafiles.IDXImages, []byte("abcdefABCDEF"), 2, 2, 3))
+			files["emnist-"+which+"-"+split+"-labels-idx1-ubyte.gz"] = datafiles.Gzip(t, datafiles.IDXBytes(datafiles.IDXLabels, labels, 2))
 		}
 		for name, b := range files {
 			all[name] = b

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/data/internal/formats"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
 )
@@ -45,17 +44,17 @@ func int64s(b []byte, v byte) []byte { return binary.LittleEndian.AppendUint64(b
 // TestNumpy: arrays give the set that IDX files of the same images give.
 func TestNumpy(t *testing.T) {
 	want, err := data.Open("mine", datafiles.Write(t, map[string][]byte{
-		"train-images-idx3-ubyte": formats.IDXBytes(formats.IDXImages, []byte("abcdefghijklmnopqrstuvwxyz0123"), 10, 1, 3),
-		"train-labels-idx1-ubyte": formats.IDXBytes(formats.IDXLabels, []byte{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, 10),
-		"t10k-images-idx3-ubyte":  formats.IDXBytes(formats.IDXImages, []byte("ABCDEF"), 2, 1, 3),
-		"t10k-labels-idx1-ubyte":  formats.IDXBytes(formats.IDXLabels, []byte{1, 2}, 2),
+		"train-images-idx3-ubyte": datafiles.IDXBytes(datafiles.IDXImages, []byte("abcdefghijklmnopqrstuvwxyz0123"), 10, 1, 3),
+		"train-labels-idx1-ubyte": datafiles.IDXBytes(datafiles.IDXLabels, []byte{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, 10),
+		"t10k-images-idx3-ubyte":  datafiles.IDXBytes(datafiles.IDXImages, []byte("ABCDEF"), 2, 1, 3),
+		"t10k-labels-idx1-ubyte":  datafiles.IDXBytes(datafiles.IDXLabels, []byte{1, 2}, 2),
 	}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	x, y := []byte("abcdefghijklmnopqrstuvwxyz0123"), []byte{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}
 	testX, testY := []byte("ABCDEF"), []byte{1, 2}
-	plain := map[string][]byte{"x_train": formats.NPY("|u1", false, x, 10, 1, 3), "y_train": formats.NPY("|u1", false, y, 10), "x_test": formats.NPY("|u1", false, testX, 2, 1, 3), "y_test": formats.NPY("|u1", false, testY, 2)}
+	plain := map[string][]byte{"x_train": datafiles.NPY("|u1", false, x, 10, 1, 3), "y_train": datafiles.NPY("|u1", false, y, 10), "x_test": datafiles.NPY("|u1", false, testX, 2, 1, 3), "y_test": datafiles.NPY("|u1", false, testY, 2)}
 	with := func(changed map[string][]byte) map[string][]byte {
 		all := map[string][]byte{}
 		for name, b := range plain {
@@ -78,19 +77,19 @@ func TestNumpy(t *testing.T) {
 		"Keras":  {"mnist.npz": npz(t, plain)},
 		"folder": folder,
 		"words": {"a.npz": npz(t, map[string][]byte{
-			"train_images": plain["x_train"], "train_labels": formats.NPY("<i8", false, wide(y, int64s), 10, 1), "test_images": plain["x_test"], "test_labels": plain["y_test"],
+			"train_images": plain["x_train"], "train_labels": datafiles.NPY("<i8", false, wide(y, int64s), 10, 1), "test_images": plain["x_test"], "test_labels": plain["y_test"],
 			"val_images": plain["x_test"], "val_labels": plain["y_test"],
 		})},
 		"numbered":  {"a.npz": npz(t, map[string][]byte{"arr_0": plain["x_train"], "arr_1": plain["y_train"], "arr_2": plain["x_test"], "arr_3": plain["y_test"]})},
-		"a channel": {"a.npz": npz(t, with(map[string][]byte{"x_train": formats.NPY("|u1", false, x, 10, 1, 3, 1), "x_test": formats.NPY("|u1", false, testX, 2, 1, 3, 1)}))},
-		"parts of 255": {"a.npz": npz(t, with(map[string][]byte{"x_train": formats.NPY("<f4", false, wide(x, func(b []byte, v byte) []byte {
+		"a channel": {"a.npz": npz(t, with(map[string][]byte{"x_train": datafiles.NPY("|u1", false, x, 10, 1, 3, 1), "x_test": datafiles.NPY("|u1", false, testX, 2, 1, 3, 1)}))},
+		"parts of 255": {"a.npz": npz(t, with(map[string][]byte{"x_train": datafiles.NPY("<f4", false, wide(x, func(b []byte, v byte) []byte {
 			return binary.LittleEndian.AppendUint32(b, math.Float32bits(float32(v)/255))
 		}), 10, 1, 3)}))},
-		"big-endian doubles": {"a.npz": npz(t, with(map[string][]byte{"x_train": formats.NPY(">f8", false, wide(x, func(b []byte, v byte) []byte {
+		"big-endian doubles": {"a.npz": npz(t, with(map[string][]byte{"x_train": datafiles.NPY(">f8", false, wide(x, func(b []byte, v byte) []byte {
 			return binary.BigEndian.AppendUint64(b, math.Float64bits(float64(v)))
 		}), 10, 1, 3)}))},
-		"Fortran's order": {"a.npz": npz(t, with(map[string][]byte{"x_test": formats.NPY("|u1", true, []byte("ADBECF"), 2, 1, 3)}))},
-		"one-hot labels":  {"a.npz": npz(t, with(map[string][]byte{"y_train": formats.NPY("|u1", false, oneHot, 10, 10)}))},
+		"Fortran's order": {"a.npz": npz(t, with(map[string][]byte{"x_test": datafiles.NPY("|u1", true, []byte("ADBECF"), 2, 1, 3)}))},
+		"one-hot labels":  {"a.npz": npz(t, with(map[string][]byte{"y_train": datafiles.NPY("|u1", false, oneHot, 10, 10)}))},
 	} {
 		t.Run(name, func(t *testing.T) {
 			set, err := data.Open("mine", datafiles.Write(t, files))
@@ -112,10 +111,10 @@ func TestNumpy(t *testing.T) {
 
 // TestNumpyColours: channels come first or last.
 func TestNumpyColours(t *testing.T) {
-	labels := formats.NPY("|u1", false, []byte{0, 1}, 2)
+	labels := datafiles.NPY("|u1", false, []byte{0, 1}, 2)
 	for name, x := range map[string][]byte{
-		"last":  formats.NPY("|u1", false, []byte("rgbRGBrgbRGB"), 2, 1, 2, 3),
-		"first": formats.NPY("|u1", false, []byte("rRgGbBrRgGbB"), 2, 3, 1, 2),
+		"last":  datafiles.NPY("|u1", false, []byte("rgbRGBrgbRGB"), 2, 1, 2, 3),
+		"first": datafiles.NPY("|u1", false, []byte("rRgGbBrRgGbB"), 2, 3, 1, 2),
 	} {
 		set, err := data.Open("mine", datafiles.Write(t, map[string][]byte{"a.npz": npz(t, map[string][]byte{"x_train": x, "y_train": labels, "x_test": x, "y_test": labels})}))
 		if err != nil {
@@ -129,7 +128,7 @@ func TestNumpyColours(t *testing.T) {
 }
 
 func TestNumpyErrors(t *testing.T) {
-	x, y := formats.NPY("|u1", false, []byte("abcdef"), 2, 1, 3), formats.NPY("|u1", false, []byte{0, 1}, 2)
+	x, y := datafiles.NPY("|u1", false, []byte("abcdef"), 2, 1, 3), datafiles.NPY("|u1", false, []byte{0, 1}, 2)
 	nan := wide([]byte("abcdef"), func(b []byte, _ byte) []byte {
 		return binary.LittleEndian.AppendUint32(b, math.Float32bits(float32(math.NaN())))
 	})
@@ -137,14 +136,14 @@ func TestNumpyErrors(t *testing.T) {
 		arrays map[string][]byte
 		want   string
 	}{
-		"objects":          {map[string][]byte{"x_train": formats.NPY("|O", false, []byte("abc"), 3), "y_train": y}, "save it as whole numbers"},
+		"objects":          {map[string][]byte{"x_train": datafiles.NPY("|O", false, []byte("abc"), 3), "y_train": y}, "save it as whole numbers"},
 		"cut":              {map[string][]byte{"x_train": x[:len(x)-1], "y_train": y}, "holds 5 bytes instead of 6"},
-		"huge":             {map[string][]byte{"x_train": formats.NPY("<f8", false, nil, 1<<40, 1<<40), "y_train": y}, "too large"},
-		"negative":         {map[string][]byte{"x_train": formats.NPY("|i1", false, []byte("\xffbcdef"), 2, 1, 3), "y_train": y}, "element 0 is -1"},
-		"no number":        {map[string][]byte{"x_train": formats.NPY("<f4", false, nan, 2, 1, 3), "y_train": y}, "NaN"},
+		"huge":             {map[string][]byte{"x_train": datafiles.NPY("<f8", false, nil, 1<<40, 1<<40), "y_train": y}, "too large"},
+		"negative":         {map[string][]byte{"x_train": datafiles.NPY("|i1", false, []byte("\xffbcdef"), 2, 1, 3), "y_train": y}, "element 0 is -1"},
+		"no number":        {map[string][]byte{"x_train": datafiles.NPY("<f4", false, nan, 2, 1, 3), "y_train": y}, "NaN"},
 		"no labels":        {map[string][]byte{"x_train": x}, "want images and labels"},
-		"a label more":     {map[string][]byte{"x_train": x, "y_train": formats.NPY("|u1", false, []byte{0, 1, 0}, 3)}, "as many images as labels"},
-		"several a row":    {map[string][]byte{"x_train": x, "y_train": formats.NPY("|u1", false, []byte{1, 1, 0, 1}, 2, 2)}, "several values for an image"},
+		"a label more":     {map[string][]byte{"x_train": x, "y_train": datafiles.NPY("|u1", false, []byte{0, 1, 0}, 3)}, "as many images as labels"},
+		"several a row":    {map[string][]byte{"x_train": x, "y_train": datafiles.NPY("|u1", false, []byte{1, 1, 0, 1}, 2, 2)}, "several values for an image"},
 		"no .npy":          {map[string][]byte{"x_train": []byte("what is this?"), "y_train": y}, "is not an .npy file"},
 		"two, one meaning": {map[string][]byte{"x_train": x, "images_train": x, "y_train": y}, "may both be meant"},
 	} {

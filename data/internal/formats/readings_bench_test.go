@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/formats"
 	"convoy/internal/test/datafiles"
 )
@@ -28,12 +29,12 @@ func BenchmarkDetection(b *testing.B) {
 			b.Run(fmt.Sprint(name, "/", n), func(b *testing.B) {
 				path := packed(b, layouts[name], n)
 				for b.Loop() {
-					o := formats.Options{Begin: func(stage string, _ int) func(int) {
-						if stage == formats.StageSizes || stage == formats.StageDecode {
+					o := dataset.Options{Begin: func(stage string, _ int) func(int) {
+						if stage == dataset.StageSizes || stage == dataset.StageDecode {
 							b.StopTimer()
 						}
 						return func(int) {}
-					}, Fits: func(formats.Set, int) error { return nil }}
+					}, Fits: func(dataset.Set, int) error { return nil }}
 					_, err := formats.Read(b.Context(), "pets", path, o)
 					b.StartTimer()
 					if err == nil || !strings.Contains(err.Error(), "no image can be read") { // they are empty

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/formats"
 	"convoy/internal/jobs/reading"
 	"convoy/internal/test/datafiles"
@@ -298,9 +299,9 @@ func TestFlagsThatDoNotFit(t *testing.T) {
 // TestGroupsFromAnotherTable: the column of groups need not be in the source of the labels.
 func TestGroupsFromAnotherTable(t *testing.T) {
 	for _, files := range [][]string{{inClasses}, {"img/{nn}.png", "a.csv" + byName}} {
-		set, err := formats.Read(t.Context(), "some", laidOut(t, append(files, "b.csv:file,Home|{nn}.png,h{part}")...), formats.Options{
-			Table: flagsIn("--group-column home").Table, Begin: func(string, int) func(int) { return func(int) {} }, Fits: func(formats.Set, int) error { return nil },
-			Reduces: func(formats.Shape, int) bool { return false },
+		set, err := formats.Read(t.Context(), "some", laidOut(t, append(files, "b.csv:file,Home|{nn}.png,h{part}")...), dataset.Options{
+			Table: flagsIn("--group-column home").Table, Begin: func(string, int) func(int) { return func(int) {} }, Fits: func(dataset.Set, int) error { return nil },
+			Reduces: func(dataset.Shape, int) bool { return false },
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/internal/system/objects"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/s3test"
@@ -156,10 +156,10 @@ func TestS3MessagesShowAddresses(t *testing.T) {
 func TestLargeArraysAreDownloadedOnce(t *testing.T) {
 	const n, side = 700, 100
 	dir := datafiles.Write(t, petFiles{
-		"x.npy": formats.NPY("|u1", false, datafiles.Noise(n*side*side), n, side, side), "y.npy": formats.NPY("|u1", false, bytes.Repeat([]byte{0, 1}, n/2), n),
+		"x.npy": datafiles.NPY("|u1", false, datafiles.Noise(n*side*side), n, side, side), "y.npy": datafiles.NPY("|u1", false, bytes.Repeat([]byte{0, 1}, n/2), n),
 	})
 	s, want := s3test.Start(t), mustOpen(t, dir, data.Options{})
-	replace(t, &formats.SmallBytes, 2<<20)
+	replace(t, &dataset.SmallBytes, 2<<20)
 	got, err := data.Stream(t.Context(), "some", s.PutFolder("x", dir), data.Options{Scratch: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/data/internal/formats"
 	"convoy/internal/system/platform"
 	"convoy/internal/test/datafiles"
 )
@@ -49,7 +48,7 @@ func TestBoxes(t *testing.T) {
 
 // TestOneImageEach: such a table is read, with a word about what it is good for.
 func TestOneImageEach(t *testing.T) {
-	set, err := data.Open("mine", datafiles.Write(t, map[string][]byte{"train.csv": []byte(formats.TableOf([]int{0, 1, 2, 3}, formats.LabelFirst))}))
+	set, err := data.Open("mine", datafiles.Write(t, map[string][]byte{"train.csv": []byte(datafiles.TableOf([]int{0, 1, 2, 3}, datafiles.LabelFirst))}))
 	if err != nil || set.Manifest.Train != 3 || set.Manifest.Test != 1 || set.Manifest.Classes != 4 || len(set.Notes) != 1 {
 		t.Errorf("%v, %+v", err, set)
 	}

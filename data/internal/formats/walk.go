@@ -13,6 +13,9 @@ import (
 	"slices"
 
 	"convoy/data/imagefile"
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/decode"
+	"convoy/data/internal/tree"
 	"convoy/internal/system/junkfiles"
 	"convoy/internal/system/objects"
 )
@@ -31,7 +34,7 @@ type Walk struct {
 	Closed bool // containers are yielded by name, and not opened
 	// These recognise and open the folder of an imported set.
 	IsImported   func(dir string) bool
-	OpenImported func(dir string) (Set, error)
+	OpenImported func(dir string) (dataset.Set, error)
 }
 
 // Images yields the images at the paths, in their order.
@@ -39,7 +42,7 @@ func (o Walk) Images(ctx context.Context, paths []string) iter.Seq2[WalkedImage,
 	return func(yield func(WalkedImage, error) bool) {
 		ctx, stop := context.WithCancel(ctx)
 		defer stop()
-		w := &walker{Walk: o, ctx: ctx, stop: stop, yield: yield, files: newTree(nil)}
+		w := &walker{Walk: o, ctx: ctx, stop: stop, yield: yield, files: tree.New(nil)}
 		for _, path := range paths {
 			if ctx.Err() == nil {
 				w.root(path)
@@ -54,14 +57,14 @@ type walker struct {
 	ctx   context.Context
 	stop  func()
 	yield func(WalkedImage, error) bool
-	files *tree
+	files *tree.Tree
 	count int // of what was yielded
 }
 
 // give yields an image or an error. It returns an error if the walk has ended.
 func (w *walker) give(m WalkedImage, err error) error {
 	if err != nil {
-		m, err = WalkedImage{Name: m.Name}, escaped{err}
+		m, err = WalkedImage{Name: m.Name}, dataset.Escape(err)
 	}
 	w.count++
 	if w.ctx.Err() == nil && !w.yield(m, err) {
@@ -74,7 +77,7 @@ func (w *walker) fail(path string, err error) {
 	_ = w.give(WalkedImage{Name: path}, err) // the loops watch the context
 }
 
-func (w *walker) inArchive() bool { return len(w.files.mounts) > 0 }
+func (w *walker) inArchive() bool { return len(w.files.Mounts) > 0 }
 
 func (w *walker) root(path string) {
 	before := w.count
@@ -114,9 +117,9 @@ func (w *walker) search(path string) {
 		if w.ctx.Err() != nil || p.images && (w.Closed || !w.isPlainContainer(other)) || w.isPackedCopy(other) {
 			continue
 		}
-		if c, is := w.containerAt(other); is && w.files.isArchive(other) {
+		if c, is := w.containerAt(other); is && w.files.IsArchive(other) {
 			archives = append(archives, c)
-		} else if is && !(p.images && isParquet(other) && !w.parquetHasImages(other)) {
+		} else if is && !(p.images && tree.IsParquet(other) && !w.parquetHasImages(other)) {
 			rows = append(rows, c)
 		}
 	}
@@ -133,12 +136,12 @@ func (w *walker) search(path string) {
 		p.images = p.images || w.count > before
 	}
 	if n := len(left); n > 0 && w.ctx.Err() == nil {
-		w.Note(fmt.Sprintf("%s %s not opened, since %s has other images: name %s too", firstOf(left), plural(n, "is", "are"), path, plural(n, "it", "them")))
+		w.Note(fmt.Sprintf("%s %s not opened, since %s has other images: name %s too", dataset.FirstOf(left), dataset.Plural(n, "is", "are"), path, dataset.Plural(n, "it", "them")))
 	}
 }
 
 func (w *walker) folder(path string, info fs.FileInfo, around []fs.FileInfo, p *passed) {
-	if slices.ContainsFunc(around, func(outer fs.FileInfo) bool { return sameFile(outer, info) }) {
+	if slices.ContainsFunc(around, func(outer fs.FileInfo) bool { return tree.SameFile(outer, info) }) {
 		w.Note(path + " leads back to a folder around it and is not followed")
 		return
 	}
@@ -220,9 +223,9 @@ func (w *walker) file(path string) {
 	m := WalkedImage{Name: path}
 	if !w.inArchive() {
 		m.Path = path
-	} else if err := withFile(w.files, path, func(file *io.SectionReader) error {
-		if file.Size() > maxImageFile {
-			return fmt.Errorf("more than %d bytes: unpack it", maxImageFile)
+	} else if err := tree.WithFile(w.files, path, func(file *io.SectionReader) error {
+		if file.Size() > decode.MaxImageFile {
+			return fmt.Errorf("more than %d bytes: unpack it", decode.MaxImageFile)
 		}
 		m.Content = make([]byte, file.Size())
 		_, err := io.ReadFull(file, m.Content)

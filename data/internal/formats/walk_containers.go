@@ -11,15 +11,18 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/data/internal/arrays"
 	"convoy/data/internal/codec"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/parquet"
-	"convoy/data/internal/resize"
+	"convoy/data/internal/rules"
+	"convoy/data/internal/tree"
 )
 
 // container is a file or an imported set that may hold many images.
 type container struct {
 	path string
-	read func(path string, b *bulk) error
+	read func(path string, b *tree.Spool) error
 	want string // the remedy if it holds none
 }
 
@@ -31,9 +34,9 @@ func (w *walker) containerAt(path string) (c container, is bool) {
 	switch ending := strings.ToLower(filepath.Ext(name)); {
 	case w.IsImported(path):
 		c.read = w.imported
-	case w.files.isArchive(path):
+	case w.files.IsArchive(path):
 		c.read, c.want = w.archive, "name an archive of image files"
-	case isParquet(name):
+	case tree.IsParquet(name):
 		c.read, c.want = w.parquet, "if it only names them, name their folder"
 	case ending == ".npz" || ending == ".npy":
 		c.read, c.want = w.arrays, "want an array of images × height × width"
@@ -41,8 +44,8 @@ func (w *walker) containerAt(path string) (c container, is bool) {
 		c.read = w.cifar
 	case w.hasIDXImages(path):
 		c.read = w.idx
-	case isTable(name):
-		if square, numbers := holdsImages(place{tree: w.files}, path); square && numbers {
+	case arrays.IsTable(name):
+		if square, numbers := arrays.HoldsImages(tree.Place{Tree: w.files}, path); square && numbers {
 			c.read = w.table
 		}
 	}
@@ -52,13 +55,13 @@ func (w *walker) containerAt(path string) (c container, is bool) {
 
 // isPlainContainer is false for arrays and tables: beside image files they hold labels or features.
 func (w *walker) isPlainContainer(path string) bool {
-	return w.files.isArchive(path) || isParquet(filepath.Base(path)) || w.IsImported(path)
+	return w.files.IsArchive(path) || tree.IsParquet(filepath.Base(path)) || w.IsImported(path)
 }
 
 // isPackedCopy reports whether a file lies beside its unpacked form.
 func (w *walker) isPackedCopy(path string) bool {
 	stem, isGzip := strings.CutSuffix(path, ".gz")
-	return isGzip && w.files.isFile(stem)
+	return isGzip && w.files.IsFile(stem)
 }
 
 // open yields a container's images, and then frees its files and its scratch space.
@@ -67,15 +70,15 @@ func (w *walker) open(c container) {
 		_ = w.give(WalkedImage{Name: c.path}, nil) // the loops watch the context
 		return
 	}
-	quiet := Options{Begin: func(string, int) func(int) { return func(int) {} }}
-	b, outer := newBulk(w.ctx, quiet), w.files
+	quiet := dataset.Options{Begin: func(string, int) func(int) { return func(int) {} }}
+	b, outer := tree.NewSpool(w.ctx, quiet), w.files
 	if !w.inArchive() { // nested archives share the limits of the outer one
-		w.files = newTree(newBulk(w.ctx, quiet))
+		w.files = tree.New(tree.NewSpool(w.ctx, quiet))
 	}
 	err := c.read(c.path, b)
-	err = errors.Join(cmp.Or(b.failed, err), b.Close())
+	err = errors.Join(cmp.Or(b.Failed, err), b.Close())
 	if w.files != outer {
-		err, w.files = errors.Join(err, w.files.close()), outer
+		err, w.files = errors.Join(err, w.files.Close()), outer
 	}
 	if err != nil && !strings.HasPrefix(err.Error(), c.path) {
 		err = fmt.Errorf("%s: %w", c.path, err)
@@ -85,14 +88,14 @@ func (w *walker) open(c container) {
 	}
 }
 
-func (w *walker) archive(path string, _ *bulk) error {
-	if err := w.files.mount(w.ctx, path, path); err != nil {
+func (w *walker) archive(path string, _ *tree.Spool) error {
+	if err := w.files.Mount(w.ctx, path, path); err != nil {
 		return err
 	}
-	for _, note := range w.files.notes {
+	for _, note := range w.files.Notes {
 		w.Note(note)
 	}
-	w.files.notes = nil
+	w.files.Notes = nil
 	w.search(path)
 	return nil
 }
@@ -100,14 +103,14 @@ func (w *walker) archive(path string, _ *bulk) error {
 func (w *walker) parquetHasImages(path string) bool {
 	files := w.files
 	if !w.inArchive() {
-		files = newTree(nil)
-		defer func() { _ = files.close() }() // nothing was written
+		files = tree.New(nil)
+		defer func() { _ = files.Close() }() // nothing was written
 	}
-	return parquetWithImages(w.ctx, place{tree: files}, path)
+	return parquetWithImages(w.ctx, tree.Place{Tree: files}, path)
 }
 
-func (w *walker) parquet(path string, _ *bulk) error {
-	content, err := w.files.content(path)
+func (w *walker) parquet(path string, _ *tree.Spool) error {
+	content, err := w.files.Content(path)
 	if err != nil {
 		return err
 	}
@@ -118,7 +121,7 @@ func (w *walker) parquet(path string, _ *bulk) error {
 			within += string(filepath.Separator) + c.Heading
 		}
 		err = parquet.Images(w.ctx, content, c.Number, func(row int, image []byte) error {
-			m := WalkedImage{Name: rowName(within, row+1, c.Cell(row)), Content: slices.Clone(image)}
+			m := WalkedImage{Name: rules.RowName(within, row+1, c.Cell(row)), Content: slices.Clone(image)}
 			if len(image) == 0 {
 				return w.give(m, fmt.Errorf("%s: this row has no image", m.Name))
 			}
@@ -129,43 +132,39 @@ func (w *walker) parquet(path string, _ *bulk) error {
 }
 
 // rows yields n images of one shape.
-func (w *walker) rows(path string, n int, s Shape, read func(i int, pixels []byte) error) (err error) {
+func (w *walker) rows(path string, n int, s dataset.Shape, read func(i int, pixels []byte) error) (err error) {
 	for i := 0; i < n && err == nil; i++ {
 		pixels := make([]byte, s.Bytes())
 		if err = read(i, pixels); err == nil {
-			err = w.give(WalkedImage{Name: rowName(path, i+1, ""), Pixels: s.planes(pixels).Image()}, nil)
+			err = w.give(WalkedImage{Name: rules.RowName(path, i+1, ""), Pixels: s.Planes(pixels).Image()}, nil)
 		}
 	}
 	return err
 }
 
-func (s Shape) planes(pixels []byte) resize.Planes {
-	return resize.Planes{Pixels: pixels, Channels: s.Channels, Height: s.Height, Width: s.Width}
-}
-
 // tabled yields the images of a table or an array, which need no labels.
-func (w *walker) tabled(path string, t tabled) error {
-	all := tables{train: t}
-	if err := all.checkShape(); err != nil {
+func (w *walker) tabled(path string, t arrays.Tabled) error {
+	all := arrays.Tables{Train: t}
+	if err := all.CheckShape(); err != nil {
 		return err
 	}
-	return w.rows(path, t.count, all.train.shape, all.train.planar().image)
+	return w.rows(path, t.Count, all.Train.Shape, all.Train.Planar().Image)
 }
 
-func (w *walker) table(path string, b *bulk) error {
-	t, err := readTable(w.ctx, w.files, path, b)
+func (w *walker) table(path string, b *tree.Spool) error {
+	t, err := arrays.ReadTable(w.ctx, w.files, path, b)
 	if err != nil {
 		return err
 	}
 	return w.tabled(path, t)
 }
 
-func (w *walker) arrays(path string, b *bulk) error {
-	list, err := readArrays(w.files, path, b)
+func (w *walker) arrays(path string, b *tree.Spool) error {
+	list, err := arrays.ReadArrays(w.files, path, b)
 	for _, a := range list {
 		name := path
 		if len(list) > 1 {
-			name += string(filepath.Separator) + a.name
+			name += string(filepath.Separator) + a.Name
 		}
 		if err := w.array(name, a, b); err != nil {
 			w.fail(name, fmt.Errorf("%s: %w", name, err))
@@ -175,21 +174,21 @@ func (w *walker) arrays(path string, b *bulk) error {
 }
 
 // array skips labels, and rows of other values than an image's.
-func (w *walker) array(name string, a namedArray, b *bulk) error {
-	s := a.shape
-	if _, labels := arrayRole(a.name); len(s) < 2 || labels && len(a.long()) < 3 || slices.Contains(s, 0) {
+func (w *walker) array(name string, a arrays.NamedArray, b *tree.Spool) error {
+	s := a.Shape
+	if _, labels := arrays.ArrayRole(a.Name); len(s) < 2 || labels && len(a.Long()) < 3 || slices.Contains(s, 0) {
 		return nil
 	}
-	switch _, square := squareOf(s[1]); {
+	switch _, square := arrays.SquareOf(s[1]); {
 	case len(s) == 2 && s[0] == s[1], len(s) == 3 && s[2] == 3 && s[1] > 3:
 		return fmt.Errorf("an array of %v may be one image: save it as images × height × width, such as x[None]", s)
-	case len(s) == 2 && (!square || s[1] < minColumns):
+	case len(s) == 2 && (!square || s[1] < arrays.MinColumns):
 		w.Note(fmt.Sprintf("%s is not used: its rows of %d values are not square images", name, s[1]))
 		return nil
-	case a.width() == 0:
-		return a.check()
+	case a.Width() == 0:
+		return a.Check()
 	}
-	t, err := arrayImages(&a, b)
+	t, err := arrays.ArrayImages(&a, b)
 	if err != nil {
 		return err
 	}
@@ -198,56 +197,56 @@ func (w *walker) array(name string, a namedArray, b *bulk) error {
 
 func (w *walker) hasIDXImages(path string) bool {
 	var magic uint32
-	err := withFile(w.files, path, func(file *io.SectionReader) error {
-		r, err := unpacked(file)
+	err := tree.WithFile(w.files, path, func(file *io.SectionReader) error {
+		r, err := tree.Unpacked(file)
 		if err != nil {
 			return err
 		}
 		return binary.Read(r, binary.BigEndian, &magic)
 	})
-	return err == nil && magic == idxImages
+	return err == nil && magic == arrays.IdxImages
 }
 
-func (w *walker) idx(path string, b *bulk) error {
-	dims, pixels, err := openIDX(w.files, path, idxImages, b)
+func (w *walker) idx(path string, b *tree.Spool) error {
+	dims, pixels, err := arrays.OpenIDX(w.files, path, arrays.IdxImages, b)
 	if err != nil {
 		return err
 	}
-	f, _, _ := idxFileOf(path)
-	images, shape := uprightIDX(f.set, dims, pixels)
-	return w.rows(path, dims[0], shape, images.image)
+	f, _, _ := arrays.IdxFileOf(path)
+	images, shape := arrays.UprightIDX(f.Set, dims, pixels)
+	return w.rows(path, dims[0], shape, images.Image)
 }
 
-func (w *walker) cifar(path string, b *bulk) error {
-	file, err := w.files.content(path)
+func (w *walker) cifar(path string, b *tree.Spool) error {
+	file, err := w.files.Content(path)
 	if err != nil {
 		return err
 	}
-	name, form := cifarFile.FindStringSubmatch(filepath.Base(path)), cifar100Form
+	name, form := cifarFile.FindStringSubmatch(filepath.Base(path)), arrays.Cifar100Form
 	if name[1] != "" {
-		form = cifar10Form
+		form = arrays.Cifar10Form
 	}
-	var e Examples
+	var e dataset.Examples
 	if name[2] != "" {
-		e, err = form.parse(file)
+		e, err = form.Parse(file)
 	} else {
-		e, err = form.unpickled(file, b)
+		e, err = form.Unpickled(file, b)
 	}
 	if err != nil {
 		return err
 	}
-	return w.rows(path, e.Len(), Shape{3, cifarSide, cifarSide}, e.Image)
+	return w.rows(path, e.Len(), dataset.Shape{3, arrays.CifarSide, arrays.CifarSide}, e.Image)
 }
 
-func (w *walker) imported(dir string, _ *bulk) error {
+func (w *walker) imported(dir string, _ *tree.Spool) error {
 	s, err := w.OpenImported(dir)
 	if err != nil {
 		return err
 	}
 	var c codec.Codec
-	for _, split := range Splits {
+	for _, split := range dataset.Splits {
 		for e, i := s.Split(split), 0; i < e.Len() && err == nil; i++ {
-			m := WalkedImage{Name: rowName(filepath.Join(dir, split), i+1, "")}
+			m := WalkedImage{Name: rules.RowName(filepath.Join(dir, split), i+1, "")}
 			if e.Files != nil {
 				m.Name = filepath.Join(dir, e.Files[i])
 			}
@@ -260,7 +259,7 @@ func (w *walker) imported(dir string, _ *bulk) error {
 }
 
 // readStored leaves a photo's JPEG file as it is, since a model would compress its pixels again.
-func (m *WalkedImage) readStored(c *codec.Codec, s Shape, e Examples, i int) error {
+func (m *WalkedImage) readStored(c *codec.Codec, s dataset.Shape, e dataset.Examples, i int) error {
 	size := s.Bytes()
 	if e.Sizes != nil {
 		size = int(e.Sizes[i])
@@ -269,7 +268,7 @@ func (m *WalkedImage) readStored(c *codec.Codec, s Shape, e Examples, i int) err
 	if err := e.Image(i, stored); err != nil {
 		return err
 	}
-	planes := s.planes(stored)
+	planes := s.Planes(stored)
 	if e.Sizes != nil && codec.IsJPEG(stored) {
 		m.Content = stored
 		return nil

@@ -8,7 +8,6 @@ import (
 
 	"convoy/data"
 	"convoy/data/imagefile"
-	"convoy/data/internal/formats"
 	"convoy/internal/test/datafiles"
 )
 
@@ -34,18 +33,18 @@ func contents(t *testing.T, path string) (all []string) {
 
 func TestWalkContainers(t *testing.T) {
 	two := pets(t, "{pet}/{n}.png", 2, petFiles{"cat/1.cls": []byte("1")})
-	images, idx := formats.NPY("|u1", false, []byte{1, 2, 3, 4, 5, 6, 7, 8}, 2, 2, 2), formats.IDXBytes(formats.IDXImages, []byte{1, 2, 3, 4}, 1, 2, 2)
+	images, idx := datafiles.NPY("|u1", false, []byte{1, 2, 3, 4, 5, 6, 7, 8}, 2, 2, 2), datafiles.IDXBytes(datafiles.IDXImages, []byte{1, 2, 3, 4}, 1, 2, 2)
 	t.Chdir(datafiles.Write(t, pets(t, "loose/{pet}/{n}.png", 4, petFiles{
 		"pets.zip": asZIP(t, two), "shards/0.tar": asTar(t, two), "shards/1.tar": []byte("cut"), "shards/2.tgz": datafiles.Gzip(t, asTar(t, two)),
 		"outer.zip": asZIP(t, petFiles{"in.tar": asTar(t, two)}), "text.zip": asZIP(t, petFiles{"a.txt": nil}),
 		"beside/a.png": two["cat/1.png"], "beside/b.zip": asZIP(t, two), "beside/c.npy": images,
 		"parts/day=1/a.parquet": parquetFile(t, "first"), "paths.parquet": parquetFile(t, "paths"),
-		"x.npy": images, "set.npz": npz(t, petFiles{"x_test": images, "y_test": formats.NPY("|u1", false, []byte{0, 1}, 2)}),
-		"one.npy":                    formats.NPY("|u1", false, make([]byte, 48), 4, 4, 3),
+		"x.npy": images, "set.npz": npz(t, petFiles{"x_test": images, "y_test": datafiles.NPY("|u1", false, []byte{0, 1}, 2)}),
+		"one.npy":                    datafiles.NPY("|u1", false, make([]byte, 48), 4, 4, 3),
 		"idx/t10k-images-idx3-ubyte": idx, "idx/t10k-images-idx3-ubyte.gz": datafiles.Gzip(t, idx), "emnist-digits-test-images-idx3-ubyte": idx,
-		"test_batch": formats.Pickles(t)["publisher"],
-		"bare.csv":   []byte(formats.TableOf([]int{0, 0}, func(_ int, _ string, pixels []string) []string { return pixels })),
-		"ids.csv":    []byte(strings.Replace(formats.TableHeader, "label", "id", 1) + formats.TableOf([]int{200, 201}, formats.LabelFirst)),
+		"test_batch": datafiles.Pickles(t)["publisher"],
+		"bare.csv":   []byte(datafiles.TableOf([]int{0, 0}, func(_ int, _ string, pixels []string) []string { return pixels })),
+		"ids.csv":    []byte(strings.Replace(datafiles.TableHeader, "label", "id", 1) + datafiles.TableOf([]int{200, 201}, datafiles.LabelFirst)),
 	})))
 	if _, err := data.ImportFiles(t.Context(), "pets", "loose", "imported", data.Options{}); err != nil {
 		t.Fatal(err)

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/digest"
 )
 
@@ -41,7 +41,7 @@ func describedBy(content []byte) (f Format, e Entry, ok bool) {
 		return f, e, false
 	}
 	number := func(i int) int { return int(binary.LittleEndian.Uint32(content[len(pixelsMagic)+4*i:])) }
-	f.Shape, e = formats.Shape{Channels: number(3), Height: number(4), Width: number(5)}, Entry{Bytes: len(content), Count: number(2)}
+	f.Shape, e = dataset.Shape{Channels: number(3), Height: number(4), Width: number(5)}, Entry{Bytes: len(content), Count: number(2)}
 	switch {
 	case bytes.HasPrefix(content, []byte(photosMagic)):
 		f.Side, f.MultiLabel = 1, number(6) == targetMultiLabel

@@ -9,7 +9,7 @@ import (
 	"math"
 	"slices"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/digest"
 )
 
@@ -36,7 +36,7 @@ const MaxBytes = 64 << 20
 // Format is what all shards of a set have in common.
 type Format struct {
 	Set string // its name, for messages
-	formats.Shape
+	dataset.Shape
 	Side       int // to which photos are reduced; 0 for images of one size
 	MultiLabel bool
 	Labels     int // the number of values that a label can have
@@ -147,7 +147,7 @@ func (f Format) Decode(e Entry, b []byte) (*Shard, error) {
 }
 
 func (f Format) header(e Entry) []byte {
-	split := slices.Index([]string{formats.Train, formats.Test, formats.Val}, e.Split)
+	split := slices.Index([]string{dataset.Train, dataset.Test, dataset.Val}, e.Split)
 	b, numbers := []byte(pixelsMagic), []int{split, e.First, e.Count, f.Channels, f.Height, f.Width}
 	switch {
 	case f.Side > 0 && f.MultiLabel:
@@ -210,6 +210,6 @@ func (s *Shard) setLabel(i, label int) {
 	if s.multiLabel {
 		binary.LittleEndian.PutUint32(s.labels[4*i:], uint32(min(uint(label), math.MaxInt32)))
 	} else {
-		binary.LittleEndian.PutUint16(s.labels[2*i:], uint16(min(uint(label), formats.MaxClasses)))
+		binary.LittleEndian.PutUint16(s.labels[2*i:], uint16(min(uint(label), dataset.MaxClasses)))
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/photo"
 	"convoy/data/internal/resize"
 	"convoy/digest"
@@ -16,14 +16,14 @@ import (
 // FuzzShard: whatever a shard's bytes and its manifest's numbers, it is refused, or
 // has as many pixels and labels as the manifest says.
 func FuzzShard(f *testing.F) {
-	format := Format{Shape: formats.Shape{Channels: 1, Height: 2, Width: 3}}
-	whole := append(format.header(Entry{Split: formats.Train, Count: 3}), make([]byte, 3*(format.Bytes()+2))...)
+	format := Format{Shape: dataset.Shape{Channels: 1, Height: 2, Width: 3}}
+	whole := append(format.header(Entry{Split: dataset.Train, Count: 3}), make([]byte, 3*(format.Bytes()+2))...)
 	f.Add(whole, 0, 3, 2)
 	f.Add(whole[:len(whole)-2], 0, 3, 2)
 	f.Add(whole, 0, -1, 0)
 	f.Fuzz(func(t *testing.T, b []byte, first, count, classes int) {
 		format.Labels = classes
-		s, err := format.Decode(Entry{SHA256: digest.Of(b).String(), Bytes: len(b), Split: formats.Train, First: first, Count: count}, b)
+		s, err := format.Decode(Entry{SHA256: digest.Of(b).String(), Bytes: len(b), Split: dataset.Train, First: first, Count: count}, b)
 		if err == nil && (s.offset(count)+len(s.labels) != len(b) || len(s.labels) != 2*count) {
 			t.Errorf("%d bytes and %d labels of %d examples", len(b), len(s.labels), count)
 		}
@@ -32,7 +32,7 @@ func FuzzShard(f *testing.F) {
 
 // FuzzPhotoShard: whatever the bytes of a shard, it is refused, or its photos are inside it.
 func FuzzPhotoShard(f *testing.F) {
-	format := Format{Shape: formats.Shape{Channels: 3, Height: 14, Width: 14}, Side: 16, Labels: 2}
+	format := Format{Shape: dataset.Shape{Channels: 3, Height: 14, Width: 14}, Side: 16, Labels: 2}
 	var photos [][]byte
 	var sizes []int32
 	for _, m := range []resize.Planes{{Channels: 3, Height: 32, Width: 48}, {Channels: 3, Height: 5, Width: 7}, {Channels: 1, Height: 20, Width: 20}} {
@@ -40,7 +40,7 @@ func FuzzPhotoShard(f *testing.F) {
 		stored := photo.EncodePixels(m, format.Side)
 		photos, sizes = append(photos, stored), append(sizes, int32(len(stored)))
 	}
-	e := format.Cut(formats.Train, len(sizes), sizes, MaxBytes)[0]
+	e := format.Cut(dataset.Train, len(sizes), sizes, MaxBytes)[0]
 	made, err := format.Encode(e, sizes, func(i int, pixels []byte) (int, error) { return copy(pixels, photos[i]) % 2, nil })
 	if err != nil {
 		f.Fatal(err)

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/internal/numeric/rng"
 	"convoy/job"
 )
@@ -25,8 +25,8 @@ const (
 // preferred lists the roles that a split may take. It first takes those that it had before, so
 // that figures stay comparable and new images train.
 var preferred = map[string][]Role{
-	formats.Test: {Tested, Unused, Validated, Unsure},
-	formats.Val:  {Validated, Tested, Unused, Unsure},
+	dataset.Test: {Tested, Unused, Validated, Unsure},
+	dataset.Val:  {Validated, Tested, Unused, Unsure},
 }
 
 // A unit is the examples that must stay in one split.

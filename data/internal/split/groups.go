@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/text/printable"
@@ -41,7 +41,7 @@ func (g Grouping) First(files []string) []int32 {
 }
 
 // AllFiles returns the paths of all splits, or nil unless all examples have one.
-func AllFiles(set formats.Set) []string {
+func AllFiles(set dataset.Set) []string {
 	if files := slices.Concat(set.Train.Files, set.Val.Files, set.Test.Files); len(files) == set.Counts().All() {
 		return files
 	}
@@ -50,11 +50,11 @@ func AllFiles(set formats.Set) []string {
 
 // GroupingsOf returns the groups that a column and a pattern name, or else those that the set
 // seems to have. It adds notes to the set.
-func GroupingsOf(set *formats.Set, column, pattern string) ([]Grouping, error) {
+func GroupingsOf(set *dataset.Set, column, pattern string) ([]Grouping, error) {
 	if column == "" && pattern == "" {
 		return suspects(*set), nil
 	}
-	columns := lists.Map(set.Attributes, func(a formats.Attribute) Grouping { return Grouping{Column: a.Name, Of: a.Of} })
+	columns := lists.Map(set.Attributes, func(a dataset.Attribute) Grouping { return Grouping{Column: a.Name, Of: a.Of} })
 	given, notes, err := Given(AllFiles(*set), columns, column, pattern)
 	set.Notes = append(set.Notes, notes...)
 	return given, err

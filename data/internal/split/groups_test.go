@@ -10,14 +10,14 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 )
 
 func TestGroupsAreStratified(t *testing.T) {
 	for _, sets := range [][][]int32{nil, {{}, {0}, {0, 1}, {0, 2}, {1, 3}, {4}, {2, 5}, {6, 7}}} {
 		random := rand.New(rand.NewPCG(1, 2))
 		label := func() int32 { return random.Int32N(1 + random.Int32N(8)) }
-		d := Divider{Files: formats.Set{Classes: 8, LabelSets: sets}, Groupings: []Grouping{{Given: true, Of: path.Dir}}}
+		d := Divider{Files: dataset.Set{Classes: 8, LabelSets: sets}, Groupings: []Grouping{{Given: true, Of: path.Dir}}}
 		for group, e := 0, &d.Files.Train; group < 1_000; group++ {
 			usual := label()
 			for range 1 + random.IntN(8) {
@@ -26,12 +26,12 @@ func TestGroupsAreStratified(t *testing.T) {
 				e.Files, d.Hashes = append(e.Files, fmt.Sprint(group, "/", image)), append(d.Hashes, xxh3.HashString128(image))
 			}
 		}
-		sizes := ClassSizes(d.Files, formats.Train)
+		sizes := ClassSizes(d.Files, dataset.Train)
 		if err := cmp.Or(d.SetTestAside(t.Context(), Aside{Of10000: 2_000}), d.SetValAside(t.Context(), Aside{Of10000: 2_500})); err != nil {
 			t.Fatal(err)
 		}
 		home := map[string]string{}
-		for _, split := range formats.Splits {
+		for _, split := range dataset.Splits {
 			for _, file := range d.Files.Split(split).Files {
 				group, image := path.Split(file)
 				if cmp.Or(home[group], split) != split || cmp.Or(home[image], split) != split {
@@ -40,7 +40,7 @@ func TestGroupsAreStratified(t *testing.T) {
 				home[group], home[image] = split, split
 			}
 			for class, n := range ClassSizes(d.Files, split) {
-				if off := n - sizes[class]/5; split != formats.Train && max(off, -off) > 2 {
+				if off := n - sizes[class]/5; split != dataset.Train && max(off, -off) > 2 {
 					t.Errorf("%s has %d of the %d examples of class %d, want a fifth", split, n, sizes[class], class)
 				}
 			}
@@ -49,7 +49,7 @@ func TestGroupsAreStratified(t *testing.T) {
 }
 
 func TestSuspects(t *testing.T) {
-	var set formats.Set
+	var set dataset.Set
 	for i := range 120 {
 		set.Train.Files, set.Train.Labels = append(set.Train.Files, strconv.Itoa(i)), append(set.Train.Labels, int32(i/60))
 	}
@@ -73,7 +73,7 @@ func TestSuspects(t *testing.T) {
 		{"site_id", func(i int) any { return i % 3 }, false},
 		{"camera", func(i int) any { return fmt.Sprint("D", i%12) }, false},
 	} {
-		set.Attributes = []formats.Attribute{{Name: c.heading, Of: func(file string) string {
+		set.Attributes = []dataset.Attribute{{Name: c.heading, Of: func(file string) string {
 			i, _ := strconv.Atoi(file) // see above
 			return fmt.Sprint(c.cell(i))
 		}}}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/similar"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/rng"
@@ -29,7 +29,7 @@ type Aside struct {
 
 // A Divider sets examples aside from the training examples of a set.
 type Divider struct {
-	Files            formats.Set
+	Files            dataset.Set
 	IgnoreDuplicates bool
 	// Hashes has those of the training images. If it is nil, the Divider reads the images when it
 	// needs them, and calls Begin before.
@@ -50,13 +50,13 @@ type Divider struct {
 // with one image of each class has none to spare, so it counts as one class.
 func (d *Divider) SetTestAside(ctx context.Context, a Aside) (err error) {
 	s, files := d.strata(), &d.Files
-	aside := a.choose(s, formats.Test)
+	aside := a.choose(s, dataset.Test)
 	if !slices.Contains(aside, true) {
 		s = newStrata(make([]int32, files.Train.Len()), 1, nil)
-		aside = a.choose(s, formats.Test)
+		aside = a.choose(s, dataset.Test)
 		files.Notes = append(files.Notes, "one image of each class: the accuracy says nothing")
 	}
-	files.Test, err = d.take(ctx, a, s, aside, formats.Test)
+	files.Test, err = d.take(ctx, a, s, aside, dataset.Test)
 	return err
 }
 
@@ -69,11 +69,11 @@ func (d *Divider) SetValAside(ctx context.Context, a Aside) (err error) {
 		return ErrOwnVal
 	}
 	s := d.strata()
-	aside := a.choose(s, formats.Val)
+	aside := a.choose(s, dataset.Val)
 	if !slices.Contains(aside, true) {
 		return errors.New("no class has two training examples, so that none can be set aside for validation: add examples, or leave out the validation")
 	}
-	d.Files.Val, err = d.take(ctx, a, s, aside, formats.Val)
+	d.Files.Val, err = d.take(ctx, a, s, aside, dataset.Val)
 	return err
 }
 
@@ -83,7 +83,7 @@ func (d *Divider) strata() strata {
 
 // take removes the marked examples from the training examples and returns them. It chooses others
 // if those would leak.
-func (d *Divider) take(ctx context.Context, a Aside, s strata, aside []bool, split string) (e formats.Examples, err error) {
+func (d *Divider) take(ctx context.Context, a Aside, s strata, aside []bool, split string) (e dataset.Examples, err error) {
 	first, err := d.duplicates(ctx)
 	if err != nil {
 		return e, err
@@ -101,7 +101,7 @@ func (d *Divider) take(ctx context.Context, a Aside, s strata, aside []bool, spl
 	}
 	e = selected(d.Files.Train, taken)
 	if d.Roles != nil {
-		d.Roles[split] = pick(d.Roles[formats.Train], taken)
+		d.Roles[split] = pick(d.Roles[dataset.Train], taken)
 	}
 	d.keep(kept)
 	return e, nil
@@ -131,12 +131,12 @@ func (d *Divider) separate(a Aside, s strata, aside []bool, first []int32, split
 			flags, grouped = append(flags, g.Flag()), grouped || distinct(groups) < len(groups)
 		}
 	}
-	if split == formats.Test {
+	if split == dataset.Test {
 		later = d.LaterVal
 	}
 	var dealt []bool
 	if d.Roles != nil {
-		dealt = a.deal(s, a.units(s, first, d.Roles[formats.Train], split), later)
+		dealt = a.deal(s, a.units(s, first, d.Roles[dataset.Train], split), later)
 	}
 	if grouped && !slices.Contains(dealt, true) {
 		dealt = a.deal(s, a.units(s, first, nil, split), 0)
@@ -182,7 +182,7 @@ func (d *Divider) noteMissing(s strata, usual, dealt []bool, split string) {
 // Recall returns the validation or test examples to the training examples, to be set aside again.
 func (d *Divider) Recall(split string) {
 	a, b := d.Files.Train, d.Files.Split(split)
-	d.Hashes, d.Files.Train = nil, formats.Examples{
+	d.Hashes, d.Files.Train = nil, dataset.Examples{
 		Labels: slices.Concat(a.Labels, b.Labels), Sizes: slices.Concat(a.Sizes, b.Sizes), Files: slices.Concat(a.Files, b.Files),
 		Image: func(i int, pixels []byte) error {
 			if i < a.Len() {
@@ -191,13 +191,13 @@ func (d *Divider) Recall(split string) {
 			return b.Image(i-a.Len(), pixels)
 		},
 	}
-	if split == formats.Val {
-		d.Files.Val = formats.Examples{}
+	if split == dataset.Val {
+		d.Files.Val = dataset.Examples{}
 	} else {
-		d.Files.Test = formats.Examples{}
+		d.Files.Test = dataset.Examples{}
 	}
 	if d.Roles != nil {
-		d.Roles[formats.Train], d.Roles[split] = slices.Concat(d.Roles[formats.Train], d.Roles[split]), nil
+		d.Roles[dataset.Train], d.Roles[split] = slices.Concat(d.Roles[dataset.Train], d.Roles[split]), nil
 	}
 }
 
@@ -205,7 +205,7 @@ func (d *Divider) Recall(split string) {
 func (d *Divider) keep(indices []int) {
 	d.Files.Train, d.Hashes = selected(d.Files.Train, indices), pick(d.Hashes, indices)
 	if d.Roles != nil {
-		d.Roles[formats.Train] = pick(d.Roles[formats.Train], indices)
+		d.Roles[dataset.Train] = pick(d.Roles[dataset.Train], indices)
 	}
 }
 
@@ -236,7 +236,7 @@ func (d *Divider) Shuffle(seed uint64) {
 
 // drawOf tells the random numbers of the two splits apart.
 func drawOf(split string) uint64 {
-	return uint64(slices.Index([]string{formats.Test, formats.Val}, split))
+	return uint64(slices.Index([]string{dataset.Test, dataset.Val}, split))
 }
 
 // choose marks the examples of a split. The split gets the part of
@@ -275,8 +275,8 @@ func (a Aside) byClass(s strata, draw uint64) []bool {
 }
 
 // selected returns the examples at indices, in that order.
-func selected(e formats.Examples, indices []int) formats.Examples {
-	return formats.Examples{
+func selected(e dataset.Examples, indices []int) dataset.Examples {
+	return dataset.Examples{
 		Labels: pick(e.Labels, indices), Sizes: pick(e.Sizes, indices), Files: pick(e.Files, indices),
 		Image: func(i int, pixels []byte) error { return e.Image(indices[i], pixels) },
 	}

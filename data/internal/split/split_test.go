@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/internal/test/property"
 )
 
@@ -19,7 +19,7 @@ func TestRegroup(t *testing.T) {
 			labels[i], first[i] = int32(image%3), int32(slices.Index(images, image))
 		}
 		a, s := Aside{rapid.IntRange(1, 9_999).Draw(t, "share"), rapid.Uint64().Draw(t, "seed")}, newStrata(labels, 3, nil)
-		aside := a.choose(s, formats.Test)
+		aside := a.choose(s, dataset.Test)
 		a.regroup(aside, s, first, 0)
 		var distinct, taken [3]int
 		for i, f := range first {
@@ -52,7 +52,7 @@ func TestStratify(t *testing.T) {
 		}
 	}
 	s, taken, all := newStrata(labels, classes, sets), make([]int, classes+1), 0
-	for i, aside := range (Aside{Of10000: 1_000}).choose(s, formats.Val) {
+	for i, aside := range (Aside{Of10000: 1_000}).choose(s, dataset.Val) {
 		if aside {
 			all++
 			for _, c := range s.of(i) {

@@ -3,7 +3,7 @@ package split
 import (
 	"slices"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/internal/numeric/rng"
 )
 
@@ -36,7 +36,7 @@ func newStrata(labels []int32, classes int, sets [][]int32) strata {
 }
 
 // ClassSizes returns the number of a split's examples in each class.
-func ClassSizes(set formats.Set, split string) []int {
+func ClassSizes(set dataset.Set, split string) []int {
 	return newStrata(set.Split(split).Labels, set.Classes, set.LabelSets).sizes[:set.Classes]
 }
 

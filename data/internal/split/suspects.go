@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/data/internal/formats"
+	"convoy/data/internal/dataset"
 	"convoy/internal/jobs/reading"
 )
 
@@ -27,7 +27,7 @@ var (
 )
 
 // suspects returns the columns, and the part of the paths, that look like groups.
-func suspects(set formats.Set) (found []Grouping) {
+func suspects(set dataset.Set) (found []Grouping) {
 	files := AllFiles(set)
 	if files == nil {
 		return nil

@@ -1,0 +1,295 @@
+package arrays
+
+import (
+	"archive/zip"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/tree"
+	"convoy/internal/lists"
+)
+
+// numpy has two file formats (numpy.lib.format). An .npy file holds one array.
+// An .npz file is a zip archive of .npy files. A set is an .npz file, such as
+// Keras's mnist.npz, or a folder of .npy files: images and labels, for
+// training and for testing.
+
+// NamedArray is an array and the role that its name or shape gives it.
+type NamedArray struct {
+	array
+	Name   string // as the user knows it
+	split  string // Train, Test or Val
+	labels bool
+}
+
+// Numpy is the format of numpy's arrays.
+const Numpy = "numpy"
+
+// IsNumpy reports whether the folder holds one .npz file, or .npy files with
+// labels and with images.
+func IsNumpy(at tree.Place) bool {
+	packed, labels, images := 0, false, false
+	for _, name := range at.Files {
+		switch strings.ToLower(filepath.Ext(name)) {
+		case ".npz":
+			packed++
+		case ".npy":
+			_, l := ArrayRole(name)
+			labels, images = labels || l, images || !l
+		}
+	}
+	return packed == 1 || labels && images || at.Named != "" && labels != images
+}
+
+// ReadNumpy reads a set of arrays.
+func ReadNumpy(_ context.Context, at tree.Place, o tree.Request) (dataset.Set, error) {
+	if at.Named != "" && strings.EqualFold(filepath.Ext(at.Named), ".npy") { // the other arrays lie next to it
+		var err error
+		if at, err = at.Inner("."); err != nil {
+			return dataset.Set{}, err
+		}
+	}
+	var list []NamedArray
+	where := at.Path
+	for _, name := range at.Files {
+		if strings.EqualFold(filepath.Ext(name), ".npz") {
+			where = at.Join(name)
+		}
+		found, err := ReadArrays(at.Tree, at.Join(name), o.Spool)
+		if err != nil {
+			return dataset.Set{}, fmt.Errorf("%s: %w", at.Join(name), err)
+		}
+		list = append(list, found...)
+	}
+	var other error
+	list = slices.DeleteFunc(list, func(a NamedArray) bool {
+		if a.Width() == 0 && other == nil {
+			other = fmt.Errorf("%s: %s: %w", where, a.Name, a.Check())
+		}
+		return a.Width() == 0
+	})
+	slices.SortStableFunc(list, func(a, b NamedArray) int { return strings.Compare(a.Name, b.Name) })
+	s, err := arraySet(list, o)
+	if err != nil {
+		return dataset.Set{}, cmp.Or(other, fmt.Errorf("%s: %w", where, err))
+	}
+	return s, nil
+}
+
+// ReadArrays reads an .npz or .npy file. Other files have no arrays.
+func ReadArrays(t *tree.Tree, path string, b *tree.Spool) ([]NamedArray, error) {
+	switch strings.ToLower(filepath.Ext(path)) {
+	case ".npz":
+		return readNPZ(t, path, b)
+	case ".npy":
+		file, err := t.Content(path)
+		if err != nil {
+			return nil, err
+		}
+		a, err := readNPY(file, b)
+		if err != nil {
+			return nil, err
+		}
+		return []NamedArray{nameArray(filepath.Base(path), a)}, nil
+	}
+	return nil, nil
+}
+
+// readNPZ reads the arrays of an archive.
+func readNPZ(t *tree.Tree, path string, b *tree.Spool) (list []NamedArray, err error) {
+	file, err := t.Content(path)
+	if err != nil {
+		return nil, err
+	}
+	archive, err := zip.NewReader(file, file.Size())
+	if err != nil {
+		return nil, fmt.Errorf("%w: the file is damaged, fetch it again", err)
+	}
+	for _, f := range archive.File {
+		r, err := f.Open()
+		if err != nil {
+			return nil, err
+		}
+		a, err := readNPY(r, b)
+		if err = errors.Join(err, r.Close()); err != nil {
+			return nil, fmt.Errorf("%s: %w", f.Name, err)
+		}
+		list = append(list, nameArray(f.Name, a))
+	}
+	return list, nil
+}
+
+// The header of an .npy file is a Python dictionary with three keys, written as
+// text.
+var (
+	npyKind    = regexp.MustCompile(`'descr': *'([^']*)'`)
+	npyFortran = regexp.MustCompile(`'fortran_order': *True`)
+	npyShape   = regexp.MustCompile(`'shape': *\(([0-9, L]*)\)`)
+)
+
+// readNPY reads an array. It leaves out the content if it does not consist of
+// numbers. The content stays in r if that is a file, and otherwise goes to b.
+func readNPY(r io.Reader, b *tree.Spool) (array, error) {
+	head := make([]byte, 10)
+	if _, err := io.ReadFull(r, head); err != nil || string(head[:6]) != "\x93NUMPY" {
+		return array{}, errors.New("is not an .npy file: fetch it again")
+	}
+	length := int(binary.LittleEndian.Uint16(head[8:]))
+	if head[6] > 1 { // the length has four bytes in versions 2 and 3
+		more := make([]byte, 2)
+		if _, err := io.ReadFull(r, more); err != nil || more[0]|more[1] != 0 {
+			return array{}, errors.New("its header is damaged: fetch it again")
+		}
+		head = append(head, more...)
+	}
+	text := make([]byte, length)
+	if _, err := io.ReadFull(r, text); err != nil {
+		return array{}, errors.New("its header is damaged: fetch it again")
+	}
+	kind, shape := npyKind.FindSubmatch(text), npyShape.FindSubmatch(text)
+	if kind == nil || shape == nil {
+		return array{}, errors.New("holds no plain array of numbers: save images and labels as arrays of their own")
+	}
+	a := array{kind: string(kind[1]), fortran: npyFortran.Match(text)}
+	for side := range strings.SplitSeq(strings.ReplaceAll(string(shape[1]), "L", ""), ",") {
+		if side = strings.TrimSpace(side); side != "" {
+			n, err := strconv.Atoi(side)
+			if err != nil {
+				return array{}, fmt.Errorf("its shape is damaged: %w", err)
+			}
+			a.Shape = append(a.Shape, n)
+		}
+	}
+	if a.Width() == 0 { // such as the classes' names, which are not needed
+		return a, nil
+	}
+	n, err := a.count()
+	if err != nil {
+		return array{}, err
+	}
+	if file, is := r.(*io.SectionReader); is {
+		a.data = tree.Rest(file, int64(len(head)+len(text)))
+	} else if a.data, err = b.Keep(io.LimitReader(r, int64(n*a.Width())+1)); err != nil {
+		return array{}, fmt.Errorf("%w: the file is damaged, fetch it again", err)
+	}
+	return a, a.Check()
+}
+
+// ArrayRole finds an array's split and role in its name, such as x_train,
+// test_labels or ytrain.
+func ArrayRole(name string) (split string, labels bool) {
+	name = strings.TrimSuffix(name, filepath.Ext(name))
+	split, _ = dataset.SplitOf(name)
+	for _, word := range dataset.WordsOf(name) {
+		rest, isY := strings.CutPrefix(word, "y")
+		labels = labels || isY && (rest == "" || dataset.SplitOfWord(rest) != "") || slices.Contains([]string{"label", "labels", "target", "targets", "class", "classes"}, word)
+		rest = strings.TrimLeft(word, "xy")
+		split = cmp.Or(split, dataset.SplitOfWord(rest))
+	}
+	return split, labels
+}
+
+// nameArray determines the role of an array by its name or else by its shape:
+// only labels have one number for each image.
+func nameArray(name string, a array) NamedArray {
+	split, labels := ArrayRole(name)
+	long := a.Long()
+	return NamedArray{array: a, Name: strings.TrimSuffix(name, ".npy"), split: split, labels: labels && len(long) < 3 || len(long) < 2}
+}
+
+// arraySet combines arrays to a set. Arrays without a split in their names are
+// training examples first and then test examples, in the order in which savez
+// numbers them.
+func arraySet(list []NamedArray, o tree.Request) (dataset.Set, error) {
+	type pair struct{ images, labels *NamedArray }
+	splits := map[string]*pair{dataset.Train: {}, dataset.Test: {}, dataset.Val: {}}
+	for i := range list {
+		a := &list[i]
+		for _, split := range []string{dataset.Train, dataset.Test, dataset.Val} {
+			p := splits[split]
+			place := &p.images
+			if a.labels {
+				place = &p.labels
+			}
+			if a.split == split && *place != nil {
+				return dataset.Set{}, fmt.Errorf("%s and %s may both be meant: keep one of them there", (*place).Name, a.Name)
+			}
+			if (a.split == split || a.split == "") && *place == nil {
+				*place = a
+				break
+			}
+		}
+	}
+	for _, split := range []string{dataset.Train, dataset.Test, dataset.Val} {
+		p := splits[split]
+		if (p.images == nil) != (p.labels == nil) || split == dataset.Train && p.images == nil {
+			names := lists.Map(list, func(a NamedArray) string { return fmt.Sprintf("%s %v", a.Name, a.Shape) })
+			return dataset.Set{}, fmt.Errorf("holds %s: want images and labels of each split, named x_train, y_train, x_test and y_test", dataset.FirstOf(names))
+		}
+	}
+	test, val := splits[dataset.Test], splits[dataset.Val]
+	if test.images == nil {
+		test, val = val, test
+	}
+	var t Tables
+	if val.images != nil && o.NoVal {
+		t.leftOut(val.images.Name+" and "+val.labels.Name, dataset.WithoutVal)
+		val = &pair{}
+	}
+	for i, into := range []*Tabled{&t.Train, &t.test, &t.val} {
+		if p := []*pair{splits[dataset.Train], test, val}[i]; p.images != nil {
+			var err error
+			if *into, err = arraySplit(p.images, p.labels, o.Spool); err != nil {
+				return dataset.Set{}, err
+			}
+		}
+	}
+	return t.set()
+}
+
+// arraySplit combines images and labels to a split.
+func arraySplit(images, labels *NamedArray, b *tree.Spool) (t Tabled, err error) {
+	numbers, err := labels.numbers(b)
+	if err != nil {
+		return t, fmt.Errorf("%s: %w", labels.Name, err)
+	}
+	if n := len(numbers); n == 0 || images.Shape[0] != n {
+		return t, fmt.Errorf("%s is %v and %s has %d: want as many images as labels", images.Name, images.Shape, labels.Name, n)
+	}
+	t, err = ArrayImages(images, b)
+	t.numbers = numbers
+	return t, err
+}
+
+// ArrayImages reads an array of one or more images.
+func ArrayImages(images *NamedArray, b *tree.Spool) (t Tabled, err error) {
+	if t.pixels.from, err = images.bytes(b); err != nil {
+		return t, fmt.Errorf("%s: %w", images.Name, err)
+	}
+	t.Count = images.Shape[0]
+	t.pixels.width = images.len() / t.Count
+	isColour := func(side int) bool { return side == 1 || side == 3 }
+	switch shape := images.Shape; {
+	case len(shape) == 2:
+		t.size = shape[1]
+	case len(shape) == 3:
+		t.Shape = dataset.Shape{1, shape[1], shape[2]}
+	case len(shape) == 4 && isColour(shape[3]):
+		t.Shape, t.interleaved = dataset.Shape{shape[3], shape[1], shape[2]}, true
+	case len(shape) == 4 && isColour(shape[1]):
+		t.Shape = dataset.Shape{shape[1], shape[2], shape[3]}
+	default:
+		return t, fmt.Errorf("%s is %v: want images × height × width, with 1 or 3 channels before or behind", images.Name, shape)
+	}
+	return t, nil
+}

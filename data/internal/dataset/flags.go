@@ -1,0 +1,38 @@
+package dataset
+
+import (
+	"convoy/internal/jobs/reading"
+	"convoy/job"
+)
+
+// Given returns the reading that the user has asked for.
+func (o Options) Given() reading.Reading { return reading.Reading{Table: o.Table, Layout: o.Layout} }
+
+// Completed returns the given reading with what a reader has inferred.
+func (o Options) Completed(inferred reading.Reading) reading.Reading {
+	inferred.Exclude = "" // patterns would add up
+	return inferred.With(o.Given())
+}
+
+// NamesColumns reports whether a flag says how to read the labels of a table.
+func (o Options) NamesColumns() bool {
+	return o.Table != job.Table{Path: o.Table.Path, GroupColumn: o.Table.GroupColumn}
+}
+
+// AsksForTable reports whether a flag says that the labels are in a table.
+func (o Options) AsksForTable() bool {
+	return o.Table.Path != job.TableNone && (o.Table.Path != "" || o.NamesColumns() || o.Format == Table || o.Format == Parquet)
+}
+
+// AsksForFolders reports whether a flag says that folders name the classes.
+func (o Options) AsksForFolders() bool { return o.Table.Path == job.TableNone || o.Format == Folder }
+
+// AsksForGroups reports whether a column names groups.
+func (o Options) AsksForGroups() bool {
+	return o.Table.GroupColumn != "" && o.Table.GroupColumn != job.TableNone
+}
+
+// NamesSources reports whether a flag says where the examples of a split are.
+func (o Options) NamesSources() bool {
+	return o.Layout.TrainFrom != "" || o.Layout.ValFrom != "" || o.Layout.TestFrom != ""
+}

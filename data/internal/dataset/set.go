@@ -1,0 +1,177 @@
+// Package dataset has what the readers of data sets get and return: options, labelled images, splits
+// and limits. It reads no file, so code that only uses sets links no reader.
+package dataset
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"convoy/data/imagefile"
+	"convoy/data/internal/resize"
+	"convoy/internal/jobs/reading"
+	"convoy/internal/numeric/threads"
+)
+
+// Shape is the size of an image.
+type Shape struct{ Channels, Height, Width int }
+
+// Bytes returns the size of the image's pixels.
+func (s Shape) Bytes() int { return s.Channels * s.Height * s.Width }
+
+func (s Shape) String() string {
+	return fmt.Sprintf("%d×%d %s", s.Height, s.Width, Plural(s.Channels, "grey", "RGB"))
+}
+
+// Examples is a list of labelled images, whose pixels are read on demand.
+type Examples struct {
+	Labels []int32
+	// Image writes image i into pixels, channel by channel. It is safe for
+	// concurrent use.
+	Image func(i int, pixels []byte) error
+	// Sizes has the bytes of each image if they are stored photos, which Image then
+	// writes instead of pixels. Otherwise it is nil.
+	Sizes []int32
+	// Files has the path of each image below the set's folder, or is nil.
+	Files []string
+	// Original decodes the file of image i again, if the set is Summarised.
+	Original func(i int) (resize.Planes, error)
+}
+
+// Len returns the number of examples.
+func (e Examples) Len() int { return len(e.Labels) }
+
+// Read writes example i into pixels and returns its label.
+func (e Examples) Read(i int, pixels []byte) (int, error) {
+	return int(e.Labels[i]), e.Image(i, pixels)
+}
+
+// Each calls see with the stored bytes of every image, on all cores. size is that of an
+// image that is not a photo.
+func (e Examples) Each(ctx context.Context, size int, advance func(int), see func(i int, stored []byte) error) error {
+	const run = 256 // images that a goroutine reads in order
+	return threads.ForRanges(ctx, e.Len(), run, e.Len(), func(first, end int) error {
+		stored := make([]byte, size)
+		defer advance(end - first)
+		for i := first; i < end; i++ {
+			if e.Sizes != nil {
+				stored = resize.Sized(stored, int(e.Sizes[i]))
+			}
+			if err := e.Image(i, stored); err != nil {
+				return err
+			}
+			if err := see(i, stored); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Set is a data set as its files have it.
+type Set struct {
+	Shape
+	Classes     int
+	ClassNames  []string  // one for each class, or none
+	LabelSets   [][]int32 // as in data.Manifest; nil if each example has one class
+	Train, Test Examples  // Test is empty if the files have no test examples
+	Val         Examples  // empty unless the files have validation examples beside the test examples
+	// Side is not 0 if the images are photos. Shape has the size that they were reduced for.
+	Side        int
+	Summarised  bool     // the images are the results of Options.Summary
+	Transparent bool     // some images were put on the background
+	TestFolder  string   // the folder with the test examples, if they came from one
+	Skipped     []string // files that could not be read, with the reasons
+	Notes       []string // what the reader decided, for the user
+	// Warnings say where the files may mean something else.
+	Warnings []reading.Warning
+	// LabelsFrom says where the labels came from, such as "the column dx of metadata.csv".
+	LabelsFrom string
+	// Reading has what was given or inferred about the labels. Given as options, it reads the same set.
+	Reading reading.Reading
+	// Departs means that Options.Recorded would read other labels, unless it is given Reading.Path.
+	Departs bool
+	// Attributes are the columns of the tables that name neither files, labels nor splits.
+	Attributes []Attribute
+	// Losses lists the files that are read only in part. With Options.Summary, no note tells of them.
+	Losses []Loss
+	// Close closes the files from which the pixels are read.
+	Close func() error
+}
+
+// Attribute is a column that says more about the images.
+type Attribute struct {
+	Name string // as a flag names it
+	// Of returns the cell of one of Examples.Files, "" if it has none.
+	Of func(file string) string
+}
+
+// Split returns the examples of Train, Val or Test.
+func (s Set) Split(name string) Examples {
+	return map[string]Examples{Train: s.Train, Val: s.Val, Test: s.Test}[name]
+}
+
+// Counts returns the sizes of the splits.
+func (s Set) Counts() Counts { return Counts{s.Train.Len(), s.Val.Len(), s.Test.Len()} }
+
+// Splits lists the splits in the order in which a set's examples are numbered and stored.
+var Splits = []string{Train, Val, Test}
+
+// Counts has the number of examples in each split.
+type Counts struct{ Train, Val, Test int }
+
+// All returns their sum.
+func (c Counts) All() int { return c.Train + c.Val + c.Test }
+
+// Len returns the number of examples in Train, Val or Test.
+func (c Counts) Len(split string) int {
+	switch split {
+	case Train:
+		return c.Train
+	case Val:
+		return c.Val
+	}
+	return c.Test
+}
+
+// Start returns where a split begins among all examples.
+func (c Counts) Start(split string) (n int) {
+	for _, before := range Splits[:slices.Index(Splits, split)] {
+		n += c.Len(before)
+	}
+	return n
+}
+
+// Place returns the split of one of all examples, and its index there.
+func (c Counts) Place(at int) (split string, i int) {
+	for _, split = range Splits {
+		if at < c.Len(split) {
+			break
+		}
+		at -= c.Len(split)
+	}
+	return split, at
+}
+
+// These are the limits of a set.
+const (
+	MaxExamples   = 1 << 28
+	MaxClasses    = 1<<16 - 1  // a label has two bytes; the last value is not a label
+	MaxClassName  = 256        // bytes
+	MaxImageBytes = 16<<20 - 1 // of one example
+)
+
+// Loss lists the files that lose one kind of part.
+type Loss struct {
+	Kind  imagefile.Loss
+	Files []string
+}
+
+// ErrChanged is the error for files that differ from what they were when their set
+// was opened.
+var ErrChanged = errors.New("its files have changed while they were read: do not change them meanwhile")
+
+func (s Shape) Planes(pixels []byte) resize.Planes {
+	return resize.Planes{Pixels: pixels, Channels: s.Channels, Height: s.Height, Width: s.Width}
+}

@@ -1,0 +1,151 @@
+package decode
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+
+	"convoy/data/imagefile"
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/photo"
+	"convoy/data/internal/photocache"
+	"convoy/data/internal/resize"
+	"convoy/data/internal/tree"
+)
+
+// MaxImageFile is the maximum size of an image's file in bytes.
+const MaxImageFile = 64 << 20
+
+// Header reads the header of the image file at path.
+func Header(path string) (imagefile.Header, error) { return headerOf(&tree.Tree{}, path) }
+
+func headerOf(files fs.FS, name string) (h imagefile.Header, err error) {
+	err = tree.WithFile(files, name, func(file *io.SectionReader) error {
+		h, err = imagefile.ReadHeader(file, file.Size())
+		return err
+	})
+	return h, err
+}
+
+// conversion says what becomes of an image. If side is not 0, it becomes a stored photo for an
+// input of the form's size.
+type conversion struct {
+	dataset.Form
+	side    int
+	summary func(resize.Planes) []byte // see Options
+	cache   *photocache.Cache          // for this conversion; may be nil
+}
+
+// read is what decoding shows of a file.
+type read struct {
+	shape         dataset.Shape // as its set describes it
+	height, width int32         // in the file
+	transparent   bool
+	lost          imagefile.Loss
+	spoiled       imagefile.Loss // those of lost that falsify its pixels
+}
+
+// load converts an image file.
+func (c conversion) load(files fs.FS, name string) (b []byte, r read, err error) {
+	err = tree.WithFile(files, name, func(file *io.SectionReader) error {
+		if file.Size() > MaxImageFile {
+			return fmt.Errorf("more than %d bytes", MaxImageFile)
+		}
+		b, r, err = c.convert(file, file.Size())
+		return err
+	})
+	return b, r, err
+}
+
+// Image decodes an image file of size bytes and converts it to the form. It
+// waits while other goroutines use too much memory for decoding.
+func Image(f dataset.Form, file io.ReaderAt, size int64) ([]byte, dataset.Shape, error) {
+	pixels, r, err := conversion{Form: f}.convert(file, size)
+	return pixels, r.shape, err
+}
+
+func (c conversion) convert(file io.ReaderAt, size int64) (b []byte, r read, err error) {
+	h, err := imagefile.ReadHeader(file, size)
+	if err != nil {
+		return nil, r, err
+	}
+	reserved, err := photo.Reserve(context.Background(), h, size)
+	if err != nil {
+		return nil, r, err
+	}
+	defer reserved.Release()
+	buffer, cached := new([]byte), c.cache != nil && worthCaching(h)
+	if cached { // whose result is never a part of the file
+		buffer = fileBuffers.Get().(*[]byte)
+		defer fileBuffers.Put(buffer)
+	}
+	content := resize.Sized(*buffer, int(size))
+	if _, err := io.ReadFull(io.NewSectionReader(file, 0, size), content); err != nil {
+		return nil, r, err
+	}
+	if cached {
+		*buffer = content
+		return c.cached(content, h)
+	}
+	return c.prepare(content, h)
+}
+
+// prepare converts the content of a file with the header h.
+func (c conversion) prepare(content []byte, h imagefile.Header) (b []byte, r read, err error) {
+	if c.side > 0 {
+		b, r, err = c.photo(content, h)
+	} else {
+		b, r, err = pixelsOf(c.Form, content)
+	}
+	if err == nil && c.summary != nil {
+		b = c.summary(resize.Planes{Pixels: b, Channels: r.shape.Channels, Height: r.shape.Height, Width: r.shape.Width})
+		r.shape = dataset.Shape{1, 1, len(b)}
+	}
+	r.height, r.width = int32(h.Height), int32(h.Width)
+	r.spoiled = r.lost & spoiling(h.Format)
+	return b, r, err
+}
+
+func pixelsOf(f dataset.Form, content []byte) ([]byte, read, error) {
+	p, err := imagefile.Decode(content, f.Background)
+	if err != nil {
+		return nil, read{}, err
+	}
+	pixels, s := p.Pixels, dataset.Shape{p.Channels, p.Height, p.Width}
+	if f.Height != 0 && (f.Height != s.Height || f.Width != s.Width) {
+		pixels = resize.Image(pixels, s.Channels, s.Height, s.Width, f.Height, f.Width)
+		s.Height, s.Width = f.Height, f.Width
+	}
+	if f.RGB && s.Channels == 1 {
+		pixels, s.Channels = slices.Concat(pixels, pixels, pixels), 3
+	}
+	return pixels, read{shape: s, transparent: p.Transparent, lost: p.Lost}, nil
+}
+
+// photo returns the stored photo. A grey one stays grey, also in an RGB set.
+func (c conversion) photo(content []byte, h imagefile.Header) (stored []byte, r read, err error) {
+	side := photo.SideOf(h.Height, h.Width, c.side)
+	if h.Format == "JPEG" { // which has no transparent pixels, and a faster way
+		stored, err = photo.Encode(content, side, c.Background)
+		r.lost = imagefile.Unread(content)
+	} else {
+		var p *imagefile.Image
+		if p, err = imagefile.Decode(content, c.Background); err == nil {
+			stored = photo.EncodePixels(resize.Planes{Pixels: p.Pixels, Channels: p.Channels, Height: p.Height, Width: p.Width}, side)
+			r.transparent, r.lost = p.Transparent, p.Lost
+		}
+	}
+	if err != nil {
+		return nil, r, err
+	}
+	if len(stored) > dataset.MaxImageBytes {
+		return nil, r, fmt.Errorf("reduced for %d×%d it still has %d bytes, and an example has at most %d: choose a smaller size", c.Height, c.Width, len(stored), dataset.MaxImageBytes)
+	}
+	r.shape = dataset.Shape{3, c.Height, c.Width}
+	if !c.RGB {
+		r.shape.Channels, _, _, err = photo.Shape(stored)
+	}
+	return stored, r, err
+}

@@ -1,0 +1,110 @@
+// Package decode makes a data set of a list of labelled image files. It chooses their size, decodes them
+// on all cores and reports those that cannot be read. It does not know how the labels were found.
+package decode
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io/fs"
+	"slices"
+	"unicode/utf8"
+
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/tree"
+)
+
+// List is a set as a list of image files with their labels.
+type List struct {
+	From      fs.FS  // opens the files, which must implement io.ReaderAt
+	Root      string // the folder, for messages
+	Classes   []string
+	LabelSets [][]int32 // as in dataset.Set
+	Files     []File    // with path, split and label
+	// TestFolder and ValFolder hold these splits. They are "" if no folder does.
+	TestFolder, ValFolder string
+	Notes                 []string
+}
+
+// File is an image file of a set. scan fills in what decoding it shows.
+type File struct {
+	Path  string // its name in the listing's files
+	Split string // Train, Val or Test
+	Label int    // index into the label sets if there are any, else into the classes
+	kept  decoded
+	read
+	err error
+}
+
+// Read makes a set of the listed images. It sorts each split by label and otherwise keeps
+// the order, so the same images give the same set as in folders of classes.
+// The caller checks with dataset.AffordExamples that the list fits into memory.
+func Read(ctx context.Context, s *List, o tree.Request) (dataset.Set, error) {
+	if err := cmp.Or(s.checkLimits(o.Options), s.chooseSplits(o.Options)); err != nil {
+		return dataset.Set{}, err
+	}
+	slices.SortStableFunc(s.Files, func(a, b File) int {
+		return cmp.Or(slices.Index(dataset.Splits, a.Split)-slices.Index(dataset.Splits, b.Split), a.Label-b.Label)
+	})
+	return s.scan(ctx, o)
+}
+
+func (s *List) checkLimits(o dataset.Options) error {
+	switch {
+	case len(s.Files) == 0:
+		return fmt.Errorf("%s holds no images with labels: name the folder of a data set", s.Root)
+	case len(s.Files) > dataset.MaxExamples:
+		return fmt.Errorf("%s holds %d files: at most %d are read", s.Root, len(s.Files), dataset.MaxExamples)
+	case len(s.Classes) > dataset.MaxClasses:
+		return fmt.Errorf("%s holds %d classes: at most %d are read", s.Root, len(s.Classes), dataset.MaxClasses)
+	case len(s.Classes) == 1 && s.LabelSets == nil && !o.Whole:
+		return fmt.Errorf("%s holds only one class, %s: a network needs at least two to tell apart", s.Root, s.Classes[0])
+	}
+	for _, name := range s.Classes {
+		if !ValidClass(name) {
+			return fmt.Errorf("class %.80q in %s: a class's name has 1 to %d bytes of UTF-8: rename the class", name, s.Root, dataset.MaxClassName)
+		}
+	}
+	return nil
+}
+
+func ValidClass(name string) bool {
+	return name != "" && len(name) <= dataset.MaxClassName && utf8.ValidString(name)
+}
+
+// chooseSplits decides which examples are for the test, as layout does among folders.
+func (s *List) chooseSplits(o dataset.Options) error {
+	want, _ := dataset.SplitOf(o.TestSplit)
+	switch {
+	case o.TestSplit != "" && (want == dataset.Train || s.InSplit(want) == 0):
+		return fmt.Errorf("%s has no labelled examples of a split called %s to test on: leave out the test split", s.Root, o.TestSplit)
+	case s.InSplit(dataset.Train) == 0 && !o.Whole:
+		return fmt.Errorf("%s holds no training examples: call their split train", s.Root)
+	case want == dataset.Val || s.InSplit(dataset.Test) == 0:
+		s.leaveOut(dataset.Test, "the test examples are not used, since --test-split chose the validation examples")
+		for i, f := range s.Files {
+			if f.Split == dataset.Val {
+				s.Files[i].Split = dataset.Test
+			}
+		}
+		s.TestFolder, s.ValFolder = s.ValFolder, ""
+	case o.NoVal:
+		s.leaveOut(dataset.Val, "the validation examples are not used: "+dataset.WithoutVal)
+		s.ValFolder = ""
+	}
+	return nil
+}
+
+// leaveOut removes a split, with a note if it has files.
+func (s *List) leaveOut(split, note string) {
+	if s.InSplit(split) > 0 {
+		s.Files = slices.DeleteFunc(s.Files, func(f File) bool { return f.Split == split })
+		s.Notes = append(s.Notes, note)
+	}
+}
+
+// InSplit returns the number of files in a split.
+func (s *List) InSplit(split string) int {
+	n, _ := s.Count(func(f *File) bool { return f.Split == split })
+	return n
+}

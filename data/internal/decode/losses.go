@@ -1,0 +1,48 @@
+package decode
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"convoy/data/imagefile"
+	"convoy/data/internal/dataset"
+)
+
+// spoiling returns the losses that leave wrong pixels, and not only fewer. PNG and WebP define their
+// fourth channel as opacity, but programs that write TIFF call any fourth band alpha.
+func spoiling(format string) imagefile.Loss {
+	const blank = imagefile.LostUnderAlpha | imagefile.LostOnWhite | imagefile.LostOnBlack
+	if format == "TIFF" {
+		return blank | imagefile.LostInBlend
+	}
+	return blank
+}
+
+// noteLosses adds a note for each kind of loss. It returns an error if a background that the user has
+// not chosen spoils most images.
+func (s *List) noteLosses(o dataset.Options) (losses []dataset.Loss, _ error) {
+	var all imagefile.Loss
+	for i := range s.Files {
+		all |= s.Files[i].lost
+	}
+	for _, kind := range all.Kinds() {
+		l, spoiled := dataset.Loss{Kind: kind}, 0
+		for i := range s.Files {
+			if f := &s.Files[i]; f.lost&kind != 0 {
+				l.Files = append(l.Files, filepath.ToSlash(f.Path))
+				if f.spoiled&kind != 0 {
+					spoiled++
+				}
+			}
+		}
+		note := fmt.Sprintf("in %d of %d images, such as %s, %v", len(l.Files), len(s.Files), l.Files[0], kind)
+		if 2*spoiled > len(s.Files) && o.Filled && !o.Recorded {
+			return nil, fmt.Errorf("%s: %s; --background white accepts the loss", s.Root, note)
+		}
+		losses = append(losses, l)
+		if o.Summary == nil {
+			s.Notes = append(s.Notes, note)
+		}
+	}
+	return losses, nil
+}

@@ -1,0 +1,290 @@
+package decode
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"convoy/data/imagefile"
+	"convoy/data/internal/bucket"
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/resize"
+	"convoy/data/internal/tree"
+	"convoy/internal/numeric/threads"
+	"convoy/internal/system/disk"
+	"convoy/internal/system/host"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
+)
+
+// decoded says where a decoded image of size bytes is in the bulk. If it is not there, its
+// file must be decoded again.
+type decoded struct {
+	offset int64
+	size   int32
+	there  bool
+}
+
+// keeper returns a function that adds images to b, so that their files are not
+// decoded twice. It writes to the disk only if that has room for n such images
+// three times, because the shards need room too. It is safe for concurrent use.
+func keeper(b *tree.Spool, n int) func(pixels []byte) decoded {
+	var lock sync.Mutex
+	space, err := disk.Measure(b.Dir)
+	writable := err == nil
+	return func(pixels []byte) decoded {
+		lock.Lock()
+		defer lock.Unlock()
+		k, size := decoded{offset: b.Size(), size: int32(len(pixels))}, int64(len(pixels))
+		if k.offset+size <= dataset.SmallBytes() || writable && size*int64(n) <= space.Free/3 {
+			k.there = b.Add(pixels) == nil
+			writable = writable && k.there
+		}
+		return k
+	}
+}
+
+// scan decodes every file on all cores. First it rejects everything that is
+// wrong according to the files' headers.
+func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
+	if err := s.checkAside(o.Options); err != nil {
+		return dataset.Set{}, err
+	}
+	to, err := s.chooseSize(ctx, o.Options)
+	if err != nil {
+		return dataset.Set{}, err
+	}
+	to.useCache(o.PhotoCache, len(s.Files))
+	keep := keeper(o.Spool, len(s.Files))
+	err = s.eachFile(ctx, MaxImageFile, o.Begin(dataset.StageDecode, len(s.Files)), func(f *File) error {
+		var pixels []byte
+		pixels, f.read, f.err = to.load(s.From, f.Path)
+		if errors.As(f.err, &host.Shortage{}) { // the file is not broken, and other machines would not skip it
+			return fmt.Errorf("%s: %w", filepath.Join(s.Root, f.Path), f.err)
+		}
+		f.kept = keep(pixels)
+		return nil
+	})
+	if err != nil {
+		return dataset.Set{}, err
+	}
+	o.SkipBroken = o.SkipBroken || o.Summary != nil
+	skipped, err := s.leaveOutBroken(o.Options)
+	if err != nil {
+		return dataset.Set{}, err
+	}
+	to.RGB = s.mixesGrey() || o.RGB
+	first := s.Files[0]
+	for _, f := range s.Files {
+		if f.shape != first.shape {
+			return dataset.Set{}, fmt.Errorf("%s is %v and %s is %v: bring them to one size with --resize", first.Path, first.shape, f.Path, f.shape)
+		}
+	}
+	s.noteSquashed(to, o.Options)
+	transparent := s.noteTransparent(o.Options)
+	losses, err := s.noteLosses(o.Options)
+	if err != nil {
+		return dataset.Set{}, err
+	}
+	set := s.set(first.shape)
+	set.Losses = losses
+	set.Skipped, set.Side, set.Transparent, set.Summarised = skipped, to.side, transparent, o.Summary != nil
+	set.Train, set.Val, set.Test = s.examples(dataset.Train, to, o.Spool), s.examples(dataset.Val, to, o.Spool), s.examples(dataset.Test, to, o.Spool)
+	return set, nil
+}
+
+// Count returns the number of files of which something is true, and the first one's path.
+func (s *List) Count(is func(f *File) bool) (n int, first string) {
+	for i := range s.Files {
+		if is(&s.Files[i]) {
+			n, first = n+1, cmp.Or(first, s.Files[i].Path)
+		}
+	}
+	return n, first
+}
+
+// noteTransparent reports whether images have transparent pixels, and adds a note if the
+// user has not chosen a background.
+func (s *List) noteTransparent(o dataset.Options) bool {
+	n, first := s.Count(func(f *File) bool { return f.transparent })
+	if n > 0 && o.Filled {
+		s.Notes = append(s.Notes, fmt.Sprintf("transparent pixels in %s, such as %s, become white: --background black makes them black", text.NumberOf(n, "image"), first))
+	}
+	return n > 0
+}
+
+// eachFile calls do for every file, on all cores. do reads about the first bytes of it.
+func (s *List) eachFile(ctx context.Context, bytes int64, advance func(files int), do func(f *File) error) error {
+	reach := func(int) {}
+	if at, is := s.From.(tree.Place); is {
+		reach = at.Ahead(len(s.Files), func(i int) string { return s.Files[i].Path }, bytes)
+	}
+	return threads.For(ctx, len(s.Files), len(s.Files), func(i int) error {
+		defer advance(1)
+		reach(i)
+		return do(&s.Files[i])
+	})
+}
+
+// set returns the set without its examples.
+func (s *List) set(shape dataset.Shape) dataset.Set {
+	return dataset.Set{Shape: shape, Classes: len(s.Classes), ClassNames: s.Classes, LabelSets: s.LabelSets, TestFolder: s.TestFolder, Notes: s.Notes}
+}
+
+// examples returns the images of a split, which were decoded once.
+func (s *List) examples(split string, to conversion, b *tree.Spool) (e dataset.Examples) {
+	n := s.InSplit(split)
+	if n == 0 {
+		return e
+	}
+	files := s.Files[slices.IndexFunc(s.Files, func(f File) bool { return f.Split == split }):][:n]
+	e.Labels, e.Files = make([]int32, n), make([]string, n)
+	for i, f := range files {
+		e.Labels[i], e.Files[i] = int32(f.Label), filepath.ToSlash(f.Path)
+		if to.side > 0 {
+			e.Sizes = append(e.Sizes, f.kept.size)
+		}
+	}
+	e.Original = func(i int) (resize.Planes, error) {
+		pixels, r, err := conversion{Form: to.Form}.load(s.From, files[i].Path)
+		if err != nil {
+			err = s.fileError(files[i], err)
+		}
+		return resize.Planes{Pixels: pixels, Channels: r.shape.Channels, Height: r.shape.Height, Width: r.shape.Width}, err
+	}
+	e.Image = func(i int, pixels []byte) error {
+		if k := files[i].kept; k.there {
+			_, err := b.ReadAt(pixels[:k.size], k.offset)
+			for at := int(k.size); at < len(pixels); at += int(k.size) { // a grey image among RGB ones
+				copy(pixels[at:], pixels[:k.size])
+			}
+			return err
+		}
+		again, read, err := to.load(s.From, files[i].Path)
+		if err == nil && read.shape != files[i].shape {
+			err = fmt.Errorf("is %v and was %v: do not change the files meanwhile", read.shape, files[i].shape)
+		} else if err == nil && len(again) != len(pixels) {
+			err = dataset.ErrChanged
+		}
+		if err != nil {
+			return s.fileError(files[i], err)
+		}
+		copy(pixels, again)
+		return nil
+	}
+	return e
+}
+
+// fileError is for a file that is read again after Read has returned.
+func (s *List) fileError(f File, err error) error {
+	return bucket.ShownError(dataset.Escape(fmt.Errorf("%s: %w", filepath.Join(s.Root, f.Path), err)))
+}
+
+// mixesGrey converts grey images to RGB if others are in colour. This loses
+// nothing.
+func (s *List) mixesGrey() bool {
+	grey, _ := s.Count(func(f *File) bool { return f.shape.Channels == 1 })
+	if grey == 0 || grey == len(s.Files) {
+		return false
+	}
+	for i := range s.Files {
+		s.Files[i].shape.Channels = 3
+	}
+	s.Notes = append(s.Notes, fmt.Sprintf("%d of %d images are grey and become RGB like the others", grey, len(s.Files)))
+	return true
+}
+
+// leaveOutBroken removes the files that could not be read and returns them. It
+// returns an error without SkipBroken.
+func (s *List) leaveOutBroken(o dataset.Options) (skipped []string, err error) {
+	for _, f := range s.Files {
+		if errors.Is(f.err, imagefile.ErrTransparent) && !o.SkipBroken {
+			n, first := s.Count(func(f *File) bool { return errors.Is(f.err, imagefile.ErrTransparent) })
+			return nil, fmt.Errorf("%s in %s %s transparent pixels, such as %s: choose the colour behind them with --background white or --background black",
+				text.NumberOf(n, "image"), s.Root, dataset.Plural(n, "has", "have"), first)
+		} else if f.err != nil {
+			skipped = append(skipped, fmt.Sprintf("%s (%v)", f.Path, f.err))
+		}
+	}
+	switch {
+	case len(skipped) == 0:
+		return nil, nil
+	case len(skipped) == len(s.Files):
+		return nil, fmt.Errorf("%s: no image can be read: %s", s.Root, dataset.FirstOf(skipped))
+	case !o.SkipBroken:
+		return nil, fmt.Errorf("%d of %d files in %s cannot be read: %s: repair or remove them, or leave them out with %s, and train on that folder",
+			len(skipped), len(s.Files), s.Root, dataset.FirstOf(skipped), Importing(s.Root, "--skip-broken"))
+	}
+	before := *s
+	s.Files = slices.DeleteFunc(slices.Clone(s.Files), func(f File) bool { return f.err != nil })
+	return skipped, cmp.Or(s.checkLost(&before, o), s.checkAside(o))
+}
+
+// checkLost returns an error if a split, or a class in training, had images before and has none.
+func (s *List) checkLost(before *List, o dataset.Options) error {
+	had := before.Counts()
+	for class, n := range s.Counts() {
+		if n == 0 && had[class] > 0 && !o.Whole {
+			return fmt.Errorf("%s: no training image of class %s can be read: repair them, or remove the class", s.Root, s.Classes[class])
+		}
+	}
+	for _, held := range [][3]string{{dataset.Val, "validation", s.ValFolder}, {dataset.Test, "test", s.TestFolder}} {
+		if s.InSplit(held[0]) == 0 && before.InSplit(held[0]) > 0 {
+			what := "them"
+			if held[2] != "" {
+				what = "the folder " + held[2]
+			}
+			return fmt.Errorf("%s: no %s image can be read: repair them, or remove %s", s.Root, held[1], what)
+		}
+	}
+	return nil
+}
+
+// Counts returns the number of training images in each class.
+func (s *List) Counts() []int {
+	count := make([]int, len(s.Classes))
+	for _, f := range s.Files {
+		switch {
+		case f.Split != dataset.Train:
+		case s.LabelSets == nil:
+			count[f.Label]++
+		default:
+			for _, class := range s.LabelSets[f.Label] {
+				count[class]++
+			}
+		}
+	}
+	return count
+}
+
+// checkAside returns an error if the classes are too small to set test examples
+// aside.
+func (s *List) checkAside(o dataset.Options) error {
+	if o.Whole || s.InSplit(dataset.Test) > 0 {
+		return nil
+	}
+	var single []string
+	for class, n := range s.Counts() {
+		if n == 1 {
+			single = append(single, s.Classes[class])
+		}
+	}
+	if len(single) >= len(s.Files) && s.LabelSets == nil || len(s.Files) == 1 {
+		return fmt.Errorf("%s has one image of each class, so that none can be set aside for the test: add images, or a folder of test images beside a folder train", s.Root)
+	}
+	if len(single) > 0 {
+		s.Notes = append(s.Notes, fmt.Sprintf("one image each of %s: the accuracy says nothing about them", dataset.FirstOf(single)))
+	}
+	return nil
+}
+
+// Importing returns the command that imports the folder root with an additional
+// flag.
+func Importing(root, flag string) string {
+	root = platform.Operand(filepath.Clean(root))
+	return "`coordinator data import " + platform.Command(root, flag, "-o", root+"-imported") + "`"
+}

@@ -1,0 +1,283 @@
+package rules
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/sheet"
+	"convoy/data/internal/tree"
+	"convoy/internal/lists"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
+	"convoy/job"
+)
+
+// --train-from, --val-from and --test-from name a source for a split. A table brings its own labels. A
+// folder, an archive or a list only selects images, which the readers then label as usual.
+
+// source is a folder with the images of a split.
+type source struct {
+	path, split string
+	detected    bool // no flag names it, so it may lack labels
+}
+
+// sourceFlags returns the flags in the order of Splits.
+func sourceFlags(l *job.Layout) []*string { return []*string{&l.TrainFrom, &l.ValFrom, &l.TestFrom} }
+
+// division is what the sources say.
+type division struct {
+	*inventory
+	surveyed []*surveyed
+	folders  map[string]*tree.Folder
+	given    map[string]string // the flag of each split that has one
+	selected map[string]string // the split of each image that a folder or a list names
+	tables   tableGroup        // with labels
+	taken    map[string]bool   // these and their images, and the bare lists
+}
+
+// readSources reads a set of which flags name some splits.
+func (v *inventory) readSources(ctx context.Context) (*listing, error) {
+	if v.at.Named != "" {
+		v.o.Table.Path, v.at.Named = cmp.Or(v.o.Table.Path, v.at.Named), ""
+	}
+	d, err := v.divide(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var parts []*listing
+	if len(d.selected) > 0 || d.given[dataset.Train] == "" {
+		s, err := d.readRest(ctx)
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, s)
+	}
+	if len(d.tables) > 0 {
+		s, err := d.readTables(ctx, parts)
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, s)
+	}
+	s := merge(parts)
+	for _, split := range dataset.Splits {
+		if d.given[split] != "" && s.InSplit(split) == 0 {
+			return nil, fmt.Errorf("%s: none of its images has a label: name a folder of class folders, or the table of their labels", d.given[split])
+		}
+	}
+	return s, s.checkLearnable(v.o.Options)
+}
+
+// divide finds the sources.
+func (v *inventory) divide(ctx context.Context) (d *division, err error) {
+	for _, want := range sourceFlags(&v.o.Layout) {
+		if err := v.openNamed(ctx, *want); err != nil {
+			return nil, err
+		}
+	}
+	if err := v.list(ctx); err != nil {
+		return nil, err
+	}
+	d = &division{inventory: v, folders: v.top.ByPath(), given: map[string]string{}, selected: map[string]string{}, taken: map[string]bool{}}
+	if d.surveyed, err = v.survey(ctx); err != nil {
+		return nil, err
+	}
+	for i, want := range sourceFlags(&v.o.Layout) {
+		if *want == "" {
+			continue
+		}
+		split := dataset.Splits[i]
+		d.given[split] = "--" + split + "-from " + platform.Quote(*want)
+		paths, err := v.locate(*want)
+		for i := 0; i < len(paths) && err == nil; i++ {
+			err = d.add(ctx, paths[i], split)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", d.given[split], err)
+		}
+	}
+	d.detectFolders()
+	return d, nil
+}
+
+// add takes a folder, a table or a list for a split.
+func (d *division) add(ctx context.Context, path, split string) error {
+	if f := d.folders[path]; f != nil {
+		return d.addFolder(f, split)
+	} else if !d.at.Tree.IsFile(d.full(path)) || d.at.Tree.IsArchive(d.full(path)) {
+		return fmt.Errorf("it is not inside %s, or --exclude leaves it out: name a folder around all splits as the data set", d.at.Path)
+	}
+	l := d.reader(path)
+	t := l.examine(ctx, path)
+	if t.labelled() && (t.splits == nil || t.content != nil) && !d.pathsLabel(t) {
+		d.addTable(t, split)
+		return nil
+	}
+	list, err := l.readList(ctx, t)
+	switch {
+	case err != nil:
+		return err
+	case len(list.images) == 0:
+		return fmt.Errorf("%s: name a folder, a table, or a list with an image in each line", cmp.Or(t.why, "it names no image"))
+	case len(list.missing) > 0 && !d.o.SkipBroken:
+		return fmt.Errorf("no single image matches %s, such as %.80q: correct the list, or add the files", text.NumberOf(len(list.missing), "line"), list.missing[0])
+	case len(list.of(split)) == 0:
+		return errors.New("it gives no image to this split: leave out the flag")
+	}
+	d.taken[path] = !t.labelled()
+	return d.selectAll(list.of(split), split)
+}
+
+// pathsLabel reports whether a flag takes the labels of a table's images from their paths.
+func (d *division) pathsLabel(t *surveyed) bool {
+	var p *proposal
+	var err error
+	if d.o.Layout.LabelPattern != "" {
+		p, err = d.proposePattern(d.o.Layout.LabelPattern)
+	} else if d.o.AsksForFolders() || t.aside {
+		p, err = d.proposeFolders()
+	}
+	return err == nil && p != nil && slices.ContainsFunc(t.images, func(image string) bool { return p.views()[0][image] != "" })
+}
+
+func (d *division) addTable(t *surveyed, split string) {
+	t.part = part{name: t.name, split: split}
+	d.tables, d.taken[t.path] = append(d.tables, t), true
+	maps.Copy(d.taken, setOf(t.images))
+}
+
+// addFolder takes the images in f. If it has no class folders, it may have a table of its own.
+func (d *division) addFolder(f *tree.Folder, split string) error {
+	outside := func(path string) bool {
+		return path != "" && !strings.HasPrefix(path, f.Path+string(filepath.Separator))
+	}
+	own := slices.DeleteFunc(slices.Clone(d.surveyed), func(t *surveyed) bool {
+		return !t.labelled() || t.aside || t.ending != "" || t.content != nil && outside(t.path) || slices.ContainsFunc(t.images, outside)
+	})
+	free := d.o.Table.Path == "" && d.o.Layout.LabelPattern == ""
+	switch {
+	case len(own) > 0 && f.Total == 0, len(own) == 1 && free && !newLayout("", dataset.Options{}).holdsClasses(f):
+		for _, t := range own {
+			d.addTable(t, split)
+		}
+		maps.Copy(d.taken, setOf(slices.Collect(f.ImagePaths())))
+		return nil
+	case f.Total == 0:
+		return cmp.Or(f.Err, errors.New("it holds no images: name another folder"))
+	}
+	d.sources = append(d.sources, source{path: f.Path, split: split})
+	return d.selectAll(slices.Collect(f.ImagePaths()), split)
+}
+
+// selectAll gives images to a split. Held-out images may be a part of the training images' folder.
+func (d *division) selectAll(images []string, split string) error {
+	carves := slices.ContainsFunc(d.sources, func(s source) bool { return s.split == dataset.Train })
+	for _, image := range images {
+		if before := d.selected[image]; before != "" && before != split && !(before == dataset.Train && carves) {
+			return fmt.Errorf("%s also has %s: keep each image in one split", d.given[before], image)
+		}
+		d.selected[image] = split
+	}
+	return nil
+}
+
+// detectFolders adds the held-out folders beside the training folder, for splits without a flag.
+func (d *division) detectFolders() {
+	if len(d.sources) == 0 || d.sources[0].split != dataset.Train {
+		return
+	}
+	around, _ := filepath.Split(d.sources[0].path)
+	for _, split := range dataset.Splits[1:] {
+		var best *tree.Folder
+		lowest := 0
+		for _, f := range d.folders[strings.TrimSuffix(around, string(filepath.Separator))].Folders {
+			named := func(s source) bool { return s.path == f.Path }
+			if is, rank := dataset.SplitOf(f.Name); is == split && (best == nil || rank < lowest) && !slices.ContainsFunc(d.sources, named) {
+				best, lowest = f, rank
+			}
+		}
+		if best != nil && d.given[split] == "" {
+			d.sources = append(d.sources, source{best.Path, split, true})
+			for image := range best.ImagePaths() {
+				d.selected[image] = cmp.Or(d.selected[image], split)
+			}
+		}
+	}
+}
+
+// readRest labels the images that no source's table does, and gives them their splits.
+func (d *division) readRest(ctx context.Context) (*listing, error) {
+	trainTable := len(d.tables) > 0 && d.tables[0].split == dataset.Train
+	var unused []string
+	rest := d.without(func(image string) bool {
+		if d.given[dataset.Train] != "" && d.selected[image] == "" && !d.taken[image] {
+			unused = append(unused, image)
+			return true
+		}
+		return d.taken[image] && (!trainTable || d.selected[image] == "")
+	}, func(path string) bool { return d.taken[path] && !(trainTable && d.tables[0].path == path) })
+	rest.o.Whole, rest.o.TestSplit = d.o.Whole || trainTable, ""
+	if len(d.tables) > 0 && d.o.Table.Path == "" {
+		if p, err := rest.proposeFolders(); err == nil && p.plausible { // the flags for columns are for the sources
+			rest.o.Table = job.Table{GroupColumn: text.If(!trainTable, d.o.Table.GroupColumn)}
+		}
+	}
+	s, err := rest.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.restoreVal()
+	kept := s.Files[:0]
+	for _, f := range s.Files {
+		if split := d.selected[f.Path]; split == "" && d.given[f.Split] != "" {
+			unused = append(unused, f.Path)
+		} else {
+			f.Split = cmp.Or(split, f.Split)
+			kept = append(kept, f)
+		}
+	}
+	s.Files = kept
+	if len(unused) > 0 {
+		s.Notes = append(s.Notes, fmt.Sprintf("the sources of the splits leave out %s, such as %s", text.NumberOf(len(unused), "image"), unused[0]))
+	}
+	return s, nil
+}
+
+// readTables reads the sources that have labels. rest has the other images, if there are any.
+func (d *division) readTables(ctx context.Context, rest []*listing) (*listing, error) {
+	first, paths := d.tables[0], d.tables.paths()
+	var listed map[string]bool
+	if len(rest) > 0 {
+		listed = rest[0].paths()
+	} else if d.o.Table.Path != "" && !d.taken[filepath.Clean(d.o.Table.Path)] || d.o.Layout.LabelPattern != "" {
+		return nil, fmt.Errorf("%s has labels of its own: leave out --labels and --label-pattern", d.given[dataset.Train])
+	}
+	l := d.without(func(image string) bool { return listed[image] }, noClass).reader(paths...)
+	l.o.Whole, l.parts = true, map[string]part{}
+	for _, t := range d.tables {
+		if _, twice := l.parts[t.path]; twice {
+			return nil, fmt.Errorf("%s is the source of two splits: keep each image in one split", t.path)
+		}
+		l.parts[t.path] = t.part
+	}
+	if first.split == dataset.Train {
+		paths = append(paths, slices.DeleteFunc(d.heldOutBeside(first.path), func(path string) bool { return d.taken[path] || d.given[partOf(path).split] != "" })...)
+	} else if len(rest) > 0 {
+		l.o.Table.GroupColumn, l.o.Table.Separator = "", cmp.Or(l.o.Table.Separator, rest[0].reading.Separator)
+		classes := setOf(rest[0].Classes)
+		known := lists.Find(first.columns, func(c *sheet.Column) bool {
+			return c.Count(func(cell string) bool { return classes[cell] }) == len(c.Cells)
+		})
+		if known != nil && len(first.Labels) == 0 && !sheet.IsNumber(known.Cell(0)) {
+			l.o.Table.LabelColumn = known.Flag()
+		}
+	}
+	return l.read(ctx, paths...)
+}

@@ -1,0 +1,201 @@
+package rules
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/sheet"
+	"convoy/internal/jobs/reading"
+)
+
+// splitList is a file that names the images of one split, as Food-101's train.txt does, or gives each
+// image a split, as CUB's train_test_split.txt does.
+type splitList struct {
+	images  []string
+	splits  []string // for each image; nil if the file gives none
+	missing []string // lines that name no image
+	bare    bool     // its lines have nothing else
+}
+
+const maxListBytes = 256 << 20
+
+var partitionWords = vocabulary("split partition")
+
+// isPartition reports whether a file's name says that numbers in it are splits. Those in
+// train_split.txt are labels.
+func isPartition(path string) bool {
+	stem, _ := endingOf(filepath.Base(path))
+	split, _ := dataset.SplitOf(stem)
+	return partitionWords.OccurIn(stem) && (split == "" || slices.Contains(dataset.WordsOf(stem), "partition"))
+}
+
+// mayListSplits reports whether t is worth reading as a list.
+func (t *surveyed) mayListSplits() bool {
+	_, ending := endingOf(t.path)
+	return t.splits != nil && t.content == nil || (t.split != "" || isPartition(t.path)) && (t.size > 0 && t.content == nil || slices.Contains([]string{".txt", ".csv", ".lst"}, ending))
+}
+
+// isBareList reports whether what look like the labels of t are splits, or parts of names with spaces.
+func (l *labelled) isBareList(ctx context.Context, t *surveyed) bool {
+	if t.Files.Heading != "" || l.o.Table.LabelColumn != "" && !isPartition(t.path) {
+		return false
+	}
+	list, err := l.readList(ctx, t)
+	return err == nil && list.bare
+}
+
+// readList reads t as a list.
+func (l *labelled) readList(ctx context.Context, t *surveyed) (list splitList, err error) {
+	if t.size > 0 && (t.Files.Heading != "" || t.splits != nil) {
+		return l.listOfRows(t), nil
+	}
+	content, err := l.readText(ctx, t.path, maxListBytes)
+	if err = cmp.Or(err, l.indexImages(ctx)); err != nil {
+		return list, err
+	}
+	var marks []string
+	partition, bare := isPartition(t.path), 0
+	ids := map[string]string{}
+	if partition {
+		ids = l.numberedImages(ctx, t.path)
+	}
+	for i, line := range linesOf(content) {
+		image, rest := l.imageIn(line, t, ids)
+		if image != "" {
+			list.images, marks = append(list.images, image), append(marks, rest)
+			if rest == "" {
+				bare++
+			}
+		} else if (i > 0 || l.index.isEntry(line)) && line[0] != '#' && !l.at.Tree.Excluded.Has(line) { // else a header or a comment
+			list.missing = append(list.missing, line)
+		}
+	}
+	if partition {
+		list.splits = splitsOfMarks(marks, t.path)
+	}
+	list.bare = 2*bare > len(marks) || list.splits != nil
+	return list, nil
+}
+
+// listOfRows returns the images of a table whose columns are known.
+func (l *labelled) listOfRows(t *surveyed) (list splitList) {
+	for row, image := range t.images {
+		if cell := t.Files.Cell(row); image == "" && !l.index.has(cell) {
+			list.missing = append(list.missing, cell)
+		} else if image != "" {
+			list.images = append(list.images, image)
+			if t.splits != nil {
+				list.splits = append(list.splits, splitIn(t.splits, t.splits.Cell(row)))
+			}
+		}
+	}
+	return list
+}
+
+const fieldSeparators = " \t,;"
+
+// imageIn returns the image that a line begins with, and the rest of the line.
+func (l *labelled) imageIn(line string, t *surveyed, ids map[string]string) (image, rest string) {
+	for _, end := range []int{len(line), strings.LastIndexAny(line, fieldSeparators), strings.IndexAny(line, fieldSeparators)} {
+		name := strings.Trim(line[:max(end, 0)], fieldSeparators+`"`)
+		found, shortened := l.index.find(tidy(cmp.Or(ids[name], name)), t.labelTable, t.split)
+		if name != "" && len(found) == 1 && !(shortened && strings.ContainsAny(name, fieldSeparators)) {
+			return l.index.images[found[0]].path, strings.Trim(line[end:], fieldSeparators+`"`)
+		}
+	}
+	return "", ""
+}
+
+// numberedImages returns the paths by number that images.txt beside a list has, if there is one.
+func (l *labelled) numberedImages(ctx context.Context, list string) map[string]string {
+	content, err := l.readText(ctx, filepath.Join(filepath.Dir(list), "images.txt"), maxListBytes)
+	if err != nil {
+		return nil
+	}
+	ids := map[string]string{}
+	for _, line := range linesOf(content) {
+		if at := strings.IndexAny(line, fieldSeparators); at > 0 {
+			ids[line[:at]] = strings.TrimLeft(line[at:], fieldSeparators)
+		}
+	}
+	return ids
+}
+
+// splitsOfMarks returns the splits that words or numbers stand for, or nil. CelebA's partition counts
+// train, val and test from 0; CUB marks training images with 1.
+func splitsOfMarks(marks []string, path string) (splits []string) {
+	column := &sheet.Column{Heading: "is_train"}
+	if slices.Contains(marks, "2") || slices.Contains(dataset.WordsOf(filepath.Base(path)), "partition") {
+		column.Heading = "partition"
+	}
+	for _, mark := range marks {
+		if splits = append(splits, splitIn(column, mark)); splits[len(splits)-1] == "" {
+			return nil
+		}
+	}
+	return splits
+}
+
+// of returns the images that the list gives to a split.
+func (list splitList) of(split string) (images []string) {
+	for i, image := range list.images {
+		if list.splits == nil || list.splits[i] == split {
+			images = append(images, image)
+		}
+	}
+	return images
+}
+
+// noteSplitLists names the flags that take the splits from unused tables, if s has none of its own.
+// It returns these tables.
+func (v *inventory) noteSplitLists(ctx context.Context, s *listing, p *proposal, unused []*surveyed) (paths []string) {
+	unused = slices.DeleteFunc(slices.Clone(unused), func(t *surveyed) bool { return t.ending != "" || !t.mayListSplits() })
+	if len(unused) == 0 || v.o.NamesSources() || s.InSplit(dataset.Train) < len(s.Files) {
+		return nil
+	}
+	examples := s.paths()
+	slices.SortStableFunc(unused, func(a, b *surveyed) int { return a.rank - b.rank })
+	var flags reading.Reading
+	listed := 0
+	for _, t := range unused {
+		list, err := v.reader().readList(ctx, t)
+		if err != nil || len(list.images) <= len(list.missing) {
+			continue
+		}
+		known := examples[list.images[0]]
+		for i, from := range sourceFlags(&flags.Layout) {
+			images := list.of(dataset.Splits[i])
+			if *from == "" && len(images) > 0 && (list.splits != nil || t.split == dataset.Splits[i]) && (known || t.labelled() && !t.aside) {
+				*from, paths = t.flag(), append(paths, t.path)
+				if known {
+					listed += len(images)
+				}
+			}
+		}
+	}
+	if flags.ValFrom == "" && flags.TestFrom == "" {
+		return nil
+	}
+	if listed < len(examples) && folderPart(filepath.Dir(flags.TrainFrom)).split == dataset.Train { // it lists one folder
+		flags.TrainFrom, paths = "", slices.DeleteFunc(paths, func(path string) bool { return filepath.ToSlash(path) == flags.TrainFrom })
+	}
+	if len(s.tables) == 0 && slices.ContainsFunc(unused, (*surveyed).labelled) {
+		flags = p.flags.With(flags)
+	}
+	s.Notes = append(s.Notes, fmt.Sprintf("the splits in %s are not used: to use them, add %s", dataset.FirstOf(slices.Compact(paths)), flags))
+	return paths
+}
+
+// paths returns the listed files.
+func (s *listing) paths() map[string]bool {
+	paths := make(map[string]bool, len(s.Files))
+	for _, f := range s.Files {
+		paths[f.Path] = true
+	}
+	return paths
+}

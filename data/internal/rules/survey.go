@@ -1,0 +1,236 @@
+package rules
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/labels"
+	"convoy/data/internal/sheet"
+	"convoy/data/internal/tree"
+	"convoy/internal/jobs/reading"
+)
+
+// surveyed is what a table says when it is read on its own.
+type surveyed struct {
+	*labelTable
+	ending  string         // if it was joined from sidecars
+	usual   bool           // the customary reading tries it
+	images  []string       // for each row its image, or ""
+	size    int            // the number of rows with an image
+	columns labels.Columns // that may hold labels
+	sure    bool           // their headings say so
+	aside   bool           // they seem to describe the files, as sizes and credits do
+	faulty  bool           // it may have labels, but cannot be read or joined with the images
+	why     string         // it has no labels of the images
+}
+
+var proseWords = vocabulary("readme license licence copying notice changelog requirement")
+
+// candidates returns the files at any depth that may be tables or lists of images.
+func (v *inventory) candidates(sidecars map[string]bool) (paths []string) {
+	for f := range v.top.Walk {
+		var texts []string
+		for _, name := range f.Others {
+			stem, ending := endingOf(name)
+			switch path := filepath.Join(f.Path, name); {
+			case sidecars[path] || v.o.Format == dataset.Parquet && !tree.IsParquet(name):
+			case MayHoldLabels(name):
+				paths = append(paths, path)
+			case (isAnyText(ending) || ending == ".lst") && !proseWords.OccurIn(stem):
+				texts = append(texts, path)
+			}
+		}
+		if len(texts) <= tree.MaxTables {
+			paths = append(paths, texts...)
+		}
+	}
+	return paths
+}
+
+// unreadLabels returns a file that may have labels in a format that no reader knows, or "": one that
+// is named so, or one of as many as there are images.
+func (v *inventory) unreadLabels() string {
+	count := map[string]int{}
+	for f := range v.top.Walk {
+		for _, name := range f.Others {
+			stem, ending := endingOf(name)
+			count[ending]++
+			named := labels.IsHeading(stem) || annotationWords.OccurIn(stem)
+			if named && !isAnyText(ending) && !MayHoldLabels(name) || count[ending] > max(v.top.Total/2, 1) {
+				return filepath.Join(f.Path, name)
+			}
+		}
+	}
+	return ""
+}
+
+// survey reads every table on its own. A table's faults are findings, not errors.
+func (v *inventory) survey(ctx context.Context) (tables []*surveyed, err error) {
+	sidecars := map[string]bool{}
+	for _, ending := range sidecarEndings {
+		_, files := v.sidecars(ending)
+		if files = slices.Compact(files); len(files) < 2 || v.o.Format == dataset.Parquet {
+			continue
+		}
+		for _, file := range files {
+			sidecars[file] = true
+		}
+		if l, path, err := v.joinSidecars(ctx, ending); err != nil {
+			tables = append(tables, &surveyed{labelTable: &labelTable{path: path}, faulty: true, why: err.Error()})
+		} else {
+			tables = append(tables, l.examine(ctx, path))
+		}
+		tables[len(tables)-1].ending = ending
+	}
+	usual := setOf(v.usualTables())
+	for _, path := range v.candidates(sidecars) {
+		if ctx.Err() != nil {
+			break
+		}
+		t := v.reader().examine(ctx, path)
+		t.usual, t.faulty = usual[path], t.faulty && MayHoldLabels(filepath.Base(path))
+		tables = append(tables, t)
+	}
+	return tables, ctx.Err()
+}
+
+func setOf(list []string) map[string]bool {
+	set := make(map[string]bool, len(list))
+	for _, s := range list {
+		set[s] = true
+	}
+	return set
+}
+
+// examine finds the images of a table, and the columns that may label them.
+func (l *labelled) examine(ctx context.Context, path string) *surveyed {
+	t := &surveyed{labelTable: &labelTable{path: path, part: l.partOf(path)}}
+	if t.why = l.displaced(t.labelTable); t.why != "" {
+		return t
+	}
+	group := l.o.Table.GroupColumn
+	l.o.Table.GroupColumn = "" // it may be in another table
+	why, err := l.open(ctx, t.labelTable)
+	l.o.Table.GroupColumn = group
+	doubt, undecided := errors.AsType[*reading.Doubt](err)
+	if undecided && t.Files == nil && len(doubt.Choices) > 0 { // the user is asked if this table is chosen
+		if next := l.o.Given().With(doubt.Choices[0].Add); next != l.o.Given() {
+			l.o.Table, l.o.Layout = next.Table, next.Layout
+			return l.examine(ctx, path)
+		}
+	}
+	t.why = why
+	if t.Files != nil {
+		l.findImages(t)
+	}
+	_, ending := endingOf(path)
+	switch {
+	case err != nil && (t.Files == nil || l.o.Table.LabelColumn != "" && !undecided):
+		t.why, t.faulty = err.Error(), t.Files == nil && !isAnyText(ending)
+	case why != "":
+	case t.content == nil && l.isBareList(ctx, t):
+		t.why = "it has no labels"
+	case t.size == 0:
+		t.why, t.faulty = "no row matches exactly one image", len(l.omitted) == 0
+	case t.size == 1 && len(t.Lines) > 2 && len(l.omitted) == 0 && !l.index.joinOf(t.Files).paths: // such as a heading loss, and loss.png
+		t.why = "only one of its rows names an image"
+	default:
+		t.weighColumns(l.o.Table.LabelColumn != "", group)
+	}
+	return t
+}
+
+func (l *labelled) findImages(t *surveyed) {
+	if t.content != nil {
+		t.size = len(t.Lines)
+		return
+	}
+	t.images = make([]string, len(t.Lines))
+	for row := range t.Lines {
+		if _, found, _ := l.imagesOf(t.labelTable, row, t.splitAt(row)); len(found) == 1 && !l.omits("", found[0]) {
+			t.images[row] = l.index.images[found[0]].path
+			t.size++
+		}
+	}
+}
+
+// weighColumns keeps the columns that most likely hold labels. named means that the user has chosen them.
+func (t *surveyed) weighColumns(named bool, group string) {
+	where := func(is func(c *sheet.Column) bool) labels.Columns {
+		return slices.DeleteFunc(slices.Clone(t.columns), func(c *sheet.Column) bool { return !is(c) })
+	}
+	if t.columns = t.Labels; len(t.columns) == 0 {
+		t.columns = t.unusedColumns()
+	}
+	stem, _ := endingOf(filepath.Base(t.path))
+	placed := slices.ContainsFunc(t.Columns, func(c *sheet.Column) bool { return c != t.Files && sheet.Key(c.Heading) == "x" }) // then y is a coordinate
+	sure := where(func(c *sheet.Column) bool {
+		return named || c.Named || labels.IsHeading(c.Heading) && (!placed || sheet.Key(c.Heading) != "y")
+	})
+	likely := where(func(c *sheet.Column) bool { return !strings.EqualFold(c.String(), group) && !describesFiles(c) })
+	switch {
+	case len(t.Labels) > 1: // a column for each class
+		t.sure, t.aside = named, len(likely) == 0 && !named
+	case len(sure) > 0:
+		t.columns, t.sure = sure, true
+	case len(likely) > 0 && !slices.ContainsFunc(dataset.WordsOf(stem), func(w string) bool { return asideWords[w] && !storageWords[w] }):
+		t.columns = likely
+	default:
+		t.aside = true
+	}
+}
+
+// describesFiles reports whether a column has credits, identifiers or measurements.
+func describesFiles(c *sheet.Column) bool {
+	const grades = 20 // such as 1.5, which may be classes
+	cells, distinct := c.Size()
+	words := dataset.WordsOf(c.Heading)
+	return asideWords.OccurIn(c.Heading) || len(words) > 0 && words[len(words)-1] == "id" ||
+		distinct > min(grades, cells/2) && 2*c.Count(func(cell string) bool { return sheet.IsNumber(cell) && strings.Contains(labels.Fold(cell), ".") }) > cells
+}
+
+// labelled reports whether t may have labels of some images.
+func (t *surveyed) labelled() bool { return len(t.columns) > 0 }
+
+// column returns t's column that corresponds to one of another table, or nil.
+func (t *surveyed) column(like *sheet.Column) *sheet.Column {
+	if c, err := t.Find(like.Flag()); err == nil && c != t.Files {
+		return c
+	} else if t.sure {
+		return t.columns[0]
+	}
+	return nil
+}
+
+// addTo adds the labels that t has in a column to a view.
+func (t *surveyed) addTo(v view, c *sheet.Column) {
+	for row, image := range t.images {
+		label := c.Cell(row)
+		if len(t.Labels) > 1 {
+			label = t.marked(row)
+		}
+		switch before := v[image]; {
+		case image == "" || label == "" || sheet.IsNull(label) || before == label || len(before) > dataset.MaxClassName:
+		case before == "":
+			v[image] = label
+		default:
+			v[image] = before + "+" + label
+		}
+	}
+}
+
+// marked names the classes that a row marks.
+func (t *surveyed) marked(row int) string {
+	var names []string
+	for _, c := range t.Labels {
+		if labels.IsYes(c.Cell(row)) {
+			names = append(names, c.String())
+		}
+	}
+	return cmp.Or(strings.Join(names, "+"), "none")
+}

@@ -1,0 +1,219 @@
+package rules
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/decode"
+	"convoy/data/internal/labels"
+	"convoy/internal/lists"
+	"convoy/internal/text"
+)
+
+// listing joins the tables' rows with the images. With SkipBroken it also lists the missing files.
+func (l *labelled) listing(ctx context.Context) (s *listing, missing []string, err error) {
+	if err := cmp.Or(l.checkParquet(), l.checkPresence()); err != nil {
+		return nil, nil, err
+	}
+	var rows []labels.Row
+	var tables []labels.Table
+	for i, t := range l.tables {
+		if err := cmp.Or(ctx.Err(), dataset.AffordExamples(len(rows)+len(t.Lines), 2*dataset.FileBytes)); err != nil {
+			return nil, nil, err
+		}
+		if rows, err = l.appendRows(rows, i); err != nil {
+			return nil, nil, err
+		}
+		tables = append(tables, t.Table)
+	}
+	l.splitByFolders(rows)
+	found, err := labels.Read(tables, rows, l.o.Table)
+	if err != nil {
+		return nil, nil, err
+	}
+	if missing, err = l.missing(found); err != nil {
+		return nil, nil, err
+	}
+	s = &listing{List: decode.List{From: l.at, Root: l.at.Path, Classes: found.Classes, LabelSets: found.Sets, Files: make([]decode.File, 0, len(found.Examples))}}
+	s.Notes = slices.Concat(l.notes, []string{l.origin()}, l.unused, found.Notes, l.withoutRow(rows))
+	for _, e := range found.Examples {
+		t, f := l.tables[e.Table], decode.File{Split: dataset.Splits[e.Split], Label: e.Label}
+		if t.content == nil {
+			f.Path = l.index.images[e.Image].path
+		}
+		s.Files = append(s.Files, f)
+	}
+	if err := l.checkSplits(s); err != nil {
+		return nil, nil, err
+	}
+	if l.tables[0].content != nil {
+		err = l.spoolImages(ctx, s, found.Examples)
+	}
+	s.attributes, s.labelsFrom, s.reading = l.attributes(s.Files, found.Examples), l.labelsFrom(), l.inEffect(found.Reading)
+	return s, missing, err
+}
+
+// appendRows appends the rows of table i, with their images and splits. A row whose split is not
+// known yet gets noSplit.
+func (l *labelled) appendRows(rows []labels.Row, i int) ([]labels.Row, error) {
+	t := l.tables[i]
+	splitOfRow, err := t.rowSplits()
+	if err != nil {
+		return nil, err
+	}
+	rows = slices.Grow(rows, len(t.Lines))
+	claims := map[int]claim{}
+	for at := range t.Lines {
+		split := splitOfRow(at)
+		row := labels.Row{Table: i, Index: at, Image: len(rows), Split: slices.Index(dataset.Splits, split)}
+		if t.content == nil {
+			if row.Image, err = l.imageOf(t, at, split, claims); err != nil {
+				return nil, err
+			} else if l.omits(t.Files.Cell(at), row.Image) {
+				continue
+			}
+		}
+		rows = append(rows, row)
+	}
+	return rows, nil
+}
+
+const noSplit = -1
+
+// claim is a row that names an image with a folder.
+type claim struct {
+	row       int
+	name      string
+	shortened bool
+}
+
+// imagesOf returns the name in a row, and what imageIndex.find returns for it.
+func (l *labelled) imagesOf(t *labelTable, row int, split string) (name string, found []int, shortened bool) {
+	name = l.index.nameIn(t.Files.Cell(row))
+	found, shortened = l.index.find(name, t, split)
+	if t.folders != nil {
+		found = l.index.inFolder(t, row, t.folders)
+	}
+	return name, found, shortened
+}
+
+// imageOf returns the image of a row, or labels.Missing.
+func (l *labelled) imageOf(t *labelTable, row int, split string, claims map[int]claim) (int, error) {
+	name, found, shortened := l.imagesOf(t, row, split)
+	if len(found) == 0 {
+		return labels.Missing, nil
+	}
+	if len(found) > 1 && slices.ContainsFunc(found, func(i int) bool { return !l.omits("", i) }) {
+		paths := lists.Map(found, func(i int) string { return l.index.images[i].path })
+		return 0, doubtNamesakes(fmt.Sprintf("%s names %.80q, which may be %s: write the whole path in the table, or leave out the other files", t.Place(row), t.Files.Cell(row), dataset.FirstOf(paths)), paths)
+	}
+	if !strings.ContainsAny(t.Files.Cell(row), `/\`) {
+		return found[0], nil
+	}
+	before, claimed := claims[found[0]]
+	if cell, other := t.Files.Cell(row), t.Files.Cell(before.row); claimed && cell != other && uploaded.MatchString(cell) && t.Labels[0].Cell(row) != t.Labels[0].Cell(before.row) {
+		return 0, fmt.Errorf("%s and row %d give different labels to two uploads of %s: remove one row, or put the uploaded files here", t.Place(row), t.Lines[before.row], name)
+	}
+	if other := before.name; claimed && (shortened || before.shortened) && !strings.EqualFold(path.Dir(other), path.Dir(name)) {
+		return 0, fmt.Errorf("%s names %.80q and row %d names %.80q, and only %s is here: add the missing folder, or correct the paths",
+			t.Place(row), name, t.Lines[before.row], other, l.index.images[found[0]].path)
+	}
+	claims[found[0]] = claim{row, name, shortened}
+	return found[0], nil
+}
+
+// splitByFolders gives the rows without a split that of their image's folder, if some of these are for
+// training. Otherwise a folder called test may be a class.
+func (l *labelled) splitByFolders(rows []labels.Row) {
+	inFolder := func(r labels.Row) string {
+		if r.Split != noSplit || r.Image == labels.Missing || l.tables[r.Table].content != nil || l.o.Table.SplitColumn != "" {
+			return ""
+		}
+		return l.index.images[r.Image].split
+	}
+	trains := slices.ContainsFunc(rows, func(r labels.Row) bool { return inFolder(r) == dataset.Train })
+	for i, r := range rows {
+		if trains && inFolder(r) != "" {
+			rows[i].Split = slices.Index(dataset.Splits, inFolder(r))
+		}
+		rows[i].Split = max(rows[i].Split, 0)
+	}
+}
+
+// missing lists the rows whose file does not exist. It returns an error without SkipBroken.
+func (l *labelled) missing(found labels.Set) (list []string, err error) {
+	for _, r := range found.Missing {
+		t := l.tables[r.Table]
+		list = append(list, fmt.Sprintf("%.200s (%s: there is no such image)", cmp.Or(t.Files.Cell(r.Index), `""`), t.Place(r.Index)))
+	}
+	n := len(list)
+	if n == 0 || l.o.SkipBroken && len(found.Examples) > 0 {
+		return list, nil
+	}
+	for i, r := range found.Missing[:min(n, 5)] {
+		list[i] = fmt.Sprintf("%.80q in %s", l.tables[r.Table].Files.Cell(r.Index), l.tables[r.Table].Place(r.Index))
+	}
+	remedy := "add the files, correct the rows, or leave them out with " + decode.Importing(l.at.Join(l.at.Named), "--skip-broken") +
+		text.If(l.o.AsksForTable(), " and the same flags for the table") + ", and train on that folder"
+	if len(found.Examples) == 0 {
+		remedy = "name the folder that holds the images, and the table with --labels"
+		if len(l.index.images) > 0 {
+			remedy = fmt.Sprintf("the images here have names such as %s: correct the table, or choose another column with --file-column", l.index.images[0].path)
+		}
+	}
+	return nil, fmt.Errorf("%d of %d rows name an image that is missing in %s: %s: %s", n, n+len(found.Examples), l.at.Path, dataset.FirstOf(list), remedy)
+}
+
+// withoutRow returns a note about the images that no table names.
+func (l *labelled) withoutRow(rows []labels.Row) (notes []string) {
+	if l.tables[0].content != nil {
+		return l.missingShards()
+	}
+	named, n := lists.Map(l.index.images, func(m indexed) bool { return l.omitted[m.path] }), l.top.Total
+	for _, r := range rows {
+		if r.Image != labels.Missing && !named[r.Image] {
+			named[r.Image], n = true, n-1
+		}
+	}
+	if n == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s without a row %s not used, such as %s", text.NumberOf(n, "image"), dataset.Plural(n, "is", "are"), l.index.images[slices.Index(named, false)].path)}
+}
+
+// checkSplits returns an error if the network would be tested on a class that it cannot learn. A set
+// with a single split is read whatever that is called, unless a table may have had the others.
+func (l *labelled) checkSplits(s *listing) error {
+	if l.o.Whole || len(s.Files) == 0 {
+		return nil
+	}
+	if only := s.Files[0].Split; only != dataset.Train && s.InSplit(only) == len(s.Files) && (len(l.unused) == 0 || l.isNamed(l.tables[0].path)) {
+		for i := range s.Files {
+			s.Files[i].Split = dataset.Train
+		}
+		s.Notes = append(s.Notes, fmt.Sprintf("the only split, %s, is read as the training examples", only))
+	}
+	if s.InSplit(dataset.Train) == 0 {
+		return fmt.Errorf("%s has no training examples with labels: %s", s.Root, cmp.Or(dataset.FirstOf(l.unused), "call their split train"))
+	}
+	var unseen []string
+	for class, n := range s.Counts() {
+		if n == 0 {
+			unseen = append(unseen, s.Classes[class])
+		}
+	}
+	switch {
+	case len(unseen) == 0:
+	case s.LabelSets == nil:
+		return fmt.Errorf("in %s, only validation or test rows have the %s %s: write a class's name alike in all rows, or remove these rows",
+			s.Root, dataset.Plural(len(unseen), "class", "classes"), dataset.FirstOf(unseen))
+	default: // rare labels are usual here, and their images have others
+		s.Notes = append(s.Notes, fmt.Sprintf("no training image has %s: the network cannot learn that", dataset.FirstOf(unseen)))
+	}
+	return nil
+}
