@@ -194,8 +194,8 @@ readme: ## README's two commands as a stranger runs them, in a copy of this chec
 	tools/in-copy.sh tools/readme.sh
 
 .PHONY: layouts
-layouts: ## 5,000 generated layouts of data sets, from seed FIRST
-	go test -vet=off -count=1 -timeout 30m ./internal/test/layouts -first $(FIRST) -layouts 5000
+layouts: ## 5,000 generated layouts of data sets from seed FIRST, with real words and with nonsense
+	go test -vet=off -count=1 -timeout 60m -v ./internal/test/layouts -first $(FIRST) -layouts 5000
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME (10s)

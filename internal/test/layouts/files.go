@@ -5,13 +5,18 @@ import (
 	"archive/zip"
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"image"
 	"image/png"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing/fstest"
+
+	"convoy/digest"
 )
 
 func check(err error) {
@@ -62,17 +67,24 @@ func tarsOf(files map[string][]byte) map[string][]byte {
 	return tars
 }
 
-// write stores the set in dir, and returns its folder or its archive.
-func (l *layout) write(dir string) string {
+func zipOf(files map[string][]byte) []byte {
+	var b bytes.Buffer
+	w := zip.NewWriter(&b)
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		must(must(w.CreateHeader(&zip.FileHeader{Name: name})).Write(files[name]))
+	}
+	check(w.Close())
+	return b.Bytes()
+}
+
+// Sum identifies the files that Write stores.
+func (l *Layout) Sum() digest.Sum { return digest.Of(fmt.Append(zipOf(l.files), l.zipped)) }
+
+// Write stores the set in dir, and returns its folder or its archive.
+func (l *Layout) Write(dir string) string {
 	root := filepath.Join(dir, "set")
-	if l.has(6, "ZIP") {
-		var b bytes.Buffer
-		w := zip.NewWriter(&b)
-		for name, content := range l.files {
-			must(must(w.CreateHeader(&zip.FileHeader{Name: name})).Write(content))
-		}
-		check(w.Close())
-		writeFile(root+".zip", b.Bytes())
+	if l.zipped {
+		writeFile(root+".zip", zipOf(l.files))
 		return root + ".zip"
 	}
 	for name, content := range l.files {
