@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"regexp"
 	"slices"
 	"strings"
 
 	"convoy/data/internal/dataset"
+	"convoy/data/internal/reader"
 	"convoy/data/internal/tree"
 	"convoy/internal/formats/pickle"
 	"convoy/internal/system/host"
@@ -21,8 +23,8 @@ import (
 // has one or two bytes of labels (coarse, then fine) and an image of 3 × 32 ×
 // 32 bytes: the red, green and blue planes, each row by row.
 const (
-	CifarSide  = 32 // pixels
-	cifarImage = 3 * CifarSide * CifarSide
+	cifarSide  = 32 // pixels
+	cifarImage = 3 * cifarSide * cifarSide
 )
 
 var cifar10Classes = strings.Fields("airplane automobile bird cat deer dog frog horse ship truck")
@@ -49,8 +51,8 @@ type cifarForm struct {
 }
 
 var (
-	Cifar10Form  = cifarForm{limits: []int{10}, keys: []string{"labels"}}
-	Cifar100Form = cifarForm{limits: []int{20, 100}, keys: []string{"coarse_labels", "fine_labels"}, label: 1}
+	cifar10Form  = cifarForm{limits: []int{10}, keys: []string{"labels"}}
+	cifar100Form = cifarForm{limits: []int{20, 100}, keys: []string{"coarse_labels", "fine_labels"}, label: 1}
 )
 
 func (f cifarForm) record() int { return len(f.limits) + cifarImage }
@@ -61,23 +63,35 @@ const (
 	CIFAR100 = "cifar100"
 )
 
-// IsCIFAR10 reports whether the folder holds either version of CIFAR-10.
-func IsCIFAR10(at tree.Place) bool {
+// These read them.
+var (
+	CIFAR10Format = reader.Format{
+		Name: CIFAR10, Files: "CIFAR-10's (data_batch_1.bin, or the Python version)", Labels: "CIFAR-10's records", Detect: isCIFAR10, Read: readCIFAR10,
+		Container: reader.Container{HasName: regexp.MustCompile(`^(data_batch_[1-5]|test_batch)(\.bin)?$`).MatchString, Walk: cifar10Form.walk},
+	}
+	CIFAR100Format = reader.Format{
+		Name: CIFAR100, Files: "CIFAR-100's (train.bin, or the Python version)", Labels: "CIFAR-100's records", Detect: isCIFAR100, Read: readCIFAR100, Coarse: true,
+		Container: reader.Container{HasName: regexp.MustCompile(`^(train|test)(\.bin)?$`).MatchString, Walk: cifar100Form.walk},
+	}
+)
+
+// isCIFAR10 reports whether the folder holds either version of CIFAR-10.
+func isCIFAR10(at tree.Place) bool {
 	return slices.Contains(at.Files, "data_batch_1.bin") || slices.Contains(at.Files, "data_batch_1")
 }
 
-// IsCIFAR100 also looks for the Python version's third file, because many data
+// isCIFAR100 also looks for the Python version's third file, because many data
 // sets have files called train and test.
-func IsCIFAR100(at tree.Place) bool {
+func isCIFAR100(at tree.Place) bool {
 	return slices.Contains(at.Files, "train.bin") || slices.Contains(at.Files, "train") && slices.Contains(at.Files, "test") && slices.Contains(at.Files, "meta")
 }
 
-func ReadCIFAR10(_ context.Context, at tree.Place, o tree.Request) (dataset.Set, error) {
-	return Cifar10Form.set(at, cifar10Classes, []string{"data_batch_1", "data_batch_2", "data_batch_3", "data_batch_4", "data_batch_5"}, "test_batch", o.Spool)
+func readCIFAR10(_ context.Context, at tree.Place, o tree.Request) (dataset.Set, error) {
+	return cifar10Form.set(at, cifar10Classes, []string{"data_batch_1", "data_batch_2", "data_batch_3", "data_batch_4", "data_batch_5"}, "test_batch", o.Spool)
 }
 
-func ReadCIFAR100(_ context.Context, at tree.Place, o tree.Request) (dataset.Set, error) {
-	f, names := Cifar100Form, cifar100Fine
+func readCIFAR100(_ context.Context, at tree.Place, o tree.Request) (dataset.Set, error) {
+	f, names := cifar100Form, cifar100Fine
 	if o.Coarse {
 		f.label, names = 0, cifar100Coarse
 	}
@@ -86,9 +100,9 @@ func ReadCIFAR100(_ context.Context, at tree.Place, o tree.Request) (dataset.Set
 
 // set reads the files with the given names, or with .bin appended.
 func (f cifarForm) set(at tree.Place, classes, train []string, test string, b *tree.Spool) (dataset.Set, error) {
-	read, ending := f.Parse, ".bin"
+	read, ending := f.parse, ".bin"
 	if !slices.Contains(at.Files, train[0]+ending) && slices.Contains(at.Files, train[0]) {
-		read, ending = func(file *io.SectionReader) (dataset.Examples, error) { return f.Unpickled(file, b) }, ""
+		read, ending = func(file *io.SectionReader) (dataset.Examples, error) { return f.unpickled(file, b) }, ""
 	}
 	var files []dataset.Examples
 	for _, name := range append(train, test) {
@@ -107,13 +121,30 @@ func (f cifarForm) set(at tree.Place, classes, train []string, test string, b *t
 		files = append(files, records)
 	}
 	return dataset.Set{
-		Shape: dataset.Shape{3, CifarSide, CifarSide}, Classes: len(classes), ClassNames: classes,
+		Shape: dataset.Shape{3, cifarSide, cifarSide}, Classes: len(classes), ClassNames: classes,
 		Train: joined(files[:len(train)]), Test: files[len(train)],
 	}, nil
 }
 
-// Parse reads the labels of a file of the binary version.
-func (f cifarForm) Parse(file *io.SectionReader) (dataset.Examples, error) {
+func (f cifarForm) walk(_ context.Context, path string, v reader.Visit) error {
+	file, err := v.Files.Content(path)
+	if err != nil {
+		return err
+	}
+	var e dataset.Examples
+	if strings.HasSuffix(path, ".bin") {
+		e, err = f.parse(file)
+	} else {
+		e, err = f.unpickled(file, v.Spool)
+	}
+	if err != nil {
+		return err
+	}
+	return v.Rows(path, e.Len(), dataset.Shape{Channels: 3, Height: cifarSide, Width: cifarSide}, e.Image)
+}
+
+// parse reads the labels of a file of the binary version.
+func (f cifarForm) parse(file *io.SectionReader) (dataset.Examples, error) {
 	size := int64(f.record())
 	switch {
 	case tree.IsPacked(file):
@@ -125,7 +156,7 @@ func (f cifarForm) Parse(file *io.SectionReader) (dataset.Examples, error) {
 	if err := dataset.AffordExamples(n, dataset.LabelBytes); err != nil {
 		return dataset.Examples{}, err
 	}
-	h := dataset.Examples{Labels: make([]int32, n), Image: rows{from: tree.Rest(file, int64(len(f.limits))), width: f.record()}.Image}
+	h := dataset.Examples{Labels: make([]int32, n), Image: rows{from: tree.Rest(file, int64(len(f.limits))), width: f.record()}.image}
 	labels := make([]byte, len(f.limits))
 	for i := range h.Labels {
 		if _, err := file.ReadAt(labels, int64(i)*size); err != nil {
@@ -170,10 +201,10 @@ func joined(files []dataset.Examples) (all dataset.Examples) {
 // protocol 2 of Python 3 stores them as text, which is copied and converted.
 const pickleCopies = 3
 
-// Unpickled reads a file of CIFAR's Python version: a pickled dictionary with
+// unpickled reads a file of CIFAR's Python version: a pickled dictionary with
 // the pixels, in the binary version's order, and lists of labels. The pixels go
 // to b.
-func (f cifarForm) Unpickled(file *io.SectionReader, b *tree.Spool) (dataset.Examples, error) {
+func (f cifarForm) unpickled(file *io.SectionReader, b *tree.Spool) (dataset.Examples, error) {
 	if err := host.Afford("a pickle is read whole, and this one", pickleCopies*file.Size(), "take the set's binary version"); err != nil {
 		return dataset.Examples{}, err
 	}
@@ -193,7 +224,7 @@ func (f cifarForm) Unpickled(file *io.SectionReader, b *tree.Spool) (dataset.Exa
 	if err != nil {
 		return dataset.Examples{}, err
 	}
-	h := dataset.Examples{Labels: make([]int32, pixels.Size()/cifarImage), Image: rows{from: pixels, width: cifarImage}.Image}
+	h := dataset.Examples{Labels: make([]int32, pixels.Size()/cifarImage), Image: rows{from: pixels, width: cifarImage}.image}
 	for k, key := range f.keys {
 		labels, err := pickledLabels(dict, key, h.Len(), b)
 		if err != nil {
@@ -223,8 +254,8 @@ func pickledPixels(dict *pickle.Dict, b *tree.Spool) (*io.SectionReader, error) 
 	if err != nil {
 		return nil, err
 	}
-	if n := int(pixels.Size() / cifarImage); n == 0 || !slices.Equal(images.Shape, []int{n, cifarImage}) {
-		return nil, fmt.Errorf("holds an array of %v: want images of %d bytes", images.Shape, cifarImage)
+	if n := int(pixels.Size() / cifarImage); n == 0 || !slices.Equal(images.shape, []int{n, cifarImage}) {
+		return nil, fmt.Errorf("holds an array of %v: want images of %d bytes", images.shape, cifarImage)
 	}
 	if pixels == images.data {
 		return b.Keep(pixels)
@@ -314,9 +345,9 @@ func pickledArray(v any) (array, error) {
 		if !is {
 			return array{}, pickle.ErrDamaged
 		}
-		a.Shape = append(a.Shape, n)
+		a.shape = append(a.shape, n)
 	}
-	return a, a.Check()
+	return a, a.check()
 }
 
 // pickledType returns numpy's name of a type, such as <i8.

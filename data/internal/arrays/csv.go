@@ -11,15 +11,16 @@ import (
 	"strings"
 
 	"convoy/data/internal/dataset"
+	"convoy/data/internal/reader"
 	"convoy/data/internal/tree"
 )
 
 // A table has an image in each row, a pixel in each column and a column of
 // labels, as in Kaggle's digit-recognizer and many copies of MNIST.
 
-// MinColumns is the minimum width of a table of images when a whole folder is
+// minColumns is the minimum width of a table of images when a whole folder is
 // searched. Narrower tables hold measurements.
-const MinColumns = 25
+const minColumns = 25
 
 func IsTable(name string) bool {
 	name = strings.TrimSuffix(strings.ToLower(name), ".gz")
@@ -29,8 +30,14 @@ func IsTable(name string) bool {
 // CSV is the format of tables with an image in each row.
 const CSV = "csv"
 
-// IsCSV reports whether the folder holds a table of images.
-func IsCSV(at tree.Place) bool { return len(imageTables(at)) > 0 }
+// CSVFormat reads them.
+var CSVFormat = reader.Format{
+	Name: CSV, Files: "a table with a row of pixels for each image", Labels: "the column beside the pixels", Detect: isCSV, Read: readCSV, Loose: true,
+	Container: reader.Container{HasContent: isTableOfPixels, Walk: walkTable},
+}
+
+// isCSV reports whether the folder holds a table of images.
+func isCSV(at tree.Place) bool { return len(imageTables(at)) > 0 }
 
 // imageTables returns the tables whose first row is long enough for an image.
 // It accepts a table that the user named: reading it reports what is wrong.
@@ -43,18 +50,18 @@ func imageTables(at tree.Place) []string {
 		if at.Named != "" && !tree.BesideImages(at) { // it may be a pipe, which can be read only once
 			return false
 		}
-		square, numbers := HoldsImages(at, name)
+		square, numbers := holdsImages(at, name)
 		return !square || !numbers && tree.BesideImages(at) // then it has their labels
 	})
 }
 
-// HoldsImages reports whether the columns of a table can hold a square image,
+// holdsImages reports whether the columns of a table can hold a square image,
 // with or without a label and a row number, and whether its first row has only numbers.
-func HoldsImages(at tree.Place, name string) (square, numbers bool) {
+func holdsImages(at tree.Place, name string) (square, numbers bool) {
 	err := tree.WithFile(at, name, func(file *io.SectionReader) error {
 		t, err := openTable(file)
-		for more := 0; err == nil && t.width >= MinColumns && more < 3 && !square; more++ {
-			_, square = SquareOf(t.width - more)
+		for more := 0; err == nil && t.width >= minColumns && more < 3 && !square; more++ {
+			_, square = squareOf(t.width - more)
 			numbers = !slices.ContainsFunc(t.first, func(cell string) bool { _, whole := number(cell, t.rows.Comma); return !whole })
 		}
 		return err
@@ -62,10 +69,20 @@ func HoldsImages(at tree.Place, name string) (square, numbers bool) {
 	return err == nil && square, numbers
 }
 
-// ReadCSV reads the tables of a set. Their names say which is for training,
+// HoldsPixels reports whether the first row of a table is a square image, and not a row of labels.
+func HoldsPixels(at tree.Place, name string) bool {
+	square, numbers := holdsImages(at, name)
+	return square && numbers
+}
+
+func isTableOfPixels(files *tree.Tree, path string) bool {
+	return IsTable(path) && HoldsPixels(tree.Place{Tree: files}, path)
+}
+
+// readCSV reads the tables of a set. Their names say which is for training,
 // validation and tests.
-func ReadCSV(ctx context.Context, at tree.Place, o tree.Request) (dataset.Set, error) {
-	var t Tables
+func readCSV(ctx context.Context, at tree.Place, o tree.Request) (dataset.Set, error) {
+	var t tables
 	from := map[string]string{}
 	names := imageTables(at)
 	if len(names) == 0 {
@@ -87,7 +104,7 @@ func ReadCSV(ctx context.Context, at tree.Place, o tree.Request) (dataset.Set, e
 		if name == "" {
 			continue
 		}
-		read, err := ReadTable(ctx, at, name, o.Spool)
+		read, err := readTable(ctx, at, name, o.Spool)
 		switch {
 		case err != nil:
 			return dataset.Set{}, fmt.Errorf("%s: %w", at.Join(name), err)
@@ -96,7 +113,7 @@ func ReadCSV(ctx context.Context, at tree.Place, o tree.Request) (dataset.Set, e
 		case len(read.numbers) == 0:
 			t.leftOut(name, "it has no labels")
 		case split == dataset.Train:
-			t.Train = read
+			t.train = read
 		case len(t.test.numbers) == 0:
 			t.test = read
 		case o.NoVal:
@@ -112,11 +129,11 @@ func ReadCSV(ctx context.Context, at tree.Place, o tree.Request) (dataset.Set, e
 	return s, nil
 }
 
-// ReadTable reads a table, whose cells go to b.
-func ReadTable(ctx context.Context, files fs.FS, name string, b *tree.Spool) (Tabled, error) {
+// readTable reads a table, whose cells go to b.
+func readTable(ctx context.Context, files fs.FS, name string, b *tree.Spool) (tabled, error) {
 	f, err := files.Open(name) // it may be a pipe
 	if err != nil {
-		return Tabled{}, err
+		return tabled{}, err
 	}
 	defer func() { _ = f.Close() }() // nothing was written
 	start := b.Size()
@@ -127,7 +144,15 @@ func ReadTable(ctx context.Context, files fs.FS, name string, b *tree.Spool) (Ta
 		}
 	}
 	if err != io.EOF || t == nil {
-		return Tabled{}, err
+		return tabled{}, err
 	}
 	return t.finish(b.Since(start))
+}
+
+func walkTable(ctx context.Context, path string, v reader.Visit) error {
+	t, err := readTable(ctx, v.Files, path, v.Spool)
+	if err != nil {
+		return err
+	}
+	return t.walk(path, v)
 }

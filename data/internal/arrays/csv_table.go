@@ -125,7 +125,7 @@ func (t *table) begin() error {
 // isHeader reports whether a row holds the columns' names. Then most cells are
 // not whole numbers, or they number the columns, as pandas does.
 func isHeader(row []string, comma byte) bool {
-	names, counting := 0, len(row) >= MinColumns
+	names, counting := 0, len(row) >= minColumns
 	before := 0
 	for i, cell := range row {
 		v, whole := number(cell, comma)
@@ -222,12 +222,12 @@ func parsed(cell string, comma byte) (v int, whole bool) {
 }
 
 // finish separates the labels from the pixels. cells has what row wrote.
-func (t *table) finish(cells io.ReaderAt) (Tabled, error) {
+func (t *table) finish(cells io.ReaderAt) (tabled, error) {
 	label, drop := t.columns()
 	if label >= 0 {
 		drop = append(drop, label)
 	}
-	done := Tabled{Count: len(t.lines), size: t.width - len(drop)}
+	done := tabled{count: len(t.lines), size: t.width - len(drop)}
 	for k, column := range t.outer {
 		if column == label {
 			done.numbers = t.kept[k]
@@ -237,7 +237,7 @@ func (t *table) finish(cells io.ReaderAt) (Tabled, error) {
 		}
 		for i, v := range t.kept[k] {
 			if v < 0 || v > 255 {
-				return Tabled{}, t.wrong(t.lines[i], column, strconv.Itoa(v))
+				return tabled{}, t.wrong(t.lines[i], column, strconv.Itoa(v))
 			}
 		}
 	}
@@ -268,11 +268,11 @@ func (t *table) columns() (label int, drop []int) {
 		return label, drop
 	}
 	drop = nil
-	if _, found := SquareOf(t.width); found {
+	if _, found := squareOf(t.width); found {
 		return -1, nil
 	}
 	first := 0
-	if _, found := SquareOf(t.width - 1); !found {
+	if _, found := squareOf(t.width - 1); !found {
 		first, drop = 1, []int{0}
 	}
 	// The labels may be at either end. Labels vary between rows. If the pixels
@@ -286,7 +286,7 @@ func (t *table) columns() (label int, drop []int) {
 
 // onlyNumbersRows reports whether one column with distinct values leaves a square image, and so no labels.
 func (t *table) onlyNumbersRows(index []int) bool {
-	if _, square := SquareOf(t.width - 1); !square || len(index) != 1 {
+	if _, square := squareOf(t.width - 1); !square || len(index) != 1 {
 		return false
 	}
 	ids := t.kept[slices.Index(t.outer, index[0])]

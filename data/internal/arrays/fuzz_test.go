@@ -21,7 +21,7 @@ func FuzzIDX(f *testing.F) {
 		f.Add(b[:len(b)-1])
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, magic := range []uint32{IdxImages, idxLabels} {
+		for _, magic := range []uint32{idxImages, idxLabels} {
 			dims, content, err := readIDX(fileOf(b), magic, testSpool(t))
 			if err != nil {
 				continue
@@ -42,8 +42,8 @@ func FuzzCIFAR(f *testing.F) {
 	f.Add(datafiles.CIFAR(1, "\x03", "\x09"))
 	f.Add(datafiles.CIFAR(1, "\x00\x63"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, form := range []cifarForm{Cifar10Form, Cifar100Form} {
-			got, err := form.Parse(fileOf(b))
+		for _, form := range []cifarForm{cifar10Form, cifar100Form} {
+			got, err := form.parse(fileOf(b))
 			if err == nil && got.Len()*form.record() != len(b) {
 				t.Errorf("%d bytes read as %d records", len(b), got.Len())
 			}
@@ -69,7 +69,7 @@ func TestPickleErrors(t *testing.T) {
 		"another shape":  {strings.Replace(string(datafiles.PublishedPickle), "K\x02M\x00\x0c\x86", "K\x04M\x00\x0c\x86", 1), "12288"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := Cifar10Form.Unpickled(fileOf([]byte(c.b)), testSpool(t))
+			_, err := cifar10Form.unpickled(fileOf([]byte(c.b)), testSpool(t))
 			datafiles.CheckError(t, err, []string{c.want})
 		})
 	}
@@ -82,8 +82,8 @@ func FuzzPickle(f *testing.F) {
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, form := range []cifarForm{Cifar10Form, Cifar100Form} {
-			records, err := form.Unpickled(fileOf(b), testSpool(t))
+		for _, form := range []cifarForm{cifar10Form, cifar100Form} {
+			records, err := form.unpickled(fileOf(b), testSpool(t))
 			if err == nil && (records.Len() == 0 || records.Image(records.Len()-1, make([]byte, cifarImage)) != nil) {
 				t.Errorf("the last of %d records is not whole", records.Len())
 			}
@@ -97,14 +97,14 @@ func FuzzNPY(f *testing.F) {
 	f.Add(datafiles.NPY("<f4", true, make([]byte, 24), 2, 3))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		a, err := readNPY(fileOf(b), testSpool(t))
-		if err != nil || a.Width() == 0 {
+		if err != nil || a.width() == 0 {
 			return
 		}
 		if pixels, err := a.bytes(testSpool(t)); err == nil && int(pixels.Size()) != a.len() {
-			t.Errorf("%d pixels of %v", pixels.Size(), a.Shape)
+			t.Errorf("%d pixels of %v", pixels.Size(), a.shape)
 		}
 		if labels, err := a.numbers(testSpool(t)); err == nil && len(labels) > a.len() {
-			t.Errorf("%d labels of %v", len(labels), a.Shape)
+			t.Errorf("%d labels of %v", len(labels), a.shape)
 		}
 	})
 }
@@ -116,8 +116,8 @@ func FuzzTable(f *testing.F) {
 	f.Add([]byte("1;2;3;4;5\r\n6;7;8;9;0"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		dir := datafiles.Write(t, map[string][]byte{"train.csv": b})
-		read, err := ReadTable(t.Context(), os.DirFS(dir), "train.csv", testSpool(t))
-		if n := len(read.numbers); err == nil && n > 0 && (len(read.pixels.order) != read.size || read.pixels.Image(n-1, make([]byte, read.size)) != nil) {
+		read, err := readTable(t.Context(), os.DirFS(dir), "train.csv", testSpool(t))
+		if n := len(read.numbers); err == nil && n > 0 && (len(read.pixels.order) != read.size || read.pixels.image(n-1, make([]byte, read.size)) != nil) {
 			t.Errorf("the last of %d images of %d is not whole", n, read.size)
 		}
 	})

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"convoy/data/internal/dataset"
+	"convoy/data/internal/reader"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
 )
@@ -24,7 +25,7 @@ import (
 // dimensions, each dimension as a big-endian uint32, then the elements.
 const (
 	idxLabels = 0x00000801 // uint8, one dimension
-	IdxImages = 0x00000803 // uint8, three dimensions: image, row, column
+	idxImages = 0x00000803 // uint8, three dimensions: image, row, column
 )
 
 // These are the limits for what an IDX header may announce.
@@ -52,7 +53,7 @@ func readIDX(file *io.SectionReader, magic uint32, b *tree.Spool) (dims []int, e
 	if got := binary.BigEndian.Uint32(header); got != magic {
 		hint := "is it the right file?"
 		switch {
-		case got == IdxImages:
+		case got == idxImages:
 			hint = "this is a file of images, labels belong here"
 		case got == idxLabels:
 			hint = "this is a file of labels, images belong here"
@@ -156,14 +157,14 @@ var separators = regexp.MustCompile(`[^a-z0-9]+`)
 // idxFile is a file of a set in MNIST's form.
 type idxFile struct {
 	path   string
-	Set    string // "" for MNIST's own names, else the name in front, such as emnist-letters
+	set    string // "" for MNIST's own names, else the name in front, such as emnist-letters
 	train  bool
 	images bool
 }
 
-// IdxFileOf parses a file's name. named reports whether the name contains idx
+// idxFileOf parses a file's name. named reports whether the name contains idx
 // or ubyte.
-func IdxFileOf(path string) (f idxFile, named, found bool) {
+func idxFileOf(path string) (f idxFile, named, found bool) {
 	if !mayBeIDX.MatchString(filepath.Base(path)) { // quick, for folders with very many images
 		return idxFile{}, false, false
 	}
@@ -180,7 +181,7 @@ func IdxFileOf(path string) (f idxFile, named, found bool) {
 // into such folders.
 func idxFiles(at tree.Place) (files []idxFile) {
 	add := func(path string) {
-		if f, named, found := IdxFileOf(path); found && (named || startsAsIDX(at.Tree, path)) {
+		if f, named, found := idxFileOf(path); found && (named || startsAsIDX(at.Tree, path)) {
 			files = append(files, f)
 		}
 	}
@@ -188,7 +189,7 @@ func idxFiles(at tree.Place) (files []idxFile) {
 		add(at.Join(name))
 	}
 	for _, folder := range at.Folders {
-		if _, named, _ := IdxFileOf(folder); !named {
+		if _, named, _ := idxFileOf(folder); !named {
 			continue
 		}
 		inner, err := at.Inner(folder)
@@ -220,10 +221,16 @@ func startsAsIDX(t *tree.Tree, path string) bool {
 // IDX is the format of MNIST's files.
 const IDX = "idx"
 
-func IsIDX(at tree.Place) bool { return len(idxFiles(at)) > 0 }
+// IDXFormat reads them.
+var IDXFormat = reader.Format{
+	Name: IDX, Files: "MNIST's or EMNIST's IDX files", Labels: "the IDX label files", Detect: isIDX, Read: readIDXSet,
+	Container: reader.Container{HasContent: hasIDXImages, Walk: walkIDX},
+}
 
-// ReadIDX reads a set in MNIST's form.
-func ReadIDX(_ context.Context, at tree.Place, o tree.Request) (s dataset.Set, err error) {
+func isIDX(at tree.Place) bool { return len(idxFiles(at)) > 0 }
+
+// readIDXSet reads a set in MNIST's form.
+func readIDXSet(_ context.Context, at tree.Place, o tree.Request) (s dataset.Set, err error) {
 	files := idxFiles(at)
 	set, err := chooseIDX(o.Name, at.Path, files)
 	if err == nil && at.Named != "" { // the user named one of the set's files: the others lie next to it
@@ -233,7 +240,7 @@ func ReadIDX(_ context.Context, at tree.Place, o tree.Request) (s dataset.Set, e
 	if err != nil {
 		return dataset.Set{}, err
 	}
-	files = slices.DeleteFunc(files, func(f idxFile) bool { return f.Set != set })
+	files = slices.DeleteFunc(files, func(f idxFile) bool { return f.set != set })
 	if s.Train, s.Shape, err = readIDXSplit(at, set, files, true, o.Spool); err != nil {
 		return dataset.Set{}, err
 	}
@@ -259,7 +266,7 @@ func ReadIDX(_ context.Context, at tree.Place, o tree.Request) (s dataset.Set, e
 // chooseIDX returns the set to read if a folder holds several: the one with the
 // user's name for the data set, or MNIST's own names, or the only one.
 func chooseIDX(name, dir string, files []idxFile) (string, error) {
-	sets := lists.Map(files, func(f idxFile) string { return f.Set })
+	sets := lists.Map(files, func(f idxFile) string { return f.set })
 	slices.Sort(sets)
 	switch sets = slices.Compact(sets); {
 	case slices.Contains(sets, name):
@@ -280,7 +287,7 @@ func readIDXSplit(at tree.Place, set string, files []idxFile, train bool, b *tre
 		stem = set + "-" + map[bool]string{true: "train", false: "test"}[train]
 	}
 	files = slices.DeleteFunc(slices.Clone(files), func(f idxFile) bool { return f.train != train })
-	imagesFile, dims, pixels, err := readIDXOne(at, stem+"-images-idx3-ubyte", files, IdxImages, b)
+	imagesFile, dims, pixels, err := readIDXOne(at, stem+"-images-idx3-ubyte", files, idxImages, b)
 	if err != nil {
 		return dataset.Examples{}, dataset.Shape{}, err
 	}
@@ -298,7 +305,7 @@ func readIDXSplit(at tree.Place, set string, files []idxFile, train bool, b *tre
 	if err != nil {
 		return dataset.Examples{}, dataset.Shape{}, err
 	}
-	images, shape := UprightIDX(set, dims, pixels)
+	images, shape := uprightIDX(set, dims, pixels)
 	e, isEMNIST := emnistOf(set)
 	hint := "; EMNIST's files need their own names, such as emnist-letters-train-labels-idx1-ubyte"
 	if isEMNIST {
@@ -313,11 +320,11 @@ func readIDXSplit(at tree.Place, set string, files []idxFile, train bool, b *tre
 		}
 		labels[i] = int32(class)
 	}
-	return dataset.Examples{Labels: labels, Image: images.Image}, shape, nil
+	return dataset.Examples{Labels: labels, Image: images.image}, shape, nil
 }
 
-// UprightIDX returns the images of a set's file.
-func UprightIDX(set string, dims []int, pixels io.ReaderAt) (rows, dataset.Shape) {
+// uprightIDX returns the images of a set's file.
+func uprightIDX(set string, dims []int, pixels io.ReaderAt) (rows, dataset.Shape) {
 	images := rows{from: pixels, width: dims[1] * dims[2]}
 	if _, isEMNIST := emnistOf(set); isEMNIST {
 		return images.transposed(dims[1], dims[2]), dataset.Shape{1, dims[2], dims[1]}
@@ -332,10 +339,10 @@ func UprightIDX(set string, dims []int, pixels io.ReaderAt) (rows, dataset.Shape
 func readIDXOne(at tree.Place, name string, files []idxFile, magic uint32, b *tree.Spool) (path string, dims []int, elements *io.SectionReader, err error) {
 	var first error
 	for _, f := range files {
-		if f.images != (magic == IdxImages) {
+		if f.images != (magic == idxImages) {
 			continue
 		}
-		d, e, err := OpenIDX(at.Tree, f.path, magic, b)
+		d, e, err := openIDX(at.Tree, f.path, magic, b)
 		switch {
 		case err != nil:
 			first = cmp.Or(first, err)
@@ -360,7 +367,7 @@ func sameContent(a, b *io.SectionReader) bool {
 	return errX == nil && errY == nil && bytes.Equal(x.Sum(nil), y.Sum(nil))
 }
 
-func OpenIDX(t *tree.Tree, path string, magic uint32, b *tree.Spool) (dims []int, elements *io.SectionReader, err error) {
+func openIDX(t *tree.Tree, path string, magic uint32, b *tree.Spool) (dims []int, elements *io.SectionReader, err error) {
 	file, err := t.Content(path)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: check the file's permissions", err)
@@ -369,4 +376,26 @@ func OpenIDX(t *tree.Tree, path string, magic uint32, b *tree.Spool) (dims []int
 		return nil, nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return dims, elements, nil
+}
+
+func hasIDXImages(files *tree.Tree, path string) bool {
+	var magic uint32
+	err := tree.WithFile(files, path, func(file *io.SectionReader) error {
+		r, err := tree.Unpacked(file)
+		if err != nil {
+			return err
+		}
+		return binary.Read(r, binary.BigEndian, &magic)
+	})
+	return err == nil && magic == idxImages
+}
+
+func walkIDX(_ context.Context, path string, v reader.Visit) error {
+	dims, pixels, err := openIDX(v.Files, path, idxImages, v.Spool)
+	if err != nil {
+		return err
+	}
+	f, _, _ := idxFileOf(path)
+	images, shape := uprightIDX(f.set, dims, pixels)
+	return v.Rows(path, dims[0], shape, images.image)
 }

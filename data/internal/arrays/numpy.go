@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"convoy/data/internal/dataset"
+	"convoy/data/internal/reader"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
 )
@@ -24,10 +25,10 @@ import (
 // Keras's mnist.npz, or a folder of .npy files: images and labels, for
 // training and for testing.
 
-// NamedArray is an array and the role that its name or shape gives it.
-type NamedArray struct {
+// namedArray is an array and the role that its name or shape gives it.
+type namedArray struct {
 	array
-	Name   string // as the user knows it
+	name   string // as the user knows it
 	split  string // Train, Test or Val
 	labels bool
 }
@@ -35,50 +36,61 @@ type NamedArray struct {
 // Numpy is the format of numpy's arrays.
 const Numpy = "numpy"
 
-// IsNumpy reports whether the folder holds one .npz file, or .npy files with
+// NumpyFormat reads them.
+var NumpyFormat = reader.Format{
+	Name: Numpy, Files: "an .npz file", Labels: "the label arrays", Detect: isNumpy, Read: readNumpy, Loose: true,
+	Container: reader.Container{HasName: isArrayFile, Walk: walkArrays, Want: "want an array of images × height × width"},
+}
+
+func isArrayFile(name string) bool {
+	ending := strings.ToLower(filepath.Ext(name))
+	return ending == ".npz" || ending == ".npy"
+}
+
+// isNumpy reports whether the folder holds one .npz file, or .npy files with
 // labels and with images.
-func IsNumpy(at tree.Place) bool {
+func isNumpy(at tree.Place) bool {
 	packed, labels, images := 0, false, false
 	for _, name := range at.Files {
 		switch strings.ToLower(filepath.Ext(name)) {
 		case ".npz":
 			packed++
 		case ".npy":
-			_, l := ArrayRole(name)
+			_, l := arrayRole(name)
 			labels, images = labels || l, images || !l
 		}
 	}
 	return packed == 1 || labels && images || at.Named != "" && labels != images
 }
 
-// ReadNumpy reads a set of arrays.
-func ReadNumpy(_ context.Context, at tree.Place, o tree.Request) (dataset.Set, error) {
+// readNumpy reads a set of arrays.
+func readNumpy(_ context.Context, at tree.Place, o tree.Request) (dataset.Set, error) {
 	if at.Named != "" && strings.EqualFold(filepath.Ext(at.Named), ".npy") { // the other arrays lie next to it
 		var err error
 		if at, err = at.Inner("."); err != nil {
 			return dataset.Set{}, err
 		}
 	}
-	var list []NamedArray
+	var list []namedArray
 	where := at.Path
 	for _, name := range at.Files {
 		if strings.EqualFold(filepath.Ext(name), ".npz") {
 			where = at.Join(name)
 		}
-		found, err := ReadArrays(at.Tree, at.Join(name), o.Spool)
+		found, err := readArrays(at.Tree, at.Join(name), o.Spool)
 		if err != nil {
 			return dataset.Set{}, fmt.Errorf("%s: %w", at.Join(name), err)
 		}
 		list = append(list, found...)
 	}
 	var other error
-	list = slices.DeleteFunc(list, func(a NamedArray) bool {
-		if a.Width() == 0 && other == nil {
-			other = fmt.Errorf("%s: %s: %w", where, a.Name, a.Check())
+	list = slices.DeleteFunc(list, func(a namedArray) bool {
+		if a.width() == 0 && other == nil {
+			other = fmt.Errorf("%s: %s: %w", where, a.name, a.check())
 		}
-		return a.Width() == 0
+		return a.width() == 0
 	})
-	slices.SortStableFunc(list, func(a, b NamedArray) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(list, func(a, b namedArray) int { return strings.Compare(a.name, b.name) })
 	s, err := arraySet(list, o)
 	if err != nil {
 		return dataset.Set{}, cmp.Or(other, fmt.Errorf("%s: %w", where, err))
@@ -86,8 +98,8 @@ func ReadNumpy(_ context.Context, at tree.Place, o tree.Request) (dataset.Set, e
 	return s, nil
 }
 
-// ReadArrays reads an .npz or .npy file. Other files have no arrays.
-func ReadArrays(t *tree.Tree, path string, b *tree.Spool) ([]NamedArray, error) {
+// readArrays reads an .npz or .npy file. Other files have no arrays.
+func readArrays(t *tree.Tree, path string, b *tree.Spool) ([]namedArray, error) {
 	switch strings.ToLower(filepath.Ext(path)) {
 	case ".npz":
 		return readNPZ(t, path, b)
@@ -100,13 +112,13 @@ func ReadArrays(t *tree.Tree, path string, b *tree.Spool) ([]NamedArray, error) 
 		if err != nil {
 			return nil, err
 		}
-		return []NamedArray{nameArray(filepath.Base(path), a)}, nil
+		return []namedArray{nameArray(filepath.Base(path), a)}, nil
 	}
 	return nil, nil
 }
 
 // readNPZ reads the arrays of an archive.
-func readNPZ(t *tree.Tree, path string, b *tree.Spool) (list []NamedArray, err error) {
+func readNPZ(t *tree.Tree, path string, b *tree.Spool) (list []namedArray, err error) {
 	file, err := t.Content(path)
 	if err != nil {
 		return nil, err
@@ -167,10 +179,10 @@ func readNPY(r io.Reader, b *tree.Spool) (array, error) {
 			if err != nil {
 				return array{}, fmt.Errorf("its shape is damaged: %w", err)
 			}
-			a.Shape = append(a.Shape, n)
+			a.shape = append(a.shape, n)
 		}
 	}
-	if a.Width() == 0 { // such as the classes' names, which are not needed
+	if a.width() == 0 { // such as the classes' names, which are not needed
 		return a, nil
 	}
 	n, err := a.count()
@@ -179,15 +191,15 @@ func readNPY(r io.Reader, b *tree.Spool) (array, error) {
 	}
 	if file, is := r.(*io.SectionReader); is {
 		a.data = tree.Rest(file, int64(len(head)+len(text)))
-	} else if a.data, err = b.Keep(io.LimitReader(r, int64(n*a.Width())+1)); err != nil {
+	} else if a.data, err = b.Keep(io.LimitReader(r, int64(n*a.width())+1)); err != nil {
 		return array{}, fmt.Errorf("%w: the file is damaged, fetch it again", err)
 	}
-	return a, a.Check()
+	return a, a.check()
 }
 
-// ArrayRole finds an array's split and role in its name, such as x_train,
+// arrayRole finds an array's split and role in its name, such as x_train,
 // test_labels or ytrain.
-func ArrayRole(name string) (split string, labels bool) {
+func arrayRole(name string) (split string, labels bool) {
 	name = strings.TrimSuffix(name, filepath.Ext(name))
 	split, _ = dataset.SplitOf(name)
 	for _, word := range dataset.WordsOf(name) {
@@ -201,17 +213,17 @@ func ArrayRole(name string) (split string, labels bool) {
 
 // nameArray determines the role of an array by its name or else by its shape:
 // only labels have one number for each image.
-func nameArray(name string, a array) NamedArray {
-	split, labels := ArrayRole(name)
-	long := a.Long()
-	return NamedArray{array: a, Name: strings.TrimSuffix(name, ".npy"), split: split, labels: labels && len(long) < 3 || len(long) < 2}
+func nameArray(name string, a array) namedArray {
+	split, labels := arrayRole(name)
+	long := a.long()
+	return namedArray{array: a, name: strings.TrimSuffix(name, ".npy"), split: split, labels: labels && len(long) < 3 || len(long) < 2}
 }
 
 // arraySet combines arrays to a set. Arrays without a split in their names are
 // training examples first and then test examples, in the order in which savez
 // numbers them.
-func arraySet(list []NamedArray, o tree.Request) (dataset.Set, error) {
-	type pair struct{ images, labels *NamedArray }
+func arraySet(list []namedArray, o tree.Request) (dataset.Set, error) {
+	type pair struct{ images, labels *namedArray }
 	splits := map[string]*pair{dataset.Train: {}, dataset.Test: {}, dataset.Val: {}}
 	for i := range list {
 		a := &list[i]
@@ -222,7 +234,7 @@ func arraySet(list []NamedArray, o tree.Request) (dataset.Set, error) {
 				place = &p.labels
 			}
 			if a.split == split && *place != nil {
-				return dataset.Set{}, fmt.Errorf("%s and %s may both be meant: keep one of them there", (*place).Name, a.Name)
+				return dataset.Set{}, fmt.Errorf("%s and %s may both be meant: keep one of them there", (*place).name, a.name)
 			}
 			if (a.split == split || a.split == "") && *place == nil {
 				*place = a
@@ -233,7 +245,7 @@ func arraySet(list []NamedArray, o tree.Request) (dataset.Set, error) {
 	for _, split := range []string{dataset.Train, dataset.Test, dataset.Val} {
 		p := splits[split]
 		if (p.images == nil) != (p.labels == nil) || split == dataset.Train && p.images == nil {
-			names := lists.Map(list, func(a NamedArray) string { return fmt.Sprintf("%s %v", a.Name, a.Shape) })
+			names := lists.Map(list, func(a namedArray) string { return fmt.Sprintf("%s %v", a.name, a.shape) })
 			return dataset.Set{}, fmt.Errorf("holds %s: want images and labels of each split, named x_train, y_train, x_test and y_test", dataset.FirstOf(names))
 		}
 	}
@@ -241,12 +253,12 @@ func arraySet(list []NamedArray, o tree.Request) (dataset.Set, error) {
 	if test.images == nil {
 		test, val = val, test
 	}
-	var t Tables
+	var t tables
 	if val.images != nil && o.NoVal {
-		t.leftOut(val.images.Name+" and "+val.labels.Name, dataset.WithoutVal)
+		t.leftOut(val.images.name+" and "+val.labels.name, dataset.WithoutVal)
 		val = &pair{}
 	}
-	for i, into := range []*Tabled{&t.Train, &t.test, &t.val} {
+	for i, into := range []*tabled{&t.train, &t.test, &t.val} {
 		if p := []*pair{splits[dataset.Train], test, val}[i]; p.images != nil {
 			var err error
 			if *into, err = arraySplit(p.images, p.labels, o.Spool); err != nil {
@@ -258,38 +270,74 @@ func arraySet(list []NamedArray, o tree.Request) (dataset.Set, error) {
 }
 
 // arraySplit combines images and labels to a split.
-func arraySplit(images, labels *NamedArray, b *tree.Spool) (t Tabled, err error) {
+func arraySplit(images, labels *namedArray, b *tree.Spool) (t tabled, err error) {
 	numbers, err := labels.numbers(b)
 	if err != nil {
-		return t, fmt.Errorf("%s: %w", labels.Name, err)
+		return t, fmt.Errorf("%s: %w", labels.name, err)
 	}
-	if n := len(numbers); n == 0 || images.Shape[0] != n {
-		return t, fmt.Errorf("%s is %v and %s has %d: want as many images as labels", images.Name, images.Shape, labels.Name, n)
+	if n := len(numbers); n == 0 || images.shape[0] != n {
+		return t, fmt.Errorf("%s is %v and %s has %d: want as many images as labels", images.name, images.shape, labels.name, n)
 	}
-	t, err = ArrayImages(images, b)
+	t, err = arrayImages(images, b)
 	t.numbers = numbers
 	return t, err
 }
 
-// ArrayImages reads an array of one or more images.
-func ArrayImages(images *NamedArray, b *tree.Spool) (t Tabled, err error) {
+// arrayImages reads an array of one or more images.
+func arrayImages(images *namedArray, b *tree.Spool) (t tabled, err error) {
 	if t.pixels.from, err = images.bytes(b); err != nil {
-		return t, fmt.Errorf("%s: %w", images.Name, err)
+		return t, fmt.Errorf("%s: %w", images.name, err)
 	}
-	t.Count = images.Shape[0]
-	t.pixels.width = images.len() / t.Count
+	t.count = images.shape[0]
+	t.pixels.width = images.len() / t.count
 	isColour := func(side int) bool { return side == 1 || side == 3 }
-	switch shape := images.Shape; {
+	switch shape := images.shape; {
 	case len(shape) == 2:
 		t.size = shape[1]
 	case len(shape) == 3:
-		t.Shape = dataset.Shape{1, shape[1], shape[2]}
+		t.shape = dataset.Shape{1, shape[1], shape[2]}
 	case len(shape) == 4 && isColour(shape[3]):
-		t.Shape, t.interleaved = dataset.Shape{shape[3], shape[1], shape[2]}, true
+		t.shape, t.interleaved = dataset.Shape{shape[3], shape[1], shape[2]}, true
 	case len(shape) == 4 && isColour(shape[1]):
-		t.Shape = dataset.Shape{shape[1], shape[2], shape[3]}
+		t.shape = dataset.Shape{shape[1], shape[2], shape[3]}
 	default:
-		return t, fmt.Errorf("%s is %v: want images × height × width, with 1 or 3 channels before or behind", images.Name, shape)
+		return t, fmt.Errorf("%s is %v: want images × height × width, with 1 or 3 channels before or behind", images.name, shape)
 	}
 	return t, nil
+}
+
+func walkArrays(_ context.Context, path string, v reader.Visit) error {
+	list, err := readArrays(v.Files, path, v.Spool)
+	for _, a := range list {
+		name := path
+		if len(list) > 1 {
+			name += string(filepath.Separator) + a.name
+		}
+		if err := a.walk(name, v); err != nil {
+			v.Fail(name, fmt.Errorf("%s: %w", name, err))
+		}
+	}
+	return err
+}
+
+// walk skips labels, and rows of other values than an image's.
+func (a namedArray) walk(name string, v reader.Visit) error {
+	s := a.shape
+	if _, labels := arrayRole(a.name); len(s) < 2 || labels && len(a.long()) < 3 || slices.Contains(s, 0) {
+		return nil
+	}
+	switch _, square := squareOf(s[1]); {
+	case len(s) == 2 && s[0] == s[1], len(s) == 3 && s[2] == 3 && s[1] > 3:
+		return fmt.Errorf("an array of %v may be one image: save it as images × height × width, such as x[None]", s)
+	case len(s) == 2 && (!square || s[1] < minColumns):
+		v.Note(fmt.Sprintf("%s is not used: its rows of %d values are not square images", name, s[1]))
+		return nil
+	case a.width() == 0:
+		return a.check()
+	}
+	t, err := arrayImages(&a, v.Spool)
+	if err != nil {
+		return err
+	}
+	return t.walk(name, v)
 }

@@ -18,12 +18,12 @@ import (
 type array struct {
 	kind    string // numpy's name of the type: byte order, letter and number of bytes, as in <f4
 	fortran bool   // the first axis varies fastest, not the last
-	Shape   []int
+	shape   []int
 	data    *io.SectionReader
 }
 
-// Width returns the size of an element in bytes, or 0 for an unsupported type.
-func (a array) Width() int {
+// width returns the size of an element in bytes, or 0 for an unsupported type.
+func (a array) width() int {
 	if len(a.kind) != 3 || !slices.Contains(numberTypes, a.kind[1:]) {
 		return 0
 	}
@@ -37,39 +37,39 @@ var numberTypes = []string{"u1", "i1", "b1", "u2", "i2", "u4", "i4", "f4", "u8",
 // larger than the largest file that is read.
 func (a array) count() (int, error) {
 	n := 1
-	for _, side := range append([]int{max(1, a.Width())}, a.Shape...) {
+	for _, side := range append([]int{max(1, a.width())}, a.shape...) {
 		if side < 0 || side > 0 && n > maxFileBytes/side {
-			return 0, fmt.Errorf("an array of %v is too large: at most %d bytes are read", a.Shape, int64(maxFileBytes))
+			return 0, fmt.Errorf("an array of %v is too large: at most %d bytes are read", a.shape, int64(maxFileBytes))
 		}
 		n *= side
 	}
-	return n / max(1, a.Width()), nil
+	return n / max(1, a.width()), nil
 }
 
-// Check returns the reason why a cannot be read, or nil.
-func (a array) Check() error {
-	if a.Width() == 0 {
+// check returns the reason why a cannot be read, or nil.
+func (a array) check() error {
+	if a.width() == 0 {
 		return fmt.Errorf("its type is %.20q: save it as whole numbers, with x.astype('uint8')", a.kind)
 	}
 	n, err := a.count()
-	if err == nil && int64(n*a.Width()) != a.data.Size() {
-		return fmt.Errorf("an array of %v holds %d bytes instead of %d: the file is damaged, fetch it again", a.Shape, a.data.Size(), n*a.Width())
+	if err == nil && int64(n*a.width()) != a.data.Size() {
+		return fmt.Errorf("an array of %v holds %d bytes instead of %d: the file is damaged, fetch it again", a.shape, a.data.Size(), n*a.width())
 	}
 	return err
 }
 
 // len returns the number of elements of an array that passed check.
-func (a array) len() int { return int(a.data.Size()) / a.Width() }
+func (a array) len() int { return int(a.data.Size()) / a.width() }
 
-// Long returns the sides that are not 1.
-func (a array) Long() []int {
-	return slices.DeleteFunc(slices.Clone(a.Shape), func(side int) bool { return side == 1 })
+// long returns the sides that are not 1.
+func (a array) long() []int {
+	return slices.DeleteFunc(slices.Clone(a.shape), func(side int) bool { return side == 1 })
 }
 
 // ordered returns a with the last axis varying fastest. If that needs a copy, it
 // goes to b.
 func (a array) ordered(b *tree.Spool) (array, error) {
-	shape, width := a.Long(), a.Width()
+	shape, width := a.long(), a.width()
 	if !a.fortran || len(shape) < 2 || a.len() == 0 {
 		return a, nil
 	}
@@ -143,7 +143,7 @@ const arrayChunk = 1 << 13
 // chunks calls do with the elements, some at a time, until it returns an error.
 // first is the index of the first one.
 func (a array) chunks(do func(first int, values []float64) error) error {
-	element, width := a.element(), a.Width()
+	element, width := a.element(), a.width()
 	content, values := make([]byte, arrayChunk*width), make([]float64, arrayChunk)
 	for first := 0; first < a.len(); first += arrayChunk {
 		n := min(arrayChunk, a.len()-first)
@@ -207,11 +207,11 @@ func (a array) bytes(b *tree.Spool) (*io.SectionReader, error) {
 // numbers returns the labels. The array has one label for each example, or a
 // one-hot row.
 func (a array) numbers(b *tree.Spool) (labels []int, err error) {
-	shape, row := a.Long(), 1
+	shape, row := a.long(), 1
 	if len(shape) == 2 {
 		row = max(1, shape[1])
 	} else if len(shape) > 2 {
-		return nil, fmt.Errorf("labels of %v: want one for each image", a.Shape)
+		return nil, fmt.Errorf("labels of %v: want one for each image", a.shape)
 	}
 	if err := dataset.AffordExamples(a.len()/row, dataset.LabelBytes); err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"convoy/data/internal/dataset"
+	"convoy/data/internal/reader"
 )
 
 // rows are images in a file, one after the other.
@@ -19,7 +20,7 @@ type rows struct {
 	order []int32 // where each pixel is in its row; nil if they are in order
 }
 
-func (r rows) Image(i int, pixels []byte) error {
+func (r rows) image(i int, pixels []byte) error {
 	row := pixels
 	if r.order != nil {
 		row = make([]byte, r.width)
@@ -49,55 +50,55 @@ func (r rows) transposed(a, b int) rows {
 	return r
 }
 
-// Tabled is a split read from tables or arrays: pixels, and a number for each
+// tabled is a split read from tables or arrays: pixels, and a number for each
 // image's class.
-type Tabled struct {
-	Count       int // of images
+type tabled struct {
+	count       int // of images
 	numbers     []int
 	pixels      rows
-	Shape       dataset.Shape
+	shape       dataset.Shape
 	size        int  // values of an image, if its shape is unknown
 	interleaved bool // the channels of each pixel are adjacent
 }
 
-// Tables holds the splits of a set. One without examples has no numbers.
-type Tables struct {
-	Train, val, test Tabled
+// tables holds the splits of a set. One without examples has no numbers.
+type tables struct {
+	train, val, test tabled
 	notes            []string
 }
 
 // leftOut adds a note about something that is not used.
-func (t *Tables) leftOut(name, why string) { t.notes = append(t.notes, name+" left out: "+why) }
+func (t *tables) leftOut(name, why string) { t.notes = append(t.notes, name+" left out: "+why) }
 
 // set combines the splits to a set.
-func (t Tables) set() (dataset.Set, error) {
-	if err := t.CheckShape(); err != nil {
+func (t tables) set() (dataset.Set, error) {
+	if err := t.checkShape(); err != nil {
 		return dataset.Set{}, err
 	}
-	shape := t.Train.Shape
-	if len(t.test.numbers) > 0 && t.test.Shape != shape {
-		return dataset.Set{}, fmt.Errorf("training images are %v, test images %v: take both from one set", shape, t.test.Shape)
+	shape := t.train.shape
+	if len(t.test.numbers) > 0 && t.test.shape != shape {
+		return dataset.Set{}, fmt.Errorf("training images are %v, test images %v: take both from one set", shape, t.test.shape)
 	}
-	numbers := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.Train.numbers, t.test.numbers))))
+	numbers := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.train.numbers, t.test.numbers))))
 	t.checkVal(numbers)
 	classes, names, class, err := numbered(numbers, shape.Bytes())
 	if err != nil {
 		return dataset.Set{}, err
 	}
 	s := dataset.Set{Shape: shape, Classes: classes, ClassNames: names, Notes: t.notes}
-	s.Train, s.Val, s.Test = t.Train.examples(class), t.val.examples(class), t.test.examples(class)
+	s.Train, s.Val, s.Test = t.train.examples(class), t.val.examples(class), t.test.examples(class)
 	if names == nil {
 		s.ClassNames = knownClasses(s)
 	}
 	return s, nil
 }
 
-// CheckShape finds the images' shape if it is unknown.
-func (t *Tables) CheckShape() error {
-	if size := max(t.Train.size, t.Train.Shape.Bytes()); size > dataset.MaxImageBytes {
+// checkShape finds the images' shape if it is unknown.
+func (t *tables) checkShape() error {
+	if size := max(t.train.size, t.train.shape.Bytes()); size > dataset.MaxImageBytes {
 		return fmt.Errorf("its images have %d values, and an example has at most %d: make them smaller", size, dataset.MaxImageBytes)
 	}
-	if t.Train.size == 0 {
+	if t.train.size == 0 {
 		return nil
 	}
 	return t.findShape()
@@ -105,36 +106,45 @@ func (t *Tables) CheckShape() error {
 
 // checkVal leaves the validation examples out if they are not like the others, whose labels
 // are the sorted numbers.
-func (t *Tables) checkVal(numbers []int) {
-	if t.val.size != 0 && t.val.size == t.Train.size {
-		t.val.Shape, t.val.interleaved = t.Train.Shape, t.Train.interleaved
+func (t *tables) checkVal(numbers []int) {
+	if t.val.size != 0 && t.val.size == t.train.size {
+		t.val.shape, t.val.interleaved = t.train.shape, t.train.interleaved
 	}
 	unknown := slices.IndexFunc(t.val.numbers, func(n int) bool { _, found := slices.BinarySearch(numbers, n); return !found })
 	switch {
 	case len(t.val.numbers) == 0:
 		return
-	case t.val.Shape != t.Train.Shape:
-		t.leftOut("validation examples", fmt.Sprintf("their images are not %v like the others", t.Train.Shape))
+	case t.val.shape != t.train.shape:
+		t.leftOut("validation examples", fmt.Sprintf("their images are not %v like the others", t.train.shape))
 	case unknown >= 0:
 		t.leftOut("validation examples", fmt.Sprintf("only they have the label %d", t.val.numbers[unknown]))
 	default:
 		return
 	}
-	t.val = Tabled{}
+	t.val = tabled{}
 }
 
 // examples converts the numbers to classes, and the pixels to the order of a set.
-func (t Tabled) examples(class func(int) int32) dataset.Examples {
+func (t tabled) examples(class func(int) int32) dataset.Examples {
 	labels := make([]int32, len(t.numbers))
 	for i, n := range t.numbers {
 		labels[i] = class(n)
 	}
-	return dataset.Examples{Labels: labels, Image: t.Planar().Image}
+	return dataset.Examples{Labels: labels, Image: t.planar().image}
 }
 
-// Planar returns the images channel by channel.
-func (t Tabled) Planar() rows {
-	if s := t.Shape; t.interleaved && s.Channels > 1 {
+// walk passes on the images, which need no labels.
+func (t tabled) walk(path string, v reader.Visit) error {
+	all := tables{train: t}
+	if err := all.checkShape(); err != nil {
+		return err
+	}
+	return v.Rows(path, t.count, all.train.shape, all.train.planar().image)
+}
+
+// planar returns the images channel by channel.
+func (t tabled) planar() rows {
+	if s := t.shape; t.interleaved && s.Channels > 1 {
 		return t.pixels.transposed(s.Height*s.Width, s.Channels)
 	}
 	return t.pixels
@@ -142,25 +152,25 @@ func (t Tabled) Planar() rows {
 
 // findShape determines the images' shape from their number of values. They
 // must be square, in grey or RGB.
-func (t *Tables) findShape() (err error) {
-	size := t.Train.size
+func (t *tables) findShape() (err error) {
+	size := t.train.size
 	if len(t.test.numbers) > 0 && t.test.size != size {
 		return fmt.Errorf("training images have %d values, test images %d: take both from one set", size, t.test.size)
 	}
-	shape, found := SquareOf(size)
+	shape, found := squareOf(size)
 	if !found {
 		return fmt.Errorf("its images have %d values: want a square, such as 28×28 or 32×32×3", size)
 	}
-	t.Train.Shape, t.test.Shape = shape, shape
+	t.train.shape, t.test.shape = shape, shape
 	if shape.Channels == 3 {
-		t.Train.interleaved, err = t.Train.looksInterleaved()
-		t.test.interleaved = t.Train.interleaved
+		t.train.interleaved, err = t.train.looksInterleaved()
+		t.test.interleaved = t.train.interleaved
 	}
 	return err
 }
 
-// SquareOf returns the shape of the square image with this number of values.
-func SquareOf(size int) (shape dataset.Shape, found bool) {
+// squareOf returns the shape of the square image with this number of values.
+func squareOf(size int) (shape dataset.Shape, found bool) {
 	for _, channels := range []int{1, 3} {
 		if side := int(math.Sqrt(float64(size / channels))); side > 0 && side*side*channels == size {
 			return dataset.Shape{channels, side, side}, true
@@ -173,13 +183,13 @@ func SquareOf(size int) (shape dataset.Shape, found bool) {
 // numpy and Keras flatten images, or in separate planes, as in CIFAR.
 // Neighbouring pixels are similar, so it chooses the interpretation with the
 // smaller differences.
-func (t Tabled) looksInterleaved() (bool, error) {
+func (t tabled) looksInterleaved() (bool, error) {
 	const enough = 1000 // images
-	side := t.Shape.Height
+	side := t.shape.Height
 	pixels := make([]byte, 3*side*side)
 	var planes, together int
-	for i := range min(enough, t.Count) {
-		if err := t.pixels.Image(i, pixels); err != nil {
+	for i := range min(enough, t.count) {
+		if err := t.pixels.image(i, pixels); err != nil {
 			return false, err
 		}
 		planes += apart(pixels, 1) + apart(pixels, side)

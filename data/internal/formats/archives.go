@@ -3,14 +3,11 @@ package formats
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"convoy/data/internal/archive"
 	"convoy/data/internal/arrays"
 	"convoy/data/internal/dataset"
-	"convoy/data/internal/parquet"
 	"convoy/data/internal/rules"
 	"convoy/data/internal/tree"
 )
@@ -56,27 +53,17 @@ func openArchives(ctx context.Context, t *tree.Tree, path string) error {
 	}
 }
 
-// holdsSet reports whether a set may be read at a place without its archives. A few images
-// beside or above all archives, or among a repository's files, are previews.
+// holdsSet reports whether a set may be read at a place without its archives.
 func holdsSet(ctx context.Context, at tree.Place, archives []string) bool {
-	list := slices.DeleteFunc(slices.Clone(formats), func(f format) bool { return f.images })
-	if len(find(at, list, tree.MaxWrappers)) > 0 {
+	if len(find(at, formats, tree.MaxWrappers)) > 0 {
 		return true
 	}
 	top, _, err := tree.ListFolder(ctx, at, func(int) {})
 	if err != nil {
 		return true // the reader reports the error
 	}
-	previews, x := 0, &at.Tree.Excluded
-	for path := range top.ImagePaths() {
-		if dir := filepath.Dir(path); !x.Has(x.Below(at.Join(path))) {
-			elsewhere := func(file string) bool {
-				return dir != "." && !strings.HasPrefix(file, at.Join(dir)+string(filepath.Separator))
-			}
-			if previews++; previews > tree.MaxPreviews || slices.ContainsFunc(archives, elsewhere) && !rules.ProjectWords.OccurIn(dir) {
-				return true
-			}
-		}
+	if outweighsArchives(at, top, archives) {
+		return true
 	}
 	return slices.ContainsFunc(rules.TablesIn(top, rules.TableDepth), func(path string) bool { return parquetWithImages(ctx, at, path) })
 }
@@ -86,21 +73,7 @@ func namesLabels(ctx context.Context, at tree.Place) bool {
 	if !rules.MayHoldLabels(at.Named) || !at.Tree.IsFile(at.Join(at.Named)) { // a pipe can be read only once
 		return false
 	}
-	square, numbers := arrays.HoldsImages(at, at.Named)
-	return !(square && numbers) && !parquetWithImages(ctx, at, at.Named)
-}
-
-// parquetWithImages reports whether a file is Parquet and holds images, not only their labels.
-func parquetWithImages(ctx context.Context, at tree.Place, name string) bool {
-	if !tree.IsParquet(name) {
-		return false
-	}
-	content, err := at.Tree.Content(at.Tree.FirstPiece(at.Join(name)))
-	if err != nil {
-		return false // the reader reports it
-	}
-	_, images, err := parquet.Read(ctx, content)
-	return err == nil && len(images) > 0
+	return !arrays.HoldsPixels(at, at.Named) && !parquetWithImages(ctx, at, at.Named)
 }
 
 // unopened returns a note if archives lie beside the images that were read, and no folder has

@@ -1,8 +1,8 @@
-// Package formats reads data sets in their common file formats. It finds the
-// format, checks the files and returns labelled images. It knows nothing of
-// shards or manifests.
+// Package formats has the table of file formats. Read detects a set's format and returns its labelled
+// images, for training. Walk finds images without their labels, for prediction. Neither knows shards or
+// manifests.
 //
-// To add a format, write a file with a format value, and list that in formats.
+// To add a format, write a file with a reader.Format, and list that in formats.
 package formats
 
 import (
@@ -17,7 +17,7 @@ import (
 	"convoy/data/internal/bucket"
 	"convoy/data/internal/codepage"
 	"convoy/data/internal/dataset"
-	"convoy/data/internal/rules"
+	"convoy/data/internal/reader"
 	"convoy/data/internal/tree"
 	"convoy/internal/jobs/reading"
 	"convoy/internal/system/objects"
@@ -25,24 +25,18 @@ import (
 	"convoy/job"
 )
 
-// A format is one of the forms in which a set's files are distributed.
-type format struct {
-	name   string
-	files  string // describes its files, for the error if no format matches
-	labels string // says where its labels are, unless it has image files
-	// detect reports whether the files at a place have this format.
-	detect func(at tree.Place) bool
-	read   func(ctx context.Context, at tree.Place, o tree.Request) (dataset.Set, error)
-	// loose means that folders of images may also contain such files, with
-	// features or measurements of the images.
-	loose bool
-	// images means that its examples are image files, which can be converted or left out.
-	images bool
-}
-
-// formats lists the formats in the order in which they are tried. A folder of
+// formats lists the formats in the order in which Read and Walk try them. A folder of
 // images can hold any file, so it comes last.
-var formats = []format{idxFormat, cifar10Format, cifar100Format, numpyFormat, csvFormat, parquetFormat, tableFormat, folderFormat}
+var formats = []reader.Format{
+	arrays.IDXFormat,
+	arrays.CIFAR10Format,
+	arrays.CIFAR100Format,
+	arrays.NumpyFormat,
+	arrays.CSVFormat,
+	parquetFormat,
+	tableFormat,
+	folderFormat,
+}
 
 // Auto detects the format.
 const Auto = "auto"
@@ -51,7 +45,7 @@ const Auto = "auto"
 func Names() []string {
 	names := []string{Auto}
 	for _, f := range formats {
-		names = append(names, f.name)
+		names = append(names, f.Name)
 	}
 	return names
 }
@@ -102,15 +96,15 @@ func readAsGiven(ctx context.Context, files *tree.Tree, name, dir string, o data
 	}
 	b := tree.NewSpool(ctx, o)
 	closeAll := func() error { return errors.Join(b.Close(), files.Close()) }
-	s, err := f.read(ctx, at, tree.Request{Options: o, Name: name, Spool: b})
+	s, err := f.Read(ctx, at, tree.Request{Options: o, Name: name, Spool: b})
 	if err = cmp.Or(files.System.Err(), b.Failed, err); err != nil {
 		return dataset.Set{}, errors.Join(dataset.Escape(files.Explain(err)), closeAll())
 	}
 	s.Notes = slices.Concat(files.System.Notes(), files.Notes, s.Notes, files.Excluded.Notes())
-	if f.images {
+	if f.Images {
 		s.Notes = append(s.Notes, unopened(at)...)
 	} else {
-		s.LabelsFrom, s.Reading = f.labels, o.Given()
+		s.LabelsFrom, s.Reading = f.Labels, o.Given()
 	}
 	for _, texts := range [][]string{s.Notes, s.Skipped} {
 		for i := range texts {
@@ -120,13 +114,6 @@ func readAsGiven(ctx context.Context, files *tree.Tree, name, dir string, o data
 	s.Close = closeAll
 	return s, nil
 }
-
-var (
-	cifar10Format  = format{name: arrays.CIFAR10, files: "CIFAR-10's (data_batch_1.bin, or the Python version)", labels: "CIFAR-10's records", detect: arrays.IsCIFAR10, read: arrays.ReadCIFAR10}
-	cifar100Format = format{name: arrays.CIFAR100, files: "CIFAR-100's (train.bin, or the Python version)", labels: "CIFAR-100's records", detect: arrays.IsCIFAR100, read: arrays.ReadCIFAR100}
-)
-
-var csvFormat = format{name: arrays.CSV, files: "a table with a row of pixels for each image", labels: "the column beside the pixels", detect: arrays.IsCSV, read: arrays.ReadCSV, loose: true}
 
 // A tree shows names and tables in UTF-8 if --encoding says what they are in. So the readers see the
 // same set as after a conversion.
@@ -159,47 +146,36 @@ func readDecoded(ctx context.Context, name, dir string, o dataset.Options) (data
 }
 
 // suit returns an error if an option does not apply to the files at a place.
-func suit(o dataset.Options, f format, at tree.Place, dir string) error {
+func suit(o dataset.Options, f reader.Format, at tree.Place, dir string) error {
 	forImages, byPaths := o.Given(), o.Table.Path == job.TableNone || o.Layout.LabelPattern != ""
 	forImages.Exclude, forImages.Table = "", job.Table{}
 	var why string
 	switch {
-	case (o.Height != 0 || o.SkipBroken || o.RGB) && !f.images:
+	case (o.Height != 0 || o.SkipBroken || o.RGB) && !f.Images:
 		why = "resizing, RGB and leaving out broken files are for folders of images"
-	case o.TestSplit != "" && !f.images:
+	case o.TestSplit != "" && !f.Images:
 		why = "a test split is chosen among folders of images"
-	case (o.AsksForTable() || o.AsksForGroups()) && !f.images:
+	case (o.AsksForTable() || o.AsksForGroups()) && !f.Images:
 		why = "--labels and the flags for its columns are for image files and Parquet"
-	case forImages != reading.Reading{} && !f.images:
+	case forImages != reading.Reading{} && !f.Images:
 		why = forImages.Arguments()[0] + " is for image files and Parquet: leave it out"
 	case o.AsksForTable() && o.Format == dataset.Folder:
 		why = "--labels and the flags for its columns are for the format " + dataset.Table
 	case o.Table.Path == job.TableNone && o.NamesColumns() && !o.NamesSources():
 		why = "--labels none reads no table: leave out the flags for its columns"
-	case byPaths && f.images && (at.Named != "" || o.Format == dataset.Table || o.Format == dataset.Parquet):
+	case byPaths && f.Images && (at.Named != "" || o.Format == dataset.Table || o.Format == dataset.Parquet):
 		why = "its labels are in a table: leave out --labels none and --label-pattern"
 	case o.Layout.LabelPattern != "" && o.AsksForTable() && (o.Table.Path != "" || !o.NamesSources()):
 		why = "--label-pattern reads no table: leave out --labels and the flags for its columns"
 	case o.Layout.TestFrom != "" && o.TestSplit != "":
 		why = "--test-from and --test-split both choose the test examples: leave out one"
-	case o.Coarse && f.name != arrays.CIFAR100:
+	case o.Coarse && !f.Coarse:
 		why = "coarse classes are CIFAR-100's"
 	default:
 		return nil
 	}
-	return fmt.Errorf("%s holds a set of format %s: %s", dir, f.name, why)
+	return fmt.Errorf("%s holds a set of format %s: %s", dir, f.Name, why)
 }
-
-var folderFormat = format{name: dataset.Folder, files: "folders of classes with images", detect: isImages, read: rules.Read, images: true}
-
-var idxFormat = format{name: arrays.IDX, files: "MNIST's or EMNIST's IDX files", labels: "the IDX label files", detect: arrays.IsIDX, read: arrays.ReadIDX}
-
-var numpyFormat = format{name: arrays.Numpy, files: "an .npz file", labels: "the label arrays", detect: arrays.IsNumpy, read: arrays.ReadNumpy, loose: true}
-
-var (
-	tableFormat   = format{name: dataset.Table, files: "images with a table of their labels", detect: hasTable, read: rules.Read, images: true}
-	parquetFormat = format{name: dataset.Parquet, files: "Parquet files", detect: hasParquet, read: rules.Read, images: true}
-)
 
 // showAddresses gives back the addresses that Read has turned into paths.
 func showAddresses(s *dataset.Set) {

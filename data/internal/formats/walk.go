@@ -73,7 +73,11 @@ func (w *walker) give(m WalkedImage, err error) error {
 	return w.ctx.Err()
 }
 
-func (w *walker) fail(path string, err error) {
+// Note tells the user about something that is not used.
+func (w *walker) Note(text string) { w.Walk.Note(text) }
+
+// Fail yields the reason why a path cannot be read.
+func (w *walker) Fail(path string, err error) {
 	_ = w.give(WalkedImage{Name: path}, err) // the loops watch the context
 }
 
@@ -84,10 +88,10 @@ func (w *walker) root(path string) {
 	info, err := os.Stat(path)
 	switch {
 	case err != nil && objects.IsAddress(path):
-		w.fail(path, errors.New("images to predict are not read from S3: copy them to a folder"))
+		w.Fail(path, errors.New("images to predict are not read from S3: copy them to a folder"))
 	case err == nil && info.IsDir():
 		if w.search(path); w.count == before {
-			w.fail(path, fmt.Errorf("folder %s has no images: name an image file", path))
+			w.Fail(path, fmt.Errorf("folder %s has no images: name an image file", path))
 		}
 	case err != nil || !info.Mode().IsRegular() || w.isImage(path):
 		w.file(path)
@@ -96,7 +100,7 @@ func (w *walker) root(path string) {
 		if !is {
 			w.file(path) // reading it says what is wrong
 		} else if w.open(c); w.count == before {
-			w.fail(path, fmt.Errorf("%s has no images: %s", path, c.want))
+			w.Fail(path, fmt.Errorf("%s has no images: %s", path, c.Want))
 		}
 	}
 }
@@ -119,7 +123,7 @@ func (w *walker) search(path string) {
 		}
 		if c, is := w.containerAt(other); is && w.files.IsArchive(other) {
 			archives = append(archives, c)
-		} else if is && !(p.images && tree.IsParquet(other) && !w.parquetHasImages(other)) {
+		} else if is && !(p.images && w.hasOnlyLabels(c)) {
 			rows = append(rows, c)
 		}
 	}
@@ -154,7 +158,7 @@ func (w *walker) folder(path string, info fs.FileInfo, around []fs.FileInfo, p *
 		err = cause.Err
 	}
 	if err != nil {
-		w.fail(path, fmt.Errorf("folder %s: %w", path, err))
+		w.Fail(path, fmt.Errorf("folder %s: %w", path, err))
 	}
 }
 
@@ -231,7 +235,7 @@ func (w *walker) file(path string) {
 		_, err := io.ReadFull(file, m.Content)
 		return err
 	}); err != nil {
-		w.fail(path, fmt.Errorf("image %s: %w", path, err))
+		w.Fail(path, fmt.Errorf("image %s: %w", path, err))
 		return
 	}
 	_ = w.give(m, nil) // the loops watch the context

@@ -1,0 +1,88 @@
+package formats
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"convoy/data/imagefile"
+	"convoy/data/internal/arrays"
+	"convoy/data/internal/rules"
+	"convoy/data/internal/tree"
+)
+
+// Images beside arrays or archives are either the set, or only the figures of its repository. Their
+// number and their folders decide: classes spread over folders, and figures are few or lie together.
+const (
+	// minSpread is the least number of images that class folders have outside the fullest one.
+	minSpread = 3
+	// maxFigures is the number of figures in one folder. More are a set even without a table.
+	maxFigures = 64
+)
+
+// tally counts images, folder by folder.
+type tally struct{ all, fullest int }
+
+func (t *tally) add(images int) { t.all, t.fullest = t.all+images, max(t.fullest, images) }
+
+// spreads reports whether the folders may be classes.
+func (t tally) spreads() bool { return t.all-t.fullest >= minSpread }
+
+// outweighsArchives reports whether the images in top, which lists a place, are a set without the
+// archives. A few images beside or above all archives are previews, wherever they lie.
+func outweighsArchives(at tree.Place, top *tree.Folder, archives []string) bool {
+	var apart tally
+	all, excluded := 0, &at.Tree.Excluded
+	for f := range top.Walk {
+		dir := at.Join(f.Path)
+		n := count(f.Images, func(name string) bool { return !excluded.Has(excluded.Below(filepath.Join(dir, name))) })
+		outside := func(file string) bool { return !strings.HasPrefix(file, dir+string(filepath.Separator)) }
+		if f != top && slices.ContainsFunc(archives, outside) {
+			apart.add(n)
+		}
+		if all += n; all > tree.MaxPreviews {
+			return true
+		}
+	}
+	return apart.spreads()
+}
+
+// outweighsArrays reports whether the images at a place are a set, so that arrays beside them are
+// their features. It lists only as many folders as it needs.
+func outweighsArrays(at tree.Place) bool {
+	if countImages(at) > tree.MaxPreviews && hasLabels(at) && !arrays.CSVFormat.Detect(at) {
+		return true
+	}
+	var images tally
+	labelled := hasLabels(at)
+	var search func(at tree.Place, depth int) bool
+	search = func(at tree.Place, depth int) bool {
+		return depth > 0 && slices.ContainsFunc(at.Folders, func(name string) bool {
+			inner, err := at.Inner(name)
+			if err != nil {
+				return false // the reader of folders reports it
+			}
+			images.add(countImages(inner))
+			labelled = labelled || hasLabels(inner)
+			withTable := labelled && images.all > tree.MaxPreviews
+			return withTable || images.spreads() || images.fullest > maxFigures || search(inner, depth-1)
+		})
+	}
+	return search(at, tree.MaxWrappers)
+}
+
+func countImages(at tree.Place) int { return count(at.Files, imagefile.HasEnding) }
+
+// hasLabels reports whether a file at a place may be a table of labels.
+func hasLabels(at tree.Place) bool {
+	return slices.ContainsFunc(at.Files, func(name string) bool { return rules.MayHoldLabels(name) && !arrays.HoldsPixels(at, name) })
+}
+
+func count(names []string, is func(name string) bool) (n int) {
+	for _, name := range names {
+		if is(name) {
+			n++
+		}
+	}
+	return n
+}
