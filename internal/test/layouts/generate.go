@@ -25,6 +25,7 @@ type Layout struct {
 	splits   map[string]string // the name of each split in paths and cells; nil if the set has none
 	files    map[string][]byte // by path
 	others   int               // images that are not examples
+	tiny     bool              // one class has at most three training examples
 	zipped   bool
 
 	tame       bool     // no difficulty may be added
@@ -105,8 +106,11 @@ func Generate(seed int, words Words) *Layout {
 	if words == Nonsense {
 		l.cipher = cipherOf(seed, l.language)
 	}
+	// One name that differs from all others cannot be told from an accident.
+	inNames := l.suffers(8, "labels in names")
+	l.tiny = !inNames && l.shows(10, "a tiny class")
 	switch {
-	case l.suffers(8, "labels in names"):
+	case inNames:
 		l.inNames()
 	case l.suffers(10, "a label file for each image"):
 		l.inLabelFiles()
@@ -183,7 +187,7 @@ func (l *Layout) classSizes() []int {
 	sizes := lists.Map(l.classes, func(string) int { return 2 + 24/len(l.classes) + l.random.IntN(4) })
 	some := l.random.Perm(len(sizes))
 	switch {
-	case l.shows(10, "a tiny class"):
+	case l.tiny:
 		sizes[some[0]], sizes[some[1]] = 30, pick(l, 1, 2, 3)
 	case l.has(8, "classes of very different sizes"):
 		sizes[some[0]], sizes[some[1]] = 30, pick(l, 6, 10)
@@ -224,7 +228,8 @@ func (l *Layout) sayTruth() {
 func (l *Layout) addCompanions() {
 	var companion func(dir, stem string) string
 	mask := l.language.mask
-	switch affix := pick(l, "%s_mask", "%s_segmentation", "%s-depth", "%s.thumb", "%s_gt", "mask_%s", "%s_overlay", "%s_"+mask, mask+"-%s"); {
+	affixes := []string{"%s_mask", "%s_segmentation", "%s-depth", "%s.thumb", "%s_gt", "mask_%s", "%s_overlay", "%s_" + mask, mask + "-%s"}
+	switch affix := pick(l, slices.DeleteFunc(affixes, l.namesHave)...); {
 	case l.suffers(8, "companion images"):
 		companion = func(dir, stem string) string { return dir + fmt.Sprintf(affix, stem) + ".png" }
 	case l.suffers(14, "folders of companions"):
@@ -241,12 +246,17 @@ func (l *Layout) addCompanions() {
 	default:
 		return
 	}
-	some := l.has(3, "one class has no companions")
+	some := !l.tiny && l.has(3, "one class has no companions") // a single pair may be an accident
 	for _, e := range l.examples {
 		if !some || !slices.Contains(e.labels, l.classes[0]) {
 			l.addOther(companion(path.Split(strings.TrimSuffix(e.path, ".png"))))
 		}
 	}
+}
+
+// namesHave reports whether an example's name has an affix, which then cannot mark companions.
+func (l *Layout) namesHave(affix string) bool {
+	return slices.ContainsFunc(l.examples, func(e example) bool { return must(path.Match(fmt.Sprintf(affix, "*")+".png", path.Base(e.path))) })
 }
 
 func (l *Layout) addStrays() {

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"testing"
 
 	"convoy/internal/jobs/reading"
 )
@@ -81,6 +82,12 @@ func flagsOf(offer string) (r reading.Reading, err error) {
 		err = fmt.Errorf("the shell gives the extra arguments %q", flags.Args())
 	}
 	return r, err
+}
+
+func needShell(t *testing.T) {
+	if _, err := exec.LookPath("sh"); err != nil {
+		t.Skip("offers are run through sh")
+	}
 }
 
 var shellResults sync.Map // by text

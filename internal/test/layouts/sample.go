@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -38,9 +37,7 @@ func SampleFlags(count int) *Sample {
 // Each writes each layout, and calls try with its place on several goroutines. Then it logs what
 // try has counted, and fails the test if try has found faults.
 func (s Sample) Each(t *testing.T, try func(l *Layout, root string, report *Report)) {
-	if _, err := exec.LookPath("sh"); err != nil {
-		t.Skip("offers are run through sh")
-	}
+	needShell(t)
 	var group errgroup.Group
 	group.SetLimit(runtime.GOMAXPROCS(0))
 	top, report := s.Keep, new(Report)

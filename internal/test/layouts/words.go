@@ -89,7 +89,7 @@ var documented = strings.Fields(`train training test testing val valid validatio
 func isDocumented(word string) bool { return slices.Contains(documented, strings.ToLower(word)) }
 
 // token matches a word, or in its group a piece of syntax such as a file's ending.
-var token = regexp.MustCompile(`(\.(?:png|csv|jsonl|json|txt|cls|xmp|xlsx|md|py|DS_Store)\b|https:)|image_id|\pL+`)
+var token = regexp.MustCompile(`(\.(?:png|csv|jsonl|json|txt|cls|xmp|xlsx|tar|md|py|DS_Store)\b|https:)|image_id|\pL+`)
 
 // say spells a text in the layout's words. Nonsense keeps the length, the case and the script of each
 // word, and equal words stay equal.
