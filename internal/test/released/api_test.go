@@ -26,6 +26,7 @@ var exported = [][]string{
 	1: {"api", "client", "job", "models", "nn", "optim", "data", "kernels", "checkpoint"},
 	2: {"weights", "keys", "digest", "gradient"},
 	3: {"infer", "infer/inferhttp", "train"},
+	4: {},
 }
 
 // TestGoAPI lets apidiff look for changes that break a program that imports Convoy.

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -19,12 +20,18 @@ import (
 
 // A release is a commit that this checkout is compared with.
 type release struct {
-	commit           string
-	format           int    // the version of what it stores
-	source, programs string // folders
+	commit                  string
+	format                  int          // the version of what it stores
+	cache, source, programs string       // folders; the first holds the others
+	built                   func() error // compiles the coordinator and the worker, once
 }
 
-var releases = []*release{{commit: "ab39832", format: 1}, {commit: "1e7accf", format: 2}, {commit: "6ad6f9c3", format: 3}}
+var releases = []*release{
+	{commit: "ab39832", format: 1},
+	{commit: "1e7accf", format: 2},
+	{commit: "6ad6f9c3", format: 3},
+	{commit: "89bc9c8b", format: 4},
+}
 
 // each runs a test for every release.
 func each(t *testing.T, test func(*testing.T, *release)) { since(t, 1, test) }
@@ -34,7 +41,10 @@ func since(t *testing.T, format int, test func(*testing.T, *release)) {
 	t.Parallel()
 	for _, r := range releases {
 		if r.format >= format {
-			t.Run(r.commit, func(t *testing.T) { test(t, r) })
+			t.Run(r.commit, func(t *testing.T) {
+				must(t, r.built())
+				test(t, r)
+			})
 		}
 	}
 }
@@ -55,27 +65,35 @@ func run(m *testing.M) (code int, err error) {
 	}
 	defer func() { err = errors.Join(err, binaries.Clean()) }()
 	for _, r := range releases {
-		if err := r.build(filepath.Join(cache, "convoy-checks", "released", r.commit)); err != nil {
+		if err := r.unpack(filepath.Join(cache, "convoy-checks", "released", r.commit)); err != nil {
 			return 1, err
 		}
 	}
 	return m.Run(), nil
 }
 
-// build unpacks the release into a folder and compiles it. The folder stays, so that the next
-// run finds the programs up to date.
-func (r *release) build(dir string) error {
-	r.source, r.programs = filepath.Join(dir, "source"), filepath.Join(dir, "bin")
+// unpack puts the release's source into a folder. The folder stays, so that the next run finds the
+// programs up to date.
+func (r *release) unpack(dir string) error {
+	r.cache, r.source, r.programs = dir, filepath.Join(dir, "source"), filepath.Join(dir, "bin")
+	r.built = sync.OnceValue(func() error { return r.compile("./cmd/coordinator", "./cmd/worker") })
 	const script = `
 		if [ ! -d "$2" ]; then
 			git cat-file -e "$1^{commit}" 2>/dev/null || git fetch --quiet --unshallow
 			mkdir -p "$2.part"
 			git -C "$(git rev-parse --show-toplevel)" archive "$1" | tar -x -C "$2.part"
 			mv "$2.part" "$2"
-		fi
-		go -C "$2" build -buildvcs=false -ldflags "-s -w" -o "$3/" ./cmd/coordinator ./cmd/worker`
-	if out, err := exec.Command("bash", "-eo", "pipefail", "-c", script, "build", r.commit, r.source, r.programs).CombinedOutput(); err != nil {
+		fi`
+	if out, err := exec.Command("bash", "-eo", "pipefail", "-c", script, "unpack", r.commit, r.source).CombinedOutput(); err != nil {
 		return fmt.Errorf("commit %s is needed, in a clone with its history: %w\n%s", r.commit, err, out)
+	}
+	return nil
+}
+
+func (r *release) compile(programs ...string) error {
+	args := []string{"-C", r.source, "build", "-buildvcs=false", "-ldflags", "-s -w", "-o", r.programs + "/"}
+	if out, err := exec.Command("go", append(args, programs...)...).CombinedOutput(); err != nil {
+		return fmt.Errorf("build commit %s: %w\n%s", r.commit, err, out)
 	}
 	return nil
 }

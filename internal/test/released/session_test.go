@@ -221,7 +221,7 @@ func observe(t *testing.T, bin string, format int) map[string]bool {
 		s.flags = []string{"--http", s.page}
 	}
 	s.start(t, bin)
-	for _, part := range []func(){s.format1, s.format2, s.format3}[:format] {
+	for _, part := range []func(){s.format1, s.format2, s.format3, s.format4}[:format] {
 		part()
 		scrape(t, s.metrics, s.seen)
 		scrape(t, s.workerMetrics, s.seen)
@@ -335,11 +335,25 @@ func (s *session) format3() {
 	scrape(s.t, addr, s.seen)
 }
 
+func (s *session) format4() {
+	s.use(
+		"model calibrate run -o json",
+		"model predict run/calibrated.safetensors seven.png -o json",
+		"model eval run/calibrated.safetensors -o json",
+		"data check photos --label-pattern ^(...)/ --exclude 1.png --group-pattern /([0-9]) -o json",
+		"data import photos --resize 32 --out imported -o json",
+		// These fail.
+		"data import photos --labels absent.csv --out absent",
+		"model calibrate absent",
+	)
+}
+
 func TestJSONExitCodesAndMetrics(t *testing.T) {
 	t.Parallel()
 	now := observe(t, binaries.Build(t), releases[len(releases)-1].format)
 	for _, old := range releases {
 		t.Run(old.commit, func(t *testing.T) {
+			must(t, old.built())
 			before := observe(t, old.programs, old.format)
 			if len(before) < 200 {
 				t.Errorf("only %d fields, metrics and exit codes were seen", len(before))

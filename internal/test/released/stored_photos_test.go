@@ -42,7 +42,8 @@ func crash(t *testing.T, old *release, dir string, args ...string) {
 }
 
 // TestStoredPhotoRuns opens what releases store since format 3: sets of compressed photos, and
-// runs with fine-tuning stages, multi-label data or local SGD.
+// runs with fine-tuning stages, multi-label data or local SGD. Format 4 adds runs with a recorded
+// reading or integer products, and calibrated models.
 func TestStoredPhotoRuns(t *testing.T) { since(t, 3, testStoredPhotoRuns) }
 
 func testStoredPhotoRuns(t *testing.T, old *release) {
@@ -51,15 +52,29 @@ func testStoredPhotoRuns(t *testing.T, old *release) {
 		t.Helper()
 		return succeed(t, bin, "coordinator", dir, strings.Fields(line)...)
 	}
+	samePredictions := func(model string) {
+		predict := "model predict " + model + " photos -o csv"
+		if got, want := command(now, predict), command(old.programs, predict); got != want {
+			t.Errorf("%s gives\n%s\nand the release\n%s", predict, got, want)
+		}
+	}
 	photos(t, dir)
 	command(old.programs, "data import photos --resize 32 --keep-aspect --out set")
 	command(now, "data verify set")
-	for _, run := range []struct{ name, flags string }{
-		{"imported", "--model resnet20 --data photos --data-dir set"},
-		{"tuned", "--model resnet20 --data photos --weights imported"},
-		{"multi-label", "--data photos --labels tags.csv"},
-		{"local", "--data photos --local-steps 2"},
+	for _, run := range []struct {
+		format      int
+		name, flags string
+	}{
+		{3, "imported", "--model resnet20 --data photos --data-dir set"},
+		{3, "tuned", "--model resnet20 --data photos --weights imported"},
+		{3, "multi-label", "--data photos --labels tags.csv"},
+		{3, "local", "--data photos --local-steps 2"},
+		{4, "reading", "--data photos --label-pattern ^(.) --exclude 1.png --group-pattern ([0-9])[.]png"},
+		{4, "integer", "--model resnet20 --data photos --set precision=int16"},
 	} {
+		if run.format > old.format {
+			continue
+		}
 		train := "train --no-progress -o json "
 		flags := run.flags + " --resize 32 --fit crop --batch 8 --micro-batches 2 --epochs 4 --out " + run.name
 		want := parse(t, command(old.programs, train+flags))
@@ -70,9 +85,10 @@ func testStoredPhotoRuns(t *testing.T, old *release) {
 			}
 		}
 		command(now, "job verify "+run.name)
-		predict := "model predict " + run.name + "/model.safetensors photos -o csv"
-		if got, want := command(now, predict), command(old.programs, predict); got != want {
-			t.Errorf("%s gives\n%s\nand the release\n%s", predict, got, want)
-		}
+		samePredictions(run.name + "/model.safetensors")
+	}
+	if old.format >= 4 {
+		command(old.programs, "model calibrate imported --data photos")
+		samePredictions("imported/calibrated.safetensors")
 	}
 }

@@ -128,6 +128,7 @@ batch: 320
 func TestRunsOfBothForms(t *testing.T) {
 	t.Parallel()
 	old, now, dir := releases[0], binaries.Build(t), t.TempDir()
+	must(t, old.built())
 	write(t, dir, "job.yaml", largeBatch+"epochs: 1\ncheckpoint: {every: 20}\n")
 	train := func(flags ...string) result {
 		return parse(t, succeed(t, now, "coordinator", dir, append([]string{"train", "--no-progress", "-o", "json"}, flags...)...))

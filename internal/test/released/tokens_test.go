@@ -13,30 +13,40 @@ import (
 	"convoy/internal/test/testports"
 )
 
-// TestTokensAfterAnUpgrade upgrades the last release's cluster, whose authority is offline, while a
-// job runs. Then a worker and a coordinator join it with tokens.
-func TestTokensAfterAnUpgrade(t *testing.T) {
-	each(t, func(t *testing.T, old *release) {
-		if old.format == 3 {
-			testTokensAfterAnUpgrade(t, old)
-		}
-	})
-}
+// TestTokensAfterAnUpgrade upgrades a release's cluster, whose authority is offline, while a job
+// runs. Then a worker and a coordinator join it with tokens. Since format 4, the release has enabled
+// them and created the worker's.
+func TestTokensAfterAnUpgrade(t *testing.T) { since(t, 3, testTokensAfterAnUpgrade) }
 
 func testTokensAfterAnUpgrade(t *testing.T, old *release) {
 	now, r := binaries.Build(t), startRolling(t, old, true)
 	job := r.command(old.programs, "job", "submit", "job.yaml", "--set", "epochs=1000")
+	enable := func(bin string) said {
+		return ask(t, bin, "coordinator", r.dir, "token", "enable", "keys", "--addr", r.addr["a"])
+	}
+	// invite enables tokens, and returns the command of a new worker.
+	invite := func(bin string) []string {
+		r.await("version 4 of the log", func() bool { return enable(bin).code == 0 })
+		return strings.Fields(r.command(bin, "token", "create", "--advertise", r.addr["b"]))
+	}
+	var join []string
+	if old.format >= 4 {
+		join = invite(old.programs)
+	}
 	for _, id := range []string{"a", "b"} {
 		r.upgrade(id)
 		r.goesOn(job, "after the upgrade of "+id)
 	}
 	r.lead("a")
-	enable := []string{"token", "enable", "keys", "--addr", r.addr["a"]}
-	if s := ask(t, now, "coordinator", r.dir, enable...); s.code == 0 || !strings.Contains(s.stderr, "earlier release") {
-		t.Fatalf("tokens while c would ignore them: %+v", s)
+	if join == nil {
+		if s := enable(now); s.code == 0 || !strings.Contains(s.stderr, "earlier release") {
+			t.Fatalf("tokens while c would ignore them: %+v", s)
+		}
 	}
 	r.upgrade("c")
-	r.await("version 4 of the log", func() bool { return ask(t, now, "coordinator", r.dir, enable...).code == 0 })
+	if join == nil {
+		join = invite(now)
+	}
 	r.goesOn(job, "after the upgrade")
 
 	dir := &cluster{dir: r.dir}
@@ -53,9 +63,8 @@ func testTokensAfterAnUpgrade(t *testing.T, old *release) {
 	r.await("a step by the worker of d", func() bool { return r.job(job).WorkersUsed["d-worker"] > 0 })
 	r.command(now, "job", "cancel", job)
 
-	line = strings.Fields(r.command(now, "token", "create", "--advertise", r.addr["b"]))
 	dir.environment = []string{"CONVOY_CONFIG=config"}
-	dir.process(t, now, line[0], append(line[1:], "--threads", "1", "--cache", "joined")...)
+	dir.process(t, now, join[0], append(join[1:], "--threads", "1", "--cache", "joined")...)
 	short := []string{"job.yaml", "--set", "batch=2000", "--set", "workers.min=2"}
 	want := parse(t, succeed(t, old.programs, "coordinator", r.dir, append([]string{"train", "--workers", "2", "--out", "alone", "--no-progress", "-o", "json", "--job"}, short...)...))
 	next := r.command(now, append([]string{"job", "submit"}, short...)...)
