@@ -85,7 +85,9 @@ type SubmitRequest struct {
 	Owner     string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`                          // the user's name, for fair shares of the workers
 	Copies    *Copies                `protobuf:"bytes,5,opt,name=copies,proto3" json:"copies,omitempty"`                        // in the data set
 	// Width divided by height, of at most 64 training photos; empty if all images have one size.
-	AspectRatios  []float32 `protobuf:"fixed32,10,rep,packed,name=aspect_ratios,json=aspectRatios,proto3" json:"aspect_ratios,omitempty"`
+	AspectRatios []float32 `protobuf:"fixed32,10,rep,packed,name=aspect_ratios,json=aspectRatios,proto3" json:"aspect_ratios,omitempty"`
+	// Lines for people that say where the files of the data set may mean something else; at most 8 KiB in all.
+	DataWarnings  []string `protobuf:"bytes,11,rep,name=data_warnings,json=dataWarnings,proto3" json:"data_warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -158,6 +160,13 @@ func (x *SubmitRequest) GetCopies() *Copies {
 func (x *SubmitRequest) GetAspectRatios() []float32 {
 	if x != nil {
 		return x.AspectRatios
+	}
+	return nil
+}
+
+func (x *SubmitRequest) GetDataWarnings() []string {
+	if x != nil {
+		return x.DataWarnings
 	}
 	return nil
 }
@@ -1424,6 +1433,7 @@ type JobStatus struct {
 	SecondsLeft       float64           `protobuf:"fixed64,151,opt,name=seconds_left,json=secondsLeft,proto3" json:"seconds_left,omitempty"`           // estimated time to the last epoch's end; 0 if unknown, or if the job takes no steps
 	AspectRatios      []float32         `protobuf:"fixed32,152,rep,packed,name=aspect_ratios,json=aspectRatios,proto3" json:"aspect_ratios,omitempty"` // as in SubmitRequest
 	Extraction        *Extraction       `protobuf:"bytes,153,opt,name=extraction,proto3" json:"extraction,omitempty"`                                  // while its next step waits for the features of frozen layers
+	DataWarnings      []string          `protobuf:"bytes,154,rep,name=data_warnings,json=dataWarnings,proto3" json:"data_warnings,omitempty"`          // as in SubmitRequest
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1832,6 +1842,13 @@ func (x *JobStatus) GetAspectRatios() []float32 {
 func (x *JobStatus) GetExtraction() *Extraction {
 	if x != nil {
 		return x.Extraction
+	}
+	return nil
+}
+
+func (x *JobStatus) GetDataWarnings() []string {
+	if x != nil {
+		return x.DataWarnings
 	}
 	return nil
 }
@@ -2996,7 +3013,7 @@ var File_jobs_proto protoreflect.FileDescriptor
 const file_jobs_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\rworkers.proto\x1a\fscores.proto\x1a\vsweep.proto\"\xcb\x01\n" +
+	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\rworkers.proto\x1a\fscores.proto\x1a\vsweep.proto\"\xf0\x01\n" +
 	"\rSubmitRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x19\n" +
@@ -3005,7 +3022,8 @@ const file_jobs_proto_rawDesc = "" +
 	"\x05owner\x18\x04 \x01(\tR\x05owner\x12)\n" +
 	"\x06copies\x18\x05 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\x12#\n" +
 	"\raspect_ratios\x18\n" +
-	" \x03(\x02R\faspectRatios\"8\n" +
+	" \x03(\x02R\faspectRatios\x12#\n" +
+	"\rdata_warnings\x18\v \x03(\tR\fdataWarnings\"8\n" +
 	"\x0eSubmitResponse\x12&\n" +
 	"\x03job\x18\x01 \x01(\v2\x14.convoy.v1.JobStatusR\x03job\"\x83\x01\n" +
 	"\vListRequest\x12\x14\n" +
@@ -3098,7 +3116,7 @@ const file_jobs_proto_rawDesc = "" +
 	" \x01(\x01R\vwaitSeconds\x12(\n" +
 	"\x06ranges\x18\v \x03(\v2\x10.convoy.v1.BlockR\x06ranges\x12\x18\n" +
 	"\areserve\x18\f \x01(\bR\areserve\x12,\n" +
-	"\aloading\x18\r \x01(\v2\x12.convoy.v1.LoadingR\aloading\"\xee\x0f\n" +
+	"\aloading\x18\r \x01(\v2\x12.convoy.v1.LoadingR\aloading\"\x94\x10\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -3163,7 +3181,8 @@ const file_jobs_proto_rawDesc = "" +
 	"\raspect_ratios\x18\x98\x01 \x03(\x02R\faspectRatios\x126\n" +
 	"\n" +
 	"extraction\x18\x99\x01 \x01(\v2\x15.convoy.v1.ExtractionR\n" +
-	"extraction\x1a>\n" +
+	"extraction\x12$\n" +
+	"\rdata_warnings\x18\x9a\x01 \x03(\tR\fdataWarnings\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a=\n" +

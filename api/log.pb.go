@@ -763,6 +763,7 @@ type JobSubmit struct {
 	Copies          *Copies                `protobuf:"bytes,130,opt,name=copies,proto3" json:"copies,omitempty"`                                          // as the client has counted them
 	Card            *CardFacts             `protobuf:"bytes,140,opt,name=card,proto3" json:"card,omitempty"`                                              // unset if an earlier release accepted the job
 	AspectRatios    []float32              `protobuf:"fixed32,150,rep,packed,name=aspect_ratios,json=aspectRatios,proto3" json:"aspect_ratios,omitempty"` // as in SubmitRequest
+	DataWarnings    []string               `protobuf:"bytes,151,rep,name=data_warnings,json=dataWarnings,proto3" json:"data_warnings,omitempty"`          // as in SubmitRequest
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -933,6 +934,13 @@ func (x *JobSubmit) GetCard() *CardFacts {
 func (x *JobSubmit) GetAspectRatios() []float32 {
 	if x != nil {
 		return x.AspectRatios
+	}
+	return nil
+}
+
+func (x *JobSubmit) GetDataWarnings() []string {
+	if x != nil {
+		return x.DataWarnings
 	}
 	return nil
 }
@@ -4520,7 +4528,7 @@ const file_log_proto_rawDesc = "" +
 	"\rtokens_enable\x18\x82\x01 \x01(\v2\x17.convoy.v1.TokensEnableH\x00R\ftokensEnable\x126\n" +
 	"\ttoken_put\x18\x83\x01 \x01(\v2\x16.convoy.v1.TokenRecordH\x00R\btokenPut\x123\n" +
 	"\ttoken_use\x18\x84\x01 \x01(\v2\x13.convoy.v1.TokenUseH\x00R\btokenUseB\x06\n" +
-	"\x04body\"\xef\x04\n" +
+	"\x04body\"\x95\x05\n" +
 	"\tJobSubmit\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x10\n" +
@@ -4545,7 +4553,8 @@ const file_log_proto_rawDesc = "" +
 	"\x05notes\x18= \x01(\tR\x05notes\x12*\n" +
 	"\x06copies\x18\x82\x01 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\x12)\n" +
 	"\x04card\x18\x8c\x01 \x01(\v2\x14.convoy.v1.CardFactsR\x04card\x12$\n" +
-	"\raspect_ratios\x18\x96\x01 \x03(\x02R\faspectRatios\"J\n" +
+	"\raspect_ratios\x18\x96\x01 \x03(\x02R\faspectRatios\x12$\n" +
+	"\rdata_warnings\x18\x97\x01 \x03(\tR\fdataWarnings\"J\n" +
 	"\tCardFacts\x12\x1e\n" +
 	"\n" +
 	"background\x18\x01 \x01(\tR\n" +

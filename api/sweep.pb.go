@@ -583,6 +583,7 @@ type TrialRequest struct {
 	Manifest      uint32                 `protobuf:"varint,3,opt,name=manifest,proto3" json:"manifest,omitempty"`                                      // index into SubmitSweepRequest.manifests
 	Copies        *Copies                `protobuf:"bytes,4,opt,name=copies,proto3" json:"copies,omitempty"`                                           // as in SubmitRequest
 	AspectRatios  []float32              `protobuf:"fixed32,10,rep,packed,name=aspect_ratios,json=aspectRatios,proto3" json:"aspect_ratios,omitempty"` // as in SubmitRequest
+	DataWarnings  []string               `protobuf:"bytes,11,rep,name=data_warnings,json=dataWarnings,proto3" json:"data_warnings,omitempty"`          // as in SubmitRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -648,6 +649,13 @@ func (x *TrialRequest) GetCopies() *Copies {
 func (x *TrialRequest) GetAspectRatios() []float32 {
 	if x != nil {
 		return x.AspectRatios
+	}
+	return nil
+}
+
+func (x *TrialRequest) GetDataWarnings() []string {
+	if x != nil {
+		return x.DataWarnings
 	}
 	return nil
 }
@@ -920,14 +928,15 @@ const file_sweep_proto_rawDesc = "" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12(\n" +
 	"\x04plan\x18\x03 \x01(\v2\x14.convoy.v1.SweepPlanR\x04plan\x12/\n" +
 	"\x06trials\x18\x04 \x03(\v2\x17.convoy.v1.TrialRequestR\x06trials\x12\x1c\n" +
-	"\tmanifests\x18\x05 \x03(\fR\tmanifests\"\xad\x01\n" +
+	"\tmanifests\x18\x05 \x03(\fR\tmanifests\"\xd2\x01\n" +
 	"\fTrialRequest\x12\x19\n" +
 	"\bjob_file\x18\x01 \x01(\fR\ajobFile\x12\x16\n" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12\x1a\n" +
 	"\bmanifest\x18\x03 \x01(\rR\bmanifest\x12)\n" +
 	"\x06copies\x18\x04 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\x12#\n" +
 	"\raspect_ratios\x18\n" +
-	" \x03(\x02R\faspectRatios\">\n" +
+	" \x03(\x02R\faspectRatios\x12#\n" +
+	"\rdata_warnings\x18\v \x03(\tR\fdataWarnings\">\n" +
 	"\fSweepRequest\x12\x14\n" +
 	"\x05sweep\x18\x01 \x01(\tR\x05sweep\x12\x18\n" +
 	"\apatient\x18\x02 \x01(\bR\apatient\"+\n" +

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"iter"
 	"maps"
+	"strings"
 
 	"google.golang.org/grpc"
 
@@ -39,7 +40,7 @@ func (c *Client) Submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 }
 
 func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, error) {
-	request := &api.SubmitRequest{RequestId: s.RequestID, JobFile: s.File, Owner: s.Owner, Copies: copiesIn(s.Data)}
+	request := &api.SubmitRequest{RequestId: s.RequestID, JobFile: s.File, Owner: s.Owner, Copies: copiesIn(s.Data), DataWarnings: warningsOf(s.Data)}
 	var err error
 	if s.Held != nil {
 		request.Manifest = s.Held.Canonical()
@@ -72,6 +73,26 @@ func copiesIn(set *data.Set) *api.Copies {
 		GroupedValidation: uint32(l.Grouped.Val), GroupedTest: uint32(l.Grouped.Test),
 		TrainedValidation: uint32(l.Trained.Val), TrainedTest: uint32(l.Trained.Test), Untraced: l.Untraced,
 	}
+}
+
+// warningsOf returns the warnings of a set, which may be nil. It shortens them to what a job may have.
+func warningsOf(set *data.Set) (lines []string) {
+	if set == nil {
+		return nil
+	}
+	const cut = "…"
+	for _, w := range set.Warnings {
+		line, room := w.ForJob(), max(0, api.MaxDataWarningBytes/len(set.Warnings)-len(cut+"\n"))
+		for len(line) > room && len(w.Choices) > 0 { // half a flag would be wrong advice
+			w.Choices = w.Choices[:len(w.Choices)-1]
+			line = w.ForJob()
+		}
+		if len(line) > room {
+			line = strings.ToValidUTF8(line[:room], "") + cut
+		}
+		lines = append(lines, line)
+	}
+	return lines
 }
 
 // Status returns a job's status.

@@ -65,7 +65,7 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 	for i, t := range s.Sweep.Trials {
 		trial := &api.TrialRequest{JobFile: t.File.YAML(), Values: t.Values}
 		if i < len(s.Data) {
-			trial.AspectRatios = ratios[s.Data[i]]
+			trial.AspectRatios, trial.DataWarnings = ratios[s.Data[i]], warningsOf(s.Data[i])
 			trial.Manifest, trial.Copies = sent[s.Data[i]], copiesIn(s.Data[i])
 		}
 		request.Trials = append(request.Trials, trial)

@@ -132,6 +132,7 @@ func manifestOf(file job.File, given []byte) (data.Manifest, error) {
 type dataFacts interface {
 	GetCopies() *api.Copies
 	GetAspectRatios() []float32
+	GetDataWarnings() []string
 }
 
 // submitEntry returns the log entry that submits a job, without its needs and its figures' box: see
@@ -140,6 +141,9 @@ func (s *jobService) submitEntry(ctx context.Context, requestID, owner string, f
 	copies, ratios := facts.GetCopies(), facts.GetAspectRatios()
 	if len(ratios) > crop.Samples || slices.ContainsFunc(ratios, func(r float32) bool { return !(r > 0 && r <= math.MaxFloat32) }) {
 		return nil, status.Errorf(codes.InvalidArgument, "aspect_ratios: want at most %d finite numbers above 0", crop.Samples)
+	}
+	if n := len(strings.Join(facts.GetDataWarnings(), "\n")); n > api.MaxDataWarningBytes {
+		return nil, status.Errorf(codes.InvalidArgument, "data_warnings: %d bytes, want at most %d", n, api.MaxDataWarningBytes)
 	}
 	if d := recipe.Data; int64(copies.GetValidation()) > int64(d.Val) || int64(copies.GetTest()) > int64(d.Test) {
 		return nil, status.Errorf(codes.InvalidArgument, "%d validation and %d test examples are copies, of %d and %d: count them in the job's data set", copies.GetValidation(), copies.GetTest(), d.Val, d.Test)
@@ -159,7 +163,7 @@ func (s *jobService) submitEntry(ctx context.Context, requestID, owner string, f
 		CheckpointEvery: uint64(file.Checkpoint.Every), CheckpointKeep: uint32(file.Checkpoint.Keep), CheckpointBest: file.BestBy(),
 		WorkersMin: uint32(file.Workers.Min), WorkersMax: uint32(file.Workers.Max), Audit: file.Audit,
 		Priority: int32(file.Priority), Owner: owner, Tags: file.Labels.Tags, Notes: file.Labels.Notes, Copies: copies,
-		Card: &api.CardFacts{Background: file.Data.Background}, AspectRatios: ratios,
+		Card: &api.CardFacts{Background: file.Data.Background}, AspectRatios: ratios, DataWarnings: facts.GetDataWarnings(),
 	}}}
 	if n := proto.Size(entry); n > maxEntry {
 		return nil, status.Errorf(codes.InvalidArgument, "the job takes %d bytes of the log, at most %d: shorten model.layers", n, maxEntry)

@@ -11,6 +11,7 @@ import (
 	"convoy/data/internal/formats"
 	"convoy/data/internal/split"
 	"convoy/internal/lists"
+	"convoy/internal/text/printable"
 )
 
 // Examination is what Examine has found.
@@ -45,6 +46,7 @@ const (
 	FoundOddSize         = check.OddSize
 	FoundLong            = check.Long
 	FoundBlank           = check.Blank
+	FoundAmbiguous       = "ambiguous_data" // one for each of Set.Warnings, without cases
 )
 
 // Case is one instance of a Finding: a group of duplicates, an image, a class or a file.
@@ -85,6 +87,9 @@ func Examine(ctx context.Context, name, dir string, o Options) (found Examinatio
 	findings, prints, err := check.Examine(ctx, files, names, groups, o.forReader().Begin)
 	if err != nil {
 		return found, fmt.Errorf("data set %q: %w", name, err)
+	}
+	for _, w := range files.Warnings {
+		findings = append(findings, check.Finding{Kind: FoundAmbiguous, Summary: printable.Text(w.Finding), Remedy: w.Remedy()})
 	}
 	locate := func(at int) (l Located) {
 		l.Split, l.Index = n.Place(at)

@@ -21,9 +21,10 @@ import (
 // Imported describes the set that ImportFiles wrote.
 type Imported struct {
 	Manifest Manifest
-	Skipped  []string // files that were left out, with the reasons
-	Notes    []string // see Set
-	TestFrom string   // see Set
+	Skipped  []string  // files that were left out, with the reasons
+	Notes    []string  // see Set
+	TestFrom string    // see Set
+	Warnings []Warning // see Set
 }
 
 // ImportFiles reads the set called name from the files in from and writes it to
@@ -60,7 +61,7 @@ func ImportFiles(ctx context.Context, name, from, to string, o Options) (done Im
 	}
 	set := &Set{Manifest: m}
 	s.explain(set)
-	return Imported{m, s.files.Skipped, set.Notes, set.TestFrom()}, out.Finish(storedName(store.Manifests, m.Digest()), m.Canonical())
+	return Imported{m, s.files.Skipped, set.Notes, set.TestFrom(), set.Warnings}, out.Finish(storedName(store.Manifests, m.Digest()), m.Canonical())
 }
 
 // A destination takes the files of an imported set, whose names have slashes.
@@ -78,7 +79,8 @@ func storedName(kind string, sum digest.Sum) string { return path.Join(kind, sum
 func isBeforeManifest(name string) bool {
 	kind, sum, _ := strings.Cut(name, "/")
 	_, err := digest.Parse(sum)
-	return name == groupsFile || err == nil && slices.Contains([]string{store.Shards, store.Packs, store.Indexes, store.Names}, kind)
+	byDigest := err == nil && slices.Contains([]string{store.Shards, store.Packs, store.Indexes, store.Names}, kind)
+	return byDigest || name == groupsFile || name == warningsFile
 }
 
 // write writes all of the set but its manifest.
@@ -96,7 +98,7 @@ func (s source) write(ctx context.Context, to destination) (Manifest, error) {
 	if err == nil && names != nil {
 		err = to.Put(storedName(store.Names, m.Digest()), names)
 	}
-	return m, cmp.Or(err, s.writeGroups(to))
+	return m, cmp.Or(err, s.writeGroups(to), s.writeWarnings(to))
 }
 
 // stagedFolder is a destination on a disk, which appears when it is complete.

@@ -45,7 +45,7 @@ func isImported(ctx context.Context, dir string) (bool, error) {
 // Keeps reports whether dir holds an imported set or a Store, and the named entry of dir
 // belongs to it.
 func Keeps(dir, entry string) bool {
-	return slices.Contains([]string{store.Shards, store.Packs, store.Indexes, store.Manifests, store.Names, groupsFile}, entry) && IsImported(dir)
+	return slices.Contains([]string{store.Shards, store.Packs, store.Indexes, store.Manifests, store.Names, groupsFile, warningsFile}, entry) && IsImported(dir)
 }
 
 // importedManifest reads the manifest of the set in dir. It changes nothing
@@ -121,7 +121,7 @@ func openImported(ctx context.Context, name, dir string, memory int64, o Options
 	if c != nil {
 		set.noteDuplicates(c)
 	}
-	if err := set.readGroups(f.files, f.path); err != nil {
+	if err := cmp.Or(set.readGroups(f.files, f.path), set.readWarnings(f.files, f.path)); err != nil {
 		return nil, err
 	}
 	return set, nil

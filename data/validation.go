@@ -124,7 +124,7 @@ func (s *Set) asFiles(ctx context.Context, see func(split string, stored []byte)
 	m := s.Manifest
 	files = dataset.Set{
 		Shape: m.shape(), Side: m.Photos.Side,
-		Classes: m.Classes, ClassNames: m.ClassNames, LabelSets: m.LabelSets, TestFolder: s.testFolder, LabelsFrom: s.LabelsFrom, Close: s.Close,
+		Classes: m.Classes, ClassNames: m.ClassNames, LabelSets: m.LabelSets, TestFolder: s.testFolder, LabelsFrom: s.LabelsFrom, Warnings: s.Warnings, Close: s.Close,
 		Notes: slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return note == s.groupNote || slices.Contains(s.duplicateNotes, note) }),
 	}
 	for k, e := range []*dataset.Examples{&files.Train, &files.Val, &files.Test} {

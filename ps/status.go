@@ -62,7 +62,7 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 		SubmittedUnixNanos: record.SubmittedUnixNanos, StartedUnixNanos: record.StartedUnixNanos, EndedUnixNanos: record.EndedUnixNanos,
 		CheckpointStep: record.Checkpoint.GetStep(), CheckpointSha256: hex.EncodeToString(record.Checkpoint.GetSha256()),
 		Digest: hex.EncodeToString(record.LastDigest), Turn: record.Turn, Tags: record.Tags, Notes: record.Notes,
-		Priority: record.Submit.Priority, Owner: record.Submit.Owner, Sweep: record.Submit.Sweep,
+		Priority: record.Submit.Priority, Owner: record.Submit.Owner, Sweep: record.Submit.Sweep, DataWarnings: record.Submit.DataWarnings,
 		Best: record.Best, BestSha256: hex.EncodeToString(record.BestCheckpoint.GetSha256()), StoppedEarly: record.Standing.GetStopStep() > 0,
 	}
 	recipe, err := s.control.Recipe(record)

@@ -106,6 +106,7 @@ func in[R any](ctx context.Context, o Options, resumed string, do func(*session)
 	s.source = source.Opener{
 		Scratch: cmp.Or(o.Dir, resumed, runsFolder), PhotoCache: o.PhotoCache, DirSetting: "--data-dir", Fetch: o.Fetch, Cluster: o.Cluster,
 		Note: func(text string) { s.emit(Note(text)) },
+		Warn: func(text string) { s.emit(Warning(text)) },
 		Progress: func(stage data.Stage, done, total int64) {
 			if stage != "" {
 				s.emit(Progress{string(stage), stage.Unit(), done, total})

@@ -70,16 +70,17 @@ func CautionsFor(e Evaluated) []Caution {
 	return append(e.answers(), e.fewExamples()...)
 }
 
-// CautionsOf returns the cautions of those jobs that have ended, each kind once.
+// CautionsOf returns the cautions of jobs, without repeats. A job that has not ended has only the
+// warnings about its data.
 func CautionsOf(jobs ...*api.JobStatus) (all []Caution) {
 	var chosen []string
 	for _, s := range jobs {
 		chosen = append(chosen, chosenIn(s)...)
-		for _, c := range ofLastEvaluation(s) {
+		for _, c := range ofJob(s) {
 			if len(jobs) > 1 {
 				c.Jobs = []string{s.Job}
 			}
-			if i := slices.IndexFunc(all, func(first Caution) bool { return first.Kind == c.Kind }); i >= 0 {
+			if i := slices.IndexFunc(all, c.Repeats); i >= 0 {
 				all[i].Jobs = append(all[i].Jobs, s.Job)
 			} else {
 				all = append(all, c)
@@ -97,7 +98,7 @@ func CautionsOf(jobs ...*api.JobStatus) (all []Caution) {
 
 // SweepCautions returns the cautions of a sweep, with those of its winner, which may be nil.
 func SweepCautions(r *api.SweepRecord, winner *api.JobStatus) []Caution {
-	all := ofLastEvaluation(winner)
+	all := ofJob(winner)
 	byTest := func(t *api.Trial) bool { return t.Tested() && t.Validation == nil }
 	if (r.GetWinner() > 0 || r.GetDecided() > 0) && slices.ContainsFunc(r.GetTrials(), byTest) {
 		return append(all, chosenByTest(chosenTrials)...)
@@ -116,10 +117,18 @@ func Remarks(advice string, cautions []Caution) string {
 	}
 	for _, c := range cautions {
 		if advice == "" || c.Kind != NoBetterThanCommonest || strings.HasSuffix(c.Text, balanceClasses) {
-			all.WriteString("\n" + c.Text + "\n")
+			all.WriteString("\n" + text.If(c.IsWarning(), "warning: ") + c.Text + "\n")
 		}
 	}
 	return all.String()
+}
+
+// ofJob returns the cautions of one job, which may be nil.
+func ofJob(s *api.JobStatus) []Caution {
+	if s == nil {
+		return nil
+	}
+	return append(ofLastEvaluation(s), Warned(s.DataWarnings)...)
 }
 
 // ofLastEvaluation returns the cautions of the figures with which a job has ended.

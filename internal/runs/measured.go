@@ -18,7 +18,10 @@ import (
 
 // WriteMeasured saves a finished job's measurements in the folder of its run.
 func WriteMeasured(dir string, s *api.JobStatus) error {
-	content, err := protojson.Marshal(&api.JobStatus{Validation: s.Validation, TestMeasured: s.TestMeasured, ClassNames: s.ClassNames, Copies: s.Copies, AspectRatios: s.AspectRatios})
+	content, err := protojson.Marshal(&api.JobStatus{
+		Validation: s.Validation, TestMeasured: s.TestMeasured, ClassNames: s.ClassNames,
+		Copies: s.Copies, AspectRatios: s.AspectRatios, DataWarnings: s.DataWarnings,
+	})
 	if err != nil {
 		return err
 	}

@@ -113,7 +113,7 @@ func (o *reading) fill(r *folder) error {
 			v.Measured = cmp.Or(o.measured.GetValidation().GetMeasured(), v.Measured)
 		}
 		s.Course, s.AspectRatios = courseOf(o.epochs), o.measured.GetAspectRatios()
-		s.ClassNames, s.Copies = o.measured.GetClassNames(), o.measured.GetCopies()
+		s.ClassNames, s.Copies, s.DataWarnings = o.measured.GetClassNames(), o.measured.GetCopies(), o.measured.GetDataWarnings()
 	}
 	if s.Best == nil && s.JobFile != "" && file.BestBy() != "" {
 		s.Best = Best(s, o.epochs, file.BestBy())

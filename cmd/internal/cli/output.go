@@ -248,6 +248,13 @@ func Note(c *cobra.Command, text string) {
 	_ = layout.Printf(c.ErrOrStderr(), "note: %s%s\n", text, placed(c, text, nil))
 }
 
+// Warn prints warnings on stderr, and ignores errors like Note.
+func Warn(c *cobra.Command, warnings ...string) {
+	for _, text := range warnings {
+		_ = layout.Printf(c.ErrOrStderr(), "warning: %s\n", text)
+	}
+}
+
 // PrintNotes prints the decisions that were made while the set's files were read.
 func PrintNotes(w io.Writer, notes []string) error {
 	out := Printer{To: w}

@@ -48,12 +48,10 @@ func (v *visit) job(id string) view {
 	}, "curves", "timing", "results")
 }
 
-// Unsaid returns the cautions of a kind that the job's heading does not have.
+// Unsaid returns the cautions that the job's heading does not have.
 func (d *jobView) Unsaid(cautions []runs.Caution) []runs.Caution {
 	said := d.Run.Cautions()
-	return slices.DeleteFunc(slices.Clone(cautions), func(c runs.Caution) bool {
-		return slices.ContainsFunc(said, func(s runs.Caution) bool { return s.Kind == c.Kind })
-	})
+	return slices.DeleteFunc(slices.Clone(cautions), func(c runs.Caution) bool { return slices.ContainsFunc(said, c.Repeats) })
 }
 
 type comparison struct {

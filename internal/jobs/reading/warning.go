@@ -10,19 +10,34 @@ import (
 type Warning struct {
 	Finding string   // what is suspicious, and how it was read
 	Choices []Choice // the other meanings, the likeliest first
+	// Imported means that an import has read the files, so only another import can take the flags.
+	Imported bool
 }
 
 // String returns one line that is safe for a terminal. Each choice's flags stand between backticks.
-func (w Warning) String() string {
-	var line strings.Builder
-	line.WriteString(w.Finding)
-	for i, c := range w.Choices {
-		if i == 0 {
-			line.WriteString(". If ")
-		} else {
-			line.WriteString("; if ")
-		}
-		line.WriteString(c.Meaning + ", add `" + c.Add.String() + "`")
+func (w Warning) String() string { return w.line("add") }
+
+// ForJob is String for the record of a job, which is shown by commands that do not take the flags.
+func (w Warning) ForJob() string { return w.line("train again with") }
+
+// Remedy returns the part of String that follows the finding, or "" if there is no choice.
+func (w Warning) Remedy() string { return w.remedy("add") }
+
+func (w Warning) line(action string) string {
+	line := printable.Text(w.Finding)
+	if remedy, found := strings.CutPrefix(w.remedy(action), "if "); found {
+		line += ". If " + remedy
 	}
-	return printable.Text(line.String())
+	return line
+}
+
+func (w Warning) remedy(action string) string {
+	if w.Imported {
+		action = "import the set again with"
+	}
+	var cases []string
+	for _, c := range w.Choices {
+		cases = append(cases, "if "+c.Meaning+", "+action+" `"+c.Add.String()+"`")
+	}
+	return printable.Text(strings.Join(cases, "; "))
 }

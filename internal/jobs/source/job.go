@@ -13,6 +13,7 @@ import (
 	"convoy/internal/jobs/advice"
 	"convoy/internal/jobs/crop"
 	"convoy/internal/jobs/resolve"
+	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
@@ -184,6 +185,7 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 		}
 		given = g.source
 		if stored != nil {
+			c.warn(stored.Set.Warnings)
 			return *stored, c.countNear(ctx, *stored)
 		}
 		if err := given.Check(f); err != nil {
@@ -207,6 +209,7 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 		}
 		c.notes(note)
 	}
+	c.warn(set.Warnings)
 	if lost := crop.InJob(j.Recipe, set.AspectRatios); lost != (crop.Loss{}) {
 		c.notes("the centre crop " + lost.String() + "; if their ends matter, add `" + crop.Flags(j.Recipe.Input) + "`")
 	}
@@ -279,11 +282,18 @@ func shared[T any](known map[string]*T, manifest string, given *T) *T {
 	return known[manifest]
 }
 
-func (c *cache) notes(texts ...string) {
+func (c *cache) notes(texts ...string) { c.once(c.Note, texts) }
+
+func (c *cache) warn(warnings []data.Warning) {
+	c.once(c.Warn, lists.Map(warnings, data.Warning.String))
+}
+
+// once passes the texts that are new to say, which may be nil.
+func (c *cache) once(say func(string), texts []string) {
 	for _, text := range texts {
-		if !c.noted[text] {
+		if say != nil && !c.noted[text] {
 			c.noted[text] = true
-			c.note(text)
+			say(text)
 		}
 	}
 }

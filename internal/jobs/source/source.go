@@ -23,6 +23,8 @@ type Opener struct {
 	DirSetting string
 	// Note receives the decisions that a user should know of.
 	Note func(text string)
+	// Warn receives the warnings about the data sets of jobs, each once.
+	Warn func(text string)
 	// Progress follows the reading of a set's files. The last call for a set has an empty stage.
 	Progress data.ProgressFunc
 	// Fetch is called for a published set that is not on this machine. It downloads the set into

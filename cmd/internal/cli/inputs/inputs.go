@@ -21,6 +21,7 @@ import (
 	"convoy/data/imagefile"
 	"convoy/internal/jobs/reading"
 	"convoy/internal/jobs/source"
+	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
@@ -35,6 +36,7 @@ func Opener(c *cobra.Command, r *remote.Flags) source.Opener {
 	o := source.Opener{
 		PhotoCache: PhotoCache(),
 		Note:       func(text string) { cli.Note(c, text) },
+		Warn:       func(text string) { cli.Warn(c, text) },
 		Progress:   OnMeter(progress.NewStages(c)),
 		Cluster:    func(do func(*client.Client) error) error { return cmp.Or(r, remote.Default()).WithProgress(c, do) },
 		Fetch: func(ctx context.Context, name, dir string) (bool, error) {
@@ -89,8 +91,15 @@ func (d *DataFlags) Open(c *cobra.Command, r job.Recipe, run runs.Run) (*data.Se
 		}
 		return nil, nil
 	}
-	return Opener(c, nil).Like(c.Context(), run).ForRecipe(c.Context(), d.Reading.Source(job.Source{Name: d.Name, Dir: d.Dir, Background: d.Background}), r)
+	set, err := Opener(c, nil).Like(c.Context(), run).ForRecipe(c.Context(), d.Reading.Source(job.Source{Name: d.Name, Dir: d.Dir, Background: d.Background}), r)
+	if err == nil {
+		cli.Warn(c, Lines(set.Warnings)...)
+	}
+	return set, err
 }
+
+// Lines returns the texts of the warnings about a set that the command has read.
+func Lines(warnings []data.Warning) []string { return lists.Map(warnings, data.Warning.String) }
 
 // FetchFlags are the flags of `data fetch`.
 type FetchFlags struct {

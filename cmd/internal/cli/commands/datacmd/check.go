@@ -183,7 +183,9 @@ func (j CheckedJSON) print(w io.Writer, overview []string) error {
 		if more := len(f.Cases) - shownCases; more > 0 {
 			out.Printf("  and %d more, which -o json lists\n", more)
 		}
-		out.Printf("  remedy: %s\n", f.Remedy)
+		if f.Remedy != "" {
+			out.Printf("  remedy: %s\n", f.Remedy)
+		}
 	}
 	return out.Err
 }

@@ -46,6 +46,7 @@ type ImportedJSON struct {
 	Several     bool      `json:"several_labels,omitempty"`
 	Folder      string    `json:"folder"`
 	Problems    []string  `json:"problems"` // files that were left out, or damaged shards
+	Warnings    []string  `json:"warnings,omitempty"`
 }
 
 func importedOf(m data.Manifest, testFrom, folder string, problems []string) ImportedJSON {

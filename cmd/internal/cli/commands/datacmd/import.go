@@ -15,6 +15,7 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
 	"convoy/internal/jobs/reading"
+	"convoy/internal/runs"
 	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
@@ -112,14 +113,19 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 	if notes.Err != nil {
 		return notes.Err
 	}
+	result := importedOf(done.Manifest, done.TestFrom, f.out.Path, done.Skipped)
+	result.Warnings = inputs.Lines(done.Warnings)
+	cli.Warn(c, result.Warnings...)
 	if f.out.Output == cli.JSON {
-		return cli.WriteJSON(c.OutOrStdout(), importedOf(done.Manifest, done.TestFrom, f.out.Path, done.Skipped))
+		return cli.WriteJSON(c.OutOrStdout(), result)
 	}
 	more := [][]string{{"folder", layout.Whole(f.out.Path)}}
 	if n := len(done.Skipped); n > 0 {
 		more = append([][]string{{"left out", strconv.Itoa(n) + " files"}}, more...)
 	}
-	return printManifest(c.OutOrStdout(), done.Manifest, done.TestFrom, more)
+	out := cli.Printer{To: c.OutOrStdout(), Err: printManifest(c.OutOrStdout(), done.Manifest, done.TestFrom, more)}
+	out.Printf("%s", runs.Remarks("", runs.Warned(result.Warnings)))
+	return out.Err
 }
 
 func (f *importFlags) write(ctx context.Context, from string) (data.Imported, error) {

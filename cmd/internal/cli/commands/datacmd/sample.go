@@ -47,6 +47,7 @@ type SampleJSON struct {
 	Examples int      `json:"examples"`
 	Seed     uint64   `json:"seed"`
 	Files    []string `json:"files,omitempty"` // that the examples came from, row by row
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // maxSample bounds the examples of a picture.
@@ -93,7 +94,9 @@ examples came from image files, it lists those.`,
 			if err := cli.PrintNotes(c.ErrOrStderr(), set.Notes); err != nil {
 				return err
 			}
-			return f.out.Show(c, SampleJSON{f.out.Path, runs.AboutSet(set), f.split, len(g.Tiles), f.seed, files}, func(w io.Writer) error {
+			warnings := inputs.Lines(set.Warnings)
+			cli.Warn(c, warnings...)
+			return f.out.Show(c, SampleJSON{f.out.Path, runs.AboutSet(set), f.split, len(g.Tiles), f.seed, files, warnings}, func(w io.Writer) error {
 				return cmp.Or(layout.Printf(w, "%s: %s; %s\nclasses %s\ntest examples %d, %s\n",
 					f.out.Path, g.Title, g.Lines[0], classesOf(w, set.Manifest), set.Manifest.Test, set.TestFrom()), printFiles(w, files))
 			})

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/inputs"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
 	"convoy/internal/text/layout"
@@ -22,10 +23,11 @@ type DryRunJSON struct {
 	Recipe     json.RawMessage `json:"recipe"`
 	RecipeHash string          `json:"recipe_hash"`
 	runs.DataJSON
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 func dryRunOf(j source.Job) DryRunJSON {
-	return DryRunJSON{string(j.File.YAML()), j.File.Values(), j.Recipe.Canonical(), j.Recipe.Hash().String(), runs.AboutSet(j.Set)}
+	return DryRunJSON{string(j.File.YAML()), j.File.Values(), j.Recipe.Canonical(), j.Recipe.Hash().String(), runs.AboutSet(j.Set), inputs.Lines(j.Set.Warnings)}
 }
 
 // printDryRun prints what would be submitted. The text is itself a job file: origins, data and

@@ -144,9 +144,7 @@ func jobOpener(c *cobra.Command, r *remote.Flags) source.Opener {
 func (f *jobFlags) show(c *cobra.Command, cl *client.Client, in source.Job, s *api.JobStatus) error {
 	notes := cli.Printer{To: c.ErrOrStderr()}
 	if fleet, err := cl.Cluster(c.Context()); err == nil { // the job is submitted in any case
-		for _, warning := range WorkerWarnings(in.File, in.Recipe, fleet) {
-			notes.Printf("warning: %s\n", warning)
-		}
+		cli.Warn(c, WorkerWarnings(in.File, in.Recipe, fleet)...)
 	}
 	about := runs.AboutSet(in.Set)
 	notes.Printf("data %s\n", about)
@@ -157,6 +155,7 @@ func (f *jobFlags) show(c *cobra.Command, cl *client.Client, in source.Job, s *a
 	case notes.Err != nil:
 		return notes.Err
 	case f.watching:
+		defer repeatWarnings(c, in, s)
 		return watch(c, cl, s.GetJob(), f.output, &f.reporters, about.TestSource)
 	case f.output == cli.JSON:
 		return showStatus(c, cl, f.output, s, about)
@@ -166,6 +165,14 @@ func (f *jobFlags) show(c *cobra.Command, cl *client.Client, in source.Job, s *a
 	}
 	_, err := fmt.Fprintf(c.ErrOrStderr(), "follow it with `coordinator job watch %s`\n", s.GetJob())
 	return err
+}
+
+// repeatWarnings prints the warnings about a job's data again if its status lacks them, because
+// coordinators of earlier releases do not keep them.
+func repeatWarnings(c *cobra.Command, in source.Job, s *api.JobStatus) {
+	if len(s.GetDataWarnings()) == 0 {
+		cli.Warn(c, inputs.Lines(in.Set.Warnings)...)
+	}
 }
 
 // WorkerWarnings returns warnings about a job that would waste the current workers.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -77,6 +78,10 @@ func (f *submitFlags) submitSweep(c *cobra.Command, cl *client.Client, sweep sou
 	case err != nil:
 		return err
 	case f.watching:
+		if i := slices.IndexFunc(sweep.Jobs, func(j source.Job) bool { return len(j.Set.Warnings) > 0 }); i >= 0 {
+			trial, _ := cl.Status(c.Context(), s.GetTrials()[i].GetJob()) // without it, they may be repeated twice
+			defer repeatWarnings(c, sweep.Jobs[i], trial)
+		}
 		return watchSweep(c, cl, s, f.output, &f.reporters)
 	case f.output == cli.JSON:
 		return printSweep(c, cl, f.output, s)

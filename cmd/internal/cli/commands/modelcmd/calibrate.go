@@ -123,6 +123,7 @@ func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s subje
 	if o.Only, r.Cautions, err = s.heldOut(c, t, o.Split); err != nil {
 		return r, err
 	}
+	r.Cautions = append(r.Cautions, s.warnings(c, t)...)
 	var fit inspect.Calibrated
 	err = cli.WithPool(f.threads, func(pool *kernels.Pool) error {
 		why, err := s.findThresholds(c, t, pool)
@@ -154,7 +155,7 @@ func (s subject) heldOut(c *cobra.Command, t *inspect.Trained, split string) ([]
 	case s.run == nil:
 		return nil, nil, nil
 	case t.TrainedOn(s.set.Manifest):
-		return nil, s.leaks(c), nil
+		return nil, s.cautions(c, runs.Caution.IsLeak), nil
 	}
 	others, all, untraced, err := s.untrained(c, split)
 	switch {

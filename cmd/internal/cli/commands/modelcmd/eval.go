@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
@@ -183,8 +184,9 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 		Scores: r.Figures(), Examples: r.Examples, Split: strings.TrimSpace(r.kind()), Recipe: t.Recipe,
 		Name: func(class int) string { return r.names[class] },
 	})
+	r.cautions = append(r.cautions, s.warnings(c, t)...)
 	if own && (r.split == data.Test || r.split == data.Val) {
-		r.cautions = append(r.cautions, s.leaks(c)...)
+		r.cautions = append(r.cautions, s.cautions(c, runs.Caution.IsLeak)...)
 	} else if !own && s.run != nil {
 		trained, err := f.trainedAmong(c, r, s)
 		r.cautions = append(r.cautions, trained...)
@@ -193,13 +195,21 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 	return r, nil
 }
 
-// leaks returns the run's cautions about data leakage.
-func (s subject) leaks(c *cobra.Command) []runs.Caution {
+// warnings returns the warnings about s.set. The run has those of its own set.
+func (s subject) warnings(c *cobra.Command, t *inspect.Trained) []runs.Caution {
+	if len(s.set.Warnings) == 0 && s.run != nil && t.TrainedOn(s.set.Manifest) {
+		return s.cautions(c, runs.Caution.IsWarning)
+	}
+	return runs.Warned(inputs.Lines(s.set.Warnings))
+}
+
+// cautions returns those of the run's cautions that are wanted.
+func (s subject) cautions(c *cobra.Command, wanted func(runs.Caution) bool) []runs.Caution {
 	status, err := s.run.Status(c.Context())
 	if err != nil { // a checkpoint outside its run
 		return nil
 	}
-	return slices.DeleteFunc(runs.CautionsOf(status), func(c runs.Caution) bool { return !c.IsLeak() })
+	return slices.DeleteFunc(runs.CautionsOf(status), func(c runs.Caution) bool { return !wanted(c) })
 }
 
 // evaluated is the result of `model eval`.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
 	"convoy/data/imagefile"
@@ -23,7 +24,6 @@ import (
 	"convoy/internal/inspect"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
-	"convoy/internal/text/printable"
 )
 
 // imageFlags are the flags of the commands that give a network the user's images.
@@ -89,10 +89,7 @@ func (m classifier) warnIfLight(c *cobra.Command, image infer.ImageInfo) {
 	}
 }
 
-// warn ignores errors: the answers matter more than a warning.
-func warn(c *cobra.Command, format string, args ...any) {
-	_, _ = fmt.Fprintln(c.ErrOrStderr(), "warning:", printable.Sprintf(format, args...))
-}
+func warn(c *cobra.Command, format string, args ...any) { cli.Warn(c, fmt.Sprintf(format, args...)) }
 
 func imageError(path string, err error) error { return failure.Usagef("image %s: %w", path, err) }
 

@@ -126,7 +126,7 @@ func (m *monitoring) show(event train.Event) {
 	case train.Note:
 		cli.Note(m.c, string(e))
 	case train.Warning:
-		m.print("warning: %s\n", e)
+		cli.Warn(m.c, string(e))
 	case train.Shared:
 		_, _ = fmt.Fprintln(layout.Raw(stderr), m.share.invitation(e)) // a wrapped line could not be pasted
 	case train.Started:

@@ -60,7 +60,11 @@ func printResult(c *cobra.Command, o cli.Output, res *train.Result) error {
 // noteCautions tells the person whose JSON goes to a file or a program.
 func noteCautions(c *cobra.Command, cautions []runs.Caution) {
 	for _, caution := range cautions {
-		cli.Note(c, caution.Text)
+		if caution.IsWarning() {
+			cli.Warn(c, caution.Text)
+		} else {
+			cli.Note(c, caution.Text)
+		}
 	}
 }
 

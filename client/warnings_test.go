@@ -1,0 +1,27 @@
+package client
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"convoy/api"
+	"convoy/data"
+	"convoy/internal/jobs/reading"
+	"convoy/job"
+)
+
+func TestLongWarningsAreShortened(t *testing.T) {
+	excluding := func(patterns string) reading.Choice {
+		return reading.Choice{Meaning: "so", Add: reading.Reading{Layout: job.Layout{Exclude: patterns}}}
+	}
+	long := strings.Repeat("猫", api.MaxDataWarningBytes)
+	lines := warningsOf(&data.Set{Warnings: []data.Warning{
+		{Finding: "pairs", Choices: []reading.Choice{excluding("a"), excluding(long)}}, {Finding: long}, {Finding: "\xff" + long},
+	}})
+	all := strings.Join(lines, "\n")
+	if len(lines) != 3 || len(all) > api.MaxDataWarningBytes || !utf8.ValidString(all) || !slices.Contains(lines, "pairs. If so, train again with `--exclude a`") {
+		t.Errorf("%d bytes: %.80q", len(all), lines)
+	}
+}
