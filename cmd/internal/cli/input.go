@@ -6,6 +6,11 @@ import (
 	"io"
 	"os"
 	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli/progress"
+	"convoy/internal/system/platform"
 )
 
 // ReadStart returns at most n bytes of a file, which may be a pipe or a device without an end.
@@ -18,9 +23,29 @@ func ReadStart(path string, n int64) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, n))
 }
 
-// Answer reads the reply to a prompt, trimmed and in lower case. It returns ctx's error if ctx ends
-// first.
-func Answer(ctx context.Context, in io.Reader) (string, error) {
+// CanAsk reports whether a person can answer a prompt of c: stdin and stderr are terminals, and the
+// process is in the foreground. Services for continuous integration may provide a terminal without a
+// person, and set the variable CI.
+func CanAsk(c *cobra.Command) bool {
+	in, isFile := c.InOrStdin().(*os.File)
+	terminals := isFile && progress.IsTerminal(in) && progress.IsTerminal(c.ErrOrStderr())
+	return terminals && !platform.InBackground(in) && os.Getenv("CI") == ""
+}
+
+// Ask prints a prompt and returns the reply, trimmed and in lower case. It returns an error if ctx or
+// the input ends before a whole line.
+func Ask(ctx context.Context, in io.Reader, out io.Writer, prompt string) (string, error) {
+	if _, err := io.WriteString(out, prompt); err != nil {
+		return "", err
+	}
+	line, err := readLine(ctx, in)
+	if err != nil {
+		_, _ = io.WriteString(out, "\n") // ends the prompt's line, as Enter would have
+	}
+	return strings.ToLower(strings.TrimSpace(line)), err
+}
+
+func readLine(ctx context.Context, in io.Reader) (string, error) {
 	var line string
 	read := make(chan error, 1)
 	go func() { // a read from a terminal cannot be cancelled; it ends with the process
@@ -30,7 +55,7 @@ func Answer(ctx context.Context, in io.Reader) (string, error) {
 	}()
 	select {
 	case err := <-read:
-		return strings.ToLower(strings.TrimSpace(line)), err
+		return line, err
 	case <-ctx.Done():
 		return "", ctx.Err()
 	}

@@ -12,6 +12,9 @@ type Doubt struct {
 	Choices  []Choice // the likeliest first
 }
 
+// IsDoubt reports whether err is or wraps a Doubt. Its last line has flags, so append nothing to it.
+func IsDoubt(err error) bool { return errors.As(err, new(*Doubt)) }
+
 // Choice is one meaning of a set's files.
 type Choice struct {
 	Meaning string  // with the classes that it gives, if they differ

@@ -12,6 +12,7 @@ import (
 	"convoy/data"
 	"convoy/internal/jobs/advice"
 	"convoy/internal/jobs/crop"
+	"convoy/internal/jobs/reading"
 	"convoy/internal/jobs/resolve"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
@@ -121,7 +122,9 @@ func (o Opener) Sweep(ctx context.Context, s job.Sweep) (Sweep, error) {
 	var sets []job.Data
 	for i, t := range opened.Trials {
 		j, err := c.jobOrHeir(ctx, t.File, givens[i])
-		if err = cmp.Or(err, ctx.Err()); err != nil {
+		if err = cmp.Or(err, ctx.Err()); reading.IsDoubt(err) {
+			return Sweep{}, c.abandon(ctx, err)
+		} else if err != nil {
 			return Sweep{}, c.abandon(ctx, s.InTrial(i, err))
 		}
 		c.notes(j.File.Warnings(0)...)

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"os"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // Lock locks an open file for this process until the file is closed or the process ends. It
@@ -35,6 +37,14 @@ func InUse(err error) bool { return errors.Is(err, syscall.EADDRINUSE) }
 
 // ShowEscapes does nothing: terminals interpret escape sequences.
 func ShowEscapes(*os.File) {}
+
+// InBackground reports whether job control has given this process's terminal to another process group.
+// Reading from it would then stop the process.
+func InBackground(terminal *os.File) bool {
+	foreground, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPGRP) // fails for the terminals of others
+	own, _ := unix.Getpgid(0)
+	return err == nil && foreground != own
+}
 
 // Full reports whether err means that the disk or the user's quota is full.
 func Full(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }

@@ -25,6 +25,9 @@ func Lock(f *os.File) error {
 // folder.
 func SyncFolder(string) error { return nil }
 
+// InBackground returns false: a console has no job control.
+func InBackground(*os.File) bool { return false }
+
 // Refused reports whether err means that no process listens at an address.
 func Refused(err error) bool { return errors.Is(err, windows.WSAECONNREFUSED) }
 

@@ -26,6 +26,7 @@ import (
 	"convoy/cmd/internal/cli/commands/tokencmd"
 	"convoy/cmd/internal/cli/commands/traincmd"
 	"convoy/cmd/internal/cli/commands/workercmd"
+	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/lab/local"
 	"convoy/internal/system/panics"
 )
@@ -39,8 +40,16 @@ func Main() int {
 }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	c := root()
-	addCompletion(c)
+	return inputs.WithOffers(args, func(args []string) (*cobra.Command, error) {
+		c := root()
+		addCompletion(c)
+		err := execute(ctx, c, args, stdout, stderr)
+		named, _, _ := c.Find(args) // if it names none, err says so
+		return named, err
+	})
+}
+
+func execute(ctx context.Context, c *cobra.Command, args []string, stdout, stderr io.Writer) error {
 	return cli.WithDetailedCodes(c, func() (err error) {
 		if caught := panics.Catch(func() { err = cli.Execute(ctx, c, args, stdout, stderr, workercmd.Command()) }); caught != nil {
 			return fmt.Errorf("%w: please report this with the command and its job file", caught)

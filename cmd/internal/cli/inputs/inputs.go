@@ -40,9 +40,8 @@ func Opener(c *cobra.Command, r *remote.Flags) source.Opener {
 		Progress:   OnMeter(progress.NewStages(c)),
 		Cluster:    func(do func(*client.Client) error) error { return cmp.Or(r, remote.Default()).WithProgress(c, do) },
 		Fetch: func(ctx context.Context, name, dir string) (bool, error) {
-			in, out := c.InOrStdin(), c.ErrOrStderr()
 			set, _ := fetch.Find(source.Fetchable(), name)
-			if !progress.IsTerminal(in) || !progress.IsTerminal(out) || !Agreed(ctx, in, out, set) {
+			if !cli.CanAsk(c) || !Agreed(ctx, c.InOrStdin(), c.ErrOrStderr(), set) {
 				return false, nil
 			}
 			_, err := FetchInto(c, set, dir, FetchFlags{})
@@ -141,8 +140,6 @@ func Agreed(ctx context.Context, in io.Reader, out io.Writer, set fetch.Set) boo
 	if u, err := url.Parse(from); err == nil {
 		from = u.Host
 	}
-	// A write error only means that the prompt gets no answer.
-	_, _ = fmt.Fprintf(out, "data set %q is not here: download %s from %s? [Y/n] ", set.Name, host.Bytes(set.Bytes()), from)
-	line, err := cli.Answer(ctx, in)
+	line, err := cli.Ask(ctx, in, out, fmt.Sprintf("data set %q is not here: download %s from %s? [Y/n] ", set.Name, host.Bytes(set.Bytes()), from))
 	return err == nil && (line == "" || line == "y" || line == "yes")
 }

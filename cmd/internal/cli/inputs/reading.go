@@ -24,7 +24,25 @@ func ReadingFlags(c *cobra.Command, fields []reading.Field) {
 	}
 }
 
-// readingSettings returns the same flags for a command that has one.
+// OfferedFlags adds the same flags to a command that takes its settings from a job file, so that the
+// offers in its errors work. Its help leaves them out. ReadingOverrides returns what they say.
+func OfferedFlags(c *cobra.Command) {
+	for _, f := range new(reading.Reading).Fields() {
+		c.Flags().VarPF(readingFlag{f}, f.Flag, "", f.Usage).Hidden = true
+	}
+}
+
+// ReadingOverrides returns the keys of a job file that these flags of c set.
+func ReadingOverrides(c *cobra.Command) (overrides []string) {
+	for _, f := range new(reading.Reading).Fields() {
+		if c.Flags().Changed(f.Flag) {
+			overrides = append(overrides, f.Key()+"="+c.Flag(f.Flag).Value.String())
+		}
+	}
+	return overrides
+}
+
+// readingSettings returns the same flags for a command that has the flags of a job.
 func readingSettings() []*setting {
 	return lists.Map(new(reading.Reading).Fields(), func(f reading.Field) *setting {
 		return &setting{flag: f.Flag, key: f.Key(), kind: f.Kind, usage: f.Usage, next: f.Next}

@@ -58,10 +58,7 @@ func (d *Deleting) Confirm(c *cobra.Command, plan *api.Deletion) error {
 	if !progress.IsTerminal(c.InOrStdin()) {
 		return failure.Usagef("nothing is deleted without confirmation: add --yes")
 	}
-	if _, err := fmt.Fprint(c.ErrOrStderr(), "This cannot be undone. Delete? [y/N] "); err != nil {
-		return err
-	}
-	answer, _ := cli.Answer(c.Context(), c.InOrStdin()) // no line means no
+	answer, _ := cli.Ask(c.Context(), c.InOrStdin(), c.ErrOrStderr(), "This cannot be undone. Delete? [y/N] ") // no line means no
 	switch {
 	case c.Context().Err() != nil:
 		return failure.Interruptedf("interrupted: nothing is deleted")

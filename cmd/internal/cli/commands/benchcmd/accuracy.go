@@ -14,9 +14,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/lab/scaling"
 	"convoy/internal/formats/picture"
+	"convoy/internal/jobs/reading"
+	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -24,14 +27,15 @@ import (
 
 // toAccuracy is `bench scaling --to-accuracy`.
 func (f *scalingOptions) toAccuracy(c *cobra.Command, args []string) error {
-	if name := cmp.Or(f.givenJobFlag(c, "model", "set", "job"), firstGiven(c, "mode", "wire", "wire-unit", "simulate-compute")); name != "" {
+	offered := lists.Map(new(reading.Reading).Fields(), func(f reading.Field) string { return f.Flag })
+	if name := cmp.Or(f.givenJobFlag(c, append(offered, "model", "set", "job")...), firstGiven(c, "mode", "wire", "wire-unit", "simulate-compute")); name != "" {
 		return failure.Usagef("with --to-accuracy the jobs have their own settings: leave out --%s; --set changes a job file", name)
 	}
 	if len(args) == 0 {
 		return failure.Usagef("--to-accuracy needs jobs: name job files such as examples/lenet.yaml, or folders of runs")
 	}
 	g := scaling.Goal{Options: f.o, Accuracy: f.accuracy, Links: f.links, Calculate: f.calculate}
-	g.Model, f.curves.sets = textOf(c, "model"), c.Flag("set").Value.(pflag.SliceValue).GetSlice()
+	g.Model, f.curves.sets = textOf(c, "model"), append(c.Flag("set").Value.(pflag.SliceValue).GetSlice(), inputs.ReadingOverrides(c)...)
 	if !c.Flags().Changed("replicas") {
 		g.Replicas = []int{3}
 	}

@@ -61,7 +61,7 @@ they happen.`,
 					o.Kinds = append(o.Kinds, k)
 				}
 			}
-			if err := prepareChaos(c, &o, args[0], sets); err != nil {
+			if err := prepareChaos(c, &o, args[0], append(sets, inputs.ReadingOverrides(c)...)); err != nil {
 				return err
 			}
 			if !progress.Off(c) {
@@ -90,6 +90,7 @@ they happen.`,
 	flags.BoolVar(&o.Cluster.Keys, "keys", false, "generate keys for all processes, so that they use TLS")
 	workerBinFlag(c, &o.Cluster.Worker)
 	flags.StringArrayVar(&sets, "set", nil, "override a job key, as KEY=VALUE; may be repeated")
+	inputs.OfferedFlags(c)
 	progress.Flag(c)
 	cli.Alias(flags, "quiet", "no-progress")
 	format.Flag(c)

@@ -14,6 +14,7 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/serving"
 	"convoy/cmd/internal/lab/doctor"
 	"convoy/coordinator"
@@ -65,6 +66,7 @@ only warnings.`,
 	c.Flags().StringVar(&f.addr, "addr", "", "coordinators of a cluster that must be running, host:port,…")
 	c.Flags().StringVar(&f.role, "role", "", "this machine's role: coordinator, worker, user or admin (default: the key's role, else worker with --addr but no --store, else coordinator)")
 	c.Flags().StringVar(&f.job, "job", "", "check that this machine has enough memory for this job file")
+	inputs.OfferedFlags(c)
 	o.Flag(c)
 	return c
 }
@@ -78,7 +80,7 @@ func (f *options) examine(c *cobra.Command) (all []doctor.Finding, err error) {
 	if role != "" && !slices.Contains(keys.Roles(), role) {
 		return nil, failure.Usagef("--role %q: want coordinator, worker, user or admin", f.role)
 	}
-	need, err := f.need(c.Context())
+	need, err := f.need(c)
 	if err != nil {
 		return nil, err
 	}
@@ -116,15 +118,15 @@ func (f *options) examine(c *cobra.Command) (all []doctor.Finding, err error) {
 	return append(all, network...), err
 }
 
-func (f *options) need(ctx context.Context) (models.Need, error) {
+func (f *options) need(c *cobra.Command) (models.Need, error) {
 	if f.job == "" {
 		return models.Need{}, nil
 	}
-	file, err := source.ReadJobFile(f.job, nil)
+	file, err := source.ReadJobFile(f.job, inputs.ReadingOverrides(c))
 	if err != nil {
 		return models.Need{}, err
 	}
-	j, err := source.Opener{}.Resolve(ctx, file)
+	j, err := source.Opener{}.Resolve(c.Context(), file)
 	if err != nil {
 		return models.Need{}, err
 	}

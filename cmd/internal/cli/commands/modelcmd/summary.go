@@ -16,8 +16,10 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/inspect"
+	"convoy/internal/jobs/reading"
 	"convoy/internal/jobs/resolve"
 	"convoy/internal/jobs/source"
 	"convoy/internal/netplan"
@@ -133,6 +135,7 @@ explains the rewrites. One that decides bits changes how results are rounded.`,
 	c.Flags().BoolVar(&s.Plan, "plan", false, "also show the fused operators that run, and the rewrites that made them")
 	c.Flags().BoolVar(&s.auxiliary, "auxiliary", false, "include the model's auxiliary classifiers")
 	c.Flags().Var((*cli.Algorithm)(&s.Algorithm), "algorithm", "convolution algorithm: auto or direct")
+	inputs.OfferedFlags(c)
 	s.published.flags(c)
 	s.published.backbone = true
 	s.cluster.Flags(c, client.DefaultTimeout)
@@ -194,7 +197,7 @@ func (s *summaryFlags) recipe(c *cobra.Command, name string) (r job.Recipe, err 
 
 // ofJobFile opens the job's data only if the flags do not describe it.
 func (s *summaryFlags) ofJobFile(c *cobra.Command, path string) (models.Model, error) {
-	f, err := source.ReadJobFile(path, nil)
+	f, err := source.ReadJobFile(path, inputs.ReadingOverrides(c))
 	if err == nil {
 		f, err = source.Opener{}.Configure(c.Context(), f)
 	}
@@ -209,7 +212,9 @@ func (s *summaryFlags) ofJobFile(c *cobra.Command, path string) (models.Model, e
 	var d job.Data
 	if s.Input == (nn.Shape{}) || !c.Flags().Changed("classes") {
 		set, err := source.Opener{}.Data(c.Context(), &f)
-		if err != nil {
+		if reading.IsDoubt(err) {
+			return m, err
+		} else if err != nil {
 			return m, fmt.Errorf("%w; or give --input and --classes", err)
 		}
 		d = set.Manifest.ForRecipe()
