@@ -29,6 +29,7 @@ import (
 // continue it.
 type previousRun struct {
 	run    string // as the user named it
+	path   string // of the checkpoint
 	file   job.File
 	about  checkpoint.Meta
 	state  *optim.State
@@ -47,18 +48,27 @@ func (s *session) continueFrom(ctx context.Context, name, path string, overrides
 		return nil, err
 	}
 	j, err := s.source.Continuing(path, p.about.Recipe.Data).Resolve(ctx, file)
-	if err != nil {
+	if ownLayers := len(file.Layers) > 0 && !names(overrides, "model"); err != nil && ownLayers && j.Set != nil {
+		return nil, cmp.Or(p.checkCount(file, j.Set.Manifest), err)
+	} else if err != nil {
 		return nil, err
 	}
 	j.Close()
 	if was := p.about.Recipe.Data; j.Recipe.Data.Manifest != was.Manifest && !names(overrides, "data") {
 		return nil, failure.Usagef("the data set %s in %s is not the one that %s was trained on: restore its files, or name the new data with --data-dir", was.Name, platform.Quote(j.File.Data.Dir), platform.Quote(name))
 	}
+	matched, err := p.matchClasses(j)
+	if err != nil {
+		return nil, failure.Usage(err)
+	}
 	if j.File.Schedule.Start, j.Initial, err = p.start(j.Recipe); err != nil {
 		return nil, failure.Usage(err)
 	}
 	if err := j.File.Recipe(j.Recipe.Data).Check(); err != nil { // stages count from the start
 		return nil, failure.Usage(err)
+	}
+	if matched != "" {
+		s.emit(Note(matched))
 	}
 	return s.trainContinued(ctx, j)
 }
@@ -71,6 +81,9 @@ func (s *session) repeatContinued(ctx context.Context, file job.File) (*Result, 
 		return nil, err
 	}
 	j.Close()
+	if err := source.CheckStart(ctx, file, j.Set.Manifest); err != nil {
+		return nil, err
+	}
 	if j.Initial, err = inspect.Start(filepath.Dir(file.At("")), file.Schedule.Start); err != nil {
 		return nil, failure.Usage(err)
 	}
@@ -145,7 +158,7 @@ func asksMore(run string, overrides []string) bool {
 
 // readPreviousRun reads a finished training from the file with its last state.
 func readPreviousRun(run, path string) (p *previousRun, err error) {
-	p = &previousRun{run: run}
+	p = &previousRun{run: run, path: path}
 	if p.about, err = checkpoint.About(path); err != nil {
 		if path == run && filepath.Ext(path) != ".safetensors" {
 			return nil, fmt.Errorf("%s is neither the folder of a run nor a checkpoint: name one of them, such as model.safetensors in the folder that `train` printed", platform.Quote(path))
@@ -203,8 +216,7 @@ func (p *previousRun) start(r job.Recipe) (job.Start, *data.Blob, error) {
 	if err != nil {
 		return job.Start{}, nil, err
 	}
-	same := func(a, b optim.Tensor) bool { return a.Name == b.Name && slices.Equal(a.Dims, b.Dims) }
-	if !slices.EqualFunc(s.Layout, p.state.Layout, same) {
+	if !slices.EqualFunc(s.Layout, p.state.Layout, sameShape) {
 		return job.Start{}, nil, fmt.Errorf("the state of %s is of model %s and does not fit %s with these settings and data: leave out what changes the network, or take the layers that fit with --weights instead of --resume", platform.Quote(p.run), p.about.Recipe.Model, r.Model)
 	}
 	s.Inherit(p.state)

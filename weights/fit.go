@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"convoy/internal/jobs/classifier"
 	"convoy/internal/lists"
 	"convoy/internal/text/printable"
 	"convoy/models"
@@ -177,8 +178,8 @@ func (l *layer) checkValues(a array) error {
 // apply writes the values of a usable plan into the target's layers.
 func (p *plan) apply() error {
 	return p.each(func(l *layer, to array, from *layer, a array) error {
-		if l.head && p.classes.rows != nil && to.byClass() {
-			p.classes.copyRows(to, a)
+		if l.head && p.classes.rows != nil && classifier.ByClass(to.name) {
+			classifier.CopyRows(to.values, a.values, p.classes.rows)
 			return nil
 		}
 		if to.name == "running_var" && p.extraEpsilon > 0 {

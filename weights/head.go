@@ -3,10 +3,10 @@ package weights
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"convoy/data"
 	"convoy/internal/formats/classnames"
+	"convoy/internal/jobs/classifier"
 )
 
 // head says which outputs of a given classifier the classes of a job start from. The zero value takes
@@ -80,23 +80,9 @@ func (h head) asGiven(l *layer) *layer {
 	given := *l
 	given.first, given.tensors = false, slices.Clone(l.tensors)
 	for i, a := range given.tensors {
-		if a.byClass() {
+		if classifier.ByClass(a.name) {
 			given.tensors[i].dims = append([]int{h.outputs}, a.dims[1:]...)
 		}
 	}
 	return &given
-}
-
-// byClass reports whether a tensor of a classifier has a row for each class. The statistics of
-// nn.StandardizedLinear have none.
-func (a array) byClass() bool { return !strings.HasPrefix(a.name, "input_") }
-
-// copyRows gives each class its row of a tensor. It leaves the rows of new classes as they are.
-func (h head) copyRows(to, from array) {
-	n := len(to.values) / len(h.rows)
-	for class, row := range h.rows {
-		if row != classnames.Unknown {
-			copy(to.values[class*n:][:n], from.values[int(row)*n:])
-		}
-	}
 }

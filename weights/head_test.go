@@ -13,8 +13,8 @@ import (
 	"convoy/optim"
 )
 
-// classifier returns weights whose output k has the weights and the bias k+1.
-func classifier(t *testing.T, outputs int, classes string) *Source {
+// givenHead returns weights whose output k has the weights and the bias k+1.
+func givenHead(t *testing.T, outputs int, classes string) *Source {
 	s := source(t, fmt.Sprintf("0=4x3x2x2 2=%dx4", outputs))
 	for _, tensor := range s.Tensors[2:] {
 		values := tensor.Value.Float32s()
@@ -78,7 +78,7 @@ func TestRowsFollowNames(t *testing.T) {
 		{3, "", "10 8 9", "[3 1 2]"},
 		{11, "", "10 8 9", "[0 0 0]"},
 	} {
-		if got, _ := rowsOf(t, threeClasses, c.classes, classifier(t, c.outputs, c.given)); got != c.want {
+		if got, _ := rowsOf(t, threeClasses, c.classes, givenHead(t, c.outputs, c.given)); got != c.want {
 			t.Errorf("%+v: %s", c, got)
 		}
 	}
@@ -86,7 +86,7 @@ func TestRowsFollowNames(t *testing.T) {
 
 // The statistics of a head belong to its inputs, and stay in their order when its rows move.
 func TestStandardizedHeadKeepsItsStatistics(t *testing.T) {
-	s := classifier(t, 3, "c a b")
+	s := givenHead(t, 3, "c a b")
 	s.Tensors = append(s.Tensors, checkpoint.NewNamed("2.input_mean", []int{4}, []float32{1, 2, 3, 4}))
 	if got, _ := rowsOf(t, strings.Replace(threeClasses, "linear", "standardized_linear", 1), "a b c", s); got != "[2 3 1] [1 2 3 4]" {
 		t.Errorf("biases and means %s", got)
@@ -97,11 +97,11 @@ func TestStandardizedHeadKeepsItsStatistics(t *testing.T) {
 // but only for the run's own data.
 func TestRecordedHeadStays(t *testing.T) {
 	for _, earlier := range []string{"", "x y z"} {
-		want, record := rowsOf(t, threeClasses, "a b c", classifier(t, 3, earlier))
-		if got, _ := rowsOf(t, record, "a b c", classifier(t, 3, "c a b")); got != want {
+		want, record := rowsOf(t, threeClasses, "a b c", givenHead(t, 3, earlier))
+		if got, _ := rowsOf(t, record, "a b c", givenHead(t, 3, "c a b")); got != want {
 			t.Errorf("rows %s, recorded were %s", got, want)
 		}
-		if got, _ := rowsOf(t, record, "b c d", classifier(t, 3, "c a b")); got != "[3 1 0]" {
+		if got, _ := rowsOf(t, record, "b c d", givenHead(t, 3, "c a b")); got != "[3 1 0]" {
 			t.Errorf("rows %s for other data", got)
 		}
 	}

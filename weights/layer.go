@@ -8,6 +8,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/gradient"
 	"convoy/internal/formats/export"
+	"convoy/internal/jobs/classifier"
 	"convoy/nn"
 )
 
@@ -121,14 +122,12 @@ func layersOf(net *nn.Net, params []float32) (layers []*layer) {
 		}
 		l.tensors = append(l.tensors, a)
 	}
-	head := true
-	for i, l := range slices.Backward(layers) {
+	head := classifier.Layers(net)
+	for i, l := range layers {
 		dims := l.dims()
-		head = head && dims[0] == net.Classes()
-		l.head, l.whitens, l.auxiliary = head, infos[l.name].Type == "whiten", infos[l.name].Auxiliary
+		l.head, l.whitens, l.auxiliary = slices.Contains(head, l.name), infos[l.name].Type == "whiten", infos[l.name].Auxiliary
 		l.convolves = len(dims) == 4 || infos[l.name].Conv != nil
 		l.first = i == 0 && len(dims) == 4 && dims[1] == net.Input().C
-		head = head && len(dims) != 2 // nothing before a fully connected layer belongs to classes
 	}
 	markMain(layers)
 	return layers

@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 
 	"convoy/client"
 	"convoy/data"
+	"convoy/internal/inspect"
 	"convoy/internal/jobs/advice"
 	"convoy/internal/jobs/crop"
 	"convoy/internal/jobs/reading"
@@ -205,6 +207,12 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 	j, err := weights.Load(f, set, given)
 	if err != nil {
 		return Job{}, failure.Usage(err)
+	}
+	if start := f.Schedule.Start; start != (job.Start{}) && c.Home == "" { // in its home, the state is stored already
+		if err := CheckStart(ctx, f, set.Manifest); err != nil {
+			return Job{}, err
+		}
+		j.Initial, _ = inspect.Start(filepath.Dir(f.At("")), start) // otherwise the cluster has it, or says that it lacks it
 	}
 	for _, note := range slices.Concat(j.Notes, set.Notes, resolve.PlanNotes(f, set.Manifest)) {
 		if c.trials { // each has other values

@@ -1,0 +1,118 @@
+package train
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"convoy/data"
+	"convoy/internal/formats/classnames"
+	"convoy/internal/inspect"
+	"convoy/internal/jobs/classifier"
+	"convoy/internal/jobs/source"
+	"convoy/internal/system/platform"
+	"convoy/job"
+	"convoy/models"
+	"convoy/optim"
+)
+
+// classes returns those of the run's outputs. A checkpoint of an earlier release does not know them
+// outside its run's folder.
+func (p *previousRun) classes() (_ classnames.Classes, known bool) {
+	d := p.about.Recipe.Data
+	if m, err := inspect.ManifestAround(filepath.Dir(p.path), d); err == nil && m != nil {
+		return source.ClassesOf(*m), true
+	}
+	if card := p.about.Card; card != nil && card.Classes != nil {
+		return classnames.Classes{Count: d.Classes, Names: card.Classes}, true
+	}
+	return classnames.Classes{Count: d.Classes}, false
+}
+
+// checkCount returns an error if m has more or fewer classes than the run. A list of layers, unlike a
+// named model, fixes their number.
+func (p *previousRun) checkCount(f job.File, m data.Manifest) error {
+	if outputs, _ := p.classes(); outputs.Count != m.Classes {
+		return source.OtherClasses(p.run, f, classnames.Compare(outputs, source.ClassesOf(m)))
+	}
+	return nil
+}
+
+// matchClasses gives each class of j the output that the run has trained for its name. It returns a
+// note unless the classes are the same.
+func (p *previousRun) matchClasses(j source.Job) (note string, err error) {
+	if j.Recipe.Data.Manifest == p.about.Recipe.Data.Manifest {
+		return "", nil
+	}
+	run, classes := platform.Quote(p.run), source.ClassesOf(j.Set.Manifest)
+	outputs, known := p.classes()
+	if !known && outputs.Count == classes.Count {
+		return run + " has no names of classes, so its outputs are matched by position: name the folder of its run to match them by name", nil
+	}
+	change := classnames.Compare(outputs, classes)
+	switch {
+	case change.InPlace() && change.Renamed() == "":
+		return "", nil
+	case change.InPlace():
+		return fmt.Sprintf("some outputs of %s continue under other names: %s", run, change.Renamed()), nil
+	case change.Kept() == 0:
+		return "", source.OtherClasses(p.run, j.File, change)
+	}
+	if fits, err := p.rearrange(j.Recipe, change.Rows); err != nil || !fits {
+		return "", cmp.Or(err, source.OtherClasses(p.run, j.File, change))
+	}
+	return fmt.Sprintf("%d of %d classes continue from the outputs of %s, matched by name (%s)", change.Kept(), classes.Count, run, change), nil
+}
+
+// rearrange makes the run's state one for the network of r, in which each class has the given row of
+// the parameters and of the optimizer's slots. New classes begin as in state 0 of r. It returns false if
+// the networks differ in more than these rows.
+func (p *previousRun) rearrange(r job.Recipe, rows []int32) (fits bool, _ error) {
+	net, err := models.ForRecipe(r)
+	if err != nil {
+		return false, err
+	}
+	initial, err := models.Initial(r)
+	if err != nil {
+		return false, err
+	}
+	from, byClass := p.state, classifier.Tensors(net)
+	asTrained := slices.Clone(initial.Layout)
+	for i, t := range asTrained {
+		if slices.Contains(byClass, t.Name) {
+			asTrained[i].Dims = append([]int{p.about.Recipe.Data.Classes}, t.Dims[1:]...)
+		}
+	}
+	if byClass == nil || !slices.EqualFunc(asTrained, from.Layout, sameShape) {
+		return false, nil
+	}
+	moved := func(into, vector []float32) []float32 {
+		to := into
+		for i, t := range initial.Layout {
+			n, was := t.Len(), from.Layout[i].Len()
+			if slices.Contains(byClass, t.Name) {
+				classifier.CopyRows(to[:n], vector[:was], rows)
+			} else {
+				copy(to, vector[:was])
+			}
+			to, vector = to[n:], vector[was:]
+		}
+		return into
+	}
+	p.state = &optim.State{Layout: initial.Layout, Params: moved(initial.Params, from.Params)}
+	if len(p.about.Recipe.Stages) > 0 { // slots do not outlast their stage
+		return true, nil
+	}
+	p.state.Names = from.Names
+	for _, slot := range from.Slots {
+		into := make([]float32, len(initial.Params))
+		if isAverage := &slot[0] == &from.Model()[0]; isAverage { // that of a new class is its initial value
+			copy(into, p.state.Params)
+		}
+		p.state.Slots = append(p.state.Slots, moved(into, slot))
+	}
+	return true, nil
+}
+
+func sameShape(a, b optim.Tensor) bool { return a.Name == b.Name && slices.Equal(a.Dims, b.Dims) }
