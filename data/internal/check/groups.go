@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/split"
+	"convoy/internal/jobs/reading"
 	"convoy/internal/text/printable"
 )
 
@@ -16,6 +18,7 @@ type Shared struct {
 	split.Grouping
 	Val, Test int
 	of        dataset.Counts
+	example   string // one of their paths
 }
 
 // MostShared returns the grouping that leaks most. files has the paths of all splits.
@@ -23,11 +26,13 @@ func MostShared(groupings []split.Grouping, files []string, n dataset.Counts) (m
 	for _, g := range groupings {
 		s := Shared{Grouping: g, of: n}
 		for at, first := range g.First(files) {
-			switch {
-			case at < n.Train || int(first) >= n.Train:
-			case at < n.Train+n.Val:
+			if at < n.Train || int(first) >= n.Train {
+				continue
+			}
+			s.example = cmp.Or(s.example, files[at])
+			if at < n.Train+n.Val {
 				s.Val++
-			default:
+			} else {
 				s.Test++
 			}
 		}
@@ -52,8 +57,8 @@ func HeldOut(val, test int, of dataset.Counts) string {
 // Summary says what is shared.
 func (s Shared) Summary() string {
 	what := "the column " + s.Column
-	if s.Column == "" {
-		what = "the part " + s.Pattern + " of the paths"
+	if part, err := reading.Pattern("", s.Pattern); err == nil { // not Of, which gives numbers in an imported set
+		what = fmt.Sprintf("a part of the paths, such as %s in %s,", part(s.example), s.example)
 	}
 	verb := "seems to name"
 	if s.Given {

@@ -13,7 +13,7 @@ import (
 // A Role is the use that earlier runs have made of an image. Of several, the lowest counts.
 type Role byte
 
-// These are the roles. The first three are in the order of formats.Splits. Runs store their numbers.
+// These are the roles. The first three are in the order of dataset.Splits. Runs store their numbers.
 const (
 	Trained Role = iota
 	Validated

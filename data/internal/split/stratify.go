@@ -16,7 +16,7 @@ type strata struct {
 	multiLabel bool
 }
 
-// newStrata takes sets as in formats.Set.LabelSets.
+// newStrata takes sets as in dataset.Set.LabelSets.
 func newStrata(labels []int32, classes int, sets [][]int32) strata {
 	s := strata{labels, slices.Clone(sets), make([]int, classes+1), sets != nil}
 	for class := 0; !s.multiLabel && class < classes; class++ {

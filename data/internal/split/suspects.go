@@ -1,81 +1,143 @@
 package split
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode"
 
 	"convoy/data/internal/dataset"
-	"convoy/internal/jobs/reading"
 )
 
+// These are the bounds of "many values, each on a few rows".
 const (
-	// sources are the things that several images of a set often show, or come from.
-	sources = `patient|subject|subj|participant|person|individual|identity|donor|lesion|case|study|series|exam|visit|slide|wsi|` +
-		`specimen|video|clip|sequence|seq|track|recording|session|writer|speaker|driver|serial|group`
-	identifiers = `id|ids|uid|uuid|guid|identifier|no|nr|num|number|key|code|idx|index`
+	manyGroups   = 8
+	fewestGroups = 4   // are enough beside other evidence
+	tinyGroup    = 10  // fewer rows than this are not a class
+	largeGroup   = 100 // rows
 )
 
-var (
-	camelCase     = regexp.MustCompile(`([a-z])([A-Z])`)
-	notLetters    = regexp.MustCompile(`[^a-z]+`)
-	namesSource   = regexp.MustCompile(`^(pid|mrn|` + sources + `)s?$|\b(` + sources + `) ?(instance ?)?(name|file|` + identifiers + `)$|^id (` + sources + `)e?$`)
-	namesIdentity = regexp.MustCompile(`\b(id|uid|uuid|guid|identifier)\b`)
-	namesOther    = regexp.MustCompile(`class|label|categor|species|breed|taxon|synset|wnid|genus|family|type|annotat|licen[sc]e|fold|\bage\b|size|resolution`)
-	codeLike      = regexp.MustCompile(`^[A-Za-z][\w-]*[0-9][\w.-]*$`)
-	sourceInPath  = regexp.MustCompile(`(?i)(?:^|[^a-z])((?:patient|subject|participant|person|lesion|video)[-_ ]?)[0-9]`)
-)
+// A suspect is a grouping that the set seems to have.
+type suspect struct {
+	Grouping
+	tally
+	named bool // by one of sources
+}
 
-// suspects returns the columns, and the part of the paths, that look like groups.
-func suspects(set dataset.Set) (found []Grouping) {
+// suspects returns the columns, and the parts of the paths, that look like groups.
+func suspects(set dataset.Set) (groupings []Grouping) {
 	files := AllFiles(set)
-	if files == nil {
+	if len(files) == 0 {
 		return nil
 	}
 	labels := slices.Concat(set.Train.Labels, set.Val.Labels, set.Test.Labels)
+	var found []suspect
 	for _, a := range set.Attributes {
-		if g := (Grouping{Column: a.Name, Of: a.Of}); g.plausible(a.Name, files, labels) {
-			found = append(found, g)
+		t := tallyOf(labels, func(row int) string { return a.Of(files[row]) })
+		if named := t.named(a.Name); named || t.columnOfGroups() {
+			found = append(found, suspect{Grouping{Column: a.Name, Of: a.Of}, t, named})
 		}
 	}
-	for _, file := range []string{files[0], files[len(files)-1]} {
-		if part := sourceInPath.FindStringSubmatch(file); part != nil && found == nil {
-			g := Grouping{Pattern: "(" + part[1] + "[0-9]+)"}
-			g.Of, _ = reading.Pattern("", g.Pattern) // the pattern is valid
-			if g.plausible(part[1], files, labels) {
-				found = append(found, g)
-			}
+	found = append(found, paths{files, labels, set.Train.Len()}.suspects()...)
+	if found == nil {
+		return nil
+	}
+	finest := slices.MaxFunc(found, func(a, b suspect) int { return cmp.Compare(b.repeats(), a.repeats()) })
+	for _, s := range found {
+		if s.named || s.Column == "" || s.Column == finest.Column || !s.describes(finest.tally) {
+			groupings = append(groupings, s.Grouping)
 		}
 	}
-	return found
+	return groupings
 }
 
-// plausible reports whether g looks like groups. Its values must repeat, and say more than the
-// labels. The less its heading says, the more its shape must: any identifier needs many small groups,
-// and other headings also need codes such as P017 whose images mostly have one label.
-func (g Grouping) plausible(heading string, files []string, labels []int32) bool {
-	heading = strings.TrimSpace(notLetters.ReplaceAllString(strings.ToLower(camelCase.ReplaceAllString(heading, "$1 $2")), " "))
-	named, identifies := namesSource.MatchString(heading), namesIdentity.MatchString(heading)
-	if namesOther.MatchString(heading) || !named && !identifies && !codeLike.MatchString(g.Of(files[0])) {
+// describes reports whether a column only looks like groups because it is a fact about finer ones,
+// such as a patient's age. It counts each of those once.
+func (t *tally) describes(finer tally) bool {
+	seen := make([]bool, len(finer.sizes))
+	once := tallyOf(t.labels, func(row int) string {
+		g := finer.group[row]
+		if t.group[row] < 0 || g >= 0 && seen[g] {
+			return ""
+		}
+		if g >= 0 {
+			seen[g] = true
+		}
+		return t.values[t.group[row]]
+	})
+	return !once.columnOfGroups()
+}
+
+// columnOfGroups reports whether the structure of a column says that it names groups.
+func (t *tally) columnOfGroups() bool { return t.groupsByLabels() && !t.measurement() }
+
+// groupsByLabels reports whether there are many groups whose rows tend to share a label, and which
+// are not classes by another name. Folds and row numbers say nothing about the labels.
+func (t *tally) groupsByLabels() bool {
+	return t.shared >= manyGroups && t.predictsLabels() && t.dividesClasses() && !t.finerClasses()
+}
+
+// dividesClasses reports whether a class has at least two groups.
+func (t *tally) dividesClasses() bool { return t.concentration <= 0.5 }
+
+// finerClasses reports whether the values look like breeds within species: large, and few in all or
+// under five for each class. Codes such as P017 get the benefit of the doubt.
+func (t *tally) finerClasses() bool {
+	few := t.size() > 2*len(t.sizes)
+	if t.most(isCode) {
+		return t.pure() && t.size() >= largeGroup && few
+	}
+	return t.pure() && t.size() >= tinyGroup && (few || t.concentration > 0.22)
+}
+
+func hasDigit(s string) bool  { return strings.ContainsFunc(s, unicode.IsDigit) }
+func hasLetter(s string) bool { return strings.ContainsFunc(s, unicode.IsLetter) }
+func isCode(s string) bool    { return hasDigit(s) && hasLetter(s) }
+
+// quantity matches a number, its fraction unless that is 0, and a unit.
+var quantity = regexp.MustCompile(`^(-?[0-9]+)(?:[.,]0*([0-9]*))?[^0-9]*$`)
+
+// measurement reports whether the values are amounts, such as ages. Those have fractions, or the next
+// value tells as much about a row's label as its own. So do numbers that were given out class by
+// class, but their rows lie together, or are equally many.
+func (t *tally) measurement() bool {
+	if !t.most(quantity.MatchString) {
 		return false
 	}
-	var groups, repeats, agreeing int
-	groupOfLabel, dividesLabels := map[int32]int32{}, false
-	for i, f := range g.First(files) {
-		switch {
-		case g.Of(files[i]) == "":
-			continue
-		case int(f) == i:
-			groups++
-		case labels[f] == labels[i]:
-			repeats, agreeing = repeats+1, agreeing+1
-		default:
-			repeats++
+	numbers, fractions := make([]float64, len(t.values)), 0
+	var order []int32
+	for g, value := range t.values {
+		if parts := quantity.FindStringSubmatch(value); parts != nil && t.sizes[g] > 1 {
+			numbers[g], _ = strconv.ParseFloat(parts[1], 64) // it has only digits
+			order, fractions = append(order, int32(g)), fractions+min(len(parts[2]), 1)
 		}
-		other, seen := groupOfLabel[labels[i]]
-		groupOfLabel[labels[i]], dividesLabels = f, dividesLabels || seen && other != f
 	}
-	const fewest, many, small = 4, 10, 100
-	manySmall := groups >= many && repeats < small*groups
-	return repeats > 0 && dividesLabels && (named && groups >= fewest || manySmall && (identifies || 10*agreeing >= 9*repeats))
+	slices.SortStableFunc(order, func(a, b int32) int { return cmp.Compare(numbers[a], numbers[b]) })
+	next := make([]int32, len(t.values))
+	for k, g := range order {
+		next[g] = order[min(k+1, len(order)-1)]
+	}
+	nearby := t.mean(func(g, label int32) float64 { return share(t.cells[[2]int32{next[g], label}], t.sizes[next[g]]) })
+	ordered := t.agreement-nearby < max(leastKappa*(1-t.chance), (t.agreement-t.chance)/2)
+	givenOut := 2*t.adjacent >= t.repeats() || t.even()
+	return 4*fractions > len(order) || ordered && !(t.pure() && givenOut)
+}
+
+// sources matches the headings that raise a warning even if the labels in a group are mixed.
+var sources = regexp.MustCompile(`(?i)(?:^|[^a-z])(patient|subject|participant|person|lesion|case|study|series|slide|video|session|writer)s?` +
+	`[^a-z]*(?:id|(?:instance)?uid|no|nr|number|name)?$|(?:[^a-z]id|(?-i:[a-z]I[dD]))$`)
+
+// named reports whether a heading suggests groups, and the values allow that. A mere "id" also needs
+// more groups than a group has rows.
+func (t *tally) named(heading string) bool {
+	words := sources.FindStringSubmatch(heading)
+	if words == nil || t.shared == 0 || t.concentration == 1 {
+		return false
+	}
+	if words[1] != "" {
+		return len(t.sizes) >= fewestGroups
+	}
+	return len(t.sizes) > max(manyGroups, t.size()) && t.dividesClasses() && !t.finerClasses() && t.size() < largeGroup
 }
