@@ -80,11 +80,11 @@ func Examine(ctx context.Context, name, dir string, o Options) (found Examinatio
 	if stored != nil {
 		files.Notes = append(files.Notes, o.reading().Unused()...)
 	}
-	groups, err := examineGroups(ctx, &files, stored, o)
+	groupings, groups, err := examineGroups(ctx, &files, stored, o)
 	if err != nil {
 		return found, fmt.Errorf("data set %q: %w", name, err)
 	}
-	findings, prints, err := check.Examine(ctx, files, names, groups, o.forReader().Begin)
+	findings, prints, err := check.Examine(ctx, files, names, groupings, groups, o.forReader().Begin)
 	if err != nil {
 		return found, fmt.Errorf("data set %q: %w", name, err)
 	}
@@ -106,20 +106,19 @@ func Examine(ctx context.Context, name, dir string, o Options) (found Examinatio
 	}), files.Notes, overviewOf(m, files)}, nil
 }
 
-// examineGroups looks for groups in several splits. It takes the results of readToExamine.
-func examineGroups(ctx context.Context, files *dataset.Set, stored *Set, o Options) (f check.Finding, err error) {
-	test := split.Aside{Of10000: defaultValidation}
-	if stored != nil {
-		if stored, err = stored.withGroups(o); err != nil {
-			return f, err
-		}
-		return check.Groups(ctx, *files, stored.groupings, test, stored.Manifest.setAside(stored.Leaks.Grouped))
+// examineGroups returns a set's groupings, and looks for groups in several splits. It takes the
+// results of readToExamine.
+func examineGroups(ctx context.Context, files *dataset.Set, stored *Set, o Options) (groupings []split.Grouping, f check.Finding, err error) {
+	aside := false
+	if stored == nil {
+		groupings, err = split.GroupingsOf(files, o.Table.GroupColumn, o.Layout.GroupPattern)
+	} else if stored, err = stored.withGroups(o); err == nil {
+		groupings, aside = stored.groupings, stored.Manifest.setAside(stored.Leaks.Grouped)
 	}
-	groupings, err := split.GroupingsOf(files, o.Table.GroupColumn, o.Layout.GroupPattern)
-	if err != nil {
-		return f, err
+	if err == nil {
+		f, err = check.Groups(ctx, *files, groupings, split.Aside{Of10000: defaultValidation}, aside)
 	}
-	return check.Groups(ctx, *files, groupings, test, false)
+	return groupings, f, err
 }
 
 // readToExamine returns a set's examples. Those from image files are prints. It also returns the set

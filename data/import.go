@@ -61,7 +61,10 @@ func ImportFiles(ctx context.Context, name, from, to string, o Options) (done Im
 	}
 	set := &Set{Manifest: m}
 	s.explain(set)
-	return Imported{m, s.files.Skipped, set.Notes, set.TestFrom(), set.Warnings}, out.Finish(storedName(store.Manifests, m.Digest()), m.Canonical())
+	if err = out.Finish(storedName(store.Manifests, m.Digest()), m.Canonical()); err != nil {
+		return Imported{}, err
+	}
+	return Imported{m, s.files.Skipped, append(set.Notes, nearNotesOfImport(ctx, m, to)...), set.TestFrom(), set.Warnings}, nil
 }
 
 // A destination takes the files of an imported set, whose names have slashes.

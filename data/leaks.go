@@ -3,6 +3,7 @@ package data
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -10,6 +11,7 @@ import (
 	"convoy/data/internal/resize"
 	"convoy/data/internal/similar"
 	"convoy/internal/numeric/threads"
+	"convoy/internal/system/objects"
 	"convoy/internal/text"
 )
 
@@ -72,6 +74,27 @@ func (s *Set) CountNearDuplicates(ctx context.Context, p Progress) error {
 			text.If(max(m.Val, m.Test) > soughtImages, "about "), check.HeldOut(n.Val, n.Test, m.counts()), check.SeeCheck))
 	}
 	return err
+}
+
+// An import is searched only up to these sizes, at which that takes a second. Photos must be decoded.
+const importSearchedBytes, importSearchedPhotoBytes = 256 << 20, 64 << 20
+
+// nearNotesOfImport returns the note of CountNearDuplicates for a small set that was just imported to
+// a disk. The import is complete by then, so a failure only loses the note, which each job gives again.
+func nearNotesOfImport(ctx context.Context, m Manifest, dir string) []string {
+	pixels := int64(m.counts().All()) * int64(m.ImageBytes())
+	if objects.IsAddress(dir) || pixels > importSearchedBytes || m.HasPhotos() && pixels > importSearchedPhotoBytes {
+		return nil
+	}
+	set, err := Stream(ctx, m.Name, dir, Options{})
+	if err != nil {
+		return nil
+	}
+	set.Notes = nil
+	if errors.Join(set.CountNearDuplicates(ctx, nil), set.Close()) != nil {
+		return nil
+	}
+	return set.Notes
 }
 
 // spread returns the place of the k-th of n examples that are spread evenly over all.

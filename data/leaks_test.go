@@ -2,6 +2,8 @@ package data
 
 import (
 	"fmt"
+	"image"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -109,6 +111,52 @@ func TestNearDuplicatesAreCounted(t *testing.T) {
 	set := mustStream(t, datafiles.Write(t, files), Options{})
 	if err := set.CountNearDuplicates(t.Context(), nil); err != nil || set.Duplicates.Test != 2 || set.Leaks.Near.Test != 6 || !strings.Contains(fmt.Sprint(set.Notes), "6 of 20 test") {
 		t.Errorf("%+v, notes %q; %v", set.Leaks, set.Notes, err)
+	}
+}
+
+// turned returns an image that is rotated by 90°, and by 180° or 270° if it is called again.
+func turned(m *image.Gray) *image.Gray {
+	to := image.NewGray(image.Rect(0, 0, m.Rect.Dy(), m.Rect.Dx()))
+	for i, v := range m.Pix {
+		to.Pix[(m.Stride-1-i%m.Stride)*to.Stride+i/m.Stride] = v
+	}
+	return to
+}
+
+// turnedCopies has 30 photos in four rotations.
+func turnedCopies(t *testing.T, name func(photo, turns int) string) string {
+	files := map[string][]byte{}
+	for photo := range 30 {
+		m := scene(uint64(photo), 40, 56)
+		for turns := range 4 {
+			files[name(photo, turns)], m = datafiles.PNG(t, m), turned(m)
+		}
+	}
+	return datafiles.Write(t, files)
+}
+
+func TestTurnedCopiesAreReported(t *testing.T) {
+	renamed := turnedCopies(t, func(photo, turns int) string { return fmt.Sprintf("%d/%d.png", photo%2, turns*30+photo) })
+	for _, o := range []Options{{Height: 32, Width: 32}, {Height: 32, Width: 32, KeepAspect: true}} {
+		done, err := ImportFiles(t.Context(), "x", renamed, filepath.Join(t.TempDir(), "set"), o)
+		if err != nil || !strings.Contains(fmt.Sprint(done.Notes), "near-duplicates of 12 of 12 test") {
+			t.Errorf("%+v: notes %q; %v", o, done.Notes, err)
+		}
+	}
+	named := turnedCopies(t, func(photo, turns int) string { return fmt.Sprintf("%d/%d_%d.png", photo%2, photo, turns) })
+	for what, c := range map[string]struct {
+		dir, pattern string
+		serious      bool
+	}{
+		"renamed":           {renamed, "", true},
+		"kept together":     {named, "([0-9]+)_", false},
+		"kept apart":        {named, "_([0-9]+)", true},
+		"turns for classes": {turnedCopies(t, func(photo, turns int) string { return fmt.Sprintf("%d/%d.png", turns, photo) }), "", false},
+	} {
+		found, err := Examine(t.Context(), "x", c.dir, Options{Layout: job.Layout{GroupPattern: c.pattern}})
+		if err != nil || c.serious != slices.ContainsFunc(found.Findings, func(f Finding) bool { return f.Serious }) {
+			t.Errorf("%s: %+v; %v", what, found.Findings, err)
+		}
 	}
 }
 

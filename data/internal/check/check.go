@@ -5,11 +5,13 @@ package check
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/photo"
 	"convoy/data/internal/resize"
 	"convoy/data/internal/similar"
+	"convoy/data/internal/split"
 	"convoy/internal/system/host"
 )
 
@@ -24,7 +26,7 @@ type Finding struct {
 // Case is one instance of a Finding.
 type Case struct {
 	Detail string
-	Images []int // see formats.Counts.Place
+	Images []int // see dataset.Counts.Place
 }
 
 // These are the kinds of findings.
@@ -56,30 +58,33 @@ func Summary(m resize.Planes) []byte {
 }
 
 // Examine returns a set's faults, the serious ones first, and the print of each image. names has one
-// for each class, groups is the result of Groups, and begin is as in formats.Options.
-func Examine(ctx context.Context, files dataset.Set, names []string, groups Finding, begin func(stage string, total int) func(int)) (_ []Finding, _ []similar.Print, err error) {
-	e := examined{files: files, counts: files.Counts(), names: names}
+// for each class, groups is the result of Groups for groupings, and begin is as in formats.Options.
+func Examine(ctx context.Context, files dataset.Set, names []string, groupings []split.Grouping, groups Finding, begin func(stage string, total int) func(int)) (_ []Finding, _ []similar.Print, err error) {
+	e := examined{files: files, counts: files.Counts(), names: names, groupings: groupings}
 	if err := e.print(ctx, begin(StageThumbnails, e.counts.All())); err != nil {
 		return nil, nil, err
 	}
 	advance := begin(StageCompare, similar.Steps)
-	if e.groups, err = similar.Find(ctx, e.prints, e.load, func() { advance(1) }); err != nil {
+	labels := slices.Concat(files.Train.Labels, files.Val.Labels, files.Test.Labels)
+	if e.groups, err = similar.Find(ctx, e.prints, labels, e.load, func() { advance(1) }); err != nil {
 		return nil, nil, err
 	}
 	return e.findings(groups), e.prints, nil
 }
 
-// examined is a set with the prints of its images, in the order of formats.Splits.
+// examined is a set with the prints of its images, in the order of dataset.Splits.
 type examined struct {
 	counts dataset.Counts
 	names  []string // of the classes
 	files  dataset.Set
 	prints []similar.Print
 	groups similar.Groups
+
+	groupings []split.Grouping
 }
 
 // examineBytes is about the memory that an example needs while its set is examined.
-const examineBytes = 640
+const examineBytes = 664
 
 func (e *examined) print(ctx context.Context, advance func(int)) error {
 	if err := host.Afford(fmt.Sprintf("comparing %d images", e.counts.All()), int64(e.counts.All())*examineBytes, "check them on another machine"); err != nil {

@@ -83,10 +83,13 @@ func (e *examined) duplicates() []Finding {
 			if split == last {
 				repeats++
 			}
+			if first, _ := e.example(int(e.groups.Equal[at])); first != split {
+				across.Serious = true
+			}
 			mixed, last = mixed || other != label, split
 		}
 		if last != home {
-			across.Cases, across.Serious = append(across.Cases, c), across.Serious || equal
+			across.Cases = append(across.Cases, c)
 		}
 		if mixed {
 			labels.Cases = append(labels.Cases, c)
@@ -94,12 +97,12 @@ func (e *examined) duplicates() []Finding {
 		if repeats > before {
 			within.Cases = append(within.Cases, c)
 		}
-		if !equal {
+		if !equal && !e.keptTogether(group) {
 			nearRepeats += repeats - before
 		}
 	}
 	if e.counts.Test == 0 && nearRepeats*harmless > e.counts.Train {
-		within.Serious, within.Remedy = true, "keep one of each: when test images are set aside, only equal images stay together"
+		within.Serious, within.Remedy = true, "keep one of each, or name their groups with --group-pattern: when test images are set aside, only equal images stay together"
 	}
 	for split, n := range leaked {
 		across.Serious = across.Serious || n*harmless > e.counts.Len(split)
@@ -108,6 +111,15 @@ func (e *examined) duplicates() []Finding {
 	labels.Summary = counting(len(labels.Cases), "image occurs", "images occur") + " with different labels"
 	within.Summary = counting(repeats, "image repeats", "images repeat") + " another of the same split"
 	return []Finding{across, labels, within}
+}
+
+// keptTogether reports whether some images are training images of one group that a flag names.
+func (e *examined) keptTogether(images []int) bool {
+	files := e.files.Train.Files
+	return slices.Max(images) < len(files) && slices.ContainsFunc(e.groupings, func(g split.Grouping) bool {
+		group := g.Of(files[images[0]])
+		return g.Given && group != "" && !slices.ContainsFunc(images, func(at int) bool { return g.Of(files[at]) != group })
+	})
 }
 
 func (e *examined) classes() []Finding {

@@ -1,5 +1,10 @@
 package similar
 
+import (
+	"cmp"
+	"slices"
+)
+
 // The bounds in this file come from near-duplicates of CIFAR-10, MNIST and photos of flowers,
 // saved as JPEG down to quality 30 and as WebP, and resized with the usual filters.
 
@@ -9,61 +14,102 @@ type tolerance struct {
 	noise    float64 // bounds the root mean square of their difference, in levels of 255
 	share    float64 // bounds it too, as a share of the image's detail
 	resized  bool
+	turn     turn // of the second image
 }
 
-func toleranceOf(a, b *Print) tolerance {
+func toleranceOf(a, b *Print, by turn) tolerance {
 	aHeight, aWidth := a.Size()
-	bHeight, bWidth := b.Size()
+	bHeight, bWidth := by.size(b.Size())
 	side, resized := min(aHeight, aWidth, bHeight, bWidth), aHeight != bHeight || aWidth != bWidth
 	// In a larger image, each pixel of a thumbnail averages more of the compression's noise.
-	t := tolerance{at: fineAt, side: fineSide, noise: 2.5 + 90/float64(side), share: 0.085, resized: resized}
+	t := tolerance{at: fineAt, side: fineSide, noise: 2.5 + 90/float64(side), share: 0.085, resized: resized, turn: by}
 	if resized && side < 3*fineSide/2 { // the smaller image lacks the fine detail
 		t.at, t.side, t.share = coarseAt, coarseSide, 0.12
 	}
 	return t
 }
 
-// alike reports whether one image looks like a near-duplicate of the other, which may be mirrored,
-// and then the mean square of their difference.
-func alike(a, b *Print) (squares float64, ok bool) {
-	t := toleranceOf(a, b)
-	for _, mirrored := range []bool{false, true} {
-		if !ok && t.near(a[coarseAt:], b[coarseAt:], mirrored) && t.sameColours(a, b, mirrored) {
-			squares, ok = t.admits(a[t.at:], b[t.at:], mirrored)
+// alike reports whether a looks like a near-duplicate of b after one of the turns. It returns the
+// mean square of their difference.
+func alike(a, b *Print, turns []turn) (squares float64, ok bool) {
+	for _, by := range turns {
+		t := toleranceOf(a, b, by)
+		if !t.near(a[coarseAt:], b[coarseAt:]) || !t.sameColours(a, b) {
+			continue
+		}
+		if squares, ok := t.admits(a[t.at:], b[t.at:]); ok {
+			return squares / float64(t.side*t.side), true
 		}
 	}
-	return squares / float64(t.side*t.side), ok
+	return 0, false
 }
 
-// column returns where column x of a thumbnail is in its duplicate.
-func column(x, side int, mirrored bool) int {
-	if mirrored {
-		return side - 1 - x
+// nearestTurn returns the one of the turns after which b's fine thumbnail is nearest to a's.
+func nearestTurn(a, b *Print, turns []turn) turn {
+	return slices.MinFunc(turns, func(s, t turn) int { return cmp.Compare(s.squares(a, b), t.squares(a, b)) })
+}
+
+// squares sums the squared differences between a's fine thumbnail and b's turned one.
+func (t turn) squares(a, b *Print) (sum int) {
+	first, down, right := t.steps(fineSide, fineSide)
+	for i, v := range a[fineAt:coarseAt] {
+		d := int(v) - int(b[fineAt+first+i/fineSide*down+i%fineSide*right])
+		sum += d * d
 	}
-	return x
+	return sum
+}
+
+// coarseSquares bounds the sum of the squared differences between the coarse thumbnails.
+func (t tolerance) coarseSquares() int {
+	squares := int(float64(t.noise*t.noise) * coarseSide * coarseSide)
+	if t.resized {
+		squares *= 3 // admits allows for the blur
+	}
+	return squares
+}
+
+// orbits has the sums of those pixels of a coarse thumbnail that turns exchange. No turn changes them.
+type orbits [coarseSide / 2 * (coarseSide/2 + 1) / 2]int16
+
+func orbitsOf(p *Print) (sums orbits) {
+	for i, v := range p[coarseAt:colourAt] {
+		y, x := min(i/coarseSide, coarseSide-1-i/coarseSide), min(i%coarseSide, coarseSide-1-i%coarseSide)
+		sums[max(y, x)*(max(y, x)+1)/2+min(y, x)] += int16(v)
+	}
+	return sums
+}
+
+// leastSquares returns a lower bound of what near sums up, for all turns at once. By the inequality
+// of Cauchy and Schwarz, the at most eight pixels of an orbit give an eighth of their sum's square.
+func (o *orbits) leastSquares(other *orbits) (sum int) {
+	for i := range o {
+		d := int(o[i] - other[i])
+		sum += d * d
+	}
+	return sum / 8
 }
 
 // near quickly rejects most pairs, by their coarse thumbnails.
-func (t tolerance) near(a, b []byte, mirrored bool) bool {
-	left := int(float64(t.noise*t.noise) * coarseSide * coarseSide)
-	if t.resized {
-		left *= 3 // admits allows for the blur
-	}
-	for row := 0; row < coarseSide*coarseSide && left >= 0; row += coarseSide {
+func (t tolerance) near(a, b []byte) bool {
+	left := t.coarseSquares()
+	first, down, right := t.turn.steps(coarseSide, coarseSide)
+	for k := 0; k < coarseSide && left >= 0; k++ {
+		y := (k + coarseSide/2) % coarseSide // the centre first, where images differ most
 		for x := range coarseSide {
-			d := int(a[row+x]) - int(b[row+column(x, coarseSide, mirrored)])
+			d := int(a[y*coarseSide+x]) - int(b[first+y*down+x*right])
 			left -= d * d
 		}
 	}
 	return left >= 0
 }
 
-func (t tolerance) sameColours(a, b *Print, mirrored bool) bool {
-	const n = printEnd - colourAt
+func (t tolerance) sameColours(a, b *Print) bool {
+	const n, area = printEnd - colourAt, colourSide * colourSide
 	squares := 0
+	first, down, right := t.turn.steps(colourSide, colourSide)
 	for i := range n {
-		x := i % colourSide
-		d := int(int8(a[colourAt+i])) - int(int8(b[colourAt+i-x+column(x, colourSide, mirrored)]))
+		plane, y, x := colourAt+i/area*area, i%area/colourSide, i%colourSide
+		d := int(int8(a[colourAt+i])) - int(int8(b[plane+first+y*down+x*right]))
 		squares += d * d
 	}
 	return float64(squares) <= float64(t.noise*t.noise)*n
@@ -73,12 +119,12 @@ func (t tolerance) sameColours(a, b *Print, mirrored bool) bool {
 // same lighting or background differ by much of that. A filter for resizing blurs or sharpens, which
 // adds a multiple of the Laplacian, so that part of the difference does not count. No single pixel may
 // differ far, as it does where a small object has changed.
-func (t tolerance) admits(a, b []byte, mirrored bool) (squares float64, ok bool) {
+func (t tolerance) admits(a, b []byte) (squares float64, ok bool) {
 	var sum, difference, detail [fineSide * fineSide]int
 	side, area := t.side, t.side*t.side
+	first, down, right := t.turn.steps(side, side)
 	for i := range area {
-		x := i % side
-		p, q := int(a[i]), int(b[i-x+column(x, side, mirrored)])
+		p, q := int(a[i]), int(b[first+i/side*down+i%side*right])
 		sum[i], difference[i] = p+q, p-q
 	}
 	var details, product int // detail has twice the Laplacian of the mean image

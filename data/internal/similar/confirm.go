@@ -34,8 +34,13 @@ const faintestGrey, faintestColour = 5, 12
 // it was compressed, and more if it was resampled, as colours always are.
 const compressedEdge, resampledEdge = 16, 4
 
-// samePicture reports whether two images with alike prints differ only as copies do.
-func samePicture(a, b resize.Planes) bool {
+// samePicture reports whether two images with alike prints differ only as copies do. by is
+// the turn of b that nearestTurn has found. The pixels decide whether b is mirrored.
+func samePicture(a, b resize.Planes, by turn) bool {
+	if by &^= mirror; by != upright && symmetric(a) {
+		return false
+	}
+	b = by.of(b)
 	height, width := min(a.Height, b.Height), min(a.Width, b.Width)
 	edge := compressedEdge
 	if a.Height != b.Height || a.Width != b.Width {
@@ -43,17 +48,17 @@ func samePicture(a, b resize.Planes) bool {
 	}
 	a, b = resized(a, height, width), resized(b, height, width)
 	grey := pair{new(printer).greyOf(a).Pixels, new(printer).greyOf(b).Pixels, height, width}
-	turned := grey.mirrored()
-	mirror := turned.difference() < grey.difference()
-	if mirror {
-		grey = turned
+	other := grey.mirrored()
+	mirrored := other.difference() < grey.difference()
+	if mirrored {
+		grey = other
 	}
 	if grey.ownGrain() || grey.spotted(faintestGrey, edge) {
 		return false
 	}
 	for c := 0; c < 3 && a.Channels == 3 && b.Channels == 3; c += 2 {
 		colour := pair{lessGreen(a, c), lessGreen(b, c), height, width}
-		if mirror {
+		if mirrored {
 			colour = colour.mirrored()
 		}
 		if colour.spotted(faintestColour, resampledEdge) {
@@ -61,6 +66,31 @@ func samePicture(a, b resize.Planes) bool {
 		}
 	}
 	return true
+}
+
+// symmetric reports whether an image shows a figure that equals one of its own turns, such as a disc,
+// stripes or a gradient. Two of those are turns of each other by chance.
+func symmetric(m resize.Planes) bool {
+	const faint = 16 // levels by which the background may vary
+	grey := new(printer).greyOf(m)
+	top, left, bottom, right := m.Height, m.Width, 0, 0
+	for y := range m.Height {
+		for x, v := range grey.Pixels[y*m.Width:][:m.Width] {
+			if distance(int32(v), int32(grey.Pixels[0])) > faint {
+				top, left, bottom, right = min(top, y), min(left, x), y+1, max(right, x+1)
+			}
+		}
+	}
+	if top < bottom {
+		figure := resize.Planes{Channels: 1, Height: bottom - top, Width: right - left}
+		for y := top; y < bottom; y++ {
+			figure.Pixels = append(figure.Pixels, grey.Pixels[y*m.Width:][left:right]...)
+		}
+		grey = figure
+	}
+	p := PrintOf(grey)
+	_, ok := alike(&p, &p, allTurns[1:])
+	return ok
 }
 
 // lessGreen returns half the difference between a channel and green, around 128.

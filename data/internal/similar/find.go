@@ -21,14 +21,25 @@ const Steps = orders + 2
 type Loader func(i int) (resize.Planes, error)
 
 // Find groups images. It loads only those whose prints are alike, each a few times at most.
-func Find(ctx context.Context, prints []Print, load Loader, step func()) (Groups, error) {
-	f, equal := finder{prints, load}, FirstEqual(hashesOf(prints))
+// Turned images match only if they have one label.
+func Find(ctx context.Context, prints []Print, labels []int32, load Loader, step func()) (Groups, error) {
+	f, equal := finder{prints, labels, load}, FirstEqual(hashesOf(prints))
 	candidates := make([]shortlist, len(prints))
-	err := eachAlike(ctx, prints, equal, step, func(a, b int32, distance float64) {
+	sums := make([]orbits, len(prints))
+	for i := range prints {
+		sums[i] = orbitsOf(&prints[i])
+	}
+	err := eachNeighbour(ctx, prints, equal, foldTurns, step, func(a, b int32) {
+		p, q := &prints[a], &prints[b]
+		if sums[a].leastSquares(&sums[b]) > max(toleranceOf(p, q, upright).coarseSquares(), toleranceOf(p, q, transpose).coarseSquares()) {
+			return
+		}
 		if f.order(a, b) > 0 {
 			a, b = b, a
 		}
-		candidates[b].add(a, distance)
+		if distance, ok := f.alike(b, a); ok {
+			candidates[b].add(a, distance)
+		}
 	})
 	if err != nil {
 		return Groups{}, err
@@ -79,7 +90,12 @@ func (s *shortlist) add(image int32, distance float64) {
 
 type finder struct {
 	prints []Print
+	labels []int32
 	load   Loader
+}
+
+func (f finder) alike(a, b int32) (squares float64, ok bool) {
+	return alike(&f.prints[a], &f.prints[b], turnsBetween(f.labels[a], f.labels[b]))
 }
 
 // order puts the likelier original first, which is the larger image.
@@ -119,7 +135,8 @@ func (f finder) confirm(image int32, others ...int32) (bool, error) {
 	}
 	a = reduced(a)
 	for _, other := range others {
-		if b, err := f.load(int(other)); err != nil || !samePicture(a, reduced(b)) {
+		by := nearestTurn(&f.prints[image], &f.prints[other], turnsBetween(f.labels[image], f.labels[other]))
+		if b, err := f.load(int(other)); err != nil || !samePicture(a, reduced(b), by) {
 			return false, err
 		}
 	}
@@ -155,7 +172,7 @@ func (f finder) cut(ctx context.Context, chain, originals []int32) error {
 	for _, i := range chain {
 		partner, original := originals[i], originals[originals[i]]
 		originals[i] = i
-		if _, ok := alike(&f.prints[original], &f.prints[i]); !ok {
+		if _, ok := f.alike(i, original); !ok {
 			continue
 		}
 		others := slices.DeleteFunc(append([]int32{original}, seconds[original]...), func(o int32) bool { return o == partner })

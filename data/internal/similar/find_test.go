@@ -68,10 +68,10 @@ func TestDifferentPartsAreNotDuplicates(t *testing.T) {
 		for _, m := range c.images {
 			prints = append(prints, PrintOf(m))
 		}
-		if _, ok := alike(&prints[0], &prints[1]); !ok {
+		if _, ok := alike(&prints[0], &prints[1], uprightTurns); !ok {
 			t.Errorf("%s: the thumbnails already differ", name)
 		}
-		groups, err := Find(t.Context(), prints, func(i int) (resize.Planes, error) { return c.images[i], nil }, func() {})
+		groups, err := Find(t.Context(), prints, make([]int32, len(prints)), func(i int) (resize.Planes, error) { return c.images[i], nil }, func() {})
 		if err != nil || !slices.Equal(groups.Near, c.want) {
 			t.Errorf("%s: groups %v, want %v; %v", name, groups.Near, c.want, err)
 		}

@@ -1,6 +1,6 @@
 // Package similar finds duplicates and near-duplicates: images that are equal, or were
-// re-encoded, resized or mirrored. Its time is linear in the number of images, however
-// many of them are alike.
+// re-encoded, resized, mirrored or turned by right angles. Its time is linear in the number of
+// images, however many of them are alike.
 //
 // An image is reduced to a Print of thumbnails. Locality-sensitive hashing with random hyperplanes
 // turns these into signatures (Charikar, 2002), so that near-duplicates share most bits. The

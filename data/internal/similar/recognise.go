@@ -56,8 +56,8 @@ const plainNoise = 1.5
 // unchanged reports whether two files of one name show the same. Thumbnails without any detail are
 // never alike, but the name makes up for that.
 func unchanged(a, b *Print) bool {
-	_, ok := alike(a, b)
-	return ok || a.area() != b.area() && tolerance{noise: plainNoise}.near(a[coarseAt:], b[coarseAt:], false)
+	_, ok := alike(a, b, uprightTurns)
+	return ok || a.area() != b.area() && tolerance{noise: plainNoise}.near(a[coarseAt:], b[coarseAt:])
 }
 
 // byLooks pairs the first n prints with the later ones.
@@ -73,7 +73,11 @@ func byLooks(ctx context.Context, prints []Print, n int32, found func(a, b int32
 			lists[b].add(a, distance)
 		}
 	}
-	err := eachAlike(ctx, prints, equal, func() {}, see)
+	err := eachNeighbour(ctx, prints, equal, foldMirror, func() {}, func(a, b int32) {
+		if distance, ok := alike(&prints[a], &prints[b], uprightTurns); ok {
+			see(a, b, distance)
+		}
+	})
 	var open []int32
 	for i, first := range equal {
 		if int(first) == i && matches[i] == nil {
@@ -95,7 +99,7 @@ func byLooks(ctx context.Context, prints []Print, n int32, found func(a, b int32
 	return err
 }
 
-// eachPlain is eachAlike for images with too little detail for a signature, such as those of the sea.
+// eachPlain is eachNeighbour for images with too little detail for a signature, such as those of the sea.
 // It compares each with its neighbours by brightness, and wants almost equal thumbnails.
 func eachPlain(prints []Print, images []int32, see func(a, b int32, distance float64)) {
 	const window = 128
@@ -107,7 +111,7 @@ func eachPlain(prints []Print, images []int32, see func(a, b int32, distance flo
 	for k, entry := range order {
 		for _, before := range order[max(0, k-window):k] {
 			a, b := &prints[int32(entry)], &prints[int32(before)]
-			if !t.near(a[coarseAt:], b[coarseAt:], false) || !t.sameColours(a, b, false) {
+			if !t.near(a[coarseAt:], b[coarseAt:]) || !t.sameColours(a, b) {
 				continue
 			}
 			squares := 0

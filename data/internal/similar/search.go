@@ -16,26 +16,35 @@ type Sketch struct {
 }
 
 // SketchOf returns an image's sketch.
-func SketchOf(m resize.Planes, label int) Sketch {
-	var means [4][4]int64
-	edges := [5]int{0, m.Width / 4, m.Width / 2, m.Width - m.Width/2, m.Width - m.Width/4}
-	for band := range means {
-		top, bottom := band*m.Height/4, (band+1)*m.Height/4
-		for cell, span := range [4][2]int{{0, edges[1]}, {edges[1], edges[2]}, {edges[3], edges[4]}, {edges[4], m.Width}} {
+func SketchOf(m resize.Planes, label int) Sketch { return meansOf(m).sketch(upright, label) }
+
+// cellMeans has the mean brightness of 4×4 cells that lie symmetrically, in eighths of a level.
+type cellMeans [16]int16
+
+func meansOf(m resize.Planes) (means cellMeans) {
+	quarters := func(n int) [4][2]int { return [4][2]int{{0, n / 4}, {n / 4, n / 2}, {n - n/2, n - n/4}, {n - n/4, n}} }
+	for y, rows := range quarters(m.Height) {
+		for x, columns := range quarters(m.Width) {
 			var sum int64
 			for c := range m.Channels {
-				for row := (c*m.Height + top) * m.Width; row < (c*m.Height+bottom)*m.Width; row += m.Width {
-					sum += sumOf(m.Pixels[row+span[0] : row+span[1]])
+				for row := (c*m.Height + rows[0]) * m.Width; row < (c*m.Height+rows[1])*m.Width; row += m.Width {
+					sum += sumOf(m.Pixels[row+columns[0] : row+columns[1]])
 				}
 			}
-			means[band][cell] = 8 * sum / int64(max(1, m.Channels*(bottom-top)*(span[1]-span[0])))
+			means[4*y+x] = int16(8 * sum / int64(max(1, m.Channels*(rows[1]-rows[0])*(columns[1]-columns[0]))))
 		}
 	}
+	return means
+}
+
+// sketch returns that of the turned image.
+func (means cellMeans) sketch(by turn, label int) Sketch {
 	s := Sketch{Label: int32(label)}
+	first, down, right := by.steps(4, 4)
 	for i := range 8 {
-		row, x := means[(i+1)%4], 1-i/4 // the centre first, where images differ most
-		left, right := row[x], row[3-x]
-		s.cells[i], s.cells[8+i] = int16(left+right), int16(max(left-right, right-left))
+		row, x := first+(i+1)%4*down, 1-i/4 // the centre first, where images differ most
+		a, b := means[row+x*right], means[row+(3-x)*right]
+		s.cells[i], s.cells[8+i] = a+b, max(a-b, b-a)
 	}
 	return s
 }
@@ -101,11 +110,31 @@ next:
 	return own, others
 }
 
+// nearestTurned is nearest for all turns of an image. An upright match comes before an equally good
+// turned one, so that exact duplicates are among the nearest.
+func (s Search) nearestTurned(m resize.Planes, label int) (own, others shortlist) {
+	means := meansOf(m)
+	own, others = s.nearest(means.sketch(upright, label))
+	matches := slices.Clone(own)
+	for _, by := range []turn{flip, transpose, transpose | flip} {
+		turned, _ := s.nearest(means.sketch(by, label))
+		for _, c := range turned {
+			matches = append(matches, match{c.image, c.distance + 1})
+		}
+	}
+	slices.SortStableFunc(matches, func(a, b match) int { return cmp.Compare(a.distance, b.distance) })
+	own = nil
+	for _, c := range matches {
+		own.add(c.image, c.distance)
+	}
+	return own, others
+}
+
 // Original returns an image of which m is a near-duplicate with the same label, or −1. Exact
 // duplicates do not count. Nor does a match if an image with another label looks the same too: then
 // the whole collection looks alike at this size, as with a fixed camera.
 func (s Search) Original(m resize.Planes, label int) (int, error) {
-	own, others := s.nearest(SketchOf(m, label))
+	own, others := s.nearestTurned(m, label)
 	if own == nil {
 		return -1, nil
 	}
@@ -118,11 +147,14 @@ func (s Search) Original(m resize.Planes, label int) (int, error) {
 		if err != nil {
 			return -1, err
 		}
-		q := PrintOf(other)
-		switch _, ok := alike(&p, &q); {
+		q, turns := PrintOf(other), allTurns
+		if k >= len(own) {
+			turns = uprightTurns
+		}
+		switch _, ok := alike(&p, &q, turns); {
 		case p.hash() == q.hash() || ok && k >= len(own):
 			return -1, nil
-		case ok && original < 0 && samePicture(reduced(m), reduced(other)):
+		case ok && original < 0 && samePicture(reduced(m), reduced(other), nearestTurn(&p, &q, turns)):
 			original = int(c.image)
 		}
 	}

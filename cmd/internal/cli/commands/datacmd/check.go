@@ -82,10 +82,10 @@ func checkCommand() *cobra.Command {
 		Long: `Checks the data set SOURCE in its original files, and changes nothing. It shows
 where the labels come from, the classes, and a few files with their labels.
 
-It finds exact duplicates and near-duplicates (re-encoded, resized or mirrored
-images), both within a split and leaked across splits. It also finds conflicting
-labels, tiny, imbalanced and missing classes, unusual sizes, blank images and
-unreadable files.
+It finds exact duplicates and near-duplicates (re-encoded, resized, mirrored or
+rotated by right angles), both within a split and leaked across splits. It also
+finds conflicting labels, tiny, imbalanced and missing classes, unusual sizes,
+blank images and unreadable files.
 
 The exit code is 1 if a finding is serious. The text output shows the first
 cases of each finding, and -o json lists all of them.`,
