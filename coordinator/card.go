@@ -6,22 +6,22 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/data/figure"
 	"convoy/digest"
 )
 
 // figureBox returns CardFacts.FigureBox for a committed data set. It reads the first test examples,
 // and only of a set whose manifest allows figures.
-func (s *shardService) figureBox(ctx context.Context, m data.Manifest) (uint32, error) {
+func (s *shardService) figureBox(ctx context.Context, m core.Manifest) (uint32, error) {
 	if mean, _ := m.Moments(); m.HasPhotos() || !figure.Possible(m.Height, m.Width, mean) {
 		return 0, nil
 	}
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
-	set := data.Digits()
+	set := core.Digits()
 	if !m.Builtin() {
-		lazy, err := data.Lazily(ctx, m, data.MaxShardBytes, shardSource{s, giveUp})
+		lazy, err := core.Lazily(ctx, m, core.MaxShardBytes, shardSource{s, giveUp})
 		if err != nil {
 			return 0, invalid(err)
 		}

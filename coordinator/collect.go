@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/ps/control"
 )
@@ -19,7 +19,7 @@ import (
 // no removal can take a shard of a committed set, however far behind a coordinator is.
 
 // keepManifest stores the manifest of a set with the number of its deletions.
-func (s *shardService) keepManifest(m data.Manifest, deletions uint64) error {
+func (s *shardService) keepManifest(m core.Manifest, deletions uint64) error {
 	s.removing.RLock()
 	defer s.removing.RUnlock()
 	if err := s.store.Pin(m.Digest(), deletions); err != nil {

@@ -9,13 +9,13 @@ import (
 
 	"google.golang.org/grpc"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/cluster/rpc"
 	"convoy/keys"
 )
 
 // maxMessage limits a gRPC message in bytes. The longest one has a manifest.
-const maxMessage = data.MaxManifestBytes + 1<<20
+const maxMessage = core.MaxManifestBytes + 1<<20
 
 // connections keeps one connection to each coordinator.
 type connections struct {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/jobs/versions"
 	"convoy/internal/lists"
@@ -142,7 +142,7 @@ func (v *inventory) setToDelete(name string) (*api.SetUsage, error) {
 	case len(fits) > 1:
 		choices := versions.Describe(lists.Map(fits, func(s storedSet) *api.SetUsage { return s.SetUsage }))
 		return nil, status.Errorf(codes.NotFound, "%q matches %d data sets, %s: give the manifest that `coordinator data list` shows", name, len(fits), choices)
-	case data.Builtin(name):
+	case core.Builtin(name):
 		return nil, status.Errorf(codes.FailedPrecondition, "data set %s is built in and takes no space: `coordinator data list` shows the stored sets", name)
 	}
 	return nil, status.Errorf(codes.NotFound, "there is no data set %.80q: give a name or at least %d digits of a manifest from `coordinator data list`", name, leastDigits)

@@ -16,7 +16,7 @@ import (
 
 	"convoy/api"
 	"convoy/coordinator/internal/features"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/place"
 	"convoy/internal/runs/rundir"
@@ -80,7 +80,7 @@ func (s *featureService) examples(manifest digest.Sum, split string) (all []feat
 	if err != nil {
 		return nil, err
 	}
-	shards := slices.DeleteFunc(m.Shards, func(shard data.Shard) bool { return shard.Split != split })
+	shards := slices.DeleteFunc(m.Shards, func(shard core.Shard) bool { return shard.Split != split })
 	all = make([]features.Example, m.Len(split))
 	reads, ctx := errgroup.WithContext(context.Background())
 	reads.SetLimit(place.Requests)

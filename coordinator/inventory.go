@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/lists"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
@@ -81,7 +81,7 @@ func (s *storageService) inventory() *inventory {
 	return v
 }
 
-func (v *inventory) addSet(manifest string, set control.Set, m data.Manifest) {
+func (v *inventory) addSet(manifest string, set control.Set, m core.Manifest) {
 	stored := storedSet{
 		SetUsage:  &api.SetUsage{Manifest: manifest, Name: m.Name, Deletions: set.Deletions, UploadedUnixNanos: set.Committed, UsedUnixNanos: max(set.Committed, set.Used)},
 		committed: time.Unix(0, set.Committed), files: map[string]int64{},

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/system/coalesce"
 	"convoy/internal/system/disk"
@@ -57,7 +57,7 @@ func (s *shardService) FetchNames(_ context.Context, req *api.FetchNamesRequest)
 	if err != nil {
 		return nil, err
 	}
-	if n := s.store.NamesBytes(sum); n == 0 || n > data.MaxNamesBytes {
+	if n := s.store.NamesBytes(sum); n == 0 || n > core.MaxNamesBytes {
 		return nil, status.Errorf(codes.NotFound, "coordinator %s has no file names of data set %.12s", s.cfg.ID, sum)
 	}
 	packed, err := s.store.PackedNames(sum)

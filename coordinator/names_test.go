@@ -15,7 +15,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/backup"
 	"convoy/internal/runs/rundir"
@@ -82,7 +82,7 @@ func TestFileNamesStayWithTheirSet(t *testing.T) {
 	if _, err := backup.Read(c.ctx(), &file, dir); err != nil {
 		t.Fatal(err)
 	}
-	restored, err := data.OpenStore(filepath.Join(dir, rundir.Data))
+	restored, err := core.OpenStore(filepath.Join(dir, rundir.Data))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/metrics"
 	"convoy/internal/cluster/shardpatch"
@@ -30,12 +30,12 @@ const mostBases = 3
 
 // basesFor returns the sets here that may have images of m, the likeliest first. The list of their
 // images takes at most 1 % of the bytes that are missing, so sets of tiny images have none.
-func (s *shardService) basesFor(ctx context.Context, m data.Manifest, missing int64) (bases []data.Manifest) {
+func (s *shardService) basesFor(ctx context.Context, m core.Manifest, missing int64) (bases []core.Manifest) {
 	if m.IsBlob() || missing == 0 {
 		return nil
 	}
 	type candidate struct {
-		data.Manifest
+		core.Manifest
 		otherName int
 		committed int64
 	}
@@ -69,7 +69,7 @@ func (s *shardService) basesFor(ctx context.Context, m data.Manifest, missing in
 }
 
 // listImages passes the images of these sets to take, shard by shard. It leaves out what is missing here.
-func (s *shardService) listImages(ctx context.Context, sets []data.Manifest, take func(*api.ShardImages) error) error {
+func (s *shardService) listImages(ctx context.Context, sets []core.Manifest, take func(*api.ShardImages) error) error {
 	for _, m := range sets {
 		for _, shard := range m.Shards {
 			if err := ctx.Err(); err != nil {
@@ -91,7 +91,7 @@ func (s *shardService) listImages(ctx context.Context, sets []data.Manifest, tak
 }
 
 // known returns the images of these sets.
-func (s *shardService) known(ctx context.Context, sets []data.Manifest) *shardpatch.Known {
+func (s *shardService) known(ctx context.Context, sets []core.Manifest) *shardpatch.Known {
 	known := &shardpatch.Known{}
 	_ = s.listImages(ctx, sets, func(list *api.ShardImages) error { // a part of them only makes patches longer
 		known.Add(list)
@@ -157,7 +157,7 @@ func (s *shardService) FetchPatches(req *api.FetchPatchesRequest, stream grpc.Se
 	if n := len(req.GetManifests()); n > mostBases {
 		return status.Errorf(codes.InvalidArgument, "%d sets to draw on: want at most %d", n, mostBases)
 	}
-	var bases []data.Manifest
+	var bases []core.Manifest
 	for _, b := range req.GetManifests() {
 		sum, err := sumOf(b)
 		if err != nil {
@@ -185,9 +185,9 @@ func (s *shardService) FetchPatches(req *api.FetchPatchesRequest, stream grpc.Se
 }
 
 // fetchPatches gets as many of a set's missing shards as it can by patches, and returns the others.
-func (s *shardService) fetchPatches(ctx context.Context, m data.Manifest) (lacking []data.Shard) {
+func (s *shardService) fetchPatches(ctx context.Context, m core.Manifest) (lacking []core.Shard) {
 	lacking = s.store.Lacking(m)
-	bases := s.basesFor(ctx, m, data.Manifest{Shards: lacking}.Bytes())
+	bases := s.basesFor(ctx, m, core.Manifest{Shards: lacking}.Bytes())
 	for _, other := range s.others() {
 		if len(bases) == 0 || len(lacking) == 0 {
 			break
@@ -204,7 +204,7 @@ func (s *shardService) fetchPatches(ctx context.Context, m data.Manifest) (lacki
 	return lacking
 }
 
-func (s *shardService) fetchPatchesFrom(ctx context.Context, c storeClient, shards []data.Shard, bases []data.Manifest) error {
+func (s *shardService) fetchPatchesFrom(ctx context.Context, c storeClient, shards []core.Shard, bases []core.Manifest) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	silence := time.AfterFunc(askLimit, cancel)

@@ -18,7 +18,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/runs/rundir"
 )
 
@@ -50,9 +50,9 @@ func (s noise) Example(i int, pixels []byte) int {
 }
 
 // version returns a set that has this many more images at its start, so that all shards differ.
-func version(t *testing.T, side, more int) *data.Set {
+func version(t *testing.T, side, more int) *core.Set {
 	t.Helper()
-	set, err := data.ImportInShards(data.Manifest{Name: "mnist", Classes: 2, Channels: 1, Height: side, Width: side}, noise{100 - more, 200 + more}, noise{1000 - more, 20}, 40*side*side)
+	set, err := core.ImportInShards(core.Manifest{Name: "mnist", Classes: 2, Channels: 1, Height: side, Width: side}, noise{100 - more, 200 + more}, noise{1000 - more, 20}, 40*side*side)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func version(t *testing.T, side, more int) *data.Set {
 
 // upload submits a job with a set, and waits until all coordinators have it. It returns the traffic of
 // all connections as a share of the set.
-func (c *cluster) upload(id string, set *data.Set) float64 {
+func (c *cluster) upload(id string, set *core.Set) float64 {
 	c.t.Helper()
 	before := c.network.bytes.Load()
 	cl, err := client.Dial(id, client.Options{Dialer: func(ctx context.Context, _ string) (net.Conn, error) { return c.network.dial(ctx, id) }})

@@ -13,7 +13,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/place"
 )
@@ -74,7 +74,7 @@ func (s placeService) PlaceSet(ctx context.Context, req *api.PlaceSetRequest) (*
 }
 
 // reach opens a place, and reads the first shard of m there.
-func (s placeService) reach(ctx context.Context, m data.Manifest, name string) (*place.Place, error) {
+func (s placeService) reach(ctx context.Context, m core.Manifest, name string) (*place.Place, error) {
 	at, err := s.cfg.allowed.Open(name)
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (s placeService) reach(ctx context.Context, m data.Manifest, name string) (
 }
 
 // storeManifest returns once this coordinator and a majority have the manifest.
-func (s placeService) storeManifest(ctx context.Context, m data.Manifest, deletions uint64) error {
+func (s placeService) storeManifest(ctx context.Context, m core.Manifest, deletions uint64) error {
 	if err := s.storage.hasSpace(ctx, "a new job", 0); err != nil {
 		return err
 	}

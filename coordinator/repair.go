@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/metrics"
 	"convoy/internal/system/disk"
@@ -118,7 +118,7 @@ func (s *shardService) readThrough(ctx context.Context, sum digest.Sum) bool {
 // completeSet fetches a manifest and, unless the set lies at a place, the shards that are missing.
 func (s *shardService) completeSet(ctx context.Context, sum digest.Sum) error {
 	m, err := s.store.Manifest(sum)
-	if errors.Is(err, data.ErrMissing) {
+	if errors.Is(err, core.ErrMissing) {
 		if m, err = s.fetchManifest(ctx, sum); err == nil {
 			err = s.store.PutManifest(m)
 		}
@@ -130,7 +130,7 @@ func (s *shardService) completeSet(ctx context.Context, sum digest.Sum) error {
 }
 
 // fetchShards copies the shards of m that are missing here from other coordinators.
-func (s *shardService) fetchShards(ctx context.Context, m data.Manifest) error {
+func (s *shardService) fetchShards(ctx context.Context, m core.Manifest) error {
 	for _, shard := range s.fetchPatches(ctx, m) {
 		if err := disk.Room(s.cfg.Dir, int64(shard.Bytes)); err != nil {
 			return err
@@ -143,7 +143,7 @@ func (s *shardService) fetchShards(ctx context.Context, m data.Manifest) error {
 }
 
 // sendShards copies some shards of m to another coordinator.
-func (s *shardService) sendShards(ctx context.Context, to storeClient, m data.Manifest, sums [][]byte) error {
+func (s *shardService) sendShards(ctx context.Context, to storeClient, m core.Manifest, sums [][]byte) error {
 	known := s.known(ctx, s.basesFor(ctx, m, m.Bytes()*int64(len(sums))/int64(len(m.Shards))))
 	for _, sum := range sums {
 		sha, err := sumOf(sum)
@@ -161,13 +161,13 @@ func (s *shardService) sendShards(ctx context.Context, to storeClient, m data.Ma
 	return nil
 }
 
-func (s *shardService) fetchManifest(ctx context.Context, sum digest.Sum) (m data.Manifest, err error) {
+func (s *shardService) fetchManifest(ctx context.Context, sum digest.Sum) (m core.Manifest, err error) {
 	err = s.fromOthers(ctx, fmt.Sprintf("manifest %.8s", sum), func(ctx context.Context, c storeClient) error {
 		reply, err := c.FetchManifest(ctx, &api.FetchManifestRequest{Digest: sum[:]})
 		if err != nil {
 			return err
 		}
-		if m, err = data.ParseManifest(reply.GetManifest()); err == nil && m.Digest() != sum {
+		if m, err = core.ParseManifest(reply.GetManifest()); err == nil && m.Digest() != sum {
 			err = fmt.Errorf("it sent a manifest of digest %.8s", m.Digest())
 		}
 		if err == nil {

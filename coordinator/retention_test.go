@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/job"
 	"convoy/ps/control"
 )
@@ -24,7 +24,7 @@ func TestRetentionChooses(t *testing.T) {
 	} {
 		v := &inventory{sets: map[string]storedSet{}, holders: map[string]int{}}
 		for _, name := range []string{"X", "Y"} {
-			v.addSet(name, control.Set{}, data.Manifest{Shards: []data.Shard{{SHA256: name, Bytes: 100}, {SHA256: "both", Bytes: 1000}}})
+			v.addSet(name, control.Set{}, core.Manifest{Shards: []core.Shard{{SHA256: name, Bytes: 100}, {SHA256: "both", Bytes: 1000}}})
 		}
 		for i, r := range []*api.JobRecord{
 			{DataSet: "Y", EndedUnixNanos: second(100), Tags: []string{"keep"}},

@@ -6,7 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/job"
 	"convoy/models"
 	"convoy/ps"
@@ -17,7 +17,7 @@ func TestAdmissionByMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, recipe, err := resolveJob(file, data.Digits().Manifest)
+	_, recipe, err := resolveJob(file, core.Digits().Manifest)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/shardindex"
 	"convoy/internal/cluster/shardstore"
@@ -51,7 +51,7 @@ func openShards(n *node) (*shardService, error) {
 	}
 	store.Unreadable = n.cfg.Unreadable
 	index := shardindex.New(filepath.Join(n.cfg.Dir, rundir.Data, "indexes"), store)
-	return &shardService{node: n, store: store, index: index, digits: data.Digits().Manifest.Digest(), recheck: make(chan struct{}, 1)}, store.Sweep()
+	return &shardService{node: n, store: store, index: index, digits: core.Digits().Manifest.Digest(), recheck: make(chan struct{}, 1)}, store.Sweep()
 }
 
 // builtin reports whether every process generates the data of a manifest.
@@ -147,7 +147,7 @@ func (s *shardService) Lacking(_ context.Context, req *api.MissingShardsRequest)
 }
 
 func (s *shardService) missing(err error) error {
-	if errors.Is(err, data.ErrMissing) {
+	if errors.Is(err, core.ErrMissing) {
 		s.recheckShards()
 		return status.Errorf(codes.NotFound, "coordinator %s: %v: ask another coordinator", s.cfg.ID, err)
 	}
@@ -189,14 +189,14 @@ func checkShard(req *api.PutShardRequest) (digest.Sum, error) {
 	return sum, nil
 }
 
-func parseManifest(b []byte) (data.Manifest, error) {
-	m, err := data.ParseManifest(b)
+func parseManifest(b []byte) (core.Manifest, error) {
+	m, err := core.ParseManifest(b)
 	if err != nil {
-		return data.Manifest{}, invalid(err)
+		return core.Manifest{}, invalid(err)
 	}
 	for _, shard := range m.Shards {
 		if shard.Bytes > maxShard && !m.Builtin() {
-			return data.Manifest{}, status.Errorf(codes.InvalidArgument, "manifest of %q: a shard of %d bytes, at most %d travel in one message: import the data set with smaller shards", m.Name, shard.Bytes, maxShard)
+			return core.Manifest{}, status.Errorf(codes.InvalidArgument, "manifest of %q: a shard of %d bytes, at most %d travel in one message: import the data set with smaller shards", m.Name, shard.Bytes, maxShard)
 		}
 	}
 	return m, nil

@@ -11,14 +11,14 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/test/skip"
 )
 
 const mnistJob = "model: lenet-relu\ndata: {name: mnist, dir: /data}\n"
 
-func (c *cluster) put(id string, set *data.Set) error {
+func (c *cluster) put(id string, set *core.Set) error {
 	for _, shard := range set.Manifest.Shards {
 		sum := shard.Digest()
 		b, err := set.Shard(shard)
@@ -32,7 +32,7 @@ func (c *cluster) put(id string, set *data.Set) error {
 	return nil
 }
 
-func (c *cluster) missing(id string, set *data.Set) int {
+func (c *cluster) missing(id string, set *core.Set) int {
 	c.t.Helper()
 	reply, err := c.jobs(id).MissingShards(c.ctx(), &api.MissingShardsRequest{Manifest: set.Manifest.Canonical()})
 	if err != nil {
@@ -196,11 +196,11 @@ func TestTheLongestManifest(t *testing.T) {
 	skip.Long(t) // it parses 16 MiB several times
 	c := startCluster(t, 2)
 	long := tinySet(t, "mnist", 28).Manifest
-	for long.Classes = 0; long.Classes < (data.MaxManifestBytes-4096)/(256+len(`"",`)); long.Classes++ {
+	for long.Classes = 0; long.Classes < (core.MaxManifestBytes-4096)/(256+len(`"",`)); long.Classes++ {
 		long.ClassNames = append(long.ClassNames, fmt.Sprintf("%0256d", long.Classes))
 	}
 	manifest := long.Canonical()
-	if n := len(manifest); n > data.MaxManifestBytes || n < data.MaxManifestBytes*9/10 {
+	if n := len(manifest); n > core.MaxManifestBytes || n < core.MaxManifestBytes*9/10 {
 		t.Fatalf("a manifest of %d bytes shows nothing", n)
 	}
 	_, err := c.jobs("r2").Submit(c.ctx(), &api.SubmitRequest{RequestId: "request-of-a-test-05", JobFile: []byte(mnistJob), Manifest: manifest})

@@ -16,7 +16,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/state"
 	"convoy/internal/jobs/crop"
@@ -100,7 +100,7 @@ func checkRequestID(id string) error {
 }
 
 // resolveJob completes a job file, and checks that the client has loaded its weights.
-func resolveJob(file job.File, m data.Manifest) (job.File, job.Recipe, error) {
+func resolveJob(file job.File, m core.Manifest) (job.File, job.Recipe, error) {
 	file, recipe, err := resolve.Job(file, m)
 	if err == nil {
 		err = resolve.Loaded(file, recipe)
@@ -110,16 +110,16 @@ func resolveJob(file job.File, m data.Manifest) (job.File, job.Recipe, error) {
 
 // manifestOf finds the manifest of a job's data set. given is the manifest that the client sent
 // with the job. It may be empty if the data set is built in.
-func manifestOf(file job.File, given []byte) (data.Manifest, error) {
-	if data.Builtin(file.Data.Name) {
-		m := data.Digits().Manifest
+func manifestOf(file job.File, given []byte) (core.Manifest, error) {
+	if core.Builtin(file.Data.Name) {
+		m := core.Digits().Manifest
 		if len(given) > 0 && digest.Of(given) != m.Digest() {
 			return m, file.Errorf("data.name", "the manifest is not that of the built-in data set %q: run the same release everywhere", file.Data.Name)
 		}
 		return m, nil
 	}
 	if len(given) == 0 {
-		return data.Manifest{}, file.Errorf("data.name", "%w; the job came without a manifest: `coordinator job submit` reads the folder and sends it", data.NeedsFolder(file.Data.Name))
+		return core.Manifest{}, file.Errorf("data.name", "%w; the job came without a manifest: `coordinator job submit` reads the folder and sends it", core.NeedsFolder(file.Data.Name))
 	}
 	m, err := parseManifest(given)
 	if err == nil && (m.Builtin() || m.Name != file.Data.Name) {
@@ -173,7 +173,7 @@ func (s *jobService) submitEntry(ctx context.Context, requestID, owner string, f
 
 // commitData makes sure that a majority of the replicas has a data set or a blob, and records
 // that in the log. It refuses any job while the disks are full.
-func (s *jobService) commitData(ctx context.Context, m data.Manifest) error {
+func (s *jobService) commitData(ctx context.Context, m core.Manifest) error {
 	if err := s.storage.hasSpace(ctx, "a new job", 0); err != nil {
 		return err
 	}
@@ -184,7 +184,7 @@ func (s *jobService) commitData(ctx context.Context, m data.Manifest) error {
 }
 
 // storeData is commitData for a set that the coordinators do not store yet.
-func (s *jobService) storeData(ctx context.Context, m data.Manifest, deletions uint64) error {
+func (s *jobService) storeData(ctx context.Context, m core.Manifest, deletions uint64) error {
 	sum := m.Digest()
 	if !m.Builtin() {
 		manifest := m.Canonical()
@@ -227,13 +227,13 @@ func (s *jobService) commitStart(ctx context.Context, r job.Recipe) error {
 	if err != nil {
 		return err
 	}
-	if _, err := data.OpenBlob(m, s.shards.store.Get); err != nil { // before it is recorded
+	if _, err := core.OpenBlob(m, s.shards.store.Get); err != nil { // before it is recorded
 		return status.Errorf(codes.InvalidArgument, "state %s to start from: %v: submit the job together with its weights, or the run that it continues", start.State, err)
 	}
 	if err := s.commitData(ctx, m); err != nil {
 		return err
 	}
-	var blob *data.Blob
+	var blob *core.Blob
 	if err = s.shards.completeSet(ctx, m.Digest()); err == nil { // commitData skips a recorded set, which this replica may lack
 		blob, err = s.shards.store.Blob(m.Digest())
 	}
@@ -252,17 +252,17 @@ func (s *jobService) commitStart(ctx context.Context, r job.Recipe) error {
 
 // startManifest finds the manifest of a blob. Either the store has it from an earlier job, or a
 // client uploaded it as a shard. The digest of that shard is the digest of the manifest.
-func (s *jobService) startManifest(ctx context.Context, start job.Start) (data.Manifest, error) {
+func (s *jobService) startManifest(ctx context.Context, start job.Start) (core.Manifest, error) {
 	sum, err := digest.Parse(start.Manifest)
 	if err != nil {
-		return data.Manifest{}, invalid(err)
+		return core.Manifest{}, invalid(err)
 	}
 	if m, err := s.shards.store.Manifest(sum); err == nil {
 		return m, nil
 	}
 	b, err := s.shards.shard(ctx, sum)
 	if err != nil {
-		return data.Manifest{}, status.Errorf(codes.FailedPrecondition, "state %s to start from is not in the cluster: submit the job together with its weights, or the run that it continues", start.State)
+		return core.Manifest{}, status.Errorf(codes.FailedPrecondition, "state %s to start from is not in the cluster: submit the job together with its weights, or the run that it continues", start.State)
 	}
 	return parseManifest(b)
 }

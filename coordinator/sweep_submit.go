@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/text/printable"
 	"convoy/job"
@@ -72,7 +72,7 @@ func checkSweep(req *api.SubmitSweepRequest) error {
 type trial struct {
 	submit   *api.JobSubmit
 	recipe   job.Recipe
-	manifest data.Manifest
+	manifest core.Manifest
 }
 
 func (s *jobService) submitSweep(ctx context.Context, id string, req *api.SubmitSweepRequest) error {
@@ -126,7 +126,7 @@ func (s *jobService) commitTrials(ctx context.Context, trials []trial) (err erro
 // checkTrials checks each trial as Submit checks a job. It reads each manifest once, and asks
 // the cluster once about its memory.
 func (s *jobService) checkTrials(ctx context.Context, id string, req *api.SubmitSweepRequest) ([]trial, error) {
-	manifests, room := map[uint32]data.Manifest{}, s.room(ctx)
+	manifests, room := map[uint32]core.Manifest{}, s.room(ctx)
 	check := func(given *api.TrialRequest) (t trial, err error) {
 		file, err := job.Parse(given.GetJobFile(), "job file")
 		if err = cmp.Or(err, file.CheckTrial()); err != nil {

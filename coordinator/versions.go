@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/jobs/versions"
 )
@@ -59,7 +59,7 @@ func (s *shardService) change(ctx context.Context, before, after string) *api.Se
 			return false
 		}
 		unseen := len(m.Shards)
-		err = s.listImages(ctx, []data.Manifest{m}, func(list *api.ShardImages) error {
+		err = s.listImages(ctx, []core.Manifest{m}, func(list *api.ShardImages) error {
 			for _, hash := range list.Hashes {
 				surplus[hash] += sign
 			}

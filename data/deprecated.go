@@ -13,8 +13,3 @@ func Printable(text string) string { return printable.Text(text) }
 //
 // Deprecated: use Duplicates.
 type Copies = Duplicates
-
-// Round is the earlier name of EpochAt.
-//
-// Deprecated: use EpochAt.
-func (o *Order) Round(epoch, position int) int { return o.EpochAt(epoch, position) }

@@ -6,7 +6,6 @@ import (
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/decode"
-	"convoy/data/internal/resize"
 )
 
 // ImageForm says how to convert an image's pixels. The zero value keeps them as
@@ -38,23 +37,6 @@ func DecodeImage(file []byte) (pixels []byte, channels, height, width int, err e
 func DecodeImageAs(file []byte, form ImageForm) (pixels []byte, channels, height, width int, err error) {
 	pixels, s, err := decode.Image(dataset.Form(form), bytes.NewReader(file), int64(len(file)))
 	return pixels, s.Channels, s.Height, s.Width, err
-}
-
-// Resize returns an image at another size, as Pillow's Image.resize does with
-// BILINEAR. pixels has channels × height × width bytes, channel by channel and
-// row by row. The result is the same on every machine.
-func Resize(pixels []byte, channels, height, width, toHeight, toWidth int) []byte {
-	return resize.Image(pixels, channels, height, width, toHeight, toWidth)
-}
-
-// A Resizer is Resize for many images of one size, without allocations: call
-// r.Resize(dst, src, work) with r.Work() words of work space. It is safe for
-// concurrent use.
-type Resizer struct{ resize.Resizer }
-
-// NewResizer returns a Resizer between two sizes. Sides are 1 to 16384 pixels.
-func NewResizer(height, width, toHeight, toWidth int) *Resizer {
-	return &Resizer{*resize.New(height, width, toHeight, toWidth)}
 }
 
 // Distorts reports whether resizing an image changes its proportions visibly.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"testing"
 
+	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/digest"
 	"convoy/internal/test/datafiles"
@@ -38,7 +39,7 @@ func TestDecodeImage(t *testing.T) {
 		"empty":       {nil, "empty"},
 		"truncated":   {whole[:len(whole)-20], "ends too early"},
 		"damaged":     {bytes.Replace(whole, []byte("IDAT"), []byte("IDAU"), 1), "checksum"},
-		"huge":        {datafiles.PNG(t, image.NewGray(image.Rect(0, 0, 1, maxSide+1))), "make it smaller"},
+		"huge":        {datafiles.PNG(t, image.NewGray(image.Rect(0, 0, 1, imagefile.MaxSide+1))), "make it smaller"},
 		"CMYK":        {cmykFile(), "8×8 RGB " + fmt.Sprint(bytes.Repeat([]byte{64}, 3*64))},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/data/internal/similar"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
 )
@@ -65,7 +66,7 @@ func TestGroupsStayTogether(t *testing.T) {
 				}
 			}
 			if m := set.Manifest; len(places) != 40 || m.Test != 12 || m.Val != 12 || strings.Contains(fmt.Sprint(set.Notes), "groups") {
-				t.Errorf("%s: 40 patients in %d places, %+v, notes %q", way, len(places), m.counts(), set.Notes)
+				t.Errorf("%s: 40 patients in %d places, %+v, notes %q", way, len(places), []int{m.Train, m.Val, m.Test}, set.Notes)
 			}
 		}
 	}
@@ -183,7 +184,7 @@ func TestTrainedImagesAreNotHeldOut(t *testing.T) {
 		}
 		set := mustDivide(t, usual, Options{})
 		held = mustFiles(t, set, Val, Test)
-		if slices.ContainsFunc(held, func(file string) bool { return trained[file[4:]] }) || set.Leaks != (Leaks{}) || set.Manifest.counts().All() != len(files) {
+		if slices.ContainsFunc(held, func(file string) bool { return trained[file[4:]] }) || set.Leaks != (Leaks{}) || set.Manifest.Train+set.Manifest.Val+set.Manifest.Test != len(files) {
 			t.Errorf("version %d holds out %q, %+v", version, held, set.Leaks)
 		}
 		for _, file := range mustFiles(t, set, Train) {
@@ -196,7 +197,8 @@ func TestTrainedImagesAreNotHeldOut(t *testing.T) {
 	if got := strings.NewReplacer("0/2-", "", "1/2-", "", ".png", "").Replace(fmt.Sprint(held)); got != "[80 82 89 87 92 93 94 88 3 81 20 30 70 84 85 34 19 27]" {
 		t.Errorf("held out %s: runs' job files depend on this choice", got)
 	}
-	if n := len(slices.Concat(seen...)) / seenBytes; n > 110 {
+	const recordBytes = 1 + 8 + len(similar.Print{}) // its role, its path's hash and its print
+	if n := len(slices.Concat(seen...)) / recordBytes; n > 110 {
 		t.Errorf("%d records of 95 images", n)
 	}
 }

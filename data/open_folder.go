@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"convoy/data/core"
 	"convoy/data/internal/archive"
 	"convoy/data/internal/formats"
 )
@@ -45,8 +46,8 @@ func Identify(ctx context.Context, dir, format string) (found Identity, err erro
 	if err != nil {
 		return found, err
 	}
-	found.Name = f.manifest.Name
-	return found, f.files.Close()
+	found.Name = f.Manifest.Name
+	return found, f.Files.Close()
 }
 
 // DefaultName returns the name of the set in dir if the user gives none:
@@ -78,7 +79,7 @@ func defaultName(ctx context.Context, dir, format string) (string, error) {
 // for every invalid character.
 func nameOf(folder string) string {
 	name := strings.Map(func(r rune) rune {
-		if validName(string(r)) {
+		if core.ValidName(string(r)) {
 			return r
 		}
 		return '-'

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"convoy/data/core"
 	"convoy/internal/test/datafiles"
 )
 
@@ -11,7 +12,7 @@ func TestNameOf(t *testing.T) {
 	for folder, want := range map[string]string{
 		"mnist": "mnist", "CIFAR 10": "cifar-10", "Ümlaut_1": "mlaut-1", "/": "folder", "digits": "folder", "--a--": "a",
 	} {
-		if got := nameOf(folder); got != want || !validName(got) {
+		if got := nameOf(folder); got != want || !core.ValidName(got) {
 			t.Errorf("folder %q is named %q, want %q", folder, got, want)
 		}
 	}

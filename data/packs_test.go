@@ -101,7 +101,7 @@ func TestDamagedPacks(t *testing.T) {
 			if _, err := Verify(t.Context(), dir, func(_ int, s Shard, _ error) { bad = append(bad, s) }); err != nil || len(bad) == 0 {
 				t.Fatalf("%s %s: no damage is found, or %v", kind, name, err)
 			}
-			if _, err := (&Store{store.Dir(dir)}).Get(bad[0].Digest()); !errors.Is(err, ErrMissing) {
+			if _, err := storeIn(t, dir).Get(bad[0].Digest()); !errors.Is(err, ErrMissing) {
 				t.Errorf("%s %s: %v, want a missing shard", kind, name, err)
 			}
 			_, err = Open("album", dir)

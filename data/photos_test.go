@@ -11,6 +11,7 @@ import (
 	"slices"
 	"testing"
 
+	"convoy/data/core"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/store"
 	"convoy/digest"
@@ -93,31 +94,6 @@ func TestPhotosLoseNothingIfSmall(t *testing.T) {
 	}
 }
 
-func TestWhichEqualImagesAreReduced(t *testing.T) {
-	plain := Options{FitHeight: 64, FitWidth: 64, HugeBytes: 256 << 20}
-	for _, c := range []struct {
-		o             Options
-		height, width int
-		n             int
-		want          bool
-	}{
-		{plain, 1080, 1920, 1500, true},
-		{plain, 1080, 1920, 20, false},
-		{plain, 256, 256, 10_000, false},
-		{plain, 256, 256, 100_000, true},
-		{plain, 64, 64, 1_000_000, false},
-		{Options{HugeBytes: 1}, 1080, 1920, 1500, false},
-		{Options{FitHeight: 64, FitWidth: 64, KeepAspect: true}, 74, 74, 2, false},
-		{Options{FitHeight: 64, FitWidth: 64, KeepAspect: true}, 75, 75, 2, true},
-		{Options{FitHeight: 64, FitWidth: 64, KeepAspect: true, CropPct: 0.5}, 128, 128, 2, false},
-		{Options{FitHeight: 224, FitWidth: 224, KeepAspect: true}, 224, 224, 2, true},
-	} {
-		if got := c.o.reduces(dataset.Shape{Channels: 3, Height: c.height, Width: c.width}, c.n); got != c.want {
-			t.Errorf("%+v: reduced is %t", c, got)
-		}
-	}
-}
-
 // samePhotos compares all splits, the training examples twice and backwards.
 func samePhotos(t *testing.T, got, want *Set) {
 	t.Helper()
@@ -173,7 +149,7 @@ func TestPhotosEveryWay(t *testing.T) {
 			}
 		}
 	}
-	counted := &wholeShards{store: &Store{store.Dir(imported)}}
+	counted := &wholeShards{store: storeIn(t, imported)}
 	lazy, err := Lazily(t.Context(), want.Manifest, want.Manifest.IndexBytes(), counted)
 	if err != nil {
 		t.Fatal(err)
@@ -239,4 +215,33 @@ func TestValidationIsSetAside(t *testing.T) {
 		_, err = divided.WithValidation(t.Context(), 1_000, nil)
 		datafiles.CheckError(t, err, []string{"already has a validation split"})
 	}
+}
+
+func TestMultiLabelPhotos(t *testing.T) {
+	folders := readerOf(t.Context(), "album", datafiles.Write(t, album(t)))
+	set, err := core.FromFiles(t.Context(), "album", func(o dataset.Options) (dataset.Set, error) {
+		files, err := folders(o)
+		files.LabelSets, files.Val = [][]int32{{}, {0, 1}}, dataset.Examples{}
+		return files, err
+	}, albumOptions, 1<<20)
+	if err == nil {
+		set, err = set.WithValidation(t.Context(), 1_000, nil)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := ParseManifest(set.Manifest.Canonical())
+	labels, _ := set.Labels(t.Context(), Val)
+	if err != nil || !slices.Equal(labels, []int32{0, 1}) || len(m.ClassesOf(set.Val.(Photos).Photo(1, &Photo{}))) != 2 {
+		t.Errorf("validation labels %v, %v", labels, err)
+	}
+}
+
+func storeIn(t *testing.T, dir string) *Store {
+	t.Helper()
+	s, err := OpenStore(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
 }

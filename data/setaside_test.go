@@ -35,19 +35,12 @@ func TestSetAside(t *testing.T) {
 		{Options{Validation: 9_999}, [3]int{19, 4, 0}}, // never all
 		{Options{Shuffle: true}, [3]int{2, 1, 0}},
 	} {
-		s, err := openSource(context.Background(), "x", dir, c.o)
+		set, err := OpenWith(t.Context(), "x", dir, c.o)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if s.about, err = s.plan(); err != nil {
-			t.Fatal(err)
-		}
-		set, err := s.resident(context.Background())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if again, err := s.resident(context.Background()); err != nil || again.Manifest.Digest() != set.Manifest.Digest() {
-			t.Errorf("%+v: a second time digest %s, %v", c.o, again.Manifest.Digest(), err)
+		if again, err := OpenWith(t.Context(), "x", dir, c.o); err != nil || again.Manifest.Digest() != set.Manifest.Digest() {
+			t.Errorf("%+v: another digest the second time, or %v", c.o, err)
 		}
 		var counts [3]int
 		all := map[byte]int{}
@@ -76,4 +69,16 @@ func TestSetAside(t *testing.T) {
 	if len(seen) != 6 {
 		t.Errorf("%d digests of 6 sets", len(seen))
 	}
+}
+
+func TestWhole(t *testing.T) {
+	set, err := OpenWith(context.Background(), "x", manyFiles(t), Options{Whole: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if files, _ := set.Files(Test); set.Train.Len() != 0 || set.Test.Len() != 26 || len(files) != 26 {
+		t.Errorf("%d training and %d test examples", set.Train.Len(), set.Test.Len())
+	}
+	_, err = ParseManifest(set.Manifest.Canonical())
+	datafiles.CheckError(t, err, []string{"train is 0"})
 }

@@ -2,10 +2,10 @@ package data
 
 import (
 	"context"
-	"errors"
 	"image"
 	"iter"
 
+	"convoy/data/core"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/formats"
 )
@@ -55,8 +55,5 @@ func importedImages(ctx context.Context, dir string) (files dataset.Set, err err
 	if err != nil {
 		return files, err
 	}
-	if files, err = set.asFiles(ctx, func(string, []byte) {}); err != nil {
-		err = errors.Join(err, set.Close())
-	}
-	return files, err
+	return core.AsFiles(ctx, set, nil)
 }

@@ -6,7 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/data/internal/store"
+	"convoy/data/core"
+	"convoy/data/internal/dataset"
 	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/test/datafiles"
@@ -21,15 +22,17 @@ func TestImportedSetKeepsItsWarnings(t *testing.T) {
 		}
 	}
 	ctx, to := t.Context(), filepath.Join(t.TempDir(), "set")
-	s, err := openSource(ctx, "noise", datafiles.Write(t, datafiles.NoisyPhotos(20)), Options{Height: 8, Width: 8})
-	check(err)
+	photos := readerOf(ctx, "noise", datafiles.Write(t, datafiles.NoisyPhotos(20)))
 	masks := reading.Choice{Meaning: "they are masks", Add: reading.Reading{Layout: job.Layout{Exclude: "*_m.png"}}}
-	s.files.Warnings = []Warning{{Finding: "images come in pairs", Choices: []reading.Choice{masks}}}
-	out, err := newStagedFolder(to)
+	warned := func(o dataset.Options) (dataset.Set, error) {
+		files, err := photos(o)
+		files.Warnings = []Warning{{Finding: "images come in pairs", Choices: []reading.Choice{masks}}}
+		return files, err
+	}
+	out, err := core.NewStagedFolder(to)
 	check(err)
-	m, err := s.write(ctx, out)
+	_, err = core.WriteFiles(ctx, "noise", warned, out, Options{Height: 8, Width: 8})
 	check(err)
-	check(out.Finish(storedName(store.Manifests, m.Digest()), m.Canonical()))
 
 	const remedy = "they are masks, import the set again with `--exclude "
 	want := []string{"images come in pairs. If " + remedy + masks.Add.String()[len("--exclude "):] + "`"}
@@ -48,7 +51,7 @@ func TestImportedSetKeepsItsWarnings(t *testing.T) {
 		t.Errorf("finding %+v", f)
 	}
 
-	check(os.WriteFile(filepath.Join(to, warningsFile), []byte("[{"), 0o644))
+	check(os.WriteFile(filepath.Join(to, "warnings.json"), []byte("[{"), 0o644))
 	_, err = Open("noise", to)
-	datafiles.CheckError(t, err, []string{warningsFile, "is damaged: remove it"})
+	datafiles.CheckError(t, err, []string{"warnings.json", "is damaged: remove it"})
 }

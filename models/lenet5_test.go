@@ -3,7 +3,7 @@ package models
 import (
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/gradient"
 	"convoy/internal/test/skip"
 	"convoy/job"
@@ -17,13 +17,13 @@ import (
 func TestLeNet5Learns(t *testing.T) {
 	skip.Under(t, skip.Race|skip.Emulation, "trains for minutes there")
 	const examples, batch, epochs, tested = 5120, 32, 3, 1000
-	set := data.Digits()
+	set := core.Digits()
 	r := job.Recipe{Model: "lenet5", Data: set.Manifest.ForRecipe(), Input: job.Input{Normalize: job.NormalizeAuto}}
 	in, err := InputOf(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	prepared, err := data.NewPreparation(set.Manifest, in, job.Augment{}, 1)
+	prepared, err := core.NewPreparation(set.Manifest, in, job.Augment{}, 1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/formats/card"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/sleep"
@@ -25,7 +25,7 @@ type cards struct {
 	ledgers *ledgers
 	journal *journal
 
-	manifest *data.Manifest // nil until it has been read
+	manifest *core.Manifest // nil until it has been read
 }
 
 func (s *jobShell) newCards() *cards {
@@ -59,7 +59,7 @@ func (c *cards) of(ctx context.Context, record *api.JobRecord, t int) (*card.Car
 	if err != nil {
 		return nil, err
 	}
-	mean, std, err := data.InputMoments(*c.manifest, in)
+	mean, std, err := core.InputMoments(*c.manifest, in)
 	if err != nil {
 		return nil, err
 	}

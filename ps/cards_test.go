@@ -7,14 +7,14 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/job"
 )
 
 // A replica that lacks the manifest must not write a card without names.
 func TestCardWaitsForTheManifest(t *testing.T) {
-	about := data.Manifest{Name: "pets", Classes: 2, ClassNames: []string{"cat", "dog"}, Channels: 1, Height: 1, Width: 1}
-	set, err := data.Import(about, twoClasses{}, twoClasses{})
+	about := core.Manifest{Name: "pets", Classes: 2, ClassNames: []string{"cat", "dog"}, Channels: 1, Height: 1, Width: 1}
+	set, err := core.Import(about, twoClasses{}, twoClasses{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func TestCardWaitsForTheManifest(t *testing.T) {
 	if got, err := c.of(ended, record, 1); !errors.Is(err, context.Canceled) {
 		t.Errorf("without the manifest: %+v, %v", got, err)
 	}
-	store, err := data.OpenStore(c.store)
+	store, err := core.OpenStore(c.store)
 	if err == nil {
 		err = store.PutManifest(set.Manifest)
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/job"
 )
@@ -64,17 +64,17 @@ func (c *classNames) learn(set job.Data, classes []uint32) {
 }
 
 // manifestIn reads the manifest of a job's data set from the store in dir.
-func manifestIn(dir string, set job.Data) (data.Manifest, error) {
-	if data.Builtin(set.Name) {
-		return data.Digits().Manifest, nil
+func manifestIn(dir string, set job.Data) (core.Manifest, error) {
+	if core.Builtin(set.Name) {
+		return core.Digits().Manifest, nil
 	}
 	sum, err := digest.Parse(set.Manifest)
 	if err != nil {
-		return data.Manifest{}, err
+		return core.Manifest{}, err
 	}
-	store, err := data.OpenStore(dir)
+	store, err := core.OpenStore(dir)
 	if err != nil {
-		return data.Manifest{}, err
+		return core.Manifest{}, err
 	}
 	return store.Manifest(sum)
 }

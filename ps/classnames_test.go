@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 )
 
 // twoClasses has one pixel for each example.
@@ -15,8 +15,8 @@ func (twoClasses) Len() int                    { return 2 }
 func (twoClasses) Example(i int, _ []byte) int { return i }
 
 func TestClassNamesAreReadOnce(t *testing.T) {
-	about := data.Manifest{Name: "pets", Classes: 2, ClassNames: []string{"cat", "dog"}, Channels: 1, Height: 1, Width: 1}
-	set, err := data.Import(about, twoClasses{}, twoClasses{})
+	about := core.Manifest{Name: "pets", Classes: 2, ClassNames: []string{"cat", "dog"}, Channels: 1, Height: 1, Width: 1}
+	set, err := core.Import(about, twoClasses{}, twoClasses{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func TestClassNamesAreReadOnce(t *testing.T) {
 		}
 	}
 	want("before the manifest is here", nil)
-	store, err := data.OpenStore(names.dir)
+	store, err := core.OpenStore(names.dir)
 	if err == nil {
 		err = store.PutManifest(set.Manifest)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"convoy/api"
 	"convoy/checkpoint"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/failpoint"
 	"convoy/internal/cluster/state"
@@ -138,7 +138,7 @@ func (s *jobShell) initial() (*optim.State, error) {
 	if s.job.Recipe.Stored() == (job.Start{}) {
 		return s.cfg.Initial(s.job.Recipe)
 	}
-	store, err := data.OpenStore(filepath.Join(s.cfg.Dir, rundir.Data))
+	store, err := core.OpenStore(filepath.Join(s.cfg.Dir, rundir.Data))
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/compute"
 	"convoy/internal/cluster/state"
@@ -160,7 +160,7 @@ func (w *Worker) budget(net *nn.Net, r job.Recipe) (models.Budget, error) {
 	if err != nil {
 		return models.Budget{}, err
 	}
-	who, memory, builtin := "worker "+w.cfg.ID, w.cfg.Memory, data.Builtin(r.Data.Name)
+	who, memory, builtin := "worker "+w.cfg.ID, w.cfg.Memory, core.Builtin(r.Data.Name)
 	switch {
 	case w.cfg.Beside > 0:
 		memory = need.Share(memory, w.cfg.Beside)

@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/job"
@@ -51,8 +51,8 @@ func TestJobsTakeTurns(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		about := data.Manifest{Train: 37, Channels: 1, Height: 1, Width: 1}
-		a, err := w.assign(t.Context(), j, net, jobData{set: &data.Set{Manifest: about, Train: slow(37), Test: slow(3)}}, w.pool)
+		about := core.Manifest{Train: 37, Channels: 1, Height: 1, Width: 1}
+		a, err := w.assign(t.Context(), j, net, jobData{set: &core.Set{Manifest: about, Train: slow(37), Test: slow(3)}}, w.pool)
 		if err != nil {
 			t.Fatal(err)
 		}

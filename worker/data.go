@@ -8,15 +8,15 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/client"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/job"
 	"convoy/worker/internal/stream"
 )
 
 // jobData is the data set of a job, as this worker reads it.
 type jobData struct {
-	set    *data.Set
-	lazy   *data.Lazy     // nil unless the set is loaded shard by shard
+	set    *core.Set
+	lazy   *core.Lazy     // nil unless the set is loaded shard by shard
 	stream *stream.Stream // nil unless it is fetched example by example
 }
 
@@ -40,7 +40,7 @@ func (w *Worker) openData(ctx, life context.Context, r job.Recipe, bytes int64, 
 		}
 	}
 	sets := w.sets(bytes, meter)
-	if !data.Builtin(r.Data.Name) {
+	if !core.Builtin(r.Data.Name) {
 		m, err := sets.Manifest(ctx, r.Data)
 		if err != nil {
 			return d, err
@@ -57,7 +57,7 @@ func (w *Worker) openData(ctx, life context.Context, r job.Recipe, bytes int64, 
 				Replicas: sets.Replicas, Direct: direct, Memory: sets.Memory, Cache: w.openCache(), CacheBytes: sets.CacheBytes,
 				Meter: meter, Trouble: sets.Trouble, Cached: sets.Cached,
 			})
-			d.set = data.FromRecords(life, m, d.stream)
+			d.set = core.FromRecords(life, m, d.stream)
 			return d, nil
 		}
 	}
@@ -100,11 +100,11 @@ func (w *Worker) placed(err error) {
 }
 
 // openCache returns the store in which client.Sets caches shards, or nil.
-func (w *Worker) openCache() *data.Store {
+func (w *Worker) openCache() *core.Store {
 	if w.cfg.Cache == "" {
 		return nil
 	}
-	store, err := data.OpenStore(filepath.Join(w.cfg.Cache, "shards"))
+	store, err := core.OpenStore(filepath.Join(w.cfg.Cache, "shards"))
 	if err != nil {
 		w.cached(err)
 	}

@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/bus/mesh"
 	"convoy/internal/cluster/compute"
@@ -49,14 +49,14 @@ type Config struct {
 	// CacheBytes bounds the files in Cache; 0 keeps all.
 	CacheBytes int64
 	// DataMemory bounds the part of a data set that is held in memory, in bytes; 0 is
-	// data.MaxResidentBytes, which is also the most.
+	// core.MaxResidentBytes, which is also the most.
 	DataMemory int64
 	// Places has the folders and s3://bucket/prefix addresses below which this worker may read data
 	// sets where they lie. It gets other sets from the coordinators.
 	Places []string
 	// Data opens the data sets of jobs like client.Sets.Open, in place of Cache and
 	// DataMemory. It may be nil, or return nothing to leave a set to the worker.
-	Data func(ctx, life context.Context, r job.Recipe) (*data.Set, *data.Lazy, error)
+	Data func(ctx, life context.Context, r job.Recipe) (*core.Set, *core.Lazy, error)
 	// Features keeps the outputs of frozen layers. The workers of a process can share it, unless
 	// they audit each other. If it is nil, the worker has its own, with the default limit.
 	Features *compute.Kept
@@ -92,8 +92,8 @@ func (c *Config) Check() error {
 	if c.Threads < 0 || c.Threads > 1024 {
 		return fmt.Errorf("%d threads: give 1 to 1024", c.Threads)
 	}
-	if c.CacheBytes < 0 || c.DataMemory < 0 || c.DataMemory > data.MaxResidentBytes {
-		return fmt.Errorf("%d bytes of shards on disk and %d in memory: give 0 or more, and at most %d in memory", c.CacheBytes, c.DataMemory, int64(data.MaxResidentBytes))
+	if c.CacheBytes < 0 || c.DataMemory < 0 || c.DataMemory > core.MaxResidentBytes {
+		return fmt.Errorf("%d bytes of shards on disk and %d in memory: give 0 or more, and at most %d in memory", c.CacheBytes, c.DataMemory, int64(core.MaxResidentBytes))
 	}
 	if c.Replicas == nil || len(c.Replicas()) == 0 {
 		return errors.New("no coordinator to ask: give the address of at least one")
@@ -137,7 +137,7 @@ func New(cfg Config) (*Worker, error) {
 	}
 	cfg.Threads = max(cfg.Threads, 1)
 	cfg.Memory = cmp.Or(cfg.Memory, host.Memory())
-	cfg.DataMemory = cmp.Or(cfg.DataMemory, data.MaxResidentBytes)
+	cfg.DataMemory = cmp.Or(cfg.DataMemory, core.MaxResidentBytes)
 	if cfg.Features == nil {
 		cfg.Features = compute.NewKept(compute.DefaultKeptBytes)
 	}

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/formats/card"
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/numeric/floats"
@@ -48,7 +48,7 @@ func (t *Trained) Calibration() card.Calibration { return t.calibration }
 // Calibrate fits a temperature on examples of a set that did not train the network, and summarises the
 // network's training images. The result replaces the network's calibration. It is bit-identical on every
 // machine.
-func (t *Trained) Calibrate(ctx context.Context, pool *kernels.Pool, set *data.Set, o CalibrateOptions) (c Calibrated, err error) {
+func (t *Trained) Calibrate(ctx context.Context, pool *kernels.Pool, set *core.Set, o CalibrateOptions) (c Calibrated, err error) {
 	m := set.Manifest
 	labels, err := t.labelling(m)
 	if err = cmp.Or(t.converts(m), err); err != nil {
@@ -90,7 +90,7 @@ func (t *Trained) Calibrate(ctx context.Context, pool *kernels.Pool, set *data.S
 }
 
 // enough returns an error if n held-out images of the set m are too few.
-func enough(n int, m data.Manifest, accept float64) error {
+func enough(n int, m core.Manifest, accept float64) error {
 	switch {
 	case n < FewestToCalibrate:
 		return failure.Usagef("a calibration needs at least %d images of the network's classes that did not train it, and %s has %d: name more with --data", FewestToCalibrate, m.Name, n)
@@ -153,12 +153,12 @@ var errDiverged = failure.Usagef("the network's outputs are not finite, because 
 
 // prototypes chooses the training examples of a summary. The labels take turns, so that a rare class
 // does not become unfamiliar.
-func prototypes(ctx context.Context, set *data.Set) (selection, error) {
-	candidates, err := selectionOf(set, data.Train, mostCandidates)
+func prototypes(ctx context.Context, set *core.Set) (selection, error) {
+	candidates, err := selectionOf(set, core.Train, mostCandidates)
 	if err != nil || candidates.n <= novelty.MaxPrototypes {
 		return candidates, err
 	}
-	var photo data.Photo
+	var photo core.Photo
 	labels, counts := make([]int, candidates.n), map[int]int{}
 	for i := 0; i < candidates.n && ctx.Err() == nil; i++ {
 		labels[i] = candidates.place(i).read(set, &photo)

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/novelty"
@@ -21,7 +21,7 @@ func TestCalibratedFile(t *testing.T) {
 		if err := tr.SetData(set); err != nil {
 			t.Fatal(err)
 		}
-		fit, err := tr.Calibrate(t.Context(), pool(t, threads), set, CalibrateOptions{Split: data.Test, Accept: 0.9})
+		fit, err := tr.Calibrate(t.Context(), pool(t, threads), set, CalibrateOptions{Split: core.Test, Accept: 0.9})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,7 +57,7 @@ func (n lopsided) Example(i int, pixels []byte) int {
 }
 
 func TestPrototypesAreBoundedAndKeepRareClasses(t *testing.T) {
-	set, err := data.Import(data.Manifest{Name: "lopsided", Classes: 2, Channels: 1, Height: 1, Width: 1}, lopsided(mostCandidates), lopsided(20))
+	set, err := core.Import(core.Manifest{Name: "lopsided", Classes: 2, Channels: 1, Height: 1, Width: 1}, lopsided(mostCandidates), lopsided(20))
 	if err != nil {
 		t.Fatal(err)
 	}

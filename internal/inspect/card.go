@@ -3,7 +3,7 @@ package inspect
 import (
 	"slices"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/formats/card"
 	"convoy/internal/modelfile"
@@ -46,7 +46,7 @@ func (t *Trained) KnowsNames() bool { return t.ownNames || t.manifest != nil }
 
 // numbered reports whether each class has its number as its name.
 func (t *Trained) numbered() bool {
-	return slices.Equal(t.names, ClassNamesOf(data.Manifest{Classes: len(t.names)}))
+	return slices.Equal(t.names, ClassNamesOf(core.Manifest{Classes: len(t.names)}))
 }
 
 // PublishedData is a recipe's placeholder for the unknown data on which pretrained weights were
@@ -55,7 +55,7 @@ func PublishedData(in job.Input, channels, classes int) job.Data {
 	const examples = 1 << 10 // enough for a batch
 	return job.Data{
 		Name: "published", Manifest: digest.Sum{}.String(), Train: examples, Test: examples, Classes: classes,
-		Channels: channels, Height: in.Height, Width: in.Width, Photos: job.Reduction{Side: data.SideFor(in)},
+		Channels: channels, Height: in.Height, Width: in.Width, Photos: job.Reduction{Side: core.SideFor(in)},
 	}
 }
 

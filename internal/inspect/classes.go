@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/lists"
 	"convoy/internal/text/suggest"
@@ -24,7 +24,7 @@ type match struct {
 }
 
 // match finds a data set's classes among the network's: by name or value, or else by position.
-func (t *Trained) match(m data.Manifest) (match, error) {
+func (t *Trained) match(m core.Manifest) (match, error) {
 	n := t.Recipe.Data.Classes
 	inOrder := match{classes: make([]int32, m.Classes), byPosition: !t.TrainedOn(m)}
 	for i := range inOrder.classes {
@@ -66,7 +66,7 @@ func (m match) some() bool {
 	return slices.ContainsFunc(m.classes, func(c int32) bool { return c != unknown })
 }
 
-func named(m data.Manifest) bool { return len(m.ClassNames) == m.Classes }
+func named(m core.Manifest) bool { return len(m.ClassNames) == m.Classes }
 
 // mostListed is the number of classes that a message names.
 const mostListed = 10
@@ -95,7 +95,7 @@ type labelling struct {
 	sets   [][]int32 // the network's classes for each of its labels
 }
 
-func (t *Trained) labelling(m data.Manifest) (l labelling, err error) {
+func (t *Trained) labelling(m core.Manifest) (l labelling, err error) {
 	several := m.Target == job.TargetSeveral
 	if several && !t.Several() {
 		return l, fmt.Errorf("data set %s is multi-label, but the network is single-label: name a set with one label for each image", m.Name)
@@ -124,7 +124,7 @@ func (t *Trained) labelling(m data.Manifest) (l labelling, err error) {
 }
 
 // matchNotes tells the user how m was matched with the network. left examples were left out.
-func (t *Trained) matchNotes(m data.Manifest, found match, left int) (notes []string) {
+func (t *Trained) matchNotes(m core.Manifest, found match, left int) (notes []string) {
 	var strangers []string
 	for i, name := range ClassNamesOf(m) {
 		if found.classes[i] == unknown {

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/job"
 )
 
 // classesCalled describes a set by the names of its classes, or by their number.
-func classesCalled(name, classes string) data.Manifest {
-	m := data.Manifest{Name: name}
+func classesCalled(name, classes string) core.Manifest {
+	m := core.Manifest{Name: name}
 	if _, err := fmt.Sscanf(classes, "#%d", &m.Classes); err != nil {
 		m.ClassNames = strings.Fields(classes)
 		m.Classes = len(m.ClassNames)

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/infer"
 )
 
 func TestFeatureGrid(t *testing.T) {
-	tr := mustOpen(t, write(t, "lenet-relu", data.Digits().Manifest))
+	tr := mustOpen(t, write(t, "lenet-relu", core.Digits().Manifest))
 	p, err := prepared(t, tr, save(t, "cross.png", 28, 28, func(x, y int) color.Color { return color.Gray{uint8(255 * ((x / 14) ^ (y / 14)))} }), infer.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -71,7 +71,7 @@ func checkTiles(t *testing.T, layer string, v []float32, size int, tile *image.R
 }
 
 func TestFilters(t *testing.T) {
-	g, err := mustOpen(t, write(t, "lenet-relu", data.Digits().Manifest)).Filters()
+	g, err := mustOpen(t, write(t, "lenet-relu", core.Digits().Manifest)).Filters()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/measure"
@@ -53,7 +53,7 @@ const TopN = 5
 
 // EvalOptions say what Evaluate does.
 type EvalOptions struct {
-	Split    string                // data.Train, data.Val, data.Test or All; "" is data.Test
+	Split    string                // core.Train, core.Val, core.Test or All; "" is core.Test
 	Most     int                   // examples, which are spread evenly over the split; 0 takes all
 	Only     []Place               // if not nil, these examples replace those of the split
 	AtOnce   int                   // examples in a pass; 0 takes as many as is fastest
@@ -66,13 +66,13 @@ type EvalOptions struct {
 // Evaluate evaluates the examples of a set's split, like the evaluation after an epoch: loss,
 // counts and metrics are bit-identical, with any number of threads. A set other than the network's
 // own may have any size of images, in grey or colour, and its classes are matched by name.
-func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *data.Set, o EvalOptions) (Evaluation, error) {
+func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *core.Set, o EvalOptions) (Evaluation, error) {
 	m := set.Manifest
 	labels, err := t.labelling(m)
 	if err = cmp.Or(t.converts(m), err); err != nil {
 		return Evaluation{}, failure.Usage(err)
 	}
-	examples, err := selectionOf(set, cmp.Or(o.Split, data.Test), o.Most)
+	examples, err := selectionOf(set, cmp.Or(o.Split, core.Test), o.Most)
 	if err != nil {
 		return Evaluation{}, failure.Usage(err)
 	}

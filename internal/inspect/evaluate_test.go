@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/infer"
 	"convoy/internal/numeric/measure"
 	"convoy/job"
@@ -18,7 +18,7 @@ import (
 
 // tallied counts examples with these labels and scores.
 func tallied(form measure.Form, sets [][]int32, most int, thresholds []float32, labels []int32, scores ...[]float32) Evaluation {
-	set := &data.Set{Manifest: data.Manifest{Train: 1, Test: len(labels) - 1}}
+	set := &core.Set{Manifest: core.Manifest{Train: 1, Test: len(labels) - 1}}
 	examples, _ := selectionOf(set, All, 0) // it is not empty
 	c := &tally{form: form, labelling: labelling{sets: sets}, examples: examples, worst: ranking{most: most}}
 	for i, label := range labels {
@@ -90,8 +90,8 @@ func TestOtherSet(t *testing.T) {
 	if err := tr.SetManifest(own); err != nil {
 		t.Fatal(err)
 	}
-	evaluate := func(m data.Manifest, s data.Split) Evaluation {
-		set, err := data.Import(m, s, s)
+	evaluate := func(m core.Manifest, s core.Split) Evaluation {
+		set, err := core.Import(m, s, s)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,8 +101,8 @@ func TestOtherSet(t *testing.T) {
 		}
 		return e
 	}
-	want := evaluate(data.Manifest{Name: "same", Classes: 10, ClassNames: own.ClassNames, Channels: 3, Height: 32, Width: 32}, flat{8})
-	got := evaluate(data.Manifest{Name: "other", Classes: 3, ClassNames: []string{"Colour H", "colour c", "new"}, Channels: 1, Height: 64, Width: 50}, relabelled{12})
+	want := evaluate(core.Manifest{Name: "same", Classes: 10, ClassNames: own.ClassNames, Channels: 3, Height: 32, Width: 32}, flat{8})
+	got := evaluate(core.Manifest{Name: "other", Classes: 3, ClassNames: []string{"Colour H", "colour c", "new"}, Channels: 1, Height: 64, Width: 50}, relabelled{12})
 	if got.LossSum != want.LossSum || !reflect.DeepEqual(got.Result, want.Result) || got.LeftOut != 4 || len(got.Notes) != 1 || len(got.Mistakes) != 3 {
 		t.Fatalf("got %+v\nwant %+v", got, want)
 	}
@@ -134,7 +134,7 @@ func TestThresholdsAreThoseOfTheState(t *testing.T) {
 }
 
 func TestLabelsAreNeverCutOff(t *testing.T) {
-	m, scores := data.Manifest{Name: "four", Train: 64, Test: 1, Classes: 4, Channels: 1, Height: 28, Width: 28}, []float32{0, 2, 1, -4}
+	m, scores := core.Manifest{Name: "four", Train: 64, Test: 1, Classes: 4, Channels: 1, Height: 28, Width: 28}, []float32{0, 2, 1, -4}
 	tr := mustOpen(t, write(t, "lenet-relu", m, "input.normalize=unit"))
 	tr.Recipe.Data.Target, tr.outputs = job.TargetSeveral, outputs{names: []string{"a", "b", "c", "d"}, thresholds: []float32{0, 3, 0, -5}}
 	image, err := prepared(t, tr, save(t, "a.png", 1, 1, func(int, int) color.Color { return color.Black }), infer.Options{})

@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/data/prepare"
 	"convoy/job"
 	"convoy/kernels"
@@ -22,16 +22,16 @@ type Place struct {
 
 // selection is the examples of a set that an evaluation takes.
 type selection struct {
-	set    *data.Set
+	set    *core.Set
 	splits []string
 	n, all int     // n are spread evenly over all of the splits
 	only   []Place // or else over these
 }
 
-func selectionOf(set *data.Set, split string, most int) (selection, error) {
+func selectionOf(set *core.Set, split string, most int) (selection, error) {
 	s := selection{set: set, splits: []string{split}}
 	if split == All {
-		s.splits = []string{data.Train, data.Val, data.Test}
+		s.splits = []string{core.Train, core.Val, core.Test}
 	}
 	for _, name := range s.splits {
 		s.all += set.Manifest.Len(name)
@@ -68,12 +68,12 @@ func (s selection) place(i int) Place {
 }
 
 // read decodes an example of a set into photo, and returns its label.
-func (p Place) read(set *data.Set, photo *data.Photo) (label int) {
+func (p Place) read(set *core.Set, photo *core.Photo) (label int) {
 	return photosOf(set.Split(p.Split), set.Manifest).Photo(p.Index, photo)
 }
 
 // converts returns an error if the images of a data set cannot become the network's input.
-func (t *Trained) converts(m data.Manifest) error {
+func (t *Trained) converts(m core.Manifest) error {
 	if d := t.Recipe.Data; m.Channels != d.Channels && m.Channels*d.Channels != 3 {
 		return fmt.Errorf("data set %s has images of %d channels, the network was trained on %d: name a set with as many", m.Name, m.Channels, d.Channels)
 	}
@@ -82,22 +82,22 @@ func (t *Trained) converts(m data.Manifest) error {
 
 // converted gives an example of the set m the channels of the network's examples, and their size if
 // the preparation does not fit it.
-func (t *Trained) converted(p data.Photo, m *data.Manifest) data.Photo {
+func (t *Trained) converted(p core.Photo, m *core.Manifest) core.Photo {
 	d := t.Recipe.Data
 	p.Pixels = prepare.InChannels(p.Pixels, m.Channels, d.Channels)
 	if t.Recipe.Input.Fit == "" && d.Photos == (job.Reduction{}) && (m.Height != d.Height || m.Width != d.Width) {
-		return data.Photo{Pixels: data.Resize(p.Pixels, d.Channels, p.Height, p.Width, d.Height, d.Width), Height: d.Height, Width: d.Width}
+		return core.Photo{Pixels: core.Resize(p.Pixels, d.Channels, p.Height, p.Width, d.Height, d.Width), Height: d.Height, Width: d.Width}
 	}
 	return p
 }
 
 // prepare writes the network's input for examples low to low+len(labels) of a selection to
 // images, and their labels in the set to labels.
-func (t *Trained) prepare(pool *kernels.Pool, p *data.Preparation, s selection, low int, images []float32, labels []int32) {
+func (t *Trained) prepare(pool *kernels.Pool, p *core.Preparation, s selection, low int, images []float32, labels []int32) {
 	const perTask = 16
 	n, size := len(labels), p.Len()
 	pool.Run((n+perTask-1)/perTask, func(task int) {
-		var photo data.Photo
+		var photo core.Photo
 		for i := task * perTask; i < min((task+1)*perTask, n); i++ {
 			labels[i] = int32(s.place(low+i).read(s.set, &photo))
 			p.Photo(t.converted(photo, &s.set.Manifest), images[i*size:][:size])

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/test/skip"
 )
 
@@ -125,7 +125,7 @@ func TestPublishedClassesHaveOtherNames(t *testing.T) {
 	tr.Recipe.Data = PublishedData(tr.Recipe.Input, 3, 4)
 	tr.SetClassNames([]string{"tench, Tinca tinca", "crane, bird", "crane, machine", "golf ball"}, []string{"n1", "n2", "n3", "n4"})
 	theirs := []string{"Tench", "crane", "n3", "golf_ball", "other"}
-	got, err := tr.match(data.Manifest{Classes: len(theirs), ClassNames: theirs})
+	got, err := tr.match(core.Manifest{Classes: len(theirs), ClassNames: theirs})
 	if want := []int32{0, unknown, 2, 3, unknown}; err != nil || !slices.Equal(got.classes, want) {
 		t.Errorf("classes %v, %v; want %v", got.classes, err, want)
 	}

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/infer"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/test/digitphotos"
@@ -14,7 +14,7 @@ import (
 
 // some is a split of the first examples of another, each as change leaves it.
 type some struct {
-	data.Split
+	core.Split
 	n      int
 	change func(pixels []byte)
 }
@@ -43,8 +43,8 @@ func TestFigures(t *testing.T) {
 		"objects that fill their pictures": {func(p []byte) { clear(p); p[14], p[28*27+14], p[28*14+14] = 255, 255, 255 }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			about := data.Manifest{Name: "own", Classes: 10, Channels: 1, Height: 28, Width: 28}
-			set, err := data.ImportInShards(about, some{data.Digits().Train, 900, c.change}, some{data.Digits().Test, 600, c.change}, 200_000)
+			about := core.Manifest{Name: "own", Classes: 10, Channels: 1, Height: 28, Width: 28}
+			set, err := core.ImportInShards(about, some{core.Digits().Train, 900, c.change}, some{core.Digits().Test, 600, c.change}, 200_000)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -73,7 +73,7 @@ func TestFigures(t *testing.T) {
 
 // TestChanges: what was done to an image is named.
 func TestChanges(t *testing.T) {
-	grey := mustOpen(t, write(t, "lenet-relu", data.Digits().Manifest))
+	grey := mustOpen(t, write(t, "lenet-relu", core.Digits().Manifest))
 	rgb := mustOpen(t, write(t, "lenet-relu", colourful(t).Manifest))
 	bar := func(ink, ground color.NRGBA) string {
 		return save(t, "bar.png", 100, 80, func(x, y int) color.Color {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/infer"
 )
 
@@ -70,7 +70,7 @@ func prepared(t *testing.T, tr *Trained, path string, o infer.Options) (predicte
 // TestImageIsTheExample: a digit of the set, saved as a file, is the very input
 // that training sees.
 func TestImageIsTheExample(t *testing.T) {
-	set := data.Digits()
+	set := core.Digits()
 	tr := mustOpen(t, write(t, "lenet-relu", set.Manifest))
 	pixels := make([]byte, 28*28)
 	set.Test.Example(4*set.Test.Len()/5, pixels)
@@ -131,7 +131,7 @@ func TestInputOfTheRecipe(t *testing.T) {
 
 // TestImageModes: grey of colours by BT.601, colours of grey three times.
 func TestImageModes(t *testing.T) {
-	grey := mustOpen(t, write(t, "lenet-relu", data.Digits().Manifest))
+	grey := mustOpen(t, write(t, "lenet-relu", core.Digits().Manifest))
 	rgb := mustOpen(t, write(t, "lenet-relu", colourful(t).Manifest))
 	colour := color.NRGBA{200, 100, 50, 255}
 	coloured := save(t, "coloured.png", 28, 28, func(int, int) color.Color { return colour })
@@ -158,7 +158,7 @@ func TestImageModes(t *testing.T) {
 }
 
 func TestImageRefuses(t *testing.T) {
-	tr := mustOpen(t, write(t, "lenet-relu", data.Digits().Manifest))
+	tr := mustOpen(t, write(t, "lenet-relu", core.Digits().Manifest))
 	broken := filepath.Join(t.TempDir(), "broken.png")
 	whole, err := os.ReadFile(save(t, "whole.png", 28, 28, func(x, y int) color.Color { return color.Gray{uint8(x * y)} }))
 	if err != nil {

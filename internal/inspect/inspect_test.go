@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"convoy/checkpoint"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/infer"
 	"convoy/internal/numeric/tree"
@@ -21,7 +21,7 @@ import (
 )
 
 // write writes state 0 of a job as a checkpoint, and returns its path.
-func write(t *testing.T, model string, m data.Manifest, overrides ...string) string {
+func write(t *testing.T, model string, m core.Manifest, overrides ...string) string {
 	t.Helper()
 	f := job.Default()
 	f.Model = model
@@ -55,13 +55,13 @@ func (c colours) Example(i int, pixels []byte) int {
 }
 
 // colourful is a set of them whose classes have names.
-func colourful(t *testing.T) *data.Set {
+func colourful(t *testing.T) *core.Set {
 	t.Helper()
 	names := make([]string, 10)
 	for i := range names {
 		names[i] = fmt.Sprintf("colour %c", 'a'+i)
 	}
-	set, err := data.Import(data.Manifest{Name: "colours", Classes: 10, ClassNames: names, Channels: 3, Height: 32, Width: 32}, colours(40), colours(20))
+	set, err := core.Import(core.Manifest{Name: "colours", Classes: 10, ClassNames: names, Channels: 3, Height: 32, Width: 32}, colours(40), colours(20))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,13 +84,13 @@ func pool(t *testing.T, threads int) *kernels.Pool {
 }
 
 // batchOf is n test examples, evenly spread, as a worker prepares them.
-func batchOf(t *testing.T, tr *Trained, set *data.Set, n int) nn.Batch {
+func batchOf(t *testing.T, tr *Trained, set *core.Set, n int) nn.Batch {
 	t.Helper()
 	in, err := models.InputOf(tr.Recipe)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := data.NewPreparation(set.Manifest, in, tr.Recipe.Augment, tr.Recipe.Seed)
+	p, err := core.NewPreparation(set.Manifest, in, tr.Recipe.Augment, tr.Recipe.Seed)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func batchOf(t *testing.T, tr *Trained, set *data.Set, n int) nn.Batch {
 // TestEvaluateIsTrainings: loss and counts have the bits of nn's evaluation of
 // the same examples, whatever the number of goroutines.
 func TestEvaluateIsTrainings(t *testing.T) {
-	set := data.Digits()
+	set := core.Digits()
 	tr := mustOpen(t, write(t, "lenet-relu", set.Manifest))
 	const n = 1100 // three blocks
 	b := batchOf(t, tr, set, n)
@@ -137,7 +137,7 @@ func TestEvaluateIsTrainings(t *testing.T) {
 
 // TestPenalties: where outputs are penalties the least one answers.
 func TestPenalties(t *testing.T) {
-	set, err := data.Import(data.Manifest{Name: "grey", Classes: 10, Channels: 1, Height: 32, Width: 32}, colours(40), colours(20))
+	set, err := core.Import(core.Manifest{Name: "grey", Classes: 10, Channels: 1, Height: 32, Width: 32}, colours(40), colours(20))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +175,7 @@ func TestSetOutsideOfItsRun(t *testing.T) {
 	if err := tr.SetManifest(set.Manifest); err != nil || tr.ClassNames()[3] != "colour d" {
 		t.Errorf("class names %v, %v", tr.ClassNames(), err)
 	}
-	digits := mustOpen(t, write(t, "lenet-relu", data.Digits().Manifest))
+	digits := mustOpen(t, write(t, "lenet-relu", core.Digits().Manifest))
 	if s, err := digits.Set(); err != nil || s.Test.Len() != 10000 {
 		t.Errorf("the built-in set: %v", err)
 	}

@@ -4,14 +4,14 @@ import (
 	"errors"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/system/host"
 )
 
 // TestLittleMemory: a network that does not fit is refused, and one that barely does evaluates
 // an example at a time with the same result.
 func TestLittleMemory(t *testing.T) {
-	set, err := data.Import(data.Manifest{Name: "grey", Classes: 10, Channels: 1, Height: 32, Width: 32}, colours(40), colours(20))
+	set, err := core.Import(core.Manifest{Name: "grey", Classes: 10, Channels: 1, Height: 32, Width: 32}, colours(40), colours(20))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"image"
 	"slices"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/numeric/measure"
 )
@@ -14,7 +14,7 @@ import (
 // that is wrong.
 type Mistake struct {
 	Place
-	File   string  // "" if it is not known; see data.Set.Files
+	File   string  // "" if it is not known; see core.Set.Files
 	Labels []int32 // the example's classes: one, unless the data is multi-label
 	// Class is the predicted class, which the example does not have. If Missed is true, it is a true
 	// label that a multi-label model did not predict.
@@ -68,7 +68,7 @@ func (r *ranking) first() []Mistake {
 }
 
 // nameFiles sets the File of mistakes in a set.
-func nameFiles(set *data.Set, mistakes []Mistake) error {
+func nameFiles(set *core.Set, mistakes []Mistake) error {
 	for i, m := range mistakes {
 		files, err := set.Files(m.Split)
 		if err != nil {
@@ -83,7 +83,7 @@ func nameFiles(set *data.Set, mistakes []Mistake) error {
 
 // Pictures returns the images of mistakes in the set that was evaluated, reduced to at most side
 // pixels. It reads them in the set's order, so that a lazy set fetches each shard once.
-func Pictures(set *data.Set, mistakes []Mistake, side int) ([]image.Image, error) {
+func Pictures(set *core.Set, mistakes []Mistake, side int) ([]image.Image, error) {
 	images, order := make([]image.Image, len(mistakes)), make([]int, len(mistakes))
 	for i := range order {
 		order[i] = i
@@ -91,7 +91,7 @@ func Pictures(set *data.Set, mistakes []Mistake, side int) ([]image.Image, error
 	slices.SortFunc(order, func(a, b int) int {
 		return cmp.Or(cmp.Compare(mistakes[a].Split, mistakes[b].Split), mistakes[a].Index-mistakes[b].Index)
 	})
-	var photo data.Photo
+	var photo core.Photo
 	for _, i := range order {
 		mistakes[i].read(set, &photo)
 		images[i] = imageOf(photo, side)

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/formats/card"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/calibration"
@@ -34,7 +34,7 @@ func (t *Trained) SetClassNames(names, aliases []string) {
 }
 
 // ClassNamesOf returns a name for each class of a data set.
-func ClassNamesOf(m data.Manifest) []string { return slices.Clone(m.NamesOfClasses()) }
+func ClassNamesOf(m core.Manifest) []string { return slices.Clone(m.NamesOfClasses()) }
 
 // Several reports whether the network gives an image any number of labels, instead of one class.
 func (t *Trained) Several() bool { return t.Recipe.Data.Several() }
@@ -88,7 +88,7 @@ func (t *Trained) ChooseThresholds(ctx context.Context, pool *kernels.Pool, prog
 	if t.examples == nil {
 		return half + "the checkpoint is outside its run's folder: name the run or the job, or its data set with --data", nil
 	}
-	e, err := t.Evaluate(ctx, pool, t.examples, EvalOptions{Split: data.Val, Progress: progress, choose: true})
+	e, err := t.Evaluate(ctx, pool, t.examples, EvalOptions{Split: core.Val, Progress: progress, choose: true})
 	t.SetThresholds(e.Result.Thresholds)
 	return "", err
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"convoy/checkpoint"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/runs/rundir"
 	"convoy/job"
@@ -17,10 +17,10 @@ import (
 )
 
 // runOn makes the folder of a run with a model and its data set, and returns it with the recipe.
-func runOn(t *testing.T, set *data.Set) (string, job.Recipe) {
+func runOn(t *testing.T, set *core.Set) (string, job.Recipe) {
 	t.Helper()
 	dir := t.TempDir()
-	store, err := data.OpenStore(filepath.Join(dir, rundir.Data))
+	store, err := core.OpenStore(filepath.Join(dir, rundir.Data))
 	if err == nil {
 		err = store.PutManifest(set.Manifest)
 	}

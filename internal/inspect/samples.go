@@ -6,7 +6,7 @@ import (
 	"image"
 	"slices"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/formats/picture"
 	"convoy/internal/numeric/measure"
@@ -27,26 +27,26 @@ const (
 type Example struct {
 	Index   int
 	Classes []int32 // one, unless the data is multi-label
-	photo   data.Photo
+	photo   core.Photo
 }
 
 // ShardByShard opens a set for reading in order, with one shard in memory. It does not call get if
 // the set is built in.
-func ShardByShard(ctx context.Context, m data.Manifest, get func(context.Context, digest.Sum) ([]byte, error)) (*data.Set, error) {
+func ShardByShard(ctx context.Context, m core.Manifest, get func(context.Context, digest.Sum) ([]byte, error)) (*core.Set, error) {
 	if m.Builtin() {
-		return data.Digits(), nil
+		return core.Digits(), nil
 	}
 	return lazily(m, 0, func(sha digest.Sum) ([]byte, error) { return get(ctx, sha) })
 }
 
 // ChooseExamples returns test examples from all over a set, always the same ones. It calls get for
 // at most four shards, and for none if the set is built in.
-func ChooseExamples(ctx context.Context, m data.Manifest, get func(context.Context, digest.Sum) ([]byte, error)) ([]Example, error) {
+func ChooseExamples(ctx context.Context, m core.Manifest, get func(context.Context, digest.Sum) ([]byte, error)) ([]Example, error) {
 	set, err := ShardByShard(ctx, m, get)
 	if err != nil {
 		return nil, err
 	}
-	shards := slices.DeleteFunc(slices.Clone(m.Shards), func(s data.Shard) bool { return s.Split != data.Test })
+	shards := slices.DeleteFunc(slices.Clone(m.Shards), func(s core.Shard) bool { return s.Split != core.Test })
 	var examples []Example
 	used := min(len(shards), sampleShards)
 	for k := range used {
@@ -54,7 +54,7 @@ func ChooseExamples(ctx context.Context, m data.Manifest, get func(context.Conte
 		n := min(s.Count, (MaxSamples-len(examples))/(used-k))
 		for i := range n {
 			e := Example{Index: s.First + i*s.Count/n}
-			e.Classes = m.ClassesOf(Place{data.Test, e.Index}.read(set, &e.photo))
+			e.Classes = m.ClassesOf(Place{core.Test, e.Index}.read(set, &e.photo))
 			examples = append(examples, e)
 		}
 	}
@@ -122,11 +122,11 @@ func (t *Trained) answerOf(scores []float32) (answer Prediction, classes []int32
 
 // imageOf draws three channels in colour, and otherwise the first one in grey. It reduces a photo
 // whose longer side is more than most pixels.
-func imageOf(p data.Photo, most int) image.Image {
+func imageOf(p core.Photo, most int) image.Image {
 	side := max(p.Height, p.Width, most)
 	h, w := max(1, p.Height*most/side), max(1, p.Width*most/side)
 	var values []float32
-	for _, v := range data.Resize(p.Pixels, len(p.Pixels)/(p.Height*p.Width), p.Height, p.Width, h, w) {
+	for _, v := range core.Resize(p.Pixels, len(p.Pixels)/(p.Height*p.Width), p.Height, p.Width, h, w) {
 		values = append(values, float32(v))
 	}
 	return picture.Map(values, h, w, 0, 255)

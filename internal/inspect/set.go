@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"slices"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/shardstore"
 	"convoy/internal/runs/rundir"
@@ -20,12 +20,12 @@ import (
 // runDepth is how many folders above a checkpoint to search for its run's.
 const runDepth = 4
 
-// manifestsDir is the folder of the manifests in a data.Store.
+// manifestsDir is the folder of the manifests in a core.Store.
 const manifestsDir = "manifests"
 
 // storeAround searches dir and the folders above it for a data store with the manifest of a digest.
 // It returns nil if there is none.
-func storeAround(dir, manifest string) (*shardstore.Store, *data.Manifest, error) {
+func storeAround(dir, manifest string) (*shardstore.Store, *core.Manifest, error) {
 	sum, err := digest.Parse(manifest)
 	if err != nil {
 		return nil, nil, err
@@ -49,11 +49,11 @@ func storeAround(dir, manifest string) (*shardstore.Store, *data.Manifest, error
 // folder around the checkpoint. It is not an error if there is none.
 func (t *Trained) findData() error {
 	d := t.Recipe.Data
-	if data.Builtin(d.Name) {
-		if !t.TrainedOn(data.Digits().Manifest) {
+	if core.Builtin(d.Name) {
+		if !t.TrainedOn(core.Digits().Manifest) {
 			return fmt.Errorf("data set %s is not the one that %s was trained on: use the release that trained it", d.Name, t.File)
 		}
-		return t.SetData(data.Digits())
+		return t.SetData(core.Digits())
 	}
 	store, m, err := storeAround(filepath.Dir(t.File), d.Manifest)
 	if err != nil || m == nil {
@@ -87,7 +87,7 @@ func (t *Trained) SearchAlso(find func() error) error {
 
 // Set returns the data set that the network was trained on. It may read its shards only when they
 // are needed, so check its Err afterwards.
-func (t *Trained) Set() (*data.Set, error) {
+func (t *Trained) Set() (*core.Set, error) {
 	switch err := t.search(); {
 	case err != nil:
 		return nil, err
@@ -100,8 +100,8 @@ func (t *Trained) Set() (*data.Set, error) {
 }
 
 // SetShards is SetData for a set whose shards get reads. It is called only for those that are used.
-// names is for data.Set.UseNames.
-func (t *Trained) SetShards(m data.Manifest, get func(digest.Sum) ([]byte, error), names func() ([]byte, error)) error {
+// names is for core.Set.UseNames.
+func (t *Trained) SetShards(m core.Manifest, get func(digest.Sum) ([]byte, error), names func() ([]byte, error)) error {
 	set, err := InOrder(m, get, names)
 	if err != nil {
 		return err
@@ -110,7 +110,7 @@ func (t *Trained) SetShards(m data.Manifest, get func(digest.Sum) ([]byte, error
 }
 
 // InOrder opens a set that all threads read in order. Its arguments are those of SetShards.
-func InOrder(m data.Manifest, get func(digest.Sum) ([]byte, error), names func() ([]byte, error)) (*data.Set, error) {
+func InOrder(m core.Manifest, get func(digest.Sum) ([]byte, error), names func() ([]byte, error)) (*core.Set, error) {
 	set, err := lazily(m, m.Needs(max(1, runtime.GOMAXPROCS(0)/2)), get) // a shard for each thread, and some to spare
 	if err == nil {
 		set.UseNames(names)
@@ -120,9 +120,9 @@ func InOrder(m data.Manifest, get func(digest.Sum) ([]byte, error), names func()
 
 // lazily opens a set for reading in order, with limit bytes of shards in memory. It ends at its
 // first error.
-func lazily(m data.Manifest, limit int64, get func(digest.Sum) ([]byte, error)) (*data.Set, error) {
+func lazily(m core.Manifest, limit int64, get func(digest.Sum) ([]byte, error)) (*core.Set, error) {
 	life, fail := context.WithCancelCause(context.Background())
-	lazy, err := data.Lazily(life, m, limit, shardSource{get, fail})
+	lazy, err := core.Lazily(life, m, limit, shardSource{get, fail})
 	if err != nil {
 		return nil, err
 	}
@@ -139,37 +139,37 @@ func (s shardSource) Get(_ context.Context, sha digest.Sum) ([]byte, error) { re
 func (s shardSource) Trouble(err error) { s.fail(err) }
 
 // photosOf returns a split of the set m, with images that say their size.
-func photosOf(s data.Split, m data.Manifest) data.Photos {
-	if photos, ok := s.(data.Photos); ok {
+func photosOf(s core.Split, m core.Manifest) core.Photos {
+	if photos, ok := s.(core.Photos); ok {
 		return photos
 	}
 	return oneSize{s, m}
 }
 
 type oneSize struct {
-	data.Split
-	m data.Manifest
+	core.Split
+	m core.Manifest
 }
 
-func (s oneSize) Photo(i int, p *data.Photo) (label int) {
+func (s oneSize) Photo(i int, p *core.Photo) (label int) {
 	n := s.m.ImageBytes()
-	*p = data.Photo{Pixels: slices.Grow(p.Pixels[:0], n)[:n], Height: s.m.Height, Width: s.m.Width}
+	*p = core.Photo{Pixels: slices.Grow(p.Pixels[:0], n)[:n], Height: s.m.Height, Width: s.m.Width}
 	return s.Example(i, p.Pixels)
 }
 
 // SameSet reports whether m describes a recipe's data set. Its folder may have been renamed.
-func SameSet(m data.Manifest, d job.Data) bool {
+func SameSet(m core.Manifest, d job.Data) bool {
 	m.Name = d.Name
 	return m.Digest().String() == d.Manifest
 }
 
 // TrainedOn reports whether m describes the data set that the network was trained on.
-func (t *Trained) TrainedOn(m data.Manifest) bool { return SameSet(m, t.Recipe.Data) }
+func (t *Trained) TrainedOn(m core.Manifest) bool { return SameSet(m, t.Recipe.Data) }
 
 // SetManifest tells the network about a data set. A checkpoint without a card needs the
 // manifest of the set that it was trained on; SetManifest provides it if m is that set. Another set
 // only names the classes of such a checkpoint, by value or in its order.
-func (t *Trained) SetManifest(m data.Manifest) error {
+func (t *Trained) SetManifest(m core.Manifest) error {
 	if t.TrainedOn(m) {
 		t.manifest = &m
 		if !t.ownNames {
@@ -182,7 +182,7 @@ func (t *Trained) SetManifest(m data.Manifest) error {
 	}
 	found, err := t.match(m)
 	if err == nil && named(m) {
-		t.names = ClassNamesOf(data.Manifest{Classes: len(t.names)})
+		t.names = ClassNamesOf(core.Manifest{Classes: len(t.names)})
 		for i, class := range found.classes {
 			t.names[class] = m.ClassNames[i]
 		}
@@ -191,7 +191,7 @@ func (t *Trained) SetManifest(m data.Manifest) error {
 }
 
 // NamingNote tells the user what SetManifest did with a set that is not the network's own.
-func (t *Trained) NamingNote(m data.Manifest) string {
+func (t *Trained) NamingNote(m core.Manifest) string {
 	if t.TrainedOn(m) {
 		return ""
 	}
@@ -206,7 +206,7 @@ func (t *Trained) NamingNote(m data.Manifest) string {
 }
 
 // SetData is SetManifest for an open data set. Its examples then show which form images should have.
-func (t *Trained) SetData(set *data.Set) error {
+func (t *Trained) SetData(set *core.Set) error {
 	if err := t.SetManifest(set.Manifest); err != nil {
 		return err
 	}
@@ -229,20 +229,20 @@ func (t *Trained) input() (in job.Input, mean, std []float64, err error) {
 		}
 		return in, t.card.Input.Mean, t.card.Input.Std, nil
 	case t.manifest != nil:
-		mean, std, err = data.InputMoments(*t.manifest, in)
+		mean, std, err = core.InputMoments(*t.manifest, in)
 	case in.Normalize == job.NormalizeSet:
 		err = fmt.Errorf("%s takes inputs normalised by the mean and deviation of data set %s, which is not in a run's folder around it: name it with --data", t.File, t.Recipe.Data.Name)
 	default:
-		mean, std, err = data.InputMoments(data.Manifest{Channels: t.Recipe.Data.Channels}, in)
+		mean, std, err = core.InputMoments(core.Manifest{Channels: t.Recipe.Data.Channels}, in)
 	}
 	return in, mean, std, err
 }
 
 // preparation returns the recipe's preparation of examples for an evaluation.
-func (t *Trained) preparation() (*data.Preparation, error) {
+func (t *Trained) preparation() (*core.Preparation, error) {
 	in, mean, std, err := t.input()
 	if err != nil {
 		return nil, err
 	}
-	return data.EvaluationOf(t.Recipe.Data, in, mean, std), nil
+	return core.EvaluationOf(t.Recipe.Data, in, mean, std), nil
 }

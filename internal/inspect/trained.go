@@ -2,7 +2,7 @@
 // set, the feature maps of their layers, and the record of a run.
 //
 // It reads a run's folder, a checkpoint or an export, and never writes to them. It prepares examples
-// as training does (data.Preparation) and scores them as predictions do (nn.Inference). Loss and
+// as training does (core.Preparation) and scores them as predictions do (nn.Inference). Loss and
 // counts are bit-identical to the run's record.
 package inspect
 
@@ -11,7 +11,7 @@ import (
 	"fmt"
 	"os"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/data/figure"
 	"convoy/digest"
 	"convoy/internal/formats/card"
@@ -39,8 +39,8 @@ type Trained struct {
 	ownNames  bool           // the names of the classes do not come from a data set
 	aliases   []string       // another name for each class, or nil
 	searches  []func() error // for the data set, that have not been tried yet
-	manifest  *data.Manifest // of the data that it was trained on, nil if it was not found
-	examples  *data.Set      // that data set, or nil
+	manifest  *core.Manifest // of the data that it was trained on, nil if it was not found
+	examples  *core.Set      // that data set, or nil
 	form      *figure.Form   // of the examples' figures, nil until it is needed
 }
 
@@ -77,7 +77,7 @@ func openFile(path string) (*Trained, error) {
 
 func newTrained(file string, m modelfile.Model) (*Trained, error) {
 	t := &Trained{File: file, Recipe: m.Recipe, Step: m.Step, Digest: m.Digest, Net: m.Net, Params: m.Params, footprint: footprintOf(m.Net), card: m.Card}
-	t.names, t.searches = ClassNamesOf(data.Manifest{Classes: m.Recipe.Data.Classes}), []func() error{t.findData}
+	t.names, t.searches = ClassNamesOf(core.Manifest{Classes: m.Recipe.Data.Classes}), []func() error{t.findData}
 	if c, in := m.Card, m.Net.Input(); c != nil {
 		if err := c.Fits(in.C, in.H, in.W, m.Net.Classes()); err != nil {
 			return nil, err

@@ -30,7 +30,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/runs/rundir"
 )
@@ -42,7 +42,7 @@ const Format = 2
 const withoutNames = 1
 
 // FormatFor returns the oldest version that can hold the sets, so that most releases can read it.
-func FormatFor(store *data.Store, sets []digest.Sum) int {
+func FormatFor(store *core.Store, sets []digest.Sum) int {
 	if slices.ContainsFunc(sets, func(sum digest.Sum) bool { return store.NamesBytes(sum) > 0 }) {
 		return Format
 	}
@@ -87,7 +87,7 @@ func Checkpoints(j *api.JobRecord) (all []*api.CheckpointRecord) {
 
 // Sets returns the manifests of the sets that a backup has: all but the built-in one.
 func Sets(state *api.Control) (all []digest.Sum) {
-	builtin := data.Digits().Manifest.Digest()
+	builtin := core.Digits().Manifest.Digest()
 	for _, b := range state.Manifests {
 		if sum, ok := digest.FromBytes(b); ok && sum != builtin {
 			all = append(all, sum)
@@ -171,7 +171,7 @@ func (w *Writer) Events(job string, lines []*api.LogLine) {
 }
 
 // Set adds what it lacks of one of a state's sets. The error is the store's.
-func (w *Writer) Set(store *data.Store, state *api.Control, sum digest.Sum) error {
+func (w *Writer) Set(store *core.Store, state *api.Control, sum digest.Sum) error {
 	if w.has[manifestsName+sum.String()] && !w.placed[sum] {
 		return nil
 	}
@@ -198,7 +198,7 @@ func (w *Writer) Set(store *data.Store, state *api.Control, sum digest.Sum) erro
 }
 
 // stored returns the shards of a set that a backup has: none if the set lies at a place.
-func stored(state *api.Control, sum digest.Sum, shards []data.Shard) []data.Shard {
+func stored(state *api.Control, sum digest.Sum, shards []core.Shard) []core.Shard {
 	if state.Sets[sum.String()].GetPlace() != "" {
 		return nil
 	}

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/ledger"
 )
@@ -57,13 +57,13 @@ type reader struct {
 	to     folder
 	files  map[string]digest.Sum     // by name
 	last   map[string]*api.LedgerRow // by job
-	shards map[string][]data.Shard   // by the name of their manifest
+	shards map[string][]core.Shard   // by the name of their manifest
 }
 
 // Read checks a whole backup. Unless dir is "", it also writes the jobs and sets into that data
 // folder, durably. After an error the caller removes them. Faults of the file are Unusable.
 func Read(ctx context.Context, from io.Reader, dir string) (Contents, error) {
-	r := &reader{to: folder{dir: dir}, files: map[string]digest.Sum{}, last: map[string]*api.LedgerRow{}, shards: map[string][]data.Shard{}}
+	r := &reader{to: folder{dir: dir}, files: map[string]digest.Sum{}, last: map[string]*api.LedgerRow{}, shards: map[string][]core.Shard{}}
 	err := errors.Join(r.entries(ctx, bufio.NewReaderSize(from, 1<<20)), r.to.closeLedger())
 	if err == nil {
 		err = r.complete()
@@ -134,8 +134,8 @@ func (r *reader) entry(h *tar.Header, body io.Reader) error {
 	case strings.HasPrefix(path.Base(h.Name), rowsName):
 		return parse(h, body, maxRows, func(b []byte) error { return r.rows(path.Base(path.Dir(h.Name)), b) })
 	case strings.HasPrefix(h.Name, manifestsName):
-		return parse(h, body, data.MaxManifestBytes, func(b []byte) error {
-			m, err := data.ParseManifest(b)
+		return parse(h, body, core.MaxManifestBytes, func(b []byte) error {
+			m, err := core.ParseManifest(b)
 			if err != nil {
 				return fmt.Errorf("%s is not a manifest", h.Name)
 			}

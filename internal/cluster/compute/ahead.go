@@ -4,14 +4,14 @@ import (
 	"iter"
 	"slices"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/numeric/tree"
 	"convoy/job"
 )
 
 // A Loader fetches examples before they are read.
 type Loader interface {
-	data.Records
+	core.Records
 	// Expect begins to fetch examples of a split, in this order.
 	Expect(split string, indices []int)
 	// Window is how many examples may be expected and unread at a time.
@@ -83,9 +83,9 @@ func (f *feed) coming() iter.Seq[block] {
 func splitOf(step job.Step) string {
 	switch {
 	case step.Validation:
-		return data.Val
+		return core.Val
 	case step.Evaluation:
-		return data.Test
+		return core.Test
 	}
-	return data.Train
+	return core.Train
 }

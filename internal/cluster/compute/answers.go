@@ -1,7 +1,7 @@
 package compute
 
 import (
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/numeric/tree"
@@ -19,7 +19,7 @@ func (c *Computer) AnswersLen(t int, n tree.Node) int {
 // answers receives the scores of an evaluation's block.
 type answers struct {
 	form     measure.Form
-	manifest *data.Manifest
+	manifest *core.Manifest
 	rows     []float32 // from the block's first example on
 	labels   []int32   // of the block
 }

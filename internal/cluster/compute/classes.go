@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/job"
 )
 
@@ -14,14 +14,14 @@ func (c *Computer) prepareClasses(ctx context.Context) error {
 	r, set := c.job.Recipe, c.feed.set
 	c.targets.Sets = set.Manifest.LabelSets
 	if balanced := r.Sampling == job.SamplingBalanced; (balanced || !r.ClassWeights.IsZero()) && r.Simulated() == 0 {
-		labels, err := set.Labels(ctx, data.Train)
+		labels, err := set.Labels(ctx, core.Train)
 		if err != nil {
 			return fmt.Errorf("count the examples of each class: %w", err)
 		}
 		if balanced {
-			c.feed.order.balance = data.NewBalance(set.Manifest, labels, r.Seed)
+			c.feed.order.balance = core.NewBalance(set.Manifest, labels, r.Seed)
 		}
-		c.targets.Weights = data.ClassWeights(set.Manifest, labels, r.ClassWeights, c.feed.order.balance)
+		c.targets.Weights = core.ClassWeights(set.Manifest, labels, r.ClassWeights, c.feed.order.balance)
 	}
 	c.pass.SetTargets(c.targets)
 	return nil

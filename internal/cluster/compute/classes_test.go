@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/numeric/tree"
@@ -31,13 +31,13 @@ func rareJob(t *testing.T, r job.Recipe, threads int) (*Computer, []float32) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := data.Manifest{Train: r.Data.Train, Test: r.Data.Test, Classes: 2, Channels: 3, Height: 6, Width: 6, Target: r.Data.Target}
+	m := core.Manifest{Train: r.Data.Train, Test: r.Data.Test, Classes: 2, Channels: 3, Height: 6, Width: 6, Target: r.Data.Target}
 	if r.Data.Several() {
 		m.LabelSets = [][]int32{{1}, {0, 1}}
 	}
 	pool := kernels.NewPool(threads)
 	t.Cleanup(pool.Close)
-	c, err := New(t.Context(), state.NewJob("rare", r), net, &data.Set{Manifest: m, Train: rare{patterns{indexed(m.Train)}}, Test: rare{patterns{indexed(m.Test)}}}, nil, pool)
+	c, err := New(t.Context(), state.NewJob("rare", r), net, &core.Set{Manifest: m, Train: rare{patterns{indexed(m.Train)}}, Test: rare{patterns{indexed(m.Test)}}}, nil, pool)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +149,7 @@ func examined(t *testing.T, c *Computer, params []float32) []float32 {
 }
 
 func TestAnswersNeedNoMemory(t *testing.T) {
-	a := answers{measure.Form{Classes: 2}, &data.Manifest{}, make([]float32, 2), []int32{1}}
+	a := answers{measure.Form{Classes: 2}, &core.Manifest{}, make([]float32, 2), []int32{1}}
 	if n := allocs.Steady(func() { a.put(0, a.rows) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}

@@ -14,7 +14,7 @@ import (
 	"cmp"
 	"context"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/gradient"
 	"convoy/internal/cluster/failpoint"
@@ -67,12 +67,12 @@ type Computer struct {
 // the shards that lazy needs next. After the context of a lazy set has ended,
 // results are invalid. With class weights or balanced sampling, New reads the
 // labels of all training examples, until ctx ends.
-func New(ctx context.Context, j *state.Job, net *nn.Net, set *data.Set, lazy *data.Lazy, pool *kernels.Pool) (*Computer, error) {
+func New(ctx context.Context, j *state.Job, net *nn.Net, set *core.Set, lazy *core.Lazy, pool *kernels.Pool) (*Computer, error) {
 	in, err := models.InputOf(j.Recipe)
 	if err != nil {
 		return nil, err
 	}
-	inputs, err := data.NewPreparation(set.Manifest, in, j.Recipe.Augment, j.Recipe.Seed)
+	inputs, err := core.NewPreparation(set.Manifest, in, j.Recipe.Augment, j.Recipe.Seed)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func New(ctx context.Context, j *state.Job, net *nn.Net, set *data.Set, lazy *da
 	return c, c.prepareCuts(net)
 }
 
-func assemble(j *state.Job, net *nn.Net, set *data.Set, inputs *data.Preparation, pool *kernels.Pool) *Computer {
+func assemble(j *state.Job, net *nn.Net, set *core.Set, inputs *core.Preparation, pool *kernels.Pool) *Computer {
 	c := &Computer{job: j, layout: net.Layout(), form: j.Recipe.Form(net.Layout()), pass: net.NewPass(pool), feed: newFeed(j.Recipe, set, inputs, pool)}
 	c.answers, c.scored = answers{form: j.Recipe.Data.Answers(), manifest: &set.Manifest}, c.answers.put
 	return c

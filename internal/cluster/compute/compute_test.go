@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
@@ -40,8 +40,8 @@ func (s indexed) Example(i int, pixels []byte) int {
 }
 
 // inputs prepares examples of one pixel.
-func inputs(t *testing.T) *data.Preparation {
-	p, err := data.NewPreparation(data.Manifest{Channels: 1, Height: 1, Width: 1}, job.Input{Normalize: job.NormalizeUnit}, job.Augment{}, 1)
+func inputs(t *testing.T) *core.Preparation {
+	p, err := core.NewPreparation(core.Manifest{Channels: 1, Height: 1, Width: 1}, job.Input{Normalize: job.NormalizeUnit}, job.Augment{}, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func feeds(t *testing.T, test int, visit func(t *testing.T, f *feed)) {
 			defer pool.Close()
 			r := testJob().Recipe
 			r.Data.Test = test
-			f := newFeed(r, &data.Set{Manifest: data.Manifest{Train: 37}, Train: indexed(37), Test: indexed(test)}, inputs(t), pool)
+			f := newFeed(r, &core.Set{Manifest: core.Manifest{Train: 37}, Train: indexed(37), Test: indexed(test)}, inputs(t), pool)
 			f.idle, f.ahead = idle, f.now
 			if idle {
 				f.ahead = &prepared{}
@@ -113,7 +113,7 @@ func TestFeedFollowsThePlan(t *testing.T) {
 	const tests, side = 10, 384 // 0.6 MB each as floats
 	feeds(t, tests, func(t *testing.T, f *feed) {
 		var err error
-		f.inputs, err = data.NewPreparation(data.Manifest{Channels: 1, Height: 1, Width: 1}, job.Input{Height: side, Width: side, Normalize: job.NormalizeUnit}, job.Augment{}, 1)
+		f.inputs, err = core.NewPreparation(core.Manifest{Channels: 1, Height: 1, Width: 1}, job.Input{Height: side, Width: side, Normalize: job.NormalizeUnit}, job.Augment{}, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -160,9 +160,9 @@ func (s patterns) Example(i int, pixels []byte) int {
 // changes them to the same bits, and differently in the next epoch.
 func TestNodesSeeTheSameImages(t *testing.T) {
 	feeds(t, 3, func(t *testing.T, f *feed) {
-		f.set = &data.Set{Train: patterns{37}, Test: patterns{3}}
+		f.set = &core.Set{Train: patterns{37}, Test: patterns{3}}
 		var err error
-		f.inputs, err = data.NewPreparation(data.Manifest{Channels: 3, Height: 8, Width: 8},
+		f.inputs, err = core.NewPreparation(core.Manifest{Channels: 3, Height: 8, Width: 8},
 			job.Input{Height: 11, Width: 9, Pad: 1, Normalize: job.NormalizeUnit},
 			job.Augment{Flip: true, Crop: 3, Brightness: 0.5, Contrast: 0.5, Saturation: 0.5}, 1)
 		if err != nil {
@@ -212,7 +212,7 @@ func TestRestEnds(t *testing.T) {
 	r.Batch = r.Data.Train // three tasks
 	all := []tree.Node{{Low: 0, High: r.MicroBatches}}
 	for tasks := range 4 {
-		f := newFeed(r, &data.Set{Manifest: data.Manifest{Train: r.Data.Train}, Train: indexed(r.Data.Train), Test: indexed(3)}, inputs(t), pool)
+		f := newFeed(r, &core.Set{Manifest: core.Manifest{Train: r.Data.Train}, Train: indexed(r.Data.Train), Test: indexed(3)}, inputs(t), pool)
 		f.idle, f.ahead = false, f.now
 		f.follow(0, all, 1)
 		left := tasks
@@ -242,10 +242,10 @@ func TestNodesMakeUpTheirParents(t *testing.T) {
 	}
 	params := make([]float32, net.NumParams())
 	net.Init(1, params)
-	about := data.Manifest{Train: 37, Test: 3, Channels: 1, Height: 1, Width: 1}
+	about := core.Manifest{Train: 37, Test: 3, Channels: 1, Height: 1, Width: 1}
 	pool := kernels.NewPool(2)
 	defer pool.Close()
-	c, err := New(t.Context(), j, net, &data.Set{Manifest: about, Train: indexed(37), Test: indexed(3)}, nil, pool)
+	c, err := New(t.Context(), j, net, &core.Set{Manifest: about, Train: indexed(37), Test: indexed(3)}, nil, pool)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -281,8 +281,8 @@ func TestNodesMakeUpTheirParents(t *testing.T) {
 func TestNewRefuses(t *testing.T) {
 	j := testJob()
 	j.Recipe.Input.Normalize = job.NormalizeSet
-	black := data.Manifest{Name: "black", Train: 37, Channels: 1, Height: 1, Width: 1, PixelSums: make([]data.PixelSums, 1)}
-	if _, err := New(t.Context(), j, nil, &data.Set{Manifest: black}, nil, nil); err == nil || !strings.Contains(err.Error(), "black") {
+	black := core.Manifest{Name: "black", Train: 37, Channels: 1, Height: 1, Width: 1, PixelSums: make([]core.PixelSums, 1)}
+	if _, err := New(t.Context(), j, nil, &core.Set{Manifest: black}, nil, nil); err == nil || !strings.Contains(err.Error(), "black") {
 		t.Errorf("%v, want why the set cannot be normalised", err)
 	}
 }

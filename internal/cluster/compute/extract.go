@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/failpoint"
 	"convoy/internal/numeric/floats"
@@ -61,8 +61,8 @@ func (c *Computer) stepOf(sh *shelf) job.Step {
 }
 
 // frontDigestOf returns the digest of a recipe's way from a stored image to its network's layers.
-func frontDigestOf(r job.Recipe, m data.Manifest, in job.Input) (digest.Sum, error) {
-	mean, deviation, err := data.InputMoments(m, in)
+func frontDigestOf(r job.Recipe, m core.Manifest, in job.Input) (digest.Sum, error) {
+	mean, deviation, err := core.InputMoments(m, in)
 	front := job.Recipe{
 		Model: r.Model, Auxiliary: r.Auxiliary, Layers: r.Layers, Input: in, Algorithm: r.Algorithm, Precision: r.Precision,
 		Data:              job.Data{Channels: r.Data.Channels, Height: r.Data.Height, Width: r.Data.Width, Photos: r.Data.Photos},

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/numeric/tree"
 	"convoy/job"
@@ -108,7 +108,7 @@ func TestNothingIsSharedWithoutRoom(t *testing.T) {
 
 // announcements is a Loader, and the splits that are read through it.
 type announcements struct {
-	data.Records
+	core.Records
 	t        *testing.T
 	window   int
 	expected map[string][]int // and not read yet
@@ -118,13 +118,13 @@ func (a *announcements) Window() int { return a.window }
 
 func (a *announcements) Expect(split string, indices []int) {
 	a.expected[split] = append(a.expected[split], indices...)
-	if n := len(a.expected[data.Train]) + len(a.expected[data.Test]); n > a.window {
+	if n := len(a.expected[core.Train]) + len(a.expected[core.Test]); n > a.window {
 		a.t.Errorf("%d examples are expected, the window is %d", n, a.window)
 	}
 }
 
 type announced struct {
-	data.Split
+	core.Split
 	name string
 	by   *announcements
 }
@@ -146,7 +146,7 @@ func TestAnnounce(t *testing.T) {
 		f := newFrozenJob(t, r, fromImages)
 		computer, set := f.computers[0], f.computers[0].feed.set
 		a := &announcements{t: t, window: c.window, expected: map[string][]int{}}
-		set.Train, set.Test = announced{set.Train, data.Train, a}, announced{set.Test, data.Test, a}
+		set.Train, set.Test = announced{set.Train, core.Train, a}, announced{set.Test, core.Test, a}
 		computer.LoadWith(a)
 		for step, n := 0, (tree.Node{Low: 1, High: 2}); step < r.Sequence().Len(); step++ {
 			computer.Standing([]tree.Node{n})
@@ -157,11 +157,11 @@ func TestAnnounce(t *testing.T) {
 			}
 			computer.Plan(step, []tree.Node{n})
 			computer.Node(f.params, step, n, make([]float32, computer.GradientLen(step, n)), nil)
-			if ahead := len(a.expected[data.Train]) + len(a.expected[data.Test]); step == 0 && ahead < c.ahead {
+			if ahead := len(a.expected[core.Train]) + len(a.expected[core.Test]); step == 0 && ahead < c.ahead {
 				t.Errorf("%+v: only %d examples are announced after the first step", c, ahead)
 			}
 		}
-		if left := slices.Concat(a.expected[data.Train], a.expected[data.Test]); len(left) > 0 {
+		if left := slices.Concat(a.expected[core.Train], a.expected[core.Test]); len(left) > 0 {
 			t.Errorf("%+v: %v were announced in vain", c, left)
 		}
 	}

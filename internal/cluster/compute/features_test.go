@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/job"
@@ -58,7 +58,7 @@ func newFrozenJob(t *testing.T, r job.Recipe, setUp func(*Computer)) *frozenJob 
 		train: &counted{patterns: patterns{frozenTrain}}, test: &counted{patterns: patterns{frozenTest}},
 	}
 	net.Init(1, f.params)
-	set := &data.Set{Manifest: data.Manifest{Train: frozenTrain, Test: frozenTest, Channels: 3, Height: 6, Width: 6}, Train: f.train, Test: f.test}
+	set := &core.Set{Manifest: core.Manifest{Train: frozenTrain, Test: frozenTest, Channels: 3, Height: 6, Width: 6}, Train: f.train, Test: f.test}
 	if r.Data.Val > 0 {
 		set.Manifest.Val, set.Val = frozenVal, &counted{patterns: patterns{frozenVal}}
 	}

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/cluster/failpoint"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/threads"
@@ -27,10 +27,10 @@ import (
 type feed struct {
 	job        string // its ID
 	sequence   job.Sequence
-	set        *data.Set
-	inputs     *data.Preparation
+	set        *core.Set
+	inputs     *core.Preparation
 	recipe     job.Recipe
-	augmented  map[job.Augment]*data.Preparation // inputs for each augmentation of the recipe
+	augmented  map[job.Augment]*core.Preparation // inputs for each augmentation of the recipe
 	pool       *kernels.Pool
 	order      order
 	leastBlock int  // examples in a block without a backward pass
@@ -40,7 +40,7 @@ type feed struct {
 	cuts  []stageCuts // by stage
 	store *store      // the feature cache, or nil
 
-	lazy   *data.Lazy // nil if the whole set is in memory
+	lazy   *core.Lazy // nil if the whole set is in memory
 	looked [2]int     // epoch and window of the last prefetch; starts with epoch −1
 
 	onlyFetches bool           // examples are not prepared, because the machine is simulated
@@ -72,7 +72,7 @@ type prepared struct {
 	block   block
 	step    job.Step
 	first   int // position of the first example
-	order   data.Order
+	order   core.Order
 	indices []int
 	images  []float32
 	labels  []int32
@@ -86,9 +86,9 @@ type prepared struct {
 	over   atomic.Bool // do not start open tasks
 }
 
-func newFeed(r job.Recipe, set *data.Set, inputs *data.Preparation, pool *kernels.Pool) *feed {
+func newFeed(r job.Recipe, set *core.Set, inputs *core.Preparation, pool *kernels.Pool) *feed {
 	f := &feed{
-		looked: [2]int{-1, 0}, recipe: r, augmented: map[job.Augment]*data.Preparation{r.Augment: inputs},
+		looked: [2]int{-1, 0}, recipe: r, augmented: map[job.Augment]*core.Preparation{r.Augment: inputs},
 		sequence: r.Sequence(), set: set, inputs: inputs, pool: pool, order: newOrder(r, &set.Manifest),
 		idle: threads.Cores() > pool.Threads(), now: &prepared{},
 		perTask: threads.PerTask(inputs.Len(), nn.AtOnce),
@@ -300,7 +300,7 @@ func (f *feed) fill(p *prepared, low, high int) {
 }
 
 // inputsAt returns the preparation of training step t.
-func (f *feed) inputsAt(t int) *data.Preparation {
+func (f *feed) inputsAt(t int) *core.Preparation {
 	if len(f.recipe.Stages) == 0 {
 		return f.inputs
 	}
@@ -321,25 +321,25 @@ func (p *prepared) epochAt(place int) int { return p.order.EpochAt(p.step.Epoch,
 
 // order caches the data set's order for the epoch that was requested last.
 type order struct {
-	manifest *data.Manifest
+	manifest *core.Manifest
 	seed     uint64
 	window   int           // shards
-	balance  *data.Balance // nil unless sampling is balanced
+	balance  *core.Balance // nil unless sampling is balanced
 	epoch    int
-	now      data.Order
+	now      core.Order
 }
 
-func newOrder(r job.Recipe, m *data.Manifest) order {
+func newOrder(r job.Recipe, m *core.Manifest) order {
 	return order{manifest: m, seed: r.Seed, window: r.Window, epoch: -1}
 }
 
-func (o *order) of(epoch int) data.Order {
+func (o *order) of(epoch int) core.Order {
 	switch {
 	case o.epoch == epoch:
 	case o.balance != nil:
 		o.epoch, o.now = epoch, o.balance.Order(epoch)
 	default:
-		o.epoch, o.now = epoch, data.NewOrder(*o.manifest, o.window, o.seed, epoch)
+		o.epoch, o.now = epoch, core.NewOrder(*o.manifest, o.window, o.seed, epoch)
 	}
 	return o.now
 }
@@ -359,7 +359,7 @@ func (f *feed) lookAhead(p *prepared) {
 	if w+1 < p.order.Windows() {
 		shards = append(shards, p.order.Shards(w+1)...)
 	} else if next := p.step.Epoch + 1; next < f.sequence.Epochs {
-		order := data.NewOrder(*f.order.manifest, f.order.window, f.order.seed, next)
+		order := core.NewOrder(*f.order.manifest, f.order.window, f.order.seed, next)
 		shards = append(shards, order.Shards(0)...)
 	}
 	if f.lazy.Prefetch(shards) {

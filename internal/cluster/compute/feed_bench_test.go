@@ -3,7 +3,7 @@ package compute
 import (
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/job"
@@ -19,20 +19,20 @@ func BenchmarkFeed(b *testing.B) {
 	changes := job.Augment{Shift: 2, Brightness: 0.2, Contrast: 0.2}
 	for _, c := range []struct {
 		name   string
-		of     data.Manifest
+		of     core.Manifest
 		in     job.Input
 		a      job.Augment
 		beside bool
 	}{
-		{"56 as they are", data.Manifest{Channels: 1, Height: 56, Width: 56}, job.Input{Normalize: job.NormalizeUnit}, job.Augment{}, false},
-		{"28 to 56, changed, in turn", data.Manifest{Channels: 1, Height: 28, Width: 28}, large, changes, false},
-		{"28 to 56, changed, beside", data.Manifest{Channels: 1, Height: 28, Width: 28}, large, changes, true},
+		{"56 as they are", core.Manifest{Channels: 1, Height: 56, Width: 56}, job.Input{Normalize: job.NormalizeUnit}, job.Augment{}, false},
+		{"28 to 56, changed, in turn", core.Manifest{Channels: 1, Height: 28, Width: 28}, large, changes, false},
+		{"28 to 56, changed, beside", core.Manifest{Channels: 1, Height: 28, Width: 28}, large, changes, true},
 	} {
 		b.Run(c.name, func(b *testing.B) { benchmarkFeed(b, c.of, c.in, c.a, c.beside) })
 	}
 }
 
-func benchmarkFeed(b *testing.B, of data.Manifest, in job.Input, a job.Augment, beside bool) {
+func benchmarkFeed(b *testing.B, of core.Manifest, in job.Input, a job.Augment, beside bool) {
 	d := of.ForRecipe()
 	d.Name, d.Train, d.Test, d.Classes = "still", 1<<20, 1, 10
 	r := job.Recipe{Model: "lenet-relu", Data: d, Input: in, Augment: a, Epochs: 1, Batch: 256, MicroBatches: 8}
@@ -40,14 +40,14 @@ func benchmarkFeed(b *testing.B, of data.Manifest, in job.Input, a job.Augment, 
 	if err != nil {
 		b.Fatal(err)
 	}
-	prepared, err := data.NewPreparation(of, in, a, 1)
+	prepared, err := core.NewPreparation(of, in, a, 1)
 	if err != nil {
 		b.Fatal(err)
 	}
 	pool := kernels.NewPool(1)
 	defer pool.Close()
 	j := state.NewJob("bench", r)
-	c := assemble(j, net, &data.Set{Manifest: data.Manifest{Train: d.Train}, Train: still{}, Test: still{}}, prepared, pool)
+	c := assemble(j, net, &core.Set{Manifest: core.Manifest{Train: d.Train}, Train: still{}, Test: still{}}, prepared, pool)
 	if !beside {
 		c.feed.idle, c.feed.ahead = false, c.feed.now
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
@@ -27,12 +27,12 @@ func TestMixedNodesAddUp(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		set := &data.Set{Manifest: data.Manifest{Channels: 1, Height: 2, Width: 3, Train: 2 * batch}, Train: noisy(2 * batch), Test: noisy(3)}
+		set := &core.Set{Manifest: core.Manifest{Channels: 1, Height: 2, Width: 3, Train: 2 * batch}, Train: noisy(2 * batch), Test: noisy(3)}
 		c, err := New(t.Context(), state.NewJob("toy", r), net, set, nil, pool)
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, err := data.NewPreparation(set.Manifest, r.Input, r.Augment, r.Seed)
+		p, err := core.NewPreparation(set.Manifest, r.Input, r.Augment, r.Seed)
 		if err != nil {
 			t.Fatal(err)
 		}

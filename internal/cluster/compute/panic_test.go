@@ -3,7 +3,7 @@ package compute
 import (
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/panics"
 	"convoy/kernels"
@@ -35,8 +35,8 @@ func TestAPanicInTheFeedReachesTheCaller(t *testing.T) {
 	for i := range params {
 		params[i] = float32(i)
 	}
-	epoch := func(pool *kernels.Pool, idle bool, train data.Split) (loss float64, caught *panics.Error) {
-		c := assemble(j, net, &data.Set{Manifest: data.Manifest{Train: 37}, Train: train}, inputs(t), pool)
+	epoch := func(pool *kernels.Pool, idle bool, train core.Split) (loss float64, caught *panics.Error) {
+		c := assemble(j, net, &core.Set{Manifest: core.Manifest{Train: 37}, Train: train}, inputs(t), pool)
 		if c.feed.idle = idle; idle {
 			c.feed.ahead = &prepared{}
 		}

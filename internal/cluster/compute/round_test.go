@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
@@ -41,7 +41,7 @@ func (g *goldenRounds) Example(i int, pixels []byte) int {
 }
 
 // roundsOf returns the network and a Computer for a job file's lines.
-func roundsOf(t *testing.T, lines string, train data.Split) (*nn.Net, *Computer) {
+func roundsOf(t *testing.T, lines string, train core.Split) (*nn.Net, *Computer) {
 	f, err := job.Parse([]byte("data: {dir: set}\ninput: {normalize: unit}\nepochs: 1\nshare_last: false\n"+lines), "job.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -51,7 +51,7 @@ func roundsOf(t *testing.T, lines string, train data.Split) (*nn.Net, *Computer)
 	if err != nil {
 		t.Fatal(err)
 	}
-	set := &data.Set{Manifest: data.Manifest{Train: train.Len(), Channels: 1, Height: 4, Width: 4}, Train: train, Test: noisy(1)}
+	set := &core.Set{Manifest: core.Manifest{Train: train.Len(), Channels: 1, Height: 4, Width: 4}, Train: train, Test: noisy(1)}
 	c, err := New(t.Context(), state.NewJob("rounds", r), net, set, nil, kernels.NewPool(1))
 	if err != nil {
 		t.Fatal(err)

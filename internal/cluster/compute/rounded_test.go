@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
@@ -51,7 +51,7 @@ func TestRounded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		set := &data.Set{Manifest: data.Manifest{Channels: 1, Height: 2, Width: 3, Train: 23}, Train: noisy(23), Test: noisy(3)}
+		set := &core.Set{Manifest: core.Manifest{Channels: 1, Height: 2, Width: 3, Train: 23}, Train: noisy(23), Test: noisy(3)}
 		form, params := net.Form(j.Recipe.Batch), models.Zeros(net, j.Rule).Params
 		if len(form.Products) != 1 {
 			t.Fatalf("%d layers have factors, want 1", len(form.Products))
@@ -131,7 +131,7 @@ func TestSimulated(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	set := &data.Set{Manifest: data.Manifest{Channels: 1, Height: 2, Width: 3, Train: 23}, Train: noisy(23), Test: noisy(3)}
+	set := &core.Set{Manifest: core.Manifest{Channels: 1, Height: 2, Width: 3, Train: 23}, Train: noisy(23), Test: noisy(3)}
 	c, err := New(t.Context(), j, net, set, nil, pool)
 	if err != nil {
 		t.Fatal(err)

@@ -1,7 +1,7 @@
 package compute
 
 import (
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/job"
 )
 
@@ -16,7 +16,7 @@ func (c *Computer) StopAt(t int) {
 }
 
 // evaluated returns the examples of an evaluation.
-func (f *feed) evaluated(step job.Step) data.Split {
+func (f *feed) evaluated(step job.Step) core.Split {
 	if step.Validation {
 		return f.set.Val
 	}

@@ -1,7 +1,7 @@
 package compute
 
 import (
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/gradient"
 	"convoy/job"
 	"convoy/models"
@@ -24,7 +24,7 @@ func (c *Computer) prepareStages(whole *nn.Net, in job.Input) error {
 		}
 		c.stages, c.stage = append(c.stages, stage{net, r.Form(net.Layout())}), -1
 		if a := s.Augmentation(r.Augment); c.feed.augmented[a] == nil {
-			if c.feed.augmented[a], err = data.NewPreparation(c.feed.set.Manifest, in, a, r.Seed); err != nil {
+			if c.feed.augmented[a], err = core.NewPreparation(c.feed.set.Manifest, in, a, r.Seed); err != nil {
 				return err
 			}
 		}

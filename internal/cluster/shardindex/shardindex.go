@@ -20,7 +20,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/shardstore"
 )
@@ -56,8 +56,8 @@ func (x *Index) path(shard digest.Sum) string { return filepath.Join(x.dir, shar
 
 // Add indexes the checked content of a shard. If the file cannot be written, it still returns
 // the examples, and the next reader tries again.
-func (x *Index) Add(shard digest.Sum, content []byte) ([]data.StoredExample, error) {
-	all, err := data.ExamplesIn(content)
+func (x *Index) Add(shard digest.Sum, content []byte) ([]core.StoredExample, error) {
+	all, err := core.ExamplesIn(content)
 	if err != nil {
 		return nil, fmt.Errorf("shard %.8s: %w", shard, err)
 	}
@@ -82,8 +82,8 @@ func checksum(shard digest.Sum, i int, record []byte) uint32 {
 }
 
 // Examples returns some examples of a shard, counted from its first. If the shard is needed for
-// that and is missing or damaged, the error wraps data.ErrMissing.
-func (x *Index) Examples(ctx context.Context, shard digest.Sum, which []int) ([]data.StoredExample, error) {
+// that and is missing or damaged, the error wraps core.ErrMissing.
+func (x *Index) Examples(ctx context.Context, shard digest.Sum, which []int) ([]core.StoredExample, error) {
 	if found, ok := x.read(shard, which); ok {
 		return found, nil
 	}
@@ -105,7 +105,7 @@ func (x *Index) Examples(ctx context.Context, shard digest.Sum, which []int) ([]
 	if err != nil {
 		return nil, err
 	}
-	found := make([]data.StoredExample, len(which))
+	found := make([]core.StoredExample, len(which))
 	for k, i := range which {
 		if i < 0 || i >= len(all) {
 			return nil, fmt.Errorf("shard %.8s has %d examples: %w: %d", shard, len(all), ErrNoExample, i)
@@ -116,7 +116,7 @@ func (x *Index) Examples(ctx context.Context, shard digest.Sum, which []int) ([]
 }
 
 // All returns all examples of a shard that a manifest lists.
-func (x *Index) All(ctx context.Context, s data.Shard) ([]data.StoredExample, error) {
+func (x *Index) All(ctx context.Context, s core.Shard) ([]core.StoredExample, error) {
 	which := make([]int, s.Count)
 	for i := range which {
 		which[i] = i
@@ -125,7 +125,7 @@ func (x *Index) All(ctx context.Context, s data.Shard) ([]data.StoredExample, er
 }
 
 // read reports false unless the file has intact records of these examples.
-func (x *Index) read(shard digest.Sum, which []int) (found []data.StoredExample, ok bool) {
+func (x *Index) read(shard digest.Sum, which []int) (found []core.StoredExample, ok bool) {
 	f, err := os.Open(x.path(shard))
 	if err != nil {
 		return nil, false
@@ -146,7 +146,7 @@ func (x *Index) read(shard digest.Sum, which []int) (found []data.StoredExample,
 			if uint32(number(checkAt)) != checksum(shard, i, record) {
 				return nil, false
 			}
-			found = append(found, data.StoredExample{Offset: number(0), Size: number(4), Label: number(8), Sum: digest.Sum(record[sumAt:])})
+			found = append(found, core.StoredExample{Offset: number(0), Size: number(4), Label: number(8), Sum: digest.Sum(record[sumAt:])})
 		}
 		which = which[n:]
 	}

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/cluster/place"
 	"convoy/internal/cluster/shardstore"
 )
@@ -32,7 +32,7 @@ func must(t *testing.T, err error) {
 
 // TestDamage changes each byte of an index in turn, and then the shard.
 func TestDamage(t *testing.T) {
-	set, err := data.Import(data.Manifest{Name: "ramps", Classes: 3, Channels: 1, Height: 2, Width: 3}, ramps(3), ramps(1))
+	set, err := core.Import(core.Manifest{Name: "ramps", Classes: 3, Channels: 1, Height: 2, Width: 3}, ramps(3), ramps(1))
 	must(t, err)
 	dir, shard := t.TempDir(), set.Manifest.Shards[0]
 	store, err := shardstore.OpenOwn(dir)
@@ -40,10 +40,10 @@ func TestDamage(t *testing.T) {
 	content, err := set.Shard(shard)
 	must(t, errors.Join(err, store.Put(shard.Digest(), content)))
 	x := New(filepath.Join(dir, "indexes"), store)
-	imageOf := func(e data.StoredExample) ([]byte, error) {
+	imageOf := func(e core.StoredExample) ([]byte, error) {
 		return store.Image(t.Context(), place.Example{Shard: shard.Digest(), Offset: e.Offset, Size: e.Size, Sum: e.Sum})
 	}
-	check := func() (last data.StoredExample) {
+	check := func() (last core.StoredExample) {
 		all, err := x.All(t.Context(), shard)
 		must(t, err)
 		for i, e := range all {
@@ -69,7 +69,7 @@ func TestDamage(t *testing.T) {
 	}
 	content[last.Offset]++
 	must(t, os.WriteFile(filepath.Join(dir, "shards", shard.SHA256), content, 0o600))
-	if _, err := imageOf(last); !errors.Is(err, data.ErrMissing) || store.Has(shard.Digest()) {
+	if _, err := imageOf(last); !errors.Is(err, core.ErrMissing) || store.Has(shard.Digest()) {
 		t.Errorf("a damaged image: %v", err)
 	}
 	must(t, x.Tidy())

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 )
 
@@ -23,10 +23,10 @@ const ListedBytes = 12
 // maxPieces bounds the reads of files that one patch causes.
 const maxPieces = 1 << 16
 
-func hashOf(e data.StoredExample) uint64 { return binary.LittleEndian.Uint64(e.Sum[:]) }
+func hashOf(e core.StoredExample) uint64 { return binary.LittleEndian.Uint64(e.Sum[:]) }
 
 // List describes all examples of a shard for a sender.
-func List(shard digest.Sum, examples []data.StoredExample) *api.ShardImages {
+func List(shard digest.Sum, examples []core.StoredExample) *api.ShardImages {
 	list := &api.ShardImages{Sha256: shard[:], Offset: uint32(examples[0].Offset)}
 	for _, e := range examples {
 		list.Sizes, list.Hashes = append(list.Sizes, uint32(e.Size)), append(list.Hashes, hashOf(e))
@@ -62,9 +62,9 @@ func (k *Known) Add(list *api.ShardImages) {
 // images is known.
 func (k *Known) Patch(sha digest.Sum, content []byte) *api.Patch {
 	patch, bases := &api.Patch{Sha256: sha[:]}, map[uint32]uint32{}
-	var examples []data.StoredExample
+	var examples []core.StoredExample
 	if len(k.places) > 0 {
-		examples, _ = data.ExamplesIn(content) // what has none is sent whole
+		examples, _ = core.ExamplesIn(content) // what has none is sent whole
 	}
 	done := 0 // bytes in the pieces
 	var last *api.PatchPiece
@@ -97,7 +97,7 @@ func Refused(code codes.Code) bool {
 var ErrInvalid = errors.New("invalid patch")
 
 // Apply returns the checked shard that a patch describes, which may have at most limit bytes.
-func Apply(patch *api.Patch, store *data.Store, limit int) (digest.Sum, []byte, error) {
+func Apply(patch *api.Patch, store *core.Store, limit int) (digest.Sum, []byte, error) {
 	sha, size, err := check(patch, limit)
 	if err != nil {
 		return sha, nil, fmt.Errorf("%w: %w", ErrInvalid, err)

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 )
 
@@ -24,7 +24,7 @@ func (s flat) Example(i int, pixels []byte) int {
 
 func shardOf(t *testing.T, images string) (digest.Sum, []byte) {
 	t.Helper()
-	set, err := data.Import(data.Manifest{Name: "x", Classes: 2, Channels: 1, Height: 10, Width: 10}, flat(images), flat("x"))
+	set, err := core.Import(core.Manifest{Name: "x", Classes: 2, Channels: 1, Height: 10, Width: 10}, flat(images), flat("x"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,16 +35,16 @@ func shardOf(t *testing.T, images string) (digest.Sum, []byte) {
 	return digest.Of(content), content
 }
 
-func receiver(t *testing.T, shards ...string) (*data.Store, *Known) {
+func receiver(t *testing.T, shards ...string) (*core.Store, *Known) {
 	t.Helper()
-	store, err := data.OpenStore(t.TempDir())
+	store, err := core.OpenStore(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	known := &Known{}
 	for _, images := range shards {
 		sum, content := shardOf(t, images)
-		examples, err := data.ExamplesIn(content)
+		examples, err := core.ExamplesIn(content)
 		if err = errors.Join(err, store.Put(sum, content)); err != nil {
 			t.Fatal(err)
 		}

@@ -15,7 +15,7 @@ import (
 	"slices"
 	"sync"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/place"
 	"convoy/internal/system/failure"
@@ -29,7 +29,7 @@ var ErrPlace = errors.New("a place cannot be read")
 
 // A Store is safe for concurrent use.
 type Store struct {
-	*data.Store
+	*core.Store
 	// Unreadable, if not nil, is told of each error of a place that will not pass by waiting.
 	Unreadable func(error)
 
@@ -50,7 +50,7 @@ type set struct {
 
 // Open opens the store in dir, and creates missing folders.
 func Open(dir string, allowed *place.Allowed) (*Store, error) {
-	store, err := data.OpenStore(dir)
+	store, err := core.OpenStore(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func (s *Store) Placed(sha digest.Sum) bool { return len(s.holders(sha)) > 0 && 
 // orPlace calls read with the places of a shard until it succeeds, if the store's error says that
 // the shard is missing.
 func (s *Store) orPlace(own error, sha digest.Sum, read func(*place.Place) error) error {
-	if !errors.Is(own, data.ErrMissing) {
+	if !errors.Is(own, core.ErrMissing) {
 		return own
 	}
 	var first error
@@ -162,7 +162,7 @@ func (s *Store) orPlace(own error, sha digest.Sum, read func(*place.Place) error
 	return failure.Mark(first, ErrPlace)
 }
 
-// Shard returns a checked shard. The error wraps data.ErrMissing if it is neither here nor of a
+// Shard returns a checked shard. The error wraps core.ErrMissing if it is neither here nor of a
 // set at a place.
 func (s *Store) Shard(ctx context.Context, sha digest.Sum) (b []byte, err error) {
 	b, err = s.Get(sha)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
@@ -30,12 +30,12 @@ func MarkAbsent(params []float32) {
 // ToBlob returns a state that jobs can start from. The blob's parts are the parameters and the
 // optimizer's slots, and its pages are the leaves of the state's digest. It refers to s, which
 // must not change.
-func ToBlob(s *optim.State) (*data.Blob, error) {
-	return data.NewBlob(floats.Bytes(s.Params), lists.Map(s.Slots, floats.Bytes)...)
+func ToBlob(s *optim.State) (*core.Blob, error) {
+	return core.NewBlob(floats.Bytes(s.Params), lists.Map(s.Slots, floats.Bytes)...)
 }
 
 // StoredBlob opens the blob that a job starts from.
-func StoredBlob(store *data.Store, from job.Start) (*data.Blob, error) {
+func StoredBlob(store *core.Store, from job.Start) (*core.Blob, error) {
 	sum, err := digest.Parse(from.Manifest)
 	if err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func StoredBlob(store *data.Store, from job.Start) (*data.Blob, error) {
 
 // Load changes the initial state of a recipe to its state 0. blob is the one that r.Stored names:
 // the state of the job that r continues, or pretrained weights.
-func Load(r job.Recipe, blob *data.Blob, initial *optim.State) error {
+func Load(r job.Recipe, blob *core.Blob, initial *optim.State) error {
 	vectors, continues := append([][]float32{initial.Params}, initial.Slots...), r.Schedule.Start != job.Start{}
 	return read(r, blob, len(initial.Params), initial.Names, func(vector, leaf int, values []float32) {
 		into := digest.LeafAt(vectors[vector], leaf)
@@ -67,13 +67,13 @@ func Load(r job.Recipe, blob *data.Blob, initial *optim.State) error {
 
 // Check returns the error that Load would return for a network with this number of parameters,
 // without the memory for its state.
-func Check(r job.Recipe, blob *data.Blob, params int) error {
+func Check(r job.Recipe, blob *core.Blob, params int) error {
 	return read(r, blob, params, optim.StateFor(r, nil, nil).Names, func(int, int, []float32) {})
 }
 
 // read gives take each leaf of the parameters, which are vector 0, and of the slots. Then it
 // compares their digest.
-func read(r job.Recipe, blob *data.Blob, params int, slots []string, take func(vector, leaf int, values []float32)) error {
+func read(r job.Recipe, blob *core.Blob, params int, slots []string, take func(vector, leaf int, values []float32)) error {
 	vectors := []digest.Hashed{{Name: "params", Len: params}}
 	if r.Schedule.Start != (job.Start{}) { // pretrained weights have no slots
 		for _, name := range slots {
@@ -88,7 +88,7 @@ func read(r job.Recipe, blob *data.Blob, params int, slots []string, take func(v
 		take(vector, leaf, values)
 	})
 	switch {
-	case errors.Is(err, data.ErrBlobSize):
+	case errors.Is(err, core.ErrBlobSize):
 		return fmt.Errorf("state %s to start from does not have the %d parameters of this network and the optimizer's values for them: name a run of the same network", want, params)
 	case err != nil:
 		return fmt.Errorf("state %s to start from: %w", want, err)

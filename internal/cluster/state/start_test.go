@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/job"
 	"convoy/optim"
@@ -24,7 +24,7 @@ func patterned(n int, o optim.SGD) *optim.State {
 }
 
 func TestStoredStatesLoad(t *testing.T) {
-	store, err := data.OpenStore(t.TempDir())
+	store, err := core.OpenStore(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestStoredStatesLoad(t *testing.T) {
 			}
 			start := job.Recipe{Schedule: job.Schedule{Start: job.Start{Epochs: 1, State: s.Digest().String(), Manifest: blob.Manifest().Digest().String()}}}
 			into := optim.StateOf(o, s.Layout, make([]float32, n))
-			if _, err := StoredBlob(store, start.Stored()); !errors.Is(err, data.ErrMissing) {
+			if _, err := StoredBlob(store, start.Stored()); !errors.Is(err, core.ErrMissing) {
 				t.Errorf("%d parameters before they are stored: %v", n, err)
 			}
 			if err := store.PutBlob(blob); err != nil {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/jobs/resolve"
 	"convoy/job"
 )
@@ -29,7 +29,7 @@ func TestForMachines(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f, r, err := resolve.Job(f, data.Manifest{Name: "photos", Train: c.train, Test: 10, Classes: 5, Channels: 3, Height: 224, Width: 224})
+		f, r, err := resolve.Job(f, core.Manifest{Name: "photos", Train: c.train, Test: 10, Classes: 5, Channels: 3, Height: 224, Width: 224})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,7 +3,7 @@ package resolve
 import (
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/job"
 )
 
@@ -12,7 +12,7 @@ func TestCostsFollowTheFeatureCache(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, r, err := Job(f, data.Digits().Manifest)
+	_, r, err := Job(f, core.Digits().Manifest)
 	if err != nil {
 		t.Fatal(err)
 	}

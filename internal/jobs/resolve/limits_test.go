@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/test/allocs"
 	"convoy/job"
 	"convoy/models"
@@ -33,7 +33,7 @@ func TestLimits(t *testing.T) {
 		{"{type: conv, out: 9, kernel: 4096, padding: 2048, table: XXXXXXXXX}", "", ""},
 		{"{type: widen, out: 16}, {type: conv, out: 16, kernel: 3}", "batch: 2147483647\nmicro_batches: 1", ""},
 	} {
-		digits := data.Digits().Manifest
+		digits := core.Digits().Manifest
 		var need models.Need
 		var err error
 		taken := allocs.Bytes(func() {

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/gradient"
 	"convoy/job"
 )
@@ -48,7 +48,7 @@ type candidate struct {
 }
 
 // candidateOf completes f with some settings, KEY=VALUE. It leaves out those of typed keys.
-func candidateOf(f job.File, m data.Manifest, settings ...string) (c candidate, err error) {
+func candidateOf(f job.File, m core.Manifest, settings ...string) (c candidate, err error) {
 	for _, s := range settings {
 		if err := f.Choose(job.OriginPlan, s); err != nil {
 			return c, err
@@ -68,7 +68,7 @@ func wantsPlan(f job.File) bool {
 
 // plan returns the job without a plan, and the one that is fastest on f.PlanFor machines. They
 // are the same if no other job beats the usual one, whether that runs on one machine or on all.
-func plan(f job.File, m data.Manifest) (usual, best candidate, err error) {
+func plan(f job.File, m core.Manifest) (usual, best candidate, err error) {
 	if usual, err = candidateOf(f, m); err != nil || f.PlanFor == 1 {
 		return usual, usual, err
 	}

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"strings"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/job"
 )
 
 // PlanNotes says what plan_for changes in f, and how many machines pay. f is not resolved yet.
 // It returns nothing for a job without a plan, or one that Job rejects.
-func PlanNotes(f job.File, m data.Manifest) []string {
+func PlanNotes(f job.File, m core.Manifest) []string {
 	if !wantsPlan(f) {
 		return nil
 	}

@@ -5,13 +5,13 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/job"
 )
 
 // photos is a set of so many photos with a side of 224 pixels.
-func photos(train int) data.Manifest {
-	return data.Manifest{Name: "photos", Train: train, Test: 1 + train/10, Classes: 10, Channels: 3, Height: 224, Width: 224}
+func photos(train int) core.Manifest {
+	return core.Manifest{Name: "photos", Train: train, Test: 1 + train/10, Classes: 10, Channels: 3, Height: 224, Width: 224}
 }
 
 func parsed(t *testing.T, overrides string) job.File {
@@ -23,7 +23,7 @@ func parsed(t *testing.T, overrides string) job.File {
 	return f
 }
 
-func resolved(t *testing.T, f job.File, m data.Manifest) (job.File, job.Recipe) {
+func resolved(t *testing.T, f job.File, m core.Manifest) (job.File, job.Recipe) {
 	t.Helper()
 	f, r, err := Job(f, m)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"cmp"
 	"errors"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
@@ -19,7 +19,7 @@ import (
 // Job fills in the values of f that depend on the data set, and returns the recipe. It builds the
 // network, so that a job that cannot be trained is rejected here and not on a worker. Errors
 // begin with the position in the job file.
-func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
+func Job(f job.File, m core.Manifest) (job.File, job.Recipe, error) {
 	if !wantsPlan(f) {
 		return complete(f, m)
 	}
@@ -28,8 +28,8 @@ func Job(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 }
 
 // complete is Job without a plan.
-func complete(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
-	if err := m.TooLarge(f.Data.Window, data.MaxResidentBytes); err != nil {
+func complete(f job.File, m core.Manifest) (job.File, job.Recipe, error) {
+	if err := m.TooLarge(f.Data.Window, core.MaxResidentBytes); err != nil {
 		return f, job.Recipe{}, f.Errorf("data", "data set %q: %w", f.Data.Name, err)
 	}
 	if f.Model == "" {
@@ -70,7 +70,7 @@ func complete(f job.File, m data.Manifest) (job.File, job.Recipe, error) {
 	}
 	input, err := models.InputOf(r)
 	if err == nil {
-		_, err = data.NewPreparation(m, input, r.Augment, r.Seed)
+		_, err = core.NewPreparation(m, input, r.Augment, r.Seed)
 	}
 	if err != nil {
 		return f, r, f.Errorf("input.normalize", "%w", err)

@@ -4,22 +4,22 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/job"
 	"convoy/models"
 )
 
 func TestJob(t *testing.T) {
-	digits := data.Digits().Manifest
+	digits := core.Digits().Manifest
 	huge := digits
 	huge.Train = 2e9 // not even their index fits into memory
-	huge.Shards = make([]data.Shard, 3<<10)
+	huge.Shards = make([]core.Shard, 3<<10)
 	for i := range huge.Shards {
-		huge.Shards[i] = data.Shard{Split: data.Train, Bytes: 4 << 20}
+		huge.Shards[i] = core.Shard{Split: core.Train, Bytes: 4 << 20}
 	}
 	for name, c := range map[string]struct {
 		file string
-		data data.Manifest
+		data core.Manifest
 		want string // in the error, "" if the job is fine
 	}{
 		"fine":              {"model: lenet\ndata: digits\n", digits, ""},
@@ -65,7 +65,7 @@ func TestFactors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, r, err := Job(f, data.Digits().Manifest)
+		_, r, err := Job(f, core.Digits().Manifest)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -92,7 +92,7 @@ func TestDefaultStagesSuitEveryNetwork(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if f, r, err := Job(f, data.Digits().Manifest); err != nil || len(f.Stages) != stages || len(r.Stages) != stages {
+		if f, r, err := Job(f, core.Digits().Manifest); err != nil || len(f.Stages) != stages || len(r.Stages) != stages {
 			t.Errorf("%s: stages %v, %v: want %d", model, r.Stages, err, stages)
 		}
 	}

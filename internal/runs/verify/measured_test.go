@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/job"
 )
 
@@ -23,11 +23,11 @@ func TestRowsWithoutMeasured(t *testing.T) {
 }
 
 func TestForgedThreshold(t *testing.T) {
-	about := data.Manifest{Name: "figures", Classes: 10, Channels: 1, Height: 8, Width: 8, Target: job.TargetSeveral}
+	about := core.Manifest{Name: "figures", Classes: 10, Channels: 1, Height: 8, Width: 8, Target: job.TargetSeveral}
 	for class := range int32(10) {
 		about.LabelSets = append(about.LabelSets, slices.Compact([]int32{class, 9}))
 	}
-	s, err := data.Import(about, figures(50), figures(9))
+	s, err := core.Import(about, figures(50), figures(9))
 	if err != nil {
 		t.Fatal(err)
 	}

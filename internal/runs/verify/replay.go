@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/compute"
 	"convoy/internal/cluster/state"
@@ -28,7 +28,7 @@ type machine struct {
 }
 
 // afford returns an error if a machine for a recipe does not fit into memory, with state 0, the
-// state that it starts from, and as much of the data set as data.OpenShards holds.
+// state that it starts from, and as much of the data set as core.OpenShards holds.
 func afford(r job.Recipe) error {
 	net, err := models.ForRecipe(r)
 	if err != nil {
@@ -48,7 +48,7 @@ func afford(r job.Recipe) error {
 	return host.Afford("computing a whole batch", bytes, "")
 }
 
-func newMachine(ctx context.Context, j *state.Job, from begin, chain digest.Sum, set *data.Set, lazy *data.Lazy, pool *kernels.Pool) (*machine, error) {
+func newMachine(ctx context.Context, j *state.Job, from begin, chain digest.Sum, set *core.Set, lazy *core.Lazy, pool *kernels.Pool) (*machine, error) {
 	net, err := models.ForRecipe(j.Recipe)
 	if err != nil {
 		return nil, err

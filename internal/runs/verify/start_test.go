@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/state"
 	"convoy/job"
@@ -18,7 +18,7 @@ import (
 )
 
 // continued is a recipe that goes on from a state of r after some epochs.
-func continued(t testing.TB, r job.Recipe, epochs int, s *optim.State) (job.Recipe, *data.Blob) {
+func continued(t testing.TB, r job.Recipe, epochs int, s *optim.State) (job.Recipe, *core.Blob) {
 	t.Helper()
 	blob, err := state.ToBlob(s)
 	if err != nil {
@@ -32,7 +32,7 @@ func continued(t testing.TB, r job.Recipe, epochs int, s *optim.State) (job.Reci
 }
 
 // through trains all of a job from a state on and returns the last state and rows.
-func through(t testing.TB, r job.Recipe, s *data.Set, from *optim.State) (*optim.State, []*api.StepRow) {
+func through(t testing.TB, r job.Recipe, s *core.Set, from *optim.State) (*optim.State, []*api.StepRow) {
 	t.Helper()
 	pool := kernels.NewPool(2)
 	defer pool.Close()
@@ -117,11 +117,11 @@ func TestVerifyContinued(t *testing.T) {
 	pool := kernels.NewPool(2)
 	defer pool.Close()
 	again := run.run()
-	again.Start = func(context.Context) (*data.Blob, error) { return nil, errors.New("gone") }
+	again.Start = func(context.Context) (*core.Blob, error) { return nil, errors.New("gone") }
 	if _, err := again.Verify(t.Context(), Options{To: -1, Pool: pool}); err == nil || !strings.Contains(err.Error(), "gone") {
 		t.Errorf("without the state that it started from: %v", err)
 	}
-	again.Start = func(context.Context) (*data.Blob, error) { return blob, nil }
+	again.Start = func(context.Context) (*core.Blob, error) { return blob, nil }
 	report, err := again.Verify(t.Context(), Options{To: -1, Pool: pool})
 	if err != nil || report.First != nil || report.Verified != len(run.rows) {
 		t.Errorf("%+v, %v", report, err)

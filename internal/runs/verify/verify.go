@@ -17,7 +17,7 @@ import (
 
 	"convoy/api"
 	"convoy/checkpoint"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/ledger"
 	"convoy/internal/cluster/state"
@@ -33,14 +33,14 @@ type Run struct {
 	Rows   iter.Seq2[*api.LedgerRow, error] // of the ledger, from step 0 on
 	// Start opens the weights or the state that the run started from. It may be nil if the
 	// recipe names none.
-	Start func(ctx context.Context) (*data.Blob, error)
+	Start func(ctx context.Context) (*core.Blob, error)
 	// States has the available checkpoints in any order.
 	States []State
 	// Digests has digests of states by step, from other sources than the ledger.
 	Digests map[int]digest.Sum
 	// Data opens the job's data set. A lazy set can be used until life ends, and calls fail
 	// if it cannot read on; lazy is nil if the whole set is in memory.
-	Data func(life context.Context, fail func(error)) (set *data.Set, lazy *data.Lazy, err error)
+	Data func(life context.Context, fail func(error)) (set *core.Set, lazy *core.Lazy, err error)
 }
 
 // A State is an available checkpoint.

@@ -16,7 +16,7 @@ import (
 
 	"convoy/api"
 	"convoy/checkpoint"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/ledger"
 	"convoy/internal/cluster/state"
@@ -40,9 +40,9 @@ func (f figures) Example(i int, pixels []byte) int {
 }
 
 // set is a data set of so many of them, 50 and 9 in the job below, in small shards.
-func set(t testing.TB, train int) *data.Set {
+func set(t testing.TB, train int) *core.Set {
 	t.Helper()
-	s, err := data.ImportInShards(data.Manifest{Name: "figures", Classes: 10, Channels: 1, Height: 8, Width: 8}, figures(train), figures(9), 1<<10)
+	s, err := core.ImportInShards(core.Manifest{Name: "figures", Classes: 10, Channels: 1, Height: 8, Width: 8}, figures(train), figures(9), 1<<10)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func set(t testing.TB, train int) *data.Set {
 
 // recipe is of a job of 3 epochs of 7 steps and an evaluation, with all that the
 // arithmetic of a step may have.
-func recipe(t testing.TB, set *data.Set, overrides ...string) job.Recipe {
+func recipe(t testing.TB, set *core.Set, overrides ...string) job.Recipe {
 	t.Helper()
 	f := job.Default()
 	for _, o := range append([]string{
@@ -73,20 +73,20 @@ func recipe(t testing.TB, set *data.Set, overrides ...string) job.Recipe {
 // recorded is a run with its record. Its checkpoints of steps 8 and 16 are in dir.
 type recorded struct {
 	recipe job.Recipe
-	set    *data.Set
+	set    *core.Set
 	rows   []*api.LedgerRow
 	dir    string
 }
 
 // trained trains and records what forge makes of each step's row before it is
 // applied: its chain goes on from there.
-func trained(t testing.TB, s *data.Set, r job.Recipe, forge func(*api.StepRow)) recorded {
+func trained(t testing.TB, s *core.Set, r job.Recipe, forge func(*api.StepRow)) recorded {
 	t.Helper()
 	return trainedFrom(t, s, r, initial(t, r), forge)
 }
 
 // trainedFrom is trained from a state that the run owns from then on.
-func trainedFrom(t testing.TB, s *data.Set, r job.Recipe, initial *optim.State, forge func(*api.StepRow)) recorded {
+func trainedFrom(t testing.TB, s *core.Set, r job.Recipe, initial *optim.State, forge func(*api.StepRow)) recorded {
 	t.Helper()
 	run := recorded{recipe: r, set: s, dir: t.TempDir()}
 	pool := kernels.NewPool(1)
@@ -138,7 +138,7 @@ func asIs(*api.StepRow) {}
 
 // run is the run as Verify takes it.
 func (r recorded) run() Run {
-	run := Run{Recipe: r.recipe, Rows: each(r.rows), Data: func(context.Context, func(error)) (*data.Set, *data.Lazy, error) { return r.set, nil, nil }}
+	run := Run{Recipe: r.recipe, Rows: each(r.rows), Data: func(context.Context, func(error)) (*core.Set, *core.Lazy, error) { return r.set, nil, nil }}
 	for _, step := range []int{8, 16} {
 		run.States = append(run.States, State{step, func(context.Context) (string, error) { return r.file(step), nil }})
 	}
@@ -323,13 +323,13 @@ func TestVerifyRefuses(t *testing.T) {
 			}
 		}, 0, -1, "gone"},
 		"no data": {func(r *Run) {
-			r.Data = func(context.Context, func(error)) (*data.Set, *data.Lazy, error) { return nil, nil, gone }
+			r.Data = func(context.Context, func(error)) (*core.Set, *core.Lazy, error) { return nil, nil, gone }
 		}, 0, -1, "data set figures: gone"},
 		"an unknown model": {func(r *Run) { r.Recipe.Layers, r.Recipe.Model = nil, "nothing" }, 0, -1, "nothing"},
 		"a shorter recipe": {func(r *Run) { r.Recipe.Epochs = 1 }, 0, -1, "chain"},
 		"data that cannot be had any more": {func(r *Run) {
-			r.Data = func(life context.Context, fail func(error)) (*data.Set, *data.Lazy, error) {
-				lazy, err := data.Lazily(life, s.Manifest, 1, failing{fail})
+			r.Data = func(life context.Context, fail func(error)) (*core.Set, *core.Lazy, error) {
+				lazy, err := core.Lazily(life, s.Manifest, 1, failing{fail})
 				return lazy.Set(), lazy, err
 			}
 		}, 0, -1, "step 0: the disk is gone"},

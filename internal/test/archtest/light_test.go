@@ -23,3 +23,20 @@ func TestInferIsLight(t *testing.T) {
 		}
 	}
 }
+
+// The parameter server only stores shards. Parquet and the AWS SDK would slow the linking of
+// every test program that imports it.
+func TestParameterServerLinksNoReader(t *testing.T) {
+	heavy := []string{"github.com/aws/", "github.com/parquet-go/"}
+	for _, light := range []string{"convoy/data/core", "convoy/ps", "convoy/ps/protocol"} {
+		out, err := exec.Command("go", "list", "-deps", light).Output()
+		if err != nil || !strings.Contains(string(out), "convoy/data/core\n") {
+			t.Fatalf("go list %s: %v\n%s", light, err, out)
+		}
+		for _, prefix := range heavy {
+			if strings.Contains(string(out), "\n"+prefix) {
+				t.Errorf("%s links %s: import data/core instead of data, and keep readers and S3 out of it", light, prefix)
+			}
+		}
+	}
+}

@@ -11,13 +11,13 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/test/patience"
 )
 
 // Submit hands a job in and returns its ID. set is its data, nil for a built-in
 // one.
-func (c *Cluster) Submit(file string, set *data.Set) string {
+func (c *Cluster) Submit(file string, set *core.Set) string {
 	c.T.Helper()
 	ctx, _ := patience.Context(c.T)
 	request := fmt.Sprintf("clustertest-%d", time.Now().UnixNano())

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/cluster/ledger"
 	"convoy/internal/runs/rundir"
 	"convoy/keys"
@@ -78,7 +78,7 @@ func (c *Cluster) connect(address string) *grpc.ClientConn {
 }
 
 // WaitFiles waits until a replica's disk has a job's data set, rows of its ledger, and a checkpoint.
-func (c *Cluster) WaitFiles(id, job string, set *data.Set) {
+func (c *Cluster) WaitFiles(id, job string, set *core.Set) {
 	c.T.Helper()
 	dir := filepath.Join(c.Dir, id)
 	files := rundir.Job(dir, job)
@@ -89,7 +89,7 @@ func (c *Cluster) WaitFiles(id, job string, set *data.Set) {
 		}
 		return false
 	})
-	store, err := data.OpenStore(filepath.Join(dir, rundir.Data))
+	store, err := core.OpenStore(filepath.Join(dir, rundir.Data))
 	c.Must(err, "open the data of %s", id)
 	c.Eventually("data set on "+id, func(context.Context) bool {
 		_, err := store.Manifest(set.Manifest.Digest())

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/test/skip"
 )
 
@@ -128,12 +128,12 @@ func CheckLedger(t testing.TB, rows []*api.LedgerRow, done *api.JobStatus) {
 // Small is a data set of a hundred examples of the built-in digits, in sizes that
 // no batch and no number of micro-batches divides; with -short, as under the race
 // detector, which makes computing twenty times slower, it is half of that.
-var Small = sync.OnceValue(func() *data.Set { return small(4 << 20) })
+var Small = sync.OnceValue(func() *core.Set { return small(4 << 20) })
 
 // Sharded is Small in shards of 5 examples.
-var Sharded = sync.OnceValue(func() *data.Set { return small(4 << 10) })
+var Sharded = sync.OnceValue(func() *core.Set { return small(4 << 10) })
 
-func small(shard int) *data.Set {
+func small(shard int) *core.Set {
 	if testing.Short() {
 		return Digits(43, 5, shard)
 	}
@@ -142,11 +142,11 @@ func small(shard int) *data.Set {
 
 // Digits is a data set called small with the first examples of the built-in digits,
 // in shards of the given size in bytes.
-func Digits(train, test, shard int) *data.Set {
-	all := data.Digits()
+func Digits(train, test, shard int) *core.Set {
+	all := core.Digits()
 	about := all.Manifest
 	about.Name, about.Generator = "small", 0
-	set, err := data.ImportInShards(about, first{all.Train, train}, first{all.Test, test}, shard)
+	set, err := core.ImportInShards(about, first{all.Train, train}, first{all.Test, test}, shard)
 	if err != nil {
 		panic(err)
 	}
@@ -155,7 +155,7 @@ func Digits(train, test, shard int) *data.Set {
 
 // first is the first n examples of a split.
 type first struct {
-	data.Split
+	core.Split
 	n int
 }
 

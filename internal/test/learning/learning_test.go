@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/compute"
 	"convoy/internal/cluster/state"
@@ -104,7 +104,7 @@ func TestBalancedRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = models.ForRecipe(f.Recipe(data.Digits().Manifest.ForRecipe()))
+		_, err = models.ForRecipe(f.Recipe(core.Digits().Manifest.ForRecipe()))
 		if err == nil || !strings.Contains(err.Error(), "choose auto or lecun") {
 			t.Errorf("%s: %v", model, err)
 		}
@@ -112,17 +112,17 @@ func TestBalancedRefused(t *testing.T) {
 }
 
 // fewDigits is the beginning of the built-in set.
-func fewDigits(train, test int) *data.Set {
-	all := data.Digits()
+func fewDigits(train, test int) *core.Set {
+	all := core.Digits()
 	m := all.Manifest
 	sums := m.PixelSums[0]
 	sums.Sum, sums.Squares = sums.Sum*uint64(train)/uint64(m.Train), sums.Squares*uint64(train)/uint64(m.Train)
-	m.Train, m.Test, m.PixelSums = train, test, []data.PixelSums{sums}
-	return &data.Set{Manifest: m, Train: beginning{all.Train, train}, Test: beginning{all.Test, test}}
+	m.Train, m.Test, m.PixelSums = train, test, []core.PixelSums{sums}
+	return &core.Set{Manifest: m, Train: beginning{all.Train, train}, Test: beginning{all.Test, test}}
 }
 
 type beginning struct {
-	data.Split
+	core.Split
 	n int
 }
 
@@ -130,7 +130,7 @@ func (b beginning) Len() int { return b.n }
 
 // trained trains a job's network and returns the share of the test examples that it
 // gets right after the last epoch.
-func trained(t *testing.T, f job.File, set *data.Set) (accuracy float64) {
+func trained(t *testing.T, f job.File, set *core.Set) (accuracy float64) {
 	t.Helper()
 	recipe := f.Recipe(set.Manifest.ForRecipe())
 	net, err := models.ForRecipe(recipe)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/jobs/resolve"
 	"convoy/job"
 	"convoy/nn"
@@ -13,7 +13,7 @@ import (
 // A sample is a job file with its data set.
 type sample struct {
 	text    string
-	set     *data.Set
+	set     *core.Set
 	threads int
 	extreme bool // see generator
 
@@ -42,7 +42,7 @@ func (s *sample) draw(seed uint64) (err error) {
 		g.wild = 1 + g.IntN(3)
 	}
 	side := func() int { return pick(g, 1, 2, 3, 4, 5, 7, 8, 9, 12, 14, 16, 17, 20, 28, 32, 33) }
-	m := data.Manifest{Name: "noise", Classes: pick(g, 2, 2, 3, 5, 10, 10, 16, 17, 100), Channels: pick(g, 1, 1, 1, 2, 3, 3, 3, 16, 17), Height: side(), Width: side()}
+	m := core.Manifest{Name: "noise", Classes: pick(g, 2, 2, 3, 5, 10, 10, 16, 17, 100), Channels: pick(g, 1, 1, 1, 2, 3, 3, 3, 16, 17), Height: side(), Width: side()}
 	switch g.IntN(40) {
 	case 0:
 		m.Classes, m.Height, m.Width = pick(g, 1, 1000, 65535), 1+g.IntN(2), 1
@@ -53,7 +53,7 @@ func (s *sample) draw(seed uint64) (err error) {
 	}
 	batch := pick(g, 1, 2, 3, 4, 5, 8, 17, 33, 300)
 	train := noise{1 + g.IntN(min(batch+2, 20)), m.Classes}
-	if s.set, err = data.Import(m, train, noise{pick(g, 1, 2, 3, 5, 9, 35), m.Classes}); err != nil {
+	if s.set, err = core.Import(m, train, noise{pick(g, 1, 2, 3, 5, 9, 35), m.Classes}); err != nil {
 		return err
 	}
 	input, in := g.input(nn.Shape{C: m.Channels, H: m.Height, W: m.Width})

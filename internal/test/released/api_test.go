@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -48,11 +49,31 @@ func TestGoAPI(t *testing.T) {
 	for _, old := range releases {
 		kept := filepath.Join(old.programs, filepath.Base(bin)) // Go names the tool's folder by its hash
 		for _, name := range slices.Concat(exported[:old.format+1]...) {
-			if out := succeed(t, bin, tool, top, "-incompatible", describe(old.source, name, kept), describe(top, name, now)); out != "" {
-				t.Errorf("package %s breaks programs that were written against %s:\n%s", name, old.commit, out)
+			changesIn := func(today string) []string {
+				out := succeed(t, bin, tool, top, "-incompatible", describe(old.source, name, kept), describe(top, today, now))
+				return slices.Collect(strings.Lines(out))
+			}
+			breaks := changesIn(name)
+			if name == "data" { // the fields and methods of its aliases
+				breaks = append(breaks, slices.DeleteFunc(changesIn("data/core"), outsideCore.MatchString)...)
+			}
+			if breaks = slices.DeleteFunc(breaks, isMoveToCore); len(breaks) > 0 {
+				t.Errorf("package %s breaks programs that were written against %s:\n%s", name, old.commit, strings.Join(breaks, ""))
 			}
 		}
 	}
+}
+
+// outsideCore matches apidiff's line for a top-level name of package data that its core does not have.
+var outsideCore = regexp.MustCompile(`^- \w+: removed\n`)
+
+// isMoveToCore reports whether a line of apidiff only says that types of package data are aliases of
+// those in data/core. apidiff does not follow an alias into another package. Copies is an alias of Duplicates.
+func isMoveToCore(line string) bool {
+	_, change, _ := strings.Cut(strings.TrimSpace(line), ": changed from ")
+	before, after, _ := strings.Cut(change, " to ")
+	unqualified := strings.NewReplacer("convoy/data/core.", "", "convoy/data.", "", "Copies", "Duplicates").Replace
+	return change != "" && unqualified(before) == unqualified(after)
 }
 
 // messages returns what goes over the wire: the fields of every message with their

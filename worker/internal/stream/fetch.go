@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/cluster/place"
 	"convoy/job"
@@ -66,9 +66,9 @@ const (
 
 // A fetcher gets checked examples from any coordinator. It is safe for concurrent use.
 type fetcher struct {
-	manifest *data.Manifest
+	manifest *core.Manifest
 	replicas func() []grpc.ClientConnInterface
-	shards   map[string][]data.Shard // by split
+	shards   map[string][]core.Shard // by split
 
 	lock   sync.Mutex
 	failed map[grpc.ClientConnInterface]time.Time
@@ -76,8 +76,8 @@ type fetcher struct {
 	calls  int
 }
 
-func newFetcher(m *data.Manifest, replicas func() []grpc.ClientConnInterface) *fetcher {
-	f := &fetcher{manifest: m, replicas: replicas, shards: map[string][]data.Shard{}, failed: map[grpc.ClientConnInterface]time.Time{}, limit: firstLimit}
+func newFetcher(m *core.Manifest, replicas func() []grpc.ClientConnInterface) *fetcher {
+	f := &fetcher{manifest: m, replicas: replicas, shards: map[string][]core.Shard{}, failed: map[grpc.ClientConnInterface]time.Time{}, limit: firstLimit}
 	for _, s := range m.Shards {
 		f.shards[s.Split] = append(f.shards[s.Split], s)
 	}
@@ -189,5 +189,5 @@ func (f *fetcher) check(request *api.FetchExamplesRequest, reply *api.FetchExamp
 
 // fits reports whether the set allows an image of this many bytes.
 func (f *fetcher) fits(bytes int) bool {
-	return bytes == f.manifest.ImageBytes() || f.manifest.HasPhotos() && 0 < bytes && bytes <= data.MaxShardBytes
+	return bytes == f.manifest.ImageBytes() || f.manifest.HasPhotos() && 0 < bytes && bytes <= core.MaxShardBytes
 }

@@ -20,7 +20,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/system/sleep"
 )
 
@@ -41,28 +41,28 @@ const (
 )
 
 // Suits reports whether a set should be streamed. placed says that it lies at a place.
-func Suits(m data.Manifest, placed bool) bool {
+func Suits(m core.Manifest, placed bool) bool {
 	if placed {
 		return meanBytes(m) >= tinyPlaced
 	}
 	return meanBytes(m) >= tinyImage
 }
 
-func meanBytes(m data.Manifest) int64 { return m.Bytes() / int64(m.Train+m.Val+m.Test) }
+func meanBytes(m core.Manifest) int64 { return m.Bytes() / int64(m.Train+m.Val+m.Test) }
 
 // Options set up a Stream.
 type Options struct {
 	Replicas   func() []grpc.ClientConnInterface
 	Direct     *Direct     // nil unless the set lies at a place
 	Memory     int64       // bytes of examples to hold
-	Cache      *data.Store // nil keeps nothing on disk
+	Cache      *core.Store // nil keeps nothing on disk
 	CacheBytes int64       // bounds Cache; 0 keeps all
 	Meter      *Meter
 	Trouble    func(error) // called if no coordinator gives some examples; the Stream tries again
 	Cached     func(error) // called if a write to Cache fails, and with nil once one succeeds
 }
 
-// A Stream implements data.Records for one job. It is safe for concurrent use.
+// A Stream implements core.Records for one job. It is safe for concurrent use.
 type Stream struct {
 	o       Options
 	life    context.Context
@@ -98,7 +98,7 @@ type entry struct {
 type batch []*entry
 
 // New returns a Stream whose examples are valid until life ends. Then call Wait.
-func New(life context.Context, m data.Manifest, o Options) *Stream {
+func New(life context.Context, m core.Manifest, o Options) *Stream {
 	s := &Stream{o: o, life: life, from: newFetcher(&m, o.Replicas), mean: meanBytes(m), entries: map[key]*entry{}}
 	if o.Cache != nil {
 		s.disk = &diskCache{o.Cache, o.CacheBytes, o.Cached, make(chan example, unwritten)}
@@ -159,7 +159,7 @@ func (s *Stream) work() {
 	}
 }
 
-// Record implements data.Records. It fetches an example that was not expected.
+// Record implements core.Records. It fetches an example that was not expected.
 func (s *Stream) Record(split string, i int, buffer []byte) (stored []byte, label int) {
 	s.lock.Lock()
 	e, made := s.entry(key{split, i})
@@ -177,7 +177,7 @@ func (s *Stream) Record(split string, i int, buffer []byte) (stored []byte, labe
 	return append(buffer[:0], e.image...), e.label
 }
 
-// Labels implements data.Records. It fetches no image.
+// Labels implements core.Records. It fetches no image.
 func (s *Stream) Labels(ctx context.Context, split string) (all []int32, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

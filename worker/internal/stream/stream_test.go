@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/system/disk"
 )
@@ -36,13 +36,13 @@ func (f flat) Example(i int, pixels []byte) int {
 // A coordinator answers from a set. fault may change a reply.
 type coordinator struct {
 	grpc.ClientConnInterface
-	set           *data.Set
+	set           *core.Set
 	fault         func(context.Context, *api.FetchExamplesResponse) error
 	calls, images atomic.Int64
 }
 
 func newCoordinator(t *testing.T, first int) *coordinator {
-	set, err := data.ImportInShards(data.Manifest{Name: "flat", Classes: 2, Channels: 1, Height: side, Width: side}, flat{first, examples}, flat{255, 1}, 30_000)
+	set, err := core.ImportInShards(core.Manifest{Name: "flat", Classes: 2, Channels: 1, Height: side, Width: side}, flat{first, examples}, flat{255, 1}, 30_000)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func (c *coordinator) Invoke(ctx context.Context, _ string, in, out any, _ ...gr
 	req, reply, shards := in.(*api.FetchExamplesRequest), out.(*api.FetchExamplesResponse), c.set.Manifest.Shards
 	c.calls.Add(1)
 	for _, wanted := range req.Shards {
-		shard := shards[slices.IndexFunc(shards, func(s data.Shard) bool { return s.Digest() == digest.Sum(wanted.Sha256) })]
+		shard := shards[slices.IndexFunc(shards, func(s core.Shard) bool { return s.Digest() == digest.Sum(wanted.Sha256) })]
 		for _, i := range wanted.Examples {
 			image := make([]byte, side*side)
 			label := c.set.Split(shard.Split).Example(shard.First+int(i), image)
@@ -99,17 +99,17 @@ func epoch(t *testing.T, s *Stream, first int) {
 		order[k] = k * 37 % examples
 	}
 	for block := range slices.Chunk(order, min(8, s.Window())) {
-		s.Expect(data.Train, block)
+		s.Expect(core.Train, block)
 		for _, i := range block {
-			if image, label := s.Record(data.Train, i, nil); !bytes.Equal(image, bytes.Repeat([]byte{byte(first + i)}, side*side)) || label != i%2 {
+			if image, label := s.Record(core.Train, i, nil); !bytes.Equal(image, bytes.Repeat([]byte{byte(first + i)}, side*side)) || label != i%2 {
 				t.Fatalf("example %d has %d bytes from %v, and label %d", i, len(image), image[:min(1, len(image))], label)
 			}
 		}
 	}
 }
 
-func storeIn(t *testing.T, dir string) *data.Store {
-	store, err := data.OpenStore(dir)
+func storeIn(t *testing.T, dir string) *core.Store {
+	store, err := core.OpenStore(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -183,7 +183,7 @@ func TestOutage(t *testing.T) {
 		sizes := make(chan int)
 		go func() {
 			for i := range 2 {
-				image, _ := s.Record(data.Train, i, nil)
+				image, _ := s.Record(core.Train, i, nil)
 				sizes <- len(image)
 			}
 		}()
@@ -204,7 +204,7 @@ func TestLabelsNeedNoImages(t *testing.T) {
 	c := newCoordinator(t, 0)
 	s, end := open(t, Options{Memory: 1 << 20}, c)
 	defer end()
-	got, err := data.FromRecords(t.Context(), c.set.Manifest, s).Labels(t.Context(), data.Train)
+	got, err := core.FromRecords(t.Context(), c.set.Manifest, s).Labels(t.Context(), core.Train)
 	if err != nil || !slices.Equal(got, slices.Repeat([]int32{0, 1}, examples/2)) || c.images.Load() > 0 {
 		t.Errorf("labels %v with %d images: %v", got, c.images.Load(), err)
 	}

@@ -1,0 +1,65 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"convoy/job"
+)
+
+// Labels returns the label of each example of a split. It decodes no photo, and a lazy set loads
+// each shard at most once. Do not change the result.
+func (s *Set) Labels(ctx context.Context, split string) ([]int32, error) {
+	if s.Manifest.Len(split) == 0 {
+		return nil, nil
+	}
+	if labels := s.labels[split]; labels != nil {
+		return labels, nil
+	}
+	from := s.Split(split)
+	if stored := storedOf(from); stored != nil {
+		labels, err := stored.Labels(ctx)
+		return labels, cmp.Or(s.Err(), err)
+	}
+	labels, pixels := make([]int32, from.Len()), make([]byte, s.Manifest.ImageBytes())
+	for i := 0; i < len(labels) && ctx.Err() == nil; i++ {
+		labels[i] = int32(from.Example(i, pixels))
+	}
+	return labels, cmp.Or(s.Err(), ctx.Err())
+}
+
+// multiLabel reports whether labels are indices into LabelSets.
+func (m Manifest) multiLabel() bool { return m.Target == job.TargetSeveral }
+
+func (m Manifest) checkLabelSets() error {
+	if m.multiLabel() != (len(m.LabelSets) > 0) {
+		return errors.New("want combinations of classes in a multi-label set, and only there")
+	}
+	for i, classes := range m.LabelSets {
+		if classes == nil || i > 0 && slices.Compare(m.LabelSets[i-1], classes) >= 0 {
+			return fmt.Errorf("combination %d of classes: want a list that sorts after the one before", i)
+		}
+		for k, class := range classes {
+			if class < 0 || int(class) >= m.Classes || k > 0 && class <= classes[k-1] {
+				return fmt.Errorf("combination %d has class %d: want ascending classes from 0 to %d", i, class, m.Classes-1)
+			}
+		}
+	}
+	return nil
+}
+
+// maxLabelSetsBytes leaves a quarter of a manifest for shards and names.
+const maxLabelSetsBytes = MaxManifestBytes / 4 * 3
+
+func (m Manifest) checkLabelSetsFit() error {
+	listed, err := json.Marshal(m.LabelSets)
+	if len(listed) > maxLabelSetsBytes {
+		return fmt.Errorf("the labels occur in %d different combinations, whose list has %d bytes, and a manifest has room for %d: use fewer classes, or a part of the examples",
+			len(m.LabelSets), len(listed), maxLabelSetsBytes)
+	}
+	return err
+}

@@ -1,0 +1,103 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"convoy/data/internal/dataset"
+	"convoy/internal/lists"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
+)
+
+// Overview says how a set's files were understood, so that a person can notice a wrong reading.
+type Overview struct {
+	LabelsFrom string   // see Set
+	Names      []string // of the classes
+	Counts     []int    // the examples of each class, in all splits
+	Samples    []Sample // a few files with different labels; none if the examples have no names
+}
+
+// Sample is a file and its classes.
+type Sample struct {
+	File    string
+	Classes []string
+}
+
+// These limit what an overview shows.
+const (
+	shownSamples = 3
+	shownClasses = 12
+	shownName    = 40 // columns
+)
+
+// Overview reads the labels of all splits, as Labels does.
+func (s *Set) Overview(ctx context.Context) (_ Overview, err error) {
+	files := dataset.Set{LabelsFrom: s.LabelsFrom}
+	for i, e := range []*dataset.Examples{&files.Train, &files.Val, &files.Test} {
+		if e.Labels, err = s.Labels(ctx, dataset.Splits[i]); err != nil {
+			return Overview{}, err
+		}
+		e.Files, _ = s.Files(dataset.Splits[i]) // a set can be used without its list of names
+	}
+	return overviewOf(s.Manifest, files), nil
+}
+
+func overviewOf(m Manifest, files dataset.Set) Overview {
+	o := Overview{LabelsFrom: files.LabelsFrom, Names: m.NamesOfClasses(), Counts: make([]int, m.Classes)}
+	var labels []int32 // in the order in which they first occur
+	last := map[int32]string{}
+	for _, split := range dataset.Splits {
+		e := files.Split(split)
+		for i, label := range e.Labels {
+			for _, class := range m.ClassesOf(int(label)) {
+				o.Counts[class]++
+			}
+			if e.Files == nil {
+				continue
+			}
+			if last[label] == "" {
+				labels = append(labels, label)
+			}
+			last[label] = e.Files[i] // a wrong join of rows and files is often right for the first rows
+		}
+	}
+	slices.Sort(labels)
+	n := min(len(labels), shownSamples)
+	for i := range n {
+		label := labels[i*(len(labels)-1)/max(n-1, 1)]
+		o.Samples = append(o.Samples, Sample{last[label], lists.Map(m.ClassesOf(int(label)), func(class int32) string { return o.Names[class] })})
+	}
+	return o
+}
+
+// Lines returns up to three lines for a terminal.
+func (o Overview) Lines() (lines []string) {
+	if o.LabelsFrom != "" {
+		lines = append(lines, "labels from "+o.LabelsFrom)
+	}
+	lines = append(lines, "images per class: "+o.classes())
+	if len(o.Samples) > 0 {
+		lines = append(lines, "for example: "+strings.Join(lists.Map(o.Samples, func(s Sample) string {
+			return s.File + " → " + cmp.Or(lists.First(text.Abridged(s.Classes, shownName), shownClasses), "no class")
+		}), "; "))
+	}
+	return lists.Map(lines, printable.Text)
+}
+
+// classes lists the first classes with their counts, and gives the range of the others.
+func (o Overview) classes() string {
+	var listed []string
+	for i, name := range text.Abridged(o.Names[:min(len(o.Names), shownClasses)], shownName) {
+		listed = append(listed, fmt.Sprintf("%s (%d)", name, o.Counts[i]))
+	}
+	all := strings.Join(listed, ", ")
+	if rest := o.Counts[len(listed):]; len(rest) > 0 {
+		least, most := slices.Min(rest), slices.Max(rest)
+		all += fmt.Sprintf(" and %d more (%d%s)", len(rest), least, text.If(most > least, fmt.Sprint(" to ", most)))
+	}
+	return all
+}

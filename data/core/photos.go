@@ -1,0 +1,144 @@
+package core
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/photo"
+	"convoy/data/internal/resize"
+	"convoy/data/internal/shard"
+	"convoy/data/prepare"
+	"convoy/internal/jobs/crop"
+	"convoy/internal/numeric/threads"
+	"convoy/job"
+)
+
+// Photos is a split whose images have their own sizes. Its Example gives the
+// centre of a photo at the manifest's size.
+type Photos interface {
+	Split
+	// Photo decodes example i at its own size into p and returns its label. It
+	// reuses the memory of p.
+	Photo(i int, p *Photo) (label int)
+}
+
+// Photo is a decoded photo with the manifest's channels. The zero value is ready
+// for use.
+type Photo struct {
+	Pixels        []byte // channels × Height × Width, channel by channel, row by row
+	Height, Width int
+}
+
+func (p Photo) planes(channels int) resize.Planes {
+	return resize.Planes{Pixels: p.Pixels, Channels: channels, Height: p.Height, Width: p.Width}
+}
+
+// HasPhotos reports whether the images have their own sizes.
+func (m Manifest) HasPhotos() bool { return m.Photos != job.Reduction{} }
+
+// SideFor returns the shorter side that photos need for an input with a size: what its crop_pct
+// needs, and at least 8/7 of its longer side, so that random crops are rarely enlarged. The
+// fit and the filter do not matter, so one import serves them all.
+func SideFor(in job.Input) int {
+	height, width := in.Scaled(job.Data{})
+	return min(maxSide, max(height, width, (max(in.Height, in.Width)*8+6)/7))
+}
+
+// photoSplit decodes the photos of a split.
+type photoSplit struct {
+	stored *shard.Split
+	dataset.Shape
+}
+
+func (s photoSplit) Len() int { return s.stored.Len() }
+
+// AspectRatios returns width ÷ height for a fixed sample of at most 64 training photos. It returns nil if
+// all images have the manifest's size, or if they would have to be downloaded. s may be nil.
+func (s *Set) AspectRatios() (ratios []float32) {
+	if s == nil || s.life != nil && (s.cache == nil || s.remote) {
+		return nil
+	}
+	photos, ok := s.Train.(photoSplit)
+	if !ok {
+		return nil
+	}
+	var stored []byte
+	all := int64(photos.Len())
+	n := min(all, crop.Samples)
+	for k := range n {
+		first, end := k*all/n, (k+1)*all/n
+		stored, _ = photos.stored.Record(int(first+k%(end-first)), stored) // shapes may alternate
+		if _, height, width, err := photo.Shape(stored); err == nil {      // training reports a damaged photo
+			ratios = append(ratios, float32(width)/float32(height))
+		}
+	}
+	return ratios
+}
+
+// photoWork is the memory for decoding one photo.
+type photoWork struct {
+	stored []byte
+	whole  resize.Planes
+	centre resize.Planes
+	scaler resize.Scaler
+}
+
+var photoWorks = sync.Pool{New: func() any { return new(photoWork) }}
+
+func (s photoSplit) Photo(i int, p *Photo) int {
+	w := photoWorks.Get().(*photoWork)
+	defer photoWorks.Put(w)
+	whole := resize.Planes{Pixels: p.Pixels}
+	label := s.decode(i, w, &whole)
+	*p = Photo{whole.Pixels, whole.Height, whole.Width}
+	return label
+}
+
+func (s photoSplit) Example(i int, pixels []byte) int {
+	w := photoWorks.Get().(*photoWork)
+	defer photoWorks.Put(w)
+	label := s.decode(i, w, &w.whole)
+	prepare.Centre(&w.scaler, resize.Planes{Pixels: pixels, Channels: s.Channels, Height: s.Height, Width: s.Width}, w.whole)
+	return label
+}
+
+// decode panics if the photo is invalid although its shard has the right digest. No import
+// writes such a shard, and fetching it again would not help.
+func (s photoSplit) decode(i int, w *photoWork, into *resize.Planes) (label int) {
+	if w.stored, label = s.stored.Record(i, w.stored); len(w.stored) == 0 {
+		into.Reshape(s.Channels, s.Height, s.Width)
+	} else if err := photo.Decode(into, w.stored, s.Channels); err != nil {
+		panic(fmt.Sprintf("data: example %d: %v: import the data set again", i, err))
+	}
+	return label
+}
+
+// summedPhotos is the largest number of photos in a manifest's sums of pixels. More would hardly
+// change the mean and the deviation, and each must be decoded.
+const summedPhotos = 256
+
+// sumsOfPhotos returns the sums of the centres of summedPhotos that are spread evenly over the
+// training examples. Each is a task, since a small set has fewer shards than a machine has cores.
+func (s source) sumsOfPhotos(ctx context.Context, m Manifest) ([][]PixelSums, error) {
+	n, all := int64(m.summed()), int64(m.Train)
+	sums := make([][]PixelSums, n)
+	return sums, threads.For(ctx, len(sums), len(sums), func(k int) error {
+		w := photoWorks.Get().(*photoWork)
+		defer photoWorks.Put(w)
+		i := int((int64(k+1)*all - 1) / n) // the last of the k-th of n equal parts
+		w.stored = resize.Sized(w.stored, int(s.files.Train.Sizes[i]))
+		if _, err := s.read[Train](i, w.stored); err != nil {
+			return err
+		}
+		if err := photo.Decode(&w.whole, w.stored, m.Channels); err != nil {
+			return err
+		}
+		w.centre.Reshape(m.Channels, m.Height, m.Width)
+		prepare.Centre(&w.scaler, w.centre, w.whole)
+		sums[k] = make([]PixelSums, m.Channels)
+		addPixels(sums[k], w.centre.Pixels, m.Height*m.Width)
+		return nil
+	})
+}

@@ -1,0 +1,179 @@
+// Package core has the part of package data that knows no file format and no S3: manifests, sets, stores,
+// blobs, the order of examples and their preparation. The cluster imports it, and so links no reader.
+//
+// It is not a public package, and can change at any time. Other programs import package data, which has
+// aliases of its types. So the exported fields and methods of these types must keep working. What only
+// package data needs is therefore a function, and not a method.
+package core
+
+import (
+	"context"
+	"fmt"
+
+	"convoy/data/builtin"
+	"convoy/data/internal/check"
+	"convoy/data/internal/shard"
+	"convoy/data/internal/split"
+	"convoy/internal/jobs/reading"
+	"convoy/internal/text/suggest"
+)
+
+// Split is a numbered list of labelled images. It is safe for concurrent use.
+type Split interface {
+	// Len is the number of examples.
+	Len() int
+	// Example writes example i, 0 ≤ i < Len, into pixels (channels × height ×
+	// width bytes, channel by channel, row by row) and returns its label.
+	Example(i int, pixels []byte) (label int)
+}
+
+// Set is a data set: its manifest and its examples.
+type Set struct {
+	Manifest    Manifest
+	Train, Test Split
+	// Val is the validation split, or nil if Manifest.Val is 0.
+	Val Split
+	// Place is where the set's shards lie as in a Store: a folder or s3://bucket/prefix, such as that
+	// of an imported set. It is empty if they do not. It is not part of the set's digest.
+	Place string
+	// Notes tells the user what was decided while reading the files, such as
+	// which files were left out. File names in it are quoted for a terminal.
+	Notes []string
+	// Warnings say where the files may mean something other than what was read, and which options
+	// would read that. They are not among the Notes.
+	Warnings []Warning
+	// LabelsFrom says where the labels came from, such as "the column dx of metadata.csv".
+	// Separator is the job.Table.Separator that was given or inferred. Both are empty for built-in
+	// and imported sets.
+	LabelsFrom, Separator string
+	// LabelTable is the job.Table.Path that was inferred, if Options.Recorded needs it to read the same set.
+	LabelTable string
+	// Duplicates counts the validation and test examples that are duplicates of training
+	// examples. It is zero for sets that are not read whole when they are opened.
+	Duplicates Duplicates
+	// Deprecated: use Duplicates, which it equals.
+	Copies Duplicates
+	// Regrouped reports that the splits differ from those with Options.IgnoreDuplicates.
+	Regrouped bool
+	// Leaks counts the other ways in which validation and test examples depend on the training.
+	Leaks Leaks
+
+	groupings      []split.Grouping          // all given, or all suspected
+	grouped        bool                      // the options' groups are among them
+	groupNote      string                    // among Notes
+	roles          map[string][]split.Role   // of each split; nil except after After
+	duplicateNotes []string                  // those of Notes that another split outdates
+	testFolder     string                    // folder with the test examples, if they came from one
+	names          func() (fileNames, error) // may be nil
+	labels         map[string][]int32        // of each split, if they are known without reading shards
+	remote         bool                      // its files are in S3
+	// stored reads a shard without the splits. It may be nil.
+	stored func(Shard) ([]byte, error)
+	life   context.Context // of a lazy set; nil if the set is in memory
+	cache  *shard.Cache    // nil unless a lazy set reads this machine's files
+	close  func() error    // closes the files that are open; may be nil
+}
+
+// Warning is a doubt about a set's files that has not stopped their reading. Its String is for people.
+type Warning = reading.Warning
+
+// Duplicates counts duplicates that leak across splits: validation and test
+// examples whose stored image equals a training example's.
+type Duplicates struct{ Val, Test int }
+
+// noteDuplicates tells the set what the census has found.
+func (s *Set) noteDuplicates(c *check.Census) {
+	s.Duplicates.Val, s.Duplicates.Test, s.duplicateNotes = c.Report(s.Files)
+	s.Copies = s.Duplicates
+	if s.Regrouped {
+		s.duplicateNotes = append(s.duplicateNotes, "some images are duplicates of each other, and each stays in one split with its duplicates"+check.SeeCheck)
+	}
+	s.Notes = append(s.Notes, s.duplicateNotes...)
+}
+
+// Split returns the split called Train, Val or Test, or nil if the set does not have it.
+func (s *Set) Split(name string) Split {
+	return map[string]Split{Train: s.Train, Val: s.Val, Test: s.Test}[name]
+}
+
+// setOf returns the set whose splits read shards.
+func setOf(m Manifest, stored func(split string) *shard.Split) *Set {
+	of := func(split string) Split {
+		if m.HasPhotos() {
+			return photoSplit{stored(split), m.shape()}
+		}
+		return stored(split)
+	}
+	set := &Set{Manifest: m, Train: of(Train), Test: of(Test)}
+	if m.Val > 0 {
+		set.Val = of(Val)
+	}
+	return set
+}
+
+// storedOf returns nil unless a split reads shards.
+func storedOf(s Split) *shard.Split {
+	if photos, ok := s.(photoSplit); ok {
+		return photos.stored
+	}
+	stored, _ := s.(*shard.Split)
+	return stored
+}
+
+// Err returns why examples could not be read, or nil. It is always nil for a set
+// in memory. After an error, all examples that were read are invalid.
+func (s *Set) Err() error {
+	if s.life == nil {
+		return nil
+	}
+	return context.Cause(s.life)
+}
+
+// Close closes the files of a set that is not in memory. Only its description
+// may be used afterwards. The garbage collector also closes them.
+func (s *Set) Close() error {
+	if s.close == nil {
+		return nil
+	}
+	return s.close()
+}
+
+// Shard returns the bytes of one of the manifest's shards, in the form that a
+// client sends to a cluster. The caller owns the bytes.
+func (s *Set) Shard(shard Shard) ([]byte, error) {
+	if s.stored != nil {
+		return s.stored(shard)
+	}
+	if stored := storedOf(s.Split(shard.Split)); stored != nil && s.Manifest.HasPhotos() {
+		return stored.Content(shard.First)
+	}
+	made, err := s.Manifest.format().Encode(shard.entry(), nil, readerOf(s.Split(shard.Split)))
+	if err != nil {
+		return nil, err
+	}
+	return made.Content, nil
+}
+
+// TestFrom describes where the test examples come from.
+func (s *Set) TestFrom() string { return testFrom(s.Manifest, s.testFolder) }
+
+// Builtin reports whether the set called name needs no files.
+func Builtin(name string) bool { return name == builtin.Name }
+
+// PanicOnTrouble makes a set that reads this machine's files panic if they are damaged, for callers
+// that do not check Err.
+func PanicOnTrouble(s *Set) {
+	if s.cache != nil {
+		s.cache.Trouble = func(err error) { panic("data: " + err.Error()) }
+	}
+}
+
+// NeedsFolder returns the error for a data set that is not built in and has no
+// folder.
+func NeedsFolder(name string) error {
+	hint := ""
+	if near := suggest.Closest(name, []string{builtin.Name}); near != "" {
+		hint = fmt.Sprintf(" (did you mean %q, which is built in?)", near)
+	}
+	return fmt.Errorf("data set %q needs the folder of its files%s: name it with --data-dir, or with dir in the job file", name, hint)
+}

@@ -1,0 +1,211 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"convoy/data/internal/check"
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/shard"
+	"convoy/data/internal/split"
+	"convoy/digest"
+	"convoy/job"
+)
+
+// source is a data set from which shards are made. about holds its name,
+// generator, classes, counts and the shape of its images.
+type source struct {
+	about     Manifest
+	read      map[string]shard.Reader // of each split
+	shard     int                     // maximum bytes of a shard, unless one example has more; 0 means shardTarget
+	progress  Progress                // of build; may be nil
+	files     dataset.Set             // empty unless the set comes from files
+	census    *check.Census           // that build fills; may be nil
+	regrouped bool                    // see Set, also for the rest
+	groupings []split.Grouping
+	roles     map[string][]split.Role
+}
+
+// A Reader reads the files of one set.
+type Reader func(dataset.Options) (dataset.Set, error)
+
+// FromFiles makes the set called name of what read returns. It holds the set in memory if that has at
+// most memory bytes.
+func FromFiles(ctx context.Context, name string, read Reader, o Options, memory int64) (*Set, error) {
+	s, err := openSource(ctx, name, read, o)
+	if err != nil {
+		return nil, err
+	}
+	return s.open(ctx, memory)
+}
+
+// openSource reads and divides the set called name. After it succeeds, close the
+// source's files.
+func openSource(ctx context.Context, name string, read Reader, o Options) (source, error) {
+	err := o.check()
+	if err == nil && !ValidName(name) {
+		err = errors.New("want a name of 1 to 64 characters of a to z, 0 to 9 and -")
+	}
+	var files dataset.Set
+	if err == nil {
+		files, err = read(o.forReader())
+	}
+	if err != nil {
+		return source{}, fmt.Errorf("data set %q: %w", name, err)
+	}
+	about := describe(files)
+	about.Name = name
+	if files.Transparent && about.HasPhotos() {
+		about.Photos.Background = string(o.background())
+	}
+	d := o.divider()
+	d.Files = files
+	if err := o.divide(ctx, &d, &about); err != nil {
+		return source{}, errors.Join(fmt.Errorf("data set %q: %w", name, err), files.Close())
+	}
+	return newSource(about, d, o.Progress), nil
+}
+
+// divider returns one that still lacks its files.
+func (o Options) divider() split.Divider {
+	return split.Divider{IgnoreDuplicates: o.IgnoreDuplicates || o.IgnoreCopies, Begin: func(n int) func(int) { return begin(o.Progress, StageCopies, n) }}
+}
+
+// divide makes the splits that the options ask for, and records how in the manifest.
+func (o Options) divide(ctx context.Context, d *split.Divider, m *Manifest) (err error) {
+	files := &d.Files
+	if !o.Whole {
+		if d.Groupings, err = split.GroupingsOf(files, o.Table.GroupColumn, o.Layout.GroupPattern); err != nil {
+			return err
+		}
+	}
+	files.Attributes = nil // the set need not hold their tables
+	if o.Whole && files.Test.Len() == 0 {
+		files.Train, files.Test = dataset.Examples{}, files.Train
+	}
+	if m.whole = o.Whole && files.Train.Len() == 0; m.whole {
+		return nil
+	}
+	val := max(int(o.Val), 0)
+	if files.Test.Len() > 0 {
+		val = cmp.Or(val, o.Validation)
+	} else {
+		m.Validation = &Aside{Of10000: cmp.Or(o.Validation, defaultValidation), Seed: o.Seed}
+		if err := d.SetTestAside(ctx, split.Aside(*m.Validation)); err != nil {
+			return err
+		}
+	}
+	if o.Shuffle {
+		d.Shuffle(o.Seed)
+	}
+	if val == 0 {
+		return nil
+	}
+	m.ValAside = &Aside{Of10000: val, Seed: o.Seed}
+	return d.SetValAside(ctx, split.Aside(*m.ValAside))
+}
+
+// newSource returns a set as d has divided it.
+func newSource(about Manifest, d split.Divider, p Progress) source {
+	files := d.Files
+	about.Train, about.Val, about.Test = files.Train.Len(), files.Val.Len(), files.Test.Len()
+	return source{
+		about: about, read: map[string]shard.Reader{Train: files.Train.Read, Val: files.Val.Read, Test: files.Test.Read}, progress: p, files: files,
+		census: check.NewCensus(files.Counts()), regrouped: d.Regrouped, groupings: d.Groupings, roles: d.Roles,
+	}
+}
+
+// open returns the set, in memory if it has at most memory bytes. It closes the source's
+// files unless the set needs them.
+func (s source) open(ctx context.Context, memory int64) (set *Set, err error) {
+	s.about, err = s.plan()
+	switch {
+	case err != nil:
+	case s.about.Bytes() <= memory:
+		set, err = s.resident(ctx)
+	default:
+		set, err = s.large(ctx, memory)
+	}
+	if err != nil || set.close == nil {
+		err = errors.Join(err, s.files.Close())
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.explain(set)
+	return set, nil
+}
+
+// explain gives a set that was built from s all that its manifest does not say.
+func (s source) explain(set *Set) {
+	set.Notes, set.testFolder, set.names, set.Regrouped = slices.Clip(s.files.Notes), s.files.TestFolder, s.names(), s.regrouped
+	set.LabelsFrom, set.Separator, set.Warnings = s.files.LabelsFrom, s.files.Reading.Separator, s.files.Warnings
+	if s.files.Departs {
+		set.LabelTable = s.files.Reading.Path
+	}
+	set.groupings, set.grouped, set.roles = s.groupings, true, s.roles
+	set.noteDuplicates(s.census)
+	set.noteGroups()
+	set.countTrained()
+}
+
+// names returns a function that gives the names of the files, and holds nothing else of them.
+func (s source) names() func() (fileNames, error) {
+	names := fileNames{Train: s.files.Train.Files, Val: s.files.Val.Files, Test: s.files.Test.Files}
+	return func() (fileNames, error) { return names, nil }
+}
+
+// describe returns the part of a manifest that is known before the examples are
+// read.
+func describe(s dataset.Set) Manifest {
+	m := Manifest{Classes: s.Classes, ClassNames: s.ClassNames, Channels: s.Channels, Height: s.Height, Width: s.Width, Photos: job.Reduction{Side: s.Side}}
+	if s.LabelSets != nil {
+		m.Target, m.LabelSets = job.TargetSeveral, s.LabelSets
+	}
+	return m
+}
+
+// resident reads the whole set into memory. s.about must be its plan.
+func (s source) resident(ctx context.Context) (*Set, error) {
+	contents := make([][]byte, len(s.about.Shards))
+	m, err := s.build(ctx, func(at int, b []byte, _ digest.Sum) error {
+		contents[at] = b
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return fromShards(m, nil, func(at int) ([]byte, error) { return contents[at], nil })
+}
+
+// large reads the whole set once for its manifest, and again when examples are
+// needed.
+func (s source) large(ctx context.Context, memory int64) (*Set, error) {
+	m, err := s.build(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	s.census = nil // the set need not hold it
+	set := openLarge(m, memory, shard.Source{
+		Get: func(_ context.Context, e shard.Entry) ([]byte, error) {
+			made, err := s.encode(m, e)
+			if err == nil && digest.Of(made.Content).String() != e.SHA256 {
+				err = dataset.ErrChanged
+			}
+			if err != nil {
+				return nil, fmt.Errorf("data set %q: %w", m.Name, err)
+			}
+			return made.Content, nil
+		},
+		ReadAt: func(_ context.Context, e shard.Entry, i, _ int, image []byte) error {
+			_, err := s.read[e.Split](e.First+i, image)
+			return err
+		},
+	})
+	set.close = s.files.Close
+	set.labels = map[string][]int32{Train: s.files.Train.Labels, Val: s.files.Val.Labels, Test: s.files.Test.Labels}
+	return set, nil
+}

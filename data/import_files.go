@@ -1,0 +1,63 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+
+	"convoy/data/core"
+	"convoy/data/internal/bucket"
+	"convoy/internal/system/objects"
+)
+
+// ImportFiles reads the set called name from the files in from and writes it to
+// the folder to, which must be new or empty. If it fails or ctx ends, it leaves
+// nothing there.
+//
+// Both may be s3:// addresses. In S3 a failure leaves objects, but no manifest, and so no set. The
+// next import to that address keeps those that it needs, and removes the others.
+func ImportFiles(ctx context.Context, name, from, to string, o Options) (done Imported, err error) {
+	if o.Whole {
+		return Imported{}, errors.New("an imported set needs training examples: leave out Options.Whole")
+	}
+	if _, err := isImported(ctx, from); err != nil { // an unfinished one is no source
+		return Imported{}, err
+	}
+	var out core.Destination
+	if objects.IsAddress(to) {
+		out, err = bucket.NewUpload(ctx, to, core.IsBeforeManifest)
+	} else {
+		o.Scratch = cmp.Or(o.Scratch, filepath.Dir(filepath.Clean(to)))
+		out, err = core.NewStagedFolder(to)
+	}
+	if err != nil {
+		return Imported{}, err
+	}
+	defer func() { err = errors.Join(err, out.Close()) }()
+	if done, err = core.WriteFiles(ctx, name, readerOf(ctx, name, from), out, o); err == nil {
+		done.Notes = append(done.Notes, nearNotesOfImport(ctx, done.Manifest, to)...)
+	}
+	return done, err
+}
+
+// An import is searched only up to these sizes, at which that takes a second. Photos must be decoded.
+const importSearchedBytes, importSearchedPhotoBytes = 256 << 20, 64 << 20
+
+// nearNotesOfImport returns the note of CountNearDuplicates for a small set that was just imported to
+// a disk. The import is complete by then, so a failure only loses the note, which each job gives again.
+func nearNotesOfImport(ctx context.Context, m Manifest, dir string) []string {
+	pixels := int64(m.Train+m.Val+m.Test) * int64(m.ImageBytes())
+	if objects.IsAddress(dir) || pixels > importSearchedBytes || m.HasPhotos() && pixels > importSearchedPhotoBytes {
+		return nil
+	}
+	set, err := Stream(ctx, m.Name, dir, Options{})
+	if err != nil {
+		return nil
+	}
+	set.Notes = nil
+	if errors.Join(set.CountNearDuplicates(ctx, nil), set.Close()) != nil {
+		return nil
+	}
+	return set.Notes
+}
