@@ -8,7 +8,7 @@ import (
 
 // A folder of images is ROOT/SPLIT/CLASS/FILE with train, val and test, or
 // ROOT/CLASS/FILE. People name and wrap these folders in many ways, which
-// layout.go handles. Classes are in bytewise order of their names, and examples
+// package rules handles. Classes are in bytewise order of their names, and examples
 // in bytewise order of class and file. So the digest depends on the content,
 // not on the file system's order.
 

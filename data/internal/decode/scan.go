@@ -21,7 +21,7 @@ import (
 	"convoy/internal/text"
 )
 
-// decoded says where a decoded image of size bytes is in the bulk. If it is not there, its
+// decoded says where a decoded image of size bytes is in the spool. If it is not there, its
 // file must be decoded again.
 type decoded struct {
 	offset int64

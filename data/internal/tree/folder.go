@@ -16,7 +16,7 @@ import (
 	"convoy/internal/text"
 )
 
-// Folder describes a user's folder without leftovers. layout.go decides what
+// Folder describes a user's folder without leftovers. Package rules decides what
 // the inner folders mean.
 type Folder struct {
 	Path    string    // relative to the root, as on disk; "" for the root

@@ -75,7 +75,7 @@ func (g Glob) Reach(name string) string {
 		for i, name := range slices.Backward(names) {
 			matched[i+1] = matched[i]
 			if matched[i] {
-				matched[i+1], _ = path.Match(element, Slashed(name)) // parseGlobs has checked it
+				matched[i+1], _ = path.Match(element, Slashed(name)) // ParseGlobs has checked it
 			}
 		}
 		matched[0] = false

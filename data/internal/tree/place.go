@@ -26,7 +26,7 @@ func HasImages(at Place, depth int) bool {
 }
 
 // MaxWrappers is the number of levels below the named folder in which a set is
-// searched, as in data/MNIST/raw. maxWrapped is the number of folders among
+// searched, as in data/MNIST/raw. MaxWrapped is the number of folders among
 // which it is searched; more folders are classes.
 const (
 	MaxWrappers = 3

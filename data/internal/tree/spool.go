@@ -19,7 +19,7 @@ import (
 
 // Spool gives the readers of formats access to pixels that may not fit into
 // memory. Plain files are read in place. What must be unpacked, parsed or
-// decoded first is appended to the bulk: in memory while it is small, and then
+// decoded first is appended to the spool: in memory while it is small, and then
 // in a scratch file. It is also the archive.Spool. Reads may run in parallel, also
 // while Keep adds a file.
 type Spool struct {
@@ -59,7 +59,7 @@ func (b *Spool) Close() (err error) {
 
 func (b *Spool) Size() int64 { return b.flushed + int64(len(b.tail)) }
 
-// Since returns what was written after the bulk had this size.
+// Since returns what was written after the spool had this size.
 func (b *Spool) Since(size int64) *io.SectionReader {
 	return io.NewSectionReader(b, size, b.Size()-size)
 }
