@@ -13,7 +13,7 @@ import (
 )
 
 // TestSetInPlace submits an imported set from an allowed place at each stage of an upgrade. It is
-// uploaded until all coordinators are upgraded. After that, the released workers get it through them.
+// uploaded until all coordinators have format 4. After that, the released workers can use it in place.
 func TestSetInPlace(t *testing.T) { since(t, 3, testSetInPlace) }
 
 func testSetInPlace(t *testing.T, old *release) {
@@ -46,7 +46,7 @@ func testSetInPlace(t *testing.T, old *release) {
 	during := inPlace()
 	upgrade("b")
 	upgrade("c")
-	if before || during {
+	if tooEarly := during && old.format < 4; before || tooEarly {
 		t.Errorf("the set is read in place before the upgrade (%v) or during it (%v)", before, during)
 	}
 	r.await("a job that reads in place", inPlace)

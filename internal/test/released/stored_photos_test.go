@@ -42,8 +42,7 @@ func crash(t *testing.T, old *release, dir string, args ...string) {
 }
 
 // TestStoredPhotoRuns opens what releases store since format 3: sets of compressed photos, and
-// runs with fine-tuning stages, multi-label data or local SGD. Format 4 adds runs with a recorded
-// reading or integer products, and calibrated models.
+// runs with fine-tuning stages, multi-label data or local SGD.
 func TestStoredPhotoRuns(t *testing.T) { since(t, 3, testStoredPhotoRuns) }
 
 func testStoredPhotoRuns(t *testing.T, old *release) {
@@ -52,29 +51,15 @@ func testStoredPhotoRuns(t *testing.T, old *release) {
 		t.Helper()
 		return succeed(t, bin, "coordinator", dir, strings.Fields(line)...)
 	}
-	samePredictions := func(model string) {
-		predict := "model predict " + model + " photos -o csv"
-		if got, want := command(now, predict), command(old.programs, predict); got != want {
-			t.Errorf("%s gives\n%s\nand the release\n%s", predict, got, want)
-		}
-	}
 	photos(t, dir)
 	command(old.programs, "data import photos --resize 32 --keep-aspect --out set")
 	command(now, "data verify set")
-	for _, run := range []struct {
-		format      int
-		name, flags string
-	}{
-		{3, "imported", "--model resnet20 --data photos --data-dir set"},
-		{3, "tuned", "--model resnet20 --data photos --weights imported"},
-		{3, "multi-label", "--data photos --labels tags.csv"},
-		{3, "local", "--data photos --local-steps 2"},
-		{4, "reading", "--data photos --label-pattern ^(.) --exclude 1.png --group-pattern ([0-9])[.]png"},
-		{4, "integer", "--model resnet20 --data photos --set precision=int16"},
+	for _, run := range []struct{ name, flags string }{
+		{"imported", "--model resnet20 --data photos --data-dir set"},
+		{"tuned", "--model resnet20 --data photos --weights imported"},
+		{"multi-label", "--data photos --labels tags.csv"},
+		{"local", "--data photos --local-steps 2"},
 	} {
-		if run.format > old.format {
-			continue
-		}
 		train := "train --no-progress -o json "
 		flags := run.flags + " --resize 32 --fit crop --batch 8 --micro-batches 2 --epochs 4 --out " + run.name
 		want := parse(t, command(old.programs, train+flags))
@@ -85,10 +70,49 @@ func testStoredPhotoRuns(t *testing.T, old *release) {
 			}
 		}
 		command(now, "job verify "+run.name)
-		samePredictions(run.name + "/model.safetensors")
+		predict := "model predict " + run.name + "/model.safetensors photos -o csv"
+		if got, want := command(now, predict), command(old.programs, predict); got != want {
+			t.Errorf("%s gives\n%s\nand the release\n%s", predict, got, want)
+		}
 	}
-	if old.format >= 4 {
-		command(old.programs, "model calibrate imported --data photos")
-		samePredictions("imported/calibrated.safetensors")
+}
+
+// integerJob has a convolution that int16 computes, and says how to read the files.
+const integerJob = `model:
+  layers: [{type: conv, out: 32, kernel: 3, stride: 4}, {type: relu}, {type: conv, out: 32, kernel: 1}, {type: gap}, {type: linear, out: 2}]
+data: {name: noise, label_pattern: '^c(.)/', exclude: '0*', group_pattern: '/(..)'}
+precision: int16
+batch: 64
+epochs: 2
+`
+
+// TestStoredPacksAndCalibration opens what releases store since format 4: a set in packs, a run with
+// a reading and integer products, and a calibrated model.
+func TestStoredPacksAndCalibration(t *testing.T) { since(t, 4, testStoredPacksAndCalibration) }
+
+func testStoredPacksAndCalibration(t *testing.T, old *release) {
+	now, dir := binaries.Build(t), t.TempDir()
+	command := func(bin, line string) string {
+		t.Helper()
+		return succeed(t, bin, "coordinator", dir, strings.Fields(line)...)
+	}
+	must(t, os.Symlink(datafiles.Write(t, datafiles.NoisyPhotos(300)), filepath.Join(dir, "noise")))
+	command(old.programs, "data import noise --out set")
+	_, err := os.Stat(filepath.Join(dir, "set", "packs"))
+	must(t, err)
+	command(now, "data verify set")
+
+	write(t, dir, "job.yaml", integerJob)
+	const train = "train --no-progress -o json --job "
+	want := parse(t, command(old.programs, train+"job.yaml --out run"))
+	for _, file := range []string{"job.yaml", "run/job.yaml"} {
+		if got := parse(t, command(now, train+file)); got != want || got.Digest == "" {
+			t.Errorf("%s gives %+v, the release %+v", file, got, want)
+		}
+	}
+	command(old.programs, "model calibrate run")
+	const predict = "model predict run/calibrated.safetensors noise/c0 -o csv"
+	if got, want := command(now, predict), command(old.programs, predict); got != want {
+		t.Errorf("%s gives\n%s\nand the release\n%s", predict, got, want)
 	}
 }
