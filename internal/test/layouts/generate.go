@@ -35,6 +35,8 @@ type Layout struct {
 
 	// evidentStorage says that a documented word or the structure shows that the folders are not classes.
 	evidentStorage bool
+	// disguisedStorage says that storage folders and their table look like classes and their credits.
+	disguisedStorage bool
 	// disguisedSplits says that the splits look like classes, or like a column of attributes.
 	disguisedSplits bool
 	// unread has the names of the files with the labels, if their format need not be read.
@@ -48,6 +50,10 @@ type example struct {
 
 // Plain reports whether the layout must be read without a flag.
 func (l *Layout) Plain() bool { return l.hard == nil }
+
+// LooksPlain reports whether a plain layout has the same structure and other labels, so that no
+// program can read both correctly without a flag.
+func (l *Layout) LooksPlain() bool { return l.disguisedStorage }
 
 // Traits lists all properties that the layout was given.
 func (l *Layout) Traits() []string { return slices.Concat(l.hard, l.suspicious, l.harmless) }

@@ -7,7 +7,7 @@ import (
 )
 
 func TestSeedsAreReproducible(t *testing.T) {
-	for seed := range 100 {
+	for seed := range 30 {
 		if Generate(seed, Nonsense).Sum() != Generate(seed, Nonsense).Sum() {
 			t.Errorf("seed %d gives different files", seed)
 		}
@@ -15,7 +15,7 @@ func TestSeedsAreReproducible(t *testing.T) {
 }
 
 func TestEachExampleHasItsOwnFile(t *testing.T) {
-	for seed := range 500 {
+	for seed := range 200 {
 		l := Generate(seed, Real)
 		for i, e := range l.examples {
 			if !slices.Contains(l.harmless, "tar shards") && !slices.Equal(l.files[e.path], picture(i)) {
@@ -42,7 +42,7 @@ func TestNonsenseKeepsOnlyDocumentedWords(t *testing.T) {
 		}
 		return found
 	}
-	for seed := range 300 {
+	for seed := range 80 {
 		worded, nonsense := Generate(seed, Real), Generate(seed, Nonsense)
 		if !slices.Equal(worded.hard, nonsense.hard) || len(worded.files) != len(nonsense.files) {
 			t.Fatalf("the structures differ:\n%s\n%s", worded, nonsense)

@@ -5,9 +5,17 @@ import (
 	"testing"
 
 	"convoy/internal/jobs/reading"
+	"convoy/internal/test/skip"
 )
 
-var sample = SampleFlags(100)
+var sample = SampleFlags(defaultSeeds())
+
+func defaultSeeds() int {
+	if skip.Full() {
+		return 300
+	}
+	return 50
+}
 
 func TestLayouts(t *testing.T) {
 	sample.Each(t, func(l *Layout, root string, report *Report) {

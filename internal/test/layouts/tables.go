@@ -112,6 +112,7 @@ func (l *Layout) inTables() {
 	}
 	write, name := l.tableWriter(), pick(l, "labels", "metadata", "annotations", "Data_Entry_2017", "meta/labels", l.language.label)
 	table := func(name string, has filter) { write(name, l.rows(has, columns)) }
+	documentedHeading := len(labels) == 1 && isDocumented(labels[0].heading)
 	switch {
 	case l.splits != nil && !splitColumn:
 		for split, name := range l.splits {
@@ -131,9 +132,9 @@ func (l *Layout) inTables() {
 		fallthrough
 	default:
 		table(name, all)
+		documentedWord := documentedHeading || isDocumented(path.Base(name)) || l.splits != nil
+		l.disguisedStorage = stored && len(labels) == 1 && !documentedWord
 	}
-	// Without a documented word, these could be class folders beside a table of credits.
-	documentedHeading := len(labels) == 1 && isDocumented(labels[0].heading)
 	l.evidentStorage = stored && (documentedHeading || l.files["labels.csv"] != nil || l.files["metadata.csv"] != nil)
 	if l.shows(8, "a table of sizes") {
 		l.putCSV("sizes", file, attribute("width", "4"), attribute("height", "4"))

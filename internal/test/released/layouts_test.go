@@ -18,6 +18,9 @@ var sample = layouts.SampleFlags(200)
 // TestLayouts gives generated data sets to the releases that read tables. What one of them reads
 // correctly, this checkout must read with the same digest and no further flag. Since format 4 that
 // includes the flags that a release has offered, and every set that a run has recorded.
+//
+// One case allows a question instead. Format 4 takes folders with dates beside a table for storage,
+// and format 3 for classes. Each is right about some sets, and the plain ones win.
 func TestLayouts(t *testing.T) {
 	t.Parallel()
 	var readers []*reader
@@ -41,6 +44,8 @@ func TestLayouts(t *testing.T) {
 			first, right := old.follow(l, root)
 			report.Count(l, old.commit+": "+outcomeOf(l, first.Result))
 			switch {
+			case right == first && l.LooksPlain() && unflagged.Questions != nil && !l.Right(unflagged):
+				report.Count(l, old.commit+": right, but it looks plain and this checkout asks")
 			case right == first:
 				same("is right without flags", first, unflagged)
 			case right != nil:
