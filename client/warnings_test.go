@@ -18,7 +18,7 @@ func TestLongWarningsAreShortened(t *testing.T) {
 	}
 	long := strings.Repeat("猫", api.MaxDataWarningBytes)
 	lines := warningsOf(&data.Set{Warnings: []data.Warning{
-		{Finding: "pairs", Choices: []reading.Choice{excluding("a"), excluding(long)}}, {Finding: long}, {Finding: "\xff" + long},
+		{Finding: "pairs", Choices: []reading.Choice{{Meaning: "all is well", Assumed: true}, excluding("a"), excluding(long)}}, {Finding: long}, {Finding: "\xff" + long},
 	}})
 	all := strings.Join(lines, "\n")
 	if len(lines) != 3 || len(all) > api.MaxDataWarningBytes || !utf8.ValidString(all) || !slices.Contains(lines, "pairs. If so, train again with `--exclude a`") {

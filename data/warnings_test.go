@@ -26,7 +26,7 @@ func TestImportedSetKeepsItsWarnings(t *testing.T) {
 	masks := reading.Choice{Meaning: "they are masks", Add: reading.Reading{Layout: job.Layout{Exclude: "*_m.png"}}}
 	warned := func(o dataset.Options) (dataset.Set, error) {
 		files, err := photos(o)
-		files.Warnings = []Warning{{Finding: "images come in pairs", Choices: []reading.Choice{masks}}}
+		files.Warnings = []Warning{{Finding: "images come in pairs", Choices: []reading.Choice{masks, {Meaning: "all is well", Assumed: true}}}}
 		return files, err
 	}
 	out, err := core.NewStagedFolder(to)

@@ -30,7 +30,7 @@ func (s source) writeWarnings(to Destination) error {
 		return nil
 	}
 	b, err := json.Marshal(lists.Map(s.files.Warnings, func(w Warning) storedWarning {
-		return storedWarning{w.Finding, lists.Map(w.Choices, storedChoiceOf)}
+		return storedWarning{w.Finding, lists.Map(w.Afterwards().Choices, storedChoiceOf)}
 	}))
 	if err != nil {
 		return err

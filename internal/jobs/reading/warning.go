@@ -1,6 +1,7 @@
 package reading
 
 import (
+	"slices"
 	"strings"
 
 	"convoy/internal/text/printable"
@@ -18,7 +19,14 @@ type Warning struct {
 func (w Warning) String() string { return w.line("add") }
 
 // ForJob is String for the record of a job, which is shown by commands that do not take the flags.
-func (w Warning) ForJob() string { return w.line("train again with") }
+func (w Warning) ForJob() string { return w.Afterwards().line("train again with") }
+
+// Afterwards returns w without the assumed choice. That only silences the warning, which is not worth
+// another training or import.
+func (w Warning) Afterwards() Warning {
+	w.Choices = slices.DeleteFunc(slices.Clone(w.Choices), func(c Choice) bool { return c.Assumed })
+	return w
+}
 
 // Remedy returns the part of String that follows the finding, or "" if there is no choice.
 func (w Warning) Remedy() string { return w.remedy("add") }
