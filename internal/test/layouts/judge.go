@@ -47,7 +47,8 @@ func (l *Layout) Judge(read func(reading.Reading) Result, resume func(jobFile st
 		}
 	}
 	for a := range Attempts(read) {
-		if tried = append(tried, a); v.Truth == nil && l.Right(a.Result) {
+		tried = append(tried, a)
+		if v.Truth == nil && l.Right(a.Result) {
 			v.Truth = a
 		}
 		if kind := a.offerFault(); kind != "" {

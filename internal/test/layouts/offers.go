@@ -45,10 +45,12 @@ func Attempts(read func(reading.Reading) Result) iter.Seq[*Attempt] {
 				for _, offer := range q.Offers {
 					added, err := flagsOf(offer)
 					a := &Attempt{Flags: open[0].Flags.With(added), Steps: open[0].Steps + 1, before: open[0], asked: q, offer: offer}
-					var known bool
-					if a.Result, known = results[a.Flags]; err != nil {
+					switch result, known := results[a.Flags]; {
+					case err != nil:
 						a.Result = Result{Stop: err.Error()}
-					} else if !known {
+					case known:
+						a.Result = result
+					default:
 						a.Result = read(a.Flags)
 						results[a.Flags] = a.Result
 						if a.Steps < mostSteps {

@@ -36,7 +36,8 @@ type finding struct {
 // counted returns counts with l added to its columns.
 func (l *Layout) counted(counts [columns]int) [columns]int {
 	column := 2 * slices.Index([]Words{Real, Nonsense}, l.Words)
-	if counts[column]++; l.Plain() {
+	counts[column]++
+	if l.Plain() {
 		counts[column+1]++
 	}
 	return counts

@@ -55,7 +55,8 @@ func (s Sample) Each(t *testing.T, try func(l *Layout, root string, report *Repo
 					return nil
 				}
 				report.add(l)
-				if try(l, l.Write(dir), report); s.Keep != "" {
+				try(l, l.Write(dir), report)
+				if s.Keep != "" {
 					return nil
 				}
 				return os.RemoveAll(dir)
