@@ -24,7 +24,8 @@ func tallyOf(labels []int32, value func(row int) string) tally {
 	places := map[string]int32{}
 	for row := range labels {
 		v := value(row)
-		if t.group[row] = -1; v == "" {
+		t.group[row] = -1
+		if v == "" {
 			continue
 		}
 		g, seen := places[v]
