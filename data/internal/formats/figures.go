@@ -18,6 +18,8 @@ const (
 	minSpread = 3
 	// maxFigures is the number of figures in one folder. More are a set even without a table.
 	maxFigures = 64
+	// smallArchive is the size up to which an archive may hold less than a few images beside it.
+	smallArchive = 1 << 20
 )
 
 // tally counts images, folder by folder.
@@ -44,7 +46,11 @@ func outweighsArchives(at tree.Place, top *tree.Folder, archives []string) bool 
 			return true
 		}
 	}
-	return apart.spreads()
+	isLarge := func(file string) bool {
+		info, err := at.Tree.Stat(file)
+		return err == nil && info.Size() > smallArchive
+	}
+	return apart.spreads() && !slices.ContainsFunc(archives, isLarge)
 }
 
 // outweighsArrays reports whether the images at a place are a set, so that arrays beside them are
@@ -64,8 +70,8 @@ func outweighsArrays(at tree.Place) bool {
 			}
 			images.add(countImages(inner))
 			labelled = labelled || hasLabels(inner)
-			withTable := labelled && images.all > tree.MaxPreviews
-			return withTable || images.spreads() || images.fullest > maxFigures || search(inner, depth-1)
+			isSet := images.all > tree.MaxPreviews && (labelled || images.spreads())
+			return isSet || images.fullest > maxFigures || search(inner, depth-1)
 		})
 	}
 	return search(at, tree.MaxWrappers)
