@@ -142,10 +142,7 @@ func (s source) open(ctx context.Context, memory int64) (set *Set, err error) {
 // explain gives a set that was built from s all that its manifest does not say.
 func (s source) explain(set *Set) {
 	set.Notes, set.testFolder, set.names, set.Regrouped = slices.Clip(s.files.Notes), s.files.TestFolder, s.names(), s.regrouped
-	set.LabelsFrom, set.Separator, set.Warnings = s.files.LabelsFrom, s.files.Reading.Separator, s.files.Warnings
-	if s.files.Departs {
-		set.LabelTable = s.files.Reading.Path
-	}
+	set.LabelsFrom, set.Separator, set.LabelTable, set.Warnings = s.files.LabelsFrom, s.files.Separator, s.files.LabelTable, s.files.Warnings
 	set.groupings, set.grouped, set.roles = s.groupings, true, s.roles
 	set.noteDuplicates(s.census)
 	set.noteGroups()

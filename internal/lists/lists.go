@@ -31,3 +31,13 @@ func First(list []string, n int) string {
 	}
 	return fmt.Sprintf("%s and %d more", strings.Join(list[:n], ", "), len(list)-n)
 }
+
+// Where returns a new list of the elements that match.
+func Where[S ~[]T, T any](list S, matches func(T) bool) (found S) {
+	for _, e := range list {
+		if matches(e) {
+			found = append(found, e)
+		}
+	}
+	return found
+}

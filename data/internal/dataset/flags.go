@@ -8,12 +8,6 @@ import (
 // Given returns the reading that the user has asked for.
 func (o Options) Given() reading.Reading { return reading.Reading{Table: o.Table, Layout: o.Layout} }
 
-// Completed returns the given reading with what a reader has inferred.
-func (o Options) Completed(inferred reading.Reading) reading.Reading {
-	inferred.Exclude = "" // patterns would add up
-	return inferred.With(o.Given())
-}
-
 // NamesColumns reports whether a flag says how to read the labels of a table.
 func (o Options) NamesColumns() bool {
 	return o.Table != job.Table{Path: o.Table.Path, GroupColumn: o.Table.GroupColumn}

@@ -88,10 +88,8 @@ type Set struct {
 	Warnings []reading.Warning
 	// LabelsFrom says where the labels came from, such as "the column dx of metadata.csv".
 	LabelsFrom string
-	// Reading has what was given or inferred about the labels. Given as options, it reads the same set.
-	Reading reading.Reading
-	// Departs means that Options.Recorded would read other labels, unless it is given Reading.Path.
-	Departs bool
+	// Separator and LabelTable are as in data.Set.
+	Separator, LabelTable string
 	// Attributes are the columns of the tables that name neither files, labels nor splits.
 	Attributes []Attribute
 	// Losses lists the files that are read only in part. With Options.Summary, no note tells of them.

@@ -49,6 +49,12 @@ func Read(ctx context.Context, s *List, o tree.Request) (dataset.Set, error) {
 	return s.scan(ctx, o)
 }
 
+// Check returns the error that Read would give before it opens a file.
+func (s List) Check(o dataset.Options) error {
+	s.Files, s.Notes = slices.Clone(s.Files), nil
+	return cmp.Or(s.checkLimits(o), s.chooseSplits(o), s.checkAside(o))
+}
+
 func (s *List) checkLimits(o dataset.Options) error {
 	switch {
 	case len(s.Files) == 0:

@@ -58,28 +58,9 @@ func Read(ctx context.Context, name, dir string, o dataset.Options) (s dataset.S
 			return dataset.Set{}, dataset.Escape(err)
 		}
 	}
-	s, err = readAssuming(ctx, name, dir, o)
+	s, err = readDecoded(ctx, name, dir, o)
 	showAddresses(&s)
 	return s, bucket.ShownError(err)
-}
-
-// readAssuming answers the doubts about a recorded set as its run did.
-func readAssuming(ctx context.Context, name, dir string, o dataset.Options) (dataset.Set, error) {
-	s, err := readDecoded(ctx, name, dir, o)
-	doubt, ok := errors.AsType[*reading.Doubt](err)
-	if !ok || !o.Recorded {
-		return s, err
-	}
-	given := o.Given()
-	for _, c := range doubt.Choices {
-		if next := given.With(c.Add); c.Assumed && next != given {
-			o.Table, o.Layout = next.Table, next.Layout
-			s, err = readAssuming(ctx, name, dir, o)
-			s.Notes = append(s.Notes, printable.Text(fmt.Sprintf("%s: the run's job file is read as with %s", doubt.Question, c.Add)))
-			break
-		}
-	}
-	return s, err
 }
 
 func readAsGiven(ctx context.Context, files *tree.Tree, name, dir string, o dataset.Options) (dataset.Set, error) {
@@ -104,7 +85,7 @@ func readAsGiven(ctx context.Context, files *tree.Tree, name, dir string, o data
 	if f.Images {
 		s.Notes = append(s.Notes, unopened(at)...)
 	} else {
-		s.LabelsFrom, s.Reading = f.Labels, o.Given()
+		s.LabelsFrom = f.Labels
 	}
 	for _, texts := range [][]string{s.Notes, s.Skipped} {
 		for i := range texts {
@@ -185,7 +166,7 @@ func showAddresses(s *dataset.Set) {
 		}
 	}
 	s.LabelsFrom, s.TestFolder = bucket.Shown(s.LabelsFrom), bucket.Shown(s.TestFolder)
-	if bucket.Has(s.Reading.Path) {
-		s.Reading.Path = bucket.Shown(s.Reading.Path)
+	for i, w := range s.Warnings {
+		s.Warnings[i].Finding = bucket.Shown(w.Finding)
 	}
 }

@@ -31,12 +31,16 @@ func (c petCase) answers(t *testing.T, digest string) (flags []string, asked err
 	if asked == nil && set.Manifest.Digest().String() == digest {
 		return []string{""}, nil
 	}
+	var choices []reading.Choice
 	if doubt, is := errors.AsType[*reading.Doubt](asked); is {
-		for _, choice := range doubt.Choices {
-			c.o.Table, c.o.Layout = choice.Add.Table, choice.Add.Layout
-			if set, err := c.open(t); err == nil && set.Manifest.Digest().String() == digest {
-				return choice.Add.Arguments(), asked
-			}
+		choices = doubt.Choices
+	} else if asked == nil && len(set.Warnings) > 0 {
+		choices = set.Warnings[0].Choices
+	}
+	for _, choice := range choices {
+		c.o.Table, c.o.Layout = choice.Add.Table, choice.Add.Layout
+		if set, err := c.open(t); err == nil && set.Manifest.Digest().String() == digest {
+			return choice.Add.Arguments(), asked
 		}
 	}
 	return nil, asked
@@ -55,7 +59,7 @@ func TestJoins(t *testing.T) {
 		"two paths":       {"images/{n}.png", "file,match,label", "{other}.png,{n}.png,{pet}", "--file-column match"},
 		"two numbers":     {"images/{n}.png", "id,shot,label", "{other},{n},{pet}", "--file-column shot"},
 		"row numbers":     {"images/{n}.png", ",id,label", "{other},{n},{pet}", ""},
-		"unknown paths":   {"images/{n}.png", "id,url,label", "{n},https://example.org/x{n}.png,{pet}", "--file-column id"},
+		"unknown paths":   {"images/{n}.png", "id,url,label", "{n},https://example.org/x{n}.png,{pet}", ""},
 		"equal headings":  {"images/{n}.png", "file,file,2,label", "{other}.png,{n}.png,a,{pet}", "--file-column 02"},
 		"a folder column": {"day{cat}/{half}.png", "file,visit,label", "{half}.png,day{cat},{pet}", ""},
 		"a longer path":   {"day{cat}/{half}.png", "file,place,label", "{half}.png,day{cat}/{half}.png,{pet}", ""},
@@ -141,10 +145,12 @@ func TestColumnsOfImages(t *testing.T) {
 	black := datafiles.Grey(t, 2, 2, 0)
 	pairs := petParquet(t, "a.parquet", 8, func(image []byte, pet string) pair { return pair{black, image, black, pet} })
 	sameAsFolders(t, "{pet}/{n}.png", 8, map[string]petCase{"chosen": {files: pairs, o: table(job.Table{FileColumn: "Side"}), says: []string{"Image (images), Mask (images)"}}})
+	if set, err := (petCase{files: pairs}).open(t); err != nil || !strings.Contains(fmt.Sprint(set.Warnings), "--file-column Side") {
+		t.Errorf("%+v, %v", set, err)
+	}
 	for want, files := range map[string]petFiles{
-		"--file-column Side": pairs,
-		"lists of images":    petParquet(t, "a.parquet", 8, func(image []byte, pet string) album { return album{[][]byte{image, black}, pet} }),
-		"to_parquet":         {"dataset_dict.json": []byte("{}"), "train/state.json": []byte("{}"), "train/data-00000-of-00001.arrow": {0xff}},
+		"lists of images": petParquet(t, "a.parquet", 8, func(image []byte, pet string) album { return album{[][]byte{image, black}, pet} }),
+		"to_parquet":      {"dataset_dict.json": []byte("{}"), "train/state.json": []byte("{}"), "train/data-00000-of-00001.arrow": {0xff}},
 	} {
 		_, err := petCase{files: files}.open(t)
 		datafiles.CheckError(t, err, []string{want})

@@ -42,7 +42,7 @@ func (r *reader) divide() ([][]string, error) {
 		}
 	}
 	if s != job.SeparatorNone || !written && len(plain) > 0 {
-		r.Reading.Separator = string(s)
+		r.Separator = string(s)
 	}
 	for i, cell := range cells {
 		if parts[i] == nil && cell != "" {
@@ -82,7 +82,9 @@ func (r *reader) parseLists(cells []string) ([][]string, error) {
 	if r.o.Separator != "" || len(bare) == 0 || !mayBeNames(cells, lists, bare) {
 		return lists, nil
 	}
-	return nil, oneOrSeveral(cells[bare[0]], r.freeSeparator(), true)
+	doubt := oneOrSeveral(cells[bare[0]], r.freeSeparator(), true)
+	doubt.Stops = true
+	return nil, doubt
 }
 
 func hasQuotes(cell string) bool { return strings.ContainsAny(cell, `"'`) }

@@ -2,12 +2,12 @@ package labels
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
 	"convoy/data/internal/sheet"
 	"convoy/internal/jobs/reading"
+	"convoy/internal/lists"
 	"convoy/job"
 )
 
@@ -17,12 +17,12 @@ func Choose(t *sheet.Table, free Columns, want string) (Columns, error) {
 	if want != "" {
 		return wanted(t, free, want)
 	}
-	free = sheet.Where(free, func(c *sheet.Column) bool { cells, _ := c.Size(); return cells > 0 || isHeaded(c) })
-	found := sheet.Where(free, func(c *sheet.Column) bool { return c.Named })
+	free = lists.Where(free, func(c *sheet.Column) bool { cells, _ := c.Size(); return cells > 0 || isHeaded(c) })
+	found := lists.Where(free, func(c *sheet.Column) bool { return c.Named })
 	if len(found) == 0 {
-		found = sheet.Where(free, isHeaded)
+		found = lists.Where(free, isHeaded)
 	}
-	if rest := sheet.Where(found, func(c *sheet.Column) bool { return !isCoordinate(c, free) }); len(rest) > 0 {
+	if rest := lists.Where(found, func(c *sheet.Column) bool { return !isCoordinate(c, free) }); len(rest) > 0 {
 		found = rest
 	}
 	if len(found) == 0 {
@@ -40,23 +40,23 @@ func Choose(t *sheet.Table, free Columns, want string) (Columns, error) {
 
 // guess returns the columns that may hold labels by their content.
 func guess(free Columns) Columns {
-	manyMarks := len(sheet.Where(free, isMarks)) > 2
-	found := sheet.Where(free, func(c *sheet.Column) bool {
+	manyMarks := len(lists.Where(free, isMarks)) > 2
+	found := lists.Where(free, func(c *sheet.Column) bool {
 		other := slices.Contains(otherHeadings, sheet.Key(c.Heading)) && !(manyMarks && isMarks(c))
 		return !other && !countsRows(c)
 	})
 	// Labels repeat, and they differ. A class's column may be all 0.
-	likely := sheet.Where(found, func(c *sheet.Column) bool {
+	likely := lists.Where(found, func(c *sheet.Column) bool {
 		cells, distinct := c.Size()
 		return isMarks(c) || differs(c) && distinct < cells
 	})
 	if len(likely) == 0 {
 		return found
 	}
-	if marks := sheet.Where(likely, isMarks); len(marks) == 1 && len(likely) > 1 {
-		likely = sheet.Where(likely, differs)
+	if marks := lists.Where(likely, isMarks); len(marks) == 1 && len(likely) > 1 {
+		likely = lists.Where(likely, differs)
 	}
-	if rest := sheet.Where(likely, func(c *sheet.Column) bool { return stem(c.Heading) != "annotator" }); len(rest) > 0 {
+	if rest := lists.Where(likely, func(c *sheet.Column) bool { return stem(c.Heading) != "annotator" }); len(rest) > 0 {
 		return rest
 	}
 	return likely
@@ -87,7 +87,7 @@ func (cs Columns) asOne() Columns {
 		return nil
 	}
 	// A class may have a column for its number and one for its name.
-	if names := sheet.Where(cs, func(c *sheet.Column) bool { return c.Count(sheet.IsNumber) == 0 }); len(names) > 0 {
+	if names := lists.Where(cs, func(c *sheet.Column) bool { return c.Count(sheet.IsNumber) == 0 }); len(names) > 0 {
 		cs = names
 	}
 	if cs.all(func(c *sheet.Column) bool { return slices.Equal(c.Values, cs[0].Values) }) {
@@ -117,20 +117,18 @@ func rivals(found, free Columns) Columns {
 	if !first.Named && !isHeaded(first) { // all plausible columns were found
 		return nil
 	}
-	marks := sheet.Where(free, isMarks)
-	// A class may be called target or price_tag, and y may be a coordinate.
-	amongClasses := isMarks(first) && (rank(first) == rankSomeClass || len(marks) > 2 && marks.areOneHot())
-	coordinate := isCoordinate(first, free)
-	return sheet.Where(free, func(c *sheet.Column) bool {
+	marks := lists.Where(free, isMarks)
+	amongClasses := isMarks(first) && len(marks) > 2 && marks.areOneHot() // a class may be called target
+	return lists.Where(free, func(c *sheet.Column) bool {
 		switch {
 		case slices.Contains(found, c):
 			return false
-		case amongClasses && isMarks(c):
+		case isMarks(c) && (amongClasses || isMarks(first) && !Declares(first)):
 			return true
 		case !differs(c) || parallel(c, first):
 			return false
 		}
-		return coordinate || rank(c) < min(rank(first), rankOther) || isRevision(c, first) || tellsApart(c, first)
+		return isCoordinate(first, free) || rank(c) < min(rank(first), rankOther) || isRevision(c, first) || tellsApart(c, first)
 	})
 }
 
@@ -139,7 +137,7 @@ func rivals(found, free Columns) Columns {
 func tellsApart(c, labels *sheet.Column) bool {
 	_, codes := c.Size()
 	_, names := labels.Size()
-	if !hasWord(c, []string{"synset", "wnid", "code", "taxon"}) || codes <= names || codes > names+1+names/10 {
+	if c.Count(func(cell string) bool { return strings.ContainsAny(cell, "0123456789") }) < len(c.Cells) || codes <= names || codes > names+1+names/10 {
 		return false
 	}
 	nameOf := map[int32]int32{}
@@ -157,9 +155,10 @@ func isCoordinate(c *sheet.Column, among Columns) bool {
 	return sheet.Key(c.Heading) == "y" && slices.ContainsFunc(among, func(c *sheet.Column) bool { return sheet.Key(c.Heading) == "x" })
 }
 
-// isRevision reports whether c is another version of the labels, such as label_corrected.
+// isRevision reports whether c may be another version of the labels: it has the same names. Any two
+// columns may have the same numbers or marks, so these also need a heading such as label_corrected.
 func isRevision(c, labels *sheet.Column) bool {
-	if !hasWord(c, labelWords) && !hasWord(c, []string{"truth", "gt"}) && (rank(c) != rankSubject || c.Count(sheet.IsNumber) > 0) || strings.Contains(sheet.Key(c.Heading), "pred") {
+	if ambiguous := c.Count(sheet.IsNumber) > 0 || saysYesOrNo(c); ambiguous && !hasWord(c, labelWords) && rank(c) != rankSubject {
 		return false
 	}
 	known := map[string]bool{}
@@ -178,8 +177,8 @@ func whichColumns(t *sheet.Table, found, assumed Columns) error {
 	if found.areNumbered() {
 		options = append(options, found)
 	}
-	marks := sheet.Where(found, saysYesOrNo)
-	for _, group := range []Columns{sheet.Where(marks, func(c *sheet.Column) bool { return rank(c) != rankOrigin }), marks} {
+	marks := lists.Where(found, saysYesOrNo)
+	for _, group := range []Columns{lists.Where(marks, func(c *sheet.Column) bool { return rank(c) != rankOrigin }), marks} {
 		if len(group) > 1 {
 			options = append(options, group)
 		}
@@ -196,11 +195,11 @@ func whichColumns(t *sheet.Table, found, assumed Columns) error {
 	}
 	var choices []reading.Choice
 	for _, o := range options {
-		what := o.String()
+		what := "the labels are in " + o.String()
 		if o.meanMarks() {
-			what = "a column for each class"
+			what = "each class has a column"
 		}
-		choices = append(choices, Choice(fmt.Sprintf("%s (%s)", what, o.Described()), job.Table{LabelColumn: o.Flag(t, width)}, slices.Equal(o, assumed)))
+		choices = append(choices, Choice(what, job.Table{LabelColumn: o.Flag(t, width)}, slices.Equal(o, assumed)))
 	}
 	return Doubt("the labels may be in the columns "+found.String(), choices...)
 }

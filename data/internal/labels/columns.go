@@ -84,33 +84,14 @@ func findRun(t *sheet.Table, name string) (Columns, error) {
 // In returns the free columns of another table of the set that correspond to cs.
 func (cs Columns) In(t *sheet.Table, free Columns) Columns {
 	like := lists.Map(cs, t.Like)
-	same := sheet.Where(free, func(c *sheet.Column) bool { return slices.Contains(like, c) })
+	same := lists.Where(free, func(c *sheet.Column) bool { return slices.Contains(like, c) })
 	if cs.areMarks() && len(same) > 0 && len(same) < len(cs) { // the tables may have different classes
-		return sheet.Where(free, isMarks)
+		return lists.Where(free, isMarks)
 	}
-	if found := sheet.Where(free, isHeaded); len(same) == 0 && len(found) == 1 {
+	if found := lists.Where(free, isHeaded); len(same) == 0 && len(found) == 1 {
 		return found
 	}
 	return same
-}
-
-// Described says roughly which classes the columns give.
-func (cs Columns) Described() string {
-	if cs.meanMarks() {
-		return described(cs.headings())
-	}
-	var names []string
-	for _, c := range cs {
-		for cell := range c.Filled() {
-			items, is := parseList(cell)
-			if !is {
-				items = []string{cell}
-			}
-			names = append(names, items...)
-		}
-	}
-	slices.Sort(names)
-	return described(slices.Compact(names))
 }
 
 // headings returns the class of each column of marks. Equal headings get their columns' numbers.
@@ -128,4 +109,4 @@ func (cs Columns) headings() []string {
 	})
 }
 
-func (cs Columns) all(is func(*sheet.Column) bool) bool { return len(sheet.Where(cs, is)) == len(cs) }
+func (cs Columns) all(is func(*sheet.Column) bool) bool { return len(lists.Where(cs, is)) == len(cs) }

@@ -1,11 +1,7 @@
 package labels
 
 import (
-	"fmt"
-
 	"convoy/internal/jobs/reading"
-	"convoy/internal/lists"
-	"convoy/internal/text"
 	"convoy/job"
 )
 
@@ -13,7 +9,7 @@ import (
 const few = 5
 
 // Doubt returns the error for a table with several meanings.
-func Doubt(question string, choices ...reading.Choice) error {
+func Doubt(question string, choices ...reading.Choice) *reading.Doubt {
 	return &reading.Doubt{Question: question, Choices: choices}
 }
 
@@ -23,9 +19,3 @@ func Choice(meaning string, add job.Table, assumed bool) reading.Choice {
 }
 
 func flags(t job.Table) string { return reading.Reading{Table: t}.String() }
-
-// described counts classes, and names the first.
-func described(classes []string) string {
-	names := lists.Map(classes, func(name string) string { return fmt.Sprintf("%.30q", name) })
-	return fmt.Sprintf("%d class%s: %s", len(names), text.If(len(names) != 1, "es"), lists.First(names, few))
-}

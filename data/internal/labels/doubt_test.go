@@ -16,8 +16,9 @@ func outcomes(t *testing.T, table string, o job.Table, flags string) (list []str
 	if !is && err != nil {
 		return []string{flags + err.Error()}
 	} else if !is {
-		if again, err := readWith(t, table, set.Reading); shown(again) != shown(set) {
-			t.Errorf("%s: its own reading %+v gives %s, %v", table, set.Reading, shown(again), err)
+		o.Separator = set.Separator
+		if again, err := readWith(t, table, o); shown(again) != shown(set) {
+			t.Errorf("%s: its own separator %q gives %s, %v", table, set.Separator, shown(again), err)
 		}
 		return []string{flags + shown(set)}
 	}
@@ -42,7 +43,7 @@ func TestMeanings(t *testing.T) {
 		"NumPy's marks":  {column("[0. 1. 1.]", "[1. 0. 0.]"), "[1+2]/[0]"},
 		"unsure marks":   {column("1;-1;0", "0;1;1"), "absent [0]/[1+2]; skip [1+2]; present [0+1]/[1+2]"},
 		"decimal commas": {column("1,0", "0,0"), "1/0"},
-		"a last label 0": {column("2,0", "2", "0", "1,2", "1"), "[0+2]/[2]/[0]/[1+2]/[1]"},
+		"a last label 0": {column("2,0", "2", "0", "1,2", "1"), "none 2/2/0/1,2/1; *, [0+2]/[2]/[0]/[1+2]/[1]"},
 		"ranges":         {column("(0, 2)", "(4, 6)"), "none (0, 2)/(4, 6); *| [0+2]/[4+6]"},
 		"closed ranges":  {column("[0, 2]", "[2, 6]"), "none [0, 2]/[2, 6]; *| [0+2]/[2+6]"},
 		"surnames":       {column("Li, A", "Li, B", "Wu, A", "Wu, B"), "none Li, A/Li, B/Wu, A/Wu, B; *, [A+Li]/[B+Li]/[A+Wu]/[B+Wu]"},
@@ -56,15 +57,15 @@ func TestMeanings(t *testing.T) {
 		"Y and N":        {"f=p=q/a=Y=Y/b=N=Y/c=Y=N", "p,q [p+q]/[q]/[p]; p Y/N/Y; q Y/Y/N"},
 		"two verdicts":   {"f=label=target/a=1=1/b=0=1/c=1=0", "label 1/0/1; target 1/1/0; *label,target [label+target]/[target]/[label]"},
 		"a revision":     {"f=label=label_fixed/a=cat=cat/b=cat=dog/c=dog=dog", "*label cat/cat/dog; label_fixed cat/dog/dog"},
-		"a prediction":   {"f=label=prediction/a=cat=cat/b=cat=dog/c=dog=dog", "cat/cat/dog"},
+		"a prediction":   {"f=label=Vorhersage/a=cat=cat/b=cat=dog/c=dog=dog", "*label cat/cat/dog; Vorhersage cat/dog/dog"},
 		"likeliest":      {"f=Sex=none=dx/a=F=p=nv/b=M=q=nv/c=M=p=mel", "dx nv/nv/mel; 3 p/q/p; Sex F/M/M"},
 		"two cranes":     {"f=crane=crane/a=1=0/b=0=1", "crane (2)/crane (3)"},
 		"continents":     {column("NA", "EU", "SA"), "*NA EU/SA; none NA/EU/SA"},
-		"R's NA":         {column("NA", "NA", "0", "1"), "0/1"},
+		"R's NA":         {column("NA", "NA", "0", "1"), "*NA 0/1; none NA/NA/0/1"},
 		"None":           {column("None", "Mild", "unknown"), "None/Mild/unknown"},
 		"case":           {column("Ab", "Ab", "ab", "ab", "c"), "*loose Ab/Ab/Ab/Ab/c; exact Ab/Ab/ab/ab/c"},
 		"zeros":          {column("1", "1", "01", "01", "2"), "*loose 1/1/1/1/2; exact 1/1/01/01/2"},
-		"careless":       {column("cat", "cat", "Cat", "Cat", "CAT", "ox"), "cat/cat/cat/cat/cat/ox"},
+		"careless":       {column("cat", "cat", "Cat", "Cat", "CAT", "ox"), "*loose cat/cat/cat/cat/cat/ox; exact cat/cat/Cat/Cat/CAT/ox"},
 		"joined tables":  {column("1", "1", "1.0", "1.0", "2", "2.0"), "1/1/1/1/2/2"},
 		"codes":          {"f=synset=label/a=n1=crane/b=n2=crane/c=n3=ox", "*label crane/crane/ox; synset n1/n2/n3"},
 		"corners":        {"f=x1=y1=class/a=3=4=cat/b=5=4=dog/c=5=6=dog", "cat/dog/dog"},

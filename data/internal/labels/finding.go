@@ -46,7 +46,7 @@ func (r *reader) readFinding() error {
 			return askAbout(r.cell(row), place(), job.MarkSkip)
 		case isFinding && l[m] == minus && r.o.Unlabelled == "":
 			withheld := t.Hidden && n[no] > 0
-			return askAbout(r.cell(row), place(), text.If(withheld, job.MarkSkip), Choice("a class of its own", r.asClasses(isMinus), !withheld))
+			return askAbout(r.cell(row), place(), text.If(withheld, job.MarkSkip), Choice("it is a class of its own", r.asClasses(isMinus), !withheld))
 		}
 	}
 	return nil

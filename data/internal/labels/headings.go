@@ -37,6 +37,9 @@ func IsHeading(heading string) bool {
 	return key == "y" || slices.ContainsFunc(labelWords, func(word string) bool { return strings.HasSuffix(key, word) })
 }
 
+// Declares reports whether a column says beyond doubt that it holds labels, which tags and y do not.
+func Declares(c *sheet.Column) bool { return c.Named || rank(c) <= rankSomeLabel }
+
 func isHeaded(c *sheet.Column) bool { return IsHeading(c.Heading) }
 
 // hasWord reports whether a column's heading has one of these words.

@@ -64,7 +64,8 @@ type Set struct {
 	Examples []Row     // the first row of each image that has labels
 	Missing  []Row     // rows with labels and without an image
 	Notes    []string
-	Reading  job.Table // the options, with what was inferred about the cells
+	// Separator is the value of --label-separator that was given or inferred, or "".
+	Separator string
 }
 
 // reader holds the steps of Read.
@@ -81,20 +82,8 @@ type reader struct {
 
 // Read turns the labels in rows into classes, as far as o leaves that open.
 func Read(tables []Table, rows []Row, o job.Table) (Set, error) {
-	set, err := readAsGiven(tables, rows, o)
-	if doubt, is := errors.AsType[*reading.Doubt](err); is {
-		for i, c := range doubt.Choices {
-			if set, err := readAsGiven(tables, rows, reading.Reading{Table: o}.With(c.Add).Table); err == nil {
-				doubt.Choices[i].Meaning += fmt.Sprintf(" (%s in %s)", text.NumberOf(len(set.Examples), "image"), described(set.Classes))
-			}
-		}
-	}
-	return set, err
-}
-
-func readAsGiven(tables []Table, rows []Row, o job.Table) (Set, error) {
 	r := &reader{tables: tables, rows: slices.Clone(rows), listed: map[int]bool{}, o: o, given: o.Separator != "" && o.Separator != job.SeparatorNone}
-	r.Reading = o
+	r.Separator = o.Separator
 	for _, step := range []func() error{r.gather, r.readVectors, r.readFinding, r.readPresence, r.leaveOutUnlabelled} {
 		if err := step(); err != nil {
 			return Set{}, err
@@ -107,8 +96,9 @@ func readAsGiven(tables []Table, rows []Row, o job.Table) (Set, error) {
 	if err == nil {
 		err = r.name(parts)
 	}
-	if doubt, is := errors.AsType[*reading.Doubt](err); is { // wrapping would fix its text before Read completes it
-		return Set{}, Doubt(fmt.Sprintf("in %s, %s", tables[0].Name, doubt.Question), doubt.Choices...)
+	if doubt, is := errors.AsType[*reading.Doubt](err); is {
+		doubt.Question = fmt.Sprintf("in %s, %s", tables[0].Name, doubt.Question)
+		return Set{}, doubt
 	} else if err != nil {
 		return Set{}, fmt.Errorf("%s: %w", tables[0].Name, err)
 	}
@@ -117,8 +107,8 @@ func readAsGiven(tables []Table, rows []Row, o job.Table) (Set, error) {
 	if err != nil {
 		return Set{}, err
 	}
-	if joined || !multi && r.Reading.Separator != job.SeparatorNone { // the flag would say more than was inferred
-		r.Reading.Separator = o.Separator
+	if joined || !multi && r.Separator != job.SeparatorNone { // the flag would say more than was inferred
+		r.Separator = o.Separator
 	}
 	r.number(multi || joined)
 	return r.Set, nil
@@ -237,8 +227,8 @@ func (r *reader) join(multi bool) (joined bool, err error) {
 			return false, fmt.Errorf("%s, in different splits: remove one of the rows", r.both(r.Examples[at], row))
 		case r.Examples[at].Table != row.Table:
 			return false, Doubt(r.both(r.Examples[at], row), lists.Map([]Row{r.Examples[at], row}, func(row Row) reading.Choice {
-				t := r.tables[row.Table]
-				return Choice(fmt.Sprintf("the labels of %s (%s)", t.Name, t.Labels.Described()), job.Table{Path: t.Name}, false)
+				name := r.tables[row.Table].Name
+				return Choice("the labels are in "+name, job.Table{Path: name}, false)
 			})...)
 		case slices.Equal(r.sets[r.Examples[at].Label], r.sets[row.Label]):
 			repeated = append(repeated, row)
@@ -258,7 +248,7 @@ func (r *reader) join(multi bool) (joined bool, err error) {
 	labels := fmt.Sprintf("%s, with the labels %.40q and %.40q", r.both(differ[0], differ[1]), r.cells.Values[differ[0].Label], r.cells.Values[differ[1].Label])
 	many := len(more) >= 3 && 10*len(more) >= len(r.Examples)
 	if sure := many && !multi && r.o.Separator == ""; !r.given && r.tables[0].Presence == nil && (!sure || r.hasVotes()) {
-		s := r.Reading.Separator
+		s := r.Separator
 		if s == "" || s == job.SeparatorNone {
 			s = string(r.freeSeparator())
 		}

@@ -1,12 +1,15 @@
 package labels
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"convoy/data/internal/sheet"
+	"convoy/internal/jobs/reading"
 	"convoy/job"
 )
 
@@ -18,7 +21,12 @@ func parse(t *testing.T, text string) (*sheet.Table, error) {
 }
 
 func read(t *testing.T, text, column, separate string) (Set, error) {
-	return readWith(t, text, job.Table{LabelColumn: column, Separator: separate})
+	o := job.Table{LabelColumn: column, Separator: separate}
+	set, err := readWith(t, text, o)
+	if doubt, is := errors.AsType[*reading.Doubt](err); is && !doubt.Stops && doubt.Choices[0].Assumed {
+		return readWith(t, text, reading.Reading{Table: o}.With(doubt.Choices[0].Add).Table)
+	}
+	return set, err
 }
 
 func readWith(t *testing.T, text string, o job.Table) (Set, error) {
@@ -101,7 +109,7 @@ var cases = map[string]struct{ table, column, separator, want, says string }{
 	"no labels":      {table: column("", "NaN"), says: "no row of t.csv has a label in label"},
 	"spellings":      {table: column("Sea  lion", "sea lion", "sea lion", "1.0", "1"), want: "sea lion/sea lion/sea lion/1/1", says: `"Sea  lion" as "sea lion"`},
 	"letters":        {table: column("a", "A"), want: "a/A", says: "different classes"},
-	"two columns":    {table: "f=breed=colour/a=pug=red/b=pug=red/c=cur=tan", says: `breed (2 classes: "cur", "pug")`},
+	"two columns":    {table: "f=breed=colour/a=pug=red/b=pug=red/c=cur=tan", says: "--label-column breed"},
 	"by heading":     {table: "f=breed=colour/a=pug=red/b=cur=tan", column: "Colour", want: "red/tan"},
 	"by numbers":     {table: "f=one=two/a=dog=cat/b=cat/c=dog", column: "2,3", want: pets},
 	"no such column": {table: column("cat"), column: "kind", says: `no column "kind": the columns are f`},
@@ -118,12 +126,22 @@ func TestRead(t *testing.T) {
 }
 
 func TestMeasurements(t *testing.T) {
-	var cells []string
-	for i := range 30 {
-		cells = append(cells, fmt.Sprintf("0.%d1", i))
-	}
-	if _, err := read(t, column(cells...), "", ""); err == nil || !strings.Contains(err.Error(), "are numbers such as") {
-		t.Errorf("error %v", err)
+	for form, want := range map[string]string{
+		"0.%d1": "are numbers such as", "%d7": "are numbers such as", "%d kg": "are numbers such as", "n%d": "",
+		"3,%d": "decimal comma", "%d,5": "decimal comma", "-1,0%d": "decimal comma", "1.20%d,25": "decimal comma",
+	} {
+		cells := []string{"3"}
+		for i := range 30 {
+			cells = append(cells, fmt.Sprintf(form, i))
+		}
+		set, err := read(t, column(cells...), "", "")
+		doubt, _ := errors.AsType[*reading.Doubt](err)
+		if doubt != nil && !doubt.Stops && doubt.Choices[1].Assumed {
+			t.Errorf("%s is read as several labels", form)
+		}
+		if err = cmp.Or(err, set.CheckRepeats()); (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: error %v, want %q", form, err, want)
+		}
 	}
 }
 

@@ -88,7 +88,7 @@ func isProbability(cell string) bool {
 // areOneHot reports whether each row has one yes.
 func (cs Columns) areOneHot() bool {
 	for row := range cs[0].Cells {
-		if len(sheet.Where(cs, func(c *sheet.Column) bool { return markOf(c.Cell(row)) == yes })) != 1 {
+		if len(lists.Where(cs, func(c *sheet.Column) bool { return markOf(c.Cell(row)) == yes })) != 1 {
 			return false
 		}
 	}
@@ -134,7 +134,7 @@ func (r *reader) legendOf(n tally) legend {
 // askAbout returns the doubt about a mark whose meaning is open. assumed is a value of its flag, or "".
 func askAbout(cell, place, assumed string, more ...reading.Choice) error {
 	var choices []reading.Choice
-	for _, c := range [][2]string{{job.MarkAbsent, "the class is absent"}, {job.MarkSkip, "leave the image out"}, {job.MarkPresent, "the class is present"}} {
+	for _, c := range [][2]string{{job.MarkAbsent, "the class is absent"}, {job.MarkSkip, "the image has no label"}, {job.MarkPresent, "the class is present"}} {
 		add := job.Table{Uncertain: c[0]}
 		if markIn(cell) == blank {
 			add = job.Table{Blank: c[0]}

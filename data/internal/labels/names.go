@@ -14,15 +14,15 @@ import (
 
 // spelling is one of the ways in which a class is written.
 type spelling struct {
-	text         string
-	rows, trains int // of all splits, and of the first
+	text string
+	rows int
 }
 
 // name finds the classes of each cell's parts. Parts that differ only in letter case, in spaces or in
-// how they write a number are one class if that is how people mistype.
+// how they write a number are one class.
 func (r *reader) name(parts [][]string) error {
 	exact := r.o.Spelling == job.SpellingExact || r.o.Spelling == "" && r.tables[0].Labels[0].Named
-	rows, trains := r.counts()
+	rows, _ := r.counts()
 	classes, at := map[string]int32{}, map[string]int{}
 	var spellings [][]spelling
 	r.sets = make([][]int32, len(parts))
@@ -42,45 +42,25 @@ func (r *reader) name(parts [][]string) error {
 			if _, known := at[part]; !known {
 				at[part], spellings[class] = len(spellings[class]), append(spellings[class], spelling{text: part})
 			}
-			s := &spellings[class][at[part]]
-			s.rows, s.trains = s.rows+rows[i], s.trains+trains[i]
+			spellings[class][at[part]].rows += rows[i]
 			r.sets[i] = append(r.sets[i], class)
 		}
 		r.sets[i] = sortedSet(r.sets[i])
 	}
 	r.chooseSpellings(spellings, exact)
-	if err := r.checkMeasured(); err != nil || r.o.Spelling != "" {
+	if err := checkFractions(r.Classes); err != nil || r.o.Spelling != "" {
 		return err
 	}
 	return checkMerged(spellings)
 }
 
-// checkMerged returns a doubt if a second spelling is about as frequent as a class. Extra spaces, a
-// word in three letter cases, and .0 behind several numbers are never meant to tell classes apart.
+// checkMerged returns a doubt if a class has several spellings that differ in more than spaces or .0.
 func checkMerged(spellings [][]spelling) error {
-	smallest, decimals := 0, 0
+	plain := func(s spelling) []string { return strings.Fields(plainNumber(s.text)) }
 	for _, list := range spellings {
-		if len(list) > 1 && plainNumber(list[0].text) == plainNumber(list[1].text) {
-			decimals++
-		}
-		rows := 0
-		for _, s := range list {
-			rows += s.trains
-		}
-		if rows > 0 && (smallest == 0 || rows < smallest) {
-			smallest = rows
-		}
-	}
-	for _, list := range spellings {
-		usual := slices.MaxFunc(list, func(a, b spelling) int { return a.trains - b.trains })
-		for _, s := range list {
-			rare := s.trains <= 1 || 20*s.trains <= usual.trains || 3*s.trains <= usual.trains && 3*s.trains <= smallest
-			careless := slices.Equal(strings.Fields(s.text), strings.Fields(usual.text)) ||
-				len(list) > 2 && utf8.RuneCountInString(sheet.Key(s.text)) > 2 || decimals > 1 && plainNumber(s.text) == plainNumber(usual.text)
-			if s != usual && (len(spellings) == 1 || !rare && !careless) {
-				return Doubt(fmt.Sprintf("%.40q and %.40q, in %d and %d rows, may be one class or two", usual.text, s.text, usual.rows, s.rows),
-					Choice("one class", job.Table{Spelling: job.SpellingLoose}, true), Choice("two classes", job.Table{Spelling: job.SpellingExact}, false))
-			}
+		if s := lists.Find(list, func(s spelling) bool { return !slices.Equal(plain(s), plain(list[0])) }); s.rows > 0 {
+			return Doubt(fmt.Sprintf("%.40q and %.40q, in %d and %d rows, may be one class or two", list[0].text, s.text, list[0].rows, s.rows),
+				Choice("they are one class", job.Table{Spelling: job.SpellingLoose}, true), Choice("they are two classes", job.Table{Spelling: job.SpellingExact}, false))
 		}
 	}
 	return nil
@@ -123,21 +103,6 @@ func (r *reader) chooseSpellings(spellings [][]spelling, exact bool) {
 	if len(apart) > 0 {
 		r.note("these are different classes: %s", lists.First(apart, few))
 	}
-}
-
-// checkMeasured returns an error if the labels are measurements or probabilities.
-func (r *reader) checkMeasured() error {
-	const most = 20 // grades such as 1.5 may be classes
-	var fractions []string
-	for _, name := range r.Classes {
-		if strings.ContainsAny(name, ".,") && sheet.IsNumber(strings.Replace(name, ",", ".", 1)) {
-			fractions = append(fractions, name)
-		}
-	}
-	if len(fractions) > most && 2*len(fractions) > len(r.Classes) {
-		return fmt.Errorf("the labels are numbers such as %s, and a network learns classes here: choose a column of classes with --label-column", lists.First(fractions, few))
-	}
-	return nil
 }
 
 // plainNumber removes the decimals from a whole number that a spreadsheet wrote as 1.0 or 1,00.

@@ -29,7 +29,7 @@ func (t Table) checkPresence(rows []Row) error {
 		return nil
 	}
 	hasBoxes := slices.ContainsFunc(t.Columns, func(c *sheet.Column) bool { return hasWord(c, []string{"x", "xmin", "bbox", "box", "left"}) })
-	found := sheet.Where(t.Columns, func(c *sheet.Column) bool {
+	found := lists.Where(t.Columns, func(c *sheet.Column) bool {
 		if c == t.Files || c == t.Labels[0] || !differs(c) || parallel(c, t.Labels[0]) {
 			return false
 		}
@@ -44,8 +44,10 @@ func (t Table) checkPresence(rows []Row) error {
 	choices := lists.Map(found[:min(few, len(found))], func(c *sheet.Column) reading.Choice {
 		return Choice(fmt.Sprintf("0 in %s means absent", c), job.Table{PresenceColumn: c.Flag()}, false)
 	})
-	return Doubt(fmt.Sprintf("in %s, the column %s may say whether an image has the row's label", t.Name, found[0]),
+	doubt := Doubt(fmt.Sprintf("in %s, the column %s may say whether an image has the row's label", t.Name, found[0]),
 		append(choices, Choice("every row's label is present", job.Table{PresenceColumn: job.TableNone}, true))...)
+	doubt.Stops = t.variesInImage(found[0], rows)
+	return doubt
 }
 
 // variesInImage reports whether two rows of one image differ in their labels and in c.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/jobs/reading"
 	"convoy/job"
 )
 
@@ -35,8 +36,15 @@ func (s separator) flag() string { return flags(job.Table{Separator: string(s)})
 func findSeparator(cells []string) (s separator, note string, err error) {
 	for _, s := range []separator{"|", ";", ",", job.SeparatorSpace} {
 		e := s.weigh(cells)
+		if e.joined == 0 {
+			continue
+		}
+		if s == "," {
+			if err := doubtDecimals(cells, e.example, e.areLabels(s)); err != nil {
+				return "", "", err
+			}
+		}
 		switch {
-		case e.joined == 0:
 		case e.areLabels(s) && s == "," && areQualified(cells):
 			return "", "", oneOrSeveral(e.example, s, true)
 		case e.areLabels(s):
@@ -51,9 +59,9 @@ func findSeparator(cells []string) (s separator, note string, err error) {
 }
 
 // oneOrSeveral returns the doubt about a cell that s would divide.
-func oneOrSeveral(cell string, s separator, assumed bool) error {
+func oneOrSeveral(cell string, s separator, assumed bool) *reading.Doubt {
 	return Doubt(fmt.Sprintf("%.60q may be one class or several labels", cell),
-		Choice("one class", job.Table{Separator: job.SeparatorNone}, false), Choice("several labels", job.Table{Separator: string(s)}, assumed))
+		Choice("it is one class", job.Table{Separator: job.SeparatorNone}, false), Choice("it lists several labels", job.Table{Separator: string(s)}, assumed))
 }
 
 // areQualified reports whether no word behind a comma ever comes first, as in "Smith, Ann" and "apple, red".

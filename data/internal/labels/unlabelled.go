@@ -63,24 +63,24 @@ func (r *reader) leaveOutUnlabelled() error {
 	return nil
 }
 
-// checkNull returns a doubt if cells that would be left out look like a class. It notes classes that
+// checkNull returns a doubt if cells that would be left out may be a class. It notes classes that
 // look like missing labels.
 func (r *reader) checkNull(null []bool, trains []int) error {
-	var classes, doubted, minuses []string
-	smallest := len(r.rows)
-	for i, cell := range r.cells.Values {
-		if i > 0 && !null[i] && trains[i] > 0 {
-			classes, smallest = append(classes, cell), min(smallest, trains[i])
+	var doubted, minuses []string
+	classes := 0
+	for i := 1; i < len(null); i++ {
+		if !null[i] && trains[i] > 0 {
+			classes++
 		}
 	}
 	for i, cell := range r.cells.Values {
 		switch {
-		case trains[i] == 0 || len(classes) == 0:
+		case trains[i] == 0 || classes == 0:
 		case null[i] && isMinus(cell):
 			doubted, minuses = append(doubted, cell), []string{"-1"}
-		case null[i] && mayBeClass(cell) && fitsAmong(cell, classes, trains[i] > 1 && 3*trains[i] >= smallest):
+		case null[i] && mayBeClass(cell):
 			doubted = append(doubted, cell)
-		case len(classes) > 2 && (isMinus(cell) || cell == "None" || slices.Contains([]string{"unknown", "unlabeled", "unlabelled"}, Fold(cell))):
+		case classes > 2 && (isMinus(cell) || cell == "None" || slices.Contains([]string{"unknown", "unlabeled", "unlabelled"}, Fold(cell))):
 			r.note("%q is read as a class: %s leaves its rows out", cell, flags(r.asClasses(isMinus, plainNumber(cell))))
 		}
 	}
@@ -88,31 +88,13 @@ func (r *reader) checkNull(null []bool, trains []int) error {
 		return nil
 	}
 	choices := []reading.Choice{
-		Choice("a missing label", r.asClasses(isMinus, minuses...), true),
-		Choice("a class", r.asClasses(func(cell string) bool { return slices.Contains(doubted, cell) }), false),
+		Choice("the label is missing", r.asClasses(isMinus, minuses...), true),
+		Choice("it is a class", r.asClasses(func(cell string) bool { return slices.Contains(doubted, cell) }), false),
 	}
 	for i := 0; len(doubted) > 1 && i < len(doubted); i++ {
 		choices = append(choices, Choice(fmt.Sprintf("only %s is a class", doubted[i]), r.asClasses(func(cell string) bool { return cell == doubted[i] }), false))
 	}
 	return Doubt(fmt.Sprintf("in %s, %s may be a class or stand for a missing label", r.tables[0].Name, strings.Join(doubted, " or ")), choices...)
-}
-
-// fitsAmong reports whether a word such as NA may be one more class: it is a frequent name among
-// names, a code among codes, or one of the labels in another cell.
-func fitsAmong(word string, classes []string, frequent bool) bool {
-	names, codes := 0, 0
-	for _, class := range classes {
-		if slices.Contains(strings.FieldsFunc(class, func(r rune) bool { return strings.ContainsRune("|;, ", r) }), word) {
-			return true
-		}
-		if !sheet.IsNumber(class) && class[0] != '[' {
-			names++
-			if len(class) == len(word) && strings.ToUpper(class+word) == class+word {
-				codes++
-			}
-		}
-	}
-	return frequent && (names > 0 || len(classes) == 1) || 2*codes > len(classes)
 }
 
 // leaveOut removes rows without a label.
@@ -121,10 +103,7 @@ func (r *reader) leaveOut(unknown func(Row) bool) {
 	if at < 0 {
 		return
 	}
-	first, cell := r.place(r.rows[at]), r.cell(r.rows[at])
-	if mayBeClass(cell) && r.o.Unlabelled == "" {
-		first += fmt.Sprintf("; %s makes %s a class", flags(r.asClasses(func(other string) bool { return other == cell })), cell)
-	}
+	first := r.place(r.rows[at])
 	r.rows = slices.DeleteFunc(r.rows, unknown)
 	r.note("rows without a label are left out: %d of %d, such as %s", before-len(r.rows), before, first)
 }

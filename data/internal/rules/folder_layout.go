@@ -8,143 +8,123 @@ import (
 	"strings"
 
 	"convoy/data/internal/dataset"
+	"convoy/data/internal/decode"
 	"convoy/data/internal/tree"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 )
 
-// class is a class of a folder of images.
-type class struct {
-	name string // composed
-	// folders hold the class's images. There are several if their names differ
-	// in bytes but are the same text. There are none if the class has no test
-	// examples.
-	folders []*tree.Folder
-}
-
-// layout says which folders of a set hold its examples. A folder is a split if
-// it has a split's name and holds folders of classes. If there are no splits,
-// the folders are the classes. Outer folders that only wrap these are skipped.
+// layout lists a set of class folders. A folder is a split if it has a split's name and holds folders
+// of classes. If there are no splits, the folders are the classes. Outer folders that only wrap these
+// are skipped. Classes and files are in bytewise order, so the digest does not depend on the file system.
 type layout struct {
-	root                  string
-	o                     dataset.Options
-	train, val, test      []class // the same classes; val and test are nil if no folder holds them
-	testFolder, valFolder string  // paths below the root
-	notes                 []string
-	noted                 map[string]bool
-	known                 map[string]bool // the classes of train, in lower case
-	pastImages            bool            // a wrapper has images of its own
-	deeper                *reading.Doubt  // as in listing
+	*listing
+	o          dataset.Options
+	noted      map[string]bool
+	known      map[string]bool // the classes, in lower case
+	others     []string        // the files in classes that are not images
+	pastImages bool            // a wrapper has images of its own
+	// unpaired means that a folder of markings was left out although it has not one for each image.
+	unpaired, keepMarkings bool
 }
 
-func newLayout(root string, o dataset.Options) *layout {
-	return &layout{root: root, o: o, noted: map[string]bool{}}
+func newLayout(at tree.Place, o dataset.Options) *layout {
+	s := &listing{List: decode.List{From: at, Root: at.Path}, labelsFrom: "the folder names", testChosen: true}
+	return &layout{listing: s, o: o, noted: map[string]bool{}}
 }
 
-func findLayout(root string, top *tree.Folder, o dataset.Options) (*layout, error) {
-	l := newLayout(root, o)
-	for at := top; ; {
-		train, err := l.trainIn(at)
-		if err != nil {
-			return nil, err
+// findLayout lists the classes and files of top, which is a folder at a place.
+func findLayout(at tree.Place, top *tree.Folder, o dataset.Options) (*layout, error) {
+	l := newLayout(at, o)
+	err := l.find(top)
+	if all := newLayout(at, o); err != nil && l.unpaired { // classes may be called raw and mask
+		all.keepMarkings, all.unclear = true, true
+		if all.find(top) == nil {
+			l, err = all, nil
 		}
-		if train != nil {
-			return l, l.readSplits(at, train)
-		}
-		if only := l.toEvaluate(at); only != nil {
-			at, l.o.TestSplit = only, ""
-			continue
-		}
-		inner := l.holding(at)
-		if len(inner) != 1 || len(at.Images) > min(tree.MaxPreviews, inner[0].Total/2) || len(l.holding(inner[0])) == 0 {
-			return l, l.readClasses(at)
-		}
-		l.pastImages = l.pastImages || len(at.Images) > 0
-		l.noteLoose(at)
-		l.noteEmpty(at)
-		at = inner[0]
 	}
+	if n := len(l.others); n > 0 {
+		l.note("left out %s that %s, such as %s", text.NumberOf(n, "file"), dataset.Plural(n, "is not an image", "are not images"), l.others[0])
+	}
+	return l, err
+}
+
+func (l *layout) find(at *tree.Folder) error {
+	if train, err := l.trainIn(at); err != nil {
+		return err
+	} else if train != nil {
+		return l.addSplits(at, train)
+	}
+	inner := l.holding(at)
+	if only := l.toEvaluate(inner); only != nil {
+		l.o.TestSplit = ""
+		return l.find(only)
+	}
+	if wraps := len(inner) == 1 && len(at.Images) <= min(tree.MaxPreviews, inner[0].Total/2); wraps && len(l.holding(inner[0])) > 0 {
+		l.pastImages = l.pastImages || len(at.Images) > 0
+		l.noteLeft(at)
+		return l.find(inner[0])
+	}
+	if l.o.TestSplit != "" {
+		return fmt.Errorf("%s has no folder of training examples beside one called %s: leave out the test split", l.full(at), l.o.TestSplit)
+	}
+	return l.addTraining(at, l.o.Whole)
 }
 
 // full returns a folder's path including the root, for messages.
-func (l *layout) full(f *tree.Folder) string { return filepath.Join(l.root, f.Path) }
+func (l *layout) full(f *tree.Folder) string { return filepath.Join(l.Root, f.Path) }
 
 // note adds a sentence to the notes, unless they already contain it.
 func (l *layout) note(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !l.noted[text] {
-		l.notes, l.noted[text] = append(l.notes, text), true
+		l.Notes, l.noted[text] = append(l.Notes, text), true
 	}
 }
 
-// holding returns the folders in f that hold images. It leaves out masks and
-// other markings that lie next to a folder of the images themselves.
+// holding returns the folders in f that hold images. It leaves out masks and other markings that lie
+// next to a folder of the images themselves.
 func (l *layout) holding(f *tree.Folder) []*tree.Folder {
-	inner := slices.DeleteFunc(slices.Clone(f.Folders), func(f *tree.Folder) bool { return f.Total == 0 && f.Err == nil })
-	isMarking := func(f *tree.Folder) bool { return isCalled(f.Name, markingWords) }
-	isImage := func(f *tree.Folder) bool { return isCalled(f.Name, imageWords) }
-	if !slices.ContainsFunc(inner, isImage) || slices.ContainsFunc(inner, func(f *tree.Folder) bool { return !isImage(f) && !isMarking(f) }) {
+	inner := lists.Where(f.Folders, func(f *tree.Folder) bool { return f.Total > 0 || f.Err != nil })
+	images := called(inner, imageWords)
+	if len(images) == 0 || l.keepMarkings || len(images)+len(called(inner, markingWords)) < len(inner) {
 		return inner
 	}
-	return slices.DeleteFunc(inner, func(f *tree.Folder) bool {
-		if isMarking(f) {
-			l.note("folders called %s are not used: they are next to the folder of the images", f.Name)
-		}
-		return isMarking(f)
-	})
-}
-
-// within returns the folder that directly holds the classes of f: f itself or a
-// folder inside it. If isClass accepts the name of a single inner folder, that
-// folder is a class and not a wrapper.
-func (l *layout) within(f *tree.Folder, isClass func(name string) bool) *tree.Folder {
-	for {
-		inner := l.holding(f)
-		if len(inner) != 1 || len(f.Images) > 0 || isClass(inner[0].Name) {
-			return f
-		}
-		f = inner[0]
+	for _, f := range called(inner, markingWords) {
+		l.note("folders called %s are not used: they are next to the folder of the images", f.Name)
+		l.unpaired = l.unpaired || f.Total != totalOf(images)
 	}
+	return images
 }
 
-func noClass(string) bool { return false }
+func called(folders []*tree.Folder, w words) []*tree.Folder {
+	return lists.Where(folders, func(f *tree.Folder) bool { return w.spell(f.Name) })
+}
+
+func namesOf(folders []*tree.Folder) []string {
+	return lists.Map(folders, func(f *tree.Folder) string { return f.Name })
+}
+
+// within returns the folder that directly holds the classes of f: f itself or a folder inside it. A
+// single inner folder is a wrapper unless it has the name of one of the classes, which are in lower case.
+func (l *layout) within(f *tree.Folder, classes map[string]bool) *tree.Folder {
+	if inner := l.holding(f); len(inner) == 1 && len(f.Images) == 0 && !classes[strings.ToLower(inner[0].Name)] {
+		return l.within(inner[0], classes)
+	}
+	return f
+}
+
+// classFolders returns the folders that are the classes if f is a split.
+func (l *layout) classFolders(f *tree.Folder) []*tree.Folder { return l.holding(l.within(f, nil)) }
 
 // holdsClasses reports whether f may be a split.
 func (l *layout) holdsClasses(f *tree.Folder) bool { return len(l.classFolders(f)) > 1 }
 
-// classFolders returns the folders that are the classes if f is a split.
-func (l *layout) classFolders(f *tree.Folder) []*tree.Folder { return l.holding(l.within(f, noClass)) }
-
-// trainIn returns the folder of training examples in at, or nil if at holds no
-// splits. A folder without a split's name is accepted if all others hold test
-// examples of the same classes, as with rps and rps-test-set.
-func (l *layout) trainIn(at *tree.Folder) (*tree.Folder, error) {
-	var train, other, heldOut []*tree.Folder
-	best := 3
-	for _, f := range at.Folders {
-		split, rank := dataset.SplitOf(f.Name)
-		switch {
-		case !l.holdsClasses(f) || isCalled(f.Name, markingWords):
-		case split == "":
-			other = append(other, f)
-		case split != dataset.Train:
-			heldOut = append(heldOut, f)
-		case rank < best:
-			train, best = []*tree.Folder{f}, rank
-		case rank == best:
-			train = append(train, f)
-		}
-	}
-	switch {
-	case len(train) == 1:
-		return train[0], nil
-	case len(train) > 1:
-		return nil, doubtSplit(fmt.Sprintf("%s holds several folders of training examples, %s", l.full(at), dataset.FirstOf(namesOf(train))), dataset.Train, train)
-	case len(heldOut) > 0 && len(other) == 1 && l.sharesClasses(other[0], l.classFolders(heldOut[0])):
-		return other[0], nil
-	}
-	return nil, nil
+// hasLabels reports whether the images of a held-out folder are in folders of classes. A single folder
+// that is not named after a class does not count.
+func (l *layout) hasLabels(f *tree.Folder) bool {
+	inner := l.holding(l.within(f, l.known))
+	return len(inner) > 1 || len(inner) == 1 && l.known[strings.ToLower(inner[0].Name)]
 }
 
 // sharesClasses reports whether all classes in f have the name of one of others.
@@ -153,32 +133,101 @@ func (l *layout) sharesClasses(f *tree.Folder, others []*tree.Folder) bool {
 	return !slices.ContainsFunc(l.classFolders(f), func(c *tree.Folder) bool { return !names[c.Name] })
 }
 
-func namesOf(folders []*tree.Folder) []string {
-	return lists.Map(folders, func(f *tree.Folder) string { return f.Name })
+func splitOf(f *tree.Folder) string {
+	split, _ := dataset.SplitOf(f.Name)
+	return split
 }
 
-// readSplits finds the classes in the folder train, and the other splits next
-// to it.
-func (l *layout) readSplits(at, train *tree.Folder) (err error) {
-	if l.train, err = l.classesIn(l.within(train, noClass), 2); err != nil {
+// named returns the folders whose names most surely mean the first of the splits that any of them means.
+func named(folders []*tree.Folder, splits ...string) []*tree.Folder {
+	for _, want := range splits {
+		byRank := map[int][]*tree.Folder{}
+		for _, f := range folders {
+			if split, rank := dataset.SplitOf(f.Name); split == want && want != "" {
+				byRank[rank] = append(byRank[rank], f)
+			}
+		}
+		if len(byRank) > 0 {
+			return byRank[slices.Min(slices.Collect(maps.Keys(byRank)))]
+		}
+	}
+	return nil
+}
+
+// forTest returns the folders that --test-split chooses, or without it those of the first of the splits.
+func (l *layout) forTest(folders []*tree.Folder, splits ...string) []*tree.Folder {
+	if l.o.TestSplit == "" {
+		return named(folders, splits...)
+	}
+	if chosen := lists.Where(folders, func(f *tree.Folder) bool { return strings.EqualFold(f.Name, l.o.TestSplit) }); chosen != nil {
+		return chosen
+	}
+	wanted, _ := dataset.SplitOf(l.o.TestSplit) // validation is val
+	return named(folders, text.If(slices.Contains(splits, wanted), wanted))
+}
+
+// trainIn returns the folder of training examples in at, or nil if at holds no splits. A folder without
+// a split's name is accepted if all others hold test examples of the same classes, as with rps and
+// rps-test-set.
+func (l *layout) trainIn(at *tree.Folder) (*tree.Folder, error) {
+	splits := lists.Where(at.Folders, func(f *tree.Folder) bool { return l.holdsClasses(f) && !markingWords.spell(f.Name) })
+	train, unnamed := named(splits, dataset.Train), lists.Where(splits, func(f *tree.Folder) bool { return splitOf(f) == "" })
+	heldOut := lists.Find(splits, func(f *tree.Folder) bool { return isHeldOut(splitOf(f)) })
+	switch {
+	case len(train) == 1:
+		return train[0], nil
+	case len(train) > 1:
+		return nil, doubtSplit(fmt.Sprintf("%s holds several folders of training examples, %s", l.full(at), few(namesOf(train))), dataset.Train, train)
+	case heldOut != nil && len(unnamed) == 1 && l.sharesClasses(unnamed[0], l.classFolders(heldOut)):
+		return unnamed[0], nil
+	}
+	return nil, nil
+}
+
+// toEvaluate returns the split to read if a set is only evaluated and all its folders are splits, or nil.
+func (l *layout) toEvaluate(folders []*tree.Folder) *tree.Folder {
+	if !l.o.Whole || slices.Contains(lists.Map(folders, splitOf), "") {
+		return nil
+	}
+	best := l.forTest(lists.Where(folders, func(f *tree.Folder) bool { return len(l.holding(f)) > 0 }), dataset.Test, dataset.Val, dataset.Train)
+	if best == nil {
+		return nil
+	}
+	for _, f := range besides(folders, best[0]) {
+		l.note("the folder %s is not used, since %s holds the test examples", f.Path, best[0].Path)
+	}
+	return best[0]
+}
+
+// besides returns a list without some of its elements.
+func besides[T comparable](all []T, some ...T) []T {
+	return lists.Where(all, func(e T) bool { return !slices.Contains(some, e) })
+}
+
+// addSplits lists the folder train, and the other splits next to it.
+func (l *layout) addSplits(at, train *tree.Folder) error {
+	if err := l.addTraining(l.within(train, nil), false); err != nil {
 		return err
 	}
-	l.known = setOf(lists.Map(l.train, func(c class) string { return strings.ToLower(c.name) }))
-	chosen, others := l.chooseTest(at, train)
-	if l.o.TestSplit != "" && len(chosen) == 0 {
-		return fmt.Errorf("%s has no folder of classes that is called %s: the folders there are %s", l.full(at), l.o.TestSplit, dataset.FirstOf(namesOf(at.Folders)))
-	}
-	if len(chosen) > 1 {
-		return doubtSplit(fmt.Sprintf("%s holds several folders of test examples, %s", l.full(at), dataset.FirstOf(namesOf(chosen))), dataset.Test, chosen)
-	}
-	if len(chosen) == 1 {
-		if l.test, err = l.heldOut(chosen[0]); err != nil {
+	others := lists.Where(at.Folders, func(f *tree.Folder) bool { return f != train && f.Total > 0 })
+	labelled := lists.Where(others, l.hasLabels)
+	switch test := l.forTest(labelled, dataset.Test, dataset.Val); {
+	case len(test) == 0 && l.o.TestSplit != "":
+		return fmt.Errorf("%s has no folder of classes that is called %s: the folders there are %s", l.full(at), l.o.TestSplit, few(namesOf(at.Folders)))
+	case len(test) > 1:
+		return doubtSplit(fmt.Sprintf("%s holds several folders of test examples, %s", l.full(at), few(namesOf(test))), dataset.Test, test)
+	case len(test) == 1:
+		if err := l.addHeldOut(test[0], dataset.Test); err != nil {
 			return err
 		}
-		l.testFolder, others = chosen[0].Path, l.readVal(chosen[0], others)
+		l.TestFolder, others = test[0].Path, besides(others, test[0])
+		if val := named(besides(labelled, test[0]), dataset.Val); val != nil && splitOf(test[0]) != dataset.Val {
+			l.addVal(val[0])
+			others = besides(others, val[0])
+		}
 	}
 	for _, f := range others {
-		switch split, _ := dataset.SplitOf(f.Name); {
+		switch split := splitOf(f); {
 		case split == dataset.Train:
 			l.note("the folder %s is not used, since %s holds the training examples", f.Path, train.Path)
 		case split == "":
@@ -186,150 +235,38 @@ func (l *layout) readSplits(at, train *tree.Folder) (err error) {
 		case !l.hasLabels(f):
 			l.note("the folder %s is not used: its images are not in folders of the classes that train has", f.Path)
 		default:
-			l.note("the folder %s is not used, since %s holds the test examples: --test-split %s chooses it", f.Path, chosen[0].Path, platform.Quote(f.Name))
+			l.note("the folder %s is not used, since %s holds the test examples: --test-split %s chooses it", f.Path, l.TestFolder, platform.Quote(f.Name))
 		}
 	}
-	l.noteEmpty(at)
-	l.noteLoose(at)
+	l.noteLeft(at)
+	l.doubtUnused(lists.Where(others, func(f *tree.Folder) bool { return splitOf(f) == "" }))
 	return nil
 }
 
-// chooseTest returns the folder next to train that holds the test examples, or
-// several if they match equally well. It also returns the other folders with
-// images. It prefers test to val, and a split's own name to other names.
-func (l *layout) chooseTest(at, train *tree.Folder) (chosen, others []*tree.Folder) {
-	const never = 100
-	best := never
-	wanted, _ := dataset.SplitOf(l.o.TestSplit) // validation is val
-	for _, f := range at.Folders {
-		if f == train || f.Total == 0 {
-			continue
-		}
-		split, value := dataset.SplitOf(f.Name)
-		if split == dataset.Val {
-			value += 10
-		}
-		switch want := l.o.TestSplit; {
-		case want != "" && strings.EqualFold(f.Name, want):
-			value = -1
-		case split == "" || split == dataset.Train || want != "" && split != wanted:
-			value = never
-		}
-		if value == never || !l.hasLabels(f) || value > best {
-			others = append(others, f)
-			continue
-		}
-		if value < best {
-			others, chosen, best = append(others, chosen...), nil, value
-		}
-		chosen = append(chosen, f)
-	}
-	return chosen, others
-}
-
-// isClass reports whether the training examples have a class with this name.
-func (l *layout) isClass(name string) bool {
-	return l.known[strings.ToLower(name)]
-}
-
-// hasLabels reports whether the images of a held-out folder are in folders of
-// classes. A single folder that is not named after a class does not count.
-func (l *layout) hasLabels(f *tree.Folder) bool {
-	inner := l.holding(l.within(f, l.isClass))
-	return len(inner) > 1 || len(inner) == 1 && l.isClass(inner[0].Name)
-}
-
-// readVal takes the validation examples from one of the unused folders, unless those are the test
-// examples. It prefers the split's own name. It returns the folders that are left to explain.
-func (l *layout) readVal(test *tree.Folder, unused []*tree.Folder) []*tree.Folder {
-	if split, _ := dataset.SplitOf(test.Name); split == dataset.Val {
-		return unused
-	}
-	var val *tree.Folder
-	best := 0
-	for _, f := range unused {
-		if split, rank := dataset.SplitOf(f.Name); split == dataset.Val && l.hasLabels(f) && (val == nil || rank < best) {
-			val, best = f, rank
-		}
-	}
-	if val == nil {
-		return unused
-	}
+// addVal lists the validation examples, or notes why not.
+func (l *layout) addVal(f *tree.Folder) {
 	if l.o.NoVal {
-		l.note("the folder %s is not used: %s", val.Path, dataset.WithoutVal)
-	} else if classes, err := l.heldOut(val); err != nil {
-		l.note("the folder %s is not used: %v", val.Path, err)
+		l.note("the folder %s is not used: %s", f.Path, dataset.WithoutVal)
+	} else if err := l.addHeldOut(f, dataset.Val); err != nil {
+		l.note("the folder %s is not used: %v", f.Path, err)
 	} else {
-		l.val, l.valFolder = classes, val.Path
+		l.ValFolder = f.Path
 	}
-	return slices.DeleteFunc(unused, func(f *tree.Folder) bool { return f == val })
 }
 
-// heldOut finds the folders in f of each class of the training examples.
-func (l *layout) heldOut(f *tree.Folder) ([]class, error) {
-	found, err := l.classesIn(l.within(f, l.isClass), 1)
-	if err != nil {
-		return nil, err
+// noteLeft names the folders in f that hold no images, and the images that lie in f itself.
+func (l *layout) noteLeft(f *tree.Folder) {
+	switch empty := withoutImages(f); {
+	case len(empty) == 1:
+		l.note("the folder %s is not used: it holds no images", empty[0])
+	case len(empty) > 1:
+		l.note("%d folders are not used, since they hold no images: %s", len(empty), few(empty))
 	}
-	classes, left, trained := make([]class, len(l.train)), map[string][]*tree.Folder{}, setOf(lists.Map(l.train, func(c class) string { return c.name }))
-	otherCase := map[string]string{} // Windows and macOS treat names as equal that differ only in case
-	for _, c := range slices.Backward(found) {
-		left[c.name] = c.folders
-		if !trained[c.name] {
-			otherCase[strings.ToLower(c.name)] = c.name
-		}
-	}
-	var missing, renamed []string
-	for i, c := range l.train {
-		name := c.name
-		if other := otherCase[strings.ToLower(name)]; left[name] == nil && left[other] != nil {
-			name, renamed = other, append(renamed, other+" as "+name)
-		} else if left[name] == nil {
-			missing = append(missing, name)
-		}
-		classes[i] = class{c.name, left[name]}
-		delete(left, name)
-	}
-	if len(renamed) > 0 {
-		l.note("the classes in %s differ in letter case: read %s", f.Path, dataset.FirstOf(renamed))
-	}
-	if len(left) > 0 {
-		only := slices.Sorted(maps.Keys(left))
-		text := "only " + f.Name + " has " + dataset.FirstOf(only)
-		if len(missing) > 0 {
-			text = "only the training examples have " + dataset.FirstOf(missing) + "; " + text
-		}
-		return nil, fmt.Errorf("the classes in %s differ: %s: give the folders of a class the same name, or leave out the folders that are not classes with --exclude", l.full(f), text)
-	}
-	if len(missing) > 0 {
-		l.note("%s has no images of %s: the accuracy says nothing about them", f.Path, dataset.FirstOf(missing))
-	}
-	return classes, nil
-}
-
-// noteLoose adds a note about the images that lie in f itself.
-func (l *layout) noteLoose(f *tree.Folder) {
 	if n := len(f.Images); n > 0 {
 		l.note("%s beside the folders of classes %s not used, such as %s", text.NumberOf(n, "image"), dataset.Plural(n, "is", "are"), filepath.Join(f.Path, f.Images[0]))
 	}
 }
 
-// noteEmpty adds a note about the folders in f that hold no images.
-func (l *layout) noteEmpty(f *tree.Folder) {
-	switch empty := withoutImages(f); {
-	case len(empty) == 1:
-		l.note("the folder %s is not used: it holds no images", empty[0])
-	case len(empty) > 1:
-		l.note("%d folders are not used, since they hold no images: %s", len(empty), dataset.FirstOf(empty))
-	}
-}
-
-// withoutImages returns the paths of the folders in f that hold no images.
-func withoutImages(f *tree.Folder) (paths []string) {
-	for _, inner := range f.Folders {
-		if inner.Total == 0 && inner.Err == nil && !inner.Emptied {
-			paths = append(paths, inner.Path)
-		}
-	}
-	return paths
+func withoutImages(f *tree.Folder) []string {
+	return pathsOf(lists.Where(f.Folders, func(f *tree.Folder) bool { return f.Total == 0 && f.Err == nil && !f.Emptied }))
 }

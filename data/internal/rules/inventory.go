@@ -11,31 +11,63 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/labels"
+	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
+	"convoy/internal/jobs/reading"
 	"convoy/internal/text"
+	"convoy/job"
 )
 
 // inventory lists a set's files once, for all readers.
 type inventory struct {
 	at tree.Place
 	o  tree.Request
-	// all has every file, so that a row finds the same image whatever is left out. top has the files
-	// to explain. Both are nil until they are needed, since a Parquet file may lie among any files.
-	all, top *tree.Folder
-	omitted  map[string]bool // the images that top lacks
-	index    *imageIndex     // of all; nil until a table needs it
-	sources  []source        // the folders that flags have named as splits
-	remarks  []string        // notes that hold for every reading
+	// top has the files to explain. It is nil until it is needed, since a Parquet file may lie among any files.
+	top *tree.Folder
+	*cache
+	omitted map[string]bool // the images that top lacks
+	index   *imageIndex     // nil until a table needs it
+	values  job.Layout      // the flags for splits that name values of a column, not paths
+	sources []source        // the folders that flags have named as splits
+	rule    string          // the name of the one that has decided
+	remarks []string        // notes that hold for every reading
+}
+
+// cache has what need not be read again when other flags are tried.
+type cache struct {
+	all     *tree.Folder               // has every file, so that a row finds the same image whatever is left out
+	listed  []string                   // the notes of listing it
+	indexed *imageIndex                // of all
+	sheets  map[[4]string]*sheet.Table // by path, and the flags that help to find the header
+	joined  map[string]int             // the number of sidecars in each table that was made of them
+}
+
+func newInventory(at tree.Place, o tree.Request) *inventory {
+	return &inventory{at: at, o: o, cache: &cache{sheets: map[[4]string]*sheet.Table{}, joined: map[string]int{}}}
+}
+
+// with returns a new inventory of the same files, with more flags.
+func (v *inventory) with(add reading.Reading) *inventory {
+	return &inventory{at: v.at, o: withFlags(v.o, add), cache: v.cache}
+}
+
+func withFlags(o tree.Request, add reading.Reading) tree.Request {
+	r := o.Given().With(add)
+	o.Table, o.Layout = r.Table, r.Layout
+	return o
 }
 
 // list lists the set's folder, once.
 func (v *inventory) list(ctx context.Context) (err error) {
-	if v.all != nil {
+	if v.top != nil {
 		return nil
+	} else if v.all == nil {
+		if v.all, v.listed, err = tree.ListFolder(ctx, v.at, v.o.Begin(dataset.StageList, 0)); err != nil {
+			v.all = nil
+			return err
+		}
 	}
-	if v.all, v.remarks, err = tree.ListFolder(ctx, v.at, v.o.Begin(dataset.StageList, 0)); err != nil {
-		return err
-	}
+	v.remarks = slices.Clone(v.listed)
 	v.top, v.omitted = v.all, map[string]bool{}
 	if x := &v.at.Tree.Excluded; len(x.Globs) > 0 {
 		v.top = v.prune(v.all, x.Has, x.Has)

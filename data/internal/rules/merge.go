@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/data/internal/dataset"
 	"convoy/data/internal/decode"
 	"convoy/internal/lists"
 )
@@ -14,8 +13,7 @@ import (
 // merge joins listings of one folder. It matches their classes by name, and drops those without images.
 func merge(parts []*listing) *listing {
 	first := parts[0]
-	all := &listing{List: decode.List{Root: first.Root}, reading: first.reading}
-	all.reading.Path = "" // no one table has all labels
+	all := &listing{List: decode.List{Root: first.Root}, separator: first.separator, evidence: first.evidence}
 	var from union
 	var origins []string
 	classes, multi := map[string]bool{}, false
@@ -27,9 +25,7 @@ func merge(parts []*listing) *listing {
 		}
 		from, origins, multi = append(from, s.From), append(origins, s.labelsFrom), multi || s.LabelSets != nil
 		all.Notes, all.missing, all.tables = append(all.Notes, s.Notes...), append(all.missing, s.missing...), append(all.tables, s.tables...)
-		for _, a := range s.attributes {
-			all.addAttribute(a)
-		}
+		all.doubts, all.spools, all.unclear = append(all.doubts, s.doubts...), append(all.spools, s.spools...), all.unclear || s.unclear
 	}
 	all.From, all.Classes, all.labelsFrom = from, slices.Sorted(maps.Keys(classes)), strings.Join(slices.Compact(origins), " and ")
 	var sets [][]int32 // of each file
@@ -51,30 +47,6 @@ func merge(parts []*listing) *listing {
 		all.LabelSets = slices.Clone(distinct)
 	}
 	return all
-}
-
-// classesOf returns the classes of a file.
-func (s *listing) classesOf(f decode.File) []int32 {
-	if s.LabelSets != nil {
-		return s.LabelSets[f.Label]
-	}
-	return []int32{int32(f.Label)}
-}
-
-// addAttribute adds a column, or more cells of one that s has.
-func (s *listing) addAttribute(a dataset.Attribute) {
-	at := slices.IndexFunc(s.attributes, func(b dataset.Attribute) bool { return b.Name == a.Name })
-	if at < 0 {
-		s.attributes = append(s.attributes, a)
-		return
-	}
-	before := s.attributes[at].Of
-	s.attributes[at].Of = func(file string) string {
-		if cell := before(file); cell != "" {
-			return cell
-		}
-		return a.Of(file)
-	}
 }
 
 // union opens a file in the first file system that has it.

@@ -2,9 +2,12 @@ package rules
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
+	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,8 +21,8 @@ import (
 	"convoy/job"
 )
 
-// namePatterns are the usual ways to write a label into a file's name, the commonest first.
-var namePatterns = []string{
+// usualPatterns are the ways to write a label into a file's name, the commonest first.
+var usualPatterns = []string{
 	`([^/]+)[-_. ]\d+\.\w+$`,      // cat.12.jpg, great_pyrenees_3.jpg
 	`([^/]+?)[-_. ]+\(?\d[^/]*$`,  // cat (12).jpg, cat_12_left.jpg
 	`(?:^|/)([^/\d]*\pL)\d[^/]*$`, // cat12.jpg
@@ -33,100 +36,115 @@ func labelsBy(pattern string) reading.Reading {
 	return reading.Reading{Layout: job.Layout{LabelPattern: pattern}}
 }
 
-// proposeNames returns the patterns that find classes in the file names. folders may be nil.
-func (v *inventory) proposeNames(folders *proposal) (found []*proposal) {
-	trusted := folders != nil && folders.plausible
-	for _, pattern := range namePatterns {
-		label, err := reading.Pattern("", pattern)
-		if err != nil || !v.looksLabelled(label, folders == nil && len(found) == 0) {
-			continue
+// namePatterns returns the patterns that find classes in a sample of the file names. If there are other
+// labels, which may be nil, the classes must say something else, and hold nearly all images.
+func (e *evidence) namePatterns(other view) (choices []reading.Choice) {
+	const sampled = 2000
+	var sample []string
+	i := 0
+	for image := range e.top.ImagePaths() { // test images may lack labels
+		if i++; i%(1+e.top.Total/sampled) == 0 && folderPart(filepath.Dir(image)).split != dataset.Test {
+			sample = append(sample, image)
 		}
-		s := v.listByPattern(label)
-		p := s.proposal(labelsBy(pattern))
-		if len(s.Classes) < 2 || 2*len(s.Classes) > p.size || trusted && !p.views()[0].cutsAcross(folders.views()[0]) {
-			continue
-		}
-		p.guessed, p.plausible = true, trusted
-		found = append(found, p)
 	}
-	return found
+	var numbers []reading.Choice // beside words, they count the images
+	for _, pattern := range usualPatterns {
+		labels := classesInNames(regexp.MustCompile(pattern), sample)
+		found := len(labels.counts()) > 1 && most(len(labels), len(sample))
+		if found && other != nil {
+			differ := labels.cutsAcross(other) || e.areStorage(other) && labels.relate(other) != same
+			found = differ && nearlyAll(len(labels), len(sample))
+		}
+		choice := reading.Choice{Meaning: "the labels are in the file names", Add: labelsBy(pattern)}
+		if found && other != nil && sheet.IsNumber(slices.Min(slices.Collect(maps.Values(labels)))) {
+			numbers = append(numbers, choice)
+		} else if found {
+			choices = append(choices, choice)
+		}
+	}
+	if choices == nil {
+		return numbers
+	}
+	return choices
 }
 
-// looksLabelled reports whether a pattern finds words in most names of a sample. Test images may lack
-// labels.
-func (v *inventory) looksLabelled(label func(path string) string, orNumbers bool) bool {
-	const sample = 500
-	i, all, telling := 0, 0, 0
-	for path := range v.top.ImagePaths() {
-		if i++; i%(1+v.top.Total/sample) != 0 {
-			continue
-		}
-		name := label(tree.Slashed(path))
-		if isTelling(name) || orNumbers && len(name) <= 3 && sheet.IsNumber(name) {
-			all, telling = all+1, telling+1
-		} else if folderPart(filepath.Dir(path)).split != dataset.Test {
-			all++
+// serial matches dates and serial numbers, and the letter and number of a position.
+var serial = regexp.MustCompile(`\d{4}|\d[-_ ]\pL\d+$`)
+
+// classesInNames returns what a pattern finds in the images' names, where that may be a class: it recurs,
+// and a number also recurs within a folder.
+func classesInNames(pattern *regexp.Regexp, images []string) view {
+	labels, inFolder := view{}, map[[2]string]int{}
+	for _, image := range images {
+		name := path.Base(tree.Slashed(image))
+		if m := pattern.FindStringSubmatch(name); m != nil {
+			position := hasDigit(m[1]) && !sheet.IsNumber(m[1]) && !strings.HasPrefix(name, m[1])
+			if !position && !serial.MatchString(m[1]) && !imageWords.spell(m[1]) {
+				labels[image] = m[1]
+				inFolder[[2]string{filepath.Dir(image), m[1]}]++
+			}
 		}
 	}
-	return telling > 0 && 2*telling >= all
+	counts := labels.counts()
+	maps.DeleteFunc(labels, func(image, label string) bool {
+		return counts[label] < 2 || sheet.IsNumber(label) && 3*len(inFolder) > 2*len(images)
+	})
+	return labels
 }
 
-// cutsAcross reports whether most images of other have a label in v that is a word, and that several
-// of other's classes share.
-func (v view) cutsAcross(other view) bool {
-	first, shared := map[string]string{}, map[string]bool{}
-	for path, class := range other {
-		label := v[path]
-		first[label] = cmp.Or(first[label], class)
-		shared[label] = shared[label] || first[label] != class
+// doubtNames looks for labels in the file names, and for versions of one image, which have the same
+// structure. Archives with numbers as their names are no classes then.
+func (e *evidence) doubtNames(_ context.Context, s *listing) *reading.Doubt {
+	var versions *reading.Doubt
+	if e.mayHaveOthers(s) {
+		_, kinds := s.partners()
+		versions = doubtKinds("channels or versions of the same images", kinds, true)
 	}
-	labels, images := 0, 0
-	for label, n := range v.counts() {
-		if shared[label] && isTelling(label) && !channelWords.Spell(label) && !viewWords.Spell(label) && !strings.ContainsAny(label, "0123456789") {
-			labels, images = labels+1, images+n
-		}
+	rival := e.rival()
+	confirmed := rival != nil && (rival.claim == declared || len(s.tables) == 0 && rival.relate(e.byFolder) >= renamed)
+	if !e.gathered || e.sourceChosen() || e.o.AsksForTable() || confirmed {
+		return versions
 	}
-	return labels > 1 && 2*images > len(other)
+	choices, confirm := e.namePatterns(s.view()), e.confirm(s)
+	if len(choices) == 0 {
+		return versions
+	} else if versions != nil {
+		last := len(versions.Choices) - 1
+		choices, confirm.Add = append(choices, versions.Choices[:last]...), confirm.Add.With(versions.Choices[last].Add)
+	}
+	question := fmt.Sprintf("parts of file names such as %s recur in several classes", s.Files[0].Path)
+	return &reading.Doubt{Question: question, Choices: append(choices, assume(confirm)), Stops: len(s.tables) == 0 && e.areShards()}
 }
 
-// proposePattern reads the labels that --label-pattern finds.
-func (v *inventory) proposePattern(pattern string) (*proposal, error) {
+// readPattern lists the images in whose paths --label-pattern finds a label.
+func (v *inventory) readPattern(pattern string) (*listing, error) {
 	label, err := reading.Pattern("--label-pattern", pattern)
 	if err != nil {
 		return nil, err
 	}
-	s := v.listByPattern(label)
-	if len(s.Files) > 0 {
-		s.labelsFrom = "the paths, by the pattern " + pattern
-		return s.proposal(labelsBy(pattern)), s.checkLearnable(v.o.Options)
-	}
-	for path := range v.top.ImagePaths() {
-		return nil, fmt.Errorf("--label-pattern %s finds no label in %s: write it for paths such as %s", platform.Quote(pattern), v.at.Path, tree.Slashed(path))
-	}
-	return nil, fmt.Errorf("--label-pattern is for image files, and %s holds none: leave it out", v.at.Path)
-}
-
-// listByPattern lists the images in whose paths a pattern finds a label.
-func (v *inventory) listByPattern(label func(path string) string) *listing {
-	s := &listing{List: decode.List{From: v.at, Root: v.at.Path}, labelsFrom: "the file names"}
+	s := &listing{List: decode.List{From: v.at, Root: v.at.Path}, labelsFrom: "the paths, by the pattern " + pattern}
 	var names, others []string
-	classes := map[string]bool{}
 	for path := range v.top.ImagePaths() {
 		if name := label(tree.Slashed(path)); name != "" {
-			s.Files, names, classes[name] = append(s.Files, decode.File{Path: path}), append(names, name), true
+			s.Files, names = append(s.Files, decode.File{Path: path}), append(names, name)
 		} else {
 			others = append(others, path)
 		}
 	}
-	s.Classes = slices.Sorted(maps.Keys(classes))
+	switch n := len(others); {
+	case v.top.Total == 0:
+		return nil, fmt.Errorf("--label-pattern is for image files, and %s holds none: leave it out", v.at.Path)
+	case len(names) == 0:
+		return nil, fmt.Errorf("--label-pattern %s finds no label in %s: write it for paths such as %s", platform.Quote(pattern), v.at.Path, tree.Slashed(others[0]))
+	case n > 0:
+		s.Notes = append(s.Notes, fmt.Sprintf("--label-pattern does not match %s, which %s not used, such as %s", text.NumberOf(n, "image"), dataset.Plural(n, "is", "are"), others[0]))
+	}
+	s.Classes = slices.Sorted(maps.Keys(setOf(names)))
 	for i, name := range names {
 		s.Files[i].Label, _ = slices.BinarySearch(s.Classes, name)
 	}
 	s.splitByPaths()
-	if n := len(others); n > 0 {
-		s.Notes = append(s.Notes, fmt.Sprintf("--label-pattern does not match %s, which %s not used, such as %s", text.NumberOf(n, "image"), dataset.Plural(n, "is", "are"), others[0]))
-	}
-	return s
+	return s, s.checkLearnable(v.o.Options)
 }
 
 // splitByPaths gives each file the split that one of its folders names. The folders around all files
@@ -142,27 +160,4 @@ func (s *listing) splitByPaths() {
 		}
 		s.Files[i].Split = known[key]
 	}
-}
-
-// around returns the folder that holds all files, with a separator at its end, or "".
-func (s *listing) around() string {
-	if len(s.Files) == 0 {
-		return ""
-	}
-	around := filepath.Dir(s.Files[0].Path) + string(filepath.Separator)
-	for _, f := range s.Files {
-		for !strings.HasPrefix(f.Path, around) {
-			around, _ = filepath.Split(around[:len(around)-1])
-		}
-	}
-	return around
-}
-
-// checkLearnable returns an error if the network would be tested on a class that it cannot learn.
-func (s *listing) checkLearnable(o dataset.Options) error {
-	if at := slices.Index(s.Counts(), 0); at >= 0 && !o.Whole && s.LabelSets == nil && s.InSplit(dataset.Train) > 0 {
-		_, first := s.Count(func(f *decode.File) bool { return f.Label == at })
-		return fmt.Errorf("in %s, no training image has the class %.80q of %s: name each class alike in all splits, or leave such images out with --exclude", s.Root, s.Classes[at], first)
-	}
-	return nil
 }

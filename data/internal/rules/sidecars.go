@@ -73,11 +73,13 @@ func (v *inventory) sidecars(ending string) (images, files []string) {
 	return images, files
 }
 
-var parallelWords = vocabulary("ann json txt cls meta metadata", slices.Concat(imageWords, markingWords)...)
+var parallelWords = vocabulary("ann json txt cls meta metadata")
 
 // parallelKey is equal for folders such as images/train and labels/train.
 func parallelKey(dir string) string {
-	return filepath.Join(slices.DeleteFunc(strings.Split(dir, string(filepath.Separator)), parallelWords.Spell)...)
+	return filepath.Join(slices.DeleteFunc(strings.Split(dir, string(filepath.Separator)), func(name string) bool {
+		return parallelWords.spell(name) || imageWords.spell(name) || markingWords.spell(name)
+	})...)
 }
 
 // joinSidecars shows the sidecars with an ending as one table, and returns its reader and its path.
@@ -91,6 +93,9 @@ func (v *inventory) joinSidecars(ctx context.Context, ending string) (l *labelle
 	} else if err := dataset.AffordExamples(len(images), 2*dataset.FileBytes); err != nil {
 		return l, path, err
 	}
+	if v.joined[path] == len(files) {
+		return l, path, nil
+	}
 	rows := make([][]byte, len(images))
 	reach := v.at.Ahead(len(files), func(i int) string { return files[i] }, tree.HeadBytes)
 	err = threads.For(ctx, len(rows), len(rows), func(i int) error {
@@ -103,6 +108,10 @@ func (v *inventory) joinSidecars(ctx context.Context, ending string) (l *labelle
 		rows[i], err = json.Marshal(fields)
 		return err
 	})
+	if err == nil {
+		v.joined[path] = len(files)
+	}
+	maps.DeleteFunc(v.sheets, func(key [4]string, _ *sheet.Table) bool { return key[0] == l.full(path) })
 	table := bytes.NewReader(bytes.Join(rows, []byte("\n")))
 	v.at.Tree.Made[l.full(path)] = io.NewSectionReader(table, 0, table.Size())
 	return l, path, err
@@ -185,7 +194,7 @@ func linesOf(content string) (lines []string) {
 }
 
 // readSidecars reads the labels in the files with an ending.
-func (v *inventory) readSidecars(ctx context.Context, ending string, tables []*surveyed) (*listing, error) {
+func (v *inventory) readSidecars(ctx context.Context, ending string) (*listing, error) {
 	if v.o.Table.FileColumn != "" {
 		return nil, fmt.Errorf("the %s files belong to the images of their names: leave out --file-column", ending)
 	}
@@ -193,13 +202,12 @@ func (v *inventory) readSidecars(ctx context.Context, ending string, tables []*s
 	if err != nil {
 		return nil, err
 	}
-	l.leaveGroups([]string{path}, tables)
 	s, err := l.read(ctx, path)
 	if err != nil {
 		return nil, err
 	}
-	s.reading.Path, s.reading.FileColumn, s.labelsFrom = ending, "", sidecarSource(ending)
-	if t := l.tables[0]; len(t.Columns) > 2 {
+	s.tables[0].ending, s.labelsFrom = ending, sidecarSource(ending)
+	if t := s.tables[0]; len(t.Columns) > 2 {
 		s.labelsFrom = fmt.Sprintf("the field %s of %s", t.Labels, s.labelsFrom)
 	}
 	s.Notes = slices.DeleteFunc(s.Notes, func(note string) bool { return strings.Contains(note, sidecarColumn) })

@@ -20,7 +20,7 @@ import (
 )
 
 // --train-from, --val-from and --test-from name a source for a split. A table brings its own labels. A
-// folder, an archive or a list only selects images, which the readers then label as usual.
+// folder, an archive, a list or the values of a column only select images, which the rules then label.
 
 // source is a folder with the images of a split.
 type source struct {
@@ -28,8 +28,10 @@ type source struct {
 	detected    bool // no flag names it, so it may lack labels
 }
 
-// sourceFlags returns the flags in the order of Splits.
-func sourceFlags(l *job.Layout) []*string { return []*string{&l.TrainFrom, &l.ValFrom, &l.TestFrom} }
+// sourceFlag returns the flag of a split.
+func sourceFlag(l *job.Layout, split string) *string {
+	return []*string{&l.TrainFrom, &l.ValFrom, &l.TestFrom}[slices.Index(dataset.Splits, split)]
+}
 
 // division is what the sources say.
 type division struct {
@@ -38,7 +40,7 @@ type division struct {
 	folders  map[string]*tree.Folder
 	given    map[string]string // the flag of each split that has one
 	selected map[string]string // the split of each image that a folder or a list names
-	tables   tableGroup        // with labels
+	tables   []*surveyed       // with labels
 	taken    map[string]bool   // these and their images, and the bare lists
 }
 
@@ -77,8 +79,8 @@ func (v *inventory) readSources(ctx context.Context) (*listing, error) {
 
 // divide finds the sources.
 func (v *inventory) divide(ctx context.Context) (d *division, err error) {
-	for _, want := range sourceFlags(&v.o.Layout) {
-		if err := v.openNamed(ctx, *want); err != nil {
+	for _, split := range dataset.Splits {
+		if err := v.openNamed(ctx, *sourceFlag(&v.o.Layout, split)); err != nil {
 			return nil, err
 		}
 	}
@@ -86,25 +88,45 @@ func (v *inventory) divide(ctx context.Context) (d *division, err error) {
 		return nil, err
 	}
 	d = &division{inventory: v, folders: v.top.ByPath(), given: map[string]string{}, selected: map[string]string{}, taken: map[string]bool{}}
-	if d.surveyed, err = v.survey(ctx); err != nil {
-		return nil, err
+	d.surveyed = v.survey(ctx)
+	paths := map[string][]string{}
+	for _, split := range dataset.Splits {
+		if want := *sourceFlag(&v.o.Layout, split); want != "" {
+			d.given[split] = "--" + split + "-from " + platform.Quote(want)
+			if paths[split], err = d.resolve(want, split); err != nil {
+				return nil, fmt.Errorf("%s: %w", d.given[split], err)
+			}
+		}
 	}
-	for i, want := range sourceFlags(&v.o.Layout) {
-		if *want == "" {
-			continue
+	for _, split := range dataset.Splits {
+		if len(paths[split]) == 0 {
+			delete(d.given, split)
 		}
-		split := dataset.Splits[i]
-		d.given[split] = "--" + split + "-from " + platform.Quote(*want)
-		paths, err := v.locate(*want)
-		for i := 0; i < len(paths) && err == nil; i++ {
-			err = d.add(ctx, paths[i], split)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", d.given[split], err)
+		for _, path := range paths[split] {
+			if err := d.add(ctx, path, split); err != nil {
+				return nil, fmt.Errorf("%s: %w", d.given[split], err)
+			}
 		}
 	}
 	d.detectFolders()
+	d.detectValues(ctx, paths[dataset.Train])
 	return d, nil
+}
+
+// resolve returns the paths that a flag names. If it names values of a column of splits, these are the
+// tables with that column, which then serve as lists. Those with their own images need no list.
+func (d *division) resolve(want, split string) ([]string, error) {
+	paths, err := d.locate(want)
+	having := lists.Where(d.surveyed, func(t *surveyed) bool {
+		return t.splits != nil && slices.ContainsFunc(t.splits.Values, func(cell string) bool {
+			return namesValue(want, cell) && (err != nil || splitIn(t.splits, cell) == "")
+		})
+	})
+	if len(having) == 0 {
+		return paths, err
+	}
+	*sourceFlag(&d.values, split) = want
+	return pathsOfTables(lists.Where(having, func(t *surveyed) bool { return t.content == nil })), nil
 }
 
 // add takes a folder, a table or a list for a split.
@@ -137,14 +159,13 @@ func (d *division) add(ctx context.Context, path, split string) error {
 
 // pathsLabel reports whether a flag takes the labels of a table's images from their paths.
 func (d *division) pathsLabel(t *surveyed) bool {
-	var p *proposal
-	var err error
+	var s *listing
 	if d.o.Layout.LabelPattern != "" {
-		p, err = d.proposePattern(d.o.Layout.LabelPattern)
+		s, _ = d.readPattern(d.o.Layout.LabelPattern) // the rules report the error
 	} else if d.o.AsksForFolders() || t.aside {
-		p, err = d.proposeFolders()
+		s, _ = d.listFolders() // likewise
 	}
-	return err == nil && p != nil && slices.ContainsFunc(t.images, func(image string) bool { return p.views()[0][image] != "" })
+	return s != nil && len(s.view().within(viewOf(t.images))) > 0
 }
 
 func (d *division) addTable(t *surveyed, split string) {
@@ -163,7 +184,7 @@ func (d *division) addFolder(f *tree.Folder, split string) error {
 	})
 	free := d.o.Table.Path == "" && d.o.Layout.LabelPattern == ""
 	switch {
-	case len(own) > 0 && f.Total == 0, len(own) == 1 && free && !newLayout("", dataset.Options{}).holdsClasses(f):
+	case len(own) > 0 && f.Total == 0, len(own) == 1 && free && !newLayout(d.at, dataset.Options{}).holdsClasses(f):
 		for _, t := range own {
 			d.addTable(t, split)
 		}
@@ -194,18 +215,25 @@ func (d *division) detectFolders() {
 		return
 	}
 	around, _ := filepath.Split(d.sources[0].path)
+	unnamed := lists.Where(d.folders[strings.TrimSuffix(around, string(filepath.Separator))].Folders, func(f *tree.Folder) bool {
+		return !slices.ContainsFunc(d.sources, func(s source) bool { return s.path == f.Path })
+	})
 	for _, split := range dataset.Splits[1:] {
-		var best *tree.Folder
-		lowest := 0
-		for _, f := range d.folders[strings.TrimSuffix(around, string(filepath.Separator))].Folders {
-			named := func(s source) bool { return s.path == f.Path }
-			if is, rank := dataset.SplitOf(f.Name); is == split && (best == nil || rank < lowest) && !slices.ContainsFunc(d.sources, named) {
-				best, lowest = f, rank
+		if best := named(unnamed, split); best != nil && d.given[split] == "" {
+			d.sources = append(d.sources, source{best[0].Path, split, true})
+			for image := range best[0].ImagePaths() {
+				d.selected[image] = cmp.Or(d.selected[image], split)
 			}
 		}
-		if best != nil && d.given[split] == "" {
-			d.sources = append(d.sources, source{best.Path, split, true})
-			for image := range best.ImagePaths() {
+	}
+}
+
+// detectValues adds the held-out rows of tables whose training rows a flag has named by their value.
+func (d *division) detectValues(ctx context.Context, tables []string) {
+	for i := 0; i < len(tables) && d.values.TrainFrom != ""; i++ {
+		t := d.reader(tables[i]).examine(ctx, tables[i])
+		for row, image := range t.images {
+			if split := t.splitAt(row); isHeldOut(split) && image != "" {
 				d.selected[image] = cmp.Or(d.selected[image], split)
 			}
 		}
@@ -225,11 +253,11 @@ func (d *division) readRest(ctx context.Context) (*listing, error) {
 	}, func(path string) bool { return d.taken[path] && !(trainTable && d.tables[0].path == path) })
 	rest.o.Whole, rest.o.TestSplit = d.o.Whole || trainTable, ""
 	if len(d.tables) > 0 && d.o.Table.Path == "" {
-		if p, err := rest.proposeFolders(); err == nil && p.plausible { // the flags for columns are for the sources
-			rest.o.Table = job.Table{GroupColumn: text.If(!trainTable, d.o.Table.GroupColumn)}
+		if s, err := rest.listFolders(); err == nil && len(s.Classes) > 1 && slices.Contains(namedLikeStorage(s.Classes), false) { // the flags for columns are for the sources
+			rest.o.Table = job.Table{GroupColumn: d.o.Table.GroupColumn}
 		}
 	}
-	s, err := rest.read(ctx)
+	s, err := rest.decide(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -252,14 +280,14 @@ func (d *division) readRest(ctx context.Context) (*listing, error) {
 
 // readTables reads the sources that have labels. rest has the other images, if there are any.
 func (d *division) readTables(ctx context.Context, rest []*listing) (*listing, error) {
-	first, paths := d.tables[0], d.tables.paths()
-	var listed map[string]bool
+	first, paths := d.tables[0], pathsOfTables(d.tables)
+	var listed view
 	if len(rest) > 0 {
-		listed = rest[0].paths()
+		listed = rest[0].view()
 	} else if d.o.Table.Path != "" && !d.taken[filepath.Clean(d.o.Table.Path)] || d.o.Layout.LabelPattern != "" {
 		return nil, fmt.Errorf("%s has labels of its own: leave out --labels and --label-pattern", d.given[dataset.Train])
 	}
-	l := d.without(func(image string) bool { return listed[image] }, noClass).reader(paths...)
+	l := d.without(func(image string) bool { _, is := listed[image]; return is }, none).reader(paths...)
 	l.o.Whole, l.parts = true, map[string]part{}
 	for _, t := range d.tables {
 		if _, twice := l.parts[t.path]; twice {
@@ -270,7 +298,7 @@ func (d *division) readTables(ctx context.Context, rest []*listing) (*listing, e
 	if first.split == dataset.Train {
 		paths = append(paths, slices.DeleteFunc(d.heldOutBeside(first.path), func(path string) bool { return d.taken[path] || d.given[partOf(path).split] != "" })...)
 	} else if len(rest) > 0 {
-		l.o.Table.GroupColumn, l.o.Table.Separator = "", cmp.Or(l.o.Table.Separator, rest[0].reading.Separator)
+		l.o.Table.Separator = cmp.Or(l.o.Table.Separator, rest[0].separator)
 		classes := setOf(rest[0].Classes)
 		known := lists.Find(first.columns, func(c *sheet.Column) bool {
 			return c.Count(func(cell string) bool { return classes[cell] }) == len(c.Cells)

@@ -3,7 +3,6 @@ package rules
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/sheet"
 	"convoy/internal/jobs/reading"
+	"convoy/internal/lists"
 )
 
 // splitList is a file that names the images of one split, as Food-101's train.txt does, or gives each
@@ -31,13 +31,13 @@ var partitionWords = vocabulary("split partition")
 func isPartition(path string) bool {
 	stem, _ := endingOf(filepath.Base(path))
 	split, _ := dataset.SplitOf(stem)
-	return partitionWords.OccurIn(stem) && (split == "" || slices.Contains(dataset.WordsOf(stem), "partition"))
+	return partitionWords.occurIn(stem) && (split == "" || slices.Contains(dataset.WordsOf(stem), "partition"))
 }
 
 // mayListSplits reports whether t is worth reading as a list.
 func (t *surveyed) mayListSplits() bool {
-	_, ending := endingOf(t.path)
-	return t.splits != nil && t.content == nil || (t.split != "" || isPartition(t.path)) && (t.size > 0 && t.content == nil || slices.Contains([]string{".txt", ".csv", ".lst"}, ending))
+	named := t.split != "" || isPartition(t.path)
+	return t.content == nil && (t.splits != nil || named && (t.size > 0 || hasEnding(t.path, ".txt", ".csv", ".lst")))
 }
 
 // isBareList reports whether what look like the labels of t are splits, or parts of names with spaces.
@@ -90,7 +90,7 @@ func (l *labelled) listOfRows(t *surveyed) (list splitList) {
 		} else if image != "" {
 			list.images = append(list.images, image)
 			if t.splits != nil {
-				list.splits = append(list.splits, splitIn(t.splits, t.splits.Cell(row)))
+				list.splits = append(list.splits, t.splitAt(row))
 			}
 		}
 	}
@@ -151,51 +151,34 @@ func (list splitList) of(split string) (images []string) {
 	return images
 }
 
-// noteSplitLists names the flags that take the splits from unused tables, if s has none of its own.
-// It returns these tables.
-func (v *inventory) noteSplitLists(ctx context.Context, s *listing, p *proposal, unused []*surveyed) (paths []string) {
-	unused = slices.DeleteFunc(slices.Clone(unused), func(t *surveyed) bool { return t.ending != "" || !t.mayListSplits() })
-	if len(unused) == 0 || v.o.NamesSources() || s.InSplit(dataset.Train) < len(s.Files) {
-		return nil
+// documentedSplits returns the unused tables that give splits by documented names, and the flags that
+// take these, if s has none of its own.
+func (e *evidence) documentedSplits(ctx context.Context, s *listing, unused []*surveyed) (paths []string, flags reading.Reading) {
+	if unused = lists.Where(unused, (*surveyed).mayListSplits); len(unused) == 0 || !e.lacksSplits(s) {
+		return nil, flags
 	}
-	examples := s.paths()
+	examples, listed := s.view(), 0
 	slices.SortStableFunc(unused, func(a, b *surveyed) int { return a.rank - b.rank })
-	var flags reading.Reading
-	listed := 0
 	for _, t := range unused {
-		list, err := v.reader().readList(ctx, t)
+		list, err := e.reader().readList(ctx, t)
 		if err != nil || len(list.images) <= len(list.missing) {
 			continue
 		}
-		known := examples[list.images[0]]
-		for i, from := range sourceFlags(&flags.Layout) {
-			images := list.of(dataset.Splits[i])
-			if *from == "" && len(images) > 0 && (list.splits != nil || t.split == dataset.Splits[i]) && (known || t.labelled() && !t.aside) {
-				*from, paths = t.flag(), append(paths, t.path)
-				if known {
-					listed += len(images)
-				}
+		_, known := examples[list.images[0]]
+		for _, split := range dataset.Splits {
+			images, from := list.of(split), sourceFlag(&flags.Layout, split)
+			gives := len(images) > 0 && (list.splits != nil || t.split == split)
+			if *from == "" && gives && (known || t.labelled() && !t.aside) {
+				*from, paths = filepath.ToSlash(t.path), append(paths, t.path)
+				listed += len(examples.within(viewOf(images)))
 			}
 		}
 	}
 	if flags.ValFrom == "" && flags.TestFrom == "" {
-		return nil
+		return nil, flags
 	}
 	if listed < len(examples) && folderPart(filepath.Dir(flags.TrainFrom)).split == dataset.Train { // it lists one folder
-		flags.TrainFrom, paths = "", slices.DeleteFunc(paths, func(path string) bool { return filepath.ToSlash(path) == flags.TrainFrom })
+		flags.TrainFrom, paths = "", lists.Where(paths, func(path string) bool { return filepath.ToSlash(path) != flags.TrainFrom })
 	}
-	if len(s.tables) == 0 && slices.ContainsFunc(unused, (*surveyed).labelled) {
-		flags = p.flags.With(flags)
-	}
-	s.Notes = append(s.Notes, fmt.Sprintf("the splits in %s are not used: to use them, add %s", dataset.FirstOf(slices.Compact(paths)), flags))
-	return paths
-}
-
-// paths returns the listed files.
-func (s *listing) paths() map[string]bool {
-	paths := make(map[string]bool, len(s.Files))
-	for _, f := range s.Files {
-		paths[f.Path] = true
-	}
-	return paths
+	return slices.Compact(paths), flags
 }

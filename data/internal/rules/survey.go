@@ -13,14 +13,13 @@ import (
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
 	"convoy/internal/jobs/reading"
+	"convoy/internal/lists"
 )
 
 // surveyed is what a table says when it is read on its own.
 type surveyed struct {
 	*labelTable
-	ending  string         // if it was joined from sidecars
-	usual   bool           // the customary reading tries it
-	images  []string       // for each row its image, or ""
+	usual   bool           // replay tries it
 	size    int            // the number of rows with an image
 	columns labels.Columns // that may hold labels
 	sure    bool           // their headings say so
@@ -41,7 +40,7 @@ func (v *inventory) candidates(sidecars map[string]bool) (paths []string) {
 			case sidecars[path] || v.o.Format == dataset.Parquet && !tree.IsParquet(name):
 			case MayHoldLabels(name):
 				paths = append(paths, path)
-			case (isAnyText(ending) || ending == ".lst") && !proseWords.OccurIn(stem):
+			case (isAnyText(name) || ending == ".lst") && !proseWords.occurIn(stem):
 				texts = append(texts, path)
 			}
 		}
@@ -52,25 +51,8 @@ func (v *inventory) candidates(sidecars map[string]bool) (paths []string) {
 	return paths
 }
 
-// unreadLabels returns a file that may have labels in a format that no reader knows, or "": one that
-// is named so, or one of as many as there are images.
-func (v *inventory) unreadLabels() string {
-	count := map[string]int{}
-	for f := range v.top.Walk {
-		for _, name := range f.Others {
-			stem, ending := endingOf(name)
-			count[ending]++
-			named := labels.IsHeading(stem) || annotationWords.OccurIn(stem)
-			if named && !isAnyText(ending) && !MayHoldLabels(name) || count[ending] > max(v.top.Total/2, 1) {
-				return filepath.Join(f.Path, name)
-			}
-		}
-	}
-	return ""
-}
-
 // survey reads every table on its own. A table's faults are findings, not errors.
-func (v *inventory) survey(ctx context.Context) (tables []*surveyed, err error) {
+func (v *inventory) survey(ctx context.Context) (tables []*surveyed) {
 	sidecars := map[string]bool{}
 	for _, ending := range sidecarEndings {
 		_, files := v.sidecars(ending)
@@ -96,15 +78,7 @@ func (v *inventory) survey(ctx context.Context) (tables []*surveyed, err error) 
 		t.usual, t.faulty = usual[path], t.faulty && MayHoldLabels(filepath.Base(path))
 		tables = append(tables, t)
 	}
-	return tables, ctx.Err()
-}
-
-func setOf(list []string) map[string]bool {
-	set := make(map[string]bool, len(list))
-	for _, s := range list {
-		set[s] = true
-	}
-	return set
+	return tables
 }
 
 // examine finds the images of a table, and the columns that may label them.
@@ -113,14 +87,11 @@ func (l *labelled) examine(ctx context.Context, path string) *surveyed {
 	if t.why = l.displaced(t.labelTable); t.why != "" {
 		return t
 	}
-	group := l.o.Table.GroupColumn
-	l.o.Table.GroupColumn = "" // it may be in another table
 	why, err := l.open(ctx, t.labelTable)
-	l.o.Table.GroupColumn = group
 	doubt, undecided := errors.AsType[*reading.Doubt](err)
 	if undecided && t.Files == nil && len(doubt.Choices) > 0 { // the user is asked if this table is chosen
-		if next := l.o.Given().With(doubt.Choices[0].Add); next != l.o.Given() {
-			l.o.Table, l.o.Layout = next.Table, next.Layout
+		if next := withFlags(l.o, doubt.Choices[0].Add); next.Given() != l.o.Given() {
+			l.o = next
 			return l.examine(ctx, path)
 		}
 	}
@@ -128,10 +99,9 @@ func (l *labelled) examine(ctx context.Context, path string) *surveyed {
 	if t.Files != nil {
 		l.findImages(t)
 	}
-	_, ending := endingOf(path)
 	switch {
 	case err != nil && (t.Files == nil || l.o.Table.LabelColumn != "" && !undecided):
-		t.why, t.faulty = err.Error(), t.Files == nil && !isAnyText(ending)
+		t.why, t.faulty = err.Error(), t.Files == nil && !isAnyText(path)
 	case why != "":
 	case t.content == nil && l.isBareList(ctx, t):
 		t.why = "it has no labels"
@@ -140,45 +110,42 @@ func (l *labelled) examine(ctx context.Context, path string) *surveyed {
 	case t.size == 1 && len(t.Lines) > 2 && len(l.omitted) == 0 && !l.index.joinOf(t.Files).paths: // such as a heading loss, and loss.png
 		t.why = "only one of its rows names an image"
 	default:
-		t.weighColumns(l.o.Table.LabelColumn != "", group)
+		t.weighColumns(l.o.Table.LabelColumn != "")
 	}
 	return t
 }
 
 func (l *labelled) findImages(t *surveyed) {
-	if t.content != nil {
-		t.size = len(t.Lines)
-		return
-	}
 	t.images = make([]string, len(t.Lines))
 	for row := range t.Lines {
-		if _, found, _ := l.imagesOf(t.labelTable, row, t.splitAt(row)); len(found) == 1 && !l.omits("", found[0]) {
+		if t.content != nil {
+			t.images[row] = t.imageName(row)
+		} else if _, found, _ := l.imagesOf(t.labelTable, row, t.splitAt(row)); len(found) == 1 && !l.omits("", found[0]) {
 			t.images[row] = l.index.images[found[0]].path
+		}
+		if t.images[row] != "" {
 			t.size++
 		}
 	}
 }
 
 // weighColumns keeps the columns that most likely hold labels. named means that the user has chosen them.
-func (t *surveyed) weighColumns(named bool, group string) {
-	where := func(is func(c *sheet.Column) bool) labels.Columns {
-		return slices.DeleteFunc(slices.Clone(t.columns), func(c *sheet.Column) bool { return !is(c) })
-	}
+func (t *surveyed) weighColumns(named bool) {
 	if t.columns = t.Labels; len(t.columns) == 0 {
 		t.columns = t.unusedColumns()
 	}
 	stem, _ := endingOf(filepath.Base(t.path))
 	placed := slices.ContainsFunc(t.Columns, func(c *sheet.Column) bool { return c != t.Files && sheet.Key(c.Heading) == "x" }) // then y is a coordinate
-	sure := where(func(c *sheet.Column) bool {
+	sure := lists.Where(t.columns, func(c *sheet.Column) bool {
 		return named || c.Named || labels.IsHeading(c.Heading) && (!placed || sheet.Key(c.Heading) != "y")
 	})
-	likely := where(func(c *sheet.Column) bool { return !strings.EqualFold(c.String(), group) && !describesFiles(c) })
+	likely := lists.Where(t.columns, func(c *sheet.Column) bool { return !describesFiles(c) })
 	switch {
 	case len(t.Labels) > 1: // a column for each class
 		t.sure, t.aside = named, len(likely) == 0 && !named
 	case len(sure) > 0:
 		t.columns, t.sure = sure, true
-	case len(likely) > 0 && !slices.ContainsFunc(dataset.WordsOf(stem), func(w string) bool { return asideWords[w] && !storageWords[w] }):
+	case len(likely) > 0 && !isAside(stem):
 		t.columns = likely
 	default:
 		t.aside = true
@@ -190,7 +157,7 @@ func describesFiles(c *sheet.Column) bool {
 	const grades = 20 // such as 1.5, which may be classes
 	cells, distinct := c.Size()
 	words := dataset.WordsOf(c.Heading)
-	return asideWords.OccurIn(c.Heading) || len(words) > 0 && words[len(words)-1] == "id" ||
+	return asideWords.occurIn(c.Heading) || len(words) > 0 && words[len(words)-1] == "id" ||
 		distinct > min(grades, cells/2) && 2*c.Count(func(cell string) bool { return sheet.IsNumber(cell) && strings.Contains(labels.Fold(cell), ".") }) > cells
 }
 
@@ -207,10 +174,10 @@ func (t *surveyed) column(like *sheet.Column) *sheet.Column {
 	return nil
 }
 
-// addTo adds the labels that t has in a column to a view.
+// addTo adds the labels that t has in a column, which may be nil, to a view.
 func (t *surveyed) addTo(v view, c *sheet.Column) {
-	for row, image := range t.images {
-		label := c.Cell(row)
+	for row := 0; row < len(t.images) && c != nil; row++ {
+		image, label := t.images[row], strings.Trim(c.Cell(row), `[]"'`)
 		if len(t.Labels) > 1 {
 			label = t.marked(row)
 		}

@@ -12,6 +12,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
+	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
 )
@@ -27,21 +28,23 @@ func endingOf(name string) (stem, ending string) {
 // MayHoldLabels reports whether a file's name is that of a table. Most files of text or JSON are not
 // tables, so these need a name that says so.
 func MayHoldLabels(name string) bool {
-	stem, ending := endingOf(name)
-	if isAnyText(ending) {
+	stem, _ := endingOf(name)
+	if isAnyText(name) {
 		words := dataset.WordsOf(stem)
 		return len(words) > 0 && !slices.ContainsFunc(words, func(w string) bool {
 			return dataset.SplitOfWord(w) == "" && !slices.Contains([]string{"label", "labels", "metadata", "annotations", "list", "image"}, w)
 		})
 	}
-	return tree.IsParquet(name) || isWorkbook(ending) || slices.Contains([]string{".csv", ".tsv", ".jsonl", ".ndjson"}, ending)
+	return tree.IsParquet(name) || isWorkbook(name) || hasEnding(name, ".csv", ".tsv", ".jsonl", ".ndjson")
 }
 
-func isWorkbook(ending string) bool {
-	return slices.Contains([]string{".xlsx", ".xls", ".ods"}, ending)
+func hasEnding(name string, endings ...string) bool {
+	_, ending := endingOf(name)
+	return slices.Contains(endings, ending)
 }
 
-func isAnyText(ending string) bool { return ending == ".txt" || ending == ".json" }
+func isWorkbook(name string) bool { return hasEnding(name, ".xlsx", ".xls", ".ods") }
+func isAnyText(name string) bool  { return hasEnding(name, ".txt", ".json") }
 
 // TablesIn returns the paths of the files that may be tables of labels, down to the given depth.
 func TablesIn(f *tree.Folder, depth int) (paths []string) {
@@ -81,7 +84,6 @@ type labelled struct {
 	tables   []*labelTable
 	firsts   []*labelTable // the first of each split
 	unused   []string      // why the other tables are not read
-	notes    []string
 }
 
 // reader returns a reader of tables. The user has named some.
@@ -92,8 +94,30 @@ func (v *inventory) reader(named ...string) *labelled {
 // noTables is the error if no table has labels of the images.
 type noTables struct{ error }
 
-// read lists the examples in tables, whose paths are below the set's folder or absolute.
-func (l *labelled) read(ctx context.Context, paths ...string) (*listing, error) {
+// read lists the examples in tables, whose paths are below the set's folder or absolute. Where they
+// have a usual meaning among several, it takes that one, and keeps the doubt for a warning.
+func (l labelled) read(ctx context.Context, paths ...string) (*listing, error) {
+	s, err := new(l).readAsGiven(ctx, paths)
+	doubt, is := errors.AsType[*reading.Doubt](err)
+	if !is {
+		return s, err
+	}
+	flags, goesOn := assumed(doubt, l.o.Recorded)
+	next := withFlags(l.o, flags)
+	if !goesOn || next.Given() == l.o.Given() {
+		return nil, err
+	}
+	l.o = next
+	s, again := l.read(ctx, paths...)
+	if again == nil {
+		s.doubts = slices.Insert(s.doubts, 0, doubt)
+	} else if !reading.IsDoubt(again) {
+		return nil, err
+	}
+	return s, again
+}
+
+func (l *labelled) readAsGiven(ctx context.Context, paths []string) (*listing, error) {
 	paths = slices.Compact(slices.SortedFunc(slices.Values(paths), listedFirst))
 	if err := l.readTables(ctx, paths); err != nil {
 		return nil, err
@@ -102,12 +126,7 @@ func (l *labelled) read(ctx context.Context, paths ...string) (*listing, error) 
 		why := cmp.Or(strings.Join(l.unused[:min(len(l.unused), 5)], "; "), "want a file of CSV, JSON Lines or Parquet, or name one with --labels")
 		return nil, noTables{fmt.Errorf("%s has no table with labels of its images: %s", l.at.Path, why)}
 	}
-	s, missing, err := l.listing(ctx)
-	if err != nil {
-		return nil, err
-	}
-	s.missing, s.tables = missing, paths
-	return s, nil
+	return l.listing(ctx)
 }
 
 // listedFirst orders paths as a walk does: a folder's files come before its folders.
@@ -121,20 +140,19 @@ func listedFirst(a, b string) int {
 
 // readNamed reads the tables of --labels. A single table of training examples brings those of the other
 // splits with it.
-func (v *inventory) readNamed(ctx context.Context, tables []*surveyed) (*listing, error) {
+func (v *inventory) readNamed(ctx context.Context) (*listing, error) {
 	want := v.o.Table.Path
 	paths, err := v.locate(want)
 	if err == nil && slices.ContainsFunc(paths, func(path string) bool { return v.at.Tree.IsFolder(v.full(path)) }) {
 		err = errors.New("this is a folder: name the table's file")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("--labels %s: %w; the tables in %s are: %s", platform.Quote(want), err, v.at.Path, cmp.Or(dataset.FirstOf(TablesIn(v.top, tree.MaxDepth)), "none"))
+		return nil, fmt.Errorf("--labels %s: %w; the tables in %s are: %s", platform.Quote(want), err, v.at.Path, cmp.Or(few(TablesIn(v.top, tree.MaxDepth)), "none"))
 	}
 	l := v.reader(paths...)
 	if len(paths) == 1 {
 		paths = append(paths, v.heldOutBeside(paths[0])...)
 	}
-	l.leaveGroups(paths, tables)
 	return l.read(ctx, paths...)
 }
 
@@ -174,9 +192,9 @@ func (l *labelled) readTables(ctx context.Context, paths []string) error {
 		if why == "" {
 			why, err = l.open(ctx, t)
 		}
-		_, ending := endingOf(t.path)
+		noTable := errors.Is(err, sheet.ErrWorkbook) || isAnyText(t.path) && t.Table.Table == nil
 		switch {
-		case err != nil && (ctx.Err() != nil || l.isNamed(t.path) || !errors.Is(err, sheet.ErrWorkbook) && (!isAnyText(ending) || t.Table.Table != nil)):
+		case err != nil && (ctx.Err() != nil || l.isNamed(t.path) || !noTable):
 			return fmt.Errorf("%s: %w", l.full(t.path), err)
 		case err != nil:
 			l.leave(t.path, err.Error())
@@ -197,20 +215,18 @@ func (l *labelled) take(t *labelTable) {
 	l.tables = append(l.tables, t)
 }
 
+const submission = "it is an answer for a competition"
+
 // displaced says why a table is not read after those that are, or returns "".
 func (l *labelled) displaced(t *labelTable) string {
 	if l.isNamed(t.path) || l.together[t.path] {
 		return ""
 	} else if strings.Contains(strings.ToLower(filepath.Base(t.path)), "submission") {
-		return "it is an answer for a competition"
+		return submission
 	}
 	for _, other := range l.firsts {
 		if other.split == dataset.Train && t.split == "" || other.split == t.split && other.rank < t.rank {
-			flag := "--labels"
-			if t.split == dataset.Val || t.split == dataset.Test {
-				flag = "--" + t.split + "-from"
-			}
-			return fmt.Sprintf("%s is read; %s reads it instead", other.path, platform.Command(flag, t.path))
+			return other.path + " is read"
 		}
 	}
 	return ""

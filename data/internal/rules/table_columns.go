@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -22,9 +21,12 @@ import (
 type labelTable struct {
 	labels.Table
 	part
-	path   string        // below the set's folder, or absolute
-	splits *sheet.Column // may be nil
-	groups *sheet.Column // likewise
+	path    string        // below the set's folder, or absolute
+	ending  string        // if it was joined from sidecars
+	images  []string      // for each row its image, or ""
+	splits  *sheet.Column // may be nil
+	splitOf []string      // for each of its values
+	groups  *sheet.Column // likewise
 	// content is a Parquet file whose column of files holds the images themselves, or nil.
 	content *io.SectionReader
 	pieces  []piece // one for each of Pieces
@@ -61,24 +63,31 @@ func (l *labelled) open(ctx context.Context, t *labelTable) (why string, err err
 	if t.splits, err = l.splitColumn(t); err != nil {
 		return "", err
 	}
+	t.splitOf = l.splitsOfValues(t.splits)
 	if t.content == nil {
 		t.folders = l.index.folderColumn(t)
 	}
-	t.Presence = l.presenceColumn(t)
-	var noGroups error // matters only in a table with labels
-	t.groups, noGroups = l.groupColumn(t)
+	t.Presence, t.groups = t.flagged(l.o.Table.PresenceColumn), t.flagged(l.o.Table.GroupColumn)
 	if t.Labels, err = l.labelColumns(t); err == nil && len(t.Labels) == 0 {
 		return fmt.Sprintf("it has no labels, unless --label-column names them: %s", sheet.Describe(t.Columns)), nil
 	}
-	return "", cmp.Or(noGroups, err)
+	return "", err
 }
 
 func (l *labelled) openText(ctx context.Context, t *labelTable) error {
 	if err := l.indexImages(ctx); err != nil {
 		return err
 	}
-	return l.at.Tree.WithText(ctx, l.full(t.path), func(r io.Reader) (err error) {
+	key, o := [4]string{l.full(t.path)}, l.o.Table
+	if l.at.Tree.IsFile(key[0]) || l.at.Tree.Made[key[0]] != nil { // a pipe can be read only once
+		key = [4]string{key[0], o.FileColumn, o.LabelColumn, o.SplitColumn}
+	}
+	if t.Table.Table = l.sheets[key]; t.Table.Table != nil {
+		return nil
+	}
+	return l.at.Tree.WithText(ctx, key[0], func(r io.Reader) (err error) {
 		t.Table.Table, err = sheet.Read(ctx, r, sheet.Hints{IsEntry: l.index.isEntry, IsHeading: l.isHeading})
+		l.sheets[key] = t.Table.Table
 		return err
 	})
 }
@@ -94,13 +103,31 @@ func (l *labelled) isHeading(cell string) bool {
 		slices.ContainsFunc(named, func(name string) bool { return strings.EqualFold(name, cell) })
 }
 
-// presenceColumn returns the column of --presence-column, or nil.
-func (l *labelled) presenceColumn(t *labelTable) *sheet.Column {
-	if want := l.o.Table.PresenceColumn; want != job.TableNone {
-		c, _ := t.Find(want) // listing checks that some table has it
-		return c
+// flagged returns the column that a flag names, or nil. Another table may have it.
+func (t *labelTable) flagged(want string) *sheet.Column {
+	if want == job.TableNone {
+		return nil
 	}
-	return nil
+	c, _ := t.Find(want)
+	return c
+}
+
+// unusedColumns returns the columns that say something, and have no role.
+func (t *labelTable) unusedColumns() []*sheet.Column {
+	return lists.Where(t.Columns, func(c *sheet.Column) bool {
+		cells, _ := c.Size()
+		return (cells > 0 || c.Holds != "") && !t.hasRole(c) && !slices.Contains(t.Labels, c)
+	})
+}
+
+// viewBy returns the cell of each image in a column.
+func (t *labelTable) viewBy(c *sheet.Column) view {
+	v := view{}
+	for row, image := range t.images {
+		v[image] = c.Cell(row)
+	}
+	delete(v, "")
+	return v
 }
 
 // labelColumns returns the columns of labels. Later tables follow the first.

@@ -3,7 +3,6 @@ package rules
 import (
 	"fmt"
 	"slices"
-	"strconv"
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
@@ -55,9 +54,7 @@ func preferring[T any](all []T, is func(T) bool) []T {
 
 // headsCompanions reports whether a heading says that its images belong to those of another column.
 func headsCompanions(c *sheet.Column) bool {
-	return slices.ContainsFunc(dataset.WordsOf(c.Heading), func(w string) bool {
-		return slices.Contains(markingWords, w) || slices.Contains([]string{"seg", "depth", "thumb", "thumbnail", "overlay"}, w)
-	})
+	return markingWords.occurIn(c.Heading) || vocabulary("seg depth thumb thumbnail overlay").occurIn(c.Heading)
 }
 
 // join describes how a sample of a column's cells names images.
@@ -94,19 +91,6 @@ func (x *imageIndex) joinOf(c *sheet.Column) join {
 	return j
 }
 
-// runs reports whether the column may number the rows: in any order, and with few gaps.
-func (j join) runs() bool {
-	numbers := make([]int, 0, len(j.Values))
-	for cell := range j.Filled() {
-		n, err := strconv.Atoi(cell)
-		if err != nil || strconv.Itoa(n) != cell {
-			return false
-		}
-		numbers = append(numbers, n)
-	}
-	return len(numbers) > 1 && slices.Max(numbers)-slices.Min(numbers) < 2*len(numbers)
-}
-
 // rivals reports whether j is as plausible as the best join. Numbers name files by accident.
 func (j join) rivals(best join) bool {
 	if !j.numbers || byHeading(j.Column, best.Column) == 0 && best.numbers {
@@ -138,7 +122,9 @@ func (l *labelled) fileColumn(t *labelTable) (*sheet.Column, error) {
 		}
 		return c, nil
 	}
-	columns := sheet.Where(t.Columns, func(c *sheet.Column) bool { return !labels.IsHeading(c.Heading) && !c.Named })
+	columns := lists.Where(t.Columns, func(c *sheet.Column) bool {
+		return !c.Named && (!labels.IsHeading(c.Heading) || most(c.Count(imagefile.HasEnding), len(c.Cells)))
+	})
 	slices.SortStableFunc(columns, byHeading)
 	all, most := lists.Map(columns, l.index.joinOf), 0
 	for _, j := range all {
@@ -172,7 +158,7 @@ func (l *labelled) fileColumn(t *labelTable) (*sheet.Column, error) {
 		}
 	}
 	rivals[0] = best.Column
-	if paths != nil && best.numbers && headingRank(best.Heading) >= headedAnyName && best.runs() && !slices.Contains(rivals, paths) {
+	if paths != nil && best.numbers && headingRank(best.Heading) >= headedAnyName && !slices.Contains(rivals, paths) { // it may number the rows
 		rivals = append(rivals, paths)
 	}
 	return onlyFileColumn(rivals)
@@ -183,9 +169,14 @@ func onlyFileColumn(found []*sheet.Column) (*sheet.Column, error) {
 	if len(found) == 1 {
 		return found[0], nil
 	}
-	return nil, labels.Doubt(fmt.Sprintf("the columns %s give the rows different images", labels.Columns(found)), lists.Map(found, func(c *sheet.Column) reading.Choice {
-		return labels.Choice(sheet.Describe([]*sheet.Column{c}), job.Table{FileColumn: c.Flag()}, c == found[0])
+	doubt := labels.Doubt(fmt.Sprintf("the columns %s give the rows different images", labels.Columns(found)), lists.Map(found, func(c *sheet.Column) reading.Choice {
+		return labels.Choice("the images are in "+sheet.Describe([]*sheet.Column{c}), job.Table{FileColumn: c.Flag()}, c == found[0])
 	})...)
+	padded := func(c *sheet.Column) bool {
+		return c.Count(func(cell string) bool { return len(cell) > 1 && cell[0] == '0' }) > 0
+	}
+	doubt.Stops = !padded(found[0]) && found[0].Count(sheet.IsNumber) > 0 && slices.ContainsFunc(found, padded) // no row is numbered 007
+	return nil, doubt
 }
 
 // folderColumn returns the column that says in which folder each file is, if names repeat among the

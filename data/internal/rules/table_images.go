@@ -40,7 +40,7 @@ type indexed struct {
 
 // amongCompanions reports whether one of its folders is called thumbnails, or the like.
 func (m indexed) amongCompanions() bool {
-	return slices.ContainsFunc(strings.Split(path.Dir(m.key), "/"), companionWords.Spell)
+	return slices.ContainsFunc(strings.Split(path.Dir(m.key), "/"), isCompanion)
 }
 
 // tailKind says how much of a path is compared: its last parts, with or without the ending.
@@ -50,17 +50,17 @@ type tailKind struct {
 }
 
 // indexImages indexes the images in the set's folder, once.
-func (l *labelled) indexImages(ctx context.Context) error {
-	if l.index != nil {
-		return nil
-	}
-	if err := l.list(ctx); err != nil {
+func (v *inventory) indexImages(ctx context.Context) error {
+	if err := v.list(ctx); err != nil || v.index != nil {
 		return err
 	}
-	l.index = &imageIndex{folders: map[string]bool{}, tails: map[tailKind]map[string][]int{}, omitted: l.omitted}
-	l.index.images = make([]indexed, 0, l.all.Total)
-	l.index.add(l.all, 1, false)
-	return dataset.AffordExamples(len(l.index.images), 2*dataset.FileBytes)
+	if v.indexed == nil {
+		v.indexed = &imageIndex{folders: map[string]bool{}, tails: map[tailKind]map[string][]int{}, images: make([]indexed, 0, v.all.Total)}
+		v.indexed.add(v.all, 1, false)
+	}
+	v.index = new(*v.indexed)
+	v.index.omitted = v.omitted
+	return dataset.AffordExamples(len(v.index.images), 2*dataset.FileBytes)
 }
 
 func (x *imageIndex) add(f *tree.Folder, depth int, marking bool) {
@@ -72,7 +72,7 @@ func (x *imageIndex) add(f *tree.Folder, depth int, marking bool) {
 	}
 	for _, inner := range f.Folders {
 		x.folders[strings.ToLower(inner.Name)] = true
-		x.add(inner, depth+1, marking || isCalled(inner.Name, markingWords))
+		x.add(inner, depth+1, marking || markingWords.spell(inner.Name))
 	}
 }
 
@@ -133,6 +133,9 @@ func (x *imageIndex) byTail(kind tailKind) map[string][]int {
 	return groups
 }
 
+// annotationWords name folders that hold both tables and masks.
+var annotationWords = vocabulary("annotation segmentation groundtruth gt")
+
 // maxAlike is the number of images of one name among which a row's table and split may choose.
 const maxAlike = 64
 
@@ -160,7 +163,7 @@ func (x *imageIndex) matching(name string) (found []int, shortened bool) {
 // the file is missing or the name is ambiguous.
 func (x *imageIndex) find(name string, t *labelTable, split string) (found []int, shortened bool) {
 	dir := tidy(t.folder())
-	if annotationWords[strings.ToLower(path.Base(dir))] && !strings.HasPrefix(name, "../") { // the images in there are masks
+	if annotationWords.spell(path.Base(dir)) && !strings.HasPrefix(name, "../") { // the images in there are masks
 		dir = path.Dir(dir)
 	}
 	if dir != "." {
@@ -169,7 +172,7 @@ func (x *imageIndex) find(name string, t *labelTable, split string) (found []int
 	if len(found) == 0 {
 		found, shortened = x.matching(name)
 	}
-	if len(found) > maxAlike {
+	if sole := len(found) == 1 && t.split != dataset.Train; sole || len(found) > maxAlike {
 		return found, shortened
 	}
 	found = slices.Clone(found)
@@ -208,7 +211,7 @@ func (x *imageIndex) isEntry(cell string) bool {
 // doubtNamesakes asks which of several images of one name is meant. A choice leaves out all images that
 // differ from it as the others do: in a folder, or in the ending.
 func doubtNamesakes(question string, paths []string) error {
-	if len(paths) > maxChoices {
+	if len(paths) > mostChoices {
 		return errors.New(question)
 	}
 	d := &reading.Doubt{Question: question}

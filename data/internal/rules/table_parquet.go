@@ -16,6 +16,7 @@ import (
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
 	"convoy/internal/jobs/reading"
+	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/job"
 )
@@ -78,7 +79,7 @@ func (l *labelled) addPiece(ctx context.Context, t *labelTable, name string, key
 
 // chooseImages finds the column that holds the examples' images, if one does. want is --file-column.
 func (t *labelTable) chooseImages(want string) (err error) {
-	images := sheet.Where(t.Columns, func(c *sheet.Column) bool { return c.Holds == parquet.OneImage })
+	images := lists.Where(t.Columns, func(c *sheet.Column) bool { return c.Holds == parquet.OneImage })
 	slices.SortStableFunc(images, byHeading)
 	if c, _ := t.Find(want); c != nil && c.Holds == parquet.ImageLists {
 		return errImageLists(c)
@@ -108,7 +109,7 @@ func (l *labelled) checkParquet() error {
 	for _, t := range l.tables {
 		if first := l.tables[0]; (t.content == nil) != (first.content == nil) {
 			return labels.Doubt(fmt.Sprintf("%s and %s in %s may both be meant", first.path, t.path, l.at.Path),
-				labels.Choice(first.Labels.Described(), job.Table{Path: first.path}, false), labels.Choice(t.Labels.Described(), job.Table{Path: t.path}, false))
+				labels.Choice(first.path+" is meant", job.Table{Path: first.path}, false), labels.Choice(t.path+" is meant", job.Table{Path: t.path}, false))
 		}
 		dir := filepath.Dir(t.path)
 		if filepath.Base(dir) == t.name || folderPart(filepath.Base(dir)).split != "" {
@@ -116,11 +117,14 @@ func (l *labelled) checkParquet() error {
 		}
 		if t.content != nil && !slices.Contains(sets, dir) {
 			files := path.Join(tree.Literal(dir), text.If(dir != filepath.Dir(t.path), "*"), "*"+tree.Literal(filepath.Ext(t.path)))
-			meaning := fmt.Sprintf("%s (%s)", l.full(dir), t.Labels.Described())
-			sets, doubt.Choices = append(sets, dir), append(doubt.Choices, labels.Choice(meaning, job.Table{Path: "./" + files}, false))
+			sets, doubt.Choices = append(sets, dir), append(doubt.Choices, labels.Choice(l.full(dir)+" is meant", job.Table{Path: "./" + files}, false))
 		}
 	}
 	if len(sets) > 1 && len(l.named) == 0 {
+		portions := portionsOf(sets, func(int) int { return 0 }, exactly)
+		if !slices.ContainsFunc(l.tables, func(t *labelTable) bool { return t.split != "" }) && len(portions) > 1 {
+			doubt.Choices = append(splitChoices(portions, byNeed, reading.Reading{}), doubt.Choices...)
+		}
 		doubt.Choices = append(doubt.Choices, labels.Choice("they are parts of one set", job.Table{Path: "*" + filepath.Ext(l.tables[0].path)}, false))
 		return doubt
 	}
@@ -147,13 +151,11 @@ func (l *labelled) missingShards() (notes []string) {
 
 // spoolImages copies the examples' images out of the Parquet files, because a compressed page cannot
 // be read in parts. Each gets the name FILE#ROW, with its own name behind that if it has one.
-func (l *labelled) spoolImages(ctx context.Context, s *listing, examples []labels.Row) error {
+func (l *labelled) spoolImages(ctx context.Context, files tree.Made, examples []labels.Row) error {
 	to := tree.NewSpool(ctx, l.o.Options)
 	l.at.Tree.Opened = append(l.at.Tree.Opened, to)
-	files := tree.Made{}
-	for i, e := range examples {
-		s.Files[i].Path = l.tables[e.Table].imageName(e.Index)
-		files[s.Files[i].Path] = nil
+	for _, e := range examples {
+		files[l.tables[e.Table].images[e.Index]] = nil
 	}
 	for i, t := range l.tables {
 		if _, used := slices.BinarySearchFunc(examples, i, func(e labels.Row, i int) int { return e.Table - i }); !used {
@@ -175,7 +177,6 @@ func (l *labelled) spoolImages(ctx context.Context, s *listing, examples []label
 			}
 		}
 	}
-	s.From = files
 	return nil
 }
 

@@ -11,82 +11,107 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/decode"
 	"convoy/data/internal/labels"
+	"convoy/data/internal/sheet"
+	"convoy/data/internal/tree"
 	"convoy/internal/lists"
 	"convoy/internal/text"
+	"convoy/job"
 )
 
-// listing joins the tables' rows with the images. With SkipBroken it also lists the missing files.
-func (l *labelled) listing(ctx context.Context) (s *listing, missing []string, err error) {
+// listing joins the tables' rows with the images.
+func (l *labelled) listing(ctx context.Context) (s *listing, err error) {
 	if err := cmp.Or(l.checkParquet(), l.checkPresence()); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	var rows []labels.Row
 	var tables []labels.Table
 	for i, t := range l.tables {
 		if err := cmp.Or(ctx.Err(), dataset.AffordExamples(len(rows)+len(t.Lines), 2*dataset.FileBytes)); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		if rows, err = l.appendRows(rows, i); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		tables = append(tables, t.Table)
 	}
 	l.splitByFolders(rows)
 	found, err := labels.Read(tables, rows, l.o.Table)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if missing, err = l.missing(found); err != nil {
-		return nil, nil, err
+	s = &listing{List: decode.List{From: l.at, Root: l.at.Path, Classes: found.Classes, LabelSets: found.Sets}, tables: l.tables, separator: found.Separator}
+	if s.missing, err = l.missing(found); err == nil && !l.o.Whole && !l.o.Recorded {
+		err = found.CheckRepeats()
 	}
-	s = &listing{List: decode.List{From: l.at, Root: l.at.Path, Classes: found.Classes, LabelSets: found.Sets, Files: make([]decode.File, 0, len(found.Examples))}}
-	s.Notes = slices.Concat(l.notes, []string{l.origin()}, l.unused, found.Notes, l.withoutRow(rows))
-	for _, e := range found.Examples {
-		t, f := l.tables[e.Table], decode.File{Split: dataset.Splits[e.Split], Label: e.Label}
-		if t.content == nil {
-			f.Path = l.index.images[e.Image].path
-		}
-		s.Files = append(s.Files, f)
+	if err != nil {
+		return nil, err
 	}
-	if err := l.checkSplits(s); err != nil {
-		return nil, nil, err
-	}
+	s.Files = lists.Map(found.Examples, func(e labels.Row) decode.File {
+		return decode.File{Path: l.tables[e.Table].images[e.Index], Split: dataset.Splits[e.Split], Label: e.Label}
+	})
 	if l.tables[0].content != nil {
-		err = l.spoolImages(ctx, s, found.Examples)
+		files := tree.Made{}
+		s.From, s.spools = files, []func() error{func() error { return l.spoolImages(ctx, files, found.Examples) }}
 	}
-	s.attributes, s.labelsFrom, s.reading = l.attributes(s.Files, found.Examples), l.labelsFrom(), l.inEffect(found.Reading)
-	return s, missing, err
+	first, paths := l.tables[0], few(pathsOfTables(l.tables))
+	s.labelsFrom = fmt.Sprintf("the %s %s of %s", dataset.Plural(len(first.Labels), "column", "columns"), first.Labels, paths)
+	s.Notes = slices.Concat([]string{"read " + paths + ": " + first.roles()}, l.unused, found.Notes, l.withoutRow(rows))
+	return s, l.checkSplits(s)
+}
+
+// roles says what each column is read as.
+func (t *labelTable) roles() string {
+	roles := fmt.Sprintf("images in the column %s, labels in %s", t.Files, t.Labels)
+	if t.folders != nil && t.folders != t.splits {
+		roles += fmt.Sprintf(", folders in %s", t.folders)
+	}
+	if t.splits != nil {
+		roles += fmt.Sprintf(", splits in %s", t.splits)
+	}
+	others := lists.Map(lists.Where(t.unusedColumns(), func(c *sheet.Column) bool { return c != t.folders }), func(c *sheet.Column) string {
+		return c.String() + text.If(c.Holds != "", " ("+c.Holds+")")
+	})
+	return roles + text.If(len(others) > 0, "; not used: "+lists.First(others, 20))
+}
+
+// checkPresence returns an error if no table has the column of --presence-column.
+func (l *labelled) checkPresence() error {
+	want := l.o.Table.PresenceColumn
+	if want == "" || want == job.TableNone || slices.ContainsFunc(l.tables, func(t *labelTable) bool { return t.Presence != nil }) {
+		return nil
+	}
+	_, err := l.tables[0].Find(want)
+	return fmt.Errorf("%s: --presence-column: %w", l.tables[0].path, err)
 }
 
 // appendRows appends the rows of table i, with their images and splits. A row whose split is not
 // known yet gets noSplit.
 func (l *labelled) appendRows(rows []labels.Row, i int) ([]labels.Row, error) {
 	t := l.tables[i]
-	splitOfRow, err := t.rowSplits()
-	if err != nil {
-		return nil, err
-	}
-	rows = slices.Grow(rows, len(t.Lines))
-	claims := map[int]claim{}
-	for at := range t.Lines {
-		split := splitOfRow(at)
+	err := t.checkSplitValues()
+	rows, t.images = slices.Grow(rows, len(t.Lines)), make([]string, len(t.Lines))
+	claims := map[int]claimant{}
+	for at := 0; at < len(t.Lines) && err == nil; at++ {
+		split := t.splitAt(at)
 		row := labels.Row{Table: i, Index: at, Image: len(rows), Split: slices.Index(dataset.Splits, split)}
-		if t.content == nil {
-			if row.Image, err = l.imageOf(t, at, split, claims); err != nil {
-				return nil, err
-			} else if l.omits(t.Files.Cell(at), row.Image) {
-				continue
-			}
+		if split == leftOut {
+			continue
+		} else if t.content != nil {
+			t.images[at] = t.imageName(at)
+		} else if row.Image, err = l.imageOf(t, at, split, claims); err != nil || l.omits(t.Files.Cell(at), row.Image) {
+			continue
+		} else if row.Image != labels.Missing {
+			t.images[at] = l.index.images[row.Image].path
 		}
 		rows = append(rows, row)
 	}
-	return rows, nil
+	return rows, err
 }
 
 const noSplit = -1
 
-// claim is a row that names an image with a folder.
-type claim struct {
+// claimant is a row that names an image with a folder.
+type claimant struct {
 	row       int
 	name      string
 	shortened bool
@@ -103,14 +128,14 @@ func (l *labelled) imagesOf(t *labelTable, row int, split string) (name string, 
 }
 
 // imageOf returns the image of a row, or labels.Missing.
-func (l *labelled) imageOf(t *labelTable, row int, split string, claims map[int]claim) (int, error) {
+func (l *labelled) imageOf(t *labelTable, row int, split string, claims map[int]claimant) (int, error) {
 	name, found, shortened := l.imagesOf(t, row, split)
 	if len(found) == 0 {
 		return labels.Missing, nil
 	}
 	if len(found) > 1 && slices.ContainsFunc(found, func(i int) bool { return !l.omits("", i) }) {
 		paths := lists.Map(found, func(i int) string { return l.index.images[i].path })
-		return 0, doubtNamesakes(fmt.Sprintf("%s names %.80q, which may be %s: write the whole path in the table, or leave out the other files", t.Place(row), t.Files.Cell(row), dataset.FirstOf(paths)), paths)
+		return 0, doubtNamesakes(fmt.Sprintf("%s names %.80q, which may be %s: write the whole path in the table, or leave out the other files", t.Place(row), t.Files.Cell(row), few(paths)), paths)
 	}
 	if !strings.ContainsAny(t.Files.Cell(row), `/\`) {
 		return found[0], nil
@@ -123,7 +148,7 @@ func (l *labelled) imageOf(t *labelTable, row int, split string, claims map[int]
 		return 0, fmt.Errorf("%s names %.80q and row %d names %.80q, and only %s is here: add the missing folder, or correct the paths",
 			t.Place(row), name, t.Lines[before.row], other, l.index.images[found[0]].path)
 	}
-	claims[found[0]] = claim{row, name, shortened}
+	claims[found[0]] = claimant{row, name, shortened}
 	return found[0], nil
 }
 
@@ -166,7 +191,7 @@ func (l *labelled) missing(found labels.Set) (list []string, err error) {
 			remedy = fmt.Sprintf("the images here have names such as %s: correct the table, or choose another column with --file-column", l.index.images[0].path)
 		}
 	}
-	return nil, fmt.Errorf("%d of %d rows name an image that is missing in %s: %s: %s", n, n+len(found.Examples), l.at.Path, dataset.FirstOf(list), remedy)
+	return nil, fmt.Errorf("%d of %d rows name an image that is missing in %s: %s: %s", n, n+len(found.Examples), l.at.Path, few(list), remedy)
 }
 
 // withoutRow returns a note about the images that no table names.
@@ -199,7 +224,7 @@ func (l *labelled) checkSplits(s *listing) error {
 		s.Notes = append(s.Notes, fmt.Sprintf("the only split, %s, is read as the training examples", only))
 	}
 	if s.InSplit(dataset.Train) == 0 {
-		return fmt.Errorf("%s has no training examples with labels: %s", s.Root, cmp.Or(dataset.FirstOf(l.unused), "call their split train"))
+		return fmt.Errorf("%s has no training examples with labels: %s", s.Root, cmp.Or(few(l.unused), "call their split train"))
 	}
 	var unseen []string
 	for class, n := range s.Counts() {
@@ -211,9 +236,9 @@ func (l *labelled) checkSplits(s *listing) error {
 	case len(unseen) == 0:
 	case s.LabelSets == nil:
 		return fmt.Errorf("in %s, only validation or test rows have the %s %s: write a class's name alike in all rows, or remove these rows",
-			s.Root, dataset.Plural(len(unseen), "class", "classes"), dataset.FirstOf(unseen))
+			s.Root, dataset.Plural(len(unseen), "class", "classes"), few(unseen))
 	default: // rare labels are usual here, and their images have others
-		s.Notes = append(s.Notes, fmt.Sprintf("no training image has %s: the network cannot learn that", dataset.FirstOf(unseen)))
+		s.Notes = append(s.Notes, fmt.Sprintf("no training image has %s: the network cannot learn that", few(unseen)))
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/labels"
 	"convoy/data/internal/sheet"
+	"convoy/data/internal/tree"
 	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/job"
@@ -118,36 +120,54 @@ func (l *labelled) splitColumn(t *labelTable) (*sheet.Column, error) {
 		return found[0], nil
 	}
 	choices := lists.Map(found, func(c *sheet.Column) reading.Choice {
-		trains := c.Count(func(cell string) bool { return splitIn(c, cell) == dataset.Train })
-		return labels.Choice(fmt.Sprintf("%s (%d of %d rows train)", c, trains, len(c.Cells)), job.Table{SplitColumn: c.Flag()}, false)
+		return labels.Choice("the splits are in "+c.String(), job.Table{SplitColumn: c.Flag()}, false)
 	})
 	return nil, labels.Doubt(fmt.Sprintf("the splits may be in the columns %s", labels.Columns(found)), append(choices, withoutSplits)...)
 }
 
-var withoutSplits = labels.Choice("read no splits from the table", job.Table{SplitColumn: job.TableNone}, false)
+var withoutSplits = labels.Choice("the table gives no splits", job.Table{SplitColumn: job.TableNone}, false)
+
+// leftOut is the split of the rows that flags for the splits pass over.
+const leftOut = "left out"
+
+// namesValue reports whether a flag for a split names a cell, alone or in a list.
+func namesValue(flag, cell string) bool {
+	globs, _ := tree.ParseGlobs(flag) // it may be no pattern
+	return cell != "" && (flag == cell || slices.ContainsFunc(globs, func(g tree.Glob) bool { return g.Reach(cell) == cell }))
+}
+
+// splitsOfValues returns the split of each value of a column, which may be nil: by the flags, or else by
+// its name. If flags name some values but none for training, the unknown ones train.
+func (v *inventory) splitsOfValues(c *sheet.Column) []string {
+	if c == nil {
+		return nil
+	}
+	return lists.Map(c.Values, func(cell string) string {
+		split := splitIn(c, cell)
+		if named := lists.Find(dataset.Splits, func(s string) bool { return namesValue(*sourceFlag(&v.values, s), cell) }); named != "" || v.values == (job.Layout{}) {
+			return cmp.Or(named, split)
+		} else if split = cmp.Or(split, dataset.Train); *sourceFlag(&v.values, split) != "" {
+			return leftOut
+		}
+		return split
+	})
+}
 
 // splitAt returns the split that the table gives a row, or "".
 func (t *labelTable) splitAt(row int) string {
-	if t.splits == nil {
+	if t.splitOf == nil {
 		return t.split
 	}
-	return splitIn(t.splits, t.splits.Cell(row))
+	return t.splitOf[t.splits.Cells[row]]
 }
 
-// rowSplits returns a function that gives a row's split, or "" if the table says nothing.
-func (t *labelTable) rowSplits() (func(row int) string, error) {
-	c := t.splits
-	if c == nil {
-		return func(int) string { return t.split }, nil
-	}
-	splits := make([]string, len(c.Values))
-	for row, at := range c.Cells {
-		if splits[at] != "" {
-			continue
-		}
-		if splits[at] = splitIn(c, c.Cell(row)); splits[at] == "" {
-			return nil, labels.Doubt(fmt.Sprintf("%s has %.40q in the column %s, and a split is train, val or test", t.Place(row), c.Cell(row), c), withoutSplits)
+// checkSplitValues returns a doubt if the column of splits has a value whose split is unknown.
+func (t *labelTable) checkSplitValues() error {
+	for row := 0; row < len(t.Lines) && t.splits != nil; row++ {
+		if t.splitAt(row) == "" {
+			question := fmt.Sprintf("%s has %.40q in the column %s, and a split is train, val or test", t.Place(row), t.splits.Cell(row), t.splits)
+			return labels.Doubt(question, append(valueChoices(t.splits, reading.Reading{}), withoutSplits)...)
 		}
 	}
-	return func(row int) string { return splits[c.Cells[row]] }, nil
+	return nil
 }

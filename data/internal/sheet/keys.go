@@ -3,6 +3,8 @@ package sheet
 import (
 	"cmp"
 	"strings"
+
+	"convoy/internal/lists"
 )
 
 // byKeys turns a single object such as {"1.jpg": "cat", "2.jpg": "dog"} into a row for each key. It
@@ -11,7 +13,7 @@ func (h Hints) byKeys(t *Table) (*Table, error) {
 	isEntry := func(c *Column) bool {
 		return !IsNumber(c.Heading) && h.IsEntry(c.Heading) && !strings.HasPrefix(c.Cell(0), "{")
 	}
-	if len(t.Lines) != 1 || 2*len(Where(t.Columns, isEntry)) <= len(t.Columns) {
+	if len(t.Lines) != 1 || 2*len(lists.Where(t.Columns, isEntry)) <= len(t.Columns) {
 		return t, nil
 	}
 	rows := &Table{}

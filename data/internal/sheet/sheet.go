@@ -132,17 +132,12 @@ func (t *Table) Like(c *Column) *Column {
 	}
 	key := strings.ToLower(c.Heading)
 	for _, equal := range []func(*Column) bool{func(o *Column) bool { return o.Heading == c.Heading }, func(*Column) bool { return true }} {
-		here, there := Where(t.headings[key], equal), Where(c.table.headings[key], equal)
+		here, there := lists.Where(t.headings[key], equal), lists.Where(c.table.headings[key], equal)
 		if len(here) >= len(there) {
 			return here[slices.Index(there, c)]
 		}
 	}
 	return nil
-}
-
-// Where returns the columns of which something is true.
-func Where[S ~[]*Column](columns S, is func(*Column) bool) S {
-	return slices.DeleteFunc(slices.Clone(columns), func(c *Column) bool { return !is(c) })
 }
 
 // afford counts memory, and returns an error if the table has outgrown the machine.
@@ -248,7 +243,7 @@ func Key(heading string) string {
 func (t *Table) Find(name string) (*Column, error) {
 	name = Clean(name)
 	alike := t.headings[strings.ToLower(name)]
-	exact := Where(alike, func(c *Column) bool { return c.Heading == name })
+	exact := lists.Where(alike, func(c *Column) bool { return c.Heading == name })
 	for _, found := range [][]*Column{exact, alike} {
 		if len(found) > 1 {
 			return nil, fmt.Errorf("the columns %d and %d are both called %q: name one by its number", found[0].Number, found[1].Number, name)

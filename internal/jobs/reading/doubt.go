@@ -10,6 +10,8 @@ import (
 type Doubt struct {
 	Question string   // what is unclear
 	Choices  []Choice // the likeliest first
+	// Stops means that the assumed choice is so unlikely that only a run's job file gets it.
+	Stops bool
 }
 
 // IsDoubt reports whether err is or wraps a Doubt. Its last line has flags, so append nothing to it.
@@ -17,9 +19,10 @@ func IsDoubt(err error) bool { return errors.As(err, new(*Doubt)) }
 
 // Choice is one meaning of a set's files.
 type Choice struct {
-	Meaning string  // with the classes that it gives, if they differ
+	Meaning string  // a clause, such as "the labels are in a.csv"
 	Add     Reading // the flags to add to the command
-	// Assumed marks the meaning that formats 1 to 3 took without asking. A run's job file gets it again.
+	// Assumed marks the usual meaning, which formats 1 to 3 took without asking. It is read, and the
+	// doubt becomes a Warning.
 	Assumed bool
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 )
 
 func (l *Layout) inFolders() {
@@ -34,7 +35,24 @@ func (l *Layout) inFolders() {
 	case l.shows(10, "a table of something else"):
 		l.putCSV("info", file, attribute("weather", "sun", "rain", "fog"))
 	}
+	if l.splits == nil && differOnlyInNumbers(l.classes) && !isNumber(l.classes[0]) && slices.ContainsFunc(l.suspicious, func(trait string) bool { return strings.HasPrefix(trait, "a table of") }) {
+		l.hard, l.asks = append(l.hard, "classes that are named like storage, beside a table"), true
+	}
+	if l.hasSubfoldersLikeASet() {
+		l.hard = append(l.hard, "a class that looks like a split")
+	}
 	l.addCompanions()
+}
+
+func isNumber(name string) bool { return digits.FindString(name) == name }
+
+// hasSubfoldersLikeASet reports whether a class has subfolders that are named like other classes, or is
+// called train and has any. Both are documented layouts of splits.
+func (l *Layout) hasSubfoldersLikeASet() bool {
+	return slices.ContainsFunc(l.examples, func(e example) bool {
+		own := path.Base(path.Dir(e.path))
+		return own != l.say(e.labels[0]) && own != e.labels[0] && (e.labels[0] == "train" || isNumber(own) && slices.Contains(l.classes, own))
+	})
 }
 
 // subfolders returns folders within the classes.

@@ -35,8 +35,10 @@ type Layout struct {
 
 	// evidentStorage says that a documented word or the structure shows that the folders are not classes.
 	evidentStorage bool
-	// disguisedStorage says that storage folders and their table look like classes and their credits.
-	disguisedStorage bool
+	// asks says that a question is due although a release may be right without one. Tables that look like
+	// splits are never merged unasked. And where classes are named like storage beside a table, the two
+	// releases contradict each other.
+	asks bool
 	// disguisedSplits says that the splits look like classes, or like a column of attributes.
 	disguisedSplits bool
 	// unread has the names of the files with the labels, if their format need not be read.
@@ -51,9 +53,8 @@ type example struct {
 // Plain reports whether the layout must be read without a flag.
 func (l *Layout) Plain() bool { return l.hard == nil }
 
-// LooksPlain reports whether a plain layout has the same structure and other labels, so that no
-// program can read both correctly without a flag.
-func (l *Layout) LooksPlain() bool { return l.disguisedStorage }
+// Asks reports whether a question is due although a release may be right without one.
+func (l *Layout) Asks() bool { return l.asks }
 
 // Traits lists all properties that the layout was given.
 func (l *Layout) Traits() []string { return slices.Concat(l.hard, l.suspicious, l.harmless) }
@@ -130,6 +131,7 @@ func Generate(seed int, words Words) *Layout {
 	l.addStrays()
 	l.sayTruth()
 	if l.unread == nil && l.suffers(8, "in a repository") { // its question would come before the unread files
+		l.disguisedSplits = true // a class with subfolders, beside a tiny one
 		l.wrap(pick(l, "data", "src/cells/data"))
 		l.put("setup.py", []byte("import setuptools\n"))
 		l.addOther(pick(l, "doc/images/overview.png", "assets/logo.png", "figures/loss.png"))

@@ -108,7 +108,7 @@ func (l *Layout) inTables() {
 	if splitColumn {
 		heading := pick(l, "split", "split", "subset", l.language.split)
 		columns = append(columns, column{heading: heading, cell: func(_ int, e example) string { return l.splits[e.split] }})
-		l.disguisedSplits = !isDocumented(heading) && l.documentedSplits() == 0
+		l.disguisedSplits = !isDocumented(heading) && l.documentedSplits() < len(l.splits)
 	}
 	write, name := l.tableWriter(), pick(l, "labels", "metadata", "annotations", "Data_Entry_2017", "meta/labels", l.language.label)
 	table := func(name string, has filter) { write(name, l.rows(has, columns)) }
@@ -118,6 +118,8 @@ func (l *Layout) inTables() {
 		for split, name := range l.splits {
 			table(name, func(_ int, e example) bool { return e.split == split })
 		}
+		// Class folders may each have a table of credits.
+		l.disguisedSplits = splitFolders && !documentedHeading && l.documentedSplits() < len(l.splits)
 	case l.splits == nil && l.suffers(8, "tables of several folds"):
 		l.inFolds(table, name)
 	case stored && l.suffers(6, "a table in each folder"):
@@ -132,10 +134,9 @@ func (l *Layout) inTables() {
 		fallthrough
 	default:
 		table(name, all)
-		documentedWord := documentedHeading || isDocumented(path.Base(name)) || l.splits != nil
-		l.disguisedStorage = stored && len(labels) == 1 && !documentedWord
 	}
-	l.evidentStorage = stored && (documentedHeading || l.files["labels.csv"] != nil || l.files["metadata.csv"] != nil)
+	l.evidentStorage = stored && (documentedHeading || l.files["labels.csv"] != nil)
+	l.disguisedSplits = l.disguisedSplits || stored && !l.evidentStorage // class folders beside a table of their splits
 	if l.shows(8, "a table of sizes") {
 		l.putCSV("sizes", file, attribute("width", "4"), attribute("height", "4"))
 	}
@@ -147,6 +148,7 @@ func (l *Layout) inFolds(table func(name string, has filter), whole string) {
 	form, folds := pick(l, "%s_subset%d", "folds/%s_%d", "fold%[2]d/%[1]s"), pick(l, 3, 5)
 	names := pick(l, []string{"train", "test", "val"}, l.language.splits)
 	heldOut := names[1:pick(l, 2, 3)]
+	l.asks = !isDocumented(names[0])
 	for fold := range folds {
 		part := func(i int) int { return (i + fold) % folds }
 		table(fmt.Sprintf(form, names[0], fold), func(i int, _ example) bool { return part(i) >= len(heldOut) })

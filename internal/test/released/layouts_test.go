@@ -44,8 +44,8 @@ func TestLayouts(t *testing.T) {
 			first, right := old.follow(l, root)
 			report.Count(l, old.commit+": "+outcomeOf(l, first.Result))
 			switch {
-			case right == first && l.LooksPlain() && unflagged.Questions != nil && !l.Right(unflagged):
-				report.Count(l, old.commit+": right, but it looks plain and this checkout asks")
+			case right != nil && l.Asks() && asksInstead(layouts.Read(t.Context(), root, right.Flags), right.Result):
+				report.Count(l, old.commit+": right, and this checkout must ask")
 			case right == first:
 				same("is right without flags", first, unflagged)
 			case right != nil:
@@ -61,6 +61,11 @@ func TestLayouts(t *testing.T) {
 			}
 		}
 	})
+}
+
+// asksInstead reports whether this checkout stops or warns where it does not give a release's set.
+func asksInstead(now, before layouts.Result) bool {
+	return now.Digest != before.Digest && now.Questions != nil
 }
 
 // follow returns the release's result without flags, and the first right one to which its offers

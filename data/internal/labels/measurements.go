@@ -1,0 +1,64 @@
+package labels
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"convoy/internal/lists"
+	"convoy/job"
+)
+
+// mostGrades is the number of values up to which numbers such as 1.5 may be classes.
+const mostGrades = 20
+
+var (
+	decimal  = regexp.MustCompile(`^[-+]?\d*[.,]\d+([eE][-+]?\d+)?$`)
+	quantity = regexp.MustCompile(`^[-+−]?\d[\d.,]*\s*\D{0,4}$`) // with a unit, as in 12 kg
+)
+
+func errMeasured(values []string) error {
+	return fmt.Errorf("the labels are numbers such as %s, and a network learns classes here: choose a column of classes with --label-column", lists.First(values, few))
+}
+
+// checkFractions returns an error if the classes are many numbers with decimals.
+func checkFractions(classes []string) error {
+	fractions := lists.Where(classes, decimal.MatchString)
+	if len(fractions) > mostGrades && 2*len(fractions) > len(classes) {
+		return errMeasured(fractions)
+	}
+	return nil
+}
+
+// CheckRepeats returns an error if the classes are numbers with nearly as many values as rows. Those
+// are measurements, unless the rows are only a sample to evaluate.
+func (s Set) CheckRepeats() error {
+	const fewest = 10
+	numbers := lists.Where(s.Classes, quantity.MatchString)
+	if s.Sets == nil && len(numbers) > fewest && 3*len(numbers) > 2*len(s.Examples) {
+		return errMeasured(numbers)
+	}
+	return nil
+}
+
+var withComma = regexp.MustCompile(`^[-+]?\d[\d.]*(,\d+)?$`)
+
+// doubtDecimals returns a doubt if all cells may be numbers with a decimal comma, and else nil. recur
+// says that their parts recur as labels do.
+func doubtDecimals(cells []string, example string, recur bool) error {
+	if slices.ContainsFunc(cells, func(cell string) bool { return !withComma.MatchString(cell) }) {
+		return nil
+	}
+	noList, halves := false, true // no list has 3,3 or 3,05
+	for _, cell := range cells {
+		if whole, fraction, has := strings.Cut(cell, ","); has {
+			noList = noList || whole == fraction || len(fraction) > 1 && fraction[0] == '0'
+			halves = halves && fraction == "5"
+		}
+	}
+	doubt := Doubt(fmt.Sprintf("cells such as %.60q may be numbers with a decimal comma, and a network learns classes, not measurements", example),
+		Choice("each number is a class", job.Table{Separator: job.SeparatorNone}, false), Choice("the cells list several labels", job.Table{Separator: ","}, recur))
+	doubt.Stops = noList || halves
+	return doubt
+}

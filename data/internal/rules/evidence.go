@@ -1,0 +1,99 @@
+package rules
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/decode"
+	"convoy/internal/jobs/reading"
+	"convoy/internal/lists"
+	"convoy/job"
+)
+
+// evidence is what the files say. It is empty until gather has run.
+type evidence struct {
+	*inventory
+	gathered  bool
+	folders   *listing // with the folders as classes, or nil
+	noFolders error    // why not
+	byFolder  view
+	surveyed  []*surveyed
+	readings  []*tableReading // the likeliest first
+}
+
+func (e *evidence) gather(ctx context.Context) error {
+	if err := e.list(ctx); err != nil {
+		return err
+	}
+	e.gathered, e.surveyed = true, e.survey(ctx)
+	e.readings = e.tableReadings(e.surveyed)
+	if e.o.AsksForTable() {
+		return nil
+	}
+	if e.folders, e.noFolders = e.listFolders(); e.folders != nil {
+		e.byFolder = e.folders.view()
+	}
+	return nil
+}
+
+// rival returns the likeliest table that labels a good part of the images, or nil.
+func (e *evidence) rival() *tableReading {
+	return lists.Find(e.readings, func(r *tableReading) bool {
+		return r.claim >= plausible && !r.heldOut() && !minor(r.size, len(e.byFolder))
+	})
+}
+
+// areStorage reports whether the folders that a view has as labels may only store the images.
+func (e *evidence) areStorage(folders view) bool {
+	return areNumbered(slices.Sorted(maps.Keys(folders.counts()))) || folders.namedLikeStorage() || e.areShards()
+}
+
+// areShards reports whether the class folders are archives with numbers as their names.
+func (e *evidence) areShards() bool {
+	s := e.folders
+	if s == nil || len(e.at.Tree.Mounts) < 2 {
+		return false
+	}
+	packed, _ := s.Count(func(f *decode.File) bool { return e.at.Tree.Mounts[e.at.Join(filepath.Dir(f.Path))] != nil })
+	return most(packed, len(s.Files)) && len(seriesOf(s.Classes)) == 1
+}
+
+// doubtLevels returns the doubt about class folders that keeps them from being read, or nil.
+func (e *evidence) doubtLevels() *reading.Doubt {
+	if e.folders == nil {
+		return nil
+	}
+	return lists.Find(e.folders.doubts, func(d *reading.Doubt) bool { return d.Stops })
+}
+
+// doubtFolders asks whether the folders or a table have the labels.
+func (e *evidence) doubtFolders(table *tableReading) error {
+	choices := slices.Concat(e.tableChoices(), []reading.Choice{foldersAreClasses}, e.folders.withSplits(e.choices(table)[0]))
+	return &reading.Doubt{Question: fmt.Sprintf("the folders of %s and %s give the images different labels", e.at.Path, table.source()), Choices: choices}
+}
+
+// tableChoices returns the flags of all tables that have training examples.
+func (e *evidence) tableChoices() []reading.Choice {
+	return slices.Concat(lists.Map(lists.Where(e.readings, func(r *tableReading) bool { return !r.heldOut() }), e.choices)...)
+}
+
+// sourceChosen reports whether the user has said where the labels are.
+func (v *inventory) sourceChosen() bool {
+	return v.at.Named != "" || v.o.Table.Path != "" || v.o.Layout.LabelPattern != "" || v.o.AsksForFolders()
+}
+
+// byClassFolders reports whether folders name the classes of s.
+func (v *inventory) byClassFolders(s *listing) bool {
+	return len(s.tables) == 0 && v.o.Layout.LabelPattern == ""
+}
+
+func labelsIn(path string) reading.Reading { return reading.Reading{Table: job.Table{Path: path}} }
+
+var foldersAreClasses = reading.Choice{Meaning: "the folders are the classes", Add: labelsIn(job.TableNone)}
+
+// few names the first elements of a list.
+var few = dataset.FirstOf

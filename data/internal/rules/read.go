@@ -1,0 +1,61 @@
+// Package rules finds the labels and splits of image files, in the names of folders and files or in
+// tables. Package decode makes a set of the resulting list.
+//
+// Structure decides, and words only advise. The list in rules.go chooses a reading, or stops with a
+// reading.Doubt. The list in warnings.go looks for what else the files may mean. Every flag that
+// either of them offers is tried first (offers.go). A run's job file is read by replay.go.
+package rules
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/decode"
+	"convoy/data/internal/tree"
+	"convoy/internal/jobs/reading"
+)
+
+// Read reads image files or Parquet files with their labels.
+func Read(ctx context.Context, at tree.Place, o tree.Request) (dataset.Set, error) {
+	v := newInventory(at, o)
+	s, err := v.with(reading.Reading{}).find(ctx)
+	var warnings []reading.Warning
+	if err == nil {
+		warnings, err = v.warnings(ctx, s)
+	}
+	if doubt, is := errors.AsType[*reading.Doubt](err); is {
+		err = v.checkStop(ctx, doubt, err)
+	}
+	if err != nil {
+		return dataset.Set{}, err
+	}
+	attributes, err := s.attributes(o.Options)
+	for _, spool := range s.spools {
+		err = errors.Join(err, spool())
+	}
+	if err != nil {
+		return dataset.Set{}, err
+	}
+	s.Notes = slices.Concat(s.Notes, s.noteUnused(), s.noteAlike())
+	s.evidence, s.tables, s.spools, s.paired = nil, nil, nil, nil // decoding need not hold them
+	set, err := decode.Read(ctx, &s.List, s.forDecoding(o))
+	set.Attributes, set.Warnings, set.Skipped = attributes, warnings, append(s.missing, set.Skipped...)
+	set.LabelsFrom, set.Separator, set.LabelTable = s.labelsFrom, s.separator, s.recorded
+	return set, err
+}
+
+// find lists the examples with their labels and splits. It reads no image.
+func (v *inventory) find(ctx context.Context) (s *listing, err error) {
+	if v.o.NamesSources() {
+		s, err = v.readSources(ctx)
+	} else {
+		s, err = v.decide(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.Notes = slices.Concat(v.remarks, s.Notes)
+	return s, nil
+}

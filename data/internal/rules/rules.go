@@ -1,0 +1,216 @@
+package rules
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"convoy/internal/jobs/reading"
+	"convoy/internal/lists"
+	"convoy/job"
+)
+
+// A rule returns a reading, or an error that stops the command. It returns neither if it does not apply.
+type rule struct {
+	name   string
+	decide func(e *evidence, ctx context.Context) (*listing, error)
+}
+
+// rulesWithoutEvidence is the number of first rules that may decide before every table has been read.
+const rulesWithoutEvidence = 3
+
+// rules say where the labels are. The first that applies decides. Each has an example in rules_test.go.
+var rules = []rule{
+	// The user knows best: --labels a.csv.
+	{"flags", (*evidence).byFlags},
+	// A run gets the same examples again: its job.yaml.
+	{"record", (*evidence).byRecord},
+	// Without image files, only tables can hold the images: train.parquet.
+	{"images in tables", (*evidence).byEmbedded},
+	// Sibling folders with the same subfolders are splits, storage or classes, so a table or the user
+	// must say which: treino/cat, treino/dog, teste/cat, teste/dog.
+	{"same subfolders", (*evidence).bySubfolders},
+	// A table that repeats the folders confirms them: cat/1.png, and the row 1.png,cat.
+	{"agreeing table", (*evidence).byAgreement},
+	// Folders that do not divide a table's images are not their classes: docs/logo.png, src/1.png, a.csv.
+	{"repository", (*evidence).byRepository},
+	// Folders whose names differ only in a number store the images that a table labels: part1, part2, a.csv.
+	// The user confirms that, unless the table declares labels or the folders are named like storage.
+	{"storage", (*evidence).byStorage},
+	// A table that declares other labels is a second reading: anna/1.png, and 1.png,cat under file,label.
+	{"declared labels", (*evidence).byDeclaration},
+	// Other folders of images are classes, as for torchvision: cat/1.png, dog/2.png.
+	{"class folders", (*evidence).byFolders},
+	// Without class folders, a table has the labels: images/1.png, a.csv.
+	{"tables", (*evidence).byTables},
+	// Without either, only the file names are left, and the user says which part: cat.1.png, dog.2.png.
+	{"file names", (*evidence).byNames},
+}
+
+// decide applies the rules.
+func (v *inventory) decide(ctx context.Context) (*listing, error) {
+	e := &evidence{inventory: v}
+	for i, r := range rules {
+		if i == rulesWithoutEvidence {
+			if err := e.gather(ctx); err != nil {
+				return nil, err
+			}
+		}
+		v.rule = r.name
+		s, err := r.decide(e, ctx)
+		if err = cmp.Or(ctx.Err(), err); err != nil {
+			return nil, err
+		} else if s != nil {
+			s.evidence = e
+			return s, nil
+		}
+	}
+	return nil, errors.New("no rule applies") // byNames always does
+}
+
+func (e *evidence) byFlags(ctx context.Context) (*listing, error) {
+	o := e.o
+	if e.at.Named != "" && o.Table.Path == "" {
+		return e.reader(e.at.Named).read(ctx, e.at.Named)
+	} else if !e.sourceChosen() {
+		return nil, e.list(ctx)
+	}
+	switch err := e.gather(ctx); {
+	case err != nil:
+		return nil, err
+	case o.Layout.LabelPattern != "":
+		return e.readPattern(o.Layout.LabelPattern)
+	case o.AsksForFolders():
+		return e.folders, e.noFolders
+	case isEnding(o.Table.Path):
+		return e.readSidecars(ctx, o.Table.Path)
+	}
+	return e.readNamed(ctx)
+}
+
+func (e *evidence) byEmbedded(ctx context.Context) (*listing, error) {
+	if e.top.Total > 0 {
+		return nil, nil
+	}
+	return e.replay(ctx)
+}
+
+func (e *evidence) bySubfolders(ctx context.Context) (*listing, error) {
+	if e.folders == nil {
+		return nil, nil
+	}
+	table, doubt := e.rival(), e.doubtLevels()
+	if table != nil && (e.folders.unclear || doubt != nil) {
+		inner := e.byFolder.ownFolders()
+		agrees := table.relate(e.byFolder) >= renamed || table.relate(inner) >= renamed
+		if agrees || table.claim == declared || e.areStorage(e.byFolder) && e.areStorage(inner) {
+			return e.readTable(ctx, table)
+		}
+	}
+	if doubt == nil || e.o.Recorded {
+		return nil, nil
+	}
+	doubt.Choices = append(doubt.Choices, e.tableChoices()...)
+	return nil, doubt
+}
+
+func (e *evidence) byAgreement(ctx context.Context) (*listing, error) {
+	rival := e.rival()
+	if e.folders == nil || rival == nil {
+		return nil, nil
+	}
+	table := lists.Find(e.readings, func(r *tableReading) bool {
+		how := r.relate(e.byFolder) // of several columns, one may number the storage
+		agrees := how == same || how == renamed && (len(r.views) == 1 || !e.areStorage(e.byFolder))
+		return agrees && r.claim == rival.claim && !minor(r.size, rival.size)
+	})
+	switch {
+	case table == nil:
+		return nil, nil
+	case table.usual && !e.replaysFolders(): // its order of the examples is released
+		return e.readTable(ctx, table)
+	}
+	return e.byFolders(ctx)
+}
+
+func (e *evidence) byRepository(ctx context.Context) (*listing, error) {
+	table := e.rival()
+	if e.folders == nil || table == nil {
+		return nil, nil
+	}
+	holders := e.byFolder.within(table.views[0].view)
+	largest := slices.Max(slices.Collect(maps.Values(e.byFolder.counts())))
+	inOneFolder := len(holders.counts()) == 1 && (minor(len(e.byFolder)-largest, table.size) || e.areStorage(holders))
+	hasClassFolders := table.claim < declared && table.differsFromFolders() && !e.areStorage(holders.ownFolders())
+	if inOneFolder && !hasClassFolders || minor(len(e.byFolder), table.size) {
+		return e.byTables(ctx)
+	}
+	return nil, nil
+}
+
+func (e *evidence) byStorage(ctx context.Context) (*listing, error) {
+	table := e.rival()
+	if e.folders == nil || table == nil || table.corrects(e.byFolder) {
+		return nil, nil
+	}
+	holders := e.byFolder.within(table.views[0].view)
+	switch undeclared := table.claim < declared; {
+	case len(holders.counts()) < 2 || !e.areStorage(holders):
+		return nil, nil
+	case undeclared && e.folders.TestFolder != "" && !e.areShards(): // splits repeat classes, and rarely storage
+		return nil, nil
+	case undeclared && !holders.namedLikeStorage() && !e.areShards(): // grade1 and grade2 are classes
+		return nil, e.doubtFolders(table)
+	}
+	s, err := e.byTables(ctx)
+	if doubt, is := errors.AsType[*reading.Doubt](err); is && table.claim < declared {
+		return nil, &reading.Doubt{Question: table.source() + ": " + doubt.Question, Choices: append(doubt.Choices, foldersAreClasses)}
+	}
+	return s, err
+}
+
+func (e *evidence) byDeclaration(context.Context) (*listing, error) {
+	table := e.rival()
+	if e.folders == nil || table == nil || table.claim != declared || table.corrects(e.byFolder) || table.relate(e.byFolder) == disjoint {
+		return nil, nil
+	}
+	return nil, e.doubtFolders(table)
+}
+
+func (e *evidence) byFolders(context.Context) (*listing, error) {
+	if e.folders != nil && !e.replaysFolders() {
+		e.folders.recorded = job.TableNone
+	}
+	return e.folders, nil
+}
+
+func (e *evidence) byTables(ctx context.Context) (*listing, error) {
+	if len(e.readings) == 0 {
+		return nil, nil
+	}
+	lead := e.readings[0]
+	if lead.claim < plausible && len(e.namePatterns(nil)) > 0 {
+		return nil, nil
+	}
+	rivals := lists.Where(e.readings, func(r *tableReading) bool { return r == lead || r.rivals(lead) })
+	usual := lists.Find(rivals, func(r *tableReading) bool { return r.usual && r.claim == lead.claim })
+	if len(rivals) == 1 || usual != nil {
+		return e.readTable(ctx, cmp.Or(usual, lead))
+	}
+	return nil, &reading.Doubt{Question: fmt.Sprintf("the tables in %s give the images different labels or splits", e.at.Path), Choices: e.tableChoices()}
+}
+
+func (e *evidence) byNames(ctx context.Context) (*listing, error) {
+	s, err := e.replay(ctx) // which says what the folders and the tables lack
+	choices := e.namePatterns(nil)
+	if len(choices) == 0 || e.o.AsksForTable() && len(e.readings) == 0 {
+		return s, err
+	}
+	if err == nil || reading.IsDoubt(err) {
+		err = cmp.Or(e.noFolders, errors.New("no table clearly has the labels"))
+	}
+	return nil, &reading.Doubt{Question: fmt.Sprintf("%v. But the file names may hold the labels", err), Choices: append(choices, e.tableChoices()...)}
+}

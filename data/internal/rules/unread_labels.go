@@ -1,0 +1,131 @@
+package rules
+
+import (
+	"archive/zip"
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"convoy/data/internal/labels"
+	"convoy/data/internal/tree"
+	"convoy/internal/jobs/reading"
+	"convoy/internal/lists"
+	"convoy/internal/text"
+)
+
+// doubtUnread looks for labels in files that give no table of the images, so that they do not leave the
+// folders as the classes in silence. Beside storage, clear evidence stops the command.
+func (e *evidence) doubtUnread(ctx context.Context, s *listing) *reading.Doubt {
+	if len(s.tables) > 0 || e.sourceChosen() || e.rival() != nil && e.rival().relate(e.byFolder) >= renamed {
+		return nil
+	}
+	storage := e.areStorage(e.byFolder)
+	doubt := func(files string, stops bool) *reading.Doubt {
+		return &reading.Doubt{
+			Question: fmt.Sprintf("%s may hold the labels, but cannot be read as a table of the images in %s: if so, save them as CSV with a column of files and one of labels", files, s.Root),
+			Choices:  []reading.Choice{assume(foldersAreClasses)}, Stops: stops,
+		}
+	}
+	documents, perImage := e.unreadFiles()
+	if naming := e.naming(documents, s); len(naming) > 0 {
+		return doubt(few(naming), storage)
+	}
+	declares := func(t *surveyed) bool {
+		return isNamedLikeLabels(t.path) || t.Table.Table != nil && slices.ContainsFunc(t.Columns, labels.Declares)
+	}
+	unjoined := lists.Where(e.surveyed, e.isUnjoined)
+	if answerable := lists.Where(unjoined[:min(len(unjoined), mostChoices)], func(t *surveyed) bool { return e.works(ctx, labelsIn(t.flag())) }); answerable != nil {
+		d := &reading.Doubt{Question: fmt.Sprintf("%s may hold the labels (%s)", few(pathsOfTables(answerable)), answerable[0].why), Stops: storage || slices.ContainsFunc(answerable, declares)}
+		for _, paths := range append(lists.Map(pathsOfTables(answerable), func(path string) []string { return []string{path} }), pathsOfTables(answerable)) {
+			d.Choices = append(d.Choices, reading.Choice{Meaning: "the labels are in " + few(paths), Add: labelsIn(e.patternFor(paths))})
+		}
+		d.Choices = append(d.Choices, assume(foldersAreClasses))
+		return d
+	} else if t := lists.Find(unjoined, declares); t != nil {
+		return doubt(fmt.Sprintf("%s (%s)", t.path, t.why), storage)
+	} else if storage && len(unjoined) > 0 {
+		return doubt(fmt.Sprintf("%s (%s)", unjoined[0].path, unjoined[0].why), false)
+	}
+	if suspect := lists.Find(documents, func(path string) bool { return isNamedLikeLabels(path) || isWorkbook(path) }); suspect != "" && storage {
+		return doubt(suspect, false)
+	} else if perImage != "" && (storage || hasEnding(perImage, ".xml")) {
+		return doubt("files such as "+perImage, false)
+	}
+	return nil
+}
+
+// isUnjoined reports whether t may have labels for training, but is faulty or names other images.
+func (e *evidence) isUnjoined(t *surveyed) bool {
+	large := t.Table.Table != nil && t.size == 0 && !minor(len(t.Lines), e.top.Total) && MayHoldLabels(filepath.Base(t.path))
+	return (large || t.faulty) && !isWorkbook(t.path) && !isHeldOut(t.split)
+}
+
+// unreadFiles returns the documents that have given no table of the images, and one of the files of
+// which there are about as many as images.
+func (e *evidence) unreadFiles() (documents []string, perImage string) {
+	joined, byEnding := map[string]bool{}, map[string][]string{}
+	for _, t := range e.surveyed {
+		joined[t.flag()] = t.size > 0
+	}
+	for f := range e.top.Walk {
+		for _, name := range f.Others {
+			if _, ending := endingOf(name); !joined[ending] && !joined[filepath.ToSlash(filepath.Join(f.Path, name))] {
+				byEnding[ending] = append(byEnding[ending], filepath.Join(f.Path, name))
+			}
+		}
+	}
+	for _, ending := range slices.Sorted(maps.Keys(byEnding)) {
+		if paths := byEnding[ending]; most(len(paths), max(e.top.Total, 2)) {
+			perImage = paths[0]
+		} else if isWorkbook(paths[0]) || hasEnding(paths[0], ".json", ".jsonl", ".xml", ".yaml", ".yml", ".labels", ".mat") {
+			documents = append(documents, paths[:min(len(paths), tree.MaxTables)]...)
+		}
+	}
+	return documents, perImage
+}
+
+// naming returns the documents that name images, if they name a good part of a sample. Short names
+// occur by accident, so these need their ending.
+func (e *evidence) naming(documents []string, s *listing) []string {
+	const sampled, short = 24, 6
+	var sample [][]byte
+	for i := 0; i < len(s.Files); i += 1 + len(s.Files)/sampled {
+		name := filepath.Base(s.Files[i].Path)
+		sample = append(sample, []byte(cmp.Or(text.If(len(withoutEnding(name)) > short, withoutEnding(name)), name)))
+	}
+	all := len(sample)
+	found := lists.Where(documents, func(path string) bool {
+		content, before := e.textOf(path), len(sample)
+		sample = slices.DeleteFunc(sample, func(name []byte) bool { return bytes.Contains(content, name) })
+		return len(sample) < before
+	})
+	if minor(all-len(sample), all) {
+		return nil
+	}
+	return found
+}
+
+// textOf returns the beginning of a file, or that of a workbook's parts. It ignores errors, since the
+// file is not needed.
+func (e *evidence) textOf(path string) (content []byte) {
+	const mostBytes = 32 << 20
+	_ = tree.WithFile(e.at.Tree, e.full(path), func(file *io.SectionReader) (err error) {
+		parts := []io.Reader{file}
+		if workbook, err := zip.NewReader(file, file.Size()); err == nil {
+			parts = nil
+			for _, f := range workbook.File[:min(len(workbook.File), tree.MaxTables)] {
+				if part, err := f.Open(); err == nil {
+					parts = append(parts, part)
+				}
+			}
+		}
+		content, err = io.ReadAll(io.LimitReader(io.MultiReader(parts...), mostBytes))
+		return err
+	})
+	return content
+}

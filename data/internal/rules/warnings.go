@@ -1,0 +1,73 @@
+package rules
+
+import (
+	"context"
+	"slices"
+
+	"convoy/internal/jobs/reading"
+	"convoy/internal/lists"
+)
+
+// A suspicion returns a doubt if the files may mean something other than s says, and else nil.
+type suspicion struct {
+	name  string
+	doubt func(e *evidence, ctx context.Context, s *listing) *reading.Doubt
+}
+
+// suspicions become warnings, as do the doubts that the readers of folders and tables have passed.
+// Each has an example in rules_test.go.
+var suspicions = []suspicion{
+	// Tables with the same columns and different images may be splits, and stop the command: treino.csv, teste.csv.
+	{"tables of splits", (*evidence).doubtMergedTables},
+	// So may two or three folders that have the same classes: treino/cat/1.png, teste/cat/2.png, a.csv.
+	{"folders of splits", (*evidence).doubtSplitFolders},
+	// Any column that divides the images may hold the labels: cat/1.png, and 1.png,fog in a.csv.
+	{"other labels", (*evidence).doubtOtherLabels},
+	// A file that names most images may hold their labels, and stops the command beside storage: ridge/1.png, survey.json.
+	{"unread labels", (*evidence).doubtUnread},
+	// A part of the file names that recurs in several classes may be the label, or a channel: anna/cat_1.png.
+	{"parts of names", (*evidence).doubtNames},
+	// Images that repeat the names of others may be masks or thumbnails: 1.png, 1_mask.png.
+	{"partners", (*evidence).doubtPartners},
+	// A few images beside large classes may be a repository's figures: docs/logo.png.
+	{"strays", (*evidence).doubtStrays},
+	// Lists of some images may be splits: treino.txt, teste.txt.
+	{"lists of splits", (*evidence).doubtSplitLists},
+	// So may a column with two or three values: treino and teste under parte.
+	{"column of splits", (*evidence).doubtSplitColumn},
+}
+
+// warnings says what else the files may mean. A doubt whose offers all fail is dropped. The error is
+// a doubt that stops the command.
+func (v *inventory) warnings(ctx context.Context, s *listing) (all []reading.Warning, _ error) {
+	doubts := s.doubts
+	for i := 0; i < len(suspicions) && s.evidence != nil && len(s.Files) > 0 && !v.o.Recorded; i++ {
+		if d := suspicions[i].doubt(s.evidence, ctx, s); d != nil && d.Stops {
+			return nil, d
+		} else if d != nil {
+			doubts = append(slices.Clip(doubts), d)
+		}
+	}
+	for _, d := range doubts {
+		w := reading.Warning{Finding: d.Question}
+		others := lists.Where(d.Choices, func(c reading.Choice) bool { return !c.Assumed })
+		if w.Choices, _ = v.working(ctx, others, s); len(w.Choices) == 0 && len(others) > 0 {
+			continue
+		}
+		if c := lists.Find(d.Choices, func(c reading.Choice) bool { return c.Assumed }); c.Assumed {
+			w.Finding += "; it is assumed that " + c.Meaning
+			c.Meaning = "the assumption is right"
+			if v.works(ctx, c.Add) {
+				w.Choices = append(w.Choices, c)
+			}
+		}
+		all = append(all, w)
+	}
+	return all, ctx.Err()
+}
+
+// assume marks the choice that is read.
+func assume(c reading.Choice) reading.Choice {
+	c.Assumed = true
+	return c
+}
