@@ -47,6 +47,12 @@ func (e *evidence) rival() *tableReading {
 	})
 }
 
+// confirmsFolders reports whether the likeliest table repeats the class folders.
+func (e *evidence) confirmsFolders() bool {
+	table := e.rival()
+	return table != nil && table.relate(e.byFolder) >= renamed
+}
+
 // areStorage reports whether the folders that a view has as labels may only store the images.
 func (e *evidence) areStorage(folders view) bool {
 	return areNumbered(slices.Sorted(maps.Keys(folders.counts()))) || folders.namedLikeStorage() || e.areShards()

@@ -52,7 +52,8 @@ func (e *evidence) namePatterns(other view) (choices []reading.Choice) {
 		labels := classesInNames(regexp.MustCompile(pattern), sample)
 		found := len(labels.counts()) > 1 && most(len(labels), len(sample))
 		if found && other != nil {
-			differ := labels.cutsAcross(other) || e.areStorage(other) && labels.relate(other) != same
+			besideStorage := e.areStorage(other) && labels.relate(other) != same
+			differ := besideStorage || labels.cutsAcross(other)
 			found = differ && nearlyAll(len(labels), len(sample))
 		}
 		choice := reading.Choice{Meaning: "the labels are in the file names", Add: labelsBy(pattern)}
@@ -87,7 +88,8 @@ func classesInNames(pattern *regexp.Regexp, images []string) view {
 	}
 	counts := labels.counts()
 	maps.DeleteFunc(labels, func(image, label string) bool {
-		return counts[label] < 2 || sheet.IsNumber(label) && 3*len(inFolder) > 2*len(images)
+		isCounter := sheet.IsNumber(label) && 3*len(inFolder) > 2*len(images)
+		return isCounter || counts[label] < 2
 	})
 	return labels
 }
@@ -100,9 +102,8 @@ func (e *evidence) doubtNames(_ context.Context, s *listing) *reading.Doubt {
 		_, kinds := s.partners()
 		versions = doubtKinds("channels or versions of the same images", kinds, true)
 	}
-	rival := e.rival()
-	confirmed := rival != nil && (rival.claim == declared || len(s.tables) == 0 && rival.relate(e.byFolder) >= renamed)
-	if !e.gathered || e.sourceChosen() || e.o.AsksForTable() || confirmed {
+	isDeclared := e.rival() != nil && e.rival().claim == declared
+	if !e.gathered || e.sourceChosen() || e.o.AsksForTable() || isDeclared || e.confirmsFolders() {
 		return versions
 	}
 	choices, confirm := e.namePatterns(s.view()), e.confirm(s)

@@ -81,8 +81,13 @@ func (e *evidence) doubtOtherLabels(_ context.Context, s *listing) *reading.Doub
 		if own != nil {
 			how = own.relate(v.view)
 		}
-		spelledOut := how == renamed && v.column.Count(sheet.IsNumber) == 0 && v.column.Heading != ""
-		return how == different && 2*len(v.counts()) <= len(v.view) || how == disjoint || spelledOut && (own == nil || !own.usual)
+		switch how {
+		case different:
+			return 2*len(v.counts()) <= len(v.view)
+		case renamed: // names may be meant, but hardly numbers
+			return v.column.Count(sheet.IsNumber) == 0 && v.column.Heading != ""
+		}
+		return how == disjoint
 	}
 	var sources []string
 	var choices []reading.Choice

@@ -114,7 +114,8 @@ func variantsOf(path string) []variant {
 	isDigit := func(i int) bool { return '0' <= stem[i] && stem[i] <= '9' }
 	parts := func(i int) bool { return strings.IndexByte(separators, stem[i]) >= 0 }
 	for i, last := 1, strings.LastIndexFunc(stem, unicode.IsLetter); i <= last; i++ {
-		if !parts(i-1) && (parts(i) || isDigit(i-1) && !isDigit(i)) {
+		endsWord, endsNumber := parts(i) && !parts(i-1), isDigit(i-1) && !isDigit(i)
+		if endsWord || endsNumber {
 			found = append(found, variant{bare[:len(dir)+i], stem[i:], inSuffix})
 		}
 	}
@@ -243,9 +244,10 @@ func (s *listing) partnerClasses() []*kind {
 			paired += n
 		}
 		original, extends := slices.BinarySearch(s.Classes, name[:max(0, strings.LastIndexAny(name, separators))])
-		named := extends && sizes[original] == k.count || generic && markingWords.occurIn(name)
-		unexplained := nearlyAll(paired, k.count) && (len(pairs[label]) > 1 || len(repeats) < len(s.Classes))
-		return k.count > 2 && nearlyAll(repeats[label], k.count) && (named || unexplained)
+		mirrors, marks := extends && sizes[original] == k.count, generic && markingWords.occurIn(name)
+		unlikeNumbering := len(pairs[label]) > 1 || len(repeats) < len(s.Classes)
+		suspect := mirrors || marks || unlikeNumbering && nearlyAll(paired, k.count)
+		return suspect && k.count > 2 && nearlyAll(repeats[label], k.count)
 	})
 }
 

@@ -106,7 +106,8 @@ func (e *evidence) bySubfolders(ctx context.Context) (*listing, error) {
 	if table != nil && (e.folders.unclear || doubt != nil) {
 		inner := e.byFolder.ownFolders()
 		agrees := table.relate(e.byFolder) >= renamed || table.relate(inner) >= renamed
-		if agrees || table.claim == declared || e.areStorage(e.byFolder) && e.areStorage(inner) {
+		bothStore := e.areStorage(e.byFolder) && e.areStorage(inner)
+		if agrees || bothStore || table.claim == declared {
 			return e.readTable(ctx, table)
 		}
 	}
@@ -123,9 +124,11 @@ func (e *evidence) byAgreement(ctx context.Context) (*listing, error) {
 		return nil, nil
 	}
 	table := lists.Find(e.readings, func(r *tableReading) bool {
-		how := r.relate(e.byFolder) // of several columns, one may number the storage
-		agrees := how == same || how == renamed && (len(r.views) == 1 || !e.areStorage(e.byFolder))
-		return agrees && r.claim == rival.claim && !minor(r.size, rival.size)
+		least := renamed
+		if len(r.views) > 1 && e.areStorage(e.byFolder) { // one of its columns may number the storage
+			least = same
+		}
+		return r.relate(e.byFolder) >= least && r.claim == rival.claim && !minor(r.size, rival.size)
 	})
 	switch {
 	case table == nil:
@@ -143,9 +146,10 @@ func (e *evidence) byRepository(ctx context.Context) (*listing, error) {
 	}
 	holders := e.byFolder.within(table.views[0].view)
 	largest := slices.Max(slices.Collect(maps.Values(e.byFolder.counts())))
-	inOneFolder := len(holders.counts()) == 1 && (minor(len(e.byFolder)-largest, table.size) || e.areStorage(holders))
+	othersAreFigures := minor(len(e.byFolder)-largest, table.size) || e.areStorage(holders)
 	hasClassFolders := table.claim < declared && table.differsFromFolders() && !e.areStorage(holders.ownFolders())
-	if inOneFolder && !hasClassFolders || minor(len(e.byFolder), table.size) {
+	inOneFolder := len(holders.counts()) == 1 && othersAreFigures && !hasClassFolders
+	if inOneFolder || minor(len(e.byFolder), table.size) {
 		return e.byTables(ctx)
 	}
 	return nil, nil

@@ -271,7 +271,8 @@ func (e *evidence) doubtSplitLists(ctx context.Context, s *listing) *reading.Dou
 		})
 	}
 	portions, free := portionsOf(pathsOfTables(tables), func(i int) int { return tables[i].size }, e.patternFor), s.freeSplits(e.o.Options, divide)
-	if len(portions) == 0 || len(portions) > len(free) || divide && len(portions) == 1 {
+	areParts := divide && len(portions) == 1
+	if len(portions) == 0 || len(portions) > len(free) || areParts {
 		return nil
 	}
 	return doubt(pathsOfTables(tables), splitChoices(portions, free, source)...)

@@ -54,18 +54,21 @@ func (l *layout) checkNested(f *tree.Folder, outer []*tree.Folder) []*tree.Folde
 		return besides(outer, n.nested[0])
 	}
 	alone := len(n.nested) == 1 && len(n.nested[0].Images) == 0
-	l.unclear = l.unclear || len(n.shared) > 1 || alone && len(outer) == 2
+	oneOfTwo := alone && len(outer) == 2
+	l.unclear = l.unclear || len(n.shared) > 1 || oneOfTwo
 	if len(n.nested) > 0 {
 		l.note("the images of %s are in several folders, which are read as one class", few(namesOf(n.nested)))
 	}
 	var question string
 	stops := false
-	switch rest := f.Total - totalOf(n.nested); {
+	rest := f.Total - totalOf(n.nested)
+	restAreFigures := rest <= 2*tree.MaxPreviews && 50*rest <= f.Total
+	switch {
 	case len(n.shared) > 1:
 		recurring := lists.Where(n.inner, func(c *tree.Folder) bool { return n.count[c.Name] > 1 })
 		stored := areNumbered(n.shared) && len(outer) > len(byNeed) && !areNumbered(namesOf(outer)) // too many to be splits
 		question, stops = "several folders hold folders called "+few(n.shared), most(totalOf(recurring), totalOf(n.nested)) && !minor(totalOf(recurring), f.Total) && !stored
-	case alone && (rest <= 2*tree.MaxPreviews && 50*rest <= f.Total || l.holdsSplits(n.nested[0])): // a set in a repository
+	case alone && (restAreFigures || l.holdsSplits(n.nested[0])): // a set in a repository
 		question, stops = fmt.Sprintf("only %s holds several folders, %s", n.nested[0].Name, few(namesOf(n.inner))), true
 	default:
 		if question = l.mayHoldClasses(&n); question == "" {
@@ -93,7 +96,8 @@ func (l *layout) mayHoldClasses(n *nesting) string {
 		if only := l.within(c, nil); len(parts) == 0 && storage && only.Name != c.Name && !imageWords.spell(only.Name) {
 			parts, n.inner = []*tree.Folder{only}, append(n.inner, only)
 		}
-		if len(parts) > 0 && most(totalOf(parts), c.Total) && (storage || len(parts) > 1 && !areNumbered(namesOf(parts))) {
+		named := len(parts) > 1 && !areNumbered(namesOf(parts))
+		if most(totalOf(parts), c.Total) && (storage || named) {
 			return fmt.Sprintf("the folder %s holds %s, which may be classes", c.Name, few(namesOf(parts)))
 		}
 	}

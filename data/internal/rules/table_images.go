@@ -172,7 +172,8 @@ func (x *imageIndex) find(name string, t *labelTable, split string) (found []int
 	if len(found) == 0 {
 		found, shortened = x.matching(name)
 	}
-	if sole := len(found) == 1 && t.split != dataset.Train; sole || len(found) > maxAlike {
+	sole := len(found) == 1 && t.split != dataset.Train
+	if sole || len(found) > maxAlike {
 		return found, shortened
 	}
 	found = slices.Clone(found)

@@ -86,22 +86,21 @@ var digits = regexp.MustCompile(`\d+`)
 
 // continued returns a table with those of all that continue it. The tables of one fold have one number.
 func continued(first *surveyed, all []*surveyed) (tables []*surveyed) {
-	fold := func(t *surveyed) string { return strings.Join(digits.FindAllString(t.path, -1), " ") }
-	ofFold := lists.Where(all, func(t *surveyed) bool { return fold(t) == fold(first) })
+	ofFold := lists.Where(all, func(t *surveyed) bool { return t.fold() == first.fold() })
 	owners, taken := map[string]*surveyed{}, map[*surveyed]bool{}
 	repeats := func(t *surveyed) bool {
 		shared, sum := map[*surveyed]int{}, 0
 		return slices.ContainsFunc(t.images, func(image string) bool {
 			other := owners[image]
-			if other == nil || fold(other) == fold(t) && other.split != t.split && other.split != "" && t.split != "" {
-				return false // between two splits that is a fault, which reading them reports
+			if other == nil || areSplitsOfAFold(t, other) { // that is a fault, which reading them reports
+				return false
 			}
 			shared[other], sum = shared[other]+1, sum+1
 			return most(sum, t.size) || most(shared[other], other.size)
 		})
 	}
 	for _, t := range slices.Concat([]*surveyed{first}, ofFold, all) {
-		if t == first && !taken[t] || !taken[t] && t.continues(first) && !repeats(t) {
+		if !taken[t] && (t == first || t.continues(first) && !repeats(t)) {
 			taken[t], tables = true, append(tables, t)
 			for _, image := range t.images {
 				owners[image] = t
@@ -110,6 +109,12 @@ func continued(first *surveyed, all []*surveyed) (tables []*surveyed) {
 		}
 	}
 	return lists.Where(all, func(t *surveyed) bool { return taken[t] })
+}
+
+func (t *surveyed) fold() string { return strings.Join(digits.FindAllString(t.path, -1), " ") }
+
+func areSplitsOfAFold(a, b *surveyed) bool {
+	return a.split != b.split && a.split != "" && b.split != "" && a.fold() == b.fold()
 }
 
 // continues reports whether t is of the same kind as another table.
@@ -136,15 +141,18 @@ func (v *inventory) newReading(tables []*surveyed) *tableReading {
 			t.addTo(labels, t.column(like))
 		}
 		classes, n := len(labels.counts()), len(labels)
+		// A few rows whose labels all differ name images by accident.
 		sure := first.content != nil || first.isSure() && (classes < n || most(n, v.top.Total))
-		if !sure && classes == n || classes < 2 && !(v.o.Whole && sure && n > 0) {
+		divides, oneSuffices := classes > 1 && (sure || classes < n), v.o.Whole && sure && n > 0
+		if !divides && !oneSuffices {
 			continue
 		}
 		r.views, r.size = append(r.views, columnView{labels, like}), max(r.size, n)
-		repeat := 2*classes <= n
-		if (sure || repeat) && first.declares(like) {
+		switch {
+		case !sure && 2*classes > n:
+		case first.declares(like):
 			r.claim = declared
-		} else if (sure || repeat) && !first.aside {
+		case !first.aside:
 			r.claim = max(r.claim, plausible)
 		}
 	}
@@ -156,12 +164,16 @@ func (v *inventory) newReading(tables []*surveyed) *tableReading {
 
 // isSure reports whether a heading or the form of t says that it has labels. A text file may have a caption.
 func (t *surveyed) isSure() bool {
-	return t.sure && t.ending != ".txt" || len(t.Labels) > 1 && !t.aside
+	headed, marked := t.sure && t.ending != ".txt", len(t.Labels) > 1 && !t.aside
+	return headed || marked
 }
 
 // declares reports whether a documented convention says that a column of t has the labels.
 func (t *surveyed) declares(c *sheet.Column) bool {
-	return t.content != nil || labels.Declares(c) || !t.aside && (isNamedLikeLabels(t.path) || len(t.Labels) > 1)
+	if t.content != nil || labels.Declares(c) {
+		return true
+	}
+	return !t.aside && (isNamedLikeLabels(t.path) || len(t.Labels) > 1)
 }
 
 // heldOut reports whether r has no training examples.
@@ -191,7 +203,8 @@ func (r *tableReading) corrects(other view) bool {
 
 // rivals reports whether r is as likely as the likeliest reading, and gives another set.
 func (r *tableReading) rivals(lead *tableReading) bool {
-	likely := r.claim == lead.claim || r.usual && r.claim == plausible && lead.tables[0].ending != sidecarEndings[0]
+	released := r.usual && r.claim == plausible && lead.tables[0].ending != sidecarEndings[0] // format 3 has read it
+	likely := released || r.claim == lead.claim
 	if !likely || minor(r.size, lead.size) || r.heldOut() {
 		return false
 	}
@@ -275,7 +288,8 @@ func (e *evidence) readTable(ctx context.Context, r *tableReading) (s *listing, 
 	} else {
 		s, err = l.read(ctx, paths...)
 	}
-	if err == nil && (!r.usual || e.replaysFolders() && !e.o.AsksForTable()) {
+	replayed := r.usual && (e.o.AsksForTable() || !e.replaysFolders())
+	if err == nil && !replayed {
 		s.recorded = r.flag
 	}
 	return s, err

@@ -21,7 +21,7 @@ import (
 // doubtUnread looks for labels in files that give no table of the images, so that they do not leave the
 // folders as the classes in silence. Beside storage, clear evidence stops the command.
 func (e *evidence) doubtUnread(ctx context.Context, s *listing) *reading.Doubt {
-	if len(s.tables) > 0 || e.sourceChosen() || e.rival() != nil && e.rival().relate(e.byFolder) >= renamed {
+	if len(s.tables) > 0 || e.sourceChosen() || e.confirmsFolders() {
 		return nil
 	}
 	storage := e.areStorage(e.byFolder)
