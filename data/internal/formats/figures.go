@@ -18,8 +18,8 @@ const (
 	minSpread = 3
 	// maxFigures is the number of figures in one folder. More are a set even without a table.
 	maxFigures = 64
-	// smallArchive is the size up to which an archive may hold less than a few images beside it.
-	smallArchive = 1 << 20
+	// smallFile is the size up to which an archive or array may hold less than a few images beside it.
+	smallFile = 1 << 20
 )
 
 // tally counts images, folder by folder.
@@ -46,11 +46,12 @@ func outweighsArchives(at tree.Place, top *tree.Folder, archives []string) bool 
 			return true
 		}
 	}
-	isLarge := func(file string) bool {
-		info, err := at.Tree.Stat(file)
-		return err == nil && info.Size() > smallArchive
-	}
-	return apart.spreads() && !slices.ContainsFunc(archives, isLarge)
+	return apart.spreads() && !slices.ContainsFunc(archives, func(file string) bool { return isLarge(at.Tree, file) })
+}
+
+func isLarge(t *tree.Tree, file string) bool {
+	info, err := t.Stat(file)
+	return err == nil && info.Size() > smallFile
 }
 
 // outweighsArrays reports whether the images at a place are a set, so that arrays beside them are
@@ -61,6 +62,7 @@ func outweighsArrays(at tree.Place) bool {
 	}
 	var images tally
 	labelled := hasLabels(at)
+	besideLarge := slices.ContainsFunc(at.Files, func(name string) bool { return !imagefile.HasEnding(name) && isLarge(at.Tree, at.Join(name)) })
 	var search func(at tree.Place, depth int) bool
 	search = func(at tree.Place, depth int) bool {
 		return depth > 0 && slices.ContainsFunc(at.Folders, func(name string) bool {
@@ -70,7 +72,8 @@ func outweighsArrays(at tree.Place) bool {
 			}
 			images.add(countImages(inner))
 			labelled = labelled || hasLabels(inner)
-			isSet := images.all > tree.MaxPreviews && (labelled || images.spreads())
+			many := images.all > tree.MaxPreviews
+			isSet := many && labelled || images.spreads() && (many || !besideLarge)
 			return isSet || images.fullest > maxFigures || search(inner, depth-1)
 		})
 	}

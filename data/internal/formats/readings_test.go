@@ -167,7 +167,7 @@ func TestLabelsBesideStorageFoldersAreNeverPassedOver(t *testing.T) {
 	} {
 		dir := laidOut(t, stored, others)
 		_, err := openAs(t, dir, reading.Reading{}, false)
-		datafiles.CheckError(t, err, []string{file, "save them as CSV"})
+		datafiles.CheckError(t, err, []string{file, "a CSV file"})
 		if set, err := openAs(t, dir, choiceWith(t, err, "--labels none"), false); err != nil || set.Warnings != nil {
 			t.Errorf("%s: %+v, %v", file, set, err)
 		}
@@ -204,8 +204,8 @@ func TestReadingsCompete(t *testing.T) {
 		"repository":        {files: "!doc/a.png; src/a/b/c/d/img/{nn}.png; src/a/b/c/d/labels.csv" + byName},
 		"unknown storage":   {files: "0-6 anna/{nn}.png; 6-12 ben/{nn}.png; a.csv" + byName, answer: "--labels a.csv"},
 		"another subject":   {files: inClasses + "; a.csv:file,weather|{nn}.png,fog{part}", warns: "--labels a.csv"},
-		"deeper subject":    {files: "data/{pet}/{nn}.png; !data/a.png; !assets/a.png; a.csv:file,weather|{nn}.png,fog{part}", advice: "inner folders"},
-		"swapped names":     {files: inClasses + "; a.csv:file,cat,dog|{nn}.png,{dog},{cat}", warns: "--labels a.csv"},
+		"deeper subject":    {files: "data/{pet}/{nn}.png; !data/a.png; !assets/a.png; a.csv:file,weather|{nn}.png,fog{part}", advice: "only data"},
+		"swapped names":     {files: inClasses + "; a.csv:file,cat,dog|{nn}.png,{dog},{cat}", answer: "--labels none"},
 		"rival table":       {files: "img/{nn}.png; train.csv:file,label|{nn}.png,{part}; train_fixed.csv" + byName, advice: "train_fixed"},
 		"parts":             {files: "0-6 anna/{nn}.png; 6-12 ben/{nn}.png; 0-6 a1.csv" + byName + "; 6-12 a2.csv" + byName, answer: "a2.csv"},
 		"a table a folder":  {files: "batch{nn}/1.png; batch{nn}/info.csv=file,label\n1.png,{pet}"},
@@ -220,7 +220,7 @@ func TestReadingsCompete(t *testing.T) {
 		"a folder of texts": {files: "images/{nn}.png; labels/{nn}.txt={pet}\r\n"},
 		"any ending":        {files: "{nn}.png; {nn}.png.kind={pet}", flags: "--labels .kind"},
 		"inner classes":     {files: "batch{part}/{pet}/{nn}.png", answer: "inner folders"},
-		"outer classes":     {files: "{pet}/side{part}/{nn}.png", answer: "outer folders"},
+		"outer classes":     {files: "{pet}/side{part}/{nn}.png", warns: "inner folders"},
 		"deeper classes":    {files: "0-6 {pet}/big {pet}/{nn}.png; 6-12 {pet}/small {pet}/{nn}.png", warns: "inner folders"},
 	})
 }

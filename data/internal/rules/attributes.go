@@ -28,7 +28,7 @@ func (s *listing) attributes(o dataset.Options) ([]dataset.Attribute, error) {
 	columns := map[string][]cells{}
 	for i, t := range s.describing() {
 		for _, c := range t.Columns {
-			name, isLabel := c.Flag(), i < len(s.tables) && slices.Contains(t.Labels, c)
+			name, isLabel := c.Flag(), (i < len(s.tables) || t.ending != "") && slices.Contains(t.Labels, c)
 			if c == t.groups {
 				name = o.Table.GroupColumn
 			} else if t.hasRole(c) || isLabel || c.Holds != "" {

@@ -2,7 +2,6 @@ package rules
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -74,12 +73,6 @@ func (e *evidence) doubtLevels() *reading.Doubt {
 		return nil
 	}
 	return lists.Find(e.folders.doubts, func(d *reading.Doubt) bool { return d.Stops })
-}
-
-// doubtFolders asks whether the folders or a table have the labels.
-func (e *evidence) doubtFolders(table *tableReading) error {
-	choices := slices.Concat(e.tableChoices(), []reading.Choice{foldersAreClasses}, e.folders.withSplits(e.choices(table)[0]))
-	return &reading.Doubt{Question: fmt.Sprintf("the folders of %s and %s give the images different labels", e.at.Path, table.source()), Choices: choices}
 }
 
 // tableChoices returns the flags of all tables that have training examples.

@@ -239,7 +239,7 @@ func (l *layout) addSplits(at, train *tree.Folder) error {
 		}
 	}
 	l.noteLeft(at)
-	l.doubtUnused(lists.Where(others, func(f *tree.Folder) bool { return splitOf(f) == "" }))
+	l.doubtUnused(lists.Where(others, func(f *tree.Folder) bool { return splitOf(f) == "" }), named(at.Folders, dataset.Test, dataset.Val) == nil)
 	return nil
 }
 

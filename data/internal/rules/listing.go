@@ -17,6 +17,7 @@ type listing struct {
 	decode.List
 	evidence *evidence // what the rules have seen; nil if tables of --train-from and the like have all labels
 	tables   []*labelTable
+	tried    map[string]bool  // the tables of which the notes tell
 	missing  []string         // files that rows name
 	doubts   []*reading.Doubt // that the readers have passed, and that become warnings
 	spools   []func() error   // copy images out of their tables

@@ -16,6 +16,7 @@ import (
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
 	"convoy/internal/jobs/reading"
+	"convoy/internal/lists"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
@@ -48,11 +49,14 @@ func (e *evidence) namePatterns(other view) (choices []reading.Choice) {
 		}
 	}
 	var numbers []reading.Choice // beside words, they count the images
+	if known := lists.Where(sample, func(image string) bool { _, has := other[image]; return has }); !minor(len(known), len(sample)) {
+		sample = known
+	}
 	for _, pattern := range usualPatterns {
 		labels := classesInNames(regexp.MustCompile(pattern), sample)
 		found := len(labels.counts()) > 1 && most(len(labels), len(sample))
 		if found && other != nil {
-			besideStorage := e.areStorage(other) && labels.relate(other) != same
+			besideStorage := e.areStorage(other) && labels.relate(other) < renamed
 			differ := besideStorage || labels.cutsAcross(other)
 			found = differ && nearlyAll(len(labels), len(sample))
 		}
@@ -103,7 +107,7 @@ func (e *evidence) doubtNames(_ context.Context, s *listing) *reading.Doubt {
 		versions = doubtKinds("channels or versions of the same images", kinds, true)
 	}
 	isDeclared := e.rival() != nil && e.rival().claim == declared
-	if !e.gathered || e.sourceChosen() || e.o.AsksForTable() || isDeclared || e.confirmsFolders() {
+	if !e.gathered || e.top.Total == 0 || e.sourceChosen() || e.o.AsksForTable() || isDeclared || e.confirmsFolders() {
 		return versions
 	}
 	choices, confirm := e.namePatterns(s.view()), e.confirm(s)

@@ -12,6 +12,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
+	"convoy/internal/text"
 )
 
 // The rules offer flags freely. Here each offer is tried on the same files, so that those which fail
@@ -20,9 +21,8 @@ import (
 // mostQuestions is the number of further questions behind which an offer must give a set.
 const mostQuestions = 3
 
-// try returns what the files give with more flags. It returns neither a listing nor an error if that
-// takes further answers.
-func (v *inventory) try(ctx context.Context, add reading.Reading, questions int) (*listing, error) {
+// try returns what the files give with more flags.
+func (v *inventory) try(ctx context.Context, add reading.Reading) (*listing, error) {
 	next, t := v.with(add), v.at.Tree
 	if next.o.Given() == v.o.Given() {
 		return nil, fmt.Errorf("%s is given already", add)
@@ -33,47 +33,68 @@ func (v *inventory) try(ctx context.Context, add reading.Reading, questions int)
 		return nil, err
 	}
 	s, err := next.find(ctx)
-	if err == nil {
-		return s, s.Check(s.forDecoding(next.o).Options)
+	if err != nil {
+		return nil, err
 	}
-	works := func(c reading.Choice) bool { _, err := next.try(ctx, c.Add, questions-1); return err == nil }
-	if doubt, is := errors.AsType[*reading.Doubt](err); is && questions > 0 && slices.ContainsFunc(doubt.Choices, works) {
-		return nil, nil
+	return s, s.Check(s.forDecoding(next.o).Options)
+}
+
+// answers returns c with each answer to the question that it has led to, if it has.
+func answers(c reading.Choice, err error) []reading.Choice {
+	doubt, is := errors.AsType[*reading.Doubt](err)
+	if !is {
+		return nil
 	}
-	return nil, err
+	fresh := lists.Where(doubt.Choices, func(answer reading.Choice) bool { return c.Add.With(answer.Add) != c.Add })
+	return lists.Map(fresh, func(answer reading.Choice) reading.Choice {
+		return reading.Choice{Meaning: c.Meaning + ", and " + answer.Meaning, Add: c.Add.With(answer.Add)}
+	})
 }
 
 // works reports whether more flags give a set, if need be after further answers.
 func (v *inventory) works(ctx context.Context, add reading.Reading) bool {
-	_, err := v.try(ctx, add, mostQuestions)
-	return err == nil
+	var works func(c reading.Choice, questions int) bool
+	works = func(c reading.Choice, questions int) bool {
+		_, err := v.try(ctx, c.Add)
+		return err == nil || questions > 0 && slices.ContainsFunc(answers(c, err), func(next reading.Choice) bool { return works(next, questions-1) })
+	}
+	return works(reading.Choice{Add: add}, mostQuestions)
 }
 
 // working returns the choices that give different sets, each with what it gives, and the first
-// failure. read is the set without them, or nil.
+// failure. A choice that leads to a short question is replaced by its answers. read is the set without
+// them, or nil.
 func (v *inventory) working(ctx context.Context, choices []reading.Choice, read *listing) (kept []reading.Choice, failure error) {
-	seed, seen, classes := maphash.MakeSeed(), map[uint64]bool{}, ""
+	const short = 3
+	seed, seen, tried, classes := maphash.MakeSeed(), map[uint64]bool{}, map[reading.Reading]bool{}, ""
 	if read != nil {
 		seen[read.fingerprint(seed)], classes = true, read.namedClasses()
 	}
-	for _, c := range choices {
-		if slices.ContainsFunc(kept, func(k reading.Choice) bool { return k.Add == c.Add }) {
-			continue
+	var add func(c reading.Choice, answered bool)
+	add = func(c reading.Choice, answered bool) {
+		if tried[c.Add] {
+			return
 		}
-		switch s, err := v.try(ctx, c.Add, mostQuestions); {
+		tried[c.Add] = true
+		s, err := v.try(ctx, c.Add)
+		switch next := answers(c, err); {
+		case len(next) > 0 && len(next) <= short && !answered:
+			for _, answer := range next {
+				add(answer, true)
+			}
+		case slices.ContainsFunc(next, func(answer reading.Choice) bool { return v.works(ctx, answer.Add) }):
+			kept = append(kept, c)
 		case err != nil:
 			failure = cmp.Or(failure, err)
-		case s == nil:
-			kept = append(kept, c)
 		case !seen[s.fingerprint(seed)]:
 			seen[s.fingerprint(seed)] = true
-			c.Meaning += " (" + s.sizes()
-			if named := s.namedClasses(); named != classes {
-				c.Meaning, classes = c.Meaning+" of "+named, named
-			}
-			c.Meaning += ")"
-			kept = append(kept, c)
+			named := s.namedClasses()
+			c.Meaning += " (" + s.sizes() + text.If(named != classes, " of "+named) + ")"
+			kept, classes = append(kept, c), named
 		}
+	}
+	for _, c := range choices {
+		add(c, false)
 	}
 	return kept, failure
 }

@@ -31,14 +31,14 @@ func (s *listing) noteUnused() (notes []string) {
 	for _, t := range s.unused() {
 		why := t.why
 		if isWorkbook(t.path) {
-			why = "to read the labels from it, save it as CSV and name that with --labels"
+			why = "to read the labels from a workbook, save it as CSV and name that with --labels"
 		} else if why == "" {
 			why = "the labels come from " + s.labelsFrom
 			if alone := func(r *tableReading) bool { return r.flag == t.flag() && !r.heldOut() }; !t.aside && slices.ContainsFunc(s.evidence.readings, alone) {
 				why += fmt.Sprintf("; %s reads them from there", labelsIn(t.flag()))
 			}
 		}
-		if t.labelled() || t.faulty || MayHoldLabels(filepath.Base(t.path)) {
+		if !s.tried[t.path] && (t.labelled() || t.faulty || MayHoldLabels(filepath.Base(t.path))) {
 			if paths[why] = append(paths[why], t.path); len(paths[why]) == 1 {
 				reasons = append(reasons, why)
 			}
@@ -72,7 +72,7 @@ func (e *evidence) confirm(s *listing) reading.Choice {
 
 // doubtOtherLabels looks for tables, or folders, that label the examples in another way.
 func (e *evidence) doubtOtherLabels(_ context.Context, s *listing) *reading.Doubt {
-	if e.sourceChosen() || len(e.readings) == 0 {
+	if e.sourceChosen() || len(e.readings) == 0 || e.top.Total == 0 {
 		return nil
 	}
 	own, labels := e.readingOf(s), e.byFolder
@@ -96,7 +96,7 @@ func (e *evidence) doubtOtherLabels(_ context.Context, s *listing) *reading.Doub
 			sources, choices = append(sources, r.source()), append(choices, e.choices(r)...)
 		}
 	}
-	if own != nil && own.claim < declared && e.folders != nil && own.differsFromFolders() {
+	if own != nil && own.claim < declared && e.folders != nil && own.relate(e.byFolder) < renamed {
 		sources, choices = append(sources, "the folder names"), append(choices, foldersAreClasses)
 	}
 	if len(choices) == 0 {

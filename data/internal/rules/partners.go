@@ -92,15 +92,16 @@ func (v variant) pattern(path string) string {
 	if v.slot == inPrefix && strings.HasPrefix(name, v.part+v.part) { // mask_* would also match the original mask_1
 		part += part
 	}
-	return [...]string{inEnding: "*" + ending, inSuffix: "*" + part + ending, inPrefix: part + "*" + ending, inFolder: part}[v.slot]
+	return [...]string{inEnding: "*" + ending, inSuffix: "*" + part + ending, inPrefix: part + "*" + ending, inFolder: part, inFolderSuffix: "*" + part}[v.slot]
 }
 
 // These are the parts that partners may differ in.
 const (
-	inEnding = iota // 1.jpg and 1.png
-	inSuffix        // 1 and 1_mask
-	inPrefix        // 1 and mask_1
-	inFolder        // 1 and masks/1
+	inEnding       = iota // 1.jpg and 1.png
+	inSuffix              // 1 and 1_mask
+	inPrefix              // 1 and mask_1
+	inFolder              // 1 and masks/1
+	inFolderSuffix        // cat/1 and cat_gt/1
 )
 
 const separators = "-_. @"
@@ -124,6 +125,9 @@ func variantsOf(path string) []variant {
 	}
 	if outer, own := filepath.Split(strings.TrimSuffix(dir, string(filepath.Separator))); own != "" && !hasDigit(own) {
 		found = append(found, variant{outer + stem, own, inFolder})
+		if at := strings.LastIndexAny(own, separators); at > 0 {
+			found = append(found, variant{outer + own[:at] + string(filepath.Separator) + stem, own[at:], inFolderSuffix})
+		}
 	}
 	return found
 }
@@ -154,12 +158,12 @@ func (s *listing) findPartners() (derived, versions []*kind) {
 			members[family{v.rest, v.slot, f.Label}]++
 		}
 	}
-	added, differing := kinds{}, [inFolder + 1]kinds{{}, {}, {}, {}}
+	added, differing := kinds{}, [inFolderSuffix + 1]kinds{{}, {}, {}, {}, {}}
 	for _, f := range s.Files {
 		all := variantsOf(f.Path)
 		extension := lists.Find(all[1:], func(v variant) bool {
 			label, exists := labels[v.rest] // a pattern may have made an affix a part of the label
-			return exists && (label == f.Label || v.slot != inFolder)
+			return exists && (label == f.Label || v.slot < inFolder)
 		})
 		if extension.part != "" {
 			added.add(strings.Join(dataset.WordsOf(extension.part), " "), extension.pattern(f.Path), f)
@@ -245,6 +249,9 @@ func (s *listing) partnerClasses() []*kind {
 		}
 		original, extends := slices.BinarySearch(s.Classes, name[:max(0, strings.LastIndexAny(name, separators))])
 		mirrors, marks := extends && sizes[original] == k.count, generic && markingWords.occurIn(name)
+		if other := all[s.Classes[0]]; len(all) == 2 && other.count == k.count { // as 1.jpg and its mask 1.png
+			marks = marks || filepath.Ext(other.first) != filepath.Ext(k.first)
+		}
 		unlikeNumbering := len(pairs[label]) > 1 || len(repeats) < len(s.Classes)
 		suspect := mirrors || marks || unlikeNumbering && nearlyAll(paired, k.count)
 		return suspect && k.count > 2 && nearlyAll(repeats[label], k.count)

@@ -38,7 +38,7 @@ var rules = []rule{
 	// Folders that do not divide a table's images are not their classes: docs/logo.png, src/1.png, a.csv.
 	{"repository", (*evidence).byRepository},
 	// Folders whose names differ only in a number store the images that a table labels: part1, part2, a.csv.
-	// The user confirms that, unless the table declares labels or the folders are named like storage.
+	// Classes may be numbered too, so the table must declare labels, or the folders be named like storage.
 	{"storage", (*evidence).byStorage},
 	// A table that declares other labels is a second reading: anna/1.png, and 1.png,cat under file,label.
 	{"declared labels", (*evidence).byDeclaration},
@@ -95,7 +95,11 @@ func (e *evidence) byEmbedded(ctx context.Context) (*listing, error) {
 	if e.top.Total > 0 {
 		return nil, nil
 	}
-	return e.replay(ctx)
+	s, err := e.replay(ctx)
+	if err == nil && len(s.tables) < len(e.usualTables()) { // the others may be splits
+		err = e.gather(ctx)
+	}
+	return s, err
 }
 
 func (e *evidence) bySubfolders(ctx context.Context) (*listing, error) {
@@ -146,7 +150,11 @@ func (e *evidence) byRepository(ctx context.Context) (*listing, error) {
 	}
 	holders := e.byFolder.within(table.views[0].view)
 	largest := slices.Max(slices.Collect(maps.Values(e.byFolder.counts())))
-	othersAreFigures := minor(len(e.byFolder)-largest, table.size) || e.areStorage(holders)
+	others := len(e.byFolder) - largest
+	if table.claim < declared { // a small class is likelier
+		others *= 4
+	}
+	othersAreFigures := minor(others, table.size) || e.areStorage(holders)
 	hasClassFolders := table.claim < declared && table.differsFromFolders() && !e.areStorage(holders.ownFolders())
 	inOneFolder := len(holders.counts()) == 1 && othersAreFigures && !hasClassFolders
 	if inOneFolder || minor(len(e.byFolder), table.size) {
@@ -161,13 +169,12 @@ func (e *evidence) byStorage(ctx context.Context) (*listing, error) {
 		return nil, nil
 	}
 	holders := e.byFolder.within(table.views[0].view)
-	switch undeclared := table.claim < declared; {
-	case len(holders.counts()) < 2 || !e.areStorage(holders):
+	if len(holders.counts()) < 2 || !e.areStorage(holders) {
 		return nil, nil
-	case undeclared && e.folders.TestFolder != "" && !e.areShards(): // splits repeat classes, and rarely storage
+	}
+	// grade1 and grade2 are classes, and splits repeat classes far more often than storage.
+	if named := holders.namedLikeStorage() && e.folders.TestFolder == ""; table.claim < declared && !named && !e.areShards() {
 		return nil, nil
-	case undeclared && !holders.namedLikeStorage() && !e.areShards(): // grade1 and grade2 are classes
-		return nil, e.doubtFolders(table)
 	}
 	s, err := e.byTables(ctx)
 	if doubt, is := errors.AsType[*reading.Doubt](err); is && table.claim < declared {
@@ -181,7 +188,8 @@ func (e *evidence) byDeclaration(context.Context) (*listing, error) {
 	if e.folders == nil || table == nil || table.claim != declared || table.corrects(e.byFolder) || table.relate(e.byFolder) == disjoint {
 		return nil, nil
 	}
-	return nil, e.doubtFolders(table)
+	choices := slices.Concat(e.tableChoices(), []reading.Choice{foldersAreClasses}, e.folders.withSplits(e.choices(table)[0]))
+	return nil, &reading.Doubt{Question: fmt.Sprintf("the folders of %s and %s give the images different labels", e.at.Path, table.source()), Choices: choices}
 }
 
 func (e *evidence) byFolders(context.Context) (*listing, error) {

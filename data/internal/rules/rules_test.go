@@ -73,15 +73,17 @@ func TestEveryRuleHasAnExample(t *testing.T) {
 			{files: "0-1 x/a.png; set/train/{pet}/{n}.png; set/test/{pet}/{n}.png", want: "--exclude ./x"},
 		},
 		"agreeing table": {{files: inClasses + "a.csv" + byName, want: "[cat dog]"}},
-		"repository":     {{files: "0-1 docs/logo.png; src/{n}.png; a.csv:archivo,tipo|{n}.png,{pet}", want: "[cat dog]"}},
+		"repository":     {{files: "0-1 docs/logo.png; src/{n}.png; a.csv:archivo,label|{n}.png,{pet}", want: "[cat dog]"}},
 		"storage": {
 			{files: "lote{third}/{n}.png; a.csv" + byName, want: "[cat dog]"},
-			{files: "lote{third}/{n}.png; a.csv:archivo,tipo|{n}.png,{pet}", want: "--labels a.csv"},
+			{files: "batch{third}/{n}.png; a.csv:archivo,tipo|{n}.png,{pet}", want: "[cat dog]"},
 		},
 		"declared labels": {{files: "{half}/{n}.png; a.csv" + byName, want: "--labels a.csv --train-from ana --test-from bo"}},
 		"class folders": {
 			{files: inClasses + "creditos.csv:archivo,autor|{n}.png,{half}", want: "[cat dog]"},
-			{files: "class{third}/{n}.png; creditos.csv:archivo,autor|{n}.png,{pet}", want: "[class0 class1 class2]"},
+			{files: "0-11 ok/{n}.png; 11-12 defect/{n}.png; 0-11 a.csv:file,line|{n}.png,{pet}", want: "[defect ok]"},
+			{files: inClasses + "a.csv:file,target|{n}.png,{n}.5", want: "[cat dog]"},
+			{files: "grade{third}/{n}.png; creditos.csv:archivo,autor|{n}.png,{pet}", want: "[grade0 grade1 grade2]"},
 			{files: "0-8 raw/{n}.png; 8-12 mask/{n}.png", want: "[mask raw]"},
 			{files: "0-6 cat/{half}{third}/{n}.png; 6-12 dog/{n}.png", want: "[cat dog]"},
 		},
@@ -122,10 +124,15 @@ func TestEverySuspicionHasAnExample(t *testing.T) {
 			{files: inClasses + "{pet}/qzx_{n}.png", want: "--exclude 'qzx_*.png'"},
 			{files: inClasses + "{pet}/qzx/{n}.png", want: "--exclude qzx"},
 			{files: inClasses + "qzx/{n}.png", want: "--exclude qzx"},
+			{files: "{pet}/{pet}/{n}.png; {pet}/{pet} qzx/{n}.png", want: "--exclude '*\\ qzx'"},
+			{files: "fotos/{n}.jpg; qzx/{n}.png", want: "qzx/100.png may be masks"},
 		},
-		"strays":           {{files: inClasses + "0-1 qzx/a.png", want: "--exclude './qzx/*.png'"}},
-		"lists of splits":  {{files: inClasses + "0-8 treino.txt:|{pet}/{n}.png; 8-12 teste.txt:|{pet}/{n}.png", want: "--train-from treino.txt --test-from teste.txt"}},
-		"column of splits": {{files: "images/{n}.png; a.csv:file,label,parte|{n}.png,{pet},{half}", want: "--split-column parte"}},
+		"strays":          {{files: inClasses + "0-1 qzx/a.png", want: "--exclude './qzx/*.png'"}},
+		"lists of splits": {{files: inClasses + "0-8 treino.txt:|{pet}/{n}.png; 8-12 teste.txt:|{pet}/{n}.png", want: "--train-from treino.txt --test-from teste.txt"}},
+		"column of splits": {
+			{files: "images/{n}.png; a.csv:file,label,parte|{n}.png,{pet},{half}", want: "--train-from ana --test-from bo --split-column parte"},
+			{files: "images/{n}.png; a.csv" + byName + "; b.csv:file,parte|{n}.png,{half}", want: "--split-column parte"},
+		},
 	}
 	for _, s := range suspicions {
 		if len(examples[s.name]) == 0 {

@@ -122,7 +122,9 @@ func (d *division) resolve(want, split string) ([]string, error) {
 			return namesValue(want, cell) && (err != nil || splitIn(t.splits, cell) == "")
 		})
 	})
-	if len(having) == 0 {
+	if t := lists.Find(d.surveyed, func(t *surveyed) bool { return t.splits != nil }); len(having) == 0 && err != nil && t != nil {
+		return nil, fmt.Errorf("%w, and the column %s has only %s", err, t.splits, few(t.splits.Values[1:]))
+	} else if len(having) == 0 {
 		return paths, err
 	}
 	*sourceFlag(&d.values, split) = want

@@ -189,38 +189,44 @@ func (e *evidence) doubtSplitFolders(_ context.Context, s *listing) *reading.Dou
 	}
 }
 
-// doubtSplitColumn looks for a column whose two or three values each have several classes. Beside class
-// folders, where such columns are mostly credits, one value must also outweigh the others.
+// doubtSplitColumn looks for a column whose two or three values each have several classes. In a table
+// without the labels, where such columns are mostly credits, one value must also outweigh the others.
 func (e *evidence) doubtSplitColumn(_ context.Context, s *listing) *reading.Doubt {
-	const mostColumns = 3 // more are a column for each attribute
+	const mostMarks = 3 // more are a column for each attribute
 	if !e.lacksSplits(s) || e.o.Table.SplitColumn != "" || e.o.AsksForFolders() || e.o.Layout.LabelPattern != "" {
 		return nil
 	}
-	t := lists.Find(s.describing(), func(t *labelTable) bool { return len(s.tables) > 0 || nearlyAll(len(t.Lines), len(s.Files)) })
-	if t == nil {
-		return nil
-	}
-	found := lists.Where(t.Columns, func(c *sheet.Column) bool {
-		cells, values := c.Size()
-		free := !t.hasRole(c) && !isAside(c.Heading) && (len(s.tables) == 0 || !slices.Contains(t.Labels, c))
-		outweighs := len(s.tables) > 0 || 4*values*slices.Max(c.Counts) >= 5*cells
-		return free && outweighs && cells == len(c.Cells) && values > 1 && values <= len(byNeed) && t.viewBy(c).cutsAcross(s.view())
-	})
-	if len(found) == 0 || len(found) > mostColumns {
-		return nil
-	}
-	doubt := &reading.Doubt{Question: fmt.Sprintf("in %s, the values of %s may be splits", t.path, labels.Columns(found))}
-	for _, c := range found {
-		if choices := valueChoices(c, foldersAreClasses.Add); len(s.tables) == 0 {
-			doubt.Choices = append(doubt.Choices, choices[:min(len(choices), 2)]...)
-		} else {
-			doubt.Choices = append(doubt.Choices, labels.Choice("the splits are in "+c.String(), job.Table{SplitColumn: c.Flag()}, false))
+	var found labels.Columns
+	var choices []reading.Choice
+	for i, t := range s.describing() {
+		read := i < len(s.tables)
+		if read && i > 0 || !read && !nearlyAll(len(t.Lines), len(s.Files)) {
+			continue
+		}
+		columns := lists.Where(t.Columns, func(c *sheet.Column) bool {
+			cells, values := c.Size()
+			free := !t.hasRole(c) && !isAside(c.Heading) && !(read && slices.Contains(t.Labels, c))
+			outweighs := read || 4*values*slices.Max(c.Counts) >= 5*cells
+			return free && outweighs && cells == len(c.Cells) && values > 1 && values <= len(byNeed) && t.viewBy(c).cutsAcross(s.view())
+		})
+		if marks := lists.Where(columns, func(c *sheet.Column) bool { return c.Count(sheet.IsNumber) > 0 }); len(marks) > mostMarks {
+			columns = besides(columns, marks...)
+		}
+		for _, c := range columns[:min(len(columns), mostChoices)] {
+			found = append(found, c)
+			all := valueChoices(c, labelsIn(text.If(len(s.tables) == 0, job.TableNone)))
+			if read && len(all) > 2 {
+				all = []reading.Choice{labels.Choice("the splits are in "+c.String(), job.Table{SplitColumn: c.Flag()}, false)}
+			}
+			choices = append(choices, all[:min(len(all), 2)]...)
 		}
 	}
-	if len(s.tables) > 0 {
-		doubt.Choices = append(doubt.Choices, assume(withoutSplits))
+	if choices == nil {
+		return nil
+	} else if len(s.tables) > 0 {
+		choices = append(choices, assume(withoutSplits))
 	}
-	return doubt
+	return &reading.Doubt{Question: fmt.Sprintf("the values in %s may be splits", found), Choices: choices}
 }
 
 // valueChoices returns the ways to take the splits from the values of a column.
@@ -230,7 +236,7 @@ func valueChoices(c *sheet.Column, with reading.Reading) []reading.Choice {
 	for value, n := range c.Filled() {
 		if split := splitIn(c, value); split != "" {
 			free = slices.DeleteFunc(free, func(s string) bool { return s == split })
-		} else {
+		} else if !slices.ContainsFunc(portions, func(p portion) bool { return strings.EqualFold(p.name, value) }) {
 			portions = append(portions, portion{value, tree.Literal(value), n})
 		}
 	}

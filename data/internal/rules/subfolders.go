@@ -59,6 +59,11 @@ func (l *layout) checkNested(f *tree.Folder, outer []*tree.Folder) []*tree.Folde
 	if len(n.nested) > 0 {
 		l.note("the images of %s are in several folders, which are read as one class", few(namesOf(n.nested)))
 	}
+	for _, c := range besides(outer, n.nested...) { // a small split may have only one class
+		if only := l.holding(c); len(only) == 1 && len(c.Images) == 0 && n.count[only[0].Name] > 0 && len(n.shared) == 0 {
+			n.nested, n.shared, alone = append(n.nested, c), []string{only[0].Name}, false
+		}
+	}
 	var question string
 	stops := false
 	rest := f.Total - totalOf(n.nested)
@@ -66,7 +71,7 @@ func (l *layout) checkNested(f *tree.Folder, outer []*tree.Folder) []*tree.Folde
 	switch {
 	case len(n.shared) > 1:
 		recurring := lists.Where(n.inner, func(c *tree.Folder) bool { return n.count[c.Name] > 1 })
-		stored := areNumbered(n.shared) && len(outer) > len(byNeed) && !areNumbered(namesOf(outer)) // too many to be splits
+		stored := areNumbered(n.shared) && !n.mayBeSplits() && !areNumbered(namesOf(outer))
 		question, stops = "several folders hold folders called "+few(n.shared), most(totalOf(recurring), totalOf(n.nested)) && !minor(totalOf(recurring), f.Total) && !stored
 	case alone && (restAreFigures || l.holdsSplits(n.nested[0])): // a set in a repository
 		question, stops = fmt.Sprintf("only %s holds several folders, %s", n.nested[0].Name, few(namesOf(n.inner))), true
@@ -79,6 +84,12 @@ func (l *layout) checkNested(f *tree.Folder, outer []*tree.Folder) []*tree.Folde
 		l.doubts = append(l.doubts, &reading.Doubt{Question: fmt.Sprintf("in %s, %s", l.full(f), question), Choices: n.choices(), Stops: stops})
 	}
 	return outer
+}
+
+// mayBeSplits reports whether the outer folders are few, and of unlike sizes, as splits mostly are.
+func (n nesting) mayBeSplits() bool {
+	sizes := lists.Map(n.outer, func(f *tree.Folder) int { return f.Total })
+	return len(sizes) <= len(byNeed) && 4*slices.Max(sizes) > 5*slices.Min(sizes)
 }
 
 // holdsSplits reports whether f has a folder of training examples with folders of classes, or only splits.
@@ -130,6 +141,10 @@ func (n nesting) choices() (choices []reading.Choice) {
 	if len(n.nested) == 1 && fewFolders && most(n.nested[0].Total, totalOf(n.outer)) {
 		only(n.nested[0])
 	}
+	outer := assume(reading.Choice{Meaning: "the outer folders are the classes", Add: levels(top, top)})
+	if !n.mayBeSplits() && !areNumbered(namesOf(n.outer)) {
+		choices = append(choices, outer)
+	}
 	if portions := portionsOfFolders(n.nested); len(n.shared) > 0 && outsideSplits {
 		free := byNeed
 		if slices.ContainsFunc(n.outer, func(f *tree.Folder) bool { return n.count[f.Name] > 0 }) { // the other folders train
@@ -143,7 +158,7 @@ func (n nesting) choices() (choices []reading.Choice) {
 		add("the inner folders are the classes", levels(inner, inner))
 	}
 	add("each image's own folder is its class", labelsBy(`([^/]+)/[^/]+$`))
-	choices = append(choices, assume(reading.Choice{Meaning: "the outer folders are the classes", Add: levels(top, top)}))
+	choices = append(choices, outer)
 	if len(n.shared) == 0 {
 		return choices
 	}
@@ -179,14 +194,14 @@ func doubtSplit(question, split string, folders []*tree.Folder) error {
 
 // doubtUnused looks at the folders beside the training folder that are not read. They may be splits.
 // Without any split beside it, the training folder may itself be a class.
-func (l *layout) doubtUnused(unused []*tree.Folder) {
+func (l *layout) doubtUnused(unused []*tree.Folder, alone bool) {
 	splits := lists.Where(unused, func(f *tree.Folder) bool {
 		return l.hasLabels(f) && l.known[strings.ToLower(l.holding(l.within(f, l.known))[0].Name)]
 	})
 	d := &reading.Doubt{Question: fmt.Sprintf("the images in %s are not used", few(pathsOf(unused)))}
 	if free := l.freeSplits(l.o, false); len(splits) > 0 && len(free) > 0 {
 		d.Choices = splitChoices(portionsOfFolders(splits), free, reading.Reading{})
-	} else if l.TestFolder == "" && totalOf(unused) > 1 {
+	} else if alone && totalOf(unused) > 1 {
 		d.Choices = []reading.Choice{{Meaning: "the outer folders are the classes", Add: levels(depth(unused[0]), depth(unused[0]))}}
 	}
 	if len(d.Choices) > 0 && !l.o.Whole {

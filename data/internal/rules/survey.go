@@ -154,11 +154,17 @@ func (t *surveyed) weighColumns(named bool) {
 
 // describesFiles reports whether a column has credits, identifiers or measurements.
 func describesFiles(c *sheet.Column) bool {
+	words := dataset.WordsOf(c.Heading)
+	identifies := len(words) > 0 && words[len(words)-1] == "id"
+	return identifies || asideWords.occurIn(c.Heading) || measures(c)
+}
+
+// measures reports whether a column has many numbers with decimals.
+func measures(c *sheet.Column) bool {
 	const grades = 20 // such as 1.5, which may be classes
 	cells, distinct := c.Size()
-	words := dataset.WordsOf(c.Heading)
-	return asideWords.occurIn(c.Heading) || len(words) > 0 && words[len(words)-1] == "id" ||
-		distinct > min(grades, cells/2) && 2*c.Count(func(cell string) bool { return sheet.IsNumber(cell) && strings.Contains(labels.Fold(cell), ".") }) > cells
+	isFraction := func(cell string) bool { return sheet.IsNumber(cell) && strings.Contains(labels.Fold(cell), ".") }
+	return distinct > min(grades, cells/2) && most(c.Count(isFraction), cells)
 }
 
 // labelled reports whether t may have labels of some images.

@@ -126,7 +126,11 @@ func (l *labelled) readAsGiven(ctx context.Context, paths []string) (*listing, e
 		why := cmp.Or(strings.Join(l.unused[:min(len(l.unused), 5)], "; "), "want a file of CSV, JSON Lines or Parquet, or name one with --labels")
 		return nil, noTables{fmt.Errorf("%s has no table with labels of its images: %s", l.at.Path, why)}
 	}
-	return l.listing(ctx)
+	s, err := l.listing(ctx)
+	if err == nil {
+		s.tried = setOf(paths)
+	}
+	return s, err
 }
 
 // listedFirst orders paths as a walk does: a folder's files come before its folders.

@@ -170,7 +170,10 @@ func (t *surveyed) isSure() bool {
 
 // declares reports whether a documented convention says that a column of t has the labels.
 func (t *surveyed) declares(c *sheet.Column) bool {
-	if t.content != nil || labels.Declares(c) {
+	isCaption := func(cell string) bool { return len(strings.Fields(cell)) > 2 }
+	if measures(c) || t.ending == ".txt" && most(c.Count(isCaption), len(c.Cells)) {
+		return false
+	} else if t.content != nil || labels.Declares(c) {
 		return true
 	}
 	return !t.aside && (isNamedLikeLabels(t.path) || len(t.Labels) > 1)

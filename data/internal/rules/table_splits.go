@@ -94,7 +94,7 @@ func (l *labelled) splitColumn(t *labelTable) (*sheet.Column, error) {
 		return nil, nil
 	case want != "":
 		c, err := t.Find(want)
-		if err != nil && len(l.tables) == 0 {
+		if err != nil && len(l.tables) == 0 && l.values == (job.Layout{}) { // else another table has it
 			return nil, fmt.Errorf("--split-column: %w", err)
 		}
 		return c, nil
@@ -130,8 +130,9 @@ var withoutSplits = labels.Choice("the table gives no splits", job.Table{SplitCo
 // leftOut is the split of the rows that flags for the splits pass over.
 const leftOut = "left out"
 
-// namesValue reports whether a flag for a split names a cell, alone or in a list.
+// namesValue reports whether a flag for a split names a cell, alone or in a list, in any letter case.
 func namesValue(flag, cell string) bool {
+	flag, cell = strings.ToLower(flag), strings.ToLower(cell)
 	globs, _ := tree.ParseGlobs(flag) // it may be no pattern
 	return cell != "" && (flag == cell || slices.ContainsFunc(globs, func(g tree.Glob) bool { return g.Reach(cell) == cell }))
 }

@@ -27,7 +27,7 @@ func (e *evidence) doubtUnread(ctx context.Context, s *listing) *reading.Doubt {
 	storage := e.areStorage(e.byFolder)
 	doubt := func(files string, stops bool) *reading.Doubt {
 		return &reading.Doubt{
-			Question: fmt.Sprintf("%s may hold the labels, but cannot be read as a table of the images in %s: if so, save them as CSV with a column of files and one of labels", files, s.Root),
+			Question: fmt.Sprintf("%s may hold the labels, but cannot be read as a table of the images in %s; such a table is a CSV file with a column of their names", files, s.Root),
 			Choices:  []reading.Choice{assume(foldersAreClasses)}, Stops: stops,
 		}
 	}
@@ -47,11 +47,17 @@ func (e *evidence) doubtUnread(ctx context.Context, s *listing) *reading.Doubt {
 		d.Choices = append(d.Choices, assume(foldersAreClasses))
 		return d
 	} else if t := lists.Find(unjoined, declares); t != nil {
-		return doubt(fmt.Sprintf("%s (%s)", t.path, t.why), storage)
+		return doubt(t.path, storage)
 	} else if storage && len(unjoined) > 0 {
-		return doubt(fmt.Sprintf("%s (%s)", unjoined[0].path, unjoined[0].why), false)
+		return doubt(unjoined[0].path, false)
 	}
-	if suspect := lists.Find(documents, func(path string) bool { return isNamedLikeLabels(path) || isWorkbook(path) }); suspect != "" && storage {
+	suspect := lists.Find(documents, func(path string) bool {
+		if storage {
+			return isNamedLikeLabels(path) || isWorkbook(path)
+		}
+		return isNamedLikeLabels(path) && (isWorkbook(path) || hasEnding(path, ".mat")) // text often only names the classes
+	})
+	if suspect != "" {
 		return doubt(suspect, false)
 	} else if perImage != "" && (storage || hasEnding(perImage, ".xml")) {
 		return doubt("files such as "+perImage, false)

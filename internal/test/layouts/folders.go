@@ -35,13 +35,19 @@ func (l *Layout) inFolders() {
 	case l.shows(10, "a table of something else"):
 		l.putCSV("info", file, attribute("weather", "sun", "rain", "fog"))
 	}
-	if l.splits == nil && differOnlyInNumbers(l.classes) && !isNumber(l.classes[0]) && slices.ContainsFunc(l.suspicious, func(trait string) bool { return strings.HasPrefix(trait, "a table of") }) {
+	if l.splits == nil && l.hasStorageNames() && slices.ContainsFunc(l.suspicious, func(trait string) bool { return strings.HasPrefix(trait, "a table of") }) {
 		l.hard, l.asks = append(l.hard, "classes that are named like storage, beside a table"), true
 	}
 	if l.hasSubfoldersLikeASet() {
 		l.hard = append(l.hard, "a class that looks like a split")
 	}
 	l.addCompanions()
+}
+
+// hasStorageNames reports whether the classes are dates, or parts in a documented word.
+func (l *Layout) hasStorageNames() bool {
+	first := l.say(l.classes[0])
+	return differOnlyInNumbers(l.classes) && (strings.HasPrefix(first, "20") || strings.HasPrefix(first, "part"))
 }
 
 func isNumber(name string) bool { return digits.FindString(name) == name }
