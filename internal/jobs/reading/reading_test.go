@@ -41,7 +41,7 @@ func TestLaterFlagsReplaceOrAdd(t *testing.T) {
 
 func TestTheFlagsOfADoubtStayOnOneLine(t *testing.T) {
 	add := Reading{Table: job.Table{LabelColumn: strings.Repeat("Lung Opacity,", 9) + "Edema", Blank: job.MarkAbsent}}
-	err := fmt.Errorf("data set: %w", &Doubt{"unclear", []Choice{{Meaning: "a\nb", Add: add}}})
+	err := fmt.Errorf("data set: %w", &Doubt{Question: "unclear", Choices: []Choice{{Meaning: "a\nb", Add: add}}})
 	lines := strings.Split(layout.Lines(printable.Error(err), layout.Standard), "\n")
 	if len(lines) != 3 || lines[2] != "    "+add.String() {
 		t.Errorf("got %q", lines)

@@ -127,13 +127,13 @@ func TestSeveralQuestions(t *testing.T) {
 	table := "file,animal,light,split\n"
 	for i := range 40 {
 		glowing(t, fmt.Sprintf("set/%d.png", i), 0, 16, uint64(i))
-		table += fmt.Sprintf("%d.png,%s,%s,%s\n", i, []string{"cat", "dog"}[i%2], []string{"dim", "bright"}[i/2%2], []string{"treino", "teste"}[i/32])
+		table += fmt.Sprintf("%d.png,%s,%s,%s\n", i, []string{"cat", "dog"}[i%2], []string{"dim", "bright"}[i/2%2], []string{"treino", "ajuste", "teste"}[i/28+i/32])
 	}
 	must(t, os.WriteFile("set/labels.csv", []byte(table), 0o644))
 	term := onTerminal(t, "exec coordinator data import set -o imported")
 	term.answer(typing("1\n"))
 	term.answer(typing("1\n"))
-	term.ends(0, "Next time, add:\n    --train-from treino --test-from teste --label-column animal")
+	term.ends(0, "Next time, add:\n    --train-from treino --val-from ajuste --test-from teste --label-column animal --split-column split")
 }
 
 func TestPickingNoOffer(t *testing.T) {
