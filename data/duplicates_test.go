@@ -49,7 +49,7 @@ func TestDuplicatesStayTogether(t *testing.T) {
 		t.Fatalf("divided later: %v, or another set, or other notes than %q", err, set.Notes)
 	}
 	old := mustStream(t, dir, Options{Val: 2_000, IgnoreDuplicates: true})
-	if want := (Duplicates{shared(old.Train, old.Val), shared(old.Train, old.Test)}); old.Duplicates != want || want.Val == 0 || want.Test == 0 || old.Regrouped {
+	if want := (Duplicates{Val: shared(old.Train, old.Val), Test: shared(old.Train, old.Test)}); old.Duplicates != want || want.Val == 0 || want.Test == 0 || old.Regrouped {
 		t.Errorf("duplicates %+v, want %+v and some", old.Duplicates, want)
 	}
 	if released := mustStream(t, dir, Options{Val: 2_000, IgnoreCopies: true}); released.Copies != old.Duplicates {

@@ -121,7 +121,7 @@ func (f cifarForm) set(at tree.Place, classes, train []string, test string, b *t
 		files = append(files, records)
 	}
 	return dataset.Set{
-		Shape: dataset.Shape{3, cifarSide, cifarSide}, Classes: len(classes), ClassNames: classes,
+		Shape: dataset.Shape{Channels: 3, Height: cifarSide, Width: cifarSide}, Classes: len(classes), ClassNames: classes,
 		Train: joined(files[:len(train)]), Test: files[len(train)],
 	}, nil
 }

@@ -327,9 +327,9 @@ func readIDXSplit(at tree.Place, set string, files []idxFile, train bool, b *tre
 func uprightIDX(set string, dims []int, pixels io.ReaderAt) (rows, dataset.Shape) {
 	images := rows{from: pixels, width: dims[1] * dims[2]}
 	if _, isEMNIST := emnistOf(set); isEMNIST {
-		return images.transposed(dims[1], dims[2]), dataset.Shape{1, dims[2], dims[1]}
+		return images.transposed(dims[1], dims[2]), dataset.Shape{Channels: 1, Height: dims[2], Width: dims[1]}
 	}
-	return images, dataset.Shape{1, dims[1], dims[2]}
+	return images, dataset.Shape{Channels: 1, Height: dims[1], Width: dims[2]}
 }
 
 // readIDXOne reads the images or the labels of a split. If there are several

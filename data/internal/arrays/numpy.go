@@ -295,11 +295,11 @@ func arrayImages(images *namedArray, b *tree.Spool) (t tabled, err error) {
 	case len(shape) == 2:
 		t.size = shape[1]
 	case len(shape) == 3:
-		t.shape = dataset.Shape{1, shape[1], shape[2]}
+		t.shape = dataset.Shape{Channels: 1, Height: shape[1], Width: shape[2]}
 	case len(shape) == 4 && isColour(shape[3]):
-		t.shape, t.interleaved = dataset.Shape{shape[3], shape[1], shape[2]}, true
+		t.shape, t.interleaved = dataset.Shape{Channels: shape[3], Height: shape[1], Width: shape[2]}, true
 	case len(shape) == 4 && isColour(shape[1]):
-		t.shape = dataset.Shape{shape[1], shape[2], shape[3]}
+		t.shape = dataset.Shape{Channels: shape[1], Height: shape[2], Width: shape[3]}
 	default:
 		return t, fmt.Errorf("%s is %v: want images × height × width, with 1 or 3 channels before or behind", images.name, shape)
 	}

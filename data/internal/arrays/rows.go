@@ -173,7 +173,7 @@ func (t *tables) findShape() (err error) {
 func squareOf(size int) (shape dataset.Shape, found bool) {
 	for _, channels := range []int{1, 3} {
 		if side := int(math.Sqrt(float64(size / channels))); side > 0 && side*side*channels == size {
-			return dataset.Shape{channels, side, side}, true
+			return dataset.Shape{Channels: channels, Height: side, Width: side}, true
 		}
 	}
 	return shape, false

@@ -38,7 +38,7 @@ func (c conversion) cached(content []byte, h imagefile.Header) ([]byte, read, er
 	entry := c.cache.Get(key)
 	if end := len(entry) - binary.Size(was); end > 0 {
 		_, err := binary.Decode(entry[end:], binary.LittleEndian, &was)
-		shape := dataset.Shape{int(was.Channels), int(was.Height), int(was.Width)}
+		shape := dataset.Shape{Channels: int(was.Channels), Height: int(was.Height), Width: int(was.Width)}
 		return entry[:end], read{shape, was.FileHeight, was.FileWidth, was.Transparent, was.Lost, was.Spoiled}, err
 	}
 	b, r, err := c.prepare(content, h)

@@ -101,7 +101,7 @@ func (c conversion) prepare(content []byte, h imagefile.Header) (b []byte, r rea
 	}
 	if err == nil && c.summary != nil {
 		b = c.summary(resize.Planes{Pixels: b, Channels: r.shape.Channels, Height: r.shape.Height, Width: r.shape.Width})
-		r.shape = dataset.Shape{1, 1, len(b)}
+		r.shape = dataset.Shape{Channels: 1, Height: 1, Width: len(b)}
 	}
 	r.height, r.width = int32(h.Height), int32(h.Width)
 	r.spoiled = r.lost & spoiling(h.Format)
@@ -113,7 +113,7 @@ func pixelsOf(f dataset.Form, content []byte) ([]byte, read, error) {
 	if err != nil {
 		return nil, read{}, err
 	}
-	pixels, s := p.Pixels, dataset.Shape{p.Channels, p.Height, p.Width}
+	pixels, s := p.Pixels, dataset.Shape{Channels: p.Channels, Height: p.Height, Width: p.Width}
 	if f.Height != 0 && (f.Height != s.Height || f.Width != s.Width) {
 		pixels = resize.Image(pixels, s.Channels, s.Height, s.Width, f.Height, f.Width)
 		s.Height, s.Width = f.Height, f.Width
@@ -143,7 +143,7 @@ func (c conversion) photo(content []byte, h imagefile.Header) (stored []byte, r 
 	if len(stored) > dataset.MaxImageBytes {
 		return nil, r, fmt.Errorf("reduced for %d×%d it still has %d bytes, and an example has at most %d: choose a smaller size", c.Height, c.Width, len(stored), dataset.MaxImageBytes)
 	}
-	r.shape = dataset.Shape{3, c.Height, c.Width}
+	r.shape = dataset.Shape{Channels: 3, Height: c.Height, Width: c.Width}
 	if !c.RGB {
 		r.shape.Channels, _, _, err = photo.Shape(stored)
 	}

@@ -27,7 +27,7 @@ func (s sized) size() string { return fmt.Sprintf("%d×%d", s.first.shape.Height
 func (s *List) sizes(ctx context.Context, o dataset.Options) (found []sized, err error) {
 	err = s.eachFile(ctx, tree.HeadBytes, o.Begin(dataset.StageSizes, len(s.Files)), func(f *File) error {
 		if h, err := headerOf(s.From, f.Path); err == nil {
-			f.shape = dataset.Shape{3, h.Height, h.Width} // a header does not tell whether an image is grey
+			f.shape = dataset.Shape{Channels: 3, Height: h.Height, Width: h.Width} // a header does not tell whether an image is grey
 		}
 		return nil
 	})
@@ -54,7 +54,7 @@ func (s *List) chooseSize(ctx context.Context, o dataset.Options) (to conversion
 		return to, nil
 	}
 	if o.Height != 0 && !o.KeepAspect {
-		return to, o.Fits(s.set(dataset.Shape{1, o.Height, o.Width}), len(s.Files))
+		return to, o.Fits(s.set(dataset.Shape{Channels: 1, Height: o.Height, Width: o.Width}), len(s.Files))
 	}
 	found, err := s.sizes(ctx, o)
 	if err != nil || len(found) == 0 { // every file is broken
@@ -79,7 +79,7 @@ func (s *List) chooseSize(ctx context.Context, o dataset.Options) (to conversion
 		to.side = o.Side
 		return to, nil
 	case to.Height != 0:
-		return to, o.Fits(s.set(dataset.Shape{1, to.Height, to.Width}), len(s.Files))
+		return to, o.Fits(s.set(dataset.Shape{Channels: 1, Height: to.Height, Width: to.Width}), len(s.Files))
 	case one:
 		return to, fmt.Errorf("the images in %s have %s pixels, and an example has at most %d bytes: %s, or make them smaller with --resize, such as --resize 64", s.Root, found[0].size(), dataset.MaxImageBytes, fineTune)
 	}
