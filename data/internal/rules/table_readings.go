@@ -85,7 +85,7 @@ func (v *inventory) tableReadings(all []*surveyed) (found []*tableReading) {
 var digits = regexp.MustCompile(`\d+`)
 
 // continued returns a table with those of all that continue it. The tables of one fold have one number.
-func continued(first *surveyed, all []*surveyed) (tables []*surveyed) {
+func continued(first *surveyed, all []*surveyed) []*surveyed {
 	ofFold := lists.Where(all, func(t *surveyed) bool { return t.fold() == first.fold() })
 	owners, taken := map[string]*surveyed{}, map[*surveyed]bool{}
 	repeats := func(t *surveyed) bool {
@@ -101,7 +101,7 @@ func continued(first *surveyed, all []*surveyed) (tables []*surveyed) {
 	}
 	for _, t := range slices.Concat([]*surveyed{first}, ofFold, all) {
 		if !taken[t] && (t == first || t.continues(first) && !repeats(t)) {
-			taken[t], tables = true, append(tables, t)
+			taken[t] = true
 			for _, image := range t.images {
 				owners[image] = t
 			}

@@ -8,7 +8,7 @@ import (
 
 func TestSeedsAreReproducible(t *testing.T) {
 	for seed := range 30 {
-		if Generate(seed, Nonsense).Sum() != Generate(seed, Nonsense).Sum() {
+		if first, second := Generate(seed, Nonsense), Generate(seed, Nonsense); first.Sum() != second.Sum() {
 			t.Errorf("seed %d gives different files", seed)
 		}
 	}
