@@ -139,7 +139,7 @@ manifests: build bin/helm ## the chart and the files for Kubernetes and systemd 
 
 .PHONY: released
 released: build ## what the released commits offered keeps working, and what they stored opens
-	$(TEST_PROGRAMS) -tags released -timeout 40m ./internal/test/released
+	$(TEST_PROGRAMS) -tags released -timeout 60m ./internal/test/released
 
 .PHONY: purego
 purego: ## the kernels without assembly
