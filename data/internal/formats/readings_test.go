@@ -259,6 +259,7 @@ func TestSourcesOfSplits(t *testing.T) {
 		"splits inside":   {files: "{pet}/{split}/{nn}.png", answer: "outer folders"},
 		"two folders":     {files: "0-8 old/{pet}/{nn}.png; 8-12 new/{pet}/{nn}.png", answer: "old is for training"},
 		"two for train":   {files: "{split}_{part}/{pet}/{nn}.png", answer: "all of them"},
+		"names inside":    {files: "0-8 treino/{pet}.{nn}.png; 8-12 test/{pet}.{nn}.png", advice: "file names"},
 		"inside classes":  {files: "0-8 " + inClasses + "; 8-12 later/{pet}/{nn}.png", flags: "--test-from later"},
 		"archive":         {files: train + "8-12 later.tar/{pet}/{nn}.png", flags: "--test-from later.tar"},
 		"shards":          {files: "s{part}.tar/{nn}.png; s{part}.tar/{nn}.cls={pet}", flags: "--train-from s[01].tar --test-from s2.tar"},

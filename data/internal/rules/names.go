@@ -43,8 +43,11 @@ func (e *evidence) namePatterns(other view) (choices []reading.Choice) {
 	const sampled = 2000
 	var sample []string
 	i := 0
-	for image := range e.top.ImagePaths() { // test images may lack labels
-		if i++; i%(1+e.top.Total/sampled) == 0 && folderPart(filepath.Dir(image)).split != dataset.Test {
+	mayLackLabel := func(image string) bool { // test images may, unless their folder is read as a class
+		return folderPart(filepath.Dir(image)).split == dataset.Test && folderPart(other[image]).split != dataset.Test
+	}
+	for image := range e.top.ImagePaths() {
+		if i++; i%(1+e.top.Total/sampled) == 0 && !mayLackLabel(image) {
 			sample = append(sample, image)
 		}
 	}
