@@ -31,7 +31,7 @@ ARM64 := ./data ./data/core ./data/internal/augment ./data/internal/digits ./dat
 
 # The shells around the pure machines, and whole clusters of them. Simulated clusters run
 # in one goroutine, and so need no race detector.
-RACE := ./internal/numeric/threads ./client ./infer/... ./cmd/internal/web/... ./coordinator/... ./ps ./ps/control ./ps/raftnode ./train ./worker/... ./internal/cluster/bus/... ./internal/cluster/compute ./cmd/internal/lab/local ./internal/cluster/state ./internal/test/stories
+RACE := ./internal/numeric/threads ./client ./infer/... ./cmd/internal/web/... ./coordinator/... ./ps ./ps/control ./ps/raftnode ./train ./worker/... ./cluster/bus/... ./cluster/compute ./cmd/internal/lab/local ./cluster/state ./internal/test/stories
 
 # Packages with files of their own for macOS or Windows.
 NATIVE := ./ps ./internal/system/host ./cmd/internal/lab/local ./internal/system/platform

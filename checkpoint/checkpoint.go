@@ -24,12 +24,12 @@ import (
 	"slices"
 
 	"convoy/digest"
-	"convoy/internal/cluster/failpoint"
 	"convoy/internal/formats/card"
 	"convoy/internal/formats/safetensors"
 	"convoy/internal/formats/statefile"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/threads"
+	"convoy/internal/system/failpoint"
 	"convoy/job"
 	"convoy/optim"
 )

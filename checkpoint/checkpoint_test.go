@@ -15,8 +15,8 @@ import (
 
 	"convoy/digest"
 	"convoy/gradient"
-	"convoy/internal/cluster/failpoint"
 	"convoy/internal/formats/safetensors"
+	"convoy/internal/system/failpoint"
 	"convoy/job"
 	"convoy/optim"
 )

@@ -25,7 +25,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"convoy/api"
-	"convoy/internal/cluster/rpc"
+	"convoy/cluster/rpc"
 	"convoy/internal/lists"
 	"convoy/internal/system/sleep"
 	"convoy/keys"

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
+	"convoy/cluster/place"
 	"convoy/data"
-	"convoy/internal/cluster/place"
 	"convoy/internal/system/objects"
 )
 

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
+	"convoy/cluster/shardpatch"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/cluster/shardpatch"
 )
 
 // ManifestLimit returns the time limit of a call with a manifest, given that of other calls.

@@ -18,8 +18,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/internal/cluster/backup"
-	"convoy/internal/cluster/rpc"
+	"convoy/cluster/backup"
+	"convoy/cluster/rpc"
 	"convoy/internal/runs/rundir"
 	"convoy/ps/raftnode"
 )

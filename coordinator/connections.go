@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/grpc"
 
+	"convoy/cluster/rpc"
 	"convoy/data/core"
-	"convoy/internal/cluster/rpc"
 	"convoy/keys"
 )
 

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/internal/cluster/metrics"
+	"convoy/cluster/metrics"
 )
 
 // refusals counts the calls that are refused because of their content. It also sees calls

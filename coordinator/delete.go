@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
+	"convoy/cluster/versions"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/jobs/versions"
 	"convoy/internal/lists"
 	"convoy/job"
 	"convoy/ps/control"

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
+	"convoy/cluster/place"
+	"convoy/cluster/shardindex"
 	"convoy/digest"
-	"convoy/internal/cluster/place"
-	"convoy/internal/cluster/shardindex"
 	"convoy/internal/lists"
 )
 

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 	"convoy/internal/test/patience"
 	"convoy/ps"
 	"convoy/ps/control"

@@ -15,10 +15,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
+	"convoy/cluster/place"
 	"convoy/coordinator/internal/features"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/cluster/place"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
 )

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"net"
 
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/bus/embedded"
-	"convoy/internal/cluster/port"
+	"convoy/cluster/bus"
+	"convoy/cluster/bus/embedded"
+	"convoy/cluster/port"
 )
 
 // links are a coordinator's listeners, and its connection to NATS.

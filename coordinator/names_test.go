@@ -15,9 +15,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cluster/backup"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/cluster/backup"
 	"convoy/internal/runs/rundir"
 )
 

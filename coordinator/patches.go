@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
+	"convoy/cluster/metrics"
+	"convoy/cluster/shardpatch"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/cluster/metrics"
-	"convoy/internal/cluster/shardpatch"
 	"convoy/internal/lists"
 	"convoy/internal/system/disk"
 )

@@ -13,9 +13,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cluster/place"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/cluster/place"
 )
 
 // A set that lies at a place is committed like any other, but a majority stores only its manifest.

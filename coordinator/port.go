@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/cluster/admission"
-	"convoy/internal/cluster/port"
-	"convoy/internal/cluster/rpc"
+	"convoy/cluster/admission"
+	"convoy/cluster/port"
+	"convoy/cluster/rpc"
 )
 
 // sharePort lets a coordinator with keys serve all protocols at the address of its API. It returns

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 )
 
 // A coordinator's folder is closed, also one that an earlier release left open. A

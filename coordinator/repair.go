@@ -11,9 +11,9 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
+	"convoy/cluster/metrics"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/cluster/metrics"
 	"convoy/internal/system/disk"
 	"convoy/ps/control"
 )

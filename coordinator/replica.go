@@ -6,7 +6,7 @@ import (
 	"net"
 
 	"convoy/api"
-	"convoy/internal/jobs/resolve"
+	"convoy/cluster/resolve"
 	"convoy/internal/system/host"
 	"convoy/models"
 	"convoy/ps"

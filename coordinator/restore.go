@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
+	"convoy/cluster/backup"
 	"convoy/digest"
-	"convoy/internal/cluster/backup"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/platform"
 	"convoy/ps"

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/reflection/grpc_reflection_v1"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/test/testports"
 	"convoy/ps/raftnode"

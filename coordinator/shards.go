@@ -15,10 +15,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
+	"convoy/cluster/shardindex"
+	"convoy/cluster/shardstore"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/cluster/shardindex"
-	"convoy/internal/cluster/shardstore"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
 	"convoy/ps/raftnode"

@@ -21,7 +21,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/internal/cluster/rpc"
+	"convoy/cluster/rpc"
 	"convoy/ps/raftnode"
 )
 

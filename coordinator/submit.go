@@ -16,11 +16,11 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cluster/resolve"
+	"convoy/cluster/state"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/cluster/state"
 	"convoy/internal/jobs/crop"
-	"convoy/internal/jobs/resolve"
 	"convoy/job"
 	"convoy/keys"
 	"convoy/models"

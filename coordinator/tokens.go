@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/internal/cluster/admission"
+	"convoy/cluster/admission"
 	"convoy/keys"
 	"convoy/ps/control"
 )

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/cluster/versions"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/jobs/versions"
 )
 
 // linkVersions gives each data set the one of its name that was uploaded before it.

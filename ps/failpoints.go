@@ -1,7 +1,7 @@
 package ps
 
 import (
-	"convoy/internal/cluster/failpoint"
+	"convoy/internal/system/failpoint"
 	"convoy/ps/protocol"
 )
 

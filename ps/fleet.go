@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 	"convoy/internal/numeric/tree"
 	"convoy/ps/protocol"
 	"convoy/ps/wire"

@@ -10,9 +10,9 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/failpoint"
+	"convoy/cluster/bus"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failpoint"
 	"convoy/internal/test/toyjob"
 	"convoy/ps/raftnode"
 )

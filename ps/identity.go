@@ -8,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"convoy/internal/cluster/failpoint"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failpoint"
 	"convoy/internal/system/platform"
 )
 

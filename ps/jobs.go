@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/logs"
 	"convoy/internal/system/panics"

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/bus"
+	"convoy/cluster/state"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/testports"
 	"convoy/internal/test/toyjob"

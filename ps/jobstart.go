@@ -12,11 +12,11 @@ import (
 
 	"convoy/api"
 	"convoy/checkpoint"
+	"convoy/cluster/state"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/cluster/failpoint"
-	"convoy/internal/cluster/state"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failpoint"
 	"convoy/internal/system/logs"
 	"convoy/job"
 	"convoy/optim"

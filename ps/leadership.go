@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/internal/cluster/metrics"
+	"convoy/cluster/metrics"
 	"convoy/ps/control"
 	"convoy/ps/raftnode"
 )

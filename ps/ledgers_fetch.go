@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/cluster/ledger"
+	"convoy/cluster/ledger"
 )
 
 // fetch gets rows [from, to) of a job from the first other replica whose rows take accepts.

@@ -9,9 +9,9 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/bus/mesh"
-	"convoy/internal/cluster/metrics"
+	"convoy/cluster/bus"
+	"convoy/cluster/bus/mesh"
+	"convoy/cluster/metrics"
 )
 
 // messenger sends this replica's messages, and counts the received ones that are rejected.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/jobs/pace"
-	"convoy/internal/jobs/why"
+	"convoy/cluster/bottleneck"
+	"convoy/cluster/pace"
 	"convoy/job"
 	"convoy/ps/protocol"
 )
@@ -127,7 +127,7 @@ func (s *jobShell) explain() *api.Timing {
 			if s.cfg.OneJob { // its workers are in this process
 				s.timing.LinkBytes = 0
 			}
-			why.Explain(s.timing, s.job.Recipe)
+			bottleneck.Explain(s.timing, s.job.Recipe)
 		}
 	}
 	return s.timing

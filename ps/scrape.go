@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/cluster/metrics"
+	"convoy/cluster/metrics"
 	"convoy/ps/allocator"
 )
 

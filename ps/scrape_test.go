@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/cluster/metrics"
+	"convoy/cluster/metrics"
 	"convoy/job"
 	"convoy/ps/protocol"
 )

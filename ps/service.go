@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/state"
 	"convoy/ps/control"
 	"convoy/ps/protocol"
 	"convoy/ps/raftnode"

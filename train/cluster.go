@@ -15,9 +15,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cluster/compute"
 	"convoy/coordinator"
 	"convoy/internal/beside"
-	"convoy/internal/cluster/compute"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"

@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"convoy/checkpoint"
+	"convoy/cluster/state"
 	"convoy/coordinator"
 	"convoy/data"
-	"convoy/internal/cluster/state"
 	"convoy/internal/inspect"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"

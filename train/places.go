@@ -11,11 +11,11 @@ import (
 	"sync"
 
 	"convoy/client"
+	"convoy/cluster/place"
+	"convoy/cluster/shardstore"
 	"convoy/coordinator"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/cluster/place"
-	"convoy/internal/cluster/shardstore"
 	"convoy/internal/jobs/source"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/runs/rundir"

@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"convoy/client"
+	"convoy/cluster/admission"
+	"convoy/cluster/bus/embedded"
 	"convoy/coordinator"
-	"convoy/internal/cluster/admission"
-	"convoy/internal/cluster/bus/embedded"
 	"convoy/internal/runs"
 	"convoy/keys"
 )

@@ -5,9 +5,9 @@ import (
 	"math"
 	"slices"
 
+	"convoy/cluster/resolve"
+	"convoy/cluster/state"
 	"convoy/data"
-	"convoy/internal/cluster/state"
-	"convoy/internal/jobs/resolve"
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/models"

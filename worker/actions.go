@@ -6,8 +6,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/failpoint"
+	"convoy/cluster/bus"
+	"convoy/internal/system/failpoint"
 	"convoy/worker/internal/stream"
 )
 

@@ -11,10 +11,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cluster/bus"
+	"convoy/cluster/compute"
+	"convoy/cluster/state"
 	"convoy/data/core"
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/compute"
-	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/host"

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"convoy/internal/cluster/failpoint"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/state"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/system/failpoint"
 	"convoy/internal/system/panics"
 )
 

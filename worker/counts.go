@@ -5,8 +5,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/metrics"
+	"convoy/cluster/bus"
+	"convoy/cluster/metrics"
 )
 
 // counts are for the metrics. The zero value is that of a worker without a job.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/bus"
+	"convoy/cluster/state"
 )
 
 const (

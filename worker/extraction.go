@@ -14,7 +14,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/cluster/compute"
+	"convoy/cluster/compute"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/system/sleep"
 )

@@ -12,7 +12,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/state"
 	"convoy/internal/system/sleep"
 	"convoy/models"
 	"convoy/optim"

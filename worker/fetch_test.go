@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/state"
 )
 
 func TestQueueForAState(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 )
 
 func gateOf(incarnation string) *Gate {

@@ -7,9 +7,9 @@ import (
 	"unicode/utf8"
 
 	"convoy/api"
+	"convoy/cluster/bus"
+	"convoy/cluster/state"
 	"convoy/digest"
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/test/wiretest"
 	"convoy/ps/wire"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 	"convoy/ps/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"convoy/internal/cluster/failpoint"
+	"convoy/internal/system/failpoint"
 	"convoy/internal/system/logs"
 	"convoy/internal/system/panics"
 )

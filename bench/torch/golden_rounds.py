@@ -1,6 +1,6 @@
 """Writes the golden case of local_steps: an epoch of two rounds by two replicas, in float64.
 
-  ./python golden_rounds.py ../../internal/cluster/compute/testdata/rounds.json"""
+  ./python golden_rounds.py ../../cluster/compute/testdata/rounds.json"""
 import copy
 import json
 import math

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"convoy/internal/cluster/ledger"
+	"convoy/cluster/ledger"
 	"convoy/internal/runs/rundir"
 	"convoy/job"
 )

@@ -28,7 +28,7 @@ func ageInGit(revision string) age {
 		n, _ := strconv.Atoi(firstLine("git", append(args, folders...)...))
 		return n
 	}
-	return age{Kernels: count("kernels", "nn"), Cluster: count("ps", "worker", "internal/cluster")}
+	return age{Kernels: count("kernels", "nn"), Cluster: count("ps", "worker", "cluster", "internal/cluster")}
 }
 
 // warning returns the sentence that marks a page's figures as old, or "".

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"convoy/cmd/internal/cli"
-	"convoy/internal/cluster/failpoint"
+	"convoy/internal/system/failpoint"
 	"convoy/internal/system/host"
 )
 

@@ -10,8 +10,8 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/lab/local"
-	"convoy/internal/cluster/failpoint"
 	"convoy/internal/jobs/source"
+	"convoy/internal/system/failpoint"
 	"convoy/job"
 	"convoy/train"
 )

@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"sync"
 
+	"convoy/cluster/shardstore"
+	"convoy/cluster/state"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/cluster/shardstore"
-	"convoy/internal/cluster/state"
 	"convoy/internal/runs/rundir"
 	"convoy/job"
 )

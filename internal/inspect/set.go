@@ -8,9 +8,9 @@ import (
 	"runtime"
 	"slices"
 
+	"convoy/cluster/shardstore"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/cluster/shardstore"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/job"

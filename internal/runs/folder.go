@@ -20,9 +20,9 @@ import (
 
 	"convoy/api"
 	"convoy/checkpoint"
+	"convoy/cluster/ledger"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/cluster/ledger"
 	"convoy/internal/inspect"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/runs/verify"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/cluster/ledger"
+	"convoy/cluster/ledger"
 	"convoy/internal/jobs/advice"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/platform"

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"convoy/checkpoint"
-	"convoy/internal/cluster/ledger"
+	"convoy/cluster/ledger"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/lists"
 	"convoy/internal/runs/rundir"

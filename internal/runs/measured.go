@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"convoy/api"
-	"convoy/internal/cluster/ledger"
+	"convoy/cluster/ledger"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/platform"
 )

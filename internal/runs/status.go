@@ -17,9 +17,9 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"convoy/api"
-	"convoy/internal/cluster/ledger"
-	"convoy/internal/jobs/pace"
-	"convoy/internal/jobs/resolve"
+	"convoy/cluster/ledger"
+	"convoy/cluster/pace"
+	"convoy/cluster/resolve"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/platform"
 	"convoy/job"

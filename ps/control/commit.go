@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"convoy/api"
+	"convoy/cluster/ledger"
+	"convoy/cluster/state"
 	"convoy/digest"
-	"convoy/internal/cluster/ledger"
-	"convoy/internal/cluster/state"
 )
 
 // commit moves a job's head over a range of steps, which must start at the head.

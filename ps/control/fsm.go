@@ -23,7 +23,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/internal/cluster/failpoint"
+	"convoy/internal/system/failpoint"
 	"convoy/job"
 )
 

@@ -2,7 +2,7 @@ package protocol
 
 import (
 	"convoy/api"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/state"
 	"convoy/internal/numeric/floats"
 )
 

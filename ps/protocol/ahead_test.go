@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/bus"
+	"convoy/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/test/toyjob"
 )

@@ -3,7 +3,7 @@ package protocol
 import (
 	"slices"
 
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 )
 
 // A worker that computes all of a step has the gradient itself. It leaves the job's subject, and

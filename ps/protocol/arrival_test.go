@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/state"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 	"convoy/ps/allocator"
 	"convoy/ps/control"
 	"convoy/ps/wire"

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/bus"
+	"convoy/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/test/toyjob"
 	"convoy/ps/wire"

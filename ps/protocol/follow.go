@@ -6,8 +6,8 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/bus"
+	"convoy/cluster/state"
 	"convoy/internal/system/logs"
 	"convoy/ps/wire"
 )

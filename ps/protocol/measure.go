@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/state"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/measure"
 	"convoy/job"

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/cluster/bus"
+	"convoy/cluster/state"
 	"convoy/gradient"
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/ps/division"
 )

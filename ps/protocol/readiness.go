@@ -2,7 +2,7 @@ package protocol
 
 import (
 	"convoy/api"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/state"
 )
 
 // Readiness is what a replica that joins must have before it gets a vote.

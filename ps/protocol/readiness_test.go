@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/state"
 )
 
 func TestReadiness(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/state"
 	"convoy/ps/control"
 	"convoy/ps/wire"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/cluster/state"
 	"convoy/digest"
-	"convoy/internal/cluster/state"
 	"convoy/internal/test/toyjob"
 	"convoy/ps/wire"
 )

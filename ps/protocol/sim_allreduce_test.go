@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 	"convoy/internal/test/toyjob"
 	"convoy/worker"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 )
 
 // simulation is a whole cluster in one goroutine, from one seed. It has the real machines

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 	"convoy/internal/system/host"
 	"convoy/job"
 )

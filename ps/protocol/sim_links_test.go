@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/bus/mesh"
+	"convoy/cluster/bus"
+	"convoy/cluster/bus/mesh"
 	"convoy/worker"
 )
 

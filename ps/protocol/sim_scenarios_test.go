@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/toyjob"
 )

@@ -4,8 +4,8 @@ import (
 	"math"
 	"slices"
 
+	"convoy/cluster/state"
 	"convoy/gradient"
-	"convoy/internal/cluster/state"
 )
 
 // A worker in reserve usually stands by: it keeps the job loaded, but has no state and takes no

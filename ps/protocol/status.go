@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"convoy/internal/cluster/state"
+	"convoy/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/ps/division"
 )

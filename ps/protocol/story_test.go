@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/test/toyjob"
 	"convoy/job"

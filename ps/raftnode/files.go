@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft-wal/types"
 
-	"convoy/internal/cluster/failpoint"
+	"convoy/internal/system/failpoint"
 )
 
 // segments is the file system of raft-wal's files. Failpoints can make its disk fail.

@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"convoy/internal/cluster/port"
+	"convoy/cluster/port"
 	"convoy/keys"
 )
 

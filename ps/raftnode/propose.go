@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"convoy/internal/cluster/failpoint"
+	"convoy/internal/system/failpoint"
 )
 
 // maxEntryBytes limits an entry. The longest has a row with a threshold for each of 2¹⁶ classes.

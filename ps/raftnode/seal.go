@@ -15,7 +15,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"convoy/digest"
-	"convoy/internal/cluster/failpoint"
+	"convoy/internal/system/failpoint"
 )
 
 // seal is a small file beside the Raft log that helps to detect damage. It has the number

@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"convoy/digest"
-	"convoy/internal/cluster/failpoint"
 	"convoy/internal/runs/rundir"
+	"convoy/internal/system/failpoint"
 )
 
 // snapshotStore is Raft's store of snapshots in files. That has a checksum of a snapshot's

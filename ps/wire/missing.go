@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/state"
 )
 
 // Sent returns the number of gradients that the leader had sent before a head.

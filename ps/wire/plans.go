@@ -2,7 +2,7 @@ package wire
 
 import (
 	"convoy/api"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/state"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/tree"
 )

@@ -3,7 +3,7 @@ package cli
 import (
 	"github.com/spf13/pflag"
 
-	"convoy/internal/cluster/compute"
+	"convoy/cluster/compute"
 )
 
 // FeatureMemory is the name of the flag that FeatureMemoryFlag adds.

@@ -3,7 +3,7 @@ package cli
 import (
 	"github.com/spf13/pflag"
 
-	"convoy/internal/cluster/place"
+	"convoy/cluster/place"
 	"convoy/internal/system/failure"
 )
 

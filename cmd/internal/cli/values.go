@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 	"convoy/internal/text"
 	"convoy/internal/text/duration"
 )

@@ -15,8 +15,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cluster/resolve"
 	"convoy/data"
-	"convoy/internal/jobs/resolve"
 	"convoy/job"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/cluster/ledger"
+	"convoy/cluster/ledger"
 	"convoy/internal/formats/picture"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/runs"

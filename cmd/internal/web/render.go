@@ -13,7 +13,7 @@ import (
 	"sync"
 
 	"convoy/api"
-	"convoy/internal/cluster/ledger"
+	"convoy/cluster/ledger"
 	"convoy/internal/runs"
 	"convoy/internal/system/host"
 	"convoy/internal/text"

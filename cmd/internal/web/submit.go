@@ -17,11 +17,11 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cluster/resolve"
+	"convoy/cluster/versions"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/jobs/resolve"
 	"convoy/internal/jobs/source"
-	"convoy/internal/jobs/versions"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/models/zoo"

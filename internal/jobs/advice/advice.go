@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"convoy/api"
-	"convoy/internal/cluster/ledger"
+	"convoy/cluster/ledger"
 	"convoy/internal/text"
 	"convoy/job"
 )

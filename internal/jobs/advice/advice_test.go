@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/cluster/ledger"
+	"convoy/cluster/ledger"
 	"convoy/job"
 )
 

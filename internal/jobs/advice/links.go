@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/internal/jobs/resolve"
-	"convoy/internal/jobs/why"
+	"convoy/cluster/bottleneck"
+	"convoy/cluster/resolve"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
@@ -49,7 +49,7 @@ func ForLinks(s *api.JobStatus) (all []Remedy) {
 	if err != nil {
 		return nil
 	}
-	links, limit := why.LinksLimit(t, r)
+	links, limit := bottleneck.LinksLimit(t, r)
 	c := costsOf(t, r)
 	if !limit || c.compute == 0 {
 		return nil

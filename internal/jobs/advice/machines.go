@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"convoy/internal/jobs/resolve"
+	"convoy/cluster/resolve"
 	"convoy/internal/text"
 	"convoy/job"
 )

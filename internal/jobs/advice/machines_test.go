@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/cluster/resolve"
 	"convoy/data/core"
-	"convoy/internal/jobs/resolve"
 	"convoy/job"
 )
 

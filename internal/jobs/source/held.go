@@ -7,9 +7,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cluster/versions"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/jobs/versions"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/job"

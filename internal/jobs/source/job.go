@@ -10,12 +10,12 @@ import (
 	"slices"
 
 	"convoy/client"
+	"convoy/cluster/resolve"
 	"convoy/data"
 	"convoy/internal/inspect"
 	"convoy/internal/jobs/advice"
 	"convoy/internal/jobs/crop"
 	"convoy/internal/jobs/reading"
-	"convoy/internal/jobs/resolve"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"

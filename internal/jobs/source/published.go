@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/cluster/resolve"
 	"convoy/data"
 	"convoy/internal/jobs/hub"
-	"convoy/internal/jobs/resolve"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"convoy/client"
+	"convoy/cluster/resolve"
 	"convoy/data"
 	"convoy/internal/inspect"
-	"convoy/internal/jobs/resolve"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"

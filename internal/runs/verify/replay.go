@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"convoy/api"
+	"convoy/cluster/compute"
+	"convoy/cluster/state"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/cluster/compute"
-	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/host"
 	"convoy/job"

@@ -3,8 +3,8 @@ package verify
 import (
 	"testing"
 
+	"convoy/cluster/state"
 	"convoy/digest"
-	"convoy/internal/cluster/state"
 	"convoy/kernels"
 )
 

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/cluster/state"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/cluster/state"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"

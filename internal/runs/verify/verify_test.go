@@ -16,10 +16,10 @@ import (
 
 	"convoy/api"
 	"convoy/checkpoint"
+	"convoy/cluster/ledger"
+	"convoy/cluster/state"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/cluster/ledger"
-	"convoy/internal/cluster/state"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/optim"

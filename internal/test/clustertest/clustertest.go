@@ -22,10 +22,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cluster/bus"
+	"convoy/cluster/bus/embedded"
+	"convoy/cluster/metrics"
 	"convoy/coordinator"
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/bus/embedded"
-	"convoy/internal/cluster/metrics"
 	"convoy/internal/lists"
 	"convoy/internal/system/link"
 	"convoy/internal/test/patience"

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/failpoint"
+	"convoy/cluster/bus"
+	"convoy/internal/system/failpoint"
 )
 
 // A worker on NATS takes at least stepTime for a step, and slowStepTime once its job is more than

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/cluster/compute"
+	"convoy/cluster/state"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/cluster/compute"
-	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/test/skip"
 	"convoy/job"

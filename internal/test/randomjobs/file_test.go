@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 
+	"convoy/cluster/resolve"
 	"convoy/data/core"
-	"convoy/internal/jobs/resolve"
 	"convoy/job"
 	"convoy/nn"
 )

@@ -15,7 +15,7 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/internal/jobs/resolve"
+	"convoy/cluster/resolve"
 	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/kernels"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/cluster/failpoint"
+	"convoy/internal/system/failpoint"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/datafiles"
 )

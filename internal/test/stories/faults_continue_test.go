@@ -9,8 +9,8 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/client"
+	"convoy/cluster/state"
 	"convoy/data"
-	"convoy/internal/cluster/state"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"

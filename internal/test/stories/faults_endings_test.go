@@ -11,7 +11,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/data"
-	"convoy/internal/cluster/failpoint"
+	"convoy/internal/system/failpoint"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/skip"
 )

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"convoy/internal/cluster/failpoint"
+	"convoy/internal/system/failpoint"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"

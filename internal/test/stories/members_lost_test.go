@@ -11,9 +11,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cluster/state"
 	"convoy/coordinator"
 	"convoy/data"
-	"convoy/internal/cluster/state"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/skip"

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/bus/embedded"
+	"convoy/cluster/bus"
+	"convoy/cluster/bus/embedded"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/skip"
 	"convoy/worker"

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/state"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/skip"
 	"convoy/job"

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/skip"
 )

@@ -13,8 +13,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cluster/place"
 	"convoy/digest"
-	"convoy/internal/cluster/place"
 )
 
 // A Direct reads a set from the place where it lies. After a failure it rests for avoidFor, while

@@ -13,9 +13,9 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/client"
+	"convoy/cluster/bus"
+	"convoy/cluster/bus/embedded"
 	"convoy/coordinator"
-	"convoy/internal/cluster/bus"
-	"convoy/internal/cluster/bus/embedded"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/testports"
 	"convoy/ps"

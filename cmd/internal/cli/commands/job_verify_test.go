@@ -15,9 +15,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"convoy/api"
+	"convoy/cluster/ledger"
 	"convoy/cmd/internal/cli/commands/jobcmd"
 	"convoy/digest"
-	"convoy/internal/cluster/ledger"
 	"convoy/internal/runs/verify"
 	"convoy/internal/test/clustertest"
 	"convoy/job"

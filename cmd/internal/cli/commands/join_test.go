@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"convoy/client"
+	"convoy/cluster/admission"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/commands/tokencmd"
 	"convoy/cmd/internal/cli/commands/workercmd"
 	"convoy/cmd/internal/cli/joining"
-	"convoy/internal/cluster/admission"
 	"convoy/internal/runs"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/testports"

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"convoy/checkpoint"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/state"
 	"convoy/internal/inspect"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"convoy/internal/cluster/failpoint"
+	"convoy/internal/system/failpoint"
 )
 
 // TestFullDisk: whatever a run writes when its disk is full, it ends with one sentence,

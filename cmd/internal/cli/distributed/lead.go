@@ -16,8 +16,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cluster/shardstore"
 	"convoy/coordinator"
-	"convoy/internal/cluster/shardstore"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"convoy/cluster/admission"
 	"convoy/cmd/internal/cli"
-	"convoy/internal/cluster/admission"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/keys"

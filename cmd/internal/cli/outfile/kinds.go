@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/checkpoint"
+	"convoy/cluster/backup"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/formats/csvout"
 	"convoy/cmd/internal/formats/npy"
-	"convoy/internal/cluster/backup"
 	"convoy/internal/formats/onnx"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"

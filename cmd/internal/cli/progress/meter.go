@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/internal/jobs/pace"
+	"convoy/cluster/pace"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"

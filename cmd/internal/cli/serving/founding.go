@@ -14,11 +14,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/client"
+	"convoy/cluster/admission"
+	"convoy/cluster/port"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/coordinator"
-	"convoy/internal/cluster/admission"
-	"convoy/internal/cluster/port"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"

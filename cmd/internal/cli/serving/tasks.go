@@ -12,11 +12,11 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/client"
+	"convoy/cluster/compute"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/coordinator"
 	"convoy/internal/beside"
-	"convoy/internal/cluster/compute"
 	"convoy/worker"
 )
 

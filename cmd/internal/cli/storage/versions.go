@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"convoy/api"
+	"convoy/cluster/versions"
 	"convoy/cmd/internal/cli"
-	"convoy/internal/jobs/versions"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )

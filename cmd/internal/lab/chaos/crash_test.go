@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"convoy/cmd/internal/lab/local"
-	"convoy/internal/cluster/failpoint"
+	"convoy/internal/system/failpoint"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/clustertest"
 	test "convoy/internal/test/patience"

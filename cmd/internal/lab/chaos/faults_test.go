@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"convoy/cmd/internal/lab/local"
-	"convoy/internal/cluster/failpoint"
+	"convoy/internal/system/failpoint"
 	"convoy/internal/test/clustertest"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 	"convoy/internal/system/link"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"convoy/internal/cluster/failpoint"
+	"convoy/internal/system/failpoint"
 )
 
 // maxPasses is how often an owner passes its failpoint at most: within a few steps.

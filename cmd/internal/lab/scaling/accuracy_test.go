@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"convoy/cluster/resolve"
 	"convoy/cmd/internal/lab/local/hosts"
 	"convoy/data"
-	"convoy/internal/jobs/resolve"
 	"convoy/job"
 )
 

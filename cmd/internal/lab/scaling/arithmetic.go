@@ -6,8 +6,8 @@ import (
 	"math"
 	"time"
 
-	"convoy/internal/cluster/compute"
-	"convoy/internal/cluster/state"
+	"convoy/cluster/compute"
+	"convoy/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/host"
 	"convoy/job"

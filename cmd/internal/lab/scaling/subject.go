@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"convoy/client"
+	"convoy/cluster/resolve"
 	"convoy/data"
-	"convoy/internal/jobs/resolve"
 	"convoy/job"
 )
 

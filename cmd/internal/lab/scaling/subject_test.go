@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/cluster/resolve"
 	"convoy/data"
-	"convoy/internal/jobs/resolve"
 	"convoy/job"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"convoy/cluster/state"
 	"convoy/digest"
-	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/host"

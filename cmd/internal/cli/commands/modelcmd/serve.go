@@ -14,13 +14,13 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/client"
+	"convoy/cluster/metrics"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/page"
 	"convoy/cmd/internal/web/auth"
 	"convoy/data/imagefile"
 	"convoy/infer"
 	"convoy/infer/inferhttp"
-	"convoy/internal/cluster/metrics"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/panics"
 )

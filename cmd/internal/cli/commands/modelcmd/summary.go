@@ -15,12 +15,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/client"
+	"convoy/cluster/resolve"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/inspect"
 	"convoy/internal/jobs/reading"
-	"convoy/internal/jobs/resolve"
 	"convoy/internal/jobs/source"
 	"convoy/internal/netplan"
 	"convoy/internal/runs"

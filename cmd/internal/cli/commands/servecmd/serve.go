@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli/serving"
-	"convoy/internal/cluster/failpoint"
+	"convoy/internal/system/failpoint"
 	"convoy/internal/system/failure"
 	"convoy/ps"
 )

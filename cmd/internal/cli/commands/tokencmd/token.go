@@ -12,10 +12,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cluster/admission"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/internal/cluster/admission"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
 	"convoy/keys"

@@ -10,12 +10,12 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cluster/metrics"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/page"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/coordinator"
-	"convoy/internal/cluster/metrics"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"

@@ -14,9 +14,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cluster/port"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/joining"
-	"convoy/internal/cluster/port"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"

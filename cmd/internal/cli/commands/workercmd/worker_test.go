@@ -6,7 +6,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"convoy/internal/cluster/bus"
+	"convoy/cluster/bus"
 )
 
 func TestMain(m *testing.M) {

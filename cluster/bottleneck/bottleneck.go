@@ -1,0 +1,187 @@
+// Package bottleneck finds a job's bottleneck from the times of its last steps. Each rule estimates the
+// largest fraction of a step that its remedy could save. The rule with the largest saving wins.
+package bottleneck
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"convoy/api"
+	"convoy/internal/system/host"
+	"convoy/job"
+)
+
+// The causes.
+const (
+	Arithmetic     = "arithmetic"
+	SlowWorker     = "slow_worker"
+	ThinLink       = "thin_link"
+	TooManyWorkers = "too_many_workers"
+	ShortSteps     = "short_steps"
+	Coordinators   = "coordinators"
+	Data           = "data"
+)
+
+const (
+	worthNaming = 0.15 // share of a step
+	slowFrom    = 1.8  // times what the usual worker takes for an example
+	muchSending = 0.4  // share of a step
+	// thinUpTo is in bits a second. Above it, the time goes to handling messages, not to the wire.
+	thinUpTo = 1.5e9
+	// thinFrom is in seconds. Shorter times count as latency, not as a lack of bandwidth.
+	thinFrom = 0.005
+)
+
+type finding struct {
+	cause string
+	gain  float64
+	text  string
+}
+
+// step is a Timing with the values derived from it.
+type step struct {
+	*api.Timing
+	recipe        job.Recipe
+	busy          int     // workers with blocks
+	compute, rest float64 // seconds of the worker that computes longest, and those of sending
+}
+
+func stepOf(t *api.Timing, r job.Recipe) step {
+	s := step{Timing: t, recipe: r}
+	for _, w := range t.Workers {
+		s.compute = max(s.compute, w.ComputeSeconds)
+		if w.MicroBatches > 0 {
+			s.busy++
+		}
+	}
+	s.rest = max(0, t.StepSeconds-s.compute-t.HoldSeconds)
+	return s
+}
+
+// LinksLimit reports whether low bandwidth costs much of a step, and how many seconds. If the
+// leader has left workers idle, the seconds are a lower bound: the time that explains why twice as
+// many workers were no faster.
+func LinksLimit(t *api.Timing, r job.Recipe) (seconds float64, limit bool) {
+	s := stepOf(t, r)
+	seconds = s.rest
+	if t.EnoughWorkers > 0 && s.busy > 0 {
+		units := r.MicroBatches / r.Unit()
+		largest := func(workers int) float64 { return float64((units + workers - 1) / workers) }
+		seconds += s.compute - s.compute*largest(min(2*s.busy, len(t.Workers)))/largest(s.busy)
+	}
+	return seconds, s.thin(seconds) && s.share(seconds) >= muchSending
+}
+
+// Explain sets t's cause, gain and sentence.
+func Explain(t *api.Timing, r job.Recipe) {
+	s := stepOf(t, r)
+	best := slices.MaxFunc([]finding{s.data(), s.slowWorker(), s.sending(), s.coordinators()}, func(a, b finding) int { return cmp.Compare(a.gain, b.gain) })
+	switch {
+	case best.gain >= worthNaming:
+	case t.EnoughWorkers > 0:
+		best = s.tooMany()
+	default:
+		best = s.arithmetic()
+	}
+	t.Cause, t.Gain, t.Why = best.cause, best.gain, best.text
+}
+
+func (s step) share(seconds float64) float64 { return min(1, max(0, seconds)/max(s.StepSeconds, 1e-9)) }
+
+// part describes some seconds of a step.
+func (s step) part(seconds float64) string {
+	return fmt.Sprintf("%.0f %% of a step of %.1f ms", 100*s.share(seconds), 1000*s.StepSeconds)
+}
+
+// slowWorker compares with the step that the slowest worker would allow at the usual speed.
+func (s step) slowWorker() finding {
+	known := slices.DeleteFunc(slices.Clone(s.Workers), func(w *api.WorkerTiming) bool { return w.ExampleSeconds == 0 })
+	if len(known) < 2 {
+		return finding{}
+	}
+	slices.SortFunc(known, func(a, b *api.WorkerTiming) int { return cmp.Compare(a.ExampleSeconds, b.ExampleSeconds) })
+	slow, usual, sharing := known[len(known)-1], known[(len(known)-1)/2].ExampleSeconds, s.busy
+	if slow.ExampleSeconds < slowFrom*usual || slow.DataSeconds > slow.ComputeSeconds/4 {
+		return finding{}
+	}
+	if slow.MicroBatches == 0 {
+		sharing++
+	}
+	gain := s.share(s.compute - usual*float64(s.recipe.Batch)/float64(sharing))
+	return finding{SlowWorker, gain, fmt.Sprintf("%s takes %.1f times as long as the others for an example, and computes %d of %d micro-batches: "+
+		"stop other programs on its machine, check its --threads, or replace it, to save up to %s.",
+		slow.Worker, slow.ExampleSeconds/usual, slow.MicroBatches, s.recipe.MicroBatches, s.part(gain*s.StepSeconds))}
+}
+
+// data finds the worker that waits longest for its examples.
+func (s step) data() (f finding) {
+	for _, w := range s.Workers {
+		if gain := s.share(w.DataSeconds); gain > f.gain {
+			f = finding{Data, gain, fmt.Sprintf("Waiting for examples takes %s, longest for %s: faster links or disks for the coordinators, "+
+				"more coordinators, or a larger --cache-size save up to that share.", s.part(w.DataSeconds), w.Worker)}
+		}
+	}
+	return f
+}
+
+func (s step) sending() finding {
+	gain := s.share(s.rest)
+	switch {
+	case gain < muchSending:
+		return finding{}
+	case s.thin(s.rest):
+		return s.thinLink(s.rest)
+	case len(s.Workers) > 1:
+		return s.tooMany()
+	}
+	return finding{ShortSteps, gain, fmt.Sprintf("Messages and updates take %s, because batch %d is small for this network: a larger batch saves up to that share.", s.part(s.rest), s.recipe.Batch)}
+}
+
+func (s step) thin(seconds float64) bool {
+	return s.LinkBytes > 0 && seconds >= thinFrom && 8*float64(s.LinkBytes)/seconds < thinUpTo
+}
+
+func (s step) thinLink(seconds float64) finding {
+	remedies := []string{"a faster link"}
+	if !s.recipe.BFloat16() {
+		remedies = append(remedies, "`wire: bf16`")
+	}
+	where := ""
+	if w := slices.MaxFunc(s.Workers, func(a, b *api.WorkerTiming) int { return cmp.Compare(a.SendSeconds, b.SendSeconds) }); s.busy > 1 {
+		where = ", longest for " + w.Worker
+	}
+	return finding{ThinLink, s.share(seconds), fmt.Sprintf("The network takes %s%s, and carries %s at an estimated %.0f Mbit/s: %s or a larger batch (--plan-for) saves up to that share.",
+		s.part(seconds), where, host.Bytes(int64(s.LinkBytes)), 8*float64(s.LinkBytes)/seconds/1e6, strings.Join(remedies, ", "))}
+}
+
+func (s step) tooMany() finding {
+	all, enough := len(s.Workers), int(s.EnoughWorkers)
+	if blocks := s.recipe.MicroBatches / s.recipe.Unit(); enough == blocks && s.share(s.rest) < muchSending {
+		return finding{TooManyWorkers, 0, fmt.Sprintf("Only %d of %d workers can share a step: raise micro_batches, as `--plan-for %[2]d` does, or leave the others to other jobs.", blocks, all)}
+	}
+	remedy := "fewer workers (workers.max)"
+	if enough > 0 {
+		remedy = fmt.Sprintf("`workers: {max: %d}`", enough)
+	}
+	return finding{TooManyWorkers, s.share(s.rest), fmt.Sprintf("%d workers are too many for batch %d, and their messages and updates take %s: use %s or a larger batch (--plan-for) to save up to that share.",
+		all, s.recipe.Batch, s.part(s.rest), remedy)}
+}
+
+func (s step) coordinators() finding {
+	whom, remedy := "the Raft log", "faster disks on the coordinators (see `coordinator doctor`)"
+	if s.HeldBy != "" {
+		whom, remedy = "coordinators ("+s.HeldBy+")", "faster links or free cores for them"
+	}
+	return finding{Coordinators, s.share(s.HoldSeconds), fmt.Sprintf("Waiting for %s takes %s: %s save up to that share.", whom, s.part(s.HoldSeconds), remedy)}
+}
+
+func (s step) arithmetic() finding {
+	remedy := "twice as many workers or cores"
+	if 2*s.busy > s.recipe.MicroBatches/s.recipe.Unit() {
+		remedy = "twice as many cores, or twice as many workers and micro_batches (--plan-for),"
+	}
+	gain := s.share(s.compute / 2)
+	return finding{Arithmetic, gain, fmt.Sprintf("Arithmetic takes %s, so nothing holds the job up: %s save up to %.0f %%.", s.part(s.compute), remedy, 100*gain)}
+}

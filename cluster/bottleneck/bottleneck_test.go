@@ -1,0 +1,46 @@
+package bottleneck
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"convoy/api"
+	"convoy/job"
+)
+
+// timing is a step of 100 ms, in which workers with equal shares compute for so many.
+func timing(ms ...float64) *api.Timing {
+	t := &api.Timing{StepSeconds: 0.1}
+	for i, own := range ms {
+		t.Workers = append(t.Workers, &api.WorkerTiming{
+			Worker: fmt.Sprint("w", i+1), MicroBatches: uint32(8 / len(ms)), ComputeSeconds: own / 1000, ExampleSeconds: own / 1000 * float64(len(ms)) / 256,
+		})
+	}
+	return t
+}
+
+func TestCauses(t *testing.T) {
+	with := func(t *api.Timing, change func(*api.Timing)) *api.Timing { change(t); return t }
+	for _, test := range []struct {
+		timing      *api.Timing
+		cause, says string
+	}{
+		{timing(90, 80), Arithmetic, "up to 45 %"},
+		{timing(30, 90), SlowWorker, "w2 takes 3.0 times as long"},
+		{with(timing(90), func(t *api.Timing) {
+			t.Workers = append(t.Workers, &api.WorkerTiming{Worker: "old", ExampleSeconds: 1})
+		}), SlowWorker, "computes 0 of 8"},
+		{with(timing(20, 20), func(t *api.Timing) { t.LinkBytes = 1e6 }), ThinLink, "100 Mbit/s"},
+		{with(timing(20, 20), func(t *api.Timing) { t.LinkBytes = 1e8 }), TooManyWorkers, "80 %"},
+		{with(timing(80, 80), func(t *api.Timing) { t.EnoughWorkers = 1 }), TooManyWorkers, "{max: 1}"},
+		{with(timing(30, 90), func(t *api.Timing) { t.Workers[1].DataSeconds = 0.06 }), Data, "60 % of a step of 100.0 ms, longest for w2"},
+		{timing(20), ShortSteps, "batch 256"},
+		{with(timing(20), func(t *api.Timing) { t.HoldSeconds, t.HeldBy = 0.07, "b" }), Coordinators, "(b) takes 70 %"},
+	} {
+		Explain(test.timing, job.Recipe{Batch: 256, MicroBatches: 8})
+		if got := test.timing; got.Cause != test.cause || !strings.Contains(got.Why, test.says) {
+			t.Errorf("%s: %s\nwant %s with %q", got.Cause, got.Why, test.cause, test.says)
+		}
+	}
+}

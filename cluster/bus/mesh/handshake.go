@@ -1,0 +1,200 @@
+package mesh
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"convoy/cluster/bus"
+	"convoy/internal/system/sleep"
+)
+
+// The handshake has three lines. The dialer greets. The listener greets once the dialer
+// is in its set. The dialer confirms, so that the listener never writes messages to a
+// connection that the dialer abandoned while it waited. A probe says farewell instead.
+const (
+	magic        = "convoy mesh 1 "
+	confirmation = "ok\n"
+	farewell     = "bye\n"
+)
+
+const (
+	dialTimeout      = 4 * time.Second // the system repeats a lost SYN twice within it
+	handshakeTimeout = 10 * time.Second
+	firstBackoff     = 10 * time.Millisecond
+	maxBackoff       = 500 * time.Millisecond
+	maxHandshakes    = 256  // unfinished ones on the listener
+	readAhead        = 2048 // bytes; also the limit for a greeting
+)
+
+func greeting(cluster, from, to string) string {
+	return fmt.Sprintf("%scluster %q from %q to %q\n", magic, cluster, from, to)
+}
+
+// socket is a TCP or TLS connection with its read buffer. Long reads bypass the buffer.
+type socket struct {
+	tcp net.Conn
+	in  *bufio.Reader
+}
+
+func (s socket) close() { _ = s.tcp.Close() } // nothing depends on the result
+
+func (s socket) say(line string) error {
+	_, err := io.WriteString(s.tcp, line)
+	return err
+}
+
+func (s socket) expect(want string) error {
+	line, err := s.in.ReadSlice('\n')
+	if err == nil && string(line) != want {
+		return fmt.Errorf("the answer is %.200q, want %q", line, want)
+	}
+	return err
+}
+
+// handshake runs one side's part. It closes tcp if that fails, takes too long or
+// outlasts ctx.
+func (m *Mesh) handshake(ctx context.Context, tcp net.Conn, side bus.Side, part func(socket) error) (socket, error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	s, err := m.newSocket(ctx, tcp, side)
+	if err != nil {
+		return socket{}, fmt.Errorf("handshake: %w", err)
+	}
+	stop := context.AfterFunc(ctx, s.close)
+	err = part(s)
+	if !stop() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		s.close()
+		return socket{}, fmt.Errorf("handshake: %w", err)
+	}
+	return s, nil
+}
+
+// redial keeps a connection to p until p leaves the set.
+func (p *peer) redial() {
+	warned := false
+	for wait := time.Duration(0); sleep.For(p.ctx, wait); wait = min(max(2*wait, firstBackoff), maxBackoff) {
+		s, err := p.dial(confirmation)
+		if err == nil {
+			p.serve(s)
+			wait, warned = 0, false
+		} else if wait == maxBackoff && !warned && p.ctx.Err() == nil {
+			warned = true
+			p.mesh.opts.Log.Warn("cannot reach a peer", zap.String("peer", p.Name), zap.String("address", p.Address), zap.Error(err))
+		}
+	}
+}
+
+// dial connects to p and ends the handshake with the line last.
+func (p *peer) dial(last string) (socket, error) {
+	dialer := net.Dialer{Timeout: dialTimeout}
+	tcp, err := dialer.DialContext(p.ctx, "tcp", p.Address)
+	if err != nil {
+		return socket{}, err
+	}
+	return p.mesh.handshake(p.ctx, tcp, tls.Client, func(s socket) error {
+		if err := s.checkName(p.Name); err != nil {
+			return err
+		}
+		if err := s.say(p.ours); err != nil {
+			return err
+		}
+		if err := s.expect(p.theirs); err != nil {
+			return err
+		}
+		return s.say(last)
+	})
+}
+
+// accept admits connections until Close. A new handshake displaces the oldest one, so
+// silent strangers can neither use up the process's files nor keep peers out.
+func (m *Mesh) accept() {
+	var handshakes [maxHandshakes]context.CancelFunc
+	for i := 0; ; i = (i + 1) % maxHandshakes {
+		tcp, err := m.listener.Accept()
+		if err != nil {
+			if !sleep.For(m.ctx, maxBackoff) {
+				return
+			}
+			m.opts.Log.Warn("cannot accept connections from peers", zap.Error(err))
+			continue
+		}
+		if displace := handshakes[i]; displace != nil {
+			displace()
+		}
+		ctx, cancel := context.WithCancel(m.ctx)
+		handshakes[i] = cancel
+		m.running.Go(func() { m.admit(ctx, tcp) })
+	}
+}
+
+// admit serves a connection if it comes from a peer. ctx limits only the handshake.
+func (m *Mesh) admit(ctx context.Context, tcp net.Conn) {
+	var p *peer
+	s, err := m.handshake(ctx, tcp, tls.Server, func(s socket) error {
+		line, err := s.in.ReadSlice('\n')
+		if err != nil {
+			return err
+		}
+		named, err := m.await(ctx, string(line))
+		if err != nil {
+			return err
+		}
+		if err := s.checkName(named.Name); err != nil {
+			return err
+		}
+		p = named
+		if err := s.say(p.ours); err != nil {
+			return err
+		}
+		return s.expect(confirmation)
+	})
+	if err == nil {
+		p.serve(s)
+	} else if p == nil && m.ctx.Err() == nil {
+		m.opts.Log.Info("refused a connection on the port for peers", zap.Stringer("from", tcp.RemoteAddr()), zap.Error(err))
+	}
+}
+
+// await returns the peer that greets with line. It waits for Connect to add the peer,
+// because two processes never learn of each other at the same moment.
+func (m *Mesh) await(ctx context.Context, line string) (*peer, error) {
+	if !strings.HasPrefix(line, magic) {
+		return nil, errors.New("the caller is another program or another version")
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.timing.hold)
+	defer cancel()
+	for {
+		p, added := m.find(line)
+		if p != nil {
+			return p, nil
+		}
+		select {
+		case <-added:
+		case <-ctx.Done():
+			return nil, fmt.Errorf("no peer matches %.300q", line)
+		}
+	}
+}
+
+func (m *Mesh) find(line string) (p *peer, added <-chan struct{}) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, p := range m.peers {
+		if p.theirs == line {
+			return p, nil
+		}
+	}
+	return nil, m.added
+}

@@ -1,0 +1,30 @@
+package compute
+
+import (
+	"convoy/cluster/state"
+	"convoy/data/core"
+	"convoy/internal/numeric/measure"
+	"convoy/internal/numeric/tree"
+)
+
+// AnswersLen returns the number of floats in the answers of node n of step t: a row of the recipe's
+// measure.Form for each example. It is 0 for a training step.
+func (c *Computer) AnswersLen(t int, n tree.Node) int {
+	if !c.job.Sequence.At(t).Evaluation {
+		return 0
+	}
+	return c.job.Recipe.Data.Answers().Row() * state.Examples(c.job.Sequence, t, n.Low, n.High)
+}
+
+// answers receives the scores of an evaluation's block.
+type answers struct {
+	form     measure.Form
+	manifest *core.Manifest
+	rows     []float32 // from the block's first example on
+	labels   []int32   // of the block
+}
+
+// put is nn.Batch.Scored.
+func (a *answers) put(example int, scores []float32) {
+	a.form.Put(a.rows[example*a.form.Row():], a.manifest.ClassesOf(int(a.labels[example])), scores)
+}

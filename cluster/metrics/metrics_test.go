@@ -1,0 +1,80 @@
+package metrics
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"convoy/api"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// TestPagesShowWhatTheDocsList: every metric of ours is on a page and in
+// docs/reference/metrics.md, and the other way round.
+func TestPagesShowWhatTheDocsList(t *testing.T) {
+	replica, worker := NewReplica(), NewWorker()
+	replica.Refused("/a/method", "malformed")
+	replica.Disk(func() *api.DiskSpace { return &api.DiskSpace{} })
+	measured := &api.Measured{Metrics: []*api.Metric{{Name: "macro_f1"}}}
+	running := &api.JobStatus{Job: "a", Phase: api.Phase_PHASE_RUNNING, HasTrainLoss: true, HasTest: true, TestMeasured: measured, Validation: &api.Scores{Measured: measured}}
+	replica.Cluster(func() *Cluster { return &Cluster{Jobs: []Job{{JobStatus: running}}, Webhook: true} })
+	text, err := os.ReadFile("../../docs/reference/metrics.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, both, _ := strings.Cut(string(text), "\n## Both\n")
+	both, coordinators, _ := strings.Cut(both, "\n## Coordinator\n")
+	coordinators, workers, _ := strings.Cut(coordinators, "\n## Worker\n")
+	workers, servers, _ := strings.Cut(workers, "\n## Model server\n")
+	server := NewModelServer(func() int { return 0 })
+	server.Answered("predict", http.StatusOK, time.Second)
+	for _, c := range []struct {
+		name   string
+		of     *Process
+		listed string
+	}{
+		{"coordinator", &replica.Process, both + coordinators},
+		{"worker", &worker.Process, both + workers},
+		{"model server", &server.Process, both + servers},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			c.of.Release("v1")
+			c.of.Key(time.Now)
+			c.of.Repaired(State, 2)
+			c.of.RefusedMessage("partial", "step")
+			c.of.Carrier(func() Carried { return Carried{SentBytes: 7} })
+			page := pageOf(c.of)
+			shown, listed := names(page, `(?m)^# TYPE (convoy_\w+) `), names(c.listed, "(?m)^\\| `(convoy_\\w+)` ")
+			if len(shown) == 0 || !slices.Equal(shown, listed) {
+				t.Errorf("the page shows %v, the docs list %v", shown, listed)
+			}
+			for _, want := range []string{`convoy_repairs_total{what="state"} 2`, `convoy_bus_refused_total{kind="partial",reason="step"} 1`} {
+				if !strings.Contains(page, want+"\n") {
+					t.Errorf("no %s in\n%s", want, page)
+				}
+			}
+		})
+	}
+}
+
+func names(text, pattern string) (list []string) {
+	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+		list = append(list, m[1])
+	}
+	slices.Sort(list)
+	return list
+}
+
+func pageOf(p *Process) string {
+	page := httptest.NewRecorder()
+	p.Page().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	return page.Body.String()
+}

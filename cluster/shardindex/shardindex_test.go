@@ -1,0 +1,90 @@
+package shardindex
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"convoy/cluster/place"
+	"convoy/cluster/shardstore"
+	"convoy/data/core"
+)
+
+type ramps int
+
+func (r ramps) Len() int { return int(r) }
+
+func (ramps) Example(i int, pixels []byte) int {
+	for k := range pixels {
+		pixels[k] = byte(i + k)
+	}
+	return i % 3
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestDamage changes each byte of an index in turn, and then the shard.
+func TestDamage(t *testing.T) {
+	set, err := core.Import(core.Manifest{Name: "ramps", Classes: 3, Channels: 1, Height: 2, Width: 3}, ramps(3), ramps(1))
+	must(t, err)
+	dir, shard := t.TempDir(), set.Manifest.Shards[0]
+	store, err := shardstore.OpenOwn(dir)
+	must(t, err)
+	content, err := set.Shard(shard)
+	must(t, errors.Join(err, store.Put(shard.Digest(), content)))
+	x := New(filepath.Join(dir, "indexes"), store)
+	imageOf := func(e core.StoredExample) ([]byte, error) {
+		return store.Image(t.Context(), place.Example{Shard: shard.Digest(), Offset: e.Offset, Size: e.Size, Sum: e.Sum})
+	}
+	check := func() (last core.StoredExample) {
+		all, err := x.All(t.Context(), shard)
+		must(t, err)
+		for i, e := range all {
+			want := make([]byte, 6)
+			label := set.Train.Example(i, want)
+			if image, err := imageOf(e); err != nil || e.Label != label || !bytes.Equal(image, want) {
+				t.Fatalf("example %d is %v with label %d (%v)", i, image, e.Label, err)
+			}
+		}
+		return all[2]
+	}
+	last := check()
+	index, err := os.ReadFile(x.path(shard.Digest()))
+	must(t, err)
+	for at := range index {
+		damaged := bytes.Clone(index)
+		damaged[at] ^= 1
+		must(t, os.WriteFile(x.path(shard.Digest()), damaged, 0o600))
+		check()
+	}
+	if _, err := x.Examples(t.Context(), shard.Digest(), []int{3}); !errors.Is(err, ErrNoExample) {
+		t.Errorf("an example beyond the shard: %v", err)
+	}
+	content[last.Offset]++
+	must(t, os.WriteFile(filepath.Join(dir, "shards", shard.SHA256), content, 0o600))
+	if _, err := imageOf(last); !errors.Is(err, core.ErrMissing) || store.Has(shard.Digest()) {
+		t.Errorf("a damaged image: %v", err)
+	}
+	must(t, x.Tidy())
+	if _, err := os.Stat(x.path(shard.Digest())); err == nil {
+		t.Error("the index outlives its shard")
+	}
+}
+
+func TestForeignContent(t *testing.T) {
+	x := New(t.TempDir(), nil)
+	for _, magic := range []string{"convoyS1", "convoyS2", "convoyS3", `{"name":`} {
+		for _, fill := range []byte{0, 1, 0xff} {
+			if _, err := x.Add([32]byte{}, append([]byte(magic), bytes.Repeat([]byte{fill}, 100)...)); err == nil {
+				t.Errorf("%s with bytes of %d is a shard", magic, fill)
+			}
+		}
+	}
+}
