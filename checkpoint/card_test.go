@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/formats/card"
-	"convoy/internal/formats/statefile"
+	"convoy/checkpoint/statefile"
 	"convoy/job"
+	"convoy/job/card"
 )
 
 // withCard writes the sample with these names of classes.

@@ -23,14 +23,14 @@ import (
 	"io"
 	"slices"
 
+	"convoy/checkpoint/statefile"
 	"convoy/digest"
-	"convoy/internal/formats/card"
 	"convoy/internal/formats/safetensors"
-	"convoy/internal/formats/statefile"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/failpoint"
 	"convoy/job"
+	"convoy/job/card"
 	"convoy/optim"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"gorgonia.org/tensor"
 
+	"convoy/checkpoint/statefile"
 	"convoy/internal/formats/safetensors"
-	"convoy/internal/formats/statefile"
 	"convoy/internal/numeric/floats"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"gorgonia.org/tensor"
 
+	"convoy/checkpoint/statefile"
 	"convoy/internal/formats/safetensors"
-	"convoy/internal/formats/statefile"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/threads"

@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
-	"convoy/internal/jobs/query"
 	"convoy/internal/lists"
 	"convoy/internal/text/suggest"
+	"convoy/job/query"
 )
 
 const (

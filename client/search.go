@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
-	"convoy/internal/jobs/query"
+	"convoy/job/query"
 )
 
 // Query filters and sorts jobs. The zero value is all jobs in the order of submission.

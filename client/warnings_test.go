@@ -8,8 +8,8 @@ import (
 
 	"convoy/api"
 	"convoy/data"
-	"convoy/internal/jobs/reading"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 func TestLongWarningsAreShortened(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/internal/jobs/query"
+	"convoy/job/query"
 )
 
 // Bytes of one answer to List. Coordinators and clients of earlier releases take 8 MiB.

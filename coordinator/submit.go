@@ -20,8 +20,8 @@ import (
 	"convoy/cluster/state"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/jobs/crop"
 	"convoy/job"
+	"convoy/job/crop"
 	"convoy/keys"
 	"convoy/models"
 )

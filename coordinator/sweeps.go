@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/internal/jobs/query"
+	"convoy/job/query"
 )
 
 // sweepsInPage is the most sweeps in one answer to ListSweeps.

@@ -8,10 +8,10 @@ import (
 
 	"convoy/data/core"
 	"convoy/data/internal/dataset"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 func TestImportedSetKeepsItsWarnings(t *testing.T) {

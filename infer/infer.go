@@ -24,15 +24,15 @@ import (
 	"slices"
 	"strconv"
 
+	"convoy/checkpoint/modelfile"
 	"convoy/data/imagefile"
 	"convoy/data/prepare"
-	"convoy/internal/formats/card"
 	"convoy/internal/lists"
-	"convoy/internal/modelfile"
 	"convoy/internal/numeric/calibration"
-	"convoy/internal/onepass"
 	"convoy/internal/system/host"
+	"convoy/job/card"
 	"convoy/nn"
+	"convoy/nn/onepass"
 )
 
 // Options are a Model's settings. The zero value suits most programs.

@@ -13,9 +13,9 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/internal/formats/card"
 	"convoy/internal/system/panics"
 	"convoy/internal/test/datafiles"
+	"convoy/job/card"
 )
 
 // Each type of image, also a part of one, gets the input of a PNG file with its pixels.

@@ -14,9 +14,9 @@ import (
 	"convoy/data/prepare"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/onepass"
 	"convoy/internal/system/panics"
 	"convoy/kernels"
+	"convoy/nn/onepass"
 )
 
 // Predict classifies a decoded image. See Image.

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"convoy/internal/onepass"
 	"convoy/internal/test/allocs"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/skip"
+	"convoy/nn/onepass"
 )
 
 // numbered returns a small image that differs from those of other numbers.

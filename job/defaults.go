@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"convoy/models/zoo"
+	"convoy/nn/zoo"
 )
 
 // These are the sizes of Default.

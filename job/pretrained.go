@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/models/zoo"
+	"convoy/nn/zoo"
 )
 
 // ParseOverrides is Parse without a file: it applies the overrides to a job that trains lenet-relu

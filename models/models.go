@@ -10,8 +10,8 @@ import (
 
 	"convoy/internal/lists"
 	"convoy/internal/text/suggest"
-	"convoy/models/zoo"
 	"convoy/nn"
+	"convoy/nn/zoo"
 )
 
 // Model is a named network. zoo.Model describes the fields.

@@ -9,10 +9,10 @@ import (
 
 	"convoy/api"
 	"convoy/data/core"
-	"convoy/internal/formats/card"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/sleep"
 	"convoy/job"
+	"convoy/job/card"
 )
 
 // cards makes the cards of one job's checkpoints. A card follows from the log, the manifest and a

@@ -10,8 +10,8 @@ import (
 	"convoy/data"
 	"convoy/internal/lists"
 	"convoy/job"
-	"convoy/models/zoo"
 	"convoy/nn"
+	"convoy/nn/zoo"
 )
 
 // suit gives a job the normalisation that the weights were trained with, unless the job names

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"convoy/checkpoint"
+	"convoy/checkpoint/export"
 	"convoy/gradient"
-	"convoy/internal/formats/export"
 	"convoy/internal/jobs/classifier"
 	"convoy/nn"
 )

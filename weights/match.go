@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/formats/export"
+	"convoy/checkpoint/export"
 	"convoy/nn"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"convoy/internal/lists"
-	"convoy/models/zoo"
+	"convoy/nn/zoo"
 )
 
 // A rule rewrites the name of a layer.

@@ -15,12 +15,12 @@ import (
 	"gorgonia.org/tensor"
 
 	"convoy/checkpoint"
+	"convoy/checkpoint/export"
 	"convoy/data"
-	"convoy/internal/formats/card"
-	"convoy/internal/formats/export"
 	"convoy/internal/inspect"
 	"convoy/internal/system/host"
 	"convoy/job"
+	"convoy/job/card"
 	"convoy/models"
 )
 

@@ -1,7 +1,7 @@
 """Writes the golden case of layer normalisation and layer scale: what timm computes in float64 for the small ConvNeXt that
-SmallConvNeXt in models/zoo/export_test.go builds.
+SmallConvNeXt in nn/zoo/export_test.go builds.
 
-  ./python golden_convnext.py ../../models/zoo/testdata/model_convnext.safetensors"""
+  ./python golden_convnext.py ../../nn/zoo/testdata/model_convnext.safetensors"""
 import json
 import sys
 from collections.abc import Callable

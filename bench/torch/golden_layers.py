@@ -1,7 +1,7 @@
 """Writes the golden case for the layers that have none of their own: what PyTorch computes in float64 for the network
-that OtherLayers in models/zoo/export_test.go builds.
+that OtherLayers in nn/zoo/export_test.go builds.
 
-  ./python golden_layers.py ../../models/zoo/testdata/model_other_layers.safetensors"""
+  ./python golden_layers.py ../../nn/zoo/testdata/model_other_layers.safetensors"""
 import json
 import sys
 from collections import OrderedDict

@@ -1,5 +1,5 @@
 """Writes the golden cases of attention, the position embedding, token pooling and a small whole DINOv2, the network of
-SmallDINOv2 in models/zoo/export_test.go: what Transformers computes in float64. Tokens are stored as maps of one row.
+SmallDINOv2 in nn/zoo/export_test.go: what Transformers computes in float64. Tokens are stored as maps of one row.
 
   ./python golden_tokens.py ../.."""
 import json
@@ -79,4 +79,4 @@ if __name__ == "__main__":
     for name, tensors in layers():
         save_file(tensors, root / f"nn/testdata/{name}.safetensors", {"meta": json.dumps({"op": name, "torch": torch.__version__})})
     meta = {"op": "model", "sgd": SGD, "torch": torch.__version__}
-    save_file(network(), root / "models/zoo/testdata/model_dinov2.safetensors", {"meta": json.dumps(meta)})
+    save_file(network(), root / "nn/zoo/testdata/model_dinov2.safetensors", {"meta": json.dumps(meta)})

@@ -20,8 +20,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"convoy/data/packs"
 	"convoy/digest"
-	"convoy/internal/formats/packs"
 	"convoy/internal/system/objects"
 )
 

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"convoy/checkpoint/onnx"
 	"convoy/cmd/internal/lab/speed"
-	"convoy/internal/formats/onnx"
 )
 
 // inferSeconds is the time of one figure.

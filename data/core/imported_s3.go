@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"convoy/data/internal/store"
+	"convoy/data/packs"
 	"convoy/digest"
-	"convoy/internal/formats/packs"
 )
 
 // s3Shards reads the shards of an imported set in S3, and downloads ahead of a reader that takes them

@@ -7,8 +7,8 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
-	"convoy/internal/jobs/reading"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // Options say how to read a set from files. The zero value is the default for

@@ -11,8 +11,8 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/shard"
 	"convoy/data/internal/store"
+	"convoy/data/packs"
 	"convoy/digest"
-	"convoy/internal/formats/packs"
 	"convoy/internal/numeric/threads"
 )
 

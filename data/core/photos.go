@@ -10,9 +10,9 @@ import (
 	"convoy/data/internal/resize"
 	"convoy/data/internal/shard"
 	"convoy/data/prepare"
-	"convoy/internal/jobs/crop"
 	"convoy/internal/numeric/threads"
 	"convoy/job"
+	"convoy/job/crop"
 )
 
 // Photos is a split whose images have their own sizes. Its Example gives the

@@ -14,8 +14,8 @@ import (
 	"convoy/data/internal/check"
 	"convoy/data/internal/shard"
 	"convoy/data/internal/split"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/text/suggest"
+	"convoy/job/reading"
 )
 
 // Split is a numbered list of labelled images. It is safe for concurrent use.

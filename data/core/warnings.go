@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
+	"convoy/job/reading"
 )
 
 // warningsFile is the file of an imported set that has the warnings of its import. Like the names,

@@ -13,8 +13,8 @@ import (
 	"convoy/data/imagefile"
 	"convoy/data/internal/photo"
 	"convoy/data/internal/resize"
-	"convoy/internal/formats/card"
 	"convoy/internal/system/failure"
+	"convoy/job/card"
 )
 
 // These are the kinds of errors about an image.

@@ -6,13 +6,13 @@ import (
 	"slices"
 
 	"convoy/data/core"
-	"convoy/internal/formats/card"
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/novelty"
-	"convoy/internal/onepass"
 	"convoy/internal/system/failure"
+	"convoy/job/card"
 	"convoy/kernels"
+	"convoy/nn/onepass"
 )
 
 // FewestToCalibrate is the number of held-out images below which a fit is mostly chance.

@@ -3,12 +3,12 @@ package inspect
 import (
 	"slices"
 
+	"convoy/checkpoint/modelfile"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/formats/card"
-	"convoy/internal/modelfile"
 	"convoy/internal/numeric/floats"
 	"convoy/job"
+	"convoy/job/card"
 	"convoy/models"
 )
 

@@ -10,11 +10,11 @@ import (
 	"gorgonia.org/tensor"
 
 	"convoy/checkpoint"
+	"convoy/checkpoint/export"
+	"convoy/checkpoint/modelfile"
+	"convoy/checkpoint/onnx"
+	"convoy/checkpoint/statefile"
 	"convoy/internal/formats/classnames"
-	"convoy/internal/formats/export"
-	"convoy/internal/formats/onnx"
-	"convoy/internal/formats/statefile"
-	"convoy/internal/modelfile"
 	"convoy/nn"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"convoy/api"
 	"convoy/data/core"
-	"convoy/internal/formats/card"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/numeric/measure"
+	"convoy/job/card"
 	"convoy/kernels"
 )
 

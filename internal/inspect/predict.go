@@ -1,8 +1,8 @@
 package inspect
 
 import (
+	"convoy/checkpoint/modelfile"
 	"convoy/infer"
-	"convoy/internal/modelfile"
 )
 
 // Model returns the network for predictions, with the names and thresholds that are known at the

@@ -11,15 +11,15 @@ import (
 	"fmt"
 	"os"
 
+	"convoy/checkpoint/modelfile"
+	"convoy/checkpoint/statefile"
 	"convoy/data/core"
 	"convoy/data/figure"
 	"convoy/digest"
-	"convoy/internal/formats/card"
-	"convoy/internal/formats/statefile"
-	"convoy/internal/modelfile"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/host"
 	"convoy/job"
+	"convoy/job/card"
 	"convoy/kernels"
 	"convoy/nn"
 )

@@ -8,9 +8,9 @@ import (
 
 	"convoy/api"
 	"convoy/gradient"
-	"convoy/internal/jobs/crop"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/job/crop"
 )
 
 // These are the kinds of cautions about settings, often defaults, that may have harmed a result.

@@ -14,10 +14,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/jobs/query"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/job/query"
 )
 
 // A Finder turns names into runs. A name is

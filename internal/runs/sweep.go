@@ -16,11 +16,11 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/jobs/query"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
+	"convoy/job/query"
 	"convoy/models"
 )
 

@@ -11,11 +11,11 @@ import (
 
 	"convoy/api"
 	"convoy/internal/jobs/advice"
-	"convoy/internal/jobs/query"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
+	"convoy/job/query"
 )
 
 // jobView has the data of a job's views. Each fills in its own fields, and a report all.

@@ -9,7 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/jobs/query"
+	"convoy/job/query"
 )
 
 const pageJobs = 50

@@ -12,7 +12,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/jobs/query"
+	"convoy/job/query"
 )
 
 // How long answers hold. Each status or list costs the cluster an entry in its Raft log.

@@ -24,7 +24,7 @@ import (
 	"convoy/internal/jobs/source"
 	"convoy/internal/system/failure"
 	"convoy/job"
-	"convoy/models/zoo"
+	"convoy/nn/zoo"
 )
 
 const (

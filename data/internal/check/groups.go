@@ -9,8 +9,8 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/split"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/text/printable"
+	"convoy/job/reading"
 )
 
 // Shared counts the held-out images whose group also has training images.

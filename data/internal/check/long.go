@@ -3,7 +3,7 @@ package check
 import (
 	"fmt"
 
-	"convoy/internal/jobs/crop"
+	"convoy/job/crop"
 )
 
 // Long is the kind of finding for images that lose much to a square crop.

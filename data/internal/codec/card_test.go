@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"convoy/data/internal/resize"
-	"convoy/internal/formats/card"
+	"convoy/job/card"
 )
 
 // A model's card tells other programs how photos are compressed.

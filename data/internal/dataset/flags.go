@@ -1,8 +1,8 @@
 package dataset
 
 import (
-	"convoy/internal/jobs/reading"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // Given returns the reading that the user has asked for.

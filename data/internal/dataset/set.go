@@ -10,8 +10,8 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/resize"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/numeric/threads"
+	"convoy/job/reading"
 )
 
 // Shape is the size of an image.

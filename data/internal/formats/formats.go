@@ -19,10 +19,10 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/reader"
 	"convoy/data/internal/tree"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/system/objects"
 	"convoy/internal/text/printable"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // formats lists the formats in the order in which Read and Walk try them. A folder of

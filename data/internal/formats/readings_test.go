@@ -12,8 +12,8 @@ import (
 	"convoy/data"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/formats"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/test/datafiles"
+	"convoy/job/reading"
 )
 
 // spread fills in a pattern as perPet does. {part} is 0, 1 or 2, and cuts across the classes.

@@ -11,9 +11,9 @@ import (
 	"github.com/parquet-go/parquet-go"
 
 	"convoy/data"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 func digestOf(t *testing.T, c petCase) string {

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"convoy/data/internal/sheet"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // Choose returns the columns of labels among the free ones, which have no other role. want is the

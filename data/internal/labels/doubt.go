@@ -1,8 +1,8 @@
 package labels
 
 import (
-	"convoy/internal/jobs/reading"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // few is the number of examples in a message.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/jobs/reading"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // outcomes follows every choice, and returns what each sequence of flags reads. A star marks assumed choices.

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"convoy/data/internal/sheet"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // Table is one of a set's tables.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"convoy/data/internal/sheet"
-	"convoy/internal/jobs/reading"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // parse reads a table with / between its rows and = between its cells, whose first column names the images.

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"convoy/data/internal/sheet"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // A mark says whether an image has a class. Marks stand in a column for each class, in one cell as

@@ -6,9 +6,9 @@ import (
 	"strconv"
 
 	"convoy/data/internal/sheet"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // presenceWords are the keys of headings above whether a row's label applies.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/jobs/reading"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // separator stands between the labels in a cell. It is a value of --label-separator.

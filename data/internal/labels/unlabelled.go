@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"convoy/data/internal/sheet"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // mayBeClass reports whether a cell is a word for a missing value that people also use as a name.

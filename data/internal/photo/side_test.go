@@ -3,7 +3,7 @@ package photo
 import (
 	"testing"
 
-	"convoy/internal/formats/card"
+	"convoy/job/card"
 )
 
 // A model's card tells other programs which photos are long.

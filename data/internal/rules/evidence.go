@@ -8,9 +8,9 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/decode"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // evidence is what the files say. It is empty until gather has run.

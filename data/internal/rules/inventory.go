@@ -13,9 +13,9 @@ import (
 	"convoy/data/internal/labels"
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // inventory lists a set's files once, for all readers.

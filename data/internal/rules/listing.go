@@ -9,7 +9,7 @@ import (
 	"convoy/data/internal/decode"
 	"convoy/data/internal/labels"
 	"convoy/data/internal/tree"
-	"convoy/internal/jobs/reading"
+	"convoy/job/reading"
 )
 
 // listing is a list of labelled files, with how it was found.

@@ -15,11 +15,11 @@ import (
 	"convoy/data/internal/decode"
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // usualPatterns are the ways to write a label into a file's name, the commonest first.

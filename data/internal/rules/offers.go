@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"convoy/data/internal/dataset"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/text"
+	"convoy/job/reading"
 )
 
 // The rules offer flags freely. Here each offer is tried on the same files, so that those which fail

@@ -8,8 +8,8 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/sheet"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
+	"convoy/job/reading"
 )
 
 // This file tells of the tables that a reading does not use.

@@ -13,10 +13,10 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/decode"
 	"convoy/data/internal/tree"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // A reading that takes all images of a folder may take masks, thumbnails and figures with them. A

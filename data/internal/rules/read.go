@@ -14,7 +14,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/decode"
 	"convoy/data/internal/tree"
-	"convoy/internal/jobs/reading"
+	"convoy/job/reading"
 )
 
 // Read reads image files or Parquet files with their labels.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
+	"convoy/job/reading"
 )
 
 // A run's job file must give the same examples for good, even if the rules change. So it names the

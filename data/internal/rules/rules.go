@@ -8,9 +8,9 @@ import (
 	"maps"
 	"slices"
 
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // A rule returns a reading, or an error that stops the command. It returns neither if it does not apply.

@@ -10,8 +10,8 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/tree"
-	"convoy/internal/jobs/reading"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // example is a set's files, with semicolons between them. A path stands for 12 empty images, and

@@ -9,8 +9,8 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/sheet"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
+	"convoy/job/reading"
 )
 
 // splitList is a file that names the images of one split, as Food-101's train.txt does, or gives each

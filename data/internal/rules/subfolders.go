@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"convoy/data/internal/tree"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // A class has all images below its folder, as for torchvision. But the subfolders may be the classes,

@@ -12,8 +12,8 @@ import (
 	"convoy/data/internal/labels"
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
+	"convoy/job/reading"
 )
 
 // surveyed is what a table says when it is read on its own.

@@ -12,9 +12,9 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
+	"convoy/job/reading"
 )
 
 // endingOf returns a table's name without its ending, and that in lower case.

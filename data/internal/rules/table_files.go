@@ -8,9 +8,9 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/labels"
 	"convoy/data/internal/sheet"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // A column joins rows to files only if no other plausible column joins them differently.

@@ -14,9 +14,9 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/labels"
 	"convoy/data/internal/tree"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/text/charset"
+	"convoy/job/reading"
 )
 
 // imageIndex finds the images that the cells of a table name. A name may lack the ending or folders,

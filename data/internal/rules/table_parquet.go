@@ -15,10 +15,10 @@ import (
 	"convoy/data/internal/parquet"
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // piece is one of the files of a Parquet table.

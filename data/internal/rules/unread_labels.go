@@ -13,9 +13,9 @@ import (
 
 	"convoy/data/internal/labels"
 	"convoy/data/internal/tree"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/text"
+	"convoy/job/reading"
 )
 
 // doubtUnread looks for labels in files that give no table of the images, so that they do not leave the

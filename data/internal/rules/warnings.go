@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
+	"convoy/job/reading"
 )
 
 // A suspicion returns a doubt if the files may mean something other than s says, and else nil.

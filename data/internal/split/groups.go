@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"convoy/data/internal/dataset"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/text/printable"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // A Grouping says which images belong together, such as those of one patient.

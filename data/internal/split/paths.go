@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/jobs/reading"
+	"convoy/job/reading"
 )
 
 // paths looks for groups in the paths of a set. The training examples come first.

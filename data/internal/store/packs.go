@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"os"
 
+	"convoy/data/packs"
 	"convoy/digest"
-	"convoy/internal/formats/packs"
 )
 
 // index reads the index of a shard. The error wraps ErrMissing if that is missing or damaged.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/robustio"
 
+	"convoy/data/packs"
 	"convoy/digest"
-	"convoy/internal/formats/packs"
 	"convoy/internal/system/platform"
 )
 

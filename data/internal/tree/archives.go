@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"convoy/data/internal/archive"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/system/junkfiles"
 	"convoy/internal/system/objects"
+	"convoy/job/reading"
 )
 
 // An archive that the user names is read as a folder. If a folder holds no set, each archive

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"convoy/data/internal/archive"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/system/platform"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // exclusion is the value of --exclude. The zero value leaves out nothing.

@@ -6,9 +6,9 @@ import (
 
 	"convoy/api"
 	"convoy/gradient"
-	"convoy/internal/jobs/reading"
 	"convoy/job"
-	"convoy/models/zoo"
+	"convoy/job/reading"
+	"convoy/nn/zoo"
 )
 
 // A Step is a command of coordinator, and what it is for.

@@ -21,7 +21,7 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/text/printable"
 	"convoy/job"
-	"convoy/models/zoo"
+	"convoy/nn/zoo"
 )
 
 // maxSmall is the largest size of a file that describes a model. The names of 21,000 classes

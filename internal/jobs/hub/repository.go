@@ -19,7 +19,7 @@ import (
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/internal/system/sleep"
-	"convoy/models/zoo"
+	"convoy/nn/zoo"
 )
 
 const (

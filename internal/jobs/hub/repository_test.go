@@ -19,7 +19,7 @@ import (
 
 	"convoy/internal/system/failure"
 	"convoy/internal/test/hubtest"
-	"convoy/models/zoo"
+	"convoy/nn/zoo"
 )
 
 const name = "org/net.a1"

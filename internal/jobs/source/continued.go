@@ -7,11 +7,11 @@ import (
 
 	"convoy/data"
 	"convoy/internal/formats/classnames"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // ClassesOf returns the classes of a data set.

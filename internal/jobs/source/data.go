@@ -13,7 +13,6 @@ import (
 	"convoy/data"
 	"convoy/data/fetch"
 	"convoy/data/imagefile"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
@@ -21,7 +20,8 @@ import (
 	"convoy/internal/text"
 	"convoy/internal/text/suggest"
 	"convoy/job"
-	"convoy/models/zoo"
+	"convoy/job/reading"
+	"convoy/nn/zoo"
 )
 
 // Data opens the data set of f, and stores in f what it has decided: the set's name and folder,

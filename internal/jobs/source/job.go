@@ -14,13 +14,13 @@ import (
 	"convoy/data"
 	"convoy/internal/inspect"
 	"convoy/internal/jobs/advice"
-	"convoy/internal/jobs/crop"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/job"
+	"convoy/job/crop"
+	"convoy/job/reading"
 	"convoy/weights"
 )
 

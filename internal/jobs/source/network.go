@@ -20,7 +20,7 @@ import (
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
-	"convoy/models/zoo"
+	"convoy/nn/zoo"
 	"convoy/weights"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"convoy/data"
 	"convoy/job"
-	"convoy/models/zoo"
+	"convoy/nn/zoo"
 	"convoy/weights"
 )
 

@@ -11,11 +11,11 @@ import (
 
 	"convoy/client"
 	"convoy/data"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
 	"convoy/internal/system/objects"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // memory is how an earlier run has read its data set.

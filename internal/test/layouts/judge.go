@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/jobs/reading"
+	"convoy/job/reading"
 )
 
 // Fault is a broken demand.

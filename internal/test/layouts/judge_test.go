@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
+	"convoy/job/reading"
 )
 
 // TestJudge gives the judge programs with known faults.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"convoy/internal/jobs/reading"
 	"convoy/internal/test/skip"
+	"convoy/job/reading"
 )
 
 var sample = SampleFlags(defaultSeeds())

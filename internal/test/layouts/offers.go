@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"convoy/internal/jobs/reading"
+	"convoy/job/reading"
 )
 
 // mostSteps is the number of questions that a person will answer for one set.

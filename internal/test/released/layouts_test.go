@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/jobs/reading"
 	"convoy/internal/test/layouts"
+	"convoy/job/reading"
 )
 
 var sample = layouts.SampleFlags(200)

@@ -16,8 +16,8 @@ import (
 	"testing"
 
 	"convoy/digest"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/test/layouts"
+	"convoy/job/reading"
 )
 
 //go:embed testdata/reader/main.go

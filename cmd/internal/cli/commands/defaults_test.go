@@ -16,7 +16,7 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/internal/test/hubtest"
 	"convoy/job"
-	"convoy/models/zoo"
+	"convoy/nn/zoo"
 )
 
 // A change is another value for a key. with has the settings without which it is invalid.

@@ -10,7 +10,7 @@ import (
 	"convoy/internal/test/hubtest"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/testports"
-	"convoy/models/zoo"
+	"convoy/nn/zoo"
 )
 
 // publish makes lenet one of timm's networks, and saves weights for it as another program would.

@@ -10,7 +10,7 @@ import (
 
 	"convoy/internal/test/hubtest"
 	"convoy/internal/test/skip"
-	"convoy/models/zoo"
+	"convoy/nn/zoo"
 )
 
 // wantAll runs a command, and checks its exit code and that its output has all texts.

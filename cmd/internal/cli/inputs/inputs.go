@@ -19,7 +19,6 @@ import (
 	"convoy/data"
 	"convoy/data/fetch"
 	"convoy/data/imagefile"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/jobs/source"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
@@ -28,6 +27,7 @@ import (
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // Opener returns the opener of a command. It prints on stderr, and on a terminal it offers to

@@ -3,8 +3,8 @@ package inputs
 import (
 	"github.com/spf13/cobra"
 
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
+	"convoy/job/reading"
 )
 
 // readingFlag is a flag that says what the files of a data set mean.

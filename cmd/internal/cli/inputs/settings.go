@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/cmd/internal/cli"
-	"convoy/models/zoo"
+	"convoy/nn/zoo"
 )
 
 // setting is a flag that sets a key of the job file. The job file's own reader parses its

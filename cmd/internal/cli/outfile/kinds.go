@@ -14,11 +14,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/checkpoint"
+	"convoy/checkpoint/onnx"
 	"convoy/cluster/backup"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/formats/csvout"
 	"convoy/cmd/internal/formats/npy"
-	"convoy/internal/formats/onnx"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"

@@ -18,11 +18,11 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/lab/scaling"
 	"convoy/internal/formats/picture"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/job/reading"
 )
 
 // toAccuracy is `bench scaling --to-accuracy`.

@@ -17,7 +17,6 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/jobs/source"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
@@ -25,6 +24,7 @@ import (
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
+	"convoy/job/reading"
 )
 
 // CheckedJSON is what `data check -o json` prints.

@@ -14,7 +14,6 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/runs"
 	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
@@ -22,6 +21,7 @@ import (
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // importFlags are the flags of `data import`.

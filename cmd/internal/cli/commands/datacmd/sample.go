@@ -17,7 +17,6 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
 	"convoy/internal/formats/picture"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/jobs/source"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
@@ -26,6 +25,7 @@ import (
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
+	"convoy/job/reading"
 	"convoy/nn"
 )
 

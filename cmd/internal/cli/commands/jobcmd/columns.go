@@ -9,11 +9,11 @@ import (
 
 	"convoy/api"
 	"convoy/cmd/internal/cli"
-	"convoy/internal/jobs/query"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
+	"convoy/job/query"
 )
 
 // A column is a heading followed by a cell for each job.

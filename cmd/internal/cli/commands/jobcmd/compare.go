@@ -13,13 +13,13 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/formats/picture"
-	"convoy/internal/jobs/query"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/job/query"
 )
 
 // drawnWidth is the number of characters of a name or a setting in the picture.

@@ -16,11 +16,11 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/internal/jobs/query"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
+	"convoy/job/query"
 )
 
 // terminalJobs is how many jobs a terminal gets without --limit.

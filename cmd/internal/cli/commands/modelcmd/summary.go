@@ -20,7 +20,6 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/inspect"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/jobs/source"
 	"convoy/internal/netplan"
 	"convoy/internal/runs"
@@ -29,6 +28,7 @@ import (
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/job"
+	"convoy/job/reading"
 	"convoy/models"
 	"convoy/nn"
 )

@@ -13,7 +13,6 @@ import (
 	"convoy/cmd/internal/cli/follow"
 	"convoy/internal/inspect"
 	"convoy/internal/jobs/advice"
-	"convoy/internal/jobs/reading"
 	"convoy/internal/jobs/source"
 	"convoy/internal/runs"
 	"convoy/internal/runs/rundir"
@@ -22,6 +21,7 @@ import (
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
+	"convoy/job/reading"
 	"convoy/train"
 )
 

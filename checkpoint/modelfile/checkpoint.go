@@ -4,7 +4,7 @@ import (
 	"io"
 	"slices"
 
-	"convoy/internal/formats/statefile"
+	"convoy/checkpoint/statefile"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/system/host"
 	"convoy/job"

@@ -11,8 +11,8 @@ import (
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
-	"convoy/models/zoo"
 	"convoy/nn"
+	"convoy/nn/zoo"
 	"convoy/optim"
 )
 
@@ -78,33 +78,33 @@ func listOf(t *testing.T, c golden.Case) nn.Chain {
 func TestEveryLayerHasAGoldenCase(t *testing.T) {
 	covered := map[string]bool{}
 	for file, types := range map[string]string{
-		"kernels/testdata/conv2d_00":                  "conv",
-		"kernels/testdata/linear_0":                   "linear",
-		"kernels/testdata/maxpool_08":                 "maxpool",
-		"kernels/testdata/avgpool_08_incl":            "avgpool",
-		"kernels/testdata/lrn_2":                      "lrn",
-		"kernels/testdata/dropout_mask":               "dropout",
-		"kernels/testdata/act_relu_1":                 "relu",
-		"kernels/testdata/act_sigmoid_1":              "sigmoid",
-		"kernels/testdata/act_tanh_1":                 "tanh",
-		"kernels/testdata/act_scaled_tanh_1998_1":     "scaled_tanh",
-		"nn/testdata/gap_0":                           "gap",
-		"nn/testdata/batchnorm_01":                    "batchnorm",
-		"nn/testdata/act_gelu":                        "gelu",
-		"nn/testdata/act_silu":                        "silu",
-		"nn/testdata/act_leaky_relu":                  "leaky_relu",
-		"nn/testdata/act_hard_swish":                  "hard_swish",
-		"nn/testdata/act_hard_sigmoid":                "hard_sigmoid",
-		"nn/testdata/squeeze_excite_hard":             "squeeze_excite",
-		"nn/testdata/stochastic_depth":                "stochastic_depth",
-		"nn/testdata/attention_odd":                   "attention",
-		"nn/testdata/position_embedding_oblong":       "position_embedding",
-		"nn/testdata/token_pool":                      "token_pool",
-		"nn/testdata/standardized_linear":             "standardized_linear",
-		"models/zoo/testdata/model_convnext":          "layernorm layer_scale",
-		"models/zoo/testdata/model_inception_block":   "inception",
-		"models/zoo/testdata/model_resnet_bottleneck": "residual block",
-		"models/zoo/testdata/model_other_layers":      "whiten groupnorm multiply relu6 subsample dense_block widen flatten",
+		"kernels/testdata/conv2d_00":              "conv",
+		"kernels/testdata/linear_0":               "linear",
+		"kernels/testdata/maxpool_08":             "maxpool",
+		"kernels/testdata/avgpool_08_incl":        "avgpool",
+		"kernels/testdata/lrn_2":                  "lrn",
+		"kernels/testdata/dropout_mask":           "dropout",
+		"kernels/testdata/act_relu_1":             "relu",
+		"kernels/testdata/act_sigmoid_1":          "sigmoid",
+		"kernels/testdata/act_tanh_1":             "tanh",
+		"kernels/testdata/act_scaled_tanh_1998_1": "scaled_tanh",
+		"nn/testdata/gap_0":                       "gap",
+		"nn/testdata/batchnorm_01":                "batchnorm",
+		"nn/testdata/act_gelu":                    "gelu",
+		"nn/testdata/act_silu":                    "silu",
+		"nn/testdata/act_leaky_relu":              "leaky_relu",
+		"nn/testdata/act_hard_swish":              "hard_swish",
+		"nn/testdata/act_hard_sigmoid":            "hard_sigmoid",
+		"nn/testdata/squeeze_excite_hard":         "squeeze_excite",
+		"nn/testdata/stochastic_depth":            "stochastic_depth",
+		"nn/testdata/attention_odd":               "attention",
+		"nn/testdata/position_embedding_oblong":   "position_embedding",
+		"nn/testdata/token_pool":                  "token_pool",
+		"nn/testdata/standardized_linear":         "standardized_linear",
+		"nn/zoo/testdata/model_convnext":          "layernorm layer_scale",
+		"nn/zoo/testdata/model_inception_block":   "inception",
+		"nn/zoo/testdata/model_resnet_bottleneck": "residual block",
+		"nn/zoo/testdata/model_other_layers":      "whiten groupnorm multiply relu6 subsample dense_block widen flatten",
 	} {
 		golden.Load(t, "../../"+file+".safetensors")
 		for _, name := range strings.Fields(types) {

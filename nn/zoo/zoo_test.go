@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"convoy/job"
-	"convoy/models/zoo"
+	"convoy/nn/zoo"
 )
 
 // The defaults are strings here, so job must check that they are valid.

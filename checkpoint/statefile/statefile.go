@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"convoy/digest"
-	"convoy/internal/formats/card"
 	"convoy/job"
+	"convoy/job/card"
 
 	"convoy/internal/formats/safetensors"
 )

@@ -13,12 +13,12 @@ import (
 	"strconv"
 	"strings"
 
+	"convoy/checkpoint/onnx"
+	"convoy/checkpoint/statefile"
 	"convoy/digest"
-	"convoy/internal/formats/card"
-	"convoy/internal/formats/onnx"
-	"convoy/internal/formats/statefile"
 	"convoy/internal/numeric/floats"
 	"convoy/job"
+	"convoy/job/card"
 	"convoy/models"
 	"convoy/nn"
 )
