@@ -20,7 +20,7 @@ import (
 	"convoy/api"
 	"convoy/cluster/backup"
 	"convoy/cluster/rpc"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/ps/raftnode"
 )
 

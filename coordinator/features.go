@@ -19,7 +19,7 @@ import (
 	"convoy/coordinator/internal/features"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
 )
 

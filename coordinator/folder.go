@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/host"
 	"convoy/keys"
 	"convoy/ps"

@@ -13,8 +13,8 @@ import (
 
 	"convoy/api"
 	"convoy/data/core"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
-	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
 	"convoy/job"
 	"convoy/ps/control"

@@ -18,7 +18,7 @@ import (
 	"convoy/cluster/backup"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 )
 
 // packedNames returns a list of n file names.

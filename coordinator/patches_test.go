@@ -19,7 +19,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/data/core"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 )
 
 // countedConn counts the bytes in both directions.

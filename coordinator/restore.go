@@ -18,7 +18,7 @@ import (
 	"convoy/api"
 	"convoy/cluster/backup"
 	"convoy/digest"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 	"convoy/ps"
 	"convoy/ps/control"

@@ -20,8 +20,8 @@ import (
 	"google.golang.org/grpc/reflection"
 
 	"convoy/api"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/threads"
-	"convoy/internal/runs/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/logs"
 	"convoy/internal/system/platform"

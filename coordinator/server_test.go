@@ -18,7 +18,7 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/bus"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/testports"
 	"convoy/ps/raftnode"
 )

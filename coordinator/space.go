@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/host"
 	"convoy/internal/system/logs"

@@ -9,7 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/data/core"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/sleep"
 	"convoy/job"
 	"convoy/job/card"

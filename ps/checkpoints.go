@@ -22,7 +22,7 @@ import (
 	"convoy/cluster/metrics"
 	"convoy/cluster/rpc"
 	"convoy/digest"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/logs"
 	"convoy/internal/system/sleep"

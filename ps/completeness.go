@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/coalesce"
 	"convoy/ps/control"
 	"convoy/ps/raftnode"

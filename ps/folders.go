@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/checkpoint"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/coalesce"
 	"convoy/internal/system/sleep"
 	"convoy/ps/control"

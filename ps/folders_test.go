@@ -11,7 +11,7 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/bus"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/test/toyjob"
 	"convoy/ps/raftnode"

@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/platform"
 )

@@ -15,7 +15,7 @@ import (
 	"convoy/cluster/state"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/logs"
 	"convoy/job"

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"convoy/api"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/logs"
 )
 

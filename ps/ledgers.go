@@ -19,7 +19,7 @@ import (
 	"convoy/cluster/ledger"
 	"convoy/cluster/metrics"
 	"convoy/digest"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/ps/control"
 )
 

@@ -19,7 +19,7 @@ import (
 	"convoy/cluster/metrics"
 	"convoy/cluster/pace"
 	"convoy/cluster/state"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/job"
 	"convoy/optim"
 	"convoy/ps/control"

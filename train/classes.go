@@ -7,14 +7,14 @@ import (
 	"slices"
 
 	"convoy/data"
+	"convoy/inspect"
 	"convoy/internal/formats/classnames"
-	"convoy/internal/inspect"
-	"convoy/internal/jobs/classifier"
-	"convoy/internal/jobs/source"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
 	"convoy/optim"
+	"convoy/train/source"
+	"convoy/weights/classifier"
 )
 
 // classes returns those of the run's outputs. A checkpoint of an earlier release does not know them

@@ -15,16 +15,16 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/client/runs"
 	"convoy/cluster/compute"
 	"convoy/coordinator"
-	"convoy/internal/beside"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
 	"convoy/job"
 	"convoy/keys"
 	"convoy/models"
+	"convoy/train/localworker"
 	"convoy/worker"
 )
 
@@ -132,7 +132,7 @@ func (s *session) serve(ctx context.Context, server *coordinator.Server, ring *k
 			ID: id, Cluster: runs.ClusterName, Threads: s.Threads, Beside: s.Workers, Data: sets.open, Places: sets.places, Features: kept(),
 			Keys: ring, Replicas: cl.Connections, Log: log.With(zap.String("worker", id)),
 		}
-		group.Go(func() error { return beside.Work(ctx, server, cfg) })
+		group.Go(func() error { return localworker.Work(ctx, server, cfg) })
 	}
 	group.Go(func() error {
 		defer cancel()

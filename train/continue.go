@@ -11,18 +11,18 @@ import (
 	"strings"
 
 	"convoy/checkpoint"
+	"convoy/client/runs"
 	"convoy/cluster/state"
 	"convoy/coordinator"
 	"convoy/data"
-	"convoy/internal/inspect"
-	"convoy/internal/jobs/source"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/inspect"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
 	"convoy/optim"
+	"convoy/train/source"
 )
 
 // previousRun is a finished training, read from a run's folder or a checkpoint. Another job can

@@ -14,13 +14,13 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/inspect"
-	"convoy/internal/jobs/source"
-	"convoy/internal/runs/rundir"
+	"convoy/inspect"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
+	"convoy/train/source"
 )
 
 // runData gives the workers their data sets. They share one copy in memory, and read

@@ -10,7 +10,7 @@ import (
 
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/test/datafiles"
 	"convoy/job"

@@ -18,7 +18,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/infer"
-	"convoy/internal/inspect"
+	"convoy/inspect"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/skip"
 	"convoy/job"

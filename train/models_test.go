@@ -7,7 +7,7 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/digest"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/train"
 )
 

@@ -16,14 +16,14 @@ import (
 	"convoy/coordinator"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/jobs/source"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/threads"
-	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/job"
+	"convoy/train/source"
 )
 
 // A run reads an imported set in S3 where it lies. Its folder then has the set's manifest and

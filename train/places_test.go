@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/internal/inspect"
-	"convoy/internal/runs/rundir"
+	"convoy/inspect"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/s3test"

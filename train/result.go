@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 
 	"convoy/api"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/client/runs"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )

@@ -11,13 +11,13 @@ import (
 	"strings"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/coordinator"
-	"convoy/internal/jobs/source"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
+	"convoy/train/source"
 )
 
 // Resume continues the run in the folder path, and returns when it has finished. If the run has

@@ -9,16 +9,16 @@ import (
 	"strings"
 
 	"convoy/api"
+	"convoy/client/advice"
+	"convoy/client/runs"
 	"convoy/coordinator"
 	"convoy/data"
-	"convoy/internal/jobs/advice"
-	"convoy/internal/jobs/source"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
+	"convoy/train/source"
 )
 
 // Run trains a job in a new folder and returns when it has finished. Make the file with

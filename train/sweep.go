@@ -9,17 +9,17 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/client/runs"
 	"convoy/digest"
-	"convoy/internal/jobs/source"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/threads"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
+	"convoy/train/source"
 )
 
 // SweepResult is the outcome of a sweep that has ended.

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 
 	"convoy/api"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/client/runs"
+	"convoy/internal/formats/rundir"
 	"convoy/job"
 )
 

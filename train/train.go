@@ -19,13 +19,13 @@ import (
 	"sync"
 
 	"convoy/client"
+	"convoy/client/runs"
 	"convoy/coordinator"
 	"convoy/data"
-	"convoy/internal/jobs/source"
 	"convoy/internal/numeric/threads"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/train/source"
 )
 
 // Options say where and how a job is trained. None of them changes the model.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"convoy/data"
-	"convoy/internal/inspect"
+	"convoy/inspect"
 	"convoy/internal/numeric/threads"
 	"convoy/kernels"
 )

@@ -6,11 +6,11 @@ import (
 	"math"
 	"slices"
 
-	"convoy/internal/jobs/classifier"
 	"convoy/internal/lists"
 	"convoy/internal/text/printable"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/weights/classifier"
 )
 
 // target is the network that gets weights, and what its job asks of them.

@@ -6,7 +6,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/formats/classnames"
-	"convoy/internal/jobs/classifier"
+	"convoy/weights/classifier"
 )
 
 // head says which outputs of a given classifier the classes of a job start from. The zero value takes

@@ -8,8 +8,8 @@ import (
 	"convoy/checkpoint"
 	"convoy/checkpoint/export"
 	"convoy/gradient"
-	"convoy/internal/jobs/classifier"
 	"convoy/nn"
+	"convoy/weights/classifier"
 )
 
 // layer is the tensors of a network or a file whose names differ only in their last part.

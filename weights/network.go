@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/inspect"
+	"convoy/inspect"
 	"convoy/job"
 	"convoy/models"
 )

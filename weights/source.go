@@ -17,7 +17,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/checkpoint/export"
 	"convoy/data"
-	"convoy/internal/inspect"
+	"convoy/inspect"
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/job/card"

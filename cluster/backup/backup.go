@@ -32,7 +32,7 @@ import (
 	"convoy/api"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 )
 
 // Format is the version of the file's layout.

@@ -12,7 +12,7 @@ import (
 	"convoy/api"
 	"convoy/cluster/ledger"
 	"convoy/digest"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 )
 

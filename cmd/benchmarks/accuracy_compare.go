@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"convoy/cluster/ledger"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/job"
 )
 

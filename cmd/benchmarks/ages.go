@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"convoy/internal/runs"
+	"convoy/client/runs"
 )
 
 // An age counts the commits that have changed the measured code since a revision. Ages are stored

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/runs"
+	"convoy/client/runs"
 )
 
 // A record is the raw file of one subject.

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"strings"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/lab/scaling"
-	"convoy/internal/runs"
 	"convoy/internal/text"
 )
 

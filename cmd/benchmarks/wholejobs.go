@@ -10,10 +10,10 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/lab/local"
-	"convoy/internal/jobs/source"
 	"convoy/internal/system/failpoint"
 	"convoy/job"
 	"convoy/train"
+	"convoy/train/source"
 )
 
 // wholeJobs has the settings of each subject on eight machines, and on one.

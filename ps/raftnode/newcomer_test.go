@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/testports"
 )
 

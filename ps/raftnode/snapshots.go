@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"convoy/digest"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
+	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
-	"convoy/internal/runs/rundir"
 )
 
 // HasLog reports whether a data folder has a Raft log.

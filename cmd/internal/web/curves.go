@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/runs"
 )
 
 const (

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/cluster/ledger"
 	"convoy/internal/formats/picture"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/runs"
 	"convoy/job"
 )
 

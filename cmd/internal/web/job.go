@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/internal/jobs/advice"
+	"convoy/client/advice"
+	"convoy/client/runs"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job/query"

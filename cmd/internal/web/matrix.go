@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"convoy/internal/inspect"
+	"convoy/inspect"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"convoy/client/runs"
 	"convoy/data"
-	"convoy/internal/inspect"
-	"convoy/internal/runs"
+	"convoy/inspect"
 	"convoy/kernels"
 )
 

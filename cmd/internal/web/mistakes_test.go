@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/data"
-	"convoy/internal/inspect"
-	"convoy/internal/runs"
+	"convoy/inspect"
 	"convoy/internal/text"
 	"convoy/job"
 	"convoy/train"

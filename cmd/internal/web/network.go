@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
+	"convoy/inspect"
 	"convoy/internal/formats/picture"
-	"convoy/internal/inspect"
 	"convoy/kernels"
 	"convoy/nn"
 )

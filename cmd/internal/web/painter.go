@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/data"
-	"convoy/internal/inspect"
-	"convoy/internal/runs"
+	"convoy/inspect"
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/models"

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/infer"
-	"convoy/internal/inspect"
+	"convoy/inspect"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 )

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"convoy/client/runs"
 	"convoy/infer"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
 	"convoy/keys"

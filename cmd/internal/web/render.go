@@ -13,8 +13,8 @@ import (
 	"sync"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/cluster/ledger"
-	"convoy/internal/runs"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"

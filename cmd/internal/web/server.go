@@ -17,7 +17,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/runs"
+	"convoy/client/runs"
 )
 
 // Cluster is the part of client.Client that the web UI uses.

@@ -21,10 +21,10 @@ import (
 	"convoy/cluster/versions"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/jobs/source"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/nn/zoo"
+	"convoy/train/source"
 )
 
 const (

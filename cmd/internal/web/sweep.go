@@ -8,8 +8,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/client/runs"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/runs"
 )
 
 type sweepView struct {

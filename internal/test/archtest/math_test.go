@@ -22,7 +22,7 @@ var cosmetic = map[string]string{
 	"cmd/benchmarks":           "measures speed and rounding errors",
 	"data/internal/glyphgen":   "draws the glyphs, which are committed",
 	"internal/formats/picture": "draws charts",
-	"internal/jobs/advice":     "only writes hints",
+	"client/advice":            "only writes hints",
 	"cmd/internal/lab/chaos":   "chooses faults at random",
 	"cmd/internal/lab/scaling": "measures and estimates times",
 	"cmd/internal/lab/speed":   "measures speed",

@@ -10,7 +10,7 @@ import (
 	"convoy/api"
 	"convoy/cluster/ledger"
 	"convoy/data/core"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/keys"
 	"convoy/ps"
 )

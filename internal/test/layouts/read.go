@@ -6,11 +6,11 @@ import (
 	"errors"
 
 	"convoy/data"
-	"convoy/internal/jobs/source"
 	"convoy/internal/lists"
 	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/job/reading"
+	"convoy/train/source"
 )
 
 // Result is what a program makes of a layout: a stop or a set.

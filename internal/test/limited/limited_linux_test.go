@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"convoy/internal/inspect"
-	"convoy/internal/runs/rundir"
+	"convoy/inspect"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/testports"

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"convoy/digest"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/binaries"
 )
 

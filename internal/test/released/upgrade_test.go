@@ -17,7 +17,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/testports"

@@ -14,7 +14,7 @@ import (
 	"convoy/cluster/backup"
 	"convoy/cluster/bus/embedded"
 	"convoy/coordinator"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/clustertest"
 	"convoy/ps/control"
 )

@@ -19,7 +19,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/coordinator"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"

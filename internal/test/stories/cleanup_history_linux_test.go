@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"convoy/api"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/clustertest"

@@ -12,7 +12,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/clustertest"
 )
 

@@ -14,7 +14,7 @@ import (
 	"convoy/cluster/state"
 	"convoy/coordinator"
 	"convoy/data"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/skip"
 	"convoy/keys"

@@ -8,7 +8,7 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/digest"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/skip"
 )

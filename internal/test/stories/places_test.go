@@ -14,7 +14,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/data"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/test/clustertest"
 	"convoy/internal/test/datafiles"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/runs"
+	"convoy/client/runs"
 )
 
 // TestAdviceOnClusters: a cluster's job that learned nothing is shown with advice, and

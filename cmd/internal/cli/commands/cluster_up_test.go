@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"convoy/client"
-	"convoy/internal/runs"
+	"convoy/client/runs"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/testports"

@@ -15,13 +15,12 @@ import (
 	"convoy/api"
 	"convoy/checkpoint"
 	"convoy/client"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli/commands/modelcmd"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/data"
-	"convoy/internal/jobs/source"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -30,6 +29,7 @@ import (
 	"convoy/keys"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/train/source"
 )
 
 func (tab) models() []string { return models.Names() }

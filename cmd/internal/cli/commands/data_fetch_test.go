@@ -18,9 +18,9 @@ import (
 	"convoy/cmd/internal/cli/commands/traincmd"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/data/fetch"
-	"convoy/internal/jobs/source"
 	"convoy/internal/test/testports"
 	"convoy/job"
+	"convoy/train/source"
 )
 
 // published puts a set of one small file in the place of the real ones.

@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"convoy/cmd/internal/cli/page"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 )
 

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli/commands/jobcmd"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/clustertest"
 	"convoy/job"
 )

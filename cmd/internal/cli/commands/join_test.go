@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"convoy/client"
+	"convoy/client/runs"
 	"convoy/cluster/admission"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/commands/tokencmd"
 	"convoy/cmd/internal/cli/commands/workercmd"
 	"convoy/cmd/internal/cli/joining"
-	"convoy/internal/runs"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/testports"
 	"convoy/keys"

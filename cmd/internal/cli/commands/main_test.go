@@ -22,7 +22,7 @@ import (
 	"convoy/cmd/internal/cli/joining"
 	"convoy/digest"
 	"convoy/internal/formats/picture"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/sleep"
 	"convoy/internal/test/binaries"

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"convoy/cmd/internal/cli/commands/modelcmd"
+	"convoy/inspect"
 	"convoy/internal/formats/picture"
-	"convoy/internal/inspect"
 )
 
 // TestModelCommandsTakeAClustersJob: without a local copy of the data set, a job gives the answers

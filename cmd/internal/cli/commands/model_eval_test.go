@@ -10,10 +10,10 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli/commands/modelcmd"
 	"convoy/data"
 	"convoy/internal/formats/picture"
-	"convoy/internal/runs"
 )
 
 // digit writes a digit of the built-in set as a PNG file: digit FILE.

@@ -14,11 +14,11 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli/commands/modelcmd"
 	"convoy/data"
 	"convoy/internal/formats/picture"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 	"convoy/job"
 )

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/commands/clustercmd"
 	"convoy/cmd/internal/cli/commands/datacmd"
@@ -30,9 +31,8 @@ import (
 	"convoy/cmd/internal/lab/cores"
 	"convoy/cmd/internal/lab/scaling"
 	"convoy/cmd/internal/lab/speed"
+	"convoy/inspect"
 	"convoy/internal/formats/jsonout"
-	"convoy/internal/inspect"
-	"convoy/internal/runs"
 )
 
 const schemaFile = "../../../../docs/output.schema.json"
@@ -125,7 +125,7 @@ func (w *schemaWriter) of(t reflect.Type) schema {
 func (w *schemaWriter) object(t reflect.Type) (name string) {
 	// The names of definitions stay when a type moves or is renamed.
 	qualified := strings.NewReplacer("speed.", "bench.", "cli.File", "File", "jobcmd.Diff", "jobcmd.Parting", "job.Metadata", "job.Labels").Replace(strings.TrimSuffix(t.String(), "JSON"))
-	if pkg := t.PkgPath(); strings.HasPrefix(pkg, "convoy/cmd/internal/cli/") || pkg == "convoy/internal/runs" || pkg == "convoy/internal/inspect" {
+	if pkg := t.PkgPath(); strings.HasPrefix(pkg, "convoy/cmd/internal/cli/") || pkg == "convoy/client/runs" || pkg == "convoy/inspect" {
 		_, qualified, _ = strings.Cut(qualified, ".")
 	}
 	for part := range strings.SplitSeq(qualified, ".") {

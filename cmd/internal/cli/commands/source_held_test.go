@@ -11,8 +11,8 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli/commands/jobcmd"
-	"convoy/internal/jobs/source"
 	"convoy/job"
+	"convoy/train/source"
 )
 
 // A job that names a set of the cluster has the recipe that it has with the set's files.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli/commands/jobcmd"
-	"convoy/internal/runs"
 )
 
 // dryRun resolves a job file with `job submit --dry-run -o json`.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/client/runs"
+	"convoy/internal/formats/rundir"
 )
 
 // TestTrainFromWeights: the values decide, not their path, and the run's folder has all that

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"convoy/checkpoint"
+	"convoy/client/runs"
 	"convoy/cluster/state"
-	"convoy/internal/inspect"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/inspect"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/clustertest"
 	"convoy/job"
 	"convoy/models"

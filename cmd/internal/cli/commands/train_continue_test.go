@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli/commands/jobcmd"
 	"convoy/digest"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/skip"
 	"convoy/job"
 )

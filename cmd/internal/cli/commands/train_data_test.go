@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 )
 
 // noiseJob writes six of CIFAR's files with 20 records each, and a job with a tiny network.

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"testing"
 
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/skip"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"convoy/cmd/internal/cli"
-	"convoy/internal/inspect"
-	"convoy/internal/runs/rundir"
+	"convoy/inspect"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 	"convoy/internal/test/clustertest"
 )

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"testing"
 
+	"convoy/client/runs"
 	"convoy/digest"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 )
 
 // stderrFunc is a writer that shows every line to a function.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/runs"
+	"convoy/client/runs"
 	"convoy/internal/text"
 )
 

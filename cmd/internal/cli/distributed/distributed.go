@@ -18,10 +18,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"convoy/client/runs"
+	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
-	"convoy/internal/runs"
-	"convoy/internal/runs/protected"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/keys"

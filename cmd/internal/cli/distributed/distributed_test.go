@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"convoy/client/runs"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/keys"
 )

@@ -16,10 +16,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/client/runs"
 	"convoy/cluster/shardstore"
 	"convoy/coordinator"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/sleep"
 	"convoy/train"

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/client/runs"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/system/sleep"

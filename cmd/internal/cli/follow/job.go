@@ -10,9 +10,9 @@ import (
 	"io"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/progress"
-	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/job"
 )

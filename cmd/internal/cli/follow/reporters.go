@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
+	"convoy/client/runs"
+	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/formats/tensorboard"
 	"convoy/cmd/internal/webhook"
-	"convoy/internal/runs"
-	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )

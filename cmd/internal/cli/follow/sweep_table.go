@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"

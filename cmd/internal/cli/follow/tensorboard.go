@@ -9,8 +9,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/client/runs"
 	"convoy/cmd/internal/formats/tensorboard"
-	"convoy/internal/runs"
 )
 
 // board writes the event files of --tensorboard. Without a folder it does nothing.

@@ -13,11 +13,11 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/webhook"
 	"convoy/coordinator"
 	"convoy/digest"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"

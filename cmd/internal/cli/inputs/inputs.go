@@ -13,21 +13,21 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/data"
 	"convoy/data/fetch"
 	"convoy/data/imagefile"
-	"convoy/internal/jobs/source"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
 	"convoy/job/reading"
+	"convoy/train/source"
 )
 
 // Opener returns the opener of a command. It prints on stderr, and on a terminal it offers to

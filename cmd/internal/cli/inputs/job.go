@@ -3,9 +3,9 @@ package inputs
 import (
 	"github.com/spf13/pflag"
 
-	"convoy/internal/jobs/source"
 	"convoy/internal/system/failure"
 	"convoy/job"
+	"convoy/train/source"
 )
 
 // Job has the flags that describe a job, on this machine and on a cluster alike.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/internal/runs/protected"
-	"convoy/internal/runs/rundir"
+	"convoy/client/runs/protected"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/runs"
+	"convoy/client/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job"

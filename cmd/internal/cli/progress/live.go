@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"convoy/api"
-	"convoy/internal/runs"
+	"convoy/client/runs"
 	"convoy/internal/system/sleep"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"

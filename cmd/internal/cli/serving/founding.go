@@ -19,7 +19,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/coordinator"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"

@@ -16,7 +16,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/coordinator"
-	"convoy/internal/beside"
+	"convoy/train/localworker"
 	"convoy/worker"
 )
 
@@ -86,7 +86,7 @@ func (f Flags) inviteOnceReady(ctx context.Context, cl *client.Client, address s
 
 func (w ownWorker) run(ctx context.Context, server *coordinator.Server, cfg coordinator.Config, cl *client.Client) error {
 	id := cfg.ID + "-worker"
-	return beside.Work(ctx, server, worker.Config{
+	return localworker.Work(ctx, server, worker.Config{
 		ID: id, Cluster: cfg.Cluster, Threads: cmp.Or(w.threads, runtime.GOMAXPROCS(0)), Beside: 1,
 		Cache: cli.DefaultCache(), CacheBytes: cli.DefaultCacheBytes, Features: compute.NewKept(w.features),
 		Places: cfg.Places, Keys: cfg.Keys, Replicas: cl.Connections, Log: cfg.Log.With(zap.String("worker", id)),

@@ -13,9 +13,9 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/lab/chaos"
-	"convoy/internal/jobs/source"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
+	"convoy/train/source"
 )
 
 // kindUsage describes the flag of each kind of fault.

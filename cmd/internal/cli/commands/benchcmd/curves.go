@@ -13,16 +13,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/lab/scaling"
-	"convoy/internal/jobs/source"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/train"
+	"convoy/train/source"
 )
 
 // curveFlags say how job files become runs.

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/cmd/internal/lab/speed"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/job"
 )

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/client"
+	"convoy/client/runs/protected"
 	"convoy/cluster/backup"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
@@ -17,7 +18,6 @@ import (
 	"convoy/cmd/internal/cli/remote"
 	"convoy/cmd/internal/cli/serving"
 	"convoy/coordinator"
-	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"

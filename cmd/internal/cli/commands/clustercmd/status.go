@@ -12,10 +12,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )

@@ -21,7 +21,7 @@ import (
 	"convoy/cmd/internal/cli/remote"
 	"convoy/cmd/internal/lab/local"
 	"convoy/cmd/internal/web/auth"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"

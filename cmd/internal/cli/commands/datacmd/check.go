@@ -17,7 +17,6 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
-	"convoy/internal/jobs/source"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
@@ -25,6 +24,7 @@ import (
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job/reading"
+	"convoy/train/source"
 )
 
 // CheckedJSON is what `data check -o json` prints.

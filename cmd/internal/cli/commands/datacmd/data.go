@@ -10,11 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/storage"
 	"convoy/data"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"

@@ -6,18 +6,18 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data/fetch"
-	"convoy/internal/jobs/source"
-	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/suggest"
+	"convoy/train/source"
 )
 
 func fetchCommand() *cobra.Command {

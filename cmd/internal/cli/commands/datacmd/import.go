@@ -10,12 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs"
+	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
-	"convoy/internal/runs"
-	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"

@@ -11,15 +11,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
 	"convoy/internal/formats/picture"
-	"convoy/internal/jobs/source"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/text/layout"
@@ -27,6 +26,7 @@ import (
 	"convoy/job"
 	"convoy/job/reading"
 	"convoy/nn"
+	"convoy/train/source"
 )
 
 // sampleFlags are the flags of `data sample`.

@@ -18,7 +18,6 @@ import (
 	"convoy/cmd/internal/cli/serving"
 	"convoy/cmd/internal/lab/doctor"
 	"convoy/coordinator"
-	"convoy/internal/jobs/source"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/text/layout"
@@ -26,6 +25,7 @@ import (
 	"convoy/kernels"
 	"convoy/keys"
 	"convoy/models"
+	"convoy/train/source"
 )
 
 // options are the flags of `doctor`, which has those of `serve` too.

@@ -9,12 +9,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"

@@ -7,13 +7,13 @@ import (
 	"io"
 	"strings"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
-	"convoy/internal/jobs/source"
-	"convoy/internal/runs"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
+	"convoy/train/source"
 )
 
 // DryRunJSON is what `job submit --dry-run -o json` prints.

@@ -5,10 +5,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/internal/runs"
 	"convoy/internal/text"
 )
 

@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/cmd/internal/cli/storage"
-	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 )
 

@@ -13,12 +13,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"

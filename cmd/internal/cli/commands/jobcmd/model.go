@@ -5,12 +5,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 )
 
 func modelCommand(r *remote.Flags) *cobra.Command {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/cluster/ledger"
 	"convoy/cluster/pace"
 	"convoy/cmd/internal/cli"
@@ -17,7 +18,6 @@ import (
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"

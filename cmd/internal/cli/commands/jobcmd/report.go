@@ -3,11 +3,11 @@ package jobcmd
 import (
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/cmd/internal/web"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 )
 

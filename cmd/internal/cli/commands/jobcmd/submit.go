@@ -10,18 +10,18 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/client/advice"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/internal/jobs/advice"
-	"convoy/internal/jobs/source"
-	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/printable"
 	"convoy/job"
+	"convoy/train/source"
 )
 
 // submitFlags are the flags that `job submit` and `job sweep` share.

@@ -14,20 +14,20 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/internal/jobs/source"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
+	"convoy/train/source"
 )
 
 func jobSweepCommand(r *remote.Flags) *cobra.Command {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
-	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/keys"

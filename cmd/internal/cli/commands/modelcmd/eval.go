@@ -7,15 +7,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs"
+	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
+	"convoy/inspect"
 	"convoy/internal/formats/picture"
-	"convoy/internal/inspect"
-	"convoy/internal/runs"
-	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/kernels"
 )

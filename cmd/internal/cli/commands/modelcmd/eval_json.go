@@ -1,11 +1,11 @@
 package modelcmd
 
 import (
+	"convoy/client/runs"
 	"convoy/data"
-	"convoy/internal/inspect"
+	"convoy/inspect"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/calibration"
-	"convoy/internal/runs"
 )
 
 // EvaluationJSON is what `model eval -o json` prints.

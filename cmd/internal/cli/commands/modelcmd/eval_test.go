@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/internal/inspect"
+	"convoy/inspect"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/text/layout"
 )

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strconv"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/inspect"
 	"convoy/internal/formats/picture"
-	"convoy/internal/inspect"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"

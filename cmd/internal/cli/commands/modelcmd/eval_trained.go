@@ -6,11 +6,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/data"
-	"convoy/internal/inspect"
-	"convoy/internal/runs"
+	"convoy/inspect"
 	"convoy/internal/system/failure"
 	"convoy/kernels"
 )

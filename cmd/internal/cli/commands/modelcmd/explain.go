@@ -10,9 +10,9 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/infer"
+	"convoy/inspect"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/picture"
-	"convoy/internal/inspect"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 )

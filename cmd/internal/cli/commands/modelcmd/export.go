@@ -10,7 +10,7 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/internal/inspect"
+	"convoy/inspect"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"

@@ -5,8 +5,8 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
+	"convoy/inspect"
 	"convoy/internal/formats/picture"
-	"convoy/internal/inspect"
 	"convoy/internal/system/failure"
 	"convoy/kernels"
 )

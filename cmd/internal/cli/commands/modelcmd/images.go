@@ -21,7 +21,7 @@ import (
 	"convoy/data"
 	"convoy/data/imagefile"
 	"convoy/infer"
-	"convoy/internal/inspect"
+	"convoy/inspect"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 )

@@ -10,20 +10,20 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/inspect"
 	"convoy/internal/formats/classnames"
-	"convoy/internal/inspect"
-	"convoy/internal/jobs/source"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/printable"
 	"convoy/kernels"
+	"convoy/train/source"
 )
 
 // DefaultClasses is the number of classes that a model is shown with.

@@ -10,8 +10,8 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/formats/csvout"
 	"convoy/infer"
+	"convoy/inspect"
 	"convoy/internal/formats/jsonout"
-	"convoy/internal/inspect"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 )

@@ -9,17 +9,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/checkpoint"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
-	"convoy/internal/inspect"
-	"convoy/internal/jobs/hub"
-	"convoy/internal/jobs/source"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/inspect"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/suggest"
 	"convoy/models"
+	"convoy/train/source"
+	"convoy/weights/hub"
 )
 
 // publishedFlags supply the settings that pretrained weights may lack.

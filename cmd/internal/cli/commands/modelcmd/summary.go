@@ -15,14 +15,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/client"
+	"convoy/client/runs"
 	"convoy/cluster/resolve"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/internal/inspect"
-	"convoy/internal/jobs/source"
+	"convoy/inspect"
 	"convoy/internal/netplan"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
@@ -31,6 +30,7 @@ import (
 	"convoy/job/reading"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/train/source"
 )
 
 func listCommand() *cobra.Command {

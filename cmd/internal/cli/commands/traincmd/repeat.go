@@ -11,14 +11,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/digest"
-	"convoy/internal/jobs/source"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
+	"convoy/train/source"
 )
 
 // request is what a distributed command asks for. Repeating it continues the run in its folder.

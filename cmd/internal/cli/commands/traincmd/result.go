@@ -9,13 +9,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
+	"convoy/client/advice"
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
-	"convoy/internal/inspect"
-	"convoy/internal/jobs/advice"
-	"convoy/internal/jobs/source"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/inspect"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -23,6 +22,7 @@ import (
 	"convoy/job"
 	"convoy/job/reading"
 	"convoy/train"
+	"convoy/train/source"
 )
 
 func printResult(c *cobra.Command, o cli.Output, res *train.Result) error {

@@ -14,10 +14,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/client/runs"
 	"convoy/cluster/port"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/joining"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"

@@ -13,17 +13,17 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
-	"convoy/internal/jobs/source"
-	"convoy/internal/runs"
-	"convoy/internal/runs/rundir"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/train"
+	"convoy/train/source"
 )
 
 // trainFlags are the flags of `train`.

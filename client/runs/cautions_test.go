@@ -1,0 +1,169 @@
+package runs
+
+import (
+	"math"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"convoy/api"
+	"convoy/internal/formats/rundir"
+	"convoy/internal/numeric/measure"
+	"convoy/job"
+)
+
+var pets = []string{"dog", "cat", "\x1b[31mfox"}
+
+// confused returns the evaluation with a confusion matrix: examples by class, then by prediction.
+func confused(matrix ...[]int) Evaluated {
+	var answers []float32
+	correct := 0
+	for class, row := range matrix {
+		correct += row[class]
+		for predicted, n := range row {
+			answers = append(answers, slices.Repeat([]float32{float32(class), float32(predicted)}, n)...)
+		}
+	}
+	n, measured := len(answers)/2, api.NewMeasured(measure.Form{Classes: len(matrix)}.Of(answers, nil))
+	return Evaluated{
+		Scores: &api.Scores{Accuracy: float64(correct) / float64(n), Measured: measured}, Examples: n, Split: "test",
+		Name: func(class int) string { return pets[class] },
+	}
+}
+
+func balanced(e Evaluated) Evaluated {
+	e.Recipe.Sampling = job.SamplingBalanced
+	return e
+}
+
+// labelled returns an evaluation of three labels that a fifth of the examples have. skill is what a
+// label adds to its random score.
+func labelled(seed uint64, n int, skill float32) Evaluated {
+	form, s := measure.Form{Classes: 3, Several: true}, rand.New(rand.NewPCG(seed, 0))
+	answers := make([]float32, n*form.Row())
+	for row := range slices.Chunk(answers, form.Row()) {
+		var classes []int32
+		scores := make([]float32, form.Classes)
+		for class := range scores {
+			if scores[class] = s.Float32() - 0.7; s.IntN(5) == 0 {
+				classes, scores[class] = append(classes, int32(class)), scores[class]+skill
+			}
+		}
+		form.Put(row, classes, scores)
+	}
+	return Evaluated{Scores: &api.Scores{Measured: api.NewMeasured(form.Of(answers, nil))}, Examples: n, Name: func(int) string { return "" }}
+}
+
+func kindsAndTexts(all []Caution) string {
+	var lines []string
+	for _, c := range all {
+		lines = append(lines, c.Kind+": "+c.Text)
+	}
+	return strings.Join(lines, "\n")
+}
+
+func TestCautionsFor(t *testing.T) {
+	const longer = "Train for more --epochs, or on more examples."
+	for name, c := range map[string]struct {
+		of   Evaluated
+		want string
+	}{
+		"healthy": {confused([]int{980, 20}, []int{30, 970}), ""},
+		"always dog": {
+			confused([]int{950, 0}, []int{50, 0}),
+			`no_better_than_commonest: The test accuracy is no better than always answering "dog", which gives 95.00 %. The network never predicts "cat". ` + balanceClasses,
+		},
+		"a few cats by luck": {
+			confused([]int{948, 2}, []int{45, 5}),
+			`no_better_than_commonest: The test accuracy is not clearly better than always answering "dog", which gives 95.00 %. ` + balanceClasses,
+		},
+		"most cats": {confused([]int{945, 5}, []int{10, 40}), ""},
+		"balanced at a price": {
+			balanced(confused([]int{900, 50}, []int{10, 40})),
+			`no_better_than_commonest: The test accuracy is no better than always answering "dog", which gives 95.00 %. Judge by the balanced accuracy, where that answer gives 50.00 %.`,
+		},
+		"balanced in vain": {
+			balanced(confused([]int{950, 0}, []int{50, 0})),
+			`no_better_than_commonest: The test accuracy is no better than always answering "dog", which gives 95.00 %. The network never predicts "cat". ` + longer,
+		},
+		"one of three equal classes is left out": {
+			confused([]int{500, 0, 0}, []int{0, 500, 0}, []int{500, 0, 0}),
+			`never_predicted: The network never predicts "\x1b[31mfox". ` + longer,
+		},
+		"a folder of dogs": {confused([]int{990, 10}, []int{0, 0}), ""},
+		"four right answers": {
+			confused([]int{3, 0}, []int{0, 1}),
+			"few_examples: With only 4 test examples, the true accuracy may be 51.0 to 100.0 % (95 % confidence). More of them narrow this.",
+		},
+		"an earlier release":  {Evaluated{Scores: &api.Scores{Accuracy: 0.1}, Examples: 10000}, ""},
+		"several labels":      {labelled(1, 1000, 0.5), ""},
+		"several, by chance":  {labelled(1, 1000, 0), "no_better_than_commonest: The mAP is "},
+		"several, but so few": {labelled(1, 50, 1), "few_examples: The rarest class has only "},
+	} {
+		got := CautionsFor(c.of)
+		if text := kindsAndTexts(got); len(got) != min(1, len(c.want)) || !strings.HasPrefix(text, c.want) {
+			t.Errorf("%s:\n%s\nwant\n%s", name, text, c.want)
+		}
+	}
+}
+
+// TestWilson has the examples of Newcombe, "Two-sided confidence intervals for the single proportion", 1998.
+func TestWilson(t *testing.T) {
+	for _, c := range [][4]float64{{81, 263, 0.2553, 0.3662}, {15, 148, 0.0624, 0.1605}, {0, 20, 0, 0.1611}, {1, 29, 0.0061, 0.1718}} {
+		if low, high := wilson(c[0]/c[1], int(c[1])); math.Abs(low-c[2])+math.Abs(high-c[3]) > 1e-4 {
+			t.Errorf("%v of %v: %v to %v, want %v", c[0], c[1], low, high, c[2:])
+		}
+	}
+}
+
+func finishedWith(id string, e Evaluated, counted *api.Copies) *api.JobStatus {
+	return &api.JobStatus{
+		Job: id, Phase: api.Phase_PHASE_FINISHED, Recipe: `{"data":{"val":200,"test":1000}}`, Copies: counted,
+		HasTest: true, TestAccuracy: e.Scores.Accuracy, TestMeasured: e.Scores.Measured, ClassNames: map[uint32]string{0: "dog", 1: "cat"},
+	}
+}
+
+func TestCautionsOfJobs(t *testing.T) {
+	good, bad := confused([]int{490, 10}, []int{10, 490}), confused([]int{950, 0}, []int{50, 0})
+	if got := CautionsOf(finishedWith("a", good, &api.Copies{Validation: 1, Test: 9})); got != nil {
+		t.Errorf("a few copies: %s", kindsAndTexts(got))
+	}
+	got := CautionsOf(finishedWith("a", good, &api.Copies{Validation: 2, Test: 500}), finishedWith("b", bad, nil), finishedWith("c", bad, nil))
+	if len(got) != 2 || !strings.HasPrefix(got[0].Text, "a: The training examples include copies of 2 of the 200 validation examples and 500 of the 1000 test") ||
+		!strings.HasPrefix(got[1].Text, "b (and likewise 1 more): ") || got[1].Commonest != "dog" || !slices.Equal(got[1].Unpredicted, []string{"cat"}) {
+		t.Errorf("three jobs: %+v", got)
+	}
+	running := finishedWith("a", bad, nil)
+	if running.Phase = api.Phase_PHASE_RUNNING; CautionsOf(running) != nil {
+		t.Error("a job is judged before its end")
+	}
+	if got := SweepCautions(&api.SweepRecord{Winner: 1, Trials: []*api.Trial{{Epochs: 1}}}, finishedWith("a", bad, nil)); len(got) != 2 || got[1].Kind != ChosenByTest {
+		t.Errorf("a sweep: %s", kindsAndTexts(got))
+	}
+}
+
+func TestRemarksSayItOnce(t *testing.T) {
+	const advice = "It has learned nothing."
+	if got := Remarks(advice, CautionsFor(confused([]int{1000, 0}, []int{1000, 0}))); got != "\n"+advice+"\n" {
+		t.Errorf("equal classes: %q", got)
+	}
+	if got := Remarks(advice, CautionsFor(confused([]int{950, 0}, []int{50, 0}))); !strings.Contains(got, balanceClasses) {
+		t.Errorf("unequal classes: %q", got)
+	}
+}
+
+func TestFoldersKeepWhatWasMeasured(t *testing.T) {
+	dir, s := t.TempDir(), finishedWith("a", confused([]int{950, 0}, []int{50, 0}), &api.Copies{Test: 7})
+	r := &folder{dir: dir, job: rundir.Job(dir, s.Job)}
+	if err := os.MkdirAll(r.job, 0o755); err != nil || r.storedMeasured() != nil {
+		t.Fatalf("%v, or a folder without the file has figures", err)
+	}
+	if err := WriteMeasured(dir, s); err != nil {
+		t.Fatal(err)
+	}
+	if got := r.storedMeasured(); got.GetTestMeasured().GetRarestExamples() != 50 || got.ClassNames[1] != "cat" || got.Copies.GetTest() != 7 {
+		t.Errorf("%v", got)
+	}
+}

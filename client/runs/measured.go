@@ -1,0 +1,59 @@
+package runs
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"convoy/api"
+	"convoy/cluster/ledger"
+	"convoy/internal/formats/rundir"
+	"convoy/internal/system/platform"
+)
+
+// A run's result has its metrics, but not all the inputs of its cautions. So the job's folder keeps
+// those fields of its last status, and a list of runs need not read their ledgers.
+
+// WriteMeasured saves a finished job's measurements in the folder of its run.
+func WriteMeasured(dir string, s *api.JobStatus) error {
+	content, err := protojson.Marshal(&api.JobStatus{
+		Validation: s.Validation, TestMeasured: s.TestMeasured, ClassNames: s.ClassNames,
+		Copies: s.Copies, AspectRatios: s.AspectRatios, DataWarnings: s.DataWarnings,
+	})
+	if err != nil {
+		return err
+	}
+	return platform.WriteFile(rundir.Measured(rundir.Job(dir, s.Job)), content, 0o644)
+}
+
+// storedMeasured returns nil if the file is missing, as in folders of earlier releases, or damaged.
+func (r *folder) storedMeasured() *api.JobStatus {
+	if r.job == "" {
+		return nil
+	}
+	s := &api.JobStatus{}
+	content, err := os.ReadFile(rundir.Measured(rundir.Job(r.dir, filepath.Base(r.job)))) // a trial's r.job is in its sweep's folder
+	if err != nil || (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(content, s) != nil {
+		return nil
+	}
+	return s
+}
+
+// measuredIn is storedMeasured for a run without a result. Only one that has ended has cautions,
+// and needs the names of classes.
+func (r *folder) measuredIn(last ledger.Epoch, ended bool) *api.JobStatus {
+	s := &api.JobStatus{Validation: last.Validation, TestMeasured: last.Test.GetMeasured(), ClassNames: map[uint32]string{}}
+	if !ended {
+		return s
+	}
+	if m, err := r.Manifest(context.Background()); err == nil && m != nil {
+		for _, class := range append(s.Validation.GetMeasured().Classes(), s.TestMeasured.Classes()...) {
+			if int(class) < len(m.ClassNames) {
+				s.ClassNames[class] = m.ClassNames[class]
+			}
+		}
+	}
+	return s
+}

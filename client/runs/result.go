@@ -1,0 +1,165 @@
+package runs
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"path/filepath"
+
+	"convoy/api"
+	"convoy/data"
+	"convoy/internal/formats/rundir"
+	"convoy/internal/text"
+	"convoy/job"
+)
+
+// BestJSON describes the best checkpoint.
+type BestJSON struct {
+	Epoch uint32 `json:"epoch"`
+	Step  uint64 `json:"step"`
+	ValidationJSON
+	TestAccuracy *float64  `json:"test_accuracy"` // 0 to 1; null if validation chose an epoch before the last
+	TestLoss     *float64  `json:"test_loss"`
+	TestMetrics  Metrics   `json:"test_metrics,omitempty"`
+	Thresholds   []float64 `json:"thresholds,omitempty"` // multi-label only, as probabilities
+	SHA256       string    `json:"checkpoint_sha256,omitempty"`
+	File         string    `json:"model_file,omitempty"` // in the folder of a run
+}
+
+// BestOf returns nil for a job without a best checkpoint.
+func BestOf(s *api.JobStatus) *BestJSON {
+	b := s.GetBest()
+	if b == nil {
+		return nil
+	}
+	j := &BestJSON{Epoch: b.Epoch, Step: b.Step, ValidationJSON: validationOf(b.Validation, s.HasValidationTop5), SHA256: s.BestSha256}
+	j.TestLoss, j.TestAccuracy, _ = fieldsOf(s.BestTest(), false)
+	j.TestMetrics = MetricsOf(s.BestTest())
+	return j
+}
+
+// evaluated is the reverse of BestOf.
+func (b *BestJSON) evaluated() *api.Evaluated {
+	if b == nil {
+		return nil
+	}
+	return api.NewEvaluated(b.Step, b.Epoch, b.Validation(), scoresOf(b.TestLoss, b.TestAccuracy, nil, b.TestMetrics))
+}
+
+// Describe returns the epoch and its figures for people. deciding is as in text.Shown.
+func (b *BestJSON) Describe(deciding []string) string {
+	if b == nil {
+		return ""
+	}
+	split, by := api.SplitOf(b.Validation()), b.evaluated().Deciding()
+	return fmt.Sprintf("epoch %d, %s %s, %s loss %s", b.Epoch, split, text.Listed(text.Figures(by, deciding...), ", "), split, text.Loss(by.Loss))
+}
+
+// Result is what `train -o json` prints.
+type Result struct {
+	Job   string `json:"job"`
+	Model string `json:"model"`
+	DataJSON
+	Recipe          json.RawMessage   `json:"recipe"`
+	RecipeHash      string            `json:"recipe_hash"`
+	Workers         int               `json:"workers" common:"worker_count"`
+	WorkersUsed     map[string]uint64 `json:"workers_used"` // accepted partials by worker
+	Epochs          uint32            `json:"epochs"`
+	Steps           uint64            `json:"steps" common:"training_steps"` // of training
+	ImagesPerSecond float64           `json:"images_per_second"`
+	TrainLoss       float64           `json:"train_loss"` // of the last step
+	ValidationJSON                    // of the last state
+	TestAccuracy    float64           `json:"test_accuracy"` // of the last state, 0 to 1
+	TestLoss        float64           `json:"test_loss"`
+	TestTop5        *float64          `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
+	TestMetrics     Metrics           `json:"test_metrics,omitempty"`
+	Thresholds      []float64         `json:"thresholds,omitempty"` // multi-label only, as probabilities
+	Digest          string            `json:"digest"`               // of the last state
+	ModelFile       string            `json:"model_file"`
+	Best            *BestJSON         `json:"best,omitempty"`
+	StoppedEarly    bool              `json:"stopped_early,omitempty"`
+	Reason          string            `json:"reason,omitempty"` // as in a job's status
+	Advice          string            `json:"advice,omitempty"` // if the network did not learn
+	Cautions        []Caution         `json:"cautions"`
+	History         []EpochJSON       `json:"history"`
+}
+
+// Complete computes the fields that derive from the history and the other fields. sweep is the ID
+// of the run's sweep, or "". The test figures become NaN for a trial that its sweep stopped before
+// the test.
+func (res *Result) Complete(sweep string) {
+	s := &api.JobStatus{
+		Phase: api.Phase_PHASE_FINISHED, Sweep: sweep, Epoch: res.Epochs, HasTest: true,
+		Best: res.Best.evaluated(), StoppedEarly: res.StoppedEarly,
+	}
+	if n := len(res.History); n > 0 {
+		last := res.History[n-1]
+		res.ValidationJSON, res.TestMetrics, s.Validation = last.ValidationJSON, last.TestMetrics, last.Validation()
+		if last.Test() == nil {
+			res.TestAccuracy, res.TestLoss = math.NaN(), math.NaN()
+		}
+	}
+	if len(res.Cautions) == 0 {
+		res.Cautions = CautionsOf(s)
+	}
+}
+
+// Test returns the test figures of the last state, or nil if it was not tested.
+func (res *Result) Test() *api.Scores {
+	if math.IsNaN(res.TestAccuracy) {
+		return nil
+	}
+	return scoresOf(&res.TestLoss, &res.TestAccuracy, res.TestTop5, res.TestMetrics)
+}
+
+// Locate sets the paths of the models in a run's folder.
+func (res *Result) Locate(dir string) {
+	res.ModelFile = filepath.Join(dir, rundir.Model)
+	if res.Best != nil {
+		res.Best.File = filepath.Join(dir, rundir.Best)
+	}
+}
+
+// DataJSON describes the data that a job is trained and tested on.
+type DataJSON struct {
+	Data               string `json:"data"`
+	Classes            int    `json:"classes"`
+	TrainExamples      int    `json:"train_examples"`
+	ValidationExamples int    `json:"validation_examples,omitempty"`
+	TestExamples       int    `json:"test_examples"`
+	TestSource         string `json:"test_source,omitempty"` // where the test examples come from
+}
+
+// AboutSet describes an open data set.
+func AboutSet(set *data.Set) DataJSON {
+	m := set.Manifest
+	about := AboutRecipe(m.ForRecipe())
+	about.TestSource = set.TestFrom()
+	return about
+}
+
+// AboutRecipe describes the data of a recipe.
+func AboutRecipe(d job.Data) DataJSON {
+	return DataJSON{Data: d.Name, Classes: d.Classes, TrainExamples: d.Train, ValidationExamples: d.Val, TestExamples: d.Test}
+}
+
+// DataOf describes the data of a canonical recipe, which may be another release's.
+func DataOf(recipe []byte) DataJSON {
+	var r job.Recipe
+	if json.Unmarshal(recipe, &r) != nil {
+		return DataJSON{}
+	}
+	return AboutRecipe(r.Data)
+}
+
+func (d DataJSON) String() string {
+	if d.Data == "" {
+		return ""
+	}
+	validation := text.If(d.ValidationExamples > 0, fmt.Sprintf(", %d validation", d.ValidationExamples))
+	text := fmt.Sprintf("%s: %d classes, %d training%s and %d test examples", d.Data, d.Classes, d.TrainExamples, validation, d.TestExamples)
+	if d.TestSource != "" {
+		text += " (" + d.TestSource + ")"
+	}
+	return text
+}

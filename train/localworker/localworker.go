@@ -1,0 +1,31 @@
+// Package localworker runs a worker in a coordinator's process, for `train` and `serve --worker`.
+package localworker
+
+import (
+	"context"
+	"errors"
+	"net"
+
+	"convoy/coordinator"
+	"convoy/worker"
+)
+
+// Work runs a worker until ctx ends. It sets the carrier of cfg, and the address for all-reduce if
+// other machines can take part.
+func Work(ctx context.Context, server *coordinator.Server, cfg worker.Config) error {
+	carrier, release, err := server.WorkerCarrier(ctx, cfg.ID)
+	if errors.Is(err, context.Canceled) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	cfg.Carrier = carrier
+	if server.Host() != "" {
+		cfg.Listen = net.JoinHostPort(server.Host(), "0")
+	}
+	w, err := worker.New(cfg)
+	if err == nil {
+		err = w.Run(ctx)
+	}
+	return errors.Join(err, release())
+}

@@ -1,0 +1,363 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"convoy/client/runs"
+	"convoy/data"
+	"convoy/data/fetch"
+	"convoy/data/imagefile"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/objects"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
+	"convoy/internal/text/suggest"
+	"convoy/job"
+	"convoy/job/reading"
+	"convoy/nn/zoo"
+)
+
+// Data opens the data set of f, and stores in f what it has decided: the set's name and folder,
+// and whatever else a run's job file needs to open the same set again. If only a folder is
+// given, the set is named after it. If only a name is given, it may be a folder's path.
+// It holds out no image that trained the weights of a run's job file.
+// A large set is not in memory: check its Err after reading examples.
+func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
+	set, _, err := o.untrainedData(ctx, f)
+	return set, err
+}
+
+// usualData is Data for a job whose weights have seen none of the images.
+func (o Opener) usualData(ctx context.Context, f *job.File) (*data.Set, error) {
+	set, err := o.dataWith(ctx, f, optionsOf(*f))
+	if err != nil || !needsValidation(*f, set.Manifest) {
+		return set, err
+	}
+	if err := f.Choose(job.OriginData, "data.validation="+thresholdShare.String()); err != nil {
+		return nil, errors.Join(err, set.Close())
+	}
+	if set, err = o.divided(ctx, f, set, optionsOf(*f).IgnoreDuplicates); err == nil {
+		set.Notes = append(set.Notes, fmt.Sprintf("%d training images are set aside for validation, where each class's threshold is chosen: --validation none trains on all", set.Manifest.Val))
+	}
+	return set, err
+}
+
+// A multi-label job with at least leastForThresholds training examples holds out thresholdShare of
+// them to choose its thresholds.
+const (
+	thresholdShare     = job.Validation(job.ValidationUnit / 10)
+	leastForThresholds = 100
+)
+
+// needsValidation reports whether a job gets a validation split that it did not ask for. A set that
+// only the cluster has stays as it is.
+func needsValidation(f job.File, m data.Manifest) bool {
+	return m.Target == job.TargetSeveral && m.Val == 0 && m.Train >= leastForThresholds && f.Data.Validation == 0 && f.Data.Dir != "" && !f.Recorded()
+}
+
+// divided gives a set the validation split that f asks for, and stores in f how to get the same splits
+// again. The result replaces found.
+func (o Opener) divided(ctx context.Context, f *job.File, found *data.Set, ignoreCopies bool) (*data.Set, error) {
+	options := data.Options{Val: f.Data.Validation, IgnoreDuplicates: ignoreCopies, Table: f.Data.Table, Layout: f.Data.Layout, Progress: o.progress()}
+	defer o.endProgress()
+	set, err := found.Divided(ctx, options)
+	if err != nil {
+		return nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(f.Errorf("data.validation", "%w", err), found.Close())))
+	}
+	m := set.Manifest
+	if set.Place == "" && (objects.IsAddress(found.Place) || found.Place != "" && o.ClusterData) {
+		set.Notes = append(set.Notes, fmt.Sprintf("this job's splits differ from those of the import, so %s is copied and cannot be read in place: import it with the job's splits, as with --validation, to avoid that", m.Name))
+	}
+	f.Data.Name = m.Name
+	if m.Val > 0 {
+		f.Data.Validation = cmp.Or(m.ForRecipe().ValShare, job.ValidationAuto)
+	}
+	if set.Regrouped {
+		f.Data.Copies = job.CopiesTogether
+	}
+	return set, nil
+}
+
+func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options) (*data.Set, error) {
+	options.Scratch, options.PhotoCache, options.Progress = o.scratch(), o.PhotoCache, o.progress()
+	defer o.endProgress()
+	if d := &f.Data; d.Name == data.DigitsWithVal && d.Dir == "" && d.Validation != 0 && d.Validation != job.ValidationAuto {
+		d.Name = data.Digits().Manifest.Name
+	}
+	found, err := o.findLikeEarlier(ctx, f, options)
+	if err != nil {
+		return nil, err
+	}
+	if found.LabelsFrom == "" {
+		for _, note := range reading.Of(f.Data).Unused() {
+			o.note(note)
+		}
+	}
+	set, err := o.divided(ctx, f, found, options.IgnoreDuplicates)
+	if err != nil {
+		return nil, err
+	}
+	if note := sizeNote(f.Input, set.Manifest); note != "" {
+		noted := *set // the built-in set is shared
+		noted.Notes = append(slices.Clip(set.Notes), note)
+		set = &noted
+	}
+	return set, nil
+}
+
+// hugeBytes is the size from which large images of one size are reduced without input.fit.
+const hugeBytes = 256 << 20
+
+// optionsOf says how a job reads a set's own files.
+func optionsOf(f job.File) data.Options {
+	o := data.Options{
+		TestSplit: f.Data.TestSplit, Val: f.Data.Validation, Background: imagefile.Background(f.Data.Background), Transparent: true,
+		FitHeight: f.Input.Height, FitWidth: f.Input.Width, KeepAspect: f.Input.Fit != "", CropPct: f.Input.CropPct, HugeBytes: hugeBytes,
+		Table: f.Data.Table, Layout: f.Data.Layout, Recorded: f.Recorded(),
+		IgnoreDuplicates: f.Data.Copies == job.CopiesIgnore || f.Data.Copies == "" && f.Recorded(),
+	}
+	m, _ := zoo.Find(f.Model)
+	o.SmallPhotos = m.Probe // the other models have released digests
+	if f.Recorded() {       // its job must get the same examples again; none has run on more bytes
+		o.Val, o.HugeBytes = cmp.Or(o.Val, job.ValidationNone), data.MaxResidentBytes
+	}
+	return o
+}
+
+// sizeNote says what a set's images lose on their way to the input, "" if nothing.
+func sizeNote(in job.Input, m data.Manifest) string {
+	height, width := in.Resized(m.ForRecipe())
+	switch {
+	case m.HasPhotos() && 4*max(height, width) > 5*max(m.Photos.Side, m.Height, m.Width):
+		return fmt.Sprintf("the photos of %s were reduced for %d×%d and are enlarged to %d×%d: import them again with a larger --resize", m.Name, m.Height, m.Width, height, width)
+	case !m.HasPhotos() && in.Fit == "" && data.Distorts(m.Height, m.Width, height, width):
+		return fmt.Sprintf("images of %d×%d are squashed to %d×%d: %s", m.Height, m.Width, height, width, data.KeepShape)
+	}
+	return ""
+}
+
+// DataKey is equal for job files that open the same data set.
+type DataKey struct {
+	name, dir string
+	options   data.Options
+}
+
+// DataKeyOf returns the settings on which Opener.Data depends.
+func DataKeyOf(f job.File) DataKey { return DataKey{f.Data.Name, f.Data.Dir, optionsOf(f)} }
+
+// adoptData stores in f what Opener.Data has decided for a file with the same DataKey.
+func adoptData(f *job.File, opened job.File) {
+	f.Data.Name, f.Data.Dir, f.Data.Validation = opened.Data.Name, opened.Data.Dir, opened.Data.Validation
+	f.Data.Table, f.Data.Layout, f.Data.Copies = opened.Data.Table, opened.Data.Layout, cmp.Or(f.Data.Copies, opened.Data.Copies)
+	f.Input.Fit = cmp.Or(f.Input.Fit, opened.Input.Fit)
+}
+
+// find opens the set that f names, and stores its name and folder in f.
+func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*data.Set, error) {
+	if err := chooseData(f); err != nil {
+		return nil, err
+	}
+	settled := failure.Usage(f.Errorf("data.test_split", "this data set has its own test examples: leave out the test split"))
+	if f.Data.Dir == "" {
+		switch set, err := o.withoutFolder(ctx, f); {
+		case err != nil:
+			return nil, err
+		case set != nil && f.Data.TestSplit != "":
+			return nil, settled
+		case set != nil:
+			return set, nil
+		}
+	}
+	dir, err := locate(f)
+	if err != nil {
+		return nil, failure.Usage(f.Errorf("data.dir", "%w", err))
+	}
+	f.Data.Dir = dir
+	if f.Data.TestSplit != "" && data.IsImported(dir) {
+		return nil, settled
+	}
+	if f.Data.Name = normalName(f.Data.Name); f.Data.Name == "" {
+		found, err := data.Identify(ctx, dir, data.FormatAuto)
+		if err != nil {
+			return nil, cmp.Or(ctx.Err(), failure.Usage(f.Errorf("data.dir", "%w", err)))
+		}
+		f.Data.Name = found.Name
+	}
+	f.Data.Table.Path = locateTable(f)
+	options.Table, options.Layout = f.Data.Table, f.Data.Layout
+	set, err := data.Stream(ctx, f.Data.Name, dir, options)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	if err != nil {
+		return nil, failure.Usage(f.Errorf("data.dir", "%w", err))
+	}
+	recordSeparator(f, set)
+	f.Data.Table.Path = cmp.Or(f.Data.Table.Path, set.LabelTable)
+	if m := set.Manifest; m.HasPhotos() && f.Input.Fit == "" && !data.IsImported(dir) {
+		err = f.Choose(job.OriginData, "input.fit="+job.FitSquash)
+		set.Notes = append(set.Notes, fmt.Sprintf("the images are far larger than %d×%d, so they are stored reduced, and then squashed: %s", m.Height, m.Width, data.KeepShape))
+	}
+	return set, err
+}
+
+// normalName lets users write a set's name as in --data Fashion_MNIST.
+func normalName(name string) string {
+	return strings.NewReplacer(" ", "-", "_", "-").Replace(strings.ToLower(name))
+}
+
+// withoutFolder opens a set that has no folder on this machine: the built-in one, or the
+// cluster's. If it fetches a published set instead, it stores its folder in f and returns nil.
+func (o Opener) withoutFolder(ctx context.Context, f *job.File) (*data.Set, error) {
+	name, cluster := f.Data.Name, ""
+	if data.Builtin(name) {
+		if runs.IsFolder(name) {
+			o.note(fmt.Sprintf("%s is the built-in data set; the folder of that name here is ./%[1]s", name))
+		}
+		return data.Digits(), nil
+	}
+	if o.ClusterData {
+		held, err := o.heldSets(ctx, name)
+		switch {
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case err != nil:
+			cluster = fmt.Sprintf("; the cluster's data sets are unknown: %v", err)
+		case len(held) == 0:
+			cluster = ", and those that `coordinator data list` shows"
+		default:
+			return o.openHeld(ctx, f, held)
+		}
+	}
+	if set, published := fetch.Find(Fetchable(), name); published {
+		return nil, o.fetch(ctx, set, &f.Data)
+	}
+	hint := text.If(suggest.Closest(name, []string{"digits"}) != "", ` (did you mean "digits", which is built in?)`)
+	return nil, failure.Usage(f.Errorf("data.name", "data set %q needs the folder of its files%s: name it with %s; sets without a folder are digits, %s%s",
+		name, hint, o.dirSetting(), strings.Join(FetchNames(), ", "), cluster))
+}
+
+// scratch returns the nearest folder around o.Scratch that exists.
+func (o Opener) scratch() string {
+	if o.Scratch == "" {
+		return ""
+	}
+	dir := filepath.Clean(o.Scratch)
+	for dir != filepath.Dir(dir) && !runs.IsFolder(dir) {
+		dir = filepath.Dir(dir)
+	}
+	return dir
+}
+
+// chooseData decides whether f names a built-in set, a fetched set or a folder.
+func chooseData(f *job.File) error {
+	d := &f.Data
+	for _, given := range []string{d.Name, d.Dir, d.Table.Path, d.Layout.TrainFrom, d.Layout.ValFrom, d.Layout.TestFrom} {
+		if _, err := objects.Parse(Expanded(given)); err != nil && objects.IsAddress(given) {
+			return err // f.Errorf would quote a password
+		}
+	}
+	if name := strings.ToLower(d.Name); data.Builtin(name) {
+		d.Name = name
+	}
+	switch {
+	case d.Dir == "" && !data.Builtin(d.Name):
+		named := *f
+		named.Data.Dir = d.Name
+		dir, err := locate(&named)
+		fetchedTo, found := Fetched(d.Name)
+		switch {
+		case err == nil:
+			d.Name, d.Dir = "", dir
+		case found:
+			d.Name, d.Dir = filepath.Base(fetchedTo), fetchedTo
+		case strings.ContainsFunc(d.Name, func(r rune) bool { return r < 0x80 && os.IsPathSeparator(uint8(r)) }):
+			return failure.Usage(f.Errorf("data.name", "%w", err))
+		}
+	case d.Dir != "" && data.Builtin(d.Name):
+		if !f.Overridden("data.dir") || f.Overridden("data.name") {
+			return failure.Usage(f.Errorf("data.dir", "data set %q is built in and has no folder: leave out its name to read %s, or leave out the folder", d.Name, platform.Quote(d.Dir)))
+		}
+		d.Name = "" // the folder on the command line replaces the job file's set
+	}
+	return nil
+}
+
+// locate finds the folder data.dir. It does not look whether an address exists.
+func locate(f *job.File) (string, error) {
+	if address := Expanded(f.Data.Dir); objects.IsAddress(address) {
+		at, err := objects.Parse(address)
+		return at.String(), err
+	}
+	dir, err := findPath(f, f.Data.Dir, "data.dir", "data.name")
+	if err != nil {
+		return "", fmt.Errorf("%w: name the folder that holds the data set's files", err)
+	}
+	return dir, nil
+}
+
+// locateTable returns a path for data.labels that does not depend on the working directory. A table
+// in the set's folder keeps its relative path, so that the folder can move. So does a table that is
+// not on disk: it may be in an archive.
+func locateTable(f *job.File) string {
+	path := f.Data.Table.Path
+	if path == "" || path == job.TableNone || objects.IsAddress(path) {
+		return path
+	}
+	if _, err := os.Stat(filepath.Join(f.Data.Dir, path)); err == nil && filepath.IsLocal(path) {
+		return path
+	}
+	if full, err := findPath(f, path, "data.labels"); err == nil {
+		return full
+	}
+	return path
+}
+
+// findPath finds the path that one of keys gives: relative to the working directory or, if a
+// job file names it, to that file. It expands ~ and variables such as $HOME only if nothing
+// has that literal name.
+func findPath(f *job.File, path string, keys ...string) (string, error) {
+	places := []string{path}
+	if !slices.ContainsFunc(keys, f.Overridden) && !filepath.IsAbs(path) {
+		places = append(places, filepath.Join(filepath.Dir(f.At("")), path))
+	}
+	if dir := Expanded(path); dir != path {
+		places = append(places, dir)
+	}
+	var tried []string
+	for _, p := range places {
+		full, err := filepath.Abs(p)
+		if err != nil {
+			return "", err
+		}
+		if _, err := os.Stat(full); err == nil {
+			return full, nil
+		}
+		if len(tried) == 0 || tried[len(tried)-1] != platform.Quote(full) {
+			tried = append(tried, platform.Quote(full))
+		}
+	}
+	return "", fmt.Errorf("there is no %s", strings.Join(tried, " and no "))
+}
+
+// Expanded expands a path as a shell does.
+func Expanded(path string) string {
+	if rest, ok := strings.CutPrefix(path, "~"); ok && (rest == "" || os.IsPathSeparator(rest[0])) {
+		if home, err := os.UserHomeDir(); err == nil {
+			path = home + rest
+		}
+	}
+	return os.Expand(path, func(name string) string {
+		if value, found := os.LookupEnv(name); found {
+			return value
+		}
+		return "$" + name
+	})
+}

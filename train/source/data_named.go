@@ -1,0 +1,108 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"convoy/data"
+	"convoy/inspect"
+	"convoy/job"
+)
+
+// Named opens a data set by its name, its folder or both, without a job file.
+func (o Opener) Named(ctx context.Context, from job.Source) (*data.Set, error) {
+	f := job.Default()
+	f.Data = from
+	return o.dataWith(ctx, &f, optionsOf(f))
+}
+
+// Shown is Named for looking at a set: photos of different sizes are reduced for side × side pixels.
+func (o Opener) Shown(ctx context.Context, from job.Source, side int) (*data.Set, error) {
+	set, err := o.Named(ctx, from)
+	if !errors.Is(err, data.ErrSizes) {
+		return set, err
+	}
+	f := job.Default()
+	f.Data, f.Input.Height, f.Input.Width, f.Input.Fit = from, side, side, job.FitCrop
+	return o.dataWith(ctx, &f, optionsOf(f))
+}
+
+// ForRecipe opens a data set for a network that was trained by r. It converts a folder's images as
+// that job did. The job's own set gets the same splits. Nothing is set aside from another set: if
+// it has no test examples, all its examples are test examples.
+func (o Opener) ForRecipe(ctx context.Context, from job.Source, r job.Recipe) (*data.Set, error) {
+	f, was := fileFor(from, r), r.Data
+	set, err := o.toEvaluate(ctx, f, true)
+	o.Note = nil // further attempts read the same files
+	if err != nil || inspect.SameSet(set.Manifest, was) {
+		return set, err
+	}
+	m := set.Manifest
+	if n := was.Train + was.Val + was.Test; m.Classes == was.Classes && (m.Train+m.Val+m.Test == n || m.Train+m.Test == n) {
+		if own := o.dividedLike(ctx, f, r); own != nil {
+			return own, set.Close()
+		}
+	}
+	if err = ctx.Err(); err == nil && was.ValShare > 0 && m.Val == 0 && m.Train == was.Train+was.Val {
+		var divided *data.Set
+		if divided, err = set.WithValidation(ctx, was.ValShare, nil); err == nil {
+			return divided, nil
+		}
+	}
+	if err != nil {
+		return nil, errors.Join(err, set.Close())
+	}
+	return set, nil
+}
+
+// fileFor returns a job file that converts the images of a source like the job of r.
+func fileFor(from job.Source, r job.Recipe) job.File {
+	f, was := job.Default(), r.Data
+	f.Data, f.Input = from, r.Input
+	f.Data.Background = cmp.Or(from.Background, was.Photos.Background)
+	photos := was.Photos != job.Reduction{}
+	if photos {
+		f.Input.Fit = cmp.Or(f.Input.Fit, job.FitCrop)
+	}
+	if photos || f.Input.Fit == "" || f.Input.Height == 0 {
+		f.Input.Height, f.Input.Width = was.Height, was.Width
+	}
+	return f
+}
+
+func (o Opener) toEvaluate(ctx context.Context, f job.File, whole bool) (*data.Set, error) {
+	options := optionsOf(f)
+	options.HugeBytes, options.Whole = 0, whole
+	options.Recorded = o.earlier.data.Dir != "" && o.earlier.data.Dir == folderOf(f)
+	return o.dataWith(ctx, &f, options)
+}
+
+// dividedLike divides the set of f into splits as a job does, and returns it if the result equals
+// r's. A recipe does not say whether duplicates were kept in one split, so it tries both ways. A
+// set that cannot be divided like that is a different set.
+func (o Opener) dividedLike(ctx context.Context, f job.File, r job.Recipe) *data.Set {
+	was := r.Data
+	l, _ := storedLineage(o.earlier.run, r) // without it, only the usual splits are tried
+	defer o.endProgress()
+	f.Data.Validation = was.ValShare
+	if was.Val == 0 {
+		f.Data.Validation = job.ValidationNone
+	}
+	for _, f.Data.Copies = range []string{job.CopiesTogether, job.CopiesIgnore} {
+		set, err := o.toEvaluate(ctx, f, false)
+		if err != nil {
+			continue
+		}
+		if l != nil && !inspect.SameSet(set.Manifest, was) {
+			if again, err := o.avoiding(ctx, &f, set, l); err == nil {
+				set = again
+			}
+		}
+		if inspect.SameSet(set.Manifest, was) {
+			return set
+		}
+		_ = set.Close() // it was only read
+	}
+	return nil
+}

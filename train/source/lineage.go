@@ -1,0 +1,233 @@
+package source
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"convoy/client"
+	"convoy/client/runs"
+	"convoy/data"
+	"convoy/digest"
+	"convoy/inspect"
+	"convoy/internal/formats/rundir"
+	"convoy/internal/system/platform"
+	"convoy/job"
+	"convoy/weights/hub"
+)
+
+// A lineage says which images a job's initial weights have seen, in all runs that led to them. A run
+// stores it, so that its job file gives the same splits without those runs.
+type lineage struct {
+	Origin string    `json:"origin"` // the hash of the last run's recipe; "" for other weights
+	Images data.Seen `json:"images,omitempty"`
+	// Sets are not yet among Images, the oldest first. In a stored lineage they are built in, or the
+	// run's own set.
+	Sets []earlierSet `json:"sets,omitempty"`
+	Lost bool         `json:"lost,omitempty"` // some images are unknown
+	// Continued is the manifest of the run that the job continues. That set keeps its splits.
+	Continued string `json:"continued,omitempty"`
+}
+
+// earlierSet is the data set of an earlier run.
+type earlierSet struct {
+	Data job.Data `json:"data"`
+	near string   // a path in the run's folder; "" for a cluster's job
+}
+
+// lineageFile returns the path, in a run's folder, of the lineage of the weights that r starts from.
+func lineageFile(r job.Recipe) string {
+	return filepath.Join(rundir.Data, "lineage", r.Stored().Manifest)
+}
+
+// KeepLineage stores in a run's folder which images the job's initial weights have seen.
+func (j Job) KeepLineage(dir string) error {
+	path := filepath.Join(dir, lineageFile(j.File.Recipe(j.Recipe.Data)))
+	if j.lineage == nil || rundir.Exists(path) {
+		return nil
+	}
+	var b bytes.Buffer
+	packed := gzip.NewWriter(&b) // its checksum shows damage
+	if err := errors.Join(json.NewEncoder(packed).Encode(j.lineage), packed.Close(), os.MkdirAll(filepath.Dir(path), 0o755)); err != nil {
+		return err
+	}
+	return platform.WriteFile(path, b.Bytes(), 0o644)
+}
+
+// folderWith returns the run's folder that has a file, and is near or holds it; "" if there is none.
+func folderWith(near, file string) string {
+	const depth = 5 // of a checkpoint in its run's folder
+	for i := 0; i < depth && near != ""; i++ {
+		if rundir.Exists(filepath.Join(near, file)) {
+			return near
+		}
+		near = filepath.Join(near, "..")
+	}
+	return ""
+}
+
+// storedLineage returns what the run near a path has stored for the weights that r starts from, or nil.
+func storedLineage(near string, r job.Recipe) (l *lineage, err error) {
+	if r.Stored().Manifest == "" {
+		return nil, nil
+	}
+	dir := folderWith(near, lineageFile(r))
+	if dir == "" {
+		return nil, nil
+	}
+	l, path := &lineage{}, filepath.Join(dir, lineageFile(r))
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	unpacked, err := gzip.NewReader(bytes.NewReader(b))
+	if err == nil {
+		b, err = io.ReadAll(unpacked)
+	}
+	if err != nil || json.Unmarshal(b, l) != nil {
+		return nil, fmt.Errorf("the list of trained images %s is damaged: restore or remove it", platform.Quote(path))
+	}
+	for i := range l.Sets {
+		l.Sets[i].near = dir
+	}
+	return l, nil
+}
+
+// mostAncestors ends the search for earlier runs, whose folders may have been replaced by later ones.
+const mostAncestors = 32
+
+// trace returns the lineage of the weights in a path or a cluster's job.
+func (o Opener) trace(ctx context.Context, name string, ancestors int) (l *lineage, err error) {
+	l = &lineage{Lost: !rundir.Exists(name)}
+	find := func(cl *client.Client) error {
+		finder := runs.Finder{Note: func(string) {}, Dial: func() (*client.Client, error) { return cl, nil }}
+		if run, missing := finder.Run(ctx, name); missing == nil {
+			l, err = o.traceRun(ctx, run, ancestors)
+		}
+		return finder.Close()
+	}
+	// Weights need not come from a run, and l.Lost covers a cluster that does not answer.
+	switch {
+	case ancestors == 0:
+	case rundir.Exists(name):
+		if name, err = filepath.Abs(name); err == nil {
+			o.Cluster = nil
+			_ = find(nil)
+		}
+	case o.Cluster != nil && MayBeJob(name):
+		_ = o.Cluster(find)
+	}
+	return l, err
+}
+
+// traceRun returns the lineage of the weights that a run has trained.
+func (o Opener) traceRun(ctx context.Context, run runs.Run, ancestors int) (*lineage, error) {
+	r, ours := recipeOfRun(run)
+	if !ours {
+		return &lineage{}, nil
+	}
+	own := earlierSet{r.Data, run.ID()}
+	if _, inCluster := run.Reader().(*client.Client); inCluster {
+		own.near = ""
+	}
+	l, err := storedLineage(own.near, r)
+	if l == nil && err == nil {
+		l, err = o.traceStart(ctx, run, ancestors-1)
+	}
+	if err != nil {
+		return nil, err
+	}
+	l.Origin, l.Continued = r.Hash().String(), ""
+	l.Sets = append(slices.DeleteFunc(l.Sets, func(s earlierSet) bool { return s.Data.Manifest == r.Data.Manifest }), own)
+	return l, nil
+}
+
+// recipeOfRun returns false for the weights of another program.
+func recipeOfRun(run runs.Run) (job.Recipe, bool) {
+	canonical, _ := run.Recipe() // an export has none
+	if r, err := job.ParseRecipe(canonical); err == nil {
+		return r, true
+	}
+	if t, err := inspect.Open(run.ID()); err == nil && !t.IsPublished() {
+		return t.Recipe, true
+	}
+	return job.Recipe{}, false
+}
+
+// traceStart follows the job file of a run that has stored no lineage, such as a cluster's job.
+func (o Opener) traceStart(ctx context.Context, run runs.Run, ancestors int) (*lineage, error) {
+	status, _ := run.Status(ctx) // a single file has no job file
+	f, err := job.Parse([]byte(status.GetJobFile()), run.ID())
+	switch from := f.Weights.From; {
+	case err == nil && f.Schedule.Start.Run != "":
+		return o.trace(ctx, f.Schedule.Start.Run, ancestors)
+	case err == nil && from != "" && !hub.IsName(from):
+		return o.trace(ctx, from, ancestors)
+	}
+	return &lineage{}, nil
+}
+
+// generated reports whether a set has the built-in digits.
+func generated(name string) bool { return data.Builtin(name) || name == data.DigitsWithVal }
+
+// An earlier set counts as lost if it has more images than this, or more bytes to download.
+const mostEarlierImages, mostEarlierDownload = 500_000, 1 << 30
+
+// readSets moves the sets of l to its images, except the built-in ones.
+func (o Opener) readSets(ctx context.Context, l *lineage) error {
+	for _, s := range l.Sets {
+		if generated(s.Data.Name) {
+			continue
+		}
+		var images data.Seen
+		set, err := o.openEarlier(ctx, s)
+		if err == nil {
+			images, err = l.Images.With(ctx, set, o.progress())
+		}
+		l.Lost = l.Lost || err != nil
+		if err == nil {
+			l.Images = images
+		}
+	}
+	l.Sets = slices.DeleteFunc(l.Sets, func(s earlierSet) bool { return !generated(s.Data.Name) })
+	return ctx.Err()
+}
+
+var errOutOfReach = errors.New("the earlier data set is missing or too large")
+
+// openEarlier opens a set in its run's folder, or else in the cluster.
+func (o Opener) openEarlier(ctx context.Context, s earlierSet) (*data.Set, error) {
+	if s.Data.Train > mostEarlierImages {
+		return nil, errOutOfReach
+	}
+	if dir := folderWith(s.near, filepath.Join(rundir.Data, "manifests", s.Data.Manifest)); dir != "" {
+		m, err := inspect.ManifestAround(dir, s.Data)
+		if m == nil || err != nil {
+			return nil, errors.Join(errOutOfReach, err)
+		}
+		return inspect.InOrder(*m, inspect.ShardsIn(ctx, filepath.Join(dir, rundir.Data)),
+			func() ([]byte, error) { return inspect.NamesAround(dir, s.Data) })
+	}
+	if o.Cluster == nil || s.near != "" {
+		return nil, errOutOfReach
+	}
+	var m data.Manifest
+	var names []byte
+	err := o.Cluster(func(cl *client.Client) (err error) {
+		names, _ = cl.FileNames(ctx, s.Data) // images are also recognised without them
+		m, err = cl.Manifest(ctx, s.Data)
+		return err
+	})
+	if err != nil || m.Bytes() > mostEarlierDownload {
+		return nil, errors.Join(errOutOfReach, err)
+	}
+	return inspect.InOrder(m, func(sha digest.Sum) ([]byte, error) { return clusterShards{opener: o}.Get(ctx, sha) },
+		func() ([]byte, error) { return names, nil })
+}

@@ -1,0 +1,157 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"convoy/client"
+	"convoy/client/runs"
+	"convoy/data"
+	"convoy/internal/formats/rundir"
+	"convoy/internal/system/objects"
+	"convoy/job"
+	"convoy/job/reading"
+)
+
+// memory is how an earlier run has read its data set.
+type memory struct {
+	data    job.Source
+	classes []string // nil if they are unknown
+	run     string   // its ID
+}
+
+// Like returns an opener that reads files as a run did, where that fits them and the user says
+// nothing else. run may be nil. A model file outside its run's folder remembers nothing.
+func (o Opener) Like(ctx context.Context, run runs.Run) Opener {
+	if run == nil {
+		return o
+	}
+	status, err := run.Status(ctx)
+	if err != nil {
+		return o
+	}
+	f, err := job.Parse([]byte(status.JobFile), run.ID())
+	if err != nil {
+		return o
+	}
+	o.earlier = memory{run: run.ID(), data: f.Data}
+	if reading.Of(f.Data) == (reading.Reading{}) {
+		return o
+	}
+	if m, err := run.Manifest(ctx); err == nil && m != nil {
+		o.earlier.classes = m.NamesOfClasses()
+	}
+	return o
+}
+
+// likeWeights is Like for the run whose weights f starts from, which have been read.
+func (o Opener) likeWeights(ctx context.Context, f job.File, g *given) Opener {
+	if g == nil || g.model != nil || f.Recorded() {
+		return o
+	}
+	find := func(cl *client.Client) error {
+		finder := runs.Finder{Note: func(string) {}, Dial: func() (*client.Client, error) { return cl, nil }}
+		if run, err := finder.Run(ctx, f.Weights.From); err == nil {
+			o = o.Like(ctx, run)
+		}
+		return finder.Close()
+	}
+	// Weights need not come from a run, so errors only mean that there is nothing to remember.
+	if g.path != "" {
+		_ = find(nil)
+	} else if o.Cluster != nil {
+		_ = o.Cluster(find)
+	}
+	return o
+}
+
+// findLikeEarlier is find, but first tries the earlier run's reading, and then ever smaller parts of
+// it. A reading fits if it gives at least one of that run's classes.
+func (o Opener) findLikeEarlier(ctx context.Context, f *job.File, options data.Options) (*data.Set, error) {
+	dir := folderOf(*f)
+	if o.earlier.data.Dir == "" || dir == "" || data.IsImported(dir) {
+		return o.find(ctx, f, options)
+	}
+	given := reading.Of(f.Data)
+	parts := o.earlier.parts(dir, given)
+	var first error
+	for _, part := range parts {
+		tried := *f
+		tried.Data = part.With(given).Source(f.Data)
+		set, err := o.find(ctx, &tried, options)
+		switch {
+		case err == nil && o.earlier.fits(set.Manifest):
+			o.note(fmt.Sprintf("the files are read as in the earlier run, with `%s`", part))
+			*f = tried
+			return set, nil
+		case err == nil:
+			err = errors.Join(errors.New("it gives none of that run's classes"), set.Close())
+		case ctx.Err() != nil || reading.IsDoubt(err):
+			return nil, err
+		}
+		first = cmp.Or(first, err)
+	}
+	if first != nil {
+		o.note(fmt.Sprintf("the earlier run's `%s` does not fit these files, and is not used: %v", parts[0], first))
+	}
+	return o.find(ctx, f, options)
+}
+
+// folderOf returns the place of the files that f names, "" if there is none.
+func folderOf(f job.File) string {
+	if chooseData(&f) != nil || f.Data.Dir == "" {
+		return ""
+	}
+	dir, _ := locate(&f) // find reports it
+	return dir
+}
+
+func (m memory) fits(set data.Manifest) bool {
+	known := map[string]bool{}
+	for _, name := range m.classes {
+		known[name] = true
+	}
+	return len(known) == 0 || slices.ContainsFunc(set.NamesOfClasses(), func(name string) bool { return known[name] })
+}
+
+// parts lists what may be added to the given reading for the files in dir, the largest part first.
+func (m memory) parts(dir string, given reading.Reading) (parts []reading.Reading) {
+	r := reading.Of(m.data).Without(given)
+	if dir != m.data.Dir {
+		// A table elsewhere has the labels of other images, even if these have the same names.
+		for _, path := range []*string{&r.Path, &r.TrainFrom, &r.ValFrom, &r.TestFrom} {
+			if filepath.IsAbs(*path) || objects.IsAddress(*path) || rundir.Exists(*path) && !rundir.Exists(filepath.Join(dir, *path)) {
+				*path = ""
+			}
+		}
+	}
+	for _, reduce := range []func(){
+		func() {},
+		func() { r.Path, r.TrainFrom, r.ValFrom, r.TestFrom = "", "", "", "" },
+		func() { r.FileColumn, r.SplitColumn = "", "" },
+		func() { r.GroupColumn, r.GroupPattern = "", "" },
+		func() { r.LabelColumn, r.PresenceColumn = "", "" },
+		func() { r.Table, r.LabelPattern = job.Table{}, "" },
+	} {
+		if reduce(); r != (reading.Reading{}) && !slices.Contains(parts, r) {
+			parts = append(parts, r)
+		}
+	}
+	return parts
+}
+
+// recordSeparator stores in f how a table's cells were divided. That is inferred from all rows, so
+// a few new rows could be understood in another way.
+func recordSeparator(f *job.File, set *data.Set) {
+	m := set.Manifest
+	divisible := slices.ContainsFunc(m.ClassNames, func(name string) bool { return strings.ContainsAny(name, " ,;|") })
+	whole, several := set.Separator == job.SeparatorNone, m.Target == job.TargetSeveral
+	if f.Data.Table.Separator == "" && !f.Recorded() && (several && !whole || !several && whole && divisible) {
+		f.Data.Table.Separator = set.Separator
+	}
+}

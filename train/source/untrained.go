@@ -1,0 +1,171 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"convoy/client"
+	"convoy/client/runs"
+	"convoy/cluster/resolve"
+	"convoy/data"
+	"convoy/inspect"
+	"convoy/internal/system/failure"
+	"convoy/internal/text"
+	"convoy/job"
+)
+
+// origin names the weights that a job starts from.
+type origin struct {
+	name      string // a path or a cluster's job; "" if only a stored lineage counts
+	continued string // see lineage
+}
+
+// Continuing returns an opener for a job that continues the checkpoint in path, which was trained on d.
+func (o Opener) Continuing(path string, d job.Data) Opener {
+	o.origin = origin{path, d.Manifest}
+	return o
+}
+
+// progress returns nil, and not a nil function, for a silent opener.
+func (o Opener) progress() data.Progress {
+	if o.Progress == nil {
+		return nil
+	}
+	return o.Progress
+}
+
+func (o Opener) endProgress() {
+	if o.Progress != nil {
+		o.Progress("", 0, 0)
+	}
+}
+
+// lineageOf returns that of the weights of f, or nil. The job file of a run gets the one that the run
+// has stored, unless its weights come from another run by now.
+func (o Opener) lineageOf(ctx context.Context, f job.File) (*lineage, error) {
+	stored, err := storedLineage(cmp.Or(o.Home, f.At("")), f.Recipe(job.Data{}))
+	if err != nil || o.origin.name == "" {
+		return stored, err
+	}
+	l, err := o.trace(ctx, o.origin.name, mostAncestors)
+	if err != nil || stored != nil && stored.Origin == l.Origin {
+		return stored, err
+	}
+	l.Continued = o.origin.continued
+	return l, nil
+}
+
+// untrainedData is Data, and also returns the lineage of the job's weights, which may be nil.
+func (o Opener) untrainedData(ctx context.Context, f *job.File) (*data.Set, *lineage, error) {
+	l, err := o.lineageOf(ctx, *f)
+	if err != nil {
+		return nil, nil, failure.Usage(err)
+	}
+	usual, err := o.usualData(ctx, f)
+	if err != nil || l == nil {
+		return usual, nil, err
+	}
+	defer o.endProgress()
+	set, err := o.after(ctx, f, usual, l)
+	if err != nil {
+		return nil, nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(err, usual.Close())))
+	}
+	for _, s := range l.Sets {
+		if generated(s.Data.Name) && generated(set.Manifest.Name) { // a larger validation split includes the smaller one
+			set.Leaks.Trained.Val = max(set.Leaks.Trained.Val, set.Manifest.Val-s.Data.Val)
+		}
+	}
+	set.Leaks.Untraced = set.Leaks.Untraced || l.Lost && !generated(set.Manifest.Name)
+	if n := set.Leaks.Trained.Val + set.Leaks.Trained.Test; n > 0 {
+		set.Notes = append(slices.Clip(set.Notes), fmt.Sprintf("the given weights were trained on %d of the %d held-out images, so results will look better than they are", n, set.Manifest.Val+set.Manifest.Test))
+	}
+	return set, l, nil
+}
+
+// after returns a set with splits that suit the lineage. It does not read an earlier set that equals
+// the result, as it does when a job goes on with the same files.
+func (o Opener) after(ctx context.Context, f *job.File, usual *data.Set, l *lineage) (*data.Set, error) {
+	m := usual.Manifest
+	all := func(fits func(job.Data) bool) bool {
+		return !slices.ContainsFunc(l.Sets, func(s earlierSet) bool { return !generated(s.Data.Name) && !fits(s.Data) })
+	}
+	if all(func(d job.Data) bool { return d.Train+d.Val+d.Test == m.Train+m.Val+m.Test }) {
+		set, err := o.avoiding(ctx, f, usual, l)
+		if err != nil {
+			return nil, err
+		}
+		if all(func(d job.Data) bool { return inspect.SameSet(set.Manifest, d) }) {
+			for i, s := range l.Sets {
+				if !generated(s.Data.Name) { // the run's folder will have it under its present name
+					l.Sets[i].Data = set.Manifest.ForRecipe()
+				}
+			}
+			return set, nil
+		}
+	}
+	if err := o.readSets(ctx, l); err != nil {
+		return nil, err
+	}
+	return o.avoiding(ctx, f, usual, l)
+}
+
+// avoiding returns a copy of a set without trained images in the splits that were set aside. A job
+// that repeats or continues a run keeps that run's splits, and only counts them.
+func (o Opener) avoiding(ctx context.Context, f *job.File, usual *data.Set, l *lineage) (*data.Set, error) {
+	m := usual.Manifest
+	if generated(m.Name) {
+		return usual.After(ctx, nil, nil)
+	}
+	set, err := usual.After(ctx, l.Images, o.progress())
+	if err != nil || l.Continued == m.Digest().String() || ranOn(*f, m) {
+		return set, err
+	}
+	divided, err := set.Divided(ctx, data.Options{IgnoreDuplicates: optionsOf(*f).IgnoreDuplicates, Progress: o.progress()})
+	if err != nil || divided == set {
+		return set, err
+	}
+	if divided.Regrouped {
+		f.Data.Copies = job.CopiesTogether
+	}
+	m = divided.Manifest
+	divided.Notes = append(divided.Notes, fmt.Sprintf("the usual split would hold out %s that trained the given weights, so it is chosen again: %d training%s and %d test images",
+		text.NumberOf(set.Leaks.Trained.Val+set.Leaks.Trained.Test, "image"), m.Train, text.If(m.Val > 0, fmt.Sprintf(", %d validation", m.Val)), m.Test))
+	return divided, nil
+}
+
+// ranOn reports whether f is the job file of a run that has loaded its weights for this set.
+func ranOn(f job.File, m data.Manifest) bool {
+	was := f.Weights.Loaded.For
+	if was == "" {
+		return false
+	}
+	f.Weights.Loaded = job.Loaded{}
+	_, r, err := resolve.Job(f, m)
+	return err == nil && r.LoadedFor() == was
+}
+
+// Trained returns a copy of a set that knows which of its examples have trained a run's weights.
+func (o Opener) Trained(ctx context.Context, run runs.Run, set *data.Set) (*data.Set, error) {
+	if generated(set.Manifest.Name) {
+		return set, nil
+	}
+	defer o.endProgress()
+	if cl, inCluster := run.Reader().(*client.Client); inCluster {
+		o.Cluster = func(do func(*client.Client) error) error { return do(cl) }
+	}
+	l, err := o.traceRun(ctx, run, mostAncestors)
+	if err == nil {
+		err = o.readSets(ctx, l)
+	}
+	if err == nil {
+		set, err = set.After(ctx, l.Images, o.progress())
+	}
+	if err != nil {
+		return nil, err
+	}
+	set.Leaks.Untraced = set.Leaks.Untraced || l.Lost
+	return set, nil
+}
