@@ -31,7 +31,7 @@ ARM64 := ./data ./data/core ./data/internal/augment ./data/internal/digits ./dat
 
 # The shells around the pure machines, and whole clusters of them. Simulated clusters run
 # in one goroutine, and so need no race detector.
-RACE := ./internal/numeric/threads ./client ./infer/... ./cmd/internal/web/... ./coordinator/... ./ps ./ps/control ./ps/raftnode ./train ./worker/... ./cluster/bus/... ./cluster/compute ./cmd/internal/lab/local ./cluster/state ./internal/test/stories
+RACE := ./internal/numeric/threads ./client ./infer/... ./cmd/internal/web/... ./coordinator/... ./ps ./ps/control ./ps/raftnode ./train ./worker/... ./cluster/bus/... ./cluster/compute ./cmd/internal/lab/local ./cluster/state ./test/stories
 
 # Packages with files of their own for macOS or Windows.
 NATIVE := ./ps ./internal/system/host ./cmd/internal/lab/local ./internal/system/platform
@@ -123,11 +123,11 @@ sim: ## SEEDS simulated clusters from seed FIRST on, and as many with lost disks
 
 .PHONY: random-jobs
 random-jobs: ## SEEDS random job files from seed FIRST on: each is rejected, or trains, evaluates and exports
-	go test ./internal/test/randomjobs -count=1 -timeout 0 -v -run '^TestRandomJobs$$' -jobs.first $(FIRST) -jobs.seeds $(SEEDS)
+	go test ./test/randomjobs -count=1 -timeout 0 -v -run '^TestRandomJobs$$' -jobs.first $(FIRST) -jobs.seeds $(SEEDS)
 
 .PHONY: layers
 layers: ## imports point down; bits are the same on arm64: no inexact function, nothing fused
-	TEST_FUSED=1 go test ./internal/test/archtest
+	TEST_FUSED=1 go test ./test/archtest
 
 .PHONY: generated
 generated: ## generated code is what its sources generate
@@ -139,7 +139,7 @@ manifests: build bin/helm ## the chart and the files for Kubernetes and systemd 
 
 .PHONY: released
 released: build ## what the released commits offered keeps working, and what they stored opens
-	$(TEST_PROGRAMS) -tags released -timeout 60m ./internal/test/released
+	$(TEST_PROGRAMS) -tags released -timeout 60m ./test/released
 
 .PHONY: purego
 purego: ## the kernels without assembly
@@ -166,7 +166,7 @@ race: build ## what goroutines share under the race detector, long tests shorten
 
 .PHONY: networks
 networks: ## the large models too learn, and have one digest on clusters; some minutes
-	TEST_LARGE=1 go test -vet=off -p 1 -parallel 2 -timeout 30m -run 'TestDefaultsLearn|TestNormalisedNetworks' ./internal/test/learning ./internal/test/stories
+	TEST_LARGE=1 go test -vet=off -p 1 -parallel 2 -timeout 30m -run 'TestDefaultsLearn|TestNormalisedNetworks' ./test/learning ./test/stories
 	TEST_LARGE=1 TEST_LONG=1 go test -vet=off -run TestMobileNetworks ./models
 
 .PHONY: browser
@@ -187,7 +187,7 @@ $(CURDIR)/bin/promtool:
 .PHONY: monitoring
 monitoring: $(PROMTOOL) ## metrics, alerts and the dashboard's queries under promtool, on a real cluster
 	cd deploy/monitoring && $(PROMTOOL) check config prometheus.yml && $(PROMTOOL) check rules alerts.yml && $(PROMTOOL) test rules alerts_test.yml
-	PROMTOOL=$(PROMTOOL) go test -vet=off -count=1 ./internal/test/monitoring
+	PROMTOOL=$(PROMTOOL) go test -vet=off -count=1 ./test/monitoring
 
 .PHONY: readme
 readme: ## README's two commands as a stranger runs them, in a copy of this checkout
@@ -195,7 +195,7 @@ readme: ## README's two commands as a stranger runs them, in a copy of this chec
 
 .PHONY: layouts
 layouts: ## 5,000 generated layouts of data sets from seed FIRST, with real words and with nonsense
-	go test -vet=off -count=1 -timeout 60m -v ./internal/test/layouts -first $(FIRST) -layouts 5000
+	go test -vet=off -count=1 -timeout 60m -v ./test/layouts -first $(FIRST) -layouts 5000
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME (10s)

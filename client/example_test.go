@@ -1,4 +1,4 @@
-// The race detector makes training slow. internal/test/clustertest runs whole clusters
+// The race detector makes training slow. test/clustertest runs whole clusters
 // under it.
 
 //go:build !race

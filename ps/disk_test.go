@@ -22,10 +22,10 @@ import (
 	"convoy/digest"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/failpoint"
-	"convoy/internal/test/toyjob"
 	"convoy/job"
 	"convoy/optim"
 	"convoy/ps/raftnode"
+	"convoy/test/toyjob"
 )
 
 const toyCluster = "toy"

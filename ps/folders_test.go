@@ -13,8 +13,8 @@ import (
 	"convoy/cluster/bus"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
-	"convoy/internal/test/toyjob"
 	"convoy/ps/raftnode"
+	"convoy/test/toyjob"
 )
 
 // whileLeading runs the replica of dir, and calls do once it leads.

@@ -14,10 +14,10 @@ import (
 	"convoy/cluster/state"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/testports"
-	"convoy/internal/test/toyjob"
 	"convoy/job"
 	"convoy/optim"
 	"convoy/ps/raftnode"
+	"convoy/test/toyjob"
 )
 
 // group is three replicas that wait a minute for a leader's heartbeats before they stand for

@@ -13,8 +13,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"convoy/internal/test/clustertest"
 	"convoy/job"
+	"convoy/test/clustertest"
 	"convoy/train"
 )
 

@@ -11,8 +11,8 @@ import (
 	"convoy/cluster/state"
 	"convoy/digest"
 	"convoy/internal/numeric/tree"
-	"convoy/internal/test/wiretest"
 	"convoy/ps/wire"
+	"convoy/test/wiretest"
 )
 
 // TestRefusals: a worker gives the reason why a message is of no use.

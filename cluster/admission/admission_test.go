@@ -19,9 +19,9 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/port"
-	"convoy/internal/test/testkeys"
 	"convoy/internal/test/testports"
 	"convoy/keys"
+	"convoy/test/testkeys"
 )
 
 func must(t testing.TB, err error) {

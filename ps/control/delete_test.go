@@ -9,7 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
-	"convoy/internal/test/toyjob"
+	"convoy/test/toyjob"
 )
 
 var pictures, givenWeights = digest.Of([]byte("pictures")), digest.Of([]byte("weights"))

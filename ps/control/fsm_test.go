@@ -14,7 +14,7 @@ import (
 	"convoy/api"
 	"convoy/digest"
 	"convoy/internal/test/property"
-	"convoy/internal/test/toyjob"
+	"convoy/test/toyjob"
 )
 
 func newFSM() *FSM { return New(func(Change) {}, func() error { return nil }) }

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/test/toyjob"
 	"convoy/job"
+	"convoy/test/toyjob"
 )
 
 func TestMeasuringIsDecidedAtSubmission(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 
 	"convoy/api"
 	"convoy/internal/test/property"
-	"convoy/internal/test/toyjob"
 	"convoy/job"
+	"convoy/test/toyjob"
 )
 
 // partEntry has trials [first, first+n) of a sweep of six. Their epochs have five steps.

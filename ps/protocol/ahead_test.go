@@ -7,7 +7,7 @@ import (
 	"convoy/cluster/bus"
 	"convoy/cluster/state"
 	"convoy/internal/numeric/tree"
-	"convoy/internal/test/toyjob"
+	"convoy/test/toyjob"
 )
 
 // underWay is a worker's result in chunks of 10 floats, in the order of backward.

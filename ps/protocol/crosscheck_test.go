@@ -10,9 +10,9 @@ import (
 	"convoy/api"
 	"convoy/digest"
 	"convoy/internal/numeric/tree"
-	"convoy/internal/test/toyjob"
 	"convoy/job"
 	"convoy/ps/wire"
+	"convoy/test/toyjob"
 )
 
 func auditAll(s *api.JobSubmit) { s.Audit = 1 }

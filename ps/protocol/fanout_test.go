@@ -8,8 +8,8 @@ import (
 	"convoy/cluster/bus"
 	"convoy/cluster/state"
 	"convoy/internal/numeric/tree"
-	"convoy/internal/test/toyjob"
 	"convoy/ps/wire"
+	"convoy/test/toyjob"
 )
 
 // toyGradient is the gradient of the machine's step, in the given number of chunks.

@@ -11,9 +11,9 @@ import (
 	"convoy/cluster/state"
 	"convoy/digest"
 	"convoy/internal/numeric/tree"
-	"convoy/internal/test/toyjob"
-	"convoy/internal/test/wiretest"
 	"convoy/ps/wire"
+	"convoy/test/toyjob"
+	"convoy/test/wiretest"
 )
 
 // sent is a message of a worker or replica for the job.

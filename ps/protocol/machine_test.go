@@ -8,9 +8,9 @@ import (
 	"convoy/cluster/bus"
 	"convoy/cluster/state"
 	"convoy/digest"
-	"convoy/internal/test/toyjob"
 	"convoy/job"
 	"convoy/ps/wire"
+	"convoy/test/toyjob"
 )
 
 // toyRecord is the record of a running job.

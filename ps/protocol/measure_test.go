@@ -7,8 +7,8 @@ import (
 
 	"convoy/api"
 	"convoy/internal/numeric/tree"
-	"convoy/internal/test/toyjob"
 	"convoy/ps/wire"
+	"convoy/test/toyjob"
 )
 
 // atEvaluation leads w1 to the first evaluation of a job with several labels.

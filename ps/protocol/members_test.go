@@ -6,7 +6,7 @@ import (
 	"convoy/api"
 	"convoy/cluster/state"
 	"convoy/internal/numeric/tree"
-	"convoy/internal/test/toyjob"
+	"convoy/test/toyjob"
 )
 
 // gradientOf is the gradient of the keeper's step, as one worker computes it.

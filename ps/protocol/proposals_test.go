@@ -15,8 +15,8 @@ import (
 	"convoy/digest"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/test/property"
-	"convoy/internal/test/toyjob"
 	"convoy/job"
+	"convoy/test/toyjob"
 )
 
 // drawRows draws rows in sequence with arbitrary shares of workers with long names.

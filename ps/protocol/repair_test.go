@@ -7,8 +7,8 @@ import (
 	"convoy/api"
 	"convoy/cluster/bus"
 	"convoy/cluster/state"
-	"convoy/internal/test/toyjob"
 	"convoy/ps/wire"
+	"convoy/test/toyjob"
 )
 
 // A gradient that the bus is bringing is not fetched, however slow it is. A lost one is.

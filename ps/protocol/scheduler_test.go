@@ -8,8 +8,8 @@ import (
 	"convoy/api"
 	"convoy/cluster/state"
 	"convoy/digest"
-	"convoy/internal/test/toyjob"
 	"convoy/ps/wire"
+	"convoy/test/toyjob"
 )
 
 // Workers that were heard of before a job are invited when it begins.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"convoy/cluster/bus"
-	"convoy/internal/test/toyjob"
+	"convoy/test/toyjob"
 	"convoy/worker"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/test/toyjob"
+	"convoy/test/toyjob"
 	"convoy/worker"
 )
 

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/internal/test/toyjob"
 	"convoy/job"
+	"convoy/test/toyjob"
 )
 
 // simJob is a job, what its user does, and what the invariants know of it.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"convoy/internal/test/skip"
-	"convoy/internal/test/toyjob"
 	"convoy/job"
+	"convoy/test/toyjob"
 	"convoy/worker"
 )
 

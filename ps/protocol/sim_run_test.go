@@ -16,9 +16,9 @@ import (
 
 	"convoy/api"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/toyjob"
 	"convoy/job"
 	"convoy/ps/control"
+	"convoy/test/toyjob"
 	"convoy/worker"
 )
 

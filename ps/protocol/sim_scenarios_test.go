@@ -9,7 +9,7 @@ import (
 	"convoy/api"
 	"convoy/cluster/bus"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/toyjob"
+	"convoy/test/toyjob"
 )
 
 // scenarioSeeds is the number of runs of each scenario. Its fault must occur in most of

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"time"
 
-	"convoy/internal/test/toyjob"
+	"convoy/test/toyjob"
 )
 
 func init() {

@@ -9,9 +9,9 @@ import (
 	"convoy/cluster/bus/mesh"
 	"convoy/cluster/state"
 	"convoy/digest"
-	"convoy/internal/test/toyjob"
 	"convoy/optim"
 	"convoy/ps/control"
+	"convoy/test/toyjob"
 )
 
 // simShell is what a replica has of one job.

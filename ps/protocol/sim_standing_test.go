@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"time"
 
-	"convoy/internal/test/toyjob"
 	"convoy/job"
 	"convoy/ps/wire"
+	"convoy/test/toyjob"
 )
 
 // simStops are rules for early stopping, and the epoch after which they stop the toy job.

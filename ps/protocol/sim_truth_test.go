@@ -10,9 +10,9 @@ import (
 	"convoy/digest"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/tree"
-	"convoy/internal/test/toyjob"
 	"convoy/job"
 	"convoy/optim"
+	"convoy/test/toyjob"
 )
 
 // truth is state t as one process without faults computes it.

@@ -12,8 +12,8 @@ import (
 	"convoy/cluster/state"
 	"convoy/digest"
 	"convoy/internal/numeric/tree"
-	"convoy/internal/test/toyjob"
 	"convoy/ps/wire"
+	"convoy/test/toyjob"
 	"convoy/worker"
 )
 

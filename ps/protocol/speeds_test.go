@@ -7,9 +7,9 @@ import (
 
 	"convoy/api"
 	"convoy/internal/numeric/tree"
-	"convoy/internal/test/toyjob"
 	"convoy/job"
 	"convoy/ps/wire"
+	"convoy/test/toyjob"
 )
 
 // Plans follow the workers' recent speeds. A worker that would slow down the others gets

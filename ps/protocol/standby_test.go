@@ -9,8 +9,8 @@ import (
 
 	"convoy/api"
 	"convoy/gradient"
-	"convoy/internal/test/toyjob"
 	"convoy/job"
+	"convoy/test/toyjob"
 )
 
 // takeSteps runs steps in which a worker takes some time for an example, and the rest takes overhead for

@@ -12,10 +12,10 @@ import (
 	"convoy/api"
 	"convoy/cluster/bus"
 	"convoy/internal/numeric/tree"
-	"convoy/internal/test/toyjob"
 	"convoy/job"
 	"convoy/ps/division"
 	"convoy/ps/wire"
+	"convoy/test/toyjob"
 )
 
 // story steps a leading machine with several workers.

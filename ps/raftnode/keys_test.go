@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/internal/test/patience"
-	"convoy/internal/test/testkeys"
 	"convoy/keys"
+	"convoy/test/testkeys"
 )
 
 // keyed opens a node that waits to be added to a group.

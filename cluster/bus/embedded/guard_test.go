@@ -20,9 +20,9 @@ import (
 	"convoy/api"
 	"convoy/cluster/bus"
 	"convoy/internal/test/patience"
-	"convoy/internal/test/testkeys"
 	"convoy/internal/test/testports"
 	"convoy/keys"
+	"convoy/test/testkeys"
 )
 
 func must(t *testing.T, err error) {

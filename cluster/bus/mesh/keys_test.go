@@ -10,8 +10,8 @@ import (
 	"convoy/api"
 	"convoy/cluster/bus"
 	"convoy/internal/test/patience"
-	"convoy/internal/test/testkeys"
 	"convoy/keys"
+	"convoy/test/testkeys"
 )
 
 // greet dials n in a name that n expects. The caller expects n's name too.

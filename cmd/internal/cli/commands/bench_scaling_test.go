@@ -11,8 +11,8 @@ import (
 	"convoy/api"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/lab/scaling"
-	"convoy/internal/test/clustertest"
 	"convoy/internal/test/skip"
+	"convoy/test/clustertest"
 )
 
 // scalingOn returns the arguments that measure a small job on a cluster.

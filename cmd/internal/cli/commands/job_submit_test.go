@@ -12,8 +12,8 @@ import (
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli/commands/jobcmd"
 	"convoy/internal/formats/rundir"
-	"convoy/internal/test/clustertest"
 	"convoy/job"
+	"convoy/test/clustertest"
 )
 
 // A job is held against the workers that are there when it is submitted, or as

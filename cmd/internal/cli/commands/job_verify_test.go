@@ -19,8 +19,8 @@ import (
 	"convoy/cluster/ledger"
 	"convoy/cmd/internal/cli/commands/jobcmd"
 	"convoy/digest"
-	"convoy/internal/test/clustertest"
 	"convoy/job"
+	"convoy/test/clustertest"
 )
 
 // forge changes the gradient's digest of a step in a run's ledger: forge RUN STEP.

@@ -19,9 +19,9 @@ import (
 
 	"convoy/infer"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testkeys"
 	"convoy/internal/test/testports"
 	"convoy/keys"
+	"convoy/test/testkeys"
 )
 
 const servedToken = "0123456789abcdef"

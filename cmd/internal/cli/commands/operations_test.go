@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"convoy/cmd/internal/cli/commands/clustercmd"
-	"convoy/internal/test/clustertest"
+	"convoy/test/clustertest"
 )
 
 func TestOperations(t *testing.T) {

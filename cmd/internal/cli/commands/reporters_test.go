@@ -20,8 +20,8 @@ import (
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/coordinator"
-	"convoy/internal/test/clustertest"
 	"convoy/internal/test/skip"
+	"convoy/test/clustertest"
 )
 
 // hookReceiver records calls. While it hangs, it answers none.

@@ -24,11 +24,11 @@ import (
 	"convoy/cmd/internal/cli/serving"
 	"convoy/cmd/internal/web/auth"
 	"convoy/coordinator"
-	"convoy/internal/test/clustertest"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testkeys"
 	"convoy/internal/test/testports"
 	"convoy/keys"
+	"convoy/test/clustertest"
+	"convoy/test/testkeys"
 )
 
 // browse gets a link, or posts a form to it. It follows no redirect.

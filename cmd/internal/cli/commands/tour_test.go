@@ -25,11 +25,11 @@ import (
 	"convoy/cmd/internal/lab/chaos"
 	"convoy/cmd/internal/lab/scaling"
 	"convoy/internal/test/binaries"
-	"convoy/internal/test/clustertest"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/testports"
 	"convoy/internal/text/layout"
 	"convoy/keys"
+	"convoy/test/clustertest"
 )
 
 // A tour runs commands, and checks their JSON against the schema and their text against the width.

@@ -13,10 +13,10 @@ import (
 	"convoy/cluster/state"
 	"convoy/inspect"
 	"convoy/internal/formats/rundir"
-	"convoy/internal/test/clustertest"
 	"convoy/job"
 	"convoy/models"
 	"convoy/optim"
+	"convoy/test/clustertest"
 )
 
 // withClasses writes a set of class folders, which is named after them, as in cat-dog.

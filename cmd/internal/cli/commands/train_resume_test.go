@@ -13,7 +13,7 @@ import (
 	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
-	"convoy/internal/test/clustertest"
+	"convoy/test/clustertest"
 )
 
 // broken runs args until a line of stderr contains sign, interrupts it there and

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/test/clustertest"
+	"convoy/test/clustertest"
 )
 
 // TestWarningsAreRepeatedBesideResults gives an imported set two warnings, and looks for both in the

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/test/toyjob"
 	"convoy/job"
+	"convoy/test/toyjob"
 )
 
 // history is a job's statuses with the time since its start.

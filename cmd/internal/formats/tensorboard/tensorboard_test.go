@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/test/toyjob"
 	"convoy/job"
+	"convoy/test/toyjob"
 )
 
 // recipe has epochs that are longer than the span of a speed.

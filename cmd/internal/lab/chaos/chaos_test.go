@@ -16,9 +16,9 @@ import (
 	"convoy/api"
 	"convoy/cmd/internal/lab/local"
 	"convoy/internal/test/binaries"
-	"convoy/internal/test/clustertest"
 	test "convoy/internal/test/patience"
 	"convoy/internal/test/skip"
+	"convoy/test/clustertest"
 )
 
 func TestMain(m *testing.M) {

@@ -13,9 +13,9 @@ import (
 	"convoy/cmd/internal/lab/local"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/test/binaries"
-	"convoy/internal/test/clustertest"
 	test "convoy/internal/test/patience"
 	"convoy/internal/test/skip"
+	"convoy/test/clustertest"
 )
 
 // smallJob has a last batch of 3 examples for 8 micro-batches, and checkpoints at

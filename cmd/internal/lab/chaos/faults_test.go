@@ -10,7 +10,7 @@ import (
 
 	"convoy/cmd/internal/lab/local"
 	"convoy/internal/system/failpoint"
-	"convoy/internal/test/clustertest"
+	"convoy/test/clustertest"
 )
 
 // The tests of this file are `make faults`: they take minutes.

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
-	"convoy/internal/test/testkeys"
 	"convoy/internal/test/testports"
 	"convoy/keys"
+	"convoy/test/testkeys"
 )
 
 func must(t *testing.T, err error) {

@@ -1,0 +1,18 @@
+// Package layouts judges how data sets are read. A seeded generator lays out sets as people and
+// programs do, and knows their true labels and splits. Each layout exists with real words, and with
+// nonsense in place of every undocumented word.
+//
+// A set is read, read with a warning, or stops the command. The tests demand that:
+//
+//   - a plain layout is read correctly without flags, and without a warning unless it is suspicious;
+//   - no layout is misread without a warning;
+//   - splits are not merged, and storage folders do not become classes, without a stop;
+//   - every offer works after it has passed through a shell, and a few offers lead to the truth.
+//
+// They never demand the impossible. If a layout has the structure of a plain one and no documented
+// word tells them apart, a warning is enough for it, and the plain one counts as suspicious.
+//
+// `make layouts` tries 5,000 seeds. To look at the files of seed 17, run:
+//
+//	go test ./test/layouts -first 17 -layouts 1 -keep FOLDER
+package layouts

@@ -1,0 +1,153 @@
+//go:build released
+
+package released
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
+
+	_ "convoy/api"
+)
+
+// exported has the packages that other programs may import, by the format that added them.
+var exported = [][]string{
+	1: {"api", "client", "job", "models", "nn", "optim", "data", "kernels", "checkpoint"},
+	2: {"weights", "keys", "digest", "gradient"},
+	3: {"infer", "infer/inferhttp", "train"},
+	4: {},
+}
+
+// TestGoAPI lets apidiff look for changes that break a program that imports Convoy.
+func TestGoAPI(t *testing.T) {
+	t.Parallel()
+	const top = "../.."
+	bin, tool := filepath.Split(strings.TrimSpace(succeed(t, "", "go", top, "tool", "-modfile=tools/go.mod", "-n", "apidiff")))
+	// describe returns a file in dir with the API of a package. It loads each package only once.
+	describe := func(source, name, dir string) string {
+		file := filepath.Join(dir, name+".api")
+		if _, err := os.Stat(file); err != nil {
+			must(t, os.MkdirAll(filepath.Dir(file), 0o700))
+			succeed(t, bin, tool, source, "-w", file+".part", "convoy/"+name)
+			must(t, os.Rename(file+".part", file))
+		}
+		return file
+	}
+	now := t.TempDir()
+	for _, old := range releases {
+		kept := filepath.Join(old.programs, filepath.Base(bin)) // Go names the tool's folder by its hash
+		for _, name := range slices.Concat(exported[:old.format+1]...) {
+			changesIn := func(today string) []string {
+				out := succeed(t, bin, tool, top, "-incompatible", describe(old.source, name, kept), describe(top, today, now))
+				return slices.Collect(strings.Lines(out))
+			}
+			breaks := changesIn(name)
+			if name == "data" { // the fields and methods of its aliases
+				breaks = append(breaks, slices.DeleteFunc(changesIn("data/core"), outsideCore.MatchString)...)
+			}
+			if breaks = slices.DeleteFunc(breaks, isMoveToCore); len(breaks) > 0 {
+				t.Errorf("package %s breaks programs that were written against %s:\n%s", name, old.commit, strings.Join(breaks, ""))
+			}
+		}
+	}
+}
+
+// outsideCore matches apidiff's line for a top-level name of package data that its core does not have.
+var outsideCore = regexp.MustCompile(`^- \w+: removed\n`)
+
+// isMoveToCore reports whether a line of apidiff only says that types of package data are aliases of
+// those in data/core. apidiff does not follow an alias into another package. Copies is an alias of Duplicates.
+func isMoveToCore(line string) bool {
+	_, change, _ := strings.Cut(strings.TrimSpace(line), ": changed from ")
+	before, after, _ := strings.Cut(change, " to ")
+	unqualified := strings.NewReplacer("convoy/data/core.", "", "convoy/data.", "", "Copies", "Duplicates").Replace
+	return change != "" && unqualified(before) == unqualified(after)
+}
+
+// messages returns what goes over the wire: the fields of every message with their
+// numbers and types, and the methods of every service.
+func messages(files *protoregistry.Files) map[string]bool {
+	all := map[string]bool{}
+	var message func(protoreflect.MessageDescriptor)
+	message = func(m protoreflect.MessageDescriptor) {
+		for i := range m.Fields().Len() {
+			f := m.Fields().Get(i)
+			kind := f.Kind().String()
+			if f.Message() != nil {
+				kind = string(f.Message().FullName())
+			}
+			all[fmt.Sprintf("%s = %d %s %s", f.FullName(), f.Number(), f.Cardinality(), kind)] = true
+		}
+		for i := range m.Messages().Len() {
+			message(m.Messages().Get(i))
+		}
+	}
+	files.RangeFiles(func(file protoreflect.FileDescriptor) bool {
+		for i := range file.Messages().Len() {
+			message(file.Messages().Get(i))
+		}
+		for i := range file.Enums().Len() {
+			values := file.Enums().Get(i).Values()
+			for k := range values.Len() {
+				all[fmt.Sprintf("%s = %d", values.Get(k).FullName(), values.Get(k).Number())] = true
+			}
+		}
+		for i := range file.Services().Len() {
+			methods := file.Services().Get(i).Methods()
+			for k := range methods.Len() {
+				m := methods.Get(k)
+				all[fmt.Sprintf("%s(%s %t) (%s %t)", m.FullName(), m.Input().FullName(), m.IsStreamingClient(), m.Output().FullName(), m.IsStreamingServer())] = true
+			}
+		}
+		return true
+	})
+	return all
+}
+
+func TestGRPC(t *testing.T) { each(t, testGRPC) }
+
+func testGRPC(t *testing.T, old *release) {
+	set := filepath.Join(t.TempDir(), "set")
+	protos, err := filepath.Glob(filepath.Join(old.source, "api", "*.proto"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := exec.Command("protoc", append([]string{"--include_imports", "--descriptor_set_out=" + set, "-I", filepath.Join(old.source, "api")}, protos...)...)
+	if out, err := c.CombinedOutput(); err != nil {
+		t.Fatalf("protoc: %v\n%s", err, out)
+	}
+	text, err := os.ReadFile(set)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var described descriptorpb.FileDescriptorSet
+	if err := proto.Unmarshal(text, &described); err != nil {
+		t.Fatal(err)
+	}
+	files, err := protodesc.NewFiles(&described)
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := messages(protoregistry.GlobalFiles) // package api registers today's
+	before := messages(files)
+	if len(before) < 100 {
+		t.Fatalf("only %d fields and methods", len(before))
+	}
+	for _, what := range slices.Sorted(maps.Keys(before)) {
+		if !now[what] {
+			t.Errorf("gone or changed: %s", what)
+		}
+	}
+}

@@ -1,0 +1,105 @@
+//go:build released
+
+package released
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"convoy/job/reading"
+	"convoy/test/layouts"
+)
+
+var sample = layouts.SampleFlags(200)
+
+// TestLayouts gives generated data sets to the releases that read tables. What one of them reads
+// correctly, this checkout must read with the same digest and no further flag. Since format 4 that
+// includes the flags that a release has offered, and every set that a run has recorded.
+//
+// One case allows a question instead. Format 4 takes folders with dates beside a table for storage,
+// and format 3 for classes. Each is right about some sets, and the plain ones win.
+func TestLayouts(t *testing.T) {
+	t.Parallel()
+	var readers []*reader
+	for _, old := range releases {
+		if old.format >= 3 {
+			readers = append(readers, newReader(t, old))
+		}
+	}
+	sample.Each(t, func(l *layouts.Layout, root string, report *layouts.Report) {
+		unflagged := layouts.Read(t.Context(), root, reading.Reading{})
+		report.Count(l, "this checkout: "+l.Outcome(unflagged))
+		for _, old := range readers {
+			same := func(what string, before *layouts.Attempt, now layouts.Result) {
+				if now.Digest != before.Digest {
+					report.Fail(l, layouts.Fault{
+						Kind:   fmt.Sprintf("%s %s, and this checkout: %s", old.commit, what, l.Outcome(now)),
+						Detail: fmt.Sprintf("with `%s`, the release: %s\nthis checkout: %s", before.Flags, l.Describe(before.Result), l.Describe(now)),
+					})
+				}
+			}
+			first, right := old.follow(l, root)
+			report.Count(l, old.commit+": "+outcomeOf(l, first.Result))
+			switch {
+			case right != nil && l.Asks() && asksInstead(layouts.Read(t.Context(), root, right.Flags), right.Result):
+				report.Count(l, old.commit+": right, and this checkout must ask")
+			case right == first:
+				same("is right without flags", first, unflagged)
+			case right != nil:
+				same("is right with the flags that it offers", right, layouts.Read(t.Context(), root, right.Flags))
+			}
+			if old.format < 4 {
+				continue
+			}
+			if right != nil {
+				same("has recorded the right set", right, layouts.Resume(t.Context(), right.JobFile))
+			} else if first.Stop == "" {
+				same("has recorded a misread set", first, layouts.Resume(t.Context(), first.JobFile))
+			}
+		}
+	})
+}
+
+// asksInstead reports whether this checkout stops or warns where it does not give a release's set.
+func asksInstead(now, before layouts.Result) bool {
+	return now.Digest != before.Digest && now.Questions != nil
+}
+
+// follow returns the release's result without flags, and the first right one to which its offers
+// lead, or nil.
+func (r *reader) follow(l *layouts.Layout, root string) (first, right *layouts.Attempt) {
+	sum := l.Sum()
+	for a := range layouts.Attempts(func(flags reading.Reading) layouts.Result { return r.read(sum, root, flags) }) {
+		if first == nil {
+			first = a
+		}
+		if l.Right(a.Result) {
+			return first, a
+		}
+	}
+	return first, nil
+}
+
+// outcomeOf is for releases, which have notes but no warnings.
+func outcomeOf(l *layouts.Layout, r layouts.Result) string {
+	outcome := l.Outcome(r)
+	if outcome == "misread" && slices.ContainsFunc(r.Notes, flagName.MatchString) {
+		return "misread, a note names a flag"
+	}
+	return outcome
+}
+
+var flagName = regexp.MustCompile(`--[a-z]`)
+
+// offersIn returns the lines of flags in a release's error.
+func offersIn(stop string) (offers []string) {
+	for line := range strings.Lines(stop) {
+		if strings.HasPrefix(line, "    --") {
+			offers = append(offers, strings.TrimSpace(line))
+		}
+	}
+	return offers
+}

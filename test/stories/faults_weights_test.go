@@ -1,0 +1,48 @@
+package stories
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"convoy/internal/test/skip"
+	jobs "convoy/job"
+	"convoy/test/clustertest"
+	"convoy/weights"
+)
+
+// TestAJobStartsFromWeights: a cluster takes only jobs whose weights came with them, and gets
+// the same model after it has lost its leader.
+func TestAJobStartsFromWeights(t *testing.T) {
+	skip.LongStory(t)
+	skip.Under(t, skip.Race, "goroutines meet there as in TestFaultsChangeNothing")
+	t.Parallel()
+	const settings = "data: {name: small, dir: .}\nbatch: 4\n"
+	one, set := clustertest.Start(t, clustertest.Config{Workers: 1}), clustertest.Small()
+	path := filepath.Join(t.TempDir(), "model.safetensors")
+	first := one.WaitDone(one.Submit(settings+"model: lenet-relu\nepochs: 1\n", set))
+	one.Must(os.WriteFile(path, one.Model(first.Job), 0o600), "write the model")
+
+	file := settings + fmt.Sprintf("model: {name: lenet-relu, weights: %q}\nepochs: 4\n", path)
+	refusesFile(one, file, "came without the values of model.weights")
+	parsed, err := jobs.Parse([]byte(file), "job.yaml")
+	one.Must(err, "read the job")
+	loaded, err := weights.Load(parsed, set, nil)
+	one.Must(err, "load the weights")
+	file = string(loaded.File.YAML())
+	refusesFile(one, file, "is not in the cluster")
+	one.Must(one.Client.PutBlob(t.Context(), loaded.Initial), "upload the weights")
+	loaded.File.Weights.From = "other.pt"
+	refusesFile(one, string(loaded.File.YAML()), "belongs to other weights")
+	want := one.WaitDone(one.Submit(file, set)).Digest
+
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
+	c.Must(c.Client.PutBlob(t.Context(), loaded.Initial), "upload the weights")
+	id := c.Submit(file, set)
+	c.WaitStep(id, 3)
+	c.Kill(c.Leader())
+	if got := c.WaitDone(id).Digest; got != want {
+		t.Errorf("digest %s, want %s", got, want)
+	}
+}

@@ -1,0 +1,21 @@
+// Package stories tests whole clusters in one process. They share a package, and so one test
+// program, because a story can compute while others wait for elections and timeouts.
+//
+// A file's name begins with its subject:
+//
+//   - onehash: a job has one digest with any number of workers, threads and replicas, any
+//     network, any wire format, and much or little memory.
+//   - faults: the digest stays the same when processes die, hang, compute wrongly or send
+//     garbage, and when disks fill up or corrupt files.
+//   - members: people pause and cancel jobs, change the replicas, and misconfigure workers.
+//   - backup: backups of running clusters, and the clusters that restore them.
+//   - cleanup: deletions reach the disks, and clusters with many jobs stay fast.
+package stories
+
+import (
+	"testing"
+
+	"convoy/test/clustertest"
+)
+
+func TestMain(m *testing.M) { clustertest.Main(m) }

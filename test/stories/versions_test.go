@@ -1,0 +1,77 @@
+package stories
+
+import (
+	"errors"
+	"io"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/data"
+	"convoy/internal/test/patience"
+	"convoy/keys"
+	"convoy/test/clustertest"
+)
+
+// numbered has the images first to end.
+type numbered struct{ first, end int }
+
+func (s numbered) Len() int { return s.end - s.first }
+
+func (s numbered) Example(i int, pixels []byte) int {
+	clear(pixels)
+	pixels[0] = byte(s.first + i)
+	return i % 2
+}
+
+// A user learns nothing about the images of another's sets, neither from uploads nor from the list.
+func TestVersionsOfASet(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Keys: true})
+	ctx, _ := patience.Context(t)
+	ada, bob := c.Dial(c.Authority.Key(keys.User, "ada")), c.Dial(c.Authority.Key(keys.User, "bob"))
+	version := func(first, end int) *data.Set {
+		set, err := data.Import(data.Manifest{Name: "small", Classes: 10, Channels: 3, Height: 28, Width: 28}, numbered{first, end}, numbered{200, 204})
+		c.Must(err, "import")
+		return set
+	}
+	submit := func(by *client.Client, set *data.Set) string {
+		sum := set.Manifest.Digest().String()
+		_, err := by.Submit(ctx, client.Submission{RequestID: sum, File: []byte(clustertest.Job(1, 1)), Data: set})
+		c.Must(err, "submit")
+		return sum
+	}
+	known := func(by *client.Client, set *data.Set) (images int) {
+		request := &api.KnownImagesRequest{Manifest: set.Manifest.Canonical(), MissingBytes: set.Manifest.Bytes()}
+		lists, err := api.NewPatchesClient(by.Connections()[c.Leader()[1]-'1']).KnownImages(ctx, request)
+		for err == nil {
+			var list *api.ShardImages
+			list, err = lists.Recv()
+			images += len(list.GetHashes())
+		}
+		if !errors.Is(err, io.EOF) {
+			t.Fatal(err)
+		}
+		return images
+	}
+
+	first, second := submit(ada, version(0, 20)), version(2, 25)
+	if own, others := known(ada, second), known(bob, second); own != 24 || others != 0 {
+		t.Errorf("the owner learns of %d images and another user of %d, want 24 and 0", own, others)
+	}
+	sums := []string{first, submit(ada, second), submit(bob, version(2, 26))}
+	for who, want := range map[*client.Client][]*api.SetChange{
+		ada: {nil, {Added: 5, Removed: 2}, nil}, bob: {nil, nil, nil}, c.Client: {nil, {Added: 5, Removed: 2}, {Added: 1}},
+	} {
+		usage, err := who.Usage(ctx, &api.UsageRequest{Sets: true, Compare: true})
+		c.Must(err, "list")
+		for i, examples := range []uint32{24, 27, 28} {
+			got := usage.Sets[len(sums)-1-i] // the largest first
+			if got.Manifest != sums[i] || got.Examples != examples || got.UploadedUnixNanos == 0 || i > 0 && got.Previous != sums[i-1] || !proto.Equal(got.Change, want[i]) {
+				t.Errorf("version %d is %v, want the change %v", i, got, want[i])
+			}
+		}
+	}
+}
