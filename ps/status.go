@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/digest"
-	"convoy/internal/text"
 	"convoy/job"
 	"convoy/ps/control"
 	"convoy/ps/protocol"
@@ -129,7 +129,7 @@ func remarks(r *api.JobRecord, stop job.EarlyStop) string {
 		if stop.MinDelta > 0 {
 			by = fmt.Sprint(" by more than ", stop.MinDelta)
 		}
-		all = append(all, fmt.Sprintf("stopped early: the %s %s has not improved%s since epoch %d", api.SplitOf(r.Validation), text.Words(stop.Metric), by, r.Standing.Improved.GetEpoch()))
+		all = append(all, fmt.Sprintf("stopped early: the %s %s has not improved%s since epoch %d", api.SplitOf(r.Validation), apitext.Words(stop.Metric), by, r.Standing.Improved.GetEpoch()))
 	}
 	if control.UnrecordedBest(r) > 0 {
 		all = append(all, fmt.Sprintf("epoch %d was the best, but the coordinators that held it failed: submit the job again for its checkpoint", r.Standing.Best.Epoch))

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/gradient"
 	"convoy/internal/text"
 	"convoy/job"
@@ -69,7 +70,7 @@ func (e Evaluated) worseStage(before, last *api.EpochSummary) []Caution {
 	switch {
 	case falls(before.Score, last.Score, evaluated, leastFall):
 		split := cmp.Or(text.If(r.Data.Val > 0, "validation "), "test ")
-		c.Text += " made the model worse: " + fall(split+text.Words(e.Scores.Leading()), before.Score, last.Score)
+		c.Text += " made the model worse: " + fall(split+apitext.Words(e.Scores.Leading()), before.Score, last.Score)
 	case mirrors && !augment.Mixes() && !falls(last.Score, before.Score, evaluated, 0) &&
 		falls(min(before.TrainAccuracy, before.Score), last.TrainAccuracy, r.Data.Train, leastConfusion):
 		c.Text += " seems to confuse the classes: " + fall("training accuracy", before.TrainAccuracy, last.TrainAccuracy)

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"convoy/api"
-	"convoy/internal/text"
+	"convoy/api/apitext"
 	"convoy/job"
 )
 
@@ -67,7 +67,7 @@ func EvaluatedOnTrained(trained, examples int, rest *api.Scores) Caution {
 		c.Text += "Evaluate other images."
 		return c
 	}
-	metric := text.Leading(rest)
-	c.Text += fmt.Sprintf("On the other %d, the %s is %s.", examples-trained, text.Words(metric), text.Metric(rest, metric))
+	metric := apitext.Leading(rest)
+	c.Text += fmt.Sprintf("On the other %d, the %s is %s.", examples-trained, apitext.Words(metric), apitext.Metric(rest, metric))
 	return c
 }

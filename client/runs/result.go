@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/data"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/text"
@@ -46,13 +47,13 @@ func (b *BestJSON) evaluated() *api.Evaluated {
 	return api.NewEvaluated(b.Step, b.Epoch, b.Validation(), scoresOf(b.TestLoss, b.TestAccuracy, nil, b.TestMetrics))
 }
 
-// Describe returns the epoch and its figures for people. deciding is as in text.Shown.
+// Describe returns the epoch and its figures for people. deciding is as in apitext.Shown.
 func (b *BestJSON) Describe(deciding []string) string {
 	if b == nil {
 		return ""
 	}
 	split, by := api.SplitOf(b.Validation()), b.evaluated().Deciding()
-	return fmt.Sprintf("epoch %d, %s %s, %s loss %s", b.Epoch, split, text.Listed(text.Figures(by, deciding...), ", "), split, text.Loss(by.Loss))
+	return fmt.Sprintf("epoch %d, %s %s, %s loss %s", b.Epoch, split, apitext.Listed(apitext.Figures(by, deciding...), ", "), split, text.Loss(by.Loss))
 }
 
 // Result is what `train -o json` prints.

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 
 	"convoy/api"
-	"convoy/internal/text"
+	"convoy/api/apitext"
 )
 
 // SweepJSON is a sweep with its table. When it has ended, nothing in it depends on speed.
@@ -40,7 +40,7 @@ type TrialJSON struct {
 func SweepOf(r *api.SweepRecord, cautions []Caution) SweepJSON {
 	plan := r.GetPlan()
 	s := SweepJSON{
-		Sweep: r.GetSweep(), Name: plan.GetName(), Phase: text.SweepPhase(r),
+		Sweep: r.GetSweep(), Name: plan.GetName(), Phase: apitext.SweepPhase(r),
 		Metric: plan.GetMetric(), Keys: plan.GetKeys(), Rungs: plan.GetRungs(), Cautions: cautions,
 	}
 	for i, t := range r.GetTrials() {
@@ -56,7 +56,7 @@ func SweepOf(r *api.SweepRecord, cautions []Caution) SweepJSON {
 // TrialOf converts a trial. number counts from 1.
 func TrialOf(number int, keys []string, t *api.Trial) TrialJSON {
 	j := TrialJSON{
-		Trial: number, Job: t.GetJob(), Settings: SettingsJSON(keys, t.GetValues()), Outcome: text.Outcome(t),
+		Trial: number, Job: t.GetJob(), Settings: SettingsJSON(keys, t.GetValues()), Outcome: apitext.Outcome(t),
 		Epochs: t.GetEpochs(), Digest: hex.EncodeToString(t.GetDigest()), Reason: t.GetReason(),
 	}
 	if j.Epochs > 0 {

@@ -1,5 +1,5 @@
-// Package text writes numbers and the fields of a job's status as the command line shows
-// them. A value that does not exist is "".
+// Package text writes numbers and times as the command line shows them.
+// A value that does not exist is "".
 package text
 
 import (
@@ -9,8 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"convoy/api"
 )
 
 // If returns value if it exists, and otherwise "".
@@ -31,16 +29,6 @@ func Loss(loss float64) string {
 	}
 	return fmt.Sprintf("%.4f", loss)
 }
-
-// TrainLoss writes the loss of a job's last step or, once it has finished, the mean of its last epoch.
-func TrainLoss(s *api.JobStatus) string {
-	if last := s.GetCourse().GetLast(); last != nil && s.GetPhase() == api.Phase_PHASE_FINISHED {
-		return Loss(last.TrainLoss)
-	}
-	return If(s.GetHasTrainLoss(), Loss(s.GetTrainLoss()))
-}
-
-func TestLoss(s *api.JobStatus) string { return If(s.GetHasTest(), Loss(s.GetTestLoss())) }
 
 func Percent(share float64) string { return fmt.Sprintf("%.2f %%", 100*share) }
 
@@ -105,24 +93,6 @@ func Roughly(d time.Duration) string {
 	default:
 		return fmt.Sprintf("%ds", max(1, int(d.Seconds()+0.5)))
 	}
-}
-
-// Outcome returns the name of a trial's outcome.
-func Outcome(t *api.Trial) string {
-	return strings.ToLower(strings.TrimPrefix(t.GetOutcome().String(), "OUTCOME_"))
-}
-
-// SweepPhase returns running, cancelled, failed or finished.
-func SweepPhase(r *api.SweepRecord) string {
-	switch {
-	case !r.GetEnded():
-		return "running"
-	case r.GetCancelled():
-		return "cancelled"
-	case r.GetWinner() == 0:
-		return "failed"
-	}
-	return "finished"
 }
 
 // Significant writes a measurement with three significant digits and no exponent. It keeps all

@@ -7,6 +7,7 @@ import (
 	"unicode"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/text"
@@ -21,7 +22,7 @@ type figure struct {
 
 // heading names a metric of a split, which may be empty: "Test macro F1", "Macro F1", "mAP".
 func heading(split, metric string) string {
-	words := text.If(split != "", split+" ") + text.Words(metric)
+	words := text.If(split != "", split+" ") + apitext.Words(metric)
 	if len(words) < 2 || unicode.IsUpper(rune(words[1])) {
 		return words
 	}
@@ -30,25 +31,25 @@ func heading(split, metric string) string {
 
 // labelled returns a metric's value, with its name unless the reader expects that metric.
 func labelled(s *api.Scores, metric, expected string) string {
-	value := text.Metric(s, metric)
-	return text.If(value != "" && metric != expected, text.Words(metric)+" ") + value
+	value := apitext.Metric(s, metric)
+	return text.If(value != "" && metric != expected, apitext.Words(metric)+" ") + value
 }
 
 // figuresOf returns an evaluation's values for some metrics, of which the first is the primary one.
 // s is nil before the evaluation.
 func figuresOf(split string, s *api.Scores, metrics []string) (list []figure) {
 	for i, metric := range metrics {
-		list = append(list, figure{heading(split, metric), cmp.Or(text.Metric(s, metric), "–"), i == 0})
+		list = append(list, figure{heading(split, metric), cmp.Or(apitext.Metric(s, metric), "–"), i == 0})
 	}
 	return list
 }
 
-// shownMetrics is text.Shown with the leading metric first, also before the first evaluation.
+// shownMetrics is apitext.Shown with the leading metric first, also before the first evaluation.
 func shownMetrics(leading string, deciding []string, all ...*api.Scores) []string {
-	if !slices.ContainsFunc(all, func(s *api.Scores) bool { return text.Metric(s, leading) != "" }) {
+	if !slices.ContainsFunc(all, func(s *api.Scores) bool { return apitext.Metric(s, leading) != "" }) {
 		return []string{leading}
 	}
-	others := slices.DeleteFunc(text.Shown(deciding, all...), func(metric string) bool { return metric == leading })
+	others := slices.DeleteFunc(apitext.Shown(deciding, all...), func(metric string) bool { return metric == leading })
 	return append([]string{leading}, others...)
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/data"
 	"convoy/inspect"
@@ -91,7 +92,7 @@ func TestMistakesOfOneClass(t *testing.T) {
 	dir := trained(t, "", func(bright bool, _ int) string { return map[bool]string{false: "<s>dark", true: "<s>bright"}[bright] })
 	p, j, link := pageOf(t, dir)
 	expect(t, p, get(link("")), 200, "Validation balanced accuracy, %", "Validation macro F1, %", "!mAP", "With only 10 test examples")
-	expect(t, p, get(link("mistakes")), 200, "all 10 validation examples", "<dd>"+text.Metric(j.Validation, job.MetricAccuracy))
+	expect(t, p, get(link("mistakes")), 200, "all 10 validation examples", "<dd>"+apitext.Metric(j.Validation, job.MetricAccuracy))
 	body := expect(t, p, get(link("mistakes")), 200, "Confusion matrix", "true: &lt;s&gt;dark", "!Threshold", "!a&amp;b")
 	if n := strings.Count(body, "<code>wrong&amp;4"); n != 3 {
 		t.Errorf("%d of the 3 wrong labels are listed in\n%s", n, body)
@@ -114,14 +115,14 @@ func TestMistakesOfSeveralLabels(t *testing.T) {
 		return map[bool]string{false: "<s>dark", true: "bright|light"}[bright]
 	})
 	p, j, link := pageOf(t, dir)
-	leading := text.Metric(j.Test(), job.MetricMeanAP)
+	leading := apitext.Metric(j.Test(), job.MetricMeanAP)
 	expect(t, p, get("/jobs"), 200, "sort=-mean_average_precision", "<td>"+leading, "Validation mAP, %", "!Validation accuracy")
 	expect(t, p, get("/jobs?sort=-mean_average_precision"), 200, "<td>"+leading)
 	expect(t, p, get(link("")), 200, "Test mAP, last state</dt><dd>"+leading, "Test micro F1", "with mAP ", "!Test accuracy", "!balanced accuracy")
 	expect(t, p, get(link("network")), 200, "✓ bright, light")
 	recorded := j.Validation
 	expect(t, p, get(link("mistakes")), 200, "!Confusion matrix", "Average precision", "✗ missed ", "<code>wrong&amp;4",
-		"mAP</dt><dd>"+text.Metric(recorded, job.MetricMeanAP), "Macro F1</dt><dd>"+text.Metric(recorded, job.MetricMacroF1))
+		"mAP</dt><dd>"+apitext.Metric(recorded, job.MetricMeanAP), "Macro F1</dt><dd>"+apitext.Metric(recorded, job.MetricMacroF1))
 	var thresholds []float64
 	for row, err := range runs.Open(dir).Rows(t.Context(), 0) {
 		if err != nil {

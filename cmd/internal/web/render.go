@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/cluster/ledger"
 	"convoy/internal/system/host"
@@ -59,10 +60,10 @@ var templates = sync.OnceValue(func() *template.Template {
 		"style":  func() template.CSS { return template.CSS(style().content) },
 		"script": func() template.JS { return template.JS(script().content) },
 
-		"phase": api.Phase.Name, "loss": text.Loss, "trainLoss": text.TrainLoss, "testLoss": text.TestLoss,
+		"phase": api.Phase.Name, "loss": text.Loss, "trainLoss": apitext.TrainLoss, "testLoss": apitext.TestLoss,
 		"percent": text.Percent, "rate": text.Rate, "time": text.Local, "short": text.Short,
-		"outcome": text.Outcome, "sweepPhase": text.SweepPhase, "size": host.Bytes, "join": strings.Join, "meanLoss": ledger.MeanLoss,
-		"name": printable.Text, "metric": text.Metric, "words": text.Words, "heading": heading, "labelled": labelled,
+		"outcome": apitext.Outcome, "sweepPhase": apitext.SweepPhase, "size": host.Bytes, "join": strings.Join, "meanLoss": ledger.MeanLoss,
+		"name": printable.Text, "metric": apitext.Metric, "words": apitext.Words, "heading": heading, "labelled": labelled,
 		"whyLagging": runs.WhyLagging,
 		"loading":    runs.Loading,
 		"extracting": runs.Extracting,

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/checkpoint"
 	"convoy/client"
 	"convoy/client/runs"
@@ -184,7 +185,7 @@ func (t tab) sweeps() (names []string) {
 				return err
 			}
 			if r := s.GetRecord(); !r.GetEnded() || t.c.Name() != "cancel" {
-				names = append(names, cobra.CompletionWithDesc(r.GetSweep(), text.SweepPhase(r)))
+				names = append(names, cobra.CompletionWithDesc(r.GetSweep(), apitext.SweepPhase(r)))
 			}
 		}
 		return nil

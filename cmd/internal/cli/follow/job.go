@@ -10,6 +10,7 @@ import (
 	"io"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/progress"
@@ -28,7 +29,7 @@ func Job(ctx context.Context, cl runs.Reader, job string, p progress.Progress) (
 }
 
 // PrintHistory prints a table of epochs, with the evaluations by which they are compared. deciding
-// is as in text.Shown.
+// is as in apitext.Shown.
 func PrintHistory(w io.Writer, history []runs.EpochJSON, deciding ...string) error {
 	var last runs.EpochJSON
 	if len(history) > 0 {
@@ -42,12 +43,12 @@ func PrintHistory(w io.Writer, history []runs.EpochJSON, deciding ...string) err
 		}
 	}
 	evaluated := func(heading, metric string) {
-		add(heading, func(e runs.EpochJSON) string { return text.Metric(e.Deciding(), metric) })
+		add(heading, func(e runs.EpochJSON) string { return apitext.Metric(e.Deciding(), metric) })
 	}
 	top5 := func(e runs.EpochJSON) string {
 		return text.If(cmp.Or(e.ValidationTop5, e.TestTop5) != nil, text.Percent(e.Deciding().Top5))
 	}
-	metrics, several := text.Shown(deciding, last.Deciding()), last.Deciding().Several()
+	metrics, several := apitext.Shown(deciding, last.Deciding()), last.Deciding().Several()
 	add("EPOCH", func(e runs.EpochJSON) string { return fmt.Sprint(e.Epoch) })
 	add("LR", func(e runs.EpochJSON) string { return fmt.Sprintf("%.4g", e.LearningRate) })
 	add("TRAIN LOSS", func(e runs.EpochJSON) string { return text.Loss(e.TrainLoss) })
@@ -56,7 +57,7 @@ func PrintHistory(w io.Writer, history []runs.EpochJSON, deciding ...string) err
 	}
 	evaluated(cmp.Or(text.If(last.Validation() != nil, "VAL"), "TEST")+" LOSS", job.MetricLoss)
 	for _, metric := range metrics {
-		evaluated(cmp.Or(text.If(metric == job.MetricAccuracy && !several, "TOP-1"), text.Heading(metric)), metric)
+		evaluated(cmp.Or(text.If(metric == job.MetricAccuracy && !several, "TOP-1"), apitext.Heading(metric)), metric)
 	}
 	if len(metrics) == 1 || top5(last) != "" {
 		add("TOP-5", top5)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/internal/lists"
@@ -19,7 +20,7 @@ import (
 
 // PlanText says what a sweep does. split names the examples that rank its trials.
 func PlanText(plan *api.SweepPlan, trials int, split string) string {
-	line := fmt.Sprintf("%d trials by %s %s", trials, split, text.Words(plan.GetMetric()))
+	line := fmt.Sprintf("%d trials by %s %s", trials, split, apitext.Words(plan.GetMetric()))
 	for _, r := range plan.GetRungs() {
 		line += fmt.Sprintf(", the best %d after epoch %d", r.GetKeep(), r.GetEpochs())
 	}
@@ -79,15 +80,15 @@ func figureColumns(r *api.SweepRecord) (headings []string, cells func(*api.Trial
 		return t.Validation
 	}
 	all := lists.Map(r.GetTrials(), ranking)
-	metrics := append(text.Shown([]string{r.GetPlan().GetMetric()}, all...), job.MetricLoss)
-	headings = lists.Map(metrics, func(metric string) string { return text.If(validates, "VAL ") + text.Heading(metric) })
+	metrics := append(apitext.Shown([]string{r.GetPlan().GetMetric()}, all...), job.MetricLoss)
+	headings = lists.Map(metrics, func(metric string) string { return text.If(validates, "VAL ") + apitext.Heading(metric) })
 	tested := metrics[max(0, slices.Index(metrics[:len(metrics)-1], r.GetPlan().GetMetric()))]
 	if validates {
-		headings = append(headings, "TEST "+text.Heading(tested))
+		headings = append(headings, "TEST "+apitext.Heading(tested))
 	}
 	return headings, func(t *api.Trial) []string {
-		row := lists.Map(metrics, func(metric string) string { return text.Metric(ranking(t), metric) })
-		return append(row, text.Metric(t.Test(), tested))[:len(headings)]
+		row := lists.Map(metrics, func(metric string) string { return apitext.Metric(ranking(t), metric) })
+		return append(row, apitext.Metric(t.Test(), tested))[:len(headings)]
 	}
 }
 
@@ -99,12 +100,12 @@ func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, cautions []runs.C
 	headings, figures := figureColumns(r)
 	all := NewTrialTable(r.GetPlan().GetKeys(), slices.Concat([]string{"EPOCHS"}, headings, []string{"DIGEST", "OUTCOME"})...)
 	var failures [][]string
-	summary := [][]string{{"sweep", printable.Text(r.GetSweep()) + ", " + text.SweepPhase(r)}}
+	summary := [][]string{{"sweep", printable.Text(r.GetSweep()) + ", " + apitext.SweepPhase(r)}}
 	for i, t := range r.GetTrials() {
-		outcome, sum := text.Outcome(t), hex.EncodeToString(t.GetDigest())
+		outcome, sum := apitext.Outcome(t), hex.EncodeToString(t.GetDigest())
 		if i+1 == int(r.GetWinner()) {
 			outcome = "winner"
-			summary = append(summary, []string{"winner", fmt.Sprintf("trial %d by %s %s, job %s", i+1, r.Split(), text.Words(r.GetPlan().GetMetric()), printable.Text(t.GetJob()))}, []string{"digest", sum})
+			summary = append(summary, []string{"winner", fmt.Sprintf("trial %d by %s %s, job %s", i+1, r.Split(), apitext.Words(r.GetPlan().GetMetric()), printable.Text(t.GetJob()))}, []string{"digest", sum})
 		}
 		if t.GetReason() != "" {
 			failures = append(failures, []string{fmt.Sprint("trial ", i+1), printable.Text(t.GetReason())})
@@ -124,6 +125,6 @@ func SweepLine(r *api.SweepRecord) string {
 // TrialLine reports the newest result of a sweep's trial.
 func TrialLine(r *api.SweepRecord, number int, t *api.Trial) string {
 	by, split := t.Deciding(), text.If(t.GetValidation() != nil, "validation ")
-	figures := fmt.Sprintf("epoch %d  %s%s  loss %s", t.GetEpochs(), split, text.Listed(text.Figures(by, r.GetPlan().GetMetric()), "  "), text.Loss(by.Loss))
+	figures := fmt.Sprintf("epoch %d  %s%s  loss %s", t.GetEpochs(), split, apitext.Listed(apitext.Figures(by, r.GetPlan().GetMetric()), "  "), text.Loss(by.Loss))
 	return fmt.Sprintf("trial %d/%d  %s", number, len(r.GetTrials()), cmp.Or(printable.Text(t.GetReason()), figures))
 }

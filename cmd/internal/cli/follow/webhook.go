@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/webhook"
@@ -114,8 +115,8 @@ func endText(s *api.JobStatus) string {
 	line += text.If(s.GetOwner() != "", " of "+literal(s.GetOwner()))
 	line += fmt.Sprintf(": %s at step %d of %d", s.GetPhase().Name(), s.GetStep(), s.GetSteps())
 	deciding := runs.DecidingMetrics(s.GetJobFile())
-	line += text.If(s.GetValidation() != nil, ", validation "+text.Listed(text.Figures(s.GetValidation(), deciding...), ", "))
-	line += text.If(s.GetHasTest(), ", test "+text.Listed(text.Figures(s.Test(), deciding...), ", "))
+	line += text.If(s.GetValidation() != nil, ", validation "+apitext.Listed(apitext.Figures(s.GetValidation(), deciding...), ", "))
+	line += text.If(s.GetHasTest(), ", test "+apitext.Listed(apitext.Figures(s.Test(), deciding...), ", "))
 	line += text.If(s.GetReason() != "", ": "+literal(s.GetReason()))
 	for _, c := range runs.CautionsOf(s) {
 		line += "\n" + literal(c.Text)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -32,7 +33,7 @@ func (l *lines) Show(s *api.JobStatus) error {
 	}
 	out := line(s)
 	for _, test := range []bool{false, true} {
-		if now := text.Listed(l.results.of(s, test), "  "); now != "" && now != text.Listed(l.results.of(l.shown, test), "  ") {
+		if now := apitext.Listed(l.results.of(s, test), "  "); now != "" && now != apitext.Listed(l.results.of(l.shown, test), "  ") {
 			out += "\n  " + now
 		}
 	}
@@ -83,7 +84,7 @@ func position(s *api.JobStatus) string {
 // line writes how far the training is.
 func line(s *api.JobStatus) string {
 	out := position(s)
-	out += text.If(s.GetHasTrainLoss(), "  loss "+text.TrainLoss(s))
+	out += text.If(s.GetHasTrainLoss(), "  loss "+apitext.TrainLoss(s))
 	if t := text.Rate(s.GetImagesPerSecond()); t != "" {
 		out += "  " + t + " images/s"
 	}
@@ -110,7 +111,7 @@ func (r *results) of(s *api.JobStatus, test bool) [][2]string {
 	if test {
 		split, scores, hasTop5 = "test", s.Test(), s.GetHasTestTop5()
 	}
-	figures := text.Results(scores, text.Shown(r.deciding, scores), hasTop5)
+	figures := apitext.Results(scores, apitext.Shown(r.deciding, scores), hasTop5)
 	figures[0][0] = split + " " + figures[0][0]
 	return figures
 }

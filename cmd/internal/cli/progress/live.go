@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/internal/system/sleep"
 	"convoy/internal/text"
@@ -143,7 +144,7 @@ func (v *view) lines(width int) [][]span {
 	const speedWidth = len("  images/s 123456  left 10h00m")
 	speed := facts("  ", [][2]string{{"images/s", text.Rate(s.GetImagesPerSecond())}, {"left", runs.Left(s)}})
 	lines = append(lines, append(v.bar(min(width-2-speedWidth, 60)), speed...),
-		facts("", append([][2]string{{"loss", text.TrainLoss(s)}}, v.results.of(s, s.Validation == nil || s.HasTest)...)))
+		facts("", append([][2]string{{"loss", apitext.TrainLoss(s)}}, v.results.of(s, s.Validation == nil || s.HasTest)...)))
 	if why := cmp.Or(printable.Text(s.GetReason()), runs.Extracting(s)); why != "" {
 		for _, line := range layout.Wrap(why, width) {
 			lines = append(lines, []span{{plain, line}})

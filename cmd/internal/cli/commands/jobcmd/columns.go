@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/cmd/internal/cli"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -38,7 +39,7 @@ func (c column) abridged(width int) column {
 
 func tagsOf(s *api.JobStatus) string { return strings.Join(s.GetTags(), ",") }
 
-func leadingValue(s *api.Scores) string { return text.Metric(s, s.Leading()) }
+func leadingValue(s *api.Scores) string { return apitext.Metric(s, s.Leading()) }
 
 // printJobs prints a table of at least one job. The usual columns are followed by the named keys
 // and, if automatic is true, by the settings that differ between the jobs.
@@ -48,13 +49,13 @@ func printJobs(c *cobra.Command, jobs []*api.JobStatus, named []query.Key, autom
 	for _, s := range jobs {
 		tests, validations = append(tests, s.Test()), append(validations, s.Validation)
 	}
-	leading := text.Leading(slices.Concat(tests, validations)...)
-	heading, key := strings.ToUpper(leading), cmp.Or(text.If(leading == text.Words(job.MetricMeanAP), job.MetricMeanAP), leading)
+	leading := apitext.Leading(slices.Concat(tests, validations)...)
+	heading, key := strings.ToUpper(leading), cmp.Or(text.If(leading == apitext.Words(job.MetricMeanAP), job.MetricMeanAP), leading)
 	rows := [][]string{{"JOB", "PHASE", "EPOCH", "STEP", "LOSS", heading, "SUBMITTED"}}
 	for i, s := range jobs {
 		rows = append(rows, []string{
 			printable.Text(s.GetJob()), s.GetPhase().Name(), text.Of(s.GetEpoch(), s.GetEpochs()), text.Of(s.GetStep(), s.GetSteps()),
-			text.TrainLoss(s), leadingValue(tests[i]), cli.TimeCell(w, s.GetSubmittedUnixNanos()),
+			apitext.TrainLoss(s), leadingValue(tests[i]), cli.TimeCell(w, s.GetSubmittedUnixNanos()),
 		})
 	}
 	shown := []string{"job", "phase", "epoch", "step", "train_loss", key, "submitted", "tag"}

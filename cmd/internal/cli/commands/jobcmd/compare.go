@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
@@ -132,8 +133,8 @@ func (jobs comparison) headline() []column {
 		deciding = append(deciding, runs.DecidingMetrics(o.Status.JobFile)...)
 	}
 	each := func(prefix string, of func(compared) *api.Scores) (columns []column) {
-		for _, metric := range text.Shown(deciding, jobs.lastScores()...) {
-			columns = append(columns, jobs.result(prefix+text.Words(metric), func(o compared) string { return text.Metric(of(o), metric) }))
+		for _, metric := range apitext.Shown(deciding, jobs.lastScores()...) {
+			columns = append(columns, jobs.result(prefix+apitext.Words(metric), func(o compared) string { return apitext.Metric(of(o), metric) }))
 		}
 		return columns
 	}
@@ -203,7 +204,7 @@ func (jobs comparison) draw(c *cobra.Command, file *outfile.PictureFile) error {
 	for _, more := range append(jobs.headline(), jobs.settings(drawnWidth)...) {
 		columns = append(columns, more)
 	}
-	content, err := picture.Comparison(runs, columns, jobs.split(), text.Leading(jobs.lastScores()...), file.Format)
+	content, err := picture.Comparison(runs, columns, jobs.split(), apitext.Leading(jobs.lastScores()...), file.Format)
 	if err != nil {
 		return failure.Usage(err)
 	}

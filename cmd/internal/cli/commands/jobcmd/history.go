@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
@@ -47,7 +48,7 @@ func printHistory(w io.Writer, epochs []runs.EpochJSON, deciding []string) error
 	out := cli.Printer{To: w, Err: follow.PrintHistory(w, epochs, deciding...)}
 	if n := len(epochs); n > 0 && epochs[n-1].Validation() != nil {
 		if test := epochs[n-1].Test(); test != nil {
-			out.Printf("\nafter epoch %d: test loss %s, test %s\n", epochs[n-1].Epoch, text.Loss(test.Loss), text.Listed(text.Figures(test, deciding...), ", "))
+			out.Printf("\nafter epoch %d: test loss %s, test %s\n", epochs[n-1].Epoch, text.Loss(test.Loss), apitext.Listed(apitext.Figures(test, deciding...), ", "))
 		}
 	}
 	return out.Err

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/cluster/ledger"
 	"convoy/cluster/pace"
@@ -61,21 +62,21 @@ or .png.`,
 					}
 					drawn, evaluated = append(drawn, curves), append(evaluated, last)
 					s, _ := run.Status(c.Context()) // a ledger outside its folder has none
-					losses = append(losses, text.TrainLoss(s))
+					losses = append(losses, apitext.TrainLoss(s))
 				}
 				return nil
 			})
 			if err != nil {
 				return err
 			}
-			content, err := picture.Curves(drawn, splitOf(drawn), text.Leading(evaluated...), file.Format)
+			content, err := picture.Curves(drawn, splitOf(drawn), apitext.Leading(evaluated...), file.Format)
 			if err != nil {
 				return err
 			}
 			if err := file.Write(content); err != nil {
 				return err
 			}
-			return printCurves(c, out, drawn, losses, text.Leading(evaluated...))
+			return printCurves(c, out, drawn, losses, apitext.Leading(evaluated...))
 		},
 	}
 	out.Flag(c, "SVG or PNG file to write")

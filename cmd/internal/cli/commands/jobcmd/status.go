@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client/advice"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
@@ -87,7 +88,7 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON) error {
 		{"epoch", text.Of(s.GetEpoch(), s.GetEpochs())},
 		{"step", text.Of(s.GetStep(), s.GetSteps()) + rounds(s)},
 		{"committed", fmt.Sprint(s.GetCommitted())},
-		{"loss", text.TrainLoss(s)},
+		{"loss", apitext.TrainLoss(s)},
 	}
 	deciding := runs.DecidingMetrics(s.GetJobFile())
 	rows = append(rows, evaluationRows(s, deciding)...)
@@ -121,13 +122,13 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON) error {
 
 // evaluationRows returns the figures of a job's last evaluations.
 func evaluationRows(s *api.JobStatus, deciding []string) (rows [][]string) {
-	validation, metrics := s.GetValidation(), text.Shown(deciding, s.GetValidation(), s.Test())
+	validation, metrics := s.GetValidation(), apitext.Shown(deciding, s.GetValidation(), s.Test())
 	if validation != nil {
-		for _, f := range text.Results(validation, metrics, s.HasValidationTop5) {
+		for _, f := range apitext.Results(validation, metrics, s.HasValidationTop5) {
 			rows = append(rows, []string{"validation " + f[0], f[1]})
 		}
 	}
-	test := text.Results(s.Test(), metrics, s.GetHasTestTop5())
+	test := apitext.Results(s.Test(), metrics, s.GetHasTestTop5())
 	if s.GetHasTest() && s.GetPhase() == api.Phase_PHASE_FINISHED {
 		test[1][1] += follow.OfLastState(s.GetEpoch(), runs.BestOf(s), validation != nil) // after the loss
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
@@ -303,12 +304,12 @@ func sweepSummaries(ctx context.Context, f *runs.Finder, sweeps []*api.SweepSumm
 
 func printSweeps(w io.Writer, sweeps []*api.SweepSummary) error {
 	tests := lists.Map(sweeps, func(s *api.SweepSummary) *api.Scores { return s.GetWinner().Test() })
-	rows := [][]string{{"SWEEP", "OWNER", "PHASE", "ENDED", "WINNER", strings.ToUpper(text.Leading(tests...)), "LOSS", "SUBMITTED"}}
+	rows := [][]string{{"SWEEP", "OWNER", "PHASE", "ENDED", "WINNER", strings.ToUpper(apitext.Leading(tests...)), "LOSS", "SUBMITTED"}}
 	for i, s := range sweeps {
 		r, test := s.GetRecord(), tests[i]
 		rows = append(rows, []string{
-			printable.Text(r.GetSweep()), printable.Text(r.GetOwner()), text.SweepPhase(r), text.Of(s.GetEndedTrials(), s.GetTrials()),
-			printable.Text(s.GetWinner().GetJob()), leadingValue(test), text.Metric(test, job.MetricLoss), cli.TimeCell(w, r.GetSubmittedUnixNanos()),
+			printable.Text(r.GetSweep()), printable.Text(r.GetOwner()), apitext.SweepPhase(r), text.Of(s.GetEndedTrials(), s.GetTrials()),
+			printable.Text(s.GetWinner().GetJob()), leadingValue(test), apitext.Metric(test, job.MetricLoss), cli.TimeCell(w, r.GetSubmittedUnixNanos()),
 		})
 	}
 	return (&layout.Table{Optional: []string{"SUBMITTED", "LOSS", "WINNER", "OWNER"}}).Print(w, rows)

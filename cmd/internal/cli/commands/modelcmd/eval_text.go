@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/inspect"
@@ -52,7 +53,7 @@ func (r evaluated) figureRows() [][]string {
 		rows = append(rows, []string{"top-5", text.Percent(figures.Top5)})
 	}
 	for _, v := range r.Result.Values() {
-		rows = append(rows, []string{text.Words(v.Name), text.Percent(v.Value)})
+		rows = append(rows, []string{apitext.Words(v.Name), text.Percent(v.Value)})
 	}
 	if r.Reliability.Answers > 0 {
 		value := fmt.Sprintf("%.3f (ECE)", r.Reliability.ECE())

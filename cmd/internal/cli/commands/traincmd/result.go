@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client/advice"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
@@ -70,11 +71,11 @@ func noteCautions(c *cobra.Command, cautions []runs.Caution) {
 
 func metricRows(res *train.Result, deciding []string) (rows [][]string) {
 	v, test := res.Validation(), res.Test()
-	metrics := text.Shown(deciding, v, test)
+	metrics := apitext.Shown(deciding, v, test)
 	add := func(split string, s *api.Scores, remark string) {
 		for i, metric := range metrics {
 			if s != nil {
-				rows = append(rows, []string{split + " " + text.Words(metric), text.Metric(s, metric) + text.If(i == 0, remark)})
+				rows = append(rows, []string{split + " " + apitext.Words(metric), apitext.Metric(s, metric) + text.If(i == 0, remark)})
 			}
 		}
 	}

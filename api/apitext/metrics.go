@@ -1,4 +1,4 @@
-package text
+package apitext
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"convoy/api"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/text"
 )
 
 // Words returns what people call a metric: "macro F1" for macro_f1.
@@ -23,9 +24,9 @@ func Words(metric string) string {
 func Metric(s *api.Scores, metric string) string {
 	value, ok := s.Metric(metric)
 	if metric == measure.Loss {
-		return If(ok, Loss(value))
+		return text.If(ok, text.Loss(value))
 	}
-	return If(ok, Percent(value))
+	return text.If(ok, text.Percent(value))
 }
 
 // Shown returns the names of the metrics to display for some evaluations, without the loss. For a
@@ -83,7 +84,7 @@ func Results(s *api.Scores, metrics []string, hasTop5 bool) (figures [][2]string
 		figures = append(figures, [2]string{Words(metric), Metric(s, metric)})
 	}
 	if !slices.Contains(metrics, measure.MeanAP) {
-		figures = append(figures, [2]string{"top-5", If(hasTop5, Percent(s.GetTop5()))})
+		figures = append(figures, [2]string{"top-5", text.If(hasTop5, text.Percent(s.GetTop5()))})
 	}
 	return figures
 }
@@ -101,7 +102,7 @@ func Figures(s *api.Scores, deciding ...string) [][2]string {
 // "mAP 91.20 %, micro F1 85.03 %".
 func Listed(figures [][2]string, separator string) (list string) {
 	for _, f := range figures {
-		list += If(f[1] != "", If(list != "", separator)+f[0]+" "+f[1])
+		list += text.If(f[1] != "", text.If(list != "", separator)+f[0]+" "+f[1])
 	}
 	return list
 }
