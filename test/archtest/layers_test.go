@@ -1,13 +1,13 @@
 package archtest
 
 import (
+	"errors"
 	"fmt"
 	"go/parser"
 	"go/token"
 	"io/fs"
 	"maps"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -16,22 +16,17 @@ import (
 	"testing"
 )
 
-// layers is the table under "## Layers" in ARCHITECTURE.md.
-type layers struct {
-	row    map[string]int // package, by its path in the module: 0 is the top
-	arrows map[string]bool
-}
+// floors is the table under "## Layers" in ARCHITECTURE.md: the row of each top-level folder, with 0 at the top.
+type floors map[string]int
 
-// TestLayers keeps the table true: a package imports only what stands below it,
-// and along a row only what the line "row arrows:" names. Packages in folders
-// below one of the table's belong to it. The table leaves "cmd/internal/" and "internal/" out of a
-// package's path. The packages in internal/test are for tests.
+// TestLayers keeps the table true: a package imports only from its own top-level folder, and from
+// those in lower rows.
 func TestLayers(t *testing.T) {
 	text, err := os.ReadFile(top + "/ARCHITECTURE.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := parseLayers(string(text))
+	table, err := parseFloors(string(text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,103 +34,61 @@ func TestLayers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(imports) < len(l.row) {
-		t.Errorf("found %d packages, the table has %d", len(imports), len(l.row))
-	}
-	for _, v := range l.violations(imports) {
+	for _, v := range table.violations(imports) {
 		t.Error(v)
 	}
 }
 
-// parseLayers reads the fenced block. Its last column, which begins where the
-// first row's does, is for people.
-func parseLayers(text string) (layers, error) {
-	_, section, found := strings.Cut(text, "\n## Layers\n")
-	parts := strings.SplitN(section, "\n```", 3)
-	if !found || len(parts) < 3 {
-		return layers{}, fmt.Errorf("ARCHITECTURE.md has no fenced table under ## Layers")
-	}
-	l := layers{row: map[string]int{}, arrows: map[string]bool{}}
-	rows := strings.Split(strings.Trim(parts[1], "\n"), "\n")
-	gaps := regexp.MustCompile(`   +`).FindAllStringIndex(rows[0], -1)
-	if len(gaps) == 0 {
-		return layers{}, fmt.Errorf("the first row %q has no last column", rows[0])
-	}
-	column := gaps[len(gaps)-1][1]
-	for i, row := range rows {
-		for _, name := range strings.Fields(row[:min(column, len(row))]) {
-			if _, twice := l.row[name]; twice {
-				return layers{}, fmt.Errorf("%s stands in the table twice", name)
+// parseFloors reads the folders in the table's first column.
+func parseFloors(text string) (floors, error) {
+	_, section, _ := strings.Cut(text, "\n## Layers\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	table := floors{}
+	for i, row := range regexp.MustCompile("(?m)^\\| (`[^|]*)").FindAllStringSubmatch(section, -1) {
+		for _, name := range strings.Fields(strings.NewReplacer("`", "", ",", "").Replace(row[1])) {
+			if _, twice := table[name]; twice {
+				return nil, fmt.Errorf("%s stands in the table twice", name)
 			}
-			l.row[name] = i
+			table[name] = i
 		}
 	}
-	below, _, _ := strings.Cut(parts[2], "\n## ")
-	for line := range strings.Lines(below) {
-		if list, ok := strings.CutPrefix(strings.TrimSpace(line), "row arrows:"); ok {
-			for arrow := range strings.SplitSeq(list, ",") {
-				l.arrows[strings.Join(strings.Fields(arrow), " ")] = true
-			}
-		}
+	if len(table) == 0 {
+		return nil, errors.New("ARCHITECTURE.md has no table under ## Layers")
 	}
-	return l, nil
+	return table, nil
 }
 
-// owner is the package of the table that pkg belongs to, or "".
-func (l layers) owner(pkg string) string {
-	for p := strings.TrimPrefix(strings.TrimPrefix(pkg, "cmd/internal/"), "internal/"); p != "."; p = path.Dir(p) {
-		if _, found := l.row[p]; found {
-			return p
-		}
-	}
-	return ""
+func folderOf(pkg string) string {
+	folder, _, _ := strings.Cut(pkg, "/")
+	return folder
 }
 
-// forTests reports whether pkg is in a folder internal/test, at the top or below a package.
-func forTests(pkg string) bool { return strings.Contains("/"+pkg, "/internal/test/") }
+// forTests reports whether pkg is in a folder called test, at the top or below a package.
+func forTests(pkg string) bool { return strings.Contains("/"+pkg, "/test/") }
 
-// violations lists every import that the table does not allow, every package
-// that it lacks, and whatever in it is not real.
-func (l layers) violations(imports map[string][]string) (found []string) {
+// violations lists the imports that do not point down, and the folders that the table lacks or invents.
+func (f floors) violations(imports map[string][]string) (found []string) {
 	say := func(format string, args ...any) { found = append(found, fmt.Sprintf(format, args...)) }
-	used, owners := map[string]bool{}, map[string]bool{}
+	exists := map[string]bool{}
 	for _, pkg := range slices.Sorted(maps.Keys(imports)) {
-		from := l.owner(pkg)
-		owners[from] = true
-		if forTests(pkg) {
-			continue
-		}
-		if from == "" {
-			say("package %s is not in the table: give it a row", pkg)
+		from := folderOf(pkg)
+		exists[from] = true
+		if _, listed := f[from]; !listed {
+			say("package %s is not in the table: give %s a row", pkg, from)
 			continue
 		}
 		for _, imported := range imports[pkg] {
-			to := l.owner(imported)
-			switch {
-			case forTests(imported):
+			to := folderOf(imported)
+			if forTests(imported) && !forTests(pkg) {
 				say("%s imports %s, which is for tests", pkg, imported)
-			case to == "":
-				say("%s imports %s, which is not in the table", pkg, imported)
-			case to == from || l.row[from] < l.row[to]:
-			case l.row[from] > l.row[to]:
-				say("%s imports %s, which stands above it", pkg, imported)
-			default:
-				arrow := from + " → " + to
-				used[arrow] = true
-				if !l.arrows[arrow] {
-					say("%s imports %s along a row: point down, or name the arrow %q", pkg, imported, arrow)
-				}
+			} else if to != from && f[to] <= f[from] {
+				say("%s imports %s, which is not below it", pkg, imported)
 			}
 		}
 	}
-	for _, pkg := range slices.Sorted(maps.Keys(l.row)) {
-		if !owners[pkg] {
-			say("the table has %s, which does not exist", pkg)
-		}
-	}
-	for _, arrow := range slices.Sorted(maps.Keys(l.arrows)) {
-		if !used[arrow] {
-			say("the row arrow %q has no import: strike it out", arrow)
+	for _, folder := range slices.Sorted(maps.Keys(f)) {
+		if !exists[folder] {
+			say("the table has %s, which does not exist", folder)
 		}
 	}
 	return found
@@ -195,27 +148,26 @@ func skip(root, folder, name string) error {
 
 // A table of its own shows that each kind of violation is seen.
 func TestViolationsAreSeen(t *testing.T) {
-	l, err := parseLayers("# A\n\n## Layers\n\nText.\n\n```\ncmd/a   b     runs things\nc             c: d of b\nd   e\n```\n\nrow arrows: d →  e, a → b\n\n## More\n\nrow arrows: x → y\n")
+	table, err := parseFloors("# A\n\n## Layers\n\n| folders | have |\n|---|---|\n| `a`, `b` | `x` |\n| `c` | |\n| `internal`, `e` | |\n\n## More\n\n| `y` | |\n")
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := l.violations(map[string][]string{
-		"cmd/a": {"b", "c"}, "b": {"b/sub", "internal/test/t"}, "b/sub": {"e"},
-		"c": {"b/sub", "f"}, "internal/d": {"e"}, "g": {}, "internal/test/t": {"cmd/a"},
+	got := table.violations(map[string][]string{
+		"a": {"b", "c"}, "b": {"b/sub", "internal/test/t"}, "b/sub": {"b", "internal/d"},
+		"c": {"b/sub"}, "g": {}, "internal/test/t": {"c", "internal/test/u"},
 	})
 	want := []string{
+		"a imports b, which is not below it",
 		"b imports internal/test/t, which is for tests",
-		"c imports b/sub, which stands above it",
-		"c imports f, which is not in the table",
-		`cmd/a imports b along a row: point down, or name the arrow "cmd/a → b"`,
-		"package g is not in the table: give it a row",
+		"c imports b/sub, which is not below it",
+		"package g is not in the table: give g a row",
+		"internal/test/t imports c, which is not below it",
 		"the table has e, which does not exist",
-		`the row arrow "a → b" has no import: strike it out`,
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
-	if _, err := parseLayers("# A\n"); err == nil {
+	if _, err := parseFloors("# A\n"); err == nil {
 		t.Error("a file without a table is accepted")
 	}
 }

@@ -28,6 +28,7 @@ var cosmetic = map[string]string{
 	"cmd/internal/lab/speed":   "measures speed",
 	"internal/system/host":     "reads and writes sizes of memory",
 	"internal/system/ports":    "chooses ports at random",
+	"test":                     "is not part of the programs",
 	"internal/test":            "is not part of the programs",
 }
 

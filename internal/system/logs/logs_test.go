@@ -82,7 +82,7 @@ func literal(e ast.Expr) (string, bool) {
 func eachCall(t *testing.T, visit func(at token.Position, name string, args []ast.Expr)) {
 	files := token.NewFileSet()
 	err := fs.WalkDir(os.DirFS("../../.."), ".", func(path string, e fs.DirEntry, err error) error {
-		if err == nil && e.IsDir() && path != "." && (path[0] == '.' || slices.Contains([]string{"bench", "bin", "tools", "internal/test"}, path)) {
+		if err == nil && e.IsDir() && path != "." && (path[0] == '.' || slices.Contains([]string{"bench", "bin", "test", "tools", "internal/test"}, path)) {
 			return fs.SkipDir
 		}
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {

@@ -201,7 +201,7 @@ func TestAdviceExists(t *testing.T) {
 		switch name := filepath.ToSlash(strings.TrimPrefix(path, filepath.FromSlash(module+"/"))); {
 		case err != nil:
 			return err
-		case d.IsDir() && path != module && (d.Name()[0] == '.' || d.Name() == "testdata" || name == "tools" || name == "internal/test"):
+		case d.IsDir() && path != module && (d.Name()[0] == '.' || d.Name() == "testdata" || name == "tools" || name == "test" || name == "internal/test"):
 			return fs.SkipDir
 		case strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") && !strings.HasSuffix(name, ".pb.go"):
 			texts = textsIn(t, path)
