@@ -102,7 +102,7 @@ func TestCancelEndsAJobWhoseStateIsLost(t *testing.T) {
 
 // Each job panics at another place. All fail, and the same processes finish a healthy job.
 func TestAPanicEndsOnlyItsJob(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	saves := map[failpoint.Point]bool{failpoint.Evaluate: true, failpoint.WorkerUpdate: true}
 	points := []failpoint.Point{

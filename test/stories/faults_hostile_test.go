@@ -168,7 +168,7 @@ func (r *rogue) forged(frame []byte, value float32) [][]byte {
 // job ends with the digest of the run without it, and the metrics have counted what
 // was refused.
 func TestGarbageChangesNothing(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	want := clustertest.Alone(t, clustertest.FaultJob())
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, Steady: true, ChunkFloats: 4096})

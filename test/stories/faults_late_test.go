@@ -49,7 +49,7 @@ func (s spoils) Publish(subject string, m bus.Message) error {
 // TestAStoppedWorkerIsPassedOver stops a worker: the job goes on without it, takes
 // it back when it wakes, and what the worker sends then changes nothing.
 func TestAStoppedWorkerIsPassedOver(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	want := clustertest.Alone(t, clustertest.FaultJob())
 	var w1 *stopped
@@ -79,7 +79,7 @@ func TestAStoppedWorkerIsPassedOver(t *testing.T) {
 // TestAWorkerThatComputesWrongly has every block audited: the worker whose results
 // differ from two others' is quarantined, and the model is the true one.
 func TestAWorkerThatComputesWrongly(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	want := clustertest.Alone(t, clustertest.FaultJob())
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 4, Steady: true, Wrap: func(id string, c bus.Carrier) bus.Carrier {

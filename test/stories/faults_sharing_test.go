@@ -12,7 +12,7 @@ import (
 // Jobs run side by side, pass one that cannot run, make room for an urgent one, and lose a worker
 // and the leader. Each ends with the digest that it has alone.
 func TestJobsSideBySide(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
 	submit := func(file string) string { return c.Submit(file, clustertest.Small()) }

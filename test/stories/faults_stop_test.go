@@ -14,7 +14,7 @@ import (
 // TestAWorkerStopsWithinAStep: a worker that is told to stop, as by SIGTERM, does not wait
 // for the end of its arithmetic, which takes minutes for a large network.
 func TestAWorkerStopsWithinAStep(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 1, Workers: 1})
 	arithmetic, _ := patience.Context(t) // lasts until the test ends

@@ -75,7 +75,7 @@ func TestFaultsChangeNothing(t *testing.T) {
 // TestLedgerShowsWhoTookOver kills a worker: the ledger has it in steps before,
 // and the other one alone in the steps after.
 func TestLedgerShowsWhoTookOver(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
 	job := c.Submit(clustertest.OnWorkers(2, clustertest.FaultJob()), clustertest.Small())

@@ -26,7 +26,7 @@ import (
 // order of all decisions and looks, in which each stands between its call and
 // its answer.
 func TestDecisionsAreLinearizable(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	const people, each = 4, 40
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1, ChunkFloats: 4096})

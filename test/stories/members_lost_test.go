@@ -126,7 +126,7 @@ func TestDisksAreLostInTurn(t *testing.T) {
 // TestEmptyFoldersWait: while the only replica with an accepted job is away, the others elect
 // nobody, whether one of them has an old log or none.
 func TestEmptyFoldersWait(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3})
 	c.Kill("r3")
@@ -159,7 +159,7 @@ func TestEmptyFoldersWait(t *testing.T) {
 // TestFirstOfAClusterLosesItsDisk: its settings name no others, which were added later, with
 // --join. They find it before it founds another cluster.
 func TestFirstOfAClusterLosesItsDisk(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 2})
 	job := c.Submit(clustertest.Job(1, 1), clustertest.Small())

@@ -111,7 +111,7 @@ func holders(c *clustertest.Cluster, job string, step uint64) (n int) {
 // TestQueueAroundPausedJobs: a resumed job waits for the one that runs, and says
 // so; a paused one can be cancelled, and keeps what it has done.
 func TestQueueAroundPausedJobs(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
 	first, second, third := c.Submit(clustertest.Job(1000, 1), clustertest.Small()), c.Submit(clustertest.Job(1000, 2), clustertest.Small()), c.Submit(clustertest.Job(1, 3), clustertest.Small())
@@ -151,7 +151,7 @@ func TestQueueAroundPausedJobs(t *testing.T) {
 // TestJobWaitsForItsWorkers: a job that wants three workers says how many it
 // waits for, starts with the third, and goes on with those that are left.
 func TestJobWaitsForItsWorkers(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
 	file := strings.Replace(clustertest.FaultJob(), clustertest.Network, "lenet-relu", 1) // enough arithmetic for three

@@ -53,7 +53,7 @@ func logOf(ctx context.Context, c *clustertest.Cluster, job string) (lines []*ap
 // same names. Their jobs end with the digest of a cluster that is by itself, and both say
 // that there is another one.
 func TestTwoClustersOfOneName(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	want := clustertest.Alone(t, clustertest.Job(1, 1))
 	a := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
@@ -74,7 +74,7 @@ func TestTwoClustersOfOneName(t *testing.T) {
 // TestWorkersThatCannotTakePart: the cluster says why, and so does a job that waits for
 // one of them.
 func TestWorkersThatCannotTakePart(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3})
 	c.AddWorkerWith(func(cfg *worker.Config) { cfg.Cluster = "other" })
@@ -104,7 +104,7 @@ func TestWorkersThatCannotTakePart(t *testing.T) {
 // TestOneNameOneWorker: of two workers with one name the first works, and the other one is
 // told and takes over when the first has gone.
 func TestOneNameOneWorker(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
 	id := c.Submit(clustertest.Job(2000, 1), clustertest.Small())
@@ -121,7 +121,7 @@ func TestOneNameOneWorker(t *testing.T) {
 
 // TestALostWorkerIsTold: its name, and who has its share.
 func TestALostWorkerIsTold(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, Steady: true}) // only this leader knows its plans
 	id := c.Submit(clustertest.OnWorkers(2, clustertest.Job(2000, 1)), clustertest.Small())

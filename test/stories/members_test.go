@@ -25,7 +25,7 @@ const raftRace = "hashicorp/raft has a harmless race of its own when an address 
 // middle of a run. It goes on, and its record is that of a run without, as far as
 // it got until the story was told.
 func TestMembersChangeNothing(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	long := clustertest.Job(1000, 3)
 	stories := []struct {

@@ -24,7 +24,7 @@ checkpoint: {every: 5}
 // TestOneScheduleOneHash: whoever computes, and though all replicas lose their
 // memory in the middle of the cosine and go on from a checkpoint.
 func TestOneScheduleOneHash(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	skip.Under(t, skip.Race, "it is about bits")
 	t.Parallel()
 	want := clustertest.Alone(t, scheduledJob)

@@ -46,7 +46,7 @@ func TestOneJobOneHash(t *testing.T) {
 // TestOneHashOfChangedImages: examples are changed at random, resized and
 // normalised by whoever computes them, to the same bits.
 func TestOneHashOfChangedImages(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	plain := clustertest.Job(2, 1)
 	augmented := plain + "input: {resize: 30x26, pad: 1, normalize: dataset}\naugment: {flip: true, crop: 3, brightness: 0.3, contrast: 0.3}\n"
@@ -73,7 +73,7 @@ func TestAnotherSeedGivesAnotherHash(t *testing.T) {
 // TestManyChunks sends every gradient and partial in more chunks than a window
 // holds, so that credits have to flow.
 func TestManyChunks(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	want := clustertest.Alone(t, clustertest.Job(1, 1))
 	if got := clustertest.HashOf(t, clustertest.Config{Replicas: 3, Workers: 2, ChunkFloats: 512}, clustertest.Job(1, 1)); got != want {

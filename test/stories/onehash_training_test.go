@@ -42,7 +42,7 @@ func TestStatisticsAndFrozenLayers(t *testing.T) {
 // TestEarlyStopAndBest: a job ends at the same step and keeps the same best checkpoint after
 // the loss of the leader, a pause, and the loss of all replicas. A late replica gets the file.
 func TestEarlyStopAndBest(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	skip.Under(t, skip.Race, "it is about bits")
 	t.Parallel()
 	// Simulated steps last long enough on any machine. The decay changes the state.

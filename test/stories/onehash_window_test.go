@@ -13,7 +13,7 @@ import (
 // whether workers hold the set, or load shards as they need them and drop them
 // again, and another than where all examples are mixed.
 func TestWindow(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	set := clustertest.Sharded()
 	file := strings.Replace(clustertest.Job(2, 1), "dir: .", "dir: ., window: 2", 1)

@@ -140,7 +140,7 @@ func damage(t *testing.T, dir string) (undo func()) {
 
 // TestChangedAndMovedSet: a job waits and says why, whether or not the shards were indexed before.
 func TestChangedAndMovedSet(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	for name, at := range layouts {
 		t.Run(name, func(t *testing.T) {
@@ -227,7 +227,7 @@ func TestImportedSetRepairsItsUpload(t *testing.T) {
 
 // TestPlacedSetOutlivesCoordinators: a newcomer, a new leader and a restored backup read it too.
 func TestPlacedSetOutlivesCoordinators(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	root := t.TempDir()
 	c, set := clustertest.Start(t, clustertest.Config{Replicas: 3, Places: []string{root}}), packedAt(t, filepath.Join(root, "set"))
@@ -261,7 +261,7 @@ func TestPlacedSetOutlivesCoordinators(t *testing.T) {
 
 // TestCoordinatorsStoreAsPlace: the other coordinators need no copy of it.
 func TestCoordinatorsStoreAsPlace(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1, Places: []string{os.TempDir()}})
 	set := shardsAt(t, filepath.Join(c.Dir, "r1", rundir.Data), 64)
@@ -275,7 +275,7 @@ func TestCoordinatorsStoreAsPlace(t *testing.T) {
 
 // TestFaultsOfS3: each fault begins during training and has its message, and the job goes on after it.
 func TestFaultsOfS3(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	server, set := s3test.Start(t), packedAt(t, filepath.Join(t.TempDir(), "set"))
 	set.Place = server.PutFolder("data/set", set.Place)
 	c := clustertest.Start(t, clustertest.Config{Places: []string{"s3://" + s3test.Bucket + "/data"}, DataMemory: 300_000})

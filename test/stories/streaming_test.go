@@ -141,7 +141,7 @@ func TestWorkersFetchWhatTheyLack(t *testing.T) {
 // TestFeaturesOnce: all workers divide the pass, although the job has two micro-batches. A later job
 // needs neither the pass nor the images, unless it has audits.
 func TestFeaturesOnce(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	c, p, set := clustertest.Start(t, clustertest.Config{}), &tap{}, noiseSet(t, 0)
 	var joined sync.Map
@@ -177,7 +177,7 @@ func TestFeaturesOnce(t *testing.T) {
 // TestKilledWhileLoading kills a worker and the leader in the middle of a fetch, and of the pass for
 // features. Workers may cache a twentieth of the set, and the copy of another coordinator is damaged.
 func TestKilledWhileLoading(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	for method, file := range map[string]string{"FetchExamples": streamedJob, "ShareFeatures": frozenJob} {
 		t.Run(method, func(t *testing.T) {
 			t.Parallel()
@@ -229,7 +229,7 @@ func TestKilledWhileLoading(t *testing.T) {
 // TestQuarantineDropsFeatures: once an audit has found a worker wrong, what it delivered for an
 // earlier job is computed again.
 func TestQuarantineDropsFeatures(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	var wrong atomic.Bool
 	c := clustertest.Start(t, clustertest.Config{Wrap: func(id string, c bus.Carrier) bus.Carrier { return sometimes{c, &wrong, id == "w1"} }})

@@ -68,7 +68,7 @@ func throttled(t *testing.T, s *Server, d time.Duration) string {
 // Four workers behind one link send or receive 16 MB each, or both. The link stays slow
 // for longer than nats-server's default write deadline.
 func TestSlowLinkLosesNothing(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	slow := 16 * time.Second
 	if !skip.Full() {
 		slow = 5 * time.Second // longer than a silent server is tolerated

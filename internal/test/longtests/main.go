@@ -24,7 +24,7 @@ import (
 const dataVariable = `_DIR"`
 
 // switches are the ways in which a test learns that it may do more.
-var switches = []string{"skip.Full", "skip.Long", "skip.LongStory", "skip.Offline", "golden.Dir", "golden.Each", dataVariable}
+var switches = []string{"skip.Full", "skip.Long", "skip.Case", "skip.Offline", "golden.Dir", "golden.Each", dataVariable}
 
 var testName = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 

@@ -4,6 +4,7 @@ package skip
 
 import (
 	"os"
+	"slices"
 	"testing"
 )
 
@@ -18,6 +19,8 @@ const (
 	Emulation
 	// Bochs is the Emulation of `make avx512`, the slowest. Only AVX-512 code is of interest there.
 	Bochs
+	// PureGo is `make purego`, which builds the kernels without assembly.
+	PureGo
 )
 
 // emulated is set by `make arm64`, and to "bochs" by `make avx512`.
@@ -26,7 +29,12 @@ const emulated = "TEST_EMULATED"
 // On reports whether the test runs in one of these ways.
 func (w Where) On() bool {
 	emulator := os.Getenv(emulated)
-	return w&Race != 0 && race || w&Emulation != 0 && emulator != "" || w&Bochs != 0 && emulator == "bochs"
+	for way, on := range map[Where]bool{Race: race, Emulation: emulator != "", Bochs: emulator == "bochs", PureGo: pureGo} {
+		if on && w&way != 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // Under skips the test where it runs in one of these ways.
@@ -45,22 +53,26 @@ func Large(t testing.TB) {
 	}
 }
 
-// Full reports whether `make test-long` runs the tests. They then use their full sizes.
+// Full reports whether `make test-long` runs the tests. They then use their full sizes, and the
+// seeds that follow those of `go test ./...`.
 func Full() bool { return os.Getenv("TEST_LONG") != "" }
 
-// Long skips a test that takes long, unless `make test-long` runs it.
-func Long(t testing.TB) {
+// Long leaves a test to `make test-long`, and to the other ways that are named.
+func Long(t testing.TB, also ...Where) {
 	t.Helper()
-	if !Full() {
+	if !Full() && !slices.ContainsFunc(also, Where.On) {
 		t.Skip("`make test-long` runs this test")
 	}
 }
 
-// LongStory is Long for a test of whole clusters, which `make race` runs too.
-func LongStory(t testing.TB) {
+// Case divides the subtests of a table between the tiers. `go test ./...` runs the quick ones, and
+// `make test-long` does not repeat them. The others are Long.
+func Case(t testing.TB, quick bool, also ...Where) {
 	t.Helper()
-	if !Race.On() {
-		Long(t)
+	if !quick {
+		Long(t, also...)
+	} else if Full() {
+		t.Skip("`go test ./...` runs this case")
 	}
 }
 

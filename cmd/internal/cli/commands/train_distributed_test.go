@@ -163,7 +163,7 @@ func TestDistributedRun(t *testing.T) {
 
 // No replica stores an imported set, and the run can be moved.
 func TestDistributedImportedSet(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	b, set := newBatch(t), filepath.Join(t.TempDir(), "set")
 	imported := runBeside(t, "coordinator data import "+b.job[slices.Index(b.job, "--data-dir")+1]+" --out "+set)
 	if imported.wait(); imported.err != nil {
@@ -203,7 +203,7 @@ func TestDistributedRefusals(t *testing.T) {
 }
 
 func TestDistributedSweep(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	b := newBatch(t)
 	file := filepath.Join(t.TempDir(), "sweep.yaml")
 	if err := os.WriteFile(file, []byte("model: lenet-relu\nsweep: {method: grid, parameters: {optimizer.momentum: [0, 0.5, 0.9]}}\n"), 0o644); err != nil {
@@ -230,7 +230,7 @@ func TestDistributedSweep(t *testing.T) {
 
 // Each signal saves the step, and the next allocation begins there, whatever its size.
 func TestDistributedRequeue(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	b, saved := newBatch(t), 0
 	for i, signal := range []syscall.Signal{syscall.SIGUSR1, syscall.SIGTERM, syscall.SIGUSR2} {
 		tasks := b.srun(3 - i)
@@ -259,7 +259,7 @@ func TestDistributedRequeue(t *testing.T) {
 
 // The other replicas keep the state while the folder gets a new owner, twice.
 func TestDistributedOwnerKilled(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	b := newBatch(t)
 	tasks := b.srun(3)
 	tasks[0].prints(threeReplicas)
@@ -293,7 +293,7 @@ func newOwner(t *testing.T, a, b *task) (owner, other *task) {
 }
 
 func TestDistributedGuestsLost(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	b := newBatch(t)
 	tasks := b.srun(4)
 	tasks[0].prints(threeReplicas)

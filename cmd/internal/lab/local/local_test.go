@@ -110,7 +110,7 @@ func (s *story) leader() string {
 // TestProcessesComeAndGo does to the processes of a running job everything that
 // can be done to them, and sees that it goes on.
 func TestProcessesComeAndGo(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	s := start(t, Options{Replicas: 3, Workers: 2, Links: true})
 	id := s.submit()
 	s.further(id, 1)

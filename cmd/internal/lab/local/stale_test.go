@@ -16,7 +16,7 @@ import (
 // does not know yet that it was deposed, and still must not answer that the job
 // goes on.
 func TestStoppedLeaderShowsNothingOld(t *testing.T) {
-	skip.LongStory(t)
+	skip.Long(t, skip.Race)
 	s := start(t, Options{Replicas: 3})
 	for range 3 {
 		id := s.submit()

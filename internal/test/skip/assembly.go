@@ -1,0 +1,5 @@
+//go:build !purego
+
+package skip
+
+const pureGo = false
