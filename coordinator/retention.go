@@ -79,18 +79,18 @@ func (s *storageService) due(ctx context.Context, p *api.Retention, grace time.D
 	if proto.Size(p) == 0 {
 		return nil, nil, nil
 	}
-	plan := &retentionPlan{inventory: s.inventory(), policy: p, now: time.Now(), grace: grace}
+	pass := &retentionPass{inventory: s.inventory(), policy: p, now: time.Now(), grace: grace}
 	if p.MaxBytes > 0 {
-		if err := s.measure(ctx, plan.jobs); err != nil {
+		if err := s.measure(ctx, pass.jobs); err != nil {
 			return nil, nil, err
 		}
 	}
-	plan.choose()
-	return plan.dueJobs, plan.dueSets, nil
+	pass.choose()
+	return pass.dueJobs, pass.dueSets, nil
 }
 
-// retentionPlan chooses what goes, and takes it out of its inventory.
-type retentionPlan struct {
+// retentionPass chooses what goes, and takes it out of its inventory.
+type retentionPass struct {
 	*inventory
 	policy *api.Retention
 	now    time.Time
@@ -102,7 +102,7 @@ type retentionPlan struct {
 }
 
 // choose goes through jobs and sets by their last use, so a set comes after all its jobs.
-func (p *retentionPlan) choose() {
+func (p *retentionPass) choose() {
 	p.bytes = p.jobBytes() + p.setBytes
 	p.jobs = slices.DeleteFunc(p.jobs, func(j storedJob) bool { return j.protected })
 	slices.SortStableFunc(p.jobs, func(a, b storedJob) int { return cmp.Compare(a.EndedUnixNanos, b.EndedUnixNanos) })
@@ -123,12 +123,12 @@ func (p *retentionPlan) choose() {
 }
 
 // exceeds reports whether something that was last used then is beyond the limit of age or size.
-func (p *retentionPlan) exceeds(used int64) bool {
+func (p *retentionPass) exceeds(used int64) bool {
 	return p.policy.MaxBytes > 0 && p.bytes > p.policy.MaxBytes ||
 		p.policy.MaxAgeSeconds > 0 && p.now.Sub(time.Unix(0, used)).Seconds() > float64(p.policy.MaxAgeSeconds)
 }
 
-func (p *retentionPlan) takeJob(j storedJob) {
+func (p *retentionPass) takeJob(j storedJob) {
 	p.dueJobs, p.bytes = append(p.dueJobs, j), p.bytes-j.bytes
 	if set, ok := p.sets[j.DataSet]; ok {
 		set.Jobs--
@@ -140,13 +140,13 @@ func (p *retentionPlan) takeJob(j storedJob) {
 	}
 }
 
-func (p *retentionPlan) considerSet(set storedSet) {
+func (p *retentionPass) considerSet(set storedSet) {
 	if _, left := p.sets[set.Manifest]; left && set.Jobs == 0 && p.exceeds(set.UsedUnixNanos) && p.now.Sub(set.committed) >= p.grace {
 		p.takeSet(set)
 	}
 }
 
-func (p *retentionPlan) takeSet(set storedSet) {
+func (p *retentionPass) takeSet(set storedSet) {
 	set.OwnBytes = p.own(set)
 	p.dueSets, p.bytes = append(p.dueSets, set.SetUsage), p.bytes-set.OwnBytes
 	delete(p.sets, set.Manifest)

@@ -37,13 +37,13 @@ func TestRetentionChooses(t *testing.T) {
 			v.addJob(r, r.EndedUnixNanos > 0)
 			v.jobs[i].bytes = 10
 		}
-		plan := &retentionPlan{inventory: v, policy: policy, now: time.Unix(1000, 0), grace: time.Minute}
-		plan.choose()
+		pass := &retentionPass{inventory: v, policy: policy, now: time.Unix(1000, 0), grace: time.Minute}
+		pass.choose()
 		got := ""
-		for _, j := range plan.dueJobs {
+		for _, j := range pass.dueJobs {
 			got += j.Submit.Job
 		}
-		for _, set := range plan.dueSets {
+		for _, set := range pass.dueSets {
 			got += set.Manifest
 		}
 		if got != want {

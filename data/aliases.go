@@ -254,7 +254,7 @@ type Split = core.Split
 // Set is a data set: its manifest and its examples.
 type Set = core.Set
 
-// Warning is a doubt about a set's files that has not stopped their reading.
+// Warning is an ambiguity in a set's files that has not stopped their reading.
 type Warning = core.Warning
 
 // Duplicates counts duplicates that leak across splits: validation and test examples whose stored image

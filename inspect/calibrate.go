@@ -27,8 +27,8 @@ const (
 
 // CalibrateOptions say what Calibrate does.
 type CalibrateOptions struct {
-	Split string  // of the held-out images
-	Only  []Place // if not nil, these examples replace those of the split
+	Split string     // of the held-out images
+	Only  []Position // if not nil, these examples replace those of the split
 	// Accept is the share of the held-out images that count as familiar. With 1 all images do, and the
 	// training images are not needed.
 	Accept   float64
@@ -161,7 +161,7 @@ func prototypes(ctx context.Context, set *core.Set) (selection, error) {
 	var photo core.Photo
 	labels, counts := make([]int, candidates.n), map[int]int{}
 	for i := 0; i < candidates.n && ctx.Err() == nil; i++ {
-		labels[i] = candidates.place(i).read(set, &photo)
+		labels[i] = candidates.position(i).read(set, &photo)
 		counts[labels[i]]++
 	}
 	if err := cmp.Or(ctx.Err(), set.Err()); err != nil {
@@ -172,15 +172,15 @@ func prototypes(ctx context.Context, set *core.Set) (selection, error) {
 	for taken(counts, quota) < novelty.MaxPrototypes {
 		quota++
 	}
-	var places []Place
+	var positions []Position
 	met := map[int]int{}
 	for i, label := range labels {
 		if met[label]*quota%counts[label] < quota {
-			places = append(places, candidates.place(i))
+			positions = append(positions, candidates.position(i))
 		}
 		met[label]++
 	}
-	chosen := candidates.of(places)
+	chosen := candidates.of(positions)
 	chosen.n = novelty.MaxPrototypes
 	return chosen, nil
 }

@@ -65,7 +65,7 @@ func TestPrototypesAreBoundedAndKeepRareClasses(t *testing.T) {
 	if err != nil || chosen.n != novelty.MaxPrototypes {
 		t.Fatalf("%d prototypes: %v", chosen.n, err)
 	}
-	rare, middle := chosen.place(9).Index, chosen.place(chosen.n/2).Index
+	rare, middle := chosen.position(9).Index, chosen.position(chosen.n/2).Index
 	if rare != 9 || math.Abs(float64(middle-mostCandidates/2)) > 100 {
 		t.Errorf("the tenth prototype is example %d, and the middle one %d", rare, middle)
 	}

@@ -55,7 +55,7 @@ const TopN = 5
 type EvalOptions struct {
 	Split    string                // core.Train, core.Val, core.Test or All; "" is core.Test
 	Most     int                   // examples, which are spread evenly over the split; 0 takes all
-	Only     []Place               // if not nil, these examples replace those of the split
+	Only     []Position            // if not nil, these examples replace those of the split
 	AtOnce   int                   // examples in a pass; 0 takes as many as is fastest
 	Mistakes int                   // how many to keep
 	Progress func(done, total int) // may be nil
@@ -160,7 +160,7 @@ func (c *tally) add(i int, label int32, loss float64, scores []float32) {
 	if measure.Greatest(scores) == int(label) {
 		c.correct++
 	} else {
-		c.worst.add(c.examples.place(i), wrongClass(classes, scores, c.temperature))
+		c.worst.add(c.examples.position(i), wrongClass(classes, scores, c.temperature))
 	}
 }
 
@@ -175,7 +175,7 @@ func (c *tally) finish(thresholds []float32, choose bool) Evaluation {
 	}
 	for k, s := range c.seen {
 		scores := c.answers[k*c.form.Row():][:c.form.Classes]
-		c.worst.add(c.examples.place(int(s.example)), wrongLabels(c.sets[s.label], scores, e.Result.Thresholds, c.temperature)...)
+		c.worst.add(c.examples.position(int(s.example)), wrongLabels(c.sets[s.label], scores, e.Result.Thresholds, c.temperature)...)
 	}
 	if !c.form.Several {
 		e.Confusion = make(Confusion, c.form.Classes)

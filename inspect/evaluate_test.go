@@ -29,7 +29,7 @@ func tallied(form measure.Form, sets [][]int32, most int, thresholds []float32, 
 
 func described(mistakes []Mistake) (list []string) {
 	for _, m := range mistakes {
-		list = append(list, fmt.Sprintf("%v %v %d %v %.2f", m.Place, m.Labels, m.Class, m.Missed, m.Probability))
+		list = append(list, fmt.Sprintf("%v %v %d %v %.2f", m.Position, m.Labels, m.Class, m.Missed, m.Probability))
 	}
 	return list
 }

@@ -14,8 +14,8 @@ import (
 // All selects the training, validation and test examples of a set together.
 const All = "all"
 
-// A Place says where an example is in its data set.
-type Place struct {
+// A Position says where an example is in its data set.
+type Position struct {
 	Split string
 	Index int // in the split, from 0
 }
@@ -24,8 +24,8 @@ type Place struct {
 type selection struct {
 	set    *core.Set
 	splits []string
-	n, all int     // n are spread evenly over all of the splits
-	only   []Place // or else over these
+	n, all int        // n are spread evenly over all of the splits
+	only   []Position // or else over these
 }
 
 func selectionOf(set *core.Set, split string, most int) (selection, error) {
@@ -47,13 +47,13 @@ func selectionOf(set *core.Set, split string, most int) (selection, error) {
 }
 
 // of returns the selection of some examples of the same set.
-func (s selection) of(places []Place) selection {
-	s.only, s.n, s.all = places, len(places), len(places)
+func (s selection) of(positions []Position) selection {
+	s.only, s.n, s.all = positions, len(positions), len(positions)
 	return s
 }
 
-func (s selection) place(i int) Place {
-	p := Place{Index: int(int64(i) * int64(s.all) / int64(s.n))}
+func (s selection) position(i int) Position {
+	p := Position{Index: int(int64(i) * int64(s.all) / int64(s.n))}
 	if s.only != nil {
 		return s.only[p.Index]
 	}
@@ -68,7 +68,7 @@ func (s selection) place(i int) Place {
 }
 
 // read decodes an example of a set into photo, and returns its label.
-func (p Place) read(set *core.Set, photo *core.Photo) (label int) {
+func (p Position) read(set *core.Set, photo *core.Photo) (label int) {
 	return photosOf(set.Split(p.Split), set.Manifest).Photo(p.Index, photo)
 }
 
@@ -99,7 +99,7 @@ func (t *Trained) prepare(pool *kernels.Pool, p *core.Preparation, s selection, 
 	pool.Run((n+perTask-1)/perTask, func(task int) {
 		var photo core.Photo
 		for i := task * perTask; i < min((task+1)*perTask, n); i++ {
-			labels[i] = int32(s.place(low+i).read(s.set, &photo))
+			labels[i] = int32(s.position(low+i).read(s.set, &photo))
 			p.Photo(t.converted(photo, &s.set.Manifest), images[i*size:][:size])
 		}
 	})

@@ -13,7 +13,7 @@ import (
 // A Mistake is a misclassified example. If the network is confident, the label is often the one
 // that is wrong.
 type Mistake struct {
-	Place
+	Position
 	File   string  // "" if it is not known; see core.Set.Files
 	Labels []int32 // the example's classes: one, unless the data is multi-label
 	// Class is the predicted class, which the example does not have. If Missed is true, it is a true
@@ -53,9 +53,9 @@ type ranking struct {
 	list []Mistake
 }
 
-func (r *ranking) add(at Place, mistakes ...Mistake) {
+func (r *ranking) add(at Position, mistakes ...Mistake) {
 	for _, m := range mistakes {
-		m.Place = at
+		m.Position = at
 		if r.list = append(r.list, m); len(r.list)/2 >= r.most {
 			r.list = r.first()
 		}

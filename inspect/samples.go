@@ -54,7 +54,7 @@ func ChooseExamples(ctx context.Context, m core.Manifest, get func(context.Conte
 		n := min(s.Count, (MaxSamples-len(examples))/(used-k))
 		for i := range n {
 			e := Example{Index: s.First + i*s.Count/n}
-			e.Classes = m.ClassesOf(Place{core.Test, e.Index}.read(set, &e.photo))
+			e.Classes = m.ClassesOf(Position{core.Test, e.Index}.read(set, &e.photo))
 			examples = append(examples, e)
 		}
 	}

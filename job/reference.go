@@ -42,7 +42,7 @@ func Keys() []Key {
 
 // SweepKeys describes the keys that a sweep's file has in addition.
 func SweepKeys() []Key {
-	return slices.Concat(keysOf("sweep.", newSearch(place{}).options()), keysOf("sweep.parameters.KEY.", new(parameter).options()))
+	return slices.Concat(keysOf("sweep.", newSearch(sweepNode{}).options()), keysOf("sweep.parameters.KEY.", new(parameter).options()))
 }
 
 func keysOf(prefix string, options []option) (all []Key) {

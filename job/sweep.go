@@ -81,8 +81,8 @@ func splitSweep(body ast.Node, filename string) (*search, File, error) {
 		return nil, base, err
 	}
 	base.recognise()
-	s := newSearch(place{filename, entries[i].Key})
-	return s, base, place{filename, entries[i].Value}.each("sweep", s.set)
+	s := newSearch(sweepNode{filename, entries[i].Key})
+	return s, base, sweepNode{filename, entries[i].Value}.each("sweep", s.set)
 }
 
 // expand makes the trials and the rungs.

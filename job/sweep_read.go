@@ -24,24 +24,26 @@ type search struct {
 	seed              uint64
 	factor, minEpochs int
 	parameters        []parameter
-	at                map[string]place // of the given keys; "" is the section
+	at                map[string]sweepNode // of the given keys; "" is the section
 }
 
 // newSearch returns a section with its defaults.
-func newSearch(at place) *search {
-	return &search{metric: MetricAccuracy, seed: 1, factor: 3, minEpochs: 1, at: map[string]place{"": at}}
+func newSearch(at sweepNode) *search {
+	return &search{metric: MetricAccuracy, seed: 1, factor: 3, minEpochs: 1, at: map[string]sweepNode{"": at}}
 }
 
-// place is a node in a file or in an override.
-type place struct {
+// sweepNode is a node in a file or in an override.
+type sweepNode struct {
 	source string
 	node   ast.Node
 }
 
-func (p place) errorf(format string, args ...any) error { return p.wrap(fmt.Errorf(format, args...)) }
+func (p sweepNode) errorf(format string, args ...any) error {
+	return p.wrap(fmt.Errorf(format, args...))
+}
 
 // wrap puts the position before an error, which may be nil.
-func (p place) wrap(err error) error {
+func (p sweepNode) wrap(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -49,19 +51,19 @@ func (p place) wrap(err error) error {
 }
 
 // each calls do for the entries of a mapping.
-func (p place) each(path string, do func(name string, key, value place) error) error {
+func (p sweepNode) each(path string, do func(name string, key, value sweepNode) error) error {
 	entries, ok := entriesOf(p.node)
 	if !ok {
 		return p.errorf("%s: want key: value lines, as in examples/sweep.yaml", describe(path, p.node))
 	}
 	seen := map[string]bool{}
 	for _, e := range entries {
-		name, key := scalar(e.Key), place{p.source, e.Key}
+		name, key := scalar(e.Key), sweepNode{p.source, e.Key}
 		if seen[name] {
 			return key.errorf("key %q is given twice: remove one", clip(name))
 		}
 		seen[name] = true
-		if err := do(name, key, place{p.source, e.Value}); err != nil {
+		if err := do(name, key, sweepNode{p.source, e.Value}); err != nil {
 			return err
 		}
 	}
@@ -74,10 +76,10 @@ func (s *search) override(text string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w: write KEY=VALUE, for example sweep.trials=9", text, err)
 	}
-	return s.set(strings.TrimSpace(name), place{text, node}, place{text, node})
+	return s.set(strings.TrimSpace(name), sweepNode{text, node}, sweepNode{text, node})
 }
 
-func (s *search) set(name string, key, value place) error {
+func (s *search) set(name string, key, value sweepNode) error {
 	if path, ok := strings.CutPrefix(name, "parameters."); ok {
 		return s.vary(path, key, value)
 	}
@@ -88,7 +90,7 @@ func (s *search) set(name string, key, value place) error {
 // An option is a key of a sweep, or of a range in it.
 type option struct {
 	Key
-	set func(path string, value place) error
+	set func(path string, value sweepNode) error
 }
 
 // options lists the keys of the section sweep.
@@ -100,12 +102,12 @@ func (s *search) options() []option {
 		optionOf(Key{"seed", wholeKind(0, maxCount), fmt.Sprint(s.seed), "Random seed for sampling. A larger sweep with the same seed begins with the same trials."}, &s.seed, seedOf),
 		wholeOption("factor", &s.factor, 2, MaxTrials, fmt.Sprint(s.factor), "Reduction factor N of halving, which keeps one in N trials and trains them N times as long."),
 		wholeOption("min_epochs", &s.minEpochs, 1, maxCount, fmt.Sprint(s.minEpochs), "Epoch after which halving first compares the trials."),
-		{Key{"parameters", "mapping", "required", "Search space: job keys, each with a list of values such as [64, 128] or a range such as {min: 1, max: 5}."}, func(path string, value place) error { return value.each(path, s.vary) }},
+		{Key{"parameters", "mapping", "required", "Search space: job keys, each with a list of values such as [64, 128] or a range such as {min: 1, max: 5}."}, func(path string, value sweepNode) error { return value.each(path, s.vary) }},
 	}
 }
 
 // setOption sets the option with a name. prefix is the path before the name.
-func setOption(options []option, prefix, name string, key, value place) error {
+func setOption(options []option, prefix, name string, key, value sweepNode) error {
 	var names []string
 	for _, o := range options {
 		if o.Name == name {
@@ -117,7 +119,7 @@ func setOption(options []option, prefix, name string, key, value place) error {
 }
 
 func optionOf[T any](k Key, field *T, read func(string, ast.Node) (T, error)) option {
-	return option{k, func(path string, value place) (err error) {
+	return option{k, func(path string, value sweepNode) (err error) {
 		*field, err = read(path, value.node)
 		return value.wrap(err)
 	}}
@@ -140,7 +142,7 @@ func wholeOption(name string, field *int, low, high int, initial, meaning string
 }
 
 // vary reads the values of a job's key. An override replaces those of the file.
-func (s *search) vary(path string, key, value place) (err error) {
+func (s *search) vary(path string, key, value sweepNode) (err error) {
 	p := parameter{path: path, at: value}
 	list, isList := value.node.(*ast.SequenceNode)
 	_, isMapping := entriesOf(value.node)
@@ -152,7 +154,7 @@ func (s *search) vary(path string, key, value place) (err error) {
 	case !isMapping:
 		return value.errorf("%s: want a list such as [1, 2] or a range such as {min: 1, max: 2}; a fixed value belongs outside of sweep", describe(path, value.node))
 	case lookup(path) == nil:
-		return value.each(path, func(name string, key, value place) error { return s.vary(path+"."+name, key, value) })
+		return value.each(path, func(name string, key, value sweepNode) error { return s.vary(path+"."+name, key, value) })
 	default:
 		err = p.readRange()
 	}

@@ -19,7 +19,7 @@ import (
 // parameter is a key of a job with the values that a sweep tries.
 type parameter struct {
 	path       string
-	at         place
+	at         sweepNode
 	values     []ast.Node // of a list, or of a range with steps
 	low, high  float64    // of a range
 	log, whole bool
@@ -36,7 +36,7 @@ func (p *parameter) readList(values []ast.Node) error {
 	seen := map[string]bool{}
 	for i, text := range texts(values) {
 		if seen[text] {
-			return place{p.at.source, values[i]}.errorf("%s has the value %s twice: remove one, and write fractions with a dot", p.path, clip(text))
+			return sweepNode{p.at.source, values[i]}.errorf("%s has the value %s twice: remove one, and write fractions with a dot", p.path, clip(text))
 		}
 		seen[text] = true
 	}
@@ -50,7 +50,7 @@ func (p *parameter) readRange() error {
 		return p.at.errorf("%s is not a number, so it has no range: list its values in brackets", p.path)
 	}
 	p.whole, p.low, p.high = !takes(0.5), math.NaN(), math.NaN()
-	err := p.at.each(p.path, func(name string, key, value place) error {
+	err := p.at.each(p.path, func(name string, key, value sweepNode) error {
 		options := p.options()
 		if !slices.ContainsFunc(options, func(o option) bool { return o.Name == name }) {
 			return key.errorf("unknown key %q: a range has min, max, log and steps; write a list as %s: [A, B]", clip(name), p.path)

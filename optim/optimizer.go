@@ -101,7 +101,7 @@ func (o *Optimizer) begin(s *State, g gradient.Vector, at Step) {
 	}
 	o.ahead.check(s, at)
 	o.state, o.grad, o.update = s, g, true
-	o.plan(at)
+	o.setScalars(at)
 	if o.ahead.state == nil {
 		o.averaging = averagingOf(o.rule, s, at)
 	}

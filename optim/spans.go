@@ -20,8 +20,8 @@ type treatment struct {
 	scalars           kernels.Scalars
 }
 
-// plan computes the scalars of a step, and joins neighbours that have the same.
-func (o *Optimizer) plan(at Step) {
+// setScalars computes the scalars of a step, and joins neighbours that have the same.
+func (o *Optimizer) setScalars(at Step) {
 	var scalars [gradient.Statistic]kernels.Scalars // by role
 	for r := range scalars {
 		scalars[r] = o.rule.At(at, gradient.Role(r))

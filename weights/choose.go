@@ -14,15 +14,15 @@ import (
 
 // choices are the ways in which a source can give weights to a target.
 type choices struct {
-	key   string  // job.Weights.Key
-	all   []*plan // one for each part, the best fit first
-	named []*plan // those that key names
+	key   string     // job.Weights.Key
+	all   []*mapping // one for each part, the best fit first
+	named []*mapping // those that key names
 }
 
 func (s *Source) choices(t target, key string) (*choices, error) {
 	c := &choices{key: key}
 	for _, part := range s.parts() {
-		p, err := planOf(t, part)
+		p, err := mappingOf(t, part)
 		if err != nil {
 			return nil, err
 		}
@@ -31,12 +31,12 @@ func (s *Source) choices(t target, key string) (*choices, error) {
 			c.all = append(c.all, p)
 		}
 	}
-	slices.SortStableFunc(c.all, func(a, b *plan) int { // in a tie, the narrower part names the network
+	slices.SortStableFunc(c.all, func(a, b *mapping) int { // in a tie, the narrower part names the network
 		return cmp.Or(cmp.Compare(b.size, a.size), cmp.Compare(len(b.paired), len(a.paired)), cmp.Compare(len(b.prefix), len(a.prefix)))
 	})
 	// A key may leave out its beginning, as encoder_q does of state_dict.encoder_q.
-	if c.named = where(c.all, func(p *plan) bool { return strings.HasPrefix(path(p.key()), path(key)) }); len(c.named) == 0 {
-		c.named = where(c.all, func(p *plan) bool { return p.under(key) })
+	if c.named = where(c.all, func(p *mapping) bool { return strings.HasPrefix(path(p.key()), path(key)) }); len(c.named) == 0 {
+		c.named = where(c.all, func(p *mapping) bool { return p.under(key) })
 	}
 	if len(c.named) == 0 {
 		return nil, fmt.Errorf("model.weights_key %q is not in the file: %s", key, c.offer())
@@ -44,16 +44,16 @@ func (s *Source) choices(t target, key string) (*choices, error) {
 	return c, nil
 }
 
-func where(plans []*plan, is func(*plan) bool) []*plan {
-	return slices.DeleteFunc(slices.Clone(plans), func(p *plan) bool { return !is(p) })
+func where(mappings []*mapping, is func(*mapping) bool) []*mapping {
+	return slices.DeleteFunc(slices.Clone(mappings), func(p *mapping) bool { return !is(p) })
 }
 
-// networks returns the plans that fit, one for each network. If none does, it returns those that
+// networks returns the mappings that fit, one for each network. If none does, it returns those that
 // come closest.
-func networks(plans []*plan) (distinct []*plan) {
-	fitting := where(plans, func(p *plan) bool { return p.flaw() == "" })
+func networks(mappings []*mapping) (distinct []*mapping) {
+	fitting := where(mappings, func(p *mapping) bool { return p.flaw() == "" })
 	if len(fitting) == 0 {
-		fitting = where(plans, func(p *plan) bool { return p.size == plans[0].size && p.size > 0 })
+		fitting = where(mappings, func(p *mapping) bool { return p.size == mappings[0].size && p.size > 0 })
 	}
 	used := map[*layer]bool{}
 	for _, p := range fitting {
@@ -67,24 +67,24 @@ func networks(plans []*plan) (distinct []*plan) {
 	return distinct
 }
 
-// choose returns the plan that a new job takes: that of the key, the average, the usual one, or
+// choose returns the mapping that a new job takes: that of the key, the average, the usual one, or
 // the only one that fits.
-func (c *choices) choose() (*plan, error) {
+func (c *choices) choose() (*mapping, error) {
 	left := networks(c.named)
 	if len(left) == 0 {
 		return nil, c.refuse(c.named[0])
 	}
-	prefer := func(is func(*plan) bool) {
+	prefer := func(is func(*mapping) bool) {
 		if some := where(left, is); len(some) > 0 {
 			left = some
 		}
 	}
-	prefer(func(p *plan) bool { return c.key != "" && path(p.key()) == path(c.key) })
-	prefer(func(p *plan) bool { return p.withoutStatistics() == nil && !p.neverAveraged() })
+	prefer(func(p *mapping) bool { return c.key != "" && path(p.key()) == path(c.key) })
+	prefer(func(p *mapping) bool { return p.withoutStatistics() == nil && !p.neverAveraged() })
 	for _, key := range averageKeys {
-		prefer(func(p *plan) bool { return p.under(key) })
+		prefer(func(p *mapping) bool { return p.under(key) })
 	}
-	prefer(func(p *plan) bool { return p.usual })
+	prefer(func(p *mapping) bool { return p.usual })
 	p := left[0]
 	if p.flaw() != "" && !p.partial {
 		return nil, c.refuse(p)
@@ -102,26 +102,26 @@ func (c *choices) choose() (*plan, error) {
 	return p, nil
 }
 
-func keysOf(plans []*plan) string {
-	keys := lists.Map(plans, (*plan).key)
+func keysOf(mappings []*mapping) string {
+	keys := lists.Map(mappings, (*mapping).key)
 	slices.Sort(keys)
 	return listed(slices.Compact(keys))
 }
 
 // besides returns the file's other networks that fit.
-func (c *choices) besides(p *plan) []*plan {
-	others := where(c.all, func(q *plan) bool { return q != p && q.flaw() == "" })
+func (c *choices) besides(p *mapping) []*mapping {
+	others := where(c.all, func(q *mapping) bool { return q != p && q.flaw() == "" })
 	if p.flaw() != "" {
 		return networks(others)
 	}
-	return networks(append([]*plan{p}, others...))[1:]
+	return networks(append([]*mapping{p}, others...))[1:]
 }
 
 // offer says which keys the file has.
 func (c *choices) offer() string {
 	some := networks(c.all)
 	if len(some) == 0 {
-		some = where(c.all, func(p *plan) bool { return p.prefix == "" })
+		some = where(c.all, func(p *mapping) bool { return p.prefix == "" })
 	}
 	if len(some) == 1 {
 		return "it has one network, so leave the key out"
@@ -129,8 +129,8 @@ func (c *choices) offer() string {
 	return "choose one of " + keysOf(some)
 }
 
-// refuse explains why a plan is not enough.
-func (c *choices) refuse(p *plan) error {
+// refuse explains why a mapping is not enough.
+func (c *choices) refuse(p *mapping) error {
 	cause := fmt.Sprintf("only %d of the network's %d layers with weights fit", len(p.taken), len(p.layers))
 	remedy := "name the model that the weights were trained with, or rename them as `coordinator model summary` shows"
 	switch {
@@ -159,16 +159,16 @@ func withLines(err error, lines []string) error {
 	return err
 }
 
-// modelsFor names the models that would take all convolutions of the part of one of the plans.
-func modelsFor(plans []*plan) string {
+// modelsFor names the models that would take all convolutions of the part of one of the mappings.
+func modelsFor(mappings []*mapping) string {
 	var names []string
 	for _, m := range models.All() {
 		t, ok := sketch(m)
-		if ok && slices.ContainsFunc(plans, func(other *plan) bool {
+		if ok && slices.ContainsFunc(mappings, func(other *mapping) bool {
 			if more := len(ofRank(t.layers, 4)) - len(ofRank(other.file, 4)); more != 0 && more != 1 { // a head may be a convolution
 				return false
 			}
-			p, err := planOf(t, other.part)
+			p, err := mappingOf(t, other.part)
 			return err == nil && len(p.missing)+len(p.misfit) == 0 && !p.leavesConvolutions()
 		}) {
 			names = append(names, m.Name)
@@ -177,11 +177,11 @@ func modelsFor(plans []*plan) string {
 	return strings.Join(names, " or ")
 }
 
-// takenNote begins the note that says which of a file's networks a plan takes.
+// takenNote begins the note that says which of a file's networks a mapping takes.
 const takenNote = "taken from the file: "
 
-// notes says what a plan takes, and what it leaves.
-func (c *choices) notes(p *plan) []string {
+// notes says what a mapping takes, and what it leaves.
+func (c *choices) notes(p *mapping) []string {
 	notes := []string{fmt.Sprintf("%d of %d layers start from the given weights, matched by %s", len(p.taken), len(p.layers), p.how)}
 	left, file := c.besides(p), slices.Clone(p.all)
 	for _, q := range left { // their layers need no list
@@ -193,7 +193,7 @@ func (c *choices) notes(p *plan) []string {
 	}
 	for _, q := range c.all { // dictionaries with other networks
 		if q.prefix == "" && q.dictionary != p.dictionary && len(ofRank(q.file, 2))+len(ofRank(q.file, 4)) > 0 &&
-			!slices.ContainsFunc(left, func(o *plan) bool { return o.dictionary == q.dictionary }) {
+			!slices.ContainsFunc(left, func(o *mapping) bool { return o.dictionary == q.dictionary }) {
 			left = append(left, q)
 		}
 	}
@@ -212,7 +212,7 @@ func (c *choices) notes(p *plan) []string {
 		notes = append(notes, "the weights are partial: "+flaw)
 	}
 	if p.leavesConvolutions() {
-		if names := modelsFor([]*plan{p}); names != "" {
+		if names := modelsFor([]*mapping{p}); names != "" {
 			notes = append(notes, "the weights are those of "+names+", and compute something else without its other layers: name that model")
 		}
 	}

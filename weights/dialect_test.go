@@ -33,7 +33,7 @@ func TestTorchvisionsMobileNetV3(t *testing.T) {
 			checkpoint.NewNamed(c.norm+".running_var", []int{40}, make([]float32, 40)),
 			checkpoint.NewNamed(c.hidden+".weight", c.dims, make([]float32, 1024*576)),
 		}})
-		p, err := planOf(target{net: net, layers: layersOf(net, make([]float32, net.NumParams()))}, part{file: file})
+		p, err := mappingOf(target{net: net, layers: layersOf(net, make([]float32, net.NumParams()))}, part{file: file})
 		if err == nil {
 			err = p.apply()
 		}
@@ -56,7 +56,7 @@ func TestTransformersDINOv2(t *testing.T) {
 		t.Fatal(err)
 	}
 	target, _ := sketch(m)
-	target.sketched = false // so the plan lists every layer
+	target.sketched = false // so the mapping lists every layer
 	inMemory := strings.NewReplacer("attention.query", "q_proj", "attention.key", "k_proj", "attention.value", "v_proj", "output.dense", "o_proj")
 	for prefix, spell := range map[string]func(string) string{"": strings.Clone, "dinov2.": strings.Clone, "module.dinov2.": inMemory.Replace} {
 		given := []checkpoint.Unread{{Name: prefix + "embeddings.mask_token", Dims: []int{1, 384}}} // these need no values
@@ -66,7 +66,7 @@ func TestTransformersDINOv2(t *testing.T) {
 			}
 			given = append(given, checkpoint.Unread{Name: x.Name, Dims: x.Dims})
 		}
-		p, err := planOf(target, part{file: layersIn(checkpoint.Weights{Unread: given})})
+		p, err := mappingOf(target, part{file: layersIn(checkpoint.Weights{Unread: given})})
 		if err != nil {
 			t.Fatal(err)
 		}

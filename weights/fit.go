@@ -35,8 +35,8 @@ func sketch(m models.Model) (_ target, ok bool) {
 	return target{net: net, layers: layers, sketched: true}, true
 }
 
-// A plan says which layers of a target get which layers of a part of a file.
-type plan struct {
+// A mapping says which layers of a target get which layers of a part of a file.
+type mapping struct {
 	target
 	part
 	how    string
@@ -49,13 +49,13 @@ type plan struct {
 	adapted, head, misfit, missing []string // for the notes
 }
 
-func planOf(t target, from part) (*plan, error) {
+func mappingOf(t target, from part) (*mapping, error) {
 	extraEpsilon := spell(from.file, from.prefix)
 	paired, how, err := match(t.net, t.layers, from.file, from.ordered)
 	if err != nil {
 		return nil, err
 	}
-	p := &plan{target: t, part: from, how: how, paired: paired, taken: pairs{}}
+	p := &mapping{target: t, part: from, how: how, paired: paired, taken: pairs{}}
 	if how == matchedByName { // a list of layers has no such names, and states its own epsilon
 		p.extraEpsilon = extraEpsilon
 	}
@@ -77,7 +77,7 @@ func planOf(t target, from part) (*plan, error) {
 	return p, nil
 }
 
-func (p *plan) take(l, from *layer) {
+func (p *mapping) take(l, from *layer) {
 	p.taken[l] = from
 	for _, to := range l.tensors {
 		a := from.tensor(to.name)
@@ -97,7 +97,7 @@ const maxNew = 0.1
 
 // flaw says why the network would not start as the one that was trained. It returns "" if the
 // main layers get their weights.
-func (p *plan) flaw() string {
+func (p *mapping) flaw() string {
 	var all, absent int
 	var first, before *layer // the first main layer without weights, and one with weights after it
 	for _, l := range p.layers {
@@ -126,7 +126,7 @@ func (p *plan) flaw() string {
 }
 
 // withoutStatistics returns the first batch normalisation that gets weights but no statistics.
-func (p *plan) withoutStatistics() *layer {
+func (p *mapping) withoutStatistics() *layer {
 	for _, l := range p.layers {
 		if from := p.taken[l]; from != nil && l.tensor("running_var") != nil && (from.tensor("running_mean") == nil || from.tensor("running_var") == nil) {
 			return l
@@ -136,7 +136,7 @@ func (p *plan) withoutStatistics() *layer {
 }
 
 // each calls do for the tensors that get values, until it fails.
-func (p *plan) each(do func(l *layer, to array, from *layer, a array) error) error {
+func (p *mapping) each(do func(l *layer, to array, from *layer, a array) error) error {
 	for _, l := range p.layers {
 		for _, to := range l.tensors {
 			if from := p.taken[l]; from != nil && from.tensor(to.name) != nil {
@@ -149,8 +149,8 @@ func (p *plan) each(do func(l *layer, to array, from *layer, a array) error) err
 	return nil
 }
 
-// usable returns an error if the plan takes values that are unread or impossible.
-func (p *plan) usable() error {
+// usable returns an error if the mapping takes values that are unread or impossible.
+func (p *mapping) usable() error {
 	return p.each(func(_ *layer, _ array, from *layer, a array) error {
 		if a.unread != nil {
 			return fmt.Errorf("tensor %q: %w", from.fullName(a), a.unread)
@@ -175,8 +175,8 @@ func (l *layer) checkValues(a array) error {
 	return nil
 }
 
-// apply writes the values of a usable plan into the target's layers.
-func (p *plan) apply() error {
+// apply writes the values of a usable mapping into the target's layers.
+func (p *mapping) apply() error {
 	return p.each(func(l *layer, to array, from *layer, a array) error {
 		if l.head && p.classes.rows != nil && classifier.ByClass(to.name) {
 			classifier.CopyRows(to.values, a.values, p.classes.rows)
@@ -199,7 +199,7 @@ func (p *plan) apply() error {
 
 // unused returns the names of the layers and tensors of file that no layer of the network is
 // paired with.
-func (p *plan) unused(file []*layer) (names []string) {
+func (p *mapping) unused(file []*layer) (names []string) {
 	into := map[*layer]*layer{}
 	for to, from := range p.paired {
 		into[from] = to
@@ -220,7 +220,7 @@ func (p *plan) unused(file []*layer) (names []string) {
 }
 
 // leaves reports whether the part has layers that the network lacks, whose weights have that rank.
-func (p *plan) leaves(rank int) bool {
+func (p *mapping) leaves(rank int) bool {
 	n := len(ofRank(p.file, rank))
 	for _, from := range p.paired {
 		if len(from.dims()) == rank {
@@ -230,10 +230,10 @@ func (p *plan) leaves(rank int) bool {
 	return n > 0
 }
 
-func (p *plan) leavesConvolutions() bool { return p.leaves(4) }
+func (p *mapping) leavesConvolutions() bool { return p.leaves(4) }
 
 // lines lists the layers that are not simply taken. file has those that could have been.
-func (p *plan) lines(file []*layer) (lines []string) {
+func (p *mapping) lines(file []*layer) (lines []string) {
 	add := func(title string, names []string) {
 		if len(names) > 0 {
 			lines = append(lines, title+": "+listed(names))

@@ -16,7 +16,7 @@ import (
 
 // suit gives a job the normalisation that the weights were trained with, unless the job names
 // one. It says so if the weights contradict the job's.
-func (s *Source) suit(f *job.File, p *plan, channels int) (notes []string, err error) {
+func (s *Source) suit(f *job.File, p *mapping, channels int) (notes []string, err error) {
 	if s.changed {
 		notes = append(notes, "the checkpoint is not as this release writes it: it was edited, is damaged or is of another release; its weights are taken as they are")
 	}
@@ -63,7 +63,7 @@ func described(in job.Input) string {
 
 // normalisation returns the best guess of how the weights' inputs were normalised, with its
 // reason. model and order are the job's.
-func (s *Source) normalisation(p *plan, seen inputs, model, order string) (in job.Input, why string) {
+func (s *Source) normalisation(p *mapping, seen inputs, model, order string) (in job.Input, why string) {
 	shown := "because the statistics of " + seen.layer + " show "
 	switch centred := math.Abs(seen.mean) < seen.deviation/2; {
 	case s.input.Normalize != "":
@@ -94,7 +94,7 @@ func (s *Source) normalisation(p *plan, seen inputs, model, order string) (in jo
 
 // ofPublishedNetwork reports whether the weights are for colour images, and for a published network
 // that keeps no statistics of its inputs, such as ConvNeXt.
-func (p *plan) ofPublishedNetwork(model string) bool {
+func (p *mapping) ofPublishedNetwork(model string) bool {
 	m, _ := zoo.Find(model)
 	first := p.taken[p.layers[0]]
 	return cmp.Or(m.Names.Timm, m.Names.Transformers) != "" && first != nil && len(first.dims()) == 4 && first.dims()[1] == 3 &&
@@ -127,7 +127,7 @@ const (
 // inputs reads the running statistics of a batch normalisation that follows a first convolution
 // of colour images. A kernel k turns inputs with mean μ and covariance σ²·C into outputs with
 // mean μ·Σk and variance σ²·kᵀCk. The order of the colours does not show in them.
-func (p *plan) inputs() inputs {
+func (p *mapping) inputs() inputs {
 	infos := p.net.Layers()
 	at := slices.IndexFunc(infos, func(i nn.Info) bool { return i.Name == p.layers[0].name })
 	if len(p.layers) < 2 || at < 0 || at+1 == len(infos) || infos[at+1].Name != p.layers[1].name {

@@ -173,7 +173,7 @@ func (l *loader) choices(classes head) (*choices, error) {
 // repeat loads the choice whose values have a digest, and reports whether there is one.
 func (l *loader) repeat(c *choices, digest string) bool {
 	chosen, _ := c.choose() // nil if a new job would be refused
-	for _, p := range append([]*plan{chosen}, c.named...) {
+	for _, p := range append([]*mapping{chosen}, c.named...) {
 		if other := *l; p != nil && len(p.taken) > 0 && p.usable() == nil && other.fill(p) == nil && l.given.Digest().String() == digest {
 			other.Notes = append(c.notes(p), other.Notes...)
 			*l = other
@@ -189,9 +189,9 @@ func keepsStatistics(r job.Recipe) bool {
 		slices.ContainsFunc(r.Stages, func(s job.Stage) bool { return s.Statistics == job.StatisticsGiven || len(s.Freeze) > 0 })
 }
 
-// fill sets the parameters that a plan or the data set gives, and the input that suits the plan.
+// fill sets the parameters that a mapping or the data set gives, and the input that suits the mapping.
 // p may be nil.
-func (l *loader) fill(p *plan) error {
+func (l *loader) fill(p *mapping) error {
 	params := l.given.Params
 	state.MarkAbsent(params)
 	if p != nil {

@@ -98,13 +98,13 @@ func byName(layers []*layer, find func(name string) *layer) pairs {
 // connected layers. It returns nil unless the file has the same network, except for the head
 // and for sizes that follow from the image's.
 func byOrder(layers, file []*layer, ordered bool) pairs {
-	p, place := pairs{}, placesOf(file)
+	p, position := pairs{}, positionsOf(file)
 	for rank := 1; rank <= 4; rank++ {
 		to, from := ofRank(layers, rank), ofRank(file, rank)
 		if n := len(from); len(to) == n+1 && to[n].head {
 			to = to[:n]
 		}
-		if len(to) != len(from) || !ordered && !sortByPlace(from, place) {
+		if len(to) != len(from) || !ordered && !sortByPosition(from, position) {
 			return nil
 		}
 		for i, l := range to {
@@ -125,17 +125,17 @@ func ofRank(layers []*layer, rank int) []*layer {
 	})
 }
 
-// sortByPlace sorts layers by name. It returns false if only the alphabet orders two layers of
+// sortByPosition sorts layers by name. It returns false if only the alphabet orders two layers of
 // one shape, because nothing would show if they were swapped.
-func sortByPlace(layers []*layer, place map[*layer][]string) bool {
+func sortByPosition(layers []*layer, position map[*layer][]string) bool {
 	slices.SortStableFunc(layers, func(a, b *layer) int {
-		order, _ := comparePlaces(place[a], place[b])
+		order, _ := comparePositions(position[a], position[b])
 		return order
 	})
 	last := map[string]*layer{} // by shape
 	for _, l := range layers {
 		if before := last[shape(l.dims())]; before != nil {
-			if _, certain := comparePlaces(place[before], place[l]); !certain {
+			if _, certain := comparePositions(position[before], position[l]); !certain {
 				return false
 			}
 		}

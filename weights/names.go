@@ -67,8 +67,8 @@ func spell(file []*layer, prefix string) (extraEpsilon float32) {
 
 var token = regexp.MustCompile(`\d+|[^\d.]+`)
 
-// placesOf cuts the names of a file's layers into words and numbers, for comparePlaces.
-func placesOf(file []*layer) map[*layer][]string {
+// positionsOf cuts the names of a file's layers into words and numbers, for comparePositions.
+func positionsOf(file []*layer) map[*layer][]string {
 	var rules []rule
 	for _, m := range zoo.All {
 		if first := m.Names.First; first != "" && slices.ContainsFunc(file, func(l *layer) bool { return l.spelled == first }) {
@@ -82,8 +82,8 @@ func placesOf(file []*layer) map[*layer][]string {
 	return all
 }
 
-// comparePlaces sorts conv2 before conv10. The order is certain if numbers decide it.
-func comparePlaces(a, b []string) (order int, certain bool) {
+// comparePositions sorts conv2 before conv10. The order is certain if numbers decide it.
+func comparePositions(a, b []string) (order int, certain bool) {
 	for i := range min(len(a), len(b)) {
 		switch {
 		case a[i] == b[i]:

@@ -97,7 +97,7 @@ func wholly(r job.Recipe, from part, optional []string) ([]float32, error) {
 		return nil, err
 	}
 	params := make([]float32, net.NumParams())
-	p, err := planOf(target{net: net, layers: layersOf(net, params)}, from)
+	p, err := mappingOf(target{net: net, layers: layersOf(net, params)}, from)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func wholly(r job.Recipe, from part, optional []string) ([]float32, error) {
 	p.missing = slices.DeleteFunc(p.missing, func(name string) bool { return slices.Contains(optional, name) })
 	if lines := p.lines(p.file); len(p.adapted)+len(p.head)+len(p.misfit)+len(p.missing) > 0 || p.leavesConvolutions() || p.leaves(2) {
 		remedy := "name the model and the size of images that they were trained with"
-		if names := modelsFor([]*plan{p}); names != "" && names != r.Model {
+		if names := modelsFor([]*mapping{p}); names != "" && names != r.Model {
 			remedy = "they are those of " + names + ", so name that model"
 		}
 		return nil, withLines(fmt.Errorf("the weights are not exactly those of %s: %s", r.Model, remedy), lines)

@@ -2,7 +2,7 @@
 //
 // Open reads weights, and Load fits them to a job's network. The result depends on neither
 // the seed nor the optimizer, and is bit-identical on every machine. A layer gets weights
-// only if their name or their place identifies it, and Load reports everything else.
+// only if their name or their position identifies it, and Load reports everything else.
 // docs/reference/weights.md has the rules.
 package weights
 

@@ -68,8 +68,8 @@ func (w *Worker) work(a *assignment, c Compute) {
 		a.computer.StopAt(c.Stop)
 		a.computer.SimulateFor(c.EvenShare)
 		a.forgetIf(c.Differed)
-		a.computer.Standing(c.Standing)
-		a.computer.Plan(c.Step, c.Nodes)
+		a.computer.SetShare(c.Share)
+		a.computer.Schedule(c.Step, c.Nodes)
 		failpoint.Step(a.ctx, a.job.ID, c.Step)
 		a.compute(a.ctx, c, func(done Computed) {
 			done.Waited = a.meter.Waited() - waited

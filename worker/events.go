@@ -117,7 +117,7 @@ type (
 		Step        int
 		Stop        int // see job.Sequence
 		Nodes       []tree.Node
-		Standing    []tree.Node // the plan's ranges, which later steps have too
+		Share       []tree.Node // the plan's ranges, which later steps have too
 		State       *optim.State
 		ChunkFloats int  // floats per chunk; a Computed is worth sending only for whole chunks
 		Differed    int  // changes whenever what was computed from earlier states is suspect

@@ -18,10 +18,10 @@ import (
 // an all-gather. Under another plan it begins again, from the results that workers keep.
 type exchange struct {
 	attempt   attempt
-	plan      *api.Exchange // the layout of the all-reduce; nil if the leader sums the partials
+	layout    *api.Exchange // the layout of the all-reduce; nil if the leader sums the partials
 	self      int           // among the plan's workers, or −1
 	receivers []string      // inboxes of all other processes
-	sources   []source      // the nodes that this worker contributes
+	partials  []ownPartial  // the nodes that this worker contributes
 	owner     owner
 }
 
@@ -31,9 +31,9 @@ type attempt struct {
 	chain      digest.Sum
 }
 
-// source is a node of this worker that owners add.
-type source struct {
-	index    int // among the plan's sources
+// ownPartial is a node of this worker that owners add.
+type ownPartial struct {
+	index    int // among the layout's sources
 	node     tree.Node
 	unsent   int // chunks at the beginning of its sums
 	rowsSent bool
@@ -97,7 +97,7 @@ func (m *Machine) nextExchange() {
 
 func (m *Machine) beginExchange(x *api.Exchange) {
 	e := &m.exchange
-	e.plan, e.owner = x, newOwner(m.keeper, x, m.cfg.Rules)
+	e.layout, e.owner = x, newOwner(m.keeper, x, m.cfg.Rules)
 	e.self = slices.IndexFunc(x.Workers, func(p *api.Peer) bool { return p.Id == m.cfg.Self })
 	own := bus.WorkerIn(m.cfg.Cluster, m.cfg.Self)
 	for _, p := range m.peers {
@@ -107,17 +107,17 @@ func (m *Machine) beginExchange(x *api.Exchange) {
 	}
 	for i, s := range x.Sources {
 		if int(s.Worker) == e.self {
-			e.sources = append(e.sources, source{index: i, node: wire.Node(s), unsent: int(x.Chunks)})
+			e.partials = append(e.partials, ownPartial{index: i, node: wire.Node(s), unsent: int(x.Chunks)})
 		}
 	}
 }
 
 // scatter is the sending half of the reduce-scatter. It sends the finished parts of this
-// worker's sources: rows of factors to all peers, and each chunk of the sums to its owner.
+// worker's partials: rows of factors to all peers, and each chunk of the sums to its owner.
 func (m *Machine) scatter() {
 	e, sums := &m.exchange, m.keeper.Form().Sums
-	for i := range e.sources {
-		s := &e.sources[i]
+	for i := range e.partials {
+		s := &e.partials[i]
 		d := m.results.result(s.node)
 		if d == nil || d.From > sums {
 			continue
@@ -127,7 +127,7 @@ func (m *Machine) scatter() {
 			m.sendRows(d)
 		}
 		for ; s.unsent > 0; s.unsent-- {
-			low, high := wire.Chunk(e.plan, sums, s.unsent-1)
+			low, high := wire.Chunk(e.layout, sums, s.unsent-1)
 			if low < d.From && !m.cfg.Rules.SendEarly {
 				break
 			}
@@ -156,8 +156,8 @@ func (m *Machine) sendAddend(source, chunk, first int, data []float32, buffer *f
 	msg := m.out.Message(&api.Envelope{Body: &api.Envelope_Addend{Addend: &api.Addend{
 		Step: uint64(m.keeper.Step()), Chain: chain[:], Plan: m.plan.version, Source: uint32(source), Chunk: uint32(chunk),
 	}}}, first, data, buffer)
-	if to := chunk % int(e.plan.Owners); to != e.self {
-		m.out.Do(SendDirect{m.keeper.Step(), []string{bus.WorkerIn(m.cfg.Cluster, e.plan.Workers[to].Id)}, msg})
+	if to := chunk % int(e.layout.Owners); to != e.self {
+		m.out.Do(SendDirect{m.keeper.Step(), []string{bus.WorkerIn(m.cfg.Cluster, e.layout.Workers[to].Id)}, msg})
 		return
 	}
 	m.received(msg)
@@ -190,7 +190,7 @@ func (m *Machine) addend(msg bus.Message, a *api.Addend) error {
 		return nil
 	case string(a.Chain) != string(e.attempt.chain[:]):
 		return bus.OtherChain
-	case e.plan == nil || int(a.Chunk%e.plan.Owners) != e.self:
+	case e.layout == nil || int(a.Chunk%e.layout.Owners) != e.self:
 		return bus.Unexpected
 	}
 	mean, first, err := e.owner.add(msg)
@@ -203,7 +203,7 @@ func (m *Machine) addend(msg bus.Message, a *api.Addend) error {
 
 // updateAhead uses the time in which the worker only waits for the rest of the gradient.
 func (m *Machine) updateAhead() {
-	if m.mayUpdateAhead && m.exchange.plan != nil && len(m.computing) == 0 && !m.again && m.keeper.UpdateAhead() {
+	if m.mayUpdateAhead && m.exchange.layout != nil && len(m.computing) == 0 && !m.again && m.keeper.UpdateAhead() {
 		m.again = true
 		m.out.Do(Again{})
 	}

@@ -16,14 +16,14 @@ import (
 // tree, so the bits are those that the leader or any other owner would get.
 type owner struct {
 	keeper *state.Keeper
-	plan   *api.Exchange
+	layout *api.Exchange
 	rules  Rules
 	needed []int                 // the sources that have examples in this step, in order
 	chunks map[int][]bus.Message // by the place of their source in needed; empty once added
 }
 
 func newOwner(k *state.Keeper, x *api.Exchange, rules Rules) owner {
-	o := owner{keeper: k, plan: x, rules: rules, chunks: map[int][]bus.Message{}}
+	o := owner{keeper: k, layout: x, rules: rules, chunks: map[int][]bus.Message{}}
 	for i, s := range x.Sources {
 		if state.Examples(k.Job().Sequence, k.Step(), int(s.Low), int(s.High)) > 0 {
 			o.needed = append(o.needed, i)
@@ -38,12 +38,12 @@ func (o *owner) add(msg bus.Message) (mean *floats.Buffer, first int, err error)
 	a := msg.GetAddend()
 	at, needed := slices.BinarySearch(o.needed, int(a.Source))
 	switch {
-	case !needed || o.plan.Workers[o.plan.Sources[a.Source].Worker].Id != msg.From:
+	case !needed || o.layout.Workers[o.layout.Sources[a.Source].Worker].Id != msg.From:
 		return nil, 0, bus.OtherSender
-	case a.Chunk >= o.plan.Chunks:
-		return nil, 0, fmt.Errorf("chunk %d of %d", a.Chunk, o.plan.Chunks)
+	case a.Chunk >= o.layout.Chunks:
+		return nil, 0, fmt.Errorf("chunk %d of %d", a.Chunk, o.layout.Chunks)
 	}
-	first, end := wire.Chunk(o.plan, o.keeper.Form().Sums, int(a.Chunk))
+	first, end := wire.Chunk(o.layout, o.keeper.Form().Sums, int(a.Chunk))
 	addends, begun := o.chunks[int(a.Chunk)]
 	switch {
 	case len(msg.Data) != end-first || first == end:
@@ -78,7 +78,7 @@ func (o *owner) sum(dst []float32, first int, n tree.Node, addends []bus.Message
 		return
 	}
 	left, right := n.Children()
-	cut := slices.IndexFunc(addends, func(m bus.Message) bool { return int(o.plan.Sources[m.GetAddend().Source].Low) >= right.Low })
+	cut := slices.IndexFunc(addends, func(m bus.Message) bool { return int(o.layout.Sources[m.GetAddend().Source].Low) >= right.Low })
 	switch {
 	case o.rules.AddInTurn:
 		cut, left = len(addends)-1, n

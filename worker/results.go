@@ -153,7 +153,7 @@ func (m *Machine) sendResults() {
 	m.nextExchange()
 	switch t := m.keeper.Step(); {
 	case m.plan.leader == "" || m.results.step != t || t < m.plan.step:
-	case m.exchange.plan == nil:
+	case m.exchange.layout == nil:
 		m.sendToLeader()
 	default:
 		m.scatter()

@@ -90,7 +90,7 @@ func TestRepeatedExamplesAreChangedDifferently(t *testing.T) {
 	r.Sampling, r.Batch, r.Augment = job.SamplingBalanced, frozenTrain, job.Augment{Brightness: 0.5, Contrast: 0.5, Saturation: 0.5}
 	c, _ := rareJob(t, r, 1)
 	all := tree.Node{Low: 0, High: r.MicroBatches}
-	c.Plan(0, []tree.Node{all})
+	c.Schedule(0, []tree.Node{all})
 	b, distinct := c.batch(0, all), map[string]bool{}
 	b.Ready(0, frozenTrain)
 	for i, label := range b.Labels {
@@ -116,9 +116,9 @@ func TestEvaluationsGiveAnswers(t *testing.T) {
 				step, got := (epoch+1)*r.Sequence().PerEpoch()-1, []float32{}
 				for low := range 2 {
 					n := tree.Node{Low: low, High: low + 1}
-					c.Plan(step, []tree.Node{n})
-					whole := c.feed.plan[0]
-					c.feed.plan = slices.Replace(c.feed.plan, 0, 1, block{step, n, 0, 3}, block{step, n, 3, whole.high})
+					c.Schedule(step, []tree.Node{n})
+					whole := c.feed.schedule[0]
+					c.feed.schedule = slices.Replace(c.feed.schedule, 0, 1, block{step, n, 0, 3}, block{step, n, 3, whole.high})
 					answers := make([]float32, c.AnswersLen(step, n))
 					c.Node(params, step, n, answers, nil)
 					got = append(got, answers...)

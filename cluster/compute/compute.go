@@ -39,7 +39,7 @@ type Computer struct {
 	answers answers
 	scored  func(example int, scores []float32) // answers.put
 
-	// With stages, form and pass are those of the stage of the plan's step.
+	// With stages, form and pass are those of the stage of the schedule's step.
 	stages []stage
 	stage  int
 	done   <-chan struct{} // see AbandonWhen
@@ -52,9 +52,9 @@ type Computer struct {
 	features    []float32  // of the block that is computed
 	labels      []int32
 
-	planned  int         // micro-batches in the plan
-	halves   [][]float32 // right halves of sums that are rounded, or of a round
-	unitCuts []int
+	scheduled int         // micro-batches in the schedule
+	halves    [][]float32 // right halves of sums that are rounded, or of a round
+	unitCuts  []int
 
 	layout    []gradient.Tensor // of the whole network
 	replica   *optim.Replica    // of the stage; nil until a round needs it
@@ -105,23 +105,23 @@ func (c *Computer) AbandonWhen(done <-chan struct{}) {
 }
 
 // LimitEvaluation is nn.Pass.LimitEvaluation for all stages, so training does without SplitMemory
-// too. Call it before the first Plan.
+// too. Call it before the first Schedule.
 func (c *Computer) LimitEvaluation(examples int) {
 	c.limit, c.feed.leastBlock = examples, 0
 	c.pass.LimitEvaluation(examples)
 }
 
-// Plan sets the nodes of step t that come next. All of them must have examples.
+// Schedule sets the nodes of step t that come next. All of them must have examples.
 // The caller then calls Node for each, in this order. Examples prepared for an
-// earlier plan are discarded unless this plan starts with them.
-func (c *Computer) Plan(t int, nodes []tree.Node) {
+// earlier schedule are discarded unless this schedule starts with them.
+func (c *Computer) Schedule(t int, nodes []tree.Node) {
 	c.enter(t)
 	if c.sleeps() {
-		c.planned = 0
+		c.scheduled = 0
 		for _, n := range nodes {
-			c.planned += n.High - n.Low
+			c.scheduled += n.High - n.Low
 		}
-		c.planned = cmp.Or(c.evenShare, c.planned)
+		c.scheduled = cmp.Or(c.evenShare, c.scheduled)
 		return
 	}
 	c.feed.follow(t, nodes, c.pass.Piece())
@@ -144,7 +144,7 @@ func (c *Computer) Params(s *optim.State, t int) []float32 {
 	return s.Params
 }
 
-// Node computes the plan's next node. It writes the sum of its examples'
+// Node computes the schedule's next node. It writes the sum of its examples'
 // gradients to grad, in the job's form and without dividing it. grad must have
 // length GradientLen. If final is not nil, Node calls it during the computation
 // with the index from which on grad is final. If the recipe rounds sums, that
@@ -183,7 +183,7 @@ func (c *Computer) Node(params []float32, t int, n tree.Node, grad []float32, fi
 func (c *Computer) Rest(enough func() bool) { c.feed.rest(enough) }
 
 // Stop cancels the preparation of examples. After it returns, nothing reads the
-// data set until the next plan. It is the only call that may follow a panic.
+// data set until the next schedule. It is the only call that may follow a panic.
 func (c *Computer) Stop() {
 	c.feed.now.over.Store(true) // a node may have left it unfinished
 	c.feed.now.beside.Wait()
@@ -191,7 +191,7 @@ func (c *Computer) Stop() {
 }
 
 // batch returns the examples of node n of training step t, which must be the
-// plan's next node.
+// schedule's next node.
 func (c *Computer) batch(t int, n tree.Node) nn.Batch {
 	begin, _ := c.job.Sequence.Positions(t, 0)
 	first, end := c.feed.positions(t, n)
@@ -202,7 +202,7 @@ func (c *Computer) batch(t int, n tree.Node) nn.Batch {
 	return b
 }
 
-// next sets b's examples to those of the plan's next block.
+// next sets b's examples to those of the schedule's next block.
 func (c *Computer) next(b *nn.Batch) {
 	p, begin := c.feed.take(), b.First
 	b.Images, b.Labels = p.images, p.labels
@@ -212,7 +212,7 @@ func (c *Computer) next(b *nn.Batch) {
 	b.Ready = func(low, high int) { c.feed.ready(p, low-begin, high-begin) }
 }
 
-// evaluate evaluates node n, which must be the plan's next node, block by
+// evaluate evaluates node n, which must be the schedule's next node, block by
 // block. It writes the answers to rows, unless that is empty.
 func (c *Computer) evaluate(params []float32, t int, n tree.Node, rows []float32) nn.Sums {
 	defer func() { c.answers.rows = nil }()

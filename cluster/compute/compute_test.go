@@ -58,9 +58,9 @@ func feeds(t *testing.T, test int, visit func(t *testing.T, f *feed)) {
 			r := testJob().Recipe
 			r.Data.Test = test
 			f := newFeed(r, &core.Set{Manifest: core.Manifest{Train: 37}, Train: indexed(37), Test: indexed(test)}, inputs(t), pool)
-			f.idle, f.ahead = idle, f.now
+			f.idle, f.upcoming = idle, f.now
 			if idle {
-				f.ahead = &prepared{}
+				f.upcoming = &prepared{}
 			}
 			visit(t, f)
 		})
@@ -107,9 +107,9 @@ func TestBatchPlaces(t *testing.T) {
 	})
 }
 
-// TestFeedFollowsThePlan: every block has the examples that it should, whatever
+// TestFeedFollowsTheSchedule: every block has the examples that it should, whatever
 // was prepared ahead, and an evaluation comes in blocks.
-func TestFeedFollowsThePlan(t *testing.T) {
+func TestFeedFollowsTheSchedule(t *testing.T) {
 	const tests, side = 10, 384 // 0.6 MB each as floats
 	feeds(t, tests, func(t *testing.T, f *feed) {
 		var err error
@@ -121,7 +121,7 @@ func TestFeedFollowsThePlan(t *testing.T) {
 		all := tree.Node{Low: 0, High: 4}
 		f.follow(evaluation, []tree.Node{{Low: 0, High: 2}, {Low: 2, High: 4}}, 1)
 		var sizes, seen []int
-		for range len(f.plan) - 1 {
+		for range len(f.schedule) - 1 {
 			p := whole(f)
 			sizes = append(sizes, len(p.labels))
 			for k := range p.labels {
@@ -135,8 +135,8 @@ func TestFeedFollowsThePlan(t *testing.T) {
 			t.Errorf("examples %v, want %v", seen, want)
 		}
 		f.rest(never)
-		if f.ahead.block != f.plan[len(f.plan)-1] || f.ahead.step.Epoch != 1 {
-			t.Errorf("the first block of epoch 1 is not ahead, but %+v", f.ahead.block)
+		if f.upcoming.block != f.schedule[len(f.schedule)-1] || f.upcoming.step.Epoch != 1 {
+			t.Errorf("the first block of epoch 1 is not ahead, but %+v", f.upcoming.block)
 		}
 		f.follow(evaluation+1, []tree.Node{all}, 1) // another one than was ahead
 		if p := whole(f); len(p.labels) != 10 || p.first != 0 || p.images[0] != float32(p.order.At(0))/255 {
@@ -213,12 +213,12 @@ func TestRestEnds(t *testing.T) {
 	all := []tree.Node{{Low: 0, High: r.MicroBatches}}
 	for tasks := range 4 {
 		f := newFeed(r, &core.Set{Manifest: core.Manifest{Train: r.Data.Train}, Train: indexed(r.Data.Train), Test: indexed(3)}, inputs(t), pool)
-		f.idle, f.ahead = false, f.now
+		f.idle, f.upcoming = false, f.now
 		f.follow(0, all, 1)
 		left := tasks
 		f.rest(func() bool { left--; return left < 0 })
-		for i := range f.ahead.tasks {
-			if is := f.ahead.tasks[i].Load() == done; is != (i < tasks) {
+		for i := range f.upcoming.tasks {
+			if is := f.upcoming.tasks[i].Load() == done; is != (i < tasks) {
 				t.Errorf("task %d of %d is done: %t", i, tasks, is)
 			}
 		}
@@ -233,7 +233,7 @@ func TestRestEnds(t *testing.T) {
 
 // TestNodesMakeUpTheirParents: the nodes of a step, computed one after the other
 // or each for itself, add up to the bits of the whole step, and so do the sums of
-// an evaluation, whatever was planned before.
+// an evaluation, whatever was scheduled before.
 func TestNodesMakeUpTheirParents(t *testing.T) {
 	j := testJob()
 	net, err := models.ForRecipe(j.Recipe)
@@ -257,10 +257,10 @@ func TestNodesMakeUpTheirParents(t *testing.T) {
 		return grad, c.Node(params, t, n, grad, nil)
 	}
 	for step := range j.Sequence.Len() {
-		c.Plan(step, []tree.Node{root})
+		c.Schedule(step, []tree.Node{root})
 		whole, sums := computed(step, root)
 		c.Rest(never)
-		c.Plan(step, []tree.Node{left, right})
+		c.Schedule(step, []tree.Node{left, right})
 		a, first := computed(step, left)
 		b, second := computed(step, right)
 		tree.Add(a, b)

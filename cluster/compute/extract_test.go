@@ -140,7 +140,7 @@ func (s announced) Example(i int, pixels []byte) int {
 
 // TestAnnounce: exactly the examples that are read are announced, some steps ahead and within the window.
 func TestAnnounce(t *testing.T) {
-	for _, c := range []struct{ window, localSteps, ahead int }{{4, 0, 0}, {100, 0, 13}, {100, 2, 21}} {
+	for _, c := range []struct{ window, localSteps, upcoming int }{{4, 0, 0}, {100, 0, 13}, {100, 2, 21}} {
 		r := frozenRecipe()
 		r.LocalSteps = c.localSteps
 		f := newFrozenJob(t, r, fromImages)
@@ -149,16 +149,16 @@ func TestAnnounce(t *testing.T) {
 		set.Train, set.Test = announced{set.Train, core.Train, a}, announced{set.Test, core.Test, a}
 		computer.LoadWith(a)
 		for step, n := 0, (tree.Node{Low: 1, High: 2}); step < r.Sequence().Len(); step++ {
-			computer.Standing([]tree.Node{n})
+			computer.SetShare([]tree.Node{n})
 			if helped := (tree.Node{High: 1}); step == 1 {
 				clear(a.expected) // they are announced again, which a Loader ignores
-				computer.Plan(step, []tree.Node{helped})
+				computer.Schedule(step, []tree.Node{helped})
 				computer.Node(f.params, step, helped, make([]float32, computer.GradientLen(step, helped)), nil)
 			}
-			computer.Plan(step, []tree.Node{n})
+			computer.Schedule(step, []tree.Node{n})
 			computer.Node(f.params, step, n, make([]float32, computer.GradientLen(step, n)), nil)
-			if ahead := len(a.expected[core.Train]) + len(a.expected[core.Test]); step == 0 && ahead < c.ahead {
-				t.Errorf("%+v: only %d examples are announced after the first step", c, ahead)
+			if upcoming := len(a.expected[core.Train]) + len(a.expected[core.Test]); step == 0 && upcoming < c.upcoming {
+				t.Errorf("%+v: only %d examples are announced after the first step", c, upcoming)
 			}
 		}
 		if left := slices.Concat(a.expected[core.Train], a.expected[core.Test]); len(left) > 0 {

@@ -9,7 +9,7 @@ import (
 )
 
 // Keep makes the Computer use the feature cache k, which it shares with k's other Computers of
-// the same recipe. It adds the given bytes to their memory. Call it before the first Plan, and
+// the same recipe. It adds the given bytes to their memory. Call it before the first Schedule, and
 // Close at the end.
 func (c *Computer) Keep(k *Kept, bytes int64) {
 	if len(c.keepable) > 0 && k.limit > 0 {
@@ -84,8 +84,8 @@ func (f *feed) look(p *prepared) int {
 	return len(l.missing)
 }
 
-// place returns the place in the block of the k-th example that is prepared.
-func (l *lookup) place(k int) int {
+// position returns the position in the block of the k-th example that is prepared.
+func (l *lookup) position(k int) int {
 	if l.shelf == nil {
 		return k
 	}
@@ -111,18 +111,18 @@ func (c *Computer) toFeatures(params []float32, b *nn.Batch) {
 	views := c.feed.viewsOf(p.block.step)
 	n, size, count := p.block.high-p.block.low, cut.Shape.Len(), views.Len()
 	c.features, c.labels = floats.Grown(c.features, n*count*size), floats.Grown(c.labels, n)
-	set := func(place, view int, e example) {
-		copy(c.features[(place*count+view)*size:], e.values)
-		c.labels[place] = e.label
+	set := func(position, view int, e example) {
+		copy(c.features[(position*count+view)*size:], e.values)
+		c.labels[position] = e.label
 	}
 	found, missing := p.found, p.missing
-	for place := 0; len(found) > 0; place++ {
-		if len(missing) > 0 && missing[0] == place {
+	for position := 0; len(found) > 0; position++ {
+		if len(missing) > 0 && missing[0] == position {
 			missing = missing[1:]
 			continue
 		}
 		for view, e := range found[:count] {
-			set(place, view, e)
+			set(position, view, e)
 		}
 		found = found[count:]
 	}
@@ -131,7 +131,7 @@ func (c *Computer) toFeatures(params []float32, b *nn.Batch) {
 		c.forward(views, params, !p.step.Evaluation, *b, cuts, func(at, k, view int, values []float32) {
 			e := example{values, p.labels[k]}
 			if keep(at, k, view, e); cuts[at] == cut {
-				set(p.place(k), view, e)
+				set(p.position(k), view, e)
 			}
 		})
 	}

@@ -67,7 +67,7 @@ func newFrozenJob(t *testing.T, r job.Recipe, setUp func(*Computer)) *frozenJob 
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.feed.idle, c.feed.ahead = false, c.feed.now // so that no example is read in vain
+		c.feed.idle, c.feed.upcoming = false, c.feed.now // so that no example is read in vain
 		setUp(c)
 		t.Cleanup(c.Close)
 		f.computers[i] = c
@@ -80,7 +80,7 @@ func (f *frozenJob) run(t *testing.T, first, end int) (all []float32) {
 	for step := first; step < end; step++ {
 		for i, c := range f.computers {
 			n := tree.Node{Low: i, High: i + 1}
-			c.Plan(step, []tree.Node{n})
+			c.Schedule(step, []tree.Node{n})
 			grad := make([]float32, c.GradientLen(step, n))
 			loss := c.Node(f.params, step, n, grad, nil).Loss
 			all = append(append(all, grad...), float32(loss))

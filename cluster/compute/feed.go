@@ -19,9 +19,9 @@ import (
 )
 
 // A feed is the data loader. It prepares the inputs of a job's blocks in the
-// order of a plan. If the machine has more cores than the pool has threads, it
+// order of a schedule. If the machine has more cores than the pool has threads, it
 // prepares the next block while the current one is computed. Otherwise it
-// prepares the next block after the plan's work is done, while the leader is
+// prepares the next block after the schedule's work is done, while the leader is
 // busy. If examples are not ready in time, the thread that needs them prepares
 // them, which also puts them in that core's cache.
 type feed struct {
@@ -45,15 +45,15 @@ type feed struct {
 
 	onlyFetches bool           // examples are not prepared, because the machine is simulated
 	loader      Loader         // nil unless examples are streamed
-	standing    []tree.Node    // see Computer.Standing
+	share       []tree.Node    // see Computer.SetShare
 	announced   map[block]bool // to the loader, and not begun before the last block
 
-	step       int         // of the plan
-	nodes      []tree.Node // likewise
-	piece      int         // see follow
-	plan       []block
-	next       int // index in plan
-	now, ahead *prepared
+	step          int         // of the schedule
+	nodes         []tree.Node // likewise
+	piece         int         // see follow
+	schedule      []block
+	next          int // index in schedule
+	now, upcoming *prepared
 
 	failed atomic.Pointer[panics.Error] // a task's panic, from any goroutine; the feed is then unusable
 }
@@ -96,9 +96,9 @@ func newFeed(r job.Recipe, set *core.Set, inputs *core.Preparation, pool *kernel
 	if pool.Threads() > 1 {
 		f.leastBlock = leastPerThread * pool.Threads()
 	}
-	f.ahead = f.now
+	f.upcoming = f.now
 	if f.idle {
-		f.ahead = &prepared{}
+		f.upcoming = &prepared{}
 	}
 	return f
 }
@@ -115,15 +115,15 @@ const largestBlockBytes = 10_000_000
 // memory is short. With fewer, the threads would often wait for each other.
 const leastPerThread = 4
 
-// follow plans the blocks for nodes of step t, and last the first block that
+// follow schedules the blocks for nodes of step t, and last the first block that
 // the same plan needs in the next step. The blocks of an evaluation have a
 // multiple of piece examples, unless that is too large or too small.
 func (f *feed) follow(t int, nodes []tree.Node, piece int) {
 	f.step, f.nodes, f.piece, f.next = t, append(f.nodes[:0], nodes...), piece, 0
-	f.plan = slices.AppendSeq(f.plan[:0], f.blocks(t, nodes))
-	if t+1 < f.sequence.Len() && f.stands(nodes[0]) {
+	f.schedule = slices.AppendSeq(f.schedule[:0], f.blocks(t, nodes))
+	if t+1 < f.sequence.Len() && f.inShare(nodes[0]) {
 		for b := range f.blocks(t+1, nodes[:1]) {
-			f.plan = append(f.plan, b)
+			f.schedule = append(f.schedule, b)
 			break
 		}
 	}
@@ -168,14 +168,14 @@ func (f *feed) positions(t int, n tree.Node) (low, high int) {
 	return low, high
 }
 
-// take returns the inputs of the plan's next block. Before using examples, call
+// take returns the inputs of the schedule's next block. Before using examples, call
 // ready for them. The inputs are valid until the next call of take.
 func (f *feed) take() *prepared {
 	f.begin()
-	f.now, f.ahead = f.ahead, f.now
+	f.now, f.upcoming = f.upcoming, f.now
 	f.next++
 	if f.idle && f.begin() {
-		p := f.ahead
+		p := f.upcoming
 		p.beside.Go(func() { f.prepare(p, 0, len(p.tasks), p.over.Load) })
 	}
 	return f.now
@@ -185,18 +185,18 @@ func (f *feed) take() *prepared {
 // returns true.
 func (f *feed) rest(enough func() bool) {
 	if f.begin() {
-		p := f.ahead
+		p := f.upcoming
 		f.pool.Run(len(p.tasks), func(i int) { f.prepare(p, i, i+1, enough) })
 	}
 }
 
-// begin sets ahead to the plan's next block, if necessary. It returns false if
+// begin sets upcoming to the schedule's next block, if necessary. It returns false if
 // there is none.
 func (f *feed) begin() bool {
-	if f.next == len(f.plan) {
+	if f.next == len(f.schedule) {
 		return false
 	}
-	b, p := f.plan[f.next], f.ahead
+	b, p := f.schedule[f.next], f.upcoming
 	if p.block == b {
 		return true
 	}
@@ -204,7 +204,7 @@ func (f *feed) begin() bool {
 	f.announce()
 	n := f.locate(p, b)
 	if n > 0 && !p.step.Evaluation {
-		f.lookAhead(p)
+		f.prefetchShards(p)
 	}
 	p.indices, p.images, p.labels = floats.Grown(p.indices, n), floats.Grown(p.images, n*f.inputs.Len()), floats.Grown(p.labels, n)
 	p.second = p.second[:0]
@@ -231,9 +231,9 @@ func (f *feed) locate(p *prepared, b block) int {
 
 // stop cancels the preparation of the block ahead and discards it.
 func (f *feed) stop() {
-	f.ahead.over.Store(true)
-	f.ahead.beside.Wait()
-	f.ahead.block = block{}
+	f.upcoming.over.Store(true)
+	f.upcoming.beside.Wait()
+	f.upcoming.block = block{}
 }
 
 // These are the states of a task.
@@ -277,7 +277,7 @@ func (f *feed) prepare(p *prepared, first, end int, enough func() bool) {
 func (f *feed) fill(p *prepared, low, high int) {
 	failpoint.PassIn(f.job, failpoint.Examples)
 	for k := low; k < high; k++ {
-		p.indices[k] = p.indexAt(p.place(k))
+		p.indices[k] = p.indexAt(p.position(k))
 	}
 	size := f.inputs.Len()
 	indices, images, labels := p.indices[low:high], p.images[low*size:high*size], p.labels[low:high]
@@ -289,7 +289,7 @@ func (f *feed) fill(p *prepared, low, high int) {
 		f.inputs.Evaluate(f.evaluated(p.step), indices, images, labels)
 	case f.order.balance != nil:
 		for k := range indices {
-			f.inputsAt(p.block.step).Train(f.set.Train, p.epochAt(p.place(low+k)), indices[k:k+1], images[k*size:][:size], labels[k:k+1])
+			f.inputsAt(p.block.step).Train(f.set.Train, p.epochAt(p.position(low+k)), indices[k:k+1], images[k*size:][:size], labels[k:k+1])
 		}
 	default:
 		f.inputsAt(p.block.step).Train(f.set.Train, p.step.Epoch, indices, images, labels)
@@ -308,16 +308,16 @@ func (f *feed) inputsAt(t int) *core.Preparation {
 }
 
 // indexAt returns the index in its split of the example at a place of the block.
-func (p *prepared) indexAt(place int) int {
+func (p *prepared) indexAt(position int) int {
 	if p.step.Evaluation {
-		return p.first + place
+		return p.first + position
 	}
-	return p.order.At(p.first + place)
+	return p.order.At(p.first + position)
 }
 
 // epochAt returns the number that seeds the augmentation of the training example at a place of the
 // block.
-func (p *prepared) epochAt(place int) int { return p.order.EpochAt(p.step.Epoch, p.first+place) }
+func (p *prepared) epochAt(position int) int { return p.order.EpochAt(p.step.Epoch, p.first+position) }
 
 // order caches the data set's order for the epoch that was requested last.
 type order struct {
@@ -344,9 +344,9 @@ func (o *order) of(epoch int) core.Order {
 	return o.now
 }
 
-// lookAhead makes a lazy set load the window in which p begins, and the next
+// prefetchShards makes a lazy set load the window in which p begins, and the next
 // one, in the background.
-func (f *feed) lookAhead(p *prepared) {
+func (f *feed) prefetchShards(p *prepared) {
 	if f.lazy == nil {
 		return
 	}

@@ -49,12 +49,12 @@ func benchmarkFeed(b *testing.B, of core.Manifest, in job.Input, a job.Augment, 
 	j := state.NewJob("bench", r)
 	c := assemble(j, net, &core.Set{Manifest: core.Manifest{Train: d.Train}, Train: still{}, Test: still{}}, prepared, pool)
 	if !beside {
-		c.feed.idle, c.feed.ahead = false, c.feed.now
+		c.feed.idle, c.feed.upcoming = false, c.feed.now
 	}
 	all := tree.Node{Low: 0, High: 8}
 	params := models.Zeros(net, j.Rule).Params
 	for t := 0; b.Loop(); t++ {
-		c.Plan(t, []tree.Node{all})
+		c.Schedule(t, []tree.Node{all})
 		c.Node(params, t, all, make([]float32, len(params)), nil) // as a worker, which sends it
 		c.Rest(never)
 	}

@@ -54,7 +54,7 @@ func TestMixedNodesAddUp(t *testing.T) {
 func inNodes(c *Computer, params []float32, step int, n tree.Node, width int) (grad []float32, loss float64) {
 	if n.High-n.Low == width {
 		grad = make([]float32, c.GradientLen(step, n))
-		c.Plan(step, []tree.Node{n})
+		c.Schedule(step, []tree.Node{n})
 		return grad, c.Node(params, step, n, grad, nil).Loss
 	}
 	left, right := n.Children()

@@ -38,12 +38,12 @@ func TestAPanicInTheFeedReachesTheCaller(t *testing.T) {
 	epoch := func(pool *kernels.Pool, idle bool, train core.Split) (loss float64, caught *panics.Error) {
 		c := assemble(j, net, &core.Set{Manifest: core.Manifest{Train: 37}, Train: train}, inputs(t), pool)
 		if c.feed.idle = idle; idle {
-			c.feed.ahead = &prepared{}
+			c.feed.upcoming = &prepared{}
 		}
 		defer c.Stop()
 		caught = panics.Catch(func() {
 			for step := range 3 {
-				c.Plan(step, nodes)
+				c.Schedule(step, nodes)
 				for _, n := range nodes {
 					loss += c.Node(params, step, n, make([]float32, c.GradientLen(step, n)), nil).Loss
 				}

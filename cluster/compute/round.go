@@ -41,7 +41,7 @@ func (c *Computer) round(params []float32, t int, n tree.Node, dst []float32, de
 	return sums
 }
 
-// localSteps takes the steps of replica m, whose blocks are the plan's next, and writes its change to
+// localSteps takes the steps of replica m, whose blocks are the schedule's next, and writes its change to
 // dst. Until then dst holds the gradient of each step.
 func (c *Computer) localSteps(params []float32, t, m int, dst []float32) (sums digest.Sums) {
 	seq, r := c.job.Sequence, c.replicaAt(params, t)

@@ -92,7 +92,7 @@ optimizer: `
 		keeper, root := state.NewKeeper(c.job, s, 0, digest.Sum{}), tree.Node{High: 2}
 		for step, round := range want.Rounds {
 			change := make([]float32, c.GradientLen(step, root))
-			c.Plan(step, []tree.Node{root})
+			c.Schedule(step, []tree.Node{root})
 			sums := c.Node(keeper.State().Params, step, root, change, nil)
 			row, _ := keeper.Mean(change, nil, sums)
 			keeper.Apply(&state.Gradient{Row: row, Data: change})

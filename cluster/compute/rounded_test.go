@@ -63,7 +63,7 @@ func TestRounded(t *testing.T) {
 				t.Fatal(err)
 			}
 			grad := make([]float32, c.GradientLen(step, n))
-			c.Plan(step, []tree.Node{n})
+			c.Schedule(step, []tree.Node{n})
 			var final func(int)
 			var tails [][]float32
 			if early {
@@ -138,7 +138,7 @@ func TestSimulated(t *testing.T) {
 	}
 	grad := []float32{1, 2, 3}
 	n := tree.Node{Low: 2, High: 4}
-	c.Plan(2, []tree.Node{n})
+	c.Schedule(2, []tree.Node{n})
 	if sums := c.Node(nil, 2, n, grad, nil); sums != (digest.Sums{Examples: 2}) || !slices.Equal(grad, []float32{0, 0, 0}) {
 		t.Errorf("%+v and %v", sums, grad)
 	}

@@ -13,7 +13,7 @@ import (
 // each local step. The gradient is zeros, the loss is 0 and no example is
 // correct. This measures what a cluster costs besides the arithmetic.
 func (c *Computer) simulated(t int, n tree.Node, grad []float32) digest.Sums {
-	each := c.job.Recipe.Simulated() * time.Duration(n.High-n.Low) / time.Duration(max(c.planned, 1))
+	each := c.job.Recipe.Simulated() * time.Duration(n.High-n.Low) / time.Duration(max(c.scheduled, 1))
 	for k, until := 0, time.Now(); k < max(1, c.job.Sequence.Batches(t)) && !c.abandoned(); k++ {
 		until = until.Add(each)
 		time.Sleep(time.Until(until)) // like a layer, it cannot be abandoned

@@ -1,4 +1,4 @@
-// Package shardindex keeps the place, label and digest of each example of a coordinator's shards.
+// Package shardindex keeps the offset, label and digest of each example of a coordinator's shards.
 // With them single examples can be read and checked without reading their shards.
 //
 // The index of a shard is a file that is named like the shard. It is derived from the checked

@@ -37,23 +37,23 @@ func List(shard digest.Sum, examples []core.StoredExample) *api.ShardImages {
 // Known is the images that a receiver has. The zero value has none. Once all are added, it is safe
 // for concurrent use.
 type Known struct {
-	shards [][]byte
-	places map[uint64]place
+	shards  [][]byte
+	extents map[uint64]extent
 }
 
-type place struct{ shard, offset, size uint32 }
+type extent struct{ shard, offset, size uint32 }
 
 // Add takes a result of List. Of equal images the first counts.
 func (k *Known) Add(list *api.ShardImages) {
-	if k.places == nil {
-		k.places = map[uint64]place{}
+	if k.extents == nil {
+		k.extents = map[uint64]extent{}
 	}
-	at := place{shard: uint32(len(k.shards)), offset: list.GetOffset()}
+	at := extent{shard: uint32(len(k.shards)), offset: list.GetOffset()}
 	k.shards = append(k.shards, list.GetSha256())
 	for i := range min(len(list.GetSizes()), len(list.GetHashes())) {
 		at.offset, at.size = at.offset+at.size, list.Sizes[i]
-		if _, has := k.places[list.Hashes[i]]; !has {
-			k.places[list.Hashes[i]] = at
+		if _, has := k.extents[list.Hashes[i]]; !has {
+			k.extents[list.Hashes[i]] = at
 		}
 	}
 }
@@ -63,13 +63,13 @@ func (k *Known) Add(list *api.ShardImages) {
 func (k *Known) Patch(sha digest.Sum, content []byte) *api.Patch {
 	patch, bases := &api.Patch{Sha256: sha[:]}, map[uint32]uint32{}
 	var examples []core.StoredExample
-	if len(k.places) > 0 {
+	if len(k.extents) > 0 {
 		examples, _ = core.ExamplesIn(content) // what has none is sent whole
 	}
 	done := 0 // bytes in the pieces
 	var last *api.PatchPiece
 	for _, e := range examples {
-		at, has := k.places[hashOf(e)]
+		at, has := k.extents[hashOf(e)]
 		if !has || int(at.size) != e.Size {
 			continue
 		}

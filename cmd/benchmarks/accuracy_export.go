@@ -23,8 +23,8 @@ const (
 	testFile    = "test.u8"   // the pixels of all test examples, as Convoy decodes them
 )
 
-// plan is what train_job.py does with the parameters and the order.
-type plan struct {
+// referenceJob is what train_job.py does with the parameters and the order.
+type referenceJob struct {
 	Recipe    job.Recipe `json:"recipe"`
 	Classes   []string   `json:"classes"`
 	Mean      []float64  `json:"mean"` // of each channel, in units of pixel value ÷ 255
@@ -59,9 +59,9 @@ func repeatable(r job.Recipe) error {
 	return nil
 }
 
-// planOf derives the plan of a recipe from the manifest of its data.
-func planOf(r job.Recipe, m data.Manifest) plan {
-	p := plan{Recipe: r, Classes: m.ClassNames}
+// referenceJobOf derives it from a recipe and the manifest of its data.
+func referenceJobOf(r job.Recipe, m data.Manifest) referenceJob {
+	p := referenceJob{Recipe: r, Classes: m.ClassNames}
 	p.Mean, p.Deviation = m.Moments()
 	if r.Input.Normalize == job.NormalizeUnit {
 		for c := range p.Mean {
@@ -121,5 +121,5 @@ func export(dir string, r job.Recipe, set *data.Set) error {
 	if err := os.WriteFile(filepath.Join(dir, testFile), pixels, 0o644); err != nil {
 		return err
 	}
-	return writeJSON(filepath.Join(dir, planFile), planOf(r, m))
+	return writeJSON(filepath.Join(dir, planFile), referenceJobOf(r, m))
 }

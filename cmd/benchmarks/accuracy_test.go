@@ -73,7 +73,7 @@ func TestExport(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var p plan
+	var p referenceJob
 	if err := json.Unmarshal(b, &p); err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func TestExport(t *testing.T) {
 	if p.Mean[0] != mean[0] || p.Deviation[0] != deviation[0] {
 		t.Errorf("mean %v, deviation %v, want %v and %v", p.Mean, p.Deviation, mean, deviation)
 	}
-	if unit := planOf(recipeOf(t, small, "input.normalize=unit"), set.Manifest); unit.Mean[0] != 0 || unit.Deviation[0] != 1 {
+	if unit := referenceJobOf(recipeOf(t, small, "input.normalize=unit"), set.Manifest); unit.Mean[0] != 0 || unit.Deviation[0] != 1 {
 		t.Errorf("mean %v, deviation %v, want 0 and 1", unit.Mean, unit.Deviation)
 	}
 	pixels, err := os.ReadFile(filepath.Join(dir, testFile))

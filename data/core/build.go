@@ -14,8 +14,8 @@ import (
 	"convoy/job"
 )
 
-// plan returns the manifest without its digests and sums.
-func (s source) plan() (Manifest, error) {
+// outline returns the manifest without its digests and sums.
+func (s sharder) outline() (Manifest, error) {
 	m := s.about
 	m.Shards, m.PixelSums = nil, make([]PixelSums, m.Channels)
 	if len(m.LabelSets) > 0 && m.LabelSets[0] == nil { // no class is [] in JSON, never null
@@ -30,8 +30,8 @@ func (s source) plan() (Manifest, error) {
 
 // build reads every example once, passes the shards with their indices to sink, and returns the
 // manifest. It calls sink, which may be nil, from several goroutines and in any order.
-func (s source) build(ctx context.Context, sink func(at int, b []byte, sum digest.Sum) error) (Manifest, error) {
-	m, err := s.plan()
+func (s sharder) build(ctx context.Context, sink func(at int, b []byte, sum digest.Sum) error) (Manifest, error) {
+	m, err := s.outline()
 	if err != nil {
 		return Manifest{}, err
 	}
@@ -110,7 +110,7 @@ const shardTarget = 4_000_000
 const largestTarget = 4 * shardTarget
 
 // encode makes one of the manifest's shards.
-func (s source) encode(m Manifest, e shard.Entry) (*shard.Shard, error) {
+func (s sharder) encode(m Manifest, e shard.Entry) (*shard.Shard, error) {
 	return m.format().Encode(e, s.files.Split(e.Split).Sizes, s.read[e.Split])
 }
 
@@ -130,7 +130,7 @@ func Import(about Manifest, train, test Split) (*Set, error) {
 func ImportInShards(about Manifest, train, test Split, bytes int) (*Set, error) {
 	about.Photos, about.ValAside = job.Reduction{}, nil
 	about.Train, about.Val, about.Test = train.Len(), 0, test.Len()
-	m, err := source{about: about, read: map[string]shard.Reader{Train: readerOf(train), Test: readerOf(test)}, shard: bytes}.build(context.Background(), nil)
+	m, err := sharder{about: about, read: map[string]shard.Reader{Train: readerOf(train), Test: readerOf(test)}, shard: bytes}.build(context.Background(), nil)
 	if err != nil {
 		return nil, err
 	}

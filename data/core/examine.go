@@ -113,7 +113,7 @@ func examine(ctx context.Context, name string, files dataset.Set, stored *Set, o
 		findings = append(findings, check.Finding{Kind: FoundAmbiguous, Summary: printable.Text(w.Finding), Remedy: w.Remedy()})
 	}
 	locate := func(at int) (l Located) {
-		l.Split, l.Index = n.Place(at)
+		l.Split, l.Index = n.Locate(at)
 		l.Height, l.Width = prints[at].Size()
 		examples := files.Split(l.Split)
 		if examples.Files != nil {

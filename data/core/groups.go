@@ -77,7 +77,7 @@ type storedGrouping struct {
 	First []int32 `json:"first"` // see split.Grouping.First
 }
 
-func (s source) writeGroups(to Destination) error {
+func (s sharder) writeGroups(to Destination) error {
 	if len(s.groupings) == 0 {
 		return nil
 	}

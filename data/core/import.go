@@ -27,7 +27,7 @@ type Imported struct {
 
 // WriteFiles imports the set called name, which read returns, to out.
 func WriteFiles(ctx context.Context, name string, read Reader, out Destination, o Options) (Imported, error) {
-	s, err := openSource(ctx, name, read, o)
+	s, err := openSharder(ctx, name, read, o)
 	if err != nil {
 		return Imported{}, err
 	}
@@ -63,8 +63,8 @@ func IsBeforeManifest(name string) bool {
 }
 
 // write writes all of the set but its manifest.
-func (s source) write(ctx context.Context, to Destination) (Manifest, error) {
-	m, err := s.plan()
+func (s sharder) write(ctx context.Context, to Destination) (Manifest, error) {
+	m, err := s.outline()
 	if err == nil && s.packs(m) {
 		m, err = s.writePacks(ctx, m, to)
 	} else if err == nil {

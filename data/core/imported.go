@@ -26,7 +26,7 @@ import (
 type Files interface {
 	fs.StatFS
 	fs.ReadDirFS
-	Ahead(n int, path func(i int) string, bytes int64) (reach func(i int))
+	Prefetch(n int, path func(i int) string, bytes int64) (reach func(i int))
 	Err() error
 	Close() error
 }

@@ -32,7 +32,7 @@ func newS3Shards(files Files, dir store.Dir, m Manifest) *s3Shards {
 		kind = store.Shards
 		s.list(kind)
 	}
-	s.reach = files.Ahead(len(m.Shards), func(at int) string { return dir.Path(kind, m.Shards[at].Digest()) }, MaxShardBytes)
+	s.reach = files.Prefetch(len(m.Shards), func(at int) string { return dir.Path(kind, m.Shards[at].Digest()) }, MaxShardBytes)
 	return s
 }
 
@@ -91,7 +91,7 @@ func (s *s3Shards) readPacked(x packs.Index, p []byte, offset int64) error {
 	spans, err := x.Spans(p, offset)
 	s.list(store.Packs)
 	path := func(i int) string { return s.dir.Path(store.Packs, spans[i].Pack) }
-	reach := s.files.Ahead(len(spans), path, MaxShardBytes)
+	reach := s.files.Prefetch(len(spans), path, MaxShardBytes)
 	for i := 0; i < len(spans) && err == nil; i++ {
 		reach(i)
 		err = s.readFile(path(i), spans[i].Into, spans[i].Offset)

@@ -24,9 +24,9 @@ type Lazy struct {
 	manifest *Manifest
 	shards   *shard.Cache
 
-	lock   sync.Mutex
-	ahead  sync.WaitGroup
-	asking bool // a Prefetch is running
+	lock        sync.Mutex
+	prefetching sync.WaitGroup
+	asking      bool // a Prefetch is running
 }
 
 // Source provides the shards of a lazy set. Its methods must be safe for
@@ -109,7 +109,7 @@ func (l *Lazy) Prefetch(shards []int) bool {
 		return false
 	}
 	l.asking = true
-	l.ahead.Go(func() {
+	l.prefetching.Go(func() {
 		_ = panics.Catch(func() { // the goroutine that needs the shard meets it again
 			for _, at := range shards {
 				if _, err := l.shards.Load(l.ctx, at); err != nil {
@@ -126,7 +126,7 @@ func (l *Lazy) Prefetch(shards []int) bool {
 
 // Wait waits for a running Prefetch. ctx must have ended, so that no other can
 // start.
-func (l *Lazy) Wait() { l.ahead.Wait() }
+func (l *Lazy) Wait() { l.prefetching.Wait() }
 
 // Needs returns how many bytes of shards a worker must hold to follow an order
 // with this window without reading single examples: two windows and what is

@@ -21,7 +21,7 @@ type fileNames map[string][]string
 // adder returns a function that adds the path of one of all examples of m.
 func (f fileNames) adder(m Manifest) func(at int, path string) {
 	return func(at int, path string) {
-		split, _ := m.counts().Place(at)
+		split, _ := m.counts().Locate(at)
 		f[split] = append(f[split], path)
 	}
 }

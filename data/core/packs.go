@@ -28,7 +28,7 @@ const (
 )
 
 // packs reports whether an import keeps the images of s in packs. m is its plan.
-func (s source) packs(m Manifest) bool {
+func (s sharder) packs(m Manifest) bool {
 	return s.files.Train.Files != nil && m.Bytes() >= leastPacked*int64(m.counts().All())
 }
 
@@ -41,7 +41,7 @@ type toPack struct {
 }
 
 // writePacks is build with a sink that writes packs and indexes. m is the plan of s.
-func (s source) writePacks(ctx context.Context, m Manifest, to Destination) (Manifest, error) {
+func (s sharder) writePacks(ctx context.Context, m Manifest, to Destination) (Manifest, error) {
 	indexes, images := make([]packs.Index, len(m.Shards)), make([]toPack, m.counts().All())
 	built, err := s.build(ctx, func(at int, b []byte, _ digest.Sum) error {
 		all, err := shard.Examples(b)
@@ -90,7 +90,7 @@ func cutPacks(images []toPack) (cut [][]toPack) {
 }
 
 // writePack writes one pack, and completes the records of its images.
-func (s source) writePack(images []toPack, to Destination) error {
+func (s sharder) writePack(images []toPack, to Destination) error {
 	size := uint32(0)
 	for _, e := range images {
 		e.Offset, size = size, size+e.Size

@@ -121,7 +121,7 @@ const summedPhotos = 256
 
 // sumsOfPhotos returns the sums of the centres of summedPhotos that are spread evenly over the
 // training examples. Each is a task, since a small set has fewer shards than a machine has cores.
-func (s source) sumsOfPhotos(ctx context.Context, m Manifest) ([][]PixelSums, error) {
+func (s sharder) sumsOfPhotos(ctx context.Context, m Manifest) ([][]PixelSums, error) {
 	n, all := int64(m.summed()), int64(m.Train)
 	sums := make([][]PixelSums, n)
 	return sums, threads.For(ctx, len(sums), len(sums), func(k int) error {

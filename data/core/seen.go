@@ -36,7 +36,7 @@ func (s Seen) With(ctx context.Context, set *Set, p Progress) (with Seen, err er
 	}
 	latest := make([]byte, 0, len(present.Prints)*seenBytes)
 	for at := range present.Prints {
-		name, _ := set.Manifest.counts().Place(at)
+		name, _ := set.Manifest.counts().Locate(at)
 		latest = append(latest, byte(slices.Index(dataset.Splits, name)))
 		latest = append(binary.LittleEndian.AppendUint64(latest, present.Names[at]), present.Prints[at][:]...)
 	}
@@ -124,7 +124,7 @@ func (s *Set) After(ctx context.Context, seen Seen, p Progress) (*Set, error) {
 	}
 	after.roles = map[string][]split.Role{}
 	for at, first := range equal {
-		name, _ := s.Manifest.counts().Place(at)
+		name, _ := s.Manifest.counts().Locate(at)
 		after.roles[name] = append(after.roles[name], roles[first])
 	}
 	after.countTrained()

@@ -74,7 +74,7 @@ type Set struct {
 	close  func() error    // closes the files that are open; may be nil
 }
 
-// Warning is a doubt about a set's files that has not stopped their reading. Its String is for people.
+// Warning is an ambiguity in a set's files that has not stopped their reading. Its String is for people.
 type Warning = reading.Warning
 
 // Duplicates counts duplicates that leak across splits: validation and test

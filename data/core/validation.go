@@ -93,7 +93,7 @@ func (m Manifest) valShare() job.Validation {
 
 // dividedAs reads the labels of a set, and sets examples aside as m says, like those of files. The
 // test split stays unless the set has leaks.
-func (s *Set) dividedAs(ctx context.Context, m Manifest, o Options) (_ source, err error) {
+func (s *Set) dividedAs(ctx context.Context, m Manifest, o Options) (_ sharder, err error) {
 	if m.Builtin() {
 		m.Name, m.Generator = DigitsWithVal, 0
 	}
@@ -116,7 +116,7 @@ func (s *Set) dividedAs(ctx context.Context, m Manifest, o Options) (_ source, e
 	if err == nil && m.ValAside != nil {
 		err = d.SetValAside(ctx, split.Aside(*m.ValAside))
 	}
-	return newSource(m, d, o.Progress), err
+	return newSharder(m, d, o.Progress), err
 }
 
 // AsFiles returns a set as a reader of files would. Closing the result closes s, and so does a failure.

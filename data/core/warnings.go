@@ -25,7 +25,7 @@ type storedChoice struct {
 	Flags   map[string]string `json:"flags"`
 }
 
-func (s source) writeWarnings(to Destination) error {
+func (s sharder) writeWarnings(to Destination) error {
 	if len(s.files.Warnings) == 0 {
 		return nil
 	}

@@ -88,7 +88,7 @@ func New(m *infer.Model, o Options) (*Handler, error) {
 	o.MaxBytes, o.MaxWaiting = cmp.Or(o.MaxBytes, DefaultMaxBytes), cmp.Or(o.MaxWaiting, DefaultMaxWaiting)
 	o.UploadTimeout = cmp.Or(o.UploadTimeout, DefaultUploadTimeout)
 	first := &served{Model: m, about: m.Describe()}
-	h := &Handler{model: current{served: first}, options: o, queue: queue{places: o.MaxWaiting, idle: first.about.Threads}}
+	h := &Handler{model: current{served: first}, options: o, queue: queue{slots: o.MaxWaiting, idle: first.about.Threads}}
 	h.room.Store(roomInUploads * o.MaxBytes)
 	return h, nil
 }

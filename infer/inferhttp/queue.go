@@ -36,24 +36,24 @@ type ticket struct {
 type queue struct {
 	lock    sync.Mutex
 	tickets []*ticket
-	places  int // for further tickets; one that a worker has taken keeps its place
+	slots   int // for further tickets; one that a worker has taken keeps its slot
 	idle    int // cores without a worker
 }
 
 func (q *queue) free() int {
 	q.lock.Lock()
 	defer q.lock.Unlock()
-	return q.places
+	return q.slots
 }
 
 // enter adds a ticket if there is a place. If a core is idle, it starts work on it.
 func (q *queue) enter(t *ticket, work func()) bool {
 	q.lock.Lock()
 	defer q.lock.Unlock()
-	if q.places == 0 {
+	if q.slots == 0 {
 		return false
 	}
-	q.places, q.tickets = q.places-1, append(q.tickets, t)
+	q.slots, q.tickets = q.slots-1, append(q.tickets, t)
 	if q.idle > 0 {
 		q.idle--
 		go work()
@@ -65,7 +65,7 @@ func (q *queue) enter(t *ticket, work func()) bool {
 func (q *queue) leave() {
 	q.lock.Lock()
 	defer q.lock.Unlock()
-	q.places++
+	q.slots++
 }
 
 // withdraw removes a ticket, unless a worker has taken it.

@@ -17,7 +17,7 @@ type Page struct {
 	Records []*api.JobRecord
 	Total   int // jobs that meet the conditions; only the first page has it
 
-	places []place // of Records, and of the next job if there is one
+	positions []position // of Records, and of the next job if there is one
 }
 
 // Page returns up to size records that follow a token, or the first ones if it is empty.
@@ -26,7 +26,7 @@ func (q *Query) Page(records []*api.JobRecord, statusOf func(*api.JobRecord) *ap
 	if token == "" {
 		return q.pageAfter(records, statusOf, nil, size), nil
 	}
-	var after place
+	var after position
 	b, err := base64.RawURLEncoding.DecodeString(token)
 	if err != nil || json.Unmarshal(b, &after) != nil || len(after.Values) != len(q.order) {
 		return Page{}, errors.New("the page token belongs to another query: start again without one")
@@ -35,7 +35,7 @@ func (q *Query) Page(records []*api.JobRecord, statusOf func(*api.JobRecord) *ap
 }
 
 // remaining drops the records of earlier pages, if their numbers tell which those are.
-func (q *Query) remaining(records []*api.JobRecord, after place) []*api.JobRecord {
+func (q *Query) remaining(records []*api.JobRecord, after position) []*api.JobRecord {
 	if len(q.order) > 0 {
 		return records
 	}
@@ -46,7 +46,7 @@ func (q *Query) remaining(records []*api.JobRecord, after place) []*api.JobRecor
 	return records[i:]
 }
 
-func (q *Query) pageAfter(records []*api.JobRecord, statusOf func(*api.JobRecord) *api.JobStatus, after *place, size int) (page Page) {
+func (q *Query) pageAfter(records []*api.JobRecord, statusOf func(*api.JobRecord) *api.JobStatus, after *position, size int) (page Page) {
 	walk := slices.All(records)
 	if q.backward {
 		walk = slices.Backward(records)
@@ -57,19 +57,19 @@ func (q *Query) pageAfter(records []*api.JobRecord, statusOf func(*api.JobRecord
 	}
 	first := shortlist{compare: q.compare, size: size + 1}
 	for _, r := range walk {
-		p, ok := q.placeOf(subject{r, statusOf})
+		p, ok := q.positionOf(subject{r, statusOf})
 		if !ok || after != nil && q.compare(p, *after) <= 0 {
 			continue
 		}
 		if first.offer(p); counting {
 			page.Total++
-		} else if len(q.order) == 0 && len(first.places) > size {
+		} else if len(q.order) == 0 && len(first.positions) > size {
 			break
 		}
 	}
 	first.trim()
-	page.places = first.places
-	for _, p := range page.places[:min(size, len(page.places))] {
+	page.positions = first.positions
+	for _, p := range page.positions[:min(size, len(page.positions))] {
 		page.Records = append(page.Records, p.record)
 	}
 	return page
@@ -78,37 +78,37 @@ func (q *Query) pageAfter(records []*api.JobRecord, statusOf func(*api.JobRecord
 // TokenAfter returns the token of the page that follows the first n records, "" if no job
 // follows. n is at least 1 unless the page is empty.
 func (p Page) TokenAfter(n int) string {
-	if n >= len(p.places) {
+	if n >= len(p.positions) {
 		return ""
 	}
-	b, err := json.Marshal(p.places[n-1])
+	b, err := json.Marshal(p.positions[n-1])
 	if err != nil {
 		panic(err) // values are finite
 	}
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
-// shortlist keeps the first of the places that it is offered, and at most as many others.
+// shortlist keeps the first of the positions that it is offered, and at most as many others.
 type shortlist struct {
-	compare func(a, b place) int
-	size    int
-	places  []place
-	full    bool // the first size places are sorted
+	compare   func(a, b position) int
+	size      int
+	positions []position
+	full      bool // the first size positions are sorted
 }
 
-func (s *shortlist) offer(p place) {
-	if s.full && s.compare(p, s.places[s.size-1]) > 0 {
+func (s *shortlist) offer(p position) {
+	if s.full && s.compare(p, s.positions[s.size-1]) > 0 {
 		return
 	}
-	if s.places = append(s.places, p); len(s.places) == 2*s.size {
+	if s.positions = append(s.positions, p); len(s.positions) == 2*s.size {
 		s.trim()
 	}
 }
 
 func (s *shortlist) trim() {
-	slices.SortFunc(s.places, s.compare)
-	if len(s.places) >= s.size {
-		s.places, s.full = s.places[:s.size], true
+	slices.SortFunc(s.positions, s.compare)
+	if len(s.positions) >= s.size {
+		s.positions, s.full = s.positions[:s.size], true
 	}
 }
 

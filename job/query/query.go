@@ -92,16 +92,16 @@ func (q *Query) Select(all []*api.JobStatus) []*api.JobStatus {
 	return lists.Map(q.pageAfter(records, statusOf, nil, len(all)).Records, statusOf)
 }
 
-// place is a job's position in the order of a query.
-type place struct {
+// position says where a job is in the order of a query.
+type position struct {
 	Values []value `json:"v,omitempty"`
 	Number uint64  `json:"n"`
 	record *api.JobRecord
 }
 
-// placeOf returns false if the job does not meet the conditions.
-func (q *Query) placeOf(j subject) (place, bool) {
-	p := place{Number: j.Number, record: j.JobRecord}
+// positionOf returns false if the job does not meet the conditions.
+func (q *Query) positionOf(j subject) (position, bool) {
+	p := position{Number: j.Number, record: j.JobRecord}
 	if j.Active { // its status is ahead of its record
 		s := j.status()
 		j = subject{recordOf(s, j.Number), func(*api.JobRecord) *api.JobStatus { return s }}
@@ -116,7 +116,7 @@ func (q *Query) placeOf(j subject) (place, bool) {
 }
 
 // compare puts missing values last in both directions.
-func (q *Query) compare(a, b place) int {
+func (q *Query) compare(a, b position) int {
 	for i, k := range q.order {
 		v, w := a.Values[i], b.Values[i]
 		switch c := v.compare(w); {

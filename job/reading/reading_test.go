@@ -39,9 +39,9 @@ func TestLaterFlagsReplaceOrAdd(t *testing.T) {
 	}
 }
 
-func TestTheFlagsOfADoubtStayOnOneLine(t *testing.T) {
+func TestTheFlagsOfAnAmbiguityStayOnOneLine(t *testing.T) {
 	add := Reading{Table: job.Table{LabelColumn: strings.Repeat("Lung Opacity,", 9) + "Edema", Blank: job.MarkAbsent}}
-	err := fmt.Errorf("data set: %w", &Doubt{Question: "unclear", Choices: []Choice{{Meaning: "a\nb", Add: add}}})
+	err := fmt.Errorf("data set: %w", &Ambiguity{Question: "unclear", Choices: []Choice{{Meaning: "a\nb", Add: add}}})
 	lines := strings.Split(layout.Lines(printable.Error(err), layout.Standard), "\n")
 	if len(lines) != 3 || lines[2] != "    "+add.String() {
 		t.Errorf("got %q", lines)

@@ -81,7 +81,7 @@ type Decision struct {
 func Decide(c Cluster) Decision {
 	s := newShares(c)
 	s.fill()
-	d := Decision{Jobs: s.place(), Waits: s.waits()}
+	d := Decision{Jobs: s.assign(), Waits: s.waits()}
 	d.Admit, d.Yield = s.admissions()
 	d.Line = s.upcoming()
 	return d

@@ -30,7 +30,7 @@ type rules struct {
 	hastyTest       bool // the final test is published before the model is on disk
 	noQueues        bool // timeouts do not depend on what the links carry
 	noRetry         bool // an exchange that has stalled is not repeated
-	lateStanding    bool // evaluations count only once they are committed
+	lateBestEpoch   bool // evaluations count only once they are committed
 	newestOnly      bool // the best checkpoint is recorded only while it is the newest
 	hastyEnd        bool // a new leader finishes a job before it hears of the best state's file
 	dropBest        bool // a newer state replaces the best one while it waits for the disk

@@ -127,7 +127,7 @@ func (m *Machine) checkpoint() {
 	if !rests && !m.bestOrLast() && !m.sequence().CheckpointDue(every, t) {
 		return
 	}
-	s, whole := m.standing()
+	s, whole := m.bestEpoch()
 	if !rests && whole && s.GetStopStep() != uint64(t) && m.job.Recipe.Postpones(every, t) {
 		if s.GetBest().GetStep() == uint64(t) {
 			m.saves.hold(m.keeper)

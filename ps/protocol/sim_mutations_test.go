@@ -76,7 +76,7 @@ var mutations = map[string]mutation{
 	},
 	"evaluations count once they are committed": {
 		"all replicas lose power in a job that stops early",
-		func(p *scenario) { p.rules.lateStanding = true }, "I7: ",
+		func(p *scenario) { p.rules.lateBestEpoch = true }, "I7: ",
 	},
 	"the test before the model is on disk": {
 		"two replicas are away in turn at the end of a job with a final test",

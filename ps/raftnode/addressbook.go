@@ -48,14 +48,14 @@ func newAddressBook(self Member, cfg Config, host Host) *addressBook {
 	b := &addressBook{self: self, keys: cfg.Keys, configured: map[string]Member{}, found: map[string]found{}, cluster: host.Cluster, identify: host.Identify}
 	for _, m := range cfg.Members {
 		if m.ID != self.ID && m.Address != "" && m.RaftAddress != "" && host.Identify != nil {
-			b.configured[m.ID] = place(m)
+			b.configured[m.ID] = addressOf(m)
 		}
 	}
 	return b
 }
 
-// place is a member's record without its vote: where it is.
-func place(m Member) Member {
+// addressOf returns a member's record without its vote: where it is.
+func addressOf(m Member) Member {
 	m.Voter = false
 	return m
 }
@@ -93,8 +93,8 @@ func (b *addressBook) dial(to raft.ServerAddress, limit time.Duration) (net.Conn
 		return dialNode(context.Background(), b.keys, at, limit)
 	}
 	begun, m := time.Now(), b.loggedAt(to)
-	if places, sure := b.places(m); m.ID != "" && !sure {
-		found := b.look(m.ID, places)
+	if addresses, sure := b.addresses(m); m.ID != "" && !sure {
+		found := b.look(m.ID, addresses)
 		if found.ID == "" {
 			return nil, fmt.Errorf("coordinator %s is not where the cluster's log has it, at %s: start all coordinators with the present addresses in --peers", m.ID, m.Address)
 		}
@@ -130,14 +130,14 @@ func (c memberConn) Write(b []byte) (int, error) {
 func (b *addressBook) loggedAt(address raft.ServerAddress) Member {
 	for _, m := range b.members() {
 		if m.logged() == address {
-			return place(m)
+			return addressOf(m)
 		}
 	}
 	return Member{}
 }
 
-// places returns where a member of the log may be, and whether that is sure.
-func (b *addressBook) places(m Member) (all []Member, sure bool) {
+// addresses returns where a member of the log may be, and whether that is sure.
+func (b *addressBook) addresses(m Member) (all []Member, sure bool) {
 	if m.ID == b.self.ID { // which asks itself to stand for election
 		return []Member{m}, true
 	}
@@ -157,21 +157,21 @@ func (b *addressBook) places(m Member) (all []Member, sure bool) {
 
 // look asks at a member's places who is there, unless that is known. The zero Member
 // means that it is at none of them. If it answers at several, it stays at the last one.
-func (b *addressBook) look(id string, places []Member) Member {
+func (b *addressBook) look(id string, addresses []Member) Member {
 	b.mu.Lock()
 	last := b.found[id]
 	b.mu.Unlock()
 	if time.Now().Before(last.until) {
 		return last.at
 	}
-	if i := slices.Index(places, last.at); i > 0 {
-		slices.Reverse(places)
+	if i := slices.Index(addresses, last.at); i > 0 {
+		slices.Reverse(addresses)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), lookLimit)
 	defer cancel()
-	is := make([]bool, len(places))
+	is := make([]bool, len(addresses))
 	var asked sync.WaitGroup
-	for i, at := range places {
+	for i, at := range addresses {
 		asked.Go(func() {
 			if is[i] = b.isAt(ctx, at); is[i] {
 				time.AfterFunc(lookGrace, cancel)
@@ -181,7 +181,7 @@ func (b *addressBook) look(id string, places []Member) Member {
 	asked.Wait()
 	now := found{until: time.Now().Add(foundFor / 10)}
 	if i := slices.Index(is, true); i >= 0 {
-		now = found{places[i], time.Now().Add(foundFor)}
+		now = found{addresses[i], time.Now().Add(foundFor)}
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -222,10 +222,10 @@ func (n *Node) FollowMoved(ctx context.Context, moved func(Member)) {
 	for len(b.configured) > 0 {
 		for _, m := range b.members() {
 			other, known := b.configured[m.ID]
-			if !known || other == place(m) {
+			if !known || other == addressOf(m) {
 				continue
 			}
-			if places, _ := b.places(place(m)); b.look(m.ID, places) == other {
+			if addresses, _ := b.addresses(addressOf(m)); b.look(m.ID, addresses) == other {
 				moved(other)
 			}
 		}

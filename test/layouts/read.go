@@ -93,8 +93,8 @@ func open(ctx context.Context, f job.File) Result {
 
 func stopOf(err error) Result {
 	r := Result{Stop: printable.Error(err)}
-	if doubt, ok := errors.AsType[*reading.Doubt](err); ok {
-		r.Questions = []Question{questionOf(r.Stop, doubt.Choices)}
+	if ambiguity, ok := errors.AsType[*reading.Ambiguity](err); ok {
+		r.Questions = []Question{questionOf(r.Stop, ambiguity.Choices)}
 	}
 	return r
 }

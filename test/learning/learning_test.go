@@ -154,7 +154,7 @@ func trained(t *testing.T, f job.File, set *core.Set) (accuracy float64) {
 	root := tree.Node{Low: 0, High: recipe.MicroBatches}
 	gradient := make([]float32, keeper.GradientLen(0))
 	for step := range j.Sequence.Len() {
-		computer.Plan(step, []tree.Node{root})
+		computer.Schedule(step, []tree.Node{root})
 		if j.Sequence.At(step).Evaluation {
 			sums := computer.Node(keeper.State().Params, step, root, nil, nil)
 			accuracy = float64(sums.Correct) / float64(sums.Examples)

@@ -94,15 +94,15 @@ func testPage(t *testing.T, s3 *s3test.Server, page, text string, before, steps 
 	}
 }
 
-// place is where a reader types: a folder with the examples, and the programs.
-type place struct {
+// workspace is where a reader types: a folder with the examples, and the programs.
+type workspace struct {
 	dir, bin, goRun string
 	s3              bool // the shell gets the variables of s3test
 }
 
-func sandbox(t *testing.T) place {
+func sandbox(t *testing.T) workspace {
 	t.Helper()
-	p := place{dir: t.TempDir(), bin: binaries.Build(t)}
+	p := workspace{dir: t.TempDir(), bin: binaries.Build(t)}
 	examples, err := filepath.Abs("../../examples")
 	if err != nil {
 		t.Fatal(err)

@@ -22,7 +22,7 @@ import (
 
 // shell is a reader's terminal: variables and background processes last from one command to the next.
 type shell struct {
-	place
+	workspace
 	typed   io.Writer
 	codes   *bufio.Scanner    // the exit code of each command
 	outputs string            // a folder with a file for each command, which background processes may keep open
@@ -36,9 +36,9 @@ const watchdog = "( (read line <&3; kill -KILL 0) & )\n"
 // forDownloads matches the variables that say how this machine reaches Hugging Face.
 var forDownloads = regexp.MustCompile(`(?i)^(HF_ENDPOINT|HF_HUB_\w+_TIMEOUT|HTTPS_PROXY|SSL_CERT_\w+)=`)
 
-func startShell(t *testing.T, p place) *shell {
+func startShell(t *testing.T, p workspace) *shell {
 	t.Helper()
-	s := &shell{place: p, outputs: t.TempDir(), ports: map[string]string{client.DefaultAddress: testports.Address(t)}}
+	s := &shell{workspace: p, outputs: t.TempDir(), ports: map[string]string{client.DefaultAddress: testports.Address(t)}}
 	c := exec.Command("sh")
 	c.Dir, c.SysProcAttr = p.dir, &syscall.SysProcAttr{Setpgid: true}
 	c.Env = []string{
@@ -114,7 +114,7 @@ func TestShellEndsBackgroundProcesses(t *testing.T) {
 	fifo := filepath.Join(dir, "fifo")
 	var held *os.File
 	t.Run("page", func(t *testing.T) {
-		sh := startShell(t, place{dir: dir})
+		sh := startShell(t, workspace{dir: dir})
 		sh.run(t, "mkfifo fifo; word=kept; sleep 600 >fifo &")
 		var err error
 		if held, err = os.Open(fifo); err != nil {

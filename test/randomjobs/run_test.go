@@ -114,7 +114,7 @@ func (s *sample) train(keeper *state.Keeper, net *nn.Net, pool *kernels.Pool) er
 // takes each part of a gradient as soon as that is final.
 func gradientOf(c *compute.Computer, keeper *state.Keeper, nodes ...tree.Node) (total []float32, sums digest.Sums) {
 	t, form := keeper.Step(), keeper.Form()
-	c.Plan(t, nodes)
+	c.Schedule(t, nodes)
 	for _, n := range nodes {
 		grad := slices.Repeat([]float32{float32(math.NaN())}, c.GradientLen(t, n))
 		sent, end := make([]float32, len(grad)), len(grad)

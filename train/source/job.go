@@ -124,7 +124,7 @@ func (o Opener) Sweep(ctx context.Context, s job.Sweep) (Sweep, error) {
 	var sets []job.Data
 	for i, t := range opened.Trials {
 		j, err := c.jobOrHeir(ctx, t.File, givens[i])
-		if err = cmp.Or(err, ctx.Err()); reading.IsDoubt(err) {
+		if err = cmp.Or(err, ctx.Err()); reading.IsAmbiguity(err) {
 			return Sweep{}, c.abandon(ctx, err)
 		} else if err != nil {
 			return Sweep{}, c.abandon(ctx, s.InTrial(i, err))

@@ -18,8 +18,8 @@ import (
 	"convoy/job/reading"
 )
 
-// memory is how an earlier run has read its data set.
-type memory struct {
+// earlierReading is how an earlier run has read its data set.
+type earlierReading struct {
 	data    job.Source
 	classes []string // nil if they are unknown
 	run     string   // its ID
@@ -39,7 +39,7 @@ func (o Opener) Like(ctx context.Context, run runs.Run) Opener {
 	if err != nil {
 		return o
 	}
-	o.earlier = memory{run: run.ID(), data: f.Data}
+	o.earlier = earlierReading{run: run.ID(), data: f.Data}
 	if reading.Of(f.Data) == (reading.Reading{}) {
 		return o
 	}
@@ -91,7 +91,7 @@ func (o Opener) findLikeEarlier(ctx context.Context, f *job.File, options data.O
 			return set, nil
 		case err == nil:
 			err = errors.Join(errors.New("it gives none of that run's classes"), set.Close())
-		case ctx.Err() != nil || reading.IsDoubt(err):
+		case ctx.Err() != nil || reading.IsAmbiguity(err):
 			return nil, err
 		}
 		first = cmp.Or(first, err)
@@ -111,7 +111,7 @@ func folderOf(f job.File) string {
 	return dir
 }
 
-func (m memory) fits(set data.Manifest) bool {
+func (m earlierReading) fits(set data.Manifest) bool {
 	known := map[string]bool{}
 	for _, name := range m.classes {
 		known[name] = true
@@ -120,7 +120,7 @@ func (m memory) fits(set data.Manifest) bool {
 }
 
 // parts lists what may be added to the given reading for the files in dir, the largest part first.
-func (m memory) parts(dir string, given reading.Reading) (parts []reading.Reading) {
+func (m earlierReading) parts(dir string, given reading.Reading) (parts []reading.Reading) {
 	r := reading.Of(m.data).Without(given)
 	if dir != m.data.Dir {
 		// A table elsewhere has the labels of other images, even if these have the same names.

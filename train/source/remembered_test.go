@@ -54,7 +54,7 @@ func TestFilesAreReadAsInTheEarlierRun(t *testing.T) {
 		{"the table of other images", table("label", "cat", "fox"), job.Table{Path: filepath.Join(table("label", "cat", "dog"), "labels.csv")}, job.Table{}, "cat fox", ""},
 	} {
 		var notes string
-		o := Opener{Note: func(text string) { notes += text }, earlier: memory{data: job.Source{Dir: "/earlier", Table: c.earlier}, classes: []string{"cat", "dog"}}}
+		o := Opener{Note: func(text string) { notes += text }, earlier: earlierReading{data: job.Source{Dir: "/earlier", Table: c.earlier}, classes: []string{"cat", "dog"}}}
 		f := job.Default()
 		f.Data = job.Source{Dir: c.dir, Table: c.given}
 		set, err := o.Data(t.Context(), &f)

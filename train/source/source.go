@@ -41,7 +41,7 @@ type Opener struct {
 	// Home is the folder of the run whose job is opened again. The default is that of the job file.
 	Home string
 
-	earlier memory // see Like
+	earlier earlierReading // see Like
 	origin  origin
 }
 

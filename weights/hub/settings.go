@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// A place is a JSON object with settings.
-type place int
+// A section is a JSON object with settings.
+type section int
 
 const (
-	inTimm         place = 1 << iota // timm's config.json, and its pretrained_cfg
-	inArguments                      // its model_args
-	inResNet                         // Transformers' config.json of a ResNet
-	inDINOv2                         // and of a DINOv2
-	inPreprocessor                   // Transformers' preprocessor_config.json
+	inTimm         section = 1 << iota // timm's config.json, and its pretrained_cfg
+	inArguments                        // its model_args
+	inResNet                           // Transformers' config.json of a ResNet
+	inDINOv2                           // and of a DINOv2
+	inPreprocessor                     // Transformers' preprocessor_config.json
 
 	inConfig = inTimm | inResNet | inDINOv2 // Transformers saves timm's models with the keys of both
 )
@@ -36,7 +36,7 @@ const (
 // settings has the keys that timm 1.0 and Transformers 4 and 5 write for the supported networks.
 // The first row with a key applies.
 var settings = []struct {
-	in     place
+	in     section
 	effect effect
 	keys   string
 	values string // that Convoy supports
@@ -93,7 +93,7 @@ var settings = []struct {
 const multiLabel = "multi_label_classification"
 
 // effectOf looks a setting up in the table.
-func effectOf(in place, key string, value any) effect {
+func effectOf(in section, key string, value any) effect {
 	for _, s := range settings {
 		if s.in&in == 0 || !slices.Contains(strings.Fields(s.keys), key) {
 			continue
@@ -113,7 +113,7 @@ func effectOf(in place, key string, value any) effect {
 }
 
 // account records the settings of an object that are neither obeyed nor harmless.
-func (c *Config) account(in place, object map[string]any) {
+func (c *Config) account(in section, object map[string]any) {
 	for _, key := range slices.Sorted(maps.Keys(object)) {
 		switch setting := clip(fmt.Sprintf("%s=%v", key, object[key])); effectOf(in, key, object[key]) {
 		case onNetwork:

@@ -77,7 +77,7 @@ func (m *machine) compute(stop int, measured bool, thresholds []float32) *api.St
 	if m.keeper.StopAt(stop) {
 		m.computer.StopAt(stop)
 	}
-	m.computer.Plan(t, []tree.Node{m.root})
+	m.computer.Schedule(t, []tree.Node{m.root})
 	j, length := m.keeper.Job(), m.keeper.GradientLen(t)
 	m.grad = slices.Grow(m.grad[:0], length)[:length]
 	out := m.grad

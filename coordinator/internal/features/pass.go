@@ -46,8 +46,8 @@ type shelf struct {
 type example struct {
 	Example
 	*shelf
-	place         // zero until it is done
-	holder uint64 // the client that has claimed it, or 0
+	position        // zero until it is done
+	holder   uint64 // the client that has claimed it, or 0
 }
 
 func (e *example) isOpen() bool { return e.path == "" && e.holder == 0 }
@@ -77,7 +77,7 @@ func (p *pass) add(sh *shelf, all []Example) (missing int64) {
 	found, first := p.store.find(sh.key, sh.floats, wanted), len(p.examples)
 	var open []uint32
 	for k, e := range all {
-		p.examples = append(p.examples, example{Example: e, shelf: sh, place: found[e.Image]})
+		p.examples = append(p.examples, example{Example: e, shelf: sh, position: found[e.Image]})
 		if i := uint32(first + k); p.examples[i].isOpen() {
 			open = append(open, i)
 		} else {
@@ -127,7 +127,7 @@ func (p *pass) deliver(req *api.ShareFeaturesRequest, now time.Time) error {
 		}
 		for k, i := range fresh {
 			p.hold(i, req.Client)
-			p.examples[i].place, p.examples[i].holder = place{path, offset + int64(k*recordBytes(sh.floats))}, 0
+			p.examples[i].position, p.examples[i].holder = position{path, offset + int64(k*recordBytes(sh.floats))}, 0
 			p.finished, p.done = append(p.finished, delivery{i, req.Client}), p.done+1
 		}
 		close(p.changed)
@@ -146,7 +146,7 @@ func (p *pass) hold(i uint32, client uint64) bool {
 }
 
 func (p *pass) reopen(i uint32) {
-	p.examples[i].place, p.examples[i].holder = place{}, 0
+	p.examples[i].position, p.examples[i].holder = position{}, 0
 	p.queue, p.open = append(p.queue, i), p.open+1
 }
 
@@ -202,7 +202,7 @@ func (p *pass) download(reply *api.ShareFeaturesResponse, client uint64) error {
 		if d.client == client || e.path == "" {
 			continue
 		}
-		if values := from.read(e.place, e.Image, e.floats); values != nil {
+		if values := from.read(e.position, e.Image, e.floats); values != nil {
 			reply.Features, bytes = append(reply.Features, &api.Feature{Example: d.example, Label: uint32(e.Label), Values: values}), bytes+len(values)
 		} else if p.losses++; p.losses > len(p.examples) {
 			return errors.New("the features that are written cannot be read back")

@@ -31,8 +31,8 @@ const idBytes, checkBytes = len(digest.Sum{}), 4
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// A place is where a record is.
-type place struct {
+// A position is where a record is.
+type position struct {
 	path   string
 	offset int64
 }
@@ -47,10 +47,10 @@ func (s store) path(key digest.Sum, worker string, session uint64) string {
 	return filepath.Join(string(s), key.String(), fmt.Sprintf("%s%016x", author(worker), session))
 }
 
-// find returns the places of the wanted images' records, as far as the store has them. The files
+// find returns the positions of the wanted images' records, as far as the store has them. The files
 // that have some count as used now.
-func (s store) find(key digest.Sum, floats int, wanted map[digest.Sum]bool) map[digest.Sum]place {
-	found, dir, size := map[digest.Sum]place{}, filepath.Join(string(s), key.String()), recordBytes(floats)
+func (s store) find(key digest.Sum, floats int, wanted map[digest.Sum]bool) map[digest.Sum]position {
+	found, dir, size := map[digest.Sum]position{}, filepath.Join(string(s), key.String()), recordBytes(floats)
 	files, _ := os.ReadDir(dir) // what cannot be read is computed again
 	for _, file := range files {
 		path, used := filepath.Join(dir, file.Name()), false
@@ -64,7 +64,7 @@ func (s store) find(key digest.Sum, floats int, wanted map[digest.Sum]bool) map[
 				break
 			}
 			if id := digest.Sum(record); wanted[id] && intact(record) {
-				found[id], used = place{path, offset}, true
+				found[id], used = position{path, offset}, true
 			}
 		}
 		if f.Close() == nil && used {
@@ -105,7 +105,7 @@ func write(path string, records []byte) (offset int64, err error) {
 type reader struct{ file *os.File }
 
 // read returns an image's features, or nil if their record is gone or damaged.
-func (r *reader) read(at place, id digest.Sum, floats int) []byte {
+func (r *reader) read(at position, id digest.Sum, floats int) []byte {
 	if r.file == nil || r.file.Name() != at.path {
 		r.close()
 		if r.file, _ = os.Open(at.path); r.file == nil {

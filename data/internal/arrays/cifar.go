@@ -76,21 +76,21 @@ var (
 )
 
 // isCIFAR10 reports whether the folder holds either version of CIFAR-10.
-func isCIFAR10(at tree.Place) bool {
+func isCIFAR10(at tree.Location) bool {
 	return slices.Contains(at.Files, "data_batch_1.bin") || slices.Contains(at.Files, "data_batch_1")
 }
 
 // isCIFAR100 also looks for the Python version's third file, because many data
 // sets have files called train and test.
-func isCIFAR100(at tree.Place) bool {
+func isCIFAR100(at tree.Location) bool {
 	return slices.Contains(at.Files, "train.bin") || slices.Contains(at.Files, "train") && slices.Contains(at.Files, "test") && slices.Contains(at.Files, "meta")
 }
 
-func readCIFAR10(_ context.Context, at tree.Place, o tree.Request) (dataset.Set, error) {
+func readCIFAR10(_ context.Context, at tree.Location, o tree.Request) (dataset.Set, error) {
 	return cifar10Form.set(at, cifar10Classes, []string{"data_batch_1", "data_batch_2", "data_batch_3", "data_batch_4", "data_batch_5"}, "test_batch", o.Spool)
 }
 
-func readCIFAR100(_ context.Context, at tree.Place, o tree.Request) (dataset.Set, error) {
+func readCIFAR100(_ context.Context, at tree.Location, o tree.Request) (dataset.Set, error) {
 	f, names := cifar100Form, cifar100Fine
 	if o.Coarse {
 		f.label, names = 0, cifar100Coarse
@@ -99,7 +99,7 @@ func readCIFAR100(_ context.Context, at tree.Place, o tree.Request) (dataset.Set
 }
 
 // set reads the files with the given names, or with .bin appended.
-func (f cifarForm) set(at tree.Place, classes, train []string, test string, b *tree.Spool) (dataset.Set, error) {
+func (f cifarForm) set(at tree.Location, classes, train []string, test string, b *tree.Spool) (dataset.Set, error) {
 	read, ending := f.parse, ".bin"
 	if !slices.Contains(at.Files, train[0]+ending) && slices.Contains(at.Files, train[0]) {
 		read, ending = func(file *io.SectionReader) (dataset.Examples, error) { return f.unpickled(file, b) }, ""

@@ -37,11 +37,11 @@ var CSVFormat = reader.Format{
 }
 
 // isCSV reports whether the folder holds a table of images.
-func isCSV(at tree.Place) bool { return len(imageTables(at)) > 0 }
+func isCSV(at tree.Location) bool { return len(imageTables(at)) > 0 }
 
 // imageTables returns the tables whose first row is long enough for an image.
 // It accepts a table that the user named: reading it reports what is wrong.
-func imageTables(at tree.Place) []string {
+func imageTables(at tree.Location) []string {
 	names := slices.DeleteFunc(slices.Clone(at.Files), func(name string) bool { return !IsTable(name) })
 	if len(names) > tree.MaxTables {
 		return nil
@@ -57,7 +57,7 @@ func imageTables(at tree.Place) []string {
 
 // holdsImages reports whether the columns of a table can hold a square image,
 // with or without a label and a row number, and whether its first row has only numbers.
-func holdsImages(at tree.Place, name string) (square, numbers bool) {
+func holdsImages(at tree.Location, name string) (square, numbers bool) {
 	err := tree.WithFile(at, name, func(file *io.SectionReader) error {
 		t, err := openTable(file)
 		for more := 0; err == nil && t.width >= minColumns && more < 3 && !square; more++ {
@@ -70,18 +70,18 @@ func holdsImages(at tree.Place, name string) (square, numbers bool) {
 }
 
 // HoldsPixels reports whether the first row of a table is a square image, and not a row of labels.
-func HoldsPixels(at tree.Place, name string) bool {
+func HoldsPixels(at tree.Location, name string) bool {
 	square, numbers := holdsImages(at, name)
 	return square && numbers
 }
 
 func isTableOfPixels(files *tree.Tree, path string) bool {
-	return IsTable(path) && HoldsPixels(tree.Place{Tree: files}, path)
+	return IsTable(path) && HoldsPixels(tree.Location{Tree: files}, path)
 }
 
 // readCSV reads the tables of a set. Their names say which is for training,
 // validation and tests.
-func readCSV(ctx context.Context, at tree.Place, o tree.Request) (dataset.Set, error) {
+func readCSV(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, error) {
 	var t tables
 	from := map[string]string{}
 	names := imageTables(at)

@@ -176,10 +176,10 @@ func idxFileOf(path string) (f idxFile, named, found bool) {
 	return idxFile{path, m[1], strings.HasPrefix(m[2], "train"), strings.HasPrefix(m[3], "image")}, m[4] != "", true
 }
 
-// idxFiles lists the files at a place whose names have MNIST's form. Some
+// idxFiles lists the files at a location whose names have MNIST's form. Some
 // programs unpack a file into a folder with the file's name, so it also looks
 // into such folders.
-func idxFiles(at tree.Place) (files []idxFile) {
+func idxFiles(at tree.Location) (files []idxFile) {
 	add := func(path string) {
 		if f, named, found := idxFileOf(path); found && (named || startsAsIDX(at.Tree, path)) {
 			files = append(files, f)
@@ -227,10 +227,10 @@ var IDXFormat = reader.Format{
 	Container: reader.Container{HasContent: hasIDXImages, Walk: walkIDX},
 }
 
-func isIDX(at tree.Place) bool { return len(idxFiles(at)) > 0 }
+func isIDX(at tree.Location) bool { return len(idxFiles(at)) > 0 }
 
 // readIDXSet reads a set in MNIST's form.
-func readIDXSet(_ context.Context, at tree.Place, o tree.Request) (s dataset.Set, err error) {
+func readIDXSet(_ context.Context, at tree.Location, o tree.Request) (s dataset.Set, err error) {
 	files := idxFiles(at)
 	set, err := chooseIDX(o.Name, at.Path, files)
 	if err == nil && at.Named != "" { // the user named one of the set's files: the others lie next to it
@@ -281,7 +281,7 @@ func chooseIDX(name, dir string, files []idxFile) (string, error) {
 
 // readIDXSplit reads the images and labels of a split. It turns EMNIST's images
 // upright and numbers labels from 0.
-func readIDXSplit(at tree.Place, set string, files []idxFile, train bool, b *tree.Spool) (dataset.Examples, dataset.Shape, error) {
+func readIDXSplit(at tree.Location, set string, files []idxFile, train bool, b *tree.Spool) (dataset.Examples, dataset.Shape, error) {
 	stem := map[bool]string{true: "train", false: "t10k"}[train]
 	if set != "" {
 		stem = set + "-" + map[bool]string{true: "train", false: "test"}[train]
@@ -336,7 +336,7 @@ func uprightIDX(set string, dims []int, pixels io.ReaderAt) (rows, dataset.Shape
 // copies, they must be equal: some people keep MNIST and Fashion-MNIST, whose
 // files have the same names, in one folder. Damaged copies are ignored if one
 // is intact.
-func readIDXOne(at tree.Place, name string, files []idxFile, magic uint32, b *tree.Spool) (path string, dims []int, elements *io.SectionReader, err error) {
+func readIDXOne(at tree.Location, name string, files []idxFile, magic uint32, b *tree.Spool) (path string, dims []int, elements *io.SectionReader, err error) {
 	var first error
 	for _, f := range files {
 		if f.images != (magic == idxImages) {

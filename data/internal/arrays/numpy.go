@@ -49,7 +49,7 @@ func isArrayFile(name string) bool {
 
 // isNumpy reports whether the folder holds one .npz file, or .npy files with
 // labels and with images.
-func isNumpy(at tree.Place) bool {
+func isNumpy(at tree.Location) bool {
 	packed, labels, images := 0, false, false
 	for _, name := range at.Files {
 		switch strings.ToLower(filepath.Ext(name)) {
@@ -64,7 +64,7 @@ func isNumpy(at tree.Place) bool {
 }
 
 // readNumpy reads a set of arrays.
-func readNumpy(_ context.Context, at tree.Place, o tree.Request) (dataset.Set, error) {
+func readNumpy(_ context.Context, at tree.Location, o tree.Request) (dataset.Set, error) {
 	if at.Named != "" && strings.EqualFold(filepath.Ext(at.Named), ".npy") { // the other arrays lie next to it
 		var err error
 		if at, err = at.Inner("."); err != nil {

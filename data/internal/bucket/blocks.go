@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	blockBytes  = 1 << 20
-	requests    = 32 // at a time
-	blocksAhead = 16 // of a reader that passes through a large object
+	blockBytes     = 1 << 20
+	requests       = 32 // at a time
+	prefetchBlocks = 16 // of a reader that passes through a large object
 )
 
 // cache downloads blocks of objects. It holds the newest in memory, and moves older ones to a scratch
@@ -26,19 +26,19 @@ type cache struct {
 	running sync.WaitGroup
 
 	lock    sync.Mutex
-	blocks  map[place]*block
-	held    []place // the blocks in memory, the oldest first
-	bytes   int64   // of held
-	spilled int64   // bytes of the scratch file
+	blocks  map[blockID]*block
+	held    []blockID // the blocks in memory, the oldest first
+	bytes   int64     // of held
+	spilled int64     // bytes of the scratch file
 	file    *os.File
 }
 
-type place struct {
+type blockID struct {
 	object *objects.Object
 	index  int64
 }
 
-func (p place) size() int64 { return min(blockBytes, p.object.Size-p.index*blockBytes) }
+func (p blockID) size() int64 { return min(blockBytes, p.object.Size-p.index*blockBytes) }
 
 type block struct {
 	ready   chan struct{}
@@ -49,7 +49,7 @@ type block struct {
 }
 
 func newCache(memory int64, dir string, fetch func(*objects.Object, []byte, int64) error) *cache {
-	c := &cache{fetch: fetch, memory: memory, slots: make(chan struct{}, requests), blocks: map[place]*block{}}
+	c := &cache{fetch: fetch, memory: memory, slots: make(chan struct{}, requests), blocks: map[blockID]*block{}}
 	c.scratch = sync.OnceValues(func() (*os.File, int64) {
 		space, err := disk.Measure(dir)
 		if dir == "" || err != nil {
@@ -68,7 +68,7 @@ func (c *cache) close() error {
 	c.lock.Lock()
 	defer c.lock.Unlock()
 	file := c.file
-	c.blocks, c.held, c.file = map[place]*block{}, nil, nil
+	c.blocks, c.held, c.file = map[blockID]*block{}, nil, nil
 	if file == nil {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (c *cache) close() error {
 }
 
 // request returns a block, whose download it begins if necessary. The caller holds the lock.
-func (c *cache) request(at place) *block {
+func (c *cache) request(at blockID) *block {
 	if b := c.blocks[at]; b != nil {
 		return b
 	}
@@ -96,7 +96,7 @@ func (c *cache) request(at place) *block {
 }
 
 // hold counts a new block, and makes room for it.
-func (c *cache) hold(at place) {
+func (c *cache) hold(at blockID) {
 	c.lock.Lock()
 	defer c.lock.Unlock()
 	c.held, c.bytes = append(c.held, at), c.bytes+at.size()
@@ -127,7 +127,7 @@ func (c *cache) spill(b *block) bool {
 func (c *cache) prefetch(o *objects.Object, bytes int64) (size int64) {
 	c.lock.Lock()
 	defer c.lock.Unlock()
-	for at := (place{o, 0}); size < min(bytes, o.Size, c.memory/2); at.index++ {
+	for at := (blockID{o, 0}); size < min(bytes, o.Size, c.memory/2); at.index++ {
 		c.request(at)
 		size += at.size()
 	}
@@ -135,12 +135,12 @@ func (c *cache) prefetch(o *objects.Object, bytes int64) (size int64) {
 }
 
 // read fills p from a block. The first read of a block that follows a known one requests the next.
-func (c *cache) read(at place, p []byte, offset int64) error {
+func (c *cache) read(at blockID, p []byte, offset int64) error {
 	c.lock.Lock()
 	b := c.request(at)
-	if !b.read && c.blocks[place{at.object, at.index - 1}] != nil {
-		last := at.index + min(blocksAhead, c.memory/blockBytes/4)
-		for next := (place{at.object, at.index + 1}); next.index <= last && next.size() > 0; next.index++ {
+	if !b.read && c.blocks[blockID{at.object, at.index - 1}] != nil {
+		last := at.index + min(prefetchBlocks, c.memory/blockBytes/4)
+		for next := (blockID{at.object, at.index + 1}); next.index <= last && next.size() > 0; next.index++ {
 			c.request(next)
 		}
 	}
@@ -172,7 +172,7 @@ func (c content) ReadAt(p []byte, offset int64) (n int, err error) {
 		if offset >= c.object.Size {
 			return n, io.EOF
 		}
-		at, within := place{c.object, offset / blockBytes}, offset%blockBytes
+		at, within := blockID{c.object, offset / blockBytes}, offset%blockBytes
 		size := min(int64(len(p)-n), at.size()-within)
 		if err := c.cache.read(at, p[n:][:size], within); err != nil {
 			return n, err

@@ -150,9 +150,9 @@ func (f *Files) Open(path string) (fs.File, error) {
 	return file{io.NewSectionReader(content{f.blocks, n.object}, 0, n.Size()), n}, nil
 }
 
-// Ahead downloads files before they are read: the first bytes of each of n files, in their order.
+// Prefetch downloads files before they are read: the first bytes of each of n files, in their order.
 // Call reach before reading file i. Paths that are not those of objects are ignored.
-func (f *Files) Ahead(n int, path func(i int) string, bytes int64) (reach func(i int)) {
+func (f *Files) Prefetch(n int, path func(i int) string, bytes int64) (reach func(i int)) {
 	var lock sync.Mutex
 	before := []int64{0} // the bytes that were requested before each file
 	return func(i int) {

@@ -48,7 +48,7 @@ func (c *Census) Report(files func(split string) ([]string, error)) (val, test i
 	var conflict [2]int
 	for at, first := range similar.FirstEqual(c.hashes) {
 		if at >= m.Train && int(first) < m.Train {
-			split, _ := m.Place(at)
+			split, _ := m.Locate(at)
 			leaks[split] = append(leaks[split], [2]int{at, int(first)})
 		}
 		if c.labels[at] != c.labels[first] {
@@ -59,7 +59,7 @@ func (c *Census) Report(files func(split string) ([]string, error)) (val, test i
 		}
 	}
 	name := func(at int) string {
-		split, i := m.Place(at)
+		split, i := m.Locate(at)
 		if paths, err := files(split); err == nil && paths != nil { // a damaged list is reported where it is needed
 			return printable.Text(paths[i])
 		}

@@ -26,7 +26,7 @@ type Finding struct {
 // Case is one instance of a Finding.
 type Case struct {
 	Detail string
-	Images []int // see dataset.Counts.Place
+	Images []int // see dataset.Counts.Locate
 }
 
 // These are the kinds of findings.
@@ -125,7 +125,7 @@ func (e *examined) decode(stored []byte) (m resize.Planes, err error) {
 
 // load is the set's similar.Loader.
 func (e *examined) load(at int) (resize.Planes, error) {
-	split, i := e.counts.Place(at)
+	split, i := e.counts.Locate(at)
 	examples, size := e.files.Split(split), e.files.Bytes()
 	if e.files.Summarised {
 		return examples.Original(i)
@@ -141,6 +141,6 @@ func (e *examined) load(at int) (resize.Planes, error) {
 
 // example returns the split of an image, and its label.
 func (e *examined) example(at int) (split string, label int32) {
-	split, i := e.counts.Place(at)
+	split, i := e.counts.Locate(at)
 	return split, e.files.Split(split).Labels[i]
 }

@@ -141,8 +141,8 @@ func (c Counts) Start(split string) (n int) {
 	return n
 }
 
-// Place returns the split of one of all examples, and its index there.
-func (c Counts) Place(at int) (split string, i int) {
+// Locate returns the split of one of all examples, and its index there.
+func (c Counts) Locate(at int) (split string, i int) {
 	for _, split = range Splits {
 		if at < c.Len(split) {
 			break

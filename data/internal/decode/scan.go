@@ -120,8 +120,8 @@ func (s *List) noteTransparent(o dataset.Options) bool {
 // eachFile calls do for every file, on all cores. do reads about the first bytes of it.
 func (s *List) eachFile(ctx context.Context, bytes int64, advance func(files int), do func(f *File) error) error {
 	reach := func(int) {}
-	if at, is := s.From.(tree.Place); is {
-		reach = at.Ahead(len(s.Files), func(i int) string { return s.Files[i].Path }, bytes)
+	if at, is := s.From.(tree.Location); is {
+		reach = at.Prefetch(len(s.Files), func(i int) string { return s.Files[i].Path }, bytes)
 	}
 	return threads.For(ctx, len(s.Files), len(s.Files), func(i int) error {
 		defer advance(1)

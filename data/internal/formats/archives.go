@@ -21,7 +21,7 @@ func openArchives(ctx context.Context, t *tree.Tree, path string) error {
 	}
 	named := len(t.Mounts)
 	for {
-		root, err := t.PlaceOf(path)
+		root, err := t.LocationOf(path)
 		if err == nil && namesLabels(ctx, root) {
 			root, err = root.Inner(".") // a named table's images lie beside it
 		}
@@ -53,8 +53,8 @@ func openArchives(ctx context.Context, t *tree.Tree, path string) error {
 	}
 }
 
-// holdsSet reports whether a set may be read at a place without its archives.
-func holdsSet(ctx context.Context, at tree.Place, archives []string) bool {
+// holdsSet reports whether a set may be read at a location without its archives.
+func holdsSet(ctx context.Context, at tree.Location, archives []string) bool {
 	if len(find(at, formats, tree.MaxWrappers)) > 0 {
 		return true
 	}
@@ -69,7 +69,7 @@ func holdsSet(ctx context.Context, at tree.Place, archives []string) bool {
 }
 
 // namesLabels reports whether the user has named a table that does not hold its images.
-func namesLabels(ctx context.Context, at tree.Place) bool {
+func namesLabels(ctx context.Context, at tree.Location) bool {
 	if !rules.MayHoldLabels(at.Named) || !at.Tree.IsFile(at.Join(at.Named)) { // a pipe can be read only once
 		return false
 	}
@@ -78,7 +78,7 @@ func namesLabels(ctx context.Context, at tree.Place) bool {
 
 // unopened returns a note if archives lie beside the images that were read, and no folder has
 // their name.
-func unopened(at tree.Place) []string {
+func unopened(at tree.Location) []string {
 	names := slices.DeleteFunc(slices.Clone(at.Files), func(name string) bool {
 		stem, is := archive.Stem(name)
 		return !is || at.Tree.IsFolder(at.Join(stem))

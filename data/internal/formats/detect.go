@@ -30,13 +30,13 @@ func Detect(ctx context.Context, dir, want string) (format string, isFile bool, 
 // detect finds a set's files, in dir or in folders inside it, and their format.
 // For a folder of images it returns dir itself, because that reader searches
 // the inner folders with its own rules.
-func detect(ctx context.Context, t *tree.Tree, dir, want string) (tree.Place, reader.Format, error) {
+func detect(ctx context.Context, t *tree.Tree, dir, want string) (tree.Location, reader.Format, error) {
 	if err := openArchives(ctx, t, dir); err != nil {
-		return tree.Place{}, reader.Format{}, err
+		return tree.Location{}, reader.Format{}, err
 	}
-	root, err := t.PlaceOf(dir)
+	root, err := t.LocationOf(dir)
 	if err != nil {
-		return tree.Place{}, reader.Format{}, err
+		return tree.Location{}, reader.Format{}, err
 	}
 	list := slices.Clone(formats)
 	if want != "" && want != Auto {
@@ -49,7 +49,7 @@ func detect(ctx context.Context, t *tree.Tree, dir, want string) (tree.Place, re
 		return found[0].at, found[0].format, nil
 	case len(found) > 1:
 		names := lists.Map(found, func(f located) string { return f.at.Path })
-		return tree.Place{}, reader.Format{}, t.Excluded.OneOf(dir+" holds several data sets: name the folder of one of them, or leave out the others", names)
+		return tree.Location{}, reader.Format{}, t.Excluded.OneOf(dir+" holds several data sets: name the folder of one of them, or leave out the others", names)
 	case len(list) == 1 && list[0].Name == want: // its reader reports what is missing
 		return root, list[0], nil
 	}
@@ -59,15 +59,15 @@ func detect(ctx context.Context, t *tree.Tree, dir, want string) (tree.Place, re
 		}
 	}
 	if err := unread.Error(root, 0); err != nil {
-		return tree.Place{}, reader.Format{}, err
+		return tree.Location{}, reader.Format{}, err
 	}
 	files := lists.Map(formats, func(f reader.Format) string { return f.Files })
-	return tree.Place{}, reader.Format{}, fmt.Errorf("%s holds no set: want %s, or what `coordinator data import` wrote", dir, strings.Join(files, ", "))
+	return tree.Location{}, reader.Format{}, fmt.Errorf("%s holds no set: want %s, or what `coordinator data import` wrote", dir, strings.Join(files, ", "))
 }
 
 // weighArrays decides between sets of arrays and the images beside them, and notes what is left. Loose
 // files are more often features of the images than a set.
-func weighArrays(root tree.Place, found []located, want string) []located {
+func weighArrays(root tree.Location, found []located, want string) []located {
 	if len(found) == 0 {
 		return nil
 	}
@@ -85,15 +85,15 @@ func weighArrays(root tree.Place, found []located, want string) []located {
 	return found
 }
 
-// located is a place and the format of its files.
+// located is a location and the format of its files.
 type located struct {
-	at     tree.Place
+	at     tree.Location
 	format reader.Format
 }
 
-// find looks for a set of arrays at a place. If there is none, it looks in the folders there, down
+// find looks for a set of arrays at a location. If there is none, it looks in the folders there, down
 // to the given depth.
-func find(at tree.Place, list []reader.Format, depth int) (found []located) {
+func find(at tree.Location, list []reader.Format, depth int) (found []located) {
 	for _, f := range list {
 		if !f.Images && f.Detect(at) {
 			return []located{{at, f}}

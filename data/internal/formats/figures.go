@@ -30,9 +30,9 @@ func (t *tally) add(images int) { t.all, t.fullest = t.all+images, max(t.fullest
 // spreads reports whether the folders may be classes.
 func (t tally) spreads() bool { return t.all-t.fullest >= minSpread }
 
-// outweighsArchives reports whether the images in top, which lists a place, are a set without the
+// outweighsArchives reports whether the images in top, which lists a location, are a set without the
 // archives. A few images beside or above all archives are previews, wherever they lie.
-func outweighsArchives(at tree.Place, top *tree.Folder, archives []string) bool {
+func outweighsArchives(at tree.Location, top *tree.Folder, archives []string) bool {
 	var apart tally
 	all, excluded := 0, &at.Tree.Excluded
 	for f := range top.Walk {
@@ -54,17 +54,17 @@ func isLarge(t *tree.Tree, file string) bool {
 	return err == nil && info.Size() > smallFile
 }
 
-// outweighsArrays reports whether the images at a place are a set, so that arrays beside them are
+// outweighsArrays reports whether the images at a location are a set, so that arrays beside them are
 // their features. It lists only as many folders as it needs.
-func outweighsArrays(at tree.Place) bool {
+func outweighsArrays(at tree.Location) bool {
 	if countImages(at) > tree.MaxPreviews && hasLabels(at) && !arrays.CSVFormat.Detect(at) {
 		return true
 	}
 	var images tally
 	labelled := hasLabels(at)
 	besideLarge := slices.ContainsFunc(at.Files, func(name string) bool { return !imagefile.HasEnding(name) && isLarge(at.Tree, at.Join(name)) })
-	var search func(at tree.Place, depth int) bool
-	search = func(at tree.Place, depth int) bool {
+	var search func(at tree.Location, depth int) bool
+	search = func(at tree.Location, depth int) bool {
 		return depth > 0 && slices.ContainsFunc(at.Folders, func(name string) bool {
 			inner, err := at.Inner(name)
 			if err != nil {
@@ -80,10 +80,10 @@ func outweighsArrays(at tree.Place) bool {
 	return search(at, tree.MaxWrappers)
 }
 
-func countImages(at tree.Place) int { return count(at.Files, imagefile.HasEnding) }
+func countImages(at tree.Location) int { return count(at.Files, imagefile.HasEnding) }
 
-// hasLabels reports whether a file at a place may be a table of labels.
-func hasLabels(at tree.Place) bool {
+// hasLabels reports whether a file at a location may be a table of labels.
+func hasLabels(at tree.Location) bool {
 	return slices.ContainsFunc(at.Files, func(name string) bool { return rules.MayHoldLabels(name) && !arrays.HoldsPixels(at, name) })
 }
 

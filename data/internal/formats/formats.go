@@ -108,7 +108,7 @@ func readDecoded(ctx context.Context, name, dir string, o dataset.Options) (data
 	}
 	s, err := readAsGiven(ctx, files, name, dir, o)
 	switch {
-	case errors.As(err, new(*objects.Error)), ctx.Err() != nil || o.Recorded && (err == nil || errors.As(err, new(*reading.Doubt))):
+	case errors.As(err, new(*objects.Error)), ctx.Err() != nil || o.Recorded && (err == nil || errors.As(err, new(*reading.Ambiguity))):
 		return s, err
 	case err == nil:
 		notes, err := files.Decoder.Check(s.ClassNames)
@@ -126,8 +126,8 @@ func readDecoded(ctx context.Context, name, dir string, o dataset.Options) (data
 	return s, err
 }
 
-// suit returns an error if an option does not apply to the files at a place.
-func suit(o dataset.Options, f reader.Format, at tree.Place, dir string) error {
+// suit returns an error if an option does not apply to the files at a location.
+func suit(o dataset.Options, f reader.Format, at tree.Location, dir string) error {
 	forImages, byPaths := o.Given(), o.Table.Path == job.TableNone || o.Layout.LabelPattern != ""
 	forImages.Exclude, forImages.Table = "", job.Table{}
 	var why string

@@ -20,15 +20,15 @@ var parquetFormat = reader.Format{
 
 // isParquet reports whether the user has named a Parquet file, or a folder has such files and
 // neither images nor folders.
-func isParquet(at tree.Place) bool {
+func isParquet(at tree.Location) bool {
 	alone := len(at.Folders) == 0 && !hasLooseImages(at)
 	return alone && hasParquet(at)
 }
 
-func hasParquet(at tree.Place) bool { return slices.ContainsFunc(at.Files, tree.IsParquet) }
+func hasParquet(at tree.Location) bool { return slices.ContainsFunc(at.Files, tree.IsParquet) }
 
 // parquetWithImages reports whether a file is Parquet and holds images, not only their labels.
-func parquetWithImages(ctx context.Context, at tree.Place, name string) bool {
+func parquetWithImages(ctx context.Context, at tree.Location, name string) bool {
 	if !tree.IsParquet(name) {
 		return false
 	}

@@ -114,8 +114,8 @@ func tell(t *testing.T, plain string, stories map[string]story) {
 
 func choiceWith(t *testing.T, err error, part string) reading.Reading {
 	t.Helper()
-	if doubt, is := errors.AsType[*reading.Doubt](err); is {
-		for _, c := range doubt.Choices {
+	if ambiguity, is := errors.AsType[*reading.Ambiguity](err); is {
+		for _, c := range ambiguity.Choices {
 			if strings.Contains(c.Meaning+" "+strings.Join(c.Add.Arguments(), " "), part) {
 				return c.Add
 			}
@@ -127,7 +127,7 @@ func choiceWith(t *testing.T, err error, part string) reading.Reading {
 
 func adviceWith(t *testing.T, set *data.Set, part string) reading.Reading {
 	t.Helper()
-	all := &reading.Doubt{Question: fmt.Sprint("warnings ", set.Warnings)}
+	all := &reading.Ambiguity{Question: fmt.Sprint("warnings ", set.Warnings)}
 	for _, w := range set.Warnings {
 		all.Choices = append(all.Choices, w.Choices...)
 	}
@@ -344,7 +344,7 @@ func TestParquetAmongOthers(t *testing.T) {
 		dir := datafiles.Write(t, files)
 		set, err := openAs(t, dir, reading.Reading{}, false)
 		if err == nil { // class folders are read, with a warning
-			err = &reading.Doubt{Choices: []reading.Choice{{Meaning: answer, Add: adviceWith(t, set, answer)}}}
+			err = &reading.Ambiguity{Choices: []reading.Choice{{Meaning: answer, Add: adviceWith(t, set, answer)}}}
 		}
 		if set, err := openAs(t, dir, choiceWith(t, err, answer), false); err != nil || set.Manifest.Digest() != want {
 			t.Errorf("%s: another set, or %v", answer, err)

@@ -32,8 +32,8 @@ func (c petCase) answers(t *testing.T, digest string) (flags []string, asked err
 		return []string{""}, nil
 	}
 	var choices []reading.Choice
-	if doubt, is := errors.AsType[*reading.Doubt](asked); is {
-		choices = doubt.Choices
+	if ambiguity, is := errors.AsType[*reading.Ambiguity](asked); is {
+		choices = ambiguity.Choices
 	} else if asked == nil && len(set.Warnings) > 0 {
 		choices = set.Warnings[0].Choices
 	}

@@ -65,7 +65,7 @@ func (w *walker) hasOnlyLabels(c container) bool {
 		files = tree.New(nil)
 		defer func() { _ = files.Close() }() // nothing was written
 	}
-	return !c.HasImages(w.ctx, tree.Place{Tree: files}, c.path)
+	return !c.HasImages(w.ctx, tree.Location{Tree: files}, c.path)
 }
 
 // isPackedCopy reports whether a file lies beside its unpacked form.

@@ -82,9 +82,9 @@ func (r *reader) parseLists(cells []string) ([][]string, error) {
 	if r.o.Separator != "" || len(bare) == 0 || !mayBeNames(cells, lists, bare) {
 		return lists, nil
 	}
-	doubt := oneOrSeveral(cells[bare[0]], r.freeSeparator(), true)
-	doubt.Stops = true
-	return nil, doubt
+	ambiguity := oneOrSeveral(cells[bare[0]], r.freeSeparator(), true)
+	ambiguity.Stops = true
+	return nil, ambiguity
 }
 
 func hasQuotes(cell string) bool { return strings.ContainsAny(cell, `"'`) }

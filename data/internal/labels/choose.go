@@ -169,7 +169,7 @@ func isRevision(c, labels *sheet.Column) bool {
 	return 10*c.Count(func(cell string) bool { return known[cell] }) >= 9*cells
 }
 
-// whichColumns returns the doubt among columns. assumed may be nil.
+// whichColumns returns the ambiguity among columns. assumed may be nil.
 func whichColumns(t *sheet.Table, found, assumed Columns) error {
 	const most, width = 12, 56 // choices, and bytes of one
 	slices.SortFunc(found, func(a, b *sheet.Column) int { return a.Number - b.Number })
@@ -201,7 +201,7 @@ func whichColumns(t *sheet.Table, found, assumed Columns) error {
 		}
 		choices = append(choices, Choice(what, job.Table{LabelColumn: o.Flag(t, width)}, slices.Equal(o, assumed)))
 	}
-	return Doubt("the labels may be in the columns "+found.String(), choices...)
+	return Ambiguity("the labels may be in the columns "+found.String(), choices...)
 }
 
 // unlikeliness orders the choices: by heading, and then names that repeat before other cells.

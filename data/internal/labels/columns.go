@@ -1,6 +1,6 @@
 // Package labels finds the labels in tables, and turns them into classes. It decides which columns
 // hold them, and whether the set is single-label or multi-label. Where a table can be read in two
-// ways, it returns a reading.Doubt. It knows images only by number.
+// ways, it returns a reading.Ambiguity. It knows images only by number.
 package labels
 
 import (

@@ -17,7 +17,7 @@ func (r *reader) readFinding() error {
 	marks, written := r.singleMarks()
 	if marks == nil {
 		if at := slices.IndexFunc(r.rows, func(row Row) bool { return row.Label == 0 && filled[row.Split] }); at >= 0 && r.o.Blank == job.MarkPresent {
-			return fmt.Errorf("--blank present: %s is empty, and %s names classes: give absent or skip", r.place(r.rows[at]), t.Labels)
+			return fmt.Errorf("--blank present: %s is empty, and %s names classes: give absent or skip", r.rowName(r.rows[at]), t.Labels)
 		}
 		return nil
 	}
@@ -35,7 +35,7 @@ func (r *reader) readFinding() error {
 	isFinding := c.Heading != "" && !isHeaded(c) && (10*n[blank] > len(r.rows) || n[no]+n[minus] == 0 || slices.ContainsFunc(t.Columns, hasGaps))
 	for i, row := range r.rows {
 		m := marks[row.Label]
-		place := func() string { return fmt.Sprintf("the column %s in %s", c, r.place(row)) }
+		place := func() string { return fmt.Sprintf("the column %s in %s", c, r.rowName(row)) }
 		switch {
 		case m == yes || m == no || !filled[row.Split]:
 		case m == blank && r.o.Blank != "", m != blank && r.o.Uncertain != "":

@@ -43,8 +43,10 @@ func (t Table) FileOf(row int) string {
 	return t.Pieces[sort.Search(len(t.Pieces), func(i int) bool { return t.Pieces[i].First > row })-1].Name
 }
 
-// Place names a row in a message.
-func (t Table) Place(row int) string { return fmt.Sprintf("row %d of %s", t.Lines[row], t.FileOf(row)) }
+// RowName names a row in a message.
+func (t Table) RowName(row int) string {
+	return fmt.Sprintf("row %d of %s", t.Lines[row], t.FileOf(row))
+}
 
 // Row is a row of one of the tables.
 type Row struct {
@@ -96,9 +98,9 @@ func Read(tables []Table, rows []Row, o job.Table) (Set, error) {
 	if err == nil {
 		err = r.name(parts)
 	}
-	if doubt, is := errors.AsType[*reading.Doubt](err); is {
-		doubt.Question = fmt.Sprintf("in %s, %s", tables[0].Name, doubt.Question)
-		return Set{}, doubt
+	if ambiguity, is := errors.AsType[*reading.Ambiguity](err); is {
+		ambiguity.Question = fmt.Sprintf("in %s, %s", tables[0].Name, ambiguity.Question)
+		return Set{}, ambiguity
 	} else if err != nil {
 		return Set{}, fmt.Errorf("%s: %w", tables[0].Name, err)
 	}
@@ -124,11 +126,11 @@ func (r *reader) isMultiLabel() bool {
 	if !multi || r.o.Blank == job.MarkSkip {
 		r.leaveOut(blank)
 	} else if at := slices.IndexFunc(r.rows, blank); at >= 0 {
-		r.note("empty cells, as in %s, mean that the image has none of the classes", r.place(r.rows[at]))
+		r.note("empty cells, as in %s, mean that the image has none of the classes", r.rowName(r.rows[at]))
 	}
 	if multi && !r.given && !slices.ContainsFunc(r.rows, func(row Row) bool { return len(r.sets[row.Label]) > 1 }) {
 		none := slices.IndexFunc(r.rows, func(row Row) bool { return len(r.sets[row.Label]) == 0 })
-		r.note("no image has two labels, but %s has none of the classes: so each class is learned on its own, as in a multi-label set", r.place(r.rows[none]))
+		r.note("no image has two labels, but %s has none of the classes: so each class is learned on its own, as in a multi-label set", r.rowName(r.rows[none]))
 	}
 	return multi
 }
@@ -137,7 +139,7 @@ func (r *reader) note(format string, args ...any) {
 	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
 }
 
-func (r *reader) place(row Row) string { return r.tables[row.Table].Place(row.Index) }
+func (r *reader) rowName(row Row) string { return r.tables[row.Table].RowName(row.Index) }
 
 // cell returns the labels of a row as text.
 func (r *reader) cell(row Row) string { return r.cells.Values[row.Label] }
@@ -226,7 +228,7 @@ func (r *reader) join(multi bool) (joined bool, err error) {
 		case r.Examples[at].Split != row.Split:
 			return false, fmt.Errorf("%s, in different splits: remove one of the rows", r.both(r.Examples[at], row))
 		case r.Examples[at].Table != row.Table:
-			return false, Doubt(r.both(r.Examples[at], row), lists.Map([]Row{r.Examples[at], row}, func(row Row) reading.Choice {
+			return false, Ambiguity(r.both(r.Examples[at], row), lists.Map([]Row{r.Examples[at], row}, func(row Row) reading.Choice {
 				name := r.tables[row.Table].Name
 				return Choice("the labels are in "+name, job.Table{Path: name}, false)
 			})...)
@@ -240,7 +242,7 @@ func (r *reader) join(multi bool) (joined bool, err error) {
 		}
 	}
 	if len(repeated) > 0 {
-		r.note("rows that repeat an earlier one are left out: %d, such as %s", len(repeated), r.place(repeated[0]))
+		r.note("rows that repeat an earlier one are left out: %d, such as %s", len(repeated), r.rowName(repeated[0]))
 	}
 	if len(more) == 0 {
 		return false, nil
@@ -253,7 +255,7 @@ func (r *reader) join(multi bool) (joined bool, err error) {
 			s = string(r.freeSeparator())
 		}
 		add := job.Table{Separator: s, Blank: text.If(r.o.Blank == "" && !multi && r.cells.Counts[0] > 0, job.MarkSkip)}
-		return false, Doubt(fmt.Sprintf("the rows of %d of %d images contradict each other: %s: correct them if these are mistakes", len(more), len(r.Examples), labels),
+		return false, Ambiguity(fmt.Sprintf("the rows of %d of %d images contradict each other: %s: correct them if these are mistakes", len(more), len(r.Examples), labels),
 			Choice("each row gives one of several labels", add, sure))
 	}
 	r.note("%d of %d images get several labels from several rows: %s", len(more), len(r.Examples), labels)
@@ -277,7 +279,7 @@ func (r *reader) hasVotes() bool {
 
 // both says that two rows are about one image.
 func (r *reader) both(a, b Row) string {
-	return fmt.Sprintf("%s and %s both name %.80q", r.place(a), r.place(b), r.tables[a.Table].Files.Cell(a.Index))
+	return fmt.Sprintf("%s and %s both name %.80q", r.rowName(a), r.rowName(b), r.tables[a.Table].Files.Cell(a.Index))
 }
 
 func sortedSet(classes []int32) []int32 {

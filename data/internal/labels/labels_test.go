@@ -23,8 +23,8 @@ func parse(t *testing.T, text string) (*sheet.Table, error) {
 func read(t *testing.T, text, column, separate string) (Set, error) {
 	o := job.Table{LabelColumn: column, Separator: separate}
 	set, err := readWith(t, text, o)
-	if doubt, is := errors.AsType[*reading.Doubt](err); is && !doubt.Stops && doubt.Choices[0].Assumed {
-		return readWith(t, text, reading.Reading{Table: o}.With(doubt.Choices[0].Add).Table)
+	if ambiguity, is := errors.AsType[*reading.Ambiguity](err); is && !ambiguity.Stops && ambiguity.Choices[0].Assumed {
+		return readWith(t, text, reading.Reading{Table: o}.With(ambiguity.Choices[0].Add).Table)
 	}
 	return set, err
 }
@@ -135,8 +135,8 @@ func TestMeasurements(t *testing.T) {
 			cells = append(cells, fmt.Sprintf(form, i))
 		}
 		set, err := read(t, column(cells...), "", "")
-		doubt, _ := errors.AsType[*reading.Doubt](err)
-		if doubt != nil && !doubt.Stops && doubt.Choices[1].Assumed {
+		ambiguity, _ := errors.AsType[*reading.Ambiguity](err)
+		if ambiguity != nil && !ambiguity.Stops && ambiguity.Choices[1].Assumed {
 			t.Errorf("%s is read as several labels", form)
 		}
 		if err = cmp.Or(err, set.CheckRepeats()); (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {

@@ -131,7 +131,7 @@ func (r *reader) legendOf(n tally) legend {
 	return l
 }
 
-// askAbout returns the doubt about a mark whose meaning is open. assumed is a value of its flag, or "".
+// askAbout returns the ambiguity of a mark whose meaning is open. assumed is a value of its flag, or "".
 func askAbout(cell, place, assumed string, more ...reading.Choice) error {
 	var choices []reading.Choice
 	for _, c := range [][2]string{{job.MarkAbsent, "the class is absent"}, {job.MarkSkip, "the image has no label"}, {job.MarkPresent, "the class is present"}} {
@@ -145,7 +145,7 @@ func askAbout(cell, place, assumed string, more ...reading.Choice) error {
 	if markIn(cell) == blank {
 		what = "an empty mark"
 	}
-	return Doubt(place+" has "+what, append(choices, more...)...)
+	return Ambiguity(place+" has "+what, append(choices, more...)...)
 }
 
 // list returns the cell that lists the marked classes, or the index of a mark whose meaning is open.
@@ -199,9 +199,9 @@ func (r *reader) marked(t Table) func(row int) (string, error) {
 		}
 		c := t.Labels[open]
 		if marks[open] == noMark {
-			return "", fmt.Errorf("%s has %.40q in the column %s: want 1 or 0 in each class's column, or choose the columns with --label-column", t.Place(row), c.Cell(row), c)
+			return "", fmt.Errorf("%s has %.40q in the column %s: want 1 or 0 in each class's column, or choose the columns with --label-column", t.RowName(row), c.Cell(row), c)
 		}
-		place := fmt.Sprintf("the column %s in %s", c, t.Place(row))
+		place := fmt.Sprintf("the column %s in %s", c, t.RowName(row))
 		return "", askAbout(c.Cell(row), place, text.If(c.Cell(row) == "?", assumed))
 	}
 }
@@ -266,11 +266,11 @@ func (r *reader) readVectors() error {
 		if cell := r.cell(row); cell == "" || cell == "[]" || sheet.IsNull(cell) {
 			continue
 		} else if len(marks[row.Label]) != length {
-			return fmt.Errorf("%s has %.60q, and the other rows have %d marks of 1 or 0: correct it", r.place(row), cell, length)
+			return fmt.Errorf("%s has %.60q, and the other rows have %d marks of 1 or 0: correct it", r.rowName(row), cell, length)
 		}
 		cell, open := l.list(marks[row.Label], classes)
 		if open >= 0 {
-			return askAbout(vectors[row.Label][open], r.place(row), "")
+			return askAbout(vectors[row.Label][open], r.rowName(row), "")
 		}
 		if err := r.set(i, cell, true); err != nil {
 			return err

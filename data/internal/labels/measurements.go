@@ -44,9 +44,9 @@ func (s Set) CheckRepeats() error {
 
 var withComma = regexp.MustCompile(`^[-+]?\d[\d.]*(,\d+)?$`)
 
-// doubtDecimals returns a doubt if all cells may be numbers with a decimal comma, and else nil. recur
+// suspectDecimals returns an ambiguity if all cells may be numbers with a decimal comma, and else nil. recur
 // says that their parts recur as labels do.
-func doubtDecimals(cells []string, example string, recur bool) error {
+func suspectDecimals(cells []string, example string, recur bool) error {
 	if slices.ContainsFunc(cells, func(cell string) bool { return !withComma.MatchString(cell) }) {
 		return nil
 	}
@@ -57,8 +57,8 @@ func doubtDecimals(cells []string, example string, recur bool) error {
 			halves = halves && fraction == "5"
 		}
 	}
-	doubt := Doubt(fmt.Sprintf("cells such as %.60q may be numbers with a decimal comma, and a network learns classes, not measurements", example),
+	ambiguity := Ambiguity(fmt.Sprintf("cells such as %.60q may be numbers with a decimal comma, and a network learns classes, not measurements", example),
 		Choice("each number is a class", job.Table{Separator: job.SeparatorNone}, false), Choice("the cells list several labels", job.Table{Separator: ","}, recur))
-	doubt.Stops = noList || halves
-	return doubt
+	ambiguity.Stops = noList || halves
+	return ambiguity
 }

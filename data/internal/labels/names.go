@@ -54,12 +54,12 @@ func (r *reader) name(parts [][]string) error {
 	return checkMerged(spellings)
 }
 
-// checkMerged returns a doubt if a class has several spellings that differ in more than spaces or .0.
+// checkMerged returns an ambiguity if a class has several spellings that differ in more than spaces or .0.
 func checkMerged(spellings [][]spelling) error {
 	plain := func(s spelling) []string { return strings.Fields(plainNumber(s.text)) }
 	for _, list := range spellings {
 		if s := lists.Find(list, func(s spelling) bool { return !slices.Equal(plain(s), plain(list[0])) }); s.rows > 0 {
-			return Doubt(fmt.Sprintf("%.40q and %.40q, in %d and %d rows, may be one class or two", list[0].text, s.text, list[0].rows, s.rows),
+			return Ambiguity(fmt.Sprintf("%.40q and %.40q, in %d and %d rows, may be one class or two", list[0].text, s.text, list[0].rows, s.rows),
 				Choice("they are one class", job.Table{Spelling: job.SpellingLoose}, true), Choice("they are two classes", job.Table{Spelling: job.SpellingExact}, false))
 		}
 	}

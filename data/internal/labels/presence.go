@@ -22,7 +22,7 @@ func presenceIn(cell string) mark {
 	return markIn(cell)
 }
 
-// checkPresence returns a doubt if a column may say that the labels of some rows are absent: by its
+// checkPresence returns an ambiguity if a column may say that the labels of some rows are absent: by its
 // heading, or because it differs among the rows of an image that are not about boxes.
 func (t Table) checkPresence(rows []Row) error {
 	if len(t.Labels) != 1 {
@@ -44,10 +44,10 @@ func (t Table) checkPresence(rows []Row) error {
 	choices := lists.Map(found[:min(few, len(found))], func(c *sheet.Column) reading.Choice {
 		return Choice(fmt.Sprintf("0 in %s means absent", c), job.Table{PresenceColumn: c.Flag()}, false)
 	})
-	doubt := Doubt(fmt.Sprintf("in %s, the column %s may say whether an image has the row's label", t.Name, found[0]),
+	ambiguity := Ambiguity(fmt.Sprintf("in %s, the column %s may say whether an image has the row's label", t.Name, found[0]),
 		append(choices, Choice("every row's label is present", job.Table{PresenceColumn: job.TableNone}, true))...)
-	doubt.Stops = t.variesInImage(found[0], rows)
-	return doubt
+	ambiguity.Stops = t.variesInImage(found[0], rows)
+	return ambiguity
 }
 
 // variesInImage reports whether two rows of one image differ in their labels and in c.
@@ -122,9 +122,9 @@ func (r *reader) presences() ([]mark, error) {
 		switch marks[i] = l[marks[i]]; marks[i] {
 		case yes, no, skipped:
 		case noMark:
-			return nil, fmt.Errorf("--presence-column: %s has %.40q in the column %s: want 1 or 0", r.place(row), c.Cell(row.Index), c)
+			return nil, fmt.Errorf("--presence-column: %s has %.40q in the column %s: want 1 or 0", r.rowName(row), c.Cell(row.Index), c)
 		default:
-			return nil, askAbout(c.Cell(row.Index), fmt.Sprintf("the column %s in %s", c, r.place(row)), "")
+			return nil, askAbout(c.Cell(row.Index), fmt.Sprintf("the column %s in %s", c, r.rowName(row)), "")
 		}
 	}
 	return marks, nil

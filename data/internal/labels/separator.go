@@ -40,7 +40,7 @@ func findSeparator(cells []string) (s separator, note string, err error) {
 			continue
 		}
 		if s == "," {
-			if err := doubtDecimals(cells, e.example, e.areLabels(s)); err != nil {
+			if err := suspectDecimals(cells, e.example, e.areLabels(s)); err != nil {
 				return "", "", err
 			}
 		}
@@ -58,9 +58,9 @@ func findSeparator(cells []string) (s separator, note string, err error) {
 	return job.SeparatorNone, note, nil
 }
 
-// oneOrSeveral returns the doubt about a cell that s would divide.
-func oneOrSeveral(cell string, s separator, assumed bool) *reading.Doubt {
-	return Doubt(fmt.Sprintf("%.60q may be one class or several labels", cell),
+// oneOrSeveral returns the ambiguity of a cell that s would divide.
+func oneOrSeveral(cell string, s separator, assumed bool) *reading.Ambiguity {
+	return Ambiguity(fmt.Sprintf("%.60q may be one class or several labels", cell),
 		Choice("it is one class", job.Table{Separator: job.SeparatorNone}, false), Choice("it lists several labels", job.Table{Separator: string(s)}, assumed))
 }
 

@@ -63,10 +63,10 @@ func (r *reader) leaveOutUnlabelled() error {
 	return nil
 }
 
-// checkNull returns a doubt if cells that would be left out may be a class. It notes classes that
+// checkNull returns an ambiguity if cells that would be left out may be a class. It notes classes that
 // look like missing labels.
 func (r *reader) checkNull(null []bool, trains []int) error {
-	var doubted, minuses []string
+	var ambiguous, minuses []string
 	classes := 0
 	for i := 1; i < len(null); i++ {
 		if !null[i] && trains[i] > 0 {
@@ -77,24 +77,24 @@ func (r *reader) checkNull(null []bool, trains []int) error {
 		switch {
 		case trains[i] == 0 || classes == 0:
 		case null[i] && isMinus(cell):
-			doubted, minuses = append(doubted, cell), []string{"-1"}
+			ambiguous, minuses = append(ambiguous, cell), []string{"-1"}
 		case null[i] && mayBeClass(cell):
-			doubted = append(doubted, cell)
+			ambiguous = append(ambiguous, cell)
 		case classes > 2 && (isMinus(cell) || cell == "None" || slices.Contains([]string{"unknown", "unlabeled", "unlabelled"}, Fold(cell))):
 			r.note("%q is read as a class: %s leaves its rows out", cell, flags(r.asClasses(isMinus, plainNumber(cell))))
 		}
 	}
-	if len(doubted) == 0 {
+	if len(ambiguous) == 0 {
 		return nil
 	}
 	choices := []reading.Choice{
 		Choice("the label is missing", r.asClasses(isMinus, minuses...), true),
-		Choice("it is a class", r.asClasses(func(cell string) bool { return slices.Contains(doubted, cell) }), false),
+		Choice("it is a class", r.asClasses(func(cell string) bool { return slices.Contains(ambiguous, cell) }), false),
 	}
-	for i := 0; len(doubted) > 1 && i < len(doubted); i++ {
-		choices = append(choices, Choice(fmt.Sprintf("only %s is a class", doubted[i]), r.asClasses(func(cell string) bool { return cell == doubted[i] }), false))
+	for i := 0; len(ambiguous) > 1 && i < len(ambiguous); i++ {
+		choices = append(choices, Choice(fmt.Sprintf("only %s is a class", ambiguous[i]), r.asClasses(func(cell string) bool { return cell == ambiguous[i] }), false))
 	}
-	return Doubt(fmt.Sprintf("in %s, %s may be a class or stand for a missing label", r.tables[0].Name, strings.Join(doubted, " or ")), choices...)
+	return Ambiguity(fmt.Sprintf("in %s, %s may be a class or stand for a missing label", r.tables[0].Name, strings.Join(ambiguous, " or ")), choices...)
 }
 
 // leaveOut removes rows without a label.
@@ -103,7 +103,7 @@ func (r *reader) leaveOut(unknown func(Row) bool) {
 	if at < 0 {
 		return
 	}
-	first := r.place(r.rows[at])
+	first := r.rowName(r.rows[at])
 	r.rows = slices.DeleteFunc(r.rows, unknown)
 	r.note("rows without a label are left out: %d of %d, such as %s", before-len(r.rows), before, first)
 }

@@ -14,9 +14,9 @@ type Format struct {
 	Name   string
 	Files  string // describes its files, for the error if no format matches
 	Labels string // says where its labels are, unless it has image files
-	// Detect reports whether the files at a place have this format.
-	Detect func(at tree.Place) bool
-	Read   func(ctx context.Context, at tree.Place, o tree.Request) (dataset.Set, error)
+	// Detect reports whether the files at a location have this format.
+	Detect func(at tree.Location) bool
+	Read   func(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, error)
 	// Container is empty if each image is a file of its own.
 	Container Container
 	// Loose means that folders of images may also contain such files, with
@@ -38,7 +38,7 @@ type Container struct {
 	Want string // the remedy if it holds none
 	// HasImages, if not nil, reports whether a file beside image files has images of its own. Other
 	// containers hold only labels or features there. It needs HasName.
-	HasImages func(ctx context.Context, at tree.Place, name string) bool
+	HasImages func(ctx context.Context, at tree.Location, name string) bool
 }
 
 // Visit is what the walk of one container gets.

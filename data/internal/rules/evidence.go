@@ -67,12 +67,12 @@ func (e *evidence) areShards() bool {
 	return most(packed, len(s.Files)) && len(seriesOf(s.Classes)) == 1
 }
 
-// doubtLevels returns the doubt about class folders that keeps them from being read, or nil.
-func (e *evidence) doubtLevels() *reading.Doubt {
+// suspectLevels returns the ambiguity of class folders that keeps them from being read, or nil.
+func (e *evidence) suspectLevels() *reading.Ambiguity {
 	if e.folders == nil {
 		return nil
 	}
-	return lists.Find(e.folders.doubts, func(d *reading.Doubt) bool { return d.Stops })
+	return lists.Find(e.folders.ambiguities, func(d *reading.Ambiguity) bool { return d.Stops })
 }
 
 // tableChoices returns the flags of all tables that have training examples.

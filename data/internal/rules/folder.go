@@ -16,17 +16,17 @@ import (
 // listFolders lists the images in folders of classes. Each source of a split has its own.
 func (v *inventory) listFolders() (*listing, error) {
 	o := v.o.Options
-	if len(v.sources) == 0 || v.top.Total == 0 {
+	if len(v.splitFolders) == 0 || v.top.Total == 0 {
 		l, err := findLayout(v.at, v.top, o)
 		if err != nil {
 			return nil, err
 		}
 		return l.listing, nil
 	}
-	apart, folders := setOf(lists.Map(v.sources, func(s source) string { return s.path })), v.top.ByPath()
+	apart, folders := setOf(lists.Map(v.splitFolders, func(s splitFolder) string { return s.path })), v.top.ByPath()
 	var parts []*listing
 	o.Whole = true
-	for _, from := range append([]source{{}}, v.sources...) {
+	for _, from := range append([]splitFolder{{}}, v.splitFolders...) {
 		f := v.prune(folders[from.path], none, func(path string) bool { return apart[path] })
 		if f.Total == 0 {
 			continue
@@ -59,7 +59,7 @@ func (s *listing) restoreVal() {
 }
 
 // explainFolder replaces an error if the folder holds a set of another kind.
-func explainFolder(at tree.Place, err error) error {
+func explainFolder(at tree.Location, err error) error {
 	if kind := unread.Boxes(at); kind != "" {
 		return fmt.Errorf("%s is a set for object detection, with %s's labels: classes are learned from a folder of images for each class", at.Path, kind)
 	}

@@ -70,7 +70,7 @@ func (l *layout) checkFolders(f *tree.Folder, inner []*tree.Folder) error {
 	case !splits && !images:
 		return nil
 	case splits && slices.ContainsFunc(inner, l.holdsClasses):
-		return doubtSplit(fmt.Sprintf("%s holds %s and no folder that is called train", l.full(f), few(namesOf(inner))), dataset.Train, lists.Where(inner, l.holdsClasses))
+		return whichFolders(fmt.Sprintf("%s holds %s and no folder that is called train", l.full(f), few(namesOf(inner))), dataset.Train, lists.Where(inner, l.holdsClasses))
 	case wrapper != nil:
 		return l.onlyOne(wrapper, l.holding(wrapper)[0].Name)
 	}

@@ -29,13 +29,13 @@ type layout struct {
 	unpaired, keepMarkings bool
 }
 
-func newLayout(at tree.Place, o dataset.Options) *layout {
+func newLayout(at tree.Location, o dataset.Options) *layout {
 	s := &listing{List: decode.List{From: at, Root: at.Path}, labelsFrom: "the folder names", testChosen: true}
 	return &layout{listing: s, o: o, noted: map[string]bool{}}
 }
 
-// findLayout lists the classes and files of top, which is a folder at a place.
-func findLayout(at tree.Place, top *tree.Folder, o dataset.Options) (*layout, error) {
+// findLayout lists the classes and files of top, which is a folder at a location.
+func findLayout(at tree.Location, top *tree.Folder, o dataset.Options) (*layout, error) {
 	l := newLayout(at, o)
 	err := l.find(top)
 	if all := newLayout(at, o); err != nil && l.unpaired { // classes may be called raw and mask
@@ -177,7 +177,7 @@ func (l *layout) trainIn(at *tree.Folder) (*tree.Folder, error) {
 	case len(train) == 1:
 		return train[0], nil
 	case len(train) > 1:
-		return nil, doubtSplit(fmt.Sprintf("%s holds several folders of training examples, %s", l.full(at), few(namesOf(train))), dataset.Train, train)
+		return nil, whichFolders(fmt.Sprintf("%s holds several folders of training examples, %s", l.full(at), few(namesOf(train))), dataset.Train, train)
 	case heldOut != nil && len(unnamed) == 1 && l.sharesClasses(unnamed[0], l.classFolders(heldOut)):
 		return unnamed[0], nil
 	}
@@ -215,7 +215,7 @@ func (l *layout) addSplits(at, train *tree.Folder) error {
 	case len(test) == 0 && l.o.TestSplit != "":
 		return fmt.Errorf("%s has no folder of classes that is called %s: the folders there are %s", l.full(at), l.o.TestSplit, few(namesOf(at.Folders)))
 	case len(test) > 1:
-		return doubtSplit(fmt.Sprintf("%s holds several folders of test examples, %s", l.full(at), few(namesOf(test))), dataset.Test, test)
+		return whichFolders(fmt.Sprintf("%s holds several folders of test examples, %s", l.full(at), few(namesOf(test))), dataset.Test, test)
 	case len(test) == 1:
 		if err := l.addHeldOut(test[0], dataset.Test); err != nil {
 			return err
@@ -239,7 +239,7 @@ func (l *layout) addSplits(at, train *tree.Folder) error {
 		}
 	}
 	l.noteLeft(at)
-	l.doubtUnused(lists.Where(others, func(f *tree.Folder) bool { return splitOf(f) == "" }), named(at.Folders, dataset.Test, dataset.Val) == nil)
+	l.suspectUnused(lists.Where(others, func(f *tree.Folder) bool { return splitOf(f) == "" }), named(at.Folders, dataset.Test, dataset.Val) == nil)
 	return nil
 }
 

@@ -33,7 +33,7 @@ func emptyTree(t testing.TB, paths string) (dir string) {
 }
 
 func layoutOf(t *testing.T, paths string, o dataset.Options) (*listing, error) {
-	root := tree.Place{Tree: &tree.Tree{}, Path: emptyTree(t, paths)}
+	root := tree.Location{Tree: &tree.Tree{}, Path: emptyTree(t, paths)}
 	top, _, err := tree.ListFolder(t.Context(), root, func(int) {})
 	if err != nil {
 		t.Fatal(err)

@@ -20,17 +20,17 @@ import (
 
 // inventory lists a set's files once, for all readers.
 type inventory struct {
-	at tree.Place
+	at tree.Location
 	o  tree.Request
 	// top has the files to explain. It is nil until it is needed, since a Parquet file may lie among any files.
 	top *tree.Folder
 	*cache
-	omitted map[string]bool // the images that top lacks
-	index   *imageIndex     // nil until a table needs it
-	values  job.Layout      // the flags for splits that name values of a column, not paths
-	sources []source        // the folders that flags have named as splits
-	rule    string          // the name of the one that has decided
-	remarks []string        // notes that hold for every reading
+	omitted      map[string]bool // the images that top lacks
+	index        *imageIndex     // nil until a table needs it
+	values       job.Layout      // the flags for splits that name values of a column, not paths
+	splitFolders []splitFolder   // the folders that flags have named as splits
+	rule         string          // the name of the one that has decided
+	remarks      []string        // notes that hold for every reading
 }
 
 // cache has what need not be read again when other flags are tried.
@@ -42,7 +42,7 @@ type cache struct {
 	joined  map[string]int             // the number of sidecars in each table that was made of them
 }
 
-func newInventory(at tree.Place, o tree.Request) *inventory {
+func newInventory(at tree.Location, o tree.Request) *inventory {
 	return &inventory{at: at, o: o, cache: &cache{sheets: map[[4]string]*sheet.Table{}, joined: map[string]int{}}}
 }
 

@@ -15,12 +15,12 @@ import (
 // listing is a list of labelled files, with how it was found.
 type listing struct {
 	decode.List
-	evidence *evidence // what the rules have seen; nil if tables of --train-from and the like have all labels
-	tables   []*labelTable
-	tried    map[string]bool  // the tables of which the notes tell
-	missing  []string         // files that rows name
-	doubts   []*reading.Doubt // that the readers have passed, and that become warnings
-	spools   []func() error   // copy images out of their tables
+	evidence    *evidence // what the rules have seen; nil if tables of --train-from and the like have all labels
+	tables      []*labelTable
+	tried       map[string]bool      // the tables of which the notes tell
+	missing     []string             // files that rows name
+	ambiguities []*reading.Ambiguity // that the readers have passed, and that become warnings
+	spools      []func() error       // copy images out of their tables
 
 	paired func() (derived, versions []*kind) // see partners
 

@@ -25,7 +25,7 @@ func merge(parts []*listing) *listing {
 		}
 		from, origins, multi = append(from, s.From), append(origins, s.labelsFrom), multi || s.LabelSets != nil
 		all.Notes, all.missing, all.tables = append(all.Notes, s.Notes...), append(all.missing, s.missing...), append(all.tables, s.tables...)
-		all.doubts, all.spools, all.unclear = append(all.doubts, s.doubts...), append(all.spools, s.spools...), all.unclear || s.unclear
+		all.ambiguities, all.spools, all.unclear = append(all.ambiguities, s.ambiguities...), append(all.spools, s.spools...), all.unclear || s.unclear
 	}
 	all.From, all.Classes, all.labelsFrom = from, slices.Sorted(maps.Keys(classes)), strings.Join(slices.Compact(origins), " and ")
 	var sets [][]int32 // of each file

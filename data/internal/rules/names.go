@@ -101,13 +101,13 @@ func classesInNames(pattern *regexp.Regexp, images []string) view {
 	return labels
 }
 
-// doubtNames looks for labels in the file names, and for versions of one image, which have the same
+// suspectNames looks for labels in the file names, and for versions of one image, which have the same
 // structure. Archives with numbers as their names are no classes then.
-func (e *evidence) doubtNames(_ context.Context, s *listing) *reading.Doubt {
-	var versions *reading.Doubt
+func (e *evidence) suspectNames(_ context.Context, s *listing) *reading.Ambiguity {
+	var versions *reading.Ambiguity
 	if e.mayHaveOthers(s) {
 		_, kinds := s.partners()
-		versions = doubtKinds("channels or versions of the same images", kinds, true)
+		versions = suspectKinds("channels or versions of the same images", kinds, true)
 	}
 	isDeclared := e.rival() != nil && e.rival().claim == declared
 	if !e.gathered || e.top.Total == 0 || e.sourceChosen() || e.o.AsksForTable() || isDeclared || e.confirmsFolders() {
@@ -121,7 +121,7 @@ func (e *evidence) doubtNames(_ context.Context, s *listing) *reading.Doubt {
 		choices, confirm.Add = append(choices, versions.Choices[:last]...), confirm.Add.With(versions.Choices[last].Add)
 	}
 	question := fmt.Sprintf("parts of file names such as %s recur in several classes", s.Files[0].Path)
-	return &reading.Doubt{Question: question, Choices: append(choices, assume(confirm)), Stops: len(s.tables) == 0 && e.areShards()}
+	return &reading.Ambiguity{Question: question, Choices: append(choices, assume(confirm)), Stops: len(s.tables) == 0 && e.areShards()}
 }
 
 // readPattern lists the images in whose paths --label-pattern finds a label.

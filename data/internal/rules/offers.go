@@ -41,11 +41,11 @@ func (v *inventory) try(ctx context.Context, add reading.Reading) (*listing, err
 
 // answers returns c with each answer to the question that it has led to, if it has.
 func answers(c reading.Choice, err error) []reading.Choice {
-	doubt, is := errors.AsType[*reading.Doubt](err)
+	ambiguity, is := errors.AsType[*reading.Ambiguity](err)
 	if !is {
 		return nil
 	}
-	fresh := lists.Where(doubt.Choices, func(answer reading.Choice) bool { return c.Add.With(answer.Add) != c.Add })
+	fresh := lists.Where(ambiguity.Choices, func(answer reading.Choice) bool { return c.Add.With(answer.Add) != c.Add })
 	return lists.Map(fresh, func(answer reading.Choice) reading.Choice {
 		return reading.Choice{Meaning: c.Meaning + ", and " + answer.Meaning, Add: c.Add.With(answer.Add)}
 	})
@@ -99,14 +99,14 @@ func (v *inventory) working(ctx context.Context, choices []reading.Choice, read 
 	return kept, failure
 }
 
-// checkStop keeps the offers of a stop that work. err is the doubt, or wraps it.
-func (v *inventory) checkStop(ctx context.Context, doubt *reading.Doubt, err error) error {
-	place := strings.TrimSuffix(err.Error(), doubt.Error())
-	kept, failure := v.working(ctx, doubt.Choices, nil)
+// checkStop keeps the offers of a stop that work. err is the ambiguity, or wraps it.
+func (v *inventory) checkStop(ctx context.Context, ambiguity *reading.Ambiguity, err error) error {
+	place := strings.TrimSuffix(err.Error(), ambiguity.Error())
+	kept, failure := v.working(ctx, ambiguity.Choices, nil)
 	if len(kept) == 0 {
-		return fmt.Errorf("%s%s; with %s: %s", place, doubt.Question, doubt.Choices[0].Add, failure.Error())
+		return fmt.Errorf("%s%s; with %s: %s", place, ambiguity.Question, ambiguity.Choices[0].Add, failure.Error())
 	}
-	return &reading.Doubt{Question: place + doubt.Question, Choices: kept}
+	return &reading.Ambiguity{Question: place + ambiguity.Question, Choices: kept}
 }
 
 // fingerprint is equal for listings that give their files the same labels and splits.

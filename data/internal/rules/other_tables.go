@@ -70,8 +70,8 @@ func (e *evidence) confirm(s *listing) reading.Choice {
 	return c
 }
 
-// doubtOtherLabels looks for tables, or folders, that label the examples in another way.
-func (e *evidence) doubtOtherLabels(_ context.Context, s *listing) *reading.Doubt {
+// suspectOtherLabels looks for tables, or folders, that label the examples in another way.
+func (e *evidence) suspectOtherLabels(_ context.Context, s *listing) *reading.Ambiguity {
 	if e.sourceChosen() || len(e.readings) == 0 || e.top.Total == 0 {
 		return nil
 	}
@@ -93,7 +93,7 @@ func (e *evidence) doubtOtherLabels(_ context.Context, s *listing) *reading.Doub
 	var choices []reading.Choice
 	for _, r := range e.readings {
 		if r != own && !r.heldOut() && slices.ContainsFunc(r.views, differs) {
-			sources, choices = append(sources, r.source()), append(choices, e.choices(r)...)
+			sources, choices = append(sources, r.fileNames()), append(choices, e.choices(r)...)
 		}
 	}
 	if own != nil && own.claim < declared && e.folders != nil && own.relate(e.byFolder) < renamed {
@@ -102,7 +102,7 @@ func (e *evidence) doubtOtherLabels(_ context.Context, s *listing) *reading.Doub
 	if len(choices) == 0 {
 		return nil
 	}
-	return &reading.Doubt{Question: "the images could also get other labels from " + few(sources), Choices: append(choices[:min(len(choices), mostChoices)], assume(e.confirm(s)))}
+	return &reading.Ambiguity{Question: "the images could also get other labels from " + few(sources), Choices: append(choices[:min(len(choices), mostChoices)], assume(e.confirm(s)))}
 }
 
 // differsFromFolders reports whether the images of r lie in several folders that are not its classes.
@@ -111,5 +111,5 @@ func (r *tableReading) differsFromFolders() bool {
 	return len(folders.counts()) > 1 && r.relate(folders) < renamed
 }
 
-// mostChoices is the number of like choices in a doubt.
+// mostChoices is the number of like choices in an ambiguity.
 const mostChoices = 8

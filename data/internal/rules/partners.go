@@ -55,12 +55,12 @@ func excluding(some ...*kind) reading.Reading {
 	return tree.Excluding(strings.Join(slices.Sorted(maps.Keys(all)), ","))
 }
 
-// doubtKinds returns nil if there are none. If they are versions of the same images, one may be kept.
-func doubtKinds(what string, some []*kind, versions bool) *reading.Doubt {
+// suspectKinds returns nil if there are none. If they are versions of the same images, one may be kept.
+func suspectKinds(what string, some []*kind, versions bool) *reading.Ambiguity {
 	if len(some) == 0 {
 		return nil
 	}
-	d := &reading.Doubt{Question: few(lists.Map(some, func(k *kind) string { return text.NumberOf(k.count, "file") + " such as " + k.first })) + " may be " + what}
+	d := &reading.Ambiguity{Question: few(lists.Map(some, func(k *kind) string { return text.NumberOf(k.count, "file") + " such as " + k.first })) + " may be " + what}
 	if !versions {
 		d.Choices = []reading.Choice{{Meaning: "they are not examples", Add: excluding(some...)}}
 	}
@@ -202,7 +202,7 @@ func (s *listing) sizesOfClasses() map[int]int {
 	return sizes
 }
 
-func (e *evidence) doubtPartners(ctx context.Context, s *listing) *reading.Doubt {
+func (e *evidence) suspectPartners(ctx context.Context, s *listing) *reading.Ambiguity {
 	if !e.mayHaveOthers(s) {
 		return nil
 	}
@@ -210,7 +210,7 @@ func (e *evidence) doubtPartners(ctx context.Context, s *listing) *reading.Doubt
 	if e.byClassFolders(s) {
 		derived = append(derived, s.partnerClasses()...)
 	}
-	d := doubtKinds("masks, thumbnails or copies, since they repeat the names of other images", derived, false)
+	d := suspectKinds("masks, thumbnails or copies, since they repeat the names of other images", derived, false)
 	if d != nil && len(s.Classes) == 2 && !e.works(ctx, d.Choices[0].Add) { // only one class would be left
 		d.Choices = lists.Where(d.Choices, func(c reading.Choice) bool { return c.Assumed || e.works(ctx, c.Add) })
 	}
@@ -258,8 +258,8 @@ func (s *listing) partnerClasses() []*kind {
 	})
 }
 
-// doubtStrays looks for class folders that may hold a repository's figures, or images without a class.
-func (e *evidence) doubtStrays(_ context.Context, s *listing) *reading.Doubt {
+// suspectStrays looks for class folders that may hold a repository's figures, or images without a class.
+func (e *evidence) suspectStrays(_ context.Context, s *listing) *reading.Ambiguity {
 	const mostStrays = 4 // more small classes are a long tail
 	if !e.byClassFolders(s) || !e.mayHaveOthers(s) {
 		return nil
@@ -278,5 +278,5 @@ func (e *evidence) doubtStrays(_ context.Context, s *listing) *reading.Doubt {
 			found.add(s.Classes[f.Label], tree.Exactly(filepath.Dir(f.Path))+"/*"+tree.Literal(filepath.Ext(f.Path)), f) // the folder may also hold classes
 		}
 	}
-	return doubtKinds("figures or other images without a class", found.where(func(string, *kind) bool { return true }), false)
+	return suspectKinds("figures or other images without a class", found.where(func(string, *kind) bool { return true }), false)
 }

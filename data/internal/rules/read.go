@@ -2,7 +2,7 @@
 // tables. Package decode makes a set of the resulting list.
 //
 // Structure decides, and words only advise. The list in rules.go chooses a reading, or stops with a
-// reading.Doubt. The list in warnings.go looks for what else the files may mean. Every flag that
+// reading.Ambiguity. The list in warnings.go looks for what else the files may mean. Every flag that
 // either of them offers is tried first (offers.go). A run's job file is read by replay.go.
 package rules
 
@@ -18,15 +18,15 @@ import (
 )
 
 // Read reads image files or Parquet files with their labels.
-func Read(ctx context.Context, at tree.Place, o tree.Request) (dataset.Set, error) {
+func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, error) {
 	v := newInventory(at, o)
 	s, err := v.with(reading.Reading{}).find(ctx)
 	var warnings []reading.Warning
 	if err == nil {
 		warnings, err = v.warnings(ctx, s)
 	}
-	if doubt, is := errors.AsType[*reading.Doubt](err); is {
-		err = v.checkStop(ctx, doubt, err)
+	if ambiguity, is := errors.AsType[*reading.Ambiguity](err); is {
+		err = v.checkStop(ctx, ambiguity, err)
 	}
 	if err != nil {
 		return dataset.Set{}, err

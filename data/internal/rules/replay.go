@@ -35,7 +35,7 @@ func (v *inventory) replay(ctx context.Context) (*listing, error) {
 		}
 	}
 	s, err := v.listFolders()
-	if err == nil || reading.IsDoubt(err) {
+	if err == nil || reading.IsAmbiguity(err) {
 		return s, err
 	} else if unlabelled.error != nil {
 		err = fmt.Errorf("%w. Without a table: %w", unlabelled, err)
@@ -45,7 +45,7 @@ func (v *inventory) replay(ctx context.Context) (*listing, error) {
 
 // replaysFolders reports whether replay ignores the tables.
 func (v *inventory) replaysFolders() bool {
-	if len(v.sources) > 0 || len(v.usualTables()) == 0 {
+	if len(v.splitFolders) > 0 || len(v.usualTables()) == 0 {
 		return true
 	}
 	o := v.o.Options
@@ -66,8 +66,8 @@ func (v *inventory) replayedTables(tables []*surveyed) (taken []*surveyed) {
 	return taken
 }
 
-// assumed returns the flags with which reading goes on after a doubt, if it does.
-func assumed(doubt *reading.Doubt, recorded bool) (flags reading.Reading, goesOn bool) {
-	choice := lists.Find(doubt.Choices, func(c reading.Choice) bool { return c.Assumed })
-	return choice.Add, choice.Assumed && (recorded || !doubt.Stops)
+// assumed returns the flags with which reading goes on after an ambiguity, if it does.
+func assumed(ambiguity *reading.Ambiguity, recorded bool) (flags reading.Reading, goesOn bool) {
+	choice := lists.Find(ambiguity.Choices, func(c reading.Choice) bool { return c.Assumed })
+	return choice.Add, choice.Assumed && (recorded || !ambiguity.Stops)
 }

@@ -106,8 +106,8 @@ func (e *evidence) bySubfolders(ctx context.Context) (*listing, error) {
 	if e.folders == nil {
 		return nil, nil
 	}
-	table, doubt := e.rival(), e.doubtLevels()
-	if table != nil && (e.folders.unclear || doubt != nil) {
+	table, ambiguity := e.rival(), e.suspectLevels()
+	if table != nil && (e.folders.unclear || ambiguity != nil) {
 		inner := e.byFolder.ownFolders()
 		agrees := table.relate(e.byFolder) >= renamed || table.relate(inner) >= renamed
 		bothStore := e.areStorage(e.byFolder) && e.areStorage(inner)
@@ -115,11 +115,11 @@ func (e *evidence) bySubfolders(ctx context.Context) (*listing, error) {
 			return e.readTable(ctx, table)
 		}
 	}
-	if doubt == nil || e.o.Recorded {
+	if ambiguity == nil || e.o.Recorded {
 		return nil, nil
 	}
-	doubt.Choices = append(doubt.Choices, e.tableChoices()...)
-	return nil, doubt
+	ambiguity.Choices = append(ambiguity.Choices, e.tableChoices()...)
+	return nil, ambiguity
 }
 
 func (e *evidence) byAgreement(ctx context.Context) (*listing, error) {
@@ -177,8 +177,8 @@ func (e *evidence) byStorage(ctx context.Context) (*listing, error) {
 		return nil, nil
 	}
 	s, err := e.byTables(ctx)
-	if doubt, is := errors.AsType[*reading.Doubt](err); is && table.claim < declared {
-		return nil, &reading.Doubt{Question: table.source() + ": " + doubt.Question, Choices: append(doubt.Choices, foldersAreClasses)}
+	if ambiguity, is := errors.AsType[*reading.Ambiguity](err); is && table.claim < declared {
+		return nil, &reading.Ambiguity{Question: table.fileNames() + ": " + ambiguity.Question, Choices: append(ambiguity.Choices, foldersAreClasses)}
 	}
 	return s, err
 }
@@ -189,7 +189,7 @@ func (e *evidence) byDeclaration(context.Context) (*listing, error) {
 		return nil, nil
 	}
 	choices := slices.Concat(e.tableChoices(), []reading.Choice{foldersAreClasses}, e.folders.withSplits(e.choices(table)[0]))
-	return nil, &reading.Doubt{Question: fmt.Sprintf("the folders of %s and %s give the images different labels", e.at.Path, table.source()), Choices: choices}
+	return nil, &reading.Ambiguity{Question: fmt.Sprintf("the folders of %s and %s give the images different labels", e.at.Path, table.fileNames()), Choices: choices}
 }
 
 func (e *evidence) byFolders(context.Context) (*listing, error) {
@@ -212,7 +212,7 @@ func (e *evidence) byTables(ctx context.Context) (*listing, error) {
 	if len(rivals) == 1 || usual != nil {
 		return e.readTable(ctx, cmp.Or(usual, lead))
 	}
-	return nil, &reading.Doubt{Question: fmt.Sprintf("the tables in %s give the images different labels or splits", e.at.Path), Choices: e.tableChoices()}
+	return nil, &reading.Ambiguity{Question: fmt.Sprintf("the tables in %s give the images different labels or splits", e.at.Path), Choices: e.tableChoices()}
 }
 
 func (e *evidence) byNames(ctx context.Context) (*listing, error) {
@@ -221,8 +221,8 @@ func (e *evidence) byNames(ctx context.Context) (*listing, error) {
 	if len(choices) == 0 || e.o.AsksForTable() && len(e.readings) == 0 {
 		return s, err
 	}
-	if err == nil || reading.IsDoubt(err) {
+	if err == nil || reading.IsAmbiguity(err) {
 		err = cmp.Or(e.noFolders, errors.New("no table clearly has the labels"))
 	}
-	return nil, &reading.Doubt{Question: fmt.Sprintf("%v. But the file names may hold the labels", err), Choices: append(choices, e.tableChoices()...)}
+	return nil, &reading.Ambiguity{Question: fmt.Sprintf("%v. But the file names may hold the labels", err), Choices: append(choices, e.tableChoices()...)}
 }

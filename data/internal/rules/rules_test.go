@@ -20,7 +20,7 @@ import (
 type example struct {
 	files string
 	o     dataset.Options
-	want  string // a part of the classes, the error or the doubt
+	want  string // a part of the classes, the error or the ambiguity
 }
 
 func (x example) inventory(t *testing.T) *inventory {
@@ -49,7 +49,7 @@ func (x example) inventory(t *testing.T) *inventory {
 		}
 	}
 	x.o.Begin = func(string, int) func(int) { return func(int) {} }
-	at, err := tree.New(nil).PlaceOf(dir)
+	at, err := tree.New(nil).LocationOf(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +143,7 @@ func TestEverySuspicionHasAnExample(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: %v", x.files, err)
 			}
-			if d := s.doubt(found.evidence, t.Context(), found); d == nil || !strings.Contains(d.Error(), x.want) {
+			if d := s.find(found.evidence, t.Context(), found); d == nil || !strings.Contains(d.Error(), x.want) {
 				t.Errorf("%s: the suspicion %q gives %v, want %s", x.files, s.name, d, x.want)
 			}
 		}
@@ -192,12 +192,12 @@ func TestValuesOfASplitColumn(t *testing.T) {
 func TestOffersAreTried(t *testing.T) {
 	v := example{files: "images/{n}.png; 0-8 train_0.csv" + byName + "; 8-12 test_0.csv" + byName + "; 4-12 train_1.csv" + byName + "; 0-4 test_1.csv" + byName}.inventory(t)
 	_, err := v.with(reading.Reading{}).find(t.Context())
-	doubt, is := errors.AsType[*reading.Doubt](err)
+	ambiguity, is := errors.AsType[*reading.Ambiguity](err)
 	if !is {
 		t.Fatal(err)
 	}
-	doubt.Choices = append(doubt.Choices, reading.Choice{Add: labelsIn("*.csv")}, reading.Choice{Add: labelsIn("train_0.csv,test_0.csv")})
-	kept, failure := v.working(t.Context(), doubt.Choices, nil)
+	ambiguity.Choices = append(ambiguity.Choices, reading.Choice{Add: labelsIn("*.csv")}, reading.Choice{Add: labelsIn("train_0.csv,test_0.csv")})
+	kept, failure := v.working(t.Context(), ambiguity.Choices, nil)
 	if len(kept) != 2 || !strings.Contains(kept[1].Meaning, "train_1.csv, test_1.csv (8 train, 4 test images)") || failure == nil {
 		t.Errorf("offers %v, first failure %v", kept, failure)
 	}

@@ -97,7 +97,7 @@ func (v *inventory) joinSidecars(ctx context.Context, ending string) (l *labelle
 		return l, path, nil
 	}
 	rows := make([][]byte, len(images))
-	reach := v.at.Ahead(len(files), func(i int) string { return files[i] }, tree.HeadBytes)
+	reach := v.at.Prefetch(len(files), func(i int) string { return files[i] }, tree.HeadBytes)
 	err = threads.For(ctx, len(rows), len(rows), func(i int) error {
 		reach(i)
 		fields, err := v.readSidecar(ctx, files[i])

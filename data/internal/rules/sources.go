@@ -22,8 +22,8 @@ import (
 // --train-from, --val-from and --test-from name a source for a split. A table brings its own labels. A
 // folder, an archive, a list or the values of a column only select images, which the rules then label.
 
-// source is a folder with the images of a split.
-type source struct {
+// splitFolder is a folder with the images of a split.
+type splitFolder struct {
 	path, split string
 	detected    bool // no flag names it, so it may lack labels
 }
@@ -195,13 +195,13 @@ func (d *division) addFolder(f *tree.Folder, split string) error {
 	case f.Total == 0:
 		return cmp.Or(f.Err, errors.New("it holds no images: name another folder"))
 	}
-	d.sources = append(d.sources, source{path: f.Path, split: split})
+	d.splitFolders = append(d.splitFolders, splitFolder{path: f.Path, split: split})
 	return d.selectAll(slices.Collect(f.ImagePaths()), split)
 }
 
 // selectAll gives images to a split. Held-out images may be a part of the training images' folder.
 func (d *division) selectAll(images []string, split string) error {
-	carves := slices.ContainsFunc(d.sources, func(s source) bool { return s.split == dataset.Train })
+	carves := slices.ContainsFunc(d.splitFolders, func(s splitFolder) bool { return s.split == dataset.Train })
 	for _, image := range images {
 		if before := d.selected[image]; before != "" && before != split && !(before == dataset.Train && carves) {
 			return fmt.Errorf("%s also has %s: keep each image in one split", d.given[before], image)
@@ -213,16 +213,16 @@ func (d *division) selectAll(images []string, split string) error {
 
 // detectFolders adds the held-out folders beside the training folder, for splits without a flag.
 func (d *division) detectFolders() {
-	if len(d.sources) == 0 || d.sources[0].split != dataset.Train {
+	if len(d.splitFolders) == 0 || d.splitFolders[0].split != dataset.Train {
 		return
 	}
-	around, _ := filepath.Split(d.sources[0].path)
+	around, _ := filepath.Split(d.splitFolders[0].path)
 	unnamed := lists.Where(d.folders[strings.TrimSuffix(around, string(filepath.Separator))].Folders, func(f *tree.Folder) bool {
-		return !slices.ContainsFunc(d.sources, func(s source) bool { return s.path == f.Path })
+		return !slices.ContainsFunc(d.splitFolders, func(s splitFolder) bool { return s.path == f.Path })
 	})
 	for _, split := range dataset.Splits[1:] {
 		if best := named(unnamed, split); best != nil && d.given[split] == "" {
-			d.sources = append(d.sources, source{best[0].Path, split, true})
+			d.splitFolders = append(d.splitFolders, splitFolder{best[0].Path, split, true})
 			for image := range best[0].ImagePaths() {
 				d.selected[image] = cmp.Or(d.selected[image], split)
 			}

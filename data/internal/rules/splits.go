@@ -115,9 +115,9 @@ func (v *inventory) tableSplits(all []*labelTable) []reading.Choice {
 	return splitChoices(portions, free, with)
 }
 
-// doubtMergedTables asks before tables with the same columns and different images become one split.
+// suspectMergedTables asks before tables with the same columns and different images become one split.
 // Tables that each have one class, or whose names differ only in a number, are parts.
-func (e *evidence) doubtMergedTables(_ context.Context, s *listing) *reading.Doubt {
+func (e *evidence) suspectMergedTables(_ context.Context, s *listing) *reading.Ambiguity {
 	splits, tables := e.tableSplits(s.tables), lists.Where(s.tables, (*labelTable).hasNoSplit)
 	if splits == nil || e.sourceChosen() || e.o.NamesSources() {
 		return nil
@@ -127,7 +127,7 @@ func (e *evidence) doubtMergedTables(_ context.Context, s *listing) *reading.Dou
 		return nil
 	}
 	parts := reading.Choice{Meaning: "they are parts of one split", Add: labelsIn(e.patternFor(pathsOfTables(s.tables)))}
-	return &reading.Doubt{
+	return &reading.Ambiguity{
 		Question: fmt.Sprintf("in %s, the tables %s have the same columns and different images, as splits do", s.Root, few(pathsOfTables(tables))),
 		Choices:  append(splits, assume(parts)),
 		Stops:    areSplitLike(lists.Map(tables, func(t *labelTable) string { stem, _ := endingOf(t.path); return stem })),
@@ -170,9 +170,9 @@ func (s *listing) withSplits(source reading.Choice) []reading.Choice {
 	})
 }
 
-// doubtSplitFolders looks for two or three folders that share their classes. It stops the command if they
+// suspectSplitFolders looks for two or three folders that share their classes. It stops the command if they
 // also have the same subfolders, or one is called test.
-func (e *evidence) doubtSplitFolders(_ context.Context, s *listing) *reading.Doubt {
+func (e *evidence) suspectSplitFolders(_ context.Context, s *listing) *reading.Ambiguity {
 	if e.byClassFolders(s) || !e.lacksSplits(s) || len(s.spools) > 0 {
 		return nil
 	}
@@ -183,15 +183,15 @@ func (e *evidence) doubtSplitFolders(_ context.Context, s *listing) *reading.Dou
 	hasHeldOut := slices.ContainsFunc(portions, func(p portion) bool { return isHeldOut(folderPart(filepath.Base(p.name)).split) })
 	parts := reading.Choice{Meaning: "they are parts of one split"}
 	parts.Add.TrainFrom = flagOf(portions)
-	return &reading.Doubt{
+	return &reading.Ambiguity{
 		Question: fmt.Sprintf("in %s, the folders %s have the same classes, as splits do", s.Root, few(lists.Map(portions, func(p portion) string { return p.name }))),
-		Choices:  append(splitChoices(portions, byNeed, reading.Reading{}), assume(parts)), Stops: !e.sourceChosen() && (e.doubtLevels() != nil || hasHeldOut),
+		Choices:  append(splitChoices(portions, byNeed, reading.Reading{}), assume(parts)), Stops: !e.sourceChosen() && (e.suspectLevels() != nil || hasHeldOut),
 	}
 }
 
-// doubtSplitColumn looks for a column whose two or three values each have several classes. In a table
+// suspectSplitColumn looks for a column whose two or three values each have several classes. In a table
 // without the labels, where such columns are mostly credits, one value must also outweigh the others.
-func (e *evidence) doubtSplitColumn(_ context.Context, s *listing) *reading.Doubt {
+func (e *evidence) suspectSplitColumn(_ context.Context, s *listing) *reading.Ambiguity {
 	const mostMarks = 3 // more are a column for each attribute
 	if !e.lacksSplits(s) || e.o.Table.SplitColumn != "" || e.o.AsksForFolders() || e.o.Layout.LabelPattern != "" {
 		return nil
@@ -226,7 +226,7 @@ func (e *evidence) doubtSplitColumn(_ context.Context, s *listing) *reading.Doub
 	} else if len(s.tables) > 0 {
 		choices = append(choices, assume(withoutSplits))
 	}
-	return &reading.Doubt{Question: fmt.Sprintf("the values in %s may be splits", found), Choices: choices}
+	return &reading.Ambiguity{Question: fmt.Sprintf("the values in %s may be splits", found), Choices: choices}
 }
 
 // valueChoices returns the ways to take the splits from the values of a column.
@@ -247,8 +247,8 @@ func valueChoices(c *sheet.Column, with reading.Reading) []reading.Choice {
 	return splitChoices(portions, free, with)
 }
 
-// doubtSplitLists looks for unused tables that name a part of the examples, or other images.
-func (e *evidence) doubtSplitLists(ctx context.Context, s *listing) *reading.Doubt {
+// suspectSplitLists looks for unused tables that name a part of the examples, or other images.
+func (e *evidence) suspectSplitLists(ctx context.Context, s *listing) *reading.Ambiguity {
 	if e.o.NamesSources() || e.o.Whole {
 		return nil
 	}
@@ -257,11 +257,11 @@ func (e *evidence) doubtSplitLists(ctx context.Context, s *listing) *reading.Dou
 	if len(s.tables) == 0 && !e.sourceChosen() && slices.ContainsFunc(unused, (*surveyed).labelled) {
 		source = foldersAreClasses.Add
 	}
-	doubt := func(paths []string, choices ...reading.Choice) *reading.Doubt {
-		return &reading.Doubt{Question: fmt.Sprintf("%s may give splits, which are not used", few(paths)), Choices: choices}
+	ambiguity := func(paths []string, choices ...reading.Choice) *reading.Ambiguity {
+		return &reading.Ambiguity{Question: fmt.Sprintf("%s may give splits, which are not used", few(paths)), Choices: choices}
 	}
 	if paths, flags := e.documentedSplits(ctx, s, unused); paths != nil {
-		return doubt(paths, reading.Choice{Meaning: "they are the splits", Add: source.With(flags)})
+		return ambiguity(paths, reading.Choice{Meaning: "they are the splits", Add: source.With(flags)})
 	}
 	listed := func(t *surveyed) int { return len(examples.within(viewOf(t.images))) }
 	tables := lists.Where(unused, func(t *surveyed) bool { return t.split == "" && t.size > 1 && 20*listed(t) < 19*len(examples) })
@@ -281,5 +281,5 @@ func (e *evidence) doubtSplitLists(ctx context.Context, s *listing) *reading.Dou
 	if len(portions) == 0 || len(portions) > len(free) || areParts {
 		return nil
 	}
-	return doubt(pathsOfTables(tables), splitChoices(portions, free, source)...)
+	return ambiguity(pathsOfTables(tables), splitChoices(portions, free, source)...)
 }

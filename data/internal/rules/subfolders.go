@@ -44,13 +44,13 @@ func totalOf(folders []*tree.Folder) (images int) {
 	return images
 }
 
-// checkNested returns the folders in f that are classes, and records the doubts about them.
+// checkNested returns the folders in f that are classes, and records the ambiguities about them.
 func (l *layout) checkNested(f *tree.Folder, outer []*tree.Folder) []*tree.Folder {
 	n := l.nestingOf(outer)
 	if len(n.nested) == 1 && l.sharesClasses(n.nested[0], outer) { // as when an archive was unpacked twice
 		test := reading.Choice{Meaning: "it is for the test", Add: reading.Reading{Layout: job.Layout{TestFrom: filepath.ToSlash(n.nested[0].Path)}}}
 		class := reading.Choice{Meaning: "it is a class", Add: levels(depth(outer[0]), depth(outer[0]))}
-		l.doubts = append(l.doubts, &reading.Doubt{Question: fmt.Sprintf("the folder %s is not used: it holds the same classes once more", n.nested[0].Path), Choices: []reading.Choice{test, class}})
+		l.ambiguities = append(l.ambiguities, &reading.Ambiguity{Question: fmt.Sprintf("the folder %s is not used: it holds the same classes once more", n.nested[0].Path), Choices: []reading.Choice{test, class}})
 		return besides(outer, n.nested[0])
 	}
 	alone := len(n.nested) == 1 && len(n.nested[0].Images) == 0
@@ -80,8 +80,8 @@ func (l *layout) checkNested(f *tree.Folder, outer []*tree.Folder) []*tree.Folde
 			return outer
 		}
 	}
-	if len(l.doubts) == 0 || stops {
-		l.doubts = append(l.doubts, &reading.Doubt{Question: fmt.Sprintf("in %s, %s", l.full(f), question), Choices: n.choices(), Stops: stops})
+	if len(l.ambiguities) == 0 || stops {
+		l.ambiguities = append(l.ambiguities, &reading.Ambiguity{Question: fmt.Sprintf("in %s, %s", l.full(f), question), Choices: n.choices(), Stops: stops})
 	}
 	return outer
 }
@@ -177,9 +177,9 @@ func (n nesting) choices() (choices []reading.Choice) {
 	return choices
 }
 
-// doubtSplit asks which of several folders hold the examples of a split.
-func doubtSplit(question, split string, folders []*tree.Folder) error {
-	d := &reading.Doubt{Question: question}
+// whichFolders asks which of several folders hold the examples of a split.
+func whichFolders(question, split string, folders []*tree.Folder) error {
+	d := &reading.Ambiguity{Question: question}
 	add := func(meaning string, from ...*tree.Folder) {
 		c := reading.Choice{Meaning: meaning + " " + purposes[split]}
 		*sourceFlag(&c.Add.Layout, split) = exactly(pathsOf(from))
@@ -192,20 +192,20 @@ func doubtSplit(question, split string, folders []*tree.Folder) error {
 	return d
 }
 
-// doubtUnused looks at the folders beside the training folder that are not read. They may be splits.
+// suspectUnused looks at the folders beside the training folder that are not read. They may be splits.
 // Without any split beside it, the training folder may itself be a class.
-func (l *layout) doubtUnused(unused []*tree.Folder, alone bool) {
+func (l *layout) suspectUnused(unused []*tree.Folder, alone bool) {
 	splits := lists.Where(unused, func(f *tree.Folder) bool {
 		return l.hasLabels(f) && l.known[strings.ToLower(l.holding(l.within(f, l.known))[0].Name)]
 	})
-	d := &reading.Doubt{Question: fmt.Sprintf("the images in %s are not used", few(pathsOf(unused)))}
+	d := &reading.Ambiguity{Question: fmt.Sprintf("the images in %s are not used", few(pathsOf(unused)))}
 	if free := l.freeSplits(l.o, false); len(splits) > 0 && len(free) > 0 {
 		d.Choices = splitChoices(portionsOfFolders(splits), free, reading.Reading{})
 	} else if alone && totalOf(unused) > 1 {
 		d.Choices = []reading.Choice{{Meaning: "the outer folders are the classes", Add: levels(depth(unused[0]), depth(unused[0]))}}
 	}
 	if len(d.Choices) > 0 && !l.o.Whole {
-		l.doubts = append(l.doubts, d)
+		l.ambiguities = append(l.ambiguities, d)
 	}
 }
 

@@ -88,9 +88,9 @@ func (l *labelled) examine(ctx context.Context, path string) *surveyed {
 		return t
 	}
 	why, err := l.open(ctx, t.labelTable)
-	doubt, undecided := errors.AsType[*reading.Doubt](err)
-	if undecided && t.Files == nil && len(doubt.Choices) > 0 { // the user is asked if this table is chosen
-		if next := withFlags(l.o, doubt.Choices[0].Add); next.Given() != l.o.Given() {
+	ambiguity, undecided := errors.AsType[*reading.Ambiguity](err)
+	if undecided && t.Files == nil && len(ambiguity.Choices) > 0 { // the user is asked if this table is chosen
+		if next := withFlags(l.o, ambiguity.Choices[0].Add); next.Given() != l.o.Given() {
 			l.o = next
 			return l.examine(ctx, path)
 		}

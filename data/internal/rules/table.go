@@ -95,14 +95,14 @@ func (v *inventory) reader(named ...string) *labelled {
 type noTables struct{ error }
 
 // read lists the examples in tables, whose paths are below the set's folder or absolute. Where they
-// have a usual meaning among several, it takes that one, and keeps the doubt for a warning.
+// have a usual meaning among several, it takes that one, and keeps the ambiguity for a warning.
 func (l labelled) read(ctx context.Context, paths ...string) (*listing, error) {
 	s, err := new(l).readAsGiven(ctx, paths)
-	doubt, is := errors.AsType[*reading.Doubt](err)
+	ambiguity, is := errors.AsType[*reading.Ambiguity](err)
 	if !is {
 		return s, err
 	}
-	flags, goesOn := assumed(doubt, l.o.Recorded)
+	flags, goesOn := assumed(ambiguity, l.o.Recorded)
 	next := withFlags(l.o, flags)
 	if !goesOn || next.Given() == l.o.Given() {
 		return nil, err
@@ -110,8 +110,8 @@ func (l labelled) read(ctx context.Context, paths ...string) (*listing, error) {
 	l.o = next
 	s, again := l.read(ctx, paths...)
 	if again == nil {
-		s.doubts = slices.Insert(s.doubts, 0, doubt)
-	} else if !reading.IsDoubt(again) {
+		s.ambiguities = slices.Insert(s.ambiguities, 0, ambiguity)
+	} else if !reading.IsAmbiguity(again) {
 		return nil, err
 	}
 	return s, again

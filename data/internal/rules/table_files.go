@@ -164,19 +164,19 @@ func (l *labelled) fileColumn(t *labelTable) (*sheet.Column, error) {
 	return onlyFileColumn(rivals)
 }
 
-// onlyFileColumn returns a doubt if there are several columns. The first is the likeliest.
+// onlyFileColumn returns an ambiguity if there are several columns. The first is the likeliest.
 func onlyFileColumn(found []*sheet.Column) (*sheet.Column, error) {
 	if len(found) == 1 {
 		return found[0], nil
 	}
-	doubt := labels.Doubt(fmt.Sprintf("the columns %s give the rows different images", labels.Columns(found)), lists.Map(found, func(c *sheet.Column) reading.Choice {
+	ambiguity := labels.Ambiguity(fmt.Sprintf("the columns %s give the rows different images", labels.Columns(found)), lists.Map(found, func(c *sheet.Column) reading.Choice {
 		return labels.Choice("the images are in "+sheet.Describe([]*sheet.Column{c}), job.Table{FileColumn: c.Flag()}, c == found[0])
 	})...)
 	padded := func(c *sheet.Column) bool {
 		return c.Count(func(cell string) bool { return len(cell) > 1 && cell[0] == '0' }) > 0
 	}
-	doubt.Stops = !padded(found[0]) && found[0].Count(sheet.IsNumber) > 0 && slices.ContainsFunc(found, padded) // no row is numbered 007
-	return nil, doubt
+	ambiguity.Stops = !padded(found[0]) && found[0].Count(sheet.IsNumber) > 0 && slices.ContainsFunc(found, padded) // no row is numbered 007
+	return nil, ambiguity
 }
 
 // folderColumn returns the column that says in which folder each file is, if names repeat among the

@@ -209,13 +209,13 @@ func (x *imageIndex) isEntry(cell string) bool {
 	return imagefile.HasEnding(cell) && !strings.ContainsAny(cell, ",;|\t") || x.has(cell)
 }
 
-// doubtNamesakes asks which of several images of one name is meant. A choice leaves out all images that
+// whichNamesake asks which of several images of one name is meant. A choice leaves out all images that
 // differ from it as the others do: in a folder, or in the ending.
-func doubtNamesakes(question string, paths []string) error {
+func whichNamesake(question string, paths []string) error {
 	if len(paths) > mostChoices {
 		return errors.New(question)
 	}
-	d := &reading.Doubt{Question: question}
+	d := &reading.Ambiguity{Question: question}
 	for i, path := range paths {
 		own := setOf(strings.Split(tree.Slashed(path), "/"))
 		patterns := lists.Map(slices.Delete(slices.Clone(paths), i, i+1), func(other string) string {

@@ -105,10 +105,10 @@ func errImageLists(c *sheet.Column) error {
 // configurations of a repository on Hugging Face do.
 func (l *labelled) checkParquet() error {
 	var sets []string
-	doubt := &reading.Doubt{Question: l.at.Path + " holds several data sets"}
+	ambiguity := &reading.Ambiguity{Question: l.at.Path + " holds several data sets"}
 	for _, t := range l.tables {
 		if first := l.tables[0]; (t.content == nil) != (first.content == nil) {
-			return labels.Doubt(fmt.Sprintf("%s and %s in %s may both be meant", first.path, t.path, l.at.Path),
+			return labels.Ambiguity(fmt.Sprintf("%s and %s in %s may both be meant", first.path, t.path, l.at.Path),
 				labels.Choice(first.path+" is meant", job.Table{Path: first.path}, false), labels.Choice(t.path+" is meant", job.Table{Path: t.path}, false))
 		}
 		dir := filepath.Dir(t.path)
@@ -117,16 +117,16 @@ func (l *labelled) checkParquet() error {
 		}
 		if t.content != nil && !slices.Contains(sets, dir) {
 			files := path.Join(tree.Literal(dir), text.If(dir != filepath.Dir(t.path), "*"), "*"+tree.Literal(filepath.Ext(t.path)))
-			sets, doubt.Choices = append(sets, dir), append(doubt.Choices, labels.Choice(l.full(dir)+" is meant", job.Table{Path: "./" + files}, false))
+			sets, ambiguity.Choices = append(sets, dir), append(ambiguity.Choices, labels.Choice(l.full(dir)+" is meant", job.Table{Path: "./" + files}, false))
 		}
 	}
 	if len(sets) > 1 && len(l.named) == 0 {
 		portions := portionsOf(sets, func(int) int { return 0 }, exactly)
 		if !slices.ContainsFunc(l.tables, func(t *labelTable) bool { return t.split != "" }) && len(portions) > 1 {
-			doubt.Choices = append(splitChoices(portions, byNeed, reading.Reading{}), doubt.Choices...)
+			ambiguity.Choices = append(splitChoices(portions, byNeed, reading.Reading{}), ambiguity.Choices...)
 		}
-		doubt.Choices = append(doubt.Choices, labels.Choice("they are parts of one set", job.Table{Path: "*" + filepath.Ext(l.tables[0].path)}, false))
-		return doubt
+		ambiguity.Choices = append(ambiguity.Choices, labels.Choice("they are parts of one set", job.Table{Path: "*" + filepath.Ext(l.tables[0].path)}, false))
+		return ambiguity
 	}
 	return nil
 }

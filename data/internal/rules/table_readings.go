@@ -218,8 +218,8 @@ func (r *tableReading) rivals(lead *tableReading) bool {
 	return otherTests || slices.ContainsFunc(r.views, func(v columnView) bool { return lead.relate(v.view) < renamed })
 }
 
-// source names the files of r.
-func (r *tableReading) source() string {
+// fileNames names the files of r.
+func (r *tableReading) fileNames() string {
 	if ending := r.tables[0].ending; ending != "" {
 		return sidecarSource(ending)
 	}
@@ -237,10 +237,10 @@ func (t *labelTable) pathOf() string { return t.path }
 func (v *inventory) choices(r *tableReading) []reading.Choice {
 	if !r.tables[0].aside {
 		splits := v.tableSplits(lists.Map(r.tables, func(t *surveyed) *labelTable { return t.labelTable }))
-		return slices.Insert(splits, 0, reading.Choice{Meaning: "the labels are in " + r.source(), Add: labelsIn(r.flag)})
+		return slices.Insert(splits, 0, reading.Choice{Meaning: "the labels are in " + r.fileNames(), Add: labelsIn(r.flag)})
 	}
 	return lists.Map(r.views[:min(len(r.views), 3)], func(v columnView) reading.Choice {
-		c := reading.Choice{Meaning: "the labels are in the column " + v.column.String() + " of " + r.source(), Add: labelsIn(r.flag)}
+		c := reading.Choice{Meaning: "the labels are in the column " + v.column.String() + " of " + r.fileNames(), Add: labelsIn(r.flag)}
 		c.Add.LabelColumn = v.column.Flag()
 		return c
 	})

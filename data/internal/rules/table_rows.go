@@ -135,18 +135,18 @@ func (l *labelled) imageOf(t *labelTable, row int, split string, claims map[int]
 	}
 	if len(found) > 1 && slices.ContainsFunc(found, func(i int) bool { return !l.omits("", i) }) {
 		paths := lists.Map(found, func(i int) string { return l.index.images[i].path })
-		return 0, doubtNamesakes(fmt.Sprintf("%s names %.80q, which may be %s: write the whole path in the table, or leave out the other files", t.Place(row), t.Files.Cell(row), few(paths)), paths)
+		return 0, whichNamesake(fmt.Sprintf("%s names %.80q, which may be %s: write the whole path in the table, or leave out the other files", t.RowName(row), t.Files.Cell(row), few(paths)), paths)
 	}
 	if !strings.ContainsAny(t.Files.Cell(row), `/\`) {
 		return found[0], nil
 	}
 	before, claimed := claims[found[0]]
 	if cell, other := t.Files.Cell(row), t.Files.Cell(before.row); claimed && cell != other && uploaded.MatchString(cell) && t.Labels[0].Cell(row) != t.Labels[0].Cell(before.row) {
-		return 0, fmt.Errorf("%s and row %d give different labels to two uploads of %s: remove one row, or put the uploaded files here", t.Place(row), t.Lines[before.row], name)
+		return 0, fmt.Errorf("%s and row %d give different labels to two uploads of %s: remove one row, or put the uploaded files here", t.RowName(row), t.Lines[before.row], name)
 	}
 	if other := before.name; claimed && (shortened || before.shortened) && !strings.EqualFold(path.Dir(other), path.Dir(name)) {
 		return 0, fmt.Errorf("%s names %.80q and row %d names %.80q, and only %s is here: add the missing folder, or correct the paths",
-			t.Place(row), name, t.Lines[before.row], other, l.index.images[found[0]].path)
+			t.RowName(row), name, t.Lines[before.row], other, l.index.images[found[0]].path)
 	}
 	claims[found[0]] = claimant{row, name, shortened}
 	return found[0], nil
@@ -174,14 +174,14 @@ func (l *labelled) splitByFolders(rows []labels.Row) {
 func (l *labelled) missing(found labels.Set) (list []string, err error) {
 	for _, r := range found.Missing {
 		t := l.tables[r.Table]
-		list = append(list, fmt.Sprintf("%.200s (%s: there is no such image)", cmp.Or(t.Files.Cell(r.Index), `""`), t.Place(r.Index)))
+		list = append(list, fmt.Sprintf("%.200s (%s: there is no such image)", cmp.Or(t.Files.Cell(r.Index), `""`), t.RowName(r.Index)))
 	}
 	n := len(list)
 	if n == 0 || l.o.SkipBroken && len(found.Examples) > 0 {
 		return list, nil
 	}
 	for i, r := range found.Missing[:min(n, 5)] {
-		list[i] = fmt.Sprintf("%.80q in %s", l.tables[r.Table].Files.Cell(r.Index), l.tables[r.Table].Place(r.Index))
+		list[i] = fmt.Sprintf("%.80q in %s", l.tables[r.Table].Files.Cell(r.Index), l.tables[r.Table].RowName(r.Index))
 	}
 	remedy := "add the files, correct the rows, or leave them out with " + decode.Importing(l.at.Join(l.at.Named), "--skip-broken") +
 		text.If(l.o.AsksForTable(), " and the same flags for the table") + ", and train on that folder"

@@ -122,7 +122,7 @@ func (l *labelled) splitColumn(t *labelTable) (*sheet.Column, error) {
 	choices := lists.Map(found, func(c *sheet.Column) reading.Choice {
 		return labels.Choice("the splits are in "+c.String(), job.Table{SplitColumn: c.Flag()}, false)
 	})
-	return nil, labels.Doubt(fmt.Sprintf("the splits may be in the columns %s", labels.Columns(found)), append(choices, withoutSplits)...)
+	return nil, labels.Ambiguity(fmt.Sprintf("the splits may be in the columns %s", labels.Columns(found)), append(choices, withoutSplits)...)
 }
 
 var withoutSplits = labels.Choice("the table gives no splits", job.Table{SplitColumn: job.TableNone}, false)
@@ -162,12 +162,12 @@ func (t *labelTable) splitAt(row int) string {
 	return t.splitOf[t.splits.Cells[row]]
 }
 
-// checkSplitValues returns a doubt if the column of splits has a value whose split is unknown.
+// checkSplitValues returns an ambiguity if the column of splits has a value whose split is unknown.
 func (t *labelTable) checkSplitValues() error {
 	for row := 0; row < len(t.Lines) && t.splits != nil; row++ {
 		if t.splitAt(row) == "" {
-			question := fmt.Sprintf("%s has %.40q in the column %s, and a split is train, val or test", t.Place(row), t.splits.Cell(row), t.splits)
-			return labels.Doubt(question, append(valueChoices(t.splits, reading.Reading{}), withoutSplits)...)
+			question := fmt.Sprintf("%s has %.40q in the column %s, and a split is train, val or test", t.RowName(row), t.splits.Cell(row), t.splits)
+			return labels.Ambiguity(question, append(valueChoices(t.splits, reading.Reading{}), withoutSplits)...)
 		}
 	}
 	return nil

@@ -18,38 +18,38 @@ import (
 	"convoy/job/reading"
 )
 
-// doubtUnread looks for labels in files that give no table of the images, so that they do not leave the
+// suspectUnread looks for labels in files that give no table of the images, so that they do not leave the
 // folders as the classes in silence. Beside storage, clear evidence stops the command.
-func (e *evidence) doubtUnread(ctx context.Context, s *listing) *reading.Doubt {
+func (e *evidence) suspectUnread(ctx context.Context, s *listing) *reading.Ambiguity {
 	if len(s.tables) > 0 || e.sourceChosen() || e.confirmsFolders() {
 		return nil
 	}
 	storage := e.areStorage(e.byFolder)
-	doubt := func(files string, stops bool) *reading.Doubt {
-		return &reading.Doubt{
+	ambiguity := func(files string, stops bool) *reading.Ambiguity {
+		return &reading.Ambiguity{
 			Question: fmt.Sprintf("%s may hold the labels, but cannot be read as a table of the images in %s; such a table is a CSV file with a column of their names", files, s.Root),
 			Choices:  []reading.Choice{assume(foldersAreClasses)}, Stops: stops,
 		}
 	}
 	documents, perImage := e.unreadFiles()
 	if naming := e.naming(documents, s); len(naming) > 0 {
-		return doubt(few(naming), storage)
+		return ambiguity(few(naming), storage)
 	}
 	declares := func(t *surveyed) bool {
 		return isNamedLikeLabels(t.path) || t.Table.Table != nil && slices.ContainsFunc(t.Columns, labels.Declares)
 	}
 	unjoined := lists.Where(e.surveyed, e.isUnjoined)
 	if answerable := lists.Where(unjoined[:min(len(unjoined), mostChoices)], func(t *surveyed) bool { return e.works(ctx, labelsIn(t.flag())) }); answerable != nil {
-		d := &reading.Doubt{Question: fmt.Sprintf("%s may hold the labels (%s)", few(pathsOfTables(answerable)), answerable[0].why), Stops: storage || slices.ContainsFunc(answerable, declares)}
+		d := &reading.Ambiguity{Question: fmt.Sprintf("%s may hold the labels (%s)", few(pathsOfTables(answerable)), answerable[0].why), Stops: storage || slices.ContainsFunc(answerable, declares)}
 		for _, paths := range append(lists.Map(pathsOfTables(answerable), func(path string) []string { return []string{path} }), pathsOfTables(answerable)) {
 			d.Choices = append(d.Choices, reading.Choice{Meaning: "the labels are in " + few(paths), Add: labelsIn(e.patternFor(paths))})
 		}
 		d.Choices = append(d.Choices, assume(foldersAreClasses))
 		return d
 	} else if t := lists.Find(unjoined, declares); t != nil {
-		return doubt(t.path, storage)
+		return ambiguity(t.path, storage)
 	} else if storage && len(unjoined) > 0 {
-		return doubt(unjoined[0].path, false)
+		return ambiguity(unjoined[0].path, false)
 	}
 	suspect := lists.Find(documents, func(path string) bool {
 		if storage {
@@ -58,9 +58,9 @@ func (e *evidence) doubtUnread(ctx context.Context, s *listing) *reading.Doubt {
 		return isNamedLikeLabels(path) && (isWorkbook(path) || hasEnding(path, ".mat")) // text often only names the classes
 	})
 	if suspect != "" {
-		return doubt(suspect, false)
+		return ambiguity(suspect, false)
 	} else if perImage != "" && (storage || hasEnding(perImage, ".xml")) {
-		return doubt("files such as "+perImage, false)
+		return ambiguity("files such as "+perImage, false)
 	}
 	return nil
 }

@@ -8,47 +8,47 @@ import (
 	"convoy/job/reading"
 )
 
-// A suspicion returns a doubt if the files may mean something other than s says, and else nil.
+// A suspicion returns an ambiguity if the files may mean something other than s says, and else nil.
 type suspicion struct {
-	name  string
-	doubt func(e *evidence, ctx context.Context, s *listing) *reading.Doubt
+	name string
+	find func(e *evidence, ctx context.Context, s *listing) *reading.Ambiguity
 }
 
-// suspicions become warnings, as do the doubts that the readers of folders and tables have passed.
+// suspicions become warnings, as do the ambiguities that the readers of folders and tables have passed.
 // Each has an example in rules_test.go.
 var suspicions = []suspicion{
 	// Tables with the same columns and different images may be splits, and stop the command: treino.csv, teste.csv.
-	{"tables of splits", (*evidence).doubtMergedTables},
+	{"tables of splits", (*evidence).suspectMergedTables},
 	// So may two or three folders that have the same classes: treino/cat/1.png, teste/cat/2.png, a.csv.
-	{"folders of splits", (*evidence).doubtSplitFolders},
+	{"folders of splits", (*evidence).suspectSplitFolders},
 	// Any column that divides the images may hold the labels: cat/1.png, and 1.png,fog in a.csv.
-	{"other labels", (*evidence).doubtOtherLabels},
+	{"other labels", (*evidence).suspectOtherLabels},
 	// A file that names most images may hold their labels, and stops the command beside storage: ridge/1.png, survey.json.
-	{"unread labels", (*evidence).doubtUnread},
+	{"unread labels", (*evidence).suspectUnread},
 	// A part of the file names that recurs in several classes may be the label, or a channel: anna/cat_1.png.
-	{"parts of names", (*evidence).doubtNames},
+	{"parts of names", (*evidence).suspectNames},
 	// Images that repeat the names of others may be masks or thumbnails: 1.png, 1_mask.png.
-	{"partners", (*evidence).doubtPartners},
+	{"partners", (*evidence).suspectPartners},
 	// A few images beside large classes may be a repository's figures: docs/logo.png.
-	{"strays", (*evidence).doubtStrays},
+	{"strays", (*evidence).suspectStrays},
 	// Lists of some images may be splits: treino.txt, teste.txt.
-	{"lists of splits", (*evidence).doubtSplitLists},
+	{"lists of splits", (*evidence).suspectSplitLists},
 	// So may a column with two or three values: treino and teste under parte.
-	{"column of splits", (*evidence).doubtSplitColumn},
+	{"column of splits", (*evidence).suspectSplitColumn},
 }
 
-// warnings says what else the files may mean. A doubt whose offers all fail is dropped. The error is
-// a doubt that stops the command.
+// warnings says what else the files may mean. An ambiguity whose offers all fail is dropped. The error is
+// an ambiguity that stops the command.
 func (v *inventory) warnings(ctx context.Context, s *listing) (all []reading.Warning, _ error) {
-	doubts := s.doubts
+	ambiguities := s.ambiguities
 	for i := 0; i < len(suspicions) && s.evidence != nil && len(s.Files) > 0 && !v.o.Recorded; i++ {
-		if d := suspicions[i].doubt(s.evidence, ctx, s); d != nil && d.Stops {
+		if d := suspicions[i].find(s.evidence, ctx, s); d != nil && d.Stops {
 			return nil, d
 		} else if d != nil {
-			doubts = append(slices.Clip(doubts), d)
+			ambiguities = append(slices.Clip(ambiguities), d)
 		}
 	}
-	for _, d := range doubts {
+	for _, d := range ambiguities {
 		w := reading.Warning{Finding: d.Question}
 		others := lists.Where(d.Choices, func(c reading.Choice) bool { return !c.Assumed })
 		if w.Choices, _ = v.working(ctx, others, s); len(w.Choices) == 0 && len(others) > 0 {

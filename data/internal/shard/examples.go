@@ -9,7 +9,7 @@ import (
 	"convoy/digest"
 )
 
-// An Example is the place, label and digest of one example of a shard.
+// An Example is the offset, label and digest of one example of a shard.
 type Example struct {
 	Offset, Size int // of its stored image in the shard, in bytes
 	Label        int

@@ -66,11 +66,11 @@ const sketchReach = 2 * 8 * 10
 
 // A Search finds near-duplicates of single images in a collection.
 type Search struct {
-	sketches []placed // by their first value
+	sketches []numbered // by their first value
 	load     Loader
 }
 
-type placed struct {
+type numbered struct {
 	Sketch
 	image int32
 }
@@ -82,16 +82,16 @@ func NewSearch(sketches []Sketch, load Loader) Search {
 		keys[i] = uint64(sketches[i].cells[0])<<32 | uint64(i)
 	}
 	slices.Sort(keys)
-	s := Search{make([]placed, len(keys)), load}
+	s := Search{make([]numbered, len(keys)), load}
 	for k, key := range keys {
-		s.sketches[k] = placed{sketches[int32(key)], int32(key)}
+		s.sketches[k] = numbered{sketches[int32(key)], int32(key)}
 	}
 	return s
 }
 
 // nearest returns the nearest images with a sketch's label, and with others.
 func (s Search) nearest(to Sketch) (own, others shortlist) {
-	from, _ := slices.BinarySearchFunc(s.sketches, to.cells[0]-sketchReach, func(p placed, v int16) int { return cmp.Compare(p.cells[0], v) })
+	from, _ := slices.BinarySearchFunc(s.sketches, to.cells[0]-sketchReach, func(p numbered, v int16) int { return cmp.Compare(p.cells[0], v) })
 next:
 	for k := from; k < len(s.sketches) && s.sketches[k].cells[0] <= to.cells[0]+sketchReach; k++ {
 		p, squares := &s.sketches[k], 0

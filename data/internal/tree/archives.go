@@ -57,9 +57,9 @@ func (t *Tree) Shown(path string) string {
 	return path
 }
 
-// ArchivesIn returns the paths of the archives at a place and in its folders, down to the
+// ArchivesIn returns the paths of the archives at a location and in its folders, down to the
 // given depth.
-func ArchivesIn(at Place, depth int) (paths []string) {
+func ArchivesIn(at Location, depth int) (paths []string) {
 	for _, name := range at.Files {
 		if at.Tree.IsArchive(at.Join(name)) {
 			paths = append(paths, at.Join(name))
@@ -125,7 +125,7 @@ func (t *Tree) Mount(ctx context.Context, file, path string) error {
 
 // Explain adds to an error that names a path in an archive, since no command takes that path.
 func (t *Tree) Explain(err error) error {
-	if errors.Is(err, archive.ErrDamaged) || errors.As(err, new(*reading.Doubt)) || errors.As(err, new(*objects.Error)) {
+	if errors.Is(err, archive.ErrDamaged) || errors.As(err, new(*reading.Ambiguity)) || errors.As(err, new(*objects.Error)) {
 		return err
 	}
 	var files []string

@@ -65,9 +65,9 @@ func (x *exclusion) Notes() (notes []string) {
 	return notes
 }
 
-// OneOf returns the doubt about paths of the tree of which only one can be read.
-func (x *exclusion) OneOf(question string, paths []string) *reading.Doubt {
-	d := &reading.Doubt{Question: question}
+// OneOf returns the ambiguity of paths of the tree of which only one can be read.
+func (x *exclusion) OneOf(question string, paths []string) *reading.Ambiguity {
+	d := &reading.Ambiguity{Question: question}
 	for _, path := range paths[:min(len(paths), MaxWrapped)] {
 		var others []string
 		for _, other := range paths {

@@ -38,7 +38,7 @@ const (
 // lister lists a folder and everything inside it.
 type lister struct {
 	ctx     context.Context
-	root    Place
+	root    Location
 	folders int
 	files   int
 	notes   []string
@@ -47,7 +47,7 @@ type lister struct {
 
 // ListFolder lists the folder root with everything inside it, and notes what it
 // skipped.
-func ListFolder(ctx context.Context, root Place, advance func(files int)) (*Folder, []string, error) {
+func ListFolder(ctx context.Context, root Location, advance func(files int)) (*Folder, []string, error) {
 	l := &lister{ctx: ctx, root: root, advance: advance}
 	f, err := l.list("", nil)
 	if err == nil {
@@ -80,7 +80,7 @@ func (l *lister) list(path string, above []fs.FileInfo) (*Folder, error) {
 		f.Err = err
 		return f, nil
 	}
-	reach := l.root.Ahead(len(entries), func(i int) string { // the files whose signatures are read
+	reach := l.root.Prefetch(len(entries), func(i int) string { // the files whose signatures are read
 		e := entries[i]
 		return text.If(!imagefile.HasEnding(e.Name()) && !junkfiles.Is(e.Name(), e.IsDir()), filepath.Join(path, e.Name()))
 	}, HeadBytes)

@@ -78,7 +78,7 @@ func (t *Tree) PiecesOf(path string) ([]string, error) {
 // parquetIn returns the Parquet files below the entries of dir whose names begin with prefix. Writers
 // begin their own files with an underscore.
 func (t *Tree) parquetIn(dir, prefix string, depth int) (paths []string, err error) {
-	at, err := t.PlaceOf(dir)
+	at, err := t.LocationOf(dir)
 	if err != nil || depth == 0 {
 		return nil, err
 	}

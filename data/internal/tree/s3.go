@@ -16,10 +16,10 @@ func (t *Tree) Connect(ctx context.Context, scratch string) {
 // HeadBytes is about what a reader of headers or labels needs of a file.
 const HeadBytes = 64 << 10
 
-// Ahead is bucket.Files.Ahead for names at a place.
-func (p Place) Ahead(n int, name func(i int) string, bytes int64) (reach func(i int)) {
+// Prefetch is bucket.Files.Prefetch for names at a location.
+func (p Location) Prefetch(n int, name func(i int) string, bytes int64) (reach func(i int)) {
 	if p.Tree.System == nil || !bucket.Has(p.Path) {
 		return func(int) {}
 	}
-	return p.Tree.System.Ahead(n, func(i int) string { return p.Join(name(i)) }, bytes)
+	return p.Tree.System.Prefetch(n, func(i int) string { return p.Join(name(i)) }, bytes)
 }

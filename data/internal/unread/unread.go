@@ -53,7 +53,7 @@ var unreadSets = []unread{
 
 // Error returns an error with the remedy if a file at root, or in its folders down to the
 // given depth, belongs to one of the unreadSets. Otherwise it returns nil.
-func Error(root tree.Place, depth int) error {
+func Error(root tree.Location, depth int) error {
 	path, u := findUnread(root, depth)
 	if path == "" {
 		return nil
@@ -68,7 +68,7 @@ func Error(root tree.Place, depth int) error {
 	return fmt.Errorf("%s is %s: %s", path, u.name, remedy)
 }
 
-func findUnread(at tree.Place, depth int) (path string, u unread) {
+func findUnread(at tree.Location, depth int) (path string, u unread) {
 	files := at.Files
 	if at.Named == "" {
 		files = withIncomplete(at)
@@ -106,9 +106,9 @@ func converting(source string) string {
 		platform.AsCalled("data", "converter"), platform.Command(platform.Operand(source), platform.Operand(out)), out)
 }
 
-// withIncomplete returns the files at a place including incomplete downloads, which
-// place leaves out.
-func withIncomplete(at tree.Place) []string {
+// withIncomplete returns the files at a location including incomplete downloads, which
+// the location leaves out.
+func withIncomplete(at tree.Location) []string {
 	entries, err := at.ReadDir(".")
 	if err != nil {
 		return at.Files
@@ -125,7 +125,7 @@ func withIncomplete(at tree.Place) []string {
 // Boxes returns COCO or YOLO if a folder has such labels for object detection
 // next to its images, else "". These labels say where objects are, not what a
 // image shows.
-func Boxes(at tree.Place) string {
+func Boxes(at tree.Location) string {
 	for _, name := range at.Folders {
 		if name != "annotations" && name != "labels" {
 			continue

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// CanImagine says whether this system has what Imagine needs.
-const CanImagine = true
+// CanSimulate says whether this system has what Simulate needs.
+const CanSimulate = true
 
 func systemThread() int { return unix.Gettid() }
 

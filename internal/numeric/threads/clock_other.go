@@ -4,8 +4,8 @@ package threads
 
 import "time"
 
-// CanImagine says whether this system has what Imagine needs.
-const CanImagine = false
+// CanSimulate says whether this system has what Simulate needs.
+const CanSimulate = false
 
 func systemThread() int { return 0 }
 

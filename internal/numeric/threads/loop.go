@@ -53,7 +53,7 @@ func (l *loop) run(n, limit int) error {
 		for i := range n {
 			l.Do(nil, i)
 		}
-	case imagined.Load() != nil:
+	case simulated.Load() != nil:
 		NewPool(limit).Run(n, l) // a timed pool needs no Close
 	default:
 		l.share(min(limit, n))

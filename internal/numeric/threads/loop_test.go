@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// eachMachine runs a test with one core, with several, and with imaginary ones.
+// eachMachine runs a test with one core, with several, and with simulated ones.
 func eachMachine(t *testing.T, test func(t *testing.T)) {
 	for _, cores := range []int{1, 7} {
 		t.Run(fmt.Sprint(cores), func(t *testing.T) {
@@ -18,8 +18,8 @@ func eachMachine(t *testing.T, test func(t *testing.T)) {
 			test(t)
 		})
 	}
-	if CanImagine {
-		t.Run("imagined", func(t *testing.T) { Imagine(7, func([]Span) {}, func() { test(t) }) })
+	if CanSimulate {
+		t.Run("simulated", func(t *testing.T) { Simulate(7, func([]Span) {}, func() { test(t) }) })
 	}
 }
 
@@ -78,8 +78,8 @@ type loopingJob struct{}
 
 func (loopingJob) Do(*Thread, int) { Split(4, 1, func(int, int) {}) }
 
-func TestImagineTimesEachTaskOnce(t *testing.T) {
-	if !CanImagine {
+func TestSimulateTimesEachTaskOnce(t *testing.T) {
+	if !CanSimulate {
 		t.Skip("needs Linux")
 	}
 	var got []string
@@ -88,14 +88,14 @@ func TestImagineTimesEachTaskOnce(t *testing.T) {
 			got = append(got, fmt.Sprint(s.Job, " ", s.Threads, " ", len(s.Tasks)))
 		}
 	}
-	spent := Imagine(16, see, func() {
+	spent := Simulate(16, see, func() {
 		p := NewPool(Cores())
 		defer p.Close()
 		p.Begin("a part", "")
 		p.Run(5, loopingJob{})
 		_ = For(t.Context(), 9, 3, func(int) error { return nil })
 	})
-	want := []string{"threads.loopingJob 16 5", "threads.TestImagineTimesEachTaskOnce 3 9"}
+	want := []string{"threads.loopingJob 16 5", "threads.TestSimulateTimesEachTaskOnce 3 9"}
 	if !slices.Equal(got, want) || spent <= 0 || Cores() != runtime.GOMAXPROCS(0) {
 		t.Errorf("spans %q in %v, and then %d cores; want %q", got, spent, Cores(), want)
 	}

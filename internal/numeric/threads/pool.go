@@ -1,6 +1,6 @@
 // Package threads runs the tasks of an operation on a pool of goroutines, and owns their scratch
 // memory. The kernels start no other goroutines. A pool can also work in teams (teams.go), and a
-// timed pool shows what more cores would gain (timed.go), also to a whole program (imagine.go). For
+// timed pool shows what more cores would gain (timed.go), also to a whole program (simulate.go). For
 // is the parallel loop of code that has no pool.
 package threads
 
@@ -96,7 +96,7 @@ func unstartedPool(threads int) *Pool {
 	for range threads {
 		p.members = append(p.members, &member{idle: sleeper{bell: make(chan struct{}, 1)}, between: sleeper{bell: make(chan struct{}, 1)}})
 	}
-	if m := imagined.Load(); m != nil && threads > 1 {
+	if m := simulated.Load(); m != nil && threads > 1 {
 		p.trace = &trace{of: m}
 	}
 	p.Reset()

@@ -29,7 +29,7 @@ type Span struct {
 	Teams int
 	Items [][]Span // of a call of Teams
 
-	Beside time.Duration // what other goroutines computed meanwhile; only Imagine measures it
+	Beside time.Duration // what other goroutines computed meanwhile; only Simulate measures it
 }
 
 // Time calls f, which uses the timed pool, and returns its spans. They cover all of the call.
@@ -51,8 +51,8 @@ type trace struct {
 	name, phase string
 	last        time.Duration // the clock at the end of the last part
 
-	of   *imagination // nil if the pool's owner calls Time
-	open bool         // the imagination is timing it
+	of   *simulation // nil if the pool's owner calls Time
+	open bool        // the simulation is timing it
 }
 
 // unwatched reports whether a run must begin the timing itself.

@@ -13,12 +13,12 @@ import (
 
 // Error is a panic that was caught.
 type Error struct {
-	Value any
-	Place string // folder, file and line, such as "nn/conv.go:120"
-	Stack string // for the log
+	Value    any
+	Location string // folder, file and line, such as "nn/conv.go:120"
+	Stack    string // for the log
 }
 
-func (e *Error) Error() string { return fmt.Sprintf("panic at %s: %v", e.Place, e.Value) }
+func (e *Error) Error() string { return fmt.Sprintf("panic at %s: %v", e.Location, e.Value) }
 
 // Catch calls f and returns its panic, or nil. An *Error that f panics with, to pass it on from
 // another goroutine, is returned as it is.
@@ -29,15 +29,15 @@ func Catch(f func()) (caught *Error) {
 		case *Error:
 			caught = v
 		default:
-			caught = &Error{Value: v, Place: place(), Stack: string(debug.Stack())}
+			caught = &Error{Value: v, Location: location(), Stack: string(debug.Stack())}
 		}
 	}()
 	f()
 	return nil
 }
 
-// place returns the first caller outside the runtime, below Catch's deferred function.
-func place() string {
+// location returns the first caller outside the runtime, below Catch's deferred function.
+func location() string {
 	callers := make([]uintptr, 16)
 	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers)])
 	for {

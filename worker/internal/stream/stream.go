@@ -88,10 +88,10 @@ type key struct {
 // that if the stream's life has ended.
 type entry struct {
 	key
-	label int
-	image []byte
-	ready chan struct{}
-	place *list.Element // in recent
+	label   int
+	image   []byte
+	ready   chan struct{}
+	element *list.Element // in recent
 }
 
 // A batch has entries of one split.
@@ -122,8 +122,8 @@ func (s *Stream) Expect(split string, indices []int) {
 	for _, i := range indices {
 		if e, made := s.entry(key{split, i}); made {
 			missing = append(missing, e)
-		} else if e.place != nil {
-			s.recent.MoveToBack(e.place)
+		} else if e.element != nil {
+			s.recent.MoveToBack(e.element)
 		}
 	}
 	s.queue = slices.AppendSeq(s.queue, slices.Chunk(missing, int(min(callImages, max(1, callBytes/s.mean)))))
@@ -278,7 +278,7 @@ func (s *Stream) fetch(ctx context.Context, split string, indices []int, d detai
 func (s *Stream) finish(e *entry, got example) {
 	s.lock.Lock()
 	defer s.lock.Unlock()
-	e.label, e.image, e.place = got.label, got.image, s.recent.PushBack(e)
+	e.label, e.image, e.element = got.label, got.image, s.recent.PushBack(e)
 	close(e.ready)
 	for s.bytes += int64(len(got.image)) - s.mean; s.bytes > s.o.Memory && s.recent.Len() > 0; {
 		oldest := s.recent.Remove(s.recent.Front()).(*entry)

@@ -93,8 +93,8 @@ func (term terminal) ends(code int, want string) {
 
 const splitFlags = "--train-from treino --test-from teste"
 
-// inDoubt makes a folder the working directory, whose set fotos and job file stop every command.
-func inDoubt(t *testing.T) {
+// inAmbiguousFolder makes a folder the working directory, whose set fotos and job file stop every command.
+func inAmbiguousFolder(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for i := range 36 {
 		split := []string{"treino", "treino", "teste"}[i%3]
@@ -104,7 +104,7 @@ func inDoubt(t *testing.T) {
 }
 
 func TestPickingAnOffer(t *testing.T) {
-	inDoubt(t)
+	inAmbiguousFolder(t)
 	flagged, _ := trained(t, strings.Fields("train --job job.yaml --out flagged -o json "+splitFlags)...)
 	term := onTerminal(t, "exec coordinator train --job job.yaml --out picked")
 	term.answer(picking(splitFlags))
@@ -137,7 +137,7 @@ func TestSeveralQuestions(t *testing.T) {
 }
 
 func TestPickingNoOffer(t *testing.T) {
-	inDoubt(t)
+	inAmbiguousFolder(t)
 	const check = "coordinator data check fotos"
 	for _, keys := range []string{"\n", "\x04", "\x03"} {
 		term := onTerminal(t, "exec "+check)
@@ -158,9 +158,9 @@ func TestPickingNoOffer(t *testing.T) {
 }
 
 // TestEveryCommandTakesItsOffers checks that the last offer is only flags, and that the right one ends
-// the doubt.
+// the ambiguity.
 func TestEveryCommandTakesItsOffers(t *testing.T) {
-	inDoubt(t)
+	inAmbiguousFolder(t)
 	must(t, os.WriteFile("sweep.yaml", []byte("model: lenet-relu\ndata: fotos\nsweep: {method: grid, parameters: {seed: [1, 2]}}"), 0o644))
 	command(t, strings.Fields("data import fotos -o set "+splitFlags)...)
 	command(t, strings.Fields("train --data set --epochs 1 --batch 8 --out run")...)

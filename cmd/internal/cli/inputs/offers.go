@@ -17,19 +17,19 @@ import (
 )
 
 // WithOffers calls execute, which runs a command line and returns its command. If that stops at a
-// doubt about a set's files and a person can be asked, the person picks an offer, and the command line
+// ambiguity in a set's files and a person can be asked, the person picks an offer, and the command line
 // runs again with the offer's flags. So a pick means exactly what the flags mean, in every command.
 // In return, a command must read its data before it changes anything.
 func WithOffers(args []string, execute func(args []string) (*cobra.Command, error)) error {
 	var picked reading.Reading
 	for {
 		c, err := execute(withFlags(args, picked))
-		doubt, stopped := errors.AsType[*reading.Doubt](err)
-		if !stopped || len(doubt.Choices) == 0 || !mayOffer(c) || slices.ContainsFunc(args, namesPipe) {
+		ambiguity, stopped := errors.AsType[*reading.Ambiguity](err)
+		if !stopped || len(ambiguity.Choices) == 0 || !mayOffer(c) || slices.ContainsFunc(args, namesPipe) {
 			return err
 		}
-		subject, _, _ := strings.Cut(err.Error(), doubt.Error())
-		choice, ok := pick(c, subject+doubt.Question, doubt.Choices)
+		subject, _, _ := strings.Cut(err.Error(), ambiguity.Error())
+		choice, ok := pick(c, subject+ambiguity.Question, ambiguity.Choices)
 		if !ok {
 			return err
 		}

@@ -47,7 +47,7 @@ type Run func(dir string) (model, digest string, err error)
 //
 // It changes the whole process while it runs.
 func MeasureWhole(ctx context.Context, counts []int, run Run) (WholeResult, error) {
-	if !threads.CanImagine {
+	if !threads.CanSimulate {
 		return WholeResult{}, ErrNoWhole
 	}
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
@@ -94,7 +94,7 @@ func timeWhole(n int, run func(dir string) error) (p WholePoint, s *Schedule, er
 	}
 	s = new(Schedule)
 	before := readClocks()
-	timed := threads.Imagine(n, s.Add, func() { err = run(dir) })
+	timed := threads.Simulate(n, s.Add, func() { err = run(dir) })
 	after := readClocks()
 	parts := profile.stop()
 

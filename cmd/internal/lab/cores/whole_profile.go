@@ -54,7 +54,7 @@ func (p *profile) stop() []SerialPart {
 // inTask reports whether a function is one through which a timed pool calls its tasks. A profile
 // keeps only the inner part of a deep stack, so the outermost would not do.
 func inTask(function string) bool {
-	return strings.Contains(function, "/threads.(*trace).") || strings.Contains(function, "/threads.(*imagination).")
+	return strings.Contains(function, "/threads.(*trace).") || strings.Contains(function, "/threads.(*simulation).")
 }
 
 // partOf names a stack, which begins with the innermost function, by its innermost function of this

@@ -24,7 +24,7 @@ func spin(length time.Duration) {
 }
 
 func TestWholeSeparatesTasksFromSerialWork(t *testing.T) {
-	if !threads.CanImagine {
+	if !threads.CanSimulate {
 		t.Skip("needs Linux")
 	}
 	const task, serial = 25 * time.Millisecond, 200 * time.Millisecond

@@ -151,7 +151,7 @@ func (s stopwatch) time(width int, evaluation bool) float64 {
 			grad = make([]float32, n)
 		}
 		took := s.clock(func() {
-			s.computer.Plan(t, []tree.Node{node})
+			s.computer.Schedule(t, []tree.Node{node})
 			s.computer.Node(s.params, t, node, grad, nil)
 		})
 		if took > 0 { // a clock may be too coarse

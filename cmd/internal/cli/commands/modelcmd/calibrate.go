@@ -150,7 +150,7 @@ func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s subje
 }
 
 // heldOut returns the examples of a split of s.set that did not train the network, or nil for all.
-func (s subject) heldOut(c *cobra.Command, t *inspect.Trained, split string) ([]inspect.Place, []runs.Caution, error) {
+func (s subject) heldOut(c *cobra.Command, t *inspect.Trained, split string) ([]inspect.Position, []runs.Caution, error) {
 	switch {
 	case s.run == nil:
 		return nil, nil, nil

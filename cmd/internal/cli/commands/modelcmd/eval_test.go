@@ -57,7 +57,7 @@ func TestPrintedEvaluation(t *testing.T) {
 	r.network.Recipe.Model, r.Result = "lenet", resultOf(r.Confusion)
 	r.Mistakes = []inspect.Mistake{
 		{File: "dog/\x1b.png", Labels: []int32{1}, Class: 0, Probability: 0.99, Margin: 4.6},
-		{Place: inspect.Place{Split: "test", Index: 7}, Labels: []int32{0}, Class: 2, Probability: 0.5, Margin: 0.25},
+		{Position: inspect.Position{Split: "test", Index: 7}, Labels: []int32{0}, Class: 2, Probability: 0.5, Margin: 0.25},
 	}
 	var out bytes.Buffer
 	if err := r.print(&out); err != nil {

@@ -47,7 +47,7 @@ func (f *evalFlags) trainedAmong(c *cobra.Command, r evaluated, s subject) ([]ru
 
 // untrained returns those of all examples in a split of s.set that have not trained s.run. With
 // untraced, some of them may have.
-func (s subject) untrained(c *cobra.Command, wanted string) (others []inspect.Place, all int, untraced bool, _ error) {
+func (s subject) untrained(c *cobra.Command, wanted string) (others []inspect.Position, all int, untraced bool, _ error) {
 	set, err := inputs.Opener(c, nil).Trained(c.Context(), s.run, s.set)
 	if err != nil {
 		return nil, 0, false, err
@@ -56,7 +56,7 @@ func (s subject) untrained(c *cobra.Command, wanted string) (others []inspect.Pl
 		for i := 0; i < set.Manifest.Len(split) && (wanted == split || wanted == inspect.All); i++ {
 			all++
 			if !set.Trained(split, i) {
-				others = append(others, inspect.Place{Split: split, Index: i})
+				others = append(others, inspect.Position{Split: split, Index: i})
 			}
 		}
 	}

@@ -212,7 +212,7 @@ func (s *summaryFlags) ofJobFile(c *cobra.Command, path string) (models.Model, e
 	var d job.Data
 	if s.Input == (nn.Shape{}) || !c.Flags().Changed("classes") {
 		set, err := source.Opener{}.Data(c.Context(), &f)
-		if reading.IsDoubt(err) {
+		if reading.IsAmbiguity(err) {
 			return m, err
 		} else if err != nil {
 			return m, fmt.Errorf("%w; or give --input and --classes", err)

@@ -8,9 +8,9 @@ import (
 // few is the number of examples in a message.
 const few = 5
 
-// Doubt returns the error for a table with several meanings.
-func Doubt(question string, choices ...reading.Choice) *reading.Doubt {
-	return &reading.Doubt{Question: question, Choices: choices}
+// Ambiguity returns the error for a table with several meanings.
+func Ambiguity(question string, choices ...reading.Choice) *reading.Ambiguity {
+	return &reading.Ambiguity{Question: question, Choices: choices}
 }
 
 // Choice returns a meaning that flags for the table choose.

@@ -15,9 +15,9 @@ import (
 	"convoy/job"
 )
 
-// source is a data set from which shards are made. about holds its name,
+// A sharder makes the shards of a data set. about holds its name,
 // generator, classes, counts and the shape of its images.
-type source struct {
+type sharder struct {
 	about     Manifest
 	read      map[string]shard.Reader // of each split
 	shard     int                     // maximum bytes of a shard, unless one example has more; 0 means shardTarget
@@ -35,16 +35,16 @@ type Reader func(dataset.Options) (dataset.Set, error)
 // FromFiles makes the set called name of what read returns. It holds the set in memory if that has at
 // most memory bytes.
 func FromFiles(ctx context.Context, name string, read Reader, o Options, memory int64) (*Set, error) {
-	s, err := openSource(ctx, name, read, o)
+	s, err := openSharder(ctx, name, read, o)
 	if err != nil {
 		return nil, err
 	}
 	return s.open(ctx, memory)
 }
 
-// openSource reads and divides the set called name. After it succeeds, close the
-// source's files.
-func openSource(ctx context.Context, name string, read Reader, o Options) (source, error) {
+// openSharder reads and divides the set called name. After it succeeds, close the
+// sharder's files.
+func openSharder(ctx context.Context, name string, read Reader, o Options) (sharder, error) {
 	err := o.check()
 	if err == nil && !ValidName(name) {
 		err = errors.New("want a name of 1 to 64 characters of a to z, 0 to 9 and -")
@@ -54,7 +54,7 @@ func openSource(ctx context.Context, name string, read Reader, o Options) (sourc
 		files, err = read(o.forReader())
 	}
 	if err != nil {
-		return source{}, fmt.Errorf("data set %q: %w", name, err)
+		return sharder{}, fmt.Errorf("data set %q: %w", name, err)
 	}
 	about := describe(files)
 	about.Name = name
@@ -64,9 +64,9 @@ func openSource(ctx context.Context, name string, read Reader, o Options) (sourc
 	d := o.divider()
 	d.Files = files
 	if err := o.divide(ctx, &d, &about); err != nil {
-		return source{}, errors.Join(fmt.Errorf("data set %q: %w", name, err), files.Close())
+		return sharder{}, errors.Join(fmt.Errorf("data set %q: %w", name, err), files.Close())
 	}
-	return newSource(about, d, o.Progress), nil
+	return newSharder(about, d, o.Progress), nil
 }
 
 // divider returns one that still lacks its files.
@@ -108,20 +108,20 @@ func (o Options) divide(ctx context.Context, d *split.Divider, m *Manifest) (err
 	return d.SetValAside(ctx, split.Aside(*m.ValAside))
 }
 
-// newSource returns a set as d has divided it.
-func newSource(about Manifest, d split.Divider, p Progress) source {
+// newSharder returns a set as d has divided it.
+func newSharder(about Manifest, d split.Divider, p Progress) sharder {
 	files := d.Files
 	about.Train, about.Val, about.Test = files.Train.Len(), files.Val.Len(), files.Test.Len()
-	return source{
+	return sharder{
 		about: about, read: map[string]shard.Reader{Train: files.Train.Read, Val: files.Val.Read, Test: files.Test.Read}, progress: p, files: files,
 		census: check.NewCensus(files.Counts()), regrouped: d.Regrouped, groupings: d.Groupings, roles: d.Roles,
 	}
 }
 
-// open returns the set, in memory if it has at most memory bytes. It closes the source's
+// open returns the set, in memory if it has at most memory bytes. It closes the sharder's
 // files unless the set needs them.
-func (s source) open(ctx context.Context, memory int64) (set *Set, err error) {
-	s.about, err = s.plan()
+func (s sharder) open(ctx context.Context, memory int64) (set *Set, err error) {
+	s.about, err = s.outline()
 	switch {
 	case err != nil:
 	case s.about.Bytes() <= memory:
@@ -140,7 +140,7 @@ func (s source) open(ctx context.Context, memory int64) (set *Set, err error) {
 }
 
 // explain gives a set that was built from s all that its manifest does not say.
-func (s source) explain(set *Set) {
+func (s sharder) explain(set *Set) {
 	set.Notes, set.testFolder, set.names, set.Regrouped = slices.Clip(s.files.Notes), s.files.TestFolder, s.names(), s.regrouped
 	set.LabelsFrom, set.Separator, set.LabelTable, set.Warnings = s.files.LabelsFrom, s.files.Separator, s.files.LabelTable, s.files.Warnings
 	set.groupings, set.grouped, set.roles = s.groupings, true, s.roles
@@ -150,7 +150,7 @@ func (s source) explain(set *Set) {
 }
 
 // names returns a function that gives the names of the files, and holds nothing else of them.
-func (s source) names() func() (fileNames, error) {
+func (s sharder) names() func() (fileNames, error) {
 	names := fileNames{Train: s.files.Train.Files, Val: s.files.Val.Files, Test: s.files.Test.Files}
 	return func() (fileNames, error) { return names, nil }
 }
@@ -166,7 +166,7 @@ func describe(s dataset.Set) Manifest {
 }
 
 // resident reads the whole set into memory. s.about must be its plan.
-func (s source) resident(ctx context.Context) (*Set, error) {
+func (s sharder) resident(ctx context.Context) (*Set, error) {
 	contents := make([][]byte, len(s.about.Shards))
 	m, err := s.build(ctx, func(at int, b []byte, _ digest.Sum) error {
 		contents[at] = b
@@ -180,7 +180,7 @@ func (s source) resident(ctx context.Context) (*Set, error) {
 
 // large reads the whole set once for its manifest, and again when examples are
 // needed.
-func (s source) large(ctx context.Context, memory int64) (*Set, error) {
+func (s sharder) large(ctx context.Context, memory int64) (*Set, error) {
 	m, err := s.build(ctx, nil)
 	if err != nil {
 		return nil, err

@@ -7,12 +7,12 @@ import (
 	"convoy/ps/control"
 )
 
-// standing returns what the evaluations decide: those in the log, and those that only the
+// bestEpoch returns what the evaluations decide: those in the log, and those that only the
 // keeper's rows have. So no step waits for a commit. whole is false while rows between the two
 // are missing, because a fetched state is ahead of this replica's log.
-func (m *Machine) standing() (s *api.Standing, whole bool) {
+func (m *Machine) bestEpoch() (s *api.Standing, whole bool) {
 	s, next := m.record.Standing, m.record.Committed
-	if m.cfg.rules.lateStanding {
+	if m.cfg.rules.lateBestEpoch {
 		return s, true
 	}
 	for _, row := range m.keeper.Rows() {
@@ -32,7 +32,7 @@ func (m *Machine) noteStop() {
 	if m.job.Sequence.Val == 0 || m.job.Recipe.EarlyStop.Patience == 0 {
 		return
 	}
-	s, _ := m.standing()
+	s, _ := m.bestEpoch()
 	if stop := int(s.GetStopStep()); m.keeper.StopAt(stop) {
 		m.saves.dropAfter(stop)
 	}
@@ -53,7 +53,7 @@ func (m *Machine) goesOn() bool {
 		return false
 	}
 	if m.job.Recipe.EarlyStop.Patience > 0 && m.job.Sequence.EndsEpoch(t) {
-		if s, whole := m.standing(); !whole || s.GetStopStep() == uint64(t) && m.job.Sequence.Val == 0 {
+		if s, whole := m.bestEpoch(); !whole || s.GetStopStep() == uint64(t) && m.job.Sequence.Val == 0 {
 			return false
 		}
 	}
@@ -66,7 +66,7 @@ func (m *Machine) bestOrLast() bool {
 	if !m.job.Sequence.EndsEpoch(t) {
 		return false
 	}
-	s, whole := m.standing()
+	s, whole := m.bestEpoch()
 	return !whole || s.GetBest().GetStep() == uint64(t) || s.GetStopStep() == uint64(t)
 }
 

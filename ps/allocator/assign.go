@@ -2,8 +2,8 @@ package allocator
 
 import "slices"
 
-// place returns the job of each worker. As few as possible move, spare ones first.
-func (s *shares) place() []string {
+// assign returns the job of each worker. As few as possible move, spare ones first.
+func (s *shares) assign() []string {
 	m, count := newMatching(s.Workers), map[*claim]int{}
 	for _, spare := range []bool{false, true} {
 		for i, w := range s.Workers {
@@ -18,7 +18,7 @@ func (s *shares) place() []string {
 			count[j]++
 		}
 	}
-	s.placeRest(&m, count)
+	s.assignRest(&m, count)
 	jobs := make([]string, len(s.Workers))
 	for i, j := range m.jobs {
 		if j != nil && !j.Active { // the worker stays until the job is admitted
@@ -31,9 +31,9 @@ func (s *shares) place() []string {
 	return jobs
 }
 
-// placeRest gives the workers that no job needs to active jobs all the same. There they are a
+// assignRest gives the workers that no job needs to active jobs all the same. There they are a
 // reserve, or wait for the rest of a minimum, or try again to join and say why they cannot.
-func (s *shares) placeRest(m *matching, count map[*claim]int) {
+func (s *shares) assignRest(m *matching, count map[*claim]int) {
 	offer := func(i int, j *claim) {
 		if m.jobs[i] != nil || j == nil || !j.Active || j.Most > 0 && count[j] >= j.Most {
 			return

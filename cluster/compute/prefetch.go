@@ -18,23 +18,23 @@ type Loader interface {
 	Window() int
 }
 
-// LoadWith makes the Computer announce the examples that it will read. Call it before the first Plan.
+// LoadWith makes the Computer announce the examples that it will read. Call it before the first Schedule.
 func (c *Computer) LoadWith(l Loader) { c.feed.loader = l }
 
-// Standing says which micro-batches the later steps will have. Other nodes of a plan help out in one
+// SetShare says which micro-batches the later steps will have. Other scheduled nodes help out in one
 // step, so nothing is fetched ahead for them. Without a call, all nodes stay.
-func (c *Computer) Standing(ranges []tree.Node) { c.feed.standing = ranges }
+func (c *Computer) SetShare(ranges []tree.Node) { c.feed.share = ranges }
 
-func (f *feed) stands(n tree.Node) bool {
-	return f.standing == nil || slices.ContainsFunc(f.standing, n.Overlaps)
+func (f *feed) inShare(n tree.Node) bool {
+	return f.share == nil || slices.ContainsFunc(f.share, n.Overlaps)
 }
 
-// Examples are announced up to stepsAhead steps early, which hides a slow answer. Those of later
-// steps would be fetched in vain whenever the plan changes. Beyond the next block, mostAhead
+// Examples are announced up to prefetchSteps steps early, which hides a slow answer. Those of later
+// steps would be fetched in vain whenever the plan changes. Beyond the next block, mostPrefetched
 // examples are enough for that.
-const stepsAhead, mostAhead = 4, 512
+const prefetchSteps, mostPrefetched = 4, 512
 
-// announce tells the loader the examples of the plan's next block, and of those that follow it
+// announce tells the loader the examples of the schedule's next block, and of those that follow it
 // if the plan stays.
 func (f *feed) announce() {
 	if f.loader == nil {
@@ -45,7 +45,7 @@ func (f *feed) announce() {
 	var p prepared
 	for b := range f.coming() {
 		n := b.high - b.low
-		if count += n; len(f.announced) > 0 && count > window || len(f.announced) > 1 && count > mostAhead {
+		if count += n; len(f.announced) > 0 && count > window || len(f.announced) > 1 && count > mostPrefetched {
 			return
 		}
 		f.announced[b] = true
@@ -54,22 +54,22 @@ func (f *feed) announce() {
 		}
 		indices := make([]int, min(f.locate(&p, b), window))
 		for k := range indices {
-			indices[k] = p.indexAt(p.place(k))
+			indices[k] = p.indexAt(p.position(k))
 		}
 		f.loader.Expect(splitOf(p.step), indices)
 	}
 }
 
-// coming yields the blocks from the plan's next one on, up to stepsAhead after the plan's step.
+// coming yields the blocks from the schedule's next one on, up to prefetchSteps after the schedule's step.
 func (f *feed) coming() iter.Seq[block] {
 	return func(yield func(block) bool) {
-		for _, b := range f.plan[f.next:] {
+		for _, b := range f.schedule[f.next:] {
 			if b.step == f.step && !yield(b) {
 				return
 			}
 		}
-		nodes := slices.DeleteFunc(slices.Clone(f.nodes), func(n tree.Node) bool { return !f.stands(n) })
-		for t := f.step + 1; t <= f.step+stepsAhead && t < f.sequence.Len(); t++ {
+		nodes := slices.DeleteFunc(slices.Clone(f.nodes), func(n tree.Node) bool { return !f.inShare(n) })
+		for t := f.step + 1; t <= f.step+prefetchSteps && t < f.sequence.Len(); t++ {
 			for b := range f.blocks(t, nodes) {
 				if !yield(b) {
 					return

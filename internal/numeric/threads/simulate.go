@@ -9,7 +9,7 @@ import (
 
 // Cores returns the number of threads for which this process divides its work by default.
 func Cores() int {
-	if m := imagined.Load(); m != nil {
+	if m := simulated.Load(); m != nil {
 		return m.cores
 	}
 	return runtime.GOMAXPROCS(0)
@@ -19,28 +19,28 @@ func Cores() int {
 // and take turns.
 func Usable(threads int) int { return min(threads, Cores()) }
 
-// Imagine calls f as if the process had that many cores: Cores returns the number, and each new pool
+// Simulate calls f as if the process had that many cores: Cores returns the number, and each new pool
 // of several threads is timed, as is each call of For. see gets the spans of each run and each call
 // of Teams, one at a time. They have no serial work before them. Work that a task divides again is
-// part of that task. Imagine returns the CPU time that the spans, timing and see have taken together.
+// part of that task. Simulate returns the CPU time that the spans, timing and see have taken together.
 //
-// It needs CanImagine, and changes the whole process. Its pools must not be used afterwards.
-func Imagine(cores int, see func([]Span), f func()) time.Duration {
-	m := &imagination{cores: cores, see: see, timing: map[int]bool{}}
-	if !CanImagine || !imagined.CompareAndSwap(nil, m) {
-		panic("threads: Imagine needs Linux, and serves one caller at a time")
+// It needs CanSimulate, and changes the whole process. Its pools must not be used afterwards.
+func Simulate(cores int, see func([]Span), f func()) time.Duration {
+	m := &simulation{cores: cores, see: see, timing: map[int]bool{}}
+	if !CanSimulate || !simulated.CompareAndSwap(nil, m) {
+		panic("threads: Simulate needs Linux, and serves one caller at a time")
 	}
-	defer imagined.Store(nil)
+	defer simulated.Store(nil)
 	f()
 	m.lock.Lock()
 	defer m.lock.Unlock()
 	return m.spent
 }
 
-var imagined atomic.Pointer[imagination]
+var simulated atomic.Pointer[simulation]
 
-// An imagination is a call of Imagine.
-type imagination struct {
+// A simulation is a call of Simulate.
+type simulation struct {
 	cores int
 	see   func([]Span)
 
@@ -52,7 +52,7 @@ type imagination struct {
 
 // time calls f, which adds spans to t. Goroutines that take turns on a core do not disturb each
 // other's times, since each keeps its thread.
-func (m *imagination) time(t *trace, f func()) {
+func (m *simulation) time(t *trace, f func()) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	thread, began, others := systemThread(), clock(), otherThreads()

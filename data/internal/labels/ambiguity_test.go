@@ -12,7 +12,7 @@ import (
 // outcomes follows every choice, and returns what each sequence of flags reads. A star marks assumed choices.
 func outcomes(t *testing.T, table string, o job.Table, flags string) (list []string) {
 	set, err := readWith(t, table, o)
-	doubt, is := errors.AsType[*reading.Doubt](err)
+	ambiguity, is := errors.AsType[*reading.Ambiguity](err)
 	if !is && err != nil {
 		return []string{flags + err.Error()}
 	} else if !is {
@@ -22,10 +22,10 @@ func outcomes(t *testing.T, table string, o job.Table, flags string) (list []str
 		}
 		return []string{flags + shown(set)}
 	}
-	if !strings.HasSuffix(err.Error(), doubt.Error()) {
-		t.Errorf("%q does not show its doubt", err)
+	if !strings.HasSuffix(err.Error(), ambiguity.Error()) {
+		t.Errorf("%q does not show its ambiguity", err)
 	}
-	for _, c := range doubt.Choices {
+	for _, c := range ambiguity.Choices {
 		next := reading.Reading{Table: o}.With(c.Add).Table
 		if next == o {
 			t.Fatalf("%s: %s changes nothing", table, c.Add)
@@ -105,7 +105,7 @@ func TestDeclaredClassesAgainstLabel(t *testing.T) {
 	}
 	s.Columns[1].Named = true
 	_, err = Choose(s, s.Columns[1:], "")
-	if d, is := errors.AsType[*reading.Doubt](err); !is || d.Choices[0].Add.LabelColumn != "label" || !d.Choices[1].Assumed {
+	if d, is := errors.AsType[*reading.Ambiguity](err); !is || d.Choices[0].Add.LabelColumn != "label" || !d.Choices[1].Assumed {
 		t.Errorf("error %v", err)
 	}
 }

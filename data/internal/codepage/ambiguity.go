@@ -17,7 +17,7 @@ import (
 // judged is the number of phrases that decide about an encoding.
 const judged = 200
 
-// Check returns a doubt if the names of classes come from guesses and are not Western, and a note if they
+// Check returns an ambiguity if the names of classes come from guesses and are not Western, and a note if they
 // are. Call it after reading.
 func (d *Decoder) Check(classes []string) (notes []string, err error) {
 	var found []guess
@@ -43,7 +43,7 @@ func (d *Decoder) Check(classes []string) (notes []string, err error) {
 	case areWestern(guessed):
 		return []string{fmt.Sprintf("classes such as %.40q are not in UTF-8, and are read as %s: --encoding names another encoding", guessed[0].text(), guessed[0].as.name)}, nil
 	}
-	return nil, d.doubt("the names of the classes", guessed, found)
+	return nil, d.ambiguity("the names of the classes", guessed, found)
 }
 
 // ErrWestern is Explain's result if the set should be read again with Western.
@@ -52,7 +52,7 @@ var ErrWestern = errors.New("the names of files are in Windows-1252")
 // Western is the value of --encoding that is only about the names of files.
 const Western = ",windows-1252"
 
-// Explain replaces an error of reading by a doubt, if it quotes text and a wrong guess may be its cause.
+// Explain replaces an error of reading by an ambiguity, if it quotes text and a wrong guess may be its cause.
 func (d *Decoder) Explain(err error) error {
 	message, guesses := err.Error(), d.guesses[:min(judged, len(d.guesses))]
 	quotesBytes := strings.Contains(message, `\x`) || strings.ContainsRune(message, utf8.RuneError)
@@ -64,7 +64,7 @@ func (d *Decoder) Explain(err error) error {
 	case len(guesses) == 0 || !quotes:
 		return err
 	case !areWestern(guesses):
-		return d.doubt("some names", guesses, guesses)
+		return d.ambiguity("some names", guesses, guesses)
 	case quotesBytes && d.names == nil && d.tables == nil && slices.ContainsFunc(guesses, func(g guess) bool { return !g.inTable && g.as == windows }):
 		return ErrWestern
 	}
@@ -96,11 +96,11 @@ func fitting(raws []string, assumed *page) []*page {
 	return found
 }
 
-// doubt shows phrases in each encoding that fits the guessed ones. Tables are asked about first.
-func (d *Decoder) doubt(what string, guessed, shown []guess) error {
+// ambiguity shows phrases in each encoding that fits the guessed ones. Tables are asked about first.
+func (d *Decoder) ambiguity(what string, guessed, shown []guess) error {
 	first := cmp.Or(lists.Find(guessed, func(g guess) bool { return g.inTable }), guessed[0])
 	raws := rawsOf(guessed, first.inTable)
-	doubt := &reading.Doubt{Question: what + " are not in UTF-8, and their encoding is unknown"}
+	ambiguity := &reading.Ambiguity{Question: what + " are not in UTF-8, and their encoding is unknown"}
 	var results []string
 	for _, p := range fitting(raws, first.as) {
 		result := p.decode(strings.Join(raws, "\n"))
@@ -118,15 +118,15 @@ func (d *Decoder) doubt(what string, guessed, shown []guess) error {
 			}
 		}
 		add := reading.Reading{Layout: job.Layout{Encoding: d.flagFor(p, first.inTable)}}
-		results, doubt.Choices = append(results, result), append(doubt.Choices, reading.Choice{Meaning: fmt.Sprintf("%s (%s)", p.language, lists.First(texts, 5)), Add: add})
+		results, ambiguity.Choices = append(results, result), append(ambiguity.Choices, reading.Choice{Meaning: fmt.Sprintf("%s (%s)", p.language, lists.First(texts, 5)), Add: add})
 	}
 	if p := d.given(first.inTable); p != nil {
-		doubt.Question = fmt.Sprintf("%s are neither in UTF-8 nor in %s", what, p.name)
+		ambiguity.Question = fmt.Sprintf("%s are neither in UTF-8 nor in %s", what, p.name)
 	}
-	if len(doubt.Choices) == 0 {
-		return fmt.Errorf("%s, such as %.40q: name their encoding with --encoding, or save them in UTF-8", doubt.Question, first.raw)
+	if len(ambiguity.Choices) == 0 {
+		return fmt.Errorf("%s, such as %.40q: name their encoding with --encoding, or save them in UTF-8", ambiguity.Question, first.raw)
 	}
-	return doubt
+	return ambiguity
 }
 
 func (d *Decoder) given(forTables bool) *page {

@@ -13,9 +13,9 @@ import (
 // MaxTables is the number of tables in a folder. A folder with more has one for each image.
 const MaxTables = 32
 
-// HasImages reports whether a folder inside a place holds images, down to
+// HasImages reports whether a folder inside a location holds images, down to
 // the given depth.
-func HasImages(at Place, depth int) bool {
+func HasImages(at Location, depth int) bool {
 	if depth == 0 {
 		return false
 	}
@@ -33,32 +33,32 @@ const (
 	MaxWrapped  = 16
 )
 
-// Place is a folder that may hold a set's files, listed once. The list leaves
+// Location is a folder that may hold a set's files, listed once. The list leaves
 // out files that operating systems create. It is an fs.FS of the files below it, whose
 // names need not be UTF-8.
-type Place struct {
+type Location struct {
 	Tree           *Tree
 	Path           string
 	Named          string   // the file, if the user named a file instead of its folder, else ""
 	Files, Folders []string // names, in bytewise order
 }
 
-// PlaceOf lists the folder at path. If path is a file, the place holds only
+// LocationOf lists the folder at path. If path is a file, the location holds only
 // that file.
-func (t *Tree) PlaceOf(path string) (Place, error) {
+func (t *Tree) LocationOf(path string) (Location, error) {
 	info, err := t.Stat(path)
 	if err != nil {
-		return Place{}, fmt.Errorf("%w: name the folder that holds its files", err)
+		return Location{}, fmt.Errorf("%w: name the folder that holds its files", err)
 	}
 	if !info.IsDir() {
 		name := filepath.Base(path)
-		return Place{Tree: t, Path: filepath.Dir(path), Named: name, Files: []string{name}}, nil
+		return Location{Tree: t, Path: filepath.Dir(path), Named: name, Files: []string{name}}, nil
 	}
 	entries, err := t.ReadDir(path)
 	if err != nil {
-		return Place{}, err
+		return Location{}, err
 	}
-	at := Place{Tree: t, Path: path}
+	at := Location{Tree: t, Path: path}
 	for _, e := range entries {
 		switch {
 		case junkfiles.Is(e.Name(), !e.Type().IsRegular()):
@@ -72,26 +72,26 @@ func (t *Tree) PlaceOf(path string) (Place, error) {
 	return at, nil
 }
 
-func (p Place) Join(name string) string { return filepath.Join(p.Path, name) }
+func (p Location) Join(name string) string { return filepath.Join(p.Path, name) }
 
-// Inner lists a folder of the place.
-func (p Place) Inner(name string) (Place, error) { return p.Tree.PlaceOf(p.Join(name)) }
+// Inner lists a folder of the location.
+func (p Location) Inner(name string) (Location, error) { return p.Tree.LocationOf(p.Join(name)) }
 
-func (p Place) Open(name string) (fs.File, error) { return p.Tree.Open(p.Join(name)) }
+func (p Location) Open(name string) (fs.File, error) { return p.Tree.Open(p.Join(name)) }
 
-func (p Place) Stat(name string) (fs.FileInfo, error) { return p.Tree.Stat(p.Join(name)) }
+func (p Location) Stat(name string) (fs.FileInfo, error) { return p.Tree.Stat(p.Join(name)) }
 
-func (p Place) ReadDir(name string) ([]fs.DirEntry, error) { return p.Tree.ReadDir(p.Join(name)) }
+func (p Location) ReadDir(name string) ([]fs.DirEntry, error) { return p.Tree.ReadDir(p.Join(name)) }
 
 // isFolder reports whether e is a folder or a link to one.
-func (p Place) isFolder(e fs.DirEntry) bool {
+func (p Location) isFolder(e fs.DirEntry) bool {
 	return !e.Type().IsRegular() && p.Tree.IsFolder(p.Join(e.Name()))
 }
 
-// BesideImages reports whether images lie at a place, or in the folders beside a file that was named.
-func BesideImages(at Place) bool {
+// BesideImages reports whether images lie at a location, or in the folders beside a file that was named.
+func BesideImages(at Location) bool {
 	if at.Named != "" {
-		around, err := at.Tree.PlaceOf(at.Path)
+		around, err := at.Tree.LocationOf(at.Path)
 		return err == nil && (BesideImages(around) || HasImages(around, MaxWrappers))
 	}
 	return slices.ContainsFunc(at.Files, imagefile.HasEnding)
