@@ -4,6 +4,8 @@
 // It reads a run's folder, a checkpoint or an export, and never writes to them. It prepares examples
 // as training does (core.Preparation) and scores them as predictions do (nn.Inference). Loss and
 // counts are bit-identical to the run's record.
+//
+// It is not a public package, and can change at any time.
 package inspect
 
 import (

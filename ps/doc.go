@@ -20,4 +20,6 @@
 //
 // The state is a pure function of the recipe and the step. So a change of leader cannot
 // change the result.
+//
+// It is not a public package, and can change at any time.
 package ps

@@ -1,5 +1,6 @@
 // Package hub finds pretrained weights in a Hugging Face repository, or in a folder that was
-// downloaded from one. It reads the architecture and preprocessing from their config.json.
+// downloaded from one. It reads the architecture and preprocessing from their config.json;
+// settings.go lists every known key. A named model's pinned weights are in its file in package zoo.
 //
 // Downloads go into the cache of Python's huggingface_hub, with the same layout and locks, and
 // the same environment variables configure them. Only clients use this package: a coordinator

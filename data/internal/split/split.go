@@ -1,6 +1,8 @@
 // Package split holds examples out from training, for the test and for validation. Splits are
 // stratified by class, and keep duplicates and groups together. They depend only on the seed, the
 // labels, the groups, which images are equal, and which have trained the job's weights.
+//
+// suspects.go and paths.go find the columns and paths that look like groups.
 package split
 
 import (

@@ -2,6 +2,9 @@
 // memory. The kernels start no other goroutines. A pool can also work in teams (teams.go), and a
 // timed pool shows what more cores would gain (timed.go), also to a whole program (simulate.go). For
 // is the parallel loop of code that has no pool.
+//
+// Cores says how many cores a pool or a loop may use. `bench cores` times only work that goes
+// through this package.
 package threads
 
 import (

@@ -1,0 +1,32 @@
+// Package cluster has no code. Its folders hold the parts that coordinators and workers are made of.
+// They are not public packages, and can change at any time.
+//
+// Connections:
+//
+//   - bus carries gradients and plans, over NATS, TCP or memory.
+//   - rpc has what the users of the gRPC API share.
+//   - port lets all protocols of a coordinator share one TCP port.
+//   - admission exchanges a newcomer's token for a key.
+//
+// A job:
+//
+//   - resolve completes a job file and checks that it can be trained.
+//   - compute loads the examples of a step, and computes its partial gradients.
+//   - state buffers, checks and applies gradients.
+//   - ledger stores a row for each committed step.
+//
+// Data sets:
+//
+//   - shardstore gives shards from a coordinator's store or from a place.
+//   - place reads an imported set where it lies.
+//   - shardindex finds and checks single examples of a shard.
+//   - shardpatch describes a shard by the images that its receiver has.
+//   - versions tells apart the sets that have one name.
+//
+// Operation:
+//
+//   - pace estimates the time that a job has left.
+//   - bottleneck says what limits a job's speed.
+//   - metrics has the Prometheus metrics.
+//   - backup writes and reads a cluster's backup.
+package cluster
