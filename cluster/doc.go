@@ -25,6 +25,7 @@
 //
 // Operation:
 //
+//   - steptime has the arithmetic that the estimates of time share.
 //   - pace estimates the time that a job has left.
 //   - bottleneck says what limits a job's speed.
 //   - metrics has the Prometheus metrics.

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
+	"convoy/cluster/steptime"
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/models"
@@ -88,7 +89,7 @@ func (r room) admit(submit *api.JobSubmit, recipe job.Recipe, jobs int) error {
 		taken = need.Together(1) - need.Data
 	}
 	submit.Needs = &api.Needs{
-		Coordinator: uint64(taken - models.ProcessBytes), Worker: uint64(need.Worker), Blocks: uint32(recipe.MicroBatches / recipe.Unit()),
+		Coordinator: uint64(taken - models.ProcessBytes), Worker: uint64(need.Worker), Blocks: uint32(steptime.Units(recipe)),
 	}
 	return r.hasWorkers(need.Worker, int(submit.WorkersMin))
 }

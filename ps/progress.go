@@ -7,6 +7,7 @@ import (
 	"convoy/api"
 	"convoy/cluster/bottleneck"
 	"convoy/cluster/pace"
+	"convoy/cluster/steptime"
 	"convoy/job"
 	"convoy/ps/protocol"
 )
@@ -95,7 +96,7 @@ const pacedRows = 4096
 
 // paceAfter returns the pace of a job's committed steps.
 func (s *jobShell) paceAfter(record *api.JobRecord) *pace.Pace {
-	var costs []pace.Cost
+	var costs []steptime.Cost
 	if s.cfg.Costs != nil {
 		costs = s.cfg.Costs(s.job.Recipe)
 	}

@@ -17,8 +17,8 @@ import (
 	"convoy/cluster/bus"
 	"convoy/cluster/bus/mesh"
 	"convoy/cluster/metrics"
-	"convoy/cluster/pace"
 	"convoy/cluster/state"
+	"convoy/cluster/steptime"
 	"convoy/internal/formats/rundir"
 	"convoy/job"
 	"convoy/optim"
@@ -49,7 +49,7 @@ type Config struct {
 	// Input returns a recipe's input with the defaults of its model, for the cards of checkpoints.
 	Input func(job.Recipe) (job.Input, error)
 	// Costs returns what the stages of a recipe cost, for the time left. Nil means that they are alike.
-	Costs func(job.Recipe) []pace.Cost
+	Costs func(job.Recipe) []steptime.Cost
 	// Fits returns an error if the coordinator id, with this much memory in bytes, has no
 	// room for a recipe's job. A memory of 0 is unknown. Nil means that every job fits.
 	Fits   func(r job.Recipe, id string, memory int64) error

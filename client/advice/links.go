@@ -9,6 +9,7 @@ import (
 	"convoy/api"
 	"convoy/cluster/bottleneck"
 	"convoy/cluster/resolve"
+	"convoy/cluster/steptime"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
@@ -89,7 +90,7 @@ type costs struct {
 }
 
 func costsOf(t *api.Timing, r job.Recipe) costs {
-	batches := batchesInStep(r)
+	batches := steptime.Batches(r)
 	c := costs{recipe: r, batch: t.StepSeconds / batches, alone: math.Inf(1)}
 	var largest uint32 // share
 	for _, w := range t.Workers {
@@ -100,16 +101,10 @@ func costsOf(t *api.Timing, r job.Recipe) costs {
 	}
 	c.exchange, c.shared = t.StepSeconds-c.compute*batches, c.compute
 	if workers := len(t.Workers); t.EnoughWorkers > 0 && largest > 0 {
-		even := (r.MicroBatches/r.Unit() + workers - 1) / workers * r.Unit()
+		even := steptime.LargestShare(steptime.Units(r), workers) * r.Unit()
 		c.shared *= min(1, float64(even)/float64(largest))
 	}
 	return c
-}
-
-// batchesInStep returns the mean number of batches in a training step.
-func batchesInStep(r job.Recipe) float64 {
-	s := r.Sequence()
-	return float64(s.BatchesPerEpoch()) / float64(s.TrainingPerEpoch())
 }
 
 func (c costs) oneMachine() Remedy {
@@ -123,7 +118,7 @@ func (c costs) bfloat16() Remedy {
 		return Remedy{}
 	}
 	const setting = "wire=" + job.WireBFloat16
-	gain := c.batch / (c.compute + c.exchange/2/batchesInStep(c.recipe))
+	gain := c.batch / (c.compute + c.exchange/2/steptime.Batches(c.recipe))
 	return Remedy{BFloat16, setting, gain, fmt.Sprintf("Submitted with `--set %s`, an epoch would be about %.1f times as fast, or less if the links' delay is the limit. That rounds what workers send, so it trains a slightly different model.", setting, gain)}
 }
 
@@ -152,10 +147,10 @@ func (c costs) localSteps(t int, exchange, alone float64) Remedy {
 	rounds := c.recipe
 	rounds.LocalSteps = max(1, rounds.LocalSteps)
 	exchange *= growthInRounds(c.recipe, t)
-	links := exchange / batchesInStep(rounds)
+	links := exchange / steptime.Batches(rounds)
 	for 2*rounds.LocalSteps <= min(longestRound, rounds.Sequence().BatchesPerEpoch()) && links > linksInRound*c.shared {
 		rounds.LocalSteps *= 2
-		links = exchange / batchesInStep(rounds)
+		links = exchange / steptime.Batches(rounds)
 	}
 	gain := c.batch / (c.shared + links)
 	pays := gain / max(1, alone)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"convoy/api"
+	"convoy/cluster/steptime"
 	"convoy/internal/system/host"
 	"convoy/job"
 )
@@ -67,8 +68,7 @@ func LinksLimit(t *api.Timing, r job.Recipe) (seconds float64, limit bool) {
 	s := stepOf(t, r)
 	seconds = s.rest
 	if t.EnoughWorkers > 0 && s.busy > 0 {
-		units := r.MicroBatches / r.Unit()
-		largest := func(workers int) float64 { return float64((units + workers - 1) / workers) }
+		largest := func(workers int) float64 { return float64(steptime.LargestShare(steptime.Units(r), workers)) }
 		seconds += s.compute - s.compute*largest(min(2*s.busy, len(t.Workers)))/largest(s.busy)
 	}
 	return seconds, s.thin(seconds) && s.share(seconds) >= muchSending
@@ -140,7 +140,7 @@ func (s step) sending() finding {
 }
 
 func (s step) thin(seconds float64) bool {
-	return s.LinkBytes > 0 && seconds >= thinFrom && 8*float64(s.LinkBytes)/seconds < thinUpTo
+	return s.LinkBytes > 0 && seconds >= thinFrom && steptime.Bandwidth(float64(s.LinkBytes), seconds) < thinUpTo
 }
 
 func (s step) thinLink(seconds float64) finding {
@@ -153,12 +153,12 @@ func (s step) thinLink(seconds float64) finding {
 		where = ", longest for " + w.Worker
 	}
 	return finding{ThinLink, s.share(seconds), fmt.Sprintf("The network takes %s%s, and carries %s at an estimated %.0f Mbit/s: %s or a larger batch (--plan-for) saves up to that share.",
-		s.part(seconds), where, host.Bytes(int64(s.LinkBytes)), 8*float64(s.LinkBytes)/seconds/1e6, strings.Join(remedies, ", "))}
+		s.part(seconds), where, host.Bytes(int64(s.LinkBytes)), steptime.Bandwidth(float64(s.LinkBytes), seconds)/1e6, strings.Join(remedies, ", "))}
 }
 
 func (s step) tooMany() finding {
 	all, enough := len(s.Workers), int(s.EnoughWorkers)
-	if blocks := s.recipe.MicroBatches / s.recipe.Unit(); enough == blocks && s.share(s.rest) < muchSending {
+	if blocks := steptime.Units(s.recipe); enough == blocks && s.share(s.rest) < muchSending {
 		return finding{TooManyWorkers, 0, fmt.Sprintf("Only %d of %d workers can share a step: raise micro_batches, as `--plan-for %[2]d` does, or leave the others to other jobs.", blocks, all)}
 	}
 	remedy := "fewer workers (workers.max)"
@@ -179,7 +179,7 @@ func (s step) coordinators() finding {
 
 func (s step) arithmetic() finding {
 	remedy := "twice as many workers or cores"
-	if 2*s.busy > s.recipe.MicroBatches/s.recipe.Unit() {
+	if 2*s.busy > steptime.Units(s.recipe) {
 		remedy = "twice as many cores, or twice as many workers and micro_batches (--plan-for),"
 	}
 	gain := s.share(s.compute / 2)

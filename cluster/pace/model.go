@@ -3,24 +3,10 @@ package pace
 import (
 	"slices"
 
+	"convoy/cluster/steptime"
 	"convoy/internal/numeric/fmath"
 	"convoy/job"
 )
-
-// Cost is the work of a stage, in multiply-adds or what takes as long.
-type Cost struct {
-	Training, Evaluation Pass
-	Update               float64 // one step of the optimizer
-	Extraction           float64 // before the first step: the frozen work of all shared passes
-}
-
-// Pass is the work for one example.
-type Pass struct {
-	Always float64
-	Frozen float64 // which the feature cache saves once it has the example
-	Since  int     // index of the stage in which the cache begins to fill
-	Shared bool    // an extraction fills it
-}
 
 // Steps of one kind are equally fast for their work.
 type kind struct {
@@ -42,33 +28,18 @@ type model struct {
 	seq     job.Sequence
 	per     int // training steps in an epoch
 	stages  []job.StageSpan
-	costs   []Cost
+	costs   []steptime.Cost
 	caches  int // each of which gets only its worker's examples
 	emptied int // the training step before which they were last empty
 }
 
-func newModel(r job.Recipe, costs []Cost) model {
+func newModel(r job.Recipe, costs []steptime.Cost) model {
 	seq := r.Sequence()
-	m := model{recipe: r, seq: seq, per: seq.TrainingPerEpoch(), stages: Stages(r), costs: costs, caches: 1}
+	m := model{recipe: r, seq: seq, per: seq.TrainingPerEpoch(), stages: steptime.Stages(r), costs: costs, caches: 1}
 	if len(costs) == 0 { // a backward pass takes two forward passes
-		m.costs = slices.Repeat([]Cost{{Training: Pass{Always: 3}, Evaluation: Pass{Always: 1}}}, len(m.stages))
+		m.costs = slices.Repeat([]steptime.Cost{{Training: steptime.Pass{Always: 3}, Evaluation: steptime.Pass{Always: 1}}}, len(m.stages))
 	}
 	return m
-}
-
-// Stages returns the stages of a job in their order. There is at least one.
-func Stages(r job.Recipe) []job.StageSpan {
-	all := []job.StageSpan{r.StageAt(0)}
-	for len(all) < len(r.Stages) {
-		all = append(all, r.StageAt(stepOf(r.Sequence(), all[len(all)-1].End)))
-	}
-	return all
-}
-
-// stepOf returns the step that is training step n.
-func stepOf(seq job.Sequence, n int) int {
-	per := seq.TrainingPerEpoch()
-	return (n/per-seq.Before)*seq.PerEpoch() + n%per
 }
 
 // step returns the work of step t, which is not the final test.
@@ -162,12 +133,12 @@ func (m model) missing(s job.StageSpan, n int) float64 {
 }
 
 // filling returns the training step since which the caches collect the features of a pass.
-func (m model) filling(p Pass) int { return max(m.stages[p.Since].First, m.emptied) }
+func (m model) filling(p steptime.Pass) int { return max(m.stages[p.Since].First, m.emptied) }
 
 // evaluations returns the work of the evaluations of epochs [first, end), which are alike. A worker
 // evaluates the same examples each time.
 func (m model) evaluations(s job.StageSpan, first, end int) load {
-	pass, t := m.costs[s.Index].Evaluation, stepOf(m.seq, (first+1)*m.per)-1
+	pass, t := m.costs[s.Index].Evaluation, steptime.StepOf(m.seq, (first+1)*m.per)-1
 	views := m.recipe.Views(t)
 	warm := pass.Shared || pass.Frozen > 0 && first > m.filling(pass)/m.per && views == m.recipe.Views(t-m.seq.PerEpoch())
 	each := pass.Always

@@ -13,6 +13,7 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/ledger"
+	"convoy/cluster/steptime"
 	"convoy/internal/numeric/fmath"
 	"convoy/job"
 )
@@ -34,7 +35,7 @@ type Pace struct {
 
 // New returns the Pace of a job before its first step. costs has an element for each stage, or none if
 // all layers train all the time. oneProcess says that the workers share their feature cache.
-func New(r job.Recipe, costs []Cost, oneProcess bool) *Pace {
+func New(r job.Recipe, costs []steptime.Cost, oneProcess bool) *Pace {
 	return &Pace{model: newModel(r, costs), shared: oneProcess, rates: map[kind]rate{}}
 }
 

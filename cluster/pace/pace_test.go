@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/cluster/steptime"
 	"convoy/job"
 )
 
@@ -18,7 +19,7 @@ type machine struct {
 	cachesNone bool
 }
 
-func (m machine) rows(r job.Recipe, costs []Cost) (rows []*api.LedgerRow) {
+func (m machine) rows(r job.Recipe, costs []steptime.Cost) (rows []*api.LedgerRow) {
 	seq, random, cached, at := r.Sequence(), rand.New(rand.NewPCG(1, 2)), map[[3]int]bool{}, int64(1e18)
 	var order []int
 	for t := range seq.Len() {
@@ -55,30 +56,30 @@ func (m machine) rows(r job.Recipe, costs []Cost) (rows []*api.LedgerRow) {
 }
 
 func TestLeft(t *testing.T) {
-	head := Cost{Training: Pass{Always: 0.003, Frozen: 1}, Evaluation: Pass{Always: 0.001, Frozen: 1}}
-	whole := Cost{Training: Pass{Always: 3}, Evaluation: Pass{Always: 1}}
+	head := steptime.Cost{Training: steptime.Pass{Always: 0.003, Frozen: 1}, Evaluation: steptime.Pass{Always: 0.001, Frozen: 1}}
+	whole := steptime.Cost{Training: steptime.Pass{Always: 3}, Evaluation: steptime.Pass{Always: 1}}
 	staged := func(epochs float32) func(*job.Recipe) {
 		return func(r *job.Recipe) { r.Stages = []job.Stage{{Epochs: epochs}, {}} }
 	}
 	for name, c := range map[string]struct {
 		change  func(*job.Recipe)
-		costs   []Cost
+		costs   []steptime.Cost
 		machine machine
 		from    int // the first step after which the rest can be known
 	}{
-		"all layers":         {costs: []Cost{whole}},
-		"large evaluations":  {change: func(r *job.Recipe) { r.Data.Val, r.Data.Test = 9000, 50000 }, costs: []Cost{whole}},
-		"rounds":             {change: func(r *job.Recipe) { r.LocalSteps = 16 }, costs: []Cost{whole}},
-		"frozen":             {costs: []Cost{head}},
-		"frozen, with flips": {change: func(r *job.Recipe) { r.Augment.Flip = true }, costs: []Cost{head}},
-		"four caches":        {costs: []Cost{head}, machine: machine{workers: 4}},
-		"no cache":           {costs: []Cost{head}, machine: machine{cachesNone: true}, from: 82},
-		"two stages":         {change: staged(8), costs: []Cost{head, whole}},
-		"part of an epoch":   {change: staged(0.4), costs: []Cost{head, whole}},
-		"continued":          {change: func(r *job.Recipe) { staged(3)(r); r.Schedule.Start.Epochs = 5 }, costs: []Cost{head, whole}},
-		"pause":              {costs: []Cost{whole}, machine: machine{breakAt: 100}},
-		"resumed":            {costs: []Cost{head}, machine: machine{breakAt: 100, forgets: true}, from: 100},
-		"new leader":         {change: staged(8), costs: []Cost{head, whole}, machine: machine{breakAt: 100}},
+		"all layers":         {costs: []steptime.Cost{whole}},
+		"large evaluations":  {change: func(r *job.Recipe) { r.Data.Val, r.Data.Test = 9000, 50000 }, costs: []steptime.Cost{whole}},
+		"rounds":             {change: func(r *job.Recipe) { r.LocalSteps = 16 }, costs: []steptime.Cost{whole}},
+		"frozen":             {costs: []steptime.Cost{head}},
+		"frozen, with flips": {change: func(r *job.Recipe) { r.Augment.Flip = true }, costs: []steptime.Cost{head}},
+		"four caches":        {costs: []steptime.Cost{head}, machine: machine{workers: 4}},
+		"no cache":           {costs: []steptime.Cost{head}, machine: machine{cachesNone: true}, from: 82},
+		"two stages":         {change: staged(8), costs: []steptime.Cost{head, whole}},
+		"part of an epoch":   {change: staged(0.4), costs: []steptime.Cost{head, whole}},
+		"continued":          {change: func(r *job.Recipe) { staged(3)(r); r.Schedule.Start.Epochs = 5 }, costs: []steptime.Cost{head, whole}},
+		"pause":              {costs: []steptime.Cost{whole}, machine: machine{breakAt: 100}},
+		"resumed":            {costs: []steptime.Cost{head}, machine: machine{breakAt: 100, forgets: true}, from: 100},
+		"new leader":         {change: staged(8), costs: []steptime.Cost{head, whole}, machine: machine{breakAt: 100}},
 	} {
 		r := job.Recipe{Data: job.Data{Train: 2560, Test: 1000}, Epochs: 10, Batch: 64, MicroBatches: 4}
 		if c.change != nil {
@@ -104,8 +105,8 @@ func TestLeft(t *testing.T) {
 // TestLeftWithExtraction: 3,560 images take 30 ms each before the first step, and the second stage three times that.
 func TestLeftWithExtraction(t *testing.T) {
 	r := job.Recipe{Data: job.Data{Train: 2560, Test: 1000}, Epochs: 3, Batch: 64, MicroBatches: 4, Stages: []job.Stage{{Epochs: 2}, {}}}
-	shared := Pass{Frozen: 1, Shared: true}
-	p := New(r, []Cost{{Training: shared, Evaluation: shared, Extraction: 3560}, {Training: Pass{Always: 3}, Evaluation: Pass{Always: 1}}}, false)
+	shared := steptime.Pass{Frozen: 1, Shared: true}
+	p := New(r, []steptime.Cost{{Training: shared, Evaluation: shared, Extraction: 3560}, {Training: steptime.Pass{Always: 3}, Evaluation: steptime.Pass{Always: 1}}}, false)
 	const each = 30 * time.Millisecond
 	rest := (3*2560 + 1000) * each
 	if got, want := p.LeftDuring(0.25, 0.5, 890*each), 1780*each+rest; (got - want).Abs() > time.Second {

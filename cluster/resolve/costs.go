@@ -1,7 +1,7 @@
 package resolve
 
 import (
-	"convoy/cluster/pace"
+	"convoy/cluster/steptime"
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
@@ -15,7 +15,7 @@ const (
 
 // Costs returns the work of each of a recipe's stages, for pace.New. It returns nil if all layers
 // train all the time, or if this release cannot build the network.
-func Costs(r job.Recipe) (costs []pace.Cost) {
+func Costs(r job.Recipe) (costs []steptime.Cost) {
 	if len(r.Stages)+len(r.Weights.Freeze) == 0 || r.Data.Manifest == "" {
 		return nil
 	}
@@ -28,7 +28,7 @@ func Costs(r job.Recipe) (costs []pace.Cost) {
 		return nil
 	}
 	extracted := make([]bool, len(features))
-	for _, s := range pace.Stages(r) {
+	for _, s := range steptime.Stages(r) {
 		net, err := models.ForStage(whole, s.Stage)
 		if err != nil {
 			return nil
@@ -48,7 +48,7 @@ func Costs(r job.Recipe) (costs []pace.Cost) {
 				c.Extraction, extracted[i] = c.Extraction+float64(saved*float64(f.Examples*f.Versions)), true
 			}
 			if !f.Final {
-				*pass = pace.Pass{Always: pass.Always - saved, Frozen: saved, Since: f.First, Shared: f.Shared}
+				*pass = steptime.Pass{Always: pass.Always - saved, Frozen: saved, Since: f.First, Shared: f.Shared}
 			}
 		}
 		costs = append(costs, c)
@@ -58,9 +58,9 @@ func Costs(r job.Recipe) (costs []pace.Cost) {
 
 // uncached returns the cost of a network without the feature cache. The backward pass ends at the first
 // layer that trains.
-func uncached(net *nn.Net) pace.Cost {
+func uncached(net *nn.Net) steptime.Cost {
 	forward, backward := float64(net.MACs()), float64(2*int64(net.MACs()-net.Cut(false).MACs))
-	c := pace.Cost{Training: pace.Pass{Always: forward + backward}, Evaluation: pace.Pass{Always: forward}, Update: stepMACs}
+	c := steptime.Cost{Training: steptime.Pass{Always: forward + backward}, Evaluation: steptime.Pass{Always: forward}, Update: stepMACs}
 	for _, t := range net.Layout() {
 		if !t.Frozen {
 			c.Update += float64(parameterMACs * int64(t.Len()))

@@ -1,7 +1,7 @@
 package resolve
 
 import (
-	"convoy/cluster/pace"
+	"convoy/cluster/steptime"
 	"convoy/gradient"
 	"convoy/job"
 	"convoy/models"
@@ -10,9 +10,9 @@ import (
 // These describe the machines of an estimate. They are constants and not measurements, because a
 // plan decides a job's bits.
 const (
-	coreMACs  = 5e10    // multiply-adds in a second, as a direct convolution counts them
-	linkBytes = 1e9 / 8 // in a second
-	latency   = 0.005   // seconds for the messages of a step
+	coreMACs  = 5e10  // multiply-adds in a second, as a direct convolution counts them
+	bandwidth = 1e9   // of a link, in bits per second
+	latency   = 0.005 // seconds for the messages of a step
 )
 
 // An Estimate is the work of a whole job, from which its time on some machines follows.
@@ -34,17 +34,17 @@ func EstimateOf(r job.Recipe) (Estimate, error) {
 	}
 	costs := Costs(r)
 	if costs == nil {
-		costs = []pace.Cost{uncached(net)}
+		costs = []steptime.Cost{uncached(net)}
 	}
-	e, seq := Estimate{units: r.MicroBatches / r.Unit(), rounded: r.BFloat16()}, r.Sequence()
+	e, seq := Estimate{units: steptime.Units(r), rounded: r.BFloat16()}, r.Sequence()
 	evaluated := float64(seq.At(seq.PerEpoch() - 1).Examples)
-	for i, s := range pace.Stages(r) {
+	for i, s := range steptime.Stages(r) {
 		if e.layout, err = s.Layout(net.Layout()); err != nil {
 			return Estimate{}, err
 		}
 		c, steps := costs[i], float64(s.End-s.First)
 		epochs := steps / float64(seq.TrainingPerEpoch())
-		pass := func(p pace.Pass, examples float64) {
+		pass := func(p steptime.Pass, examples float64) {
 			e.shared += float64(epochs * examples * p.Always)
 			if p.Since == i {
 				e.features += float64(examples * p.Frozen)
@@ -61,18 +61,15 @@ func EstimateOf(r job.Recipe) (Estimate, error) {
 
 // Arithmetic returns the seconds in which the busiest of some equal machines computes.
 func (e Estimate) Arithmetic(machines, cores int) float64 {
-	busiest := float64((e.units+machines-1)/machines) / float64(e.units)
+	busiest := float64(steptime.LargestShare(e.units, machines)) / float64(e.units)
 	return (e.features/float64(machines) + float64(e.shared*busiest) + e.repeated) / (coreMACs * float64(cores))
 }
 
 // Exchange returns the seconds in which two or more machines send gradients, on links of 1 Gbit/s.
 // It counts no overlap with the backward pass.
 func (e Estimate) Exchange() float64 {
-	rate := linkBytes / 4
-	if e.rounded {
-		rate *= 2
-	}
-	return float64(e.steps*latency) + float64(e.values/rate)
+	bytes := e.values * float64(steptime.FloatBytes(e.rounded))
+	return float64(e.steps*latency) + steptime.LinkSeconds(bytes, bandwidth)
 }
 
 // seconds returns the job's time on some of the machines that a plan assumes.

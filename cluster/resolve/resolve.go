@@ -3,6 +3,8 @@
 // The command line resolves a job before it submits it. The coordinator resolves it
 // again, because clients in other languages do not. Both call Job, so they reject the
 // same files with the same messages.
+//
+// plan.go has what plan_for chooses, by the estimate of a job's time in estimate.go.
 package resolve
 
 import (

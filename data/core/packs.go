@@ -27,7 +27,7 @@ const (
 	leastPacked = 8 << 10
 )
 
-// packs reports whether an import keeps the images of s in packs. m is its plan.
+// packs reports whether an import keeps the images of s in packs. m is its outline.
 func (s sharder) packs(m Manifest) bool {
 	return s.files.Train.Files != nil && m.Bytes() >= leastPacked*int64(m.counts().All())
 }

@@ -165,7 +165,7 @@ func describe(s dataset.Set) Manifest {
 	return m
 }
 
-// resident reads the whole set into memory. s.about must be its plan.
+// resident reads the whole set into memory. s.about must be its outline.
 func (s sharder) resident(ctx context.Context) (*Set, error) {
 	contents := make([][]byte, len(s.about.Shards))
 	m, err := s.build(ctx, func(at int, b []byte, _ digest.Sum) error {

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
+	"convoy/cluster/steptime"
 	"convoy/internal/lists"
 	"convoy/internal/system/logs"
 	"convoy/job"
@@ -37,7 +38,7 @@ type reserve struct {
 }
 
 func newReserve(r job.Recipe, submit *api.JobSubmit) reserve {
-	least, most := leastKept(submit), r.MicroBatches/r.Unit()
+	least, most := leastKept(submit), steptime.Units(r)
 	audited := int(math.Ceil(float64(submit.Audit) * float64(most)))
 	return reserve{sizing: sizing{batch: r.Batch, least: least, most: most, useful: max(least, most+audited)}}
 }

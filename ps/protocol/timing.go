@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/cluster/steptime"
 	"convoy/ps/division"
 )
 
@@ -136,10 +137,7 @@ func (l *leader) linkBytes() uint64 {
 	if !remote {
 		return 0
 	}
-	form, width := l.m.keeper.Form(), 4
-	if l.m.job.Recipe.BFloat16() {
-		width = 2
-	}
+	form, width := l.m.keeper.Form(), steptime.FloatBytes(l.m.job.Recipe.BFloat16())
 	whole, others := form.Len(l.m.job.Recipe.Batch), len(l.m.members.voters)-1
 	if l.schedule.plan.exchange.GetOwners() > 0 {
 		return uint64(width * 2 * whole)

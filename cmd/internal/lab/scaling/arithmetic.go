@@ -8,6 +8,7 @@ import (
 
 	"convoy/cluster/compute"
 	"convoy/cluster/state"
+	"convoy/cluster/steptime"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/host"
 	"convoy/job"
@@ -45,12 +46,11 @@ func workloadOf(r job.Recipe, model string) (workload, error) {
 }
 
 // busy returns how many of some workers can share a step.
-func (w workload) busy(workers int) int { return min(workers, w.recipe.MicroBatches/w.recipe.Unit()) }
+func (w workload) busy(workers int) int { return min(workers, steptime.Units(w.recipe)) }
 
 // share returns the most micro-batches that one of some equal workers computes.
 func (w workload) share(workers int) int {
-	unit := w.recipe.Unit()
-	return (w.recipe.MicroBatches/unit + workers - 1) / workers * unit
+	return steptime.LargestShare(steptime.Units(w.recipe), workers) * w.recipe.Unit()
 }
 
 // evaluated is the number of examples in a micro-batch of the evaluation that is timed.

@@ -10,6 +10,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/cluster/steptime"
 	"convoy/cmd/internal/lab/local"
 	"convoy/data"
 	"convoy/internal/lists"
@@ -21,8 +22,8 @@ import (
 func (w workload) stepOn(o Options, workers int) Step {
 	r := w.recipe
 	return Step{
-		form: r.Form(w.net.Layout()), floatBytes: floatBytes(r.Wire), replicas: o.Replicas[0], workers: w.busy(workers),
-		batch: r.Batch, microBatches: r.MicroBatches / r.Unit(),
+		form: r.Form(w.net.Layout()), floatBytes: steptime.FloatBytes(r.BFloat16()), replicas: o.Replicas[0], workers: w.busy(workers),
+		batch: r.Batch, microBatches: steptime.Units(r),
 	}
 }
 
@@ -44,8 +45,7 @@ const fewestSteps, mostSteps = 4, 200
 // measureOverhead returns what a cluster needs besides the arithmetic, which takes compute seconds
 // in a step. The cluster runs a stand-in for one epoch, its evaluation and one more step.
 func (w workload) measureOverhead(ctx context.Context, o Options, workers int, compute float64) (_ cost, err error) {
-	seq := w.recipe.Sequence()
-	mean := float64(seq.BatchesPerEpoch()) / float64(seq.TrainingPerEpoch())
+	mean := steptime.Batches(w.recipe)
 	batches, sleep := int(math.Round(mean)), max(time.Millisecond, seconds(compute/mean).Round(time.Millisecond))
 	if sleep > job.MaxSimulate {
 		return cost{}, fmt.Errorf("a worker needs %v for a batch, and can sleep at most %v: add --calculate, or raise --threads", sleep, job.MaxSimulate)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"convoy/cluster/steptime"
 	"convoy/cmd/internal/lab/local/hosts"
 	"convoy/gradient"
 	"convoy/job"
@@ -38,13 +39,6 @@ func networkOf(r job.Recipe) (Network, error) {
 	return Network{r, layout}, err
 }
 
-func floatBytes(wire string) int {
-	if wire == job.WireBFloat16 {
-		return 2
-	}
-	return 4
-}
-
 // Step is a training step on a cluster. Its workers share the batch evenly, and use the
 // coordinators' NATS servers in turn.
 type Step struct {
@@ -61,7 +55,7 @@ func (n Network) StepOf(p Point) Step {
 	r := n.recipe
 	r.Batch = p.Batch
 	return Step{
-		form: r.WithFactors(n.layout).Form(n.layout), floatBytes: floatBytes(r.Wire), replicas: p.Replicas, workers: p.Workers,
+		form: r.WithFactors(n.layout).Form(n.layout), floatBytes: steptime.FloatBytes(r.BFloat16()), replicas: p.Replicas, workers: p.Workers,
 		batch: p.Batch, microBatches: p.MicroBatches, allReduce: p.AddedBy == ByWorkers || p.AddedBy == ByBoth,
 	}
 }
@@ -143,5 +137,5 @@ func (s Step) partials(load division.Load) (sums, rows float64) {
 // linkSeconds is the time that the busiest link needs.
 func (s Step) linkSeconds(link hosts.Rate) float64 {
 	_, busiest := s.needed()
-	return 8 * busiest / float64(link)
+	return steptime.LinkSeconds(busiest, float64(link))
 }

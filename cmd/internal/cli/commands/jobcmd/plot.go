@@ -13,7 +13,7 @@ import (
 	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/cluster/ledger"
-	"convoy/cluster/pace"
+	"convoy/cluster/steptime"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/remote"
@@ -91,7 +91,7 @@ func stagesOf(canonical []byte) []picture.Stage {
 		return nil
 	}
 	seq := r.Sequence()
-	return lists.Map(pace.Stages(r)[1:], func(s job.StageSpan) picture.Stage {
+	return lists.Map(steptime.Stages(r)[1:], func(s job.StageSpan) picture.Stage {
 		before, _ := r.BatchesOf(s)
 		return picture.Stage{Steps: float64(before - seq.BatchesBefore(0)), Epochs: float64(before) / float64(seq.BatchesPerEpoch())}
 	})
