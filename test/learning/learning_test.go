@@ -23,11 +23,7 @@ import (
 // gets 16 % right once in a thousand times.
 func TestDefaultsLearn(t *testing.T) {
 	skip.Under(t, skip.Race|skip.Emulation, "trains for minutes there")
-	const batch, test, guessing = 16, 300, 0.16
-	type training struct {
-		model       string
-		side, steps int
-	}
+	const guessing = 0.16
 	cases := []training{
 		{"lenet", 28, 100},
 		{"lenet-relu", 28, 100},
@@ -51,7 +47,6 @@ func TestDefaultsLearn(t *testing.T) {
 		{"vgg19-bn/8", 32, 100},
 		{"resnet32", 16, 60},
 		{"resnet56", 16, 100},
-		{"resnet18", 28, 50},
 		{"resnet34", 28, 60},
 		{"resnet50", 28, 120},
 		{"resnet18-d2l", 28, 50},
@@ -69,28 +64,46 @@ func TestDefaultsLearn(t *testing.T) {
 		{"mobilenet-v4-medium", 32, 150},
 	}
 	cases = append(cases, large...)
-	if len(cases) != len(models.All()) {
-		t.Errorf("%d models are trained, there are %d", len(cases), len(models.All()))
+	if n := len(cases) + 1; n != len(models.All()) { // and TestResNet18Learns
+		t.Errorf("%d models are trained, there are %d", n, len(models.All()))
 	}
 	for _, c := range cases {
 		t.Run(c.model, func(t *testing.T) {
 			if slices.Contains(large, c) {
 				skip.Large(t)
-			} else if c.side > 28 {
-				skip.Long(t)
-			}
-			t.Parallel()
-			file := fmt.Sprintf("model: %s\ndata: digits\ninput: {resize: %d}\nbatch: %d\nepochs: 1\n", c.model, c.side, batch)
-			f, err := job.Parse([]byte(file), "job.yaml")
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got := trained(t, f, fewDigits(c.steps*batch, test)); got < guessing {
-				t.Errorf("%.1f %% of the test examples are right after %d steps", 100*got, c.steps)
 			} else {
-				t.Logf("%.1f %%", 100*got)
+				skip.Case(t, c.side == 28)
 			}
+			c.reaches(t, guessing)
 		})
+	}
+}
+
+// ResNet-18 is the default for fine-tuning, so it must do much better than guessing.
+func TestResNet18Learns(t *testing.T) {
+	skip.Long(t)
+	training{"resnet18", 28, 100}.reaches(t, 0.8)
+}
+
+// training is one epoch of a model with its own values, on digits of one size.
+type training struct {
+	model       string
+	side, steps int
+}
+
+// reaches wants at least an accuracy on 300 test examples.
+func (c training) reaches(t *testing.T, accuracy float64) {
+	t.Parallel()
+	const batch, test = 16, 300
+	file := fmt.Sprintf("model: %s\ndata: digits\ninput: {resize: %d}\nbatch: %d\nepochs: 1\n", c.model, c.side, batch)
+	f, err := job.Parse([]byte(file), "job.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := trained(t, f, fewDigits(c.steps*batch, test))
+	t.Logf("%.1f %% of the test examples are right after %d steps", 100*got, c.steps)
+	if got < accuracy {
+		t.Errorf("want at least %.0f %%", 100*accuracy)
 	}
 }
 
