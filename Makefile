@@ -21,13 +21,20 @@ PACKAGES ?= ./...
 STATIC := CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath"
 TAGS := released,faults
 
-# Runs tests that start the programs of `make build`. Go's test cache cannot see those change.
-TEST_PROGRAMS := TEST_BIN="$(CURDIR)/bin" go test -vet=off -count=1
+# Go's test cache sees neither the programs that a test starts, nor that a new clone has the same
+# files. CHANGED sees both. With SKIP_UNCHANGED=1 it leaves out what has passed with the same inputs.
+TEST := go test -vet=off -count=1
+CHANGED := bin/changed
+
+# For tests that start the programs of `make build`.
+PROGRAMS := TEST_BIN="$(CURDIR)/bin"
 
 # Packages whose bits have to be those of amd64 on arm64 too. Their tests pin digests.
 # Those that are left out under emulation or the race detector say so themselves:
 # internal/test/skip.
 ARM64 := ./data ./data/core ./data/internal/augment ./data/internal/digits ./data/internal/arrays ./data/internal/decode ./data/internal/formats ./data/internal/codec ./data/internal/photo ./data/internal/resize ./data/internal/shard ./data/internal/split ./data/prepare ./digest ./infer ./job ./kernels/... ./models ./nn/zoo ./nn ./optim ./internal/numeric/floats ./internal/numeric/fmath ./internal/numeric/rng ./internal/numeric/tree
+
+PUREGO := ./kernels/... ./data/prepare ./data/internal/codec ./data/internal/photo ./data/internal/resize
 
 # The shells around the pure machines, and whole clusters of them. Simulated clusters run
 # in one goroutine, and so need no race detector.
@@ -75,25 +82,34 @@ windows: build platforms ## the Windows programs under wine compute what this ma
 	tools/need.sh wine wine:wine64 x86_64-w64-mingw32-gcc:gcc-mingw-w64-x86-64-win32
 	tools/windows.sh
 
+# The programs that choose tests. They are built, because `go run` would obey the tests' GOARCH.
+.PHONY: selection
+selection:
+	@go build -o bin/ ./internal/test/changed ./internal/test/longtests
+
 .PHONY: test
-test: ## the tests, without the long ones and the race detector
-	go test ./...
+test: selection ## the quick tests, as `go test ./...` runs them; ends with the slowest packages
+	$(CHANGED) -packages "$(PACKAGES)" $@ go test -count=1
 
 # GOLDEN_DIR, MNIST_DIR and CIFAR_DIR name more results of PyTorch, and real data.
 .PHONY: test-long
-test-long: build ## the tests that `make test` skips or shortens, at their full sizes
-	long=$$(go run ./internal/test/longtests) && TEST_LONG=1 $(TEST_PROGRAMS) -timeout 30m $$long
+test-long: build selection ## the tests that `make test` leaves out: long stories, further seeds, the programs
+	long=$$(bin/longtests) && TEST_LONG=1 $(PROGRAMS) $(CHANGED) -packages "$$long" $@ $(TEST) -timeout 30m -exec "'$(CURDIR)/bin/longtests'"
 
 .PHONY: flakes
 flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without root, with GOMAXPROCS from 1 to 64
-	TEST_BIN="$(CURDIR)/bin" tools/flakes.sh $(PACKAGES)
+	$(PROGRAMS) tools/flakes.sh $(PACKAGES)
 
 .PHONY: release-check
 release-check: ## all that CI does not run; needs root
 	$(MAKE) --keep-going platforms vet-systems windows avx512 faults networks random-jobs layouts interop fuzz dist-test compose-upgrade s3-test slurm-test kubernetes-test
 
 .PHONY: check
-check: format vet lint layers generated manifests released purego arm64 race ## everything that has to hold before a commit is pushed
+check: format vet lint python fused generated manifests released purego arm64 race ## linters, generated code, the releases, and the tests in other configurations
+
+.PHONY: check-changed
+check-changed: ## test, check and test-long, without what has passed with the same inputs
+	SKIP_UNCHANGED=1 $(MAKE) --keep-going test check test-long
 
 .PHONY: format
 format: ## gofumpt has nothing to change
@@ -117,6 +133,10 @@ lint: ## staticcheck and errcheck
 	$(TOOL) errcheck -tags $(TAGS) ./...
 	for name in staticcheck errcheck; do tool=$$($(TOOL) -n $$name) && (cd tools/browser && "$$tool" .) || exit 1; done
 
+.PHONY: python
+python: ## ruff and mypy on Python, except the older scripts
+	tools/python.sh
+
 .PHONY: sim
 sim: ## SEEDS simulated clusters from seed FIRST on, and as many with lost disks and with rounds
 	go test ./ps/protocol -count=1 -timeout 0 -v -run '^TestSimulated(Faults|LostDisks|Rounds)$$' -sim.first $(FIRST) -sim.seeds $(SEEDS) -sim.disks $(SEEDS) -sim.rounds $(SEEDS)
@@ -125,35 +145,35 @@ sim: ## SEEDS simulated clusters from seed FIRST on, and as many with lost disks
 random-jobs: ## SEEDS random job files from seed FIRST on: each is rejected, or trains, evaluates and exports
 	go test ./test/randomjobs -count=1 -timeout 0 -v -run '^TestRandomJobs$$' -jobs.first $(FIRST) -jobs.seeds $(SEEDS)
 
-.PHONY: layers
-layers: ## imports point down; bits are the same on arm64: no inexact function, nothing fused
-	TEST_FUSED=1 go test ./test/archtest
+.PHONY: fused
+fused: selection ## the compiler fuses no product into a sum on arm64, which would change bits
+	TEST_FUSED=1 $(CHANGED) -packages ./test/archtest $@ $(TEST) -run TestNothingIsFused
 
 .PHONY: generated
-generated: ## generated code is what its sources generate
-	$(STATIC) tools/generated.sh
+generated: selection ## generated code is what its sources generate
+	$(STATIC) $(CHANGED) $@ tools/generated.sh
 
 .PHONY: manifests
-manifests: build bin/helm ## the chart and the files for Kubernetes and systemd fit the API's types and the programs; man pages
-	go -C tools test -vet=off -count=1 -gcflags "k8s.io/...=-l -N -dwarf=false" ./...
+manifests: build selection bin/helm ## the chart and the files for Kubernetes and systemd fit the API's types and the programs; man pages
+	$(CHANGED) $@ go -C tools test -vet=off -count=1 -gcflags "k8s.io/...=-l -N -dwarf=false" ./...
 
 .PHONY: released
 released: build ## what the released commits offered keeps working, and what they stored opens
-	$(TEST_PROGRAMS) -tags released -timeout 60m ./test/released
+	$(PROGRAMS) $(TEST) -tags released -timeout 60m ./test/released
 
 .PHONY: purego
-purego: ## the kernels without assembly
+purego: selection ## the kernels without assembly
 	go vet -tags purego ./kernels/...
-	go test -vet=off -tags purego -short ./kernels/... ./data/prepare ./data/internal/codec ./data/internal/photo ./data/internal/resize
+	$(CHANGED) -packages "$(PUREGO)" $@ $(TEST) -tags purego -short
 
 .PHONY: arm64
-arm64: ## the tests that pin bits, on arm64 under qemu
+arm64: selection ## the tests that pin bits, on arm64 under qemu
 ifeq ($(QEMU),)
 	@echo "################################################################"
 	@echo "# LEFT OUT: the bits on arm64. Install qemu-user-static to test #"
 	@echo "################################################################"
 else
-	TEST_EMULATED=1 GOARCH=arm64 go test -vet=off -short -timeout 40m -run '^Test' -exec $(QEMU) $(ARM64)
+	TEST_EMULATED=1 GOARCH=arm64 $(CHANGED) -packages "$(ARM64)" $@ $(TEST) -short -timeout 40m -run '^Test' -exec $(QEMU)
 endif
 
 .PHONY: avx512
@@ -161,8 +181,8 @@ avx512: ## the AVX-512 code, natively or under Bochs (BOCHS=1 forces that); run 
 	tools/avx512.sh
 
 .PHONY: race
-race: build ## what goroutines share under the race detector, long tests shortened
-	CGO_ENABLED=1 $(TEST_PROGRAMS) -race -short -timeout $(RACETIME) $(RACE)
+race: build selection ## what goroutines share under the race detector, long tests shortened
+	CGO_ENABLED=1 $(PROGRAMS) $(CHANGED) -packages "$(RACE)" $@ $(TEST) -race -short -timeout $(RACETIME)
 
 .PHONY: networks
 networks: ## the large models too learn, and have one digest on clusters; some minutes
@@ -170,8 +190,8 @@ networks: ## the large models too learn, and have one digest on clusters; some m
 	TEST_LARGE=1 TEST_LONG=1 go test -vet=off -run TestMobileNetworks ./models
 
 .PHONY: browser
-browser: build ## the web UI in Chromium, on a cluster whose leader is killed; needs Linux
-	go -C tools/browser test -vet=off -count=1 .
+browser: build selection ## the web UI in Chromium, on a cluster whose leader is killed; needs Linux
+	$(CHANGED) $@ go -C tools/browser test -vet=off -count=1 .
 
 .PHONY: screenshots
 screenshots: build ## docs/images: pictures of the web UI during real training
@@ -185,9 +205,9 @@ $(CURDIR)/bin/promtool:
 	cd bin && apt-get download prometheus && dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x --strip-components=3 ./usr/bin/promtool && rm prometheus_*.deb
 
 .PHONY: monitoring
-monitoring: $(PROMTOOL) ## metrics, alerts and the dashboard's queries under promtool, on a real cluster
+monitoring: selection $(PROMTOOL) ## metrics, alerts and the dashboard's queries under promtool, on a real cluster
 	cd deploy/monitoring && $(PROMTOOL) check config prometheus.yml && $(PROMTOOL) check rules alerts.yml && $(PROMTOOL) test rules alerts_test.yml
-	PROMTOOL=$(PROMTOOL) go test -vet=off -count=1 ./test/monitoring
+	PROMTOOL=$(PROMTOOL) $(CHANGED) -packages ./test/monitoring $@ $(TEST) -run TestStalledAndFailedJobsAlert
 
 .PHONY: readme
 readme: ## README's two commands as a stranger runs them, in a copy of this checkout
@@ -221,8 +241,8 @@ images: ## the images convoy-coordinator and convoy-worker
 	deploy/images.sh
 
 .PHONY: compose-test
-compose-test: build ## a Compose cluster through four kills and a reboot, with its client and a worker outside
-	COMPOSE="$(COMPOSE)" deploy/compose-test.sh
+compose-test: build selection ## a Compose cluster through four kills and a reboot, with its client and a worker outside
+	$(CHANGED) $@ env COMPOSE="$(COMPOSE)" EPOCHS=$(EPOCHS) deploy/compose-test.sh
 
 .PHONY: compose-upgrade
 compose-upgrade: build ## the volumes of the released Compose cluster open; needs root
@@ -257,12 +277,12 @@ slurm-test: build ## deploy/slurm on a real Slurm with three nodes, through requ
 	tools/slurm.sh deploy/slurm/test.sh
 
 .PHONY: computers
-computers: build ## README's second machine and cluster, typed into network namespaces with firewalls
-	tools/computers.sh
+computers: build selection ## README's second machine and cluster, typed into network namespaces with firewalls
+	$(CHANGED) -reads README.md $@ tools/computers.sh
 
 .PHONY: faults
 faults: build ## real processes: 1 to 8 workers with up to 10 faults, a kill at every failpoint, links cut; up to 10 minutes
-	$(TEST_PROGRAMS) -tags faults -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./cmd/internal/lab/chaos
+	$(PROGRAMS) $(TEST) -tags faults -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./cmd/internal/lab/chaos
 	@if [ "$$(id -u)" -eq 0 ] && ip netns list >/dev/null 2>&1; then tools/netns.sh && tools/netns.sh sums; else \
 		echo "LEFT OUT: links cut between network namespaces, which needs root and iproute2"; fi
 

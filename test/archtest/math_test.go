@@ -94,7 +94,7 @@ func TestNoInexactMath(t *testing.T) {
 		t.Fatal(err)
 	}
 	if files < 20 {
-		t.Errorf("only %d files were looked at: is this still three folders below the module's root?", files)
+		t.Errorf("only %d files were looked at: is this still two folders below the module's root?", files)
 	}
 }
 
@@ -151,7 +151,7 @@ func TestInexactMathIsSeen(t *testing.T) {
 // compiles nothing after `GOARCH=arm64 CGO_ENABLED=0 go build ./...`.
 func TestNothingIsFused(t *testing.T) {
 	if os.Getenv("TEST_FUSED") == "" {
-		t.Skip("`make layers` runs it: it compiles all packages for arm64")
+		t.Skip("`make fused` runs it: it compiles all packages for arm64")
 	}
 	const sample = "test/archtest/testdata/fused"
 	nm := strings.TrimSpace(output(t, exec.Command("go", "tool", "-n", "nm")))

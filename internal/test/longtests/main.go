@@ -1,5 +1,6 @@
-// Longtests prints the arguments of `go test` for `make test-long`: the tests below the current
-// folder that do more with TEST_LONG, TEST_HUB or real data than in a plain `go test ./...`.
+// Longtests finds the tests for `make test-long`: those that do more with TEST_LONG, TEST_HUB or
+// real data than in a plain `go test ./...`. Without arguments it prints their packages. As the
+// -exec of `go test` it runs them, and so repeats no quick test that has the name of a long one.
 //
 // It follows names, not types, from each test through the test files of its package. So it may
 // select too many tests, but never too few.
@@ -14,6 +15,7 @@ import (
 	"log"
 	"maps"
 	"os"
+	"os/exec"
 	"path"
 	"regexp"
 	"slices"
@@ -29,26 +31,35 @@ var switches = []string{"skip.Full", "skip.Long", "skip.Case", "skip.Offline", "
 var testName = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 
 func main() {
-	args, err := arguments(os.DirFS("."))
+	long, err := longTests(os.DirFS("."))
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(args)
+	if len(os.Args) == 1 {
+		for _, dir := range slices.Sorted(maps.Keys(long)) {
+			fmt.Println("./" + dir)
+		}
+		return
+	}
+	// `go test` starts this in the package's folder. A -run of its own comes later, and so wins.
+	selection := "-test.run=^(" + strings.Join(long["."], "|") + ")$"
+	tests := exec.Command(os.Args[1], append([]string{selection}, os.Args[2:]...)...)
+	tests.Stdout, tests.Stderr = os.Stdout, os.Stderr
+	if err := tests.Run(); err != nil {
+		log.Fatal(err)
+	}
 }
 
-func arguments(module fs.FS) (string, error) {
+// longTests returns the names of the long tests in each folder that has some.
+func longTests(module fs.FS) (map[string][]string, error) {
 	packages, err := read(module)
-	if err != nil {
-		return "", err
-	}
-	var dirs, tests []string
-	for _, dir := range slices.Sorted(maps.Keys(packages)) {
-		if long := packages[dir].longTests(); len(long) > 0 {
-			dirs, tests = append(dirs, "./"+dir), append(tests, long...)
+	long := map[string][]string{}
+	for dir, names := range packages {
+		if tests := names.longTests(); len(tests) > 0 {
+			long[dir] = slices.Sorted(slices.Values(tests))
 		}
 	}
-	slices.Sort(tests)
-	return fmt.Sprintf("-run ^(%s)$ %s", strings.Join(slices.Compact(tests), "|"), strings.Join(dirs, " ")), nil
+	return long, err
 }
 
 // read parses the test files of a module, by folder.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"testing"
 	"testing/fstest"
 )
@@ -17,12 +18,12 @@ func TestSelection(t *testing.T) {
 	} {
 		module[name] = &fstest.MapFile{Data: []byte("package p; " + source)}
 	}
-	const want = "-run ^(TestAll|TestByMethod|TestDirect)$ ./a ./c"
-	if got, err := arguments(module); got != want || err != nil {
+	const want = "map[a:[TestByMethod TestDirect] c:[TestAll]]"
+	if got, err := longTests(module); fmt.Sprint(got) != want || err != nil {
 		t.Errorf("got %q, %v, want %q", got, err, want)
 	}
 	module["d/d.go"] = &fstest.MapFile{Data: []byte("package p; func Start() { skip.Long(t) }")}
-	if _, err := arguments(module); err == nil {
+	if _, err := longTests(module); err == nil {
 		t.Error("a switch outside of test files is accepted")
 	}
 }
