@@ -172,6 +172,8 @@ func (w Wire) unit() int {
 	return w.Unit
 }
 
+func completeWireUnit(r *Recipe, f *File) { r.WireUnit = f.Wire.unit() }
+
 // printable reports whether s is UTF-8 without control characters.
 func printable(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == utf8.RuneError })

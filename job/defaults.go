@@ -27,6 +27,9 @@ func Default() File {
 	}
 }
 
+// defaultFile is Default, for comparisons. Do not change it.
+var defaultFile = Default()
+
 // Defaults holds the hyperparameters with which a network learns in the default number of
 // epochs. zoo.Defaults describes the fields.
 type Defaults zoo.Defaults

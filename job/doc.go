@@ -10,8 +10,9 @@
 // accepts any name of a model or data set. The packages that check those names
 // report a wrong one with File.At, which gives the line and column.
 //
-// The file is strict YAML. One table (keys.go) holds its keys with their ranges
-// and meanings. One resolver (resolve.go) decides the keys that a file leaves
-// out. The idea of separating the arithmetic from the rest of a job comes from
-// reproducible builds (reproducible-builds.org): name a result by its inputs.
+// The file is strict YAML. One table (keys.go) declares each key: its range,
+// meaning, flag and log version, and how it enters the recipe and job.yaml. One
+// resolver (resolve.go) decides the keys that a file leaves out. The idea of
+// separating the arithmetic from the rest of a job comes from reproducible
+// builds (reproducible-builds.org): name a result by its inputs.
 package job

@@ -30,11 +30,11 @@ type EarlyStop struct {
 	MinDelta float32 `json:"min_delta"`
 }
 
-func (e EarlyStop) canonical(metric string) EarlyStop {
-	if e.Patience > 0 {
-		e.Metric = cmp.Or(e.Metric, metric)
+// completeEarlyStop names the metric of a job that stops early.
+func completeEarlyStop(r *Recipe, f *File) {
+	if e := &r.EarlyStop; e.Patience > 0 {
+		e.Metric = cmp.Or(e.Metric, f.leadingMetric(r.Data))
 	}
-	return e
 }
 
 // check checks the keys against each other, and returns the one that is wrong.

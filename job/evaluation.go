@@ -29,13 +29,6 @@ func (r Recipe) Views(t int) nn.Views {
 	return nn.Views{Flip: e.Flip, Shift: e.Shift}
 }
 
-func (e Evaluation) canonical() Evaluation {
-	if e.Views == ViewsAlways {
-		e.Views = ""
-	}
-	return e
-}
-
 // fits returns an error, and its key, if e does not suit the size of the network's input.
 func (e Evaluation) fits(height, width int) (key string, err error) {
 	if side := min(height, width); e.Shift >= side {

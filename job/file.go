@@ -56,6 +56,7 @@ type File struct {
 	Priority int
 	Labels   Metadata // tags and notes; default: none
 
+	shared
 	origin *origins // nil if a program has put the File together
 }
 
@@ -215,27 +216,6 @@ func (f *File) override(path, value string) error {
 	return k.check(f)
 }
 
-// Recipe returns the arithmetic part of f, for the data set d that f names.
-// Factors depend on the network: see Recipe.WithFactors.
-func (f File) Recipe(d Data) Recipe {
-	return Recipe{
-		Model: f.Model, Auxiliary: f.Auxiliary, Layers: f.Layers, Init: f.init(), Weights: f.Weights, Data: d, Window: f.Data.Window, Input: f.Input.canonical(), Augment: f.Augment,
-		Epochs: f.Epochs, Batch: f.Batch, MicroBatches: f.MicroBatches, Seed: f.Seed, Algorithm: f.Algorithm, Loss: f.Loss,
-		LastBatch:      f.LastBatch,
-		LabelSmoothing: f.LabelSmoothing, Evaluation: f.Evaluation.canonical(), EarlyStop: f.EarlyStop.canonical(f.leadingMetric(d)),
-		ClassWeights: f.ClassWeights, Sampling: unless(f.Sampling, SamplingUniform), Precision: unless(f.Precision, PrecisionFloat32),
-		Optimizer: f.Optimizer.canonical(), Schedule: f.Schedule, Stages: f.Stages, Wire: f.Wire.Format, WireUnit: f.Wire.unit(), SimulateComputeMS: f.SimulateComputeMS, ArithmeticVersion: ArithmeticVersion,
-	}.withLocalSteps(f.LocalSteps, f.Outer)
-}
-
-// init returns the recipe's init: "" for the model's own method.
-func (f File) init() string {
-	if f.Init == InitAuto {
-		return ""
-	}
-	return f.Init
-}
-
 // Warnings describes settings that are valid but learn badly, or are wasteful
 // with this number of workers.
 func (f File) Warnings(workers int) []string {
@@ -310,12 +290,4 @@ func ID(name, requestID string) string {
 		id = append(id, digits[b%32])
 	}
 	return string(id)
-}
-
-// unless returns "" for a default that recipes leave out, and else the word.
-func unless(word, standard string) string {
-	if word == standard {
-		return ""
-	}
-	return word
 }

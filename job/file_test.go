@@ -169,7 +169,7 @@ func TestSet(t *testing.T) {
 	}
 }
 
-// Every file that passes Check is written so that it reads back the same.
+// Odd texts, extreme numbers and any layers read back as they were. TestEveryKey covers all keys.
 func TestYAMLReadsBack(t *testing.T) {
 	text := rapid.StringOf(rapid.RuneFrom([]rune("abenultrsyof019 .:-_#{}[]&*!|>'\"%@`~/,=\\é"))).Filter(func(s string) bool { return s != "" && len(s) < 60 })
 	property.Check(t, func(t *rapid.T) {

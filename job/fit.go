@@ -90,7 +90,7 @@ func channelsKey(path string, field func(*File) *[3]float32, b bounds, meaning s
 		}
 		return nil
 	}
-	return customKey(path, "one number or a list of three, "+b.text, nil, set, check, meaning)
+	return listKey(path, "one number or a list of three, "+b.text, field, triple, set, check, meaning)
 }
 
 var (
@@ -121,22 +121,4 @@ func (i Input) checkFit() (key string, err error) {
 		return "input.std", fmt.Errorf("input.std is only for input.normalize custom, not %s", i.Normalize)
 	}
 	return "", nil
-}
-
-// canonical leaves out the values that mean the same as none, so that they do not change a
-// recipe's hash.
-func (i Input) canonical() Input {
-	if i.Filter == FilterBilinear {
-		i.Filter = ""
-	}
-	if i.Order == OrderRGB {
-		i.Order = ""
-	}
-	if i.CropRounding == RoundEven {
-		i.CropRounding = ""
-	}
-	if i.CropPct == 1 {
-		i.CropPct = 0
-	}
-	return i
 }

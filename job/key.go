@@ -7,19 +7,57 @@ import (
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
+
+	"convoy/internal/jobkeys"
 )
 
-// key describes one key of a job file: the field that it sets, its valid values and its meaning.
+// key is a row of the table in keys.go.
 type key struct {
-	path  string
-	text  func(f *File) *string // the field of a text key, else nil
-	get   func(f *File) any     // the value; nil for a list
-	set   func(f *File, n ast.Node) error
-	check func(f *File) error // checks the key's own range; errors have no position
-	lists bool                // a text key that also takes a list in brackets
+	path   string
+	fields func(f *File) []any   // pointers to the fields that hold the value
+	text   func(f *File) *string // the field of a text key, else nil
+	get    func(f *File) any     // the value; nil for a list
+	set    func(f *File, n ast.Node) error
+	check  func(f *File) error // checks the key's own range; errors have no position
+	lists  bool                // a text key that also takes a list in brackets
 
 	kind, meaning string // see Key
 	initial       string // describes the default if the value in Default would mislead
+
+	versions
+	recipeRule
+	writeRule
+	option jobkeys.Flag // its Name is "" if the key has no flag
+
+	samples []string // see example
+	context []string // see given
+}
+
+// used reports whether the key's value differs from that in Default.
+func (k *key) used(f *File) bool {
+	if k.get == nil {
+		return k.written(f) != k.written(&defaultFile)
+	}
+	return k.get(f) != k.get(&defaultFile)
+}
+
+// and adds a second field to a key.
+func (k key) and(field func(*File) any) key {
+	first := k.fields
+	k.fields = func(f *File) []any { return append(first(f), field(f)) }
+	return k
+}
+
+// example gives the tests valid values, of which at least one is not the default.
+func (k key) example(values ...string) key {
+	k.samples = values
+	return k
+}
+
+// given gives the tests the overrides without which the key is invalid.
+func (k key) given(overrides ...string) key {
+	k.context = overrides
+	return k
 }
 
 // or describes a key's default.
@@ -57,13 +95,24 @@ func (f *File) setModel(name string, layers []Layer) {
 	f.Model, f.Layers = name, layers
 }
 
-func customKey(path, kind string, get func(*File) any, set func(*File, ast.Node) error, check func(*File) error, meaning string) key {
-	return key{path: path, kind: kind, meaning: meaning, get: get, set: set, check: check}
+// customKey is a key with its own syntax.
+func customKey[T any](path, kind string, field func(*File) *T, get func(*File) any, set func(*File, ast.Node) error, check func(*File) error, meaning string) key {
+	k := key{path: path, kind: kind, meaning: meaning, get: get, set: set, check: check}
+	k.fields = func(f *File) []any { return []any{field(f)} }
+	k.written = func(f *File) string { return textOf(get(f)) }
+	return k
+}
+
+// listKey is a customKey whose value is a list. write formats it as YAML.
+func listKey[T any](path, kind string, field func(*File) *T, write func(T) string, set func(*File, ast.Node) error, check func(*File) error, meaning string) key {
+	k := customKey(path, kind, field, nil, set, check, meaning)
+	k.written = func(f *File) string { return write(*field(f)) }
+	return k
 }
 
 // fieldKey is a key whose value is one field, which read parses.
 func fieldKey[T any](path, kind string, field func(*File) *T, read func(string, ast.Node) (T, error), check func(*File) error, meaning string) key {
-	return customKey(path, kind, func(f *File) any { return *field(f) }, func(f *File, n ast.Node) error {
+	return customKey(path, kind, field, func(f *File) any { return *field(f) }, func(f *File, n ast.Node) error {
 		v, err := read(path, n)
 		if err == nil {
 			*field(f) = v
@@ -77,6 +126,7 @@ func noCheck(*File) error { return nil }
 
 func textKey(path string, field func(*File) *string, check func(*File) error, meaning string) key {
 	k := fieldKey(path, "text", field, nil, check, meaning)
+	k.written = func(f *File) string { return quoted(*field(f)) }
 	k.text, k.set = field, func(f *File, n ast.Node) error {
 		s, ok := n.(*ast.StringNode)
 		if !ok {

@@ -7,142 +7,278 @@ import (
 	"sync"
 
 	"convoy/internal/numeric/measure"
+	"convoy/nn/zoo"
 )
 
-// keys lists all keys of a job file. A row has the path, the field, the valid values and the
-// meaning. `coordinator help job-file` prints it; run `make reference` after a change.
+// shared has the fields that File and Recipe both get from one declaration. A new key of the
+// recipe puts its field here, with omitzero in its JSON tag, unless its group has a struct such as
+// Augment. The released fields stay in File and Recipe, because programs name them in literals.
+type shared struct{}
+
+// keys declares all keys of a job file. A new key needs a field and a row, and TestEveryField says
+// which is missing. Run `make reference` after a change.
+//
+// A row begins with the path, the field, the valid values and the meaning. Its methods add the rest:
+//
+//	since, adds                 the log version that knows the key, or a later value  log_version.go
+//	as, omits, completedBy      how it enters the recipe, if it is not simply copied  refile.go
+//	when, withGroup, after      when and where job.yaml has it, if not simply if set  write.go
+//	flag                        its flag in the commands that take a job              flags.go
+//	example, given              a value for the tests, if they cannot derive one      key.go
+//
+// The order of the rows is that of the reference, of Settings and of job.yaml.
 var keys = []key{
-	textKey("name", func(f *File) *string { return &f.Name }, checkName, "Name of the job, made of lower-case letters, digits, dots, dashes and underscores.").or("the model's name"),
-	textKey("model.name", func(f *File) *string { return &f.Model }, checkModel, "Built-in architecture, such as resnet18, or vgg11/4 for a quarter of the width.").or("required, unless model.layers or pretrained weights define the network"),
-	boolKey("model.auxiliary", func(f *File) *bool { return &f.Auxiliary }, "Also trains the model's auxiliary classifiers."),
-	choiceKey("model.init", func(f *File) *string { return &f.Init }, inits, ownOr(inits), "Weight initialisation. auto uses the model's own method if it has one, otherwise Xavier.").or(byModel(InitAuto)),
-	customKey("model.layers", "list of layers", nil, setLayers, checkLayers, "Custom architecture, layer by layer. The last layer must have one output per class."),
-	textKey("data.name", func(f *File) *string { return &f.Data.Name }, checkDataName, "Name of the data set, such as digits.").or("required, unless data.dir is set"),
-	pathKey("data.dir", func(f *File) *string { return &f.Data.Dir }, noCheck, "Folder of the data set, or s3://bucket/prefix. A relative path is looked up in the current folder, then beside the job file."),
-	wholeKey("data.window", func(f *File) *int { return &f.Data.Window }, 0, maxDataWindow, "Shuffles examples within a window of this many shards. 0 shuffles the whole data set."),
-	textKey("data.test_split", func(f *File) *string { return &f.Data.TestSplit }, checkTestSplit, "Split to test on: test, val or a subfolder's name.").or("test"),
-	customKey("data.validation", "a fraction, auto or none", func(f *File) any { return f.Data.Validation.String() }, setValidation, checkValidation, "Fraction of each class to hold out for validation. auto uses the data set's own validation split, if it has one."),
-	wordKey("data.background", func(f *File) *string { return &f.Data.Background }, backgrounds[1:], "Colour that fills the transparent pixels of a folder's images.").or("white"),
-	pathKey("data.labels", func(f *File) *string { return &f.Data.Table.Path }, noCheck, "Label table such as a CSV file, a pattern of several, or the ending of per-image label files. none uses folder names as labels.").or("found beside the images"),
-	columnKey("data.file_column", func(f *File) *string { return &f.Data.Table.FileColumn }, "Column of the label table that names the images.").or("detected"),
-	columnsKey("data.label_column", func(f *File) *string { return &f.Data.Table.LabelColumn }, "Label column of the table, or a list with one column per class.").or("detected"),
-	columnKey("data.split_column", func(f *File) *string { return &f.Data.Table.SplitColumn }, "Column of the label table that gives the splits.").or("detected"),
-	textKey("data.label_separator", func(f *File) *string { return &f.Data.Table.Separator }, checkSeparator, "Separator between the labels in a multi-label cell: a character, space or none.").or("detected"),
-	columnKey("data.presence_column", func(f *File) *string { return &f.Data.Table.PresenceColumn }, "Column in which 0 says that the row's label is absent, such as Confidence. none ignores it.").or("detected"),
-	wordKey("data.blank", func(f *File) *string { return &f.Data.Table.Blank }, marks, "Meaning of an empty mark in the label table. skip leaves the image out.").or("detected where it is evident"),
-	wordKey("data.uncertain", func(f *File) *string { return &f.Data.Table.Uncertain }, marks, "Meaning of an uncertain mark, such as -1. skip leaves the image out.").or("required if there are any"),
-	lineKey("data.unlabelled", func(f *File) *string { return &f.Data.Table.Unlabelled }, "Cells of the label table that stand for a missing label, with commas between them. none makes NA or -1 a class.").or("detected"),
-	wordKey("data.label_spelling", func(f *File) *string { return &f.Data.Table.Spelling }, []string{SpellingExact, SpellingLoose}, "exact keeps labels such as Cat and cat, or 1 and 01, apart. loose merges them.").or("detected where it is evident"),
-	patternKey("data.label_pattern", func(f *File) *string { return &f.Data.Layout.LabelPattern }, "Takes labels from file names: the part of each path that the parentheses match.").or("none"),
-	lineKey("data.exclude", func(f *File) *string { return &f.Data.Layout.Exclude }, "Files and folders to leave out, as patterns with commas between them. none says that all other images are examples.").or("no files"),
-	pathKey("data.train_from", func(f *File) *string { return &f.Data.Layout.TrainFrom }, noCheck, "Folder, archive, table, list or value of the split column that has the training examples.").or("detected"),
-	pathKey("data.val_from", func(f *File) *string { return &f.Data.Layout.ValFrom }, noCheck, "Folder, archive, table, list or value of the split column that has the validation examples.").or("detected"),
-	pathKey("data.test_from", func(f *File) *string { return &f.Data.Layout.TestFrom }, noCheck, "Folder, archive, table, list or value of the split column that has the test examples.").or("detected"),
-	lineKey("data.encoding", func(f *File) *string { return &f.Data.Layout.Encoding }, "Encoding of tables and file names that are not Unicode, such as gbk or shift_jis.").or("detected"),
-	columnKey("data.group_column", func(f *File) *string { return &f.Data.Table.GroupColumn }, "Column that names groups, such as patients, whose images must stay in one split. none says that there are none.").or("no groups"),
-	patternKey("data.group_pattern", func(f *File) *string { return &f.Data.Layout.GroupPattern }, "Takes groups from file names: the part of each path that the parentheses match.").or("no groups"),
-	wordKey("data.copies", func(f *File) *string { return &f.Data.Copies }, []string{CopiesTogether, CopiesIgnore}, "How duplicate images are treated when examples are held out. together keeps them in one split, which prevents leakage.").or(CopiesTogether),
-	customKey("input.resize", "a side, or HEIGHTxWIDTH", func(f *File) any { return f.Input.resize() }, setResize, checkResize, "Resizes images to this size in pixels. 0 keeps their size."),
-	wholeKey("input.pad", func(f *File) *int { return &f.Input.Pad }, 0, maxPad, "Pads each side of the resized image with this many black pixels."),
-	choiceKey("input.normalize", func(f *File) *string { return &f.Input.Normalize }, normalizations, wantNormalize, "Input normalisation. auto is the model's own, and unit divides by 255. dataset, imagenet and custom standardise with the statistics of the training split, those of ImageNet, or input.mean and input.std. range scales from input.low to input.high.").or(byModel(NormalizeAuto)),
-	floatKey("input.low", func(f *File) *float32 { return &f.Input.Low }, bounds{finite, "such as 0"}, "Value of a black pixel when input.normalize is range."),
-	floatKey("input.high", func(f *File) *float32 { return &f.Input.High }, bounds{finite, "such as 1"}, "Value of a white pixel when input.normalize is range."),
-	channelsKey("input.mean", func(f *File) *[3]float32 { return &f.Input.Mean }, channelMean, "Per-channel mean when input.normalize is custom, on a scale of 0 to 1 and in the order of input.order."),
-	channelsKey("input.std", func(f *File) *[3]float32 { return &f.Input.Std }, channelDeviation, "Per-channel standard deviation when input.normalize is custom, on the same scale as input.mean."),
-	wordKey("input.order", func(f *File) *string { return &f.Input.Order }, orders, "Channel order of the network's input.").or(OrderRGB),
-	wordKey("input.fit", func(f *File) *string { return &f.Input.Fit }, fits, "Stores photos with their aspect ratio, and fits them to the input size by a centre crop, black bars (letterboxing) or stretching.").or("squashed at import"),
-	wordKey("input.filter", func(f *File) *string { return &f.Input.Filter }, filters, "Interpolation that input.fit uses, as in Pillow.").or(FilterBilinear),
-	floatKey("input.crop_pct", func(f *File) *float32 { return &f.Input.CropPct }, cropShare, "Centre crop fraction, as in timm: input.fit resizes to input.resize ÷ crop_pct before it crops.").or("1"),
-	wordKey("input.crop_rounding", func(f *File) *string { return &f.Input.CropRounding }, roundings, "How the offset of the centre crop is rounded. even matches timm, and down matches Transformers.").or(RoundEven),
-	customKey("augment.flip", "true, false or alternate", func(f *File) any { return f.Augment.flip() }, setFlip, checkFlip, "Random horizontal flip of half of the examples. alternate flips each example in every second epoch."),
-	wholeKey("augment.crop", func(f *File) *int { return &f.Augment.Crop }, 0, maxPad, "Random crop after padding each side with this many black pixels, like RandomCrop."),
-	wholeKey("augment.shift", func(f *File) *int { return &f.Augment.Shift }, 0, maxPad, "Like augment.crop, but pads by repeating the edge pixels."),
-	floatKey("augment.brightness", func(f *File) *float32 { return &f.Augment.Brightness }, jitter, "Colour jitter: a value b multiplies the brightness by a random factor from max(0, 1−b) to 1+b."),
-	floatKey("augment.contrast", func(f *File) *float32 { return &f.Augment.Contrast }, jitter, "Like augment.brightness, for contrast."),
-	floatKey("augment.saturation", func(f *File) *float32 { return &f.Augment.Saturation }, jitter, "Like augment.brightness, for saturation."),
-	wholeKey("augment.cutout", func(f *File) *int { return &f.Augment.Cutout }, 0, maxInputSide, "Cutout: side in pixels of a random square that is filled with the mean colour."),
-	floatKey("augment.resized_crop", func(f *File) *float32 { return &f.Augment.ResizedCrop }, areaShare, "RandomResizedCrop: minimum fraction of the image's area, such as 0.08. 0 disables it."),
-	floatKey("augment.rotate", func(f *File) *float32 { return &f.Augment.Rotate }, degrees, "Random rotation by up to this many degrees either way. The corners are filled with black."),
-	boolKey("augment.trivial", func(f *File) *bool { return &f.Augment.Trivial }, "TrivialAugment: applies one of 14 geometric or colour transforms with a random strength."),
-	floatKey("augment.mixup", func(f *File) *float32 { return &f.Augment.Mixup }, alpha, "Mixup blends two examples and their labels. The value is α of the Beta distribution, such as 0.2."),
-	floatKey("augment.cutmix", func(f *File) *float32 { return &f.Augment.Cutmix }, alpha, "CutMix pastes a box of one example into another. The value is α of the Beta distribution, such as 1."),
-	wholeKey("epochs", func(f *File) *int { return &f.Epochs }, 1, maxCount, "Number of passes over the training split.").or("3; when fine-tuning 3 to 12, depending on the data set's size"),
-	wholeKey("batch", func(f *File) *int { return &f.Batch }, 1, maxCount, "Batch size, over all workers.").or("256; less for small data sets and when fine-tuning"),
-	fieldKey("micro_batches", fmt.Sprint("power of two from 1 to ", maxMicroBatches), func(f *File) *int { return &f.MicroBatches }, wholeNumber, func(f *File) error { return checkMicroBatches(f.MicroBatches) }, "Number of micro-batches into which a batch is split for the workers. Batch normalisation computes its statistics per micro-batch.").or("8; fewer for small batches with batch normalisation or when fine-tuning"),
-	wholeKey("plan_for", func(f *File) *int { return &f.PlanFor }, 0, maxWorkers, "Chooses the batch size, micro-batches, learning rates, epochs and wire format for up to this many machines on links of 1 Gbit/s. Keys that you set stay. It changes the model, and the resolved job has the chosen values in its place. 0 disables it."),
-	boolKey("drop_last", func(f *File) *bool { return &f.LastBatch.Drop }, "Drops an epoch's last batch if it is incomplete."),
-	boolKey("share_last", func(f *File) *bool { return &f.LastBatch.Share }, "Avoids a tiny last batch by spreading the examples of an epoch's last 8 steps evenly, in full micro-batches.").or("true if a small last batch would harm batch normalisation"),
-	fieldKey("seed", wholeKind(0, maxCount), func(f *File) *uint64 { return &f.Seed }, seedOf, noCheck, "Random seed of the job, including initialisation, shuffling, augmentation and dropout."),
-	choiceKey("algorithm", func(f *File) *string { return &f.Algorithm }, []string{AlgorithmAuto, AlgorithmDirect}, "auto, the fastest for each convolution's shape, or direct", "Convolution algorithm. auto chooses by the layer's shape, for example Winograd. direct always uses direct convolution."),
-	wordKey("precision", func(f *File) *string { return &f.Precision }, []string{PrecisionFloat32, PrecisionInt16}, "Arithmetic of 1×1 convolutions and a transformer's linear layers while they are frozen, and in evaluation and inference. int16 is faster with AVX2, and about as exact as float16.").or("int16 for a pretrained DINOv2, else fp32"),
-	choiceKey("loss", func(f *File) *string { return &f.Loss }, losses, ownOr(losses), "Loss function. auto is the model's own, or binary cross-entropy for multi-label data."),
-	floatKey("label_smoothing", func(f *File) *float32 { return &f.LabelSmoothing }, fraction, "Label smoothing: the fraction of the target that cross-entropy spreads over all classes."),
-	customKey("class_weights", "none, balanced or a mapping", func(f *File) any { return f.ClassWeights.String() }, setClassWeights, checkClassWeights, "Weights of the classes in the training loss, for imbalanced data, such as {cat: 10}."),
-	wordKey("sampling", func(f *File) *string { return &f.Sampling }, []string{SamplingUniform, SamplingBalanced}, "How training examples are sampled. balanced draws all classes equally often, for imbalanced data."),
-	boolKey("evaluation.flip", func(f *File) *bool { return &f.Evaluation.Flip }, "Test-time augmentation: averages the outputs for each view and its horizontal flip."),
-	wholeKey("evaluation.shift", func(f *File) *int { return &f.Evaluation.Shift }, 0, maxPad, "Test-time augmentation: adds two views, shifted each way along the diagonal by this many pixels."),
-	choiceKey("evaluation.views", func(f *File) *string { return &f.Evaluation.Views }, []string{"", ViewsAlways, ViewsLast}, "always, or last for only the last epoch", "Whether test-time augmentation applies after every epoch or only the last. last cannot be combined with early_stop."),
-	wholeKey("early_stop.patience", func(f *File) *int { return &f.EarlyStop.Patience }, 0, maxCount, "Stops training after this many consecutive epochs without improvement. 0 disables early stopping."),
-	floatKey("early_stop.min_delta", func(f *File) *float32 { return &f.EarlyStop.MinDelta }, notNegative, "A change must exceed this to count as an improvement. For accuracy, 0.01 is one percentage point."),
-	wordKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, measure.Names(), "Metric to monitor on the validation split, or on the test split if there is none.").or(leading),
-	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, noCheck, "Optimizer, with the same update rule as in PyTorch.").of(OptimizerSGD, OptimizerAdam, OptimizerAdamW).or("sgd; adamw when fine-tuning"), // optim.Check knows the types
-	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, positive, "Learning rate. Setting it turns off the other tuned defaults, as the introduction explains.").or("the model's; 0.001 for Adam and AdamW; depends on the data when fine-tuning"),
-	floatKey("optimizer.momentum", func(f *File) *float32 { return &f.Optimizer.Momentum }, fraction, "Momentum of SGD.").or(byModel("0")),
-	boolKey("optimizer.nesterov", func(f *File) *bool { return &f.Optimizer.Nesterov }, "Uses Nesterov momentum in SGD. It needs a momentum above 0."),
-	floatKey("optimizer.weight_decay", func(f *File) *float32 { return &f.Optimizer.WeightDecay }, notNegative, "Weight decay: an L2 penalty for SGD and Adam, and decoupled for AdamW.").or("0; 0.01 for AdamW"),
-	boolKey("optimizer.decay_biases", func(f *File) *bool { return &f.Optimizer.DecayBiases }, "Applies weight decay to biases and normalisation scales too."),
-	floatKey("optimizer.clip_norm", func(f *File) *float32 { return &f.Optimizer.ClipNorm }, bounds{notNegative.contain, "above 0, or 0 for no clipping"}, "Gradient clipping: the maximum norm of the whole gradient, as in `clip_grad_norm_`.").or(byModel("0")),
-	optionalKey("optimizer.beta1", func(f *File) *Optional { return &f.Optimizer.Beta1 }, fraction, "Decay rate of the first moment in Adam and AdamW."),
-	optionalKey("optimizer.beta2", func(f *File) *Optional { return &f.Optimizer.Beta2 }, fraction, "Decay rate of the second moment in Adam and AdamW."),
-	optionalKey("optimizer.epsilon", func(f *File) *Optional { return &f.Optimizer.Epsilon }, positive, "Term that Adam and AdamW add to the denominator."),
-	optionalKey("optimizer.bias.lr_factor", func(f *File) *Optional { return &f.Optimizer.Bias.LRFactor }, notNegative, "Learning rate multiplier for biases, including those of normalisation layers."),
-	optionalKey("optimizer.bias.weight_decay", func(f *File) *Optional { return &f.Optimizer.Bias.WeightDecay }, notNegative, "Weight decay of biases. It overrides optimizer.decay_biases.").or("follows optimizer.decay_biases"),
-	optionalKey("optimizer.scale.lr_factor", func(f *File) *Optional { return &f.Optimizer.Scale.LRFactor }, notNegative, "Learning rate multiplier for the scales of normalisation and subsampling layers."),
-	optionalKey("optimizer.scale.weight_decay", func(f *File) *Optional { return &f.Optimizer.Scale.WeightDecay }, notNegative, "Weight decay of those scales. It overrides optimizer.decay_biases.").or("follows optimizer.decay_biases"),
-	floatKey("average.decay", func(f *File) *float32 { return &f.Optimizer.Average.Decay }, fraction, "Decay of an exponential moving average (EMA) of the weights, which is then evaluated and saved. It spans about 1/(1 − decay) updates. 0 disables it."),
-	wholeKey("average.ramp", func(f *File) *int { return &f.Optimizer.Average.Ramp }, 0, maxRamp, "EMA warm-up: multiplies the decay by (step ÷ steps)^ramp, so that the average follows the weights closely at first."),
-	boolKey("average.lookahead", func(f *File) *bool { return &f.Optimizer.Average.Lookahead }, "Lookahead: copies the average into the weights after each EMA update."),
-	wholeKey("average.every", func(f *File) *int { return &f.Optimizer.Average.Every }, 0, maxCount, "Number of training steps between EMA updates.").or("1"),
-	choiceKey("schedule.type", func(f *File) *string { return &f.Schedule.Type }, schedules, alternatives(schedules), "Learning rate schedule.").or("the model's, or linear when fine-tuning; constant if optimizer.lr turns the defaults off"),
-	customKey("schedule.milestones", "list of epochs", nil, setMilestones, checkMilestones, "Epochs after which the step schedule multiplies the learning rate by gamma, as in MultiStepLR."),
-	wholeKey("schedule.every", func(f *File) *int { return &f.Schedule.Every }, 0, maxCount, "Interval in epochs at which the step schedule multiplies the learning rate by gamma, as in StepLR."),
-	floatKey("schedule.gamma", func(f *File) *float32 { return &f.Schedule.Gamma }, bounds{func(v float32) bool { return v > 0 && v <= 1 }, "above 0 and at most 1"}, "Decay factor of the step schedule."),
-	floatKey("schedule.final_lr", func(f *File) *float32 { return &f.Schedule.FinalLR }, notNegative, "Final learning rate of the cosine and linear schedules."),
-	wholeKey("schedule.warmup_epochs", func(f *File) *int { return &f.Schedule.WarmupEpochs }, 0, maxCount, "Length of the linear warm-up in epochs."),
-	wholeKey("schedule.warmup_steps", func(f *File) *int { return &f.Schedule.WarmupSteps }, 0, maxCount, "Like schedule.warmup_epochs, but in training steps."),
-	wholeKey("schedule.scale_batch", func(f *File) *int { return &f.Schedule.ScaleBatch }, 0, maxCount, "Linear scaling rule: multiplies the learning rate by batch ÷ scale_batch. 0 disables it."),
-	optionalKey("schedule.warmup_from", func(f *File) *Optional { return &f.Schedule.WarmupFrom }, fraction, "Fraction of the learning rate at which the warm-up starts.").or("1 ÷ (warm-up steps + 1)"),
-	customKey("stages", "list of stages, or none", nil, setStages, checkStages, "Training stages, each with its own frozen layers, batch normalisation mode and learning rates. The schedule and the optimizer restart in each stage.").or("none; when fine-tuning, first the head and then all layers"),
-	wholeKey("local_steps", func(f *File) *int { return &f.LocalSteps }, 1, maxLocalSteps, "Local SGD: optimizer steps that each micro-batch takes independently between synchronisations. It reduces traffic and changes the model."),
-	optionalKey("outer.lr", func(f *File) *Optional { return &f.Outer.LR }, positive, "Learning rate of the outer optimizer, which applies the mean update after each round of local_steps.").or("0.7"),
-	optionalKey("outer.momentum", func(f *File) *Optional { return &f.Outer.Momentum }, fraction, "Nesterov momentum of the outer optimizer.").or("0.85"),
-	textKey("wire.format", func(f *File) *string { return &f.Wire.Format }, func(f *File) error { return checkWireFormat(f.Wire.Format) }, "Number format in which gradients are sent. bf16 halves their size and changes the model.").of(WireFloat32, WireBFloat16),
-	wholeKey("wire.unit", func(f *File) *int { return &f.Wire.Unit }, 0, maxMicroBatches, "With bf16, the number of micro-batches that are summed before rounding, a power of two.").or("1"),
-	wholeKey("simulate_compute_ms", func(f *File) *int { return &f.SimulateComputeMS }, 0, int(MaxSimulate.Milliseconds()), "For cluster benchmarks: workers sleep for this many milliseconds instead of computing."),
-	wholeKey("workers.min", func(f *File) *int { return &f.Workers.Min }, 1, maxWorkers, "Number of workers to wait for before the first step."),
-	wholeKey("workers.max", func(f *File) *int { return &f.Workers.Max }, 0, maxWorkers, "Maximum number of workers. 0 means no limit."),
-	wholeKey("checkpoint.every", func(f *File) *int { return &f.Checkpoint.Every }, 0, maxCount, "Number of training steps between checkpoints. 0 saves one at the end of each epoch."),
-	wholeKey("checkpoint.keep", func(f *File) *int { return &f.Checkpoint.Keep }, 1, 1<<16, "Number of checkpoints to keep in addition to the best one. Fine-tuning lowers the default to 1."),
-	choiceKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, append(measure.Names(), BestNone, ""), alternatives(measure.Names())+", or "+BestNone, "Metric that selects the best checkpoint.").or("early_stop.metric; none when fine-tuning without a validation split or early stopping"),
-	wholeKey("priority", func(f *File) *int { return &f.Priority }, -100, 100, "Scheduling priority. Jobs with a higher priority get workers first."),
-	floatKey("audit", func(f *File) *float32 { return &f.Audit }, bounds{func(v float32) bool { return v >= 0 && v <= 1 }, "from 0 to 1"}, "Fraction of the work that a second worker recomputes, to detect faulty machines."),
-	customKey("tags", "list of words", nil, setTags, func(f *File) error { return Metadata{Tags: f.Labels.Tags}.Check() }, "Tags for finding and filtering jobs."),
-	{path: "notes", kind: "text", text: func(f *File) *string { return &f.Labels.Notes }, set: setNotes, check: func(f *File) error { return Metadata{Notes: f.Labels.Notes}.Check() }, meaning: "Free-form notes about the job."},
-	wholeKey("schedule.start.epochs", func(f *File) *int { return &f.Schedule.Start.Epochs }, 0, maxCount, "Number of epochs trained before this job starts. Written by `train --resume`."),
-	textKey("schedule.start.state", func(f *File) *string { return &f.Schedule.Start.State }, noCheck, "Digest of the state that the job starts from. Written by `train --resume`."),
-	textKey("schedule.start.manifest", func(f *File) *string { return &f.Schedule.Start.Manifest }, noCheck, "Digest of that state's manifest. Written by `train --resume`."),
-	wholeKey("schedule.start.missed", func(f *File) *int { return &f.Schedule.Start.Missed }, -maxCount, maxCount, "Number of earlier training steps that Adam's moments do not include. Written by `train --resume`."),
-	pathKey("schedule.start.run", func(f *File) *string { return &f.Schedule.Start.Run }, noCheck, "Run that the job continues. Written by `train --resume`."),
-	pathKey("model.weights", func(f *File) *string { return &f.Weights.From }, checkWeightsFrom, "Pretrained weights for transfer learning: a file, a folder, a cluster's job, or ORG/NAME[@REVISION] on Hugging Face. Their config.json, if any, sets the architecture and preprocessing."),
-	boolKey("model.pretrained", func(f *File) *bool { return &f.Pretrained }, "Downloads the model's pretrained weights, at a pinned revision, and fine-tunes them."),
-	textKey("model.weights_key", func(f *File) *string { return &f.Weights.Key }, checkWeightsKey, "Key or prefix of the state dict to load, if the weights file has several.").or("the EMA weights, otherwise the only state dict that fits"),
-	boolKey("model.weights_partial", func(f *File) *bool { return &f.Weights.Partial }, "Accepts weights that cover only part of the backbone. The other layers are initialised randomly."),
-	customKey("model.freeze", "list of names", nil, setFreeze, func(f *File) error { return Weights{Freeze: f.Weights.Freeze}.check() }, "Layers, blocks or patterns such as bn* to freeze. backbone means all but the last layer with weights, and ..NAME all up to that layer or block."),
-	textKey("model.loaded.digest", func(f *File) *string { return &f.Weights.Loaded.Digest }, noCheck, "Digest of the weights that were loaded into the network. Written when the job is submitted."),
-	textKey("model.loaded.manifest", func(f *File) *string { return &f.Weights.Loaded.Manifest }, noCheck, "Digest of the loaded weights' manifest. Written when the job is submitted."),
-	textKey("model.loaded.for", func(f *File) *string { return &f.Weights.Loaded.For }, noCheck, "Checksum of the settings for which the weights were loaded. Written when the job is submitted."),
-	boolKey("record", func(f *File) *bool { return &f.origin.record }, "Marks a run's job.yaml. Such a file gets no default that its run may not have had.").or("false, unless the file has every key that a dry run always prints"),
+	textKey("name", func(f *File) *string { return &f.Name }, checkName, "Name of the job, made of lower-case letters, digits, dots, dashes and underscores.").or("the model's name").
+		since(1).when(always),
+	textKey("model.name", func(f *File) *string { return &f.Model }, checkModel, "Built-in architecture, such as resnet18, or vgg11/4 for a quarter of the width.").or("required, unless model.layers or pretrained weights define the network").
+		since(1).when(func(f *File) bool { return len(f.Layers) == 0 }).groupFlag("name", "network to train (default lenet-relu)"),
+	boolKey("model.auxiliary", func(f *File) *bool { return &f.Auxiliary }, "Also trains the model's auxiliary classifiers.").
+		since(1).when(hasModelSettings).flag("auxiliary", "bool", "train the model's auxiliary classifiers too"),
+	choiceKey("model.init", func(f *File) *string { return &f.Init }, inits, ownOr(inits), "Weight initialisation. auto uses the model's own method if it has one, otherwise Xavier.").or(byModel(InitAuto)).
+		since(1).adds(2, InitBalanced, InitIdentity).omits(InitAuto),
+	listKey("model.layers", "list of layers", func(f *File) *[]Layer { return &f.Layers }, itemLines, setLayers, checkLayers, "Custom architecture, layer by layer. The last layer must have one output per class.").
+		since(1).after("model.loaded.digest").example("[{type: flatten}, {type: linear, out: 10}]"),
+	textKey("data.name", func(f *File) *string { return &f.Data.Name }, checkDataName, "Name of the data set, such as digits.").or("required, unless data.dir is set").
+		since(1).when(func(f *File) bool { return f.Data.Name != "" || f.Data == Source{} }).groupFlag("name", "name, folder or s3://bucket/prefix of the data set (default digits, which is built in, unless the job file has one)"),
+	pathKey("data.dir", func(f *File) *string { return &f.Data.Dir }, noCheck, "Folder of the data set, or s3://bucket/prefix. A relative path is looked up in the current folder, then beside the job file.").
+		since(1).flag("data-dir", "folder", "folder of the data set's files; the set is named after it unless you give --data"),
+	wholeKey("data.window", func(f *File) *int { return &f.Data.Window }, 0, maxDataWindow, "Shuffles examples within a window of this many shards. 0 shuffles the whole data set.").
+		since(1).as(func(r *Recipe) any { return &r.Window }).when(func(f *File) bool { return f.Data != Source{Name: f.Data.Name} }),
+	textKey("data.test_split", func(f *File) *string { return &f.Data.TestSplit }, checkTestSplit, "Split to test on: test, val or a subfolder's name.").or("test").
+		since(2).escaped(maxItems/8).flag("test-split", "name", "split to test on if there are several candidates: test, val or a folder's name (default test)"),
+	customKey("data.validation", "a fraction, auto or none", func(f *File) *Validation { return &f.Data.Validation }, func(f *File) any { return f.Data.Validation.String() }, setValidation, checkValidation, "Fraction of each class to hold out for validation. auto uses the data set's own validation split, if it has one.").
+		since(3).as(func(r *Recipe) any { return &r.Data.ValShare }).when(func(f *File) bool { return f.Data.Validation != 0 }).example("0.1").flag("validation", "share", "fraction of the training examples to hold out for validation, or none (default: the set's own, if any)"),
+	wordKey("data.background", func(f *File) *string { return &f.Data.Background }, backgrounds[1:], "Colour that fills the transparent pixels of a folder's images.").or("white").
+		since(3).as(func(r *Recipe) any { return &r.Data.Photos.Background }).flag("background", "colour", "colour behind transparent pixels: white or black (default white)"),
+	pathKey("data.labels", func(f *File) *string { return &f.Data.Table.Path }, noCheck, "Label table such as a CSV file, a pattern of several, or the ending of per-image label files. none uses folder names as labels.").or("found beside the images").
+		since(3).readingFlag("file", "label table such as a CSV file, a pattern of several, the ending of per-image label files such as .cls, or none to use folder names (default: the table that is found)"),
+	columnKey("data.file_column", func(f *File) *string { return &f.Data.Table.FileColumn }, "Column of the label table that names the images.").or("detected").
+		since(3).readingFlag("column", "name or number of the label table's column that names the images"),
+	columnsKey("data.label_column", func(f *File) *string { return &f.Data.Table.LabelColumn }, "Label column of the table, or a list with one column per class.").or("detected").
+		since(3).readingFlag("column", "label column of the table, or a comma-separated list with one column per class"),
+	columnKey("data.split_column", func(f *File) *string { return &f.Data.Table.SplitColumn }, "Column of the label table that gives the splits.").or("detected").
+		since(3).readingFlag("column", "column of the label table that gives the splits; none ignores it"),
+	textKey("data.label_separator", func(f *File) *string { return &f.Data.Table.Separator }, checkSeparator, "Separator between the labels in a multi-label cell: a character, space or none.").or("detected").
+		since(3).readingFlag("text", "separator between the labels in a multi-label cell: a character, space or none"),
+	columnKey("data.presence_column", func(f *File) *string { return &f.Data.Table.PresenceColumn }, "Column in which 0 says that the row's label is absent, such as Confidence. none ignores it.").or("detected").
+		since(5).readingFlag("column", "column in which 0 says that the row's label is absent, such as Confidence; none ignores it"),
+	wordKey("data.blank", func(f *File) *string { return &f.Data.Table.Blank }, marks, "Meaning of an empty mark in the label table. skip leaves the image out.").or("detected where it is evident").
+		since(5).readingFlag("meaning", "meaning of an empty mark in the label table: absent, present, or skip to leave the image out"),
+	wordKey("data.uncertain", func(f *File) *string { return &f.Data.Table.Uncertain }, marks, "Meaning of an uncertain mark, such as -1. skip leaves the image out.").or("required if there are any").
+		since(5).readingFlag("meaning", "meaning of an uncertain mark, such as -1: absent, present, or skip to leave the image out"),
+	lineKey("data.unlabelled", func(f *File) *string { return &f.Data.Table.Unlabelled }, "Cells of the label table that stand for a missing label, with commas between them. none makes NA or -1 a class.").or("detected").
+		since(5).readingFlag("cells", "comma-separated cells that stand for a missing label, such as unknown; none makes NA or -1 a class"),
+	wordKey("data.label_spelling", func(f *File) *string { return &f.Data.Table.Spelling }, []string{SpellingExact, SpellingLoose}, "exact keeps labels such as Cat and cat, or 1 and 01, apart. loose merges them.").or("detected where it is evident").
+		since(5).readingFlag("rule", "exact keeps a table's labels such as Cat and cat, or 1 and 01, apart; loose merges them"),
+	patternKey("data.label_pattern", func(f *File) *string { return &f.Data.Layout.LabelPattern }, "Takes labels from file names: the part of each path that the parentheses match.").or("none").
+		since(5).example("([a-z]+)_").readingFlag("regexp", "take labels from file names: the part of each path that the parentheses match, as in '([a-z]+)_[0-9]+'"),
+	lineKey("data.exclude", func(f *File) *string { return &f.Data.Layout.Exclude }, "Files and folders to leave out, as patterns with commas between them. none says that all other images are examples.").or("no files").
+		since(5).readingFlag("patterns", "leave out files and folders that match these comma-separated patterns, such as '*_mask.png'; may be repeated; none says that all other images are examples"),
+	pathKey("data.train_from", func(f *File) *string { return &f.Data.Layout.TrainFrom }, noCheck, "Folder, archive, table, list or value of the split column that has the training examples.").or("detected").
+		since(5).readingFlag("path", "folder, archive, table, list or value of the split column that has the training examples"),
+	pathKey("data.val_from", func(f *File) *string { return &f.Data.Layout.ValFrom }, noCheck, "Folder, archive, table, list or value of the split column that has the validation examples.").or("detected").
+		since(5).readingFlag("path", "folder, archive, table, list or value of the split column that has the validation examples"),
+	pathKey("data.test_from", func(f *File) *string { return &f.Data.Layout.TestFrom }, noCheck, "Folder, archive, table, list or value of the split column that has the test examples.").or("detected").
+		since(5).readingFlag("path", "folder, archive, table, list or value of the split column that has the test examples"),
+	lineKey("data.encoding", func(f *File) *string { return &f.Data.Layout.Encoding }, "Encoding of tables and file names that are not Unicode, such as gbk or shift_jis.").or("detected").
+		since(5).readingFlag("name", "encoding of tables and file names that are not Unicode, such as gbk or shift_jis"),
+	columnKey("data.group_column", func(f *File) *string { return &f.Data.Table.GroupColumn }, "Column that names groups, such as patients, whose images must stay in one split. none says that there are none.").or("no groups").
+		since(5).readingFlag("column", "column that names groups, such as patients, whose images must stay in one split; none says that there are none"),
+	patternKey("data.group_pattern", func(f *File) *string { return &f.Data.Layout.GroupPattern }, "Takes groups from file names: the part of each path that the parentheses match.").or("no groups").
+		since(5).example("([a-z]+)_").readingFlag("regexp", "take groups from file names: the part of each path that the parentheses match, as in '(patient[0-9]+)'"),
+	wordKey("data.copies", func(f *File) *string { return &f.Data.Copies }, []string{CopiesTogether, CopiesIgnore}, "How duplicate images are treated when examples are held out. together keeps them in one split, which prevents leakage.").or(CopiesTogether).since(3),
+	customKey("input.resize", "a side, or HEIGHTxWIDTH", func(f *File) *int { return &f.Input.Height }, func(f *File) any { return f.Input.resize() }, setResize, checkResize, "Resizes images to this size in pixels. 0 keeps their size.").and(func(f *File) any { return &f.Input.Width }).
+		since(1).withGroup().example("30x40").flag("resize", "size", "resize images to this side in pixels, or to HEIGHTxWIDTH (default: no change)"),
+	wholeKey("input.pad", func(f *File) *int { return &f.Input.Pad }, 0, maxPad, "Pads each side of the resized image with this many black pixels.").
+		since(1).withGroup(),
+	choiceKey("input.normalize", func(f *File) *string { return &f.Input.Normalize }, normalizations, wantNormalize, "Input normalisation. auto is the model's own, and unit divides by 255. dataset, imagenet and custom standardise with the statistics of the training split, those of ImageNet, or input.mean and input.std. range scales from input.low to input.high.").or(byModel(NormalizeAuto)).
+		since(1).adds(2, NormalizeImageNet).adds(3, NormalizeCustom).withGroup().example(NormalizeUnit, NormalizeSet, NormalizeImageNet).flag("normalize", "name", "input normalisation: auto, unit, dataset or imagenet (default the model's own, auto with --lr)"),
+	floatKey("input.low", func(f *File) *float32 { return &f.Input.Low }, bounds{finite, "such as 0"}, "Value of a black pixel when input.normalize is range.").
+		since(1).when(func(f *File) bool { return f.Input.Normalize == NormalizeRange }).given("input={normalize: range, low: -1, high: 1}"),
+	floatKey("input.high", func(f *File) *float32 { return &f.Input.High }, bounds{finite, "such as 1"}, "Value of a white pixel when input.normalize is range.").
+		since(1).when(func(f *File) bool { return f.Input.Normalize == NormalizeRange }).given("input={normalize: range, low: -1, high: 1}"),
+	channelsKey("input.mean", func(f *File) *[3]float32 { return &f.Input.Mean }, channelMean, "Per-channel mean when input.normalize is custom, on a scale of 0 to 1 and in the order of input.order.").
+		since(3).when(func(f *File) bool { return f.Input.Normalize == NormalizeCustom }).example("[0.1, 0.2, 0.3]").given("input={normalize: custom, std: 1}"),
+	channelsKey("input.std", func(f *File) *[3]float32 { return &f.Input.Std }, channelDeviation, "Per-channel standard deviation when input.normalize is custom, on the same scale as input.mean.").
+		since(3).when(func(f *File) bool { return f.Input.Normalize == NormalizeCustom }).example("[0.1, 0.2, 0.3]").given("input={normalize: custom, std: 1}"),
+	wordKey("input.order", func(f *File) *string { return &f.Input.Order }, orders, "Channel order of the network's input.").or(OrderRGB).
+		since(3).omits(OrderRGB),
+	wordKey("input.fit", func(f *File) *string { return &f.Input.Fit }, fits, "Stores photos with their aspect ratio, and fits them to the input size by a centre crop, black bars (letterboxing) or stretching.").or("squashed at import").
+		since(3).flag("fit", "name", "how to fit photos to the size of --resize: crop, pad or squash (default: squashed as they are read)"),
+	wordKey("input.filter", func(f *File) *string { return &f.Input.Filter }, filters, "Interpolation that input.fit uses, as in Pillow.").or(FilterBilinear).
+		since(3).omits(FilterBilinear).given("input.fit=crop"),
+	floatKey("input.crop_pct", func(f *File) *float32 { return &f.Input.CropPct }, cropShare, "Centre crop fraction, as in timm: input.fit resizes to input.resize ÷ crop_pct before it crops.").or("1").
+		since(3).omits("1").after("input.crop_rounding").given("input.fit=crop"),
+	wordKey("input.crop_rounding", func(f *File) *string { return &f.Input.CropRounding }, roundings, "How the offset of the centre crop is rounded. even matches timm, and down matches Transformers.").or(RoundEven).
+		since(3).omits(RoundEven).given("input.fit=crop"),
+	customKey("augment.flip", "true, false or alternate", func(f *File) *bool { return &f.Augment.Flip }, func(f *File) any { return f.Augment.flip() }, setFlip, checkFlip, "Random horizontal flip of half of the examples. alternate flips each example in every second epoch.").and(func(f *File) any { return &f.Augment.Alternate }).
+		since(1).adds(2, flipAlternate).withGroup(),
+	wholeKey("augment.crop", func(f *File) *int { return &f.Augment.Crop }, 0, maxPad, "Random crop after padding each side with this many black pixels, like RandomCrop.").
+		since(1).withGroup(),
+	wholeKey("augment.shift", func(f *File) *int { return &f.Augment.Shift }, 0, maxPad, "Like augment.crop, but pads by repeating the edge pixels.").
+		since(1).withGroup(),
+	floatKey("augment.brightness", func(f *File) *float32 { return &f.Augment.Brightness }, jitter, "Colour jitter: a value b multiplies the brightness by a random factor from max(0, 1−b) to 1+b.").
+		since(1).withGroup(),
+	floatKey("augment.contrast", func(f *File) *float32 { return &f.Augment.Contrast }, jitter, "Like augment.brightness, for contrast.").
+		since(1).withGroup(),
+	floatKey("augment.saturation", func(f *File) *float32 { return &f.Augment.Saturation }, jitter, "Like augment.brightness, for saturation.").
+		since(1).withGroup(),
+	wholeKey("augment.cutout", func(f *File) *int { return &f.Augment.Cutout }, 0, maxInputSide, "Cutout: side in pixels of a random square that is filled with the mean colour.").since(2),
+	floatKey("augment.resized_crop", func(f *File) *float32 { return &f.Augment.ResizedCrop }, areaShare, "RandomResizedCrop: minimum fraction of the image's area, such as 0.08. 0 disables it.").since(3),
+	floatKey("augment.rotate", func(f *File) *float32 { return &f.Augment.Rotate }, degrees, "Random rotation by up to this many degrees either way. The corners are filled with black.").since(3),
+	boolKey("augment.trivial", func(f *File) *bool { return &f.Augment.Trivial }, "TrivialAugment: applies one of 14 geometric or colour transforms with a random strength.").since(3),
+	floatKey("augment.mixup", func(f *File) *float32 { return &f.Augment.Mixup }, alpha, "Mixup blends two examples and their labels. The value is α of the Beta distribution, such as 0.2.").since(3),
+	floatKey("augment.cutmix", func(f *File) *float32 { return &f.Augment.Cutmix }, alpha, "CutMix pastes a box of one example into another. The value is α of the Beta distribution, such as 1.").since(3),
+	wholeKey("epochs", func(f *File) *int { return &f.Epochs }, 1, maxCount, "Number of passes over the training split.").or("3; when fine-tuning 3 to 12, depending on the data set's size").
+		since(1).when(always).flag("epochs", "n", "number of epochs (default 3, or 3 to 12 when fine-tuning)"),
+	wholeKey("batch", func(f *File) *int { return &f.Batch }, 1, maxCount, "Batch size, over all workers.").or("256; less for small data sets and when fine-tuning").
+		since(1).when(always).flag("batch", "n", "batch size, over all workers (default 256, less for small data sets and when fine-tuning)"),
+	fieldKey("micro_batches", fmt.Sprint("power of two from 1 to ", maxMicroBatches), func(f *File) *int { return &f.MicroBatches }, wholeNumber, func(f *File) error { return checkMicroBatches(f.MicroBatches) }, "Number of micro-batches into which a batch is split for the workers. Batch normalisation computes its statistics per micro-batch.").or("8; fewer for small batches with batch normalisation or when fine-tuning").
+		since(1).when(always).flag("micro-batches", "n", "number of micro-batches into which a batch is split for the workers, a power of two; changes the model (default 8, fewer for some small batches)"),
+	wholeKey("plan_for", func(f *File) *int { return &f.PlanFor }, 0, maxWorkers, "Chooses the batch size, micro-batches, learning rates, epochs and wire format for up to this many machines on links of 1 Gbit/s. Keys that you set stay. It changes the model, and the resolved job has the chosen values in its place. 0 disables it.").
+		since(5).when(never).flag("plan-for", "n", "choose batch, micro-batches, learning rates, epochs and wire format for up to this many machines on links of 1 Gbit/s; changes the model"),
+	boolKey("drop_last", func(f *File) *bool { return &f.LastBatch.Drop }, "Drops an epoch's last batch if it is incomplete.").since(3),
+	boolKey("share_last", func(f *File) *bool { return &f.LastBatch.Share }, "Avoids a tiny last batch by spreading the examples of an epoch's last 8 steps evenly, in full micro-batches.").or("true if a small last batch would harm batch normalisation").since(3),
+	fieldKey("seed", wholeKind(0, maxCount), func(f *File) *uint64 { return &f.Seed }, seedOf, noCheck, "Random seed of the job, including initialisation, shuffling, augmentation and dropout.").
+		since(1).when(always).flag("seed", "n", "random seed (default 1)"),
+	choiceKey("algorithm", func(f *File) *string { return &f.Algorithm }, []string{AlgorithmAuto, AlgorithmDirect}, "auto, the fastest for each convolution's shape, or direct", "Convolution algorithm. auto chooses by the layer's shape, for example Winograd. direct always uses direct convolution.").
+		since(1).when(always).flag("algorithm", "name", "convolution algorithm: auto or direct (default auto)"),
+	wordKey("precision", func(f *File) *string { return &f.Precision }, []string{PrecisionFloat32, PrecisionInt16}, "Arithmetic of 1×1 convolutions and a transformer's linear layers while they are frozen, and in evaluation and inference. int16 is faster with AVX2, and about as exact as float16.").or("int16 for a pretrained DINOv2, else fp32").
+		since(5).omits(PrecisionFloat32).after("loss"),
+	choiceKey("loss", func(f *File) *string { return &f.Loss }, losses, ownOr(losses), "Loss function. auto is the model's own, or binary cross-entropy for multi-label data.").
+		since(1).adds(3, LossBinary).when(always).flag("loss", "name", "loss function (default auto, the model's own)"),
+	floatKey("label_smoothing", func(f *File) *float32 { return &f.LabelSmoothing }, fraction, "Label smoothing: the fraction of the target that cross-entropy spreads over all classes.").since(2),
+	customKey("class_weights", "none, balanced or a mapping", func(f *File) *ClassWeights { return &f.ClassWeights }, func(f *File) any { return f.ClassWeights.String() }, setClassWeights, checkClassWeights, "Weights of the classes in the training loss, for imbalanced data, such as {cat: 10}.").
+		since(3).example("{cat: 10}").flag("class-weights", "weights", "loss weights for imbalanced classes: none, balanced, or a mapping such as {cat: 5, dog: 1} (default none)"),
+	wordKey("sampling", func(f *File) *string { return &f.Sampling }, []string{SamplingUniform, SamplingBalanced}, "How training examples are sampled. balanced draws all classes equally often, for imbalanced data.").
+		since(3).omits(SamplingUniform).flag("sampling", "name", "how to sample training examples: uniform, or balanced to draw each class equally often (default uniform)"),
+	boolKey("evaluation.flip", func(f *File) *bool { return &f.Evaluation.Flip }, "Test-time augmentation: averages the outputs for each view and its horizontal flip.").
+		since(2).withGroup(),
+	wholeKey("evaluation.shift", func(f *File) *int { return &f.Evaluation.Shift }, 0, maxPad, "Test-time augmentation: adds two views, shifted each way along the diagonal by this many pixels.").
+		since(2).withGroup(),
+	choiceKey("evaluation.views", func(f *File) *string { return &f.Evaluation.Views }, []string{"", ViewsAlways, ViewsLast}, "always, or last for only the last epoch", "Whether test-time augmentation applies after every epoch or only the last. last cannot be combined with early_stop.").
+		since(2).omits(ViewsAlways).given("evaluation.flip=true"),
+	wholeKey("early_stop.patience", func(f *File) *int { return &f.EarlyStop.Patience }, 0, maxCount, "Stops training after this many consecutive epochs without improvement. 0 disables early stopping.").
+		since(2).withGroup(),
+	floatKey("early_stop.min_delta", func(f *File) *float32 { return &f.EarlyStop.MinDelta }, notNegative, "A change must exceed this to count as an improvement. For accuracy, 0.01 is one percentage point.").
+		since(2).withGroup().given("early_stop.patience=2"),
+	wordKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, measure.Names(), "Metric to monitor on the validation split, or on the test split if there is none.").or(leading).
+		since(2).adds(3, MetricBalancedAccuracy, MetricMacroF1, MetricMicroF1, MetricMeanAP).completedBy(completeEarlyStop).given("early_stop.patience=2"),
+	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, noCheck, "Optimizer, with the same update rule as in PyTorch.").of(OptimizerSGD, OptimizerAdam, OptimizerAdamW).or("sgd; adamw when fine-tuning"). // optim.Check knows the types
+																														since(2).completedBy(completeOptimizer).after("optimizer.clip_norm").flag("optimizer", "name", "optimizer: sgd, adam or adamw (default sgd, or adamw when fine-tuning)"),
+	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, positive, "Learning rate. Setting it turns off the other tuned defaults, as the introduction explains.").or("the model's; 0.001 for Adam and AdamW; depends on the data when fine-tuning").
+		since(1).when(always).flag("lr", "x", "learning rate; setting it turns off the model's other tuned defaults, see coordinator help job-file (default the model's own)"),
+	floatKey("optimizer.momentum", func(f *File) *float32 { return &f.Optimizer.Momentum }, fraction, "Momentum of SGD.").or(byModel("0")).
+		since(1).when(func(f *File) bool { return !f.Optimizer.adam() }).flag("momentum", "x", "SGD momentum (default the model's own, 0 with --lr)"),
+	boolKey("optimizer.nesterov", func(f *File) *bool { return &f.Optimizer.Nesterov }, "Uses Nesterov momentum in SGD. It needs a momentum above 0.").
+		since(1).when(func(f *File) bool { return !f.Optimizer.adam() }).given("optimizer.momentum=0.9").flag("nesterov", "bool", "use Nesterov momentum"),
+	floatKey("optimizer.weight_decay", func(f *File) *float32 { return &f.Optimizer.WeightDecay }, notNegative, "Weight decay: an L2 penalty for SGD and Adam, and decoupled for AdamW.").or("0; 0.01 for AdamW").
+		since(1).when(always).flag("weight-decay", "x", "weight decay: an L2 penalty, or decoupled with adamw (default 0, or 0.01 with adamw)"),
+	boolKey("optimizer.decay_biases", func(f *File) *bool { return &f.Optimizer.DecayBiases }, "Applies weight decay to biases and normalisation scales too.").
+		since(1).when(always).flag("decay-biases", "bool", "apply weight decay to biases and normalisation scales too (default true)"),
+	floatKey("optimizer.clip_norm", func(f *File) *float32 { return &f.Optimizer.ClipNorm }, bounds{notNegative.contain, "above 0, or 0 for no clipping"}, "Gradient clipping: the maximum norm of the whole gradient, as in `clip_grad_norm_`.").or(byModel("0")).
+		since(1).when(always).flag("clip-norm", "x", "clip the gradient to this norm, 0 for no clipping (default the model's own, 0 with --lr)"),
+	optionalKey("optimizer.beta1", func(f *File) *Optional { return &f.Optimizer.Beta1 }, fraction, "Decay rate of the first moment in Adam and AdamW.").
+		since(2).given("optimizer.type=adam"),
+	optionalKey("optimizer.beta2", func(f *File) *Optional { return &f.Optimizer.Beta2 }, fraction, "Decay rate of the second moment in Adam and AdamW.").
+		since(2).given("optimizer.type=adam"),
+	optionalKey("optimizer.epsilon", func(f *File) *Optional { return &f.Optimizer.Epsilon }, positive, "Term that Adam and AdamW add to the denominator.").
+		since(2).given("optimizer.type=adam"),
+	optionalKey("optimizer.bias.lr_factor", func(f *File) *Optional { return &f.Optimizer.Bias.LRFactor }, notNegative, "Learning rate multiplier for biases, including those of normalisation layers.").
+		since(2).omits("1"),
+	optionalKey("optimizer.bias.weight_decay", func(f *File) *Optional { return &f.Optimizer.Bias.WeightDecay }, notNegative, "Weight decay of biases. It overrides optimizer.decay_biases.").or("follows optimizer.decay_biases").since(2),
+	optionalKey("optimizer.scale.lr_factor", func(f *File) *Optional { return &f.Optimizer.Scale.LRFactor }, notNegative, "Learning rate multiplier for the scales of normalisation and subsampling layers.").
+		since(2).omits("1"),
+	optionalKey("optimizer.scale.weight_decay", func(f *File) *Optional { return &f.Optimizer.Scale.WeightDecay }, notNegative, "Weight decay of those scales. It overrides optimizer.decay_biases.").or("follows optimizer.decay_biases").since(2),
+	floatKey("average.decay", func(f *File) *float32 { return &f.Optimizer.Average.Decay }, fraction, "Decay of an exponential moving average (EMA) of the weights, which is then evaluated and saved. It spans about 1/(1 − decay) updates. 0 disables it.").
+		since(2).withGroup(),
+	wholeKey("average.ramp", func(f *File) *int { return &f.Optimizer.Average.Ramp }, 0, maxRamp, "EMA warm-up: multiplies the decay by (step ÷ steps)^ramp, so that the average follows the weights closely at first.").
+		since(2).withGroup().given("average.decay=0.9"),
+	boolKey("average.lookahead", func(f *File) *bool { return &f.Optimizer.Average.Lookahead }, "Lookahead: copies the average into the weights after each EMA update.").
+		since(2).withGroup().given("average.decay=0.9"),
+	wholeKey("average.every", func(f *File) *int { return &f.Optimizer.Average.Every }, 0, maxCount, "Number of training steps between EMA updates.").or("1").
+		since(2).omits("1").given("average.decay=0.9"),
+	choiceKey("schedule.type", func(f *File) *string { return &f.Schedule.Type }, schedules, alternatives(schedules), "Learning rate schedule.").or("the model's, or linear when fine-tuning; constant if optimizer.lr turns the defaults off").
+		since(1).adds(2, ScheduleLinear).when(always).example(ScheduleCosine, ScheduleLinear).flag("schedule", "name", "learning rate schedule: constant, step, cosine or linear (default the model's own, constant with --lr)"),
+	listKey("schedule.milestones", "list of epochs", func(f *File) *[]int { return &f.Schedule.Milestones }, numberList, setMilestones, checkMilestones, "Epochs after which the step schedule multiplies the learning rate by gamma, as in MultiStepLR.").
+		since(1).when(func(f *File) bool { return f.Schedule.Type == ScheduleStep && f.Schedule.Every <= 0 }).example("[1, 2]").given("schedule={type: step, milestones: [1]}"),
+	wholeKey("schedule.every", func(f *File) *int { return &f.Schedule.Every }, 0, maxCount, "Interval in epochs at which the step schedule multiplies the learning rate by gamma, as in StepLR.").
+		since(1).when(func(f *File) bool { return f.Schedule.Type == ScheduleStep && f.Schedule.Every > 0 }).given("schedule={type: step, every: 1}"),
+	floatKey("schedule.gamma", func(f *File) *float32 { return &f.Schedule.Gamma }, bounds{func(v float32) bool { return v > 0 && v <= 1 }, "above 0 and at most 1"}, "Decay factor of the step schedule.").
+		since(1).when(func(f *File) bool { return f.Schedule.Type == ScheduleStep }).given("schedule={type: step, every: 1}"),
+	floatKey("schedule.final_lr", func(f *File) *float32 { return &f.Schedule.FinalLR }, notNegative, "Final learning rate of the cosine and linear schedules.").
+		since(1).when(func(f *File) bool { return f.Schedule.ends() }).example("0.01").given("schedule=cosine"),
+	wholeKey("schedule.warmup_epochs", func(f *File) *int { return &f.Schedule.WarmupEpochs }, 0, maxCount, "Length of the linear warm-up in epochs.").
+		since(1).when(always),
+	wholeKey("schedule.warmup_steps", func(f *File) *int { return &f.Schedule.WarmupSteps }, 0, maxCount, "Like schedule.warmup_epochs, but in training steps.").
+		since(1).when(always),
+	wholeKey("schedule.scale_batch", func(f *File) *int { return &f.Schedule.ScaleBatch }, 0, maxCount, "Linear scaling rule: multiplies the learning rate by batch ÷ scale_batch. 0 disables it.").
+		since(1).when(always),
+	optionalKey("schedule.warmup_from", func(f *File) *Optional { return &f.Schedule.WarmupFrom }, fraction, "Fraction of the learning rate at which the warm-up starts.").or("1 ÷ (warm-up steps + 1)").
+		since(2).given("schedule.warmup_steps=1"),
+	listKey("stages", "list of stages, or none", func(f *File) *[]Stage { return &f.Stages }, itemLines, setStages, checkStages, "Training stages, each with its own frozen layers, batch normalisation mode and learning rates. The schedule and the optimizer restart in each stage.").or("none; when fine-tuning, first the head and then all layers").
+		since(3).example("[{lr_factor: 0.5}]"),
+	wholeKey("local_steps", func(f *File) *int { return &f.LocalSteps }, 1, maxLocalSteps, "Local SGD: optimizer steps that each micro-batch takes independently between synchronisations. It reduces traffic and changes the model.").
+		since(3).omits("1").completedBy(completeOuter).when(func(f *File) bool { return f.LocalSteps > 1 }).flag("local-steps", "n", "local SGD for slow networks: optimizer steps between synchronisations; changes the model (default 1)"),
+	optionalKey("outer.lr", func(f *File) *Optional { return &f.Outer.LR }, positive, "Learning rate of the outer optimizer, which applies the mean update after each round of local_steps.").or("0.7").
+		since(3).given("local_steps=2"),
+	optionalKey("outer.momentum", func(f *File) *Optional { return &f.Outer.Momentum }, fraction, "Nesterov momentum of the outer optimizer.").or("0.85").
+		since(3).given("local_steps=2"),
+	textKey("wire.format", func(f *File) *string { return &f.Wire.Format }, func(f *File) error { return checkWireFormat(f.Wire.Format) }, "Number format in which gradients are sent. bf16 halves their size and changes the model.").of(WireFloat32, WireBFloat16).
+		since(1).as(func(r *Recipe) any { return &r.Wire }).withGroup(),
+	wholeKey("wire.unit", func(f *File) *int { return &f.Wire.Unit }, 0, maxMicroBatches, "With bf16, the number of micro-batches that are summed before rounding, a power of two.").or("1").
+		since(1).as(func(r *Recipe) any { return &r.WireUnit }).completedBy(completeWireUnit).withGroup().given("wire=bf16").example("2"),
+	wholeKey("simulate_compute_ms", func(f *File) *int { return &f.SimulateComputeMS }, 0, int(MaxSimulate.Milliseconds()), "For cluster benchmarks: workers sleep for this many milliseconds instead of computing.").since(1),
+	wholeKey("workers.min", func(f *File) *int { return &f.Workers.Min }, 1, maxWorkers, "Number of workers to wait for before the first step.").
+		since(1).when(always),
+	wholeKey("workers.max", func(f *File) *int { return &f.Workers.Max }, 0, maxWorkers, "Maximum number of workers. 0 means no limit.").
+		since(1).when(always),
+	wholeKey("checkpoint.every", func(f *File) *int { return &f.Checkpoint.Every }, 0, maxCount, "Number of training steps between checkpoints. 0 saves one at the end of each epoch.").
+		since(1).when(always),
+	wholeKey("checkpoint.keep", func(f *File) *int { return &f.Checkpoint.Keep }, 1, 1<<16, "Number of checkpoints to keep in addition to the best one. Fine-tuning lowers the default to 1.").
+		since(1).when(always),
+	choiceKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, append(measure.Names(), BestNone, ""), alternatives(measure.Names())+", or "+BestNone, "Metric that selects the best checkpoint.").or("early_stop.metric; none when fine-tuning without a validation split or early stopping").
+		since(2).adds(3, MetricBalancedAccuracy, MetricMacroF1, MetricMicroF1, MetricMeanAP),
+	wholeKey("priority", func(f *File) *int { return &f.Priority }, -100, 100, "Scheduling priority. Jobs with a higher priority get workers first.").since(2),
+	floatKey("audit", func(f *File) *float32 { return &f.Audit }, bounds{func(v float32) bool { return v >= 0 && v <= 1 }, "from 0 to 1"}, "Fraction of the work that a second worker recomputes, to detect faulty machines.").since(1),
+	listKey("tags", "list of words", func(f *File) *[]string { return &f.Labels.Tags }, quotedList, setTags, func(f *File) error { return Metadata{Tags: f.Labels.Tags}.Check() }, "Tags for finding and filtering jobs.").since(2),
+	notesKey("notes", "Free-form notes about the job.").
+		since(2).escaped(maxItems / 2),
+	wholeKey("schedule.start.epochs", func(f *File) *int { return &f.Schedule.Start.Epochs }, 0, maxCount, "Number of epochs trained before this job starts. Written by `train --resume`.").
+		since(2).withGroup().given(someStart),
+	textKey("schedule.start.state", func(f *File) *string { return &f.Schedule.Start.State }, noCheck, "Digest of the state that the job starts from. Written by `train --resume`.").
+		since(2).withGroup().inQuotes().example(strings.Repeat("2", 64)).given(someStart),
+	textKey("schedule.start.manifest", func(f *File) *string { return &f.Schedule.Start.Manifest }, noCheck, "Digest of that state's manifest. Written by `train --resume`.").
+		since(2).withGroup().inQuotes().example(strings.Repeat("2", 64)).given(someStart),
+	wholeKey("schedule.start.missed", func(f *File) *int { return &f.Schedule.Start.Missed }, -maxCount, maxCount, "Number of earlier training steps that Adam's moments do not include. Written by `train --resume`.").
+		since(2).given(someStart),
+	pathKey("schedule.start.run", func(f *File) *string { return &f.Schedule.Start.Run }, noCheck, "Run that the job continues. Written by `train --resume`.").
+		since(2).given(someStart),
+	pathKey("model.weights", func(f *File) *string { return &f.Weights.From }, checkWeightsFrom, "Pretrained weights for transfer learning: a file, a folder, a cluster's job, or ORG/NAME[@REVISION] on Hugging Face. Their config.json, if any, sets the architecture and preprocessing.").
+		since(2).given(someLoaded).flag("weights", "source", "start from the weights in a .safetensors or .pt file, a folder, a cluster's job, or ORG/NAME on Hugging Face"),
+	boolKey("model.pretrained", func(f *File) *bool { return &f.Pretrained }, "Downloads the model's pretrained weights, at a pinned revision, and fine-tunes them.").
+		since(3).when(func(f *File) bool { return f.Pretrained && f.Weights.From == "" }).given("model=resnet18").flag("pretrained", "bool", "download the model's pretrained weights and fine-tune them (default model "+zoo.DefaultPretrained+")"),
+	textKey("model.weights_key", func(f *File) *string { return &f.Weights.Key }, checkWeightsKey, "Key or prefix of the state dict to load, if the weights file has several.").or("the EMA weights, otherwise the only state dict that fits").
+		since(3).when(func(f *File) bool { return f.Weights.From != "" && f.Weights.Key != "" }).given("model.weights=net").flag("weights-key", "key", "state dict to load if the weights file has several, such as teacher"),
+	boolKey("model.weights_partial", func(f *File) *bool { return &f.Weights.Partial }, "Accepts weights that cover only part of the backbone. The other layers are initialised randomly.").
+		since(3).when(func(f *File) bool { return f.Weights.From != "" && f.Weights.Partial }).given("model.weights=net"),
+	listKey("model.freeze", "list of names", func(f *File) *[]string { return &f.Weights.Freeze }, quotedList, setFreeze, func(f *File) error { return Weights{Freeze: f.Weights.Freeze}.check() }, "Layers, blocks or patterns such as bn* to freeze. backbone means all but the last layer with weights, and ..NAME all up to that layer or block.").
+		since(2).flag("freeze", "layers", "comma-separated layers to freeze; backbone means all but the last layer with weights, ..NAME all up to NAME"),
+	textKey("model.loaded.digest", func(f *File) *string { return &f.Weights.Loaded.Digest }, noCheck, "Digest of the weights that were loaded into the network. Written when the job is submitted.").
+		since(2).when(func(f *File) bool { return f.Weights.Loaded != Loaded{} }).writesGroup(loadedText).example(strings.Repeat("2", 64)).given(someLoaded),
+	textKey("model.loaded.manifest", func(f *File) *string { return &f.Weights.Loaded.Manifest }, noCheck, "Digest of the loaded weights' manifest. Written when the job is submitted.").
+		since(2).when(never).example(strings.Repeat("2", 64)).given(someLoaded),
+	textKey("model.loaded.for", func(f *File) *string { return &f.Weights.Loaded.For }, noCheck, "Checksum of the settings for which the weights were loaded. Written when the job is submitted.").
+		since(2).when(never).given(someLoaded),
+	boolKey("record", func(f *File) *bool { return &f.origin.record }, "Marks a run's job.yaml. Such a file gets no default that its run may not have had.").or("false, unless the file has every key that a dry run always prints").
+		since(5).when(never),
 }
+
+// These overrides give valid values to the groups that a program writes.
+var (
+	someStart  = fmt.Sprintf("schedule.start={epochs: 1, state: %[1]q, manifest: %[1]q}", strings.Repeat("1", 64))
+	someLoaded = fmt.Sprintf("model.loaded={digest: %[1]q, manifest: %[1]q}", strings.Repeat("1", 64))
+)
 
 // leading describes File.leadingMetric.
 const leading = "accuracy; balanced_accuracy with class weights or balanced sampling; mean_average_precision for multi-label data"
@@ -181,6 +317,26 @@ func group(path string) string {
 		}
 	}
 	return ""
+}
+
+// isIn reports whether the key lies under a group.
+func (k *key) isIn(group string) bool {
+	rest, ok := strings.CutPrefix(k.path, group)
+	return ok && strings.HasPrefix(rest, ".")
+}
+
+// byGroup returns the keys in the table's order, except that those of a group stand together.
+func byGroup() []*key { return keysUnder("") }
+
+func keysUnder(prefix string) (all []*key) {
+	for _, name := range children(prefix) {
+		if k := lookup(prefix + name); k != nil {
+			all = append(all, k)
+		} else {
+			all = append(all, keysUnder(prefix+name+".")...)
+		}
+	}
+	return all
 }
 
 // children lists the names directly under a prefix such as "" or "optimizer.".

@@ -28,13 +28,12 @@ type Outer struct {
 // Local reports whether the recipe's training steps are rounds of local steps (local SGD).
 func (r Recipe) Local() bool { return r.LocalSteps > 1 }
 
-// withLocalSteps returns r with a file's local steps. One local step is the synchronous job.
-func (r Recipe) withLocalSteps(steps int, o Outer) Recipe {
-	if steps > 1 {
-		r.LocalSteps = steps
-		r.Outer = Outer{Given(o.LR.Or(outerLR)), Given(o.Momentum.Or(outerMomentum))}
+// completeOuter gives a recipe with local steps both settings of the outer optimizer, and any other none.
+func completeOuter(r *Recipe, f *File) {
+	r.Outer = Outer{}
+	if r.Local() {
+		r.Outer = Outer{Given(f.Outer.LR.Or(outerLR)), Given(f.Outer.Momentum.Or(outerMomentum))}
 	}
-	return r
 }
 
 // leaveRounds drops the outer optimizer after an override has turned rounds off. Settings from

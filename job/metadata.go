@@ -66,6 +66,13 @@ func setTags(f *File, n ast.Node) error {
 	return nil
 }
 
+// notesKey is the text key of the notes. It has no default to describe or compare.
+func notesKey(path, meaning string) key {
+	k := textKey(path, func(f *File) *string { return &f.Labels.Notes }, func(f *File) error { return Metadata{Notes: f.Labels.Notes}.Check() }, meaning)
+	k.get, k.set = nil, setNotes
+	return k
+}
+
 // setNotes reads a text, which may be a block of lines.
 func setNotes(f *File, n ast.Node) error {
 	switch text := n.(type) {

@@ -55,7 +55,8 @@ func (o Optimizer) adam() bool {
 
 func (o Optimizer) sgd() bool { return o.Type == "" || strings.EqualFold(o.Type, OptimizerSGD) }
 
-// canonical returns the form for a recipe, in which naming a default does not change the hash.
+// canonical returns the type and Adam's settings as a recipe has them, so that naming a default does
+// not change the hash.
 func (o Optimizer) canonical() Optimizer {
 	o.Type = strings.ToLower(o.Type)
 	if o.sgd() {
@@ -65,16 +66,10 @@ func (o Optimizer) canonical() Optimizer {
 		beta1, beta2, epsilon := o.Moments()
 		o.Beta1, o.Beta2, o.Epsilon = Given(beta1), Given(beta2), Given(epsilon)
 	}
-	for _, r := range []*Role{&o.Bias, &o.Scale} {
-		if r.LRFactor == Given(1) {
-			r.LRFactor = Optional{}
-		}
-	}
-	if o.Average.Every == 1 {
-		o.Average.Every = 0
-	}
 	return o
 }
+
+func completeOptimizer(r *Recipe, _ *File) { r.Optimizer = r.Optimizer.canonical() }
 
 // adamKeys are the settings that only Adam has. adamFields returns their fields.
 var adamKeys = []string{"optimizer.beta1", "optimizer.beta2", "optimizer.epsilon"}

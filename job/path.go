@@ -37,8 +37,6 @@ func quotedPath(path string) string {
 	return uncounted(quoted(b.String()), maxItems/8) // a file has up to four paths, and notes
 }
 
-const pathKind = "path"
-
 // pathKey is textKey for the path of a file or folder, which may have any bytes but 0.
 func pathKey(name string, field func(*File) *string, check func(*File) error, meaning string) key {
 	k := textKey(name, field, func(f *File) error {
@@ -48,7 +46,8 @@ func pathKey(name string, field func(*File) *string, check func(*File) error, me
 		return check(f)
 	}, meaning)
 	setText := k.set
-	k.kind, k.set = pathKind, func(f *File, n ast.Node) error {
+	k.written = func(f *File) string { return quotedPath(*field(f)) }
+	k.kind, k.set = "path", func(f *File, n ast.Node) error {
 		if err := setText(f, n); err != nil {
 			return err
 		}

@@ -3,7 +3,6 @@ package job
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"convoy/nn"
 )
@@ -23,19 +22,15 @@ func Keys() []Key {
 	f := spelledOut()
 	f.Optimizer.Beta1, f.Optimizer.Beta2, f.Optimizer.Epsilon = adam.Beta1, adam.Beta2, adam.Epsilon
 	var all []Key
-	for _, top := range children("") {
-		for _, k := range keys {
-			if k.path != top && !strings.HasPrefix(k.path, top+".") {
-				continue
-			}
-			if k.initial == "" && k.get != nil {
-				k.initial = textOf(k.get(&f))
-			}
-			if shorthands[top] == k.path {
-				k.meaning += " `" + top + ": X` is short for `" + top + ": {" + k.path[len(top)+1:] + ": X}`."
-			}
-			all = append(all, Key{k.path, k.kind, cmp.Or(k.initial, "none"), k.meaning})
+	for _, k := range byGroup() {
+		initial, meaning := k.initial, k.meaning
+		if initial == "" && k.get != nil {
+			initial = textOf(k.get(&f))
 		}
+		if group := parent(k.path); shorthands[group] == k.path {
+			meaning += " `" + group + ": X` is short for `" + group + ": {" + leaf(k.path) + ": X}`."
+		}
+		all = append(all, Key{k.path, k.kind, cmp.Or(initial, "none"), meaning})
 	}
 	return all
 }

@@ -14,12 +14,16 @@ import (
 // A stageKey is a key of a stage. read sets its field; a value that names the default leaves it zero.
 type stageKey struct {
 	Key
-	read func(s *Stage, path string, n ast.Node) error
+	versions
+	written func(s Stage) string // the value as YAML, or "" for the default
+	read    func(s *Stage, path string, n ast.Node) error
 }
 
 var stageKeys = []stageKey{
 	{
 		Key{"epochs", "number, above 0", "the rest of the job, in the last stage", "Length of the stage in epochs. It may be fractional, and is rounded to at least one step."},
+		versions{first: 3},
+		func(s Stage) string { return textIf(s.Epochs != 0, short(s.Epochs)) },
 		func(s *Stage, path string, n ast.Node) (err error) {
 			s.Epochs, err = aboveZero(path, n)
 			return err
@@ -27,6 +31,8 @@ var stageKeys = []stageKey{
 	},
 	{
 		Key{"freeze", "list of names", "none", "Layers to freeze during the stage, in addition to model.freeze."},
+		versions{first: 3},
+		func(s Stage) string { return textIf(len(s.Freeze) > 0, quotedList(s.Freeze)) },
 		func(s *Stage, path string, n ast.Node) (err error) {
 			s.Freeze, err = frozenOf(path, n)
 			return err
@@ -34,6 +40,8 @@ var stageKeys = []stageKey{
 	},
 	{
 		Key{"statistics", "batch or given", "batch", "Batch normalisation mode. given uses the running statistics without updating them, like eval() in PyTorch. Scales and biases still train."},
+		versions{first: 3},
+		func(s Stage) string { return s.Statistics },
 		func(s *Stage, path string, n ast.Node) (err error) {
 			s.Statistics, err = wordOf(path, n, "batch", StatisticsGiven)
 			return err
@@ -41,6 +49,8 @@ var stageKeys = []stageKey{
 	},
 	{
 		Key{"lr_factor", "number, above 0", "1", "Learning rate multiplier for the stage."},
+		versions{first: 3},
+		func(s Stage) string { return textIf(s.LRFactor != 0, short(s.LRFactor)) },
 		func(s *Stage, path string, n ast.Node) (err error) {
 			if s.LRFactor, err = aboveZero(path, n); s.LRFactor == 1 {
 				s.LRFactor = 0
@@ -48,9 +58,16 @@ var stageKeys = []stageKey{
 			return err
 		},
 	},
-	{Key{"backbone_lr_factor", "a number above 0, or [FIRST, LAST]", "1", "Layer-wise learning rate decay: multipliers for the backbone's first and last layer, interpolated geometrically. The head keeps the full rate."}, readBackboneFactors},
+	{
+		Key{"backbone_lr_factor", "a number above 0, or [FIRST, LAST]", "1", "Layer-wise learning rate decay: multipliers for the backbone's first and last layer, interpolated geometrically. The head keeps the full rate."},
+		versions{first: 3},
+		backboneFactorsText,
+		readBackboneFactors,
+	},
 	{
 		Key{"backbone_decay", "true or false", "true", "Whether weight decay applies to the backbone too, or only to the head."},
+		versions{first: 5},
+		func(s Stage) string { return textIf(s.NoBackboneDecay, "false") },
 		func(s *Stage, path string, n ast.Node) error {
 			word, err := wordOf(path, n, "true", "false")
 			s.NoBackboneDecay = word != ""
@@ -59,6 +76,8 @@ var stageKeys = []stageKey{
 	},
 	{
 		Key{"warmup", "number, " + fraction.text, "the schedule's warm-up", "Fraction of the stage that is a linear warm-up."},
+		versions{first: 3},
+		func(s Stage) string { return textIf(s.Warmup != 0, short(s.Warmup)) },
 		func(s *Stage, path string, n ast.Node) (err error) {
 			s.Warmup, err = realNumber(path, n)
 			return err
@@ -66,6 +85,8 @@ var stageKeys = []stageKey{
 	},
 	{
 		Key{"augment", "true, false or flip", "true", "Whether the stage uses the job's augmentation. flip uses only augment.flip."},
+		versions{first: 3},
+		func(s Stage) string { return s.Augment },
 		func(s *Stage, path string, n ast.Node) (err error) {
 			s.Augment, err = wordOf(path, n, "true", AugmentNone, AugmentFlip)
 			return err
@@ -96,6 +117,19 @@ func wordOf(path string, n ast.Node, words ...string) (string, error) {
 	default:
 		return word, nil
 	}
+}
+
+// textIf returns a text if a condition holds, else "".
+func textIf(condition bool, text string) string {
+	if !condition {
+		return ""
+	}
+	return text
+}
+
+func backboneFactorsText(s Stage) string {
+	f := s.BackboneLRFactor
+	return textIf(f != [2]float32{}, "["+short(f[0])+", "+short(f[1])+"]")
 }
 
 func readBackboneFactors(s *Stage, path string, n ast.Node) (err error) {
@@ -202,19 +236,10 @@ func unknownInStage(stage, key string) error {
 // String returns the stage as a job file has it.
 func (s Stage) String() string {
 	var all []string
-	add := func(given bool, key, value string) {
-		if given {
-			all = append(all, key+": "+value)
+	for _, k := range stageKeys {
+		if value := k.written(s); value != "" {
+			all = append(all, k.Name+": "+value)
 		}
 	}
-	f := s.BackboneLRFactor
-	add(s.Epochs != 0, "epochs", short(s.Epochs))
-	add(len(s.Freeze) > 0, "freeze", quotedList(s.Freeze))
-	add(s.Statistics != "", "statistics", s.Statistics)
-	add(s.LRFactor != 0, "lr_factor", short(s.LRFactor))
-	add(f != [2]float32{}, "backbone_lr_factor", "["+short(f[0])+", "+short(f[1])+"]")
-	add(s.NoBackboneDecay, "backbone_decay", "false")
-	add(s.Warmup != 0, "warmup", short(s.Warmup))
-	add(s.Augment != "", "augment", s.Augment)
 	return "{" + strings.Join(all, ", ") + "}"
 }

@@ -98,7 +98,18 @@ func setFreeze(f *File, n ast.Node) (err error) {
 	return err
 }
 
-func (w Weights) none() bool { return w.From == "" && w.Loaded == Loaded{} && len(w.Freeze) == 0 }
+// hasModelSettings reports whether the model's name is not all that f says about the model.
+func hasModelSettings(f *File) bool {
+	w := f.Weights
+	hasWeights := f.Pretrained || w.From != "" || w.Loaded != Loaded{} || len(w.Freeze) > 0
+	return hasWeights || f.Auxiliary || f.Init != InitAuto || len(f.Layers) > 0
+}
+
+// loadedText returns the group model.loaded as YAML.
+func loadedText(f *File) string {
+	l := f.Weights.Loaded
+	return fmt.Sprintf("{digest: %q, manifest: %q, for: %q}", l.Digest, l.Manifest, l.For)
+}
 
 func (w Weights) check() error {
 	for _, name := range w.Freeze {

@@ -4,176 +4,130 @@ import (
 	"bytes"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"convoy/internal/lists"
 )
+
+// A writeRule says how job.yaml has a key. By default it has the key only if the job uses it, so
+// that releases which lack the key can read the file.
+type writeRule struct {
+	written     func(*File) string // the value as YAML
+	condition   func(*File) bool   // see when
+	grouped     bool               // see withGroup
+	wholeGroup  bool               // see writesGroup
+	predecessor string             // see after
+}
+
+// when writes the key if a condition holds, whatever its value.
+func (k key) when(condition func(*File) bool) key {
+	k.condition = condition
+	return k
+}
+
+func always(*File) bool { return true }
+func never(*File) bool  { return false }
+
+// withGroup writes the key if the job uses any key of its group.
+func (k key) withGroup() key {
+	k.grouped = true
+	return k
+}
+
+// writesGroup writes the key's whole group in one line.
+func (k key) writesGroup(text func(*File) string) key {
+	k.written, k.wholeGroup = text, true
+	return k
+}
+
+// after writes the key after another one, and not in the table's order.
+func (k key) after(path string) key {
+	k.predecessor = path
+	return k
+}
+
+// escaped applies uncounted to a text key.
+func (k key) escaped(most int) key {
+	plain := k.written
+	k.written = func(f *File) string { return uncounted(plain(f), most) }
+	return k
+}
+
+// inQuotes writes a text key between quotes even if it needs none.
+func (k key) inQuotes() key {
+	k.written = func(f *File) string { return strconv.Quote(*k.text(f)) }
+	return k
+}
+
+// writeOrder returns the keys in the order of job.yaml.
+var writeOrder = sync.OnceValue(func() []*key {
+	order := slices.DeleteFunc(byGroup(), func(k *key) bool { return k.predecessor != "" })
+	for _, k := range byGroup() {
+		if k.predecessor != "" {
+			order = slices.Insert(order, slices.Index(order, lookup(k.predecessor))+1, k)
+		}
+	}
+	return order
+})
+
+func (k *key) isWritten(f *File) bool {
+	switch {
+	case k.condition != nil:
+		return k.condition(f)
+	case k.grouped:
+		group := parent(k.path)
+		return slices.ContainsFunc(writeOrder(), func(other *key) bool { return other.isIn(group) && other.used(f) })
+	}
+	return k.used(f)
+}
 
 // YAML writes the resolved file: every key that applies, in a fixed order.
 // Equal files give equal bytes, and Parse reads them back as f. A key that older
 // releases lack is written only if the job uses it, so that they can read the file.
 func (f File) YAML() []byte {
-	w := writer{f: &f}
-	w.keys(true, "", "name")
-	w.model()
-	w.data()
-	w.images()
-	w.keys(true, "", "epochs batch micro_batches")
-	w.used("", "drop_last share_last")
-	w.keys(true, "", "seed algorithm loss")
-	w.used("", "precision label_smoothing class_weights sampling")
-	w.keys(f.Evaluation != Evaluation{}, "evaluation.", "flip shift")
-	w.used("evaluation.", "views")
-	w.keys(f.EarlyStop != EarlyStop{}, "early_stop.", "patience min_delta")
-	w.used("early_stop.", "metric")
-	w.optimizer()
-	w.schedule()
-	writeList(&w, "stages", f.Stages)
-	w.keys(f.LocalSteps > 1, "", "local_steps")
-	w.used("outer.", "lr momentum")
-	w.keys(f.Wire != Wire{Format: WireFloat32}, "wire.", "format unit")
-	w.used("", "simulate_compute_ms")
-	w.keys(true, "", "workers.min workers.max checkpoint.every checkpoint.keep")
-	w.used("", "checkpoint.best priority audit")
-	w.line(len(f.Labels.Tags) > 0, "tags", quotedList(f.Labels.Tags))
-	w.line(f.Labels.Notes != "", "notes", uncounted(quoted(f.Labels.Notes), maxItems/2))
+	all := slices.DeleteFunc(slices.Clone(writeOrder()), func(k *key) bool { return !k.isWritten(&f) })
+	var w writer
+	for _, k := range all {
+		path, group := k.path, parent(k.path)
+		sibling := func(other *key) bool { return other != k && other.isIn(group) }
+		if k.wholeGroup || shorthands[group] == path && !slices.ContainsFunc(all, sibling) {
+			path = group
+		}
+		w.line(path, k.written(&f))
+	}
 	return w.Bytes()
 }
 
-// model writes only the model's name if all else has its default.
-func (w *writer) model() {
-	f, from, loaded := w.f, w.f.Weights.From, w.f.Weights.Loaded
-	if !f.Auxiliary && f.Init == InitAuto && f.Weights.none() && !f.Pretrained && len(f.Layers) == 0 {
-		w.line(true, "model", quoted(f.Model))
-		return
-	}
-	w.keys(len(f.Layers) == 0, "model.", "name")
-	w.keys(true, "model.", "auxiliary")
-	w.keys(f.Init != InitAuto, "model.", "init")
-	w.keys(f.Pretrained && from == "", "model.", "pretrained")
-	if from != "" {
-		w.used("model.", "weights weights_key weights_partial")
-	}
-	w.line(len(f.Weights.Freeze) > 0, "model.freeze", quotedList(f.Weights.Freeze))
-	w.line(loaded != Loaded{}, "model.loaded", fmt.Sprintf("{digest: %q, manifest: %q, for: %q}", loaded.Digest, loaded.Manifest, loaded.For))
-	writeList(w, "model.layers", f.Layers)
-}
-
-// data writes only the data set's name if all else has its default.
-func (w *writer) data() {
-	d := w.f.Data
-	if d == (Source{Name: d.Name}) {
-		w.line(true, "data", quoted(d.Name))
-		return
-	}
-	w.used("data.", "name dir")
-	w.keys(true, "data.", "window")
-	w.line(d.TestSplit != "", "data.test_split", uncounted(quoted(d.TestSplit), maxItems/8))
-	w.keys(d.Validation != 0, "data.", "validation")
-	w.used("data.", "background")
-	for _, name := range strings.Fields("labels file_column label_column split_column label_separator presence_column blank uncertain " +
-		"unlabelled label_spelling label_pattern exclude train_from val_from test_from encoding group_column group_pattern") {
-		k := lookup("data." + name)
-		w.line(*k.text(w.f) != "", k.path, uncounted(k.written(w.f), 0))
-	}
-	w.used("data.", "copies")
-}
-
-// images writes the groups input and augment if they differ from their defaults.
-func (w *writer) images() {
-	i := w.f.Input
-	w.keys(i != Input{Normalize: NormalizeAuto}, "input.", "resize pad normalize")
-	w.keys(i.Normalize == NormalizeRange, "input.", "low high")
-	w.line(i.Normalize == NormalizeCustom, "input.mean", triple(i.Mean))
-	w.line(i.Normalize == NormalizeCustom, "input.std", triple(i.Std))
-	w.used("input.", "order fit filter crop_rounding crop_pct")
-	w.keys(w.f.Augment != Augment{}, "augment.", "flip crop shift brightness contrast saturation")
-	w.used("augment.", "cutout resized_crop rotate trivial mixup cutmix")
-}
-
-func (w *writer) optimizer() {
-	o := w.f.Optimizer
-	w.keys(true, "optimizer.", "lr")
-	w.keys(!o.adam(), "optimizer.", "momentum nesterov")
-	w.keys(true, "optimizer.", "weight_decay decay_biases clip_norm")
-	w.used("optimizer.", "type beta1 beta2 epsilon bias.lr_factor bias.weight_decay scale.lr_factor scale.weight_decay")
-	w.keys(o.Average != Average{}, "average.", "decay ramp lookahead")
-	w.used("average.", "every")
-}
-
-// schedule leaves out keys that do not belong to the schedule's type.
-func (w *writer) schedule() {
-	s := w.f.Schedule
-	step, continues := s.Type == ScheduleStep, s.Start != Start{}
-	w.keys(true, "schedule.", "type")
-	w.keys(step && s.Every > 0, "schedule.", "every")
-	w.line(step && s.Every <= 0, "schedule.milestones", strings.ReplaceAll(fmt.Sprint(s.Milestones), " ", ", "))
-	w.keys(step, "schedule.", "gamma")
-	w.keys(s.ends(), "schedule.", "final_lr")
-	w.keys(true, "schedule.", "warmup_epochs warmup_steps scale_batch")
-	w.used("schedule.", "warmup_from")
-	w.keys(continues, "schedule.start.", "epochs")
-	w.line(continues, "schedule.start.state", strconv.Quote(s.Start.State))
-	w.line(continues, "schedule.start.manifest", strconv.Quote(s.Start.Manifest))
-	w.used("schedule.start.", "missed run")
-}
-
-// writer writes the keys of a File. It starts a group at its first key.
+// writer writes lines of YAML. It starts a group at its first key.
 type writer struct {
 	bytes.Buffer
-	f    *File
-	zero File
 	last string // the last path, with a dot behind it
 }
 
-// keys writes keys of a group if a condition holds. names has spaces between them.
-func (w *writer) keys(when bool, prefix, names string) {
-	for name := range strings.FieldsSeq(names) {
-		if when {
-			w.line(true, prefix+name, lookup(prefix+name).written(w.f))
-		}
+// line writes a key and its value. Without a value, it starts a group.
+func (w *writer) line(path, value string) {
+	if group := parent(path); group != "" && !strings.HasPrefix(w.last, group+".") {
+		w.line(group, "")
 	}
-}
-
-// used writes those of the keys whose fields are not zero.
-func (w *writer) used(prefix, names string) {
-	for name := range strings.FieldsSeq(names) {
-		get := lookup(prefix + name).get
-		w.keys(get(w.f) != get(&w.zero), prefix, name)
+	indent := strings.Repeat("  ", strings.Count(path, "."))
+	if value != "" && value[0] != '\n' {
+		value = " " + value
 	}
-}
-
-// line writes a key and a value if a condition holds. Without a value, it starts a group or a list.
-func (w *writer) line(when bool, path, value string) {
-	if !when {
-		return
-	}
-	if group := parent(path); group != "" {
-		w.line(!strings.HasPrefix(w.last, group+"."), group, "")
-	}
-	fmt.Fprintln(&w.Buffer, indent(path)+strings.TrimSpace(leaf(path)+": "+value))
+	w.WriteString(indent + leaf(path) + ":" + strings.ReplaceAll(value, "\n", "\n"+indent) + "\n")
 	w.last = path + "."
 }
 
-func writeList[T fmt.Stringer](w *writer, path string, items []T) {
-	w.line(len(items) > 0, path, "")
-	for _, item := range items {
-		fmt.Fprintf(&w.Buffer, "%s  - %v\n", indent(path), item)
-	}
+// itemLines writes a list with each item in a line of its own.
+func itemLines[T fmt.Stringer](items []T) string {
+	return strings.Join(lists.Map(items, func(item T) string { return "\n  - " + item.String() }), "")
 }
 
-func indent(path string) string { return strings.Repeat("  ", strings.Count(path, ".")) }
-
-// written returns the key's value as YAML. The key is not a list.
-func (k *key) written(f *File) string {
-	switch {
-	case k.kind == pathKind:
-		return quotedPath(*k.text(f))
-	case k.text != nil:
-		return quoted(*k.text(f))
-	}
-	return textOf(k.get(f))
+// numberList writes numbers as a list in one line.
+func numberList(numbers []int) string {
+	return "[" + strings.Join(lists.Map(numbers, strconv.Itoa), ", ") + "]"
 }
 
 // short returns the shortest decimal number that reads back as the same

@@ -1,9 +1,8 @@
 package control
 
 import (
-	"slices"
-
 	"convoy/api"
+	"convoy/internal/jobkeys"
 )
 
 // Version is the newest version of the log. In version 1, one job is active at a time, and no entry
@@ -11,7 +10,9 @@ import (
 // checkpoints have no card. Version 4 adds tokens, the times of steps and a job's course, and version
 // 5 data sets that lie at places. A replica ignores entries and fields that it does not know, and its
 // state would differ from then on. So a cluster keeps its version until all members know the next one.
-const Version = 5
+//
+// A job key that names a later version (job/keys.go) raises Version to it.
+var Version = max(5, jobkeys.NewestLogVersion())
 
 // Has reports whether the log has reached a version.
 func (c *FSM) Has(version uint32) bool {
@@ -37,21 +38,32 @@ func (c *FSM) Mixed() bool {
 func Needs(e *api.Entry) uint32 {
 	m, part := e.ProtoReflect(), e.GetSweepPart()
 	kind := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
-	has := func(such func(*api.JobSubmit) bool) bool {
-		return e.GetJobSubmit() != nil && such(e.GetJobSubmit()) || slices.ContainsFunc(part.GetJobs(), such)
-	}
-	later := func(s *api.JobSubmit) bool {
-		return hasWord(s.Recipe, unknownToVersion2) || needsMeasured(s, part.GetSweep().GetPlan())
-	}
+	version := uint32(1)
 	switch {
-	case e.GetDataCommit().GetPlace() != "", has(func(s *api.JobSubmit) bool { return hasWord(s.Recipe, unknownToVersion3) }):
-		return 5
+	case e.GetDataCommit().GetPlace() != "":
+		version = 5
 	case e.GetTokensEnable() != nil: // the other entries about tokens come after it
-		return 4
-	case has(later):
-		return 3
+		version = 4
 	case kind != nil && kind.Number() > m.Descriptor().Fields().ByName("cluster_upgrade").Number():
-		return 2
+		version = 2
+	}
+	for _, s := range part.GetJobs() {
+		version = max(version, jobNeeds(s, part.GetSweep().GetPlan()))
+	}
+	if s := e.GetJobSubmit(); s != nil {
+		version = max(version, jobNeeds(s, nil))
+	}
+	return version
+}
+
+// jobNeeds returns the version that the log must have before a job is submitted. It leaves version 2
+// to the leader, which asks Mixed whatever the job's keys are.
+func jobNeeds(s *api.JobSubmit, sweep *api.SweepPlan) uint32 {
+	switch version := jobkeys.LogVersion(s.Recipe, s.JobFile); {
+	case version > 2:
+		return version
+	case needsMeasured(s, sweep):
+		return 3
 	}
 	return 1
 }

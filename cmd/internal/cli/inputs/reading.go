@@ -3,7 +3,6 @@ package inputs
 import (
 	"github.com/spf13/cobra"
 
-	"convoy/internal/lists"
 	"convoy/job/reading"
 )
 
@@ -40,11 +39,4 @@ func ReadingOverrides(c *cobra.Command) (overrides []string) {
 		}
 	}
 	return overrides
-}
-
-// readingSettings returns the same flags for a command that has the flags of a job.
-func readingSettings() []*setting {
-	return lists.Map(new(reading.Reading).Fields(), func(f reading.Field) *setting {
-		return &setting{flag: f.Flag, key: f.Key(), kind: f.Kind, usage: f.Usage, next: f.Next}
-	})
 }

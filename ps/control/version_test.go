@@ -7,6 +7,7 @@ import (
 	"convoy/job"
 )
 
+// Package job tests the version of every key and layer.
 func TestLaterWordsWaitForTheUpgrade(t *testing.T) {
 	for file, want := range map[string]uint32{
 		"model: lenet": 1,

@@ -1,0 +1,29 @@
+package inputs
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/spf13/pflag"
+
+	"convoy/internal/jobkeys"
+)
+
+// Package job tests that each of these overrides sets its key.
+func TestEveryDeclaredFlagGivesItsOverride(t *testing.T) {
+	if len(jobkeys.Flags()) == 0 {
+		t.Fatal("no key has a flag")
+	}
+	for _, f := range jobkeys.Flags() {
+		args, want := []string{"--" + f.Name, "a value"}, f.Key+"=a value"
+		if f.Kind == "bool" {
+			args, want = args[:1], f.Key+"=true"
+		}
+		var s Settings
+		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+		s.Flags(flags)
+		if err := flags.Parse(args); err != nil || !slices.Equal(s.Overrides(), []string{want}) {
+			t.Errorf("%q gives %q, want %s: %v", args, s.Overrides(), want, err)
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package job
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"convoy/internal/jobkeys"
+)
+
+// A member of a cluster skips the steps of a recipe that it cannot read. So each key, value and layer
+// names the first version of the log (ps/control/version.go) whose members know it, and a job waits
+// for the highest of those that it uses. testdata/released.txt pins the released versions. Anything
+// new takes the next one.
+
+func init() { jobkeys.LogVersion, jobkeys.NewestLogVersion = logVersion, newestLogVersion }
+
+// versions says which version of the log first knew a key or a type of layer.
+type versions struct {
+	first uint32
+	later map[string]uint32 // values of the key, or attributes of the layer, that came later
+}
+
+// with returns the version that knows a value or an attribute.
+func (v versions) with(word string) uint32 { return max(v.first, v.later[word]) }
+
+func (v versions) newest() uint32 {
+	return slices.Max(append(slices.Collect(maps.Values(v.later)), v.first))
+}
+
+// since names the first version of the log that knows the key.
+func (k key) since(version uint32) key {
+	k.first = version
+	return k
+}
+
+// adds names values that a later version added to the key.
+func (k key) adds(version uint32, values ...string) key {
+	k.later = copyOf(k.later)
+	for _, value := range values {
+		k.later[value] = version
+	}
+	return k
+}
+
+// layerVersions has each of LayerTypes.
+var layerVersions = map[string]versions{
+	"conv": {1, map[string]uint32{"bias": 2}}, "linear": {1, map[string]uint32{"bias": 2}},
+	"maxpool": {first: 1}, "avgpool": {first: 1}, "gap": {first: 1}, "lrn": {first: 1}, "inception": {first: 1}, "dropout": {first: 1},
+	"flatten": {first: 1}, "relu": {first: 1}, "sigmoid": {first: 1}, "tanh": {first: 1}, "scaled_tanh": {first: 1}, "subsample": {first: 1},
+	"batchnorm": {first: 2}, "groupnorm": {first: 2}, "gelu": {first: 2}, "silu": {first: 2}, "leaky_relu": {first: 2}, "relu6": {first: 2},
+	"multiply": {first: 2}, "block": {first: 2}, "residual": {first: 2}, "widen": {first: 2}, "dense_block": {first: 2}, "whiten": {first: 2},
+	"hard_swish": {first: 3}, "hard_sigmoid": {first: 3}, "squeeze_excite": {first: 3},
+	"stochastic_depth": {first: 3}, "layernorm": {first: 3}, "layer_scale": {first: 3},
+	"attention": {first: 5}, "position_embedding": {first: 5}, "token_pool": {first: 5}, "standardized_linear": {first: 5},
+}
+
+// derivedVersions has the fields of Recipe that come from the data set, the network or the release.
+var derivedVersions = map[string]uint32{
+	"Data.Manifest": 1, "Data.Train": 1, "Data.Test": 1, "Data.Classes": 1, "Data.Channels": 1, "Data.Height": 1, "Data.Width": 1,
+	"ArithmeticVersion": 1, "Factors": 2, "Data.Val": 3, "Data.Photos.Side": 3, "Data.Target": 3,
+}
+
+// lastUngatedFile is the last version of the log whose keys hold a job back only if they are in its
+// recipe. Later keys do so from the job file too, which the log also stores.
+const lastUngatedFile = 5
+
+func logVersion(recipe, file []byte) uint32 {
+	version := uint32(1)
+	if r := new(Recipe); json.Unmarshal(recipe, r) == nil {
+		version = r.logVersion()
+	}
+	for path, value := range valuesIn(file) {
+		k := lookup(cmp.Or(shorthands[string(path)], string(path)))
+		if k != nil && k.with(string(value)) > lastUngatedFile {
+			version = max(version, k.with(string(value)))
+		}
+	}
+	return version
+}
+
+func (r *Recipe) logVersion() uint32 {
+	f, version := FileOf(*r), uint32(1)
+	for _, l := range links() {
+		if l.used(&f) {
+			version = max(version, l.with(l.written(&f)))
+		}
+	}
+	for name, since := range derivedVersions {
+		if !reflect.ValueOf(r).Elem().FieldByIndex(indexOf[Recipe](strings.Split(name, "."))).IsZero() {
+			version = max(version, since)
+		}
+	}
+	for _, s := range r.Stages {
+		for _, k := range stageKeys {
+			if value := k.written(s); value != "" {
+				version = max(version, k.with(value))
+			}
+		}
+	}
+	return max(version, layersVersion(r.Layers))
+}
+
+// layersVersion returns the version that knows some layers and those inside them. It reads their
+// JSON, as a member does.
+func layersVersion(layers []Layer) (version uint32) {
+	for _, l := range layers {
+		var attributes map[string]json.RawMessage
+		if text, err := json.Marshal(l); err != nil || json.Unmarshal(text, &attributes) != nil {
+			continue // Check rejects it
+		}
+		for name, value := range attributes {
+			version = max(version, layerVersions[l.Type].with(name))
+			if inner := []Layer(nil); json.Unmarshal(value, &inner) == nil {
+				version = max(version, layersVersion(inner))
+			}
+		}
+	}
+	return version
+}
+
+func newestLogVersion() uint32 {
+	version := slices.Max(slices.Collect(maps.Values(derivedVersions)))
+	for _, k := range keys {
+		version = max(version, k.newest())
+	}
+	for _, k := range stageKeys {
+		version = max(version, k.newest())
+	}
+	for _, v := range layerVersions {
+		version = max(version, v.newest())
+	}
+	return version
+}
