@@ -15,11 +15,13 @@ import (
 	"convoy/cluster/bus/embedded"
 	"convoy/coordinator"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/test/skip"
 	"convoy/ps/control"
 	"convoy/test/clustertest"
 )
 
 func TestRefusals(t *testing.T) {
+	skip.Under(t, skip.Race, "one goroutine reads the files")
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Workers: 1})
 	c.WaitDone(c.Submit(clustertest.Job(1, 1), clustertest.Small()))

@@ -138,6 +138,7 @@ func TestRestoreElsewhere(t *testing.T) {
 }
 
 func TestDifferentBackupsDoNotMix(t *testing.T) {
+	skip.Long(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 2})
 	earlier, err := backUp(c)
@@ -157,6 +158,7 @@ func TestDifferentBackupsDoNotMix(t *testing.T) {
 // TestChangesDuringABackup stalls a backup in a large checkpoint. Meanwhile a job runs to its end
 // and removes its older checkpoints, and two are deleted: one that is copied, and one that is not.
 func TestChangesDuringABackup(t *testing.T) {
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 2, Workers: 1})
 	const wide = "model: {layers: [{type: flatten}, {type: linear, out: 2000}, {type: linear, out: 10}]}\ndata: small\nepochs: 1\nbatch: 32\n"
@@ -198,6 +200,7 @@ func TestChangesDuringABackup(t *testing.T) {
 }
 
 func TestLostCheckpointFailsTheBackup(t *testing.T) {
+	skip.Under(t, skip.Race, "goroutines meet there as in TestChangesDuringABackup")
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Workers: 1})
 	done := c.WaitDone(c.Submit(clustertest.Job(1, 1), clustertest.Small()))

@@ -38,8 +38,7 @@ func startOf(c *clustertest.Cluster, id string, epochs int) (jobs.Start, *data.B
 // cluster that loses its leader, gets a new replica, and loses all memory, before the
 // first checkpoint: the state is that of 9 epochs at once.
 func TestAJobGoesOnFromAnothersState(t *testing.T) {
-	skip.Long(t, skip.Race)
-	skip.Under(t, skip.Race, "goroutines meet there as in TestFaultsChangeNothing")
+	skip.Long(t)
 	t.Parallel()
 	const settings = `model: lenet-relu
 data: {name: small, dir: .}

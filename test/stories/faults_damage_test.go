@@ -97,12 +97,9 @@ func content(c *clustertest.Cluster, id string) (names []string) {
 func TestDamagedFilesAreMended(t *testing.T) {
 	t.Parallel()
 	want := clustertest.Alone(t, clustertest.FaultJob())
-	ways := damages
-	if testing.Short() {
-		ways = ways[1:2]
-	}
-	for _, way := range ways {
+	for _, way := range damages {
 		t.Run(way.name, func(t *testing.T) {
+			skip.Case(t, way.name == "middle byte flipped")
 			t.Parallel()
 			c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, ChunkFloats: 4096})
 			job := c.Submit(clustertest.FaultJob(), clustertest.Small())
@@ -159,7 +156,7 @@ func rowsOf(c *clustertest.Cluster, ctx context.Context, id, job string) (rows [
 // on all replicas but one. The model is what it was; the leader's copy is mended
 // because somebody asked for it, those of others when they start.
 func TestModelComesFromAWholeCopy(t *testing.T) {
-	skip.Under(t, skip.Race, "goroutines meet there as in TestDamagedFilesAreMended")
+	skip.Long(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
 	job := c.Submit(clustertest.Job(1, 1), clustertest.Small())
@@ -198,10 +195,12 @@ func TestModelComesFromAWholeCopy(t *testing.T) {
 // an error that names the file and says what to do; the others go on to the hash
 // of the run without faults; and once the disk is mended the replica is back.
 func TestFullDiskStopsOneReplica(t *testing.T) {
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	want := clustertest.Alone(t, clustertest.FaultJob())
-	for _, who := range []string{"follower", "leader"} {
+	for who, tier := range map[string]tier{"follower": long, "leader": longAndRace} {
 		t.Run(who, func(t *testing.T) {
+			only(t, tier)
 			t.Parallel()
 			c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, ChunkFloats: 4096})
 			job := c.Submit(clustertest.FaultJob(), clustertest.Small())

@@ -17,7 +17,7 @@ import (
 // TestOneSweepOneTable: neither more workers nor a killed leader change a sweep's table, and
 // the winner has the digest that it has alone.
 func TestOneSweepOneTable(t *testing.T) {
-	skip.Long(t, skip.Race)
+	skip.Long(t)
 	t.Parallel()
 	file := clustertest.Job(3, 1) + "sweep: {method: halving, factor: 2, parameters: {optimizer.lr: [0.001, 1e30, 0.05, 0.02, 0.01]}}\n"
 	sweep, err := job.ParseSweep([]byte(file), "sweep.yaml")

@@ -17,37 +17,38 @@ func TestFaultsChangeNothing(t *testing.T) {
 	want := clustertest.Alone(t, clustertest.FaultJob())
 	stories := []struct {
 		name  string
+		tier  tier
 		fault func(c *clustertest.Cluster)
 	}{
-		{"a worker is killed", func(c *clustertest.Cluster) { c.KillWorker("w1") }},
-		{"all workers are killed and others come", func(c *clustertest.Cluster) {
+		{"a worker is killed", long, func(c *clustertest.Cluster) { c.KillWorker("w1") }},
+		{"all workers are killed and others come", longAndRace, func(c *clustertest.Cluster) {
 			c.KillWorker("w1")
 			c.KillWorker("w2")
 			c.AddWorker()
 		}},
-		{"a worker leaves", func(c *clustertest.Cluster) { c.StopWorker("w1") }},
-		{"the leader leaves and comes back", func(c *clustertest.Cluster) {
+		{"a worker leaves", longAndRace, func(c *clustertest.Cluster) { c.StopWorker("w1") }},
+		{"the leader leaves and comes back", long, func(c *clustertest.Cluster) {
 			id := c.Leader()
 			c.StopReplica(id)
 			c.Restart(id)
 		}},
-		{"a worker joins", func(c *clustertest.Cluster) { c.AddWorker() }},
-		{"a follower is killed", func(c *clustertest.Cluster) { c.Kill(c.Follower()) }},
-		{"a follower is killed and comes back", func(c *clustertest.Cluster) {
+		{"a worker joins", long, func(c *clustertest.Cluster) { c.AddWorker() }},
+		{"a follower is killed", long, func(c *clustertest.Cluster) { c.Kill(c.Follower()) }},
+		{"a follower is killed and comes back", long, func(c *clustertest.Cluster) {
 			id := c.Follower()
 			c.Kill(id)
 			c.Restart(id)
 		}},
-		{"the leader is killed", func(c *clustertest.Cluster) { c.Kill(c.Leader()) }},
-		{"the leader is killed and comes back", func(c *clustertest.Cluster) {
+		{"the leader is killed", long, func(c *clustertest.Cluster) { c.Kill(c.Leader()) }},
+		{"the leader is killed and comes back", quick, func(c *clustertest.Cluster) {
 			id := c.Leader()
 			c.Kill(id)
 			c.Restart(id)
 		}},
-		{"NATS restarts", func(c *clustertest.Cluster) {
+		{"NATS restarts", longAndRace, func(c *clustertest.Cluster) {
 			c.RestartNATS()
 		}},
-		{"all replicas are killed and come back", func(c *clustertest.Cluster) {
+		{"all replicas are killed and come back", longAndRace, func(c *clustertest.Cluster) {
 			for _, id := range []string{"r1", "r2", "r3"} {
 				c.Kill(id)
 			}
@@ -58,6 +59,7 @@ func TestFaultsChangeNothing(t *testing.T) {
 	}
 	for _, s := range stories {
 		t.Run(s.name, func(t *testing.T) {
+			only(t, s.tier)
 			t.Parallel()
 			c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, ChunkFloats: 4096})
 			job := c.Submit(clustertest.FaultJob(), clustertest.Small())
@@ -75,7 +77,7 @@ func TestFaultsChangeNothing(t *testing.T) {
 // TestLedgerShowsWhoTookOver kills a worker: the ledger has it in steps before,
 // and the other one alone in the steps after.
 func TestLedgerShowsWhoTookOver(t *testing.T) {
-	skip.Long(t, skip.Race)
+	skip.Long(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
 	job := c.Submit(clustertest.OnWorkers(2, clustertest.FaultJob()), clustertest.Small())

@@ -15,8 +15,7 @@ import (
 // TestAJobStartsFromWeights: a cluster takes only jobs whose weights came with them, and gets
 // the same model after it has lost its leader.
 func TestAJobStartsFromWeights(t *testing.T) {
-	skip.Long(t, skip.Race)
-	skip.Under(t, skip.Race, "goroutines meet there as in TestFaultsChangeNothing")
+	skip.Long(t)
 	t.Parallel()
 	const settings = "data: {name: small, dir: .}\nbatch: 4\n"
 	one, set := clustertest.Start(t, clustertest.Config{Workers: 1}), clustertest.Small()

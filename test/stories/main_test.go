@@ -15,7 +15,28 @@ package stories
 import (
 	"testing"
 
+	"convoy/internal/test/skip"
 	"convoy/test/clustertest"
 )
 
 func TestMain(m *testing.M) { clustertest.Main(m) }
+
+// A tier says where a case of a table runs. The race detector needs one case for each piece of
+// concurrent code.
+type tier int
+
+const (
+	long        tier = iota // in `make test-long`
+	longAndRace             // also in `make race`
+	quick                   // in `go test ./...` and `make race`
+)
+
+// only skips a case outside its tier.
+func only(t *testing.T, in tier) {
+	t.Helper()
+	if in == longAndRace {
+		skip.Long(t, skip.Race)
+	} else {
+		skip.Case(t, in == quick)
+	}
+}

@@ -159,7 +159,7 @@ func TestEmptyFoldersWait(t *testing.T) {
 // TestFirstOfAClusterLosesItsDisk: its settings name no others, which were added later, with
 // --join. They find it before it founds another cluster.
 func TestFirstOfAClusterLosesItsDisk(t *testing.T) {
-	skip.Long(t, skip.Race)
+	skip.Long(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 2})
 	job := c.Submit(clustertest.Job(1, 1), clustertest.Small())

@@ -23,13 +23,14 @@ func TestPausesChangeNothing(t *testing.T) {
 	want, other := clustertest.Alone(t, clustertest.FaultJob()), clustertest.Job(1, 7)
 	for _, s := range []struct {
 		name  string
+		tier  tier
 		pause func(c *clustertest.Cluster, job string) // pauses it and sees it rest
 	}{
-		{"nothing else happens", func(c *clustertest.Cluster, job string) {
+		{"nothing else happens", long, func(c *clustertest.Cluster, job string) {
 			c.Pause(job)
 			c.WaitPaused(job)
 		}},
-		{"twice", func(c *clustertest.Cluster, job string) {
+		{"twice", long, func(c *clustertest.Cluster, job string) {
 			for range 2 {
 				c.Pause(job)
 				c.WaitPaused(job)
@@ -38,20 +39,20 @@ func TestPausesChangeNothing(t *testing.T) {
 			c.Pause(job)
 			c.WaitPaused(job)
 		}},
-		{"it is resumed before it rests", func(c *clustertest.Cluster, job string) {
+		{"it is resumed before it rests", long, func(c *clustertest.Cluster, job string) {
 			c.Pause(job)
 			c.Resume(job)
 			c.Pause(job)
 			c.WaitPaused(job)
 		}},
-		{"the leader is killed while it is pausing", func(c *clustertest.Cluster, job string) {
+		{"the leader is killed while it is pausing", quick, func(c *clustertest.Cluster, job string) {
 			leader := c.Leader()
 			c.Pause(job)
 			c.Kill(leader)
 			c.WaitPaused(job)
 			c.Restart(leader)
 		}},
-		{"all workers are replaced", func(c *clustertest.Cluster, job string) {
+		{"all workers are replaced", long, func(c *clustertest.Cluster, job string) {
 			c.Pause(job)
 			c.WaitPaused(job)
 			c.StopWorker("w1")
@@ -59,7 +60,7 @@ func TestPausesChangeNothing(t *testing.T) {
 			c.AddWorker()
 			c.AddWorker()
 		}},
-		{"all replicas are killed", func(c *clustertest.Cluster, job string) {
+		{"all replicas are killed", long, func(c *clustertest.Cluster, job string) {
 			c.Pause(job)
 			c.WaitPaused(job)
 			for _, id := range []string{"r1", "r2", "r3"} {
@@ -69,13 +70,14 @@ func TestPausesChangeNothing(t *testing.T) {
 				c.Restart(id)
 			}
 		}},
-		{"another job runs", func(c *clustertest.Cluster, job string) {
+		{"another job runs", long, func(c *clustertest.Cluster, job string) {
 			c.Pause(job)
 			c.WaitDone(c.Submit(other, clustertest.Small()))
 			c.WaitPaused(job) // they may have run side by side
 		}},
 	} {
 		t.Run(s.name, func(t *testing.T) {
+			only(t, s.tier)
 			t.Parallel()
 			c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, ChunkFloats: 4096})
 			job := c.Submit(clustertest.FaultJob(), clustertest.Small())
@@ -151,7 +153,7 @@ func TestQueueAroundPausedJobs(t *testing.T) {
 // TestJobWaitsForItsWorkers: a job that wants three workers says how many it
 // waits for, starts with the third, and goes on with those that are left.
 func TestJobWaitsForItsWorkers(t *testing.T) {
-	skip.Long(t, skip.Race)
+	skip.Long(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
 	file := strings.Replace(clustertest.FaultJob(), clustertest.Network, "lenet-relu", 1) // enough arithmetic for three

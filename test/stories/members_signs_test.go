@@ -53,7 +53,7 @@ func logOf(ctx context.Context, c *clustertest.Cluster, job string) (lines []*ap
 // same names. Their jobs end with the digest of a cluster that is by itself, and both say
 // that there is another one.
 func TestTwoClustersOfOneName(t *testing.T) {
-	skip.Long(t, skip.Race)
+	skip.Long(t)
 	t.Parallel()
 	want := clustertest.Alone(t, clustertest.Job(1, 1))
 	a := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
@@ -121,7 +121,7 @@ func TestOneNameOneWorker(t *testing.T) {
 
 // TestALostWorkerIsTold: its name, and who has its share.
 func TestALostWorkerIsTold(t *testing.T) {
-	skip.Long(t, skip.Race)
+	skip.Long(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, Steady: true}) // only this leader knows its plans
 	id := c.Submit(clustertest.OnWorkers(2, clustertest.Job(2000, 1)), clustertest.Small())

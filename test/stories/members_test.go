@@ -23,29 +23,30 @@ const raftRace = "hashicorp/raft has a harmless race of its own when an address 
 
 // TestMembersChangeNothing replaces, adds, removes and restarts replicas in the
 // middle of a run. It goes on, and its record is that of a run without, as far as
-// it got until the story was told.
+// it got until the story was told. For the stories that change addresses, see raftRace.
 func TestMembersChangeNothing(t *testing.T) {
 	skip.Long(t, skip.Race)
 	t.Parallel()
-	long := clustertest.Job(1000, 3)
+	endless := clustertest.Job(1000, 3)
 	stories := []struct {
 		name  string
+		tier  tier
 		story func(c *clustertest.Cluster, job string)
 	}{
-		{"the leader is removed", func(c *clustertest.Cluster, _ string) { c.RemoveReplica(c.Leader()) }},
-		{"a dead replica is replaced", func(c *clustertest.Cluster, _ string) {
+		{"the leader is removed", longAndRace, func(c *clustertest.Cluster, _ string) { c.RemoveReplica(c.Leader()) }},
+		{"a dead replica is replaced", longAndRace, func(c *clustertest.Cluster, _ string) {
 			dead := c.Follower()
 			c.Kill(dead)
 			c.RemoveReplica(dead)
 			c.WaitVoter(c.AddReplica())
 		}},
-		{"leadership goes round", func(c *clustertest.Cluster, job string) {
+		{"leadership goes round", long, func(c *clustertest.Cluster, job string) {
 			for _, id := range []string{"r1", "r2", "r3", ""} {
 				c.TransferLeader(id)
 				c.WaitMore(job)
 			}
 		}},
-		{"the leader alone loses NATS, and gets it back", func(c *clustertest.Cluster, job string) {
+		{"the leader alone loses NATS, and gets it back", longAndRace, func(c *clustertest.Cluster, job string) {
 			id := c.Leader()
 			c.CutNATS(id)
 			c.WaitLeaderBut(id)
@@ -53,7 +54,7 @@ func TestMembersChangeNothing(t *testing.T) {
 			c.MendNATS(id)
 			c.WaitMore(job)
 		}},
-		{"all replicas restart, one after the other", func(c *clustertest.Cluster, job string) {
+		{"all replicas restart, one after the other", longAndRace, func(c *clustertest.Cluster, job string) {
 			for _, id := range []string{"r1", "r2", "r3"} {
 				c.StopReplica(id)
 				c.Restart(id)
@@ -61,7 +62,7 @@ func TestMembersChangeNothing(t *testing.T) {
 				c.WaitMore(job)
 			}
 		}},
-		{"all replicas crash, one after the other", func(c *clustertest.Cluster, job string) {
+		{"all replicas crash, one after the other", long, func(c *clustertest.Cluster, job string) {
 			for _, id := range []string{"r1", "r2", "r3"} {
 				c.Kill(id)
 				c.Restart(id)
@@ -69,27 +70,24 @@ func TestMembersChangeNothing(t *testing.T) {
 				c.WaitMore(job)
 			}
 		}},
-		{"all replicas come back at each other's addresses", func(c *clustertest.Cluster, job string) {
-			skip.Under(c.T, skip.Race, raftRace)
+		{"all replicas come back at each other's addresses", long, func(c *clustertest.Cluster, job string) {
 			c.Move(0)
 			WaitListed(c)
 			c.WaitMore(job)
 		}},
-		{"all replicas come back elsewhere, one where another was", func(c *clustertest.Cluster, job string) {
-			skip.Under(c.T, skip.Race, raftRace)
+		{"all replicas come back elsewhere, one where another was", long, func(c *clustertest.Cluster, job string) {
 			c.Move(2)
 			WaitListed(c)
 			c.WaitMore(job)
 		}},
-		{"a majority is lost, and one replica goes on alone until another joins", func(c *clustertest.Cluster, job string) {
-			skip.Under(c.T, skip.Race, raftRace)
+		{"a majority is lost, and one replica goes on alone until another joins", long, func(c *clustertest.Cluster, job string) {
 			id := c.Follower()
 			c.WaitFiles(id, job, clustertest.Small())
 			c.Recover(id, false)
 			c.WaitMore(job)
 			c.WaitVoter(c.AddReplica())
 		}},
-		{"all replicas are replaced by others", func(c *clustertest.Cluster, _ string) {
+		{"all replicas are replaced by others", long, func(c *clustertest.Cluster, _ string) {
 			for _, id := range []string{"r1", "r2", "r3"} {
 				c.WaitVoter(c.AddReplica())
 				c.RemoveReplica(id)
@@ -100,9 +98,10 @@ func TestMembersChangeNothing(t *testing.T) {
 	t.Run("stories", func(t *testing.T) { // ends when all of them have
 		for i, s := range stories {
 			t.Run(s.name, func(t *testing.T) {
+				only(t, s.tier)
 				t.Parallel()
 				c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, Links: true, ChunkFloats: 4096})
-				job := c.Submit(long, clustertest.Small())
+				job := c.Submit(endless, clustertest.Small())
 				c.WaitStep(job, 20)
 				s.story(c, job)
 				records[i] = record(c, job, int(c.Status(job).Committed)+20)
@@ -114,7 +113,7 @@ func TestMembersChangeNothing(t *testing.T) {
 		most = max(most, len(rows))
 	}
 	alone := clustertest.Start(t, clustertest.Config{Workers: 1})
-	want := record(alone, alone.Submit(long, clustertest.Small()), most)
+	want := record(alone, alone.Submit(endless, clustertest.Small()), most)
 	for n, rows := range records {
 		for i, r := range rows {
 			if !bytes.Equal(r.Chain, want[i].Chain) || !bytes.Equal(r.StateDigest, want[i].StateDigest) {

@@ -24,6 +24,7 @@ func TestWorkersAddWithOneHash(t *testing.T) {
 	t.Parallel()
 	for _, wire := range []string{"fp32", "bf16"} {
 		t.Run(wire, func(t *testing.T) {
+			skip.Case(t, wire == "bf16")
 			t.Parallel()
 			file := clustertest.AllReduceJob(longEpochs) + "wire: " + wire + "\n"
 			c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 3, Keys: wire == "bf16"})
@@ -42,7 +43,7 @@ func TestWorkersAddWithOneHash(t *testing.T) {
 // TestLeaderAddsForUnreachableWorker: the status says why, and the other workers add once
 // that worker has left.
 func TestLeaderAddsForUnreachableWorker(t *testing.T) {
-	skip.Under(t, skip.Race, "it is about bits")
+	skip.Long(t)
 	t.Parallel()
 	for reason, change := range map[string]func(*clustertest.Cluster, *worker.Config){
 		"w3 accepts no direct connections": func(_ *clustertest.Cluster, w *worker.Config) { w.Listen = "" },

@@ -14,7 +14,7 @@ import (
 // leader and of a worker, with dropout and a last batch that is smaller; and so
 // do the ledgers' chains.
 func TestFactorsHaveOneHash(t *testing.T) {
-	skip.Under(t, skip.Race, "it is about bits")
+	skip.Long(t)
 	t.Parallel()
 	const file = "name: wide\nmodel: {layers: [{type: conv, out: 2, kernel: 3}, {type: relu}, {type: flatten}, {type: linear, out: 120}, {type: relu}, " +
 		"{type: dropout, rate: 0.5}, {type: linear, out: 600}, {type: tanh}, {type: linear, out: 10}]}\n" +
@@ -55,7 +55,7 @@ func TestFactorsHaveOneHash(t *testing.T) {
 // TestKeptProductsHaveOneHash: in a large batch that is clipped, coordinators multiply the factors
 // while the sums arrive. The bits are those of a job without all-reduce.
 func TestKeptProductsHaveOneHash(t *testing.T) {
-	skip.Under(t, skip.Race, "it is about bits")
+	skip.Long(t)
 	t.Parallel()
 	const file = "model: {layers: [{type: flatten}, {type: linear, out: 1200}, {type: relu}, {type: linear, out: 10}]}\n" +
 		"data: {name: small, dir: .}\nepochs: 4\nbatch: 300\noptimizer: {lr: 0.05, momentum: 0.5, clip_norm: 0.1}\n"

@@ -50,7 +50,7 @@ func (s shifted) Example(i int, pixels []byte) int { return (s.Split.Example(i, 
 
 // TestMeasuredHasOneHash kills the leader of jobs that decide by a metric of their answers.
 func TestMeasuredHasOneHash(t *testing.T) {
-	skip.Long(t, skip.Race)
+	skip.Long(t)
 	t.Parallel()
 	const postponed = "postponed checkpoints"
 	digits := clustertest.Digits(240, 31, 4<<20)

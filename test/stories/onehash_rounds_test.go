@@ -41,9 +41,12 @@ func submitRounds(c *clustertest.Cluster, file string) string {
 }
 
 func TestRoundsHaveOneHash(t *testing.T) {
+	skip.Under(t, skip.Race, "goroutines meet there as in TestPausedRoundsKeepTheirHash")
 	t.Parallel()
 	for _, cfg := range []clustertest.Config{{Workers: 1, Threads: 2}, {Workers: 3}, {Workers: 8}} {
 		t.Run(fmt.Sprint(cfg.Workers), func(t *testing.T) {
+			skip.Case(t, cfg.Workers == 3)
+			t.Parallel()
 			c := clustertest.Start(t, cfg)
 			file := clustertest.OnWorkers(cfg.Workers, roundsJob)
 			if cfg.Workers == 3 {
@@ -78,7 +81,6 @@ func (b behind) Publish(subject string, m bus.Message) error {
 // job's changes, which are rounded, and its stages start from frozen layers.
 func TestRoundsSurviveKills(t *testing.T) {
 	skip.Long(t)
-	skip.Under(t, skip.Race, "it is about bits")
 	t.Parallel()
 	for name, job := range map[string]struct {
 		file, digest string

@@ -24,8 +24,7 @@ checkpoint: {every: 5}
 // TestOneScheduleOneHash: whoever computes, and though all replicas lose their
 // memory in the middle of the cosine and go on from a checkpoint.
 func TestOneScheduleOneHash(t *testing.T) {
-	skip.Long(t, skip.Race)
-	skip.Under(t, skip.Race, "it is about bits")
+	skip.Long(t)
 	t.Parallel()
 	want := clustertest.Alone(t, scheduledJob)
 	if got := clustertest.HashOf(t, clustertest.Config{Workers: 3, Threads: 2}, scheduledJob); got != want {

@@ -39,7 +39,6 @@ const stagedDigest = "4914092c0dd23c1c3cc91904768b784f04191172b94bdfb04f07d77d28
 // TestStagesHaveOneHash kills the leader and a worker in each stage.
 func TestStagesHaveOneHash(t *testing.T) {
 	skip.Long(t)
-	skip.Under(t, skip.Race, "it is about bits")
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 3})
 	id := c.Submit(clustertest.OnWorkers(3, stagedJob), clustertest.Digits(99, 31, 4<<20))

@@ -35,6 +35,7 @@ func TestOneJobOneHash(t *testing.T) {
 		{Replicas: 3, Workers: 5, Threads: 2},
 	} {
 		t.Run(fmt.Sprintf("%d replicas %d workers %d threads", cfg.Replicas, cfg.Workers, cfg.Threads), func(t *testing.T) {
+			skip.Case(t, cfg.Keys)
 			t.Parallel()
 			if got := run(t, cfg); got.digest != want.digest || !bytes.Equal(got.model, want.model) {
 				t.Errorf("digest %s, want %s; models equal: %v", got.digest, want.digest, bytes.Equal(got.model, want.model))
@@ -46,7 +47,7 @@ func TestOneJobOneHash(t *testing.T) {
 // TestOneHashOfChangedImages: examples are changed at random, resized and
 // normalised by whoever computes them, to the same bits.
 func TestOneHashOfChangedImages(t *testing.T) {
-	skip.Long(t, skip.Race)
+	skip.Long(t)
 	t.Parallel()
 	plain := clustertest.Job(2, 1)
 	augmented := plain + "input: {resize: 30x26, pad: 1, normalize: dataset}\naugment: {flip: true, crop: 3, brightness: 0.3, contrast: 0.3}\n"
@@ -62,6 +63,7 @@ func TestOneHashOfChangedImages(t *testing.T) {
 }
 
 func TestAnotherSeedGivesAnotherHash(t *testing.T) {
+	skip.Under(t, skip.Race, "it is about bits")
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Workers: 1})
 	one, two := c.Submit(clustertest.Job(1, 1), clustertest.Small()), c.Submit(clustertest.Job(1, 2), clustertest.Small())
@@ -84,6 +86,7 @@ func TestManyChunks(t *testing.T) {
 // TestCancelLetsTheNextJobRun cancels a running job: it ends where it is, and
 // the one that waited behind it runs to its end.
 func TestCancelLetsTheNextJobRun(t *testing.T) {
+	skip.Long(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
 	long, next := c.Submit(clustertest.Job(1000, 1), clustertest.Small()), c.Submit(clustertest.Job(1, 1), clustertest.Small())
@@ -100,6 +103,7 @@ func TestCancelLetsTheNextJobRun(t *testing.T) {
 // TestDivergenceEndsTheJob trains with a rate at which the loss overflows: the
 // job fails at that step, and says what to do.
 func TestDivergenceEndsTheJob(t *testing.T) {
+	skip.Under(t, skip.Race, "it is about bits")
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Workers: 1})
 	s := c.WaitEnd(c.Submit("model: lenet-relu\ndata: {name: small, dir: .}\nepochs: 2\nbatch: 8\noptimizer: {lr: 1e30}\n", clustertest.Small()))

@@ -16,7 +16,7 @@ import (
 // TestStatisticsAndFrozenLayers: statistics keep their bits among bfloat16 and frozen layers
 // send nothing, whoever adds the sums, and also if only factors are left.
 func TestStatisticsAndFrozenLayers(t *testing.T) {
-	skip.Under(t, skip.Race, "it is about bits")
+	skip.Long(t)
 	t.Parallel()
 	const more = "wire: bf16\naverage: {decay: 0.5, every: 2, lookahead: true}\n"
 	for name, c := range map[string]struct {
@@ -42,8 +42,7 @@ func TestStatisticsAndFrozenLayers(t *testing.T) {
 // TestEarlyStopAndBest: a job ends at the same step and keeps the same best checkpoint after
 // the loss of the leader, a pause, and the loss of all replicas. A late replica gets the file.
 func TestEarlyStopAndBest(t *testing.T) {
-	skip.Long(t, skip.Race)
-	skip.Under(t, skip.Race, "it is about bits")
+	skip.Long(t)
 	t.Parallel()
 	// Simulated steps last long enough on any machine. The decay changes the state.
 	file := strings.Replace(clustertest.Job(longEpochs, 3), "momentum", "weight_decay", 1) +

@@ -11,7 +11,7 @@ import (
 // the same whoever computes it; so it has through the loss of a worker and of the
 // leader.
 func TestOneHashOverNarrowWire(t *testing.T) {
-	skip.Under(t, skip.Race, "it is about bits")
+	skip.Long(t)
 	t.Parallel()
 	plain := clustertest.Job(2, 1)
 	seen := map[string]bool{clustertest.Alone(t, plain): true}

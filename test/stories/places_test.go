@@ -93,6 +93,7 @@ func TestSetStaysAtItsPlace(t *testing.T) {
 	t.Parallel()
 	for name, at := range layouts {
 		t.Run(name, func(t *testing.T) {
+			skip.Case(t, name != "shards", skip.Race)
 			t.Parallel()
 			root, file := t.TempDir(), streamedJob+"sampling: balanced\n"
 			c, set := clustertest.Start(t, clustertest.Config{Places: []string{root}}), at(t, filepath.Join(root, "set"))
@@ -144,6 +145,9 @@ func TestChangedAndMovedSet(t *testing.T) {
 	t.Parallel()
 	for name, at := range layouts {
 		t.Run(name, func(t *testing.T) {
+			if name != "packs" {
+				skip.Under(t, skip.Race, "one layout shows how a job waits")
+			}
 			t.Parallel()
 			root := t.TempDir()
 			dir, moved := filepath.Join(root, "set"), filepath.Join(root, "moved")
@@ -189,6 +193,7 @@ func TestWorkerWithoutThePlace(t *testing.T) {
 
 // TestSetOutsideThePlacesIsUploaded, also if it was read in place before.
 func TestSetOutsideThePlacesIsUploaded(t *testing.T) {
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	root := t.TempDir()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Places: []string{filepath.Join(root, "data")}})
@@ -261,7 +266,7 @@ func TestPlacedSetOutlivesCoordinators(t *testing.T) {
 
 // TestCoordinatorsStoreAsPlace: the other coordinators need no copy of it.
 func TestCoordinatorsStoreAsPlace(t *testing.T) {
-	skip.Long(t, skip.Race)
+	skip.Long(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1, Places: []string{os.TempDir()}})
 	set := shardsAt(t, filepath.Join(c.Dir, "r1", rundir.Data), 64)

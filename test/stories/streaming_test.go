@@ -2,6 +2,7 @@ package stories
 
 import (
 	"context"
+	"encoding/binary"
 	"math/rand/v2"
 	"path"
 	"strings"
@@ -31,10 +32,9 @@ type noise struct{ first, n int }
 func (s noise) Len() int { return s.n }
 
 func (s noise) Example(i int, pixels []byte) int {
-	r := rand.New(rand.NewPCG(uint64(s.first+i), 0))
-	for k := range pixels {
-		pixels[k] = byte(r.Uint32())
-	}
+	var seed [32]byte
+	binary.LittleEndian.PutUint64(seed[:], uint64(s.first+i))
+	_, _ = rand.NewChaCha8(seed).Read(pixels) // it never fails
 	return (s.first + i) % 2
 }
 
@@ -229,7 +229,7 @@ func TestKilledWhileLoading(t *testing.T) {
 // TestQuarantineDropsFeatures: once an audit has found a worker wrong, what it delivered for an
 // earlier job is computed again.
 func TestQuarantineDropsFeatures(t *testing.T) {
-	skip.Long(t, skip.Race)
+	skip.Long(t)
 	t.Parallel()
 	var wrong atomic.Bool
 	c := clustertest.Start(t, clustertest.Config{Wrap: func(id string, c bus.Carrier) bus.Carrier { return sometimes{c, &wrong, id == "w1"} }})
