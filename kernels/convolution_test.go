@@ -233,7 +233,10 @@ func (m Maps) clone() Maps { return Maps{append([]float32(nil), m.V...), m.Pitch
 func TestConvolution(t *testing.T) {
 	for i, s := range convs {
 		for _, n := range exampleCounts(1, 2, 7) {
-			t.Run(fmt.Sprintf("%+v×%d", s, n), func(t *testing.T) { checkConvolution(t, s, n, uint32(i*8+n)) })
+			t.Run(fmt.Sprintf("%+v×%d", s, n), func(t *testing.T) {
+				skip.Case(t, n < 7)
+				checkConvolution(t, s, n, uint32(i*8+n))
+			})
 		}
 	}
 }
@@ -398,30 +401,37 @@ func TestWeightGradientsOnManyThreads(t *testing.T) {
 	if Implementation() == "generic" {
 		t.Skip("computes for minutes without assembly, and tasks are the same everywhere")
 	}
-	for _, s := range []Conv{
+	for k, s := range []Conv{
 		squareConv(16, 40, 96, 1, 1, 0), squareConv(144, 30, 200, 1, 1, 0), squareConv(3, 61, 40, 7, 2, 3), squareConv(40, 7, 24, 1, 1, 0),
 		squareConv(16, 32, 16, 3, 1, 1), squareConv(72, 27, 40, 3, 1, 1), squareConv(256, 7, 128, 3, 1, 1), squareConv(24, 12, 40, 5, 1, 2),
 	} {
-		for i, cuts := range [][]int{{0, 9}, {0, 0, 2, 8, 9}} {
-			s.NoBias = i == 0
-			z, n := kerneltest.Noise(1), cuts[len(cuts)-1]
-			x, gy, w := Maps{z.Floats(n * s.In()), s.C}, Maps{z.Floats(n * s.Out()), s.O}, z.Floats(s.Weights())
-			gradients := func(threads int, c *Convolution) []float32 {
-				p, gw, gx := newPool(t, threads), kerneltest.Stale(len(w)), Maps{kerneltest.Stale(len(x.V)), s.C}
-				var gb []float32
-				if !s.NoBias {
-					gb = kerneltest.Stale(s.O)
-				}
-				c.Pack(p, w, true)
-				c.BackwardStrips(p, Source{Maps: x}, Source{Maps: gy}, cuts, gw, gb, Sink{Maps: gx}, false)
-				return slices.Concat(gw, gb, gx.V)
+		t.Run(name(s), func(t *testing.T) {
+			skip.Case(t, k%4 == 0) // one of each algorithm
+			checkManyThreads(t, s)
+		})
+	}
+}
+
+func checkManyThreads(t *testing.T, s Conv) {
+	for i, cuts := range [][]int{{0, 9}, {0, 0, 2, 8, 9}} {
+		s.NoBias = i == 0
+		z, n := kerneltest.Noise(1), cuts[len(cuts)-1]
+		x, gy, w := Maps{z.Floats(n * s.In()), s.C}, Maps{z.Floats(n * s.Out()), s.O}, z.Floats(s.Weights())
+		gradients := func(threads int, c *Convolution) []float32 {
+			p, gw, gx := newPool(t, threads), kerneltest.Stale(len(w)), Maps{kerneltest.Stale(len(x.V)), s.C}
+			var gb []float32
+			if !s.NoBias {
+				gb = kerneltest.Stale(s.O)
 			}
-			want := gradients(1, NewConvolution(s, false))
-			for _, threads := range []int{2, 7, 16, 64} {
-				kerneltest.SameBits(t, fmt.Sprint(name(s), cuts, threads), gradients(threads, NewConvolution(s, false)), want)
-				if winograd.Pays(s.inner()) {
-					kerneltest.SameBits(t, fmt.Sprint(name(s), cuts, threads, "small"), gradients(threads, newWinogradPlan(s, false, true)), want)
-				}
+			c.Pack(p, w, true)
+			c.BackwardStrips(p, Source{Maps: x}, Source{Maps: gy}, cuts, gw, gb, Sink{Maps: gx}, false)
+			return slices.Concat(gw, gb, gx.V)
+		}
+		want := gradients(1, NewConvolution(s, false))
+		for _, threads := range []int{2, 7, 16, 64} {
+			kerneltest.SameBits(t, fmt.Sprint(name(s), cuts, threads), gradients(threads, NewConvolution(s, false)), want)
+			if winograd.Pays(s.inner()) {
+				kerneltest.SameBits(t, fmt.Sprint(name(s), cuts, threads, "small"), gradients(threads, newWinogradPlan(s, false, true)), want)
 			}
 		}
 	}

@@ -19,6 +19,11 @@ func eachThreads(f func(p *Pool)) {
 	}
 }
 
+// eachImplAndThreads runs f with every implementation and several numbers of threads.
+func eachImplAndThreads(t *testing.T, f func(t *testing.T, p *Pool)) {
+	kerneltest.EachImpl(t, func(t *testing.T) { eachThreads(func(p *Pool) { f(t, p) }) })
+}
+
 // mapsOf returns maps of pixels × c in the middle of wider ones, unless dense,
 // with v's elements.
 func mapsOf(v []float32, pixels, c int, dense bool) Maps {
@@ -26,8 +31,8 @@ func mapsOf(v []float32, pixels, c int, dense bool) Maps {
 	if !dense {
 		m = Maps{kerneltest.Stale(pixels * (c + 7)), c + 7}.Window(3)
 	}
-	for i, x := range v {
-		m.V[i/c*m.Pitch+i%c] = x
+	for i := range len(v) / c {
+		copy(m.V[i*m.Pitch:], v[i*c:][:c])
 	}
 	return m
 }
@@ -63,11 +68,12 @@ var activations = []struct {
 }
 
 func TestActivations(t *testing.T) {
-	kerneltest.EachImpl(t, func(t *testing.T) {
-		for _, size := range [][2]int{{1, 1}, {3, 5}, {7, 16}, {5, 37}, {1, 3 * threads.TaskFloats}, {threads.TaskFloats/20 + 3, 40}} {
-			checkActivations(t, size[0], size[1], uint32(size[0]))
-		}
-	})
+	for _, size := range [][2]int{{1, 1}, {3, 5}, {7, 16}, {5, 37}, {1, 3 * threads.TaskFloats}, {threads.TaskFloats/20 + 3, 40}} {
+		t.Run(name(size), func(t *testing.T) {
+			skip.Case(t, size[0]*size[1] < threads.TaskFloats, skip.Emulation, skip.PureGo)
+			kerneltest.EachImpl(t, func(t *testing.T) { checkActivations(t, size[0], size[1], uint32(size[0])) })
+		})
+	}
 }
 
 func FuzzActivations(f *testing.F) {

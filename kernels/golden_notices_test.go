@@ -9,7 +9,7 @@ import (
 
 // TestGoldenNoticesChanges: no comparison with PyTorch lets another number pass.
 func TestGoldenNoticesChanges(t *testing.T) {
-	skip.Under(t, skip.Bochs, "checks the tests, not the kernels")
+	skip.Long(t)
 	for test, patterns := range map[string][]string{
 		"TestGoldenConvolution":    {"conv2d_[0-9]*", "conv2d_grouped_*", "conv2d_depthwise_*"},
 		"TestGoldenFullyConnected": {"linear_*"},

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"convoy/internal/numeric/floats"
+	"convoy/internal/test/skip"
 	"convoy/kernels/internal/test/kerneltest"
 )
 
@@ -26,7 +27,10 @@ func TestLinearFactors(t *testing.T) {
 		{Linear{530, 29}, 128},
 	} {
 		for seed := range uint32(4) {
-			checkLinearFactors(t, c.s, c.n, uint32(4*i)+seed)
+			t.Run(name([]any{c, seed}), func(t *testing.T) {
+				skip.Case(t, int(seed) == i%4, skip.Emulation, skip.PureGo)
+				checkLinearFactors(t, c.s, c.n, uint32(4*i)+seed)
+			})
 		}
 	}
 }

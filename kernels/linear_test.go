@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"convoy/internal/test/skip"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/test/kerneltest"
@@ -14,13 +15,22 @@ var linears = []Linear{{1, 1}, {30, 7}, {5, 40}, {300, 3}, {33, 300}, {515, 2}, 
 func TestFullyConnected(t *testing.T) {
 	for i, s := range linears {
 		for _, n := range exampleCounts(1, 5, 40) {
-			t.Run(fmt.Sprintf("%+v×%d", s, n), func(t *testing.T) { checkFullyConnected(t, s, n, uint32(i*4+n)) })
+			t.Run(fmt.Sprintf("%+v×%d", s, n), func(t *testing.T) {
+				skip.Case(t, n < 40)
+				checkFullyConnected(t, s, n, uint32(i*4+n))
+			})
 		}
 	}
 	for _, n := range []int{3, 40} { // with 40 they are copied
-		t.Run(fmt.Sprint("many weights×", n), func(t *testing.T) { checkFullyConnected(t, Linear{259, 260}, n, 5) })
+		t.Run(fmt.Sprint("many weights×", n), func(t *testing.T) {
+			skip.Case(t, n < 40, skip.Emulation, skip.PureGo)
+			checkFullyConnected(t, Linear{259, 260}, n, 5)
+		})
 	}
-	t.Run("long micro-batch", func(t *testing.T) { checkFullyConnected(t, Linear{2, 3}, 600, 16) })
+}
+
+func TestFullyConnectedWithALongMicroBatch(t *testing.T) {
+	checkFullyConnected(t, Linear{2, 3}, 600, 16)
 }
 
 func FuzzFullyConnected(f *testing.F) {

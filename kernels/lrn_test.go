@@ -16,15 +16,16 @@ func TestLRN(t *testing.T) {
 	if skip.Bochs.On() {
 		many = 7
 	}
-	kerneltest.EachImpl(t, func(t *testing.T) {
-		for i, l := range []LRN{
-			{5, 1e-4, 0.75, 2}, {5, 0.7, 0.75, 1}, {1, 1, 0.75, 1}, {4, 0.3, 0.75, 1.5}, {3, 2, 0.9, 2}, {9, 1, 0.5, 0.5}, {33, 5, 0.75, 1}, {70, 9, 0.75, 1},
-		} {
-			for _, size := range [][2]int{{3, 1}, {5, 3}, {4, 16}, {many, 37}, {2, 96}} {
+	for i, l := range []LRN{
+		{5, 1e-4, 0.75, 2}, {5, 0.7, 0.75, 1}, {1, 1, 0.75, 1}, {4, 0.3, 0.75, 1.5}, {3, 2, 0.9, 2}, {9, 1, 0.5, 0.5}, {33, 5, 0.75, 1}, {70, 9, 0.75, 1},
+	} {
+		for _, size := range [][2]int{{3, 1}, {5, 3}, {4, 16}, {many, 37}, {2, 96}} {
+			t.Run(name([]any{l, size}), func(t *testing.T) {
+				skip.Case(t, i == 0 || size[0] != many, skip.Emulation, skip.PureGo)
 				checkLRN(t, l, size[0], size[1], uint32(i))
-			}
+			})
 		}
-	})
+	}
 }
 
 func FuzzLRN(f *testing.F) {
@@ -35,7 +36,7 @@ func FuzzLRN(f *testing.F) {
 		if l.Check() != nil || size > 20 || pixels < 1 || pixels > 100 || c < 1 || c > 200 {
 			t.Skip()
 		}
-		kerneltest.EachImpl(t, func(t *testing.T) { checkLRN(t, l, pixels, c, seed) })
+		checkLRN(t, l, pixels, c, seed)
 	})
 }
 
@@ -48,7 +49,7 @@ func checkLRN(t *testing.T, l LRN, pixels, c int, seed uint32) {
 		a, b := referenceLRN(l, tensor.Plane(x, i, c), tensor.Plane(gy, i, c))
 		y, gx = append(y, a...), append(gx, b...)
 	}
-	eachThreads(func(p *Pool) {
+	eachImplAndThreads(t, func(t *testing.T, p *Pool) {
 		for _, dense := range []bool{true, false} {
 			in, g, out := mapsOf(x, pixels, c, !dense), mapsOf(gy, pixels, c, dense), mapsOf(nil, pixels, c, dense)
 			LRNForward(p, l, pixels, c, in, out)

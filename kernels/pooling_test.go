@@ -3,8 +3,10 @@ package kernels
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 	"testing"
 
+	"convoy/internal/test/skip"
 	"convoy/kernels/internal/pooling"
 	"convoy/kernels/internal/test/kerneltest"
 )
@@ -29,24 +31,24 @@ var poolings = []Pool2D{
 	{C: 1, H: 2, W: 3, KH: 400, KW: 400, StrideH: 2, StrideW: 2, PadH: 200, PadW: 200}, // positions above 16 bits
 }
 
+// TestPooling has other numbers than the seeds of FuzzPooling, and the shapes that are too large for it.
 func TestPooling(t *testing.T) {
-	kerneltest.EachImpl(t, func(t *testing.T) {
-		for i, s := range poolings {
-			checkPooling(t, s, 2, uint32(i))
-		}
-	})
+	skip.Long(t, skip.Emulation, skip.PureGo)
+	for i, s := range poolings {
+		checkPooling(t, s, 2, uint32(i))
+	}
 }
 
 func FuzzPooling(f *testing.F) {
 	for i, s := range poolings {
-		f.Add(s.C, s.H, s.W, s.KH, s.KW, s.StrideH, s.StrideW, s.PadH, s.PadW, s.CountPad, s.ReLU, uint32(i))
+		f.Add(s.C, s.H, s.W, s.KH, s.KW, s.StrideH, s.StrideW, s.PadH, s.PadW, s.CountPad, s.ReLU, uint32(len(poolings)+i))
 	}
 	f.Fuzz(func(t *testing.T, c, h, w, kh, kw, sh, sw, ph, pw int, count, relu bool, seed uint32) {
 		s := Pool2D{c, h, w, kh, kw, sh, sw, ph, pw, count, relu}
 		if s.Check() != nil || s.In() > 1e4 || s.Out()*kh*kw > 1e5 {
 			t.Skip()
 		}
-		kerneltest.EachImpl(t, func(t *testing.T) { checkPooling(t, s, 2, seed) })
+		checkPooling(t, s, 2, seed)
 	})
 }
 
@@ -83,7 +85,7 @@ type pooled struct {
 	maxTerms, avgTerms [][]float32
 }
 
-// checkPooling compares with loops over the windows that look at each position.
+// checkPooling compares every implementation with loops over the windows that look at each position.
 func checkPooling(t *testing.T, s Pool2D, n int, seed uint32) {
 	t.Helper()
 	z := kerneltest.Noise(seed)
@@ -96,7 +98,7 @@ func checkPooling(t *testing.T, s Pool2D, n int, seed uint32) {
 	before := z.Floats(n * s.In())
 	want := referencePooling(s, n, x, gy)
 	ins, outs := n*s.H*s.W, n*s.OutH()*s.OutW()
-	eachThreads(func(p *Pool) {
+	eachImplAndThreads(t, func(t *testing.T, p *Pool) {
 		for _, dense := range []bool{true, false} {
 			in, out, g := mapsOf(x, ins, s.C, dense), mapsOf(nil, outs, s.C, !dense), mapsOf(gy, outs, s.C, dense)
 			gx, arg := mapsOf(nil, ins, s.C, !dense), make([]uint8, n*s.ArgBytes())
@@ -137,16 +139,13 @@ func plusEach(a, b []float32) []float32 {
 // sameNumbers is kerneltest.SameBits for results among which NaN may have any bits.
 func sameNumbers(t *testing.T, name string, got, want []float32) {
 	t.Helper()
-	canonical := func(v []float32) []float32 {
-		c := append([]float32(nil), v...)
-		for i := range c {
-			if c[i] != c[i] {
-				c[i] = float32(math.NaN())
-			}
+	want = slices.Clone(want)
+	for i := range min(len(got), len(want)) {
+		if got[i] != got[i] && want[i] != want[i] {
+			want[i] = got[i]
 		}
-		return c
 	}
-	kerneltest.SameBits(t, name, canonical(got), canonical(want))
+	kerneltest.SameBits(t, name, got, want)
 }
 
 // referencePooling is the doc comments of the poolings, seen from the outputs.

@@ -207,8 +207,11 @@ func TestSparseTraining(t *testing.T) {
 	} {
 		c.kind = FusedReLU + FusedKind(i%2)
 		for _, strips := range []bool{true, false} {
-			p := newPool(t, 1+(i+int(isa.Flag(strips)))%3)
-			sameWhenSparse(t, c, c.s.O, true, func() [][]float32 { return c.compute(p, strips) })
+			t.Run(name([]any{i, strips}), func(t *testing.T) {
+				skip.Case(t, strips == (i%2 == 0), skip.Emulation, skip.PureGo)
+				p := newPool(t, 1+(i+int(isa.Flag(strips)))%3)
+				sameWhenSparse(t, c, c.s.O, true, func() [][]float32 { return c.compute(p, strips) })
+			})
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 // error, against float64, with that of the direct algorithm, whose chains are cut
 // like PyTorch's, on layers of real networks and inputs as ReLU leaves them.
 func TestWinogradAccuracy(t *testing.T) {
-	skip.Under(t, skip.Race|skip.Emulation, "computes for minutes there; its figures follow from bits that others pin")
+	skip.Long(t)
 	if isa.Active == isa.Generic {
 		t.Skip("too slow in generic Go")
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"convoy/internal/test/golden"
+	"convoy/internal/test/skip"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/tensor"
 	"convoy/kernels/internal/test/kerneltest"
@@ -87,7 +88,10 @@ func TestWinogradPays(t *testing.T) {
 func TestWinograd(t *testing.T) {
 	for i, s := range winogradConvs {
 		for _, n := range exampleCounts(1, 2, 6) {
-			t.Run(fmt.Sprintf("%+v×%d", s, n), func(t *testing.T) { checkWinograd(t, s, n, uint32(i*8+n)) })
+			t.Run(fmt.Sprintf("%+v×%d", s, n), func(t *testing.T) {
+				skip.Case(t, n < 6)
+				checkWinograd(t, s, n, uint32(i*8+n))
+			})
 		}
 	}
 }

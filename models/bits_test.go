@@ -1,7 +1,6 @@
 package models
 
 import (
-	"strings"
 	"testing"
 
 	"convoy/gradient"
@@ -22,9 +21,7 @@ func TestEveryModelHasOneDigest(t *testing.T) {
 			continue // vgg11/4 has the same layers, and the next test pins convnext-atto
 		}
 		t.Run(m.name, func(t *testing.T) {
-			if strings.HasPrefix(m.name, "alexnet") || strings.HasPrefix(m.name, "vgg") {
-				skip.Long(t) // 20 million parameters at any size of the input
-			}
+			skip.Case(t, light(m.name))
 			workers, initial := newWorkers(t, m.name, m.little, len(three))
 			whole := threeSteps(workers, initial, one, false)
 			if got := threeSteps(workers, initial, three, false); got != whole {

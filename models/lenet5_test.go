@@ -15,7 +15,7 @@ import (
 // TestLeNet5Learns: with each of its losses, a few thousand of the digits in the
 // paper's input bring the loss down and the accuracy on others above 90 %.
 func TestLeNet5Learns(t *testing.T) {
-	skip.Under(t, skip.Race|skip.Emulation, "trains for minutes there")
+	skip.Long(t)
 	const examples, batch, epochs, tested = 5120, 32, 3, 1000
 	set := core.Digits()
 	r := job.Recipe{Model: "lenet5", Data: set.Manifest.ForRecipe(), Input: job.Input{Normalize: job.NormalizeAuto}}

@@ -137,7 +137,7 @@ func TestLookup(t *testing.T) {
 
 // TestAlexNet2012Begins as its paper says: section 5.
 func TestAlexNet2012Begins(t *testing.T) {
-	skip.Under(t, skip.Race|skip.Emulation, "trains for minutes there")
+	skip.Long(t)
 	m, err := Lookup("alexnet-2012")
 	if err != nil {
 		t.Fatal(err)

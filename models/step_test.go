@@ -3,6 +3,7 @@ package models
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -89,24 +90,30 @@ var measured = []struct {
 	{"convnext-atto", 64, 32, 32},
 }
 
+// light reports whether a model of measured is cheap on small images. The others have millions of
+// parameters at any size of the input.
+func light(name string) bool {
+	return !slices.ContainsFunc([]string{"alexnet", "vgg", "nin", "googlenet", "convnext"}, func(family string) bool { return strings.HasPrefix(name, family) })
+}
+
 // TestStepAllocatesNothing, once the buffers have grown.
 func TestStepAllocatesNothing(t *testing.T) {
 	skip.Under(t, skip.Emulation, "memory is allocated alike everywhere")
 	for _, m := range measured {
-		side, examples := m.side, min(m.examples, 9)
-		if !skip.Full() {
-			if m.name == "vgg11" {
+		examples := min(m.examples, 9)
+		for _, side := range slices.Compact([]int{m.little, m.side}) {
+			if m.name == "vgg11" && side == m.little {
 				continue // twice 500 MB, and vgg11/4 has the same layers
 			}
-			side = m.little
+			t.Run(fmt.Sprintf("%s, %d examples of %d×%d", m.name, examples, side, side), func(t *testing.T) {
+				skip.Case(t, light(m.name) && side == m.little)
+				s := newStep(t, m.name, side, examples, 2)
+				s.take()
+				if n := allocs.Few(s.take); n != 0 && !skip.Race.On() {
+					t.Errorf("%d allocations in a step, want none", n)
+				}
+			})
 		}
-		t.Run(fmt.Sprintf("%s, %d examples of %d×%d", m.name, examples, side, side), func(t *testing.T) {
-			s := newStep(t, m.name, side, examples, 2)
-			s.take()
-			if n := allocs.Few(s.take); n != 0 && !skip.Race.On() {
-				t.Errorf("%d allocations in a step, want none", n)
-			}
-		})
 	}
 }
 
@@ -118,6 +125,7 @@ func TestMemory(t *testing.T) {
 			continue
 		}
 		t.Run(m.name, func(t *testing.T) {
+			skip.Case(t, light(m.name))
 			before := heap()
 			s := newStep(t, m.name, m.little, 9, 1)
 			s.take()

@@ -86,7 +86,7 @@ const child = "CONVOY_PRINT_STEP"
 const stepGolden = "c2ec4f389b89b85be093eadcff2af1a08aee74ff07eb90f78b047a3d3d009fda"
 
 // TestStepBits: one digest for every number of goroutines and every division of
-// the batch, and with every implementation of the kernels that this machine has.
+// the batch, and with each assembly implementation of the kernels that this machine has.
 func TestStepBits(t *testing.T) {
 	if err := kernels.CheckVariable(); err != nil {
 		t.Fatal(err)
@@ -107,13 +107,18 @@ func TestStepBits(t *testing.T) {
 	if got := stepDigest(3, whole); got != want {
 		t.Errorf("3 threads: digest %s, want %s", got, want)
 	}
-	withEachImplementation(t, "^TestStepBits$", "digest "+want)
+	withImplementations(t, "^TestStepBits$", "digest "+want, "avx512", "avx2", "neon")
 }
 
-// withEachImplementation runs tests in another process for each implementation of the kernels that
-// this machine has. They must pass, and print want.
-func withEachImplementation(t *testing.T, tests, want string) {
-	for _, name := range []string{"avx512", "avx2", "neon", "generic"} {
+func TestStepBitsInGenericGo(t *testing.T) {
+	skip.Long(t, skip.Emulation)
+	withImplementations(t, "^TestStepBits$", "digest "+stepGolden, "generic")
+}
+
+// withImplementations runs tests in another process for each of these implementations of the kernels
+// that this machine has. They must pass, and print want.
+func withImplementations(t *testing.T, tests, want string, names ...string) {
+	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
 			c := exec.Command(os.Args[0], "-test.run="+tests)
 			c.Env = append(os.Environ(), child+"=1", kernels.Variable+"="+name)

@@ -36,7 +36,7 @@ func checkInference(t *testing.T, net *Net, views Views, counts ...int) {
 
 func TestInferenceWithEachImplementation(t *testing.T) {
 	skip.Long(t)
-	withEachImplementation(t, "^TestInferenceHasTheBitsOfEvaluations$", "PASS")
+	withImplementations(t, "^TestInferenceHasTheBitsOfEvaluations$", "PASS", "avx512", "avx2", "neon", "generic")
 }
 
 func TestInferenceHasTheBitsOfEvaluations(t *testing.T) {
@@ -118,11 +118,11 @@ func randomLayers(r *rand.Rand, c, depth int) (layers Chain) {
 
 // Layers share buffers, however they are nested.
 func TestInferenceOfRandomNetworks(t *testing.T) {
-	seeds := uint64(12)
+	first, end := uint64(0), uint64(12)
 	if skip.Full() {
-		seeds = 300
+		first, end = end, 300
 	}
-	for seed := range seeds {
+	for seed := first; seed < end; seed++ {
 		r := rand.New(rand.NewPCG(seed, 1))
 		c := []int{4, 16}[seed%2]
 		layers := Chain{randomLayers(r, c, 2), randomLayers(r, c, 1), Flatten{}, Linear{Out: 3}}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"convoy/gradient"
+	"convoy/internal/test/skip"
 	"convoy/kernels"
 )
 
@@ -46,7 +47,11 @@ func TestAhead(t *testing.T) {
 		{Name: "frozen", Dims: []int{50_000}, Role: gradient.Weight, Frozen: true},
 	}, network)
 	partly := map[bool]int{} // states that Ahead left half updated, by whether they were undone
-	for seed := range 24 {
+	first, end, least := 0, 3, 1
+	if skip.Full() {
+		first, end, least = end, end+24, 5
+	}
+	for seed := first; seed < end; seed++ {
 		r := rand.New(rand.NewPCG(uint64(seed), 0))
 		rule, form := Rule(optimizers[r.IntN(len(optimizers))]), formOf(layout, []int{32, math.MaxInt}[seed%2])
 		if seed%3 == 0 {
@@ -80,8 +85,8 @@ func TestAhead(t *testing.T) {
 			}
 		}
 	}
-	if partly[true] < 5 || partly[false] < 5 {
-		t.Errorf("half updated states: %d undone and %d completed, want at least 5 each", partly[true], partly[false])
+	if partly[true] < least || partly[false] < least {
+		t.Errorf("half updated states: %d undone and %d completed, want at least %d each", partly[true], partly[false], least)
 	}
 }
 

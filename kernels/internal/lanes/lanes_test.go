@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/test/skip"
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/tensor"
 	"convoy/kernels/internal/test/kerneltest"
@@ -74,10 +75,10 @@ var laneCases = []laneCase{
 
 func TestLanes(t *testing.T) {
 	for _, c := range laneCases {
-		if testing.Short() && strings.HasPrefix(c.name, "LeNet") {
-			continue // seconds under emulation
-		}
-		t.Run(c.name, func(t *testing.T) { checkLanes(t, c, 1) })
+		t.Run(c.name, func(t *testing.T) {
+			skip.Case(t, !strings.HasPrefix(c.name, "LeNet")) // these take seconds under emulation
+			checkLanes(t, c, 1)
+		})
 	}
 }
 
