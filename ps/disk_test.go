@@ -22,6 +22,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/failpoint"
+	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/optim"
 	"convoy/ps/raftnode"
@@ -191,18 +192,19 @@ func (d *faultyDisks) decide(do failpoint.Operation, path string) error {
 // of which half is left, fsyncs, renames and new files, of the Raft log, its seal and
 // index, snapshots, the ledger and checkpoints. Each time the replica stops with an
 // error that names the file, and starts again on what is there: it ends the job with
-// the right state, and all files are whole.
+// the right state, and all files are whole. `go test ./...` takes every eighth operation, and
+// `make test-long` the others.
 func TestEveryFaultOfTheDisk(t *testing.T) {
 	toy := newToyJob()
 	disks := &faultyDisks{left: map[string]*int{}, what: map[string]string{}}
 	defer failpoint.FailDisk(disks.decide)()
 	var next, passed atomic.Int64
 	var runs sync.WaitGroup
-	for range 16 { // most of a run is waiting
+	for range 8 { // most of a run is waiting
 		runs.Go(func() {
 			for passed.Load() == 0 {
 				n := int(next.Add(1))
-				if !toy.fault(t, disks, n) {
+				if quick := n%8 == 0; quick != skip.Full() && !toy.fault(t, disks, n) {
 					passed.Store(int64(n))
 				}
 			}
@@ -212,7 +214,7 @@ func TestEveryFaultOfTheDisk(t *testing.T) {
 	if passed.Load() < 40 {
 		t.Errorf("a run has %d operations on its disk: some are not tried", passed.Load())
 	}
-	t.Logf("%d operations failed, one a run", passed.Load()-1)
+	t.Logf("a run has fewer than %d operations", passed.Load())
 }
 
 // fault has the nth operation fail and reports whether there was one.

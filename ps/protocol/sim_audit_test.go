@@ -27,12 +27,12 @@ var audited = scenario{workers: 4, audit: 1, script: func(sim *simulation) { sim
 // TestSimulatedAudits: if every block is computed twice, a worker that computes wrongly
 // changes nothing, whatever else goes wrong, and no other worker is blamed.
 func TestSimulatedAudits(t *testing.T) {
-	first, last := uint64(1), *simSeeds/5+1
+	of := seedsOf((*simSeeds+4)/5, 2, 61)
 	if *simSeed != 0 {
-		first, last = *simSeed, *simSeed
+		of = seeds{*simSeed, 1}
 	}
 	caught := 0
-	for seed := first; seed <= last; seed++ {
+	for seed := of.first; seed < of.first+of.count; seed++ {
 		blamed := map[string]bool{}
 		failure := newSimulation(seed, audited, func(format string, args ...any) {
 			line := fmt.Sprintf(format, args...)

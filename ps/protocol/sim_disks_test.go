@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-var simDisks = flag.Uint64("sim.disks", 40, "simulated runs with lost disks")
+var simDisks = flag.Uint64("sim.disks", 0, "simulated runs with lost disks (default: those of the tier)")
 
 // withLostDisks has the faults of any random run, and lost disks. A third of its clusters start with
 // empty folders.
@@ -22,7 +22,7 @@ var withLostDisks = scenario{jobs: randomJobs, losesDisks: true, script: func(si
 
 // TestSimulatedLostDisks: no accepted job is lost while the disks of a majority survive, and the
 // replicas that lost theirs return by themselves.
-func TestSimulatedLostDisks(t *testing.T) { simulate(t, withLostDisks, *simDisks) }
+func TestSimulatedLostDisks(t *testing.T) { simulate(t, withLostDisks, seedsOf(*simDisks, 5, 40)) }
 
 // loseSomeDisk takes the disk of any replica that the cluster can spare. Half of the time the
 // others then lag or are away.

@@ -9,6 +9,7 @@ import (
 
 	"convoy/cluster/bus"
 	"convoy/internal/system/host"
+	"convoy/internal/test/skip"
 	"convoy/job"
 )
 
@@ -72,6 +73,7 @@ func runCounting(t testing.TB, s scenario) (sim *simulation, leader, worker *loa
 }
 
 func TestLargeCluster(t *testing.T) {
+	skip.Long(t)
 	const workers = 256
 	sim, leader, _ := runCounting(t, largeCluster(workers, 2))
 	if got := len(sim.rows[1].Workers); got != workers || leader.plans > 3*workers {

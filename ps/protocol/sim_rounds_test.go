@@ -15,7 +15,7 @@ import (
 	"convoy/worker"
 )
 
-var simRounds = flag.Uint64("sim.rounds", map[bool]uint64{false: 30, true: 200}[skip.Full()], "simulated runs with rounds")
+var simRounds = flag.Uint64("sim.rounds", 0, "simulated runs with rounds (default: those of the tier)")
 
 var withRounds = scenario{drawsRounds: true, jobs: func(sim *simulation) {
 	if n := len(sim.workers); n > 1 && sim.chance(0.4) {
@@ -30,7 +30,7 @@ var withRounds = scenario{drawsRounds: true, jobs: func(sim *simulation) {
 
 // TestSimulatedRounds is TestSimulatedFaults with rounds of local steps in all jobs, and up to seven
 // workers of different speeds. A quarter of the runs have several jobs.
-func TestSimulatedRounds(t *testing.T) { simulate(t, withRounds, *simRounds) }
+func TestSimulatedRounds(t *testing.T) { simulate(t, withRounds, seedsOf(*simRounds, 8, 200)) }
 
 // drawRoundTime returns mostly times around the limits for silence, and some beyond all limits.
 func drawRoundTime(sim *simulation) time.Duration {
@@ -136,9 +136,7 @@ func TestLongRounds(t *testing.T) {
 		}, nil),
 	} {
 		t.Run(name, func(t *testing.T) {
-			if name != "nothing happens" && name != "a worker hangs" {
-				skip.Long(t)
-			}
+			skip.Case(t, name == "nothing happens" || name == "a worker hangs")
 			if failure, _ := s.check(1, silent); failure != "" {
 				t.Error(failure)
 			}

@@ -25,7 +25,7 @@ import (
 var (
 	simSeed  = flag.Uint64("sim.seed", 0, "replay one simulated run, with its story")
 	simFirst = flag.Uint64("sim.first", 1, "the first seed of the simulated runs")
-	simSeeds = flag.Uint64("sim.seeds", map[bool]uint64{false: 50, true: 300}[skip.Full()], "simulated runs")
+	simSeeds = flag.Uint64("sim.seeds", 0, "simulated runs (default: those of the tier)")
 )
 
 // Faults begin within simFaulty. After that they are repaired, and the job must end within
@@ -242,21 +242,33 @@ func silent(string, ...any) {}
 // TestSimulatedFaults runs clusters from seeds. Whatever goes wrong on the way, each ends
 // with the state of the run without faults. `make sim SEEDS=n` runs more of them.
 func TestSimulatedFaults(t *testing.T) {
-	simulate(t, scenario{jobs: randomJobs}, *simSeeds)
+	simulate(t, scenario{jobs: randomJobs}, seedsOf(*simSeeds, 8, 300))
 }
 
-// simulate runs count seeds on all cores, and shows the progress of a long run.
-func simulate(t *testing.T, s scenario, count uint64) {
+// seeds are count seeds from first on.
+type seeds struct{ first, count uint64 }
+
+// seedsOf returns as many seeds as a flag asks for. If that is 0, `go test ./...` takes the first
+// quick of all seeds, and `make test-long` the others.
+func seedsOf(asked, quick, all uint64) seeds {
+	switch {
+	case asked > 0:
+		return seeds{*simFirst, asked}
+	case skip.Full():
+		return seeds{*simFirst + quick, all - quick}
+	}
+	return seeds{*simFirst, quick}
+}
+
+// simulate runs seeds on all cores, and shows the progress of a long run.
+func simulate(t *testing.T, s scenario, of seeds) {
 	if *simSeed != 0 {
 		if failure := newSimulation(*simSeed, s, t.Logf).run(); failure != "" {
 			t.Fatal(failure)
 		}
 		return
 	}
-	if testing.Short() {
-		count /= 5
-	}
-	first := *simFirst
+	first, count := of.first, of.count
 	var next, failed atomic.Uint64
 	next.Store(first)
 	begun, told := time.Now(), time.Now()
@@ -307,7 +319,8 @@ func simulate(t *testing.T, s scenario, count uint64) {
 // TestSimulationReplays: a seed always gives the same run. It would not if a decision
 // depended on the order of a map.
 func TestSimulationReplays(t *testing.T) {
-	for seed := uint64(1); seed <= 15; seed++ {
+	of := seedsOf(0, 2, 15)
+	for seed := of.first; seed < of.first+of.count; seed++ {
 		s := []scenario{{jobs: randomJobs}, {jobs: randomJobs}, withLostDisks}[seed%3]
 		var stories [2]strings.Builder
 		for i := range stories {

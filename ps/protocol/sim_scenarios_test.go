@@ -491,11 +491,12 @@ func TestAimedFaults(t *testing.T) {
 				}
 				return
 			}
-			occurred, enough := 0, scenarioSeeds/2+1
-			if !skip.Full() {
-				enough = 1
+			// The quick tier has seeds of its own, and stops once the fault has occurred.
+			first, occurred, enough := uint64(scenarioSeeds+1), 0, 1
+			if skip.Full() {
+				first, enough = 1, scenarioSeeds/2+1
 			}
-			for seed := uint64(1); seed <= scenarioSeeds && (skip.Full() || occurred < enough); seed++ {
+			for seed := first; seed < first+scenarioSeeds && (skip.Full() || occurred < enough); seed++ {
 				failure, came := s.check(seed, silent)
 				if failure != "" {
 					t.Errorf("seed %d: %s\nreplay it with: go test ./ps/protocol -run '%s' -v -sim.seed %d", seed, failure, t.Name(), seed)

@@ -18,6 +18,8 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
+
+	"convoy/internal/test/skip"
 )
 
 // lines is an FSM whose state is the list of its commands.
@@ -176,12 +178,8 @@ func files(t *testing.T, dir string) (list []string) {
 
 // TestDamagedLogIsFoundOrHarmless damages each file of the log, its index and its snapshots
 // in each way. The node then either starts with the same state as before, or returns an
-// error that names the folder and says what to do.
+// error that names the folder and says what to do. `make test-long` flips single bytes instead.
 func TestDamagedLogIsFoundOrHarmless(t *testing.T) {
-	most := 12
-	if testing.Short() {
-		most = 3
-	}
 	for _, compacted := range []bool{false, true} {
 		dir, want := aLog(t, compacted)
 		var mu sync.Mutex
@@ -194,8 +192,11 @@ func TestDamagedLogIsFoundOrHarmless(t *testing.T) {
 				t.Fatal(err)
 			}
 			all := damages()
-			for _, at := range regions(b, most) {
-				all[fmt.Sprintf("byte %d flipped", at)] = func(b []byte) []byte { b[at] ^= 4; return b }
+			if skip.Full() {
+				clear(all)
+				for _, at := range regions(b, 12) {
+					all[fmt.Sprintf("byte %d flipped", at)] = func(b []byte) []byte { b[at] ^= 4; return b }
+				}
 			}
 			for what, damage := range all {
 				cases.Go(func() error {

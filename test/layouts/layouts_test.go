@@ -8,13 +8,17 @@ import (
 	"convoy/job/reading"
 )
 
-var sample = SampleFlags(defaultSeeds())
+var sample = sampleOfTier()
 
-func defaultSeeds() int {
-	if skip.Full() {
-		return 300
+// sampleOfTier gives the first seeds to `go test ./...`, and the others to `make test-long`.
+func sampleOfTier() *Sample {
+	const quick, all = 8, 300
+	if !skip.Full() {
+		return SampleFlags(quick)
 	}
-	return 50
+	s := SampleFlags(all - quick)
+	s.First = quick
+	return s
 }
 
 func TestLayouts(t *testing.T) {

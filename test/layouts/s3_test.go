@@ -13,7 +13,8 @@ import (
 
 // TestLayoutsInS3: a copy in S3 gives the folder's set, notes, warnings and stops, whatever the answers.
 func TestLayoutsInS3(t *testing.T) {
-	for seed := sample.First; seed < sample.First+sample.Count/10; seed++ {
+	tenth := func(seeds int) int { return (seeds + 9) / 10 }
+	for seed := tenth(sample.First); seed < tenth(sample.First+sample.Count); seed++ {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			dir := t.TempDir()
 			root := Generate(seed, Real).Write(dir)

@@ -26,9 +26,12 @@ import (
 // usual is the number of seeds that must cover all that the test is for.
 const usual = 300
 
+// quick is the number of seeds in `go test ./...`. `make test-long` takes the usual number after them.
+const quick = 25
+
 var (
-	first = flag.Uint64("jobs.first", 1, "the seed of the first job")
-	seeds = flag.Uint64("jobs.seeds", map[bool]uint64{false: usual / 6, true: usual}[skip.Full()], "the number of jobs")
+	first = flag.Uint64("jobs.first", map[bool]uint64{false: 1, true: 1 + quick}[skip.Full()], "the seed of the first job")
+	seeds = flag.Uint64("jobs.seeds", map[bool]uint64{false: quick, true: usual}[skip.Full()], "the number of jobs")
 )
 
 // What becomes of a job.
