@@ -9,6 +9,7 @@ import (
 
 	"convoy/data/internal/store"
 	"convoy/internal/test/datafiles"
+	"convoy/internal/test/skip"
 )
 
 func packsIn(t *testing.T, dir string) map[string]int64 {
@@ -28,6 +29,7 @@ func packsIn(t *testing.T, dir string) map[string]int64 {
 }
 
 func TestNewImagesChangeFewPacks(t *testing.T) {
+	skip.Long(t)
 	before := packsIn(t, mustImport(t, datafiles.Write(t, datafiles.NoisyPhotos(1000)), Options{}))
 	after := packsIn(t, mustImport(t, datafiles.Write(t, datafiles.NoisyPhotos(1002)), Options{Shuffle: true, Seed: 1}))
 	changed := 0

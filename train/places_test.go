@@ -14,6 +14,7 @@ import (
 	"convoy/internal/system/disk"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/s3test"
+	"convoy/internal/test/skip"
 	"convoy/job"
 )
 
@@ -21,7 +22,10 @@ import (
 // the set's new place.
 func TestSetInS3(t *testing.T) {
 	for name, o := range map[string]data.Options{"pixels": {}, "photos": {KeepAspect: true, Height: 55, Width: 55}} {
-		t.Run(name, func(t *testing.T) { testSetInS3(t, o) })
+		t.Run(name, func(t *testing.T) {
+			skip.Case(t, !o.KeepAspect)
+			testSetInS3(t, o)
+		})
 	}
 }
 

@@ -49,6 +49,7 @@ func TestJudge(t *testing.T) {
 }
 
 func TestFrozenServerIsNoticed(t *testing.T) {
+	t.Parallel()
 	server := startServer(t, 0)
 	defer server.stop()
 	p, err := proxy.Listen("127.0.0.1:0", strings.TrimPrefix(server.url, "nats://"), proxy.Options{})

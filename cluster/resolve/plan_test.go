@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"convoy/data/core"
+	"convoy/internal/test/skip"
 	"convoy/job"
 )
 
@@ -92,6 +93,7 @@ func TestAPlannedFileKeepsItsRecipe(t *testing.T) {
 }
 
 func TestEveryPlanIsSane(t *testing.T) {
+	skip.Long(t)
 	for _, kind := range []string{"", "model.pretrained=true"} {
 		for _, train := range []int{1, 60, 1000, 30_000, 20_000_000} {
 			m := photos(train)

@@ -129,7 +129,7 @@ func TestDrawAhead(t *testing.T) {
 // (more epochs gain less than half a percent). A set on which it did well would
 // be no test of a convolutional network.
 func TestDigitsAreNoLinearTask(t *testing.T) {
-	skip.Under(t, skip.Race|skip.Emulation, "trains for minutes there")
+	skip.Long(t)
 	const (
 		batch    = 50
 		momentum = 0.9

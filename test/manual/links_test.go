@@ -59,12 +59,16 @@ func TestTargetsAndAnchors(t *testing.T) {
 // TestLinksResolve follows the relative links of all Markdown, and wants each file of docs linked.
 func TestLinksResolve(t *testing.T) {
 	pages, linked := files(t, ".md"), map[string]bool{}
+	anchorsOf := map[string][]string{}
+	for page, text := range pages {
+		anchorsOf[page] = anchors(text)
+	}
 	for page, text := range pages {
 		for _, to := range targets(page, text) {
 			linked[to.file] = true
 			if _, err := fs.Stat(top, to.file); err != nil {
 				t.Errorf("%s links to %s, which does not exist", page, to.file)
-			} else if to.anchor != "" && !slices.Contains(anchors(pages[to.file]), to.anchor) {
+			} else if to.anchor != "" && !slices.Contains(anchorsOf[to.file], to.anchor) {
 				t.Errorf("%s links to #%s, which %s does not have", page, to.anchor, to.file)
 			}
 		}

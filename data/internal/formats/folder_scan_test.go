@@ -8,6 +8,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/test/datafiles"
+	"convoy/internal/test/skip"
 )
 
 // headerOnly is a PNG whose size can be read and whose pixels cannot.
@@ -19,6 +20,7 @@ func headerOnly(t testing.TB, height, width int) []byte {
 // decoded, which would take hours for a large set of photographs.
 func TestSizesAreCheckedFirst(t *testing.T) {
 	const side = 4100 // more than an example may have
+	large := headerOnly(t, side, side)
 	for name, c := range map[string]struct {
 		files map[string][]byte
 		want  []string
@@ -28,7 +30,7 @@ func TestSizesAreCheckedFirst(t *testing.T) {
 			[]string{"2 are 20×30 (cat/1.png), 1 is 30×20 (dog/1.png)", "--resize 64"},
 		},
 		"large": {
-			map[string][]byte{"cat/1.png": headerOnly(t, side, side), "cat/2.png": headerOnly(t, side, side), "dog/1.png": headerOnly(t, side, side)},
+			map[string][]byte{"cat/1.png": large, "cat/2.png": large, "dog/1.png": large},
 			[]string{"4100×4100 pixels", "--resize 64"},
 		},
 	} {
@@ -40,6 +42,7 @@ func TestSizesAreCheckedFirst(t *testing.T) {
 // TestPhotographsFit reads images that are too large for an example where a job says
 // what to make of them.
 func TestPhotographsFit(t *testing.T) {
+	skip.Long(t)
 	photo := datafiles.Grey(t, 4100, 4100, 7)
 	dir := datafiles.Write(t, map[string][]byte{"cat/1.png": photo, "cat/2.png": photo, "dog/1.png": photo})
 	set, err := data.OpenWith(t.Context(), "x", dir, data.Options{FitHeight: 2, FitWidth: 3, IgnoreCopies: true})

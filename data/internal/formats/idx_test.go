@@ -239,16 +239,14 @@ func TestEMNIST(t *testing.T) {
 	}
 }
 
-// TestFashionMNIST reads the real files where FASHION_DIR names their folder: they are
-// known by what they hold.
-func TestFashionMNIST(t *testing.T) {
-	dir := os.Getenv("FASHION_DIR")
-	if dir == "" {
-		t.Skip("FASHION_DIR is not set")
+// TestFashionMNISTByName: its files have no class names, and a part of it is not known by its pixels.
+func TestFashionMNISTByName(t *testing.T) {
+	set, err := data.Open("fashion-mnist", datafiles.Write(t, datafiles.TinyIDX()))
+	if err != nil {
+		t.Fatal(err)
 	}
-	set, err := data.Open("clothes", dir)
-	if err != nil || len(set.Manifest.ClassNames) != 10 || set.Manifest.ClassNames[9] != "Ankle boot" {
-		t.Errorf("%v, classes %v", err, set.Manifest.ClassNames)
+	if names := set.Manifest.ClassNames; len(names) != 10 || names[9] != "Ankle boot" {
+		t.Errorf("classes %v", names)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"convoy/internal/system/objects"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/s3test"
+	"convoy/internal/test/skip"
 	"convoy/job"
 )
 
@@ -84,6 +85,7 @@ func isImageRequest(r *http.Request) bool { return strings.HasSuffix(r.URL.Path,
 
 // TestManyObjectsInParallel answers only when 16 requests wait, and restarts the server later.
 func TestManyObjectsInParallel(t *testing.T) {
+	skip.Long(t)
 	s, dir := s3test.Start(t), manyImages(t, 1100)
 	var requests atomic.Int32
 	var restart sync.WaitGroup

@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"convoy/data/internal/resize"
+	"convoy/internal/test/skip"
 )
 
 func TestManyImagesAlike(t *testing.T) {
+	skip.Long(t)
 	const each = 500
 	random := rand.New(rand.NewPCG(1, 2))
 	var images []resize.Planes

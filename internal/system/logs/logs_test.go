@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -80,8 +81,25 @@ func literal(e ast.Expr) (string, bool) {
 
 // eachCall visits the product's calls that have arguments.
 func eachCall(t *testing.T, visit func(at token.Position, name string, args []ast.Expr)) {
+	all, err := productCalls()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range all {
+		visit(c.at, c.name, c.args)
+	}
+}
+
+type productCall struct {
+	at   token.Position
+	name string
+	args []ast.Expr
+}
+
+// productCalls parses the product once for all tests.
+var productCalls = sync.OnceValues(func() (all []productCall, err error) {
 	files := token.NewFileSet()
-	err := fs.WalkDir(os.DirFS("../../.."), ".", func(path string, e fs.DirEntry, err error) error {
+	err = fs.WalkDir(os.DirFS("../../.."), ".", func(path string, e fs.DirEntry, err error) error {
 		if err == nil && e.IsDir() && path != "." && (path[0] == '.' || slices.Contains([]string{"bench", "bin", "test", "tools", "internal/test"}, path)) {
 			return fs.SkipDir
 		}
@@ -95,12 +113,10 @@ func eachCall(t *testing.T, visit func(at token.Position, name string, args []as
 		file, err := parser.ParseFile(files, path, source, parser.SkipObjectResolution)
 		for n := range ast.Preorder(file) {
 			if call, ok := n.(*ast.CallExpr); ok && len(call.Args) > 0 {
-				visit(files.Position(call.Pos()), types.ExprString(call.Fun), call.Args)
+				all = append(all, productCall{files.Position(call.Pos()), types.ExprString(call.Fun), call.Args})
 			}
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+	return all, err
+})

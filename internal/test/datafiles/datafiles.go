@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"convoy/internal/numeric/rng"
@@ -50,7 +51,7 @@ func Gzip(t testing.TB, b []byte) []byte {
 func PNG(t testing.TB, m image.Image) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	must(t, png.Encode(&b, m))
+	must(t, encoder.Encode(&b, m))
 	return b.Bytes()
 }
 
@@ -136,3 +137,15 @@ func must(t testing.TB, err error) {
 		t.Fatal(err)
 	}
 }
+
+// encoder reuses its compressors. Each has a megabyte of tables, which costs more than a small image.
+var encoder = png.Encoder{BufferPool: new(compressors)}
+
+type compressors struct{ pool sync.Pool }
+
+func (c *compressors) Get() *png.EncoderBuffer {
+	b, _ := c.pool.Get().(*png.EncoderBuffer) // nil asks for a new one
+	return b
+}
+
+func (c *compressors) Put(b *png.EncoderBuffer) { c.pool.Put(b) }
