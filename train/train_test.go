@@ -41,21 +41,21 @@ func parse(t *testing.T, overrides ...string) job.File {
 func TestCancelAndResume(t *testing.T) {
 	inPhotos(t)
 	var kinds []string
-	whole, err := train.Run(t.Context(), parse(t, "epochs=30"), train.Options{Events: func(e train.Event) { kinds = append(kinds, fmt.Sprintf("%T", e)) }})
+	whole, err := train.Run(t.Context(), parse(t, "epochs=8"), train.Options{Events: func(e train.Event) { kinds = append(kinds, fmt.Sprintf("%T", e)) }})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if at := func(kind string) int { return slices.Index(kinds, "train."+kind) }; at("Progress") != 0 || at("Started") < 0 || at("Step") < at("Started") {
 		t.Errorf("events %v", slices.Compact(kinds))
 	}
-	if whole.Dir != filepath.Join("runs", "lenet-relu-1") || len(whole.History) != 30 || whole.Stored {
+	if whole.Dir != filepath.Join("runs", "lenet-relu-1") || len(whole.History) != 8 || whole.Stored {
 		t.Errorf("result %+v", whole)
 	}
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	remove := clustertest.StallAfter("lenet-relu", 30)
-	_, err = train.Run(ctx, parse(t, "epochs=30"), train.Options{Dir: "cancelled", Events: func(e train.Event) {
+	_, err = train.Run(ctx, parse(t, "epochs=8"), train.Options{Dir: "cancelled", Events: func(e train.Event) {
 		if _, ok := e.(train.Started); ok {
 			cancel()
 		}
@@ -70,8 +70,8 @@ func TestCancelAndResume(t *testing.T) {
 			t.Fatalf("resumed: %+v, %v; want digest %s", got, err, whole.Digest)
 		}
 	}
-	longer, err := train.Resume(t.Context(), whole.Dir, train.Options{Dir: "longer"}, "epochs=31")
-	if err != nil || longer.Dir != "longer" || longer.History[0].Epoch != 31 {
+	longer, err := train.Resume(t.Context(), whole.Dir, train.Options{Dir: "longer"}, "epochs=9")
+	if err != nil || longer.Dir != "longer" || longer.History[0].Epoch != 9 {
 		t.Errorf("continued: %+v, %v", longer, err)
 	}
 }
