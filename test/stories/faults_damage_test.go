@@ -200,7 +200,7 @@ func TestFullDiskStopsOneReplica(t *testing.T) {
 	want := clustertest.Alone(t, clustertest.FaultJob())
 	for who, tier := range map[string]tier{"follower": long, "leader": longAndRace} {
 		t.Run(who, func(t *testing.T) {
-			only(t, tier)
+			runIn(t, tier)
 			t.Parallel()
 			c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, ChunkFloats: 4096})
 			job := c.Submit(clustertest.FaultJob(), clustertest.Small())

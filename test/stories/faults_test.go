@@ -59,7 +59,7 @@ func TestFaultsChangeNothing(t *testing.T) {
 	}
 	for _, s := range stories {
 		t.Run(s.name, func(t *testing.T) {
-			only(t, s.tier)
+			runIn(t, s.tier)
 			t.Parallel()
 			c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, ChunkFloats: 4096})
 			job := c.Submit(clustertest.FaultJob(), clustertest.Small())

@@ -31,8 +31,8 @@ const (
 	quick                   // in `go test ./...` and `make race`
 )
 
-// only skips a case outside its tier.
-func only(t *testing.T, in tier) {
+// runIn skips a case outside its tier.
+func runIn(t *testing.T, in tier) {
 	t.Helper()
 	if in == longAndRace {
 		skip.Long(t, skip.Race)

@@ -77,7 +77,7 @@ func TestPausesChangeNothing(t *testing.T) {
 		}},
 	} {
 		t.Run(s.name, func(t *testing.T) {
-			only(t, s.tier)
+			runIn(t, s.tier)
 			t.Parallel()
 			c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, ChunkFloats: 4096})
 			job := c.Submit(clustertest.FaultJob(), clustertest.Small())

@@ -98,7 +98,7 @@ func TestMembersChangeNothing(t *testing.T) {
 	t.Run("stories", func(t *testing.T) { // ends when all of them have
 		for i, s := range stories {
 			t.Run(s.name, func(t *testing.T) {
-				only(t, s.tier)
+				runIn(t, s.tier)
 				t.Parallel()
 				c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, Links: true, ChunkFloats: 4096})
 				job := c.Submit(endless, clustertest.Small())
