@@ -1,6 +1,7 @@
 package models
 
 import (
+	"strings"
 	"testing"
 
 	"convoy/gradient"
@@ -21,7 +22,7 @@ func TestEveryModelHasOneDigest(t *testing.T) {
 			continue // vgg11/4 has the same layers, and the next test pins convnext-atto
 		}
 		t.Run(m.name, func(t *testing.T) {
-			skip.Case(t, light(m.name))
+			skip.Case(t, strings.HasPrefix(m.name, "lenet") || m.name == "resnet20")
 			workers, initial := newWorkers(t, m.name, m.little, len(three))
 			whole := threeSteps(workers, initial, one, false)
 			if got := threeSteps(workers, initial, three, false); got != whole {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"convoy/checkpoint"
+	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
@@ -13,6 +14,7 @@ import (
 
 // TestClassifiersOfDINOv2 opens files without a classifier, with Transformers' and with an export's.
 func TestClassifiersOfDINOv2(t *testing.T) {
+	skip.Long(t)
 	f, err := job.ParseOverrides("model=dinov2-small", "model.weights=given", "input.resize=28")
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/numeric/tree"
+	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/nn"
 )
@@ -35,6 +36,7 @@ func TestExtract(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			skip.Case(t, name == "mirror images" || name == "views")
 			r := sharedRecipe()
 			change(&r)
 			steps := r.Sequence().Len()
