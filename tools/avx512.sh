@@ -39,7 +39,9 @@ mkdir -p bin
 native() {
 	for package in "${packages[@]}"; do
 		echo "package $package"
-		TEST_LONG=1 go test -vet=off -count=1 -failfast -v "./$package" || return 0
+		for long in "" 1; do
+			TEST_LONG=$long go test -vet=off -count=1 -failfast -v "./$package" || return 0
+		done
 	done
 	echo "all packages passed"
 }

@@ -5,6 +5,7 @@ package monitoring
 import (
 	"context"
 	"fmt"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -31,6 +32,9 @@ func ofJob(metric, job string, value any) string {
 }
 
 func TestStalledAndFailedJobsAlert(t *testing.T) {
+	if os.Getenv("PROMTOOL") == "" {
+		t.Skip("`make monitoring` runs this test")
+	}
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1, Keys: true})
 	c.Workers["w1"].Metrics.Release("test")
 	submit := func(file string) string { return c.Submit(file, clustertest.Small()) }
@@ -62,12 +66,10 @@ func TestStalledAndFailedJobsAlert(t *testing.T) {
 	shows(c, ofJob("workers", stalled, 0), `jobs{phase="queued"} 1`)
 	seen.scrape(c)
 
-	t.Run("promtool", func(t *testing.T) {
-		seen.check(t, append(dashboardQueries(t, "29m"), firing("14m"), firing("29m",
-			fmt.Sprintf(`{alertname="ConvoyJobStalled", job_id=%q}`, stalled),
-			fmt.Sprintf(`{alertname="ConvoyJobFailed", job_id=%q}`, failed),
-			fmt.Sprintf(`{alertname="ConvoyCoordinatorDown", instance=%q}`, killed))))
-	})
+	seen.check(t, append(dashboardQueries(t, "29m"), firing("14m"), firing("29m",
+		fmt.Sprintf(`{alertname="ConvoyJobStalled", job_id=%q}`, stalled),
+		fmt.Sprintf(`{alertname="ConvoyJobFailed", job_id=%q}`, failed),
+		fmt.Sprintf(`{alertname="ConvoyCoordinatorDown", instance=%q}`, killed))))
 }
 
 // The test of package metrics compares docs/reference/metrics.md with the pages.

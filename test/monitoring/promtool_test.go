@@ -37,9 +37,6 @@ func read(t *testing.T, path string) string {
 
 func promtool(t *testing.T, stdin string, args ...string) {
 	t.Helper()
-	if os.Getenv("PROMTOOL") == "" {
-		t.Skip("run `make monitoring`")
-	}
 	cmd := exec.CommandContext(t.Context(), os.Getenv("PROMTOOL"), args...)
 	cmd.Stdin = strings.NewReader(stdin)
 	if out, err := cmd.CombinedOutput(); err != nil {
