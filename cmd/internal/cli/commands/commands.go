@@ -42,7 +42,9 @@ func Main() int {
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	return inputs.WithOffers(args, func(args []string) (*cobra.Command, error) {
 		c := root()
-		addCompletion(c)
+		if asksForCompletion(args) {
+			addCompletion(c)
+		}
 		err := execute(ctx, c, args, stdout, stderr)
 		named, _, _ := c.Find(args) // if it names none, err says so
 		return named, err

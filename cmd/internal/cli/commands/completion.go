@@ -2,6 +2,7 @@ package commands
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -82,6 +83,12 @@ func anyOf(values ...string) string { return strings.Join(values, "|") }
 func commandName(c *cobra.Command) string {
 	_, name, _ := strings.Cut(c.CommandPath(), " ")
 	return name
+}
+
+// asksForCompletion reports whether a shell has sent a command line. Other lines do without
+// addCompletion, because cobra never frees a command whose flags it can complete.
+func asksForCompletion(args []string) bool {
+	return slices.Contains(args, cobra.ShellCompRequestCmd) || slices.Contains(args, cobra.ShellCompNoDescRequestCmd)
 }
 
 // addCompletion sets up shell completion for c and its subcommands. A command's usage line
