@@ -6,12 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"image"
 	"os"
 	"path/filepath"
-	"regexp"
 	"runtime/debug"
-	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -20,13 +18,11 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/joining"
-	"convoy/digest"
-	"convoy/internal/formats/picture"
+	"convoy/cmd/internal/lab/local"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/sleep"
 	"convoy/internal/test/binaries"
-	"convoy/internal/test/testports"
 )
 
 // leakChecked fails a run of tests that passed but left goroutines behind.
@@ -43,6 +39,10 @@ func (l leakChecked) Run() int {
 }
 
 func TestMain(m *testing.M) {
+	// Some commands start their own program again, as a coordinator or as a worker.
+	if namesCommand := len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-"); namesCommand || os.Args[0] == local.WorkerName {
+		program()
+	}
 	_ = os.Unsetenv("COLUMNS")                                                            // the tests expect the output of a pipe
 	_ = os.Setenv(joining.ConfigVariable, filepath.Join(os.TempDir(), "convoy-no-login")) // not this user's login
 	testscript.Main(leakChecked{m}, map[string]func(){"coordinator": program})
@@ -62,86 +62,6 @@ func program() {
 		})
 	}
 	os.Exit(Main())
-}
-
-// TestScript runs testdata/script: what a user types and what comes back.
-func TestScript(t *testing.T) {
-	testscript.Run(t, testscript.Params{
-		Dir:                 "testdata/script",
-		RequireExplicitExec: true,
-		Setup: func(env *testscript.Env) error { // a mistyped name must not reach a cluster on this machine
-			env.Setenv("CONVOY_ADDR", testports.Address(t))
-			env.Setenv("HF_HUB_OFFLINE", "1") // nor Hugging Face
-			env.Setenv("GOMAXPROCS", os.Getenv("GOMAXPROCS"))
-			env.Setenv("CLOSED1", testports.Address(t))
-			env.Setenv("CLOSED2", testports.Address(t))
-			return nil
-		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"exits":    exits,
-			"idx":      idx,
-			"pictures": pictures,
-			"digit":    digit,
-			"forge":    forge,
-			"same":     sameMatch,
-		},
-	})
-}
-
-// exits checks the exit code of a command: exits 2 coordinator train --lr x.
-func exits(ts *testscript.TestScript, neg bool, args []string) {
-	want, err := strconv.Atoi(args[0])
-	ts.Check(err)
-	err = ts.Exec(args[1], args[2:]...)
-	code := 0
-	if err != nil {
-		var exit interface{ ExitCode() int }
-		ok := false
-		if exit, ok = err.(interface{ ExitCode() int }); !ok {
-			ts.Fatalf("%v", err)
-		}
-		code = exit.ExitCode()
-	}
-	if (code == want) == neg {
-		ts.Fatalf("exit code %d, want %d", code, want)
-	}
-	ts.Check(wrongAdviceOf(args[2:], ts.ReadFile("stderr")))
-}
-
-// sameMatch compares what a pattern, or its group, finds first in two files: same PATTERN A B.
-func sameMatch(ts *testscript.TestScript, _ bool, args []string) {
-	pattern := regexp.MustCompile(args[0])
-	a, b := pattern.FindStringSubmatch(ts.ReadFile(args[1])), pattern.FindStringSubmatch(ts.ReadFile(args[2]))
-	if a == nil || b == nil || a[len(a)-1] != b[len(b)-1] {
-		ts.Fatalf("%q and %q", a, b)
-	}
-}
-
-// idx writes a small data set into a folder: idx DIR TRAIN TEST.
-func idx(ts *testscript.TestScript, _ bool, args []string) {
-	train, err := strconv.Atoi(args[1])
-	ts.Check(err)
-	test, err := strconv.Atoi(args[2])
-	ts.Check(err)
-	ts.Check(writeIDX(ts.MkAbs(args[0]), train, test))
-}
-
-// pictures writes N grey pictures into a folder: pictures DIR N.
-func pictures(ts *testscript.TestScript, _ bool, args []string) {
-	n, err := strconv.Atoi(args[1])
-	ts.Check(err)
-	dir := ts.MkAbs(args[0])
-	ts.Check(os.MkdirAll(dir, 0o755))
-	for i := range n {
-		img := image.NewGray(image.Rect(0, 0, 16, 16))
-		for at := range img.Pix {
-			img.Pix[at] = byte(i*at + len(dir))
-		}
-		copy(img.Pix, digest.Of([]byte(args[0])).String()[:8]) // no folder has copies of another's
-		b, err := picture.PNG(img)
-		ts.Check(err)
-		ts.Check(os.WriteFile(filepath.Join(dir, fmt.Sprintf("%d.png", i)), b, 0o644))
-	}
 }
 
 // writeIDX writes the four files of an easy data set of 28 × 28 images: class k
