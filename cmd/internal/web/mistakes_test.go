@@ -19,6 +19,7 @@ import (
 	"convoy/client/runs"
 	"convoy/data"
 	"convoy/inspect"
+	"convoy/internal/test/skip"
 	"convoy/internal/text"
 	"convoy/job"
 	"convoy/train"
@@ -182,6 +183,7 @@ func TestAnEffortBoundsTheExamples(t *testing.T) {
 }
 
 func TestOnlyABusyProcessRationsMistakes(t *testing.T) {
+	skip.Long(t)
 	p, _, link := pageOf(t, trained(t, "", func(bright bool, _ int) string { return fmt.Sprint(bright) }))
 	p.painter.examinationsPaid = time.Now().Add(2 * maxCredit)
 	expect(t, p, get(link("mistakes")), 200, "The mistakes will follow")

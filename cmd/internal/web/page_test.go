@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/test/skip"
 	"convoy/internal/test/testports"
 	"convoy/job"
 	"convoy/keys"
@@ -106,6 +107,7 @@ func TestVisitorsGetWhatTheyMayUse(t *testing.T) {
 }
 
 func TestASlowLedgerHoldsNobodyUpAndIsReadOnce(t *testing.T) {
+	skip.Long(t)
 	f := newFake(t, "lenet-relu")
 	synctest.Test(t, func(t *testing.T) {
 		p, browser := New(f), get("/?job=a")

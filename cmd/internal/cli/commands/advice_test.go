@@ -8,11 +8,14 @@ import (
 	"testing"
 
 	"convoy/client/runs"
+	"convoy/internal/test/skip"
 )
 
 // TestAdviceOnClusters: a cluster's job that learned nothing is shown with advice, and
 // learns when that is followed.
 func TestAdviceOnClusters(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
 	address, natsURL := served(t)
 	startWorker(t, address, natsURL)
 	dir := t.TempDir()

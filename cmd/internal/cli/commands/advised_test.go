@@ -21,6 +21,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/cmd/internal/cli/commands/workercmd"
+	"convoy/internal/test/skip"
 )
 
 // What the source does not spell out becomes one of these.
@@ -194,6 +195,8 @@ func textsIn(t *testing.T, path string) (texts []string) {
 
 // TestAdviceExists checks all commands and flags in the product's messages, help and page.
 func TestAdviceExists(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
 	const module = "../../../.."
 	checked := 0
 	must(t, filepath.WalkDir(module, func(path string, d fs.DirEntry, err error) error {

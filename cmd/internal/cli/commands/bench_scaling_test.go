@@ -40,6 +40,7 @@ func awaitWorkers(c *clustertest.Cluster, n int) {
 
 func TestScalingMeasuresACluster(t *testing.T) {
 	skip.Long(t)
+	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
 	awaitWorkers(c, 2)
 	waiting := c.Submit(clustertest.OnWorkers(9, clustertest.Job(1, 1)), clustertest.Small())
@@ -59,6 +60,7 @@ func TestScalingMeasuresACluster(t *testing.T) {
 
 func TestInterruptedScalingKeepsItsResultsAndRemovesItsJob(t *testing.T) {
 	skip.Long(t)
+	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
 	awaitWorkers(c, 2)
 	plot := filepath.Join(t.TempDir(), "scaling.svg")

@@ -24,9 +24,9 @@ import (
 
 // clusterUp runs the coordinator program from a folder that has no worker program, as after
 // `go run`.
-func clusterUp(t *testing.T, program string) *running {
+func clusterUp(t *testing.T, program string, flags ...string) *running {
 	r := start(t, func(ctx context.Context, r *running) error {
-		c := exec.CommandContext(ctx, program, "cluster", "up", "--threads", "1")
+		c := exec.CommandContext(ctx, program, append([]string{"cluster", "up", "--threads", "1"}, flags...)...)
 		c.Stdout, c.Stderr, c.Env = r, r, append(os.Environ(), "PATH=")
 		c.Cancel = func() error { return c.Process.Signal(os.Interrupt) }
 		return c.Run()
@@ -42,6 +42,21 @@ func processOf(t *testing.T, name string) int {
 	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
 	must(t, err)
 	return pid
+}
+
+func TestClusterUpTrainsAndStops(t *testing.T) {
+	joinsNothingYet(t)
+	t.Setenv(client.AddressVariable, testports.Address(t))
+	up := clusterUp(t, "coordinator", "--workers", "1")
+	if s := decode[runs.StatusJSON](t, typed(t, "job submit job.yaml --watch --timeout 2m -o json")); s.Phase != "finished" {
+		t.Errorf("the job is %s", s.Phase)
+	}
+	worker := processOf(t, "w1")
+	up.stop()
+	up.prints("the cluster has stopped")
+	if err := syscall.Kill(worker, 0); !errors.Is(err, syscall.ESRCH) {
+		t.Errorf("the worker after the end: %v", err)
+	}
 }
 
 func TestClusterUp(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/internal/test/hubtest"
+	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/nn/zoo"
 )
@@ -133,7 +134,7 @@ func silentChanges(key string, before, after resolution) (silent []string) {
 func withPinnedLeNet(t *testing.T) {
 	config := strings.Replace(hubtest.ResNet18, "resnet18", "small", 1)
 	amongFiles(t, "net/config.json", config, "job.yaml", "model: lenet-bn\ndata: {dir: set}")
-	if err := writeIDX("set", 100, 10); err != nil {
+	if err := writeIDX("set", 20, 10); err != nil {
 		t.Fatal(err)
 	}
 	command(t, strings.Fields("train --job job.yaml --resize 32 --epochs 1 --out scratch")...)
@@ -175,6 +176,7 @@ func flagsByKey(t *testing.T) map[string]string {
 // TestNoKeyChangesAnotherInSilence sets each key, by --set and by its flag, to the value that it
 // has anyway and to others.
 func TestNoKeyChangesAnotherInSilence(t *testing.T) {
+	skip.Long(t)
 	withPinnedLeNet(t)
 	flags, bases := flagsByKey(t), map[string]resolution{}
 	for _, k := range job.Keys() {

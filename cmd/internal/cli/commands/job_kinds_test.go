@@ -18,6 +18,7 @@ import (
 	"convoy/cmd/internal/cli/page"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
+	"convoy/internal/test/skip"
 )
 
 // kindsJob is the second trial of kindsSweep, which wins.
@@ -70,6 +71,7 @@ func valuesOf(t *testing.T, output string, keys []string) map[string][]any {
 // TestEveryKindOfNameGivesTheSameAnswer trains one recipe as a job, as a run, and as the winner of
 // a sweep of each kind.
 func TestEveryKindOfNameGivesTheSameAnswer(t *testing.T) {
+	skip.Long(t)
 	address, natsURL := served(t)
 	t.Setenv("CONVOY_ADDR", address)
 	trainKinds(t)
@@ -109,7 +111,7 @@ func TestEveryKindOfNameGivesTheSameAnswer(t *testing.T) {
 		{"model eval NAME --threads 1", "test_loss classes", all},
 		{"model eval NAME --best --threads 1", "test_loss classes", all},
 		{"model predict NAME a.pgm", "probability", all},
-		{"model features NAME a.pgm --layer 1 -o out.png", "file", all},
+		{"model features NAME a.pgm --layer 0 -o out.png", "file", all},
 		{"model export NAME -o out.onnx", "bytes", all},
 		{"model summary NAME", "params macs layers", all},
 	} {

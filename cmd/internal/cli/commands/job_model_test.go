@@ -6,9 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"convoy/internal/test/skip"
 )
 
 func TestDownloadsReplaceNothingThatWasTrained(t *testing.T) {
+	skip.Long(t)
 	address, natsURL := served(t)
 	startWorker(t, address, natsURL)
 	t.Setenv("CONVOY_ADDR", address)

@@ -12,6 +12,7 @@ import (
 
 // TestDecisionsOnTheCommandLine pauses, resumes and cancels a job as a user does.
 func TestDecisionsOnTheCommandLine(t *testing.T) {
+	t.Parallel()
 	address, _ := served(t)
 	file := filepath.Join(t.TempDir(), "job.yaml")
 	if err := os.WriteFile(file, []byte("name: mine\nmodel: lenet-relu\ndata: digits\nepochs: 1\n"), 0o644); err != nil {

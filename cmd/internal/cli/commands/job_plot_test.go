@@ -8,11 +8,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"convoy/internal/test/skip"
 )
 
 // TestPlotSeveralRuns: each has its row and its curve.
 func TestPlotSeveralRuns(t *testing.T) {
-	flags, dir := small(t), t.TempDir()
+	skip.Long(t)
+	t.Parallel()
+	flags, dir := tiny(t), t.TempDir()
 	trained(t, append(flags, "--out", filepath.Join(dir, "a"))...)
 	trained(t, append(flags, "--seed", "2", "--out", filepath.Join(dir, "b"))...)
 	file := filepath.Join(dir, "curves.png")
@@ -27,6 +31,8 @@ func TestPlotSeveralRuns(t *testing.T) {
 
 // TestPlotOfAClustersJob: the curves come from the cluster's ledger.
 func TestPlotOfAClustersJob(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
 	address, natsURL := served(t)
 	startWorker(t, address, natsURL)
 	dir := t.TempDir()

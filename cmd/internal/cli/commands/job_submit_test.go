@@ -12,6 +12,7 @@ import (
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli/commands/jobcmd"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/test/clustertest"
 )
@@ -52,6 +53,8 @@ func TestSuspectJobsAreErrors(t *testing.T) {
 
 // What a job is trained and tested on stands in everything that a cluster says of it.
 func TestSubmitTellsItsData(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
 	dir := filepath.Join(t.TempDir(), "Post codes")
 	if err := writeIDX(dir, 60, 20); err != nil {
@@ -82,6 +85,8 @@ func TestSubmitTellsItsData(t *testing.T) {
 }
 
 func TestSubmitTakesTheFlagsOfTrain(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
 	c, dir := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1}), t.TempDir()
 	set, model := filepath.Join(dir, "bars"), filepath.Join(dir, "bars.safetensors")
 	must(t, writeIDX(set, 60, 20))
@@ -107,6 +112,8 @@ func TestSubmitTakesTheFlagsOfTrain(t *testing.T) {
 }
 
 func TestSubmitSavesNoModelOfAFailedJob(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
 	c, dir := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1}), t.TempDir()
 	set, model := filepath.Join(dir, "bars"), filepath.Join(dir, "bars.safetensors")
 	must(t, writeIDX(set, 60, 20))

@@ -19,6 +19,7 @@ import (
 	"convoy/cluster/ledger"
 	"convoy/cmd/internal/cli/commands/jobcmd"
 	"convoy/digest"
+	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/test/clustertest"
 )
@@ -98,8 +99,10 @@ func forged(path string, step int) error {
 // TestRecordsOfFolders: a run is verified as a whole and in parts, a record that was
 // altered is not, and two runs are compared.
 func TestRecordsOfFolders(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
 	dir := t.TempDir()
-	flags := append(small(t), "--model", "lenet-relu", "--set", "optimizer.momentum=0.5", "--set", "checkpoint.keep=9")
+	flags := append(tiny(t), "--set", "optimizer.momentum=0.5", "--set", "checkpoint.keep=9")
 	a, b, c := filepath.Join(dir, "a"), filepath.Join(dir, "b"), filepath.Join(dir, "c")
 	trained(t, append(flags, "--out", a)...)
 	trained(t, append(flags, "--out", b, "--workers", "3")...)
@@ -155,9 +158,11 @@ func TestRecordsOfFolders(t *testing.T) {
 // (recipe, rows, checkpoint, manifest and shards), gradients rounded on theirs, and
 // compared with itself.
 func TestRecordsOfClusters(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
 	set := clustertest.Sharded()
-	id := c.Submit("model: lenet\ndata: small\nepochs: 2\nbatch: 10\noptimizer: {lr: 0.5, momentum: 0.5}\nwire: bf16\n", set)
+	id := c.Submit("model: "+clustertest.Network+"\ndata: small\nepochs: 2\nbatch: 10\noptimizer: {lr: 0.5, momentum: 0.5}\nwire: bf16\n", set)
 	c.WaitDone(id)
 	steps := 2 * ((set.Manifest.Train+9)/10 + 1)
 	at := []string{"--addr", c.Addresses()}

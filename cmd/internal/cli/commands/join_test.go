@@ -21,6 +21,7 @@ import (
 	"convoy/cmd/internal/cli/commands/workercmd"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/internal/test/patience"
+	"convoy/internal/test/skip"
 	"convoy/internal/test/testports"
 	"convoy/keys"
 )
@@ -137,6 +138,7 @@ func refused(t *testing.T, line, want string) {
 var secrets = regexp.MustCompile(`cv1-[a-z2-7]{8}-[a-z2-7]{20}`)
 
 func TestAClusterFromTokens(t *testing.T) {
+	skip.Long(t)
 	joinsNothingYet(t)
 	first, second := testports.Address(t), testports.Address(t)
 	founder := runBeside(t, "coordinator serve --init --store a --id a --http off --listen "+first)

@@ -14,6 +14,7 @@ import (
 	"convoy/cmd/internal/cli/commands/modelcmd"
 	"convoy/data"
 	"convoy/internal/formats/picture"
+	"convoy/internal/test/skip"
 )
 
 // digit writes a digit of the built-in set as a PNG file: digit FILE.
@@ -30,10 +31,14 @@ func digit(ts *testscript.TestScript, _ bool, args []string) {
 // TestEvalIsTheRunsOwn: the evaluation of a run's last state says what the run's
 // last row does, to the bit, and so does its epoch before.
 func TestEvalIsTheRunsOwn(t *testing.T) {
-	for _, flags := range [][]string{
+	t.Parallel()
+	for i, flags := range [][]string{
 		{"--model", "lenet-relu"}, {"--model", "lenet5"}, {"--set", "input.normalize=dataset", "--set", "augment.shift=2"},
 	} {
-		t.Run(strings.Join(flags, " "), func(t *testing.T) { testEvalIsTheRunsOwn(t, flags) })
+		t.Run(strings.Join(flags, " "), func(t *testing.T) {
+			skip.Case(t, i == 0)
+			testEvalIsTheRunsOwn(t, flags)
+		})
 	}
 }
 

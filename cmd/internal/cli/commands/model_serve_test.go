@@ -84,16 +84,18 @@ func (s modelServer) wants(t *testing.T, secure *tls.Config, status int, request
 }
 
 func TestModelServe(t *testing.T) {
-	skip.Long(t)
 	t.Parallel()
 	run := filepath.Join(t.TempDir(), "run")
-	trained(t, append(small(t), "--out", run)...)
+	trained(t, append(tiny(t), "--out", run)...)
 	model := filepath.Join(run, "model.safetensors")
 	for name, test := range map[string]func(*testing.T, string){
 		"loopback": testServeOnLoopback, "shutdown": testServeFinishesRequests, "token": testServeWithAToken, "keys": testServeWithKeys,
 		"reload": testServeReloads,
 	} {
-		t.Run(name, func(t *testing.T) { test(t, model) })
+		t.Run(name, func(t *testing.T) {
+			skip.Case(t, name == "loopback")
+			test(t, model)
+		})
 	}
 }
 
@@ -134,7 +136,7 @@ func testServeOnLoopback(t *testing.T, file string) {
 
 func testServeReloads(t *testing.T, file string) {
 	served, other := filepath.Join(t.TempDir(), "served.safetensors"), filepath.Join(t.TempDir(), "run")
-	trained(t, append(small(t), "--seed", "77", "--out", other)...)
+	trained(t, append(tiny(t), "--seed", "77", "--out", other)...)
 	first, second := contentOf(t, file), contentOf(t, filepath.Join(other, "model.safetensors"))
 	must(t, os.WriteFile(served, first, 0o600))
 	s := serveModel(t, served)

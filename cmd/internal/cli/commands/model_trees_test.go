@@ -53,7 +53,7 @@ func tableOf(t *testing.T, text string) [][]string {
 func TestTreesOfImages(t *testing.T) {
 	m, files := inTree(t)
 	for name, test := range map[string]func(*testing.T, *infer.Model, []string){
-		"formats": testPredictionFormats, "files": testPredictionFiles, "ends": testPredictionEnds, "embed": testEmbed, "explain": testExplain,
+		"formats": testPredictionFormats, "files": testPredictionFiles, "ends": testPredictionEnds, "embed": testEmbed, "explain": testExplainRefuses,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, m, files) })
 	}
@@ -167,11 +167,15 @@ func testEmbed(t *testing.T, m *infer.Model, files []string) {
 	says(t, 2, "model embed run tree -o f.csv", "ends in .npy")
 }
 
-func testExplain(t *testing.T, _ *infer.Model, _ []string) {
+func testExplainRefuses(t *testing.T, _ *infer.Model, _ []string) {
 	says(t, 2, "model explain run tree/a.png -o map.png --class 3", "name one of =red, grün, sky")
 	says(t, 2, "model explain run tree/b/d.png -o map.png", "text file")
 	says(t, 2, "model explain run tree/a.png -o tree/a.png", "is an input")
+}
+
+func TestExplainDrawsTheChosenClass(t *testing.T) {
 	skip.Long(t)
+	inTree(t)
 	says(t, 0, "model explain run tree/a.png -o map.png", "% =red", "the map of =red")
 	best := contentOf(t, "map.png")
 	for _, class := range []string{"SKY", "2"} {

@@ -18,6 +18,7 @@ import (
 
 	"convoy/cmd/internal/cli/commands/modelcmd"
 	"convoy/cmd/internal/formats/csvout"
+	"convoy/internal/test/skip"
 )
 
 const (
@@ -106,7 +107,7 @@ func TestNamesStayText(t *testing.T) {
 		"job list .", "job list . --columns notes,data.dir", "job status RUN", "job status RUN --why", "job watch RUN", "job logs RUN", "job model RUN -o FILE.safetensors", "job history RUN", "job ledger RUN", "job verify RUN", "job tag RUN keep", "job note RUN",
 		"job diff RUN RUN", "job compare RUN MORE --out FILE.svg", "job plot RUN MORE -o FILE-2.svg", "job report RUN -o FILE.html",
 		"job submit RUN/job.yaml --dry-run", "job submit RUN/job.yaml --dry-run --set model.weights=RUN",
-		"model eval RUN --confusion FILE.png", "model predict RUN PICTURE", "model features RUN PICTURE --layer 1 -o FILE.png",
+		"model eval RUN --confusion FILE.png", "model predict RUN PICTURE", "model features RUN PICTURE --layer 0 -o FILE.png",
 		"model predict RUN SET -o FILE.csv", "model embed RUN SET -o FILE.npy",
 		"model export RUN -o FILE.onnx", "data sample SET -o FILE.png", "data import SET -o FILE-set", "data verify FILE-set",
 	} {
@@ -144,6 +145,7 @@ func wantFile(t *testing.T, path string) {
 }
 
 func TestNamesThatNoClusterHas(t *testing.T) {
+	t.Parallel()
 	address, _ := served(t)
 	for _, line := range []string{"job status", "job logs", "data delete --yes"} {
 		shown(t, 1, append(strings.Fields(line), "--addr", address, "--", odd)...)
@@ -154,6 +156,7 @@ func TestNamesThatNoClusterHas(t *testing.T) {
 }
 
 func TestNamesInErrorsStayText(t *testing.T) {
+	skip.Long(t)
 	picture := inOddFolder(t)
 	for _, name := range []string{"./" + odder + "/absent", "./" + odder, picture} {
 		for _, line := range []string{

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"convoy/internal/test/patience"
+	"convoy/internal/test/skip"
 )
 
 // terminal is a shell command in a pseudo-terminal of 80 columns.
@@ -137,6 +138,7 @@ func TestSeveralQuestions(t *testing.T) {
 }
 
 func TestPickingNoOffer(t *testing.T) {
+	skip.Long(t)
 	inAmbiguousFolder(t)
 	const check = "coordinator data check fotos"
 	for _, keys := range []string{"\n", "\x04", "\x03"} {

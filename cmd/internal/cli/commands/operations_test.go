@@ -12,6 +12,7 @@ import (
 )
 
 func TestOperations(t *testing.T) {
+	t.Parallel()
 	c, dir := clustertest.Start(t, clustertest.Config{Replicas: 2}), t.TempDir()
 	c.Submit(clustertest.Job(1, 1), clustertest.Small())
 	file, addr := filepath.Join(dir, "convoy.tar"), c.Members[0].Address

@@ -9,10 +9,13 @@ import (
 	"testing"
 
 	"convoy/internal/test/binaries"
+	"convoy/internal/test/skip"
 )
 
 // TestReferenceIsCurrent compares the generated pages of docs/reference with the programs' help.
 func TestReferenceIsCurrent(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
 	// Naming the generator's files keeps the tools module and its dependencies out of this test.
 	// It also makes them inputs of Go's test cache.
 	sources, err := filepath.Glob("../../../../tools/man/*.go")

@@ -9,11 +9,14 @@ import (
 
 	"convoy/client/runs"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/test/skip"
 )
 
 // TestTrainFromWeights: the values decide, not their path, and the run's folder has all that
 // is needed to verify, repeat and continue it.
 func TestTrainFromWeights(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
 	flags, dir := small(t), t.TempDir()
 	at := func(names ...string) string { return filepath.Join(dir, filepath.Join(names...)) }
 	train := func(out string, more ...string) (runs.Result, string) {
@@ -62,6 +65,7 @@ func TestTrainFromWeights(t *testing.T) {
 }
 
 func TestWeightsBringTheirNetwork(t *testing.T) {
+	skip.Long(t)
 	amongFiles(t, "job.yaml", "model: {layers: [{type: conv, out: 4, kernel: 3}, {type: flatten}, {type: linear, out: 2}]}")
 	for i, name := range strings.Fields("two/b two/c three/a three/b three/c") {
 		glowing(t, name+"/1.png", i, 8, 1)

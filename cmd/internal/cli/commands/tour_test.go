@@ -163,11 +163,13 @@ const tourSweep = tourJob + `sweep:
   parameters: {optimizer.lr: [0.0123, 0.1], optimizer.momentum: [0.9], optimizer.weight_decay: [0.0005], schedule.type: [cosine]}
 `
 
+// notToured are the commands without a result, and those of TestCommandsThatStartPrograms.
+var notToured = []string{"serve", "nats", "up", "chaos", "scaling"}
+
 // TestEveryCommand fails for a command without -o json, or that no part of the tour runs.
 func TestEveryCommand(test *testing.T) {
 	skip.Long(test)
 	t := newTour(test)
-	t.processes()
 	t.Chdir(t.TempDir())
 	must(test, errors.Join(writeIDX("bars", 40, 20), os.WriteFile("job.yaml", []byte(tourJob), 0o644), os.WriteFile("sweep.yaml", []byte(tourSweep), 0o644)))
 	c := startPageCluster(test).Cluster
@@ -179,11 +181,19 @@ func TestEveryCommand(test *testing.T) {
 	t.operations(c)
 	t.unreachable()
 	eachCommand(root(), func(c *cobra.Command) {
-		help, _ := t.run(0, commandName(c)+" --help")
-		t.fits(c.CommandPath(), help)
-		if group := c.HasSubCommands() && c.Use == c.Name(); !group && c.Runnable() && !slices.Contains([]string{"serve", "nats", "up"}, c.Name()) && !t.seen[definitionOf(c)] {
+		if group := c.HasSubCommands() && c.Use == c.Name(); !group && c.Runnable() && !slices.Contains(notToured, c.Name()) && !t.seen[definitionOf(c)] {
 			t.Errorf("%s needs -o json, an entry in outputs, and a place in this test", c.CommandPath())
 		}
+	})
+}
+
+func TestHelpFits(test *testing.T) {
+	t := newTour(test)
+	t.Setenv(client.AddressVariable, "") // help shows them as defaults
+	t.Setenv(keys.Variable, "")
+	eachCommand(root(), func(c *cobra.Command) {
+		help, _ := t.run(0, commandName(c)+" --help")
+		t.fits(c.CommandPath(), help)
 	})
 }
 
@@ -317,8 +327,10 @@ func (t tour) unreachable() {
 	})
 }
 
-// processes runs the commands that start the programs, each only once.
-func (t tour) processes() {
+// TestCommandsThatStartPrograms completes the tour, and runs each command only once.
+func TestCommandsThatStartPrograms(test *testing.T) {
+	skip.Long(test)
+	t := newTour(test)
 	bin, dir := binaries.Build(t), t.TempDir()
 	must(t.T, errors.Join(writeIDX(filepath.Join(dir, "bars"), 400, 20), os.WriteFile(filepath.Join(dir, "job.yaml"), []byte(tourJob), 0o644)))
 	start := func(definition, line string) string {

@@ -13,6 +13,7 @@ import (
 	"convoy/cluster/state"
 	"convoy/inspect"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/models"
 	"convoy/optim"
@@ -89,6 +90,7 @@ func checkRows(t *testing.T, name string, was, now, initial *optim.State, rows [
 const withSlots = "train --threads 1 -o json --epochs 1 --batch 8 --optimizer adam --lr 0.001 --set average.decay=0.9 "
 
 func TestResumeMatchesClassesByName(t *testing.T) {
+	skip.Long(t)
 	t.Chdir(t.TempDir())
 	first, _ := trained(t, strings.Fields(withSlots+"--out one --data "+withClasses(t, "cat-dog-fox"))...)
 	was := lastState(t, "one")
@@ -136,6 +138,7 @@ func TestResumeMatchesTheColumnsOfMultiLabelData(t *testing.T) {
 }
 
 func TestResumeStopsWithACommandThatWorks(t *testing.T) {
+	skip.Long(t)
 	t.Chdir(t.TempDir())
 	const convolutions = "--set model={layers:[{type:conv,out:8,kernel:3},{type:conv,out:3,kernel:3},{type:conv,out:3,kernel:1},{type:gap}]}"
 	for i, c := range []struct{ model, set, names string }{

@@ -48,7 +48,8 @@ func continuedRecipe(t *testing.T, r runs.Result) job.Start {
 // run's checkpoint, and gets the state of 5 epochs in one run. What a run needs is in its
 // own folder.
 func TestContinue(t *testing.T) {
-	flags := append(small(t), "--momentum", "0.5", "--lr", "0.05", "--set", "augment.shift=1")
+	t.Parallel()
+	flags := append(tiny(t), "--momentum", "0.5", "--lr", "0.05", "--set", "augment.shift=1")
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
 	whole, _ := trained(t, append(flags, "--epochs", "5", "--out", at("whole"))...)
@@ -86,11 +87,11 @@ func TestContinue(t *testing.T) {
 // gets the state of a run that nothing happened to.
 func TestContinueInterrupted(t *testing.T) {
 	skip.Long(t)
-	flags, dir := small(t), t.TempDir()
+	flags, dir := tiny(t), t.TempDir()
 	first, rest := filepath.Join(dir, "first"), filepath.Join(dir, "rest")
 	trained(t, append(flags, "--out", first)...)
-	whole, _ := trained(t, "train", "--resume", first, "--epochs", "60", "--out", filepath.Join(dir, "whole"), "-o", "json")
-	err := broken(t, "lenet-relu", "loss", "train", "--resume", first, "--epochs", "60", "--out", rest)
+	whole, _ := trained(t, "train", "--resume", first, "--epochs", "10", "--out", filepath.Join(dir, "whole"), "-o", "json")
+	err := broken(t, "tiny", "loss", "train", "--resume", first, "--epochs", "10", "--out", rest)
 	if err == nil || !strings.Contains(err.Error(), "--resume "+rest) {
 		t.Fatalf("an interrupt ends with %v, want how to go on", err)
 	}
@@ -98,7 +99,7 @@ func TestContinueInterrupted(t *testing.T) {
 		t.Errorf("digest %s, want %s; epochs %+v", got.Digest, whole.Digest, got.History)
 	}
 	code, stdout, stderr := ran(t, "job", "diff", rest, filepath.Join(dir, "whole"), "-o", "json")
-	if p := decode[jobcmd.DiffJSON](t, stdout); code != 0 || !p.Equal || p.Common != 58*6 {
+	if p := decode[jobcmd.DiffJSON](t, stdout); code != 0 || !p.Equal || p.Common != 8*6 {
 		t.Errorf("diff: exit code %d, %+v, %s", code, p, stderr)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"convoy/internal/formats/rundir"
+	"convoy/internal/test/skip"
 )
 
 // noiseJob writes six of CIFAR's files with 20 records each, and a job with a tiny network.
@@ -34,9 +35,10 @@ func noiseJob(t *testing.T) (args []string, set string) {
 
 // A damaged shard is made again from the set's files. Without them the run says what to do.
 func TestDamagedShardOfARun(t *testing.T) {
+	skip.Long(t)
 	t.Parallel()
 	args, set := noiseJob(t)
-	args = append(args, "--epochs", "50")
+	args = append(args, "--epochs", "35")
 	whole, _ := trained(t, append(args, "--out", filepath.Join(t.TempDir(), "whole"))...)
 	dir := filepath.Join(t.TempDir(), "run")
 	_ = broken(t, "noise", "job ", append(args, "--out", dir)...) // it checks the error

@@ -39,7 +39,7 @@ type task struct {
 func newBatch(t *testing.T) *batch {
 	t.Parallel()
 	b := &batch{t: t, dir: filepath.Join(t.TempDir(), "run"), tmp: t.TempDir(), brake: filepath.Join(t.TempDir(), "brake")}
-	b.job = append(small(t), "--epochs", "80", "--lr", "0.01", "--set", "checkpoint.every=100")
+	b.job = append(tiny(t), "--epochs", "80", "--lr", "0.01", "--set", "checkpoint.every=100")
 	if err := os.WriteFile(b.brake, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -138,6 +138,7 @@ func (b *batch) hasDigestOfTrain(output string) {
 const threeReplicas = `the parameter server has 3 replicas`
 
 func TestDistributedRun(t *testing.T) {
+	skip.Long(t, skip.Race)
 	b := newBatch(t)
 	b.job = append(b.job, "--epochs", "30")
 	tasks := b.srun(3, "--set", "workers.min=3")
@@ -169,7 +170,7 @@ func TestDistributedImportedSet(t *testing.T) {
 	if imported.wait(); imported.err != nil {
 		t.Fatal(imported.err)
 	}
-	b.job = []string{"train", "--data", set, "--batch", "16", "--epochs", "60", "--threads", "1", "-o", "json"}
+	b.job = []string{"train", "--data", set, "--set", "model=" + tinyNetwork, "--batch", "16", "--epochs", "60", "--threads", "1", "-o", "json"}
 	tasks := b.srun(3)
 	tasks[0].prints(threeReplicas)
 	signalAll(t, syscall.SIGTERM, tasks...)
@@ -185,17 +186,27 @@ func TestDistributedImportedSet(t *testing.T) {
 	b.hasDigestOfTrain(exitWith(t, 0, b.srun(2)...))
 }
 
+func TestDistributedRefusalThenRun(t *testing.T) {
+	newBatch(t).refusesThenTrains(map[string][]string{`at least 3 workers`: {"--set", "workers.min=3"}})
+}
+
 func TestDistributedRefusals(t *testing.T) {
+	skip.Long(t)
 	b := newBatch(t)
-	for pattern, flags := range map[string][]string{
+	b.refusesThenTrains(map[string][]string{
 		`the folder has files, but no run`: {"--out", filepath.Dir(b.brake)},
-		`at least 3 workers`:               {"--set", "workers.min=3"},
 		`give the port 0`:                  {"--listen", "127.0.0.1:7070"},
 		`leave out --share`:                {"--share"},
 		`--epochs needs --out`:             {"--out", "", "--resume", b.dir},
 		`--distributed needs --out`:        {"--out", ""},
 		`missing`:                          {"--data-dir", filepath.Join(b.tmp, "missing")},
-	} {
+	})
+}
+
+// refusesThenTrains takes the flags that cause each message.
+func (b *batch) refusesThenTrains(refusals map[string][]string) {
+	t := b.t
+	for pattern, flags := range refusals {
 		mustFind(t, pattern, exitWith(t, 2, b.srun(2, flags...)...))
 	}
 	b.release() // the folder of a run that has not begun takes other settings
@@ -206,7 +217,7 @@ func TestDistributedSweep(t *testing.T) {
 	skip.Long(t, skip.Race)
 	b := newBatch(t)
 	file := filepath.Join(t.TempDir(), "sweep.yaml")
-	if err := os.WriteFile(file, []byte("model: lenet-relu\nsweep: {method: grid, parameters: {optimizer.momentum: [0, 0.5, 0.9]}}\n"), 0o644); err != nil {
+	if err := os.WriteFile(file, []byte("model: "+tinyNetwork+"\nsweep: {method: grid, parameters: {optimizer.momentum: [0, 0.5, 0.9]}}\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	b.job = append(b.job, "--epochs", "40", "--sweep", file, "--workers", "1")
@@ -220,11 +231,10 @@ func TestDistributedSweep(t *testing.T) {
 	b.release()
 	output := exitWith(t, 0, tasks...)
 
-	plain := runBeside(t, "coordinator "+strings.Join(b.job, " ")+" --out "+filepath.Join(t.TempDir(), "plain"))
-	plain.wait()
+	plain := command(t, append(b.job, "--out", filepath.Join(t.TempDir(), "plain"))...)
 	digests := regexp.MustCompile(`"digest": "\w+"`)
-	if got, want := digests.FindAllString(output, -1), digests.FindAllString(plain.output.String(), -1); len(want) < 3 || !slices.Equal(got, want) {
-		t.Fatalf("digests %q, want %q: %v", got, want, plain.err)
+	if got, want := digests.FindAllString(output, -1), digests.FindAllString(plain, -1); len(want) < 3 || !slices.Equal(got, want) {
+		t.Fatalf("digests %q, want %q", got, want)
 	}
 }
 

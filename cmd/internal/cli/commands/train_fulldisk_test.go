@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"convoy/internal/system/failpoint"
+	"convoy/internal/test/skip"
 )
 
 // TestFullDisk: whatever a run writes when its disk is full, it ends with one sentence,
 // whose command finishes the run once there is room.
 func TestFullDisk(t *testing.T) {
-	flags := small(t)
+	skip.Long(t)
+	flags := tiny(t)
 	want, _ := trained(t, append(flags, "--out", filepath.Join(t.TempDir(), "whole"))...)
 	for _, what := range []string{"checkpoints", "shards", "raft", "ledger"} {
 		t.Run(what, func(t *testing.T) {

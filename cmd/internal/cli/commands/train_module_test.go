@@ -40,6 +40,7 @@ func main() {
 // A module outside the checkout trains through package train and gets the command's digest.
 func TestTrainFromAnotherModule(t *testing.T) {
 	skip.Long(t)
+	t.Parallel()
 	top, err := filepath.Abs("../../../..")
 	if err != nil {
 		t.Fatal(err)

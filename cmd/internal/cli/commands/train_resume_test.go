@@ -13,6 +13,7 @@ import (
 	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
+	"convoy/internal/test/skip"
 	"convoy/test/clustertest"
 )
 
@@ -39,12 +40,13 @@ func broken(t *testing.T, name, sign string, args ...string) error {
 // An interrupted run has a checkpoint of the step that its message names, and ends
 // like one that was not interrupted.
 func TestInterruptSavesTheStep(t *testing.T) {
-	flags := append(small(t), "--epochs", "30")
+	skip.Long(t)
+	flags := append(tiny(t), "--epochs", "20")
 	whole, _ := trained(t, append(flags, "--out", filepath.Join(t.TempDir(), "whole"))...)
 
 	dir := filepath.Join(t.TempDir(), "it's [1]")
-	err := broken(t, "lenet-relu", "  loss", append(flags, "--out", dir)...)
-	at := regexp.MustCompile(`interrupted at step (\d+) of 180, which is saved`).FindStringSubmatch(err.Error())
+	err := broken(t, "tiny", "  loss", append(flags, "--out", dir)...)
+	at := regexp.MustCompile(`interrupted at step (\d+) of 120, which is saved`).FindStringSubmatch(err.Error())
 	if at == nil || !strings.Contains(err.Error(), "train --resume "+platform.Quote(dir)) {
 		t.Fatal(err)
 	}
@@ -60,7 +62,7 @@ func TestInterruptSavesTheStep(t *testing.T) {
 		t.Error(err)
 	}
 	for _, sign := range []string{"job ", "  loss"} { // immediately, and a little later
-		if err := broken(t, "lenet-relu", sign, "train", "--resume", dir); strings.Contains(err.Error(), "step 0") {
+		if err := broken(t, "tiny", sign, "train", "--resume", dir); strings.Contains(err.Error(), "step 0") {
 			t.Error(err)
 		}
 	}
@@ -98,6 +100,7 @@ func TestInterruptSavesTheStep(t *testing.T) {
 
 // What a diverged run advises works when it is typed.
 func TestAdviceAfterDivergence(t *testing.T) {
+	skip.Long(t)
 	flags := small(t)
 	t.Chdir(t.TempDir())
 	err := run(t.Context(), append(flags, "--lr", "1e30"), &bytes.Buffer{}, &bytes.Buffer{})

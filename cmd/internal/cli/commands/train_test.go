@@ -43,6 +43,15 @@ func small(t *testing.T) []string {
 	return []string{"train", "--data", "mnist", "--data-dir", dir, "--batch", "16", "--epochs", "2", "--threads", "1", "-o", "json"}
 }
 
+// tiny are the flags of small with a network that costs almost nothing, for tests of what surrounds
+// the training. Its job is named tiny.
+func tiny(t *testing.T) []string {
+	t.Helper()
+	return append(small(t), "--set", "model="+tinyNetwork, "--set", "name=tiny")
+}
+
+const tinyNetwork = "{layers: [{type: conv, out: 2, kernel: 4, stride: 4}, {type: flatten}, {type: linear, out: 10}]}"
+
 // trained runs `train` and returns the JSON object that stdout holds.
 func trained(t *testing.T, args ...string) (runs.Result, string) {
 	t.Helper()
@@ -63,6 +72,7 @@ func trained(t *testing.T, args ...string) (runs.Result, string) {
 }
 
 func TestTrain(t *testing.T) {
+	t.Parallel()
 	flags := small(t)
 	one, shown := trained(t, append(flags, "--out", filepath.Join(t.TempDir(), "one"))...)
 	two, _ := trained(t, append(flags, "--out", filepath.Join(t.TempDir(), "two"), "--workers", "2")...)
@@ -103,11 +113,11 @@ func TestTrain(t *testing.T) {
 }
 
 func TestTrainGoesOn(t *testing.T) {
-	flags := append(small(t), "--epochs", "40") // the last of a flag counts
+	flags := append(tiny(t), "--epochs", "8") // the last of a flag counts
 	whole, _ := trained(t, append(flags, "--out", filepath.Join(t.TempDir(), "whole"))...)
 
 	dir := filepath.Join(t.TempDir(), "broken")
-	err := broken(t, "lenet-relu", "loss", append(flags, "--out", dir)...)
+	err := broken(t, "tiny", "loss", append(flags, "--out", dir)...)
 	if err == nil || !strings.Contains(err.Error(), "--resume "+dir) {
 		t.Fatalf("an interrupt ends with %v, want how to go on", err)
 	}

@@ -12,11 +12,13 @@ import (
 	"testing"
 
 	"convoy/client/runs"
+	"convoy/internal/test/skip"
 	"convoy/internal/text"
 )
 
 // The photos are noise of 4:1 in two sizes, so the result is weak.
 func TestAllViewsAgreeOnAStagedRunOfLongPhotos(t *testing.T) {
+	skip.Long(t)
 	t.Chdir(t.TempDir())
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := range 100 {

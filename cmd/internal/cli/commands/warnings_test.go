@@ -6,12 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/test/skip"
 	"convoy/test/clustertest"
 )
 
 // TestWarningsAreRepeatedBesideResults gives an imported set two warnings, and looks for both in the
 // output of each command.
 func TestWarningsAreRepeatedBesideResults(t *testing.T) {
+	skip.Long(t)
 	t.Chdir(t.TempDir())
 	for i := range 120 {
 		glowing(t, fmt.Sprintf("photos/%d/%d.png", i%2, i), 1+i%2, 16, uint64(i))

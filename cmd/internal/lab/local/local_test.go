@@ -170,6 +170,7 @@ func (s *story) leaderOtherThan(old string) string {
 
 // TestOneReplicaWithoutLinks is the smallest cluster; its workers are pinned.
 func TestOneReplicaWithoutLinks(t *testing.T) {
+	skip.Long(t, skip.Race)
 	s := start(t, Options{Workers: 1, Pin: true})
 	if err := s.Cut(Cut{Name: "w1"}); !errors.Is(err, errNoLinks) {
 		t.Errorf("a cut without links: %v", err)
@@ -186,6 +187,7 @@ func TestOneReplicaWithoutLinks(t *testing.T) {
 
 // TestEndsByItself: a process that cannot run is told of with its last words.
 func TestEndsByItself(t *testing.T) {
+	skip.Long(t, skip.Race)
 	dir := binaries.Build(t)
 	ctx, _ := patience.Context(t)
 	_, err := Start(ctx, Options{

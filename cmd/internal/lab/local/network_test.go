@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"convoy/cmd/internal/lab/local/hosts"
+	"convoy/internal/test/skip"
 )
 
 // TestHosts trains on processes with network links of their own.
 func TestHosts(t *testing.T) {
+	skip.Long(t, skip.Race)
 	n, err := hosts.New(0)
 	if err != nil {
 		t.Skip("this test makes network namespaces: ", err)
