@@ -52,7 +52,7 @@ var outputs = map[string]any{
 	"job-list": []runs.StatusJSON{}, "job-logs": jobcmd.LogLineJSON{}, "job-model": jobcmd.DownloadJSON{}, "job-note job-tag": jobcmd.LabelledJSON{},
 	"job-plot job-report model-features": cli.FileJSON{}, "job-verify": jobcmd.VerdictJSON{}, "job-web": page.PersonalPageJSON{}, "job-web-link": jobcmd.LinksJSON{},
 	"job-sweep job-sweep-cancel job-sweep-status job-sweep-watch train-sweep": runs.SweepJSON{},
-	"job-sweep-dry-run": jobcmd.SweepDryRunJSON{}, "job-sweep-list": []jobcmd.SweepSummaryJSON{},
+	"job-sweep-dry-run": jobcmd.PlannedSweepJSON{}, "job-sweep-list": []jobcmd.SweepSummaryJSON{},
 	"cluster-evict token-enable token-list token-revoke": []tokencmd.TokenJSON{},
 	"token-create": tokencmd.CreatedJSON{}, "login": tokencmd.LoginJSON{}, "logout": tokencmd.LogoutJSON{},
 	"keys-add": []keyscmd.AddedKeyJSON{}, "keys-init": keyscmd.AuthorityJSON{}, "keys-list keys-revoke": []keyscmd.KeyJSON{},

@@ -94,16 +94,16 @@ func (f *submitFlags) submitSweep(c *cobra.Command, cl *client.Client, sweep sou
 	return err
 }
 
-// SweepDryRunJSON is what `job sweep --dry-run -o json` prints.
-type SweepDryRunJSON struct {
-	Name   string            `json:"name"`
-	Metric string            `json:"metric"`
-	Keys   []string          `json:"keys"`
-	Rungs  []*api.Rung       `json:"rungs"`
-	Trials []trialDryRunJSON `json:"trials"`
+// PlannedSweepJSON is what `job sweep --dry-run -o json` prints.
+type PlannedSweepJSON struct {
+	Name   string             `json:"name"`
+	Metric string             `json:"metric"`
+	Keys   []string           `json:"keys"`
+	Rungs  []*api.Rung        `json:"rungs"`
+	Trials []plannedTrialJSON `json:"trials"`
 }
 
-type trialDryRunJSON struct {
+type plannedTrialJSON struct {
 	Trial    int            `json:"trial"`
 	Settings map[string]any `json:"settings"`
 	DryRunJSON
@@ -111,18 +111,18 @@ type trialDryRunJSON struct {
 
 // printTrials prints what would be submitted.
 func printTrials(w io.Writer, o cli.Output, s source.Sweep) error {
-	var trials []trialDryRunJSON
+	var trials []plannedTrialJSON
 	plan, rows := client.PlanOf(s.Sweep), follow.NewTrialTable(s.Keys, "RECIPE")
 	for i, j := range s.Jobs {
 		values, hash := s.Trials[i].Values, j.Recipe.Hash().String()
-		trials = append(trials, trialDryRunJSON{i + 1, runs.SettingsJSON(s.Keys, values), dryRunOf(j)})
+		trials = append(trials, plannedTrialJSON{i + 1, runs.SettingsJSON(s.Keys, values), dryRunOf(j)})
 		rows.Add(i+1, values, text.Short(hash))
 	}
 	if o == cli.JSON {
-		return cli.WriteJSON(w, SweepDryRunJSON{plan.Name, plan.Metric, plan.Keys, plan.Rungs, trials})
+		return cli.WriteJSON(w, PlannedSweepJSON{plan.Name, plan.Metric, plan.Keys, plan.Rungs, trials})
 	}
 	out := cli.Printer{To: w, Err: rows.Print(w)}
-	out.Printf("%s\n", follow.PlanText(plan, len(trials), api.SplitOfAll(trials, func(t trialDryRunJSON) bool { return t.ValidationExamples > 0 })))
+	out.Printf("%s\n", follow.PlanText(plan, len(trials), api.SplitOfAll(trials, func(t plannedTrialJSON) bool { return t.ValidationExamples > 0 })))
 	if out.Err != nil {
 		return out.Err
 	}
