@@ -63,7 +63,7 @@ var variable = regexp.MustCompile(`CONVOY_[A-Z_]+`)
 // commandLine is a subcommand in the help of a command.
 var commandLine = regexp.MustCompile(`(?m)^  ([a-z][\w-]*) +\S`)
 
-type flag struct{ letter, kind, standard string }
+type flag struct{ Letter, Kind, Standard string }
 
 // offers returns the flags of a program's commands, by command and flag, and a key
 // without a flag for each command and each of its variables.
@@ -81,9 +81,9 @@ func offers(t *testing.T, bin, program string) map[string]flag {
 			all[name+" "+v] = flag{}
 		}
 		for _, f := range flagLine.FindAllStringSubmatch(help, -1) {
-			offered := flag{letter: f[1], kind: f[3]}
+			offered := flag{Letter: f[1], Kind: f[3]}
 			if d := standard.FindStringSubmatch(f[4]); d != nil {
-				offered.standard = strings.Trim(d[1], "[]")
+				offered.Standard = strings.Trim(d[1], "[]")
 			}
 			all[name+" --"+f[2]] = offered
 		}
@@ -99,17 +99,19 @@ func offers(t *testing.T, bin, program string) map[string]flag {
 	return all
 }
 
+func offersOfBoth(t *testing.T, bin string) map[string]map[string]flag {
+	return map[string]map[string]flag{"coordinator": offers(t, bin, "coordinator"), "worker": offers(t, bin, "worker")}
+}
+
 func TestCommandsAndFlags(t *testing.T) {
-	now := map[string]map[string]flag{}
-	for _, program := range []string{"coordinator", "worker"} {
-		now[program] = offers(t, binaries.Build(t), program)
-	}
+	now := offersOfBoth(t, binaries.Build(t))
 	each(t, func(t *testing.T, old *release) { testCommandsAndFlags(t, old, now) })
 }
 
 func testCommandsAndFlags(t *testing.T, old *release, programs map[string]map[string]flag) {
+	released := recall(t, old, func() map[string]map[string]flag { return offersOfBoth(t, old.programs) })
 	for program, now := range programs {
-		before := offers(t, old.programs, program)
+		before := released[program]
 		if len(before) < 10 {
 			t.Fatalf("%s offered %d commands and flags: the help is not understood", program, len(before))
 		}
@@ -121,16 +123,16 @@ func testCommandsAndFlags(t *testing.T, old *release, programs map[string]map[st
 				is, ok = now[strings.Join(words[:len(words)-1], " ")+" "+name]
 				ok = ok && !strings.Contains(ask(t, binaries.Build(t), program, t.TempDir(), append(words[1:], "1", "--help")...).stderr, "unknown flag")
 			}
-			if command, found := strings.CutSuffix(key, "--output"); found && now[command+"--out"].letter == "o" {
-				is.letter = "o" // it takes a format too, as TestEveryCommand shows
+			if command, found := strings.CutSuffix(key, "--output"); found && now[command+"--out"].Letter == "o" {
+				is.Letter = "o" // it takes a format too, as TestEveryCommand shows
 			}
 			switch {
 			case !ok:
 				t.Errorf("%s is gone", key)
-			case was.letter != "" && is.letter != was.letter || (is.kind == "") != (was.kind == ""):
+			case was.Letter != "" && is.Letter != was.Letter || (is.Kind == "") != (was.Kind == ""):
 				t.Errorf("%s was %+v and is %+v", key, was, is)
-			case is.standard != was.standard && is.standard != reworded[was.standard] && changed[old.commit+" "+key] == "" && !strings.HasSuffix(key, "--id"): // the process's number
-				t.Errorf("the default of %s was %q and is %q", key, was.standard, is.standard)
+			case is.Standard != was.Standard && is.Standard != reworded[was.Standard] && changed[old.commit+" "+key] == "" && !strings.HasSuffix(key, "--id"): // the process's number
+				t.Errorf("the default of %s was %q and is %q", key, was.Standard, is.Standard)
 			}
 		}
 	}

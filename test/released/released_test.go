@@ -123,6 +123,9 @@ func ask(t *testing.T, bin, name, dir string, args ...string) said {
 	var stdout, stderr bytes.Buffer
 	c.Dir, c.Stdout, c.Stderr = dir, &stdout, &stderr
 	c.Env = append(os.Environ(), "TERM=dumb", "COLUMNS=10000") // one line for each flag
+	if bin != "" {
+		c.Env = append(c.Env, "GOMAXPROCS=1") // the tests fill the cores, so further threads would only poll
+	}
 	err := c.Run()
 	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
 		t.Fatal(err)

@@ -354,7 +354,7 @@ func TestJSONExitCodesAndMetrics(t *testing.T) {
 	for _, old := range releases {
 		t.Run(old.commit, func(t *testing.T) {
 			must(t, old.built())
-			before := observe(t, old.programs, old.format)
+			before := recall(t, old, func() map[string]bool { return observe(t, old.programs, old.format) })
 			if len(before) < 200 {
 				t.Errorf("only %d fields, metrics and exit codes were seen", len(before))
 			}

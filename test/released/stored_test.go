@@ -7,12 +7,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"convoy/digest"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/lists"
 	"convoy/internal/test/binaries"
 )
 
@@ -107,11 +109,11 @@ func testInterruptedRun(t *testing.T, old *release) {
 	const epochs = "3"
 	interrupt(t, old, dir, "--epochs", epochs)
 	got := parse(t, succeed(t, now, "coordinator", dir, "train", "--resume", "run", "--no-progress", "-o", "json"))
-	want := parse(t, succeed(t, old.programs, "coordinator", dir, "train", "--epochs", epochs, "--no-progress", "--out", "whole", "-o", "json"))
+	want := trainAlone(t, old, dir, "--epochs", epochs)
 	if got.Digest != want.Digest || got.Digest == "" {
 		t.Errorf("the resumed run has digest %s, a whole one %s", got.Digest, want.Digest)
 	}
-	if got, want := modelSum(t, filepath.Join(dir, "run")), modelSum(t, filepath.Join(dir, "whole")); got != want {
+	if got, want := modelSum(t, filepath.Join(dir, "run")), want.ModelSum; got != want {
 		t.Errorf("the resumed run's model has SHA-256 %s, the release writes %s", got, want)
 	}
 }
@@ -208,23 +210,26 @@ func testJobFiles(t *testing.T, old *release) {
 	if err != nil || len(files) < 5 {
 		t.Fatalf("%d job files, %v", len(files), err)
 	}
-	for _, file := range files {
-		// The built-in set stands in for those that are not here.
-		args := []string{"job", "submit", file, "--dry-run", "-o", "json", "--set", "data=digits"}
-		switch name := filepath.Base(file); {
-		case strings.HasPrefix(name, "cifar"):
-			args = append(args, "--set", "input.resize=224") // for larger images
-		case name == "airbench.yaml":
-			args = append(args, "--set", "input.resize=32")
-		case name == "sweep.yaml":
-			continue // TestStoredSweeps compares a sweep's trials
-		}
-		var recipes [2]result
-		for i, bin := range []string{old.programs, binaries.Build(t)} {
-			recipes[i] = parse(t, succeed(t, bin, "coordinator", old.source, args...))
-		}
-		if recipes[0] != recipes[1] || recipes[0].RecipeHash == "" {
-			t.Errorf("%s: recipe %s was %s", strings.TrimPrefix(file, old.source), recipes[1].RecipeHash, recipes[0].RecipeHash)
+	files = slices.DeleteFunc(files, func(file string) bool { return filepath.Base(file) == "sweep.yaml" }) // TestStoredSweeps compares a sweep's trials
+	recipes := func(bin string) []string {
+		return lists.Map(files, func(file string) string { return recipeOf(t, bin, file) })
+	}
+	before := recall(t, old, func() []string { return recipes(old.programs) })
+	for i, now := range recipes(binaries.Build(t)) {
+		if now != before[i] || now == "" {
+			t.Errorf("%s: recipe %s was %s", filepath.Base(files[i]), now, before[i])
 		}
 	}
+}
+
+// recipeOf returns the hash of an example's recipe. The built-in set stands in for those that are not here.
+func recipeOf(t *testing.T, bin, file string) string {
+	args := []string{"job", "submit", file, "--dry-run", "-o", "json", "--set", "data=digits"}
+	switch name := filepath.Base(file); {
+	case strings.HasPrefix(name, "cifar"):
+		args = append(args, "--set", "input.resize=224") // for larger images
+	case name == "airbench.yaml":
+		args = append(args, "--set", "input.resize=32")
+	}
+	return parse(t, succeed(t, bin, "coordinator", filepath.Dir(filepath.Dir(file)), args...)).RecipeHash
 }

@@ -216,7 +216,7 @@ func TestRollingUpgrade(t *testing.T) { each(t, testRollingUpgrade) }
 func testRollingUpgrade(t *testing.T, old *release) {
 	now, r := binaries.Build(t), startRolling(t, old, false)
 	short := []string{"job.yaml", "--set", "batch=2000", "--set", "micro_batches=4"}
-	want := parse(t, succeed(t, old.programs, "coordinator", r.dir, append([]string{"train", "--out", "alone", "--no-progress", "-o", "json", "--job"}, short...)...))
+	want := trainAlone(t, old, r.dir, append([]string{"--job"}, short...)...)
 	job := r.command(old.programs, "job", "submit", "job.yaml", "--set", "epochs=1000")
 	queued := r.command(old.programs, append([]string{"job", "submit", "--set", "workers.min=3"}, short...)...)
 	r.goesOn(job, "before the upgrade")
@@ -248,7 +248,7 @@ func testRollingUpgrade(t *testing.T, old *release) {
 	if got := r.job(queued).Digest; got != want.Digest || got == "" {
 		t.Errorf("digest %s, the release gives %s", got, want.Digest)
 	}
-	if got, want := r.job(queued).CheckpointSha256, modelSum(t, filepath.Join(r.dir, "alone")); got != want {
+	if got, want := r.job(queued).CheckpointSha256, want.ModelSum; got != want {
 		t.Errorf("the model has SHA-256 %s, the release writes %s", got, want)
 	}
 	one, other := r.command(now, adam...), r.command(now, adam...)
