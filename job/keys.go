@@ -13,7 +13,7 @@ import (
 // shared has the fields that File and Recipe both get from one declaration. A new key of the
 // recipe puts its field here, with omitzero in its JSON tag, unless its group has a struct such as
 // Augment. The released fields stay in File and Recipe, because programs name them in literals.
-type shared struct{}
+type shared struct{} //lint:ignore U1000 it is empty until a key is added
 
 // keys declares all keys of a job file. A new key needs a field and a row, and TestEveryField says
 // which is missing. Run `make reference` after a change.

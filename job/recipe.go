@@ -55,7 +55,7 @@ type Recipe struct {
 	Factors           string       `json:"factors,omitempty"`             // which layers send factors: "" or FactorsByLink
 	SimulateComputeMS int          `json:"simulate_compute_ms,omitempty"` // sleep this long instead of computing a part of a step
 	ArithmeticVersion int          `json:"arithmetic_version"`
-	shared
+	shared                         //lint:ignore U1000 see its type
 }
 
 // Data identifies a data set by its content.
