@@ -57,7 +57,7 @@ func TestGoAPI(t *testing.T) {
 			if name == "data" { // the fields and methods of its aliases
 				breaks = append(breaks, slices.DeleteFunc(changesIn("data/core"), outsideCore.MatchString)...)
 			}
-			if breaks = slices.DeleteFunc(breaks, isMoveToCore); len(breaks) > 0 {
+			if breaks = slices.DeleteFunc(breaks, isMove); len(breaks) > 0 {
 				t.Errorf("package %s breaks programs that were written against %s:\n%s", name, old.commit, strings.Join(breaks, ""))
 			}
 		}
@@ -67,13 +67,21 @@ func TestGoAPI(t *testing.T) {
 // outsideCore matches apidiff's line for a top-level name of package data that its core does not have.
 var outsideCore = regexp.MustCompile(`^- \w+: removed\n`)
 
-// isMoveToCore reports whether a line of apidiff only says that types of package data are aliases of
-// those in data/core. apidiff does not follow an alias into another package. Copies is an alias of Duplicates.
-func isMoveToCore(line string) bool {
+// moves has the types that moved between packages that are not public, or that left an alias behind.
+// apidiff does not follow an alias into another package. Copies is an alias of Duplicates.
+var moves = strings.NewReplacer(
+	"convoy/data/core.", "", "convoy/data.", "", "Copies", "Duplicates",
+	"convoy/models/zoo.", "convoy/nn/zoo.",
+	"convoy/internal/formats/card.", "convoy/job/card.",
+	"convoy/internal/modelfile.", "convoy/checkpoint/modelfile.",
+	"convoy/internal/runs.", "convoy/client/runs.",
+)
+
+// isMove reports whether a line of apidiff only names one of moves.
+func isMove(line string) bool {
 	_, change, _ := strings.Cut(strings.TrimSpace(line), ": changed from ")
 	before, after, _ := strings.Cut(change, " to ")
-	unqualified := strings.NewReplacer("convoy/data/core.", "", "convoy/data.", "", "Copies", "Duplicates").Replace
-	return change != "" && unqualified(before) == unqualified(after)
+	return change != "" && moves.Replace(before) == moves.Replace(after)
 }
 
 // messages returns what goes over the wire: the fields of every message with their
