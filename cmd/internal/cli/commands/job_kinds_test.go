@@ -147,6 +147,7 @@ func TestEveryKindOfNameGivesTheSameAnswer(t *testing.T) {
 }
 
 func TestThePageOfFolders(t *testing.T) {
+	skip.Long(t)
 	trainKinds(t)
 	must(t, os.Rename("runs/one", "elsewhere"))
 	ctx, stop := context.WithCancel(t.Context())

@@ -187,6 +187,7 @@ func TestAClusterFromTokens(t *testing.T) {
 }
 
 func TestRefusedTokens(t *testing.T) {
+	skip.Long(t)
 	joinsNothingYet(t)
 	address := testports.Address(t)
 	typed(t, "keys init keys")
@@ -243,6 +244,7 @@ func TestRefusedTokens(t *testing.T) {
 
 // TestShare needs the other machine for its first step, before and after a resume.
 func TestShare(t *testing.T) {
+	skip.Long(t)
 	joinsNothingYet(t)
 	want := decode[runs.Result](t, typed(t, "train --job job.yaml --no-progress -o json")).Digest
 	share := " --share --listen " + testports.Address(t)

@@ -6,9 +6,12 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"convoy/internal/test/skip"
 )
 
 func TestTrainedImagesDoNotTestLaterRuns(t *testing.T) {
+	skip.Long(t)
 	t.Chdir(t.TempDir())
 	photos := func(dir string, from, to int) {
 		for i := from; i < to; i++ {

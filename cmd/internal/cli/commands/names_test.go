@@ -87,6 +87,7 @@ func inOddFolder(t *testing.T) (picture string) {
 }
 
 func TestNamesStayText(t *testing.T) {
+	skip.Long(t)
 	picture := inOddFolder(t)
 	set, run, further, file := "./"+odder, "./"+odder+"run", odder+"further", odder+"file"
 	trained := shown(t, 0, "train", "--job", "job.yaml", "--data", set, "--threads", "1", "--out", odder+"run", "--tensorboard", file)

@@ -74,6 +74,7 @@ func TestPublishedWeightsAreRefusedEarly(t *testing.T) {
 // TestTrainFromPublishedWeights: a repository and its folder give one model, and the run repeats
 // without either.
 func TestTrainFromPublishedWeights(t *testing.T) {
+	skip.Long(t)
 	all := zoo.All
 	defer func() { zoo.All = all }()
 	zoo.All = slices.Clone(all)
