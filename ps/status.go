@@ -23,6 +23,12 @@ import (
 	"convoy/ps/raftnode"
 )
 
+// Problems of a replica that `coordinator doctor` tells apart.
+const (
+	NoNATS         = "not connected to NATS"
+	EarlierRelease = "has an earlier release: upgrade it"
+)
+
 // clusterStatus shows users the cluster and its jobs, as this replica sees them.
 type clusterStatus struct {
 	cfg        Config
@@ -179,9 +185,9 @@ func (s *clusterStatus) replica(ctx context.Context, m raftnode.Member, running 
 	case protocol.Forgot(answer):
 		r.Stage = stageJoining
 	case !answer.Nats:
-		r.Problem = "not connected to NATS"
+		r.Problem = NoNATS
 	case answer.LogVersion < control.Version:
-		r.Problem = "has an earlier release: upgrade it"
+		r.Problem = EarlierRelease
 	case m.Voter:
 	case !slices.ContainsFunc(answer.Members, func(a *api.Member) bool { return a.Id == m.ID }):
 		r.Problem = fmt.Sprintf("waits to be added: `coordinator cluster add %s=%s/%s`", m.ID, m.Address, m.RaftAddress)

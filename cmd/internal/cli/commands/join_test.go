@@ -135,6 +135,19 @@ func refused(t *testing.T, line, want string) {
 	}
 }
 
+// diagnosis returns what doctor says once it finds no problem.
+func diagnosis(t *testing.T, flags string) string {
+	t.Helper()
+	for end := time.Now().Add(patience.Limit); ; time.Sleep(100 * time.Millisecond) {
+		code, stdout, stderr := ran(t, strings.Fields("doctor "+flags)...)
+		if code == 0 {
+			return stdout
+		} else if time.Now().After(end) {
+			t.Fatalf("doctor %s: exit code %d\n%s%s", flags, code, stdout, stderr)
+		}
+	}
+}
+
 var secrets = regexp.MustCompile(`cv1-[a-z2-7]{8}-[a-z2-7]{20}`)
 
 func TestAClusterFromTokens(t *testing.T) {
@@ -157,6 +170,11 @@ func TestAClusterFromTokens(t *testing.T) {
 	trains()
 	if status := typed(t, "cluster status"); !strings.Contains(status, "-upstairs ") {
 		t.Errorf("no worker has the name from --id:\n%s", status)
+	}
+	for _, flags := range []string{"", "--store b --min-free 1MB", "--role worker", "--role worker --join " + first, "--tls a/key --addr " + second} {
+		if said := diagnosis(t, flags); !strings.Contains(said, "gRPC of a") || strings.Contains(said, "NATS") || strings.Contains(said, "Raft") {
+			t.Errorf("doctor %s: want a check of each coordinator's one port:\n%s", flags, said)
+		}
 	}
 
 	helper.stop()

@@ -102,6 +102,9 @@ func ParsePeer(what, text string) (p raftnode.Member, err error) {
 	return raftnode.Member{ID: id, Address: grpc, RaftAddress: raft}, nil
 }
 
+// Join returns --join as it was typed.
+func (f Flags) Join() string { return strings.Join(f.join, ",") }
+
 // joinList reads --join.
 func (f Flags) joinList() ([]string, error) {
 	if len(f.join) == 0 {
@@ -110,5 +113,5 @@ func (f Flags) joinList() ([]string, error) {
 	if len(f.peers) > 0 {
 		return nil, failure.Usagef("--join and --peers: start a new cluster with --peers, or join one with --join")
 	}
-	return client.Addresses(strings.Join(f.join, ","))
+	return client.Addresses(f.Join())
 }

@@ -3,7 +3,6 @@ package doctor
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -27,6 +26,9 @@ type Cluster struct {
 	Role keys.Role // of this machine: it decides which ports must be reachable
 	Need int64     // bytes of a coordinator's memory for a job; 0 without a job
 	Keys *keys.Ring
+	// Relayed says that this machine reaches NATS through the coordinators' gRPC ports, as all do
+	// that have joined with a token.
+	Relayed bool
 	// Stopped is this machine's coordinator if it has not started, which is no problem.
 	Stopped string
 }
@@ -83,65 +85,14 @@ func (c Cluster) reach(ctx context.Context, what, address string) (*api.HeldResp
 		return nil, f
 	}
 	held, err := c.ask(ctx, address)
-	if err != nil {
-		return nil, found("port", "%s at %s accepts connections, but not calls: %s", what, address, status.Convert(err).Message()).
-			is(Problem, "check that this is its gRPC port; give --tls a valid key of this cluster if it has keys, and none otherwise")
+	if err == nil {
+		return held, f
 	}
-	return held, f
-}
-
-// Check checks all members that one coordinator knows.
-func (c Cluster) Check(ctx context.Context, first *api.HeldResponse) []Finding {
-	all := []Finding{found("cluster", "coordinator %s leads", first.Leader)}
-	if first.Leader == "" {
-		all[0] = found("cluster", "coordinator %s knows no leader", first.Replica).is(Problem, "start a majority of the coordinators, and let them reach each other's Raft ports")
+	remedy := "check that this is its gRPC port; if the cluster has keys, use `coordinator login` or give --tls a valid one, and none otherwise"
+	if c.Relayed {
+		remedy = "check that a coordinator of this cluster has that address; if the key is revoked, " + rejoin
 	}
-	for _, f := range slices.Concat(each(first.Members, func(m *api.Member) []Finding { return c.member(ctx, m) })...) {
-		if !slices.Contains(all, f) { // members may share a NATS server
-			all = append(all, f)
-		}
-	}
-	return all
-}
-
-func (c Cluster) member(ctx context.Context, m *api.Member) []Finding {
-	who := "coordinator " + m.Id
-	held, f := c.reach(ctx, "gRPC of "+m.Id, m.Address)
-	if held == nil && m.Id == c.Stopped {
-		f.Level = Warning
-	}
-	all := []Finding{f}
-	if held == nil {
-		return all
-	}
-	if !held.Nats {
-		all = append(all, found("cluster", "%s is not connected to NATS", who).is(Problem, "start the NATS server, or correct this coordinator's --nats"))
-	}
-	machine, f := c.clock(ctx, who, m.Address)
-	all = append(append(all, c.ports(ctx, m, machine)...), f)
-	if d := machine.GetDisk(); d.GetTotal() > 0 {
-		all = append(all, space(who, d.Free, d.MinFree))
-	}
-	if c.Need > 0 {
-		all = append(all, Memory(who, int64(held.Memory), c.Need))
-	}
-	return all
-}
-
-// ports checks those that this machine's role needs, besides gRPC.
-func (c Cluster) ports(ctx context.Context, m *api.Member, machine *api.MachineResponse) []Finding {
-	type port struct{ what, address string }
-	var ports []port
-	if c.Role == keys.Coordinator {
-		ports = []port{{"Raft of " + m.Id, m.RaftAddress}, {"the NATS route of " + m.Id, machine.GetRoute()}}
-	}
-	if c.Role == keys.Coordinator || c.Role == keys.Worker {
-		for _, address := range machine.GetNats() {
-			ports = append(ports, port{"NATS", address})
-		}
-	}
-	ports = slices.DeleteFunc(ports, func(p port) bool { return p.address == "" })
-	return each(ports, func(p port) Finding { return Reachable(ctx, p.what, p.address) })
+	return nil, found("port", "%s at %s accepts connections, but not calls: %s", what, address, status.Convert(err).Message()).is(Problem, remedy)
 }
 
 // clock measures a coordinator's offset as NTP does. It is exact to half the shortest round trip.

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -16,6 +17,7 @@ import (
 	"convoy/api"
 	"convoy/internal/test/testports"
 	"convoy/keys"
+	"convoy/ps"
 	"convoy/test/testkeys"
 )
 
@@ -64,7 +66,7 @@ func TestKey(t *testing.T) {
 		a.KeyFor(keys.Coordinator, "a", time.Hour)
 		a.KeyFor(keys.Worker, "w", time.Hour)
 		check := func(folder string, role keys.Role, name string) []Finding {
-			_, all := Key(filepath.Join(a.Dir, folder), keys.Identity{Role: role, Name: name})
+			_, all := Key(filepath.Join(a.Dir, folder), keys.Identity{Role: role, Name: name}, false)
 			return all
 		}
 		if all := check("a", "", "a"); len(all) != 1 || all[0].Level != OK {
@@ -103,12 +105,20 @@ func TestFree(t *testing.T) {
 type ailing struct {
 	api.UnimplementedReplicasServer
 	api.UnimplementedOperationsServer
+	api.UnimplementedJobsServer
+	id     string
 	offset time.Duration
 	closed string
 }
 
-func (ailing) Held(context.Context, *api.HeldRequest) (*api.HeldResponse, error) {
-	return &api.HeldResponse{Memory: 1}, nil
+func (a ailing) Held(context.Context, *api.HeldRequest) (*api.HeldResponse, error) {
+	return &api.HeldResponse{Replica: a.id, Memory: 1}, nil
+}
+
+func (ailing) Cluster(context.Context, *api.ClusterRequest) (*api.ClusterStatus, error) {
+	return &api.ClusterStatus{Replicas: []*api.ReplicaStatus{
+		{Id: "exact", Problem: "is odd: very: run `mend: it`"}, {Id: "ahead", Problem: "lacks a log"}, {Id: "old", Problem: ps.EarlierRelease}, {Id: "own", Problem: "does not answer"},
+	}}, nil
 }
 
 func (a ailing) Machine(context.Context, *api.MachineRequest) (*api.MachineResponse, error) {
@@ -120,11 +130,13 @@ func (a ailing) Machine(context.Context, *api.MachineRequest) (*api.MachineRespo
 func TestCluster(t *testing.T) {
 	gone, first := testports.Listen(t), &api.HeldResponse{}
 	nowhere := gone.Addr().String()
-	for id, offset := range map[string]time.Duration{"exact": 0, "ahead": time.Minute, "behind": -2 * time.Hour, "old": 0} {
+	offsets := map[string]time.Duration{"exact": 0, "ahead": time.Minute, "behind": -2 * time.Hour, "old": 0}
+	for _, id := range slices.Sorted(maps.Keys(offsets)) {
 		l, server := testports.Listen(t), grpc.NewServer()
-		api.RegisterReplicasServer(server, ailing{})
+		api.RegisterReplicasServer(server, ailing{id: id})
+		api.RegisterJobsServer(server, ailing{})
 		if id != "old" {
-			api.RegisterOperationsServer(server, ailing{offset: offset, closed: nowhere})
+			api.RegisterOperationsServer(server, ailing{offset: offsets[id], closed: nowhere})
 		}
 		go func() { _ = server.Serve(l) }() // until Stop
 		defer server.Stop()
@@ -132,21 +144,53 @@ func TestCluster(t *testing.T) {
 	}
 	must(t, gone.Close())
 	first.Members = append(first.Members, &api.Member{Id: "down", Address: nowhere}, &api.Member{Id: "own", Address: nowhere})
-	all := Cluster{Role: keys.Coordinator, Need: 2, Stopped: "own"}.Check(t.Context(), first)
+	address := first.Members[0].Address
+	first.Members = append(first.Members, &api.Member{Id: "swapped", Address: address})
+	all := Cluster{Role: keys.Coordinator, Need: 2, Stopped: "own"}.Check(t.Context(), address, first)
+	if !slices.Contains(all, Finding{Problem, "cluster", "coordinator exact: is odd: very", "run `mend: it`"}) {
+		t.Errorf("the cluster's advice is not a remedy: %q", all)
+	}
+	if slices.ContainsFunc(all, func(f Finding) bool { return f.Level == Problem && strings.Contains(f.Text, "own:") }) {
+		t.Errorf("this machine's stopped coordinator is a problem: %q", all)
+	}
 	for level, texts := range map[Level][]string{
 		OK:      {"gRPC of exact", "exact differs"},
-		Warning: {"ahead differs from this machine by +", "old has an earlier release", "job delete", "gRPC of own"},
-		Problem: {"no leader", "behind differs from this machine by -", "gRPC of down", "Raft of exact", "NATS at", "route of exact", "not connected to NATS", "smaller model"},
+		Warning: {"ahead differs from this machine by +", "old has an earlier release", "job delete", "gRPC of own", "old has an earlier releaseupgrade it"},
+		Problem: {"no leader", "behind differs from this machine by -", "gRPC of down", "Raft of exact", "NATS at", "route of exact", "not connected to NATS", "smaller model", "ahead: lacks a log", "belongs to coordinator"},
 	} {
 		for _, text := range texts {
 			want(t, level, text, all...)
 		}
 	}
-	for _, f := range (Cluster{Role: keys.Worker}).Check(t.Context(), first) {
+	for _, f := range (Cluster{Role: keys.Worker}).Check(t.Context(), address, first) {
 		if strings.Contains(f.Text, "Raft of") {
 			t.Errorf("a worker needs no Raft: %q", f)
 		}
 	}
+	want(t, Problem, "cluster remove down", Cluster{}.Check(t.Context(), address, &api.HeldResponse{Leader: "exact", Members: first.Members})...)
+	probesOnlyGRPC := func(c Cluster, members ...*api.Member) {
+		t.Helper()
+		for _, f := range c.Check(t.Context(), address, &api.HeldResponse{Members: members}) {
+			if f.Check == "port" && !strings.HasPrefix(f.Text, "gRPC") {
+				t.Errorf("%+v needs no other port: %q", c, f)
+			}
+		}
+	}
+	shared := &api.Member{Id: first.Members[0].Id, Address: address, RaftAddress: address}
+	probesOnlyGRPC(Cluster{Role: keys.Coordinator}, shared)
+	probesOnlyGRPC(Cluster{Role: keys.Worker}, shared)
+	probesOnlyGRPC(Cluster{Role: keys.Worker, Relayed: true}, first.Members...)
+	want(t, Warning, nowhere, BeforeJoining(t.Context(), address, nowhere)...)
+	want(t, Problem, nowhere, BeforeJoining(t.Context(), nowhere)...)
 	withKey := Cluster{Keys: testkeys.New(t).Key(keys.User, "u")}
 	want(t, Problem, "has no key", withKey.Silent(t.Context(), first.Members[0].Address)...)
+}
+
+func TestBest(t *testing.T) {
+	empty, stale, led := &api.HeldResponse{}, &api.HeldResponse{Term: 9}, &api.HeldResponse{Term: 2, Leader: "a"}
+	for want, answers := range map[int][]*api.HeldResponse{-1: {nil}, 1: {nil, empty}, 2: {nil, empty, stale}, 3: {nil, empty, stale, led}} {
+		if got := Best(answers); got != want {
+			t.Errorf("Best(%v) = %d, want %d", answers, got, want)
+		}
+	}
 }

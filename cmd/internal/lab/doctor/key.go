@@ -12,10 +12,16 @@ import (
 	"convoy/keys"
 )
 
+// rejoin is the remedy for a key that came from a token.
+const rejoin = "join again with a token from `coordinator token create`"
+
 // Key checks a key's folder for a process. Without a role in want, any role is right. The name
-// matters only for a coordinator. The ring is nil if the folder cannot be read.
-func Key(dir string, want keys.Identity) (*keys.Ring, []Finding) {
-	const other = "give --tls the folder that `coordinator keys add` made for this process"
+// matters only for a coordinator, and "" accepts any. The ring is nil if the folder cannot be read.
+func Key(dir string, want keys.Identity, fromToken bool) (*keys.Ring, []Finding) {
+	other := "give --tls the folder that `coordinator keys add` made for this process"
+	if fromToken {
+		other = rejoin
+	}
 	ring, err := keys.Open(dir)
 	if err != nil {
 		return nil, []Finding{found("key", "%v", err).is(Problem, other)}
@@ -27,7 +33,7 @@ func Key(dir string, want keys.Identity) (*keys.Ring, []Finding) {
 		f = f.is(Warning, "it has expired: start the coordinator, which renews it")
 	case err != nil:
 		f = found("key", "%v", err).is(Problem, other+", and check this machine's date")
-	case self.Role == keys.Coordinator && self.Name != want.Name:
+	case self.Role == keys.Coordinator && want.Name != "" && self.Name != want.Name:
 		f = f.is(Problem, "this is coordinator "+want.Name+": correct --id, or "+other)
 	case ring.Due():
 		f = f.is(Warning, "it is due for renewal: use it with the cluster before it expires")

@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"net"
+	"slices"
 	"time"
 
 	"convoy/internal/system/platform"
@@ -45,4 +46,19 @@ func Reachable(ctx context.Context, what, address string) Finding {
 		return f.is(Problem, "start it, and let it listen on an address that this machine reaches")
 	}
 	return f.is(Problem, "check the address, and open the port in the firewalls on the way")
+}
+
+// BeforeJoining checks a machine that has no key yet. One coordinator is enough to admit it, so only
+// the silence of all is a problem.
+func BeforeJoining(ctx context.Context, addresses ...string) []Finding {
+	all := each(addresses, func(address string) Finding { return Reachable(ctx, "the coordinator", address) })
+	if !slices.ContainsFunc(all, func(f Finding) bool { return f.Level == OK }) {
+		return all
+	}
+	for i := range all {
+		if all[i].Level == Problem {
+			all[i].Level = Warning
+		}
+	}
+	return append(all, found("cluster", "this machine has no key yet, so clocks and other machines are not checked"))
 }

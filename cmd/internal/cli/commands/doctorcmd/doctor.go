@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/serving"
@@ -20,6 +19,7 @@ import (
 	"convoy/coordinator"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
+	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/kernels"
@@ -44,10 +44,13 @@ func Command() *cobra.Command {
 		Short: "Diagnose problems with this machine and its cluster",
 		Long: `Checks ports, clocks, the TLS key, disk space and fsync speed, memory and the
 CPU. On a coordinator's machine, give it the flags or environment of
-` + "`coordinator serve`" + `, which may or may not be running. Elsewhere give it --addr.
+` + "`coordinator serve`" + `, which may or may not be running. Elsewhere it uses your
+login, or with --role worker the worker's key, or --addr and --tls.
 It changes nothing. The exit code is 1 if it finds a problem, and 0 if it finds
 only warnings.`,
 		Example: `  coordinator doctor --job examples/lenet.yaml
+  coordinator doctor --store /var/lib/convoy
+  coordinator doctor --role worker
   coordinator doctor --id a --tls keys/a --peers a=10.0.0.1,b=10.0.0.2,c=10.0.0.3
   coordinator doctor --addr 10.0.0.1 --tls keys/w`,
 		Args: cobra.NoArgs,
@@ -63,7 +66,7 @@ only warnings.`,
 		},
 	}
 	f.Flags.Flags(c.Flags())
-	c.Flags().StringVar(&f.addr, "addr", "", "coordinators of a cluster that must be running, host:port,…")
+	c.Flags().StringVar(&f.addr, "addr", "", "coordinators of a cluster that must be running, host:port,… (default: those that the stored key knows)")
 	c.Flags().StringVar(&f.role, "role", "", "this machine's role: coordinator, worker, user or admin (default: the key's role, else worker with --addr but no --store, else coordinator)")
 	c.Flags().StringVar(&f.job, "job", "", "check that this machine has enough memory for this job file")
 	inputs.OfferedFlags(c)
@@ -72,50 +75,39 @@ only warnings.`,
 }
 
 func (f *options) examine(c *cobra.Command) (all []doctor.Finding, err error) {
-	cfg, err := f.Read(c.Flags())
+	m, err := f.identify(c.Flags())
 	if err != nil {
 		return nil, err
-	}
-	role := keys.Role(f.role)
-	if role != "" && !slices.Contains(keys.Roles(), role) {
-		return nil, failure.Usagef("--role %q: want coordinator, worker, user or admin", f.role)
 	}
 	need, err := f.need(c)
 	if err != nil {
 		return nil, err
 	}
-	tls := f.KeyFolder()
-	if ring, err := keys.Open(tls); err == nil && f.OnePort() && !c.Flags().Changed("id") {
-		f.ID = ring.Self().Name
-	}
-	if err := f.CheckPage(tls != "" || f.OnePort()); err != nil {
-		return nil, err
-	}
-	if tls != "" {
-		cfg.Keys, all = doctor.Key(tls, keys.Identity{Role: role, Name: f.ID})
+	var ring *keys.Ring
+	if m.key != "" {
+		ring, all = doctor.Key(m.key, keys.Identity{Role: m.role, Name: text.If(m.serve != nil, f.ID)}, m.member != nil)
 	}
 	switch {
-	case role != "":
-	case cfg.Keys != nil:
-		role = cfg.Keys.Self().Role
+	case m.role != "":
+	case ring != nil:
+		m.role = ring.Self().Role
 	case f.addr != "" && !c.Flags().Changed("store"):
-		role = keys.Worker
+		m.role = keys.Worker
 	default:
-		role = keys.Coordinator
+		m.role = keys.Coordinator
 	}
-	if server := role == keys.Coordinator || role == keys.Worker; server && tls == "" && !f.OnePort() {
-		all = append(all, f.withoutKey(role, cfg, c.Flag("insecure").Value.String() == "true"))
+	if server := m.role == keys.Coordinator || m.role == keys.Worker; server && m.key == "" && !m.applicant {
+		all = append(all, f.withoutKey(m.role, *m.serve, c.Flag("insecure").Value.String() == "true"))
 	}
 	all = append(all, doctor.CPU(kernels.Implementation(), os.Getenv(kernels.Variable) != "", runtime.GOMAXPROCS(0)))
-	switch role {
-	case keys.Coordinator:
+	switch {
+	case m.hasCoordinator():
 		all = append(all, doctor.Memory("a coordinator here", host.Memory(), need.CoordinatorFor(1)))
 		all = append(all, doctor.Disk(f.Store, f.MinFree)...)
-	case keys.Worker:
+	case m.role == keys.Worker:
 		all = append(all, doctor.Memory("a worker here", host.Memory(), need.Worker))
 	}
-	network, err := f.network(c.Context(), cfg, doctor.Cluster{Role: role, Need: need.CoordinatorFor(1), Keys: cfg.Keys})
-	return append(all, network...), err
+	return append(all, f.network(c.Context(), m, doctor.Cluster{Role: m.role, Need: need.CoordinatorFor(1), Keys: ring, Relayed: m.relayed})...), nil
 }
 
 func (f *options) need(c *cobra.Command) (models.Need, error) {
@@ -146,39 +138,42 @@ func (f *options) withoutKey(role keys.Role, cfg coordinator.Config, insecure bo
 }
 
 // network checks the ports of a coordinator that has not started, and the cluster if it runs.
-func (f *options) network(ctx context.Context, cfg coordinator.Config, cluster doctor.Cluster) (all []doctor.Finding, err error) {
-	required := cfg.Join
-	if f.addr != "" {
-		if required, err = client.Addresses(f.addr); err != nil {
-			return nil, err
-		}
-	}
+func (f *options) network(ctx context.Context, m machine, cluster doctor.Cluster) (all []doctor.Finding) {
+	required := m.others(f.addr != "")
 	addresses := slices.Clone(required)
-	if cluster.Role == keys.Coordinator {
-		addresses = append(addresses, cfg.Listen)
-		for _, m := range cfg.Members {
-			addresses = append(addresses, m.Address)
+	if m.hasCoordinator() {
+		addresses = append(addresses, m.serve.Listen)
+		for _, member := range m.serve.Members {
+			addresses = append(addresses, member.Address)
 		}
 	}
 	answers := cluster.Ask(ctx, addresses...)
-	if cluster.Role == keys.Coordinator && answers[len(required)].GetReplica() != f.ID {
-		all = doctor.Free(f.Ports(cfg)...)
+	if m.hasCoordinator() && answers[len(required)].GetReplica() != f.ID {
+		all = doctor.Free(f.Ports(*m.serve)...)
 		cluster.Stopped = f.ID
 	}
-	for _, address := range cfg.NATSAddresses() {
-		all = append(all, doctor.Reachable(ctx, "--nats", address))
+	if m.serve != nil {
+		for _, address := range m.serve.NATSAddresses() {
+			all = append(all, doctor.Reachable(ctx, "--nats", address))
+		}
 	}
-	if len(required) > 0 {
+	if ownCounts := m.member != nil && f.addr == ""; len(required) > 0 && !ownCounts {
 		answers = answers[:len(required)]
 	}
-	switch first := cmp.Or(answers...); {
-	case first != nil:
-		return append(all, cluster.Check(ctx, first)...), nil
-	case len(required) > 0:
-		f.silent = true
-		return append(all, cluster.Silent(ctx, required...)...), nil
+	switch best := doctor.Best(answers); {
+	case best >= 0:
+		return append(all, cluster.Check(ctx, addresses[best], answers[best])...)
+	case len(required) == 0 && m.member != nil:
+		return append(all, doctor.Finding{Level: doctor.Warning, Check: "port", Text: "coordinator " + f.ID + " is stopped, and knows no others", Remedy: "start it"})
+	case len(required) == 0:
+		return append(all, doctor.Finding{Level: doctor.OK, Check: "cluster", Text: "none found, so clocks and other machines are not checked; --addr names one"})
+	case m.applicant:
+		findings := doctor.BeforeJoining(ctx, required...)
+		f.silent = findings[0].Level == doctor.Problem
+		return append(all, findings...)
 	}
-	return append(all, doctor.Finding{Level: doctor.OK, Check: "cluster", Text: "none found, so clocks and other machines are not checked; --addr names one"}), nil
+	f.silent = true
+	return append(all, cluster.Silent(ctx, required...)...)
 }
 
 // DoctorJSON is what `doctor -o json` prints.
