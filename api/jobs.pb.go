@@ -2045,6 +2045,8 @@ type HeldRequest struct {
 	Worker        string                 `protobuf:"bytes,4,opt,name=worker,proto3" json:"worker,omitempty"`           // ID of the worker that asks, empty for other callers
 	Incarnation   string                 `protobuf:"bytes,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // new at every start of the worker
 	Problem       string                 `protobuf:"bytes,6,opt,name=problem,proto3" json:"problem,omitempty"`         // why the worker cannot say hello over NATS, empty if it can
+	From          *Member                `protobuf:"bytes,130,opt,name=from,proto3" json:"from,omitempty"`             // the coordinator that greets, at its present addresses
+	Uid           string                 `protobuf:"bytes,131,opt,name=uid,proto3" json:"uid,omitempty"`               // of its cluster, empty if it does not know it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2117,6 +2119,20 @@ func (x *HeldRequest) GetIncarnation() string {
 func (x *HeldRequest) GetProblem() string {
 	if x != nil {
 		return x.Problem
+	}
+	return ""
+}
+
+func (x *HeldRequest) GetFrom() *Member {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *HeldRequest) GetUid() string {
+	if x != nil {
+		return x.Uid
 	}
 	return ""
 }
@@ -2215,7 +2231,10 @@ type HeldResponse struct {
 	Unready       string                 `protobuf:"bytes,21,opt,name=unready,proto3" json:"unready,omitempty"` // why the replica is not ready, empty if it is
 	Release       string                 `protobuf:"bytes,90,opt,name=release,proto3" json:"release,omitempty"` // as `coordinator version` prints it
 	Page          *WebPage               `protobuf:"bytes,105,opt,name=page,proto3" json:"page,omitempty"`
-	Panicked      bool                   `protobuf:"varint,120,opt,name=panicked,proto3" json:"panicked,omitempty"` // the job has panicked on this replica, which has not got past that point since
+	Panicked      bool                   `protobuf:"varint,120,opt,name=panicked,proto3" json:"panicked,omitempty"`                                                                                                    // the job has panicked on this replica, which has not got past that point since
+	Self          *Member                `protobuf:"bytes,130,opt,name=self,proto3" json:"self,omitempty"`                                                                                                             // this replica, at its present addresses
+	RunningMs     uint64                 `protobuf:"varint,131,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`                                                                                 // since its start
+	UnreachedMs   map[string]uint64      `protobuf:"bytes,132,rep,name=unreached_ms,json=unreachedMs,proto3" json:"unreached_ms,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // member → for how long this replica has called it in vain
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2416,6 +2435,27 @@ func (x *HeldResponse) GetPanicked() bool {
 		return x.Panicked
 	}
 	return false
+}
+
+func (x *HeldResponse) GetSelf() *Member {
+	if x != nil {
+		return x.Self
+	}
+	return nil
+}
+
+func (x *HeldResponse) GetRunningMs() uint64 {
+	if x != nil {
+		return x.RunningMs
+	}
+	return 0
+}
+
+func (x *HeldResponse) GetUnreachedMs() map[string]uint64 {
+	if x != nil {
+		return x.UnreachedMs
+	}
+	return nil
 }
 
 type FetchCheckpointRequest struct {
@@ -3197,19 +3237,21 @@ const file_jobs_proto_rawDesc = "" +
 	"\x0fPutShardRequest\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"\x12\n" +
-	"\x10PutShardResponse\"\xa7\x01\n" +
+	"\x10PutShardResponse\"\xe2\x01\n" +
 	"\vHeldRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcomplete\x12\x16\n" +
 	"\x06verify\x18\x03 \x01(\bR\x06verify\x12\x16\n" +
 	"\x06worker\x18\x04 \x01(\tR\x06worker\x12 \n" +
 	"\vincarnation\x18\x05 \x01(\tR\vincarnation\x12\x18\n" +
-	"\aproblem\x18\x06 \x01(\tR\aproblem\"k\n" +
+	"\aproblem\x18\x06 \x01(\tR\aproblem\x12&\n" +
+	"\x04from\x18\x82\x01 \x01(\v2\x11.convoy.v1.MemberR\x04from\x12\x11\n" +
+	"\x03uid\x18\x83\x01 \x01(\tR\x03uid\"k\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
 	"\fraft_address\x18\x03 \x01(\tR\vraftAddress\x12\x14\n" +
-	"\x05voter\x18\x04 \x01(\bR\x05voter\"\xfb\x05\n" +
+	"\x05voter\x18\x04 \x01(\bR\x05voter\"\xd1\a\n" +
 	"\fHeldResponse\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12%\n" +
@@ -3236,9 +3278,16 @@ const file_jobs_proto_rawDesc = "" +
 	"\aunready\x18\x15 \x01(\tR\aunready\x12\x18\n" +
 	"\arelease\x18Z \x01(\tR\arelease\x12&\n" +
 	"\x04page\x18i \x01(\v2\x12.convoy.v1.WebPageR\x04page\x12\x1a\n" +
-	"\bpanicked\x18x \x01(\bR\bpanicked\x1a8\n" +
+	"\bpanicked\x18x \x01(\bR\bpanicked\x12&\n" +
+	"\x04self\x18\x82\x01 \x01(\v2\x11.convoy.v1.MemberR\x04self\x12\x1e\n" +
+	"\n" +
+	"running_ms\x18\x83\x01 \x01(\x04R\trunningMs\x12L\n" +
+	"\funreached_ms\x18\x84\x01 \x03(\v2(.convoy.v1.HeldResponse.UnreachedMsEntryR\vunreachedMs\x1a8\n" +
 	"\n" +
 	"StepsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a>\n" +
+	"\x10UnreachedMsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\">\n" +
 	"\x16FetchCheckpointRequest\x12\x10\n" +
@@ -3342,7 +3391,7 @@ func file_jobs_proto_rawDescGZIP() []byte {
 }
 
 var file_jobs_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_jobs_proto_goTypes = []any{
 	(LogState)(0),                  // 0: convoy.v1.LogState
 	(*SubmitRequest)(nil),          // 1: convoy.v1.SubmitRequest
@@ -3386,129 +3435,133 @@ var file_jobs_proto_goTypes = []any{
 	nil,                            // 39: convoy.v1.JobStatus.WorkersUsedEntry
 	nil,                            // 40: convoy.v1.JobStatus.ClassNamesEntry
 	nil,                            // 41: convoy.v1.HeldResponse.StepsEntry
-	(*Copies)(nil),                 // 42: convoy.v1.Copies
-	(*Ending)(nil),                 // 43: convoy.v1.Ending
-	(*Block)(nil),                  // 44: convoy.v1.Block
-	(*Loading)(nil),                // 45: convoy.v1.Loading
-	(Phase)(0),                     // 46: convoy.v1.Phase
-	(*Evaluated)(nil),              // 47: convoy.v1.Evaluated
-	(*Timing)(nil),                 // 48: convoy.v1.Timing
-	(Cause)(0),                     // 49: convoy.v1.Cause
-	(*Scores)(nil),                 // 50: convoy.v1.Scores
-	(*Measured)(nil),               // 51: convoy.v1.Measured
-	(*Course)(nil),                 // 52: convoy.v1.Course
-	(*Extraction)(nil),             // 53: convoy.v1.Extraction
-	(*StepRow)(nil),                // 54: convoy.v1.StepRow
-	(*JobLabel)(nil),               // 55: convoy.v1.JobLabel
-	(*SubmitSweepRequest)(nil),     // 56: convoy.v1.SubmitSweepRequest
-	(*SweepRequest)(nil),           // 57: convoy.v1.SweepRequest
-	(*ListSweepsRequest)(nil),      // 58: convoy.v1.ListSweepsRequest
-	(*Ack)(nil),                    // 59: convoy.v1.Ack
-	(*LedgerRow)(nil),              // 60: convoy.v1.LedgerRow
-	(*SweepRecord)(nil),            // 61: convoy.v1.SweepRecord
-	(*ListSweepsResponse)(nil),     // 62: convoy.v1.ListSweepsResponse
+	nil,                            // 42: convoy.v1.HeldResponse.UnreachedMsEntry
+	(*Copies)(nil),                 // 43: convoy.v1.Copies
+	(*Ending)(nil),                 // 44: convoy.v1.Ending
+	(*Block)(nil),                  // 45: convoy.v1.Block
+	(*Loading)(nil),                // 46: convoy.v1.Loading
+	(Phase)(0),                     // 47: convoy.v1.Phase
+	(*Evaluated)(nil),              // 48: convoy.v1.Evaluated
+	(*Timing)(nil),                 // 49: convoy.v1.Timing
+	(Cause)(0),                     // 50: convoy.v1.Cause
+	(*Scores)(nil),                 // 51: convoy.v1.Scores
+	(*Measured)(nil),               // 52: convoy.v1.Measured
+	(*Course)(nil),                 // 53: convoy.v1.Course
+	(*Extraction)(nil),             // 54: convoy.v1.Extraction
+	(*StepRow)(nil),                // 55: convoy.v1.StepRow
+	(*JobLabel)(nil),               // 56: convoy.v1.JobLabel
+	(*SubmitSweepRequest)(nil),     // 57: convoy.v1.SubmitSweepRequest
+	(*SweepRequest)(nil),           // 58: convoy.v1.SweepRequest
+	(*ListSweepsRequest)(nil),      // 59: convoy.v1.ListSweepsRequest
+	(*Ack)(nil),                    // 60: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 61: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 62: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 63: convoy.v1.ListSweepsResponse
 }
 var file_jobs_proto_depIdxs = []int32{
-	42, // 0: convoy.v1.SubmitRequest.copies:type_name -> convoy.v1.Copies
+	43, // 0: convoy.v1.SubmitRequest.copies:type_name -> convoy.v1.Copies
 	20, // 1: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
 	4,  // 2: convoy.v1.ListRequest.query:type_name -> convoy.v1.JobQuery
 	20, // 3: convoy.v1.ListResponse.jobs:type_name -> convoy.v1.JobStatus
-	43, // 4: convoy.v1.LogLine.ending:type_name -> convoy.v1.Ending
+	44, // 4: convoy.v1.LogLine.ending:type_name -> convoy.v1.Ending
 	17, // 5: convoy.v1.ClusterStatus.replicas:type_name -> convoy.v1.ReplicaStatus
 	19, // 6: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
 	18, // 7: convoy.v1.ReplicaStatus.page:type_name -> convoy.v1.WebPage
-	44, // 8: convoy.v1.WorkerStatus.ranges:type_name -> convoy.v1.Block
-	45, // 9: convoy.v1.WorkerStatus.loading:type_name -> convoy.v1.Loading
-	46, // 10: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
+	45, // 8: convoy.v1.WorkerStatus.ranges:type_name -> convoy.v1.Block
+	46, // 9: convoy.v1.WorkerStatus.loading:type_name -> convoy.v1.Loading
+	47, // 10: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
 	39, // 11: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
-	47, // 12: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
-	48, // 13: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
-	49, // 14: convoy.v1.JobStatus.cause:type_name -> convoy.v1.Cause
-	50, // 15: convoy.v1.JobStatus.validation:type_name -> convoy.v1.Scores
-	51, // 16: convoy.v1.JobStatus.test_measured:type_name -> convoy.v1.Measured
+	48, // 12: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
+	49, // 13: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
+	50, // 14: convoy.v1.JobStatus.cause:type_name -> convoy.v1.Cause
+	51, // 15: convoy.v1.JobStatus.validation:type_name -> convoy.v1.Scores
+	52, // 16: convoy.v1.JobStatus.test_measured:type_name -> convoy.v1.Measured
 	40, // 17: convoy.v1.JobStatus.class_names:type_name -> convoy.v1.JobStatus.ClassNamesEntry
-	42, // 18: convoy.v1.JobStatus.copies:type_name -> convoy.v1.Copies
-	52, // 19: convoy.v1.JobStatus.course:type_name -> convoy.v1.Course
-	53, // 20: convoy.v1.JobStatus.extraction:type_name -> convoy.v1.Extraction
-	26, // 21: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
-	41, // 22: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
-	0,  // 23: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
-	18, // 24: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
-	54, // 25: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
-	54, // 26: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
-	1,  // 27: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
-	3,  // 28: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
-	6,  // 29: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
-	6,  // 30: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
-	8,  // 31: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
-	6,  // 32: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
-	7,  // 33: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
-	7,  // 34: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	6,  // 35: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	11, // 36: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	12, // 37: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	14, // 38: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	15, // 39: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	16, // 40: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	21, // 41: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	23, // 42: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	55, // 43: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
-	56, // 44: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
-	57, // 45: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
-	57, // 46: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
-	58, // 47: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
-	57, // 48: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
-	25, // 49: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	29, // 50: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	31, // 51: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	59, // 52: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	11, // 53: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	6,  // 54: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	28, // 55: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	34, // 56: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	36, // 57: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	38, // 58: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	23, // 59: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	21, // 60: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	2,  // 61: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	5,  // 62: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	20, // 63: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	20, // 64: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	9,  // 65: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	20, // 66: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	20, // 67: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	20, // 68: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	10, // 69: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	60, // 70: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	13, // 71: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	13, // 72: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 73: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 74: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	22, // 75: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	24, // 76: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	20, // 77: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
-	61, // 78: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	61, // 79: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
-	61, // 80: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
-	62, // 81: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	61, // 82: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
-	27, // 83: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	30, // 84: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	32, // 85: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	33, // 86: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	60, // 87: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	9,  // 88: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	10, // 89: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	35, // 90: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	37, // 91: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	24, // 92: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	24, // 93: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	22, // 94: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	61, // [61:95] is the sub-list for method output_type
-	27, // [27:61] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	43, // 18: convoy.v1.JobStatus.copies:type_name -> convoy.v1.Copies
+	53, // 19: convoy.v1.JobStatus.course:type_name -> convoy.v1.Course
+	54, // 20: convoy.v1.JobStatus.extraction:type_name -> convoy.v1.Extraction
+	26, // 21: convoy.v1.HeldRequest.from:type_name -> convoy.v1.Member
+	26, // 22: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
+	41, // 23: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
+	0,  // 24: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
+	18, // 25: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
+	26, // 26: convoy.v1.HeldResponse.self:type_name -> convoy.v1.Member
+	42, // 27: convoy.v1.HeldResponse.unreached_ms:type_name -> convoy.v1.HeldResponse.UnreachedMsEntry
+	55, // 28: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
+	55, // 29: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
+	1,  // 30: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
+	3,  // 31: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
+	6,  // 32: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
+	6,  // 33: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
+	8,  // 34: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
+	6,  // 35: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
+	7,  // 36: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
+	7,  // 37: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
+	6,  // 38: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	11, // 39: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	12, // 40: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	14, // 41: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	15, // 42: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	16, // 43: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	21, // 44: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	23, // 45: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	56, // 46: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
+	57, // 47: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
+	58, // 48: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
+	58, // 49: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
+	59, // 50: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
+	58, // 51: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
+	25, // 52: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	29, // 53: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	31, // 54: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	60, // 55: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	11, // 56: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	6,  // 57: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	28, // 58: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	34, // 59: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	36, // 60: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	38, // 61: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	23, // 62: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	21, // 63: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	2,  // 64: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	5,  // 65: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	20, // 66: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	20, // 67: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	9,  // 68: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	20, // 69: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	20, // 70: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	20, // 71: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	10, // 72: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	61, // 73: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	13, // 74: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	13, // 75: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 76: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 77: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	22, // 78: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	24, // 79: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	20, // 80: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
+	62, // 81: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	62, // 82: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
+	62, // 83: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
+	63, // 84: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	62, // 85: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
+	27, // 86: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	30, // 87: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	32, // 88: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	33, // 89: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	61, // 90: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	9,  // 91: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	10, // 92: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	35, // 93: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	37, // 94: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	24, // 95: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	24, // 96: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	22, // 97: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	64, // [64:98] is the sub-list for method output_type
+	30, // [30:64] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_jobs_proto_init() }
@@ -3528,7 +3581,7 @@ func file_jobs_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_jobs_proto_rawDesc), len(file_jobs_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   41,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

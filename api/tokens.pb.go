@@ -394,6 +394,7 @@ type AdmitResponse struct {
 	Addresses     []string               `protobuf:"bytes,4,rep,name=addresses,proto3" json:"addresses,omitempty"`     // of the coordinators
 	Refusal       string                 `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`         // set instead of all others
 	Retry         bool                   `protobuf:"varint,6,opt,name=retry,proto3" json:"retry,omitempty"`            // the refusal may end by itself
+	Uid           string                 `protobuf:"bytes,130,opt,name=uid,proto3" json:"uid,omitempty"`               // the cluster's identity
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -470,6 +471,13 @@ func (x *AdmitResponse) GetRetry() bool {
 	return false
 }
 
+func (x *AdmitResponse) GetUid() string {
+	if x != nil {
+		return x.Uid
+	}
+	return ""
+}
+
 var File_tokens_proto protoreflect.FileDescriptor
 
 const file_tokens_proto_rawDesc = "" +
@@ -496,14 +504,15 @@ const file_tokens_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
 	"exact_name\x18\x04 \x01(\bR\texactName\x12!\n" +
-	"\fneeds_routes\x18\x05 \x01(\bR\vneedsRoutes\"\xb3\x01\n" +
+	"\fneeds_routes\x18\x05 \x01(\bR\vneedsRoutes\"\xc6\x01\n" +
 	"\rAdmitResponse\x12 \n" +
 	"\vcertificate\x18\x01 \x01(\fR\vcertificate\x12\x18\n" +
 	"\arenewer\x18\x02 \x01(\fR\arenewer\x12\x18\n" +
 	"\acluster\x18\x03 \x01(\tR\acluster\x12\x1c\n" +
 	"\taddresses\x18\x04 \x03(\tR\taddresses\x12\x18\n" +
 	"\arefusal\x18\x05 \x01(\tR\arefusal\x12\x14\n" +
-	"\x05retry\x18\x06 \x01(\bR\x05retry2\x91\x03\n" +
+	"\x05retry\x18\x06 \x01(\bR\x05retry\x12\x11\n" +
+	"\x03uid\x18\x82\x01 \x01(\tR\x03uid2\x91\x03\n" +
 	"\x06Tokens\x12=\n" +
 	"\fEnableTokens\x12\x17.convoy.v1.TokensEnable\x1a\x14.convoy.v1.TokenList\x12L\n" +
 	"\vCreateToken\x12\x1d.convoy.v1.CreateTokenRequest\x1a\x1e.convoy.v1.CreateTokenResponse\x12@\n" +

@@ -71,6 +71,11 @@ type Options struct {
 	Note func(text string)
 	// Keys is the caller's key for a cluster with TLS; nil means none.
 	Keys *keys.Ring
+	// OneCluster keeps the client with one cluster, also through a recovery or a restore. That is the
+	// cluster with Identity, or else the first one whose members the client learns.
+	OneCluster bool
+	// Identity is what Client.Identity has returned earlier, or "".
+	Identity string
 	// OnBehalf returns the person in whose name a call is made; nil means the holder of Keys. It
 	// needs a coordinator's key. The call fails unless that person is a user or an admin.
 	OnBehalf func(context.Context) keys.Identity
@@ -82,6 +87,7 @@ type Client struct {
 	dialer   func(context.Context, string) (net.Conn, error)
 	keys     *keys.Ring
 	behalf   onBehalf
+	identity identity
 	progress func(Progress)
 	note     func(string)
 	known    atomic.Pointer[[]replica]
@@ -125,6 +131,7 @@ func Dial(addresses string, o Options) (*Client, error) {
 	}
 	c := &Client{timeout: cmp.Or(o.Timeout, DefaultTimeout), dialer: o.Dialer, keys: o.Keys, behalf: o.OnBehalf, progress: o.Progress, note: o.Note, conns: map[string]replica{}, named: list}
 	c.current.Store(&list[0])
+	c.identity.pins, c.identity.uid = o.OneCluster, o.Identity
 	c.failFast.Store(o.FailFast || o.Prompt)
 	if err := c.use(list); err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -135,7 +142,8 @@ func Dial(addresses string, o Options) (*Client, error) {
 func (c *Client) connect(address string) (replica, error) {
 	conn, err := rpc.Connect(address, c.keys, c.dialer,
 		grpc.WithChainUnaryInterceptor(explainCalls), grpc.WithChainStreamInterceptor(explainStreams),
-		grpc.WithPerRPCCredentials(c.behalf), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)))
+		grpc.WithPerRPCCredentials(c.behalf), grpc.WithPerRPCCredentials(&c.identity),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)))
 	if err != nil {
 		return replica{}, fmt.Errorf("address %q: %w", address, err)
 	}
@@ -243,9 +251,10 @@ type attempts struct {
 	tried    int // since the last answer
 	limit    time.Duration
 	deadline time.Time
-	reasons  []string // why each replica gave no answer, by replica
-	remedy   string   // see keyTrouble
-	refused  int      // how many of them take no connections
+	reasons  []string        // why each replica gave no answer, by replica
+	foreign  map[string]bool // the addresses at which another cluster has answered
+	remedy   string          // see keyTrouble
+	refused  int             // how many of them take no connections
 }
 
 func (c *Client) attempts(limit time.Duration) *attempts {
@@ -260,7 +269,7 @@ func (a *attempts) begin(address string) {
 	a.index = max(0, slices.IndexFunc(a.replicas, func(r replica) bool { return r.address == address }))
 	a.tried, a.refused = 0, 0
 	a.deadline = time.Now().Add(a.limit)
-	a.reasons = make([]string, len(a.replicas))
+	a.reasons, a.foreign = make([]string, len(a.replicas)), map[string]bool{}
 }
 
 func (a *attempts) replica() replica { return a.replicas[a.index] }
@@ -286,7 +295,10 @@ func (a *attempts) answered() {
 // the time limit has passed or ctx has ended.
 func (a *attempts) next(ctx context.Context, reason error) error {
 	a.reasons[a.index], a.remedy = text(reason), cmp.Or(keyTrouble(reason), a.remedy)
-	if (refused(reason) || keyTrouble(reason) != "") && a.replica().conn.GetState() != connectivity.Ready { // one that runs may say so of the leader
+	if otherCluster(reason) {
+		a.foreign[a.replica().address] = true
+		a.refused++
+	} else if (refused(reason) || keyTrouble(reason) != "") && a.replica().conn.GetState() != connectivity.Ready { // one that runs may say so of the leader
 		a.refused++
 	}
 	a.index = (a.index + 1) % len(a.replicas)
@@ -295,7 +307,7 @@ func (a *attempts) next(ctx context.Context, reason error) error {
 	if a.tried%len(a.replicas) != 0 && left > 0 {
 		return nil
 	}
-	if a.c.failFast.Load() && a.refused == len(a.replicas) {
+	if a.c.failFast.Load() && a.refused == len(a.replicas) || len(a.foreign) == len(a.replicas) {
 		a.limit = 0
 		return a.unreachable()
 	}
@@ -311,7 +323,7 @@ func (a *attempts) next(ctx context.Context, reason error) error {
 }
 
 func (a *attempts) unreachable() error {
-	e := &UnreachableError{Limit: a.limit, remedy: a.remedy, allRun: true}
+	e := &UnreachableError{Limit: a.limit, remedy: a.remedy, allRun: true, foreign: len(a.foreign) > 0, member: a.c.identity.pins}
 	for i, r := range a.replicas {
 		e.allRun = e.allRun && r.conn.GetState() == connectivity.Ready
 		e.Addresses = append(e.Addresses, r.address)

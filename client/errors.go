@@ -49,10 +49,15 @@ type UnreachableError struct {
 	Reasons   []string      // one for each address; "" if it was not tried
 	Limit     time.Duration // 0 if all addresses refused and the call did not wait
 
+	foreign bool   // another cluster has answered
+	member  bool   // the client has OneCluster, so its addresses were right once
 	remedy  string // if keys are the cause
 	unready string // if a coordinator runs and does not serve
 	allRun  bool   // a coordinator has taken the connection at each address
 }
+
+// Is matches ErrOtherCluster.
+func (e *UnreachableError) Is(target error) bool { return target == ErrOtherCluster && e.foreign }
 
 func (e *UnreachableError) Error() string {
 	if e.unready != "" {
@@ -72,6 +77,12 @@ func (e *UnreachableError) Error() string {
 	}
 	if !e.allRun {
 		advice = "; start one with `coordinator serve`, or name another with --addr or " + AddressVariable
+	}
+	if advice != "" && e.member {
+		advice = "; start one, or if all have new addresses, give one of them to `coordinator login ADDR`"
+	}
+	if e.foreign {
+		return fmt.Sprintf("no coordinator of this key's cluster answered%s: %s", within, strings.Join(tried, "; "))
 	}
 	return fmt.Sprintf("no coordinator answered%s: %s%s", within, strings.Join(tried, "; "), advice)
 }

@@ -66,7 +66,11 @@ func (c *Client) use(addresses []string) error {
 
 // learn adds the members that a replica reports. The addresses given to Dial stay: if the
 // client reaches the cluster through other addresses than its own, only they work.
-func learn[M interface{ GetAddress() string }](c *Client, members []M) {
+// It reports whether the answer was from the client's cluster.
+func learn[M interface{ GetAddress() string }](c *Client, uid string, members []M) bool {
+	if !c.identity.accept(uid) {
+		return false
+	}
 	list, own := slices.Clone(c.named), []string{}
 	for _, m := range members {
 		if !strings.Contains(m.GetAddress(), ":") { // the coordinator of `train` has no address
@@ -79,6 +83,7 @@ func learn[M interface{ GetAddress() string }](c *Client, members []M) {
 	}
 	c.members.Store(&own)
 	_ = c.use(list) // an invalid address cannot be used, and the others can
+	return true
 }
 
 // learnNowAndThen asks the replica that just answered for the other members.
@@ -99,10 +104,18 @@ func (c *Client) learnFrom(ctx context.Context, r replica) bool {
 	ctx, cancel := context.WithTimeout(ctx, learnTimeout)
 	defer cancel()
 	answer, err := r.Held(ctx, &api.HeldRequest{})
-	if err == nil {
-		learn(c, answer.GetMembers())
-	}
-	return err == nil
+	return err == nil && learn(c, answer.GetUid(), answer.GetMembers())
+}
+
+// Learn asks a coordinator for the cluster's identity and members. It needs no leader.
+func (c *Client) Learn(ctx context.Context) error {
+	return c.ask(ctx, c.timeout, func(ctx context.Context, r replica) error {
+		answer, err := r.Held(ctx, &api.HeldRequest{})
+		if err == nil && !learn(c, answer.GetUid(), answer.GetMembers()) {
+			return status.Errorf(codes.Unavailable, "coordinator %s does not have the log of this key's cluster", answer.GetReplica())
+		}
+		return err
+	})
 }
 
 // KeepUp discovers new coordinators until ctx ends. Long-running users of Connections
@@ -168,7 +181,7 @@ func (c *Client) TransferLeader(ctx context.Context, id string) (*api.ClusterSta
 // learnStatus passes on the result of a call, and learns the members from it.
 func (c *Client) learnStatus(s *api.ClusterStatus, err error) (*api.ClusterStatus, error) {
 	if err == nil {
-		learn(c, s.GetReplicas())
+		learn(c, s.GetUid(), s.GetReplicas())
 	}
 	return s, err
 }

@@ -7,6 +7,7 @@
 //   - rpc has what the users of the gRPC API share.
 //   - port lets all protocols of a coordinator share one TCP port.
 //   - admission exchanges a newcomer's token for a key.
+//   - lineage says which cluster this is, also after a recovery or a restore.
 //
 // A job:
 //

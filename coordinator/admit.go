@@ -97,7 +97,7 @@ func (s *tokenService) issue(issuer keys.Issuer, k *api.KeyRecord, request keys.
 	if s.cfg.Keys.Revoked(k.Serial) {
 		return nil, status.Errorf(codes.PermissionDenied, "the key of %s is revoked: remove its folder, and join again", k.Name)
 	}
-	id, answer := keys.Identity{Role: keys.Role(k.Role), Name: k.Name}, &api.AdmitResponse{Cluster: s.cfg.Cluster}
+	id, answer := keys.Identity{Role: keys.Role(k.Role), Name: k.Name}, &api.AdmitResponse{Cluster: s.cfg.Cluster, Uid: s.replica.UID()}
 	if answer.Certificate, answer.Renewer, err = issuer.Issue(id, request); err != nil {
 		return nil, err
 	}

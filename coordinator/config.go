@@ -58,7 +58,10 @@ type Config struct {
 	Members      []raftnode.Member // that a cluster begins with, the same list for each; this coordinator may be missing
 	// Join has gRPC addresses of an existing cluster. This coordinator then begins no cluster
 	// with Members, but waits until an operator adds it there.
-	Join        []string
+	Join []string
+	// Rejoins says that the cluster at Join has this coordinator as a member. It then waits for that
+	// cluster without a time limit, even with an empty folder.
+	Rejoins     bool
 	Election    time.Duration // how long a follower waits for a leader; 0 means the default of raftnode
 	ChunkFloats int           // floats of a chunk on the wire; 0 means the default of ps
 

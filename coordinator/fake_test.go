@@ -98,6 +98,8 @@ func (f *fake) Leader() (id, address string, term uint64) {
 	return id, id, 1
 }
 
+func (f *fake) UID() string { return f.FSM().UID() }
+
 func (f *fake) Unready() string {
 	if leader, _, _ := f.Leader(); leader == "" {
 		return "knows no leader: start those that are missing"

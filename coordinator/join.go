@@ -38,7 +38,7 @@ func (s *joiner) prepareFolder(raft net.Listener) error {
 	if folder.Replica != "" && folder.Replica != s.cfg.ID {
 		return fmt.Errorf("data folder %s belongs to coordinator %s of cluster %s, this one is %s: give each its own folder", s.cfg.Dir, folder.Replica, folder.Cluster, s.cfg.ID)
 	}
-	if len(s.cfg.Join) == 0 || s.cfg.OnePort && folder.UID != "" { // its key has tied the folder to one cluster
+	if len(s.cfg.Join) == 0 || s.cfg.Rejoins || s.cfg.OnePort && folder.UID != "" { // its key has tied the folder to one cluster
 		return nil
 	}
 	cluster, err := s.askCluster(clusterStatus)

@@ -23,6 +23,8 @@ type replica interface {
 	// Leader returns empty strings while no leader is known.
 	Leader() (id, address string, term uint64)
 	IsLeader() bool
+	// UID returns the cluster's identity, "" while it is unknown.
+	UID() string
 	// Unready says why the replica could not stand in for one that stops, "" if it could.
 	Unready() string
 	// Fresh returns nil once a majority has confirmed, after the call, that this
@@ -84,7 +86,9 @@ func openReplica(cfg Config, raftListener net.Listener, p *connections) (replica
 		Carrier:     cfg.carrier,
 		ChunkFloats: cfg.ChunkFloats,
 		Pool:        cfg.pool,
-		Raft:        raftnode.Config{Members: members, Seed: cfg.seed, Listener: raftListener, Election: cfg.Election, Keys: cfg.Keys},
+		Raft: raftnode.Config{
+			Members: members, Announces: cfg.OnePort && !cfg.InProcess, Seed: cfg.seed, Listener: raftListener, Election: cfg.Election, Keys: cfg.Keys,
+		},
 		Join:        cfg.Join,
 		Quarantined: cfg.quarantined,
 		Lacks:       cfg.lacks,

@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +16,7 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/backup"
+	"convoy/cluster/lineage"
 	"convoy/digest"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
@@ -117,8 +117,8 @@ func unpack(ctx context.Context, from io.Reader, dir string, keepRetention bool)
 	return c, errors.Join(robustio.Rename(f.Name(), filepath.Join(dir, rundir.Restored)), platform.SyncFolder(dir))
 }
 
-// openRestored returns the state that the log of a restored folder begins with, or nil. It gives
-// the cluster a new identity. Coordinators with the same backup and peers derive the same one.
+// openRestored returns the state that the log of a restored folder begins with, or nil. It begins
+// a new generation of the backup's cluster. Coordinators with the same backup and peers derive the same one.
 func (c Config) openRestored() ([]byte, error) {
 	if rundir.Exists(filepath.Join(c.Dir, rundir.Restoring)) {
 		return nil, fmt.Errorf("the restore into %s did not finish: run `coordinator cluster restore` again", c.Dir)
@@ -134,8 +134,10 @@ func (c Config) openRestored() ([]byte, error) {
 	}
 	id, err := ps.ReadIdentity(c.Dir)
 	if err == nil && id.UID == "" {
-		id = ps.Identity{Replica: c.ID, Cluster: c.Cluster, UID: c.restoredUID(state)}
-		err = ps.WriteIdentity(c.Dir, id)
+		id = ps.Identity{Replica: c.ID, Cluster: c.Cluster}
+		if id.UID, err = c.restoredUID(state); err == nil {
+			err = ps.WriteIdentity(c.Dir, id)
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -143,16 +145,20 @@ func (c Config) openRestored() ([]byte, error) {
 	return proto.MarshalOptions{}.MarshalAppend(state, &api.Control{Uid: id.UID}) // the later value counts
 }
 
-func (c Config) restoredUID(state []byte) string {
+func (c Config) restoredUID(state []byte) (string, error) {
+	var before api.Control
+	if err := proto.Unmarshal(state, &before); err != nil {
+		return "", fmt.Errorf("the restored state in %s is damaged (%w): restore the backup again, into an empty folder", c.Dir, err)
+	}
 	if len(c.Members) < 2 {
-		return rand.Text()
+		return lineage.Next(before.Uid), nil
 	}
 	var peers []string
 	for _, m := range c.Members {
 		peers = append(peers, m.ID+"="+m.Address)
 	}
 	slices.Sort(peers)
-	return fmt.Sprintf("%.26s", digest.Of(fmt.Append(nil, digest.Of(state), peers)))
+	return lineage.NextAt(before.Uid, time.Time{}, digest.Of(fmt.Append(nil, digest.Of(state), peers)).String()), nil
 }
 
 // confirmRestored waits for a leader, and fails if that began with another state. Raft cannot
@@ -175,7 +181,7 @@ func (s *joiner) confirmRestored(ctx context.Context) error {
 func (s *joiner) leadersCluster(ctx context.Context) (leader, uid string) {
 	leader, address, _ := s.replica.Leader()
 	if leader == s.cfg.ID {
-		return leader, s.replica.FSM().UID()
+		return leader, s.replica.UID()
 	}
 	if address == "" {
 		return "", ""

@@ -133,9 +133,9 @@ func (s *Server) newGRPC() {
 		grpc.Creds(s.cfg.Keys.Credentials(s.refusedKey)), grpc.ConnectionTimeout(10*time.Second), grpc.InTapHandle(g.admit),
 		grpc.StatsHandler(refusals{s.cfg.Metrics}),
 		grpc.ChainUnaryInterceptor(
-			logging.UnaryServerInterceptor(calls, finished...), recovery.UnaryServerInterceptor(panics), f.unary, g.guardUnary),
+			logging.UnaryServerInterceptor(calls, finished...), recovery.UnaryServerInterceptor(panics), s.ownClusterUnary, f.unary, g.guardUnary),
 		grpc.ChainStreamInterceptor(
-			logging.StreamServerInterceptor(calls, finished...), recovery.StreamServerInterceptor(panics), f.stream, g.guardStream),
+			logging.StreamServerInterceptor(calls, finished...), recovery.StreamServerInterceptor(panics), s.ownClusterStream, f.stream, g.guardStream),
 	)
 	api.RegisterJobsServer(s.grpc, s.jobs)
 	api.RegisterExperimentsServer(s.grpc, s.jobs)

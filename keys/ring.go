@@ -92,6 +92,8 @@ const newKey = "join again with a token, or make a new one with `coordinator key
 // These are the errors of Check that callers need to distinguish.
 var (
 	ErrRevoked = errors.New("revoked")
+	// ErrOtherAuthority means that a key belongs to a cluster with another authority.
+	ErrOtherAuthority = errors.New("the key is from another authority")
 	// ErrClock means that this machine's date is before the day on which a key was made.
 	ErrClock = errors.New("set this machine's clock")
 )
@@ -108,7 +110,7 @@ func (r *Ring) Check(chain []*x509.Certificate, roles ...Role) (Identity, error)
 	var err error
 	switch {
 	case !r.genuine(chain) || id.Check() != nil:
-		err = errors.New("the key is from another authority: join with a token of that cluster, or use keys from one `coordinator keys init` everywhere")
+		err = fmt.Errorf("%w: join with a token of that cluster, or use keys from one `coordinator keys init` everywhere", ErrOtherAuthority)
 	case r.Revoked(original(chain).SerialNumber.Bytes()):
 		err = fmt.Errorf("the key of %v is %w: %s", id, ErrRevoked, newKey)
 	case now.After(r.root.NotAfter):

@@ -23,10 +23,11 @@ import (
 // arrival brings a replica that started without a log into its cluster. protocol.Arrival decides
 // how.
 type arrival struct {
-	cfg     Config
-	node    *raftnode.Node
-	members *members
-	rule    protocol.Arrival
+	cfg      Config
+	node     *raftnode.Node
+	members  *members
+	identity *identityFile
+	rule     protocol.Arrival
 
 	why atomic.Pointer[string] // what it waits for; nil for nothing
 
@@ -175,7 +176,7 @@ func (a *arrival) found(ctx context.Context) error {
 // follow first ties the folder to the leader's cluster, so that no other one continues its log.
 func (a *arrival) follow(ctx context.Context, leader *api.HeldResponse) error {
 	if a.rule.UID == "" && leader.Uid != "" {
-		if err := WriteIdentity(a.cfg.Dir, Identity{Replica: a.cfg.ID, Cluster: a.cfg.Cluster, UID: leader.Uid}); err != nil {
+		if err := a.identity.write(Identity{Replica: a.cfg.ID, Cluster: a.cfg.Cluster, UID: leader.Uid}); err != nil {
 			return err
 		}
 	}

@@ -2,13 +2,13 @@ package ps
 
 import (
 	"context"
-	"crypto/rand"
 	"slices"
 
 	"go.uber.org/zap"
 
 	"convoy/api"
 	"convoy/cluster/bus"
+	"convoy/cluster/lineage"
 	"convoy/internal/system/logs"
 	"convoy/ps/control"
 	"convoy/ps/raftnode"
@@ -52,7 +52,7 @@ func (r *Replica) nameCluster(ctx context.Context) {
 	if r.control.UID() != "" {
 		return
 	}
-	entry := &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: rand.Text(), Version: control.Version}}}
+	entry := &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: lineage.New(), Version: control.Version}}}
 	if err := r.leadership.Propose(ctx, entry); err != nil && ctx.Err() == nil {
 		r.cfg.Log.Debug("the next leader names the cluster", zap.Error(err))
 	}
@@ -104,8 +104,9 @@ func (r *Replica) receive(m bus.Message) {
 
 // takeForeign notes a message that is not from this cluster.
 func (r *Replica) takeForeign(m bus.Message) {
-	switch {
+	switch uid := r.UID(); {
 	case r.control.UID() == "": // it will soon be known from which cluster it is
+	case lineage.Continues(uid, m.Cluster): // this replica replays its log, or the sender has not heard of a recovery yet
 	case m.Cluster != "":
 		r.messenger.heardForeign()
 	case m.GetHello() != nil:

@@ -7,7 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
+	"convoy/cluster/lineage"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/platform"
@@ -45,20 +47,32 @@ func hasJobs(dir string) bool {
 
 // identityFile keeps this replica's Identity in its data folder.
 type identityFile struct {
-	dir     string
-	first   Identity // what it said at the start
-	written string   // the UID that it has
+	dir string
+	// outranks says that the folder is right if the log names a cluster of another origin. Earlier
+	// releases drew a new origin at each recovery, so the start of their logs has another one.
+	outranks bool
+	known    atomic.Pointer[Identity] // what the file says
+}
+
+// uid returns the identity of the cluster, given that in the applied part of the log. While the log
+// is replayed, that may be missing or of an earlier generation.
+func (f *identityFile) uid(logged string) string {
+	folder := f.known.Load().UID
+	if logged == "" || lineage.Continues(folder, logged) || f.outranks && folder != "" && !lineage.Continues(logged, folder) {
+		return folder
+	}
+	return logged
 }
 
 // write writes down whose folder this is, unless the file has it.
 func (f *identityFile) write(id Identity) error {
-	if id.UID == "" || f.written == id.UID {
+	if id.UID == "" || *f.known.Load() == id {
 		return nil
 	}
 	if err := WriteIdentity(f.dir, id); err != nil {
 		return err
 	}
-	f.written = id.UID
+	f.known.Store(&id)
 	return nil
 }
 

@@ -130,16 +130,14 @@ func (m *members) identify(ctx context.Context, address string) (id, cluster str
 	return answer.GetReplica(), answer.GetUid(), err
 }
 
-// records converts members for an answer.
-func records(all []raftnode.Member) []*api.Member {
-	return lists.Map(all, func(m raftnode.Member) *api.Member {
-		return &api.Member{Id: m.ID, Address: m.Address, RaftAddress: m.RaftAddress, Voter: m.Voter}
-	})
+// memberRecord converts a member for an answer.
+func memberRecord(m raftnode.Member) *api.Member {
+	return &api.Member{Id: m.ID, Address: m.Address, RaftAddress: m.RaftAddress, Voter: m.Voter}
+}
+
+func memberFrom(m *api.Member) raftnode.Member {
+	return raftnode.Member{ID: m.Id, Address: m.Address, RaftAddress: m.RaftAddress, Voter: m.Voter}
 }
 
 // membersOf returns the members that an answer lists.
-func membersOf(h *api.HeldResponse) []raftnode.Member {
-	return lists.Map(h.GetMembers(), func(m *api.Member) raftnode.Member {
-		return raftnode.Member{ID: m.Id, Address: m.Address, RaftAddress: m.RaftAddress, Voter: m.Voter}
-	})
-}
+func membersOf(h *api.HeldResponse) []raftnode.Member { return lists.Map(h.GetMembers(), memberFrom) }

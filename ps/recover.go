@@ -1,7 +1,6 @@
 package ps
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
+	"convoy/cluster/lineage"
 	"convoy/ps/raftnode"
 )
 
@@ -40,10 +40,10 @@ func OpenRemains(dir string) (*Remains, error) {
 }
 
 // Recover makes the folder's coordinator the only member of its cluster. Decisions that a
-// majority took without it are lost. The cluster gets a new identity, so that its former
+// majority took without it are lost. The cluster begins a new generation, so that its former
 // members cannot mix with it.
 func (r *Remains) Recover(dir string) error {
-	uid := rand.Text()
+	uid := lineage.Next(r.UID)
 	begin, err := proto.Marshal(&api.Entry{
 		UnixNanos: time.Now().UnixNano(),
 		Body:      &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: uid, Recovered: true}},

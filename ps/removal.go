@@ -3,17 +3,25 @@ package ps
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"convoy/api"
 	"convoy/internal/system/coalesce"
+	"convoy/internal/system/failure"
 	"convoy/ps/raftnode"
 )
 
 // ErrRemoved says that the cluster continues without this replica.
 var ErrRemoved = errors.New("the cluster has removed this coordinator, which stops: its data folder may be deleted; to take it back, `coordinator cluster add` it and start it again")
+
+// leftOut is ErrRemoved for a replica whose cluster was recovered or restored without it.
+func leftOut(by, address string) error {
+	return failure.Mark(fmt.Errorf("coordinator %s at %s continues this cluster from a recovery or a backup, so this one stops: "+
+		"delete its data folder, and let it join again; if the recovery was a mistake, stop %[1]s and start this one again", by, address), ErrRemoved)
+}
 
 const lonelyAfter = 2 * time.Second // without a leader, a replica asks whether it is still a member
 
@@ -23,12 +31,12 @@ const lonelyAfter = 2 * time.Second // without a leader, a replica asks whether 
 type removalWatch struct {
 	members *members
 	leader  func() (id, address string, term uint64)
+	uid     func() string
 	joins   bool // it waits to be added, and may never have been a member
-	removed chan struct{}
 }
 
-// run closes removed once this replica has been removed. It returns then, or when ctx ends.
-func (w *removalWatch) run(ctx context.Context) {
+// run returns ErrRemoved once this replica has been removed, or nil when ctx ends.
+func (w *removalWatch) run(ctx context.Context) error {
 	known := map[string]raftnode.Member{}
 	first := w.members.Members()
 	was := !w.joins && len(first) > 0 // whether it has been a member
@@ -51,17 +59,21 @@ func (w *removalWatch) run(ctx context.Context) {
 			continue
 		}
 		if w.isRemoved(ctx, known) {
-			close(w.removed)
-			return
+			return ErrRemoved
 		}
 	}
+	return nil
 }
 
 // isRemoved asks all replicas that this one has ever known. Their answers name others,
-// which are added to known.
+// which are added to known. The leader of another cluster has no say: a member that has lost its
+// folder may have founded one.
 func (w *removalWatch) isRemoved(ctx context.Context, known map[string]raftnode.Member) bool {
 	asked := slices.Collect(maps.Values(known))
 	for _, answer := range w.members.askAll(ctx, asked, &api.HeldRequest{Verify: true}) {
+		if uid := w.uid(); uid != "" && answer.GetCluster() != "" && answer.Uid != uid { // the first release names no cluster
+			continue
+		}
 		member := false
 		for _, m := range membersOf(answer) {
 			member = member || m.ID == w.members.self

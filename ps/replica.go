@@ -1,7 +1,6 @@
 package ps
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,14 +95,15 @@ type Replica struct {
 	journal      *journal
 	completeness *completeness
 	arrival      *arrival
+	neighbours   *neighbours
 	unchecked    unchecked
 	folders      *folders
 	mesh         *mesh.Mesh
 	messenger    *messenger
 	fleet        *fleet
 	jobs         *jobs
-	removed      chan struct{} // closed once the cluster has removed this replica
-	broken       chan error    // the first error of the disk, which ends the replica
+	removed      chan error // why the cluster continues without this replica
+	broken       chan error // the first error of the disk, which ends the replica
 }
 
 // Open starts the replica's Raft node. After it succeeds, call Run.
@@ -123,9 +123,10 @@ func Open(cfg Config) (*Replica, error) {
 	}
 	cfg.Raft.Belongs = len(cfg.Join) > 0 || cfg.Raft.Seed == nil && !cfg.OneJob && (identity.UID != "" || hasJobs(cfg.Dir))
 	r := &Replica{
-		cfg: cfg, loop: newLoop(), notifier: newNotifier(), identity: identityFile{dir: cfg.Dir, first: identity},
-		removed: make(chan struct{}), broken: make(chan error, 1),
+		cfg: cfg, loop: newLoop(), notifier: newNotifier(), identity: identityFile{dir: cfg.Dir, outranks: !cfg.OneJob || len(cfg.Join) > 0},
+		removed: make(chan error, 2), broken: make(chan error, 1),
 	}
+	r.identity.known.Store(&identity)
 	r.mesh, err = mesh.Open(mesh.Options{Name: bus.ReplicaIn(cfg.Cluster, cfg.ID), Receive: r.receive, Keys: cfg.Raft.Keys, Log: cfg.Log})
 	if err != nil {
 		return nil, err
@@ -138,7 +139,7 @@ func Open(cfg Config) (*Replica, error) {
 	r.ledgers.control = r.control
 	r.folders = &folders{dir: cfg.Dir, control: r.control, loop: r.loop, ledgers: r.ledgers, log: cfg.Log}
 	r.node, err = raftnode.Open(cfg.Raft, raftnode.Host{
-		ID: cfg.ID, Dir: cfg.Dir, FSM: r.control, Log: cfg.Log, Failed: r.fail, Cluster: r.uid, Identify: r.members.identify,
+		ID: cfg.ID, Dir: cfg.Dir, FSM: r.control, Log: cfg.Log, Failed: r.fail, Cluster: r.UID, Identify: r.members.identify,
 	})
 	if err != nil {
 		return nil, errors.Join(err, r.ledgers.close(), r.mesh.Close())
@@ -183,32 +184,33 @@ func (r *Replica) assemble() {
 		propose: r.leadership.Propose, fleet: r.fleet, ledgers: r.ledgers, checkpoints: r.checkpoints, journal: r.journal,
 		notifier: r.notifier, failed: r.fail, metrics: cfg.Metrics, log: cfg.Log,
 	}, r.control, r.leadership, r.node.Replays)
+	r.neighbours = newNeighbours(cfg, r.node, r.members, r.leadership, r.UID)
 	r.clusterStatus = &clusterStatus{
 		cfg: cfg, loop: r.loop, node: r.node, control: r.control, members: r.members, leadership: r.leadership, fleet: r.fleet, jobs: r.jobs,
-		names: &classNames{dir: filepath.Join(cfg.Dir, rundir.Data)},
+		uid: r.UID, neighbours: r.neighbours, names: &classNames{dir: filepath.Join(cfg.Dir, rundir.Data)},
 	}
 	r.clusterStatus.activity.Store(&activity{})
 	r.arrival = &arrival{
-		cfg: cfg, node: r.node, members: r.members,
+		cfg: cfg, node: r.node, members: r.members, identity: &r.identity,
 		rule: protocol.Arrival{
 			Self: cfg.ID, At: r.node.Self().Address + "/" + r.node.Self().RaftAddress,
-			UID: cmp.Or(r.identity.first.UID, r.control.UID()), Restored: cfg.Raft.Seed != nil,
+			UID: r.UID(), Restored: cfg.Raft.Seed != nil,
 		},
 	}
 	r.readiness = &readiness{loop: r.loop, node: r.node, members: r.members, leadership: r.leadership, notifier: r.notifier, jobs: r.jobs, arrival: r.arrival}
 	r.service = &service{
-		cfg: cfg, loop: r.loop, node: r.node, control: r.control, uid: r.uid, members: r.members, leadership: r.leadership, messenger: r.messenger,
+		cfg: cfg, loop: r.loop, node: r.node, control: r.control, uid: r.UID, members: r.members, leadership: r.leadership, messenger: r.messenger,
 		fleet: r.fleet, jobs: r.jobs, ledgers: r.ledgers, checkpoints: r.checkpoints, journal: r.journal, completeness: r.completeness,
-		arrival: r.arrival, readiness: r.readiness,
+		arrival: r.arrival, readiness: r.readiness, neighbours: r.neighbours,
 		sending: newSending(cfg.Memory),
 	}
 	r.members.held = r.service.Held
 	cfg.Metrics.Cluster(r.clusterStatus.scrape)
 }
 
-// uid identifies the cluster, "" while it has no identity. The data folder knows it before
+// UID identifies the cluster, "" while it has no identity. The data folder knows it before
 // a leader has said what is committed.
-func (r *Replica) uid() string { return cmp.Or(r.control.UID(), r.identity.first.UID) }
+func (r *Replica) UID() string { return r.identity.uid(r.control.UID()) }
 
 // writeIdentity writes down whose data folder this is, once the cluster has an identity.
 // No other replica can join one without Raft's address, so its folder need not name the cluster.
@@ -216,7 +218,7 @@ func (r *Replica) writeIdentity() error {
 	if r.node.Alone() {
 		return nil
 	}
-	return r.identity.write(Identity{Replica: r.cfg.ID, Cluster: r.cfg.Cluster, UID: r.control.UID()})
+	return r.identity.write(Identity{Replica: r.cfg.ID, Cluster: r.cfg.Cluster, UID: r.UID()})
 }
 
 // fail ends the replica with an error of its disk. It tries nothing again: after a write or
@@ -254,6 +256,15 @@ func (r *Replica) Run(ctx context.Context) error {
 	return nil
 }
 
+// watchForRemoval runs a task whose error ends this replica as a removal does.
+func (r *Replica) watchForRemoval(watch func(context.Context) error) {
+	r.loop.task(func(ctx context.Context) {
+		if err := watch(ctx); err != nil {
+			r.removed <- err
+		}
+	})
+}
+
 // takePart runs the loop and what feeds it. broken is an error of the disk.
 func (r *Replica) takePart(ctx context.Context) (broken, err error) {
 	var group errgroup.Group
@@ -261,8 +272,11 @@ func (r *Replica) takePart(ctx context.Context) (broken, err error) {
 	r.jobs.follow()
 	group.Go(func() error { r.loop.run(loopCtx, r.tick, r.notifier.pending, r.jobs.stopAll); return nil })
 	group.Go(func() error { r.followRaft(loopCtx); return nil })
-	watch := &removalWatch{members: r.members, leader: r.leadership.Leader, joins: len(r.cfg.Join) > 0, removed: r.removed}
-	r.loop.task(watch.run)
+	watch := &removalWatch{members: r.members, leader: r.leadership.Leader, uid: r.UID, joins: len(r.cfg.Join) > 0}
+	r.watchForRemoval(watch.run)
+	if !r.cfg.OneJob && !r.node.Alone() {
+		r.watchForRemoval(r.neighbours.run)
+	}
 	r.loop.task(func(ctx context.Context) {
 		if err := r.arrival.run(ctx); err != nil {
 			r.fail(err)
@@ -282,8 +296,7 @@ func (r *Replica) takePart(ctx context.Context) (broken, err error) {
 	case broken = <-r.broken:
 		r.cfg.Log.Error("this replica stops, the others go on", zap.Error(broken))
 		r.leadership.handOver()
-	case <-r.removed:
-		err = ErrRemoved
+	case err = <-r.removed:
 	}
 	stopLoop()
 	return broken, errors.Join(err, group.Wait())

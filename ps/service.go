@@ -12,6 +12,7 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/state"
+	"convoy/internal/lists"
 	"convoy/ps/control"
 	"convoy/ps/protocol"
 	"convoy/ps/raftnode"
@@ -37,6 +38,7 @@ type service struct {
 	completeness *completeness
 	sending      sending
 	arrival      *arrival
+	neighbours   *neighbours
 	readiness    *readiness
 }
 
@@ -49,7 +51,10 @@ func (s *service) Held(ctx context.Context, req *api.HeldRequest) (*api.HeldResp
 	if req.Verify {
 		answer.Verified = s.leadership.Fresh(ctx) == nil
 	}
-	answer.Members = records(s.members.read()) // after the leader has been confirmed
+	answer.Members = lists.Map(s.members.read(), memberRecord) // after the leader has been confirmed
+	if req.Worker == "" {
+		s.neighbours.answer(ctx, req, answer)
+	}
 	if req.Complete {
 		answer.Applied, answer.Lacks = s.node.Applied(), s.completeness.lacks()
 	}

@@ -8,25 +8,15 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
-
-	"google.golang.org/grpc/status"
 
 	"convoy/api"
 	"convoy/api/apitext"
 	"convoy/digest"
 	"convoy/job"
 	"convoy/ps/control"
-	"convoy/ps/protocol"
 	"convoy/ps/raftnode"
-)
-
-// Problems of a replica that `coordinator doctor` tells apart.
-const (
-	NoNATS         = "not connected to NATS"
-	EarlierRelease = "has an earlier release: upgrade it"
 )
 
 // clusterStatus shows users the cluster and its jobs, as this replica sees them.
@@ -40,6 +30,8 @@ type clusterStatus struct {
 	fleet      *fleet
 	jobs       *jobs
 	names      *classNames
+	neighbours *neighbours
+	uid        func() string
 
 	activity atomic.Pointer[activity] // as the loop published it last
 }
@@ -147,7 +139,7 @@ func remarks(r *api.JobRecord, stop job.EarlyStop) string {
 func (s *clusterStatus) Status(ctx context.Context) *api.ClusterStatus {
 	c := &api.ClusterStatus{Cluster: s.cfg.Cluster, ArithmeticVersion: job.ArithmeticVersion}
 	if !s.node.Alone() { // else no other coordinator can join it
-		c.Uid = s.control.UID()
+		c.Uid = s.uid()
 	}
 	running := oldestActive(s.control)
 	_ = s.loop.call(ctx, func() { // a replica that stops shows what it still knows
@@ -158,46 +150,8 @@ func (s *clusterStatus) Status(ctx context.Context) *api.ClusterStatus {
 	if len(members) == 0 {
 		members = []raftnode.Member{s.node.Self()}
 	}
-	c.Replicas = make([]*api.ReplicaStatus, len(members))
-	var asked sync.WaitGroup
-	for i, m := range members {
-		asked.Go(func() { c.Replicas[i] = s.replica(ctx, m, running) })
-	}
-	asked.Wait()
+	c.Replicas = s.replicas(ctx, members, running)
 	return c
-}
-
-func (s *clusterStatus) replica(ctx context.Context, m raftnode.Member, running string) *api.ReplicaStatus {
-	r := &api.ReplicaStatus{Id: m.ID, Address: m.Address, RaftAddress: m.RaftAddress, Stage: stageJoining}
-	if m.Voter {
-		r.Stage = stageVoter
-	}
-	answer, err := s.members.ask(ctx, m, &api.HeldRequest{Job: running, Complete: !m.Voter})
-	if err != nil {
-		r.Problem = "does not answer: " + status.Convert(err).Message()
-		return r
-	}
-	r.Reachable, r.Nats, r.Release, r.Page = true, answer.Nats, answer.Release, answer.Page
-	if answer.Ready {
-		r.Job, r.Step = running, answer.Step
-	}
-	switch {
-	case protocol.Forgot(answer):
-		r.Stage = stageJoining
-	case !answer.Nats:
-		r.Problem = NoNATS
-	case answer.LogVersion < control.Version:
-		r.Problem = EarlierRelease
-	case m.Voter:
-	case !slices.ContainsFunc(answer.Members, func(a *api.Member) bool { return a.Id == m.ID }):
-		r.Problem = fmt.Sprintf("waits to be added: `coordinator cluster add %s=%s/%s`", m.ID, m.Address, m.RaftAddress)
-	case answer.Lacks != "":
-		r.Problem = "lacks " + answer.Lacks
-	default:
-		r.Stage = stageReady
-	}
-	r.Problem = cmp.Or(r.Problem, answer.Problem)
-	return r
 }
 
 // Room says how much memory a process of the cluster may use.

@@ -82,7 +82,7 @@ func (w *Worker) answered(answer *api.HeldResponse, err error) {
 func (w *Worker) unanswered(cause error) {
 	if q := &w.locating; !q.silent || time.Since(q.reportedAt) >= repeatEvery {
 		q.silent = true
-		w.report("no coordinator answers, trying again (" + cause.Error() + "): start one, or name others with --addr")
+		w.report("no coordinator answers, trying again (" + cause.Error() + "): start one, or name others with --join or --addr")
 	}
 }
 

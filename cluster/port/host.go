@@ -17,14 +17,27 @@ func Reachable(listening net.Addr) string {
 	return net.JoinHostPort(host, number)
 }
 
+// Toward returns this machine's IP address on the route to the first of some addresses that has one,
+// or else on the default route. It returns "" if only loopback has a route.
+func Toward(addresses []string) string {
+	// Connecting a UDP socket only looks up the route, and sends nothing. The last address is
+	// reserved for documentation (RFC 5737).
+	for _, address := range append(slices.Clip(addresses), "203.0.113.1:9") {
+		if conn, err := net.Dial("udp", address); err == nil {
+			ip := conn.LocalAddr().(*net.UDPAddr).IP
+			if hangUp(conn); !ip.IsLoopback() {
+				return ip.String()
+			}
+		}
+	}
+	return ""
+}
+
 // ownIP returns the address of the default route's interface, or else of the first interface that
 // is up, or else loopback.
 func ownIP() string {
-	// Connecting a UDP socket only looks up the route, and sends nothing. The address is reserved
-	// for documentation (RFC 5737).
-	if conn, err := net.Dial("udp4", "203.0.113.1:9"); err == nil {
-		defer hangUp(conn)
-		return conn.LocalAddr().(*net.UDPAddr).IP.String()
+	if ip := Toward(nil); ip != "" {
+		return ip
 	}
 	best := "127.0.0.1"
 	interfaces, _ := net.Interfaces() // none after an error

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -10,7 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"convoy/internal/system/sleep"
+	"convoy/cluster/lineage"
+	"convoy/internal/system/coalesce"
 	"convoy/keys"
 )
 
@@ -18,18 +20,20 @@ import (
 //
 // Coordinators that were all restarted at other addresses cannot elect a leader, and only
 // a leader can change the addresses in the log. So each node also looks for the others
-// where its configuration has them, and asks the process there for its id and its
-// cluster. The voters do not change, and the first leader corrects the log.
+// where its configuration has them or where they have announced themselves, and asks the
+// process there for its id and its cluster. The voters do not change, and the first leader
+// corrects the log.
 type addressBook struct {
-	self       Member
-	keys       *keys.Ring
-	configured map[string]Member // the other members, by id
-	cluster    func() string
-	identify   func(ctx context.Context, address string) (id, cluster string, err error) // nil: there are only the log's addresses
+	self      Member
+	keys      *keys.Ring
+	announces bool
+	cluster   func() string
+	identify  func(ctx context.Context, address string) (id, cluster string, err error) // nil: there are only the log's addresses
 
-	mu    sync.Mutex
-	log   []Member // as the log has them
-	found map[string]found
+	mu         sync.Mutex
+	log        []Member          // as the log has them
+	configured map[string]Member // where the other members are said to be, by id; replaced as a whole
+	found      map[string]found
 }
 
 // found is where a member answered; the zero Member means nowhere.
@@ -45,7 +49,7 @@ const (
 )
 
 func newAddressBook(self Member, cfg Config, host Host) *addressBook {
-	b := &addressBook{self: self, keys: cfg.Keys, configured: map[string]Member{}, found: map[string]found{}, cluster: host.Cluster, identify: host.Identify}
+	b := &addressBook{self: self, keys: cfg.Keys, announces: cfg.Announces, configured: map[string]Member{}, found: map[string]found{}, cluster: host.Cluster, identify: host.Identify}
 	for _, m := range cfg.Members {
 		if m.ID != self.ID && m.Address != "" && m.RaftAddress != "" && host.Identify != nil {
 			b.configured[m.ID] = addressOf(m)
@@ -73,6 +77,25 @@ func (b *addressBook) members() []Member {
 	return b.log
 }
 
+func (b *addressBook) said() map[string]Member {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.configured
+}
+
+// Announced takes the addresses that another member has named as its own. They count once it answers
+// there.
+func (n *Node) Announced(m Member) {
+	b := n.addresses
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if m = addressOf(m); m.ID != b.self.ID && b.configured[m.ID] != m {
+		b.configured = maps.Clone(b.configured)
+		b.configured[m.ID] = m
+		delete(b.found, m.ID)
+	}
+}
+
 // current returns a member of the log with the addresses where it answered last.
 func (b *addressBook) current(m Member) Member {
 	b.mu.Lock()
@@ -96,7 +119,7 @@ func (b *addressBook) dial(to raft.ServerAddress, limit time.Duration) (net.Conn
 	if addresses, sure := b.addresses(m); m.ID != "" && !sure {
 		found := b.look(m.ID, addresses)
 		if found.ID == "" {
-			return nil, fmt.Errorf("coordinator %s is not where the cluster's log has it, at %s: start all coordinators with the present addresses in --peers", m.ID, m.Address)
+			return nil, fmt.Errorf("coordinator %s is not where the cluster's log has it, at %s: %s", m.ID, m.Address, MovedAdvice(b.announces))
 		}
 		at = found.RaftAddress
 	} else if m.ID != b.self.ID && b.isAnother(m) {
@@ -107,6 +130,14 @@ func (b *addressBook) dial(to raft.ServerAddress, limit time.Duration) (net.Conn
 		return nil, err
 	}
 	return memberConn{conn, b, to, m.ID}, nil
+}
+
+// MovedAdvice says how members find each other after their addresses have changed.
+func MovedAdvice(announces bool) string {
+	if announces {
+		return "restart each coordinator that has moved, with the present address of another one in --join"
+	}
+	return "start all coordinators with the present addresses in --peers"
 }
 
 // memberConn is a connection to a member. Raft keeps connections by address. It would use
@@ -141,9 +172,10 @@ func (b *addressBook) addresses(m Member) (all []Member, sure bool) {
 	if m.ID == b.self.ID { // which asks itself to stand for election
 		return []Member{m}, true
 	}
-	other, known := b.configured[m.ID]
+	said := b.said()
+	other, known := said[m.ID]
 	taken := m.RaftAddress == b.self.RaftAddress
-	for id, o := range b.configured {
+	for id, o := range said {
 		taken = taken || id != m.ID && o.RaftAddress == m.RaftAddress
 	}
 	if m.RaftAddress != b.self.RaftAddress {
@@ -198,13 +230,12 @@ func (b *addressBook) isAt(ctx context.Context, m Member) bool {
 // isMember reports whether m gave an answer. A coordinator that has not heard of a leader
 // may not know its cluster.
 func (b *addressBook) isMember(m Member, id, cluster string) bool {
-	own := b.cluster()
-	return id == m.ID && (own == "" || cluster == "" || cluster == own)
+	return id == m.ID && !lineage.Differ(cluster, b.cluster())
 }
 
 // isAnother reports whether another process answers at a member's address, such as a
 // coordinator that was recovered without this one: see Stopped.Reset. Silence proves
-// nothing.
+// nothing. It is for earlier releases, which do not read the labels of calls.
 func (b *addressBook) isAnother(m Member) bool {
 	if m.Address == "" {
 		return false
@@ -219,9 +250,9 @@ func (b *addressBook) isAnother(m Member) bool {
 // the log has it at another one, again and again until ctx ends.
 func (n *Node) FollowMoved(ctx context.Context, moved func(Member)) {
 	b := n.addresses
-	for len(b.configured) > 0 {
+	for b.announces || len(b.said()) > 0 {
 		for _, m := range b.members() {
-			other, known := b.configured[m.ID]
+			other, known := b.said()[m.ID]
 			if !known || other == addressOf(m) {
 				continue
 			}
@@ -229,7 +260,7 @@ func (n *Node) FollowMoved(ctx context.Context, moved func(Member)) {
 				moved(other)
 			}
 		}
-		if !sleep.For(ctx, foundFor/3) {
+		if !coalesce.Sleep(ctx, coalesce.Period) {
 			return
 		}
 	}
@@ -237,11 +268,11 @@ func (n *Node) FollowMoved(ctx context.Context, moved func(Member)) {
 
 // Corrections returns the records to write, in this order, so that the log has a member at
 // its present addresses. Raft takes no address twice. So if members have swapped theirs,
-// one of them first gets an unused address.
+// one of them first gets an unused address. That needs a way to find it again.
 func (n *Node) Corrections(now Member) (records []Member) {
 	b := n.addresses
 	for _, m := range b.members() {
-		if _, known := b.configured[m.ID]; known && m.ID != now.ID && m.logged() == now.logged() {
+		if _, known := b.said()[m.ID]; (known || b.announces) && m.ID != now.ID && m.logged() == now.logged() {
 			records = append(records, Member{ID: m.ID, Address: m.ID + "-moved", RaftAddress: m.ID + "-moved", Voter: m.Voter})
 		}
 	}

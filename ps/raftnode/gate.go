@@ -2,20 +2,13 @@ package raftnode
 
 import (
 	"errors"
-	"io"
 	"sync"
 
 	"github.com/hashicorp/raft"
 )
 
-// gate is the transport of a node that started as a newcomer. It keeps from Raft the calls
-// that the node has no right to answer yet.
+// gate says which calls a node that started as a newcomer has the right to answer.
 type gate struct {
-	retrying
-	calls chan raft.RPC
-	done  chan struct{}
-	close sync.Once
-
 	mu      sync.Mutex
 	rights  rights
 	callers map[string]Member // whose calls were refused, by id
@@ -32,11 +25,7 @@ type rights struct {
 
 var errNewcomer = errors.New("this coordinator started without a log, and takes no part yet")
 
-func newGate(to retrying) *gate {
-	g := &gate{retrying: to, calls: make(chan raft.RPC), done: make(chan struct{}), callers: map[string]Member{}}
-	go g.forward()
-	return g
-}
+func newGate() *gate { return &gate{callers: map[string]Member{}} }
 
 func (g *gate) get() rights {
 	g.mu.Lock()
@@ -50,71 +39,31 @@ func (g *gate) set(change func(*rights)) {
 	change(&g.rights)
 }
 
-// Consumer returns the calls of other nodes that Raft gets to see.
-func (g *gate) Consumer() <-chan raft.RPC { return g.calls }
-
-// SetHeartbeatHandler guards heartbeats, which do not pass Consumer.
-func (g *gate) SetHeartbeatHandler(handle func(raft.RPC)) {
-	g.NetworkTransport.SetHeartbeatHandler(func(call raft.RPC) {
-		if !g.refuses(call) {
-			handle(call)
-		}
-	})
-}
-
-// Close ends the transport. Raft closes it too.
-func (g *gate) Close() error {
-	g.close.Do(func() { close(g.done) })
-	return g.NetworkTransport.Close()
-}
-
-func (g *gate) forward() {
-	for {
-		select {
-		case <-g.done:
-			return
-		case call := <-g.NetworkTransport.Consumer():
-			if g.refuses(call) {
-				continue
-			}
-			select {
-			case <-g.done:
-				return
-			case g.calls <- call:
-			}
-		}
-	}
-}
-
-// refuses answers a call that comes too early, and notes its caller.
-func (g *gate) refuses(call raft.RPC) bool {
-	may, own := g.get(), raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
-	var allowed bool
-	var answer any
-	err := errNewcomer
-	switch asks := call.Command.(type) {
+// admits reports whether a call comes in time. If it comes too early, it notes the caller.
+func (g *gate) admits(command any) (allowed bool) {
+	switch may := g.get(); asks := command.(type) {
 	case *raft.AppendEntriesRequest:
-		allowed, answer = may.votes || may.follows && asks.Term >= may.term, &raft.AppendEntriesResponse{RPCHeader: own}
+		allowed = may.votes || may.follows && asks.Term >= may.term
 	case *raft.InstallSnapshotRequest:
-		allowed, answer = may.votes || may.follows && asks.Term >= may.term, &raft.InstallSnapshotResponse{RPCHeader: own}
-	case *raft.RequestPreVoteRequest:
-		allowed, answer, err = may.votes, &raft.RequestPreVoteResponse{RPCHeader: own, Term: asks.Term}, nil
-	case *raft.RequestVoteRequest:
-		allowed, answer, err = may.votes, &raft.RequestVoteResponse{RPCHeader: own, Term: asks.Term}, nil
+		allowed = may.votes || may.follows && asks.Term >= may.term
+	case *raft.RequestPreVoteRequest, *raft.RequestVoteRequest:
+		allowed = may.votes
 	default:
-		allowed, answer = may.stands, &raft.TimeoutNowResponse{RPCHeader: own}
+		allowed = may.stands
 	}
-	if allowed {
-		return false
-	}
-	if from, is := call.Command.(raft.WithRPCHeader); is && len(from.GetRPCHeader().ID) > 0 {
+	if from, is := command.(raft.WithRPCHeader); !allowed && is && len(from.GetRPCHeader().ID) > 0 {
 		g.note(from.GetRPCHeader())
 	}
-	if call.Reader != nil { // the transport would take a snapshot for the next call
-		_, _ = io.Copy(io.Discard, call.Reader)
+	return allowed
+}
+
+// excuse returns the error for a call that the gate does not admit. A vote is simply not granted.
+func excuse(command any) error {
+	switch command.(type) {
+	case *raft.RequestPreVoteRequest, *raft.RequestVoteRequest:
+		return nil
 	}
-	call.Respond(answer, err)
-	return true
+	return errNewcomer
 }
 
 func (g *gate) note(from raft.RPCHeader) {

@@ -27,21 +27,21 @@ const LacksLog = "the cluster's log"
 // a time when it was the only voter, and Raft would then elect it without any call.
 const never = 24 * 365 * time.Hour
 
-// admit makes a node without a log a newcomer, and returns the transport that Raft gets.
-// A snapshot without a term is what remains of a log that was deleted.
-func (n *Node) admit(to retrying) (raft.Transport, error) {
+// admit makes a node without a log a newcomer. A snapshot without a term is what remains of a log
+// that was deleted.
+func (n *Node) admit() error {
 	term, err := n.store.GetUint64([]byte(currentTerm))
 	if err == nil && (term == 0 || n.empty()) {
 		err = n.store.SetUint64(newcomerKey, 1)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if is, err := n.store.GetUint64(newcomerKey); err != nil || is == 0 {
-		return to, err
+		return err
 	}
-	n.gate = newGate(to)
-	return n.gate, nil
+	n.gate = newGate()
+	return nil
 }
 
 // empty reports whether the node was opened without entries and without a snapshot.

@@ -64,7 +64,7 @@ func (c calls) votes(t *testing.T) bool {
 	t.Helper()
 	vote := &raft.RequestVoteResponse{}
 	ask := &raft.RequestVoteRequest{RPCHeader: c.header(), Term: c.to.Term() + 1, LastLogIndex: 1 << 40, LastLogTerm: 1 << 40, LeadershipTransfer: true}
-	if err := c.from.voice.RequestVote("", c.to.Self().logged(), ask, vote); err != nil {
+	if err := c.from.voice.RequestVote(raft.ServerID(c.to.host.ID), c.to.Self().logged(), ask, vote); err != nil {
 		t.Fatal(err)
 	}
 	return vote.Granted
@@ -74,7 +74,9 @@ func (c calls) votes(t *testing.T) bool {
 func (c calls) follows(term uint64, entries ...*raft.Log) bool {
 	answer := &raft.AppendEntriesResponse{}
 	ask := &raft.AppendEntriesRequest{RPCHeader: c.header(), Term: term, Entries: entries}
-	return retry(func() error { return c.from.voice.AppendEntries("", c.to.Self().logged(), ask, answer) }) == nil && answer.Success
+	return retry(func() error {
+		return c.from.voice.AppendEntries(raft.ServerID(c.to.host.ID), c.to.Self().logged(), ask, answer)
+	}) == nil && answer.Success
 }
 
 // TestNewcomersTakeNoPart: a node with an empty log neither votes nor acknowledges, also not after

@@ -34,6 +34,8 @@ type Config struct {
 	// log has begun, it lists the members; a member is then also looked for at its
 	// address here.
 	Members []Member
+	// Announces says that the members tell each other their present addresses: see Announced.
+	Announces bool
 	// Belongs says that this node's group exists, so that an empty log must not begin one.
 	Belongs bool
 	// Seed is the snapshot of the FSM that a new group begins with; nil means an empty FSM.
@@ -79,6 +81,7 @@ type Node struct {
 	snapshots *snapshotStore
 	transport interface{ Close() error }
 	voice     raft.Transport // reaches the others; nil for a single node
+	screen    *screen        // nil for a single node
 	gate      *gate          // nil for a node that may vote from the start
 	addresses *addressBook
 
@@ -131,7 +134,9 @@ func (n *Node) start(transport raft.Transport, snapshots *snapshotStore, logger 
 		defer close(started)
 		err = n.store.unbegin()
 		if to, others := transport.(retrying); err == nil && others {
-			transport, err = n.admit(to)
+			err = n.admit()
+			n.screen = newScreen(to)
+			transport = n.screen
 		}
 		if err == nil {
 			err = n.bootstrap(snapshots, transport)
@@ -141,6 +146,9 @@ func (n *Node) start(transport raft.Transport, snapshots *snapshotStore, logger 
 		}
 	}()
 	<-started
+	if n.raft == nil && n.screen != nil {
+		_ = n.screen.Close() // the failed start is the error
+	}
 	if err == nil && n.raft == nil {
 		return n.store.failure()
 	}

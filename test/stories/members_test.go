@@ -125,8 +125,7 @@ func TestMembersChangeNothing(t *testing.T) {
 }
 
 // TestLeftOutReplicasComeBack: a majority that was taken for lost starts again with its
-// old folders. It leaves alone the replica that went on without it. It goes on as a cluster of its
-// own, unless its election is so slow that it first learns of its removal.
+// old folders. It stops, and leaves alone the replica that went on without it.
 func TestLeftOutReplicasComeBack(t *testing.T) {
 	skip.Under(t, skip.Race, raftRace)
 	t.Parallel()
@@ -146,13 +145,12 @@ func TestLeftOutReplicasComeBack(t *testing.T) {
 		}
 	}
 	for _, p := range c.Members {
-		c.Eventually("leader of "+p.ID, func(ctx context.Context) bool {
-			if left := c.Replicas[p.ID]; p.ID != id && left.HasEnded() {
-				return errors.Is(left.Err, ps.ErrRemoved)
-			}
-			s, err := c.SeenBy(ctx, p.ID)
-			return err == nil && s.Leader != "" && (s.Leader == id) == (p.ID == id) && (s.Uid == uid) == (p.ID == id)
-		})
+		if p.ID == id {
+			continue
+		}
+		if err := c.WaitStopped(p.ID); !errors.Is(err, ps.ErrRemoved) {
+			t.Errorf("%s was left out, and has ended with %v", p.ID, err)
+		}
 	}
 	if s, err := c.SeenBy(t.Context(), id); err != nil || s.Leader != id || s.Uid != uid || len(s.Replicas) != 1 {
 		t.Errorf("%v: the replica that went on alone has become part of %+v", err, s)

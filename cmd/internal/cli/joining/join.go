@@ -20,6 +20,7 @@ import (
 	"convoy/internal/system/logs"
 	"convoy/internal/system/platform"
 	"convoy/internal/system/sleep"
+	"convoy/internal/text"
 	"convoy/keys"
 )
 
@@ -46,8 +47,8 @@ func (a Application) Join(ctx context.Context) (m *Membership, local string, err
 		return nil, "", err
 	}
 	defer unlock()
-	if m, _ = Load(a.Dir); m != nil && a.holdsKey(ctx) { // a damaged file is replaced
-		m.Typed = a.Addresses
+	if m, _ = Load(a.Dir); m != nil && a.holdsKey(ctx, m) { // a damaged file is replaced
+		m.Typed, m.Token = a.Addresses, a.keptToken()
 		return m, "", m.Save()
 	}
 	applicant, err := keys.Apply(a.Dir, a.Token.Pin)
@@ -62,22 +63,50 @@ func (a Application) Join(ctx context.Context) (m *Membership, local string, err
 	if err != nil {
 		return nil, "", err
 	}
-	m = &Membership{Dir: a.Dir, Cluster: answer.Cluster, Typed: a.Addresses, Learned: answer.Addresses}
+	m = &Membership{Dir: a.Dir, Cluster: answer.Cluster, Identity: answer.Uid, Token: a.keptToken(), Typed: a.Addresses, Learned: answer.Addresses}
 	return m, local, m.Save()
 }
 
+// keptToken returns the token's ID if a service repeats it at each start.
+func (a Application) keptToken() string { return text.If(a.Token.Role == keys.Worker, a.Token.ID) }
+
 // holdsKey keeps a key while the cluster is down, so that the same command can restart a process.
-func (a Application) holdsKey(ctx context.Context) bool {
+func (a Application) holdsKey(ctx context.Context, m *Membership) bool {
 	ring, err := keys.Open(a.Dir)
 	if err != nil || ring.Pin() != a.Token.Pin || ring.Valid(a.Token.Role) != nil || a.Name != "" && ring.Self().Name != a.Name {
 		return false
 	}
-	cl, err := client.Dial(strings.Join(a.Addresses, ","), client.Options{Keys: ring})
+	refused, foreign := a.try(ctx, m, ring)
+	return !refused && !foreign
+}
+
+// Displaces returns the holder of the folder's key, if that has another role than the token and may
+// still work.
+func (a Application) Displaces(ctx context.Context) (holder keys.Identity, is bool) {
+	m, _ := Load(a.Dir) // a damaged file is replaced
+	ring, err := keys.Open(a.Dir)
+	if m == nil || err != nil || ring.Valid(keys.Roles()...) != nil || ring.Self().Role == a.Token.Role {
+		return keys.Identity{}, false
+	}
+	if ring.Pin() != a.Token.Pin {
+		return ring.Self(), true
+	}
+	refused, _ := a.try(ctx, m, ring)
+	return ring.Self(), !refused
+}
+
+// try reports whether the coordinators at the addresses refuse a key, or belong to another cluster
+// while the token is new.
+func (a Application) try(ctx context.Context, m *Membership, ring *keys.Ring) (refused, foreign bool) {
+	cl, err := client.Dial(strings.Join(a.Addresses, ","), m.Pin(client.Options{Keys: ring, Timeout: probeLimit, FailFast: true}))
 	if err != nil {
-		return false
+		return true, false
 	}
 	defer func() { _ = cl.Close() }() // it has changed nothing
-	return !errors.Is(cl.RefreshKey(ctx), client.ErrKeyRefused)
+	if errors.Is(cl.RefreshKey(ctx), client.ErrKeyRefused) {
+		return true, false
+	}
+	return false, m.Token != a.Token.ID && errors.Is(cl.Learn(ctx), client.ErrOtherCluster)
 }
 
 // redeem gives up only if all addresses refuse, since one of them may have passed to another server.

@@ -41,13 +41,19 @@ const membershipFile = "cluster.json"
 
 // Membership is what the holder of a key knows of its cluster.
 type Membership struct {
-	Dir     string   `json:"-"` // the key's folder
-	Cluster string   `json:"cluster"`
+	Dir     string `json:"-"` // the key's folder
+	Cluster string `json:"cluster"`
+	// Identity tells the cluster from others with the same authority. Earlier releases saved none.
+	Identity string `json:"identity,omitempty"`
+	// Token is the ID of a worker's last token. Only another one takes it to another cluster.
+	Token   string   `json:"token,omitempty"`
 	Typed   []string `json:"typed"`   // addresses from the command line; behind a tunnel only these work
 	Learned []string `json:"learned"` // the coordinators' own addresses
 	// A coordinator also keeps its own addresses.
 	Listen    string `json:"listen,omitempty"`
 	Advertise string `json:"advertise,omitempty"`
+	// OwnAddress says that Advertise was an address of this machine, and not that of a NAT before it.
+	OwnAddress bool `json:"own_address,omitempty"`
 }
 
 // Load returns the membership in a folder, or nil if there is none.
@@ -95,13 +101,21 @@ func (m *Membership) Has(addresses []string) bool {
 	return slices.ContainsFunc(m.Addresses(), func(a string) bool { return slices.Contains(addresses, a) })
 }
 
-// Learn saves the coordinators that a client has heard of, if they have changed.
-func (m *Membership) Learn(cl *client.Client) error {
-	members := cl.Members()
-	if len(members) == 0 || slices.Equal(members, m.Learned) {
+// Pin returns the options of a client that stays with this cluster.
+func (m *Membership) Pin(o client.Options) client.Options {
+	o.OneCluster, o.Identity = true, m.Identity
+	return o
+}
+
+// Learn saves what a client with Pin has heard of the cluster.
+func (m *Membership) Learn(cl *client.Client) error { return m.Update(cl.Identity(), cl.Members()) }
+
+// Update saves the cluster's identity and its coordinators, if they have changed.
+func (m *Membership) Update(identity string, members []string) error {
+	if len(members) == 0 || slices.Equal(members, m.Learned) && identity == m.Identity {
 		return nil
 	}
-	m.Learned = members
+	m.Identity, m.Learned = identity, members
 	return m.Save()
 }
 

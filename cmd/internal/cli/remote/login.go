@@ -2,8 +2,10 @@ package remote
 
 import (
 	"cmp"
+	"context"
 	"os"
 	"strings"
+	"time"
 
 	"convoy/client"
 	"convoy/cmd/internal/cli/joining"
@@ -41,7 +43,22 @@ func (r *Flags) UseLogin() error {
 		r.Address = strings.Join(m.Addresses(), ",")
 	}
 	if addresses, _ := client.Addresses(r.Address); m.Has(addresses) { // Dial reports a wrong one
-		r.TLS, r.login = cmp.Or(r.TLS, m.Dir), m
+		if r.TLS = cmp.Or(r.TLS, m.Dir); r.TLS == m.Dir { // another key may be for another cluster
+			r.login = m
+		}
 	}
 	return nil
+}
+
+// learnLimit is how long a command that has succeeded waits to hear of the cluster's members.
+const learnLimit = time.Second
+
+// learn keeps the login up to date: the cluster may have new addresses, or a new generation.
+func (r *Flags) learn(cl *client.Client, answered bool) {
+	if answered && cl.Members() == nil {
+		ctx, cancel := context.WithTimeout(context.Background(), learnLimit)
+		defer cancel()
+		_ = cl.Learn(ctx) // the next command asks again
+	}
+	_ = r.login.Learn(cl) // the known addresses have just worked
 }

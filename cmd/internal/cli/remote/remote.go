@@ -29,7 +29,7 @@ type Flags struct {
 	Timeout time.Duration
 	waits   *pflag.Flag // --timeout; if it is given, the command waits for a coordinator to start
 	addr    *pflag.Flag
-	login   *joining.Membership // nil unless the command goes to the login's cluster
+	login   *joining.Membership // nil unless the command uses the login's key
 }
 
 // Default is the cluster of a command without these flags.
@@ -101,6 +101,9 @@ func (r *Flags) dialWith(ring *keys.Ring, o client.Options) (*client.Client, fun
 		return nil, nil, failure.Usagef("--timeout %v: want a time above 0, such as 10s", r.Timeout)
 	}
 	o.Timeout, o.FailFast, o.Keys = r.Timeout, !r.waits.Changed, ring
+	if r.login != nil {
+		o = r.login.Pin(o)
+	}
 	c, err := client.Dial(r.Address, o)
 	return c, func(err error) error {
 		if err == nil && ring != nil && ring.Due() {
@@ -109,7 +112,7 @@ func (r *Flags) dialWith(ring *keys.Ring, o client.Options) (*client.Client, fun
 			}
 		}
 		if r.login != nil {
-			_ = r.login.Learn(c) // the known addresses have just worked
+			r.learn(c, err == nil)
 		}
 		return errors.Join(err, c.Close())
 	}, err

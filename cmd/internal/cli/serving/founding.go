@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
+	"go.uber.org/zap"
 
 	"convoy/client"
 	"convoy/cluster/admission"
@@ -62,7 +62,7 @@ func (f *Flags) readOnePort(flags *pflag.FlagSet) (err error) {
 		return failure.Usagef("--token without --join: give the address of a coordinator, as in the line that has the token")
 	case !o.on:
 		return nil
-	case o.init && len(f.join) > 0:
+	case o.init && len(f.join) > 0 && o.saved == nil && o.authority == "": // else a founder looks for its cluster
 		return failure.Usagef("--init and --join: found a new cluster, or join one")
 	case separate >= 0:
 		return failure.Usagef("--%s does not apply to a coordinator that was started with --init or a token, which has its key in --store and uses only the port of --listen: leave it out", separatePorts[separate])
@@ -74,9 +74,6 @@ func (f *Flags) readOnePort(flags *pflag.FlagSet) (err error) {
 	if !flags.Changed("cluster") {
 		f.cluster = last.Cluster
 	}
-	if f.listen == last.Listen {
-		f.advertise = cmp.Or(f.advertise, last.Advertise)
-	}
 	return nil
 }
 
@@ -86,6 +83,12 @@ func (f Flags) KeyFolder() string {
 		return f.one.saved.Dir
 	}
 	return f.security.Dir
+}
+
+// HasKey reports whether the coordinator of a data folder keeps its key there.
+func HasKey(store string) bool {
+	m, err := joining.Load(filepath.Join(store, rundir.Key))
+	return m != nil || err != nil
 }
 
 // OnePort reports whether this coordinator keeps its key in its data folder.
@@ -130,11 +133,25 @@ func (f Flags) wantedName() string {
 
 func (f Flags) found(cfg *coordinator.Config) (*joining.Membership, error) {
 	dir, name := filepath.Join(cfg.Dir, rundir.Key), cmp.Or(f.wantedName(), joining.KeyName(joining.MachineName()))
+	m := &joining.Membership{Dir: dir, Cluster: cfg.Cluster}
+	before, err := f.foundedBefore(cmp.Or(cfg.Advertise, port.Reachable(cfg.Listener.Addr())))
+	switch folder, _ := ps.ReadIdentity(cfg.Dir); { // enrol has read it
+	case err != nil:
+		return nil, failure.Usage(err)
+	case before == nil || folder.UID != "" || rundir.Exists(filepath.Join(cfg.Dir, rundir.Restored)):
+	case len(before.Others) > 0:
+		name, m.Learned = cmp.Or(f.wantedName(), before.Name), before.Others
+		cfg.Log.Warn("the data folder is empty, so this founder waits for its cluster's other coordinators", zap.Strings("peers", before.Others),
+			zap.String("advice", "to found a new cluster instead, stop it, and delete "+platform.Quote(before.path)+" and "+platform.Quote(cfg.Dir)))
+	case len(cfg.Join) == 0:
+		cfg.Log.Warn("the data folder is empty, so a new cluster begins without the jobs of the earlier one",
+			zap.String("advice", "restore a backup with `coordinator cluster restore` instead, or give workers and people new tokens"))
+	}
 	a, err := f.openAuthority()
 	if err == nil {
 		err = a.Provide(dir, keys.Identity{Role: keys.Coordinator, Name: name})
 	}
-	return &joining.Membership{Dir: dir, Cluster: cfg.Cluster}, failure.Usage(err)
+	return m, failure.Usage(err)
 }
 
 func (f Flags) openAuthority() (*keys.Authority, error) {
@@ -164,21 +181,8 @@ func (f Flags) complete(cfg *coordinator.Config, m *joining.Membership, token *a
 	if f.one.saved == nil {
 		cfg.Cluster = m.Cluster
 	}
-	if host, number, _ := net.SplitHostPort(cfg.Listener.Addr().String()); local != "" && net.ParseIP(host).IsUnspecified() {
-		cfg.Advertise = cmp.Or(cfg.Advertise, net.JoinHostPort(local, number))
-	}
-	cfg.Advertise = cmp.Or(cfg.Advertise, port.Reachable(cfg.Listener.Addr()))
-	if len(cfg.Join) > 0 {
-		m.Typed = cfg.Join
-	}
-	cfg.Join = slices.DeleteFunc(m.Addresses(), func(a string) bool { return a == cfg.Advertise || a == m.Advertise })
-	host, _, _ := net.SplitHostPort(cfg.Listen)
-	_, number, _ := net.SplitHostPort(cfg.Listener.Addr().String()) // port 0 must not change with each start
-	before := *m
-	if m.Listen, m.Advertise = net.JoinHostPort(host, number), cfg.Advertise; before.Listen == m.Listen && before.Advertise == m.Advertise && f.one.saved != nil {
-		return nil // a coordinator must start on a full disk
-	}
-	return m.Save()
+	cfg.Advertise, cfg.Rejoins = f.chooseAddress(cfg, local), f.one.init
+	return f.saveAddresses(cfg, m)
 }
 
 // invite gives the cluster its authority. If the cluster has no token yet, it prints some.

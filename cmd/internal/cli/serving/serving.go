@@ -73,7 +73,7 @@ func (f *Flags) Flags(flags *pflag.FlagSet) {
 	flags.StringVar(&f.raftListen, "raft-listen", "127.0.0.1:7071", "address to serve Raft on; without --peers and --join it is only used if given, and lets you add coordinators later")
 	flags.StringVar(&f.raftAdvertise, "raft-advertise", "", "host:port at which others reach Raft (default: from --peers)")
 	flags.StringSliceVar(&f.peers, "peers", nil, "all coordinators including this one: id=host,… with the default ports, or id=grpc-host:port/raft-host:port,… (default: only this one)")
-	flags.StringSliceVar(&f.join, "join", nil, "instead of --peers: host:port of coordinators of the cluster to join, with --token or after coordinator cluster add")
+	flags.StringSliceVar(&f.join, "join", nil, "instead of --peers: host:port of coordinators of the cluster to join, with --token or after coordinator cluster add; with a key in --store, their new addresses")
 	flags.StringSliceVar(&f.nats, "nats", []string{embeddedNATS}, "URLs of NATS servers, or embedded to run one in this process")
 	flags.StringVar(&f.natsListen, "nats-listen", "127.0.0.1:4222", "address of the embedded NATS server for workers")
 	flags.StringVar(&f.natsClusterListen, "nats-cluster-listen", "", "address on which the embedded NATS server accepts routes from other NATS servers; use it with --nats-routes")

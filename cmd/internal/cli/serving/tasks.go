@@ -50,7 +50,7 @@ func (f Flags) withTasks(ctx context.Context, server *coordinator.Server, cfg co
 	var failed error
 	tasks.Go(func() { cl.KeepUp(serving) })
 	if m != nil {
-		tasks.Go(func() { m.Keep(serving, cl, cfg.Log) })
+		tasks.Go(func() { f.keepMembers(serving, server, cfg, m) })
 	}
 	if f.one.init {
 		tasks.Go(func() { f.inviteOnceReady(serving, cl, server.Advertised(), out, cfg.Log) })
@@ -67,6 +67,18 @@ func (f Flags) withTasks(ctx context.Context, server *coordinator.Server, cfg co
 	stop()
 	tasks.Wait()
 	return errors.Join(err, failed, cl.Close())
+}
+
+// keepMembers saves the members' addresses for the next start, until ctx ends.
+func (f Flags) keepMembers(ctx context.Context, server *coordinator.Server, cfg coordinator.Config, m *joining.Membership) {
+	server.FollowMembers(ctx, func(identity string, addresses []string) {
+		if err := m.Update(identity, addresses); err != nil {
+			cfg.Log.Warn("a restart will not know the present coordinators", zap.Error(err))
+		}
+		if f.one.authority != "" {
+			f.noteFounded(cfg.ID, m, cfg.Log)
+		}
+	})
 }
 
 // inviteOnceReady waits for a leader without a limit, since the founder of a larger cluster may

@@ -13,6 +13,7 @@ import (
 	"convoy/coordinator"
 	"convoy/internal/system/platform"
 	"convoy/ps"
+	"convoy/ps/raftnode"
 )
 
 func recoverCommand() *cobra.Command {
@@ -27,8 +28,9 @@ folder. Then start it again and add others. It keeps its jobs, data sets and
 checkpoints; data that was stored only on the other coordinators is lost.
 
 Use it only if a majority is permanently lost. If the coordinators still have
-their data folders and only their addresses changed, nothing is lost: start all
-of them with the new addresses in --peers.`,
+their data folders and only their addresses changed, nothing is lost: restart
+them with --join and the new address of another one. In a cluster without
+tokens, give all the new addresses in --peers instead.`,
 		Example: "  coordinator cluster recover --store /var/lib/convoy",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -65,7 +67,8 @@ func recoverCluster(c *cobra.Command, o cli.Output, r *ps.Remains, dir string, y
 	if o == cli.JSON {
 		w = c.ErrOrStderr()
 	}
-	if err := warnOfRecovery(w, r, others); err != nil {
+	tokens := serving.HasKey(dir)
+	if err := warnOfRecovery(w, r, others, tokens); err != nil {
 		return err
 	}
 	if !yes {
@@ -78,19 +81,23 @@ func recoverCluster(c *cobra.Command, o cli.Output, r *ps.Remains, dir string, y
 	if err := r.Recover(dir); err != nil {
 		return err
 	}
+	if tokens {
+		return o.Print(c, j, "coordinator %s is the only member: start it with `%s` or its usual command; `coordinator token create --role coordinator` then prints the line that adds others",
+			r.Replica, platform.Coordinator("serve", "--store", dir))
+	}
 	return o.Print(c, j, "coordinator %s is the only member: start it with `coordinator serve`, its usual flags and --raft-listen, without --join and --peers", r.Replica)
 }
 
 // warnOfRecovery prints what a data folder has, and what happens to the other members.
-func warnOfRecovery(w io.Writer, r *ps.Remains, others []string) error {
+func warnOfRecovery(w io.Writer, r *ps.Remains, others []string, tokens bool) error {
 	out := cli.Printer{To: w}
 	out.Printf("coordinator %s of cluster %s: its log ends with entry %d of term %d\n", r.Replica, r.Cluster, r.Index, r.Term)
 	if len(others) > 0 {
 		out.Printf(`WARNING: the cluster will continue without %s.
   - Decisions that this coordinator has not received are lost. Recover from the folder whose log ends with the highest term, and then with the highest entry.
-  - Delete the other folders. If you start coordinators with them again, they form a second cluster with the same jobs.
-  - If only the addresses changed, start all coordinators with the new addresses in --peers instead. Then nothing is lost.
-`, strings.Join(others, " and "))
+  - Delete the other folders. Coordinators that start with them stop if they reach this one, and otherwise form a second cluster with the same jobs.
+  - If only the addresses changed, %s instead. Then nothing is lost.
+`, strings.Join(others, " and "), raftnode.MovedAdvice(tokens))
 	}
 	return out.Err
 }

@@ -2,8 +2,8 @@ package workercmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -14,6 +14,8 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/logs"
+	"convoy/internal/system/sleep"
 	"convoy/keys"
 )
 
@@ -56,7 +58,7 @@ func (f *options) joinCluster(ctx context.Context, log *zap.Logger) (m *joining.
 		return nil, err
 	}
 	if token == nil {
-		return savedMembership(dir, addresses)
+		return savedMembership(ctx, addresses, log)
 	}
 	m, _, err = joining.Application{
 		Dir: filepath.Join(dir, fmt.Sprintf("%x", token.Pin[:8])), Addresses: addresses, Token: *token, Suggested: joining.MachineName(), Log: log,
@@ -64,21 +66,27 @@ func (f *options) joinCluster(ctx context.Context, log *zap.Logger) (m *joining.
 	return m, err
 }
 
-// savedMembership returns the membership that has one of the addresses. Each run of `train --share`
-// is another cluster at the same address, so it takes the newest.
-func savedMembership(dir string, addresses []string) (newest *joining.Membership, _ error) {
-	var changed time.Time
-	entries, _ := os.ReadDir(dir) // none before the first join
-	for _, e := range entries {
-		m, err := joining.Load(filepath.Join(dir, e.Name()))
-		info, gone := e.Info()
-		if err == nil && gone == nil && m != nil && m.Has(addresses) && info.ModTime().After(changed) {
-			newest, changed = m, info.ModTime()
+// savedMembership returns the membership that has one of the addresses, or else the one whose cluster
+// has moved there. It waits until a server answers.
+func savedMembership(ctx context.Context, addresses []string, log *zap.Logger) (*joining.Membership, error) {
+	if m := joining.Worker(addresses); m != nil {
+		m.Typed = addresses
+		return m, nil
+	}
+	seldom := logs.Seldom(log, time.Minute)
+	for _, m := range joining.Workers() {
+		err := m.IsAt(ctx, addresses)
+		for ; errors.Is(err, joining.ErrNoAnswer); err = m.IsAt(ctx, addresses) {
+			seldom.Warn("waiting for a coordinator at a new address", zap.Strings("peers", addresses), zap.String("advice", "start it; a cluster that this user has not joined needs --token"))
+			if !sleep.For(ctx, time.Second) {
+				return nil, ctx.Err()
+			}
+		}
+		if err == nil {
+			m.Typed = addresses
+			_ = m.Save() // else the next start looks for it again
+			return m, nil
 		}
 	}
-	if newest == nil {
-		return nil, failure.Usagef("this user has no key for the cluster at %s: add --token with a token from `coordinator token create` or `train --share`", addresses[0])
-	}
-	newest.Typed = addresses
-	return newest, nil
+	return nil, failure.Usagef("this user has no key for the cluster at %s: add --token with a token from `coordinator token create` or `train --share`", addresses[0])
 }

@@ -150,7 +150,11 @@ func (f options) run(ctx context.Context) error {
 		return err
 	}
 	defer stopProbes()
-	cl, err := client.Dial(f.addr, client.Options{Keys: ring})
+	dialling := client.Options{Keys: ring}
+	if member != nil {
+		dialling = member.Pin(dialling)
+	}
+	cl, err := client.Dial(f.addr, dialling)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,44 @@
+package serving
+
+import (
+	"net"
+	"testing"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
+	"convoy/cluster/port"
+	"convoy/cmd/internal/cli/joining"
+	"convoy/coordinator"
+)
+
+// everywhere stands for a listener on all interfaces.
+type everywhere struct{ net.Listener }
+
+func (everywhere) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv6zero, Port: 7070} }
+
+func TestACoordinatorFollowsItsMachinesAddress(t *testing.T) {
+	const gone = "198.51.100.7:7070" // reserved for documentation
+	present := gone                  // a machine without a route has nothing better
+	if ip := port.Toward(nil); ip != "" {
+		present = net.JoinHostPort(ip, "7070")
+	}
+	for name, test := range map[string]struct {
+		last, flag, want string
+		own, warns       bool
+	}{
+		"it still has its address":    {last: "127.0.0.1:7070", own: true, want: "127.0.0.1:7070"},
+		"behind a NAT":                {last: gone, want: gone},
+		"DHCP has moved it":           {last: gone, own: true, want: present, warns: true},
+		"the flag has the old one":    {last: gone, own: true, flag: gone, want: gone, warns: true},
+		"the flag has a new one":      {last: gone, own: true, flag: "host:1", want: "host:1"},
+		"a name in the flag, earlier": {last: "host:1", want: "host:1"},
+	} {
+		core, lines := observer.New(zap.WarnLevel)
+		f := Flags{one: onePort{saved: &joining.Membership{Listen: ":7070", Advertise: test.last, OwnAddress: test.own}}}
+		got := f.chooseAddress(&coordinator.Config{Listen: ":7070", Listener: everywhere{}, Advertise: test.flag, Log: zap.New(core)}, "")
+		if got != test.want || (lines.Len() > 0) != test.warns {
+			t.Errorf("%s: it advertises %s with %d warnings, want %s", name, got, lines.Len(), test.want)
+		}
+	}
+}

@@ -1,0 +1,29 @@
+package ps
+
+import (
+	"testing"
+
+	"convoy/cluster/lineage"
+)
+
+func TestTheIdentityHoldsWhileTheLogIsReplayed(t *testing.T) {
+	first, other := lineage.New(), lineage.New()
+	recovered := lineage.Next(first)
+	for name, test := range map[string]struct {
+		folder, logged, want string
+		outranks             bool
+	}{
+		"a new folder":                       {"", first, first, true},
+		"before the first entry":             {first, "", first, true},
+		"before the entry of a recovery":     {recovered, first, recovered, false},
+		"a recovery that crashed at its end": {first, recovered, recovered, true},
+		"a recovery by an earlier release":   {other, first, other, true},
+		"a run whose log has begun again":    {other, first, first, false},
+	} {
+		f := identityFile{outranks: test.outranks}
+		f.known.Store(&Identity{UID: test.folder})
+		if got := f.uid(test.logged); got != test.want {
+			t.Errorf("%s: identity %q, want %q", name, got, test.want)
+		}
+	}
+}
