@@ -983,8 +983,9 @@ type DiskSpace struct {
 	Replica       string                 `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
 	Free          int64                  `protobuf:"varint,2,opt,name=free,proto3" json:"free,omitempty"`
 	Total         int64                  `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
-	MinFree       int64                  `protobuf:"varint,4,opt,name=min_free,json=minFree,proto3" json:"min_free,omitempty"` // with less, it takes no new jobs or data
-	Problem       string                 `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`                 // why the figures are missing
+	MinFree       int64                  `protobuf:"varint,4,opt,name=min_free,json=minFree,proto3" json:"min_free,omitempty"`                      // with less, it takes no new jobs or data
+	Problem       string                 `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`                                      // why the figures are missing
+	FeatureBytes  *int64                 `protobuf:"varint,6,opt,name=feature_bytes,json=featureBytes,proto3,oneof" json:"feature_bytes,omitempty"` // of its feature cache; earlier releases do not say
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1052,6 +1053,13 @@ func (x *DiskSpace) GetProblem() string {
 		return x.Problem
 	}
 	return ""
+}
+
+func (x *DiskSpace) GetFeatureBytes() int64 {
+	if x != nil && x.FeatureBytes != nil {
+		return *x.FeatureBytes
+	}
+	return 0
 }
 
 type CollectRequest struct {
@@ -1203,13 +1211,15 @@ const file_storage_proto_rawDesc = "" +
 	"\x0eRetainResponse\x12,\n" +
 	"\x06policy\x18\x01 \x01(\v2\x14.convoy.v1.RetentionR\x06policy\x12%\n" +
 	"\x03due\x18\x02 \x01(\v2\x13.convoy.v1.DeletionR\x03due\"\x0e\n" +
-	"\fSpaceRequest\"\x84\x01\n" +
+	"\fSpaceRequest\"\xc0\x01\n" +
 	"\tDiskSpace\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12\x12\n" +
 	"\x04free\x18\x02 \x01(\x03R\x04free\x12\x14\n" +
 	"\x05total\x18\x03 \x01(\x03R\x05total\x12\x19\n" +
 	"\bmin_free\x18\x04 \x01(\x03R\aminFree\x12\x18\n" +
-	"\aproblem\x18\x05 \x01(\tR\aproblem\".\n" +
+	"\aproblem\x18\x05 \x01(\tR\aproblem\x12(\n" +
+	"\rfeature_bytes\x18\x06 \x01(\x03H\x00R\ffeatureBytes\x88\x01\x01B\x10\n" +
+	"\x0e_feature_bytes\".\n" +
 	"\x0eCollectRequest\x12\x1c\n" +
 	"\tmanifests\x18\x01 \x03(\fR\tmanifests\"\x11\n" +
 	"\x0fCollectResponse*I\n" +
@@ -1313,6 +1323,7 @@ func file_storage_proto_init() {
 		return
 	}
 	file_log_proto_init()
+	file_storage_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,7 +32,9 @@ type featureService struct {
 	api.UnimplementedFeaturesServer
 	shards *shardService
 	cache  *features.Cache
-	news   chan struct{} // a worker was quarantined
+	news   chan struct{} // a worker was quarantined, or the sets have changed
+
+	collected uint64 // the deletions of all sets when features were last collected; tidy owns it
 }
 
 func openFeatures(shards *shardService) *featureService {
@@ -46,6 +49,7 @@ func openFeatures(shards *shardService) *featureService {
 		}
 		return disk.Room(dir, bytes)
 	}})
+	shards.features = s
 	return s
 }
 
@@ -73,6 +77,9 @@ func (s *featureService) ShareFeatures(ctx context.Context, req *api.ShareFeatur
 
 // examples is features.Options.Examples. It fetches the shards that this coordinator lacks.
 func (s *featureService) examples(manifest digest.Sum, split string) (all []features.Example, err error) {
+	if s.shards.deletedSet(manifest) { // a late worker must not bring its features back
+		return nil, fmt.Errorf("data set %.12s is deleted", manifest)
+	}
 	if err := s.shards.completeSet(context.Background(), manifest); err != nil { // each fetch has a limit
 		return nil, err
 	}
@@ -99,24 +106,85 @@ func (s *featureService) examples(manifest digest.Sum, split string) (all []feat
 // quarantined is ps.Config.Quarantined.
 func (s *featureService) quarantined(worker, incarnation string) {
 	if s.cache.Distrust(worker, incarnation) {
+		s.wake()
+	}
+}
+
+// wake makes tidy look again.
+func (s *featureService) wake() {
+	select {
+	case s.news <- struct{}{}:
+	default: // it will look
+	}
+}
+
+// tidyEvery is the longest pause of tidy. It is also how long a collection waits for the replica to
+// catch up: until then its log and its store may lack sets that need features.
+const tidyEvery = time.Minute
+
+// tidy removes the features of deleted sets and of quarantined workers, and frees the memory of ended
+// passes, until ctx ends.
+func (s *featureService) tidy(ctx context.Context) {
+	pause, woken := tidyEvery, time.Time{}
+	for {
 		select {
-		case s.news <- struct{}{}:
+		case <-s.news:
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+		err := s.cache.Tidy()
+		if pause == tidyEvery {
+			woken = time.Now()
+		}
+		pause = tidyEvery
+		switch deletions := s.deletions(); {
+		case deletions == s.collected:
+		case s.shards.replica.Unready() != "" && time.Since(woken) < tidyEvery:
+			pause = fetchPause
 		default:
+			failed := s.cache.Collect(func() (features.Images, error) { return s.storedImages(ctx) })
+			if err = errors.Join(err, failed); failed == nil {
+				s.collected = deletions
+			}
+		}
+		if err != nil && ctx.Err() == nil {
+			s.shards.log.Warn("cleaning up is not complete, trying again", zap.Error(err))
 		}
 	}
 }
 
-// tidy removes what quarantined workers have delivered, and frees the memory of ended passes,
-// until ctx ends.
-func (s *featureService) tidy(ctx context.Context) {
-	for ctx.Err() == nil {
-		select {
-		case <-s.news:
-		case <-time.After(time.Minute):
-		case <-ctx.Done():
+// deletions counts how often the cluster has deleted a set. It is 0 for a run, whose features may
+// be in the user's cache among those of other runs.
+func (s *featureService) deletions() (n uint64) {
+	if s.shards.cfg.InProcess || s.shards.cfg.FeatureCache != "" {
+		return 0
+	}
+	for _, set := range s.shards.replica.FSM().Sets() {
+		n += set.Deletions
+	}
+	return n
+}
+
+// storedImages lists the images of the cluster's sets. It leaves out what it cannot read here, so that
+// a damaged set cannot keep the features of a deleted one. It reads nothing at a place: a pass would
+// have indexed those shards.
+func (s *featureService) storedImages(ctx context.Context) (features.Images, error) {
+	images := features.Images{}
+	for _, sum := range s.shards.committedSets() {
+		m, err := s.shards.store.Manifest(sum)
+		if err != nil || m.IsBlob() {
+			continue
 		}
-		if err := s.cache.Tidy(); err != nil {
-			s.shards.log.Warn("cleaning up is not complete, trying again", zap.Error(err))
+		for _, shard := range m.Shards {
+			if !s.shards.index.Has(shard.Digest()) && !s.shards.store.Has(shard.Digest()) {
+				continue
+			}
+			examples, _ := s.shards.index.All(ctx, shard) // none after an error
+			for _, e := range examples {
+				images.Add(e.Sum)
+			}
 		}
 	}
+	return images, ctx.Err()
 }

@@ -57,6 +57,7 @@ func (s *shardService) completeShards(ctx context.Context) error {
 		sets := s.replica.FSM().Sets()
 		if !maps.Equal(sets, tidied) {
 			err := errors.Join(s.notePlaces(), s.removeDeleted(sets))
+			s.features.wake()
 			if complete = err == nil; complete {
 				tidied = sets
 			} else if told != err.Error() {

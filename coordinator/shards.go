@@ -36,6 +36,7 @@ type shardService struct {
 	*node
 	store    *shardstore.Store
 	index    *shardindex.Index
+	features *featureService
 	digits   digest.Sum                 // of the built-in data set's manifest
 	recheck  chan struct{}              // something is to be fetched: see recheckShards
 	looked   atomic.Pointer[shardsLook] // nil until completeShards has looked

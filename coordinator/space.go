@@ -55,7 +55,9 @@ func shortage(d *api.DiskSpace) string {
 }
 
 func (s *shardService) Space(context.Context, *api.SpaceRequest) (*api.DiskSpace, error) {
-	return s.space(), nil
+	d := s.space()
+	d.FeatureBytes = new(s.features.cache.Bytes())
+	return d, nil
 }
 
 func askSpace(ctx context.Context, c storeClient) (*api.DiskSpace, error) {

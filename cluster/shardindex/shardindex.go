@@ -54,6 +54,12 @@ func New(dir string, store *shardstore.Store) *Index {
 
 func (x *Index) path(shard digest.Sum) string { return filepath.Join(x.dir, shard.String()) }
 
+// Has reports whether a shard has an index.
+func (x *Index) Has(shard digest.Sum) bool {
+	_, err := os.Stat(x.path(shard))
+	return err == nil
+}
+
 // Add indexes the checked content of a shard. If the file cannot be written, it still returns
 // the examples, and the next reader tries again.
 func (x *Index) Add(shard digest.Sum, content []byte) ([]core.StoredExample, error) {

@@ -194,3 +194,41 @@ func TestInvalidRequests(t *testing.T) {
 		}
 	}
 }
+
+func TestCollect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		c := cacheIn(dir, 1<<20)
+		finish(c, newWorker(t, "a", 0, 0), newWorker(t, "b", 0, 0))
+		finish(c, newWorker(t, "a", 10, 0))
+		wide := store(dir).path(digest.Sum{1}, "a", 1)
+		for _, image := range []byte{0, 10, 1, 11} {
+			if _, err := write(wide, appendRecord(nil, digest.Sum{image}, make([]byte, 4*mostFloats))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := write(store(dir).path(digest.Sum{2}, "a", 1), []byte("a record that a crash has torn")); err != nil {
+			t.Fatal(err)
+		}
+		keep := func(first, n byte, want int) {
+			t.Helper()
+			images := Images{}
+			for i := range n {
+				images.Add(digest.Sum{first + i})
+			}
+			if err := c.Collect(func() (Images, error) { return images, nil }); err != nil || c.Bytes() != int64(want) {
+				t.Errorf("%d bytes are left, want %d: %v", c.Bytes(), want, err)
+			}
+		}
+		keep(10, examples, examples*recordBytes(1)+2*recordBytes(mostFloats))
+		expect(t, "the set that stays", finish(c, newWorker(t, "c", 10, 0)), 0)
+		expect(t, "the deleted set", finish(c, newWorker(t, "c", 0, 0)), 10)
+		if found := store(dir).find(digest.Sum{1}, mostFloats, map[digest.Sum]bool{{10}: true, {11}: true}); len(found) != 2 {
+			t.Errorf("%d of 2 wide records are intact", len(found))
+		}
+		keep(0, 0, 0)
+		if left, err := os.ReadDir(dir); len(left) > 0 || err != nil {
+			t.Errorf("%v is left: %v", left, err)
+		}
+	})
+}

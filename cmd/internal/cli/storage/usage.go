@@ -26,7 +26,9 @@ func JobUsageCommand(r *remote.Flags) *cobra.Command {
 		Short: "Show the disk space of jobs, largest first",
 		Long: `Lists the disk space that each job uses on a coordinator, and each coordinator's
 free space. WEIGHTS is the digest of the manifest of a job's initial weights.
-Jobs share these weights, so ` + "`coordinator data list`" + ` shows their size.`,
+Jobs share these weights, so ` + "`coordinator data list`" + ` shows their size.
+FEATURES is the size of a coordinator's feature cache: the outputs of frozen
+layers, which are deleted with their data set.`,
 		Example: "  coordinator job usage --limit 10",
 	})
 }
@@ -40,7 +42,9 @@ func DataListCommand() *cobra.Command {
 coordinator. Rows of the kind "weights" are the starting points of jobs:
 pretrained weights, or the state of a continued run. OWN is the space that a row
 does not share with any other. A second table lists the sets that share a name,
-newest first, with the images that are NEW and REMOVED since the one before.`,
+newest first, with the images that are NEW and REMOVED since the one before.
+FEATURES is the size of a coordinator's feature cache: the outputs of frozen
+layers, which are deleted with their data set.`,
 		Example: "  coordinator data list --addr 10.0.0.5:7070",
 	})
 	r.Flags(c, client.DefaultTimeout)
@@ -82,14 +86,17 @@ func printUsage(w io.Writer, request *api.UsageRequest, u *api.UsageResponse) er
 	if out.Err == nil {
 		out.Err = printVersions(w, u.Sets)
 	}
-	rows := [][]string{{"COORDINATOR", "FREE", "DISK", "PROBLEM"}}
+	rows := [][]string{{"COORDINATOR", "FREE", "DISK", "FEATURES", "PROBLEM"}}
 	for _, d := range u.Disks {
-		row := []string{d.Replica, "", "", printable.Text(d.Problem)}
+		row := []string{d.Replica, "", "", "", printable.Text(d.Problem)}
 		if d.Problem == "" {
 			row[1], row[2] = host.Bytes(d.Free), host.Bytes(d.Total)
 		}
+		if d.FeatureBytes != nil {
+			row[3] = host.Bytes(*d.FeatureBytes)
+		}
 		if d.Free < d.MinFree {
-			row[3] = "takes no new jobs or data below " + host.Bytes(d.MinFree)
+			row[4] = "takes no new jobs or data below " + host.Bytes(d.MinFree)
 		}
 		rows = append(rows, row)
 	}
@@ -208,13 +215,14 @@ type diskJSON struct {
 	Free        int64  `json:"free_bytes"`
 	Total       int64  `json:"total_bytes"`
 	MinFree     int64  `json:"min_free_bytes"`
+	Features    *int64 `json:"feature_bytes,omitempty"`
 	Problem     string `json:"problem,omitempty"`
 }
 
 func usageOf(u *api.UsageResponse) UsageJSON {
 	all := UsageJSON{storedJSON: storedOf(u.Jobs, u.Sets, u.Bytes), Count: u.Count}
 	for _, d := range u.Disks {
-		all.Disks = append(all.Disks, diskJSON{d.Replica, d.Free, d.Total, d.MinFree, d.Problem})
+		all.Disks = append(all.Disks, diskJSON{d.Replica, d.Free, d.Total, d.MinFree, d.FeatureBytes, d.Problem})
 	}
 	return all
 }
