@@ -21,6 +21,7 @@ import (
 	"convoy/cluster/place"
 	"convoy/cluster/port"
 	"convoy/cluster/rpc"
+	"convoy/digest"
 	"convoy/internal/system/platform"
 	"convoy/keys"
 	"convoy/optim"
@@ -97,6 +98,7 @@ type Config struct {
 	seed        []byte                                                                       // the state from a backup, or nil
 	pool        optim.Runner                                                                 // shares out the replica's arithmetic
 	lacks       func() string                                                                // what the replica lacks besides ps's own files
+	fetch       func(ctx context.Context, manifest digest.Sum) error                         // see ps.Config
 	quarantined func(worker, incarnation string)                                             // see ps.Config
 	carrier     bus.Carrier                                                                  // replaces the configured one
 	dial        func(ctx context.Context, address string) (net.Conn, error)                  // replaces TCP

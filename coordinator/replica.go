@@ -92,6 +92,7 @@ func openReplica(cfg Config, raftListener net.Listener, p *connections) (replica
 		Join:        cfg.Join,
 		Quarantined: cfg.quarantined,
 		Lacks:       cfg.lacks,
+		Fetch:       cfg.fetch,
 		Dial:        p.to,
 		Initial:     models.Initial,
 		Complete:    models.Complete,

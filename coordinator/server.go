@@ -100,7 +100,7 @@ func Open(cfg Config) (_ *Server, err error) {
 	if err := s.openCarrier(); err != nil {
 		return nil, err
 	}
-	s.cfg.lacks, s.cfg.quarantined = s.shards.lackingShards, s.features.quarantined
+	s.cfg.lacks, s.cfg.fetch, s.cfg.quarantined = s.shards.lackingShards, s.shards.completeSet, s.features.quarantined
 	open := s.cfg.open
 	if open == nil {
 		// Only a real replica gets a pool. Its threads poll the clock, so a test's fake clock would stop.

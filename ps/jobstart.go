@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -18,6 +19,7 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/logs"
+	"convoy/internal/system/sleep"
 	"convoy/job"
 	"convoy/optim"
 	"convoy/ps/control"
@@ -120,6 +122,9 @@ func fileDigest(path string) (digest.Sum, error) {
 // fromStart returns state 0. It must be the one that the log has.
 func (s *jobShell) fromStart(record *api.JobRecord) (*state.Keeper, error) {
 	first, err := s.initial()
+	if errors.Is(err, core.ErrMissing) {
+		first, err = s.fetchInitial(err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("initial state: %w", err)
 	}
@@ -130,9 +135,36 @@ func (s *jobShell) fromStart(record *api.JobRecord) (*state.Keeper, error) {
 	return state.NewKeeper(s.job, first, 0, chain), nil
 }
 
+// fetchFor is how long a replica repeats a fetch that fails, since the others may be restarting.
+const fetchFor = 10 * time.Second
+
+// fetchInitial is initial for a replica that lacks the blob, or has found it damaged. Only a majority
+// is sure to have it when the job begins.
+func (s *jobShell) fetchInitial(lack error) (*optim.State, error) {
+	manifest, err := digest.Parse(s.job.Recipe.Stored().Manifest)
+	if err != nil || s.cfg.Fetch == nil || len(s.members.others()) == 0 {
+		return nil, lack
+	}
+	var failingSince time.Time
+	for {
+		if err = s.cfg.Fetch(s.ctx, manifest); err == nil {
+			var first *optim.State
+			if first, err = s.initial(); !errors.Is(err, core.ErrMissing) { // else it has found a damaged shard
+				return first, err
+			}
+		}
+		if failingSince.IsZero() {
+			failingSince = time.Now()
+		}
+		if time.Since(failingSince) > fetchFor || !sleep.For(s.ctx, completeEvery) {
+			return nil, err
+		}
+	}
+}
+
 // initial returns the state that the recipe gives. If the job continues another one or has
-// pretrained weights, the recipe names a blob that every replica has in its store, or is
-// about to have.
+// pretrained weights, the recipe names a blob. If the store lacks it, the error wraps
+// core.ErrMissing.
 func (s *jobShell) initial() (*optim.State, error) {
 	failpoint.PassIn(s.id(), failpoint.Initialise)
 	if s.job.Recipe.Stored() == (job.Start{}) {

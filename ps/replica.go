@@ -18,6 +18,7 @@ import (
 	"convoy/cluster/metrics"
 	"convoy/cluster/state"
 	"convoy/cluster/steptime"
+	"convoy/digest"
 	"convoy/internal/formats/rundir"
 	"convoy/job"
 	"convoy/optim"
@@ -63,6 +64,8 @@ type Config struct {
 	// Lacks says what else this replica must have before it may vote, "" for nothing. Nil
 	// means that there is nothing else.
 	Lacks func() string
+	// Fetch copies what this replica's store lacks of a blob from the other replicas. It may be nil.
+	Fetch func(ctx context.Context, manifest digest.Sum) error
 	// Quarantined, if not nil, is called for each worker that computes wrongly, again and again,
 	// and before other workers hear of it. It must not wait.
 	Quarantined func(worker, incarnation string)

@@ -1,11 +1,16 @@
 package stories
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
+	"convoy/api"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/skip"
 	jobs "convoy/job"
 	"convoy/test/clustertest"
@@ -43,5 +48,44 @@ func TestAJobStartsFromWeights(t *testing.T) {
 	c.Kill(c.Leader())
 	if got := c.WaitDone(id).Digest; got != want {
 		t.Errorf("digest %s, want %s", got, want)
+	}
+}
+
+// TestALateFollowerFetchesWeights: the job's log reports a failure only if no coordinator has them.
+func TestALateFollowerFetchesWeights(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
+	const settings = "data: {name: small, dir: .}\nbatch: 8\n"
+	one, set := clustertest.Start(t, clustertest.Config{Workers: 1}), clustertest.Small()
+	path := filepath.Join(t.TempDir(), "model.safetensors")
+	one.Must(os.WriteFile(path, one.Model(one.WaitDone(one.Submit(settings+"model: lenet-relu\nepochs: 1\n", set)).Job), 0o600), "write the model")
+	parsed, err := jobs.Parse(fmt.Appendf(nil, settings+"model: {name: lenet-relu, weights: %q}\nepochs: 1000\n", path), "job.yaml")
+	one.Must(err, "read the job")
+	loaded, err := weights.Load(parsed, set, nil)
+	one.Must(err, "load the weights")
+	for name, lost := range map[string]bool{"stored": false, "lost": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1, Steady: true})
+			late := c.Follower()
+			c.Kill(late)
+			c.Must(c.Client.PutBlob(t.Context(), loaded.Initial), "upload the weights")
+			id := c.Submit(string(loaded.File.YAML()), set)
+			c.WaitStep(id, 3)
+			for other := range c.Replicas {
+				if lost {
+					c.Must(os.RemoveAll(filepath.Join(c.Dir, other, rundir.Data, "shards")), "lose the shards")
+				}
+			}
+			c.Restart(late)
+			reported := func(ctx context.Context) bool {
+				return slices.ContainsFunc(logOf(ctx, c, id), func(l *api.LogLine) bool { return strings.Contains(l.Text, late+" cannot take part") })
+			}
+			if lost {
+				c.Eventually("the failure in the log", reported)
+			} else if c.WaitLevel(late, id); reported(t.Context()) {
+				t.Error(logOf(t.Context(), c, id))
+			}
+		})
 	}
 }
