@@ -6,7 +6,7 @@
 // addresses of coordinators that are added later. All calls can safely be repeated: a
 // request ID names a job, and a shard is named by its content. So a call retries during an
 // election or a restart. After a time limit it returns an error that names the addresses and
-// says what to do.
+// says what to do. Calls that wait for a job outlast a reboot: see Options.Timeout.
 package client
 
 import (
@@ -56,7 +56,9 @@ const (
 type Options struct {
 	// Dialer opens connections; nil means TCP.
 	Dialer func(ctx context.Context, address string) (net.Conn, error)
-	// Timeout is how long a call waits for a coordinator to answer; 0 means DefaultTimeout.
+	// Timeout is how long a call waits for a coordinator to answer; 0 means DefaultTimeout. With
+	// 0, calls that follow a job or a sweep or download a model wait for 30 minutes, once the
+	// cluster has answered this client.
 	Timeout time.Duration
 	// FailFast makes the first call fail immediately if all addresses refuse connections,
 	// instead of waiting for a coordinator to start. Once a cluster has answered, later
@@ -67,7 +69,8 @@ type Options struct {
 	// Progress, if not nil, is called during uploads and downloads of data sets, weights, models
 	// and backups, by the goroutine that makes the call.
 	Progress func(Progress)
-	// Note, if not nil, is told why a data set is uploaded although it has a place.
+	// Note, if not nil, is told why a data set is uploaded although it has a place, and when a
+	// long wait for the cluster begins and ends.
 	Note func(text string)
 	// Keys is the caller's key for a cluster with TLS; nil means none.
 	Keys *keys.Ring
@@ -94,6 +97,8 @@ type Client struct {
 	members  atomic.Pointer[[]string] // as last reported; nil before that
 	current  atomic.Pointer[string]   // address of the replica that answered last
 	failFast atomic.Bool              // until a replica has answered
+	met      atomic.Bool              // a replica has answered
+	patient  bool                     // Options.Timeout is 0
 
 	mu      sync.Mutex
 	conns   map[string]replica // all ever made, by address
@@ -130,6 +135,7 @@ func Dial(addresses string, o Options) (*Client, error) {
 		return nil, errors.New("only a coordinator's key can call in another's name")
 	}
 	c := &Client{timeout: cmp.Or(o.Timeout, DefaultTimeout), dialer: o.Dialer, keys: o.Keys, behalf: o.OnBehalf, progress: o.Progress, note: o.Note, conns: map[string]replica{}, named: list}
+	c.patient = o.Timeout == 0
 	c.current.Store(&list[0])
 	c.identity.pins, c.identity.uid = o.OneCluster, o.Identity
 	c.failFast.Store(o.FailFast || o.Prompt)
@@ -222,7 +228,7 @@ func (c *Client) ask(ctx context.Context, limit time.Duration, do func(context.C
 		err := do(attempt, r)
 		cancel()
 		if err == nil {
-			c.answeredBy(r)
+			a.answered()
 			return nil
 		}
 		if ctx.Err() != nil {
@@ -231,16 +237,10 @@ func (c *Client) ask(ctx context.Context, limit time.Duration, do func(context.C
 		if !repeatable(err) {
 			return sentence(err)
 		}
-		if err := a.next(ctx, err); err != nil {
+		if err := a.retry(ctx, err); err != nil {
 			return err
 		}
 	}
-}
-
-// answeredBy remembers the replica that answered, to ask it first next time.
-func (c *Client) answeredBy(r replica) {
-	c.current.Store(&r.address)
-	c.failFast.Store(false)
 }
 
 // attempts tries the replicas in turn, with a growing pause after each pass.
@@ -255,6 +255,7 @@ type attempts struct {
 	foreign  map[string]bool // the addresses at which another cluster has answered
 	remedy   string          // see keyTrouble
 	refused  int             // how many of them take no connections
+	outage   outage
 }
 
 func (c *Client) attempts(limit time.Duration) *attempts {
@@ -284,10 +285,13 @@ func (a *attempts) share() time.Duration {
 	return left
 }
 
-// answered restarts the time limit, because a replica has answered.
+// answered restarts the time limit, because a replica has answered. The client asks it first next time.
 func (a *attempts) answered() {
 	r := a.replica()
-	a.c.answeredBy(r)
+	a.c.current.Store(&r.address)
+	a.c.failFast.Store(false)
+	a.c.met.Store(true)
+	a.endOutage()
 	a.begin(r.address)
 }
 

@@ -52,6 +52,7 @@ func replace(path string, fill func(*os.File) error) error {
 // WriteModel is Model or BestModel for an open file, whose content it replaces. After an error
 // that content is undefined.
 func (c *Client) WriteModel(ctx context.Context, job string, best bool, f *os.File) (*api.JobStatus, error) {
+	ctx = waiting(ctx)
 	// A newer checkpoint may be recorded between the status and the download.
 	var mismatch error
 	for range 3 {

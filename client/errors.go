@@ -54,6 +54,7 @@ type UnreachableError struct {
 	remedy  string // if keys are the cause
 	unready string // if a coordinator runs and does not serve
 	allRun  bool   // a coordinator has taken the connection at each address
+	met     bool   // the cluster has answered before, so the addresses are right
 }
 
 // Is matches ErrOtherCluster.
@@ -75,7 +76,7 @@ func (e *UnreachableError) Error() string {
 	if e.Limit > 0 {
 		within = fmt.Sprintf(" within %v", e.Limit)
 	}
-	if !e.allRun {
+	if !e.allRun && !e.met {
 		advice = "; start one with `coordinator serve`, or name another with --addr or " + AddressVariable
 	}
 	if advice != "" && e.member {

@@ -154,6 +154,7 @@ func (c *Client) turn(ctx context.Context, job string, do method[*api.TurnReques
 // ended, see returns an error, or ctx ends. If the connection breaks, it continues with
 // another coordinator. It may then repeat a status, or pass one that is a few steps older.
 func (c *Client) Watch(ctx context.Context, job string, see func(*api.JobStatus) error) error {
+	ctx = waiting(ctx)
 	ended := false
 	take := func(s *api.JobStatus) error {
 		ended = s.GetPhase().Ended()
@@ -192,7 +193,9 @@ func (c *Client) Logs(ctx context.Context, job string, following bool, see func(
 		return see(l)
 	}
 	var p patience
-	if !following {
+	if following {
+		ctx = waiting(ctx)
+	} else {
 		p = patience{c.timeout, c.timeout}
 	}
 	return c.ofJob(ctx, job, func(found string) error {

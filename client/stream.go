@@ -45,7 +45,7 @@ func follow[T any](ctx context.Context, c *Client, s stream[T]) error {
 		case !repeatable(err):
 			return sentence(err)
 		}
-		if err := a.next(ctx, err); err != nil {
+		if err := a.retry(ctx, err); err != nil {
 			return err
 		}
 	}

@@ -114,7 +114,7 @@ func (c *Client) WatchSweep(ctx context.Context, sweep string, see func(*api.Swe
 		sweep, ended = r.GetSweep(), r.GetEnded()
 		return see(r)
 	}
-	return follow(ctx, c, stream[api.SweepRecord]{open, take, func() bool { return ended }, patience{first: c.timeout}})
+	return follow(waiting(ctx), c, stream[api.SweepRecord]{open, take, func() bool { return ended }, patience{first: c.timeout}})
 }
 
 // Sweeps returns the sweeps, the newest first. It fetches them page by page, and ends after an

@@ -80,7 +80,7 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 			defer cancel()
 			defer context.AfterFunc(watching, cancel)()
 			copied := func(p client.Progress) { s.emit(Progress{copying, "bytes", p.Done, p.Total}) }
-			own, err := client.Dial(server.Addr(), client.Options{Dialer: server.Dial, Keys: cfg.Keys, Progress: copied})
+			own, err := client.Dial(server.Addr(), client.Options{Dialer: server.Dial, Keys: cfg.Keys, Timeout: client.DefaultTimeout, Progress: copied})
 			if err != nil {
 				return err
 			}

@@ -30,6 +30,14 @@ func Flag(c *cobra.Command) {
 	c.Flags().Bool(flagName, false, "replace an existing file even if it is not an earlier output of this kind")
 }
 
+// Given returns the flag if the user has set it, for advice that repeats the command.
+func Given(c *cobra.Command) []string {
+	if set, _ := c.Flags().GetBool(flagName); set { // false without the flag
+		return []string{"--" + flagName}
+	}
+	return nil
+}
+
 // A File is a place that a command may write to.
 type File struct {
 	Path string // as the user named it

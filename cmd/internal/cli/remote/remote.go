@@ -30,6 +30,7 @@ type Flags struct {
 	waits   *pflag.Flag // --timeout; if it is given, the command waits for a coordinator to start
 	addr    *pflag.Flag
 	login   *joining.Membership // nil unless the command uses the login's key
+	shown   progress.Progress   // nil unless the command shows a job's progress
 }
 
 // Default is the cluster of a command without these flags.
@@ -60,7 +61,7 @@ func (r *Flags) With(do func(*client.Client) error) error { return r.with(client
 func (r *Flags) WithProgress(c *cobra.Command, do func(*client.Client) error) error {
 	report, done := transfers(c)
 	defer done()
-	return r.with(client.Options{Progress: report, Note: func(text string) { cli.Note(c, text) }}, do)
+	return r.with(client.Options{Progress: report, Note: r.noteOf(c)}, do)
 }
 
 func (r *Flags) with(o client.Options, do func(*client.Client) error) error {
@@ -103,6 +104,9 @@ func (r *Flags) dialWith(ring *keys.Ring, o client.Options) (*client.Client, fun
 	o.Timeout, o.FailFast, o.Keys = r.Timeout, !r.waits.Changed, ring
 	if r.login != nil {
 		o = r.login.Pin(o)
+	}
+	if o.Note != nil && o.FailFast && r.Timeout == client.DefaultTimeout {
+		o.Timeout = 0 // the command can say that it waits for a reboot
 	}
 	c, err := client.Dial(r.Address, o)
 	return c, func(err error) error {
@@ -150,7 +154,7 @@ func (r *Flags) WithFinder(c *cobra.Command, do func(*runs.Finder) error) error 
 	f := &runs.Finder{
 		Note: func(text string) { cli.Note(c, printable.Text(text)) },
 		Dial: func() (*client.Client, error) {
-			cl, hangUp, err := r.dial(client.Options{Progress: report})
+			cl, hangUp, err := r.dial(client.Options{Progress: report, Note: r.noteOf(c)})
 			if err == nil {
 				finish = hangUp
 			}

@@ -28,9 +28,13 @@ lines. If one is unreachable, a line says what is missing.`,
 		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
 			return r.WithRun(c, args[0], func(run runs.Run) error {
-				return run.Reader().Logs(c.Context(), run.ID(), following, func(l *api.LogLine) error {
+				err := run.Reader().Logs(c.Context(), run.ID(), following, func(l *api.LogLine) error {
 					return printLogLine(c.OutOrStdout(), o, l)
 				})
+				if following {
+					return result{id: run.ID()}.unfinished(c, err)
+				}
+				return err
 			})
 		},
 	}

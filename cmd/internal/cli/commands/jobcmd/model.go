@@ -41,7 +41,13 @@ func saveModel(c *cobra.Command, run runs.Run, out cli.Destination, best bool) e
 	if err != nil {
 		return err
 	}
-	kind := outfile.Checkpoint
+	kind, again := outfile.Checkpoint, result{id: run.ID(), flags: outfile.Given(c)}
+	if out.Path != "" {
+		again = savedAs(c, run.ID(), out.Path)
+	}
+	if best {
+		again.flags = append(again.flags, "--best")
+	}
 	if out.Path == "" {
 		step, _ := s.Checkpoint(best)
 		out.Path, kind = rundir.Model, outfile.CheckpointOf(s.GetRecipeHash(), step)
@@ -57,7 +63,9 @@ func saveModel(c *cobra.Command, run runs.Run, out cli.Destination, best bool) e
 		s, err = run.WriteModel(c.Context(), best, f)
 		return err
 	})
-	if err != nil {
+	if cutOff(err) && !runs.IsFolder(run.ID()) {
+		return again.undelivered(c, err)
+	} else if err != nil {
 		return err
 	}
 	step, sum := s.Checkpoint(best)

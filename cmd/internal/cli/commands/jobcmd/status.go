@@ -2,7 +2,6 @@ package jobcmd
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -21,8 +20,6 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/lists"
-	"convoy/internal/system/failure"
-	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
@@ -189,15 +186,16 @@ func watchCommand(r *remote.Flags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "watch JOB|SWEEP|RUN",
 		Short: "Follow a job until it ends",
-		Long: `Shows a job's progress on stderr until it ends, then its status on stdout. It
-reconnects if a coordinator stops. Exit code 0 means that the job finished, 1
-that it failed, was cancelled, or is suspect because its machines disagree. The
-exit code is also 1 for an unfinished run whose process has stopped.`,
+		Long: `Shows a job's progress on stderr until it ends, then its status on stdout. If the
+cluster stops answering, it waits for 30 minutes, or for --timeout. Exit code 0
+means that the job finished, 1 that it failed, was cancelled, or is suspect
+because its machines disagree. The exit code is also 1 for an unfinished run
+whose process has stopped.`,
 		Example: "  coordinator job watch lenet-relu-k3v9qa",
 		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
 			return r.WithRun(c, args[0], func(run runs.Run) error {
-				return watch(c, run.Reader(), run.ID(), o, &x, "")
+				return watch(c, r, run.Reader(), result{id: run.ID()}, o, &x, "")
 			})
 		},
 	}
@@ -208,15 +206,14 @@ exit code is also 1 for an unfinished run whose process has stopped.`,
 
 // watch shows a job's progress until it ends, and then its status. testSource says where its
 // test examples come from, which the cluster does not know.
-func watch(c *cobra.Command, from runs.Reader, job string, o cli.Output, x *follow.Reporters, testSource string) error {
-	finish := x.FollowJob(c.Context(), from, job)
-	last, err := follow.Job(c.Context(), from, job, progress.New(c.ErrOrStderr()))
+func watch(c *cobra.Command, r *remote.Flags, from runs.Reader, job result, o cli.Output, x *follow.Reporters, testSource string) error {
+	finish, shown := x.FollowJob(c.Context(), from, job.id), progress.New(c.ErrOrStderr())
+	done := r.Showing(shown)
+	last, err := follow.Job(c.Context(), from, job.id, shown)
+	done()
 	defer finish(last)
-	if errors.Is(err, context.Canceled) {
-		return failure.Interruptedf("interrupted: the job continues; see `%s`", platform.Coordinator("job", "watch", platform.Operand(job)))
-	}
 	if err != nil && !errors.As(err, new(runs.Stopped)) {
-		return err
+		return job.unfinished(c, err)
 	}
 	about := runs.DataOf([]byte(last.GetRecipe()))
 	about.TestSource = testSource

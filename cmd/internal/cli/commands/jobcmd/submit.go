@@ -112,7 +112,7 @@ func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
 		if err != nil {
 			return err
 		}
-		if err := f.show(c, cl, in, s); err != nil || model == nil {
+		if err := f.show(c, r, cl, in, s); err != nil || model == nil {
 			return err
 		}
 		return fetchModel(c, cl, s.GetJob(), model)
@@ -127,7 +127,7 @@ func fetchModel(c *cobra.Command, cl *client.Client, id string, model *outfile.F
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("%w; the cluster keeps the model: download it with `%s`", err, platform.Coordinator("job", "model", id))
+		return savedAs(c, id, model.Path).undelivered(c, err)
 	}
 	_, err = fmt.Fprintf(c.ErrOrStderr(), "model %s\n", printable.Text(model.Path))
 	return err
@@ -141,7 +141,7 @@ func jobOpener(c *cobra.Command, r *remote.Flags) source.Opener {
 }
 
 // show reports on a job that was just submitted, and follows it if that is wanted.
-func (f *jobFlags) show(c *cobra.Command, cl *client.Client, in source.Job, s *api.JobStatus) error {
+func (f *jobFlags) show(c *cobra.Command, r *remote.Flags, cl *client.Client, in source.Job, s *api.JobStatus) error {
 	notes := cli.Printer{To: c.ErrOrStderr()}
 	if fleet, err := cl.Cluster(c.Context()); err == nil { // the job is submitted in any case
 		cli.Warn(c, WorkerWarnings(in.File, in.Recipe, fleet)...)
@@ -151,19 +151,23 @@ func (f *jobFlags) show(c *cobra.Command, cl *client.Client, in source.Job, s *a
 	if f.watching {
 		notes.Printf("job %s\n", s.GetJob())
 	}
+	model := result{id: s.GetJob()}
+	if f.out != "" {
+		model = savedAs(c, s.GetJob(), f.out)
+	}
 	switch {
 	case notes.Err != nil:
 		return notes.Err
 	case f.watching:
 		defer repeatWarnings(c, in, s)
-		return watch(c, cl, s.GetJob(), f.output, &f.reporters, about.TestSource)
+		return watch(c, r, cl, model, f.output, &f.reporters, about.TestSource)
 	case f.output == cli.JSON:
 		return showStatus(c, cl, f.output, s, about)
 	}
 	if _, err := fmt.Fprintln(c.OutOrStdout(), s.GetJob()); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(c.ErrOrStderr(), "follow it with `coordinator job watch %s`\n", s.GetJob())
+	_, err := fmt.Fprintf(c.ErrOrStderr(), "follow it with `%s`\n", model.watchCommand(c))
 	return err
 }
 

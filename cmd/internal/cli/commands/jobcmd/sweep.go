@@ -23,7 +23,6 @@ import (
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
@@ -90,7 +89,7 @@ func (f *submitFlags) submitSweep(c *cobra.Command, cl *client.Client, sweep sou
 	if _, err := fmt.Fprintln(c.OutOrStdout(), s.GetSweep()); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.ErrOrStderr(), "follow it with `coordinator job sweep watch %s`\n", s.GetSweep())
+	_, err = fmt.Fprintf(c.ErrOrStderr(), "follow it with `%s`\n", result{id: s.GetSweep(), sweep: true}.watchCommand(c))
 	return err
 }
 
@@ -213,11 +212,8 @@ func watchSweep(c *cobra.Command, from runs.Reader, s *api.SweepRecord, o cli.Ou
 			_, _ = fmt.Fprintln(c.ErrOrStderr(), follow.TrialLine(first, number, t)) // the table follows in any case
 		}
 	}, nil)
-	if errors.Is(err, context.Canceled) {
-		return failure.Interruptedf("interrupted: the sweep continues; see `%s`", platform.Coordinator("job", "sweep", "watch", platform.Operand(s.GetSweep())))
-	}
 	if err != nil {
-		return err
+		return result{id: s.GetSweep(), sweep: true}.unfinished(c, err)
 	}
 	return errors.Join(printSweep(c, from, o, s), runs.SweepEnding(s))
 }
