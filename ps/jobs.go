@@ -120,7 +120,7 @@ func (j *jobs) dispatch(ev protocol.Event) {
 				s.step(a.Event)
 			}
 		case protocol.Send:
-			j.messenger.publish(a.Subject, a.Message)
+			j.publish(a.Subject, a.Message)
 		case protocol.Propose:
 			j.loop.task(func(ctx context.Context) {
 				if j.propose(ctx, a.Entry) == nil { // else the dispatcher repeats it
@@ -173,6 +173,7 @@ func (j *jobs) tick() {
 	for id, s := range j.shells {
 		s.step(protocol.Tick{Received: j.messenger.received(id)})
 	}
+	j.endRefused()
 	j.follow()
 	if !j.cfg.Carrier.Connected() {
 		j.dispatch(protocol.Offline{})

@@ -64,6 +64,7 @@ type jobShell struct {
 	extracting extracting
 	timing     *api.Timing
 	timedAt    time.Duration
+	stall      stall
 
 	ctx       context.Context // ends when the shell is closed
 	stop      context.CancelFunc
@@ -239,7 +240,7 @@ func (s *jobShell) carryOut(a protocol.Action, decided time.Time) {
 	case protocol.Note:
 		s.journal.write(s.id(), a.Line, a.Text)
 	case bus.Refused:
-		s.messenger.refused(a)
+		s.refused(a)
 	case protocol.Propose:
 		a.Entry.UnixNanos = decided.UnixNano() // the ages of its rows count back from then
 		s.loop.task(func(ctx context.Context) {
@@ -317,7 +318,9 @@ func (s *jobShell) send(a protocol.Send) {
 	if row {
 		failpoint.Pass(failpoint.BeforePublish)
 	}
-	s.messenger.publish(a.Subject, a.Message)
+	if err := s.messenger.publish(a.Subject, a.Message); a.Message.GetGradient() == nil { // receivers fetch those
+		s.stall.Note(s.clock(), err)
+	}
 	if row {
 		failpoint.Pass(failpoint.AfterPublish)
 	}

@@ -43,11 +43,13 @@ func (m *messenger) subscribe(receive func(bus.Message)) (unsubscribe func(), er
 	return unsubscribe, nil
 }
 
-func (m *messenger) publish(subject string, msg bus.Message) {
+func (m *messenger) publish(subject string, msg bus.Message) error {
 	msg.Cluster = m.uid()
-	if err := m.carrier.Publish(subject, msg); err != nil {
-		m.log.Debug("message lost, it will be repaired", zap.String("subject", subject), zap.Error(err))
+	err := m.carrier.Publish(subject, msg)
+	if err != nil {
+		m.log.Debug("message lost", zap.String("subject", subject), zap.Error(err))
 	}
+	return err
 }
 
 // connect replaces the direct connections of one job.
@@ -79,7 +81,7 @@ func (m *messenger) heardForeign() {
 	if m.foreignAt == 0 || now-m.foreignAt > foreignFor {
 		m.log.Warn("another cluster has the same name", zap.String("text", m.foreignProblem()))
 		// The other cluster may have no other way to hear of this one.
-		m.publish(bus.Hello(m.cluster, m.replica), bus.Message{Envelope: &api.Envelope{
+		_ = m.publish(bus.Hello(m.cluster, m.replica), bus.Message{Envelope: &api.Envelope{
 			From: m.replica, Body: &api.Envelope_Hello{Hello: &api.Hello{Leaving: true}},
 		}})
 	}

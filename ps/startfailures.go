@@ -24,19 +24,20 @@ import (
 type startFailure struct {
 	retryAt time.Time
 	noRoom  string // why it does not fit into this process, or ""
-	panics  bool   // its computation has panicked here
+	recurs  bool   // it has panicked or was refused here, as it may be on every replica
 	held    int    // the state that was here then, -1 for none
 }
 
 // unable stops a job that this replica cannot run, and schedules a retry. Another replica
-// then leads the job. If there is none, the job fails. So it does if it panics on two replicas.
+// then leads the job. If there is none, the job fails. So it does if it panics or is refused on
+// two replicas.
 func (j *jobs) unable(id string, err error) {
-	var caught *panics.Error
-	failure := startFailure{retryAt: time.Now().Add(handOverPause), panics: errors.As(err, &caught), held: -1}
+	caught, panicked := errors.AsType[*panics.Error](err)
+	failure := startFailure{retryAt: time.Now().Add(handOverPause), recurs: panicked || errors.Is(err, errRefused), held: -1}
 	if k := j.find(id).keeper(); k != nil {
 		failure.held = k.Step()
 	}
-	if failure.panics {
+	if panicked {
 		j.log.Error("a job has panicked: please report it", zap.String("job", id), zap.Error(err), zap.String("text", caught.Stack))
 		err = fmt.Errorf("%w. Please report this with the job file and the log of coordinator %s", err, j.cfg.ID)
 	}
@@ -48,7 +49,7 @@ func (j *jobs) unable(id string, err error) {
 		return
 	}
 	j.loop.task(func(ctx context.Context) {
-		if len(j.members.otherVoters()) == 0 || failure.panics && j.panicsElsewhere(ctx, id) {
+		if len(j.members.otherVoters()) == 0 || failure.recurs && j.panicsElsewhere(ctx, id) {
 			j.recordFailure(ctx, id, err)
 		} else {
 			j.leadership.handOver()
@@ -60,7 +61,7 @@ func (j *jobs) unable(id string, err error) {
 // longer, the next leader fails the job.
 const samePanicWithin = 500 * time.Millisecond
 
-// panicsElsewhere reports whether a job has panicked on another voter too.
+// panicsElsewhere reports whether a job has panicked or was refused on another voter too.
 func (j *jobs) panicsElsewhere(ctx context.Context, id string) bool {
 	if !sleep.For(ctx, samePanicWithin) {
 		return false
@@ -68,10 +69,10 @@ func (j *jobs) panicsElsewhere(ctx context.Context, id string) bool {
 	return slices.ContainsFunc(j.members.askAll(ctx, j.members.otherVoters(), &api.HeldRequest{Job: id}), (*api.HeldResponse).GetPanicked)
 }
 
-// panicked reports whether a job has panicked here, and has not got past that point since.
+// panicked reports whether a job has panicked or was refused here, and has not got past that point since.
 func (j *jobs) panicked(id string) bool {
 	failure, k := j.startFailures[id], j.find(id).keeper()
-	return failure.panics && (k == nil || k.Step() <= failure.held)
+	return failure.recurs && (k == nil || k.Step() <= failure.held)
 }
 
 func (j *jobs) recordFailure(ctx context.Context, id string, reason error) {

@@ -92,7 +92,7 @@ func (w *Worker) send(a Send) {
 		failpoint.Pass(failpoint.WorkerBeforePartial)
 	}
 	if err := w.cfg.Carrier.Publish(a.Subject, a.Message); err != nil {
-		w.cfg.Log.Debug("message lost, it will be repaired", zap.String("subject", a.Subject), zap.Error(err))
+		w.lost(a.Subject, err)
 	}
 	if partial {
 		failpoint.Pass(failpoint.WorkerAfterPartial)

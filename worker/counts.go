@@ -3,9 +3,6 @@ package worker
 import (
 	"time"
 
-	"go.uber.org/zap"
-
-	"convoy/cluster/bus"
 	"convoy/cluster/metrics"
 )
 
@@ -58,10 +55,4 @@ func (w *Worker) count(ev Event) {
 			w.counts.metrics.Repaired(metrics.State, 1)
 		}
 	}
-}
-
-// refused counts a rejected message.
-func (w *Worker) refused(m bus.Refused) {
-	w.counts.metrics.RefusedMessage(m.Kind, string(m.Reason()))
-	w.cfg.Log.Debug("message refused", zap.String("kind", m.Kind), zap.String("from", m.From), zap.Error(m.Err))
 }

@@ -126,6 +126,7 @@ type Worker struct {
 	busy     atomic.Int64         // when the loop began its event, in nanoseconds after started; 0: it is idle
 	hello    atomic.Pointer[Send] // the last one sent
 	warnings warnings             // owned by the loop
+	refusals bus.Refusals         // owned by the loop
 	allowed  *place.Allowed
 	counts   counts // owned by the loop
 }
@@ -173,8 +174,11 @@ const stopLimit = 100 * time.Millisecond
 // Run works until ctx ends. Then it says goodbye, so that others get its blocks, waits for
 // its goroutines and returns. It does not wait for long arithmetic, because a large
 // network computes for many seconds between two looks at ctx. That ends later, and its
-// result is dropped.
+// result is dropped. If the bus keeps refusing the worker, Run ends too, and returns the cause.
 func (w *Worker) Run(ctx context.Context) error {
+	ctx, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	refused := make(chan error, 1)
 	w.pool = kernels.NewPool(threads.Usable(w.cfg.Threads))
 	statePool := kernels.NewPool(w.pool.Threads()) // for the machine, since pool may be busy
 	w.machine.cfg.Runner = statePool
@@ -194,8 +198,11 @@ func (w *Worker) Run(ctx context.Context) error {
 	w.task(func(ctx context.Context) { w.beat(ctx, beats.C) })
 	looped, ended := make(chan struct{}), make(chan struct{})
 	go func() {
-		w.loop(ctx, beats)
+		if err := w.loop(ctx, beats); err != nil {
+			refused <- w.tellWhy(ctx, err)
+		}
 		close(looped)
+		giveUp()
 	}()
 	<-ctx.Done()
 	limit := time.NewTimer(stopLimit)
@@ -230,7 +237,11 @@ func (w *Worker) Run(ctx context.Context) error {
 			<-ended
 		}
 	}
-	return w.mesh.Close()
+	select {
+	case err = <-refused:
+	default:
+	}
+	return errors.Join(err, w.mesh.Close())
 }
 
 // listen subscribes to messages for this worker, and to hellos of others with its name.
@@ -257,8 +268,9 @@ func (w *Worker) farewell(last *Send) {
 // killed reports whether the worker is to stop without a goodbye.
 func killed(ctx context.Context) bool { return errors.Is(context.Cause(ctx), ErrKilled) }
 
-// loop ticks as often as the machine needs it. It stops beats while there is no job.
-func (w *Worker) loop(ctx context.Context, beats *time.Ticker) {
+// loop ticks as often as the machine needs it. It stops beats while there is no job. It returns
+// nil when ctx ends, or else a refusal that lasts.
+func (w *Worker) loop(ctx context.Context, beats *time.Ticker) error {
 	ticker := time.NewTicker(wire.TickEvery)
 	defer ticker.Stop()
 	w.locate("")
@@ -275,12 +287,16 @@ func (w *Worker) loop(ctx context.Context, beats *time.Ticker) {
 			if !killed(ctx) {
 				w.step(Leave{})
 			}
-			return
+			return nil
 		case f := <-w.inbox:
 			f()
 		case <-ticker.C:
 			for range len(w.inbox) { // what came before the tick
 				(<-w.inbox)()
+			}
+			if err := w.lastingRefusal(); err != nil {
+				w.step(Leave{})
+				return err
 			}
 			w.step(Tick{Received: w.mesh.Stats().ReceivedBytes, Unreached: w.mesh.Unreached(), Loading: w.meter.Loading()})
 			if w.gate.Asks() && time.Since(w.locating.at) >= askEvery {

@@ -48,7 +48,8 @@ type Carrier interface {
 	Close() error
 }
 
-// Publish returns these errors. In each case the message is lost.
+// Publish returns these errors. In each case the message is lost. Any other error is a refusal,
+// which the message would get again: see Refusals.
 var (
 	ErrClosed       = errors.New("the carrier is closed")
 	ErrDisconnected = errors.New("not connected to NATS")

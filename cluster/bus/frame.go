@@ -86,7 +86,7 @@ func Encode(b []byte, m Message) ([]byte, error) {
 	return b, nil
 }
 
-// ErrDamaged marks the errors of ReadFrame that are about the frame, not the reader.
+// ErrDamaged marks the errors that are about a frame, not about its reader.
 var ErrDamaged = errors.New("damaged message")
 
 // ReadFrame reads a frame of the given length into reused memory and decodes it. The

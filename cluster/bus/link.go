@@ -1,7 +1,6 @@
 package bus
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"net"
@@ -24,6 +23,8 @@ type link struct {
 	socket  atomic.Pointer[socket] // the newest; nil before the first
 	refusal atomic.Pointer[error]  // why the last attempt to reconnect failed
 	denial  atomic.Pointer[error]  // the last failure that keys have caused
+	broken  atomic.Pointer[error]  // wraps ErrBroken; nil while conn and its subscriptions work
+	payload atomic.Int64           // the limit of the current server, in bytes
 	denials *seldom
 	queue   chan outgoing
 	quit    chan struct{} // closed to stop the goroutine
@@ -70,14 +71,27 @@ func (n *NATS) newLink(kind string, first chan<- struct{}) (*link, error) {
 	l.dialer.Timeout, o.CustomDialer = o.Timeout, l
 	// Only the watchdog decides that a server is lost.
 	o.PingInterval, o.MaxPingsOut, o.FlusherTimeout = pingInterval, math.MaxInt, 0
-	o.ConnectedCB = func(*nats.Conn) { turn(true); first <- struct{}{} }
+	o.ConnectedCB = func(conn *nats.Conn) {
+		l.payload.Store(conn.MaxPayload())
+		turn(true)
+		first <- struct{}{}
+	}
 	o.ReconnectedCB = func(conn *nats.Conn) {
 		_ = l.flush(conn) // others' later messages then arrive; if conn has failed again, DisconnectedErrCB reports it
+		l.payload.Store(conn.MaxPayload())
 		turn(true)
 	}
 	o.ReconnectErrCB = func(_ *nats.Conn, err error) { l.refusal.Store(&err) } // for each failed attempt
-	o.DisconnectedErrCB = func(*nats.Conn, error) { turn(false) }
-	o.AsyncErrorCB = n.failed
+	o.DisconnectedErrCB = func(*nats.Conn, error) { l.broken.Store(nil); turn(false) }
+	o.ClosedCB = func(conn *nats.Conn) { // nats.go does not reconnect after an error such as too long a message
+		if err := conn.LastError(); err != nil && n.open.Load() {
+			l.broken.Store(new(fmt.Errorf("the NATS server has ended the connection (%s): %w", Redact(err.Error()), ErrBroken)))
+		}
+	}
+	o.AsyncErrorCB = func(_ *nats.Conn, sub *nats.Subscription, err error) {
+		n.noteRefusal(l, err)
+		n.failed(sub, err)
+	}
 	conn, err := o.Connect()
 	if err != nil {
 		return nil, fmt.Errorf("connect to NATS at %s: %s", RedactList(n.opts.URLs), Redact(err.Error()))
@@ -126,9 +140,6 @@ func (n *NATS) sendOne(l *link, frame []byte, o outgoing) []byte {
 	o.message.Buffer.Release()
 	if err == nil {
 		frame, err = next, l.conn.Publish(o.subject, next)
-	}
-	if errors.Is(err, nats.ErrMaxPayload) { // this server has a lower limit than the first one
-		err = fmt.Errorf("%w: %s takes messages of at most %d bytes: %s", err, Redact(l.conn.ConnectedUrl()), l.conn.MaxPayload(), raisePayload)
 	}
 	if err != nil {
 		n.lost.Add(1)
@@ -239,6 +250,9 @@ func (n *NATS) listen(l *link, subject string, s *natsSub, f func(Message), mess
 		m, err := n.decode(l, raw)
 		if err != nil {
 			n.malformed.Add(1)
+			if l == n.bulk {
+				n.refusal.CompareAndSwap(nil, new(fmt.Errorf("%w: %w", ErrDamaged, err)))
+			}
 			if events, now := n.badFrame.pass(); now {
 				n.opts.Log.Warn("dropped malformed messages", zap.Int("count", events), zap.String("subject", raw.Subject), zap.Error(err))
 			}

@@ -50,6 +50,10 @@ func (m Message) width() int {
 	return 4
 }
 
+func (m Message) frameBytes() int {
+	return prefixBytes + proto.Size(m.Envelope) + m.width()*len(m.Data)
+}
+
 // Check returns an error if m is not well formed: it has no body, the sender's
 // or the job's name is invalid, it has floats but its kind carries none, the
 // frame would exceed MaxPayload, or the head says bfloat16 and the floats have
@@ -58,7 +62,7 @@ func (m Message) Check() error {
 	if err := m.checkContent(); err != nil {
 		return err
 	}
-	if total := prefixBytes + proto.Size(m.Envelope) + m.width()*len(m.Data); total > MaxPayload {
+	if total := m.frameBytes(); total > MaxPayload {
 		return fmt.Errorf("a message of %d bytes is longer than %d: send smaller chunks", total, MaxPayload)
 	}
 	return nil

@@ -88,6 +88,8 @@ type NATS struct {
 	changeMu  sync.Mutex
 	connected bool // as last logged
 
+	refusal atomic.Pointer[error] // see TakeRefusal
+
 	published, received, lost, dropped, malformed atomic.Uint64
 	sentBytes, receivedBytes                      atomic.Uint64
 	badFrame, badSend, denials, problems          seldom
@@ -190,6 +192,9 @@ func (n *NATS) Publish(subject string, m Message) error {
 	if !l.up.Load() {
 		return ErrDisconnected
 	}
+	if err := l.checkLength(m); err != nil {
+		return err
+	}
 	select {
 	case l.queue <- outgoing{subject, m}:
 		n.published.Add(1)
@@ -277,7 +282,7 @@ func (n *NATS) changed() {
 }
 
 // failed receives the errors that nats.go cannot return to a caller.
-func (n *NATS) failed(_ *nats.Conn, sub *nats.Subscription, err error) {
+func (n *NATS) failed(sub *nats.Subscription, err error) {
 	if sub == nil || !errors.Is(err, nats.ErrSlowConsumer) {
 		if events, now := n.problems.pass(); now { // each attempt to connect may have one
 			n.opts.Log.Warn("NATS reports a problem", zap.Int("count", events), zap.String("error", Redact(err.Error())))
