@@ -9,6 +9,7 @@ import (
 	"convoy/cluster/bus"
 	"convoy/cluster/bus/embedded"
 	"convoy/cluster/port"
+	"convoy/internal/system/lobby"
 )
 
 // links are a coordinator's listeners, and its connection to NATS.
@@ -26,6 +27,9 @@ func (s *links) openListeners() (raft net.Listener, err error) {
 	socket := s.listener
 	s.release = append(s.release, func() error { return closeListener(socket) })
 	if s.cfg.Keys != nil {
+		if raft != nil {
+			raft = lobby.Listener(raft)
+		}
 		raft = s.sharePort(raft)
 	}
 	if raft != nil {

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"net"
 	"time"
+
+	"convoy/internal/system/lobby"
 )
 
 // Config returns the mutual TLS configuration for either side of a connection to a holder of one of
@@ -53,6 +55,7 @@ func (r *Ring) Handshake(ctx context.Context, c *tls.Conn) (*Conn, error) {
 		}
 		return nil, err
 	}
+	lobby.Leave(c)
 	chain := c.ConnectionState().PeerCertificates
 	return &Conn{c, identityOf(chain[0]), r.Watch(chain, func() { hangUp(c.NetConn()) })}, nil
 }

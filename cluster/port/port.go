@@ -3,6 +3,7 @@
 // A caller names its protocol in the first message of TLS (ALPN, RFC 7301). The port only reads
 // that message, and passes on the connection with the message put back. So each protocol does its
 // own handshake and checks its own roles, exactly as it would on a port of its own.
+// Until then, package lobby limits the number of connections.
 package port
 
 import (
@@ -14,6 +15,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"convoy/internal/system/lobby"
 )
 
 // Protocol is an ALPN name.
@@ -76,6 +79,7 @@ func (p *Port) Serve(ctx context.Context) {
 	for ctx.Err() == nil {
 		switch conn, err := p.listener.Accept(); {
 		case err == nil:
+			lobby.Enter(conn)
 			serving.Go(func() { p.dispatch(ctx, conn) })
 		case errors.Is(err, net.ErrClosed):
 			return
@@ -97,6 +101,9 @@ func (p *Port) dispatch(ctx context.Context, raw net.Conn) {
 	if !stop() || len(seen) == 0 || serve == nil {
 		hangUp(raw)
 		return
+	}
+	if len(offered) > 0 {
+		lobby.Spare(raw)
 	}
 	serve(ctx, &replayed{raw, seen})
 }

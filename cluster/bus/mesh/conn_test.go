@@ -13,6 +13,7 @@ import (
 
 	"convoy/cluster/bus"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/system/lobby"
 	"convoy/internal/test/patience"
 )
 
@@ -107,11 +108,10 @@ func TestNewHandshakesDisplaceOldOnes(t *testing.T) {
 	b := listening(t, timeless)
 	a := b.join()
 	held := b.call(greeting(uid, "c", "b"))
-	for range maxHandshakes {
-		s := b.call("\n")
-		rest(t, s)
-		s.close()
+	for range lobby.MostOfOne() {
+		defer b.call("").close()
 	}
+	rest(t, b.call("\n")) // all before it are accepted
 	b.Connect(uid, []Peer{{Name: "a"}, {Name: "c"}})
 	_ = held.say(confirmation) // the mesh may have hung up already
 	rest(t, held)

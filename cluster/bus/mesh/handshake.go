@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/cluster/bus"
+	"convoy/internal/system/lobby"
 	"convoy/internal/system/sleep"
 )
 
@@ -31,7 +32,6 @@ const (
 	handshakeTimeout = 10 * time.Second
 	firstBackoff     = 10 * time.Millisecond
 	maxBackoff       = 500 * time.Millisecond
-	maxHandshakes    = 256  // unfinished ones on the listener
 	readAhead        = 2048 // bytes; also the limit for a greeting
 )
 
@@ -117,11 +117,9 @@ func (p *peer) dial(last string) (socket, error) {
 	})
 }
 
-// accept admits connections until Close. A new handshake displaces the oldest one, so
-// silent strangers can neither use up the process's files nor keep peers out.
+// accept admits connections until Close.
 func (m *Mesh) accept() {
-	var handshakes [maxHandshakes]context.CancelFunc
-	for i := 0; ; i = (i + 1) % maxHandshakes {
+	for {
 		tcp, err := m.listener.Accept()
 		if err != nil {
 			if !sleep.For(m.ctx, maxBackoff) {
@@ -130,12 +128,8 @@ func (m *Mesh) accept() {
 			m.opts.Log.Warn("cannot accept connections from peers", zap.Error(err))
 			continue
 		}
-		if displace := handshakes[i]; displace != nil {
-			displace()
-		}
-		ctx, cancel := context.WithCancel(m.ctx)
-		handshakes[i] = cancel
-		m.running.Go(func() { m.admit(ctx, tcp) })
+		lobby.Enter(tcp)
+		m.running.Go(func() { m.admit(m.ctx, tcp) })
 	}
 }
 
@@ -161,6 +155,7 @@ func (m *Mesh) admit(ctx context.Context, tcp net.Conn) {
 		return s.expect(confirmation)
 	})
 	if err == nil {
+		lobby.Leave(tcp) // without keys, the greeting counts
 		p.serve(s)
 	} else if p == nil && m.ctx.Err() == nil {
 		m.opts.Log.Info("refused a connection on the port for peers", zap.Stringer("from", tcp.RemoteAddr()), zap.Error(err))

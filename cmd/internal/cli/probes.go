@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"convoy/internal/system/failure"
+	"convoy/internal/system/lobby"
 	"convoy/internal/system/platform"
 
 	"github.com/spf13/pflag"
@@ -69,7 +70,7 @@ func (p Probes) Serve(metrics http.Handler, listening func(url string)) (stop fu
 		mux.Handle("GET "+probe.path, probe.handler)
 		s := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, WriteTimeout: 30 * time.Second, MaxHeaderBytes: 1 << 16}
 		servers = append(servers, s)
-		serving.Go(func() { _ = s.Serve(l) }) // a failed probe must not stop training
+		serving.Go(func() { _ = s.Serve(lobby.Listener(l)) }) // a failed probe must not stop training
 		listening("http://" + l.Addr().String() + probe.path)
 	}
 	return stop, nil

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"convoy/internal/system/lobby"
 	"convoy/internal/system/sleep"
 	"convoy/keys"
 )
@@ -80,6 +81,7 @@ func (g *guests) serve(ctx context.Context, l net.Listener, ring *keys.Ring) {
 			sleep.For(ctx, beatEvery/10)
 			continue
 		}
+		lobby.Enter(raw)
 		links.Go(func() {
 			if l, err := openLink(ctx, ring, tls.Server(raw, ring.Config(keys.Coordinator))); err == nil {
 				g.attend(ctx, l)

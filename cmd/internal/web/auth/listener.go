@@ -25,11 +25,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"convoy/api"
+	"convoy/internal/system/lobby"
 	"convoy/keys"
 )
 
 const (
-	maxConnections = 1024
+	maxConnections = 1024 // besides those in the lobby
 	maxHeaderBytes = 64 << 10
 
 	headerLimit   = 10 * time.Second // also for the TLS handshake
@@ -145,16 +146,38 @@ func (l *Listener) Serve(ctx context.Context, h http.Handler) error {
 // server returns a server whose requests end with ctx.
 func (l *Listener) server(ctx context.Context, h http.Handler) *http.Server {
 	return &http.Server{
-		Handler: l.ownSiteOnly(h), MaxHeaderBytes: maxHeaderBytes,
+		Handler: outsideLobby(l.ownSiteOnly(h)), MaxHeaderBytes: maxHeaderBytes,
 		ReadHeaderTimeout: headerLimit, ReadTimeout: requestLimit, WriteTimeout: AnswerLimit,
 		BaseContext: func(net.Listener) context.Context { return ctx },
-		ErrorLog:    log.New(serverLog{l.log}, "", 0),
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
+		ConnState: func(c net.Conn, state http.ConnState) {
+			if state == http.StateClosed {
+				lobby.Leave(c)
+			}
+		},
+		ErrorLog: log.New(serverLog{l.log}, "", 0),
 	}
+}
+
+type connKey struct{}
+
+// outsideLobby takes a connection out of the lobby during each request. Callers without a secret get
+// their answer immediately, so only others stay outside for long.
+func outsideLobby(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		conn := r.Context().Value(connKey{}).(net.Conn)
+		if secure, is := conn.(*tls.Conn); is { // its Close may block
+			conn = secure.NetConn()
+		}
+		lobby.Leave(conn)
+		defer lobby.Enter(conn)
+		next.ServeHTTP(w, r)
+	})
 }
 
 // accept returns when s is closed.
 func (l *Listener) accept(s *http.Server) error {
-	socket := netutil.LimitListener(l.socket, maxConnections)
+	socket := lobby.Listener(netutil.LimitListener(l.socket, maxConnections+lobby.Most()))
 	if cfg := l.tlsConfig(); cfg != nil { // HTTP/1.1, so that the limit on connections holds for requests too
 		socket = tls.NewListener(socket, cfg)
 	}

@@ -17,6 +17,8 @@ import (
 
 	"convoy/api"
 	"convoy/cmd/internal/web"
+	"convoy/internal/system/lobby"
+	"convoy/internal/test/skip"
 	"convoy/keys"
 )
 
@@ -140,4 +142,16 @@ func TestCertificates(t *testing.T) {
 	if given() != second || start("b.test") == second {
 		t.Error("with a damaged file, a given certificate must stay and a self-signed one be made again")
 	}
+}
+
+func TestIdleConnectionsLockNobodyOut(t *testing.T) {
+	skip.Long(t)
+	d, _ := serveOutside(t, Config{})
+	address := d.socket.(outside).Listener.Addr().String()
+	for range maxConnections + lobby.Most() {
+		idle := must(net.Dial("tcp", address))
+		t.Cleanup(func() { _ = idle.Close() })
+	}
+	browser := http.Client{Timeout: headerLimit / 2, Transport: &http.Transport{DisableKeepAlives: true}}
+	must(0, must(browser.Get("http://"+address)).Body.Close())
 }
