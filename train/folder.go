@@ -37,9 +37,6 @@ func checkFree(out string) error {
 	return failure.Usagef("--out %s: the folder is not empty: name one that is new or empty", platform.Quote(out))
 }
 
-// runsFolder has the runs for which no folder is named.
-const runsFolder = "runs"
-
 // makeFolder makes the folder of a new run or sweep.
 func (s *session) makeFolder(name string) (err error) {
 	if s.Dir == "" {
@@ -56,12 +53,12 @@ func (s *session) makeFolder(name string) (err error) {
 // newFolder makes the first of runs/NAME-1, runs/NAME-2 and so on that does not exist. Making
 // the folder claims it, so runs that start together get different ones.
 func newFolder(name string) (string, error) {
-	if err := os.MkdirAll(runsFolder, 0o755); err != nil {
+	if err := os.MkdirAll(rundir.Runs, 0o755); err != nil {
 		return "", err
 	}
 	name = strings.ReplaceAll(name, "/", "-") // as in vgg11/4
 	for n := 1; ; n++ {
-		dir := filepath.Join(runsFolder, fmt.Sprintf("%s-%d", name, n))
+		dir := filepath.Join(rundir.Runs, fmt.Sprintf("%s-%d", name, n))
 		if err := os.Mkdir(dir, 0o755); err == nil {
 			return dir, nil
 		} else if !errors.Is(err, fs.ErrExist) {

@@ -22,6 +22,7 @@ import (
 	"convoy/client/runs"
 	"convoy/coordinator"
 	"convoy/data"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -104,7 +105,7 @@ func in[R any](ctx context.Context, o Options, resumed string, do func(*session)
 	}
 	s := &session{Options: o}
 	s.source = source.Opener{
-		Scratch: cmp.Or(o.Dir, resumed, runsFolder), PhotoCache: o.PhotoCache, DirSetting: "--data-dir", Fetch: o.Fetch, Cluster: o.Cluster,
+		Scratch: cmp.Or(o.Dir, resumed, rundir.Runs), PhotoCache: o.PhotoCache, DirSetting: "--data-dir", Fetch: o.Fetch, Cluster: o.Cluster,
 		Note: func(text string) { s.emit(Note(text)) },
 		Warn: func(text string) { s.emit(Warning(text)) },
 		Progress: func(stage data.Stage, done, total int64) {

@@ -41,6 +41,9 @@ import (
 	"convoy/internal/system/platform"
 )
 
+// Runs is the folder of the runs for which no folder is named.
+const Runs = "runs"
+
 // The entries of a run's folder.
 const (
 	JobFile   = "job.yaml"

@@ -27,6 +27,7 @@ import (
 	"convoy/cmd/internal/cli/commands/traincmd"
 	"convoy/cmd/internal/cli/commands/workercmd"
 	"convoy/cmd/internal/cli/inputs"
+	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/lab/local"
 	"convoy/internal/system/panics"
 )
@@ -40,14 +41,16 @@ func Main() int {
 }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	return inputs.WithOffers(args, func(args []string) (*cobra.Command, error) {
-		c := root()
-		if asksForCompletion(args) {
-			addCompletion(c)
-		}
-		err := execute(ctx, c, args, stdout, stderr)
-		named, _, _ := c.Find(args) // if it names none, err says so
-		return named, err
+	return outfile.InContainer(ctx, args, func(ctx context.Context) error {
+		return inputs.WithOffers(args, func(args []string) (*cobra.Command, error) {
+			c := root()
+			if asksForCompletion(args) {
+				addCompletion(c)
+			}
+			err := execute(ctx, c, args, stdout, stderr)
+			named, _, _ := c.Find(args) // if it names none, err says so
+			return named, err
+		})
 	})
 }
 

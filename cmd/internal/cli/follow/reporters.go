@@ -14,6 +14,7 @@ import (
 	"convoy/client/runs"
 	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/formats/tensorboard"
 	"convoy/cmd/internal/webhook"
 	"convoy/internal/system/failure"
@@ -59,6 +60,9 @@ func (r *Reporters) check(c *cobra.Command) (err error) {
 		return failure.Usagef("--tensorboard and --webhook work only while this command runs: add --watch")
 	}
 	if r.board.dir != "" {
+		if err := outfile.CheckKept(c, r.board.dir); err != nil {
+			return err
+		}
 		if err := protected.CheckFolder(r.board.dir); err != nil {
 			return err
 		}

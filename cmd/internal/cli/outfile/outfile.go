@@ -6,6 +6,7 @@
 //   - An empty file is replaced, and so is Convoy's own earlier output of the same Kind.
 //   - Any other file is replaced only with --overwrite.
 //   - Standard output, a pipe or a device gets the content once it is complete.
+//   - In Compose's client, no file or folder is written where it would vanish with the container.
 package outfile
 
 import (
@@ -61,6 +62,9 @@ func Claim(c *cobra.Command, path string, kind Kind, inputs ...string) (*File, e
 	f := &File{Path: path, kind: kind, inputs: inputs, overwrite: overwrite, stdout: stdoutAt(c, path)}
 	if IsStream(c, path) {
 		return f, f.claimStream(c)
+	}
+	if err := checkFileKept(c, path); err != nil {
+		return nil, err
 	}
 	place, err := f.check()
 	if err != nil {

@@ -49,6 +49,9 @@ func (f *scalingOptions) toAccuracy(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	if err := outfile.CheckKept(c, f.curves.folder); err != nil {
+		return err
+	}
 	curves, err := f.curves.curves(c, args)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -154,7 +155,7 @@ func (o restoreOptions) run(c *cobra.Command, path string) error {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		return failure.Usagef("%s is a folder: name %s", path, aBackup)
 	}
-	if err := protected.CheckFolder(o.store); err != nil {
+	if err := cmp.Or(outfile.CheckKept(c, o.store), protected.CheckFolder(o.store)); err != nil {
 		return err
 	}
 	f, err := os.Open(path)

@@ -18,6 +18,7 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/cmd/internal/lab/local"
 	"convoy/cmd/internal/web/auth"
@@ -61,6 +62,9 @@ machine can use it.`,
 func (f *upFlags) run(c *cobra.Command, r *remote.Flags) (err error) {
 	options, err := f.options()
 	if err != nil {
+		return err
+	}
+	if err := outfile.CheckKept(c, f.store); err != nil {
 		return err
 	}
 	if r.TLS != "" {

@@ -9,6 +9,7 @@ import (
 	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
+	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data/fetch"
 	"convoy/internal/system/failure"
@@ -68,6 +69,9 @@ func fetchSet(c *cobra.Command, f inputs.FetchFlags, name string) error {
 		if dir, err = source.FetchedDir(set.Name); err != nil {
 			return err
 		}
+	}
+	if err := outfile.CheckKept(c, dir); err != nil {
+		return err
 	}
 	got, err := inputs.FetchInto(c, set, dir, f)
 	if err != nil {

@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
+	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
 	"convoy/internal/system/failure"
@@ -88,7 +90,7 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 	}
 	err := f.parse()
 	if err == nil && !objects.IsAddress(f.out.Path) {
-		err = protected.CheckFolder(f.out.Path)
+		err = cmp.Or(outfile.CheckKept(c, f.out.Path), protected.CheckFolder(f.out.Path))
 	}
 	if err != nil {
 		return failure.Usage(err)

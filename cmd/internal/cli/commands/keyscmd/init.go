@@ -14,6 +14,7 @@ import (
 
 	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/keys"
@@ -35,7 +36,7 @@ last as long as the authority.`,
 		Example: "  coordinator keys init keys\n  coordinator keys init keys --key coordinator:a=/mnt/a --key admin:ada",
 		Args:    cli.One("a folder for the authority"),
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := initKeys(args[0], wanted); err != nil {
+			if err := initKeys(c, args[0], wanted); err != nil {
 				return failure.Usage(err)
 			}
 			return o.Print(c, AuthorityJSON{args[0]}, "the authority is in %s: add keys with `%s ROLE NAME`", args[0], platform.Coordinator("keys", "add", platform.Operand(args[0])))
@@ -57,18 +58,18 @@ type wantedKey struct {
 	folder string // "" for no copy
 }
 
-func initKeys(dir string, flags []string) error {
+func initKeys(c *cobra.Command, dir string, flags []string) error {
 	var wanted []wantedKey
 	for _, text := range flags {
 		who, folder, _ := strings.Cut(text, "=")
 		role, name, _ := strings.Cut(who, ":")
 		k := wantedKey{keys.Identity{Role: keys.Role(role), Name: name}, folder}
-		if err := cmp.Or(k.Check(), protected.CheckFolder(folder)); err != nil {
+		if err := cmp.Or(k.Check(), outfile.CheckKept(c, folder), protected.CheckFolder(folder)); err != nil {
 			return fmt.Errorf("--key %q as ROLE:NAME[=FOLDER]: %w", text, err)
 		}
 		wanted = append(wanted, k)
 	}
-	if err := protected.CheckFolder(dir); err != nil {
+	if err := cmp.Or(outfile.CheckKept(c, dir), protected.CheckFolder(dir)); err != nil {
 		return err
 	}
 	open := keys.Init

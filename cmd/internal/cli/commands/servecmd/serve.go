@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/serving"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/failure"
@@ -50,6 +51,9 @@ Every flag can be set by an environment variable: CONVOY_RAFT_LISTEN sets
 				return failure.Usage(err)
 			}
 			cfg, err := f.Read(c.Flags())
+			if err == nil {
+				err = outfile.CheckKept(c, cfg.Dir)
+			}
 			if err != nil {
 				return err
 			}

@@ -16,6 +16,7 @@ import (
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
+	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
@@ -122,6 +123,9 @@ func (f *trainFlags) run(c *cobra.Command) error {
 	if filepath.Base(f.resume) == rundir.JobFile { // a job.yaml selects its run
 		f.resume = filepath.Dir(f.resume)
 	}
+	if err := outfile.CheckKept(c, f.newFolder()); err != nil {
+		return err
+	}
 	opener := inputs.Opener(c, nil)
 	o := train.Options{
 		Dir: f.out, Threads: f.threads, FeatureMemory: cmp.Or(f.features, -1), FeatureCache: cli.UserCache("features"),
@@ -141,6 +145,14 @@ func (f *trainFlags) run(c *cobra.Command) error {
 		defer func() { _ = l.Close() }() // the run may have closed it
 	}
 	return f.train(c.Context(), c, o, func(o *train.Options) { o.Share = l })
+}
+
+// newFolder returns the folder in which the command may create a run, or "" if it only resumes one.
+func (f *trainFlags) newFolder() string {
+	if f.resume != "" && len(f.job.Overrides()) == 0 {
+		return f.out
+	}
+	return cmp.Or(f.out, rundir.Runs)
 }
 
 // train trains or resumes a job or a sweep, and prints the result. share lets other machines help.
