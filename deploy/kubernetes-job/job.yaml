@@ -16,11 +16,12 @@ spec:
         onPodConditions: [{type: DisruptionTarget}]
       - action: Ignore # SIGTERM, as from `kubectl delete pod`
         onExitCodes: {containerName: train, operator: In, values: [130]}
-      - action: FailJob # wrong input
+      - action: FailJob # wrong input; GOTRACEBACK gives a crash another code
         onExitCodes: {containerName: train, operator: In, values: [2]}
   template:
     spec:
       restartPolicy: Never
+      shareProcessNamespace: true # as process 1, the program could not die of SIGABRT, and would exit with 2
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: 120 # to save the step
@@ -45,6 +46,8 @@ spec:
             - name: CONVOY_ALLOCATION # tells this Job's pods from those of another
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']"}
+            - name: GOTRACEBACK # a crash ends with SIGABRT (134) instead of Go's exit code 2
+              value: crash
             - name: XDG_CACHE_HOME # for downloaded weights and data sets
               value: /runs/.cache
           resources: # a pod has a thread for each CPU of its limit

@@ -111,5 +111,6 @@ func TestSystemdUnits(t *testing.T) {
 	for _, name := range []string{"coordinator", "worker"} {
 		text := read(t, "deploy/systemd/convoy-"+name+".service") + read(t, "deploy/systemd/"+name+".env")
 		checkCommand(t, strings.Fields(start.FindStringSubmatch(text)[1]), variable.FindAllString(text, -1))
+		check(t, strings.Contains(text, "\nEnvironment=GOTRACEBACK=crash\n"), "a crash of the %s exits with 2, which prevents its restart", name)
 	}
 }

@@ -22,6 +22,10 @@ func TestIndexedJob(t *testing.T) {
 		check(t, on != nil && on.ClaimName == claim.Name && claim.Spec.AccessModes[0] == core.ReadWriteMany, "the pods do not share %s", dir)
 	}
 	check(t, p.volume("/tmp").EmptyDir != nil, "the pods cannot write /tmp")
+	// Go's exit code for a crash is that of wrong input, which fails the Job.
+	check(t, p.env["GOTRACEBACK"] == "crash", "a crash exits with 2")
+	shared := job.Spec.Template.Spec.ShareProcessNamespace
+	check(t, shared != nil && *shared, "the program is process 1, so a crash exits with 2 despite GOTRACEBACK")
 	p.Resources.Requests = p.Resources.Limits // Kubernetes' default
 	p.checkConfinement(t)
 }
