@@ -245,9 +245,9 @@ compose-test: build selection ## a Compose cluster through four kills and a rebo
 	$(CHANGED) $@ env COMPOSE="$(COMPOSE)" EPOCHS=$(EPOCHS) deploy/compose-test.sh
 
 .PHONY: compose-upgrade
-compose-upgrade: build ## the volumes of the released Compose cluster open; needs root
+compose-upgrade: build ## released Compose clusters open, move, and survive another project called deploy; needs root
 	tools/need.sh dockerd:docker.io iptables ip:iproute2 $(filter docker-compose,$(COMPOSE))
-	COMPOSE="$(COMPOSE)" $(ENGINE) deploy/compose-test.sh 6ad6f9c3
+	COMPOSE="$(COMPOSE)" tools/engine.sh sh -c 'deploy/compose-test.sh 6ad6f9c3 && deploy/compose-test.sh 89bc9c8b'
 
 bin/helm: CONDA := kubernetes-helm=4
 bin/kubernetes: CONDA := kubernetes-server=1.34 kubernetes-client=1.34 etcd coredns

@@ -1,7 +1,7 @@
 # One model behind HTTP, with a token.
 #
 #   export CONVOY_MODEL=$PWD/model.safetensors CONVOY_TOKEN=$(openssl rand -hex 16)
-#   docker compose -f deploy/compose-model.yml up --detach
+#   docker compose -p convoy-model -f deploy/compose-model.yml up --detach
 #   curl --oauth2-bearer $CONVOY_TOKEN --data-binary @photo.jpg http://127.0.0.1:8080/predict
 #
 # Written for Compose v2 and docker-compose 1.29 alike. Set from the environment:

@@ -4,8 +4,8 @@
 # follower, the leader and NATS, and starts each again; compares the digest and
 # the model file with those of a run in one process. Then it follows
 # docs/guides/docker-compose.md: the client, the caches, a worker outside, a reboot
-# and a removed coordinator. With a commit as argument, it only shows that the volumes of
-# that commit's cluster open. Called by `make compose-test` and `make compose-upgrade`
+# and a removed coordinator. With a commit as argument, it only upgrades and moves
+# that commit's clusters. Called by `make compose-test` and `make compose-upgrade`
 # from the root of the checkout, once bin has the programs.
 #
 #   CONVOY_GO_IMAGE  the image that compiles; one of this machine's Go unless given
@@ -29,8 +29,8 @@ die() {
 	exit 1
 }
 
-file=$PWD/deploy/compose.yml
-compose() { $COMPOSE --project-name "$project" --file "$file" "$@"; }
+file=$PWD/convoy/compose.yml
+compose() { $COMPOSE ${project:+--project-name "$project"} --file "$file" "$@"; }
 up() { compose up --detach "$@" >"$work/up" 2>&1 || die "$(cat "$work/up")"; }
 down() { compose down >"$work/down" 2>&1 || die "$(cat "$work/down")"; }
 
@@ -190,32 +190,90 @@ photos_job() {
 		>"$work/submit" 2>&1 || die "the client: $(cat "$work/submit")"
 }
 
-# upgrade COMMIT starts that commit's cluster, and opens its volumes with this checkout's files.
-upgrade() {
-	local new=$file digest
-	mkdir "$work/old"
-	git archive "$1" | tar --extract --directory "$work/old"
-	(cd "$work/old" && deploy/images.sh >/dev/null)
-	file=$work/old/deploy/compose.yml workers=1
+small_job() {
+	job=$(coordinator job submit --data "$work/home/photos" --resize 28 --epochs 2 --batch 4 --micro-batches 4 2>"$work/error") || die "$(cat "$work/error")"
+}
+
+# found KEY starts a cluster, copies its admin's key to that folder, and trains a job.
+found() {
 	up
+	export CONVOY_TLS=$1
 	docker cp "$(container keys):/authority/admin/." "$CONVOY_TLS"
-	await "cluster of $1" ready
-	job=$(coordinator job submit --epochs 1 2>/dev/null)
+	await "new cluster" ready
+	[ "$(coordinator job list --output json | grep -c '"job":')" -eq 0 ] || die "a new cluster has another one's jobs"
+	small_job
 	await "end of the job" finished
-	digest=$(field digest <"$work/status")
-	coordinator job model "$job" --out "$work/old.safetensors" >/dev/null
+	coordinator job model "$job" --out "$CONVOY_TLS.safetensors" >/dev/null
+}
+
+# intact WHEN wants the cluster of `found`: its key works, and its job has the same model.
+intact() {
+	await "cluster for the old key $1" ready
+	await "model $1" coordinator job model "$job" --out "$work/again.safetensors" >/dev/null
+	cmp "$CONVOY_TLS.safetensors" "$work/again.safetensors" || die "the old job has another model $1"
+	say "the job and the keys are there $1"
+}
+
+# upgrade COMMIT starts that commit's clusters with and without a project's name, and updates their source.
+upgrade() {
+	local source=$work/source named=$project named_job digest
+	mkdir "$source"
+	git archive "$1" | tar --extract --directory "$source"
+	(cd "$source" && deploy/images.sh >/dev/null)
+	file=$source/deploy/compose.yml workers=1
+	found "$work/named"
+	named_job=$job
 	down
-	file=$new
+	project=
+	found "$work/key"
+	digest=$(field digest <"$work/status")
+
+	rm -r "$source" && mkdir "$source"
+	git ls-files -z --cached --others --exclude-standard | tar --null --files-from - --create | tar --extract --directory "$source"
+	up
+	intact "after the same up"
 	up --build
-	await "upgraded cluster for the old key" ready
+	intact "after up --build"
+	move "$source"
 	client job model "$job" --out new.safetensors >/dev/null
-	cmp "$work/old.safetensors" "$work/home/new.safetensors" || die "the old job has another model"
-	job=$(coordinator job submit --epochs 1 2>/dev/null)
+	cmp "$work/key.safetensors" "$work/home/new.safetensors" || die "the client gets another model"
+	small_job
 	await "end of a new job" finished
 	[ "$(field digest <"$work/status")" = "$digest" ] || die "the upgraded cluster computes another digest"
 	compose run --rm -T --entrypoint /coordinator keys token enable /authority
 	client token create >/dev/null
+	compose down --volumes 2>/dev/null
+
+	file=$source/deploy/compose.yml job=$named_job CONVOY_TLS=$work/named
+	COMPOSE_PROJECT_NAME=$named up
+	project=$named
+	intact "in a named project"
 	say "passed: the volumes of $1 open, with their job and keys, and the cluster takes tokens"
+}
+
+# move SOURCE follows the guide from the project deploy to the project convoy, beside another folder called deploy.
+move() {
+	local new=$1/convoy/compose.yml other=$work/other/deploy/compose.yml before
+	mkdir -p "${other%/*}"
+	echo 'services: {worker: {image: convoy-worker, command: [version]}}' >"$other"
+	! file=$new compose up --detach >"$work/up" 2>&1 || die "two clusters have the same ports"
+	grep -q "port is already allocated" "$work/up" || die "the guide names another error: $(cat "$work/up")"
+	! "$1/deploy/compose-rename.sh" 2>"$work/refusal" || die "the move has overwritten volumes"
+	grep -q "convoy/compose.yml down --volumes" "$work/refusal" || die "no remedy: $(cat "$work/refusal")"
+	file=$new compose down --volumes 2>/dev/null
+	intact "after a second cluster has come and gone"
+
+	"$1/deploy/compose-rename.sh" >"$work/moved"
+	up
+	eval "$(tail -n 1 "$work/moved")" >/dev/null
+	intact "after the move"
+	file=$new
+	up
+	before=$(compose ps --all --quiet | sort)
+	file=$other up --remove-orphans
+	file=$other compose down --remove-orphans --volumes 2>/dev/null
+	[ "$(compose ps --all --quiet | sort)" = "$before" ] || die "another project has changed the containers"
+	intact "after another project called deploy"
 }
 
 for port in CONVOY_{PORT,PAGE}_{1,2,3}; do
@@ -237,7 +295,8 @@ done
 chmod -R go= "$work/home"
 [ "$(id -u)" -ne 0 ] || chown -R 4321:4322 "$work/home"
 export CONVOY_TLS=$work/key
-unset CONVOY_PUBLISH
+unset CONVOY_PUBLISH COMPOSE_PROJECT_NAME
+[ "$#" -eq 0 ] || : "${ENGINE_DIR:?an upgrade uses the projects deploy and convoy: run it in tools/engine.sh}"
 if [ -z "${CONVOY_GO_IMAGE:-}" ]; then
 	export CONVOY_GO_IMAGE=convoy-go
 	tools/go-image.sh "$CONVOY_GO_IMAGE" >/dev/null
@@ -294,6 +353,11 @@ coordinator job model "$job" --out "$work/cluster.safetensors" >/dev/null
 photos_job --out model.safetensors
 [ "$(stat -c %u:%g "$work/home/model.safetensors")" = "$(stat -c %u:%g "$work/home")" ] || die "the model has another owner than its folder"
 client job model "$job" --out /cache/kept.safetensors >/dev/null
+! client cluster backup /data/convoy.tar 2>"$work/refusal" || die "the client writes into the image's anonymous volume"
+grep -q -e --volume "$work/refusal" || die "no remedy: $(cat "$work/refusal")"
+mkdir "$work/backups"
+(cd "$work/home" && compose run --rm -T --volume "$work/backups:$work/backups" coordinator cluster backup "$work/backups/convoy.tar" >/dev/null)
+[ -s "$work/backups/convoy.tar" ] || die "a mounted folder does not get the backup"
 say "the client trains on a folder of the host, whose owner gets the model"
 host=$(docker network inspect --format '{{(index .IPAM.Config 0).Gateway}}' bridge) # this machine, but not its loopback
 ! answers "$host" "$CONVOY_PORT_1" || die "the port is published unasked"

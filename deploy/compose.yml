@@ -1,10 +1,15 @@
 # Three coordinators, a NATS server and any number of workers on one machine, with keys.
 #
-#   docker compose -f deploy/compose.yml up --detach --scale worker=4
-#   docker compose -f deploy/compose.yml run --rm coordinator job submit --data photos --pretrained --out model.safetensors
+#   docker compose -f convoy/compose.yml up --detach --scale worker=4
+#   docker compose -f convoy/compose.yml run --rm coordinator job submit --data photos --pretrained --out model.safetensors
 #
 # docs/guides/docker-compose.md lists the variables. Written for Compose v2 and docker-compose 1.29
-# alike, hence without a version and without a name.
+# alike, hence without a version.
+#
+# Compose names the project and its volumes after the file's folder. convoy/compose.yml is a link to
+# this file, and gives the project `convoy`. This path gives `deploy`, which released clusters have.
+# A name in this file would hide their volumes. Fixed names for the volumes would be shared by all
+# projects, so that `-p test down --volumes` would delete them.
 
 # Only one service builds each image, because parallel builds of one name can conflict.
 x-build: &build
@@ -118,6 +123,7 @@ services:
     environment:
       CONVOY_ADDR: c1,c2,c3
       CONVOY_TLS: /authority/admin
+      CONVOY_MOUNTS: /proc/self/mountinfo # to refuse outputs that would vanish with the container
       HOME: /cache
       HF_ENDPOINT:
       HF_TOKEN:
