@@ -2973,23 +2973,25 @@ func (x *ClusterUpgrade) GetVersion() uint32 {
 // Control is the complete state of the control FSM, which a Raft snapshot
 // contains.
 type Control struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sweeps        []*SweepRecord         `protobuf:"bytes,50,rep,name=sweeps,proto3" json:"sweeps,omitempty"`                                                                       // in the order of submission
-	SweepParts    []*SweepPart           `protobuf:"bytes,51,rep,name=sweep_parts,json=sweepParts,proto3" json:"sweep_parts,omitempty"`                                             // of a sweep whose last part has not come
-	Jobs          []*JobRecord           `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`                                                                            // in the order of submission
-	Manifests     [][]byte               `protobuf:"bytes,2,rep,name=manifests,proto3" json:"manifests,omitempty"`                                                                  // digests of committed data sets
-	Uid           string                 `protobuf:"bytes,3,opt,name=uid,proto3" json:"uid,omitempty"`                                                                              // see ClusterBegin
-	Version       uint32                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`                                                                     // of the log; 0 means 1
-	Submitted     uint64                 `protobuf:"varint,5,opt,name=submitted,proto3" json:"submitted,omitempty"`                                                                 // jobs so far, with the deleted ones
-	Revocations   [][]byte               `protobuf:"bytes,6,rep,name=revocations,proto3" json:"revocations,omitempty"`                                                              // see KeysRevoke
-	Tombstones    []byte                 `protobuf:"bytes,70,opt,name=tombstones,proto3" json:"tombstones,omitempty"`                                                               // 8 bytes for each ID and request ID of a deleted job
-	Sets          map[string]*DataRecord `protobuf:"bytes,71,rep,name=sets,proto3" json:"sets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by the manifest's digest in hex
-	Retention     *Retention             `protobuf:"bytes,72,opt,name=retention,proto3" json:"retention,omitempty"`
-	Webhook       bool                   `protobuf:"varint,110,opt,name=webhook,proto3" json:"webhook,omitempty"`      // see WebhookSwitch
-	Unreported    []*JobRecord           `protobuf:"bytes,111,rep,name=unreported,proto3" json:"unreported,omitempty"` // as they were at their ends, oldest first
-	Tokens        *TokenState            `protobuf:"bytes,130,opt,name=tokens,proto3" json:"tokens,omitempty"`         // unset until tokens are enabled; a backup leaves it out
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Sweeps           []*SweepRecord         `protobuf:"bytes,50,rep,name=sweeps,proto3" json:"sweeps,omitempty"`                                                                       // in the order of submission
+	SweepParts       []*SweepPart           `protobuf:"bytes,51,rep,name=sweep_parts,json=sweepParts,proto3" json:"sweep_parts,omitempty"`                                             // of a sweep whose last part has not come
+	Jobs             []*JobRecord           `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`                                                                            // in the order of submission
+	Manifests        [][]byte               `protobuf:"bytes,2,rep,name=manifests,proto3" json:"manifests,omitempty"`                                                                  // digests of committed data sets
+	Uid              string                 `protobuf:"bytes,3,opt,name=uid,proto3" json:"uid,omitempty"`                                                                              // see ClusterBegin
+	Version          uint32                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`                                                                     // of the log; 0 means 1
+	Submitted        uint64                 `protobuf:"varint,5,opt,name=submitted,proto3" json:"submitted,omitempty"`                                                                 // jobs so far, with the deleted ones
+	Revocations      [][]byte               `protobuf:"bytes,6,rep,name=revocations,proto3" json:"revocations,omitempty"`                                                              // see KeysRevoke
+	Tombstones       []byte                 `protobuf:"bytes,70,opt,name=tombstones,proto3" json:"tombstones,omitempty"`                                                               // 8 bytes for each ID and request ID of a deleted job
+	Sets             map[string]*DataRecord `protobuf:"bytes,71,rep,name=sets,proto3" json:"sets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by the manifest's digest in hex
+	Retention        *Retention             `protobuf:"bytes,72,opt,name=retention,proto3" json:"retention,omitempty"`
+	Webhook          bool                   `protobuf:"varint,110,opt,name=webhook,proto3" json:"webhook,omitempty"`                                             // see WebhookSwitch
+	Unreported       []*JobRecord           `protobuf:"bytes,111,rep,name=unreported,proto3" json:"unreported,omitempty"`                                        // as they were at their ends, oldest first
+	Tokens           *TokenState            `protobuf:"bytes,130,opt,name=tokens,proto3" json:"tokens,omitempty"`                                                // unset until tokens are enabled
+	Restored         bool                   `protobuf:"varint,132,opt,name=restored,proto3" json:"restored,omitempty"`                                           // from a backup, so the keys issued after that have no record
+	TokenRecordsLost bool                   `protobuf:"varint,131,opt,name=token_records_lost,json=tokenRecordsLost,proto3" json:"token_records_lost,omitempty"` // that backup left out the records of tokens and keys
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Control) Reset() {
@@ -3120,12 +3122,27 @@ func (x *Control) GetTokens() *TokenState {
 	return nil
 }
 
+func (x *Control) GetRestored() bool {
+	if x != nil {
+		return x.Restored
+	}
+	return false
+}
+
+func (x *Control) GetTokenRecordsLost() bool {
+	if x != nil {
+		return x.TokenRecordsLost
+	}
+	return false
+}
+
 // TokenState is what a cluster needs to admit newcomers.
 type TokenState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Issuer        []byte                 `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"` // the authority's private keys
+	Issuer        []byte                 `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"` // the authority's private keys; a backup leaves them out
 	Tokens        []*TokenRecord         `protobuf:"bytes,2,rep,name=tokens,proto3" json:"tokens,omitempty"` // in the order of their creation or first use
 	Keys          []*KeyRecord           `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`     // in the order in which the cluster learned of them
+	Pin           []byte                 `protobuf:"bytes,4,opt,name=pin,proto3" json:"pin,omitempty"`       // of the authority; only while a restored cluster lacks the issuer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3181,11 +3198,19 @@ func (x *TokenState) GetKeys() []*KeyRecord {
 	return nil
 }
 
+func (x *TokenState) GetPin() []byte {
+	if x != nil {
+		return x.Pin
+	}
+	return nil
+}
+
 // TokensEnable gives the cluster its authority, and the keys that this has issued offline.
 type TokensEnable struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Issuer        []byte                 `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"`
 	Keys          []*KeyRecord           `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	Pin           []byte                 `protobuf:"bytes,3,opt,name=pin,proto3" json:"pin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3234,6 +3259,13 @@ func (x *TokensEnable) GetKeys() []*KeyRecord {
 	return nil
 }
 
+func (x *TokensEnable) GetPin() []byte {
+	if x != nil {
+		return x.Pin
+	}
+	return nil
+}
+
 // TokenRecord is a token without its secret. As an entry, it adds the token or revokes it.
 type TokenRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3242,6 +3274,7 @@ type TokenRecord struct {
 	ExpiresUnix   int64                  `protobuf:"varint,3,opt,name=expires_unix,json=expiresUnix,proto3" json:"expires_unix,omitempty"`
 	Uses          uint32                 `protobuf:"varint,4,opt,name=uses,proto3" json:"uses,omitempty"` // the limit; 0 means none
 	Revoked       bool                   `protobuf:"varint,5,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	Name          string                 `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"` // the only person whom it admits; needs version 6 of the log
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3311,6 +3344,13 @@ func (x *TokenRecord) GetRevoked() bool {
 	return false
 }
 
+func (x *TokenRecord) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
 // TokenUse adds a key, unless the token is revoked or used up, or another key was added since the
 // leader chose the name.
 type TokenUse struct {
@@ -3318,6 +3358,7 @@ type TokenUse struct {
 	Token         *TokenRecord           `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	Key           *KeyRecord             `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	KeysBefore    uint64                 `protobuf:"varint,3,opt,name=keys_before,json=keysBefore,proto3" json:"keys_before,omitempty"`
+	UnlessOwner   bool                   `protobuf:"varint,4,opt,name=unless_owner,json=unlessOwner,proto3" json:"unless_owner,omitempty"` // add no key if its name owns a job or a sweep; needs version 6
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3373,13 +3414,21 @@ func (x *TokenUse) GetKeysBefore() uint64 {
 	return 0
 }
 
+func (x *TokenUse) GetUnlessOwner() bool {
+	if x != nil {
+		return x.UnlessOwner
+	}
+	return false
+}
+
 // KeyRecord is a key that the cluster's authority has issued.
 type KeyRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Role          string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
 	Serial        []byte                 `protobuf:"bytes,3,opt,name=serial,proto3" json:"serial,omitempty"`
-	Token         string                 `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"` // ID of the token that admitted it; empty if it was made offline
+	Token         string                 `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`    // ID of the token that admitted it; empty if it was made offline
+	Former        bool                   `protobuf:"varint,5,opt,name=former,proto3" json:"former,omitempty"` // its holder was a coordinator before a restore
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3440,6 +3489,13 @@ func (x *KeyRecord) GetToken() string {
 		return x.Token
 	}
 	return ""
+}
+
+func (x *KeyRecord) GetFormer() bool {
+	if x != nil {
+		return x.Former
+	}
+	return false
 }
 
 type JobRecord struct {
@@ -4701,7 +4757,7 @@ const file_log_proto_rawDesc = "" +
 	"\vWebhookDone\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\"*\n" +
 	"\x0eClusterUpgrade\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\rR\aversion\"\xfa\x04\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\"\xc6\x05\n" +
 	"\aControl\x12.\n" +
 	"\x06sweeps\x182 \x03(\v2\x16.convoy.v1.SweepRecordR\x06sweeps\x125\n" +
 	"\vsweep_parts\x183 \x03(\v2\x14.convoy.v1.SweepPartR\n" +
@@ -4721,34 +4777,41 @@ const file_log_proto_rawDesc = "" +
 	"\n" +
 	"unreported\x18o \x03(\v2\x14.convoy.v1.JobRecordR\n" +
 	"unreported\x12.\n" +
-	"\x06tokens\x18\x82\x01 \x01(\v2\x15.convoy.v1.TokenStateR\x06tokens\x1aN\n" +
+	"\x06tokens\x18\x82\x01 \x01(\v2\x15.convoy.v1.TokenStateR\x06tokens\x12\x1b\n" +
+	"\brestored\x18\x84\x01 \x01(\bR\brestored\x12-\n" +
+	"\x12token_records_lost\x18\x83\x01 \x01(\bR\x10tokenRecordsLost\x1aN\n" +
 	"\tSetsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
-	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"~\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\x90\x01\n" +
 	"\n" +
 	"TokenState\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\fR\x06issuer\x12.\n" +
 	"\x06tokens\x18\x02 \x03(\v2\x16.convoy.v1.TokenRecordR\x06tokens\x12(\n" +
-	"\x04keys\x18\x03 \x03(\v2\x14.convoy.v1.KeyRecordR\x04keys\"P\n" +
+	"\x04keys\x18\x03 \x03(\v2\x14.convoy.v1.KeyRecordR\x04keys\x12\x10\n" +
+	"\x03pin\x18\x04 \x01(\fR\x03pin\"b\n" +
 	"\fTokensEnable\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\fR\x06issuer\x12(\n" +
-	"\x04keys\x18\x02 \x03(\v2\x14.convoy.v1.KeyRecordR\x04keys\"\x82\x01\n" +
+	"\x04keys\x18\x02 \x03(\v2\x14.convoy.v1.KeyRecordR\x04keys\x12\x10\n" +
+	"\x03pin\x18\x03 \x01(\fR\x03pin\"\x96\x01\n" +
 	"\vTokenRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12!\n" +
 	"\fexpires_unix\x18\x03 \x01(\x03R\vexpiresUnix\x12\x12\n" +
 	"\x04uses\x18\x04 \x01(\rR\x04uses\x12\x18\n" +
-	"\arevoked\x18\x05 \x01(\bR\arevoked\"\x81\x01\n" +
+	"\arevoked\x18\x05 \x01(\bR\arevoked\x12\x12\n" +
+	"\x04name\x18\x06 \x01(\tR\x04name\"\xa4\x01\n" +
 	"\bTokenUse\x12,\n" +
 	"\x05token\x18\x01 \x01(\v2\x16.convoy.v1.TokenRecordR\x05token\x12&\n" +
 	"\x03key\x18\x02 \x01(\v2\x14.convoy.v1.KeyRecordR\x03key\x12\x1f\n" +
 	"\vkeys_before\x18\x03 \x01(\x04R\n" +
-	"keysBefore\"a\n" +
+	"keysBefore\x12!\n" +
+	"\funless_owner\x18\x04 \x01(\bR\vunlessOwner\"y\n" +
 	"\tKeyRecord\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
 	"\x06serial\x18\x03 \x01(\fR\x06serial\x12\x14\n" +
-	"\x05token\x18\x04 \x01(\tR\x05token\"\xf0\r\n" +
+	"\x05token\x18\x04 \x01(\tR\x05token\x12\x16\n" +
+	"\x06former\x18\x05 \x01(\bR\x06former\"\xf0\r\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +

@@ -81,6 +81,58 @@ func (x *CreateTokenRequest) GetUses() uint32 {
 	return 0
 }
 
+type PersonalTokenRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Terms         *CreateTokenRequest    `protobuf:"bytes,2,opt,name=terms,proto3" json:"terms,omitempty"` // without a role, that of the person's key, or else user
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PersonalTokenRequest) Reset() {
+	*x = PersonalTokenRequest{}
+	mi := &file_tokens_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PersonalTokenRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PersonalTokenRequest) ProtoMessage() {}
+
+func (x *PersonalTokenRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_tokens_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PersonalTokenRequest.ProtoReflect.Descriptor instead.
+func (*PersonalTokenRequest) Descriptor() ([]byte, []int) {
+	return file_tokens_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PersonalTokenRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *PersonalTokenRequest) GetTerms() *CreateTokenRequest {
+	if x != nil {
+		return x.Terms
+	}
+	return nil
+}
+
 type CreateTokenResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
@@ -90,7 +142,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_tokens_proto_msgTypes[1]
+	mi := &file_tokens_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -102,7 +154,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_tokens_proto_msgTypes[1]
+	mi := &file_tokens_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -115,7 +167,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_tokens_proto_rawDescGZIP(), []int{1}
+	return file_tokens_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -133,7 +185,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_tokens_proto_msgTypes[2]
+	mi := &file_tokens_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -145,7 +197,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_tokens_proto_msgTypes[2]
+	mi := &file_tokens_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -158,7 +210,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_tokens_proto_rawDescGZIP(), []int{2}
+	return file_tokens_proto_rawDescGZIP(), []int{3}
 }
 
 type RevokeTokensRequest struct {
@@ -170,7 +222,7 @@ type RevokeTokensRequest struct {
 
 func (x *RevokeTokensRequest) Reset() {
 	*x = RevokeTokensRequest{}
-	mi := &file_tokens_proto_msgTypes[3]
+	mi := &file_tokens_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -182,7 +234,7 @@ func (x *RevokeTokensRequest) String() string {
 func (*RevokeTokensRequest) ProtoMessage() {}
 
 func (x *RevokeTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_tokens_proto_msgTypes[3]
+	mi := &file_tokens_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -195,7 +247,7 @@ func (x *RevokeTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokensRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokensRequest) Descriptor() ([]byte, []int) {
-	return file_tokens_proto_rawDescGZIP(), []int{3}
+	return file_tokens_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RevokeTokensRequest) GetTokens() []string {
@@ -214,7 +266,7 @@ type EvictRequest struct {
 
 func (x *EvictRequest) Reset() {
 	*x = EvictRequest{}
-	mi := &file_tokens_proto_msgTypes[4]
+	mi := &file_tokens_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -226,7 +278,7 @@ func (x *EvictRequest) String() string {
 func (*EvictRequest) ProtoMessage() {}
 
 func (x *EvictRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_tokens_proto_msgTypes[4]
+	mi := &file_tokens_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -239,7 +291,7 @@ func (x *EvictRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvictRequest.ProtoReflect.Descriptor instead.
 func (*EvictRequest) Descriptor() ([]byte, []int) {
-	return file_tokens_proto_rawDescGZIP(), []int{4}
+	return file_tokens_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *EvictRequest) GetNames() []string {
@@ -254,13 +306,14 @@ type TokenList struct {
 	Tokens         []*TokenRecord         `protobuf:"bytes,1,rep,name=tokens,proto3" json:"tokens,omitempty"`
 	Keys           []*KeyRecord           `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
 	RevokedSerials [][]byte               `protobuf:"bytes,3,rep,name=revoked_serials,json=revokedSerials,proto3" json:"revoked_serials,omitempty"` // of those keys
+	Owners         []string               `protobuf:"bytes,4,rep,name=owners,proto3" json:"owners,omitempty"`                                       // of jobs and sweeps, sorted
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *TokenList) Reset() {
 	*x = TokenList{}
-	mi := &file_tokens_proto_msgTypes[5]
+	mi := &file_tokens_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -272,7 +325,7 @@ func (x *TokenList) String() string {
 func (*TokenList) ProtoMessage() {}
 
 func (x *TokenList) ProtoReflect() protoreflect.Message {
-	mi := &file_tokens_proto_msgTypes[5]
+	mi := &file_tokens_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -285,7 +338,7 @@ func (x *TokenList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenList.ProtoReflect.Descriptor instead.
 func (*TokenList) Descriptor() ([]byte, []int) {
-	return file_tokens_proto_rawDescGZIP(), []int{5}
+	return file_tokens_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TokenList) GetTokens() []*TokenRecord {
@@ -309,6 +362,13 @@ func (x *TokenList) GetRevokedSerials() [][]byte {
 	return nil
 }
 
+func (x *TokenList) GetOwners() []string {
+	if x != nil {
+		return x.Owners
+	}
+	return nil
+}
+
 // AdmitRequest is the only message that a coordinator reads from a caller without a key.
 type AdmitRequest struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -317,13 +377,14 @@ type AdmitRequest struct {
 	Name           string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	ExactName      bool                   `protobuf:"varint,4,opt,name=exact_name,json=exactName,proto3" json:"exact_name,omitempty"`       // refuse a name that is taken, instead of adding a number
 	NeedsRoutes    bool                   `protobuf:"varint,5,opt,name=needs_routes,json=needsRoutes,proto3" json:"needs_routes,omitempty"` // the newcomer is a coordinator with an embedded NATS server
+	Address        string                 `protobuf:"bytes,6,opt,name=address,proto3" json:"address,omitempty"`                             // the one that a new coordinator will advertise
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_tokens_proto_msgTypes[6]
+	mi := &file_tokens_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -335,7 +396,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_tokens_proto_msgTypes[6]
+	mi := &file_tokens_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -348,7 +409,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_tokens_proto_rawDescGZIP(), []int{6}
+	return file_tokens_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AdmitRequest) GetToken() string {
@@ -386,6 +447,13 @@ func (x *AdmitRequest) GetNeedsRoutes() bool {
 	return false
 }
 
+func (x *AdmitRequest) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
 type AdmitResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Certificate   []byte                 `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"` // DER
@@ -401,7 +469,7 @@ type AdmitResponse struct {
 
 func (x *AdmitResponse) Reset() {
 	*x = AdmitResponse{}
-	mi := &file_tokens_proto_msgTypes[7]
+	mi := &file_tokens_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -413,7 +481,7 @@ func (x *AdmitResponse) String() string {
 func (*AdmitResponse) ProtoMessage() {}
 
 func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_tokens_proto_msgTypes[7]
+	mi := &file_tokens_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -426,7 +494,7 @@ func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitResponse.ProtoReflect.Descriptor instead.
 func (*AdmitResponse) Descriptor() ([]byte, []int) {
-	return file_tokens_proto_rawDescGZIP(), []int{7}
+	return file_tokens_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AdmitResponse) GetCertificate() []byte {
@@ -486,25 +554,30 @@ const file_tokens_proto_rawDesc = "" +
 	"\x12CreateTokenRequest\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12#\n" +
 	"\rvalid_seconds\x18\x02 \x01(\x03R\fvalidSeconds\x12\x12\n" +
-	"\x04uses\x18\x03 \x01(\rR\x04uses\"+\n" +
+	"\x04uses\x18\x03 \x01(\rR\x04uses\"_\n" +
+	"\x14PersonalTokenRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
+	"\x05terms\x18\x02 \x01(\v2\x1d.convoy.v1.CreateTokenRequestR\x05terms\"+\n" +
 	"\x13CreateTokenResponse\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\"\x13\n" +
 	"\x11ListTokensRequest\"-\n" +
 	"\x13RevokeTokensRequest\x12\x16\n" +
 	"\x06tokens\x18\x01 \x03(\tR\x06tokens\"$\n" +
 	"\fEvictRequest\x12\x14\n" +
-	"\x05names\x18\x01 \x03(\tR\x05names\"\x8e\x01\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\xa6\x01\n" +
 	"\tTokenList\x12.\n" +
 	"\x06tokens\x18\x01 \x03(\v2\x16.convoy.v1.TokenRecordR\x06tokens\x12(\n" +
 	"\x04keys\x18\x02 \x03(\v2\x14.convoy.v1.KeyRecordR\x04keys\x12'\n" +
-	"\x0frevoked_serials\x18\x03 \x03(\fR\x0erevokedSerials\"\xa3\x01\n" +
+	"\x0frevoked_serials\x18\x03 \x03(\fR\x0erevokedSerials\x12\x16\n" +
+	"\x06owners\x18\x04 \x03(\tR\x06owners\"\xbd\x01\n" +
 	"\fAdmitRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12'\n" +
 	"\x0fsigning_request\x18\x02 \x01(\fR\x0esigningRequest\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
 	"exact_name\x18\x04 \x01(\bR\texactName\x12!\n" +
-	"\fneeds_routes\x18\x05 \x01(\bR\vneedsRoutes\"\xc6\x01\n" +
+	"\fneeds_routes\x18\x05 \x01(\bR\vneedsRoutes\x12\x18\n" +
+	"\aaddress\x18\x06 \x01(\tR\aaddress\"\xc6\x01\n" +
 	"\rAdmitResponse\x12 \n" +
 	"\vcertificate\x18\x01 \x01(\fR\vcertificate\x12\x18\n" +
 	"\arenewer\x18\x02 \x01(\fR\arenewer\x12\x18\n" +
@@ -512,10 +585,11 @@ const file_tokens_proto_rawDesc = "" +
 	"\taddresses\x18\x04 \x03(\tR\taddresses\x12\x18\n" +
 	"\arefusal\x18\x05 \x01(\tR\arefusal\x12\x14\n" +
 	"\x05retry\x18\x06 \x01(\bR\x05retry\x12\x11\n" +
-	"\x03uid\x18\x82\x01 \x01(\tR\x03uid2\x91\x03\n" +
+	"\x03uid\x18\x82\x01 \x01(\tR\x03uid2\xe9\x03\n" +
 	"\x06Tokens\x12=\n" +
 	"\fEnableTokens\x12\x17.convoy.v1.TokensEnable\x1a\x14.convoy.v1.TokenList\x12L\n" +
-	"\vCreateToken\x12\x1d.convoy.v1.CreateTokenRequest\x1a\x1e.convoy.v1.CreateTokenResponse\x12@\n" +
+	"\vCreateToken\x12\x1d.convoy.v1.CreateTokenRequest\x1a\x1e.convoy.v1.CreateTokenResponse\x12V\n" +
+	"\x13CreatePersonalToken\x12\x1f.convoy.v1.PersonalTokenRequest\x1a\x1e.convoy.v1.CreateTokenResponse\x12@\n" +
 	"\n" +
 	"ListTokens\x12\x1c.convoy.v1.ListTokensRequest\x1a\x14.convoy.v1.TokenList\x12D\n" +
 	"\fRevokeTokens\x12\x1e.convoy.v1.RevokeTokensRequest\x1a\x14.convoy.v1.TokenList\x126\n" +
@@ -534,40 +608,44 @@ func file_tokens_proto_rawDescGZIP() []byte {
 	return file_tokens_proto_rawDescData
 }
 
-var file_tokens_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_tokens_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_tokens_proto_goTypes = []any{
-	(*CreateTokenRequest)(nil),  // 0: convoy.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil), // 1: convoy.v1.CreateTokenResponse
-	(*ListTokensRequest)(nil),   // 2: convoy.v1.ListTokensRequest
-	(*RevokeTokensRequest)(nil), // 3: convoy.v1.RevokeTokensRequest
-	(*EvictRequest)(nil),        // 4: convoy.v1.EvictRequest
-	(*TokenList)(nil),           // 5: convoy.v1.TokenList
-	(*AdmitRequest)(nil),        // 6: convoy.v1.AdmitRequest
-	(*AdmitResponse)(nil),       // 7: convoy.v1.AdmitResponse
-	(*TokenRecord)(nil),         // 8: convoy.v1.TokenRecord
-	(*KeyRecord)(nil),           // 9: convoy.v1.KeyRecord
-	(*TokensEnable)(nil),        // 10: convoy.v1.TokensEnable
+	(*CreateTokenRequest)(nil),   // 0: convoy.v1.CreateTokenRequest
+	(*PersonalTokenRequest)(nil), // 1: convoy.v1.PersonalTokenRequest
+	(*CreateTokenResponse)(nil),  // 2: convoy.v1.CreateTokenResponse
+	(*ListTokensRequest)(nil),    // 3: convoy.v1.ListTokensRequest
+	(*RevokeTokensRequest)(nil),  // 4: convoy.v1.RevokeTokensRequest
+	(*EvictRequest)(nil),         // 5: convoy.v1.EvictRequest
+	(*TokenList)(nil),            // 6: convoy.v1.TokenList
+	(*AdmitRequest)(nil),         // 7: convoy.v1.AdmitRequest
+	(*AdmitResponse)(nil),        // 8: convoy.v1.AdmitResponse
+	(*TokenRecord)(nil),          // 9: convoy.v1.TokenRecord
+	(*KeyRecord)(nil),            // 10: convoy.v1.KeyRecord
+	(*TokensEnable)(nil),         // 11: convoy.v1.TokensEnable
 }
 var file_tokens_proto_depIdxs = []int32{
-	8,  // 0: convoy.v1.TokenList.tokens:type_name -> convoy.v1.TokenRecord
-	9,  // 1: convoy.v1.TokenList.keys:type_name -> convoy.v1.KeyRecord
-	10, // 2: convoy.v1.Tokens.EnableTokens:input_type -> convoy.v1.TokensEnable
-	0,  // 3: convoy.v1.Tokens.CreateToken:input_type -> convoy.v1.CreateTokenRequest
-	2,  // 4: convoy.v1.Tokens.ListTokens:input_type -> convoy.v1.ListTokensRequest
-	3,  // 5: convoy.v1.Tokens.RevokeTokens:input_type -> convoy.v1.RevokeTokensRequest
-	4,  // 6: convoy.v1.Tokens.Evict:input_type -> convoy.v1.EvictRequest
-	6,  // 7: convoy.v1.Tokens.Admit:input_type -> convoy.v1.AdmitRequest
-	5,  // 8: convoy.v1.Tokens.EnableTokens:output_type -> convoy.v1.TokenList
-	1,  // 9: convoy.v1.Tokens.CreateToken:output_type -> convoy.v1.CreateTokenResponse
-	5,  // 10: convoy.v1.Tokens.ListTokens:output_type -> convoy.v1.TokenList
-	5,  // 11: convoy.v1.Tokens.RevokeTokens:output_type -> convoy.v1.TokenList
-	5,  // 12: convoy.v1.Tokens.Evict:output_type -> convoy.v1.TokenList
-	7,  // 13: convoy.v1.Tokens.Admit:output_type -> convoy.v1.AdmitResponse
-	8,  // [8:14] is the sub-list for method output_type
-	2,  // [2:8] is the sub-list for method input_type
-	2,  // [2:2] is the sub-list for extension type_name
-	2,  // [2:2] is the sub-list for extension extendee
-	0,  // [0:2] is the sub-list for field type_name
+	0,  // 0: convoy.v1.PersonalTokenRequest.terms:type_name -> convoy.v1.CreateTokenRequest
+	9,  // 1: convoy.v1.TokenList.tokens:type_name -> convoy.v1.TokenRecord
+	10, // 2: convoy.v1.TokenList.keys:type_name -> convoy.v1.KeyRecord
+	11, // 3: convoy.v1.Tokens.EnableTokens:input_type -> convoy.v1.TokensEnable
+	0,  // 4: convoy.v1.Tokens.CreateToken:input_type -> convoy.v1.CreateTokenRequest
+	1,  // 5: convoy.v1.Tokens.CreatePersonalToken:input_type -> convoy.v1.PersonalTokenRequest
+	3,  // 6: convoy.v1.Tokens.ListTokens:input_type -> convoy.v1.ListTokensRequest
+	4,  // 7: convoy.v1.Tokens.RevokeTokens:input_type -> convoy.v1.RevokeTokensRequest
+	5,  // 8: convoy.v1.Tokens.Evict:input_type -> convoy.v1.EvictRequest
+	7,  // 9: convoy.v1.Tokens.Admit:input_type -> convoy.v1.AdmitRequest
+	6,  // 10: convoy.v1.Tokens.EnableTokens:output_type -> convoy.v1.TokenList
+	2,  // 11: convoy.v1.Tokens.CreateToken:output_type -> convoy.v1.CreateTokenResponse
+	2,  // 12: convoy.v1.Tokens.CreatePersonalToken:output_type -> convoy.v1.CreateTokenResponse
+	6,  // 13: convoy.v1.Tokens.ListTokens:output_type -> convoy.v1.TokenList
+	6,  // 14: convoy.v1.Tokens.RevokeTokens:output_type -> convoy.v1.TokenList
+	6,  // 15: convoy.v1.Tokens.Evict:output_type -> convoy.v1.TokenList
+	8,  // 16: convoy.v1.Tokens.Admit:output_type -> convoy.v1.AdmitResponse
+	10, // [10:17] is the sub-list for method output_type
+	3,  // [3:10] is the sub-list for method input_type
+	3,  // [3:3] is the sub-list for extension type_name
+	3,  // [3:3] is the sub-list for extension extendee
+	0,  // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_tokens_proto_init() }
@@ -582,7 +660,7 @@ func file_tokens_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_tokens_proto_rawDesc), len(file_tokens_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

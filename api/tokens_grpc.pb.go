@@ -19,12 +19,13 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Tokens_EnableTokens_FullMethodName = "/convoy.v1.Tokens/EnableTokens"
-	Tokens_CreateToken_FullMethodName  = "/convoy.v1.Tokens/CreateToken"
-	Tokens_ListTokens_FullMethodName   = "/convoy.v1.Tokens/ListTokens"
-	Tokens_RevokeTokens_FullMethodName = "/convoy.v1.Tokens/RevokeTokens"
-	Tokens_Evict_FullMethodName        = "/convoy.v1.Tokens/Evict"
-	Tokens_Admit_FullMethodName        = "/convoy.v1.Tokens/Admit"
+	Tokens_EnableTokens_FullMethodName        = "/convoy.v1.Tokens/EnableTokens"
+	Tokens_CreateToken_FullMethodName         = "/convoy.v1.Tokens/CreateToken"
+	Tokens_CreatePersonalToken_FullMethodName = "/convoy.v1.Tokens/CreatePersonalToken"
+	Tokens_ListTokens_FullMethodName          = "/convoy.v1.Tokens/ListTokens"
+	Tokens_RevokeTokens_FullMethodName        = "/convoy.v1.Tokens/RevokeTokens"
+	Tokens_Evict_FullMethodName               = "/convoy.v1.Tokens/Evict"
+	Tokens_Admit_FullMethodName               = "/convoy.v1.Tokens/Admit"
 )
 
 // TokensClient is the client API for Tokens service.
@@ -36,10 +37,12 @@ type TokensClient interface {
 	// EnableTokens gives the cluster its authority. Repeating it adds new offline keys.
 	EnableTokens(ctx context.Context, in *TokensEnable, opts ...grpc.CallOption) (*TokenList, error)
 	CreateToken(ctx context.Context, in *CreateTokenRequest, opts ...grpc.CallOption) (*CreateTokenResponse, error)
+	// CreatePersonalToken returns a token that gives one person another key.
+	CreatePersonalToken(ctx context.Context, in *PersonalTokenRequest, opts ...grpc.CallOption) (*CreateTokenResponse, error)
 	ListTokens(ctx context.Context, in *ListTokensRequest, opts ...grpc.CallOption) (*TokenList, error)
 	// RevokeTokens stops further uses. The keys that the tokens have admitted stay valid.
 	RevokeTokens(ctx context.Context, in *RevokeTokensRequest, opts ...grpc.CallOption) (*TokenList, error)
-	// Evict revokes keys.
+	// Evict revokes all keys and personal tokens of some names.
 	Evict(ctx context.Context, in *EvictRequest, opts ...grpc.CallOption) (*TokenList, error)
 	// Admit is the call by which a coordinator passes on a newcomer's request.
 	Admit(ctx context.Context, in *AdmitRequest, opts ...grpc.CallOption) (*AdmitResponse, error)
@@ -67,6 +70,16 @@ func (c *tokensClient) CreateToken(ctx context.Context, in *CreateTokenRequest, 
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(CreateTokenResponse)
 	err := c.cc.Invoke(ctx, Tokens_CreateToken_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *tokensClient) CreatePersonalToken(ctx context.Context, in *PersonalTokenRequest, opts ...grpc.CallOption) (*CreateTokenResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateTokenResponse)
+	err := c.cc.Invoke(ctx, Tokens_CreatePersonalToken_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -122,10 +135,12 @@ type TokensServer interface {
 	// EnableTokens gives the cluster its authority. Repeating it adds new offline keys.
 	EnableTokens(context.Context, *TokensEnable) (*TokenList, error)
 	CreateToken(context.Context, *CreateTokenRequest) (*CreateTokenResponse, error)
+	// CreatePersonalToken returns a token that gives one person another key.
+	CreatePersonalToken(context.Context, *PersonalTokenRequest) (*CreateTokenResponse, error)
 	ListTokens(context.Context, *ListTokensRequest) (*TokenList, error)
 	// RevokeTokens stops further uses. The keys that the tokens have admitted stay valid.
 	RevokeTokens(context.Context, *RevokeTokensRequest) (*TokenList, error)
-	// Evict revokes keys.
+	// Evict revokes all keys and personal tokens of some names.
 	Evict(context.Context, *EvictRequest) (*TokenList, error)
 	// Admit is the call by which a coordinator passes on a newcomer's request.
 	Admit(context.Context, *AdmitRequest) (*AdmitResponse, error)
@@ -144,6 +159,9 @@ func (UnimplementedTokensServer) EnableTokens(context.Context, *TokensEnable) (*
 }
 func (UnimplementedTokensServer) CreateToken(context.Context, *CreateTokenRequest) (*CreateTokenResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CreateToken not implemented")
+}
+func (UnimplementedTokensServer) CreatePersonalToken(context.Context, *PersonalTokenRequest) (*CreateTokenResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreatePersonalToken not implemented")
 }
 func (UnimplementedTokensServer) ListTokens(context.Context, *ListTokensRequest) (*TokenList, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListTokens not implemented")
@@ -210,6 +228,24 @@ func _Tokens_CreateToken_Handler(srv interface{}, ctx context.Context, dec func(
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(TokensServer).CreateToken(ctx, req.(*CreateTokenRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Tokens_CreatePersonalToken_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PersonalTokenRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TokensServer).CreatePersonalToken(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Tokens_CreatePersonalToken_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TokensServer).CreatePersonalToken(ctx, req.(*PersonalTokenRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -300,6 +336,10 @@ var Tokens_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CreateToken",
 			Handler:    _Tokens_CreateToken_Handler,
+		},
+		{
+			MethodName: "CreatePersonalToken",
+			Handler:    _Tokens_CreatePersonalToken_Handler,
 		},
 		{
 			MethodName: "ListTokens",

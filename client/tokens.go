@@ -4,12 +4,14 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
 	"convoy/api"
 	"convoy/keys"
 )
 
 // EnableTokens gives the cluster its authority's private keys, so that it can admit newcomers. It
-// needs an admin's key, like all calls about tokens. Repeating it tells the cluster of keys that
+// needs an admin's key, like most calls about tokens. Repeating it tells the cluster of keys that
 // the authority has made since.
 func (c *Client) EnableTokens(ctx context.Context, a *keys.Authority) (*api.TokenList, error) {
 	issuer, err := a.Export()
@@ -37,6 +39,17 @@ func (c *Client) CreateToken(ctx context.Context, role keys.Role, valid time.Dur
 	return answer.GetToken(), err
 }
 
+// CreatePersonalToken returns a token that gives the person with a name another key. Users may make
+// one for themselves. Without a role, it has that of the person's key, or else the role user.
+func (c *Client) CreatePersonalToken(ctx context.Context, person keys.Identity, valid time.Duration, uses uint16) (string, error) {
+	terms := &api.CreateTokenRequest{Role: string(person.Role), ValidSeconds: int64(valid / time.Second), Uses: uint32(uses)}
+	answer, err := call(ctx, c, c.timeout, replica.CreatePersonalToken, &api.PersonalTokenRequest{Name: person.Name, Terms: terms})
+	if hasCode(err, codes.Unimplemented) {
+		return "", &Error{codes.Unimplemented, "a coordinator has an earlier release, which has no personal tokens: upgrade all coordinators"}
+	}
+	return answer.GetToken(), err
+}
+
 // Tokens returns the tokens without their secrets, and the keys that the cluster knows of.
 func (c *Client) Tokens(ctx context.Context) (*api.TokenList, error) {
 	return call(ctx, c, c.timeout, replica.ListTokens, &api.ListTokensRequest{})
@@ -47,7 +60,7 @@ func (c *Client) RevokeTokens(ctx context.Context, tokens ...string) (*api.Token
 	return call(ctx, c, c.timeout, replica.RevokeTokens, &api.RevokeTokensRequest{Tokens: tokens})
 }
 
-// Evict revokes the keys with these names, and ends their connections.
+// Evict revokes the keys and personal tokens of these names, and ends their connections.
 func (c *Client) Evict(ctx context.Context, names ...string) (*api.TokenList, error) {
 	return call(ctx, c, c.timeout, replica.Evict, &api.EvictRequest{Names: names})
 }

@@ -21,6 +21,7 @@ import (
 	"convoy/cluster/backup"
 	"convoy/cluster/rpc"
 	"convoy/internal/formats/rundir"
+	"convoy/keys"
 	"convoy/ps/raftnode"
 )
 
@@ -42,14 +43,15 @@ type operationsService struct {
 // If a file has gone meanwhile, it takes the newer state and copies what that adds.
 func (s *operationsService) Backup(_ *api.BackupRequest, ss grpc.ServerStreamingServer[api.Piece]) error {
 	ctx, out := ss.Context(), bufio.NewWriterSize(rpc.Pieces{To: ss}, rpc.PieceBytes)
-	head := backup.Head{Format: backup.FormatFor(s.shards.store.Store, s.shards.committedSets()), Cluster: s.cfg.Cluster, Release: s.cfg.Release, Begun: time.Now().UTC()}
+	format := backup.FormatFor(s.shards.store.Store, s.shards.committedSets(), s.replica.FSM().Tokens())
+	head := backup.Head{Format: format, Cluster: s.cfg.Cluster, Release: s.cfg.Release, Begun: time.Now().UTC(), OnePort: s.cfg.OnePort}
 	c := copier{s, backup.NewWriter(out, head)}
 	if err := out.Flush(); err != nil { // the client waits only briefly for the first piece
 		return err
 	}
 	for attempt := 1; ; attempt++ {
 		state, at := s.replica.FSM().State(), time.Now()
-		state.Tokens = nil // a backup has no private key
+		dropIssuer(state.Tokens)
 		missing := c.copyFiles(ctx, state)
 		switch {
 		case c.to.Err() != nil:
@@ -64,6 +66,18 @@ func (s *operationsService) Backup(_ *api.BackupRequest, ss grpc.ServerStreaming
 			return err
 		}
 	}
+}
+
+// dropIssuer replaces the authority's private keys with its pin. tokens may be nil.
+func dropIssuer(tokens *api.TokenState) {
+	if tokens == nil {
+		return
+	}
+	if issuer, err := keys.ImportIssuer(tokens.Issuer); err == nil { // a restored cluster may still lack it
+		pin := issuer.Pin()
+		tokens.Pin = pin[:]
+	}
+	tokens.Issuer = nil
 }
 
 // copier fills a backup.

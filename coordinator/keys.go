@@ -24,6 +24,7 @@ const keysEvery = 6 * coalesce.Period
 type keyService struct {
 	api.UnimplementedKeysServer
 	*node
+	tokens *tokenService
 }
 
 var errNoKeys = status.Error(codes.FailedPrecondition, "this cluster has no keys: start its processes with --tls")
@@ -45,17 +46,28 @@ func (s *keyService) Revoke(ctx context.Context, req *api.KeysRevoke) (*api.Revo
 	if s.cfg.Keys == nil {
 		return nil, errNoKeys
 	}
-	if err := s.cfg.Keys.CheckRevocation(req.GetList()); err != nil {
+	serials, err := s.cfg.Keys.Listed(req.GetList())
+	if err != nil {
 		return nil, invalid(err)
 	}
 	if slices.ContainsFunc(s.replica.FSM().Revocations(), func(known []byte) bool { return bytes.Equal(known, req.List) }) {
 		return &api.RevokeResponse{}, nil
 	}
-	err := s.propose(ctx, &api.Entry{Body: &api.Entry_KeysRevoke{KeysRevoke: req}})
-	if err == nil {
-		_ = s.replica.Fresh(ctx) // followers learn of a commit with the next entry
+	s.tokens.naming.Lock()
+	defer s.tokens.naming.Unlock()
+	if err := s.tokens.endDerived(ctx, serials); err != nil {
+		return nil, err
 	}
-	return &api.RevokeResponse{}, err
+	return &api.RevokeResponse{}, s.revoke(ctx, req.List)
+}
+
+// revoke adds a checked list of revoked keys to the log.
+func (s *node) revoke(ctx context.Context, list []byte) error {
+	if err := s.propose(ctx, &api.Entry{Body: &api.Entry_KeysRevoke{KeysRevoke: &api.KeysRevoke{List: list}}}); err != nil {
+		return err
+	}
+	_ = s.replica.Fresh(ctx) // followers learn of a commit with the next entry
+	return nil
 }
 
 // openKeys makes sure that the key is this coordinator's. The data folder has a copy of the log's

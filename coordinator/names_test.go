@@ -75,7 +75,7 @@ func TestFileNamesStayWithTheirSet(t *testing.T) {
 	}
 
 	var file bytes.Buffer
-	w, dir := backup.NewWriter(&file, backup.Head{Format: backup.FormatFor(leader.shards.store.Store, []digest.Sum{sum})}), t.TempDir()
+	w, dir := backup.NewWriter(&file, backup.Head{Format: backup.FormatFor(leader.shards.store.Store, []digest.Sum{sum}, nil)}), t.TempDir()
 	if err := cmp.Or(w.Set(leader.shards.store.Store, &api.Control{}, sum), w.Finish(&api.Control{Manifests: [][]byte{sum[:]}})); err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +92,7 @@ func TestFileNamesStayWithTheirSet(t *testing.T) {
 	if err := restored.RemoveDeleted(map[digest.Sum]uint64{sum: 1}); err != nil || restored.NamesBytes(sum) > 0 {
 		t.Errorf("%d bytes of names outlive their set: %v", restored.NamesBytes(sum), err)
 	}
-	if format := backup.FormatFor(restored, []digest.Sum{sum}); format != 1 {
+	if format := backup.FormatFor(restored, []digest.Sum{sum}, nil); format != 1 {
 		t.Errorf("a backup without names has format %d, which earlier releases refuse", format)
 	}
 }

@@ -74,6 +74,9 @@ func (s *node) job(id string) (*api.JobStatus, error) {
 // propose writes an entry to the log. errLeaderMoved makes the forwarder call the next
 // leader. The entry may have been committed, so all callers look before they propose.
 func (s *node) propose(ctx context.Context, e *api.Entry) error {
+	if ctx.Err() != nil { // an eviction ends the calls of its keys, and they must not take effect later
+		return status.FromContextError(ctx.Err()).Err()
+	}
 	e.By = caller(ctx).String()
 	err := s.replica.Propose(ctx, e)
 	switch {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/robustio"
+	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
@@ -20,6 +21,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
+	"convoy/keys"
 	"convoy/ps"
 	"convoy/ps/control"
 )
@@ -38,6 +40,12 @@ func readBackup(ctx context.Context, from io.Reader, dir string) (backup.Content
 		err = backup.ErrNewer
 	}
 	return c, err
+}
+
+// LacksTokens reports whether a backup comes from a release that had tokens, and left their records
+// out. Such a backup does not say whether its cluster had any.
+func LacksTokens(c backup.Contents) bool {
+	return c.State.Tokens == nil && c.State.Version >= control.TokensVersion && c.State.Version < control.PeopleVersion
 }
 
 // Restore makes an empty folder the data folder of a new cluster's coordinator. After an error
@@ -107,6 +115,10 @@ func unpack(ctx context.Context, from io.Reader, dir string, keepRetention bool)
 	if !keepRetention {
 		c.State.Retention = nil
 	}
+	c.State.Restored, c.State.TokenRecordsLost = true, c.State.TokenRecordsLost || LacksTokens(c)
+	for _, k := range c.State.Tokens.GetKeys() {
+		k.Former = k.Role == string(keys.Coordinator)
+	}
 	state, err := proto.MarshalOptions{Deterministic: true}.Marshal(c.State)
 	if err == nil {
 		_, err = f.Write(state)
@@ -169,6 +181,10 @@ func (s *joiner) confirmRestored(ctx context.Context) error {
 		switch leader, uid := s.leadersCluster(ctx); uid {
 		case "":
 		case own.UID:
+			if s.cfg.Keys == nil && s.replica.FSM().Tokens() != nil {
+				s.log.Warn("the backup is from a cluster with tokens, but this one has no keys: it takes no logins, and everybody may use all jobs",
+					zap.String("advice", "restart it with --init --id "+s.cfg.ID+", and with --authority to keep the logins"))
+			}
 			return os.Remove(filepath.Join(s.cfg.Dir, rundir.Restored))
 		default:
 			return ps.OtherBackup(leader, s.cfg.Dir)

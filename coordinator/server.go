@@ -55,7 +55,8 @@ func Open(cfg Config) (_ *Server, err error) {
 	}
 	cfg.Log = cfg.Log.With(zap.String("replica", cfg.ID))
 	n := &node{cfg: cfg, log: cfg.Log, seldom: logs.Seldom(cfg.Log, 10*time.Second), space: cfg.space, stopping: make(chan struct{})}
-	s := &Server{node: n, links: &links{node: n}, keys: &keyService{node: n}}
+	s := &Server{node: n, links: &links{node: n}}
+	s.keys = &keyService{node: n, tokens: &tokenService{node: n, links: s.links}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.releaseAll())
@@ -144,7 +145,7 @@ func (s *Server) newGRPC() {
 	api.RegisterReplicasServer(s.grpc, s.replica)
 	api.RegisterStorageServer(s.grpc, s.storage)
 	api.RegisterKeysServer(s.grpc, s.keys)
-	api.RegisterTokensServer(s.grpc, &tokenService{node: s.node, links: s.links})
+	api.RegisterTokensServer(s.grpc, s.keys.tokens)
 	api.RegisterShardsServer(s.grpc, s.shards)
 	api.RegisterExamplesServer(s.grpc, &exampleService{shards: s.shards})
 	api.RegisterPlacesServer(s.grpc, placeService{jobService: s.jobs})

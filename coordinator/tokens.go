@@ -1,12 +1,16 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
 	"convoy/cluster/admission"
@@ -19,6 +23,9 @@ type tokenService struct {
 	api.UnimplementedTokensServer
 	*node
 	links *links
+	// naming lets one call at a time give out or revoke names. Otherwise a person could make a
+	// token, or use one, in the middle of their eviction.
+	naming sync.Mutex
 }
 
 var errNoTokens = status.Error(codes.FailedPrecondition, "this cluster takes no tokens yet: give it its authority with `coordinator token enable DIR`")
@@ -40,9 +47,11 @@ func (s *tokenService) EnableTokens(ctx context.Context, req *api.TokensEnable) 
 	if s.cfg.Keys == nil {
 		return nil, errNoKeys
 	}
-	if issuer, err := keys.ImportIssuer(req.GetIssuer()); err != nil || issuer.Pin() != s.cfg.Keys.Pin() {
+	pin := s.cfg.Keys.Pin()
+	if issuer, err := keys.ImportIssuer(req.GetIssuer()); err != nil || issuer.Pin() != pin {
 		return nil, status.Error(codes.InvalidArgument, "this is not the cluster's authority: name the folder that its keys were made in")
 	}
+	req.Pin = pin[:]
 	state, _, err := s.issuer()
 	if err != nil || slices.ContainsFunc(req.Keys, func(k *api.KeyRecord) bool { return control.Key(state, k.Serial) == nil }) {
 		if err := s.propose(ctx, &api.Entry{Body: &api.Entry_TokensEnable{TokensEnable: req}}); err != nil {
@@ -53,15 +62,26 @@ func (s *tokenService) EnableTokens(ctx context.Context, req *api.TokensEnable) 
 }
 
 func (s *tokenService) CreateToken(ctx context.Context, req *api.CreateTokenRequest) (*api.CreateTokenResponse, error) {
-	_, issuer, err := s.issuer()
-	if err != nil {
-		return nil, err
+	return s.create(ctx, keys.Role(req.GetRole()), req, "")
+}
+
+// create makes and records a token with the validity and uses of terms. With a name it is personal.
+func (s *tokenService) create(ctx context.Context, role keys.Role, terms *api.CreateTokenRequest, name string) (*api.CreateTokenResponse, error) {
+	for {
+		_, issuer, err := s.issuer()
+		if err != nil {
+			return nil, err
+		}
+		t, err := admission.NewToken(issuer, admission.Recorded, role, terms.GetValidSeconds(), int(terms.GetUses()))
+		if err != nil {
+			return nil, invalid(err)
+		}
+		record := t.Record()
+		record.Name = name
+		if known, _ := control.Token(s.replica.FSM().Tokens(), t.ID); known == nil { // tokens of one second and equal terms have only a million IDs
+			return &api.CreateTokenResponse{Token: t.Text()}, s.propose(ctx, &api.Entry{Body: &api.Entry_TokenPut{TokenPut: record}})
+		}
 	}
-	t, err := admission.NewToken(issuer, keys.Role(req.GetRole()), req.GetValidSeconds(), int(req.GetUses()))
-	if err != nil {
-		return nil, invalid(err)
-	}
-	return &api.CreateTokenResponse{Token: t.Text()}, s.propose(ctx, &api.Entry{Body: &api.Entry_TokenPut{TokenPut: t.Record()}})
 }
 
 func (s *tokenService) ListTokens(context.Context, *api.ListTokensRequest) (*api.TokenList, error) {
@@ -69,7 +89,7 @@ func (s *tokenService) ListTokens(context.Context, *api.ListTokensRequest) (*api
 	if err != nil {
 		return nil, err
 	}
-	list := &api.TokenList{Tokens: state.Tokens, Keys: state.Keys}
+	list := &api.TokenList{Tokens: state.Tokens, Keys: state.Keys, Owners: slices.Sorted(maps.Keys(s.replica.FSM().Owners()))}
 	for _, k := range state.Keys {
 		if s.cfg.Keys.Revoked(k.Serial) {
 			list.RevokedSerials = append(list.RevokedSerials, k.Serial)
@@ -89,53 +109,29 @@ func (s *tokenService) RevokeTokens(ctx context.Context, req *api.RevokeTokensRe
 	for _, text := range req.GetTokens() {
 		known, _ := control.Token(state, text)
 		if t, err := admission.ParseToken(text); err == nil && t.Genuine(issuer) {
-			known = t.Record()
+			known, _ = control.Token(state, t.ID)
+			known = cmp.Or(known, t.Record())
 		}
 		if known == nil {
 			shown, _, _ := strings.Cut(strings.TrimPrefix(text, "cv1-"), "-")
 			return nil, status.Errorf(codes.NotFound, "there is no token %.8q: `coordinator token list` shows the IDs; for a token that is not listed, give its whole text", shown)
 		}
-		revoked = append(revoked, &api.TokenRecord{Id: known.Id, Role: known.Role, ExpiresUnix: known.ExpiresUnix, Uses: known.Uses, Revoked: true})
+		revoked = append(revoked, known)
 	}
-	for _, t := range revoked {
-		if err := s.propose(ctx, &api.Entry{Body: &api.Entry_TokenPut{TokenPut: t}}); err != nil {
-			return nil, err
-		}
-		s.audit(caller(ctx), "RevokeTokens", t.Id, nil) // logChange would write a whole token
+	if err := s.revokeTokens(ctx, revoked); err != nil {
+		return nil, err
 	}
 	return s.ListTokens(ctx, nil)
 }
 
-func (s *tokenService) Evict(ctx context.Context, req *api.EvictRequest) (*api.TokenList, error) {
-	state, issuer, err := s.issuer()
-	if err != nil {
-		return nil, err
+func (s *tokenService) revokeTokens(ctx context.Context, records []*api.TokenRecord) error {
+	for _, t := range records {
+		t = proto.CloneOf(t)
+		t.Revoked = true
+		if err := s.propose(ctx, &api.Entry{Body: &api.Entry_TokenPut{TokenPut: t}}); err != nil {
+			return err
+		}
+		s.audit(caller(ctx), "RevokeTokens", t.Id, nil) // logChange would write a whole token
 	}
-	var serials [][]byte
-	for _, name := range req.GetNames() {
-		if !slices.ContainsFunc(state.Keys, func(k *api.KeyRecord) bool { return k.Name == name }) {
-			return nil, status.Errorf(codes.NotFound, "there is no key %.32q: `coordinator token list` shows the names", name)
-		}
-		if s.isMember(name) {
-			return nil, status.Errorf(codes.FailedPrecondition, "coordinator %s is a member: remove it first with `coordinator cluster remove %[1]s`", name)
-		}
-	}
-	for _, k := range state.Keys {
-		if slices.Contains(req.Names, k.Name) && !s.cfg.Keys.Revoked(k.Serial) {
-			serials = append(serials, k.Serial)
-		}
-	}
-	if len(serials) > 0 {
-		list, err := issuer.Revocation(serials...)
-		if err == nil {
-			_, err = (&keyService{node: s.node}).Revoke(ctx, &api.KeysRevoke{List: list})
-		}
-		if err == nil {
-			err = s.cfg.Keys.Revoke(list) // the answer must not wait for tendKeys
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	return s.ListTokens(ctx, nil)
+	return nil
 }

@@ -156,7 +156,7 @@ func newPair(template *x509.Certificate, signer *tls.Certificate) (*tls.Certific
 func template(id Identity, valid time.Duration) *x509.Certificate {
 	now := time.Now()
 	return &x509.Certificate{
-		Subject:   pkix.Name{CommonName: id.Name, OrganizationalUnit: []string{string(id.Role)}},
+		Subject:   pkix.Name{CommonName: id.Name, OrganizationalUnit: []string{string(id.Role)}, SerialNumber: stamp(now)},
 		DNSNames:  []string{string(id.Role) + ".convoy"},
 		NotBefore: now.Add(-backdate), NotAfter: now.Add(valid),
 		KeyUsage:    x509.KeyUsageDigitalSignature,

@@ -10,7 +10,9 @@
 // ends all its renewals.
 //
 // A cluster that takes tokens has the authority's Issuer. A newcomer then makes its own private
-// key as an Applicant, and gets a certificate for it.
+// key as an Applicant, and gets a certificate for it. In such a cluster a stolen coordinator's key
+// is as bad as a stolen authority: its holder can ask for tokens of every role, and can join Raft,
+// whose log has the Issuer. Only a new authority locks that holder out.
 package keys
 
 import (

@@ -90,11 +90,18 @@ func (r Request) Serial() []byte {
 
 // Issue returns a certificate for the key of a request, and for a coordinator the renewer too.
 func (i Issuer) Issue(id Identity, r Request) (certificate, renewer []byte, err error) {
+	return i.issueAfter(time.Time{}, id, r)
+}
+
+func (i Issuer) issueAfter(evicted time.Time, id Identity, r Request) (certificate, renewer []byte, err error) {
 	if err := id.Check(); err != nil {
 		return nil, nil, err
 	}
 	t := template(id, DefaultLifetime)
 	t.SerialNumber = new(big.Int).SetBytes(r.Serial())
+	if !made(t).After(evicted) {
+		t.Subject.SerialNumber = stamp(evicted.Add(time.Nanosecond))
+	}
 	certificate, err = x509.CreateCertificate(rand.Reader, t, i.root.Leaf, r.key, i.root.PrivateKey)
 	if err == nil && id.Role == Coordinator {
 		renewer, err = encodePair(i.renewer)

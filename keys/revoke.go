@@ -25,7 +25,7 @@ func (r *Ring) Revoke(lists ...[]byte) (err error) {
 		}
 	}
 	for w := range r.watches {
-		if r.revoked[w.serial] {
+		if r.lapsed(w.original) {
 			ended = append(ended, w)
 			delete(r.watches, w)
 		}
@@ -48,14 +48,16 @@ func (r *Ring) addList(der []byte) error {
 	}
 	r.lists = slices.Insert(r.lists, i, der)
 	for _, e := range list.RevokedCertificateEntries {
-		r.revoked[e.SerialNumber.String()] = true
+		if known, has := r.revoked[e.SerialNumber.String()]; !has || dateOf(list).After(known) {
+			r.revoked[e.SerialNumber.String()] = dateOf(list)
+		}
 	}
 	return nil
 }
 
 // CheckRevocation returns the error that Revoke would.
 func (r *Ring) CheckRevocation(list []byte) error {
-	_, err := r.parseList(list)
+	_, err := r.Listed(list)
 	return err
 }
 
@@ -102,12 +104,38 @@ func (r *Ring) LoadRevocations(dir string) error {
 func (r *Ring) Revoked(serial []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.revoked[new(big.Int).SetBytes(serial).String()]
+	_, has := r.revoked[new(big.Int).SetBytes(serial).String()]
+	return has
+}
+
+// Listed returns the serial numbers in a list for Revoke, or the error that Revoke would.
+func (r *Ring) Listed(der []byte) (serials [][]byte, err error) {
+	list, err := r.parseList(der)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range list.RevokedCertificateEntries {
+		serials = append(serials, e.SerialNumber.Bytes())
+	}
+	return serials, nil
+}
+
+// refuses reports whether an original is revoked, by its serial number or by its name.
+func (r *Ring) refuses(original *x509.Certificate) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.lapsed(original)
+}
+
+// lapsed is refuses for a caller that holds the lock.
+func (r *Ring) lapsed(original *x509.Certificate) bool {
+	_, listed := r.revoked[original.SerialNumber.String()]
+	return listed || !made(original).After(r.evicted(identityOf(original).Name))
 }
 
 type watch struct {
-	serial string
-	end    func()
+	original *x509.Certificate
+	end      func()
 }
 
 // Watch calls end once when a chain that Check accepted is revoked or expires, unless stop is
@@ -117,11 +145,11 @@ func (r *Ring) Watch(chain []*x509.Certificate, end func()) (stop func()) {
 }
 
 func (r *Ring) watchUntil(chain []*x509.Certificate, limit time.Time, end func()) (stop func()) {
-	w := &watch{original(chain).SerialNumber.String(), sync.OnceFunc(end)}
+	w := &watch{original(chain), sync.OnceFunc(end)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	left := min(time.Until(limit), time.Until(chain[0].NotAfter))
-	if r.revoked[w.serial] { // since Check
+	if r.lapsed(w.original) { // since Check
 		left = 0
 	}
 	timer := time.AfterFunc(left, w.end)

@@ -22,13 +22,13 @@ type Ring struct {
 	renewer *tls.Certificate // nil unless it is a coordinator's
 
 	mu      sync.Mutex
-	lists   [][]byte        // of revoked keys, in ascending order
-	revoked map[string]bool // serial numbers of originals
+	lists   [][]byte             // of revoked keys, in ascending order
+	revoked map[string]time.Time // by the serial numbers of originals and of names: the date of their newest list
 	watches map[*watch]bool
 }
 
 func newRing(dir string, root *x509.Certificate, own *tls.Certificate) *Ring {
-	r := &Ring{dir: dir, root: root, revoked: map[string]bool{}, watches: map[*watch]bool{}}
+	r := &Ring{dir: dir, root: root, revoked: map[string]time.Time{}, watches: map[*watch]bool{}}
 	r.own.Store(own)
 	return r
 }
@@ -111,7 +111,7 @@ func (r *Ring) Check(chain []*x509.Certificate, roles ...Role) (Identity, error)
 	switch {
 	case !r.genuine(chain) || id.Check() != nil:
 		err = fmt.Errorf("%w: join with a token of that cluster, or use keys from one `coordinator keys init` everywhere", ErrOtherAuthority)
-	case r.Revoked(original(chain).SerialNumber.Bytes()):
+	case r.refuses(original(chain)):
 		err = fmt.Errorf("the key of %v is %w: %s", id, ErrRevoked, newKey)
 	case now.After(r.root.NotAfter):
 		err = errors.New("the authority has expired: check the clock, or begin again with `coordinator keys init`")

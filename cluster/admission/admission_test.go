@@ -32,7 +32,7 @@ func must(t testing.TB, err error) {
 }
 
 func newToken(t testing.TB, a *testkeys.Authority) Token {
-	token, err := NewToken(a.Issuer, keys.Worker, 60, 3)
+	token, err := NewToken(a.Issuer, Offline, keys.Worker, 60, 3)
 	must(t, err)
 	return token
 }
@@ -60,6 +60,22 @@ func TestOnlyItsAuthorityMakesAToken(t *testing.T) {
 	}
 	if shown := fmt.Sprintf("%v %+v", token, token); strings.Contains(shown, strings.Trim(fmt.Sprint(*token.secret), "[]")) {
 		t.Errorf("formatting shows the secret: %s", shown)
+	}
+}
+
+func TestTheTextKeepsTheOrigin(t *testing.T) {
+	a := testkeys.New(t)
+	for _, origin := range []Origin{Offline, Recorded} {
+		made, err := NewToken(a.Issuer, origin, keys.User, 60, 0)
+		must(t, err)
+		read, err := ParseToken(made.Text())
+		must(t, err)
+		if read.Origin() != origin || !read.Genuine(a.Issuer) {
+			t.Errorf("token %s has the origin %d, want %d", read.ID, read.Origin(), origin)
+		}
+	}
+	if earlier := (Token{ID: "m4ehpkhy", Role: keys.User, Expires: time.Unix(2e9, 0)}); earlier.Origin() != Unmarked {
+		t.Errorf("a random ID has the origin %d", earlier.Origin())
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protodelim"
+	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
 	"convoy/cluster/port"
@@ -76,7 +77,8 @@ func (r Refusal) Unwrap() error { return r.error }
 var ErrDenied = errors.New("denied")
 
 // Redeem sends a request to the coordinator at an address, and completes the applicant's key with
-// the answer. It also returns this machine's IP address on the way there.
+// the answer. It also returns this machine's IP address on the way there. If the request's address
+// stands for all interfaces, the coordinator is told that IP address instead.
 func Redeem(ctx context.Context, address string, a *keys.Applicant, request *api.AdmitRequest) (answer *api.AdmitResponse, local string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeLimit)
 	defer cancel()
@@ -88,6 +90,11 @@ func Redeem(ctx context.Context, address string, a *keys.Applicant, request *api
 	conn := tls.Client(raw, port.Join.Of(a.Config()))
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return nil, "", explain(address, err)
+	}
+	local, _, _ = net.SplitHostPort(raw.LocalAddr().String()) // a socket's address has a port
+	if host, number, _ := net.SplitHostPort(request.Address); net.ParseIP(host).IsUnspecified() {
+		request = proto.CloneOf(request)
+		request.Address = net.JoinHostPort(local, number)
 	}
 	answer = &api.AdmitResponse{}
 	if _, err = protodelim.MarshalTo(conn, request); err == nil {
@@ -104,7 +111,6 @@ func Redeem(ctx context.Context, address string, a *keys.Applicant, request *api
 	if err := a.Accept(answer.Certificate, answer.Renewer); err != nil {
 		return nil, "", Refusal{failure.Mark(err, ErrDenied)}
 	}
-	local, _, _ = net.SplitHostPort(raw.LocalAddr().String()) // a socket's address has a port
 	return answer, local, nil
 }
 

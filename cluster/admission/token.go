@@ -3,12 +3,12 @@
 // A token pins the cluster's authority. So the newcomer checks the coordinator first, and only then
 // sends the token and a signing request. The token's secret is a MAC of its other fields under a
 // key that follows from the authority's. So a token can be made before its cluster exists, and no
-// secret of a token is stored anywhere.
+// secret of a token is stored anywhere. Its ID says whether a cluster or the authority's folder
+// made it: see Origin.
 package admission
 
 import (
 	"crypto/hmac"
-	"crypto/rand"
 	"encoding/base32"
 	"encoding/binary"
 	"errors"
@@ -74,14 +74,12 @@ func CheckTerms(role keys.Role, validSeconds int64, uses int) error {
 }
 
 // NewToken makes a token. See CheckTerms.
-func NewToken(issuer keys.Issuer, role keys.Role, validSeconds int64, uses int) (t Token, err error) {
+func NewToken(issuer keys.Issuer, origin Origin, role keys.Role, validSeconds int64, uses int) (t Token, err error) {
 	if err := CheckTerms(role, validSeconds, uses); err != nil {
 		return Token{}, err
 	}
-	t = Token{
-		ID: strings.ToLower(rand.Text()[:idLetters]), Pin: issuer.Pin(), Role: role,
-		Expires: time.Unix(time.Now().Unix()+validSeconds, 0), Uses: uint16(uses),
-	}
+	t = Token{Pin: issuer.Pin(), Role: role, Expires: time.Unix(time.Now().Unix()+validSeconds, 0), Uses: uint16(uses)}
+	t.chooseID(origin)
 	t.secret, err = t.sign(issuer)
 	return t, err
 }

@@ -6,7 +6,7 @@
 //	jobs/ID/events.log
 //	data/manifests/SHA, data/shards/SHA    without the shards of sets that lie at places
 //	data/names/SHA                         the file names of the set with that manifest
-//	state                                  an api.Control: the state of the log
+//	state                                  an api.Control: the state of the log, without private keys
 //	SHA256SUMS                             of all entries before it, for sha256sum
 //
 // The state comes after the files, so the cluster may change while they are copied.
@@ -36,15 +36,21 @@ import (
 )
 
 // Format is the version of the file's layout.
-const Format = 2
+const Format = 3
 
-// withoutNames is the version that has no file names.
-const withoutNames = 1
+// Earlier versions.
+const (
+	withoutNames  = 1 // has no file names
+	withoutTokens = 2 // has no records of tokens and keys
+)
 
-// FormatFor returns the oldest version that can hold the sets, so that most releases can read it.
-func FormatFor(store *core.Store, sets []digest.Sum) int {
-	if slices.ContainsFunc(sets, func(sum digest.Sum) bool { return store.NamesBytes(sum) > 0 }) {
+// FormatFor returns the oldest version that can hold the sets and the tokens, which may be nil.
+func FormatFor(store *core.Store, sets []digest.Sum, tokens *api.TokenState) int {
+	if tokens != nil {
 		return Format
+	}
+	if slices.ContainsFunc(sets, func(sum digest.Sum) bool { return store.NamesBytes(sum) > 0 }) {
+		return withoutTokens
 	}
 	return withoutNames
 }
@@ -55,6 +61,7 @@ type Head struct {
 	Cluster string    `json:"cluster"`
 	Release string    `json:"release"`
 	Begun   time.Time `json:"begun"`
+	OnePort bool      `json:"one_port,omitempty"` // the cluster was founded with --init
 }
 
 const (

@@ -16,6 +16,40 @@ func (c *FSM) Tokens() *api.TokenState {
 	return c.state.Tokens
 }
 
+// Restored reports whether the cluster began with a backup. It then lacks the records of later keys.
+func (c *FSM) Restored() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.state.Restored
+}
+
+// TokenRecordsLost reports whether the cluster was restored from a backup that left out the
+// records of tokens and keys.
+func (c *FSM) TokenRecordsLost() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.state.TokenRecordsLost
+}
+
+// Owners returns the names that own a job or a sweep.
+func (c *FSM) Owners() map[string]bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.owners()
+}
+
+func (c *FSM) owners() map[string]bool {
+	names := map[string]bool{}
+	for _, j := range c.jobs.all {
+		names[j.Submit.Owner] = true
+	}
+	for _, s := range c.sweeps.all {
+		names[s.Owner] = true
+	}
+	delete(names, "")
+	return names
+}
+
 // Token returns the record of a token, or nil, and the number of keys that it has admitted.
 func Token(s *api.TokenState, id string) (record *api.TokenRecord, used uint32) {
 	if i := slices.IndexFunc(s.GetTokens(), func(t *api.TokenRecord) bool { return t.Id == id }); i >= 0 {
@@ -34,10 +68,12 @@ func Key(s *api.TokenState, serial []byte) *api.KeyRecord {
 	return lists.Find(s.GetKeys(), func(k *api.KeyRecord) bool { return bytes.Equal(k.Serial, serial) })
 }
 
-// enableTokens forgets the tokens and keys of another authority, which no process accepts.
+// enableTokens forgets the tokens and keys of another authority, which no process accepts. It still
+// knows which names were those of coordinators before a restore.
 func (c *FSM) enableTokens(e *api.TokensEnable) {
-	next := &api.TokenState{Issuer: e.Issuer}
-	if now := c.state.Tokens; bytes.Equal(now.GetIssuer(), e.Issuer) {
+	now := c.state.Tokens
+	next := &api.TokenState{Issuer: e.Issuer, Keys: lists.Where(now.GetKeys(), (*api.KeyRecord).GetFormer)}
+	if restored := len(now.GetPin()) > 0 && bytes.Equal(now.Pin, e.Pin); restored || bytes.Equal(now.GetIssuer(), e.Issuer) {
 		next.Tokens, next.Keys = now.GetTokens(), slices.Clone(now.GetKeys())
 	}
 	for _, k := range e.Keys {
@@ -70,6 +106,9 @@ func (c *FSM) useToken(u *api.TokenUse) {
 	now := c.state.Tokens
 	t, used := Token(now, u.Token.GetId())
 	if t == nil || t.Revoked || t.Uses > 0 && used >= t.Uses || u.Key == nil || u.KeysBefore != uint64(len(now.Keys)) {
+		return
+	}
+	if u.UnlessOwner && c.owners()[u.Key.Name] {
 		return
 	}
 	c.state.Tokens = &api.TokenState{Issuer: now.Issuer, Tokens: now.Tokens, Keys: append(slices.Clip(now.Keys), u.Key)}

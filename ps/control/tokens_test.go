@@ -46,3 +46,33 @@ func TestTheLogDecidesAboutUses(t *testing.T) {
 	enable("second")
 	expect("offline")
 }
+
+// The leader chose the name before a job of its last holder was committed.
+func TestANewcomerGetsNoOwnersName(t *testing.T) {
+	c := New(func(Change) {}, nil)
+	c.enableTokens(&api.TokensEnable{Issuer: []byte("issuer")})
+	c.submit(&api.JobSubmit{Job: "job", RequestId: "request", Owner: "ada"}, nil, 0)
+	c.sweeps.put(&api.SweepRecord{Sweep: "sweep", Owner: "bob"})
+	for _, name := range []string{"ada", "bob", "eve"} {
+		use := &api.TokenUse{Token: &api.TokenRecord{Id: "shared"}, Key: &api.KeyRecord{Name: name}, UnlessOwner: true}
+		if e := (&api.Entry{Body: &api.Entry_TokenUse{TokenUse: use}}); Needs(e) != PeopleVersion {
+			t.Errorf("the entry waits for version %d", Needs(e))
+		}
+		c.useToken(use)
+	}
+	c.useToken(&api.TokenUse{Token: &api.TokenRecord{Id: "personal"}, Key: &api.KeyRecord{Name: "ada"}, KeysBefore: 1})
+	if got := c.Tokens().Keys; len(got) != 2 || got[0].Name != "eve" || got[1].Name != "ada" {
+		t.Errorf("keys %v, want those of eve and then ada", got)
+	}
+}
+
+func TestRestoredRecordsBelongToTheirAuthority(t *testing.T) {
+	for pin, want := range map[string][2]int{"old": {1, 2}, "new": {0, 1}} {
+		c := New(func(Change) {}, nil)
+		c.state.Tokens = &api.TokenState{Pin: []byte("old"), Tokens: []*api.TokenRecord{{Id: "t"}}, Keys: []*api.KeyRecord{{Name: "ada"}, {Name: "b", Former: true}}}
+		c.enableTokens(&api.TokensEnable{Issuer: []byte("issuer"), Pin: []byte(pin)})
+		if got := c.Tokens(); [2]int{len(got.Tokens), len(got.Keys)} != want {
+			t.Errorf("with the %s authority: %v, want %v tokens and keys", pin, got, want)
+		}
+	}
+}

@@ -7,12 +7,21 @@ import (
 
 // Version is the newest version of the log. In version 1, one job is active at a time, and no entry
 // says which. In versions 1 and 2, a job ends without saving its state, rows have no Measured, and
-// checkpoints have no card. Version 4 adds tokens, the times of steps and a job's course, and version
-// 5 data sets that lie at places. A replica ignores entries and fields that it does not know, and its
-// state would differ from then on. So a cluster keeps its version until all members know the next one.
+// checkpoints have no card. Version 4 adds tokens, the times of steps and a job's course, version 5
+// data sets that lie at places, and version 6 personal tokens. A replica ignores entries and fields
+// that it does not know, and its state would differ from then on. So a cluster keeps its version until
+// all members know the next one.
 //
 // A job key that names a later version (job/keys.go) raises Version to it.
-var Version = max(5, jobkeys.NewestLogVersion())
+var Version = max(PeopleVersion, jobkeys.NewestLogVersion())
+
+const (
+	// TokensVersion is the first version with tokens.
+	TokensVersion = 4
+	// PeopleVersion is the first version with personal tokens. The backups of all releases that
+	// know it have the records of tokens and keys.
+	PeopleVersion = 6
+)
 
 // Has reports whether the log has reached a version.
 func (c *FSM) Has(version uint32) bool {
@@ -40,10 +49,12 @@ func Needs(e *api.Entry) uint32 {
 	kind := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
 	version := uint32(1)
 	switch {
+	case e.GetTokenPut().GetName() != "", e.GetTokenUse().GetUnlessOwner():
+		version = PeopleVersion
 	case e.GetDataCommit().GetPlace() != "":
 		version = 5
 	case e.GetTokensEnable() != nil: // the other entries about tokens come after it
-		version = 4
+		version = TokensVersion
 	case kind != nil && kind.Number() > m.Descriptor().Fields().ByName("cluster_upgrade").Number():
 		version = 2
 	}

@@ -135,7 +135,10 @@ func HostPort(flag, address string) (string, int, error) {
 	return host, port, nil
 }
 
+// DefaultCluster is the name of a cluster without --cluster.
+const DefaultCluster = "convoy"
+
 // ClusterFlag adds --cluster.
 func ClusterFlag(flags *pflag.FlagSet, name *string) {
-	flags.StringVar(name, "cluster", "convoy", "name of the cluster, the same for all processes")
+	flags.StringVar(name, "cluster", DefaultCluster, "name of the cluster, the same for all processes")
 }

@@ -31,7 +31,8 @@ type Application struct {
 	Token     admission.Token
 	Name      string // the key's name; "" means Suggested, with a number if that is taken
 	Suggested string
-	Routes    bool // the applicant is a coordinator with an embedded NATS server
+	Routes    bool   // the applicant is a coordinator with an embedded NATS server
+	Advertise string // a coordinator's own address, or else that of its listener
 	// Log is told why no coordinator has admitted the applicant yet. It may be nil.
 	Log *zap.Logger
 }
@@ -55,7 +56,7 @@ func (a Application) Join(ctx context.Context) (m *Membership, local string, err
 	if err != nil {
 		return nil, "", failure.Usage(err)
 	}
-	request := &api.AdmitRequest{Token: a.Token.Text(), Name: cmp.Or(a.Name, KeyName(a.Suggested)), ExactName: a.Name != "", NeedsRoutes: a.Routes}
+	request := &api.AdmitRequest{Token: a.Token.Text(), Name: cmp.Or(a.Name, KeyName(a.Suggested)), ExactName: a.Name != "", NeedsRoutes: a.Routes, Address: a.Advertise}
 	if request.SigningRequest, err = applicant.Request(); err != nil {
 		return nil, "", err
 	}

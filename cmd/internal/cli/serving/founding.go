@@ -102,7 +102,7 @@ func (f Flags) enrol(ctx context.Context, cfg *coordinator.Config) (m *joining.M
 		return nil, err
 	}
 	if folder, _ := ps.ReadIdentity(cfg.Dir); folder.UID != "" && f.one.saved == nil && (token != nil || !f.one.named) {
-		return nil, failure.Usagef("%s has the data of coordinator %s, which was started without --init or a token: use an empty --store, or give that cluster tokens with `coordinator token enable`", platform.Quote(cfg.Dir), folder.Replica)
+		return nil, failure.Usagef("%s has the data of coordinator %s, which was started without --init or a token: use an empty --store; if it is the only coordinator, keep its jobs with --init --id %[2]s; or give its cluster tokens with `coordinator token enable`", platform.Quote(cfg.Dir), folder.Replica)
 	}
 	if cfg.Listener, err = coordinator.Listen(cfg.Listen); err != nil {
 		return nil, err
@@ -165,6 +165,7 @@ func (f Flags) apply(ctx context.Context, cfg *coordinator.Config, token admissi
 	return joining.Application{
 		Dir: filepath.Join(cfg.Dir, rundir.Key), Addresses: cfg.Join, Token: token,
 		Name: f.wantedName(), Suggested: joining.MachineName(), Routes: cfg.Embedded != nil, Log: cfg.Log,
+		Advertise: cmp.Or(cfg.Advertise, cfg.Listener.Addr().String()),
 	}.Join(ctx)
 }
 

@@ -34,8 +34,11 @@ func backupCommand(r *remote.Flags) *cobra.Command {
 		Long: `Writes the jobs of a running cluster to a tar file, with their ledgers, logs,
 newest and best checkpoints, and data sets. Jobs continue meanwhile. FILE
 appears, or replaces an earlier backup, only after the whole backup has been
-checked. The backup contains no TLS keys. Restore it with
-` + "`coordinator cluster restore`" + `.`,
+checked. Restore it with ` + "`coordinator cluster restore`" + `.
+
+The backup has the records of tokens, people and revoked keys, but no private
+key. Logins survive a restore only with a copy of the authority's folder: that
+of --authority, or else the folder authority in the founder's --store.`,
 		Example: "  coordinator cluster backup convoy.tar",
 		Args:    cli.One("a file such as convoy.tar"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -50,6 +53,9 @@ checked. The backup contains no TLS keys. Restore it with
 				contents, err := saveBackup(c, cl, file)
 				if err != nil {
 					return backupError(args[0], err)
+				}
+				if contents.OnePort {
+					cli.Note(c, "logins and workers' keys survive a restore only if you also keep a copy of the authority: "+whereAuthority)
 				}
 				return showBackup(c.OutOrStdout(), o, args[0], contents, "written")
 			})
@@ -131,8 +137,9 @@ func restoreCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore FILE --store DIR",
 		Short: "Restore a backup into the data folder of a new cluster",
-		Long: `Unpacks a backup into a new or empty data folder. Do this with the same file for
-each coordinator of the new cluster, then start them as for any new cluster.
+		Long: `Unpacks a backup into a new or empty data folder. It then prints the command that
+starts the new cluster. With tokens, restore the file once, and let the other
+coordinators join. With --peers, restore the same file for each coordinator.
 Their number, names and addresses can differ from the old cluster's. Jobs that
 were running continue from their checkpoints and produce the same models.`,
 		Example: `  coordinator cluster restore convoy.tar --store /var/lib/convoy
@@ -170,7 +177,7 @@ func (o restoreOptions) run(c *cobra.Command, path string) error {
 	} else {
 		host.PrivateFiles()
 		contents, err = coordinator.Restore(c.Context(), meter.File(f), o.store, !o.noRetention)
-		outcome = "restored; restore it for each coordinator, then start them with `coordinator serve`"
+		outcome = "restored"
 	}
 	if meter.Close(); err != nil {
 		return backupError(path, err)
@@ -178,5 +185,16 @@ func (o restoreOptions) run(c *cobra.Command, path string) error {
 	if proto.Size(contents.State.Retention) > 0 {
 		cli.Note(c, "the backup has a retention policy, which deletes old jobs once the cluster runs: to keep them, restore with --no-retention")
 	}
-	return showBackup(c.OutOrStdout(), o.output, path, contents, outcome)
+	if err := showBackup(c.OutOrStdout(), o.output, path, contents, outcome); err != nil {
+		return err
+	}
+	if coordinator.LacksTokens(contents) {
+		cli.Note(c, lackingTokens)
+	}
+	if !o.check {
+		for _, step := range nextSteps(contents, o.store) {
+			cli.Note(c, step)
+		}
+	}
+	return nil
 }

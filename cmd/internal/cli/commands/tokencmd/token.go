@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"convoy/api"
 	"convoy/client"
@@ -27,7 +28,8 @@ func Command() *cobra.Command {
 	c := cli.Group("token", "Create, list and revoke tokens for joining a cluster",
 		`A token lets a worker, a coordinator or a person join a cluster with one command.
 The newcomer exchanges it for a key, and does not need it again. These commands
-need the login or the key of an admin, or a coordinator's key.`,
+need the login or the key of an admin, or a coordinator's key. Users may create
+tokens for their own name.`,
 		createCommand(&r), listCommand(&r), revokeCommand(&r), enableCommand(&r))
 	r.Flags(c, client.DefaultTimeout)
 	return c
@@ -40,10 +42,11 @@ type CreatedJSON struct {
 	Expires time.Time `json:"expires"`
 	Token   string    `json:"token"`
 	Command string    `json:"command"`
+	Name    string    `json:"name,omitempty"` // of a personal token
 }
 
 type createOptions struct {
-	role                 string
+	role, name           string
 	seconds              int64
 	uses                 int
 	authority, advertise string
@@ -58,13 +61,24 @@ func createCommand(r *remote.Flags) *cobra.Command {
 		Long: `Creates a token, and prints the command to run on the new machine. The token is
 secret, and is shown only once.
 
+With --name the token is personal. It gives that person one more key, for
+example on a second computer, and so access to all their jobs. Anyone can make
+one for their own name, and an admin for any name. By default it has one use,
+and the role of that person's key, or else the role user.
+
 With --authority the command needs no running cluster. The cluster lists such a
 token after its first use.`,
 		Example: `  coordinator token create
   coordinator token create --role user --uses 30 --valid 7d
+  coordinator token create --name ada
   coordinator token create --authority keys --advertise 10.0.0.1:7070`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if c.Flags().Changed("name") {
+				if err := f.makePersonal(c.Flags()); err != nil {
+					return err
+				}
+			}
 			j, err := f.create(c.Context(), r)
 			if err != nil {
 				return err
@@ -76,16 +90,35 @@ token after its first use.`,
 		},
 	}
 	c.Flags().StringVar(&f.role, "role", string(keys.Worker), "who may join with it: worker, coordinator, user or admin")
+	c.Flags().StringVar(&f.name, "name", "", "make a personal token, which logs in only this person")
 	c.Flags().Var(cli.AgeFlag(&f.seconds), "valid", "how long the token can be used")
-	c.Flags().IntVar(&f.uses, "uses", 0, "how many may join with it (default: any number)")
+	c.Flags().IntVar(&f.uses, "uses", 0, "how many may join with it (default: any number, or 1 with --name)")
 	c.Flags().StringVar(&f.authority, "authority", "", "sign with the authority in this folder, without asking the cluster")
 	c.Flags().StringVar(&f.advertise, "advertise", "", "addresses to print in the command, host:port,… (default: those of the coordinators)")
 	o.Flag(c)
 	return c
 }
 
+// makePersonal checks --name, and sets the defaults of a personal token. The cluster chooses its role.
+func (f *createOptions) makePersonal(flags *pflag.FlagSet) error {
+	if f.authority != "" {
+		return failure.Usagef("--name and --authority: only a running cluster makes personal tokens; leave out --authority, and without a login give --tls the folder key in a coordinator's data folder")
+	}
+	if !flags.Changed("role") {
+		f.role = ""
+	}
+	if !flags.Changed("uses") {
+		f.uses = 1
+	}
+	return failure.Usage(keys.Identity{Role: cmp.Or(keys.Role(f.role), keys.User), Name: f.name}.Check())
+}
+
 func (f createOptions) create(ctx context.Context, r *remote.Flags) (j CreatedJSON, err error) {
-	if err := admission.CheckTerms(keys.Role(f.role), f.seconds, f.uses); err != nil {
+	role := keys.Role(f.role)
+	if f.name != "" {
+		role = cmp.Or(role, keys.User)
+	}
+	if err := admission.CheckTerms(role, f.seconds, f.uses); err != nil {
 		return j, failure.Usage(err)
 	}
 	addresses, err := client.Addresses(cmp.Or(f.advertise, r.Address))
@@ -97,7 +130,7 @@ func (f createOptions) create(ctx context.Context, r *remote.Flags) (j CreatedJS
 		t, err = f.offline()
 	} else {
 		err = r.With(func(cl *client.Client) error {
-			text, err := cl.CreateToken(ctx, keys.Role(f.role), time.Duration(f.seconds)*time.Second, uint16(f.uses))
+			text, err := f.online(ctx, cl)
 			if err != nil {
 				return err
 			}
@@ -111,7 +144,19 @@ func (f createOptions) create(ctx context.Context, r *remote.Flags) (j CreatedJS
 	if err != nil {
 		return j, err
 	}
-	return CreatedJSON{t.ID, t.Role, t.Expires, t.Text(), joining.Line(t.Role, addresses, t.Text())}, nil
+	line := joining.Line(t.Role, addresses, t.Text())
+	if f.name != "" { // without it, login would keep a key of another name
+		line += " --name " + f.name
+	}
+	return CreatedJSON{t.ID, t.Role, t.Expires, t.Text(), line, f.name}, nil
+}
+
+func (f createOptions) online(ctx context.Context, cl *client.Client) (string, error) {
+	valid := time.Duration(f.seconds) * time.Second
+	if f.name != "" {
+		return cl.CreatePersonalToken(ctx, keys.Identity{Role: keys.Role(f.role), Name: f.name}, valid, uint16(f.uses))
+	}
+	return cl.CreateToken(ctx, keys.Role(f.role), valid, uint16(f.uses))
 }
 
 func (f createOptions) offline() (admission.Token, error) {
@@ -119,7 +164,7 @@ func (f createOptions) offline() (admission.Token, error) {
 	if err != nil {
 		return admission.Token{}, failure.Usage(err)
 	}
-	return admission.NewToken(a.Issuer, keys.Role(f.role), f.seconds, f.uses)
+	return admission.NewToken(a.Issuer, admission.Offline, keys.Role(f.role), f.seconds, f.uses)
 }
 
 func enableCommand(r *remote.Flags) *cobra.Command {

@@ -1,0 +1,40 @@
+package clustercmd
+
+import (
+	"fmt"
+
+	"convoy/cluster/backup"
+	"convoy/cmd/internal/cli"
+	"convoy/coordinator"
+	"convoy/internal/system/platform"
+)
+
+const whereAuthority = "the folder that `serve --authority` named, or else the folder authority in the founder's data folder"
+
+const lackingTokens = "an earlier release wrote this backup, and left out the records of tokens and keys. " +
+	"The restored cluster refuses all tokens of that release: make new ones with `coordinator token create`. " +
+	"Jobs keep their owners, and revoked keys stay revoked. A newcomer may get the name of a person without jobs"
+
+// nextSteps says how to start the kind of cluster that a restored backup came from.
+func nextSteps(c backup.Contents, store string) []string {
+	serve := "--store " + platform.Quote(store)
+	if c.Cluster != cli.DefaultCluster {
+		serve += " --cluster " + platform.Quote(c.Cluster)
+	}
+	found := fmt.Sprintf("start one coordinator with `coordinator serve --init %s --authority DIR`, and let the others join with empty folders. "+
+		"DIR is a copy of the old authority: %s. It keeps the logins and the workers' keys valid. "+
+		"Without `--authority` everybody needs a new token, and an admin returns each owner's jobs with `coordinator token create --name NAME`", serve, whereAuthority)
+	peers := fmt.Sprintf("restore the file for each coordinator, then start them with `coordinator serve %s` and their other flags, such as `--peers` and `--tls`", serve)
+	var steps []string
+	switch {
+	case c.OnePort:
+		steps = []string{found}
+	case coordinator.LacksTokens(c):
+		steps = []string{"if the cluster was founded with `serve --init`, " + found, "otherwise " + peers}
+	case c.State.Tokens != nil:
+		steps = []string{peers + ". The cluster takes tokens again after `coordinator token enable DIR`"}
+	default:
+		steps = []string{peers}
+	}
+	return append(steps, "the restored cluster knows nothing that happened after the backup: repeat later evictions and revocations")
+}
