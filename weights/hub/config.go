@@ -203,8 +203,14 @@ func (c *Config) fit(height, width int, fit string, cropPct float64, filter stri
 // perChannel is a mean or a standard deviation for each channel.
 type perChannel []float64
 
-// UnmarshalJSON refuses a null among the numbers, which would count as 0.
+// UnmarshalJSON takes one number for all channels. It refuses a null among the numbers, which would
+// count as 0.
 func (v *perChannel) UnmarshalJSON(text []byte) error {
+	var one *float64
+	if json.Unmarshal(text, &one) == nil && one != nil {
+		*v = perChannel{*one}
+		return nil
+	}
 	var given []*float64
 	if json.Unmarshal(text, &given) == nil && slices.Contains(given, nil) {
 		return &json.UnmarshalTypeError{Value: "null", Type: reflect.TypeFor[float64]()}

@@ -60,6 +60,8 @@ func TestConfig(t *testing.T) {
 		{`{"model_type": "dinov2_with_registers", "image_size": 518}`, "{}", "", ""},
 		{`{"model_type": "resnet", "auto_map": {"AutoModel": "own.Net"}}`, "{}", "", ""},
 		{resNet, `{"do_rescale": false, "image_mean": [127.5], "image_std": [51]}`, "resnet50", "normalize=custom mean=[0.5] std=[0.2]"},
+		{resNet, `{"image_mean": 0.5, "image_std": 0.25}`, "resnet50", "normalize=custom mean=[0.5] std=[0.25]"},
+		{resNet, `{"image_mean": 0, "image_std": [0.5, 0.25, 1]}`, "resnet50", "normalize=custom mean=[0] std=[0.5, 0.25, 1]"},
 	} {
 		got, err := Local(folderOf(t, configFile, c.config, preprocessorFile, c.preprocessor)).Config(t.Context())
 		if input := strings.ReplaceAll(strings.Join(got.Input, " "), "input.", ""); err != nil || got.Model != c.model || input != c.input {
