@@ -196,6 +196,16 @@ case_changed() {
 	upload "$last"
 }
 
+# The objects are stored with Content-Encoding: gzip.
+case_encoded() {
+	mkdir encoded
+	cp -r photos encoded
+	gzip -r encoded
+	find encoded -name '*.gz' | sed -E "s|(.*)\.gz|upload-file = &\nurl = $AWS_ENDPOINT_URL/sets/\1|" |
+		s3 --retry 5 --parallel --parallel-max 8 --no-progress-meter --header 'Content-Encoding: gzip' --config -
+	trains encoded s3://sets/encoded/photos
+}
+
 case_mistakes() {
 	refused 'has no bucket "other"' coordinator train --data s3://other/photos
 	refused 'has no bucket "other"' coordinator data import photos -o s3://other/photos
@@ -206,6 +216,7 @@ case_mistakes() {
 	AWS_SECRET_ACCESS_KEY=convoy-test-secret-2 refused "rejects the credentials" coordinator train --data s3://sets/photos
 	AWS_ACCESS_KEY_ID=CONVOYTESTKEY2 refused "rejects the credentials" coordinator data check s3://sets/photos
 	AWS_ACCESS_KEY_ID='' refused "none were found" coordinator data import s3://sets/photos -o unwritten
+	AWS_NO_SIGN_REQUEST=yes refused "AWS_NO_SIGN_REQUEST turns them off" coordinator data check s3://sets/photos
 }
 
 # placed imports the photos to s3://sets/open/photos, once. Its packs are in placed/packs too.
@@ -372,7 +383,7 @@ upload photos
 digest=$(field digest <logs/folder.json)
 say "$IMAGES images are in s3://sets/photos; their folder gives the digest ${digest:0:12}"
 
-[ "$#" -gt 0 ] || set -- folders resume import restart changed mistakes cluster streamed tasks
+[ "$#" -gt 0 ] || set -- folders resume import restart changed encoded mistakes cluster streamed tasks
 for name in "$@"; do "case_$name"; done
 
 if grep -rlF -e "$AWS_ACCESS_KEY_ID" -e "$AWS_SECRET_ACCESS_KEY" --exclude-dir server . >&3; then

@@ -121,7 +121,8 @@ func (b bucket) read(ctx context.Context, name string, limit int64) (content []b
 
 func (b bucket) readAt(ctx context.Context, name string, p []byte, offset int64) error {
 	return b.with(ctx, name, func(c *objects.Client) error {
-		return c.ReadAt(ctx, objects.Object{Address: b.at.Join(name)}, p, offset)
+		_, err := c.ReadAt(ctx, objects.Object{Address: b.at.Join(name)}, p, offset)
+		return err
 	})
 }
 

@@ -19,7 +19,7 @@ const (
 // cache downloads blocks of objects. It holds the newest in memory, and moves older ones to a scratch
 // file. Those that do not fit there are downloaded again.
 type cache struct {
-	fetch   func(o *objects.Object, p []byte, offset int64) error
+	fetch   func(o *objects.Object, p []byte, offset int64) (encoding string, err error)
 	memory  int64
 	scratch func() (file *os.File, room int64)
 	slots   chan struct{}
@@ -41,14 +41,15 @@ type blockID struct {
 func (p blockID) size() int64 { return min(blockBytes, p.object.Size-p.index*blockBytes) }
 
 type block struct {
-	ready   chan struct{}
-	err     error
-	content []byte // nil once it is in the scratch file
-	offset  int64  // there
-	read    bool
+	ready    chan struct{}
+	err      error
+	content  []byte // nil once it is in the scratch file
+	offset   int64  // there
+	read     bool
+	encoding string // its object's Content-Encoding
 }
 
-func newCache(memory int64, dir string, fetch func(*objects.Object, []byte, int64) error) *cache {
+func newCache(memory int64, dir string, fetch func(*objects.Object, []byte, int64) (string, error)) *cache {
 	c := &cache{fetch: fetch, memory: memory, slots: make(chan struct{}, requests), blocks: map[blockID]*block{}}
 	c.scratch = sync.OnceValues(func() (*os.File, int64) {
 		space, err := disk.Measure(dir)
@@ -86,7 +87,7 @@ func (c *cache) request(at blockID) *block {
 		c.slots <- struct{}{}
 		defer func() { <-c.slots }()
 		b.content = make([]byte, at.size())
-		b.err = c.fetch(at.object, b.content, at.index*blockBytes)
+		b.encoding, b.err = c.fetch(at.object, b.content, at.index*blockBytes)
 		close(b.ready)
 		if b.err == nil {
 			c.hold(at)

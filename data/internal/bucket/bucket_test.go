@@ -45,9 +45,9 @@ func TestBlocksWithAndWithoutRoom(t *testing.T) {
 	want := datafiles.Noise(7*blockBytes + 5)
 	for scratch, passes := range map[string]int{t.TempDir(): 1, "": 2} {
 		var fetched atomic.Int64
-		c := newCache(4*blockBytes, scratch, func(_ *objects.Object, p []byte, offset int64) error {
+		c := newCache(4*blockBytes, scratch, func(_ *objects.Object, p []byte, offset int64) (string, error) {
 			fetched.Add(int64(copy(p, want[offset:])))
-			return nil
+			return "", nil
 		})
 		r, got := content{c, &objects.Object{Size: int64(len(want))}}, make([]byte, len(want))
 		for range 2 {

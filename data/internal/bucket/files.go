@@ -84,20 +84,20 @@ func (f *Files) Notes() []string {
 }
 
 // fetch reads a part of an object.
-func (f *Files) fetch(o *objects.Object, p []byte, offset int64) error {
+func (f *Files) fetch(o *objects.Object, p []byte, offset int64) (encoding string, err error) {
 	client, err := f.client()
 	if err == nil {
-		err = client.ReadAt(f.ctx, *o, p, offset)
+		encoding, err = client.ReadAt(f.ctx, *o, p, offset)
 	}
 	if err != nil {
-		return f.fail(err)
+		return "", f.fail(err)
 	}
-	return nil
+	return encoding, nil
 }
 
 func (f *Files) has(path string) bool { return f != nil && Has(path) }
 
-// Stat describes a file or a folder.
+// Stat describes a file or a folder. The size is the stored one; an open file tells that of its content.
 func (f *Files) Stat(path string) (fs.FileInfo, error) {
 	if !f.has(path) {
 		return os.Stat(path)
@@ -147,7 +147,11 @@ func (f *Files) Open(path string) (fs.File, error) {
 	if n.IsDir() {
 		return nil, fmt.Errorf("%s is a folder", path)
 	}
-	return file{io.NewSectionReader(content{f.blocks, n.object}, 0, n.Size()), n}, nil
+	content, err := f.blocks.contentOf(n)
+	if err != nil {
+		return nil, f.fail(err)
+	}
+	return file{content, n}, nil
 }
 
 // Prefetch downloads files before they are read: the first bytes of each of n files, in their order.
@@ -233,5 +237,13 @@ type file struct {
 	node *node
 }
 
-func (f file) Stat() (fs.FileInfo, error) { return f.node, nil }
+func (f file) Stat() (fs.FileInfo, error) { return opened{f.node, f.Size()}, nil }
 func (f file) Close() error               { return nil }
+
+// opened describes an open file.
+type opened struct {
+	*node
+	size int64
+}
+
+func (o opened) Size() int64 { return o.size }

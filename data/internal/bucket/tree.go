@@ -1,19 +1,24 @@
 package bucket
 
 import (
+	"io"
 	"io/fs"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"convoy/internal/system/objects"
 )
 
-// node is a file or a folder, and its fs.FileInfo. It does not change once its tree is built.
+// node is a file or a folder, and its fs.FileInfo. Only content changes once its tree is built.
 type node struct {
 	name    string
 	object  *objects.Object  // of a file
 	entries map[string]*node // of a folder
+
+	lock    sync.Mutex
+	content *io.SectionReader // of a large file that was opened
 }
 
 func (n *node) Name() string       { return n.name }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
@@ -32,6 +33,8 @@ var (
 type Error struct {
 	Kind error // one of the variables above
 	text string
+	// lapsed says that the credentials are of no use, but that their source may give new ones.
+	lapsed bool
 }
 
 func (e *Error) Error() string { return e.text }
@@ -44,8 +47,8 @@ func (e *Error) Is(target error) bool {
 	return target == e.Kind || target == failure.ErrUsage
 }
 
-func fail(kind error, at Address, format string, args ...any) error {
-	return &Error{kind, printable.Text(at.String() + ": " + fmt.Sprintf(format, args...))}
+func fail(kind error, at Address, format string, args ...any) *Error {
+	return &Error{Kind: kind, text: printable.Text(at.String() + ": " + fmt.Sprintf(format, args...))}
 }
 
 func changed(at Address) error {
@@ -70,22 +73,38 @@ func answerOf(err error) (a answer) {
 	return a
 }
 
+// mayBeOfCredentials reports whether other credentials might have had another answer.
+func (a answer) mayBeOfCredentials() bool { return a.status == http.StatusBadRequest || a.denies() }
+
+func (a answer) denies() bool {
+	return a.status == http.StatusForbidden || a.status == http.StatusUnauthorized
+}
+
+// saysExpired recognises Amazon's ExpiredToken and TokenRefreshRequired, and the likes of Alibaba's
+// SecurityTokenExpired.
+func (a answer) saysExpired() bool {
+	return strings.Contains(a.code, "Expired") || a.code == "TokenRefreshRequired"
+}
+
+// rejects reports whether the server does not know the credentials. Some servers forget expired ones.
+func (a answer) rejects() bool {
+	unknown := a.code == "InvalidAccessKeyId" || a.code == "SignatureDoesNotMatch" || strings.Contains(a.code, "Token")
+	return unknown && a.mayBeOfCredentials()
+}
+
 // explain turns an error of the SDK into an Error.
-func (c *Client) explain(err error, verb string, at Address, signed bool) error {
+func (c *Client) explain(err error, verb string, at Address, keys *lease, expired bool) error {
 	if own, is := errors.AsType[*Error](err); is {
 		return own
 	}
-	const remedy = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE"
 	a := answerOf(err)
 	switch a.code {
 	case "NoSuchBucket":
 		return fail(ErrNoBucket, Address{Bucket: at.Bucket}, "%s has no bucket %q: check its name and AWS_ENDPOINT_URL, or create it", c.server, at.Bucket)
 	case "NoSuchKey":
 		return fail(ErrNoObject, at, "there is no such object: check the address, or restore the object")
-	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken":
-		return fail(ErrCredentials, at, "%s rejects the credentials (%s): check %s", c.server, a.code, remedy)
-	case "ExpiredToken", "TokenRefreshRequired":
-		return fail(ErrCredentials, at, "the credentials have expired: renew AWS_SESSION_TOKEN and its keys, or use a profile, which renews them")
+	case "SecondLevelDomainForbidden", "PathStyleDomainForbidden":
+		return fail(ErrRefused, at, "%s wants the bucket in the host's name (%s): name the server, not its IP address, and set addressing_style = virtual below s3 in the profile", c.server, a.code)
 	case "RequestTimeTooSkewed":
 		return fail(ErrRefused, at, "this machine's clock differs too much from that of %s: set the clock", c.server)
 	case "AuthorizationHeaderMalformed", "PermanentRedirect", "IllegalLocationConstraintException":
@@ -95,12 +114,9 @@ func (c *Client) explain(err error, verb string, at Address, signed bool) error 
 	case "RequestTimeout", "BadDigest", "IncompleteBody":
 		a.status = http.StatusRequestTimeout
 	}
-	denied := a.status == http.StatusForbidden || a.status == http.StatusUnauthorized
 	switch {
-	case denied && !signed:
-		return fail(ErrCredentials, at, "%s wants credentials, and none were found: set %s; a profile's login may have expired", c.server, remedy)
-	case denied:
-		return fail(ErrCredentials, at, "the credentials may not %s this (%s): check the bucket's policy, and %s", verb, a.code, remedy)
+	case a.status != http.StatusRequestTimeout && (expired || a.rejects() || a.denies()):
+		return c.explainCredentials(a, verb, at, keys, expired)
 	case a.status == http.StatusPreconditionFailed, a.status == http.StatusRequestedRangeNotSatisfiable:
 		return changed(at)
 	case download.Transient(a.status):
@@ -114,6 +130,37 @@ func (c *Client) explain(err error, verb string, at Address, signed bool) error 
 		return fail(ErrRefused, at, "%s does not use TLS: begin AWS_ENDPOINT_URL with http://", c.server)
 	}
 	return fail(ErrUnreachable, Address{Bucket: at.Bucket}, "%s does not answer (%v)", c.server, cause(err))
+}
+
+// explainCredentials gives the remedy that fits the source of refused credentials.
+func (c *Client) explainCredentials(a answer, verb string, at Address, keys *lease, expired bool) (e *Error) {
+	from, failed, forgotten := keys.source, c.keys.lastFailure(), c.keys.forgotten(a)
+	switch anonymous := !keys.keys.HasKeys(); {
+	case from == unsigned:
+		return fail(ErrCredentials, at, "%s wants credentials, and %s turns them off: unset it", c.server, noSign)
+	case anonymous && from.lastResort:
+		return fail(ErrCredentials, at, "%s wants credentials, and none were found: set %s", c.server, anyCredentials)
+	case anonymous:
+		e = fail(ErrCredentials, at, "%s wants credentials, and %s", c.server, from.fails(failed))
+	case (expired || forgotten) && failed != nil:
+		e = fail(ErrCredentials, at, "the credentials have expired (%s), and %s", a.code, from.fails(failed))
+	case expired:
+		e = fail(ErrCredentials, at, "the credentials from %s have expired (%s): %s", from.name, a.code, from.renew)
+	case forgotten:
+		e = fail(ErrCredentials, at, "%s rejects the credentials from %s (%s), which may have expired: %s", c.server, from.name, a.code, from.renew)
+	case a.code == "SignatureDoesNotMatch":
+		return fail(ErrCredentials, at, "%s rejects the credentials from %s (%s): check %s, and that no proxy changes the host's name or the path", c.server, from.name, a.code, from.check)
+	case a.rejects():
+		return fail(ErrCredentials, at, "%s rejects the credentials from %s (%s): check %s; to use a public bucket without them, set %s=yes", c.server, from.name, a.code, from.check, noSign)
+	case failed != nil: // some servers say no more than this of expired credentials
+		e = fail(ErrCredentials, at, "the credentials may not %s this (%s), and %s", verb, a.code, from.fails(failed))
+	case keys.keys.SessionToken != "":
+		return fail(ErrCredentials, at, "the credentials from %s may not %s this (%s): check the bucket's policy, and that they have not expired", from.name, verb, a.code)
+	default:
+		return fail(ErrCredentials, at, "the credentials from %s may not %s this (%s): check the bucket's policy, and %s", from.name, verb, a.code, from.check)
+	}
+	e.lapsed = !from.fixed
+	return e
 }
 
 // cause returns an error of the network without the SDK's layers and the request's URL.

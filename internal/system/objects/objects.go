@@ -1,8 +1,8 @@
 // Package objects reads and writes objects in S3 and compatible stores, through aws-sdk-go-v2.
 //
 // It takes credentials, region and endpoint from the usual AWS_* variables and profiles. Requests
-// are repeated while the server is away. An error names its cause and a remedy, and never holds
-// credentials or the server's own words, which may quote them.
+// are repeated while the server is away, and temporary credentials are renewed. An error names its cause
+// and a remedy, and never holds credentials or the server's own words, which may quote them.
 package objects
 
 import (
@@ -10,8 +10,6 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/base64"
-	"errors"
-	"fmt"
 	"io"
 	"net/url"
 	"strings"
@@ -24,7 +22,7 @@ import (
 // Object is one version of an object.
 type Object struct {
 	Address
-	Size     int64
+	Size     int64  // as stored; for ReadAt, 0 accepts every size
 	ETag     string // without quotes; "" accepts every version
 	Modified time.Time
 }
@@ -41,6 +39,10 @@ func (c *Client) List(ctx context.Context, folder Address) ([]Object, error) {
 		var page *s3.ListObjectsV2Output
 		err := c.do(ctx, "list", folder, func(a attempt) (err error) {
 			page, err = c.s3.ListObjectsV2(a.ctx, &in, a.options)
+			if err == nil && a.untriedHost && page.Name == nil && page.IsTruncated == nil && page.Contents == nil {
+				// A server that ignores the host's name has listed its buckets.
+				return fail(ErrRefused, folder, "%s does not take the bucket from the host's name: set the profile's addressing_style to path", c.server)
+			}
 			return err
 		})
 		if err != nil {
@@ -67,70 +69,6 @@ func listedKey(key string, encoded bool) string {
 		return plain
 	}
 	return key
-}
-
-// Stat describes the current version of an object.
-func (c *Client) Stat(ctx context.Context, at Address) (o Object, err error) {
-	err = c.do(ctx, "read", at, func(a attempt) error {
-		// The answer to HEAD has no body, so it would not say why it refuses.
-		out, err := c.s3.GetObject(a.ctx, &s3.GetObjectInput{Bucket: &at.Bucket, Key: &at.Key}, a.options)
-		if err != nil {
-			return err
-		}
-		o = Object{at, aws.ToInt64(out.ContentLength), etag(out.ETag), aws.ToTime(out.LastModified)}
-		return out.Body.Close()
-	})
-	return o, err
-}
-
-// Read returns the content of an object, which may have at most limit bytes.
-func (c *Client) Read(ctx context.Context, at Address, limit int64) (content []byte, err error) {
-	err = c.do(ctx, "read", at, func(a attempt) error {
-		out, err := c.s3.GetObject(a.ctx, &s3.GetObjectInput{Bucket: &at.Bucket, Key: &at.Key}, a.options)
-		if err != nil {
-			return err
-		}
-		content, err = io.ReadAll(io.LimitReader(watched{out.Body, a.alive}, limit+1))
-		if err == nil && int64(len(content)) > limit {
-			err = fail(ErrRefused, at, "the object has more than the %d bytes that are expected: check the address", limit)
-		}
-		return errors.Join(err, out.Body.Close())
-	})
-	if err != nil {
-		return nil, err
-	}
-	return content, nil
-}
-
-// ReadAt fills p with the bytes of o from offset on. It does not use o.Size. The error is ErrChanged
-// if the object is shorter, or if o has an ETag and the object has another.
-func (c *Client) ReadAt(ctx context.Context, o Object, p []byte, offset int64) error {
-	if len(p) == 0 {
-		return nil
-	}
-	return c.do(ctx, "read", o.Address, func(a attempt) error {
-		span := fmt.Sprintf("%d-%d", offset, offset+int64(len(p))-1)
-		in := s3.GetObjectInput{Bucket: &o.Bucket, Key: &o.Key, Range: new("bytes=" + span)}
-		if o.ETag != "" {
-			in.IfMatch = new(`"` + o.ETag + `"`)
-		}
-		out, err := c.s3.GetObject(a.ctx, &in, a.options)
-		if err != nil {
-			return err
-		}
-		switch sent := etag(out.ETag); {
-		case o.ETag != "" && sent != "" && sent != o.ETag: // not all servers heed If-Match
-			err = changed(o.Address)
-		case out.ContentRange == nil && offset > 0:
-			err = fail(ErrRefused, o.Address, "the server does not send parts of objects: use one that supports Range, or copy the data to a folder")
-		case out.ContentRange != nil && !strings.HasPrefix(*out.ContentRange, "bytes "+span+"/"),
-			out.ContentLength != nil && *out.ContentLength < int64(len(p)):
-			err = changed(o.Address)
-		default:
-			_, err = io.ReadFull(watched{out.Body, a.alive}, p)
-		}
-		return errors.Join(err, out.Body.Close())
-	})
 }
 
 // Delete removes an object, if it exists.

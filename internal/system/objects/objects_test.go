@@ -92,15 +92,19 @@ func TestReadAtKeepsToOneVersion(t *testing.T) {
 	c, p := connect(t, Config{}), make([]byte, 3)
 	o, err := c.Stat(t.Context(), top.Join("x"))
 	if err == nil {
-		err = c.ReadAt(t.Context(), o, p, 7)
+		_, err = c.ReadAt(t.Context(), o, p, 7)
 	}
 	if err != nil || o.Size != 10 || string(p) != "789" {
 		t.Fatalf("%v: %q, %v", o, p, err)
 	}
-	wantError(t, c.ReadAt(t.Context(), o, p, 8), ErrChanged, "s3://sets/x")
-	wantError(t, c.ReadAt(t.Context(), o, p, 20), ErrChanged, "s3://sets/x")
+	readAt := func(offset int64) error {
+		_, err := c.ReadAt(t.Context(), o, p, offset)
+		return err
+	}
+	wantError(t, readAt(8), ErrChanged, "s3://sets/x")
+	wantError(t, readAt(20), ErrChanged, "s3://sets/x")
 	s.Put("x", []byte("abcdefghij"))
-	wantError(t, c.ReadAt(t.Context(), o, p, 0), ErrChanged, "changed while it was in use")
+	wantError(t, readAt(0), ErrChanged, "changed while it was in use")
 	_, err = c.Read(t.Context(), o.Address, 9)
 	wantError(t, err, ErrRefused, "more than the 9 bytes")
 }

@@ -1,5 +1,5 @@
-// Package s3test stands in for S3, on loopback and in memory. It adds to gofakes3 a check of the
-// access key, and restarts.
+// Package s3test stands in for S3, on loopback and in memory. It adds to gofakes3 a check of
+// signatures, Google's transcoding, and restarts.
 package s3test
 
 import (
@@ -24,7 +24,7 @@ import (
 	"convoy/internal/test/testports"
 )
 
-// The server has one bucket, and accepts one key. It does not check signatures.
+// The server has one bucket, and accepts one key.
 const (
 	Bucket    = "sets"
 	AccessKey = "TESTACCESSKEY"
@@ -38,6 +38,7 @@ type Server struct {
 	backend *s3mem.Backend
 	fake    http.Handler
 	meddle  atomic.Pointer[func(http.ResponseWriter, *http.Request) bool]
+	plain   sync.Map // by path, the content of the objects that are transcoded
 
 	lock    sync.Mutex
 	running *httptest.Server
@@ -103,12 +104,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	if f := s.meddle.Load(); f != nil && *f != nil && (*f)(w, r) {
 		return
 	}
-	switch signature := r.Header.Get("Authorization"); {
-	case signature == "":
-		Refuse(w, r, http.StatusForbidden, "AccessDenied")
-	case !strings.Contains(signature, "Credential="+AccessKey+"/"):
-		Refuse(w, r, http.StatusForbidden, "InvalidAccessKeyId")
-	default:
+	if code := refusalOf(r); code != "" {
+		Refuse(w, r, http.StatusForbidden, code)
+	} else if !s.transcode(w, r) {
 		s.fake.ServeHTTP(w, r)
 	}
 }
@@ -122,7 +120,13 @@ func Refuse(w http.ResponseWriter, r *http.Request, status int, code string) {
 // Put creates or replaces an object of Bucket.
 func (s *Server) Put(key string, content []byte) {
 	s.t.Helper()
-	_, err := s.backend.PutObject(Bucket, key, map[string]string{}, bytes.NewReader(content), int64(len(content)), nil)
+	s.put(key, content, map[string]string{})
+}
+
+func (s *Server) put(key string, content []byte, headers map[string]string) {
+	s.t.Helper()
+	s.plain.Delete("/" + Bucket + "/" + key)
+	_, err := s.backend.PutObject(Bucket, key, headers, bytes.NewReader(content), int64(len(content)), nil)
 	s.check(err)
 }
 
