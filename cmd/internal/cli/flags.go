@@ -60,7 +60,7 @@ func mistyped(c *cobra.Command, args []string, err error) error {
 	}
 	for _, a := range args {
 		name, _, _ := strings.Cut(strings.TrimPrefix(a, "-"), "=")
-		if len(name) > 1 && len(name) < len(a) && name[0] != '-' && c.Flags().Lookup(name) != nil {
+		if len(name) > 1 && a[0] == '-' && name[0] != '-' && c.Flags().Lookup(name) != nil {
 			return fmt.Errorf("%s has one dash: type --%s", a, a[1:])
 		}
 	}
