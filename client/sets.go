@@ -25,7 +25,9 @@ type Sets struct {
 	Replicas   func() []grpc.ClientConnInterface
 	Cache      string // folder for shards; empty keeps none on disk
 	CacheBytes int64  // bounds the shards in Cache; 0 keeps all
-	Memory     int64  // bounds the shards in memory, in bytes; see data.OpenShards
+	// Store, if not nil, keeps the shards instead of files in Cache.
+	Store  ShardCache
+	Memory int64 // bounds the shards in memory, in bytes; see data.OpenShards
 	// Trouble is called with the reason if a shard of a lazy set cannot be fetched. Then
 	// Sets tries again.
 	Trouble func(error)
@@ -38,6 +40,15 @@ type Sets struct {
 	Shortcut Shortcut
 	// Fetched, if not nil, is called with the result of each attempt to download a shard.
 	Fetched func(error)
+}
+
+// A ShardCache keeps content under its digest. Its methods are those of data.Store.
+type ShardCache interface {
+	Get(sha digest.Sum) ([]byte, error)
+	ReadAt(sha digest.Sum, p []byte, offset int64) error
+	Put(sha digest.Sum, b []byte) error
+	Cache(sha digest.Sum, b []byte) error
+	Trim(limit int64) error
 }
 
 // A Shortcut reads shards without the coordinators. Its methods report whether they could.
@@ -68,10 +79,12 @@ func (s Sets) Open(ctx, life context.Context, r job.Recipe) (set *data.Set, lazy
 		set, err := data.OpenBuiltin(want)
 		return set, nil, err
 	}
-	source := &shardSource{sets: s}
-	if s.Cache != "" {
-		if source.cache, err = data.OpenStore(filepath.Join(s.Cache, "shards")); err != nil {
+	source := &shardSource{sets: s, cache: s.Store}
+	if s.Store == nil && s.Cache != "" {
+		if store, err := data.OpenStore(filepath.Join(s.Cache, "shards")); err != nil {
 			s.cached(err)
+		} else {
+			source.cache = store
 		}
 	}
 	m, err := s.manifest(ctx, want)
@@ -131,8 +144,8 @@ func (s Sets) manifest(ctx context.Context, want digest.Sum) (data.Manifest, err
 // shardSource gets shards from the cache, and from the replicas into it.
 type shardSource struct {
 	sets  Sets
-	cache *data.Store // nil without a cache folder
-	meter *meter      // nil unless all shards are read, one after the other
+	cache ShardCache // may be nil
+	meter *meter     // nil unless all shards are read, one after the other
 }
 
 // Get returns a shard.

@@ -70,7 +70,7 @@ func (w *Worker) openData(ctx, life context.Context, r job.Recipe, bytes int64, 
 func (w *Worker) sets(bytes int64, meter *stream.Meter) client.Sets {
 	loaded := int64(0)
 	return client.Sets{
-		Replicas: w.cfg.Replicas, Cache: w.cfg.Cache, CacheBytes: w.cfg.CacheBytes, Memory: min(bytes, w.cfg.DataMemory),
+		Replicas: w.cfg.Replicas, Cache: w.cfg.Cache, CacheBytes: w.cfg.CacheBytes, Store: w.cfg.Store, Memory: min(bytes, w.cfg.DataMemory),
 		Trouble: func(err error) {
 			w.cfg.Log.Warn("no coordinator gives the data, trying again: are they reachable?", zap.Error(err))
 		},
@@ -100,13 +100,14 @@ func (w *Worker) placed(err error) {
 }
 
 // openCache returns the store in which client.Sets caches shards, or nil.
-func (w *Worker) openCache() *core.Store {
-	if w.cfg.Cache == "" {
-		return nil
+func (w *Worker) openCache() client.ShardCache {
+	if w.cfg.Store != nil || w.cfg.Cache == "" {
+		return w.cfg.Store
 	}
 	store, err := core.OpenStore(filepath.Join(w.cfg.Cache, "shards"))
 	if err != nil {
 		w.cached(err)
+		return nil
 	}
 	return store
 }

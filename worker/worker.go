@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"convoy/client"
 	"convoy/cluster/bus"
 	"convoy/cluster/bus/mesh"
 	"convoy/cluster/compute"
@@ -48,6 +49,8 @@ type Config struct {
 	Cache   string // folder for the examples and shards of data sets; empty keeps none on disk
 	// CacheBytes bounds the files in Cache; 0 keeps all.
 	CacheBytes int64
+	// Store, if not nil, keeps the examples and shards instead of files in Cache.
+	Store client.ShardCache
 	// DataMemory bounds the part of a data set that is held in memory, in bytes; 0 is
 	// core.MaxResidentBytes, which is also the most.
 	DataMemory int64

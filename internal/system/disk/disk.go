@@ -15,7 +15,10 @@ import (
 )
 
 // Space describes a file system, in bytes.
-type Space struct{ Free, Total int64 }
+type Space struct {
+	Free, Total int64
+	InMemory    bool // its files take memory, as those of tmpfs do
+}
 
 // reserve is enough for several segments of the Raft log.
 func (s Space) reserve() int64 { return min(8<<20, s.Total/8) }

@@ -3,7 +3,7 @@ package stream
 import (
 	"context"
 
-	"convoy/data/core"
+	"convoy/client"
 	"convoy/digest"
 )
 
@@ -13,7 +13,7 @@ const unwritten = 512
 // A diskCache caches examples under their digests, so that other jobs and other versions of a set find
 // them. They lie among the cached shards, and share their limit. A nil one caches nothing.
 type diskCache struct {
-	store  *core.Store
+	store  client.ShardCache
 	limit  int64 // bytes; 0: none
 	report func(error)
 	queue  chan example

@@ -20,6 +20,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"convoy/client"
 	"convoy/data/core"
 	"convoy/internal/system/sleep"
 )
@@ -53,10 +54,10 @@ func meanBytes(m core.Manifest) int64 { return m.Bytes() / int64(m.Train+m.Val+m
 // Options set up a Stream.
 type Options struct {
 	Replicas   func() []grpc.ClientConnInterface
-	Direct     *Direct     // nil unless the set lies at a place
-	Memory     int64       // bytes of examples to hold
-	Cache      *core.Store // nil keeps nothing on disk
-	CacheBytes int64       // bounds Cache; 0 keeps all
+	Direct     *Direct           // nil unless the set lies at a place
+	Memory     int64             // bytes of examples to hold
+	Cache      client.ShardCache // nil keeps nothing on disk
+	CacheBytes int64             // bounds Cache; 0 keeps all
 	Meter      *Meter
 	Trouble    func(error) // called if no coordinator gives some examples; the Stream tries again
 	Cached     func(error) // called if a write to Cache fails, and with nil once one succeeds
