@@ -16,6 +16,7 @@ import (
 	"os/signal"
 	"runtime"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -86,8 +87,15 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 	return err
 }
 
-// ErrReported marks an error that another process prints. Exit only returns its code.
-var ErrReported = errors.New("reported by another process")
+// Linger makes Exit wait for a time after it has printed err.
+func Linger(err error, wait time.Duration) error { return lingering{err, wait} }
+
+type lingering struct {
+	error
+	wait time.Duration
+}
+
+func (l lingering) Unwrap() error { return l.error }
 
 // Exit prints err on stderr and returns its exit code.
 func Exit(program string, stderr io.Writer, err error) int {
@@ -105,13 +113,13 @@ func Exit(program string, stderr io.Writer, err error) int {
 	case errors.Is(err, context.Canceled):
 		code, message = interrupted, "interrupted"
 	}
-	if errors.Is(err, ErrReported) {
-		return code
-	}
 	// If stderr is gone too, only the exit code is left.
 	_, _ = fmt.Fprintf(layout.Fitted(stderr), "%s: %s\n", program, message)
 	if errors.As(err, new(jsonError)) {
 		_ = jsonout.Line(stderr, Failure{errorNames[cmp.Or(detailOf(err), code)], message, code})
+	}
+	if l, is := errors.AsType[lingering](err); is {
+		time.Sleep(l.wait)
 	}
 	return code
 }

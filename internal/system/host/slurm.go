@@ -15,7 +15,7 @@ func SlurmCores(getenv func(string) string) int {
 	if tasks == 0 {
 		return 0
 	}
-	if n := positive(getenv("SLURM_CPUS_PER_TASK")); n > 0 {
+	if n := positive(getenv("SLURM_CPUS_PER_TASK")); n > 0 && !heterogeneous(getenv) {
 		return n
 	}
 	if n := positive(getenv("SLURM_CPUS_ON_NODE")); n > 0 {
@@ -24,10 +24,31 @@ func SlurmCores(getenv func(string) string) int {
 	return 0
 }
 
+// SlurmSpareCores returns how many cores each task could have on every node of its job, if this one
+// has fewer and was not asked to. Otherwise it returns 0.
+func SlurmSpareCores(getenv func(string) string) int {
+	tasks, least := slurmTasks(getenv), math.MaxInt
+	if tasks == 0 || getenv("SLURM_CPUS_PER_TASK") != "" || heterogeneous(getenv) {
+		return 0
+	}
+	for nodes := range strings.SplitSeq(getenv("SLURM_JOB_CPUS_PER_NODE"), ",") { // such as 16(x2),8
+		cores, _, _ := strings.Cut(nodes, "(")
+		least = min(least, positive(cores))
+	}
+	if least/tasks <= SlurmCores(getenv) {
+		return 0
+	}
+	return least / tasks
+}
+
+// heterogeneous reports whether the job has several components. srun then gives the variables for the
+// options of one component to the tasks of all.
+func heterogeneous(getenv func(string) string) bool { return positive(getenv("SLURM_HET_SIZE")) > 1 }
+
 // slurmMemory returns the bytes of this task, or math.MaxInt64. Slurm counts in MiB.
 func slurmMemory(getenv func(string) string) int64 {
 	tasks := slurmTasks(getenv)
-	if tasks == 0 {
+	if tasks == 0 || heterogeneous(getenv) {
 		return math.MaxInt64
 	}
 	if n := positive(getenv("SLURM_MEM_PER_NODE")); n > 0 {

@@ -27,6 +27,7 @@ type batch struct {
 	job       []string // without --out
 	brake     string   // see brakeVariable
 	submitted int
+	launcher  func(job, number, nodes int) string // returns a task's variables
 }
 
 // task is one process of an allocation.
@@ -38,7 +39,7 @@ type task struct {
 // newBatch returns a job of 480 steps, which takes two minutes until release is called.
 func newBatch(t *testing.T) *batch {
 	t.Parallel()
-	b := &batch{t: t, dir: filepath.Join(t.TempDir(), "run"), tmp: t.TempDir(), brake: filepath.Join(t.TempDir(), "brake")}
+	b := &batch{t: t, dir: filepath.Join(t.TempDir(), "run"), tmp: t.TempDir(), brake: filepath.Join(t.TempDir(), "brake"), launcher: slurmVariables}
 	b.job = append(tiny(t), "--epochs", "80", "--lr", "0.01", "--set", "checkpoint.every=100")
 	if err := os.WriteFile(b.brake, nil, 0o644); err != nil {
 		t.Fatal(err)
@@ -61,12 +62,15 @@ func (b *batch) srun(nodes int, more ...string) (tasks []*task) {
 	return tasks
 }
 
+// slurmVariables gives each task another port of srun, as in a large or a heterogeneous job.
+func slurmVariables(job, number, nodes int) string {
+	return fmt.Sprintf("SLURM_JOB_ID=%d SLURM_STEP_ID=0 SLURM_PROCID=%d SLURM_NODEID=%[2]d SLURM_SRUN_COMM_PORT=4000%[2]d SLURM_STEP_NUM_TASKS=%d SLURM_STEP_NUM_NODES=%[3]d", job, number, nodes)
+}
+
 func (b *batch) task(job, number, nodes int, more ...string) *task {
 	c := exec.Command("coordinator", slices.Concat(b.job, []string{"--distributed", "--listen", "127.0.0.1:0", "--out", b.dir}, more)...)
-	c.Env = append(os.Environ(), "TMPDIR="+b.tmp, brakeVariable+"="+b.brake, "SLURM_STEP_ID=0")
-	for name, n := range map[string]int{"JOB_ID": job, "PROCID": number, "NODEID": number, "STEP_NUM_TASKS": nodes, "STEP_NUM_NODES": nodes} {
-		c.Env = append(c.Env, fmt.Sprintf("SLURM_%s=%d", name, n))
-	}
+	c.Env = append(os.Environ(), "TMPDIR="+b.tmp, brakeVariable+"="+b.brake, "CONVOY_USER_CACHE="+filepath.Dir(b.brake))
+	c.Env = append(c.Env, strings.Fields(b.launcher(job, number, nodes))...)
 	started := make(chan error)
 	r := start(b.t, func(ctx context.Context, r *running) error {
 		c.Stdout, c.Stderr = r, r
@@ -98,7 +102,10 @@ func (k *task) text() string {
 	return k.output.String()
 }
 
-// exitWith waits for the tasks, and returns what they have printed. Only one may have printed.
+var referral = regexp.MustCompile(`(?s)^coordinator: task \d+ on \S+ stops: task \d+ says why\b`)
+
+// exitWith waits for the tasks, and returns what they have printed. Only one may have printed more than a
+// referral, and none may have failed in silence.
 func exitWith(t *testing.T, code int, tasks ...*task) (output string) {
 	t.Helper()
 	for _, k := range tasks {
@@ -107,10 +114,16 @@ func exitWith(t *testing.T, code int, tasks ...*task) (output string) {
 		if exit, is := errors.AsType[*exec.ExitError](k.err); is {
 			got = exit.ExitCode()
 		}
-		if got != code || output != "" && k.text() != "" {
+		text := k.text()
+		if got > 0 && text == "" {
+			t.Fatalf("exit code %d without a word", got)
+		} else if got > 0 && referral.MatchString(text) {
+			text = ""
+		}
+		if got != code || output != "" && text != "" {
 			t.Fatalf("exit code %d, want %d and the output of one task:\n%s\n---\n%s", got, code, output, k.text())
 		}
-		output += k.text()
+		output += text
 	}
 	return output
 }
@@ -143,8 +156,8 @@ func TestDistributedRun(t *testing.T) {
 	b.job = append(b.job, "--epochs", "30")
 	tasks := b.srun(3, "--set", "workers.min=3")
 	tasks[0].prints(threeReplicas)
-	stores, _ := filepath.Glob(filepath.Join(b.tmp, "*", "task*", rundir.Data, "manifests", "*"))
-	if copies, _ := filepath.Glob(filepath.Join(b.tmp, "*", "task*", rundir.Data, "shards", "*")); len(stores) != 2 || len(copies) > 0 {
+	stores, _ := filepath.Glob(filepath.Join(b.tmp, "convoy-replica-*", rundir.Data, "manifests", "*"))
+	if copies, _ := filepath.Glob(filepath.Join(b.tmp, "convoy-replica-*", rundir.Data, "shards", "*")); len(stores) != 2 || len(copies) > 0 {
 		t.Errorf("the other replicas have the manifests %q and the shards %q", stores, copies)
 	}
 	b.release()
@@ -199,8 +212,69 @@ func TestDistributedRefusals(t *testing.T) {
 		`leave out --share`:                {"--share"},
 		`--epochs needs --out`:             {"--out", "", "--resume", b.dir},
 		`--distributed needs --out`:        {"--out", ""},
+		`did you mean --epochs`:            {"--epocs", "1"},
+		`want at least 1 worker`:           {"--workers", "0"},
 		`missing`:                          {"--data-dir", filepath.Join(b.tmp, "missing")},
 	})
+}
+
+// MPICH's tasks cannot tell their start from the one before.
+func TestDistributedWithMPI(t *testing.T) {
+	skip.Long(t)
+	b := newBatch(t)
+	b.job = append(b.job, "--epochs", "30")
+	b.launcher = func(_, number, nodes int) string { return fmt.Sprintf("PMI_RANK=%d PMI_SIZE=%d", number, nodes) }
+	mustFind(t, `missing`, exitWith(t, 2, b.srun(2, "--data-dir", filepath.Join(b.tmp, "missing"))...))
+	early := b.task(0, 1, 2)
+	first := b.task(0, 0, 2)
+	first.prints(`all 2 tasks have joined`)
+	first.prints(`step \d+/\d+  loss`)
+	mustFind(t, `is being trained by task 0`, exitWith(t, 2, b.task(0, 0, 2)))
+	signalAll(t, syscall.SIGUSR1, first, early)
+	mustFind(t, `which is saved`, exitWith(t, 130, first, early))
+	b.release()
+	b.hasDigestOfTrain(exitWith(t, 0, b.srun(2)...))
+}
+
+// A task with other flags, as in a heterogeneous job, has an error that task 0 does not share.
+func TestDistributedTaskFailsAlone(t *testing.T) {
+	skip.Long(t)
+	b := newBatch(t)
+	b.job = append(b.job, "--epochs", "30")
+	first := b.task(1, 0, 3)
+	mustFind(t, `task 1 on \S+: --listen`, exitWith(t, 2, b.task(1, 1, 3, "--listen", "127.0.0.1:7070")))
+	b.tmp = filepath.Join(b.tmp, "missing")
+	mustFind(t, `task 2 on \S+: temporary folder`, exitWith(t, 1, b.task(1, 2, 3)))
+	b.release()
+	b.hasDigestOfTrain(exitWith(t, 0, first))
+}
+
+// recordedExit returns what batch scripts read.
+func (b *batch) recordedExit() string {
+	code, _ := os.ReadFile(filepath.Join(b.dir, rundir.Tasks, "exit-code")) // there is none while the run trains
+	return strings.TrimSpace(string(code))
+}
+
+// The signal before the time limit comes when the run has no owner.
+func TestDistributedSignalAfterKill(t *testing.T) {
+	skip.Long(t)
+	b := newBatch(t)
+	b.job = append(b.job, "--epochs", "30", "--set", "workers.min=2")
+	tasks := b.srun(2)
+	tasks[0].prints(`step \d+/\d+  loss`)
+	if left, _ := os.ReadDir(b.tmp); len(left) > 0 || b.recordedExit() != "" {
+		t.Errorf("a kill would leave %v and the exit code %q", left, b.recordedExit())
+	}
+	signalAll(t, syscall.SIGKILL, tasks[0])
+	tasks[0].wait()
+	signalAll(t, syscall.SIGUSR1, tasks[1])
+	if exitWith(t, 130, tasks[1]); b.recordedExit() != "130" {
+		t.Errorf("the recorded exit code is %q after the signal", b.recordedExit())
+	}
+	b.release()
+	if exitWith(t, 0, b.srun(2)...); b.recordedExit() != "0" {
+		t.Errorf("the recorded exit code is %q at the end", b.recordedExit())
+	}
 }
 
 // refusesThenTrains takes the flags that cause each message.
@@ -284,6 +358,9 @@ func TestDistributedOwnerKilled(t *testing.T) {
 	output := exitWith(t, 0, last, other)
 	if all := owner.text() + output; strings.Contains(all, "newest checkpoint") {
 		t.Errorf("steps were lost:\n%s", all)
+	}
+	if left, _ := os.ReadDir(b.tmp); len(left) > 0 {
+		t.Errorf("the killed tasks' %s is still on their node", left[0].Name())
 	}
 	b.hasDigestOfTrain(output)
 }

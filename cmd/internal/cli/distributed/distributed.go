@@ -14,13 +14,12 @@ package distributed
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
-	"time"
 
 	"convoy/client/runs"
 	"convoy/client/runs/protected"
-	"convoy/cmd/internal/cli"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -59,49 +58,36 @@ type process struct {
 func Run(ctx context.Context, o Options) (err error) {
 	p := &process{Options: o, claims: claims(rundir.TasksMark(o.Dir))}
 	if err := prepareFolder(o.Dir); err != nil {
-		return o.Task.Once(err)
+		return o.Task.Explain(err)
 	}
+	o.Task.removeDeadReplicas()
 	p.guest.process = p
-	defer func() { err = errors.Join(err, p.guest.close()) }()
+	defer func() {
+		if left := p.guest.close(); left != nil {
+			o.Say(fmt.Sprintf("warning: %v: %v", o.Task, left))
+		}
+	}()
 	for {
 		m, err := p.meet(ctx)
 		var end *outcome
 		switch {
 		case err != nil:
-			return err
+			return o.Task.Explain(err)
 		case m.owns:
-			if err := p.own(ctx, m.claim); !errors.Is(err, errReplaced) {
-				return err
+			if err := p.own(ctx, m); !errors.Is(err, errReplaced) {
+				return o.Task.linger(err)
 			}
 		case m.link != nil:
 			if end, err = p.follow(ctx, m.link, m.Owner); err != nil {
-				return err
+				return o.Task.Explain(err)
 			}
 		default:
 			end = m.End
 		}
 		if end != nil && (!end.interrupted() || ctx.Err() != nil) {
-			return p.reported(end.err())
+			return o.Task.referTo(m.Owner.Number, end)
 		}
 	}
-}
-
-// Once marks an error that all tasks have, so that only the first prints it into a common output. The
-// others give it time for that, because an engine may kill all tasks when one exits.
-func (t Task) Once(err error) error {
-	if err != nil && t.OneOutput && t.Number > 0 {
-		time.Sleep(signalSpread / 2)
-		return failure.Mark(err, cli.ErrReported)
-	}
-	return err
-}
-
-// reported marks an error that the owner prints.
-func (p *process) reported(err error) error {
-	if err != nil && p.Task.OneOutput {
-		return failure.Mark(err, cli.ErrReported)
-	}
-	return err
 }
 
 // prepareFolder makes the place where the tasks meet. All tasks call it at the same time, so a new

@@ -37,6 +37,7 @@ func TestReadTask(t *testing.T) {
 		"":    {0, 1, 0, 1},
 		slurm: {5, 6, 2, 3},
 		slurm + "CONVOY_TASK=1 CONVOY_TASKS=2 CONVOY_ALLOCATION=a":  {1, 2, 1, 2},
+		slurm + "PMI_RANK=5 PMI_SIZE=6":                             {5, 6, 2, 3},
 		"JOB_COMPLETION_INDEX=3 CONVOY_TASKS=4 CONVOY_ALLOCATION=a": {3, 4, 3, 4},
 	} {
 		task, err := ReadTask(environment(variables))
@@ -46,6 +47,8 @@ func TestReadTask(t *testing.T) {
 	}
 	for variables, want := range map[string]string{
 		"SLURM_JOB_ID=7 SLURM_PROCID=0":                    "put srun before",
+		"OMPI_COMM_WORLD_SIZE=2":                           "OMPI_COMM_WORLD_RANK is not set",
+		"PMI_SIZE=2 PMI_RANK=2":                            `PMI_RANK is "2"`,
 		"JOB_COMPLETION_INDEX=0":                           "CONVOY_TASKS is not set",
 		"CONVOY_TASK=0 CONVOY_TASKS=2":                     "CONVOY_ALLOCATION is not set",
 		"CONVOY_TASKS=2 CONVOY_ALLOCATION=a":               "CONVOY_TASK is not set",
@@ -56,9 +59,48 @@ func TestReadTask(t *testing.T) {
 			t.Errorf("%s: %v, want %q", variables, err, want)
 		}
 	}
+}
+
+func TestAllocationsOfSlurm(t *testing.T) {
 	first, _ := ReadTask(environment(slurm))
-	if requeued, _ := ReadTask(environment(slurm + "SLURM_RESTART_COUNT=1")); requeued.Allocation == first.Allocation {
-		t.Errorf("a requeued job is %s again", first.Allocation)
+	for variable, same := range map[string]bool{
+		"SLURM_SRUN_COMM_PORT=1": true, "SLURM_PROCID=0": true, "SLURM_NODEID=0": true,
+		"SLURM_RESTART_COUNT=1": false, "SLURM_STEP_ID=1": false, "SLURM_JOB_ID=8": false, "SLURM_CLUSTER_NAME=b": false,
+	} {
+		if other, err := ReadTask(environment(variable + " " + slurm)); err != nil || (other.Allocation == first.Allocation) != same {
+			t.Errorf("with %s: %q beside %q: %v", variable, other.Allocation, first.Allocation, err)
+		}
+	}
+}
+
+func TestTasksOfMPI(t *testing.T) {
+	for variables, nodes := range map[string]int{
+		"OMPI_COMM_WORLD_RANK=1 OMPI_COMM_WORLD_SIZE=4":                                      0,
+		slurm + "OMPI_COMM_WORLD_RANK=1 OMPI_COMM_WORLD_SIZE=4 OMPI_COMM_WORLD_LOCAL_SIZE=4": 1,
+		"PMI_RANK=1 PMI_SIZE=4":                           0,
+		slurm + "PMI_RANK=1 PMI_SIZE=4 MPI_LOCALNRANKS=2": 0,
+	} {
+		if task, err := ReadTask(environment(variables)); err != nil || task.Launcher != Mpirun || task.Number != 1 || task.Tasks != 4 || task.Nodes != nodes {
+			t.Errorf("%s: %#v: %v", variables, task, err)
+		}
+	}
+}
+
+// A task that starts before task 0 finds the claim of the command before.
+func TestAnEarlierFailureIsNotTaken(t *testing.T) {
+	for repeats, late := range map[bool]time.Duration{false: signalSpread / 2, true: time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			task := Task{Allocation: "this", Number: 1, Tasks: 500, Together: true, NameRepeats: repeats}
+			p := &process{Options: Options{Task: task}, claims: claims(t.TempDir())}
+			if err := p.claims.write(claim{Number: 1, Owner: Task{Allocation: "this"}, End: &outcome{Message: "earlier"}}); err != nil {
+				t.Fatal(err)
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), late)
+			defer cancel()
+			if m, err := p.meet(ctx); !errors.Is(err, failure.ErrInterrupted) {
+				t.Errorf("with a name that repeats (%v) it has not waited: %+v, %v", repeats, m, err)
+			}
+		})
 	}
 }
 

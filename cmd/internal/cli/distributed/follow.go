@@ -1,7 +1,9 @@
 package distributed
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -34,15 +36,15 @@ func (p *process) follow(ctx context.Context, l *link, owner Task) (*outcome, er
 				g.stop()
 				return n.End, nil
 			case n.Dismissed:
-				return nil, p.reported(failure.Interruptedf("interrupted: the run goes on without %v", p.Task))
+				return nil, failure.Interruptedf("interrupted: the run goes on without this task")
 			}
 			if err := g.obey(n, l, owner); err != nil {
-				return nil, fmt.Errorf("%v: %w", p.Task, err)
+				return nil, err
 			}
 		case <-g.replica.ended():
 			g.stopReplica()
 		case <-g.workers.ended():
-			return nil, fmt.Errorf("%v: %w", p.Task, g.workers.err)
+			return nil, cmp.Or(g.workers.err, errors.New("its workers have ended before the run: see its log in the run's folder tasks"))
 		case <-signalled:
 			signalled = nil
 		}

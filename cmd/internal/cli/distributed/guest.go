@@ -26,6 +26,7 @@ import (
 	"convoy/coordinator"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/logs"
+	"convoy/internal/system/platform"
 	"convoy/keys"
 	"convoy/ps"
 	"convoy/worker"
@@ -34,7 +35,7 @@ import (
 // guest is what a task runs for the cluster of another one.
 type guest struct {
 	*process
-	scratch string // a folder on this node, "" until it is needed
+	cache   *cache // nil until it is needed
 	log     *zap.Logger
 	logFile *os.File
 
@@ -122,18 +123,18 @@ func (g *guest) learn() bool {
 	return err == nil
 }
 
-// open makes the temporary folder and opens the log. Each task has its own log, because appending from
+// open opens the cache and the log. Each task has its own log, because appending from
 // several nodes loses lines on NFS.
 func (g *guest) open() (err error) {
-	if g.scratch == "" {
-		if g.scratch, err = os.MkdirTemp("", "convoy-task-"); err != nil {
-			return fmt.Errorf("temporary folder: %w: set TMPDIR to a folder on this node", err)
+	if g.cache == nil {
+		if g.cache, err = openCache(os.TempDir()); err != nil {
+			return err
 		}
 	}
 	if g.logFile == nil {
 		path := filepath.Join(g.Dir, rundir.Tasks, fmt.Sprintf("task-%d.jsonl", g.Task.Number))
 		if g.logFile, err = os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644); err != nil {
-			return fmt.Errorf("open the log: %w", err)
+			return fmt.Errorf("open the log in %s: %w", platform.Quote(filepath.Dir(path)), withoutPath(err))
 		}
 		g.log = zap.New(zapcore.NewCore(logs.JSON(), zapcore.Lock(g.logFile), zapcore.InfoLevel))
 	}
@@ -151,7 +152,7 @@ func (g *guest) work(ctx context.Context, cl *client.Client, n notice) error {
 		id := fmt.Sprintf("%s-task%d-%s", runs.ReplicaID, g.Task.Number, strings.ToLower(rand.Text()[:4]))
 		cfg := worker.Config{
 			ID: id, Cluster: runs.ClusterName, Threads: cmp.Or(g.Threads, cores/workers, 1), Beside: workers,
-			Cache: filepath.Join(g.scratch, "cache"), CacheBytes: cli.DefaultCacheBytes, Features: compute.NewKept(g.FeatureMemory / int64(workers)),
+			Cache: g.cache.dir, CacheBytes: g.cache.limit, Store: g.cache, Features: compute.NewKept(g.FeatureMemory / int64(workers)),
 			Places: n.Places, Keys: g.ring, Replicas: cl.Connections, Log: g.log.With(zap.String("worker", id)),
 		}
 		group.Go(func() error { return runWorker(ctx, cl, cfg) })
@@ -175,7 +176,10 @@ func runWorker(ctx context.Context, cl *client.Client, cfg worker.Config) error 
 // replicate runs a replica at an address of this node, until the owner removes it from the cluster.
 func (g *guest) replicate(ctx context.Context, n notice, host string, join []string) (err error) {
 	name := n.Replica
-	dir := filepath.Join(g.scratch, name)
+	dir, err := os.MkdirTemp("", g.Task.replicaPrefix())
+	if err != nil {
+		return err
+	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	cfg := coordinator.Config{
 		ID: name, Cluster: runs.ClusterName, Release: cli.Release(), Dir: dir, OnePort: true, Listen: net.JoinHostPort(host, "0"),
@@ -226,8 +230,9 @@ func (g *guest) close() (err error) {
 	if g.logFile != nil {
 		err = g.logFile.Close()
 	}
-	if g.scratch != "" {
-		err = errors.Join(err, os.RemoveAll(g.scratch))
+	if g.cache != nil {
+		err = errors.Join(err, g.cache.Trim(0))
 	}
+	g.Task.removeDeadReplicas()
 	return err
 }

@@ -3,6 +3,7 @@ package distributed
 import (
 	"context"
 	"fmt"
+	"os"
 	"time"
 
 	"convoy/internal/system/failure"
@@ -28,6 +29,7 @@ const (
 type meeting struct {
 	claim
 	owns bool
+	ours bool // the replaced claim was of this allocation
 	link *link
 }
 
@@ -60,23 +62,27 @@ func (p *process) meet(ctx context.Context) (*meeting, error) {
 		signalled := ctx.Err() != nil // perhaps because another task has failed, so it looks once more
 		c, err := p.claims.latest()
 		if err != nil {
-			return nil, p.Task.Once(fmt.Errorf("look for the run's other tasks: %w", err))
+			return nil, fmt.Errorf("look for the run's other tasks: %w", err)
 		}
 		w.see(c)
 		if m, err := p.look(ctx, &w); m != nil || err != nil {
 			return m, err
 		}
 		if !p.met && p.Task.Number > 0 && !told && time.Since(begun) > firstClaimLimit {
-			late := fmt.Errorf("%v has waited %v for task 0 to write into %s: give --out a folder that all nodes share, or see why task 0 has not started",
-				p.Task, firstClaimLimit, platform.Quote(p.Dir))
+			late := fmt.Errorf("waited %v for task 0 to write into %s: give --out a folder that all nodes share, or see why task 0 has not started",
+				firstClaimLimit, platform.Quote(p.Dir))
 			if p.Task.Together {
 				return nil, late
 			}
-			p.Say(late.Error())
+			p.Say(fmt.Sprintf("%v has %v", p.Task, late))
 			told = true
 		}
 		if signalled {
-			return nil, p.Task.Once(failure.Interruptedf("interrupted while the tasks were meeting: repeat the command to continue"))
+			err := failure.Interruptedf("interrupted while the tasks were meeting: repeat the command to continue")
+			if p.met && c.End == nil { // the owner may have died
+				p.recordExit(outcomeOf(err), os.O_EXCL)
+			}
+			return nil, err
 		}
 		sleep.For(ctx, pause)
 	}
@@ -85,8 +91,13 @@ func (p *process) meet(ctx context.Context) (*meeting, error) {
 // look decides what to do about the latest claim. It returns nil to wait.
 func (p *process) look(ctx context.Context, w *watch) (*meeting, error) {
 	c := w.last
-	ours := c.Owner.Allocation == p.Task.Allocation
+	same := c.Owner.Allocation == p.Task.Allocation
+	ours := same && (p.met || !p.Task.NameRepeats)
 	if c.End != nil && ours && !c.End.interrupted() && (p.met || p.Task.Number > 0) { // a new task 0 prints the result again
+		// The error may be that of an earlier command in this allocation. Then task 0 claims the folder soon.
+		if !p.met && c.End.Message != "" && w.unchanged < signalSpread {
+			return nil, nil
+		}
 		return &meeting{claim: c}, nil
 	}
 	p.met = p.met || ours
@@ -94,23 +105,34 @@ func (p *process) look(ctx context.Context, w *watch) (*meeting, error) {
 		return p.tryClaim(ctx, w, 0)
 	}
 	l, refused := p.reach(context.WithoutCancel(ctx), c)
-	if l != nil && ours && c.Owner.Number != p.Task.Number {
+	twin := c.Owner.Number == p.Task.Number
+	if l != nil && same && !twin {
+		p.met = true
 		return &meeting{claim: c, link: l}, nil
 	}
 	if l != nil {
 		l.close()
 	}
+	foreign := !same || twin && p.Task.Together // only other launchers replace a task
 	switch lives := l != nil || w.beats > 0 && w.unchanged == 0; {
-	case lives && !ours && !c.Stopping && c.Beat > 0:
-		return nil, p.Task.Once(failure.Usagef("%s is being trained by %v (%s): wait until that has ended, or give --out another folder", platform.Quote(p.Dir), c.Owner, c.Owner.Allocation))
+	case lives && foreign && !c.Stopping && c.Beat > 0:
+		return nil, p.occupied(c.Owner)
 	case lives && l == nil && !c.Stopping && w.beats > unreachedBeats:
-		return nil, fmt.Errorf("%v cannot reach %v at %v: the nodes must be able to connect to each other's TCP ports", p.Task, c.Owner, c.Addresses)
+		return nil, fmt.Errorf("cannot reach %v at %v: the nodes must be able to connect to each other's TCP ports", c.Owner, c.Addresses)
 	case lives:
 		return nil, nil
 	case refused:
 		return p.tryClaim(ctx, w, goneAfter)
 	}
 	return p.tryClaim(ctx, w, silentAfter)
+}
+
+func (p *process) occupied(by Task) error {
+	remedy := "wait until that has ended, or give --out another folder"
+	if p.Task.Tasks == 1 && by.Tasks == 1 { // perhaps of a launcher whose variables are unknown
+		remedy += "; to train with both processes, " + describeTasks
+	}
+	return failure.Usagef("%s is being trained by %v (%s): %s", platform.Quote(p.Dir), by, by.Allocation, remedy)
 }
 
 func (p *process) reach(ctx context.Context, c claim) (l *link, refused bool) {
@@ -136,6 +158,7 @@ func (p *process) tryClaim(ctx context.Context, w *watch, after time.Duration) (
 	} else if !won {
 		return nil, nil
 	}
+	ours := p.met && w.last.Owner.Allocation == p.Task.Allocation
 	p.met = true
-	return &meeting{claim: w.last, owns: true}, nil
+	return &meeting{claim: w.last, owns: true, ours: ours}, nil
 }

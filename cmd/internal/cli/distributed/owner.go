@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"sync"
 	"time"
 
@@ -34,17 +35,17 @@ type owner struct {
 }
 
 // own trains the run under the claim that follows before, and tells the guests the result.
-func (p *process) own(ctx context.Context, before claim) (err error) {
+func (p *process) own(ctx context.Context, before *meeting) (err error) {
 	o := &owner{process: p, claim: claim{Number: before.Number + 1, Owner: p.Task}}
 	p.guest.stopWorkers() // package train runs its own
-	ours := before.Owner.Allocation == p.Task.Allocation
-	if ours && before.End == nil {
+	p.forgetExit()
+	if before.ours && before.End == nil {
 		o.claim.Cluster = before.Cluster
 	}
-	if ours && before.Owner.Number != p.Task.Number && (before.End == nil || before.End.interrupted()) {
+	if before.ours && before.Owner.Number != p.Task.Number && (before.End == nil || before.End.interrupted()) {
 		p.Say(fmt.Sprintf("%v has ended, and %v takes over", before.Owner, p.Task))
 	} else {
-		p.Say(fmt.Sprintf("%s on %s", text.NumberOf(p.Task.Tasks, "task"), text.NumberOf(p.Task.Nodes, "node")))
+		p.Say(text.NumberOf(p.Task.Tasks, "task") + text.If(p.Task.Nodes > 0, " on "+text.NumberOf(p.Task.Nodes, "node")))
 	}
 	owning, lose := context.WithCancelCause(context.WithoutCancel(ctx))
 	var background sync.WaitGroup
@@ -53,17 +54,36 @@ func (p *process) own(ctx context.Context, before claim) (err error) {
 		if err = o.awaitLock(ctx, before.Number > 0 && before.End == nil); err == nil {
 			err = o.lead(ctx, owning)
 		}
+		if !before.ours {
+			o.awaitLatecomers(ctx, err)
+		}
 	}
 	if errors.Is(context.Cause(owning), errReplaced) {
 		err = errReplaced
 	} else {
 		end := outcomeOf(err)
+		o.recordExit(end, os.O_TRUNC)
 		_ = o.update(func(c *claim) { c.End, c.Cluster = end, cluster{} }) // the guests hear it too
 		o.guests.end(end)
 	}
 	lose(nil)
 	background.Wait()
 	return err
+}
+
+// awaitLatecomers lets tasks that are still starting hear the outcome over a link. In the claim they
+// could take it for that of an earlier command.
+func (o *owner) awaitLatecomers(ctx context.Context, result error) {
+	var limit time.Duration
+	switch {
+	case o.Task.NameRepeats:
+		limit = absentAfter
+	case o.Task.Together && result != nil:
+		limit = signalSpread
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	o.guests.await(ctx, func() bool { return o.guests.complete })
 }
 
 // receive lets the guests connect, until ctx ends.

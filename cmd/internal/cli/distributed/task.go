@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"strconv"
 	"strings"
@@ -11,7 +12,7 @@ import (
 	"convoy/internal/system/failure"
 )
 
-// The variables by which any engine can describe a task. They take precedence over Slurm's.
+// The variables by which any engine can describe a task. They take precedence over a launcher's own.
 const (
 	TaskVariable       = "CONVOY_TASK"
 	TasksVariable      = "CONVOY_TASKS"
@@ -20,14 +21,26 @@ const (
 	indexVariable = "JOB_COMPLETION_INDEX"
 )
 
+const describeTasks = "start the tasks with srun or mpirun, or give each one " + TaskVariable + " (from 0), " + TasksVariable +
+	", and a " + AllocationVariable + " that is new with each start of all tasks"
+
+// The launchers whose own variables describe a task.
+const (
+	Srun   = "srun"
+	Mpirun = "mpirun"
+)
+
 // Task is this process, as the engine that started it describes it.
 type Task struct {
+	Launcher   string // Srun, Mpirun or ""
 	Allocation string // the same for the tasks that were started together, and for no others
-	Number     int    // from 0
-	Node       int    // from 0; tasks with the same Node fail together
-	Host       string // for display
-	Tasks      int
-	Nodes      int
+	// NameRepeats says that other starts may have the same Allocation after all.
+	NameRepeats bool
+	Number      int    // from 0
+	Node        int    // tasks with the same Node fail together
+	Host        string // for display
+	Tasks       int
+	Nodes       int // 0 if unknown
 	// OneOutput says that the engine merges what the tasks print.
 	OneOutput bool
 	// Together says that it starts all tasks at the same time. A pod may wait for a node for hours.
@@ -40,7 +53,7 @@ func (t Task) String() string { return fmt.Sprintf("task %d on %s", t.Number, t.
 func ReadTask(getenv func(string) string) (Task, error) {
 	host, _ := os.Hostname() // "" if it fails
 	t, v := Task{Host: cmp.Or(host, "an unnamed host")}, variables{getenv: getenv}
-	switch {
+	switch inStep := getenv("SLURM_STEP_NUM_TASKS") != ""; {
 	case getenv(TasksVariable) != "":
 		index := TaskVariable
 		if getenv(index) == "" && getenv(indexVariable) != "" {
@@ -49,13 +62,16 @@ func ReadTask(getenv func(string) string) (Task, error) {
 		t.Allocation, t.Tasks = v.text(AllocationVariable), v.number(TasksVariable, 1, mostTasks)
 		t.Number = v.number(index, 0, t.Tasks-1)
 		t.Node, t.Nodes = t.Number, t.Tasks
-	case getenv("SLURM_STEP_NUM_TASKS") != "":
-		// A job keeps its ID when it is requeued, and IDs begin again if Slurm loses its state.
-		t.Allocation = fmt.Sprintf("Slurm job %s.%s, restart %s, srun's port %s",
-			v.text("SLURM_JOB_ID"), v.text("SLURM_STEP_ID"), cmp.Or(getenv("SLURM_RESTART_COUNT"), "0"), getenv("SLURM_SRUN_COMM_PORT"))
-		t.Tasks, t.Nodes = v.number("SLURM_STEP_NUM_TASKS", 1, mostTasks), v.number("SLURM_STEP_NUM_NODES", 1, mostTasks)
-		t.Number, t.Node = v.number("SLURM_PROCID", 0, t.Tasks-1), v.number("SLURM_NODEID", 0, t.Nodes-1)
-		t.OneOutput, t.Together = true, true
+	// Within a Slurm job, mpirun's tasks inherit the variables of the step that runs its daemons.
+	case getenv("OMPI_COMM_WORLD_SIZE") != "":
+		t.readMPI(&v, "OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE", "OMPI_COMM_WORLD_LOCAL_SIZE")
+		if job := getenv("PMIX_NAMESPACE"); job != "" {
+			t.Allocation += ", job " + job
+		}
+	case getenv("PMI_SIZE") != "" && (getenv("MPI_LOCALNRANKS") != "" || !inStep): // srun sets PMI's variables too
+		t.readMPI(&v, "PMI_RANK", "PMI_SIZE", "MPI_LOCALNRANKS")
+	case inStep:
+		t.readSlurm(&v)
 	case getenv("SLURM_JOB_ID") != "":
 		return t, failure.Usagef("--distributed: Slurm has not started this process as a task, so the job's other nodes would stay idle: put srun before the command")
 	case getenv(indexVariable) != "" || getenv(TaskVariable) != "":
@@ -64,6 +80,30 @@ func ReadTask(getenv func(string) string) (Task, error) {
 		t.Allocation, t.Tasks, t.Nodes = "a single task, "+rand.Text()[:8], 1, 1
 	}
 	return t, v.err
+}
+
+// readSlurm names the allocation by what all tasks of a step have in common, also across the components
+// of a heterogeneous job. srun's port is not among that. A job keeps its ID when it is requeued.
+func (t *Task) readSlurm(v *variables) {
+	t.Allocation = fmt.Sprintf("Slurm job %s.%s, restart %s", v.text("SLURM_JOB_ID"), v.text("SLURM_STEP_ID"), cmp.Or(v.getenv("SLURM_RESTART_COUNT"), "0"))
+	if cluster := v.getenv("SLURM_CLUSTER_NAME"); cluster != "" { // several may share a file system
+		t.Allocation += ", cluster " + cluster
+	}
+	t.Tasks, t.Nodes = v.number("SLURM_STEP_NUM_TASKS", 1, mostTasks), v.number("SLURM_STEP_NUM_NODES", 1, mostTasks)
+	t.Number, t.Node = v.number("SLURM_PROCID", 0, t.Tasks-1), v.number("SLURM_NODEID", 0, t.Nodes-1)
+	t.Launcher, t.OneOutput, t.Together = Srun, true, true
+}
+
+// readMPI takes the names of the variables for the task's number, all tasks, and those on its node.
+// MPI's launchers number no nodes. MPICH does not name its jobs, and Open MPI derives the name from a process ID.
+func (t *Task) readMPI(v *variables, number, tasks, local string) {
+	t.Tasks = v.number(tasks, 1, mostTasks)
+	t.Number, t.Node = v.number(number, 0, t.Tasks-1), int(crc32.ChecksumIEEE([]byte(t.Host))>>1)
+	if v.getenv(local) == v.getenv(tasks) {
+		t.Nodes = 1
+	}
+	t.Allocation, t.NameRepeats = fmt.Sprintf("mpirun -n %d", t.Tasks), true
+	t.Launcher, t.OneOutput, t.Together = Mpirun, true, true
 }
 
 const mostTasks = 1 << 16
@@ -77,8 +117,7 @@ type variables struct {
 func (v *variables) text(name string) string {
 	value := strings.TrimSpace(v.getenv(name))
 	if value == "" {
-		v.err = cmp.Or(v.err, failure.Usagef("--distributed: %s is not set: start the tasks with srun, or give each one %s (from 0), %s, and a %s that is new with each start of all tasks",
-			name, TaskVariable, TasksVariable, AllocationVariable))
+		v.err = cmp.Or(v.err, failure.Usagef("--distributed: %s is not set: %s", name, describeTasks))
 	}
 	return value
 }

@@ -18,11 +18,12 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
+	"convoy/internal/text"
 	"convoy/train"
 )
 
 // runTask runs this process as one task of a distributed run.
-func (f *trainFlags) runTask(c *cobra.Command, o train.Options) error {
+func (f *trainFlags) runTask(c *cobra.Command) error {
 	// An engine may repeat its signal, so these stay caught while the step is saved.
 	ctx, stop := signal.NotifyContext(c.Context(), platform.Warnings...)
 	defer stop()
@@ -30,18 +31,22 @@ func (f *trainFlags) runTask(c *cobra.Command, o train.Options) error {
 	if err != nil {
 		return err
 	}
+	o, err := f.options(c)
+	if err != nil {
+		return task.Explain(err)
+	}
 	t := distributed.Options{
 		Task: task, Dir: cmp.Or(f.out, f.resume), Workers: o.Workers, Threads: o.Threads, FeatureMemory: max(o.FeatureMemory, 0), Say: f.monitor.say,
 	}
 	if t.Host, err = f.checkTask(); err != nil {
-		return task.Once(err)
+		return task.Explain(err)
 	}
 	asked, err := f.request()
 	if err == nil {
 		err = asked.checkWorkers(t.Dir, task.Tasks*cmp.Or(o.Workers, 1))
 	}
 	if err != nil {
-		return task.Once(err)
+		return task.Explain(err)
 	}
 	keepToCores(c, task)
 	t.Train = func(ctx context.Context, share func(*train.Options)) error {
@@ -62,14 +67,32 @@ func (f *trainFlags) runTask(c *cobra.Command, o train.Options) error {
 
 // keepToCores limits this process to the cores that Slurm has given it, which is one by default.
 func keepToCores(c *cobra.Command, task distributed.Task) {
-	cores := host.SlurmCores(os.Getenv)
-	if cores == 0 || os.Getenv("GOMAXPROCS") != "" {
+	if os.Getenv("GOMAXPROCS") != "" {
 		return
 	}
-	runtime.GOMAXPROCS(min(cores, runtime.GOMAXPROCS(0)))
-	if runtime.GOMAXPROCS(0) == 1 && task.Number == 0 {
-		cli.Note(c, "this task computes on one core: ask Slurm for more with `srun --exclusive` or `srun --cpus-per-task=N`")
+	cores := host.SlurmCores(os.Getenv)
+	if cores > 0 {
+		runtime.GOMAXPROCS(min(cores, runtime.GOMAXPROCS(0)))
 	}
+	switch spare, one := host.SlurmSpareCores(os.Getenv), runtime.GOMAXPROCS(0) == 1; {
+	case task.Number > 0:
+	case task.Launcher == distributed.Mpirun && runtime.NumCPU() == 1:
+		cli.Note(c, "this task computes on one core: start one task on each node, with `mpirun --bind-to none`")
+	case task.Launcher != distributed.Mpirun && spare > 0:
+		cli.Note(c, fmt.Sprintf("this task computes on %s, although the job has %d for it: give them to it with `srun --cpus-per-task=%d`",
+			cmp.Or(text.If(cores == 1, "one core"), text.NumberOf(cores, "core")), spare, spare))
+	case cores > 0 && one:
+		cli.Note(c, "this task computes on one core: ask Slurm for more with --cpus-per-task=N")
+	}
+}
+
+// explainUsage keeps the tasks of one launcher from all printing the same error of the command line.
+func explainUsage(_ *cobra.Command, err error) error {
+	task, unread := distributed.ReadTask(os.Getenv)
+	if unread != nil {
+		return err
+	}
+	return task.Explain(err)
 }
 
 // checkTask checks the flags that mean something else with --distributed, and returns the host of
@@ -93,9 +116,9 @@ func (f *trainFlags) checkTask() (string, error) {
 	return address, err
 }
 
-// noteIdleTasks warns if srun has started several copies of a command that is not distributed.
+// noteIdleTasks warns if a launcher has started several copies of a command that is not distributed.
 func noteIdleTasks(c *cobra.Command) {
 	if task, err := distributed.ReadTask(os.Getenv); err == nil && task.OneOutput && task.Tasks > 1 && task.Number == 0 {
-		cli.Note(c, "each of srun's tasks trains by itself: add --distributed and --out to train one run on all of them")
+		cli.Note(c, "each of "+task.Launcher+"'s tasks trains by itself: add --distributed and --out to train one run on all of them")
 	}
 }

@@ -58,10 +58,10 @@ With --share it prints a command by which other machines join as workers, at any
 time. Without that flag it opens no port. --plan-for chooses the settings with
 which a number of machines are faster than one.
 
-With --distributed, srun or an Indexed Job starts the same command on each node.
-The tasks meet in the folder of --out, which all nodes must share. SIGTERM,
-SIGUSR1 and SIGUSR2 save the step, and the same command continues the run on any
-number of nodes.
+With --distributed, srun, mpirun or an Indexed Job starts the same command on
+each node. The tasks meet in the folder of --out, which all nodes must share.
+SIGTERM, SIGUSR1 and SIGUSR2 save the step, and the same command continues the
+run on any number of nodes.
 
 Training is deterministic: neither --workers nor --threads changes the model. It
 uses the same code as a cluster: a Raft log with one voter, a parameter server
@@ -75,9 +75,10 @@ and one or more workers.`,
   coordinator train --workers 4 --out runs/four -o json
   coordinator train --sweep examples/sweep.yaml
   coordinator train --resume runs/four`,
-		Args: noTrainArgument,
+		Args: func(c *cobra.Command, args []string) error { return explainUsage(c, noTrainArgument(args)) },
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
+	c.SetFlagErrorFunc(explainUsage)
 	f.job.Flags(c.Flags())
 	c.Flags().StringVar(&f.sweep, "sweep", "", "run the hyperparameter search in this sweep file, by default with one worker per core")
 	c.Flags().IntVar(&f.workers, "workers", 1, "number of data-parallel workers in this process")
@@ -85,7 +86,7 @@ and one or more workers.`,
 	cli.FeatureMemoryFlag(c.Flags(), &f.features)
 	c.Flags().StringVar(&f.out, "out", "", "folder for the run, new or empty (default runs/NAME-N)")
 	c.Flags().StringVar(&f.resume, "resume", "", "resume the run in this folder")
-	c.Flags().BoolVar(&f.distributed, "distributed", false, "train one run with all tasks that Slurm or Kubernetes has started; repeating the command continues it")
+	c.Flags().BoolVar(&f.distributed, "distributed", false, "train one run with all tasks that Slurm, mpirun or Kubernetes has started; repeating the command continues it")
 	progress.Flag(c)
 	f.output.Flag(c)
 	f.monitor.attach(c)
@@ -93,7 +94,7 @@ and one or more workers.`,
 }
 
 // noTrainArgument rejects arguments, and names the flag that was probably meant.
-func noTrainArgument(_ *cobra.Command, args []string) error {
+func noTrainArgument(args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
@@ -110,15 +111,16 @@ func noTrainArgument(_ *cobra.Command, args []string) error {
 	return fmt.Errorf("%s needs its flag: %s", platform.Quote(args[0]), platform.Command(flag, args[0]))
 }
 
-func (f *trainFlags) run(c *cobra.Command) error {
+// options checks the flags and variables that every kind of run has.
+func (f *trainFlags) options(c *cobra.Command) (o train.Options, err error) {
 	if f.workers < 1 || f.threads < 0 {
-		return failure.Usagef("--workers %d --threads %d: want at least 1 worker, and 0 threads (the default) or more", f.workers, f.threads)
+		return o, failure.Usagef("--workers %d --threads %d: want at least 1 worker, and 0 threads (the default) or more", f.workers, f.threads)
 	}
 	if err := failure.Usage(failpoint.Arm(os.Getenv(failpoint.Variable))); err != nil {
-		return err
+		return o, err
 	}
 	if err := cli.FromEnvironment(c.Flags(), cli.FeatureMemory); err != nil {
-		return err
+		return o, err
 	}
 	if filepath.Base(f.resume) == rundir.JobFile { // a job.yaml selects its run
 		f.resume = filepath.Dir(f.resume)
@@ -127,15 +129,23 @@ func (f *trainFlags) run(c *cobra.Command) error {
 		return err
 	}
 	opener := inputs.Opener(c, nil)
-	o := train.Options{
+	o = train.Options{
 		Dir: f.out, Threads: f.threads, FeatureMemory: cmp.Or(f.features, -1), FeatureCache: cli.UserCache("features"),
 		Fetch: opener.Fetch, PhotoCache: opener.PhotoCache, Cluster: opener.Cluster,
 	}
 	if c.Flags().Changed("workers") {
 		o.Workers = f.workers
 	}
+	return o, nil
+}
+
+func (f *trainFlags) run(c *cobra.Command) error {
 	if f.distributed {
-		return f.runTask(c, o)
+		return f.runTask(c)
+	}
+	o, err := f.options(c)
+	if err != nil {
+		return err
 	}
 	noteIdleTasks(c)
 	l, err := f.monitor.share.open()
