@@ -272,9 +272,10 @@ kubernetes-test: build bin/helm bin/kubernetes ## the Indexed Job, the chart and
 	tools/node.sh deploy/kubernetes-test.sh
 
 .PHONY: slurm-test
-slurm-test: build ## deploy/slurm on a real Slurm with three nodes, through requeues and a kill; needs root
-	tools/need.sh slurmctld:slurm-wlm munged:munge ip:iproute2
+slurm-test: build ## deploy/slurm and mpirun on a real Slurm with three nodes, through requeues and kills, and with fifty; needs root
+	tools/need.sh slurmctld:slurm-wlm munged:munge ip:iproute2 pgrep:procps mpirun.openmpi:openmpi-bin mpiexec.hydra:mpich
 	tools/slurm.sh deploy/slurm/test.sh
+	NODES=50 tools/slurm.sh deploy/slurm/test.sh fifty
 
 .PHONY: computers
 computers: build selection ## README's second machine and cluster, typed into network namespaces with firewalls

@@ -1,6 +1,6 @@
 #!/bin/bash
 # tools/slurm.sh COMMAND... runs a command as an ordinary user on the login host of a real Slurm with
-# the nodes n1, n2 and n3. It needs root, slurm-wlm, munge and iproute2.
+# the nodes n1, n2 and n3, or as many as NODES says, up to 200. It needs root, slurm-wlm, munge and iproute2.
 #
 # The command starts in the user's home, which all nodes share. Each node has its own /tmp, and two
 # cores. Like many real nodes, each also has an address that the others cannot reach, and a name that
@@ -12,7 +12,7 @@ if [ "$1" != --inside ]; then
 	exec unshare --net --uts --mount --pid --fork --kill-child --mount-proc "$0" --inside "$@"
 fi
 shift
-lab=/run/lab user=student uid=35000
+lab=/run/lab user=student uid=35000 nodes=${NODES:-3}
 export SLURM_CONF=$lab/slurm.conf
 
 await() {
@@ -34,7 +34,10 @@ overlay() {
 	mount --bind "$copy" "/etc/$1"
 }
 
-hosts() { printf '127.0.0.1 localhost\n10.35.0.10 login\n10.35.0.1 n1\n10.35.0.2 n2\n10.35.0.3 n3\n'; }
+hosts() {
+	printf '127.0.0.1 localhost\n10.35.0.250 login\n'
+	for number in $(seq "$nodes"); do echo "10.35.0.$number n$number"; done
+}
 
 # node NUMBER
 node() {
@@ -83,12 +86,12 @@ printf 'passwd: files\ngroup: files\nhosts: files\n' | overlay nsswitch.conf
 hostname login
 ip link set lo up
 ip link add lan type bridge
-ip address add 10.35.0.10/24 dev lan
+ip address add 10.35.0.250/24 dev lan
 ip link set lan up
 
 cat >"$SLURM_CONF" <<CONF
 ClusterName=lab
-SlurmctldHost=login(10.35.0.10)
+SlurmctldHost=login(10.35.0.250)
 SlurmUser=root
 StateSaveLocation=$lab/state
 SlurmdSpoolDir=$lab/spool-%n
@@ -104,12 +107,12 @@ SelectType=select/cons_tres
 SelectTypeParameters=CR_CPU_Memory
 DefMemPerCPU=1000
 SlurmdParameters=config_overrides
-SchedulerParameters=sched_interval=1,batch_sched_delay=0
+SchedulerParameters=sched_interval=1,bf_interval=1,batch_sched_delay=0
 # The strictest setting: one task's exit ends the others.
 KillOnBadExit=1
 SlurmdTimeout=60
 ReturnToService=2
-NodeName=n[1-3] NodeAddr=10.35.0.[1-3] CPUs=2 RealMemory=2000
+NodeName=n[1-$nodes] NodeAddr=10.35.0.[1-$nodes] CPUs=2 RealMemory=2000
 PartitionName=all Nodes=ALL Default=YES MaxTime=INFINITE State=UP
 CONF
 
@@ -117,8 +120,8 @@ mungekey --create --keyfile "$lab/munge.key"
 munged --foreground --key-file "$lab/munge.key" --seed-file "$lab/munge.seed" &>"$lab/munge.log" &
 await munge -n
 slurmctld -D &>"$lab/slurmctld.log" &
-for number in 1 2 3; do node "$number"; done
-idle() { [ "$(sinfo --noheader --Node --format=%t | grep -cx idle)" -eq 3 ]; }
+for number in $(seq "$nodes"); do node "$number"; done
+idle() { [ "$(sinfo --noheader --Node --format=%t | grep -cx idle)" -eq "$nodes" ]; }
 await idle
 mkfifo --mode=666 "$lab/power"
 switch_power &

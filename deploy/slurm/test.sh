@@ -1,11 +1,14 @@
 #!/bin/bash
-# Runs train.sbatch as it stands, and srun, on the cluster of tools/slurm.sh. Every job must give the
-# digest of plain `train`. Name parts to run only those. Called by `make slurm-test`.
+# Runs train.sbatch as it stands, srun and mpirun on the cluster of tools/slurm.sh. Every job that finishes
+# must give the digest of plain `train`. Name parts to run only those. Called by `make slurm-test`.
 set -euo pipefail
 
 PATIENCE=600 # seconds for what must happen next
 batch=deploy/slurm/train.sbatch
 job=(--model lenet5 --epochs "${EPOCHS:-12}") # it must outlast the faults
+tiny=(--set 'model={layers: [{type: conv, out: 2, kernel: 4, stride: 4}, {type: flatten}, {type: linear, out: 10}]}'
+	--epochs 1 --batch 2048 --set micro_batches=64 --threads 1)
+endless=("${tiny[@]}" --epochs 9000)
 
 say() { echo "slurm: $*"; }
 die() {
@@ -44,10 +47,58 @@ ends() {
 
 digest() { sed -n 's/^digest  *//p' "$1.out"; }
 
-# same NAME wants the digest of plain `train`, printed once, and a folder that other commands read.
-same() {
-	[ "$(digest "$1")" = "$(digest plain)" ] || die "$1 has the digest \"$(digest "$1")\", want $(digest plain)"
+# plain NAME FLAG... trains on the login host, once for each name.
+plain() { [ -e "$1.out" ] || coordinator train "${@:2}" --out "runs/$1" &>"$1.out"; }
+
+# matches NAME OTHER wants the other run's digest, printed once, and a folder that other commands read.
+matches() {
+	[ -n "$(digest "$2")" ] && [ "$(digest "$1")" = "$(digest "$2")" ] || die "$1 has the digest \"$(digest "$1")\", want $(digest "$2")"
 	coordinator job verify "runs/$1" >/dev/null 2>&1 || die "the record of runs/$1 is wrong"
+}
+
+same() {
+	plain plain "${job[@]}"
+	matches "$1" plain
+}
+
+# all NAME TASKS LAUNCHER... trains the tiny network, and wants a gradient from each task. The launcher's
+# word TRAIN stands for the command.
+all() {
+	local name=$1 tasks=$2 word line=() begun=$SECONDS
+	for word in "${@:3}"; do
+		if [ "$word" = TRAIN ]; then
+			line+=(coordinator train --distributed "${tiny[@]}" --set "workers.min=$tasks" --out "runs/$name")
+		else
+			line+=("$word")
+		fi
+	done
+	timeout "$PATIENCE" "${line[@]}" &>"$name.out" </dev/null || die "$name exits with $?"
+	local seconds=$((SECONDS - begun)) computed
+	computed=$(grep -oE '"r1-(w1|task[0-9]+)[^"]*": [1-9]' "runs/$name/result.json" | cut -d- -f2 | sort -u | wc -l)
+	[ "$computed" -eq "$tasks" ] || die "$computed of $tasks tasks have computed for $name"
+	matches "$name" tiny
+	say "$name: $computed tasks have computed, $seconds s, digest $(digest "$name")"
+}
+
+# refused NAME TASKS PATTERN COMMAND... wants the exit code 2, the reason once, and a line from each other task.
+refused() {
+	local code=0
+	"${@:4}" &>"$1.out" || code=$?
+	[ "$code" -eq 2 ] || die "$1 exits with $code, want 2"
+	[ "$(grep -c -e "$3" "$1.out")" -eq 1 ] && [ "$(grep -c 'says why' "$1.out")" -eq $(($2 - 1)) ] || die "$1 does not give its reason once"
+}
+
+# interrupt NAME ID sends the signal that comes before the time limit, and wants the job requeued.
+interrupt() {
+	says "$1" 'step [1-9]'
+	scancel --signal=USR1 "$2"
+	says "$1" 'which is saved'
+	await "requeue of job $2" restarted "$2"
+}
+
+cancel() {
+	scancel "$1"
+	await "end of job $1" gone "$1"
 }
 
 start() {
@@ -71,10 +122,8 @@ three() {
 	ends "$id" 0
 	same three
 	srun --nodes=2 coordinator train --distributed "${job[@]}" --out runs/three &>again.out || die "the repeated command fails"
-	[ "$(digest again)" = "$(digest plain)" ] || die "the repeated command has no result"
-	local code=0
-	srun --nodes=3 coordinator train --distributed "${job[@]}" --seed 2 --out runs/three &>other.out || code=$?
-	[ "$code" -eq 2 ] && [ "$(grep -c 'other settings' other.out)" -eq 1 ] || die "other settings give the exit code $code"
+	[ "$(digest again)" = "$(digest three)" ] || die "the repeated command has no result"
+	refused other 3 'other settings' srun --nodes=3 coordinator train --distributed "${job[@]}" --seed 2 --out runs/three
 	say "three nodes give the digest, and the command can be repeated"
 }
 
@@ -94,9 +143,8 @@ requeued() {
 fewer() {
 	submit fewer
 	replicated fewer
-	scancel "$id"
+	cancel "$id"
 	says fewer 'which is saved'
-	await "end of job $id" gone "$id"
 	submit fewer --nodes=2
 	says fewer '2 tasks on 2 nodes'
 	ends "$id" 0
@@ -109,10 +157,102 @@ killed() {
 	replicated killed
 	kill -KILL "$(cat runs/killed/lock)"
 	says killed 'task 0 on n1 has ended, and task . on n. takes over'
-	await "end of job $id" gone "$id"
+	ends "$id" 0
 	! grep -q 'newest checkpoint' killed.out || die "steps were computed again"
 	same killed
 	say "a job whose first task is killed gives the digest"
+}
+
+# srun reports the killed task. Its replica's folder is the only thing that it leaves, until the next task.
+limit() {
+	id=$(sbatch --parsable --output=limit.out "$batch" "${endless[@]}" --out=runs/limit)
+	replicated limit
+	kill -KILL "$(pgrep --newest --full '^[^ ]*coordinator train --distributed')"
+	says limit 'has left\|takes over'
+	interrupt limit "$id"
+	cancel "$id"
+	srun --nodes=3 coordinator train --distributed "${tiny[@]}" --out runs/next &>next.out || die "the next run fails"
+	[ -z "$(srun --nodes=3 find /tmp -name 'convoy-*' 2>/dev/null)" ] || die "the killed task's files are still there"
+	say "a job that has lost a task is requeued at its time limit"
+}
+
+array() {
+	cat >array.sbatch <<-END
+		#!/bin/bash
+		exec bash $batch "\$@" --epochs \$((1 + 9000 * SLURM_ARRAY_TASK_ID)) --out runs/element\$SLURM_ARRAY_TASK_ID
+	END
+	id=$(sbatch --parsable --array=0-1 --requeue --output=element%a.out array.sbatch "${tiny[@]}")
+	ends "${id}_0" 0
+	matches element0 tiny
+	interrupt element1 "${id}_1"
+	! restarted "${id}_0" || die "the finished element was requeued"
+	cancel "$id"
+	say "an element of an array requeues only itself"
+}
+
+heterogeneous() {
+	all components 4 srun --nodes=2 --ntasks=3 TRAIN : --nodes=1 --cpus-per-task=2 TRAIN
+	all steps 3 salloc --nodes=3 srun --nodes=2 TRAIN : --nodes=1 TRAIN
+	! timeout "$PATIENCE" srun --nodes=1 coordinator train --distributed "${endless[@]}" --out runs/second : \
+		--nodes=1 coordinator train --distributed --listen :7070 --out runs/second &>second-component.out || die "wrong flags are accepted"
+	grep -q 'task 1 on n.: --listen' second-component.out || die "the second component fails without a reason"
+	id=$(sbatch --parsable --output=het.out --nodes=2 : --nodes=1 --ntasks-per-node=1 --exclusive "$batch" "${endless[@]}" --out runs/het)
+	says het 'all 3 tasks have joined'
+	interrupt het "$id"
+	says het 'all 3 tasks have joined' 2
+	cancel "$id"
+	say "a heterogeneous batch job uses all components, and is requeued"
+}
+
+# Two steps of one job have their own runs, and cannot train the same.
+steps() {
+	cat >steps.sbatch <<-'END'
+		#!/bin/bash
+		train() { srun --exact --ntasks=2 --cpus-per-task=1 --mem=900 coordinator train --distributed "${@:2}" --out "runs/$1"; }
+		train long "$@" --epochs 9000 &>long.out &
+		until grep -q 'have joined' long.out; do sleep 0.1; done
+		train short "$@" &>short.out
+		train long "$@" --epochs 9000 &>twice.out
+	END
+	id=$(sbatch --parsable --nodes=2 --exclusive --mem=0 --output=steps.out steps.sbatch "${tiny[@]}")
+	ends "$id" 2
+	matches short tiny
+	[ "$(grep -c 'is being trained by' twice.out)" -eq 1 ] || die "a second step for one folder is not refused once"
+	say "two steps of one job train two runs"
+}
+
+cores() {
+	local advice
+	salloc --exclusive srun --exclusive coordinator train --distributed "${tiny[@]}" --out runs/cores &>cores.out || die "srun --exclusive fails"
+	advice=$(grep -o 'srun --cpus-per-task=[0-9]*' cores.out) || die "no note about the idle core"
+	# shellcheck disable=SC2086
+	salloc --exclusive $advice --exclusive coordinator train --distributed "${tiny[@]}" --out runs/cores &>cores.out || die "$advice fails"
+	! grep -q 'computes on' cores.out || die "$advice does not help"
+	say "the note about idle cores gives advice that works"
+}
+
+mpi() {
+	local name launcher
+	all open-mpi 3 salloc --nodes=3 mpirun.openmpi --map-by ppr:1:node --bind-to none TRAIN
+	all mpich 3 salloc --nodes=3 --exclusive mpiexec.hydra -ppn 1 TRAIN
+	for name in mpirun.openmpi mpiexec.hydra; do # without Slurm, after a failure in the same folder
+		launcher=("$name" -n 2 --bind-to none)
+		refused "$name-wrong" 2 'no-such-set' "${launcher[@]}" coordinator train --distributed --data no-such-set --out "runs/$name"
+		all "$name" 2 "${launcher[@]}" TRAIN
+		"${launcher[@]}" coordinator train --distributed "${endless[@]}" --out "runs/$name-long" &>"$name-long.out" </dev/null &
+		says "$name-long" 'step [1-9]'
+		kill -USR1 $!
+		! wait $! && grep -q 'which is saved' "$name-long.out" || die "$name does not pass the signal on"
+	done
+	say "Open MPI and MPICH give the digest, and pass signals on"
+}
+
+# It needs NODES=50. From 49 nodes on, srun has several ports.
+fifty() {
+	all fifty 50 srun --nodes=50 TRAIN
+	all fifty-components 50 srun --nodes=30 TRAIN : --nodes=20 --cpus-per-task=2 TRAIN
+	refused fifty-wrong 50 'needs --out' srun --nodes=50 --kill-on-bad-exit=0 coordinator train --distributed
+	say "fifty tasks print their common error once"
 }
 
 together() {
@@ -169,6 +309,6 @@ power() {
 }
 
 [ "$(id -u)" -ne 0 ] || die "run this as an ordinary user"
-coordinator train "${job[@]}" --out runs/plain &>plain.out
-[ $# -gt 0 ] || set -- start three requeued fewer killed together sweep memory offline power
+plain tiny "${tiny[@]}"
+[ $# -gt 0 ] || set -- start three requeued fewer killed limit array heterogeneous steps cores mpi together sweep memory offline power
 for part; do "$part"; done
