@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -181,7 +182,7 @@ func (c *Client) TransferLeader(ctx context.Context, id string) (*api.ClusterSta
 // learnStatus passes on the result of a call, and learns the members from it.
 func (c *Client) learnStatus(s *api.ClusterStatus, err error) (*api.ClusterStatus, error) {
 	if err == nil {
-		learn(c, s.GetUid(), s.GetReplicas())
+		learn(c, cmp.Or(s.GetUid(), c.Identity()), s.GetReplicas()) // a coordinator without an address for Raft names none
 	}
 	return s, err
 }

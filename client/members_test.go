@@ -46,7 +46,7 @@ func TestReplicasAddedLaterAreFound(t *testing.T) {
 	if s, err := c.Submit(t.Context(), Submission{RequestID: "later"}); err != nil || s.GetJob() != "job-0" || second.calls != 1 {
 		t.Errorf("Submit = %v, %v with %d calls of the replica that was added", s, err, second.calls)
 	}
-	learn(c, []*api.Member{{Address: known[0].address}})
+	learn(c, "", []*api.Member{{Address: known[0].address}})
 	if got := len(c.Connections()); got != 1 {
 		t.Errorf("%d connections after the second replica was removed, want 1", got)
 	}

@@ -8,7 +8,10 @@ import (
 	"sync"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 
+	"convoy/api"
+	"convoy/cluster/lineage"
 	"convoy/cluster/rpc"
 	"convoy/data/core"
 	"convoy/keys"
@@ -21,6 +24,7 @@ const maxMessage = core.MaxManifestBytes + 1<<20
 type connections struct {
 	dial func(ctx context.Context, address string) (net.Conn, error)
 	keys *keys.Ring
+	uid  func() string // of the cluster; nil means none
 
 	mu     sync.Mutex
 	conns  map[string]*grpc.ClientConn
@@ -38,7 +42,8 @@ func (p *connections) to(address string) (grpc.ClientConnInterface, error) {
 	if c, ok := p.conns[address]; ok {
 		return c, nil
 	}
-	c, err := rpc.Connect(address, p.keys, p.dial, grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.MaxCallSendMsgSize(maxMessage)))
+	c, err := rpc.Connect(address, p.keys, p.dial, grpc.WithPerRPCCredentials(p),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.MaxCallSendMsgSize(maxMessage)))
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", address, err)
 	}
@@ -48,6 +53,17 @@ func (p *connections) to(address string) (grpc.ClientConnInterface, error) {
 	p.conns[address] = c
 	return c, nil
 }
+
+// GetRequestMetadata names the cluster in a call, so that no other one at a member's address takes its
+// data. Held asks who is there.
+func (p *connections) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
+	if call, _ := credentials.RequestInfoFromContext(ctx); p.uid == nil || call.Method == api.Replicas_Held_FullMethodName || p.uid() == "" {
+		return nil, nil
+	}
+	return map[string]string{lineage.Header: p.uid()}, nil
+}
+
+func (p *connections) RequireTransportSecurity() bool { return false }
 
 func (p *connections) close() error {
 	p.mu.Lock()

@@ -21,6 +21,14 @@ var aboutItself = []string{
 	api.Replicas_Held_FullMethodName, api.Operations_Machine_FullMethodName, api.Keys_Refresh_FullMethodName, grpc_health_v1.Health_Check_FullMethodName,
 }
 
+// uid returns the cluster's identity, "" before the replica is open or knows it.
+func (s *node) uid() string {
+	if s.replica == nil {
+		return ""
+	}
+	return s.replica.UID()
+}
+
 // checkCluster refuses a caller that belongs to another cluster. The code makes it try its other
 // addresses. A run has an authority of its own, so its key is enough.
 func (s *node) checkCluster(ctx context.Context, method string) error {
@@ -29,7 +37,7 @@ func (s *node) checkCluster(ctx context.Context, method string) error {
 		return nil
 	}
 	why := "belongs to another cluster than this key, although their authority is the same: if it replaces that cluster, join it with a new token"
-	switch uid := s.replica.UID(); {
+	switch uid := s.uid(); {
 	case lineage.Continues(uid, named[0]), uid == "" && slices.Contains(aboutItself, method):
 		return nil
 	case uid == "":

@@ -89,7 +89,7 @@ func Open(cfg Config) (_ *Server, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s.conns = &connections{dial: s.cfg.dial, keys: s.cfg.Keys}
+	s.conns = &connections{dial: s.cfg.dial, keys: s.cfg.Keys, uid: s.uid}
 	s.release = append(s.release, s.conns.close)
 	if s.cfg.seed, err = s.cfg.openRestored(); err != nil {
 		return nil, err

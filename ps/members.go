@@ -2,6 +2,7 @@ package ps
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,13 +11,15 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
+	"convoy/cluster/lineage"
 	"convoy/internal/lists"
 	"convoy/ps/raftnode"
 )
 
 // members knows the replicas of the cluster and calls them.
 type members struct {
-	self string // this replica's id
+	self string        // this replica's id
+	uid  func() string // of the cluster
 	node *raftnode.Node
 	dial func(address string) (grpc.ClientConnInterface, error)
 	held func(context.Context, *api.HeldRequest) (*api.HeldResponse, error) // this replica's own answer
@@ -91,7 +94,11 @@ func (m *members) client(address string) (api.ReplicasClient, error) {
 	return api.NewReplicasClient(conn), nil
 }
 
-// ask asks a member, which may be this replica, for its status. It waits a second at most.
+// errNotTheMember comes with the answer of another process at a member's address.
+var errNotTheMember = errors.New("another coordinator answers at its address")
+
+// ask asks a member, which may be this replica, for its status. It waits a second at most. Without
+// an ID it asks whichever coordinator has the address.
 func (m *members) ask(ctx context.Context, o raftnode.Member, req *api.HeldRequest) (*api.HeldResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -102,7 +109,11 @@ func (m *members) ask(ctx context.Context, o raftnode.Member, req *api.HeldReque
 	if err != nil {
 		return nil, err
 	}
-	return c.Held(ctx, req)
+	answer, err := c.Held(ctx, req)
+	if err == nil && o.ID != "" && (answer.Replica != o.ID || lineage.Differ(answer.Uid, m.uid())) {
+		err = errNotTheMember
+	}
+	return answer, err
 }
 
 // askAll asks several members at the same time. An answer is nil if there was none.

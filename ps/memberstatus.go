@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/cluster/lineage"
 	"convoy/keys"
 	"convoy/ps/control"
 	"convoy/ps/protocol"
@@ -59,11 +58,11 @@ func (s *clusterStatus) absence(m raftnode.Member, answer *api.HeldResponse, err
 		return outOfReach(s.cfg.ID, at)
 	case s.cfg.Raft.Announces && strings.Contains(reason, keys.ErrOtherAuthority.Error()): // gRPC keeps only the text
 		return "has the key of another cluster: " + s.rejoinAdvice()
-	case err != nil:
+	case answer == nil:
 		return fmt.Sprintf("does not answer: %s; start it, or if it is lost run `coordinator cluster remove %s`", reason, m.ID)
 	case answer.Replica != m.ID:
 		return fmt.Sprintf("is not at its address, where coordinator %s answers: %s; if it is lost, run `coordinator cluster remove %s`", answer.Replica, raftnode.MovedAdvice(s.cfg.Raft.Announces), m.ID)
-	case lineage.Differ(answer.Uid, s.uid()):
+	case err != nil:
 		return "belongs to another cluster: " + s.rejoinAdvice()
 	}
 	return ""

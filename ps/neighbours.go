@@ -37,7 +37,6 @@ type neighbours struct {
 	node       *raftnode.Node
 	members    *members
 	leadership *leadership
-	uid        func() string
 	started    time.Time
 	seldom     *zap.Logger
 
@@ -59,9 +58,9 @@ type sign struct {
 	at      time.Time
 }
 
-func newNeighbours(cfg Config, node *raftnode.Node, members *members, l *leadership, uid func() string) *neighbours {
+func newNeighbours(cfg Config, node *raftnode.Node, members *members, l *leadership) *neighbours {
 	return &neighbours{
-		cfg: cfg, node: node, members: members, leadership: l, uid: uid, started: time.Now(), seldom: logs.Seldom(cfg.Log, remindEvery),
+		cfg: cfg, node: node, members: members, leadership: l, started: time.Now(), seldom: logs.Seldom(cfg.Log, remindEvery),
 		hints: map[string]bool{}, silent: map[string]silence{}, running: map[string]sign{},
 	}
 }
@@ -107,7 +106,7 @@ func (n *neighbours) greet(ctx context.Context, addresses []string) map[string]*
 		list = append(list, raftnode.Member{Address: address})
 	}
 	answers := map[string]*api.HeldResponse{}
-	for i, h := range n.members.askAll(ctx, list, &api.HeldRequest{From: memberRecord(n.node.Self()), Uid: n.uid()}) {
+	for i, h := range n.members.askAll(ctx, list, &api.HeldRequest{From: memberRecord(n.node.Self()), Uid: n.members.uid()}) {
 		if h != nil && h.Replica != n.cfg.ID {
 			answers[addresses[i]] = h
 		}
@@ -123,7 +122,7 @@ func (n *neighbours) checkSuccessors(members []raftnode.Member, answers map[stri
 		return nil
 	}
 	for _, m := range members {
-		if h := answers[m.Address]; h.GetLeader() != "" && lineage.Replaces(h.Uid, n.uid()) {
+		if h := answers[m.Address]; h.GetLeader() != "" && lineage.Replaces(h.Uid, n.members.uid()) {
 			return leftOut(h.Replica, m.Address)
 		}
 	}
@@ -133,7 +132,7 @@ func (n *neighbours) checkSuccessors(members []raftnode.Member, answers map[stri
 // take handles the answers of a round. It reports whether all members and this replica reach each
 // other.
 func (n *neighbours) take(members []raftnode.Member, answers map[string]*api.HeldResponse) (settled bool) {
-	maps.DeleteFunc(answers, func(_ string, h *api.HeldResponse) bool { return lineage.Differ(h.Uid, n.uid()) })
+	maps.DeleteFunc(answers, func(_ string, h *api.HeldResponse) bool { return lineage.Differ(h.Uid, n.members.uid()) })
 	settled = len(members) > 0
 	for _, h := range answers {
 		n.hear(h.Self, h.Members)
@@ -189,7 +188,7 @@ func (n *neighbours) hear(from *api.Member, others []*api.Member) {
 // the cluster's status need.
 func (n *neighbours) answer(ctx context.Context, req *api.HeldRequest, answer *api.HeldResponse) {
 	genuine := n.cfg.Raft.Keys == nil || keys.PeerOf(ctx).Identity == keys.Identity{Role: keys.Coordinator, Name: req.From.GetId()}
-	if req.From != nil && genuine && !lineage.Differ(req.Uid, n.uid()) {
+	if req.From != nil && genuine && !lineage.Differ(req.Uid, n.members.uid()) {
 		n.hear(req.From, nil)
 	}
 	answer.Self, answer.RunningMs, answer.UnreachedMs = memberRecord(n.node.Self()), uint64(time.Since(n.started).Milliseconds()), map[string]uint64{}

@@ -31,7 +31,6 @@ const lonelyAfter = 2 * time.Second // without a leader, a replica asks whether 
 type removalWatch struct {
 	members *members
 	leader  func() (id, address string, term uint64)
-	uid     func() string
 	joins   bool // it waits to be added, and may never have been a member
 }
 
@@ -66,12 +65,12 @@ func (w *removalWatch) run(ctx context.Context) error {
 }
 
 // isRemoved asks all replicas that this one has ever known. Their answers name others,
-// which are added to known. The leader of another cluster has no say: a member that has lost its
-// folder may have founded one.
+// which are added to known. A leader that has not named its cluster yet has no say: a member that has
+// lost its folder may have founded another one.
 func (w *removalWatch) isRemoved(ctx context.Context, known map[string]raftnode.Member) bool {
 	asked := slices.Collect(maps.Values(known))
 	for _, answer := range w.members.askAll(ctx, asked, &api.HeldRequest{Verify: true}) {
-		if uid := w.uid(); uid != "" && answer.GetCluster() != "" && answer.Uid != uid { // the first release names no cluster
+		if w.members.uid() != "" && answer.GetUid() == "" && answer.GetCluster() != "" { // the first release names no cluster
 			continue
 		}
 		member := false

@@ -135,7 +135,7 @@ func Open(cfg Config) (*Replica, error) {
 		return nil, err
 	}
 	bus.Show(cfg.Carrier, &cfg.Metrics.Process, r.mesh)
-	r.members = &members{self: cfg.ID, dial: cfg.Dial}
+	r.members = &members{self: cfg.ID, uid: r.UID, dial: cfg.Dial}
 	r.members.list.Store(&[]raftnode.Member{})
 	r.ledgers = newLedgers(r.loop.ctx, cfg.Dir, r.members, r.fail, cfg.Metrics, cfg.Log)
 	r.control = control.New(r.applied, r.ledgers.settle)
@@ -187,10 +187,10 @@ func (r *Replica) assemble() {
 		propose: r.leadership.Propose, fleet: r.fleet, ledgers: r.ledgers, checkpoints: r.checkpoints, journal: r.journal,
 		notifier: r.notifier, failed: r.fail, metrics: cfg.Metrics, log: cfg.Log,
 	}, r.control, r.leadership, r.node.Replays)
-	r.neighbours = newNeighbours(cfg, r.node, r.members, r.leadership, r.UID)
+	r.neighbours = newNeighbours(cfg, r.node, r.members, r.leadership)
 	r.clusterStatus = &clusterStatus{
 		cfg: cfg, loop: r.loop, node: r.node, control: r.control, members: r.members, leadership: r.leadership, fleet: r.fleet, jobs: r.jobs,
-		uid: r.UID, neighbours: r.neighbours, names: &classNames{dir: filepath.Join(cfg.Dir, rundir.Data)},
+		neighbours: r.neighbours, names: &classNames{dir: filepath.Join(cfg.Dir, rundir.Data)},
 	}
 	r.clusterStatus.activity.Store(&activity{})
 	r.arrival = &arrival{
@@ -202,7 +202,7 @@ func (r *Replica) assemble() {
 	}
 	r.readiness = &readiness{loop: r.loop, node: r.node, members: r.members, leadership: r.leadership, notifier: r.notifier, jobs: r.jobs, arrival: r.arrival}
 	r.service = &service{
-		cfg: cfg, loop: r.loop, node: r.node, control: r.control, uid: r.UID, members: r.members, leadership: r.leadership, messenger: r.messenger,
+		cfg: cfg, loop: r.loop, node: r.node, control: r.control, members: r.members, leadership: r.leadership, messenger: r.messenger,
 		fleet: r.fleet, jobs: r.jobs, ledgers: r.ledgers, checkpoints: r.checkpoints, journal: r.journal, completeness: r.completeness,
 		arrival: r.arrival, readiness: r.readiness, neighbours: r.neighbours,
 		sending: newSending(cfg.Memory),
@@ -275,7 +275,7 @@ func (r *Replica) takePart(ctx context.Context) (broken, err error) {
 	r.jobs.follow()
 	group.Go(func() error { r.loop.run(loopCtx, r.tick, r.notifier.pending, r.jobs.stopAll); return nil })
 	group.Go(func() error { r.followRaft(loopCtx); return nil })
-	watch := &removalWatch{members: r.members, leader: r.leadership.Leader, uid: r.UID, joins: len(r.cfg.Join) > 0}
+	watch := &removalWatch{members: r.members, leader: r.leadership.Leader, joins: len(r.cfg.Join) > 0}
 	r.watchForRemoval(watch.run)
 	if !r.cfg.OneJob && !r.node.Alone() {
 		r.watchForRemoval(r.neighbours.run)

@@ -26,7 +26,6 @@ type service struct {
 	loop         *loop
 	node         *raftnode.Node
 	control      *control.FSM
-	uid          func() string
 	members      *members
 	leadership   *leadership
 	messenger    *messenger
@@ -45,7 +44,7 @@ type service struct {
 // Held tells how far this replica is with a job.
 func (s *service) Held(ctx context.Context, req *api.HeldRequest) (*api.HeldResponse, error) {
 	answer := &api.HeldResponse{
-		Replica: s.cfg.ID, Cluster: s.cfg.Cluster, Uid: s.uid(), Nats: s.cfg.Carrier.Connected(), Memory: uint64(s.cfg.Memory),
+		Replica: s.cfg.ID, Cluster: s.cfg.Cluster, Uid: s.members.uid(), Nats: s.cfg.Carrier.Connected(), Memory: uint64(s.cfg.Memory),
 		LogVersion: control.Version, Release: s.cfg.Release, Page: s.cfg.Page, LogState: s.node.LogState(), Unready: s.readiness.Unready(),
 	}
 	if req.Verify {

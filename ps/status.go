@@ -31,7 +31,6 @@ type clusterStatus struct {
 	jobs       *jobs
 	names      *classNames
 	neighbours *neighbours
-	uid        func() string
 
 	activity atomic.Pointer[activity] // as the loop published it last
 }
@@ -139,7 +138,7 @@ func remarks(r *api.JobRecord, stop job.EarlyStop) string {
 func (s *clusterStatus) Status(ctx context.Context) *api.ClusterStatus {
 	c := &api.ClusterStatus{Cluster: s.cfg.Cluster, ArithmeticVersion: job.ArithmeticVersion}
 	if !s.node.Alone() { // else no other coordinator can join it
-		c.Uid = s.uid()
+		c.Uid = s.members.uid()
 	}
 	running := oldestActive(s.control)
 	_ = s.loop.call(ctx, func() { // a replica that stops shows what it still knows

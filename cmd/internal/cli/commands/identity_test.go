@@ -145,11 +145,14 @@ func TestAFounderWithoutItsFolder(t *testing.T) {
 	typed(t, "job list --timeout 2m --addr "+c.at["a"]+" --tls "+c.keyOf("a"))
 	refused(t, "coordinator job submit job.yaml", "belongs to another cluster than this key")
 	refused(t, "coordinator login "+c.at["a"], "belongs to another cluster than this key")
-	c.start("b", "")
+	c.start("b", "--worker --threads 1")
 	c.awaitProblem("a", "belongs to another cluster")
 	refused(t, "coordinator job list --timeout 4s", "no coordinator") // b asks meanwhile whether it is a member
 	c.start("c", "")
-	typed(t, "job status before --timeout 2m")
+	typed(t, "job watch before --timeout 2m")
+	if second := decode[clustercmd.ClusterJSON](t, typed(t, "cluster status -o json --tls a/key --addr "+c.at["a"])); len(second.Workers) > 0 {
+		t.Errorf("the second cluster has the first one's workers: %+v", second.Workers)
+	}
 
 	// A new token takes the login there.
 	typed(t, "login "+c.at["a"]+" --token "+c.token("admin"))

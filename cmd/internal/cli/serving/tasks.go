@@ -39,7 +39,7 @@ func (f Flags) withTasks(ctx context.Context, server *coordinator.Server, cfg co
 	if m == nil && !f.worker.on {
 		return run(ctx)
 	}
-	cl, err := client.Dial(server.Addr(), client.Options{Keys: cfg.Keys})
+	cl, err := client.Dial(server.Addr(), client.Options{Keys: cfg.Keys, OneCluster: true})
 	serving, stop := context.WithCancel(ctx)
 	defer stop()
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
+	"convoy/cluster/lineage"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/cmd/internal/cli/remote"
@@ -96,7 +97,11 @@ func (f loginOptions) login(c *cobra.Command, address string) (*joining.Membersh
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), f.timeout)
 	defer cancel()
+	before, _ := joining.Load(dir) // a damaged file is replaced
 	m, _, err := a.Join(ctx)
+	if err == nil && before != nil && lineage.Differ(lineage.Origin(before.Identity), lineage.Origin(m.Identity)) {
+		cli.Note(c, fmt.Sprintf("this is another cluster than that of the earlier login, at %s, and does not have its jobs", strings.Join(before.Addresses(), ", ")))
+	}
 	return m, err
 }
 
