@@ -144,7 +144,8 @@ func (s *featureService) tidy(ctx context.Context) {
 			pause = fetchPause
 		default:
 			failed := s.cache.Collect(func() (features.Images, error) { return s.storedImages(ctx) })
-			if err = errors.Join(err, failed); failed == nil {
+			err = errors.Join(err, failed)
+			if failed == nil {
 				s.collected = deletions
 			}
 		}
