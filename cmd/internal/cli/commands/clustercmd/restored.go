@@ -17,14 +17,14 @@ const lackingTokens = "an earlier release wrote this backup, and left out the re
 
 // nextSteps says how to start the kind of cluster that a restored backup came from.
 func nextSteps(c backup.Contents, store string) []string {
-	serve := "--store " + platform.Quote(store)
+	folder := platform.Quote(store)
 	if c.Cluster != cli.DefaultCluster {
-		serve += " --cluster " + platform.Quote(c.Cluster)
+		folder += " --cluster " + platform.Quote(c.Cluster)
 	}
-	found := fmt.Sprintf("start one coordinator with `coordinator serve --init %s --authority DIR`, and let the others join with empty folders. "+
+	found := fmt.Sprintf("start one coordinator with `coordinator serve --init --store %s --authority DIR`, and let the others join with empty folders. "+
 		"DIR is a copy of the old authority: %s. It keeps the logins and the workers' keys valid. "+
-		"Without `--authority` everybody needs a new token, and an admin returns each owner's jobs with `coordinator token create --name NAME`", serve, whereAuthority)
-	peers := fmt.Sprintf("restore the file for each coordinator, then start them with `coordinator serve %s` and their other flags, such as `--peers` and `--tls`", serve)
+		"Without `--authority` everybody needs a new token, and an admin returns each owner's jobs with `coordinator token create --name NAME`", folder, whereAuthority)
+	peers := fmt.Sprintf("restore the file for each coordinator, then start them with `coordinator serve --store %s` and their other flags, such as `--peers` and `--tls`", folder)
 	var steps []string
 	switch {
 	case c.OnePort:
