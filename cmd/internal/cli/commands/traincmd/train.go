@@ -126,7 +126,7 @@ func (f *trainFlags) options(c *cobra.Command) (o train.Options, err error) {
 		f.resume = filepath.Dir(f.resume)
 	}
 	if err := outfile.CheckKept(c, f.newFolder()); err != nil {
-		return err
+		return o, err
 	}
 	opener := inputs.Opener(c, nil)
 	o = train.Options{
