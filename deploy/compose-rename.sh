@@ -18,7 +18,7 @@ exists deploy_authority || die "the project deploy has no cluster: start one wit
 names=() users=()
 for name in $(sed -n '/^volumes:/,$s/^  \([a-z0-9-]*\):$/\1/p' compose.yml); do
 	! exists "convoy_$name" || die "the project convoy already has volumes: if you need nothing in them," \
-		"delete them with \`docker compose -f convoy/compose.yml down --volumes\`, and run this again"
+		"delete them with \`docker compose -f convoy/compose.yml --profile client down --volumes\`, and run this again"
 	if exists "deploy_$name"; then
 		names+=("$name")
 		users+=(--filter "volume=deploy_$name")

@@ -46,7 +46,7 @@ finish() {
 			compose ps || true
 			compose logs --no-color --tail=100 || true
 		fi
-		compose down --volumes --timeout 5 >/dev/null 2>&1 || say "could not take project $project down" >&2
+		compose --profile client down --volumes --timeout 5 >/dev/null 2>&1 || say "could not take project $project down" >&2
 	fi
 	rm -rf "$work"
 	exit "$code"
@@ -242,7 +242,7 @@ upgrade() {
 	[ "$(field digest <"$work/status")" = "$digest" ] || die "the upgraded cluster computes another digest"
 	compose run --rm -T --entrypoint /coordinator keys token enable /authority
 	client token create >/dev/null
-	compose down --volumes 2>/dev/null
+	compose --profile client down --volumes 2>/dev/null
 
 	file=$source/deploy/compose.yml job=$named_job CONVOY_TLS=$work/named
 	COMPOSE_PROJECT_NAME=$named up
@@ -259,8 +259,8 @@ move() {
 	! file=$new compose up --detach >"$work/up" 2>&1 || die "two clusters have the same ports"
 	grep -q "port is already allocated" "$work/up" || die "the guide names another error: $(cat "$work/up")"
 	! "$1/deploy/compose-rename.sh" 2>"$work/refusal" || die "the move has overwritten volumes"
-	grep -q "convoy/compose.yml down --volumes" "$work/refusal" || die "no remedy: $(cat "$work/refusal")"
-	file=$new compose down --volumes 2>/dev/null
+	grep -q "convoy/compose.yml --profile client down --volumes" "$work/refusal" || die "no remedy: $(cat "$work/refusal")"
+	file=$new compose --profile client down --volumes 2>/dev/null
 	intact "after a second cluster has come and gone"
 
 	"$1/deploy/compose-rename.sh" >"$work/moved"
