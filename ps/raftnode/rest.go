@@ -72,9 +72,8 @@ func (r *rest) ends() <-chan struct{} {
 
 // AppendEntries paces the calls that tell a follower nothing new.
 func (t retrying) AppendEntries(id raft.ServerID, to raft.ServerAddress, ask *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
-	labelled := *ask
-	labelled.Leader = t.node.label(id)
-	return t.node.store.rest.pace(id, ask, t.node.election(), func() error { return t.NetworkTransport.AppendEntries(id, to, &labelled, answer) })
+	ask = labelled(t.node, id, ask)
+	return t.node.store.rest.pace(id, ask, t.node.election(), func() error { return t.NetworkTransport.AppendEntries(id, to, ask, answer) })
 }
 
 // pace makes a call. At rest, it delays one that repeats an answered call. A failure ends the

@@ -18,26 +18,36 @@ import (
 // travels in the fields Leader and Candidate, which Raft reads only if a call's header has no address.
 const labelStart = "for "
 
-func (n *Node) label(to raft.ServerID) []byte {
-	return fmt.Appendf(nil, "%s%s %s", labelStart, to, n.host.Cluster())
+// labelIn returns the field of a call that has its label, or nil.
+func labelIn(command any) *[]byte {
+	switch asks := command.(type) {
+	case *raft.AppendEntriesRequest:
+		return &asks.Leader //lint:ignore SA1019 it is free because it is deprecated
+	case *raft.InstallSnapshotRequest:
+		return &asks.Leader
+	case *raft.RequestVoteRequest:
+		return &asks.Candidate //lint:ignore SA1019 it is free because it is deprecated
+	}
+	return nil
+}
+
+// labelled returns a copy of a call with its label, since Raft may send one call to several members.
+func labelled[Call any](from *Node, to raft.ServerID, call *Call) *Call {
+	call = new(*call)
+	*labelIn(call) = fmt.Appendf(nil, "%s%s %s", labelStart, to, from.host.Cluster())
+	return call
 }
 
 // misdirected returns an error if a call is for another node. Earlier releases send no label.
 func (n *Node) misdirected(command any) error {
-	var label []byte
-	switch asks := command.(type) {
-	case *raft.AppendEntriesRequest:
-		label = asks.Leader
-	case *raft.InstallSnapshotRequest:
-		label = asks.Leader
-	case *raft.RequestVoteRequest:
-		label = asks.Candidate
+	field := labelIn(command)
+	if field == nil || !bytes.HasPrefix(*field, []byte(labelStart)) {
+		return nil
 	}
-	label, labelled := bytes.CutPrefix(label, []byte(labelStart))
-	switch id, cluster, _ := strings.Cut(string(label), " "); {
-	case labelled && id != n.host.ID:
+	switch id, cluster, _ := strings.Cut(string((*field)[len(labelStart):]), " "); {
+	case id != n.host.ID:
 		return fmt.Errorf("this is coordinator %s, not %s", n.host.ID, id)
-	case labelled && lineage.Differ(cluster, n.host.Cluster()):
+	case lineage.Differ(cluster, n.host.Cluster()):
 		return fmt.Errorf("this coordinator %s belongs to another cluster", id)
 	}
 	return nil

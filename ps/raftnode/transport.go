@@ -43,15 +43,11 @@ type retrying struct {
 }
 
 func (t retrying) RequestVote(id raft.ServerID, to raft.ServerAddress, ask *raft.RequestVoteRequest, vote *raft.RequestVoteResponse) error {
-	labelled := *ask // Raft sends one request to all
-	labelled.Candidate = t.node.label(id)
-	return retry(func() error { return t.NetworkTransport.RequestVote(id, to, &labelled, vote) })
+	return retry(func() error { return t.NetworkTransport.RequestVote(id, to, labelled(t.node, id, ask), vote) })
 }
 
 func (t retrying) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, ask *raft.InstallSnapshotRequest, answer *raft.InstallSnapshotResponse, data io.Reader) error {
-	labelled := *ask
-	labelled.Leader = t.node.label(id)
-	return t.NetworkTransport.InstallSnapshot(id, to, &labelled, answer, data)
+	return t.NetworkTransport.InstallSnapshot(id, to, labelled(t.node, id, ask), answer, data)
 }
 
 func (t retrying) RequestPreVote(id raft.ServerID, to raft.ServerAddress, ask *raft.RequestPreVoteRequest, vote *raft.RequestPreVoteResponse) error {
