@@ -83,7 +83,8 @@ func Arm(value string) error {
 	armed.Store(nil)
 	traps.Store(nil)
 	speed.Store(nil)
-	if value == "" || armSpeed(value) || armInJobs(value) {
+	stepDelay.Store(0)
+	if value == "" || armSpeed(value) || armDelay(value) || armInJobs(value) {
 		return nil
 	}
 	name, n := counted(value)

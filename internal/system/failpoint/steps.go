@@ -4,6 +4,10 @@ import (
 	"context"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
+
+	"convoy/internal/system/sleep"
 )
 
 // stepHooks has the installed *stepHook as keys.
@@ -22,8 +26,26 @@ func OnStep(jobs string, f func(ctx context.Context, step int)) (remove func()) 
 	return func() { stepHooks.Delete(hook) }
 }
 
-// Step calls the functions that OnStep has installed for the job.
+// stepDelay is how long a worker waits before each step, in nanoseconds. With
+// CONVOY_FAILPOINT=slow:500ms a small job lasts through a long test, and keeps its digest.
+var stepDelay atomic.Int64
+
+// armDelay reports whether the value is a stepDelay.
+func armDelay(value string) bool {
+	text, is := strings.CutPrefix(value, "slow:")
+	delay, err := time.ParseDuration(text)
+	if !is || err != nil {
+		return false
+	}
+	stepDelay.Store(int64(delay))
+	return true
+}
+
+// Step waits for stepDelay, and calls the functions that OnStep has installed for the job.
 func Step(ctx context.Context, job string, step int) {
+	if delay := stepDelay.Load(); delay > 0 {
+		sleep.For(ctx, time.Duration(delay))
+	}
 	for key := range stepHooks.Range {
 		if hook := key.(*stepHook); strings.HasPrefix(job, hook.jobs) {
 			hook.call(ctx, step)
