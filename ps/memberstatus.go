@@ -59,7 +59,7 @@ func (s *clusterStatus) absence(m raftnode.Member, answer *api.HeldResponse, err
 	case s.cfg.Raft.Announces && strings.Contains(reason, keys.ErrOtherAuthority.Error()): // gRPC keeps only the text
 		return "has the key of another cluster: " + s.rejoinAdvice()
 	case answer == nil:
-		return fmt.Sprintf("does not answer: %s; start it, or if it is lost run `coordinator cluster remove %s`", reason, m.ID)
+		return fmt.Sprintf("does not answer (%s): start it, or if it is lost run `coordinator cluster remove %s`", reason, m.ID)
 	case answer.Replica != m.ID:
 		return fmt.Sprintf("is not at its address, where coordinator %s answers: %s; if it is lost, run `coordinator cluster remove %s`", answer.Replica, raftnode.MovedAdvice(s.cfg.Raft.Announces), m.ID)
 	case err != nil:

@@ -26,6 +26,8 @@ type Cluster struct {
 	Role keys.Role // of this machine: it decides which ports must be reachable
 	Need int64     // bytes of a coordinator's memory for a job; 0 without a job
 	Keys *keys.Ring
+	// Identity is that of the key's cluster, or "" for any. Coordinators of another one refuse the calls.
+	Identity string
 	// Relayed says that this machine reaches NATS through the coordinators' gRPC ports, as all do
 	// that have joined with a token.
 	Relayed bool
@@ -35,7 +37,7 @@ type Cluster struct {
 
 // with calls use with a connection to one coordinator.
 func (c Cluster) with(address string, use func(grpc.ClientConnInterface) error) error {
-	cl, err := client.Dial(address, client.Options{Keys: c.Keys})
+	cl, err := client.Dial(address, client.Options{Keys: c.Keys, OneCluster: true, Identity: c.Identity})
 	if err != nil {
 		return err
 	}
@@ -75,8 +77,22 @@ func each[T, R any](items []T, check func(T) R) []R {
 func (c Cluster) Silent(ctx context.Context, addresses ...string) []Finding {
 	return each(addresses, func(address string) Finding {
 		_, f := c.reach(ctx, "the coordinator", address)
+		if c.Identity != "" && f.Level != OK {
+			f.Remedy += "; if all coordinators have new addresses, give one to " + redirection(c.Role)
+		}
 		return f
 	})
+}
+
+// redirection returns how the holder of a key from a token takes a new address.
+func redirection(role keys.Role) string {
+	switch role {
+	case keys.Coordinator:
+		return "--join"
+	case keys.Worker:
+		return "`worker --join ADDR`"
+	}
+	return "`coordinator login ADDR`"
 }
 
 func (c Cluster) reach(ctx context.Context, what, address string) (*api.HeldResponse, Finding) {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
+	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/keys"
 	"convoy/ps"
@@ -25,13 +26,10 @@ func Best(answers []*api.HeldResponse) int {
 	if cmp.Or(answers...) == nil {
 		return -1
 	}
-	rank := func(a *api.HeldResponse) []uint64 {
-		if a == nil {
-			return nil
-		}
-		return []uint64{uint64(min(len(a.Leader), 1)), a.Term}
-	}
-	return slices.Index(answers, slices.MaxFunc(answers, func(a, b *api.HeldResponse) int { return slices.Compare(rank(a), rank(b)) }))
+	return slices.Index(answers, slices.MaxFunc(lists.Where(answers, func(a *api.HeldResponse) bool { return a != nil }), func(a, b *api.HeldResponse) int {
+		leads := cmp.Compare(min(len(a.Leader), 1), min(len(b.Leader), 1))
+		return cmp.Or(leads, cmp.Compare(a.Uid, b.Uid), cmp.Compare(a.Term, b.Term)) // later generations sort last
+	}))
 }
 
 // Check checks all members that one coordinator knows. That coordinator has answered at address.
@@ -41,6 +39,7 @@ func (c Cluster) Check(ctx context.Context, address string, first *api.HeldRespo
 		all[0] = found("cluster", "coordinator %s knows no leader", first.Replica).
 			is(Problem, "start a majority of the coordinators, and let them reach each other; if a majority is lost for good, stop one that is left, and run `coordinator cluster recover --store DIR` on its folder")
 	}
+	c.Identity = cmp.Or(first.Uid, c.Identity)
 	shown, unknown := c.status(ctx, address)
 	checked := each(first.Members, func(m *api.Member) []Finding { return c.member(ctx, m, first.Leader, shown[m.Id]) })
 	for _, f := range append(slices.Concat(checked...), unknown...) {
@@ -82,7 +81,7 @@ func (c Cluster) member(ctx context.Context, m *api.Member, leader, shown string
 		f.Level = Warning
 		return []Finding{f}
 	case held == nil:
-		f.Remedy += text.If(leader != "", "; if it is lost for good, run `coordinator cluster remove "+m.Id+"`")
+		f.Remedy += text.If(leader != "" && shown == "", "; if it is lost for good, run `coordinator cluster remove "+m.Id+"`")
 		return append([]Finding{f}, reported(who, shown)...)
 	case held.Replica != m.Id:
 		f = found("cluster", "the address of %s, %s, belongs to coordinator %s", who, m.Address, held.Replica).is(Problem, "start "+m.Id+" at an address of its own")

@@ -107,7 +107,11 @@ func (f *options) examine(c *cobra.Command) (all []doctor.Finding, err error) {
 	case m.role == keys.Worker:
 		all = append(all, doctor.Memory("a worker here", host.Memory(), need.Worker))
 	}
-	return append(all, f.network(c.Context(), m, doctor.Cluster{Role: m.role, Need: need.CoordinatorFor(1), Keys: ring, Relayed: m.relayed})...), nil
+	cluster := doctor.Cluster{Role: m.role, Need: need.CoordinatorFor(1), Keys: ring, Relayed: m.relayed}
+	if m.member != nil {
+		cluster.Identity = m.member.Identity
+	}
+	return append(all, f.network(c.Context(), m, cluster)...), nil
 }
 
 func (f *options) need(c *cobra.Command) (models.Need, error) {
