@@ -63,7 +63,7 @@ func (f *Flags) readOnePort(flags *pflag.FlagSet) (err error) {
 	case !o.on:
 		return nil
 	case o.init && len(f.join) > 0 && o.saved == nil && o.authority == "": // else a founder looks for its cluster
-		return failure.Usagef("--init and --join: found a new cluster, or join one")
+		return failure.Usagef("--init and --join: found a new cluster, or join one; a founder that has lost its data folder joins with the line from `coordinator token create --role coordinator`")
 	case separate >= 0:
 		return failure.Usagef("--%s does not apply to a coordinator that was started with --init or a token, which has its key in --store and uses only the port of --listen: leave it out", separatePorts[separate])
 	}
