@@ -13,6 +13,7 @@ ARCHES := amd64 arm64
 FUZZTIME ?= 10s
 SEEDS ?= 10000
 FIRST ?= 1
+PARALLEL ?= 4
 RACETIME ?= 20m
 PACKAGES ?= ./...
 
@@ -102,7 +103,7 @@ flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without roo
 
 .PHONY: release-check
 release-check: ## all that CI does not run; needs root
-	$(MAKE) --keep-going platforms vet-systems windows avx512 faults networks random-jobs layouts interop fuzz dist-test compose-upgrade s3-test slurm-test kubernetes-test
+	$(MAKE) --keep-going platforms vet-systems windows avx512 faults lifetime networks random-jobs layouts interop fuzz dist-test compose-upgrade s3-test slurm-test kubernetes-test
 
 .PHONY: check
 check: format vet lint python fused generated manifests released purego arm64 race ## linters, generated code, the releases, and the tests in other configurations
@@ -144,6 +145,11 @@ sim: ## SEEDS simulated clusters from seed FIRST on, and as many with lost disks
 .PHONY: random-jobs
 random-jobs: ## SEEDS random job files from seed FIRST on: each is rejected, or trains, evaluates and exports
 	go test ./test/randomjobs -count=1 -timeout 0 -v -run '^TestRandomJobs$$' -jobs.first $(FIRST) -jobs.seeds $(SEEDS)
+
+.PHONY: lifetime
+lifetime: SEEDS = 200
+lifetime: build ## 200 token clusters from seed FIRST on, PARALLEL at a time, live through lost folders, moves and restores
+	$(PROGRAMS) $(TEST) -timeout 0 -parallel $(PARALLEL) ./test/lifetime -lifetime.first $(FIRST) -lifetime.seeds $(SEEDS)
 
 .PHONY: fused
 fused: selection ## the compiler fuses no product into a sum on arm64, which would change bits
