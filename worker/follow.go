@@ -9,6 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/bus"
+	"convoy/cluster/lineage"
 	"convoy/cluster/state"
 	"convoy/internal/system/logs"
 	"convoy/ps/wire"
@@ -84,12 +85,30 @@ func (m *Machine) gradientChunk(msg bus.Message, c *api.Gradient) error {
 // located notes a new leader, and follows a cluster whose terms have started again. Its leader
 // would look like an old one forever.
 func (m *Machine) located(r *api.HeldResponse) {
+	if r.Cluster == m.cfg.Cluster && r.Uid != "" {
+		if lineage.Differ(m.uid, r.Uid) {
+			m.forgetCluster()
+		}
+		m.uid = r.Uid
+	}
 	if r.Leader != "" && r.Term > m.out.Term { // a leader of an earlier release would never call this worker back
 		m.plan.reserve, m.plan.alone = false, false
 	}
 	if r.Leader != "" && r.Term < m.out.Term && m.out.Now-m.heardAt >= locateAfter {
 		m.out.Do(logs.Event("following a leader of an earlier term", zap.String("leader", r.Leader), zap.Uint64("term", r.Term)))
 		m.out.Term, m.plan = r.Term, plan{}
+	}
+}
+
+// forgetCluster leaves the job of a cluster that another one has replaced. After a restore, the terms
+// and the versions of plans start again, and the leader may have the very term of the old one.
+func (m *Machine) forgetCluster() {
+	m.out.Do(logs.Event("following a cluster with a new identity"))
+	m.drop()
+	m.out.Term, m.plan = 0, plan{}
+	if m.peers != nil {
+		m.peers = nil
+		m.out.Do(Connect{})
 	}
 }
 

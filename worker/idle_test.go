@@ -27,3 +27,19 @@ func TestWorkerIdlesOnlyWhileItIsHeardAndHasNoJob(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkerTakesThePlansOfARestoredCluster(t *testing.T) {
+	m := NewMachine(MachineConfig{Cluster: "x", Self: "w"})
+	plan := func(version uint64) {
+		m.Step(0, Received{bus.Message{Envelope: &api.Envelope{Job: "j", Term: 2, Body: &api.Envelope_Plan{Plan: &api.Plan{Version: version}}}}})
+	}
+	for _, c := range []struct {
+		uid           string
+		version, want uint64
+	}{{"old", 7, 7}, {"old", 1, 7}, {"", 1, 7}, {"old.restored", 1, 1}} {
+		m.Step(0, Located{&api.HeldResponse{Cluster: "x", Uid: c.uid, Leader: "a", Term: 2}})
+		if plan(c.version); m.plan.version != c.want {
+			t.Errorf("after plan %d of cluster %q it has plan %d, want %d", c.version, c.uid, m.plan.version, c.want)
+		}
+	}
+}

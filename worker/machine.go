@@ -65,6 +65,7 @@ type Machine struct {
 	cfg MachineConfig
 	out wire.Outbox // Job is the one that was joined, or is being joined
 
+	uid      string // of the cluster that the term and the plan are from
 	plan     plan
 	reserved bool          // it has given up its state in reserve, and has not fetched one since
 	deaf     bool          // it has ended its subscription to the job's gradients
