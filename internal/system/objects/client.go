@@ -132,7 +132,8 @@ func (c *Client) do(ctx context.Context, verb string, at Address, request func(a
 			if renewal <= 0 || left <= 0 && patience >= c.keys.wait {
 				return err
 			}
-			if err = (&Error{Kind: ErrUnreachable, text: own.text}); left <= 0 {
+			err = &Error{Kind: ErrUnreachable, text: own.text}
+			if left <= 0 {
 				return err // for callers that wait themselves
 			}
 			patience = min(patience, renewal).Round(time.Second)

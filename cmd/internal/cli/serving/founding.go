@@ -141,7 +141,7 @@ func (f Flags) found(cfg *coordinator.Config) (*joining.Membership, error) {
 	case before == nil || folder.UID != "" || rundir.Exists(filepath.Join(cfg.Dir, rundir.Restored)):
 	case len(before.Others) > 0:
 		name, m.Learned = cmp.Or(f.wantedName(), before.Name), before.Others
-		cfg.Log.Warn("the data folder is empty, so this founder waits for its cluster's other coordinators", zap.Strings("peers", before.Others),
+		cfg.Log.Warn("the data folder is empty, so this founder waits for its cluster's other coordinators", zap.String("address", strings.Join(before.Others, ",")),
 			zap.String("advice", "to found a new cluster instead, stop it, and delete "+platform.Quote(before.path)+" and "+platform.Quote(cfg.Dir)))
 	case len(cfg.Join) == 0:
 		cfg.Log.Warn("the data folder is empty, so a new cluster begins without the jobs of the earlier one",

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -77,7 +78,7 @@ func savedMembership(ctx context.Context, addresses []string, log *zap.Logger) (
 	for _, m := range joining.Workers() {
 		err := m.IsAt(ctx, addresses)
 		for ; errors.Is(err, joining.ErrNoAnswer); err = m.IsAt(ctx, addresses) {
-			seldom.Warn("waiting for a coordinator at a new address", zap.Strings("peers", addresses), zap.String("advice", "start it; a cluster that this user has not joined needs --token"))
+			seldom.Warn("waiting for a coordinator at a new address", zap.String("address", strings.Join(addresses, ",")), zap.String("advice", "start it; a cluster that this user has not joined needs --token"))
 			if !sleep.For(ctx, time.Second) {
 				return nil, ctx.Err()
 			}
