@@ -54,7 +54,7 @@ func (s *tokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*api.A
 		if issued != nil {
 			return s.issue(issuer, issued, request)
 		}
-		if req.NeedsRoutes && !s.links.hasRoutes() {
+		if req.NeedsRoutes && !s.links.hasRoutes {
 			return nil, status.Error(codes.InvalidArgument, "this cluster has no embedded NATS servers with routes: give the new coordinator the --nats of the others")
 		}
 		name, err := s.chooseName(ctx, state, t, req)

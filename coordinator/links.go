@@ -15,9 +15,10 @@ import (
 // links are a coordinator's listeners, and its connection to NATS.
 type links struct {
 	*node
-	listener net.Listener     // of gRPC
-	port     *port.Port       // nil without keys
-	nats     *embedded.Server // nil unless embedded
+	listener  net.Listener     // of gRPC
+	port      *port.Port       // nil without keys
+	nats      *embedded.Server // nil unless embedded
+	hasRoutes bool             // nats takes routes, except for a moment after a revocation, when it restarts
 }
 
 func (s *links) openListeners() (raft net.Listener, err error) {
@@ -73,6 +74,7 @@ func (s *links) startNATS(o embedded.Options) (err error) {
 	if s.cfg.OnePort && !s.cfg.alone() {
 		o.Name, o.ClusterName, o.Advertise, o.Routes = s.cfg.ID, s.cfg.Cluster, s.cfg.Advertise, s.cfg.routes()
 	}
+	s.hasRoutes = o.ClusterName != ""
 	if s.nats, err = embedded.Start(o); err == nil {
 		s.release = append(s.release, func() error { s.nats.Shutdown(); return nil })
 	}

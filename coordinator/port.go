@@ -43,13 +43,15 @@ func (s *links) dialNATS(ctx context.Context) (conn net.Conn, err error) {
 }
 
 func (s *links) dialRoute(ctx context.Context) (net.Conn, error) {
-	if !s.hasRoutes() {
+	if !s.hasRoutes {
 		return nil, errors.New("no embedded NATS server that takes routes")
 	}
-	return dialURL(ctx, s.nats.ClusterURL())
+	address := s.nats.ClusterURL()
+	if address == "" {
+		return nil, errors.New("the embedded NATS server restarts")
+	}
+	return dialURL(ctx, address)
 }
-
-func (s *links) hasRoutes() bool { return s.nats != nil && s.nats.ClusterURL() != "" }
 
 func dialURL(ctx context.Context, text string) (net.Conn, error) {
 	u, err := url.Parse(strings.TrimSpace(text))
