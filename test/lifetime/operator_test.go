@@ -88,7 +88,8 @@ func (w *world) mend() {
 		var troubles []error
 		for _, r := range s.Replicas {
 			i := slices.IndexFunc(w.coordinators, func(c *coordinator) bool { return c.address == r.Address })
-			if i >= 0 && advised(r.Problem, newCoordinatorToken) != nil {
+			// The status keeps that advice until the coordinator answers again.
+			if i >= 0 && slices.Contains(w.coordinators[i].usual, "--init") && advised(r.Problem, newCoordinatorToken) != nil {
 				w.endSecondCluster(w.coordinators[i])
 			} else if i >= 0 {
 				w.coordinators[i].id = r.Id
@@ -123,7 +124,7 @@ func (w *world) attend(c *coordinator) {
 		}
 		c.start(c.usual)
 	case tokens != nil:
-		w.serve(c, w.admin.token(tokens[0]...))
+		w.serve(c, w.admin.token(tokens[0].with("--timeout", "2m")...)) // the others may still be starting
 	case c.server.ProcessState.ExitCode() == 1: // as its service would, for example after a long election
 		c.start(c.usual)
 	default:

@@ -10,6 +10,7 @@ import (
 	"convoy/cluster/port"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/coordinator"
+	"convoy/internal/lists"
 )
 
 // chooseAddress returns the address that a coordinator with one port advertises. local is the IP
@@ -36,6 +37,18 @@ func (f Flags) chooseAddress(cfg *coordinator.Config, local string) string {
 		return net.JoinHostPort(local, number)
 	}
 	return cmp.Or(cfg.Advertise, port.Reachable(cfg.Listener.Addr()))
+}
+
+// othersFirst returns the addresses of --join, with this coordinator's own at the end. A member that
+// has lost its folder finds that in a new token's line. Its port is open, but does not answer yet.
+func othersFirst(cfg *coordinator.Config) []string {
+	listening, number, _ := net.SplitHostPort(cfg.Listener.Addr().String())
+	isOwn := func(address string) bool {
+		host, at, _ := net.SplitHostPort(address)
+		local := host == listening || net.ParseIP(listening).IsUnspecified() && port.IsOwn(host)
+		return address == cfg.Advertise || at == number && local
+	}
+	return append(slices.DeleteFunc(slices.Clone(cfg.Join), isOwn), lists.Where(cfg.Join, isOwn)...)
 }
 
 // saveAddresses gives cfg the addresses of the others, and saves this coordinator's own.

@@ -2,6 +2,7 @@ package serving
 
 import (
 	"net"
+	"slices"
 	"testing"
 
 	"go.uber.org/zap"
@@ -40,5 +41,12 @@ func TestACoordinatorFollowsItsMachinesAddress(t *testing.T) {
 		if got != test.want || (lines.Len() > 0) != test.warns {
 			t.Errorf("%s: it advertises %s with %d warnings, want %s", name, got, lines.Len(), test.want)
 		}
+	}
+}
+
+func TestACoordinatorAsksItselfLastToJoin(t *testing.T) {
+	cfg := &coordinator.Config{Listener: everywhere{}, Advertise: "nat:1", Join: []string{"127.0.0.1:7070", "nat:1", "127.0.0.1:7071", "other:7070"}}
+	if got, want := othersFirst(cfg), []string{"127.0.0.1:7071", "other:7070", "127.0.0.1:7070", "nat:1"}; !slices.Equal(got, want) {
+		t.Errorf("it asks %v, want %v", got, want)
 	}
 }

@@ -163,7 +163,7 @@ func (f Flags) openAuthority() (*keys.Authority, error) {
 
 func (f Flags) apply(ctx context.Context, cfg *coordinator.Config, token admission.Token) (*joining.Membership, string, error) {
 	return joining.Application{
-		Dir: filepath.Join(cfg.Dir, rundir.Key), Addresses: cfg.Join, Token: token,
+		Dir: filepath.Join(cfg.Dir, rundir.Key), Addresses: othersFirst(cfg), Token: token,
 		Name: f.wantedName(), Suggested: joining.MachineName(), Routes: cfg.Embedded != nil, Log: cfg.Log,
 		Advertise: cmp.Or(cfg.Advertise, cfg.Listener.Addr().String()),
 	}.Join(ctx)

@@ -82,7 +82,7 @@ func keepToCores(c *cobra.Command, task distributed.Task) {
 		cli.Note(c, fmt.Sprintf("this task computes on %s, although the job has %d for it: give them to it with `srun --cpus-per-task=%d`",
 			cmp.Or(text.If(cores == 1, "one core"), text.NumberOf(cores, "core")), spare, spare))
 	case cores > 0 && one:
-		cli.Note(c, "this task computes on one core: ask Slurm for more with --cpus-per-task=N")
+		cli.Note(c, "this task computes on one core: ask Slurm for more with `srun --cpus-per-task=N`")
 	}
 }
 
