@@ -585,16 +585,17 @@ const file_tokens_proto_rawDesc = "" +
 	"\taddresses\x18\x04 \x03(\tR\taddresses\x12\x18\n" +
 	"\arefusal\x18\x05 \x01(\tR\arefusal\x12\x14\n" +
 	"\x05retry\x18\x06 \x01(\bR\x05retry\x12\x11\n" +
-	"\x03uid\x18\x82\x01 \x01(\tR\x03uid2\xe9\x03\n" +
+	"\x03uid\x18\x82\x01 \x01(\tR\x03uid2\x91\x03\n" +
 	"\x06Tokens\x12=\n" +
 	"\fEnableTokens\x12\x17.convoy.v1.TokensEnable\x1a\x14.convoy.v1.TokenList\x12L\n" +
-	"\vCreateToken\x12\x1d.convoy.v1.CreateTokenRequest\x1a\x1e.convoy.v1.CreateTokenResponse\x12V\n" +
-	"\x13CreatePersonalToken\x12\x1f.convoy.v1.PersonalTokenRequest\x1a\x1e.convoy.v1.CreateTokenResponse\x12@\n" +
+	"\vCreateToken\x12\x1d.convoy.v1.CreateTokenRequest\x1a\x1e.convoy.v1.CreateTokenResponse\x12@\n" +
 	"\n" +
 	"ListTokens\x12\x1c.convoy.v1.ListTokensRequest\x1a\x14.convoy.v1.TokenList\x12D\n" +
 	"\fRevokeTokens\x12\x1e.convoy.v1.RevokeTokensRequest\x1a\x14.convoy.v1.TokenList\x126\n" +
 	"\x05Evict\x12\x17.convoy.v1.EvictRequest\x1a\x14.convoy.v1.TokenList\x12:\n" +
-	"\x05Admit\x12\x17.convoy.v1.AdmitRequest\x1a\x18.convoy.v1.AdmitResponseB\x10Z\x0econvoy/api;apib\x06proto3"
+	"\x05Admit\x12\x17.convoy.v1.AdmitRequest\x1a\x18.convoy.v1.AdmitResponse2`\n" +
+	"\x06People\x12V\n" +
+	"\x13CreatePersonalToken\x12\x1f.convoy.v1.PersonalTokenRequest\x1a\x1e.convoy.v1.CreateTokenResponseB\x10Z\x0econvoy/api;apib\x06proto3"
 
 var (
 	file_tokens_proto_rawDescOnce sync.Once
@@ -629,18 +630,18 @@ var file_tokens_proto_depIdxs = []int32{
 	10, // 2: convoy.v1.TokenList.keys:type_name -> convoy.v1.KeyRecord
 	11, // 3: convoy.v1.Tokens.EnableTokens:input_type -> convoy.v1.TokensEnable
 	0,  // 4: convoy.v1.Tokens.CreateToken:input_type -> convoy.v1.CreateTokenRequest
-	1,  // 5: convoy.v1.Tokens.CreatePersonalToken:input_type -> convoy.v1.PersonalTokenRequest
-	3,  // 6: convoy.v1.Tokens.ListTokens:input_type -> convoy.v1.ListTokensRequest
-	4,  // 7: convoy.v1.Tokens.RevokeTokens:input_type -> convoy.v1.RevokeTokensRequest
-	5,  // 8: convoy.v1.Tokens.Evict:input_type -> convoy.v1.EvictRequest
-	7,  // 9: convoy.v1.Tokens.Admit:input_type -> convoy.v1.AdmitRequest
+	3,  // 5: convoy.v1.Tokens.ListTokens:input_type -> convoy.v1.ListTokensRequest
+	4,  // 6: convoy.v1.Tokens.RevokeTokens:input_type -> convoy.v1.RevokeTokensRequest
+	5,  // 7: convoy.v1.Tokens.Evict:input_type -> convoy.v1.EvictRequest
+	7,  // 8: convoy.v1.Tokens.Admit:input_type -> convoy.v1.AdmitRequest
+	1,  // 9: convoy.v1.People.CreatePersonalToken:input_type -> convoy.v1.PersonalTokenRequest
 	6,  // 10: convoy.v1.Tokens.EnableTokens:output_type -> convoy.v1.TokenList
 	2,  // 11: convoy.v1.Tokens.CreateToken:output_type -> convoy.v1.CreateTokenResponse
-	2,  // 12: convoy.v1.Tokens.CreatePersonalToken:output_type -> convoy.v1.CreateTokenResponse
-	6,  // 13: convoy.v1.Tokens.ListTokens:output_type -> convoy.v1.TokenList
-	6,  // 14: convoy.v1.Tokens.RevokeTokens:output_type -> convoy.v1.TokenList
-	6,  // 15: convoy.v1.Tokens.Evict:output_type -> convoy.v1.TokenList
-	8,  // 16: convoy.v1.Tokens.Admit:output_type -> convoy.v1.AdmitResponse
+	6,  // 12: convoy.v1.Tokens.ListTokens:output_type -> convoy.v1.TokenList
+	6,  // 13: convoy.v1.Tokens.RevokeTokens:output_type -> convoy.v1.TokenList
+	6,  // 14: convoy.v1.Tokens.Evict:output_type -> convoy.v1.TokenList
+	8,  // 15: convoy.v1.Tokens.Admit:output_type -> convoy.v1.AdmitResponse
+	2,  // 16: convoy.v1.People.CreatePersonalToken:output_type -> convoy.v1.CreateTokenResponse
 	10, // [10:17] is the sub-list for method output_type
 	3,  // [3:10] is the sub-list for method input_type
 	3,  // [3:3] is the sub-list for extension type_name
@@ -662,7 +663,7 @@ func file_tokens_proto_init() {
 			NumEnums:      0,
 			NumMessages:   9,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_tokens_proto_goTypes,
 		DependencyIndexes: file_tokens_proto_depIdxs,

@@ -19,13 +19,12 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Tokens_EnableTokens_FullMethodName        = "/convoy.v1.Tokens/EnableTokens"
-	Tokens_CreateToken_FullMethodName         = "/convoy.v1.Tokens/CreateToken"
-	Tokens_CreatePersonalToken_FullMethodName = "/convoy.v1.Tokens/CreatePersonalToken"
-	Tokens_ListTokens_FullMethodName          = "/convoy.v1.Tokens/ListTokens"
-	Tokens_RevokeTokens_FullMethodName        = "/convoy.v1.Tokens/RevokeTokens"
-	Tokens_Evict_FullMethodName               = "/convoy.v1.Tokens/Evict"
-	Tokens_Admit_FullMethodName               = "/convoy.v1.Tokens/Admit"
+	Tokens_EnableTokens_FullMethodName = "/convoy.v1.Tokens/EnableTokens"
+	Tokens_CreateToken_FullMethodName  = "/convoy.v1.Tokens/CreateToken"
+	Tokens_ListTokens_FullMethodName   = "/convoy.v1.Tokens/ListTokens"
+	Tokens_RevokeTokens_FullMethodName = "/convoy.v1.Tokens/RevokeTokens"
+	Tokens_Evict_FullMethodName        = "/convoy.v1.Tokens/Evict"
+	Tokens_Admit_FullMethodName        = "/convoy.v1.Tokens/Admit"
 )
 
 // TokensClient is the client API for Tokens service.
@@ -37,8 +36,6 @@ type TokensClient interface {
 	// EnableTokens gives the cluster its authority. Repeating it adds new offline keys.
 	EnableTokens(ctx context.Context, in *TokensEnable, opts ...grpc.CallOption) (*TokenList, error)
 	CreateToken(ctx context.Context, in *CreateTokenRequest, opts ...grpc.CallOption) (*CreateTokenResponse, error)
-	// CreatePersonalToken returns a token that gives one person another key.
-	CreatePersonalToken(ctx context.Context, in *PersonalTokenRequest, opts ...grpc.CallOption) (*CreateTokenResponse, error)
 	ListTokens(ctx context.Context, in *ListTokensRequest, opts ...grpc.CallOption) (*TokenList, error)
 	// RevokeTokens stops further uses. The keys that the tokens have admitted stay valid.
 	RevokeTokens(ctx context.Context, in *RevokeTokensRequest, opts ...grpc.CallOption) (*TokenList, error)
@@ -70,16 +67,6 @@ func (c *tokensClient) CreateToken(ctx context.Context, in *CreateTokenRequest, 
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(CreateTokenResponse)
 	err := c.cc.Invoke(ctx, Tokens_CreateToken_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *tokensClient) CreatePersonalToken(ctx context.Context, in *PersonalTokenRequest, opts ...grpc.CallOption) (*CreateTokenResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(CreateTokenResponse)
-	err := c.cc.Invoke(ctx, Tokens_CreatePersonalToken_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -135,8 +122,6 @@ type TokensServer interface {
 	// EnableTokens gives the cluster its authority. Repeating it adds new offline keys.
 	EnableTokens(context.Context, *TokensEnable) (*TokenList, error)
 	CreateToken(context.Context, *CreateTokenRequest) (*CreateTokenResponse, error)
-	// CreatePersonalToken returns a token that gives one person another key.
-	CreatePersonalToken(context.Context, *PersonalTokenRequest) (*CreateTokenResponse, error)
 	ListTokens(context.Context, *ListTokensRequest) (*TokenList, error)
 	// RevokeTokens stops further uses. The keys that the tokens have admitted stay valid.
 	RevokeTokens(context.Context, *RevokeTokensRequest) (*TokenList, error)
@@ -159,9 +144,6 @@ func (UnimplementedTokensServer) EnableTokens(context.Context, *TokensEnable) (*
 }
 func (UnimplementedTokensServer) CreateToken(context.Context, *CreateTokenRequest) (*CreateTokenResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CreateToken not implemented")
-}
-func (UnimplementedTokensServer) CreatePersonalToken(context.Context, *PersonalTokenRequest) (*CreateTokenResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method CreatePersonalToken not implemented")
 }
 func (UnimplementedTokensServer) ListTokens(context.Context, *ListTokensRequest) (*TokenList, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListTokens not implemented")
@@ -228,24 +210,6 @@ func _Tokens_CreateToken_Handler(srv interface{}, ctx context.Context, dec func(
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(TokensServer).CreateToken(ctx, req.(*CreateTokenRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Tokens_CreatePersonalToken_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(PersonalTokenRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(TokensServer).CreatePersonalToken(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Tokens_CreatePersonalToken_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(TokensServer).CreatePersonalToken(ctx, req.(*PersonalTokenRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -338,10 +302,6 @@ var Tokens_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Tokens_CreateToken_Handler,
 		},
 		{
-			MethodName: "CreatePersonalToken",
-			Handler:    _Tokens_CreatePersonalToken_Handler,
-		},
-		{
 			MethodName: "ListTokens",
 			Handler:    _Tokens_ListTokens_Handler,
 		},
@@ -356,6 +316,114 @@ var Tokens_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Admit",
 			Handler:    _Tokens_Admit_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "tokens.proto",
+}
+
+const (
+	People_CreatePersonalToken_FullMethodName = "/convoy.v1.People/CreatePersonalToken"
+)
+
+// PeopleClient is the client API for People service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// People is apart from Tokens, whose Go interfaces are released.
+type PeopleClient interface {
+	// CreatePersonalToken returns a token that gives one person another key.
+	CreatePersonalToken(ctx context.Context, in *PersonalTokenRequest, opts ...grpc.CallOption) (*CreateTokenResponse, error)
+}
+
+type peopleClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewPeopleClient(cc grpc.ClientConnInterface) PeopleClient {
+	return &peopleClient{cc}
+}
+
+func (c *peopleClient) CreatePersonalToken(ctx context.Context, in *PersonalTokenRequest, opts ...grpc.CallOption) (*CreateTokenResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateTokenResponse)
+	err := c.cc.Invoke(ctx, People_CreatePersonalToken_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// PeopleServer is the server API for People service.
+// All implementations must embed UnimplementedPeopleServer
+// for forward compatibility.
+//
+// People is apart from Tokens, whose Go interfaces are released.
+type PeopleServer interface {
+	// CreatePersonalToken returns a token that gives one person another key.
+	CreatePersonalToken(context.Context, *PersonalTokenRequest) (*CreateTokenResponse, error)
+	mustEmbedUnimplementedPeopleServer()
+}
+
+// UnimplementedPeopleServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedPeopleServer struct{}
+
+func (UnimplementedPeopleServer) CreatePersonalToken(context.Context, *PersonalTokenRequest) (*CreateTokenResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreatePersonalToken not implemented")
+}
+func (UnimplementedPeopleServer) mustEmbedUnimplementedPeopleServer() {}
+func (UnimplementedPeopleServer) testEmbeddedByValue()                {}
+
+// UnsafePeopleServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to PeopleServer will
+// result in compilation errors.
+type UnsafePeopleServer interface {
+	mustEmbedUnimplementedPeopleServer()
+}
+
+func RegisterPeopleServer(s grpc.ServiceRegistrar, srv PeopleServer) {
+	// If the following call panics, it indicates UnimplementedPeopleServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&People_ServiceDesc, srv)
+}
+
+func _People_CreatePersonalToken_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PersonalTokenRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeopleServer).CreatePersonalToken(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: People_CreatePersonalToken_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeopleServer).CreatePersonalToken(ctx, req.(*PersonalTokenRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// People_ServiceDesc is the grpc.ServiceDesc for People service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var People_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "convoy.v1.People",
+	HandlerType: (*PeopleServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "CreatePersonalToken",
+			Handler:    _People_CreatePersonalToken_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

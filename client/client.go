@@ -121,6 +121,7 @@ type replica struct {
 	api.FileNamesClient
 	api.PatchesClient
 	api.PlacesClient
+	api.PeopleClient
 }
 
 // Dial returns a client for the coordinators at addresses, a comma-separated list of
@@ -156,7 +157,7 @@ func (c *Client) connect(address string) (replica, error) {
 	return replica{
 		address, conn, api.NewJobsClient(conn), api.NewExperimentsClient(conn), api.NewOperationsClient(conn),
 		api.NewStorageClient(conn), api.NewKeysClient(conn), api.NewTokensClient(conn), api.NewReplicasClient(conn), api.NewFileNamesClient(conn),
-		api.NewPatchesClient(conn), api.NewPlacesClient(conn),
+		api.NewPatchesClient(conn), api.NewPlacesClient(conn), api.NewPeopleClient(conn),
 	}, nil
 }
 

@@ -86,7 +86,7 @@ var leaderCalls = map[string]struct{ leaderless, fresh bool }{
 	api.Tokens_Evict_FullMethodName:        {fresh: true},
 	api.Tokens_Admit_FullMethodName:        {fresh: true},
 
-	api.Tokens_CreatePersonalToken_FullMethodName: {fresh: true},
+	api.People_CreatePersonalToken_FullMethodName: {fresh: true},
 
 	api.Storage_Usage_FullMethodName:      {fresh: true},
 	api.Storage_DeleteJobs_FullMethodName: {fresh: true},

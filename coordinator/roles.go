@@ -78,7 +78,7 @@ var permits = map[string]permit{
 	api.Keys_Revoke_FullMethodName:         {roles: admins, logged: true},
 
 	// Users may make tokens only for themselves, which the handler checks.
-	api.Tokens_CreatePersonalToken_FullMethodName: {roles: people, logged: true},
+	api.People_CreatePersonalToken_FullMethodName: {roles: people, logged: true},
 
 	api.Tokens_EnableTokens_FullMethodName: {roles: admins, logged: true},
 	api.Tokens_CreateToken_FullMethodName:  {roles: admins, logged: true},

@@ -146,6 +146,7 @@ func (s *Server) newGRPC() {
 	api.RegisterStorageServer(s.grpc, s.storage)
 	api.RegisterKeysServer(s.grpc, s.keys)
 	api.RegisterTokensServer(s.grpc, s.keys.tokens)
+	api.RegisterPeopleServer(s.grpc, s.keys.tokens)
 	api.RegisterShardsServer(s.grpc, s.shards)
 	api.RegisterExamplesServer(s.grpc, &exampleService{shards: s.shards})
 	api.RegisterPlacesServer(s.grpc, placeService{jobService: s.jobs})

@@ -21,6 +21,7 @@ import (
 // tokenService answers the calls of api.Tokens.
 type tokenService struct {
 	api.UnimplementedTokensServer
+	api.UnimplementedPeopleServer
 	*node
 	links *links
 	// naming lets one call at a time give out or revoke names. Otherwise a person could make a

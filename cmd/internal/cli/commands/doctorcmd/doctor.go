@@ -66,7 +66,7 @@ only warnings.`,
 		},
 	}
 	f.Flags.Flags(c.Flags())
-	c.Flags().StringVar(&f.addr, "addr", "", "coordinators of a cluster that must be running, host:port,… (default: those that the stored key knows)")
+	c.Flags().StringVar(&f.addr, "addr", "", "coordinators of a cluster that must be running, host:port,…; a stored key knows them")
 	c.Flags().StringVar(&f.role, "role", "", "this machine's role: coordinator, worker, user or admin (default: the key's role, else worker with --addr but no --store, else coordinator)")
 	c.Flags().StringVar(&f.job, "job", "", "check that this machine has enough memory for this job file")
 	inputs.OfferedFlags(c)
