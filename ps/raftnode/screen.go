@@ -22,11 +22,13 @@ const labelStart = "for "
 func labelIn(command any) *[]byte {
 	switch asks := command.(type) {
 	case *raft.AppendEntriesRequest:
-		return &asks.Leader //lint:ignore SA1019 it is free because it is deprecated
+		//lint:ignore SA1019 it is free because it is deprecated
+		return &asks.Leader
 	case *raft.InstallSnapshotRequest:
 		return &asks.Leader
 	case *raft.RequestVoteRequest:
-		return &asks.Candidate //lint:ignore SA1019 it is free because it is deprecated
+		//lint:ignore SA1019 it is free because it is deprecated
+		return &asks.Candidate
 	}
 	return nil
 }
