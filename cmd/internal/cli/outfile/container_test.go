@@ -14,7 +14,7 @@ func TestWhichMountsOutlastTheContainer(t *testing.T) {
 2 1 0:53 / /proc rw - proc proc rw
 3 1 0:54 / /dev rw - tmpfs tmpfs rw
 4 3 0:57 / /dev/shm rw - tmpfs shm rw
-5 1 8:1 /home/ada /work rw - ext4 /dev/sda1 rw
+5 1 8:1 /home/ada /project rw - ext4 /dev/sda1 rw
 6 1 8:1 /var/lib/docker/volumes/convoy_client-cache/_data /cache rw - ext4 /dev/sda1 rw
 7 1 8:1 /var/lib/docker/volumes/ID/_data /data rw - ext4 /dev/sda1 rw
 8 1 8:1 /var/lib/docker/containers/ID/hosts /etc/hosts rw - ext4 /dev/sda1 rw
@@ -22,12 +22,12 @@ func TestWhichMountsOutlastTheContainer(t *testing.T) {
 10 1 0:30 / /tmp/memory rw - tmpfs tmpfs rw
 11 4 0:24 /runs /dev/shm/runs rw - tmpfs tmpfs rw
 12 7 8:1 /data/photos /data/photos rw - ext4 /dev/sda1 rw
-13 5 8:1 /var/lib/docker/volumes/ID/_data /work/scratch rw - ext4 /dev/sda1 rw
+13 5 8:1 /var/lib/docker/volumes/ID/_data /project/scratch rw - ext4 /dev/sda1 rw
 14 1 8:1 /var/lib/docker/volumes/ID/_data/checkout /ci rw - ext4 /dev/sda1 rw
 `, "ID", strings.Repeat("0f", 32)))
 	for want, places := range map[bool][]string{
-		true:  {"/work", "/work/a/b", "/cache/a", "/mnt/my disk/a", "/tmp/memory/a", "/dev/shm/runs/a", "/data/photos/a", "/ci/a"},
-		false: {"/", "/a", "/workshop", "/tmp/a", "/dev/a", "/dev/shm/a", "/data", "/data/a", "/etc/hosts", "/mnt/my", "/work/scratch/a"},
+		true:  {"/project", "/project/a/b", "/cache/a", "/mnt/my disk/a", "/tmp/memory/a", "/dev/shm/runs/a", "/data/photos/a", "/ci/a"},
+		false: {"/", "/a", "/projects", "/tmp/a", "/dev/a", "/dev/shm/a", "/data", "/data/a", "/etc/hosts", "/mnt/my", "/project/scratch/a"},
 	} {
 		for _, place := range places {
 			if m.keeps(place) != want {
