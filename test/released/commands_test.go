@@ -109,7 +109,7 @@ func TestCommandsAndFlags(t *testing.T) {
 }
 
 func testCommandsAndFlags(t *testing.T, old *release, programs map[string]map[string]flag) {
-	released := recall(t, old, func() map[string]map[string]flag { return offersOfBoth(t, old.programs) })
+	released := offersOfBoth(t, old.programs) // not recalled, because defaults depend on the environment
 	for program, now := range programs {
 		before := released[program]
 		if len(before) < 10 {

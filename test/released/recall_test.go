@@ -13,7 +13,7 @@ import (
 
 // recall returns what a release does by itself, without this checkout's programs. That never
 // changes, so the answer is kept once the test has passed, until a file of this package changes.
-// Call it at most once in a test.
+// Call it at most once in a test, and not for an answer that depends on the environment.
 func recall[T any](t *testing.T, old *release, find func() T) (answer T) {
 	t.Helper()
 	sources, err := filepath.Glob("*.go")
