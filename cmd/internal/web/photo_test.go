@@ -50,8 +50,10 @@ func TestAPhotoGetsTheAnswerOfTheModelsFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	var paid time.Time // before each photo, so that a slow machine does not use up the account
 	post := func(query, body string, code int, texts ...string) {
 		t.Helper()
+		p.painter.photosPaid = paid
 		postPhoto(t, p, Visitor{}, url+query, strings.NewReader(body), code, texts...)
 	}
 	post("", photo, 200, "map of &lt;s&gt;bright", "data:image/png;base64,", text.Percent(a.Best().Probability), fmt.Sprintf(`value="%v"`, a.Best().Probability))
@@ -63,7 +65,7 @@ func TestAPhotoGetsTheAnswerOfTheModelsFile(t *testing.T) {
 	post("", "P5 16000 8000 255\n", 413, "16000×8000 pixels")
 	post("", strings.Repeat("x", maxPhotoBytes+1), 413, host.Bytes(maxPhotoBytes))
 
-	p.painter.photosPaid = time.Now().Add(2 * maxCredit)
+	paid = time.Now().Add(2 * maxCredit)
 	post("", photo, 429, "small share")
 	for range maxPhotos {
 		p.photos <- struct{}{}
