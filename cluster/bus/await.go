@@ -20,7 +20,8 @@ const (
 )
 
 // Await is Dial without a time limit: it waits while no server answers, and logs that now and
-// then. It returns an error if the options are wrong or a server refuses them.
+// then. It returns an error if the options are wrong or a server refuses them. A server
+// of another cluster ends the wait only if all addresses of Options.Through have one.
 //
 // When ctx ends, it returns immediately. An attempt that waits for a name server cannot be
 // interrupted, and ends by itself.

@@ -31,7 +31,8 @@ type link struct {
 	done    chan struct{} // closed by the goroutine when it ends
 	stop    sync.Once
 
-	failures int // of dialThrough, whose calls do not overlap
+	failures  int      // of dialThrough, whose calls do not overlap
+	strangers sync.Map // has the addresses at which dialThrough has met errDistrusted
 }
 
 type outgoing struct {

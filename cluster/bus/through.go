@@ -30,7 +30,7 @@ var errNoRelay = errors.New("the coordinator does not relay NATS: upgrade it, or
 func (l *link) dialThrough() (net.Conn, error) {
 	addresses := l.opts.Through()
 	first := l.failures % len(addresses) // a frozen process still accepts connections
-	raw, err := dialFirst(&l.dialer, slices.Concat(addresses[first:], addresses[:first]))
+	raw, address, err := dialFirst(&l.dialer, slices.Concat(addresses[first:], addresses[:first]))
 	if err != nil {
 		return nil, err
 	}
@@ -45,19 +45,35 @@ func (l *link) dialThrough() (net.Conn, error) {
 		l.failures++
 		s.abort()
 	}
+	if errors.Is(err, errDistrusted) {
+		l.strangers.Store(address, true)
+	}
 	return conn, err
+}
+
+// awaitsOthers reports whether a denial concerns only some addresses. After a power cut, a founder
+// that has lost its folder may answer before the cluster's other coordinators do.
+func (l *link) awaitsOthers(denial error) bool {
+	if l.opts.Through == nil || !errors.Is(denial, errDistrusted) {
+		return false
+	}
+	return slices.ContainsFunc(l.opts.Through(), func(address string) bool {
+		_, stranger := l.strangers.Load(address)
+		return !stranger
+	})
 }
 
 func asNATS(conn net.Conn, c *tls.Config) *tls.Conn { return tls.Client(conn, port.NATS.Of(c)) }
 
 // dialFirst returns the first connection to succeed, and prefers earlier addresses. A worker behind
 // a tunnel knows addresses that it cannot reach, and must not wait for each of them.
-func dialFirst(dialer *net.Dialer, addresses []string) (winner net.Conn, failure error) {
+func dialFirst(dialer *net.Dialer, addresses []string) (winner net.Conn, at string, failure error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	type result struct {
-		conn net.Conn
-		err  error
+		conn    net.Conn
+		address string
+		err     error
 	}
 	results := make(chan result)
 	for started, ended := 0, 0; ended < started || winner == nil && started < len(addresses); {
@@ -65,7 +81,7 @@ func dialFirst(dialer *net.Dialer, addresses []string) (winner net.Conn, failure
 		if winner == nil && started < len(addresses) {
 			go func(address string) {
 				conn, err := dialer.DialContext(ctx, "tcp", address)
-				results <- result{conn, err}
+				results <- result{conn, address, err}
 			}(addresses[started])
 			started, next = started+1, time.After(headStart)
 		}
@@ -76,7 +92,7 @@ func dialFirst(dialer *net.Dialer, addresses []string) (winner net.Conn, failure
 			case r.err != nil:
 				failure = cmp.Or(failure, r.err)
 			case winner == nil:
-				winner = r.conn
+				winner, at = r.conn, r.address
 				cancel()
 			default:
 				_ = r.conn.Close() // unused
@@ -84,9 +100,9 @@ func dialFirst(dialer *net.Dialer, addresses []string) (winner net.Conn, failure
 		}
 	}
 	if winner != nil {
-		return winner, nil
+		return winner, at, nil
 	}
-	return nil, failure
+	return nil, "", failure
 }
 
 // greeted takes the greeting from the beginning of a connection.

@@ -18,6 +18,9 @@ import (
 	"convoy/keys"
 )
 
+// errDistrusted says that a server has not shown a coordinator's key of this cluster.
+var errDistrusted = errors.New("check the server")
+
 // SkipTLSHandshake tells nats.go that Dial has done the handshake.
 func (l *link) SkipTLSHandshake() bool { return l.opts.Keys != nil }
 
@@ -43,7 +46,7 @@ func (l *link) secure(s *socket, raw net.Conn, side Side, greeting func() []byte
 	if errors.As(err, new(net.Error)) || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) {
 		return nil, err
 	} else if err != nil {
-		return nil, l.deny(fmt.Errorf("check the server: %w", err))
+		return nil, l.deny(fmt.Errorf("%w: %w", errDistrusted, err))
 	}
 	context.AfterFunc(s.ctx, func() { _ = conn.Close() }) // releases the watch over the server's key
 	return upgraded{conn, io.MultiReader(bytes.NewReader(greeting()), conn), l}, nil
@@ -76,7 +79,9 @@ func (l *link) deny(err error) error {
 // unreached explains why Dial has no connection.
 func (n *NATS) unreached() error {
 	for _, l := range []*link{n.control, n.bulk} {
-		if err := l.denial.Load(); err != nil {
+		if err := l.denial.Load(); err != nil && l.awaitsOthers(*err) {
+			return fmt.Errorf("%w within %v: start a coordinator at one of the addresses that do not answer; at another: %w", errAbsent, n.opts.Timeout, *err)
+		} else if err != nil {
 			return *err
 		}
 	}

@@ -14,10 +14,8 @@ import (
 
 	"convoy/client"
 	"convoy/cluster/bus"
-	"convoy/cluster/bus/embedded"
 	"convoy/cluster/port"
 	"convoy/cluster/rpc"
-	"convoy/coordinator"
 	"convoy/internal/system/lobby"
 	"convoy/internal/system/sleep"
 	"convoy/internal/test/patience"
@@ -67,35 +65,28 @@ func stall(t *testing.T, address string, protocol port.Protocol) {
 func TestIdleConnectionsLockNobodyOut(t *testing.T) {
 	skip.Long(t)
 	must, authority := (&clustertest.Cluster{T: t}).Must, testkeys.New(t)
-	s, err := coordinator.Open(coordinator.Config{
-		ID: "r1", Cluster: clustertest.Name, Dir: t.TempDir(), Listen: "127.0.0.1:0", OnePort: true,
-		Keys: authority.Key(keys.Coordinator, "r1"), Embedded: &embedded.Options{},
-	})
-	must(err, "open the coordinator")
+	address := serveAlone(t, authority, "127.0.0.1:0")
 	ctx, stop := context.WithTimeout(t.Context(), patience.Limit)
-	var running sync.WaitGroup
-	defer running.Wait()
 	defer stop()
-	running.Go(func() { _ = s.Run(ctx) }) // the calls below would fail
 
 	ring := authority.Key(keys.Worker, "w")
 	connect := func(id string) {
-		carrier, err := bus.Await(ctx, bus.Options{Keys: ring, Worker: id, Timeout: patience.Limit, Through: func() []string { return []string{s.Addr()} }})
+		carrier, err := bus.Await(ctx, bus.Options{Keys: ring, Worker: id, Timeout: patience.Limit, Through: func() []string { return []string{address} }})
 		must(err, "connect to NATS")
 		must(carrier.Close(), "close the carrier")
-		cl, err := client.Dial(s.Addr(), client.Options{Keys: ring, Timeout: patience.Limit})
+		cl, err := client.Dial(address, client.Options{Keys: ring, Timeout: patience.Limit})
 		must(err, "dial")
 		must(errors.Join(cl.Health(ctx), cl.Close()), "call the coordinator")
 	}
 	for _, protocol := range []port.Protocol{"", port.GRPC, port.Raft, port.NATS, port.Route, port.Join} {
-		stall(t, s.Addr(), protocol)
+		stall(t, address, protocol)
 	}
 	connect("w-1")
 
 	var crowd sync.WaitGroup
 	for range 2 * lobby.MostOfOne() {
 		crowd.Go(func() {
-			for err := greeted(ctx, s.Addr(), ring); err != nil; err = greeted(ctx, s.Addr(), ring) {
+			for err := greeted(ctx, address, ring); err != nil; err = greeted(ctx, address, ring) {
 				if !sleep.For(ctx, 200*time.Millisecond) {
 					t.Errorf("one of a crowd does not get in: %v", err)
 					return
