@@ -25,7 +25,7 @@ const (
 )
 
 // replicas asks all members how far they are with a job, and whether they are what the log says.
-func (s *clusterStatus) replicas(ctx context.Context, members []raftnode.Member, running string) []*api.ReplicaStatus {
+func (s *clusterStatus) replicas(ctx context.Context, members []raftnode.Member, running, leader string) []*api.ReplicaStatus {
 	rows, answers := make([]*api.ReplicaStatus, len(members)), make([]*api.HeldResponse, len(members))
 	var asked sync.WaitGroup
 	for i, m := range members {
@@ -35,7 +35,7 @@ func (s *clusterStatus) replicas(ctx context.Context, members []raftnode.Member,
 		}
 		asked.Go(func() {
 			answer, err := s.members.ask(ctx, m, &api.HeldRequest{Job: running, Complete: !m.Voter})
-			if rows[i].Problem = s.absence(m, answer, err); rows[i].Problem == "" {
+			if rows[i].Problem = s.absence(m, answer, err, leader); rows[i].Problem == "" {
 				answers[i] = answer
 			}
 		})
@@ -51,17 +51,21 @@ func (s *clusterStatus) replicas(ctx context.Context, members []raftnode.Member,
 }
 
 // absence says why a member has not answered at its address as itself, "" if it has.
-func (s *clusterStatus) absence(m raftnode.Member, answer *api.HeldResponse, err error) string {
+func (s *clusterStatus) absence(m raftnode.Member, answer *api.HeldResponse, err error, leader string) string {
 	reason := status.Convert(err).Message()
+	ifLost := "run `coordinator cluster remove " + m.ID + "`"
+	if leader == "" { // only a leader can remove a member
+		ifLost = "run `coordinator doctor` for the next step"
+	}
 	switch at := s.neighbours.heardOf(m.ID); {
 	case at != "" && answer.GetReplica() != m.ID:
 		return outOfReach(s.cfg.ID, at)
 	case s.cfg.Raft.Announces && strings.Contains(reason, keys.ErrOtherAuthority.Error()): // gRPC keeps only the text
 		return "has the key of another cluster: " + s.rejoinAdvice()
 	case answer == nil:
-		return fmt.Sprintf("does not answer (%s): start it, or if it is lost run `coordinator cluster remove %s`", reason, m.ID)
+		return fmt.Sprintf("does not answer (%s): start it, or if it is lost %s", reason, ifLost)
 	case answer.Replica != m.ID:
-		return fmt.Sprintf("is not at its address, where coordinator %s answers: %s; if it is lost, run `coordinator cluster remove %s`", answer.Replica, raftnode.MovedAdvice(s.cfg.Raft.Announces), m.ID)
+		return fmt.Sprintf("is not at its address, where coordinator %s answers: %s; if it is lost, %s", answer.Replica, raftnode.MovedAdvice(s.cfg.Raft.Announces), ifLost)
 	case err != nil:
 		return "belongs to another cluster: " + s.rejoinAdvice()
 	}

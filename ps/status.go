@@ -149,7 +149,7 @@ func (s *clusterStatus) Status(ctx context.Context) *api.ClusterStatus {
 	if len(members) == 0 {
 		members = []raftnode.Member{s.node.Self()}
 	}
-	c.Replicas = s.replicas(ctx, members, running)
+	c.Replicas = s.replicas(ctx, members, running, c.Leader)
 	return c
 }
 

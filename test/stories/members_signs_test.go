@@ -163,3 +163,25 @@ func TestAGapInTheLogIsNamed(t *testing.T) {
 	_, err := c.Client.Cancel(t.Context(), id)
 	c.Must(err, "cancel")
 }
+
+// TestStatusAdvisesRemovalOnlyWithALeader: without one, `cluster remove` could only wait.
+func TestStatusAdvisesRemovalOnlyWithALeader(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3})
+	c.StopReplica("r3")
+	waitSign(c, "", "`coordinator cluster remove r3`")
+	c.StopReplica("r2")
+	c.Eventually("advice that needs no leader", func(ctx context.Context) bool {
+		s, err := c.SeenBy(ctx, "r1")
+		if err != nil || s.Leader != "" {
+			return false
+		}
+		for _, r := range s.Replicas {
+			if r.Id != "r1" && (strings.Contains(r.Problem, "cluster remove") || !strings.Contains(r.Problem, "`coordinator doctor`")) {
+				t.Errorf("without a leader, %s %s", r.Id, r.Problem)
+			}
+		}
+		return true
+	})
+}
