@@ -56,7 +56,7 @@ func (d *Server) answer(ctx context.Context, conn io.ReadWriter, from net.Addr) 
 	if err := (protodelim.UnmarshalOptions{MaxSize: requestBytes}).UnmarshalFrom(bufio.NewReader(conn), request); err != nil {
 		return fmt.Errorf("read a newcomer's request: %w", err)
 	}
-	answer := &api.AdmitResponse{Refusal: "too many attempts have failed from this address", Retry: true}
+	answer := &api.AdmitResponse{Refusal: "too many attempts from this address are under way or have failed", Retry: true}
 	if d.attempts.take(from) {
 		if answer = d.Admit(ctx, request); answer.Refusal == "" {
 			d.attempts.refund(from)

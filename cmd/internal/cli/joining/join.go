@@ -134,7 +134,7 @@ func (a Application) redeem(ctx context.Context, applicant *keys.Applicant, requ
 		}
 		if ctx.Err() == nil {
 			seldom.Warn("waiting to join", zap.Error(last), zap.String("advice",
-				"start a coordinator at that address; if it has moved or was replaced, use the line from `coordinator token create --role "+string(a.Token.Role)+"`"))
+				"this process keeps trying; if no coordinator runs at that address, start one; if it has moved or was replaced, use the line from `coordinator token create --role "+string(a.Token.Role)+"`"))
 		}
 		if !sleep.For(ctx, retryEvery) {
 			return nil, "", fmt.Errorf("no coordinator has answered the token (%v): check the address, and that a firewall lets its port through: %w", last, ctx.Err())
