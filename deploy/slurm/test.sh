@@ -169,6 +169,7 @@ limit() {
 	replicated limit
 	kill -KILL "$(pgrep --newest --full '^[^ ]*coordinator train --distributed')"
 	says limit 'has left\|takes over'
+	says limit 'step [1-9]' $(($(grep -c 'step [1-9]' limit.out) + 1)) # a task that is still taking over has no step to save
 	interrupt limit "$id"
 	cancel "$id"
 	srun --nodes=3 coordinator train --distributed "${tiny[@]}" --out runs/next &>next.out || die "the next run fails"
