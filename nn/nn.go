@@ -102,6 +102,9 @@ type Options struct {
 	// Int16 computes 1×1 convolutions in 16-bit integers wherever no gradient reaches them: in frozen
 	// first layers, in evaluations and in inference. It leaves out those before a BatchNorm.
 	Int16 bool
+	// Mixed multiplies 16-bit integers in all passes, forward and backward, in the layers whose shapes
+	// gain from that. Parameters, feature maps and gradients stay in float32. It overrides Int16.
+	Mixed bool
 	Loss  Loss // nil: the default for the network's last layer
 	// Freezable computes the first layers as in a network with frozen layers, so that it
 	// evaluates to the same bits before and after Freeze.
