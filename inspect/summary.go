@@ -80,13 +80,13 @@ type SummaryOptions struct {
 	Classes   int
 	Batch     int    // 0 leaves out the memory
 	Algorithm string // job.AlgorithmAuto or job.AlgorithmDirect
-	Precision string // job.PrecisionInt16, or else float32
+	Precision string // as in a recipe
 	Plan      bool   // adds the operators that run
 }
 
 // Summarize builds a model and describes it.
 func Summarize(m models.Model, o SummaryOptions) (Summary, error) {
-	net, err := m.Build(o.Classes, o.Input, nn.Options{Direct: o.Algorithm == job.AlgorithmDirect, Int16: o.Precision == job.PrecisionInt16})
+	net, err := m.Build(o.Classes, o.Input, models.OptionsOf(job.Recipe{Algorithm: o.Algorithm, Precision: o.Precision}))
 	if err != nil {
 		return Summary{}, fmt.Errorf("model %s: %w", m.Name, err)
 	}

@@ -27,7 +27,7 @@ type File struct {
 	PlanFor      int       // machines to choose the batch and more for; default 0, no plan. YAML has only the result.
 	Seed         uint64    // default 1
 	Algorithm    string    // for convolutions: AlgorithmAuto (default) or AlgorithmDirect
-	Precision    string    // PrecisionFloat32 or PrecisionInt16; "" is float32
+	Precision    string    // PrecisionFloat32, PrecisionInt16 or PrecisionMixed; "" is float32
 	Loss         string    // loss function; default LossAuto, the model's own
 	Optimizer    Optimizer // default: lr 0.2, biases decay too, all else 0
 	Schedule     Schedule  // default constant

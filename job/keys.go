@@ -143,8 +143,8 @@ var keys = []key{
 		since(1).when(always).flag("seed", "n", "random seed (default 1)"),
 	choiceKey("algorithm", func(f *File) *string { return &f.Algorithm }, []string{AlgorithmAuto, AlgorithmDirect}, "auto, the fastest for each convolution's shape, or direct", "Convolution algorithm. auto chooses by the layer's shape, for example Winograd. direct always uses direct convolution.").
 		since(1).when(always).flag("algorithm", "name", "convolution algorithm: auto or direct (default auto)"),
-	wordKey("precision", func(f *File) *string { return &f.Precision }, []string{PrecisionFloat32, PrecisionInt16}, "Arithmetic of 1×1 convolutions and a transformer's linear layers while they are frozen, and in evaluation and inference. int16 is faster with AVX2, and about as exact as float16.").or("int16 for a pretrained DINOv2, else fp32").
-		since(5).omits(PrecisionFloat32).after("loss"),
+	wordKey("precision", func(f *File) *string { return &f.Precision }, []string{PrecisionFloat32, PrecisionInt16, PrecisionMixed}, "Arithmetic of the products. mixed multiplies 16-bit integers in all passes, in the layers that gain from it. int16 does so only in 1×1 convolutions and a transformer's linear layers, while they are frozen and in evaluation and inference.").or("int16 for a pretrained DINOv2, else fp32").
+		since(5).adds(7, PrecisionMixed).omits(PrecisionFloat32).after("loss").flag("precision", "name", "arithmetic: fp32, mixed for 16-bit integer products, or int16 for those only in frozen layers (default fp32; int16 for a pretrained DINOv2)"),
 	choiceKey("loss", func(f *File) *string { return &f.Loss }, losses, ownOr(losses), "Loss function. auto is the model's own, or binary cross-entropy for multi-label data.").
 		since(1).adds(3, LossBinary).when(always).flag("loss", "name", "loss function (default auto, the model's own)"),
 	floatKey("label_smoothing", func(f *File) *float32 { return &f.LabelSmoothing }, fraction, "Label smoothing: the fraction of the target that cross-entropy spreads over all classes.").since(2),

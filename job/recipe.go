@@ -38,7 +38,7 @@ type Recipe struct {
 	LastBatch                      // drop_last and share_last
 	Seed              uint64       `json:"seed"`
 	Algorithm         string       `json:"algorithm"`           // for convolutions: "auto" or "direct"
-	Precision         string       `json:"precision,omitempty"` // "" or PrecisionInt16
+	Precision         string       `json:"precision,omitempty"` // "", PrecisionInt16 or PrecisionMixed
 	Loss              string       `json:"loss"`                // "auto" means the model's own
 	LabelSmoothing    float32      `json:"label_smoothing,omitempty"`
 	ClassWeights      ClassWeights `json:"class_weights,omitzero"`
@@ -159,10 +159,11 @@ const (
 	AlgorithmDirect = "direct" // direct convolution for all layers
 )
 
-// These are the precisions of the 1×1 convolutions that no gradient reaches: see nn.Options.Int16.
+// These are the precisions of a network's products.
 const (
 	PrecisionFloat32 = "fp32"
-	PrecisionInt16   = "int16"
+	PrecisionInt16   = "int16" // 16-bit integers in the 1×1 convolutions that no gradient reaches: see nn.Options.Int16
+	PrecisionMixed   = "mixed" // 16-bit integers in all passes: see nn.Options.Mixed
 )
 
 // These are the loss functions. A model rejects those that do not suit it.

@@ -92,7 +92,7 @@ func ForRecipe(r job.Recipe) (*nn.Net, error) {
 // OptionsOf says how a network is computed under a recipe.
 func OptionsOf(r job.Recipe) nn.Options {
 	return nn.Options{
-		Direct: r.Algorithm == job.AlgorithmDirect, Int16: r.Precision == job.PrecisionInt16,
+		Direct: r.Algorithm == job.AlgorithmDirect, Int16: r.Precision == job.PrecisionInt16, Mixed: r.Precision == job.PrecisionMixed,
 		Loss: lossOf(r), Freezable: slices.ContainsFunc(r.Stages, freezes),
 	}
 }

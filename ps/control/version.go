@@ -8,9 +8,9 @@ import (
 // Version is the newest version of the log. In version 1, one job is active at a time, and no entry
 // says which. In versions 1 and 2, a job ends without saving its state, rows have no Measured, and
 // checkpoints have no card. Version 4 adds tokens, the times of steps and a job's course, version 5
-// data sets that lie at places, and version 6 personal tokens. A replica ignores entries and fields
-// that it does not know, and its state would differ from then on. So a cluster keeps its version until
-// all members know the next one.
+// data sets that lie at places, version 6 personal tokens, and version 7 jobs in mixed precision. A
+// replica ignores entries and fields that it does not know, and its state would differ from then on.
+// So a cluster keeps its version until all members know the next one.
 //
 // A job key that names a later version (job/keys.go) raises Version to it.
 var Version = max(PeopleVersion, jobkeys.NewestLogVersion())

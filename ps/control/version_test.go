@@ -19,6 +19,7 @@ func TestLaterWordsWaitForTheUpgrade(t *testing.T) {
 		"model: lenet\nloss: binary-cross-entropy":                                                            3,
 		"model: lenet\nstages: [{epochs: 1, freeze: [backbone]}, {}]":                                         3,
 		"model: convnext-tiny\nprecision: fp32":                                                               1,
+		"model: convnext-tiny\nprecision: mixed":                                                              7,
 		"model: convnext-tiny\nprecision: int16":                                                              5,
 		"model: {layers: [{type: residual, layers: [{type: attention, heads: 1}]}, {type: linear, out: 10}]}": 5,
 		"model: lenet\nstages: [{epochs: 1}, {backbone_decay: false}]":                                        5,

@@ -15,6 +15,7 @@ import (
 	"convoy/cluster/bus"
 	"convoy/internal/text"
 	"convoy/internal/text/duration"
+	"convoy/job"
 )
 
 // value is a pflag.Value made of functions.
@@ -110,6 +111,27 @@ func (a *Algorithm) Set(s string) error {
 	return nil
 }
 func (a *Algorithm) Direct() bool { return *a == "direct" }
+
+// TrainingPrecision is a --precision flag that takes fp32 or mixed.
+func TrainingPrecision(p *string) pflag.Value {
+	return precisionFlag(p, job.PrecisionMixed, job.PrecisionInt16, "mixed is the precision that trains in 16-bit integers")
+}
+
+// InferencePrecision is a --precision flag that takes fp32 or int16.
+func InferencePrecision(p *string) pflag.Value {
+	return precisionFlag(p, job.PrecisionInt16, job.PrecisionMixed, "int16 computes as a job in mixed precision does")
+}
+
+// precisionFlag takes fp32 or the word for integers. other is that word in other commands.
+func precisionFlag(p *string, integers, other, hint string) pflag.Value {
+	return value{"name", func() string { return *p }, func(s string) error {
+		if s != job.PrecisionFloat32 && s != integers {
+			return fmt.Errorf("want fp32 or %s%s", integers, text.If(s == other, "; "+hint))
+		}
+		*p = s
+		return nil
+	}}
+}
 
 // URLs is the value of a flag that lists NATS servers. It accepts any text, because pflag's
 // error would repeat the value with its password. bus.Dial reports errors without it.

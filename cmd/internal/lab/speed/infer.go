@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"convoy/internal/system/host"
+	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
 	"convoy/nn"
@@ -17,11 +18,12 @@ import (
 
 // InferOptions are the settings of Infer.
 type InferOptions struct {
-	Model   string
-	Direct  bool          // only use the direct algorithm for convolutions
-	Batch   int           // images of a thread's call, if there are many
-	Threads int           // goroutines of the kernels
-	Time    time.Duration // for each of the two figures
+	Model     string
+	Direct    bool          // only use the direct algorithm for convolutions
+	Precision string        // job.PrecisionInt16 for nn.Options.Mixed, or else float32
+	Batch     int           // images of a thread's call, if there are many
+	Threads   int           // goroutines of the kernels
+	Time      time.Duration // for each of the two figures
 }
 
 // Check returns an error for the first invalid option, including the model's name.
@@ -47,6 +49,7 @@ type InferResult struct {
 	Batch          int     `json:"batch"`
 	Threads        int     `json:"threads"`
 	Implementation string  `json:"implementation"`
+	Precision      string  `json:"arithmetic"`        // fp32 or int16
 	ImagesPerSec   float64 `json:"images_per_second"` // median
 	Min            float64 `json:"min_images_per_second"`
 	Max            float64 `json:"max_images_per_second"`
@@ -56,6 +59,10 @@ type InferResult struct {
 // Untrained returns the network that Infer measures, with its layers and its initial parameters. It
 // takes the images of its paper. If these are photos, it has ImageNet's thousand classes.
 func Untrained(name string, direct bool) (nn.Chain, *nn.Net, []float32, error) {
+	return untrained(name, nn.Options{Direct: direct})
+}
+
+func untrained(name string, o nn.Options) (nn.Chain, *nn.Net, []float32, error) {
 	model, err := models.Lookup(name)
 	if err != nil {
 		return nil, nil, nil, err
@@ -64,7 +71,7 @@ func Untrained(name string, direct bool) (nn.Chain, *nn.Net, []float32, error) {
 	if model.Input.H >= 224 {
 		outputs = 1000
 	}
-	net, err := model.Build(outputs, model.Input, nn.Options{Direct: direct})
+	net, err := model.Build(outputs, model.Input, o)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -83,7 +90,7 @@ func Infer(ctx context.Context, o InferOptions) (InferResult, error) {
 	if err := o.Check(); err != nil {
 		return InferResult{}, err
 	}
-	_, net, params, err := Untrained(o.Model, o.Direct)
+	_, net, params, err := untrained(o.Model, nn.Options{Direct: o.Direct, Mixed: o.Precision == job.PrecisionInt16})
 	if err != nil {
 		return InferResult{}, err
 	}
@@ -93,7 +100,7 @@ func Infer(ctx context.Context, o InferOptions) (InferResult, error) {
 	}
 	r := InferResult{
 		Model: o.Model, Algorithm: algorithm(o.Direct), Input: [3]int{in.C, in.H, in.W}, Classes: net.Classes(),
-		Batch: o.Batch, Threads: o.Threads, Implementation: kernels.Implementation(),
+		Precision: cmp.Or(o.Precision, job.PrecisionFloat32), Batch: o.Batch, Threads: o.Threads, Implementation: kernels.Implementation(),
 	}
 	pool := kernels.NewPool(o.Threads)
 	defer pool.Close()

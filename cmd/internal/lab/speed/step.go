@@ -26,6 +26,7 @@ import (
 type StepOptions struct {
 	Model        string
 	Direct       bool          // only use the direct algorithm for convolutions
+	Precision    string        // job.PrecisionMixed, or else float32
 	Batch        int           // examples
 	MicroBatches int           // a power of two
 	Threads      int           // goroutines of the kernels
@@ -69,6 +70,7 @@ type StepResult struct {
 	MicroBatches   int     `json:"micro_batches"`
 	Threads        int     `json:"threads"`
 	Implementation string  `json:"implementation"`
+	Precision      string  `json:"arithmetic"`                         // fp32 or mixed
 	ImagesPerSec   float64 `json:"images_per_second"`                  // median
 	Min            float64 `json:"min" common:"min_images_per_second"` // images/s
 	Max            float64 `json:"max" common:"max_images_per_second"`
@@ -104,8 +106,8 @@ func Step(ctx context.Context, o StepOptions) (StepResult, error) {
 	median := seconds[len(seconds)/2]
 	return StepResult{
 		Model: o.Model, Algorithm: algorithm(o.Direct), Batch: o.Batch, MicroBatches: o.MicroBatches, Threads: o.Threads,
-		Implementation: kernels.Implementation(),
-		ImagesPerSec:   images / median, Min: images / seconds[len(seconds)-1], Max: images / seconds[0],
+		Precision: cmp.Or(o.Precision, job.PrecisionFloat32), Implementation: kernels.Implementation(),
+		ImagesPerSec: images / median, Min: images / seconds[len(seconds)-1], Max: images / seconds[0],
 		GFLOPS: float64(stepFLOPs(net)) * images / median / 1e9,
 		MS:     1000 * median, Loss: s.loss,
 	}, nil
@@ -113,7 +115,7 @@ func Step(ctx context.Context, o StepOptions) (StepResult, error) {
 
 // network returns the network and the memory of its step, unless that does not fit.
 func (o StepOptions) network() (*nn.Net, nn.Memory, error) {
-	net, err := build(o.Model, o.Direct)
+	net, err := buildWith(o.Model, nn.Options{Direct: o.Direct, Mixed: o.Precision == job.PrecisionMixed})
 	if err != nil {
 		return nil, nn.Memory{}, err
 	}
@@ -137,10 +139,15 @@ const (
 	seed    = 1
 )
 
-// build returns the model for ten classes and images of its usual size. They are grey for the
+// build is buildWith for float32.
+func build(name string, direct bool) (*nn.Net, error) {
+	return buildWith(name, nn.Options{Direct: direct})
+}
+
+// buildWith returns the model for ten classes and images of its usual size. They are grey for the
 // networks from before batch normalisation, as in the course that compares those. Among the
 // later ones, only ConvNeXt has no batch normalisation, and so no size of micro-batches.
-func build(name string, direct bool) (*nn.Net, error) {
+func buildWith(name string, o nn.Options) (*nn.Net, error) {
 	model, err := models.Lookup(name)
 	if err != nil {
 		return nil, err
@@ -149,7 +156,7 @@ func build(name string, direct bool) (*nn.Net, error) {
 	if job.DefaultsFor(name, job.Data{}).MicroBatch == 0 && !strings.HasPrefix(name, "convnext") {
 		input.C = 1
 	}
-	return model.Build(classes, input, nn.Options{Direct: direct})
+	return model.Build(classes, input, o)
 }
 
 // algorithm returns the job file's name of a choice.

@@ -13,12 +13,14 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/job"
 )
 
 func inferCommand() *cobra.Command {
 	var run measurement
 	var names []string
 	var batch int
+	precision := job.PrecisionFloat32
 	c := &cobra.Command{
 		Use:   "infer",
 		Short: "Measure inference throughput and latency",
@@ -35,7 +37,7 @@ one in the network's paper.`,
 			}
 			var all []speed.InferOptions
 			for _, name := range names {
-				o := speed.InferOptions{Model: name, Direct: run.algorithm.Direct(), Batch: batch, Threads: run.threads, Time: run.time()}
+				o := speed.InferOptions{Model: name, Direct: run.algorithm.Direct(), Precision: precision, Batch: batch, Threads: run.threads, Time: run.time()}
 				if err := o.Check(); err != nil {
 					return failure.Usage(err)
 				}
@@ -46,6 +48,7 @@ one in the network's paper.`,
 	}
 	c.Flags().StringSliceVar(&names, "model", []string{"resnet18", "resnet50", "mobilenet-v2"}, "networks to measure")
 	c.Flags().IntVar(&batch, "batch", 8, "batch size per thread when measuring throughput")
+	c.Flags().Var(cli.InferencePrecision(&precision), "precision", "arithmetic: fp32, or int16 for 16-bit integer products")
 	run.flags(c, 2)
 	return c
 }
@@ -77,7 +80,7 @@ func printInference(w io.Writer, r speed.InferResult, first bool) error {
 	return layout.Pairs(w, [][]string{
 		{"model", fmt.Sprintf("%s, %d×%d×%d, %d classes", r.Model, r.Input[0], r.Input[1], r.Input[2], r.Classes)},
 		{"threads", fmt.Sprint(r.Threads)},
-		{"kernels", fmt.Sprintf("%s, algorithm %s", r.Implementation, r.Algorithm)},
+		{"kernels", fmt.Sprintf("%s, algorithm %s, precision %s", r.Implementation, r.Algorithm, r.Precision)},
 		{"images/s", fmt.Sprintf("%s (%s to %s) in batches of %d", text.Significant(r.ImagesPerSec), text.Significant(r.Min), text.Significant(r.Max), r.Batch)},
 		{"one image", text.Significant(1000*r.Latency) + " ms"},
 	})

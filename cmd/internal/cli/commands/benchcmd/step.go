@@ -20,7 +20,7 @@ import (
 
 func stepCommand() *cobra.Command {
 	var run measurement
-	var o speed.StepOptions
+	o := speed.StepOptions{Precision: job.PrecisionFloat32}
 	var profile string
 	c := &cobra.Command{
 		Use:   "step",
@@ -52,6 +52,7 @@ Images and labels are random. The result is the median of five measurements.`,
 		},
 	}
 	stepFlags(c, &o)
+	c.Flags().Var(cli.TrainingPrecision(&o.Precision), "precision", "arithmetic: fp32, or mixed for 16-bit integer products")
 	c.Flags().StringVar(&profile, "cpu-profile", "", "write a profile to this file, for go tool pprof")
 	outfile.Flag(c)
 	run.flags(c, 5)
@@ -96,7 +97,7 @@ func printStep(w io.Writer, r speed.StepResult) error {
 		{"model", r.Model},
 		{"batch", fmt.Sprintf("%d in %d micro-batches", r.Batch, r.MicroBatches)},
 		{"threads", fmt.Sprint(r.Threads)},
-		{"kernels", fmt.Sprintf("%s, algorithm %s", r.Implementation, r.Algorithm)},
+		{"kernels", fmt.Sprintf("%s, algorithm %s, precision %s", r.Implementation, r.Algorithm, r.Precision)},
 		{"images/s", fmt.Sprintf("%.4g (%.4g to %.4g)", r.ImagesPerSec, r.Min, r.Max)},
 		{"ms a step", fmt.Sprintf("%.4g", r.MS)},
 		{"GFLOP/s", fmt.Sprintf("%.4g", r.GFLOPS)},
