@@ -1,8 +1,9 @@
 // Package infer runs inference: it classifies images with a model's file, in pure Go.
 //
 // The file has the network, the names of the classes and every step that prepares an image.
-// Inference is deterministic. An image gets the same scores as in the evaluation of the model's
-// job, bit for bit: on every machine, with any number of threads, and in a batch of any size.
+// Inference is deterministic. An image gets the same scores on every machine, with any number of
+// threads, and in a batch of any size. Unless Options.Precision differs from the job's, they are those
+// of the job's evaluation, bit for bit.
 //
 // A Model is safe for concurrent use. Its calls share Options.Threads cores, and one call uses all that
 // are free. It reuses its buffers, has no goroutines while it is idle, and needs no Close.
@@ -50,6 +51,9 @@ type Options struct {
 	// AsIs uses the whole image. Otherwise a model that was trained on single figures, such as MNIST's
 	// digits, cuts the figure out and centres it.
 	AsIs bool
+	// Precision is "fp32", or "int16" to multiply 16-bit integers in the layers that gain from it.
+	// The default is that of the model's job. Another one changes the scores slightly.
+	Precision string
 }
 
 // maxThreads is more than any machine has.
@@ -139,6 +143,9 @@ func New(file modelfile.Model, o Options) (_ *Model, err error) {
 			return nil, err
 		}
 	}
+	if file, err = file.InPrecision(o.Precision); err != nil {
+		return nil, err
+	}
 	in := file.Net.Input()
 	if err := file.Card.Fits(in.C, in.H, in.W, file.Net.Classes()); err != nil {
 		return nil, err
@@ -212,6 +219,10 @@ type Description struct {
 	Channels, Height, Width int    // of the network's input
 	Preparation             string // the steps that prepare an image, as the JSON of the file's metadata "input"
 
+	// Precision is "fp32" or "int16", as in Options. It is "partial-int16" for the model of a job with
+	// precision int16, which has integers in fewer layers.
+	Precision string
+
 	Threads   int
 	MaxPixels int
 	Batch     int // the batch size at which Score reaches its full throughput
@@ -227,7 +238,7 @@ func (m *Model) Describe() Description {
 	return Description{
 		Network: f.Recipe.Model, Parameters: f.Net.NumParams() - f.Net.NumStatistics(), Step: f.Step, Digest: f.Digest.String(),
 		Classes: slices.Clone(m.classes.names), MultiLabel: m.classes.multiLabel, Several: m.classes.multiLabel, Features: m.network.FeatureLen(),
-		Channels: in.C, Height: in.H, Width: in.W, Preparation: string(preparation),
+		Channels: in.C, Height: in.H, Width: in.W, Preparation: string(preparation), Precision: modelfile.PrecisionOf(f.Recipe),
 		Threads: m.cores.all(), MaxPixels: m.steps.MaxPixels(), Batch: m.batch * m.cores.all(),
 		Thresholds:  lists.Map(m.classes.thresholds, m.classes.temperature.Sigmoid),
 		Temperature: float32(m.classes.temperature), MaxDistance: f.Card.Calibration.MaxDistance,

@@ -70,6 +70,17 @@ func TestPinnedBits(t *testing.T) {
 	}
 }
 
+func TestPrecision(t *testing.T) {
+	for precision, want := range map[string]string{"": "fp32", "fp32": "fp32", "int16": "int16"} {
+		if have := patternsModel(Options{Precision: precision}).Describe().Precision; have != want {
+			t.Errorf("with the option %q the model computes in %q", precision, have)
+		}
+	}
+	if _, err := Open(patternsFile, Options{Precision: "mixed"}); err == nil || !strings.Contains(err.Error(), "want fp32 or int16") {
+		t.Errorf("mixed: %v", err)
+	}
+}
+
 // onlyRead has files that cannot seek, like those of a compressed archive.
 type onlyRead struct{ fs.FS }
 

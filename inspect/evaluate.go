@@ -28,7 +28,10 @@ type Evaluation struct {
 	Confusion Confusion // nil for multi-label models
 	Mistakes  []Mistake // the most confident first
 	LeftOut   int       // examples of classes that the network does not know
-	Notes     []string  // for the user, such as how the classes were matched
+	// Changed counts the examples whose answer differs from that in the network's own precision. It
+	// is nil unless EvalOptions.Compare asks for it and the precisions differ.
+	Changed *int
+	Notes   []string // for the user, such as how the classes were matched
 
 	// Reliability is about the most probable classes, or all labels that a multi-label model predicts.
 	// Like all probabilities here it has the network's temperature, but the loss does not.
@@ -60,6 +63,9 @@ type EvalOptions struct {
 	Mistakes int                   // how many to keep
 	Progress func(done, total int) // may be nil
 
+	Precision string // modelfile.Float32 or modelfile.Int16; "" is the network's own
+	Compare   bool   // also compute the answers in its own precision, for Evaluation.Changed
+
 	choose bool // take the thresholds that are best for these examples, instead of the network's
 }
 
@@ -80,10 +86,18 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *core.Se
 		examples = examples.of(o.Only)
 	}
 	count := &tally{form: t.Recipe.Data.Answers(), labelling: labels, examples: examples, temperature: t.calibration.Temperature, worst: ranking{most: o.Mistakes}}
-	if err := t.Afford("the evaluation", count.bytes(), "take fewer examples"); err != nil {
+	net, err := t.netIn(o.Precision)
+	if err != nil {
+		return Evaluation{}, failure.Usage(err)
+	}
+	bytes := count.bytes()
+	if o.Compare && net != t.Net {
+		count.changed, bytes = new(0), bytes+footprintOf(net).fixed
+	}
+	if err := t.Afford("the evaluation", bytes, "take fewer examples"); err != nil {
 		return Evaluation{}, err
 	}
-	if err := t.examine(ctx, pool, count, o); err != nil {
+	if err := t.examine(ctx, pool, net, count, o); err != nil {
 		return Evaluation{}, err
 	}
 	e := count.finish(t.thresholds, o.choose)
@@ -97,14 +111,23 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *core.Se
 	return e, nil
 }
 
-// examine passes the examples through the network, block by block, and counts its answers.
-func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, count *tally, o EvalOptions) error {
+// examine passes the examples through net, block by block, and counts its answers.
+func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, net *nn.Net, count *tally, o EvalOptions) error {
 	var losses []float64
-	var scores []float32
-	pass, classes := t.inference(pool), t.Net.Classes()
+	var scores, ownScores []float32
+	var ownPass *nn.Run
+	if count.changed != nil {
+		ownPass = t.inference(t.Net, pool)
+	}
+	pass, classes := t.inference(net, pool), net.Classes()
 	return t.blocks(ctx, pool, count.examples, count.labelling, o, func(b block) error {
 		losses, scores = floats.Grown(losses, len(b.labels)), floats.Grown(scores, len(b.labels)*classes)
 		pass.Scores(b.images, scores)
+		if ownPass != nil {
+			ownScores = floats.Grown(ownScores, len(scores))
+			ownPass.Scores(b.images, ownScores)
+			*count.changed += t.changedAnswers(ownScores, scores)
+		}
 		pass.Losses(scores, b.labels, count.sets, losses)
 		for k, label := range b.labels {
 			own := scores[k*classes:][:classes]
@@ -126,6 +149,7 @@ type tally struct {
 	answers       []float32 // in form
 	seen          []seen    // only for multi-label data, where mistakes depend on the thresholds
 	correct, top5 int
+	changed       *int // see Evaluation.Changed
 	worst         ranking
 	reliability   calibration.Reliability
 }
@@ -166,7 +190,7 @@ func (c *tally) add(i int, label int32, loss float64, scores []float32) {
 
 // finish returns the evaluation, without its loss and notes.
 func (c *tally) finish(thresholds []float32, choose bool) Evaluation {
-	e := Evaluation{Examples: len(c.losses), LeftOut: c.examples.n - len(c.losses), Correct: c.correct, Top5: c.top5}
+	e := Evaluation{Examples: len(c.losses), LeftOut: c.examples.n - len(c.losses), Correct: c.correct, Top5: c.top5, Changed: c.changed}
 	e.Reliability, e.temperature = c.reliability, c.temperature
 	if choose {
 		e.Result = c.form.Choosing(c.answers)

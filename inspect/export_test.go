@@ -20,7 +20,7 @@ func scoresOf(t *testing.T, tr *Trained) []float32 {
 	for i := range input {
 		input[i] = float32(i%17-8) / 8
 	}
-	tr.inference(pool(t, 1)).Scores(input, scores)
+	tr.inference(tr.Net, pool(t, 1)).Scores(input, scores)
 	return scores
 }
 

@@ -84,7 +84,7 @@ func (t *Trained) Samples(pool *kernels.Pool, examples []Example) ([]Sample, err
 		return nil, err
 	}
 	var samples []Sample
-	pass, size, classes := t.inference(pool), preparation.Len(), t.Net.Classes()
+	pass, size, classes := t.inference(t.Net, pool), preparation.Len(), t.Net.Classes()
 	for some := range slices.Chunk(examples, SamplesAtOnce) {
 		inputs, scores := make([]float32, len(some)*size), make([]float32, len(some)*classes)
 		for i, e := range some {

@@ -93,9 +93,9 @@ func newTrained(file string, m modelfile.Model) (*Trained, error) {
 }
 
 // inference returns the forward pass of package infer, with the test-time augmentation that an
-// evaluation of the state uses.
-func (t *Trained) inference(pool *kernels.Pool) *nn.Run {
-	return t.Net.NewInference(t.Params, t.Recipe.Views(t.Step)).NewRun(pool)
+// evaluation of the state uses. net is t.Net in any precision.
+func (t *Trained) inference(net *nn.Net, pool *kernels.Pool) *nn.Run {
+	return net.NewInference(t.Params, t.Recipe.Views(t.Step)).NewRun(pool)
 }
 
 // checkpointOf finds the file to read: run itself if it is a file, the model of a finished run,

@@ -104,6 +104,7 @@ type descriptionJSON struct {
 	Parameters int             `json:"parameters"`
 	Step       int             `json:"step"`
 	Digest     string          `json:"digest"`
+	Precision  string          `json:"arithmetic"`
 	Classes    []string        `json:"classes"`
 	MultiLabel bool            `json:"several_labels"`
 	Thresholds []float64       `json:"thresholds,omitempty"`
@@ -121,7 +122,7 @@ func (h *Handler) describe() descriptionJSON {
 	defer m.users.Done()
 	d := m.about
 	return descriptionJSON{
-		h.options.Name, d.Network, d.Parameters, d.Step, d.Digest, d.Classes, d.MultiLabel, d.Thresholds, json.RawMessage(d.Preparation),
+		h.options.Name, d.Network, d.Parameters, d.Step, d.Digest, d.Precision, d.Classes, d.MultiLabel, d.Thresholds, json.RawMessage(d.Preparation),
 		h.options.MaxBytes, d.MaxPixels, h.options.MaxWaiting, d.Temperature, d.MaxDistance,
 	}
 }

@@ -90,7 +90,7 @@ func TestModelServe(t *testing.T) {
 	model := filepath.Join(run, "model.safetensors")
 	for name, test := range map[string]func(*testing.T, string){
 		"loopback": testServeOnLoopback, "shutdown": testServeFinishesRequests, "token": testServeWithAToken, "keys": testServeWithKeys,
-		"reload": testServeReloads,
+		"reload": testServeReloads, "precision": testServeInAPrecision,
 	} {
 		t.Run(name, func(t *testing.T) {
 			skip.Case(t, name == "loopback")
@@ -153,6 +153,17 @@ func testServeReloads(t *testing.T, file string) {
 		if got := s.wants(t, nil, 200, "POST predict"); !strings.Contains(line, step.logged) || (got == before) != step.same {
 			t.Errorf("after %s the answer is %s, and was %s", line, got, before)
 		}
+	}
+}
+
+func testServeInAPrecision(t *testing.T, file string) {
+	s := serveModel(t, file, "--precision", "int16")
+	for _, when := range []string{"at its start", "after a reload"} {
+		if got := decode[struct{ Arithmetic string }](t, s.wants(t, nil, 200, "GET model")).Arithmetic; got != "int16" {
+			t.Errorf("%s the server computes in %q", when, got)
+		}
+		must(t, s.Process.Signal(syscall.SIGHUP))
+		s.logged(t, "replaced the model")
 	}
 }
 

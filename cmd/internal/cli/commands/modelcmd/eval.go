@@ -1,6 +1,7 @@
 package modelcmd
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,6 +25,7 @@ import (
 type evalFlags struct {
 	networkFlags
 	split, confusion, album string
+	precision               string
 	mistakes, threads       int
 	output                  cli.Output
 }
@@ -42,7 +44,8 @@ confident mistakes. Those are often mislabelled examples; --split train finds
 them in the training data. The results equal, bit for bit, what the run recorded
 at the end of that epoch. With more than 20 classes the text shows only the
 worst ones; -o json has all. For a cluster's job the command downloads the
-examples that it evaluates.
+examples that it evaluates. With another --precision than the network's own, it
+also counts the answers that change.
 
 The calibration error (ECE, ten bins) is the mean distance between the
 probability of an answer and the accuracy of such answers. A table shows how
@@ -68,6 +71,7 @@ also reads the run's own data set, to count the images that trained the network.
 	c.Flags().StringVar(&f.album, "mistakes-picture", "", "PNG file for the images of those mistakes")
 	c.Flags().IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
 	f.flags(c)
+	precisionFlag(c, &f.precision)
 	outfile.Flag(c)
 	f.output.Flag(c)
 	return c
@@ -145,7 +149,7 @@ func (f *evalFlags) suits(t *inspect.Trained, m data.Manifest) error {
 }
 
 func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r evaluated, err error) {
-	r = evaluated{network: t, data: s.set.Manifest, split: f.split, names: t.ClassNames()}
+	r = evaluated{network: t, data: s.set.Manifest, split: f.split, precision: cmp.Or(f.precision, t.Precision()), names: t.ClassNames()}
 	if err := f.suits(t, r.data); err != nil {
 		return r, err
 	}
@@ -159,7 +163,9 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 		}
 		meter := progress.Start(c, "evaluating", "examples")
 		defer meter.Close()
-		r.Evaluation, err = t.Evaluate(c.Context(), pool, s.set, inspect.EvalOptions{Split: r.split, Mistakes: f.mistakes, Progress: meter.Count})
+		r.Evaluation, err = t.Evaluate(c.Context(), pool, s.set, inspect.EvalOptions{
+			Split: r.split, Mistakes: f.mistakes, Progress: meter.Count, Precision: f.precision, Compare: true,
+		})
 		return err
 	})
 	if err != nil {
@@ -215,11 +221,12 @@ func (s subject) cautions(c *cobra.Command, wanted func(runs.Caution) bool) []ru
 // evaluated is the result of `model eval`.
 type evaluated struct {
 	inspect.Evaluation
-	network  *inspect.Trained
-	data     data.Manifest
-	split    string
-	names    []string // of the network's classes
-	cautions []runs.Caution
+	network   *inspect.Trained
+	data      data.Manifest
+	split     string
+	precision string
+	names     []string // of the network's classes
+	cautions  []runs.Caution
 }
 
 // whole reports whether the split has all examples of the set.

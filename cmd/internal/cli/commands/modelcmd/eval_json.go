@@ -45,6 +45,11 @@ type EvaluationJSON struct {
 	CalibrationError *float64        `json:"calibration_error,omitempty"` // none if a multi-label model predicts no label
 	Confident        []confidentJSON `json:"confident_answers"`
 	Temperature      float32         `json:"temperature,omitempty"`
+
+	Precision string `json:"arithmetic"`
+	// These are set only if the network's own precision is another.
+	OwnPrecision string `json:"own_arithmetic,omitempty"`
+	Changed      *int   `json:"changed_examples,omitempty"`
 }
 
 // confidentJSON counts the answers that have at least a probability.
@@ -108,6 +113,10 @@ func (r evaluated) json() EvaluationJSON {
 		Examples: r.Examples, Loss: r.Loss(), LossSum: r.LossSum, Correct: r.Correct, LeftOut: r.LeftOut,
 		Accuracy: r.Accuracy(), Top5: figures.Top5, Confusion: r.Confusion.Matrix(1), Cautions: r.cautions, Mistakes: lists.Map(r.Mistakes, r.mistakeJSON),
 		CalibrationError: errorOf(r.Reliability), Confident: confidentOf(r.Reliability), Temperature: float32(r.network.Calibration().Temperature),
+		Precision: r.precision, Changed: r.Changed,
+	}
+	if r.Changed != nil {
+		j.OwnPrecision = r.network.Precision()
 	}
 	var top5 *float64
 	if r.hasTop5() {

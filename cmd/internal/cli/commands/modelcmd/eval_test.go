@@ -47,6 +47,18 @@ func TestEvaluationsFit(t *testing.T) {
 	}
 }
 
+func TestChangesAreOneLine(t *testing.T) {
+	r := evaluated{network: &inspect.Trained{}, precision: "int16", Evaluation: inspect.Evaluation{Examples: 10, Changed: new(3)}}
+	for several, want := range map[bool]string{
+		false: "int16 instead of fp32 changes 3 of 10 answers",
+		true:  "int16 instead of fp32 changes the labels of 3 of 10 examples",
+	} {
+		if r.Result.Several = several; r.changes() != want {
+			t.Errorf("%q, want %q", r.changes(), want)
+		}
+	}
+}
+
 // TestPrintedEvaluation pins the tables of few and of many classes.
 func TestPrintedEvaluation(t *testing.T) {
 	e := inspect.Evaluation{Examples: 10, LossSum: 5, Correct: 7, Top5: 10, Confusion: inspect.Confusion{{0: 4, 2: 1}, {0: 1, 1: 3, 2: 1}, nil}}

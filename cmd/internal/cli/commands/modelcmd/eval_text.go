@@ -44,8 +44,11 @@ func (r evaluated) figureRows() [][]string {
 	rows := [][]string{
 		{"model", fmt.Sprintf("%s, %s of %s", r.network.Recipe.Model, r.state(), r.network.File)},
 		{"data", r.data.Name + ", " + r.examples()},
-		{"loss", text.Loss(r.Loss())},
 	}
+	if r.Changed != nil {
+		rows = append(rows, []string{"arithmetic", r.changes()})
+	}
+	rows = append(rows, []string{"loss", text.Loss(r.Loss())})
 	if !r.Result.Several {
 		rows = append(rows, []string{"accuracy", text.Percent(r.Accuracy())})
 	}
@@ -63,6 +66,15 @@ func (r evaluated) figureRows() [][]string {
 		rows = append(rows, []string{"calibration error", value})
 	}
 	return rows
+}
+
+// changes compares the answers with those in the network's own precision.
+func (r evaluated) changes() string {
+	what := fmt.Sprintf("%d of %s", *r.Changed, text.NumberOf(r.Examples, "answer"))
+	if r.Result.Several {
+		what = fmt.Sprintf("the labels of %d of %s", *r.Changed, text.NumberOf(r.Examples, "example"))
+	}
+	return fmt.Sprintf("%s instead of %s changes %s", r.precision, r.network.Precision(), what)
 }
 
 // printConfident prints the accuracy against the share of answers that reach a probability.

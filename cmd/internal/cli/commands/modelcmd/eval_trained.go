@@ -32,7 +32,7 @@ func (f *evalFlags) trainedAmong(c *cobra.Command, r evaluated, s subject) ([]ru
 	var rest *api.Scores
 	if others != nil {
 		err = cli.WithPool(f.threads, func(pool *kernels.Pool) error {
-			e, err := r.network.Evaluate(c.Context(), pool, s.set, inspect.EvalOptions{Split: r.split, Only: others})
+			e, err := r.network.Evaluate(c.Context(), pool, s.set, inspect.EvalOptions{Split: r.split, Only: others, Precision: f.precision})
 			if err == nil {
 				rest = e.Figures()
 			}

@@ -71,6 +71,11 @@ func (f *networkFlags) flags(c *cobra.Command) {
 	progress.Flag(c)
 }
 
+// precisionFlag adds --precision to a command that computes with a trained network.
+func precisionFlag(c *cobra.Command, precision *string) {
+	c.Flags().Var(cli.InferencePrecision(precision), "precision", "arithmetic: fp32, or int16 for 16-bit integer products (default: the network's own)")
+}
+
 // A subject is what the arguments and flags of a command name.
 type subject struct {
 	run runs.Run  // nil for published weights

@@ -70,7 +70,9 @@ which keys are revoked.` + networkHelp,
 	f.logging.Flags(&own)
 	c.Flags().AddFlagSet(&own)
 	f.imageFlags.flags(c)
+	precisionFlag(c, &f.options.Precision)
 	own.AddFlag(c.Flag("threads"))
+	own.AddFlag(c.Flag("precision"))
 	return c
 }
 
