@@ -131,7 +131,7 @@ var settings = []choice{
 	{5, []string{"average: {decay: 0.9}", "average: {decay: 0.5, ramp: 3, lookahead: true}", "average: {decay: 0.99, every: 2}"}},
 	{5, []string{"schedule: cosine", "schedule: linear", "schedule: {type: step, every: 1}", "schedule: {warmup_steps: 1}"}},
 	{3, []string{"wire: bf16", "wire: bf16", "wire: {format: bf16, unit: 2}"}},
-	{5, []string{"algorithm: direct", "precision: int16"}},
+	{5, []string{"algorithm: direct", "precision: int16", "precision: mixed"}},
 	{4, []string{"loss: squared-distance", "loss: cross-entropy", "label_smoothing: 0.1", "label_smoothing: 0.999"}},
 	{3, []string{
 		"augment: {flip: true}", "augment: {flip: alternate, crop: 1}", "augment: {shift: 3, cutout: 4}", "augment: {cutout: 1, brightness: 4}",
