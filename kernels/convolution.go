@@ -22,6 +22,7 @@ import (
 // windows of wider maps. The package of each algorithm says how it rounds sums.
 type Convolution struct {
 	s         Conv
+	mixed     bool
 	algorithm algorithm
 	activator *norm.Activator // from ForwardFused's first need on
 }
@@ -31,6 +32,7 @@ type algorithm interface {
 	Name() string
 	Bytes(cuts []int) int
 	Multiplications() (forward, backwardData, backwardWeights int)
+	Integers() (forward, backwardData, backwardWeights bool)
 	// Strips reports whether the algorithm takes inputs that are not stored, and reports to sinks.
 	// One that does reports all outputs of forward.
 	Strips() bool
@@ -51,25 +53,43 @@ type algorithm interface {
 // out the algorithms that transform their operands.
 func NewConvolution(s Conv, direct bool) *Convolution {
 	must(s.Check())
-	return &Convolution{s: s, algorithm: chooseAlgorithm(s.inner(), direct)}
+	return &Convolution{s: s, algorithm: chooseAlgorithm(s.inner(), direct, false)}
+}
+
+// NewMixedConvolution is NewConvolution in mixed precision. Each direction rounds its operands to
+// 16-bit integers if the geometry of one example has enough channels for that to pay. All arguments and
+// results stay in float32. Their relative error is about 0.03 %, or 0.1 % with Winograd's algorithm.
+func NewMixedConvolution(s Conv, direct bool) *Convolution {
+	must(s.Check())
+	return &Convolution{s: s, mixed: true, algorithm: chooseAlgorithm(s.inner(), direct, true)}
 }
 
 // chooseAlgorithm looks only at the geometry of one example, because all machines must make
 // the same choice, for every batch size.
-func chooseAlgorithm(s tensor.Conv, onlyDirect bool) algorithm {
+func chooseAlgorithm(s tensor.Conv, onlyDirect, mixed bool) algorithm {
 	switch {
 	case s.Depthwise():
 		return depthwise.New(s)
 	case s.GroupCount() > 1:
-		return newGroups(s, func(s tensor.Conv) algorithm { return chooseAlgorithm(s, onlyDirect) })
+		return newGroups(s, func(s tensor.Conv) algorithm { return chooseAlgorithm(s, onlyDirect, mixed) })
 	case !onlyDirect && winograd.Pays(s):
-		return winograd.New(s)
+		return winograd.New(s, mixed)
 	}
-	return direct.New(s)
+	return direct.New(s, mixed)
 }
 
 // Algorithm returns the algorithm's name for display.
-func (c *Convolution) Algorithm() string { return c.algorithm.Name() }
+func (c *Convolution) Algorithm() string {
+	if forward, data, weights := c.Integers(); forward || data || weights {
+		return c.algorithm.Name() + " int16"
+	}
+	return c.algorithm.Name()
+}
+
+// Integers reports which directions multiply 16-bit integers.
+func (c *Convolution) Integers() (forward, backwardData, backwardWeights bool) {
+	return c.algorithm.Integers()
+}
 
 // Direct reports whether the plan uses direct convolution, and does not run group by group.
 func (c *Convolution) Direct() bool { return c.algorithm.Strips() }
@@ -97,7 +117,7 @@ func (c *Convolution) Pack(p *Pool, w []float32, backward bool) {
 // Share takes the place of Pack: c reads the packed weights of another plan of the same convolution.
 // Both may then compute at the same time. Do not pack c, and call Share again after each Pack of from.
 func (c *Convolution) Share(from *Convolution) {
-	if c.s != from.s {
+	if c.s != from.s || c.mixed != from.mixed {
 		panic(fmt.Sprintf("kernels: Convolution.Share: %+v cannot use the weights of %+v", c.s, from.s))
 	}
 	c.algorithm.Share(from.algorithm)
@@ -247,6 +267,8 @@ func (g *grouped) all() []algorithm {
 }
 
 func (g *grouped) Name() string { return g.groups[0].Name() }
+
+func (g *grouped) Integers() (bool, bool, bool) { return g.groups[0].Integers() }
 
 func (g *grouped) Pack(p *threads.Pool, w []float32, backward bool) {
 	for i, a := range g.all() {

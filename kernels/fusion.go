@@ -234,10 +234,21 @@ type InvertedResidual struct{ plan *direct.InvertedResidual }
 //
 // Deprecated: only package nn needs it.
 func NewInvertedResidual(stages []Stage, sums bool) *InvertedResidual {
+	return newInvertedResidual(stages, sums, false)
+}
+
+// NewMixedInvertedResidual is NewInvertedResidual with the bits of NewMixedConvolution.
+//
+// Deprecated: only package nn needs it.
+func NewMixedInvertedResidual(stages []Stage, sums bool) *InvertedResidual {
+	return newInvertedResidual(stages, sums, true)
+}
+
+func newInvertedResidual(stages []Stage, sums, mixed bool) *InvertedResidual {
 	var inner []direct.Stage
 	for _, s := range stages {
 		must(s.Check())
-		inner = append(inner, direct.Stage{Conv: s.inner(), Activation: s.Activation.inner()})
+		inner = append(inner, direct.Stage{Conv: s.inner(), Activation: s.Activation.inner(), Mixed: mixed})
 	}
 	if plan := direct.NewInvertedResidual(inner, sums); plan != nil {
 		return &InvertedResidual{plan}

@@ -3,19 +3,26 @@ package kernels
 import (
 	"fmt"
 
+	"convoy/kernels/internal/direct"
+	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/integer"
+	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
 )
 
+// IntegersPay reports whether this processor multiplies 16-bit integers faster than float32, with the
+// implementation in use. That holds for AVX2, and for AVX-512 with VNNI.
+func IntegersPay() bool { return gemm.IntegersFaster() }
+
 // An IntegerConvolution is the plan of the forward pass of a 1×1 convolution in 16-bit integers. It
 // rounds the channels of each pixel, and the weights of each output, to multiples of 1/32700 of their
-// Euclidean length. With some hundred channels that is about as exact as float16. A pixel whose
-// length overflows, or is NaN, gives NaN. A plan serves one caller at a time.
+// Euclidean length. With some hundred channels that is about as exact as float16. A pixel with
+// an infinity or a NaN gives NaN. A plan serves one caller at a time.
 //
 // Deprecated: only package nn needs it.
 type IntegerConvolution struct {
 	s    Conv
-	plan *integer.Plan
+	plan *direct.Correlation
 }
 
 // NewIntegerConvolution plans s. It returns nil unless s is a 1×1 convolution without stride, padding
@@ -24,14 +31,14 @@ type IntegerConvolution struct {
 // Deprecated: only package nn needs it.
 func NewIntegerConvolution(s Conv) *IntegerConvolution {
 	must(s.Check())
-	if s.KH*s.KW*s.StrideH*s.StrideW > 1 || s.PadH+s.PadW > 0 || s.Groups > 1 || !integer.Fits(s.C, s.O) {
+	if s.KH*s.KW*s.StrideH*s.StrideW > 1 || s.PadH+s.PadW > 0 || s.Groups > 1 || s.C > integer.MaxDepth || s.C%16 != 0 || s.O%32 != 0 {
 		return nil
 	}
-	return &IntegerConvolution{s, integer.New(s.C, s.O)}
+	return &IntegerConvolution{s, direct.NewInteger(s.inner())}
 }
 
 // Bytes returns how many bytes of memory the plan holds.
-func (c *IntegerConvolution) Bytes() int { return c.plan.Bytes() }
+func (c *IntegerConvolution) Bytes() int { return 4 * c.plan.Floats() }
 
 // Pack rounds the weights [O][C], and copies them into the plan.
 func (c *IntegerConvolution) Pack(p *Pool, w []float32) {
@@ -54,5 +61,6 @@ func (c *IntegerConvolution) Forward(p *Pool, n int, x Maps, b []float32, y Maps
 	pixels := n * c.s.H * c.s.W
 	x.check(op, "x", pixels, c.s.C)
 	y.check(op, "y", pixels, c.s.O)
-	c.plan.Forward(p.inner(), pixels, x.inner(), padBias(op, p, c.s.O, b, true), y.inner())
+	e := tensor.Epilogue{Bias: padBias(op, p, c.s.O, b, true), Low: tensor.NoLow}
+	c.plan.Run(p.inner(), n, strips.Input{Maps: x.inner()}, e, strips.Sink{Maps: y.inner()})
 }

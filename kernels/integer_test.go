@@ -5,8 +5,22 @@ import (
 	"slices"
 	"testing"
 
+	"convoy/kernels/internal/gemm"
+	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/test/kerneltest"
 )
+
+// eachIntegerImpl is kerneltest.EachImpl, and on a processor with VNNI also AVX-512 without it.
+func eachIntegerImpl(t *testing.T, f func(t *testing.T)) {
+	kerneltest.EachImpl(t, func(t *testing.T) {
+		f(t)
+		if gemm.VNNI && isa.Active == isa.AVX512 {
+			gemm.VNNI = false
+			defer func() { gemm.VNNI = true }()
+			t.Run("without VNNI", f)
+		}
+	})
+}
 
 func pointwise(pixels, in, out int) Conv {
 	return Conv{C: in, H: 1, W: pixels, O: out, KH: 1, KW: 1, StrideH: 1, StrideW: 1}
@@ -51,7 +65,7 @@ func checkIntegers(t *testing.T, s Conv, x, w, b []float32, tolerance float64) {
 			t.Fatalf("%+v: value %d is %v, want %v ± %.2g", s, i, got, want, bound)
 		}
 	}
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	eachIntegerImpl(t, func(t *testing.T) {
 		kerneltest.SameBits(t, name(s), integerResults(t, newPool(t, 3), s, 1, x, w, b), y)
 	})
 }
@@ -90,8 +104,8 @@ func TestIntegersOfNoNumber(t *testing.T) {
 	x[0], x[s.C+3], x[2*s.C+9] = float32(math.NaN()), float32(math.Inf(-1)), 1e30
 	kerneltest.EachImpl(t, func(t *testing.T) {
 		for i, v := range integerResults(t, newPool(t, 1), s, 0, x, w, nil) {
-			if want := i < 3*s.O; math.IsNaN(float64(v)) != want {
-				t.Fatalf("output %d of pixel %d is %v: want NaN in the first three pixels only", i%s.O, i/s.O, v)
+			if want := i < 2*s.O; math.IsNaN(float64(v)) != want {
+				t.Fatalf("output %d of pixel %d is %v: want NaN in the first two pixels only", i%s.O, i/s.O, v)
 			}
 		}
 	})

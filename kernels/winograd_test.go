@@ -48,7 +48,7 @@ func newWinogradPlan(s Conv, batches, small bool) *Convolution {
 }
 
 func winogradPlan(s tensor.Conv, batches, small bool) *winograd.Plan {
-	w := winograd.New(s)
+	w := winograd.New(s, false)
 	w.Forth.BlockTiles, w.Back.BlockTiles = 20, 20
 	if small {
 		w.Forth.BlockTiles, w.Back.BlockTiles = 3, 3

@@ -147,7 +147,15 @@ func (l Conv) bind(b *binder, in Shape) (operator, error) {
 		return nil, err
 	}
 	s := l.geometry(in)
-	return &conv{s: s, plan: kernels.NewConvolution(s, b.options.Direct), below: b.below, convParams: l.params(b, in)}, nil
+	return &conv{s: s, plan: b.options.convolution(s), below: b.below, convParams: l.params(b, in)}, nil
+}
+
+// convolution plans s.
+func (o Options) convolution(s kernels.Conv) *kernels.Convolution {
+	if o.Mixed {
+		return kernels.NewMixedConvolution(s, o.Direct)
+	}
+	return kernels.NewConvolution(s, o.Direct)
 }
 
 type conv struct {

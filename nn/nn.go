@@ -222,6 +222,21 @@ func (n *Net) Layers() (list []Info) {
 // convolutions and fully connected layers.
 func (n *Net) MACs() int { return macsOf(n.infos) }
 
+// IntegerShare returns the share of MACs, from 0 to 1, of the layers that multiply integers with
+// Options.Mixed. It does not depend on whether the network has that option.
+func (n *Net) IntegerShare() float64 {
+	macs := 0
+	for _, i := range n.infos {
+		if i.Conv == nil {
+			continue
+		}
+		if forward, _, _ := kernels.NewMixedConvolution(*i.Conv, n.options.Direct).Integers(); forward {
+			macs += i.MACs
+		}
+	}
+	return float64(macs) / float64(max(n.MACs(), 1))
+}
+
 func macsOf(infos []*Info) (total int) {
 	for _, i := range infos {
 		total += i.MACs

@@ -10,7 +10,7 @@ var multiplyIntegers = rewrite{
 	apply: func(s site) {
 		l := s.link(0)
 		c, ok := l.op.(*conv)
-		if !ok || !s.net.options.Int16 && !s.net.options.Mixed || l.standIn != nil {
+		if !ok || !s.net.options.Int16 || s.net.options.Mixed || l.standIn != nil {
 			return
 		}
 		if plan := kernels.NewIntegerConvolution(c.s); plan != nil {

@@ -37,7 +37,7 @@ func fuseAround(s site, i int) {
 		if first < 0 || first+n > len(s.links) || s.hidesFeatures(n) {
 			continue
 		}
-		if block := newInverted(s.links[first:][:n]); block != nil {
+		if block := newInverted(s.links[first:][:n], s.net.options.Mixed); block != nil {
 			s.fuse(n, block)
 			return
 		}
@@ -45,7 +45,7 @@ func fuseAround(s site, i int) {
 }
 
 // newInverted returns the block that the links form, or nil.
-func newInverted(links []*link) *inverted {
+func newInverted(links []*link, mixed bool) *inverted {
 	var layers []*foldedConv
 	var stages []kernels.Stage
 	for _, l := range links {
@@ -55,8 +55,11 @@ func newInverted(links []*link) *inverted {
 		}
 		layers, stages = append(layers, f), append(stages, kernels.Stage{Conv: f.conv.s, Activation: f.activation})
 	}
-	last := layers[len(layers)-1]
-	if plan := kernels.NewInvertedResidual(stages, last.sums); plan != nil {
+	last, newPlan := layers[len(layers)-1], kernels.NewInvertedResidual
+	if mixed {
+		newPlan = kernels.NewMixedInvertedResidual
+	}
+	if plan := newPlan(stages, last.sums); plan != nil {
 		return &inverted{last, layers, plan}
 	}
 	return nil

@@ -1,7 +1,5 @@
 package nn
 
-import "convoy/kernels"
-
 // poolFirst exchanges a 1×1 convolution without a bias and the average pooling behind it, as between
 // DenseNet's blocks. Both are linear, so the function is the same, and the convolution has fewer
 // pixels to compute.
@@ -15,7 +13,7 @@ var poolFirst = rewrite{
 		}
 		first, second := s.links[s.i], s.links[s.i+1]
 		pool.s.C, mix.s.H, mix.s.W = mix.s.C, second.out.H, second.out.W
-		mix.plan = kernels.NewConvolution(mix.s, false)
+		mix.plan = s.net.options.convolution(mix.s)
 		second.in, second.out, first.in, first.out = first.in, pool.out(), pool.out(), second.out
 		s.links[s.i], s.links[s.i+1] = second, first
 		s.mark(2)

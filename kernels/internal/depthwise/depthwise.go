@@ -58,6 +58,7 @@ func (d *Plan) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, 
 	jobs.Of(p.Caller()).run(call)
 }
 
+func (*Plan) Integers() (bool, bool, bool) { return false, false, false }
 func (*Plan) Strips() bool                 { return true }
 func (*Plan) Fuses(e tensor.Epilogue) bool { return e.Shortcut.V == nil }
 func (*Plan) Compact()                     {}

@@ -69,7 +69,7 @@ func (c *Correlation) divide(p *threads.Pool, n, phases int) {
 	call.flat = !call.padded && c.dense() && c.rows == c.inH && c.width == c.inW
 	call.padded = call.padded || !call.flat && !call.in.Stored()
 	call.pixels, call.tileRows = n*c.rows*c.width, c.tileRows(call.in.Pitch)
-	if c.loads() {
+	if c.loads() || c.gemm.Integer {
 		call.tileRows = c.gemm.Rows
 	}
 	units, pixels := n*c.rows, c.width
@@ -79,9 +79,9 @@ func (c *Correlation) divide(p *threads.Pool, n, phases int) {
 		units, pixels = tiles.Parts, call.tileRows
 	}
 	inputs := pixels * min(c.strideH, c.kh) * min(c.strideW, c.kw) * c.channels
-	limit := gemm.CacheFloats / inputs
+	limit := gemm.CacheFloats / max(inputs, c.roundedFloats(pixels))
 	if c.cached() {
-		limit = mapFloats / (inputs + phases*pixels*c.outputs)
+		limit = mapFloats / (inputs + c.roundedFloats(pixels) + phases*pixels*c.outputs)
 	}
 	if c.loads() && c.cached() {
 		limit = min(limit, loadFloats/inputs)
@@ -92,6 +92,9 @@ func (c *Correlation) divide(p *threads.Pool, n, phases int) {
 		call.spans, least = c.gemm.Spans(c.outputs), sparsePixels
 	}
 	limit = min(max(limit, (least+pixels-1)/pixels), maxLines)
+	if c.gemm.Integer {
+		limit = min(limit, max(copyFloats/c.roundedFloats(pixels), 1))
+	}
 	if call.padded {
 		limit = min(limit, max(copyFloats/(max(c.strideH, c.kh)*c.inWidth()*c.channels), 1))
 	}
@@ -134,7 +137,7 @@ func (c *Correlation) inWidth() int { return (c.width-1)*c.strideW + c.kw }
 
 // scratch returns how many floats a task needs.
 func (c *Correlation) scratch() int {
-	n := c.maskFloats() + c.narrowFloats()
+	n := c.maskFloats() + c.roundedFloats(c.call.blocks.Longest()*c.unit()) + c.narrowFloats()
 	if c.loads() {
 		n += c.call.blocks.Longest() * c.call.tileRows * loadedPitch(c.channels)
 	}
@@ -170,6 +173,13 @@ func (c *Correlation) blockPixels(i int) (first, end int) {
 
 // take sets l's block to output pixels [first, end), which are whole rows unless the call is flat.
 func (c *Correlation) take(l *local, first, end int, scratch []float32) {
+	rounded := c.roundedFloats(end - first)
+	c.locate(l, first, end, scratch[rounded:])
+	c.round(l, scratch[:rounded])
+}
+
+// locate is take before the inputs are rounded.
+func (c *Correlation) locate(l *local, first, end int, scratch []float32) {
 	call, o, b := &c.call, &c.out, &l.block
 	b.tile, b.ahead = &l.tile, &l.ahead
 	b.narrow, b.lines = scratch[len(scratch)-c.narrowFloats():], b.memory[:0]

@@ -7,7 +7,8 @@
 //	blocks.go       how it divides pixels into blocks that fit the caches
 //	direct.go       the plan of a layer, and backward-data, the same GEMM for each phase of a stride
 //	weights*.go     backward-weights, a GEMM over pixels
-//	sparse.go       how both skip the zeros after a ReLU
+//	integer.go      how they round their operands to 16-bit integers
+//	sparse.go       how float32 skips the zeros after a ReLU
 //	inverted.go     for inference: inverted residual blocks, in strips of rows
 //	pooled.go       for inference: a stem and its max pooling, in strips of rows
 package direct
@@ -42,6 +43,7 @@ import (
 // each output row is cut evenly.
 type Plan struct {
 	s             tensor.Conv
+	mixed         bool
 	forth         Correlation
 	rows, columns []tensor.PhaseOf // the phases of input pixels that the kernel reaches
 	back          phases           // one for each pair of these, from the first pack for it on
@@ -49,8 +51,9 @@ type Plan struct {
 	weights       weightGradient
 }
 
-func New(s tensor.Conv) *Plan {
-	d := &Plan{s: s, forth: newForwardCorrelation(s), weights: newWeightGradient(s)}
+// New plans s. With mixed, each direction multiplies integers if that pays.
+func New(s tensor.Conv, mixed bool) *Plan {
+	d := &Plan{s: s, mixed: mixed, forth: newForwardCorrelation(s, mixed), weights: newWeightGradient(s, mixed)}
 	d.rows, d.columns = tensor.PhaseLines(s.H, s.KH, s.StrideH, s.PadH), tensor.PhaseLines(s.W, s.KW, s.StrideW, s.PadW)
 	return d
 }
@@ -62,13 +65,19 @@ func (d *Plan) Name() string {
 	return "direct"
 }
 
+// Integers reports which directions multiply integers. Of backward-data it takes the first phase.
+func (d *Plan) Integers() (forward, backwardData, backwardWeights bool) {
+	backwardData = len(d.rows)*len(d.columns) > 0 && d.phase(d.rows[0], d.columns[0]).gemm.Integer
+	return d.forth.gemm.Integer, backwardData, d.weights.gemm.Integer
+}
+
 func (d *Plan) Pack(p *threads.Pool, w []float32, backward bool) {
 	d.forth.Pack(p, w)
 	if !backward {
 		return
 	}
 	if d.back == nil {
-		d.back = newPhases(d.s, d.rows, d.columns)
+		d.back = d.newPhases()
 	}
 	for i := range d.back {
 		d.back[i].Pack(p, w)
@@ -121,7 +130,7 @@ func (d *Plan) Share(from any) {
 	packed := from.(*Plan)
 	d.forth.Share(&packed.forth)
 	if d.back == nil && packed.back != nil {
-		d.back = newPhases(d.s, d.rows, d.columns)
+		d.back = d.newPhases()
 	}
 	for i := range packed.back {
 		d.back[i].Share(&packed.back[i])
@@ -131,7 +140,7 @@ func (d *Plan) Share(from any) {
 func (d *Plan) Multiplications() (int, int, int) { return d.s.Multiplications() }
 
 func (d *Plan) Bytes([]int) int {
-	return 4 * (d.forth.Floats() + phaseFloats(d.s, d.rows, d.columns))
+	return 4 * (d.forth.Floats() + d.phaseFloats())
 }
 
 // A zeroJob writes zeros to maps, one example per task.
@@ -176,11 +185,11 @@ func (l *local) release() {
 type phases []Correlation
 
 // newPhases returns the phase of each row with each column.
-func newPhases(s tensor.Conv, rows, columns []tensor.PhaseOf) phases {
-	all := make(phases, 0, len(rows)*len(columns))
-	for _, v := range rows {
-		for _, h := range columns {
-			all = append(all, phase(s, v, h))
+func (d *Plan) newPhases() phases {
+	all := make(phases, 0, len(d.rows)*len(d.columns))
+	for _, v := range d.rows {
+		for _, h := range d.columns {
+			all = append(all, d.phase(v, h))
 		}
 	}
 	return all
@@ -188,13 +197,13 @@ func newPhases(s tensor.Conv, rows, columns []tensor.PhaseOf) phases {
 
 // phaseFloats returns the memory of newPhases without making them: a large stride has millions.
 // Rows with as many taps need the same.
-func phaseFloats(s tensor.Conv, rows, columns []tensor.PhaseOf) (floats int) {
+func (d *Plan) phaseFloats() (floats int) {
 	ofRow := 0
-	for i, v := range rows {
-		if i == 0 || v.Taps != rows[i-1].Taps {
+	for i, v := range d.rows {
+		if i == 0 || v.Taps != d.rows[i-1].Taps {
 			ofRow = 0
-			for _, h := range columns {
-				c := phase(s, v, h)
+			for _, h := range d.columns {
+				c := d.phase(v, h)
 				ofRow += c.Floats()
 			}
 		}
@@ -207,7 +216,8 @@ func phaseFloats(s tensor.Conv, rows, columns []tensor.PhaseOf) (floats int) {
 // StrideH and b = (iw+PadW) mod StrideW. Only the kernel's rows a, a+StrideH, … and columns b,
 // b+StrideW, … reach them. With these, from the last to the first, it is a correlation of
 // stride 1 over gy. v is the phase of a, and h that of b.
-func phase(s tensor.Conv, v, h tensor.PhaseOf) Correlation {
+func (d *Plan) phase(v, h tensor.PhaseOf) Correlation {
+	s := &d.s
 	c := Correlation{
 		channels: s.O, outputs: s.C, kh: v.Taps, kw: h.Taps,
 		inH: s.OutH(), inW: s.OutW(), top: v.First, left: h.First, strideH: 1, strideW: 1,
@@ -216,7 +226,7 @@ func phase(s tensor.Conv, v, h tensor.PhaseOf) Correlation {
 			v.LastTap*s.KW + h.LastTap, s.KH * s.KW, s.C * s.KH * s.KW, -s.StrideH * s.KW, -s.StrideW,
 		},
 	}
-	c.plan()
+	c.plan(d.mixed)
 	return c
 }
 
@@ -233,6 +243,7 @@ func (all *phases) run(p *threads.Pool, n int, gy strips.Input, e tensor.Epilogu
 		c := &list[i]
 		c.call = correlationCall{in: gy, out: gx, Epilogue: e}
 		c.divide(p, n, len(list))
+		c.call.blocks, c.call.tasks = list[0].call.blocks, list[0].call.tasks
 		p.Reserve(c.scratch())
 	}
 	p.Run(list[0].call.tasks.Parts, all)
@@ -290,7 +301,7 @@ func (all phases) outputs(i int) strips.Strip {
 func (all phases) prefetch(b *block, i int) {
 	c, iterations := &all[0], 0
 	for j := range all {
-		iterations += c.iterations(b, all[j].kh, all[j].kw*c.channels)
+		iterations += all[j].panelIterations(b)
 	}
 	iterations *= split.Even(c.outputs, c.gemm.Cols).Parts
 	c.prefetch(b, i, iterations)

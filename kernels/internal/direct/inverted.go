@@ -6,6 +6,7 @@ import (
 	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/depthwise"
 	"convoy/kernels/internal/gemm"
+	"convoy/kernels/internal/integer"
 	"convoy/kernels/internal/norm"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
@@ -16,6 +17,7 @@ import (
 type Stage struct {
 	tensor.Conv
 	Activation norm.Activation
+	Mixed      bool // as for New
 }
 
 // An InvertedResidual computes an expansion, a depthwise convolution and a projection in strips of rows.
@@ -78,8 +80,8 @@ func (r *InvertedResidual) Pack(p *threads.Pool, stage int, w, b []float32) {
 		r.packDepthwise(w, b, positive)
 		return
 	}
-	c := newForwardCorrelation(s.Conv)
-	if stage < r.middle { // its tiles end with the rows
+	c := newForwardCorrelation(s.Conv, s.Mixed)
+	if stage < r.middle && !c.gemm.Integer { // its tiles end with the rows
 		c.gemm = gemm.Active().Shaped(c.width, c.outputs)
 	}
 	c.Pack(p, w)
@@ -179,7 +181,7 @@ func (j *invertedJob) run(n int) {
 	} else if j.projects() && j.groups.Parts > 1 {
 		j.filtered = tensor.Maps{V: p.Shared(j.rows.N * s.OutW() * depthwise.OddPitch(j.width)), Pitch: depthwise.OddPitch(j.width)}
 	}
-	j.scratch = depthwise.OffsetFloats(j.lines()) + j.ring.Floats() + j.stripFloats() + j.paddedFloats() + j.narrowFloats() + j.maskFloats()
+	j.scratch = depthwise.OffsetFloats(j.lines()) + j.ring.Floats() + j.stripFloats() + j.paddedFloats() + j.narrowFloats() + j.maskFloats() + j.roundedFloats()
 	p.Reserve(j.scratch)
 	p.Run(j.rows.Parts*j.groups.Parts, j)
 	if j.projects() && j.groups.Parts > 1 {
@@ -259,6 +261,17 @@ func (j *invertedJob) maskFloats() int {
 	return j.project.sparseFloats(j.strip * j.depthwise.OutW())
 }
 
+// roundedFloats is the room for the rounded inputs of a strip's expansion, and then of its projection.
+func (j *invertedJob) roundedFloats() (n int) {
+	if j.expansion != nil {
+		n = j.expansion.roundedFloats(j.reads(j.strip) * j.depthwise.W)
+	}
+	if j.projects() {
+		n = max(n, j.project.roundedFloats(j.strip*j.depthwise.OutW()))
+	}
+	return n
+}
+
 // paddedFloats is the room for a copy of the input rows that the expansion of a strip reads.
 func (j *invertedJob) paddedFloats() int {
 	if c := j.expansion; c != nil && !j.stages[0].Pointwise() {
@@ -274,12 +287,13 @@ type invertedTask struct {
 	group, groupWidth int // its first channel, and how many it has
 	channel, channels int // the same of the present span, within the group
 
-	in             tensor.Maps // the input from which the strip's rows are expanded: x, or padded
-	inRow, inWidth int         // the expanded row with which in begins, and the pixels of in's rows
+	in               tensor.Maps // the input from which the strip's rows are expanded: x, padded or rounded
+	inRow, inWidth   int         // the expanded row with which in begins, and the pixels of in's rows
+	strideH, strideW int         // of the expansion in in
 
-	padded, masked []float32
-	expanded       depthwise.RowRing
-	filteredStrip  tensor.Maps
+	padded, masked, rounded []float32
+	expanded                depthwise.RowRing
+	filteredStrip           tensor.Maps
 }
 
 func (j *invertedJob) Do(th *threads.Thread, task int) {
@@ -294,7 +308,7 @@ func (j *invertedJob) Do(th *threads.Thread, task int) {
 	scratch = t.expanded.Begin(scratch)
 	t.filteredStrip = tensor.Maps{V: take(j.stripFloats()), Pitch: j.pitch}
 	l.block.tile, l.block.narrow, t.padded = &l.tile, take(j.narrowFloats()), take(j.paddedFloats())
-	t.masked = take(j.maskFloats())
+	t.rounded, t.masked = take(j.roundedFloats()), take(j.maskFloats())
 	first, panels := j.groups.Part(task / j.rows.Parts)
 	t.group = first * j.panel
 	t.groupWidth = min(panels*j.panel, j.width-t.group)
@@ -361,11 +375,22 @@ func (t *invertedTask) locateInput(example, low, high int) {
 	t.inRow = low
 	switch {
 	case low == high:
+		return
 	case len(t.padded) == 0:
 		t.in, t.inWidth = t.x.From((example*s.H+low)*s.W), s.W
 	default:
 		t.in, t.inWidth = tensor.Maps{V: t.padded, Pitch: c.channels}, c.inWidth()
 		c.pad(t.l, t.padded[:c.inRows(high-low)*t.inWidth*c.channels], &strips.Input{Maps: t.x}, example, c.top+low*c.strideH)
+	}
+	if c == nil {
+		return
+	}
+	if t.strideH, t.strideW = c.strideH, c.strideW; c.gemm.Integer {
+		rounded := tensor.Maps{V: t.rounded, Pitch: integer.Pitch(c.depth())}
+		for h := range high - low {
+			integer.Rows(t.l.th, rounded.From(h*s.W).V, c.patches(t.in.At(h*c.strideH*t.inWidth, 0), s.W, t.in.Pitch*c.strideW, t.in.Pitch*t.inWidth))
+		}
+		t.in, t.inWidth, t.strideH, t.strideW = rounded, s.W, 1, 1
 	}
 }
 
@@ -387,9 +412,9 @@ func (t *invertedTask) expand(low, high int) {
 		return
 	}
 	b.lines, b.tiles, b.firstOutput = b.memory[:0], t.tiles, first
-	b.inPixel, b.inLine, b.outPixel = 4*t.in.Pitch*c.strideW, 4*t.in.Pitch*t.inWidth, 4*t.pitch
+	b.inPixel, b.inLine, b.outPixel = 4*t.in.Pitch*t.strideW, 4*t.in.Pitch*t.inWidth, 4*t.pitch
 	for h := low; h < high; h++ {
-		b.lines = append(b.lines, blockLine{in: t.in.At((h-t.inRow)*c.strideH*t.inWidth, 0), out: t.row(h).At(0, 0)})
+		b.lines = append(b.lines, blockLine{in: t.in.At((h-t.inRow)*t.strideH*t.inWidth, 0), out: t.row(h).At(0, 0)})
 	}
 	for o := first; o < first+t.channels; o += c.gemm.Cols {
 		c.panel(b, o)
@@ -422,6 +447,7 @@ func (t *invertedTask) projectStrip(pixel, pixels int) {
 		}
 		return
 	}
+	c.round(t.l, t.rounded)
 	for o := 0; o < c.outputs; o += c.gemm.Cols {
 		c.panel(b, o)
 	}

@@ -21,7 +21,7 @@ const sparseTaps = 49
 // planSparse prefers the panels of the loops for sparse rows, if these can compute c. Call it before pack.
 func (c *Correlation) planSparse() {
 	for _, i := range gemm.Active().Wider {
-		if c.channels%16 == 0 && i.Spans(c.outputs).Parts > 0 {
+		if !c.gemm.Integer && c.channels%16 == 0 && i.Spans(c.outputs).Parts > 0 {
 			c.gemm = i
 		}
 	}

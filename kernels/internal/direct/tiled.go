@@ -6,6 +6,7 @@ import (
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/gemm"
+	"convoy/kernels/internal/integer"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
@@ -70,14 +71,14 @@ type correlationCall struct {
 	padded bool
 }
 
-func newForwardCorrelation(s tensor.Conv) Correlation {
+func newForwardCorrelation(s tensor.Conv, mixed bool) Correlation {
 	c := Correlation{
 		channels: s.C, outputs: s.O, kh: s.KH, kw: s.KW,
 		inH: s.H, inW: s.W, top: -s.PadH, left: -s.PadW, strideH: s.StrideH, strideW: s.StrideW,
 		rows: s.OutH(), width: s.OutW(), out: lattice{s.OutH(), s.OutW(), 0, 0, 1, 1},
 		weights: weightOrder{0, s.Weights() / s.O, s.KH * s.KW, s.KW, 1},
 	}
-	c.plan()
+	c.plan(mixed)
 	return c
 }
 
@@ -94,7 +95,12 @@ func NewLinear(inputs, outputs int) *Correlation {
 	return c
 }
 
-func (c *Correlation) plan() {
+// plan chooses the micro-kernels. With mixed they may be those of integers.
+func (c *Correlation) plan(mixed bool) {
+	if mixed && integer.Pays(c.channels, c.depth(), c.outputs) {
+		c.gemm = gemm.Integers()
+		return
+	}
 	line := c.width
 	if c.dense() && c.kh*c.kw*c.strideH*c.strideW == 1 {
 		line = gemm.ManyRows
@@ -107,15 +113,18 @@ func (c *Correlation) depth() int { return c.kh * c.kw * c.channels }
 
 // Floats returns the memory of the packed weights.
 func (c *Correlation) Floats() int {
-	return gemm.Padded(c.outputs, c.gemm.Cols)*(c.depth()+1) + c.gemm.Rows*c.gemm.Cols
+	return gemm.Padded(c.outputs, c.gemm.Cols)*(c.panelDepth()+1) + c.gemm.Rows*c.gemm.Cols
 }
 
 // Pack copies the weights into panels: the matrix B of the GEMM.
 func (c *Correlation) Pack(p *threads.Pool, w []float32) {
-	if c.kBlocks == nil {
+	if c.gemm.Integer {
+		c.kBlocks = append(c.kBlocks[:0], split.KBlock{Rows: 1, N: integer.Pairs(c.depth())})
+		p.Reserve(c.gemm.Cols * c.depth())
+	} else if c.kBlocks == nil {
 		c.kBlocks = split.KBlocks(c.kh, c.kw*c.channels)
 	}
-	c.panels = floats.GrownAligned(c.panels, gemm.Padded(c.outputs, c.gemm.Cols)*c.depth())
+	c.panels = floats.GrownAligned(c.panels, gemm.Padded(c.outputs, c.gemm.Cols)*c.panelDepth())
 	c.unpacked = w
 	c.sparse = c.canSkip()
 	p.Run((c.outputs+c.gemm.Cols-1)/c.gemm.Cols, (*packJob)(c))
@@ -133,7 +142,11 @@ func (j *packJob) Do(th *threads.Thread, task int) {
 	c, l := (*Correlation)(j), localOf(th)
 	o := task * c.gemm.Cols
 	width := gemm.PanelWidth(c.outputs-o, c.gemm.Cols)
-	panel := c.panels[o*c.depth():][:width*c.depth()]
+	panel := c.panels[o*c.panelDepth():][:width*c.panelDepth()]
+	if c.gemm.Integer {
+		c.roundPanel(th, panel, o, width)
+		return
+	}
 	c.packPanel(th, panel, o, width)
 	l.infinite = l.infinite || c.sparse && !c.gemm.Finite(l.th, unsafe.Pointer(&panel[0]), len(panel))
 }
@@ -191,11 +204,11 @@ func (j *correlationJob) Do(th *threads.Thread, task int) {
 	// The last spans of a block prefetch the next. The weights of more would evict it again.
 	first, spans := call.shares.Part(task % call.shares.Parts)
 	task /= call.shares.Parts
-	last := min(spans, max(gemm.CacheFloats/(call.spans.Longest()*c.gemm.Cols*c.depth()), 2))
+	last := min(spans, max(gemm.CacheFloats/(call.spans.Longest()*c.gemm.Cols*c.panelDepth()), 2))
 	for i, end := call.tasks.From(task), call.tasks.From(task+1); i < end; i++ {
 		low, high := c.blockPixels(i)
 		c.take(l, low, high, scratch[masked:])
-		iterations := c.iterations(b, c.kh, c.kw*c.channels)
+		iterations := c.panelIterations(b)
 		if call.sparse {
 			b.tile, iterations = &l.sparse.Tile, c.sparseIterations(b)
 			c.computeMask(l, scratch[:masked])
@@ -255,7 +268,7 @@ func (c *Correlation) panel(b *block, o int) {
 // that init must be C.
 func (c *Correlation) setKBlock(b *block, o, width, i int) (f *[gemm.MaxRows + 1]gemm.Micro, in int, toC bool) {
 	t, k := b.tile, c.kBlocks[i]
-	weights := c.panels[o*c.depth()+(k.Row*c.kw*c.channels+k.First)*width:]
+	weights := c.panels[o*c.panelDepth()+(k.Row*c.kw*c.channels+k.First)*width:]
 	t.B, t.BStep = unsafe.Pointer(&weights[0]), uintptr(4*width)
 	if size := k.Rows * k.N * width; b.cold || !c.cached() {
 		t.Fetch[1].Spread(weights[size:min(2*size, len(weights))], c.iterations(b, k.Rows, k.N))
@@ -293,6 +306,14 @@ func (c *Correlation) halves(o, width int) bool {
 // iterations returns how many prefetch iterations all tiles of b take for segments of k products.
 func (c *Correlation) iterations(b *block, segments, k int) int {
 	return len(b.lines) * b.tiles.Parts * segments * c.gemm.Iterations(k)
+}
+
+// panelIterations returns the iterations of a whole panel.
+func (c *Correlation) panelIterations(b *block) int {
+	if c.gemm.Integer {
+		return c.iterations(b, 1, integer.Pairs(c.depth()))
+	}
+	return c.iterations(b, c.kh, c.kw*c.channels)
 }
 
 // narrowTile computes a tile of n pixels in scratch memory, and copies the outputs that are

@@ -6,6 +6,7 @@ import (
 	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/gemm"
+	"convoy/kernels/internal/integer"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
@@ -41,8 +42,12 @@ type weightCall struct {
 	sparse bool         // it skips the zeros of x: see sparse.go
 }
 
-func newWeightGradient(s tensor.Conv) weightGradient {
-	return weightGradient{s: s, gemm: gemm.Active().Shaped(s.KW*s.Group().C, s.O), pieces: split.NewPixelPieces(s)}
+func newWeightGradient(s tensor.Conv, mixed bool) weightGradient {
+	g := weightGradient{s: s, gemm: gemm.Active().Shaped(s.KW*s.Group().C, s.O), pieces: split.NewPixelPieces(s)}
+	if mixed && integer.Pays(s.C, s.KW*s.C, s.O) && s.OutH()*s.OutW() >= leastPixels {
+		g.gemm = gemm.Integers()
+	}
+	return g
 }
 
 // prepare divides the next call of run.
@@ -79,23 +84,24 @@ type weightJob weightGradient
 // A weightBlock is the block of a task: its first kernel row, channel and output, how many of
 // each it has, and the task's memory.
 type weightBlock struct {
-	row, rows         int
-	channel, channels int
-	output, outputs   int
-	bias              bool
-	run               int          // weights of an output in a kernel row
-	tiles             split.Tiling // divides a run into the micro-kernel's tiles
-	end               int          // the pixel behind the task's last
-	l                 *local
-	x, gy             []float32   // gathered operands of a piece: gy has one panel
-	held              tensor.Maps // all gradients of a piece, if the task computes backward-data too
-	data              []float32   // scratch memory for backward-data
-	sums              []float32   // [panel][row][run][cols] and, if bias, [panel][cols]
-	tile              *gemm.Tile  // the tile that carries the prefetches
-	span, spans       int
-	masked, carry     []float32            // if sparse: the inputs under a kernel row, and a span's partial sums within a K block
-	offsets           [split.Piece]uintptr // if sparse: the byte offset of each pixel's inputs
-	add               bool                 // whether to add to sums or overwrite it
+	row, rows           int
+	channel, channels   int
+	output, outputs     int
+	bias                bool
+	run                 int          // weights of an output in a kernel row
+	tiles               split.Tiling // divides a run into the micro-kernel's tiles
+	end                 int          // the pixel behind the task's last
+	l                   *local
+	x, gy               []float32   // gathered operands of a piece: gy has one panel
+	held                tensor.Maps // all gradients of a piece, if the task computes backward-data too
+	data                []float32   // scratch memory for backward-data
+	sums                []float32   // [panel][row][run][cols] and, if bias, [panel][cols]
+	tile                *gemm.Tile  // the tile that carries the prefetches
+	span, spans         int
+	masked, carry       []float32            // if sparse: the inputs under a kernel row, and a span's partial sums within a K block
+	offsets             [split.Piece]uintptr // if sparse: the byte offset of each pixel's inputs
+	roundedX, roundedGy []float32            // with integers: the inputs of a piece, and a panel of its gradients
+	add                 bool                 // whether to add to sums or overwrite it
 }
 
 func (j *weightJob) Do(th *threads.Thread, task int) {
@@ -117,6 +123,8 @@ func (g *weightGradient) begin(th *threads.Thread, i int) (b *weightBlock, rest 
 	x, gy, data := g.xFloats(g.division), g.gyFloats(), g.dataFloats()
 	b.l, b.x, b.gy, b.data = l, space[:x], space[x:][:gy], space[x+gy:][:data]
 	space = space[x+gy+data:]
+	x, gy = g.roundedFloats()
+	b.roundedX, b.roundedGy, space = space[:x], space[x:][:gy], space[x+gy:]
 	masked, carry := g.sparseFloats()
 	b.tile, b.masked, b.carry = &l.tile, space[:masked], space[masked:][:carry]
 	if g.call.sparse {
@@ -207,15 +215,21 @@ func (g *weightGradient) addRows(b *weightBlock, q split.PixelPiece, first, rows
 		g.addSparseRows(b, q, first, rows, x)
 		return
 	}
-	t := &b.l.tile
+	t, k := &b.l.tile, q.Pixels()
+	if g.gemm.Integer {
+		x, k = g.roundInputs(b, q, rows, x), integer.Pairs(k)
+	}
 	t.AStep, t.ASeg, t.Low = uintptr(4*x.pixel), uintptr(4*(x.line-q.Width*x.pixel)), tensor.NoLow
 	t.K, t.Segs = uintptr(q.Width), uintptr(q.Lines)
 	if t.ASeg == 0 {
-		t.K, t.Segs = t.K*t.Segs, 1
+		t.K, t.Segs = uintptr(k), 1
 	}
 	for o := 0; o < b.outputs; o += g.gemm.Cols {
 		width := gemm.PanelWidth(b.outputs-o, g.gemm.Cols)
 		t.B, t.BStep = g.panel(b, q, o, width, rows*b.tiles.Parts)
+		if g.gemm.Integer {
+			g.roundGradients(b, q, t, width)
+		}
 		g.prefetchPanel(b, q, o)
 		f := &g.gemm.TileColumns[width/16]
 		t.ARow, t.CRow, t.InitRow = 4, uintptr(4*width), uintptr(4*width)
@@ -252,7 +266,7 @@ func (g *weightGradient) addBias(b *weightBlock, q split.PixelPiece) {
 			rows = min(rows, g.gemm.Cols/16)
 		}
 		t.A, t.AStep = g.panel(b, q, o, 16*rows, 1)
-		g.addTiles(b, g.gemm.TileChannels[1][rows], 1, &sums[o])
+		g.addTiles(b, gemm.Active().TileChannels[1][rows], 1, &sums[o])
 		o += 16 * rows
 	}
 }
@@ -286,7 +300,7 @@ func (g *weightGradient) dataFloats() int {
 	if g.call.data == nil {
 		return 0
 	}
-	return split.Piece*loadedPitch(g.s.O) + g.call.data.narrowFloats()
+	return split.Piece*loadedPitch(g.s.O) + g.call.data.roundedFloats(split.Piece) + g.call.data.narrowFloats()
 }
 
 // loadedPitch is the pitch of a thread's copy of some channels. Its pixels use all sets of the cache,
@@ -313,19 +327,20 @@ func (g *weightGradient) addBoth(b *weightBlock, q split.PixelPiece) {
 	g.addPiece(b, q)
 
 	data := &l.block
-	iterations = split.Even(n, c.gemm.Rows).Parts * c.gemm.Iterations(g.s.O) * split.Even(g.s.C, c.gemm.Cols).Parts
+	iterations = split.Even(n, c.gemm.Rows).Parts * c.gemm.Iterations(c.gemm.Depth(g.s.O)) * split.Even(g.s.C, c.gemm.Cols).Parts
 	l.ahead.Fetch(&l.tile, 0, call.x.Maps, tensor.Maps{}, strips.Strip{Pixel: next.Pixel, Pixels: next.Pixels, Channel: 0, Channels: g.s.C}, iterations)
 	l.ahead.Fetch(&l.tile, 1, call.gy.Maps, tensor.Maps{}, next, iterations)
 	data.tile, data.ahead, data.narrow = &l.tile, &l.ahead, b.data[len(b.data)-c.narrowFloats():]
-	data.inPixel, data.outPixel = 4*b.held.Pitch, 4*gx.Pitch
+	data.outPixel = 4 * gx.Pitch
 	rows := c.tileRows(b.held.Pitch)
 	tiles := split.NewTiling(n, rows)
 	blocks := split.Even(tiles.Parts, max(bothFloats/(g.s.C*rows), 4*gemm.MaxRows/rows))
 	for i := range blocks.Parts {
 		low, _ := tiles.Part(blocks.From(i))
 		high, _ := tiles.Part(blocks.From(i + 1))
-		data.tiles = split.NewTiling(high-low, rows)
+		data.tiles, data.inPixel = split.NewTiling(high-low, rows), 4*b.held.Pitch
 		data.lines = append(data.memory[:0], c.call.line(b.held.At(low, 0), q.P+low))
+		c.round(l, b.data[split.Piece*loadedPitch(g.s.O):])
 		for o := 0; o < g.s.C; o += c.gemm.Cols {
 			c.panel(data, o)
 		}

@@ -123,7 +123,8 @@ func (g *weightGradient) gyFloats() int {
 func (g *weightGradient) scratch() int {
 	_, outputs, weights := g.largest(g.division)
 	masked, carry := g.sparseFloats()
-	return g.xFloats(g.division) + g.gyFloats() + g.dataFloats() + masked + carry + split.StackDepth(g.call.cuts)*outputs*(weights+1)
+	x, gy := g.roundedFloats()
+	return x + gy + g.xFloats(g.division) + g.gyFloats() + g.dataFloats() + masked + carry + split.StackDepth(g.call.cuts)*outputs*(weights+1)
 }
 
 // The rest of this file brings the operands of the direct backward-weights to its tiles.
@@ -259,7 +260,7 @@ func (g *weightGradient) iterations(b *weightBlock, q split.PixelPiece) int {
 	if g.call.sparse {
 		return split.Even(q.Pixels(), gemm.SparseDepth).Parts * b.rows * b.run * b.spans
 	}
-	return g.gemm.Iterations(q.Pixels()) * b.rows * b.tiles.Parts * split.Even(b.outputs, g.gemm.Cols).Parts
+	return g.gemm.Iterations(g.gemm.Depth(q.Pixels())) * b.rows * b.tiles.Parts * split.Even(b.outputs, g.gemm.Cols).Parts
 }
 
 // inputEnd returns the input pixel behind the rows that the output pixels before end read.

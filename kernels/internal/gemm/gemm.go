@@ -29,6 +29,8 @@ type Kernels struct {
 	SparsePercent int
 	// Wider are the same micro-kernels with tiles of more columns and fewer rows.
 	Wider []*Kernels
+	// Integer says that the micro-kernels are those of Integers.
+	Integer bool
 }
 
 // Sets has the micro-kernels of each instruction set.
@@ -43,7 +45,7 @@ var Sets = isa.Table[Kernels]{
 func Active() *Kernels { return Sets.Active() }
 
 func newKernels(set isa.Set, rows, cols, sparsePercent int, wider ...[2]int) Kernels {
-	i := Kernels{&tileLoops[set], &matrixLoops[set], &sparseLoops[set], rows, cols, sparsePercent, nil}
+	i := Kernels{&tileLoops[set], &matrixLoops[set], &sparseLoops[set], rows, cols, sparsePercent, nil, false}
 	for _, size := range wider {
 		i.Wider = append(i.Wider, new(newKernels(set, size[0], size[1], sparsePercent)))
 	}
@@ -185,9 +187,14 @@ func genericTiles() (g tileVectors) {
 
 // genericTile is the micro-kernel of every form and size. A[r][k][j] has the given steps.
 func genericTile(t *Tile, rows, cols int, aRow, aStep, aColumn uintptr) {
-	for t.compute(rows, cols, aRow, aStep, aColumn); t.below > 0; t.below-- {
+	t.each(rows, func() { t.compute(rows, cols, aRow, aStep, aColumn) })
+}
+
+// each calls compute for t, and for the tiles below it.
+func (t *Tile) each(rows int, compute func()) {
+	for compute(); t.below > 0; t.below-- {
 		t.down(rows)
-		t.compute(rows, cols, aRow, aStep, aColumn)
+		compute()
 	}
 }
 
@@ -228,6 +235,11 @@ func (t *Tile) Finish(r, j int, sum float32) {
 	if t.Init != nil {
 		sum = *isa.At(t.Init, uintptr(r)*t.InitRow, j) + sum
 	}
+	t.store(r, j, sum)
+}
+
+// store is Finish after init.
+func (t *Tile) store(r, j int, sum float32) {
 	if t.Shortcut != nil {
 		sum += *isa.At(t.Shortcut, uintptr(r)*t.ShortcutRow, j)
 	}

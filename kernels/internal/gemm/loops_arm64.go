@@ -48,4 +48,10 @@ func init() {
 	tileLoops[isa.NEON].TileHalves[1][4] = isa.Typed[Tile](simd.TileHalves4x16NEON)
 	tileLoops[isa.NEON].TileHalves[1][5] = isa.Typed[Tile](simd.TileHalves5x16NEON)
 	tileLoops[isa.NEON].TileHalves[1][6] = isa.Typed[Tile](simd.TileHalves6x16NEON)
+	integerTiles[isa.NEON].TileRows[1][1] = isa.Typed[Tile](simd.IntegerRows1x16NEON)
+	integerTiles[isa.NEON].TileRows[1][2] = isa.Typed[Tile](simd.IntegerRows2x16NEON)
+	integerTiles[isa.NEON].TileRows[1][3] = isa.Typed[Tile](simd.IntegerRows3x16NEON)
+	integerTiles[isa.NEON].TileColumns[1][1] = isa.Typed[Tile](simd.IntegerColumns1x16NEON)
+	integerTiles[isa.NEON].TileColumns[1][2] = isa.Typed[Tile](simd.IntegerColumns2x16NEON)
+	integerTiles[isa.NEON].TileColumns[1][3] = isa.Typed[Tile](simd.IntegerColumns3x16NEON)
 }

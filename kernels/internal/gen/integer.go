@@ -1,52 +1,195 @@
 package main
 
-// The tiles of package integer have integerRows rows, and two vectors of columns.
-const integerRows, integerVectors = 6, 2
+import "fmt"
 
-// integerLoops emits the loops of package integer.
-func integerLoops(w *writer) {
-	w.set(".columns", integerVectors*w.lanes)
-	w.kernel(".roundRow", "roundRow", "a *rowRounding", roundRow)
-	w.kernel(".multiply", "multiplyIntegers", "a *panelProduct", multiplyIntegers)
+// integerTiles emits the micro-kernels of gemm.Integers.
+func integerTiles(w *writer) { emitIntegerTiles(w, "integer", false) }
+
+// vnniTiles emits them again for the processors with VNNI. Go's assembler has only its AVX-512 encoding.
+func vnniTiles(w *writer) {
+	if w.name == "avx512" {
+		emitIntegerTiles(w, "vnni", true)
+	}
 }
 
-func roundRow(a *asm) {
-	field := func(name string) int { return offsetOf("rowRounding." + name) }
-	src, dst, count := a.argument(field("src")), a.argument(field("dst")), a.argument(field("groups"))
-	squares, x, scale, t := a.take(16/a.lanes), a.take(16/a.lanes), a.vector(), a.vector()
-	a.zero(squares...)
-	a.loop(count, func() {
-		a.prefetch(at(src, pixelsAhead))
-		for i, sum := range squares {
-			a.load(x[i], at(src, i*a.bytes()))
-			a.fma(sum, x[i], x[i])
+func emitIntegerTiles(w *writer, name string, vnni bool) {
+	rows := map[string]int{"avx512": 12, "avx2": 6, "neon": 3}[w.name]
+	_, columns := w.tileSize()
+	for _, form := range []tileForm{ofRows, ofColumns} {
+		for c := 1; c <= columns; c++ {
+			for r := 1; r <= rows; r++ {
+				w.kernel(fmt.Sprintf(".Tile%s[%d][%d]", form, c, r), fmt.Sprintf("%s%s%dx%d", name, form, r, 16*c), "t *Tile", func(a *asm) {
+					k := &integerKernel{tileKernel: newTileKernel(a, r, c, form), vnni: vnni}
+					if a.arm() {
+						k.upperSums = a.take(len(k.sums))
+					}
+					k.repeat(k.tile)
+				})
+			}
 		}
-		a.addConst(src, 64)
-	})
-	length := a.total(squares, t)
-	a.broadcast(t, at(a.args, field("leastSquares")))
-	a.addv(length, length, t)
-	a.sqrt(length, length)
-	a.broadcast(t, at(a.args, field("radius")))
-	a.divv(scale, t, length)
-	a.divv(t, length, t)
-	a.subv(length, length, length) // 0, or NaN if the length is infinite
-	a.addv(t, t, length)
-	a.either("VMOVSS X%d, %v", "FMOVS F%d, %v", t, at(a.args, field("unit")))
+	}
+}
 
-	a.loadPointer(src, a.args, field("src"))
-	a.loadPointer(count, a.args, field("groups"))
-	step := a.argument(field("dstStep"))
-	a.loop(count, func() {
-		for i, v := range x {
-			a.load(v, at(src, i*a.bytes()))
-			a.mulv(v, v, scale)
-			a.convert("VCVTPS2DQ", 0x4e21a800, v) // FCVTNS
+// An integerKernel is the registers of one micro-kernel. It has more instructions for a k than those of
+// float32, so many that a core can hardly issue them. Therefore its pointers advance only every few k.
+type integerKernel struct {
+	*tileKernel
+	vnni bool
+	// NEON adds the two products of a pair only at the end. sums has the lower half of the columns.
+	upperSums []vec
+	left      stride // in the form of columns
+	right     stride
+}
+
+// A stride is an operand whose k are step bytes apart.
+type stride struct {
+	*asm
+	first, step, triple ptr
+}
+
+func (a *asm) newStride(first, step ptr) stride {
+	s := stride{a, first, step, a.pointer()}
+	if !a.arm() {
+		a.line("LEAQ (%s)(%[1]s*2), %s", step, s.triple)
+	}
+	return s
+}
+
+// at returns a place in k number u of an iteration.
+func (s stride) at(u, offset int) mem {
+	switch {
+	case s.arm() || u%4 == 0:
+		return at(s.first, offset)
+	case u%4 == 3:
+		return mem{s.first, s.triple, 1, offset}
+	}
+	return mem{s.first, s.step, u % 4, offset}
+}
+
+// leave follows k number u of an iteration of n.
+func (s stride) leave(u, n int) {
+	switch {
+	case s.arm() || n == 1:
+		s.add(s.first, s.step)
+	case u%4 == 3:
+		s.line("LEAQ (%s)(%s*4), %[1]s", s.first, s.step)
+	}
+}
+
+func (k *integerKernel) tile() {
+	k.prefetchShortcut()
+	k.zero(k.sums...)
+	k.zero(k.upperSums...)
+	k.loadOperands()
+	k.beginPrefetches()
+	count := k.pointer()
+	k.spreadRows(count)
+	k.right = k.newStride(k.bPtr, k.bStep)
+	if k.form == ofColumns {
+		k.left = k.newStride(k.rowPtrs[0], k.aStep)
+	}
+	k.loadPointer(count, k.args, offsetOf("tile.k"))
+	_, columns := k.tileSize()
+	n := 8 / columns
+	k.groups(count, n, func() {
+		k.prefetches()
+		each(n, func(u int) { k.step(u, n) })
+	}, k.advance)
+	k.rest(count, k.prefetches, func(int) { k.step(0, 1) }, k.advance)
+	k.endFetches()
+	k.free(count, k.right.triple, k.cFetch)
+	k.convertSums()
+	if k.form == ofRows {
+		k.fuseInit()
+		k.storeResults()
+	} else {
+		k.scaleColumns()
+		k.finish()
+	}
+}
+
+func (k *integerKernel) element(i, u int) mem {
+	if k.form == ofColumns {
+		return k.left.at(u, 4*i)
+	}
+	return k.tileKernel.element(i, u)
+}
+
+// step adds the products of pair u of an iteration of n.
+func (k *integerKernel) step(u, n int) {
+	for j, v := range k.b {
+		k.load(v, k.right.at(u, j*k.bytes()))
+	}
+	for i := range k.rows {
+		k.broadcast(k.t[1], k.element(i, u))
+		k.addProducts(i * k.width)
+	}
+	k.right.leave(u, n)
+	if k.form == ofColumns {
+		k.left.leave(u, n)
+	}
+}
+
+// addProducts adds the products of the pairs in t[1] and in b to the sums from first on. On Zen 3,
+// other orders of these instructions are up to a tenth slower.
+func (k *integerKernel) addProducts(first int) {
+	x := k.t[1]
+	for j, b := range k.b {
+		switch {
+		case k.arm():
+			k.word(0x0e608000, k.sums[first+j], x, b)      // SMLAL
+			k.word(0x4e608000, k.upperSums[first+j], x, b) // SMLAL2
+		case k.vnni:
+			k.binary("VPDPWSSD", 0, k.sums[first+j], x, b)
+		default:
+			k.binary("VPMADDWD", 0, k.t[j], x, b)
 		}
-		a.storeHalves(x, dst)
-		a.addConst(src, 64)
-		a.add(dst, step)
+	}
+	for j := 0; j < k.width && !k.arm() && !k.vnni; j++ {
+		k.addi(k.sums[first+j], k.sums[first+j], k.t[j])
+	}
+}
+
+// convertSums multiplies the sums by the units of A, and loads those of B. Both follow the last k.
+func (k *integerKernel) convertSums() {
+	for j, v := range k.b {
+		k.load(v, at(k.bPtr, j*k.bytes()))
+	}
+	for i, v := range k.sums {
+		if i%k.width == 0 {
+			k.broadcast(k.t[0], k.element(i/k.width, 0))
+		}
+		if k.arm() {
+			k.word(0x4ea0bc00, v, v, k.upperSums[i]) // ADDP
+		}
+		k.convert("VCVTDQ2PS", 0x4e21d800, v) // SCVTF
+		k.mulv(v, v, k.t[0])
+	}
+}
+
+func (k *integerKernel) scaleColumns() {
+	for i, v := range k.sums {
+		k.mulv(v, v, k.b[i%k.width])
+	}
+}
+
+// fuseInit is scaleColumns and the addition of init, rounded once.
+func (k *integerKernel) fuseInit() {
+	done, i := k.label(), 0
+	k.withOperand("tile.init", func(p, row ptr) {
+		k.eachRow(p, row, func(v vec, m mem) {
+			if unit := k.b[i%k.width]; k.arm() {
+				k.load(k.t[0], m)
+				k.horner(v, unit, k.t[0], k.t[1])
+			} else {
+				k.line("VFMADD213PS %v, %s, %s", m, k.reg(unit), k.reg(v))
+			}
+			i++
+		})
+		k.jump(done)
 	})
+	k.scaleColumns()
+	k.place(done)
 }
 
 // convert emits a conversion between floats and integers, in place. It rounds to the nearest, and ties to even.
@@ -56,108 +199,4 @@ func (a *asm) convert(amd64 string, arm64 uint32, v vec) {
 	} else {
 		a.line("%s %s, %[2]s", amd64, a.reg(v))
 	}
-}
-
-// storeHalves stores 16 lanes as integers of 16 bits. It overwrites them.
-func (a *asm) storeHalves(x []vec, dst ptr) {
-	switch a.lanes {
-	case 16:
-		a.line("VPMOVDW Z%d, %v", x[0], at(dst, 0))
-	case 8:
-		a.line("VPACKSSDW Y%d, Y%d, Y%[2]d", x[1], x[0])
-		a.line("VPERMQ $0xd8, Y%d, Y%[1]d", x[0])
-		a.store(x[0], at(dst, 0))
-	default:
-		for i := 0; i < len(x); i += 2 {
-			a.line("VUZP1 V%d.H8, V%d.H8, V%[2]d.H8", x[i+1], x[i])
-			a.store(x[i], at(dst, 8*i))
-		}
-	}
-}
-
-// An integerTile is the registers of multiplyIntegers.
-type integerTile struct {
-	*asm
-	x, w, next, nextStep ptr
-	// NEON adds the two products of a pair only at the end. So it has two vectors for each of these sums.
-	sums    [integerRows][integerVectors][]vec
-	weights []vec
-	t       []vec // two
-}
-
-func integerField(name string) int { return offsetOf("panelProduct." + name) }
-
-func multiplyIntegers(a *asm) {
-	k := &integerTile{asm: a, x: a.argument(integerField("x")), w: a.pointer(), next: a.argument(integerField("next")), nextStep: a.argument(integerField("nextStep"))}
-	var all []vec
-	for r := range k.sums {
-		for v := range k.sums[r] {
-			k.sums[r][v] = a.take(max(8/a.lanes, 1))
-			all = append(all, k.sums[r][v]...)
-		}
-	}
-	k.weights, k.t = a.take(integerVectors), a.take(2)
-	y, units, rows, count := a.argument(integerField("y")), a.argument(integerField("xUnits")), a.argument(integerField("rows")), a.pointer()
-	tile, done := a.label(), a.label()
-	a.place(tile)
-	a.zero(all...)
-	a.loadPointer(k.w, a.args, integerField("w"))
-	a.loadPointer(count, a.args, integerField("groups"))
-	a.line("PCALIGN $32")
-	a.loop(count, k.group)
-
-	bias := count
-	a.loadPointer(k.w, a.args, integerField("wUnits"))
-	a.loadPointer(bias, a.args, integerField("bias"))
-	each(integerVectors, func(v int) { a.load(k.weights[v], at(k.w, v*a.bytes())) })
-	for r := range integerRows {
-		a.broadcast(k.t[0], at(units, 4*r))
-		for v, sum := range k.sums[r] {
-			if a.arm() {
-				a.word(0x4ea0bc00, sum[0], sum[0], sum[1]) // ADDP
-			}
-			a.convert("VCVTDQ2PS", 0x4e21d800, sum[0]) // SCVTF
-			a.mulv(sum[0], sum[0], k.t[0])
-			a.load(k.t[1], at(bias, v*a.bytes()))
-			a.fma(k.t[1], sum[0], k.weights[v])
-			a.store(k.t[1], at(y, v*a.bytes()))
-		}
-		a.addArgument(y, integerField("yRow"))
-		a.addConst(rows, -1)
-		a.jumpIfZero(rows, done)
-	}
-	a.addConst(units, 4*integerRows)
-	a.jump(tile)
-	a.place(done)
-}
-
-// group emits the products of 16 channels.
-func (k *integerTile) group() {
-	const pairs = 8
-	k.prefetchSecond(at(k.next, 0))
-	k.add(k.next, k.nextStep)
-	for pair := range pairs {
-		each(integerVectors, func(v int) { k.load(k.weights[v], at(k.w, (pair*integerVectors+v)*k.bytes())) })
-		for r := range k.sums {
-			k.broadcast(k.t[1], at(k.x, 4*(r*pairs+pair)))
-			k.addProducts(&k.sums[r])
-		}
-	}
-	k.addConst(k.x, 4*integerRows*pairs)
-	k.addConst(k.w, pairs*integerVectors*k.bytes())
-}
-
-// addProducts adds the products of the pairs in t[1] and in the weights to the sums of a row. On Zen 3,
-// other orders of these instructions are up to a tenth slower.
-func (k *integerTile) addProducts(sums *[integerVectors][]vec) {
-	x := k.t[1]
-	if k.arm() {
-		for v, w := range k.weights {
-			k.word(0x0e608000, sums[v][0], x, w) // SMLAL
-			k.word(0x4e608000, sums[v][1], x, w) // SMLAL2
-		}
-		return
-	}
-	each(integerVectors, func(v int) { k.binary("VPMADDWD", 0, k.t[v], x, k.weights[v]) })
-	each(integerVectors, func(v int) { k.addi(sums[v][0], sums[v][0], k.t[v]) })
 }

@@ -43,7 +43,9 @@ var groups = []group{
 	{"lanes", "internal/lanes", "loops", lanes},
 	{"depthwise", "internal/depthwise", "loops", depthwise},
 	{"softmax", "internal/attention", "softmaxLoops", softmaxLoops},
-	{"integer", "internal/integer", "loops", integerLoops},
+	{"integer", "internal/gemm", "integerTiles", integerTiles},
+	{"vnni", "internal/gemm", "vnniTiles", vnniTiles},
+	{"rounding", "internal/integer", "loops", roundingLoops},
 }
 
 func main() {

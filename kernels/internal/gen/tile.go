@@ -99,10 +99,13 @@ func newTileKernel(a *asm, rows, columns16 int, form tileForm) *tileKernel {
 // fuses reports whether the micro-kernel has a shortcut and a high.
 func (k *tileKernel) fuses() bool { return k.form != ofLongRows && k.form != ofColumns }
 
-func (k *tileKernel) emit() {
+func (k *tileKernel) emit() { k.repeat(k.tile) }
+
+// repeat emits tile for the first tile, and for those below it.
+func (k *tileKernel) repeat(tile func()) {
 	again, done := k.label(), k.label()
 	k.place(again)
-	k.tile()
+	tile()
 	k.next(done)
 	k.jump(again)
 	k.place(done)
@@ -143,11 +146,7 @@ func (k *tileKernel) allRows(p ptr, field string) {
 
 func (k *tileKernel) tile() {
 	if k.form != ofChannels { // its few products would not hide the wait
-		k.eachShortcut(func(_ vec, m mem) {
-			if m.offset%cacheLine == 0 {
-				k.prefetch(m)
-			}
-		})
+		k.prefetchShortcut()
 	}
 	k.zero(k.sums...)
 	if k.paired {
@@ -155,13 +154,7 @@ func (k *tileKernel) tile() {
 		k.line("MOVL $0xff00, %s", k.rowPtrs[0])
 		k.line("KMOVW %s, K%d", k.rowPtrs[0], k.upper)
 	}
-	k.loadPointer(k.rowPtrs[0], k.args, offsetOf("tile.a"))
-	k.bPtr, k.bStep = k.argument(offsetOf("tile.b")), k.argument(offsetOf("tile.bStep"))
-	if k.form == ofColumns {
-		k.aStep = k.argument(offsetOf("tile.aStep"))
-	} else {
-		k.aStep = k.argument(offsetOf("tile.aRow"))
-	}
+	k.loadOperands()
 	k.beginPrefetches()
 	segs, count := k.argument(offsetOf("tile.segs")), k.pointer()
 	k.loop(segs, func() {
@@ -174,6 +167,25 @@ func (k *tileKernel) tile() {
 	k.endFetches()
 	k.free(segs, count)
 	k.finish()
+}
+
+func (k *tileKernel) prefetchShortcut() {
+	k.eachShortcut(func(_ vec, m mem) {
+		if m.offset%cacheLine == 0 {
+			k.prefetch(m)
+		}
+	})
+}
+
+// loadOperands loads the addresses and steps of A and B.
+func (k *tileKernel) loadOperands() {
+	k.loadPointer(k.rowPtrs[0], k.args, offsetOf("tile.a"))
+	k.bPtr, k.bStep = k.argument(offsetOf("tile.b")), k.argument(offsetOf("tile.bStep"))
+	if k.form == ofColumns {
+		k.aStep = k.argument(offsetOf("tile.aStep"))
+	} else {
+		k.aStep = k.argument(offsetOf("tile.aRow"))
+	}
 }
 
 // segment adds count products, in the iterations that gemm.Kernels.Iterations counts. In
@@ -348,14 +360,20 @@ func (k *tileKernel) fetches() {
 	}
 }
 
-// finish adds init and the shortcut, applies low and high, and stores the sums.
+// finish adds init to the sums, and stores the results.
 func (k *tileKernel) finish() {
 	for i := 1; k.paired && i < k.rows; i += 2 {
 		k.line("VEXTRACTF32X8 $1, %s, Y%d", k.reg(k.sums[i*k.width-1]), k.sums[(i+1)*k.width-1])
 	}
-	add := func(v vec, m mem) { k.addMem(v, v, m, k.b[0]) }
-	k.withOperand("tile.init", func(p, row ptr) { k.eachRow(p, row, add) })
-	k.eachShortcut(add)
+	k.withOperand("tile.init", func(p, row ptr) { k.eachRow(p, row, k.addTo) })
+	k.storeResults()
+}
+
+func (k *tileKernel) addTo(v vec, m mem) { k.addMem(v, v, m, k.b[0]) }
+
+// storeResults adds the shortcut, applies low and high, and stores the sums.
+func (k *tileKernel) storeResults() {
+	k.eachShortcut(k.addTo)
 	const noLow = -1 << 23 // the bits of −∞
 	clamped := k.label()
 	k.bound("tile.low", noLow, clamped, k.atLeast)

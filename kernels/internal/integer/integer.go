@@ -1,130 +1,145 @@
-// Package integer computes the forward pass of 1×1 convolutions with dynamic quantisation to 16-bit
-// integers. One instruction of AVX2 multiplies twice as many of those as of float32.
+// Package integer rounds the operands of matrix products to 16-bit integers, for the micro-kernels of
+// gemm.Integers. One instruction multiplies twice as many of those as of float32. This is dynamic
+// quantisation: each operand has its own scales, and nothing is calibrated.
 //
-// How it rounds: the channels of each pixel, and the weights of each output, are scaled to the
-// Euclidean length radius and rounded to integers. By the Cauchy–Schwarz inequality their dot product
-// then fits 32 bits. So sums are exact in any order, and need no K blocks.
+// How it rounds: a product is made of dot products of two vectors, a row of A and a column of B. Each
+// vector is scaled to the Euclidean length radius and rounded to integers. By the Cauchy–Schwarz
+// inequality a dot product then fits 32 bits. So sums are exact in any order, and need no K blocks.
+//
+// The memory of a float32 holds a pair of integers. The pairs of a vector are followed by its unit, the
+// float32 that 1 stands for. A vector with an infinity or a NaN has the unit NaN, and so are its products.
 package integer
 
 import (
+	"math"
 	"unsafe"
 
-	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/threads"
-	"convoy/kernels/internal/gemm"
-	"convoy/kernels/internal/split"
+	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/tensor"
 )
 
-// maxInputs keeps the rounding error of a length far below the gap between radius and 2¹⁵.
-const maxInputs = 1 << 16
+// MaxDepth is the most elements of a vector. Its relative error, √(depth/12)/radius, is then that of bfloat16.
+const MaxDepth = 1 << 16
 
-// Fits reports whether a layer has whole vectors of inputs and whole panels of outputs, on every
-// instruction set.
-func Fits(in, out int) bool {
-	return in > 0 && in <= maxInputs && in%tensor.VectorGroup == 0 && out > 0 && out%maxColumns == 0
+// Pays reports whether a layer multiplies integers. It has sums of depth products, each over whole runs
+// of inputs, for some outputs. Rounding the inputs and scaling the outputs must cost little beside the
+// products. This decides bits, so it is the same for all processors.
+func Pays(run, depth, outputs int) bool {
+	return run%tensor.VectorGroup == 0 && outputs%tensor.VectorGroup == 0 && depth <= MaxDepth && depth*outputs >= Overhead*(depth+outputs)
 }
 
-// A Plan computes one layer. The memory of a float32 holds a pair of integers.
-type Plan struct {
-	in, out int
-	loops   *vectors  // of the last Pack
-	panels  []float32 // [out / columns][in / 2][columns] pairs
-	units   []float32 // for each output, the weight that 1 stands for
+var Overhead = 32
 
-	// The state of the current call.
-	w, bias       []float32
-	x, y          tensor.Maps
-	pixels        int
-	tiles, shares split.Partition // divide the rows of tiles, and the panels, among tasks
+// Pairs returns how many pairs hold depth integers. The last may be filled with a zero.
+func Pairs(depth int) int { return (depth + 1) / 2 }
+
+// Floats returns the memory of a rounded vector.
+func Floats(depth int) int { return Pairs(depth) + 1 }
+
+// Pitch returns the floats from a rounded row to the next.
+func Pitch(depth int) int { return Pairs(depth) + 8 }
+
+// A Matrix is N vectors, each of which has Runs runs of Run elements. Steps are in floats. As rows, the
+// vectors are Step apart, and the elements of a run are contiguous. As columns it is the other way round.
+type Matrix struct {
+	First         unsafe.Pointer
+	N, Step       int
+	Runs, RunStep int
+	Run           int
 }
 
-func New(in, out int) *Plan { return &Plan{in: in, out: out} }
-
-func (l *Plan) Bytes() int { return 2*l.in*l.out + 4*l.out }
-
-func (l *Plan) Pack(p *threads.Pool, w []float32) {
-	l.loops, l.w = loops.Active(), w
-	l.panels, l.units = floats.GrownAligned(l.panels, l.in/2*l.out), floats.GrownAligned(l.units, l.out)
-	p.Reserve(l.in / 2 * l.loops.columns)
-	p.Run(l.out/l.loops.columns, (*packJob)(l))
-	l.w = nil
+// Plain returns a matrix with one run of depth elements.
+func Plain(first unsafe.Pointer, n, step, depth int) Matrix {
+	return Matrix{First: first, N: n, Step: step, Runs: 1, Run: depth}
 }
 
-func (l *Plan) Share(from *Plan) { l.loops, l.panels, l.units = from.loops, from.panels, from.units }
+// Depth returns the elements of a vector.
+func (m *Matrix) Depth() int { return m.Runs * m.Run }
 
-// A packJob packs one panel per task.
-type packJob Plan
+// A rounder is a thread's state.
+type rounder struct {
+	rounding
+	table  []uintptr // the memory of offsets
+	listed [4]int    // the steps and runs that table describes
+}
 
-func (j *packJob) Do(th *threads.Thread, panel int) {
-	pairs, columns := j.in/2, j.loops.columns
-	rows := th.Space(pairs * columns)
-	for r := range columns {
-		o := panel*columns + r
-		j.units[o] = j.loops.round(th, rows[r*pairs:], groupPairs, tensor.Plane(j.w, o, j.in))
+var rounders = threads.NewLocal[rounder]()
+
+// batchFloats is about how many elements stay in the first-level cache between their two passes.
+const batchFloats = 4 << 10
+
+// Rows rounds the rows of m, whose runs are multiples of 16. Row r begins at dst[r·Pitch].
+func Rows(th *threads.Thread, dst []float32, m Matrix) {
+	r, v, pitch := rounders.Of(th), loops.Active(), Pitch(m.Depth())
+	r.radius, r.leastSquares, r.srcStep, r.dstStep = radius, leastSquares, uintptr(4*m.Step), uintptr(4*pitch)
+	r.runs, r.groups, r.gap = uintptr(m.Runs), uintptr(m.Run/tensor.VectorGroup), uintptr(4*(m.RunStep-m.Run))
+	most := min(max(batchFloats/m.Depth()&^3, 4), batch)
+	for first := 0; first < m.N; first += most {
+		n := min(most, m.N-first)
+		r.src, r.dst, r.n = unsafe.Add(m.First, 4*first*m.Step), unsafe.Pointer(&dst[first*pitch:][:n*pitch][0]), uintptr(n)
+		v.measureRows(&r.rounding)
+		r.rescue(&m, n, m.Step, 1)
+		v.roundRows(&r.rounding)
 	}
-	gemm.Active().TransposeTo(th, columns, pairs, rows, pairs, tensor.Plane(j.panels, panel, len(rows)), columns)
+	r.src, r.dst = nil, nil
 }
 
-const (
-	// blockPairs of rounded inputs stay in the second-level cache while all panels pass.
-	blockPairs = 56 << 10
-	// Rounding a pixel takes about as long as its products with this many outputs. So does fetching an
-	// output's weights, compared with their products with this many pixels.
-	startCost = 12
-)
+// Columns rounds the columns of m, of which there is a multiple of 16. A pixel of dst gets a pair of
+// each column, and the last one the units. dst may begin at m.First if its pitch is m.Step.
+func Columns(th *threads.Thread, dst tensor.Maps, m Matrix) {
+	r, v := rounders.Of(th), loops.Active()
+	r.list(&m)
+	r.radius, r.leastSquares, r.dstStep = radius, leastSquares, uintptr(4*dst.Pitch)
+	r.offsets, r.n, r.odd = unsafe.Pointer(&r.table[0]), uintptr(m.Depth()/2), uintptr(m.Depth()%2)
+	dst.Check("integer.Columns", "dst", Floats(m.Depth()), m.N)
+	for first := 0; first < m.N; first += batch {
+		n := min(batch, m.N-first)
+		r.src, r.dst = unsafe.Add(m.First, 4*first), dst.At(0, first)
+		v.measureColumns[n/tensor.VectorGroup](&r.rounding)
+		r.rescue(&m, n, 1, m.Step)
+		v.roundColumns[n/tensor.VectorGroup](&r.rounding)
+	}
+	r.src, r.dst = nil, nil
+}
 
-// Forward takes a bias for each output.
-func (l *Plan) Forward(p *threads.Pool, pixels int, x tensor.Maps, bias []float32, y tensor.Maps) {
-	if pixels == 0 {
+// list sets table to the offset of each element of a column.
+func (r *rounder) list(m *Matrix) {
+	if shape := [4]int{m.Step, m.Runs, m.RunStep, m.Run}; r.listed != shape {
+		r.listed, r.table = shape, r.table[:0]
+		for run := range m.Runs {
+			for i := range m.Run {
+				r.table = append(r.table, uintptr(4*(run*m.RunStep+i*m.Step)))
+			}
+		}
+	}
+}
+
+// leastLength keeps the scale finite, and the unit normal.
+const leastLength = 1e-33
+
+// rescue measures those of the n vectors again, in float64, whose squares have left the range of float32.
+func (r *rounder) rescue(m *Matrix, n, vectorStep, elementStep int) {
+	if r.regular >= float32(tensor.Round16(n)) {
 		return
 	}
-	l.pixels, l.x, l.bias, l.y = pixels, x, bias, y
-	l.tiles, l.shares = split.Grid(p.Threads(), split.Even(pixels, tileRows).Parts, l.out/l.loops.columns, func(tiles, panels int) int {
-		return (tiles*tileRows + startCost) * (panels*l.loops.columns + startCost)
-	})
-	p.Reserve(l.blockFloats())
-	p.Run(l.tiles.Parts*l.shares.Parts, (*forwardJob)(l))
-	l.x, l.bias, l.y = tensor.Maps{}, nil, tensor.Maps{}
-}
-
-// blockTiles is the greatest number of tiles whose inputs are rounded at a time.
-func (l *Plan) blockTiles() int { return max(blockPairs/(tileRows*l.in/2), 1) }
-
-// blockFloats is the work space of a block: its pairs, and a unit for each pixel.
-func (l *Plan) blockFloats() int { return l.blockTiles() * tileRows * (l.in/2 + 1) }
-
-// A forwardJob computes some outputs of some pixels per task.
-type forwardJob Plan
-
-func (j *forwardJob) Do(th *threads.Thread, task int) {
-	l := (*Plan)(j)
-	first, tiles := l.tiles.Part(task / l.shares.Parts)
-	panel, panels := l.shares.Part(task % l.shares.Parts)
-	blocks := split.Even(tiles, l.blockTiles())
-	for i := range blocks.Parts {
-		low, high := (first+blocks.From(i))*tileRows, (first+blocks.From(i+1))*tileRows
-		l.block(th, low, min(high, l.pixels)-low, panel, panels)
-	}
-}
-
-var products = threads.NewLocal[panelProduct]()
-
-// block rounds n pixels from low on, and multiplies them with some panels.
-func (l *Plan) block(th *threads.Thread, low, n, first, panels int) {
-	space, pairs, columns := th.Space(l.blockFloats()), l.in/2, l.loops.columns
-	units := space[len(space)-n:]
-	for r := range n {
-		units[r] = l.loops.round(th, space[(r-r%tileRows)*pairs+r%tileRows*groupPairs:], tileRows*groupPairs, l.x.From(low + r).V[:l.in])
-	}
-	t, groups, panelBytes := products.Of(th), l.in/tensor.VectorGroup, 4*pairs*columns
-	for o := first * columns; o < (first+panels)*columns; o += columns {
-		*t = panelProduct{
-			x: unsafe.Pointer(&space[0]), xUnits: unsafe.Pointer(&units[0]), w: unsafe.Pointer(&l.panels[o*pairs]), wUnits: unsafe.Pointer(&l.units[o]),
-			bias: unsafe.Pointer(&l.bias[o]), y: l.y.At(low, o), yRow: uintptr(4 * l.y.Pitch), rows: uintptr(n), groups: uintptr(groups),
-			next: uintptr(unsafe.Pointer(&l.panels[o*pairs])) + uintptr(panelBytes), nextStep: uintptr(min(split.Even(panelBytes, groups*split.Even(n, tileRows).Parts).Parts, 64)),
+	for j, squares := range r.squares[:n] {
+		if inRange(squares) {
+			continue
 		}
-		l.loops.multiply(t)
+		var sum float64
+		for run := range m.Runs {
+			first := uintptr(4 * (j*vectorStep + run*m.RunStep))
+			for i := range m.Run {
+				if v := *isa.At(r.src, first, i*elementStep); v != 0 {
+					sum += float64(v) * float64(v) // the product is exact, so it may be fused
+				}
+			}
+		}
+		length := max(math.Sqrt(sum), leastLength)
+		r.scales[j], r.units[j] = float32(radius/length), float32(length/radius)
+		if math.IsInf(length, 0) {
+			r.units[j] = float32(math.NaN()) // the integers are undefined
+		}
 	}
-	*t = panelProduct{}
 }

@@ -10,10 +10,16 @@ import (
 )
 
 func init() {
-	loops[isa.AVX512].columns = 32
-	loops[isa.AVX512].roundRow = isa.Typed[rowRounding](simd.RoundRowAVX512)
-	loops[isa.AVX512].multiply = isa.Typed[panelProduct](simd.MultiplyIntegersAVX512)
-	loops[isa.AVX2].columns = 16
-	loops[isa.AVX2].roundRow = isa.Typed[rowRounding](simd.RoundRowAVX2)
-	loops[isa.AVX2].multiply = isa.Typed[panelProduct](simd.MultiplyIntegersAVX2)
+	loops[isa.AVX512].measureRows = isa.Typed[rounding](simd.MeasureRowsAVX512)
+	loops[isa.AVX512].roundRows = isa.Typed[rounding](simd.RoundRowsAVX512)
+	loops[isa.AVX512].measureColumns[1] = isa.Typed[rounding](simd.MeasureColumns16AVX512)
+	loops[isa.AVX512].roundColumns[1] = isa.Typed[rounding](simd.RoundColumns16AVX512)
+	loops[isa.AVX512].measureColumns[2] = isa.Typed[rounding](simd.MeasureColumns32AVX512)
+	loops[isa.AVX512].roundColumns[2] = isa.Typed[rounding](simd.RoundColumns32AVX512)
+	loops[isa.AVX2].measureRows = isa.Typed[rounding](simd.MeasureRowsAVX2)
+	loops[isa.AVX2].roundRows = isa.Typed[rounding](simd.RoundRowsAVX2)
+	loops[isa.AVX2].measureColumns[1] = isa.Typed[rounding](simd.MeasureColumns16AVX2)
+	loops[isa.AVX2].roundColumns[1] = isa.Typed[rounding](simd.RoundColumns16AVX2)
+	loops[isa.AVX2].measureColumns[2] = isa.Typed[rounding](simd.MeasureColumns32AVX2)
+	loops[isa.AVX2].roundColumns[2] = isa.Typed[rounding](simd.RoundColumns32AVX2)
 }

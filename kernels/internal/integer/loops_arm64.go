@@ -10,7 +10,10 @@ import (
 )
 
 func init() {
-	loops[isa.NEON].columns = 8
-	loops[isa.NEON].roundRow = isa.Typed[rowRounding](simd.RoundRowNEON)
-	loops[isa.NEON].multiply = isa.Typed[panelProduct](simd.MultiplyIntegersNEON)
+	loops[isa.NEON].measureRows = isa.Typed[rounding](simd.MeasureRowsNEON)
+	loops[isa.NEON].roundRows = isa.Typed[rounding](simd.RoundRowsNEON)
+	loops[isa.NEON].measureColumns[1] = isa.Typed[rounding](simd.MeasureColumns16NEON)
+	loops[isa.NEON].roundColumns[1] = isa.Typed[rounding](simd.RoundColumns16NEON)
+	loops[isa.NEON].measureColumns[2] = isa.Typed[rounding](simd.MeasureColumns32NEON)
+	loops[isa.NEON].roundColumns[2] = isa.Typed[rounding](simd.RoundColumns32NEON)
 }

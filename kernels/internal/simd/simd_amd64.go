@@ -2254,13 +2254,361 @@ func SoftmaxAVX2(a unsafe.Pointer)
 func SoftmaxGradientAVX2(a unsafe.Pointer)
 
 //go:noescape
-func RoundRowAVX512(a unsafe.Pointer)
+func IntegerRows1x16AVX512(t unsafe.Pointer)
 
 //go:noescape
-func MultiplyIntegersAVX512(a unsafe.Pointer)
+func IntegerRows2x16AVX512(t unsafe.Pointer)
 
 //go:noescape
-func RoundRowAVX2(a unsafe.Pointer)
+func IntegerRows3x16AVX512(t unsafe.Pointer)
 
 //go:noescape
-func MultiplyIntegersAVX2(a unsafe.Pointer)
+func IntegerRows4x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows5x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows6x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows7x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows8x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows9x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows10x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows11x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows12x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows1x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows2x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows3x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows4x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows5x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows6x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows7x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows8x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows9x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows10x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows11x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows12x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns1x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns2x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns3x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns4x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns5x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns6x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns7x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns8x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns9x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns10x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns11x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns12x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns1x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns2x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns3x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns4x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns5x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns6x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns7x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns8x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns9x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns10x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns11x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns12x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows1x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows2x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows3x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows4x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows5x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows6x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns1x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns2x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns3x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns4x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns5x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns6x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows1x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows2x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows3x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows4x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows5x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows6x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows7x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows8x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows9x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows10x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows11x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows12x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows1x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows2x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows3x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows4x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows5x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows6x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows7x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows8x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows9x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows10x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows11x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniRows12x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns1x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns2x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns3x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns4x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns5x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns6x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns7x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns8x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns9x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns10x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns11x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns12x16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns1x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns2x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns3x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns4x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns5x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns6x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns7x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns8x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns9x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns10x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns11x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func VnniColumns12x32AVX512(t unsafe.Pointer)
+
+//go:noescape
+func MeasureRowsAVX512(a unsafe.Pointer)
+
+//go:noescape
+func RoundRowsAVX512(a unsafe.Pointer)
+
+//go:noescape
+func MeasureColumns16AVX512(a unsafe.Pointer)
+
+//go:noescape
+func RoundColumns16AVX512(a unsafe.Pointer)
+
+//go:noescape
+func MeasureColumns32AVX512(a unsafe.Pointer)
+
+//go:noescape
+func RoundColumns32AVX512(a unsafe.Pointer)
+
+//go:noescape
+func MeasureRowsAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RoundRowsAVX2(a unsafe.Pointer)
+
+//go:noescape
+func MeasureColumns16AVX2(a unsafe.Pointer)
+
+//go:noescape
+func RoundColumns16AVX2(a unsafe.Pointer)
+
+//go:noescape
+func MeasureColumns32AVX2(a unsafe.Pointer)
+
+//go:noescape
+func RoundColumns32AVX2(a unsafe.Pointer)

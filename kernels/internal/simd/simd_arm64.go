@@ -865,7 +865,37 @@ func SoftmaxNEON(a unsafe.Pointer)
 func SoftmaxGradientNEON(a unsafe.Pointer)
 
 //go:noescape
-func RoundRowNEON(a unsafe.Pointer)
+func IntegerRows1x16NEON(t unsafe.Pointer)
 
 //go:noescape
-func MultiplyIntegersNEON(a unsafe.Pointer)
+func IntegerRows2x16NEON(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows3x16NEON(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns1x16NEON(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns2x16NEON(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns3x16NEON(t unsafe.Pointer)
+
+//go:noescape
+func MeasureRowsNEON(a unsafe.Pointer)
+
+//go:noescape
+func RoundRowsNEON(a unsafe.Pointer)
+
+//go:noescape
+func MeasureColumns16NEON(a unsafe.Pointer)
+
+//go:noescape
+func RoundColumns16NEON(a unsafe.Pointer)
+
+//go:noescape
+func MeasureColumns32NEON(a unsafe.Pointer)
+
+//go:noescape
+func RoundColumns32NEON(a unsafe.Pointer)

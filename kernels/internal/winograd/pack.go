@@ -21,10 +21,15 @@ func (q *pass) pack(p *threads.Pool, w []float32) {
 	}
 	q.u = floats.GrownAligned(q.u, points*q.uSize)
 	q.w = w
-	p.Reserve(transformTemp + q.packSpace())
-	q.slices = split.Even(q.k, 4*packDepth)
-	q.slices.Parts = max(q.slices.Parts, p.Parts(q.panels(), q.k/packDepth))
-	p.Run(q.panels()*q.slices.Parts, (*packJob)(q))
+	if q.Gemm.Integer {
+		p.Reserve(q.roundSpace())
+		p.Run(q.panels(), (*roundJob)(q))
+	} else {
+		p.Reserve(transformTemp + q.packSpace())
+		q.slices = split.Even(q.k, 4*packDepth)
+		q.slices.Parts = max(q.slices.Parts, p.Parts(q.panels(), q.k/packDepth))
+		p.Run(q.panels()*q.slices.Parts, (*packJob)(q))
+	}
 	q.w = nil
 }
 
@@ -37,20 +42,25 @@ func (j *packJob) Do(th *threads.Thread, task int) {
 	q := (*pass)(j)
 	slices := q.slices
 	o, slice := task/slices.Parts*q.Gemm.Cols, task%slices.Parts
+	q.transformPanel(th, o, slices.From(slice), slices.From(slice+1), q.u[o*q.k:], q.uSize)
+}
+
+// transformPanel transforms the weights of the input channels [first, end) for the panel from output o on.
+// dst is [36][k][width], with size floats from a point to the next.
+func (q *pass) transformPanel(th *threads.Thread, o, first, end int, dst []float32, size int) {
 	space := th.Space(transformTemp + q.packSpace())
 	taps, width := space[transformTemp:], q.panelWidth(o)
 	t := &locals.Of(th).transform
 	*t = transform{
 		srcRow: uintptr(4 * q.taps * width), srcColumn: uintptr(4 * width), groups: uintptr(width / 16),
-		dstRow: uintptr(4 * 6 * q.uSize), dstColumn: uintptr(4 * q.uSize),
+		dstRow: uintptr(4 * 6 * size), dstColumn: uintptr(4 * size),
 		temp: unsafe.Pointer(&space[0]), constants: &factors,
 	}
-	end := slices.From(slice + 1)
-	for k := slices.From(slice); k < end; k += packDepth {
+	for k := first; k < end; k += packDepth {
 		depth := min(packDepth, end-k)
 		q.gather(th, taps, o, k, depth)
 		for d := range depth {
-			t.src, t.dst = unsafe.Pointer(&taps[d*q.taps*q.taps*width]), unsafe.Pointer(&q.u[o*q.k+(k+d)*width])
+			t.src, t.dst = unsafe.Pointer(&taps[d*q.taps*q.taps*width]), unsafe.Pointer(&dst[(k+d)*width])
 			loops.Active().transforms[Kernel2+q.taps-2](t)
 		}
 	}
@@ -89,7 +99,7 @@ const compactTiles = 64
 // only once for an example's tiles.
 func (q *pass) makeCompact() {
 	switch {
-	case !q.few() && q.taps == 3 && q.grid.tiles() <= compactTiles:
+	case !q.Gemm.Integer && !q.few() && q.taps == 3 && q.grid.tiles() <= compactTiles:
 		q.Compact, q.Gemm, q.BlockTiles = true, gemm.Active(), compactTiles
 	case points*q.uSize > 3*gemm.CacheFloats:
 		q.BlockTiles = max(q.BlockTiles, compactTiles)

@@ -5,6 +5,7 @@ import (
 
 	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/gemm"
+	"convoy/kernels/internal/integer"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
 )
@@ -52,12 +53,12 @@ const (
 	blockFloats = 36 << 10
 )
 
-func (q *pass) plan() {
-	q.Gemm = gemm.Active().Shaped(gemm.ManyRows, q.o)
+func (q *pass) plan(integers bool) {
+	q.Gemm = kernelsFor(integers, gemm.ManyRows, q.o)
 	q.grid = newGrid(q.out.h, q.out.w, 7-q.taps)
 	q.out.grid, q.out.size = q.grid, q.grid.step
 	q.in.grid, q.in.size, q.in.form = q.grid, 6, Inputs6
-	q.uSize = q.k*tensor.Round16(q.o) + 16
+	q.uSize = q.depth()*tensor.Round16(q.o) + 16
 	q.BlockTiles = max(36, blockFloats/(points*tensor.Round16(max(q.k, q.o))))
 	if !q.few() {
 		q.BlockTiles = (q.uSize + q.uSize/4) / (q.k + q.o + 32)
@@ -96,7 +97,7 @@ func (q *pass) layout() (v, m planes, offset int) {
 // space returns the scratch floats of a task.
 func (q *pass) space() int {
 	v, _, offset := q.layout()
-	return tileScratch + offset + v.floats()
+	return tileScratch + offset + v.floats() + q.roundedFloats()
 }
 
 func (q *pass) bytes() int { return 4 * (points*q.uSize + tensor.Round16(q.o)) }
@@ -144,6 +145,7 @@ type block struct {
 	walk         walk
 	o, end       int        // outputs
 	v, m         planeBlock // inputs and products
+	rounded      []float32  // with integers: the inputs at the current point
 }
 
 func (j *blocksJob) Do(th *threads.Thread, task int) {
@@ -155,29 +157,32 @@ func (j *blocksJob) Do(th *threads.Thread, task int) {
 	inputs, products, offset := q.layout()
 	inputs.v, products.v = space[tileScratch+offset:], space[tileScratch:]
 	for i := first; i < first+blocks; i++ {
-		b := block{o: from, end: end, v: inputs.block(0), m: products.block(0)}
+		b := block{o: from, end: end, v: inputs.block(0), m: products.block(0), rounded: space[len(space)-q.roundedFloats():]}
 		b.first, b.tiles = q.blocks.Part(i)
 		b.walk = q.grid.walk(b.first, b.tiles).sorted()
 		q.in.transform(l, space, b.walk, &inputs)
 		if i+1 < first+blocks {
 			_, b.following = q.blocks.Part(i + 1)
 		}
-		q.products(&l.tile, &b)
+		q.products(th, &l.tile, &b)
 		q.output(&l.transform, space, &b)
 	}
 }
 
 // products computes b.m. Meanwhile it prefetches the weights that follow, and the maps if there
 // is room in the cache, or else the inputs of the next point.
-func (q *pass) products(t *gemm.Tile, b *block) {
+func (q *pass) products(th *threads.Thread, t *gemm.Tile, b *block) {
 	*t = gemm.Tile{ARow: uintptr(4 * b.v.pitch), CRow: uintptr(4 * b.m.pitch), InitRow: uintptr(4 * b.m.pitch), Segs: 1, Low: tensor.NoLow}
-	panelIterations := split.Even(b.tiles, q.Gemm.Rows).Parts * q.Gemm.Iterations(q.k)
+	panelIterations := split.Even(b.tiles, q.Gemm.Rows).Parts * q.Gemm.Iterations(q.Gemm.Depth(q.k))
 	if q.square() {
 		panelIterations = max(1, b.tiles/8*2)
 	}
 	iterations := panelIterations * split.Even(b.end-b.o, q.Gemm.Cols).Parts
 	middle := max(1, points*(b.end-b.o)/(b.end-b.o+q.k))
 	for point := range points {
+		if q.Gemm.Integer {
+			q.roundInputs(th, b, point)
+		}
 		switch {
 		case !q.few():
 			t.Fetch[1].Spread(tensor.Plane(b.v.v, min(point+1, points-1), b.v.size), iterations)
@@ -221,7 +226,7 @@ func (q *pass) prefetchInputs(f *gemm.Prefetch, b *block, iterations int) {
 
 // weights returns the panel of outputs from o on at a point.
 func (q *pass) weights(point, o int) []float32 {
-	return q.u[point*q.uSize+o*q.k:][:q.k*q.panelWidth(o)]
+	return q.u[point*q.uSize+o*q.depth():][:q.depth()*q.panelWidth(o)]
 }
 
 // multiply computes the products with the panel of outputs from o on at a point.
@@ -240,6 +245,11 @@ func (q *pass) multiply(t *gemm.Tile, b *block, point, o int) {
 		return
 	}
 	t.BStep = uintptr(4 * width)
+	if q.Gemm.Integer {
+		t.ARow, t.B, t.K = uintptr(4*integer.Pitch(q.k)), unsafe.Pointer(&u[0]), uintptr(integer.Pairs(q.k))
+		q.multiplyRows(t, width, tiles, unsafe.Pointer(&b.rounded[0]), c, false)
+		return
+	}
 	for i := range chains.Parts {
 		k, n := chains.Part(i)
 		t.B, t.K = unsafe.Pointer(&u[k*width]), uintptr(n)

@@ -59,12 +59,12 @@ const gradientGroups = 4
 // gradientFloats is the BlockFloats of a plan.
 const gradientFloats = 3 << 18
 
-func newGradient(s tensor.Conv) gradient {
+func newGradient(s tensor.Conv, integers bool) gradient {
 	grid := newGrid(s.OutH(), s.OutW(), 7-s.KH)
 	return gradient{
 		chain: ChainTiles(s),
 		bias:  biasGradient{s: s, gemm: gemm.Active()},
-		s:     s, gemm: gemm.Active().Shaped(min(s.C, 16*gradientGroups), s.O), BlockFloats: gradientFloats, BatchTiles: batchTiles(s),
+		s:     s, gemm: kernelsFor(integers, min(s.C, 16*gradientGroups), s.O), BlockFloats: gradientFloats, BatchTiles: batchTiles(s),
 		x: patches{c: s.C, h: s.H, w: s.W, padH: s.PadH, padW: s.PadW, grid: grid, size: 6, form: Inputs6},
 		gy: patches{
 			c: s.O, h: s.OutH(), w: s.OutW(), grid: grid,
@@ -150,7 +150,7 @@ type blockSums struct {
 
 // rowTiles divides rows × width sums into tiles. Only a square one has more than gemm.MaxRows.
 func (g *gradient) rowTiles(rows, width int) split.Tiling {
-	if rows == 16 && width == 16 && loops.Active().squareColumns != nil {
+	if rows == 16 && width == 16 && !g.gemm.Integer && loops.Active().squareColumns != nil {
 		return split.NewTiling(rows, rows)
 	}
 	return split.NewTiling(rows, g.gemm.Rows)
@@ -163,7 +163,7 @@ func (g *gradient) multiply(t *gemm.Tile, s *blockSums, v, d planeBlock, first i
 	t.ARow, t.AStep, t.BStep = 4, uintptr(4*v.pitch), uintptr(4*d.pitch)
 	t.CRow, t.InitRow, t.Low = uintptr(4*s.width), uintptr(4*s.width), tensor.NoLow
 	tiles := tilesOf(pieces)
-	iterations := rows.Parts * g.gemm.Iterations(tiles)
+	iterations := rows.Parts * g.gemm.Iterations(g.gemm.Depth(tiles))
 	for point := low; point < high; point++ {
 		if next, skipped := point+1, pieces[0].first-first; next < high && !g.cached {
 			t.Fetch[0].Spread(d.v[next*d.size+skipped*d.pitch:][:tiles*d.pitch], iterations)
@@ -194,20 +194,29 @@ func (g *gradient) multiply(t *gemm.Tile, s *blockSums, v, d planeBlock, first i
 	}
 }
 
-// setChain sets the segments of t for a piece of some tiles at a point. If the last row or
-// column of tiles reaches over the edge, gy is zero at its points ∞. Layers without a bias skip
-// these products in pieces of whole examples.
-func (g *gradient) setChain(t *gemm.Tile, point, tiles int) {
-	grid, period, skip, segs := &g.gy.grid, tiles, 0, 1
-	switch {
+// needed returns the tiles of a piece whose products at a point count: runs runs of run tiles, one in
+// each period. If the last row or column of tiles reaches over the edge, gy is zero at its points ∞.
+// Layers without a bias skip these products in pieces of whole examples.
+func (g *gradient) needed(point, tiles int) (runs, run, period int) {
+	switch grid := &g.gy.grid; {
 	case !g.s.NoBias || grid.tiles() > g.chain:
 	case point/6 == 5 && grid.h%grid.step != 0:
-		period, skip, segs = grid.tiles(), grid.columns, tiles/grid.tiles()
+		return tiles / grid.tiles(), grid.tiles() - grid.columns, grid.tiles()
 	case point%6 == 5 && grid.w%grid.step != 0:
-		period, skip, segs = grid.columns, 1, tiles/grid.columns
+		return tiles / grid.columns, grid.columns - 1, grid.columns
 	}
-	t.K, t.Segs = uintptr(period-skip), uintptr(segs)
-	t.ASeg, t.BSeg = uintptr(skip)*t.AStep, uintptr(skip)*t.BStep
+	return 1, tiles, tiles
+}
+
+// setChain sets the segments of t for a piece of some tiles at a point.
+func (g *gradient) setChain(t *gemm.Tile, point, tiles int) {
+	runs, run, period := g.needed(point, tiles)
+	if g.gemm.Integer {
+		t.K, t.Segs = uintptr(g.gemm.Depth(runs*run)), 1
+		return
+	}
+	t.K, t.Segs = uintptr(run), uintptr(runs)
+	t.ASeg, t.BSeg = uintptr(period-run)*t.AStep, uintptr(period-run)*t.BStep
 }
 
 // close follows the products of some pieces. It pushes the sums if the last one ends a micro-batch, and

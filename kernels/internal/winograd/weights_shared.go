@@ -71,6 +71,9 @@ func (g *gradient) runWaves() {
 		w.d, _ = newPlanes(free, tiles, g.s.O, g.gemm.Cols)
 		w.last, w.tiles = len(rest) == 0, split.Partition{N: tiles, Parts: min(tiles, 2*p.Threads())}
 		p.Run(2*w.tiles.Parts, (*transformJob)(g))
+		if g.gemm.Integer {
+			p.Run(points, (*roundWaveJob)(g))
+		}
 		g.multiplyWave()
 	}
 	*w = wave{}

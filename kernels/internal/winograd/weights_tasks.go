@@ -90,10 +90,12 @@ func (g *gradient) addPiece(th *threads.Thread, p piece, following []piece, sums
 	scratch, tiles := rest[:tileScratch], g.x.grid.walk(p.first, p.tiles)
 	v, rest := newPlanes(rest[tileScratch:], p.tiles, g.s.C, g.blockRows())
 	g.x.transform(l, scratch, tiles, &v)
+	g.round(th, &v, []piece{p})
 	for o := 0; o < g.s.O; o += g.gemm.Cols {
 		gy := g.gy.window(o, g.gemm.Cols)
 		d, _ := newPlanes(rest, p.tiles, gy.c, tensor.Round16(gy.c))
 		gy.transform(l, scratch, tiles, &d)
+		g.round(th, &d, []piece{p})
 		if g.cached {
 			g.prefetch(&l.tile, p, following, o)
 		}
@@ -106,7 +108,7 @@ func (g *gradient) addPiece(th *threads.Thread, p piece, following []piece, sums
 
 // prefetch makes t fetch the maps that are transformed after a piece's panel from output o on.
 func (g *gradient) prefetch(t *gemm.Tile, p piece, following []piece, o int) {
-	iterations := points * g.rowTiles(g.s.C, min(g.gemm.Cols, tensor.Round16(g.s.O-o))).Parts * g.gemm.Iterations(p.tiles)
+	iterations := points * g.rowTiles(g.s.C, min(g.gemm.Cols, tensor.Round16(g.s.O-o))).Parts * g.gemm.Iterations(g.gemm.Depth(p.tiles))
 	if o += g.gemm.Cols; o >= g.s.O {
 		if len(following) == 0 {
 			return
@@ -306,6 +308,7 @@ func (p *part) add(block []piece, last bool) {
 	gy := g.gy.window(p.o, p.oEnd-p.o)
 	d, rest := newPlanes(p.tiles, tilesOf(block), gy.c, g.gemm.Cols)
 	gy.transform(p.l, p.scratch, g.x.grid.walk(first, tilesOf(block)), &d)
+	g.round(p.th, &d, block)
 	for c := p.c; c < p.cEnd; c += g.blockRows() {
 		x := g.x.window(c, min(g.blockRows(), p.cEnd-c))
 		var run []piece
@@ -314,6 +317,7 @@ func (p *part) add(block []piece, last bool) {
 			begin, tiles := run[0].first, tilesOf(run)
 			v, _ := newPlanes(rest, tiles, x.c, tensor.Round16(x.c))
 			x.transform(p.l, p.scratch, g.x.grid.walk(begin, tiles), &v)
+			g.round(p.th, &v, run)
 			for o := p.o; o < p.oEnd; o += g.gemm.Cols {
 				s, b := p.sum(c, x.c, o), d.block(o-p.o)
 				b.v = b.v[(begin-first)*b.pitch:]

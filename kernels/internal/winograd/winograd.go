@@ -5,6 +5,7 @@ package winograd
 import (
 	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/gemm"
+	"convoy/kernels/internal/integer"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
 )
@@ -95,7 +96,8 @@ func Pays(s tensor.Conv) bool {
 	return 4*points*tiles <= 3*s.OutH()*s.OutW()*s.KH*s.KW
 }
 
-func New(s tensor.Conv) *Plan {
+// New plans s. With mixed, each direction multiplies integers if that pays.
+func New(s tensor.Conv, mixed bool) *Plan {
 	k := s.KH
 	w := &Plan{s: s}
 	w.Forth = pass{
@@ -110,9 +112,10 @@ func New(s tensor.Conv) *Plan {
 		out:   patches{c: s.C, h: s.H, w: s.W},
 		kStep: k * k * s.C, oStep: k * k, turned: true,
 	}
-	w.Forth.plan()
-	w.Back.plan()
-	w.Gradient = newGradient(s)
+	integers := mixed && integer.Pays(s.C, s.C, s.O) && s.O <= integer.MaxDepth
+	w.Forth.plan(integers)
+	w.Back.plan(integers)
+	w.Gradient = newGradient(s, integers && w.Forth.grid.tiles() >= LeastTiles)
 	return w
 }
 
@@ -121,6 +124,11 @@ func (w *Plan) Name() string {
 		return "Winograd F(2×2,5×5)"
 	}
 	return "Winograd F(4×4,3×3)"
+}
+
+// Integers reports which directions multiply integers.
+func (w *Plan) Integers() (forward, backwardData, backwardWeights bool) {
+	return w.Forth.Gemm.Integer, w.Back.Gemm.Integer, w.Gradient.gemm.Integer
 }
 
 func (w *Plan) Pack(p *threads.Pool, weights []float32, backward bool) {
