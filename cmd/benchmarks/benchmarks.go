@@ -33,6 +33,7 @@ const clusters = "clusters"
 func parts() []part {
 	return []part{
 		stepsPart(), trainPart(), inferencePart(), roundingPart(), accuracyPart(), fineTuningPart(), backbonesPart(),
+		mixedStepsPart(), int16InferencePart(), int16AnswersPart(), gradientsPart(), mixedAccuracyPart(),
 		recoveryPart(), replicasPart(), keysPart(), ddpPart(), computingPart(), sleepingPart(), bytesPart(), unevenPart(), roundsPart(),
 		streamingPart(), wholeJobsPart(), manyCoresPart(), twoCoresPart(),
 	}
@@ -43,7 +44,7 @@ func Main() {
 	var m machine
 	flag.IntVar(&m.turns, "turns", 5, "how often each figure is measured")
 	flag.BoolVar(&m.disturbed, "disturbed", false, "accept figures although other processes use the cores")
-	flag.StringVar(&m.photos, "photos", "", "for accuracy, fine-tuning and whole-jobs: a folder with train/CLASS/FILE and test/CLASS/FILE; for backbones: several, with commas between them")
+	flag.StringVar(&m.photos, "photos", "", "for the parts that need photos: a folder with train/CLASS/FILE and test/CLASS/FILE; for backbones: several, with commas between them")
 	flag.IntVar(&m.seeds, "seeds", 3, "for backbones: how many seeds a frozen backbone's head trains with, if that is more than --turns")
 	flag.StringVar(&m.runs, "runs", "", "for rounds: folders of ResNet-20's runs with commas between them, the synchronous one first")
 	flag.Parse()

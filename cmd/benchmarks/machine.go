@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"strconv"
 	"strings"
 	"time"
 
@@ -84,6 +85,28 @@ func (m *machine) quietly(run func() (others float64, err error)) error {
 		}
 		progress("other processes used %.2f cores: repeating", others)
 	}
+}
+
+// inProcess is measure for a computation of this process.
+func (m *machine) inProcess(compute func()) error {
+	return m.quietly(func() (float64, error) {
+		before, watch := ownTime(), startWatch()
+		compute()
+		return watch(ownTime() - before), nil
+	})
+}
+
+// ownTime returns the CPU time of this process on Linux, and 0 on other systems.
+func ownTime() (sum time.Duration) {
+	const user, system, tick = 11, 12, 10 * time.Millisecond // the fields count from behind the program's name
+	stat, _ := os.ReadFile("/proc/self/stat")
+	if fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])); len(fields) > system {
+		for _, field := range fields[user : system+1] {
+			n, _ := strconv.Atoi(field)
+			sum += time.Duration(n) * tick
+		}
+	}
+	return sum
 }
 
 // speed measures a program that prints images_per_second, and adds that to a row's figure.

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// A resident is a running torch/bench_resident.py. It imports PyTorch and compiles once, and sleeps
-// between requests. If it did not, it would count as another process while Convoy is measured.
+// A resident is a running torch/bench_resident.py or torch/int8.py. It imports and compiles once, and
+// sleeps between requests. If it did not, it would count as another process while Convoy is measured.
 type resident struct {
 	process  *exec.Cmd
 	requests io.WriteCloser
@@ -34,18 +34,28 @@ func startResident(ctx context.Context, args ...string) (*resident, error) {
 // step measures a setting for some seconds, and returns its images/s and how many cores other
 // processes used meanwhile. With 0 seconds it only compiles and warms up.
 func (r *resident) step(s torchSetting, seconds float64) (speed, others float64, err error) {
-	var answer struct {
-		rate
-		CPUSeconds float64 `json:"cpu_seconds"`
-	}
-	watch := startWatch()
-	if err = json.NewEncoder(r.requests).Encode(map[string]any{"setting": s, "seconds": seconds}); err == nil {
-		err = r.answers.Decode(&answer)
-	}
+	a, others, err := r.ask(map[string]any{"setting": s, "seconds": seconds})
 	if err != nil {
 		return 0, 0, fmt.Errorf("PyTorch's step, %s: %w", s.name, err)
 	}
-	return answer.ImagesPerSec, watch(time.Duration(answer.CPUSeconds * float64(time.Second))), nil
+	return a.ImagesPerSec, others, nil
+}
+
+// An answer is a resident's measurement. Only int8.py names its runtime and setting.
+type answer struct {
+	rate
+	CPUSeconds float64 `json:"cpu_seconds"`
+	Runtime    string  `json:"runtime"`
+	Setting    string  `json:"setting"`
+}
+
+// ask returns the answer to a request, and how many cores other processes used meanwhile.
+func (r *resident) ask(request map[string]any) (a answer, others float64, err error) {
+	watch := startWatch()
+	if err = json.NewEncoder(r.requests).Encode(request); err == nil {
+		err = r.answers.Decode(&a)
+	}
+	return a, watch(time.Duration(a.CPUSeconds * float64(time.Second))), err
 }
 
 // close ends the program and waits for it.

@@ -18,6 +18,7 @@ var batches = map[string]int{
 	"lenet": 256, "lenet-relu": 256, "alexnet": 32, "vgg11/4": 32, "vgg11": 8, "nin": 32, "googlenet": 32,
 	"resnet20": 128, "resnet18": 32, "resnet50": 16, "mobilenet-v2": 32, "densenet121": 16,
 	"mobilenet-v3-small": 32, "mobilenet-v3-large": 32, "mobilenet-v4-small": 32, "mobilenet-v4-medium": 32, "efficientnet-b0": 32, "convnext-tiny": 16,
+	"dinov2-small": 8,
 }
 
 // torchModel returns the flags with which bench/torch's programs get a model and its batch.

@@ -51,14 +51,19 @@ func ratio(heading, ours, theirs string) column {
 }
 
 func ratios(ours, theirs []float64) string {
-	each := make([]float64, min(len(ours), len(theirs)))
+	each := quotients(ours, theirs)
 	if len(each) == 0 {
 		return spread(nil)
 	}
+	return "**" + spread(each) + "**"
+}
+
+func quotients(ours, theirs []float64) []float64 {
+	each := make([]float64, min(len(ours), len(theirs)))
 	for i := range each {
 		each[i] = ours[i] / theirs[i]
 	}
-	return "**" + spread(each) + "**"
+	return each
 }
 
 // spread writes the median of the samples, and their range if there are several.
