@@ -17,6 +17,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
+	"convoy/kernels"
 	"convoy/models"
 	"convoy/train/source"
 )
@@ -49,6 +50,9 @@ func Run(ctx context.Context, file job.File, o Options) (*Result, error) {
 			if warning := advice.ForMachines(r.file, r.opened.Recipe, max(2, r.file.PlanFor, r.file.Workers.Min), s.Workers*s.Threads); warning != "" {
 				s.emit(Warning(warning))
 			}
+		}
+		if hint := advice.ForPrecision(r.file, r.opened.Recipe, s.Workers*s.Threads); hint != "" && kernels.IntegersPay() {
+			s.emit(Note(hint))
 		}
 		r.opened.Set.DrawAhead() // while the coordinator starts
 		if err := s.makeFolder(r.file.Name); err != nil {

@@ -22,6 +22,7 @@ type Estimate struct {
 	// These are multiply-adds: for the feature cache, for the micro-batches of all steps, and for
 	// the updates, which each machine repeats.
 	features, shared, repeated float64
+	trained                    float64 // the part of shared in the layers that gradients reach
 	steps, values              float64 // training steps, and the values that they send over one link
 	rounded                    bool    // to bfloat16
 }
@@ -52,6 +53,11 @@ func EstimateOf(r job.Recipe) (Estimate, error) {
 		}
 		pass(c.Training, float64(seq.Trained()))
 		pass(c.Evaluation, evaluated)
+		stage, err := models.ForStage(net, s.Stage)
+		if err != nil {
+			return Estimate{}, err
+		}
+		e.trained += float64(epochs * float64(seq.Trained()) * float64(3*int64(stage.MACs()-stage.Cut(false).MACs)))
 		e.repeated += float64(steps * c.Update)
 		form := r.Form(e.layout) // a link carries the sums twice: as parts and as their total
 		e.steps, e.values = e.steps+steps, e.values+float64(steps*float64(form.Sums+form.Len(r.Batch)))
@@ -64,6 +70,10 @@ func (e Estimate) Arithmetic(machines, cores int) float64 {
 	busiest := float64(steptime.LargestShare(e.units, machines)) / float64(e.units)
 	return (e.features/float64(machines) + float64(e.shared*busiest) + e.repeated) / (coreMACs * float64(cores))
 }
+
+// TrainedShare returns the share of the job's multiply-adds in the passes and layers that gradients
+// reach. The rest is in frozen first layers and in evaluations.
+func (e Estimate) TrainedShare() float64 { return e.trained / (e.features + e.shared) }
 
 // Exchange returns the seconds in which two or more machines send gradients, on links of 1 Gbit/s.
 // It counts no overlap with the backward pass.
