@@ -12,7 +12,7 @@ import (
 )
 
 const mixedJob = `model:
-  layers: [{type: conv, out: 32, kernel: 14, stride: 14}, {type: relu}, {type: conv, out: 32, kernel: 1}, {type: relu}, {type: gap}, {type: linear, out: 10}]
+  layers: [{type: conv, out: 64, kernel: 14, stride: 14}, {type: relu}, {type: conv, out: 64, kernel: 1}, {type: relu}, {type: gap}, {type: linear, out: 10}]
 data: digits
 epochs: 1
 batch: 1024

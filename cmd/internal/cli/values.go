@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -112,21 +113,27 @@ func (a *Algorithm) Set(s string) error {
 }
 func (a *Algorithm) Direct() bool { return *a == "direct" }
 
+// JobPrecision is a --precision flag that takes the values of the job key.
+func JobPrecision(p *string) pflag.Value {
+	return precisionFlag(p, "", job.PrecisionInt16, job.PrecisionMixed)
+}
+
 // TrainingPrecision is a --precision flag that takes fp32 or mixed.
 func TrainingPrecision(p *string) pflag.Value {
-	return precisionFlag(p, job.PrecisionMixed, job.PrecisionInt16, "mixed is the precision that trains in 16-bit integers")
+	return precisionFlag(p, "mixed is the precision that trains in 16-bit integers", job.PrecisionMixed)
 }
 
 // InferencePrecision is a --precision flag that takes fp32 or int16.
 func InferencePrecision(p *string) pflag.Value {
-	return precisionFlag(p, job.PrecisionInt16, job.PrecisionMixed, "int16 computes as a job in mixed precision does")
+	return precisionFlag(p, "int16 computes as a job in mixed precision does", job.PrecisionInt16)
 }
 
-// precisionFlag takes fp32 or the word for integers. other is that word in other commands.
-func precisionFlag(p *string, integers, other, hint string) pflag.Value {
+// precisionFlag takes fp32 and some words for integers. hint is for the word that only other commands take.
+func precisionFlag(p *string, hint string, integers ...string) pflag.Value {
 	return value{"name", func() string { return *p }, func(s string) error {
-		if s != job.PrecisionFloat32 && s != integers {
-			return fmt.Errorf("want fp32 or %s%s", integers, text.If(s == other, "; "+hint))
+		if s != job.PrecisionFloat32 && !slices.Contains(integers, s) {
+			known := s == job.PrecisionInt16 || s == job.PrecisionMixed
+			return fmt.Errorf("want fp32 or %s%s", strings.Join(integers, " or "), text.If(known, "; "+hint))
 		}
 		*p = s
 		return nil

@@ -41,6 +41,7 @@ var flagKinds = map[string]string{
 	"normalize":  anyOf(job.NormalizeAuto, job.NormalizeUnit, job.NormalizeSet, job.NormalizeImageNet),
 	"optimizer":  anyOf(job.OptimizerSGD, job.OptimizerAdam, job.OptimizerAdamW),
 	"output":     anyOf(cli.Formats()...),
+	"precision":  anyOf(job.PrecisionFloat32, job.PrecisionInt16, job.PrecisionMixed),
 	"resume":     "RUN",
 	"role":       "ROLE",
 	"runs":       "DIR",
@@ -54,11 +55,20 @@ var flagKinds = map[string]string{
 	"where":      "CONDITION",
 	"wire":       anyOf(job.WireFloat32, job.WireBFloat16),
 
+	"bench infer precision":   inferencePrecisions,
+	"bench step precision":    anyOf(job.PrecisionFloat32, job.PrecisionMixed),
+	"model embed precision":   inferencePrecisions,
+	"model eval precision":    inferencePrecisions,
+	"model predict precision": inferencePrecisions,
+	"model serve precision":   inferencePrecisions,
+
 	"data import format":   anyOf(data.Formats()...),
 	"model export format":  anyOf(weights.ONNX, weights.Safetensors),
 	"model predict output": anyOf(cli.Formats(cli.JSONLines, cli.CSV)...),
 	"train loss":           anyOf(job.LossAuto, job.LossCrossEntropy, job.LossSquaredDistance, job.LossRBF, job.LossBinary),
 }
+
+var inferencePrecisions = anyOf(job.PrecisionFloat32, job.PrecisionInt16)
 
 // argumentKinds has the words of usage lines that do not tell their kind.
 var argumentKinds = map[string]string{

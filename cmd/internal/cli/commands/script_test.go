@@ -124,10 +124,10 @@ func runHere(ts *testscript.TestScript, args []string) (code int, stderr string)
 }
 
 // sameMatch compares what a pattern, or its group, finds first in two files: same PATTERN A B.
-func sameMatch(ts *testscript.TestScript, _ bool, args []string) {
+func sameMatch(ts *testscript.TestScript, neg bool, args []string) {
 	pattern := regexp.MustCompile(args[0])
 	a, b := pattern.FindStringSubmatch(ts.ReadFile(args[1])), pattern.FindStringSubmatch(ts.ReadFile(args[2]))
-	if a == nil || b == nil || a[len(a)-1] != b[len(b)-1] {
+	if a == nil || b == nil || (a[len(a)-1] == b[len(b)-1]) == neg {
 		ts.Fatalf("%q and %q", a, b)
 	}
 }

@@ -135,6 +135,7 @@ explains the rewrites. One that decides bits changes how results are rounded.`,
 	c.Flags().BoolVar(&s.Plan, "plan", false, "also show the fused operators that run, and the rewrites that made them")
 	c.Flags().BoolVar(&s.auxiliary, "auxiliary", false, "include the model's auxiliary classifiers")
 	c.Flags().Var((*cli.Algorithm)(&s.Algorithm), "algorithm", "convolution algorithm: auto or direct")
+	c.Flags().Var(cli.JobPrecision(&s.Precision), "precision", "arithmetic of the job: fp32, int16 or mixed (default: its own, else fp32)")
 	inputs.OfferedFlags(c)
 	s.published.flags(c)
 	s.published.backbone = true
@@ -224,7 +225,7 @@ func (s *summaryFlags) ofJobFile(c *cobra.Command, path string) (models.Model, e
 
 // adopt fills the settings that the flags leave unset from a recipe.
 func (s *summaryFlags) adopt(flags *pflag.FlagSet, r job.Recipe) (err error) {
-	s.Precision = r.Precision
+	s.Precision = cmp.Or(s.Precision, r.Precision)
 	if !flags.Changed("algorithm") {
 		s.Algorithm = r.Algorithm
 	}
