@@ -6,18 +6,18 @@ import (
 	"testing"
 
 	"convoy/kernels/internal/gemm"
-	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/test/kerneltest"
 )
 
-// eachIntegerImpl is kerneltest.EachImpl, and on a processor with VNNI also AVX-512 without it.
+// eachIntegerImpl is kerneltest.EachImpl with each variant of the integer micro-kernels.
 func eachIntegerImpl(t *testing.T, f func(t *testing.T)) {
 	kerneltest.EachImpl(t, func(t *testing.T) {
-		f(t)
-		if gemm.VNNI && isa.Active == isa.AVX512 {
-			gemm.VNNI = false
-			defer func() { gemm.VNNI = true }()
-			t.Run("without VNNI", f)
+		variants := gemm.IntegerSets.Active()
+		all := *variants
+		defer func() { *variants = all }()
+		for i := range all {
+			*variants = all[i:]
+			f(t)
 		}
 	})
 }

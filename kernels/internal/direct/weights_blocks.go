@@ -138,7 +138,7 @@ const fewTiles = 16
 func (g *weightGradient) panel(b *weightBlock, q split.PixelPiece, o, width, tiles int) (unsafe.Pointer, uintptr) {
 	gy := g.gradients(b, q, o)
 	spread := gy.Pitch%(2*width) != 0 // the pixels use all sets of the cache
-	if !g.loadsPanels() && gy.Holds(q.Pixels(), width) && (tiles <= fewTiles || spread) {
+	if !g.loadsPanels() && gy.Holds(q.Pixels(), width) && (tiles <= fewTiles || spread || g.gemm.Integer) {
 		return gy.At(0, 0), uintptr(4 * gy.Pitch)
 	}
 	return g.densePanel(b, q, o, width)
@@ -178,7 +178,7 @@ func (g *weightGradient) loadsPanels() bool { return g.call.data == nil && !g.ca
 // inputsInPlace reports whether tiles read x itself. Wide maps whose pitch is a multiple of
 // a large power of two would use few sets of the cache.
 func (g *weightGradient) inputsInPlace() bool {
-	return g.s.Pointwise() && g.call.x.Stored() && (g.call.sparse || g.call.x.Pitch%256 != 0 || g.call.x.Pitch <= 512)
+	return g.s.Pointwise() && g.call.x.Stored() && (g.call.sparse || g.gemm.Integer || g.call.x.Pitch%256 != 0 || g.call.x.Pitch <= 512)
 }
 
 // gatherPixels copies the inputs of a piece under a kernel of 1×1, and returns their pitch.

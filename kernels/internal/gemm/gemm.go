@@ -28,7 +28,8 @@ type Kernels struct {
 	// dense one.
 	SparsePercent int
 	// Wider are the same micro-kernels with tiles of more columns and fewer rows.
-	Wider []*Kernels
+	Wider    []*Kernels
+	unrolled int // the k of a prefetch iteration
 	// Integer says that the micro-kernels are those of Integers.
 	Integer bool
 }
@@ -45,7 +46,10 @@ var Sets = isa.Table[Kernels]{
 func Active() *Kernels { return Sets.Active() }
 
 func newKernels(set isa.Set, rows, cols, sparsePercent int, wider ...[2]int) Kernels {
-	i := Kernels{&tileLoops[set], &matrixLoops[set], &sparseLoops[set], rows, cols, sparsePercent, nil, false}
+	i := Kernels{&tileLoops[set], &matrixLoops[set], &sparseLoops[set], rows, cols, sparsePercent, nil, 4, false}
+	if set == isa.AVX2 || set == isa.NEON {
+		i.unrolled = 8
+	}
 	for _, size := range wider {
 		i.Wider = append(i.Wider, new(newKernels(set, size[0], size[1], sparsePercent)))
 	}

@@ -1,36 +1,32 @@
 package gemm
 
 import (
+	"slices"
 	"unsafe"
 
+	"github.com/klauspost/cpuid/v2"
 	"golang.org/x/sys/cpu"
 
 	"convoy/kernels/internal/isa"
 )
 
 // Integers returns the micro-kernels for operands that package integer has rounded. They have the forms
-// of rows and of columns, and one segment. K counts pairs of integers, and the units follow them as
-// one more k. A micro-kernel computes
+// of rows and of columns, and one segment, and B has no gaps. K counts pairs of integers, and the units
+// follow them as one more k. A micro-kernel computes
 //
 //	sum     = Σ A[r][k] · B[k][j], exactly
 //	C[r][j] = init[r][j] + float32(sum) · unit of A[r] · unit of B[j]
 //
 // and then applies the shortcut and the bounds, as for float32. The form of rows fuses the addition with
 // the last product. That of columns does not, so that its results can also be added later.
-func Integers() *Kernels {
-	if VNNI && isa.Active == isa.AVX512 {
-		return &vnniSet
-	}
-	return integerSets.Active()
-}
-
-// VNNI says that AVX-512 multiplies and adds integers with one instruction. Tests switch it off.
-var VNNI = cpu.X86.HasAVX512VNNI
+func Integers() *Kernels { return (*IntegerSets.Active())[0] }
 
 // IntegersFaster reports whether the micro-kernels of Integers have a higher peak than those of Active.
 // Without VNNI they need two instructions for twice the products. That gains only if the additions
 // have vector units of their own, which they lack with AVX-512 and NEON.
-func IntegersFaster() bool { return isa.Active == isa.AVX2 || isa.Active == isa.AVX512 && VNNI }
+func IntegersFaster() bool {
+	return isa.Active == isa.AVX2 || isa.Active == isa.AVX512 && cpu.X86.HasAVX512VNNI
+}
 
 // Depth returns the K of a sum of some products.
 func (i *Kernels) Depth(products int) int {
@@ -43,21 +39,29 @@ func (i *Kernels) Depth(products int) int {
 var (
 	integerTiles = isa.Table[tileVectors]{isa.Generic: genericIntegerTiles()}
 	vnniTiles    isa.Table[tileVectors]
-
-	integerSets = isa.Table[Kernels]{
-		isa.Generic: newIntegers(isa.Generic, &integerTiles, 6, 32),
-		isa.NEON:    newIntegers(isa.NEON, &integerTiles, 3, 16),
-		isa.AVX2:    newIntegers(isa.AVX2, &integerTiles, 6, 16),
-		isa.AVX512:  newIntegers(isa.AVX512, &integerTiles, 12, 32),
-	}
-	vnniSet = newIntegers(isa.AVX512, &vnniTiles, 12, 32)
 )
 
-func newIntegers(set isa.Set, tiles *isa.Table[tileVectors], rows, cols int) Kernels {
-	i := newKernels(set, rows, cols, 0)
-	i.tileVectors, i.Integer = &tiles[set], true
-	return i
-}
+// IntegerSets has the variants of Integers that this processor can run, the fastest first. Tests reorder them.
+var IntegerSets = func() (sets isa.Table[[]*Kernels]) {
+	add := func(set isa.Set, tiles *isa.Table[tileVectors], rows, cols int) {
+		i := newKernels(set, rows, cols, 0)
+		i.tileVectors, i.Integer = &tiles[set], true
+		sets[set] = append(sets[set], &i)
+	}
+	add(isa.Generic, &integerTiles, 6, 32)
+	add(isa.NEON, &integerTiles, 3, 16)
+	// The wide tile has fewer instructions, which Intel's cores are short of, and twice the loads.
+	add(isa.AVX2, &integerTiles, 6, 16)
+	add(isa.AVX2, &integerTiles, 3, 32)
+	if cpuid.CPU.VendorID == cpuid.Intel {
+		slices.Reverse(sets[isa.AVX2])
+	}
+	if cpu.X86.HasAVX512VNNI {
+		add(isa.AVX512, &vnniTiles, 12, 32)
+	}
+	add(isa.AVX512, &integerTiles, 12, 32)
+	return sets
+}()
 
 func genericIntegerTiles() (g tileVectors) {
 	for nv := 1; nv < len(g.TileRows); nv++ {
@@ -74,12 +78,12 @@ func (t *Tile) computeIntegers(rows, cols int, aRow, aStep uintptr, fuses bool) 
 		var sums [64]int32
 		for k := range t.K {
 			a := *(*[2]int16)(unsafe.Add(t.A, r*aRow+k*aStep))
-			for j, b := range unsafe.Slice((*[2]int16)(unsafe.Add(t.B, k*t.BStep)), cols) {
+			for j, b := range unsafe.Slice((*[2]int16)(unsafe.Add(t.B, k*uintptr(4*cols))), cols) {
 				sums[j] += int32(a[0])*int32(b[0]) + int32(a[1])*int32(b[1])
 			}
 		}
 		for j, sum := range sums[:cols] {
-			v, unit := float32(sum)**isa.At(t.A, r*aRow+t.K*aStep, 0), *isa.At(t.B, t.K*t.BStep, j)
+			v, unit := float32(sum)**isa.At(t.A, r*aRow+t.K*aStep, 0), *isa.At(t.B, t.K*uintptr(4*cols), j)
 			if t.Init == nil || !fuses {
 				t.Finish(int(r), j, float32(v*unit))
 			} else {

@@ -59,7 +59,7 @@ func (f *Prefetch) Renew() {
 // Iterations returns how many prefetch iterations a segment of k products has in the
 // forms of rows and columns. An iteration takes about 50 cycles.
 func (i *Kernels) Iterations(k int) int {
-	if i.Cols == 16 {
+	if i.unrolled == 8 {
 		return (k + 7) / 8
 	}
 	return (k + 3) / 4

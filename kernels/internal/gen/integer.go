@@ -12,17 +12,15 @@ func vnniTiles(w *writer) {
 	}
 }
 
+// integerSizes are the tallest integer tiles of each target, for 16 columns and for 32.
+var integerSizes = map[string][]int{"avx512": {12, 12}, "avx2": {6, 3}, "neon": {3}}
+
 func emitIntegerTiles(w *writer, name string, vnni bool) {
-	rows := map[string]int{"avx512": 12, "avx2": 6, "neon": 3}[w.name]
-	_, columns := w.tileSize()
 	for _, form := range []tileForm{ofRows, ofColumns} {
-		for c := 1; c <= columns; c++ {
-			for r := 1; r <= rows; r++ {
+		for i, rows := range integerSizes[w.name] {
+			for c, r := i+1, 1; r <= rows; r++ {
 				w.kernel(fmt.Sprintf(".Tile%s[%d][%d]", form, c, r), fmt.Sprintf("%s%s%dx%d", name, form, r, 16*c), "t *Tile", func(a *asm) {
-					k := &integerKernel{tileKernel: newTileKernel(a, r, c, form), vnni: vnni}
-					if a.arm() {
-						k.upperSums = a.take(len(k.sums))
-					}
+					k := newIntegerKernel(a, r, c, form, vnni)
 					k.repeat(k.tile)
 				})
 			}
@@ -37,43 +35,23 @@ type integerKernel struct {
 	vnni bool
 	// NEON adds the two products of a pair only at the end. sums has the lower half of the columns.
 	upperSums []vec
-	left      stride // in the form of columns
-	right     stride
+	// wide says that the sums leave no registers for B. The products read it from memory, and b holds
+	// the rows of A instead.
+	wide   bool
+	triple ptr // three times aStep
 }
 
-// A stride is an operand whose k are step bytes apart.
-type stride struct {
-	*asm
-	first, step, triple ptr
-}
-
-func (a *asm) newStride(first, step ptr) stride {
-	s := stride{a, first, step, a.pointer()}
-	if !a.arm() {
-		a.line("LEAQ (%s)(%[1]s*2), %s", step, s.triple)
+func newIntegerKernel(a *asm, rows, columns16 int, form tileForm, vnni bool) *integerKernel {
+	k := &integerKernel{tileKernel: newTileSums(a, rows, columns16, form), vnni: vnni, wide: a.lanes == 8 && columns16 == 2}
+	if k.wide {
+		k.t = k.b[len(k.b)-1:]
+	} else {
+		k.t = a.take(2)
 	}
-	return s
-}
-
-// at returns a place in k number u of an iteration.
-func (s stride) at(u, offset int) mem {
-	switch {
-	case s.arm() || u%4 == 0:
-		return at(s.first, offset)
-	case u%4 == 3:
-		return mem{s.first, s.triple, 1, offset}
+	if a.arm() {
+		k.upperSums = a.take(len(k.sums))
 	}
-	return mem{s.first, s.step, u % 4, offset}
-}
-
-// leave follows k number u of an iteration of n.
-func (s stride) leave(u, n int) {
-	switch {
-	case s.arm() || n == 1:
-		s.add(s.first, s.step)
-	case u%4 == 3:
-		s.line("LEAQ (%s)(%s*4), %[1]s", s.first, s.step)
-	}
+	return k
 }
 
 func (k *integerKernel) tile() {
@@ -84,20 +62,23 @@ func (k *integerKernel) tile() {
 	k.beginPrefetches()
 	count := k.pointer()
 	k.spreadRows(count)
-	k.right = k.newStride(k.bPtr, k.bStep)
-	if k.form == ofColumns {
-		k.left = k.newStride(k.rowPtrs[0], k.aStep)
+	if k.triple = k.bStep; k.form == ofColumns && !k.arm() {
+		k.line("LEAQ (%s)(%[1]s*2), %s", k.aStep, k.triple)
 	}
 	k.loadPointer(count, k.args, offsetOf("tile.k"))
 	_, columns := k.tileSize()
 	n := 8 / columns
+	advance := func(n int) {
+		k.advance(n)
+		k.addConst(k.bPtr, n*k.width*k.bytes())
+	}
 	k.groups(count, n, func() {
 		k.prefetches()
 		each(n, func(u int) { k.step(u, n) })
-	}, k.advance)
-	k.rest(count, k.prefetches, func(int) { k.step(0, 1) }, k.advance)
+	}, advance)
+	k.rest(count, k.prefetches, func(int) { k.step(0, 1) }, advance)
 	k.endFetches()
-	k.free(count, k.right.triple, k.cFetch)
+	k.free(count)
 	k.convertSums()
 	if k.form == ofRows {
 		k.fuseInit()
@@ -108,56 +89,76 @@ func (k *integerKernel) tile() {
 	}
 }
 
-func (k *integerKernel) element(i, u int) mem {
-	if k.form == ofColumns {
-		return k.left.at(u, 4*i)
+// left returns the place of A's row i at pair u of an iteration, and right that of B's vector j.
+func (k *integerKernel) left(i, u int) mem {
+	m := k.element(i, u)
+	switch {
+	case k.form == ofRows || k.arm() || u%4 == 0:
+	case u%4 == 3:
+		m.index, m.scale = k.triple, 1
+	default:
+		m.index, m.scale = k.aStep, u%4
 	}
-	return k.tileKernel.element(i, u)
+	return m
 }
+
+func (k *integerKernel) right(j, u int) mem { return at(k.bPtr, (u*k.width+j)*k.bytes()) }
 
 // step adds the products of pair u of an iteration of n.
 func (k *integerKernel) step(u, n int) {
-	for j, v := range k.b {
-		k.load(v, k.right.at(u, j*k.bytes()))
+	if k.wide {
+		k.addWideProducts(u)
+	} else {
+		k.addProducts(u)
 	}
-	for i := range k.rows {
-		k.broadcast(k.t[1], k.element(i, u))
-		k.addProducts(i * k.width)
-	}
-	k.right.leave(u, n)
-	if k.form == ofColumns {
-		k.left.leave(u, n)
+	switch {
+	case k.form == ofRows:
+	case k.arm() || n == 1:
+		k.add(k.rowPtrs[0], k.aStep)
+	case u%4 == 3:
+		k.line("LEAQ (%s)(%s*4), %[1]s", k.rowPtrs[0], k.aStep)
 	}
 }
 
-// addProducts adds the products of the pairs in t[1] and in b to the sums from first on. On Zen 3,
-// other orders of these instructions are up to a tenth slower.
-func (k *integerKernel) addProducts(first int) {
-	x := k.t[1]
-	for j, b := range k.b {
-		switch {
-		case k.arm():
-			k.word(0x0e608000, k.sums[first+j], x, b)      // SMLAL
-			k.word(0x4e608000, k.upperSums[first+j], x, b) // SMLAL2
-		case k.vnni:
-			k.binary("VPDPWSSD", 0, k.sums[first+j], x, b)
-		default:
-			k.binary("VPMADDWD", 0, k.t[j], x, b)
+// addProducts has the order of instructions that is fastest on Zen 3. Others are up to a tenth slower.
+func (k *integerKernel) addProducts(u int) {
+	each(k.width, func(j int) { k.load(k.b[j], k.right(j, u)) })
+	for i := range k.rows {
+		x, first := k.t[1], i*k.width
+		k.broadcast(x, k.left(i, u))
+		for j, b := range k.b {
+			switch {
+			case k.arm():
+				k.word(0x0e608000, k.sums[first+j], x, b)      // SMLAL
+				k.word(0x4e608000, k.upperSums[first+j], x, b) // SMLAL2
+			case k.vnni:
+				k.binary("VPDPWSSD", 0, k.sums[first+j], x, b)
+			default:
+				k.binary("VPMADDWD", 0, k.t[j], x, b)
+			}
+		}
+		if !k.arm() && !k.vnni {
+			each(k.width, func(j int) { k.addi(k.sums[first+j], k.sums[first+j], k.t[j]) })
 		}
 	}
-	for j := 0; j < k.width && !k.arm() && !k.vnni; j++ {
-		k.addi(k.sums[first+j], k.sums[first+j], k.t[j])
+}
+
+func (k *integerKernel) addWideProducts(u int) {
+	each(k.rows, func(i int) { k.broadcast(k.b[i], k.left(i, u)) })
+	for j := range k.width {
+		for i := range k.rows {
+			sum := k.sums[i*k.width+j]
+			k.line("VPMADDWD %v, %s, %s", k.right(j, u), k.reg(k.b[i]), k.reg(k.t[0]))
+			k.addi(sum, sum, k.t[0])
+		}
 	}
 }
 
 // convertSums multiplies the sums by the units of A, and loads those of B. Both follow the last k.
 func (k *integerKernel) convertSums() {
-	for j, v := range k.b {
-		k.load(v, at(k.bPtr, j*k.bytes()))
-	}
 	for i, v := range k.sums {
 		if i%k.width == 0 {
-			k.broadcast(k.t[0], k.element(i/k.width, 0))
+			k.broadcast(k.t[0], k.left(i/k.width, 0))
 		}
 		if k.arm() {
 			k.word(0x4ea0bc00, v, v, k.upperSums[i]) // ADDP
@@ -165,6 +166,7 @@ func (k *integerKernel) convertSums() {
 		k.convert("VCVTDQ2PS", 0x4e21d800, v) // SCVTF
 		k.mulv(v, v, k.t[0])
 	}
+	each(k.width, func(j int) { k.load(k.b[j], k.right(j, 0)) })
 }
 
 func (k *integerKernel) scaleColumns() {

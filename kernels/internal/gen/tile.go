@@ -77,12 +77,19 @@ func (k *tileKernel) first(field string) ptr { return k.argument(offsetOf(field)
 func (k *tileKernel) column(p ptr, j int) mem { return at(p, j*k.bytes()) }
 
 func newTileKernel(a *asm, rows, columns16 int, form tileForm) *tileKernel {
+	k := newTileSums(a, rows, columns16, form)
+	k.t = a.take(2)
+	return k
+}
+
+// newTileSums is newTileKernel without t.
+func newTileSums(a *asm, rows, columns16 int, form tileForm) *tileKernel {
 	k := &tileKernel{asm: a, rows: rows, width: columns16 * 16 / a.lanes, form: form}
 	k.operands = k
 	if form == ofHalves {
 		k.width, k.paired = k.width-8/a.lanes, a.lanes == 16
 	}
-	k.sums, k.b, k.t = a.take(rows*k.width), a.take(k.width), a.take(2)
+	k.sums, k.b = a.take(rows*k.width), a.take(k.width)
 	n := 1
 	if form != ofColumns {
 		n = (rows + 2) / 3

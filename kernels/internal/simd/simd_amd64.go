@@ -2416,6 +2416,15 @@ func IntegerRows5x16AVX2(t unsafe.Pointer)
 func IntegerRows6x16AVX2(t unsafe.Pointer)
 
 //go:noescape
+func IntegerRows1x32AVX2(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows2x32AVX2(t unsafe.Pointer)
+
+//go:noescape
+func IntegerRows3x32AVX2(t unsafe.Pointer)
+
+//go:noescape
 func IntegerColumns1x16AVX2(t unsafe.Pointer)
 
 //go:noescape
@@ -2432,6 +2441,15 @@ func IntegerColumns5x16AVX2(t unsafe.Pointer)
 
 //go:noescape
 func IntegerColumns6x16AVX2(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns1x32AVX2(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns2x32AVX2(t unsafe.Pointer)
+
+//go:noescape
+func IntegerColumns3x32AVX2(t unsafe.Pointer)
 
 //go:noescape
 func VnniRows1x16AVX512(t unsafe.Pointer)
