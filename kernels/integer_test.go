@@ -5,7 +5,11 @@ import (
 	"slices"
 	"testing"
 
+	"golang.org/x/sys/cpu"
+
+	"convoy/internal/test/skip"
 	"convoy/kernels/internal/gemm"
+	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/test/kerneltest"
 )
 
@@ -18,6 +22,17 @@ func eachIntegerImpl(t *testing.T, f func(t *testing.T)) {
 		for i := range all {
 			*variants = all[i:]
 			f(t)
+		}
+	})
+}
+
+// TestVNNI reports if the other tests have to do without VNNI.
+func TestVNNI(t *testing.T) {
+	skip.InstructionSet(t, "avx512vnni", cpu.X86.HasAVX512VNNI && slices.Contains(isa.Available, isa.AVX512), func(t *testing.T) {
+		defer func(set isa.Set) { isa.Active = set }(isa.Active)
+		isa.Active = isa.AVX512
+		if n := len(*gemm.IntegerSets.Active()); n != 2 || !IntegersPay() {
+			t.Errorf("AVX-512 has %d variants, and integers pay: %t", n, IntegersPay())
 		}
 	})
 }

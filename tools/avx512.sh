@@ -1,6 +1,6 @@
 #!/bin/bash
 # tools/avx512.sh tests the packages that have AVX-512 assembly: natively if the processor has
-# AVX-512 with VBMI, and otherwise, or with BOCHS=1, in a Linux guest of the emulator Bochs. QEMU
+# AVX-512 with VBMI and VNNI, and otherwise, or with BOCHS=1, in a Linux guest of the emulator Bochs. QEMU
 # does not emulate AVX-512. The guest has no network, and must finish in BOCHS_TIMEOUT (1h).
 #
 # A run that passes writes the assembly's hash to tools/avx512.sum. Commit that file:
@@ -63,11 +63,12 @@ fetch_guest() (
 	mv guest "$guest"
 )
 
-# make_disc writes a bootable image whose first process runs the tests.
+# make_disc writes a bootable image whose first process runs the tests. Go's default garbage collector
+# crashes on the Ice Lake of Bochs.
 make_disc() {
 	local root=$work/root disc=$work/disc
 	for package in "${packages[@]}"; do
-		GOOS=linux GOARCH=amd64 CGO_ENABLED=0 go test -vet=off -c -ldflags '-s -w' -o "$root/$package/test" "./$package"
+		GOOS=linux GOARCH=amd64 CGO_ENABLED=0 GOEXPERIMENT=nogreenteagc go test -vet=off -c -ldflags '-s -w' -o "$root/$package/test" "./$package"
 		[ ! -d "$package/testdata" ] || cp -r "$package/testdata" "$root/$package"
 	done
 	cp -r "$guest" "$disc"
@@ -103,9 +104,9 @@ emulated() {
 	done
 	[ -d "$guest" ] || fetch_guest
 	make_disc
-	# Cannon Lake is the first model with VBMI. On Ice Lake, Go's garbage collector crashes.
+	# Ice Lake has VBMI and VNNI.
 	cat >"$work/bochsrc" <<-END
-		cpu: model=corei3_cnl, ips=100000000, reset_on_triple_fault=0
+		cpu: model=corei7_icelake_u, ips=100000000, reset_on_triple_fault=0
 		megs: 512
 		romimage: file=/usr/share/bochs/BIOS-bochs-latest, options=fastboot
 		vgaromimage: file=/usr/share/vgabios/vgabios.bin

@@ -5,6 +5,7 @@ import "testing"
 // remedies say how to test an instruction set on a machine that lacks it.
 var remedies = map[string]string{
 	"avx512":     "`make avx512` emulates it",
+	"avx512vnni": "`make avx512` emulates it",
 	"avx512vbmi": "`make avx512` emulates it",
 	"avx2":       "run the tests on an amd64 processor that has it",
 	"neon":       "`make arm64` emulates it",

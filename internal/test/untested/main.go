@@ -14,8 +14,13 @@ func main() {
 	x := &cpu.X86
 	if !x.HasAVX512F || !x.HasAVX512BW || !x.HasAVX512DQ || !x.HasAVX512VL {
 		fmt.Println(skip.Untested("avx512"))
-	} else if !x.HasAVX512VBMI {
-		fmt.Println(skip.Untested("avx512vbmi"))
+	} else {
+		if !x.HasAVX512VBMI {
+			fmt.Println(skip.Untested("avx512vbmi"))
+		}
+		if !x.HasAVX512VNNI {
+			fmt.Println(skip.Untested("avx512vnni"))
+		}
 	}
 	if !x.HasAVX2 || !x.HasFMA {
 		fmt.Println(skip.Untested("avx2"))
