@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 
 	"convoy/digest"
@@ -67,6 +68,7 @@ var pinnedLayers = []struct {
 }
 
 var (
+	wide        = nn.Conv{Out: 48, Kernel: 1}
 	denseLayer  = nn.Block{Layers: nn.Chain{nn.BatchNorm{}, nn.ReLU{}, nn.Conv{Out: 16, Kernel: 1}}}
 	depthwise   = nn.Conv{Out: channels, Kernel: 3, Pad: 1, Groups: channels}
 	inverted    = nn.Residual{Layers: nn.Chain{stem, nn.BatchNorm{}, nn.ReLU6{}, depthwise, nn.BatchNorm{}, nn.ReLU6{}, stem, nn.BatchNorm{}}}
@@ -97,6 +99,9 @@ var pinnedNetworks = []struct {
 	{"ReLU6", "", nn.Chain{stem, nn.Multiply{Factor: 4}, nn.ReLU6{}, head}, "a3494b496fca", "8bc2f6bd57df"}, // reaches 6
 	{"DINOv2", "", dinoV2, "8da811e2d601", "fc88131e3833"},
 	{"DINOv2 in integers", "int16", dinoV2, "8da811e2d601", "971c8a40ed9f"},
+	{"mixed pointwise", "1×1 int16", nn.Chain{wide, nn.BatchNorm{}, nn.ReLU{}, wide, nn.BatchNorm{}, nn.ReLU{}, head}, "af193e647d70", "a1259a9dae30"},
+	{"mixed strided", "direct int16", nn.Chain{wide, nn.Conv{Out: 48, Kernel: 3, Stride: 2, Pad: 3}, head}, "b60858e9a90b", "08c007f0781f"},
+	{"mixed Winograd", "Winograd F(4×4,3×3) int16", nn.Chain{wide, nn.Conv{Out: 48, Kernel: 3, Pad: 5}, head}, "e0e6b77965f1", "1eb7b92aded9"},
 	{"standardised linear", "", nn.Chain{stem, nn.GlobalAvgPool{}, nn.StandardizedLinear{Out: 3}}, "54705f3b54ae", "85069155f247"},
 	{"whiten", "", nn.Chain{nn.Whiten{Kernel: 2}, head}, "b0b18ca26d90", "f5c9bba3038e"},
 	{"auxiliary", "", nn.Chain{stem, nn.Auxiliary{Chain: head, Weight: 0.3}, head}, "385b80f19bd8", "86dbe2c0e78b"},
@@ -136,7 +141,7 @@ func TestEachTypeOfLayerHasDigests(t *testing.T) {
 // layers must use the algorithm, unless that is empty.
 func checkDigests(t *testing.T, model nn.Chain, algorithm, training, inference string) {
 	kerneltest.EachImpl(t, func(t *testing.T) {
-		net, err := nn.Build(model, small, nn.Options{Int16: algorithm == "int16"})
+		net, err := nn.Build(model, small, nn.Options{Int16: algorithm == "int16", Mixed: strings.HasSuffix(algorithm, " int16")})
 		if err != nil {
 			t.Fatal(err)
 		}

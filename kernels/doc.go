@@ -18,7 +18,8 @@
 //   - Each micro-batch has its own sum of the weights' gradients. The micro-batches are
 //     added in the fixed tree of package tree.
 //   - The algorithm of a layer (Convolution.Algorithm) also follows from the geometry of
-//     one example.
+//     one example. So does which directions of NewMixedConvolution multiply integers. Sums of
+//     integers are exact, so their order does not matter.
 //
 // The inner loops are assembly for AVX-512, AVX2 and NEON. A generic version in Go with an exact
 // FMA is the reference for all of them. CONVOY_KERNELS selects an implementation by name, and the
@@ -34,7 +35,6 @@
 //	winograd     F(4×4,3×3) and F(2×2,5×5)
 //	lanes        16 images in the lanes of the vectors
 //	linear       fully connected layers
-//	integer      1×1 convolutions in 16-bit integers, forward only
 //	attention    scaled dot-product attention
 //	norm         normalisations and gates, with their residual sums and activations
 //	pooling      max and average pooling
@@ -43,6 +43,7 @@
 // They are built on these:
 //
 //	gemm         the micro-kernels of matrix multiplication, their packing and prefetching
+//	integer      how their operands are rounded to 16-bit integers, for mixed precision
 //	strips       how a convolution runs its neighbours' passes on strips that are in the cache
 //	split        how outputs are divided among tasks, and sums into K blocks
 //	tensor       feature maps and shapes

@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sys/cpu"
+
 	"convoy/kernels/internal/isa"
 )
 
@@ -22,16 +24,17 @@ func CheckVariable() error {
 // neon or generic.
 func Implementation() string { return isa.Active.String() }
 
-// peakLoops are two loops that use no memory. Each takes the number
+// peakLoops are loops that use no memory. Each takes the number
 // of its repetitions.
 type peakLoops struct {
-	fma    func(n *uintptr) // products into independent sums
-	flops  int              // floating-point operations per repetition of fma
-	clock  func(n *uintptr) // additions that each need the one before
-	cycles int              // cycles per repetition of clock, or 0 if clock is nil
+	fma            func(n *uintptr) // products into independent sums
+	flops          int              // floating-point operations per repetition of fma
+	integers, vnni func(n *uintptr) // twice as many products of 16-bit integers; vnni only with AVX-512
+	clock          func(n *uintptr) // additions that each need the one before
+	cycles         int              // cycles per repetition of clock, or 0 if clock is nil
 }
 
-var peaks = isa.Table[peakLoops]{isa.Generic: {fma: genericPeakFMA, flops: 2 * 4}}
+var peaks = isa.Table[peakLoops]{isa.Generic: {fma: genericPeakFMA, integers: genericPeakIntegers, flops: 2 * 4}}
 
 // genericPeakSum keeps the compiler from removing the sums.
 var genericPeakSum atomic.Bool
@@ -41,6 +44,16 @@ func genericPeakFMA(n *uintptr) {
 	for range *n {
 		for i, s := range sums {
 			sums[i] = isa.FMA(s, x, x)
+		}
+	}
+	genericPeakSum.Store(sums[0] > 0)
+}
+
+func genericPeakIntegers(n *uintptr) {
+	sums := [4]int32{1, 2, 3, 4}
+	for range *n {
+		for i, s := range sums {
+			sums[i] += int32(int16(s))*int32(int16(*n)) + int32(int16(s>>16))*int32(int16(*n>>16))
 		}
 	}
 	genericPeakSum.Store(sums[0] > 0)
@@ -61,6 +74,18 @@ func Peak(threads int, d time.Duration) (gflops, gigahertz float64) {
 		gigahertz = p.rate(d/2, loops.clock) * float64(loops.cycles) / float64(threads) / 1e9
 	}
 	return gflops, gigahertz
+}
+
+// IntegerPeak is Peak for the products of 16-bit integers, in billions of operations per second.
+func IntegerPeak(threads int, d time.Duration) float64 {
+	p := NewPool(threads)
+	defer p.Close()
+	loops := peaks.Active()
+	loop := loops.integers
+	if loops.vnni != nil && cpu.X86.HasAVX512VNNI {
+		loop = loops.vnni
+	}
+	return p.rate(d, loop) * float64(2*loops.flops) / 1e9
 }
 
 // rate returns how many repetitions of f all threads do per second.

@@ -11,10 +11,13 @@ import (
 
 func init() {
 	peaks[isa.AVX512].fma = isa.Typed[uintptr](simd.PeakFMAAVX512)
+	peaks[isa.AVX512].integers = isa.Typed[uintptr](simd.PeakIntegersAVX512)
+	peaks[isa.AVX512].vnni = isa.Typed[uintptr](simd.PeakVNNIAVX512)
 	peaks[isa.AVX512].clock = isa.Typed[uintptr](simd.PeakClockAVX512)
 	peaks[isa.AVX512].flops = 384
 	peaks[isa.AVX512].cycles = 64
 	peaks[isa.AVX2].fma = isa.Typed[uintptr](simd.PeakFMAAVX2)
+	peaks[isa.AVX2].integers = isa.Typed[uintptr](simd.PeakIntegersAVX2)
 	peaks[isa.AVX2].clock = isa.Typed[uintptr](simd.PeakClockAVX2)
 	peaks[isa.AVX2].flops = 192
 	peaks[isa.AVX2].cycles = 64

@@ -11,6 +11,7 @@ import (
 
 func init() {
 	peaks[isa.NEON].fma = isa.Typed[uintptr](simd.PeakFMANEON)
+	peaks[isa.NEON].integers = isa.Typed[uintptr](simd.PeakIntegersNEON)
 	peaks[isa.NEON].clock = isa.Typed[uintptr](simd.PeakClockNEON)
 	peaks[isa.NEON].flops = 96
 	peaks[isa.NEON].cycles = 64

@@ -15,6 +15,9 @@ func TestPeak(t *testing.T) {
 			if gflops <= 0 || gigahertz < 0 || (isa.Active != isa.Generic) != (gigahertz > 0) {
 				t.Errorf("%d threads: %g GFLOP/s at %g GHz", threads, gflops, gigahertz)
 			}
+			if gops := IntegerPeak(threads, 5*time.Millisecond); !(gops > 0) {
+				t.Errorf("%d threads: %g integer GOP/s", threads, gops)
+			}
 			t.Logf("%d threads: %.1f GFLOP/s at %.2f GHz", threads, gflops, gigahertz)
 		}
 	})

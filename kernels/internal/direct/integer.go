@@ -16,8 +16,8 @@ import (
 // weights of one output. A vector of backward-weights is the inputs of one weight, or the gradients of one
 // output, over the pixels of a piece. Pieces and the bias's gradient are added as in float32.
 
-// leastPixels is how many output pixels an example needs for backward-weights to take integers. Its sums
-// may have no more products.
+// leastPixels is how many output pixels an example needs for backward-weights to take integers. A
+// micro-batch can be one example, and short sums gain nothing.
 const leastPixels = 16
 
 // NewInteger returns the forward pass of s in integers, whether or not that pays.

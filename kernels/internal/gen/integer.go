@@ -120,26 +120,31 @@ func (k *integerKernel) step(u, n int) {
 	}
 }
 
-// addProducts has the order of instructions that is fastest on Zen 3. Others are up to a tenth slower.
 func (k *integerKernel) addProducts(u int) {
 	each(k.width, func(j int) { k.load(k.b[j], k.right(j, u)) })
 	for i := range k.rows {
-		x, first := k.t[1], i*k.width
-		k.broadcast(x, k.left(i, u))
-		for j, b := range k.b {
-			switch {
-			case k.arm():
-				k.word(0x0e608000, k.sums[first+j], x, b)      // SMLAL
-				k.word(0x4e608000, k.upperSums[first+j], x, b) // SMLAL2
-			case k.vnni:
-				k.binary("VPDPWSSD", 0, k.sums[first+j], x, b)
-			default:
-				k.binary("VPMADDWD", 0, k.t[j], x, b)
-			}
+		k.broadcast(k.t[1], k.left(i, u))
+		k.addRow(i, k.t[1])
+	}
+}
+
+// addRow adds the products of the pairs in x and in b to the sums of row i. On Zen 3, other orders
+// of these instructions are up to a tenth slower.
+func (k *integerKernel) addRow(i int, x vec) {
+	first := i * k.width
+	for j, b := range k.b {
+		switch {
+		case k.arm():
+			k.word(0x0e608000, k.sums[first+j], x, b)      // SMLAL
+			k.word(0x4e608000, k.upperSums[first+j], x, b) // SMLAL2
+		case k.vnni:
+			k.binary("VPDPWSSD", 0, k.sums[first+j], x, b)
+		default:
+			k.binary("VPMADDWD", 0, k.t[j], x, b)
 		}
-		if !k.arm() && !k.vnni {
-			each(k.width, func(j int) { k.addi(k.sums[first+j], k.sums[first+j], k.t[j]) })
-		}
+	}
+	if !k.arm() && !k.vnni {
+		each(k.width, func(j int) { k.addi(k.sums[first+j], k.sums[first+j], k.t[j]) })
 	}
 }
 

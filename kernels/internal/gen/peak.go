@@ -1,5 +1,7 @@
 package main
 
+import "slices"
+
 // peakSums is how many independent sums the peak's loop has. That is more than
 // the latency of an FMA times how many begin in a cycle, on any processor so
 // far.
@@ -9,7 +11,7 @@ const peakSums = 12
 // of the one before.
 const clockAdds = 64
 
-// peaks emits the two loops of Peak.
+// peaks emits the loops of Peak and IntegerPeak.
 func peaks(w *writer) {
 	w.kernel(".fma", "peakFMA", "n *uintptr", func(a *asm) {
 		sums, x, y := a.take(peakSums), a.vector(), a.vector()
@@ -20,6 +22,17 @@ func peaks(w *writer) {
 			}
 		})
 	})
+	integers := func(entry, name string, vnni bool) {
+		w.kernel(entry, name, "n *uintptr", func(a *asm) {
+			k := newIntegerKernel(a, peakSums/(16/a.lanes), 1, ofRows, vnni)
+			k.zero(slices.Concat(k.sums, k.upperSums, k.b, k.t)...)
+			a.loop(a.argument(0), func() { each(k.rows, func(i int) { k.addRow(i, k.b[0]) }) })
+		})
+	}
+	integers(".integers", "peakIntegers", false)
+	if w.name == "avx512" {
+		integers(".vnni", "peakVNNI", true)
+	}
 	w.kernel(".clock", "peakClock", "n *uintptr", func(a *asm) {
 		p, q := a.argument(0), a.argument(0)
 		a.loop(a.argument(0), func() {

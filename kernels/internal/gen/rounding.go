@@ -177,17 +177,25 @@ func (k roundingKernel) down(body func(elements []ptr)) {
 }
 
 func (k roundingKernel) measureColumns(vectors int) {
-	sums, x := k.take(2*vectors), k.vector()
+	sums, seen, x := k.take(2*vectors), k.take(vectors), k.vector()
 	k.zero(sums...)
+	k.zero(seen...)
 	k.down(func(elements []ptr) {
 		for i, sum := range sums[:len(elements)*vectors] {
 			k.load(x, at(elements[i/vectors], i%vectors*k.bytes()))
 			k.fma(sum, x, x)
+			k.or(seen[i%vectors], seen[i%vectors], x)
 		}
 	})
-	for j := range vectors {
-		k.addv(x, sums[j], sums[vectors+j])
-		k.store(x, at(k.args, roundingField("squares")+j*k.bytes()))
+	table, empty, one := k.pointer(), k.mask(), k.vector()
+	k.poolAddress(table, k.constants)
+	k.constant(one, table, k.constants, "one")
+	k.zero(x)
+	for j, v := range sums[:vectors] {
+		k.addv(v, v, sums[vectors+j])
+		k.compare(empty, "eq", seen[j], x)
+		k.choose(v, empty, one, v)
+		k.store(v, at(k.args, roundingField("squares")+j*k.bytes()))
 	}
 	k.release(append(sums, x)...)
 	k.scale(func(group func()) { each(vectors*k.lanes/16, func(int) { group() }) })

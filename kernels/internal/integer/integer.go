@@ -26,10 +26,11 @@ const MaxDepth = 1 << 16
 // of inputs, for some outputs. Rounding the inputs and scaling the outputs must cost little beside the
 // products. This decides bits, so it is the same for all processors.
 func Pays(run, depth, outputs int) bool {
-	return run%tensor.VectorGroup == 0 && outputs%tensor.VectorGroup == 0 && depth <= MaxDepth && depth*outputs >= Overhead*(depth+outputs)
+	return run%tensor.VectorGroup == 0 && outputs%tensor.VectorGroup == 0 && depth <= MaxDepth && depth*outputs >= overhead*(depth+outputs)
 }
 
-var Overhead = 32
+// overhead is how many integer products save the time that rounding an input or scaling an output takes.
+const overhead = 24
 
 // Pairs returns how many pairs hold depth integers. The last may be filled with a zero.
 func Pairs(depth int) int { return (depth + 1) / 2 }
@@ -131,9 +132,8 @@ func (r *rounder) rescue(m *Matrix, n, vectorStep, elementStep int) {
 		for run := range m.Runs {
 			first := uintptr(4 * (j*vectorStep + run*m.RunStep))
 			for i := range m.Run {
-				if v := *isa.At(r.src, first, i*elementStep); v != 0 {
-					sum += float64(v) * float64(v) // the product is exact, so it may be fused
-				}
+				v := float64(*isa.At(r.src, first, i*elementStep))
+				sum += float64(v * v)
 			}
 		}
 		length := max(math.Sqrt(sum), leastLength)

@@ -95,15 +95,19 @@ func (a *rounding) roundRows() {
 
 func (a *rounding) elements() []uintptr { return unsafe.Slice((*uintptr)(a.offsets), 2*a.n+a.odd) }
 
-// measureColumns has one FMA chain for the first elements of the pairs, and one for the second.
+// measureColumns has one FMA chain for the first elements of the pairs, and one for the second. Columns
+// of zeros are common after a ReLU. They get a sum of 1, so that nothing measures them again.
 func (a *rounding) measureColumns(n int) {
 	for j := range n {
 		var squares [2]float32
+		empty := true
 		for i, offset := range a.elements() {
 			v := *isa.At(a.src, offset, j)
-			squares[i%2] = isa.FMA(v, v, squares[i%2])
+			squares[i%2], empty = isa.FMA(v, v, squares[i%2]), empty && v == 0
 		}
-		a.squares[j] = squares[0] + squares[1]
+		if a.squares[j] = squares[0] + squares[1]; empty {
+			a.squares[j] = 1
+		}
 	}
 	a.scale(n)
 }

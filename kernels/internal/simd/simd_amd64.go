@@ -580,10 +580,19 @@ func MapsToPlanesAVX2(a unsafe.Pointer)
 func PeakFMAAVX512(n unsafe.Pointer)
 
 //go:noescape
+func PeakIntegersAVX512(n unsafe.Pointer)
+
+//go:noescape
+func PeakVNNIAVX512(n unsafe.Pointer)
+
+//go:noescape
 func PeakClockAVX512(n unsafe.Pointer)
 
 //go:noescape
 func PeakFMAAVX2(n unsafe.Pointer)
+
+//go:noescape
+func PeakIntegersAVX2(n unsafe.Pointer)
 
 //go:noescape
 func PeakClockAVX2(n unsafe.Pointer)

@@ -250,6 +250,9 @@ func MapsToPlanesNEON(a unsafe.Pointer)
 func PeakFMANEON(n unsafe.Pointer)
 
 //go:noescape
+func PeakIntegersNEON(n unsafe.Pointer)
+
+//go:noescape
 func PeakClockNEON(n unsafe.Pointer)
 
 //go:noescape

@@ -14,8 +14,9 @@ import (
 // How it rounds: all vectors lie at one point. Those of a pass are the channels of a tile, and the
 // weights of an output. Those of backward-weights are one channel over the tiles of a piece.
 
-// leastTiles is how many tiles an example needs for backward-weights to take integers. Its sums may have no more products.
-var LeastTiles = 9
+// leastTiles is how many tiles an example needs for backward-weights to take integers. A
+// micro-batch can be one example, and short sums gain nothing.
+const leastTiles = 9
 
 // depth returns the floats of an output's weights at a point.
 func (q *pass) depth() int {

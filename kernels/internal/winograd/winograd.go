@@ -115,7 +115,7 @@ func New(s tensor.Conv, mixed bool) *Plan {
 	integers := mixed && integer.Pays(s.C, s.C, s.O) && s.O <= integer.MaxDepth
 	w.Forth.plan(integers)
 	w.Back.plan(integers)
-	w.Gradient = newGradient(s, integers && w.Forth.grid.tiles() >= LeastTiles)
+	w.Gradient = newGradient(s, integers && w.Forth.grid.tiles() >= leastTiles)
 	return w
 }
 
