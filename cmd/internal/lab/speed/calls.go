@@ -11,18 +11,26 @@ import (
 type call struct {
 	run        func() // nil if the layer has no such direction
 	operations int    // of its algorithm
+	integers   bool   // it multiplies 16-bit integers
 	traffic           // each operand once; weights count as they are before packing
 }
 
 // calls returns the directions of a layer, with random operands.
-func (l Layer) calls(pool *kernels.Pool, direct bool) [directions]call {
+func (l Layer) calls(pool *kernels.Pool, o KernelOptions) [directions]call {
 	switch {
 	case l.Conv != nil:
-		return convolutionCalls(pool, kernels.NewConvolution(*l.Conv, direct), l)
+		return convolutionCalls(pool, o.convolution(*l.Conv), l)
 	case l.Linear != nil:
 		return fullyConnectedCalls(pool, l)
 	}
 	return laneCalls(pool, l)
+}
+
+func (o KernelOptions) convolution(s kernels.Conv) *kernels.Convolution {
+	if o.Mixed {
+		return kernels.NewMixedConvolution(s, o.Direct)
+	}
+	return kernels.NewConvolution(s, o.Direct)
 }
 
 func convolutionCalls(pool *kernels.Pool, c *kernels.Convolution, l Layer) [directions]call {
@@ -40,11 +48,12 @@ func convolutionCalls(pool *kernels.Pool, c *kernels.Convolution, l Layer) [dire
 	// A stride that exceeds the kernel skips pixels.
 	used := x.V[:n*s.C*min(s.H, s.OutH()*s.KH)*min(s.W, s.OutW()*s.KW)]
 	forth, back, weights := c.Multiplications()
+	integerForth, integerBack, integerWeights := c.Integers()
 	return [directions]call{
 		pack:            {run: func() { c.Pack(pool, w, true) }},
-		forward:         {func() { c.Forward(pool, n, x, b, false, y) }, 2 * n * forth, reading(used, w, b).writing(y.V)},
-		backwardData:    {func() { c.BackwardData(pool, n, gy, gx, false) }, 2 * n * back, reading(gy.V, w).writing(gx.V)},
-		backwardWeights: {func() { c.BackwardWeights(pool, x, gy, cuts, gw, gb) }, 2 * n * weights, reading(used, gy.V).writing(gw, gb)},
+		forward:         {func() { c.Forward(pool, n, x, b, false, y) }, 2 * n * forth, integerForth, reading(used, w, b).writing(y.V)},
+		backwardData:    {func() { c.BackwardData(pool, n, gy, gx, false) }, 2 * n * back, integerBack, reading(gy.V, w).writing(gx.V)},
+		backwardWeights: {func() { c.BackwardWeights(pool, x, gy, cuts, gw, gb) }, 2 * n * weights, integerWeights, reading(used, gy.V).writing(gw, gb)},
 	}
 }
 
@@ -58,9 +67,9 @@ func fullyConnectedCalls(pool *kernels.Pool, l Layer) [directions]call {
 	cuts := tree.Cuts(n, l.microBatches())
 	return [directions]call{
 		pack:            {run: func() { c.Pack(pool, w) }},
-		forward:         {func() { c.Forward(pool, n, x, w, b, false, y) }, l.flops(forward), reading(x, w, b).writing(y)},
-		backwardData:    {func() { c.BackwardData(pool, n, gy, w, gx) }, l.flops(backwardData), reading(gy, w).writing(gx)},
-		backwardWeights: {func() { c.BackwardWeights(pool, x, gy, cuts, gw, gb) }, l.flops(backwardWeights), reading(x, gy).writing(gw, gb)},
+		forward:         {func() { c.Forward(pool, n, x, w, b, false, y) }, l.flops(forward), false, reading(x, w, b).writing(y)},
+		backwardData:    {func() { c.BackwardData(pool, n, gy, w, gx) }, l.flops(backwardData), false, reading(gy, w).writing(gx)},
+		backwardWeights: {func() { c.BackwardWeights(pool, x, gy, cuts, gw, gb) }, l.flops(backwardWeights), false, reading(x, gy).writing(gw, gb)},
 	}
 }
 
@@ -78,7 +87,7 @@ func laneCalls(pool *kernels.Pool, l Layer) [directions]call {
 	back := reading(slices.Concat([][]float32{x, gy}, weights[1:])...).writing(slices.Concat(gw, gb)...)
 	return [directions]call{
 		pack:            {run: func() { plan.Pack(weights, true) }},
-		forward:         {func() { plan.Forward(pool, cuts, x, biases, y) }, l.flops(forward), forth},
-		backwardWeights: {func() { plan.Backward(pool, gy, gw, gb) }, l.flops(backwardWeights), back},
+		forward:         {func() { plan.Forward(pool, cuts, x, biases, y) }, l.flops(forward), false, forth},
+		backwardWeights: {func() { plan.Backward(pool, gy, gw, gb) }, l.flops(backwardWeights), false, back},
 	}
 }

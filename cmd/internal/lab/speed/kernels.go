@@ -7,24 +7,29 @@ import (
 	"time"
 
 	"convoy/kernels"
+	"convoy/nn"
 )
 
 // KernelOptions are the settings of Kernels.
 type KernelOptions struct {
 	Model   string // "" for all
 	Direct  bool
+	Mixed   bool
 	Batch   int // 0 for each model's DefaultBatch
 	Threads int
 	Time    time.Duration // of each direction of each layer
 }
 
+func (o KernelOptions) network() nn.Options { return nn.Options{Direct: o.Direct, Mixed: o.Mixed} }
+
 // Peak is the highest speed of the machine.
 type Peak struct {
 	Implementation string  `json:"implementation"`
 	Threads        int     `json:"threads"`
-	GFLOPS         float64 `json:"peak_gflops"`      // of all threads
-	GHz            float64 `json:"gigahertz"`        // 0 if it cannot be measured
-	BytesPerSecond float64 `json:"bytes_per_second"` // reading MemoryBytes; 0 if they do not fit
+	GFLOPS         float64 `json:"peak_gflops"`       // of all threads
+	IntegerGOPS    float64 `json:"peak_integer_gops"` // of 16-bit integers
+	GHz            float64 `json:"gigahertz"`         // 0 if it cannot be measured
+	BytesPerSecond float64 `json:"bytes_per_second"`  // reading MemoryBytes; 0 if they do not fit
 }
 
 // Rate is the result for one direction of a layer.
@@ -89,7 +94,7 @@ func Kernels(ctx context.Context, o KernelOptions, report Report) error {
 		return err
 	}
 	for _, name := range names(o.Model) { // a step has all that its layers have
-		net, err := build(name, o.Direct)
+		net, err := build(name, o.network())
 		if batch := cmp.Or(o.Batch, DefaultBatch(name)); err == nil {
 			err = afford(name, batch, net.Memory(batch, 1).Total())
 		}
@@ -99,6 +104,7 @@ func Kernels(ctx context.Context, o KernelOptions, report Report) error {
 	}
 	p := Peak{Implementation: kernels.Implementation(), Threads: o.Threads}
 	p.GFLOPS, p.GHz = kernels.Peak(o.Threads, 800*time.Millisecond)
+	p.IntegerGOPS = kernels.IntegerPeak(o.Threads, 400*time.Millisecond)
 	pool := kernels.NewPool(o.Threads)
 	defer pool.Close()
 	var err error
@@ -138,7 +144,7 @@ func Kernels(ctx context.Context, o KernelOptions, report Report) error {
 // measureNetwork measures the forward pass of a whole network.
 func measureNetwork(ctx context.Context, pool *kernels.Pool, name string, o KernelOptions, p Peak, measured limits) (NetworkResult, error) {
 	r := NetworkResult{Model: name, Batch: cmp.Or(o.Batch, DefaultBatch(name))}
-	net, err := build(name, o.Direct)
+	net, err := build(name, o.network())
 	if err != nil {
 		return r, err
 	}
@@ -165,9 +171,9 @@ const (
 
 // measure measures all directions of one layer.
 func measure(ctx context.Context, pool *kernels.Pool, l Layer, o KernelOptions, p Peak) (LayerResult, error) {
-	r := LayerResult{Layer: l, Algorithm: l.ChosenAlgorithm(o.Direct)}
+	r := LayerResult{Layer: l, Algorithm: l.ChosenAlgorithm(o)}
 	var rates [directions]Rate
-	for i, c := range l.calls(pool, o.Direct) {
+	for i, c := range l.calls(pool, o) {
 		if c.run == nil {
 			continue
 		}
@@ -183,7 +189,11 @@ func measure(ctx context.Context, pool *kernels.Pool, l Layer, o KernelOptions, 
 		if err != nil {
 			return r, err
 		}
-		rates[i].Limit = newLimit(c.operations, c.bytes(), p.GFLOPS, bandwidth, rates[i].MS/1e3)
+		peak := p.GFLOPS
+		if c.integers {
+			peak = p.IntegerGOPS
+		}
+		rates[i].Limit = newLimit(c.operations, c.bytes(), peak, bandwidth, rates[i].MS/1e3)
 	}
 	r.PackMS = rates[pack].MS
 	r.Forward, r.BackwardData, r.BackwardWeights = rates[forward], rates[backwardData], rates[backwardWeights]

@@ -50,10 +50,10 @@ func (l Layer) Shape() string {
 }
 
 // ChosenAlgorithm names the algorithm that computes the layer.
-func (l Layer) ChosenAlgorithm(direct bool) string {
+func (l Layer) ChosenAlgorithm(o KernelOptions) string {
 	switch {
 	case l.Conv != nil:
-		return kernels.NewConvolution(*l.Conv, direct).Algorithm()
+		return o.convolution(*l.Conv).Algorithm()
 	case l.Linear != nil:
 		return "matrix product"
 	}
@@ -89,7 +89,7 @@ func Layers(model string, batch int) ([]Layer, error) {
 	var list []Layer
 	seen := map[any]bool{}
 	for _, name := range names(model) {
-		net, err := build(name, false)
+		net, err := build(name, nn.Options{})
 		if err != nil {
 			return nil, err
 		}

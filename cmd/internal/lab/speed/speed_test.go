@@ -9,6 +9,7 @@ import (
 
 	"convoy/kernels"
 	"convoy/models"
+	"convoy/nn"
 )
 
 func TestSample(t *testing.T) { synctest.Test(t, testSample) }
@@ -59,7 +60,7 @@ func TestLayers(t *testing.T) {
 // layer's input.
 func TestStepFLOPs(t *testing.T) {
 	for _, name := range models.Names()[:2] {
-		net, err := build(name, false)
+		net, err := build(name, nn.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +73,7 @@ func TestStepFLOPs(t *testing.T) {
 // A step trains: the loss falls on the one batch that there is.
 func TestStepTrains(t *testing.T) {
 	o := StepOptions{Model: "lenet-relu", Batch: 5, MicroBatches: 8, Threads: 2, Time: time.Millisecond}
-	net, err := build(o.Model, o.Direct)
+	net, err := build(o.Model, nn.Options{Direct: o.Direct})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +93,7 @@ func TestStepTrains(t *testing.T) {
 // The networks have the inputs of bench/torch/models.py.
 func TestInputsAreGreyOnlyInEarlyNetworks(t *testing.T) {
 	for name, want := range map[string]int{"nin": 1, "resnet20": 3, "convnext-atto": 3} {
-		net, err := build(name, false)
+		net, err := build(name, nn.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -115,7 +115,7 @@ func Step(ctx context.Context, o StepOptions) (StepResult, error) {
 
 // network returns the network and the memory of its step, unless that does not fit.
 func (o StepOptions) network() (*nn.Net, nn.Memory, error) {
-	net, err := buildWith(o.Model, nn.Options{Direct: o.Direct, Mixed: o.Precision == job.PrecisionMixed})
+	net, err := build(o.Model, nn.Options{Direct: o.Direct, Mixed: o.Precision == job.PrecisionMixed})
 	if err != nil {
 		return nil, nn.Memory{}, err
 	}
@@ -139,15 +139,10 @@ const (
 	seed    = 1
 )
 
-// build is buildWith for float32.
-func build(name string, direct bool) (*nn.Net, error) {
-	return buildWith(name, nn.Options{Direct: direct})
-}
-
-// buildWith returns the model for ten classes and images of its usual size. They are grey for the
+// build returns the model for ten classes and images of its usual size. They are grey for the
 // networks from before batch normalisation, as in the course that compares those. Among the
 // later ones, only ConvNeXt has no batch normalisation, and so no size of micro-batches.
-func buildWith(name string, o nn.Options) (*nn.Net, error) {
+func build(name string, o nn.Options) (*nn.Net, error) {
 	model, err := models.Lookup(name)
 	if err != nil {
 		return nil, err

@@ -7,11 +7,13 @@ import (
 	"convoy/cmd/internal/lab/speed"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/system/failure"
+	"convoy/job"
 )
 
 func kernelsCommand() *cobra.Command {
 	var run measurement
 	var o speed.KernelOptions
+	precision := job.PrecisionFloat32
 	c := &cobra.Command{
 		Use:   "kernels",
 		Short: "Measure the forward and backward pass of each layer",
@@ -23,8 +25,8 @@ SIMD lane) share one row, with both gradients under WEIGHTS.
 
 Beside each time is the percentage of its roofline limit that the layer reaches.
 The limit is the longer of two times:
-  A  arithmetic: the algorithm's multiply-adds at the peak FLOP/s, measured
-     in registers. Winograd's transforms do not count.
+  A  arithmetic: the algorithm's multiply-adds at the peak of float32 or int16,
+     measured in registers. Winograd's transforms and rounding do not count.
   M  memory: reading each input and writing each output once. It is measured on
      the layer's own operands, so it reflects the cache that holds them.
 A layer that skips zeros, or saves multiplications by vectorising across
@@ -35,6 +37,7 @@ examples, can exceed 100 %.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			o.Direct, o.Threads, o.Time = run.algorithm.Direct(), run.threads, run.time()
+			o.Mixed = precision == job.PrecisionMixed
 			if err := o.Check(); err != nil {
 				return failure.Usage(err)
 			}
@@ -54,6 +57,7 @@ examples, can exceed 100 %.`,
 	}
 	c.Flags().StringVar(&o.Model, "model", "", "network whose layers are measured (default all)")
 	c.Flags().IntVar(&o.Batch, "batch", 0, "batch size (default 256, 128, 32, 16 or 8, by model)")
+	c.Flags().Var(cli.TrainingPrecision(&precision), "precision", "arithmetic: fp32, or mixed for 16-bit integer products")
 	run.flags(c, 0.25)
 	return c
 }

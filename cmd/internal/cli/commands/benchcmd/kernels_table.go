@@ -32,7 +32,7 @@ func newKernelsTable(w io.Writer, o speed.KernelOptions) (*kernelsTable, error) 
 	k := &kernelsTable{w: w, widths: map[string]labelWidths{}}
 	for _, l := range layers {
 		widths := k.widths[l.Model]
-		for i, cell := range (labels{l.Name, l.Shape(), l.ChosenAlgorithm(o.Direct)}) {
+		for i, cell := range (labels{l.Name, l.Shape(), l.ChosenAlgorithm(o)}) {
 			widths[i] = max(widths[i], layout.Width(cell), len(labelHeadings[i]))
 		}
 		k.widths[l.Model] = widths
@@ -62,8 +62,8 @@ func (k *kernelsTable) row(cells labels, pack string, directions ...[2]string) s
 func (k *kernelsTable) Peak(p speed.Peak) error {
 	clock := text.If(p.GHz > 0, fmt.Sprintf(" at %.2f GHz", p.GHz))
 	memory := text.If(p.BytesPerSecond > 0, fmt.Sprintf("memory: %.1f GB/s, reading %s\n", p.BytesPerSecond/1e9, host.Bytes(speed.MemoryBytes)))
-	_, err := fmt.Fprintf(k.w, "peak of %s, %d threads: %.1f GFLOP/s%s\n%sTimes are in ms. LIMIT is the share reached of A, arithmetic, or M, memory.\n",
-		p.Implementation, p.Threads, p.GFLOPS, clock, memory)
+	_, err := fmt.Fprintf(k.w, "peak of %s, %d threads: %.1f GFLOP/s%s\npeak with int16: %.1f GOP/s\n%sTimes are in ms. LIMIT is the share reached of A, arithmetic, or M, memory.\n",
+		p.Implementation, p.Threads, p.GFLOPS, clock, p.IntegerGOPS, memory)
 	return err
 }
 
