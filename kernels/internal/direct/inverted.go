@@ -385,7 +385,8 @@ func (t *invertedTask) locateInput(example, low, high int) {
 	if c == nil {
 		return
 	}
-	if t.strideH, t.strideW = c.strideH, c.strideW; c.gemm.Integer {
+	t.strideH, t.strideW = c.strideH, c.strideW
+	if c.gemm.Integer {
 		rounded := tensor.Maps{V: t.rounded, Pitch: integer.Pitch(c.depth())}
 		for h := range high - low {
 			integer.Rows(t.l.th, rounded.From(h*s.W).V, c.patches(t.in.At(h*c.strideH*t.inWidth, 0), s.W, t.in.Pitch*c.strideW, t.in.Pitch*t.inWidth))

@@ -62,7 +62,8 @@ func (k *integerKernel) tile() {
 	k.beginPrefetches()
 	count := k.pointer()
 	k.spreadRows(count)
-	if k.triple = k.bStep; k.form == ofColumns && !k.arm() {
+	k.triple = k.bStep
+	if k.form == ofColumns && !k.arm() {
 		k.line("LEAQ (%s)(%[1]s*2), %s", k.aStep, k.triple)
 	}
 	k.loadPointer(count, k.args, offsetOf("tile.k"))

@@ -105,7 +105,8 @@ func (a *rounding) measureColumns(n int) {
 			v := *isa.At(a.src, offset, j)
 			squares[i%2], empty = isa.FMA(v, v, squares[i%2]), empty && v == 0
 		}
-		if a.squares[j] = squares[0] + squares[1]; empty {
+		a.squares[j] = squares[0] + squares[1]
+		if empty {
 			a.squares[j] = 1
 		}
 	}

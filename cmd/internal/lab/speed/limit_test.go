@@ -58,7 +58,7 @@ func TestCallsCountOperationsAndBytes(t *testing.T) {
 		{1, 2, false, [3]int{16, 16, 16}, [3]int{2*16*48 + 512, 2*(16*32+64*16) + 512, 2*16*48 + 512}},
 	} {
 		s := kernels.Conv{C: 16, H: 8, W: 8, O: 32, KH: c.kernel, KW: c.kernel, StrideH: c.stride, StrideW: c.stride, PadH: c.kernel / 2, PadW: c.kernel / 2, NoBias: true}
-		calls := Layer{Model: "resnet20", Batch: 2, Conv: &s}.calls(nil, c.direct)
+		calls := Layer{Model: "resnet20", Batch: 2, Conv: &s}.calls(nil, KernelOptions{Direct: c.direct})
 		for i, got := range calls[forward:] {
 			if got.operations != 2*2*512*c.operations[i] || got.bytes() != 4*c.floats[i] {
 				t.Errorf("%+v, direction %d: %d operations, %d bytes", c, i, got.operations, got.bytes())

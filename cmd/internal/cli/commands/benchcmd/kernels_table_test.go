@@ -19,7 +19,7 @@ func TestKernelsTableIsAligned(t *testing.T) {
 	}
 	for _, l := range layers {
 		r := speed.Rate{MS: 1234.5, Limit: &speed.Limit{Bound: speed.Memory, Share: 1.02}}
-		if err := table.Layer(speed.LayerResult{Layer: l, Algorithm: l.ChosenAlgorithm(false), Forward: r, BackwardWeights: r}); err != nil {
+		if err := table.Layer(speed.LayerResult{Layer: l, Algorithm: l.ChosenAlgorithm(speed.KernelOptions{}), Forward: r, BackwardWeights: r}); err != nil {
 			t.Fatal(err)
 		}
 	}
