@@ -43,7 +43,12 @@ func roundedJob(unit int) *state.Job {
 // whoever computes which; and those of a unit are sums as they always were,
 // rounded once, as factors are. What Node reports as final keeps its bits.
 func TestRounded(t *testing.T) {
-	pool := kernels.NewPool(2)
+	t.Run("one thread", func(t *testing.T) { testRounded(t, 1) })
+	t.Run("two threads", func(t *testing.T) { testRounded(t, 2) })
+}
+
+func testRounded(t *testing.T, threads int) {
+	pool := kernels.NewPool(threads)
 	defer pool.Close()
 	for _, unit := range []int{1, 2, 4} {
 		j := roundedJob(unit)
@@ -71,9 +76,12 @@ func TestRounded(t *testing.T) {
 			}
 			sums := c.Node(params, step, n, grad, final)
 			c.Stop()
-			changed := slices.ContainsFunc(tails, func(v []float32) bool { return !slices.Equal(v, grad[len(grad)-len(v):]) })
-			if early && (changed || len(tails) != 2 || len(grad)-len(tails[1]) != 70*7) {
-				t.Errorf("unit %d, step %d, node %v: %d reports, want 2 that leave only the first layer; changed since: %t", unit, step, n, len(tails), changed)
+			if slices.ContainsFunc(tails, func(v []float32) bool { return !slices.Equal(v, grad[len(grad)-len(v):]) }) {
+				t.Errorf("unit %d, step %d, node %v: the gradient changed after it was reported", unit, step, n)
+			}
+			// A team of threads leaves out a report while another team makes one.
+			if early && threads == 1 && (len(tails) != 2 || len(grad)-len(tails[1]) != 70*7) {
+				t.Errorf("unit %d, step %d, node %v: %d reports, want 2 that leave only the first layer", unit, step, n, len(tails))
 			}
 			return grad, sums
 		}
