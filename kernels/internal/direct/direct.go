@@ -9,7 +9,7 @@
 //	weights*.go     backward-weights, a GEMM over pixels
 //	integer.go      how they round their operands to 16-bit integers
 //	sparse.go       how float32 skips the zeros after a ReLU
-//	inverted.go     for inference: inverted residual blocks, in strips of rows
+//	inverted*.go    for inference: inverted residual blocks, in strips of rows
 //	pooled.go       for inference: a stem and its max pooling, in strips of rows
 package direct
 
