@@ -41,6 +41,7 @@ type folder struct {
 	job    string     // the job's folder, or ""
 	file   string     // a ledger that was named and is not in a job's folder, or ""
 	model  string     // a checkpoint that was named, or ""
+	named  string     // the path by which a Finder found it, or ""
 	plan   *SweepPlan // of a trial's sweep, or nil
 	number int        // of a trial, from 1
 	note   func(string)

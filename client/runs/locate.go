@@ -37,7 +37,7 @@ func (f *Finder) runOnDisk(ctx context.Context, name string) (Run, error) {
 			return nil, err
 		}
 	}
-	run.note = f.Note
+	run.named, run.note = path, f.Note
 	return run, nil
 }
 

@@ -50,6 +50,7 @@ type StatusJSON struct {
 	Ended            string            `json:"ended,omitempty"`
 	CheckpointSHA256 string            `json:"checkpoint_sha256,omitempty"`
 	CheckpointStep   uint64            `json:"checkpoint_step"`
+	CalibratedFile   string            `json:"calibrated_file,omitempty"` // only in `job status`
 	Best             *BestJSON         `json:"best,omitempty"`
 	StoppedEarly     bool              `json:"stopped_early,omitempty"`
 	Owner            string            `json:"owner,omitempty"`

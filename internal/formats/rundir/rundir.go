@@ -72,6 +72,10 @@ const (
 	Table     = "sweep.json"
 )
 
+// Calibrated is the file that `model calibrate` adds to a run's or a sweep's folder. Unlike the
+// entries above it is the user's, so commands may replace it.
+const Calibrated = "calibrated.safetensors"
+
 const (
 	ledger      = "ledger"
 	events      = "events.log"

@@ -58,7 +58,7 @@ var outputs = map[string]any{
 	"keys-add": []keyscmd.AddedKeyJSON{}, "keys-init": keyscmd.AuthorityJSON{}, "keys-list keys-revoke": []keyscmd.KeyJSON{},
 	"model-calibrate": modelcmd.CalibrationJSON{},
 	"model-eval":      modelcmd.EvaluationJSON{}, "model-export": modelcmd.ExportJSON{}, "model-list": []inspect.Summary{},
-	"model-embed": modelcmd.EmbeddingsJSON{}, "model-explain": modelcmd.ExplanationJSON{}, "model-predict-file": cli.FileJSON{},
+	"model-embed": modelcmd.EmbeddingsJSON{}, "model-explain": modelcmd.ExplanationJSON{}, "model-predict-file": modelcmd.PredictionsFileJSON{},
 	"model-predict-line": modelcmd.PredictionJSON{}, "model-predict-unread": modelcmd.UnreadJSON{},
 	"model-predict": []modelcmd.PredictionJSON{}, "model-summary": inspect.Summary{}, "train": runs.Result{}, "webhook": follow.EndJSON{},
 }

@@ -11,6 +11,7 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/text/printable"
 )
 
 func modelCommand(r *remote.Flags) *cobra.Command {
@@ -68,8 +69,12 @@ func saveModel(c *cobra.Command, run runs.Run, out cli.Destination, best bool) e
 	} else if err != nil {
 		return err
 	}
+	calibrated := runs.CalibratedFile(c.Context(), run, best)
+	if calibrated != "" {
+		cli.Note(c, "a checkpoint has no calibration: the calibrated model is "+printable.Text(calibrated))
+	}
 	step, sum := s.Checkpoint(best)
-	return out.Print(c, DownloadJSON{s.GetJob(), out.Path, step, s.ModelStep(), sum}, "%s: step %d of %d, SHA-256 %s", out.Path, step, s.ModelStep(), sum)
+	return out.Print(c, DownloadJSON{s.GetJob(), out.Path, step, s.ModelStep(), sum, calibrated}, "%s: step %d of %d, SHA-256 %s", out.Path, step, s.ModelStep(), sum)
 }
 
 // DownloadJSON is what `job model -o json` prints.
@@ -79,4 +84,6 @@ type DownloadJSON struct {
 	Step   uint64 `json:"checkpoint_step"`
 	Steps  uint64 `json:"steps"`
 	SHA256 string `json:"checkpoint_sha256"`
+
+	CalibratedFile string `json:"calibrated_file,omitempty"`
 }

@@ -47,7 +47,7 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 					}
 					return PrintWhy(c.OutOrStdout(), s)
 				}
-				return showStatus(c, run.Reader(), o, s, runs.DataOf([]byte(s.GetRecipe())))
+				return showStatus(c, run.Reader(), o, s, runs.DataOf([]byte(s.GetRecipe())), runs.CalibratedFile(c.Context(), run, false))
 			})
 		},
 	}
@@ -56,14 +56,18 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 	return c
 }
 
-func showStatus(c *cobra.Command, from runs.Reader, o cli.Output, s *api.JobStatus, about runs.DataJSON) error {
+// showStatus also names the run's calibrated file, unless that is "".
+func showStatus(c *cobra.Command, from runs.Reader, o cli.Output, s *api.JobStatus, about runs.DataJSON, calibrated string) error {
 	w, j := c.OutOrStdout(), runs.Reviewed(s, from.Rows(c.Context(), s.GetJob(), 0))
-	j.DataJSON = about
+	j.DataJSON, j.CalibratedFile = about, calibrated
 	if o == cli.JSON {
 		return cli.WriteJSON(w, j)
 	}
 	out := cli.Printer{To: w, Err: printStatus(w, s, about)}
 	out.Printf("%s", runs.Remarks(j.Advice, j.Cautions))
+	if calibrated != "" {
+		cli.Note(c, "the calibrated model is "+printable.Text(calibrated))
+	}
 	return out.Err
 }
 
@@ -217,5 +221,5 @@ func watch(c *cobra.Command, r *remote.Flags, from runs.Reader, job result, o cl
 	}
 	about := runs.DataOf([]byte(last.GetRecipe()))
 	about.TestSource = testSource
-	return errors.Join(showStatus(c, from, o, last, about), runs.Ending(last), err)
+	return errors.Join(showStatus(c, from, o, last, about, ""), runs.Ending(last), err)
 }

@@ -15,6 +15,7 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
 	"convoy/inspect"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
@@ -31,22 +32,21 @@ type calibrateFlags struct {
 	out     cli.Destination
 }
 
-// calibratedFile is the default output, in the run's folder.
-const calibratedFile = "calibrated.safetensors"
-
 // With fewer than reliableFit images, the share that a threshold for 95 % accepts varies by more than
 // three points (two standard errors).
 const reliableFit = 200
 
 func calibrateCommand() *cobra.Command {
-	var f calibrateFlags
+	f := calibrateFlags{networkFlags: networkFlags{calibrates: true}}
 	c := &cobra.Command{
 		Use:   "calibrate RUN|JOB|FILE",
 		Short: "Calibrate probabilities, and mark unfamiliar images",
 		Long: `Writes a copy of a trained network whose probabilities match its accuracy
 (temperature scaling). Its predicted classes stay the same. The copy also marks
 images that are unlike the training images as unfamiliar (out-of-distribution
-detection). Name the new file in predict, serve, eval, explain and export.
+detection). Name the new file in predict, serve, eval, explain and export. Given
+the run, they keep its own scores, and name the file if it is in the run's
+folder under its default name. The web UI then uses it for photos.
 
 The fit takes images that did not train the network: the validation split if it
 has at least 20, or else the test split. --data names other labelled images. At
@@ -58,7 +58,7 @@ most 10,000 count. The file keeps the features of at most 1,024 training images.
 	}
 	c.Flags().Float64Var(&f.accept, "accept", 0.95, "share of the held-out images that count as familiar; 1 marks no image")
 	c.Flags().IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
-	f.out.Flag(c, ".safetensors or .onnx file to write (default "+calibratedFile+" in the run's folder)")
+	f.out.Flag(c, ".safetensors or .onnx file to write (default "+rundir.Calibrated+" in the run's folder)")
 	outfile.Flag(c)
 	f.flags(c)
 	return c
@@ -74,7 +74,7 @@ func (f *calibrateFlags) run(c *cobra.Command, name string) error {
 	}
 	return f.withNetwork(c, name, func(t *inspect.Trained, s subject) error {
 		if file == nil {
-			return failure.Usagef("%s is not a run's folder: name the file to write with -o, such as -o %s", platform.Quote(name), calibratedFile)
+			return failure.Usagef("%s is not a run's folder: name the file to write with -o, such as -o %s", platform.Quote(name), rundir.Calibrated)
 		}
 		r, err := f.calibrate(c, t, s)
 		if err != nil {
@@ -89,7 +89,11 @@ func (f *calibrateFlags) run(c *cobra.Command, name string) error {
 		}
 		note(c, notes...)
 		r.File, r.Bytes = file.Path, len(content)
-		return f.out.Show(c, r, r.print)
+		if err := f.out.Show(c, r, r.print); err != nil || outfile.IsStream(c, file.Path) {
+			return err
+		}
+		f.suggest(c, name, file.Path, format, s.finds(t, file.Path))
+		return nil
 	})
 }
 
@@ -100,7 +104,7 @@ func (f *calibrateFlags) claim(c *cobra.Command, name string) (file *outfile.Fil
 		if info, err := os.Stat(name); err != nil || !info.IsDir() {
 			return nil, "", nil
 		}
-		path = filepath.Join(name, calibratedFile)
+		path = filepath.Join(name, rundir.Calibrated)
 	}
 	if format, err = outfile.FormatOf(c, path, inspect.Safetensors, inspect.ONNX); err != nil {
 		return nil, "", err

@@ -149,7 +149,7 @@ func (f *evalFlags) suits(t *inspect.Trained, m data.Manifest) error {
 }
 
 func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r evaluated, err error) {
-	r = evaluated{network: t, data: s.set.Manifest, split: f.split, precision: cmp.Or(f.precision, t.Precision()), names: t.ClassNames()}
+	r = evaluated{network: t, data: s.set.Manifest, split: f.split, precision: cmp.Or(f.precision, t.Precision()), names: t.ClassNames(), calibrated: s.calibrated}
 	if err := f.suits(t, r.data); err != nil {
 		return r, err
 	}
@@ -227,6 +227,8 @@ type evaluated struct {
 	precision string
 	names     []string // of the network's classes
 	cautions  []runs.Caution
+
+	calibrated CalibratedJSON
 }
 
 // whole reports whether the split has all examples of the set.

@@ -45,6 +45,7 @@ type EvaluationJSON struct {
 	CalibrationError *float64        `json:"calibration_error,omitempty"` // none if a multi-label model predicts no label
 	Confident        []confidentJSON `json:"confident_answers"`
 	Temperature      float32         `json:"temperature,omitempty"`
+	CalibratedJSON
 
 	Precision string `json:"arithmetic"`
 	// These are set only if the network's own precision is another.
@@ -113,7 +114,7 @@ func (r evaluated) json() EvaluationJSON {
 		Examples: r.Examples, Loss: r.Loss(), LossSum: r.LossSum, Correct: r.Correct, LeftOut: r.LeftOut,
 		Accuracy: r.Accuracy(), Top5: figures.Top5, Confusion: r.Confusion.Matrix(1), Cautions: r.cautions, Mistakes: lists.Map(r.Mistakes, r.mistakeJSON),
 		CalibrationError: errorOf(r.Reliability), Confident: confidentOf(r.Reliability), Temperature: float32(r.network.Calibration().Temperature),
-		Precision: r.precision, Changed: r.Changed,
+		Precision: r.precision, Changed: r.Changed, CalibratedJSON: r.calibrated,
 	}
 	if r.Changed != nil {
 		j.OwnPrecision = r.network.Precision()

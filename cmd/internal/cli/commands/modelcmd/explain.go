@@ -59,6 +59,7 @@ type ExplanationJSON struct {
 	File string `json:"file"`
 	PredictionJSON
 	Explained classJSON `json:"explained"`
+	CalibratedJSON
 }
 
 func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m classifier, path string) error {
@@ -96,7 +97,7 @@ func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m class
 			return err
 		}
 	}
-	return f.out.Print(c, ExplanationJSON{file.Path, shown.json(e.Answer), shown.classJSON(e.Class)}, "%s: the map of %s", file.Path, e.Class.Name)
+	return f.out.Print(c, ExplanationJSON{file.Path, shown.json(e.Answer), shown.classJSON(e.Class), m.calibrated}, "%s: the map of %s", file.Path, e.Class.Name)
 }
 
 // classCalled returns the class of --class.

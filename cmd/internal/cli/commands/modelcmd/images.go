@@ -48,6 +48,8 @@ func (f *imageFlags) inputs(args []string) []string {
 type classifier struct {
 	*infer.Model
 	lightHint string // completes "FILE is light at its border, "; "" if that does no harm
+
+	calibrated CalibratedJSON
 }
 
 // withClassifier calls do with the network that a name means.
@@ -60,6 +62,7 @@ func (f *imageFlags) withClassifier(c *cobra.Command, name string, do func(class
 		if err != nil {
 			return err
 		}
+		m.calibrated = s.calibrated
 		return do(m)
 	})
 }

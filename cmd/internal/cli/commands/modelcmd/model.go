@@ -60,6 +60,7 @@ type networkFlags struct {
 	cluster    remote.Flags
 	// plainUnreachable leaves the exit code at 1 if no cluster answers, as `model export` has it.
 	plainUnreachable bool
+	calibrates       bool // the command makes a calibration, so it names no earlier one
 }
 
 func (f *networkFlags) flags(c *cobra.Command) {
@@ -80,10 +81,15 @@ func precisionFlag(c *cobra.Command, precision *string) {
 type subject struct {
 	run runs.Run  // nil for published weights
 	set *data.Set // nil unless the flags name one
+
+	calibrated CalibratedJSON // for the command's result; the user already has the note
 }
 
 // withNetwork resolves a name and the flags, and calls do with the resulting network.
 func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*inspect.Trained, subject) error) error {
+	if err := notYetCalibrated(name); err != nil {
+		return err
+	}
 	if f.published.meant(c, name) {
 		return f.withPublished(c, name, do)
 	}
@@ -139,7 +145,7 @@ func (f *networkFlags) use(c *cobra.Command, t *inspect.Trained, run runs.Run, d
 	if err != nil {
 		return err
 	}
-	return do(t, subject{run, set})
+	return do(t, subject{run, set, f.nameCalibrated(c, t, run)})
 }
 
 // open reads a run's network. A cluster supplies its job's data set.

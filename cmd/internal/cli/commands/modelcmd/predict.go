@@ -92,8 +92,14 @@ func (f *predictFlags) run(c *cobra.Command, args []string) error {
 		if s.end(); err != nil {
 			return err
 		}
-		return cmp.Or(f.out.Print(c, cli.FileJSON{File: file.Path}, "%s: %s", file.Path, s.summary()), s.failures())
+		return cmp.Or(f.out.Print(c, PredictionsFileJSON{cli.FileJSON{File: file.Path}, m.calibrated}, "%s: %s", file.Path, s.summary()), s.failures())
 	})
+}
+
+// PredictionsFileJSON is the result of `model predict` if the predictions go to a file.
+type PredictionsFileJSON struct {
+	cli.FileJSON
+	CalibratedJSON
 }
 
 // claim returns the file that -o names, or nil, and the format of the predictions. If a path is

@@ -84,13 +84,10 @@ func metricRows(res *train.Result, deciding []string) (rows [][]string) {
 	return rows
 }
 
-// printNextSteps names what to do with a finished run. Each command has its own line, so that
-// users can copy it: zsh and cmd would read a comment after it as arguments.
+// printNextSteps names what to do with a finished run. The commands work in this order, so those
+// after `model calibrate` name its file.
 func printNextSteps(out *cli.Printer, res *train.Result) {
-	dir := res.Dir
-	out.To = layout.Raw(out.To)
-	out.Printf("\nWhat next?\n")
-	step := func(what string, args ...string) { out.Printf("  %s:\n    %s\n", what, platform.Coordinator(args...)) }
+	dir, next := res.Dir, cli.WhatNext(out)
 	path := filepath.Join(dir, rundir.JobFile)
 	f, errFile := source.ReadJobFile(path, nil)
 	r, errRecipe := job.ParseRecipe(res.Recipe)
@@ -99,22 +96,23 @@ func printNextSteps(out *cli.Printer, res *train.Result) {
 		better = advice.Better(f, r.Data, cmp.Or(res.Validation(), res.Test()), dir)
 	}
 	if better.Args != nil {
-		step(better.What, better.Args...)
+		next.Add(better.What, better.Args...)
 	}
 	if errFile == nil && f.Data.Dir != "" {
-		step("find duplicates and other faults in the data", slices.Concat([]string{"data", "check", f.Data.Dir}, reading.Of(f.Data).Arguments())...)
+		next.Add("find duplicates and other faults in the data", slices.Concat([]string{"data", "check", f.Data.Dir}, reading.Of(f.Data).Arguments())...)
 	}
 	if mistakes := advice.Mistakes(dir); !slices.Equal(mistakes, better.Args) {
-		step("evaluate each class, and draw the worst mistakes", mistakes...)
+		next.Add("evaluate each class, and draw the worst mistakes", mistakes...)
 	}
-	step("classify your own image", "model", "predict", dir, "IMAGE")
-	step("see which parts of it decide", "model", "explain", dir, "IMAGE", "--out", "map.png")
+	next.Try(dir)
+	model := dir
 	if errRecipe == nil && max(r.Data.Val, r.Data.Test) >= inspect.FewestToCalibrate {
-		step("calibrate the probabilities, and mark images of no class", "model", "calibrate", dir)
+		next.Add("calibrate the probabilities, and mark images of no class", "model", "calibrate", platform.Operand(dir))
+		model = filepath.Join(dir, rundir.Calibrated)
 	}
-	step("serve predictions over HTTP", "model", "serve", dir)
-	step("export for other programs", "model", "export", dir, "--out", filepath.Base(dir)+".onnx")
-	step("two workers, the same digest", "train", "--job", path, "--workers", "2")
+	next.Serve(model)
+	next.Export(model, dir)
+	next.Add("two workers, the same digest", "train", "--job", path, "--workers", "2")
 }
 
 func printSweep(c *cobra.Command, o cli.Output, res *train.SweepResult) error {

@@ -1,0 +1,83 @@
+package modelcmd
+
+import (
+	"errors"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/client/runs"
+	"convoy/cmd/internal/cli"
+	"convoy/inspect"
+	"convoy/internal/formats/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
+)
+
+// CalibratedJSON is part of the result of each command that can be given a calibrated run.
+type CalibratedJSON struct {
+	CalibratedFile string `json:"calibrated_file,omitempty"`
+}
+
+// nameCalibrated tells the user about a calibrated copy of a run's network. The command still uses
+// the network itself, because a run's name always means the same scores.
+func (f *networkFlags) nameCalibrated(c *cobra.Command, t *inspect.Trained, run runs.Run) (j CalibratedJSON) {
+	needsNone := f.published.backbone || f.calibrates || t.Calibration().Temperature != 0
+	if run == nil || needsNone {
+		return j
+	}
+	switch calibrated, err := run.Calibrated(t.Digest); {
+	case calibrated != nil:
+		j.CalibratedFile = calibrated.File
+		note(c, "this model is not calibrated: to use its calibration, name "+platform.Quote(platform.Operand(calibrated.File))+" instead"+text.If(f.best, ", without --best"))
+	case err != nil && !errors.Is(err, runs.ErrOtherWeights):
+		note(c, err.Error()+": write it again with `coordinator model calibrate --overwrite`")
+	}
+	return j
+}
+
+// finds reports whether the commands that are given the run will name this file.
+func (s subject) finds(t *inspect.Trained, path string) bool {
+	if s.run == nil {
+		return false
+	}
+	found, _ := s.run.Calibrated(t.Digest) // an error is about another file
+	return found != nil && samePlace(found.File, path)
+}
+
+// suggest prints the commands that use a new calibrated file. They go to stderr, because programs may
+// read the result.
+func (f *calibrateFlags) suggest(c *cobra.Command, name, file, format string, found bool) {
+	if !found {
+		note(c, "commands that are given "+platform.Quote(name)+" do not know of this file, nor does the web UI: always name the file")
+	}
+	if f.out.Output == cli.JSON {
+		return
+	}
+	next := cli.WhatNext(&cli.Printer{To: c.ErrOrStderr()}) // like a note, it may get lost
+	next.Try(file)
+	stem := strings.TrimSuffix(file, filepath.Ext(file))
+	if found && runs.IsFolder(name) {
+		stem, _ = filepath.Abs(name) // "." has no name of its own
+		if !f.best {
+			next.Add("try photos in the web UI", "job", "web", platform.Operand(name))
+		}
+	}
+	next.Serve(file)
+	if format != inspect.ONNX {
+		next.Export(file, stem)
+	}
+}
+
+// notYetCalibrated returns an error if a name is a run's calibrated file that does not exist. "What
+// next?" suggests that name, and users may skip the step that writes it.
+func notYetCalibrated(name string) error {
+	dir := filepath.Dir(name)
+	if filepath.Base(name) != rundir.Calibrated || rundir.Exists(name) || !runs.Resumable(dir) {
+		return nil
+	}
+	return failure.Usagef("%s does not exist: write it with `%s`, or name %s for the model without a calibration",
+		platform.Quote(name), platform.Coordinator("model", "calibrate", platform.Operand(dir)), platform.Quote(dir))
+}
