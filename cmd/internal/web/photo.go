@@ -11,10 +11,12 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"convoy/client/runs"
 	"convoy/infer"
 	"convoy/inspect"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
+	"convoy/internal/system/platform"
 )
 
 // Limits of visitors' photos.
@@ -60,6 +62,13 @@ type photoAnswer struct {
 	Changes    string
 	Picture    template.URL
 	Legend     string
+
+	Calibrated   string  // the file that has answered, or "" for the checkpoint
+	Uncalibrated string  // why the run's file has not, or ""
+	Calibrate    string  // the command that calibrates the run, or ""
+	MaxDistance  float32 // 0 if the model marks no images
+	Distance     float32
+	Unfamiliar   bool
 }
 
 // classifyPhoto answers with a part of the view, or with an error as plain text.
@@ -109,13 +118,37 @@ func (v *visit) answerPhoto(body io.Reader) (a *photoAnswer, err error) {
 	}
 	p := &v.page.painter
 	err = p.work(v.ctx, v.page.reader, j, &p.photosPaid, false, func() (err error) {
-		a, err = p.loaded.model.explain(v.ctx, file, class)
+		a, err = v.explainCalibrated(j.Job, p.loaded.model.Trained, file, class)
 		return err
 	})
 	return a, err
 }
 
-func (m model) explain(ctx context.Context, file []byte, class int) (*photoAnswer, error) {
+// explainCalibrated prefers the checkpoint's calibrated file. It reads that for each photo, because a
+// user may write or remove it at any time. Only the folders of runs have such files.
+func (v *visit) explainCalibrated(run string, checkpoint *inspect.Trained, file []byte, class int) (*photoAnswer, error) {
+	folders, local := v.page.reader.(*runs.Folders)
+	if !local {
+		return explain(v.ctx, checkpoint, file, class)
+	}
+	calibrated, unusable := folders.Calibrated(v.ctx, run, checkpoint.Digest)
+	a, err := explain(v.ctx, cmp.Or(calibrated, checkpoint), file, class)
+	switch {
+	case err != nil:
+		return nil, err
+	case calibrated != nil:
+		a.Calibrated = calibrated.File
+		return a, nil
+	}
+	again := []string{"model", "calibrate", platform.Operand(run)}
+	if unusable != nil {
+		a.Uncalibrated, again = unusable.Error(), append(again, "--overwrite")
+	}
+	a.Calibrate = platform.Coordinator(again...)
+	return a, nil
+}
+
+func explain(ctx context.Context, m *inspect.Trained, file []byte, class int) (*photoAnswer, error) {
 	network, err := m.Model(infer.Options{Threads: 1, MaxPixels: photoPixels()})
 	if err != nil {
 		return nil, err
@@ -132,6 +165,7 @@ func (m model) explain(ctx context.Context, file []byte, class int) (*photoAnswe
 	a := &photoAnswer{
 		Step: m.Step, Classes: e.Answer.Leading(inspect.TopN), Explained: e.Class, Unlabelled: len(e.Labels()) == 0,
 		Changes: e.Image.Changes.String(), Picture: urls.url(picture), Legend: e.Legend(),
+		MaxDistance: network.Describe().MaxDistance, Distance: e.Distance, Unfamiliar: e.Unfamiliar,
 	}
 	return a, urls.err
 }

@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"net/http/httptest"
@@ -13,9 +14,11 @@ import (
 
 	"convoy/client/runs"
 	"convoy/infer"
+	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
+	"convoy/kernels"
 	"convoy/keys"
 )
 
@@ -25,7 +28,8 @@ func postPhoto(t *testing.T, p *Page, v Visitor, url string, body io.Reader, cod
 	p.ServeHTTP(w, httptest.NewRequestWithContext(WithVisitor(t.Context(), v), "POST", url, body))
 	html := !strings.HasPrefix(w.Header().Get("Content-Type"), "text/plain")
 	for _, want := range texts {
-		if got := w.Body.String(); w.Code != code || !strings.Contains(got, want) || html && strings.Contains(got, "<s>") {
+		part, not := strings.CutPrefix(want, "!")
+		if got := w.Body.String(); w.Code != code || strings.Contains(got, part) == not || html && strings.Contains(got, "<s>") {
 			t.Errorf("%s: status %d, want %d with %q and no markup in\n%.200s … %s", url, w.Code, code, want, got, got[max(0, len(got)-900):])
 		}
 	}
@@ -86,4 +90,71 @@ func TestOnlyTheOwnerMayPostAPhoto(t *testing.T) {
 	postPhoto(t, p, Visitor{Name: "stranger", Role: keys.User}, "/photo?job=a", unread{t}, 403, "only the owner")
 	postPhoto(t, p, Visitor{WatchOnly: true}, "/photo?job=a", unread{t}, 403, "only for watching")
 	postPhoto(t, p, Visitor{}, "/photo", unread{t}, 400, "names no job")
+}
+
+// calibrate writes a calibrated copy of a run's model into a folder.
+func calibrate(t *testing.T, run, dir string) *infer.Model {
+	t.Helper()
+	network, err := inspect.Open(run)
+	if err != nil {
+		t.Fatal(err)
+	}
+	set, err := network.Set()
+	if err != nil {
+		t.Fatal(err)
+	}
+	pool := kernels.NewPool(1)
+	defer pool.Close()
+	if _, err := network.Calibrate(t.Context(), pool, set, inspect.CalibrateOptions{Split: inspect.All, Accept: 0.95}); err != nil {
+		t.Fatal(err)
+	}
+	file, _, err := network.Export(inspect.Safetensors)
+	if err = cmp.Or(err, os.WriteFile(filepath.Join(dir, rundir.Calibrated), file, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	m, err := infer.Read(bytes.NewReader(file), infer.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+func TestAPhotoGetsTheCalibrationThatTheRunHasAtTheTime(t *testing.T) {
+	labels := func(bright bool, _ int) string { return fmt.Sprint(bright) }
+	dir := trained(t, "", labels)
+	p, v := ReadOnly(runs.NewFolders(dir)), visit{Query: map[string][]string{}}
+	p.Dedicate()
+	post := func(photo []byte, texts ...string) {
+		t.Helper()
+		postPhoto(t, p, Visitor{}, "/photo"+v.With("job", dir), bytes.NewReader(photo), 200, texts...)
+	}
+	usual := []byte("P5 28 28 255\n")
+	for k := range 28 * 28 {
+		usual = append(usual, byte(k*2%61+190)) // a training image
+	}
+	stripes := []byte("P5 28 28 255\n" + strings.Repeat(strings.Repeat("\x00", 14)+strings.Repeat("\xff", 14), 28))
+	post(stripes, "are not calibrated.", "model calibrate", "!--overwrite", "!Unfamiliar")
+
+	m := calibrate(t, dir, dir)
+	a, err := m.PredictBytes(t.Context(), stripes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	probability := fmt.Sprintf(`value="%v"`, a.Best().Probability)
+	post(stripes, "Calibrated probabilities", "Unfamiliar", probability, "!not calibrated")
+	post(usual, "Calibrated probabilities", "!Unfamiliar")
+
+	path := filepath.Join(dir, rundir.Calibrated)
+	file, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file[len(file)-2] ^= 1
+	if err := os.WriteFile(path, file, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	post(stripes, "are not calibrated", "cannot be read", "--overwrite", "!Unfamiliar", "!"+probability)
+
+	calibrate(t, trained(t, "", func(bright bool, i int) string { return labels(!bright, i) }), dir)
+	post(stripes, "are not calibrated", "another checkpoint", "!Unfamiliar")
 }
