@@ -17,10 +17,10 @@ set -euo pipefail
 
 COMPOSE=${COMPOSE:-docker-compose}
 EPOCHS=${EPOCHS:-20}
-PATIENCE=${PATIENCE:-180} # seconds for what must happen next
+PATIENCE=${PATIENCE:-180} # seconds for what must happen next, such as a job's next step
 project=convoytest$$
 work=$(mktemp -d)
-started= outside=
+started= outside= progress=
 workers=4 # in the cluster
 
 say() { echo "compose-test: $*"; }
@@ -65,12 +65,14 @@ free_port() {
 	echo "$port"
 }
 
-# await WHAT COMMAND... repeats the command until it succeeds.
+# await WHAT COMMAND... repeats the command until it succeeds. The time starts again whenever the
+# command changes `progress`, so a job on a busy machine may be slow, but must not stall.
 await() {
-	local what=$1 end=$((SECONDS + PATIENCE))
+	local what=$1 end=$((SECONDS + PATIENCE)) seen=$progress
 	shift
 	until "$@" 2>"$work/error"; do
-		[ "$SECONDS" -lt "$end" ] || die "no $what within $PATIENCE s: $(cat "$work/error")"
+		[ "$progress" = "$seen" ] || seen=$progress end=$((SECONDS + PATIENCE))
+		[ "$SECONDS" -lt "$end" ] || die "no $what, and no progress for $PATIENCE s: $(cat "$work/error")"
 		sleep 0.1
 	done
 }
@@ -106,7 +108,8 @@ past() {
 	finished) return 0 ;;
 	failed | cancelled) die "the job ended: $(cat "$work/status")" ;;
 	esac
-	[ "$(field step <"$work/status")" -ge "$1" ]
+	progress=$(field step <"$work/status")
+	[ "$progress" -ge "$1" ]
 }
 
 finished() { past 1000000000; }
@@ -334,7 +337,7 @@ kill_at 10 worker a_worker
 kill_at 30 follower follower
 kill_at 50 leader leader
 kill_at 70 NATS nats
-PATIENCE=600 await "end of the job" finished
+await "end of the job" finished
 status >"$work/status"
 say "$(field phase <"$work/status") with test accuracy $(field test_accuracy <"$work/status")"
 
