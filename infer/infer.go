@@ -54,6 +54,9 @@ type Options struct {
 	// Precision is "fp32", or "int16" to multiply 16-bit integers in the layers that gain from it.
 	// The default is that of the model's job. Another one changes the scores slightly.
 	Precision string
+	// FastDecode decodes a large JPEG file at a half, a quarter or an eighth of its size. That is
+	// faster, and changes the scores slightly. A model whose card has the step reduce always does so.
+	FastDecode bool
 }
 
 // maxThreads is more than any machine has.
@@ -151,7 +154,7 @@ func New(file modelfile.Model, o Options) (_ *Model, err error) {
 		return nil, err
 	}
 	m := &Model{file: file, classes: classesOf(file.Card), cores: newCores(cmp.Or(o.Threads, runtime.GOMAXPROCS(0)))}
-	m.steps, err = prepare.ForFiles(file.Card.Input, prepare.Options{MaxPixels: o.MaxPixels, Background: imagefile.Background(o.Background), Invert: o.Invert, Whole: o.AsIs})
+	m.steps, err = prepare.ForFiles(file.Card.Input, prepare.Options{MaxPixels: o.MaxPixels, Background: imagefile.Background(o.Background), Invert: o.Invert, Whole: o.AsIs, Draft: o.FastDecode})
 	if err != nil {
 		return nil, err
 	}

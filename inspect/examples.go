@@ -72,6 +72,11 @@ func (p Position) read(set *core.Set, photo *core.Photo) (label int) {
 	return photosOf(set.Split(p.Split), set.Manifest).Photo(p.Index, photo)
 }
 
+// readHeldOut is read for an evaluation whose preparation has this core.FitOf.
+func (p Position) readHeldOut(set *core.Set, fit string, h *core.HeldOut) (label int) {
+	return core.ReadHeldOut(photosOf(set.Split(p.Split), set.Manifest), p.Index, fit, h)
+}
+
 // converts returns an error if the images of a data set cannot become the network's input.
 func (t *Trained) converts(m core.Manifest) error {
 	if d := t.Recipe.Data; m.Channels != d.Channels && m.Channels*d.Channels != 3 {
@@ -97,10 +102,10 @@ func (t *Trained) prepare(pool *kernels.Pool, p *core.Preparation, s selection, 
 	const perTask = 16
 	n, size := len(labels), p.Len()
 	pool.Run((n+perTask-1)/perTask, func(task int) {
-		var photo core.Photo
+		var h core.HeldOut
 		for i := task * perTask; i < min((task+1)*perTask, n); i++ {
-			labels[i] = int32(s.position(low+i).read(s.set, &photo))
-			p.Photo(t.converted(photo, &s.set.Manifest), images[i*size:][:size])
+			labels[i] = int32(s.position(low+i).readHeldOut(s.set, core.FitOf(p), &h))
+			core.PrepareHeldOut(p, core.HeldOut{Photo: t.converted(h.Photo, &s.set.Manifest), Fit: h.Fit}, images[i*size:][:size])
 		}
 	})
 }

@@ -28,6 +28,7 @@ type Example struct {
 	Index   int
 	Classes []int32 // one, unless the data is multi-label
 	photo   core.Photo
+	heldOut core.HeldOut // as the set has fitted it, if it has
 }
 
 // ShardByShard opens a set for reading in order, with one shard in memory. It does not call get if
@@ -55,6 +56,9 @@ func ChooseExamples(ctx context.Context, m core.Manifest, get func(context.Conte
 		for i := range n {
 			e := Example{Index: s.First + i*s.Count/n}
 			e.Classes = m.ClassesOf(Position{core.Test, e.Index}.read(set, &e.photo))
+			if m.Fitted != "" {
+				Position{core.Test, e.Index}.readHeldOut(set, m.Fitted, &e.heldOut)
+			}
 			examples = append(examples, e)
 		}
 	}
@@ -88,7 +92,11 @@ func (t *Trained) Samples(pool *kernels.Pool, examples []Example) ([]Sample, err
 	for some := range slices.Chunk(examples, SamplesAtOnce) {
 		inputs, scores := make([]float32, len(some)*size), make([]float32, len(some)*classes)
 		for i, e := range some {
-			preparation.Photo(e.photo, inputs[i*size:][:size])
+			h := e.heldOut
+			if h.Fit == "" || h.Fit != core.FitOf(preparation) {
+				h = core.HeldOut{Photo: e.photo}
+			}
+			core.PrepareHeldOut(preparation, h, inputs[i*size:][:size])
 		}
 		pass.Scores(inputs, scores)
 		for i, e := range some {

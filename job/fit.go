@@ -39,6 +39,21 @@ const (
 	RoundDown = "down" // as in Transformers
 )
 
+// These are the values of Input.Photos.
+const (
+	PhotosOriginal = "original" // those of the file, as in torchvision, timm and Transformers
+	PhotosReduced  = "reduced"  // downscaled and compressed first, like the training examples
+)
+
+// ReadsOriginals reports whether the job has PhotosOriginal if its data set has photos. That is the
+// default, except in the record of a run.
+func (f File) ReadsOriginals() bool {
+	if f.Input.Photos != "" {
+		return f.Input.Photos == PhotosOriginal
+	}
+	return f.origin == nil || !f.origin.record
+}
+
 var (
 	roundings = []string{RoundEven, RoundDown}
 	fits      = []string{FitCrop, FitPad, FitSquash}

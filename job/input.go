@@ -38,6 +38,9 @@ type Input struct {
 	CropPct float32 `json:"crop_pct,omitempty"`
 	// CropRounding places a centre that falls between two pixels; "" is RoundEven.
 	CropRounding string `json:"crop_rounding,omitempty"`
+	// Photos says which pixels of a photo the model is tested on and predicts from; "" is PhotosReduced.
+	// Training always reads the reduced ones.
+	Photos string `json:"photos,omitempty"`
 }
 
 // These are the ways to convert a pixel value, 0 to 255, to the network's

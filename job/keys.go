@@ -111,6 +111,8 @@ var keys = []key{
 		since(3).omits("1").after("input.crop_rounding").given("input.fit=crop"),
 	wordKey("input.crop_rounding", func(f *File) *string { return &f.Input.CropRounding }, roundings, "How the offset of the centre crop is rounded. even matches timm, and down matches Transformers.").or(RoundEven).
 		since(3).omits(RoundEven).given("input.fit=crop"),
+	wordKey("input.photos", func(f *File) *string { return &f.Input.Photos }, []string{PhotosOriginal, PhotosReduced}, "Pixels that evaluation and prediction start from. reduced first downscales and compresses a photo like a training example, which other programs cannot repeat.").or(PhotosOriginal + ", or " + PhotosReduced + " in a run's job.yaml").
+		since(7).omits(PhotosReduced),
 	customKey("augment.flip", "true, false or alternate", func(f *File) *bool { return &f.Augment.Flip }, func(f *File) any { return f.Augment.flip() }, setFlip, checkFlip, "Random horizontal flip of half of the examples. alternate flips each example in every second epoch.").and(func(f *File) any { return &f.Augment.Alternate }).
 		since(1).adds(2, flipAlternate).withGroup(),
 	wholeKey("augment.crop", func(f *File) *int { return &f.Augment.Crop }, 0, maxPad, "Random crop after padding each side with this many black pixels, like RandomCrop.").

@@ -12,7 +12,7 @@ import (
 //	Parse             the job is read   ResolvePretrained, and ApplyDefaults without a data set
 //	Adopt             the config.json   model and input
 //	Inherit           an earlier run    the same
-//	Choose            the images        validation split and fit; normalisation, from the weights
+//	Choose            the images        validation split, fit and photos; normalisation, from the weights
 //	ApplyDefaults     the set's size    fineTune or fromScratch, then chooseMetric
 //	ProtectLastBatch  the network       share_last
 //	Choose            a step's cost     with plan_for: batch, micro-batches, epochs and wire format

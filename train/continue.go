@@ -175,6 +175,7 @@ func readPreviousRun(run, path string) (p *previousRun, err error) {
 		return nil, err
 	}
 	p.file = job.FileOf(p.about.Recipe)
+	p.file.Input.Photos = cmp.Or(p.file.Input.Photos, job.PhotosReduced) // no default may replace it
 	if path != run {
 		if err := p.readJobFile(); err != nil {
 			return nil, err

@@ -9,6 +9,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/system/failpoint"
+	"convoy/internal/text"
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
@@ -68,7 +69,8 @@ func frontDigestOf(r job.Recipe, m core.Manifest, in job.Input) (digest.Sum, err
 		Data:              job.Data{Channels: r.Data.Channels, Height: r.Data.Height, Width: r.Data.Width, Photos: r.Data.Photos},
 		SimulateComputeMS: r.SimulateComputeMS, ArithmeticVersion: r.ArithmeticVersion,
 	}
-	return digest.Of(fmt.Appendf(front.Canonical(), "%x %x", mean, deviation)), err
+	fitted := text.If(core.EvaluatesOriginals(m, in), " fitted") // else the same bytes give their reduced photo
+	return digest.Of(fmt.Appendf(front.Canonical(), "%x %x%s", mean, deviation, fitted)), err
 }
 
 // frozenDigest returns the digest of the parameters that the current stage does not train. A

@@ -128,7 +128,7 @@ func Import(about Manifest, train, test Split) (*Set, error) {
 // ImportInShards is like Import, with shards of at most this many bytes. A
 // shard with one example may be larger.
 func ImportInShards(about Manifest, train, test Split, bytes int) (*Set, error) {
-	about.Photos, about.ValAside = job.Reduction{}, nil
+	about.Photos, about.Fitted, about.ValAside = job.Reduction{}, "", nil
 	about.Train, about.Val, about.Test = train.Len(), 0, test.Len()
 	m, err := sharder{about: about, read: map[string]shard.Reader{Train: readerOf(train), Test: readerOf(test)}, shard: bytes}.build(context.Background(), nil)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"convoy/data/imagefile"
@@ -57,6 +58,9 @@ type Manifest struct {
 	// Photos is not zero if the images have their own sizes and are compressed. Height and
 	// Width are then the input's size that they were reduced for, and the splits are Photos.
 	Photos job.Reduction `json:"photos,omitzero"`
+	// Fitted names the input to which the original pixels of the validation and test photos were
+	// fitted, if any: see Options.FitFor.
+	Fitted string `json:"fitted,omitempty"`
 	// Validation says how test examples were set aside. It is nil if the set
 	// came with test examples.
 	Validation *Aside `json:"validation,omitempty"`
@@ -288,6 +292,8 @@ func (m Manifest) checkKind() error {
 		return fmt.Errorf("targets of the type %.80q, which this program does not know: run the same release everywhere", m.Target)
 	case m.ValAside != nil && m.Val == 0:
 		return errors.New("a validation split was set aside, but has no examples")
+	case m.Fitted != "" && (!m.HasPhotos() || !strings.HasPrefix(m.Fitted, fmt.Sprintf("%dx%d ", m.Height, m.Width))):
+		return fmt.Errorf("photos fitted to %.80q: want a set of photos of that size", m.Fitted)
 	case m.HasPhotos() && m.Channels != 1 && m.Channels != 3:
 		return fmt.Errorf("photos of %d channels: want 1 or 3", m.Channels)
 	}

@@ -46,6 +46,10 @@ type Options struct {
 	// the pixels that Pillow decodes. Otherwise each stored colour fills its whole block of pixels,
 	// which shows once the image is enlarged.
 	SmallPhotos bool
+	// FitFor is the input of a job with job.PhotosOriginal. If it has a Fit, validation and test Photos
+	// are also stored as it fits their original pixels, and Manifest.Fitted says so. Only its settings
+	// for fitting count, without the size.
+	FitFor job.Input
 	// Without KeepAspect, images of one size also become Photos if they are larger than
 	// FitHeight × FitWidth needs, and have more than HugeBytes in all. 0 means never.
 	HugeBytes int64
@@ -100,7 +104,7 @@ func (o Options) check() error {
 	case o.CropPct != 0 && !(o.CropPct >= 0.25 && o.CropPct <= 1):
 		return fmt.Errorf("crop_pct %v: want 0.25 to 1", o.CropPct)
 	}
-	return cmp.Or(checkResize(o.Height, o.Width), checkResize(o.FitHeight, o.FitWidth), o.reading().Check())
+	return cmp.Or(checkFit(o.FitFor), checkResize(o.Height, o.Width), checkResize(o.FitHeight, o.FitWidth), o.reading().Check())
 }
 
 func (o Options) reading() reading.Reading { return reading.Reading{Table: o.Table, Layout: o.Layout} }
@@ -149,7 +153,7 @@ func (o Options) forReader() dataset.Options {
 		Format: o.Format, TestSplit: o.TestSplit, Scratch: o.Scratch, PhotoCache: o.PhotoCache,
 		Coarse: o.Coarse, SkipBroken: o.SkipBroken, Nested: o.Nested, FitHeight: o.FitHeight, FitWidth: o.FitWidth,
 		Whole: o.Whole, Table: o.Table, Layout: o.Layout, Recorded: o.Recorded,
-		NoVal: o.Val == job.ValidationNone, Side: o.side(), KeepAspect: o.KeepAspect, Reduces: o.reduces, Filled: o.Background == "",
+		NoVal: o.Val == job.ValidationNone, Side: o.side(), KeepAspect: o.KeepAspect, Reduces: o.reduces, Filled: o.Background == "", FitFor: o.FitFor,
 		Begin: func(stage string, total int) func(int) { return begin(o.Progress, Stage(stage), total) },
 		Fits: func(s dataset.Set, n int) error {
 			m := describe(s)

@@ -50,6 +50,7 @@ func SideFor(in job.Input) int {
 type photoSplit struct {
 	stored *shard.Split
 	dataset.Shape
+	fitted string // Manifest.Fitted
 }
 
 func (s photoSplit) Len() int { return s.stored.Len() }
@@ -88,31 +89,49 @@ type photoWork struct {
 var photoWorks = sync.Pool{New: func() any { return new(photoWork) }}
 
 func (s photoSplit) Photo(i int, p *Photo) int {
-	w := photoWorks.Get().(*photoWork)
-	defer photoWorks.Put(w)
-	whole := resize.Planes{Pixels: p.Pixels}
-	label := s.decode(i, w, &whole)
-	*p = Photo{whole.Pixels, whole.Height, whole.Width}
+	label, _ := s.read(i, "", p)
 	return label
 }
 
-func (s photoSplit) Example(i int, pixels []byte) int {
+// read is Photo. If the example has a form that is fitted as fit says, it decodes that one, and reports it.
+func (s photoSplit) read(i int, fit string, p *Photo) (label int, fitted bool) {
 	w := photoWorks.Get().(*photoWork)
 	defer photoWorks.Put(w)
-	label := s.decode(i, w, &w.whole)
+	whole := resize.Planes{Pixels: p.Pixels}
+	w.stored, label = s.stored.Record(i, w.stored)
+	stored, second := photo.Parts(w.stored)
+	if fitted = second != nil && fit == s.fitted && fit != ""; fitted {
+		stored = second
+	}
+	s.decode(i, stored, &whole)
+	*p = Photo{whole.Pixels, whole.Height, whole.Width}
+	return label, fitted
+}
+
+func (s photoSplit) Example(i int, pixels []byte) (label int) {
+	w := photoWorks.Get().(*photoWork)
+	defer photoWorks.Put(w)
+	w.stored, label = s.stored.Record(i, w.stored)
+	s.decode(i, w.stored, &w.whole)
 	prepare.Centre(&w.scaler, resize.Planes{Pixels: pixels, Channels: s.Channels, Height: s.Height, Width: s.Width}, w.whole)
 	return label
 }
 
+// reduced is shard.Split.Record without the fitted form.
+func (s photoSplit) reduced(i int, buffer []byte) (stored []byte, label int) {
+	stored, label = s.stored.Record(i, buffer)
+	reduced, _ := photo.Parts(stored)
+	return append(buffer[:0], reduced...), label
+}
+
 // decode panics if the photo is invalid although its shard has the right digest. No import
 // writes such a shard, and fetching it again would not help.
-func (s photoSplit) decode(i int, w *photoWork, into *resize.Planes) (label int) {
-	if w.stored, label = s.stored.Record(i, w.stored); len(w.stored) == 0 {
+func (s photoSplit) decode(i int, stored []byte, into *resize.Planes) {
+	if len(stored) == 0 {
 		into.Reshape(s.Channels, s.Height, s.Width)
-	} else if err := photo.Decode(into, w.stored, s.Channels); err != nil {
+	} else if err := photo.Decode(into, stored, s.Channels); err != nil {
 		panic(fmt.Sprintf("data: example %d: %v: import the data set again", i, err))
 	}
-	return label
 }
 
 // summedPhotos is the largest number of photos in a manifest's sums of pixels. More would hardly

@@ -26,6 +26,7 @@ type Preparation struct {
 	steps                   *prepare.Examples
 	augment                 augment.Augmenter
 	seed                    uint64
+	fitUsed                 string // see FitOf
 
 	lock sync.Mutex
 	free []*workspace
@@ -68,6 +69,7 @@ func NewPreparation(m Manifest, in job.Input, a job.Augment, seed uint64) (*Prep
 func EvaluationOf(d job.Data, in job.Input, mean, deviation []float64) *Preparation {
 	p := &Preparation{channels: d.Channels, height: d.Height, width: d.Width, steps: prepare.ForExamples(in, d, mean, deviation)}
 	p.toHeight, p.toWidth = in.Size(d)
+	p.fitUsed = fitUsed(in, d)
 	return p
 }
 
@@ -100,15 +102,35 @@ func (p *Preparation) ChangedSize() (height, width int) { return p.steps.FittedS
 // writes Len floats for each into images, channel by channel and row by row,
 // and the labels into labels.
 func (p *Preparation) Train(s Split, epoch int, indices []int, images []float32, labels []int32) {
-	p.fill(s, indices, images, labels, func(w *workspace, i int) { p.change(w, epoch, i) })
+	p.fill(s, indices, images, labels, func(w *workspace, i int) int {
+		label := p.read(w, s, i)
+		p.change(w, epoch, i)
+		return label
+	})
 }
 
-// Evaluate is like Train, but for an evaluation: it applies no augmentation.
+// Evaluate is like Train, but for an evaluation: it applies no augmentation, and takes the photos
+// that Manifest.Fitted has for its input.
 func (p *Preparation) Evaluate(s Split, indices []int, images []float32, labels []int32) {
-	p.fill(s, indices, images, labels, func(w *workspace, _ int) { p.fit(w) })
+	photos, ownSizes := s.(photoSplit)
+	p.fill(s, indices, images, labels, func(w *workspace, i int) (label int) {
+		fitted := false
+		if ownSizes && p.steps.Fits() {
+			label, fitted = photos.read(i, p.fitUsed, &w.photo)
+		} else {
+			label = p.read(w, s, i)
+		}
+		if fitted {
+			copy(w.Image, w.photo.Pixels)
+		} else {
+			p.fit(w)
+		}
+		return label
+	})
 }
 
-func (p *Preparation) fill(s Split, indices []int, images []float32, labels []int32, change func(w *workspace, i int)) {
+// fill calls load to leave each example in w.Image and to get its label.
+func (p *Preparation) fill(s Split, indices []int, images []float32, labels []int32, load func(w *workspace, i int) int) {
 	size := p.Len()
 	if len(labels) != len(indices) || len(images) != size*len(indices) {
 		panic(fmt.Sprintf("data: prepare %d examples in %d floats and %d labels: want %d floats each", len(indices), len(images), len(labels), size))
@@ -121,8 +143,7 @@ func (p *Preparation) fill(s Split, indices []int, images []float32, labels []in
 		}
 	}
 	for k, i := range indices {
-		labels[k] = int32(p.read(w, s, i))
-		change(w, i)
+		labels[k] = int32(load(w, i))
 		p.steps.Floats(&w.steps, images[k*size:(k+1)*size], w.Image)
 	}
 }

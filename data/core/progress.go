@@ -20,6 +20,7 @@ const (
 	StageDecode Stage = dataset.StageDecode
 	StageLabels Stage = "reading labels"
 	StageCopies Stage = "looking for copies"
+	stageFit    Stage = "fitting held-out photos"
 	StageShard  Stage = "making shards"
 	stagePack   Stage = "writing packs"
 	StageCheck  Stage = "checking shards"

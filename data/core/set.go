@@ -67,6 +67,8 @@ type Set struct {
 	names          func() (fileNames, error) // may be nil
 	labels         map[string][]int32        // of each split, if they are known without reading shards
 	remote         bool                      // its files are in S3
+	// fitted has each split's dataset.Examples.Fitted while the files of the original photos are open.
+	fitted map[string]func(i int) ([]byte, error)
 	// stored reads a shard without the splits. It may be nil.
 	stored func(Shard) ([]byte, error)
 	life   context.Context // of a lazy set; nil if the set is in memory
@@ -100,7 +102,7 @@ func (s *Set) Split(name string) Split {
 func setOf(m Manifest, stored func(split string) *shard.Split) *Set {
 	of := func(split string) Split {
 		if m.HasPhotos() {
-			return photoSplit{stored(split), m.shape()}
+			return photoSplit{stored(split), m.shape(), m.Fitted}
 		}
 		return stored(split)
 	}

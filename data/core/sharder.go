@@ -63,10 +63,14 @@ func openSharder(ctx context.Context, name string, read Reader, o Options) (shar
 	}
 	d := o.divider()
 	d.Files = files
-	if err := o.divide(ctx, &d, &about); err != nil {
+	var s sharder
+	if err = o.divide(ctx, &d, &about); err == nil {
+		s, err = newSharder(ctx, about, d, o.Progress)
+	}
+	if err != nil {
 		return sharder{}, errors.Join(fmt.Errorf("data set %q: %w", name, err), files.Close())
 	}
-	return newSharder(about, d, o.Progress), nil
+	return s, nil
 }
 
 // divider returns one that still lacks its files.
@@ -109,13 +113,13 @@ func (o Options) divide(ctx context.Context, d *split.Divider, m *Manifest) (err
 }
 
 // newSharder returns a set as d has divided it.
-func newSharder(about Manifest, d split.Divider, p Progress) sharder {
-	files := d.Files
+func newSharder(ctx context.Context, about Manifest, d split.Divider, p Progress) (sharder, error) {
+	files, err := withFitted(ctx, d.Files, p)
 	about.Train, about.Val, about.Test = files.Train.Len(), files.Val.Len(), files.Test.Len()
 	return sharder{
 		about: about, read: map[string]shard.Reader{Train: files.Train.Read, Val: files.Val.Read, Test: files.Test.Read}, progress: p, files: files,
 		census: check.NewCensus(files.Counts()), regrouped: d.Regrouped, groupings: d.Groupings, roles: d.Roles,
-	}
+	}, err
 }
 
 // open returns the set, in memory if it has at most memory bytes. It closes the sharder's
@@ -128,6 +132,10 @@ func (s sharder) open(ctx context.Context, memory int64) (set *Set, err error) {
 		set, err = s.resident(ctx)
 	default:
 		set, err = s.large(ctx, memory)
+	}
+	if err == nil && s.files.Fit != "" { // another division holds other photos out
+		set.close = s.files.Close
+		set.fitted = map[string]func(int) ([]byte, error){Train: s.files.Train.Fitted, Val: s.files.Val.Fitted, Test: s.files.Test.Fitted}
 	}
 	if err != nil || set.close == nil {
 		err = errors.Join(err, s.files.Close())
@@ -158,7 +166,7 @@ func (s sharder) names() func() (fileNames, error) {
 // describe returns the part of a manifest that is known before the examples are
 // read.
 func describe(s dataset.Set) Manifest {
-	m := Manifest{Classes: s.Classes, ClassNames: s.ClassNames, Channels: s.Channels, Height: s.Height, Width: s.Width, Photos: job.Reduction{Side: s.Side}}
+	m := Manifest{Classes: s.Classes, ClassNames: s.ClassNames, Channels: s.Channels, Height: s.Height, Width: s.Width, Photos: job.Reduction{Side: s.Side}, Fitted: s.Fit}
 	if s.LabelSets != nil {
 		m.Target, m.LabelSets = job.TargetSeveral, s.LabelSets
 	}

@@ -116,7 +116,10 @@ func (s *Set) dividedAs(ctx context.Context, m Manifest, o Options) (_ sharder, 
 	if err == nil && m.ValAside != nil {
 		err = d.SetValAside(ctx, split.Aside(*m.ValAside))
 	}
-	return newSharder(m, d, o.Progress), err
+	if err != nil {
+		return sharder{}, err
+	}
+	return newSharder(ctx, m, d, o.Progress)
 }
 
 // AsFiles returns a set as a reader of files would. Closing the result closes s, and so does a failure.
@@ -134,7 +137,7 @@ func AsFiles(ctx context.Context, s *Set, p Progress) (dataset.Set, error) {
 func (s *Set) asFiles(ctx context.Context, see func(split string, stored []byte)) (files dataset.Set, err error) {
 	m := s.Manifest
 	files = dataset.Set{
-		Shape: m.shape(), Side: m.Photos.Side,
+		Shape: m.shape(), Side: m.Photos.Side, Fit: m.Fitted,
 		Classes: m.Classes, ClassNames: m.ClassNames, LabelSets: m.LabelSets, TestFolder: s.testFolder, LabelsFrom: s.LabelsFrom, Warnings: s.Warnings, Close: s.Close,
 		Notes: slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return note == s.groupNote || slices.Contains(s.duplicateNotes, note) }),
 	}
@@ -150,7 +153,7 @@ func (s *Set) examplesOf(ctx context.Context, name string, see func(split string
 	split, size := s.Split(name), s.Manifest.ImageBytes()
 	read := func(i int, buffer []byte) ([]byte, int) { return buffer, split.Example(i, buffer) }
 	if photos, ok := split.(photoSplit); ok {
-		read = photos.stored.Record
+		read, e.Fitted = photos.reduced, s.fittedOf(name, photos)
 	}
 	buffer := make([]byte, size)
 	for i := 0; i < split.Len() && ctx.Err() == nil && s.Err() == nil; i++ {

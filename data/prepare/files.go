@@ -29,6 +29,7 @@ type Options struct {
 	Background imagefile.Background // behind transparent pixels; the default is the card's
 	Invert     bool                 // every value v becomes 255 − v
 	Whole      bool                 // do not look for a figure
+	Draft      bool                 // decode large JPEG files at a fraction of their size
 }
 
 // Files prepares users' images as a card says. It is immutable.
@@ -159,6 +160,9 @@ func (f *Files) example(w *Work, dst *Fitted, h imagefile.Header, file []byte, d
 	case own && f.side > 0:
 		err = photo.Reduce(&w.photo, file, h, side)
 		example = w.photo
+	case own && f.options.Draft:
+		err = photo.Draft(&w.photo, file, h, f.draftSide())
+		example = w.photo
 	case own:
 		err = photo.Read(&w.photo, file, 3, imagefile.None)
 		example = w.photo
@@ -181,6 +185,14 @@ func (f *Files) example(w *Work, dst *Fitted, h imagefile.Header, file []byte, d
 	example = inChannels(example, f.channels)
 	f.invert(example.Pixels)
 	return example, nil
+}
+
+// draftSide returns the shorter side that a photo needs so that Fit does not enlarge it.
+func (f *Files) draftSide() int {
+	if f.fitter != nil {
+		return max(f.fitter.scaledHeight, f.fitter.scaledWidth)
+	}
+	return max(f.height, f.width)
 }
 
 // pale is the darkest value that is almost invisible on white.

@@ -1,6 +1,8 @@
 package prepare
 
 import (
+	"cmp"
+	"fmt"
 	"math"
 	"slices"
 
@@ -101,4 +103,19 @@ func centreBox(height, width, toHeight, toWidth int) resize.Box {
 	b := resize.Box{Height: min(height, max(1, width*toHeight/toWidth)), Width: min(width, max(1, height*toWidth/toHeight))}
 	b.Top, b.Left = (height-b.Height)/2, (width-b.Width)/2
 	return b
+}
+
+// FitOf returns the part of in that decides how Examples.Fit changes a photo, without defaults left open.
+func FitOf(in job.Input) job.Input {
+	return job.Input{
+		Height: in.Height, Width: in.Width, Fit: in.Fit, CropPct: cmp.Or(in.CropPct, 1),
+		CropRounding: cmp.Or(in.CropRounding, job.RoundEven), Filter: cmp.Or(in.Filter, job.FilterBilinear),
+	}
+}
+
+// FitName returns a text that is equal for inputs that fit the photos of d alike. Manifests store it.
+func FitName(in job.Input, d job.Data) string {
+	fit := FitOf(in)
+	height, width := in.Resized(d)
+	return fmt.Sprintf("%dx%d %s %v %s %s", height, width, fit.Fit, fit.CropPct, fit.CropRounding, fit.Filter)
 }

@@ -60,11 +60,12 @@ func (in Input) check() error {
 	); err != nil {
 		return err
 	}
-	photos, stored := in.Reduce != Reduction{}, in.Stored != [2]int{}
+	reduced, stored := in.Reduce != Reduction{}, in.Stored != [2]int{}
+	photos := reduced || in.Centre != [2]int{}
 	switch {
-	case photos && (in.Reduce.Side == 0 || in.Reduce != ReductionTo(in.Reduce.Side)):
+	case reduced && (in.Reduce.Side == 0 || in.Reduce != ReductionTo(in.Reduce.Side)):
 		return fmt.Errorf("%s.reduce describes a downscaling method that this release does not support", InputKey)
-	case photos && (stored || in.Figure.Box > 0), !photos && in.Centre != [2]int{}, in.Figure.Box > 0 && in.Channels != 1:
+	case photos && (stored || in.Figure.Box > 0), in.Figure.Box > 0 && in.Channels != 1:
 		return fmt.Errorf("%s has steps that exclude each other (%s)", InputKey, strings.Join(in.Steps(), ", "))
 	case in.Normalize == job.NormalizeRange && in.Low == in.High:
 		return fmt.Errorf("%s has an empty range from low to high", InputKey)

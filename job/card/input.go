@@ -14,9 +14,10 @@ type Input struct {
 	// With one channel, colours become grey as in Pillow's mode L. With three, grey is repeated.
 	Channels int `json:"channels"`
 
-	// Reduce repeats the import of a set of photos. It is zero for other networks.
+	// Reduce repeats the import of a set of photos, for a job with job.PhotosReduced. It is zero for
+	// other networks.
 	Reduce Reduction `json:"reduce,omitzero"`
-	// Centre is the height and width at which a job without input.fit sees reduced photos. The largest
+	// Centre is the height and width at which a job without input.fit sees photos. The largest
 	// box with this aspect ratio in the photo's centre is resized to it, with the bilinear filter.
 	Centre [2]int `json:"centre,omitzero"`
 	// Figure is not zero if the examples are single figures, like MNIST's.
@@ -116,7 +117,8 @@ func Whole(in job.Input, mean, std []float64) Input {
 	}
 }
 
-// trained returns the input of a network that was trained on a data set, with the steps of its import.
+// trained returns the input of a network that was trained on a data set, with the steps of its import
+// that its evaluation had.
 func trained(given job.Input, d job.Data, mean, std []float64) Input {
 	given.Height, given.Width = given.Resized(d)
 	in, size := Whole(given, mean, std), [2]int{d.Height, d.Width}
@@ -127,7 +129,10 @@ func trained(given job.Input, d job.Data, mean, std []float64) Input {
 		}
 		return in
 	}
-	in.Background, in.Reduce = cmp.Or(d.Photos.Background, BackgroundAuto), ReductionTo(d.Photos.Side)
+	in.Background = cmp.Or(d.Photos.Background, BackgroundAuto)
+	if given.Photos != job.PhotosOriginal {
+		in.Reduce = ReductionTo(d.Photos.Side)
+	}
 	if given.Fit == "" {
 		in.Centre = size
 		if !resized {

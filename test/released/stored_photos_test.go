@@ -64,7 +64,11 @@ func testStoredPhotoRuns(t *testing.T, old *release) {
 		flags := run.flags + " --resize 32 --fit crop --batch 8 --micro-batches 2 --epochs 4 --out " + run.name
 		want := parse(t, command(old.programs, train+flags))
 		crash(t, old, dir, strings.Fields(train+flags+"-crashed")...)
-		for _, again := range []string{flags + "-new", "--resume " + run.name + "-crashed", "--job " + run.name + "/job.yaml"} {
+		// The same command tests on the original photos, which is another recipe for the same weights.
+		if got := parse(t, command(now, train+flags+"-new")); got.Digest != want.Digest {
+			t.Errorf("%s gives %+v, the release %+v", flags, got, want)
+		}
+		for _, again := range []string{flags + "-reduced --set input.photos=reduced", "--resume " + run.name + "-crashed", "--job " + run.name + "/job.yaml"} {
 			if got := parse(t, command(now, train+again)); got != want || got.Digest == "" {
 				t.Errorf("%s gives %+v, the release %+v", again, got, want)
 			}

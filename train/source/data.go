@@ -12,8 +12,10 @@ import (
 
 	"convoy/client/runs"
 	"convoy/data"
+	"convoy/data/core"
 	"convoy/data/fetch"
 	"convoy/data/imagefile"
+	"convoy/data/prepare"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
@@ -37,6 +39,9 @@ func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
 // usualData is Data for a job whose weights have seen none of the images.
 func (o Opener) usualData(ctx context.Context, f *job.File) (*data.Set, error) {
 	set, err := o.dataWith(ctx, f, optionsOf(*f))
+	if err == nil {
+		set, err = choosePhotos(f, set)
+	}
 	if err != nil || !needsValidation(*f, set.Manifest) {
 		return set, err
 	}
@@ -47,6 +52,22 @@ func (o Opener) usualData(ctx context.Context, f *job.File) (*data.Set, error) {
 		set.Notes = append(set.Notes, fmt.Sprintf("%d training images are set aside for validation, where each class's threshold is chosen: --validation none trains on all", set.Manifest.Val))
 	}
 	return set, err
+}
+
+// choosePhotos stores the default of input.photos in f. The result replaces set.
+func choosePhotos(f *job.File, set *data.Set) (*data.Set, error) {
+	m := set.Manifest
+	if !m.HasPhotos() || !f.ReadsOriginals() {
+		return set, nil
+	}
+	if err := f.Choose(job.OriginData, "input.photos="+job.PhotosOriginal); err != nil {
+		return nil, errors.Join(err, set.Close())
+	}
+	if !core.EvaluatesOriginals(m, f.Input) {
+		remedy := text.If(f.Data.Dir == "" || data.IsImported(f.Data.Dir), ": a set from `coordinator data import --job JOB.yaml` avoids that")
+		set.Notes = append(slices.Clip(set.Notes), fmt.Sprintf("the test photos of %s are stored reduced, so predictions from their files can differ slightly from the test%s", m.Name, remedy))
+	}
+	return set, nil
 }
 
 // A multi-label job with at least leastForThresholds training examples holds out thresholdShare of
@@ -123,12 +144,32 @@ func optionsOf(f job.File) data.Options {
 		Table: f.Data.Table, Layout: f.Data.Layout, Recorded: f.Recorded(),
 		IgnoreDuplicates: f.Data.Copies == job.CopiesIgnore || f.Data.Copies == "" && f.Recorded(),
 	}
+	if f.ReadsOriginals() {
+		o.FitFor = prepare.FitOf(f.Input)
+		o.FitFor.Fit = cmp.Or(o.FitFor.Fit, job.FitSquash) // as find chooses it for huge images
+	}
 	m, _ := zoo.Find(f.Model)
 	o.SmallPhotos = m.Probe // the other models have released digests
 	if f.Recorded() {       // its job must get the same examples again; none has run on more bytes
 		o.Val, o.HugeBytes = cmp.Or(o.Val, job.ValidationNone), data.MaxResidentBytes
 	}
 	return o
+}
+
+// ForImport returns the options of an import that stores photos as a job stores those of a folder. It
+// replaces the settings for their size in given.
+func (o Opener) ForImport(ctx context.Context, f job.File, given data.Options) (data.Options, error) {
+	f, err := o.Configure(ctx, f)
+	if err != nil {
+		return given, err
+	}
+	if f.Input.Fit == "" {
+		return given, failure.Usage(f.Errorf("input.fit", "the job does not fit photos to its input: give it pretrained weights, or input.resize and input.fit"))
+	}
+	own := optionsOf(f)
+	given.Height, given.Width, given.KeepAspect, given.CropPct = own.FitHeight, own.FitWidth, true, own.CropPct
+	given.FitFor, given.SmallPhotos = own.FitFor, own.SmallPhotos
+	return given, nil
 }
 
 // sizeNote says what a set's images lose on their way to the input, "" if nothing.
@@ -157,6 +198,7 @@ func adoptData(f *job.File, opened job.File) {
 	f.Data.Name, f.Data.Dir, f.Data.Validation = opened.Data.Name, opened.Data.Dir, opened.Data.Validation
 	f.Data.Table, f.Data.Layout, f.Data.Copies = opened.Data.Table, opened.Data.Layout, cmp.Or(f.Data.Copies, opened.Data.Copies)
 	f.Input.Fit = cmp.Or(f.Input.Fit, opened.Input.Fit)
+	f.Input.Photos = cmp.Or(f.Input.Photos, opened.Input.Photos)
 }
 
 // find opens the set that f names, and stores its name and folder in f.

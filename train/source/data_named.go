@@ -13,7 +13,7 @@ import (
 // Named opens a data set by its name, its folder or both, without a job file.
 func (o Opener) Named(ctx context.Context, from job.Source) (*data.Set, error) {
 	f := job.Default()
-	f.Data = from
+	f.Data, f.Input.Photos = from, job.PhotosReduced
 	return o.dataWith(ctx, &f, optionsOf(f))
 }
 
@@ -25,6 +25,7 @@ func (o Opener) Shown(ctx context.Context, from job.Source, side int) (*data.Set
 	}
 	f := job.Default()
 	f.Data, f.Input.Height, f.Input.Width, f.Input.Fit = from, side, side, job.FitCrop
+	f.Input.Photos = job.PhotosReduced
 	return o.dataWith(ctx, &f, optionsOf(f))
 }
 
@@ -60,6 +61,7 @@ func (o Opener) ForRecipe(ctx context.Context, from job.Source, r job.Recipe) (*
 func fileFor(from job.Source, r job.Recipe) job.File {
 	f, was := job.Default(), r.Data
 	f.Data, f.Input = from, r.Input
+	f.Input.Photos = cmp.Or(f.Input.Photos, job.PhotosReduced)
 	f.Data.Background = cmp.Or(from.Background, was.Photos.Background)
 	photos := was.Photos != job.Reduction{}
 	if photos {

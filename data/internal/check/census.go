@@ -30,7 +30,7 @@ func (c *Census) Add(s *shard.Shard) {
 	}
 	first := c.counts.Start(s.Split) + s.First
 	for i := range s.Count {
-		c.hashes[first+i], c.labels[first+i] = xxh3.Hash128(s.Image(i)), int32(s.Label(i))
+		c.hashes[first+i], c.labels[first+i] = xxh3.Hash128(s.Reduced(i)), int32(s.Label(i))
 	}
 }
 

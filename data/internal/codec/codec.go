@@ -59,13 +59,44 @@ func (c *Codec) Transcode(file []byte, side int, upright func(*resize.Planes)) (
 	if keeps(c.essential()) {
 		return c.stripped(), nil
 	}
-	c.small.Reshape(len(c.components), height, width)
-	for i := range c.components {
-		p := &c.components[i]
-		c.scaler.Plane(c.small.Plane(i), width, p.pixels, p.stride(), p.rows.axis(p.side, height), p.columns.axis(p.side, width), resize.Bicubic)
-	}
+	c.scale(&c.small, height, width)
 	upright(&c.small)
 	return c.compress(c.small), nil
+}
+
+// scale brings the decoded components to one size.
+func (c *Codec) scale(dst *resize.Planes, height, width int) {
+	dst.Reshape(len(c.components), height, width)
+	for i := range c.components {
+		p := &c.components[i]
+		c.scaler.Plane(dst.Plane(i), width, p.pixels, p.stride(), p.rows.axis(p.side, height), p.columns.axis(p.side, width), resize.Bicubic)
+	}
+}
+
+// DecodeDraft is DecodeJPEG with the smallest blocks that leave side pixels on the shorter side.
+func (c *Codec) DecodeDraft(dst *resize.Planes, file []byte, side int) error {
+	if err := c.open(file); err != nil {
+		return err
+	}
+	luma := &c.components[0]
+	luma.reduce(side, side)
+	if luma.side == 8 {
+		return c.DecodeJPEG(dst, file)
+	}
+	height, width := luma.rows.pixels(luma.side), luma.columns.pixels(luma.side)
+	for i := range c.components {
+		c.components[i].reduce(height, width)
+	}
+	if err := c.decodeScans(); err != nil {
+		return err
+	}
+	c.scale(dst, height, width)
+	if dst.Channels == 3 {
+		c.small.Pixels = append(c.small.Pixels[:0], dst.Pixels...)
+		from := resize.Planes{Pixels: c.small.Pixels, Channels: 3, Height: height, Width: width}
+		toRGB(dst.Plane(0), dst.Plane(1), dst.Plane(2), from.Plane(0), from.Plane(1), from.Plane(2))
+	}
+	return nil
 }
 
 // Store reduces and compresses an image of 1 or 3 channels.

@@ -2,6 +2,7 @@ package codec
 
 import (
 	"encoding/binary"
+	"math"
 	"math/bits"
 
 	"convoy/data/internal/resize"
@@ -51,6 +52,9 @@ type level uint
 func (l level) low() uint { return uint(bits.Len(uint(l) >> 4)) }
 
 func (l level) after(v byte) level { return l - (l+7)>>3 + level(v) }
+
+// Lossless stores an image of 1 or 3 channels as it is. A value takes at most 20 bits.
+func Lossless(m resize.Planes) []byte { return encodeLossless(m, math.MaxInt) }
 
 // encodeLossless returns nil if the image takes more than limit bytes.
 func encodeLossless(m resize.Planes, limit int) []byte {

@@ -40,6 +40,8 @@ type Options struct {
 	Side       int
 	KeepAspect bool
 	Reduces    func(s Shape, n int) bool
+	// FitFor is the input for which photos get Examples.Fitted, unless it has no Fit.
+	FitFor job.Input
 	// Summary, if not nil, replaces the pixels of each image file by bytes of one length. Files
 	// may then have any size, and those that cannot be read are skipped.
 	Summary func(m resize.Planes) []byte

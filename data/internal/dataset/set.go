@@ -33,6 +33,10 @@ type Examples struct {
 	// Sizes has the bytes of each image if they are stored photos, which Image then
 	// writes instead of pixels. Otherwise it is nil.
 	Sizes []int32
+	// Fitted returns the fitted form of stored photo i, as photo.Join takes it. It is empty if the reduced
+	// photo gives the same, or the original is lost. Call it only if the set has a Fit.
+	// Goroutines may call it for different photos.
+	Fitted func(i int) ([]byte, error)
 	// Files has the path of each image below the set's folder, or is nil.
 	Files []string
 	// Original decodes the file of image i again, if the set is Summarised.
@@ -79,6 +83,7 @@ type Set struct {
 	Val         Examples  // empty unless the files have validation examples beside the test examples
 	// Side is not 0 if the images are photos. Shape has the size that they were reduced for.
 	Side        int
+	Fit         string   // the prepare.FitName for which Examples.Fitted works, or ""
 	Summarised  bool     // the images are the results of Options.Summary
 	Transparent bool     // some images were put on the background
 	TestFolder  string   // the folder with the test examples, if they came from one

@@ -94,7 +94,10 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	set.Losses = losses
 	set.Skipped, set.Side, set.Transparent, set.Summarised = skipped, to.side, transparent, o.Summary != nil
 	set.Train, set.Val, set.Test = s.examples(dataset.Train, to, o.Spool), s.examples(dataset.Val, to, o.Spool), s.examples(dataset.Test, to, o.Spool)
-	return set, nil
+	if to.side == 0 || o.FitFor.Fit == "" || first.shape.Bytes() > largestFitted {
+		return set, nil
+	}
+	return set, s.addFitted(&set, to, o, keep)
 }
 
 // Count returns the number of files of which something is true, and the first one's path.
@@ -135,13 +138,19 @@ func (s *List) set(shape dataset.Shape) dataset.Set {
 	return dataset.Set{Shape: shape, Classes: len(s.Classes), ClassNames: s.Classes, LabelSets: s.LabelSets, TestFolder: s.TestFolder, Notes: s.Notes}
 }
 
+// filesOf returns the files of a split. They must be sorted.
+func (s *List) filesOf(split string) []File {
+	first := slices.IndexFunc(s.Files, func(f File) bool { return f.Split == split })
+	return s.Files[max(first, 0):][:s.InSplit(split)]
+}
+
 // examples returns the images of a split, which were decoded once.
 func (s *List) examples(split string, to conversion, b *tree.Spool) (e dataset.Examples) {
-	n := s.InSplit(split)
+	files := s.filesOf(split)
+	n := len(files)
 	if n == 0 {
 		return e
 	}
-	files := s.Files[slices.IndexFunc(s.Files, func(f File) bool { return f.Split == split }):][:n]
 	e.Labels, e.Files = make([]int32, n), make([]string, n)
 	for i, f := range files {
 		e.Labels[i], e.Files[i] = int32(f.Label), filepath.ToSlash(f.Path)

@@ -1,6 +1,6 @@
 // Package photo stores one photo of a data set: upright, reduced to what training can use, and
 // compressed. A stored photo is a JPEG file without metadata, or has the lossless form of
-// package codec.
+// package codec. fitted.go adds a second form for held-out photos.
 package photo
 
 import (
@@ -91,15 +91,19 @@ func EncodePixels(m resize.Planes, side int) []byte {
 }
 
 // Shape reads the shape of a stored photo, without decoding it. A grey photo has one channel.
-func Shape(stored []byte) (channels, height, width int, err error) { return codec.Shape(stored) }
+func Shape(stored []byte) (channels, height, width int, err error) {
+	reduced, _ := Parts(stored)
+	return codec.Shape(reduced)
+}
 
-// Decode writes a stored photo's pixels into dst, whose memory it reuses. For a set of 3 channels
+// Decode writes a stored photo's reduced pixels into dst, whose memory it reuses. For a set of 3 channels
 // it repeats a grey photo's only one. Damaged bytes give an error or other pixels, but no panic
 // and no more memory than their length justifies. It is safe for concurrent use.
 func Decode(dst *resize.Planes, stored []byte, channels int) error {
 	c := works.Get().(*work)
 	defer works.Put(c)
-	if err := c.Decode(dst, stored); err != nil {
+	reduced, _ := Parts(stored)
+	if err := c.Decode(dst, reduced); err != nil {
 		return fmt.Errorf("stored photo: %w", err)
 	}
 	return widen(dst, channels)
@@ -117,6 +121,22 @@ func Read(dst *resize.Planes, file []byte, channels int, on imagefile.Background
 		return err
 	}
 	return widen(dst, channels)
+}
+
+// Draft is Read for a JPEG file with the header h, at a half, a quarter or an eighth of its size if the
+// shorter side then still has side pixels. That is several times faster, like Pillow's Image.draft.
+func Draft(dst *resize.Planes, file []byte, h imagefile.Header, side int) error {
+	c := works.Get().(*work)
+	defer works.Put(c)
+	if c.DecodeDraft(dst, file, side) == nil {
+		h.Orientation.Apply(dst.Pixels, dst.Channels, dst.Height, dst.Width)
+		if h.Orientation >= 5 { // a quarter turn
+			dst.Height, dst.Width = dst.Width, dst.Height
+		}
+	} else if err := c.read(dst, file, h, imagefile.None); err != nil {
+		return err
+	}
+	return widen(dst, 3)
 }
 
 // read leaves to imagefile all but common JPEG files: other formats, CMYK, unusual subsampling,

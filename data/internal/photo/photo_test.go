@@ -2,6 +2,7 @@ package photo
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"image"
 	"image/jpeg"
@@ -241,4 +242,43 @@ func BenchmarkPhoto(b *testing.B) {
 			decoded(b, stored)
 		}
 	})
+}
+
+// The sides make the decoder use blocks of 8, 4, 2 and 1 pixels.
+func TestDraftsAreUpright(t *testing.T) {
+	for i, side := range []int{100, 80, 43, 40, 22, 20, 10, 1} {
+		file := fileOf(hills(3-i/7*2, 176, 232), imagefile.Orientation(i+1))
+		h, err := imagefile.ReadHeader(bytes.NewReader(file), int64(len(file)))
+		var full, got, want resize.Planes
+		if err := errors.Join(err, Read(&full, file, 3, imagefile.None), Draft(&got, file, h, side)); err != nil {
+			t.Fatal(err)
+		}
+		shrunk := []int{1, 2, 4, 4, 8, 8, 8, 8}[i]
+		want.Reshape(3, full.Height/shrunk, full.Width/shrunk)
+		new(resize.Scaler).Box(want, full, resize.Box{Height: full.Height, Width: full.Width}, resize.Bicubic)
+		if got.Height != want.Height || got.Width != want.Width || distance(got.Pixels, want.Pixels) > 5 {
+			t.Errorf("orientation %d, side %d: %d×%d pixels, want %d×%d close to the whole photo's", i+1, side, got.Height, got.Width, want.Height, want.Width)
+		}
+	}
+}
+
+func TestPairs(t *testing.T) {
+	m := resize.Planes{Pixels: datafiles.Noise(3 * 9 * 7), Channels: 3, Height: 9, Width: 7}
+	reduced, fitted := EncodePixels(hills(3, 60, 80), 20), EncodeFitted(m)
+	pair := Join(reduced, fitted)
+	first, second := Parts(pair)
+	if !bytes.Equal(first, reduced) || !bytes.Equal(decoded(t, second).Pixels, m.Pixels) || len(pair) != JoinedSize(len(reduced), len(fitted)) {
+		t.Error("a pair does not give its parts back")
+	}
+	if !bytes.Equal(decoded(t, pair).Pixels, decoded(t, reduced).Pixels) {
+		t.Error("a pair is not decoded as its reduced photo")
+	}
+	if CheckFitted(pair, 3, 9, 7) != nil || CheckFitted(pair, 3, 7, 9) == nil || CheckFitted(pair, 1, 9, 7) == nil {
+		t.Error("the shape of the fitted photo is not checked")
+	}
+	for n := range pairHead + len(reduced) + 1 {
+		if _, _, _, err := Shape(pair[:n]); err == nil {
+			t.Errorf("the first %d bytes of a pair are accepted", n)
+		}
+	}
 }

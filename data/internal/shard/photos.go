@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -37,7 +38,7 @@ func (f Format) checkPhotos(s *Shard) error {
 			return fmt.Errorf("photo %d is not inside it", i)
 		}
 		channels, height, width, err := photo.Shape(s.Image(i))
-		if err != nil {
+		if err = cmp.Or(err, photo.CheckFitted(s.Image(i), f.Channels, f.Height, f.Width)); err != nil {
 			return fmt.Errorf("photo %d: %w", i, err)
 		}
 		// Rounding the longer side may lower its bound by a pixel.

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"convoy/data/internal/dataset"
+	"convoy/data/internal/photo"
 	"convoy/digest"
 )
 
@@ -196,6 +197,15 @@ func (s *Shard) offset(i int) int { return offset(s.offsets, s.size, i) }
 
 // Image returns the pixels of the shard's example i, or its stored photo.
 func (s *Shard) Image(i int) []byte { return s.Content[s.offset(i):s.offset(i+1)] }
+
+// Reduced is Image without a photo's fitted form. It is equal for duplicates in all splits.
+func (s *Shard) Reduced(i int) []byte {
+	if s.offsets == nil {
+		return s.Image(i)
+	}
+	reduced, _ := photo.Parts(s.Image(i))
+	return reduced
+}
 
 // Label returns the label of the shard's example i.
 func (s *Shard) Label(i int) int {

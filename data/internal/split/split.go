@@ -192,6 +192,12 @@ func (d *Divider) Recall(split string) {
 			}
 			return b.Image(i-a.Len(), pixels)
 		},
+		Fitted: func(i int) ([]byte, error) {
+			if i < a.Len() {
+				return a.Fitted(i)
+			}
+			return b.Fitted(i - a.Len())
+		},
 	}
 	if split == dataset.Val {
 		d.Files.Val = dataset.Examples{}
@@ -280,7 +286,8 @@ func (a Aside) byClass(s strata, draw uint64) []bool {
 func selected(e dataset.Examples, indices []int) dataset.Examples {
 	return dataset.Examples{
 		Labels: pick(e.Labels, indices), Sizes: pick(e.Sizes, indices), Files: pick(e.Files, indices),
-		Image: func(i int, pixels []byte) error { return e.Image(indices[i], pixels) },
+		Image:  func(i int, pixels []byte) error { return e.Image(indices[i], pixels) },
+		Fitted: func(i int) ([]byte, error) { return e.Fitted(indices[i]) },
 	}
 }
 

@@ -24,13 +24,14 @@ import (
 	"convoy/internal/text/layout"
 	"convoy/job"
 	"convoy/job/reading"
+	"convoy/train/source"
 )
 
 // importFlags are the flags of `data import`.
 type importFlags struct {
-	name, resize, validation string
-	out                      cli.Destination
-	o                        data.Options
+	name, job, resize, validation string
+	out                           cli.Destination
+	o                             data.Options
 }
 
 func importCommand() *cobra.Command {
@@ -54,7 +55,7 @@ Prepared photos are cached, so the next import prepares only new and changed
 ones, also after an interruption. The variable ` + cli.UserCacheVariable + ` names the
 folder for this cache, and the value ` + cli.UserCacheOff + ` turns it off.`,
 		Example: `  coordinator data import ~/cifar-10-batches-bin --name cifar10 -o sets/cifar10
-  coordinator data import ~/flowers --name flowers --resize 224 --keep-aspect -o sets/flowers
+  coordinator data import ~/flowers --job finetune.yaml -o sets/flowers
   coordinator train --data cifar10 --data-dir sets/cifar10 --model nin`,
 		Args: cli.One("the folder that holds the set's files"),
 		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
@@ -66,6 +67,7 @@ folder for this cache, and the value ` + cli.UserCacheOff + ` turns it off.`,
 	flags.StringVar(&f.validation, "validation", "", "fraction of each class to hold out: as the test split if the set has none (default 0.1), otherwise as the validation split")
 	flags.Uint64Var(&f.o.Seed, "seed", 0, "random seed for the held-out split and for --shuffle")
 	flags.BoolVar(&f.o.Shuffle, "shuffle", false, "shuffle the training examples first, for jobs with data.window")
+	flags.StringVar(&f.job, "job", "", "store photos for the input of this job file, so that its test gives the scores of a prediction; replaces --resize, --keep-aspect and --crop-pct")
 	flags.StringVar(&f.resize, "resize", "", "resize a folder's images to this size in pixels: one side, as in 64, or height and width, as in 96x128")
 	flags.BoolVar(&f.o.KeepAspect, "keep-aspect", false, "store photos compressed and keep their aspect ratio, as a job with input.fit does")
 	flags.Float32Var(&f.o.CropPct, "crop-pct", 0, "with --keep-aspect: the job's input.crop_pct, if it is below 0.875")
@@ -94,6 +96,9 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 	}
 	if err != nil {
 		return failure.Usage(err)
+	}
+	if err := f.followJob(c); err != nil {
+		return err
 	}
 	meter := progress.NewStages(c)
 	f.o.PhotoCache, f.o.Progress = inputs.PhotoCache(), inputs.OnMeter(meter)
@@ -128,6 +133,21 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 	out := cli.Printer{To: c.OutOrStdout(), Err: printManifest(c.OutOrStdout(), done.Manifest, done.TestFrom, more)}
 	out.Printf("%s", runs.Remarks("", runs.Warned(result.Warnings)))
 	return out.Err
+}
+
+// followJob takes the settings for photos from the file of --job, if there is one.
+func (f *importFlags) followJob(c *cobra.Command) error {
+	if f.job == "" {
+		return nil
+	}
+	if f.resize != "" || f.o.KeepAspect {
+		return failure.Usagef("--job says how photos are stored: leave out --resize, --keep-aspect and --crop-pct")
+	}
+	file, err := source.ReadJobFile(f.job, nil)
+	if err == nil {
+		f.o, err = inputs.Opener(c, nil).ForImport(c.Context(), file, f.o)
+	}
+	return err
 }
 
 func (f *importFlags) write(ctx context.Context, from string) (data.Imported, error) {

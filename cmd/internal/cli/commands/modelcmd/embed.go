@@ -43,7 +43,7 @@ and the exit code is 2.` + networkHelp,
 		RunE:    f.run,
 	}
 	f.flags(c)
-	precisionFlag(c, &f.options.Precision)
+	f.speedFlags(c)
 	f.published.backbone = true
 	f.out.Flag(c, ".npy file to write")
 	outfile.Flag(c)

@@ -39,6 +39,12 @@ func (f *imageFlags) flags(c *cobra.Command) {
 	c.Flags().IntVar(&f.options.Threads, "threads", 0, "number of compute threads (default: one for each core)")
 }
 
+// speedFlags adds the flags of the commands that compute with many images.
+func (f *imageFlags) speedFlags(c *cobra.Command) {
+	precisionFlag(c, &f.options.Precision)
+	c.Flags().BoolVar(&f.options.FastDecode, "fast-decode", false, "decode large JPEG files at a fraction of their size, which is faster and changes the results slightly")
+}
+
 // inputs returns what a command with these arguments reads.
 func (f *imageFlags) inputs(args []string) []string {
 	return append([]string{f.data.Name, f.data.Dir}, args...)

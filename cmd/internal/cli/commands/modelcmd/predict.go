@@ -64,7 +64,7 @@ the exit code is 2.` + networkHelp,
 	c.Flags().IntVar(&f.choice.top, "top", 0, "number of classes to show for each image (default 5, and 1 in CSV)")
 	c.Flags().BoolVar(&f.choice.all, "all-scores", false, "show all classes; in CSV each gets a column")
 	f.flags(c)
-	precisionFlag(c, &f.options.Precision)
+	f.speedFlags(c)
 	f.out.Flag(c, "file to write, .csv, .jsonl or .json", cli.JSONLines, cli.CSV)
 	outfile.Flag(c)
 	return c

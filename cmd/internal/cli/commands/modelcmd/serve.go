@@ -70,7 +70,7 @@ which keys are revoked.` + networkHelp,
 	f.logging.Flags(&own)
 	c.Flags().AddFlagSet(&own)
 	f.imageFlags.flags(c)
-	precisionFlag(c, &f.options.Precision)
+	f.speedFlags(c)
 	own.AddFlag(c.Flag("threads"))
 	own.AddFlag(c.Flag("precision"))
 	return c
