@@ -13,6 +13,7 @@ import (
 	"convoy/digest"
 	"convoy/inspect"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/lists"
 	"convoy/internal/system/platform"
 )
 
@@ -31,6 +32,10 @@ func (r *folder) Calibrated(state digest.Sum) (*inspect.Trained, error) {
 // given: the run's own, its sweep's, or another that the user named the run by.
 func (r *folder) calibratedIn(state digest.Sum, named ...string) (_ *inspect.Trained, first error) {
 	dirs := slices.Concat(named, []string{r.dir, r.home})
+	if r.plan == nil { // a sweep's own model file is a copy of one trial's
+		trials, _ := trialsIn(r.home) // most folders are not sweeps
+		dirs = append(dirs, lists.Map(trials, func(t *folder) string { return t.dir })...)
+	}
 	for i, dir := range dirs {
 		path := filepath.Join(dir, rundir.Calibrated)
 		if dir == "" || slices.Index(dirs, dir) < i || !isFile(path) {
