@@ -22,6 +22,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/client"
+	"convoy/cmd/internal/cli/parent"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
@@ -46,7 +47,15 @@ func Main(program string, run func(ctx context.Context, args []string, stdout, s
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
-	return Exit(program, os.Stderr, run(ctx, os.Args[1:], os.Stdout, os.Stderr))
+	ctx, stdout, stderr, err := parent.Attach(ctx)
+	if err == nil {
+		err = run(ctx, os.Args[1:], stdout, stderr)
+	}
+	if f := FailureOf(err); f != nil && parent.Attached() {
+		parent.Send("failure", f)
+		return f.ExitCode
+	}
+	return Exit(program, stderr, err)
 }
 
 // Execute runs the command that args name and returns its error. If the error suggests a flag that
@@ -102,6 +111,23 @@ func Exit(program string, stderr io.Writer, err error) int {
 	if err == nil {
 		return ok
 	}
+	f := FailureOf(err)
+	// If stderr is gone too, only the exit code is left.
+	_, _ = fmt.Fprintf(layout.Fitted(stderr), "%s: %s\n", program, f.Message)
+	if errors.As(err, new(jsonError)) {
+		_ = jsonout.Line(stderr, f)
+	}
+	if l, is := errors.AsType[lingering](err); is {
+		time.Sleep(l.wait)
+	}
+	return f.ExitCode
+}
+
+// FailureOf returns the kind, the message and the exit code of an error, or nil for nil.
+func FailureOf(err error) *Failure {
+	if err == nil {
+		return nil
+	}
 	code, message := failed, printable.Error(err)
 	switch detailed, isDetailed := errors.AsType[detailedError](err); {
 	case isDetailed:
@@ -113,15 +139,7 @@ func Exit(program string, stderr io.Writer, err error) int {
 	case errors.Is(err, context.Canceled):
 		code, message = interrupted, "interrupted"
 	}
-	// If stderr is gone too, only the exit code is left.
-	_, _ = fmt.Fprintf(layout.Fitted(stderr), "%s: %s\n", program, message)
-	if errors.As(err, new(jsonError)) {
-		_ = jsonout.Line(stderr, Failure{errorNames[cmp.Or(detailOf(err), code)], message, code})
-	}
-	if l, is := errors.AsType[lingering](err); is {
-		time.Sleep(l.wait)
-	}
-	return code
+	return &Failure{errorNames[cmp.Or(detailOf(err), code)], message, code}
 }
 
 // Group returns a command that only has subcommands.

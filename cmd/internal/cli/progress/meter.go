@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cluster/pace"
+	"convoy/cmd/internal/cli/parent"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -72,7 +73,7 @@ func Off(c *cobra.Command) bool {
 func start(w io.Writer, terminal bool, what string, unit Unit) *Meter {
 	m := &Meter{w: layout.Raw(w), terminal: terminal, what: what, unit: unit}
 	delay := logEvery
-	if terminal {
+	if terminal || parent.Draws() {
 		delay = drawAfter
 	}
 	m.mu.Lock()
@@ -157,6 +158,9 @@ func (m *Meter) draw() {
 	defer m.mu.Unlock()
 	switch {
 	case m.timer == nil:
+	case parent.Draws():
+		parent.Send("count", count{printable.Text(m.what) + m.numbers(), m.done, m.total})
+		m.timer.Reset(sendEvery)
 	case m.terminal:
 		m.drawInPlace()
 		m.timer.Reset(drawEvery)

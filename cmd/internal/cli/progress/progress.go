@@ -11,6 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"convoy/api"
+	"convoy/cmd/internal/cli/parent"
 	"convoy/internal/text/layout"
 )
 
@@ -29,8 +30,11 @@ func (None) Interrupt(print func())    { print() }
 func (None) Close() error              { return nil }
 
 // New returns a live view if w is a terminal that can move its cursor, and plain lines
-// otherwise.
+// otherwise. A parent that draws the progress gets events instead.
 func New(w io.Writer) Progress {
+	if parent.Draws() {
+		return &events{}
+	}
 	if redraws(w) {
 		return newLive(layout.Raw(w).(*os.File))
 	}

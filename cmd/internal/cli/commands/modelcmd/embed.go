@@ -58,6 +58,10 @@ type EmbeddingsJSON struct {
 }
 
 func (f *embedFlags) run(c *cobra.Command, args []string) error {
+	args, err := withRequested(c, args)
+	if err != nil {
+		return err
+	}
 	matrix, list, err := f.claim(c, args)
 	if err != nil {
 		return err

@@ -83,6 +83,9 @@ func (f *predictFlags) run(c *cobra.Command, args []string) error {
 	}
 	return f.withClassifier(c, args[0], func(m classifier) error {
 		f.choice.Description = m.Describe()
+		if fromParent(args[1:]) {
+			return f.answerRequests(c, m, format)
+		}
 		s := startSurvey(c, m, "classifying", args[1:])
 		if file == nil {
 			defer s.end()

@@ -14,6 +14,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/page"
+	"convoy/cmd/internal/cli/parent"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/coordinator"
 	"convoy/internal/system/platform"
@@ -132,7 +133,9 @@ func (m *monitoring) show(event train.Event) {
 	case train.Started:
 		m.begin(e.Dir)
 		job := e.Status.GetJob()
-		m.print("data %s\njob %s, folder %s\n", e.Data, job, printable.Text(e.Dir))
+		if !parent.Draws() {
+			m.print("data %s\njob %s, folder %s\n", e.Data, job, printable.Text(e.Dir))
+		}
 		if !quiet {
 			m.steps = progress.Patient(progress.New(stderr))
 		}
@@ -159,6 +162,7 @@ func (m *monitoring) begin(dir string) {
 	if m.dir == "" {
 		m.dir = dir
 		m.reporters.Within(dir)
+		parent.Send("folder", dir)
 	}
 }
 

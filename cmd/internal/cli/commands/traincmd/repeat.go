@@ -28,11 +28,16 @@ type request struct {
 	// Without a job or a sweep, the command continues another run.
 	file  *job.File
 	sweep *job.Sweep
+	// sameData says that a run on other images differs, although its settings are the same.
+	sameData bool
 }
+
+// markFile returns the file with the mark of the request that a run answers.
+func markFile(dir string) string { return filepath.Join(dir, rundir.Tasks, "request") }
 
 // request reads the files that the flags name.
 func (f *trainFlags) request() (r request, err error) {
-	if f.out == "" {
+	if f.out == "" && f.distributed {
 		return r, nil // --resume checks its settings itself
 	}
 	given := slices.Concat([]string{f.resume}, f.job.Overrides())
@@ -63,7 +68,7 @@ func (r request) checkWorkers(dir string, workers int) error {
 
 // repeats reports whether dir has the run that is asked for, and returns an error if it has another.
 func (r request) repeats(ctx context.Context, c *cobra.Command, dir string) (bool, error) {
-	path := filepath.Join(dir, rundir.Tasks, "request")
+	path := markFile(dir)
 	repeats := runs.Resumable(dir)
 	if last, _ := os.ReadFile(path); repeats && (r.mark == "" || r.mark == string(last)) { // a run of plain `train` has none
 		return true, nil
@@ -96,7 +101,10 @@ func (r request) differences(ctx context.Context, c *cobra.Command, dir string) 
 			return nil, err
 		}
 		defer asked.Close()
-		return fileDifferences("", asked.File, recorded), nil
+		if list := fileDifferences("", asked.File, recorded); len(list) > 0 {
+			return list, nil
+		}
+		return r.dataDifferences(ctx, asked.Recipe, dir), nil
 	case r.sweep != nil && isSweep:
 		return r.sweepDifferences(ctx, opener, dir)
 	case isSweep:
@@ -130,7 +138,19 @@ func (r request) sweepDifferences(ctx context.Context, opener source.Opener, dir
 			return list, nil
 		}
 	}
-	return nil, nil
+	return r.dataDifferences(ctx, asked.Jobs[0].Recipe, runs.TrialFolder(dir, 1, len(asked.Jobs))), nil
+}
+
+// dataDifferences compares a recipe with that of the run in dir. A run that has not begun has none.
+func (r request) dataDifferences(ctx context.Context, asked job.Recipe, dir string) []string {
+	if !r.sameData {
+		return nil
+	}
+	s, _ := runs.Open(dir).Status(ctx)
+	if trained, err := job.ParseRecipe([]byte(s.GetRecipe())); err == nil && trained.Data.Manifest != asked.Data.Manifest {
+		return []string{"the images or their labels have changed"}
+	}
+	return nil
 }
 
 // fileDifferences names the first few, since one setting can change many defaults.

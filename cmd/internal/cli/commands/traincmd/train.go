@@ -17,6 +17,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/cli/parent"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
@@ -154,7 +155,11 @@ func (f *trainFlags) run(c *cobra.Command) error {
 	} else if l != nil {
 		defer func() { _ = l.Close() }() // the run may have closed it
 	}
-	return f.train(c.Context(), c, o, func(o *train.Options) { o.Share = l })
+	share := func(o *train.Options) { o.Share = l }
+	if parent.Attached() && (f.out != "" || f.resume != "") {
+		return f.trainOrRepeat(c, o, share)
+	}
+	return f.train(c.Context(), c, o, share)
 }
 
 // newFolder returns the folder in which the command may create a run, or "" if it only resumes one.

@@ -1,0 +1,42 @@
+package modelcmd
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/parent"
+)
+
+// fromParent reports whether the images are named in the parent's requests instead of the arguments.
+func fromParent(images []string) bool {
+	return parent.Attached() && slices.Equal(images, []string{"-"})
+}
+
+// withRequested completes a command's arguments, a network and images, from one request.
+func withRequested(c *cobra.Command, args []string) ([]string, error) {
+	if !fromParent(args[1:]) {
+		return args, nil
+	}
+	images, err := parent.Request(c.Context())
+	return slices.Concat(args[:1], images), err
+}
+
+// answerRequests keeps a model loaded, and prints for each request what the command would print for
+// its images. It returns when it is interrupted.
+func (f *predictFlags) answerRequests(c *cobra.Command, m classifier, format string) error {
+	for {
+		images, err := parent.Request(c.Context())
+		if err != nil {
+			return err
+		}
+		s := startSurvey(c, m, "classifying", images)
+		err = cmp.Or(f.print(c, s, format), s.failures())
+		if s.end(); c.Context().Err() != nil {
+			return c.Context().Err()
+		}
+		parent.Send("answered", cli.FailureOf(err))
+	}
+}
