@@ -1,0 +1,42 @@
+"""Convoy trains and runs image classifiers on CPUs. This package runs its program and returns the results.
+
+    run = convoy.train(data="photos", pretrained=True)
+    run.test_accuracy, run.digest
+    run.predict(["a.jpg", pil_image, array])
+
+Keywords are the program's flags, with underscores for dashes. See docs/guides/python.md.
+"""
+
+from ._commands import command, plot, sample, summary
+from ._commands import open as open  # not in __all__, so that `import *` keeps Python's own
+from ._errors import BadInput, Cancelled, Error, Unreachable
+from ._job import Job, job, submit
+from ._model import Model
+from ._records import Record, Table
+from ._results import Embeddings, Evaluation, Picture, Prediction, Predictions, Summary
+from ._run import Run, train
+
+__all__ = [
+    "BadInput",
+    "Cancelled",
+    "Embeddings",
+    "Error",
+    "Evaluation",
+    "Job",
+    "Model",
+    "Picture",
+    "Prediction",
+    "Predictions",
+    "Record",
+    "Run",
+    "Summary",
+    "Table",
+    "Unreachable",
+    "command",
+    "job",
+    "plot",
+    "sample",
+    "submit",
+    "summary",
+    "train",
+]

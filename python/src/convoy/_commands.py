@@ -1,0 +1,49 @@
+"""The commands that need no run or model object."""
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from . import _child, _flags, _images
+from ._flags import StrPath
+from ._model import Model
+from ._records import wrap
+from ._results import Picture, Summary, draw
+from ._run import Run
+
+
+def open(source: StrPath, **flags: Any) -> Run | Model:
+    """Returns a Run for the folder of a run or sweep, and a Model for a file, published weights or a cluster's job.
+
+    The flags, such as `best=True` or `addr=`, go to each command of the model.
+    """
+    if any(Path(source, record).is_file() for record in ("job.yaml", "sweep-plan.json")):
+        return Run(source, flags)
+    model = Model(source, flags)
+    model.summary()  # a wrong name fails here, and not at the first use
+    return model
+
+
+def summary(model: StrPath | Mapping[str, Any], **flags: Any) -> Summary:
+    """Lists the layers of a network, as `model summary` does. It also takes a dict such as {"layers": [...]}."""
+    if not isinstance(model, Mapping):
+        return Summary(_child.call("model summary", model, flags=flags))
+    with _images.scratch() as folder:
+        file = Path(folder, "network.yaml")
+        file.write_text(_flags.as_json({"model": model, "data": "digits"}), encoding="utf-8")
+        return Summary(_child.call("model summary", file, flags=flags))
+
+
+def plot(*runs: StrPath, **flags: Any) -> Picture:
+    """Draws the training curves of several runs in one picture, as `job plot` does."""
+    return draw("job plot", *runs, flags=flags)
+
+
+def sample(data: StrPath, **flags: Any) -> Picture:
+    """Draws some examples of a data set, as `data sample` does."""
+    return draw("data sample", data, flags=flags)
+
+
+def command(name: str, /, *arguments: StrPath, **flags: Any) -> Any:
+    """Runs any command that prints JSON, such as `command("job list", "runs")`. Returns a Record or a Table."""
+    return wrap(_child.call(name, *arguments, flags=flags))

@@ -1,0 +1,66 @@
+"""Turns keywords into flags. It knows no flag but --set: the program checks the names and the values."""
+
+import json
+import os
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+StrPath = str | os.PathLike[str]
+
+
+def arguments(flags: Mapping[str, Any]) -> list[str]:
+    """Returns one word for each flag, so that no value can pass for a flag."""
+    words = []
+    for keyword, value in flags.items():
+        name = keyword.rstrip("_").replace("_", "-")  # class_, because Python reserves the word
+        if value is None:
+            continue
+        if name == "output":
+            raise TypeError("the package reads the program's JSON, so it takes no output=: name a file with out=")
+        texts = _settings(value) if name == "set" else [_text(value)]
+        words += [f"--{name}={text}" for text in texts]
+    return words
+
+
+def _settings(value: Mapping[str, Any] | Iterable[str]) -> list[str]:
+    if isinstance(value, Mapping):
+        return [f"{key}={_setting(v)}" for key, v in value.items() if v is not None]
+    return [value] if isinstance(value, str) else list(value)
+
+
+def _setting(value: Any) -> str:
+    value = _plain(value)
+    return value if isinstance(value, str) else as_json(value)
+
+
+def _text(value: Any) -> str:
+    value = _plain(value)
+    if isinstance(value, tuple) and value and all(isinstance(_plain(side), int) for side in value):
+        return "x".join(map(str, value))
+    if isinstance(value, list | tuple):
+        items = [_setting(item) for item in value]
+        return as_json(value) if any("," in item for item in items) else ",".join(items)
+    return _setting(value)
+
+
+def _plain(value: Any) -> Any:
+    """Replaces a path by its text, and NumPy's and pandas' values by Python's."""
+    if isinstance(value, os.PathLike):
+        return os.fsdecode(value)
+    if isinstance(value, Mapping):
+        return {_plain(key): v for key, v in value.items()}
+    return value.tolist() if hasattr(value, "tolist") else value
+
+
+def as_json(value: Any) -> str:
+    """JSON is also YAML, the language of job files."""
+
+    def convert(unknown: Any) -> Any:
+        if (plain := _plain(unknown)) is unknown:
+            raise TypeError(
+                f"a {type(unknown).__name__} cannot be the value of a flag: "
+                "give a text, a path, a number, a bool, a list or a dict"
+            )
+        return plain
+
+    return json.dumps(value, ensure_ascii=False, default=convert)

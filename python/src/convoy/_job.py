@@ -1,0 +1,101 @@
+"""A job of a cluster."""
+
+import os
+import sys
+from collections.abc import Mapping
+from typing import Any
+
+from . import _child
+from ._errors import Error
+from ._flags import StrPath
+from ._model import Model
+from ._records import Field, Record, Table, wrap
+from ._results import Picture, draw
+
+
+class Job(Record):
+    """A cluster's job. Its fields are those of `job status -o json`, as of the last call that got them."""
+
+    _shown = ("job", "phase", "reason", "step", "steps", "validation_accuracy", "test_accuracy", "digest")
+
+    job = Field[str]()
+    phase = Field[str]()
+    digest = Field[str | None]()
+    test_accuracy = Field[float | None]()
+    test_loss = Field[float | None]()
+    cautions = Field[Table[Record]]()
+
+    def __init__(self, status: Mapping[str, Any], cluster: Mapping[str, Any]) -> None:
+        super().__init__(status)
+        self._cluster = dict(cluster)  # the flags that reach it
+
+    def _call(self, command: str, flags: Mapping[str, Any]) -> Any:
+        return _child.call(command, self.job, flags=self._cluster | dict(flags))
+
+    def status(self) -> "Job":
+        """Fetches the current status, and returns the job."""
+        self._fields = self._call("job status", {})
+        return self
+
+    def wait(self, **flags: Any) -> "Job":
+        """Shows the progress until the job ends, as `job watch` does. An interrupt leaves the job running.
+
+        Raises Error if the job fails, and Cancelled if it is cancelled.
+        """
+        try:
+            self._fields = self._call("job watch", flags)
+        except Error as error:
+            self._fields = error.result or self._fields
+            raise
+        for caution in self.cautions:
+            print(f"note: {caution.text}", file=sys.stderr)
+        return self
+
+    def pause(self) -> "Job":
+        self._fields = self._call("job pause", {})
+        return self
+
+    def resume(self) -> "Job":
+        self._fields = self._call("job resume", {})
+        return self
+
+    def cancel(self) -> "Job":
+        self._fields = self._call("job cancel", {})
+        return self
+
+    @property
+    def history(self) -> Table[Record]:
+        """The figures of each finished epoch."""
+        epochs: Table[Record] = wrap(self._call("job history", {}))
+        return epochs
+
+    def plot(self, **flags: Any) -> Picture:
+        """Draws the training curves, as `job plot` does."""
+        return draw("job plot", self.job, flags=self._cluster | flags)
+
+    def model(self, out: StrPath | None = None, **flags: Any) -> Model:
+        """Returns the job's model, after waiting for a job that is queued or running.
+
+        With `out` it is downloaded to that file, as by `job model`. Otherwise each command fetches it.
+        """
+        if self.status().phase in ("queued", "running"):
+            self.wait()
+        if out is None:
+            return Model(self.job, self._cluster | flags)
+        return Model(self._call("job model", flags | {"out": os.path.abspath(out)})["model_file"])
+
+
+def submit(*, addr: str | None = None, tls: StrPath | None = None, timeout: str | None = None, **flags: Any) -> Job:
+    """Submits a job to a cluster, as `job submit` does, and returns without waiting. The keywords are its flags."""
+    cluster = _cluster(addr, tls, timeout)
+    return Job(_child.call("job submit", flags=cluster | flags), cluster)
+
+
+def job(name: str, *, addr: str | None = None, tls: StrPath | None = None, timeout: str | None = None) -> Job:
+    """Returns a cluster's job, by its ID or its name."""
+    cluster = _cluster(addr, tls, timeout)
+    return Job(_child.call("job status", name, flags=cluster), cluster)
+
+
+def _cluster(addr: str | None, tls: StrPath | None, timeout: str | None) -> dict[str, Any]:
+    return {"addr": addr, "tls": tls and os.path.abspath(tls), "timeout": timeout}

@@ -1,0 +1,150 @@
+"""A trained network, and the commands of `coordinator model`."""
+
+import os
+from collections.abc import Hashable, Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from . import _child, _format, _images
+from ._errors import Error
+from ._flags import StrPath
+from ._images import Image, Images
+from ._predictor import Predictor
+from ._records import Record
+from ._results import Embeddings, Evaluation, Picture, Prediction, Predictions, Summary, draw
+
+if TYPE_CHECKING:
+    from typing import Self
+
+
+class Model:
+    """A model file, a cluster's job or published weights. `convoy.open` returns one.
+
+    The keywords of each method are the flags of its command. An image is a path, a PIL image, an array of uint8
+    (H×W, H×W×3 or H×W×4) or the bytes of a file. A path may also name a folder or an archive.
+    """
+
+    def __init__(self, source: StrPath, flags: Mapping[str, Any] | None = None) -> None:
+        self._source = os.path.abspath(source) if os.path.exists(source) else os.fspath(source)
+        self._flags = dict(flags or {})
+        self._predictor = Predictor()
+
+    def __fspath__(self) -> str:
+        """A model can stand wherever a command takes its name, as in `train(weights=model)`."""
+        return self._source
+
+    def __enter__(self) -> "Self":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Ends the process that `predict` keeps. A later call starts another."""
+        self._predictor.close()
+
+    def __repr__(self) -> str:
+        return f"Model({self._source!r})"
+
+    def _repr_html_(self) -> str:
+        return _format.html_pairs({"model": self._source})
+
+    def _target(self, flags: Mapping[str, Any]) -> tuple[str, dict[str, Any]]:
+        """Returns the name of the network and all flags for a command."""
+        return self._source, self._flags | dict(flags)
+
+    def predict(self, images: Images, **flags: Any) -> Predictions:
+        """Classifies an image or several, as `model predict` does. The model stays loaded for the next call.
+
+        If an image cannot be read, the exception's `result` has the predictions for the others.
+        """
+        network, flags = self._target(flags)
+        complete = flags.get("top") is None and flags.get("all_scores") is not False
+        if flags.get("out") is not None:
+            raise TypeError(
+                "predict returns its answers: save them with .to_pandas().to_csv(PATH), "
+                "or call convoy.command('model predict', model, FOLDER, out=PATH)"
+            )
+        command = ["model", "predict", "--output=jsonl"]
+        arguments = _child.command_line(command, [network, "-"], {"all_scores": complete} | flags)
+        with _images.scratch() as folder:
+            output, error = self._predictor.ask(arguments, version_of(network), _images.paths(images, folder))
+        # A killed process may have left half a line.
+        rows = [row for row in _child.json_lines(output[: output.rfind("\n") + 1]) if "error" not in row]
+        result = Predictions((Prediction(row | {"image": _images.shorten(row["image"])}) for row in rows), complete)
+        if error is not None:
+            error.result = result
+            raise error
+        return result
+
+    def embed(self, images: Images, **flags: Any) -> Embeddings:
+        """Returns the images' feature vectors, as `model embed` does. `out` also keeps them as a .npy file."""
+        network, flags = self._target(flags)
+        with _images.scratch() as folder:
+            paths = _images.paths(images, folder)
+            flags["out"] = os.path.abspath(flags.get("out") or os.path.join(folder, "embeddings.npy"))
+            arguments = _child.command_line(["model", "embed", "--output=json"], [network, "-"], flags)
+            with _child.Child(arguments) as child:
+                child.request(paths)
+                try:
+                    return Embeddings(child.result())
+                except Error as error:
+                    error.result = error.result and Embeddings(error.result)
+                    raise
+
+    def evaluate(self, **flags: Any) -> Evaluation:
+        """Computes the metrics, each class's scores and the worst mistakes, as `model eval` does."""
+        network, flags = self._target(flags)
+        with _images.scratch() as folder:
+            if flags.get("mistakes") != 0 and flags.get("mistakes_picture") is None:
+                flags["mistakes_picture"] = os.path.join(folder, "mistakes.png")
+            fields = _child.call("model eval", network, flags=flags)
+            drawn = flags.get("mistakes_picture") if fields["mistakes"] else None
+            return Evaluation(fields, Picture({}, Path(drawn).read_bytes()) if drawn else None)
+
+    def export(self, out: StrPath, **flags: Any) -> Record:
+        """Writes an .onnx file, a .safetensors file or a folder, as `model export` does."""
+        network, flags = self._target(flags)
+        flags["out"] = os.path.join(os.getcwd(), out)  # abspath would drop a final slash
+        return Record(_child.call("model export", network, flags=flags))
+
+    def calibrate(self, out: StrPath | None = None, **flags: Any) -> Record:
+        """Writes a calibrated copy, as `model calibrate` does. `convoy.open(result.file)` opens it."""
+        flags = self._flags | flags | {"out": out and os.path.abspath(out)}
+        return Record(_child.call("model calibrate", self._source, flags=flags))
+
+    def explain(self, image: Image, **flags: Any) -> Picture:
+        """Draws a class activation map, as `model explain` does. `class_` is its flag --class."""
+        return self._draw("model explain", image, flags)
+
+    def features(self, image: Image | None = None, **flags: Any) -> Picture:
+        """Draws the feature maps of `layer`, or with `filters=True` the first kernels, as `model features` does."""
+        return self._draw("model features", image, flags)
+
+    def _draw(self, command: str, image: Image | None, flags: Mapping[str, Any]) -> Picture:
+        network, flags = self._target(flags)
+        with _images.scratch() as folder:
+            paths = [] if image is None else _images.paths([image], folder)
+            return draw(command, network, *paths, flags=flags)
+
+    def summary(self, **flags: Any) -> Summary:
+        """Lists the layers with their shapes and costs, as `model summary` does."""
+        # The command computes nothing, so it lacks most flags of the others. These say where the network is.
+        place = {name: self._flags.get(name) for name in ("addr", "tls", "timeout", "model", "weights_key", "set")}
+        return Summary(_child.call("model summary", self._source, flags=place | flags))
+
+
+def version_of(network: str) -> Hashable:
+    """Returns a value that changes when a model file is replaced, or a folder gets another one."""
+    path = Path(network)
+    files = [path]
+    if os.path.isdir(path):
+        files = [*path.glob("*.safetensors"), *path.glob("*.json"), *path.glob("jobs/*/checkpoints/*.safetensors")]
+    stamps = []
+    for file in sorted(files):
+        try:
+            s = file.stat()
+        except OSError:
+            continue  # a name that is no path, or a checkpoint that has just been dropped
+        stamps.append((file, s.st_ino, s.st_size, s.st_mtime_ns, s.st_ctime_ns))
+    return tuple(stamps)

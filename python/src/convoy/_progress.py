@@ -1,0 +1,55 @@
+"""Draws progress in a notebook. Elsewhere the program prints its own."""
+
+import importlib
+import sys
+from html import escape
+from typing import Any
+
+
+def in_notebook() -> bool:
+    ipython = sys.modules.get("IPython")  # a kernel has imported it
+    return ipython is not None and hasattr(ipython.get_ipython(), "kernel")
+
+
+class Progress:
+    """One output of a cell, which is replaced in place. It appears with the first event."""
+
+    def __init__(self) -> None:
+        self._handle: Any = None
+
+    def show(self, html: str, text: str) -> None:
+        bundle = {"text/html": html, "text/plain": text}
+        if self._handle is None:
+            self._handle = importlib.import_module("IPython.display").display(bundle, raw=True, display_id=True)
+        else:
+            self._handle.update(bundle, raw=True)
+
+    def status(self, status: dict[str, Any]) -> None:
+        parts = [status["name"], f"epoch {status['epoch']}/{status['epochs']}"]
+        done, total = status["step"], status["steps"]
+        parts.append(f"step {done}/{total}")
+        if status.get("features_total"):
+            done, total = status.get("features_done", 0), status["features_total"]
+            parts.append(f"features of {done}/{total} images")
+        for field, pattern in [
+            ("train_loss", "loss {:.4f}"),
+            ("validation_accuracy", "validation accuracy {:.2%}"),
+            ("test_accuracy", "test accuracy {:.2%}"),
+            ("seconds_left", "{:.0f} s left"),
+            ("reason", "{}"),
+        ]:
+            if status.get(field) is not None:
+                parts.append(pattern.format(status[field]))
+        self._bar(" · ".join(parts), done, total)
+
+    def count(self, count: dict[str, Any]) -> None:
+        self._bar(count["text"], count["done"], count["total"])
+
+    def _bar(self, text: str, done: int, total: int) -> None:
+        extent = f' value="{done}" max="{total}"' if total else ""
+        self.show(f"<progress{extent}></progress> {escape(text)}", text)
+
+    def close(self) -> None:
+        """Empties the output. `show` can fill it again."""
+        if self._handle is not None:
+            self.show("", "")

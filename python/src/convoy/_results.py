@@ -1,0 +1,214 @@
+"""The results of the model commands."""
+
+import array
+import base64
+import csv
+import os
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from . import _child, _format, _images
+from ._flags import StrPath
+from ._records import Field, Record, Table
+
+if TYPE_CHECKING:
+    import numpy.typing
+    import pandas
+
+
+class Picture(Record):
+    """A picture that the program has drawn. A notebook shows it. `content` is the PNG or SVG file."""
+
+    def __init__(self, fields: Mapping[str, Any], content: bytes) -> None:
+        super().__init__(fields)
+        self.content = content
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Picture) and self.content == other.content
+
+    def save(self, path: StrPath) -> None:
+        Path(path).write_bytes(self.content)
+
+    def _repr_png_(self) -> bytes | None:
+        return self.content if self.content.startswith(b"\x89PNG") else None
+
+    def _repr_html_(self) -> str:
+        kind = "png" if self._repr_png_() else "svg+xml"
+        source = f"data:image/{kind};base64,{base64.b64encode(self.content).decode()}"
+        return f'<img src="{source}" style="max-width:100%">'
+
+    def __repr__(self) -> str:
+        return f"<Picture, {self._fields.get('file') or f'{len(self.content)} bytes'}>"
+
+
+def draw(command: str, *operands: StrPath, flags: Mapping[str, Any]) -> Picture:
+    """Runs a command that draws into the file of --out, which is a temporary one by default."""
+    with _images.scratch() as folder:
+        out = os.path.abspath(flags.get("out") or os.path.join(folder, "picture.png"))
+        fields = _child.call(command, *operands, flags={**flags, "out": out})
+        if not flags.get("out"):
+            del fields["file"]
+        return Picture(fields, Path(out).read_bytes())
+
+
+class Prediction(Record):
+    """The answer for one image. `predictions` has the classes, the most probable first."""
+
+    image = Field[str]()
+    predictions = Field[Table[Record]]()
+    labels = Field[Sequence[str] | None]()  # of a multi-label model: the classes above their thresholds
+    unfamiliar = Field[bool | None]()  # of a calibrated model
+    distance = Field[float | None]()
+
+    @property
+    def label(self) -> str:
+        """The name of the most probable class."""
+        return str(self._fields["predictions"][0]["name"])
+
+    @property
+    def probability(self) -> float:
+        """The probability of that class."""
+        return _number(self._fields["predictions"][0]["probability"])
+
+    @property
+    def probabilities(self) -> dict[str, float]:
+        """The probabilities by the names of the classes, the highest first."""
+        return {c["name"]: _number(c["probability"]) for c in self._fields["predictions"]}
+
+    def _by_class(self) -> list[dict[str, Any]]:
+        return sorted(self._fields["predictions"], key=lambda c: c["class"])
+
+    def _summary(self) -> dict[str, Any]:
+        marks = {name: value for name, value in self._fields.items() if name in ("labels", "unfamiliar", "distance")}
+        return {"image": self.image, "label": self.label, "probability": self.probability, **marks}
+
+
+class Predictions(Table[Prediction]):
+    """A prediction for each image. `numpy.asarray` gives the probabilities, with the columns of `classes`."""
+
+    def __init__(self, records: Iterable[Prediction], complete: bool) -> None:
+        super().__init__(records)
+        self._complete = complete
+
+    @property
+    def labels(self) -> list[str]:
+        """The most probable class of each image."""
+        return [p.label for p in self]
+
+    @property
+    def classes(self) -> list[str]:
+        """The names of all classes, in the network's order."""
+        return [c["name"] for c in self._all_scores()[0]] if self else []
+
+    def _all_scores(self) -> list[list[dict[str, Any]]]:
+        if not self._complete:
+            raise ValueError("these predictions lack some classes: leave out top= to get all probabilities")
+        return [p._by_class() for p in self]
+
+    def __array__(self, dtype: Any = None, copy: bool | None = None) -> "numpy.typing.NDArray[Any]":
+        import numpy
+
+        return numpy.array([[_number(c["probability"]) for c in row] for row in self._all_scores()], dtype=dtype)
+
+    def to_pandas(self) -> "pandas.DataFrame":
+        """Returns image, label and probability, and a column score_NAME for each class, as `predict -o csv` has."""
+        import pandas
+
+        return pandas.DataFrame(
+            [p._summary() | {f"score_{c['name']}": c["probability"] for c in p._by_class()} for p in self]
+        )
+
+
+class Embeddings(Sequence[list[float]]):
+    """A feature vector for each image of `images`. `numpy.asarray` gives the float32 matrix."""
+
+    def __init__(self, fields: Mapping[str, Any]) -> None:
+        rows, columns = fields["shape"]
+        self.shape: tuple[int, int] = (rows, columns)
+        content = Path(fields["file"]).read_bytes()
+        self._values = array.array("f", content[len(content) - 4 * rows * columns :])  # after the header
+        with open(fields["file_list"], encoding="utf-8-sig", newline="") as table:
+            self.images = [_images.shorten(row["file"]) for row in csv.DictReader(table)]
+
+    def __len__(self) -> int:
+        return self.shape[0]
+
+    def __getitem__(self, index: Any) -> Any:
+        rows, columns = range(len(self))[index], self.shape[1]
+        if isinstance(rows, range):
+            return [self[row] for row in rows]
+        return self._values[rows * columns : (rows + 1) * columns].tolist()
+
+    def __array__(self, dtype: Any = None, copy: bool | None = None) -> "numpy.typing.NDArray[Any]":
+        import numpy
+
+        return numpy.array(self._values, dtype=dtype or numpy.float32).reshape(self.shape)
+
+    def to_pandas(self) -> "pandas.DataFrame":
+        import pandas
+
+        return pandas.DataFrame(self.__array__(), index=pandas.Index(self.images, name="image"))
+
+    def __repr__(self) -> str:
+        return f"Embeddings(images={self.shape[0]}, features={self.shape[1]})"
+
+    def _repr_html_(self) -> str:
+        return _format.html_pairs({"images": self.shape[0], "features": self.shape[1]})
+
+
+class Evaluation(Record):
+    """The result of `model eval`. The figures have their split's name, such as `test_accuracy` or `train_loss`."""
+
+    _shown = (
+        *("data", "split", "examples"),
+        *(f"{split}_{name}" for split in ("test", "validation", "train", "all") for name in ("accuracy", "loss")),
+        *("calibration_error", "temperature"),
+    )
+
+    test_accuracy = Field[float | None]()
+    test_loss = Field[float | None]()
+    calibration_error = Field[float | None]()
+    class_scores = Field[Table[Record]]()
+    mistakes = Field[Table[Record]]()
+    confusion = Field[Sequence[list[int]] | None]()  # a row for each true class
+
+    def __init__(self, fields: Mapping[str, Any], mistakes_picture: Picture | None) -> None:
+        super().__init__(fields)
+        self.mistakes_picture = mistakes_picture
+
+    def to_pandas(self) -> Any:
+        """Returns a DataFrame with the precision and recall of each class."""
+        return self.class_scores.to_pandas()
+
+    def _repr_html_(self) -> str:
+        picture = self.mistakes_picture._repr_html_() if self.mistakes_picture else ""
+        return super()._repr_html_() + self.class_scores._repr_html_() + picture
+
+
+class Summary(Record):
+    """The result of `model summary`."""
+
+    _shown = ("model", "input", "classes", "params", "macs")
+
+    params = Field[int]()
+    macs = Field[int]()
+
+    @property
+    def layers(self) -> Table[Record]:
+        return Table(self.get("layers", []), ("name", "description", "output", "params", "macs", "receptive_field"))
+
+    def to_pandas(self) -> Any:
+        """Returns a DataFrame of the layers."""
+        return self.layers.to_pandas()
+
+    def __repr__(self) -> str:
+        return f"{super().__repr__()}\n{self.layers!r}"
+
+    def _repr_html_(self) -> str:
+        return super()._repr_html_() + self.layers._repr_html_()
+
+
+def _number(value: float | None) -> float:
+    """JSON has null for NaN."""
+    return float("nan" if value is None else value)

@@ -1,0 +1,163 @@
+"""Training on this machine, and the folder that it leaves."""
+
+import os
+import sys
+from collections.abc import Hashable, Mapping
+from pathlib import Path
+from typing import Any
+
+from . import _child, _format
+from ._errors import BadInput, Error
+from ._flags import StrPath
+from ._model import Model, version_of
+from ._progress import Progress, in_notebook
+from ._records import Field, Record, Table, wrap
+from ._results import Evaluation, Picture, draw
+
+# The folders of this process's interrupted runs, by their working directory and command line.
+_interrupted: dict[tuple[str, ...], str] = {}
+
+
+class Run(Record, Model):
+    """A run's folder: its figures, and its model. For a sweep, they are those of the winner.
+
+    Its fields are those of `job status -o json`. After `train` it also has those of `train -o json`.
+    """
+
+    _shown = ("path", "name", "data", "phase", "epochs", "validation_accuracy", "test_accuracy", "test_loss", "digest")
+
+    digest = Field[str]()
+    test_accuracy = Field[float | None]()
+    test_loss = Field[float | None]()
+    validation_accuracy = Field[float | None]()
+    validation_loss = Field[float | None]()
+    train_loss = Field[float | None]()
+    epochs = Field[int]()
+    cautions = Field[Table[Record]]()
+    advice = Field[str | None]()
+
+    def __init__(self, folder: StrPath, flags: Mapping[str, Any] | None = None) -> None:
+        Model.__init__(self, folder, flags)
+        Record.__init__(self, {})
+        self._calibrated: str | None = None  # in the folder, as the program reports it
+        self._unreported: dict[bool, str] = {}  # the last calibration, by the value of --best
+        self._version: Hashable = None
+        self._read_status()
+
+    def __hash__(self) -> int:
+        return hash(self.digest)
+
+    @property
+    def path(self) -> Path:
+        """The run's folder."""
+        return Path(self._source)
+
+    @property
+    def history(self) -> Table[Record]:
+        """The figures of each epoch."""
+        epochs: Table[Record] = self.get("history") or wrap(_child.call("job history", self._source, flags={}))
+        return epochs
+
+    def plot(self, **flags: Any) -> Picture:
+        """Draws the training curves, as `job plot` does."""
+        return draw("job plot", self._source, flags=flags)
+
+    def calibrate(self, out: StrPath | None = None, **flags: Any) -> Record:
+        """Calibrates the model, as `model calibrate` does. From then on the run's methods use the calibration."""
+        result = super().calibrate(out, **flags)
+        best = bool((self._flags | flags).get("best"))
+        if result.file.endswith(".safetensors"):
+            self._unreported = {best: result.file} if out or best else {}
+        return result
+
+    def evaluate(self, **flags: Any) -> Evaluation:
+        """Computes the metrics, each class's scores and the worst mistakes, as `model eval` does."""
+        network, flags = self._target(flags)
+        outside = not Path(network).is_relative_to(self.path)
+        if outside and not (flags.get("data") or flags.get("data_dir")) and any(self.path.glob("data/manifests/*")):
+            flags["data"] = self.path / "data"  # only a file in the run's folder finds the run's images
+        return Model(network).evaluate(**flags)
+
+    def _read_status(self) -> None:
+        version = version_of(self._source)
+        status: dict[str, Any] = _child.call("job status", self._source, flags={})
+        if status.get("digest") != self.digest or not self._fields:  # another run, or one that has advanced
+            self._fields, self._unreported = status, {}
+        self._calibrated, self._version = status.get("calibrated_file"), version
+
+    def _target(self, flags: Mapping[str, Any]) -> tuple[str, dict[str, Any]]:
+        if version_of(self._source) != self._version:
+            self._read_status()
+        folder, flags = super()._target(flags)
+        best = bool(flags.get("best"))
+        calibrated = self._unreported.get(best) or (None if best else self._calibrated)
+        return (calibrated, flags | {"best": None}) if calibrated else (folder, flags)
+
+    def _summary(self) -> dict[str, Any]:
+        return {"path": _near(self._source)} | super()._summary()
+
+    def to_pandas(self) -> Any:
+        """Returns a DataFrame of the history."""
+        return self.history.to_pandas()
+
+
+def train(**flags: Any) -> Run:
+    """Trains a network on this machine, as `coordinator train` does. The keywords are its flags.
+
+    An interrupt saves the step, and the same call then continues the run. If `out` already has the run that is
+    asked for, the call continues it or returns its result. It never replaces another run.
+    """
+    key = (os.getcwd(), *_child.command_line([], [], flags))
+    progress = Progress()
+    run = None
+    if folder := _interrupted.pop(key, None):
+        try:
+            run = _train(flags | {"out": folder}, key, progress)
+        except BadInput:
+            pass  # the job file or the images have changed, so this is a new run
+    if run is None:
+        run = _train(flags, key, progress)
+    if in_notebook() and not flags.get("no_progress"):
+        _show_report(run, progress, flags.get("threads"))
+    elif run.advice:
+        print(f"note: {run.advice}", file=sys.stderr)
+    return run
+
+
+def _train(flags: Mapping[str, Any], key: tuple[str, ...], progress: Progress) -> Run:
+    with _child.Child(_child.command_line(["train", "--output=json"], [], flags)) as child:
+        try:
+            result = child.result(progress)
+        except KeyboardInterrupt:
+            if child.folder and not _resumes_in_place(flags, child.folder):
+                _interrupted[key] = child.folder
+            raise
+    # The program announces no folder if the run had finished before.
+    run = Run(child.folder or flags.get("out") or os.path.dirname(result.get("model_file", "")) or flags["resume"])
+    run._fields |= result
+    return run
+
+
+def _resumes_in_place(flags: Mapping[str, Any], folder: str) -> bool:
+    return flags.get("resume") is not None and os.path.abspath(flags["resume"]) == folder
+
+
+def _show_report(run: Run, progress: Progress, threads: int | None) -> None:
+    """Replaces the progress by the curves and the worst mistakes."""
+    title = _near(run) + ("" if run.test_accuracy is None else f": test accuracy {run.test_accuracy:.2%}")
+    html = _format.paragraph(title) + (_format.paragraph(run.advice) if run.advice else "")
+    try:
+        html += run.plot()._repr_html_()
+        progress.show(html, title)
+        # If there are validation examples, the test examples should not guide the next attempt.
+        split = "val" if run.get("validation_examples") else "test"
+        if picture := run.evaluate(split=split, threads=threads, no_progress=True).mistakes_picture:
+            html += picture._repr_html_()
+    except Error as error:  # the run is worth more than its pictures
+        html += _format.paragraph(str(error))
+    progress.show(html, title)
+
+
+def _near(path: StrPath) -> str:
+    """Returns a path relative to the working directory, if it is below that."""
+    return os.fspath(path).removeprefix(os.getcwd() + os.sep)

@@ -1,0 +1,53 @@
+from pathlib import Path
+
+import numpy as np
+import pytest
+from convoy._flags import arguments
+from helpers import CLASSES
+
+import convoy
+
+
+@pytest.mark.parametrize(
+    ("flags", "want"),
+    [
+        ({"weight_decay": 1e-5, "seed": np.int64(2)}, ["--weight-decay=1e-05", "--seed=2"]),
+        ({"pretrained": True, "decay_biases": False, "lr": None}, ["--pretrained=true", "--decay-biases=false"]),
+        ({"data": Path("-a, b"), "class_": "--x"}, ["--data=-a, b", "--class=--x"]),
+        ({"freeze": ["conv1", "bn*"], "resize": (32, 48)}, ["--freeze=conv1,bn*", "--resize=32x48"]),
+        ({"label_column": ["a,b", "c"]}, ['--label-column=["a,b", "c"]']),
+        ({"class_weights": {"é": np.float32(2)}}, ['--class-weights={"é": 2.0}']),
+        ({"set": {"notes": "-a, b", "tags": ["x", "y"]}}, ["--set=notes=-a, b", '--set=tags=["x", "y"]']),
+        ({"set": ["a=1,2", "b=3"]}, ["--set=a=1,2", "--set=b=3"]),
+    ],
+)
+def test_keywords_become_flags(flags, want):
+    assert arguments(flags) == want
+
+
+@pytest.mark.parametrize("flags", [{"data": object()}, {"output": "text"}])
+def test_unusable_keywords(flags):
+    with pytest.raises(TypeError):
+        arguments(flags)
+
+
+def test_the_program_reads_the_values(photos):
+    run = convoy.train(
+        data=photos,
+        epochs=1,
+        threads=1,
+        resize=(28, 32),
+        weight_decay=1e-5,
+        exclude=["1*.png", "2*.png"],
+        class_weights={CLASSES[1]: 2},
+        set={"notes": "--a, b: c", "tags": ["x", "y"], "augment.flip": True},
+    )
+    assert (run.notes, run.tags) == ("--a, b: c", ["x", "y"])
+    assert run.train_examples + run.test_examples + run.get("validation_examples", 0) == 3 * 78
+    assert run.summary().input == [3, 28, 32]
+
+
+def test_a_wrong_keyword_gets_the_programs_advice():
+    with pytest.raises(convoy.BadInput, match="did you mean --epochs") as caught:
+        convoy.train(epoch=1)
+    assert (caught.value.exit_code, caught.value.kind) == (2, "bad_input")

@@ -1,0 +1,175 @@
+import gc
+import os
+import pickle
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import pytest
+from helpers import CLASSES, TINY, ended, program, programs, until
+from PIL import Image
+
+import convoy
+
+
+def scores(predictions):
+    return [p["predictions"] for p in predictions]
+
+
+def test_predict_equals_the_command(run, photos):
+    got = run.predict(photos)
+    assert got.to_list() == program("model", "predict", run.path, photos, "--all-scores")
+    assert got.classes == CLASSES
+    matrix, frame = np.asarray(got), got.to_pandas()
+    assert matrix.shape == (300, 3)
+    assert [CLASSES[i] for i in matrix.argmax(1)] == got.labels == list(frame.label)
+    assert list(frame["score_grün"]) == list(matrix[:, 2])
+    assert np.array_equal(got[5:7], matrix[5:7])
+    with pytest.raises(ValueError, match="top="):
+        np.asarray(run.predict(photos, top=1))
+
+
+@pytest.mark.parametrize("mode", ["1", "L", "LA", "P", "RGB", "RGBA"])
+def test_images_from_memory_equal_their_files(run, mode):
+    pixels = np.random.default_rng(2).integers(0, 256, (21, 34, 4), dtype=np.uint8)
+    image = Image.fromarray(pixels).convert(mode)
+    image.save("file.png")
+    images = ["file.png", image, Path("file.png").read_bytes()]
+    if mode in ("L", "RGB", "RGBA"):
+        images += [np.asarray(image), np.asfortranarray(image)]
+    got = run.predict(images)
+    assert scores(got) == scores(got[:1]) * len(images)
+    assert [p.image for p in got[:2]] == ["file.png", "image-1.png"]
+
+
+def test_a_pil_image_is_turned_like_its_file(run, files):
+    exif = Image.Exif()
+    exif[0x0112] = 6
+    Image.open(files[0]).save("turned.png", exif=exif)
+    file, image = run.predict(["turned.png", Image.open("turned.png")])
+    assert file.turned and file.predictions == image.predictions
+
+
+def test_any_collection_of_paths(run, files):
+    for collection in (iter(files), np.array(files), pd.Series(files), map(Path, files)):
+        assert run.predict(collection).labels == CLASSES
+    for name in ("-", "--top", "a\nb.png" if os.name == "posix" else "ü.png"):
+        shutil.copy(files[1], name)
+        assert [(p.image, p.label) for p in run.predict(name)] == [(name, CLASSES[1])]
+
+
+@pytest.mark.parametrize(
+    ("image", "message"),
+    [
+        (np.zeros((8, 8, 3)), "uint8, not float64"),
+        (np.zeros((3, 8, 8), np.uint8), "channels last"),
+        (np.zeros((2, 8, 8, 3), np.uint8), "list.batch"),
+        (np.zeros((0, 8), np.uint8), "shape"),
+        (Image.new("F", (8, 8)), "mode F"),
+        ([7], "image 0: want a path"),
+        ([""], "not a path"),
+        ([], "empty"),
+    ],
+)
+def test_wrong_images(run, image, message):
+    with pytest.raises((TypeError, ValueError), match=message):
+        run.predict(image)
+
+
+def test_one_process_serves_all_calls(run, files):
+    run.predict(files)
+    (process,) = programs()
+    with pytest.raises(convoy.BadInput, match="(?s)missing.png.*image image-2.png") as caught:
+        run.predict([files[0], "missing.png", b"no image"])
+    assert caught.value.result.labels == CLASSES[:1]
+    with ThreadPoolExecutor(3) as threads:
+        assert list(threads.map(lambda file: run.predict(file)[0].label, files * 5)) == CLASSES * 5
+    assert programs() == [process]
+
+    process.kill()
+    until(lambda: ended(process) and not run._predictor._child.alive())
+    assert run.predict(files).labels == CLASSES
+
+
+def test_the_process_ends_with_its_model(run, files):
+    with convoy.open(run.model_file) as model:
+        model.predict(files)
+        assert len(programs()) == 1
+    assert programs() == []
+    model.predict(files)
+    assert pickle.loads(pickle.dumps(model)).predict(files).labels == CLASSES
+    assert len(programs()) == 1
+    del model
+    gc.collect()
+    assert programs() == []
+
+
+def test_a_replaced_file_is_noticed(run, photos, files):
+    with convoy.train(data=photos, seed=2, **TINY) as other, convoy.open(shutil.copy(run.model_file, ".")) as model:
+        assert model.predict(files) == run.predict(files)
+        shutil.copy(other.model_file, ".")
+        assert model.predict(files) == other.predict(files) != run.predict(files)
+        Path("model.safetensors").write_bytes(b"damaged")
+        for _ in range(2):
+            with pytest.raises(convoy.Error, match="model.safetensors"):
+                model.predict(files)
+
+
+def test_a_calibration_is_used(photos, files):
+    with convoy.train(data=photos, **TINY) as run, convoy.open(run.path) as opened_before:
+        before = opened_before.predict(files)
+        assert before[0].unfamiliar is None
+        fit = run.calibrate()
+        want = program("model", "predict", fit.file, *files, "--all-scores")
+        assert run.predict(files).to_list() == want != before.to_list()
+        assert opened_before.predict(files).to_list() == convoy.open(run.path).predict(files).to_list() == want
+        assert run.evaluate().temperature == fit.temperature
+        assert convoy.open(run.export("out.safetensors").file).predict(files).to_list() == want
+        assert run.predict(files, best=True)[0].unfamiliar is None
+
+        run.calibrate("elsewhere.safetensors", accept=1)
+        assert run.predict(files)[0].unfamiliar is None
+        assert run.evaluate().temperature == fit.temperature
+
+        run.calibrate(best=True)
+        assert run.predict(files, best=True)[0].unfamiliar is not None
+
+
+def test_embed(run, files):
+    program("model", "embed", run.path, *files, "--out", "want.npy")
+    got = run.embed([*files[:2], Image.open(files[2])])
+    assert np.asarray(got).dtype == np.float32
+    assert np.array_equal(got, np.load("want.npy"))
+    assert got[-1] == np.load("want.npy")[2].tolist()
+    assert list(got.to_pandas().index) == [*files[:2], "image-2.png"]
+    with pytest.raises(convoy.BadInput, match="missing.png") as caught:
+        run.embed([files[0], "missing.png"])
+    assert np.isnan(caught.value.result).all(axis=1).tolist() == [False, True]
+
+
+def test_pictures_and_exports(run, files):
+    pixels = np.asarray(Image.open(files[0]))
+    assert run.explain(pixels, class_=CLASSES[1]).explained.name == CLASSES[1]
+    assert run.features(pixels, layer=0) != run.features(filters=True)
+    evaluation = run.evaluate(split="all", mistakes=3)
+    assert len(evaluation.mistakes) == 3 and np.sum(evaluation.confusion) == 300
+    evaluation.mistakes_picture.save("mistakes.png")
+    assert Image.open("mistakes.png").format == "PNG"
+    assert os.listdir() == ["mistakes.png"]
+    for _ in range(2):
+        assert run.export("model.onnx").bytes == Path("model.onnx").stat().st_size
+    Path("mine.onnx").write_text("notes")
+    with pytest.raises(convoy.BadInput, match="--overwrite"):
+        run.export("mine.onnx")
+
+
+def test_names_stay_text_in_html(run, files):
+    Path("names.txt").write_text("<script>\n<b>\n<i>\n")
+    for result in (run.predict(files, class_names="names.txt"), run.predict(files, class_names="names.txt")[0]):
+        assert "<script>" in repr(result)
+        assert "&lt;script&gt;" in result._repr_html_() and "<script>" not in result._repr_html_()
+    assert "a&amp;amp;b" in run.evaluate()._repr_html_()
+    for result in (run, run.history, run.summary(), run.embed(files), run.plot(), convoy.open(run.model_file)):
+        assert " at 0x" not in repr(result) and result._repr_html_().startswith(("<table", "<img"))
