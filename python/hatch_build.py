@@ -36,6 +36,10 @@ def refuse(message: str) -> NoReturn:
     sys.exit(f"convoy: {message}")
 
 
+def ask(command: list[str], folder: Path) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(command, cwd=folder, capture_output=True, encoding="utf-8", errors="replace", check=False)
+
+
 def release(top: Path = TOP) -> str:
     """Returns what tools/version.sh prints. That script needs bash, which Windows lacks."""
     version = os.environ.get("CONVOY_BUILD_VERSION") or describe(top) or "0.0.0"
@@ -48,7 +52,7 @@ def describe(top: Path) -> str:
     """Returns the version according to git, or nothing if git cannot read the folder."""
 
     def git(*arguments: str) -> str:
-        done = subprocess.run(["git", *arguments], cwd=top, capture_output=True, encoding="utf-8", errors="replace")
+        done = ask(["git", *arguments], top)
         return done.stdout.strip() if done.returncode == 0 else ""
 
     if not ((top / ".git").exists() and shutil.which("git")):
@@ -85,7 +89,7 @@ def find_go() -> tuple[str, str]:
     if not go:
         refuse(f"the programs are built with Go, which is not on the PATH: {remedy}")
     # Inside the module, Go first switches to a newer toolchain if it may.
-    done = subprocess.run([go, "version"], cwd=TOP, capture_output=True, encoding="utf-8", errors="replace")
+    done = ask([go, "version"], TOP)
     found = re.search(r"go version .*?go([0-9]+(?:\.[0-9]+)+).* (\w+)/(\w+)", done.stdout)
     if not found:
         refuse(f"`{go} version` printed {(done.stderr + done.stdout).strip()!r}: {remedy}")
@@ -100,7 +104,7 @@ def compile_programs(go: str, system: str, folder: Path) -> None:
     environment = os.environ | {"CGO_ENABLED": "0", "GOOS": goos, "GOARCH": goarch, "GOWORK": "off"}
     linker = f"-s -w -X convoy/cmd/internal/cli.version=v{release()}"
     command = [go, "build", "-trimpath", "-buildvcs=false", "-ldflags", linker, "-o", str(folder)]
-    if subprocess.run([*command, "./cmd/coordinator", "./cmd/worker"], cwd=TOP, env=environment).returncode != 0:
+    if subprocess.call([*command, "./cmd/coordinator", "./cmd/worker"], cwd=TOP, env=environment) != 0:
         refuse(f"Go could not build the programs for {system}: its message is above")
 
 
