@@ -58,8 +58,13 @@ platforms: ## both programs for Linux, macOS and Windows, amd64 and arm64, each 
 		GOOS=$${system%-*} GOARCH=$${system#*-} $(STATIC) go build -ldflags "-s -w" -o bin/$$system/ ./cmd/... || exit 1; done
 
 .PHONY: dist
-dist: build ## dist: archives, .deb and .rpm for Linux on ARCHES, and their checksums
-	tools/dist.sh $(ARCHES)
+dist: build ## dist: archives, .deb and .rpm for Linux on ARCHES, wheels for SYSTEMS, and their checksums
+	tools/dist.sh "$(ARCHES)" "$(SYSTEMS)"
+
+.PHONY: wheels
+wheels: ## bin/wheels: only the Python package's wheels for SYSTEMS
+	rm -rf bin/wheels
+	tools/wheels.sh bin/wheels $(SYSTEMS)
 
 .PHONY: reference
 reference: build ## docs/reference: generate commands.md and job-keys.md from the help texts
@@ -73,6 +78,7 @@ bin/debian.tar:
 
 .PHONY: dist-test
 dist-test: ARCHES = $(shell go env GOARCH)
+dist-test: SYSTEMS :=
 dist-test: dist bin/debian.tar ## the packages in clean containers with systemd; needs root
 	tools/need.sh dockerd:docker.io iptables ip:iproute2
 	$(ENGINE) tools/dist-test.sh
@@ -103,7 +109,7 @@ flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without roo
 
 .PHONY: release-check
 release-check: ## all that CI does not run; needs root
-	$(MAKE) --keep-going platforms vet-systems windows avx512 faults lifetime networks random-jobs layouts interop fuzz dist-test compose-upgrade s3-test slurm-test kubernetes-test
+	$(MAKE) --keep-going platforms wheels vet-systems windows avx512 faults lifetime networks random-jobs layouts interop fuzz dist-test compose-upgrade s3-test slurm-test kubernetes-test
 
 .PHONY: check
 check: format vet lint python fused generated manifests released purego arm64 race ## linters, generated code, the releases, and the tests in other configurations
@@ -135,8 +141,12 @@ lint: ## staticcheck and errcheck
 	for name in staticcheck errcheck; do tool=$$($(TOOL) -n $$name) && (cd tools/browser && "$$tool" .) || exit 1; done
 
 .PHONY: python
-python: ## ruff and mypy on Python, except the older scripts
+python: ## ruff and mypy on Python, except the older scripts; ruff on notebooks
 	tools/python.sh
+
+.PHONY: python-test
+python-test: selection ## the Python package from a git URL and from a wheel; its tests, and the notebook in a real kernel
+	$(CHANGED) -reads README.md $@ tools/python-test.sh
 
 .PHONY: sim
 sim: ## SEEDS simulated clusters from seed FIRST on, and as many with lost disks and with rounds

@@ -1,9 +1,12 @@
 #!/bin/bash
-# tools/dist.sh ARCH... fills dist with an archive, a .deb and a .rpm for each architecture,
-# and their checksums. Called by `make dist` once bin has this machine's programs, which
-# print the help and the completions. Needs GNU tar.
+# tools/dist.sh "ARCH..." "SYSTEM..." fills dist with an archive, a .deb and a .rpm for each
+# architecture, a wheel for each system, and their checksums. Called by `make dist` once bin has
+# this machine's programs, which print the help and the completions. Needs GNU tar, and Python
+# for the wheels.
 set -euo pipefail
 umask 022
+read -ra arches <<<"$1"
+read -ra systems <<<"${2:-}"
 
 VERSION=$(tools/version.sh)
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
@@ -31,7 +34,9 @@ gzip -9n "$share"/man/*/*
 chmod -R u=rwX,go=rX "$TREE"
 chmod go= "$share"/doc/convoy/*.env # their copies get tokens, and keep this mode
 
-for arch in "$@"; do
+# The wheels come first, so that a missing Python shows early. For Linux, the loop then only links.
+[ "${#systems[@]}" -eq 0 ] || tools/wheels.sh "$work/dist" "${systems[@]}"
+for arch in "${arches[@]}"; do
 	CGO_ENABLED=0 GOOS=linux GOARCH=$arch go build -trimpath -ldflags "-s -w -X convoy/cmd/internal/cli.version=v$VERSION" -o "$TREE/bin/" ./cmd/...
 	find "$TREE" -exec touch --no-dereference --date "@$SOURCE_DATE_EPOCH" {} +
 	tar --create --directory "$work" --owner 0 --group 0 --numeric-owner --sort name "convoy-$VERSION" |

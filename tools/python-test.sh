@@ -1,0 +1,57 @@
+#!/bin/bash
+# Installs the Python package into new virtual environments outside the checkout, from a git URL
+# and from a wheel. Both must train README's model without Go on the PATH. Then the package's
+# tests run against the installed wheel, with this script's arguments. Called by `make python-test`.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+top=$PWD
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+unset CONVOY_BIN PYTHONPATH
+export PIP_DISABLE_PIP_VERSION_CHECK=1
+readme_digest=$(awk '$1 == "digest" { print $2; exit }' README.md)
+
+die() {
+	echo "python-test: FAILED: $*" >&2
+	exit 1
+}
+
+# within NAME COMMAND... runs a command outside the checkout, with only that environment on the PATH.
+within() { (cd "$work" && PATH=$work/$1/bin "${@:2}"); }
+
+# check NAME VERSION wants both programs on the PATH, and README's digest from the package.
+check() {
+	local program printed
+	for program in coordinator worker; do
+		printed=$(within "$1" "$program" version)
+		[[ $printed == "$program v$2,"* ]] || die "$1: '$printed', want version v$2"
+	done
+	printed=$(within "$1" python -c 'import convoy; print(convoy.train().digest)' 2>"$work/log" | tail -n 1) || die "$1: $(cat "$work/log")"
+	[ "$printed" = "$readme_digest" ] || die "$1: digest '$printed', want README's $readme_digest"
+	echo "python-test: $1: v$2 trains README's model"
+}
+
+# A repository of its own has the uncommitted changes too, and a tag.
+in_repository() { GIT_CONFIG_GLOBAL=/dev/null git -C "$work/repository" -c user.name=test -c user.email=test@localhost "$@"; }
+mkdir "$work/repository"
+git ls-files -z --cached --others --exclude-standard | tar --null --ignore-failed-read -T - -c | tar -x -C "$work/repository"
+in_repository init --quiet --initial-branch main
+in_repository add --all --force
+in_repository commit --quiet --message source
+in_repository tag v1.2.3-rc.1
+python3 -m venv "$work/git"
+"$work/git/bin/pip" install --quiet --no-cache-dir "git+file://$work/repository#subdirectory=python"
+check git 1.2.3-rc.1
+
+tools/wheels.sh "$work/dist" "$(go env GOHOSTOS)-$(go env GOHOSTARCH)"
+python3 -m venv "$work/wheel"
+within wheel pip install --quiet --no-index "$work"/dist/*.whl
+check wheel "$(tools/version.sh)"
+
+# Only the tests get NumPy, Jupyter and the like, from an environment that is kept.
+libraries=$(tools/venv.sh python-package --requirement python/tests/requirements.txt)
+packages() { "$1/bin/python" -c 'import sysconfig; print(sysconfig.get_path("purelib"))'; }
+packages "$libraries" >"$(packages "$work/wheel")/libraries.pth"
+cd "$work"
+PATH=$work/wheel/bin:$PATH python -m pytest -p no:cacheprovider --quiet --durations 5 "$top/python/tests" "$@"
