@@ -46,6 +46,8 @@ def await_training(process):
 @posix
 def test_ctrl_c_saves_the_step_and_the_same_call_continues(script, photos):
     python = script(f"""
+import signal
+signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background job inherits SIG_IGN
 for _ in range(2):
     try:
         convoy.train(data={str(photos)!r}, **{ENDLESS})
