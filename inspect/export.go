@@ -49,17 +49,12 @@ func (t *Trained) Bare(copies int) (*export.Model, error) {
 // without auxiliary layers, in the format's order, and in its file.
 const exportCopies = 3
 
-// Export returns the network with its Card as a file for other programs, and notes for the user.
-func (t *Trained) Export(format string) (file []byte, notes []string, err error) {
-	m, err := t.Bare(exportCopies)
-	if err != nil {
+// Exportable returns the network with its Card, and notes for the user that hold for every format.
+func (t *Trained) Exportable() (m *export.Model, notes []string, err error) {
+	if m, err = t.Bare(exportCopies); err != nil {
 		return nil, nil, err
 	}
 	if m.Card, err = t.Card(); err != nil {
-		return nil, nil, err
-	}
-	meta, err := m.Meta()
-	if err != nil {
 		return nil, nil, err
 	}
 	if m.Card.Classes == nil && t.card == nil {
@@ -68,27 +63,65 @@ func (t *Trained) Export(format string) (file []byte, notes []string, err error)
 	if names, i := m.Card.Classes, classnames.Displaced(m.Card.Classes); i != unknown && classnames.Numbers(names...) {
 		notes = append(notes, fmt.Sprintf("an output's index is not its label: output %d is class %s; the list classes in the file's metadata has their order", i, names[i]))
 	}
+	return m, notes, nil
+}
+
+// Export returns the network with its Card as a file for other programs, and notes for the user.
+func (t *Trained) Export(format string) (file []byte, notes []string, err error) {
+	m, notes, err := t.Exportable()
+	if err != nil {
+		return nil, nil, err
+	}
+	meta, err := m.Meta()
+	if err != nil {
+		return nil, nil, err
+	}
 	if nn.Views(m.Card.Input.Views) != (nn.Views{}) {
 		notes = append(notes, "the exported network sees each image once: its metadata has evaluation.flip and evaluation.shift as the step views, which other programs must apply themselves")
 	}
 	if c := m.Card.Calibration; c.Summary != nil && format == ONNX {
-		notes = append(notes, "the graph divides its logits by the temperature, but only Convoy marks unfamiliar images")
+		notes = append(notes, "the graph divides its logits by the temperature, but marks unfamiliar images only with --with-preprocessing")
 	}
 	switch format {
 	case ONNX:
 		file, err = onnx.Encode(m.Layers, m.Net, m.Params, float32(m.Card.Calibration.Temperature), meta)
 		return file, notes, err
 	case Safetensors:
-		meta["format"] = "pt" // Hugging Face's libraries require it
-		b := bytes.NewBuffer(make([]byte, 0, floatBytes*len(m.Params)+1<<18))
-		err := checkpoint.WriteWeights(b, checkpoint.Weights{Tensors: stateDict(m), Meta: meta})
-		return b.Bytes(), notes, err
+		file, err = WeightsFile(StateDict(m), meta)
+		return file, notes, err
 	}
 	return nil, nil, fmt.Errorf("format %q: want %s or %s", format, ONNX, Safetensors)
 }
 
-// stateDict returns the tensors that the same network has in PyTorch.
-func stateDict(m *export.Model) []checkpoint.Named {
+// ExportWithPreprocessing is Export for an ONNX graph from an image's pixels to its probabilities.
+func (t *Trained) ExportWithPreprocessing() (file []byte, notes []string, err error) {
+	m, notes, err := t.Exportable()
+	if err != nil {
+		return nil, nil, err
+	}
+	meta, err := m.Meta()
+	if err != nil {
+		return nil, nil, err
+	}
+	file, err = onnx.EncodeWithPreprocessing(m.Layers, m.Net, m.Params, m.Card, meta)
+	notes = append(notes, "the graph takes upright RGB pixels: apply a photo's Exif orientation and fill transparent pixels first")
+	return file, append(notes, m.Unmatched("the graph")...), err
+}
+
+// WeightsFile returns a safetensors file for PyTorch. It adds a key to meta.
+func WeightsFile(tensors []checkpoint.Named, meta map[string]string) ([]byte, error) {
+	meta["format"] = "pt" // Hugging Face's libraries require it
+	size := 1 << 18
+	for _, t := range tensors {
+		size += int(t.Value.MemSize())
+	}
+	b := bytes.NewBuffer(make([]byte, 0, size))
+	err := checkpoint.WriteWeights(b, checkpoint.Weights{Tensors: tensors, Meta: meta})
+	return b.Bytes(), err
+}
+
+// StateDict returns the tensors that the same network has in PyTorch.
+func StateDict(m *export.Model) []checkpoint.Named {
 	var counters, tensors []checkpoint.Named
 	all := m.Net.Tensors()
 	for i, name := range m.TensorNames() {

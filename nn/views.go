@@ -1,6 +1,8 @@
 package nn
 
 import (
+	"slices"
+
 	"convoy/internal/numeric/floats"
 	"convoy/kernels"
 )
@@ -40,18 +42,39 @@ func (v Views) list() []view {
 	return list
 }
 
+// Each calls see with the weight of each view of an image, and with the image's rows and columns in
+// the order in which the view shows them.
+func (v Views) Each(s Shape, see func(weight float32, rows, columns []int)) {
+	for _, w := range v.list() {
+		rows, columns := make([]int, s.H), make([]int, s.W)
+		for y := range rows {
+			rows[y] = w.moved(y, s.H)
+		}
+		for x := range columns {
+			columns[x] = w.moved(x, s.W)
+		}
+		if w.flip {
+			slices.Reverse(columns)
+		}
+		see(w.weight, rows, columns)
+	}
+}
+
+// moved returns the row or column, out of n, that the shift brings to i.
+func (v view) moved(i, n int) int { return min(max(i+v.shift, 0), n-1) }
+
 // write sets dst to the view of the image src.
 func (v view) write(dst, src []float32, s Shape) {
 	for row := range s.C * s.H {
 		y := row % s.H
-		from := row - y + min(max(y+v.shift, 0), s.H-1)
+		from := row - y + v.moved(y, s.H)
 		in, out := src[from*s.W:][:s.W], dst[row*s.W:][:s.W]
 		for x := range out {
 			at := x
 			if v.flip {
 				at = s.W - 1 - x
 			}
-			out[at] = in[min(max(x+v.shift, 0), s.W-1)]
+			out[at] = in[v.moved(x, s.W)]
 		}
 	}
 }

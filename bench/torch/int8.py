@@ -45,9 +45,6 @@ def quantise_onnx_runtime(model: Path, photos: list[Images], to: Path) -> None:
     from onnxruntime import quantization
 
     network = onnx.load(model)
-    for node in network.graph.node:
-        if node.op_type == "Sum" and len(node.input) == 2:
-            node.op_type = "Add"  # a Sum would stay in float32
 
     class Reader:
         feeds = iter([{network.graph.input[0].name: x} for x in photos])

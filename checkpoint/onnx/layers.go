@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"convoy/internal/lists"
 	"convoy/nn"
 )
 
@@ -18,15 +19,11 @@ func (g *graph) layer(l nn.Layer, x value) value {
 		return x
 	}
 	switch l := l.(type) {
-	case nn.Chain:
-		for _, inner := range l {
+	case nn.Chain, nn.Named, nn.Block:
+		for _, inner := range flat(l) {
 			x = g.layer(inner, x)
 		}
 		return x
-	case nn.Named:
-		return g.layer(l.Layer, x)
-	case nn.Block:
-		return g.layer(l.Layers, x)
 	case nn.Inception:
 		return g.layer(nn.Chain{l}.Initialised(nn.Init{}), x) // which spells out its branches
 	case nn.Branches:
@@ -36,14 +33,16 @@ func (g *graph) layer(l nn.Layer, x value) value {
 		}
 		return g.concat(ends...)
 	case nn.Residual:
-		y, as, op := g.layer(l.Layers, x), g.maps, "Add"
+		y, as := g.layer(l.Layers, x), g.maps
 		if y.layout == ofTokens {
 			as = g.tokens
 		}
+		y = as(y)
+		shortcut := as(g.layer(l.Shortcut, x))
 		if len(l.Shortcut) > 0 { // OpenCV 4 fuses an Add of two convolutions, and is wrong once the batch size changes
-			op = "Sum"
+			y = g.apply("Identity", y)
 		}
-		return g.apply(op, as(y), as(g.layer(l.Shortcut, x)).name)
+		return g.apply("Add", y, shortcut.name)
 	case nn.SqueezeExcite:
 		x = g.maps(x)
 		return g.apply("Mul", x, g.layer(nn.Chain{nn.GlobalAvgPool{}, l.Excitation(x.C)}, x).name)
@@ -55,6 +54,19 @@ func (g *graph) layer(l nn.Layer, x value) value {
 		return x
 	}
 	return g.single(l, x)
+}
+
+// flat returns the layers that follow each other in l.
+func flat(l nn.Layer) []nn.Layer {
+	switch l := l.(type) {
+	case nn.Chain:
+		return slices.Concat(lists.Map(l, flat)...)
+	case nn.Named:
+		return flat(l.Layer)
+	case nn.Block:
+		return flat(l.Layers)
+	}
+	return []nn.Layer{l}
 }
 
 // grow adds the output of each member of a dense block to the channels of x.

@@ -4,6 +4,8 @@
 // input "images" is [batch][C][H][W], and its output "logits" is [batch][classes]. Equal networks
 // give equal bytes. A new type of layer adds its rule in layers.go or tokens.go, and a case to
 // bench/torch/interop.py, which compares the results with ONNX Runtime's and OpenCV's.
+//
+// EncodeWithPreprocessing puts a card's preprocessing before the network, and its answers after it.
 package onnx
 
 import (
@@ -17,6 +19,7 @@ import (
 	"math"
 	"slices"
 
+	"convoy/gradient"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
 	"convoy/nn"
@@ -31,22 +34,50 @@ const (
 // Encode returns the file of a network. net is built from model, and params are its parameters.
 // The logits are divided by temperature, unless that is 0.
 func Encode(model nn.Chain, net *nn.Net, params []float32, temperature float32, metadata map[string]string) ([]byte, error) {
-	g := &graph{tensors: net.Tensors(), params: params, body: make(message, 0, 4*len(params)+1<<18)}
-	in := net.Input()
-	out := g.vector(g.layer(model, value{name: "images", Shape: in}))
-	if g.err != nil {
-		return nil, g.err
+	g, in := newGraph(net, params), net.Input()
+	out, _, err := g.network(model, net, value{name: "images", Shape: in})
+	if err != nil {
+		return nil, err
 	}
-	if len(g.tensors) > 0 || out.C != net.Classes() {
-		return nil, fmt.Errorf("the ONNX graph leaves out %d tensors, and ends in %v for %d classes", len(g.tensors), out.Shape, net.Classes())
+	out = g.cooled(out, temperature)
+	g.body = g.body.bytes(graphNode, nodeProto("Identity", "logits", []string{out.name}, nil)).text(graphName, "convoy").
+		bytes(graphInput, valueProto("images", float32Type, free("batch"), fixed(in.C), fixed(in.H), fixed(in.W))).
+		bytes(graphOutput, valueProto("logits", float32Type, free("batch"), fixed(out.C)))
+	return g.file(metadata)
+}
+
+func newGraph(net *nn.Net, params []float32) *graph {
+	return &graph{tensors: net.Tensors(), params: params, body: make(message, 0, 4*len(params)+1<<18)}
+}
+
+// network adds all layers. It returns the logits, and the input of the last layer with weights.
+func (g *graph) network(model nn.Chain, net *nn.Net, x value) (logits, features value, err error) {
+	for _, l := range flat(model) {
+		before, in := g.tensors, x
+		x = g.layer(l, x)
+		if slices.ContainsFunc(before[:len(before)-len(g.tensors)], func(t nn.Tensor) bool { return t.Role == gradient.Weight }) {
+			features = in
+		}
 	}
-	if temperature != 0 {
-		out = g.apply("Div", out, g.scalar(temperature))
+	x = g.vector(x)
+	if g.err == nil && (len(g.tensors) > 0 || x.C != net.Classes()) {
+		g.err = fmt.Errorf("the ONNX graph leaves out %d tensors, and ends in %v for %d classes", len(g.tensors), x.Shape, net.Classes())
 	}
-	body := g.body.bytes(graphNode, nodeProto("Identity", "logits", []string{out.name}, nil)).text(graphName, "convoy").
-		bytes(graphInput, batchProto("images", in.C, in.H, in.W)).bytes(graphOutput, batchProto("logits", out.C))
+	return x, features, g.err
+}
+
+// cooled divides logits by a temperature, unless that is 0.
+func (g *graph) cooled(logits value, temperature float32) value {
+	if temperature == 0 {
+		return logits
+	}
+	return g.apply("Div", logits, g.scalar(temperature))
+}
+
+// file returns the model of a complete graph.
+func (g *graph) file(metadata map[string]string) ([]byte, error) {
 	entries := lists.Map(slices.Sorted(maps.Keys(metadata)), func(key string) message { return entryProto(key, metadata[key]) })
-	file := modelProto(body, entries)
+	file := modelProto(g.body, entries)
 	if len(file) > math.MaxInt32 {
 		return nil, errors.New("the network needs more than the 2 GiB of an ONNX file: export it as safetensors")
 	}
@@ -132,12 +163,17 @@ func (g *graph) filled(n int, v float32) string {
 	return g.store(g.name("vector"), slices.Repeat([]float32{v}, n), n)
 }
 
-func (g *graph) indices(values ...int) string {
+func (g *graph) indices(values ...int) string { return g.int64s([]int{len(values)}, values...) }
+
+// index stores a scalar.
+func (g *graph) index(v int) string { return g.int64s(nil, v) }
+
+func (g *graph) int64s(dims []int, values ...int) string {
 	name, content := g.name("indices"), []byte{}
 	for _, v := range values {
 		content = binary.LittleEndian.AppendUint64(content, uint64(v))
 	}
-	g.body = g.body.bytes(graphInitializer, tensorProto(name, int64Type, []int{len(values)}, content))
+	g.body = g.body.bytes(graphInitializer, tensorProto(name, int64Type, dims, content))
 	return name
 }
 

@@ -148,8 +148,9 @@ func TestAvoidsWhatOpenCV4GetsWrong(t *testing.T) {
 		{nn.LRN{Size: 2, Alpha: 1, Beta: 1, K: 1}, 5, "Pad", true},
 		{depthwise, 1, "Pad", true},
 		{depthwise, 2, "Pad", false},
-		{nn.Residual{Layers: point, Shortcut: point}, 5, "Sum", true},
-		{nn.Residual{Layers: point}, 5, "Sum", false},
+		{nn.Residual{Layers: point, Shortcut: point}, 5, "Identity", true},
+		{nn.Residual{Layers: point, Shortcut: point}, 5, "Sum", false}, // which quantisers leave in float32
+		{nn.Residual{Layers: point}, 5, "Identity", false},
 		{nn.SqueezeExcite{Hidden: 1, Hard: true}, 5, "Identity", true},
 		{nn.SqueezeExcite{Hidden: 1}, 5, "Identity", false},
 	} {
@@ -162,10 +163,9 @@ func TestAvoidsWhatOpenCV4GetsWrong(t *testing.T) {
 
 // ONNX Runtime fuses a transformer's operators only if no Transpose of the tokens is between them.
 func TestTokensKeepTheirLayout(t *testing.T) {
-	const attribute = 5 // the field of NodeProto
 	block := nn.Residual{Layers: nn.Chain{nn.LayerNorm{}, nn.Attention{Heads: 2}, nn.Conv{Out: 2, Kernel: 1}, nn.GELU{}, nn.LayerScale{}}}
 	file, _, _ := encoded(t, nn.Chain{nn.PositionEmbedding{Side: 2}, block, block, nn.TokenPool{}, nn.Linear{Out: 2}}, nn.Shape{C: 2, H: 3, W: 2})
-	if got := bytes.Count(file, message{}.bytes(attribute, integers("perm", 0, 2, 1))); got != 1 {
+	if got := bytes.Count(file, message{}.bytes(nodeAttribute, integers("perm", 0, 2, 1))); got != 1 {
 		t.Errorf("the tokens are transposed %d times, want once", got)
 	}
 }

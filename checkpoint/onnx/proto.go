@@ -114,7 +114,11 @@ const (
 // Values of TensorProto.DataType.
 const (
 	float32Type = 1
+	uint8Type   = 2
+	int8Type    = 3
 	int64Type   = 7
+	boolType    = 9
+	float64Type = 11
 )
 
 func modelProto(graph message, metadata []message) message {
@@ -127,9 +131,11 @@ func entryProto(key, value string) message {
 	return message{}.text(entryKey, key).text(entryValue, value)
 }
 
+// Fields of NodeProto.
+const nodeInput, nodeOutput, nodeName, nodeOp, nodeAttribute = 1, 2, 3, 4, 5
+
 func nodeProto(op, out string, in []string, attributes []message) message {
-	const input, output, name, opType, attribute = 1, 2, 3, 4, 5
-	return message{}.text(input, in...).text(output, out).text(name, out).text(opType, op).bytes(attribute, attributes...)
+	return message{}.text(nodeInput, in...).text(nodeOutput, out).text(nodeName, out).text(nodeOp, op).bytes(nodeAttribute, attributes...)
 }
 
 func tensorProto(name string, elements int, shape []int, content []byte) message {
@@ -137,16 +143,18 @@ func tensorProto(name string, elements int, shape []int, content []byte) message
 	return message{}.int(dims, shape...).int(tensorType, elements).text(tensorName, name).bytes(tensorData, content)
 }
 
-// batchProto is the ValueInfoProto of any number of examples.
-func batchProto(name string, sides ...int) message {
-	const nameField, typeField, ofTensor, elemType, shapeField, dim, dimValue, dimParam = 1, 2, 1, 1, 2, 1, 1, 2
-	shape := message{}.bytes(dim, message{}.text(dimParam, "batch"))
-	for _, side := range sides {
-		shape = shape.bytes(dim, message{}.int(dimValue, side))
-	}
-	tensor := message{}.int(elemType, float32Type).bytes(shapeField, shape)
+// valueProto is the ValueInfoProto of a tensor. Its sides come from fixed and free.
+func valueProto(name string, elements int, sides ...message) message {
+	const nameField, typeField, ofTensor, elemType, shapeField, dim = 1, 2, 1, 1, 2, 1
+	tensor := message{}.int(elemType, elements).bytes(shapeField, message{}.bytes(dim, sides...))
 	return message{}.text(nameField, name).bytes(typeField, message{}.bytes(ofTensor, tensor))
 }
+
+// Fields of TensorShapeProto.Dimension.
+const dimValue, dimParam = 1, 2
+
+func fixed(side int) message   { return message{}.int(dimValue, side) }
+func free(name string) message { return message{}.text(dimParam, name) }
 
 // attributeProto begins an attribute. Its value is in the field whose number is its type plus 1.
 func attributeProto(name string, field int) message {
@@ -167,4 +175,9 @@ func integer(name string, v int) message {
 func integers(name string, v ...int) message {
 	const ints = 8
 	return attributeProto(name, ints).int(ints, v...)
+}
+
+func subgraph(name string, body message) message {
+	const g = 6
+	return attributeProto(name, g).bytes(g, body)
 }

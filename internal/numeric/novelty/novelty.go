@@ -20,9 +20,9 @@ const (
 )
 
 const (
-	// neighbours is the number of prototypes that a distance averages. With fewer, more foreign images
+	// Neighbours is the number of prototypes that a distance averages. With fewer, more foreign images
 	// pass; with more, more images of a similar class do.
-	neighbours = 3
+	Neighbours = 3
 	farthest   = 2    // the largest distance; features that are not finite have it
 	resolution = 1e-4 // about the distance that rounding to bytes causes
 )
@@ -39,7 +39,7 @@ func newVector(values []int8) vector { return vector{values, dot(values, values)
 func quantise(features []float32) (_ vector, finite bool) {
 	folded, largest := make([]float32, min(len(features), maxWidth)), float32(0)
 	for i, x := range features {
-		if i >= maxWidth && negated(uint32(i)) {
+		if Negated(i) {
 			x = -x
 		}
 		folded[i%maxWidth] += x
@@ -59,11 +59,12 @@ func quantise(features []float32) (_ vector, finite bool) {
 	return newVector(values), true
 }
 
-// negated gives each feature a pseudo-random sign, so that their sums keep inner products on average:
+// Negated reports whether a feature is subtracted from its value of a prototype. Features beyond a
+// prototype's width get a pseudo-random sign, so that their sums keep inner products on average:
 // Weinberger et al., "Feature hashing for large scale multitask learning", 2009.
-func negated(feature uint32) bool {
-	h := feature * 0x9e3779b1
-	return (h^h>>15)*0x85ebca6b>>31 == 1
+func Negated(feature int) bool {
+	h := uint32(feature) * 0x9e3779b1
+	return feature >= maxWidth && (h^h>>15)*0x85ebca6b>>31 == 1
 }
 
 func dot(a, b []int8) (sum int32) {
@@ -102,7 +103,7 @@ func (s *Summary) Distance(features []float32) float32 {
 	if !finite {
 		return farthest
 	}
-	nearest := slices.Repeat([]float64{farthest}, min(neighbours, s.Len())) // in ascending order
+	nearest := slices.Repeat([]float64{farthest}, min(Neighbours, s.Len())) // in ascending order
 	for _, p := range s.prototypes {
 		if d, last := distance(v, p), len(nearest)-1; d < nearest[last] {
 			nearest[last] = d

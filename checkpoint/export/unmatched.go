@@ -1,0 +1,24 @@
+package export
+
+import (
+	"fmt"
+
+	"convoy/job/card"
+)
+
+// Unmatched returns notes on the causes of other answers than Convoy's that no export can remove.
+// program names what computes with the export.
+func (m *Model) Unmatched(program string) (notes []string) {
+	in := m.Card.Input
+	if in.Reduce != (card.Reduction{}) {
+		notes = append(notes, fmt.Sprintf("`model predict` first reduces and compresses photos with a shorter side above %d pixels for this model, and %s cannot: their probabilities will differ",
+			in.Reduce.Side, program))
+	}
+	if in.Figure != (card.Figure{}) {
+		notes = append(notes, program+" cannot find and redraw a symbol in a photo: give it images like the training images, light on black and centred, as for `model predict --as-is`")
+	}
+	if p := m.Recipe.Precision; p != "" {
+		notes = append(notes, fmt.Sprintf("the model has precision %s, and %s computes in float32: compare it with `model predict --precision fp32`", p, program))
+	}
+	return notes
+}
