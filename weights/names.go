@@ -7,26 +7,8 @@ import (
 	"strings"
 	"sync"
 
-	"convoy/internal/lists"
 	"convoy/nn/zoo"
 )
-
-// A rule rewrites the name of a layer.
-type rule struct {
-	pattern *regexp.Regexp
-	with    string
-}
-
-func rewrite(name string, rules []rule) string {
-	for _, r := range rules {
-		name = r.pattern.ReplaceAllString(name, r.with)
-	}
-	return name
-}
-
-func compile(renames []zoo.Rename) []rule {
-	return lists.Map(renames, func(r zoo.Rename) rule { return rule{regexp.MustCompile(r.Pattern), r.With} })
-}
 
 // wrappers are the parts that DataParallel, AveragedModel and torch.compile add to names.
 var wrappers = regexp.MustCompile(`(^|\.)((module|_orig_mod)\.)+`)
@@ -36,7 +18,7 @@ func unwrapped(name string) string { return wrappers.ReplaceAllString(name, "$1"
 // A dialect is how another program names the layers of a model.
 type dialect struct {
 	marker       *regexp.Regexp
-	rules        []rule
+	renames      []zoo.Rename
 	extraEpsilon float32
 }
 
@@ -44,7 +26,7 @@ var dialects = sync.OnceValue(func() (all []dialect) {
 	var seen [][]zoo.Rename
 	for _, m := range zoo.All {
 		if r := m.Names.Renames; !slices.ContainsFunc(seen, func(s []zoo.Rename) bool { return slices.Equal(s, r) }) {
-			seen, all = append(seen, r), append(all, dialect{regexp.MustCompile(m.Names.Marker), compile(r), m.Names.ExtraEpsilon})
+			seen, all = append(seen, r), append(all, dialect{regexp.MustCompile(m.Names.Marker), r, m.Names.ExtraEpsilon})
 		}
 	}
 	return all
@@ -53,14 +35,15 @@ var dialects = sync.OnceValue(func() (all []dialect) {
 // spell gives the layers of a file the names that the models have for them, without a prefix. It
 // returns the zoo.Names.ExtraEpsilon of the file's network.
 func spell(file []*layer, prefix string) (extraEpsilon float32) {
-	var rules []rule
+	var renames []zoo.Rename
 	for _, d := range dialects() {
 		if slices.ContainsFunc(file, func(l *layer) bool { return d.marker.MatchString(l.name) }) {
-			rules, extraEpsilon = append(rules, d.rules...), max(extraEpsilon, d.extraEpsilon)
+			renames, extraEpsilon = append(renames, d.renames...), max(extraEpsilon, d.extraEpsilon)
 		}
 	}
+	rename := zoo.Renamer(renames)
 	for _, l := range file {
-		l.spelled = rewrite(strings.TrimPrefix(unwrapped(l.name), prefix), rules)
+		l.spelled = rename(strings.TrimPrefix(unwrapped(l.name), prefix))
 	}
 	return extraEpsilon
 }
@@ -69,15 +52,15 @@ var token = regexp.MustCompile(`\d+|[^\d.]+`)
 
 // positionsOf cuts the names of a file's layers into words and numbers, for comparePositions.
 func positionsOf(file []*layer) map[*layer][]string {
-	var rules []rule
+	var renames []zoo.Rename
 	for _, m := range zoo.All {
 		if first := m.Names.First; first != "" && slices.ContainsFunc(file, func(l *layer) bool { return l.spelled == first }) {
-			rules = compile(m.Names.Order)
+			renames = m.Names.Order
 		}
 	}
-	all := map[*layer][]string{}
+	all, rename := map[*layer][]string{}, zoo.Renamer(renames)
 	for _, l := range file {
-		all[l] = token.FindAllString(rewrite(l.spelled, rules), -1)
+		all[l] = token.FindAllString(rename(l.spelled), -1)
 	}
 	return all
 }

@@ -1,6 +1,7 @@
 package zoo
 
 import (
+	"fmt"
 	"math"
 
 	"convoy/nn"
@@ -13,7 +14,7 @@ var mobileNetV2 = Model{
 	Doc:      "MobileNetV2 (2018) with depthwise convolutions, as in torchvision; 224×224 images",
 	Defaults: batchNormalised(0.1, 20),
 	Input:    imageNet,
-	Names: Names{Timm: "mobilenetv2_100", First: "conv_stem", Order: []Rename{ // timm's
+	Names: Names{Timm: "mobilenetv2_100", ToTimm: toTimmMobileNetV2(), First: "conv_stem", Order: []Rename{ // timm's
 		{`^(conv_stem|bn1)$`, "0"},
 		{`^(conv_head|bn2)$`, "2"},
 		{`^(blocks\.0\.0\.conv)_pw$`, "${1}3"},
@@ -26,15 +27,7 @@ var mobileNetV2 = Model{
 	}},
 	Layers: func(classes int) nn.Chain {
 		features, in := nn.Chain{clipped(conv(32, 3, 2))}, 32
-		for _, row := range []struct{ expansion, out, repeats, stride int }{ // table 2
-			{1, 16, 1, 1},
-			{6, 24, 2, 2},
-			{6, 32, 3, 2},
-			{6, 64, 4, 2},
-			{6, 96, 3, 1},
-			{6, 160, 3, 2},
-			{6, 320, 1, 1},
-		} {
+		for _, row := range mobileNetV2Table {
 			features = append(features, block(inverted(in, row.expansion, row.out, row.stride)))
 			in = row.out
 			for range row.repeats - 1 {
@@ -47,6 +40,39 @@ var mobileNetV2 = Model{
 			named("classifier", block(nn.Dropout{Rate: 0.2}, nn.Linear{Out: classes, Init: nn.Gaussian(0.01, 0)})),
 		}.Initialised(nn.HeFanOut)
 	},
+}
+
+var mobileNetV2Table = []struct{ expansion, out, repeats, stride int }{ // table 2
+	{1, 16, 1, 1},
+	{6, 24, 2, 2},
+	{6, 32, 3, 2},
+	{6, 64, 4, 2},
+	{6, 96, 3, 1},
+	{6, 160, 3, 2},
+	{6, 320, 1, 1},
+}
+
+// toTimmMobileNetV2 numbers the blocks by their rows. Only the first block does not expand.
+func toTimmMobileNetV2() []Rename {
+	renames, n := []Rename{{`^features\.0\.0$`, "conv_stem"}, {`^features\.0\.1$`, "bn1"}, {`^classifier\.1$`, "classifier"}}, 1
+	for stage, row := range mobileNetV2Table {
+		for i := range row.repeats {
+			renames, n = append(renames, Rename{fmt.Sprintf(`^features\.%d\.conv\.`, n), fmt.Sprintf("blocks.%d.%d:", stage, i)}), n+1
+		}
+	}
+	return append(renames, []Rename{
+		{`^features\.\d+\.0$`, "conv_head"},
+		{`^features\.\d+\.1$`, "bn2"},
+		{`^(blocks\.0\.0):0\.0$`, "$1.conv_dw"},
+		{`^(blocks\.0\.0):1$`, "$1.conv_pw"},
+		{`^(blocks\.0\.0):2$`, "$1.bn2"},
+		{`:0\.0$`, ".conv_pw"},
+		{`:0\.1$`, ".bn1"},
+		{`:1\.0$`, ".conv_dw"},
+		{`:1\.1$`, ".bn2"},
+		{`:2$`, ".conv_pwl"},
+		{`:3$`, ".bn3"},
+	}...)
 }
 
 // clipped is a convolution with its normalisation and ReLU6.

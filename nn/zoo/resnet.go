@@ -57,7 +57,24 @@ var transformersResNet = Names{Marker: `embedder\.embedder\.convolution$`, Renam
 	{`shortcut\.convolution$`, "downsample.0"},
 	{`shortcut\.normalization$`, "downsample.1"},
 	{`classifier\.1$`, "fc"},
-}}
+}, ToTransformers: toTransformersResNet()}
+
+func toTransformersResNet() []Rename {
+	renames := []Rename{
+		{`^conv1$`, "resnet.embedder.embedder.convolution"},
+		{`^bn1$`, "resnet.embedder.embedder.normalization"},
+		{`downsample\.0$`, "shortcut.convolution"},
+		{`downsample\.1$`, "shortcut.normalization"},
+		{`^fc$`, "classifier.1"},
+	}
+	for i := range 4 {
+		renames = append(renames,
+			Rename{fmt.Sprintf(`^layer%d\.`, i+1), fmt.Sprintf("resnet.encoder.stages.%d.layers.", i)},
+			Rename{fmt.Sprintf(`conv%d$`, i+1), fmt.Sprintf("layer.%d.convolution", i)},
+			Rename{fmt.Sprintf(`bn%d$`, i+1), fmt.Sprintf("layer.%d.normalization", i)})
+	}
+	return renames
+}
 
 func cifarResNet(n int) Model {
 	return Model{

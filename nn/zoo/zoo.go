@@ -9,7 +9,11 @@
 // through package models.
 package zoo
 
-import "convoy/nn"
+import (
+	"regexp"
+
+	"convoy/nn"
+)
 
 // All lists the models in the order in which they are shown.
 var All = []Model{
@@ -99,6 +103,9 @@ type Names struct {
 	// Transformers' config.json does, in the words of package hub. Each is "" unless that
 	// network computes the same as this one.
 	Timm, Transformers string
+	// ToTimm and ToTransformers turn the names of an export's layers into those of that library, if
+	// they differ. Renames and Order must undo them.
+	ToTimm, ToTransformers []Rename
 	// Sections says that torchvision names the numbered layers features.N and classifier.N.
 	Sections bool
 	// Backbone is the prefix that an export gives all layers but the last.
@@ -118,6 +125,20 @@ type Names struct {
 
 // A Rename replaces the matches of a regular expression, as regexp's ReplaceAllString does.
 type Rename struct{ Pattern, With string }
+
+// Renamer returns a function that applies renames to a name, one after the other.
+func Renamer(renames []Rename) func(name string) string {
+	patterns := make([]*regexp.Regexp, len(renames))
+	for i, r := range renames {
+		patterns[i] = regexp.MustCompile(r.Pattern)
+	}
+	return func(name string) string {
+		for i, p := range patterns {
+			name = p.ReplaceAllString(name, renames[i].With)
+		}
+		return name
+	}
+}
 
 // relu is a layer followed by ReLU.
 func relu(l nn.Layer) nn.Chain { return nn.Chain{l, nn.ReLU{}} }

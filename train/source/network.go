@@ -116,6 +116,7 @@ func (c *cache) network(ctx context.Context, name string, f *job.File) (*inspect
 	if err != nil || g.model == nil {
 		return t, err
 	}
+	t.SetThresholds(g.config.Thresholds)
 	if names, err := g.model.Classes(ctx, t.Net.Classes()); err == nil {
 		t.SetClassNames(names.Names, names.IDs)
 	} else if !errors.Is(err, classnames.ErrNone) {

@@ -19,6 +19,7 @@ import (
 
 	"convoy/internal/formats/classnames"
 	"convoy/internal/lists"
+	"convoy/internal/numeric/fmath"
 	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/nn/zoo"
@@ -35,6 +36,7 @@ type Config struct {
 	Input        []string // settings of a job file, such as "input.resize=224"
 	Border       bool     // the bars of input.fit=pad have the mean colour
 	MultiLabel   bool
+	Thresholds   []float32 // of a multi-label model that Convoy exported, as logits
 
 	// OtherInput and OtherOutput are the settings for images and for scores that Convoy cannot obey.
 	// Those for the network are part of Architecture.
@@ -75,7 +77,27 @@ func (m *Model) Config(ctx context.Context) (c Config, err error) {
 		}
 	}
 	c.Architecture = clip(c.Architecture)
+	if err == nil && all[thresholdsKey] != nil {
+		c.Thresholds, err = m.thresholds(all[thresholdsKey])
+	}
 	return c, err
+}
+
+// thresholdsKey has the probability above which a multi-label model predicts each class. Neither
+// library has a key for that.
+const thresholdsKey = "convoy_thresholds"
+
+func (m *Model) thresholds(value any) (logits []float32, _ error) {
+	list, ok := value.([]any)
+	for _, entry := range list {
+		p, isNumber := entry.(float64)
+		ok = ok && isNumber && p >= 0 && p <= 1
+		logits = append(logits, float32(fmath.Log(p)-fmath.Log(1-p)))
+	}
+	if !ok {
+		return nil, fmt.Errorf("%s of %s cannot be read (%s is not a list of probabilities): correct it, or export it again", configFile, m.Name, thresholdsKey)
+	}
+	return logits, nil
 }
 
 // Classes returns the names that config.json gives that many classes. The error wraps
@@ -151,7 +173,7 @@ type timmInput struct {
 	CropMode      string     `json:"crop_mode"`
 	Mean          perChannel `json:"mean"`
 	Std           perChannel `json:"std"`
-	Licence       string     `json:"license"`
+	Licence       string     `json:"license,omitempty"`
 }
 
 // timm reads a config.json of timm, whose settings are all. A missing crop or filter is timm's default.

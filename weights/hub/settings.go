@@ -55,7 +55,7 @@ var settings = []struct {
 	{inDINOv2, harmless, `hidden_dropout_prob attention_probs_dropout_prob drop_path_rate layerscale_value use_mask_token head_dim
 		apply_layernorm reshape_hidden_states`, ""},
 
-	{inConfig, obeyed, "architecture model_type id2label label2id label_names label_descriptions labels classes", ""},
+	{inConfig, obeyed, "architecture model_type id2label label2id label_names label_descriptions labels classes " + thresholdsKey, ""},
 	{inConfig, onOutput, "problem_type", "single_label_classification " + multiLabel},
 	{inConfig, onOutput, "label_offset", "0"},
 	{inConfig, onNetwork, "auto_map quantization_config per_layer_config", ""},

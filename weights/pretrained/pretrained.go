@@ -1,0 +1,93 @@
+// Package pretrained exports a network as a folder that timm or Transformers loads as pretrained
+// weights. Package hub writes its config.json, and reads the folder as it reads a published one.
+//
+// Both libraries give a network RGB images and take a softmax of its output. So the first layer
+// takes over the conversion to grey or BGR, and the last one the temperature.
+package pretrained
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"convoy/checkpoint/export"
+	"convoy/checkpoint/statefile"
+	"convoy/inspect"
+	"convoy/internal/formats/safetensors"
+	"convoy/nn/zoo"
+	"convoy/weights/hub"
+)
+
+// Folder is an export.
+type Folder struct {
+	Library string
+	Files   map[string][]byte // by their names
+	Notes   []string          // for the user
+}
+
+const useONNX = "export it with `--with-preprocessing -o model.onnx`"
+
+// Export returns a network's folder for one of hub.Libraries. For "" it chooses the library.
+func Export(t *inspect.Trained, library string) (*Folder, error) {
+	m, notes, err := t.Exportable()
+	if err != nil {
+		return nil, err
+	}
+	model, _ := zoo.Find(m.Recipe.Model) // no library has the others
+	if library, err = choose(m, model.Names, library); err != nil {
+		return nil, err
+	}
+	d := hub.Description{Names: model.Names, Classes: t.ClassNames(), Thresholds: m.Card.DecisionThresholds(), Input: inputOf(m.Card.Input)}
+	d.Mean, d.Std = inRGB(m.Card.Input, m.Card.Input.Mean), inRGB(m.Card.Input, m.Card.Input.Std)
+	d.First, d.Last = ends(m, model.Names, library)
+	f := &Folder{Library: library, Notes: slices.Concat(notes, m.Unmatched(titles[library]), differences(m, library))}
+	if f.Files, err = d.Files(library); err != nil {
+		return nil, err
+	}
+	f.Files[hub.WeightsFile], err = inspect.WeightsFile(tensorsFor(m, model.Names, library), map[string]string{sourceKey: m.Digest.String()})
+	return f, err
+}
+
+// sourceKey has the digest of the exported state, in the metadata of the weights. It is not the key
+// of an exported file, because the tensors are not that state's.
+const sourceKey = "convoy_digest"
+
+// Wrote reports whether a folder has the weights of an Export.
+func Wrote(folder string) bool {
+	h, err := statefile.WithFile(filepath.Join(folder, hub.WeightsFile), safetensors.ReadHeader)
+	return err == nil && h.Meta[sourceKey] != ""
+}
+
+var titles = map[string]string{hub.Timm: "timm", hub.Transformers: "Transformers"}
+
+func has(library string, names zoo.Names) bool {
+	return library == hub.Timm && names.Timm != "" || library == hub.Transformers && names.Transformers != ""
+}
+
+// choose prefers the library that crops as the model does, which is usually that of its weights.
+func choose(m *export.Model, names zoo.Names, wanted string) (string, error) {
+	able := slices.DeleteFunc(slices.Clone(hub.Libraries), func(library string) bool { return !has(library, names) })
+	switch {
+	case len(able) == 0:
+		var models []string
+		for _, model := range zoo.All {
+			if has(hub.Timm, model.Names) || has(hub.Transformers, model.Names) {
+				models = append(models, model.Name)
+			}
+		}
+		return "", fmt.Errorf("a folder for timm or Transformers needs one of their networks (%s), and this is %s: %s", strings.Join(models, ", "), m.Recipe.Model, useONNX)
+	case wanted == hub.Transformers && !has(wanted, names):
+		return "", fmt.Errorf("%s is timm's network: leave out --format, because Transformers loads timm's folders too", m.Recipe.Model)
+	case wanted != "" && !has(wanted, names):
+		return "", fmt.Errorf("only Transformers has %s with this classifier: leave out --format", m.Recipe.Model)
+	case wanted != "":
+		able = []string{wanted}
+	}
+	in, first := m.Card.Input, able[0]
+	able = slices.DeleteFunc(able, func(library string) bool { return lacks(library, in) != "" })
+	if len(able) == 0 {
+		return "", fmt.Errorf("the preprocessing of %s cannot %s: %s", titles[first], lacks(first, in), useONNX)
+	}
+	return able[max(0, slices.IndexFunc(able, func(library string) bool { return cropsAlike(library, in) }))], nil
+}

@@ -1,0 +1,253 @@
+package pretrained
+
+import (
+	"encoding/json"
+	"maps"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"convoy/checkpoint"
+	"convoy/checkpoint/export"
+	"convoy/inspect"
+	"convoy/internal/test/skip"
+	"convoy/job"
+	"convoy/job/card"
+	"convoy/models"
+	"convoy/nn/zoo"
+	"convoy/weights"
+	"convoy/weights/hub"
+)
+
+var classes = []string{`say "é"`, "b, c", "<d>"}
+
+const cropped = "input.resize=56 input.fit=crop input.crop_pct=0.875 input.filter=bicubic input.normalize=imagenet "
+
+// network returns a model whose tensors all differ. change may alter its card.
+func network(t *testing.T, name string, channels int, settings string, change func(*card.Card)) *inspect.Trained {
+	t.Helper()
+	f, err := job.ParseOverrides(strings.Fields("model=" + name + " " + cropped + settings)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := inspect.PublishedData(f.Input, channels, len(classes))
+	f.ApplyDefaults(d)
+	net, err := models.ForRecipe(f.Recipe(d))
+	if err != nil {
+		t.Fatal(err)
+	}
+	params := make([]float32, net.NumParams())
+	for i := range params {
+		params[i] = float32(1+i%1009) / 1024
+	}
+	trained, err := inspect.Published(name, f.Recipe(d), params, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	trained.SetClassNames(classes, nil)
+	if change == nil {
+		return trained
+	}
+	m, _, err := trained.Exportable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	change(m.Card)
+	meta, err := m.Meta()
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := inspect.WeightsFile(inspect.StateDict(m), meta)
+	if err == nil {
+		trained, err = inspect.Open(filepath.Join(written(t, map[string][]byte{"m.safetensors": file}), "m.safetensors"))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return trained
+}
+
+func written(t *testing.T, files map[string][]byte) string {
+	dir := t.TempDir()
+	for name, content := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+// exported returns a folder, what package hub reads from it, and its tensors.
+func exported(t *testing.T, from *inspect.Trained, library string) (f *Folder, dir string, c hub.Config, tensors map[string][]float32) {
+	t.Helper()
+	f, err := Export(from, library)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, tensors = written(t, f.Files), map[string][]float32{}
+	if c, err = hub.Local(dir).Config(t.Context()); err != nil || len(c.Unknown)+len(c.OtherInput)+len(c.OtherOutput) > 0 {
+		t.Fatalf("the folder has %+v, %v", c, err)
+	}
+	w, err := checkpoint.ReadWeights(filepath.Join(dir, hub.WeightsFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, x := range w.Tensors {
+		tensors[x.Name] = x.Value.Float32s()
+	}
+	return f, dir, c, tensors
+}
+
+// These names are from the libraries' state_dict.
+var landmarks = map[string]string{
+	"resnet18 timm": "layer2.0.downsample.1.running_var fc.bias",
+	"resnet18 transformers": `resnet.embedder.embedder.convolution.weight resnet.encoder.stages.1.layers.0.shortcut.normalization.bias
+		resnet.encoder.stages.3.layers.1.layer.1.convolution.weight classifier.1.bias`,
+	"mobilenet-v2 timm":         "conv_stem.weight blocks.0.0.conv_pw.weight blocks.3.2.conv_pwl.weight blocks.6.0.bn3.bias conv_head.weight classifier.bias",
+	"dinov2-small transformers": "dinov2.embeddings.mask_token dinov2.encoder.layer.11.mlp.fc2.weight classifier.weight",
+}
+
+func TestFoldersAreReadBack(t *testing.T) {
+	for _, m := range zoo.All {
+		for _, library := range hub.Libraries {
+			if name := m.Name + " " + library; has(library, m.Names) {
+				t.Run(name, func(t *testing.T) {
+					skip.Case(t, landmarks[name] != "")
+					checkReadBack(t, m, library, strings.Fields(landmarks[name]))
+				})
+			}
+		}
+	}
+}
+
+func checkReadBack(t *testing.T, m zoo.Model, library string, landmarks []string) {
+	from := network(t, m.Name, 3, "", nil)
+	_, dir, c, tensors := exported(t, from, library)
+	for _, name := range landmarks {
+		if tensors[name] == nil {
+			t.Errorf("there is no tensor %s", name)
+		}
+	}
+	if i := slices.IndexFunc(slices.Collect(maps.Keys(tensors)), func(name string) bool { return strings.Contains(name, export.Unfolded) }); i >= 0 {
+		t.Error("the file has tensors that only Convoy knows")
+	}
+	names, err := hub.Local(dir).Classes(t.Context(), len(classes))
+	if err != nil || !slices.Equal(names.Names, classes) || c.Model != m.Name || !Wrote(dir) {
+		t.Fatalf("the folder has %s for %q: %v", c.Model, names.Names, err)
+	}
+	if got := strings.Join(slices.DeleteFunc(slices.Clone(c.Input), func(s string) bool { return s == "input.crop_rounding=down" }), " ") + " "; got != cropped {
+		t.Errorf("the input is %s, want %s", got, cropped)
+	}
+	f, err := job.ParseOverrides(append(c.Input, "model="+c.Model)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	source, err := weights.Open(filepath.Join(dir, hub.WeightsFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	back, err := source.Network(f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, x := range from.Net.Tensors() {
+		folded := m.Probe && strings.HasPrefix(x.Name, "classifier.")
+		if !folded && !slices.Equal(back.Params[x.Offset:][:x.Len], from.Params[x.Offset:][:x.Len]) {
+			t.Errorf("%s comes back with other values", x.Name)
+		}
+	}
+}
+
+const small = "mobilenet-v3-small"
+
+func TestLastLayerHasTheTemperature(t *testing.T) {
+	_, _, _, plain := exported(t, network(t, small, 3, "", nil), "")
+	thresholds := []float32{1, -3, float32(math.Inf(1))}
+	f, _, c, cooled := exported(t, network(t, small, 3, "", func(c *card.Card) {
+		c.Calibration.Temperature, c.Several, c.Thresholds = 2, true, thresholds
+	}), "")
+	for name, values := range plain {
+		want := values[0]
+		if strings.HasPrefix(name, "classifier.") {
+			want /= 2
+		}
+		if cooled[name][0] != want {
+			t.Errorf("%s begins with %v, want %v", name, cooled[name][0], want)
+		}
+	}
+	if want := []float32{0.5, -1.5, thresholds[2]}; !c.MultiLabel || !slices.Equal(c.Thresholds, want) {
+		t.Errorf("the thresholds are %v, want %v: %s", c.Thresholds, want, f.Files["config.json"])
+	}
+}
+
+func TestFirstLayerTakesRGB(t *testing.T) {
+	const area = 3 * 3
+	for _, c := range []struct {
+		channels int
+		settings string
+		from     [3]int
+		shares   [3]float64
+		mean     []float64
+	}{
+		{3, "input.order=bgr input.mean=[0.125,0.25,0.5]", [3]int{2, 1, 0}, [3]float64{1, 1, 1}, []float64{0.5, 0.25, 0.125}},
+		{1, "input.mean=0.25", [3]int{}, [3]float64{0.299, 0.587, 0.114}, []float64{0.25, 0.25, 0.25}},
+	} {
+		from := network(t, small, c.channels, "input.normalize=custom input.std=1 "+c.settings, nil)
+		f, _, _, tensors := exported(t, from, "")
+		for colour, share := range c.shares {
+			got, want := tensors["conv_stem.weight"][(3+colour)*area], share*float64(from.Params[(c.channels+c.from[colour])*area])
+			if math.Abs(float64(got)-want) > 1e-6 {
+				t.Errorf("%s: the second kernel has %v for colour %d, want %v", c.settings, got, colour, want)
+			}
+		}
+		var config struct {
+			Input struct{ Mean []float64 } `json:"pretrained_cfg"`
+		}
+		if err := json.Unmarshal(f.Files["config.json"], &config); err != nil || !slices.Equal(config.Input.Mean, c.mean) {
+			t.Errorf("%s: the mean is %v, want %v: %v", c.settings, config.Input.Mean, c.mean, err)
+		}
+	}
+}
+
+func TestChoiceOfLibrary(t *testing.T) {
+	for _, c := range []struct {
+		model, wanted string
+		change        func(*card.Input)
+		want          string // the library, or a part of the error
+		note          string
+	}{
+		{"resnet18", "", func(*card.Input) {}, hub.Timm, ""},
+		{"resnet18", "", func(in *card.Input) { in.Rounding = job.RoundDown }, hub.Transformers, ""},
+		{"resnet18", "", func(in *card.Input) { in.Rounding, in.Fit = job.RoundDown, job.FitSquash }, hub.Timm, ""},
+		{"resnet18", "", func(in *card.Input) { in.Rounding, in.Width = job.RoundDown, 32 }, hub.Timm, "one pixel further"},
+		{"resnet18", hub.Transformers, func(*card.Input) {}, hub.Transformers, "one pixel further"},
+		{"resnet18", "", func(in *card.Input) { in.Views.Flip = true }, hub.Timm, "sees each image once"},
+		{"resnet18", "", func(in *card.Input) { in.Stored = [2]int{32, 32} }, hub.Timm, "32×32 pixels of the training images"},
+		{"resnet18", "", func(in *card.Input) { in.Fit = job.FitBorder }, hub.Timm, ""},
+		{"resnet18", "", func(in *card.Input) { in.Fit = job.FitPad }, "black bars", ""},
+		{"resnet18", "", func(in *card.Input) { in.Pad = 2 }, "input.pad", ""},
+		{"dinov2-small", "", func(in *card.Input) { in.Fit = job.FitBorder }, "bars of the mean colour", ""},
+		{"dinov2-small", hub.Timm, func(*card.Input) {}, "only Transformers has", ""},
+		{small, hub.Transformers, func(*card.Input) {}, "loads timm's folders too", ""},
+		{"lenet", "", func(*card.Input) {}, "--with-preprocessing", ""},
+	} {
+		in := card.Whole(job.Input{Height: 56, Width: 56, Fit: job.FitCrop, CropPct: 0.875}, make([]float64, 3), nil)
+		c.change(&in)
+		m := &export.Model{Recipe: job.Recipe{Model: c.model}, Card: &card.Card{Input: in}}
+		model, _ := zoo.Find(c.model)
+		got, err := choose(m, model.Names, c.wanted)
+		if err != nil {
+			if slices.Contains(hub.Libraries, c.want) || !strings.Contains(err.Error(), c.want) {
+				t.Errorf("%s with %+v: %v, want %s", c.model, in, err, c.want)
+			}
+			continue
+		}
+		notes := strings.Join(differences(m, got), "\n")
+		if got != c.want || !strings.Contains(notes, c.note) || c.note == "" && notes != "" {
+			t.Errorf("%s with %+v is for %s and has the notes %q, want %s and %q", c.model, in, got, notes, c.want, c.note)
+		}
+	}
+}
