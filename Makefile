@@ -247,6 +247,8 @@ interop: build ## weights and exported models against PyTorch, timm, onnxruntime
 	bench/torch/install.sh
 	bench/torch/python bench/torch/interop.py --coordinator "$(CURDIR)/bin/coordinator"
 	bench/torch/python bench/torch/interop_metadata.py --coordinator "$(CURDIR)/bin/coordinator"
+	bench/torch/python bench/torch/interop_graph.py --coordinator "$(CURDIR)/bin/coordinator"
+	bench/torch/python bench/torch/interop_photos.py --coordinator "$(CURDIR)/bin/coordinator"
 	bench/torch/python bench/torch/interop_published.py --coordinator "$(CURDIR)/bin/coordinator"
 	bench/torch/python bench/torch/interop_dinov2.py features --coordinator "$(CURDIR)/bin/coordinator"
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestConverter ./data/internal/formats

@@ -2,24 +2,29 @@ package modelcmd
 
 import (
 	"cmp"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/inspect"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
+	"convoy/weights/hub"
+	"convoy/weights/pretrained"
 )
 
 // exportFlags are the flags of `model export`.
 type exportFlags struct {
-	format string
-	out    cli.Destination
+	format        string
+	preprocessing bool
+	out           cli.Destination
 	networkFlags
 }
 
@@ -27,30 +32,40 @@ func exportCommand() *cobra.Command {
 	f := exportFlags{networkFlags: networkFlags{plainUnreachable: true}}
 	c := &cobra.Command{
 		Use:   "export RUN|JOB|FILE",
-		Short: "Export a trained network to ONNX or safetensors",
+		Short: "Export a trained network to ONNX, safetensors, timm or Transformers",
 		Long: `Writes a trained network for other programs. An ONNX file has the whole network,
-for batches of any size. A safetensors file has the state_dict that PyTorch
-expects. The metadata of both has the names of the classes, and says how to
-preprocess an image. For a multi-label model it also has the decision
-thresholds. The file appears only once it is complete.` + networkHelp,
-		Example: `  coordinator model export runs/resnet18-1 -o pets.onnx
+for batches of any size. With --with-preprocessing it takes one image of any
+size instead, and returns its probabilities. A safetensors file has the
+state_dict that PyTorch expects. The metadata of both has the names of the
+classes, and says how to preprocess an image. For a multi-label model it also
+has the decision thresholds. A path that ends in a slash becomes a folder that
+timm or Transformers loads, with class names and preprocessing. The output
+appears only once it is complete.` + networkHelp,
+		Example: `  coordinator model export runs/resnet18-1 --with-preprocessing -o pets.onnx
+  coordinator model export runs/resnet18-1 -o pets/
   coordinator model export resnet18-k3v9qa --format safetensors -o pets.safetensors
   coordinator model export resnet18 --class-names imagenet.txt -o resnet18.safetensors`,
 		Args: cli.One(aNetwork),
 		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
 	}
-	c.Flags().StringVar(&f.format, "format", "", "file format: onnx or safetensors (default: by the ending of --out)")
-	f.out.Flag(c, "file to write")
+	c.Flags().StringVar(&f.format, "format", "", "onnx or safetensors for a file, timm or transformers for a folder (default: by the ending of --out, or by the network)")
+	c.Flags().BoolVar(&f.preprocessing, "with-preprocessing", false, "make the ONNX graph take an RGB image of any size, and return probabilities")
+	f.out.Flag(c, "file to write, or folder/")
 	outfile.Flag(c)
 	f.flags(c)
 	return c
 }
 
+// An exporter writes a network. It returns the number of bytes, and notes for the user.
+type exporter func(*inspect.Trained) (bytes int, notes []string, err error)
+
 func (f *exportFlags) run(c *cobra.Command, name string) error {
-	if err := f.check(); err != nil {
-		return err
+	claim := f.claimFile
+	f.format = strings.ToLower(f.format)
+	if f.wantsFolder() {
+		claim = f.claimFolder
 	}
-	file, err := outfile.Claim(c, f.out.Path, outfile.Export, name, f.data.Name, f.data.Dir, f.classNames)
+	write, err := claim(c, name, f.data.Name, f.data.Dir, f.classNames)
 	if err != nil {
 		return err
 	}
@@ -58,38 +73,89 @@ func (f *exportFlags) run(c *cobra.Command, name string) error {
 		if err := s.prepare(c, t, 0); err != nil {
 			return err
 		}
-		return f.write(c, file, t)
+		bytes, notes, err := write(t)
+		if err != nil {
+			return err
+		}
+		if err := cli.PrintNotes(c.ErrOrStderr(), notes); err != nil {
+			return err
+		}
+		return f.out.Print(c, ExportJSON{f.out.Path, f.format, bytes, s.calibrated}, "%s: %s, %s", f.out.Path, f.format, host.Bytes(int64(bytes)))
 	})
 }
 
-// check checks the flags and settles the format.
-func (f *exportFlags) check() error {
-	formats := []string{inspect.ONNX, inspect.Safetensors}
-	ending := strings.ToLower(strings.TrimPrefix(filepath.Ext(f.out.Path), "."))
-	f.format = cmp.Or(strings.ToLower(f.format), ending)
-	switch {
-	case f.out.Path == "":
-		return failure.Usagef("no file to write: name it with -o, such as -o network.%s", cmp.Or(f.format, inspect.ONNX))
-	case !slices.Contains(formats, f.format):
-		return failure.Usagef("format %q: give --format onnx or safetensors, or a file with that ending", f.format)
-	case slices.Contains(formats, ending) && ending != f.format:
-		return failure.Usagef("--format %s contradicts the ending of %s: change one of them", f.format, platform.Quote(f.out.Path))
-	}
-	return nil
+var fileFormats = []string{inspect.ONNX, inspect.Safetensors}
+
+func (f *exportFlags) ending() string {
+	return strings.ToLower(strings.TrimPrefix(filepath.Ext(f.out.Path), "."))
 }
 
-func (f *exportFlags) write(c *cobra.Command, file *outfile.File, t *inspect.Trained) error {
-	content, notes, err := t.Export(f.format)
-	if err != nil {
-		return failure.Usage(err)
+func (f *exportFlags) wantsFolder() bool {
+	path := f.out.Path
+	if f.format != "" || path == "" || slices.Contains(fileFormats, f.ending()) {
+		return slices.Contains(hub.Libraries, f.format)
 	}
-	if err := file.Write(content); err != nil {
-		return err
+	return os.IsPathSeparator(path[len(path)-1]) || runs.IsFolder(path)
+}
+
+// claimFile checks the flags and settles the format.
+func (f *exportFlags) claimFile(c *cobra.Command, inputs ...string) (exporter, error) {
+	f.format = cmp.Or(f.format, f.ending())
+	switch {
+	case f.out.Path == "":
+		return nil, failure.Usagef("no file to write: name it with -o, such as -o network.%s", cmp.Or(f.format, inspect.ONNX))
+	case !slices.Contains(fileFormats, f.format):
+		return nil, failure.Usagef("format %q: give --format onnx or safetensors, or a file with that ending; for timm or Transformers, name a folder with a slash at its end", f.format)
 	}
-	if err := cli.PrintNotes(c.ErrOrStderr(), notes); err != nil {
-		return err
+	if err := f.checkFormat(); err != nil {
+		return nil, err
 	}
-	return f.out.Print(c, ExportJSON{f.out.Path, f.format, len(content)}, "%s: %s, %s", f.out.Path, f.format, host.Bytes(int64(len(content))))
+	file, err := outfile.Claim(c, f.out.Path, outfile.Export, inputs...)
+	return func(t *inspect.Trained) (_ int, notes []string, err error) {
+		var content []byte
+		if f.preprocessing {
+			content, notes, err = t.ExportWithPreprocessing()
+		} else {
+			content, notes, err = t.Export(f.format)
+		}
+		if err != nil {
+			return 0, nil, failure.Usage(err)
+		}
+		return len(content), notes, file.Write(content)
+	}, err
+}
+
+// claimFolder checks the flags. Its exporter settles the format.
+func (f *exportFlags) claimFolder(c *cobra.Command, inputs ...string) (exporter, error) {
+	if f.out.Path == "" {
+		return nil, failure.Usagef("no folder to write: name it with -o, such as -o network/")
+	}
+	if err := f.checkFormat(); err != nil {
+		return nil, err
+	}
+	folder, err := outfile.ClaimFolder(c, f.out.Path, outfile.ExportFolder, inputs...)
+	return func(t *inspect.Trained) (bytes int, _ []string, _ error) {
+		made, err := pretrained.Export(t, f.format)
+		if err != nil {
+			return 0, nil, failure.Usage(err)
+		}
+		f.format = made.Library
+		for _, content := range made.Files {
+			bytes += len(content)
+		}
+		return bytes, made.Notes, folder.Write(made.Files)
+	}, err
+}
+
+// checkFormat returns an error if another flag contradicts the format.
+func (f *exportFlags) checkFormat() error {
+	switch ending := f.ending(); {
+	case slices.Contains(fileFormats, ending) && ending != f.format:
+		return failure.Usagef("--format %s contradicts the ending of %s: change one of them", f.format, platform.Quote(f.out.Path))
+	case f.preprocessing && f.format == inspect.Safetensors:
+		return failure.Usagef("--with-preprocessing: a safetensors file has only weights: name a file that ends in .onnx, or leave the flag out and name a folder/ for timm or Transformers")
+	}
+	return nil
 }
 
 // ExportJSON is what `model export -o json` prints.
@@ -97,4 +163,5 @@ type ExportJSON struct {
 	File   string `json:"file"`
 	Format string `json:"file_format"`
 	Bytes  int    `json:"bytes"`
+	CalibratedJSON
 }
