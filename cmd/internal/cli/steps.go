@@ -34,7 +34,12 @@ func (n NextSteps) Serve(model string) {
 	n.Add("serve predictions over HTTP", "model", "serve", platform.Operand(model))
 }
 
-// Export suggests an ONNX file in the working directory, with the last element of name.
-func (n NextSteps) Export(model, name string) {
-	n.Add("export for other programs", "model", "export", platform.Operand(model), "--out", filepath.Base(name)+".onnx")
+// Export suggests an ONNX file in the working directory, with the last element of name. If the
+// model's channels are a photo's, the graph takes the photo: only such a graph marks unfamiliar images.
+func (n NextSteps) Export(model, name string, channels int) {
+	args := []string{"model", "export", platform.Operand(model)}
+	if channels == 1 || channels == 3 {
+		args = append(args, "--with-preprocessing")
+	}
+	n.Add("export for other programs", append(args, "--out", filepath.Base(name)+".onnx")...)
 }

@@ -34,6 +34,9 @@ func TestSuggestedCommandsUseTheCalibration(t *testing.T) {
 		if calibrated && !strings.Contains(line, "calibrated.safetensors") {
 			t.Errorf("%s ignores the calibration", steps[ran])
 		}
+		if strings.HasPrefix(line, "model export ") && !strings.Contains(line, "--with-preprocessing") {
+			t.Errorf("%s loses the mark of unfamiliar images", line)
+		}
 		if strings.HasPrefix(line, "model calibrate ") {
 			calibrated, steps = true, append(steps, suggested(printed)...)
 		}

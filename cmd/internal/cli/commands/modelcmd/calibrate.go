@@ -92,7 +92,7 @@ func (f *calibrateFlags) run(c *cobra.Command, name string) error {
 		if err := f.out.Show(c, r, r.print); err != nil || outfile.IsStream(c, file.Path) {
 			return err
 		}
-		f.suggest(c, name, file.Path, format, s.finds(t, file.Path))
+		f.suggest(c, t, s, name, file.Path, format)
 		return nil
 	})
 }

@@ -49,7 +49,8 @@ func (s subject) finds(t *inspect.Trained, path string) bool {
 
 // suggest prints the commands that use a new calibrated file. They go to stderr, because programs may
 // read the result.
-func (f *calibrateFlags) suggest(c *cobra.Command, name, file, format string, found bool) {
+func (f *calibrateFlags) suggest(c *cobra.Command, t *inspect.Trained, s subject, name, file, format string) {
+	found := s.finds(t, file)
 	if !found {
 		note(c, "commands that are given "+platform.Quote(name)+" do not know of this file, nor does the web UI: always name the file")
 	}
@@ -67,7 +68,7 @@ func (f *calibrateFlags) suggest(c *cobra.Command, name, file, format string, fo
 	}
 	next.Serve(file)
 	if format != inspect.ONNX {
-		next.Export(file, stem)
+		next.Export(file, stem, t.Net.Input().C)
 	}
 }
 

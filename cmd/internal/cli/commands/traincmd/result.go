@@ -111,7 +111,7 @@ func printNextSteps(out *cli.Printer, res *train.Result) {
 		model = filepath.Join(dir, rundir.Calibrated)
 	}
 	next.Serve(model)
-	next.Export(model, dir)
+	next.Export(model, dir, r.Data.Channels)
 	next.Add("two workers, the same digest", "train", "--job", path, "--workers", "2")
 }
 
