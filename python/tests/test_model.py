@@ -160,6 +160,10 @@ def test_pictures_and_exports(run, files):
     assert os.listdir() == ["mistakes.png"]
     for _ in range(2):
         assert run.export("model.onnx").bytes == Path("model.onnx").stat().st_size
+    assert run.export("photo.onnx", with_preprocessing=True).bytes > Path("model.onnx").stat().st_size
+    with pytest.raises(convoy.BadInput, match="timm") as caught:  # which has no such network
+        run.export("folder/")
+    assert "slash" not in str(caught.value)
     Path("mine.onnx").write_text("notes")
     with pytest.raises(convoy.BadInput, match="--overwrite"):
         run.export("mine.onnx")
