@@ -80,7 +80,7 @@ func (t *Trained) Export(format string) (file []byte, notes []string, err error)
 		notes = append(notes, "the exported network sees each image once: its metadata has evaluation.flip and evaluation.shift as the step views, which other programs must apply themselves")
 	}
 	if c := m.Card.Calibration; c.Summary != nil && format == ONNX {
-		notes = append(notes, "the graph divides its logits by the temperature, but marks unfamiliar images only with --with-preprocessing")
+		notes = append(notes, "the graph divides its logits by the temperature, but marks no unfamiliar images: `coordinator model export --with-preprocessing` writes one that does")
 	}
 	switch format {
 	case ONNX:

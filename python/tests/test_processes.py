@@ -131,7 +131,8 @@ model = convoy.open({str(run.path)!r})
 want = model.predict({files})
 if os.fork() == 0:
     with model:
-        print(model.predict({files}) == want)
+        same = model.predict({files}) == want
+    print(same)  # only once the fork's own process has ended
 input()
 """)
     assert python.stdout.readline() == "True\n"
