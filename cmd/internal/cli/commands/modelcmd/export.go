@@ -32,7 +32,7 @@ func exportCommand() *cobra.Command {
 	f := exportFlags{networkFlags: networkFlags{plainUnreachable: true}}
 	c := &cobra.Command{
 		Use:   "export RUN|JOB|FILE",
-		Short: "Export a trained network to ONNX, safetensors, timm or Transformers",
+		Short: "Export a network to ONNX, safetensors, timm or Transformers",
 		Long: `Writes a trained network for other programs. An ONNX file has the whole network,
 for batches of any size. With --with-preprocessing it takes one image of any
 size instead, and returns its probabilities. A safetensors file has the
