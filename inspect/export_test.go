@@ -144,7 +144,7 @@ func TestStandardizedHeadIsFolded(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := map[string]string{}
-	for _, x := range stateDict(m) {
+	for _, x := range StateDict(m) {
 		first[x.Name] = fmt.Sprintf("%.1f", x.Value.Float32s()[0])
 	}
 	if first["1.weight"] != "2.0" || first["1.bias"] != "-20.0" || first["1.unfolded.weight"] != "4.0" {
