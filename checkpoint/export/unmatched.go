@@ -14,6 +14,9 @@ func (m *Model) Unmatched(program string) (notes []string) {
 		notes = append(notes, fmt.Sprintf("`model predict` first reduces and compresses photos with a shorter side above %d pixels for this model, and %s cannot: their probabilities will differ",
 			in.Reduce.Side, program))
 	}
+	if oneSize := in.WidthFirst || in.Stored != [2]int{}; oneSize && in.Channels == 3 {
+		notes = append(notes, "for this model `model predict` decodes the colours of a JPEG file without interpolation, unlike Pillow: the probabilities of small JPEG files will differ")
+	}
 	if in.Figure != (card.Figure{}) {
 		notes = append(notes, program+" cannot find and redraw a symbol in a photo: give it images like the training images, light on black and centred, as for `model predict --as-is`")
 	}

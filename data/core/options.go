@@ -48,7 +48,7 @@ type Options struct {
 	SmallPhotos bool
 	// FitFor is the input of a job with job.PhotosOriginal. If it has a Fit, validation and test Photos
 	// are also stored as it fits their original pixels, and Manifest.Fitted says so. Only its settings
-	// for fitting count, without the size.
+	// for fitting count, without the size. With KeepAspect, it implies SmallPhotos for JPEG files.
 	FitFor job.Input
 	// Without KeepAspect, images of one size also become Photos if they are larger than
 	// FitHeight × FitWidth needs, and have more than HugeBytes in all. 0 means never.

@@ -199,3 +199,27 @@ func TestImportsForAJob(t *testing.T) {
 		t.Errorf("another input has the steps %q and the notes %q", steps, other.Set.Notes)
 	}
 }
+
+// Only photos are decoded as by Pillow. Other files give the same pixels either way.
+func TestSmallJPEGsArePhotos(t *testing.T) {
+	for _, c := range []struct {
+		ending, photos string
+		want           bool
+	}{{"jpg", "original", true}, {"jpg", "reduced", false}, {"png", "original", false}} {
+		files := map[string][]byte{}
+		for i := range 20 {
+			m := &image.RGBA{Pix: datafiles.Noise(4*64 + i)[i:], Stride: 4 * 8, Rect: image.Rect(0, 0, 8, 8)}
+			var b bytes.Buffer
+			if err := jpeg.Encode(&b, m, nil); err != nil {
+				t.Fatal(err)
+			}
+			files[fmt.Sprintf("%d/%d.%s", i%2, i, c.ending)] = map[string][]byte{"jpg": b.Bytes(), "png": datafiles.PNG(t, m)}[c.ending]
+		}
+		dir := datafiles.Write(t, files)
+		j := resolved(t, Opener{}, "data.dir="+dir, "input.photos="+c.photos)
+		n, steps := differing(t, j, dir, data.Test)
+		if j.Set.Manifest.HasPhotos() != c.want || slices.Contains(steps, "stored") == c.want || n > 0 {
+			t.Errorf("%+v: the steps are %q, and %d test examples differ", c, steps, n)
+		}
+	}
+}

@@ -32,6 +32,7 @@ type File struct {
 	Split string // Train, Val or Test
 	Label int    // index into the label sets if there are any, else into the classes
 	kept  decoded
+	jpeg  bool
 	read
 	err error
 }

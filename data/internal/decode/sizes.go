@@ -28,6 +28,7 @@ func (s *List) sizes(ctx context.Context, o dataset.Options) (found []sized, err
 	err = s.eachFile(ctx, tree.HeadBytes, o.Begin(dataset.StageSizes, len(s.Files)), func(f *File) error {
 		if h, err := headerOf(s.From, f.Path); err == nil {
 			f.shape = dataset.Shape{Channels: 3, Height: h.Height, Width: h.Width} // a header does not tell whether an image is grey
+			f.jpeg = h.Format == "JPEG"
 		}
 		return nil
 	})
@@ -61,7 +62,9 @@ func (s *List) chooseSize(ctx context.Context, o dataset.Options) (to conversion
 		return to, err
 	}
 	shape, one := found[0].first.shape, len(found) == 1
-	reduces := func() bool { return o.Reduces(shape, len(s.Files)) }
+	jpegs, _ := s.Count(func(f *File) bool { return f.jpeg })
+	needsPillowsPixels := jpegs > 0 && o.KeepAspect && o.FitFor.Fit != "" // which only photos have
+	reduces := func() bool { return needsPillowsPixels || o.Reduces(shape, len(s.Files)) }
 	to.Height, to.Width = cmp.Or(o.Height, o.FitHeight), cmp.Or(o.Width, o.FitWidth)
 	if one && (shape.Bytes() > dataset.MaxImageBytes || reduces()) { // it may be small enough if it is grey
 		if _, read, err := (conversion{Form: dataset.Form{Background: o.Background, RGB: o.RGB}}).load(s.From, found[0].first.Path); err == nil {
