@@ -132,6 +132,7 @@ CASES: dict[str, tuple[str, tuple[int, int] | None, list[str]]] = {
     "fitted": ("RGB", (40, 24), ["input.resize=24", "input.fit=pad", "input.filter=bicubic"]),
     "photos": ("RGB", None, ["input.resize=48", "input.fit=crop", "input.crop_pct=0.9", "input.filter=bicubic", "input.normalize=imagenet"]),
     "large-photos": ("RGB", None, ["input.resize=160", "input.fit=crop"]),
+    "reduced": ("RGB", None, ["input.resize=160", "input.fit=crop", "input.photos=reduced"]),
 }
 
 

@@ -21,7 +21,7 @@ func (m *Model) Unmatched(program string) (notes []string) {
 		notes = append(notes, program+" cannot find and redraw a symbol in a photo: give it images like the training images, light on black and centred, as for `model predict --as-is`")
 	}
 	if p := m.Recipe.Precision; p != "" {
-		notes = append(notes, fmt.Sprintf("the model has precision %s, and %s computes in float32: compare it with `model predict --precision fp32`", p, program))
+		notes = append(notes, fmt.Sprintf("the model has precision %s, and %s computes in float32: compare it with `model predict MODEL IMAGE --precision fp32`", p, program))
 	}
 	return notes
 }

@@ -64,7 +64,7 @@ func choosePhotos(f *job.File, set *data.Set) (*data.Set, error) {
 		return nil, errors.Join(err, set.Close())
 	}
 	if !core.EvaluatesOriginals(m, f.Input) {
-		remedy := text.If(f.Data.Dir == "" || data.IsImported(f.Data.Dir), ": a set from `coordinator data import --job JOB.yaml` avoids that")
+		remedy := text.If(f.Data.Dir == "" || data.IsImported(f.Data.Dir), ": a set from `coordinator data import FOLDER --job JOB.yaml` avoids that")
 		set.Notes = append(slices.Clip(set.Notes), fmt.Sprintf("the test photos of %s are stored reduced, so predictions from their files can differ slightly from the test%s", m.Name, remedy))
 	}
 	return set, nil

@@ -185,7 +185,7 @@ func TestImportsForAJob(t *testing.T) {
 		t.Fatal(err)
 	}
 	noted := func(j Job) bool {
-		return slices.ContainsFunc(j.Set.Notes, func(note string) bool { return strings.Contains(note, "data import --job") })
+		return slices.ContainsFunc(j.Set.Notes, func(note string) bool { return strings.Contains(note, "data import FOLDER --job") })
 	}
 	if j := resolved(t, Opener{}, "data.dir="+imported); j.Recipe.Hash() != own.Recipe.Hash() || noted(j) {
 		t.Errorf("the import gives another recipe than the folder, or the notes %q", j.Set.Notes)
