@@ -22,6 +22,7 @@ type schema struct {
 	Required   []string           `json:"required"`
 	Items      *schema            `json:"items"`
 	AnyOf      []*schema          `json:"anyOf"`
+	AllOf      []*schema          `json:"allOf"` // embedded structs
 }
 
 // promised returns each field that a checkout's schema describes, by command, with its type
@@ -54,7 +55,7 @@ func promised(t *testing.T, source string) map[string]bool {
 		for _, name := range s.Required {
 			all[at+"."+name+" required"] = true
 		}
-		for _, form := range s.AnyOf {
+		for _, form := range slices.Concat(s.AnyOf, s.AllOf) {
 			walk(at, form, within)
 		}
 		walk(at+"[]", s.Items, within)
