@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/job"
 )
@@ -17,18 +17,18 @@ func Ended(p api.Phase) bool { return p.Ended() }
 // PutStart uploads the state that a job starts from.
 //
 // Deprecated: use [Client.PutBlob].
-func (c *Client) PutStart(ctx context.Context, start *data.Set) error {
+func (c *Client) PutStart(ctx context.Context, start *core.Set) error {
 	return c.PutBlob(ctx, start.AsBlob())
 }
 
 // Start downloads the state that a job started from.
 //
 // Deprecated: use [Sets.Blob].
-func (s Sets) Start(ctx context.Context, from job.Start) (*data.Set, error) {
+func (s Sets) Start(ctx context.Context, from job.Start) (*core.Set, error) {
 	blob, err := s.Blob(ctx, from)
 	if err != nil {
 		return nil, err
 	}
 	source := &shardSource{sets: s}
-	return data.FromShards(blob.Manifest(), func(sha digest.Sum) ([]byte, error) { return source.Get(ctx, sha) })
+	return core.FromShards(blob.Manifest(), func(sha digest.Sum) ([]byte, error) { return source.Get(ctx, sha) })
 }

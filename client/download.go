@@ -15,7 +15,7 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/rpc"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -152,7 +152,7 @@ func (c *Client) fetchCheckpoint(ctx context.Context, from api.ReplicasClient, r
 }
 
 // Manifest downloads the manifest of a job's data set.
-func (c *Client) Manifest(ctx context.Context, d job.Data) (data.Manifest, error) {
+func (c *Client) Manifest(ctx context.Context, d job.Data) (core.Manifest, error) {
 	return c.Sets().Manifest(ctx, d)
 }
 

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 )
 
 // Submission is a job to submit.
@@ -22,15 +22,15 @@ type Submission struct {
 	File      []byte // YAML, as job.Parse reads it
 	// Data is the data set; nil for a built-in set. The cluster reads it at Data.Place if it may.
 	// Otherwise it is uploaded.
-	Data *data.Set
+	Data *core.Set
 	// Held is the manifest of a set that the cluster already has. It takes the place of Data.
-	Held *data.Manifest
+	Held *core.Manifest
 	// Initial has the weights or the state that the job starts from (see weights.Load), or is nil.
-	Initial *data.Blob
+	Initial *core.Blob
 	// Teacher has the model that the job file names in teacher.loaded, or is nil.
-	Teacher *data.Blob
+	Teacher *core.Blob
 	// Deprecated: use Initial.
-	Start *data.Set
+	Start *core.Set
 	// Owner is the user's name. Owners get equal shares of the workers.
 	Owner string
 	// Folds has the File and the Data of each fold, if the job has data.folds and trains more than
@@ -53,7 +53,7 @@ func (c *Client) request(ctx context.Context, s Submission) (*api.SubmitRequest,
 	} else if s.Data != nil {
 		request.Manifest, err = c.provide(ctx, s.Data)
 	}
-	for _, blob := range []*data.Blob{cmp.Or(s.Initial, s.Start.AsBlob()), s.Teacher} {
+	for _, blob := range []*core.Blob{cmp.Or(s.Initial, s.Start.AsBlob()), s.Teacher} {
 		if blob != nil && err == nil {
 			err = c.PutBlob(ctx, blob)
 		}
@@ -83,8 +83,8 @@ func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 }
 
 // copiesIn returns nil for a set without leaks, and for nil.
-func copiesIn(set *data.Set) *api.Copies {
-	if set == nil || set.Duplicates == (data.Duplicates{}) && set.Leaks == (data.Leaks{}) {
+func copiesIn(set *core.Set) *api.Copies {
+	if set == nil || set.Duplicates == (core.Duplicates{}) && set.Leaks == (core.Leaks{}) {
 		return nil
 	}
 	l := set.Leaks
@@ -98,7 +98,7 @@ func copiesIn(set *data.Set) *api.Copies {
 }
 
 // warningsOf returns the warnings of a set, which may be nil. It shortens them to what a job may have.
-func warningsOf(set *data.Set) (lines []string) {
+func warningsOf(set *core.Set) (lines []string) {
 	if set == nil {
 		return nil
 	}

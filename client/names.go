@@ -8,18 +8,18 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/job"
 )
 
 // putNames sends the file names of a set whose job has been submitted. The job does not need them,
 // and earlier releases do not take them, so a failure is not reported.
-func (c *Client) putNames(ctx context.Context, set *data.Set) {
+func (c *Client) putNames(ctx context.Context, set *core.Set) {
 	if set == nil {
 		return
 	}
-	if packed, err := set.PackedNames(); err == nil && packed != nil && len(packed) <= data.MaxNamesBytes {
+	if packed, err := set.PackedNames(); err == nil && packed != nil && len(packed) <= core.MaxNamesBytes {
 		sum := set.Manifest.Digest()
 		_, _ = call(ctx, c, ManifestLimit(c.timeout, packed), replica.PutNames, &api.NameList{Digest: sum[:], Packed: packed})
 	}
@@ -28,7 +28,7 @@ func (c *Client) putNames(ctx context.Context, set *data.Set) {
 // FileNames downloads the list of the files that the examples of a job's data set came from, for
 // (*data.Set).UseNames. It returns nil if the cluster has none.
 func (c *Client) FileNames(ctx context.Context, d job.Data) ([]byte, error) {
-	if data.Builtin(d.Name) {
+	if core.Builtin(d.Name) {
 		return nil, nil
 	}
 	sum, err := digest.Parse(d.Manifest)

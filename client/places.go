@@ -9,13 +9,13 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/place"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/system/objects"
 )
 
 // provide lets the cluster read a set at its place, or else uploads it. It returns the canonical
 // manifest.
-func (c *Client) provide(ctx context.Context, set *data.Set) ([]byte, error) {
+func (c *Client) provide(ctx context.Context, set *core.Set) ([]byte, error) {
 	if set.Place == "" {
 		return c.upload(ctx, set.Manifest, set.Shard)
 	}
@@ -32,7 +32,7 @@ func (c *Client) provide(ctx context.Context, set *data.Set) ([]byte, error) {
 
 // Place tells the cluster where a set lies, as after it has moved: see data.Set.Place. The jobs that
 // have the set continue from there. Submit does this too.
-func (c *Client) Place(ctx context.Context, m data.Manifest, at string) error {
+func (c *Client) Place(ctx context.Context, m core.Manifest, at string) error {
 	answer, err := c.offer(ctx, m, at)
 	if err == nil && answer.Declined != "" {
 		err = fmt.Errorf("%s cannot be read in place: %s", m.Title(), answer.Declined)
@@ -41,7 +41,7 @@ func (c *Client) Place(ctx context.Context, m data.Manifest, at string) error {
 }
 
 // offer names a set's place in each spelling, until the cluster takes one.
-func (c *Client) offer(ctx context.Context, m data.Manifest, at string) (first *api.PlaceSetResponse, _ error) {
+func (c *Client) offer(ctx context.Context, m core.Manifest, at string) (first *api.PlaceSetResponse, _ error) {
 	for _, name := range place.Spellings(at) {
 		answer, err := c.placeSet(ctx, m.Canonical(), name)
 		if hasCode(err, codes.Unimplemented) {

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/lists"
 	"convoy/job"
@@ -27,7 +27,7 @@ type Sets struct {
 	CacheBytes int64  // bounds the shards in Cache; 0 keeps all
 	// Store, if not nil, keeps the shards instead of files in Cache.
 	Store  ShardCache
-	Memory int64 // bounds the shards in memory, in bytes; see data.OpenShards
+	Memory int64 // bounds the shards in memory, in bytes; see core.OpenShards
 	// Trouble is called with the reason if a shard of a lazy set cannot be fetched. Then
 	// Sets tries again.
 	Trouble func(error)
@@ -70,18 +70,18 @@ func (s Sets) cached(err error) {
 
 // Open opens the data set of a recipe. A set that is larger than Memory is lazy and can be
 // used until life ends. Otherwise lazy is nil.
-func (s Sets) Open(ctx, life context.Context, r job.Recipe) (set *data.Set, lazy *data.Lazy, err error) {
+func (s Sets) Open(ctx, life context.Context, r job.Recipe) (set *core.Set, lazy *core.Lazy, err error) {
 	want, err := digest.Parse(r.Data.Manifest)
 	if err != nil {
 		return nil, nil, err
 	}
-	if data.Builtin(r.Data.Name) {
-		set, err := data.OpenBuiltin(want)
+	if core.Builtin(r.Data.Name) {
+		set, err := core.OpenBuiltin(want)
 		return set, nil, err
 	}
 	source := &shardSource{sets: s, cache: s.Store}
 	if s.Store == nil && s.Cache != "" {
-		if store, err := data.OpenStore(filepath.Join(s.Cache, "shards")); err != nil {
+		if store, err := core.OpenStore(filepath.Join(s.Cache, "shards")); err != nil {
 			s.cached(err)
 		} else {
 			source.cache = store
@@ -94,7 +94,7 @@ func (s Sets) Open(ctx, life context.Context, r job.Recipe) (set *data.Set, lazy
 	// A set that is held in memory gets all its shards during this call, and a lazy one none.
 	source.meter = &meter{Progress{What: "downloading " + m.Title(), Total: m.Bytes()}, s.Progress}
 	defer func() { source.meter = nil }()
-	if set, lazy, err = data.OpenShards(ctx, life, m, r.Window, s.Memory, source); err == nil {
+	if set, lazy, err = core.OpenShards(ctx, life, m, r.Window, s.Memory, source); err == nil {
 		set.UseNames(func() ([]byte, error) { return s.fileNames(life, want) })
 	}
 	return set, lazy, err
@@ -102,7 +102,7 @@ func (s Sets) Open(ctx, life context.Context, r job.Recipe) (set *data.Set, lazy
 
 // Blob opens the weights or the state that a job started from. The blob downloads its shards
 // when it is read, and can be used until ctx ends.
-func (s Sets) Blob(ctx context.Context, from job.Start) (*data.Blob, error) {
+func (s Sets) Blob(ctx context.Context, from job.Start) (*core.Blob, error) {
 	sum, err := digest.Parse(from.Manifest)
 	if err != nil {
 		return nil, err
@@ -112,28 +112,28 @@ func (s Sets) Blob(ctx context.Context, from job.Start) (*data.Blob, error) {
 		return nil, fmt.Errorf("state %s to start from: %w", from.State, err)
 	}
 	source := &shardSource{sets: s, meter: newMeter(s.Progress, "downloading "+m.Title(), m.Bytes())}
-	return data.OpenBlob(m, func(sha digest.Sum) ([]byte, error) { return source.Get(ctx, sha) })
+	return core.OpenBlob(m, func(sha digest.Sum) ([]byte, error) { return source.Get(ctx, sha) })
 }
 
 // Manifest downloads the manifest of a job's data set.
-func (s Sets) Manifest(ctx context.Context, d job.Data) (data.Manifest, error) {
-	if data.Builtin(d.Name) {
-		return data.Digits().Manifest, nil
+func (s Sets) Manifest(ctx context.Context, d job.Data) (core.Manifest, error) {
+	if core.Builtin(d.Name) {
+		return core.Digits().Manifest, nil
 	}
 	sum, err := digest.Parse(d.Manifest)
 	if err != nil {
-		return data.Manifest{}, err
+		return core.Manifest{}, err
 	}
 	return s.manifest(ctx, sum)
 }
 
-func (s Sets) manifest(ctx context.Context, want digest.Sum) (data.Manifest, error) {
-	return Ask(ctx, s.Replicas, 10*time.Second, func(ctx context.Context, conn grpc.ClientConnInterface) (data.Manifest, error) {
+func (s Sets) manifest(ctx context.Context, want digest.Sum) (core.Manifest, error) {
+	return Ask(ctx, s.Replicas, 10*time.Second, func(ctx context.Context, conn grpc.ClientConnInterface) (core.Manifest, error) {
 		answer, err := api.NewShardsClient(conn).FetchManifest(ctx, &api.FetchManifestRequest{Digest: want[:]})
 		if err != nil {
-			return data.Manifest{}, err
+			return core.Manifest{}, err
 		}
-		m, err := data.ParseManifest(answer.Manifest)
+		m, err := core.ParseManifest(answer.Manifest)
 		if err == nil && m.Digest() != want {
 			err = fmt.Errorf("the coordinator sent the manifest %s instead of %s", m.Digest(), want)
 		}
@@ -196,7 +196,7 @@ func (s *shardSource) download(ctx context.Context, sha digest.Sum) ([]byte, err
 
 // ReadExample reads an example from the cache, or else from a replica. So the cache may be
 // smaller than the set.
-func (s *shardSource) ReadExample(ctx context.Context, shard data.Shard, i int, pixels []byte) error {
+func (s *shardSource) ReadExample(ctx context.Context, shard core.Shard, i int, pixels []byte) error {
 	sha, offset := shard.Digest(), shard.Offset(i)
 	if s.cache != nil && s.cache.ReadAt(sha, pixels, offset) == nil {
 		return nil

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 )
 
@@ -27,8 +27,8 @@ func (c *Client) addKinds(ctx context.Context, sets []*api.SetUsage) (blobs uint
 		if err != nil || s.Name == "" || s.Kind != api.SetKind_SET_KIND_UNSPECIFIED {
 			continue
 		}
-		var m data.Manifest
-		if s.Name == data.BlobName { // saves the download of all other manifests
+		var m core.Manifest
+		if s.Name == core.BlobName { // saves the download of all other manifests
 			if m, err = c.Sets().manifest(ctx, sum); err != nil {
 				continue
 			}

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/job"
 )
@@ -23,12 +23,12 @@ type SweepSubmission struct {
 	Sweep            job.Sweep
 	// Data and Initial have an element for each trial, as in Submission, or none if all would
 	// be nil. Trials with the same set should share the pointer.
-	Data    []*data.Set
-	Initial []*data.Blob
+	Data    []*core.Set
+	Initial []*core.Blob
 	// Teachers has the teachers of the trials, in any order. An element may be nil.
-	Teachers []*data.Blob
+	Teachers []*core.Blob
 	// Deprecated: use Initial.
-	Start []*data.Set
+	Start []*core.Set
 }
 
 // SubmitSweep uploads what the trials need, and submits all of them or none.
@@ -39,7 +39,7 @@ func (c *Client) SubmitSweep(ctx context.Context, s SweepSubmission) (*api.Sweep
 func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.SweepRecord, err error) {
 	request := &api.SubmitSweepRequest{RequestId: s.RequestID, Owner: s.Owner, Plan: PlanOf(s.Sweep), Manifests: [][]byte{nil}}
 	limit := c.timeout + time.Duration(len(s.Sweep.Trials))*trialLimit
-	sent := map[*data.Set]uint32{nil: 0} // a data set's index into Manifests
+	sent := map[*core.Set]uint32{nil: 0} // a data set's index into Manifests
 	for _, set := range s.Data {
 		if _, ok := sent[set]; !ok && err == nil {
 			var manifest []byte
@@ -60,7 +60,7 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 	if err != nil {
 		return nil, err
 	}
-	ratios := map[*data.Set][]float32{}
+	ratios := map[*core.Set][]float32{}
 	for set := range sent {
 		ratios[set] = set.AspectRatios()
 	}

@@ -12,7 +12,7 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/shardpatch"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 )
 
@@ -25,7 +25,7 @@ func ManifestLimit(limit time.Duration, manifest []byte) time.Duration {
 
 // PutBlob uploads the weights or the state that a job starts from. The job file of a later
 // Submission names the blob in model.loaded or schedule.start.
-func (c *Client) PutBlob(ctx context.Context, blob *data.Blob) error {
+func (c *Client) PutBlob(ctx context.Context, blob *core.Blob) error {
 	manifest, err := c.upload(ctx, blob.Manifest(), blob.Shard)
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func (c *Client) PutBlob(ctx context.Context, blob *data.Blob) error {
 
 // upload sends the shards of a data set or a blob that the cluster lacks, without the images that
 // it has in other sets. It returns the canonical manifest.
-func (c *Client) upload(ctx context.Context, m data.Manifest, read func(data.Shard) ([]byte, error)) ([]byte, error) {
+func (c *Client) upload(ctx context.Context, m core.Manifest, read func(core.Shard) ([]byte, error)) ([]byte, error) {
 	manifest := m.Canonical()
 	response, err := call(ctx, c, ManifestLimit(c.timeout, manifest), replica.MissingShards, &api.MissingShardsRequest{Manifest: manifest})
 	if err != nil || len(response.GetSha256()) == 0 && !response.GetPlaced() {
@@ -49,7 +49,7 @@ func (c *Client) upload(ctx context.Context, m data.Manifest, read func(data.Sha
 	for _, sum := range response.GetSha256() {
 		missing[fmt.Sprintf("%x", sum)] = true
 	}
-	m.Shards = slices.DeleteFunc(slices.Clone(m.Shards), func(s data.Shard) bool { return !missing[s.SHA256] })
+	m.Shards = slices.DeleteFunc(slices.Clone(m.Shards), func(s core.Shard) bool { return !missing[s.SHA256] })
 	known := c.knownImages(ctx, manifest, m)
 	meter := newMeter(c.progress, "uploading "+m.Title(), m.Bytes())
 	for _, shard := range m.Shards {
@@ -69,7 +69,7 @@ func (c *Client) upload(ctx context.Context, m data.Manifest, read func(data.Sha
 }
 
 // knownImages asks which images the cluster has in other sets. missing lists the shards to upload.
-func (c *Client) knownImages(ctx context.Context, manifest []byte, missing data.Manifest) *shardpatch.Known {
+func (c *Client) knownImages(ctx context.Context, manifest []byte, missing core.Manifest) *shardpatch.Known {
 	known := &shardpatch.Known{}
 	limit := ManifestLimit(c.timeout, manifest)
 	// After an error, as from an earlier release, more bytes are sent. The upload reports a lost cluster.

@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"convoy/api"
-	"convoy/data"
 	"convoy/gradient"
 	"convoy/job"
 	"convoy/job/reading"
@@ -57,14 +56,14 @@ func Better(f job.File, d job.Data, s *api.Scores, dir string) Step {
 const fewTestExamples = 400
 
 // Folds returns the step that cross-validates a run whose test split is small, or the zero Step. path
-// is the run's job file.
-func Folds(f job.File, d job.Data, path string) Step {
+// is the run's job file. isImported is data.IsImported, whose package the worker must not link.
+func Folds(f job.File, d job.Data, path string, isImported func(dir string) bool) Step {
 	small := d.Test < fewTestExamples && d.Labelled() > d.Test
 	if !small || d.Folds > 0 || f.EarlyStop.Patience > 0 || f.Schedule.Start != (job.Start{}) || f.Teacher.From != "" {
 		return Step{}
 	}
 	args := []string{"train", "--job", path, "--folds", "5"}
-	if d.ValShare > 0 && !data.IsImported(f.Data.Dir) {
+	if d.ValShare > 0 && !isImported(f.Data.Dir) {
 		args = append(args, "--validation", "none")
 	}
 	return Step{"cross-validate on all images, calibrate, and find wrong labels", args}

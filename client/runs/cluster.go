@@ -10,7 +10,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/client/runs/verify"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -67,7 +67,7 @@ func (j *clusterJob) WriteModel(ctx context.Context, best bool, f *os.File) (*ap
 	return j.Reader().WriteModel(ctx, j.ID(), best, f)
 }
 
-func (j *clusterJob) Manifest(ctx context.Context) (*data.Manifest, error) {
+func (j *clusterJob) Manifest(ctx context.Context) (*core.Manifest, error) {
 	recipe, err := recipeOf(j)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (j *clusterJob) sets() client.Sets {
 	return sets
 }
 
-func (j *clusterJob) Data(life context.Context, _ func(error)) (*data.Set, *data.Lazy, error) {
+func (j *clusterJob) Data(life context.Context, _ func(error)) (*core.Set, *core.Lazy, error) {
 	recipe, err := recipeOf(j)
 	if err != nil {
 		return nil, nil, err
@@ -98,8 +98,8 @@ func (j *clusterJob) Record(ctx context.Context) (verify.Run, error) {
 	}
 	run := verify.Run{
 		Recipe: recipe, Rows: j.Rows(ctx, 0), Digests: map[int]digest.Sum{}, Data: j.Data,
-		Start:   func(ctx context.Context) (*data.Blob, error) { return j.sets().Blob(ctx, recipe.Stored()) },
-		Teacher: func(ctx context.Context) (*data.Blob, error) { return j.sets().Blob(ctx, recipe.Teacher.Stored()) },
+		Start:   func(ctx context.Context) (*core.Blob, error) { return j.sets().Blob(ctx, recipe.Stored()) },
+		Teacher: func(ctx context.Context) (*core.Blob, error) { return j.sets().Blob(ctx, recipe.Teacher.Stored()) },
 	}
 	if sum, err := digest.Parse(j.status.Digest); err == nil {
 		run.Digests[int(j.status.DigestStep)] = sum

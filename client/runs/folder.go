@@ -22,7 +22,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/client/runs/verify"
 	"convoy/cluster/ledger"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/inspect"
 	"convoy/internal/formats/rundir"
@@ -226,7 +226,7 @@ func (r *folder) Recipe() ([]byte, error) {
 	if errors.Is(err, os.ErrNotExist) || r.model != "" {
 		return nil, failure.Usage(errors.Join(errs...))
 	}
-	var m data.Manifest
+	var m core.Manifest
 	if err == nil {
 		m, err = inspect.ManifestNamed(r.home, file.Data.Name)
 	}
@@ -265,8 +265,8 @@ func (r *folder) Record(ctx context.Context) (verify.Run, error) {
 	}
 	run := verify.Run{
 		Recipe: recipe, Rows: r.Rows(ctx, 0), Digests: map[int]digest.Sum{}, Data: r.Data,
-		Start:   func(context.Context) (*data.Blob, error) { return inspect.Start(r.home, recipe.Stored()) },
-		Teacher: func(context.Context) (*data.Blob, error) { return inspect.Start(r.home, recipe.Teacher.Stored()) },
+		Start:   func(context.Context) (*core.Blob, error) { return inspect.Start(r.home, recipe.Stored()) },
+		Teacher: func(context.Context) (*core.Blob, error) { return inspect.Start(r.home, recipe.Teacher.Stored()) },
 	}
 	paths := r.checkpoints()
 	if len(paths) == 0 && r.job != "" {
@@ -286,7 +286,7 @@ func (r *folder) Record(ctx context.Context) (verify.Run, error) {
 	return run, nil
 }
 
-func (r *folder) Manifest(context.Context) (*data.Manifest, error) {
+func (r *folder) Manifest(context.Context) (*core.Manifest, error) {
 	recipe, err := recipeOf(r)
 	if err != nil {
 		return nil, failure.Usage(err)
@@ -294,7 +294,7 @@ func (r *folder) Manifest(context.Context) (*data.Manifest, error) {
 	return inspect.ManifestAround(r.home, recipe.Data)
 }
 
-func (r *folder) Data(life context.Context, fail func(error)) (*data.Set, *data.Lazy, error) {
+func (r *folder) Data(life context.Context, fail func(error)) (*core.Set, *core.Lazy, error) {
 	recipe, err := recipeOf(r)
 	if err != nil {
 		return nil, nil, failure.Usage(err)

@@ -17,7 +17,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/inspect"
 	"convoy/internal/formats/rundir"
@@ -235,13 +235,13 @@ func (f *Folders) WriteModel(ctx context.Context, id string, best bool, to *os.F
 	return r.WriteModel(ctx, best, to)
 }
 
-func (f *Folders) Manifest(ctx context.Context, d job.Data) (data.Manifest, error) {
+func (f *Folders) Manifest(ctx context.Context, d job.Data) (core.Manifest, error) {
 	for _, r := range f.all(ctx) {
 		if m, err := inspect.ManifestAround(r.home, d); err == nil && m != nil {
 			return *m, nil
 		}
 	}
-	return data.Manifest{}, fmt.Errorf("data set %s is not in the run's folder", d.Name)
+	return core.Manifest{}, fmt.Errorf("data set %s is not in the run's folder", d.Name)
 }
 
 func (f *Folders) Shard(ctx context.Context, sha digest.Sum) (shard []byte, err error) {

@@ -8,7 +8,7 @@ import (
 
 	"convoy/api"
 	"convoy/api/apitext"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/text"
 	"convoy/job"
@@ -137,7 +137,7 @@ type DataJSON struct {
 }
 
 // AboutSet describes an open data set.
-func AboutSet(set *data.Set) DataJSON {
+func AboutSet(set *core.Set) DataJSON {
 	m := set.Manifest
 	about := AboutRecipe(m.ForRecipe())
 	about.TestSource = set.TestFrom()

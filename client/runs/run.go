@@ -15,7 +15,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/client/runs/verify"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/inspect"
 	"convoy/internal/lists"
@@ -54,10 +54,10 @@ type Run interface {
 	Calibrated(state digest.Sum) (*inspect.Trained, error)
 	// Manifest describes the data set that the run trains on. It is nil for a file outside its
 	// run's folder.
-	Manifest(ctx context.Context) (*data.Manifest, error)
+	Manifest(ctx context.Context) (*core.Manifest, error)
 	// Data opens that data set. A set that does not fit into memory is lazy: it can be used until
 	// life ends, and calls fail if it cannot read a shard.
-	Data(life context.Context, fail func(error)) (*data.Set, *data.Lazy, error)
+	Data(life context.Context, fail func(error)) (*core.Set, *core.Lazy, error)
 	// Record returns what is needed to recompute the run's steps.
 	Record(ctx context.Context) (verify.Run, error)
 }
@@ -76,7 +76,7 @@ type Reader interface {
 	Sweeps(context.Context) iter.Seq2[*api.SweepSummary, error]
 
 	WriteModel(ctx context.Context, job string, best bool, f *os.File) (*api.JobStatus, error)
-	Manifest(context.Context, job.Data) (data.Manifest, error)
+	Manifest(context.Context, job.Data) (core.Manifest, error)
 	Shard(context.Context, digest.Sum) ([]byte, error)
 	FileNames(context.Context, job.Data) ([]byte, error)
 }

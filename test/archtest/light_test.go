@@ -40,3 +40,14 @@ func TestParameterServerLinksNoReader(t *testing.T) {
 		}
 	}
 }
+
+// A worker gets shards, and never a user's files.
+func TestWorkerLinksNoReader(t *testing.T) {
+	out, err := exec.Command("go", "list", "-deps", "convoy/cmd/worker").Output()
+	if err != nil || !strings.Contains(string(out), "convoy/data/core\n") {
+		t.Fatalf("go list: %v\n%s", err, out)
+	}
+	if strings.Contains(string(out), "\nconvoy/data/internal/formats\n") {
+		t.Error("the worker links the readers of data sets: import data/core instead of data")
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
+	"convoy/data"
 	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
@@ -105,7 +106,7 @@ func printNextSteps(out *cli.Printer, res *train.Result) {
 	if errFile == nil && f.Data.Dir != "" {
 		next.Add("find duplicates and other faults in the data", slices.Concat([]string{"data", "check", f.Data.Dir}, reading.Of(f.Data).Arguments())...)
 	}
-	if folds := advice.Folds(f, r.Data, path); errFile == nil && errRecipe == nil && folds.Args != nil {
+	if folds := advice.Folds(f, r.Data, path, data.IsImported); errFile == nil && errRecipe == nil && folds.Args != nil {
 		next.Add(folds.What, folds.Args...)
 	}
 	if mistakes := advice.Mistakes(dir); (res.TestExamples > 0 || res.CrossValidation != nil) && !slices.Equal(mistakes, better.Args) {

@@ -24,7 +24,7 @@ import (
 	"convoy/cluster/metrics"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/joining"
-	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
@@ -60,7 +60,7 @@ type options struct {
 
 // Command returns the program's command.
 func Command() *cobra.Command {
-	f := options{nats: cli.URLs{List: []string{"nats://127.0.0.1:4222"}}, cacheSize: cli.DefaultCacheBytes, memory: data.MaxResidentBytes}
+	f := options{nats: cli.URLs{List: []string{"nats://127.0.0.1:4222"}}, cacheSize: cli.DefaultCacheBytes, memory: core.MaxResidentBytes}
 	c := &cobra.Command{
 		Use:   "worker",
 		Short: "Compute gradients for a cluster",
@@ -109,8 +109,8 @@ func (f options) run(ctx context.Context) error {
 	if f.threads < 0 {
 		return failure.Usagef("--threads %d: want 1 or more, or 0 for all cores", f.threads)
 	}
-	if f.memory < 1<<20 || f.memory > data.MaxResidentBytes {
-		return failure.Usagef("--data-memory %s: want 1 MiB to %s", host.Bytes(f.memory), host.Bytes(data.MaxResidentBytes))
+	if f.memory < 1<<20 || f.memory > core.MaxResidentBytes {
+		return failure.Usagef("--data-memory %s: want 1 MiB to %s", host.Bytes(f.memory), host.Bytes(core.MaxResidentBytes))
 	}
 	if err := cmp.Or(f.probes.Check(f.security), f.checkPeer(), f.places.Check()); err != nil {
 		return err
