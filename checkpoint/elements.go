@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"convoy/internal/formats/safetensors"
+	"convoy/internal/numeric/floats"
 )
 
 var little = binary.LittleEndian
@@ -13,7 +14,7 @@ var little = binary.LittleEndian
 var decoders = map[string]func(b []byte) float32{
 	"F64":  func(b []byte) float32 { return float32(math.Float64frombits(little.Uint64(b))) },
 	"F32":  func(b []byte) float32 { return math.Float32frombits(little.Uint32(b)) },
-	"F16":  func(b []byte) float32 { return half(little.Uint16(b)) },
+	"F16":  func(b []byte) float32 { return floats.FromFloat16(little.Uint16(b)) },
 	"BF16": func(b []byte) float32 { return math.Float32frombits(uint32(little.Uint16(b)) << 16) },
 	"I64":  func(b []byte) float32 { return float32(int64(little.Uint64(b))) },
 	"I32":  func(b []byte) float32 { return float32(int32(little.Uint32(b))) },
@@ -28,18 +29,6 @@ var decoders = map[string]func(b []byte) float32{
 
 // elementBytes is the size of a type that decoders has.
 func elementBytes(dtype string) int { return int(safetensors.ElementBits[dtype] / 8) }
-
-// half converts IEEE 754's binary16, exactly.
-func half(h uint16) float32 {
-	sign, exponent, fraction := uint32(h>>15)<<31, uint32(h>>10&31), uint32(h&1023)
-	switch exponent {
-	case 0:
-		return math.Float32frombits(sign | math.Float32bits(float32(fraction)/(1<<24)))
-	case 31:
-		return math.Float32frombits(sign | 255<<23 | fraction<<13)
-	}
-	return math.Float32frombits(sign | (exponent+127-15)<<23 | fraction<<13)
-}
 
 // gather appends the elements of b to v, row by row. Strides count elements.
 func gather(v []float32, b []byte, dtype string, dims, strides []int) []float32 {

@@ -165,7 +165,7 @@ func TestRefusedWeights(t *testing.T) {
 
 func TestHalf(t *testing.T) {
 	for h, want := range map[uint16]float32{1: 0x1p-24, 0x83ff: -1023 * 0x1p-24, 0x400: 0x1p-14, 0x7bff: 65504, 0xfc00: float32(math.Inf(-1))} {
-		if got := half(h); got != want {
+		if got := decoders["F16"](little.AppendUint16(nil, h)); got != want {
 			t.Errorf("%#x is %v, want %v", h, got, want)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/decode"
+	"convoy/job"
 )
 
 // ImageForm says how to convert an image's pixels. The zero value keeps them as
@@ -14,6 +15,7 @@ type ImageForm struct {
 	Background    imagefile.Background // colour behind transparent pixels
 	RGB           bool                 // convert a grey image to RGB, with three equal channels
 	Height, Width int                  // resize to this size with Resize; 0 keeps the size
+	Values        job.Values           // the bands to read, and the window for more than 8 bits a channel
 }
 
 // ImageSize returns the size of the upright image in a file. It reads only the

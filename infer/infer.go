@@ -31,6 +31,7 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/system/host"
+	"convoy/job"
 	"convoy/job/card"
 	"convoy/nn"
 	"convoy/nn/onepass"
@@ -41,11 +42,14 @@ type Options struct {
 	// Threads is the number of cores that all calls share. The default is runtime.GOMAXPROCS.
 	Threads int
 	// MaxPixels rejects larger images before they are decoded. The default and maximum is 2²⁷.
-	// Decoding takes up to 10 bytes a pixel.
+	// Decoding takes up to 10 bytes a pixel, or about 30 with more than 8 bits a channel.
 	MaxPixels int
 	// Background is the colour behind transparent pixels, "white" or "black". The default is that of
 	// the training images. If they had none it is white, or black if the image is invisible on white.
 	Background string
+	// Values chooses the bands of an image, and the intensity window for more than 8 bits a channel. The
+	// default of each is that of the training images. Without a window, such files are rejected.
+	Values job.Values
 	// Invert exchanges light and dark.
 	Invert bool
 	// AsIs uses the whole image. Otherwise a model that was trained on single figures, such as MNIST's
@@ -154,7 +158,7 @@ func New(file modelfile.Model, o Options) (_ *Model, err error) {
 		return nil, err
 	}
 	m := &Model{file: file, classes: classesOf(file.Card), cores: newCores(cmp.Or(o.Threads, runtime.GOMAXPROCS(0)))}
-	m.steps, err = prepare.ForFiles(file.Card.Input, prepare.Options{MaxPixels: o.MaxPixels, Background: imagefile.Background(o.Background), Invert: o.Invert, Whole: o.AsIs, Draft: o.FastDecode})
+	m.steps, err = prepare.ForFiles(file.Card.Input, prepare.Options{MaxPixels: o.MaxPixels, Background: imagefile.Background(o.Background), Values: o.Values, Invert: o.Invert, Whole: o.AsIs, Draft: o.FastDecode})
 	if err != nil {
 		return nil, err
 	}

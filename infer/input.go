@@ -13,12 +13,13 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/panics"
+	"convoy/job"
 )
 
 // These are the kinds of errors about an image. Test for them with errors.Is.
 var (
-	// ErrNotImage is for a file that is damaged, or not PNG, JPEG, GIF, BMP, WebP, TIFF or PNM with 8
-	// bits a channel.
+	// ErrNotImage is for a file that is damaged, is not PNG, JPEG, GIF, BMP, WebP, TIFF or PNM, or
+	// needs Options.Values.
 	ErrNotImage = prepare.ErrNotImage
 	// ErrTooLarge is for an image that exceeds Options.MaxPixels or the memory.
 	ErrTooLarge = prepare.ErrTooLarge
@@ -74,6 +75,7 @@ type ImageInfo struct {
 type Changes struct {
 	Turned     bool            // the image was rotated upright, by the camera's orientation tag
 	Background string          // background of transparent pixels, or ""
+	Values     job.Values      // the bands that were chosen, and the window if the image needed one
 	Figure     image.Rectangle // the part that was cut out and centred; empty if the whole image was used
 	Inverted   bool            // a dark figure became light
 }
@@ -83,6 +85,12 @@ func (c Changes) String() string {
 	var done []string
 	if c.Turned {
 		done = append(done, "turned upright")
+	}
+	if bands := c.Values.Bands.String(); bands != "" {
+		done = append(done, "bands "+bands)
+	}
+	if window := c.Values.Intensity.String(); window != "" {
+		done = append(done, "intensity "+window)
 	}
 	if c.Background != "" {
 		done = append(done, "put on "+c.Background)
@@ -109,7 +117,7 @@ func (in *Input) Image() ImageInfo {
 	f := in.fitted
 	return ImageInfo{
 		Name: in.name, Height: f.Height, Width: f.Width, Seen: f.Seen, Light: f.Light, Lost: f.Lost,
-		Changes: Changes{Turned: f.Turned, Background: string(f.Background), Figure: f.Figure, Inverted: f.Inverted},
+		Changes: Changes{Turned: f.Turned, Background: string(f.Background), Values: f.Values, Figure: f.Figure, Inverted: f.Inverted},
 	}
 }
 

@@ -16,7 +16,8 @@ func (e Explanation) Draw(file []byte, side int) (image.Image, error) {
 	if side < 1 || side > imagefile.MaxSide {
 		return nil, fmt.Errorf("a picture's side of %d pixels: want 1 to %d", side, imagefile.MaxSide)
 	}
-	p, err := imagefile.Decode(file, cmp.Or(imagefile.Background(e.Image.Changes.Background), imagefile.White))
+	changes := e.Image.Changes
+	p, err := imagefile.Decode(file, imagefile.Options{Background: cmp.Or(imagefile.Background(changes.Background), imagefile.White), Values: changes.Values})
 	if err != nil {
 		return nil, err
 	}

@@ -90,6 +90,10 @@ var keys = []key{
 		since(5).readingFlag("path", "folder, archive, table, list or value of the split column that has the test examples"),
 	lineKey("data.encoding", func(f *File) *string { return &f.Data.Layout.Encoding }, "Encoding of tables and file names that are not Unicode, such as gbk or shift_jis.").or("detected").
 		since(5).readingFlag("name", "encoding of tables and file names that are not Unicode, such as gbk or shift_jis"),
+	textKey("data.intensity", func(f *File) *string { return &f.Data.Layout.Intensity }, checkIntensity, "Values that become black and white in images with more than 8 bits a channel. full takes the whole range of each file's depth.").or("chosen from the training images").
+		since(7).example("0:4095").readingFlag("window", "values that become black and white in images with more than 8 bits a channel, such as 0:4095, or full (default: from the training images)"),
+	bandsKey("One to three bands of the images that become their channels, counted from 1.").or("grey or RGB").
+		since(7).example("4,3,2").readingFlag("numbers", "one to three bands of the images that become their channels, counted from 1, such as 4,3,2"),
 	columnKey("data.group_column", func(f *File) *string { return &f.Data.Table.GroupColumn }, "Column that names groups, such as patients, whose images must stay in one split. none says that there are none.").or("no groups").
 		since(5).readingFlag("column", "column that names groups, such as patients, whose images must stay in one split; none says that there are none"),
 	patternKey("data.group_pattern", func(f *File) *string { return &f.Data.Layout.GroupPattern }, "Takes groups from file names: the part of each path that the parentheses match.").or("no groups").

@@ -17,7 +17,12 @@ type Layout struct {
 	TrainFrom, ValFrom, TestFrom string
 	// Encoding is that of tables and file names that are not Unicode, such as gbk.
 	Encoding string
+	// Intensity and Bands are the texts that ParseValues reads.
+	Intensity, Bands string
 }
+
+// Values returns Intensity and Bands.
+func (l Layout) Values() (Values, error) { return ParseValues(l.Intensity, l.Bands) }
 
 // lineKey is a key that takes one line of text.
 func lineKey(path string, field func(*File) *string, meaning string) key {

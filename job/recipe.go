@@ -72,6 +72,8 @@ type Data struct {
 	// Photos is not zero if the images have their own sizes. Height and Width are then the
 	// input's size that they were reduced for.
 	Photos Reduction `json:"photos,omitzero"`
+	// Values says how the numbers in the image files became the examples' pixels.
+	Values Values `json:"values,omitzero"`
 	// ValShare is the share that was set aside as the validation split, else 0.
 	ValShare Validation `json:"val_share,omitempty"`
 	// Target is "" if each example has one class, or TargetSeveral.
@@ -297,5 +299,5 @@ func (d Data) check() error {
 		d.Channels > maxPixels || d.Height > maxPixels/d.Channels || d.Width > maxPixels/d.Channels/d.Height {
 		return fmt.Errorf("data set %s has examples of %d×%d×%d: want 1 to %d values", d.Name, d.Channels, d.Height, d.Width, maxPixels)
 	}
-	return d.Photos.Check()
+	return cmp.Or(d.Photos.Check(), d.Values.Check())
 }

@@ -61,6 +61,8 @@ type Manifest struct {
 	// Fitted names the input to which the original pixels of the validation and test photos were
 	// fitted, if any: see Options.FitFor.
 	Fitted string `json:"fitted,omitempty"`
+	// Values says how the numbers in the image files became pixels.
+	Values job.Values `json:"values,omitzero"`
 	// Validation says how test examples were set aside. It is nil if the set
 	// came with test examples.
 	Validation *Aside `json:"validation,omitempty"`
@@ -310,7 +312,7 @@ func (m Manifest) checkKind() error {
 	case m.HasPhotos() && m.Channels != 1 && m.Channels != 3:
 		return fmt.Errorf("photos of %d channels: want 1 or 3", m.Channels)
 	}
-	return cmp.Or(m.checkLabelSets(), m.checkFolds(), m.Photos.Check())
+	return cmp.Or(m.checkLabelSets(), m.checkFolds(), m.Photos.Check(), m.Values.Check())
 }
 
 // checkShard checks s. The shards before it list the examples of its split up
@@ -352,6 +354,6 @@ func (m Manifest) ForRecipe() job.Data {
 	return job.Data{
 		Name: m.Name, Manifest: m.Digest().String(), Train: m.Train, Val: m.Val, Test: m.Test,
 		Classes: m.Classes, Channels: m.Channels, Height: m.Height, Width: m.Width, Photos: m.Photos, ValShare: m.valShare(), Target: m.Target,
-		Unlabelled: m.Unlabelled, LabelledManifest: m.labelledDigest(), Folds: m.Folds,
+		Unlabelled: m.Unlabelled, LabelledManifest: m.labelledDigest(), Folds: m.Folds, Values: m.Values,
 	}
 }

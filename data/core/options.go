@@ -72,12 +72,15 @@ type Options struct {
 	// Folds above 0 sets no test examples aside, for a job that cross-validates with that many folds.
 	Folds int
 	// Whole reads a set only to evaluate a network. If it has no test examples, all its
-	// examples become test examples. One class is then enough.
+	// examples become test examples. One class is then enough. No intensity window is chosen,
+	// because that must be the network's.
 	Whole bool
 	// Table says how to read labels from a table or from Parquet files.
 	Table job.Table
 	// Layout says what the files mean, where that is not evident.
 	Layout job.Layout
+	// Values are those of a network that the set is read for. Layout's take precedence.
+	Values job.Values
 	// Recorded reads the set of a run again. Files with several plausible meanings are otherwise an
 	// error. With Recorded they get the meaning that a run without these options has given them.
 	Recorded bool
@@ -112,7 +115,7 @@ func (o Options) check() error {
 	case o.CropPct != 0 && !(o.CropPct >= 0.25 && o.CropPct <= 1):
 		return fmt.Errorf("crop_pct %v: want 0.25 to 1", o.CropPct)
 	}
-	return cmp.Or(checkFit(o.FitFor), checkResize(o.Height, o.Width), checkResize(o.FitHeight, o.FitWidth), o.reading().Check())
+	return cmp.Or(checkFit(o.FitFor), checkResize(o.Height, o.Width), checkResize(o.FitHeight, o.FitWidth), o.reading().Check(), o.Values.Check())
 }
 
 func (o Options) reading() reading.Reading { return reading.Reading{Table: o.Table, Layout: o.Layout} }
@@ -157,8 +160,9 @@ func (o Options) reduces(s dataset.Shape, n int) bool {
 }
 
 func (o Options) forReader() dataset.Options {
+	values, _ := o.Layout.Values() // check has read them
 	return dataset.Options{
-		Form:   dataset.Form{Background: o.background(), RGB: o.RGB, Height: o.Height, Width: o.Width},
+		Form:   dataset.Form{Background: o.background(), Values: values.Or(o.Values), RGB: o.RGB, Height: o.Height, Width: o.Width},
 		Format: o.Format, TestSplit: o.TestSplit, Scratch: o.Scratch, PhotoCache: o.PhotoCache,
 		Coarse: o.Coarse, SkipBroken: o.SkipBroken, Nested: o.Nested, FitHeight: o.FitHeight, FitWidth: o.FitWidth,
 		Whole: o.Whole, Table: o.Table, Layout: o.Layout, Recorded: o.Recorded,

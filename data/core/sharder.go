@@ -171,7 +171,7 @@ func (s sharder) names() func() (fileNames, error) {
 // describe returns the part of a manifest that is known before the examples are
 // read.
 func describe(s dataset.Set) Manifest {
-	m := Manifest{Classes: s.Classes, ClassNames: s.ClassNames, Channels: s.Channels, Height: s.Height, Width: s.Width, Photos: job.Reduction{Side: s.Side}, Fitted: s.Fit}
+	m := Manifest{Classes: s.Classes, ClassNames: s.ClassNames, Channels: s.Channels, Height: s.Height, Width: s.Width, Photos: job.Reduction{Side: s.Side}, Fitted: s.Fit, Values: s.Values}
 	if s.LabelSets != nil {
 		m.Target, m.LabelSets = job.TargetSeveral, s.LabelSets
 	}

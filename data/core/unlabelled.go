@@ -73,6 +73,7 @@ func WithUnlabelled(ctx context.Context, s *Set, o Options, read func(dataset.Sh
 		return nil, nil, fmt.Errorf("the examples of %s have %d channels, and image files have 1 or 3: train without unlabelled images", m.Name, m.Channels)
 	}
 	form := o.forReader()
+	form.Values = m.Values
 	form.Side, form.Background = m.Photos.Side, cmp.Or(imagefile.Background(m.Photos.Background), o.Background, imagefile.White)
 	files, err := read(m.shape(), form)
 	if err != nil {

@@ -121,7 +121,7 @@ func (b *bmpFile) findMasks(info []byte, size int) error {
 	for i := range n {
 		b.masks[i] = binary.LittleEndian.Uint32(info[40+4*i:])
 		if wide := bits.OnesCount32(b.masks[i]); wide > 8 {
-			return moreBits(wide)
+			return convert(fmt.Sprintf("BMP with %d bits a channel", wide))
 		}
 	}
 	b.storage = bmpPlain

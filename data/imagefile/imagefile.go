@@ -2,10 +2,10 @@
 // and PNM. It recognises a format by the file's first bytes, not by its name.
 //
 // An image has 8 bits a channel and is grey or RGB. Files with fewer bits or a
-// palette are converted, which loses nothing. Files with more bits a channel
-// would lose some, so they are rejected with a remedy. Images are returned
-// upright, according to the orientation that cameras record in Exif. All
-// arithmetic uses integers, so every machine reads the same bytes.
+// palette are converted, which loses nothing. Files with more bits, or with signed
+// or floating-point numbers, need an intensity window. Images are returned
+// upright, according to the orientation that cameras record in Exif. Every
+// machine reads the same bytes.
 //
 // If a format leaves a choice, pixels follow Pillow, with which most data sets
 // of the field were read. JPEG is the exception: image/jpeg repeats the samples
@@ -17,11 +17,10 @@ import (
 	"fmt"
 	"image"
 	"io"
-	"path/filepath"
-	"slices"
 	"strings"
 
 	"convoy/data/internal/codec"
+	"convoy/job"
 )
 
 // Header describes an image. It can be read without decoding pixels.
@@ -29,6 +28,9 @@ type Header struct {
 	Format        string // "JPEG"
 	Height, Width int    // of the upright image, in pixels
 	Orientation   Orientation
+	Depth         Depth
+	// PixelBytes is the size of all bands of a pixel, unpacked. It is 0 if the format limits that to 8.
+	PixelBytes int
 }
 
 // These limits keep a small file from requesting unlimited memory. Photographs
@@ -36,6 +38,7 @@ type Header struct {
 const (
 	MaxSide   = codec.MaxSide   // 2¹⁴
 	MaxPixels = codec.MaxPixels // 2²⁷
+	maxBytes  = 8 * MaxPixels   // of all bands, unpacked
 )
 
 func (h Header) check() error {
@@ -45,6 +48,8 @@ func (h Header) check() error {
 	case h.Height > MaxSide || h.Width > MaxSide || h.Height*h.Width > MaxPixels:
 		return fmt.Errorf("the image has %d×%d pixels, and sides of at most %d with %d million pixels in all are read: make it smaller",
 			h.Width, h.Height, MaxSide, MaxPixels/1_000_000)
+	case h.Height*h.Width*h.PixelBytes > maxBytes:
+		return fmt.Errorf("the image has %d×%d pixels of %d bytes, and at most 1 GiB is read: make it smaller", h.Width, h.Height, h.PixelBytes)
 	}
 	return nil
 }
@@ -57,17 +62,20 @@ type format struct {
 	// header reads the size of the stored image and its orientation.
 	header func(f file) (Header, error)
 	decode func(content []byte) (image.Image, error)
-	unread func(content []byte) Loss
+	// samples replaces decode if the depth is not Plain, or bands are chosen. If it is nil, they are
+	// taken from the result of decode.
+	samples func(content []byte, chosen job.Bands) (*Samples, error)
+	unread  func(content []byte) Loss
 }
 
 var formats = []format{
-	{"PNG", starts("\x89PNG\r\n\x1a\n"), pngHeader, decodePNG, pngUnread},
-	{"JPEG", starts("\xff\xd8"), jpegHeader, decodeJPEG, jpegUnread},
-	{"GIF", starts("GIF87a", "GIF89a"), gifHeader, decodeGIF, gifUnread},
-	{"BMP", isBMP, bmpHeader, decodeBMP, nothingUnread},
-	{"WebP", isWebP, webpHeader, decodeWebP, webpUnread},
-	{"TIFF", isTIFF, tiffHeader, decodeTIFF, tiffUnread},
-	{"PNM", isPNM, pnmHeader, decodePNM, pnmUnread},
+	{"PNG", starts("\x89PNG\r\n\x1a\n"), pngHeader, decodePNG, nil, pngUnread},
+	{"JPEG", starts("\xff\xd8"), jpegHeader, decodeJPEG, nil, jpegUnread},
+	{"GIF", starts("GIF87a", "GIF89a"), gifHeader, decodeGIF, nil, gifUnread},
+	{"BMP", isBMP, bmpHeader, decodeBMP, nil, nothingUnread},
+	{"WebP", isWebP, webpHeader, decodeWebP, nil, webpUnread},
+	{"TIFF", isTIFF, tiffHeader, decodeTIFF, tiffSamples, tiffUnread},
+	{"PNM", isPNM, pnmHeader, decodePNM, pnmSamples, pnmUnread},
 }
 
 // sniffed is the number of bytes at a file's start that are needed to recognise
@@ -124,29 +132,77 @@ type Image struct {
 	Lost        Loss
 }
 
-// Decode decodes an image file. It blends transparent pixels with the
-// background; without a background, they are an error.
-func Decode(content []byte, on Background) (*Image, error) {
-	if !on.valid() {
-		return nil, fmt.Errorf("background %q: choose %s or %s", on, White, Black)
+// Options say how the content of a file becomes pixels.
+type Options struct {
+	Background Background // without one, transparent pixels are an error
+	Values     job.Values
+}
+
+// Decode decodes an image file. If its depth needs an intensity window and o has none, the error is
+// a NoWindow.
+func Decode(content []byte, o Options) (*Image, error) {
+	if !o.Background.valid() {
+		return nil, fmt.Errorf("background %q: choose %s or %s", o.Background, White, Black)
 	}
 	found, h, err := open(fileOf(content))
 	if err != nil {
 		return nil, err
 	}
-	m, err := found.decode(content)
-	if err != nil {
-		return nil, wrong(found.name, err)
-	}
-	if !eightBits(m) {
-		return nil, moreBits(16)
-	}
-	p := &Image{Header: h, Lost: found.unread(content)}
-	if err := p.fill(m, on); err != nil {
+	p := &Image{Header: h}
+	if err := found.fill(p, content, o); err != nil {
 		return nil, err
 	}
-	p.Orientation.Apply(p.Pixels, p.Channels, m.Bounds().Dy(), m.Bounds().Dx())
+	p.Lost |= found.unread(content) &^ lossIf(o.Values.Bands != job.Bands{}, LostBands)
+	if h.Orientation.swaps() {
+		h.Height, h.Width = h.Width, h.Height
+	}
+	p.Orientation.Apply(p.Pixels, p.Channels, h.Height, h.Width)
 	return p, nil
+}
+
+// fill gives p the pixels of a file, as they are stored.
+func (f format) fill(p *Image, content []byte, o Options) error {
+	if p.Depth != Plain || o.Values.Bands != (job.Bands{}) {
+		s, err := f.read(content, o.Values.Bands)
+		if err != nil {
+			return err
+		}
+		return p.window(s, o)
+	}
+	m, err := f.decode(content)
+	if err != nil {
+		return wrong(f.name, err)
+	}
+	return p.fill(m, o.Background)
+}
+
+// ReadSamples returns the numbers in the chosen bands of an image file.
+func ReadSamples(content []byte, chosen job.Bands) (*Samples, error) {
+	found, _, err := open(fileOf(content))
+	if err != nil {
+		return nil, err
+	}
+	return found.read(content, chosen)
+}
+
+func (f format) read(content []byte, chosen job.Bands) (s *Samples, err error) {
+	if f.samples != nil {
+		s, err = f.samples(content, chosen)
+	} else {
+		s, err = decodedSamples(f.decode, content, chosen)
+	}
+	if err != nil {
+		return nil, wrong(f.name, err)
+	}
+	return s, nil
+}
+
+func decodedSamples(decode func([]byte) (image.Image, error), content []byte, chosen job.Bands) (*Samples, error) {
+	m, err := decode(content)
+	if err != nil {
+		return nil, err
+	}
+	return SamplesOf(m, chosen)
 }
 
 // unsupported is the error for a valid file of an unsupported kind. It contains
@@ -165,29 +221,4 @@ func wrong(format string, err error) error {
 		return fmt.Errorf("this %s file ends too early: copy or download it again", format)
 	}
 	return fmt.Errorf("this %s file is damaged (%w): copy or download it again", format, err)
-}
-
-// endings lists the endings of image files. It includes formats that cannot be
-// decoded, so that such a file is an error and is not silently ignored.
-var endings = []string{
-	".png", ".apng", ".jpg", ".jpeg", ".jpe", ".jfif", ".jif", ".bmp", ".dib", ".gif", ".webp", ".tif", ".tiff",
-	".ppm", ".pgm", ".pbm", ".pnm", ".pam", ".heic", ".heif", ".hif", ".avif", ".jp2", ".jxl",
-}
-
-// HasEnding reports whether a file's name has the ending of an image file, in
-// upper or lower case.
-func HasEnding(name string) bool {
-	return slices.Contains(endings, strings.ToLower(filepath.Ext(name)))
-}
-
-// HasSignature reports whether a file can be opened, and its first bytes show that it is an image.
-// BMP and PNM do not count: a text may begin like them.
-func HasSignature[F io.ReadCloser](open func(name string) (F, error), name string) bool {
-	f, err := open(name)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = f.Close() }() // only read
-	head, err := io.ReadAll(io.LimitReader(f, 12))
-	return err == nil && (isWebP(head) || has(head, 0, "\x89PNG\r\n\x1a\n", "\xff\xd8\xff", "GIF87a", "GIF89a", "II*\x00", "MM\x00*"))
 }

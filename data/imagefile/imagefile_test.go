@@ -94,7 +94,7 @@ func TestDecode(t *testing.T) {
 		"TIFF with LZW": file64(t, "TIFF with LZW"), "TIFF with PackBits": file64(t, "TIFF with PackBits"),
 		"TIFF with Deflate": file64(t, "TIFF with Deflate"), "TIFF in CMYK": file64(t, "TIFF in CMYK"),
 	} {
-		p, err := Decode(file, None)
+		p, err := Decode(file, Options{})
 		if err != nil || p.Channels != 3 || p.Width != wide || p.Height != high || !strings.Contains(name, p.Format) {
 			t.Errorf("%s: %+v, %v", name, p, err)
 			continue
@@ -108,7 +108,7 @@ func TestDecode(t *testing.T) {
 			}
 		}
 	}
-	p, err := Decode(file64(t, "fax"), None)
+	p, err := Decode(file64(t, "fax"), Options{})
 	if err != nil || p.Channels != 1 {
 		t.Fatal(p, err)
 	}
@@ -147,7 +147,7 @@ func TestOrientation(t *testing.T) {
 		8: func(x, y int) (int, int) { return y, wide - 1 - x },
 		9: func(x, y int) (int, int) { return x, y }, // no such orientation
 	} {
-		p, err := Decode(withExif(stored, append(exif(o), 0, 0, 0, 0, 0, 0)), None)
+		p, err := Decode(withExif(stored, append(exif(o), 0, 0, 0, 0, 0, 0)), Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -161,13 +161,13 @@ func TestOrientation(t *testing.T) {
 			}
 		}
 	}
-	if p, err := Decode(file64(t, "WebP, turned"), None); err != nil || p.Orientation != 6 || p.Width != high {
+	if p, err := Decode(file64(t, "WebP, turned"), Options{}); err != nil || p.Orientation != 6 || p.Width != high {
 		t.Errorf("WebP: %+v, %v", p, err)
 	}
 	photo := made(t, func(w io.Writer, m image.Image) error { return jpeg.Encode(w, m, nil) }, sample())
 	segment := append([]byte("Exif\x00\x00"), append(exif(8), 0, 0, 0, 0, 0, 0)...)
 	photo = slices.Concat(photo[:2], []byte{0xff, 0xe1, 0, byte(len(segment) + 2)}, segment, photo[2:])
-	if h, err := ReadHeader(bytes.NewReader(photo), int64(len(photo))); err != nil || h != (Header{"JPEG", wide, high, 8}) {
+	if h, err := ReadHeader(bytes.NewReader(photo), int64(len(photo))); err != nil || h != (Header{Format: "JPEG", Height: wide, Width: high, Orientation: 8}) {
 		t.Errorf("JPEG: %+v, %v", h, err)
 	}
 }
@@ -178,14 +178,14 @@ func TestBackground(t *testing.T) {
 	m.SetNRGBA(1, 0, color.NRGBA{9, 9, 9, 255})
 	file := made(t, png.Encode, m)
 	for on, want := range map[Background]byte{White: 224, Black: 20} {
-		if p, err := Decode(file, on); err != nil || !p.Transparent || p.Pixels[0] != want || p.Pixels[1] != 9 {
+		if p, err := Decode(file, Options{Background: on}); err != nil || !p.Transparent || p.Pixels[0] != want || p.Pixels[1] != 9 {
 			t.Errorf("on %s: %+v, %v", on, p, err)
 		}
 	}
-	if _, err := Decode(file, None); err == nil || !strings.Contains(err.Error(), "transparent pixels") {
+	if _, err := Decode(file, Options{}); err == nil || !strings.Contains(err.Error(), "transparent pixels") {
 		t.Error(err)
 	}
-	if _, err := Decode(file, "green"); err == nil || !strings.Contains(err.Error(), "choose white or black") {
+	if _, err := Decode(file, Options{Background: "green"}); err == nil || !strings.Contains(err.Error(), "choose white or black") {
 		t.Error(err)
 	}
 }
@@ -214,7 +214,7 @@ func TestForeign(t *testing.T) {
 		"":                                              "the file is empty",
 		"\x00\x00\x00\x00\x00":                          "not an image in a format that is read",
 	} {
-		if _, err := Decode([]byte(file), White); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Decode([]byte(file), Options{Background: White}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20q: %v, want %q", file, err, want)
 		}
 	}
@@ -234,7 +234,7 @@ func FuzzDecode(f *testing.F) {
 		if err != nil || h.Height*h.Width > 1<<20 {
 			return
 		}
-		p, err := Decode(b, White)
+		p, err := Decode(b, Options{Background: White})
 		if err == nil && (p.Header != h || len(p.Pixels) != p.Channels*h.Height*h.Width) {
 			t.Errorf("%d values in %d channels, header %+v", len(p.Pixels), p.Channels, h)
 		}

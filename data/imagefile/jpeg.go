@@ -99,7 +99,7 @@ func (j *jpegFrame) start(f file, at int64, marker byte) error {
 	case marker > 0xc2:
 		return convert("hierarchical JPEG")
 	case b[0] != 8:
-		return moreBits(int(b[0]))
+		return convert(fmt.Sprintf("JPEG with %d bits a channel", b[0]))
 	case j.components != 1 && j.components != 3 && j.components != 4:
 		return convert(fmt.Sprintf("JPEG with %d channels", j.components))
 	}

@@ -14,9 +14,10 @@ const (
 	LostUnderAlpha                  // all pixels are transparent, but have different colours
 	LostOnWhite                     // the image is visible only on a black background
 	LostOnBlack                     // the image is visible only on a white background
+	LostInWindow                    // the intensity window was made for other values
 )
 
-const removeAlpha = "remove the alpha channel with `magick OLD -alpha off NEW.png`"
+const removeAlpha = "read only the colours with --bands 1,2,3, or remove the alpha channel with `magick OLD -alpha off NEW.png`"
 
 var lossTexts = map[Loss]string{
 	LostPages:      "only the first of several pages is read: save each with `magick OLD NEW-%d.png`, or join three channels with `magick OLD -combine NEW.png`",
@@ -26,13 +27,14 @@ var lossTexts = map[Loss]string{
 	LostUnderAlpha: "all pixels are transparent, so their colours are lost: " + removeAlpha,
 	LostOnWhite:    "the content is in the alpha channel, and vanishes on white: train, import or predict with --background black",
 	LostOnBlack:    "the content is in the alpha channel, and vanishes on black: train, import or predict with --background white",
+	LostInWindow:   "the values lie outside the intensity window, so little of the image is left: --intensity LOW:HIGH sets another",
 }
 
-const chooseBands = "choose three bands with `gdal_translate -b 1 -b 2 -b 3 OLD NEW.png`"
+const chooseBands = "choose up to three with --bands, such as --bands 4,3,2"
 
 // Kinds returns each loss of the set alone.
 func (l Loss) Kinds() (kinds []Loss) {
-	for kind := LostPages; kind <= LostOnBlack; kind <<= 1 {
+	for kind := LostPages; kind != 0; kind <<= 1 {
 		if l&kind != 0 {
 			kinds = append(kinds, kind)
 		}

@@ -18,7 +18,7 @@ func TestUnreadParts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if p, err := Decode(file, None); err != nil || p.Lost != want || p.Pixels[0] < 250 {
+		if p, err := Decode(file, Options{}); err != nil || p.Lost != want || p.Pixels[0] < 250 {
 			t.Errorf("%s: %+v, %v", name, p, err)
 		}
 		for n := range file {
@@ -36,7 +36,7 @@ func TestUnreadParts(t *testing.T) {
 		}
 	}
 	for header, want := range map[string]string{"DEPTH 5": "has 5 channels", "DEPTH 4\nTUPLTYPE CMYK": "CMYK"} {
-		if _, err := Decode([]byte("P7\nWIDTH 1\nHEIGHT 1\nMAXVAL 255\n"+header+"\nENDHDR\nabcde"), White); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Decode([]byte("P7\nWIDTH 1\nHEIGHT 1\nMAXVAL 255\n"+header+"\nENDHDR\nabcde"), Options{Background: White}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", header, err)
 		}
 	}
@@ -54,7 +54,7 @@ func TestLossesToTheBackground(t *testing.T) {
 		"unused alpha": {[]byte{200, 0, 0, 0, 0, 90, 0, 0}, LostUnderAlpha, LostUnderAlpha},
 	} {
 		for on, want := range map[Background]Loss{White: c.white, Black: c.black} {
-			if p, err := Of(&image.NRGBA{Pix: c.pixels, Stride: 8, Rect: image.Rect(0, 0, 2, 1)}, on); err != nil || p.Lost != want {
+			if p, err := Of(&image.NRGBA{Pix: c.pixels, Stride: 8, Rect: image.Rect(0, 0, 2, 1)}, Options{Background: on}); err != nil || p.Lost != want {
 				t.Errorf("%s on %s: %+v, %v", name, on, p, err)
 			}
 		}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"image"
 	"image/color"
+
+	"convoy/job"
 )
 
 // Background is the colour behind transparent pixels.
@@ -22,11 +24,18 @@ var ErrTransparent error = unsupported{"the image has transparent pixels: choose
 
 func (b Background) valid() bool { return b == None || b == White || b == Black }
 
-// Of converts an image of any type. The result is that of Decode for a PNG file of the same pixels
-// with 8 bits a channel.
-func Of(m image.Image, on Background) (*Image, error) {
-	p := &Image{Header: Header{Height: m.Bounds().Dy(), Width: m.Bounds().Dx()}}
-	return p, p.fill(m, on)
+// Of converts an image of any type. The result is that of Decode for a PNG file of the same pixels.
+// Without an intensity window, an image of 16 bits keeps the upper 8.
+func Of(m image.Image, o Options) (*Image, error) {
+	p := &Image{Header: Header{Height: m.Bounds().Dy(), Width: m.Bounds().Dx(), Depth: depthOf(m)}}
+	if o.Values.Bands == (job.Bands{}) && (p.Depth == Plain || o.Values.Intensity == job.Intensity{}) {
+		return p, p.fill(m, o.Background)
+	}
+	s, err := SamplesOf(m, o.Values.Bands)
+	if err != nil {
+		return nil, err
+	}
+	return p, p.window(s, o)
 }
 
 // fill copies the pixels of m, channel by channel.
@@ -76,24 +85,9 @@ func over(v, a uint8, ground uint32) uint8 {
 	return uint8((uint32(v)*uint32(a) + ground*(255-uint32(a)) + 127) / 255)
 }
 
-// moreBits returns the error for images with more than 8 bits a channel, in
-// any format.
-func moreBits(bits int) error {
-	return unsupported{fmt.Sprintf("the image has %d bits a channel, and 8 are read: convert it, for example with ImageMagick: magick OLD -depth 8 NEW.png", bits)}
-}
-
 // moreBands returns the error for multispectral images.
 func moreBands(n int) error {
-	return unsupported{fmt.Sprintf("the image has %d channels, and grey or RGB is read: %s", n, chooseBands)}
-}
-
-// eightBits reports whether an image from a decoder has 8 bits a channel.
-func eightBits(m image.Image) bool {
-	switch m.(type) {
-	case *image.Gray, *image.NRGBA, *image.RGBA, *image.YCbCr, *image.Paletted, *image.CMYK:
-		return true
-	}
-	return false
+	return unsupported{fmt.Sprintf("the image has %d bands, and grey or RGB is read: %s", n, chooseBands)}
 }
 
 // rows returns a function that gives a row of an image as image.NRGBA has it. It may use the buffer.

@@ -29,9 +29,7 @@ func pngHeader(f file) (h Header, err error) {
 		return h, errors.New("it has no header")
 	}
 	h.Width, h.Height = int(binary.BigEndian.Uint32(b[8:])), int(binary.BigEndian.Uint32(b[12:]))
-	if b[16] > 8 {
-		return h, moreBits(int(b[16]))
-	}
+	h.Depth = Integers(int(b[16]), false)
 	var text Orientation // from Exif data in a text chunk, or from XMP
 	for at := int64(8); ; {
 		b, err := f.at(at, 8)

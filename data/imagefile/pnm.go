@@ -4,8 +4,12 @@ import (
 	"bytes"
 	"fmt"
 	"image"
+	"math"
+	"math/bits"
 	"strconv"
 	"strings"
+
+	"convoy/job"
 )
 
 // PNM stands for Netpbm's simple formats: PBM, PGM and PPM as text (P1 to P3)
@@ -36,7 +40,14 @@ func pnmHeader(f file) (Header, error) {
 		return Header{}, err
 	}
 	p, err := parsePNM(head)
-	return Header{Height: p.height, Width: p.width}, err
+	return Header{Height: p.height, Width: p.width, Depth: Integers(bits.Len(uint(p.greatest)), false), PixelBytes: p.depth * p.valueBytes()}, err
+}
+
+func (p *pnm) valueBytes() int {
+	if p.greatest > math.MaxUint8 {
+		return 2
+	}
+	return 1
 }
 
 func parsePNM(content []byte) (p pnm, err error) {
@@ -63,11 +74,7 @@ func parsePNM(content []byte) (p pnm, err error) {
 	switch {
 	case err != nil:
 		return p, err
-	case p.greatest > 255:
-		return p, moreBits(16)
-	case p.depth > 4:
-		return p, moreBands(p.depth)
-	case p.greatest < 1 || p.depth < 1:
+	case min(p.greatest, p.depth) < 1 || max(p.greatest, p.depth) > math.MaxUint16:
 		return p, fmt.Errorf("%d channels up to the value %d", p.depth, p.greatest)
 	}
 	return p, nil
@@ -127,10 +134,17 @@ func decodePNM(content []byte) (image.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	samples, err := p.samples()
-	if err != nil {
+	if p.depth > 4 {
+		return nil, moreBands(p.depth)
+	}
+	if p.truncated() {
+		return nil, errRows
+	}
+	samples := make([]byte, p.width*p.height*p.depth)
+	if err := p.each(func(i, v int) { samples[i] = byte(v) }); err != nil {
 		return nil, err
 	}
+	p.widen(samples)
 	at := image.Rect(0, 0, p.width, p.height)
 	if p.depth == 1 {
 		return &image.Gray{Pix: samples, Stride: p.width, Rect: at}, nil
@@ -148,45 +162,82 @@ func decodePNM(content []byte) (image.Image, error) {
 	return m, nil
 }
 
-// samples returns the values of all pixels, from 0 to 255.
-func (p *pnm) samples() ([]byte, error) {
-	values := make([]byte, p.width*p.height*p.depth)
+// pnmSamples keeps the values as they are stored, like those of a TIFF file from the same camera.
+func pnmSamples(content []byte, chosen job.Bands) (*Samples, error) {
+	p, err := parsePNM(content)
+	if err != nil {
+		return nil, err
+	}
+	if p.truncated() {
+		return nil, errRows
+	}
+	alpha := map[int]int{2: 1, 4: 3}[p.depth]
+	s, planes, from, err := withOpacity(chosen, p.depth, alpha, image.Pt(p.width, p.height), 0, float32(p.greatest))
+	if err != nil {
+		return nil, err
+	}
+	return s, p.each(func(i, v int) {
+		for k, band := range from {
+			if i%p.depth == band {
+				planes[k][i/p.depth] = float32(v)
+			}
+		}
+	})
+}
+
+// truncated reports whether the file is too short for its values.
+func (p *pnm) truncated() bool {
+	n := p.width * p.height * p.depth
+	switch {
+	case p.kind == '4':
+		n = (p.width + 7) / 8 * p.height
+	case p.kind > '4':
+		n *= p.valueBytes()
+	}
+	return len(p.rest) < n
+}
+
+// each passes on the values of all pixels, from 0 to greatest.
+func (p *pnm) each(use func(i, v int)) error {
+	n, size := p.width*p.height*p.depth, p.valueBytes()
+	if p.truncated() {
+		return errRows
+	}
 	switch p.kind {
 	case '1': // bits need not be separated by spaces
-		for i := range values {
-			p.skip()
-			if len(p.rest) == 0 {
-				return nil, errRows
+		for i := range n {
+			if p.skip(); len(p.rest) == 0 {
+				return errRows
 			}
-			values[i] = 1 - p.rest[0]&1
+			use(i, int(1-p.rest[0]&1))
 			p.rest = p.rest[1:]
 		}
 	case '2', '3':
-		for i := range values {
+		for i := range n {
 			v, err := strconv.Atoi(p.word())
 			if err != nil {
-				return nil, errRows
+				return errRows
 			}
-			values[i] = byte(min(max(v, 0), p.greatest))
+			use(i, min(max(v, 0), p.greatest))
 		}
 	case '4':
 		row := (p.width + 7) / 8
-		if len(p.rest) < row*p.height {
-			return nil, errRows
-		}
-		for i := range values {
+		for i := range n {
 			y, x := i/p.width, i%p.width
-			values[i] = 1 - p.rest[y*row+x/8]>>(7-x%8)&1
+			use(i, int(1-p.rest[y*row+x/8]>>(7-x%8)&1))
 		}
 		p.rest = p.rest[row*p.height:]
 	default:
-		if copy(values, p.rest) < len(values) {
-			return nil, errRows
+		for i := range n {
+			v := int(p.rest[i*size])
+			if size == 2 {
+				v = v<<8 | int(p.rest[2*i+1])
+			}
+			use(i, min(v, p.greatest))
 		}
-		p.rest = p.rest[len(values):]
+		p.rest = p.rest[n*size:]
 	}
-	p.widen(values)
-	return values, nil
+	return nil
 }
 
 // widen scales values from 0…greatest to 0…255. It rounds halves to the even

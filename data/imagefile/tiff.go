@@ -1,10 +1,12 @@
 package imagefile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"image"
 	"image/color"
+	"math"
 	"slices"
 )
 
@@ -40,6 +42,7 @@ const (
 	tagJPEGTables    = 347
 	tagXMP           = 700
 	tagDepth         = 32997 // of a volume
+	tagNoData        = 42113 // GDAL's, as text
 	tagRawDimensions = 50706 // DNG's version
 )
 
@@ -62,6 +65,7 @@ type tiffFile struct {
 	width, height int
 	bits          int // bits a sample
 	samples       int // samples a pixel
+	numbers       int // their type
 	colours       int
 	compression   int
 	predictor     int
@@ -75,7 +79,7 @@ func tiffHeader(f file) (Header, error) {
 	if err != nil {
 		return Header{}, err
 	}
-	h := Header{Height: t.height, Width: t.width, Orientation: t.orientation()}
+	h := Header{Height: t.height, Width: t.width, Orientation: t.orientation(), Depth: t.depth(), PixelBytes: t.pixelBytes()}
 	if h.Orientation == 0 {
 		if xmp, _, err := t.raw(tagXMP); err == nil {
 			h.Orientation = xmpOrientation(xmp)
@@ -84,6 +88,8 @@ func tiffHeader(f file) (Header, error) {
 	return h, nil
 }
 
+func (t *tiffFile) pixelBytes() int { return (t.samples*t.bits + 7) / 8 }
+
 func parseTIFF(f file) (t tiffFile, err error) {
 	if head, err := f.at(0, 4); err != nil || head[2] == '+' || head[3] == '+' {
 		return t, convert("BigTIFF")
@@ -91,7 +97,7 @@ func parseTIFF(f file) (t tiffFile, err error) {
 	if t.directory, err = newDirectory(f); err != nil {
 		return t, err
 	}
-	var format, reduced, planes int
+	var reduced, planes int
 	for _, tag := range []struct {
 		into      *int
 		number    int
@@ -105,7 +111,7 @@ func parseTIFF(f file) (t tiffFile, err error) {
 		{&t.compression, tagCompression, plain},
 		{&t.predictor, tagPredictor, 1},
 		{&planes, tagPlanes, 1},
-		{&format, tagSampleFormat, 1},
+		{&t.numbers, tagSampleFormat, unsignedSamples},
 		{&reduced, tagReduced, 0},
 	} {
 		if *tag.into, err = t.value(tag.number, tag.otherwise); err != nil {
@@ -113,17 +119,10 @@ func parseTIFF(f file) (t tiffFile, err error) {
 		}
 	}
 	t.planes = planes == 2 && t.samples > 1
-	switch {
-	case t.entries[tagRawDimensions] != nil || reduced&1 == 1:
+	if t.entries[tagRawDimensions] != nil || reduced&1 == 1 {
 		return t, convert("camera raw, or a TIFF that begins with a thumbnail")
-	case format != 1:
-		return t, unsupported{"the image has signed or floating-point numbers, and whole ones from 0 to 255 are read: convert it to PNG with 8 bits a channel"}
-	case t.bits > 8:
-		return t, moreBits(t.bits)
-	case t.bits != 1 && t.bits != 2 && t.bits != 4 && t.bits != 8:
-		return t, convert(fmt.Sprintf("TIFF with %d bits a channel", t.bits))
 	}
-	return t, t.checkColours()
+	return t, cmp.Or(t.checkNumbers(), t.checkColours())
 }
 
 // checkColours determines the meaning of the channels.
@@ -137,9 +136,7 @@ func (t *tiffFile) checkColours() error {
 		return convert("TIFF whose channels have different numbers of bits")
 	case wanted == 0:
 		return convert("TIFF with colours of a rare kind")
-	case t.samples > 8:
-		return moreBands(t.samples)
-	case t.samples < wanted:
+	case t.samples < wanted || t.samples > math.MaxUint16:
 		return fmt.Errorf("%d channels", t.samples)
 	case t.colours == asYCbCr && t.compression != packedJPEG:
 		return convert("TIFF with colours as YCbCr")
@@ -156,10 +153,17 @@ func decodeTIFF(content []byte) (image.Image, error) {
 	if err != nil {
 		return nil, err
 	}
+	if t.samples > 8 {
+		return nil, moreBands(t.samples)
+	}
+	l, err := t.layout()
+	if err != nil {
+		return nil, err
+	}
 	// Four bytes a pixel suffice for every kind: grey or an index with opacity,
 	// RGB with opacity, or CMYK.
 	m := image.NewNRGBA(image.Rect(0, 0, t.width, t.height))
-	if err := t.blocks(m.Pix); err != nil {
+	if err := t.blocks(l, func(band int) bool { return band < 4 }, t.placer(m.Pix)); err != nil {
 		return nil, err
 	}
 	return t.image(m)
@@ -230,28 +234,20 @@ func (t *tiffFile) paletted(m *image.NRGBA) (image.Image, error) {
 	return p, nil
 }
 
-// place copies a block's samples to their positions in the image. The block
-// has n channels, which go to channel first and those after it. Colours are
-// widened to 8 bits; indices into a palette stay unchanged.
-func (t *tiffFile) place(pix, block []byte, at image.Rectangle, stride, first, n int) error {
+// placer copies samples to an image of four bytes a pixel. Colours are widened to 8 bits; indices into
+// a palette stay unchanged.
+func (t *tiffFile) placer(pix []byte) rowUser {
 	scale := byte(1)
 	if t.colours != asPalette {
 		scale = byte(255 / (1<<t.bits - 1))
 	}
-	row := (stride*n*t.bits + 7) / 8
-	for y := at.Min.Y; y < min(at.Max.Y, t.height); y++ {
-		from := (y - at.Min.Y) * row
-		if from+row > len(block) {
-			return errRows
-		}
-		line := block[from : from+row]
-		for x := at.Min.X; x < min(at.Max.X, t.width); x++ {
-			to := pix[4*(y*t.width+x):]
+	return func(line []byte, pixel, width, first, n int) {
+		for x := range width {
+			to := pix[4*(pixel+x):]
 			for c := range min(n, 4-first) {
-				bit := ((x-at.Min.X)*n + c) * t.bits
+				bit := (x*n + c) * t.bits
 				to[first+c] = line[bit/8] >> (8 - t.bits - bit%8) & byte(1<<t.bits-1) * scale
 			}
 		}
 	}
-	return nil
 }

@@ -3,6 +3,7 @@ package imagefile
 import (
 	"bytes"
 	"compress/zlib"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"image"
@@ -27,58 +28,90 @@ const (
 	packedZip32 = 32946 // an older number for the same method
 )
 
-// blocks reads all strips or tiles into an image of four bytes a pixel.
-func (t *tiffFile) blocks(pix []byte) error {
-	width, height := t.width, t.height
+// These are the predictors (tagPredictor).
+const (
+	noPredictor    = 1
+	wholePredictor = 2
+	floatPredictor = 3
+)
+
+// tiffLayout says where the strips or tiles of an image are.
+type tiffLayout struct {
+	width, height    int // of a block
+	across, down     int // blocks in a pass through the image
+	passes, samples  int // passes, and bands in each
+	offsets, lengths []uint32
+}
+
+// layout notices a truncated file before any memory is spent on its pixels.
+func (t *tiffFile) layout() (l tiffLayout, err error) {
+	l = tiffLayout{width: t.width, passes: 1, samples: t.samples}
 	offsetTag, lengthTag := tagStripOffsets, tagStripLengths
-	var err error
 	if t.entries[tagTileWidth] != nil {
 		offsetTag, lengthTag = tagTileOffsets, tagTileLengths
-		if width, err = t.value(tagTileWidth, 0); err == nil {
-			height, err = t.value(tagTileHeight, 0)
+		if l.width, err = t.value(tagTileWidth, 0); err == nil {
+			l.height, err = t.value(tagTileHeight, 0)
 		}
 	} else {
-		height, err = t.value(tagRowsPerStrip, uint32(height))
-		height = min(height, t.height)
+		l.height, err = t.value(tagRowsPerStrip, uint32(t.height))
+		l.height = min(l.height, t.height)
 	}
-	if err != nil || width < 1 || height < 1 || width*height > MaxPixels {
-		return errors.Join(err, fmt.Errorf("blocks of %d×%d pixels", width, height))
+	if err != nil || l.width < 1 || l.height < 1 || l.height > maxBytes/max(t.pixelBytes(), 8)/l.width {
+		return l, errors.Join(err, fmt.Errorf("blocks of %d×%d pixels", l.width, l.height))
 	}
-	offsets, err := t.values(offsetTag)
-	if err != nil {
-		return err
+	if l.offsets, err = t.values(offsetTag); err != nil {
+		return l, err
 	}
-	lengths, err := t.values(lengthTag)
-	if err != nil {
-		return err
+	if l.lengths, err = t.values(lengthTag); err != nil {
+		return l, err
 	}
-	across, down := (t.width+width-1)/width, (t.height+height-1)/height
-	passes, samples := 1, t.samples // passes through the image, and channels in each
+	l.across, l.down = (t.width+l.width-1)/l.width, (t.height+l.height-1)/l.height
 	if t.planes {
-		passes, samples = t.samples, 1
+		l.passes, l.samples = t.samples, 1
 	}
-	if len(lengths) == 0 && len(offsets) == 1 { // allowed for uncompressed files
-		lengths = []uint32{uint32(t.size - int64(offsets[0]))}
+	if len(l.lengths) == 0 && len(l.offsets) == 1 { // allowed for uncompressed files
+		l.lengths = []uint32{uint32(t.size - int64(l.offsets[0]))}
 	}
-	if n := passes * across * down; len(offsets) < n || len(lengths) < n {
-		return fmt.Errorf("%d blocks of %d", min(len(offsets), len(lengths)), n)
+	if n := l.passes * l.across * l.down; len(l.offsets) < n || len(l.lengths) < n {
+		return l, fmt.Errorf("%d blocks of %d", min(len(l.offsets), len(l.lengths)), n)
 	}
-	for i := range min(passes, 4) * across * down {
-		column, line, pass := i%across, i/across%down, i/across/down
-		at := image.Rect(column*width, line*height, column*width+width, line*height+height)
+	for i := range l.across * l.down {
+		if int64(l.offsets[i])+int64(l.lengths[i]) > t.size {
+			return l, io.ErrUnexpectedEOF
+		}
+	}
+	return l, nil
+}
+
+// A rowUser gets a row of a block. Its width pixels begin at a pixel of the image, and have the n bands
+// from first.
+type rowUser func(line []byte, pixel, width, first, n int)
+
+// blocks reads the strips or tiles. It leaves out the planes that are not wanted.
+func (t *tiffFile) blocks(l tiffLayout, wanted func(band int) bool, use rowUser) error {
+	row := (l.width*l.samples*t.bits + 7) / 8
+	for i := range l.passes * l.across * l.down {
+		column, line, pass := i%l.across, i/l.across%l.down, i/l.across/l.down
+		if t.planes && !wanted(pass) {
+			continue
+		}
+		at := image.Rect(column*l.width, line*l.height, (column+1)*l.width, (line+1)*l.height)
 		if t.entries[tagTileWidth] == nil {
 			at.Max.Y = min(at.Max.Y, t.height)
 		}
-		stored, err := t.at(int64(offsets[i]), int(lengths[i]))
+		stored, err := t.at(int64(l.offsets[i]), int(l.lengths[i]))
 		if err != nil {
 			return err
 		}
-		block, err := t.unpack(stored, at, samples)
+		block, err := t.unpack(stored, at, l.samples)
 		if err != nil {
 			return err
 		}
-		if err := t.place(pix, block, at, width, pass, samples); err != nil {
-			return err
+		for y := at.Min.Y; y < min(at.Max.Y, t.height); y, block = y+1, block[row:] {
+			if len(block) < row {
+				return errRows
+			}
+			use(block[:row], y*t.width+at.Min.X, min(at.Max.X, t.width)-at.Min.X, pass, l.samples)
 		}
 	}
 	return nil
@@ -129,24 +162,48 @@ func (t *tiffFile) unpack(stored []byte, at image.Rectangle, samples int) ([]byt
 
 // addUp reverses the predictor, which stores differences between neighbours.
 func (t *tiffFile) addUp(block []byte, row, samples int) error {
+	size := t.bits / 8
 	switch {
-	case t.predictor == 1:
+	case t.predictor == noPredictor:
 		return nil
-	case t.predictor != 2 || t.bits != 8:
+	case t.bits%8 != 0, t.predictor != wholePredictor && (t.predictor != floatPredictor || t.numbers != floatSamples):
 		return convert("TIFF with a predictor of a rare kind")
 	}
-	for ; len(block) >= row; block = block[row:] {
+	for line := range slices.Chunk(block, row) {
+		if t.predictor == wholePredictor && size > 1 {
+			addNumbers(line, size, samples, t.order == binary.BigEndian)
+			continue
+		}
 		for i := samples; i < row; i++ {
-			block[i] += block[i-samples]
+			line[i] += line[i-samples]
+		}
+		if t.predictor == floatPredictor { // the row has the highest bytes of all numbers first
+			for i, b := range slices.Clone(line) {
+				line[i%(row/size)*size+i/(row/size)] = b
+			}
 		}
 	}
 	return nil
 }
 
+// addNumbers adds to each number of size bytes the one that is a distance before it.
+func addNumbers(line []byte, size, distance int, bigEndian bool) {
+	lowest, step := 0, 1
+	if bigEndian {
+		lowest, step = size-1, -1
+	}
+	for number := distance * size; number < len(line); number += size {
+		for k, i, sum := 0, number+lowest, 0; k < size; k, i = k+1, i+step {
+			sum = sum>>8 + int(line[i]) + int(line[i-distance*size])
+			line[i] = byte(sum)
+		}
+	}
+}
+
 // unpackBits decodes PackBits. If a byte n is below 128, n + 1 literal bytes
 // follow. If it is above 128, the next byte is repeated 257 − n times.
 func unpackBits(stored []byte, size int) ([]byte, error) {
-	block := make([]byte, 0, size)
+	block := make([]byte, 0, min(size, 64*len(stored)))
 	for len(block) < size {
 		if len(stored) < 2 {
 			return nil, io.ErrUnexpectedEOF

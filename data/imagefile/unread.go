@@ -56,7 +56,7 @@ func webpUnread(content []byte) Loss {
 func pnmUnread(content []byte) Loss {
 	p, err := parsePNM(content)
 	if err == nil {
-		_, err = p.samples()
+		err = p.each(func(int, int) {})
 	}
 	return lossIf(err == nil && isPNM(bytes.TrimSpace(p.rest)), LostPages)
 }
@@ -90,6 +90,8 @@ func tiffUnread(content []byte) Loss {
 	read := max(tiffChannels[t.colours], t.alpha+1)
 	if t.colours == asPalette { // without its opacity
 		read = 1
+	} else if t.depth() != Plain && t.alpha == 0 {
+		read = 3
 	}
 	return lossIf(t.samples > read, LostBands) | lossIf(t.hasMorePages(), LostPages)
 }

@@ -14,6 +14,7 @@ import (
 	"convoy/data/internal/photo"
 	"convoy/data/internal/resize"
 	"convoy/internal/system/failure"
+	"convoy/job"
 	"convoy/job/card"
 )
 
@@ -27,6 +28,7 @@ var (
 type Options struct {
 	MaxPixels  int                  // 0 is imagefile.MaxPixels
 	Background imagefile.Background // behind transparent pixels; the default is the card's
+	Values     job.Values           // the default of each part is the card's
 	Invert     bool                 // every value v becomes 255 − v
 	Whole      bool                 // do not look for a figure
 	Draft      bool                 // decode large JPEG files at a fraction of their size
@@ -51,9 +53,13 @@ func ForFiles(in card.Input, o Options) (*Files, error) {
 	case o.MaxPixels < 0:
 		return nil, fmt.Errorf("a limit of %d pixels: give a positive number, or 0 for the default", o.MaxPixels)
 	}
+	if err := o.Values.Check(); err != nil {
+		return nil, err
+	}
 	if in.Background != card.BackgroundAuto {
 		o.Background = cmp.Or(o.Background, imagefile.Background(in.Background))
 	}
+	o.Values = o.Values.Or(in.Values)
 	o.MaxPixels = min(cmp.Or(o.MaxPixels, imagefile.MaxPixels), imagefile.MaxPixels)
 	given, d := in.Job()
 	return &Files{
@@ -73,6 +79,7 @@ type Fitted struct {
 	Seen          image.Rectangle      // the part of it that the input covers; it may reach beyond it
 	Turned        bool                 // upright, as the camera recorded
 	Background    imagefile.Background // that transparent pixels got, if there were any
+	Values        job.Values           // those that applied to it
 	Figure        image.Rectangle      // the part that was cut out and centred, if any
 	Inverted      bool                 // a dark figure became light
 	Light         bool                 // the example is grey, and its border is lighter than the rest
@@ -86,7 +93,7 @@ func (f *Files) File(ctx context.Context, w *Work, dst *Fitted, file []byte) err
 	if err != nil {
 		return err
 	}
-	return f.prepare(ctx, w, dst, h, file, func(on imagefile.Background) (*imagefile.Image, error) { return imagefile.Decode(file, on) })
+	return f.prepare(ctx, w, dst, h, file, func(on imagefile.Background) (*imagefile.Image, error) { return imagefile.Decode(file, f.decoding(on)) })
 }
 
 // Image is File for an image in memory. The result is that of a PNG file with its pixels.
@@ -98,7 +105,7 @@ func (f *Files) Image(ctx context.Context, w *Work, dst *Fitted, m image.Image) 
 	if err := f.checkSize(h); err != nil {
 		return err
 	}
-	return f.prepare(ctx, w, dst, h, nil, func(on imagefile.Background) (*imagefile.Image, error) { return imagefile.Of(m, on) })
+	return f.prepare(ctx, w, dst, h, nil, func(on imagefile.Background) (*imagefile.Image, error) { return imagefile.Of(m, f.decoding(on)) })
 }
 
 // Decoded is Image for pixels without transparency. The caller already holds them, so it waits for no memory.
@@ -106,6 +113,10 @@ func (f *Files) Decoded(w *Work, dst *Fitted, m *imagefile.Image) {
 	if err := f.fit(w, dst, m.Header, nil, func(imagefile.Background) (*imagefile.Image, error) { return m, nil }); err != nil {
 		panic("prepare: " + err.Error()) // only files can be damaged
 	}
+}
+
+func (f *Files) decoding(on imagefile.Background) imagefile.Options {
+	return imagefile.Options{Background: on, Values: f.options.Values}
 }
 
 func (f *Files) header(file []byte) (imagefile.Header, error) {
@@ -163,7 +174,7 @@ const keptBytes = 16 << 20
 // example returns what the import makes of an image.
 func (f *Files) example(w *Work, dst *Fitted, h imagefile.Header, file []byte, decode decoder) (example resize.Planes, err error) {
 	side := photo.SideOf(h.Height, h.Width, f.side)
-	own := h.Format == "JPEG" && !f.oneSize // which has no transparent pixels, and a faster way
+	own := h.Format == "JPEG" && !f.oneSize && f.options.Values.Bands == job.Bands{} // which has no transparent pixels, and a faster way
 	if own {
 		dst.Lost = imagefile.Unread(file)
 	}
@@ -220,7 +231,10 @@ func (f *Files) visible(dst *Fitted, decode decoder) (resize.Planes, error) {
 	if err != nil {
 		return resize.Planes{}, err
 	}
-	dst.Lost = m.Lost
+	dst.Lost, dst.Values.Bands = m.Lost, f.options.Values.Bands
+	if m.Depth != imagefile.Plain {
+		dst.Values.Intensity = f.options.Values.Intensity
+	}
 	if m.Transparent {
 		dst.Background = on
 	}

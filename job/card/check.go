@@ -52,6 +52,7 @@ func (in Input) check() error {
 		oneOf("filter", in.Filter, job.FilterBilinear, job.FilterBicubic),
 		oneOf("order", in.Order, job.OrderRGB, job.OrderBGR),
 		oneOf("background", in.Background, "white", "black", BackgroundAuto),
+		in.checkWindow(),
 		within("reduce.side", in.Reduce.Side, 0, maxSide),
 		in.checkOptionalSize("centre", in.Centre),
 		within("figure.box", in.Figure.Box, 0, max(examples.Height, examples.Width)),
@@ -71,6 +72,13 @@ func (in Input) check() error {
 		return fmt.Errorf("%s has an empty range from low to high", InputKey)
 	case stored:
 		return oneOf("stored_filter", in.StoredFilter, job.FilterBilinear)
+	}
+	return nil
+}
+
+func (in Input) checkWindow() error {
+	if err := in.Values.Check(); err != nil {
+		return fmt.Errorf("%s.values.%w", InputKey, err)
 	}
 	return nil
 }

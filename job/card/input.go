@@ -9,6 +9,8 @@ import (
 // Input says how an image file becomes the network's input. The fields are in the order of the
 // steps. Before them, the image is turned upright as its EXIF orientation says.
 type Input struct {
+	// Values chooses the bands of a file, and maps numbers of more than 8 bits to pixels.
+	Values job.Values `json:"values,omitzero"`
 	// Background is the colour behind transparent pixels: white, black or BackgroundAuto.
 	Background string `json:"background"`
 	// With one channel, colours become grey as in Pillow's mode L. With three, grey is repeated.
@@ -122,6 +124,7 @@ func Whole(in job.Input, mean, std []float64) Input {
 func trained(given job.Input, d job.Data, mean, std []float64) Input {
 	given.Height, given.Width = given.Resized(d)
 	in, size := Whole(given, mean, std), [2]int{d.Height, d.Width}
+	in.Values = d.Values
 	resized := size != [2]int{in.Height, in.Width}
 	if d.Photos == (job.Reduction{}) {
 		if in.WidthFirst = given.Fit == ""; !in.WidthFirst || resized {
@@ -173,6 +176,7 @@ func (in Input) Steps() (names []string) {
 		applies bool
 	}{
 		{"orient", true},
+		{"values", in.Values != job.Values{}},
 		{"background", true},
 		{"channels", true},
 		{"reduce", in.Reduce != Reduction{}},

@@ -3,6 +3,7 @@
 package reading
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -55,6 +56,18 @@ func (r Reading) Without(given Reading) Reading {
 	return r
 }
 
+// OfSets returns r without the flags that also apply to single images.
+func (r Reading) OfSets() Reading {
+	r.Intensity, r.Bands = "", ""
+	return r
+}
+
+// WithValues returns r with the parts of v that it lacks.
+func (r Reading) WithValues(v job.Values) Reading {
+	r.Intensity, r.Bands = cmp.Or(r.Intensity, v.Intensity.String()), cmp.Or(r.Bands, v.Bands.String())
+	return r
+}
+
 // Arguments returns the flags and values that give r.
 func (r Reading) Arguments() (args []string) {
 	for _, f := range r.Fields() {
@@ -77,6 +90,9 @@ func (r Reading) Check() error {
 		if valid := words[f.Value]; valid != nil && *f.Value != "" && !slices.Contains(valid, *f.Value) {
 			return fmt.Errorf("--%s %q: choose one of %s", f.Flag, *f.Value, strings.Join(valid, ", "))
 		}
+	}
+	if _, err := r.Values(); err != nil {
+		return fmt.Errorf("--%w", err)
 	}
 	return nil
 }

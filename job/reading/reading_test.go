@@ -15,10 +15,8 @@ func TestEveryFieldSurvivesAJobFile(t *testing.T) {
 	var overrides []string
 	for i, f := range r.Fields() {
 		*f.Value = fmt.Sprint(`(\d), "a" #: `, i)
-		if f.Kind == "meaning" {
-			*f.Value = job.MarkSkip
-		} else if f.Kind == "rule" {
-			*f.Value = job.SpellingExact
+		if word, ok := map[string]string{"meaning": job.MarkSkip, "rule": job.SpellingExact, "window": "-10:59", "numbers": "4,3"}[f.Kind]; ok {
+			*f.Value = word
 		}
 		overrides = append(overrides, f.Key()+"="+*f.Value)
 	}

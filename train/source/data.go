@@ -110,7 +110,7 @@ func (o Opener) divided(ctx context.Context, f *job.File, found *data.Set, ignor
 }
 
 func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options) (*data.Set, error) {
-	options.Scratch, options.PhotoCache, options.Progress = o.scratch(), o.PhotoCache, o.progress()
+	options.Scratch, options.PhotoCache, options.Progress, options.Values = o.scratch(), o.PhotoCache, o.progress(), o.values
 	defer o.endProgress()
 	f.Data.Name = builtinName(f.Data)
 	found, err := o.findLikeEarlier(ctx, f, options)
@@ -122,6 +122,7 @@ func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options)
 			o.note(note)
 		}
 	}
+	o.recordValues(f, found.Manifest)
 	set, err := o.divided(ctx, f, found, options.IgnoreDuplicates)
 	if err != nil {
 		return nil, err

@@ -34,6 +34,7 @@ func (o Opener) Shown(ctx context.Context, from job.Source, side int) (*data.Set
 // it has no test examples, all its examples are test examples.
 func (o Opener) ForRecipe(ctx context.Context, from job.Source, r job.Recipe) (*data.Set, error) {
 	f, was := fileFor(from, r), r.Data
+	o.values = was.Values
 	set, err := o.toEvaluate(ctx, f, true)
 	o.Note = nil // further attempts read the same files
 	if err != nil || inspect.SameSet(set.Manifest, was) {

@@ -91,6 +91,7 @@ func (o Opener) Resolve(ctx context.Context, f job.File) (j Job, err error) {
 	if err != nil {
 		return j, err
 	}
+	o.values = o.values.Or(t.values())
 	if j.Set, j.lineage, err = o.untrainedData(ctx, &f); err != nil {
 		return j, interruption(ctx, err)
 	}
@@ -219,7 +220,7 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 	if err != nil {
 		return Job{}, err
 	}
-	set, seen, err := c.dataOf(ctx, &f, g)
+	set, seen, err := c.dataOf(ctx, &f, g, g.values().Or(t.values()))
 	if err == nil {
 		err = t.check(f, set, c.notes)
 	}
@@ -256,7 +257,7 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 }
 
 // dataOf is Opener.untrainedData, but opens each set only once.
-func (c *cache) dataOf(ctx context.Context, f *job.File, g *given) (*data.Set, lineages, error) {
+func (c *cache) dataOf(ctx context.Context, f *job.File, g *given, values job.Values) (*data.Set, lineages, error) {
 	key := splitKey{DataKey: DataKeyOf(*f)}
 	if g != nil && (g.path != "" || g.model == nil) {
 		key.origin.name = f.Weights.From
@@ -264,7 +265,7 @@ func (c *cache) dataOf(ctx context.Context, f *job.File, g *given) (*data.Set, l
 	first, ok := c.data[key]
 	if !ok {
 		o := c.likeWeights(ctx, *f, g)
-		o.origin = key.origin
+		o.origin, o.values = key.origin, o.values.Or(values)
 		set, l, err := o.untrainedData(ctx, f)
 		if err != nil {
 			return nil, l, err

@@ -43,6 +43,7 @@ type Opener struct {
 
 	earlier earlierReading // see Like
 	origin  origin
+	values  job.Values // of the network that the images are for
 }
 
 func (o Opener) note(text string) {

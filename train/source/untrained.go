@@ -26,7 +26,7 @@ type origin struct {
 
 // Continuing returns an opener for a job that continues the checkpoint in path, which was trained on d.
 func (o Opener) Continuing(path string, d job.Data) Opener {
-	o.origin = origin{path, cmp.Or(d.LabelledManifest, d.Manifest)}
+	o.origin, o.values = origin{path, cmp.Or(d.LabelledManifest, d.Manifest)}, d.Values
 	return o
 }
 

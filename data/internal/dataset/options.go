@@ -21,6 +21,7 @@ const (
 	StageUnpack = "unpacking"
 	StageSizes  = "reading image sizes"
 	StageDecode = "decoding images"
+	StageValues = "reading image values"
 
 	StageUnlabelled = "decoding unlabelled images"
 )
@@ -62,6 +63,12 @@ type Form struct {
 	Background    imagefile.Background
 	RGB           bool
 	Height, Width int
+	Values        job.Values
+}
+
+// Decoding returns the part of f that imagefile applies.
+func (f Form) Decoding() imagefile.Options {
+	return imagefile.Options{Background: f.Background, Values: f.Values}
 }
 
 // A table of labels has a row for each image, with its file and its labels. Kaggle, Hugging Face and

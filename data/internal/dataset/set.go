@@ -11,6 +11,7 @@ import (
 	"convoy/data/imagefile"
 	"convoy/data/internal/resize"
 	"convoy/internal/numeric/threads"
+	"convoy/job"
 	"convoy/job/reading"
 )
 
@@ -83,12 +84,13 @@ type Set struct {
 	Val         Examples  // empty unless the files have validation examples beside the test examples
 	// Side is not 0 if the images are photos. Shape has the size that they were reduced for.
 	Side        int
-	Fit         string   // the prepare.FitName for which Examples.Fitted works, or ""
-	Summarised  bool     // the images are the results of Options.Summary
-	Transparent bool     // some images were put on the background
-	TestFolder  string   // the folder with the test examples, if they came from one
-	Skipped     []string // files that could not be read, with the reasons
-	Notes       []string // what the reader decided, for the user
+	Fit         string     // the prepare.FitName for which Examples.Fitted works, or ""
+	Values      job.Values // that the images were read with
+	Summarised  bool       // the images are the results of Options.Summary
+	Transparent bool       // some images were put on the background
+	TestFolder  string     // the folder with the test examples, if they came from one
+	Skipped     []string   // files that could not be read, with the reasons
+	Notes       []string   // what the reader decided, for the user
 	// Warnings say where the files may mean something else.
 	Warnings []reading.Warning
 	// LabelsFrom says where the labels came from, such as "the column dx of metadata.csv".

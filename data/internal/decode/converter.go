@@ -18,9 +18,9 @@ type Converter struct {
 }
 
 // NewConverter returns one for about n images, and a set of this shape with 1 or 3 channels. Of o it uses
-// the background, the side of photos and their cache.
+// the background, the values, the side of photos and their cache.
 func NewConverter(s dataset.Shape, o dataset.Options, n int) Converter {
-	to := conversion{Form: dataset.Form{Background: o.Background, Height: s.Height, Width: s.Width}, side: o.Side}
+	to := conversion{Form: dataset.Form{Background: o.Background, Values: o.Values, Height: s.Height, Width: s.Width}, side: o.Side}
 	to.useCache(o.PhotoCache, n)
 	return Converter{to, s.Channels}
 }
@@ -48,7 +48,7 @@ func (c Converter) File(file *io.SectionReader) (stored []byte, squashed bool, e
 
 // Image is File for an image in memory.
 func (c Converter) Image(m image.Image) (stored []byte, squashed bool, err error) {
-	p, err := imagefile.Of(m, c.to.Background)
+	p, err := imagefile.Of(m, c.to.Decoding())
 	if err != nil {
 		return nil, false, err
 	}

@@ -32,7 +32,7 @@ type fitter struct {
 func (s *List) addFitted(set *dataset.Set, to conversion, o tree.Request, keep func([]byte) decoded) error {
 	in, unused := o.FitFor, make([]float64, set.Channels)
 	in.Height, in.Width, in.Normalize = set.Height, set.Width, job.NormalizeUnit
-	steps, err := prepare.ForFiles(card.Whole(in, unused, unused), prepare.Options{Background: to.Background})
+	steps, err := prepare.ForFiles(card.Whole(in, unused, unused), prepare.Options{Background: to.Background, Values: to.Values})
 	if err != nil {
 		return err
 	}

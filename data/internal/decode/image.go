@@ -13,6 +13,7 @@ import (
 	"convoy/data/internal/photocache"
 	"convoy/data/internal/resize"
 	"convoy/data/internal/tree"
+	"convoy/job"
 )
 
 // MaxImageFile is the maximum size of an image's file in bytes.
@@ -73,6 +74,9 @@ func (c conversion) convert(file io.ReaderAt, size int64) (b []byte, r read, err
 	if err != nil {
 		return nil, r, err
 	}
+	if h.Depth != imagefile.Plain && c.Values.Intensity == (job.Intensity{}) {
+		return nil, r, imagefile.NoWindow{Depth: h.Depth}
+	}
 	reserved, err := photo.Reserve(context.Background(), h, size)
 	if err != nil {
 		return nil, r, err
@@ -111,7 +115,7 @@ func (c conversion) prepare(content []byte, h imagefile.Header) (b []byte, r rea
 }
 
 func pixelsOf(f dataset.Form, content []byte) ([]byte, read, error) {
-	p, err := imagefile.Decode(content, f.Background)
+	p, err := imagefile.Decode(content, f.Decoding())
 	if err != nil {
 		return nil, read{}, err
 	}
@@ -129,12 +133,12 @@ func pixelsOf(f dataset.Form, content []byte) ([]byte, read, error) {
 // photo returns the stored photo. A grey one stays grey, also in an RGB set.
 func (c conversion) photo(content []byte, h imagefile.Header) (stored []byte, r read, err error) {
 	side := photo.SideOf(h.Height, h.Width, c.side)
-	if h.Format == "JPEG" { // which has no transparent pixels, and a faster way
+	if h.Format == "JPEG" && c.Values.Bands == (job.Bands{}) { // which has no transparent pixels, and a faster way
 		stored, err = photo.Encode(content, side, c.Background)
 		r.lost = imagefile.Unread(content)
 	} else {
 		var p *imagefile.Image
-		if p, err = imagefile.Decode(content, c.Background); err == nil {
+		if p, err = imagefile.Decode(content, c.Decoding()); err == nil {
 			stored = photo.EncodePixels(resize.Planes{Pixels: p.Pixels, Channels: p.Channels, Height: p.Height, Width: p.Width}, side)
 			r.transparent, r.lost = p.Transparent, p.Lost
 		}

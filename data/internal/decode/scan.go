@@ -58,21 +58,14 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	if err != nil {
 		return dataset.Set{}, err
 	}
-	to.useCache(o.PhotoCache, len(s.Files))
+	o.SkipBroken = o.SkipBroken || o.Summary != nil
 	keep := keeper(o.Spool, len(s.Files))
-	err = s.eachFile(ctx, MaxImageFile, o.Begin(dataset.StageDecode, len(s.Files)), func(f *File) error {
-		var pixels []byte
-		pixels, f.read, f.err = to.load(s.From, f.Path)
-		if errors.As(f.err, &host.Shortage{}) { // the file is not broken, and other machines would not skip it
-			return fmt.Errorf("%s: %w", filepath.Join(s.Root, f.Path), f.err)
-		}
-		f.kept = keep(pixels)
-		return nil
-	})
-	if err != nil {
+	if err := s.decodeAll(ctx, to, o.Options, keep); err != nil {
 		return dataset.Set{}, err
 	}
-	o.SkipBroken = o.SkipBroken || o.Summary != nil
+	if to.Values, err = s.decodeDeep(ctx, to, o.Options, keep); err != nil {
+		return dataset.Set{}, err
+	}
 	skipped, err := s.leaveOutBroken(o.Options)
 	if err != nil {
 		return dataset.Set{}, err
@@ -91,13 +84,28 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 		return dataset.Set{}, err
 	}
 	set := s.set(first.shape)
-	set.Losses = losses
+	set.Losses, set.Values = losses, to.Values
 	set.Skipped, set.Side, set.Transparent, set.Summarised = skipped, to.side, transparent, o.Summary != nil
+	to.useCache(o.PhotoCache, len(s.Files))
 	set.Train, set.Val, set.Test = s.examples(dataset.Train, to, o.Spool), s.examples(dataset.Val, to, o.Spool), s.examples(dataset.Test, to, o.Spool)
 	if to.side == 0 || o.FitFor.Fit == "" || first.shape.Bytes() > largestFitted {
 		return set, nil
 	}
 	return set, s.addFitted(&set, to, o, keep)
+}
+
+// decodeAll converts the files, and notes in each what that has shown.
+func (s *List) decodeAll(ctx context.Context, to conversion, o dataset.Options, keep func([]byte) decoded) error {
+	to.useCache(o.PhotoCache, len(s.Files))
+	return s.eachFile(ctx, MaxImageFile, o.Begin(dataset.StageDecode, len(s.Files)), func(f *File) error {
+		var pixels []byte
+		pixels, f.read, f.err = to.load(s.From, f.Path)
+		if errors.As(f.err, &host.Shortage{}) { // the file is not broken, and other machines would not skip it
+			return fmt.Errorf("%s: %w", filepath.Join(s.Root, f.Path), f.err)
+		}
+		f.kept = keep(pixels)
+		return nil
+	})
 }
 
 // Count returns the number of files of which something is true, and the first one's path.

@@ -67,7 +67,8 @@ func (s *List) chooseSize(ctx context.Context, o dataset.Options) (to conversion
 	reduces := func() bool { return needsPillowsPixels || o.Reduces(shape, len(s.Files)) }
 	to.Height, to.Width = cmp.Or(o.Height, o.FitHeight), cmp.Or(o.Width, o.FitWidth)
 	if one && (shape.Bytes() > dataset.MaxImageBytes || reduces()) { // it may be small enough if it is grey
-		if _, read, err := (conversion{Form: dataset.Form{Background: o.Background, RGB: o.RGB}}).load(s.From, found[0].first.Path); err == nil {
+		form := dataset.Form{Background: o.Background, RGB: o.RGB, Values: o.Values.Or(anyWindow)}
+		if _, read, err := (conversion{Form: form}).load(s.From, found[0].first.Path); err == nil {
 			shape = read.shape
 		}
 	}

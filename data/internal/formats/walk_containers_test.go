@@ -17,9 +17,9 @@ func contents(t *testing.T, path string) (all []string) {
 	for m, err := range data.Images(t.Context(), []string{path}, func(note string) { all = append(all, note) }) {
 		var p *imagefile.Image
 		if m.Pixels != nil {
-			p, err = imagefile.Of(m.Pixels, imagefile.None)
+			p, err = imagefile.Of(m.Pixels, imagefile.Options{})
 		} else if m.Content != nil {
-			p, err = imagefile.Decode(m.Content, imagefile.None)
+			p, err = imagefile.Decode(m.Content, imagefile.Options{})
 		}
 		if err != nil {
 			m.Name = err.Error()

@@ -14,7 +14,7 @@ import (
 // readings returns a file's pixels by both decoders, and as a whole and a reduced photo.
 func readings(t *testing.T, file string) []byte {
 	t.Helper()
-	m, err := imagefile.Decode([]byte(file), imagefile.None)
+	m, err := imagefile.Decode([]byte(file), imagefile.Options{})
 	var own resize.Planes
 	if err == nil {
 		err = Read(&own, []byte(file), 3, imagefile.None)

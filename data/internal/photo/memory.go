@@ -16,6 +16,9 @@ import (
 // result.
 const decodedPixel = 10
 
+// deepPixel is added for more than 8 bits a channel: three bands and the opacity in float32.
+const deepPixel = 16
+
 // decoding limits the memory, in bytes, of all images that are decoded at the
 // same time. A larger image is decoded while no other is.
 var decoding = sync.OnceValues(func() (*semaphore.Weighted, int64) {
@@ -29,7 +32,11 @@ type Reservation int64
 // Reserve waits while other goroutines use too much memory for decoding. size is the file's, in bytes.
 // It returns an error if the image alone does not fit.
 func Reserve(ctx context.Context, h imagefile.Header, size int64) (Reservation, error) {
-	need := size + int64(h.Height)*int64(h.Width)*decodedPixel
+	pixel := decodedPixel
+	if h.Depth != imagefile.Plain || h.PixelBytes > decodedPixel {
+		pixel = deepPixel + max(decodedPixel, 2*h.PixelBytes)
+	}
+	need := size + int64(h.Height)*int64(h.Width)*int64(pixel)
 	if err := host.Afford(fmt.Sprintf("an image of %d×%d pixels", h.Width, h.Height), need, "make it smaller"); err != nil {
 		return 0, err
 	}

@@ -147,7 +147,7 @@ func (c *work) read(dst *resize.Planes, file []byte, h imagefile.Header, on imag
 		dst.Height, dst.Width = h.Height, h.Width
 		return nil
 	}
-	m, err := imagefile.Decode(file, on)
+	m, err := imagefile.Decode(file, imagefile.Options{Background: on})
 	if err == nil {
 		*dst = resize.Planes{Pixels: m.Pixels, Channels: m.Channels, Height: m.Height, Width: m.Width}
 	}

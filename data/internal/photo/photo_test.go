@@ -124,7 +124,7 @@ func TestReducedPhotosAreUpright(t *testing.T) {
 			continue
 		}
 		file := fileOf(hills(3-o/7*2, 171, 229), imagefile.Orientation(o))
-		full, err := imagefile.Decode(file, imagefile.None)
+		full, err := imagefile.Decode(file, imagefile.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -85,8 +85,8 @@ func (d *DataFlags) Open(c *cobra.Command, r job.Recipe, run runs.Run) (*data.Se
 		return nil, failure.Usagef("--background %q: want %s or %s", b, imagefile.White, imagefile.Black)
 	}
 	if d.Name == "" && d.Dir == "" {
-		if d.Reading != (reading.Reading{}) {
-			return nil, failure.Usagef("%s says how to read a folder: name that with --data", d.Reading.Arguments()[0])
+		if ofSets := d.Reading.OfSets(); ofSets != (reading.Reading{}) {
+			return nil, failure.Usagef("%s says how to read a folder: name that with --data", ofSets.Arguments()[0])
 		}
 		return nil, nil
 	}

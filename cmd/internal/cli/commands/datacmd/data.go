@@ -35,25 +35,26 @@ determine the model.`,
 // ImportedJSON describes an imported set.
 type ImportedJSON struct {
 	runs.DataJSON
-	Manifest    string    `json:"manifest"`
-	ClassNames  []string  `json:"class_names"`
-	Input       [3]int    `json:"input"`
-	Mean        []float64 `json:"mean"`
-	Deviation   []float64 `json:"deviation"`
-	Shards      int       `json:"shard_count"`
-	Bytes       int64     `json:"bytes"`
-	ShorterSide int       `json:"shorter_side,omitempty"` // of the largest photos, if they keep their proportions
-	Several     bool      `json:"several_labels,omitempty"`
-	Folder      string    `json:"folder"`
-	Problems    []string  `json:"problems"` // files that were left out, or damaged shards
-	Warnings    []string  `json:"warnings,omitempty"`
+	Manifest    string     `json:"manifest"`
+	ClassNames  []string   `json:"class_names"`
+	Input       [3]int     `json:"input"`
+	Mean        []float64  `json:"mean"`
+	Deviation   []float64  `json:"deviation"`
+	Shards      int        `json:"shard_count"`
+	Bytes       int64      `json:"bytes"`
+	ShorterSide int        `json:"shorter_side,omitempty"` // of the largest photos, if they keep their proportions
+	Several     bool       `json:"several_labels,omitempty"`
+	Values      job.Values `json:"values,omitzero"`
+	Folder      string     `json:"folder"`
+	Problems    []string   `json:"problems"` // files that were left out, or damaged shards
+	Warnings    []string   `json:"warnings,omitempty"`
 }
 
 func importedOf(m data.Manifest, testFrom, folder string, problems []string) ImportedJSON {
 	j := ImportedJSON{
 		DataJSON: runs.AboutRecipe(m.ForRecipe()), Manifest: m.Digest().String(), ClassNames: m.ClassNames,
 		Input: [3]int{m.Channels, m.Height, m.Width}, Shards: len(m.Shards), Bytes: m.Bytes(), Folder: folder, Problems: problems,
-		ShorterSide: m.Photos.Side, Several: m.Target == job.TargetSeveral,
+		ShorterSide: m.Photos.Side, Several: m.Target == job.TargetSeveral, Values: m.Values,
 	}
 	j.TestSource = testFrom
 	j.Mean, j.Deviation = m.Moments()
@@ -74,8 +75,14 @@ func printManifest(w io.Writer, m data.Manifest, testFrom string, more [][]strin
 		{"manifest", m.Digest().String()},
 		{"classes", classesOf(w, m)},
 		{"images", imagesOf(m)},
-		{"train", strconv.Itoa(m.Train)},
 	}
+	if bands := m.Values.Bands.String(); bands != "" {
+		rows = append(rows, []string{"bands", bands})
+	}
+	if window := m.Values.Intensity.String(); window != "" {
+		rows = append(rows, []string{"intensity", window})
+	}
+	rows = append(rows, []string{"train", strconv.Itoa(m.Train)})
 	if m.Val > 0 {
 		rows = append(rows, []string{"validation", strconv.Itoa(m.Val) + ", " + m.ValFrom()})
 	}

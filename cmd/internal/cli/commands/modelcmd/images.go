@@ -75,6 +75,9 @@ func (f *imageFlags) withClassifier(c *cobra.Command, name string, do func(class
 
 func (f *imageFlags) classifier(c *cobra.Command, t *inspect.Trained) (m classifier, err error) {
 	f.options.Background = f.data.Background
+	if f.options.Values, err = f.data.Reading.Values(); err != nil {
+		return m, failure.Usagef("--%w", err)
+	}
 	if m.Model, err = t.Model(f.options); err != nil {
 		return m, failure.Usage(err)
 	}

@@ -1,0 +1,40 @@
+package source
+
+import (
+	"fmt"
+
+	"convoy/data"
+	"convoy/job"
+	"convoy/job/reading"
+)
+
+// values returns the bands and the window that the weights were trained with. g may be nil.
+func (g *given) values() job.Values {
+	if g == nil || g.source == nil {
+		return job.Values{}
+	}
+	r, _ := g.source.Recipe() // published weights have none
+	return r.Data.Values
+}
+
+// values returns those of the teacher. t may be nil.
+func (t *taught) values() job.Values {
+	if t == nil {
+		return job.Values{}
+	}
+	return t.card.Input.Values
+}
+
+// recordValues stores in f the bands and the window that its files were read with, so that they stay when
+// the set grows. An imported set keeps its own, which may not be the network's.
+func (o Opener) recordValues(f *job.File, set data.Manifest) {
+	flags := func(v job.Values) reading.Reading { return reading.Reading{}.WithValues(v) }
+	switch {
+	case set.Values == job.Values{}:
+	case f.Data.Dir != "" && !data.IsImported(f.Data.Dir):
+		f.Data = reading.Of(f.Data).WithValues(set.Values).Source(f.Data)
+	case o.values.Or(set.Values) != set.Values:
+		o.note(fmt.Sprintf("%s was imported with `%s`, but the network was trained with `%s`: import it again with these flags, unless its values mean something else",
+			set.Name, flags(set.Values), flags(o.values)))
+	}
+}
