@@ -104,7 +104,13 @@ func (t *Trained) ExportWithPreprocessing() (file []byte, notes []string, err er
 		return nil, nil, err
 	}
 	file, err = onnx.EncodeWithPreprocessing(m.Layers, m.Net, m.Params, m.Card, meta)
-	notes = append(notes, "the graph takes upright RGB pixels: apply a photo's Exif orientation and fill transparent pixels first")
+	takes := "the graph takes upright RGB pixels: apply a photo's Exif orientation and fill transparent pixels first"
+	if in := m.Card.Input; onnx.TakesValues(in) {
+		takes = "the graph takes the values of an upright image as they are, in float32 and as height × width × bands"
+	} else {
+		notes = append(notes, m.UnmatchedValues("the graph")...)
+	}
+	notes = append(notes, takes)
 	return file, append(notes, m.Unmatched("the graph")...), err
 }
 

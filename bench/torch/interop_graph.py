@@ -20,6 +20,7 @@ import numpy
 import onnx
 import onnxruntime
 import openvino
+import tifffile
 from interop_metadata import cloud
 from PIL import Image
 
@@ -30,7 +31,7 @@ STEM = "{type: conv, out: 8, kernel: 3, stride: 2}, {type: relu}"
 DENSE = f"[{STEM}, {{type: flatten}}, {{type: linear, out: 3}}]"
 SLIDING = f"[{STEM}, {{type: conv, out: 3, kernel: 1}}, {{type: gap}}]"
 
-Run = Callable[[Image.Image], dict[str, Any]]
+Run = Callable[[Any], dict[str, Any]]  # takes the input as an array
 
 
 @dataclasses.dataclass
@@ -40,6 +41,7 @@ class Case:
     mode: str = "RGB"
     layers: str = DENSE
     multi_label: bool = False
+    bands: int = 0  # of TIFF files with signed 16-bit values; 0 for PNG files
 
 
 CASES = {
@@ -52,6 +54,9 @@ CASES = {
     "enlarged": Case("input.resize=40 input.normalize=dataset input.pad=2 input.order=bgr", (16, 16)),
     "stored": Case("input.resize=24 input.fit=pad input.filter=bicubic", (40, 24)),
     "grey-views": Case("evaluation.flip=true evaluation.shift=2", (20, 16), "L"),
+    "window": Case("input.resize=24", (40, 24), bands=1),
+    "window-rgb": Case("input.resize=48 input.fit=crop input.filter=bicubic", bands=3),
+    "two-bands": Case("input.resize=32 input.fit=pad data.bands=5,2", bands=6),
 }
 
 
@@ -81,24 +86,37 @@ def runtimes(path: pathlib.Path) -> dict[str, Run]:
     compiled = openvino.compile_model(path, "CPU", {"INFERENCE_PRECISION_HINT": "f32", "INFERENCE_NUM_THREADS": 1})
     names = [output.name for output in session.get_outputs()]
 
-    def in_openvino(image: Image.Image) -> dict[str, Any]:
-        outputs = compiled(numpy.array(image))
+    def in_openvino(image: Any) -> dict[str, Any]:
+        outputs = compiled(image)
         return {name: outputs[name] for name in names}
 
     return {
-        "ONNX Runtime": lambda image: dict(
-            zip(names, session.run(names, {"image": numpy.asarray(image)}), strict=True)
-        ),
+        "ONNX Runtime": lambda image: dict(zip(names, session.run(names, {"image": image}), strict=True)),
         "OpenVINO": in_openvino,
     }
+
+
+def save(image: Image.Image, path: pathlib.Path, case: Case) -> pathlib.Path:
+    if not case.bands:
+        image.convert(case.mode).save(path)
+        return path
+    values = numpy.asarray(image).astype("i2")[..., numpy.arange(case.bands) % 3] * 13 - 700
+    tifffile.imwrite(path, values.squeeze(2) if case.bands == 1 else values, photometric="minisblack", planarconfig="contig")
+    return path
+
+
+def load(path: pathlib.Path, case: Case) -> Any:
+    if case.bands:
+        return numpy.atleast_3d(tifffile.imread(path)).astype("f4")
+    return numpy.array(Image.open(path).convert("RGB"))
 
 
 def calibrated(coordinator: str, case: Case, folder: pathlib.Path) -> pathlib.Path:
     random, examples, rows = numpy.random.default_rng(2), folder / "set", ["file,labels"]
     for i in range(120):
-        name = f"{i}.png" if case.multi_label else f"{i % 3}/{i}.png"
+        name = ("" if case.multi_label else f"{i % 3}/") + f"{i}.{'tif' if case.bands else 'png'}"
         (examples / name).parent.mkdir(parents=True, exist_ok=True)
-        cloud(random, case.size or (60 + i, 80), 1 - i % 3 / 10).convert(case.mode).save(examples / name)
+        save(cloud(random, case.size or (60 + i, 80), 1 - i % 3 / 10), examples / name, case)
         rows.append(f"{name},{['a', 'a;b', 'c'][i % 3]}")
     if case.multi_label:
         (examples / "labels.csv").write_text("\n".join(rows))
@@ -114,13 +132,15 @@ def calibrated(coordinator: str, case: Case, folder: pathlib.Path) -> pathlib.Pa
 
 def check(coordinator: str, name: str, folder: pathlib.Path, photos: list[pathlib.Path]) -> bool:
     model, graph, right = calibrated(coordinator, CASES[name], folder), folder / "graph.onnx", True
-    photos = photos + sorted((folder / "set").rglob("*.png"))[::6]
+    if CASES[name].bands:
+        photos = [save(Image.open(path), folder / (path.stem + ".tif"), CASES[name]) for path in photos]
+    photos = photos + sorted((folder / "set").rglob("*" + photos[0].suffix))[::6]
     convoy(coordinator, "model", "export", model, "--with-preprocessing", "-o", graph)
     answers = predict(coordinator, model, photos)
     for runtime, run in runtimes(graph).items():
         largest, decisions = 0.0, 0
         for path, answer in zip(photos, answers, strict=True):
-            outputs = run(Image.open(path).convert("RGB"))
+            outputs = run(load(path, CASES[name]))
             largest = numpy.maximum(
                 largest, abs(outputs["probabilities"] - [p["probability"] for p in answer["predictions"]]).max()
             )

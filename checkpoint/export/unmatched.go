@@ -25,3 +25,18 @@ func (m *Model) Unmatched(program string) (notes []string) {
 	}
 	return notes
 }
+
+// UnmatchedValues says how to prepare images for a program that takes only RGB pixels of 8 bits.
+func (m *Model) UnmatchedValues(program string) (notes []string) {
+	v := m.Card.Input.Values
+	if bands := v.Bands.String(); bands != "" {
+		notes = append(notes, fmt.Sprintf("%s takes RGB pixels: first choose the bands %s, counted from 1", program, bands))
+	}
+	switch w := v.Intensity; {
+	case w.Full:
+		notes = append(notes, program+" takes 8 bits a channel: first scale the whole range of an image with more to 0 to 255")
+	case w.Low < w.High:
+		notes = append(notes, fmt.Sprintf("%s takes 8 bits a channel: first map the values %v to %v to 0 to 255, round them and clip the rest", program, w.Low, w.High))
+	}
+	return notes
+}

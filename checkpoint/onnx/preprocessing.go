@@ -27,24 +27,24 @@ type graphJSON struct {
 var omitted = []string{"orient", "background", "reduce", "figure"}
 
 // EncodeWithPreprocessing is Encode for a graph that follows a card. Its input "image" is one image
-// of any size, as [height][width][3] bytes. See answers for its outputs.
+// of any size, as [height][width][3] bytes, or floats if TakesValues says so. See answers for its outputs.
 func EncodeWithPreprocessing(model nn.Chain, net *nn.Net, params []float32, c *card.Card, metadata map[string]string) ([]byte, error) {
 	if n := c.Input.Channels; n != 1 && n != 3 {
 		return nil, fmt.Errorf("the network takes %d channels, but an RGB image gives 1 or 3: export it without preprocessing", n)
 	}
 	g := newGraph(net, params)
-	x, weights := g.views(value{name: g.normalised(g.fitted("image", c.Input), c.Input), Shape: net.Input()}, nn.Views(c.Input.Views))
+	x, weights := g.views(value{name: g.normalised(g.fitted(g.rgb("image", c.Input), c.Input), c.Input), Shape: net.Input()}, nn.Views(c.Input.Views))
 	logits, features, err := g.network(model, net, x)
 	if err != nil {
 		return nil, err
 	}
-	g.body = g.body.text(graphName, "convoy").bytes(graphInput, valueProto("image", uint8Type, free("height"), free("width"), fixed(3)))
+	g.body = g.body.text(graphName, "convoy").bytes(graphInput, imageInput("image", c.Input))
 	if err := g.answers(c, logits, features, weights); err != nil {
 		return nil, err
 	}
 	var steps graphJSON
 	for _, step := range c.Input.Steps() {
-		if slices.Contains(omitted, step) {
+		if slices.Contains(omitted, step) || step == "values" && !TakesValues(c.Input) {
 			steps.Omits = append(steps.Omits, step)
 		} else {
 			steps.Applies = append(steps.Applies, step)

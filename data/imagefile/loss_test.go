@@ -35,7 +35,7 @@ func TestUnreadParts(t *testing.T) {
 			t.Errorf("%q is not one image", one)
 		}
 	}
-	for header, want := range map[string]string{"DEPTH 5": "has 5 channels", "DEPTH 4\nTUPLTYPE CMYK": "CMYK"} {
+	for header, want := range map[string]string{"DEPTH 5": "has 5 bands", "DEPTH 4\nTUPLTYPE CMYK": "CMYK"} {
 		if _, err := Decode([]byte("P7\nWIDTH 1\nHEIGHT 1\nMAXVAL 255\n"+header+"\nENDHDR\nabcde"), Options{Background: White}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", header, err)
 		}

@@ -67,7 +67,6 @@ def test_any_collection_of_paths(run, files):
         (np.zeros((3, 8, 8), np.uint8), "channels last"),
         (np.zeros((2, 8, 8, 3), np.uint8), "list.batch"),
         (np.zeros((0, 8), np.uint8), "shape"),
-        (Image.new("F", (8, 8)), "mode F"),
         ([7], "image 0: want a path"),
         ([""], "not a path"),
         ([], "empty"),
@@ -177,3 +176,11 @@ def test_names_stay_text_in_html(run, files):
     assert "a&amp;amp;b" in run.evaluate()._repr_html_()
     for result in (run, run.history, run.summary(), run.embed(files), run.plot(), convoy.open(run.model_file)):
         assert " at 0x" not in repr(result) and result._repr_html_().startswith(("<table", "<img"))
+
+
+def test_measured_values_from_memory(run):
+    values = np.random.default_rng(2).integers(0, 4096, (21, 34), dtype=np.uint16)
+    Image.fromarray(values).save("deep.png")
+    images = ["deep.png", values, values.astype(">u2"), Image.fromarray(values.astype("f4"))]
+    got = run.predict(images, intensity="0:4095")
+    assert scores(got) == scores(got[:1]) * len(images)

@@ -41,7 +41,7 @@ func Export(t *inspect.Trained, library string) (*Folder, error) {
 	d := hub.Description{Names: model.Names, Classes: t.ClassNames(), Thresholds: m.Card.DecisionThresholds(), Input: inputOf(m.Card.Input)}
 	d.Mean, d.Std = inRGB(m.Card.Input, m.Card.Input.Mean), inRGB(m.Card.Input, m.Card.Input.Std)
 	d.First, d.Last = ends(m, model.Names, library)
-	f := &Folder{Library: library, Notes: slices.Concat(notes, m.Unmatched(titles[library]), differences(m, library))}
+	f := &Folder{Library: library, Notes: slices.Concat(notes, m.UnmatchedValues(titles[library]), m.Unmatched(titles[library]), differences(m, library))}
 	if f.Files, err = d.Files(library); err != nil {
 		return nil, err
 	}

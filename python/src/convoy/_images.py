@@ -95,9 +95,10 @@ def _write(image: Any, path: str) -> None:
 def _write_pil(image: Any, path: str) -> None:
     from PIL import ImageOps
 
-    if image.mode in ("I", "F"):
-        raise ValueError(f"a PIL image of mode {image.mode} has no fixed range: scale it to 0..255 and convert it to L")
     image = ImageOps.exif_transpose(image)  # as the program turns the image's file
+    if image.mode in ("I", "F"):
+        image.save(path, "TIFF", compression="raw")
+        return
     if image.mode not in ("1", "L", "LA", "P", "RGB", "RGBA", "I;16", "I;16B"):  # which PNG stores
         image = image.convert("RGBA" if image.mode in ("PA", "RGBa") else "RGB")
     image.save(path, "PNG", compress_level=0)
@@ -108,10 +109,10 @@ def _png(image: Any) -> bytes:
     import numpy
 
     pixels = numpy.asarray(image)
-    if pixels.dtype != numpy.uint8:
+    if pixels.dtype.kind != "u" or pixels.itemsize > 2:
         raise TypeError(
-            f"want an array of uint8, not {pixels.dtype}: scale it to 0..255, without normalising, "
-            "and convert it with astype('uint8')"
+            f"want an array of uint16 or uint8, not {pixels.dtype}: scale a photo to 0..255, without normalising, "
+            "and convert it with astype('uint8'); give measured values as Image.fromarray(array), or as a TIFF file"
         )
     colour_types: dict[tuple[int, ...], int] = {(): 0, (3,): 2, (4,): 6}
     if pixels.ndim < 2 or pixels.shape[2:] not in colour_types or pixels.size == 0:
@@ -123,6 +124,7 @@ def _png(image: Any) -> bytes:
     def chunk(kind: bytes, content: bytes) -> bytes:
         return struct.pack(">I", len(content)) + kind + content + struct.pack(">I", zlib.crc32(kind + content))
 
-    header = struct.pack(">IIBBBBB", pixels.shape[1], pixels.shape[0], 8, colour_types[pixels.shape[2:]], 0, 0, 0)
+    pixels, colours = pixels.astype(pixels.dtype.newbyteorder(">")), colour_types[pixels.shape[2:]]
+    header = struct.pack(">IIBBBBB", pixels.shape[1], pixels.shape[0], 8 * pixels.itemsize, colours, 0, 0, 0)
     rows = zlib.compress(b"".join(b"\0" + row.tobytes() for row in pixels), 0)
     return b"\x89PNG\r\n\x1a\n" + chunk(b"IHDR", header) + chunk(b"IDAT", rows) + chunk(b"IEND", b"")

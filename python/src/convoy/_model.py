@@ -21,7 +21,7 @@ class Model:
     """A model file, a cluster's job or published weights. `convoy.open` returns one.
 
     The keywords of each method are the flags of its command. An image is a path, a PIL image, an array of uint8
-    (H×W, H×W×3 or H×W×4) or the bytes of a file. A path may also name a folder or an archive.
+    or uint16 (H×W, H×W×3 or H×W×4) or the bytes of a file. A path may also name a folder or an archive.
     """
 
     def __init__(self, source: StrPath, flags: Mapping[str, Any] | None = None) -> None:
