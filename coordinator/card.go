@@ -14,7 +14,7 @@ import (
 // figureBox returns CardFacts.FigureBox for a committed data set. It reads the first test examples,
 // and only of a set whose manifest allows figures.
 func (s *shardService) figureBox(ctx context.Context, m core.Manifest) (uint32, error) {
-	if mean, _ := m.Moments(); m.HasPhotos() || !figure.Possible(m.Height, m.Width, mean) {
+	if mean, _ := m.Moments(); !m.ForRecipe().MayBeFigures() || !figure.Possible(m.Height, m.Width, mean) {
 		return 0, nil
 	}
 	ctx, giveUp := context.WithCancelCause(ctx)

@@ -14,7 +14,7 @@ func (t *Trained) TrainedOnDark() bool {
 	switch {
 	case t.card != nil && t.card.Input.Figure.Box > 0:
 		return true
-	case t.Recipe.Data.Channels != 1 || t.search() != nil || t.manifest == nil:
+	case t.Recipe.Data.Channels != 1 || t.Recipe.Data.Values != job.Values{} || t.search() != nil || t.manifest == nil:
 		return false
 	}
 	mean, _ := t.manifest.Moments()
@@ -25,7 +25,7 @@ func (t *Trained) TrainedOnDark() bool {
 // figures like MNIST's: grey, light on black, centred, and with black all around. ok is false
 // for other data sets, and if no examples are available.
 func (t *Trained) figures() (form figure.Form, ok bool) {
-	if t.Recipe.Data.Photos != (job.Reduction{}) {
+	if !t.Recipe.Data.MayBeFigures() {
 		return figure.Form{}, false
 	}
 	if t.card != nil {
@@ -50,7 +50,7 @@ func (t *Trained) figures() (form figure.Form, ok bool) {
 // FigureTrouble returns why images cannot be given the form of the examples, although those may be
 // single figures. Then whole images are used.
 func (t *Trained) FigureTrouble() error {
-	if t.card == nil && t.Recipe.Data.Channels == 1 && t.manifest == nil && t.Recipe.Data.Photos == (job.Reduction{}) {
+	if t.card == nil && t.Recipe.Data.Channels == 1 && t.manifest == nil && t.Recipe.Data.MayBeFigures() {
 		return fmt.Errorf("the data set %s that the network was trained on is not near %s", t.Recipe.Data.Name, t.File)
 	}
 	if _, ok := t.figures(); !ok && t.examples != nil && t.examples.Err() != nil {

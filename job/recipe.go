@@ -91,6 +91,10 @@ type Data struct {
 // Labelled returns the number of training examples that have a label. They come first.
 func (d Data) Labelled() int { return d.Train - d.Unlabelled }
 
+// MayBeFigures reports whether a prediction may redraw an image like the examples, if these are single
+// figures. That would change the brightness of measured values.
+func (d Data) MayBeFigures() bool { return d.Photos == Reduction{} && d.Values == Values{} }
+
 // TargetSeveral is the Target of a multi-label set, whose examples have any number of classes.
 const TargetSeveral = "several"
 

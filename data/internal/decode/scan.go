@@ -230,6 +230,8 @@ func (s *List) leaveOutBroken(o dataset.Options) (skipped []string, err error) {
 	switch {
 	case len(skipped) == 0:
 		return nil, nil
+	case !slices.ContainsFunc(s.Files, func(f File) bool { return f.err == nil || f.err.Error() != s.Files[0].err.Error() }):
+		return nil, fmt.Errorf("%s: no image can be read, such as %s", s.Root, skipped[0])
 	case len(skipped) == len(s.Files):
 		return nil, fmt.Errorf("%s: no image can be read: %s", s.Root, dataset.FirstOf(skipped))
 	case !o.SkipBroken:

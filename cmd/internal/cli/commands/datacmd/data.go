@@ -35,26 +35,27 @@ determine the model.`,
 // ImportedJSON describes an imported set.
 type ImportedJSON struct {
 	runs.DataJSON
-	Manifest    string     `json:"manifest"`
-	ClassNames  []string   `json:"class_names"`
-	Input       [3]int     `json:"input"`
-	Mean        []float64  `json:"mean"`
-	Deviation   []float64  `json:"deviation"`
-	Shards      int        `json:"shard_count"`
-	Bytes       int64      `json:"bytes"`
-	ShorterSide int        `json:"shorter_side,omitempty"` // of the largest photos, if they keep their proportions
-	Several     bool       `json:"several_labels,omitempty"`
-	Values      job.Values `json:"values,omitzero"`
-	Folder      string     `json:"folder"`
-	Problems    []string   `json:"problems"` // files that were left out, or damaged shards
-	Warnings    []string   `json:"warnings,omitempty"`
+	Manifest    string    `json:"manifest"`
+	ClassNames  []string  `json:"class_names"`
+	Input       [3]int    `json:"input"`
+	Mean        []float64 `json:"mean"`
+	Deviation   []float64 `json:"deviation"`
+	Shards      int       `json:"shard_count"`
+	Bytes       int64     `json:"bytes"`
+	ShorterSide int       `json:"shorter_side,omitempty"` // of the largest photos, if they keep their proportions
+	Several     bool      `json:"several_labels,omitempty"`
+	Bands       string    `json:"bands,omitempty"`
+	Intensity   string    `json:"intensity,omitempty"`
+	Folder      string    `json:"folder"`
+	Problems    []string  `json:"problems"` // files that were left out, or damaged shards
+	Warnings    []string  `json:"warnings,omitempty"`
 }
 
 func importedOf(m data.Manifest, testFrom, folder string, problems []string) ImportedJSON {
 	j := ImportedJSON{
 		DataJSON: runs.AboutRecipe(m.ForRecipe()), Manifest: m.Digest().String(), ClassNames: m.ClassNames,
 		Input: [3]int{m.Channels, m.Height, m.Width}, Shards: len(m.Shards), Bytes: m.Bytes(), Folder: folder, Problems: problems,
-		ShorterSide: m.Photos.Side, Several: m.Target == job.TargetSeveral, Values: m.Values,
+		ShorterSide: m.Photos.Side, Several: m.Target == job.TargetSeveral, Bands: m.Values.Bands.String(), Intensity: m.Values.Intensity.String(),
 	}
 	j.TestSource = testFrom
 	j.Mean, j.Deviation = m.Moments()

@@ -22,8 +22,10 @@ import (
 	"convoy/data/imagefile"
 	"convoy/infer"
 	"convoy/inspect"
+	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
+	"convoy/job"
 )
 
 // imageFlags are the flags of the commands that give a network the user's images.
@@ -53,7 +55,8 @@ func (f *imageFlags) inputs(args []string) []string {
 // A classifier is a network that is ready for the user's images.
 type classifier struct {
 	*infer.Model
-	lightHint string // completes "FILE is light at its border, "; "" if that does no harm
+	lightHint string        // completes "FILE is light at its border, "; "" if that does no harm
+	window    job.Intensity // that the network was trained with
 
 	calibrated CalibratedJSON
 }
@@ -81,6 +84,7 @@ func (f *imageFlags) classifier(c *cobra.Command, t *inspect.Trained) (m classif
 	if m.Model, err = t.Model(f.options); err != nil {
 		return m, failure.Usage(err)
 	}
+	m.window = t.Recipe.Data.Values.Intensity
 	if err := t.FigureTrouble(); err != nil && !f.options.AsIs {
 		warn(c, "%v, so whole images are used: name the set with --data", err)
 	}
@@ -140,21 +144,25 @@ func (m classifier) prepare(c *cobra.Command, path string) (*infer.Input, data.I
 		}
 		m.warnIfLight(c, in.Image())
 		lost := losses{}
-		lost.add(in.Image())
+		lost.add(m, in.Image())
 		lost.warn(c, 1)
 		return in, found, nil
 	}
 	return nil, data.Image{}, c.Context().Err()
 }
 
-// losses counts the images that are read only in part, by the kind of loss.
-type losses map[imagefile.Loss]struct {
+// losses counts the images that are read only in part, or unlike the training images, by the reason.
+type losses map[string]struct {
 	count int
 	first string
 }
 
-func (l losses) add(image infer.ImageInfo) {
-	for _, kind := range image.Lost.Kinds() {
+func (l losses) add(m classifier, image infer.ImageInfo) {
+	kinds := lists.Map(image.Lost.Kinds(), imagefile.Loss.String)
+	if m.window.Low < m.window.High && image.Changes.Values.Intensity == (job.Intensity{}) {
+		kinds = append(kinds, fmt.Sprintf("the values have 8 bits, so the network's intensity window %v does not apply: give it files like those it was trained on", m.window))
+	}
+	for _, kind := range kinds {
 		files := l[kind]
 		files.count, files.first = files.count+1, cmp.Or(files.first, image.Name)
 		l[kind] = files
@@ -232,7 +240,7 @@ func (s *survey) record(image infer.ImageInfo, err error) error {
 		fallthrough
 	default:
 		s.read++
-		s.lost.add(image)
+		s.lost.add(s.model, image)
 	}
 	return err
 }

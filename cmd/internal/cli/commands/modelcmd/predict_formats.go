@@ -79,7 +79,9 @@ type PredictionJSON struct {
 	Unfamiliar *bool    `json:"unfamiliar,omitempty"`
 	Distance   *float32 `json:"distance,omitempty"`
 	// Changes to the image; empty if there were none.
-	Turned     bool     `json:"turned,omitempty"`     // upright, as the camera recorded
+	Turned     bool     `json:"turned,omitempty"` // upright, as the camera recorded
+	Bands      string   `json:"bands,omitempty"`
+	Intensity  string   `json:"intensity,omitempty"`  // only if the file needed it
 	Background string   `json:"background,omitempty"` // behind transparent pixels
 	Figure     *boxJSON `json:"figure,omitempty"`     // the part that was cut out and centred
 	Inverted   bool     `json:"inverted,omitempty"`   // the figure was darker than its ground
@@ -109,6 +111,7 @@ type UnreadJSON struct {
 func (c choice) json(a infer.Answer) PredictionJSON {
 	p, changes := a.Image, a.Image.Changes
 	j := PredictionJSON{Image: p.Name, Height: p.Height, Width: p.Width, Turned: changes.Turned, Background: changes.Background, Inverted: changes.Inverted}
+	j.Bands, j.Intensity = changes.Values.Bands.String(), changes.Values.Intensity.String()
 	if c.Several {
 		j.Labels = &[]string{}
 	}
