@@ -253,6 +253,7 @@ interop: build ## weights and exported models against PyTorch, timm, onnxruntime
 	bench/torch/python bench/torch/interop_dinov2.py features --coordinator "$(CURDIR)/bin/coordinator"
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestConverter ./data/internal/formats
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -v -run TestSamplesAgainst ./data/imagefile
+	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestWorkbookWriters ./data/internal/formats
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -v -run 'TestAgainst(Timm|Transformers)' ./weights
 
 .PHONY: images

@@ -58,8 +58,10 @@ var keys = []key{
 		since(7).as(func(r *Recipe) any { return &r.Data.Folds }).example("5").flag("folds", "number", "cross-validate with this many folds, such as 5, and then train on all their images"),
 	wordKey("data.background", func(f *File) *string { return &f.Data.Background }, backgrounds[1:], "Colour that fills the transparent pixels of a folder's images.").or("white").
 		since(3).as(func(r *Recipe) any { return &r.Data.Photos.Background }).flag("background", "colour", "colour behind transparent pixels: white or black (default white)"),
-	pathKey("data.labels", func(f *File) *string { return &f.Data.Table.Path }, noCheck, "Label table such as a CSV file, a pattern of several, or the ending of per-image label files. none uses folder names as labels.").or("found beside the images").
-		since(3).readingFlag("file", "label table such as a CSV file, a pattern of several, the ending of per-image label files such as .cls, or none to use folder names (default: the table that is found)"),
+	pathKey("data.labels", func(f *File) *string { return &f.Data.Table.Path }, noCheck, "Label table such as a CSV file or a workbook, a pattern of several, or the ending of per-image label files. none uses folder names as labels.").or("found beside the images").
+		since(3).readingFlag("file", "label table such as a CSV or .xlsx file, a pattern of several, the ending of per-image label files such as .cls, or none to use folder names (default: the table that is found)"),
+	sheetKey("data.sheet", func(f *File) *string { return &f.Data.Table.Sheet }, "Sheet of the workbook that has the labels.").or("the only one that names the images").
+		since(7).readingFlag("name", "name or number of the workbook's sheet that has the labels"),
 	columnKey("data.file_column", func(f *File) *string { return &f.Data.Table.FileColumn }, "Column of the label table that names the images.").or("detected").
 		since(3).readingFlag("column", "name or number of the label table's column that names the images"),
 	columnsKey("data.label_column", func(f *File) *string { return &f.Data.Table.LabelColumn }, "Label column of the table, or a list with one column per class.").or("detected").

@@ -13,6 +13,8 @@ type Table struct {
 	// Path is the table's file, in the data set's folder or elsewhere. TableNone reads the folders
 	// of classes instead of any table.
 	Path string
+	// Sheet names a workbook's sheet by its name, or by its number from 1.
+	Sheet string
 	// These name columns by their heading, or by their number from 1. LabelColumn may list a column
 	// for each class, with commas between them.
 	FileColumn, LabelColumn, SplitColumn string
@@ -59,6 +61,20 @@ func columnKey(path string, field func(*File) *string, meaning string) key {
 	k.kind, k.set = "heading or number", func(f *File, n ast.Node) (err error) {
 		*field(f), err = columnIn(path, n)
 		return err
+	}
+	return k
+}
+
+// sheetKey is a key that names a sheet, whose name may be a number such as 2024.
+func sheetKey(path string, field func(*File) *string, meaning string) key {
+	k := lineKey(path, field, meaning)
+	k.kind, k.set = "name or number", func(f *File, n ast.Node) error {
+		name, ok := textIn(n)
+		if !ok {
+			return fmt.Errorf("%s: want a sheet's name, or its number from 1", describe(path, n))
+		}
+		*field(f) = name
+		return nil
 	}
 	return k
 }

@@ -133,6 +133,7 @@ func (m earlierReading) parts(dir string, given reading.Reading) (parts []readin
 	for _, reduce := range []func(){
 		func() {},
 		func() { r.Path, r.TrainFrom, r.ValFrom, r.TestFrom = "", "", "", "" },
+		func() { r.Sheet = "" },
 		func() { r.FileColumn, r.SplitColumn = "", "" },
 		func() { r.GroupColumn, r.GroupPattern = "", "" },
 		func() { r.LabelColumn, r.PresenceColumn = "", "" },

@@ -10,7 +10,11 @@ func (o Options) Given() reading.Reading { return reading.Reading{Table: o.Table
 
 // NamesColumns reports whether a flag says how to read the labels of a table.
 func (o Options) NamesColumns() bool {
-	return o.Table != job.Table{Path: o.Table.Path, GroupColumn: o.Table.GroupColumn}
+	others := job.Table{Path: o.Table.Path, GroupColumn: o.Table.GroupColumn}
+	if o.AsksForGroups() { // the sheet may have only the groups
+		others.Sheet = o.Table.Sheet
+	}
+	return o.Table != others
 }
 
 // AsksForTable reports whether a flag says that the labels are in a table.

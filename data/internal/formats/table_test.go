@@ -131,7 +131,7 @@ func TestTablesWithoutSplits(t *testing.T) {
 		},
 		"folders first":   {files: pets(t, "{pet}/{n}.png", 8, petFiles{"labels.csv": swapped}), says: []string{"labels.csv is not used", "--labels labels.csv"}},
 		"folders, told":   {files: pets(t, "{pet}/{n}.png", 8, petFiles{"labels.csv": swapped}), o: table(job.Table{Path: job.TableNone})},
-		"workbook":        {files: pets(t, "{pet}/{n}.png", 8, petFiles{"labels.xlsx": nil}), says: []string{"save it as CSV"}},
+		"workbook":        {files: pets(t, "{pet}/{n}.png", 8, petFiles{"labels.xlsx": nil}), says: []string{"labels.xlsx is not used"}},
 		"Parquet's name":  {files: petFiles{"test.parquet": parquetFile(t, "gzip"), "other.parquet": nil}, named: "test.parquet"},
 		"Parquet's paths": {files: pets(t, "images/{n}.png", 8, petFiles{"metadata.parquet": parquetFile(t, "paths")})},
 		"hidden labels": {
@@ -156,7 +156,7 @@ func TestLabelTableErrors(t *testing.T) {
 		"unseen class": {files: with(petFiles{"train.csv": petRows("id,label", "{n},{pet}", 0, 7), "test.csv": []byte("id,label\n7,ox")}), says: []string{"the class ox"}},
 		"wrong split":  {files: with(petFiles{"a.csv": petRows("id,label,split", "{n},{pet},fold{cat}", 0, 8)}), says: []string{`"fold0" in the column split`, "--split-column none"}},
 		"no such file": {files: plus(""), o: table(job.Table{Path: "lables.csv"}), says: []string{"no such file", "are: labels.csv"}},
-		"workbook":     {files: with(petFiles{"labels.xlsx": []byte("PK\x03\x04")}), says: []string{"labels.xlsx", "save its sheet as CSV"}},
+		"workbook":     {files: with(petFiles{"labels.xlsx": []byte("PK\x03\x04")}), says: []string{"labels.xlsx", "damaged workbook"}},
 		"no folders":   {files: plus(""), o: table(job.Table{Path: job.TableNone}), says: []string{"not the name of a class"}},
 		"not images":   {files: datafiles.TinyCIFAR10(), o: table(job.Table{LabelColumn: "a"}), says: []string{"format cifar10", "--labels"}},
 		"two labels":   {files: petFiles{"a.parquet": parquetFile(t, "two")}, says: []string{"fine_label", "coarse_label", "--label-column"}},

@@ -15,6 +15,10 @@ import (
 // describing returns the tables that say something about the examples, those with the labels first.
 func (s *listing) describing() []*labelTable {
 	others := lists.Where(s.unused(), func(t *surveyed) bool { return t.size > 0 && t.content == nil })
+	hasGroups := func(t *labelTable) bool { return t.groups != nil && !t.inWorkbook() }
+	if slices.ContainsFunc(s.tables, hasGroups) || slices.ContainsFunc(others, func(t *surveyed) bool { return hasGroups(t.labelTable) }) {
+		others = slices.DeleteFunc(others, func(t *surveyed) bool { return t.inWorkbook() }) // see workbooks_last.go
+	}
 	return slices.Concat(s.tables, lists.Map(others, func(t *surveyed) *labelTable { return t.labelTable }))
 }
 

@@ -28,8 +28,7 @@ func (e *evidence) gather(ctx context.Context) error {
 	if err := e.list(ctx); err != nil {
 		return err
 	}
-	e.gathered, e.surveyed = true, e.survey(ctx)
-	e.readings = e.tableReadings(e.surveyed)
+	e.weighTables(ctx)
 	if e.o.AsksForTable() {
 		return nil
 	}
@@ -37,6 +36,11 @@ func (e *evidence) gather(ctx context.Context) error {
 		e.byFolder = e.folders.view()
 	}
 	return nil
+}
+
+func (e *evidence) weighTables(ctx context.Context) {
+	e.gathered, e.surveyed = true, e.survey(ctx)
+	e.readings = e.tableReadings(e.surveyed)
 }
 
 // rival returns the likeliest table that labels a good part of the images, or nil.

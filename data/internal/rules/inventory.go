@@ -31,6 +31,8 @@ type inventory struct {
 	splitFolders []splitFolder   // the folders that flags have named as splits
 	rule         string          // the name of the one that has decided
 	remarks      []string        // notes that hold for every reading
+
+	skipsWorkbooks bool // see workbooks_last.go
 }
 
 // cache has what need not be read again when other flags are tried.
@@ -40,10 +42,13 @@ type cache struct {
 	indexed *imageIndex                // of all
 	sheets  map[[4]string]*sheet.Table // by path, and the flags that help to find the header
 	joined  map[string]int             // the number of sidecars in each table that was made of them
+
+	books        map[string]*book // by path
+	hasWorkbooks bool             // one has been skipped
 }
 
 func newInventory(at tree.Location, o tree.Request) *inventory {
-	return &inventory{at: at, o: o, cache: &cache{sheets: map[[4]string]*sheet.Table{}, joined: map[string]int{}}}
+	return &inventory{at: at, o: o, cache: &cache{sheets: map[[4]string]*sheet.Table{}, joined: map[string]int{}, books: map[string]*book{}}}
 }
 
 // with returns a new inventory of the same files, with more flags.

@@ -30,9 +30,7 @@ func (s *listing) noteUnused() (notes []string) {
 	paths := map[string][]string{}
 	for _, t := range s.unused() {
 		why := t.why
-		if isWorkbook(t.path) {
-			why = "to read the labels from a workbook, save it as CSV and name that with --labels"
-		} else if why == "" {
+		if why == "" {
 			why = "the labels come from " + s.labelsFrom
 			if alone := func(r *tableReading) bool { return r.flag == t.flag() && !r.heldOut() }; !t.aside && slices.ContainsFunc(s.evidence.readings, alone) {
 				why += fmt.Sprintf("; %s reads them from there", labelsIn(t.flag()))
@@ -102,7 +100,10 @@ func (e *evidence) suspectOtherLabels(_ context.Context, s *listing) *reading.Am
 	if len(choices) == 0 {
 		return nil
 	}
-	return &reading.Ambiguity{Question: "the images could also get other labels from " + few(sources), Choices: append(choices[:min(len(choices), mostChoices)], assume(e.confirm(s)))}
+	return &reading.Ambiguity{
+		Question: "the images could also get other labels from " + few(sources),
+		Choices:  append(choices[:min(len(choices), mostChoices)], assume(e.confirm(s))), Stops: e.storeFor(e.rivalWorkbook(s), s),
+	}
 }
 
 // differsFromFolders reports whether the images of r lie in several folders that are not its classes.

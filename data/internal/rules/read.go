@@ -46,8 +46,8 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 	return set, err
 }
 
-// find lists the examples with their labels and splits. It reads no image.
-func (v *inventory) find(ctx context.Context) (s *listing, err error) {
+// findOnce is one run of the rules for find.
+func (v *inventory) findOnce(ctx context.Context) (s *listing, err error) {
 	if v.o.NamesSources() {
 		s, err = v.readSources(ctx)
 	} else {

@@ -144,10 +144,14 @@ func (e *evidence) byAgreement(ctx context.Context) (*listing, error) {
 }
 
 func (e *evidence) byRepository(ctx context.Context) (*listing, error) {
-	table := e.rival()
-	if e.folders == nil || table == nil {
+	if table := e.rival(); e.folders == nil || table == nil || !e.inRepository(table) {
 		return nil, nil
 	}
+	return e.byTables(ctx)
+}
+
+// inRepository reports whether the folders do not divide the images of a table.
+func (e *evidence) inRepository(table *tableReading) bool {
 	holders := e.byFolder.within(table.views[0].view)
 	largest := slices.Max(slices.Collect(maps.Values(e.byFolder.counts())))
 	others := len(e.byFolder) - largest
@@ -157,10 +161,7 @@ func (e *evidence) byRepository(ctx context.Context) (*listing, error) {
 	othersAreFigures := minor(others, table.size) || e.areStorage(holders)
 	hasClassFolders := table.claim < declared && table.differsFromFolders() && !e.areStorage(holders.ownFolders())
 	inOneFolder := len(holders.counts()) == 1 && othersAreFigures && !hasClassFolders
-	if inOneFolder || minor(len(e.byFolder), table.size) {
-		return e.byTables(ctx)
-	}
-	return nil, nil
+	return inOneFolder || minor(len(e.byFolder), table.size)
 }
 
 func (e *evidence) byStorage(ctx context.Context) (*listing, error) {

@@ -140,7 +140,9 @@ func (d *division) add(ctx context.Context, path, split string) error {
 	}
 	l := d.reader(path)
 	t := l.examine(ctx, path)
-	if t.labelled() && (t.splits == nil || t.content != nil) && !d.pathsLabel(t) {
+	if t.unchosen != nil || t.why == errSkipped.Error() {
+		return cmp.Or(t.unchosen, errSkipped)
+	} else if t.labelled() && (t.splits == nil || t.content != nil) && !d.pathsLabel(t) {
 		d.addTable(t, split)
 		return nil
 	}

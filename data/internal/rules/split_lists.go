@@ -54,7 +54,12 @@ func (l *labelled) readList(ctx context.Context, t *surveyed) (list splitList, e
 	if t.size > 0 && (t.Files.Heading != "" || t.splits != nil) {
 		return l.listOfRows(t), nil
 	}
-	content, err := l.readText(ctx, t.path, maxListBytes)
+	var content string
+	if t.inWorkbook() {
+		content = t.sheet.text()
+	} else if l.books[l.full(t.path)] == nil {
+		content, err = l.readText(ctx, t.path, maxListBytes)
+	}
 	if err = cmp.Or(err, l.indexImages(ctx)); err != nil {
 		return list, err
 	}

@@ -19,13 +19,14 @@ import (
 // surveyed is what a table says when it is read on its own.
 type surveyed struct {
 	*labelTable
-	usual   bool           // replay tries it
-	size    int            // the number of rows with an image
-	columns labels.Columns // that may hold labels
-	sure    bool           // their headings say so
-	aside   bool           // they seem to describe the files, as sizes and credits do
-	faulty  bool           // it may have labels, but cannot be read or joined with the images
-	why     string         // it has no labels of the images
+	usual    bool           // replay tries it
+	size     int            // the number of rows with an image
+	columns  labels.Columns // that may hold labels
+	sure     bool           // their headings say so
+	aside    bool           // they seem to describe the files, as sizes and credits do
+	faulty   bool           // it may have labels, but cannot be read or joined with the images
+	why      string         // it has no labels of the images
+	unchosen error          // asks for the sheet, if this is only the first of several
 }
 
 var proseWords = vocabulary("readme license licence copying notice changelog requirement")
@@ -92,7 +93,11 @@ func (l *labelled) examine(ctx context.Context, path string) *surveyed {
 	if undecided && t.Files == nil && len(ambiguity.Choices) > 0 { // the user is asked if this table is chosen
 		if next := withFlags(l.o, ambiguity.Choices[0].Add); next.Given() != l.o.Given() {
 			l.o = next
-			return l.examine(ctx, path)
+			t = l.examine(ctx, path)
+			if ambiguity.Choices[0].Add.Sheet != "" {
+				t.unchosen = err
+			}
+			return t
 		}
 	}
 	t.why = why

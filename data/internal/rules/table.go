@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"convoy/data/internal/dataset"
-	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
@@ -43,7 +42,7 @@ func hasEnding(name string, endings ...string) bool {
 	return slices.Contains(endings, ending)
 }
 
-func isWorkbook(name string) bool { return hasEnding(name, ".xlsx", ".xls", ".ods") }
+func isWorkbook(name string) bool { return hasEnding(name, ".xlsx", ".xlsm", ".xlsb", ".xls", ".ods") }
 func isAnyText(name string) bool  { return hasEnding(name, ".txt", ".json") }
 
 // TablesIn returns the paths of the files that may be tables of labels, down to the given depth.
@@ -123,7 +122,7 @@ func (l *labelled) readAsGiven(ctx context.Context, paths []string) (*listing, e
 		return nil, err
 	}
 	if len(l.tables) == 0 {
-		why := cmp.Or(strings.Join(l.unused[:min(len(l.unused), 5)], "; "), "want a file of CSV, JSON Lines or Parquet, or name one with --labels")
+		why := cmp.Or(strings.Join(l.unused[:min(len(l.unused), 5)], "; "), "want a workbook or a file of CSV, JSON Lines or Parquet, or name one with --labels")
 		return nil, noTables{fmt.Errorf("%s has no table with labels of its images: %s", l.at.Path, why)}
 	}
 	s, err := l.listing(ctx)
@@ -196,7 +195,7 @@ func (l *labelled) readTables(ctx context.Context, paths []string) error {
 		if why == "" {
 			why, err = l.open(ctx, t)
 		}
-		noTable := errors.Is(err, sheet.ErrWorkbook) || isAnyText(t.path) && t.Table.Table == nil
+		noTable := errors.Is(err, errSkipped) || isAnyText(t.path) && t.Table.Table == nil
 		switch {
 		case err != nil && (ctx.Err() != nil || l.isNamed(t.path) || !noTable):
 			return fmt.Errorf("%s: %w", l.full(t.path), err)

@@ -1,7 +1,9 @@
 package rules
 
 import (
+	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -13,6 +15,7 @@ import (
 	"convoy/data/internal/parquet"
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
+	"convoy/data/internal/workbook"
 	"convoy/internal/lists"
 	"convoy/job"
 )
@@ -32,6 +35,7 @@ type labelTable struct {
 	pieces  []piece // one for each of Pieces
 	// folders says in which folder each file is, if names repeat. It may be nil.
 	folders *sheet.Column
+	sheet   *worksheet // nil unless the file is a workbook
 }
 
 // open reads a table and chooses its columns. If it has no labels of the images, it says why.
@@ -85,11 +89,35 @@ func (l *labelled) openText(ctx context.Context, t *labelTable) error {
 	if t.Table.Table = l.sheets[key]; t.Table.Table != nil {
 		return nil
 	}
-	return l.at.Tree.WithText(ctx, key[0], func(r io.Reader) (err error) {
-		t.Table.Table, err = sheet.Read(ctx, r, sheet.Hints{IsEntry: l.index.isEntry, IsHeading: l.isHeading})
-		l.sheets[key] = t.Table.Table
-		return err
-	})
+	skips, path := l.skipsWorkbooks && l.at.Tree.IsFile(key[0]), key[0]
+	var err error
+	if l.books[path] == nil {
+		err = l.at.Tree.WithText(ctx, path, func(r io.Reader) (err error) {
+			buffered := bufio.NewReader(r)
+			switch start, _ := buffered.Peek(workbook.Sniffed); { // an error returns at the next read
+			case !workbook.Is(start):
+				t.Table.Table, err = sheet.Read(ctx, buffered, l.hints())
+				l.sheets[key] = t.Table.Table
+			case skips:
+				err = errSkipped
+			default:
+				l.books[path] = readBook(ctx, buffered)
+			}
+			return err
+		})
+	}
+	b := l.books[path]
+	if skips && (b != nil || errors.Is(err, errSkipped) || err != nil && isWorkbook(path)) {
+		l.hasWorkbooks = true
+		return errSkipped
+	} else if b != nil {
+		return l.openSheet(ctx, t, b)
+	}
+	return err
+}
+
+func (l *labelled) hints() sheet.Hints {
+	return sheet.Hints{IsEntry: l.index.isEntry, IsHeading: l.isHeading}
 }
 
 // isHeading reports whether a cell is a usual heading, or one that a flag names.

@@ -291,7 +291,7 @@ func (e *evidence) readTable(ctx context.Context, r *tableReading) (s *listing, 
 	} else {
 		s, err = l.read(ctx, paths...)
 	}
-	replayed := r.usual && (e.o.AsksForTable() || !e.replaysFolders())
+	replayed := r.usual && !r.inWorkbook() && (e.o.AsksForTable() || !e.replaysFolders())
 	if err == nil && !replayed {
 		s.recorded = r.flag
 	}

@@ -20,7 +20,7 @@ import (
 
 // listing joins the tables' rows with the images.
 func (l *labelled) listing(ctx context.Context) (s *listing, err error) {
-	if err := cmp.Or(l.checkParquet(), l.checkPresence()); err != nil {
+	if err := cmp.Or(l.checkParquet(), l.checkPresence(), l.checkSheet()); err != nil {
 		return nil, err
 	}
 	var rows []labels.Row
@@ -55,7 +55,7 @@ func (l *labelled) listing(ctx context.Context) (s *listing, err error) {
 	}
 	first, paths := l.tables[0], few(pathsOfTables(l.tables))
 	s.labelsFrom = fmt.Sprintf("the %s %s of %s", dataset.Plural(len(first.Labels), "column", "columns"), first.Labels, paths)
-	s.Notes = slices.Concat([]string{"read " + paths + ": " + first.roles()}, l.unused, found.Notes, l.withoutRow(rows))
+	s.Notes = slices.Concat([]string{"read " + paths + ": " + first.roles()}, l.noteSheets(), l.unused, found.Notes, l.withoutRow(rows))
 	return s, l.checkSplits(s)
 }
 

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"convoy/data/internal/labels"
 	"convoy/data/internal/tree"
@@ -26,8 +27,12 @@ func (e *evidence) suspectUnread(ctx context.Context, s *listing) *reading.Ambig
 	}
 	storage := e.areStorage(e.byFolder)
 	ambiguity := func(files string, stops bool) *reading.Ambiguity {
+		why := "such a table is a CSV file or a workbook with a column of their names"
+		if t := lists.Find(e.surveyed, func(t *surveyed) bool { return t.faulty && isWorkbook(t.path) && strings.HasPrefix(files, t.path) }); t != nil {
+			why = t.path + ": " + t.why
+		}
 		return &reading.Ambiguity{
-			Question: fmt.Sprintf("%s may hold the labels, but cannot be read as a table of the images in %s; such a table is a CSV file with a column of their names", files, s.Root),
+			Question: fmt.Sprintf("%s may hold the labels, but cannot be read as a table of the images in %s; %s", files, s.Root, why),
 			Choices:  []reading.Choice{assume(foldersAreClasses)}, Stops: stops,
 		}
 	}

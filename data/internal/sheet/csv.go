@@ -34,16 +34,11 @@ func Read(ctx context.Context, r io.Reader, h Hints) (*Table, error) {
 			return nil, err
 		}
 		return h.byKeys(t)
-	case bytes.HasPrefix(start, []byte("PK\x03\x04")) || bytes.HasPrefix(start, []byte("\xd0\xcf\x11\xe0")):
-		return nil, ErrWorkbook
 	case bytes.IndexByte(start, 0) >= 0:
-		return nil, errors.New("is not text: save the table as CSV in UTF-8")
+		return nil, errors.New("is not text: save the table as CSV in UTF-8, or as .xlsx")
 	}
 	return readCSV(ctx, newRowReader(text, h.separator(start)), h)
 }
-
-// ErrWorkbook is the error for a spreadsheet's own format.
-var ErrWorkbook = errors.New("is a spreadsheet's workbook: save its sheet as CSV in the same folder")
 
 var (
 	// jsonStart also matches below a comment, so that the error is about that.
@@ -112,11 +107,16 @@ func readCSV(ctx context.Context, r *rowReader, h Hints) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Table{}
 	header, rows := h.divide(rows)
 	if len(rows) > 0 && header.cells != nil && lacksFirst(header, rows, h) {
 		header.cells = slices.Insert(header.cells, 0, "")
 	}
+	return fill(ctx, header, rows, r.sample, r.Comma)
+}
+
+// fill makes a table of the first rows, and of those that more returns until it returns none.
+func fill(ctx context.Context, header row, rows []row, more func() ([]row, error), comma byte) (t *Table, err error) {
+	t = &Table{}
 	for _, heading := range header.cells {
 		if _, err := t.AddColumn(heading); err != nil {
 			return nil, err
@@ -124,14 +124,14 @@ func readCSV(ctx context.Context, r *rowReader, h Hints) (*Table, error) {
 	}
 	for {
 		for _, next := range rows {
-			if err := t.addCells(next, header, r.Comma); err != nil {
+			if err := t.addCells(next, header, comma); err != nil {
 				return nil, err
 			}
 		}
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if rows, err = r.sample(); err != nil {
+		if rows, err = more(); err != nil {
 			return nil, err
 		} else if len(rows) == 0 {
 			return t, nil
@@ -164,9 +164,7 @@ func (t *Table) addCells(r, header row, comma byte) error {
 // is none.
 func (h Hints) divide(rows []row) (header row, rest []row) {
 	const titles = 16 // at most
-	entry := slices.IndexFunc(rows, func(r row) bool {
-		return r.filled() > 1 && slices.ContainsFunc(r.cells, func(cell string) bool { return h.IsEntry(cell) && !h.IsHeading(cell) })
-	})
+	entry := slices.IndexFunc(rows, h.hasEntry)
 	if entry < 0 { // the first row that is wider than a title may be the header
 		entry = min(len(rows), 1+max(0, slices.IndexFunc(rows, func(r row) bool { return r.filled() > 1 })))
 	}
@@ -190,6 +188,11 @@ func (h Hints) divide(rows []row) (header row, rest []row) {
 		rows = rows[1:]
 	}
 	return row{}, rows
+}
+
+// hasEntry reports whether a row says something about an entry.
+func (h Hints) hasEntry(r row) bool {
+	return r.filled() > 1 && slices.ContainsFunc(r.cells, func(cell string) bool { return h.IsEntry(cell) && !h.IsHeading(cell) })
 }
 
 // recurs reports whether a cell of a row occurs again in its column, as labels do and headings do not.

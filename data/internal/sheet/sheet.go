@@ -1,5 +1,5 @@
 // Package sheet reads tables of text as people and programs save them: CSV with any usual separator
-// and encoding, and JSON Lines. It does not know what the columns mean.
+// and encoding, JSON Lines, and the rows of a worksheet. It does not know what the columns mean.
 //
 // A column stores each distinct text once, so a table of a million rows needs a few bytes a cell.
 package sheet

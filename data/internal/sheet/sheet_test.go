@@ -80,7 +80,6 @@ func TestErrors(t *testing.T) {
 		"file,label\na.png,\"cat\nb.png,dog\n":     "row 2 has a quote that does not end",
 		"file,label\na.png,\"cat\nb.png,\"dog\"\n": "row 2 has a quote that does not end",
 		"file,label\na.png,cat\nb.png,cat,dog\n":   "row 3 has 3 cells and the header has 2",
-		"PK\x03\x04":                               "save its sheet as CSV",
 		"\x01\x02\x03\x04\x00":                     "is not text",
 		`{"file": "a.png"}` + "\n" + `{"file": "b`: "ends in row 2",
 		"// pets\n" + `{"file": "a.png"}`:          "row 1: invalid character '/'",
