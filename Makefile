@@ -254,6 +254,7 @@ interop: build ## weights and exported models against PyTorch, timm, onnxruntime
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestConverter ./data/internal/formats
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -v -run TestSamplesAgainst ./data/imagefile
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestWorkbookWriters ./data/internal/formats
+	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestAgainstPillow ./data/external
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -v -run 'TestAgainst(Timm|Transformers)' ./weights
 
 .PHONY: images

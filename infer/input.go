@@ -29,6 +29,9 @@ var (
 type Source struct {
 	// Name comes back as ImageInfo.Name. File sets it to the path.
 	Name string
+	// Convert, if not nil, gets the content of the file, and returns the content to decode. So a program can
+	// add formats, such as HEIC. It runs on one of the model's threads, and its error is that of the image.
+	Convert func(ctx context.Context, file []byte) ([]byte, error)
 
 	path  *string
 	file  []byte
@@ -150,6 +153,11 @@ func (m *Model) prepare(ctx context.Context, s Source, in *Input) (err error) {
 		return err
 	}
 	defer m.cores.give(1)
+	if s.Convert != nil && s.image == nil {
+		if s.file, err = s.Convert(ctx, s.file); err != nil {
+			return err
+		}
+	}
 	w := m.works.take(nil, func() *prepare.Work { return new(prepare.Work) })
 	if caught := panics.Catch(func() {
 		if s.image != nil {

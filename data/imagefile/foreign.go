@@ -14,6 +14,10 @@ func foreign(head []byte, size int64) error {
 	if size == 0 {
 		return unsupported{"the file is empty: copy or download it again"}
 	}
+	if format := External(head); format != "" {
+		return unsupported{fmt.Sprintf("this is %s, which only the commands that read files pass to a converter: "+
+			"convert it to JPEG or PNG first, for example with ImageMagick: magick OLD NEW.png", format)}
+	}
 	if k := isoMedia(head); k.name != "" {
 		return k.error()
 	}
@@ -57,8 +61,6 @@ const (
 )
 
 var foreignKinds = []kind{
-	{"JPEG XL", "", 0, []string{"\xff\x0a", "\x00\x00\x00\x0cJXL "}},
-	{"JPEG 2000", "", 0, []string{"\x00\x00\x00\x0cjP  ", "\xff\x4f\xff\x51"}},
 	{"JPEG XR", "", 0, []string{"II\xbc\x01"}},
 	{"a Photoshop document (PSD)", "", 0, []string{"8BPS"}},
 	{"a GIMP document (XCF)", "", 0, []string{"gimp xcf"}},
@@ -96,20 +98,45 @@ var foreignKinds = []kind{
 	},
 }
 
-// isoMedia distinguishes the formats in ISO's container, which HEIC, AVIF, MP4
-// and Canon's raw files share. The name is "" for other formats.
-func isoMedia(head []byte) (k kind) {
-	if !has(head, 4, "ftyp") || len(head) < 12 {
-		return k
+// These formats need a decoder that is another program. Package external runs it.
+const (
+	HEIC     = "HEIC"
+	AVIF     = "AVIF"
+	JPEGXL   = "JPEG XL"
+	JPEG2000 = "JPEG 2000"
+)
+
+// ExternalHead is the number of bytes that External looks at.
+const ExternalHead = 72
+
+// External returns the format of a file with these first bytes if it needs another program, or else "".
+func External(head []byte) string {
+	switch {
+	case has(head, 0, "\xff\x0a", "\x00\x00\x00\x0cJXL "):
+		return JPEGXL
+	case has(head, 0, "\x00\x00\x00\x0cjP  ", "\xff\x4f\xff\x51"):
+		return JPEG2000
+	case !has(head, 4, "ftyp"):
+		return ""
 	}
 	// The major brand comes first. Compatible brands follow the version.
-	brands := string(head[8:min(len(head), 8+64)])
-	switch brand := brands[:4]; {
-	case strings.HasPrefix(brand, "avi"), brand == "mif1" && strings.Contains(brands, "avif"):
-		return kind{name: "AVIF"}
-	case strings.HasPrefix(brand, "he"), brand == "mif1", brand == "msf1", brand == "mif2":
-		return kind{name: "HEIC (as iPhones save photographs)"}
-	case brand == "crx ":
+	general, brands := has(head, 8, "mif1", "mif2", "msf1"), head[8:min(len(head), ExternalHead)]
+	switch {
+	case has(head, 8, "avi"), general && bytes.Contains(brands, []byte("avif")):
+		return AVIF
+	case has(head, 8, "he"), general:
+		return HEIC
+	}
+	return ""
+}
+
+// isoMedia distinguishes videos and Canon's raw files, which share ISO's container with HEIC and
+// AVIF. The name is "" for other formats.
+func isoMedia(head []byte) (k kind) {
+	switch {
+	case !has(head, 4, "ftyp") || len(head) < 12:
+		return k
+	case has(head, 8, "crx "):
 		return kind{name: "camera raw"}
 	}
 	return kind{name: "a video", remedy: takeFrames}

@@ -194,7 +194,7 @@ func TestBackground(t *testing.T) {
 func TestForeign(t *testing.T) {
 	media := func(brands string) string { return "\x00\x00\x00\x18ftyp" + brands }
 	for file, want := range map[string]string{
-		media("heic\x00\x00\x00\x00mif1"):               "HEIC (as iPhones save photographs), which is not read: convert it",
+		media("heic\x00\x00\x00\x00mif1"):               "HEIC, which only the commands that read files pass to a converter: convert it",
 		media("mif1\x00\x00\x00\x00heic"):               "HEIC",
 		media("mif1\x00\x00\x00\x00avif"):               "AVIF",
 		media("avif\x00\x00\x00\x00"):                   "AVIF",

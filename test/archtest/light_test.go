@@ -24,6 +24,19 @@ func TestInferIsLight(t *testing.T) {
 	}
 }
 
+// Models answer untrusted uploads, so the packages that serve them cannot start a converter or any other program.
+func TestInferStartsNoProcess(t *testing.T) {
+	out, err := exec.Command("go", "list", "-deps", "convoy/infer", "convoy/infer/inferhttp").Output()
+	if err != nil || !strings.Contains(string(out), "convoy/infer/inferhttp\n") {
+		t.Fatalf("go list: %v\n%s", err, out)
+	}
+	for _, starter := range []string{"os/exec", "convoy/data/external"} {
+		if strings.Contains(string(out), "\n"+starter+"\n") {
+			t.Errorf("infer or inferhttp links %s", starter)
+		}
+	}
+}
+
 // The parameter server only stores shards. Parquet and the AWS SDK would slow the linking of
 // every test program that imports it.
 func TestParameterServerLinksNoReader(t *testing.T) {

@@ -43,6 +43,9 @@ func counting(n int, one, several string) string {
 
 func (e *examined) unreadable() Finding {
 	f := Finding{Kind: Unreadable, Serious: true, Remedy: "repair or remove them, or leave them out with `coordinator data import --skip-broken`"}
+	if e.files.Install != "" {
+		f.Remedy = e.files.Install + "; repair or remove any others"
+	}
 	for _, file := range e.files.Skipped {
 		f.Cases = append(f.Cases, Case{Detail: file})
 	}

@@ -40,7 +40,7 @@ type Examples struct {
 	Fitted func(i int) ([]byte, error)
 	// Files has the path of each image below the set's folder, or is nil.
 	Files []string
-	// Original decodes the file of image i again, if the set is Summarised.
+	// Original decodes the file of image i again, if the set is Summarised. It may be as from similar.Reduced.
 	Original func(i int) (resize.Planes, error)
 }
 
@@ -90,6 +90,7 @@ type Set struct {
 	Transparent bool       // some images were put on the background
 	TestFolder  string     // the folder with the test examples, if they came from one
 	Skipped     []string   // files that could not be read, with the reasons
+	Install     string     // what to install for those of Skipped that lack only a converter, or ""
 	Notes       []string   // what the reader decided, for the user
 	// Warnings say where the files may mean something else.
 	Warnings []reading.Warning

@@ -1,9 +1,11 @@
 package decode
 
 import (
+	"context"
 	"image"
 	"io"
 
+	"convoy/data/external"
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/photo"
@@ -19,31 +21,32 @@ type Converter struct {
 
 // NewConverter returns one for about n images, and a set of this shape with 1 or 3 channels. Of o it uses
 // the background, the values, the side of photos and their cache.
-func NewConverter(s dataset.Shape, o dataset.Options, n int) Converter {
-	to := conversion{Form: dataset.Form{Background: o.Background, Values: o.Values, Height: s.Height, Width: s.Width}, side: o.Side}
+func NewConverter(ctx context.Context, s dataset.Shape, o dataset.Options, n int) Converter {
+	to := conversion{Form: dataset.Form{Background: o.Background, Values: o.Values, Height: s.Height, Width: s.Width}, side: o.Side, outside: newOutside(ctx, o, n)}
 	to.useCache(o.PhotoCache, n)
 	return Converter{to, s.Channels}
 }
 
-// File converts an image file. squashed reports that it has lost its proportions.
-func (c Converter) File(file *io.SectionReader) (stored []byte, squashed bool, err error) {
+// File converts an image file. squashed reports that it has lost its proportions, and by is the
+// program that has read it, if it needs one.
+func (c Converter) File(file *io.SectionReader) (stored []byte, squashed bool, by external.Program, err error) {
 	if file.Size() > MaxImageFile {
-		return nil, false, errTooLarge
+		return nil, false, 0, errTooLarge
 	}
 	stored, r, err := c.to.convert(file, file.Size())
 	switch {
 	case err != nil:
-		return nil, false, err
+		return nil, false, 0, err
 	case c.to.side == 0:
-		return prepare.InChannels(stored, r.shape.Channels, c.channels), c.squashes(int(r.height), int(r.width)), nil
+		return prepare.InChannels(stored, r.shape.Channels, c.channels), c.squashes(int(r.height), int(r.width)), r.by, nil
 	case r.shape.Channels <= c.channels:
-		return stored, false, nil
+		return stored, false, r.by, nil
 	}
 	var m resize.Planes
 	if err := photo.Decode(&m, stored, r.shape.Channels); err != nil {
-		return nil, false, err
+		return nil, false, 0, err
 	}
-	return c.store(m), false, nil
+	return c.store(m), false, r.by, nil
 }
 
 // Image is File for an image in memory.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"sync"
 
+	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/photo"
 	"convoy/data/internal/photocache"
@@ -24,20 +25,29 @@ const largestFitted = dataset.MaxImageBytes / 3
 type fitter struct {
 	shape dataset.Shape
 	steps *prepare.Files
+	name  string            // as dataset.Set.Fit
+	to    conversion        // that has reduced the photos
 	cache *photocache.Cache // may be nil
 }
+
+func newFitter(in job.Input, shape dataset.Shape, to conversion) (fitter, error) {
+	unused := make([]float64, shape.Channels)
+	in.Height, in.Width, in.Normalize = shape.Height, shape.Width, job.NormalizeUnit
+	steps, err := prepare.ForFiles(card.Whole(in, unused, unused), prepare.Options{Background: to.Background, Values: to.Values})
+	to.RGB = shape.Channels == 3 // whether it was chosen, or the files have decided it
+	return fitter{shape: shape, steps: steps, name: prepare.FitName(in, job.Data{}), to: to}, err
+}
+
+func (f fitter) settings() string { return fmt.Sprintf("%s %v %s", f.to.settings(), f.shape, f.name) }
 
 // addFitted gives a set of photos Examples.Fitted. Only later is it known which are held out, so each file
 // is read again when it is first asked for. keep adds the result to the request's spool.
 func (s *List) addFitted(set *dataset.Set, to conversion, o tree.Request, keep func([]byte) decoded) error {
-	in, unused := o.FitFor, make([]float64, set.Channels)
-	in.Height, in.Width, in.Normalize = set.Height, set.Width, job.NormalizeUnit
-	steps, err := prepare.ForFiles(card.Whole(in, unused, unused), prepare.Options{Background: to.Background, Values: to.Values})
+	f, err := newFitter(o.FitFor, set.Shape, to)
 	if err != nil {
 		return err
 	}
-	set.Fit, to.cache = prepare.FitName(in, job.Data{}), nil
-	f := fitter{set.Shape, steps, photocache.Open(o.PhotoCache, photocache.Limit, fmt.Sprintf("%#v %v %s", to, set.Shape, set.Fit), len(s.Files))}
+	set.Fit, f.cache = f.name, photocache.Open(o.PhotoCache, photocache.Limit, f.settings(), len(s.Files))
 	for k, e := range []*dataset.Examples{&set.Train, &set.Val, &set.Test} {
 		files := s.filesOf(dataset.Splits[k])
 		kept, sizes, image := make([]decoded, len(files)), e.Sizes, e.Image
@@ -65,17 +75,12 @@ func (s *List) addFitted(set *dataset.Set, to conversion, o tree.Request, keep f
 
 // load returns Examples.Fitted for a file and its reduced photo.
 func (f fitter) load(s *List, file File, reduced []byte) (fitted []byte, err error) {
-	var content []byte
-	err = tree.WithFile(s.From, file.Path, func(r *io.SectionReader) error {
-		if r.Size() > MaxImageFile {
-			return dataset.ErrChanged
-		}
-		content = make([]byte, r.Size())
-		_, err := io.ReadFull(r, content)
-		return err
-	})
+	content, err := s.reread(file)
 	if err != nil {
 		return nil, err
+	}
+	if file.by != 0 {
+		return f.loadExternal(content, reduced)
 	}
 	if f.cache == nil {
 		return f.fit(content, reduced)
@@ -88,6 +93,19 @@ func (f fitter) load(s *List, file File, reduced []byte) (fitted []byte, err err
 		f.cache.Put(key, fitted)
 	}
 	return fitted, err
+}
+
+// reread returns the content of a file that has been read before.
+func (s *List) reread(file File) (content []byte, err error) {
+	err = tree.WithFile(s.From, file.Path, func(r *io.SectionReader) error {
+		if r.Size() > MaxImageFile {
+			return dataset.ErrChanged
+		}
+		content = make([]byte, r.Size())
+		_, err := io.ReadFull(r, content)
+		return err
+	})
+	return content, err
 }
 
 // fitWork is the memory for fitting one photo.
@@ -106,6 +124,20 @@ func (f fitter) fit(content, reduced []byte) ([]byte, error) {
 	if err := f.steps.File(context.Background(), &w.Work, &w.original, content); err != nil {
 		return nil, err
 	}
+	return f.store(w, reduced)
+}
+
+// fitDecoded is fit for the pixels of a file.
+func (f fitter) fitDecoded(m imagefile.Image, reduced []byte) ([]byte, error) {
+	w := fitWorks.Get().(*fitWork)
+	defer fitWorks.Put(w)
+	m.Format = "" // JPEG would be read from its file
+	f.steps.Decoded(&w.Work, &w.original, &m)
+	return f.store(w, reduced)
+}
+
+// store returns the stored form of w.original.
+func (f fitter) store(w *fitWork, reduced []byte) ([]byte, error) {
 	if err := photo.Decode(&w.reduced, reduced, f.shape.Channels); err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"convoy/data/external"
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/photo"
@@ -22,11 +23,14 @@ const MaxImageFile = 64 << 20
 var errTooLarge = fmt.Errorf("more than %d bytes", MaxImageFile)
 
 // Header reads the header of the image file at path.
-func Header(path string) (imagefile.Header, error) { return headerOf(&tree.Tree{}, path) }
+func Header(path string) (imagefile.Header, error) {
+	h, err := headerOf(&tree.Tree{}, path, nil)
+	return h.Header, err
+}
 
-func headerOf(files fs.FS, name string) (h imagefile.Header, err error) {
+func headerOf(files fs.FS, name string, x *outside) (h external.Header, err error) {
 	err = tree.WithFile(files, name, func(file *io.SectionReader) error {
-		h, err = imagefile.ReadHeader(file, file.Size())
+		h, err = x.header(file, file.Size())
 		return err
 	})
 	return h, err
@@ -39,13 +43,20 @@ type conversion struct {
 	side    int
 	summary func(resize.Planes) []byte // see Options
 	cache   *photocache.Cache          // for this conversion; may be nil
+	outside *outside                   // nil starts no converter
+	// reduced, if not nil, sees each image that has become a stored photo.
+	reduced func(m *imagefile.Image, stored []byte)
 }
+
+// settings describes all that decides the results, apart from the converters.
+func (c conversion) settings() string { return fmt.Sprintf("%#v %d", c.Form, c.side) }
 
 // read is what decoding shows of a file.
 type read struct {
 	shape         dataset.Shape // as its set describes it
 	height, width int32         // in the file
 	transparent   bool
+	by            external.Program
 	lost          imagefile.Loss
 	spoiled       imagefile.Loss // those of lost that falsify its pixels
 }
@@ -70,10 +81,11 @@ func Image(f dataset.Form, file io.ReaderAt, size int64) ([]byte, dataset.Shape,
 }
 
 func (c conversion) convert(file io.ReaderAt, size int64) (b []byte, r read, err error) {
-	h, err := imagefile.ReadHeader(file, size)
+	described, err := c.outside.header(file, size)
 	if err != nil {
 		return nil, r, err
 	}
+	h := described.Header
 	if h.Depth != imagefile.Plain && c.Values.Intensity == (job.Intensity{}) {
 		return nil, r, imagefile.NoWindow{Depth: h.Depth}
 	}
@@ -99,7 +111,15 @@ func (c conversion) convert(file io.ReaderAt, size int64) (b []byte, r read, err
 }
 
 // prepare converts the content of a file with the header h.
-func (c conversion) prepare(content []byte, h imagefile.Header) (b []byte, r read, err error) {
+func (c conversion) prepare(content []byte, h imagefile.Header) ([]byte, read, error) {
+	if isExternal(h) {
+		return c.prepareExternal(content, h)
+	}
+	return c.decode(content, h)
+}
+
+// decode is prepare for a file that needs no converter, or for a converter's result.
+func (c conversion) decode(content []byte, h imagefile.Header) (b []byte, r read, err error) {
 	if c.side > 0 {
 		b, r, err = c.photo(content, h)
 	} else {
@@ -141,6 +161,9 @@ func (c conversion) photo(content []byte, h imagefile.Header) (stored []byte, r 
 		if p, err = imagefile.Decode(content, c.Decoding()); err == nil {
 			stored = photo.EncodePixels(resize.Planes{Pixels: p.Pixels, Channels: p.Channels, Height: p.Height, Width: p.Width}, side)
 			r.transparent, r.lost = p.Transparent, p.Lost
+			if c.reduced != nil {
+				c.reduced(p, stored)
+			}
 		}
 	}
 	if err != nil {

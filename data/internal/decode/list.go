@@ -24,6 +24,8 @@ type List struct {
 	// TestFolder and ValFolder hold these splits. They are "" if no folder does.
 	TestFolder, ValFolder string
 	Notes                 []string
+
+	outside *outside // set by scan
 }
 
 // File is an image file of a set. scan fills in what decoding it shows.

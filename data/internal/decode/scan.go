@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"convoy/data/external"
 	"convoy/data/imagefile"
 	"convoy/data/internal/bucket"
 	"convoy/data/internal/dataset"
@@ -16,7 +17,6 @@ import (
 	"convoy/data/internal/tree"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/disk"
-	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 )
@@ -54,16 +54,25 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	if err := s.checkAside(o.Options); err != nil {
 		return dataset.Set{}, err
 	}
+	keep := keeper(o.Spool, len(s.Files))
+	s.outside = newOutside(ctx, o.Options, len(s.Files))
+	s.outside.spool, s.outside.keep = o.Spool, keep
 	to, err := s.chooseSize(ctx, o.Options)
 	if err != nil {
 		return dataset.Set{}, err
 	}
 	o.SkipBroken = o.SkipBroken || o.Summary != nil
-	keep := keeper(o.Spool, len(s.Files))
+	if to.side > 0 {
+		s.outside.fitFor = o.FitFor
+	}
 	if err := s.decodeAll(ctx, to, o.Options, keep); err != nil {
 		return dataset.Set{}, err
 	}
 	if to.Values, err = s.decodeDeep(ctx, to, o.Options, keep); err != nil {
+		return dataset.Set{}, err
+	}
+	install, err := s.noteConverters(o.Options)
+	if err != nil {
 		return dataset.Set{}, err
 	}
 	skipped, err := s.leaveOutBroken(o.Options)
@@ -84,7 +93,7 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 		return dataset.Set{}, err
 	}
 	set := s.set(first.shape)
-	set.Losses, set.Values = losses, to.Values
+	set.Losses, set.Values, set.Install = losses, to.Values, install
 	set.Skipped, set.Side, set.Transparent, set.Summarised = skipped, to.side, transparent, o.Summary != nil
 	to.useCache(o.PhotoCache, len(s.Files))
 	set.Train, set.Val, set.Test = s.examples(dataset.Train, to, o.Spool), s.examples(dataset.Val, to, o.Spool), s.examples(dataset.Test, to, o.Spool)
@@ -100,7 +109,7 @@ func (s *List) decodeAll(ctx context.Context, to conversion, o dataset.Options, 
 	return s.eachFile(ctx, MaxImageFile, o.Begin(dataset.StageDecode, len(s.Files)), func(f *File) error {
 		var pixels []byte
 		pixels, f.read, f.err = to.load(s.From, f.Path)
-		if errors.As(f.err, &host.Shortage{}) { // the file is not broken, and other machines would not skip it
+		if external.Stops(f.err) {
 			return fmt.Errorf("%s: %w", filepath.Join(s.Root, f.Path), f.err)
 		}
 		f.kept = keep(pixels)
@@ -167,7 +176,10 @@ func (s *List) examples(split string, to conversion, b *tree.Spool) (e dataset.E
 		}
 	}
 	e.Original = func(i int) (resize.Planes, error) {
-		pixels, r, err := conversion{Form: to.Form}.load(s.From, files[i].Path)
+		if m, kept := s.forComparing(files[i]); kept {
+			return m, nil
+		}
+		pixels, r, err := conversion{Form: to.Form, outside: s.outside}.load(s.From, files[i].Path)
 		if err != nil {
 			err = s.fileError(files[i], err)
 		}

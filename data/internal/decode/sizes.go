@@ -26,7 +26,7 @@ func (s sized) size() string { return fmt.Sprintf("%d×%d", s.first.shape.Height
 // reports the error.
 func (s *List) sizes(ctx context.Context, o dataset.Options) (found []sized, err error) {
 	err = s.eachFile(ctx, tree.HeadBytes, o.Begin(dataset.StageSizes, len(s.Files)), func(f *File) error {
-		if h, err := headerOf(s.From, f.Path); err == nil {
+		if h, err := headerOf(s.From, f.Path, s.outside); err == nil {
 			f.shape = dataset.Shape{Channels: 3, Height: h.Height, Width: h.Width} // a header does not tell whether an image is grey
 			f.jpeg = h.Format == "JPEG"
 		}
@@ -50,7 +50,7 @@ func (s *List) sizes(ctx context.Context, o dataset.Options) (found []sized, err
 // chooseSize determines how images are converted. It also checks everything about the set that
 // the headers tell.
 func (s *List) chooseSize(ctx context.Context, o dataset.Options) (to conversion, err error) {
-	to.Form, to.summary = o.Form, o.Summary
+	to.Form, to.summary, to.outside = o.Form, o.Summary, s.outside
 	if o.Summary != nil {
 		return to, nil
 	}
@@ -67,10 +67,7 @@ func (s *List) chooseSize(ctx context.Context, o dataset.Options) (to conversion
 	reduces := func() bool { return needsPillowsPixels || o.Reduces(shape, len(s.Files)) }
 	to.Height, to.Width = cmp.Or(o.Height, o.FitHeight), cmp.Or(o.Width, o.FitWidth)
 	if one && (shape.Bytes() > dataset.MaxImageBytes || reduces()) { // it may be small enough if it is grey
-		form := dataset.Form{Background: o.Background, RGB: o.RGB, Values: o.Values.Or(anyWindow)}
-		if _, read, err := (conversion{Form: form}).load(s.From, found[0].first.Path); err == nil {
-			shape = read.shape
-		}
+		shape = s.shapeOf(found[0].first, o)
 	}
 	switch fits := shape.Bytes() <= dataset.MaxImageBytes; {
 	case one && fits && !reduces():
@@ -88,6 +85,21 @@ func (s *List) chooseSize(ctx context.Context, o dataset.Options) (to conversion
 		return to, fmt.Errorf("the images in %s have %s pixels, and an example has at most %d bytes: %s, or make them smaller with --resize, such as --resize 64", s.Root, found[0].size(), dataset.MaxImageBytes, fineTune)
 	}
 	return to, fmt.Errorf("the %d images in %s %w, height×width: %s: %s, or bring them to one with --resize, such as --resize 64", len(s.Files), s.Root, ErrSizes, listSizes(found), fineTune)
+}
+
+// shapeOf finds the number of channels, which the headers of most formats do not tell.
+func (s *List) shapeOf(f File, o dataset.Options) dataset.Shape {
+	if h, err := headerOf(s.From, f.Path, s.outside); err == nil && isExternal(h.Header) {
+		if bands := len(o.Values.Bands.List()); !o.RGB && (bands == 1 || bands == 0 && h.Grey) {
+			f.shape.Channels = 1
+		}
+		return f.shape
+	}
+	form := dataset.Form{Background: o.Background, RGB: o.RGB, Values: o.Values.Or(anyWindow)}
+	if _, read, err := (conversion{Form: form}).load(s.From, f.Path); err == nil {
+		return read.shape
+	}
+	return f.shape
 }
 
 // ErrSizes is part of the error for images of different sizes, if no size was given.

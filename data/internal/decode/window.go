@@ -13,12 +13,12 @@ import (
 	"strings"
 	"sync"
 
+	"convoy/data/external"
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/photo"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
-	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/job/reading"
 )
@@ -35,7 +35,7 @@ func (f *File) depth() imagefile.Depth {
 // decodeDeep chooses a window for the files that could not be decoded without one, and decodes them. It
 // returns the values that the set is read with.
 func (s *List) decodeDeep(ctx context.Context, to conversion, o dataset.Options, keep func([]byte) decoded) (job.Values, error) {
-	deep := &List{From: s.From, Root: s.Root, Files: lists.Where(s.Files, func(f File) bool { return f.depth() != imagefile.Plain })}
+	deep := &List{From: s.From, Root: s.Root, outside: s.outside, Files: lists.Where(s.Files, func(f File) bool { return f.depth() != imagefile.Plain })}
 	plain, _ := s.Count(func(f *File) bool { return f.err == nil })
 	if len(deep.Files) == 0 || plain > 0 && o.SkipBroken || o.Whole && o.Summary == nil {
 		return to.Values, nil
@@ -123,13 +123,13 @@ func (s *List) chooseWindow(ctx context.Context, o dataset.Options) (job.Intensi
 	some := s.sample()
 	err := some.eachFile(ctx, MaxImageFile, o.Begin(dataset.StageValues, len(some.Files)), func(f *File) error {
 		err := tree.WithFile(s.From, f.Path, func(file *io.SectionReader) error {
-			found, err := someValues(ctx, file, o.Values.Bands)
+			found, err := s.someValues(ctx, file, o.Values.Bands)
 			lock.Lock()
 			defer lock.Unlock()
 			values = append(values, found...)
 			return err
 		})
-		if errors.As(err, &host.Shortage{}) { // other machines would choose another window
+		if external.Stops(err) { // other machines would choose another window
 			return fmt.Errorf("%s: %w", filepath.Join(s.Root, f.Path), err)
 		}
 		return ctx.Err()
@@ -138,15 +138,15 @@ func (s *List) chooseWindow(ctx context.Context, o dataset.Options) (job.Intensi
 }
 
 // someValues returns finite values from all over an image.
-func someValues(ctx context.Context, file *io.SectionReader, bands job.Bands) (values []float32, _ error) {
+func (s *List) someValues(ctx context.Context, file *io.SectionReader, bands job.Bands) (values []float32, _ error) {
 	if file.Size() > MaxImageFile {
 		return nil, errTooLarge
 	}
-	h, err := imagefile.ReadHeader(file, file.Size())
+	h, err := s.outside.header(file, file.Size())
 	if err != nil {
 		return nil, err
 	}
-	reserved, err := photo.Reserve(ctx, h, file.Size())
+	reserved, err := photo.Reserve(ctx, h.Header, file.Size())
 	if err != nil {
 		return nil, err
 	}
@@ -155,6 +155,13 @@ func someValues(ctx context.Context, file *io.SectionReader, bands job.Bands) (v
 	if _, err := io.ReadFull(file, content); err != nil {
 		return nil, err
 	}
+	if isExternal(h.Header) {
+		return s.outside.someValues(content, bands)
+	}
+	return valuesIn(content, bands)
+}
+
+func valuesIn(content []byte, bands job.Bands) (values []float32, _ error) {
 	s, err := imagefile.ReadSamples(content, bands)
 	if err != nil {
 		return nil, err

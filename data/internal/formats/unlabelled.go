@@ -12,12 +12,12 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"convoy/data/external"
 	"convoy/data/internal/bucket"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/decode"
 	"convoy/data/internal/tree"
 	"convoy/internal/numeric/threads"
-	"convoy/internal/system/host"
 	"convoy/internal/text/printable"
 )
 
@@ -68,6 +68,7 @@ type unlabelled struct {
 type converted struct {
 	name   string
 	stored *io.SectionReader
+	by     external.Program
 	err    error
 }
 
@@ -101,7 +102,7 @@ func (u *unlabelled) read(ctx context.Context, w Walk) error {
 // convertWaiting uses all cores. total is the number of all images, or 0 if that is unknown.
 func (u *unlabelled) convertWaiting(ctx context.Context, total int) error {
 	if u.advance == nil {
-		u.advance, u.converter = u.options.Begin(dataset.StageUnlabelled, total), decode.NewConverter(u.shape, u.options, len(u.images))
+		u.advance, u.converter = u.options.Begin(dataset.StageUnlabelled, total), decode.NewConverter(ctx, u.shape, u.options, len(u.images))
 	}
 	waiting, images := u.waiting, u.images[len(u.images)-len(u.waiting):]
 	u.waiting = nil
@@ -115,8 +116,9 @@ func (u *unlabelled) convertWaiting(ctx context.Context, total int) error {
 		if images[i].err != nil {
 			return nil
 		}
-		stored, err := u.convert(waiting[i])
-		if errors.As(err, &host.Shortage{}) { // the file is not broken, and other machines would not skip it
+		stored, by, err := u.convert(waiting[i])
+		images[i].by = by
+		if external.Stops(err) {
 			return fmt.Errorf("%s: %w", waiting[i].Name, err)
 		} else if err != nil {
 			images[i].err = err
@@ -129,10 +131,10 @@ func (u *unlabelled) convertWaiting(ctx context.Context, total int) error {
 	})
 }
 
-func (u *unlabelled) convert(m WalkedImage) (stored []byte, err error) {
+func (u *unlabelled) convert(m WalkedImage) (stored []byte, by external.Program, err error) {
 	var squashed bool
 	file := func(file *io.SectionReader) (err error) {
-		stored, squashed, err = u.converter.File(file)
+		stored, squashed, by, err = u.converter.File(file)
 		return err
 	}
 	switch {
@@ -146,15 +148,17 @@ func (u *unlabelled) convert(m WalkedImage) (stored []byte, err error) {
 	if squashed {
 		u.squashed.Add(1)
 	}
-	return stored, err
+	return stored, by, err
 }
 
 // set returns the images that were read.
 func (u *unlabelled) set() (dataset.Set, error) {
 	s := dataset.Set{Shape: u.shape, Side: u.options.Side, Notes: u.notes, Close: u.spool.Close}
 	var stored []*io.SectionReader
+	var converters external.Tally
 	for _, m := range u.images {
 		name := cmp.Or(strings.TrimPrefix(strings.TrimPrefix(m.name, u.root), string(filepath.Separator)), filepath.Base(m.name))
+		converters.Add(name, m.by, m.err)
 		if m.err != nil {
 			s.Skipped = append(s.Skipped, shown(fmt.Sprintf("%s (%v)", name, m.err)))
 			continue
@@ -163,6 +167,12 @@ func (u *unlabelled) set() (dataset.Set, error) {
 		if s.Side > 0 {
 			s.Train.Sizes = append(s.Train.Sizes, int32(m.stored.Size()))
 		}
+	}
+	if err := converters.Missing(); err != nil { // leaving them out would give each machine another set
+		return s, fmt.Errorf("%s: %w", u.root, err)
+	}
+	if note := converters.Note(); note != "" {
+		s.Notes = append(s.Notes, "of the unlabelled images, "+note)
 	}
 	const remedy = "name a folder or an archive with image files"
 	switch {

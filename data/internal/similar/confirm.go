@@ -13,7 +13,8 @@ import (
 // confirmSide is the longest side at which images are compared.
 const confirmSide = 1024
 
-func reduced(m resize.Planes) resize.Planes {
+// Reduced returns an image at the size at which it is compared.
+func Reduced(m resize.Planes) resize.Planes {
 	return resized(m, min(m.Height, confirmSide), min(m.Width, confirmSide))
 }
 

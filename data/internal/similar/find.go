@@ -133,10 +133,10 @@ func (f finder) confirm(image int32, others ...int32) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	a = reduced(a)
+	a = Reduced(a)
 	for _, other := range others {
 		by := nearestTurn(&f.prints[image], &f.prints[other], turnsBetween(f.labels[image], f.labels[other]))
-		if b, err := f.load(int(other)); err != nil || !samePicture(a, reduced(b), by) {
+		if b, err := f.load(int(other)); err != nil || !samePicture(a, Reduced(b), by) {
 			return false, err
 		}
 	}

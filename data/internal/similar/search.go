@@ -154,7 +154,7 @@ func (s Search) Original(m resize.Planes, label int) (int, error) {
 		switch _, ok := alike(&p, &q, turns); {
 		case p.hash() == q.hash() || ok && k >= len(own):
 			return -1, nil
-		case ok && original < 0 && samePicture(reduced(m), reduced(other), nearestTurn(&p, &q, turns)):
+		case ok && original < 0 && samePicture(Reduced(m), Reduced(other), nearestTurn(&p, &q, turns)):
 			original = int(c.image)
 		}
 	}

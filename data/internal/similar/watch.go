@@ -42,7 +42,7 @@ func (w *Watchlist) Has(m resize.Planes) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if samePicture(reduced(m), reduced(other), nearestTurn(&p, &w.prints[c.image], allTurns)) {
+		if samePicture(Reduced(m), Reduced(other), nearestTurn(&p, &w.prints[c.image], allTurns)) {
 			return true, nil
 		}
 	}

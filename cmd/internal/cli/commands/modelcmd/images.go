@@ -132,19 +132,29 @@ func fileOf(m data.Image) ([]byte, error) {
 	return file.Bytes(), err
 }
 
-// prepare reads one image. Given a folder or a container, it reads the first image there.
+// prepare reads one image. Given a folder or a container, it reads the first image there. The
+// data.Image has the result of a converter, if the file needs one.
 func (m classifier) prepare(c *cobra.Command, path string) (*infer.Input, data.Image, error) {
 	for found, err := range data.Images(c.Context(), []string{path}, func(text string) { note(c, text) }) {
 		if err != nil {
 			return nil, found, failure.Usage(err)
 		}
-		in, err := m.Prepare(c.Context(), sourceOf(found))
-		if err != nil {
+		converters, source := newConverters(), sourceOf(found)
+		source.Convert = converters.convert(0, func(file []byte) { found.Path, found.Content = "", file })
+		in, err := m.Prepare(c.Context(), source)
+		image := infer.ImageInfo{Name: found.Name}
+		if err == nil {
+			image = in.Image()
+		}
+		if converters.record(0, &image, err) {
+			return nil, found, failure.Usage(converters.tally.Missing())
+		} else if err != nil {
 			return nil, found, cmp.Or(c.Context().Err(), imageError(found.Name, err))
 		}
-		m.warnIfLight(c, in.Image())
+		converters.note(c)
+		m.warnIfLight(c, image)
 		lost := losses{}
-		lost.add(m, in.Image())
+		lost.add(m, image)
 		lost.warn(c, 1)
 		return in, found, nil
 	}
@@ -192,12 +202,14 @@ type survey struct {
 	walkErrors   sync.Map // by the place in the order, until the result of that place has come
 
 	read, unread, light int
+	broken              int // those of unread that a converter would not help
+	converters          *converters
 	lost                losses
 	firstErrors         []error
 }
 
 func startSurvey(c *cobra.Command, m classifier, what string, paths []string) *survey {
-	s := &survey{c: c, model: m, paths: paths, lost: losses{}, meter: progress.Start(c, what, "images")}
+	s := &survey{c: c, model: m, paths: paths, lost: losses{}, converters: newConverters(), meter: progress.Start(c, what, "images")}
 	ctx, cancel := context.WithCancel(c.Context())
 	var counting sync.WaitGroup
 	s.stopCounting = func() { cancel(); counting.Wait() }
@@ -215,8 +227,10 @@ func (s *survey) sources() iter.Seq[infer.Source] {
 			if err != nil {
 				s.walkErrors.Store(place, err)
 			}
+			source := sourceOf(found)
+			source.Convert = s.converters.convert(place, func([]byte) {})
 			place++
-			if !yield(sourceOf(found)) {
+			if !yield(source) {
 				return
 			}
 		}
@@ -231,6 +245,8 @@ func (s *survey) record(image infer.ImageInfo, err error) error {
 	case found:
 		err = ofWalk.(error)
 		s.fail(failure.Usage(err))
+	case s.converters.record(place, &image, err):
+		s.unread++
 	case err != nil:
 		s.fail(imageError(image.Name, err))
 	case image.Light:
@@ -246,7 +262,8 @@ func (s *survey) record(image infer.ImageInfo, err error) error {
 }
 
 func (s *survey) fail(err error) {
-	if s.unread++; s.unread <= fewImages {
+	s.unread++
+	if s.broken++; s.broken <= fewImages {
 		s.firstErrors = append(s.firstErrors, err)
 	} else {
 		s.meter.Above(func() { warn(s.c, "%v", err) })
@@ -264,10 +281,10 @@ func (s *survey) complete() error {
 // failures returns the errors of the unread files, or nil.
 func (s *survey) failures() error {
 	err := errors.Join(s.firstErrors...)
-	if s.unread > fewImages {
+	if s.broken > fewImages {
 		err = errors.Join(err, failure.Usagef("%d of %d files cannot be read: the warnings above name the others", s.unread, s.read+s.unread))
 	}
-	return err
+	return errors.Join(err, failure.Usage(s.converters.tally.Missing()))
 }
 
 func (s *survey) summary() string {
@@ -279,5 +296,6 @@ func (s *survey) end() {
 	if s.meter.Close(); s.light > fewImages && s.model.lightHint != "" {
 		warn(s.c, "%d of %d images are light at their borders, %s", s.light, s.read, s.model.lightHint)
 	}
+	s.converters.note(s.c)
 	s.lost.warn(s.c, s.read)
 }

@@ -33,7 +33,8 @@ func predictCommand() *cobra.Command {
 		Long: `Shows the five most probable classes of each image. Images are PNG, JPEG, GIF,
 BMP, WebP, TIFF or PNM files. Folders are read recursively, in alphabetical
 order. Each image is converted to grey or RGB and resized like the examples that
-the network was trained on.
+the network was trained on. HEIC, AVIF, JPEG XL and JPEG 2000 files need an
+installed converter, such as ImageMagick.
 
 You can also name an archive, WebDataset shards, Parquet files, arrays, a table
 of pixels or an imported set. They need no labels. Their images get names such
