@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 )
 
 // directory is a directory of a TIFF file or of Exif data: its entries
@@ -11,39 +12,55 @@ import (
 type directory struct {
 	file
 	order       binary.ByteOrder
-	entries     map[int][]byte // 12 bytes each: tag, type, count, and the values or their offset
+	word        int            // bytes of an offset: 4, or 8 in BigTIFF
+	entries     map[int][]byte // tag, type, and two words: the count, and the values or their offset
 	start, next int64          // offsets; next is 0 for the last directory
 }
 
-// entrySize is the size of an entry in bytes.
-const entrySize = 12
-
 // newDirectory reads the first directory.
 func newDirectory(f file) (directory, error) {
-	d := directory{file: f}
+	d := directory{file: f, order: binary.LittleEndian, word: 4}
 	head, err := f.at(0, 8)
 	if err != nil {
 		return d, err
 	}
-	switch string(head[:4]) {
-	case "II*\x00":
-		d.order = binary.LittleEndian
-	case "MM\x00*":
-		d.order = binary.BigEndian
-	default:
+	if !isTIFF(head) {
 		return d, errors.New("no byte order")
 	}
-	err = d.read(int64(d.order.Uint32(head[4:])))
+	if head[0] == 'M' {
+		d.order = binary.BigEndian
+	}
+	if d.order.Uint16(head[2:]) == '+' {
+		d.word = 8
+	}
+	start, err := f.at(int64(d.word), d.word)
+	if err == nil {
+		err = d.read(int64(d.number(start)))
+	}
 	return d, err
+}
+
+// number reads an unsigned integer of 1, 2, 4 or 8 bytes. No file that is read needs more than 32 bits.
+func (d directory) number(b []byte) uint32 {
+	switch len(b) {
+	case 1:
+		return uint32(b[0])
+	case 2:
+		return uint32(d.order.Uint16(b))
+	case 4:
+		return d.order.Uint32(b)
+	}
+	return uint32(min(d.order.Uint64(b), math.MaxUint32))
 }
 
 // read replaces d by the directory at an offset.
 func (d *directory) read(start int64) error {
-	count, err := d.at(start, 2)
+	count, err := d.at(start, map[int]int{4: 2, 8: 8}[d.word])
 	if err != nil {
 		return err
 	}
-	list, err := d.upTo(start+2, entrySize*int(d.order.Uint16(count))+4)
+	entrySize := 4 + 2*d.word
+	list, err := d.upTo(start+int64(len(count)), entrySize*int(min(d.number(count), math.MaxUint16))+d.word)
 	if err != nil {
 		return err
 	}
@@ -54,8 +71,8 @@ func (d *directory) read(start int64) error {
 			d.entries[tag] = list[:entrySize]
 		}
 	}
-	if len(list) == 4 {
-		d.next = int64(d.order.Uint32(list))
+	if len(list) == d.word {
+		d.next = int64(d.number(list))
 	}
 	return nil
 }
@@ -72,14 +89,7 @@ func (d directory) values(tag int) ([]uint32, error) {
 	}
 	v := make([]uint32, len(raw)/size)
 	for i := range v {
-		switch b := raw[i*size:]; size {
-		case 1:
-			v[i] = uint32(b[0])
-		case 2:
-			v[i] = uint32(d.order.Uint16(b))
-		default:
-			v[i] = d.order.Uint32(b)
-		}
+		v[i] = d.number(raw[i*size:][:size])
 	}
 	return v, nil
 }
@@ -97,18 +107,20 @@ func (d directory) raw(tag int) (bytes []byte, size int, err error) {
 		size = 2
 	case 4, 9, 13:
 		size = 4
+	case 16, 17, 18:
+		size = 8
 	default:
 		return nil, 0, fmt.Errorf("tag %d has type %d", tag, kind)
 	}
-	count := d.order.Uint32(e[4:])
+	count, held := d.number(e[4:][:d.word]), e[4+d.word:]
 	if count > maxValues {
 		return nil, 0, fmt.Errorf("tag %d has %d values", tag, count)
 	}
 	n := int(count) * size
-	if n <= 4 {
-		return e[8 : 8+n], size, nil
+	if n <= len(held) {
+		return held[:n], size, nil
 	}
-	bytes, err = d.at(int64(d.order.Uint32(e[8:])), n)
+	bytes, err = d.at(int64(d.number(held)), n)
 	return bytes, size, err
 }
 

@@ -41,6 +41,20 @@ func tiffOf(t testing.TB, values any, tags map[uint16]uint32) []byte {
 	return le.AppendUint32(file, 0)
 }
 
+// bigTIFF has the 16-bit values 7 and 300.
+func bigTIFF(t testing.TB) []byte {
+	type entry struct {
+		Tag, Type    uint16
+		Count, Value uint64
+	}
+	entries := []entry{{tagWidth, 3, 1, 2}, {tagHeight, 3, 1, 1}, {tagBits, 3, 1, 16}, {tagStripOffsets, 16, 1, 16}}
+	file, err := binary.Append([]byte("II+\x00\x08\x00\x00\x00\x14\x00\x00\x00\x00\x00\x00\x00\x07\x00\x2c\x01\x04\x00\x00\x00\x00\x00\x00\x00"), binary.LittleEndian, entries)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
 func withValues(t testing.TB, intensity, bands string) Options {
 	v, err := job.ParseValues(intensity, bands)
 	if err != nil {
@@ -73,6 +87,7 @@ func windowedFiles(t testing.TB) map[string]windowed {
 		"halves go to even": {tiffOf(t, []uint16{1, 3, 5, 600}, nil), "0:510", "", []byte{0, 2, 2, 255}, 0},
 		"signed":            {tiffOf(t, []int16{-1000, -990, 0}, tags{tagSampleFormat: 2}), "-1000:-745", "", []byte{0, 10, 255}, 0},
 		"white is zero":     {tiffOf(t, []uint16{0, 0xffff}, tags{tagColours: whiteIsZero}), "full", "", []byte{255, 0}, 0},
+		"BigTIFF":           {bigTIFF(t), "0:255", "", []byte{7, 255}, 0},
 		"packed":            {tiffOf(t, []byte{0x00, 0x1f, 0xff}, tags{tagWidth: 2, tagBits: 12}), "0:255", "", []byte{1, 255}, 0},
 		"predictor":         {tiffOf(t, []uint16{255, 2, 0xffff}, tags{tagPredictor: 2}), "250:505", "", []byte{5, 7, 6}, 0},
 		"turned":            {tiffOf(t, []uint16{1, 2}, tags{orientationTag: 8}), "0:255", "", []byte{2, 1}, 0},

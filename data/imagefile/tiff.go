@@ -91,9 +91,6 @@ func tiffHeader(f file) (Header, error) {
 func (t *tiffFile) pixelBytes() int { return (t.samples*t.bits + 7) / 8 }
 
 func parseTIFF(f file) (t tiffFile, err error) {
-	if head, err := f.at(0, 4); err != nil || head[2] == '+' || head[3] == '+' {
-		return t, convert("BigTIFF")
-	}
 	if t.directory, err = newDirectory(f); err != nil {
 		return t, err
 	}

@@ -151,7 +151,7 @@ func (t *tiffFile) unpack(stored []byte, at image.Rectangle, samples int) ([]byt
 	case packedJPEG:
 		return t.jpegBlock(stored, at, samples)
 	default:
-		return nil, convert(fmt.Sprintf("TIFF with compression %d", t.compression))
+		return nil, unsupported{fmt.Sprintf("this is TIFF with compression %d, which is not read: change that with libtiff, which keeps the values: tiffcp -c lzw OLD NEW.tif", t.compression)}
 	}
 	block, err := io.ReadAll(io.LimitReader(in, size))
 	if int64(len(block)) < size {

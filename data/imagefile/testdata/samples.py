@@ -55,6 +55,9 @@ for kind, order, (bands, planes), packing, tiled in itertools.product(
         tile=(16, 32) if tiled else None,
         rowsperstrip=8,
     )
+for order, tiled in itertools.product("<>", [False, True]):
+    name = f"bigtiff-{'big' if order == '>' else 'little'}-{'tiles' if tiled else 'strips'}"
+    tiff(name, values("u2", 3), bigtiff=True, byteorder=order, tile=(16, 32) if tiled else None, rowsperstrip=8)
 for bits, bands in itertools.product([10, 12, 14], [1, 3]):
     tiff(f"packed{bits}", values("u2", bands, bits), bitspersample=bits)
 
