@@ -125,7 +125,8 @@ func (b *Bands) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &list); err != nil {
 		return err
 	}
-	if *b = (Bands{}); copy(b[:], list) < len(list) {
+	*b = Bands{}
+	if copy(b[:], list) < len(list) {
 		return errors.New("more than three bands")
 	}
 	return nil

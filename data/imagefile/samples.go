@@ -200,7 +200,8 @@ func (p *Image) window(s *Samples, o Options) error {
 		return NoWindow{p.Depth, low, high}
 	}
 	area := s.Height * s.Width
-	if p.Channels = 3; len(s.Bands) == 1 {
+	p.Channels = 3
+	if len(s.Bands) == 1 {
 		p.Channels = 1
 	}
 	p.Pixels = make([]byte, p.Channels*area)

@@ -11,12 +11,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
 	"convoy/internal/numeric/floats"
+	"convoy/internal/test/allocs"
 	"convoy/job"
 )
 
@@ -136,11 +136,9 @@ func TestAShortFileOfManyPixelsTakesNoMemory(t *testing.T) {
 		return tiffOf(t, []uint16{1}, map[uint16]uint32{tagWidth: 11_000, tagHeight: 11_000, tagSamples: 3, tagBits: bits, tagStripLengths: length})
 	}
 	for want, file := range map[string][]byte{"ends too early": huge(16, 726e6), "at most 1 GiB": huge(32, 2), "rows are missing": []byte("P6 11000 11000 65535\nab")} {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		_, err := Decode(file, withValues(t, "full", ""))
-		runtime.ReadMemStats(&after)
-		if spent := after.TotalAlloc - before.TotalAlloc; err == nil || !strings.Contains(err.Error(), want) || spent > 50<<20 {
+		var err error
+		spent := allocs.Bytes(func() { _, err = Decode(file, withValues(t, "full", "")) })
+		if err == nil || !strings.Contains(err.Error(), want) || spent > 50<<20 {
 			t.Errorf("%v after %d bytes, want %q", err, spent, want)
 		}
 	}
