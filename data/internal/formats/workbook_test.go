@@ -9,6 +9,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/test/datafiles"
+	"convoy/internal/test/s3test"
 	"convoy/job"
 )
 
@@ -94,6 +95,20 @@ func TestWorkbookInRecords(t *testing.T) {
 	again := mustOpen(t, dir, data.Options{Recorded: true, Table: job.Table{Path: fresh.LabelTable}})
 	if fresh.Manifest.Classes != 2 || old.Manifest.Classes != 4 || again.Manifest.Digest() != fresh.Manifest.Digest() {
 		t.Errorf("got %v, in an old record %v, and in its own %v", fresh.Manifest.ClassNames, old.Manifest.ClassNames, again.Manifest.ClassNames)
+	}
+}
+
+func TestWorkbookInS3AndArchives(t *testing.T) {
+	files, texts := pets(t, "images/{n}.png", 8, petFiles{"a.xlsx": book(t, petLabels)}), map[string]string{}
+	for name, content := range files {
+		texts[name] = string(content)
+	}
+	dir := datafiles.Write(t, files)
+	want := mustOpen(t, dir, data.Options{}).Manifest.Digest()
+	for _, place := range []string{s3test.Start(t).PutFolder("pets", dir), datafiles.Write(t, petFiles{"pets.zip": datafiles.Zip(t, texts)})} {
+		if mustOpen(t, place, data.Options{}).Manifest.Digest() != want {
+			t.Errorf("%s gives another set", place)
+		}
 	}
 }
 
