@@ -252,6 +252,7 @@ interop: build ## weights and exported models against PyTorch, timm, onnxruntime
 	bench/torch/python bench/torch/interop_published.py --coordinator "$(CURDIR)/bin/coordinator"
 	bench/torch/python bench/torch/interop_dinov2.py features --coordinator "$(CURDIR)/bin/coordinator"
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestConverter ./data/internal/formats
+	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -v -run TestAgainstPydicom ./data/internal/dicomfile
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -v -run TestSamplesAgainst ./data/imagefile
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestWorkbookWriters ./data/internal/formats
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestAgainstPillow ./data/external

@@ -28,16 +28,33 @@ type Image struct {
 // are followed, except those to an ancestor. Containers in a folder are opened if it has no image
 // files. What cannot be read comes with its Name and an error, and so does a path without any image.
 // Images calls note for skipped entries that the user may expect. The sequence ends when ctx does.
+//
+// DICOM files count only below a path that has no other images. Search can change that.
 func Images(ctx context.Context, paths []string, note func(string)) iter.Seq2[Image, error] {
-	walk := formats.Walk{Note: note, IsImported: IsImported, OpenImported: func(dir string) (dataset.Set, error) { return importedImages(ctx, dir) }}
+	return Search{}.Images(ctx, paths, note)
+}
+
+// CountImages returns the length of the sequence of Images, or 0 if it would have to open a container.
+func CountImages(ctx context.Context, paths []string) (n int) { return Search{}.Count(ctx, paths) }
+
+// Search has the options of Images and CountImages.
+type Search struct {
+	// All finds DICOM files also beside other images, and HEIC, BMP and the like without their usual
+	// ending. It suits a model with an intensity window.
+	All bool
+}
+
+// Images is the function Images with these options.
+func (s Search) Images(ctx context.Context, paths []string, note func(string)) iter.Seq2[Image, error] {
+	walk := formats.Walk{Note: note, Further: s.All, IsImported: IsImported, OpenImported: func(dir string) (dataset.Set, error) { return importedImages(ctx, dir) }}
 	return func(yield func(Image, error) bool) {
 		walk.Images(ctx, paths)(func(m formats.WalkedImage, err error) bool { return yield(Image(m), err) })
 	}
 }
 
-// CountImages returns the length of the sequence of Images, or 0 if it would have to open a container.
-func CountImages(ctx context.Context, paths []string) (n int) {
-	for m, err := range (formats.Walk{Note: func(string) {}, Closed: true, IsImported: IsImported}).Images(ctx, paths) {
+// Count is CountImages with these options.
+func (s Search) Count(ctx context.Context, paths []string) (n int) {
+	for m, err := range (formats.Walk{Note: func(string) {}, Further: s.All, Closed: true, IsImported: IsImported}).Images(ctx, paths) {
 		n++
 		if err == nil && m.Path == "" {
 			return 0

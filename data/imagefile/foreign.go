@@ -77,7 +77,6 @@ var foreignKinds = []kind{
 	{"QOI", "", 0, []string{"qoif"}},
 	{"a DirectDraw surface (DDS)", "", 0, []string{"DDS "}},
 	{"a FITS file", "", 0, []string{"SIMPLE  ="}},
-	{"a DICOM file", "", 128, []string{"DICM"}},
 	{"a PFM image of floating-point numbers", "", 0, []string{"PF\n", "Pf\n"}},
 	{"camera raw", "", 0, []string{"FUJIFILMCCD-RAW", "IIRO", "IIRS", "MMOR", "IIU\x00", "FOVb", "\x00MRM"}},
 	{"camera raw", "", 8, []string{"CR\x02\x00"}},

@@ -61,7 +61,7 @@ type format struct {
 	is func(head []byte) bool
 	// header reads the size of the stored image and its orientation.
 	header func(f file) (Header, error)
-	decode func(content []byte) (image.Image, error)
+	decode func(content []byte) (image.Image, error) // nil if samples reads all files
 	// samples replaces decode if the depth is not Plain, or bands are chosen. If it is nil, they are
 	// taken from the result of decode.
 	samples func(content []byte, chosen job.Bands) (*Samples, error)
@@ -88,6 +88,9 @@ func formatOf(f file) (format, error) {
 	head, err := f.upTo(0, sniffed)
 	if err != nil {
 		return format{}, err
+	}
+	if dicomFormat.is(head) {
+		return dicomFormat, nil
 	}
 	if err := foreign(head, f.size); err != nil {
 		return format{}, err
@@ -162,7 +165,7 @@ func Decode(content []byte, o Options) (*Image, error) {
 
 // fill gives p the pixels of a file, as they are stored.
 func (f format) fill(p *Image, content []byte, o Options) error {
-	if p.Depth != Plain || o.Values.Bands != (job.Bands{}) {
+	if p.Depth != Plain || o.Values.Bands != (job.Bands{}) || f.decode == nil {
 		s, err := f.read(content, o.Values.Bands)
 		if err != nil {
 			return err

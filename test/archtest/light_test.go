@@ -40,7 +40,7 @@ func TestInferStartsNoProcess(t *testing.T) {
 // The parameter server only stores shards. Parquet and the AWS SDK would slow the linking of
 // every test program that imports it.
 func TestParameterServerLinksNoReader(t *testing.T) {
-	heavy := []string{"github.com/aws/", "github.com/parquet-go/"}
+	heavy := []string{"github.com/aws/", "github.com/parquet-go/", "github.com/suyashkumar/"}
 	for _, light := range []string{"convoy/data/core", "convoy/ps", "convoy/ps/protocol"} {
 		out, err := exec.Command("go", "list", "-deps", light).Output()
 		if err != nil || !strings.Contains(string(out), "convoy/data/core\n") {
@@ -60,7 +60,7 @@ func TestWorkerLinksNoReader(t *testing.T) {
 	if err != nil || !strings.Contains(string(out), "convoy/data/core\n") {
 		t.Fatalf("go list: %v\n%s", err, out)
 	}
-	if strings.Contains(string(out), "\nconvoy/data/internal/formats\n") {
+	if strings.Contains(string(out), "\nconvoy/data/internal/formats\n") || strings.Contains(string(out), "\ngithub.com/suyashkumar/") {
 		t.Error("the worker links the readers of data sets: import data/core instead of data")
 	}
 }

@@ -47,7 +47,7 @@ func imageTables(at tree.Location) []string {
 		return nil
 	}
 	return slices.DeleteFunc(names, func(name string) bool {
-		if at.Named != "" && !tree.BesideImages(at) { // it may be a pipe, which can be read only once
+		if at.Named != "" && !tree.BesideAnyImages(at) { // it may be a pipe, which can be read only once
 			return false
 		}
 		square, numbers := holdsImages(at, name)

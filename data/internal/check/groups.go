@@ -56,6 +56,9 @@ func HeldOut(val, test int, of dataset.Counts) string {
 
 // Summary says what is shared.
 func (s Shared) Summary() string {
+	if s.Column == dataset.Patients {
+		return "the DICOM headers show that training images share their patients with " + HeldOut(s.Val, s.Test, s.of)
+	}
 	what := "the column " + s.Column
 	if part, err := reading.Pattern("", s.Pattern); err == nil { // not Of, which gives numbers in an imported set
 		what = fmt.Sprintf("a part of the paths, such as %s in %s,", part(s.example), s.example)

@@ -17,11 +17,12 @@ const Folder = "folder"
 
 // These are the stages that readers report to Options.Begin.
 const (
-	StageList   = "listing files"
-	StageUnpack = "unpacking"
-	StageSizes  = "reading image sizes"
-	StageDecode = "decoding images"
-	StageValues = "reading image values"
+	StageList    = "listing files"
+	StageUnpack  = "unpacking"
+	StageHeaders = "reading DICOM headers"
+	StageSizes   = "reading image sizes"
+	StageDecode  = "decoding images"
+	StageValues  = "reading image values"
 
 	StageUnlabelled = "decoding unlabelled images"
 )

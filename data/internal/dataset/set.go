@@ -111,7 +111,13 @@ type Attribute struct {
 	Name string // as a flag names it
 	// Of returns the cell of one of Examples.Files, "" if it has none.
 	Of func(file string) string
+	// Note is not "" for the attribute Patients, and says what was found.
+	Note string
 }
+
+// Patients is the name of the attribute that tells the patients of DICOM files apart, by numbers
+// that say nothing about them. Unless other groups are named, these stay in one split.
+const Patients = "dicom:patient"
 
 // Split returns the examples of Train, Val or Test.
 func (s Set) Split(name string) Examples {

@@ -7,7 +7,6 @@ import (
 
 	"convoy/data/internal/archive"
 	"convoy/data/internal/arrays"
-	"convoy/data/internal/dataset"
 	"convoy/data/internal/rules"
 	"convoy/data/internal/tree"
 )
@@ -86,5 +85,5 @@ func unopened(at tree.Location) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s %s not used: archives are read only where no set lies unpacked", dataset.FirstOf(names), dataset.Plural(len(names), "is", "are"))}
+	return []string{tree.Unopened(names)}
 }

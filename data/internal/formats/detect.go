@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/data/imagefile"
 	"convoy/data/internal/bucket"
 	"convoy/data/internal/reader"
 	"convoy/data/internal/tree"
@@ -79,7 +80,7 @@ func weighArrays(root tree.Location, found []located, want string) []located {
 		}
 		return unused
 	})
-	if len(found) == 1 && root.Named == "" && (images || tree.BesideImages(root) || hasParquet(root)) {
+	if len(found) == 1 && root.Named == "" && (images || tree.BesideImages(root) || hasParquet(root) || tree.HasPassed(root, imagefile.Further, tree.MaxWrappers)) {
 		t.Notes = append(t.Notes, fmt.Sprintf("image files and Parquet files are not used, since %s has a set of format %s: to read them, leave that out with --exclude", found[0].at.Path, found[0].format.Name))
 	}
 	return found

@@ -20,7 +20,7 @@ var (
 // isTable reports whether a table lies beside images that are in no folders, or the user has named one.
 func isTable(at tree.Location) bool {
 	hasTable := arrays.IsTable(at.Named) || slices.ContainsFunc(at.Files, rules.MayHoldLabels)
-	return hasTable && len(at.Folders) == 0 && tree.BesideImages(at)
+	return hasTable && len(at.Folders) == 0 && tree.BesideAnyImages(at)
 }
 
 // isFolder reports whether a folder holds folders, which may be classes, or images. Images beside a
@@ -33,4 +33,4 @@ func isFolder(at tree.Location) bool {
 }
 
 // hasLooseImages reports whether the user has named a folder, and images lie directly in it.
-func hasLooseImages(at tree.Location) bool { return at.Named == "" && tree.BesideImages(at) }
+func hasLooseImages(at tree.Location) bool { return at.Named == "" && tree.BesideAnyImages(at) }

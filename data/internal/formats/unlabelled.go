@@ -19,6 +19,7 @@ import (
 	"convoy/data/internal/tree"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/text/printable"
+	"convoy/job"
 )
 
 // ReadUnlabelled stores the images at a path or an s3:// address in the form of a set of this shape.
@@ -33,6 +34,7 @@ func (w Walk) ReadUnlabelled(ctx context.Context, path string, shape dataset.Sha
 	u := &unlabelled{root: root, shape: shape, options: o, files: tree.New(nil), spool: quietSpool(ctx, o.Scratch)}
 	u.files.Connect(ctx, cmp.Or(o.Scratch, os.TempDir()))
 	w.system, w.scratch, w.onePath = u.files.System, o.Scratch, true
+	w.Further = o.Values.Intensity != job.Intensity{}
 	w.Note = func(note string) { u.notes = append(u.notes, shown(note)) }
 	err = u.read(ctx, w)
 	err = cmp.Or(ctx.Err(), u.files.System.Err(), err)
@@ -179,6 +181,8 @@ func (u *unlabelled) set() (dataset.Set, error) {
 	case len(stored) > 0:
 	case len(u.images) == 1 && errors.Is(u.images[0].err, errEmpty):
 		return s, fmt.Errorf("%s has no images: %s", u.root, remedy)
+	case len(u.images) == 1 && errors.Is(u.images[0].err, errForeign):
+		return s, u.images[0].err
 	default:
 		return s, fmt.Errorf("no image in %s can be read: %s: %s", u.root, dataset.FirstOf(s.Skipped), remedy)
 	}

@@ -16,6 +16,7 @@ import (
 	"convoy/data/internal/bucket"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/decode"
+	"convoy/data/internal/dicomfile"
 	"convoy/data/internal/tree"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/junkfiles"
@@ -35,6 +36,8 @@ type WalkedImage struct {
 type Walk struct {
 	Note   func(string)
 	Closed bool // containers are yielded by name, and not opened
+	// Further images are yielded also beside others. Without it, they are only where there are no others.
+	Further bool
 	// These recognise and open the folder of an imported set.
 	IsImported   func(dir string) bool
 	OpenImported func(dir string) (dataset.Set, error)
@@ -44,8 +47,11 @@ type Walk struct {
 	onePath bool          // the user cannot name further paths
 }
 
-// errEmpty marks the error for a path without any image.
-var errEmpty = errors.New("no images")
+// These mark the errors for a path without any image, and for one with only images that are not read.
+var (
+	errEmpty   = errors.New("no images")
+	errForeign = errors.New("only other formats")
+)
 
 // newTree is tree.New with the walk's access to S3.
 func (o Walk) newTree(b *tree.Spool) *tree.Tree {
@@ -76,6 +82,9 @@ type walker struct {
 	yield func(WalkedImage, error) bool
 	files *tree.Tree
 	count int // of what was yielded
+
+	left    tree.Passed // below the present path
+	crowded bool        // the container that is open lies beside other images or containers
 }
 
 // give yields an image or an error. It returns an error if the walk has ended.
@@ -102,30 +111,53 @@ func (w *walker) inArchive() bool { return len(w.files.Mounts) > 0 }
 
 func (w *walker) root(path string) {
 	before := w.count
+	w.left = tree.Passed{}
 	info, err := w.system.Stat(path)
 	switch {
 	case err != nil && objects.IsAddress(path):
 		w.Fail(path, errors.New("images to predict are not read from S3: copy them to a folder"))
 	case err == nil && info.IsDir():
 		if w.search(path); w.count == before {
-			w.Fail(path, failure.Mark(fmt.Errorf("folder %s has no images: name an image file", path), errEmpty))
+			w.failEmpty(path, fmt.Errorf("folder %s has no images: name an image file", path))
 		}
-	case err != nil || !info.Mode().IsRegular() || w.isImage(path):
+	case err != nil || !info.Mode().IsRegular() || imagefile.Recognise(w.files.Open, path).Standing >= imagefile.Foreign:
 		w.file(path)
 	default:
 		c, is := w.containerAt(path)
 		if !is {
 			w.file(path) // reading it says what is wrong
 		} else if w.open(c); w.count == before {
-			w.Fail(path, failure.Mark(fmt.Errorf("%s has no images: %s", path, c.Want), errEmpty))
+			w.failEmpty(path, fmt.Errorf("%s has no images: %s", path, c.Want))
 		}
 	}
+	for _, note := range w.left.Notes("to read them, put them into a folder of their own" + text.If(!w.onePath, ", or name them")) {
+		if w.ctx.Err() == nil {
+			w.Note(note)
+		}
+	}
+}
+
+// failEmpty yields the error for a path without images, or names the formats that it has instead.
+func (w *walker) failEmpty(path string, err error) {
+	if w.left.Foreign() == 0 {
+		w.Fail(path, failure.Mark(err, errEmpty))
+		return
+	}
+	w.Fail(path, failure.Mark(w.left.Error(path), errForeign))
+	w.left = tree.Passed{}
 }
 
 // passed has the entries of a search that are not images.
 type passed struct {
 	images bool     // the search has found some
 	paths  []string // all others until then; afterwards only archives, Parquet files and imported sets
+	// further has the imagefile.Further images, unless the walk yields them as they come.
+	further []furtherImage
+}
+
+type furtherImage struct {
+	path string
+	kind imagefile.Kind
 }
 
 // search yields the images below a folder. As in training, containers count only if there are none:
@@ -145,6 +177,8 @@ func (w *walker) search(path string) {
 		}
 	}
 	var left []string
+	crowded := w.crowded
+	w.crowded = crowded || p.images || len(rows)+len(archives) > 1
 	for _, group := range [][]container{rows, archives} {
 		before := w.count
 		for _, c := range group {
@@ -155,6 +189,14 @@ func (w *walker) search(path string) {
 			}
 		}
 		p.images = p.images || w.count > before
+	}
+	w.crowded = crowded
+	for _, f := range p.further {
+		if p.images || crowded {
+			w.left.Add(f.path, f.kind)
+		} else if w.ctx.Err() == nil {
+			w.further(f)
+		}
 	}
 	if n := len(left); n > 0 && w.ctx.Err() == nil {
 		remedy := text.If(!w.onePath, ": name "+dataset.Plural(n, "it", "them")+" too")
@@ -224,20 +266,50 @@ func (w *walker) entry(path string, around []fs.FileInfo, p *passed) {
 	case info.IsDir():
 		if w.IsImported(path) {
 			p.paths = append(p.paths, path)
+			defer func(outer tree.Passed) { w.left = outer }(w.left) // its shards are not left out
+			w.left = tree.Passed{}
 		}
 		w.folder(path, info, around, p)
 	case !info.Mode().IsRegular():
 		w.Note(path + " is a pipe, a socket or a device, not a file, and is not used")
-	case w.isImage(path):
+	default:
+		w.regular(path, imagefile.Recognise(w.files.Open, path), p)
+	}
+}
+
+func (w *walker) regular(path string, kind imagefile.Kind, p *passed) {
+	switch kind.Standing {
+	case imagefile.Usual:
 		p.images = true
 		w.file(path)
-	case !p.images || w.isPlainContainer(path):
+		return
+	case imagefile.Further:
+		if w.Further {
+			p.images = w.further(furtherImage{path, kind}) || p.images
+			return
+		}
+		p.further = append(p.further, furtherImage{path, kind})
+	case imagefile.Foreign, imagefile.Unknown:
+		if _, is := w.containerAt(path); !is {
+			w.left.Add(path, kind)
+			return
+		}
+	}
+	if !p.images || w.isPlainContainer(path) {
 		p.paths = append(p.paths, path)
 	}
 }
 
-func (w *walker) isImage(path string) bool {
-	return imagefile.HasEnding(path) || imagefile.HasSignature(w.files.Open, path)
+// further yields a file unless it is a DICOM file without pixels, and reports whether it has.
+func (w *walker) further(f furtherImage) bool {
+	if f.kind.Name == imagefile.DICOM {
+		if _, noImage := dicomfile.Describe(w.files, f.path); noImage {
+			w.left.Add(f.path, imagefile.Kind{Name: imagefile.DICOM})
+			return false
+		}
+	}
+	w.file(f.path)
+	return true
 }
 
 // file yields an image file. The consumer reads those on the disk, on several cores.

@@ -43,11 +43,12 @@ func (s *listing) attributes(o dataset.Options) ([]dataset.Attribute, error) {
 			}
 		}
 	}
-	if o.AsksForGroups() && columns[o.Table.GroupColumn] == nil {
+	patients := s.patients()
+	if o.AsksForGroups() && columns[o.Table.GroupColumn] == nil && (patients == nil || o.Table.GroupColumn != dataset.Patients) {
 		return nil, fmt.Errorf("--group-column: no table of the images in %s has a column %q: choose among their columns (%s), or take groups from the paths with --group-pattern",
 			s.Root, o.Table.GroupColumn, cmp.Or(few(names), "none"))
 	}
-	return lists.Map(names, func(name string) dataset.Attribute {
+	return append(lists.Map(names, func(name string) dataset.Attribute {
 		byFile := sync.OnceValue(func() view {
 			values := view{}
 			for _, c := range slices.Backward(columns[name]) {
@@ -60,5 +61,5 @@ func (s *listing) attributes(o dataset.Options) ([]dataset.Attribute, error) {
 			return values
 		})
 		return dataset.Attribute{Name: name, Of: func(file string) string { return byFile()[file] }}
-	}), nil
+	}), patients...), nil
 }

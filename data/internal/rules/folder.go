@@ -63,7 +63,7 @@ func explainFolder(at tree.Location, err error) error {
 	if kind := unread.Boxes(at); kind != "" {
 		return fmt.Errorf("%s is a set for object detection, with %s's labels: classes are learned from a folder of images for each class", at.Path, kind)
 	}
-	if !tree.HasImages(at, tree.MaxWrappers) && !slices.ContainsFunc(at.Files, imagefile.HasEnding) {
+	if !tree.HasImages(at, tree.MaxWrappers) && !slices.ContainsFunc(at.Files, imagefile.HasEnding) && !tree.HasPassed(at, imagefile.Further, 2*tree.MaxWrappers) {
 		return cmp.Or(unread.Error(at, tree.MaxWrappers), err)
 	}
 	return err

@@ -134,7 +134,9 @@ func (l *layout) add(folders []*tree.Folder, like decode.File) {
 			l.Files = append(l.Files, like)
 		}
 		for _, name := range f.Others {
-			l.others = append(l.others, filepath.Join(f.Path, name))
+			if _, told := f.Kinds[name]; !told {
+				l.others = append(l.others, filepath.Join(f.Path, name))
+			}
 		}
 		l.add(l.holding(f), like)
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"convoy/data/internal/dataset"
+	"convoy/data/internal/dicomfile"
 	"convoy/data/internal/labels"
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
@@ -45,6 +46,10 @@ type cache struct {
 
 	books        map[string]*book // by path
 	hasWorkbooks bool             // one has been skipped
+
+	wider *cache // of the same files with the further images; nil until it is needed
+	// subjects has the DICOM files among the images of all, by path.
+	subjects map[string]dicomfile.Subject
 }
 
 func newInventory(at tree.Location, o tree.Request) *inventory {
@@ -92,7 +97,7 @@ func (v *inventory) without(image, other func(path string) bool) *inventory {
 }
 
 func (v *inventory) prune(f *tree.Folder, image, other func(path string) bool) *tree.Folder {
-	kept := &tree.Folder{Path: f.Path, Name: f.Name, Err: f.Err}
+	kept := &tree.Folder{Path: f.Path, Name: f.Name, Kinds: f.Kinds, Err: f.Err}
 	for _, name := range f.Images {
 		if path := filepath.Join(f.Path, name); image(path) {
 			v.omitted[path] = true

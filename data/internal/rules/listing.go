@@ -7,6 +7,7 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/decode"
+	"convoy/data/internal/dicomfile"
 	"convoy/data/internal/labels"
 	"convoy/data/internal/tree"
 	"convoy/job/reading"
@@ -21,6 +22,8 @@ type listing struct {
 	missing     []string             // files that rows name
 	ambiguities []*reading.Ambiguity // that the readers have passed, and that become warnings
 	spools      []func() error       // copy images out of their tables
+
+	subjects map[string]dicomfile.Subject // as in cache
 
 	paired func() (derived, versions []*kind) // see partners
 

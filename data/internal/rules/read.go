@@ -29,8 +29,9 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 		err = v.checkStop(ctx, ambiguity, err)
 	}
 	if err != nil {
-		return dataset.Set{}, err
+		return dataset.Set{}, v.explainPassed(err)
 	}
+	warnings = append(warnings, v.tellPassed(ctx, s)...)
 	attributes, err := s.attributes(o.Options)
 	for _, spool := range s.spools {
 		err = errors.Join(err, spool())
@@ -39,14 +40,14 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 		return dataset.Set{}, err
 	}
 	s.Notes = slices.Concat(s.Notes, s.noteUnused(), s.noteAlike())
-	s.evidence, s.tables, s.spools, s.paired = nil, nil, nil, nil // decoding need not hold them
+	s.evidence, s.tables, s.spools, s.paired, s.subjects = nil, nil, nil, nil, nil // decoding need not hold them
 	set, err := decode.Read(ctx, &s.List, s.forDecoding(o))
 	set.Attributes, set.Warnings, set.Skipped = attributes, warnings, append(s.missing, set.Skipped...)
 	set.LabelsFrom, set.Separator, set.LabelTable = s.labelsFrom, s.separator, s.recorded
 	return set, err
 }
 
-// findOnce is one run of the rules for find.
+// findOnce is one run of the rules for findListed.
 func (v *inventory) findOnce(ctx context.Context) (s *listing, err error) {
 	if v.o.NamesSources() {
 		s, err = v.readSources(ctx)

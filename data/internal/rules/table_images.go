@@ -83,7 +83,7 @@ func tidy(name string) string {
 
 // withoutEnding removes an image's ending.
 func withoutEnding(name string) string {
-	if imagefile.HasEnding(name) {
+	if imagefile.HasEnding(name) || imagefile.HasFurtherEnding(name) {
 		return strings.TrimSuffix(name, path.Ext(name))
 	}
 	return name
@@ -102,7 +102,7 @@ func (x *imageIndex) endingWith(name string) []int {
 	if parts > x.depth {
 		return nil
 	}
-	if imagefile.HasEnding(name) {
+	if imagefile.HasEnding(name) || imagefile.HasFurtherEnding(name) {
 		if found := x.byTail(tailKind{parts, true})[name]; found != nil {
 			return found
 		}

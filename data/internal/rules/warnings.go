@@ -39,7 +39,7 @@ var suspicions = []suspicion{
 
 // warnings says what else the files may mean. An ambiguity whose offers all fail is dropped. The error is
 // an ambiguity that stops the command.
-func (v *inventory) warnings(ctx context.Context, s *listing) (all []reading.Warning, _ error) {
+func (v *inventory) warnings(ctx context.Context, s *listing) ([]reading.Warning, error) {
 	ambiguities := s.ambiguities
 	for i := 0; i < len(suspicions) && s.evidence != nil && len(s.Files) > 0 && !v.o.Recorded; i++ {
 		if d := suspicions[i].find(s.evidence, ctx, s); d != nil && d.Stops {
@@ -48,6 +48,10 @@ func (v *inventory) warnings(ctx context.Context, s *listing) (all []reading.War
 			ambiguities = append(slices.Clip(ambiguities), d)
 		}
 	}
+	return v.asWarnings(ctx, ambiguities, s), ctx.Err()
+}
+
+func (v *inventory) asWarnings(ctx context.Context, ambiguities []*reading.Ambiguity, s *listing) (all []reading.Warning) {
 	for _, d := range ambiguities {
 		w := reading.Warning{Finding: d.Question}
 		others := lists.Where(d.Choices, func(c reading.Choice) bool { return !c.Assumed })
@@ -63,7 +67,7 @@ func (v *inventory) warnings(ctx context.Context, s *listing) (all []reading.War
 		}
 		all = append(all, w)
 	}
-	return all, ctx.Err()
+	return all
 }
 
 // assume marks the choice that is read.

@@ -13,8 +13,8 @@ import (
 // errSkipped is why the first run of the rules does not read a workbook.
 var errSkipped = errors.New("a workbook is read only if nothing else has the labels, or --labels names it")
 
-// find lists the examples with their labels and splits. It reads no image.
-func (v *inventory) find(ctx context.Context) (*listing, error) {
+// findListed is find among the images of v.all.
+func (v *inventory) findListed(ctx context.Context) (*listing, error) {
 	if v.o.Table.Sheet != "" && v.o.AsksForTable() {
 		return v.findOnce(ctx)
 	}

@@ -48,16 +48,30 @@ func AllFiles(set dataset.Set) []string {
 	return nil
 }
 
-// GroupingsOf returns the groups that a column and a pattern name, or else those that the set
-// seems to have. It adds notes to the set.
+// GroupingsOf returns the groups that a column and a pattern name, or else the patients of DICOM
+// files, or those that the set seems to have. It adds notes to the set.
 func GroupingsOf(set *dataset.Set, column, pattern string) ([]Grouping, error) {
 	if column == "" && pattern == "" {
-		return suspects(*set), nil
+		return unnamed(set), nil
 	}
 	columns := lists.Map(set.Attributes, func(a dataset.Attribute) Grouping { return Grouping{Column: a.Name, Of: a.Of} })
 	given, notes, err := Given(AllFiles(*set), columns, column, pattern)
 	set.Notes = append(set.Notes, notes...)
 	return given, err
+}
+
+// unnamed returns the patients if some have several images, and else the suspects.
+func unnamed(set *dataset.Set) []Grouping {
+	patients := lists.Find(set.Attributes, func(a dataset.Attribute) bool { return a.Name == dataset.Patients })
+	if patients.Of == nil {
+		return suspects(*set)
+	}
+	set.Notes = append(set.Notes, patients.Note)
+	g, files := Grouping{Column: patients.Name, Given: true, Of: patients.Of}, AllFiles(*set)
+	if distinct(g.First(files)) == len(files) {
+		return suspects(*set)
+	}
+	return []Grouping{g}
 }
 
 // ErrNoColumn is the error of Given for a column that is not among the known ones.

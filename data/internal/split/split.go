@@ -148,6 +148,9 @@ func (d *Divider) separate(a Aside, s strata, aside []bool, first []int32, split
 		d.Regrouped = d.Regrouped || images < len(first)
 		d.noteMissing(s, aside, dealt, split)
 		return dealt, nil
+	case grouped && d.Groupings[0].Column == dataset.Patients:
+		return nil, fmt.Errorf("the DICOM files are of %s, and each has all images of a class, so none can be set aside for the %s split: add images of other patients, or divide patients with --group-column none",
+			text.NumberOf(distinct(first), "patient"), split)
 	case grouped:
 		return nil, fmt.Errorf("%s leaves %s, and each has all images of a class, so none can be set aside for the %s split: name smaller groups, or add images of other groups",
 			strings.Join(flags, " "), text.NumberOf(distinct(first), "group"), split)

@@ -24,9 +24,11 @@ type Folder struct {
 	Folders []*Folder // in bytewise order of their names on disk
 	Images  []string  // files that are images according to their ending or content, in the same order
 	Others  []string  // other files
-	Total   int       // number of images in this folder and all folders inside it
-	Emptied bool      // all its images are left out
-	Err     error     // why the folder cannot be listed
+	// Kinds has those of Others that may be images too, by name. See Passed.
+	Kinds   map[string]imagefile.Kind
+	Total   int   // number of images in this folder and all folders inside it
+	Emptied bool  // all its images are left out
+	Err     error // why the folder cannot be listed
 }
 
 // These limits stop the search if the user named the wrong folder.
@@ -130,12 +132,24 @@ func (l *lister) entry(f *Folder, e fs.DirEntry, above []fs.FileInfo) error {
 		f.Total += inner.Total
 	case !mode.IsRegular():
 		l.note("%s is a pipe, a socket or a device, not a file, and is not used", path)
-	case imagefile.HasEnding(e.Name()) || imagefile.HasSignature(l.root.Open, path):
-		f.Images = append(f.Images, e.Name())
 	default:
-		f.Others = append(f.Others, e.Name())
+		f.add(e.Name(), imagefile.Recognise(l.root.Open, path))
 	}
 	return nil
+}
+
+func (f *Folder) add(name string, kind imagefile.Kind) {
+	if kind.Standing == imagefile.Usual {
+		f.Images = append(f.Images, name)
+		return
+	}
+	f.Others = append(f.Others, name)
+	if kind.Standing == imagefile.NoImage {
+		return
+	} else if f.Kinds == nil {
+		f.Kinds = map[string]imagefile.Kind{}
+	}
+	f.Kinds[name] = kind
 }
 
 func (l *lister) note(format string, args ...any) {

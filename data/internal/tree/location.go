@@ -88,6 +88,34 @@ func (p Location) isFolder(e fs.DirEntry) bool {
 	return !e.Type().IsRegular() && p.Tree.IsFolder(p.Join(e.Name()))
 }
 
+// HasPassed reports whether files of at least this standing lie at a location, or in its folders down to
+// the given depth. It opens only a few files of a few folders.
+func HasPassed(at Location, least imagefile.Standing, depth int) bool {
+	if at.Named != "" {
+		around, err := at.Tree.LocationOf(at.Path)
+		around.Files = slices.DeleteFunc(around.Files, func(name string) bool { return name == at.Named })
+		return err == nil && HasPassed(around, least, MaxWrappers)
+	}
+	const opened = 4
+	for i := 0; i < len(at.Files); i += 1 + len(at.Files)/opened {
+		name := at.Files[i]
+		if imagefile.HasEnding(name) || !at.Tree.IsFile(at.Join(name)) { // opening a pipe would wait
+			continue
+		} else if kind := imagefile.Recognise(at.Open, name); kind.Standing >= least && kind.Standing != imagefile.Usual {
+			return true
+		}
+	}
+	return slices.ContainsFunc(at.Files, imagefile.HasFurtherEnding) || depth > 0 && slices.ContainsFunc(at.Folders[:min(len(at.Folders), opened)], func(name string) bool {
+		inner, err := at.Inner(name)
+		return err == nil && HasPassed(inner, least, depth-1)
+	})
+}
+
+// BesideAnyImages is BesideImages for images in any format.
+func BesideAnyImages(at Location) bool {
+	return BesideImages(at) || HasPassed(at, imagefile.Foreign, 0)
+}
+
 // BesideImages reports whether images lie at a location, or in the folders beside a file that was named.
 func BesideImages(at Location) bool {
 	if at.Named != "" {

@@ -66,6 +66,8 @@ func runScripts(t *testing.T, dir string) {
 			"idx":      idx,
 			"pictures": pictures,
 			"digit":    digit,
+			"scans":    scans,
+			"nowhere":  nowhere,
 			"forge":    forge,
 			"same":     sameMatch,
 		},

@@ -59,6 +59,7 @@ type classifier struct {
 	window    job.Intensity // that the network was trained with
 
 	calibrated CalibratedJSON
+	search     data.Search
 }
 
 // withClassifier calls do with the network that a name means.
@@ -85,6 +86,7 @@ func (f *imageFlags) classifier(c *cobra.Command, t *inspect.Trained) (m classif
 		return m, failure.Usage(err)
 	}
 	m.window = t.Recipe.Data.Values.Intensity
+	m.search.All = cmp.Or(f.options.Values.Intensity, m.window) != job.Intensity{}
 	if err := t.FigureTrouble(); err != nil && !f.options.AsIs {
 		warn(c, "%v, so whole images are used: name the set with --data", err)
 	}
@@ -135,7 +137,7 @@ func fileOf(m data.Image) ([]byte, error) {
 // prepare reads one image. Given a folder or a container, it reads the first image there. The
 // data.Image has the result of a converter, if the file needs one.
 func (m classifier) prepare(c *cobra.Command, path string) (*infer.Input, data.Image, error) {
-	for found, err := range data.Images(c.Context(), []string{path}, func(text string) { note(c, text) }) {
+	for found, err := range m.search.Images(c.Context(), []string{path}, func(text string) { note(c, text) }) {
 		if err != nil {
 			return nil, found, failure.Usage(err)
 		}
@@ -214,7 +216,7 @@ func startSurvey(c *cobra.Command, m classifier, what string, paths []string) *s
 	var counting sync.WaitGroup
 	s.stopCounting = func() { cancel(); counting.Wait() }
 	if !progress.Off(c) { // beside the work, because a large tree takes minutes on a slow disk
-		counting.Go(func() { s.total.Store(int64(data.CountImages(ctx, paths))) })
+		counting.Go(func() { s.total.Store(int64(m.search.Count(ctx, paths))) })
 	}
 	return s
 }
@@ -223,7 +225,7 @@ func startSurvey(c *cobra.Command, m classifier, what string, paths []string) *s
 func (s *survey) sources() iter.Seq[infer.Source] {
 	return func(yield func(infer.Source) bool) {
 		place := 0
-		for found, err := range data.Images(s.c.Context(), s.paths, func(text string) { s.meter.Above(func() { note(s.c, text) }) }) {
+		for found, err := range s.model.search.Images(s.c.Context(), s.paths, func(text string) { s.meter.Above(func() { note(s.c, text) }) }) {
 			if err != nil {
 				s.walkErrors.Store(place, err)
 			}

@@ -1,0 +1,92 @@
+package rules
+
+import (
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/dicomfile"
+	"convoy/internal/lists"
+	"convoy/internal/text"
+)
+
+// patientFields tell patients apart, the best first. Anonymising often empties one, or gives all files the
+// same value. A study is one visit of one patient.
+var patientFields = []struct {
+	name string
+	of   func(dicomfile.Subject) string
+}{
+	{"PatientID", func(s dicomfile.Subject) string { return s.ID }},
+	{"PatientName", func(s dicomfile.Subject) string { return s.Name }},
+	{"StudyInstanceUID", func(s dicomfile.Subject) string { return s.Study }},
+}
+
+var placeholders = setOf([]string{"", "anon", "anonymous", "anonymized", "anonymised", "unknown", "none", "null", "na", "removed", "noid", "noname"})
+
+func isPlaceholder(value string) bool {
+	return placeholders[strings.Map(func(r rune) rune {
+		if unicode.IsLetter(r) || unicode.IsDigit(r) {
+			return unicode.ToLower(r)
+		}
+		return -1
+	}, value)]
+}
+
+// patients returns the attribute dataset.Patients, or nothing if no example is a DICOM file. Only the
+// order in which the patients first appear leaves this function.
+func (s *listing) patients() []dataset.Attribute {
+	var left []string
+	for _, f := range s.Files {
+		if _, is := s.subjects[f.Path]; is {
+			left = append(left, f.Path)
+		}
+	}
+	if left == nil {
+		return nil
+	}
+	all, groups, byFile := left, 0, map[string]string{}
+	var used []string
+	for _, field := range patientFields {
+		first := field.of(s.subjects[all[0]])
+		if lists.Find(all, func(path string) bool { return field.of(s.subjects[path]) != first }) == "" {
+			continue
+		}
+		numbers := map[string]string{}
+		left = lists.Where(left, func(path string) bool {
+			value := field.of(s.subjects[path])
+			if isPlaceholder(value) {
+				return true
+			} else if numbers[value] == "" {
+				groups++
+				numbers[value] = "patient " + strconv.Itoa(groups)
+			}
+			byFile[filepath.ToSlash(path)] = numbers[value]
+			return false
+		})
+		if len(numbers) > 0 {
+			used = append(used, field.name)
+		}
+	}
+	return []dataset.Attribute{{Name: dataset.Patients, Of: func(file string) string { return byFile[file] }, Note: patientsNote(len(all), len(left), groups, used)}}
+}
+
+// patientsNote describes the groups of some files. unknown files have none.
+func patientsNote(files, unknown, groups int, fields []string) string {
+	const nameThem = "--group-column or --group-pattern names the patients"
+	if groups == 0 {
+		return "the DICOM headers do not tell patients apart, so one patient's images may get into several splits: " + nameThem
+	}
+	note := fmt.Sprintf("by %s, the %d DICOM images are of %s", strings.Join(fields, " or else "), files-unknown, text.NumberOf(groups, "patient"))
+	remedy := ", and none is divided when a split is set aside: --group-column none allows that"
+	if fields[len(fields)-1] == patientFields[len(patientFields)-1].name {
+		note += " or visits (PatientID is empty, or the same in all files)"
+		remedy = ", and none is divided when a split is set aside: " + nameThem + " if some came more than once"
+	}
+	if groups == files-unknown {
+		remedy = ", one image each: " + nameThem + " if that is not so"
+	}
+	return note + remedy + text.If(unknown > 0, fmt.Sprintf("; %d more name no patient, and each counts as one", unknown))
+}
