@@ -185,7 +185,10 @@ func TestWalkDICOM(t *testing.T) {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	var names []string
-	for m := range (data.Search{All: true}).Images(t.Context(), []string{"both"}, func(note string) { t.Error(note) }) {
+	for m, err := range (data.Search{All: true}).Images(t.Context(), []string{"both"}, func(note string) { t.Error(note) }) {
+		if err != nil {
+			t.Error(err)
+		}
 		names = append(names, filepath.Base(m.Name))
 	}
 	if !slices.Equal(names, []string{"a.dcm", "a.png"}) {
