@@ -29,7 +29,7 @@ func ImageSize(path string) (height, width int, err error) {
 // DecodeImage reads an image file in any format that imagefile knows. pixels
 // has channels × height × width bytes, channel by channel, upright. A grey
 // image has one channel. DecodeImage rejects images that would lose
-// information: those with 16 bits a channel or with transparency.
+// information: those with more than 8 bits a channel or with transparency.
 func DecodeImage(file []byte) (pixels []byte, channels, height, width int, err error) {
 	return DecodeImageAs(file, ImageForm{})
 }

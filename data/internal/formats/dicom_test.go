@@ -103,6 +103,10 @@ func TestExportsBesideDICOM(t *testing.T) {
 	if n := set.Manifest.Train + set.Manifest.Test; n != 120 {
 		t.Errorf("--exclude none reads %d images", n)
 	}
+	set, _ = told(t, union(exports(t, "%s/%02d.png"), scans("%s/s%02d.dcm", nil)), data.Options{Recorded: true, Layout: job.Layout{Exclude: job.TableNone}})
+	if set.Manifest.Digest() != want.Manifest.Digest() {
+		t.Error("a released job file with --exclude none gives another set")
+	}
 }
 
 func TestPatientsStayTogether(t *testing.T) {
@@ -115,9 +119,9 @@ func TestPatientsStayTogether(t *testing.T) {
 		"IDs":   {says: "by PatientID"},
 		"none":  {column: job.TableNone, divided: true},
 		"names": {change: func(d datafiles.DICOM, p int) { d.Text(dicomID, "LO", "7").Text(dicomName, "PN", fmt.Sprint("N", p)) }, says: "by PatientName"},
-		"some placeholders": {change: func(d datafiles.DICOM, p int) {
+		"some are empty": {change: func(d datafiles.DICOM, p int) {
 			if d.Text(dicomStudy, "UI", fmt.Sprint("1.", p)); p < 15 {
-				d.Text(dicomID, "LO", "Anonymous")
+				d.Text(dicomID, "LO", "")
 			}
 		}, says: "by PatientID or else StudyInstanceUID, the 60 DICOM images are of 20 patients or visits"},
 		"nothing": {change: func(d datafiles.DICOM, _ int) { delete(d, dicomID) }, says: "do not tell patients apart", divided: true},

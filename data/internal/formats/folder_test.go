@@ -79,7 +79,7 @@ func TestFolderErrors(t *testing.T) {
 				}
 			},
 			o:    data.Options{SkipBroken: true},
-			want: []string{"no image can be read", "train/cat/B.PNG (this is a text file", "1 more"},
+			want: []string{"no image can be read, such as train/cat/B.PNG (this is a text file"},
 		},
 		"classes differ": {
 			change: func(f map[string][]byte) {

@@ -33,8 +33,9 @@ func (v *inventory) find(ctx context.Context) (*listing, error) {
 	if further == 0 || ctx.Err() != nil {
 		return s, err
 	}
-	strays := minor(v.countUsual(), further) // the others are previews or figures, if anything
-	asked := v.at.Tree.Excluded.Complete && dicom > 0 && !v.areExported()
+	strays := minor(v.countUsual(), further)                            // the others are previews or figures, if anything
+	released := v.o.Recorded && v.o.Values.Intensity == job.Intensity{} // see Read
+	asked := v.at.Tree.Excluded.Complete && dicom > 0 && !released && !v.areExported()
 	isSet := err == nil && s.Check(s.forDecoding(v.o).Options) == nil && (len(s.Classes) > 1 || !strays)
 	if !asked && (isSet || reading.IsAmbiguity(err) && !strays) {
 		return s, err

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"unicode"
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/dicomfile"
@@ -22,17 +21,6 @@ var patientFields = []struct {
 	{"PatientID", func(s dicomfile.Subject) string { return s.ID }},
 	{"PatientName", func(s dicomfile.Subject) string { return s.Name }},
 	{"StudyInstanceUID", func(s dicomfile.Subject) string { return s.Study }},
-}
-
-var placeholders = setOf([]string{"", "anon", "anonymous", "anonymized", "anonymised", "unknown", "none", "null", "na", "removed", "noid", "noname"})
-
-func isPlaceholder(value string) bool {
-	return placeholders[strings.Map(func(r rune) rune {
-		if unicode.IsLetter(r) || unicode.IsDigit(r) {
-			return unicode.ToLower(r)
-		}
-		return -1
-	}, value)]
 }
 
 // patients returns the attribute dataset.Patients, or nothing if no example is a DICOM file. Only the
@@ -57,7 +45,7 @@ func (s *listing) patients() []dataset.Attribute {
 		numbers := map[string]string{}
 		left = lists.Where(left, func(path string) bool {
 			value := field.of(s.subjects[path])
-			if isPlaceholder(value) {
+			if value == "" {
 				return true
 			} else if numbers[value] == "" {
 				groups++

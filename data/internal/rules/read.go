@@ -7,6 +7,7 @@
 package rules
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/decode"
 	"convoy/data/internal/tree"
+	"convoy/job"
 	"convoy/job/reading"
 )
 
@@ -40,8 +42,12 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 		return dataset.Set{}, err
 	}
 	s.Notes = slices.Concat(s.Notes, s.noteUnused(), s.noteAlike())
+	asked := at.Tree.Excluded.Complete && len(s.subjects) > 0
 	s.evidence, s.tables, s.spools, s.paired, s.subjects = nil, nil, nil, nil, nil // decoding need not hold them
 	set, err := decode.Read(ctx, &s.List, s.forDecoding(o))
+	if asked { // a window tells its job file from a released one, whose `--exclude none` left DICOM files out
+		set.Values.Intensity = cmp.Or(set.Values.Intensity, job.Intensity{Full: true})
+	}
 	set.Attributes, set.Warnings, set.Skipped = attributes, warnings, append(s.missing, set.Skipped...)
 	set.LabelsFrom, set.Separator, set.LabelTable = s.labelsFrom, s.separator, s.recorded
 	return set, err
