@@ -101,7 +101,8 @@ def save(image: Image.Image, path: pathlib.Path, case: Case) -> pathlib.Path:
         image.convert(case.mode).save(path)
         return path
     values = numpy.asarray(image).astype("i2")[..., numpy.arange(case.bands) % 3] * 13 - 700
-    tifffile.imwrite(path, values.squeeze(2) if case.bands == 1 else values, photometric="minisblack", planarconfig="contig")
+    values = values.squeeze(2) if case.bands == 1 else values
+    tifffile.imwrite(path, values, photometric="minisblack", planarconfig="contig")
     return path
 
 

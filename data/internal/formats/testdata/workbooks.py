@@ -3,6 +3,8 @@
 import csv
 import datetime
 import os
+from collections.abc import Callable
+from typing import Any
 
 import openpyxl
 import xlsxwriter
@@ -18,11 +20,11 @@ for i in range(N):
     Image.new("L", (4, 4), 10 * i + 5).save(f"images/{STAMP + i}.png")
 
 
-def table(heading, label):
+def table(heading: list[str], label: Callable[[int], list[Any]]) -> list[list[Any]]:
     return [["file", *heading]] + [[f"{i + 1:03}.png", *label(i)] for i in range(N)]
 
 
-TABLES = {
+TABLES: dict[str, list[list[Any]]] = {
     "pets": table(["label"], lambda i: [["cat", "dog", "Füchsin"][i // 4]]),
     "codes": table(["label"], lambda i: [f"{7 + i % 3:03}"]),
     "days": table(["label"], lambda i: [datetime.date(2024, 1, 1 + i % 3)]),
@@ -36,7 +38,7 @@ for kind, rows in TABLES.items():
 PETS = TABLES["pets"]
 
 
-def openpyxl_book(name, rows, change=lambda sheet: None):
+def openpyxl_book(name: str, rows: list[list[Any]], change: Callable[[Any], None] = lambda sheet: None) -> None:
     book = openpyxl.Workbook()
     for row in rows:
         book.active.append(row)
@@ -44,14 +46,14 @@ def openpyxl_book(name, rows, change=lambda sheet: None):
     book.save(f"{name}.xlsx")
 
 
-def style(sheet, cells, **attributes):
+def style(sheet: Any, cells: str, **attributes: Any) -> None:
     for row in sheet[cells]:
         for cell in row:
             for key, value in attributes.items():
                 setattr(cell, key, value)
 
 
-def report(sheet):
+def report(sheet: Any) -> None:
     sheet.move_range("A1:B13", rows=3, cols=2)
     sheet["C1"], sheet["C2"] = "Labels of the pets", "=TODAY()"
     sheet.merge_cells("C1:F1")
@@ -63,7 +65,7 @@ def report(sheet):
     sheet.parent.create_sheet("Read me", 0).append(["Labelled in January", 2024])
 
 
-def two_headings(sheet):
+def two_headings(sheet: Any) -> None:
     sheet.merge_cells("A1:A2")
     sheet.merge_cells("B1:D1")
 
