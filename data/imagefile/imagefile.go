@@ -31,6 +31,7 @@ type Header struct {
 	Depth         Depth
 	// PixelBytes is the size of all bands of a pixel, unpacked. It is 0 if the format limits that to 8.
 	PixelBytes int
+	ManyBands  bool // it can be decoded only with chosen bands
 }
 
 // These limits keep a small file from requesting unlimited memory. Photographs

@@ -40,7 +40,7 @@ func pnmHeader(f file) (Header, error) {
 		return Header{}, err
 	}
 	p, err := parsePNM(head)
-	return Header{Height: p.height, Width: p.width, Depth: Integers(bits.Len(uint(p.greatest)), false), PixelBytes: p.depth * p.valueBytes()}, err
+	return Header{Height: p.height, Width: p.width, Depth: Integers(bits.Len(uint(p.greatest)), false), PixelBytes: p.depth * p.valueBytes(), ManyBands: p.depth > 4}, err
 }
 
 func (p *pnm) valueBytes() int {

@@ -79,7 +79,7 @@ func tiffHeader(f file) (Header, error) {
 	if err != nil {
 		return Header{}, err
 	}
-	h := Header{Height: t.height, Width: t.width, Orientation: t.orientation(), Depth: t.depth(), PixelBytes: t.pixelBytes()}
+	h := Header{Height: t.height, Width: t.width, Orientation: t.orientation(), Depth: t.depth(), PixelBytes: t.pixelBytes(), ManyBands: t.manyBands()}
 	if h.Orientation == 0 {
 		if xmp, _, err := t.raw(tagXMP); err == nil {
 			h.Orientation = xmpOrientation(xmp)
@@ -89,6 +89,8 @@ func tiffHeader(f file) (Header, error) {
 }
 
 func (t *tiffFile) pixelBytes() int { return (t.samples*t.bits + 7) / 8 }
+
+func (t *tiffFile) manyBands() bool { return t.samples > 8 || t.samples > 4 && t.depth() != Plain }
 
 func parseTIFF(f file) (t tiffFile, err error) {
 	if t.directory, err = newDirectory(f); err != nil {
@@ -150,7 +152,7 @@ func decodeTIFF(content []byte) (image.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	if t.samples > 8 {
+	if t.manyBands() {
 		return nil, moreBands(t.samples)
 	}
 	l, err := t.layout()

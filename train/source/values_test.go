@@ -114,3 +114,25 @@ func TestMixedDepthsGetAQuestion(t *testing.T) {
 		t.Errorf("leaving out broken files does not leave out the deeper ones: %v", err)
 	}
 }
+
+func TestSkippedFilesHaveNoSayInTheSize(t *testing.T) {
+	files := map[string][]byte{}
+	for i := range 8 {
+		files[fmt.Sprintf("%d/%d.pgm", i%2, i)] = fmt.Appendf(nil, "P5 1 1 255\n%c", 'a'+i)
+	}
+	digestOf := func() string {
+		set, err := data.Stream(t.Context(), "skipping", datafiles.Write(t, files), data.Options{SkipBroken: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := set.Close(); err != nil {
+			t.Fatal(err)
+		}
+		return set.Manifest.Digest().String()
+	}
+	want := digestOf()
+	files["0/deep.pgm"], files["1/bands.pam"] = deepFile(0), []byte("P7\nWIDTH 2\nHEIGHT 1\nDEPTH 5\nMAXVAL 255\nENDHDR\nabcdefghij")
+	if digestOf() != want {
+		t.Error("files that are left out change the set")
+	}
+}

@@ -30,11 +30,11 @@ type List struct {
 
 // File is an image file of a set. scan fills in what decoding it shows.
 type File struct {
-	Path  string // its name in the listing's files
-	Split string // Train, Val or Test
-	Label int    // index into the label sets if there are any, else into the classes
-	kept  decoded
-	jpeg  bool
+	Path       string // its name in the listing's files
+	Split      string // Train, Val or Test
+	Label      int    // index into the label sets if there are any, else into the classes
+	kept       decoded
+	jpeg, deep bool // by its header
 	read
 	err error
 }

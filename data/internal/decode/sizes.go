@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/tree"
 	"convoy/internal/text"
+	"convoy/job"
 )
 
 // sized is the images of one size.
@@ -22,19 +24,20 @@ type sized struct {
 func (s sized) size() string { return fmt.Sprintf("%d×%d", s.first.shape.Height, s.first.shape.Width) }
 
 // sizes reads the headers of all files and returns the images' sizes, the most
-// frequent first. It ignores files whose header cannot be read: decoding them
-// reports the error.
+// frequent first. It ignores files whose header shows that they will not be read:
+// decoding them reports the error.
 func (s *List) sizes(ctx context.Context, o dataset.Options) (found []sized, err error) {
 	err = s.eachFile(ctx, tree.HeadBytes, o.Begin(dataset.StageSizes, len(s.Files)), func(f *File) error {
-		if h, err := headerOf(s.From, f.Path, s.outside); err == nil {
+		if h, err := headerOf(s.From, f.Path, s.outside); err == nil && (!h.ManyBands || o.Values.Bands != job.Bands{}) {
 			f.shape = dataset.Shape{Channels: 3, Height: h.Height, Width: h.Width} // a header does not tell whether an image is grey
-			f.jpeg = h.Format == "JPEG"
+			f.jpeg, f.deep = h.Format == "JPEG", h.Depth != imagefile.Plain
 		}
 		return nil
 	})
+	plain, _ := s.Count(func(f *File) bool { return f.shape.Height > 0 && !f.deep })
 	at := map[dataset.Shape]int{}
 	for _, f := range s.Files {
-		if f.shape.Height == 0 {
+		if f.shape.Height == 0 || f.deep && skipsDeep(o, plain) {
 			continue
 		}
 		if _, known := at[f.shape]; !known {

@@ -32,12 +32,17 @@ func (f *File) depth() imagefile.Depth {
 	return waiting.Depth
 }
 
+// skipsDeep reports whether the files that need a window count as broken, beside this many that need none.
+func skipsDeep(o dataset.Options, plain int) bool {
+	return plain > 0 && o.SkipBroken && o.Values.Intensity == job.Intensity{}
+}
+
 // decodeDeep chooses a window for the files that could not be decoded without one, and decodes them. It
 // returns the values that the set is read with.
 func (s *List) decodeDeep(ctx context.Context, to conversion, o dataset.Options, keep func([]byte) decoded) (job.Values, error) {
 	deep := &List{From: s.From, Root: s.Root, outside: s.outside, Files: lists.Where(s.Files, func(f File) bool { return f.depth() != imagefile.Plain })}
 	plain, _ := s.Count(func(f *File) bool { return f.err == nil })
-	if len(deep.Files) == 0 || plain > 0 && o.SkipBroken || o.Whole && o.Summary == nil {
+	if len(deep.Files) == 0 || skipsDeep(o, plain) || o.Whole && o.Summary == nil {
 		return to.Values, nil
 	}
 	window, err := deep.chooseWindow(ctx, o)
