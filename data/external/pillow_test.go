@@ -4,13 +4,13 @@ import (
 	"encoding/binary"
 	"math"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"convoy/data/imagefile"
+	"convoy/internal/test/datafiles"
 	"convoy/job"
 )
 
@@ -40,15 +40,11 @@ save(Image.fromarray(np.asarray(photo)[..., 0].astype("u2") * 251 + 3), "deep.jp
 
 // JPEG 2000 is equal to the bit. Decoders of AVIF differ in how they interpolate and convert colours.
 func TestAgainstPillow(t *testing.T) {
-	if os.Getenv("TEST_PYTHON") == "" {
-		t.Skip("`make interop` runs this test")
-	}
-	write := exec.Command(os.Getenv("TEST_PYTHON"), "-c", pillow)
-	write.Dir = t.TempDir()
-	if said, err := write.CombinedOutput(); err != nil {
+	dir := t.TempDir()
+	if said, err := datafiles.Python(t, dir, "-c", pillow).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, said)
 	}
-	wanted, err := filepath.Glob(filepath.Join(write.Dir, "*.want"))
+	wanted, err := filepath.Glob(filepath.Join(dir, "*.want"))
 	if err != nil || len(wanted) != 16 {
 		t.Fatal(wanted, err)
 	}

@@ -9,7 +9,6 @@ import (
 	"image/png"
 	"math"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"convoy/internal/numeric/floats"
 	"convoy/internal/test/allocs"
+	"convoy/internal/test/datafiles"
 	"convoy/job"
 )
 
@@ -163,26 +163,15 @@ func FuzzWindow(f *testing.F) {
 }
 
 func TestSamplesAgainstTifffileAndPillow(t *testing.T) {
-	if os.Getenv("TEST_PYTHON") == "" {
-		t.Skip("`make interop` runs this test")
-	}
-	program, err := os.Open("testdata/samples.py")
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := exec.CommandContext(t.Context(), os.Getenv("TEST_PYTHON"), "-")
-	c.Dir, c.Stdin = t.TempDir(), program
-	if said, err := c.CombinedOutput(); errors.Join(err, program.Close()) != nil {
-		t.Fatalf("%v: %s", err, said)
-	}
-	wants, _ := filepath.Glob(filepath.Join(c.Dir, "*.want"))
+	dir := datafiles.WrittenBy(t, "testdata/samples.py")
+	wants, _ := filepath.Glob(filepath.Join(dir, "*.want"))
 	for _, path := range wants {
 		name, chosen := strings.TrimSuffix(filepath.Base(path), ".want"), job.Bands{}
 		if strings.Contains(name, "bands") {
 			chosen = job.Bands{5, 1, 3}
 		}
 		want, errWant := os.ReadFile(path)
-		file, errFile := os.ReadFile(filepath.Join(c.Dir, name))
+		file, errFile := os.ReadFile(filepath.Join(dir, name))
 		if s, err := ReadSamples(file, chosen); errors.Join(err, errWant, errFile) != nil {
 			t.Errorf("%s: %v", name, errors.Join(err, errWant, errFile))
 		} else if !bytes.Equal(floats.Bytes(slices.Concat(s.Bands...)), want) {

@@ -4,32 +4,21 @@ import (
 	"encoding/binary"
 	"math"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"convoy/data/imagefile"
+	"convoy/internal/test/datafiles"
 	"convoy/job"
 )
 
 // TestAgainstPydicom reads files that pydicom has written in each variant, and its own samples.
 func TestAgainstPydicom(t *testing.T) {
-	if os.Getenv("TEST_PYTHON") == "" {
-		t.Skip("`make interop` runs this test")
-	}
-	script, err := filepath.Abs("testdata/variants.py")
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := exec.CommandContext(t.Context(), os.Getenv("TEST_PYTHON"), script)
-	c.Dir = t.TempDir()
-	if said, err := c.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, said)
-	}
+	dir := datafiles.WrittenBy(t, "testdata/variants.py")
 	for _, folder := range []string{"written", "samples"} {
-		paths, _ := filepath.Glob(filepath.Join(c.Dir, folder, "*.dcm"))
+		paths, _ := filepath.Glob(filepath.Join(dir, folder, "*.dcm"))
 		counts := map[string]int{}
 		for _, path := range paths {
 			counts[compare(t, path, folder == "samples")]++

@@ -2,7 +2,6 @@ package formats_test
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,25 +13,15 @@ import (
 // python runs a program with the Python that TEST_PYTHON names, and returns its messages.
 func python(t *testing.T, dir, program string, args ...string) (string, error) {
 	t.Helper()
-	c := exec.CommandContext(t.Context(), os.Getenv("TEST_PYTHON"), args...)
-	c.Dir, c.Stdin = dir, strings.NewReader(program)
+	c := datafiles.Python(t, dir, args...)
+	c.Stdin = strings.NewReader(program)
 	said, err := c.CombinedOutput()
 	return string(said), err
 }
 
 // TestConverter converts files that each format's own library wrote.
 func TestConverter(t *testing.T) {
-	if os.Getenv("TEST_PYTHON") == "" {
-		t.Skip("`make interop` runs this test")
-	}
-	dir := t.TempDir()
-	writer, err := os.ReadFile("testdata/unread.py")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if said, err := python(t, dir, string(writer), "-"); err != nil {
-		t.Fatal(err, said)
-	}
+	dir := datafiles.WrittenBy(t, "testdata/unread.py")
 	want := mustOpen(t, filepath.Join(dir, "plain"), data.Options{})
 	for source, c := range map[string]struct {
 		flags []string

@@ -1,7 +1,6 @@
 package formats_test
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -114,17 +113,7 @@ func TestWorkbookInS3AndArchives(t *testing.T) {
 
 // TestWorkbookWriters reads what openpyxl, XlsxWriter and LibreOffice have written.
 func TestWorkbookWriters(t *testing.T) {
-	if os.Getenv("TEST_PYTHON") == "" {
-		t.Skip("`make interop` runs this test")
-	}
-	dir := t.TempDir()
-	writer, err := os.ReadFile("testdata/workbooks.py")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if said, err := python(t, dir, string(writer), "-"); err != nil {
-		t.Fatal(err, said)
-	}
+	dir := datafiles.WrittenBy(t, "testdata/workbooks.py")
 	written, _ := filepath.Glob(filepath.Join(dir, "*.xlsx")) // the pattern is valid
 	if _, err := exec.LookPath("soffice"); err != nil {
 		t.Log("LibreOffice is not installed")
