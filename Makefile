@@ -238,9 +238,10 @@ fuzz: ## every fuzz target for FUZZTIME (10s)
 	tools/fuzz.sh $(FUZZTIME)
 
 .PHONY: bench
-bench: build ## bench/results: measure PARTS, such as steps:lenet; bench/README.md lists them
+bench: PARTS ?= all
+bench: build ## bench/results: measure all tables on PHOTOS in about two hours, or PARTS such as steps:lenet; needs root
 	bench/torch/install.sh
-	go run ./bench $(PARTS)
+	go run ./bench --photos "$(PHOTOS)" $(PARTS)
 
 .PHONY: interop
 interop: build ## weights and exported models against PyTorch, timm, onnxruntime and OpenCV

@@ -2,7 +2,6 @@ package benchmarks
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 
@@ -20,7 +19,7 @@ const (
 
 func accuracyPart() part {
 	return part{
-		name: "accuracy", heading: "The same training in Convoy and PyTorch", measure: accuracy, subjects: []string{"cifar-vgg", "cifar-nin", "cifar-googlenet"},
+		name: "accuracy", measure: accuracy, subjects: []string{"cifar-vgg", "cifar-nin", "cifar-googlenet"},
 		columns: append(labels("job"), figure("largest difference of the first losses, 10⁻⁶", "loss_difference"), figure("Convoy's test accuracy, %", "convoy"), figure("PyTorch's", "torch")),
 	}
 }
@@ -29,7 +28,7 @@ func accuracyPart() part {
 // on the same photos in the same order. It fails if losses or accuracies differ by more than their bounds.
 func accuracy(ctx context.Context, m *machine, example string) ([]row, error) {
 	if m.photos == "" {
-		return nil, errors.New("name the photos with --photos")
+		return nil, errNoPhotos
 	}
 	var c comparison
 	err := inScratch(func(dir string) error {
@@ -69,7 +68,7 @@ func trainInPyTorch(ctx context.Context, m *machine, recipe job.Recipe, dir stri
 		err = export(dir, recipe, set)
 	}
 	if err == nil {
-		_, err = call(ctx, &r, m.pyTorch("train_job.py", "--plan", dir, "--data-dir", m.photos)...)
+		_, err = call(ctx, &r, pyTorch("train_job.py", "--plan", dir, "--data-dir", m.photos)...)
 	}
 	return r, err
 }

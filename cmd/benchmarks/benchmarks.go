@@ -1,12 +1,11 @@
 // Package benchmarks is the program in bench/. It stands here to reach cmd/internal/lab, and is
 // not a main package, so that `go install ./cmd/...` leaves it out.
 //
-// Each subject of a part has a raw file. The pages show all raw files, so subjects can be
-// measured one at a time. Without a part it only writes the pages.
+// Each subject of a part has a raw file, from which the pages are written. So a measurement can be
+// divided, and an interrupted one keeps what it has. Without a part it only writes the pages.
 package benchmarks
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -15,38 +14,37 @@ import (
 	"os/signal"
 	"slices"
 	"strings"
-
-	"convoy/kernels"
+	"time"
 )
 
-// A part is one table of a page.
+// A part is one table.
 type part struct {
-	name, heading string
-	page          string // "" means the page of the kernels in use, such as avx2
-	subjects      []string
-	measure       func(ctx context.Context, m *machine, subject string) ([]row, error)
-	columns       []column
+	name     string
+	page     string // "" for a study, whose table is printed and not stored
+	subjects []string
+	measure  func(ctx context.Context, m *machine, subject string) ([]row, error)
+	columns  []column
 }
 
-const clusters = "clusters"
+// The pages in bench/results.
+const speedPage, accuracyPage, clustersPage = "speed", "accuracy", "clusters"
 
 func parts() []part {
 	return []part{
-		stepsPart(), trainPart(), inferencePart(), roundingPart(), accuracyPart(), fineTuningPart(), backbonesPart(),
-		mixedStepsPart(), int16InferencePart(), int16AnswersPart(), gradientsPart(), mixedAccuracyPart(),
-		recoveryPart(), replicasPart(), keysPart(), ddpPart(), computingPart(), sleepingPart(), bytesPart(), unevenPart(), roundsPart(),
-		streamingPart(), wholeJobsPart(), studentPart(), manyCoresPart(), twoCoresPart(),
+		mnistPart(), fineTuningPart(),
+		stepsPart(), trainPart(), mixedStepsPart(), inferencePart(), int16InferencePart(), int16AnswersPart(), twoCoresPart(), manyCoresPart(), firstRunPart(),
+		recoveryPart(), ddpPart(), replicasPart(), keysPart(), computingPart(), sleepingPart(), wholeJobPart(),
+		roundingPart(), gradientsPart(), accuracyPart(), mixedAccuracyPart(), bytesPart(), unevenPart(), roundsPart(), streamingPart(), studentPart(),
 	}
 }
 
 // Main measures the parts that the command line names.
 func Main() {
 	var m machine
-	flag.IntVar(&m.turns, "turns", 5, "how often each figure is measured")
+	flag.IntVar(&m.turns, "turns", 3, "how often each figure is measured")
 	flag.BoolVar(&m.disturbed, "disturbed", false, "accept figures although other processes use the cores")
-	flag.StringVar(&m.photos, "photos", "", "for the parts that need photos: a folder with train/CLASS/FILE and test/CLASS/FILE; for backbones: several, with commas between them")
+	flag.StringVar(&m.photos, "photos", "", "for the parts that need photos: a folder with train/CLASS/FILE and test/CLASS/FILE")
 	flag.StringVar(&m.unlabelled, "unlabelled", "", "for student: a folder with more photos")
-	flag.IntVar(&m.seeds, "seeds", 3, "for backbones: how many seeds a frozen backbone's head trains with, if that is more than --turns")
 	flag.StringVar(&m.runs, "runs", "", "for rounds: folders of ResNet-20's runs with commas between them, the synchronous one first")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -66,25 +64,50 @@ func run(ctx context.Context, m machine, args []string) error {
 	if _, err := os.Stat(coordinator); err != nil && len(chosen) > 0 || m.turns < 1 {
 		return errors.New("want at least one turn, and the programs in bin: run `make build` at the top of the repository")
 	}
-	var failed []error // a subject that fails keeps its earlier file, and the others continue
+	if slices.Contains(args, everything) && m.photos == "" {
+		return errNoPhotos
+	}
 	for _, p := range chosen {
-		p.page = cmp.Or(p.page, kernels.Implementation())
-		for _, subject := range p.subjects {
-			m.others, m.torch = nil, false
-			rows, err := p.measure(ctx, &m, subject)
-			if err == nil {
-				err = results.write(p, subject, record{m.origin(), rows})
-			}
-			if err != nil {
-				failed = append(failed, fmt.Errorf("%s:%s: %w", p.name, subject, err))
-			}
-			if ctx.Err() != nil {
-				return errors.Join(append(failed, results.updateAges(ageInGit), results.writePages())...)
-			}
+		began := time.Now()
+		err = errors.Join(err, m.measurePart(ctx, p, results))
+		if ctx.Err() != nil {
+			break
+		}
+		progress("%s took %v", p.name, time.Since(began).Round(time.Second))
+	}
+	return errors.Join(err, results.writePages())
+}
+
+var errNoPhotos = errors.New("name a folder with train/CLASS/FILE and test/CLASS/FILE: `make bench PHOTOS=FOLDER`, or --photos")
+
+// measurePart stores each subject of a part, or prints a study's table. A subject that fails keeps
+// its earlier file, and the others continue.
+func (m *machine) measurePart(ctx context.Context, p part, results folder) (failed error) {
+	var study []row
+	for _, subject := range p.subjects {
+		m.others = nil
+		rows, err := p.measure(ctx, m, subject)
+		switch {
+		case err != nil:
+			progress("%s:%s failed: %v", p.name, subject, err)
+			failed = errors.Join(failed, fmt.Errorf("%s:%s: %w", p.name, subject, err))
+		case p.page == "":
+			study = append(study, rows...)
+		default:
+			failed = errors.Join(failed, results.write(p, subject, record{m.origin(), rows}))
+		}
+		if ctx.Err() != nil {
+			break
 		}
 	}
-	return errors.Join(append(failed, results.updateAges(ageInGit), results.writePages())...)
+	if len(study) > 0 {
+		fmt.Printf("%s, measured %s:\n\n%s\n", p.name, m.origin(), markdown(p.columns, study))
+	}
+	return failed
 }
+
+// everything stands for all parts that have a page.
+const everything = "all"
 
 // choose returns the parts that args name, each with the subjects named behind it, or with all.
 func choose(args []string) (chosen []part, err error) {
@@ -93,10 +116,14 @@ func choose(args []string) (chosen []part, err error) {
 		names = append(names, p.name)
 	}
 	for _, arg := range args {
+		if arg == everything {
+			chosen = append(chosen, slices.DeleteFunc(parts(), func(p part) bool { return p.page == "" })...)
+			continue
+		}
 		name, list, some := strings.Cut(arg, ":")
 		i := slices.Index(names, name)
 		if i < 0 {
-			return nil, fmt.Errorf("no part %q: want %s", name, strings.Join(names, ", "))
+			return nil, fmt.Errorf("no part %q: want %s, %s", name, everything, strings.Join(names, ", "))
 		}
 		p := all[i]
 		if some {

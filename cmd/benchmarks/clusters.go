@@ -18,7 +18,7 @@ const clusterSeconds = 4
 // clusterSpeed measures two workers of one thread with some coordinators, and adds their images/s to a figure.
 func (m *machine) clusterSpeed(ctx context.Context, r row, figure, model string, coordinators int) error {
 	var result scaling.Result
-	err := m.measure(ctx, &result, strings.Fields(fmt.Sprintf("%s bench scaling --model %s --batch %d --micro-batches 8 --replicas %d --workers 2 --threads 1 --seconds %d -o json",
+	err := m.measure(ctx, &result, strings.Fields(fmt.Sprintf("%s bench scaling --model %s --batch %d --replicas %d --workers 2 --threads 1 --seconds %d -o json",
 		coordinator, model, batches[model], coordinators, clusterSeconds))...)
 	for _, p := range result.Points {
 		r.add(figure, p.ImagesPerSec)
@@ -28,7 +28,7 @@ func (m *machine) clusterSpeed(ctx context.Context, r row, figure, model string,
 
 func replicasPart() part {
 	return part{
-		name: "replicas", heading: "The cost of replication", page: clusters, subjects: []string{"lenet-relu", "alexnet"},
+		name: "replicas", page: clustersPage, subjects: []string{"lenet-relu"},
 		columns: append(labels("model", "batch"), figure("1 coordinator, images/s", "1"), ratio("3 ÷ 1", "3", "1"), ratio("5 ÷ 1", "5", "1")),
 		measure: func(ctx context.Context, m *machine, model string) ([]row, error) {
 			r := newRow(model, batches[model])
@@ -42,12 +42,11 @@ func replicasPart() part {
 
 func ddpPart() part {
 	return part{
-		name: "ddp", heading: "Throughput compared with PyTorch's DistributedDataParallel, images/s", page: clusters, subjects: []string{"lenet-relu", "alexnet"},
-		columns: append(labels("model", "batch"), figure("Convoy", "cluster"), figure("DDP", "ddp"), ratio("Convoy ÷ DDP", "cluster", "ddp"), ratio("Convoy ÷ one process", "cluster", "step")),
+		name: "ddp", page: clustersPage, subjects: []string{"lenet-relu", "resnet18"},
+		columns: append(labels("model", "batch"), figure("Convoy, images/s", "cluster"), figure("DDP", "ddp"), ratio("Convoy ÷ DDP", "cluster", "ddp"), ratio("Convoy ÷ one process", "cluster", "step")),
 		measure: func(ctx context.Context, m *machine, model string) ([]row, error) {
 			r := newRow(model, batches[model])
 			ddp := fmt.Sprintf("bench/torch/ddp.sh 2 %s --threads 1 --seconds %.2f | grep '^{'", strings.Join(torchModel(model), " "), clusterSeconds/3.0)
-			m.torch = true
 			return []row{r}, m.inTurn(
 				func() error { return m.clusterSpeed(ctx, r, "cluster", model, 3) },
 				func() error { return m.speed(ctx, r, "ddp", "bash", "-c", ddp) },
@@ -58,7 +57,7 @@ func ddpPart() part {
 
 func keysPart() part {
 	return part{
-		name: "keys", heading: "The cost of TLS", page: clusters, subjects: []string{"256", "1024"}, measure: withKeys,
+		name: "keys", page: clustersPage, subjects: []string{"256", "1024"}, measure: withKeys,
 		columns: append(labels("model", "batch"), figure("without TLS, images/s", "plain"), ratio("with ÷ without", "keys", "plain")),
 	}
 }

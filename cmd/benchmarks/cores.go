@@ -11,20 +11,14 @@ import (
 	lab "convoy/cmd/internal/lab/cores"
 )
 
-const coresPage = "cores"
-
 // coresBatches has the batch at which each model's scaling is measured.
-var coresBatches = map[string]int{
-	"lenet": 256, "alexnet": 32, "googlenet": 32, "resnet20": 128, "resnet18": 16, "resnet50": 32, "mobilenet-v2": 32,
-}
+var coresBatches = map[string]int{"lenet": 256, "alexnet": 32, "googlenet": 32, "resnet18": 16}
 
-func coresSubjects() []string {
-	return strings.Fields("lenet alexnet googlenet resnet20 resnet18 resnet50 mobilenet-v2")
-}
+func coresSubjects() []string { return strings.Fields("lenet alexnet googlenet resnet18") }
 
 func manyCoresPart() part {
 	return part{
-		name: "many-cores", heading: "Estimated speed-up over one thread", page: coresPage, measure: manyCores, subjects: coresSubjects(),
+		name: "many-cores", page: speedPage, measure: manyCores, subjects: coresSubjects(),
 		columns: append(labels("model", "batch"),
 			figure("training, 2 threads", "training 2"), figure("8", "training 8"), figure("16", "training 16"),
 			figure("64, four times the batch", "training 64"), figure("GB/s assumed for 64", "traffic"),
@@ -57,7 +51,7 @@ func manyCores(ctx context.Context, m *machine, model string) ([]row, error) {
 
 func twoCoresPart() part {
 	return part{
-		name: "two-cores", heading: "Measured on two cores", page: coresPage, measure: twoCores, subjects: coresSubjects(),
+		name: "two-cores", page: speedPage, measure: twoCores, subjects: coresSubjects(),
 		columns: append(labels("model", "batch"),
 			figure("one thread, images/s", "1"), ratio("two threads ÷ one", "2", "1"), ratio("two threads ÷ two processes", "2", "processes"),
 			ratio("`--threads 16` ÷ two threads", "16", "2")),

@@ -17,7 +17,7 @@ import (
 
 func gradientsPart() part {
 	return part{
-		name: "gradients", heading: "Relative error of a network's gradient", measure: gradients, subjects: []string{"resnet18", "resnet50", "dinov2-small"},
+		name: "gradients", measure: gradients, subjects: []string{"resnet18", "resnet50", "dinov2-small"},
 		columns: append(labels("weights", "of"),
 			scientific("Convoy float32", fp32), scientific("PyTorch float32", "float32"), scientific("Convoy mixed", mixed), scientific("PyTorch bfloat16", autocast.name),
 			ratio("bfloat16 ÷ mixed", autocast.name, mixed)),
@@ -35,7 +35,7 @@ func gradients(ctx context.Context, m *machine, model string) ([]row, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := pinned(ctx, m.pyTorch("gradients.py", "--model", model, "--weights", published[model], c.dir)...).Run(); err != nil {
+	if err := pinned(ctx, pyTorch("gradients.py", "--model", model, "--weights", published[model], c.dir)...).Run(); err != nil {
 		return nil, fmt.Errorf("gradients.py: %w", err)
 	}
 	dir, files := filepath.Join(c.dir, model+"-gradients"), map[string]loaded{}

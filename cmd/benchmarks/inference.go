@@ -26,8 +26,8 @@ const manyImages, oneImage = "images/s", "ms for one image"
 
 func inferencePart() part {
 	return part{
-		name: "inference", heading: "Inference", measure: inference,
-		subjects: []string{"resnet18", "resnet50", "mobilenet-v2", "mobilenet-v3-small", "mobilenet-v3-large", "mobilenet-v4-small", "mobilenet-v4-medium", "efficientnet-b0", "convnext-tiny", "dinov2-small"},
+		name: "inference", page: speedPage, measure: inference,
+		subjects: []string{"resnet18", "resnet50", "mobilenet-v2", "mobilenet-v3-small", "efficientnet-b0", "dinov2-small"},
 		columns: append(labels("model", "figure", "each rival's version, streams × batch"),
 			figure("Convoy", "convoy"), figure("ONNX Runtime", onnxRuntime), figure("OpenVINO", openVINO),
 			timesAsFast("× ONNX Runtime", onnxRuntime), timesAsFast("× OpenVINO", openVINO)),

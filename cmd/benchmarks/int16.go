@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	quantisedModels = []string{"resnet18", "resnet50", "mobilenet-v2", "efficientnet-b0"}
+	quantisedModels = []string{"resnet18", "resnet50", "mobilenet-v2"}
 	rivals          = []string{onnxRuntime, openVINO}
 )
 
@@ -29,10 +29,10 @@ func int8Command(what, runtime, file string, threads int) []string {
 
 func int16InferencePart() part {
 	return part{
-		name: "int16-inference", heading: "Inference in integers, images/s", measure: int16Inference, subjects: quantisedModels,
+		name: "int16-inference", page: speedPage, measure: int16Inference, subjects: quantisedModels,
 		columns: append(labels("model", "ONNX Runtime, streams × batch", "OpenVINO, streams × batch"),
-			figure("Convoy float32", fp32), figure("Convoy int16", int16s), figure("ONNX Runtime int8", onnxRuntime), figure("OpenVINO int8", openVINO),
-			ratio("int16 ÷ float32", int16s, fp32), ratio("÷ ONNX Runtime", int16s, onnxRuntime), ratio("÷ OpenVINO", int16s, openVINO),
+			figure("Convoy float32, images/s", fp32), figure("Convoy int16", int16s), figure("ONNX Runtime int8", onnxRuntime), figure("OpenVINO int8", openVINO),
+			ratio("int16 ÷ float32", int16s, fp32),
 			column{"÷ the better int8", func(r row) string { return ratios(r.Figures[int16s], betterRival(r)) }}),
 	}
 }
@@ -136,9 +136,9 @@ func (s *streams) imagesPerSecond(total time.Duration) (sum float64) {
 
 func int16AnswersPart() part {
 	return part{
-		name: "int16-answers", heading: "Answers that equal float32's, %", measure: int16Answers, subjects: quantisedModels,
+		name: "int16-answers", page: speedPage, measure: int16Answers, subjects: quantisedModels,
 		columns: append(labels("weights", "photos", "ONNX Runtime", "OpenVINO"),
-			figure("Convoy int16", int16s), figure("ONNX Runtime int8", onnxRuntime), figure("OpenVINO int8", openVINO)),
+			figure("Convoy int16, %", int16s), figure("ONNX Runtime int8", onnxRuntime), figure("OpenVINO int8", openVINO)),
 	}
 }
 

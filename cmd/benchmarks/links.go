@@ -31,24 +31,25 @@ var (
 )
 
 func computingPart() part {
-	return linksPart("computing", "Weak scaling at 1 Gbit/s", []column{figure("images/s", "images_per_second"), speedUp, overhead, busiest},
+	p := linksPart("computing", []column{figure("images/s", "images_per_second"), speedUp, overhead},
 		series{"lenet-relu", []string{computing + "--model lenet-relu --batch 256"}},
 		series{"nin", []string{computing + "--model nin --batch 16"}},
-		series{"alexnet", []string{computing + "--model alexnet --batch 16"}},
-		series{"vgg11", []string{computing + "--model vgg11 --batch 4"}})
+		series{"alexnet", []string{computing + "--model alexnet --batch 16"}})
+	p.page = clustersPage
+	return p
 }
 
 func sleepingPart() part {
-	return linksPart("sleeping", "Weak scaling at 1 Gbit/s, with 250 ms of simulated computation", []column{speedUp, overhead, coreLoad, busiest},
-		series{"lenet-relu", []string{sleeping + "--link-rate 1gbit --model lenet-relu --workers 1,2,4,8,16,32"}},
-		series{"nin", []string{sleeping + "--link-rate 1gbit --model nin --workers 1,2,4,8,16,32"}},
-		series{"alexnet", []string{sleeping + "--link-rate 1gbit --model alexnet --workers 1,2,4,8"}},
-		series{"vgg11", []string{sleeping + "--link-rate 1gbit --model vgg11 --workers 1,2,4"}})
+	p := linksPart("sleeping", []column{speedUp, overhead, coreLoad, busiest},
+		series{"lenet-relu", []string{sleeping + "--link-rate 1gbit --model lenet-relu --workers 1,4,16"}},
+		series{"nin", []string{sleeping + "--link-rate 1gbit --model nin --workers 1,4,16"}})
+	p.page = clustersPage
+	return p
 }
 
 func bytesPart() part {
 	link := column{"link", func(r row) string { return r.Labels[3] }}
-	return linksPart("bytes", "Other bandwidths, with simulated computation", []column{link, overhead, carried},
+	return linksPart("bytes", []column{link, overhead, carried},
 		series{"10mbit", []string{sleeping + "--link-rate 10mbit --model lenet-relu --workers 4,8"}},
 		series{"100mbit", []string{byLeader + "--link-rate 100mbit", byWorkers + "--link-rate 100mbit"}},
 		series{"10gbit", []string{byLeader + "--link-rate 10gbit", byWorkers + "--link-rate 10gbit"}},
@@ -56,48 +57,53 @@ func bytesPart() part {
 }
 
 func unevenPart() part {
-	return linksPart("uneven", "Uneven numbers of workers at 100 Mbit/s, with simulated computation", []column{overhead, busiest},
+	return linksPart("uneven", []column{overhead, busiest},
 		series{"nin", []string{sleeping + "--link-rate 100mbit --model nin --workers 1,3,5,6,7,8,12"}})
 }
 
-func linksPart(name, heading string, columns []column, all ...series) part {
-	p := part{name: name, heading: heading, page: clusters, columns: append(labels("model", "workers × images", "added by"), columns...)}
+func linksPart(name string, columns []column, all ...series) part {
+	p := part{name: name, columns: append(labels("model", "workers × images", "added by"), columns...)}
 	calls := map[string][]string{}
 	for _, s := range all {
 		p.subjects, calls[s.subject] = append(p.subjects, s.subject), s.calls
 	}
 	p.measure = func(ctx context.Context, m *machine, subject string) (rows []row, err error) {
 		for _, flags := range calls[subject] {
-			var result scaling.Result
-			// A disturbed call is not repeated: the kernel's work for the links can count as that of others.
-			others, err := call(ctx, &result, strings.Fields(coordinator+" bench scaling -o json --mode weak --replicas 3 --seconds 3 "+flags)...)
+			var clusters []row
+			err := m.inTurn(func() error {
+				var result scaling.Result
+				// A disturbed call is not repeated: the kernel's work for the links can count as that of others.
+				others, err := call(ctx, &result, strings.Fields(coordinator+" bench scaling -o json --mode weak --replicas 3 --seconds 3 "+flags)...)
+				clusters, m.others = withTurn(clusters, result), append(m.others, others)
+				return err
+			})
 			if err != nil {
 				return nil, err
 			}
-			rows, m.others = append(rows, rowsOf(result)...), append(m.others, others)
+			rows = append(rows, clusters...)
 		}
 		return rows, nil
 	}
 	return p
 }
 
-// rowsOf returns a row for each cluster. Speed and overhead have the slowest, the median and the
-// fastest of a run's five parts as their samples.
-func rowsOf(result scaling.Result) (rows []row) {
+// withTurn adds a result to the rows of its clusters, which the first turn creates.
+func withTurn(rows []row, result scaling.Result) []row {
 	link := result.Link
 	if result.Loss > 0 {
 		link += fmt.Sprintf(", %g %% loss", result.Loss)
 	}
-	for _, p := range result.Points {
-		r := newRow(result.Model, fmt.Sprintf("%d × %d", p.Workers, p.Batch/p.Workers), p.AddedBy, link)
-		overheadAt := func(rate float64) float64 { return max(0, 1000*float64(p.Batch)/rate-p.StepMS+p.OverheadMS) }
-		r.add("images_per_second", p.Min, p.ImagesPerSec, p.Max)
-		r.add("overhead_ms", overheadAt(p.Min), p.OverheadMS, overheadAt(p.Max))
+	for i, p := range result.Points {
+		if i == len(rows) {
+			rows = append(rows, newRow(result.Model, fmt.Sprintf("%d × %d", p.Workers, p.Batch/p.Workers), p.AddedBy, link))
+		}
+		r := rows[i]
+		r.add("images_per_second", p.ImagesPerSec)
+		r.add("overhead_ms", p.OverheadMS)
 		r.add("speed_up", p.SpeedUp)
 		r.add("core_load", p.CoreLoad)
 		r.add("busiest_gradients", p.Traffic.BusiestGradients)
 		r.add("carried_needed", p.Traffic.CarriedNeeded)
-		rows = append(rows, r)
 	}
 	return rows
 }

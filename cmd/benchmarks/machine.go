@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"convoy/cmd/internal/cli"
-	"convoy/internal/system/failpoint"
 	"convoy/internal/system/host"
 )
 
@@ -37,16 +36,11 @@ const (
 // machine runs programs and watches what else uses the cores.
 type machine struct {
 	turns      int
-	seeds      int
 	disturbed  bool // disturbed measurements count
 	photos     string
 	unlabelled string
 	runs       string
-	photoSpeed failpoint.Speed // once it is measured
-
-	// Of the current subject:
-	others []float64 // cores that other processes used, for each call
-	torch  bool      // PyTorch took part
+	others     []float64 // cores that other processes used, for each call of the current subject
 }
 
 // inTurn calls each function m.turns times, in turn with the others.
@@ -62,8 +56,7 @@ func (m *machine) inTurn(all ...func() error) error {
 }
 
 // pyTorch returns the command of a program in bench/torch.
-func (m *machine) pyTorch(program string, args ...string) []string {
-	m.torch = true
+func pyTorch(program string, args ...string) []string {
 	return append([]string{python, "bench/torch/" + program, "--threads", fmt.Sprint(cores)}, args...)
 }
 

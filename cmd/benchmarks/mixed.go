@@ -2,7 +2,6 @@ package benchmarks
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -18,9 +17,9 @@ const fp32, mixed, int16s = job.PrecisionFloat32, job.PrecisionMixed, job.Precis
 
 func mixedStepsPart() part {
 	return part{
-		name: "mixed-steps", heading: "Training step in mixed precision, images/s", measure: mixedSteps,
-		subjects: append(stepsPart().subjects, "dinov2-small"),
-		columns:  append(labels("model", "batch"), figure("float32", fp32), figure("mixed", mixed), ratio("mixed ÷ float32", mixed, fp32)),
+		name: "mixed-steps", page: speedPage, measure: mixedSteps,
+		subjects: strings.Fields("lenet alexnet vgg11 nin googlenet resnet18 resnet50 mobilenet-v2 dinov2-small"),
+		columns:  append(labels("model", "batch"), figure("float32, images/s", fp32), figure("mixed", mixed), ratio("mixed ÷ float32", mixed, fp32)),
 	}
 }
 
@@ -87,7 +86,7 @@ var shortJobs = map[string]string{
 
 func mixedAccuracyPart() part {
 	return part{
-		name: "mixed-accuracy", heading: "Mixed precision", page: "accuracy", measure: mixedAccuracy, subjects: []string{"resnet18", "resnet20"},
+		name: "mixed-accuracy", measure: mixedAccuracy, subjects: []string{"resnet18", "resnet20"},
 		columns: append(labels("`train` with", "photos"), figure("test accuracy in float32, %", fp32), figure("mixed", mixed)),
 	}
 }
@@ -95,7 +94,7 @@ func mixedAccuracyPart() part {
 // mixedAccuracy trains in both precisions, with a new seed in each turn.
 func mixedAccuracy(ctx context.Context, m *machine, model string) ([]row, error) {
 	if m.photos == "" {
-		return nil, errors.New("name the photos with --photos")
+		return nil, errNoPhotos
 	}
 	r := newRow("`"+shortJobs[model]+"`", filepath.Base(m.photos))
 	train := func(precision string) func() error {

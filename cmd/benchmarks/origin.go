@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"convoy/internal/text"
+	"convoy/kernels"
 )
 
 // origin says where and when figures were measured.
@@ -18,9 +18,10 @@ type origin struct {
 	Revision string    `json:"revision"` // of Convoy
 	CPU      string    `json:"cpu"`
 	CPUs     int       `json:"cpus"`
+	Kernels  string    `json:"kernels"`
 	OS       string    `json:"os"`
 	Go       string    `json:"go"`
-	Torch    string    `json:"torch,omitempty"`
+	Torch    string    `json:"torch"`
 	Others   []float64 `json:"other_cores,omitempty"`
 }
 
@@ -29,20 +30,18 @@ const dirty = "-dirty"
 
 // String completes the sentence "Measured …".
 func (o origin) String() string {
-	return fmt.Sprintf("on %s at commit %s (%s, %d CPUs; %s, %s%s)", o.Date, o.Revision, o.CPU, o.CPUs, o.OS, o.Go, text.If(o.Torch != "", ", PyTorch "+o.Torch))
+	return fmt.Sprintf("on %s at commit %s (%s, %d CPUs, %s kernels; %s, %s, PyTorch %s)", o.Date, o.Revision, o.CPU, o.CPUs, o.Kernels, o.OS, o.Go, o.Torch)
 }
 
 // origin describes the measurement that has just ended.
 func (m *machine) origin() origin {
 	o := origin{
 		Date: time.Now().UTC().Format(time.DateOnly), CPU: cpu(), CPUs: runtime.NumCPU(), OS: firstLine("uname", "-sr"), Go: runtime.Version(), Others: m.others,
-		Revision: firstLine("git", "log", "-1", "--format=%h", "--abbrev=12"),
+		Revision: firstLine("git", "log", "-1", "--format=%h", "--abbrev=12"), Kernels: kernels.Implementation(),
+		Torch: firstLine(python, "-c", "import importlib.metadata as m; print(m.version('torch'))"),
 	}
 	if exec.Command("git", "diff", "--quiet", "HEAD", "--", ":!bench/results", ":!*.md").Run() != nil {
 		o.Revision += dirty
-	}
-	if m.torch {
-		o.Torch = firstLine(python, "-c", "import importlib.metadata as m; print(m.version('torch'))")
 	}
 	return o
 }

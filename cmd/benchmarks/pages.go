@@ -20,15 +20,15 @@ type record struct {
 	Rows   []row  `json:"rows"`
 }
 
-// A folder has the pages, and a folder of raw files for each: avx2.md and avx2/steps-lenet.json.
+// A folder has the pages, and a folder of raw files for each: speed.md and speed/steps-lenet.json.
 type folder string
 
-func (f folder) path(page string, p part, subject string) string {
-	return filepath.Join(string(f), page, p.name+"-"+strings.ReplaceAll(subject, "/", "-")+".json")
+func (f folder) path(p part, subject string) string {
+	return filepath.Join(string(f), p.page, p.name+"-"+strings.ReplaceAll(subject, "/", "-")+".json")
 }
 
 func (f folder) write(p part, subject string, r record) error {
-	path := f.path(p.page, p, subject)
+	path := f.path(p, subject)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
@@ -43,78 +43,86 @@ func writeJSON(path string, v any) error {
 	return os.WriteFile(path, append(b, '\n'), 0o644)
 }
 
-// writePages writes the page of each folder of raw files.
-func (f folder) writePages() error {
-	entries, err := os.ReadDir(string(f))
-	for _, e := range entries {
-		if e.IsDir() {
-			text, failed := f.page(e.Name())
-			if failed == nil {
-				failed = os.WriteFile(filepath.Join(string(f), e.Name()+".md"), []byte(text), 0o644)
-			}
-			err = errors.Join(err, failed)
+var pages = []string{speedPage, accuracyPage, clustersPage}
+
+func (f folder) pagePath(name string) string { return filepath.Join(string(f), name+".md") }
+
+// writePages brings the tables of all pages to their raw files.
+func (f folder) writePages() (failed error) {
+	for _, name := range pages {
+		text, err := f.page(name)
+		if err == nil {
+			err = os.WriteFile(f.pagePath(name), []byte(text), 0o644)
 		}
+		failed = errors.Join(failed, err)
 	}
-	return err
+	return failed
 }
 
-// page returns a page with the tables of its raw files. It keeps the text around them.
+// records returns the raw files of a part that exist.
+func (f folder) records(p part) (all []record, err error) {
+	for _, subject := range p.subjects {
+		var r record
+		err := runs.ReadJSONFile(f.path(p, subject), &r)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, r)
+	}
+	return all, nil
+}
+
+// page returns a page with the tables of its raw files, and with their origins. It keeps the text
+// around them.
 func (f folder) page(name string) (string, error) {
-	old, err := os.ReadFile(filepath.Join(string(f), name+".md"))
+	old, err := os.ReadFile(f.pagePath(name))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
-	ages, err := f.ages()
-	if err != nil {
-		return "", err
-	}
-	text := cmp.Or(string(old), "# "+name+"\n")
-	for _, p := range parts() {
+	text, notes := cmp.Or(string(old), "# "+name+"\n"), []note(nil)
+	for _, p := range slices.DeleteFunc(parts(), func(p part) bool { return p.page != name }) {
+		records, err := f.records(p)
+		if err != nil {
+			return "", err
+		}
 		var rows []row
-		var notes []note
-		for _, subject := range p.subjects {
-			var r record
-			err := runs.ReadJSONFile(f.path(name, p, subject), &r)
-			if errors.Is(err, fs.ErrNotExist) {
-				continue
-			}
-			if err != nil {
-				return "", err
-			}
-			rows = append(rows, r.Rows...)
-			notes = withNote(notes, subject, fmt.Sprintf("Measured %s.%s", r.Origin, ages[r.Origin.Revision].warning(name)))
+		for _, r := range records {
+			rows, notes = append(rows, r.Rows...), withNote(notes, p.name, fmt.Sprintf("Measured %s.", r.Origin))
 		}
 		if len(rows) > 0 {
-			text = withSection(text, p.name, "## "+p.heading+"\n\n"+caption(notes)+"\n"+markdown(p.columns, rows))
+			text = withSection(text, p.name, markdown(p.columns, rows))
 		}
 	}
-	return text, nil
+	return withSection(text, "origin", caption(notes)), nil
 }
 
-// A note says where and when some subjects of a table were measured.
+// A note says where and when some parts of a page were measured.
 type note struct {
-	text     string
-	subjects []string
+	text  string
+	parts []string
 }
 
-// withNote adds a subject to the note with this text.
-func withNote(notes []note, subject, text string) []note {
+// withNote adds a part to the note with this text.
+func withNote(notes []note, part, text string) []note {
 	i := slices.IndexFunc(notes, func(n note) bool { return n.text == text })
 	if i < 0 {
-		return append(notes, note{text, []string{subject}})
+		return append(notes, note{text, []string{part}})
 	}
-	notes[i].subjects = append(notes[i].subjects, subject)
+	notes[i].parts = slices.Compact(append(notes[i].parts, part))
 	return notes
 }
 
-// caption writes a table's notes. It names their subjects only if there are several notes.
+// caption writes a page's notes. It names their parts only if there are several notes.
 func caption(notes []note) string {
 	if len(notes) == 1 {
 		return notes[0].text + "\n"
 	}
 	var b strings.Builder
 	for _, n := range notes {
-		b.WriteString("- " + strings.Join(n.subjects, ", ") + ": " + n.text + "\n")
+		b.WriteString("- " + strings.Join(n.parts, ", ") + ": " + n.text + "\n")
 	}
 	return b.String()
 }

@@ -12,7 +12,7 @@ import (
 
 // The committed pages show the committed figures.
 func TestPagesAreCurrent(t *testing.T) {
-	for _, name := range []string{"avx2", "avx512", clusters} {
+	for _, name := range pages {
 		want, err := folder("../../bench/results").page(name)
 		got, failed := os.ReadFile("../../bench/results/" + name + ".md")
 		if err := errors.Join(err, failed); err != nil || string(got) != want {
@@ -24,43 +24,35 @@ func TestPagesAreCurrent(t *testing.T) {
 // A page has the tables of the raw files that exist, and keeps the text around them.
 func TestPage(t *testing.T) {
 	results, p := folder(t.TempDir()), stepsPart()
-	p.page = "neon"
-	r := row{[]string{"vgg11/4", "32"}, map[string][]float64{"convoy": {80, 90, 70}, "nchw": {60}, "nhwc": {45, 40, 50}, "limit": {135}, "bfloat16": {100, 100, 100}}}
-	path := filepath.Join(string(results), "neon.md")
-	err := errors.Join(os.WriteFile(path, []byte("A note.\n"), 0o644), results.write(p, "vgg11/4", record{origin{Revision: "abc"}, []row{r}}), results.writePages())
+	r := row{[]string{"vgg11", "32"}, map[string][]float64{"convoy": {80, 90, 70}, "nchw": {60}, "nhwc": {45, 40, 50}, "bfloat16": {100, 100, 100}}}
+	path := filepath.Join(string(results), "speed.md")
+	err := errors.Join(os.WriteFile(path, []byte("A note.\n"), 0o644), results.write(p, "vgg11", record{origin{Revision: "abc"}, []row{r}}), results.writePages())
 	page, failed := os.ReadFile(path)
 	if err := errors.Join(err, failed); err != nil {
 		t.Fatal(err)
 	}
 	// NCHW is faster, but was not measured in all turns, and bfloat16 has a ratio of its own. The
 	// compiled step has no column.
-	for _, want := range []string{"A note.\n", "| vgg11/4 | 32 | 80.0 (70.0–90.0) | 60.0 | 45.0 (40.0–50.0) | **1.78 (1.40–2.25)** | 135 | 3.00 | 100 (100–100) | **0.80 (0.70–0.90)** |", "at commit abc"} {
+	for _, want := range []string{"A note.\n", "| vgg11 | 32 | 80.0 (70.0–90.0) | 60.0 | 45.0 (40.0–50.0) | **1.78 (1.40–2.25)** | 100 (100–100) | **0.80 (0.70–0.90)** |", "at commit abc"} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("%q is missing in\n%s", want, page)
 		}
 	}
-	if again, err := results.page("neon"); again != string(page) {
+	if again, err := results.page(speedPage); again != string(page) {
 		t.Errorf("written again it differs (%v):\n%s", err, again)
 	}
 }
 
-// A table says which of its rows describe older kernels, even after git has lost their history.
-func TestOlderRowsAreMarked(t *testing.T) {
-	results, p := folder(t.TempDir()), stepsPart()
-	p.page = "neon"
-	for model, revision := range map[string]string{"lenet": "old", "alexnet": "new", "nin": "old"} {
-		if err := results.write(p, model, record{origin{Revision: revision}, []row{newRow(model, 32)}}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want := regexp.MustCompile(`- lenet, nin: .* commit old .*Older kernels.* 7 .*\n- alexnet: .* commit new .*\)\.\n\n\| model`)
-	for _, history := range []map[string]age{{"old": {Kernels: 7}, "new": {Cluster: 3}}, nil} {
-		if err := results.updateAges(func(revision string) age { return history[revision] }); err != nil {
-			t.Fatal(err)
-		}
-		if page, err := results.page("neon"); !want.MatchString(page) {
-			t.Errorf("with the history %v the page is (%v)\n%s", history, err, page)
-		}
+// A page says which of its parts come from which commit.
+func TestPageNamesEachOrigin(t *testing.T) {
+	results := folder(t.TempDir())
+	err := errors.Join(
+		results.write(stepsPart(), "lenet", record{origin{Revision: "old"}, []row{newRow("lenet", 32)}}),
+		results.write(stepsPart(), "nin", record{origin{Revision: "old"}, []row{newRow("nin", 32)}}),
+		results.write(trainPart(), "lenet5", record{origin{Revision: "new"}, []row{newRow("lenet5", 32)}}))
+	page, failed := results.page(speedPage)
+	if want := regexp.MustCompile(`- steps: .* commit old .*\n- train: .* commit new `); !want.MatchString(page) {
+		t.Errorf("the page is (%v)\n%s", errors.Join(err, failed), page)
 	}
 }
 
@@ -69,7 +61,10 @@ func TestChoose(t *testing.T) {
 	if err != nil || len(got) != 2 || !slices.Equal(got[0].subjects, []string{"vgg11", "lenet"}) || len(got[1].subjects) != 4 {
 		t.Errorf("%v, %v", got, err)
 	}
-	for arg, advice := range map[string]string{"step": "steps, train", "steps:lenot": "lenet, lenet-relu"} {
+	if all, err := choose([]string{everything}); err != nil || len(all) == 0 || slices.ContainsFunc(all, func(p part) bool { return p.page == "" }) {
+		t.Errorf("all has a study, or nothing (%v)", err)
+	}
+	for arg, advice := range map[string]string{"step": "steps, train", "steps:lenot": "lenet, alexnet"} {
 		if _, err := choose([]string{arg}); err == nil || !strings.Contains(err.Error(), advice) {
 			t.Errorf("%s: %v", arg, err)
 		}

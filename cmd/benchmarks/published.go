@@ -18,7 +18,7 @@ import (
 // published has each model's weights on Hugging Face.
 var published = map[string]string{
 	"resnet18": "timm/resnet18.a1_in1k", "resnet50": "timm/resnet50.a1_in1k", "dinov2-small": "facebook/dinov2-small",
-	"mobilenet-v2": "timm/mobilenetv2_100.ra_in1k", "efficientnet-b0": "timm/efficientnet_b0.ra_in1k",
+	"mobilenet-v2": "timm/mobilenetv2_100.ra_in1k",
 }
 
 // A cache is a folder for what is slow to compute from published weights and a set of photos, and
@@ -36,7 +36,7 @@ func (m *machine) cache() (c cache, err error) {
 		return c, err
 	}
 	if c.photos, err = filepath.Glob(filepath.Join(folder, "*", "*", "*")); m.photos == "" || err != nil || len(c.photos) == 0 {
-		return c, errors.New("name the photos with --photos: a folder with SPLIT/CLASS/FILE")
+		return c, errNoPhotos
 	}
 	c.dir = filepath.Join(user, "convoy-bench", fmt.Sprintf("%.6x", sha256.Sum256(fmt.Append(nil, c.photos))))
 	if err := os.MkdirAll(c.dir, 0o755); err != nil {

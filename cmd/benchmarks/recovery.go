@@ -69,7 +69,7 @@ func outage(choose func(*local.Cluster) []string) strike {
 
 func recoveryPart() part {
 	return part{
-		name: "recovery", heading: "Recovery from faults", page: clusters, subjects: []string{"lenet-relu"}, measure: recovery,
+		name: "recovery", page: clustersPage, subjects: []string{"lenet-relu"}, measure: recovery,
 		columns: append(labels("fault"), figure("time without progress, ms", "ms")),
 	}
 }

@@ -11,7 +11,7 @@ type roundingErrors map[string]float64
 var directions = []string{"forward", "backward_data", "backward_weights"}
 
 func roundingPart() part {
-	p := part{name: "rounding", heading: "Rounding error, Convoy / PyTorch", measure: rounding, subjects: []string{"layers"}, columns: labels("layer", "algorithm")}
+	p := part{name: "rounding", measure: rounding, subjects: []string{"layers"}, columns: labels("layer", "algorithm")}
 	for _, d := range directions {
 		p.columns = append(p.columns, column{strings.ReplaceAll(d, "_", " "), func(r row) string {
 			return spread(r.Figures[d]) + " / " + spread(r.Figures["torch_"+d])
@@ -32,7 +32,7 @@ func rounding(ctx context.Context, m *machine, _ string) (rows []row, err error)
 		if err := writeCases(dir); err != nil {
 			return err
 		}
-		_, err := call(ctx, &cases, m.pyTorch("kernel_error.py", dir)...)
+		_, err := call(ctx, &cases, pyTorch("kernel_error.py", dir)...)
 		return err
 	})
 	for _, c := range cases {

@@ -18,7 +18,7 @@ const roundsFlags = "--link-rate 50mbit,100mbit,1gbit --seconds 4"
 
 func roundsPart() part {
 	return part{
-		name: "rounds", heading: "Time to the synchronous job's accuracy", page: clusters, subjects: []string{"resnet20"}, measure: timeToAccuracy,
+		name: "rounds", subjects: []string{"resnet20"}, measure: timeToAccuracy,
 		columns: append(labels("model", "batch × local steps", "target accuracy", "workers", "link", "basis"), figure("estimated minutes", "minutes"), speedUp),
 	}
 }
@@ -35,8 +35,7 @@ func timeToAccuracy(ctx context.Context, m *machine, model string) ([]row, error
 	}
 	last := epochs[len(epochs)-1]
 	goal := cmp.Or(last.Validation(), last.Test())
-	flags := fmt.Sprintf("%s bench scaling -o json --workers 8 --to-accuracy %v --overwrite --plot bench/results/%s/rounds-%s.svg %s",
-		coordinator, goal.GetAccuracy(), clusters, model, roundsFlags)
+	flags := fmt.Sprintf("%s bench scaling -o json --workers 8 --to-accuracy %v %s", coordinator, goal.GetAccuracy(), roundsFlags)
 	var t scaling.Times
 	others, err := call(ctx, &t, append(strings.Fields(flags), folders...)...)
 	m.others = append(m.others, others)

@@ -9,21 +9,18 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/cmd/internal/lab/speed"
 	"convoy/kernels"
 )
 
 // batches has the batch at which each model is compared.
 var batches = map[string]int{
-	"lenet": 256, "lenet-relu": 256, "alexnet": 32, "vgg11/4": 32, "vgg11": 8, "nin": 32, "googlenet": 32,
-	"resnet20": 128, "resnet18": 32, "resnet50": 16, "mobilenet-v2": 32, "densenet121": 16,
-	"mobilenet-v3-small": 32, "mobilenet-v3-large": 32, "mobilenet-v4-small": 32, "mobilenet-v4-medium": 32, "efficientnet-b0": 32, "convnext-tiny": 16,
-	"dinov2-small": 8,
+	"lenet": 256, "lenet-relu": 256, "lenet5": 256, "alexnet": 32, "vgg11": 8, "nin": 32, "googlenet": 32, "resnet18": 32, "resnet50": 16,
+	"mobilenet-v2": 32, "mobilenet-v3-small": 32, "efficientnet-b0": 32, "convnext-tiny": 16, "dinov2-small": 8,
 }
 
 // torchModel returns the flags with which bench/torch's programs get a model and its batch.
 func torchModel(model string) []string {
-	return []string{"--model", strings.NewReplacer("-", "_", "/4", "_small").Replace(model), "--batch", fmt.Sprint(batches[model])}
+	return []string{"--model", strings.ReplaceAll(model, "-", "_"), "--batch", fmt.Sprint(batches[model])}
 }
 
 // stepSeconds is the time of one measurement, unless its steps take longer. The shorter a turn is,
@@ -60,13 +57,11 @@ func torchSettings(implementation, cpuinfo string) []torchSetting {
 
 func stepsPart() part {
 	return part{
-		name: "steps", heading: "Training step, images/s", measure: steps,
-		subjects: strings.Fields("lenet lenet-relu alexnet vgg11/4 vgg11 nin googlenet resnet20 resnet18 resnet50 mobilenet-v2 densenet121 " +
-			"mobilenet-v3-small mobilenet-v3-large mobilenet-v4-small mobilenet-v4-medium efficientnet-b0 convnext-tiny"),
+		name: "steps", page: speedPage, measure: steps,
+		subjects: strings.Fields("lenet alexnet vgg11 nin googlenet resnet18 resnet50 mobilenet-v2 mobilenet-v3-small efficientnet-b0 convnext-tiny"),
 		columns: append(labels("model", "batch"),
-			figure("Convoy", "convoy"), figure("PyTorch NCHW", "nchw"), figure("NHWC", "nhwc"), figure("compiled", "compiled"),
+			figure("Convoy, images/s", "convoy"), figure("PyTorch NCHW", "nchw"), figure("NHWC", "nhwc"), figure("compiled", "compiled"),
 			column{"Convoy ÷ the best float32", func(r row) string { return ratios(r.Figures["convoy"], bestTorch(r)) }},
-			figure("roofline limit", "limit"), column{"limit ÷ the best float32", limitRatio},
 			figure("PyTorch bfloat16", autocast.name), ratio("Convoy ÷ bfloat16", "convoy", autocast.name)),
 	}
 }
@@ -80,7 +75,7 @@ func (s torchSetting) hopeless(r row, best float64) bool {
 
 // steps measures a model's training step, ours and PyTorch's in turn.
 func steps(ctx context.Context, m *machine, model string) (_ []row, err error) {
-	torch, err := startResident(ctx, m.pyTorch("bench_resident.py", torchModel(model)...)...)
+	torch, err := startResident(ctx, pyTorch("bench_resident.py", torchModel(model)...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -90,9 +85,6 @@ func steps(ctx context.Context, m *machine, model string) (_ []row, err error) {
 		if _, _, err := torch.step(s, 0); err != nil {
 			return nil, err
 		}
-	}
-	if err := m.limit(ctx, r, model); err != nil {
-		return nil, err
 	}
 	return []row{r}, m.inTurn(func() error {
 		best := median(bestTorch(r))
@@ -117,26 +109,6 @@ func steps(ctx context.Context, m *machine, model string) (_ []row, err error) {
 	})
 }
 
-// limit adds to a row what the model's layers would train at their limits. The times of the layers
-// themselves are not needed, so they get only a moment.
-func (m *machine) limit(ctx context.Context, r row, model string) error {
-	var result speed.KernelsResult
-	command := fmt.Sprintf("%s bench kernels --model %s --batch %d --threads %d --seconds 0.02 -o json", coordinator, model, batches[model], cores)
-	if err := m.measure(ctx, &result, strings.Fields(command)...); err != nil {
-		return err
-	}
-	r.add("limit", result.Networks[0].TrainingLimit)
-	return nil
-}
-
-// limitRatio is the ratio to PyTorch that Convoy would have at the limit.
-func limitRatio(r row) string {
-	if len(r.Figures["limit"]) == 0 {
-		return spread(nil)
-	}
-	return spread([]float64{r.Figures["limit"][0] / median(bestTorch(r))})
-}
-
 // bestTorch returns the samples with the greatest median, among the float32 settings of all turns.
 func bestTorch(r row) (best []float64) {
 	for _, s := range float32Settings {
@@ -149,8 +121,8 @@ func bestTorch(r row) (best []float64) {
 
 func trainPart() part {
 	return part{
-		name: "train", heading: "Training in one process, images/s", measure: training, subjects: []string{"lenet", "lenet-relu"},
-		columns: append(labels("model", "batch"), figure("only steps", "step"), figure("coordinator train", "train"), ratio("ratio", "train", "step")),
+		name: "train", page: speedPage, measure: training, subjects: []string{"lenet-relu", "lenet5"},
+		columns: append(labels("model", "batch"), figure("only steps, images/s", "step"), figure("`coordinator train`", "train"), ratio("ratio", "train", "step")),
 	}
 }
 

@@ -16,15 +16,12 @@ import (
 	"convoy/job"
 )
 
-// The parts on this page have this many workers, and links of 1 Gbit/s.
-const (
-	dataPage          = "data"
-	machines, gigabit = 8, 1e9
-)
+// The parts with several machines have this many workers, and links of 1 Gbit/s.
+const machines, gigabit = 8, 1e9
 
 func streamingPart() part {
 	return part{
-		name: "streaming", heading: "Streaming examples to eight workers", page: dataPage, subjects: []string{"noise"}, measure: streaming,
+		name: "streaming", subjects: []string{"noise"}, measure: streaming,
 		columns: append(labels("set"), figure("seconds to the first step", "first"), ratio("÷ those of 100 MB", "first", "smallest"),
 			figure("received in one epoch by all workers ÷ the set", "received")),
 	}

@@ -14,7 +14,7 @@ import (
 
 func studentPart() part {
 	return part{
-		name: "student", heading: "A student on eight machines, with simulated computation", page: dataPage,
+		name:     "student",
 		subjects: []string{"mobilenet-v3-small"}, measure: studentJob,
 		columns: append(labels("student", "photos", "ms for a photo: forward, training, teacher"),
 			figure("one machine, seconds", "one"), figure("eight", "eight"), ratio("speed-up", "one", "eight")),

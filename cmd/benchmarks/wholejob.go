@@ -16,18 +16,10 @@ import (
 	"convoy/train/source"
 )
 
-// wholeJobs has the settings of each subject on eight machines, and on one.
-var wholeJobs = map[string]struct{ eight, one []string }{
-	"head":         {[]string{"model.freeze=backbone"}, []string{"model.freeze=backbone"}},
-	"head-planned": {[]string{"model.freeze=backbone", "plan_for=8"}, []string{"model.freeze=backbone"}},
-	"all-layers":   {[]string{"plan_for=8"}, nil},
-}
-
-func wholeJobsPart() part {
+func wholeJobPart() part {
 	return part{
-		name: "whole-jobs", heading: "Fine-tuning on eight machines, with simulated computation", page: dataPage,
-		subjects: []string{"head", "head-planned", "all-layers"}, measure: wholeJob,
-		columns: append(labels("job", "photos", "ms for a photo: forward, training"),
+		name: "whole-job", page: clustersPage, subjects: []string{"resnet18"}, measure: wholeJob,
+		columns: append(labels("model", "photos", "ms for a photo: forward, training"),
 			figure("one machine, seconds", "one"), figure("eight", "eight"), ratio("speed-up", "one", "eight")),
 	}
 }
@@ -37,20 +29,26 @@ func (m *machine) tuning(settings ...string) (job.File, error) {
 	return job.ParseOverrides(append([]string{"model.name=resnet18", "model.pretrained=true", "data.name=photos", "data.dir=" + m.photos}, settings...)...)
 }
 
+// wholeJobPhotos is the size of a set for which eight machines pay.
+const wholeJobPhotos = 4000
+
 // wholeJob runs a job from its submission to its last checkpoint, in turn in one process and on a new
 // cluster. Both sleep in place of the network's passes, for as long as this machine takes.
-func wholeJob(ctx context.Context, m *machine, subject string) (_ []row, err error) {
-	if m.photos == "" {
-		return nil, errors.New("name the photos with --photos")
-	}
-	if m.photoSpeed == (failpoint.Speed{}) {
-		if m.photoSpeed, err = m.measureSpeed(ctx); err != nil {
-			return nil, err
+func wholeJob(ctx context.Context, m *machine, model string) (rows []row, err error) {
+	err = inScratch(func(dir string) error {
+		if err := writeCrops(dir, m.photos, wholeJobPhotos); err != nil {
+			return err
 		}
-	}
-	s := m.photoSpeed
-	times := fmt.Sprintf("%.1f, %.1f", 1000*s.Forward.Seconds(), 1000*s.Training.Seconds())
-	return m.oneAndEight(ctx, subject, times, s, wholeJobs[subject].one, wholeJobs[subject].eight)
+		onCrops := &machine{turns: m.turns, photos: dir}
+		s, err := onCrops.measureSpeed(ctx)
+		if err != nil {
+			return err
+		}
+		times := fmt.Sprintf("%.1f, %.1f", 1000*s.Forward.Seconds(), 1000*s.Training.Seconds())
+		rows, err = onCrops.oneAndEight(ctx, model, times, s, nil, []string{"plan_for=8"})
+		return err
+	})
+	return rows, err
 }
 
 const simulated = "simulate_compute_ms=1"
@@ -157,7 +155,7 @@ func (m *machine) measureSpeed(ctx context.Context, settings ...string) (speed f
 			return errors.Join(err, errors.New("the job is too short to measure: take 4,000 photos"))
 		}
 		for row, err := range c.Rows(ctx, id, 0) {
-			speed.Forward = time.Duration(row.GetTookUs()) * time.Microsecond / time.Duration(r.Data.Train+r.Data.Test)
+			speed.Forward = time.Duration(row.GetTookUs()) * time.Microsecond / time.Duration(r.Data.Train+r.Data.Val+r.Data.Test)
 			return err
 		}
 		return nil
