@@ -96,13 +96,31 @@ func TestCommandsExist(t *testing.T) {
 
 // TestGuidesBeginWithAnExample wants a command and its output in the first block of each guide.
 func TestGuidesBeginWithAnExample(t *testing.T) {
-	hasOutput := func(s step) bool { return strings.Trim(strings.Join(s.shown, ""), "…?") != "" }
 	for page, text := range documents(t) {
 		if !strings.HasPrefix(page, "docs/guides/") {
 			continue
 		}
-		if all := blocks(text); len(all) == 0 || !slices.ContainsFunc(all[0].steps(), hasOutput) {
+		if all := blocks(text); len(all) == 0 || !slices.ContainsFunc(all[0].steps(), step.hasOutput) {
 			t.Errorf("%s does not begin with a command and its output", page)
+		}
+	}
+}
+
+func TestCheckOpening(t *testing.T) {
+	const guide = "# G\n```text\n$ start\n…\n$ run it\nhello …\n…\ndigest abc\n```\n```text\n$ later\nbye\n```"
+	for _, c := range []struct{ guide, command, printed, want string }{
+		{guide, "run it", "hello you\nmore\ndigest abc\n", ""},
+		{guide, "it", "hello you\r\ndigest abc\r\n", ""},
+		{guide, "run it", "hello you\ndigest abd\n", "line 5: `run it` does not print\ndigest abc"},
+		{guide, "run it", "", "does not print\nhello …"},
+		{guide, "run", "hello you\ndigest abc\n", "does not show `run`"},
+		{guide, "start", "", "does not show `start`"},
+		{guide, "later", "bye\n", "does not show `later`"},
+		{"# G", "run it", "", "no block"},
+	} {
+		err := CheckOpening(c.guide, c.command, c.printed)
+		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("`%s` with %q: %v, want %q", c.command, c.printed, err, c.want)
 		}
 	}
 }

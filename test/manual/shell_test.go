@@ -79,11 +79,16 @@ func startShell(t *testing.T, p workspace) *shell {
 
 var loopback = regexp.MustCompile(`127\.0\.0\.1:\d+`)
 
+// opensPort matches the flags that listen on all interfaces, unless --listen follows.
+var opensPort = regexp.MustCompile(` --(init|share)( |$)`)
+
 // run runs a command with reserved ports, and returns its output with the page's ports. Training
 // may be silent for as long as the machine needs: only the limit of go test bounds it.
 func (s *shell) run(t *testing.T, command string) (out string, failed bool) {
 	t.Helper()
+	command, awaited, waits := strings.Cut(command, untilPrinted)
 	command = strings.ReplaceAll(command, "go run ./cmd/coordinator", s.goRun)
+	command = opensPort.ReplaceAllString(command, " --$1 --listen "+client.DefaultAddress+" ")
 	command = loopback.ReplaceAllStringFunc(command, func(shown string) string {
 		if s.ports[shown] == "" {
 			s.ports[shown] = testports.Address(t)
@@ -94,19 +99,64 @@ func (s *shell) run(t *testing.T, command string) (out string, failed bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = fmt.Fprintf(s.typed, "{ %s\n} </dev/null >'%s' 2>&1; echo $?\n", command, file.Name())
-	if err := errors.Join(err, file.Close()); err != nil || !s.codes.Scan() {
+	if err := file.Close(); err != nil {
+		t.Fatal(err)
+	}
+	failed = s.fails(t, command, file.Name())
+	if waits && !failed {
+		failed = !s.prints(t, file.Name(), strings.Split(awaited, lineBreak))
+	}
+	return s.read(t, file.Name()), failed
+}
+
+// patience is how long a server may take to print its first lines. Only a wrong page waits that long.
+const patience = 2 * time.Minute
+
+// prints waits for the shown lines of the last background command. It gives up if that command ends.
+func (s *shell) prints(t *testing.T, file string, shown []string) bool {
+	t.Helper()
+	for end := time.Now().Add(patience); time.Now().Before(end); {
+		ended := s.fails(t, "sleep 0.05; kill -0 $!", os.DevNull)
+		if _, lacks := missing(shown, s.read(t, file)); !lacks || ended {
+			return !lacks
+		}
+	}
+	return false
+}
+
+// fails types a command whose output goes to a file, and reports whether its exit code is not 0.
+func (s *shell) fails(t *testing.T, command, file string) bool {
+	t.Helper()
+	_, err := fmt.Fprintf(s.typed, "{ %s\n} </dev/null >'%s' 2>&1; echo $?\n", command, file)
+	if err != nil || !s.codes.Scan() {
 		t.Fatalf("the shell ended at `%s`: %v", command, err)
 	}
-	text, err := os.ReadFile(file.Name())
+	return s.codes.Text() != "0"
+}
+
+// read returns a command's output so far, with the page's ports.
+func (s *shell) read(t *testing.T, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	out = string(text)
+	out := string(text)
 	for shown, reserved := range s.ports {
 		out = strings.ReplaceAll(out, reserved, shown)
 	}
-	return out, s.codes.Text() != "0"
+	return out
+}
+
+func TestShellWaitsForBackgroundOutput(t *testing.T) {
+	sh := startShell(t, workspace{dir: t.TempDir()})
+	steps := transcript("```console\n$ { echo a; echo b 1; sleep 600; } &\na\nb …\n…\n$ echo c &\nd\n```")
+	if out, failed := sh.run(t, steps[0].command); out != "a\nb 1\n" || failed {
+		t.Errorf("output %q, failed %v", out, failed)
+	}
+	if out, failed := sh.run(t, steps[1].command); out != "c\n" || !failed {
+		t.Errorf("a command that ends without the shown line: output %q, failed %v", out, failed)
+	}
 }
 
 func TestShellEndsBackgroundProcesses(t *testing.T) {
