@@ -353,6 +353,10 @@ done <"$work/kills"
 [ "$(wc -l <"$work/kills")" -eq 4 ] || die "$(wc -l <"$work/kills") kills, want 4"
 coordinator job model "$job" --out "$work/cluster.safetensors" >/dev/null
 
+digits=(job submit --data digits --out digits.safetensors)
+client "${digits[@]}" >"$work/submit" 2>&1 || die "the client: $(cat "$work/submit")"
+go run ./test/manual/opening docs/guides/docker-compose.md "coordinator ${digits[*]}" <"$work/submit" || die "the guide shows other output"
+
 photos_job --out model.safetensors
 [ "$(stat -c %u:%g "$work/home/model.safetensors")" = "$(stat -c %u:%g "$work/home")" ] || die "the model has another owner than its folder"
 client job model "$job" --out /cache/kept.safetensors >/dev/null

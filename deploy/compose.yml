@@ -3,7 +3,7 @@
 #   docker compose -f convoy/compose.yml up --detach --scale worker=4
 #   docker compose -f convoy/compose.yml run --rm coordinator job submit --data photos --pretrained --out model.safetensors
 #
-# docs/guides/docker-compose.md lists the variables. Written for Compose v2 and docker-compose 1.29
+# docs/reference/packages.md lists the variables. Written for Compose v2 and docker-compose 1.29
 # alike, hence without a version.
 #
 # Compose names the project and its volumes after the file's folder. convoy/compose.yml is a link to

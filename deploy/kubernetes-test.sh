@@ -17,6 +17,7 @@ EPOCHS=${EPOCHS:-8}
 PATIENCE=${PATIENCE:-300} # seconds for what must happen next
 top=$PWD
 PATH=$top/bin:$top/bin/helm/bin:$PATH
+go build -o bin/ ./test/manual/opening # while HOME still has Go's caches
 HOME=$(mktemp -d -p /run) # which is the node's own
 unset CONVOY_{ADDR,CONFIG,TLS} XDG_CONFIG_HOME
 
@@ -192,9 +193,9 @@ noted() { helm get notes convoy --namespace convoy | grep "^  .*$1" || die "the 
 
 chart() {
 	local line keys
+	: >typed
 	follow "Run on Kubernetes"
-	diff <(helm get notes convoy --namespace convoy | grep '^  ') \
-		<(sed -n '/^NOTES:/,/^```/{/^  /p}' "$top/docs/guides/kubernetes.md") || die "the guide shows other notes"
+	opening "$top/docs/guides/kubernetes.md" "$(shown "Run on Kubernetes")" <typed || die "the guide shows other output"
 	eval "$(noted port-forward)" >>typed 2>&1
 	forward=$!
 	line=$(eval "$(noted 'token create')")

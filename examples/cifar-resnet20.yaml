@@ -1,7 +1,7 @@
 # ResNet-20 on CIFAR-10 (He et al., "Deep residual learning for image recognition",
 # 2016, section 4.2), with a short schedule. Its eight micro-batches suit up to eight
 # workers. On slow links, add --set local_steps=16 and more epochs:
-# docs/guides/slow-networks.md.
+# docs/guides/speed-up.md.
 name: resnet20
 model: resnet20
 data: cifar10

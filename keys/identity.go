@@ -28,7 +28,7 @@ import (
 // Variable is the environment variable that names a key's folder.
 const Variable = "CONVOY_TLS"
 
-// Role says what a key may do. docs/guides/secure-a-cluster.md lists the calls of each.
+// Role says what a key may do. docs/reference/security.md lists the calls of each.
 type Role string
 
 // The roles.

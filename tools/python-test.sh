@@ -1,6 +1,6 @@
 #!/bin/bash
 # Installs the Python package into new virtual environments outside the checkout, from a git URL
-# and from a wheel. Both must train README's model without Go on the PATH. Then the package's
+# and from a wheel. Both must train the guide's model without Go on the PATH. Then the package's
 # tests run against the installed wheel, with this script's arguments. Called by `make python-test`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -10,7 +10,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 unset CONVOY_BIN PYTHONPATH
 export PIP_DISABLE_PIP_VERSION_CHECK=1
-readme_digest=$(awk '$1 == "digest" { print $2; exit }' README.md)
+first='import convoy; run = convoy.train(); print(run.test_accuracy, run.digest)' # of the guide
 
 die() {
 	echo "python-test: FAILED: $*" >&2
@@ -20,16 +20,16 @@ die() {
 # within NAME COMMAND... runs a command outside the checkout, with only that environment on the PATH.
 within() { (cd "$work" && PATH=$work/$1/bin "${@:2}"); }
 
-# check NAME VERSION wants both programs on the PATH, and README's digest from the package.
+# check NAME VERSION wants both programs on the PATH, and the guide's digest from the package.
 check() {
 	local program printed
 	for program in coordinator worker; do
 		printed=$(within "$1" "$program" version)
 		[[ $printed == "$program v$2,"* ]] || die "$1: '$printed', want version v$2"
 	done
-	printed=$(within "$1" python -c 'import convoy; print(convoy.train().digest)' 2>"$work/log" | tail -n 1) || die "$1: $(cat "$work/log")"
-	[ "$printed" = "$readme_digest" ] || die "$1: digest '$printed', want README's $readme_digest"
-	echo "python-test: $1: v$2 trains README's model"
+	within "$1" python -c "$first" >"$work/log" 2>&1 || die "$1: $(cat "$work/log")"
+	go run ./test/manual/opening docs/guides/python.md "python -c '$first'" <"$work/log" || die "$1: the guide shows other output"
+	echo "python-test: $1: v$2 trains the guide's model"
 }
 
 # A repository of its own has the uncommitted changes too, and a tag.

@@ -1,12 +1,14 @@
 #!/bin/bash
 # Runs README's two commands as a stranger does: word for word, and with no variables but
 # those that find Go and its modules. The first must end between 97 and 99.5 %, as README
-# promises. Call it through tools/in-copy.sh, so that nothing lies beside the checkout.
+# promises. Then it installs the programs as the guide on installing does.
+# Call it through tools/in-copy.sh, so that nothing lies beside the checkout.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-output=$(mktemp)
-trap 'rm "$output"' EXIT
+work=$(mktemp -d)
+output=$work/output
+trap 'rm -r "$work"' EXIT
 go clean -testcache # a stranger has no earlier results
 
 stranger=(env -i "PATH=$PATH" "HOME=$HOME")
@@ -29,3 +31,6 @@ awk '/^test accuracy/ { good = $3 >= 97 && $3 <= 99.5 } END { exit !good }' "$ou
 	echo "the first command: want a test accuracy from 97 to 99.5 %" >&2
 	exit 1
 }
+
+"${stranger[@]}" "GOBIN=$work" go install ./cmd/...
+"$work/coordinator" version | go run ./test/manual/opening docs/guides/install.md "coordinator version"

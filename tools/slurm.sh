@@ -1,6 +1,6 @@
 #!/bin/bash
 # tools/slurm.sh COMMAND... runs a command as an ordinary user on the login host of a real Slurm with
-# the nodes n1, n2 and n3, or as many as NODES says, up to 200. It needs root, slurm-wlm, munge and iproute2.
+# the nodes n1, n2 and n3, or as many as NODES says, up to 200. It needs root, Go, slurm-wlm, munge and iproute2.
 #
 # The command starts in the user's home, which all nodes share. Each node has its own /tmp, and two
 # cores. Like many real nodes, each also has an address that the others cannot reach, and a name that
@@ -77,7 +77,8 @@ switch_power() {
 mount -t tmpfs -o mode=755 none /run
 mkdir -p /run/munge "$lab/state" "$lab/home" "$lab/bin"
 cp "${BIN:-bin}/coordinator" "$lab/bin" # the checkout may be closed to other users
-cp -R deploy "$lab/home"
+CGO_ENABLED=0 go build -o "$lab/bin/" ./test/manual/opening
+cp -R --parents deploy docs/guides/slurm.md "$lab/home"
 chown -R "$uid" "$lab/home"
 hosts | overlay hosts
 printf 'passwd: files\ngroup: files\nhosts: files\n' | overlay nsswitch.conf

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Prints the version of the checkout, or VERSION if that is set. docs/guides/install.md has the forms.
+# Prints the version of the checkout, or VERSION if that is set. docs/reference/packages.md has the forms.
 set -euo pipefail
 
 from_git() {

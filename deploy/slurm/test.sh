@@ -116,6 +116,13 @@ start() {
 	say "milliseconds from srun to LeNet's first step: $(printf '%s\n' "${times[@]}" | sort -n | xargs)"
 }
 
+guide() {
+	local line=(srun --nodes=3 --exclusive coordinator train --distributed --out runs/a)
+	timeout "$PATIENCE" "${line[@]}" &>guide.out </dev/null || die "the guide's command exits with $?"
+	opening docs/guides/slurm.md "${line[*]}" <guide.out || die "the guide shows other output"
+	say "the guide's first command prints what the guide shows"
+}
+
 three() {
 	submit three
 	replicated three
@@ -311,5 +318,5 @@ power() {
 
 [ "$(id -u)" -ne 0 ] || die "run this as an ordinary user"
 plain tiny "${tiny[@]}"
-[ $# -gt 0 ] || set -- start three requeued fewer killed limit array heterogeneous steps cores mpi together sweep memory offline power
+[ $# -gt 0 ] || set -- start guide three requeued fewer killed limit array heterogeneous steps cores mpi together sweep memory offline power
 for part; do "$part"; done
