@@ -3,13 +3,7 @@
 package manual
 
 import (
-	"bytes"
-	"errors"
 	"flag"
-	"fmt"
-	"image"
-	"image/color"
-	"image/png"
 	"os"
 	"path"
 	"path/filepath"
@@ -64,21 +58,22 @@ func TestTranscripts(t *testing.T) {
 
 // testPage stops at the first wrong step, because the later ones may wait for what it should have done.
 func testPage(t *testing.T, s3 *s3test.Server, page, text string, before, steps []step) {
-	if slices.ContainsFunc(slices.Concat(before, steps), func(s step) bool { return strings.Contains(s.command, "--pretrained") }) {
-		skip.Offline(t)
-	}
-	p := sandbox(t)
-	if p.s3 = slices.ContainsFunc(slices.Concat(before, steps), func(s step) bool { return strings.Contains(s.command, "s3://") }); p.s3 {
+	p, all := sandbox(t), slices.Concat(before, steps)
+	drawSamples(t, p.dir, all)
+	if p.s3 = mentions(all, "s3://"); p.s3 && mentions(all, "pets") {
 		s3.PutFolder("pets", filepath.Join(p.dir, "pets"))
 	}
 	sh, edits := startShell(t, p), []edit(nil)
+	if !skip.MayDownload() {
+		sh.run(t, "export "+offline+"=1")
+	}
 	for _, s := range before {
-		if out, failed := sh.run(t, s.command); failed {
+		if out, failed := runOrSkip(t, sh, s); failed {
 			t.Fatalf("%s builds on `%s`, which fails:\n%s", page, s.command, out)
 		}
 	}
 	for _, s := range steps {
-		out, failed := sh.run(t, s.command)
+		out, failed := runOrSkip(t, sh, s)
 		if failed && !s.showsError() {
 			t.Fatalf("%s:%d: `%s` fails:\n%s", page, s.line, s.command, out)
 		}
@@ -91,6 +86,43 @@ func testPage(t *testing.T, s3 *s3test.Server, page, text string, before, steps 
 	}
 	if *update {
 		rewrite(t, page, text, edits)
+	}
+}
+
+// offline is the variable that forbids downloads of weights. The error for missing weights names it.
+const offline = "HF_HUB_OFFLINE"
+
+// runOrSkip runs a step, and skips the rest of the page if the step needs weights that it may not
+// download. The program's own error says so, however the step names them. A command in the
+// background shows no error, so the usual flag is recognised beforehand.
+func runOrSkip(t *testing.T, sh *shell, s step) (out string, failed bool) {
+	t.Helper()
+	if strings.Contains(s.command, "--pretrained") {
+		skip.Offline(t)
+	}
+	if out, failed = sh.run(t, s.command); strings.Contains(out, offline) {
+		skip.Offline(t)
+	}
+	return out, failed
+}
+
+// TestPagesSkipDownloads names published weights in each way that has no --pretrained.
+func TestPagesSkipDownloads(t *testing.T) {
+	skip.Long(t)
+	t.Setenv("TEST_HUB", "")
+	for _, command := range []string{
+		"coordinator model predict resnet18 seven.png",
+		"coordinator train --data pets --weights timm/resnet18.a1_in1k",
+		"coordinator train --data pets --model resnet18 --set model.pretrained=true",
+	} {
+		var page *testing.T
+		t.Run("", func(t *testing.T) {
+			page = t
+			testPage(t, nil, "page", "", nil, []step{{command: command}})
+		})
+		if !page.Skipped() {
+			t.Errorf("`%s` was not skipped", command)
+		}
 	}
 }
 
@@ -110,15 +142,6 @@ func sandbox(t *testing.T) workspace {
 	if err := os.Symlink(examples, filepath.Join(p.dir, "examples")); err != nil {
 		t.Fatal(err)
 	}
-	for class, shade := range map[string]color.Gray{"cat": {60}, "dog": {190}} {
-		for i := range 30 {
-			draw(t, filepath.Join(p.dir, "pets", class, fmt.Sprintf("%d.png", i)), 40, func(x, y int) bool { return (x/20 == i%2 && y/20 == i/15) != (x == i && y == 0) }, shade)
-		}
-	}
-	draw(t, filepath.Join(p.dir, "seven.png"), 28, func(x, y int) bool {
-		down := x - 20 + (y-5)/2 // from the line's foot
-		return x > 6 && x < 21 && (y == 5 || y == 6) || y > 6 && y < 23 && (down == 0 || down == -1)
-	}, color.Gray{255})
 	// The program knows by its folder that `go run` started it.
 	p.goRun = filepath.Join(t.TempDir(), "go-build1", "coordinator")
 	if err := os.Mkdir(filepath.Dir(p.goRun), 0o700); err != nil {
@@ -132,19 +155,4 @@ func sandbox(t *testing.T) workspace {
 		t.Fatal(err)
 	}
 	return p
-}
-
-// draw makes an image of black and one shade.
-func draw(t *testing.T, path string, side int, lit func(x, y int) bool, shade color.Gray) {
-	t.Helper()
-	img := image.NewGray(image.Rect(0, 0, side, side))
-	for i := range side * side {
-		if lit(i%side, i/side) {
-			img.SetGray(i%side, i/side, shade)
-		}
-	}
-	var text bytes.Buffer
-	if err := errors.Join(png.Encode(&text, img), os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, text.Bytes(), 0o600)); err != nil {
-		t.Fatal(err)
-	}
 }

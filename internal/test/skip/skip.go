@@ -76,10 +76,13 @@ func Case(t testing.TB, quick bool, also ...Where) {
 	}
 }
 
-// Offline skips a test that downloads weights from Hugging Face, unless TEST_HUB allows that.
+// MayDownload reports whether TEST_HUB allows tests to download weights from Hugging Face.
+func MayDownload() bool { return os.Getenv("TEST_HUB") != "" }
+
+// Offline skips a test that downloads weights from Hugging Face, unless it may.
 func Offline(t testing.TB) {
 	t.Helper()
-	if os.Getenv("TEST_HUB") == "" {
+	if !MayDownload() {
 		t.Skip("set TEST_HUB=1 to download weights from Hugging Face")
 	}
 }

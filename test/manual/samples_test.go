@@ -1,0 +1,154 @@
+//go:build unix
+
+package manual
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"image"
+	"image/color"
+	"image/png"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// samples are the images that the pages' commands read, by the name under which a page finds them.
+// Pixels are computed in integers, so that the pages' figures hold on every processor.
+var samples = map[string]func(t *testing.T, path string){
+	"pets":      drawPets,
+	"seven.png": drawSeven,
+	"shapes":    drawShapes,
+	"unsorted":  drawUnsorted,
+	"cells":     drawCells,
+}
+
+// drawSamples writes the samples that the steps name into a folder.
+func drawSamples(t *testing.T, dir string, steps []step) {
+	t.Helper()
+	for name, draw := range samples {
+		if mentions(steps, name) {
+			draw(t, filepath.Join(dir, name))
+		}
+	}
+}
+
+func mentions(steps []step, text string) bool {
+	return slices.ContainsFunc(steps, func(s step) bool { return strings.Contains(s.command, text) })
+}
+
+// drawPets makes two classes of 30 grey images, which any network tells apart.
+func drawPets(t *testing.T, dir string) {
+	for class, shade := range map[string]uint8{"cat": 60, "dog": 190} {
+		for i := range 30 {
+			lit := func(x, y int) bool { return (x/20 == i%2 && y/20 == i/15) != (x == i && y == 0) }
+			save(t, filepath.Join(dir, class, fmt.Sprintf("%d.png", i)), onBlack(40, lit, shade))
+		}
+	}
+}
+
+func drawSeven(t *testing.T, path string) {
+	save(t, path, onBlack(28, func(x, y int) bool {
+		down := x - 20 + (y-5)/2 // from the line's foot
+		return x > 6 && x < 21 && (y == 5 || y == 6) || y > 6 && y < 23 && (down == 0 || down == -1)
+	}, 255))
+}
+
+func onBlack(side int, lit func(x, y int) bool, shade uint8) image.Image {
+	img := image.NewGray(image.Rect(0, 0, side, side))
+	for i := range img.Pix {
+		if lit(i%side, i/side) {
+			img.Pix[i] = shade
+		}
+	}
+	return img
+}
+
+// shape says whether a point lies in a figure of radius r around the origin.
+type shape struct {
+	name string
+	has  func(x, y, r int) bool
+}
+
+var shapes = []shape{
+	{"circle", func(x, y, r int) bool { return x*x+y*y < r*r }},
+	{"square", func(x, y, r int) bool { return max(x, -x, y, -y) < r }},
+	{"triangle", func(x, y, r int) bool { return y < r && 2*max(x, -x) < y+r }},
+}
+
+// drawShapes makes three classes of 40 colour images. Image 7 of each class has a wrong label.
+func drawShapes(t *testing.T, dir string) {
+	random := rand.NewPCG(1, 0)
+	for class, s := range shapes {
+		for i := range 40 {
+			drawn := s
+			if i == 7 {
+				drawn = shapes[(class+1)%len(shapes)]
+			}
+			save(t, filepath.Join(dir, s.name, fmt.Sprintf("%d.png", i)), drawn.draw(random))
+		}
+	}
+}
+
+// drawUnsorted makes 90 more shapes, without labels.
+func drawUnsorted(t *testing.T, dir string) {
+	random := rand.NewPCG(2, 0)
+	for i := range 90 {
+		save(t, filepath.Join(dir, fmt.Sprintf("%d.png", i)), shapes[i%len(shapes)].draw(random))
+	}
+}
+
+// draw puts the shape in a random light colour at a random place on a dark, noisy ground.
+func (s shape) draw(random *rand.PCG) image.Image {
+	const side = 64
+	tint := func(low int) [3]int {
+		return [3]int{low + below(random, 100), low + below(random, 100), low + below(random, 100)}
+	}
+	ground, figure := tint(0), tint(130)
+	x0, y0, r := 24+below(random, 16), 24+below(random, 16), 12+below(random, 8)
+	img := image.NewRGBA(image.Rect(0, 0, side, side))
+	for i := range side * side {
+		c, noise := ground, below(random, 16)
+		if s.has(i%side-x0, i/side-y0, r) {
+			c = figure
+		}
+		img.SetRGBA(i%side, i/side, color.RGBA{uint8(c[0] + noise), uint8(c[1] + noise), uint8(c[2] + noise), math.MaxUint8})
+	}
+	return img
+}
+
+// drawCells makes three classes of 50 images with 16 bits, which differ only in brightness.
+func drawCells(t *testing.T, dir string) {
+	const side = 28
+	random := rand.NewPCG(3, 0)
+	for class, name := range []string{"dim", "medium", "bright"} {
+		for i := range 50 {
+			x0, y0, glow := 10+below(random, 8), 10+below(random, 8), 150+250*class+below(random, 100)
+			img := image.NewGray16(image.Rect(0, 0, side, side))
+			for p := range side * side {
+				value := 100 + below(random, 50)
+				if shapes[0].has(p%side-x0, p/side-y0, 8) {
+					value += glow
+				}
+				img.SetGray16(p%side, p/side, color.Gray16{uint16(value)})
+			}
+			save(t, filepath.Join(dir, name, fmt.Sprintf("%d.png", i)), img)
+		}
+	}
+}
+
+// below returns a number from 0 to n-1. It uses only the generator, whose values no release of Go changes.
+func below(random *rand.PCG, n int) int { return int(random.Uint64() % uint64(n)) }
+
+func save(t *testing.T, path string, img image.Image) {
+	t.Helper()
+	var file bytes.Buffer
+	if err := errors.Join(png.Encode(&file, img), os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, file.Bytes(), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+}
