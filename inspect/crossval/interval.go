@@ -3,7 +3,7 @@ package crossval
 import "convoy/internal/numeric/measure"
 
 // interval returns Wilson's interval for the number of independent examples that would give an
-// accuracy of the same variance. bench/results/data.md shows how often it holds.
+// accuracy of the same variance. docs/concepts/data.md shows how often it holds.
 func (p Predictions) interval(accuracy float64) (low, high float64) {
 	return measure.Wilson(accuracy, float64(len(p.Examples))/(p.overlapEffect()*p.groupEffect(accuracy)))
 }
