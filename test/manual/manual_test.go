@@ -94,14 +94,27 @@ func TestCommandsExist(t *testing.T) {
 	}
 }
 
-// TestGuidesBeginWithAnExample wants a command and its output in the first block of each guide.
+// callsOpening matches a line of a script that compares some output with a guide's first block.
+var callsOpening = regexp.MustCompile(`(?m)^[^#\n]*\bopening \S*(docs/guides/[\w-]+\.md)`)
+
+// TestGuidesBeginWithAnExample wants a command and its output in the first block of each guide,
+// and a test that compares that output: TestTranscripts, or a script with the command opening.
 func TestGuidesBeginWithAnExample(t *testing.T) {
+	scripted := map[string]bool{}
+	for _, script := range files(t, ".sh") {
+		for _, m := range callsOpening.FindAllStringSubmatch(script, -1) {
+			scripted[m[1]] = true
+		}
+	}
 	for page, text := range documents(t) {
 		if !strings.HasPrefix(page, "docs/guides/") {
 			continue
 		}
-		if all := blocks(text); len(all) == 0 || !slices.ContainsFunc(all[0].steps(), step.hasOutput) {
+		switch all := blocks(text); {
+		case len(all) == 0 || !slices.ContainsFunc(all[0].steps(), step.hasOutput):
 			t.Errorf("%s does not begin with a command and its output", page)
+		case all[0].info != "console" && !scripted[page]:
+			t.Errorf("no test checks the first block of %s: mark it console, or let a script call test/manual/opening", page)
 		}
 	}
 }
