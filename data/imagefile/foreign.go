@@ -21,6 +21,9 @@ func foreign(head []byte, size int64) error {
 	if k := isoMedia(head); k.name != "" {
 		return k.error()
 	}
+	if k := officeDocument(head); k.name != "" {
+		return k.error()
+	}
 	for _, k := range foreignKinds {
 		if has(head, k.offset, k.magic...) {
 			return k.error()
@@ -57,6 +60,7 @@ const (
 	unpackIt   = "unpack it first"
 	takeFrames = "save single frames of it as PNG, for example with ffmpeg: ffmpeg -i FILE frame%04d.png"
 	removeIt   = "remove it"
+	nameImages = "use the image files themselves"
 	exportIt   = "export the image in it as PNG"
 )
 
@@ -139,6 +143,22 @@ func isoMedia(head []byte) (k kind) {
 		return kind{name: "camera raw"}
 	}
 	return kind{name: "a video", remedy: takeFrames}
+}
+
+// officeDocument tells the files of Excel, Word and LibreOffice from other ZIP archives, by the names of
+// their first parts. The name is "" for other formats.
+func officeDocument(head []byte) (k kind) {
+	const firstName = 30 // its offset in a ZIP archive
+	contains := func(part string) bool { return bytes.Contains(head, []byte(part)) }
+	switch {
+	case !has(head, 0, "PK\x03\x04"):
+		return k
+	case has(head, firstName, "xl/"), has(head, firstName, "mimetype") && contains("opendocument.spreadsheet"):
+		return kind{name: "a workbook, not an image", remedy: nameImages}
+	case has(head, firstName, "[Content_Types].xml", "_rels/", "docProps/"), has(head, firstName, "mimetype") && contains("opendocument"):
+		return kind{name: "a workbook or another office document, not an image", remedy: nameImages}
+	}
+	return k
 }
 
 // text recognises text files that were saved under an image's name.

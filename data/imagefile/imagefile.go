@@ -215,8 +215,19 @@ type unsupported struct{ message string }
 
 func (u unsupported) Error() string { return u.message }
 
+// ErrBands matches the errors for images that another choice of bands makes readable.
+var ErrBands = errors.New("other bands must be chosen")
+
+// otherBands is an unsupported that matches ErrBands.
+type otherBands struct{ unsupported }
+
+func (otherBands) Is(target error) bool { return target == ErrBands }
+
 // wrong explains why a file in a known format cannot be read.
 func wrong(format string, err error) error {
+	if b, is := errors.AsType[otherBands](err); is {
+		return b
+	}
 	if u, is := errors.AsType[unsupported](err); is {
 		return u
 	}

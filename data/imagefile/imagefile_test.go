@@ -210,9 +210,13 @@ func TestForeign(t *testing.T) {
 		"<!DOCTYPE html><html>":                         "a web page",
 		"#define x_width 16":                            "XBM",
 		"PK\x03\x04":                                    "a ZIP archive",
-		"dear diary":                                    "a text file",
-		"":                                              "the file is empty",
-		"\x00\x00\x00\x00\x00":                          "not an image in a format that is read",
+		zipOf("[Content_Types].xml"):                    "a workbook or another office document",
+		zipOf("xl/worksheets/sheet1.xml"):               "a workbook, not",
+		zipOf("mimetypeapplication/vnd.oasis.opendocument.spreadsheet"): "a workbook, not",
+		zipOf("photos/xl/1.jpg"): "a ZIP archive",
+		"dear diary":             "a text file",
+		"":                       "the file is empty",
+		"\x00\x00\x00\x00\x00":   "not an image in a format that is read",
 	} {
 		if _, err := Decode([]byte(file), Options{Background: White}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20q: %v, want %q", file, err, want)
@@ -240,3 +244,6 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+// zipOf returns the beginning of a ZIP archive whose first file has a name.
+func zipOf(name string) string { return "PK\x03\x04" + strings.Repeat("\x00", 26) + name }

@@ -87,7 +87,7 @@ func over(v, a uint8, ground uint32) uint8 {
 
 // moreBands returns the error for multispectral images.
 func moreBands(n int) error {
-	return unsupported{fmt.Sprintf("the image has %d bands, and grey or RGB is read: %s", n, chooseBands)}
+	return otherBands{unsupported{fmt.Sprintf("the image has %d bands, and grey or RGB is read: %s", n, chooseBands)}}
 }
 
 // rows returns a function that gives a row of an image as image.NRGBA has it. It may use the buffer.

@@ -65,7 +65,7 @@ func ChooseBands(chosen job.Bands, n int) (indices []int, _ error) {
 	}
 	for _, band := range chosen.List() {
 		if band > n {
-			return nil, unsupported{fmt.Sprintf("band %d is wanted, and the image has only %d: use images that have it, or choose others with --bands", band, n)}
+			return nil, otherBands{unsupported{fmt.Sprintf("band %d is wanted, and the image has only %d: use images that have it, or choose others with --bands", band, n)}}
 		}
 		indices = append(indices, band-1)
 	}

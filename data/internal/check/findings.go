@@ -43,8 +43,8 @@ func counting(n int, one, several string) string {
 
 func (e *examined) unreadable() Finding {
 	f := Finding{Kind: Unreadable, Serious: true, Remedy: "repair or remove them, or leave them out with `coordinator data import --skip-broken`"}
-	if e.files.Install != "" {
-		f.Remedy = e.files.Install + "; repair or remove any others"
+	if len(e.files.Remedies) > 0 {
+		f.Remedy = strings.Join(e.files.Remedies, "; ") + text.If(e.files.Damaged, "; repair or remove any others")
 	}
 	for _, file := range e.files.Skipped {
 		f.Cases = append(f.Cases, Case{Detail: file})

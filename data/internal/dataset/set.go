@@ -90,7 +90,8 @@ type Set struct {
 	Transparent bool       // some images were put on the background
 	TestFolder  string     // the folder with the test examples, if they came from one
 	Skipped     []string   // files that could not be read, with the reasons
-	Install     string     // what to install for those of Skipped that lack only a converter, or ""
+	Remedies    []string   // for those of Skipped that are intact: a flag to add, or a converter to install
+	Damaged     bool       // whether Skipped has files that none of Remedies helps
 	Notes       []string   // what the reader decided, for the user
 	// Warnings say where the files may mean something else.
 	Warnings []reading.Warning
@@ -187,3 +188,6 @@ var ErrChanged = errors.New("its files have changed while they were read: do not
 func (s Shape) Planes(pixels []byte) resize.Planes {
 	return resize.Planes{Pixels: pixels, Channels: s.Channels, Height: s.Height, Width: s.Width}
 }
+
+// FolderNames is Set.LabelsFrom of a set with one folder per class.
+const FolderNames = "the folder names"

@@ -75,6 +75,7 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	if err != nil {
 		return dataset.Set{}, err
 	}
+	remedies, damaged := s.remedies(install)
 	skipped, err := s.leaveOutBroken(o.Options)
 	if err != nil {
 		return dataset.Set{}, err
@@ -93,7 +94,7 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 		return dataset.Set{}, err
 	}
 	set := s.set(first.shape)
-	set.Losses, set.Values, set.Install = losses, to.Values, install
+	set.Losses, set.Values, set.Remedies, set.Damaged = losses, to.Values, remedies, damaged
 	set.Skipped, set.Side, set.Transparent, set.Summarised = skipped, to.side, transparent, o.Summary != nil
 	to.useCache(o.PhotoCache, len(s.Files))
 	set.Train, set.Val, set.Test = s.examples(dataset.Train, to, o.Spool), s.examples(dataset.Val, to, o.Spool), s.examples(dataset.Test, to, o.Spool)
@@ -225,6 +226,33 @@ func (s *List) mixesGrey() bool {
 	}
 	s.Notes = append(s.Notes, fmt.Sprintf("%d of %d images are grey and become RGB like the others", grey, len(s.Files)))
 	return true
+}
+
+// remedies says what makes the intact ones of the unreadable files readable, and whether there are
+// others. install is for those that lack a converter.
+func (s *List) remedies(install string) (all []string, damaged bool) {
+	if install != "" {
+		all, damaged = []string{install}, true
+	}
+	for _, f := range s.Files {
+		remedy := ""
+		switch {
+		case f.err == nil:
+			continue
+		case f.depth() != imagefile.Plain:
+			remedy = "for the images with more than 8 bits, add --intensity LOW:HIGH or --intensity full"
+		case errors.Is(f.err, imagefile.ErrBands):
+			remedy = "choose bands that all images have with --bands"
+		case errors.Is(f.err, imagefile.ErrTransparent):
+			remedy = "for the images with transparent pixels, add --background white or --background black"
+		default:
+			damaged = true
+		}
+		if remedy != "" && !slices.Contains(all, remedy) {
+			all = append(all, remedy)
+		}
+	}
+	return all, damaged
 }
 
 // leaveOutBroken removes the files that could not be read and returns them. It

@@ -49,6 +49,7 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 		set.Values.Intensity = cmp.Or(set.Values.Intensity, job.Intensity{Full: true})
 	}
 	set.Attributes, set.Warnings, set.Skipped = attributes, warnings, append(s.missing, set.Skipped...)
+	set.Damaged = set.Damaged || len(s.missing) > 0
 	set.LabelsFrom, set.Separator, set.LabelTable = s.labelsFrom, s.separator, s.recorded
 	return set, err
 }
