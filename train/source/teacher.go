@@ -84,14 +84,16 @@ func (c *cache) findTeacher(ctx context.Context, f *job.File) (t *taught, err er
 	case missing == nil:
 		return c.packTeacher(ctx, &runs.Finder{Note: c.Note}, path)
 	case !MayBeJob(from) || c.Cluster == nil:
-		return nil, fmt.Errorf("%w%s: %s", missing, neighbour(from), wantTeacher)
+		return nil, fmt.Errorf("%w%s: %s", missing, nearRun(from), wantTeacher)
 	}
 	err = c.Cluster(func(cl *client.Client) (err error) {
 		t, err = c.packTeacher(ctx, &runs.Finder{Note: c.Note, Dial: func() (*client.Client, error) { return cl, nil }}, from)
 		return err
 	})
-	if err != nil {
-		return nil, fmt.Errorf("%w%s, and no such job in the cluster (%s names it): %w", missing, neighbour(from), client.AddressVariable, err)
+	if address, none := noCluster(err); none {
+		return nil, fmt.Errorf("%w%s: %s (no cluster runs at %s)", missing, nearRun(from), wantTeacher, address)
+	} else if err != nil {
+		return nil, fmt.Errorf("%w%s, and no such job in the cluster (%s names it): %w", missing, nearRun(from), client.AddressVariable, err)
 	}
 	return t, nil
 }

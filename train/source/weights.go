@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"convoy/client"
 	"convoy/client/runs"
 	"convoy/inspect"
 	"convoy/internal/formats/classnames"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/weights"
@@ -97,10 +99,31 @@ func (o Opener) weightsOfJob(ctx context.Context, name string, missing error) (s
 		s, err = weightsOf(ctx, &finder, name)
 		return errors.Join(err, finder.Close())
 	})
-	if err != nil {
+	if address, none := noCluster(err); none {
+		return nil, fmt.Errorf("%w%s: %s (no cluster runs at %s)", missing, nearRun(name), wantWeights, address)
+	} else if err != nil {
 		return nil, fmt.Errorf("%w, and no weights of such a job in the cluster (%s names it; a repository of Hugging Face is written ORG/NAME): %w", missing, client.AddressVariable, err)
 	}
 	return s, nil
+}
+
+// noCluster reports whether a call has failed because no process listens at the cluster's addresses.
+// A name that was sought there is then more likely a mistyped path than a job.
+func noCluster(err error) (addresses string, none bool) {
+	unreachable, is := errors.AsType[*client.UnreachableError](err)
+	if !is || slices.ContainsFunc(unreachable.Reasons, func(reason string) bool { return !strings.Contains(reason, "refused") }) {
+		return "", false
+	}
+	return strings.Join(unreachable.Addresses, ", "), true
+}
+
+// nearRun is neighbour, but also looks in the default folder of runs.
+func nearRun(path string) string {
+	inRuns := filepath.Join(rundir.Runs, path)
+	if rundir.Exists(inRuns) {
+		return fmt.Sprintf(" (did you mean %s?)", platform.Quote(inRuns))
+	}
+	return cmp.Or(neighbour(path), neighbour(inRuns))
 }
 
 func weightsOf(ctx context.Context, finder *runs.Finder, name string) (*weights.Source, error) {
