@@ -58,11 +58,23 @@ func (f File) SideEffects(d Data, layout []gradient.Tensor) (notes []string) {
 	if len(f.Stages) > stages {
 		notes = append(notes, "stages: the head is not trained first, because it is frozen or the network has no backbone")
 	}
-	if causes, changes := f.changedDefaults(d, layout); causes != nil && !f.origin.record {
-		notes = append(notes, fmt.Sprintf("setting %s also changes %s: set any that you want to keep", strings.Join(causes, " and "), strings.Join(changes, ", ")))
+	causes, changes := f.changedDefaults(d, layout)
+	if causes == nil || f.origin.record {
+		return notes
+	}
+	cause := strings.Join(causes, " and ")
+	if i := slices.Index(changes, "stages"); i >= 0 {
+		notes, changes = append(notes, StagesAdapted+cause), slices.Delete(changes, i, i+1)
+	}
+	if len(changes) > 0 {
+		notes = append(notes, fmt.Sprintf("because the job sets %s, other defaults change: %s; to keep an old value, add --set KEY=VALUE", cause, strings.Join(changes, ", ")))
 	}
 	return notes
 }
+
+// StagesAdapted begins the note of SideEffects about the default stages. They follow ordinary keys
+// such as epochs, so the note asks for no action.
+const StagesAdapted = "the stages are adapted to "
 
 // changedDefaults returns the defaults that differ from those of a job with the same subject, and
 // the typed keys that cause this. It knows no rule of the resolver, so it misses none.

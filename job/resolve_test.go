@@ -66,8 +66,8 @@ func TestSideEffects(t *testing.T) {
 	for _, c := range []struct{ lines, override, want string }{
 		{"epochs: 9", "seed=2", ""},
 		{"", "batch=32", ""},
-		{"seed: 2", "batch=128", "setting batch also changes micro_batches (2 → 8), optimizer.lr (0.071 → 0.14): set any that you want to keep"},
-		{"batch: 32", "optimizer.lr=0.071", "setting optimizer.lr also changes input.normalize (dataset → auto), micro_batches (2 → 8), optimizer.momentum (0.9 → 0), optimizer.clip_norm (2 → 0), schedule.type (cosine → constant): set any that you want to keep"},
+		{"seed: 2", "batch=128", "because the job sets batch, other defaults change: micro_batches (2 → 8), optimizer.lr (0.071 → 0.14); to keep an old value, add --set KEY=VALUE"},
+		{"batch: 32", "optimizer.lr=0.071", "because the job sets optimizer.lr, other defaults change: input.normalize (dataset → auto), micro_batches (2 → 8), optimizer.momentum (0.9 → 0), optimizer.clip_norm (2 → 0), schedule.type (cosine → constant); to keep an old value, add --set KEY=VALUE"},
 		{"schedule: {warmup_epochs: 1}", "schedule=linear", "overrides also change the job file's schedule.warmup_epochs (1 → 0)"},
 		{"local_steps: 2\nouter: {lr: 0.5}", "local_steps=1", "overrides also change the job file's outer.lr (0.5 → none)"},
 		{"optimizer: {momentum: 0.5}", "optimizer={clip_norm: 1}", ""},

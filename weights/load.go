@@ -4,14 +4,17 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"convoy/cluster/resolve"
 	"convoy/cluster/state"
 	"convoy/data"
+	"convoy/internal/lists"
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/nn/zoo"
 	"convoy/optim"
 )
 
@@ -23,6 +26,8 @@ type Job struct {
 	// Deprecated: use Initial.
 	Start *data.Set
 	Notes []string // for the user: which weights were loaded and which were not
+	// Routine has those of Notes that report the usual case, and ask for no action.
+	Routine []string
 }
 
 // Load completes a job file for its data set, and fits a source to its network. If s is nil,
@@ -49,6 +54,7 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 		return j, err
 	}
 	j.Notes = j.File.SideEffects(j.Recipe.Data, net.Layout())
+	j.Routine = lists.Where(j.Notes, func(note string) bool { return strings.HasPrefix(note, job.StagesAdapted) })
 	if warning := j.Recipe.LastBatchWarning(net.Layout()); warning != "" {
 		j.Notes = append(j.Notes, warning)
 	}
@@ -159,8 +165,21 @@ func (l *loader) take(recorded job.Loaded) error {
 	if refusal != nil {
 		return misfit(l.File, refusal)
 	}
-	l.Notes = append(c.notes(chosen), l.Notes...)
+	l.report(c, chosen)
 	return l.fill(chosen)
+}
+
+// report puts the notes about a mapping first. They are routine if the weights are the model's pinned
+// ones and only the classifier is new: the user has chosen no file that could be the wrong one.
+func (l *loader) report(c *choices, p *mapping) {
+	notes := c.notes(p)
+	l.Notes = append(notes, l.Notes...)
+	m, _ := zoo.Find(l.File.Model)
+	pinned := m.Pretrained.Repository != "" && strings.Contains(l.File.Weights.From, m.Pretrained.Repository+"@")
+	onlyHeadIsNew := len(notes) <= 2 && !slices.ContainsFunc(p.layers, func(l *layer) bool { return l.head == (p.taken[l] != nil) })
+	if pinned && onlyHeadIsNew {
+		l.Routine = slices.Concat(notes, l.Routine)
+	}
 }
 
 func (l *loader) choices(classes head) (*choices, error) {
@@ -175,7 +194,7 @@ func (l *loader) repeat(c *choices, digest string) bool {
 	chosen, _ := c.choose() // nil if a new job would be refused
 	for _, p := range append([]*mapping{chosen}, c.named...) {
 		if other := *l; p != nil && len(p.taken) > 0 && p.usable() == nil && other.fill(p) == nil && l.given.Digest().String() == digest {
-			other.Notes = append(c.notes(p), other.Notes...)
+			other.report(c, p)
 			*l = other
 			return true
 		}

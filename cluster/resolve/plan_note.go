@@ -19,7 +19,8 @@ func PlanNotes(f job.File, m core.Manifest) []string {
 	if err != nil {
 		return nil
 	}
-	changes := fmt.Sprintf("plan_for %d changes %s", f.PlanFor, cmp.Or(strings.Join(changed(usual.file, best.file), ", "), "nothing"))
+	keys := changed(usual.file, best.file)
+	changes := fmt.Sprintf("plan_for %d changes %s", f.PlanFor, cmp.Or(strings.Join(keys, ", "), "nothing"))
 	if f.PlanFor == 1 {
 		return []string{changes}
 	}
@@ -27,11 +28,15 @@ func PlanNotes(f job.File, m core.Manifest) []string {
 	gain := fmt.Sprintf("%d machines are about %.1f times as fast as one without a plan", machines, usual.seconds(1)/best.seconds(machines))
 	switch limit := usual.limit(best); {
 	case machines == 1:
-		gain = "a second machine does not pay: " + limit
+		gain = "a second machine does not pay: " + limit + "; train on one"
 	case 4*machines <= 3*f.PlanFor:
 		gain += ", and more do not pay: " + limit
 	}
-	return []string{changes, fmt.Sprintf("estimated for machines with %d cores and links of 1 Gbit/s, %s", planCores, gain)}
+	estimate := fmt.Sprintf("estimated for machines with %d cores and links of 1 Gbit/s, %s", planCores, gain)
+	if keys == nil {
+		return []string{changes + "; " + estimate}
+	}
+	return []string{changes, estimate}
 }
 
 // changed describes the values in which two jobs differ.

@@ -82,11 +82,26 @@ func (o Overview) Lines() (lines []string) {
 	}
 	lines = append(lines, "images per class: "+o.classes())
 	if len(o.Samples) > 0 {
-		lines = append(lines, "for example: "+strings.Join(lists.Map(o.Samples, func(s Sample) string {
-			return s.File + " → " + cmp.Or(lists.First(text.Abridged(s.Classes, shownName), shownClasses), "no class")
-		}), "; "))
+		lines = append(lines, "for example: "+o.samples())
 	}
 	return lists.Map(lines, printable.Text)
+}
+
+// Classes has the first two of Lines in one.
+func (o Overview) Classes() string {
+	return printable.Text("images per class" + text.If(o.LabelsFrom != "", ", from "+o.LabelsFrom) + ": " + o.classes())
+}
+
+// Examples lists the samples with their classes. It is empty if there are none.
+func (o Overview) Examples() string { return printable.Text(o.samples()) }
+
+// ByFolder reports whether each image's class is the name of its folder.
+func (o Overview) ByFolder() bool { return o.LabelsFrom == dataset.FolderNames }
+
+func (o Overview) samples() string {
+	return strings.Join(lists.Map(o.Samples, func(s Sample) string {
+		return s.File + " → " + cmp.Or(lists.First(text.Abridged(s.Classes, shownName), shownClasses), "no class")
+	}), "; ")
 }
 
 // classes lists the first classes with their counts, and gives the range of the others.

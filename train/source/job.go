@@ -241,10 +241,14 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 		j.Initial, _ = inspect.Start(filepath.Dir(f.At("")), start) // otherwise the cluster has it, or says that it lacks it
 	}
 	for _, note := range slices.Concat(j.Notes, set.Notes, resolve.PlanNotes(f, set.Manifest)) {
-		if c.trials { // each has other values
-			note = changedValues.ReplaceAllString(note, "")
+		switch {
+		case slices.Contains(j.Routine, note):
+			c.details(note)
+		case c.trials: // each has other values
+			c.notes(changedValues.ReplaceAllString(note, ""))
+		default:
+			c.notes(note)
 		}
-		c.notes(note)
 	}
 	c.warn(set.Warnings)
 	if lost := crop.InJob(j.Recipe, set.AspectRatios); lost != (crop.Loss{}) {
@@ -307,10 +311,18 @@ func (c *cache) overview(ctx context.Context, f job.File, set *data.Set) error {
 		return nil
 	}
 	o, err := set.Overview(ctx)
-	if err == nil {
-		c.notes(o.Lines()...)
+	if err != nil {
+		return err
 	}
-	return err
+	c.notes(o.Classes())
+	switch examples := o.Examples(); {
+	case examples == "":
+	case o.ByFolder(): // the names of the classes show a wrong reading
+		c.details("for example: " + examples)
+	default:
+		c.notes("check that these labels are right: " + examples)
+	}
+	return nil
 }
 
 // shared returns the first set or blob that was given for a manifest.
@@ -320,6 +332,8 @@ func shared[T any](known map[string]*T, manifest string, given *T) *T {
 }
 
 func (c *cache) notes(texts ...string) { c.once(c.Note, texts) }
+
+func (c *cache) details(texts ...string) { c.once(c.Detail, texts) }
 
 func (c *cache) warn(warnings []data.Warning) {
 	c.once(c.Warn, lists.Map(warnings, data.Warning.String))

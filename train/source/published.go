@@ -183,7 +183,10 @@ func (c *cache) adopt(f *job.File, g *given) error {
 	if err != nil {
 		return fmt.Errorf("config.json of %s: %w", g.model.Name, err)
 	}
-	c.notes(inputNotes(f, g.config.Input, taken)...)
+	if len(taken) > 0 {
+		c.details("as the weights were published: " + strings.Join(taken, ", "))
+	}
+	c.notes(inputNotes(f, g.config.Input)...)
 	if g.config.Border && f.Input.Fit == job.FitPad {
 		c.notes("the weights were published with bars of the mean colour (crop_mode border), but the job trains and predicts with black ones")
 	}
@@ -224,12 +227,8 @@ func (g *given) contradiction(f *job.File) error {
 	return nil
 }
 
-// inputNotes reports which settings a job took from its weights, and which the weights leave
-// unspecified.
-func inputNotes(f *job.File, stated, taken []string) (notes []string) {
-	if len(taken) > 0 {
-		notes = append(notes, "as the weights were published: "+strings.Join(taken, ", "))
-	}
+// inputNotes reports the settings that the weights leave unspecified, or that the job contradicts.
+func inputNotes(f *job.File, stated []string) (notes []string) {
 	starts := func(prefix string) func(string) bool {
 		return func(setting string) bool { return strings.HasPrefix(setting, prefix) }
 	}

@@ -23,6 +23,8 @@ type Opener struct {
 	DirSetting string
 	// Note receives the decisions that a user should know of.
 	Note func(text string)
+	// Detail receives the notes that only report the usual case, each once. A dry run shows them.
+	Detail func(text string)
 	// Warn receives the warnings about the data sets of jobs, each once.
 	Warn func(text string)
 	// Progress follows the reading of a set's files. The last call for a set has an empty stage.

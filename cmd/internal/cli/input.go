@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/system/platform"
+	"convoy/internal/text/layout"
 )
 
 // ReadStart returns at most n bytes of a file, which may be a pipe or a device without an end.
@@ -28,7 +28,7 @@ func ReadStart(path string, n int64) ([]byte, error) {
 // person, and set the variable CI.
 func CanAsk(c *cobra.Command) bool {
 	in, isFile := c.InOrStdin().(*os.File)
-	terminals := isFile && progress.IsTerminal(in) && progress.IsTerminal(c.ErrOrStderr())
+	terminals := isFile && layout.IsTerminal(in) && layout.IsTerminal(c.ErrOrStderr())
 	return terminals && !platform.InBackground(in) && os.Getenv("CI") == ""
 }
 

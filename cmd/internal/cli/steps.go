@@ -2,6 +2,8 @@ package cli
 
 import (
 	"path/filepath"
+	"runtime"
+	"strings"
 
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
@@ -9,23 +11,57 @@ import (
 
 // NextSteps prints the list "What next?". Each command has its own line, so that users can copy it:
 // zsh and cmd would read a comment after it as arguments.
-type NextSteps struct{ out *Printer }
+type NextSteps struct {
+	out   *Printer
+	width int // of the terminal; in a file or a pipe it is unlimited
+}
 
 // WhatNext begins the list.
 func WhatNext(out *Printer) NextSteps {
+	width := layout.Unlimited
+	if layout.IsTerminal(out.To) {
+		width = layout.Room(out.To)
+	}
 	out.To = layout.Raw(out.To)
 	out.Printf("\nWhat next?\n")
-	return NextSteps{out}
+	return NextSteps{out, width}
 }
 
 // Add suggests a command of the coordinator.
 func (n NextSteps) Add(what string, args ...string) {
-	n.out.Printf("  %s:\n    %s\n", what, platform.Coordinator(args...))
+	n.out.Printf("  %s:\n%s\n", what, n.lines(args))
 }
 
-// Try suggests the commands that give a model the user's image.
-func (n NextSteps) Try(model string) {
+// lines writes a command. If it is wider than the terminal, backslashes continue it between its words,
+// so that it can still be pasted. The shells of Windows have no such mark in common.
+func (n NextSteps) lines(args []string) string {
+	const indent, more = "    ", ` \`
+	if whole := indent + platform.Coordinator(args...); layout.Width(whole) <= n.width || runtime.GOOS == "windows" {
+		return whole
+	}
+	done, line := "", indent+platform.Coordinator(args[0])
+	for rest := args[1:]; len(rest) > 0; {
+		words := 1
+		if len(rest) > 1 && strings.HasPrefix(rest[0], "--") && !strings.HasPrefix(rest[1], "--") { // a flag and its value
+			words = 2
+		}
+		part := platform.Command(rest[:words]...)
+		rest = rest[words:]
+		if layout.Width(line+" "+part+more) > n.width {
+			done, line = done+line+more+"\n", indent+" "
+		}
+		line += " " + part
+	}
+	return done + line
+}
+
+// Predict suggests the command that gives a model the user's image.
+func (n NextSteps) Predict(model string) {
 	n.Add("classify your own image", "model", "predict", platform.Operand(model), "IMAGE")
+}
+
+// Explain suggests the command that shows why a model gives its answer.
+func (n NextSteps) Explain(model string) {
 	n.Add("see which parts of it decide", "model", "explain", platform.Operand(model), "IMAGE", "--out", "map.png")
 }
 

@@ -30,7 +30,7 @@ type layout struct {
 }
 
 func newLayout(at tree.Location, o dataset.Options) *layout {
-	s := &listing{List: decode.List{From: at, Root: at.Path}, labelsFrom: "the folder names", testChosen: true}
+	s := &listing{List: decode.List{From: at, Root: at.Path}, labelsFrom: dataset.FolderNames, testChosen: true}
 	return &layout{listing: s, o: o, noted: map[string]bool{}}
 }
 

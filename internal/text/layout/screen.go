@@ -56,6 +56,15 @@ func Raw(w io.Writer) io.Writer {
 	return w
 }
 
+// IsTerminal reports whether a stream is a terminal.
+func IsTerminal(stream any) bool {
+	if w, ok := stream.(io.Writer); ok {
+		stream = Raw(w)
+	}
+	f, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
 // Room returns the width of a Screen, or else COLUMNS or the terminal's width. In a file or a pipe
 // it is Unlimited, so that scripts get all columns, and one line for each row.
 func Room(w io.Writer) int { return measure(w, Unlimited) }

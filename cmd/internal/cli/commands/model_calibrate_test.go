@@ -24,7 +24,8 @@ func suggested(printed string) (lines []string) {
 func TestSuggestedCommandsUseTheCalibration(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeShades(t, "set", 120)
-	steps, calibrated, ran := suggested(wantAll(t, 0, "train --data set --epochs 1 --threads 1 --out run", "What next?")), false, 0
+	// With early stopping, cross-validation is not suggested in place of the calibration.
+	steps, calibrated, ran := suggested(wantAll(t, 0, "train --data set --epochs 1 --set early_stop.patience=1 --threads 1 --out run", "What next?")), false, 0
 	for ; ran < len(steps); ran++ {
 		line := strings.Replace(steps[ran], "IMAGE", "set/dark/0.pgm", 1)
 		if model, serves := strings.CutPrefix(line, "model serve "); serves { // it finds its model as predict does
@@ -41,8 +42,8 @@ func TestSuggestedCommandsUseTheCalibration(t *testing.T) {
 			calibrated, steps = true, append(steps, suggested(printed)...)
 		}
 	}
-	if ran != 10 {
-		t.Errorf("want 6 commands after the training and 4 after the calibration, got %q", steps)
+	if ran != 7 {
+		t.Errorf("want 3 commands after the training and 4 after the calibration, got %q", steps)
 	}
 	if e := decode[modelcmd.EvaluationJSON](t, command(t, "model", "eval", "run.onnx", "--data", "set", "-o", "json")); e.Temperature == 0 {
 		t.Error("the suggested export has no temperature")

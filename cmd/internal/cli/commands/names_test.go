@@ -92,9 +92,10 @@ func TestNamesStayText(t *testing.T) {
 	set, run, further, file := "./"+odder, "./"+odder+"run", odder+"further", odder+"file"
 	trained := shown(t, 0, "train", "--job", "job.yaml", "--data", set, "--threads", "1", "--out", odder+"run", "--tensorboard", file)
 	digest := regexp.MustCompile(`digest +\w{64}`).FindString(trained)
-	_, repeat, _ := strings.Cut(trained, "the same digest")
+	_, steps, _ := strings.Cut(trained, "What next?")
+	shown(t, 0, pasted(t, steps, "model eval")...)
 	for _, args := range [][]string{
-		append(pasted(t, repeat, "train --job"), "--threads", "1"),
+		{"train", "--job", filepath.Join(run, "job.yaml"), "--threads", "1"},
 		pasted(t, shown(t, 2, "train", "--out", run), "train --resume"),
 	} {
 		if again := shown(t, 0, args...); digest == "" || !strings.Contains(again, digest) {

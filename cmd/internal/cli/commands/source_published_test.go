@@ -122,11 +122,10 @@ func TestPretrainedFromHuggingFace(t *testing.T) {
 	const train = "train --data set --resize 32 --epochs 1 --freeze backbone -o json "
 	pinned, shown := trained(t, strings.Fields(train+"--model resnet18 --pretrained")...)
 	m, _ := zoo.Find("resnet18")
-	for _, want := range []string{fmt.Sprintf("weights %s: licence %s", m.Pretrained.Repository, m.Pretrained.Licence), "input.crop_pct=0.95", "40 of 41 layers"} {
-		if !strings.Contains(shown, want) {
-			t.Errorf("no %q in\n%s", want, shown)
-		}
+	if want := fmt.Sprintf("weights %s: licence %s", m.Pretrained.Repository, m.Pretrained.Licence); !strings.Contains(shown, want) {
+		t.Errorf("no %q in\n%s", want, shown)
 	}
+	wantAll(t, 0, "job submit --data set --pretrained --dry-run", "input.crop_pct=0.95", "40 of 41 layers")
 	if named, shown := trained(t, strings.Fields(train+"--weights timm/resnet18.a1_in1k")...); named.Digest != pinned.Digest || !strings.Contains(shown, m.Pretrained.Licence) {
 		t.Errorf("digest %s by name, %s with --pretrained\n%s", named.Digest, pinned.Digest, shown)
 	}

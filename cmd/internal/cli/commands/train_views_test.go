@@ -62,13 +62,10 @@ func TestAllViewsAgreeOnAStagedRunOfLongPhotos(t *testing.T) {
 	}
 
 	_, steps, _ := strings.Cut(printed, "What next?")
-	for _, next := range []string{"data check ", "model eval ", "model explain "} {
+	for _, next := range []string{"model eval ", "model predict "} {
 		_, args, _ := strings.Cut(steps, next)
 		args, _, _ = strings.Cut(args, "\n")
 		words := strings.Fields(strings.Replace(args, "IMAGE", "strips/good/0.png", 1))
-		if next == "data check " { // a temporary folder's path may be quoted
-			words = []string{strings.Trim(args, `'"`)}
-		}
 		command(t, append(strings.Fields(next), words...)...)
 	}
 }

@@ -31,6 +31,11 @@ func Job(ctx context.Context, cl runs.Reader, job string, p progress.Progress) (
 // PrintHistory prints a table of epochs, with the evaluations by which they are compared. deciding
 // is as in apitext.Shown.
 func PrintHistory(w io.Writer, history []runs.EpochJSON, deciding ...string) error {
+	return cli.Table(w, historyRows(history, deciding))
+}
+
+// historyRows returns the headings, and a row for each epoch.
+func historyRows(history []runs.EpochJSON, deciding []string) [][]string {
 	var last runs.EpochJSON
 	if len(history) > 0 {
 		last = history[len(history)-1]
@@ -69,7 +74,7 @@ func PrintHistory(w io.Writer, history []runs.EpochJSON, deciding ...string) err
 		add("STAGE", func(e runs.EpochJSON) string { return fmt.Sprint(e.Stage) })
 	}
 	add("SECONDS", func(e runs.EpochJSON) string { return fmt.Sprintf("%.1f", e.Seconds) })
-	return cli.Table(w, rows)
+	return rows
 }
 
 // OfLastState says which state a test figure describes. It is empty if the job reports no other one.

@@ -122,8 +122,8 @@ func SweepLine(r *api.SweepRecord) string {
 	return fmt.Sprintf("sweep %s: %s", r.GetSweep(), PlanText(r.GetPlan(), len(r.GetTrials()), r.Split()))
 }
 
-// TrialLine reports the newest result of a sweep's trial.
-func TrialLine(r *api.SweepRecord, number int, t *api.Trial) string {
+// trialLine reports the newest result of a sweep's trial.
+func trialLine(r *api.SweepRecord, number int, t *api.Trial) string {
 	by, split := t.Deciding(), text.If(t.GetValidation() != nil, "validation ")
 	figures := fmt.Sprintf("epoch %d  %s%s  loss %s", t.GetEpochs(), split, apitext.Listed(apitext.Figures(by, r.GetPlan().GetMetric()), "  "), text.Loss(by.Loss))
 	return fmt.Sprintf("trial %d/%d  %s", number, len(r.GetTrials()), cmp.Or(printable.Text(t.GetReason()), figures))

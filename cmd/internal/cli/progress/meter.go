@@ -58,7 +58,7 @@ func Start(c *cobra.Command, what string, unit Unit) *Meter {
 	if Off(c) {
 		return &Meter{}
 	}
-	return start(c.ErrOrStderr(), redraws(c.ErrOrStderr()), what, unit)
+	return start(c.ErrOrStderr(), Redraws(c.ErrOrStderr()), what, unit)
 }
 
 // Flag adds --no-progress to a command.

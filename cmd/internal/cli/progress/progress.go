@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/term"
-
 	"convoy/api"
 	"convoy/cmd/internal/cli/parent"
 	"convoy/internal/text/layout"
@@ -35,23 +33,14 @@ func New(w io.Writer) Progress {
 	if parent.Draws() {
 		return &events{}
 	}
-	if redraws(w) {
+	if Redraws(w) {
 		return newLive(layout.Raw(w).(*os.File))
 	}
 	return &lines{w: w, now: time.Now}
 }
 
-// redraws reports whether w is a terminal that can move its cursor.
-func redraws(w io.Writer) bool { return IsTerminal(w) && os.Getenv("TERM") != "dumb" }
-
-// IsTerminal reports whether a stream is a terminal.
-func IsTerminal(stream any) bool {
-	if w, ok := stream.(io.Writer); ok {
-		stream = layout.Raw(w)
-	}
-	f, ok := stream.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
+// Redraws reports whether w is a terminal that can move its cursor.
+func Redraws(w io.Writer) bool { return layout.IsTerminal(w) && os.Getenv("TERM") != "dumb" }
 
 // Patient returns a Progress that shows why a job waits only after a while. Within one
 // process the workers are ready in a moment.

@@ -11,10 +11,10 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
+	"convoy/internal/text/layout"
 )
 
 // Deleting has the flags of the commands that delete.
@@ -55,7 +55,7 @@ func (d *Deleting) Confirm(c *cobra.Command, plan *api.Deletion) error {
 	if err := d.PrintDeletion(c.ErrOrStderr(), "would delete", plan); err != nil {
 		return err
 	}
-	if !progress.IsTerminal(c.InOrStdin()) {
+	if !layout.IsTerminal(c.InOrStdin()) {
 		return failure.Usagef("nothing is deleted without confirmation: add --yes")
 	}
 	answer, _ := cli.Ask(c.Context(), c.InOrStdin(), c.ErrOrStderr(), "This cannot be undone. Delete? [y/N] ") // no line means no

@@ -15,7 +15,6 @@ import (
 	"convoy/client"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -77,7 +76,7 @@ func (f listFlags) list(c *cobra.Command, r *remote.Flags, names []string) error
 	if err != nil {
 		return failure.Usage(err)
 	}
-	if f.output != cli.JSON && !c.Flags().Changed("limit") && progress.IsTerminal(w) {
+	if f.output != cli.JSON && !c.Flags().Changed("limit") && layout.IsTerminal(w) {
 		q.Limit = terminalJobs
 	}
 	newest := q.Limit > 0 && len(q.Sort) == 0

@@ -109,7 +109,7 @@ func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
 		}
 		f.watching = true
 	}
-	in, err := jobOpener(c, r).Job(c.Context(), file)
+	in, err := f.opener(c, r).Job(c.Context(), file)
 	if err != nil {
 		return err
 	}
@@ -146,10 +146,13 @@ func fetchModel(c *cobra.Command, cl *client.Client, r job.Recipe, id string, mo
 	return err
 }
 
-// jobOpener returns the opener of jobs for a cluster, which can name its data sets.
-func jobOpener(c *cobra.Command, r *remote.Flags) source.Opener {
+// opener returns the opener of jobs for a cluster, which can name its data sets.
+func (f *submitFlags) opener(c *cobra.Command, r *remote.Flags) source.Opener {
 	o := inputs.Opener(c, r)
 	o.ClusterData = true
+	if f.dryRun {
+		o.Detail = o.Note
+	}
 	return o
 }
 

@@ -19,7 +19,6 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/inputs"
-	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
@@ -56,14 +55,14 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`" + `.`,
 			if err != nil {
 				return err
 			}
-			sweep, err := jobOpener(c, r).Sweep(c.Context(), file)
+			sweep, err := f.opener(c, r).Sweep(c.Context(), file)
 			if err != nil {
 				return err
 			}
 			if f.dryRun {
 				return printTrials(c.OutOrStdout(), f.output, sweep)
 			}
-			return r.WithProgress(c, func(cl *client.Client) error { return f.submitSweep(c, cl, sweep) })
+			return r.WithProgress(c, func(cl *client.Client) error { return f.submitSweep(c, r, cl, sweep) })
 		},
 	}
 	settings.Flags(c.Flags())
@@ -72,7 +71,7 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`" + `.`,
 	return c
 }
 
-func (f *submitFlags) submitSweep(c *cobra.Command, cl *client.Client, sweep source.Sweep) error {
+func (f *submitFlags) submitSweep(c *cobra.Command, r *remote.Flags, cl *client.Client, sweep source.Sweep) error {
 	s, err := cl.SubmitSweep(c.Context(), sweep.Submission(strings.ToLower(rand.Text()), cli.UserName()))
 	switch {
 	case err != nil:
@@ -82,7 +81,7 @@ func (f *submitFlags) submitSweep(c *cobra.Command, cl *client.Client, sweep sou
 			trial, _ := cl.Status(c.Context(), s.GetTrials()[i].GetJob()) // without it, they may be repeated twice
 			defer repeatWarnings(c, sweep.Jobs[i], trial)
 		}
-		return watchSweep(c, cl, s, f.output, &f.reporters)
+		return watchSweep(c, r, cl, s, f.output, &f.reporters)
 	case f.output == cli.JSON:
 		return printSweep(c, cl, f.output, s)
 	}
@@ -171,7 +170,7 @@ func sweepWatchCommand(r *remote.Flags) *cobra.Command {
 the sweep has no winner. RUN is the folder of a sweep.`,
 	}
 	o.Flag(c)
-	x.Attach(sweepReader(c, r, func(from runs.Reader, s *api.SweepRecord) error { return watchSweep(c, from, s, o, &x) }))
+	x.Attach(sweepReader(c, r, func(from runs.Reader, s *api.SweepRecord) error { return watchSweep(c, r, from, s, o, &x) }))
 	return c
 }
 
@@ -196,7 +195,7 @@ func sweepCancelCommand(r *remote.Flags) *cobra.Command {
 }
 
 // watchSweep shows a sweep's progress until it ends, and then its table.
-func watchSweep(c *cobra.Command, from runs.Reader, s *api.SweepRecord, o cli.Output, x *follow.Reporters) error {
+func watchSweep(c *cobra.Command, r *remote.Flags, from runs.Reader, s *api.SweepRecord, o cli.Output, x *follow.Reporters) error {
 	if _, err := fmt.Fprintln(c.ErrOrStderr(), printable.Text(follow.SweepLine(s))); err != nil {
 		return err
 	}
@@ -206,12 +205,11 @@ func watchSweep(c *cobra.Command, from runs.Reader, s *api.SweepRecord, o cli.Ou
 		}
 	}
 	defer x.FollowTrials(c.Context(), from, s)()
-	first := s
-	s, err := runs.WatchTrials(c.Context(), from, s, func(number int, t *api.Trial) {
-		if !progress.Off(c) {
-			_, _ = fmt.Fprintln(c.ErrOrStderr(), follow.TrialLine(first, number, t)) // the table follows in any case
-		}
-	}, nil)
+	shown := follow.NewTrials(c, s)
+	done := r.Showing(shown)
+	s, err := runs.WatchTrials(c.Context(), from, s, shown.Evaluated, func(int, *api.Trial) { shown.Ended() })
+	done()
+	_ = shown.Close() // the table follows in any case
 	if err != nil {
 		return result{id: s.GetSweep(), sweep: true}.unfinished(c, err)
 	}

@@ -58,7 +58,8 @@ func (f *calibrateFlags) suggest(c *cobra.Command, t *inspect.Trained, s subject
 		return
 	}
 	next := cli.WhatNext(&cli.Printer{To: c.ErrOrStderr()}) // like a note, it may get lost
-	next.Try(file)
+	next.Predict(file)
+	next.Explain(file)
 	stem := strings.TrimSuffix(file, filepath.Ext(file))
 	if found && runs.IsFolder(name) {
 		stem, _ = filepath.Abs(name) // "." has no name of its own
@@ -72,8 +73,8 @@ func (f *calibrateFlags) suggest(c *cobra.Command, t *inspect.Trained, s subject
 	}
 }
 
-// notYetCalibrated returns an error if a name is a run's calibrated file that does not exist. "What
-// next?" suggests that name, and users may skip the step that writes it.
+// notYetCalibrated returns an error if a name is a run's calibrated file that does not exist. The
+// manual uses that name, and users may skip the step that writes it.
 func notYetCalibrated(name string) error {
 	dir := filepath.Dir(name)
 	if filepath.Base(name) != rundir.Calibrated || rundir.Exists(name) || !runs.Resumable(dir) {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/api"
 	"convoy/client"
 	"convoy/cluster/metrics"
 	"convoy/cmd/internal/cli"
@@ -36,8 +35,8 @@ type monitoring struct {
 	meter   *progress.Stages
 	showing sync.Mutex // guards meter and steps, which notes about other machines interrupt
 	steps   progress.Progress
-	sweep   *api.SweepRecord // as it was at its start
-	dir     string           // of the run or the sweep, once it has started
+	trials  *follow.Trials // of a sweep; it is also steps
+	dir     string         // of the run or the sweep, once it has started
 	// These are set while the cluster runs.
 	ctx    context.Context
 	client *client.Client
@@ -106,6 +105,7 @@ func (m *monitoring) around(ctx context.Context, cl *client.Client, train func(c
 	stop()
 	watcher.Wait()
 	m.showing.Lock()
+	m.meter.Close() // its line is below the steps
 	_ = m.steps.Close()
 	m.steps = progress.None{}
 	m.showing.Unlock()
@@ -125,9 +125,9 @@ func (m *monitoring) show(event train.Event) {
 	stderr, quiet := m.c.ErrOrStderr(), progress.Off(m.c)
 	switch e := event.(type) {
 	case train.Note:
-		cli.Note(m.c, string(e))
+		m.steps.Interrupt(func() { cli.Note(m.c, string(e)) })
 	case train.Warning:
-		cli.Warn(m.c, string(e))
+		m.steps.Interrupt(func() { cli.Warn(m.c, string(e)) })
 	case train.Shared:
 		_, _ = fmt.Fprintln(layout.Raw(stderr), m.share.invitation(e)) // a wrapped line could not be pasted
 	case train.Started:
@@ -149,11 +149,12 @@ func (m *monitoring) show(event train.Event) {
 	case train.SweepStarted:
 		m.begin(e.Dir)
 		m.print("folder %s, --workers %d --threads %d\n%s\n", printable.Text(e.Dir), e.Workers, e.Threads, follow.SweepLine(e.Record))
-		m.sweep, m.finish = e.Record, m.reporters.FollowTrials(m.ctx, m.client, e.Record)
+		m.trials, m.finish = follow.NewTrials(m.c, e.Record), m.reporters.FollowTrials(m.ctx, m.client, e.Record)
+		m.steps = m.trials
 	case train.TrialEvaluated:
-		if !quiet {
-			m.print("%s\n", follow.TrialLine(m.sweep, e.Number, e.Trial))
-		}
+		m.trials.Evaluated(e.Number, e.Trial)
+	case train.TrialEnded:
+		m.trials.Ended()
 	}
 }
 

@@ -22,7 +22,6 @@ import (
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
-	"convoy/job/reading"
 	"convoy/train"
 	"convoy/train/source"
 )
@@ -35,7 +34,12 @@ func printResult(c *cobra.Command, o cli.Output, res *train.Result) error {
 	}
 	jobFile, _ := os.ReadFile(filepath.Join(res.Dir, rundir.JobFile)) // without it, fewer metrics are shown
 	deciding := runs.DecidingMetrics(string(jobFile))
-	out := cli.Printer{To: w, Err: follow.PrintHistory(w, res.History, deciding...)}
+	out := cli.Printer{To: w}
+	if layout.IsTerminal(w) && o != cli.Wide {
+		out.Err = follow.PrintAbridged(w, res.History, res.Best, res.Dir, deciding...)
+	} else {
+		out.Err = follow.PrintHistory(w, res.History, deciding...)
+	}
 	out.Printf("\n")
 	trainLoss := res.TrainLoss
 	if n := len(res.History); n > 0 {
@@ -89,40 +93,48 @@ func metricRows(res *train.Result, deciding []string) (rows [][]string) {
 	return rows
 }
 
-// printNextSteps names what to do with a finished run. The commands work in this order, so those
-// after `model calibrate` name its file.
+// printNextSteps names the few steps that matter most for a finished run: how to get a better model
+// or a surer result, and how to try it. Only a run that needs neither is told how to deploy its model.
 func printNextSteps(out *cli.Printer, res *train.Result) {
 	dir, next := res.Dir, cli.WhatNext(out)
 	path := filepath.Join(dir, rundir.JobFile)
 	f, errFile := source.ReadJobFile(path, nil)
 	r, errRecipe := job.ParseRecipe(res.Recipe)
-	var better advice.Step
+	var better, folds advice.Step
 	if errFile == nil && errRecipe == nil {
+		f.Data.Dir = nearby(f.Data.Dir)
 		better = advice.Better(f, r.Data, cmp.Or(res.CrossValidation.Scores(), res.Validation(), res.Test()), dir)
+		folds = advice.Folds(f, r.Data, path, data.IsImported)
 	}
-	if better.Args != nil {
-		next.Add(better.What, better.Args...)
-	}
-	if errFile == nil && f.Data.Dir != "" {
-		next.Add("find duplicates and other faults in the data", slices.Concat([]string{"data", "check", f.Data.Dir}, reading.Of(f.Data).Arguments())...)
-	}
-	if folds := advice.Folds(f, r.Data, path, data.IsImported); errFile == nil && errRecipe == nil && folds.Args != nil {
-		next.Add(folds.What, folds.Args...)
+	for _, step := range []advice.Step{better, folds} {
+		if step.Args != nil {
+			next.Add(step.What, step.Args...)
+		}
 	}
 	if mistakes := advice.Mistakes(dir); (res.TestExamples > 0 || res.CrossValidation != nil) && !slices.Equal(mistakes, better.Args) {
 		next.Add("evaluate each class, and draw the worst mistakes", mistakes...)
 	}
-	next.Try(dir)
-	model := dir
-	if pooled := res.CrossValidation; pooled != nil && pooled.CalibratedFile != "" {
-		model = pooled.CalibratedFile
-	} else if errRecipe == nil && max(r.Data.Val, r.Data.Test) >= inspect.FewestToCalibrate {
+	next.Predict(dir)
+	switch pooled := res.CrossValidation; {
+	case better.Args != nil || folds.Args != nil:
+	case pooled != nil && pooled.CalibratedFile != "":
+		next.Export(pooled.CalibratedFile, dir, r.Data.Channels)
+	case errRecipe == nil && max(r.Data.Val, r.Data.Test) >= inspect.FewestToCalibrate:
 		next.Add("calibrate the probabilities, and mark images of no class", "model", "calibrate", platform.Operand(dir))
-		model = filepath.Join(dir, rundir.Calibrated)
+	default:
+		next.Export(dir, dir, r.Data.Channels)
 	}
-	next.Serve(model)
-	next.Export(model, dir, r.Data.Channels)
-	next.Add("two workers, the same digest", "train", "--job", path, "--workers", "2")
+}
+
+// nearby returns a folder's path from the working directory, if it lies below that. It begins with
+// a dot, or --data could take it for the name of a built-in set.
+func nearby(dir string) string {
+	here, _ := os.Getwd() // without it, Rel fails
+	short, err := filepath.Rel(here, dir)
+	if err != nil || !filepath.IsAbs(dir) || !filepath.IsLocal(short) || short == "." {
+		return dir
+	}
+	return "." + string(filepath.Separator) + short
 }
 
 func printSweep(c *cobra.Command, o cli.Output, res *train.SweepResult) error {
