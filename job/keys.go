@@ -41,7 +41,7 @@ var keys = []key{
 	listKey("model.layers", "list of layers", func(f *File) *[]Layer { return &f.Layers }, itemLines, setLayers, checkLayers, "Custom architecture, layer by layer. The last layer must have one output per class.").
 		since(1).after("model.loaded.digest").example("[{type: flatten}, {type: linear, out: 10}]"),
 	textKey("data.name", func(f *File) *string { return &f.Data.Name }, checkDataName, "Name of the data set, such as digits.").or("required, unless data.dir is set").
-		since(1).when(func(f *File) bool { return f.Data.Name != "" || f.Data == Source{} }).groupFlag("name", "name, folder or s3://bucket/prefix of the data set (default digits, which is built in, unless the job file has one)"),
+		since(1).when(func(f *File) bool { return f.Data.Name != "" || f.Data == Source{} }).groupFlag("name", "folder, name or s3://bucket/prefix of the data set (default digits, which is built in)"),
 	pathKey("data.dir", func(f *File) *string { return &f.Data.Dir }, noCheck, "Folder of the data set, or s3://bucket/prefix. A relative path is looked up in the current folder, then beside the job file.").
 		since(1).flag("data-dir", "folder", "folder of the data set's files; the set is named after it unless you give --data"),
 	pathKey("data.unlabelled_dir", func(f *File) *string { return &f.Data.UnlabelledDir }, noCheck, "Folder, archive or s3://bucket/prefix with unlabelled images, which the teacher labels. Test and validation images and their copies are kept out.").or("none").
@@ -93,9 +93,9 @@ var keys = []key{
 	lineKey("data.encoding", func(f *File) *string { return &f.Data.Layout.Encoding }, "Encoding of tables and file names that are not Unicode, such as gbk or shift_jis.").or("detected").
 		since(5).readingFlag("name", "encoding of tables and file names that are not Unicode, such as gbk or shift_jis"),
 	textKey("data.intensity", func(f *File) *string { return &f.Data.Layout.Intensity }, checkIntensity, "Values that become black and white in images with more than 8 bits a channel. full takes the whole range of each file's depth.").or("chosen from the training images").
-		since(7).example("0:4095").readingFlag("window", "values that become black and white in images with more than 8 bits a channel, such as 0:4095, or full (default: from the training images)"),
+		since(7).example("0:4095").readingFlag("window", "for images with more than 8 bits per channel: the values that map to black and to white, such as 0:4095, or full (default: from the training images)"),
 	bandsKey("One to three bands of the images that become their channels, counted from 1.").or("grey or RGB").
-		since(7).example("4,3,2").readingFlag("numbers", "one to three bands of the images that become their channels, counted from 1, such as 4,3,2"),
+		since(7).example("4,3,2").readingFlag("numbers", "for multispectral images: the one to three bands to use as channels, counted from 1, such as 4,3,2"),
 	columnKey("data.group_column", func(f *File) *string { return &f.Data.Table.GroupColumn }, "Column that names groups, such as patients, whose images must stay in one split. none says that there are none.").or("no groups").
 		since(5).readingFlag("column", "column that names groups, such as patients, whose images must stay in one split; none says that there are none"),
 	patternKey("data.group_pattern", func(f *File) *string { return &f.Data.Layout.GroupPattern }, "Takes groups from file names: the part of each path that the parentheses match.").or("no groups").
@@ -183,7 +183,7 @@ var keys = []key{
 	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, noCheck, "Optimizer, with the same update rule as in PyTorch.").of(OptimizerSGD, OptimizerAdam, OptimizerAdamW).or("sgd; adamw when fine-tuning"). // optim.Check knows the types
 																														since(2).completedBy(completeOptimizer).after("optimizer.clip_norm").flag("optimizer", "name", "optimizer: sgd, adam or adamw (default sgd, or adamw when fine-tuning)"),
 	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, positive, "Learning rate. Setting it turns off the other tuned defaults, as the introduction explains.").or("the model's; 0.001 for Adam and AdamW; depends on the data when fine-tuning").
-		since(1).when(always).flag("lr", "x", "learning rate; setting it turns off the model's other tuned defaults, see coordinator help job-file (default the model's own)"),
+		since(1).when(always).flag("lr", "x", "learning rate; setting it turns off the model's other tuned defaults; see coordinator help job-file (default the model's own)"),
 	floatKey("optimizer.momentum", func(f *File) *float32 { return &f.Optimizer.Momentum }, fraction, "Momentum of SGD.").or(byModel("0")).
 		since(1).when(func(f *File) bool { return !f.Optimizer.adam() }).flag("momentum", "x", "SGD momentum (default the model's own, 0 with --lr)"),
 	boolKey("optimizer.nesterov", func(f *File) *bool { return &f.Optimizer.Nesterov }, "Uses Nesterov momentum in SGD. It needs a momentum above 0.").
@@ -235,7 +235,7 @@ var keys = []key{
 	listKey("stages", "list of stages, or none", func(f *File) *[]Stage { return &f.Stages }, itemLines, setStages, checkStages, "Training stages, each with its own frozen layers, batch normalisation mode and learning rates. The schedule and the optimizer restart in each stage.").or("none; when fine-tuning, first the head and then all layers").
 		since(3).example("[{lr_factor: 0.5}]"),
 	wholeKey("local_steps", func(f *File) *int { return &f.LocalSteps }, 1, maxLocalSteps, "Local SGD: optimizer steps that each micro-batch takes independently between synchronisations. It reduces traffic and changes the model.").
-		since(3).omits("1").completedBy(completeOuter).when(func(f *File) bool { return f.LocalSteps > 1 }).flag("local-steps", "n", "local SGD for slow networks: optimizer steps between synchronisations; changes the model (default 1)"),
+		since(3).omits("1").completedBy(completeOuter).when(func(f *File) bool { return f.LocalSteps > 1 }).flag("local-steps", "n", "local SGD for slow links: optimizer steps between synchronisations; changes the model (default 1)"),
 	optionalKey("outer.lr", func(f *File) *Optional { return &f.Outer.LR }, positive, "Learning rate of the outer optimizer, which applies the mean update after each round of local_steps.").or("0.7").
 		since(3).given("local_steps=2"),
 	optionalKey("outer.momentum", func(f *File) *Optional { return &f.Outer.Momentum }, fraction, "Nesterov momentum of the outer optimizer.").or("0.85").
@@ -273,13 +273,13 @@ var keys = []key{
 	pathKey("model.weights", func(f *File) *string { return &f.Weights.From }, checkWeightsFrom, "Pretrained weights for transfer learning: a file, a folder, a cluster's job, or ORG/NAME[@REVISION] on Hugging Face. Their config.json, if any, sets the architecture and preprocessing.").
 		since(2).given(someLoaded).flag("weights", "source", "start from the weights in a .safetensors or .pt file, a folder, a cluster's job, or ORG/NAME on Hugging Face"),
 	boolKey("model.pretrained", func(f *File) *bool { return &f.Pretrained }, "Downloads the model's pretrained weights, at a pinned revision, and fine-tunes them.").
-		since(3).when(func(f *File) bool { return f.Pretrained && f.Weights.From == "" }).given("model=resnet18").flag("pretrained", "bool", "download the model's pretrained weights and fine-tune them (default model "+zoo.DefaultPretrained+")"),
+		since(3).when(func(f *File) bool { return f.Pretrained && f.Weights.From == "" }).given("model=resnet18").flag("pretrained", "bool", "fine-tune published weights (default model "+zoo.DefaultPretrained+")"),
 	textKey("model.weights_key", func(f *File) *string { return &f.Weights.Key }, checkWeightsKey, "Key or prefix of the state dict to load, if the weights file has several.").or("the EMA weights, otherwise the only state dict that fits").
 		since(3).when(func(f *File) bool { return f.Weights.From != "" && f.Weights.Key != "" }).given("model.weights=net").flag("weights-key", "key", "state dict to load if the weights file has several, such as teacher"),
 	boolKey("model.weights_partial", func(f *File) *bool { return &f.Weights.Partial }, "Accepts weights that cover only part of the backbone. The other layers are initialised randomly.").
 		since(3).when(func(f *File) bool { return f.Weights.From != "" && f.Weights.Partial }).given("model.weights=net"),
 	listKey("model.freeze", "list of names", func(f *File) *[]string { return &f.Weights.Freeze }, quotedList, setFreeze, func(f *File) error { return Weights{Freeze: f.Weights.Freeze}.check() }, "Layers, blocks or patterns such as bn* to freeze. backbone means all but the last layer with weights, and ..NAME all up to that layer or block.").
-		since(2).flag("freeze", "layers", "comma-separated layers to freeze; backbone means all but the last layer with weights, ..NAME all up to NAME"),
+		since(2).flag("freeze", "layers", "comma-separated layers to freeze; backbone means all but the last layer with weights, and ..NAME means all up to NAME"),
 	textKey("model.loaded.digest", func(f *File) *string { return &f.Weights.Loaded.Digest }, noCheck, "Digest of the weights that were loaded into the network. Written when the job is submitted.").
 		since(2).when(func(f *File) bool { return f.Weights.Loaded != Loaded{} }).writesGroup(loadedText).example(strings.Repeat("2", 64)).given(someLoaded),
 	textKey("model.loaded.manifest", func(f *File) *string { return &f.Weights.Loaded.Manifest }, noCheck, "Digest of the loaded weights' manifest. Written when the job is submitted.").
@@ -287,7 +287,7 @@ var keys = []key{
 	textKey("model.loaded.for", func(f *File) *string { return &f.Weights.Loaded.For }, noCheck, "Checksum of the settings for which the weights were loaded. Written when the job is submitted.").
 		since(2).when(never).given(someLoaded),
 	pathKey("teacher.from", func(f *File) *string { return &f.Teacher.From }, noCheck, "Knowledge distillation: a run, a model file or a cluster's job whose probabilities the network learns besides the labels.").or("none").
-		since(7).given(someTeacher).flag("teacher", "run", "also learn the probabilities of this run, model file or cluster's job (knowledge distillation)"),
+		since(7).given(someTeacher).flag("teacher", "run", "knowledge distillation: also learn from the predictions of this run, model file or cluster's job"),
 	floatKey("teacher.temperature", func(f *File) *float32 { return &f.Teacher.Temperature }, temperatures, "Divides the logits of teacher and student, so that the less probable classes count more.").or(fmt.Sprint(defaultTemperature, " with a teacher")).
 		since(7).example("3").given(someTeacher),
 	textKey("teacher.loaded.manifest", func(f *File) *string { return &f.Teacher.Loaded.Manifest }, noCheck, "Digest of the manifest of the teacher's file. Written when the job is submitted.").

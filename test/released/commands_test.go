@@ -60,6 +60,9 @@ var standard = regexp.MustCompile(`\(default:? "?([^",)]*)"?`)
 // variable is an environment variable that the help names.
 var variable = regexp.MustCompile(`CONVOY_[A-Z_]+`)
 
+// commandList is a list of subcommands in the help of a command.
+var commandList = regexp.MustCompile(`(?m)^[A-Z].* [Cc]ommands:\n(?:  .*\n)+`)
+
 // commandLine is a subcommand in the help of a command.
 var commandLine = regexp.MustCompile(`(?m)^  ([a-z][\w-]*) +\S`)
 
@@ -87,8 +90,7 @@ func offers(t *testing.T, bin, program string) map[string]flag {
 			}
 			all[name+" --"+f[2]] = offered
 		}
-		if _, commands, ok := strings.Cut(help, "Available Commands:\n"); ok {
-			commands, _, _ = strings.Cut(commands, "\n\n")
+		for _, commands := range commandList.FindAllString(help, -1) {
 			for _, c := range commandLine.FindAllStringSubmatch(commands, -1) {
 				if c[1] != "help" {
 					open = append(open, append(slices.Clone(path), c[1]))

@@ -14,15 +14,37 @@ type page struct {
 	words   []string // from the program's name on
 	summary string
 
-	description, usage, aliases, examples string
-	flags                                 []option
-	below                                 []page // subcommands and topics, with words and summary only
-	topic                                 bool
+	description, usage, examples string
+	flags                        []option
+	below                        []page // subcommands and topics, with words and summary only
+	topic                        bool
 }
 
 type option struct {
-	name, meaning string
-	inherited     bool // from a parent command
+	name, meaning string // name is as in "-o, --output format"
+	group         string // the heading above it, as in "Output flags"
+}
+
+// The headings of flags that do not name a topic.
+const (
+	commonFlags = "Common flags"
+	otherFlags  = "Flags"
+)
+
+var longName = regexp.MustCompile(`--\S+`)
+
+// long returns the flag's name as in "--output".
+func (o option) long() string { return longName.FindString(o.name) }
+
+// grouped splits flags at their headings.
+func grouped(flags []option) (groups [][]option) {
+	for i, f := range flags {
+		if i == 0 || f.group != flags[i-1].group {
+			groups = append(groups, nil)
+		}
+		groups[len(groups)-1] = append(groups[len(groups)-1], f)
+	}
+	return groups
 }
 
 // readPages returns the pages of a program, each before those below it.
@@ -66,33 +88,40 @@ func portable(help string) string {
 }
 
 var (
-	heading  = regexp.MustCompile(`(?m)^(Usage|Aliases|Examples|Available Commands|Flags|Global Flags|Additional help topics):\n`)
+	heading  = regexp.MustCompile(`(?m)^(Usage|Examples|Flags|Additional help topics|[A-Z][A-Za-z ]* (?:flags|[Cc]ommands)):\n`)
 	row      = regexp.MustCompile(`(?m)^ +(\S.*?)  +(\S.*)$`)
 	firstGap = regexp.MustCompile(`(?m)^ +(\S+) +(\S.*)$`)
 	indented = regexp.MustCompile(`(?m)(^ .*\n)+`)
 )
 
-// parse fills the page from cobra's help.
+// parse fills the page from the output of --help.
 func (p *page) parse(help string) {
-	bodies, part := heading.Split(help, -1), map[string]string{}
+	bodies := heading.Split(help, -1)
+	p.description = bodies[0]
 	for i, h := range heading.FindAllStringSubmatch(help, -1) {
-		part[h[1]] = bodies[i+1]
-	}
-	p.description, p.usage, p.aliases, p.examples = bodies[0], part["Usage"], part["Aliases"], part["Examples"]
-	for _, list := range []string{"Flags", "Global Flags"} {
-		for _, r := range row.FindAllStringSubmatch(part[list], -1) {
-			p.flags = append(p.flags, option{r[1], r[2], list != "Flags"})
-		}
-	}
-	add := func(list string, topic bool) {
-		for _, r := range firstGap.FindAllStringSubmatch(list, -1) {
-			if r[1] != "help" {
-				p.below = append(p.below, page{words: append(slices.Clone(p.words), r[1]), summary: r[2], topic: topic})
+		switch title, body := h[1], bodies[i+1]; {
+		case title == "Usage":
+			p.usage = body
+		case title == "Examples":
+			p.examples = body
+		case title == "Additional help topics":
+			p.addBelow(strings.ReplaceAll(body, "  "+p.title()+" ", "  "), true) // topics are listed with their path
+		case strings.HasSuffix(strings.ToLower(title), "commands"):
+			p.addBelow(body, false)
+		default:
+			for _, r := range row.FindAllStringSubmatch(body, -1) {
+				p.flags = append(p.flags, option{r[1], r[2], title})
 			}
 		}
 	}
-	add(part["Available Commands"], false)
-	add(strings.ReplaceAll(part["Additional help topics"], "  "+p.title()+" ", "  "), true) // topics are listed with their path
+}
+
+func (p *page) addBelow(list string, topic bool) {
+	for _, r := range firstGap.FindAllStringSubmatch(list, -1) {
+		if r[1] != "help" {
+			p.below = append(p.below, page{words: append(slices.Clone(p.words), r[1]), summary: r[2], topic: topic})
+		}
+	}
 }
 
 func (p page) parent() page  { return page{words: p.words[:len(p.words)-1]} }

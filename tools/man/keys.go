@@ -39,7 +39,7 @@ func keysMarkdown(p page) string {
 			continue
 		}
 		title := strings.TrimSuffix(it.text, ":")
-		contents += "- [" + title + "](#" + strings.ToLower(strings.ReplaceAll(title, " ", "-")) + ")\n"
+		contents += "- " + link(title, title) + "\n"
 		sections = append(sections, "## "+title, keyTables(it.below))
 	}
 	return document(slices.Concat(parts, []string{contents}, sections))

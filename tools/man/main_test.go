@@ -13,14 +13,16 @@ const help = `Reads
 Usage:
   p data [flags]
 
-Available Commands:
-  help            Help about any command
+Leader commands:
   transfer-leader Move it
+
+Other commands:
+  help            Help about any command
 
 Flags:
   -o, --output format   * or a|b, as --tls
 
-Global Flags:
+Security flags:
       --tls string   a folder
 
 Additional help topics:
@@ -51,14 +53,37 @@ func TestRoff(t *testing.T) {
 		`Reads¶\&.npy files:¶.PP¶.nf¶  a  C:\edata¶.fi¶`,
 		`.SH COMMANDS¶.TP¶.BR p\-data\-transfer\-leader (1)¶Move it¶.TP¶.BR p\-data\-file (5)¶Its keys¶.SH`,
 		`\fB\-o, \-\-output format\fR¶* or a|b, as \-\-tls¶`,
-		`\fB\-\-tls string\fR¶a folder¶.SH SEE ALSO¶.BR p (1)¶`)
+		`.SS Security flags¶.TP¶\fB\-\-tls string\fR¶a folder¶.SH SEE ALSO¶.BR p (1)¶`)
 }
 
 func TestCommandsMarkdown(t *testing.T) {
 	contains(t, markdownFiles([]page{parsed()})["commands.md"],
 		"## p data¶¶Usage: `p data [flags]`¶¶Reads¶.npy files:¶¶```¶a  C:\\data¶```¶",
 		"|---|---|¶| [p data transfer-leader](#p-data-transfer-leader) | Move it |¶| [p help data file](job-keys.md) | Its keys |¶¶",
-		"| `-o, --output format` | \\* or a\\|b, as `--tls` |¶¶Flags inherited from [p](#p): `--tls string`.¶")
+		"| `-o, --output format` | \\* or a\\|b, as `--tls` |¶¶| Security flags | meaning |¶|---|---|¶| `--tls string` | a folder |¶")
+}
+
+func TestSharedFlagsAreListedOnce(t *testing.T) {
+	const a, b, c = "  --a   first\n", "  --b n   second (default 1)\n", "  --c   third\n"
+	var pages []page
+	for _, command := range [][2]string{
+		{"other", "Data flags:\n" + a + "  --b n   second (default 2)\n" + c},
+		{"all", "Data flags:\n" + a + b + c},
+		{"common", "Common flags:\n" + b + "  --own   mine\n"},
+	} {
+		p := page{words: []string{"p", command[0]}}
+		p.parse("Does it.\n\n" + command[1])
+		pages = append(pages, p)
+	}
+	text := markdownFiles(pages)["commands.md"]
+	contains(t, text,
+		"| `--b n` | second (default 2). Differs from the [shared flag](#data-flags). |¶¶Shared flags: [Data](#data-flags) except `--b`.¶¶## p all",
+		"Does it.¶¶Shared flags: [Data](#data-flags).¶¶## p common",
+		"Common flags: `--b`, `--own`.¶¶| Common flags | meaning |¶|---|---|¶| `--own` | mine |¶¶Shared flags: [Data](#data-flags) only `--b`.¶",
+		"### Data flags¶¶| flag | meaning |¶|---|---|¶| `--a` | first |¶| `--c` | third |¶| `--b n` | second (default 1) |¶")
+	if n := strings.Count(text, "first"); n != 1 {
+		t.Errorf("--a is described %d times", n)
+	}
 }
 
 func TestTopic(t *testing.T) {

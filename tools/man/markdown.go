@@ -2,6 +2,7 @@ package main
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -9,6 +10,7 @@ import (
 func markdownFiles(pages []page) map[string]string {
 	files := map[string]string{}
 	var programs, sections []string
+	shared := findShared(pages)
 	for _, p := range pages {
 		if p.topic {
 			files[keysFile] = keysMarkdown(p)
@@ -17,10 +19,11 @@ func markdownFiles(pages []page) map[string]string {
 		if len(p.words) == 1 {
 			programs = append(programs, p.markdownLink())
 		}
-		sections = append(sections, p.markdown())
+		sections = append(sections, p.markdown(shared))
 	}
-	intro := "This page lists all commands and flags of " + strings.Join(programs, " and ") + "."
-	files["commands.md"] = document(append([]string{"# Commands", notice("--help"), intro}, sections...))
+	intro := "This page lists all commands and flags of " + strings.Join(programs, " and ") + ". " +
+		"A command's section describes its own flags, and links to the " + link("shared flags", sharedTitle) + " that it also takes."
+	files["commands.md"] = document(slices.Concat([]string{"# Commands", notice("--help"), intro}, sections, shared.markdown()))
 	return files
 }
 
@@ -32,35 +35,45 @@ func (p page) markdownLink() string {
 	if p.topic {
 		return "[" + p.words[0] + " help " + strings.Join(p.words[1:], " ") + "](" + keysFile + ")"
 	}
-	return "[" + p.title() + "](#" + p.name() + ")"
+	return link(p.title(), p.title())
 }
 
-// markdown returns a command's section. Inherited flags are described only where they are declared.
-func (p page) markdown() string {
-	var usage, inherited []string
+// link returns a link to a heading of the same page.
+func link(text, heading string) string {
+	return "[" + text + "](#" + strings.ToLower(strings.ReplaceAll(heading, " ", "-")) + ")"
+}
+
+// markdown returns a command's section.
+func (p page) markdown(shared sharedFlags) string {
+	var usage, common []string
 	for line := range strings.Lines(strings.TrimSpace(p.usage)) {
 		usage = append(usage, "`"+strings.TrimSpace(line)+"`")
 	}
-	parts := []string{strings.Repeat("#", max(2, len(p.words))) + " " + p.title(), "Usage: " + strings.Join(usage, " or "), paragraphs(p.description)}
-	if p.aliases != "" {
-		parts = append(parts, "Aliases: "+strings.TrimSpace(p.aliases))
-	}
-	var below, flags string
+	var below string
 	for _, sub := range p.below {
 		below += tableRow(sub.markdownLink(), plain(sub.summary))
 	}
+	parts := []string{
+		strings.Repeat("#", max(2, len(p.words))) + " " + p.title(), "Usage: " + strings.Join(usage, " or "),
+		paragraphs(p.description), code(p.examples), table(below, "command", "purpose"),
+	}
+	own, taken := shared.split(p.flags)
 	for _, f := range p.flags {
-		if f.inherited {
-			inherited = append(inherited, "`"+f.name+"`")
-		} else if f.name != "-h, --help" {
-			flags += tableRow("`"+f.name+"`", plain(f.meaning))
+		if f.group == commonFlags {
+			common = append(common, "`"+f.long()+"`")
 		}
 	}
-	parts = append(parts, code(p.examples), table(below, "command", "purpose"), table(flags, "flag", "meaning"))
-	if len(inherited) > 0 {
-		parts = append(parts, "Flags inherited from "+p.parent().markdownLink()+": "+strings.Join(inherited, ", ")+".")
+	if len(common) > 0 {
+		parts = append(parts, "Common flags: "+strings.Join(common, ", ")+".")
 	}
-	return document(parts)
+	for _, group := range grouped(own) {
+		var rows string
+		for _, f := range group {
+			rows += tableRow("`"+f.name+"`", plain(f.meaning)+shared.difference(f, taken))
+		}
+		parts = append(parts, table(rows, group[0].group, "meaning"))
+	}
+	return document(append(parts, shared.links(taken)))
 }
 
 func document(parts []string) (text string) {

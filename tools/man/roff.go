@@ -30,8 +30,11 @@ func (p page) roff(version string) string {
 	for _, sub := range p.below {
 		commands += ".TP\n" + sub.roffLink() + escape(sub.summary) + "\n"
 	}
-	for _, f := range p.flags {
-		options += ".TP\n\\fB" + escape(f.name) + "\\fR\n" + escape(f.meaning) + "\n"
+	for _, group := range grouped(p.flags) {
+		options += ".SS " + group[0].group + "\n"
+		for _, f := range group {
+			options += ".TP\n\\fB" + escape(f.name) + "\\fR\n" + escape(f.meaning) + "\n"
+		}
 	}
 	if len(p.words) > 1 {
 		above = p.parent().roffLink()
@@ -45,7 +48,6 @@ func (p page) roff(version string) string {
 		{"NAME", prose(p.name() + " - " + p.summary)},
 		{"SYNOPSIS", prose(p.usage)},
 		{"DESCRIPTION", description},
-		{"ALIASES", prose(p.aliases)},
 		{"COMMANDS", commands},
 		{"OPTIONS", options},
 		{"EXAMPLES", prose(p.examples)},

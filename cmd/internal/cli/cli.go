@@ -22,6 +22,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/client"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/parent"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/system/failure"
@@ -73,7 +74,7 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 		c.SetContext(objects.WithTrouble(c.Context(), func(why error) { Note(c, why.Error()) }))
 		return failure.Usage(kernels.CheckVariable())
 	}
-	fitHelp(root)
+	help.Install(root)
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.CompletionOptions.HiddenDefaultCmd = true
 	if runtime.GOOS == "windows" {
@@ -142,7 +143,7 @@ func FailureOf(err error) *Failure {
 	return &Failure{errorNames[cmp.Or(detailOf(err), code)], message, code}
 }
 
-// Group returns a command that only has subcommands.
+// Group returns a command that only has subcommands. The help lists them in this order.
 func Group(use, short, long string, commands ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{
 		Use: use, Short: short, Long: long,
@@ -160,7 +161,7 @@ func Group(use, short, long string, commands ...*cobra.Command) *cobra.Command {
 		return fmt.Errorf("unknown command %q for %q%s", args[0], c.CommandPath(), did)
 	}
 	c.SuggestionsMinimumDistance = 2
-	c.AddCommand(commands...)
+	help.AddCommands(c, "", commands...)
 	return c
 }
 
@@ -184,6 +185,7 @@ func (e detailedError) Unwrap() error { return e.error }
 func WithDetailedCodes(root *cobra.Command, execute func() error) error {
 	var flags pflag.FlagSet
 	wanted := flags.Bool("detailed-exit-codes", false, "exit with 3 if the cluster is unreachable, and with 4 if the job was cancelled")
+	help.General.Add(&flags, "detailed-exit-codes")
 	if err := FromEnvironment(&flags); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/cluster/compute"
+	"convoy/cmd/internal/cli/help"
 )
 
 // FeatureMemory is the name of the flag that FeatureMemoryFlag adds.
@@ -13,4 +14,5 @@ const FeatureMemory = "feature-memory"
 func FeatureMemoryFlag(flags *pflag.FlagSet, bytes *int64) {
 	*bytes = compute.DefaultKeptBytes
 	flags.Var(MebibytesFlag(bytes), FeatureMemory, "maximum memory for the feature cache, which holds the outputs of frozen layers; reduced if training needs the memory; 0 disables it (variable "+variable(FeatureMemory)+")")
+	help.Performance.Add(flags, FeatureMemory)
 }

@@ -21,7 +21,10 @@ const keyAnnotation = "convoy_key"
 // SetsKey records that a flag sets a key of the job file. If a user types another program's
 // name for the key, the error then suggests the flag.
 func SetsKey(f *pflag.Flag, key string) {
-	f.Annotations = map[string][]string{keyAnnotation: {key}}
+	if f.Annotations == nil {
+		f.Annotations = map[string][]string{}
+	}
+	f.Annotations[keyAnnotation] = []string{key}
 }
 
 func keyOf(f *pflag.Flag) string { return strings.Join(f.Annotations[keyAnnotation], "") }
@@ -33,7 +36,7 @@ func joined(root *cobra.Command, args []string) []string {
 	if err != nil {
 		return args
 	}
-	var list []string
+	list := []string{} // for nil, cobra would read os.Args
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
 		if arg == "--" {

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap/zapcore"
 	"golang.org/x/term"
 
+	"convoy/cmd/internal/cli/help"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
 )
@@ -21,6 +22,7 @@ type Logging struct{ format, level string }
 func (l *Logging) Flags(flags *pflag.FlagSet) {
 	flags.StringVar(&l.format, "log-format", "auto", "log format: console, json, or auto, which is console on a terminal and json otherwise")
 	flags.StringVar(&l.level, "log-level", "info", "minimum log level: debug, info, warn or error")
+	help.Logging.Add(flags, "log-format", "log-level")
 }
 
 // Open returns a logger to stderr.

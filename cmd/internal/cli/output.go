@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/cmd/internal/cli/help"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -47,6 +48,7 @@ func (o *Output) Flag(c *cobra.Command, more ...string) {
 		*o = Output(s)
 		return nil
 	}}, "output", letter, "output format: "+choice)
+	help.Output.Add(c.Flags(), "output")
 }
 
 // With returns c with the flag --output.

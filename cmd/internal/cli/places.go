@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/cluster/place"
+	"convoy/cmd/internal/cli/help"
 	"convoy/internal/system/failure"
 )
 
@@ -13,6 +14,7 @@ type Places []string
 // Flags adds the flag.
 func (p *Places) Flags(flags *pflag.FlagSet) {
 	flags.StringSliceVar((*[]string)(p), place.Flag, nil, "folder or s3://bucket/prefix below which this process may read imported data sets where they lie; repeat it for several, and give all coordinators and workers the same")
+	help.Storage.Add(flags, place.Flag)
 }
 
 // Check returns an error if one of them is not a place.

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"convoy/cmd/internal/cli/help"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/lobby"
 	"convoy/internal/system/platform"
@@ -25,6 +26,7 @@ type Probes struct{ Metrics, Pprof string }
 func (p *Probes) Flags(flags *pflag.FlagSet) {
 	flags.StringVar(&p.Metrics, "metrics-listen", "", "address to serve Prometheus metrics on, at http://host:port/metrics (default: none)")
 	flags.StringVar(&p.Pprof, "pprof-listen", "", "loopback address to serve Go profiles on, at http://host:port/debug/pprof/ (default: none)")
+	help.Monitoring.Add(flags, "metrics-listen", "pprof-listen")
 }
 
 // Check refuses malformed addresses, and profiles beyond loopback without --insecure.

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/client"
+	"convoy/cmd/internal/cli/help"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/keys"
@@ -30,12 +31,14 @@ type Security struct {
 // Flags adds --tls and --insecure.
 func (s *Security) Flags(flags *pflag.FlagSet) {
 	flags.StringVar(&s.Dir, "tls", "", "folder of this process's key, from coordinator keys add; all connections then use TLS")
+	help.Security.Add(flags, "tls")
 	s.InsecureFlag(flags, "allow addresses other than loopback without --tls; anyone who can reach them has full access")
 }
 
 // InsecureFlag adds only --insecure.
 func (s *Security) InsecureFlag(flags *pflag.FlagSet, usage string) {
 	flags.BoolVar(&s.insecure, "insecure", false, usage)
+	help.Security.Add(flags, "insecure")
 }
 
 // Insecure reports whether --insecure is set.
@@ -141,4 +144,5 @@ const DefaultCluster = "convoy"
 // ClusterFlag adds --cluster.
 func ClusterFlag(flags *pflag.FlagSet, name *string) {
 	flags.StringVar(name, "cluster", DefaultCluster, "name of the cluster, the same for all processes")
+	help.Membership.Add(flags, "cluster")
 }

@@ -36,7 +36,7 @@ var (
 	shellWord    = regexp.MustCompile(`(?:"[^"]*"|'[^']*'|\S)+`)
 	placeholder  = regexp.MustCompile(`[A-Z]`)
 	formatVerb   = regexp.MustCompile(`%[-+#.\d]*(\[\d\])?[a-z]`)
-	exampleLine  = regexp.MustCompile(`(?m)^ +(?:sudo )?((?:coordinator|worker) \S+(?: \S+)*)(?:  +#.*)?$`)
+	exampleLine  = regexp.MustCompile(`(?m)^ +(?:sudo |srun )?((?:coordinator|worker) \S+(?: \S+)*)(?:  +#.*)?$`)
 )
 
 // visibleFlags has the names of the flags in the help of both programs.

@@ -26,6 +26,7 @@ import (
 	"convoy/cmd/internal/cli/commands/tokencmd"
 	"convoy/cmd/internal/cli/commands/traincmd"
 	"convoy/cmd/internal/cli/commands/workercmd"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/lab/local"
@@ -64,14 +65,17 @@ func execute(ctx context.Context, c *cobra.Command, args []string, stdout, stder
 }
 
 func root() *cobra.Command {
-	return cli.Group("coordinator", "Distributed, deterministic CNN training on CPUs",
+	c := cli.Group("coordinator", "Distributed, deterministic CNN training on CPUs",
 		`Convoy trains convolutional neural networks (CNNs) on CPUs, on one machine or
 distributed over many. Training is deterministic: the same job gives the same
 model, bit for bit, with any number of workers and even if some of them crash.
-
-Start with `+"`coordinator train`"+`, which needs no cluster and no download.`,
-		traincmd.Command(), servecmd.Command(), servecmd.NATSCommand(), benchcmd.ChaosCommand(),
-		jobcmd.Command(), clustercmd.Command(), tokencmd.Command(), tokencmd.LoginCommand(), tokencmd.LogoutCommand(),
-		keyscmd.Command(), modelcmd.Command(), datacmd.Command(),
-		benchcmd.Command(), doctorcmd.Command(), servecmd.HealthcheckCommand(), cli.Version("coordinator"), jobFileTopic())
+Start with `+"`coordinator train`"+`, which needs no cluster and no download.`)
+	help.AddCommands(c, "Training", traincmd.Command(), modelcmd.Command(), datacmd.Command(), jobcmd.Command())
+	help.AddCommands(c, "Cluster", servecmd.Command(), clustercmd.Command(), servecmd.NATSCommand())
+	help.AddCommands(c, "Access", tokencmd.LoginCommand(), tokencmd.LogoutCommand(), tokencmd.Command(), keyscmd.Command())
+	help.AddCommands(c, "Diagnostic", doctorcmd.Command(), servecmd.HealthcheckCommand(), benchcmd.Command(), benchcmd.ChaosCommand())
+	help.AddCommands(c, "Other", cli.Version("coordinator"))
+	c.AddCommand(jobFileTopic())
+	help.Common(c)
+	return c
 }

@@ -4,9 +4,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/skip"
@@ -34,4 +37,44 @@ func TestReferenceIsCurrent(t *testing.T) {
 			t.Errorf("docs/reference/%s is stale or missing: run `make reference` and commit the result", name)
 		}
 	}
+}
+
+var (
+	referenceHeading = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	referenceRow     = regexp.MustCompile("(?m)^\\| `(?:-\\w, )?(--[\\w-]+)")
+	referenceLink    = regexp.MustCompile(`\[([^]]+)\]\(#[\w-]+\)(?: (only|except) ([^;]*))?`)
+)
+
+// TestReferenceHasEveryFlag follows each command's links to the shared flags, as a reader does.
+func TestReferenceHasEveryFlag(t *testing.T) {
+	content, err := os.ReadFile("../../../../docs/reference/commands.md")
+	must(t, err)
+	text := strings.ReplaceAll(string(content), "\r\n", "\n")
+	sections, bodies := map[string]string{}, referenceHeading.Split(text, -1)
+	for i, h := range referenceHeading.FindAllStringSubmatch(text, -1) {
+		sections[h[1]] = bodies[i+1]
+	}
+	described := func(heading string) (names []string) {
+		for _, m := range referenceRow.FindAllStringSubmatch(sections[heading], -1) {
+			names = append(names, m[1])
+		}
+		return names
+	}
+	eachHelp(t, func(c *cobra.Command) {
+		got := described(c.CommandPath())
+		_, links, _ := strings.Cut(sections[c.CommandPath()], "\nShared flags: ")
+		for _, m := range referenceLink.FindAllStringSubmatch(links, -1) {
+			for _, name := range described(m[1] + " flags") {
+				if named := strings.Contains(m[3], "`"+name+"`"); named == (m[2] == "only") {
+					got = append(got, name)
+				}
+			}
+		}
+		want := flagsIn(helpOf(t, 80, c.CommandPath()+" --help"))
+		slices.Sort(got)
+		slices.Sort(want)
+		if !slices.Equal(got, want) {
+			t.Errorf("docs/reference/commands.md gives %s the flags %v, want %v: run `make reference`", c.CommandPath(), got, want)
+		}
+	})
 }

@@ -14,6 +14,7 @@ import (
 	"convoy/client/runs"
 	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/formats/tensorboard"
 	"convoy/cmd/internal/webhook"
@@ -38,6 +39,7 @@ type Reporters struct {
 // failures are reported after its result.
 func (r *Reporters) Attach(c *cobra.Command) {
 	c.Flags().StringVar(&r.board.dir, "tensorboard", "", "write TensorBoard event files into this folder")
+	help.Monitoring.Add(c.Flags(), "tensorboard")
 	r.hook.Add(c.Flags())
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {

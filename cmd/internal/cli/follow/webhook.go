@@ -16,6 +16,7 @@ import (
 	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/webhook"
 	"convoy/coordinator"
 	"convoy/digest"
@@ -34,6 +35,7 @@ type WebhookFlags struct{ URL, secretFile string }
 func (f *WebhookFlags) Add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.URL, "webhook", "", "URL to POST to when a job ends, such as a webhook of Slack or Mattermost")
 	flags.StringVar(&f.secretFile, "webhook-secret-file", "", "file with the secret that signs webhook requests (default: the secret in "+secretVariable+", or none)")
+	help.Monitoring.Add(flags, "webhook", "webhook-secret-file")
 }
 
 // sender returns nil without --webhook.

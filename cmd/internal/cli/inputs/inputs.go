@@ -15,6 +15,7 @@ import (
 	"convoy/client"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/data"
@@ -75,6 +76,7 @@ func (d *DataFlags) Flags(c *cobra.Command, unset string) {
 	c.Flags().StringVar(&d.Name, "data", "", "name, folder or s3://bucket/prefix of the data set (default "+unset+")")
 	c.Flags().StringVar(&d.Dir, "data-dir", "", "folder that holds the data set's files")
 	c.Flags().StringVar(&d.Background, "background", "", "colour behind transparent pixels: white or black (default white)")
+	help.Data.Add(c.Flags(), "data", "data-dir", "background")
 	ReadingFlags(c, d.Reading.Fields())
 }
 

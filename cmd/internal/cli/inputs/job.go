@@ -3,6 +3,7 @@ package inputs
 import (
 	"github.com/spf13/pflag"
 
+	"convoy/cmd/internal/cli/help"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/train/source"
@@ -18,6 +19,7 @@ type Job struct {
 func (j *Job) Flags(flags *pflag.FlagSet) {
 	j.Settings.Flags(flags)
 	flags.StringVar(&j.File, "job", "", "read a job file first; other flags override it")
+	help.JobFile.Add(flags, "job")
 }
 
 // Read returns the job of the file, if there is one, with the settings applied.

@@ -3,6 +3,7 @@ package inputs
 import (
 	"github.com/spf13/cobra"
 
+	"convoy/cmd/internal/cli/help"
 	"convoy/job/reading"
 )
 
@@ -10,7 +11,7 @@ import (
 type readingFlag struct{ reading.Field }
 
 func (f readingFlag) String() string { return *f.Value }
-func (f readingFlag) Type() string   { return "string" }
+func (f readingFlag) Type() string   { return f.Kind }
 func (f readingFlag) Set(text string) error {
 	*f.Value = f.Next(*f.Value, text)
 	return nil
@@ -20,6 +21,7 @@ func (f readingFlag) Set(text string) error {
 func ReadingFlags(c *cobra.Command, fields []reading.Field) {
 	for _, f := range fields {
 		c.Flags().Var(readingFlag{f}, f.Flag, f.Usage)
+		help.Labels.Add(c.Flags(), f.Flag)
 	}
 }
 

@@ -2,10 +2,12 @@ package inputs
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/spf13/pflag"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/internal/jobkeys"
 	"convoy/job/reading"
 )
@@ -39,11 +41,29 @@ func (s *Settings) Flags(flags *pflag.FlagSet) {
 		s.list = append(s.list, one)
 		f := flags.VarPF(one, one.Name, "", one.Usage)
 		cli.SetsKey(f, one.Key)
+		groupOf(declared).Add(flags, one.Name)
 		if one.Kind == "bool" {
 			f.NoOptDefVal = "true"
 		}
 	}
 	flags.StringArrayVar(&s.sets, "set", nil, "override a job key, as KEY=VALUE; may be repeated")
+	help.JobFile.Add(flags, "set")
+}
+
+// groupOf returns a flag's group in the help, which follows from its key.
+func groupOf(flag jobkeys.Flag) help.Group {
+	if slices.ContainsFunc(new(reading.Reading).Fields(), func(f reading.Field) bool { return f.Flag == flag.Name }) {
+		return help.Labels
+	}
+	switch section, _, _ := strings.Cut(flag.Key, "."); section {
+	case "data", "input":
+		return help.TrainingData
+	case "model":
+		return help.Network
+	case "optimizer", "schedule":
+		return help.Optimizer
+	}
+	return help.Training
 }
 
 // Overrides returns the job file settings from the command line. --model and --data reset a group

@@ -10,6 +10,7 @@ import (
 
 	"convoy/cluster/admission"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/keys"
@@ -22,6 +23,7 @@ type TokenFlags struct{ text, file string }
 func (f *TokenFlags) Flags(flags *pflag.FlagSet) {
 	flags.StringVar(&f.text, "token", "", "token from coordinator token create; needed only the first time; CONVOY_TOKEN keeps it out of the process list")
 	flags.StringVar(&f.file, "token-file", "", "file with the token, instead of --token")
+	help.Membership.Add(flags, "token", "token-file")
 }
 
 // Drop forgets a token from the environment that is not meant for this process: `model serve`

@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client/runs/protected"
+	"convoy/cmd/internal/cli/help"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -29,6 +30,7 @@ const flagName = "overwrite"
 // Flag gives c the flag --overwrite. Call it for each command that calls Claim.
 func Flag(c *cobra.Command) {
 	c.Flags().Bool(flagName, false, "replace an existing file even if it is not an earlier output of this kind")
+	help.Output.Add(c.Flags(), flagName)
 }
 
 // Given returns the flag if the user has set it, for advice that repeats the command.

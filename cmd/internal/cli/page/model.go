@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/web/auth"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -34,6 +35,8 @@ func (f *ModelFlags) Flags(flags *pflag.FlagSet) {
 	flags.StringVar(&f.tokenFile, "token-file", "", "file with the bearer token that clients must send (default: the value of "+tokenVariable+", or none)")
 	flags.BoolVar(&f.requireKey, "require-key", false, "use mutual TLS: accept clients with a user or admin key from the same authority as --tls")
 	flags.BoolVar(&f.insecure, "insecure", false, "serve beyond loopback without HTTPS, or without a token or keys")
+	help.Server.Add(flags, "listen", "http-url")
+	help.Security.Add(flags, "http-cert", "http-key", "token-file", "require-key", "insecure")
 }
 
 // Listen checks the flags and opens the listener. keyDir is the value of --tls.

@@ -12,6 +12,7 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/web"
 	"convoy/cmd/internal/web/auth"
 	"convoy/internal/system/failure"
@@ -37,6 +38,7 @@ func (f *Flags) Flags(flags *pflag.FlagSet) {
 	f.set = flags
 	flags.StringVar(&f.Address, "http", defaultPage, "address of the web UI; if the default port is taken, a free one is used")
 	flags.StringVar(&f.URL, "http-url", "", "URL at which browsers reach the web UI (default: from --http)")
+	help.WebUI.Add(flags, "http", "http-url")
 }
 
 // TlsFlags are for commands that may have a key.
@@ -44,6 +46,7 @@ func (f *Flags) TlsFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&f.cert, "http-cert", "", "PEM file with the web UI's certificate (default: with --tls and outside loopback, a self-signed one)")
 	flags.StringVar(&f.key, "http-key", "", "PEM file with the private key of --http-cert")
 	flags.BoolVar(&f.plain, "http-plain", false, "serve the web UI over plain HTTP even with --tls, such as behind a reverse proxy")
+	help.WebUI.Add(flags, "http-cert", "http-key", "http-plain")
 }
 
 // Fixed reports whether the web UI must have exactly its address.

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cluster/pace"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/parent"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
@@ -62,7 +63,10 @@ func Start(c *cobra.Command, what string, unit Unit) *Meter {
 }
 
 // Flag adds --no-progress to a command.
-func Flag(c *cobra.Command) { c.Flags().Bool("no-progress", false, "do not show progress") }
+func Flag(c *cobra.Command) {
+	c.Flags().Bool("no-progress", false, "do not show progress")
+	help.Output.Add(c.Flags(), "no-progress")
+}
 
 // Off reports whether the command was given --no-progress.
 func Off(c *cobra.Command) bool {

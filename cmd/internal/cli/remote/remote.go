@@ -15,6 +15,7 @@ import (
 	"convoy/client"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/system/failure"
@@ -43,6 +44,7 @@ func Default() *Flags {
 
 func (r *Flags) Flags(c *cobra.Command, timeout time.Duration) {
 	c.PersistentFlags().StringVar(&r.TLS, "tls", Default().TLS, "folder of your key, if the cluster uses TLS; "+keys.Variable+" or the login sets the default")
+	help.Connection.Add(c.PersistentFlags(), "tls")
 	r.AddressFlags(c, timeout)
 }
 
@@ -51,6 +53,7 @@ func (r *Flags) AddressFlags(c *cobra.Command, timeout time.Duration) {
 		"addresses of coordinators, host:port,…; one is enough; "+client.AddressVariable+" or the login sets the default")
 	r.Timeout = timeout
 	c.PersistentFlags().Var(cli.DurationFlag(&r.Timeout), "timeout", "how long to wait for an answer; if given, also wait for a coordinator to start instead of failing immediately")
+	help.Connection.Add(c.PersistentFlags(), "addr", "timeout")
 	r.waits, r.addr = c.PersistentFlags().Lookup("timeout"), c.PersistentFlags().Lookup("addr")
 }
 

@@ -17,6 +17,7 @@ import (
 	"convoy/cluster/admission"
 	"convoy/cluster/port"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/coordinator"
 	"convoy/internal/formats/rundir"
@@ -39,8 +40,9 @@ type onePort struct {
 }
 
 func (o *onePort) flags(flags *pflag.FlagSet) {
-	flags.BoolVar(&o.init, "init", false, "found a cluster with TLS on one port of all interfaces, and print the lines by which others join; later starts may repeat it")
+	flags.BoolVar(&o.init, "init", false, "create a cluster with TLS on one port of all interfaces, and print the commands to join it; later starts may repeat it")
 	flags.StringVar(&o.authority, "authority", "", "with --init, use this folder from coordinator keys init, and print no tokens (default: a new authority in --store)")
+	help.Membership.Add(flags, "init", "authority")
 	o.token.Flags(flags)
 }
 

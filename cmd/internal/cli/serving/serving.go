@@ -18,6 +18,7 @@ import (
 	"convoy/cluster/metrics"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/cmd/internal/cli/page"
 	"convoy/cmd/internal/lab/doctor"
@@ -78,6 +79,9 @@ func (f *Flags) Flags(flags *pflag.FlagSet) {
 	flags.StringVar(&f.natsListen, "nats-listen", "127.0.0.1:4222", "address of the embedded NATS server for workers")
 	flags.StringVar(&f.natsClusterListen, "nats-cluster-listen", "", "address on which the embedded NATS server accepts routes from other NATS servers; use it with --nats-routes")
 	flags.StringSliceVar(&f.natsRoutes, "nats-routes", nil, "cluster addresses of the embedded NATS servers, nats://host:port")
+	help.Membership.Add(flags, "id", "peers", "join")
+	help.Storage.Add(flags, "store", "min-free")
+	help.Addresses.Add(flags, "listen", "advertise", "raft-listen", "raft-advertise", "nats", "nats-listen", "nats-cluster-listen", "nats-routes")
 	f.probes.Flags(flags)
 	f.webhook.Add(flags)
 	f.logging.Flags(flags)

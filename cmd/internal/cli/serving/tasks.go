@@ -14,6 +14,7 @@ import (
 	"convoy/client"
 	"convoy/cluster/compute"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/coordinator"
 	"convoy/train/localworker"
@@ -30,6 +31,8 @@ type ownWorker struct {
 func (w *ownWorker) flags(flags *pflag.FlagSet) {
 	flags.BoolVar(&w.on, "worker", false, "also compute: run a worker in this process")
 	flags.IntVar(&w.threads, "threads", 0, "with --worker, the number of compute threads (default: one for each core)")
+	help.Membership.Add(flags, "worker")
+	help.Performance.Add(flags, "threads")
 	cli.FeatureMemoryFlag(flags, &w.features)
 }
 

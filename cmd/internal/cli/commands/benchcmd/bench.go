@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 )
 
 // Command returns `coordinator bench`.
@@ -19,11 +20,12 @@ and latency. `+"`cores`"+` shows what more threads gain. `+"`scaling`"+` measure
 distributed training on your cluster, or on clusters that it starts on this
 machine. bench/README.md describes the method and compares the results with
 PyTorch.`,
-		stepCommand(), kernelsCommand(), inferCommand(), coresCommand(), scalingCommand())
+		scalingCommand(), stepCommand(), inferCommand(), coresCommand(), kernelsCommand())
 }
 
 func workerBinFlag(c *cobra.Command, path *string) {
 	c.Flags().StringVar(path, "worker-bin", "", "path of the worker executable (default: beside this one, else on PATH)")
+	help.LocalCluster.Add(c.Flags(), "worker-bin")
 }
 
 // measurement has the flags that all measurements share.

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/lab/chaos"
@@ -81,6 +82,7 @@ they happen.`,
 	flags := c.Flags()
 	for _, k := range chaos.All {
 		kinds[k] = flags.Bool(string(k), false, kindUsage[k])
+		help.Faults.Add(flags, string(k))
 	}
 	flags.Uint64Var(&o.Seed, "seed", 1, "seed for the order, steps and targets of the faults")
 	flags.IntVar(&o.Times, "times", 3, "how often each kind of fault is injected")
@@ -94,6 +96,9 @@ they happen.`,
 	progress.Flag(c)
 	cli.Alias(flags, "quiet", "no-progress")
 	format.Flag(c)
+	help.LocalCluster.Add(flags, "replicas", "workers", "threads", "keys")
+	help.JobFile.Add(flags, "set")
+	help.Common(c, "kill-worker", "kill-leader", "partition", "times", "seed", "workers", "replicas")
 	return c
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/lab/cores"
 	"convoy/internal/formats/jsonout"
@@ -75,6 +76,8 @@ more task. All other time counts as serial.`,
 	outfile.Flag(c)
 	run.commonFlags(c)
 	whole.flags(c)
+	help.Measurement.Add(c.Flags(), "micro-batches", "seconds", "algorithm")
+	help.Common(c, "model", "batch", "threads", "data", "pretrained", "only", "plot", "output")
 	return c
 }
 

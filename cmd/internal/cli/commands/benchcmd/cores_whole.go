@@ -35,6 +35,7 @@ const wholeThreads = 16
 
 func (w *wholeRun) flags(c *cobra.Command) {
 	w.shared = pflag.NewFlagSet("job", pflag.ContinueOnError)
+	w.shared.SortFlags = false
 	w.job.Flags(w.shared)
 	w.added = addMissing(c.Flags(), w.shared)
 }

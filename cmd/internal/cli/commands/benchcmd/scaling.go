@@ -9,6 +9,7 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/remote"
@@ -115,6 +116,10 @@ size of the traffic. A single worker is assumed to have no network traffic.
 	flags.StringVar(&f.plot, "plot", "", "SVG or PNG file for a chart of the results")
 	outfile.Flag(c)
 	f.output.Flag(c)
+	help.Measurement.Add(flags, "seconds", "simulate-compute", "wire", "wire-unit")
+	help.LocalCluster.Add(flags, "replicas", "threads", "link-rate", "link-delay", "packet-loss")
+	help.Accuracy.Add(flags, "to-accuracy", "local-steps", "runs", "calculate")
+	help.Common(c, "data", "pretrained", "model", "workers", "addr", "local", "mode", "plot", "output")
 	return c
 }
 

@@ -20,6 +20,7 @@ import (
 // meanings: --local-steps takes a list, and --loss is --packet-loss.
 func (f *scalingOptions) addJobFlags(flags *pflag.FlagSet) {
 	shared := pflag.NewFlagSet("job", pflag.ContinueOnError)
+	shared.SortFlags = false
 	f.job.Flags(shared)
 	shared.Lookup("batch").Usage = "batch size; per worker with --mode weak (default 256, 128, 32, 16 or 8, by model, or the job's own)"
 	shared.Lookup("micro-batches").Usage = "micro-batches per batch, a power of two (default 8, or more for more workers, or the job's own)"

@@ -13,6 +13,7 @@ import (
 	"convoy/client"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/commands/tokencmd"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/sleep"
@@ -25,9 +26,11 @@ func Command() *cobra.Command {
 		`These commands show the coordinators and workers of a cluster, and add and
 remove coordinators while jobs run. To replace a coordinator, add the new one,
 wait until it is a Raft voter, and remove the old one. `+"`up`"+` starts a whole
-cluster on this machine.`,
-		upCommand(&r), statusCommand(&r), addCommand(&r), removeCommand(&r), transferCommand(&r), recoverCommand(), retentionCommand(&r),
-		backupCommand(&r), restoreCommand(), tokencmd.EvictCommand(&r))
+cluster on this machine.`)
+	help.AddCommands(c, "Everyday", upCommand(&r), statusCommand(&r))
+	help.AddCommands(c, "Membership", addCommand(&r), removeCommand(&r), transferCommand(&r), tokencmd.EvictCommand(&r))
+	help.AddCommands(c, "Storage and recovery", retentionCommand(&r), backupCommand(&r), restoreCommand(), recoverCommand())
+	help.Common(c)
 	r.Flags(c, client.DefaultTimeout)
 	return c
 }

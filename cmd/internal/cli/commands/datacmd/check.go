@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
@@ -110,6 +111,8 @@ cases of each finding, and -o json lists all of them.`,
 	inputs.ReadingFlags(c, reading.Fields(&o.Table, &o.Layout))
 	out.Flag(c)
 	progress.Flag(c)
+	help.Import.Add(c.Flags(), "nested")
+	help.Common(c, "labels", "label-column", "exclude", "format", "output")
 	return c
 }
 

@@ -29,7 +29,7 @@ func Command() *cobra.Command {
 checks all images once, and writes shards that are named by their SHA-256. The
 digest of the set's manifest is part of a job's recipe: the settings that
 determine the model.`,
-		importCommand(), fetchCommand(), converterCommand(), checkCommand(), verifyCommand(), sampleCommand(), storage.DataListCommand(), deleteCommand())
+		checkCommand(), sampleCommand(), fetchCommand(), importCommand(), converterCommand(), verifyCommand(), storage.DataListCommand(), deleteCommand())
 }
 
 // ImportedJSON describes an imported set.

@@ -14,6 +14,7 @@ import (
 	"convoy/client/runs"
 	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
@@ -41,7 +42,9 @@ func importCommand() *cobra.Command {
 		Short: "Convert a data set to shards",
 		Long: `Reads the data set in the folder SOURCE, decodes and checks every image, and
 writes shards and a manifest to a new folder. Name that folder as data.dir of a
-job. The format is detected from the files, unless --format names it. A folder
+job.
+
+The format is detected from the files, unless --format names it. A folder
 of images has the form SOURCE/CLASS, or SOURCE/SPLIT/CLASS with train, val and
 test. Labels may also be in a table beside the images, or in Parquet files with
 them. If a set has no test examples, a fraction of each class is held out as the
@@ -79,6 +82,8 @@ folder for this cache, and the value ` + cli.UserCacheOff + ` turns it off.`,
 	flags.BoolVar(&f.o.Coarse, "coarse", false, "use CIFAR-100's 20 superclasses instead of its 100 classes")
 	inputs.ReadingFlags(c, reading.Fields(&f.o.Table, &f.o.Layout))
 	progress.Flag(c)
+	help.Import.Add(flags, "format", "seed", "shuffle", "keep-aspect", "crop-pct", "test-split", "nested", "rgb", "background", "coarse")
+	help.Common(c, "out", "name", "job", "resize", "validation", "labels", "skip-broken")
 	return c
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
@@ -110,6 +111,7 @@ examples came from image files, it lists those.`,
 	f.out.Flag(c, "PNG file to write")
 	outfile.Flag(c)
 	progress.Flag(c)
+	help.Common(c, "out", "number", "split", "augment", "seed")
 	return c
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/serving"
 	"convoy/cmd/internal/lab/doctor"
@@ -71,6 +72,7 @@ only warnings.`,
 	c.Flags().StringVar(&f.job, "job", "", "check that this machine has enough memory for this job file")
 	inputs.OfferedFlags(c)
 	o.Flag(c)
+	help.Common(c, "job", "role", "addr", "tls", "store", "output")
 	return c
 }
 

@@ -11,6 +11,7 @@ import (
 	"convoy/client"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/cmd/internal/cli/storage"
 	"convoy/internal/system/platform"
@@ -19,18 +20,21 @@ import (
 func Command() *cobra.Command {
 	var r remote.Flags
 	c := cli.Group("job", "Submit, follow and control jobs of a cluster",
-		`These commands talk to the coordinators of a cluster (see `+"`coordinator serve`"+`).
-Name any of them: the others forward calls to the leader.
+		`These commands submit jobs to a cluster, follow them and show their results.
+Read-only commands also take the folder of a run (RUN), without a cluster.
 
-Read-only commands also take the folder of a run (RUN), without a cluster. A JOB
-is given by its ID, a prefix of the ID, or its name. A SWEEP is given by its ID
-or its folder. It selects the winning trial, or all trials in commands that list
-jobs.`,
-		jobSubmitCommand(&r), listCommand(&r), statusCommand(&r), watchCommand(&r), logsCommand(&r),
-		compareCommand(&r), tagCommand(&r), noteCommand(&r),
-		storage.JobUsageCommand(&r), deleteCommand(&r),
-		pauseCommand(&r), resumeCommand(&r), cancelCommand(&r), modelCommand(&r), historyCommand(&r), ledgerCommand(&r), verifyCommand(&r), diffCommand(&r), plotCommand(&r))
-	c.AddCommand(jobSweepCommand(&r), webCommand(&r), reportCommand(&r))
+A JOB is given by its ID, a prefix of the ID, or its name. A SWEEP is given by
+its ID or its folder. It selects the winning trial, or all trials in commands
+that list jobs.
+
+--addr may name any coordinator of the cluster (see `+"`coordinator serve`"+`): it
+forwards calls to the leader.`)
+	help.AddCommands(c, "Run", jobSubmitCommand(&r), jobSweepCommand(&r), watchCommand(&r), pauseCommand(&r), resumeCommand(&r), cancelCommand(&r))
+	help.AddCommands(c, "Result", listCommand(&r), statusCommand(&r), modelCommand(&r), webCommand(&r),
+		historyCommand(&r), plotCommand(&r), compareCommand(&r), reportCommand(&r))
+	help.AddCommands(c, "Housekeeping", tagCommand(&r), noteCommand(&r), storage.JobUsageCommand(&r), deleteCommand(&r))
+	help.AddCommands(c, "Audit", logsCommand(&r), ledgerCommand(&r), verifyCommand(&r), diffCommand(&r))
+	help.Common(c)
 	r.Flags(c, client.DefaultTimeout)
 	return c
 }

@@ -15,6 +15,7 @@ import (
 	"convoy/client"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -61,6 +62,7 @@ and also take the prefixes validation_ and best_.`,
 	c.Flags().IntVar(&f.query.Limit, "limit", 0, fmt.Sprintf("list only the newest `n` jobs, or the first with --sort; 0 means all (default all, but %d as text on a terminal)", terminalJobs))
 	c.Flags().StringSliceVar(&f.columns, "columns", nil, "show these `keys` instead of the settings that differ")
 	f.output.Flag(c)
+	help.Common(c, "where", "tag", "sort", "limit", "columns", "addr", "output")
 	return c
 }
 

@@ -14,6 +14,7 @@ import (
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
@@ -52,14 +53,15 @@ func jobSubmitCommand(r *remote.Flags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "submit [FILE]",
 		Short: "Submit a job",
-		Long: `Checks a job, uploads the parts of the data set that the cluster does not have,
-submits the job and prints its id. Describe the job with the flags of ` + "`train`" + `,
-with a job file, or with both. The model has the same digest as with ` + "`train`" + `.
+		Long: `Submits a job to a cluster, and prints its ID. Describe the job with the flags
+of ` + "`train`" + `, with a job file, or with both.
 
-Data and model.weights are read on this machine. You can also use a data set
-that the cluster already stores: give its name or digest from ` + "`data list`" + `. To
-start from the weights of one of the cluster's jobs, set model.weights to that
-job.`,
+The command checks the job, and uploads the parts of the data set that the
+cluster does not have. The cluster trains the same model as ` + "`train`" + `, bit for bit.
+
+The paths of --data and --weights are on this machine. --data also takes the
+name or digest of a data set that the cluster already stores; ` + "`data list`" + ` shows
+them. --weights also takes one of the cluster's jobs.`,
 		Example: `  coordinator job submit --data photos --pretrained --out model.safetensors
   coordinator job submit examples/lenet.yaml --lr 0.05 --seed 7 --watch
   coordinator job submit examples/lenet.yaml --dry-run`,
@@ -67,9 +69,10 @@ job.`,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c, r) },
 	}
 	f.job.Flags(c.Flags())
-	c.Flags().StringVar(&f.out, "out", "", "follow the job until it ends, and download its model to this safetensors file")
+	c.Flags().StringVar(&f.out, "out", "", "wait, and save the model to this safetensors file")
 	outfile.Flag(c)
-	f.attach(c, "print the resolved job file, the origins of its values and its recipe, and submit nothing", "follow the job until it ends")
+	f.attach(c, "print the job's settings, and submit nothing", "follow the job until it ends")
+	help.Common(c, "data", "pretrained", "model", "epochs", "out", "watch", "dry-run", "set", "addr")
 	return c
 }
 

@@ -18,6 +18,7 @@ import (
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/lists"
@@ -67,7 +68,8 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`" + `.`,
 	}
 	settings.Flags(c.Flags())
 	f.attach(c, "check and print the trials, and submit nothing", "follow the sweep until it ends")
-	c.AddCommand(sweepStatusCommand(r), sweepWatchCommand(r), sweepCancelCommand(r), jobSweepListCommand(r))
+	help.Common(c, "watch", "dry-run", "set", "addr")
+	help.AddCommands(c, "", jobSweepListCommand(r), sweepStatusCommand(r), sweepWatchCommand(r), sweepCancelCommand(r))
 	return c
 }
 

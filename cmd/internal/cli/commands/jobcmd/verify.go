@@ -12,6 +12,7 @@ import (
 	"convoy/client/runs"
 	"convoy/client/runs/verify"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
@@ -59,6 +60,8 @@ names the first one.`,
 	c.Flags().IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
 	progress.Flag(c)
 	f.output.Flag(c)
+	help.Performance.Add(c.Flags(), "threads")
+	help.Common(c, "steps", "data", "threads", "addr", "output")
 	return c
 }
 

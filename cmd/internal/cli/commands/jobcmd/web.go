@@ -11,6 +11,7 @@ import (
 	"convoy/client"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/page"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/cmd/internal/web"
@@ -78,6 +79,8 @@ even while they train. This needs no cluster and changes nothing.`,
 	f.page.Flags(c.Flags())
 	f.page.TlsFlags(c.Flags())
 	f.output.Flag(c)
+	help.Security.Add(c.Flags(), "insecure")
+	help.Common(c, "link", "watch-only", "valid", "http", "addr", "tls")
 	return c
 }
 

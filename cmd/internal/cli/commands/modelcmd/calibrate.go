@@ -11,6 +11,7 @@ import (
 
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
@@ -44,9 +45,11 @@ func calibrateCommand() *cobra.Command {
 		Long: `Writes a copy of a trained network whose probabilities match its accuracy
 (temperature scaling). Its predicted classes stay the same. The copy also marks
 images that are unlike the training images as unfamiliar (out-of-distribution
-detection). Name the new file in predict, serve, eval, explain and export. Given
-the run, they keep its own scores, and name the file if it is in the run's
-folder under its default name. The web UI then uses it for photos.
+detection). Name the new file in predict, serve, eval, explain and export.
+
+If you name the run instead, these commands keep its uncalibrated scores. They
+mention the file if it is in the run's folder under its default name. The web UI
+then uses it for photos.
 
 The fit takes images that did not train the network: the validation split if it
 has at least 20, or else the test split. --data names other labelled images. At
@@ -61,6 +64,8 @@ most 10,000 count. The file keeps the features of at most 1,024 training images.
 	f.out.Flag(c, ".safetensors or .onnx file to write (default "+rundir.Calibrated+" in the run's folder)")
 	outfile.Flag(c)
 	f.flags(c)
+	help.Performance.Add(c.Flags(), "threads")
+	help.Common(c, "out", "data", "accept", "best")
 	return c
 }
 

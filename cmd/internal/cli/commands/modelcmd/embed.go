@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/formats/npy"
 	"convoy/internal/formats/csvout"
@@ -47,6 +48,7 @@ and the exit code is 2.` + networkHelp,
 	f.published.backbone = true
 	f.out.Flag(c, ".npy file to write")
 	outfile.Flag(c)
+	help.Common(c, "out", "best", "threads")
 	return c
 }
 

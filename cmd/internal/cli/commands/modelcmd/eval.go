@@ -11,6 +11,7 @@ import (
 	"convoy/client/runs"
 	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
@@ -43,7 +44,9 @@ func evalCommand() *cobra.Command {
 		Short: "Evaluate a trained network on a data set",
 		Long: `Computes the loss and the metrics of a trained network on a data set's test
 examples, precision and recall of each class, the confusion matrix, and the most
-confident mistakes. Those are often mislabelled examples. But a network repeats
+confident mistakes.
+
+Such mistakes are often mislabelled examples. But a network repeats
 the labels that it trained on: to check these, train with --folds 5. The results
 equal, bit for bit, what the run recorded at the end of that epoch. With more
 than 20 classes the text shows only the worst ones; -o json has all. For a
@@ -77,6 +80,8 @@ also reads the run's own data set, to count the images that trained the network.
 	precisionFlag(c, &f.precision)
 	outfile.Flag(c)
 	f.output.Flag(c)
+	help.Performance.Add(c.Flags(), "threads")
+	help.Common(c, "data", "split", "best", "confusion", "mistakes", "mistakes-picture", "output")
 	return c
 }
 

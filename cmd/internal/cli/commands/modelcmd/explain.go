@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/infer"
 	"convoy/inspect"
@@ -51,6 +52,7 @@ grey. The image is read as by ` + "`coordinator model predict`" + `.` + networkH
 	f.flags(c)
 	f.out.Flag(c, "PNG file to write")
 	outfile.Flag(c)
+	help.Common(c, "out", "class", "best")
 	return c
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/inspect"
 	"convoy/internal/system/failure"
@@ -33,7 +34,10 @@ func exportCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "export RUN|JOB|FILE",
 		Short: "Export a network to ONNX, safetensors, timm or Transformers",
-		Long: `Writes a trained network for other programs. An ONNX file has the whole network,
+		Long: `Writes a trained network for other programs: as an ONNX or safetensors file, or
+as a folder for timm or Transformers.
+
+An ONNX file has the whole network,
 for batches of any size. With --with-preprocessing it takes one image of any
 size instead, and returns its probabilities. A safetensors file has the
 state_dict that PyTorch expects. The metadata of both has the names of the
@@ -53,6 +57,7 @@ appears only once it is complete.` + networkHelp,
 	f.out.Flag(c, "file to write, or folder/")
 	outfile.Flag(c)
 	f.flags(c)
+	help.Common(c, "out", "format", "with-preprocessing", "best")
 	return c
 }
 

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/inspect"
 	"convoy/internal/formats/picture"
@@ -49,6 +50,7 @@ first convolution instead, which needs no image.` + networkHelp,
 	f.published.backbone = true
 	f.out.Flag(c, "PNG file to write")
 	outfile.Flag(c)
+	help.Common(c, "out", "layer", "filters")
 	return c
 }
 

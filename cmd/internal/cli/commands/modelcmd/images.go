@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
 	"convoy/data/imagefile"
@@ -39,12 +40,15 @@ func (f *imageFlags) flags(c *cobra.Command) {
 	c.Flags().BoolVar(&f.options.Invert, "invert", false, "invert the image, swapping light and dark")
 	c.Flags().BoolVar(&f.options.AsIs, "as-is", false, "use the whole image, instead of cropping and centring a figure such as a digit")
 	c.Flags().IntVar(&f.options.Threads, "threads", 0, "number of compute threads (default: one for each core)")
+	help.Images.Add(c.Flags(), "invert", "as-is")
+	help.Performance.Add(c.Flags(), "threads")
 }
 
 // speedFlags adds the flags of the commands that compute with many images.
 func (f *imageFlags) speedFlags(c *cobra.Command) {
 	precisionFlag(c, &f.options.Precision)
 	c.Flags().BoolVar(&f.options.FastDecode, "fast-decode", false, "decode large JPEG files at a fraction of their size, which is faster and changes the results slightly")
+	help.Performance.Add(c.Flags(), "fast-decode")
 }
 
 // inputs returns what a command with these arguments reads.

@@ -12,6 +12,7 @@ import (
 	"convoy/client"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
@@ -31,12 +32,15 @@ const DefaultClasses = 10
 
 // Command returns `coordinator model`.
 func Command() *cobra.Command {
-	return cli.Group("model", "List models; evaluate, run, serve and export trained ones",
+	c := cli.Group("model", "List models; evaluate, run, serve and export trained ones",
 		"`list`"+` and `+"`summary`"+` show the models that a job file or `+"`train --model`"+` can
 name. The other commands use a trained network, or export it for other programs.
 They compute on this machine, and connect to a cluster only to download from a
-job that you name.`,
-		listCommand(), summaryCommand(), predictCommand(), embedCommand(), explainCommand(), evalCommand(), calibrateCommand(), featuresCommand(), exportCommand(), serveCommand())
+job that you name.`)
+	help.AddCommands(c, "Prediction", predictCommand(), serveCommand(), exportCommand(), embedCommand())
+	help.AddCommands(c, "Evaluation", evalCommand(), calibrateCommand(), explainCommand(), featuresCommand())
+	help.AddCommands(c, "Architecture", listCommand(), summaryCommand())
+	return c
 }
 
 // How to name a trained network, in help texts and in errors.
@@ -46,8 +50,8 @@ const (
 The network is the newest checkpoint of a run's folder or a cluster's job, a
 checkpoint file, or an exported model. For a sweep, its winning trial is used.
 You can also name pretrained weights: ORG/NAME on Hugging Face, a downloaded
-folder, a file with --model, or a model that has --pretrained weights, such as
-resnet18. A file or a job of that name takes precedence.`
+folder, or a built-in model such as resnet18, unless a file or a job has that
+name. A bare file of pretrained weights needs --model to name its architecture.`
 	aNetwork = "a run's folder, a .safetensors or .onnx file, a cluster's job, a sweep, or published weights"
 )
 
@@ -66,6 +70,7 @@ type networkFlags struct {
 func (f *networkFlags) flags(c *cobra.Command) {
 	c.Flags().BoolVar(&f.best, "best", false, "use the best epoch's checkpoint")
 	c.Flags().StringVar(&f.classNames, "class-names", "", "file of class names, one per line or as JSON (default the network's own)")
+	help.Model.Add(c.Flags(), "best", "class-names")
 	f.published.flags(c)
 	f.data.Flags(c, "the run's own")
 	f.cluster.Flags(c, client.DefaultTimeout)
@@ -75,6 +80,7 @@ func (f *networkFlags) flags(c *cobra.Command) {
 // precisionFlag adds --precision to a command that computes with a trained network.
 func precisionFlag(c *cobra.Command, precision *string) {
 	c.Flags().Var(cli.InferencePrecision(precision), "precision", "arithmetic: fp32, or int16 for 16-bit integer products (default: the network's own)")
+	help.Performance.Add(c.Flags(), "precision")
 }
 
 // A subject is what the arguments and flags of a command name.

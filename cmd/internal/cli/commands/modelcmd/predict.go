@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/formats/csvout"
@@ -30,44 +31,51 @@ func predictCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "predict RUN|JOB|FILE IMAGE...",
 		Short: "Classify images with a trained network",
-		Long: `Shows the five most probable classes of each image. Images are PNG, JPEG, GIF,
-BMP, WebP, TIFF or PNM files. Folders are read recursively, in alphabetical
-order. Each image is converted to grey or RGB and resized like the examples that
-the network was trained on. HEIC, AVIF, JPEG XL and JPEG 2000 files need an
-installed converter, such as ImageMagick.
+		Long: `Shows the five most probable classes of each image. Name a trained network, such
+as a run's folder or a model file, and then images or folders of images.
+
+Images are PNG, JPEG, GIF, BMP, WebP, TIFF or PNM files. HEIC, AVIF, JPEG XL and
+JPEG 2000 files need an installed converter, such as ImageMagick. Folders are
+read recursively, in alphabetical order. Each image is converted to grey or RGB
+and resized like the images that the network was trained on.
 
 You can also name an archive, WebDataset shards, Parquet files, arrays, a table
 of pixels or an imported set. They need no labels. Their images get names such
 as pets.zip/cat/1.jpg and test.parquet#7.
 
-If those examples are single figures on black, such as MNIST's digits, the
-command finds the figure in the image, cuts it out and centres it in the same
-way. The line above the classes says so. --as-is uses the whole image instead;
---invert then swaps light and dark.
+If the network was trained on single figures on black, such as MNIST's digits,
+the command finds the figure in each image, crops it and centres it. The output
+says when it did so. --as-is uses the whole image instead; add --invert if the
+figure is dark on light.
 
 A multi-label network gives each class an independent probability. All classes
 above their thresholds are shown, and marked as the image's labels.
 
 A model from ` + "`coordinator model calibrate`" + ` also marks unfamiliar images, which
-are probably of none of its classes. JSON and CSV then have the fields
-unfamiliar and distance.
+probably belong to none of its classes. JSON and CSV then have the fields
+"unfamiliar" and "distance".
 
 -o csv prints the columns file, label, score and error. An image has a row for
 its most probable class, or for each of its labels. -o jsonl prints a line of
 JSON for each image. A file that cannot be read gets a row with its error, and
-the exit code is 2.` + networkHelp,
+the exit code is 2.
+
+The flags for data sets and labels are rarely needed: they describe the data
+that the network was trained on. Of these, --background, --bands and --intensity
+also apply to the images.` + networkHelp,
 		Example: `  coordinator model predict runs/lenet-relu-1 seven.png
-  coordinator model predict runs/lenet-relu-1 scan.tif photo.jpg -o json
-  coordinator model predict runs/lenet-relu-1 scans --top 3 -o answers.csv`,
+  coordinator model predict runs/resnet18-1 photos --top 3 -o answers.csv
+  coordinator model predict model.safetensors scan.tif photo.jpg -o json`,
 		Args: cli.AtLeast(2, "a run's folder, a checkpoint or a cluster's job, and the images"),
 		RunE: f.run,
 	}
-	c.Flags().IntVar(&f.choice.top, "top", 0, "number of classes to show for each image (default 5, and 1 in CSV)")
+	c.Flags().IntVar(&f.choice.top, "top", 0, "classes for each image (default 5, and 1 in CSV)")
 	c.Flags().BoolVar(&f.choice.all, "all-scores", false, "show all classes; in CSV each gets a column")
 	f.flags(c)
 	f.speedFlags(c)
 	f.out.Flag(c, "file to write, .csv, .jsonl or .json", cli.JSONLines, cli.CSV)
 	outfile.Flag(c)
+	help.Common(c, "out", "top", "all-scores", "best", "output")
 	return c
 }
 

@@ -11,6 +11,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/inspect"
 	"convoy/internal/formats/rundir"
@@ -33,6 +34,7 @@ func (f *publishedFlags) flags(c *cobra.Command) {
 	c.Flags().StringVar(&f.model, "model", "", "architecture of pretrained weights that come without a config.json")
 	c.Flags().StringVar(&f.key, "weights-key", "", "state dict to load if the weights file has several, such as teacher")
 	c.Flags().StringArrayVar(&f.sets, "set", nil, "set the preprocessing for pretrained weights, as input.KEY=VALUE; may be repeated")
+	help.Model.Add(c.Flags(), "model", "weights-key", "set")
 	cli.SetsKey(c.Flags().Lookup("model"), "model")
 	cli.SetsKey(c.Flags().Lookup("weights-key"), "model.weights_key")
 	cli.SetsKey(c.Flags().Lookup("set"), inputKeys)

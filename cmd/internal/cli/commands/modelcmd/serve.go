@@ -16,6 +16,7 @@ import (
 	"convoy/client"
 	"convoy/cluster/metrics"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/page"
 	"convoy/cmd/internal/web/auth"
 	"convoy/data/imagefile"
@@ -43,7 +44,9 @@ func serveCommand() *cobra.Command {
 		Short: "Serve a model for inference over HTTP",
 		Long: `Runs an HTTP inference server. POST /predict takes an image as the request body
 or as a file in a multipart form. It returns [{"label", "score"}], highest score
-first, so Hugging Face's InferenceClient works with it. The web UI at / shows
+first, so Hugging Face's InferenceClient works with it.
+
+The web UI at / shows
 class activation maps. GET /health, /model and /metrics describe the server. On
 SIGTERM it finishes the requests in progress and exits. On SIGHUP it reads the
 model again without losing a request, and keeps the old one if that fails.
@@ -73,6 +76,8 @@ which keys are revoked.` + networkHelp,
 	f.speedFlags(c)
 	own.AddFlag(c.Flag("threads"))
 	own.AddFlag(c.Flag("precision"))
+	help.Server.Add(c.Flags(), "max-bytes", "max-pixels", "max-waiting", "upload-timeout")
+	help.Common(c, "listen", "best", "threads", "token-file", "http-cert", "http-key")
 	return c
 }
 

@@ -18,6 +18,7 @@ import (
 	"convoy/client/runs"
 	"convoy/cluster/resolve"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/inspect"
@@ -141,6 +142,8 @@ explains the rewrites. One that decides bits changes how results are rounded.`,
 	s.published.backbone = true
 	s.cluster.Flags(c, client.DefaultTimeout)
 	o.Flag(c)
+	help.Network.Add(c.Flags(), "auxiliary", "algorithm", "precision")
+	help.Common(c, "input", "classes", "batch", "plan", "output")
 	return c
 }
 

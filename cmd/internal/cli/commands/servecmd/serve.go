@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/serving"
 	"convoy/internal/system/failpoint"
@@ -64,5 +65,6 @@ Every flag can be set by an environment variable: CONVOY_RAFT_LISTEN sets
 		},
 	}
 	f.Flags(c.Flags())
+	help.Common(c, "init", "join", "token", "worker", "store", "listen")
 	return c
 }

@@ -15,6 +15,7 @@ import (
 	"convoy/client"
 	"convoy/cluster/admission"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/system/failure"
@@ -96,6 +97,8 @@ token after its first use.`,
 	c.Flags().StringVar(&f.authority, "authority", "", "sign with the authority in this folder, without asking the cluster")
 	c.Flags().StringVar(&f.advertise, "advertise", "", "addresses to print in the command, host:port,… (default: those of the coordinators)")
 	o.Flag(c)
+	help.Membership.Add(c.Flags(), "authority", "advertise")
+	help.Common(c, "role", "name", "valid", "uses")
 	return c
 }
 

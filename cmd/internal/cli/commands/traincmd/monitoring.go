@@ -12,6 +12,7 @@ import (
 	"convoy/cluster/metrics"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/page"
 	"convoy/cmd/internal/cli/parent"
 	"convoy/cmd/internal/cli/progress"
@@ -46,8 +47,10 @@ type monitoring struct {
 // attach adds the flags to a command that has its RunE.
 func (m *monitoring) attach(c *cobra.Command) {
 	m.c, m.meter, m.steps = c, progress.NewStages(c), progress.None{}
-	c.Flags().BoolVar(&m.web, "web", false, "serve the web UI on this machine, and print its links; --http implies it")
+	c.Flags().BoolVar(&m.web, "web", false, "serve the web UI, and print its links")
+	help.WebUI.Add(c.Flags(), "web")
 	m.http.Flags(c.Flags())
+	c.Flag("http").Usage += "; implies --web"
 	m.probes.Flags(c.Flags())
 	m.security.InsecureFlag(c.Flags(), "allow --http, --metrics-listen and --pprof-listen beyond loopback, without encryption or keys")
 	m.share.flags(c.Flags())

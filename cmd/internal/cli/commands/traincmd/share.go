@@ -17,6 +17,7 @@ import (
 	"convoy/client/runs"
 	"convoy/cluster/port"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -32,9 +33,10 @@ type sharing struct {
 }
 
 func (s *sharing) flags(flags *pflag.FlagSet) {
-	flags.BoolVar(&s.on, "share", false, "let other machines join as workers, and print the command for them; uses TLS")
+	flags.BoolVar(&s.on, "share", false, "let other machines join as workers, over TLS")
 	flags.StringVar(&s.listen, "listen", "", "with --share, the address to listen on (default: port "+client.DefaultPort+" of all interfaces, or a free port); with --distributed, HOST:0")
 	flags.StringVar(&s.advertise, "advertise", "", "with --share, the host:port to print for other machines (default: this machine's IP address)")
+	help.Distributed.Add(flags, "share", "listen", "advertise")
 }
 
 // open returns the listener, or nil without --share.

@@ -15,6 +15,7 @@ import (
 
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/parent"
@@ -46,30 +47,30 @@ func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "train",
 		Short: "Train or fine-tune a network on this machine",
-		Long: `Trains a network in this process. Without flags it trains lenet-relu on digits,
-a built-in data set. Use --data for your own images, and add --pretrained for
-transfer learning. ` + "`coordinator help job-file`" + ` lists the keys for --set, and
-explains how the defaults are chosen.
+		Long: `Trains a network on this machine. Use --data for your own images, with one
+folder for each class, and add --pretrained to download a pretrained network and
+fine-tune it. Without flags it trains a small network on built-in digits.
 
-Progress goes to stderr and the result to stdout. The run's folder has
-everything that --resume needs. Ctrl-C saves the current step and exits;
+Progress goes to stderr and the result to stdout. The run's folder has the model
+and everything that --resume needs. Ctrl-C saves the current step and exits;
 pressing it again exits immediately.
 
-With --share it prints a command by which other machines join as workers, at any
-time. Without that flag it opens no port. --plan-for chooses the settings with
-which a number of machines are faster than one.
+Settings that have no flag are keys of a job file, which --set can set too.
+` + "`coordinator help job-file`" + ` lists them, and explains the defaults.
 
-With --distributed, srun, mpirun or an Indexed Job starts the same command on
-each node. The tasks meet in the folder of --out, which all nodes must share.
-SIGTERM, SIGUSR1 and SIGUSR2 save the step, and the same command continues the
-run on any number of nodes.
+With --share it prints a command that other machines run to join as workers, at
+any time. Add --plan-for N to choose settings that train faster on N machines.
 
-Training is deterministic: neither --workers nor --threads changes the model. It
-uses the same code as a cluster: a Raft log with one voter, a parameter server
-and one or more workers.`,
+With --distributed, a launcher such as srun, mpirun or a Kubernetes Indexed Job
+starts the same command on each node. All nodes must share the folder of --out.
+SIGTERM, SIGUSR1 and SIGUSR2 save the current step and stop the run. Repeat the
+command to continue it, on any number of nodes.
+
+Training is deterministic: the model does not depend on --workers, --threads or
+the number of machines. The command opens no port unless a flag asks for one.`,
 		Example: `  coordinator train
-  coordinator train --data photos --resize 64 --epochs 10
   coordinator train --data photos --pretrained
+  coordinator train --data photos --resize 64 --epochs 10
   coordinator train --data photos --pretrained --share --plan-for 4
   srun coordinator train --distributed --data photos --out runs/a
   coordinator train --data photos --weights timm/resnet50.a1_in1k
@@ -91,6 +92,10 @@ and one or more workers.`,
 	progress.Flag(c)
 	f.output.Flag(c)
 	f.monitor.attach(c)
+	help.JobFile.Add(c.Flags(), "sweep")
+	help.Performance.Add(c.Flags(), "workers", "threads")
+	help.Distributed.Add(c.Flags(), "distributed")
+	help.Common(c, "data", "pretrained", "model", "epochs", "resize", "out", "resume", "share", "web")
 	return c
 }
 

@@ -23,6 +23,7 @@ import (
 	"convoy/cluster/compute"
 	"convoy/cluster/metrics"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/data/core"
 	"convoy/internal/system/failpoint"
@@ -82,7 +83,7 @@ Every flag can be set by an environment variable: CONVOY_NATS sets --nats.`,
 			return f.run(c.Context())
 		},
 	}
-	c.AddCommand(cli.Version("worker"))
+	help.AddCommands(c, "", cli.Version("worker"))
 	flags := c.Flags()
 	flags.StringVar(&f.join, "join", "", "address of a coordinator, host:port,…; replaces --addr and --nats, and with --token also --tls")
 	f.token.Flags(flags)
@@ -102,6 +103,11 @@ Every flag can be set by an environment variable: CONVOY_NATS sets --nats.`,
 	flags.StringVar(&f.peerAdvertise, "peer-advertise", "", "host:port at which other workers reach this one, if it differs from --peer-listen")
 	f.probes.Flags(flags)
 	f.logging.Flags(flags)
+	help.Membership.Add(flags, "id")
+	help.Addresses.Add(flags, "addr", "nats", "peer-listen", "peer-advertise")
+	help.Storage.Add(flags, "cache", "cache-size")
+	help.Performance.Add(flags, "data-memory")
+	help.Common(c, "join", "token", "threads", "background", "cache")
 	return c
 }
 

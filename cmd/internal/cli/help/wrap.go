@@ -1,27 +1,11 @@
-package cli
+package help
 
 import (
-	"fmt"
 	"regexp"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"convoy/internal/text/layout"
 )
-
-// fitHelp wraps the help of all commands to the width of stdout.
-func fitHelp(root *cobra.Command) {
-	help, usage := root.HelpFunc(), root.UsageTemplate()
-	root.SetHelpFunc(func(c *cobra.Command, args []string) {
-		width := layout.Page(c.OutOrStdout())
-		c.Long, c.Example = refilled(c.Long, width), continued(c.Example, width)
-		c.SetUsageTemplate(strings.NewReplacer(
-			".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", width),
-			"for more information about", "for more about").Replace(usage))
-		help(c, args)
-	})
-}
 
 // paragraph matches lines of prose. Indented lines are tables or code.
 var paragraph = regexp.MustCompile(`(?m)^\S.*(\n\S.*)*`)
