@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"convoy/gradient"
+	"convoy/internal/lists"
 )
 
 // Value is the value of a key in a resolved job.
@@ -62,19 +63,27 @@ func (f File) SideEffects(d Data, layout []gradient.Tensor) (notes []string) {
 	if causes == nil || f.origin.record {
 		return notes
 	}
-	cause := strings.Join(causes, " and ")
-	if i := slices.Index(changes, "stages"); i >= 0 {
-		notes, changes = append(notes, StagesAdapted+cause), slices.Delete(changes, i, i+1)
+	expected, surprising := changes, []string(nil)
+	if slices.ContainsFunc(causes, func(key string) bool { return !slices.Contains(everydayKeys, key) }) {
+		expected = lists.Where(changes, func(c string) bool { return c == "stages" })
+		surprising = lists.Where(changes, func(c string) bool { return c != "stages" })
 	}
-	if len(changes) > 0 {
-		notes = append(notes, fmt.Sprintf("because the job sets %s, other defaults change: %s; to keep an old value, add --set KEY=VALUE", cause, strings.Join(changes, ", ")))
+	cause := strings.Join(causes, " and ")
+	if len(expected) > 0 {
+		notes = append(notes, DefaultsAdapted+cause+": "+strings.Join(expected, ", "))
+	}
+	if len(surprising) > 0 {
+		notes = append(notes, fmt.Sprintf("because the job sets %s, other defaults change: %s; to keep an old value, add --set KEY=VALUE", cause, strings.Join(surprising, ", ")))
 	}
 	return notes
 }
 
-// StagesAdapted begins the note of SideEffects about the default stages. They follow ordinary keys
-// such as epochs, so the note asks for no action.
-const StagesAdapted = "the stages are adapted to "
+// everydayKeys are those whose users expect the other defaults to follow.
+var everydayKeys = []string{"epochs", "input.resize", "model.freeze"}
+
+// DefaultsAdapted begins the note of SideEffects that asks for no action. It names the stages, which
+// follow many keys, and the defaults that follow the epochs, the input size or the frozen layers.
+const DefaultsAdapted = "defaults are adapted to "
 
 // changedDefaults returns the defaults that differ from those of a job with the same subject, and
 // the typed keys that cause this. It knows no rule of the resolver, so it misses none.

@@ -54,7 +54,7 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 		return j, err
 	}
 	j.Notes = j.File.SideEffects(j.Recipe.Data, net.Layout())
-	j.Routine = lists.Where(j.Notes, func(note string) bool { return strings.HasPrefix(note, job.StagesAdapted) })
+	j.Routine = lists.Where(j.Notes, func(note string) bool { return strings.HasPrefix(note, job.DefaultsAdapted) })
 	if warning := j.Recipe.LastBatchWarning(net.Layout()); warning != "" {
 		j.Notes = append(j.Notes, warning)
 	}
@@ -170,14 +170,15 @@ func (l *loader) take(recorded job.Loaded) error {
 }
 
 // report puts the notes about a mapping first. They are routine if the weights are the model's pinned
-// ones and only the classifier is new: the user has chosen no file that could be the wrong one.
+// ones and at most the classifier is new: the user has chosen no file that could be the wrong one.
 func (l *loader) report(c *choices, p *mapping) {
 	notes := c.notes(p)
 	l.Notes = append(notes, l.Notes...)
 	m, _ := zoo.Find(l.File.Model)
 	pinned := m.Pretrained.Repository != "" && strings.Contains(l.File.Weights.From, m.Pretrained.Repository+"@")
-	onlyHeadIsNew := len(notes) <= 2 && !slices.ContainsFunc(p.layers, func(l *layer) bool { return l.head == (p.taken[l] != nil) })
-	if pinned && onlyHeadIsNew {
+	fresh := lists.Where(p.layers, func(l *layer) bool { return p.taken[l] == nil })
+	onlyHeadIsNew := len(fresh) == 1 && fresh[0].head && len(notes) == 2 // the count, and why the head is new
+	if pinned && (len(notes) == 1 || onlyHeadIsNew) {
 		l.Routine = slices.Concat(notes, l.Routine)
 	}
 }

@@ -241,14 +241,14 @@ func (c *cache) job(ctx context.Context, f job.File, g *given) (Job, error) {
 		j.Initial, _ = inspect.Start(filepath.Dir(f.At("")), start) // otherwise the cluster has it, or says that it lacks it
 	}
 	for _, note := range slices.Concat(j.Notes, set.Notes, resolve.PlanNotes(f, set.Manifest)) {
-		switch {
-		case slices.Contains(j.Routine, note):
-			c.details(note)
-		case c.trials: // each has other values
-			c.notes(changedValues.ReplaceAllString(note, ""))
-		default:
-			c.notes(note)
+		say := c.notes
+		if slices.Contains(j.Routine, note) {
+			say = c.details
 		}
+		if c.trials { // each has other values
+			note = changedValues.ReplaceAllString(note, "")
+		}
+		say(note)
 	}
 	c.warn(set.Warnings)
 	if lost := crop.InJob(j.Recipe, set.AspectRatios); lost != (crop.Loss{}) {

@@ -249,3 +249,17 @@ func TestPlanForSaysWhatItChooses(t *testing.T) {
 		t.Errorf("it changes %q; its notes:\n%s", silent, planned.notes)
 	}
 }
+
+func TestOnlyADryRunReportsTheUsualCase(t *testing.T) {
+	withPinnedLeNet(t)
+	const flags = " --job job.yaml --pretrained --epochs 2 --freeze backbone"
+	usual := []string{"as the weights were published", "layers start from the given weights", job.DefaultsAdapted}
+	wantAll(t, 0, "job submit --dry-run"+flags, usual...)
+	printed := wantAll(t, 0, "train --threads 1"+flags, "licence")
+	for _, note := range append(usual, "other defaults change") {
+		if strings.Contains(printed, note) {
+			t.Errorf("a run says %q:\n%s", note, printed)
+		}
+	}
+	wantAll(t, 0, "train --threads 1 --job job.yaml --weights net --epochs 1", "layers start from the given weights")
+}

@@ -103,7 +103,7 @@ func printNextSteps(out *cli.Printer, res *train.Result) {
 	var better, folds advice.Step
 	if errFile == nil && errRecipe == nil {
 		f.Data.Dir = nearby(f.Data.Dir)
-		better = advice.Better(f, r.Data, cmp.Or(res.CrossValidation.Scores(), res.Validation(), res.Test()), dir)
+		better = advice.Better(f, r.Data, cmp.Or(res.CrossValidation.Scores(), res.Validation(), res.Test()), platform.Operand(dir))
 		folds = advice.Folds(f, r.Data, path, data.IsImported)
 	}
 	for _, step := range []advice.Step{better, folds} {
@@ -111,7 +111,7 @@ func printNextSteps(out *cli.Printer, res *train.Result) {
 			next.Add(step.What, step.Args...)
 		}
 	}
-	if mistakes := advice.Mistakes(dir); (res.TestExamples > 0 || res.CrossValidation != nil) && !slices.Equal(mistakes, better.Args) {
+	if mistakes := advice.Mistakes(platform.Operand(dir)); (res.TestExamples > 0 || res.CrossValidation != nil) && !slices.Equal(mistakes, better.Args) {
 		next.Add("evaluate each class, and draw the worst mistakes", mistakes...)
 	}
 	next.Predict(dir)
