@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/lists"
 )
@@ -18,7 +19,6 @@ type Trials struct {
 	command *cobra.Command
 	sweep   *api.SweepRecord
 	meter   *progress.Stages
-	newest  string
 	ended   int
 }
 
@@ -32,21 +32,23 @@ func NewTrials(c *cobra.Command, sweep *api.SweepRecord) *Trials {
 func (t *Trials) Evaluated(number int, trial *api.Trial) {
 	line := trialLine(t.sweep, number, trial)
 	if stderr := t.command.ErrOrStderr(); progress.Redraws(stderr) {
-		t.newest = line
-		t.draw()
+		t.draw(line)
 	} else if !progress.Off(t.command) {
 		_, _ = fmt.Fprintln(stderr, line)
 	}
 }
 
-// Ended counts a trial that has ended.
-func (t *Trials) Ended() {
+// Ended counts a trial that has ended, and shows its outcome on a terminal.
+func (t *Trials) Ended(number int, trial *api.Trial) {
 	t.ended++
-	t.draw()
+	if progress.Redraws(t.command.ErrOrStderr()) {
+		t.draw(trialLine(t.sweep, number, trial) + "  " + apitext.Outcome(trial))
+	}
 }
 
-func (t *Trials) draw() {
-	t.meter.Show(t.newest, "ended", int64(t.ended), int64(len(t.sweep.GetTrials())))
+// draw shows a line as a new stage, so the meter estimates no time: trials differ in length.
+func (t *Trials) draw(line string) {
+	t.meter.Show(line, "ended", int64(t.ended), int64(len(t.sweep.GetTrials())))
 }
 
 // Interrupt erases the line until the next result, and calls print.

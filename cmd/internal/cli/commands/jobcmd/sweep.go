@@ -209,7 +209,7 @@ func watchSweep(c *cobra.Command, r *remote.Flags, from runs.Reader, s *api.Swee
 	defer x.FollowTrials(c.Context(), from, s)()
 	shown := follow.NewTrials(c, s)
 	done := r.Showing(shown)
-	s, err := runs.WatchTrials(c.Context(), from, s, shown.Evaluated, func(int, *api.Trial) { shown.Ended() })
+	s, err := runs.WatchTrials(c.Context(), from, s, shown.Evaluated, shown.Ended)
 	done()
 	_ = shown.Close() // the table follows in any case
 	if err != nil {

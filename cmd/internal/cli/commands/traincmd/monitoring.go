@@ -157,7 +157,7 @@ func (m *monitoring) show(event train.Event) {
 	case train.TrialEvaluated:
 		m.trials.Evaluated(e.Number, e.Trial)
 	case train.TrialEnded:
-		m.trials.Ended()
+		m.trials.Ended(e.Number, e.Trial)
 	}
 }
 
