@@ -146,7 +146,7 @@ python: ## ruff and mypy on Python, except the older scripts; ruff on notebooks
 
 .PHONY: python-test
 python-test: selection ## the Python package from a git URL and from a wheel; its tests, and the notebook in a real kernel
-	$(CHANGED) -reads README.md $@ tools/python-test.sh
+	$(CHANGED) -reads "README.md docs/guides/python.md" $@ tools/python-test.sh
 
 .PHONY: sim
 sim: ## SEEDS simulated clusters from seed FIRST on, and as many with lost disks and with rounds
@@ -265,7 +265,7 @@ images: ## the images convoy-coordinator and convoy-worker
 
 .PHONY: compose-test
 compose-test: build selection ## a Compose cluster through four kills and a reboot, with its client and a worker outside
-	$(CHANGED) $@ env COMPOSE="$(COMPOSE)" EPOCHS=$(EPOCHS) deploy/compose-test.sh
+	$(CHANGED) -reads docs/guides/docker-compose.md $@ env COMPOSE="$(COMPOSE)" EPOCHS=$(EPOCHS) deploy/compose-test.sh
 
 .PHONY: compose-upgrade
 compose-upgrade: build ## released Compose clusters open, move, and survive another project called deploy; needs root

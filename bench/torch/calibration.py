@@ -3,7 +3,8 @@
     calibration.py --coordinator bin/coordinator --work DIR --sets flowers eurosat -- --pretrained --freeze backbone
 
 A set has train/CLASS, and test/CLASS or val/CLASS. The flags after -- go to `train`. The results of
-commands are kept in DIR, so an interrupted measurement continues. bench/results/accuracy.md has the method.
+commands are kept in DIR, so an interrupted measurement continues.
+Each half of the test images gets the temperature that was fitted on the other half.
 """
 
 import argparse

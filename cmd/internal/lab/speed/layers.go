@@ -132,7 +132,7 @@ func names(model string) []string {
 	return []string{model}
 }
 
-// DefaultBatch returns the batch size of a model's results in bench/results.
+// DefaultBatch returns the batch size at which a model is measured.
 func DefaultBatch(model string) int {
 	switch {
 	case strings.HasPrefix(model, "lenet"):
