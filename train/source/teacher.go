@@ -90,8 +90,8 @@ func (c *cache) findTeacher(ctx context.Context, f *job.File) (t *taught, err er
 		t, err = c.packTeacher(ctx, &runs.Finder{Note: c.Note, Dial: func() (*client.Client, error) { return cl, nil }}, from)
 		return err
 	})
-	if address, none := noCluster(err); none {
-		return nil, fmt.Errorf("%w%s: %s (no cluster runs at %s)", missing, nearRun(from), wantTeacher, address)
+	if absent, is := asNoCluster(err); is {
+		return nil, fmt.Errorf("%w%s: %s (%w)", missing, nearRun(from), wantTeacher, absent)
 	} else if err != nil {
 		return nil, fmt.Errorf("%w%s, and no such job in the cluster (%s names it): %w", missing, nearRun(from), client.AddressVariable, err)
 	}

@@ -99,22 +99,28 @@ func (o Opener) weightsOfJob(ctx context.Context, name string, missing error) (s
 		s, err = weightsOf(ctx, &finder, name)
 		return errors.Join(err, finder.Close())
 	})
-	if address, none := noCluster(err); none {
-		return nil, fmt.Errorf("%w%s: %s (no cluster runs at %s)", missing, nearRun(name), wantWeights, address)
+	if absent, is := asNoCluster(err); is {
+		return nil, fmt.Errorf("%w%s: %s (%w)", missing, nearRun(name), wantWeights, absent)
 	} else if err != nil {
 		return nil, fmt.Errorf("%w, and no weights of such a job in the cluster (%s names it; a repository of Hugging Face is written ORG/NAME): %w", missing, client.AddressVariable, err)
 	}
 	return s, nil
 }
 
-// noCluster reports whether a call has failed because no process listens at the cluster's addresses.
-// A name that was sought there is then more likely a mistyped path than a job.
-func noCluster(err error) (addresses string, none bool) {
-	unreachable, is := errors.AsType[*client.UnreachableError](err)
-	if !is || slices.ContainsFunc(unreachable.Reasons, func(reason string) bool { return !strings.Contains(reason, "refused") }) {
-		return "", false
-	}
-	return strings.Join(unreachable.Addresses, ", "), true
+// noCluster says that no process listens at the cluster's addresses. A name that was sought there is
+// then more likely a mistyped path than a job, so it gives no advice on coordinators. It keeps its
+// cause, which decides the exit code.
+type noCluster struct{ cause *client.UnreachableError }
+
+func (e noCluster) Error() string {
+	return "no cluster runs at " + strings.Join(e.cause.Addresses, ", ")
+}
+
+func (e noCluster) Unwrap() error { return e.cause }
+
+func asNoCluster(err error) (noCluster, bool) {
+	cause, is := errors.AsType[*client.UnreachableError](err)
+	return noCluster{cause}, is && !slices.ContainsFunc(cause.Reasons, func(reason string) bool { return !strings.Contains(reason, "refused") })
 }
 
 // nearRun is neighbour, but also looks in the default folder of runs.
