@@ -1,7 +1,8 @@
 #!/bin/bash
-# Types what README shows under "A second machine" and "A cluster", each line on the computer that
-# the comment above it names, and each token as it was printed. A computer is a network namespace
-# with a home of its own, and a firewall that leaves only port 7070 open. Called by `make computers`.
+# Types what README shows under "A second machine" and "Jobs on several machines", each line on the
+# computer that the comment above it names, and each token as it was printed.
+# A computer is a network namespace with a home of its own, and a firewall that leaves only port
+# 7070 open. Called by `make computers`.
 #
 # README's job needs photos and pretrained weights. Set PHOTOS to a folder of classes to use them;
 # otherwise JOB replaces those flags. Name share or cluster to run only that part.
@@ -115,7 +116,7 @@ first() { laptop job list -o json | sed -n 's/^ *"job": "\(.*\)",$/\1/p' | head 
 past() { [ "$(laptop job status "$id" -o json | field step)" -ge "$1" ]; }
 
 cluster() {
-	local section="A cluster" founder submitter id line n
+	local section="Jobs on several machines" founder submitter id line n
 	start pc1 "$(typed "$section" 1)"
 	founder=$pid
 	await "lines of the founder" printed pc1.out "$section" 2 >"$work/line"

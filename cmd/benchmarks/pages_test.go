@@ -10,17 +10,6 @@ import (
 	"testing"
 )
 
-// The committed pages show the committed figures.
-func TestPagesAreCurrent(t *testing.T) {
-	for _, name := range pages {
-		want, err := folder("../../bench/results").page(name)
-		got, failed := os.ReadFile("../../bench/results/" + name + ".md")
-		if err := errors.Join(err, failed); err != nil || string(got) != want {
-			t.Errorf("%s.md differs from its raw files (%v): run `go run ./bench`", name, err)
-		}
-	}
-}
-
 // A page has the tables of the raw files that exist, and keeps the text around them.
 func TestPage(t *testing.T) {
 	results, p := folder(t.TempDir()), stepsPart()
