@@ -73,7 +73,7 @@ def enlarged(photos: list[pathlib.Path], folder: pathlib.Path) -> list[pathlib.P
 
 
 def in_graph(run: Run) -> Program:
-    return lambda image: list(run(image)["probabilities"])
+    return lambda image: list(run(numpy.array(image))["probabilities"])
 
 
 def in_timm(folder: pathlib.Path, classes: list[str]) -> Program:
