@@ -267,10 +267,14 @@ images: ## the images convoy-coordinator and convoy-worker
 compose-test: build selection ## a Compose cluster through four kills and a reboot, with its client and a worker outside
 	$(CHANGED) -reads docs/guides/docker-compose.md $@ env COMPOSE="$(COMPOSE)" EPOCHS=$(EPOCHS) deploy/compose-test.sh
 
+# The engine has no network, so the releases' modules are downloaded first.
 .PHONY: compose-upgrade
+compose-upgrade: COMMITS := 6ad6f9c3 89bc9c8b
 compose-upgrade: build ## released Compose clusters open, move, and survive another project called deploy; needs root
 	tools/need.sh dockerd:docker.io iptables ip:iproute2 $(filter docker-compose,$(COMPOSE))
-	COMPOSE="$(COMPOSE)" tools/engine.sh sh -c 'deploy/compose-test.sh 6ad6f9c3 && deploy/compose-test.sh 89bc9c8b'
+	for commit in $(COMMITS); do \
+		git archive --prefix bin/modules/ $$commit go.mod go.sum | tar -x && go -C bin/modules mod download || exit 1; done
+	COMPOSE="$(COMPOSE)" tools/engine.sh sh -c 'for commit in $(COMMITS); do deploy/compose-test.sh $$commit || exit 1; done'
 
 bin/helm: CONDA := kubernetes-helm=4
 bin/kubernetes: CONDA := kubernetes-server=1.34 kubernetes-client=1.34 etcd coredns

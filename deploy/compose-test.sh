@@ -217,12 +217,20 @@ intact() {
 	say "the job and the keys are there $1"
 }
 
+# released_images builds a release's images from its source. A release that compiles in a container
+# gets a base image of its own, because it needs other versions of the modules than this checkout.
+released_images() {
+	export CONVOY_GO_IMAGE=convoy-go-released
+	[ ! -e tools/go-image.sh ] || tools/go-image.sh "$CONVOY_GO_IMAGE" || return
+	deploy/images.sh
+}
+
 # upgrade COMMIT starts that commit's clusters with and without a project's name, and updates their source.
 upgrade() {
 	local source=$work/source named=$project named_job digest
 	mkdir "$source"
 	git archive "$1" | tar --extract --directory "$source"
-	(cd "$source" && deploy/images.sh >/dev/null)
+	(cd "$source" && released_images >/dev/null)
 	file=$source/deploy/compose.yml workers=1
 	found "$work/named"
 	named_job=$job
