@@ -87,21 +87,21 @@ func flagsOf(offer string) (r reading.Reading, err error) {
 }
 
 func needShell(t *testing.T) {
-	if _, err := exec.LookPath("sh"); err != nil {
-		t.Skip("offers are run through sh")
+	if _, err := exec.LookPath("bash"); err != nil {
+		t.Skip("offers are run through bash")
 	}
 }
 
 var shellResults sync.Map // by text
 
-// shellWords returns the arguments that sh makes of a text.
+// shellWords returns the arguments that bash makes of a text. Debian's sh lacks the quotes $'…'.
 func shellWords(text string) ([]string, error) {
 	words, _ := shellResults.LoadOrStore(text, sync.OnceValues(func() ([]string, error) {
-		sh := exec.Command("sh", "-c", `printf '%s\0' `+text)
+		sh := exec.Command("bash", "-c", `printf '%s\0' `+text)
 		sh.Dir = os.TempDir()
 		out, err := sh.CombinedOutput()
 		if err != nil {
-			return nil, fmt.Errorf("sh: %w: %s", err, out)
+			return nil, fmt.Errorf("bash: %w: %s", err, out)
 		}
 		return strings.Split(strings.TrimSuffix(string(out), "\x00"), "\x00"), nil
 	}))
