@@ -102,7 +102,7 @@ func (v *inventory) working(ctx context.Context, choices []reading.Choice, read 
 // checkStop keeps the offers of a stop that work. err is the ambiguity, or wraps it.
 func (v *inventory) checkStop(ctx context.Context, ambiguity *reading.Ambiguity, err error) error {
 	place := strings.TrimSuffix(err.Error(), ambiguity.Error())
-	kept, failure := v.working(ctx, ambiguity.Choices, nil)
+	kept, failure := v.working(ctx, slices.Concat(ambiguity.Choices, v.namesakeChoices(ctx)), nil)
 	if len(kept) == 0 {
 		return fmt.Errorf("%s%s; with %s: %s", place, ambiguity.Question, ambiguity.Choices[0].Add, failure.Error())
 	}

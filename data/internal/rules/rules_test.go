@@ -118,6 +118,7 @@ func TestEverySuspicionHasAnExample(t *testing.T) {
 		"folders of splits": {{files: "{half}/{pet}/{n}.png; a.csv" + byName, want: "--train-from ana --test-from bo"}},
 		"other labels":      {{files: inClasses + "a.csv:archivo,tiempo|{n}.png,{third}", want: "--labels a.csv"}},
 		"unread labels":     {{files: `{half}/{n}.png; survey.xml:<all>|<f name="{n}.png">{pet}</f>`, want: "survey.xml"}},
+		"namesakes":         {{files: "fotos/{n}.png; qzx/{n}.png; a.csv" + byName, want: "--exclude '**/qzx'"}},
 		"parts of names":    {{files: "{half}/{pet}_{n}.png", want: "--label-pattern"}, {files: inClasses + "{pet}/{n}.jpg", want: "--exclude '*.png'"}},
 		"partners": {
 			{files: inClasses + "{pet}/{n}_qzx.png", want: "--exclude '*_qzx.png'"},
@@ -185,6 +186,19 @@ func TestValuesOfASplitColumn(t *testing.T) {
 				t.Errorf("%s with %+v: %s, want %s", files, flags, got, want)
 			}
 		}
+	}
+}
+
+// TestAStopOffersATableWithNamesakes: the question is about the folders, but the table has the labels.
+func TestAStopOffersATableWithNamesakes(t *testing.T) {
+	v := example{files: "{half}/fotos/{n}.png; {half}/qzx/{n}.png; a.csv" + byName}.inventory(t)
+	_, err := v.with(reading.Reading{}).find(t.Context())
+	ambiguity, is := errors.AsType[*reading.Ambiguity](err)
+	if !is {
+		t.Fatal(err)
+	}
+	if got := v.checkStop(t.Context(), ambiguity, err).Error(); !strings.Contains(got, "--exclude '**/qzx'") {
+		t.Errorf("no offer leaves out the folders qzx: %s", got)
 	}
 }
 

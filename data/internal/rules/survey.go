@@ -21,6 +21,8 @@ type surveyed struct {
 	*labelTable
 	usual    bool           // replay tries it
 	size     int            // the number of rows with an image
+	unclear  int            // the number of rows that may mean several
+	alike    []string       // those of the first such row
 	columns  labels.Columns // that may hold labels
 	sure     bool           // their headings say so
 	aside    bool           // they seem to describe the files, as sizes and credits do
@@ -127,6 +129,10 @@ func (l *labelled) findImages(t *surveyed) {
 			t.images[row] = t.imageName(row)
 		} else if _, found, _ := l.imagesOf(t.labelTable, row, t.splitAt(row)); len(found) == 1 && !l.omits("", found[0]) {
 			t.images[row] = l.index.images[found[0]].path
+		} else if len(found) > 1 && len(found) <= mostChoices && !slices.ContainsFunc(found, func(i int) bool { return l.omits("", i) }) {
+			if t.unclear++; t.alike == nil {
+				t.alike = lists.Map(found, func(i int) string { return l.index.images[i].path })
+			}
 		}
 		if t.images[row] != "" {
 			t.size++

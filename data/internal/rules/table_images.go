@@ -2,7 +2,6 @@ package rules
 
 import (
 	"context"
-	"errors"
 	"path"
 	"path/filepath"
 	"slices"
@@ -14,9 +13,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/labels"
 	"convoy/data/internal/tree"
-	"convoy/internal/lists"
 	"convoy/internal/text/charset"
-	"convoy/job/reading"
 )
 
 // imageIndex finds the images that the cells of a table name. A name may lack the ending or folders,
@@ -207,29 +204,4 @@ func (x *imageIndex) has(cell string) bool { return len(x.meant(cell)) > 0 }
 // isEntry reports whether a cell names an image, here or elsewhere.
 func (x *imageIndex) isEntry(cell string) bool {
 	return imagefile.HasEnding(cell) && !strings.ContainsAny(cell, ",;|\t") || x.has(cell)
-}
-
-// whichNamesake asks which of several images of one name is meant. A choice leaves out all images that
-// differ from it as the others do: in a folder, or in the ending.
-func whichNamesake(question string, paths []string) error {
-	if len(paths) > mostChoices {
-		return errors.New(question)
-	}
-	d := &reading.Ambiguity{Question: question}
-	for i, path := range paths {
-		own := setOf(strings.Split(tree.Slashed(path), "/"))
-		patterns := lists.Map(slices.Delete(slices.Clone(paths), i, i+1), func(other string) string {
-			if name := lists.Find(strings.Split(tree.Slashed(filepath.Dir(other)), "/"), func(name string) bool { return !own[name] && name != "." }); name != "" {
-				if stem := strings.TrimRight(name, "0123456789"); stem != name && !strings.Contains("/"+tree.Slashed(path), "/"+stem) {
-					return "**/" + tree.Literal(stem) + "[0-9]*/*" // all parts of the copy
-				}
-				return "**/" + tree.Literal(name)
-			} else if ending := filepath.Ext(other); ending != filepath.Ext(path) && ending != "" {
-				return "*" + tree.Literal(ending)
-			}
-			return tree.Exactly(filepath.Dir(other)) + "/*" + tree.Literal(filepath.Ext(other))
-		})
-		d.Choices = append(d.Choices, reading.Choice{Meaning: "the rows mean files such as " + path, Add: tree.Excluding(strings.Join(slices.Compact(patterns), ","))})
-	}
-	return d
 }

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/data/internal/labels"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
 	"convoy/internal/text"
@@ -40,18 +39,15 @@ func (e *evidence) suspectUnread(ctx context.Context, s *listing) *reading.Ambig
 	if naming := e.naming(documents, s); len(naming) > 0 {
 		return ambiguity(few(naming), storage)
 	}
-	declares := func(t *surveyed) bool {
-		return isNamedLikeLabels(t.path) || t.Table.Table != nil && slices.ContainsFunc(t.Columns, labels.Declares)
-	}
 	unjoined := lists.Where(e.surveyed, e.isUnjoined)
 	if answerable := lists.Where(unjoined[:min(len(unjoined), mostChoices)], func(t *surveyed) bool { return e.works(ctx, labelsIn(t.flag())) }); answerable != nil {
-		d := &reading.Ambiguity{Question: fmt.Sprintf("%s may hold the labels (%s)", few(pathsOfTables(answerable)), answerable[0].why), Stops: storage || slices.ContainsFunc(answerable, declares)}
+		d := &reading.Ambiguity{Question: fmt.Sprintf("%s may hold the labels (%s)", few(pathsOfTables(answerable)), answerable[0].why), Stops: storage || slices.ContainsFunc(answerable, (*surveyed).declaresLabels)}
 		for _, paths := range append(lists.Map(pathsOfTables(answerable), func(path string) []string { return []string{path} }), pathsOfTables(answerable)) {
 			d.Choices = append(d.Choices, reading.Choice{Meaning: "the labels are in " + few(paths), Add: labelsIn(e.patternFor(paths))})
 		}
 		d.Choices = append(d.Choices, assume(foldersAreClasses))
 		return d
-	} else if t := lists.Find(unjoined, declares); t != nil {
+	} else if t := lists.Find(unjoined, (*surveyed).declaresLabels); t != nil {
 		return ambiguity(t.path, storage)
 	} else if storage && len(unjoined) > 0 {
 		return ambiguity(unjoined[0].path, false)

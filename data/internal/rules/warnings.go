@@ -25,6 +25,8 @@ var suspicions = []suspicion{
 	{"other labels", (*evidence).suspectOtherLabels},
 	// A file that names most images may hold their labels, and stops the command beside storage: ridge/1.png, survey.json.
 	{"unread labels", (*evidence).suspectUnread},
+	// So may a table whose rows each name several images: a/1.png, b/1.png, and 1.png,cat under file,label.
+	{"namesakes", (*evidence).suspectNamesakes},
 	// A part of the file names that recurs in several classes may be the label, or a channel: anna/cat_1.png.
 	{"parts of names", (*evidence).suspectNames},
 	// Images that repeat the names of others may be masks or thumbnails: 1.png, 1_mask.png.

@@ -1,0 +1,80 @@
+package rules
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"convoy/data/internal/labels"
+	"convoy/data/internal/tree"
+	"convoy/internal/lists"
+	"convoy/job/reading"
+)
+
+// A row that has only a file's name may mean several images, such as a photo and its mask. Then the
+// table gives no labels until the user has said which of them to leave out.
+
+// whichNamesake asks which of several images of one name is meant. A choice leaves out all images that
+// differ from it as the others do: in a folder, or in the ending.
+func whichNamesake(question string, paths []string) error {
+	if len(paths) > mostChoices {
+		return errors.New(question)
+	}
+	d := &reading.Ambiguity{Question: question}
+	for i, path := range paths {
+		own := setOf(strings.Split(tree.Slashed(path), "/"))
+		patterns := lists.Map(slices.Delete(slices.Clone(paths), i, i+1), func(other string) string {
+			if name := lists.Find(strings.Split(tree.Slashed(filepath.Dir(other)), "/"), func(name string) bool { return !own[name] && name != "." }); name != "" {
+				if stem := strings.TrimRight(name, "0123456789"); stem != name && !strings.Contains("/"+tree.Slashed(path), "/"+stem) {
+					return "**/" + tree.Literal(stem) + "[0-9]*/*" // all parts of the copy
+				}
+				return "**/" + tree.Literal(name)
+			} else if ending := filepath.Ext(other); ending != filepath.Ext(path) && ending != "" {
+				return "*" + tree.Literal(ending)
+			}
+			return tree.Exactly(filepath.Dir(other)) + "/*" + tree.Literal(filepath.Ext(other))
+		})
+		d.Choices = append(d.Choices, reading.Choice{Meaning: "the rows mean files such as " + path, Add: tree.Excluding(strings.Join(slices.Compact(patterns), ","))})
+	}
+	return d
+}
+
+// declaresLabels reports whether the name or a heading of t says that it has labels.
+func (t *surveyed) declaresLabels() bool {
+	return isNamedLikeLabels(t.path) || t.Table.Table != nil && slices.ContainsFunc(t.Columns, labels.Declares)
+}
+
+// namesakes asks which images are meant by a table of labels whose rows name several. It returns nil
+// if there is no such table.
+func (e *evidence) namesakes() *reading.Ambiguity {
+	t := lists.Find(e.surveyed, func(t *surveyed) bool { return t.alike != nil && !minor(t.unclear, len(t.Lines)) && t.declaresLabels() })
+	if t == nil || e.sourceChosen() {
+		return nil
+	}
+	question := t.path + " may hold the labels, but its rows each name several images, such as " + few(t.alike)
+	ambiguity, _ := errors.AsType[*reading.Ambiguity](whichNamesake(question, t.alike))
+	return ambiguity
+}
+
+func (e *evidence) suspectNamesakes(_ context.Context, s *listing) *reading.Ambiguity {
+	if len(s.tables) > 0 {
+		return nil
+	}
+	return e.namesakes()
+}
+
+// namesakeChoices returns further offers for a stop, since no other rule can offer such a table.
+func (v *inventory) namesakeChoices(ctx context.Context) []reading.Choice {
+	e := &evidence{inventory: v.with(reading.Reading{})}
+	if v.all == nil || v.sourceChosen() || e.list(ctx) != nil {
+		return nil
+	}
+	e.surveyed = e.survey(ctx)
+	ambiguity := e.namesakes()
+	if ambiguity == nil {
+		return nil
+	}
+	return ambiguity.Choices
+}
