@@ -13,6 +13,7 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
+	"convoy/job/reading"
 )
 
 // layout lists a set of class folders. A folder is a split if it has a split's name and holds folders
@@ -43,6 +44,11 @@ func findLayout(at tree.Location, top *tree.Folder, o dataset.Options) (*layout,
 		if all.find(top) == nil {
 			l, err = all, nil
 		}
+	} else if l.unpaired && !o.AsksForFolders() {
+		l.ambiguities = append(l.ambiguities, &reading.Ambiguity{
+			Question: "the folders of masks in " + l.Root + " are not used, but may be a class, since they do not have one file for each image",
+			Choices:  []reading.Choice{ownFolderIsClass, assume(foldersAreClasses)},
+		})
 	}
 	if n := len(l.others); n > 0 {
 		l.note("left out %s that %s, such as %s", text.NumberOf(n, "file"), dataset.Plural(n, "is not an image", "are not images"), l.others[0])

@@ -3,13 +3,16 @@ package rules
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"convoy/data/internal/decode"
 	"convoy/data/internal/labels"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
+	"convoy/job"
 	"convoy/job/reading"
 )
 
@@ -60,10 +63,33 @@ func (e *evidence) namesakes() *reading.Ambiguity {
 
 func (e *evidence) suspectNamesakes(_ context.Context, s *listing) *reading.Ambiguity {
 	if len(s.tables) > 0 {
-		return nil
+		return e.suspectOuterNamesakes(s)
 	}
 	return e.namesakes()
 }
+
+// suspectOuterNamesakes looks at a table in one folder whose rows have found images in another, although
+// the folder around both has images of these names too. Recorded runs depend on that choice, so it stays.
+func (e *evidence) suspectOuterNamesakes(s *listing) *reading.Ambiguity {
+	t := s.tables[0]
+	own := filepath.FromSlash(t.folder())
+	if t.content != nil || e.top == nil || own == "." || e.at.Tree.Excluded.Complete || t.Files.Count(hasFolder) > 0 {
+		return nil
+	}
+	around, examples := filepath.Dir(own), s.view()
+	outer := func(path string) string { return filepath.Join(around, filepath.Base(path)) }
+	unused := setOf(lists.Where(slices.Collect(e.top.ImagePaths()), func(path string) bool { _, used := examples[path]; return !used }))
+	passed := lists.Where(s.Files, func(f decode.File) bool { return filepath.Dir(f.Path) != own && unused[outer(f.Path)] })
+	if minor(len(passed), len(s.Files)) {
+		return nil
+	}
+	return &reading.Ambiguity{
+		Question: fmt.Sprintf("the rows of %s may also mean images such as %s; if they do, write ../ before each name", t.path, outer(passed[0].Path)),
+		Choices:  []reading.Choice{assume(reading.Choice{Meaning: "they mean files such as " + passed[0].Path, Add: tree.Excluding(job.TableNone)})},
+	}
+}
+
+func hasFolder(cell string) bool { return strings.ContainsAny(cell, `/\`) }
 
 // namesakeChoices returns further offers for a stop, since no other rule can offer such a table.
 func (v *inventory) namesakeChoices(ctx context.Context) []reading.Choice {

@@ -172,7 +172,8 @@ func (s *listing) findPartners() (derived, versions []*kind) {
 		all = lists.Where(all, func(v variant) bool { return members[family{v.rest, v.slot, f.Label}] > 1 })
 		for i, v := range all {
 			last := i+1 == len(all) || all[i+1].slot != v.slot
-			if few := members[family{v.rest, v.slot, f.Label}] <= mostChoices; last && few && !inGrid.MatchString(f.Path) {
+			tiles := v.slot < inFolder && inGrid.MatchString(f.Path)
+			if few := members[family{v.rest, v.slot, f.Label}] <= mostChoices; last && few && !tiles {
 				differing[v.slot].add(v.part, v.pattern(f.Path), f)
 			}
 		}

@@ -118,8 +118,15 @@ func TestEverySuspicionHasAnExample(t *testing.T) {
 		"folders of splits": {{files: "{half}/{pet}/{n}.png; a.csv" + byName, want: "--train-from ana --test-from bo"}},
 		"other labels":      {{files: inClasses + "a.csv:archivo,tiempo|{n}.png,{third}", want: "--labels a.csv"}},
 		"unread labels":     {{files: `{half}/{n}.png; survey.xml:<all>|<f name="{n}.png">{pet}</f>`, want: "survey.xml"}},
-		"namesakes":         {{files: "fotos/{n}.png; qzx/{n}.png; a.csv" + byName, want: "--exclude '**/qzx'"}},
-		"parts of names":    {{files: "{half}/{pet}_{n}.png", want: "--label-pattern"}, {files: inClasses + "{pet}/{n}.jpg", want: "--exclude '*.png'"}},
+		"namesakes": {
+			{files: "fotos/{n}.png; qzx/{n}.png; a.csv" + byName, want: "--exclude '**/qzx'"},
+			{files: "{n}.png; qzx/{n}.png; meta/a.csv" + byName, want: "may also mean images such as 100.png"},
+		},
+		"parts of names": {
+			{files: "{half}/{pet}_{n}.png", want: "--label-pattern"},
+			{files: inClasses + "{pet}/{n}.jpg", want: "--exclude '*.png'"},
+			{"{pet}/abc/{n}_r0_c0.png; {pet}/qzx/{n}_r0_c0.png", dataset.Options{Layout: levels(0, 0).Layout}, "--exclude qzx"},
+		},
 		"partners": {
 			{files: inClasses + "{pet}/{n}_qzx.png", want: "--exclude '*_qzx.png'"},
 			{files: inClasses + "{pet}/qzx_{n}.png", want: "--exclude 'qzx_*.png'"},
@@ -163,6 +170,20 @@ func TestPlainFoldersGetNoWarning(t *testing.T) {
 			t.Fatalf("%s: %v", files, err)
 		}
 		if warnings, err := v.warnings(t.Context(), s); warnings != nil || err != nil {
+			t.Errorf("%s: %v, %v", files, warnings, err)
+		}
+	}
+}
+
+// TestUnpairedMasksMayBeAClass: only a folder with one file for each image is left out without a warning.
+func TestUnpairedMasksMayBeAClass(t *testing.T) {
+	for files, want := range map[string]bool{"{pet}/raw/{n}.png; 0-8 {pet}/mask/{n}.png": true, "{pet}/raw/{n}.png; {pet}/mask/{n}.png": false} {
+		v := example{files: files}.inventory(t)
+		s, err := v.with(reading.Reading{}).find(t.Context())
+		if err != nil {
+			t.Fatalf("%s: %v", files, err)
+		}
+		if warnings, err := v.warnings(t.Context(), s); err != nil || strings.Contains(fmt.Sprint(warnings), "may be a class") != want {
 			t.Errorf("%s: %v, %v", files, warnings, err)
 		}
 	}

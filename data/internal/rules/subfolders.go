@@ -127,6 +127,8 @@ func pathsOf(folders []*tree.Folder) []string {
 	return lists.Map(folders, func(f *tree.Folder) string { return f.Path })
 }
 
+var ownFolderIsClass = reading.Choice{Meaning: "each image's own folder is its class", Add: labelsBy(`([^/]+)/[^/]+$`)}
+
 // choices returns what two levels of folders may mean, the likeliest first.
 func (n nesting) choices() (choices []reading.Choice) {
 	top, below := depth(n.outer[0]), depth(n.inner[0])
@@ -157,8 +159,7 @@ func (n nesting) choices() (choices []reading.Choice) {
 	for inner := below; inner > top; inner-- {
 		add("the inner folders are the classes", levels(inner, inner))
 	}
-	add("each image's own folder is its class", labelsBy(`([^/]+)/[^/]+$`))
-	choices = append(choices, outer)
+	choices = append(choices, ownFolderIsClass, outer)
 	if len(n.shared) == 0 {
 		return choices
 	}

@@ -137,7 +137,7 @@ func (l *labelled) imageOf(t *labelTable, row int, split string, claims map[int]
 		paths := lists.Map(found, func(i int) string { return l.index.images[i].path })
 		return 0, whichNamesake(fmt.Sprintf("%s names %.80q, which may be %s: write the whole path in the table, or leave out the other files", t.RowName(row), t.Files.Cell(row), few(paths)), paths)
 	}
-	if !strings.ContainsAny(t.Files.Cell(row), `/\`) {
+	if !hasFolder(t.Files.Cell(row)) {
 		return found[0], nil
 	}
 	before, claimed := claims[found[0]]
