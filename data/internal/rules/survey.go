@@ -130,7 +130,8 @@ func (l *labelled) findImages(t *surveyed) {
 		} else if _, found, _ := l.imagesOf(t.labelTable, row, t.splitAt(row)); len(found) == 1 && !l.omits("", found[0]) {
 			t.images[row] = l.index.images[found[0]].path
 		} else if len(found) > 1 && len(found) <= mostChoices && !slices.ContainsFunc(found, func(i int) bool { return l.omits("", i) }) {
-			if t.unclear++; t.alike == nil {
+			t.unclear++
+			if t.alike == nil {
 				t.alike = lists.Map(found, func(i int) string { return l.index.images[i].path })
 			}
 		}
