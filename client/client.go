@@ -6,7 +6,8 @@
 // addresses of coordinators that are added later. All calls can safely be repeated: a
 // request ID names a job, and a shard is named by its content. So a call retries during an
 // election or a restart. After a time limit it returns an error that names the addresses and
-// says what to do. Calls that wait for a job outlast a reboot: see Options.Timeout.
+// says what to do. Calls that wait for a job outlast a reboot: see Options.Timeout. A
+// submission lasts as long as the leader works on it.
 package client
 
 import (
@@ -225,10 +226,7 @@ func call[Request, Reply any](ctx context.Context, c *Client, limit time.Duratio
 func (c *Client) ask(ctx context.Context, limit time.Duration, do func(context.Context, replica) error) error {
 	a := c.attempts(limit)
 	for {
-		r := a.replica()
-		attempt, cancel := context.WithTimeout(ctx, a.share())
-		err := do(attempt, r)
-		cancel()
+		err := a.try(ctx, do)
 		if err == nil {
 			a.answered()
 			return nil
@@ -258,6 +256,8 @@ type attempts struct {
 	remedy   string          // see keyTrouble
 	refused  int             // how many of them take no connections
 	outage   outage
+
+	extensions int // see maxExtensions
 }
 
 func (c *Client) attempts(limit time.Duration) *attempts {

@@ -43,7 +43,8 @@ type fake struct {
 	health   *health.Server
 	breaks   int // model and row streams to break in the middle
 	keeper   *keeper
-	members  []string // addresses, as Cluster tells them
+	delay    func(ctx context.Context, method string) error // called by Submit and Status; may be nil
+	members  []string                                       // addresses, as Cluster tells them
 }
 
 func (f *fake) call() error {
@@ -57,8 +58,18 @@ func (f *fake) call() error {
 	return nil
 }
 
-func (f *fake) Submit(_ context.Context, r *api.SubmitRequest) (*api.SubmitResponse, error) {
-	if err := f.call(); err != nil {
+// slowCall is call after the delay of a method.
+func (f *fake) slowCall(ctx context.Context, method string) error {
+	if f.delay != nil {
+		if err := f.delay(ctx, method); err != nil {
+			return err
+		}
+	}
+	return f.call()
+}
+
+func (f *fake) Submit(ctx context.Context, r *api.SubmitRequest) (*api.SubmitResponse, error) {
+	if err := f.slowCall(ctx, "Submit"); err != nil {
 		return nil, err
 	}
 	f.mu.Lock()
@@ -86,8 +97,8 @@ func (f *fake) PutShard(_ context.Context, r *api.PutShardRequest) (*api.PutShar
 	return &api.PutShardResponse{}, nil
 }
 
-func (f *fake) Status(_ context.Context, r *api.JobRequest) (*api.JobStatus, error) {
-	if err := f.call(); err != nil {
+func (f *fake) Status(ctx context.Context, r *api.JobRequest) (*api.JobStatus, error) {
+	if err := f.slowCall(ctx, "Status"); err != nil {
 		return nil, err
 	}
 	if r.GetJob() != "known" {

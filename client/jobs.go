@@ -39,9 +39,9 @@ type Submission struct {
 }
 
 // Submit uploads the shards of the data set that the cluster does not have, and submits the
-// job.
+// job. It has no time limit while the leader answers. train.Prepare makes a Submission of any job file.
 func (c *Client) Submit(ctx context.Context, s Submission) (*api.JobStatus, error) {
-	return reuploading(func() (*api.JobStatus, error) { return c.submit(ctx, s) })
+	return reuploading(func() (*api.JobStatus, error) { return c.submit(submitting(ctx), s) })
 }
 
 // request uploads what a job needs, and returns the request that submits it.
@@ -67,15 +67,14 @@ func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 	if err != nil {
 		return nil, err
 	}
-	limit := ManifestLimit(c.timeout, request.Manifest)
 	for _, fold := range s.Folds {
 		own, err := c.request(ctx, fold)
 		if err != nil {
 			return nil, err
 		}
-		request.Folds, limit = append(request.Folds, own), ManifestLimit(limit+trialLimit, own.Manifest)
+		request.Folds = append(request.Folds, own)
 	}
-	response, err := call(ctx, c, limit, replica.Submit, request)
+	response, err := call(ctx, c, c.timeout, replica.Submit, request)
 	if err == nil {
 		c.putNames(ctx, s.Data)
 	}

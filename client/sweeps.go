@@ -4,7 +4,6 @@ import (
 	"context"
 	"iter"
 	"slices"
-	"time"
 
 	"google.golang.org/grpc"
 
@@ -13,9 +12,6 @@ import (
 	"convoy/digest"
 	"convoy/job"
 )
-
-// trialLimit is the time that a submission gets for each trial, beyond that of other calls.
-const trialLimit = 100 * time.Millisecond
 
 // SweepSubmission is a sweep to submit.
 type SweepSubmission struct {
@@ -33,19 +29,17 @@ type SweepSubmission struct {
 
 // SubmitSweep uploads what the trials need, and submits all of them or none.
 func (c *Client) SubmitSweep(ctx context.Context, s SweepSubmission) (*api.SweepRecord, error) {
-	return reuploading(func() (*api.SweepRecord, error) { return c.submitSweep(ctx, s) })
+	return reuploading(func() (*api.SweepRecord, error) { return c.submitSweep(submitting(ctx), s) })
 }
 
 func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.SweepRecord, err error) {
 	request := &api.SubmitSweepRequest{RequestId: s.RequestID, Owner: s.Owner, Plan: PlanOf(s.Sweep), Manifests: [][]byte{nil}}
-	limit := c.timeout + time.Duration(len(s.Sweep.Trials))*trialLimit
 	sent := map[*core.Set]uint32{nil: 0} // a data set's index into Manifests
 	for _, set := range s.Data {
 		if _, ok := sent[set]; !ok && err == nil {
 			var manifest []byte
 			manifest, err = c.provide(ctx, set)
 			sent[set], request.Manifests = uint32(len(request.Manifests)), append(request.Manifests, manifest)
-			limit = ManifestLimit(limit, manifest)
 		}
 	}
 	blobs, uploaded := slices.Concat(s.Initial, s.Teachers), map[digest.Sum]bool{}
@@ -72,7 +66,7 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 		}
 		request.Trials = append(request.Trials, trial)
 	}
-	if r, err = call(ctx, c, limit, replica.SubmitSweep, request); err == nil {
+	if r, err = call(ctx, c, c.timeout, replica.SubmitSweep, request); err == nil {
 		for set := range sent {
 			c.putNames(ctx, set)
 		}

@@ -18,6 +18,10 @@ import (
 // askLimit is how long a question to all coordinators may take.
 const askLimit = 10 * time.Second
 
+// storeLimit is how long a majority may take to store something. Only a slow disk or a slow machine needs it:
+// a coordinator that has stopped or hangs fails its connection's pings within seconds.
+const storeLimit = 10 * time.Minute
+
 // answer is that of one coordinator.
 type answer[T any] struct {
 	raftnode.Member

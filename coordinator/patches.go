@@ -138,7 +138,7 @@ func (s *shardService) StorePatch(ctx context.Context, patch *api.Patch) (*api.P
 
 // putOnMajority stores a shard on a majority of the coordinators. patch may be nil.
 func (s *shardService) putOnMajority(ctx context.Context, patch *api.Patch, whole *api.PutShardRequest) error {
-	return s.onMajority(ctx, askLimit, "the shard is stored", "start the coordinators that are missing and send it again",
+	return s.onMajority(ctx, storeLimit, "the shard is stored", "start the coordinators that are missing and send it again",
 		func(ctx context.Context, c storeClient) error { return c.store(ctx, patch, whole) })
 }
 

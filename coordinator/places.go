@@ -96,7 +96,7 @@ func (s placeService) storeManifest(ctx context.Context, m core.Manifest, deleti
 	if _, err := s.shards.StoreManifest(ctx, request); err != nil {
 		return err
 	}
-	return s.shards.onMajority(ctx, client.ManifestLimit(askLimit, request.Manifest), "the manifest is stored", "start the coordinators that are missing and submit again",
+	return s.shards.onMajority(ctx, client.ManifestLimit(storeLimit, request.Manifest), "the manifest is stored", "start the coordinators that are missing and submit again",
 		func(ctx context.Context, c storeClient) error {
 			_, err := c.StoreManifest(ctx, request)
 			return err

@@ -33,6 +33,10 @@ const copying = "copying into the run's folder"
 // pauseLimit is how long an interrupted run may take to save its state.
 const pauseLimit = 2 * time.Minute
 
+// stallLimit is how long a call waits for the coordinator in this process. Only a machine that stalls
+// delays its answer, and its failure ends the call anyway.
+const stallLimit = time.Hour
+
 // localCluster is the cluster inside this process.
 type localCluster struct {
 	*client.Client
@@ -80,7 +84,11 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 			defer cancel()
 			defer context.AfterFunc(watching, cancel)()
 			copied := func(p client.Progress) { s.emit(Progress{copying, "bytes", p.Done, p.Total}) }
-			own, err := client.Dial(server.Addr(), client.Options{Dialer: server.Dial, Keys: cfg.Keys, Timeout: client.DefaultTimeout, Progress: copied})
+			timeout := stallLimit
+			if cfg.Replicated { // the leader may be another process
+				timeout = client.DefaultTimeout
+			}
+			own, err := client.Dial(server.Addr(), client.Options{Dialer: server.Dial, Keys: cfg.Keys, Timeout: timeout, Progress: copied})
 			if err != nil {
 				return err
 			}
