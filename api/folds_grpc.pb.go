@@ -28,9 +28,9 @@ const (
 //
 // Folds gives the results of jobs that cross-validate. The leader answers.
 type FoldsClient interface {
-	// HeldOut returns a part of a finished job's held-out predictions, the file held-out.json. The
-	// first call starts to compute them, and a call waits a moment for that. They are a pure function
-	// of the job, so every leader gives the same bytes.
+	// HeldOut returns a part of the held-out predictions of a job whose model is trained, the file
+	// held-out.json. While they are computed, a call waits a moment. If that has failed, a call tries
+	// it again. They are a pure function of the job, so every leader gives the same bytes.
 	HeldOut(ctx context.Context, in *HeldOutRequest, opts ...grpc.CallOption) (*HeldOutResponse, error)
 }
 
@@ -58,9 +58,9 @@ func (c *foldsClient) HeldOut(ctx context.Context, in *HeldOutRequest, opts ...g
 //
 // Folds gives the results of jobs that cross-validate. The leader answers.
 type FoldsServer interface {
-	// HeldOut returns a part of a finished job's held-out predictions, the file held-out.json. The
-	// first call starts to compute them, and a call waits a moment for that. They are a pure function
-	// of the job, so every leader gives the same bytes.
+	// HeldOut returns a part of the held-out predictions of a job whose model is trained, the file
+	// held-out.json. While they are computed, a call waits a moment. If that has failed, a call tries
+	// it again. They are a pure function of the job, so every leader gives the same bytes.
 	HeldOut(context.Context, *HeldOutRequest) (*HeldOutResponse, error)
 	mustEmbedUnimplementedFoldsServer()
 }

@@ -296,9 +296,10 @@ func (x *ListRequest) GetPageToken() string {
 // JobQuery chooses jobs and their order. docs/guides/compare-runs.md has the syntax.
 type JobQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Where         []string               `protobuf:"bytes,1,rep,name=where,proto3" json:"where,omitempty"`                        // conditions that must all hold: "optimizer.lr>=0.05"
-	Sort          []string               `protobuf:"bytes,2,rep,name=sort,proto3" json:"sort,omitempty"`                          // keys, "-accuracy" for descending; then by submission
-	PageSize      uint32                 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"` // most jobs in an answer; 0 leaves it to the server
+	Where         []string               `protobuf:"bytes,1,rep,name=where,proto3" json:"where,omitempty"`                                    // conditions that must all hold: "optimizer.lr>=0.05"
+	Sort          []string               `protobuf:"bytes,2,rep,name=sort,proto3" json:"sort,omitempty"`                                      // keys, "-accuracy" for descending; then by submission
+	PageSize      uint32                 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`             // most jobs in an answer; 0 leaves it to the server
+	WithoutFolds  bool                   `protobuf:"varint,4,opt,name=without_folds,json=withoutFolds,proto3" json:"without_folds,omitempty"` // leave out the jobs that train the folds of another job
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -352,6 +353,13 @@ func (x *JobQuery) GetPageSize() uint32 {
 		return x.PageSize
 	}
 	return 0
+}
+
+func (x *JobQuery) GetWithoutFolds() bool {
+	if x != nil {
+		return x.WithoutFolds
+	}
+	return false
 }
 
 // ListResponse holds jobs in the order of submission. If the caller does not
@@ -1439,12 +1447,15 @@ type JobStatus struct {
 	TestMeasured      *Measured         `protobuf:"bytes,132,opt,name=test_measured,json=testMeasured,proto3" json:"test_measured,omitempty"`
 	ClassNames        map[uint32]string `protobuf:"bytes,133,rep,name=class_names,json=classNames,proto3" json:"class_names,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of the classes that the last evaluation's Measured mentions
 	Copies            *Copies           `protobuf:"bytes,134,opt,name=copies,proto3" json:"copies,omitempty"`
-	Course            *Course           `protobuf:"bytes,150,opt,name=course,proto3" json:"course,omitempty"`                                          // unset for a job of an earlier release
-	SecondsLeft       float64           `protobuf:"fixed64,151,opt,name=seconds_left,json=secondsLeft,proto3" json:"seconds_left,omitempty"`           // estimated time to the last epoch's end; 0 if unknown, or if the job takes no steps
-	AspectRatios      []float32         `protobuf:"fixed32,152,rep,packed,name=aspect_ratios,json=aspectRatios,proto3" json:"aspect_ratios,omitempty"` // as in SubmitRequest
-	Extraction        *Extraction       `protobuf:"bytes,153,opt,name=extraction,proto3" json:"extraction,omitempty"`                                  // while its next step waits for the features of frozen layers
-	DataWarnings      []string          `protobuf:"bytes,154,rep,name=data_warnings,json=dataWarnings,proto3" json:"data_warnings,omitempty"`          // as in SubmitRequest
-	Unfamiliar        uint32            `protobuf:"varint,170,opt,name=unfamiliar,proto3" json:"unfamiliar,omitempty"`                                 // unlabelled examples that the job's teacher keeps out, once its pass has ended
+	Course            *Course           `protobuf:"bytes,150,opt,name=course,proto3" json:"course,omitempty"`                                           // unset for a job of an earlier release
+	SecondsLeft       float64           `protobuf:"fixed64,151,opt,name=seconds_left,json=secondsLeft,proto3" json:"seconds_left,omitempty"`            // estimated time to the last epoch's end; 0 if unknown, or if the job takes no steps
+	AspectRatios      []float32         `protobuf:"fixed32,152,rep,packed,name=aspect_ratios,json=aspectRatios,proto3" json:"aspect_ratios,omitempty"`  // as in SubmitRequest
+	Extraction        *Extraction       `protobuf:"bytes,153,opt,name=extraction,proto3" json:"extraction,omitempty"`                                   // while its next step waits for the features of frozen layers
+	DataWarnings      []string          `protobuf:"bytes,154,rep,name=data_warnings,json=dataWarnings,proto3" json:"data_warnings,omitempty"`           // as in SubmitRequest
+	Unfamiliar        uint32            `protobuf:"varint,170,opt,name=unfamiliar,proto3" json:"unfamiliar,omitempty"`                                  // unlabelled examples that the job's teacher keeps out, once its pass has ended
+	CrossValidation   *CrossValidation  `protobuf:"bytes,180,opt,name=cross_validation,json=crossValidation,proto3" json:"cross_validation,omitempty"`  // of a finished job with folds
+	EvaluatingFolds   bool              `protobuf:"varint,181,opt,name=evaluating_folds,json=evaluatingFolds,proto3" json:"evaluating_folds,omitempty"` // its model and its folds are trained, and the result follows
+	FoldOf            string            `protobuf:"bytes,182,opt,name=fold_of,json=foldOf,proto3" json:"fold_of,omitempty"`                             // ID of the job whose fold it trains, or empty
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1869,6 +1880,27 @@ func (x *JobStatus) GetUnfamiliar() uint32 {
 		return x.Unfamiliar
 	}
 	return 0
+}
+
+func (x *JobStatus) GetCrossValidation() *CrossValidation {
+	if x != nil {
+		return x.CrossValidation
+	}
+	return nil
+}
+
+func (x *JobStatus) GetEvaluatingFolds() bool {
+	if x != nil {
+		return x.EvaluatingFolds
+	}
+	return false
+}
+
+func (x *JobStatus) GetFoldOf() string {
+	if x != nil {
+		return x.FoldOf
+	}
+	return ""
 }
 
 type MissingShardsRequest struct {
@@ -3090,11 +3122,12 @@ const file_jobs_proto_rawDesc = "" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12)\n" +
 	"\x05query\x18< \x01(\v2\x13.convoy.v1.JobQueryR\x05query\x12\x1d\n" +
 	"\n" +
-	"page_token\x18= \x01(\tR\tpageToken\"Q\n" +
+	"page_token\x18= \x01(\tR\tpageToken\"v\n" +
 	"\bJobQuery\x12\x14\n" +
 	"\x05where\x18\x01 \x03(\tR\x05where\x12\x12\n" +
 	"\x04sort\x18\x02 \x03(\tR\x04sort\x12\x1b\n" +
-	"\tpage_size\x18\x03 \x01(\rR\bpageSize\"\xa4\x01\n" +
+	"\tpage_size\x18\x03 \x01(\rR\bpageSize\x12#\n" +
+	"\rwithout_folds\x18\x04 \x01(\bR\fwithoutFolds\"\xa4\x01\n" +
 	"\fListResponse\x12(\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x14.convoy.v1.JobStatusR\x04jobs\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x18\n" +
@@ -3175,7 +3208,7 @@ const file_jobs_proto_rawDesc = "" +
 	" \x01(\x01R\vwaitSeconds\x12(\n" +
 	"\x06ranges\x18\v \x03(\v2\x10.convoy.v1.BlockR\x06ranges\x12\x18\n" +
 	"\areserve\x18\f \x01(\bR\areserve\x12,\n" +
-	"\aloading\x18\r \x01(\v2\x12.convoy.v1.LoadingR\aloading\"\xb5\x10\n" +
+	"\aloading\x18\r \x01(\v2\x12.convoy.v1.LoadingR\aloading\"\xc3\x11\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -3244,7 +3277,10 @@ const file_jobs_proto_rawDesc = "" +
 	"\rdata_warnings\x18\x9a\x01 \x03(\tR\fdataWarnings\x12\x1f\n" +
 	"\n" +
 	"unfamiliar\x18\xaa\x01 \x01(\rR\n" +
-	"unfamiliar\x1a>\n" +
+	"unfamiliar\x12F\n" +
+	"\x10cross_validation\x18\xb4\x01 \x01(\v2\x1a.convoy.v1.CrossValidationR\x0fcrossValidation\x12*\n" +
+	"\x10evaluating_folds\x18\xb5\x01 \x01(\bR\x0fevaluatingFolds\x12\x18\n" +
+	"\afold_of\x18\xb6\x01 \x01(\tR\x06foldOf\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a=\n" +
@@ -3470,15 +3506,16 @@ var file_jobs_proto_goTypes = []any{
 	(*Measured)(nil),               // 52: convoy.v1.Measured
 	(*Course)(nil),                 // 53: convoy.v1.Course
 	(*Extraction)(nil),             // 54: convoy.v1.Extraction
-	(*StepRow)(nil),                // 55: convoy.v1.StepRow
-	(*JobLabel)(nil),               // 56: convoy.v1.JobLabel
-	(*SubmitSweepRequest)(nil),     // 57: convoy.v1.SubmitSweepRequest
-	(*SweepRequest)(nil),           // 58: convoy.v1.SweepRequest
-	(*ListSweepsRequest)(nil),      // 59: convoy.v1.ListSweepsRequest
-	(*Ack)(nil),                    // 60: convoy.v1.Ack
-	(*LedgerRow)(nil),              // 61: convoy.v1.LedgerRow
-	(*SweepRecord)(nil),            // 62: convoy.v1.SweepRecord
-	(*ListSweepsResponse)(nil),     // 63: convoy.v1.ListSweepsResponse
+	(*CrossValidation)(nil),        // 55: convoy.v1.CrossValidation
+	(*StepRow)(nil),                // 56: convoy.v1.StepRow
+	(*JobLabel)(nil),               // 57: convoy.v1.JobLabel
+	(*SubmitSweepRequest)(nil),     // 58: convoy.v1.SubmitSweepRequest
+	(*SweepRequest)(nil),           // 59: convoy.v1.SweepRequest
+	(*ListSweepsRequest)(nil),      // 60: convoy.v1.ListSweepsRequest
+	(*Ack)(nil),                    // 61: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 62: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 63: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 64: convoy.v1.ListSweepsResponse
 }
 var file_jobs_proto_depIdxs = []int32{
 	43, // 0: convoy.v1.SubmitRequest.copies:type_name -> convoy.v1.Copies
@@ -3503,88 +3540,89 @@ var file_jobs_proto_depIdxs = []int32{
 	43, // 19: convoy.v1.JobStatus.copies:type_name -> convoy.v1.Copies
 	53, // 20: convoy.v1.JobStatus.course:type_name -> convoy.v1.Course
 	54, // 21: convoy.v1.JobStatus.extraction:type_name -> convoy.v1.Extraction
-	26, // 22: convoy.v1.HeldRequest.from:type_name -> convoy.v1.Member
-	26, // 23: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
-	41, // 24: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
-	0,  // 25: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
-	18, // 26: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
-	26, // 27: convoy.v1.HeldResponse.self:type_name -> convoy.v1.Member
-	42, // 28: convoy.v1.HeldResponse.unreached_ms:type_name -> convoy.v1.HeldResponse.UnreachedMsEntry
-	55, // 29: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
-	55, // 30: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
-	1,  // 31: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
-	3,  // 32: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
-	6,  // 33: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
-	6,  // 34: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
-	8,  // 35: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
-	6,  // 36: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
-	7,  // 37: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
-	7,  // 38: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	6,  // 39: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	11, // 40: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	12, // 41: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	14, // 42: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	15, // 43: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	16, // 44: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	21, // 45: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	23, // 46: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	56, // 47: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
-	57, // 48: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
-	58, // 49: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
-	58, // 50: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
-	59, // 51: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
-	58, // 52: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
-	25, // 53: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	29, // 54: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	31, // 55: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	60, // 56: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	11, // 57: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	6,  // 58: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	28, // 59: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	34, // 60: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	36, // 61: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	38, // 62: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	23, // 63: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	21, // 64: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	2,  // 65: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	5,  // 66: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	20, // 67: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	20, // 68: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	9,  // 69: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	20, // 70: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	20, // 71: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	20, // 72: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	10, // 73: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	61, // 74: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	13, // 75: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	13, // 76: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 77: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 78: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	22, // 79: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	24, // 80: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	20, // 81: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
-	62, // 82: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	62, // 83: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
-	62, // 84: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
-	63, // 85: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	62, // 86: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
-	27, // 87: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	30, // 88: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	32, // 89: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	33, // 90: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	61, // 91: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	9,  // 92: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	10, // 93: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	35, // 94: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	37, // 95: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	24, // 96: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	24, // 97: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	22, // 98: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	65, // [65:99] is the sub-list for method output_type
-	31, // [31:65] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	55, // 22: convoy.v1.JobStatus.cross_validation:type_name -> convoy.v1.CrossValidation
+	26, // 23: convoy.v1.HeldRequest.from:type_name -> convoy.v1.Member
+	26, // 24: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
+	41, // 25: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
+	0,  // 26: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
+	18, // 27: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
+	26, // 28: convoy.v1.HeldResponse.self:type_name -> convoy.v1.Member
+	42, // 29: convoy.v1.HeldResponse.unreached_ms:type_name -> convoy.v1.HeldResponse.UnreachedMsEntry
+	56, // 30: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
+	56, // 31: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
+	1,  // 32: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
+	3,  // 33: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
+	6,  // 34: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
+	6,  // 35: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
+	8,  // 36: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
+	6,  // 37: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
+	7,  // 38: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
+	7,  // 39: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
+	6,  // 40: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	11, // 41: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	12, // 42: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	14, // 43: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	15, // 44: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	16, // 45: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	21, // 46: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	23, // 47: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	57, // 48: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
+	58, // 49: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
+	59, // 50: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
+	59, // 51: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
+	60, // 52: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
+	59, // 53: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
+	25, // 54: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	29, // 55: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	31, // 56: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	61, // 57: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	11, // 58: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	6,  // 59: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	28, // 60: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	34, // 61: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	36, // 62: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	38, // 63: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	23, // 64: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	21, // 65: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	2,  // 66: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	5,  // 67: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	20, // 68: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	20, // 69: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	9,  // 70: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	20, // 71: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	20, // 72: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	20, // 73: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	10, // 74: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	62, // 75: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	13, // 76: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	13, // 77: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 78: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 79: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	22, // 80: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	24, // 81: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	20, // 82: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
+	63, // 83: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	63, // 84: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
+	63, // 85: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
+	64, // 86: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	63, // 87: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
+	27, // 88: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	30, // 89: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	32, // 90: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	33, // 91: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	62, // 92: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	9,  // 93: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	10, // 94: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	35, // 95: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	37, // 96: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	24, // 97: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	24, // 98: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	22, // 99: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	66, // [66:100] is the sub-list for method output_type
+	32, // [32:66] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_jobs_proto_init() }

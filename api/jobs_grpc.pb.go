@@ -59,7 +59,7 @@ type JobsClient interface {
 	// Pause pauses a job after its current step. It returns immediately, with the
 	// phase PAUSING while the last steps are being committed. Pausing a paused
 	// job changes nothing. For a job that has ended, the error is
-	// FAILED_PRECONDITION.
+	// FAILED_PRECONDITION. Like Resume and Cancel, it includes the job's folds.
 	Pause(ctx context.Context, in *TurnRequest, opts ...grpc.CallOption) (*JobStatus, error)
 	// Resume puts a paused job back into the queue, in the order of submission.
 	// When its turn comes, it continues from the step at which it was paused.
@@ -314,7 +314,7 @@ type JobsServer interface {
 	// Pause pauses a job after its current step. It returns immediately, with the
 	// phase PAUSING while the last steps are being committed. Pausing a paused
 	// job changes nothing. For a job that has ended, the error is
-	// FAILED_PRECONDITION.
+	// FAILED_PRECONDITION. Like Resume and Cancel, it includes the job's folds.
 	Pause(context.Context, *TurnRequest) (*JobStatus, error)
 	// Resume puts a paused job back into the queue, in the order of submission.
 	// When its turn comes, it continues from the step at which it was paused.

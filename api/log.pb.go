@@ -228,6 +228,7 @@ type Entry struct {
 	//	*Entry_TokenPut
 	//	*Entry_TokenUse
 	//	*Entry_JobUnfamiliar
+	//	*Entry_JobCrossValidated
 	Body          isEntry_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -563,6 +564,15 @@ func (x *Entry) GetJobUnfamiliar() *JobUnfamiliar {
 	return nil
 }
 
+func (x *Entry) GetJobCrossValidated() *JobCrossValidated {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_JobCrossValidated); ok {
+			return x.JobCrossValidated
+		}
+	}
+	return nil
+}
+
 type isEntry_Body interface {
 	isEntry_Body()
 }
@@ -695,6 +705,11 @@ type Entry_JobUnfamiliar struct {
 	JobUnfamiliar *JobUnfamiliar `protobuf:"bytes,170,opt,name=job_unfamiliar,json=jobUnfamiliar,proto3,oneof"`
 }
 
+type Entry_JobCrossValidated struct {
+	// The entries from here on need version 8.
+	JobCrossValidated *JobCrossValidated `protobuf:"bytes,180,opt,name=job_cross_validated,json=jobCrossValidated,proto3,oneof"`
+}
+
 func (*Entry_JobSubmit) isEntry_Body() {}
 
 func (*Entry_DataCommit) isEntry_Body() {}
@@ -757,6 +772,70 @@ func (*Entry_TokenUse) isEntry_Body() {}
 
 func (*Entry_JobUnfamiliar) isEntry_Body() {}
 
+func (*Entry_JobCrossValidated) isEntry_Body() {}
+
+// JobCrossValidated records the result of a job's folds, and finishes the job if it has waited for
+// that. A later entry can replace a problem, but not a result.
+type JobCrossValidated struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Result        *CrossValidation       `protobuf:"bytes,2,opt,name=result,proto3" json:"result,omitempty"`
+	Predictions   *DataCommit            `protobuf:"bytes,3,opt,name=predictions,proto3" json:"predictions,omitempty"` // of result's blob; unset with a problem
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobCrossValidated) Reset() {
+	*x = JobCrossValidated{}
+	mi := &file_log_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobCrossValidated) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobCrossValidated) ProtoMessage() {}
+
+func (x *JobCrossValidated) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobCrossValidated.ProtoReflect.Descriptor instead.
+func (*JobCrossValidated) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *JobCrossValidated) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *JobCrossValidated) GetResult() *CrossValidation {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
+func (x *JobCrossValidated) GetPredictions() *DataCommit {
+	if x != nil {
+		return x.Predictions
+	}
+	return nil
+}
+
 // JobUnfamiliar says how many unlabelled examples a job's teacher keeps out of training.
 type JobUnfamiliar struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -768,7 +847,7 @@ type JobUnfamiliar struct {
 
 func (x *JobUnfamiliar) Reset() {
 	*x = JobUnfamiliar{}
-	mi := &file_log_proto_msgTypes[1]
+	mi := &file_log_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -780,7 +859,7 @@ func (x *JobUnfamiliar) String() string {
 func (*JobUnfamiliar) ProtoMessage() {}
 
 func (x *JobUnfamiliar) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[1]
+	mi := &file_log_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -793,7 +872,7 @@ func (x *JobUnfamiliar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobUnfamiliar.ProtoReflect.Descriptor instead.
 func (*JobUnfamiliar) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{1}
+	return file_log_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *JobUnfamiliar) GetJob() string {
@@ -840,7 +919,7 @@ type JobSubmit struct {
 
 func (x *JobSubmit) Reset() {
 	*x = JobSubmit{}
-	mi := &file_log_proto_msgTypes[2]
+	mi := &file_log_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +931,7 @@ func (x *JobSubmit) String() string {
 func (*JobSubmit) ProtoMessage() {}
 
 func (x *JobSubmit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[2]
+	mi := &file_log_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +944,7 @@ func (x *JobSubmit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSubmit.ProtoReflect.Descriptor instead.
 func (*JobSubmit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{2}
+	return file_log_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *JobSubmit) GetRequestId() string {
@@ -1027,7 +1106,7 @@ type CardFacts struct {
 
 func (x *CardFacts) Reset() {
 	*x = CardFacts{}
-	mi := &file_log_proto_msgTypes[3]
+	mi := &file_log_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1039,7 +1118,7 @@ func (x *CardFacts) String() string {
 func (*CardFacts) ProtoMessage() {}
 
 func (x *CardFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[3]
+	mi := &file_log_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1052,7 +1131,7 @@ func (x *CardFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CardFacts.ProtoReflect.Descriptor instead.
 func (*CardFacts) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{3}
+	return file_log_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CardFacts) GetBackground() string {
@@ -1084,7 +1163,7 @@ type SweepPart struct {
 
 func (x *SweepPart) Reset() {
 	*x = SweepPart{}
-	mi := &file_log_proto_msgTypes[4]
+	mi := &file_log_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1096,7 +1175,7 @@ func (x *SweepPart) String() string {
 func (*SweepPart) ProtoMessage() {}
 
 func (x *SweepPart) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[4]
+	mi := &file_log_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1109,7 +1188,7 @@ func (x *SweepPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepPart.ProtoReflect.Descriptor instead.
 func (*SweepPart) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{4}
+	return file_log_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SweepPart) GetSweep() *SweepRecord {
@@ -1152,7 +1231,7 @@ type Needs struct {
 
 func (x *Needs) Reset() {
 	*x = Needs{}
-	mi := &file_log_proto_msgTypes[5]
+	mi := &file_log_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1164,7 +1243,7 @@ func (x *Needs) String() string {
 func (*Needs) ProtoMessage() {}
 
 func (x *Needs) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[5]
+	mi := &file_log_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1177,7 +1256,7 @@ func (x *Needs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Needs.ProtoReflect.Descriptor instead.
 func (*Needs) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{5}
+	return file_log_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Needs) GetCoordinator() uint64 {
@@ -1215,7 +1294,7 @@ type JobAdmit struct {
 
 func (x *JobAdmit) Reset() {
 	*x = JobAdmit{}
-	mi := &file_log_proto_msgTypes[6]
+	mi := &file_log_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1227,7 +1306,7 @@ func (x *JobAdmit) String() string {
 func (*JobAdmit) ProtoMessage() {}
 
 func (x *JobAdmit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[6]
+	mi := &file_log_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1240,7 +1319,7 @@ func (x *JobAdmit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobAdmit.ProtoReflect.Descriptor instead.
 func (*JobAdmit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{6}
+	return file_log_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *JobAdmit) GetJob() string {
@@ -1276,7 +1355,7 @@ type JobYield struct {
 
 func (x *JobYield) Reset() {
 	*x = JobYield{}
-	mi := &file_log_proto_msgTypes[7]
+	mi := &file_log_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1288,7 +1367,7 @@ func (x *JobYield) String() string {
 func (*JobYield) ProtoMessage() {}
 
 func (x *JobYield) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[7]
+	mi := &file_log_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1301,7 +1380,7 @@ func (x *JobYield) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobYield.ProtoReflect.Descriptor instead.
 func (*JobYield) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{7}
+	return file_log_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *JobYield) GetJob() string {
@@ -1329,7 +1408,7 @@ type JobDelete struct {
 
 func (x *JobDelete) Reset() {
 	*x = JobDelete{}
-	mi := &file_log_proto_msgTypes[8]
+	mi := &file_log_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1341,7 +1420,7 @@ func (x *JobDelete) String() string {
 func (*JobDelete) ProtoMessage() {}
 
 func (x *JobDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[8]
+	mi := &file_log_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1354,7 +1433,7 @@ func (x *JobDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDelete.ProtoReflect.Descriptor instead.
 func (*JobDelete) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{8}
+	return file_log_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *JobDelete) GetJobs() []string {
@@ -1383,7 +1462,7 @@ type Retention struct {
 
 func (x *Retention) Reset() {
 	*x = Retention{}
-	mi := &file_log_proto_msgTypes[9]
+	mi := &file_log_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1395,7 +1474,7 @@ func (x *Retention) String() string {
 func (*Retention) ProtoMessage() {}
 
 func (x *Retention) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[9]
+	mi := &file_log_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1408,7 +1487,7 @@ func (x *Retention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retention.ProtoReflect.Descriptor instead.
 func (*Retention) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{9}
+	return file_log_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Retention) GetMaxAgeSeconds() int64 {
@@ -1445,7 +1524,7 @@ type DataCommit struct {
 
 func (x *DataCommit) Reset() {
 	*x = DataCommit{}
-	mi := &file_log_proto_msgTypes[10]
+	mi := &file_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1457,7 +1536,7 @@ func (x *DataCommit) String() string {
 func (*DataCommit) ProtoMessage() {}
 
 func (x *DataCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[10]
+	mi := &file_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1470,7 +1549,7 @@ func (x *DataCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataCommit.ProtoReflect.Descriptor instead.
 func (*DataCommit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{10}
+	return file_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DataCommit) GetManifestDigest() []byte {
@@ -1506,7 +1585,7 @@ type DataDelete struct {
 
 func (x *DataDelete) Reset() {
 	*x = DataDelete{}
-	mi := &file_log_proto_msgTypes[11]
+	mi := &file_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1518,7 +1597,7 @@ func (x *DataDelete) String() string {
 func (*DataDelete) ProtoMessage() {}
 
 func (x *DataDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[11]
+	mi := &file_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1531,7 +1610,7 @@ func (x *DataDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataDelete.ProtoReflect.Descriptor instead.
 func (*DataDelete) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{11}
+	return file_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DataDelete) GetManifest() string {
@@ -1570,7 +1649,7 @@ type DataRecord struct {
 
 func (x *DataRecord) Reset() {
 	*x = DataRecord{}
-	mi := &file_log_proto_msgTypes[12]
+	mi := &file_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1582,7 +1661,7 @@ func (x *DataRecord) String() string {
 func (*DataRecord) ProtoMessage() {}
 
 func (x *DataRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[12]
+	mi := &file_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1595,7 +1674,7 @@ func (x *DataRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataRecord.ProtoReflect.Descriptor instead.
 func (*DataRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{12}
+	return file_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DataRecord) GetDeletions() uint64 {
@@ -1648,7 +1727,7 @@ type JobStart struct {
 
 func (x *JobStart) Reset() {
 	*x = JobStart{}
-	mi := &file_log_proto_msgTypes[13]
+	mi := &file_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1660,7 +1739,7 @@ func (x *JobStart) String() string {
 func (*JobStart) ProtoMessage() {}
 
 func (x *JobStart) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[13]
+	mi := &file_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1673,7 +1752,7 @@ func (x *JobStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStart.ProtoReflect.Descriptor instead.
 func (*JobStart) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{13}
+	return file_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *JobStart) GetJob() string {
@@ -1726,7 +1805,7 @@ type StepCommit struct {
 
 func (x *StepCommit) Reset() {
 	*x = StepCommit{}
-	mi := &file_log_proto_msgTypes[14]
+	mi := &file_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1738,7 +1817,7 @@ func (x *StepCommit) String() string {
 func (*StepCommit) ProtoMessage() {}
 
 func (x *StepCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[14]
+	mi := &file_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1751,7 +1830,7 @@ func (x *StepCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepCommit.ProtoReflect.Descriptor instead.
 func (*StepCommit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{14}
+	return file_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StepCommit) GetJob() string {
@@ -1808,7 +1887,7 @@ type CommittedRow struct {
 
 func (x *CommittedRow) Reset() {
 	*x = CommittedRow{}
-	mi := &file_log_proto_msgTypes[15]
+	mi := &file_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1820,7 +1899,7 @@ func (x *CommittedRow) String() string {
 func (*CommittedRow) ProtoMessage() {}
 
 func (x *CommittedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[15]
+	mi := &file_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1833,7 +1912,7 @@ func (x *CommittedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRow.ProtoReflect.Descriptor instead.
 func (*CommittedRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{15}
+	return file_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CommittedRow) GetGradientDigest() []byte {
@@ -1926,7 +2005,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1938,7 +2017,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1951,7 +2030,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{16}
+	return file_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Share) GetWorker() uint32 {
@@ -1986,7 +2065,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1998,7 +2077,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2011,7 +2090,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{17}
+	return file_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Block) GetLow() uint32 {
@@ -2042,7 +2121,7 @@ type CheckpointRecord struct {
 
 func (x *CheckpointRecord) Reset() {
 	*x = CheckpointRecord{}
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2054,7 +2133,7 @@ func (x *CheckpointRecord) String() string {
 func (*CheckpointRecord) ProtoMessage() {}
 
 func (x *CheckpointRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2067,7 +2146,7 @@ func (x *CheckpointRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRecord.ProtoReflect.Descriptor instead.
 func (*CheckpointRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{18}
+	return file_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CheckpointRecord) GetJob() string {
@@ -2102,7 +2181,7 @@ type JobCancel struct {
 
 func (x *JobCancel) Reset() {
 	*x = JobCancel{}
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2114,7 +2193,7 @@ func (x *JobCancel) String() string {
 func (*JobCancel) ProtoMessage() {}
 
 func (x *JobCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2127,7 +2206,7 @@ func (x *JobCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancel.ProtoReflect.Descriptor instead.
 func (*JobCancel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{19}
+	return file_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *JobCancel) GetJob() string {
@@ -2148,7 +2227,7 @@ type JobFinished struct {
 
 func (x *JobFinished) Reset() {
 	*x = JobFinished{}
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2160,7 +2239,7 @@ func (x *JobFinished) String() string {
 func (*JobFinished) ProtoMessage() {}
 
 func (x *JobFinished) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2173,7 +2252,7 @@ func (x *JobFinished) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFinished.ProtoReflect.Descriptor instead.
 func (*JobFinished) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{20}
+	return file_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *JobFinished) GetJob() string {
@@ -2209,7 +2288,7 @@ type JobFailed struct {
 
 func (x *JobFailed) Reset() {
 	*x = JobFailed{}
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2221,7 +2300,7 @@ func (x *JobFailed) String() string {
 func (*JobFailed) ProtoMessage() {}
 
 func (x *JobFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2234,7 +2313,7 @@ func (x *JobFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFailed.ProtoReflect.Descriptor instead.
 func (*JobFailed) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{21}
+	return file_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *JobFailed) GetJob() string {
@@ -2278,7 +2357,7 @@ type Ending struct {
 
 func (x *Ending) Reset() {
 	*x = Ending{}
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2290,7 +2369,7 @@ func (x *Ending) String() string {
 func (*Ending) ProtoMessage() {}
 
 func (x *Ending) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2303,7 +2382,7 @@ func (x *Ending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ending.ProtoReflect.Descriptor instead.
 func (*Ending) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{22}
+	return file_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Ending) GetPhase() Phase {
@@ -2337,7 +2416,7 @@ type JobEnd struct {
 
 func (x *JobEnd) Reset() {
 	*x = JobEnd{}
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2349,7 +2428,7 @@ func (x *JobEnd) String() string {
 func (*JobEnd) ProtoMessage() {}
 
 func (x *JobEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2362,7 +2441,7 @@ func (x *JobEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobEnd.ProtoReflect.Descriptor instead.
 func (*JobEnd) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{23}
+	return file_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *JobEnd) GetJob() string {
@@ -2385,7 +2464,7 @@ type JobLosses struct {
 
 func (x *JobLosses) Reset() {
 	*x = JobLosses{}
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2397,7 +2476,7 @@ func (x *JobLosses) String() string {
 func (*JobLosses) ProtoMessage() {}
 
 func (x *JobLosses) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2410,7 +2489,7 @@ func (x *JobLosses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobLosses.ProtoReflect.Descriptor instead.
 func (*JobLosses) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{24}
+	return file_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *JobLosses) GetJob() string {
@@ -2445,7 +2524,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2457,7 +2536,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2470,7 +2549,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{25}
+	return file_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Loss) GetWorker() string {
@@ -2508,7 +2587,7 @@ type JobLabel struct {
 
 func (x *JobLabel) Reset() {
 	*x = JobLabel{}
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2520,7 +2599,7 @@ func (x *JobLabel) String() string {
 func (*JobLabel) ProtoMessage() {}
 
 func (x *JobLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2533,7 +2612,7 @@ func (x *JobLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobLabel.ProtoReflect.Descriptor instead.
 func (*JobLabel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{26}
+	return file_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *JobLabel) GetJob() string {
@@ -2577,7 +2656,7 @@ type JobSuspect struct {
 
 func (x *JobSuspect) Reset() {
 	*x = JobSuspect{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2589,7 +2668,7 @@ func (x *JobSuspect) String() string {
 func (*JobSuspect) ProtoMessage() {}
 
 func (x *JobSuspect) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2602,7 +2681,7 @@ func (x *JobSuspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSuspect.ProtoReflect.Descriptor instead.
 func (*JobSuspect) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *JobSuspect) GetJob() string {
@@ -2639,7 +2718,7 @@ type JobPause struct {
 
 func (x *JobPause) Reset() {
 	*x = JobPause{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2651,7 +2730,7 @@ func (x *JobPause) String() string {
 func (*JobPause) ProtoMessage() {}
 
 func (x *JobPause) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2664,7 +2743,7 @@ func (x *JobPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPause.ProtoReflect.Descriptor instead.
 func (*JobPause) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *JobPause) GetJob() string {
@@ -2695,7 +2774,7 @@ type JobPaused struct {
 
 func (x *JobPaused) Reset() {
 	*x = JobPaused{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2707,7 +2786,7 @@ func (x *JobPaused) String() string {
 func (*JobPaused) ProtoMessage() {}
 
 func (x *JobPaused) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2720,7 +2799,7 @@ func (x *JobPaused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPaused.ProtoReflect.Descriptor instead.
 func (*JobPaused) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *JobPaused) GetJob() string {
@@ -2756,7 +2835,7 @@ type JobResume struct {
 
 func (x *JobResume) Reset() {
 	*x = JobResume{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2768,7 +2847,7 @@ func (x *JobResume) String() string {
 func (*JobResume) ProtoMessage() {}
 
 func (x *JobResume) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2781,7 +2860,7 @@ func (x *JobResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobResume.ProtoReflect.Descriptor instead.
 func (*JobResume) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *JobResume) GetJob() string {
@@ -2811,7 +2890,7 @@ type ClusterBegin struct {
 
 func (x *ClusterBegin) Reset() {
 	*x = ClusterBegin{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2823,7 +2902,7 @@ func (x *ClusterBegin) String() string {
 func (*ClusterBegin) ProtoMessage() {}
 
 func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2836,7 +2915,7 @@ func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBegin.ProtoReflect.Descriptor instead.
 func (*ClusterBegin) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ClusterBegin) GetUid() string {
@@ -2870,7 +2949,7 @@ type KeysRevoke struct {
 
 func (x *KeysRevoke) Reset() {
 	*x = KeysRevoke{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2882,7 +2961,7 @@ func (x *KeysRevoke) String() string {
 func (*KeysRevoke) ProtoMessage() {}
 
 func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2895,7 +2974,7 @@ func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRevoke.ProtoReflect.Descriptor instead.
 func (*KeysRevoke) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KeysRevoke) GetList() []byte {
@@ -2915,7 +2994,7 @@ type WebhookSwitch struct {
 
 func (x *WebhookSwitch) Reset() {
 	*x = WebhookSwitch{}
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2927,7 +3006,7 @@ func (x *WebhookSwitch) String() string {
 func (*WebhookSwitch) ProtoMessage() {}
 
 func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2940,7 +3019,7 @@ func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSwitch.ProtoReflect.Descriptor instead.
 func (*WebhookSwitch) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33}
+	return file_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *WebhookSwitch) GetOn() bool {
@@ -2960,7 +3039,7 @@ type WebhookDone struct {
 
 func (x *WebhookDone) Reset() {
 	*x = WebhookDone{}
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2972,7 +3051,7 @@ func (x *WebhookDone) String() string {
 func (*WebhookDone) ProtoMessage() {}
 
 func (x *WebhookDone) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2985,7 +3064,7 @@ func (x *WebhookDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookDone.ProtoReflect.Descriptor instead.
 func (*WebhookDone) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{34}
+	return file_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *WebhookDone) GetJob() string {
@@ -3005,7 +3084,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3017,7 +3096,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3030,7 +3109,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{35}
+	return file_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ClusterUpgrade) GetVersion() uint32 {
@@ -3066,7 +3145,7 @@ type Control struct {
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3078,7 +3157,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3091,7 +3170,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{36}
+	return file_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Control) GetSweeps() []*SweepRecord {
@@ -3219,7 +3298,7 @@ type TokenState struct {
 
 func (x *TokenState) Reset() {
 	*x = TokenState{}
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3231,7 +3310,7 @@ func (x *TokenState) String() string {
 func (*TokenState) ProtoMessage() {}
 
 func (x *TokenState) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3244,7 +3323,7 @@ func (x *TokenState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenState.ProtoReflect.Descriptor instead.
 func (*TokenState) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{37}
+	return file_log_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TokenState) GetIssuer() []byte {
@@ -3287,7 +3366,7 @@ type TokensEnable struct {
 
 func (x *TokensEnable) Reset() {
 	*x = TokensEnable{}
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3299,7 +3378,7 @@ func (x *TokensEnable) String() string {
 func (*TokensEnable) ProtoMessage() {}
 
 func (x *TokensEnable) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3312,7 +3391,7 @@ func (x *TokensEnable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokensEnable.ProtoReflect.Descriptor instead.
 func (*TokensEnable) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{38}
+	return file_log_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TokensEnable) GetIssuer() []byte {
@@ -3351,7 +3430,7 @@ type TokenRecord struct {
 
 func (x *TokenRecord) Reset() {
 	*x = TokenRecord{}
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3363,7 +3442,7 @@ func (x *TokenRecord) String() string {
 func (*TokenRecord) ProtoMessage() {}
 
 func (x *TokenRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3376,7 +3455,7 @@ func (x *TokenRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRecord.ProtoReflect.Descriptor instead.
 func (*TokenRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{39}
+	return file_log_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TokenRecord) GetId() string {
@@ -3435,7 +3514,7 @@ type TokenUse struct {
 
 func (x *TokenUse) Reset() {
 	*x = TokenUse{}
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3447,7 +3526,7 @@ func (x *TokenUse) String() string {
 func (*TokenUse) ProtoMessage() {}
 
 func (x *TokenUse) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3460,7 +3539,7 @@ func (x *TokenUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenUse.ProtoReflect.Descriptor instead.
 func (*TokenUse) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{40}
+	return file_log_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TokenUse) GetToken() *TokenRecord {
@@ -3505,7 +3584,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3517,7 +3596,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3530,7 +3609,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{41}
+	return file_log_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *KeyRecord) GetName() string {
@@ -3616,16 +3695,21 @@ type JobRecord struct {
 	Measuring          Measuring              `protobuf:"varint,132,opt,name=measuring,proto3,enum=convoy.v1.Measuring" json:"measuring,omitempty"`
 	// The thresholds of the last committed validation, until the job has ended. No Measured in a
 	// record has any.
-	Thresholds    []float32 `protobuf:"fixed32,133,rep,packed,name=thresholds,proto3" json:"thresholds,omitempty"`
-	Carded        bool      `protobuf:"varint,140,opt,name=carded,proto3" json:"carded,omitempty"` // its checkpoints have a card; the log decides it at the submission
-	Course        *Course   `protobuf:"bytes,150,opt,name=course,proto3" json:"course,omitempty"`  // set for a job submitted in version 4 of the log or later; only its rows have took_us
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Thresholds []float32 `protobuf:"fixed32,133,rep,packed,name=thresholds,proto3" json:"thresholds,omitempty"`
+	Carded     bool      `protobuf:"varint,140,opt,name=carded,proto3" json:"carded,omitempty"` // its checkpoints have a card; the log decides it at the submission
+	Course     *Course   `protobuf:"bytes,150,opt,name=course,proto3" json:"course,omitempty"`  // set for a job submitted in version 4 of the log or later; only its rows have took_us
+	// A cross-validation that was submitted in version 8 of the log or later finishes only with the
+	// result of its folds. After its last step it is trained: queued or paused, but never admitted.
+	AwaitsFolds     bool             `protobuf:"varint,180,opt,name=awaits_folds,json=awaitsFolds,proto3" json:"awaits_folds,omitempty"`
+	Trained         bool             `protobuf:"varint,181,opt,name=trained,proto3" json:"trained,omitempty"`
+	CrossValidation *CrossValidation `protobuf:"bytes,182,opt,name=cross_validation,json=crossValidation,proto3" json:"cross_validation,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3637,7 +3721,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3650,7 +3734,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{42}
+	return file_log_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *JobRecord) GetSubmit() *JobSubmit {
@@ -3982,6 +4066,27 @@ func (x *JobRecord) GetCourse() *Course {
 	return nil
 }
 
+func (x *JobRecord) GetAwaitsFolds() bool {
+	if x != nil {
+		return x.AwaitsFolds
+	}
+	return false
+}
+
+func (x *JobRecord) GetTrained() bool {
+	if x != nil {
+		return x.Trained
+	}
+	return false
+}
+
+func (x *JobRecord) GetCrossValidation() *CrossValidation {
+	if x != nil {
+		return x.CrossValidation
+	}
+	return nil
+}
+
 // Standing is what a job's evaluations so far decide.
 type Standing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3994,7 +4099,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4006,7 +4111,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4019,7 +4124,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{43}
+	return file_log_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Standing) GetBest() *Evaluated {
@@ -4058,7 +4163,7 @@ type Evaluated struct {
 
 func (x *Evaluated) Reset() {
 	*x = Evaluated{}
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4070,7 +4175,7 @@ func (x *Evaluated) String() string {
 func (*Evaluated) ProtoMessage() {}
 
 func (x *Evaluated) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4083,7 +4188,7 @@ func (x *Evaluated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
 func (*Evaluated) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{44}
+	return file_log_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Evaluated) GetStep() uint64 {
@@ -4155,7 +4260,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4167,7 +4272,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4180,7 +4285,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{45}
+	return file_log_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -4322,7 +4427,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4334,7 +4439,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4347,7 +4452,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{46}
+	return file_log_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Ack) GetJob() string {
@@ -4450,7 +4555,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4462,7 +4567,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4475,7 +4580,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{47}
+	return file_log_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -4629,7 +4734,7 @@ var File_log_proto protoreflect.FileDescriptor
 
 const file_log_proto_rawDesc = "" +
 	"\n" +
-	"\tlog.proto\x12\tconvoy.v1\x1a\fscores.proto\x1a\vsweep.proto\"\xbe\x0e\n" +
+	"\tlog.proto\x12\tconvoy.v1\x1a\fscores.proto\x1a\vsweep.proto\"\x8f\x0f\n" +
 	"\x05Entry\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x0e\n" +
@@ -4678,8 +4783,13 @@ const file_log_proto_rawDesc = "" +
 	"\rtokens_enable\x18\x82\x01 \x01(\v2\x17.convoy.v1.TokensEnableH\x00R\ftokensEnable\x126\n" +
 	"\ttoken_put\x18\x83\x01 \x01(\v2\x16.convoy.v1.TokenRecordH\x00R\btokenPut\x123\n" +
 	"\ttoken_use\x18\x84\x01 \x01(\v2\x13.convoy.v1.TokenUseH\x00R\btokenUse\x12B\n" +
-	"\x0ejob_unfamiliar\x18\xaa\x01 \x01(\v2\x18.convoy.v1.JobUnfamiliarH\x00R\rjobUnfamiliarB\x06\n" +
-	"\x04body\"=\n" +
+	"\x0ejob_unfamiliar\x18\xaa\x01 \x01(\v2\x18.convoy.v1.JobUnfamiliarH\x00R\rjobUnfamiliar\x12O\n" +
+	"\x13job_cross_validated\x18\xb4\x01 \x01(\v2\x1c.convoy.v1.JobCrossValidatedH\x00R\x11jobCrossValidatedB\x06\n" +
+	"\x04body\"\x92\x01\n" +
+	"\x11JobCrossValidated\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x122\n" +
+	"\x06result\x18\x02 \x01(\v2\x1a.convoy.v1.CrossValidationR\x06result\x127\n" +
+	"\vpredictions\x18\x03 \x01(\v2\x15.convoy.v1.DataCommitR\vpredictions\"=\n" +
 	"\rJobUnfamiliar\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1a\n" +
 	"\bexamples\x18\x02 \x01(\rR\bexamples\"\x95\x05\n" +
@@ -4909,7 +5019,7 @@ const file_log_proto_rawDesc = "" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
 	"\x06serial\x18\x03 \x01(\fR\x06serial\x12\x14\n" +
 	"\x05token\x18\x04 \x01(\tR\x05token\x12\x16\n" +
-	"\x06former\x18\x05 \x01(\bR\x06former\"\xb3\x0e\n" +
+	"\x06former\x18\x05 \x01(\bR\x06former\"\xba\x0f\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
@@ -4972,7 +5082,10 @@ const file_log_proto_rawDesc = "" +
 	"thresholds\x18\x85\x01 \x03(\x02R\n" +
 	"thresholds\x12\x17\n" +
 	"\x06carded\x18\x8c\x01 \x01(\bR\x06carded\x12*\n" +
-	"\x06course\x18\x96\x01 \x01(\v2\x11.convoy.v1.CourseR\x06course\x1a>\n" +
+	"\x06course\x18\x96\x01 \x01(\v2\x11.convoy.v1.CourseR\x06course\x12\"\n" +
+	"\fawaits_folds\x18\xb4\x01 \x01(\bR\vawaitsFolds\x12\x19\n" +
+	"\atrained\x18\xb5\x01 \x01(\bR\atrained\x12F\n" +
+	"\x10cross_validation\x18\xb6\x01 \x01(\v2\x1a.convoy.v1.CrossValidationR\x0fcrossValidation\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x83\x01\n" +
@@ -5083,156 +5196,162 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_log_proto_goTypes = []any{
-	(Cause)(0),               // 0: convoy.v1.Cause
-	(Phase)(0),               // 1: convoy.v1.Phase
-	(Measuring)(0),           // 2: convoy.v1.Measuring
-	(*Entry)(nil),            // 3: convoy.v1.Entry
-	(*JobUnfamiliar)(nil),    // 4: convoy.v1.JobUnfamiliar
-	(*JobSubmit)(nil),        // 5: convoy.v1.JobSubmit
-	(*CardFacts)(nil),        // 6: convoy.v1.CardFacts
-	(*SweepPart)(nil),        // 7: convoy.v1.SweepPart
-	(*Needs)(nil),            // 8: convoy.v1.Needs
-	(*JobAdmit)(nil),         // 9: convoy.v1.JobAdmit
-	(*JobYield)(nil),         // 10: convoy.v1.JobYield
-	(*JobDelete)(nil),        // 11: convoy.v1.JobDelete
-	(*Retention)(nil),        // 12: convoy.v1.Retention
-	(*DataCommit)(nil),       // 13: convoy.v1.DataCommit
-	(*DataDelete)(nil),       // 14: convoy.v1.DataDelete
-	(*DataRecord)(nil),       // 15: convoy.v1.DataRecord
-	(*JobStart)(nil),         // 16: convoy.v1.JobStart
-	(*StepCommit)(nil),       // 17: convoy.v1.StepCommit
-	(*CommittedRow)(nil),     // 18: convoy.v1.CommittedRow
-	(*Share)(nil),            // 19: convoy.v1.Share
-	(*Block)(nil),            // 20: convoy.v1.Block
-	(*CheckpointRecord)(nil), // 21: convoy.v1.CheckpointRecord
-	(*JobCancel)(nil),        // 22: convoy.v1.JobCancel
-	(*JobFinished)(nil),      // 23: convoy.v1.JobFinished
-	(*JobFailed)(nil),        // 24: convoy.v1.JobFailed
-	(*Ending)(nil),           // 25: convoy.v1.Ending
-	(*JobEnd)(nil),           // 26: convoy.v1.JobEnd
-	(*JobLosses)(nil),        // 27: convoy.v1.JobLosses
-	(*Loss)(nil),             // 28: convoy.v1.Loss
-	(*JobLabel)(nil),         // 29: convoy.v1.JobLabel
-	(*JobSuspect)(nil),       // 30: convoy.v1.JobSuspect
-	(*JobPause)(nil),         // 31: convoy.v1.JobPause
-	(*JobPaused)(nil),        // 32: convoy.v1.JobPaused
-	(*JobResume)(nil),        // 33: convoy.v1.JobResume
-	(*ClusterBegin)(nil),     // 34: convoy.v1.ClusterBegin
-	(*KeysRevoke)(nil),       // 35: convoy.v1.KeysRevoke
-	(*WebhookSwitch)(nil),    // 36: convoy.v1.WebhookSwitch
-	(*WebhookDone)(nil),      // 37: convoy.v1.WebhookDone
-	(*ClusterUpgrade)(nil),   // 38: convoy.v1.ClusterUpgrade
-	(*Control)(nil),          // 39: convoy.v1.Control
-	(*TokenState)(nil),       // 40: convoy.v1.TokenState
-	(*TokensEnable)(nil),     // 41: convoy.v1.TokensEnable
-	(*TokenRecord)(nil),      // 42: convoy.v1.TokenRecord
-	(*TokenUse)(nil),         // 43: convoy.v1.TokenUse
-	(*KeyRecord)(nil),        // 44: convoy.v1.KeyRecord
-	(*JobRecord)(nil),        // 45: convoy.v1.JobRecord
-	(*Standing)(nil),         // 46: convoy.v1.Standing
-	(*Evaluated)(nil),        // 47: convoy.v1.Evaluated
-	(*StepRow)(nil),          // 48: convoy.v1.StepRow
-	(*Ack)(nil),              // 49: convoy.v1.Ack
-	(*LedgerRow)(nil),        // 50: convoy.v1.LedgerRow
-	nil,                      // 51: convoy.v1.Control.SetsEntry
-	nil,                      // 52: convoy.v1.JobRecord.WorkersUsedEntry
-	(*SweepCancel)(nil),      // 53: convoy.v1.SweepCancel
-	(*Copies)(nil),           // 54: convoy.v1.Copies
-	(*SweepRecord)(nil),      // 55: convoy.v1.SweepRecord
-	(*Measured)(nil),         // 56: convoy.v1.Measured
-	(*Scores)(nil),           // 57: convoy.v1.Scores
-	(*Course)(nil),           // 58: convoy.v1.Course
+	(Cause)(0),                // 0: convoy.v1.Cause
+	(Phase)(0),                // 1: convoy.v1.Phase
+	(Measuring)(0),            // 2: convoy.v1.Measuring
+	(*Entry)(nil),             // 3: convoy.v1.Entry
+	(*JobCrossValidated)(nil), // 4: convoy.v1.JobCrossValidated
+	(*JobUnfamiliar)(nil),     // 5: convoy.v1.JobUnfamiliar
+	(*JobSubmit)(nil),         // 6: convoy.v1.JobSubmit
+	(*CardFacts)(nil),         // 7: convoy.v1.CardFacts
+	(*SweepPart)(nil),         // 8: convoy.v1.SweepPart
+	(*Needs)(nil),             // 9: convoy.v1.Needs
+	(*JobAdmit)(nil),          // 10: convoy.v1.JobAdmit
+	(*JobYield)(nil),          // 11: convoy.v1.JobYield
+	(*JobDelete)(nil),         // 12: convoy.v1.JobDelete
+	(*Retention)(nil),         // 13: convoy.v1.Retention
+	(*DataCommit)(nil),        // 14: convoy.v1.DataCommit
+	(*DataDelete)(nil),        // 15: convoy.v1.DataDelete
+	(*DataRecord)(nil),        // 16: convoy.v1.DataRecord
+	(*JobStart)(nil),          // 17: convoy.v1.JobStart
+	(*StepCommit)(nil),        // 18: convoy.v1.StepCommit
+	(*CommittedRow)(nil),      // 19: convoy.v1.CommittedRow
+	(*Share)(nil),             // 20: convoy.v1.Share
+	(*Block)(nil),             // 21: convoy.v1.Block
+	(*CheckpointRecord)(nil),  // 22: convoy.v1.CheckpointRecord
+	(*JobCancel)(nil),         // 23: convoy.v1.JobCancel
+	(*JobFinished)(nil),       // 24: convoy.v1.JobFinished
+	(*JobFailed)(nil),         // 25: convoy.v1.JobFailed
+	(*Ending)(nil),            // 26: convoy.v1.Ending
+	(*JobEnd)(nil),            // 27: convoy.v1.JobEnd
+	(*JobLosses)(nil),         // 28: convoy.v1.JobLosses
+	(*Loss)(nil),              // 29: convoy.v1.Loss
+	(*JobLabel)(nil),          // 30: convoy.v1.JobLabel
+	(*JobSuspect)(nil),        // 31: convoy.v1.JobSuspect
+	(*JobPause)(nil),          // 32: convoy.v1.JobPause
+	(*JobPaused)(nil),         // 33: convoy.v1.JobPaused
+	(*JobResume)(nil),         // 34: convoy.v1.JobResume
+	(*ClusterBegin)(nil),      // 35: convoy.v1.ClusterBegin
+	(*KeysRevoke)(nil),        // 36: convoy.v1.KeysRevoke
+	(*WebhookSwitch)(nil),     // 37: convoy.v1.WebhookSwitch
+	(*WebhookDone)(nil),       // 38: convoy.v1.WebhookDone
+	(*ClusterUpgrade)(nil),    // 39: convoy.v1.ClusterUpgrade
+	(*Control)(nil),           // 40: convoy.v1.Control
+	(*TokenState)(nil),        // 41: convoy.v1.TokenState
+	(*TokensEnable)(nil),      // 42: convoy.v1.TokensEnable
+	(*TokenRecord)(nil),       // 43: convoy.v1.TokenRecord
+	(*TokenUse)(nil),          // 44: convoy.v1.TokenUse
+	(*KeyRecord)(nil),         // 45: convoy.v1.KeyRecord
+	(*JobRecord)(nil),         // 46: convoy.v1.JobRecord
+	(*Standing)(nil),          // 47: convoy.v1.Standing
+	(*Evaluated)(nil),         // 48: convoy.v1.Evaluated
+	(*StepRow)(nil),           // 49: convoy.v1.StepRow
+	(*Ack)(nil),               // 50: convoy.v1.Ack
+	(*LedgerRow)(nil),         // 51: convoy.v1.LedgerRow
+	nil,                       // 52: convoy.v1.Control.SetsEntry
+	nil,                       // 53: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),       // 54: convoy.v1.SweepCancel
+	(*CrossValidation)(nil),   // 55: convoy.v1.CrossValidation
+	(*Copies)(nil),            // 56: convoy.v1.Copies
+	(*SweepRecord)(nil),       // 57: convoy.v1.SweepRecord
+	(*Measured)(nil),          // 58: convoy.v1.Measured
+	(*Scores)(nil),            // 59: convoy.v1.Scores
+	(*Course)(nil),            // 60: convoy.v1.Course
 }
 var file_log_proto_depIdxs = []int32{
-	5,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
-	13, // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
-	16, // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
-	17, // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
-	21, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
-	22, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
-	23, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
-	24, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
-	31, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
-	32, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
-	33, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
-	30, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
-	34, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	38, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
-	9,  // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
-	10, // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
-	7,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
-	53, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
-	11, // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
-	35, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
-	29, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
-	14, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
-	12, // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
-	36, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
-	37, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
-	26, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
-	27, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
-	41, // 27: convoy.v1.Entry.tokens_enable:type_name -> convoy.v1.TokensEnable
-	42, // 28: convoy.v1.Entry.token_put:type_name -> convoy.v1.TokenRecord
-	43, // 29: convoy.v1.Entry.token_use:type_name -> convoy.v1.TokenUse
-	4,  // 30: convoy.v1.Entry.job_unfamiliar:type_name -> convoy.v1.JobUnfamiliar
-	8,  // 31: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	54, // 32: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
-	6,  // 33: convoy.v1.JobSubmit.card:type_name -> convoy.v1.CardFacts
-	55, // 34: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
-	5,  // 35: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
-	12, // 36: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
-	12, // 37: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
-	18, // 38: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	19, // 39: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	56, // 40: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
-	0,  // 41: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
-	1,  // 42: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
-	0,  // 43: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
-	28, // 44: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
-	55, // 45: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
-	7,  // 46: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	45, // 47: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	51, // 48: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
-	12, // 49: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
-	45, // 50: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
-	40, // 51: convoy.v1.Control.tokens:type_name -> convoy.v1.TokenState
-	42, // 52: convoy.v1.TokenState.tokens:type_name -> convoy.v1.TokenRecord
-	44, // 53: convoy.v1.TokenState.keys:type_name -> convoy.v1.KeyRecord
-	44, // 54: convoy.v1.TokensEnable.keys:type_name -> convoy.v1.KeyRecord
-	42, // 55: convoy.v1.TokenUse.token:type_name -> convoy.v1.TokenRecord
-	44, // 56: convoy.v1.TokenUse.key:type_name -> convoy.v1.KeyRecord
-	5,  // 57: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	1,  // 58: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	16, // 59: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	21, // 60: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	52, // 61: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	46, // 62: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	47, // 63: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	21, // 64: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	25, // 65: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
-	27, // 66: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
-	0,  // 67: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
-	57, // 68: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
-	56, // 69: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
-	2,  // 70: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
-	58, // 71: convoy.v1.JobRecord.course:type_name -> convoy.v1.Course
-	47, // 72: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	47, // 73: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	57, // 74: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
-	56, // 75: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
-	19, // 76: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	56, // 77: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
-	21, // 78: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	19, // 79: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	56, // 80: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
-	15, // 81: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
-	82, // [82:82] is the sub-list for method output_type
-	82, // [82:82] is the sub-list for method input_type
-	82, // [82:82] is the sub-list for extension type_name
-	82, // [82:82] is the sub-list for extension extendee
-	0,  // [0:82] is the sub-list for field type_name
+	6,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
+	14, // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
+	17, // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
+	18, // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
+	22, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
+	23, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
+	24, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
+	25, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
+	32, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
+	33, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
+	34, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
+	31, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
+	35, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
+	39, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	10, // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
+	11, // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
+	8,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
+	54, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	12, // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
+	36, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
+	30, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
+	15, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
+	13, // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
+	37, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
+	38, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
+	27, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
+	28, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
+	42, // 27: convoy.v1.Entry.tokens_enable:type_name -> convoy.v1.TokensEnable
+	43, // 28: convoy.v1.Entry.token_put:type_name -> convoy.v1.TokenRecord
+	44, // 29: convoy.v1.Entry.token_use:type_name -> convoy.v1.TokenUse
+	5,  // 30: convoy.v1.Entry.job_unfamiliar:type_name -> convoy.v1.JobUnfamiliar
+	4,  // 31: convoy.v1.Entry.job_cross_validated:type_name -> convoy.v1.JobCrossValidated
+	55, // 32: convoy.v1.JobCrossValidated.result:type_name -> convoy.v1.CrossValidation
+	14, // 33: convoy.v1.JobCrossValidated.predictions:type_name -> convoy.v1.DataCommit
+	9,  // 34: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
+	56, // 35: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
+	7,  // 36: convoy.v1.JobSubmit.card:type_name -> convoy.v1.CardFacts
+	57, // 37: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	6,  // 38: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
+	13, // 39: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
+	13, // 40: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
+	19, // 41: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	20, // 42: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	58, // 43: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
+	0,  // 44: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
+	1,  // 45: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
+	0,  // 46: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
+	29, // 47: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
+	57, // 48: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	8,  // 49: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
+	46, // 50: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	52, // 51: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
+	13, // 52: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
+	46, // 53: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
+	41, // 54: convoy.v1.Control.tokens:type_name -> convoy.v1.TokenState
+	43, // 55: convoy.v1.TokenState.tokens:type_name -> convoy.v1.TokenRecord
+	45, // 56: convoy.v1.TokenState.keys:type_name -> convoy.v1.KeyRecord
+	45, // 57: convoy.v1.TokensEnable.keys:type_name -> convoy.v1.KeyRecord
+	43, // 58: convoy.v1.TokenUse.token:type_name -> convoy.v1.TokenRecord
+	45, // 59: convoy.v1.TokenUse.key:type_name -> convoy.v1.KeyRecord
+	6,  // 60: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	1,  // 61: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	17, // 62: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	22, // 63: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	53, // 64: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	47, // 65: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	48, // 66: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	22, // 67: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	26, // 68: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
+	28, // 69: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
+	0,  // 70: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
+	59, // 71: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
+	58, // 72: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
+	2,  // 73: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
+	60, // 74: convoy.v1.JobRecord.course:type_name -> convoy.v1.Course
+	55, // 75: convoy.v1.JobRecord.cross_validation:type_name -> convoy.v1.CrossValidation
+	48, // 76: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	48, // 77: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	59, // 78: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
+	58, // 79: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
+	20, // 80: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	58, // 81: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
+	22, // 82: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	20, // 83: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	58, // 84: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
+	16, // 85: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	86, // [86:86] is the sub-list for method output_type
+	86, // [86:86] is the sub-list for method input_type
+	86, // [86:86] is the sub-list for extension type_name
+	86, // [86:86] is the sub-list for extension extendee
+	0,  // [0:86] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -5274,15 +5393,16 @@ func file_log_proto_init() {
 		(*Entry_TokenPut)(nil),
 		(*Entry_TokenUse)(nil),
 		(*Entry_JobUnfamiliar)(nil),
+		(*Entry_JobCrossValidated)(nil),
 	}
-	file_log_proto_msgTypes[26].OneofWrappers = []any{}
+	file_log_proto_msgTypes[27].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   50,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

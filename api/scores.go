@@ -115,3 +115,12 @@ func SplitOfAll[J any](jobs []J, validates func(J) bool) string {
 func (r *SweepRecord) Split() string {
 	return SplitOfAll(r.GetTrials(), func(t *Trial) bool { return t.Validation != nil })
 }
+
+// Pooled returns the figures of the job's folds without a loss, or nil.
+func (s *JobStatus) Pooled() *Scores {
+	v := s.GetCrossValidation()
+	if v == nil {
+		return nil
+	}
+	return &Scores{Accuracy: v.Accuracy, Measured: &Measured{Metrics: v.Metrics}}
+}

@@ -202,6 +202,140 @@ func (x *Measured) GetRarestExamples() uint32 {
 	return 0
 }
 
+// CrossValidation is the pooled result of a job's folds.
+type CrossValidation struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Folds       uint32                 `protobuf:"varint,1,opt,name=folds,proto3" json:"folds,omitempty"`
+	Examples    uint32                 `protobuf:"varint,2,opt,name=examples,proto3" json:"examples,omitempty"`
+	Accuracy    float64                `protobuf:"fixed64,3,opt,name=accuracy,proto3" json:"accuracy,omitempty"` // of all held-out predictions, 0 to 1
+	Low         float64                `protobuf:"fixed64,4,opt,name=low,proto3" json:"low,omitempty"`           // low and high bound its 95 % confidence interval
+	High        float64                `protobuf:"fixed64,5,opt,name=high,proto3" json:"high,omitempty"`
+	Metrics     []*Metric              `protobuf:"bytes,6,rep,name=metrics,proto3" json:"metrics,omitempty"`
+	MultiLabel  bool                   `protobuf:"varint,7,opt,name=multi_label,json=multiLabel,proto3" json:"multi_label,omitempty"`
+	Suspects    uint32                 `protobuf:"varint,8,opt,name=suspects,proto3" json:"suspects,omitempty"`
+	Temperature float32                `protobuf:"fixed32,9,opt,name=temperature,proto3" json:"temperature,omitempty"` // 0 if the examples are too few for a calibration
+	// The file held-out.json, with the calibration, is stored as a blob until the job is deleted.
+	Manifest      string `protobuf:"bytes,10,opt,name=manifest,proto3" json:"manifest,omitempty"`
+	Bytes         uint64 `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Problem       string `protobuf:"bytes,12,opt,name=problem,proto3" json:"problem,omitempty"` // why there is no result; the other fields are then unset
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CrossValidation) Reset() {
+	*x = CrossValidation{}
+	mi := &file_scores_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CrossValidation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CrossValidation) ProtoMessage() {}
+
+func (x *CrossValidation) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CrossValidation.ProtoReflect.Descriptor instead.
+func (*CrossValidation) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *CrossValidation) GetFolds() uint32 {
+	if x != nil {
+		return x.Folds
+	}
+	return 0
+}
+
+func (x *CrossValidation) GetExamples() uint32 {
+	if x != nil {
+		return x.Examples
+	}
+	return 0
+}
+
+func (x *CrossValidation) GetAccuracy() float64 {
+	if x != nil {
+		return x.Accuracy
+	}
+	return 0
+}
+
+func (x *CrossValidation) GetLow() float64 {
+	if x != nil {
+		return x.Low
+	}
+	return 0
+}
+
+func (x *CrossValidation) GetHigh() float64 {
+	if x != nil {
+		return x.High
+	}
+	return 0
+}
+
+func (x *CrossValidation) GetMetrics() []*Metric {
+	if x != nil {
+		return x.Metrics
+	}
+	return nil
+}
+
+func (x *CrossValidation) GetMultiLabel() bool {
+	if x != nil {
+		return x.MultiLabel
+	}
+	return false
+}
+
+func (x *CrossValidation) GetSuspects() uint32 {
+	if x != nil {
+		return x.Suspects
+	}
+	return 0
+}
+
+func (x *CrossValidation) GetTemperature() float32 {
+	if x != nil {
+		return x.Temperature
+	}
+	return 0
+}
+
+func (x *CrossValidation) GetManifest() string {
+	if x != nil {
+		return x.Manifest
+	}
+	return ""
+}
+
+func (x *CrossValidation) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *CrossValidation) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
 // Course sums up how a job's training has gone.
 type Course struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -220,7 +354,7 @@ type Course struct {
 
 func (x *Course) Reset() {
 	*x = Course{}
-	mi := &file_scores_proto_msgTypes[2]
+	mi := &file_scores_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -232,7 +366,7 @@ func (x *Course) String() string {
 func (*Course) ProtoMessage() {}
 
 func (x *Course) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[2]
+	mi := &file_scores_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -245,7 +379,7 @@ func (x *Course) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Course.ProtoReflect.Descriptor instead.
 func (*Course) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{2}
+	return file_scores_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Course) GetLast() *EpochSummary {
@@ -304,7 +438,7 @@ type EpochSummary struct {
 
 func (x *EpochSummary) Reset() {
 	*x = EpochSummary{}
-	mi := &file_scores_proto_msgTypes[3]
+	mi := &file_scores_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -316,7 +450,7 @@ func (x *EpochSummary) String() string {
 func (*EpochSummary) ProtoMessage() {}
 
 func (x *EpochSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[3]
+	mi := &file_scores_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -329,7 +463,7 @@ func (x *EpochSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochSummary.ProtoReflect.Descriptor instead.
 func (*EpochSummary) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{3}
+	return file_scores_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *EpochSummary) GetEpoch() uint32 {
@@ -378,7 +512,7 @@ type Metric struct {
 
 func (x *Metric) Reset() {
 	*x = Metric{}
-	mi := &file_scores_proto_msgTypes[4]
+	mi := &file_scores_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -390,7 +524,7 @@ func (x *Metric) String() string {
 func (*Metric) ProtoMessage() {}
 
 func (x *Metric) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[4]
+	mi := &file_scores_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -403,7 +537,7 @@ func (x *Metric) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metric.ProtoReflect.Descriptor instead.
 func (*Metric) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{4}
+	return file_scores_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Metric) GetName() string {
@@ -442,7 +576,7 @@ type Copies struct {
 
 func (x *Copies) Reset() {
 	*x = Copies{}
-	mi := &file_scores_proto_msgTypes[5]
+	mi := &file_scores_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -454,7 +588,7 @@ func (x *Copies) String() string {
 func (*Copies) ProtoMessage() {}
 
 func (x *Copies) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[5]
+	mi := &file_scores_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -467,7 +601,7 @@ func (x *Copies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copies.ProtoReflect.Descriptor instead.
 func (*Copies) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{5}
+	return file_scores_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Copies) GetValidation() uint32 {
@@ -575,7 +709,22 @@ const file_scores_proto_rawDesc = "" +
 	"thresholds\x12\x1c\n" +
 	"\toccurring\x18\a \x01(\rR\toccurring\x12\x16\n" +
 	"\x06labels\x18\b \x01(\rR\x06labels\x12'\n" +
-	"\x0frarest_examples\x18\t \x01(\rR\x0erarestExamples\"\xe8\x01\n" +
+	"\x0frarest_examples\x18\t \x01(\rR\x0erarestExamples\"\xdd\x02\n" +
+	"\x0fCrossValidation\x12\x14\n" +
+	"\x05folds\x18\x01 \x01(\rR\x05folds\x12\x1a\n" +
+	"\bexamples\x18\x02 \x01(\rR\bexamples\x12\x1a\n" +
+	"\baccuracy\x18\x03 \x01(\x01R\baccuracy\x12\x10\n" +
+	"\x03low\x18\x04 \x01(\x01R\x03low\x12\x12\n" +
+	"\x04high\x18\x05 \x01(\x01R\x04high\x12+\n" +
+	"\ametrics\x18\x06 \x03(\v2\x11.convoy.v1.MetricR\ametrics\x12\x1f\n" +
+	"\vmulti_label\x18\a \x01(\bR\n" +
+	"multiLabel\x12\x1a\n" +
+	"\bsuspects\x18\b \x01(\rR\bsuspects\x12 \n" +
+	"\vtemperature\x18\t \x01(\x02R\vtemperature\x12\x1a\n" +
+	"\bmanifest\x18\n" +
+	" \x01(\tR\bmanifest\x12\x14\n" +
+	"\x05bytes\x18\v \x01(\x04R\x05bytes\x12\x18\n" +
+	"\aproblem\x18\f \x01(\tR\aproblem\"\xe8\x01\n" +
 	"\x06Course\x12+\n" +
 	"\x04last\x18\x01 \x01(\v2\x17.convoy.v1.EpochSummaryR\x04last\x12/\n" +
 	"\x06staged\x18\x02 \x01(\v2\x17.convoy.v1.EpochSummaryR\x06staged\x12\x19\n" +
@@ -623,26 +772,28 @@ func file_scores_proto_rawDescGZIP() []byte {
 	return file_scores_proto_rawDescData
 }
 
-var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_scores_proto_goTypes = []any{
-	(*Scores)(nil),       // 0: convoy.v1.Scores
-	(*Measured)(nil),     // 1: convoy.v1.Measured
-	(*Course)(nil),       // 2: convoy.v1.Course
-	(*EpochSummary)(nil), // 3: convoy.v1.EpochSummary
-	(*Metric)(nil),       // 4: convoy.v1.Metric
-	(*Copies)(nil),       // 5: convoy.v1.Copies
+	(*Scores)(nil),          // 0: convoy.v1.Scores
+	(*Measured)(nil),        // 1: convoy.v1.Measured
+	(*CrossValidation)(nil), // 2: convoy.v1.CrossValidation
+	(*Course)(nil),          // 3: convoy.v1.Course
+	(*EpochSummary)(nil),    // 4: convoy.v1.EpochSummary
+	(*Metric)(nil),          // 5: convoy.v1.Metric
+	(*Copies)(nil),          // 6: convoy.v1.Copies
 }
 var file_scores_proto_depIdxs = []int32{
 	1, // 0: convoy.v1.Scores.measured:type_name -> convoy.v1.Measured
-	4, // 1: convoy.v1.Measured.metrics:type_name -> convoy.v1.Metric
-	3, // 2: convoy.v1.Course.last:type_name -> convoy.v1.EpochSummary
-	3, // 3: convoy.v1.Course.staged:type_name -> convoy.v1.EpochSummary
-	3, // 4: convoy.v1.Course.lowest:type_name -> convoy.v1.EpochSummary
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	5, // 1: convoy.v1.Measured.metrics:type_name -> convoy.v1.Metric
+	5, // 2: convoy.v1.CrossValidation.metrics:type_name -> convoy.v1.Metric
+	4, // 3: convoy.v1.Course.last:type_name -> convoy.v1.EpochSummary
+	4, // 4: convoy.v1.Course.staged:type_name -> convoy.v1.EpochSummary
+	4, // 5: convoy.v1.Course.lowest:type_name -> convoy.v1.EpochSummary
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_scores_proto_init() }
@@ -656,7 +807,7 @@ func file_scores_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scores_proto_rawDesc), len(file_scores_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

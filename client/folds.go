@@ -6,7 +6,7 @@ import (
 	"convoy/api"
 )
 
-// HeldOut returns the held-out predictions of a finished job with data.folds, as held-out.json has
+// HeldOut returns the held-out predictions of a trained job with data.folds, as held-out.json has
 // them, but without the names of the files. It waits for the folds, and tells progress how many
 // have their predictions. progress may be nil.
 func (c *Client) HeldOut(ctx context.Context, job string, progress func(folds int)) (content []byte, err error) {

@@ -17,6 +17,8 @@ type Query struct {
 	Where []string // conditions that must all hold: "optimizer.lr>=0.05", "tag=baseline"
 	Sort  []string // keys; "-accuracy" puts the highest first
 	Limit int      // most jobs to return; 0 means all
+	// WithoutFolds lists a cross-validation as one job. Earlier releases ignore it.
+	WithoutFolds bool
 }
 
 func (q Query) parse() (*query.Query, error) {
@@ -55,7 +57,7 @@ func (c *Client) Search(ctx context.Context, q Query) (jobs []*api.JobStatus, to
 	if err != nil {
 		return nil, 0, err
 	}
-	request := &api.ListRequest{Paged: true, Query: &api.JobQuery{Where: parsed.Where(), Sort: q.Sort}}
+	request := &api.ListRequest{Paged: true, Query: &api.JobQuery{Where: parsed.Where(), Sort: q.Sort, WithoutFolds: q.WithoutFolds}}
 	seen := map[string]bool{} // a running job may move to a later page
 	for {
 		request.Query.PageSize = uint32(min(max(0, q.Limit-len(jobs)), math.MaxInt32))
@@ -95,7 +97,7 @@ func (c *Client) SearchPage(ctx context.Context, q Query, token string) (Page, e
 	if err != nil {
 		return Page{}, err
 	}
-	asked := &api.JobQuery{Where: parsed.Where(), Sort: q.Sort, PageSize: uint32(min(max(0, q.Limit), math.MaxInt32))}
+	asked := &api.JobQuery{Where: parsed.Where(), Sort: q.Sort, WithoutFolds: q.WithoutFolds, PageSize: uint32(min(max(0, q.Limit), math.MaxInt32))}
 	page, err := call(ctx, c, c.timeout, replica.List, &api.ListRequest{Paged: true, Query: asked, PageToken: token})
 	if err == nil && !page.GetQueried() {
 		jobs, total, err := c.searchHere(ctx, q, page)

@@ -11,18 +11,28 @@ import (
 	"convoy/internal/lists"
 )
 
+// Cancel also cancels the folds that have not ended with their job. Those are of an earlier release, or
+// the log has an earlier version.
 func (s *jobService) Cancel(ctx context.Context, req *api.JobRequest) (*api.JobStatus, error) {
 	j, err := s.job(req.GetJob())
-	if err != nil || j.GetPhase().Ended() {
-		return j, err
+	if err != nil {
+		return nil, err
 	}
-	for _, id := range append(s.foldJobs(j.GetJob()), j.GetJob()) {
+	log := s.replica.FSM()
+	for _, id := range slices.Concat([]string{j.Job}, idsOf(log.Folds(j.Job))) {
+		if r := log.Job(id); r == nil || r.Phase.Ended() {
+			continue
+		}
 		entry := &api.Entry{Body: &api.Entry_JobCancel{JobCancel: &api.JobCancel{Job: id}}}
 		if err := s.cancel(ctx, entry, req.GetPatient(), id); err != nil {
 			return nil, err
 		}
 	}
-	return s.job(j.GetJob())
+	return s.job(j.Job)
+}
+
+func idsOf(jobs []*api.JobRecord) []string {
+	return lists.Map(jobs, func(r *api.JobRecord) string { return r.Submit.Job })
 }
 
 func (s *jobService) CancelSweep(ctx context.Context, req *api.SweepRequest) (*api.SweepRecord, error) {

@@ -31,20 +31,23 @@ func (s *storageService) DeleteJobs(ctx context.Context, req *api.DeleteJobsRequ
 		}
 		r, err := jobToDelete(log, name, req.GetDryRun())
 		denied := mayManage(ctx, "job "+r.GetSubmit().GetJob(), r.GetSubmit().GetOwner())
+		whole := log.FoldOf(r.GetSubmit().GetJob())
 		switch {
 		case err != nil:
 			return nil, err
-		case req.GetSkipProtected() && (!log.Deletable(r) || control.Kept(r) || denied != nil):
+		case req.GetSkipProtected() && (!log.Deletable(r) || control.Kept(r) || control.Kept(whole) || denied != nil):
 			continue
 		case denied != nil:
 			return nil, denied
 		case !r.Phase.Ended():
 			return nil, status.Errorf(codes.FailedPrecondition, "job %s has not ended: wait for it, or stop it with `coordinator job cancel %[1]s`", r.Submit.Job)
+		case !log.Deletable(r) && whole != nil:
+			return nil, status.Errorf(codes.FailedPrecondition, "job %s is a fold of job %s, which has not ended: wait for it, or stop it with `coordinator job cancel %[2]s`", r.Submit.Job, whole.Submit.Job)
 		case !log.Deletable(r):
 			return nil, status.Errorf(codes.FailedPrecondition, "job %s is a trial of sweep %s, which has not ended: wait for it, or stop it with `coordinator job sweep cancel %[2]s`", r.Submit.Job, r.Submit.Sweep)
 		}
-		for _, id := range append(s.foldJobs(r.Submit.Job), r.Submit.Job) { // its folds go with it
-			if r := log.Job(id); r != nil && log.Deletable(r) && !slices.Contains(ids, id) {
+		for _, r := range append(log.Folds(r.Submit.Job), r) { // its folds go with it
+			if id := r.Submit.Job; log.Deletable(r) && !slices.Contains(ids, id) {
 				j := storedJob{JobRecord: r, bytes: s.sizes.of(s.cfg.Dir, r)}
 				ids, reply.Jobs, reply.Bytes = append(ids, id), append(reply.Jobs, j.usage()), reply.Bytes+j.bytes
 			}
@@ -116,7 +119,8 @@ func (s *storageService) DeleteData(ctx context.Context, req *api.DeleteDataRequ
 			return &api.Deletion{}, nil
 		}
 	}
-	set, err := s.inventory().setToDelete(req.GetSet())
+	v := s.inventory()
+	set, err := v.setToDelete(req.GetSet())
 	if err != nil {
 		return nil, err
 	}
@@ -125,9 +129,29 @@ func (s *storageService) DeleteData(ctx context.Context, req *api.DeleteDataRequ
 	}
 	if !req.GetDryRun() {
 		set.Deletions = req.GetDeletions()
-		err = s.deleteSet(ctx, set, nil)
 	}
-	return &api.Deletion{Sets: []*api.SetUsage{set}, Bytes: set.OwnBytes}, err
+	reply := &api.Deletion{}
+	for _, going := range append(v.foldCopies(set.Manifest), set) { // the copies first, so that a retry finds them
+		if !req.GetDryRun() {
+			if err := s.deleteSet(ctx, going, nil); err != nil {
+				return nil, err
+			}
+		}
+		reply.Sets, reply.Bytes = append(reply.Sets, going), reply.Bytes+going.OwnBytes
+	}
+	return reply, nil
+}
+
+// foldCopies returns the copies of a data set that the folds of its jobs have trained on, unless a job
+// still needs them.
+func (v *inventory) foldCopies(manifest string) (copies []*api.SetUsage) {
+	for _, j := range v.jobs {
+		set, stored := v.sets[j.DataSet]
+		if stored && j.foldOf.GetDataSet() == manifest && set.NeededBy == "" && !slices.Contains(copies, set.SetUsage) {
+			copies = append(copies, set.SetUsage)
+		}
+	}
+	return copies
 }
 
 // setToDelete finds a data set or a blob. Blobs have no names of their own. But earlier releases

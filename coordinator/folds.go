@@ -1,64 +1,70 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"go.uber.org/zap"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/cluster/compute"
 	"convoy/data/core"
-	"convoy/digest"
-	"convoy/inspect"
 	"convoy/inspect/folds"
 	"convoy/internal/formats/rundir"
-	"convoy/internal/numeric/floats"
-	"convoy/internal/numeric/threads"
 	"convoy/internal/system/platform"
 	"convoy/internal/system/sleep"
-	"convoy/job"
-	"convoy/kernels"
+	"convoy/ps/control"
 )
 
 const (
 	heldOutPiece = 1 << 20                // bytes of an answer
 	heldOutPoll  = 200 * time.Millisecond // how long a call waits for the result
+	storeAgain   = time.Second            // after a majority could not store a result
 )
 
-// foldService computes the held-out predictions of jobs that cross-validate, one job at a time. It
-// keeps them in the job's folder. That file is a cache, which another leader computes again.
+// foldService evaluates the folds of cross-validations while this coordinator leads, one job at a time. A
+// majority stores the held-out predictions as a blob, and the log records their figures. The file in the
+// job's folder is a cache of that blob. Before control.FoldsVersion it is the only copy.
 type foldService struct {
 	api.UnimplementedFoldsServer
 	jobs     *jobService
 	features *featureService
-	queue    chan *prediction
+	wake     chan struct{}
 
 	lock sync.Mutex
-	open map[string]*prediction // by job, until a call has seen its end
+	open map[string]*evaluation // by job: those that wait or run, and failures that no call has seen
 }
 
-// A prediction is the computation of one job's file.
-type prediction struct {
+// An evaluation brings one job's file into its folder.
+type evaluation struct {
 	job    string
-	recipe job.Recipe
+	record *api.JobRecord
 	folds  atomic.Uint32 // that are done
 	ended  chan struct{}
-	err    error
+	err    error // set before ended is closed
+}
+
+func (e *evaluation) hasEnded() bool {
+	select {
+	case <-e.ended:
+		return true
+	default:
+		return false
+	}
 }
 
 func newFoldService(jobs *jobService, features *featureService) *foldService {
-	return &foldService{jobs: jobs, features: features, queue: make(chan *prediction), open: map[string]*prediction{}}
+	return &foldService{jobs: jobs, features: features, wake: make(chan struct{}, 1), open: map[string]*evaluation{}}
 }
 
 func (s *foldService) path(id string) string { return rundir.HeldOutIn(rundir.Job(s.jobs.cfg.Dir, id)) }
@@ -68,31 +74,38 @@ func (s *foldService) HeldOut(ctx context.Context, req *api.HeldOutRequest) (*ap
 	if err != nil {
 		return nil, err
 	}
-	r, err := job.ParseRecipe([]byte(j.GetRecipe()))
-	if err != nil || !r.CrossValidates() || j.GetPhase() != api.Phase_PHASE_FINISHED {
-		return nil, status.Errorf(codes.FailedPrecondition, "job %s is not a finished cross-validation: submit it with --folds, and wait for its end", j.GetJob())
+	record := s.jobs.replica.FSM().Job(j.Job)
+	if !s.hasModel(record) {
+		return nil, status.Errorf(codes.FailedPrecondition, "job %s is not a finished cross-validation: submit it with --folds, and wait for its end", j.Job)
 	}
 	if reply, err := readPiece(s.path(j.Job), req.GetOffset()); !errors.Is(err, fs.ErrNotExist) {
 		return reply, err
 	}
-	finished, err := s.foldsFinished(j.Job, r)
-	if err != nil {
-		return nil, err
-	}
-	p := s.start(j.Job, r, finished)
-	if p == nil {
+	if !s.foldsEnded(j.Job) {
 		sleep.For(ctx, heldOutPoll)
 		return &api.HeldOutResponse{}, nil
 	}
+	e := s.ask(record)
 	select {
-	case <-p.ended:
-		s.lock.Lock()
-		defer s.lock.Unlock()
-		delete(s.open, p.job) // after an error, the next call tries again
-		return &api.HeldOutResponse{Done: p.folds.Load()}, p.err
+	case <-e.ended:
+		s.forget(e) // after an error, the next call tries again
+		return &api.HeldOutResponse{Done: e.folds.Load()}, e.err
 	case <-time.After(heldOutPoll):
-		return &api.HeldOutResponse{Done: p.folds.Load()}, nil
+		return &api.HeldOutResponse{Done: e.folds.Load()}, nil
 	}
+}
+
+// hasModel reports whether a job is a cross-validation whose final model is trained, and that was not cancelled.
+func (s *foldService) hasModel(r *api.JobRecord) bool {
+	if waits := r.GetTrained() && !r.Phase.Ended(); !waits && r.GetPhase() != api.Phase_PHASE_FINISHED {
+		return false
+	}
+	recipe, err := s.jobs.replica.FSM().Recipe(r)
+	return err == nil && recipe.CrossValidates()
+}
+
+func (s *foldService) foldsEnded(id string) bool {
+	return !slices.ContainsFunc(s.jobs.replica.FSM().Folds(id), func(r *api.JobRecord) bool { return !r.Phase.Ended() })
 }
 
 func readPiece(path string, offset uint64) (*api.HeldOutResponse, error) {
@@ -105,166 +118,171 @@ func readPiece(path string, offset uint64) (*api.HeldOutResponse, error) {
 	return &api.HeldOutResponse{Size: uint64(size), Content: content}, errors.Join(err, failed, f.Close())
 }
 
-// foldsFinished returns an error if the job of a fold will never finish.
-func (s *foldService) foldsFinished(id string, r job.Recipe) (all bool, _ error) {
-	if !folds.NeedJobs(r) {
-		return true, nil
-	}
-	all = true
-	for fold := range r.Data.Folds {
-		switch j, found := s.jobs.replica.Job(job.FoldID(id, fold)); {
-		case !found:
-			return false, status.Errorf(codes.FailedPrecondition, "job %s, which trained fold %d, was deleted: train again", job.FoldID(id, fold), fold+1)
-		case !j.GetPhase().Ended():
-			all = false
-		case j.GetPhase() != api.Phase_PHASE_FINISHED:
-			return false, status.Errorf(codes.FailedPrecondition, "job %s did not finish fold %d (%s): train again", j.Job, fold+1, cmp.Or(j.Reason, "it was cancelled"))
-		}
-	}
-	return all, nil
-}
-
-// start returns a job's prediction. It returns nil if that is not ready to begin, or another one runs.
-func (s *foldService) start(id string, r job.Recipe, ready bool) *prediction {
+// ask returns a job's open evaluation, or a new one that run will carry out.
+func (s *foldService) ask(r *api.JobRecord) *evaluation {
 	s.lock.Lock()
 	defer s.lock.Unlock()
-	if p := s.open[id]; p != nil || !ready {
-		return p
-	}
-	p := &prediction{job: id, recipe: r, ended: make(chan struct{})}
-	select {
-	case s.queue <- p:
-		s.open[id] = p
-		return p
-	default:
-		return nil
-	}
-}
-
-// run computes predictions until ctx ends.
-func (s *foldService) run(ctx context.Context) {
-	for {
+	id := r.Submit.Job
+	if s.open[id] == nil {
+		s.open[id] = &evaluation{job: id, record: r, ended: make(chan struct{})}
 		select {
-		case <-ctx.Done():
-			return
-		case p := <-s.queue:
-			switch err := s.write(ctx, p); {
-			case ctx.Err() != nil:
-				p.err = errLeaderMoved
-			case err != nil:
-				p.err = status.Errorf(codes.FailedPrecondition, "the held-out predictions of job %s: %v", p.job, err)
+		case s.wake <- struct{}{}:
+		default:
+		}
+	}
+	return s.open[id]
+}
+
+func (s *foldService) forget(e *evaluation) {
+	s.lock.Lock()
+	defer s.lock.Unlock()
+	if s.open[e.job] == e {
+		delete(s.open, e.job)
+	}
+}
+
+// next returns the evaluation to carry out, or nil. Callers come first, and then the newest job, so that
+// nobody waits for the jobs of an earlier release.
+func (s *foldService) next() *evaluation {
+	s.lock.Lock()
+	for _, e := range s.open {
+		if !e.hasEnded() {
+			s.lock.Unlock()
+			return e
+		}
+	}
+	s.lock.Unlock()
+	if log := s.jobs.replica.FSM(); s.jobs.replica.IsLeader() && log.Has(control.FoldsVersion) {
+		for _, r := range slices.Backward(log.Unevaluated()) {
+			if !s.foldsEnded(r.Submit.Job) {
+				continue
 			}
-			close(p.ended)
+			e := s.ask(r)
+			if e.hasEnded() { // the log could not take its failure
+				s.forget(e)
+				e = s.ask(r)
+			}
+			return e
+		}
+	}
+	return nil
+}
+
+// run carries out evaluations until ctx ends.
+func (s *foldService) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed := s.jobs.replica.Changed()
+		e := s.next()
+		if e == nil {
+			select {
+			case <-changed:
+			case <-s.wake:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		err := s.evaluate(ctx, e)
+		if e.err == nil || errors.Is(e.err, errLeaderMoved) {
+			s.forget(e)
+		}
+		close(e.ended)
+		if err != nil && ctx.Err() == nil {
+			s.jobs.seldom.Warn("the result of the folds is not stored yet, trying again", zap.String("job", e.job), zap.Error(err))
+			sleep.For(ctx, storeAgain)
 		}
 	}
 }
 
-func (s *foldService) write(ctx context.Context, p *prediction) (err error) {
-	defer func() {
-		if cause := recover(); cause != nil { // as on a worker, one job must not end the process
-			err = fmt.Errorf("panic: %v", cause)
-		}
-	}()
-	cores := threads.Cores()
-	if !s.jobs.cfg.InProcess { // other jobs need their leader
-		cores = max(1, cores/2)
+// evaluate sets e.err if the job has no result, and records either in the log. It returns an error if that
+// must be tried again. It stops if the leadership or the job ends.
+func (s *foldService) evaluate(ctx context.Context, e *evaluation) error {
+	log := s.jobs.replica.FSM()
+	ctx, stop := s.jobs.while(ctx, func() bool {
+		r := log.Job(e.job)
+		return s.jobs.replica.IsLeader() && r != nil && (!r.Phase.Ended() || r.Phase == api.Phase_PHASE_FINISHED)
+	})
+	defer stop()
+	stored := log.Job(e.job).GetCrossValidation()
+	content, err := s.content(ctx, e, stored)
+	switch {
+	case ctx.Err() != nil:
+		e.err = errLeaderMoved
+		return nil
+	case err != nil:
+		e.err = status.Errorf(codes.FailedPrecondition, "the held-out predictions of job %s: %v", e.job, err)
 	}
-	pool := kernels.NewPool(cores)
-	defer pool.Close()
-	h, err := s.predict(ctx, p, pool)
+	switch {
+	case stored.GetManifest() != "" || !log.Has(control.FoldsVersion):
+		return nil
+	case err != nil:
+		return s.recordProblem(ctx, e.job, err)
+	}
+	return s.store(ctx, e.job, content)
+}
+
+// content returns a job's predictions: from its folder, from the stored result, or by computing them. It
+// leaves them in the folder.
+func (s *foldService) content(ctx context.Context, e *evaluation, stored *api.CrossValidation) ([]byte, error) {
+	path := s.path(e.job)
+	content, err := os.ReadFile(path)
+	if err == nil {
+		if _, damaged := folds.Parse(content); damaged == nil {
+			return content, nil
+		}
+	}
+	if stored.GetManifest() != "" {
+		content, err = s.load(ctx, stored)
+	} else {
+		content, err = s.compute(ctx, e)
+	}
+	if err == nil {
+		err = os.MkdirAll(filepath.Dir(path), 0o755)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return content, platform.WriteFile(path, content, 0o644)
+}
+
+func (s *foldService) load(ctx context.Context, stored *api.CrossValidation) (content []byte, _ error) {
+	blob, err := s.blob(ctx, stored.Manifest)
+	if err != nil {
+		return nil, err
+	}
+	err = blob.Read(1, int(stored.Bytes), func(_, _ int, page []byte) { content = append(content, page...) })
+	return content, err
+}
+
+// store brings a job's predictions to a majority, and records them with their figures.
+func (s *foldService) store(ctx context.Context, id string, content []byte) error {
+	h, err := folds.Parse(content)
+	if err != nil {
+		return s.recordProblem(ctx, id, err)
+	}
+	blob, err := core.NewBlob(content)
 	if err != nil {
 		return err
 	}
-	content, err := json.Marshal(h)
+	m, result := blob.Manifest(), h.Pooled()
+	result.Manifest, result.Bytes = m.Digest().String(), uint64(len(content))
+	deletions := s.jobs.replica.FSM().Sets()[m.Digest()].Deletions
+	if err := s.jobs.shards.keepManifest(m, deletions); err != nil { // it protects the shards that follow
+		return err
+	}
+	if err := s.jobs.shards.store.PutBlob(blob); err != nil {
+		return err
+	}
+	commit, err := s.jobs.spread(ctx, m, deletions)
 	if err != nil {
 		return err
 	}
-	return platform.WriteFile(s.path(p.job), content, 0o644)
+	return s.record(ctx, &api.JobCrossValidated{Job: id, Result: result, Predictions: commit})
 }
 
-func (s *foldService) predict(ctx context.Context, p *prediction, pool *kernels.Pool) (*folds.HeldOut, error) {
-	r, shards, done := p.recipe, s.jobs.shards, func() { p.folds.Add(1) }
-	m, err := s.manifest(ctx, r.Data.Manifest)
-	if err != nil {
-		return nil, err
-	}
-	set, err := inspect.InOrder(m, func(sha digest.Sum) ([]byte, error) { return shards.shard(ctx, sha) }, func() ([]byte, error) { return nil, nil })
-	if err != nil {
-		return nil, err
-	}
-	if folds.NeedJobs(r) {
-		files := folds.Files{Set: set, Pool: pool, Folds: make([]string, m.Folds)}
-		files.Final, err = s.model(ctx, p.job)
-		for fold := 0; fold < m.Folds && err == nil; fold++ {
-			files.Folds[fold], err = s.model(ctx, job.FoldID(p.job, fold))
-		}
-		if err != nil {
-			return nil, err
-		}
-		return folds.Predict(ctx, set, files, done)
-	}
-	blob, err := s.manifest(ctx, r.Stored().Manifest)
-	if err != nil {
-		return nil, err
-	}
-	weights, err := shards.store.Blob(blob.Digest())
-	if err != nil {
-		return nil, err
-	}
-	heads, err := folds.NewHeads(ctx, r, set, weights, s.cached(p.job, m.Digest()), pool)
-	if err != nil {
-		return nil, err
-	}
-	defer heads.Close()
-	return folds.Predict(ctx, set, heads, done)
+func (s *foldService) recordProblem(ctx context.Context, id string, problem error) error {
+	return s.record(ctx, &api.JobCrossValidated{Job: id, Result: &api.CrossValidation{Problem: strings.ToValidUTF8(problem.Error(), "?")}})
 }
 
-// manifest returns that of a set or a blob, after fetching what this coordinator lacks of it.
-func (s *foldService) manifest(ctx context.Context, name string) (core.Manifest, error) {
-	sum, err := digest.Parse(name)
-	if err != nil {
-		return core.Manifest{}, err
-	}
-	if s.jobs.shards.deletedSet(sum) {
-		return core.Manifest{}, errors.New("its data set or its pretrained weights were deleted: train again")
-	}
-	if err := s.jobs.shards.completeSet(ctx, sum); err != nil {
-		return core.Manifest{}, err
-	}
-	return s.jobs.shards.store.Manifest(sum)
-}
-
-// model returns the path of a finished job's model. It waits while the replica fetches the file.
-func (s *foldService) model(ctx context.Context, id string) (string, error) {
-	for began := time.Now(); ; {
-		if path, _, here := s.jobs.replica.Checkpoint(id); here {
-			return path, nil
-		}
-		if s.jobs.cfg.InProcess || time.Since(began) > time.Minute || !sleep.For(ctx, time.Second) {
-			return "", fmt.Errorf("coordinator %s does not have the model of job %s: start the other coordinators and ask again, or train again", s.jobs.cfg.ID, id)
-		}
-	}
-}
-
-// cached reads the features that workers have delivered, as a worker that claims no examples does.
-func (s *foldService) cached(id string, manifest digest.Sum) folds.Fetch {
-	return func(ctx context.Context, shelf *compute.Shared, put func(int, []float32)) {
-		if s.jobs.replica.FSM().Job(id).GetSubmit().GetAudit() > 0 { // it trusts no other job's features
-			return
-		}
-		const noWorker = 2 // the clients of workers are odd
-		req := &api.ShareFeaturesRequest{Client: noWorker, Download: true, Shelves: []*api.FeatureShelf{{Key: shelf.Key[:], Split: shelf.Split, Floats: uint32(shelf.Floats)}}}
-		for {
-			reply, err := s.features.cache.Share(ctx, manifest, req)
-			if err != nil || len(reply.Features) == 0 { // what is missing is computed again
-				return
-			}
-			for _, f := range reply.Features {
-				if values, err := floats.View(f.Values); err == nil {
-					put(int(f.Example), values)
-				}
-			}
-			req.Session, req.Cursor = reply.Session, reply.Cursor
-		}
-	}
+func (s *foldService) record(ctx context.Context, e *api.JobCrossValidated) error {
+	return s.jobs.propose(ctx, &api.Entry{Body: &api.Entry_JobCrossValidated{JobCrossValidated: e}})
 }

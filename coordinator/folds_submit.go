@@ -41,16 +41,9 @@ func (s *jobService) submitFolds(ctx context.Context, req *api.SubmitRequest, id
 		if err := s.propose(ctx, &api.Entry{Body: &api.Entry_JobSubmit{JobSubmit: t.submit}}); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// foldJobs returns the IDs of the jobs of a job's folds, as far as the log has them.
-func (s *node) foldJobs(id string) (ids []string) {
-	for fold := range job.MaxFolds {
-		if s.replica.FSM().Job(job.FoldID(id, fold)) != nil {
-			ids = append(ids, job.FoldID(id, fold))
+		if s.submitted(t.submit.RequestId) == nil { // its data was deleted meanwhile
+			return status.Errorf(codes.Aborted, "job %s was not accepted: submit it again", id)
 		}
 	}
-	return ids
+	return nil
 }

@@ -36,7 +36,8 @@ type storageService struct {
 type storedJob struct {
 	*api.JobRecord
 	bytes     int64
-	protected bool // from retention
+	protected bool           // from retention
+	foldOf    *api.JobRecord // the job whose fold it trains, or nil
 }
 
 func (j storedJob) usage() *api.JobUsage {
@@ -62,8 +63,12 @@ type inventory struct {
 func (s *storageService) inventory() *inventory {
 	log := s.replica.FSM()
 	v := &inventory{sets: map[string]storedSet{}, holders: map[string]int{}}
+	records, results := log.Jobs(), map[string]bool{} // a result is a part of its job
+	for _, r := range records {
+		results[r.CrossValidation.GetManifest()] = true
+	}
 	for sum, set := range log.Sets() {
-		if set.Present && !s.shards.builtin(sum) {
+		if set.Present && !s.shards.builtin(sum) && !results[sum.String()] {
 			m, _ := s.shards.store.Manifest(sum) // one that is still being fetched has no name, kind or bytes
 			v.addSet(sum.String(), set, m)
 			v.addFile(v.sets[sum.String()], "names of "+sum.String(), s.shards.store.NamesBytes(sum))
@@ -73,10 +78,9 @@ func (s *storageService) inventory() *inventory {
 		set.OwnBytes = v.own(set)
 	}
 	v.linkVersions()
-	records := log.Jobs()
 	v.jobs = make([]storedJob, 0, len(records))
 	for _, r := range records {
-		v.addJob(r, log.Deletable(r))
+		v.addJob(r, log.Deletable(r), log.FoldOf(r.Submit.Job))
 	}
 	return v
 }
@@ -115,14 +119,14 @@ func (v *inventory) addFile(set storedSet, name string, bytes int64) {
 	}
 }
 
-func (v *inventory) addJob(r *api.JobRecord, deletable bool) {
-	v.jobs = append(v.jobs, storedJob{JobRecord: r, protected: !deletable || control.Kept(r)})
+func (v *inventory) addJob(r *api.JobRecord, deletable bool, foldOf *api.JobRecord) {
+	v.jobs = append(v.jobs, storedJob{JobRecord: r, protected: !deletable || control.Kept(r), foldOf: foldOf})
 	for _, name := range control.SetsOf(r) {
 		if set, ok := v.sets[name]; ok {
 			set.Jobs++
 			set.UsedUnixNanos = max(set.UsedUnixNanos, r.SubmittedUnixNanos, r.EndedUnixNanos)
 			if !deletable && (set.NeededBy == "" || !r.Phase.Ended()) {
-				set.NeededBy = r.Submit.Job
+				set.NeededBy = cmp.Or(foldOf, r).Submit.Job
 			}
 		}
 	}
@@ -189,7 +193,7 @@ func (z *jobSizes) of(dir string, j *api.JobRecord) int64 {
 	for _, file := range []*api.CheckpointRecord{j.Checkpoint, j.BestCheckpoint} { // they may yet be fetched
 		settled = settled && (file == nil || disk.Size(rundir.CheckpointAt(dir, int(file.Step))) > 0)
 	}
-	n = disk.Size(dir)
+	n = disk.Size(dir) + int64(j.CrossValidation.GetBytes())
 	if settled {
 		z.bytes[j.Number] = n
 	}

@@ -48,6 +48,9 @@ func (s *jobService) search(records []*api.JobRecord, asked *api.JobQuery, token
 	if err != nil {
 		return nil, invalid(err)
 	}
+	if log := s.replica.FSM(); asked.GetWithoutFolds() {
+		records = slices.DeleteFunc(records, func(r *api.JobRecord) bool { return log.FoldOf(r.Submit.Job) != nil })
+	}
 	page, err := q.Page(records, s.replica.StatusOf, token, int(min(cmp.Or(asked.GetPageSize(), pageJobs), pageJobs)))
 	if err != nil {
 		return nil, invalid(err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -101,5 +102,23 @@ func (s *node) pause(ctx context.Context, d time.Duration) error {
 		return status.FromContextError(ctx.Err()).Err()
 	case <-s.stopping:
 		return errLeaderMoved
+	}
+}
+
+// while returns a context that ends when a condition on the log or the leadership stops holding.
+func (s *node) while(ctx context.Context, holds func() bool) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		defer cancel()
+		for range changes(ctx, s.replica.Changed) {
+			if !holds() {
+				return
+			}
+		}
+	})
+	return ctx, func() {
+		cancel()
+		watching.Wait()
 	}
 }

@@ -97,7 +97,8 @@ type retentionPass struct {
 	now    time.Time
 	grace  time.Duration
 
-	bytes   int64 // that remain
+	folds   map[string][]storedJob // by their job; they go with it, and do not count as jobs
+	bytes   int64                  // that remain
 	dueJobs []storedJob
 	dueSets []*api.SetUsage
 }
@@ -105,7 +106,13 @@ type retentionPass struct {
 // choose goes through jobs and sets by their last use, so a set comes after all its jobs.
 func (p *retentionPass) choose() {
 	p.bytes = p.jobBytes() + p.setBytes
-	p.jobs = slices.DeleteFunc(p.jobs, func(j storedJob) bool { return j.protected })
+	p.folds = map[string][]storedJob{}
+	for _, j := range p.jobs {
+		if id := j.foldOf.GetSubmit().GetJob(); id != "" && !j.protected {
+			p.folds[id] = append(p.folds[id], j)
+		}
+	}
+	p.jobs = slices.DeleteFunc(p.jobs, func(j storedJob) bool { return j.protected || j.foldOf != nil })
 	slices.SortStableFunc(p.jobs, func(a, b storedJob) int { return cmp.Compare(a.EndedUnixNanos, b.EndedUnixNanos) })
 	sets := p.largestSets()
 	slices.SortStableFunc(sets, func(a, b storedSet) int { return cmp.Compare(a.UsedUnixNanos, b.UsedUnixNanos) })
@@ -130,9 +137,14 @@ func (p *retentionPass) exceeds(used int64) bool {
 }
 
 func (p *retentionPass) takeJob(j storedJob) {
+	for _, fold := range p.folds[j.Submit.Job] {
+		p.takeJob(fold)
+	}
 	p.dueJobs, p.bytes = append(p.dueJobs, j), p.bytes-j.bytes
 	if set, ok := p.sets[j.DataSet]; ok {
-		set.Jobs--
+		if set.Jobs--; set.Jobs == 0 && j.foldOf != nil {
+			p.takeSet(set)
+		}
 	}
 	for _, name := range control.BlobsOf(j.JobRecord) {
 		if blob, ok := p.sets[name]; ok {

@@ -34,7 +34,7 @@ func TestRetentionChooses(t *testing.T) {
 			{},
 		} {
 			r.Submit = &api.JobSubmit{Job: "abcde"[i : i+1]}
-			v.addJob(r, r.EndedUnixNanos > 0)
+			v.addJob(r, r.EndedUnixNanos > 0, nil)
 			v.jobs[i].bytes = 10
 		}
 		pass := &retentionPass{inventory: v, policy: policy, now: time.Unix(1000, 0), grace: time.Minute}
@@ -48,6 +48,37 @@ func TestRetentionChooses(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%v deletes %q, want %q", policy, got, want)
+		}
+	}
+}
+
+// Job a has two folds, each with a copy of the data. Job b is newer.
+func TestRetentionTakesACrossValidationWhole(t *testing.T) {
+	for _, c := range []struct {
+		maxJobs int64
+		tags    []string
+		want    string
+	}{{2, nil, ""}, {1, nil, " a-fold1 a-fold2 a copy1 copy2"}, {1, []string{control.KeepTag}, ""}} {
+		v := &inventory{sets: map[string]storedSet{}, holders: map[string]int{}}
+		a := &api.JobRecord{Submit: &api.JobSubmit{Job: "a"}, EndedUnixNanos: 3, Tags: c.tags}
+		for fold := range 2 {
+			set := fmt.Sprint("copy", fold+1)
+			v.addSet(set, control.Set{}, core.Manifest{})
+			v.addJob(&api.JobRecord{Submit: &api.JobSubmit{Job: job.FoldID("a", fold)}, DataSet: set, EndedUnixNanos: 1}, true, a)
+		}
+		v.addJob(a, true, nil)
+		v.addJob(&api.JobRecord{Submit: &api.JobSubmit{Job: "b"}, EndedUnixNanos: 4}, true, nil)
+		pass := &retentionPass{inventory: v, policy: &api.Retention{MaxJobs: c.maxJobs}, now: time.Unix(1000, 0)}
+		pass.choose()
+		got := ""
+		for _, j := range pass.dueJobs {
+			got += " " + j.Submit.Job
+		}
+		for _, set := range pass.dueSets {
+			got += " " + set.Manifest
+		}
+		if got != c.want {
+			t.Errorf("at most %d jobs, with the tags %v: %q goes, want %q", c.maxJobs, c.tags, got, c.want)
 		}
 	}
 }

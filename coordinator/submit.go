@@ -187,6 +187,16 @@ func (s *jobService) commitData(ctx context.Context, m core.Manifest) error {
 
 // storeData is commitData for a set that the coordinators do not store yet.
 func (s *jobService) storeData(ctx context.Context, m core.Manifest, deletions uint64) error {
+	commit, err := s.spread(ctx, m, deletions)
+	if err != nil {
+		return err
+	}
+	return s.propose(ctx, &api.Entry{Body: &api.Entry_DataCommit{DataCommit: commit}})
+}
+
+// spread makes sure that a majority of the replicas has a data set or a blob, and returns the record
+// of that for the log.
+func (s *jobService) spread(ctx context.Context, m core.Manifest, deletions uint64) (*api.DataCommit, error) {
 	sum := m.Digest()
 	if !m.Builtin() {
 		manifest := m.Canonical()
@@ -197,7 +207,7 @@ func (s *jobService) storeData(ctx context.Context, m core.Manifest, deletions u
 		if gathered == nil {
 			gathered = s.shards.fetchShards(ctx, m)
 		}
-		err := s.shards.onMajority(ctx, client.ManifestLimit(askLimit, manifest), "the upload of "+m.Title()+" is complete", "send the shards that MissingShards lists, and submit again",
+		err := s.shards.onMajority(ctx, client.ManifestLimit(storeLimit, manifest), "the upload of "+m.Title()+" is complete", "send the shards that MissingShards lists, and submit again",
 			func(ctx context.Context, c storeClient) error {
 				if _, err := c.StoreManifest(ctx, &api.StoreManifestRequest{Manifest: manifest, Deletions: deletions}); err != nil {
 					return err
@@ -212,10 +222,10 @@ func (s *jobService) storeData(ctx context.Context, m core.Manifest, deletions u
 				return s.shards.sendShards(ctx, c, m, reply.GetSha256())
 			})
 		if err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return s.propose(ctx, &api.Entry{Body: &api.Entry_DataCommit{DataCommit: &api.DataCommit{ManifestDigest: sum[:], Deletions: deletions}}})
+	return &api.DataCommit{ManifestDigest: sum[:], Deletions: deletions}, nil
 }
 
 // commitStart makes sure that a majority of the replicas has the state that a job starts from,

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"context"
 	"iter"
-	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -46,18 +45,8 @@ func (s *jobService) reportEnds(ctx context.Context) {
 
 // reportEnd returns false if leadership ended before the report was delivered or given up.
 func (s *jobService) reportEnd(ctx context.Context, r *api.JobRecord) bool {
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	watching.Go(func() {
-		defer cancel()
-		for range changes(ctx, s.replica.Changed) {
-			if !s.replica.IsLeader() {
-				return
-			}
-		}
-	})
+	ctx, stop := s.while(ctx, s.replica.IsLeader)
+	defer stop()
 	switch err := s.cfg.Webhook(ctx, s.replica.StatusOf(r), s.replica.Rows(r.Submit.Job, 0)); {
 	case err == nil:
 		s.cfg.Metrics.Delivered.Inc()

@@ -245,6 +245,9 @@ func turning(r *api.JobRecord) string {
 	case api.Phase_PHASE_PAUSED:
 		return fmt.Sprintf("paused after %d committed steps", r.Committed)
 	case api.Phase_PHASE_QUEUED:
+		if r.Trained {
+			return fmt.Sprintf("waiting for its folds after %d committed steps", r.Committed)
+		}
 		if control.Held(r) {
 			return fmt.Sprintf("waiting for its sweep after %d committed steps", r.Committed)
 		}

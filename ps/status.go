@@ -60,7 +60,7 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 		CheckpointStep: record.Checkpoint.GetStep(), CheckpointSha256: hex.EncodeToString(record.Checkpoint.GetSha256()),
 		Digest: hex.EncodeToString(record.LastDigest), Turn: record.Turn, Tags: record.Tags, Notes: record.Notes, Unfamiliar: record.Unfamiliar,
 		Priority: record.Submit.Priority, Owner: record.Submit.Owner, Sweep: record.Submit.Sweep, DataWarnings: record.Submit.DataWarnings,
-		Best: record.Best, BestSha256: hex.EncodeToString(record.BestCheckpoint.GetSha256()), StoppedEarly: record.Standing.GetStopStep() > 0,
+		FoldOf: s.control.FoldOf(record.Submit.Job).GetSubmit().GetJob(), Best: record.Best, BestSha256: hex.EncodeToString(record.BestCheckpoint.GetSha256()), StoppedEarly: record.Standing.GetStopStep() > 0,
 	}
 	recipe, err := s.control.Recipe(record)
 	if err != nil {
@@ -90,6 +90,9 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 	}
 	if !record.Phase.Ended() {
 		j.Place = uint32(slices.Index(s.activity.Load().line, j.Job) + 1)
+	}
+	if recipe.CrossValidates() {
+		addFolds(j, record, s.control.Folds(j.Job))
 	}
 	top5 := recipe.Data.Classes > 5 && !recipe.Data.Several()
 	j.HasTestTop5, j.HasValidationTop5 = j.HasTest && top5, j.Validation != nil && top5

@@ -73,11 +73,20 @@ func (r *run) pauseFolds(c localCluster) error {
 	return failure.Interruptedf("interrupted during the folds, %s: continue with `%s`", saved, resumeCommand(r.Dir))
 }
 
+const predicting = "predicting the held-out images"
+
+// showEvaluation reports the progress of the folds' evaluation until it ends. crossValidate reports a failure.
+func (r *run) showEvaluation(ctx context.Context, c localCluster, s *api.JobStatus) {
+	_, _ = c.HeldOut(ctx, s.GetJob(), func(done int) {
+		r.emit(Progress{predicting, "folds", int64(done), int64(r.file.Data.Folds)})
+	})
+}
+
 // crossValidate writes the files that follow from the folds of a finished job, and adds their
 // figures to its result. It does nothing for a job without folds.
 func (r *run) crossValidate(ctx context.Context, c localCluster, s *api.JobStatus, res *Result) error {
 	h, err := runs.HeldOut(ctx, c.Client, s, func(done, total int) {
-		r.emit(Progress{"predicting the held-out images", "folds", int64(done), int64(total)})
+		r.emit(Progress{predicting, "folds", int64(done), int64(total)})
 	})
 	if err != nil && c.interrupted(ctx) {
 		return failure.Interruptedf("interrupted before the folds were evaluated; the model is saved: continue with `%s`", resumeCommand(r.Dir))
@@ -85,7 +94,7 @@ func (r *run) crossValidate(ctx context.Context, c localCluster, s *api.JobStatu
 	if h == nil || err != nil {
 		return err
 	}
-	r.emit(Progress{"predicting the held-out images", "folds", int64(h.Folds), int64(h.Folds)})
+	r.emit(Progress{predicting, "folds", int64(h.Folds), int64(h.Folds)})
 	recipe, _ := runs.CrossValidated(s)
 	content, err := json.Marshal(h)
 	if err == nil {

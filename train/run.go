@@ -105,6 +105,9 @@ func (r *run) follow(ctx context.Context, c localCluster) (*Result, error) {
 	err = c.Watch(ctx, last.GetJob(), func(s *api.JobStatus) error {
 		last = s
 		r.emit(Step{s})
+		if s.GetEvaluatingFolds() {
+			r.showEvaluation(ctx, c, s)
+		}
 		return nil
 	})
 	if c.interrupted(ctx) {

@@ -27,8 +27,8 @@ func CrossValidated(s *api.JobStatus) (r job.Recipe, is bool) {
 }
 
 // HeldOut returns the held-out predictions of the job with a status, or nil unless it is a finished
-// cross-validation. A cluster computes them when it is first asked, and progress, which may be nil,
-// then gets the number of folds that are done.
+// cross-validation. If a cluster has yet to compute them, progress, which may be nil, gets the number of
+// folds that are done.
 func HeldOut(ctx context.Context, from Reader, s *api.JobStatus, progress func(done, total int)) (*folds.HeldOut, error) {
 	r, is := CrossValidated(s)
 	if !is || s.GetPhase() != api.Phase_PHASE_FINISHED {
@@ -152,19 +152,33 @@ func CrossValidationOf(h *folds.HeldOut) *CrossValidationJSON {
 	if h == nil {
 		return nil
 	}
-	p := h.Predictions()
-	pooled := p.Pooled()
-	j := &CrossValidationJSON{
-		Folds: h.Folds, Examples: pooled.Examples, Accuracy: pooled.Accuracy, Interval: []float64{pooled.Low, pooled.High},
-		Metrics: Metrics{}, MultiLabel: h.MultiLabel, Suspects: len(p.Suspects()),
+	return pooledJSON(h.Pooled())
+}
+
+// pooledJSON converts a result, which may be nil.
+func pooledJSON(v *api.CrossValidation) *CrossValidationJSON {
+	if v == nil {
+		return nil
 	}
-	for _, m := range pooled.Metrics {
+	j := &CrossValidationJSON{
+		Folds: int(v.Folds), Examples: int(v.Examples), Accuracy: v.Accuracy, Interval: []float64{v.Low, v.High},
+		Metrics: Metrics{}, MultiLabel: v.MultiLabel, Suspects: int(v.Suspects), Temperature: v.Temperature,
+	}
+	for _, m := range v.Metrics {
 		j.Metrics[m.Name] = m.Value
 	}
-	if h.Calibration != nil {
-		j.Temperature = float32(p.Temperature())
-	}
 	return j
+}
+
+// message is the reverse of pooledJSON.
+func (j *CrossValidationJSON) message() *api.CrossValidation {
+	if j == nil || len(j.Interval) != 2 {
+		return nil
+	}
+	return &api.CrossValidation{
+		Folds: uint32(j.Folds), Examples: uint32(j.Examples), Accuracy: j.Accuracy, Low: j.Interval[0], High: j.Interval[1],
+		Metrics: j.Metrics.measured().GetMetrics(), MultiLabel: j.MultiLabel, Suspects: uint32(j.Suspects), Temperature: j.Temperature,
+	}
 }
 
 // Locate sets the paths of the files: calibrated for the model, and the others in dir.

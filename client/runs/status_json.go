@@ -34,7 +34,7 @@ type StatusJSON struct {
 	TestTop5         *float64             `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
 	TestMetrics      Metrics              `json:"test_metrics,omitempty"`
 	Thresholds       []float64            `json:"thresholds,omitempty"`       // multi-label only, as probabilities
-	CrossValidation  *CrossValidationJSON `json:"cross_validation,omitempty"` // only in the status of one finished job
+	CrossValidation  *CrossValidationJSON `json:"cross_validation,omitempty"` // of a finished job
 	ImagesPerSecond  float64              `json:"images_per_second"`
 	SecondsLeft      float64              `json:"seconds_left,omitempty"`
 	FeaturesDone     uint32               `json:"features_done,omitempty"`
@@ -58,6 +58,7 @@ type StatusJSON struct {
 	Owner            string               `json:"owner,omitempty"`
 	Priority         int32                `json:"priority"`
 	Sweep            string               `json:"sweep,omitempty"`
+	FoldOf           string               `json:"fold_of,omitempty"`
 	Tags             []string             `json:"tags"`
 	Notes            string               `json:"notes,omitempty"`
 	JobFile          string               `json:"job_file"`
@@ -83,6 +84,7 @@ func StatusOf(s *api.JobStatus) StatusJSON {
 		Best: BestOf(s), StoppedEarly: s.GetStoppedEarly(), JobFile: s.GetJobFile(),
 		Owner: s.GetOwner(), Priority: s.GetPriority(), Sweep: s.GetSweep(), Tags: s.GetTags(), Notes: s.GetNotes(),
 		ValidationJSON: validationOf(s.GetValidation(), s.GetHasValidationTop5()), TestMetrics: MetricsOf(s.Test()), Cautions: CautionsOf(s),
+		CrossValidation: pooledJSON(s.GetCrossValidation()), FoldOf: s.GetFoldOf(),
 	}
 	var recipe struct{ Model string }
 	if json.Unmarshal([]byte(s.GetRecipe()), &recipe) == nil {

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 
+	"convoy/api"
 	"convoy/data/core"
 	"convoy/inspect"
 	"convoy/inspect/crossval"
@@ -178,4 +179,21 @@ func (p *predictor) calibrate(ctx context.Context, m core.Manifest, from Models)
 	}
 	p.Calibration, err = card.EncodeCalibration(c)
 	return err
+}
+
+// Pooled sums up the predictions.
+func (h *HeldOut) Pooled() *api.CrossValidation {
+	p := h.Predictions()
+	pooled := p.Pooled()
+	v := &api.CrossValidation{
+		Folds: uint32(h.Folds), Examples: uint32(pooled.Examples), Accuracy: pooled.Accuracy, Low: pooled.Low, High: pooled.High,
+		MultiLabel: h.MultiLabel, Suspects: uint32(len(p.Suspects())),
+	}
+	for _, m := range pooled.Metrics {
+		v.Metrics = append(v.Metrics, &api.Metric{Name: m.Name, Value: m.Value})
+	}
+	if h.Calibration != nil {
+		v.Temperature = float32(p.Temperature())
+	}
+	return v
 }

@@ -84,7 +84,7 @@ func recordOf(s *api.JobStatus, number uint64) *api.JobRecord {
 		Submit: &api.JobSubmit{Job: s.Job, Name: s.Name, Owner: s.Owner, Sweep: s.Sweep, JobFile: []byte(s.JobFile), Recipe: []byte(s.Recipe)},
 		Number: number, Phase: s.Phase, Tags: s.Tags, Notes: s.Notes, Committed: s.Step, LastDigest: sum, Best: s.Best, Validation: s.Validation,
 		HasTrainLoss: s.HasTrainLoss, TrainLoss: s.TrainLoss, HasTest: s.HasTest, TestLoss: s.TestLoss, TestAccuracy: s.TestAccuracy, TestMeasured: s.TestMeasured,
-		Course: s.Course, SubmittedUnixNanos: s.SubmittedUnixNanos, StartedUnixNanos: s.StartedUnixNanos, EndedUnixNanos: s.EndedUnixNanos,
+		CrossValidation: s.CrossValidation, Course: s.Course, SubmittedUnixNanos: s.SubmittedUnixNanos, StartedUnixNanos: s.StartedUnixNanos, EndedUnixNanos: s.EndedUnixNanos,
 	}
 }
 
@@ -110,6 +110,9 @@ var results = slices.Concat([]Key{
 	{"epoch", number, func(j subject) value { return numeric(float64(j.status().Epoch), true) }},
 	{"place", number, func(j subject) value { n := j.status().Place; return numeric(float64(n), n > 0) }},
 	{"accuracy", share, func(j subject) value { return numeric(j.TestAccuracy, j.HasTest) }},
+	{"pooled_accuracy", share, func(j subject) value {
+		return numeric(j.CrossValidation.GetAccuracy(), j.CrossValidation.GetFolds() > 0)
+	}},
 	{"top5", share, func(j subject) value { s := j.status(); return numeric(s.TestTop5, s.HasTestTop5) }},
 	{"train_loss", number, func(j subject) value { return numeric(j.TrainLoss, j.HasTrainLoss) }},
 	{"epoch_train_loss", number, func(j subject) value { e := j.Course.GetLast(); return numeric(e.GetTrainLoss(), e != nil) }},
@@ -147,6 +150,9 @@ func metricKeys() (keys []Key) {
 		keys = append(keys,
 			Key{name, share, func(j subject) value { return numeric((&api.Scores{Measured: j.TestMeasured}).Metric(name)) }},
 			Key{"validation_" + name, share, func(j subject) value { return numeric(j.Validation.Metric(name)) }},
+			Key{"pooled_" + name, share, func(j subject) value {
+				return numeric((&api.JobStatus{CrossValidation: j.CrossValidation}).Pooled().Metric(name))
+			}},
 			Key{"best_" + name, share, func(j subject) value { return numeric(j.Best.Deciding().Metric(name)) }})
 	}
 	return keys

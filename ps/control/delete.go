@@ -56,7 +56,7 @@ func (c *FSM) acceptable(s *api.JobSubmit) bool {
 		!c.state.Sets[set].GetDeleted() && !c.state.Sets[start].GetDeleted() && !c.state.Sets[teacher].GetDeleted()
 }
 
-// Deletable reports whether a job has ended, and its sweep too.
+// Deletable reports whether a job has ended, and its sweep or cross-validation too.
 func (c *FSM) Deletable(r *api.JobRecord) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -64,7 +64,7 @@ func (c *FSM) Deletable(r *api.JobRecord) bool {
 }
 
 func (c *FSM) deletable(r *api.JobRecord) bool {
-	return r != nil && (r.Phase.Ended() || c.Rules.DeleteRunning) && (!c.sweepNeeds(r) || c.Rules.DeleteTrials)
+	return r != nil && (r.Phase.Ended() || c.Rules.DeleteRunning) && (!c.sweepNeeds(r) || c.Rules.DeleteTrials) && !c.foldIsNeeded(r)
 }
 
 // Kept reports whether a job has KeepTag.

@@ -18,6 +18,9 @@ func (c *FSM) end(id string, e *api.Ending, now int64) {
 	r.Reason, r.Cause, r.EndedUnixNanos, r.Ending, r.Losses, r.Thresholds = e.Reason, e.Cause, now, nil, nil, nil
 	c.jobs.put(r)
 	c.queueReport(r)
+	if e.Phase != api.Phase_PHASE_FINISHED {
+		c.endFolds(id, now)
+	}
 }
 
 // windUp ends a job once its state is saved. A job that is not running has saved it already.

@@ -186,6 +186,8 @@ func (c *FSM) carryOut(e *api.Entry) (made Change) {
 		c.resume(b.JobResume)
 	case *api.Entry_JobUnfamiliar:
 		c.noteUnfamiliar(b.JobUnfamiliar)
+	case *api.Entry_JobCrossValidated:
+		c.crossValidated(b.JobCrossValidated, e.UnixNanos)
 	case *api.Entry_JobLabel:
 		c.label(b.JobLabel)
 	case *api.Entry_JobFinished:

@@ -14,7 +14,7 @@ func Resting(r *api.JobRecord) bool {
 }
 
 func admissible(r *api.JobRecord) bool {
-	return r.Phase == api.Phase_PHASE_QUEUED && !r.Active && !Held(r)
+	return r.Phase == api.Phase_PHASE_QUEUED && !r.Active && !Held(r) && !r.Trained
 }
 
 // running returns a draft of a job whose steps are under way, or nil.
@@ -32,6 +32,7 @@ func (c *FSM) submit(s *api.JobSubmit, sweep *api.SweepPlan, now int64) {
 		c.jobs.put(&api.JobRecord{
 			Submit: s, Number: c.state.Submitted, Phase: api.Phase_PHASE_QUEUED, SubmittedUnixNanos: now, Tags: s.Tags, Notes: s.Notes,
 			Measuring: c.measuring(s, sweep), Carded: s.Card != nil && c.state.Version >= 3, Course: c.newCourse(),
+			AwaitsFolds: c.state.Version >= FoldsVersion && crossValidates(s),
 		})
 	}
 }
@@ -96,11 +97,18 @@ func (c *FSM) start(s *api.JobStart, now int64) {
 }
 
 func (c *FSM) finish(f *api.JobFinished, now int64) {
-	if r := c.running(f.Job); r != nil && r.Committed == f.Step {
-		r.LastDigest, r.LastDigestStep = f.StateDigest, f.Step
-		c.jobs.put(r)
-		c.end(f.Job, &api.Ending{Phase: api.Phase_PHASE_FINISHED, Reason: ""}, now)
+	r := c.running(f.Job)
+	if r == nil || r.Committed != f.Step {
+		return
 	}
+	r.LastDigest, r.LastDigestStep = f.StateDigest, f.Step
+	if r.AwaitsFolds && r.Ending == nil {
+		awaitResult(r)
+		c.jobs.put(r)
+		return
+	}
+	c.jobs.put(r)
+	c.end(f.Job, &api.Ending{Phase: api.Phase_PHASE_FINISHED, Reason: ""}, now)
 }
 
 // pause pauses a job, unless its turn has changed since the user decided that. A job with
@@ -119,6 +127,9 @@ func (c *FSM) pause(p *api.JobPause) {
 	}
 	r.Turn++
 	c.jobs.put(r)
+	for _, fold := range c.followers(p.Job) {
+		c.pause(&api.JobPause{Job: fold.Submit.Job, Turn: fold.Turn})
+	}
 }
 
 // paused notes the step at which a resting job stops. If a replica that was out of reach
@@ -166,6 +177,9 @@ func (c *FSM) resume(p *api.JobResume) {
 	r.RestStep = 0
 	r.Turn++
 	c.jobs.put(r)
+	for _, fold := range c.followers(p.Job) {
+		c.resume(&api.JobResume{Job: fold.Submit.Job, Turn: fold.Turn})
+	}
 }
 
 // countIdle times the waits of the jobs that an entry has changed. Members of version 1 would not.

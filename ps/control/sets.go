@@ -48,9 +48,9 @@ func setsOf(s *api.JobSubmit) (set, start, teacher string) {
 	return r.Data.Manifest, r.Stored().Manifest, r.Teacher.Loaded.Manifest
 }
 
-// BlobsOf returns the manifests of the blobs that a job needs.
+// BlobsOf returns the manifests of the blobs that a job needs, or has as its result.
 func BlobsOf(r *api.JobRecord) []string {
-	return slices.DeleteFunc([]string{r.StartSet, r.TeacherSet}, func(name string) bool { return name == "" })
+	return slices.DeleteFunc([]string{r.StartSet, r.TeacherSet, r.CrossValidation.GetManifest()}, func(name string) bool { return name == "" })
 }
 
 // SetsOf returns those and the manifest of its data.
@@ -108,14 +108,14 @@ func (c *FSM) dropSet(name string) {
 	}
 }
 
-// releaseSets notes when deleted jobs last used their data, and drops the values that only
-// they started from.
+// releaseSets notes when deleted jobs last used their data, and drops the blobs and copies that
+// only they used.
 func (c *FSM) releaseSets(deleted []*api.JobRecord) {
 	unused := map[string]bool{}
 	for _, r := range deleted {
 		set := c.setRecord(r.DataSet)
 		set.UsedUnixNanos = max(set.UsedUnixNanos, r.EndedUnixNanos)
-		for _, name := range BlobsOf(r) {
+		for _, name := range c.ownSets(r) {
 			unused[name] = true
 		}
 	}

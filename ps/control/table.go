@@ -18,6 +18,7 @@ type table struct {
 	byRequest          map[string]string // IDs of jobs
 	buried             map[tombstone]bool
 	all, active, queue list
+	unevaluated        list
 	recipes            map[string]recipeFunc // of the active jobs, by ID
 	queueChanges       uint64
 	changed            []*api.JobRecord // by the entry that is being applied
@@ -51,6 +52,7 @@ func (t *table) index(r *api.JobRecord) {
 	t.byRequest[r.Submit.RequestId] = r.Submit.Job
 	t.all.set(r, true)
 	t.active.set(r, r.Active)
+	t.unevaluated.set(r, lacksResult(r))
 	if r.Active {
 		t.recipes[r.Submit.Job] = t.recipeOf(r)
 	} else {
@@ -79,6 +81,7 @@ func (t *table) remove(records []*api.JobRecord) {
 	gone := make(map[*api.JobRecord]bool, len(records))
 	for _, r := range records {
 		gone[r] = true
+		t.unevaluated.set(r, false)
 		delete(t.byID, r.Submit.Job)
 		delete(t.byRequest, r.Submit.RequestId)
 	}

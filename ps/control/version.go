@@ -9,12 +9,13 @@ import (
 // Version is the newest version of the log. In version 1, one job is active at a time, and no entry
 // says which. In versions 1 and 2, a job ends without saving its state, rows have no Measured, and
 // checkpoints have no card. Version 4 adds tokens, the times of steps and a job's course, version 5
-// data sets that lie at places, version 6 personal tokens, and version 7 jobs in mixed precision and
-// a course's lowest epoch. A replica ignores entries and fields that it does not know, and its state
-// would differ from then on. So a cluster keeps its version until all members know the next one.
+// data sets that lie at places, version 6 personal tokens, version 7 jobs in mixed precision and
+// a course's lowest epoch, and version 8 the rules of folds.go. A replica ignores entries and fields
+// that it does not know, and its state would differ from then on. So a cluster keeps its version until
+// all members know the next one.
 //
 // A job key that names a later version (job/keys.go) raises Version to it.
-var Version = max(PeopleVersion, jobkeys.NewestLogVersion())
+var Version = max(FoldsVersion, jobkeys.NewestLogVersion())
 
 const (
 	// TokensVersion is the first version with tokens.
@@ -22,6 +23,8 @@ const (
 	// PeopleVersion is the first version with personal tokens. The backups of all releases that
 	// know it have the records of tokens and keys.
 	PeopleVersion = 6
+	// FoldsVersion is the first version that keeps the results of cross-validations.
+	FoldsVersion = 8
 )
 
 // Has reports whether the log has reached a version.
@@ -50,6 +53,8 @@ func Needs(e *api.Entry) uint32 {
 	kind := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
 	version := uint32(1)
 	switch {
+	case e.GetJobCrossValidated() != nil:
+		version = FoldsVersion
 	case e.GetTokenPut().GetName() != "", e.GetTokenUse().GetUnlessOwner():
 		version = PeopleVersion
 	case e.GetDataCommit().GetPlace() != "":

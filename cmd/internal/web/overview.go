@@ -51,7 +51,7 @@ type overview struct {
 func (v *visit) overview() view {
 	o := overview{visit: v, Activity: v.withQueue(v.activity()), Sort: cmp.Or(v.Query.Get("sort"), "-ended")}
 	version := o.Activity.version
-	q := client.Query{Where: conditions(v.Query.Get("where")), Sort: []string{o.Sort}, Limit: pageJobs}
+	q := client.Query{Where: conditions(v.Query.Get("where")), Sort: []string{o.Sort}, Limit: pageJobs, WithoutFolds: true}
 	o.Table = v.search(q, v.Query.Get("page"), version, tablePace)
 	o.Sweeps = v.newestSweeps(version)
 	if v.HasCluster() {

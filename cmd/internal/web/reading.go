@@ -79,7 +79,7 @@ var (
 
 // search returns a page of jobs.
 func (v *visit) search(q client.Query, token string, version any, p pace) list {
-	key := fmt.Sprintf("%q %q %d %s", q.Where, q.Sort, q.Limit, token)
+	key := fmt.Sprintf("%q %q %d %t %s", q.Where, q.Sort, q.Limit, q.WithoutFolds, token)
 	return ask(v, &v.page.lists, key, version, func(ctx context.Context) (list, time.Duration, error) {
 		page, err := v.page.reader.SearchPage(ctx, q, token)
 		if page.Total > manyJobs {

@@ -156,7 +156,15 @@ func HeldOutIn(job string) string { return filepath.Join(job, HeldOut) }
 var foldID = regexp.MustCompile(`-fold[0-9]+$`)
 
 // IsFold reports whether an ID is that of a job that trains a fold of another one.
-func IsFold(id string) bool { return foldID.MatchString(id) }
+func IsFold(id string) bool { return FoldOf(id) != "" }
+
+// FoldOf returns the ID of the job whose fold the job id trains, or "".
+func FoldOf(id string) string {
+	if at := foldID.FindStringIndex(id); at != nil {
+		return id[:at[0]]
+	}
+	return ""
+}
 
 // Checkpoints returns the folder of a job's checkpoints.
 func Checkpoints(job string) string { return filepath.Join(job, checkpoints) }

@@ -45,11 +45,11 @@ func leadingValue(s *api.Scores) string { return apitext.Metric(s, s.Leading()) 
 // and, if automatic is true, by the settings that differ between the jobs.
 func printJobs(c *cobra.Command, jobs []*api.JobStatus, named []query.Key, automatic bool) error {
 	w := c.OutOrStdout()
-	var tests, validations []*api.Scores
+	var tests, validations, pooled []*api.Scores
 	for _, s := range jobs {
-		tests, validations = append(tests, s.Test()), append(validations, s.Validation)
+		tests, validations, pooled = append(tests, s.Test()), append(validations, s.Validation), append(pooled, s.Pooled())
 	}
-	leading := apitext.Leading(slices.Concat(tests, validations)...)
+	leading := apitext.Leading(slices.Concat(tests, validations, pooled)...)
 	heading, key := strings.ToUpper(leading), cmp.Or(text.If(leading == apitext.Words(job.MetricMeanAP), job.MetricMeanAP), leading)
 	rows := [][]string{{"JOB", "PHASE", "EPOCH", "STEP", "LOSS", heading, "SUBMITTED"}}
 	for i, s := range jobs {
@@ -65,10 +65,15 @@ func printJobs(c *cobra.Command, jobs []*api.JobStatus, named []query.Key, autom
 			rows[i] = append(rows[i], cell)
 		}
 	}
-	if validated := columnOf("validation_"+key, validations, leadingValue); validated.hasOther("") {
-		rows[0][slices.Index(rows[0], heading)] = "TEST " + heading
-		add(validated)
-		rows[0][len(rows[0])-1] = "VAL " + heading
+	testColumn := slices.Index(rows[0], heading)
+	for _, other := range []struct {
+		prefix, heading string
+		scores          []*api.Scores
+	}{{"validation_", "VAL ", validations}, {"pooled_", "POOLED ", pooled}} {
+		if more := columnOf(other.prefix+key, other.scores, leadingValue); more.hasOther("") {
+			add(more)
+			rows[0][testColumn], rows[0][len(rows[0])-1] = "TEST "+heading, other.heading+heading
+		}
 	}
 	for _, k := range named {
 		if !slices.Contains(shown, k.Name) {

@@ -31,11 +31,11 @@ func compareCommand(r *remote.Flags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "compare JOB|SWEEP|RUN...",
 		Short: "Compare the settings, results and curves of jobs or runs",
-		Long: `Prints the settings that differ between jobs, their best epochs and the results
-of their last ones. --out also draws them, with the curves by epoch, in one
-picture. JOB is a cluster's job, and SWEEP selects all trials of a sweep. RUN is
-the folder of a run, or one with several runs in it. They may be mixed, and may
-still be training.`,
+		Long: `Prints the settings that differ between jobs, the pooled results of their folds,
+their best epochs and the results of their last ones. --out also draws them,
+with the curves by epoch, in one picture. JOB is a cluster's job, and SWEEP
+selects all trials of a sweep. RUN is the folder of a run, or one with several
+runs in it. They may be mixed, and may still be training.`,
 		Example: "  coordinator job compare runs/lenet-1 runs/lenet-2 lenet-relu-k3v9qa\n  coordinator job compare runs -o runs.png",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -159,6 +159,25 @@ func (jobs comparison) headline() []column {
 		each("last "+split, func(o compared) *api.Scores { return o.Last().Deciding() }))
 	if split != "" {
 		columns = append(columns, each("last test ", func(o compared) *api.Scores { return o.Status.Test() })...)
+	}
+	return append(jobs.pooled(), columns...)
+}
+
+// pooled returns the results of the jobs' folds, or nil if no job has one.
+func (jobs comparison) pooled() (columns []column) {
+	all := jobs.statuses()
+	scores := lists.Where(lists.Map(all, (*api.JobStatus).Pooled), func(s *api.Scores) bool { return s != nil })
+	if len(scores) == 0 {
+		return nil
+	}
+	for _, metric := range apitext.Shown([]string{job.MetricAccuracy}, scores...) {
+		columns = append(columns, columnOf("pooled "+apitext.Words(metric), all, func(s *api.JobStatus) string { return apitext.Metric(s.Pooled(), metric) }))
+		if metric == job.MetricAccuracy {
+			columns = append(columns, columnOf("its 95 % interval", all, func(s *api.JobStatus) string {
+				v := s.GetCrossValidation()
+				return text.If(v != nil, fmt.Sprintf("%.1f to %.1f %%", 100*v.GetLow(), 100*v.GetHigh()))
+			}))
+		}
 	}
 	return columns
 }

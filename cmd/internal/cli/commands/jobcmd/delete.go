@@ -10,6 +10,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/cmd/internal/cli/storage"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 )
@@ -21,10 +22,11 @@ func deleteCommand(r *remote.Flags) *cobra.Command {
 		Use:   "delete [JOB...]",
 		Short: "Delete ended jobs with their checkpoints",
 		Long: `Deletes jobs that have ended from all coordinators: models, checkpoints, ledgers
-and logs. This cannot be undone. Jobs that you give by their full IDs are
-deleted immediately. For names and filters, the command shows the jobs and asks
-for confirmation. Filters skip unfinished jobs and sweeps, jobs with the tag
-keep, and those that your key may not delete.`,
+and logs, and a cross-validation's folds with their copies of the data. This
+cannot be undone. Jobs that you give by their full IDs are deleted immediately.
+For names and filters, the command shows the jobs and asks for confirmation.
+Filters skip unfinished jobs and sweeps, jobs with the tag keep, and those that
+your key may not delete.`,
 		Example: `  coordinator job delete lenet-relu-k3v9qa
   coordinator job delete --where phase=failed --dry-run`,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -42,7 +44,9 @@ keep, and those that your key may not delete.`,
 				if err != nil {
 					return err
 				}
-				unnamed := func(j *api.JobUsage) bool { return !slices.Contains(args, j.Job) }
+				unnamed := func(j *api.JobUsage) bool {
+					return !slices.Contains(args, j.Job) && !slices.Contains(args, rundir.FoldOf(j.Job))
+				}
 				return d.CarryOut(c, cl, plan, slices.ContainsFunc(plan.Jobs, unnamed))
 			})
 		},
@@ -57,7 +61,7 @@ func planJobDeletion(c *cobra.Command, cl *client.Client, names, where []string)
 	if len(names) > 0 {
 		return cl.PlanJobDeletion(c.Context(), names, false)
 	}
-	jobs, _, err := cl.Search(c.Context(), client.Query{Where: where})
+	jobs, _, err := cl.Search(c.Context(), client.Query{Where: where, WithoutFolds: !namesJobs(where)})
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +69,14 @@ func planJobDeletion(c *cobra.Command, cl *client.Client, names, where []string)
 		names = append(names, j.GetJob())
 	}
 	plan, err := cl.PlanJobDeletion(c.Context(), names, true)
-	if n := len(jobs) - len(plan.GetJobs()); err == nil && n > 0 {
+	skipped := map[string]bool{}
+	for _, name := range names {
+		skipped[name] = true
+	}
+	for _, j := range plan.GetJobs() { // these include the folds of the jobs
+		delete(skipped, j.Job)
+	}
+	if n := len(skipped); err == nil && n > 0 {
 		cli.Note(c, "skipping "+text.NumberOf(n, "job")+": unfinished, in an unfinished sweep, tagged keep, or another user's")
 	}
 	return plan, err

@@ -110,7 +110,10 @@ func (suspects suspectFiles) write(c *cobra.Command, from runs.Reader, s *api.Jo
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
 	r, _ := runs.CrossValidated(s)
-	if err := runs.WriteSuspects(c.Context(), from, r.Data, h, scratch); err != nil {
+	if err := runs.WriteSuspects(c.Context(), from, r.Data, h, scratch); errors.Is(err, runs.ErrSetDeleted) {
+		cli.Note(c, "the labels that may be wrong are not listed, because "+err.Error())
+		return nil
+	} else if err != nil {
 		return err
 	}
 	for _, f := range suspects {
@@ -154,18 +157,25 @@ func besideCheckpoint(c *cobra.Command, run runs.Run, s *api.JobStatus, checkpoi
 	if err != nil {
 		return "", err
 	}
-	suspects, err := claimSuspects(c, checkpoint)
+	calibrated, err := writeCalibrated(c, h, checkpoint.Path)
 	if err != nil {
 		return "", err
 	}
-	if err := suspects.write(c, run.Reader(), s, h); err != nil {
-		return "", err
+	suspects, err := claimSuspects(c, checkpoint)
+	if err != nil {
+		return calibrated, err
 	}
-	content, err := runs.CalibratedModel(h, checkpoint.Path)
+	return calibrated, suspects.write(c, run.Reader(), s, h)
+}
+
+// writeCalibrated writes the calibrated model beside a checkpoint, and returns its path. That is "" if the
+// examples were too few for a calibration.
+func writeCalibrated(c *cobra.Command, h *folds.HeldOut, checkpoint string) (string, error) {
+	content, err := runs.CalibratedModel(h, checkpoint)
 	if content == nil || err != nil {
 		return "", err
 	}
-	model, err := outfile.Claim(c, strings.TrimSuffix(checkpoint.Path, ".safetensors")+"-"+rundir.Calibrated, outfile.Export)
+	model, err := outfile.Claim(c, strings.TrimSuffix(checkpoint, ".safetensors")+"-"+rundir.Calibrated, outfile.Export)
 	if err != nil {
 		return "", err
 	}

@@ -38,19 +38,22 @@ func listCommand(r *remote.Flags) *cobra.Command {
 		Use:   "list [SWEEP|RUN...]",
 		Short: "List, filter and sort jobs or runs",
 		Long: `Lists the jobs of the cluster, the trials of sweeps, or the runs in and below
-folders. They are in the order of submission, with the settings that differ.
+folders. They are in the order of submission, with the settings that differ. The
+table has one row for a cross-validation. The jobs of its folds appear in JSON,
+and with a condition on job or name.
 
 A condition is a key, one of = != < <= > >= ~ (contains), and a value. * stands
 for any text, and | separates alternatives. A key is a job file key, such as
 optimizer.lr, or one of: job, owner, sweep, tag, phase, step, epoch, accuracy,
 top5, train_loss, epoch_train_loss, test_loss, validation_accuracy,
-validation_loss, best_accuracy, best_loss, best_epoch, submitted, started,
-ended, age, duration, images_per_second, digest, recipe_hash.
+validation_loss, pooled_accuracy, best_accuracy, best_loss, best_epoch,
+submitted, started, ended, age, duration, images_per_second, digest,
+recipe_hash.
 
 accuracy and top5 are measured on the test split. The best_ keys use the
 validation split, or the test split if there is none. The metrics
 balanced_accuracy, macro_f1, micro_f1 and mean_average_precision are keys too,
-and also take the prefixes validation_ and best_.`,
+and also take the prefixes validation_, pooled_ and best_.`,
 		Example: `  coordinator job list --addr 10.0.0.5:7070
   coordinator job list --where "optimizer.lr<=0.05" --sort -accuracy --limit 10
   coordinator job list runs --tag baseline --where "age<7d"`,
@@ -81,6 +84,7 @@ func (f listFlags) list(c *cobra.Command, r *remote.Flags, names []string) error
 	if f.output != cli.JSON && !c.Flags().Changed("limit") && layout.IsTerminal(w) {
 		q.Limit = terminalJobs
 	}
+	q.WithoutFolds = f.output != cli.JSON && !namesJobs(q.Where)
 	newest := q.Limit > 0 && len(q.Sort) == 0
 	if newest {
 		q.Sort = []string{query.NewestFirst}
@@ -122,6 +126,12 @@ func namedKeys(q client.Query, columns []string) (keys []query.Key, err error) {
 		keys = append(keys, key)
 	}
 	return append(keys, parsed.Keys()...), nil
+}
+
+// namesJobs reports whether valid conditions choose jobs by their IDs or names.
+func namesJobs(where []string) bool {
+	keys, _ := namedKeys(client.Query{Where: where}, nil)
+	return slices.ContainsFunc(keys, func(k query.Key) bool { return k.Name == "job" || k.Name == "name" })
 }
 
 // searchJobs searches the runs that names mean or, without names, the cluster's jobs.

@@ -73,7 +73,7 @@ func saveModel(c *cobra.Command, run runs.Run, out cli.Destination, best bool) e
 	calibrated := runs.CalibratedFile(c.Context(), run, best)
 	if calibrated == "" && !best {
 		if calibrated, err = besideCheckpoint(c, run, s, file); err != nil {
-			cli.Warn(c, "the checkpoint is saved, but not the results of its folds: "+err.Error())
+			cli.Warn(c, "the checkpoint is saved, but not all results of its folds: "+err.Error())
 		}
 	}
 	if calibrated != "" {

@@ -60,7 +60,7 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 // showStatus also names the run's calibrated file, unless that is "". h and comparison may be nil.
 func showStatus(c *cobra.Command, from runs.Reader, o cli.Output, s *api.JobStatus, about runs.DataJSON, calibrated string, h *folds.HeldOut, comparison *runs.ComparisonJSON) error {
 	w, j := c.OutOrStdout(), runs.Reviewed(s, from.Rows(c.Context(), s.GetJob(), 0))
-	j.DataJSON, j.CalibratedFile, j.CrossValidation, j.Comparison = about, calibrated, pooledOf(from, s, h), comparison
+	j.DataJSON, j.CalibratedFile, j.CrossValidation, j.Comparison = about, calibrated, cmp.Or(pooledOf(from, s, h), j.CrossValidation), comparison
 	if r, is := runs.CrossValidated(s); is {
 		j.Cautions = slices.Insert(j.Cautions, 0, runs.FoldCautions(h, r)...)
 	}
@@ -124,6 +124,7 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON, pooled *run
 		{"owner", s.GetOwner()},
 		{"priority", fmt.Sprint(s.GetPriority())},
 		{"sweep", s.GetSweep()},
+		{"fold of", s.GetFoldOf()},
 		{"tags", tagsOf(s)},
 	} {
 		if row[1] != "" {

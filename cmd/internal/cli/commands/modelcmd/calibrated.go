@@ -1,6 +1,7 @@
 package modelcmd
 
 import (
+	"context"
 	"errors"
 	"path/filepath"
 	"strings"
@@ -34,8 +35,16 @@ func (f *networkFlags) nameCalibrated(c *cobra.Command, t *inspect.Trained, run 
 		note(c, "this model is not calibrated: to use its calibration, name "+platform.Quote(platform.Operand(calibrated.File))+" instead"+text.If(f.best, ", without --best"))
 	case err != nil && !errors.Is(err, runs.ErrOtherWeights):
 		note(c, err.Error()+": write it again with `coordinator model calibrate --overwrite`")
+	case !f.best && calibratedByFolds(c.Context(), run):
+		note(c, "this model is not calibrated: to use the calibration of its folds, name the calibrated file that `"+platform.Coordinator("job", "model", run.ID())+"` writes")
 	}
 	return j
+}
+
+// calibratedByFolds reports whether a run is a cluster's job whose folds have calibrated its model.
+func calibratedByFolds(ctx context.Context, run runs.Run) bool {
+	s, err := run.Status(ctx)
+	return err == nil && !runs.IsFolder(run.ID()) && s.GetCrossValidation().GetTemperature() != 0
 }
 
 // finds reports whether the commands that are given the run will name this file.

@@ -1,0 +1,35 @@
+package ps
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"convoy/api"
+	"convoy/internal/lists"
+)
+
+// addFolds makes a job's status that of its whole cross-validation: the job runs or pauses as long as one
+// of its folds does, and runs while they are evaluated.
+func addFolds(j *api.JobStatus, record *api.JobRecord, folds []*api.JobRecord) {
+	anyFold := func(phase api.Phase) bool {
+		return slices.ContainsFunc(folds, func(r *api.JobRecord) bool { return r.Phase == phase })
+	}
+	ended := len(lists.Where(folds, func(r *api.JobRecord) bool { return r.Phase.Ended() }))
+	progress := fmt.Sprintf("%d of %d folds are trained", ended, len(folds))
+	switch result := record.CrossValidation; {
+	case result.GetProblem() != "":
+		j.Reason = strings.TrimPrefix(j.Reason+"; no result of the folds: "+result.Problem, "; ")
+	case result != nil:
+		j.CrossValidation = result
+	case record.Phase == api.Phase_PHASE_PAUSED && anyFold(api.Phase_PHASE_PAUSING):
+		j.Phase, j.Reason = api.Phase_PHASE_PAUSING, ""
+	case record.Phase != api.Phase_PHASE_QUEUED:
+	case record.Trained && ended == len(folds):
+		j.Phase, j.Reason, j.EvaluatingFolds = api.Phase_PHASE_RUNNING, "evaluating its folds", true
+	case anyFold(api.Phase_PHASE_RUNNING):
+		j.Phase, j.Reason, j.Place = api.Phase_PHASE_RUNNING, progress, 0
+	case record.Trained:
+		j.Reason = "waiting for its folds: " + progress
+	}
+}
