@@ -3,7 +3,7 @@
 // [Run] trains a job, [Resume] continues a run, and [Sweep] and [ResumeSweep] search
 // hyperparameters. They use the code of a cluster: a Raft log with one voter, a parameter server
 // and one or more workers. So the model is bit-identical to that of any cluster, whatever the
-// [Options].
+// [Options]. [Prepare] makes a job ready for a cluster instead.
 //
 // Each run has a folder with all that is needed to resume it, and the command's `job` and `model`
 // commands read that folder. Cancelling the context saves the current step, and the call then

@@ -113,9 +113,12 @@ func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options)
 	options.Scratch, options.PhotoCache, options.Progress, options.Values = o.scratch(), o.PhotoCache, o.progress(), o.values
 	defer o.endProgress()
 	f.Data.Name = builtinName(f.Data)
-	found, err := o.findLikeEarlier(ctx, f, options)
-	if err != nil {
-		return nil, err
+	found := o.held
+	if found == nil {
+		var err error
+		if found, err = o.findLikeEarlier(ctx, f, options); err != nil {
+			return nil, err
+		}
 	}
 	if found.LabelsFrom == "" {
 		for _, note := range reading.Of(f.Data).Unused() {

@@ -51,31 +51,31 @@ func (j Job) trainedInFolds() int {
 	return core.TrainedInFolds(j.Set)
 }
 
-// withFolds adds the jobs of a job's folds, if they need some.
-func (o Opener) withFolds(ctx context.Context, j Job) (Job, error) {
-	if !j.Recipe.CrossValidates() {
-		if j.Recipe.Data.Folds > 0 {
-			o.note("a run that continues another one is not cross-validated again, because its weights have seen all folds")
+// addFolds adds the jobs of the job's folds, if they need some.
+func (p *preparation) addFolds(ctx context.Context) error {
+	if !p.Recipe.CrossValidates() {
+		if p.Recipe.Data.Folds > 0 {
+			p.note("a run that continues another one is not cross-validated again, because its weights have seen all folds")
 		}
-		return j, nil
+		return nil
 	}
-	if n := j.trainedInFolds(); n > 0 {
-		return j, failure.Usage(j.File.Errorf("data.folds", "the given weights were trained on %d of the %d images, so no fold could hold them out: leave out --folds, or start from the weights that their run started from", n, j.Recipe.Data.Labelled()))
+	if n := p.trainedInFolds(); n > 0 {
+		return failure.Usage(p.File.Errorf("data.folds", "the given weights were trained on %d of the %d images, so no fold could hold them out: leave out --folds, or start from the weights that their run started from", n, p.Recipe.Data.Labelled()))
 	}
-	if !folds.NeedJobs(j.Recipe) {
-		return j, nil
+	if !folds.NeedJobs(p.Recipe) {
+		return nil
 	}
-	defer o.endProgress()
-	sets, err := core.FoldSets(ctx, j.Set, o.progress())
+	defer p.endProgress()
+	sets, err := core.FoldSets(ctx, p.Set, p.progress())
 	if err != nil {
-		return j, err
+		return err
 	}
 	for fold, set := range sets {
-		own := Job{Set: set}
-		if own.File, own.Recipe, err = resolve.Job(j.File.OfFold(j.Recipe, fold, set.Manifest.ForRecipe()), set.Manifest); err != nil {
-			return j, failure.Usage(fmt.Errorf("fold %d: %w", fold+1, err))
+		own := Job{Set: set, Initial: p.Initial, Teacher: p.Teacher}
+		if own.File, own.Recipe, err = resolve.Job(p.File.OfFold(p.Recipe, fold, set.Manifest.ForRecipe()), set.Manifest); err != nil {
+			return failure.Usage(fmt.Errorf("fold %d: %w", fold+1, err))
 		}
-		j.Folds = append(j.Folds, own)
+		p.Folds = append(p.Folds, own)
 	}
-	return j, nil
+	return nil
 }

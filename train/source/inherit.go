@@ -9,28 +9,25 @@ import (
 )
 
 // inherit gives a job without a model the network and the input of the run that trained its weights.
-func (c *cache) inherit(ctx context.Context, f *job.File, g *given) error {
+func (c *cache) inherit(ctx context.Context, f *job.File, g *initialWeights) error {
 	if _, err := c.read(ctx, f, g); err != nil {
 		return err
 	}
-	if r, ok := g.source.Recipe(); ok && r.Model != f.Model { // otherwise see jobOrHeir
+	if r, ok := g.source.Recipe(); ok && r.Model != f.Model { // otherwise see preparation.complete
 		return c.takeRun(f, r)
 	}
 	return nil
 }
 
-// jobOrHeir is job. A job with the default model and a run of that model is complete as it is, and
-// its digest must not change. It inherits the run's input only if it fails with its own.
-func (c *cache) jobOrHeir(ctx context.Context, f job.File, g *given) (Job, error) {
-	j, err := c.job(ctx, f, g)
-	if err == nil || ctx.Err() != nil || g == nil || g.source == nil || f.NamesModel() {
-		return j, err
+// inheritInput gives a job without a model the input of the run that trained its weights. It reports
+// whether that has changed the input.
+func (p *preparation) inheritInput() bool {
+	if p.weights == nil || p.weights.source == nil || p.File.NamesModel() {
+		return false
 	}
-	r, ok := g.source.Recipe()
-	if own := f.Input; !ok || c.takeRun(&f, r) != nil || f.Input == own {
-		return j, err
-	}
-	return c.job(ctx, f, g)
+	r, ok := p.weights.source.Recipe()
+	own := p.File.Input
+	return ok && p.takeRun(&p.File, r) == nil && p.File.Input != own
 }
 
 func (c *cache) takeRun(f *job.File, r job.Recipe) error {
@@ -43,7 +40,7 @@ func (c *cache) takeRun(f *job.File, r job.Recipe) error {
 
 // followRun completes inherit once the number of classes is known: an inherited list of layers gets an
 // output for each. A job that has not inherited is told which settings of the run it lacks.
-func (c *cache) followRun(f *job.File, g *given, classes int) {
+func (c *cache) followRun(f *job.File, g *initialWeights, classes int) {
 	r, ok := g.source.Recipe()
 	switch {
 	case !ok, g.config.Architecture != "", f.Weights.Loaded != job.Loaded{}:

@@ -256,6 +256,6 @@ func (o Opener) openEarlier(ctx context.Context, s earlierSet) (*data.Set, error
 	if err != nil || m.Bytes() > mostEarlierDownload {
 		return nil, errors.Join(errOutOfReach, err)
 	}
-	return inspect.InOrder(m, func(sha digest.Sum) ([]byte, error) { return clusterShards{opener: o}.Get(ctx, sha) },
+	return inspect.InOrder(m, func(sha digest.Sum) ([]byte, error) { return viaCluster(o.Cluster).Shard(ctx, sha) },
 		func() ([]byte, error) { return names, nil })
 }

@@ -130,7 +130,7 @@ var torchvisionInput = []string{"input.fit=" + job.FitCrop, "input.crop_pct=0.87
 
 // settle sets the model and preprocessing of f. If a config.json omits them, the user must supply
 // them. Weights without one are assumed to follow torchvision's convention.
-func (c *cache) settle(name string, f *job.File, g *given) error {
+func (c *cache) settle(name string, f *job.File, g *initialWeights) error {
 	model, input, origin := g.config.Model, g.config.Input, "as the weights were published: "
 	switch described := g.config.Architecture != ""; {
 	case described && model == "":

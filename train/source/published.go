@@ -22,8 +22,8 @@ import (
 	"convoy/weights/hub"
 )
 
-// given is a resolved value of model.weights.
-type given struct {
+// initialWeights are a resolved value of model.weights.
+type initialWeights struct {
 	path    string     // on this machine; "" if there is none
 	model   *hub.Model // nil if the weights are not a published model
 	config  hub.Config
@@ -45,7 +45,7 @@ func (o Opener) Configure(ctx context.Context, f job.File) (job.File, error) {
 }
 
 // configure is Configure. It returns nil for a job without weights.
-func (c *cache) configure(ctx context.Context, f *job.File) (g *given, err error) {
+func (c *cache) configure(ctx context.Context, f *job.File) (g *initialWeights, err error) {
 	f.ResolvePretrained()
 	if f.Pretrained {
 		return nil, failure.Usage(f.Check())
@@ -57,9 +57,9 @@ func (c *cache) configure(ctx context.Context, f *job.File) (g *given, err error
 	if from == "" {
 		return nil, nil
 	}
-	if g = c.weights[from]; g == nil {
+	if g = c.named[from]; g == nil {
 		g, err = c.find(ctx, f)
-		c.weights[from] = g
+		c.named[from] = g
 	}
 	switch {
 	case err != nil:
@@ -89,8 +89,8 @@ func weightsError(ctx context.Context, f *job.File, err error) error {
 }
 
 // find looks for the weights of f on this machine, then on Hugging Face, and reads their config.json.
-func (c *cache) find(ctx context.Context, f *job.File) (g *given, err error) {
-	from, g := f.Weights.From, &given{}
+func (c *cache) find(ctx context.Context, f *job.File) (g *initialWeights, err error) {
+	from, g := f.Weights.From, &initialWeights{}
 	g.path, g.missing = findPath(f, from, "model.weights")
 	switch from = hub.NameIn(from); {
 	case g.missing == nil:
@@ -152,7 +152,7 @@ func (c *cache) fromHub(ctx context.Context, name string, optional bool) (*hub.M
 }
 
 // adopt applies a published model's config.json to f.
-func (c *cache) adopt(f *job.File, g *given) error {
+func (c *cache) adopt(f *job.File, g *initialWeights) error {
 	f.Weights.From = g.model.Address
 	if g.config.Architecture == "" {
 		if g.path == "" || rundir.Exists(filepath.Join(g.path, "config.json")) {
@@ -195,7 +195,7 @@ func (c *cache) adopt(f *job.File, g *given) error {
 
 // checkSettings refuses a published preprocessing that Convoy lacks, unless f has its own. It notes
 // unknown settings.
-func (c *cache) checkSettings(f *job.File, g *given) error {
+func (c *cache) checkSettings(f *job.File, g *initialWeights) error {
 	if keys := g.config.Unknown; len(keys) > 0 {
 		c.notes(fmt.Sprintf("%s has settings that Convoy does not know and ignores: %s; if the publisher's code reads them, its scores may differ", g.model.Name, lists.First(keys, 10)))
 	}
@@ -211,7 +211,7 @@ func (c *cache) checkSettings(f *job.File, g *given) error {
 }
 
 // contradiction returns an error if the weights are not for the job's network.
-func (g *given) contradiction(f *job.File) error {
+func (g *initialWeights) contradiction(f *job.File) error {
 	switch model := g.config.Model; {
 	case f.Model == job.Listed: // it may be any network
 	case model == "":
@@ -242,7 +242,7 @@ func inputNotes(f *job.File, stated []string) (notes []string) {
 }
 
 // published returns the file of a published model's weights, and notes their licence.
-func (c *cache) published(ctx context.Context, g *given) (string, error) {
+func (c *cache) published(ctx context.Context, g *initialWeights) (string, error) {
 	if g.path == "" || g.config.Architecture != "" {
 		licence, err := g.model.Licence(ctx, g.config)
 		switch {

@@ -50,7 +50,7 @@ func (o Opener) Like(ctx context.Context, run runs.Run) Opener {
 }
 
 // likeWeights is Like for the run whose weights f starts from, which have been read.
-func (o Opener) likeWeights(ctx context.Context, f job.File, g *given) Opener {
+func (o Opener) likeWeights(ctx context.Context, f job.File, g *initialWeights) Opener {
 	if g == nil || g.model != nil || f.Recorded() {
 		return o
 	}

@@ -1,5 +1,6 @@
-// Package source opens the data set and the weights that a job file names. Every command and
-// package train open them here, so a name means the same everywhere.
+// Package source prepares jobs: it opens the weights, the teacher and the data set that a job file names,
+// and completes the file. Every command and package train do that here, by the stages in stages.go, so
+// a job means the same everywhere.
 package source
 
 import (
@@ -46,6 +47,7 @@ type Opener struct {
 	earlier earlierReading // see Like
 	origin  origin
 	values  job.Values // of the network that the images are for
+	held    *data.Set  // see ForVisitor
 }
 
 func (o Opener) note(text string) {

@@ -21,8 +21,8 @@ import (
 
 const wantTeacher = "name the folder of a run, a model file of Convoy, or a cluster's job"
 
-// A taught is a resolved value of teacher.from.
-type taught struct {
+// A teacherModel is a resolved value of teacher.from.
+type teacherModel struct {
 	from   string // as a run's job file has it
 	blob   *data.Blob
 	loaded job.LoadedTeacher
@@ -31,7 +31,7 @@ type taught struct {
 
 // teacherOf opens the teacher of f, and stores in f which file that is. It returns nil for a job
 // without one. A run's job file keeps the teacher of that run, if the run's folder has it.
-func (c *cache) teacherOf(ctx context.Context, f *job.File) (t *taught, err error) {
+func (c *cache) teacherOf(ctx context.Context, f *job.File) (t *teacherModel, err error) {
 	given := f.Teacher
 	if given.From == "" && given.Loaded == (job.LoadedTeacher{}) {
 		return nil, nil
@@ -58,7 +58,7 @@ func (c *cache) teacherOf(ctx context.Context, f *job.File) (t *taught, err erro
 }
 
 // storedTeacher opens the copy of a teacher in the folder of the run whose job file is f.
-func (o Opener) storedTeacher(f job.File, t job.Teacher) (*taught, error) {
+func (o Opener) storedTeacher(f job.File, t job.Teacher) (*teacherModel, error) {
 	home := o.Home
 	if home == "" {
 		home = filepath.Dir(f.At(""))
@@ -71,11 +71,11 @@ func (o Opener) storedTeacher(f job.File, t job.Teacher) (*taught, error) {
 	if m, err = teacher.Unpack(blob, t.Loaded); err != nil {
 		return nil, err
 	}
-	return &taught{t.From, blob, t.Loaded, m.Card}, nil
+	return &teacherModel{t.From, blob, t.Loaded, m.Card}, nil
 }
 
 // findTeacher opens the teacher of f on this machine, or else in the cluster.
-func (c *cache) findTeacher(ctx context.Context, f *job.File) (t *taught, err error) {
+func (c *cache) findTeacher(ctx context.Context, f *job.File) (t *teacherModel, err error) {
 	from := f.Teacher.From
 	path, missing := findPath(f, from, "teacher.from", "teacher")
 	switch {
@@ -99,13 +99,13 @@ func (c *cache) findTeacher(ctx context.Context, f *job.File) (t *taught, err er
 }
 
 // packTeacher reads a model, with the calibration of its run if there is one. It closes the finder.
-func (c *cache) packTeacher(ctx context.Context, finder *runs.Finder, name string) (_ *taught, err error) {
+func (c *cache) packTeacher(ctx context.Context, finder *runs.Finder, name string) (_ *teacherModel, err error) {
 	defer func() { err = errors.Join(err, finder.Close()) }()
 	trained, err := c.trainedTeacher(ctx, finder, name)
 	if err != nil {
 		return nil, err
 	}
-	t := &taught{from: name}
+	t := &teacherModel{from: name}
 	if t.card, err = trained.Card(); err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (c *cache) trainedTeacher(ctx context.Context, finder *runs.Finder, name st
 }
 
 // check returns an error if the teacher cannot teach a set. t may be nil.
-func (t *taught) check(f job.File, set *data.Set, note func(...string)) error {
+func (t *teacherModel) check(f job.File, set *data.Set, note func(...string)) error {
 	if t == nil {
 		return nil
 	}
@@ -158,7 +158,7 @@ func (t *taught) check(f job.File, set *data.Set, note func(...string)) error {
 }
 
 // upload returns the teacher's blob. t may be nil.
-func (t *taught) upload() *data.Blob {
+func (t *teacherModel) upload() *data.Blob {
 	if t == nil {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // values returns the bands and the window that the weights were trained with. g may be nil.
-func (g *given) values() job.Values {
+func (g *initialWeights) values() job.Values {
 	if g == nil || g.source == nil {
 		return job.Values{}
 	}
@@ -18,7 +18,7 @@ func (g *given) values() job.Values {
 }
 
 // values returns those of the teacher. t may be nil.
-func (t *taught) values() job.Values {
+func (t *teacherModel) values() job.Values {
 	if t == nil {
 		return job.Values{}
 	}

@@ -15,6 +15,7 @@ import (
 	"convoy/inspect"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/weights"
@@ -22,9 +23,26 @@ import (
 
 const wantWeights = "name a .safetensors or .pt file, the folder of a run or of a downloaded model, a cluster's job, or a repository of Hugging Face such as timm/resnet18.a1_in1k"
 
+// readWeights opens the job's weights, and checks them as far as that needs no data set.
+func (p *preparation) readWeights(ctx context.Context) error {
+	if p.weights == nil {
+		return nil
+	}
+	stored, err := p.read(ctx, &p.File, p.weights)
+	switch {
+	case err != nil:
+		return weightsError(ctx, &p.File, err)
+	case stored != nil:
+		p.Job, p.use = *stored, toRepeat
+		p.warn(p.Set.Warnings)
+		return p.countNear(ctx, p.Job)
+	}
+	return failure.Usage(p.weights.source.Check(p.File))
+}
+
 // read sets g.source. If the weights are gone and f is the job file of a run, it returns that job
 // instead.
-func (c *cache) read(ctx context.Context, f *job.File, g *given) (stored *Job, err error) {
+func (c *cache) read(ctx context.Context, f *job.File, g *initialWeights) (stored *Job, err error) {
 	from, path, missing := f.Weights.From, g.path, g.missing
 	f.Weights.From = cmp.Or(path, from)
 	if g.source != nil {
@@ -48,7 +66,7 @@ func (c *cache) read(ctx context.Context, f *job.File, g *given) (stored *Job, e
 }
 
 // open sets g.source to the weights in a file, with the classes that their config.json names.
-func (c *cache) open(ctx context.Context, g *given, path string) (err error) {
+func (c *cache) open(ctx context.Context, g *initialWeights, path string) (err error) {
 	if g.source, err = weights.Open(path); err != nil || g.model == nil {
 		return err
 	}

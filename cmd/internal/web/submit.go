@@ -16,8 +16,6 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
-	"convoy/client"
-	"convoy/cluster/resolve"
 	"convoy/cluster/versions"
 	"convoy/data"
 	"convoy/digest"
@@ -87,20 +85,26 @@ func (p *Page) submit(w http.ResponseWriter, r *http.Request) {
 	}
 	d := draft{visit: v, Sets: v.heldSets()}
 	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
-	var s client.Submission
+	var j source.Job
 	err := d.read(r)
 	if err == nil {
-		s, err = d.submission()
+		j, err = d.prepare()
 	}
 	if err != nil {
 		v.Problem = refusal(codes.InvalidArgument, "%v", err)
-	} else if j, err := p.cluster.Submit(r.Context(), s); err != nil {
-		v.Problem = err
-	} else {
-		p.changed(w, "./?job="+url.QueryEscape(j.Job))
+		v.respond(w, d.view())
 		return
 	}
-	v.respond(w, d.view())
+	defer j.Close()
+	// The content counts, because people go back to a form and change it.
+	request := digest.Of([]byte(d.ID + d.Set + d.File)).String()
+	s, err := p.cluster.Submit(r.Context(), j.Submission(request, cmp.Or(d.Visitor.Name, "web")))
+	if err != nil {
+		v.Problem = err
+		v.respond(w, d.view())
+		return
+	}
+	p.changed(w, "./?job="+url.QueryEscape(s.Job))
 }
 
 // read takes a posted form. An uploaded file replaces the text.
@@ -118,46 +122,32 @@ func (d *draft) read(r *http.Request) error {
 	return errors.Join(err, upload.Close())
 }
 
-// submission checks the job. Neither it nor the cluster opens a path that the file names.
-func (d *draft) submission() (client.Submission, error) {
-	s := client.Submission{
-		// The content counts, because people go back to a form and change it.
-		RequestID: digest.Of([]byte(d.ID + d.Set + d.File)).String(),
-		File:      []byte(d.File), Owner: cmp.Or(d.Visitor.Name, "web"),
-	}
-	f, err := job.Parse(s.File, "job file")
-	if err != nil || d.Set == "" && f.Data.Dir == "" && f.Data.TestSplit == "" && data.Builtin(f.Data.Name) {
-		return s, err
-	}
-	set, err := d.heldSet(f.Data)
+// prepare checks the job. Neither it nor the cluster opens a path that the file names.
+func (d *draft) prepare() (source.Job, error) {
+	f, err := job.Parse([]byte(d.File), "job file")
 	if err != nil {
-		return s, f.Errorf("data", "%v: choose a data set from the list, or upload yours with `coordinator job submit`", err)
+		return source.Job{}, err
 	}
-	m, err := d.page.cluster.Manifest(d.ctx, job.Data{Manifest: set.Manifest})
+	set, err := d.openSet(f)
 	if err != nil {
-		return s, fmt.Errorf("data set %s: %w", set.Name, err)
+		return source.Job{}, err
 	}
-	if f.Data.Name != m.Name {
-		f.Data = job.Source{Name: m.Name, Window: f.Data.Window}
-	}
-	if source.WantsPinned(f) {
-		f, s.Initial, err = d.withPinned(f, m)
-	} else {
-		f, _, err = resolve.Job(f, m)
-	}
-	if err == nil {
-		s.File, s.Held = f.YAML(), &m
-	}
-	return s, err
-}
-
-// withPinned loads a job's pretrained weights.
-func (d *draft) withPinned(f job.File, m data.Manifest) (job.File, *data.Blob, error) {
-	j, err := source.Opener{Offline: !d.page.Downloads}.Pinned(d.ctx, f, m)
+	j, err := source.Opener{Offline: !d.page.Downloads}.ForVisitor(d.ctx, f, set)
 	if errors.Is(err, failure.ErrUnreachable) && !d.page.Downloads {
 		err = errors.New("a coordinator downloads no weights: open this form with `coordinator job web` on your machine, or use `coordinator job submit --pretrained`")
 	}
-	return j.File, j.Initial, err
+	return j, err
+}
+
+func (d *draft) openSet(f job.File) (*data.Set, error) {
+	if d.Set == "" && f.Data.Dir == "" && f.Data.TestSplit == "" && data.Builtin(f.Data.Name) {
+		return data.Digits(), nil
+	}
+	held, err := d.heldSet(f.Data)
+	if err != nil {
+		return nil, f.Errorf("data", "%v: choose a data set from the list, or upload yours with `coordinator job submit`", err)
+	}
+	return source.HeldSet(d.ctx, d.page.cluster, held)
 }
 
 // heldSet returns the data set that was chosen, or else the one that the file names.

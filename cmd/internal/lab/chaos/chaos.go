@@ -23,7 +23,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/lab/local"
-	"convoy/data"
+	"convoy/job"
 )
 
 // Kind is a kind of fault.
@@ -58,12 +58,9 @@ type Options struct {
 	// runs. The default is a new folder, which is kept if something went wrong. Run
 	// sets the rest.
 	Cluster local.Options
-	File    []byte     // the job file, YAML
-	Data    *data.Set  // to upload; nil for a built-in data set
-	Initial *data.Blob // the weights to upload; nil for none
-	Teacher *data.Blob // as in client.Submission
-	Kinds   []Kind     // default: all of the package's Kinds that the cluster can have
-	Times   int        // how often each kind is injected, at least 1
+	Job     client.Submission // Run sets its request ID
+	Kinds   []Kind            // default: all of the package's Kinds that the cluster can have
+	Times   int               // how often each kind is injected, at least 1
 	Seed    uint64
 	// Notify, if not nil, is called with one line for each event.
 	Notify func(string)
@@ -155,7 +152,8 @@ func (o Options) both(ctx context.Context, r *Report) error {
 // outcome is the result of one run.
 type outcome struct {
 	status   *api.JobStatus
-	rows     []*api.LedgerRow
+	rows     []*api.LedgerRow // the job's, and then those of its folds, whose steps are numbered on
+	folds    uint64           // the steps of the folds
 	progress *progress
 	sums     string // how gradients were reduced, in the status's words; all-reduce if it was ever used
 }
@@ -192,7 +190,8 @@ func (o Options) run(ctx context.Context, m *messageFaults, disturb func(context
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
 	m.progress.begin()
-	s, err := c.Client().Submit(ctx, client.Submission{RequestID: fmt.Sprintf("chaos-%016d", time.Now().UnixNano()), File: o.File, Data: o.Data, Initial: o.Initial, Teacher: o.Teacher})
+	o.Job.RequestID = fmt.Sprintf("chaos-%016d", time.Now().UnixNano())
+	s, err := c.Client().Submit(ctx, o.Job)
 	if err != nil {
 		return got, err
 	}
@@ -214,14 +213,37 @@ func (o Options) run(ctx context.Context, m *messageFaults, disturb func(context
 		return got, err
 	}
 	got.progress = m.progress
-	for row, err := range c.Client().Rows(ctx, s.GetJob(), 0) {
-		if err != nil {
-			return got, fmt.Errorf("read the ledger: %w", err)
-		}
-		got.rows = append(got.rows, row)
+	if err := got.readLedgers(ctx, c.Client(), len(o.Job.Folds)); err != nil {
+		return got, fmt.Errorf("read the ledger: %w", err)
 	}
 	return got, nil
 }
+
+// readLedgers reads the rows of the finished job and of its folds.
+func (o *outcome) readLedgers(ctx context.Context, c *client.Client, folds int) error {
+	read := func(id string, first uint64) error {
+		for row, err := range c.Rows(ctx, id, 0) {
+			if err != nil {
+				return err
+			}
+			row.Step += first
+			o.rows = append(o.rows, row)
+		}
+		return nil
+	}
+	err := read(o.status.GetJob(), 0)
+	for fold := 0; fold < folds && err == nil; fold++ {
+		var s *api.JobStatus
+		if s, err = c.Status(ctx, job.FoldID(o.status.GetJob(), fold)); err == nil {
+			err = read(s.GetJob(), o.steps())
+			o.folds += s.GetSteps()
+		}
+	}
+	return err
+}
+
+// steps counts those of the job and of its folds.
+func (o *outcome) steps() uint64 { return o.status.GetSteps() + o.folds }
 
 // ignore drops an error that only repeats cause.
 func ignore(err, cause error) error {

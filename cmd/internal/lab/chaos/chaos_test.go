@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"convoy/api"
+	"convoy/client"
 	"convoy/cmd/internal/lab/local"
 	"convoy/internal/test/binaries"
 	test "convoy/internal/test/patience"
@@ -84,7 +85,7 @@ func TestProgress(t *testing.T) {
 	m.begin()
 	from := time.Now()
 	for _, step := range []uint64{0, 1, 1, 0, 3, 1 << 40} {
-		m.published(step)
+		m.published("job", step)
 	}
 	if m.done() != 4 {
 		t.Errorf("%d steps are published, want 4", m.done())
@@ -206,7 +207,7 @@ func passes(t *testing.T, batch string, kinds []Kind, times int) {
 			Coordinator: filepath.Join(dir, "coordinator"), Worker: filepath.Join(dir, "worker"),
 			Environment: func(string) []string { moved(); return nil }, // a process starts
 		},
-		File:  []byte("model: " + clustertest.Network + "\ndata: digits\nepochs: 1\n" + batch),
+		Job:   client.Submission{File: []byte("model: " + clustertest.Network + "\ndata: digits\nepochs: 1\n" + batch)},
 		Kinds: kinds, Times: times, Seed: 3,
 		Notify: func(text string) {
 			moved()

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"convoy/client"
 	"convoy/cmd/internal/lab/local"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/test/binaries"
@@ -68,7 +69,7 @@ func crash(t *testing.T, p failpoint.Point) {
 		file, least = clustertest.AllReduceJob(4), 2
 	}
 	want := clustertest.Alone(t, file)
-	o := Options{Cluster: cluster(t, 3, 2), File: []byte(clustertest.OnWorkers(least, file)), Data: clustertest.Small(), Notify: func(string) {}}
+	o := Options{Cluster: cluster(t, 3, 2), Job: client.Submission{File: []byte(clustertest.OnWorkers(least, file)), Data: clustertest.Small()}, Notify: func(string) {}}
 	armed := "r"
 	if strings.HasPrefix(string(p), "worker") {
 		armed = "w"

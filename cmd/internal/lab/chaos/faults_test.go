@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/client"
 	"convoy/cmd/internal/lab/local"
 	"convoy/internal/system/failpoint"
 	"convoy/test/clustertest"
@@ -30,7 +31,7 @@ func TestFaultsTable(t *testing.T) {
 
 func table(t *testing.T, workers, times int, want string) {
 	o := Options{
-		Cluster: cluster(t, 3, workers), File: []byte(smallJob), Data: clustertest.Small(),
+		Cluster: cluster(t, 3, workers), Job: client.Submission{File: []byte(smallJob), Data: clustertest.Small()},
 		Notify: func(text string) { t.Log(text) }, Seed: uint64(100*workers + times),
 	}
 	var kinds []Kind
@@ -78,7 +79,7 @@ func table(t *testing.T, workers, times int, want string) {
 func TestFaultsWhileWorkersAdd(t *testing.T) {
 	file := clustertest.AllReduceJob(30)
 	o := Options{
-		Cluster: cluster(t, 3, 3), File: []byte(clustertest.OnWorkers(3, file)), Data: clustertest.Small(),
+		Cluster: cluster(t, 3, 3), Job: client.Submission{File: []byte(clustertest.OnWorkers(3, file)), Data: clustertest.Small()},
 		Kinds: All, Times: 1, Notify: func(text string) { t.Log(text) },
 	}
 	faults := []fault{{kind: KillOwner, nth: 1}, {kind: Pause, nth: 1}, {kind: Pause, nth: 2}}
@@ -86,7 +87,7 @@ func TestFaultsWhileWorkersAdd(t *testing.T) {
 		faults = append(faults, fault{kind: k})
 	}
 	alone := clustertest.Start(t, clustertest.Config{Workers: 1})
-	done := alone.WaitDone(alone.Submit(file, o.Data))
+	done := alone.WaitDone(alone.Submit(file, o.Job.Data))
 	reference := outcome{status: done, rows: alone.Rows(done.Job), progress: newProgress()}
 	r := newReport(o)
 	r.reference(reference)
@@ -100,7 +101,7 @@ func TestFaultsWhileWorkersAdd(t *testing.T) {
 
 func TestFaultsOfOwnersNeedALargeGradient(t *testing.T) {
 	_, err := Run(t.Context(), Options{
-		Cluster: cluster(t, 1, 2), File: []byte(clustertest.Job(1, 1)), Data: clustertest.Small(), Kinds: []Kind{KillOwner},
+		Cluster: cluster(t, 1, 2), Job: client.Submission{File: []byte(clustertest.Job(1, 1)), Data: clustertest.Small()}, Kinds: []Kind{KillOwner},
 	})
 	if err == nil || !strings.Contains(err.Error(), "added by the leader: use a larger network") {
 		t.Errorf("owners of LeNet on two workers: %v", err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"convoy/cmd/internal/lab/local"
+	"convoy/internal/formats/rundir"
 )
 
 // injector injects scheduled faults into a running cluster.
@@ -89,13 +90,13 @@ func (in *injector) healthy(ctx context.Context) (bool, string) {
 		return false, "no coordinator leads"
 	}
 	for _, r := range s.GetReplicas() {
-		if !r.GetReachable() || !r.GetNats() || r.GetJob() != in.job || r.GetStage() != "voter" {
+		if !r.GetReachable() || !r.GetNats() || !in.owns(r.GetJob()) || r.GetStage() != "voter" {
 			return false, fmt.Sprintf("%s is not ready: %s", r.GetId(), r.GetProblem())
 		}
 	}
 	ready := 0
 	for _, w := range s.GetWorkers() {
-		if w.GetJob() == in.job {
+		if in.owns(w.GetJob()) {
 			ready++
 		}
 	}
@@ -107,6 +108,9 @@ func (in *injector) healthy(ctx context.Context) (bool, string) {
 	}
 	return true, ""
 }
+
+// owns reports whether an ID is that of the job, or of one of its folds.
+func (in *injector) owns(id string) bool { return id == in.job || rundir.FoldOf(id) == in.job }
 
 // inject injects one fault, heals it, and reports how long the job was held up.
 func (in *injector) inject(f fault, number, of int) error {

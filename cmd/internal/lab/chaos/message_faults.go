@@ -135,5 +135,5 @@ func (m *messageFaults) record(msg link.Message) {
 	if m.slow.Load() {
 		time.Sleep(stepDelay) // delays the rest of this connection too, like a slow link
 	}
-	m.progress.published(row.GetStep())
+	m.progress.published(decoded.Job, row.GetStep())
 }

@@ -9,16 +9,19 @@ import (
 )
 
 // progress records when each of the job's steps was published: when the proxy between
-// coordinators and NATS saw its row.
+// coordinators and NATS saw its row. The steps of the job's folds count as its own.
 type progress struct {
 	mu      sync.Mutex
 	begun   time.Time
 	over    bool // the job has ended
 	at      []time.Time
+	steps   map[string]uint64 // how many of them each job has published
 	changed chan struct{}
 }
 
-func newProgress() *progress { return &progress{changed: make(chan struct{})} }
+func newProgress() *progress {
+	return &progress{steps: map[string]uint64{}, changed: make(chan struct{})}
+}
 
 // begin notes when the job was submitted. A cluster has one job.
 func (p *progress) begin() {
@@ -49,14 +52,13 @@ func (p *progress) tell() {
 
 // published notes that a step's row was sent. A step that a new leader publishes again
 // does not count. After a gap, a step also stands for the steps in the gap.
-func (p *progress) published(step uint64) {
+func (p *progress) published(job string, step uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if step < uint64(len(p.at)) || step > uint64(len(p.at))+maxGap {
+	if step < p.steps[job] || step > p.steps[job]+maxGap {
 		return
 	}
-	now := time.Now()
-	for uint64(len(p.at)) <= step {
+	for now := time.Now(); p.steps[job] <= step; p.steps[job]++ {
 		p.at = append(p.at, now)
 	}
 	p.tell()

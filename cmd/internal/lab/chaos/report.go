@@ -8,7 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"convoy/api"
+	"convoy/internal/text"
 )
 
 // Report is the result of Run. `coordinator chaos -o json` prints it.
@@ -73,7 +76,7 @@ func newReport(o Options) Report {
 
 // reference records the undisturbed run.
 func (r *Report) reference(o outcome) {
-	r.ReferenceDigest, r.Steps = o.status.GetDigest(), o.status.GetSteps()
+	r.ReferenceDigest, r.Steps = o.status.GetDigest(), o.steps()
 	r.ReferenceSeconds, r.StepMS = seconds(o.status), ms(o.progress.typical())
 }
 
@@ -99,6 +102,9 @@ func (r *Report) judge(o Options, got, reference outcome) {
 	}
 	if r.FirstDifference != nil {
 		r.problem("step %d is the first that differs: see `coordinator job diff`", *r.FirstDifference)
+	}
+	if pooled := got.status.GetCrossValidation(); !proto.Equal(pooled, reference.status.GetCrossValidation()) {
+		r.problem("the result of the folds differs from that without faults%s", text.If(pooled == nil, ": "+got.status.GetReason()))
 	}
 	if r.StepsLost > 0 {
 		r.problem("%d of %d steps are missing from the ledger or in it twice", r.StepsLost, r.Steps)

@@ -15,6 +15,7 @@ import (
 	"convoy/data"
 	"convoy/internal/lists"
 	"convoy/job"
+	"convoy/train/source"
 	"convoy/weights"
 )
 
@@ -114,7 +115,7 @@ func (w workload) standIn(workers, steps, batches int, sleep time.Duration) (cli
 	if err != nil {
 		return client.Submission{}, err
 	}
-	return Subject{File: j.File, Set: set, Initial: j.Initial}.submission(), nil
+	return trial{source.Job{File: j.File, Set: set, Initial: j.Initial}}.submission(), nil
 }
 
 // dots are images of one pixel.

@@ -22,6 +22,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/models"
+	"convoy/train/source"
 )
 
 // Mode is the kind of scaling.
@@ -37,7 +38,7 @@ const (
 type Options struct {
 	// Subject is the job to measure. Without one, Model trains on generated digits, as Batch, Wire,
 	// WireUnit and Simulate say.
-	Subject *Subject
+	Subject *source.Job
 	// Existing is the cluster to measure. Without one, Run starts a cluster on this machine for each
 	// point, as Replicas, Threads, Link, Loss, Delay and Worker say.
 	Existing *Existing

@@ -9,30 +9,22 @@ import (
 
 	"convoy/client"
 	"convoy/cluster/resolve"
-	"convoy/data"
 	"convoy/job"
+	"convoy/train/source"
 )
 
-// A Subject is a job of the user's, ready to be submitted.
-type Subject struct {
-	File    job.File // complete
-	Set     *data.Set
-	Initial *data.Blob // nil without pretrained weights
-	Teacher *data.Blob // nil without one
-}
-
 // A trial is the job of one point.
-type trial struct {
-	Subject
-	Recipe job.Recipe
-}
+type trial struct{ source.Job }
 
-func (j Subject) submission() client.Submission {
-	s := client.Submission{RequestID: requestID(), File: j.File.YAML(), Initial: j.Initial, Teacher: j.Teacher}
-	if !j.Set.Manifest.Builtin() {
-		s.Data = j.Set
+func (t trial) submission() client.Submission { return t.Submission(requestID(), "") }
+
+// SubjectOf returns the job to measure of a user's job. If the job's folds are jobs, that is the first of
+// them: they are most of its work, and each needs the cluster only for itself.
+func SubjectOf(j source.Job) *source.Job {
+	if len(j.Folds) > 0 {
+		return &j.Folds[0]
 	}
-	return s
+	return &j
 }
 
 func requestID() string { return strings.ToLower(rand.Text()) }
@@ -53,7 +45,7 @@ func (o Options) trial(workers int) (trial, error) {
 			Wire: o.Wire, WireUnit: o.WireUnit, Simulate: o.Simulate,
 		}.trial()
 	}
-	t := trial{Subject: *o.Subject}
+	t := trial{*o.Subject}
 	f, about := t.File, t.Set.Manifest.ForRecipe()
 	f.Batch, f.MicroBatches, f.Workers = batches*f.Batch, o.microBatches(workers), job.Workers{Min: workers, Max: workers}
 	if batches > 1 && f.Batch > about.Train {

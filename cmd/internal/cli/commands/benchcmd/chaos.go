@@ -115,7 +115,7 @@ func prepareChaos(c *cobra.Command, o *chaos.Options, path string, sets []string
 	if err != nil {
 		return err
 	}
-	o.File, o.Data, o.Initial, o.Teacher = job.File.YAML(), job.Upload(), job.Initial, job.Teacher
+	o.Job = job.Submission("", "")
 	if o.Cluster.Worker != "" {
 		if _, err := os.Stat(o.Cluster.Worker); err != nil {
 			return failure.Usagef("--worker-bin: %w: build it with `make build`", err)

@@ -213,7 +213,9 @@ func (f *scalingOptions) throughput(c *cobra.Command, file *job.File, plot *outf
 			return err
 		}
 		defer j.Close()
-		o.Subject = &scaling.Subject{File: j.File, Set: j.Set, Initial: j.Initial, Teacher: j.Teacher}
+		if o.Subject = scaling.SubjectOf(j); len(j.Folds) > 0 {
+			cli.Note(c, fmt.Sprintf("the job has %d folds: the first one is measured", len(j.Folds)))
+		}
 		if everySize {
 			o.Workers = o.Sizes() // the job may occupy fewer
 		}

@@ -1,0 +1,64 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"convoy/data"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/objects"
+	"convoy/internal/system/platform"
+	"convoy/job"
+)
+
+// surveyData looks for duplicates in a set that was just opened, and shows how its files were understood.
+func (p *preparation) surveyData(ctx context.Context) error {
+	switch {
+	case !p.newData:
+		return nil
+	case isLargeInS3(p.File, p.Set):
+		p.notes(fmt.Sprintf("%s is not searched for duplicates, which would download it: `coordinator data check %s` does that", p.Set.Manifest.Name, platform.Quote(p.File.Data.Dir)))
+		return nil
+	}
+	return failure.Usage(cmp.Or(p.countNear(ctx, p.Job), p.overview(ctx, p.File, p.Set)))
+}
+
+// searchedInS3 is the size of the largest imported set that is downloaded to look at its examples.
+const searchedInS3 = 64 << 20
+
+func isLargeInS3(f job.File, set *data.Set) bool {
+	return objects.IsAddress(f.Data.Dir) && set.Manifest.Bytes() > searchedInS3 && data.IsImported(f.Data.Dir)
+}
+
+// countNear looks for near-duplicates across the splits, unless the set is built in or the cluster's.
+func (o Opener) countNear(ctx context.Context, j Job) error {
+	if j.File.Data.Dir == "" {
+		return nil
+	}
+	defer o.endProgress()
+	return j.Set.CountNearDuplicates(ctx, o.progress())
+}
+
+// overviewBytes is the size of the largest imported set whose shards are read for an overview.
+const overviewBytes = 1 << 30
+
+// overview shows how the files of a job were understood.
+func (c *cache) overview(ctx context.Context, f job.File, set *data.Set) error {
+	if f.Data.Dir == "" || set.Manifest.Bytes() > overviewBytes && data.IsImported(f.Data.Dir) {
+		return nil
+	}
+	o, err := set.Overview(ctx)
+	if err != nil {
+		return err
+	}
+	c.notes(o.Classes())
+	switch examples := o.Examples(); {
+	case examples == "":
+	case o.ByFolder(): // the names of the classes show a wrong reading
+		c.details("for example: " + examples)
+	default:
+		c.notes("check that these labels are right: " + examples)
+	}
+	return nil
+}
