@@ -79,7 +79,11 @@ func New(ctx context.Context, j *state.Job, net *nn.Net, set *core.Set, lazy *co
 	}
 	c := assemble(j, net, set, inputs, pool)
 	c.feed.job, c.feed.lazy = j.ID, lazy
-	c.feed.onlyFetches = j.Recipe.Simulated() > 0 && failpoint.Speeds() != failpoint.Speed{}
+	if j.Recipe.Simulated() > 0 && failpoint.Speeds() != (failpoint.Speed{}) {
+		if err := c.feed.simulateSpeeds(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if c.frontDigest, err = frontDigestOf(j.Recipe, set.Manifest, in); err != nil {
 		return nil, err
 	}

@@ -157,7 +157,7 @@ func (s *Shared) batch(p *prepared, indices []int, number int) nn.Batch {
 			one, image, label := indices[k:k+1], c.features[k*size:][:size], c.labels[k:k+1]
 			switch inputs, epoch := f.inputsAt(s.t), 0; {
 			case f.onlyFetches:
-				f.fetch(p.step, one)
+				f.fetchInputs(p.step, one, label)
 			case p.step.Evaluation:
 				f.inputs.Evaluate(f.evaluated(p.step), one, image, label)
 			default:

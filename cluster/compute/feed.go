@@ -45,10 +45,12 @@ type feed struct {
 	lazy   *core.Lazy // nil if the whole set is in memory
 	looked [2]int     // epoch and window of the last prefetch; starts with epoch −1
 
-	onlyFetches bool           // examples are not prepared, because the machine is simulated
-	loader      Loader         // nil unless examples are streamed
-	share       []tree.Node    // see Computer.SetShare
-	announced   map[block]bool // to the loader, and not begun before the last block
+	onlyFetches bool               // examples are not prepared, because the machine is simulated
+	labels      map[string][]int32 // by split; nil unless onlyFetches
+
+	loader    Loader         // nil unless examples are streamed
+	share     []tree.Node    // see Computer.SetShare
+	announced map[block]bool // to the loader, and not begun before the last block
 
 	step          int         // of the schedule
 	nodes         []tree.Node // likewise
@@ -290,7 +292,7 @@ func (f *feed) fill(p *prepared, low, high int) {
 	indices, images, labels := p.indices[low:high], p.images[low*size:high*size], p.labels[low:high]
 	switch {
 	case f.onlyFetches:
-		f.fetch(p.step, indices)
+		f.fetchInputs(p.step, indices, labels)
 		return
 	case p.step.Evaluation:
 		f.inputs.Evaluate(f.evaluated(p.step), indices, images, labels)

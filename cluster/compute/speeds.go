@@ -1,9 +1,11 @@
 package compute
 
 import (
+	"context"
 	"time"
 
 	"convoy/cluster/state"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/failpoint"
@@ -18,11 +20,35 @@ import (
 // sleeps reports whether whole steps are simulated instead: see simulated.
 func (c *Computer) sleeps() bool { return c.job.Recipe.Simulated() > 0 && !c.feed.onlyFetches }
 
-// fetch waits for examples in place of preparing them.
-func (f *feed) fetch(step job.Step, indices []int) {
-	for _, i := range indices {
-		if f.loader != nil {
-			f.loader.Record(splitOf(step), i, nil)
+// simulateSpeeds makes the feed fetch examples without preparing them. It reads all labels now,
+// because the layers behind the features need them, and reading one example would decode its photo.
+func (f *feed) simulateSpeeds(ctx context.Context) error {
+	f.onlyFetches = true
+	f.labels = map[string][]int32{}
+	for _, split := range []string{core.Train, core.Val, core.Test} {
+		labels, err := f.set.Labels(ctx, split)
+		if err != nil {
+			return err
+		}
+		f.labels[split] = labels
+	}
+	return nil
+}
+
+// fetch waits for an example, and returns its label.
+func (f *feed) fetch(split string, index int) int32 {
+	if f.loader != nil {
+		f.loader.Record(split, index, nil)
+	}
+	return f.labels[split][index]
+}
+
+// fetchInputs replaces core.Preparation's Train and Evaluate. It writes the same labels, but no images.
+func (f *feed) fetchInputs(step job.Step, indices []int, labels []int32) {
+	for k, index := range indices {
+		labels[k] = f.fetch(splitOf(step), index)
+		if f.recipe.Taught() && !step.Evaluation { // see core.NumberExamples
+			labels[k] = int32(index)
 		}
 	}
 }

@@ -57,11 +57,10 @@ func (c *Computer) ask(indices []int, see func(index int, e example)) {
 		c.tutor.pass.Answer(f.set, indices, c.done, keep)
 		return
 	}
-	f.fetch(c.job.Sequence.At(0), indices)
-	time.Sleep(failpoint.Speeds().Teacher * time.Duration(len(indices)))
 	for _, index := range indices {
-		keep(index, 0, make(teacher.Answer, c.job.Recipe.Data.Classes+1))
+		keep(index, f.fetch(core.Train, index), make(teacher.Answer, c.job.Recipe.Data.Classes+1))
 	}
+	time.Sleep(failpoint.Speeds().Teacher * time.Duration(len(indices)))
 }
 
 // teacherShelf returns nil unless the teacher's answers are cached.
