@@ -92,10 +92,10 @@ func (c *cache) findTeacher(ctx context.Context, f *job.File) (t *taught, err er
 	})
 	if absent, is := asNoCluster(err); is {
 		return nil, fmt.Errorf("%w%s: %s (%w)", missing, nearRun(from), wantTeacher, absent)
-	} else if err != nil {
-		return nil, fmt.Errorf("%w%s, and no such job in the cluster (%s names it): %w", missing, nearRun(from), client.AddressVariable, err)
+	} else if runs.NotInCluster(err) {
+		return nil, fmt.Errorf("%w%s, and in the cluster (%s names it): %w", missing, nearRun(from), client.AddressVariable, err)
 	}
-	return t, nil
+	return t, err
 }
 
 // packTeacher reads a model, with the calibration of its run if there is one. It closes the finder.
