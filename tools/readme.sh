@@ -2,7 +2,8 @@
 # Runs README's two commands as a stranger does: word for word, and with no variables but
 # those that find Go and its modules. The first must end between 97 and 99.5 %, as README
 # promises. Then it installs the programs as the guide on installing does.
-# Call it through tools/in-copy.sh, so that nothing lies beside the checkout.
+# Call it through tools/in-copy.sh, so that nothing lies beside the checkout, and the files are as
+# Git for Windows writes them.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

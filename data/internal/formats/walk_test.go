@@ -34,10 +34,10 @@ func walked(ctx context.Context, paths ...string) string {
 
 func TestWalkFolders(t *testing.T) {
 	t.Chdir(t.TempDir())
-	putTexts(t, "text", "top/b.PNG", "top/a/z.jpg", "top/a/deep/y.gif", "top/c/x.bmp", "top/B.png", "top/notes.txt", "empty/in/notes.txt",
+	putTexts(t, "text", "top/b.PNG", "top/a/z.jpg", "top/a/deep/y.gif", "top/c/x.bmp", "top/Z.png", "top/notes.txt", "empty/in/notes.txt",
 		"top/.a.png", "top/.git/a.png", "top/__MACOSX/a.png", "top/a/@eaDir/a.jpg")
 	putTexts(t, "\xff\xd8\xff", "top/download", "top/half.jpg.part")
-	want := "absent; top/B.png; top/a/deep/y.gif; top/a/z.jpg; top/b.PNG; top/c/x.bmp; top/download; " +
+	want := "absent; top/Z.png; top/a/deep/y.gif; top/a/z.jpg; top/b.PNG; top/c/x.bmp; top/download; " +
 		"folder empty has no images: name an image file; top/.a.png"
 	if got := walked(t.Context(), "absent", "top", "empty", "top/.a.png"); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)

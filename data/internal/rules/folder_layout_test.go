@@ -11,11 +11,13 @@ import (
 	"convoy/data/internal/decode"
 	"convoy/data/internal/tree"
 	"convoy/internal/test/datafiles"
+	"convoy/internal/test/filenames"
 )
 
 // emptyTree makes empty files, and a folder for each path that ends with a slash.
 func emptyTree(t testing.TB, paths string) (dir string) {
 	t.Helper()
+	filenames.SkipIfMerged(t, strings.Fields(paths))
 	dir = t.TempDir()
 	for _, path := range strings.Fields(paths) {
 		path = filepath.Join(dir, strings.ReplaceAll(path, "%20", " ")) + strings.Repeat("/", strings.Count(path[len(path)-1:], "/"))

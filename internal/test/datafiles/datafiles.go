@@ -7,13 +7,16 @@ import (
 	"image"
 	"image/color"
 	"image/png"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"convoy/internal/numeric/rng"
+	"convoy/internal/test/filenames"
 )
 
 // CIFARImage is the size of an image of CIFAR in bytes.
@@ -25,9 +28,11 @@ type split interface {
 	Example(i int, pixels []byte) int
 }
 
-// Write writes files into a folder, below folders of their own.
+// Write writes files into a folder, below folders of their own. It skips the test if the file
+// system would merge two of the names.
 func Write(t testing.TB, files map[string][]byte) (dir string) {
 	t.Helper()
+	filenames.SkipIfMerged(t, slices.Collect(maps.Keys(files)))
 	dir = t.TempDir()
 	for name, b := range files {
 		path := filepath.Join(dir, name)
