@@ -112,7 +112,7 @@ release-check: ## all that CI does not run; needs root
 	$(MAKE) --keep-going platforms wheels vet-systems windows avx512 faults lifetime networks random-jobs layouts interop fuzz dist-test compose-upgrade s3-test slurm-test kubernetes-test
 
 .PHONY: check
-check: format vet lint python fused generated manifests released purego arm64 race ## linters, generated code, the releases, and the tests in other configurations
+check: format vet lint python scripts fused generated manifests released purego arm64 race ## linters, generated code, the releases, and the tests in other configurations
 
 .PHONY: check-changed
 check-changed: ## test, check and test-long, without what has passed with the same inputs
@@ -143,6 +143,10 @@ lint: ## staticcheck and errcheck
 .PHONY: python
 python: ## ruff and mypy on Python, except the older scripts; ruff on notebooks
 	tools/python.sh
+
+.PHONY: scripts
+scripts: ## shellcheck on shell scripts, oxlint and tsc on JavaScript, except the older files
+	tools/scripts.sh
 
 .PHONY: python-test
 python-test: selection ## the Python package from a git URL and from a wheel; its tests, and the notebook in a real kernel
@@ -226,7 +230,7 @@ monitoring: selection $(PROMTOOL) ## metrics, alerts and the dashboard's queries
 	PROMTOOL=$(PROMTOOL) $(CHANGED) -packages ./test/monitoring $@ $(TEST) -run TestStalledAndFailedJobsAlert
 
 .PHONY: readme
-readme: ## README's two commands as a stranger runs them, in a copy of this checkout
+readme: ## README's two commands as a stranger runs them, in a Windows-style copy of this checkout
 	tools/in-copy.sh tools/readme.sh
 
 .PHONY: layouts
