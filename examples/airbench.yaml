@@ -5,7 +5,7 @@
 # It differs from the paper in four points: 10 epochs instead of 9.9, statistics over
 # micro-batches of 128, no bias in the whitening layer, and shifts that repeat the edge
 # instead of mirroring it. On a copy of CIFAR-10 in JPEG files it reached 90.49 %, and the
-# same recipe in PyTorch 90.39 % (one seed each; bench/results at commit 88496b53).
+# same recipe in PyTorch 90.39 % (one seed each; see docs/reference/studies.md).
 name: airbench
 model:
   init: identity
