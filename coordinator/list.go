@@ -48,7 +48,8 @@ func (s *jobService) search(records []*api.JobRecord, asked *api.JobQuery, token
 	if err != nil {
 		return nil, invalid(err)
 	}
-	if log := s.replica.FSM(); asked.GetWithoutFolds() {
+	if asked.GetWithoutFolds() {
+		log := s.replica.FSM()
 		records = slices.DeleteFunc(records, func(r *api.JobRecord) bool { return log.FoldOf(r.Submit.Job) != nil })
 	}
 	page, err := q.Page(records, s.replica.StatusOf, token, int(min(cmp.Or(asked.GetPageSize(), pageJobs), pageJobs)))

@@ -119,10 +119,10 @@ func (o Opener) weightsOfJob(ctx context.Context, name string, missing error) (s
 	})
 	if absent, is := asNoCluster(err); is {
 		return nil, fmt.Errorf("%w%s: %s (%w)", missing, nearRun(name), wantWeights, absent)
-	} else if err != nil {
+	} else if runs.NotInCluster(err) {
 		return nil, fmt.Errorf("%w, and no weights of such a job in the cluster (%s names it; a repository of Hugging Face is written ORG/NAME): %w", missing, client.AddressVariable, err)
 	}
-	return s, nil
+	return s, err
 }
 
 // noCluster says that no process listens at the cluster's addresses. A name that was sought there is

@@ -130,10 +130,6 @@ func (*fake) Usage(context.Context, *api.UsageRequest) (*api.UsageResponse, erro
 	return &api.UsageResponse{Sets: []*api.SetUsage{{Name: markup, Manifest: markup, Kind: api.SetKind_SET_KIND_DATA}}}, nil
 }
 
-func (*fake) Manifest(context.Context, job.Data) (data.Manifest, error) {
-	return data.Digits().Manifest, nil
-}
-
 func (*fake) WriteModel(context.Context, string, bool, *os.File) (*api.JobStatus, error) {
 	return nil, refusal(codes.NotFound, "download")
 }
