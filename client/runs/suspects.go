@@ -2,11 +2,7 @@ package runs
 
 import (
 	"context"
-	"errors"
 	"image"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"convoy/data/core"
 	"convoy/inspect"
@@ -16,16 +12,11 @@ import (
 	"convoy/job"
 )
 
-// ErrSetDeleted means that a cluster no longer has the data set of a job.
-var ErrSetDeleted = errors.New("the job's data set was deleted")
-
 // WriteSuspects writes the table and the picture of a job's suspect labels into dir. If the examples
 // have files, it also writes the table of all labels.
 func WriteSuspects(ctx context.Context, from Reader, d job.Data, h *folds.HeldOut, dir string) error {
 	set, err := SetOf(ctx, from, d)
-	if status.Code(err) == codes.NotFound {
-		return ErrSetDeleted
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	all, err := labelledFiles(ctx, set)

@@ -167,7 +167,7 @@ func (t trial) webForm() {
 	}
 	t.wantJob(id)
 
-	plain := dataOf(t.submitted("--folds", "0", "--validation", "auto", "--set", `data.unlabelled_dir=""`))
+	plain := dataOf(t.submitted("--folds", "0", "--validation", "auto"))
 	id, page = t.post(string(contentOf(t.T, "job.yaml")), plain)
 	switch namesPath := strings.Contains(t.file, "earlier") || strings.Contains(t.file, "deep"); {
 	case namesPath && (id != "" || !strings.Contains(page, "coordinator job submit")):

@@ -104,7 +104,7 @@ func wantResult(t *testing.T, id, at string, local runs.Result) {
 		t.Errorf("want %s twice:\n%s", accuracy, table)
 	}
 	wantAll(t, 0, "model predict "+id+" set/dark/0.pgm"+at, "not calibrated", "coordinator job model "+id)
-	wantAll(t, 0, "job model "+id+" -o m.safetensors --overwrite"+at, "data set was deleted", "m-calibrated.safetensors")
+	wantAll(t, 0, "job model "+id+" -o m.safetensors --overwrite"+at, "the labels that may be wrong: ", "m-calibrated.safetensors")
 	if !bytes.Equal(contentOf(t, "m-calibrated.safetensors"), contentOf(t, local.CrossValidation.CalibratedFile)) {
 		t.Error("the calibrated model is not that of train")
 	}

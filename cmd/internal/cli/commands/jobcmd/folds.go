@@ -110,10 +110,7 @@ func (suspects suspectFiles) write(c *cobra.Command, from runs.Reader, s *api.Jo
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
 	r, _ := runs.CrossValidated(s)
-	if err := runs.WriteSuspects(c.Context(), from, r.Data, h, scratch); errors.Is(err, runs.ErrSetDeleted) {
-		cli.Note(c, "the labels that may be wrong are not listed, because "+err.Error())
-		return nil
-	} else if err != nil {
+	if err := runs.WriteSuspects(c.Context(), from, r.Data, h, scratch); err != nil {
 		return err
 	}
 	for _, f := range suspects {
@@ -165,7 +162,10 @@ func besideCheckpoint(c *cobra.Command, run runs.Run, s *api.JobStatus, checkpoi
 	if err != nil {
 		return calibrated, err
 	}
-	return calibrated, suspects.write(c, run.Reader(), s, h)
+	if err := suspects.write(c, run.Reader(), s, h); err != nil { // they need the data set, which may be gone
+		return calibrated, fmt.Errorf("the labels that may be wrong: %w", err)
+	}
+	return calibrated, nil
 }
 
 // writeCalibrated writes the calibrated model beside a checkpoint, and returns its path. That is "" if the
