@@ -79,7 +79,7 @@ func TestACrossValidationIsOneJob(t *testing.T) {
 	})
 	c.Kill(c.Leader())
 	wantResult(t, id, at, local)
-	command(t, strings.Fields("cluster backup -o backup.tar"+at)...)
+	command(t, strings.Fields("cluster backup backup.tar"+at)...)
 	wantAll(t, 0, "job delete "+id+at, "deleted 3 jobs")
 	wantJobs(t, c, 0)
 
