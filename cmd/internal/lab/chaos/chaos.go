@@ -100,11 +100,6 @@ func (o *Options) check() error {
 	if o.needsOwners() && o.Cluster.Workers == 1 {
 		return fmt.Errorf("%s with one worker, which adds no sums: use %s, or more workers", KillOwner, KillWorker)
 	}
-	if o.Cluster.Worker == "" {
-		var err error
-		o.Cluster.Worker, err = local.FindWorker()
-		return err
-	}
 	return nil
 }
 

@@ -56,7 +56,7 @@ type Options struct {
 	Keys bool
 
 	Coordinator string // path of the binary, default this process's own
-	Worker      string // path of the binary, default FindWorker's; that of Coordinator works too, see WorkerName
+	Worker      string // path of the binary, default findWorker's; that of Coordinator works too, see WorkerName
 
 	// MayLeave lets a process end by itself with exit code 0, as a removed coordinator does.
 	MayLeave bool
@@ -137,8 +137,8 @@ func (o *Options) check() (err error) {
 			return fmt.Errorf("this program's own path: %w", err)
 		}
 	}
-	if o.Worker == "" && o.Workers > 0 {
-		o.Worker, err = FindWorker()
+	if o.Worker == "" {
+		o.Worker, err = findWorker(o.Coordinator)
 	}
 	return err
 }
@@ -194,13 +194,6 @@ func (c *Cluster) startNATS(ctx context.Context) error {
 
 // AddWorker starts one more worker and returns its name.
 func (c *Cluster) AddWorker() (string, error) {
-	if c.o.Worker == "" {
-		path, err := FindWorker()
-		if err != nil {
-			return "", err
-		}
-		c.o.Worker = path
-	}
 	c.mu.Lock()
 	id := fmt.Sprintf("w%d", len(c.workers)+1)
 	c.workers = append(c.workers, id)

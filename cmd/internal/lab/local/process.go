@@ -47,19 +47,18 @@ func (p *process) kill() {
 // coordinator program acts as a worker under that name.
 const WorkerName = "worker"
 
-// FindWorker returns the path of the worker binary: next to this program, or on PATH.
-func FindWorker() (string, error) {
-	const name = WorkerName
-	own, err := os.Executable()
-	if err == nil {
-		if beside, err := exec.LookPath(filepath.Join(filepath.Dir(own), name)); err == nil {
+// findWorker returns the path of the worker binary: next to this program, or on PATH. Without one,
+// as in the coordinator's image, it returns coordinator.
+func findWorker(coordinator string) (string, error) {
+	if own, err := os.Executable(); err == nil {
+		if beside, err := exec.LookPath(filepath.Join(filepath.Dir(own), WorkerName)); err == nil {
 			return beside, nil
 		}
 	}
-	if path, err := exec.LookPath(name); err == nil {
+	if path, err := exec.LookPath(WorkerName); err == nil {
 		return filepath.Abs(path)
 	}
-	return "", fmt.Errorf("no program %q beside %s nor on PATH: build both with `make build`, or name it with --worker-bin", name, own)
+	return coordinator, nil
 }
 
 // run starts a program, with more environment variables if any. No other process with that name

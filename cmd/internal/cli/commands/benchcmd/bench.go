@@ -24,7 +24,7 @@ PyTorch.`,
 }
 
 func workerBinFlag(c *cobra.Command, path *string) {
-	c.Flags().StringVar(path, "worker-bin", "", "path of the worker executable (default: beside this one, else on PATH)")
+	c.Flags().StringVar(path, "worker-bin", "", "path of the worker executable (default: beside this one, else on PATH, else this one)")
 	help.LocalCluster.Add(c.Flags(), "worker-bin")
 }
 
