@@ -47,7 +47,7 @@ type options struct {
 	token                     joining.TokenFlags
 	nats                      cli.URLs
 	cluster, id               string
-	threads                   int
+	threads, perMachine       int
 	background                bool
 	cache                     string
 	cacheSize, memory         int64 // bytes
@@ -93,6 +93,7 @@ Every flag can be set by an environment variable: CONVOY_NATS sets --nats.`,
 	cli.ClusterFlag(flags, &f.cluster)
 	flags.StringVar(&f.id, "id", "", "this worker's name, unique in the cluster; if its key came from a token, the key's name goes before it (default: the machine's name, the process id and four random letters)")
 	flags.IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
+	flags.IntVar(&f.perMachine, "workers-per-machine", 1, "without --threads, use only this worker's share of the cores, among this many workers")
 	flags.BoolVar(&f.background, "background", false, "compute at the lowest CPU priority, so that other programs keep their speed")
 	flags.StringVar(&f.cache, "cache", cli.DefaultCache(), "folder in which to cache data sets; several workers can share it")
 	flags.Var(cli.MebibytesFlag(&f.cacheSize), "cache-size", "maximum disk space for cached data sets, 0 for no limit")
@@ -106,14 +107,20 @@ Every flag can be set by an environment variable: CONVOY_NATS sets --nats.`,
 	help.Membership.Add(flags, "id")
 	help.Addresses.Add(flags, "addr", "nats", "peer-listen", "peer-advertise")
 	help.Storage.Add(flags, "cache", "cache-size")
-	help.Performance.Add(flags, "data-memory")
+	help.Performance.Add(flags, "workers-per-machine", "data-memory")
 	help.Common(c, "join", "token", "threads", "background", "cache")
 	return c
 }
 
+// threadsOn returns the number of compute threads on a machine with that many cores.
+func (f options) threadsOn(cores int) int { return cmp.Or(f.threads, cores/f.perMachine, 1) }
+
 func (f options) run(ctx context.Context) error {
 	if f.threads < 0 {
 		return failure.Usagef("--threads %d: want 1 or more, or 0 for all cores", f.threads)
+	}
+	if f.perMachine < 1 {
+		return failure.Usagef("--workers-per-machine %d: want 1 or more", f.perMachine)
 	}
 	if f.memory < 1<<20 || f.memory > core.MaxResidentBytes {
 		return failure.Usagef("--data-memory %s: want 1 MiB to %s", host.Bytes(f.memory), host.Bytes(core.MaxResidentBytes))
@@ -172,7 +179,7 @@ func (f options) run(ctx context.Context) error {
 	}
 	return cli.KeepConnected(ctx, cl, log, func() error {
 		return f.work(ctx, cl, worker.Config{
-			ID: f.id, Cluster: f.cluster, Threads: cmp.Or(f.threads, runtime.GOMAXPROCS(0)), Cache: f.cache, CacheBytes: f.cacheSize, DataMemory: f.memory,
+			ID: f.id, Cluster: f.cluster, Threads: f.threadsOn(runtime.GOMAXPROCS(0)), Cache: f.cache, CacheBytes: f.cacheSize, DataMemory: f.memory,
 			Features: compute.NewKept(f.features), Places: f.places, Advertise: f.peerAdvertise, Keys: ring, Replicas: cl.Connections, Metrics: count, Log: log,
 		})
 	})

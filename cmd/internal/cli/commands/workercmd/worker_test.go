@@ -18,6 +18,14 @@ func TestScript(t *testing.T) {
 	testscript.Run(t, testscript.Params{Dir: "testdata/script", RequireExplicitExec: true})
 }
 
+func TestWorkersShareTheCores(t *testing.T) {
+	for _, c := range []struct{ threads, perMachine, want int }{{0, 1, 8}, {0, 2, 4}, {0, 3, 2}, {0, 9, 1}, {5, 2, 5}} {
+		if got := (options{threads: c.threads, perMachine: c.perMachine}).threadsOn(8); got != c.want {
+			t.Errorf("%+v: %d threads on 8 cores", c, got)
+		}
+	}
+}
+
 func TestDefaultIDIsAName(t *testing.T) {
 	if err := bus.CheckName(defaultID("lab-")); err != nil {
 		t.Error(err)
