@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/client"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/lab/scaling"
 	"convoy/internal/test/skip"
@@ -55,6 +56,21 @@ func TestScalingMeasuresACluster(t *testing.T) {
 	wantJobs(t, c, 1)
 	if code, _, errs := ran(t, scalingOn(t, c, "--workers", "3")...); code != 2 || !strings.Contains(errs, "the cluster's 2") {
 		t.Errorf("3 of 2 workers: exit code %d, %s", code, errs)
+	}
+}
+
+// An impossible batch ends the command once it has chosen its cluster.
+func TestScalingTakesItsClusterFromTheVariable(t *testing.T) {
+	c := clustertest.Start(t, clustertest.Config{Replicas: 1, Workers: 1})
+	awaitWorkers(c, 1)
+	t.Setenv(client.AddressVariable, c.Addresses())
+	const own = "measuring clusters of processes on this machine"
+	for flags, want := range map[string]string{
+		"": "measuring cluster test", "--local": own, "--replicas 1": own, "--simulate-compute 5ms": own,
+	} {
+		if _, _, errs := ran(t, strings.Fields("bench scaling --batch 0 "+flags)...); !strings.Contains(errs, want) {
+			t.Errorf("%q: want %q:\n%s", flags, want, errs)
+		}
 	}
 }
 

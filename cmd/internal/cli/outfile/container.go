@@ -124,6 +124,12 @@ func checkFileKept(c *cobra.Command, path string) error {
 	return nil
 }
 
+// InComposeClient reports whether c runs with MountsVariable set.
+func InComposeClient(c *cobra.Command) bool {
+	_, confined := mountsOf(c)
+	return confined
+}
+
 func mountsOf(c *cobra.Command) (m mounts, confined bool) {
 	if ctx := c.Context(); ctx != nil {
 		m, confined = ctx.Value(mountsKey{}).(mounts)

@@ -24,6 +24,9 @@ func LoggedIn() bool {
 	return m != nil || err != nil
 }
 
+// Named reports whether --addr, CONVOY_ADDR or a login names a cluster.
+func (r *Flags) Named() bool { return r.addressGiven() || LoggedIn() }
+
 func (r *Flags) addressGiven() bool {
 	return r.Address != client.DefaultAddress || r.addr.Changed || os.Getenv(client.AddressVariable) != ""
 }

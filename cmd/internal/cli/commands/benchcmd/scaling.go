@@ -55,7 +55,7 @@ The job is a job file, a run's folder, or the flags of ` + "`train`" + `. Of a j
 stages, such as fine-tuning, the last stage is measured. With no more than
 --model, --batch and --micro-batches, the network trains on generated images.
 
-With --addr or a login, the command measures that cluster, on
+With --addr, CONVOY_ADDR or a login, the command measures that cluster, on
 1 to all of its workers unless you give --workers. It deletes its jobs
 afterwards. If no cluster is named, it starts a cluster of real processes on
 this machine for each number of workers and of coordinators. So it does with
@@ -161,6 +161,10 @@ func (f *scalingOptions) run(c *cobra.Command, args []string) error {
 	}
 	return f.cluster.WithProgress(c, func(cl *client.Client) (err error) {
 		if f.o.Existing, err = scaling.Inspect(c.Context(), cl); errors.As(err, new(*client.UnreachableError)) {
+			if mayIgnoreVariable(c) {
+				cli.Note(c, "the cluster in "+client.AddressVariable+" does not answer, so the command starts its own, as with --local")
+				return f.throughput(c, file, plot)
+			}
 			return fmt.Errorf("%w; add --local to start a cluster on this machine instead", err)
 		} else if err != nil {
 			return err
@@ -177,12 +181,18 @@ func (f *scalingOptions) startsClusters(c *cobra.Command) (bool, error) {
 		name = "local"
 	}
 	if !c.Flags().Changed("addr") {
-		return name != "" || c.Flags().Changed("simulate-compute") || !remote.LoggedIn(), nil // released scripts may have CONVOY_ADDR set
+		return name != "" || c.Flags().Changed("simulate-compute") || !f.cluster.Named(), nil
 	}
 	if name != "" {
 		return false, failure.Usagef("--%s is for clusters that the command starts on this machine, and --addr names another: leave one out", name)
 	}
 	return false, nil
+}
+
+// mayIgnoreVariable reports whether only CONVOY_ADDR names the cluster. Earlier releases ignored
+// that variable, so their scripts may run without its cluster. Compose's client is for its cluster.
+func mayIgnoreVariable(c *cobra.Command) bool {
+	return !c.Flags().Changed("addr") && !remote.LoggedIn() && !outfile.InComposeClient(c)
 }
 
 // firstGiven returns the first of some flags that the command line has, or "".
