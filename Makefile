@@ -264,12 +264,12 @@ images: ## the images convoy-coordinator and convoy-worker
 	deploy/images.sh
 
 .PHONY: compose-test
-compose-test: build selection ## a Compose cluster through four kills and a reboot, with its client and a worker outside
+compose-test: build selection ## a Compose cluster through four kills, a prune, a reboot and a restore, with its client and a worker outside
 	$(CHANGED) -reads docs/guides/docker-compose.md $@ env COMPOSE="$(COMPOSE)" EPOCHS=$(EPOCHS) deploy/compose-test.sh
 
 # The engine has no network, so the releases' modules are downloaded first.
 .PHONY: compose-upgrade
-compose-upgrade: COMMITS := 6ad6f9c3 89bc9c8b
+compose-upgrade: COMMITS := 6ad6f9c3 89bc9c8b e5f2694d
 compose-upgrade: build ## released Compose clusters open, move, and survive another project called deploy; needs root
 	tools/need.sh dockerd:docker.io iptables ip:iproute2 $(filter docker-compose,$(COMPOSE))
 	for commit in $(COMMITS); do \

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Moves the Compose cluster of the project `deploy` to the project `convoy`, with its jobs and keys.
 # Docker cannot rename a volume, so this copies them and keeps the old ones. It leaves the containers
-# of other folders called deploy alone. docs/guides/docker-compose.md says when to run it.
+# of other folders called deploy alone. docs/reference/releases.md says when to run it.
 set -euo pipefail
 cd "$(dirname "$0")"
 
@@ -14,11 +14,11 @@ exists() { grep -qxF "$1" <<<"$existing"; }
 
 existing=$(docker volume ls --quiet)
 ! grep -Eqs '^(export )?COMPOSE_PROJECT_NAME=' .env || die "$PWD/.env already names the project: there is nothing to move"
-exists deploy_authority || die "the project deploy has no cluster: start one with \`docker compose -f convoy/compose.yml up --detach\`"
+exists deploy_authority || die "the project deploy has no cluster: start one with \`docker compose -p convoy -f deploy/compose.yml up --detach\`"
 names=() users=()
 for name in $(sed -n '/^volumes:/,$s/^  \([a-z0-9-]*\):$/\1/p' compose.yml); do
 	! exists "convoy_$name" || die "the project convoy already has volumes: if you need nothing in them," \
-		"delete them with \`docker compose -f convoy/compose.yml --profile client down --volumes\`, and run this again"
+		"delete them with \`docker compose -p convoy -f deploy/compose.yml --profile client down --volumes\`, and run this again"
 	if exists "deploy_$name"; then
 		names+=("$name")
 		users+=(--filter "volume=deploy_$name")
@@ -53,7 +53,7 @@ for name in "${names[@]}"; do
 	docker cp "$from:/volume" - | docker cp - "$to:/"
 done
 sync
-printf '\n# deploy/compose.yml and convoy/compose.yml are one cluster.\nCOMPOSE_PROJECT_NAME=convoy\n' >>.env
+printf '\n# The cluster has moved, so commands without -p need its name too.\nCOMPOSE_PROJECT_NAME=convoy\n' >>.env
 moved=yes
 echo "The cluster has moved to the project convoy. Start it with your usual \`up\`, and then delete the old volumes:"
 echo "docker volume rm ${names[*]/#/deploy_}"

@@ -3,10 +3,10 @@
 # digits with three coordinators and four workers; on the way kills a worker, a
 # follower, the leader and NATS, and starts each again; compares the digest and
 # the model file with those of a run in one process. Then it follows
-# docs/guides/docker-compose.md: the client, the caches, a worker outside, a reboot
-# and a removed coordinator. With a commit as argument, it only upgrades and moves
-# that commit's clusters. Called by `make compose-test` and `make compose-upgrade`
-# from the root of the checkout, once bin has the programs.
+# docs/guides/docker-compose.md: the client, the caches, the benchmark, a prune, a worker
+# outside, a reboot, a removed coordinator and a restore. With a commit as argument, it only
+# upgrades and moves that commit's clusters. Called by `make compose-test` and
+# `make compose-upgrade` from the root of the checkout, once bin has the programs.
 #
 #   CONVOY_GO_IMAGE  the image that compiles; one of this machine's Go unless given
 #   COMPOSE          the command, such as "docker compose"
@@ -29,13 +29,22 @@ die() {
 	exit 1
 }
 
-file=$PWD/convoy/compose.yml
+file=$PWD/deploy/compose.yml
 compose() { $COMPOSE ${project:+--project-name "$project"} --file "$file" "$@"; }
 up() { compose up --detach "$@" >"$work/up" 2>&1 || die "$(cat "$work/up")"; }
 down() { compose down >"$work/down" 2>&1 || die "$(cat "$work/down")"; }
 
 # client ARG... runs the command line in a container, from a private folder of the host.
 client() (cd "$work/home" && compose run --rm -T coordinator "$@")
+
+# guide TEXT runs the guide's block of commands that has the text, in the client's folder.
+guide() {
+	local lines
+	lines=$(awk -v RS='```' -v text="$1" 'sub(/^sh\n/, "") && index($0, text)' docs/guides/docker-compose.md)
+	[ -n "$lines" ] || die "no block of the guide has $1"
+	(cd "$work/home" && COMPOSE_FILE=$file COMPOSE_PROJECT_NAME=$project bash -ec "${lines//docker compose/$COMPOSE}") \
+		</dev/null >"$work/guide" 2>&1 || die "the guide's $1: $(cat "$work/guide")"
+}
 
 finish() {
 	local code=$?
@@ -185,6 +194,21 @@ cached() {
 	for id in $(container worker); do docker cp "$id:/cache" - | tar --list | grep -v '/$' | sort; done
 }
 
+# held wants the authority in use by the holder, which waits, and by no other running container.
+held() {
+	local holder
+	holder=$(container holder)
+	[ "$(docker ps --no-trunc --quiet --filter "volume=${project:-deploy}_authority")" = "$holder" ] || die "the holder is not the only container with the authority"
+	[ "$(docker inspect --format '{{.State.Status}} {{.RestartCount}}' "$holder")" = "running 0" ] || die "the holder does not wait"
+}
+
+# prune deletes the project's stopped containers and unused volumes.
+prune() {
+	local only=(--force --filter "label=com.docker.compose.project=$project")
+	docker container prune "${only[@]}"
+	docker volume prune --all "${only[@]}" 2>/dev/null || docker volume prune "${only[@]}" # before Docker 23
+}
+
 answers() { (exec 3<>"/dev/tcp/$1/$2") 2>/dev/null; }
 
 # photos_job ARG... trains on the host's folder through the client.
@@ -225,9 +249,10 @@ released_images() {
 	deploy/images.sh
 }
 
-# upgrade COMMIT starts that commit's clusters with and without a project's name, and updates their source.
+# upgrade COMMIT starts that commit's clusters with and without a project's name, and from its link
+# if it has one. Then it updates their source.
 upgrade() {
-	local source=$work/source named=$project named_job digest
+	local source=$work/source named=$project named_job linked_job='' digest
 	mkdir "$source"
 	git archive "$1" | tar --extract --directory "$source"
 	(cd "$source" && released_images >/dev/null)
@@ -236,6 +261,11 @@ upgrade() {
 	named_job=$job
 	down
 	project=
+	if [ -L "$source/convoy/compose.yml" ]; then
+		file=$source/convoy/compose.yml found "$work/linked"
+		linked_job=$job
+		file=$source/convoy/compose.yml down
+	fi
 	found "$work/key"
 	digest=$(field digest <"$work/status")
 
@@ -243,8 +273,14 @@ upgrade() {
 	git ls-files -z --cached --others --exclude-standard | tar --null --files-from - --create | tar --extract --directory "$source"
 	up
 	intact "after the same up"
+	held
 	up --build
 	intact "after up --build"
+	if [ -n "$linked_job" ]; then
+		down
+		job=$linked_job CONVOY_TLS=$work/linked linked "$source"
+		up
+	fi
 	move "$source"
 	client job model "$job" --out new.safetensors >/dev/null
 	cmp "$work/key.safetensors" "$work/home/new.safetensors" || die "the client gets another model"
@@ -262,16 +298,27 @@ upgrade() {
 	say "passed: the volumes of $1 open, with their job and keys, and the cluster takes tokens"
 }
 
-# move SOURCE follows the guide from the project deploy to the project convoy, beside another folder called deploy.
+# linked SOURCE opens the cluster that a release has started from the link, by that path and by README's lines. Then it deletes it.
+linked() {
+	local file=$1/convoy/compose.yml project=''
+	up
+	intact "through the link"
+	file=$1/deploy/compose.yml project=convoy
+	up
+	intact "with -p convoy"
+	compose --profile client down --volumes 2>/dev/null
+}
+
+# move SOURCE follows docs/reference/releases.md from the project deploy to the project convoy, beside another folder called deploy.
 move() {
 	local new=$1/convoy/compose.yml other=$work/other/deploy/compose.yml before
 	mkdir -p "${other%/*}"
 	echo 'services: {worker: {image: convoy-worker, command: [version]}}' >"$other"
 	! file=$new compose up --detach >"$work/up" 2>&1 || die "two clusters have the same ports"
-	grep -q "port is already allocated" "$work/up" || die "the guide names another error: $(cat "$work/up")"
+	grep -q "port is already allocated" "$work/up" || die "the manual names another error: $(cat "$work/up")"
 	! "$1/deploy/compose-rename.sh" 2>"$work/refusal" || die "the move has overwritten volumes"
-	grep -q "convoy/compose.yml --profile client down --volumes" "$work/refusal" || die "no remedy: $(cat "$work/refusal")"
-	file=$new compose --profile client down --volumes 2>/dev/null
+	grep -q -e "-p convoy -f deploy/compose.yml --profile client down --volumes" "$work/refusal" || die "no remedy: $(cat "$work/refusal")"
+	project=convoy compose --profile client down --volumes 2>/dev/null
 	intact "after a second cluster has come and gone"
 
 	"$1/deploy/compose-rename.sh" >"$work/moved"
@@ -306,7 +353,7 @@ done
 chmod -R go= "$work/home"
 [ "$(id -u)" -ne 0 ] || chown -R 4321:4322 "$work/home"
 export CONVOY_TLS=$work/key
-unset CONVOY_PUBLISH COMPOSE_PROJECT_NAME
+unset CONVOY_PUBLISH CONVOY_WORKERS COMPOSE_PROJECT_NAME
 [ "$#" -eq 0 ] || : "${ENGINE_DIR:?an upgrade uses the projects deploy and convoy: run it in tools/engine.sh}"
 if [ -z "${CONVOY_GO_IMAGE:-}" ]; then
 	export CONVOY_GO_IMAGE=convoy-go
@@ -388,10 +435,22 @@ say "digest $here and the model file are the same"
 
 export CONVOY_PUBLISH=0.0.0.0
 workers=2
-up --scale worker=2
+up
 [ "$(cached)" = "$cache"$'\n'"$cache" ] || die "the workers have lost their cache"
 client model predict /cache/kept.safetensors photos/a/1.jpg >/dev/null || die "the client has lost its cache"
 say "the caches survive down and up"
+await "cluster after down and up" ready
+guide "bench scaling"
+grep -q "measuring cluster convoy (3 coordinators, 2 workers)" "$work/guide" || die "the benchmark measures another cluster: $(cat "$work/guide")"
+[ -s "$work/home/scaling.svg" ] || die "the benchmark draws no plot"
+say "the client measures how the cluster scales"
+
+held
+prune >"$work/pruned"
+grep -q "${project}_client-cache" "$work/pruned" || die "the prune has spared an unused volume: $(cat "$work/pruned")"
+client job list >/dev/null || die "the prune has locked the client out"
+say "the client has its key after a prune"
+
 ! answers "$host" "$CONVOY_PAGE_1" || die "the web UI is published without TLS"
 compose run --rm -T --entrypoint /coordinator keys token enable /authority >/dev/null
 line=$(client token create --advertise "${CONVOY_ADDR//127.0.0.1/$host}")
@@ -399,6 +458,7 @@ line=$(client token create --advertise "${CONVOY_ADDR//127.0.0.1/$host}")
 env -u CONVOY_TLS -u CONVOY_ADDR CONVOY_CONFIG="$work/config" bin/$line --threads 1 --cache "$work/cache" 2>"$work/outside" &
 outside=$! workers=3
 await "worker from outside" ready
+guide "cluster backup convoy.tar"
 
 if [ -n "${ENGINE_DIR:-}" ]; then
 	tools/engine.sh --restart
@@ -417,4 +477,17 @@ photos_job --set workers.min=3 --out outside.safetensors
 say "a job that needs the worker outside finishes without c1"
 await "restarts of the removed coordinator" restarted "$(container c1)"
 [ "$(term)" = "$before" ] || die "the removed coordinator has caused an election"
+
+kill "$outside"
+outside=''
+CONVOY_WORKERS=1 guide "cluster restore /dev/stdin"
+[ "$(container worker | wc -l)" -eq 1 ] || die "CONVOY_WORKERS does not set the number of workers"
+await "healthy coordinators after the restore" healthy
+! coordinator job list >/dev/null 2>&1 || die "a key of the deleted authority works"
+client job model "$job" --out restored.safetensors >/dev/null
+cmp "$work/cluster.safetensors" "$work/home/restored.safetensors" || die "the restored job has another model"
+photos_job --out later.safetensors
+compose run --rm -T --entrypoint /coordinator keys token enable /authority >/dev/null
+client token create >/dev/null
+say "the backup restores a cluster whose volumes were deleted"
 say "passed"

@@ -1,15 +1,17 @@
 # Three coordinators, a NATS server and any number of workers on one machine, with keys.
 #
-#   docker compose -f convoy/compose.yml up --detach --scale worker=4
-#   docker compose -f convoy/compose.yml run --rm coordinator job submit --data photos --pretrained --out model.safetensors
+#   docker compose -p convoy -f deploy/compose.yml up --detach
+#   docker compose -p convoy -f deploy/compose.yml run --rm coordinator job submit --data photos --pretrained --out model.safetensors
 #
 # docs/reference/packages.md lists the variables. Written for Compose v2 and docker-compose 1.29
-# alike, hence without a version.
+# alike, hence without a version. An `up` without --build keeps an earlier release's images, so
+# each service must start with those too.
 #
-# Compose names the project and its volumes after the file's folder. convoy/compose.yml is a link to
-# this file, and gives the project `convoy`. This path gives `deploy`, which released clusters have.
-# A name in this file would hide their volumes. Fixed names for the volumes would be shared by all
-# projects, so that `-p test down --volumes` would delete them.
+# Without -p, Compose names the project and its volumes after the file's folder. Released clusters
+# have the project `deploy` from this path, or `convoy` from the link convoy/compose.yml. A name in
+# this file would hide the volumes of one of them. Fixed names for the volumes would be shared by all
+# projects, so that `-p test down --volumes` would delete them. A file cannot replace the link:
+# docker-compose 1.29 has no `include`, and cannot extend a service that has depends_on.
 
 # Only one service builds each image, because parallel builds of one name can conflict.
 x-build: &build
@@ -74,6 +76,21 @@ services:
       - key-nats:/key-nats
       - key-worker:/key-worker
 
+  # Docker prunes a volume that no container uses, and `keys` has ended. This container keeps the
+  # authority in use. It has no network, and its user cannot read the volume. The image has no
+  # `sleep`, so the command waits for input that never comes.
+  holder:
+    <<: *image
+    restart: unless-stopped
+    depends_on: *after-keys
+    user: "65534:65534"
+    cap_drop: [ALL]
+    network_mode: none
+    stdin_open: true
+    stop_signal: SIGKILL
+    command: [cluster, restore, /dev/stdin, --check, --no-progress]
+    volumes: ["authority:/authority:ro"]
+
   c1:
     <<: *coordinator
     command: [serve, --id, c1, --store, /data, --advertise, "c1:7070", --raft-advertise, "c1:7071", --http-url, "http://127.0.0.1:${CONVOY_PAGE_1:-7076}"]
@@ -105,8 +122,11 @@ services:
     restart: unless-stopped
     depends_on: [nats, c1, c2, c3]
     command: [--tls, /key, --cache, /cache, --addr, "c1:7070,c2:7070,c3:7070", --nats, "nats://nats:4222"]
+    deploy:
+      replicas: ${CONVOY_WORKERS:-2}
     environment:
-      CONVOY_THREADS: ${CONVOY_THREADS:-1}
+      CONVOY_WORKERS_PER_MACHINE: ${CONVOY_WORKERS:-2}
+      CONVOY_THREADS:
     volumes: ["key-worker:/key", "worker-cache:/cache"]
 
   # The command line, for `run`: it works in the host's current folder, with the admin's key.

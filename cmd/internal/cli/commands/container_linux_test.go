@@ -14,6 +14,7 @@ import (
 
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testports"
 )
 
 // container changes to a folder that is mounted as Compose's /work is. It returns the folder above,
@@ -153,6 +154,29 @@ func TestAContainerRefusesOutputsThatTheHostWouldNotGet(t *testing.T) {
 		}
 	}
 	command(t, "job", "model", "run", "--out", "../outside.safetensors") // without the variable
+}
+
+func TestAContainerRestoresOnlyThroughTheCoordinators(t *testing.T) {
+	guide, err := os.ReadFile("../../../../docs/guides/docker-compose.md")
+	must(t, err)
+	_, client := container(t)
+	code, stderr := client("cluster", "restore", "convoy.tar", "--store", "convoy-data")
+	_, advice, _ := strings.Cut(stderr, "and run `")
+	line, _, found := strings.Cut(advice, "` for c1, c2 and c3")
+	if code != 2 || !found {
+		t.Fatalf("exit code %d: %s", code, stderr)
+	}
+	if !strings.Contains(string(guide), strings.Replace(line, "c1", "$c", 1)) {
+		t.Errorf("the guide does not restore with `%s`", line)
+	}
+}
+
+func TestAContainerMeasuresOnlyItsCluster(t *testing.T) {
+	_, client := container(t)
+	t.Setenv("CONVOY_ADDR", testports.Address(t))
+	if code, stderr := client("bench", "scaling", "--batch", "0"); code != 1 || !strings.Contains(stderr, "no coordinator answered") {
+		t.Errorf("exit code %d: %s", code, stderr)
+	}
 }
 
 func TestAContainerSaysWhyAnInputIsMissing(t *testing.T) {

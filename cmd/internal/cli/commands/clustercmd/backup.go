@@ -126,6 +126,9 @@ func showBackup(w io.Writer, o cli.Output, path string, c backup.Contents, outco
 // aBackup describes the argument of `cluster restore`.
 const aBackup = "a file that `coordinator cluster backup` wrote"
 
+// composeRestore restores a backup from standard input, as the user of the coordinator c1 and into its volume.
+const composeRestore = "docker compose run --rm --no-deps -T c1 cluster restore /dev/stdin --store /data"
+
 type restoreOptions struct {
 	store              string
 	check, noRetention bool
@@ -164,6 +167,10 @@ func (o restoreOptions) run(c *cobra.Command, path string) error {
 	}
 	if err := cmp.Or(outfile.CheckKept(c, o.store), protected.CheckFolder(o.store)); err != nil {
 		return err
+	}
+	if !o.check && outfile.InComposeClient(c) {
+		return failure.Usagef("no coordinator reads the folders of Compose's client: check the file with --check, "+
+			"delete the cluster's jobs and keys with `docker compose down --volumes`, and run `%s <%s` for c1, c2 and c3", composeRestore, platform.Quote(path))
 	}
 	f, err := os.Open(path)
 	if err != nil {
