@@ -156,7 +156,7 @@ func TestAContainerRefusesOutputsThatTheHostWouldNotGet(t *testing.T) {
 	command(t, "job", "model", "run", "--out", "../outside.safetensors") // without the variable
 }
 
-func TestAContainerRestoresOnlyThroughTheCoordinators(t *testing.T) {
+func TestAContainerSaysHowToRestoreItsCluster(t *testing.T) {
 	guide, err := os.ReadFile("../../../../docs/guides/docker-compose.md")
 	must(t, err)
 	_, client := container(t)

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
+	"convoy/api"
 	"convoy/client"
 	"convoy/client/runs/protected"
 	"convoy/cluster/backup"
@@ -19,6 +21,8 @@ import (
 	"convoy/cmd/internal/cli/remote"
 	"convoy/cmd/internal/cli/serving"
 	"convoy/coordinator"
+	"convoy/digest"
+	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
@@ -105,7 +109,11 @@ type BackupJSON struct {
 }
 
 func showBackup(w io.Writer, o cli.Output, path string, c backup.Contents, outcome string) error {
-	b := BackupJSON{File: path, Head: c.Head, Jobs: len(c.State.Jobs), Sweeps: len(c.State.Sweeps), Sets: len(backup.Sets(c.State))}
+	sets := lists.Where(backup.Sets(c.State), func(sum digest.Sum) bool { // the result of folds is a part of its job
+		name := sum.String()
+		return !slices.ContainsFunc(c.State.Jobs, func(j *api.JobRecord) bool { return j.CrossValidation.GetManifest() == name })
+	})
+	b := BackupJSON{File: path, Head: c.Head, Jobs: len(c.State.Jobs), Sweeps: len(c.State.Sweeps), Sets: len(sets)}
 	for _, j := range c.State.Jobs {
 		if !j.Phase.Ended() {
 			b.Unfinished++
@@ -168,9 +176,9 @@ func (o restoreOptions) run(c *cobra.Command, path string) error {
 	if err := cmp.Or(outfile.CheckKept(c, o.store), protected.CheckFolder(o.store)); err != nil {
 		return err
 	}
-	if !o.check && outfile.InComposeClient(c) {
-		return failure.Usagef("no coordinator reads the folders of Compose's client: check the file with --check, "+
-			"delete the cluster's jobs and keys with `docker compose down --volumes`, and run `%s <%s` for c1, c2 and c3", composeRestore, platform.Quote(path))
+	if !o.check && outfile.InComposeClient(c) { // a coordinator on the host may still use that folder
+		cli.Warn(c, fmt.Sprintf("this does not restore Compose's cluster, whose coordinators do not read %s: for that, "+
+			"delete its jobs and keys with `docker compose down --volumes`, and run `%s <%s` for c1, c2 and c3", platform.Quote(o.store), composeRestore, platform.Quote(path)))
 	}
 	f, err := os.Open(path)
 	if err != nil {
