@@ -28,6 +28,7 @@ var exported = [][]string{
 	2: {"weights", "keys", "digest", "gradient"},
 	3: {"infer", "infer/inferhttp", "train"},
 	4: {},
+	5: {"data/dicom"},
 }
 
 // TestGoAPI lets apidiff look for changes that break a program that imports Convoy.

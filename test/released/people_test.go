@@ -136,7 +136,9 @@ func testATokenClusterUpgrades(t *testing.T, old *release) {
 	}
 	upgrade("a")
 	c.exchangesTokens(now, "a", "c")
-	c.refuses(now, "desktop", "token create --name ada", "earlier release")
+	if old.format < 5 {
+		c.refuses(now, "desktop", "token create --name ada", "earlier release")
+	}
 	upgrade("b")
 	c.exchangesTokens(now, "c", "b")
 	upgrade("c")
@@ -160,11 +162,13 @@ func testATokenClusterUpgrades(t *testing.T, old *release) {
 		t.Errorf("digest %s, the release gives %s", got, want.Digest)
 	}
 	c.run(now, "desk", "cluster backup new.tar")
-	c.refuses(old.programs, "desk", "cluster restore new.tar --check", "a newer release wrote it")
+	if old.format < 5 {
+		c.refuses(old.programs, "desk", "cluster restore new.tar --check", "a newer release wrote it")
+	}
 }
 
 // TestRestoringATokenCluster restores a backup that lacks the records of tokens and keys.
-func TestRestoringATokenCluster(t *testing.T) { since(t, 4, testRestoringATokenCluster) }
+func TestRestoringATokenCluster(t *testing.T) { between(t, 4, 4, testRestoringATokenCluster) }
 
 func testRestoringATokenCluster(t *testing.T, old *release) {
 	now, c := binaries.Build(t), startInvited(t, old)
@@ -198,4 +202,24 @@ func testRestoringATokenCluster(t *testing.T, old *release) {
 		c.refuses(now, computer, "job list", "refuses this key")
 	}
 	c.join("b", now, "b2")
+}
+
+// TestRestoringTokenRecords restores a backup that has the records of tokens and keys.
+func TestRestoringTokenRecords(t *testing.T) { since(t, 5, testRestoringTokenRecords) }
+
+func testRestoringTokenRecords(t *testing.T, old *release) {
+	now, c := binaries.Build(t), startInvited(t, old)
+	job := c.run(old.programs, "desktop", "job submit job.yaml")
+	personal := c.run(old.programs, "desktop", "token create --name ada")
+	c.run(old.programs, "desk", "cluster backup old.tar")
+	c.stop("a")
+
+	c.run(now, "desk", "cluster restore old.tar --store restored")
+	c.launch("a", now, "coordinator serve --init --store restored --authority keys --id a --http off --listen "+c.addr["a"])
+	c.await("tokens", func() bool { return c.try(now, "desk", "token list").code == 0 })
+	c.keepsOut(now, "is used up", "is revoked")
+	c.run(now, "other", c.shared+" --name bob")
+	c.refuses(now, "other", "job cancel "+job, "belongs to ada")
+	c.run(now, "laptop", personal)
+	c.run(now, "laptop", "job cancel "+job)
 }

@@ -21,9 +21,9 @@ optimizer: {lr: 0.1}
 precision: mixed
 `
 
-// TestMixedPrecision: no release computes a job in mixed precision, or with its model. Each would
-// get other bits.
-func TestMixedPrecision(t *testing.T) { each(t, testMixedPrecision) }
+// TestMixedPrecision: no release before format 5 computes a job in mixed precision, or with its model.
+// Each would get other bits.
+func TestMixedPrecision(t *testing.T) { between(t, 1, 4, testMixedPrecision) }
 
 func testMixedPrecision(t *testing.T, old *release) {
 	now, cl := binaries.Build(t), newCluster(t)
@@ -59,7 +59,6 @@ func testMixedPrecision(t *testing.T, old *release) {
 	}) {
 		t.Fatalf("the job does not say why it waits:\n%s", status)
 	}
-	t.Log(status) // TMP
 	cl.worker = worker(now, "new")
 	if got := parse(t, succeed(t, now, "coordinator", cl.dir, "job", "watch", id, "-o", "json", "--addr", cl.addr)).Digest; got != want || got == "" {
 		t.Errorf("the digest is %s, want %s", got, want)

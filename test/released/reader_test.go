@@ -20,14 +20,20 @@ import (
 	"convoy/test/layouts"
 )
 
-//go:embed testdata/reader/main.go
-var readerSource []byte
+// The sources of the reader's program, by the first format for which they compile.
+var (
+	//go:embed testdata/reader3/main.go
+	reader3 []byte
+	//go:embed testdata/reader5/main.go
+	reader5 []byte
+)
 
 // reader opens data sets with a release's code. Its answers are cached, and its program is built
 // and started only if one is missing.
 type reader struct {
 	*release
 	t       *testing.T
+	program []byte // its source
 	answers string // a folder
 
 	mu      sync.Mutex
@@ -37,7 +43,11 @@ type reader struct {
 }
 
 func newReader(t *testing.T, old *release) *reader {
-	r := &reader{release: old, t: t, answers: filepath.Join(old.cache, "layouts", digest.Of(readerSource).String())}
+	program := reader3
+	if old.format >= 5 {
+		program = reader5
+	}
+	r := &reader{release: old, t: t, program: program, answers: filepath.Join(old.cache, "layouts", digest.Of(program).String())}
 	r.started = sync.OnceValue(r.start)
 	must(t, os.MkdirAll(r.answers, 0o700))
 	return r
@@ -61,7 +71,7 @@ func (r *reader) read(sum digest.Sum, root string, flags reading.Reading) (resul
 		r.t.Errorf("the reader of %s: %v", r.commit, err)
 		return layouts.Result{Stop: err.Error()}
 	}
-	if offers := offersIn(result.Stop); offers != nil {
+	if offers := offersIn(result.Stop); offers != nil && result.Questions == nil {
 		result.Questions = []layouts.Question{{Text: result.Stop, Offers: offers}}
 	}
 	return result
@@ -81,7 +91,7 @@ func (r *reader) ask(overrides []string) (answer json.RawMessage, err error) {
 
 func (r *reader) start() error {
 	dir := filepath.Join(r.source, "cmd", "reader")
-	if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "main.go"), readerSource, 0o600)); err != nil {
+	if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "main.go"), r.program, 0o600)); err != nil {
 		return err
 	}
 	if err := r.compile("./cmd/reader"); err != nil {

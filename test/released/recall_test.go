@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"convoy/digest"
+	"convoy/internal/formats/rundir"
 )
 
 // recall returns what a release does by itself, without this checkout's programs. That never
@@ -52,6 +53,6 @@ func trainAlone(t *testing.T, old *release, dir string, flags ...string) trained
 	t.Helper()
 	return recall(t, old, func() trained {
 		out := succeed(t, old.programs, "coordinator", dir, append([]string{"train", "--no-progress", "-o", "json", "--out", "alone"}, flags...)...)
-		return trained{parse(t, out).Digest, modelSum(t, filepath.Join(dir, "alone"))}
+		return trained{parse(t, out).Digest, fileSum(t, filepath.Join(dir, "alone", rundir.Model))}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -31,6 +32,7 @@ var releases = []*release{
 	{commit: "1e7accf", format: 2},
 	{commit: "6ad6f9c3", format: 3},
 	{commit: "89bc9c8b", format: 4},
+	{commit: "e5f2694d", format: 5},
 }
 
 // each runs a test for every release.
@@ -38,9 +40,14 @@ func each(t *testing.T, test func(*testing.T, *release)) { since(t, 1, test) }
 
 // since runs a test for the releases whose format has at least this version.
 func since(t *testing.T, format int, test func(*testing.T, *release)) {
+	between(t, format, math.MaxInt, test)
+}
+
+// between runs a test for the releases with the formats from first to last.
+func between(t *testing.T, first, last int, test func(*testing.T, *release)) {
 	t.Parallel()
 	for _, r := range releases {
-		if r.format >= format {
+		if first <= r.format && r.format <= last {
 			t.Run(r.commit, func(t *testing.T) {
 				must(t, r.built())
 				test(t, r)

@@ -221,7 +221,7 @@ func observe(t *testing.T, bin string, format int) map[string]bool {
 		s.flags = []string{"--http", s.page}
 	}
 	s.start(t, bin)
-	for _, part := range []func(){s.format1, s.format2, s.format3, s.format4}[:format] {
+	for _, part := range []func(){s.format1, s.format2, s.format3, s.format4, s.format5}[:format] {
 		part()
 		scrape(t, s.metrics, s.seen)
 		scrape(t, s.workerMetrics, s.seen)
@@ -346,6 +346,24 @@ func (s *session) format4() {
 		"data import photos --labels absent.csv --out absent",
 		"model calibrate absent",
 	)
+}
+
+func (s *session) format5() {
+	noisyPhotos(s.t, s.dir)
+	write(s.t, s.dir, "folds.yaml", foldsJob)
+	s.use(
+		"job submit folds.yaml --out folds.safetensors -o json",
+		"job status folds -o json",
+		"job model folds --out final.safetensors -o json",
+		"train --job folds.yaml --out folds-run --no-progress -o json",
+		"model eval folds-run -o json",
+		"train --job folds.yaml --folds 0 --teacher folds-run --unlabelled-data photos --out student --no-progress -o json",
+		"model export run --with-preprocessing -o whole.onnx -o json",
+		// These fail.
+		"train --job folds.yaml --folds 1",
+		"train --job folds.yaml --teacher ./absent",
+	)
+	s.visit(s.page, "GET /suspects")
 }
 
 func TestJSONExitCodesAndMetrics(t *testing.T) {

@@ -10,9 +10,11 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/lists"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/datafiles"
+	"convoy/internal/text"
 )
 
 // photos writes two classes of images of different sizes into dir/photos, and a multi-label
@@ -64,11 +66,12 @@ func testStoredPhotoRuns(t *testing.T, old *release) {
 		flags := run.flags + " --resize 32 --fit crop --batch 8 --micro-batches 2 --epochs 4 --out " + run.name
 		want := parse(t, command(old.programs, train+flags))
 		crash(t, old, dir, strings.Fields(train+flags+"-crashed")...)
-		// The same command tests on the original photos, which is another recipe for the same weights.
+		// The same command tests on the original photos. Before format 5, that is another recipe for the same weights.
 		if got := parse(t, command(now, train+flags+"-new")); got.Digest != want.Digest {
 			t.Errorf("%s gives %+v, the release %+v", flags, got, want)
 		}
-		for _, again := range []string{flags + "-reduced --set input.photos=reduced", "--resume " + run.name + "-crashed", "--job " + run.name + "/job.yaml"} {
+		same := flags + "-same" + text.If(old.format < 5, " --set input.photos=reduced")
+		for _, again := range []string{same, "--resume " + run.name + "-crashed", "--job " + run.name + "/job.yaml"} {
 			if got := parse(t, command(now, train+again)); got != want || got.Digest == "" {
 				t.Errorf("%s gives %+v, the release %+v", again, got, want)
 			}
@@ -118,5 +121,60 @@ func testStoredPacksAndCalibration(t *testing.T, old *release) {
 	const predict = "model predict run/calibrated.safetensors noise/c0 -o csv"
 	if got, want := command(now, predict), command(old.programs, predict); got != want {
 		t.Errorf("%s gives\n%s\nand the release\n%s", predict, got, want)
+	}
+}
+
+// scans writes DICOM files with 12 bits into dir/scans, whose labels are in a workbook's second sheet.
+func scans(t *testing.T, dir string) {
+	t.Helper()
+	files, rows := map[string][]byte{}, "file,label\n"
+	for i := range 40 {
+		noise, name := datafiles.Noise(16 * 16 * (i + 1))[16*16*i:], fmt.Sprintf("%d.dcm", i)
+		files[name] = datafiles.NewDICOM(16, 16, lists.Map(noise, func(b byte) int { return 13 * int(b) })...).File()
+		rows += name + "," + []string{"benign", "malignant"}[i%2] + "\n"
+	}
+	files["study.xlsx"] = datafiles.Workbook(t,
+		datafiles.Tab{Name: "about", XML: datafiles.SheetData("site,year\n")}, datafiles.Tab{Name: "findings", XML: datafiles.SheetData(rows)})
+	must(t, os.Symlink(datafiles.Write(t, files), filepath.Join(dir, "scans")))
+}
+
+// TestStoredWindowsAndStudents opens what releases store since format 5: runs in mixed precision, with
+// an intensity window, a workbook or bands, and with a teacher.
+func TestStoredWindowsAndStudents(t *testing.T) { since(t, 5, testStoredWindowsAndStudents) }
+
+func testStoredWindowsAndStudents(t *testing.T, old *release) {
+	now, dir := binaries.Build(t), t.TempDir()
+	command := func(bin, line string) string {
+		t.Helper()
+		return succeed(t, bin, "coordinator", dir, strings.Fields(line)...)
+	}
+	photos(t, dir)
+	noisyPhotos(t, dir)
+	scans(t, dir)
+	write(t, dir, "job.yaml", `model:
+  layers: [{type: conv, out: 64, kernel: 8, stride: 8}, {type: relu}, {type: conv, out: 64, kernel: 1}, {type: gap}, {type: linear, out: 2}]
+batch: 8
+epochs: 2
+`)
+	for _, run := range []struct{ name, data, flags string }{
+		{"mixed", "noise", "--precision mixed"},
+		{"bands", "noise", "--bands 3,1"},
+		{"window", "scans", "--labels study.xlsx --sheet findings"},
+		{"student", "noise", "--teacher mixed --unlabelled-data photos --resize 32 --fit crop"},
+	} {
+		const train = "train --no-progress -o json "
+		flags := "--job job.yaml --data " + run.data + " " + run.flags + " --out " + run.name
+		want := parse(t, command(old.programs, train+flags))
+		crash(t, old, dir, strings.Fields(train+flags+"-crashed")...)
+		for _, again := range []string{"--resume " + run.name + "-crashed", "--job " + run.name + "/job.yaml"} {
+			if got := parse(t, command(now, train+again)); got != want || got.Digest == "" {
+				t.Errorf("%s gives %+v, the release %+v", again, got, want)
+			}
+		}
+		command(now, "job verify "+run.name)
+		predict := "model predict " + run.name + "/model.safetensors " + run.data + " -o csv"
+		if got, want := command(now, predict), command(old.programs, predict); got != want {
+			t.Errorf("%s gives\n%s\nand the release\n%s", predict, got, want)
+		}
 	}
 }

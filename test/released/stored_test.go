@@ -69,14 +69,12 @@ func testStoredRuns(t *testing.T, old *release) {
 	succeed(t, old.programs, "coordinator", dir, "model", "predict", "now/model.safetensors", "pictures/test/left/a.png") // despite its card
 }
 
-// modelSum returns the SHA-256 of a run's model.
-func modelSum(t *testing.T, run string) string {
+// fileSum returns the SHA-256 of a file.
+func fileSum(t *testing.T, path string) string {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join(run, rundir.Model))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return digest.Of(b).String()
+	content, err := os.ReadFile(path)
+	must(t, err)
+	return digest.Of(content).String()
 }
 
 // interrupt leaves an interrupted run of the release in dir/run.
@@ -113,7 +111,7 @@ func testInterruptedRun(t *testing.T, old *release) {
 	if got.Digest != want.Digest || got.Digest == "" {
 		t.Errorf("the resumed run has digest %s, a whole one %s", got.Digest, want.Digest)
 	}
-	if got, want := modelSum(t, filepath.Join(dir, "run")), want.ModelSum; got != want {
+	if got, want := fileSum(t, filepath.Join(dir, "run", rundir.Model)), want.ModelSum; got != want {
 		t.Errorf("the resumed run's model has SHA-256 %s, the release writes %s", got, want)
 	}
 }
