@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	_ "convoy/api"
+	"convoy/internal/lists"
 )
 
 // exported has the packages that other programs may import, by the format that added them.
@@ -50,13 +51,16 @@ func TestGoAPI(t *testing.T) {
 	for _, old := range releases {
 		kept := filepath.Join(old.programs, filepath.Base(bin)) // Go names the tool's folder by its hash
 		for _, name := range slices.Concat(exported[:old.format+1]...) {
-			changesIn := func(today string) []string {
-				out := succeed(t, bin, tool, top, "-incompatible", describe(old.source, name, kept), describe(top, today, now))
+			changes := func(before, today string) []string {
+				out := succeed(t, bin, tool, top, "-incompatible", describe(old.source, before, kept), describe(top, today, now))
 				return slices.Collect(strings.Lines(out))
 			}
-			breaks := changesIn(name)
-			if name == "data" { // the fields and methods of its aliases
-				breaks = append(breaks, slices.DeleteFunc(changesIn("data/core"), outsideCore.MatchString)...)
+			breaks := changes(name, name)
+			switch { // the fields and methods of data's aliases
+			case name == "data" && old.format < 5:
+				breaks = append(breaks, slices.DeleteFunc(changes(name, "data/core"), outsideCore.MatchString)...)
+			case name == "data":
+				breaks = append(breaks, lists.Where(changes("data/core", "data/core"), aliasedMembers(t, old).MatchString)...)
 			}
 			if breaks = slices.DeleteFunc(breaks, isMove); len(breaks) > 0 {
 				t.Errorf("package %s breaks programs that were written against %s:\n%s", name, old.commit, strings.Join(breaks, ""))
@@ -67,6 +71,15 @@ func TestGoAPI(t *testing.T) {
 
 // outsideCore matches apidiff's line for a top-level name of package data that its core does not have.
 var outsideCore = regexp.MustCompile(`^- \w+: removed\n`)
+
+// aliasedMembers matches apidiff's line for a field or method of a type that a release's package data
+// takes from its core.
+func aliasedMembers(t *testing.T, old *release) *regexp.Regexp {
+	source, err := os.ReadFile(filepath.Join(old.source, "data", "aliases.go"))
+	must(t, err)
+	names := lists.Map(regexp.MustCompile(`= core\.(\w+)`).FindAllStringSubmatch(string(source), -1), func(m []string) string { return m[1] })
+	return regexp.MustCompile(`^- \(?\*?(` + strings.Join(names, "|") + `)\)?\.`)
+}
 
 // moves has the types that moved between packages that are not public, or that left an alias behind.
 // apidiff does not follow an alias into another package. Copies is an alias of Duplicates.
