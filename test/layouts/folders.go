@@ -30,6 +30,7 @@ func (l *Layout) inFolders() {
 	switch file := (column{heading: "file", cell: wholePath}); {
 	case agreeing(8, "an agreeing table"):
 		l.putCSV("labels", file, column{heading: "label", cell: firstLabel})
+		l.disguisedSplits = l.documentedSplits() == 0 // as storage around the classes, which format 4 reads
 	case l.shows(6, "a table of credits"):
 		l.addCredits()
 	case l.shows(10, "a table of something else"):

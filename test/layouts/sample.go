@@ -16,6 +16,7 @@ import (
 // Sample says which layouts a test tries, and how much it shows of their faults.
 type Sample struct {
 	First, Count int    // seeds
+	Also         []int  // further seeds
 	Words        string // empty for both
 	Trait        string // part of a trait's name, or empty
 	Keep         string // a folder, or empty
@@ -34,6 +35,16 @@ func SampleFlags(count int) *Sample {
 	return &s
 }
 
+// seeds returns each seed once.
+func (s Sample) seeds() []int {
+	seeds := slices.Clone(s.Also)
+	for i := range s.Count {
+		seeds = append(seeds, s.First+i)
+	}
+	slices.Sort(seeds)
+	return slices.Compact(seeds)
+}
+
 // Each writes each layout, and calls try with its place on several goroutines. Then it logs what
 // try has counted, and fails the test if try has found faults.
 func (s Sample) Each(t *testing.T, try func(l *Layout, root string, report *Report)) {
@@ -44,7 +55,7 @@ func (s Sample) Each(t *testing.T, try func(l *Layout, root string, report *Repo
 	if top == "" {
 		top = t.TempDir()
 	}
-	for seed := s.First; seed < s.First+s.Count; seed++ {
+	for _, seed := range s.seeds() {
 		for _, words := range []Words{Real, Nonsense} {
 			if s.Words != "" && s.Words != string(words) {
 				continue

@@ -15,12 +15,20 @@ import (
 
 var sample = layouts.SampleFlags(200)
 
+// rareSeeds have structures that the first seeds lack, and that only some releases read correctly.
+var rareSeeds = []int{1099, 3654, 4210, 4357, 4575, 4889}
+
+// overruled has the seeds whose classes format 3 reads correctly, and later formats take for storage,
+// because they have names such as camera and drive. These are right if the table beside them has the labels.
+var overruled = []int{4357, 4889}
+
 // TestLayouts gives generated data sets to the releases that read tables. What one of them reads
 // correctly, this checkout must read with the same digest and no further flag. Since format 4 that
 // includes the flags that a release has offered, and every set that a run has recorded.
 //
 // One case allows a question instead. Format 4 takes folders with dates beside a table for storage,
-// and format 3 for classes. Each is right about some sets, and the plain ones win.
+// and format 3 for classes. Each is right about some sets, and the plain ones win. For the overruled
+// seeds the newer reading stands, with a warning that offers the older one.
 func TestLayouts(t *testing.T) {
 	t.Parallel()
 	var readers []*reader
@@ -29,6 +37,7 @@ func TestLayouts(t *testing.T) {
 			readers = append(readers, newReader(t, old))
 		}
 	}
+	sample.Also = rareSeeds
 	sample.Each(t, func(l *layouts.Layout, root string, report *layouts.Report) {
 		unflagged := layouts.Read(t.Context(), root, reading.Reading{})
 		report.Count(l, "this checkout: "+l.Outcome(unflagged))
@@ -46,6 +55,10 @@ func TestLayouts(t *testing.T) {
 			switch {
 			case right != nil && l.Asks() && asksInstead(layouts.Read(t.Context(), root, right.Flags), right.Result):
 				report.Count(l, old.commit+": right, and this checkout must ask")
+			case right == first && old.format == 3 && l.Words == layouts.Real && slices.Contains(overruled, l.Seed):
+				newer, _ := readers[1].follow(l, root)
+				same("is overruled by "+readers[1].commit, newer, unflagged)
+				same("is right, which a warning must offer", first, offered(t, root, first.Digest))
 			case right == first:
 				same("is right without flags", first, unflagged)
 			case right != nil:
@@ -68,6 +81,18 @@ func asksInstead(now, before layouts.Result) bool {
 	return now.Digest != before.Digest && now.Questions != nil
 }
 
+// offered returns the set with a digest if one offer of this checkout leads to it, and else a stop.
+func offered(t *testing.T, root, digest string) layouts.Result {
+	for a := range layouts.Attempts(func(flags reading.Reading) layouts.Result { return layouts.Read(t.Context(), root, flags) }) {
+		if a.Steps > 1 {
+			break
+		} else if a.Steps == 1 && a.Digest == digest {
+			return a.Result
+		}
+	}
+	return layouts.Result{Stop: "no offer gives the release's set"}
+}
+
 // follow returns the release's result without flags, and the first right one to which its offers
 // lead, or nil.
 func (r *reader) follow(l *layouts.Layout, root string) (first, right *layouts.Attempt) {
@@ -83,7 +108,7 @@ func (r *reader) follow(l *layouts.Layout, root string) (first, right *layouts.A
 	return first, nil
 }
 
-// outcomeOf is for releases, which have notes but no warnings.
+// outcomeOf also counts the notes of releases before format 5, which have no warnings.
 func outcomeOf(l *layouts.Layout, r layouts.Result) string {
 	outcome := l.Outcome(r)
 	if outcome == "misread" && slices.ContainsFunc(r.Notes, flagName.MatchString) {

@@ -40,6 +40,8 @@ var rules = []rule{
 	// Folders whose names differ only in a number store the images that a table labels: part1, part2, a.csv.
 	// Classes may be numbered too, so the table must declare labels, or the folders be named like storage.
 	{"storage", (*evidence).byStorage},
+	// Folders that repeat the splits of the tables are not classes: treino/1.png, treino.csv, test/2.png, test.csv.
+	{"folders of the tables' splits", (*evidence).bySplitFolders},
 	// A table that declares other labels is a second reading: anna/1.png, and 1.png,cat under file,label.
 	{"declared labels", (*evidence).byDeclaration},
 	// Other folders of images are classes, as for torchvision: cat/1.png, dog/2.png.
@@ -178,10 +180,25 @@ func (e *evidence) byStorage(ctx context.Context) (*listing, error) {
 		return nil, nil
 	}
 	s, err := e.byTables(ctx)
-	if ambiguity, is := errors.AsType[*reading.Ambiguity](err); is && table.claim < declared {
-		return nil, &reading.Ambiguity{Question: table.fileNames() + ": " + ambiguity.Question, Choices: append(ambiguity.Choices, foldersAreClasses)}
+	ambiguity, is := errors.AsType[*reading.Ambiguity](err)
+	switch {
+	case !is || table.claim == declared:
+		return s, err
+	case holders.areSingleWords(): // camera and drive may be classes, and the table has no clearer ones
+		return nil, nil
 	}
-	return s, err
+	return nil, &reading.Ambiguity{Question: table.fileNames() + ": " + ambiguity.Question, Choices: append(ambiguity.Choices, foldersAreClasses)}
+}
+
+func (e *evidence) bySplitFolders(ctx context.Context) (*listing, error) {
+	table := e.rival()
+	if e.folders == nil || table == nil {
+		return nil, nil
+	}
+	if splits := table.splits(); len(splits.counts()) < 2 || splits.relate(e.byFolder) < renamed {
+		return nil, nil
+	}
+	return e.byTables(ctx)
 }
 
 func (e *evidence) byDeclaration(context.Context) (*listing, error) {

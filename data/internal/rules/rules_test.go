@@ -77,6 +77,11 @@ func TestEveryRuleHasAnExample(t *testing.T) {
 		"storage": {
 			{files: "lote{third}/{n}.png; a.csv" + byName, want: "[cat dog]"},
 			{files: "batch{third}/{n}.png; a.csv:archivo,tipo|{n}.png,{pet}", want: "[cat dog]"},
+			{files: "0-8 camera/{n}.png; 8-12 drive/{n}.png; a.csv:archivo,tipo|{n}.png,{pet}", want: "[cat dog]"},
+			{files: "batch{third}/{n}.png; a.csv:archivo,tipo,lugar|{n}.png,{pet},{half}", want: "--label-column tipo"},
+		},
+		"folders of the tables' splits": {
+			{files: "0-8 treino/{n}.png; 8-12 test/{n}.png; 0-8 treino.csv:archivo,tipo|{n}.png,{pet}; 8-12 test.csv:archivo,tipo|{n}.png,{pet}", want: "[cat dog]"},
 		},
 		"declared labels": {{files: "{half}/{n}.png; a.csv" + byName, want: "--labels a.csv --train-from ana --test-from bo"}},
 		"class folders": {
@@ -84,6 +89,7 @@ func TestEveryRuleHasAnExample(t *testing.T) {
 			{files: "0-11 ok/{n}.png; 11-12 defect/{n}.png; 0-11 a.csv:file,line|{n}.png,{pet}", want: "[defect ok]"},
 			{files: inClasses + "a.csv:file,target|{n}.png,{n}.5", want: "[cat dog]"},
 			{files: "grade{third}/{n}.png; creditos.csv:archivo,autor|{n}.png,{pet}", want: "[grade0 grade1 grade2]"},
+			{files: "0-8 camera/{n}.png; 8-12 drive/{n}.png; a.csv:archivo,autor,lugar|{n}.png,{pet},x{third}", want: "[camera drive]"},
 			{files: "0-8 raw/{n}.png; 8-12 mask/{n}.png", want: "[mask raw]"},
 			{files: "0-6 cat/{half}{third}/{n}.png; 6-12 dog/{n}.png", want: "[cat dog]"},
 		},
@@ -171,6 +177,22 @@ func TestPlainFoldersGetNoWarning(t *testing.T) {
 		}
 		if warnings, err := v.warnings(t.Context(), s); warnings != nil || err != nil {
 			t.Errorf("%s: %v, %v", files, warnings, err)
+		}
+	}
+}
+
+// TestWhichFoldersOfSplitsStop: folders with the same classes only raise a warning if one table lists them all.
+func TestWhichFoldersOfSplitsStop(t *testing.T) {
+	for files, want := range map[string]bool{
+		"{half}/{pet}/{n}.png; a.csv" + byName:                                 false,
+		"{half}/{pet}/{n}.png; 0-8 a1.csv" + byName + "; 8-12 a2.csv" + byName: true,
+	} {
+		s, err := example{files: files}.inventory(t).find(t.Context())
+		if err != nil {
+			t.Fatalf("%s: %v", files, err)
+		}
+		if d := s.evidence.suspectSplitFolders(t.Context(), s); d == nil || d.Stops != want {
+			t.Errorf("%s: %+v, want an ambiguity whose Stops is %t", files, d, want)
 		}
 	}
 }

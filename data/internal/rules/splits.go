@@ -170,8 +170,8 @@ func (s *listing) withSplits(source reading.Choice) []reading.Choice {
 	})
 }
 
-// suspectSplitFolders looks for two or three folders that share their classes. It stops the command if they
-// also have the same subfolders, or one is called test.
+// suspectSplitFolders looks for two or three folders that share their classes. It stops the command if one
+// is called test, or if they also have the same subfolders and no table lists them as one set.
 func (e *evidence) suspectSplitFolders(_ context.Context, s *listing) *reading.Ambiguity {
 	if e.byClassFolders(s) || !e.lacksSplits(s) || len(s.spools) > 0 {
 		return nil
@@ -181,11 +181,15 @@ func (e *evidence) suspectSplitFolders(_ context.Context, s *listing) *reading.A
 		return nil
 	}
 	hasHeldOut := slices.ContainsFunc(portions, func(p portion) bool { return isHeldOut(folderPart(filepath.Base(p.name)).split) })
+	listedTogether := slices.ContainsFunc(s.tables, func(t *labelTable) bool {
+		return t.ending == "" && len(folders.within(viewOf(t.images)).counts()) > 1
+	})
+	likelySplits := hasHeldOut || e.suspectLevels() != nil && !listedTogether
 	parts := reading.Choice{Meaning: "they are parts of one split"}
 	parts.Add.TrainFrom = flagOf(portions)
 	return &reading.Ambiguity{
 		Question: fmt.Sprintf("in %s, the folders %s have the same classes, as splits do", s.Root, few(lists.Map(portions, func(p portion) string { return p.name }))),
-		Choices:  append(splitChoices(portions, byNeed, reading.Reading{}), assume(parts)), Stops: !e.sourceChosen() && (e.suspectLevels() != nil || hasHeldOut),
+		Choices:  append(splitChoices(portions, byNeed, reading.Reading{}), assume(parts)), Stops: !e.sourceChosen() && likelySplits,
 	}
 }
 

@@ -184,6 +184,18 @@ func (r *tableReading) heldOut() bool {
 	return r.tables[0].splits == nil && isHeldOut(r.tables[0].split)
 }
 
+// splits labels each image of r by the split that its table is named after. The other tables train.
+func (r *tableReading) splits() view {
+	splits := view{}
+	for _, t := range r.tables {
+		for _, image := range t.images {
+			splits[image] = cmp.Or(t.split, dataset.Train)
+		}
+	}
+	delete(splits, "")
+	return splits
+}
+
 func isHeldOut(split string) bool { return split == dataset.Val || split == dataset.Test }
 
 // relate returns the closest relation that a column of r has to a view.

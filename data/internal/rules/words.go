@@ -107,6 +107,16 @@ func (v view) namedLikeStorage() bool {
 	return nearlyAll(stored, len(v))
 }
 
+// areSingleWords reports whether each label is one word without a number, unlike batch1 and more_images.
+func (v view) areSingleWords() bool {
+	for name := range v.counts() {
+		if len(dataset.WordsOf(name)) != 1 || digits.MatchString(name) {
+			return false
+		}
+	}
+	return true
+}
+
 var (
 	// dated matches dates, and the folders that cameras make.
 	dated = regexp.MustCompile(`^((19|20)\d\d[-_.]?[01]\d([-_.]?[0-3]\d)?|\d\d[-_.]\d\d[-_.]20\d\d)(\D|$)|^[1-9]\d\d[A-Z_]{5}$`)
