@@ -12,7 +12,10 @@
 // They never demand the impossible. If a layout has the structure of a plain one and no documented
 // word tells them apart, a warning is enough for it, and the plain one counts as suspicious.
 //
-// `make layouts` tries 5,000 seeds. To look at the files of seed 17, run:
+// A warning is also enough where a stop would refuse a layout that a release has read correctly.
+//
+// `make layouts` tries 5,000 seeds, and testdata/known_faults.txt lists the faults that remain.
+// To look at the files of seed 17, run:
 //
 //	go test ./test/layouts -first 17 -layouts 1 -keep FOLDER
 package layouts

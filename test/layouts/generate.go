@@ -39,7 +39,7 @@ type Layout struct {
 	// splits are never merged unasked. And where classes are named like storage beside a table, the two
 	// releases contradict each other.
 	asks bool
-	// disguisedSplits says that the splits look like classes, or like a column of attributes.
+	// disguisedSplits says that the splits look like classes, like storage, or like a column of attributes.
 	disguisedSplits bool
 	// unread has the names of the files with the labels, if their format need not be read.
 	unread []string
@@ -58,6 +58,9 @@ func (l *Layout) Asks() bool { return l.asks }
 
 // Traits lists all properties that the layout was given.
 func (l *Layout) Traits() []string { return slices.Concat(l.hard, l.suspicious, l.harmless) }
+
+// name returns the seed and the words, such as "17 real".
+func (l *Layout) name() string { return fmt.Sprint(l.Seed, " ", l.Words) }
 
 // String describes the layout in a few lines.
 func (l *Layout) String() string {

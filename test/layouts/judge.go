@@ -79,12 +79,12 @@ func (l *Layout) firstFault(r Result) string {
 		return needlessWarning
 	case right:
 		return ""
+	case !stops && !warns:
+		return silentlyMisread
 	case l.Plain() && stops:
 		return plainStops
 	case l.Plain():
 		return plainMisread
-	case !stops && !warns:
-		return silentlyMisread
 	case l.unread != nil && !l.namesUnread(r):
 		return unreadUnnamed
 	case l.unread != nil:

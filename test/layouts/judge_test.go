@@ -44,6 +44,7 @@ func TestJudge(t *testing.T) {
 		{"noisy", plain, warn(right, good), right, []string{needlessWarning}},
 		{"timid", suspicious, stop(good), right, []string{plainStops}},
 		{"plain and wrong", suspicious, warn(byFolder, good), right, []string{plainMisread}},
+		{"plain and silent", plain, byFolder, right, []string{silentlyMisread}},
 		{"asks", stored, stop(good), right, nil},
 		{"silent", hard, byFolder, right, []string{silentlyMisread}},
 		{"warns", hard, warn(byFolder, good), right, nil},

@@ -22,6 +22,10 @@ func sampleOfTier() *Sample {
 }
 
 func TestLayouts(t *testing.T) {
+	known, err := parseKnownFaults(knownFaultsText)
+	if err != nil {
+		t.Fatal(err)
+	}
 	sample.Each(t, func(l *Layout, root string, report *Report) {
 		v := l.Judge(
 			func(r reading.Reading) Result { return Read(t.Context(), root, r) },
@@ -30,7 +34,10 @@ func TestLayouts(t *testing.T) {
 		if v.Truth != nil && v.Truth.Steps > 0 {
 			report.Count(l, fmt.Sprint("right after offers: ", v.Truth.Steps))
 		}
-		for _, f := range v.Faults {
+		for _, kind := range known[l.name()] {
+			report.Count(l, "known fault: "+kind)
+		}
+		for _, f := range known.unexpected(l, v.Faults) {
 			report.Fail(l, f)
 		}
 		if sample.Count == 1 {

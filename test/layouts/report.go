@@ -84,7 +84,7 @@ func (r *Report) print(t *testing.T, show int) {
 		for _, f := range found[:min(len(found), show)] {
 			t.Errorf("%s\n%s\n%s\n", strings.ToUpper(kind), f.Layout, f.detail)
 		}
-		seeds := lists.Map(found[:min(len(found), 8)], func(f finding) string { return fmt.Sprint(f.Seed, " ", f.Words) })
+		seeds := lists.Map(found[:min(len(found), 8)], func(f finding) string { return f.name() })
 		summary = append(summary, fmt.Sprintf("%5d × %s\n        seeds: %s\n        traits: %s", len(found), kind, strings.Join(seeds, ", "), r.suspects(found)))
 	}
 	t.Logf("outcomes:\n%s", r.table())
