@@ -223,7 +223,8 @@ func (f *scalingOptions) throughput(c *cobra.Command, file *job.File, plot *outf
 			return err
 		}
 		defer j.Close()
-		if o.Subject = scaling.SubjectOf(j); len(j.Folds) > 0 {
+		o.Subject = scaling.SubjectOf(j)
+		if len(j.Folds) > 0 {
 			cli.Note(c, fmt.Sprintf("the job has %d folds: the first one is measured", len(j.Folds)))
 		}
 		if everySize {
