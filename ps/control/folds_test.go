@@ -44,8 +44,12 @@ func describeFolds(c *FSM) string {
 		word  string
 		holds bool
 	}{
-		{"data", c.Sets()[pictures].Present}, {"copy", c.Sets()[foldCopy].Present}, {"result", c.Sets()[predictions].Present},
-		{"problem", c.Job("a").GetCrossValidation().GetProblem() != ""}, {"unevaluated", len(c.Unevaluated()) > 0}, {"admissible", c.Queued() > 0},
+		{"data", c.Sets()[pictures].Present},
+		{"copy", c.Sets()[foldCopy].Present},
+		{"result", c.Sets()[predictions].Present},
+		{"problem", c.Job("a").GetCrossValidation().GetProblem() != ""},
+		{"unevaluated", len(c.Unevaluated()) > 0},
+		{"admissible", c.Queued() > 0},
 	} {
 		if fact.holds {
 			words = append(words, fact.word)

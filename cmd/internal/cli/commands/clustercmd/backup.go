@@ -134,8 +134,9 @@ func showBackup(w io.Writer, o cli.Output, path string, c backup.Contents, outco
 // aBackup describes the argument of `cluster restore`.
 const aBackup = "a file that `coordinator cluster backup` wrote"
 
-// composeRestore restores a backup from standard input, as the user of the coordinator c1 and into its volume.
-const composeRestore = "docker compose run --rm --no-deps -T c1 cluster restore /dev/stdin --store /data"
+// composeRestore says how to restore a backup from standard input, as the user of each coordinator and into its volume.
+const composeRestore = "this does not restore Compose's cluster, whose coordinators do not read %s: for that, delete its jobs and keys with " +
+	"`docker compose down --volumes`, and run `docker compose run --rm --no-deps -T c1 cluster restore /dev/stdin --store /data <%s` for c1, c2 and c3"
 
 type restoreOptions struct {
 	store              string
@@ -177,8 +178,7 @@ func (o restoreOptions) run(c *cobra.Command, path string) error {
 		return err
 	}
 	if !o.check && outfile.InComposeClient(c) { // a coordinator on the host may still use that folder
-		cli.Warn(c, fmt.Sprintf("this does not restore Compose's cluster, whose coordinators do not read %s: for that, "+
-			"delete its jobs and keys with `docker compose down --volumes`, and run `%s <%s` for c1, c2 and c3", platform.Quote(o.store), composeRestore, platform.Quote(path)))
+		cli.Warn(c, fmt.Sprintf(composeRestore, platform.Quote(o.store), platform.Quote(path)))
 	}
 	f, err := os.Open(path)
 	if err != nil {
