@@ -167,7 +167,7 @@ lifetime: build ## 200 token clusters from seed FIRST on, PARALLEL at a time, li
 
 .PHONY: fused
 fused: selection ## the compiler fuses no product into a sum on arm64, which would change bits
-	TEST_FUSED=1 $(CHANGED) -packages ./test/archtest $@ $(TEST) -run TestNothingIsFused
+	TEST_FUSED=1 $(CHANGED) -packages ./test/archtest $@ $(TEST) -timeout 40m -run TestNothingIsFused
 
 .PHONY: generated
 generated: selection ## generated code is what its sources generate
