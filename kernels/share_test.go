@@ -24,7 +24,7 @@ func TestCompactWeightsAreShared(t *testing.T) {
 		kerneltest.EachImpl(t, func(t *testing.T) {
 			packed, c, got := newWinogradPlan(s, false, true), newWinogradPlan(s, false, false), before.clone()
 			parts := []algorithm{packed.algorithm}
-			if g, ok := packed.algorithm.(*grouped); ok {
+			if g, ok := packed.algorithm.(*separateGroups); ok {
 				parts = g.all()
 			}
 			for _, a := range parts {

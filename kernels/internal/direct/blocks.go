@@ -34,7 +34,6 @@ type block struct {
 	cold              bool // the weights are not in the cache yet, however few they are
 	tile              *gemm.Tile
 	ahead             *gemm.FetchQueue // the tile's queued prefetches, or nil
-	narrow            []float32        // the sums and the shortcut of a tile for which the maps have too few outputs
 	carry             []float32        // if sparse: a span's partial sums within a K block
 	mask              unsafe.Pointer   // if sparse: the non-zero mask, a bit for each product of each pixel
 	memory            [maxLines]blockLine
@@ -51,9 +50,6 @@ func (call *correlationCall) line(in unsafe.Pointer, pixel int) blockLine {
 	}
 	return l
 }
-
-// narrowFloats is the length of a block's narrow.
-func (c *Correlation) narrowFloats() int { return 2 * gemm.MaxRows * c.gemm.Cols }
 
 func (c *Correlation) cached() bool { return len(c.panels) <= gemm.CacheFloats }
 
@@ -137,7 +133,7 @@ func (c *Correlation) inWidth() int { return (c.width-1)*c.strideW + c.kw }
 
 // scratch returns how many floats a task needs.
 func (c *Correlation) scratch() int {
-	n := c.maskFloats() + c.roundedFloats(c.call.blocks.Longest()*c.unit()) + c.narrowFloats()
+	n := c.maskFloats() + c.roundedFloats(c.call.blocks.Longest()*c.unit())
 	if c.loads() {
 		n += c.call.blocks.Longest() * c.call.tileRows * loadedPitch(c.channels)
 	}
@@ -182,7 +178,7 @@ func (c *Correlation) take(l *local, first, end int, scratch []float32) {
 func (c *Correlation) locate(l *local, first, end int, scratch []float32) {
 	call, o, b := &c.call, &c.out, &l.block
 	b.tile, b.ahead = &l.tile, &l.ahead
-	b.narrow, b.lines = scratch[len(scratch)-c.narrowFloats():], b.memory[:0]
+	b.lines = b.memory[:0]
 	b.outPixel, b.inPixel, b.shortcutPixel = 4*call.out.Pitch, 4*call.in.Pitch, 4*call.Shortcut.Pitch
 	if call.flat {
 		in := call.in.From(first)
@@ -203,8 +199,9 @@ func (c *Correlation) locate(l *local, first, end int, scratch []float32) {
 	for row, end := first/c.width, end/c.width; row < end; {
 		example, low := row/c.rows, row%c.rows
 		rows, top := min(end-row, c.rows-low), c.top+low*c.strideH
-		in := unsafe.Pointer(&scratch[0])
+		var in unsafe.Pointer
 		if call.padded {
+			in = unsafe.Pointer(&scratch[0])
 			size := c.inRows(rows) * b.inLine / 4
 			c.pad(l, scratch[:size], &call.in, example, top)
 			scratch = scratch[size:]

@@ -14,6 +14,8 @@
 package direct
 
 import (
+	"slices"
+
 	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/depthwise"
 	"convoy/kernels/internal/gemm"
@@ -58,17 +60,18 @@ func New(s tensor.Conv, mixed bool) *Plan {
 	return d
 }
 
-func (d *Plan) Name() string {
-	if d.s.KH*d.s.KW == 1 {
-		return "1×1"
-	}
-	return "direct"
-}
+func (d *Plan) Name() string { return d.s.DirectName() }
 
 // Integers reports which directions multiply integers. Of backward-data it takes the first phase.
 func (d *Plan) Integers() (forward, backwardData, backwardWeights bool) {
 	backwardData = len(d.rows)*len(d.columns) > 0 && d.phase(d.rows[0], d.columns[0]).gemm.Integer
 	return d.forth.gemm.Integer, backwardData, d.weights.gemm.Integer
+}
+
+// Rounds reports whether any direction or phase multiplies integers.
+func (d *Plan) Rounds() bool {
+	integer := func(c Correlation) bool { return c.gemm.Integer }
+	return d.mixed && (integer(d.forth) || d.weights.gemm.Integer || slices.ContainsFunc(d.newPhases(), integer))
 }
 
 func (d *Plan) Pack(p *threads.Pool, w []float32, backward bool) {

@@ -180,7 +180,7 @@ func (j *invertedJob) run(n int) {
 	} else if j.projects() && j.groups.Parts > 1 {
 		j.filtered = tensor.Maps{V: p.Shared(j.rows.N * s.OutW() * depthwise.OddPitch(j.width)), Pitch: depthwise.OddPitch(j.width)}
 	}
-	j.scratch = depthwise.OffsetFloats(j.lines()) + j.ring.Floats() + j.stripFloats() + j.paddedFloats() + j.narrowFloats() + j.maskFloats() + j.roundedFloats()
+	j.scratch = depthwise.OffsetFloats(j.lines()) + j.ring.Floats() + j.stripFloats() + j.paddedFloats() + j.maskFloats() + j.roundedFloats()
 	p.Reserve(j.scratch)
 	p.Run(j.rows.Parts*j.groups.Parts, j)
 	if j.projects() && j.groups.Parts > 1 {
@@ -244,13 +244,6 @@ func (j *invertedJob) reads(rows int) int {
 func (j *invertedJob) lines() int { return (j.step-1)*j.depthwise.StrideH + j.depthwise.KH }
 
 func (j *invertedJob) stripFloats() int { return j.strip * j.depthwise.OutW() * j.pitch }
-
-func (j *invertedJob) narrowFloats() int {
-	if !j.projects() {
-		return 0
-	}
-	return j.project.narrowFloats()
-}
 
 // maskFloats returns the scratch floats that a strip's projection needs to skip zeros, if it can.
 func (j *invertedJob) maskFloats() int {

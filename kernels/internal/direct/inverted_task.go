@@ -36,7 +36,7 @@ func (j *invertedJob) Do(th *threads.Thread, task int) {
 	l.filtering.Table, scratch = depthwise.TakeOffsets(scratch, j.lines())
 	scratch = t.expanded.Begin(scratch)
 	t.filteredStrip = tensor.Maps{V: take(j.stripFloats()), Pitch: j.pitch}
-	l.block.tile, l.block.narrow, t.padded = &l.tile, take(j.narrowFloats()), take(j.paddedFloats())
+	l.block.tile, t.padded = &l.tile, take(j.paddedFloats())
 	t.rounded, t.masked = take(j.roundedFloats()), take(j.maskFloats())
 	first, panels := j.groups.Part(task / j.rows.Parts)
 	t.group = first * j.panel

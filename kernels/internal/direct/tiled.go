@@ -233,10 +233,9 @@ func (j *correlationJob) Do(th *threads.Thread, task int) {
 // panel computes the panel of outputs from o on.
 func (c *Correlation) panel(b *block, o int) {
 	t, width := b.tile, gemm.PanelWidth(c.outputs-o, c.gemm.Cols)
-	narrow := o+width > c.outputs && !c.halves(o, width)
 	t.CRow, t.ShortcutRow = uintptr(b.outPixel), uintptr(b.shortcutPixel)
-	if narrow {
-		t.CRow, t.ShortcutRow = uintptr(4*width), uintptr(4*width)
+	if missing := o + width - c.outputs; missing > 0 && (missing != 8 || !c.halves(o, width)) {
+		t.Present = uintptr(16 - missing)
 	}
 	for i := range c.kBlocks {
 		f, in, toC := c.setKBlock(b, o, width, i)
@@ -252,15 +251,11 @@ func (c *Correlation) panel(b *block, o int) {
 				if sums {
 					t.Shortcut = unsafe.Add(line.shortcut, 4*o+q*b.shortcutPixel)
 				}
-				if narrow {
-					b.narrowTile(f[n], n, c.outputs-o, toC)
-					j++
-				} else {
-					j += t.Run(c.gemm, f[n], b.tiles.Alike(j), b.ahead)
-				}
+				j += t.Run(c.gemm, f[n], b.tiles.Alike(j), b.ahead)
 			}
 		}
 	}
+	t.Present = 0
 }
 
 // setKBlock sets b's tile to K block i of the sums for the panel of outputs from o on. It returns
@@ -300,7 +295,7 @@ func (c *Correlation) setEnding(t *gemm.Tile, o, i int) (toC bool) {
 
 // halves reports whether the panel from output o on has tiles of that form.
 func (c *Correlation) halves(o, width int) bool {
-	return o+width-8 == c.outputs && c.gemm.TileHalves[width/16][1] != nil
+	return o+width-8 >= c.outputs && c.gemm.TileHalves[width/16][1] != nil
 }
 
 // iterations returns how many prefetch iterations all tiles of b take for segments of k products.
@@ -314,34 +309,6 @@ func (c *Correlation) panelIterations(b *block) int {
 		return c.iterations(b, 1, integer.Pairs(c.depth()))
 	}
 	return c.iterations(b, c.kh, c.kw*c.channels)
-}
-
-// narrowTile computes a tile of n pixels in scratch memory, and copies the outputs that are
-// present to C.
-func (b *block) narrowTile(f gemm.Micro, n, present int, toC bool) {
-	t := b.tile
-	out, width := t.C, int(t.CRow/4)
-	pixel := func(first unsafe.Pointer, bytes int) []float32 {
-		return unsafe.Slice((*float32)(unsafe.Add(first, bytes)), present)
-	}
-	gather := func(to []float32, first unsafe.Pointer, step int) unsafe.Pointer {
-		for i := range n {
-			copy(to[i*width:], pixel(first, i*step))
-		}
-		return unsafe.Pointer(&to[0])
-	}
-	t.C = unsafe.Pointer(&b.narrow[0])
-	if toC {
-		t.Init = gather(b.narrow, out, b.outPixel)
-	}
-	if t.Shortcut != nil {
-		t.Shortcut = gather(b.narrow[n*width:], t.Shortcut, b.shortcutPixel)
-	}
-	f(t)
-	b.ahead.Renew(t)
-	for i := range n {
-		copy(pixel(out, i*b.outPixel), b.narrow[i*width:])
-	}
 }
 
 // A samplesJob computes a sample of the sink per task, with its row unless the call is flat.

@@ -29,6 +29,7 @@ type weightGradient struct {
 	byPieces bool            // threads take different pieces: see weights_pieces.go
 	summands []split.Summand // all pieces, if there are several threads
 	divided  [2]int          // the threads and summands for which division was computed
+	waves    split.Waves
 	call     weightCall
 }
 
@@ -37,7 +38,7 @@ type weightCall struct {
 	x, gy  strips.Input
 	cuts   []int
 	gw, gb []float32
-	wave   wave
+	total  []float32    // the sums of all blocks, if threads take different pieces
 	data   *Correlation // backward-data, if the tasks compute it too
 	sparse bool         // it skips the zeros of x: see sparse.go
 }
@@ -295,12 +296,12 @@ func (g *weightGradient) carries(back phases) bool {
 	return g.s.Pointwise() && (g.byPieces || g.call.pool.Threads() == 1) && g.tasks() == 1 && back[0].cached()
 }
 
-// dataFloats returns the floats of a task's loaded gradients and narrow tile.
+// dataFloats returns the floats of a task's loaded gradients.
 func (g *weightGradient) dataFloats() int {
 	if g.call.data == nil {
 		return 0
 	}
-	return split.Piece*loadedPitch(g.s.O) + g.call.data.roundedFloats(split.Piece) + g.call.data.narrowFloats()
+	return split.Piece*loadedPitch(g.s.O) + g.call.data.roundedFloats(split.Piece) + tensor.VectorGroup
 }
 
 // loadedPitch is the pitch of a thread's copy of some channels. Its pixels use all sets of the cache,
@@ -330,7 +331,7 @@ func (g *weightGradient) addBoth(b *weightBlock, q split.PixelPiece) {
 	iterations = split.Even(n, c.gemm.Rows).Parts * c.gemm.Iterations(c.gemm.Depth(g.s.O)) * split.Even(g.s.C, c.gemm.Cols).Parts
 	l.ahead.Fetch(&l.tile, 0, call.x.Maps, tensor.Maps{}, strips.Strip{Pixel: next.Pixel, Pixels: next.Pixels, Channel: 0, Channels: g.s.C}, iterations)
 	l.ahead.Fetch(&l.tile, 1, call.gy.Maps, tensor.Maps{}, next, iterations)
-	data.tile, data.ahead, data.narrow = &l.tile, &l.ahead, b.data[len(b.data)-c.narrowFloats():]
+	data.tile, data.ahead = &l.tile, &l.ahead
 	data.outPixel = 4 * gx.Pitch
 	rows := c.tileRows(b.held.Pitch)
 	tiles := split.NewTiling(n, rows)

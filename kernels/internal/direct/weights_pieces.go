@@ -7,22 +7,7 @@ import (
 )
 
 // Few weights give few blocks, and each of these reads all maps. Then threads take different pieces of
-// the pixels instead. A piece is a chain of its own from +0, so it can be stored, and added to the others
-// later in the fixed order. That happens in waves, whose sums stay in the caches.
-
-// waveFloats is about how many sums a wave has for each thread.
-const waveFloats = 128 << 10
-
-// A wave is the pieces that are computed, and then added.
-type wave struct {
-	pieces []split.Summand
-	runs   split.Partition // divides them among tasks
-	block  int             // floats of a block's sums
-	size   int             // floats of all blocks' sums
-	sums   []float32       // [piece][block]
-	stack  []float32       // [depth][block]
-	slices split.Partition // divides size among the tasks that add, in vector groups
-}
+// the pixels instead, in split.Waves.
 
 // piecesCost estimates how many cycles an output pixel takes on the busiest thread, if the threads take
 // different pieces. It is like cost.
@@ -35,51 +20,24 @@ func (g *weightGradient) piecesCost(d division, threads int) float64 {
 
 // runPieces is run for threads that take different pieces.
 func (g *weightGradient) runPieces() {
-	p, w := g.call.pool, &g.call.wave
+	p := g.call.pool
 	_, outputs, weights := g.largest(g.division)
-	w.block = outputs * (weights + 1)
-	w.size = g.tasks() * w.block
-	rounds := split.Even(len(g.summands), p.Threads()).Parts
-	waves := split.Even(rounds, max(waveFloats/w.size, 1))
-	stack := split.StackDepth(g.call.cuts) * w.size
-	memory := p.Shared(stack + min(waves.Longest()*p.Threads(), len(g.summands))*w.size)
-	w.stack, w.sums = memory[:stack], memory[stack:]
-	groups := w.size / tensor.VectorGroup
-	w.slices = split.Partition{N: groups, Parts: min(max(2*p.Threads(), groups/256), (groups+3)/4)}
-	for i := range waves.Parts {
-		w.pieces = g.summands[waves.From(i)*p.Threads() : min(waves.From(i+1)*p.Threads(), len(g.summands))]
-		w.runs = split.Partition{N: len(w.pieces), Parts: min(len(w.pieces), 4*p.Threads())}
-		p.Run(w.runs.Parts*g.tasks(), (*piecesJob)(g))
-		p.Run(w.slices.Parts, w)
-	}
+	g.call.total = g.waves.Sum(p, g.summands, g.call.cuts, g.tasks(), outputs*(weights+1), (*piecesJob)(g))
 	p.Run(g.tasks()*outputs/g.gemm.Cols, (*panelJob)(g))
 }
 
-// A piecesJob computes a block of weights for successive pieces per task.
+// A piecesJob computes a block of weights for successive pieces.
 type piecesJob weightGradient
 
-func (j *piecesJob) Do(th *threads.Thread, task int) {
-	g, w := (*weightGradient)(j), &j.call.wave
-	b, _ := g.begin(th, task%g.tasks())
-	first, n := w.runs.Part(task / g.tasks())
-	last := w.pieces[first+n-1]
+func (j *piecesJob) SumPieces(th *threads.Thread, block int, pieces []split.Summand, sums tensor.Maps) {
+	g, last := (*weightGradient)(j), pieces[len(pieces)-1]
+	b, _ := g.begin(th, block)
 	b.end = last.P + last.Pixels()
-	for i := first; i < first+n; i++ {
-		b.sums = tensor.Plane(tensor.Plane(w.sums, i, w.size), task%g.tasks(), w.block)
-		g.add(b, w.pieces[i].PixelPiece)
+	for i := range pieces {
+		b.sums = sums.From(i).V
+		g.add(b, pieces[i].PixelPiece)
 	}
 	b.release()
-}
-
-// Do adds a slice of the sums of all pieces.
-func (w *wave) Do(th *threads.Thread, task int) {
-	first, n := w.slices.Part(task)
-	slice := func(v []float32, i int) []float32 {
-		return v[i*w.size+first*tensor.VectorGroup:][:n*tensor.VectorGroup]
-	}
-	for i := range w.pieces {
-		w.pieces[i].Push(th, slice(w.sums, i), func(depth int) []float32 { return slice(w.stack, depth) })
-	}
 }
 
 // A panelJob writes a panel of a block's gradients per task.
@@ -88,7 +46,7 @@ type panelJob weightGradient
 func (j *panelJob) Do(th *threads.Thread, task int) {
 	g := (*weightGradient)(j)
 	b, _ := g.begin(th, task%g.tasks())
-	b.sums = tensor.Plane(g.call.wave.stack, task%g.tasks(), g.call.wave.block)
+	b.sums = tensor.Plane(g.call.total, task%g.tasks(), len(g.call.total)/g.tasks())
 	if o := task / g.tasks() * g.gemm.Cols; o < b.outputs {
 		g.write(b, o)
 	}

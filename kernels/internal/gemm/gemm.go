@@ -128,7 +128,8 @@ var One = [16]float32{1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}
 //     ARow and k of AStep.
 //
 // In the forms of rows, halves and channels, shortcut[r][j] is added before the maximum, and a result
-// above high becomes high.
+// above high becomes high. Rows and halves touch only the columns of C, init and the shortcut that are
+// present.
 //
 // After each segment of k products, A's pointer, which is then behind the last k, advances by
 // ASeg bytes, and B's by BSeg. Steps are in bytes. Only the micro-kernel's own loads may form
@@ -157,6 +158,7 @@ type Tile struct {
 
 	Shortcut    unsafe.Pointer // nil for none
 	ShortcutRow uintptr
+	Present     uintptr // how many of the last 16 columns exist, or 0 for all
 	below       uintptr
 	//lint:ignore U1000 Only the assembly uses it.
 	cEnd  uintptr // where the micro-kernel stops prefetching C
@@ -191,6 +193,9 @@ func genericTiles() (g tileVectors) {
 
 // genericTile is the micro-kernel of every form and size. A[r][k][j] has the given steps.
 func genericTile(t *Tile, rows, cols int, aRow, aStep, aColumn uintptr) {
+	if t.Present != 0 {
+		cols = tensor.Round16(cols) - 16 + int(t.Present)
+	}
 	t.each(rows, func() { t.compute(rows, cols, aRow, aStep, aColumn) })
 }
 

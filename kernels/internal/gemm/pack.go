@@ -1,6 +1,7 @@
 package gemm
 
 import (
+	"iter"
 	"unsafe"
 
 	"convoy/internal/numeric/threads"
@@ -95,24 +96,39 @@ func genericGather(g *PanelGather) {
 
 // TransposeTo computes dst[c·dstPitch+r] = src[r·srcPitch+c] for a matrix of rows and columns.
 func (i *Kernels) TransposeTo(th *threads.Thread, rows, columns int, src []float32, srcPitch int, dst []float32, dstPitch int) {
-	wholeRows, wholeColumns := rows&^15, columns&^15
-	if wholeRows*wholeColumns > 0 {
+	switch {
+	case min(rows, columns) >= 16:
 		m := matrixArgs.Of(th)
-		*m = matrices{
-			src: unsafe.Pointer(&src[0]), srcRow: uintptr(4 * srcPitch),
-			dst: unsafe.Pointer(&dst[0]), dstRow: uintptr(4 * dstPitch),
-			rows: uintptr(wholeRows / 16), columns: uintptr(wholeColumns / 16),
+		for r, height := range squares(rows) {
+			for c, width := range squares(columns) {
+				*m = matrices{
+					src: unsafe.Pointer(&src[r*srcPitch+c]), srcRow: uintptr(4 * srcPitch),
+					dst: unsafe.Pointer(&dst[c*dstPitch+r]), dstRow: uintptr(4 * dstPitch),
+					rows: uintptr(height), columns: uintptr(width),
+				}
+				i.transpose(m)
+			}
 		}
-		i.transpose(m)
 		*m = matrices{}
-	}
-	for r := range rows {
-		first := wholeColumns
-		if r >= wholeRows {
-			first = 0
+	case rows < columns:
+		for r := range rows {
+			for c, v := range src[r*srcPitch:][:columns] {
+				dst[c*dstPitch+r] = v
+			}
 		}
-		for c := first; c < columns; c++ {
-			dst[c*dstPitch+r] = src[r*srcPitch+c]
+	default:
+		for c := range columns {
+			tensor.PackRow(dst[c*dstPitch:][:rows], src[c:], rows, srcPitch)
+		}
+	}
+}
+
+// squares covers n ≥ 16 rows or columns with runs of squares, of which the last may overlap the others.
+// It yields where each run begins, and its squares.
+func squares(n int) iter.Seq2[int, int] {
+	return func(yield func(int, int) bool) {
+		if yield(0, n/16) && n%16 != 0 {
+			yield(n-16, 1)
 		}
 	}
 }

@@ -17,7 +17,7 @@ type tileCase struct {
 	columns        bool // whether k has steps of aStep
 	rows, cols     int
 	k, segs, skip  int
-	below          int
+	below, present int
 	init           int // 0: none, 1: C itself, 2: a bias
 	relu           bool
 	high, shortcut bool
@@ -35,7 +35,7 @@ func (c tileCase) run(f Micro) []float32 {
 		A: unsafe.Pointer(&a[0]), ARow: uintptr(4 * k), AStep: uintptr(4 * c.rows), ASeg: uintptr(4 * c.skip),
 		B: unsafe.Pointer(&b[0]), BStep: uintptr(4 * (c.cols + 3)), BSeg: uintptr(4 * c.skip * (c.cols + 3)),
 		C: unsafe.Pointer(&out[0]), CRow: uintptr(4 * (c.cols + 5)),
-		K: uintptr(c.k), Segs: uintptr(c.segs), Low: tensor.NoLow, below: uintptr(c.below),
+		K: uintptr(c.k), Segs: uintptr(c.segs), Low: tensor.NoLow, below: uintptr(c.below), Present: uintptr(c.present),
 	}
 	if c.columns {
 		t.ASeg *= uintptr(c.rows)
@@ -61,16 +61,17 @@ func (c tileCase) run(f Micro) []float32 {
 
 func TestTiles(t *testing.T) {
 	kerneltest.EachAssembly(t, func(t *testing.T) {
-		checkTiles(t, &Active().TileRows, &Sets[isa.Generic].TileRows, false, true)
-		checkTiles(t, &Active().TileLongRows, &Sets[isa.Generic].TileLongRows, false, false)
-		checkTiles(t, &Active().TileHalves, &Sets[isa.Generic].TileHalves, false, true)
-		checkTiles(t, &Active().TileColumns, &Sets[isa.Generic].TileColumns, true, false)
-		checkTiles(t, &Active().TileChannels, &Sets[isa.Generic].TileChannels, true, true)
+		checkTiles(t, &Active().TileRows, &Sets[isa.Generic].TileRows, false, true, 16)
+		checkTiles(t, &Active().TileLongRows, &Sets[isa.Generic].TileLongRows, false, false, 1)
+		checkTiles(t, &Active().TileHalves, &Sets[isa.Generic].TileHalves, false, true, 8)
+		checkTiles(t, &Active().TileColumns, &Sets[isa.Generic].TileColumns, true, false, 1)
+		checkTiles(t, &Active().TileChannels, &Sets[isa.Generic].TileChannels, true, true, 1)
 	})
 }
 
 // checkTiles compares all micro-kernels of a form. fuses says that it has a high and a shortcut.
-func checkTiles(t *testing.T, fast, slow *micros, columns, fuses bool) {
+// endings is how many values of Present it takes.
+func checkTiles(t *testing.T, fast, slow *micros, columns, fuses bool, endings int) {
 	t.Helper()
 	for groups := range fast {
 		for rows, f := range fast[groups] {
@@ -79,6 +80,9 @@ func checkTiles(t *testing.T, fast, slow *micros, columns, fuses bool) {
 					columns: columns, rows: rows, cols: 16 * groups,
 					k: i*7%19 + 1, segs: i/3%3 + 1, skip: i * 3 % 4, init: i % 3, relu: i%5 == 0, seed: uint32(i),
 					high: fuses && i%2 == 0, shortcut: fuses && i%4 < 2, below: i / 2 % 3,
+				}
+				if (i+rows)%2 == 0 {
+					c.present = (i + rows/2) % endings
 				}
 				kerneltest.SameBits(t, fmt.Sprintf("%+v", c), c.run(f), c.run(slow[groups][rows]))
 			}

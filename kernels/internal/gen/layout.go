@@ -50,8 +50,14 @@ func (onlyUnsafe) Import(path string) (*types.Package, error) {
 	return types.Unsafe, nil
 }
 
+// layouts caches layoutOf, which most instructions need.
+var layouts = map[string]map[string]int{}
+
 // layoutOf returns the offsets of a struct's fields by name, and its size under "".
 func layoutOf(name string) map[string]int {
+	if layout, ok := layouts[name]; ok {
+		return layout
+	}
 	found := structs()[strings.ToLower(name)]
 	if len(found) != 1 {
 		panic(fmt.Sprintf("want one struct %s, found %v", name, found))
@@ -64,6 +70,7 @@ func layoutOf(name string) map[string]int {
 	for i, offset := range sizes.Offsetsof(slices.Collect(t.Fields())) {
 		layout[strings.ToLower(t.Field(i).Name())] = int(offset)
 	}
+	layouts[name] = layout
 	return layout
 }
 

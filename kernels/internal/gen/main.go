@@ -38,6 +38,8 @@ var groups = []group{
 	{"peak", ".", "peaks", peaks},
 	{"moments", "internal/norm", "momentLoops", stripMoments},
 	{"tile", "internal/gemm", "tileLoops", tiles},
+	{"indirect", "internal/gemm", "indirectLoops", indirectTiles},
+	{"shuffle", "internal/grouped", "shuffleLoops", shuffles},
 	{"winograd", "internal/winograd", "loops", transforms},
 	{"sparse", "internal/gemm", "sparseLoops", sparse},
 	{"lanes", "internal/lanes", "loops", lanes},

@@ -62,6 +62,9 @@ type tileKernel struct {
 	paired   bool
 	upper    mask
 	operands tileOperands
+	// If last is not whole, a row of C has only this many whole vectors, and then last.
+	wholeVectors int
+	last         portion
 }
 
 // tileOperands say where C, init and the shortcut of a tile are.
@@ -173,7 +176,14 @@ func (k *tileKernel) tile() {
 	})
 	k.endFetches()
 	k.free(segs, count)
-	k.finish()
+	for i := 1; k.paired && i < k.rows; i += 2 {
+		k.line("VEXTRACTF32X8 $1, %s, Y%d", k.reg(k.sums[i*k.width-1]), k.sums[(i+1)*k.width-1])
+	}
+	if k.form == ofRows || k.form == ofHalves {
+		k.finishPresent()
+	} else {
+		k.finish()
+	}
 }
 
 func (k *tileKernel) prefetchShortcut() {
@@ -364,83 +374,5 @@ func (k *tileKernel) fetches() {
 			k.place(done)
 			k.addArgument(p, f+offsetOf("prefetch.step"))
 		})
-	}
-}
-
-// finish adds init to the sums, and stores the results.
-func (k *tileKernel) finish() {
-	for i := 1; k.paired && i < k.rows; i += 2 {
-		k.line("VEXTRACTF32X8 $1, %s, Y%d", k.reg(k.sums[i*k.width-1]), k.sums[(i+1)*k.width-1])
-	}
-	k.withOperand("tile.init", func(p, row ptr) { k.eachRow(p, row, k.addTo) })
-	k.storeResults()
-}
-
-func (k *tileKernel) addTo(v vec, m mem) { k.addMem(v, v, m, k.b[0]) }
-
-// storeResults adds the shortcut, applies low and high, and stores the sums.
-func (k *tileKernel) storeResults() {
-	k.eachShortcut(k.addTo)
-	const noLow = -1 << 23 // the bits of −∞
-	clamped := k.label()
-	k.bound("tile.low", noLow, clamped, k.atLeast)
-	if k.fuses() {
-		k.bound("tile.high", 0, clamped, k.atMost)
-	}
-	k.place(clamped)
-	p, row := k.operands.first("tile.c"), k.argument(offsetOf("tile.cRow"))
-	k.eachRow(p, row, k.store)
-	k.free(p, row)
-}
-
-// eachShortcut emits f for each vector of the tile and its place in the shortcut, to run if
-// there is one.
-func (k *tileKernel) eachShortcut(f func(v vec, m mem)) {
-	if k.fuses() {
-		k.withOperand("tile.shortcut", func(p, row ptr) { k.eachRow(p, row, f) })
-	}
-}
-
-// withOperand emits f with the first row of an operand and the bytes to the next, to run if there is one.
-func (k *tileKernel) withOperand(field string, f func(p, row ptr)) {
-	p, none := k.operands.first(field), k.label()
-	k.jumpIfZero(p, none)
-	row := k.argument(offsetOf(field + "Row"))
-	f(p, row)
-	k.place(none)
-	k.free(p, row)
-}
-
-// bound limits the sums by a field of the tile. If that has the bits none, it jumps to skip
-// instead: a maximum costs as much as a product.
-func (k *tileKernel) bound(field string, none int, skip string, limit func(v, bound, t vec)) {
-	t, m := k.pointer(), at(k.args, offsetOf(field))
-	k.either("MOVLQSX %v, %s", "MOVW %v, %s", m, t)
-	k.addConst(t, -none)
-	k.jumpIfZero(t, skip)
-	k.free(t)
-	k.broadcast(k.b[0], m)
-	for _, v := range k.sums {
-		limit(v, k.b[0], k.t[0])
-	}
-}
-
-// eachRow emits f for each vector of the tile and its place, row by row from p on. It advances
-// p.
-func (k *tileKernel) eachRow(p, row ptr, f func(v vec, m mem)) {
-	whole, half := k.target, *k.target
-	half.lanes /= 2
-	for i := range k.rows {
-		for j := range k.width {
-			m := k.operands.column(p, j)
-			if k.paired && j == k.width-1 {
-				k.target = &half
-			}
-			f(k.sums[i*k.width+j], m)
-			k.target = whole
-		}
-		if i < k.rows-1 {
-			k.add(p, row)
-		}
 	}
 }

@@ -12,25 +12,33 @@ func transforms(w *writer) {
 	squares(w)
 	emit := func(form string, s sequence) {
 		w.kernel(".transforms["+strings.ToUpper(form[:1])+form[1:]+"]", "transform"+strings.ToUpper(form[:1])+form[1:], "t *transform", func(a *asm) {
-			variant := func(outside ptr) {
+			output := form == "outputs2" || form == "outputs4"
+			variant := func(outside ptr, emit func(k *transformKernel)) {
 				pointers, vectors := slices.Clone(a.freePointers), slices.Clone(a.freeVectors)
-				k := &transformKernel{asm: a, sequence: s, output: form == "outputs2" || form == "outputs4", constants: map[int]vec{}}
+				k := &transformKernel{asm: a, sequence: s, output: output, part: a.wholeVector(), constants: map[int]vec{}}
 				if k.output {
 					k.dstOutside = outside
 				} else {
 					k.srcOutside = outside
 				}
-				k.emit()
+				emit(k)
 				a.freePointers, a.freeVectors = pointers, vectors
 			}
 			if s.in%2 == 0 && s.out%2 == 0 { // the forms that read or write maps
 				outside, inside := a.argument(offsetOf("transform.outside")), a.label()
+				if output {
+					whole := a.label()
+					a.jumpIfBelow(offsetOf("transform.rest"), 1, whole)
+					variant(outside, (*transformKernel).emitRest)
+					a.end()
+					a.place(whole)
+				}
 				a.jumpIfZero(outside, inside)
-				variant(outside)
+				variant(outside, (*transformKernel).emit)
 				a.end()
 				a.place(inside)
 			}
-			variant("")
+			variant("", (*transformKernel).emit)
 		})
 	}
 	emit("inputs6", inputSequence())
@@ -53,6 +61,7 @@ type transformKernel struct {
 	table, temp  ptr
 	offset       ptr // of the current channels, in bytes
 	spare        vec
+	part         portion // the current lanes of dst, init and the shortcut
 	intermediate [6][6]vec
 
 	// The argument outside, if it applies to src or to dst.
@@ -65,24 +74,45 @@ const residentResults = 18
 func (k *transformKernel) resident() bool { return k.vectors == 32 }
 
 func (k *transformKernel) emit() {
-	k.table, k.offset, k.spare = k.argument(offsetOf("transform.constants")), k.pointer(), k.vector()
-	groups, parts := k.argument(offsetOf("transform.groups")), [][]int{k.all()}
+	groups := k.begin("transform.groups")
 	k.shiftLeft(groups, bits.TrailingZeros(uint(16/k.lanes)))
-	k.move(k.offset, groups)
-	k.sub(k.offset, groups)
+	k.loop(groups, k.transformVector)
+}
+
+// emitRest is emit for channels that fill no group.
+func (k *transformKernel) emitRest() {
+	last := k.lastVector(k.argument(offsetOf("transform.rest")))
+	vectors := k.begin("transform.rest")
+	if k.lanes < 16 {
+		k.shiftRight(vectors, bits.TrailingZeros(uint(k.lanes)))
+		k.unrolled(vectors, 1, func(int) { k.transformVector() }, func(int) {})
+	}
+	k.part = last
+	last.unlessEmpty(k.transformVector)
+}
+
+// begin loads the registers that all vectors share, and returns one with a field.
+func (k *transformKernel) begin(field string) ptr {
+	k.table, k.offset, k.spare = k.argument(offsetOf("transform.constants")), k.pointer(), k.vector()
+	k.sub(k.offset, k.offset)
 	if !k.resident() {
 		k.temp = k.argument(offsetOf("transform.temp"))
-	} else if k.in*k.out > residentResults {
-		parts = k.halves
 	}
 	k.keepConstants()
-	k.loop(groups, func() {
-		for _, rows := range parts {
-			k.columns(rows)
-			k.rows(rows)
-		}
-		k.addConst(k.offset, k.bytes())
-	})
+	return k.argument(offsetOf(field))
+}
+
+// transformVector transforms the channels at offset, and advances that.
+func (k *transformKernel) transformVector() {
+	parts := [][]int{k.all()}
+	if k.resident() && k.in*k.out > residentResults {
+		parts = k.halves
+	}
+	for _, rows := range parts {
+		k.columns(rows)
+		k.rows(rows)
+	}
+	k.addConst(k.offset, k.bytes())
 }
 
 // keepConstants loads the constants of the sequence into the registers that its values leave free.
@@ -232,7 +262,7 @@ func (k *transformKernel) rows(rows []int) {
 		for j, v := range u {
 			k.ifInside(k.dstOutside, i, j, func() {
 				m := dst.at(j)
-				k.store(v, m)
+				k.part.store(v, m)
 				m.offset = ahead
 				k.prefetch(m)
 			})
@@ -266,7 +296,7 @@ func (k *transformKernel) addRow(field string, i int, u []vec) {
 	}
 	k.loadPointer(step, k.args, offsetOf(field+"Column"))
 	for j, v := range u {
-		k.ifInside(k.dstOutside, i, j, func() { k.addMem(v, v, at(p, 0), k.spare) })
+		k.ifInside(k.dstOutside, i, j, func() { k.part.addMem(v, v, at(p, 0), k.spare) })
 		if j < len(u)-1 {
 			k.add(p, step)
 		}

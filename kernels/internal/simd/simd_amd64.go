@@ -1249,6 +1249,150 @@ func TileHalves5x16AVX2(t unsafe.Pointer)
 func TileHalves6x16AVX2(t unsafe.Pointer)
 
 //go:noescape
+func Indirect8x16By1AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x16By1AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x32By1AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x32By1AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x48By1AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x48By1AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x16By2AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x16By2AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x32By2AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x32By2AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x48By2AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x48By2AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x16By4AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x16By4AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x32By4AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x32By4AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x48By4AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x48By4AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x16By8AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x16By8AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x32By8AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x32By8AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x48By8AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x48By8AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x16By16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x16By16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x32By16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x32By16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x48By16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x48By16AVX512(t unsafe.Pointer)
+
+//go:noescape
+func Indirect6x8By1AVX2(t unsafe.Pointer)
+
+//go:noescape
+func Indirect3x8By1AVX2(t unsafe.Pointer)
+
+//go:noescape
+func Indirect6x16By1AVX2(t unsafe.Pointer)
+
+//go:noescape
+func Indirect3x16By1AVX2(t unsafe.Pointer)
+
+//go:noescape
+func Indirect6x8By2AVX2(t unsafe.Pointer)
+
+//go:noescape
+func Indirect3x8By2AVX2(t unsafe.Pointer)
+
+//go:noescape
+func Indirect6x16By2AVX2(t unsafe.Pointer)
+
+//go:noescape
+func Indirect3x16By2AVX2(t unsafe.Pointer)
+
+//go:noescape
+func Indirect6x8By4AVX2(t unsafe.Pointer)
+
+//go:noescape
+func Indirect3x8By4AVX2(t unsafe.Pointer)
+
+//go:noescape
+func Indirect6x16By4AVX2(t unsafe.Pointer)
+
+//go:noescape
+func Indirect3x16By4AVX2(t unsafe.Pointer)
+
+//go:noescape
+func Indirect6x8By8AVX2(t unsafe.Pointer)
+
+//go:noescape
+func Indirect3x8By8AVX2(t unsafe.Pointer)
+
+//go:noescape
+func Indirect6x16By8AVX2(t unsafe.Pointer)
+
+//go:noescape
+func Indirect3x16By8AVX2(t unsafe.Pointer)
+
+//go:noescape
+func ShuffleChannelsAVX512(s unsafe.Pointer)
+
+//go:noescape
+func ShuffleChannelsAVX2(s unsafe.Pointer)
+
+//go:noescape
 func SquareRowsAVX512(t unsafe.Pointer)
 
 //go:noescape

@@ -349,6 +349,63 @@ func TileHalves5x16NEON(t unsafe.Pointer)
 func TileHalves6x16NEON(t unsafe.Pointer)
 
 //go:noescape
+func Indirect8x4By1NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x4By1NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x8By1NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x8By1NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x12By1NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x12By1NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x4By2NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x4By2NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x8By2NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x8By2NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x12By2NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x12By2NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x4By4NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x4By4NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x8By4NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x8By4NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect8x12By4NEON(t unsafe.Pointer)
+
+//go:noescape
+func Indirect4x12By4NEON(t unsafe.Pointer)
+
+//go:noescape
+func ShuffleChannelsNEON(s unsafe.Pointer)
+
+//go:noescape
 func SquareRowsNEON(t unsafe.Pointer)
 
 //go:noescape

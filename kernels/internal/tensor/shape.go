@@ -33,6 +33,14 @@ func (s Conv) Pointwise() bool {
 	return s.KH*s.KW == 1 && s.StrideH == 1 && s.StrideW == 1 && s.PadH == 0 && s.PadW == 0
 }
 
+// DirectName returns the name of the algorithms that compute s by its definition.
+func (s Conv) DirectName() string {
+	if s.KH*s.KW == 1 {
+		return "1×1"
+	}
+	return "direct"
+}
+
 // Group is the convolution of one group.
 func (s Conv) Group() Conv {
 	s.C, s.O, s.Groups = s.C/s.GroupCount(), s.O/s.GroupCount(), 0

@@ -280,54 +280,36 @@ func (q *pass) output(t *transform, scratch []float32, b *block) {
 		temp: unsafe.Pointer(&scratch[0]), constants: &factors, low: q.Low,
 		srcRow: uintptr(4 * 6 * b.m.size), srcColumn: uintptr(4 * b.m.size),
 	}
-	patch, whole, w := scratch[transformTemp:][:patchSize], min(b.end, q.o&^15), b.walk
+	t.dstRow, t.dstColumn = uintptr(4*y.w*y.maps.Pitch), uintptr(4*y.maps.Pitch)
+	t.shortcutRow, t.shortcutColumn = uintptr(4*y.w*q.Shortcut.Pitch), uintptr(4*q.Shortcut.Pitch)
+	whole, w := min(b.end, q.o&^15), b.walk
+	t.groups = uintptr((whole - b.o) / 16)
 	for w.next() {
 		pixel := (w.example*y.h+w.y)*y.w + w.x
 		t.outside = outside(step, w.y, y.h) | outside(step, w.x, y.w)<<8
 		if whole > b.o {
-			t.dst, t.dstRow, t.dstColumn = y.maps.At(pixel, b.o), uintptr(4*y.w*y.maps.Pitch), uintptr(4*y.maps.Pitch)
-			t.src, t.groups = b.m.at(0, w.slot, 0), uintptr((whole-b.o)/16)
-			q.setInit(t, b.o)
-			if z := q.Shortcut; z.V != nil {
-				t.shortcut, t.shortcutRow, t.shortcutColumn = z.At(pixel, b.o), uintptr(4*y.w*z.Pitch), uintptr(4*z.Pitch)
-			}
+			t.src, t.rest = b.m.at(0, w.slot, 0), 0
+			q.setOutputs(t, pixel, b.o)
 			f(t)
 		}
 		if whole < b.end {
-			t.dst, t.dstRow, t.dstColumn = unsafe.Pointer(&patch[0]), uintptr(4*16*step), 4*16
-			t.src, t.groups = b.m.at(0, w.slot, whole-b.o), 1
-			q.setInit(t, whole)
-			if q.Add {
-				q.exchange(t, patch, pixel, true)
-			}
+			t.src, t.rest = b.m.at(0, w.slot, whole-b.o), uintptr(q.o-whole)
+			q.setOutputs(t, pixel, whole)
 			f(t)
-			q.exchange(t, patch, pixel, false)
 		}
 	}
 	*t = transform{}
 }
 
-// setInit sets what the transform adds to the outputs from channel c on.
-func (q *pass) setInit(t *transform, c int) {
+// setOutputs sets where the transform writes the outputs from a pixel and channel c on, and what it adds to them.
+func (q *pass) setOutputs(t *transform, pixel, c int) {
+	t.dst = q.out.maps.At(pixel, c)
 	if q.Add {
 		t.init, t.initRow, t.initColumn = t.dst, t.dstRow, t.dstColumn
 	} else if q.Bias != nil {
 		t.init = unsafe.Pointer(&q.Bias[c])
 	}
-}
-
-// exchange copies the last group of outputs of t's tile, which begins at pixel, to a patch, or
-// back.
-func (q *pass) exchange(t *transform, patch []float32, pixel int, toPatch bool) {
-	for i := range q.grid.step {
-		for j := 0; j < q.grid.step && t.inside(i, j); j++ {
-			a := tensor.Plane(patch, i*q.grid.step+j, 16)
-			b := q.out.maps.From(pixel + i*q.out.w + j).V[q.o&^15 : q.o]
-			if toPatch {
-				copy(a, b)
-			} else {
-				copy(b, a)
-			}
-		}
+	if q.Shortcut.V != nil {
+		t.shortcut = q.Shortcut.At(pixel, c)
 	}
 }

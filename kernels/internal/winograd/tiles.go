@@ -179,7 +179,7 @@ func (b *planeBlock) at(point, tile, channel int) unsafe.Pointer {
 	return unsafe.Pointer(&b.v[point*b.size+tile*b.pitch+channel])
 }
 
-// patchSize is the floats of a patch: one group of channels of a tile. If the maps do not fill
+// patchSize is the floats of a patch: one group of channels of a tile. If the inputs end within
 // their last group, it goes through a patch in scratch memory.
 const patchSize = points * 16
 

@@ -1,6 +1,7 @@
 package winograd
 
 import (
+	"cmp"
 	"unsafe"
 
 	"convoy/kernels/internal/isa"
@@ -36,6 +37,7 @@ type transform struct {
 	temp                        unsafe.Pointer // transformTemp floats
 	constants                   *winogradConstants
 	groups                      uintptr // at least 1
+	rest                        uintptr // for Outputs2 and Outputs4: 0, or fewer than 16 channels that replace the groups
 	outside                     uintptr
 	origin                      uintptr // added to src, which stays a valid pointer; 0 if nothing is outside
 	low                         float32
@@ -178,7 +180,7 @@ var loops = isa.Table[winogradVectors]{isa.Generic: {transforms: genericTransfor
 func genericTransforms() (f [transformForms]func(t *transform)) {
 	for form := range f {
 		f[form] = func(t *transform) {
-			for lane := range int(16 * t.groups) {
+			for lane := range int(cmp.Or(t.rest, 16*t.groups)) {
 				genericTransform(t, form, lane)
 			}
 		}

@@ -151,9 +151,9 @@ func (w *Plan) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, 
 	}
 }
 
-func (*Plan) Strips() bool                   { return false }
-func (w *Plan) Fuses(e tensor.Epilogue) bool { return e.High == 0 && w.s.O%16 == 0 }
-func (w *Plan) Compact()                     { w.Forth.makeCompact() }
+func (*Plan) Strips() bool                 { return false }
+func (*Plan) Fuses(e tensor.Epilogue) bool { return e.High == 0 }
+func (w *Plan) Compact()                   { w.Forth.makeCompact() }
 
 func (w *Plan) Share(from any) {
 	q, packed := &w.Forth, &from.(*Plan).Forth
