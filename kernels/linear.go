@@ -295,7 +295,7 @@ func (w *factorsWindow) use(sums []float32, at, count, width int) {
 		r.Y, r.YRow = unsafe.Pointer(&w.gradient[at-w.first]), uintptr(4*w.s.I)
 	}
 	if !w.shift {
-		r.Apply(elementwise.OpDivide, 4)
+		r.Apply(elementwise.OpDivide)
 	}
 	if w.rule != nil {
 		w.update.Rows, w.update.Len, w.update.First, w.update.Grad = count, width, at+w.offset, sums

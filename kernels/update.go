@@ -109,7 +109,7 @@ func Descend(b *Block, momentum float32, nesterov bool) {
 	if b.Decay != 0 {
 		op++
 	}
-	r.Apply(op, 4)
+	r.Apply(op)
 }
 
 // Adam applies one step of Adam. With g = Scale·grad + Decay·p, it computes
@@ -134,7 +134,7 @@ func Adam(b *Block, beta1, beta2, epsilon float32, decoupled bool) {
 		S:    [4]float32{b.LR * b.Own[0], decay, keep, b.Scale},
 		More: [6]float32{1 - beta1, beta2, 1 - beta2, b.Own[1], epsilon},
 	}
-	r.Apply(elementwise.OpAdam, 4)
+	r.Apply(elementwise.OpAdam)
 }
 
 // SumOfSquares returns Σ x[i]² in float64, in which each square is exact. It

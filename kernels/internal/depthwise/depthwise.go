@@ -161,10 +161,9 @@ func (r extent) length(n, stride int) int { return (n-1)*stride + r.high - r.low
 
 // A Filtering is a thread's memory for computing phases, with the arguments of the loops.
 type Filtering struct {
-	a      depthwiseFilter
-	Table  []uintptr
-	narrow []float32 // for the outputs of a vector for which the maps have too few channels
-	tape   *tape     // if it is not nil, it gets the calls of the loops
+	a     depthwiseFilter
+	Table []uintptr
+	tape  *tape // if it is not nil, it gets the calls of the loops
 }
 
 // Attach makes the loops advance the prefetches of the thread that runs them. Call it before Filter.
@@ -191,44 +190,9 @@ func (d *Pass) Locate(f *Filtering, p *phase, ring *RowRing, low, n int, out ten
 // Filter computes n channels of the rows. They begin at c in the ring and the outputs, and at
 // channel in the weights and the bias.
 func (d *Pass) Filter(f *Filtering, r *phaseRows, e *tensor.Epilogue, channel, c, n int) {
-	lanes := d.loops.lanes
-	whole := n &^ (lanes - 1)
-	if whole > 0 {
-		d.vectors(f, r, e, channel, c, whole, r.out[c:])
-	}
-	if whole == n {
-		return
-	}
-	narrow := *r
-	narrow.outPixel, narrow.outRow = lanes, r.h.N*lanes
-	each := func(move func(narrow, out []float32)) {
-		for i := range r.rows {
-			for q := range r.h.N {
-				move(f.narrow[(i*r.h.N+q)*lanes:][:n-whole], r.out[i*r.outRow+q*r.outPixel+c+whole:][:n-whole])
-			}
-		}
-	}
-	if e.Add {
-		each(func(narrow, out []float32) { copyFew(narrow, out) })
-	}
-	d.vectors(f, &narrow, e, channel+whole, c+whole, lanes, f.narrow)
-	each(func(narrow, out []float32) { copyFew(out, narrow) })
-}
-
-// copyFew is copy, without a call for the usual rest of 8 channels.
-func copyFew(dst, src []float32) {
-	if len(dst) != 8 {
-		copy(dst, src)
-		return
-	}
-	v := [8]float32(src)
-	*(*[8]float32)(dst) = v
-}
-
-// vectors is filter for whole vectors, whose first output is out.
-func (d *Pass) vectors(f *Filtering, r *phaseRows, e *tensor.Epilogue, channel, c, n int, out []float32) {
 	a, shape, lanes := &f.a, &r.shape, d.loops.lanes
-	a.channels, a.rows, a.vector = uintptr(4*n), uintptr(r.rows), uintptr(4*d.taps*lanes)
+	a.channels, a.whole = uintptr(4*n), uintptr(4*(n&^(lanes-1)))
+	a.rows, a.vector = uintptr(r.rows), uintptr(4*d.taps*lanes)
 	a.inPixel, a.outPixel = uintptr(4*shape.step*r.ring.pitch), uintptr(4*r.outPixel)
 	a.linesRow = unsafe.Sizeof(a.rows) * uintptr(d.in.strideH*shape.lines)
 	a.low, a.high = e.Low, e.High
@@ -250,7 +214,7 @@ func (d *Pass) vectors(f *Filtering, r *phaseRows, e *tensor.Epilogue, channel, 
 			if tile < tiles.Longer {
 				a.tiles = uintptr(tiles.Longer)
 			}
-			a.in, a.out = unsafe.Pointer(&r.ring.v[q*d.in.strideW*r.ring.pitch+c]), unsafe.Pointer(&out[q*r.outPixel])
+			a.in, a.out = unsafe.Pointer(&r.ring.v[q*d.in.strideW*r.ring.pitch+c]), unsafe.Pointer(&r.out[q*r.outPixel+c])
 			a.inTile, a.outSkip = uintptr(pixels*shape.stride)*a.inPixel, uintptr(4*(r.outRow-int(a.tiles)*pixels*r.outPixel))
 			if f.tape != nil {
 				f.tape.filters = append(f.tape.filters, call[depthwiseFilter]{shape.filter[pixels], *a})

@@ -49,10 +49,10 @@ type layout struct {
 	rings         int // of each kind: one, or one for each 16 channels if the loops are fused
 	inRows        extent
 	inStride      int
-	// The lengths of the tables of lines, of the narrow outputs, and of the outputs of fused loops.
-	lines, xLines, narrow, stage int
-	tables                       int // of the length lines
-	scratch                      int // floats of all this memory
+	// The lengths of the tables of lines, and of the outputs of fused loops.
+	lines, xLines, stage int
+	tables               int // of the length lines
+	scratch              int // floats of all this memory
 }
 
 // A strip is some rows of the convolution's output, or the steps of backward-data if gw is
@@ -164,12 +164,12 @@ func (j *job) layOut() {
 	}
 	j.pitch, j.rings, j.tables, j.stage = pitch, 1, 1, 0
 	in, columns, width := strided{s.OutH(), s.OutW(), 1, 1}, extent{0, 1}, s.OutW()
-	j.inRows, j.xRing, j.lines, j.xLines, j.narrow = extent{0, 1}, RowRing{}, j.rows, 0, 0
+	j.inRows, j.xRing, j.lines, j.xLines = extent{0, 1}, RowRing{}, j.rows, 0
 	if d := j.pass; d != nil {
 		in, columns, j.inRows = d.in, columns.with(d.columns), j.inRows.with(d.rows)
 		width = max(width, split.Even(d.Out.W, d.Out.strideW).Parts)
 		steps := j.rows + max(d.steps()-s.OutH(), 0)
-		j.lines, j.narrow = j.inRows.length(steps, in.strideH)*s.KW, steps*width*tensor.VectorGroup
+		j.lines = j.inRows.length(steps, in.strideH) * s.KW
 		if j.fused() {
 			pitch, j.rings, j.tables = tensor.VectorGroup, s.C/tensor.VectorGroup, 1+len(d.Phases)
 			j.stage = steps * d.Out.strideH * d.Out.W * pitch
@@ -181,7 +181,7 @@ func (j *job) layOut() {
 		rows := (j.rows-1)*s.StrideH + s.KH
 		j.xRing, j.xLines = NewRowRing(s.H, s.W, -s.PadW, (s.OutW()-1)*s.StrideW+s.KW, rows, pitch), rows*s.KW
 	}
-	j.scratch = OffsetFloats(j.tables*j.lines) + OffsetFloats(j.xLines) + j.rings*(j.inRing.Floats()+j.xRing.Floats()) + j.stage + j.narrow + j.sampleFloats()
+	j.scratch = OffsetFloats(j.tables*j.lines) + OffsetFloats(j.xLines) + j.rings*(j.inRing.Floats()+j.xRing.Floats()) + j.stage + j.sampleFloats()
 	j.pool.Reserve(j.scratch)
 }
 
@@ -222,9 +222,8 @@ func (j *job) begin(th *threads.Thread, block int) (*taskState, []float32) {
 	t.ahead.lines, t.sums.fetch = strips.LineFetchOf(th), t.a.fetch
 	t.Table, scratch = TakeOffsets(scratch, j.tables*j.lines)
 	t.xTable, scratch = TakeOffsets(scratch, j.xLines)
-	t.staged, scratch = scratch[:j.stage], scratch[j.stage:]
-	t.narrow = scratch[:j.narrow]
-	return t, scratch[j.narrow:]
+	t.staged = scratch[:j.stage]
+	return t, scratch[j.stage:]
 }
 
 func (j *job) Do(th *threads.Thread, task int) {

@@ -24,7 +24,7 @@ type depthwiseFilter struct {
 	lines         unsafe.Pointer // offsets from in
 	weights, bias unsafe.Pointer // weights is [vector][i][j][lanes]
 
-	channels           uintptr // in bytes: whole vectors
+	channels, whole    uintptr // in bytes: all, and those that fill vectors; only out may end within a vector
 	rows, tiles, depth uintptr // at least 1 each; depth is the number of i
 	inPixel, inTile    uintptr
 	outPixel, outSkip  uintptr // outSkip is from the end of a row's tiles to the next row

@@ -1,6 +1,7 @@
 package elementwise
 
 import (
+	"iter"
 	"unsafe"
 
 	"convoy/internal/numeric/threads"
@@ -54,34 +55,41 @@ func (t *transposition) Do(th *threads.Thread, task int) {
 	}
 }
 
-// block copies count pixels from first on. It copies blocks of 4 pixels and 4
-// channels with vectors, and the rest one by one.
+// block copies count pixels from first on, in squares of 4 pixels and 4 channels if there are as many.
+// The last squares may overlap those before them.
 func (t *transposition) block(a *transposed, maps tensor.Maps, planes []float32, first, count int) {
 	if t.c == 3 && t.toMaps {
 		interleave(maps.From(first), planes[first:][:count], planes[t.pixels+first:], planes[2*t.pixels+first:])
 		return
 	}
-	c4, count4 := t.c&^3, count&^3
-	if c4 > 0 && count4 > 0 {
-		*a = transposed{
-			planes: unsafe.Pointer(&planes[first]), planeStep: uintptr(4 * t.pixels),
-			maps: maps.At(first, 0), pixelStep: uintptr(4 * maps.Pitch),
-			channels: c4 / 4, pixels: count4 / 4,
+	if t.c < 4 || count < 4 {
+		for c := range t.c {
+			t.plane(maps, planes[c*t.pixels+first:][:count], first, c)
 		}
-		if t.toMaps {
-			copyLoops.Active().toMaps(a)
-		} else {
-			copyLoops.Active().fromMaps(a)
-		}
-	} else {
-		c4 = 0
+		return
 	}
-	for c := range t.c {
-		skip := count4
-		if c >= c4 {
-			skip = 0
+	loop := copyLoops.Active().fromMaps
+	if t.toMaps {
+		loop = copyLoops.Active().toMaps
+	}
+	for c, channels := range fours(t.c) {
+		for pixel, pixels := range fours(count) {
+			*a = transposed{
+				planes: unsafe.Pointer(&planes[c*t.pixels+first+pixel]), planeStep: uintptr(4 * t.pixels),
+				maps: maps.At(first+pixel, c), pixelStep: uintptr(4 * maps.Pitch),
+				channels: channels, pixels: pixels,
+			}
+			loop(a)
 		}
-		t.plane(maps, planes[c*t.pixels+first+skip:][:count-skip], first+skip, c)
+	}
+}
+
+// fours covers n ≥ 4 elements with runs. It yields the first element of each run, and its length in 4s.
+func fours(n int) iter.Seq2[int, int] {
+	return func(yield func(int, int) bool) {
+		if yield(0, n/4) && n%4 != 0 {
+			yield(n-4, 1)
+		}
 	}
 }
 
@@ -98,9 +106,6 @@ func interleave(maps tensor.Maps, red, green, blue []float32) {
 
 // plane copies the pixels of one channel, beginning with first.
 func (t *transposition) plane(maps tensor.Maps, plane []float32, first, c int) {
-	if len(plane) == 0 {
-		return
-	}
 	v, pitch := maps.V[first*maps.Pitch+c:], maps.Pitch
 	if t.toMaps {
 		for i, x := range plane {

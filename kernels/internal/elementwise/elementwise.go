@@ -18,7 +18,7 @@ import (
 type Rows struct {
 	X, G, Y          unsafe.Pointer
 	XRow, GRow, YRow uintptr // bytes from one row to the next
-	Rows, N          uintptr // n is a multiple of tensor.VectorGroup for generated ones
+	Rows, N          uintptr
 	S                [4]float32
 	More             [6]float32     // continues s
 	Z                unsafe.Pointer // a fourth operand or nil, with the rows of x
@@ -29,6 +29,7 @@ type Op int
 
 const (
 	OpAdd Op = 2*(Activations-1) + iota
+	OpCopy
 	OpDropout
 	OpDivide
 	OpUpdate // for Descend; each is followed by its version with a decay
@@ -40,7 +41,6 @@ const (
 	OpAdam
 	OpApproach
 	elementOps
-	opCopy // has no loop
 )
 
 // elementVectors are the elementwise inner loops.
@@ -53,6 +53,7 @@ func genericElements() elementVectors {
 		OpAdd:                 func(r *Rows) { r.each(func(x, sum float32) float32 { return sum + x }) },
 		OpAdam:                genericAdam,
 		OpApproach:            genericApproach,
+		OpCopy:                genericCopy,
 		OpDivide:              genericDivide,
 		OpDropout:             genericDropout,
 		OpUpdate:              func(r *Rows) { genericUpdate(r, false, false, false) },
@@ -83,27 +84,8 @@ func (r *Rows) each(f func(x, g float32) float32) {
 	}
 }
 
-// Apply computes r: whole vectors with the active loop, and the rest of each
-// row with the generic one. gBytes is the size of an element of g.
-func (r *Rows) Apply(op Op, gBytes uintptr) {
-	n := r.N
-	whole := n &^ (tensor.VectorGroup - 1)
-	if whole > 0 {
-		r.N = whole
-		Loops.Active()[op](r)
-	}
-	if rest := n - whole; rest > 0 {
-		r.N = rest
-		r.X, r.Y = unsafe.Add(r.X, 4*whole), unsafe.Add(r.Y, 4*whole)
-		if r.G != nil {
-			r.G = unsafe.Add(r.G, gBytes*whole)
-		}
-		if r.Z != nil {
-			r.Z = unsafe.Add(r.Z, 4*whole)
-		}
-		Loops[isa.Generic][op](r)
-	}
-}
+// Apply computes r, which has at least one row, with the active loop.
+func (r *Rows) Apply(op Op) { Loops.Active()[op](r) }
 
 // elementsJob is the job of the elementwise operations. A task is some pixels.
 type elementsJob struct {
@@ -133,8 +115,8 @@ func (j *elementsJob) Do(th *threads.Thread, task int) {
 	if count*j.c == 0 {
 		return
 	}
-	if j.op == opCopy {
-		j.x.From(low).CopyTo(j.y.From(low), count, j.c)
+	if j.op == OpCopy {
+		Copy(th, count, j.c, j.x.From(low), j.y.From(low))
 		return
 	}
 	r := rowArgs.Of(th)
@@ -151,7 +133,7 @@ func (j *elementsJob) Do(th *threads.Thread, task int) {
 	if dense {
 		r.Rows, r.N = 1, uintptr(count*j.c)
 	}
-	r.Apply(j.op, 4)
+	r.Apply(j.op)
 }
 
 // AddMaps computes sum += x for c channels of each pixel.
@@ -161,7 +143,28 @@ func AddMaps(p *threads.Pool, pixels, c int, x, sum tensor.Maps) {
 
 // CopyMaps copies c channels of each pixel.
 func CopyMaps(p *threads.Pool, pixels, c int, x, y tensor.Maps) {
-	Run(p, opCopy, pixels, c, x, tensor.Maps{}, y)
+	Run(p, OpCopy, pixels, c, x, tensor.Maps{}, y)
+}
+
+// Copy is CopyMaps on the calling thread.
+func Copy(th *threads.Thread, pixels, c int, x, y tensor.Maps) {
+	if dense := x.Pitch == c && y.Pitch == c; dense || pixels*c == 0 {
+		copy(y.V[:pixels*c], x.V)
+		return
+	}
+	_, _ = x.At(pixels-1, c-1), y.At(pixels-1, c-1) // checks the bounds
+	r := rowArgs.Of(th)
+	r.X, r.XRow = x.At(0, 0), uintptr(4*x.Pitch)
+	r.Y, r.YRow = y.At(0, 0), uintptr(4*y.Pitch)
+	r.Rows, r.N = uintptr(pixels), uintptr(c)
+	r.Apply(OpCopy)
+	r.X, r.Y = nil, nil
+}
+
+func genericCopy(r *Rows) {
+	for i := range r.Rows {
+		copy(unsafe.Slice(isa.At(r.Y, i*r.YRow, 0), r.N), unsafe.Slice(isa.At(r.X, i*r.XRow, 0), r.N))
+	}
 }
 
 func genericDivide(r *Rows) {
@@ -222,7 +225,7 @@ func WithScalar(name string, op Op, x, y []float32, s float32) {
 			Rows: 1, N: uintptr(min(threads.TaskFloats, len(x)-low)),
 		}
 		r.S[0] = s
-		r.Apply(op, 4)
+		r.Apply(op)
 	}
 	freeRows.Put(r)
 }
@@ -230,11 +233,11 @@ func WithScalar(name string, op Op, x, y []float32, s float32) {
 // freeRows holds the arguments of operations without a pool, which may run concurrently.
 var freeRows = sync.Pool{New: func() any { return new(Rows) }}
 
-// AddTo computes dst[i] += v[i]. The length of v must be a multiple of tensor.VectorGroup.
+// AddTo computes dst[i] += v[i].
 func AddTo(th *threads.Thread, dst, v []float32) {
 	r := rowArgs.Of(th)
 	*r = Rows{X: unsafe.Pointer(&v[0]), G: unsafe.Pointer(&dst[0]), Y: unsafe.Pointer(&dst[0]), Rows: 1, N: uintptr(len(v))}
-	Loops.Active()[OpAdd](r)
+	r.Apply(OpAdd)
 	*r = Rows{}
 }
 
@@ -262,7 +265,7 @@ func (j *dropoutJob) Do(th *threads.Thread, task int) {
 		Rows: 1, N: uintptr(min(threads.TaskFloats, len(j.x)-low)),
 	}
 	r.S[0] = j.scale
-	r.Apply(OpDropout, 1)
+	r.Apply(OpDropout)
 }
 
 func genericDropout(r *Rows) {

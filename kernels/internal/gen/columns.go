@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"maps"
+	"math/bits"
 	"slices"
 	"strings"
 )
@@ -32,10 +33,13 @@ func columnLoops(w *writer) {
 		{"InputAdded", "xgy", fusedActivations[:1], false, func(g rowGroup) { g.input(true) }},
 	} {
 		for kind, c := range f.fusedActivations {
-			w.kernel(fmt.Sprintf("[form%s][%d]", f.name, kind), "column"+f.name+c.name, "a *columns", func(a *asm) {
-				k := &columnKernel{fusedKernel: newFusedKernel(a, constants, c), operands: f.operands, summing: f.summing, body: f.body}
-				k.emit()
-			})
+			kernel := func(rows string, emit func(k *columnKernel)) {
+				w.kernel(fmt.Sprintf("[form%s][%d].%s", f.name, kind, rows), rows+"Columns"+f.name+c.name, "a *columns", func(a *asm) {
+					emit(&columnKernel{fusedKernel: newFusedKernel(a, constants, c), part: a.wholeVector(), operands: f.operands, summing: f.summing, body: f.body})
+				})
+			}
+			kernel("whole", (*columnKernel).emit)
+			kernel("ragged", (*columnKernel).emitRagged)
 		}
 	}
 }
@@ -49,13 +53,15 @@ type columnKernel struct {
 	body                          func(g rowGroup)
 	maps, pitches                 map[rune]ptr
 	coefficients, plane, p, count ptr
-	sums, threePlanes             ptr  // one of them
-	single                        bool // the loop has no groups of rows
-	offset                        int  // bytes of the present vector in the iteration
-	row                           int  // in its group
-	d                             vec  // x − mean
+	sums, threePlanes             ptr     // one of them
+	single                        bool    // the loop has no groups of rows
+	offset                        int     // bytes of the present vector in the iteration
+	part                          portion // of the present vector in the maps
+	row                           int     // in its group
+	d                             vec     // x − mean
 	ahead                         lineFetcher
 	pinned                        map[mem]vec // coefficients and sums that stay in registers
+	lastSums                      []vec       // of a row's partial vector
 }
 
 // A rowGroup is successive rows that are computed together, each with its own registers. They share
@@ -73,12 +79,13 @@ func operandField(field string, o rune) int {
 	return offsetOf("columns."+field) + 8*strings.IndexRune(columnOperands, o)
 }
 
-func (k *columnKernel) emit() {
+// begin allocates the registers of a loop over columns, and returns the one that counts its rows.
+func (k *columnKernel) begin() (rows ptr) {
 	k.maps, k.pitches = map[rune]ptr{}, map[rune]ptr{}
 	for _, o := range k.operands {
 		k.maps[o] = k.argument(operandField("maps", o))
 	}
-	rows := k.argument(offsetOf("columns.rows"))
+	rows = k.argument(offsetOf("columns.rows"))
 	k.count, k.coefficients = k.pointer(), k.pointer()
 	k.plane, k.p, k.d = k.argument(offsetOf("columns.plane")), k.pointer(), k.vector()
 	if k.summing {
@@ -86,6 +93,12 @@ func (k *columnKernel) emit() {
 	} else {
 		k.loadThreePlanes()
 	}
+	return rows
+}
+
+// emit emits the loop for rows of a multiple of 16 columns.
+func (k *columnKernel) emit() {
+	rows := k.begin()
 	k.single = k.target.name != "avx2" || !k.fusedActivation.long() && !k.summing || len(k.freePointers) < len(k.operands)
 	if !k.single {
 		for _, o := range k.operands {
@@ -112,27 +125,37 @@ func (k *columnKernel) loadThreePlanes() {
 	}
 }
 
-// rows computes a group of n rows, and advances to the next.
-func (k *columnKernel) rows(n int) {
+// beginRow goes to the first column, and sets count to the row's iterations of some columns each.
+func (k *columnKernel) beginRow(columns int) {
 	k.loadPointer(k.coefficients, k.args, offsetOf("columns.table"))
 	if k.summing {
 		k.loadPointer(k.sums, k.args, offsetOf("columns.sums"))
 	}
 	k.loadPointer(k.count, k.args, offsetOf("columns.n"))
-	k.shiftRight(k.count, 4)
+	k.shiftRight(k.count, bits.TrailingZeros(uint(columns)))
+}
+
+// advance prefetches after an iteration over n rows, and moves along them by some bytes.
+func (k *columnKernel) advance(n, bytes int) {
+	for _, o := range k.operands {
+		k.fetchAhead(o, n)
+		k.addConst(k.maps[o], bytes)
+	}
+	k.addConst(k.coefficients, bytes)
+	if k.summing {
+		k.addConst(k.sums, bytes)
+	}
+}
+
+// rows computes a group of n rows, and advances to the next.
+func (k *columnKernel) rows(n int) {
+	k.beginRow(16)
 	k.loop(k.count, func() {
 		text := k.captured(func() { k.iteration(n) })
 		k.text.WriteString(text)
 		// A cycle has about 2.5 instructions. Long formulas need no more than a line for each of their own.
 		k.ahead.advance(min(strings.Count(text, "\n")*2/5+2, n*lineCycles))
-		for _, o := range k.operands {
-			k.fetchAhead(o, n)
-			k.addConst(k.maps[o], 64)
-		}
-		k.addConst(k.coefficients, 64)
-		if k.summing {
-			k.addConst(k.sums, 64)
-		}
+		k.advance(n, cacheLine)
 	})
 	for _, o := range k.operands {
 		k.addArgument(k.maps[o], operandField("skips", o))
@@ -249,13 +272,13 @@ func (k *columnKernel) affine(plane int) {
 		k.fma(k.u, k.d, factor)
 	}
 	if _, ok := k.maps['z']; ok {
-		k.addMem(k.u, k.u, k.operand('z'), k.t[0])
+		k.part.addMem(k.u, k.u, k.operand('z'), k.t[0])
 	}
 }
 
 // difference computes d.
 func (k *columnKernel) difference() {
-	k.load(k.d, k.operand('x'))
+	k.part.load(k.d, k.operand('x'))
 	if k.moves && !strings.Contains(k.operands, "g") {
 		k.storeStream(k.d, k.operand('y'))
 	}
@@ -270,6 +293,17 @@ func (g rowGroup) each(f func(k *columnKernel)) {
 	})
 }
 
+// heldSums returns the registers with both sums of the present vector, or nil if the sums are in memory.
+func (k *columnKernel) heldSums() []vec {
+	if !k.part.whole() {
+		return k.lastSums
+	}
+	if sum, ok := k.pinned[k.inPlane(k.sums, 0)]; ok {
+		return []vec{sum, k.pinned[k.inPlane(k.sums, 1)]}
+	}
+	return nil
+}
+
 // sum adds v and v·d of the rows to the sums, in order.
 func (g rowGroup) sum(v func(k *columnKernel) vec) {
 	if next := slices.IndexFunc(g, func(k *columnKernel) bool { return k.offset != g[0].offset }); next > 0 {
@@ -278,9 +312,9 @@ func (g rowGroup) sum(v func(k *columnKernel) vec) {
 		return
 	}
 	k, s := g[0], g[0].t[0]
-	if sum, ok := k.pinned[k.inPlane(k.sums, 0)]; ok {
-		k.addv(sum, v(k), sum)
-		k.fma(k.pinned[k.inPlane(k.sums, 1)], v(k), k.d)
+	if held := k.heldSums(); held != nil {
+		k.addv(held[0], v(k), held[0])
+		k.fma(held[1], v(k), k.d)
 		return
 	}
 	k.addMem(s, v(k), k.inPlane(k.sums, 0), s)
@@ -307,13 +341,13 @@ func (g rowGroup) value() {
 		if k.fusedActivation.at != nil {
 			k.fusedActivation.at(k.fusedKernel)
 		}
-		k.store(k.u, k.operand('y'))
+		k.part.store(k.u, k.operand('y'))
 	})
 }
 
 func (g rowGroup) slope() {
 	g.each(func(k *columnKernel) {
-		k.load(k.g, k.operand('g'))
+		k.part.load(k.g, k.operand('g'))
 		if k.fusedActivation.backward != nil {
 			k.affine(1)
 			k.fusedActivation.backward(k.fusedKernel)
@@ -321,7 +355,7 @@ func (g rowGroup) slope() {
 		if k.moves {
 			k.storeStream(k.g, k.operand('y'))
 		} else if k.fusedActivation.backward != nil {
-			k.store(k.g, k.operand('g'))
+			k.part.store(k.g, k.operand('g'))
 		}
 	})
 	if len(g) > 1 && g[0].fusedActivation.long() {
@@ -333,12 +367,12 @@ func (g rowGroup) slope() {
 func (g rowGroup) input(add bool) {
 	g.each(func(k *columnKernel) {
 		k.affine(3)
-		k.load(k.g, k.operand('g'))
+		k.part.load(k.g, k.operand('g'))
 		k.withCoefficient("VFMADD231PS", 1, k.u, k.g, k.fma)
 		if add {
-			k.addMem(k.u, k.u, k.operand('y'), k.t[0])
+			k.part.addMem(k.u, k.u, k.operand('y'), k.t[0])
 		}
-		k.store(k.u, k.operand('y'))
+		k.part.store(k.u, k.operand('y'))
 	})
 }
 

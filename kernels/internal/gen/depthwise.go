@@ -146,15 +146,36 @@ func (k *filterKernel) multiply() {
 	})
 }
 
+// outputs emits access for each sum of the tile, while p advances from one output to the next. The last
+// vector of the channels may be partial.
+func (k *filterKernel) outputs(p ptr, access func(part portion, sum vec)) {
+	all := func(part portion) {
+		for _, v := range k.sums {
+			access(part, v)
+			k.add(p, k.outPixel)
+		}
+	}
+	done := k.label()
+	k.ifBelow(k.channel, filterField("whole"), func() {
+		all(k.wholeVector())
+		k.jump(done)
+	})
+	k.release(k.x) // for the mask
+	count := k.argument(filterField("channels"))
+	k.shiftRight(count, 2)
+	last := k.lastVector(count)
+	all(last)
+	last.drop()
+	k.x = k.vector()
+	k.place(done)
+}
+
 // finish adds init to the sums, applies the bounds, and stores them.
 func (k *filterKernel) finish() {
 	t, bias, bounds, store := k.taps[0], k.label(), k.label(), k.label()
 	k.jumpIfUnset(k.p, filterField("add"), bias)
 	k.move(k.p, k.out)
-	for _, v := range k.sums {
-		k.addMem(v, v, at(k.p, 0), t)
-		k.add(k.p, k.outPixel)
-	}
+	k.outputs(k.p, func(part portion, sum vec) { part.addMem(sum, sum, at(k.p, 0), t) })
 	k.jump(bounds)
 	k.place(bias)
 	k.jumpIfUnset(k.p, filterField("bias"), bounds)
@@ -174,10 +195,7 @@ func (k *filterKernel) finish() {
 		k.atMost(v, t, k.x)
 	}
 	k.place(store)
-	for _, v := range k.sums {
-		k.store(v, at(k.out, 0))
-		k.add(k.out, k.outPixel)
-	}
+	k.outputs(k.out, func(part portion, sum vec) { part.store(sum, at(k.out, 0)) })
 }
 
 // A sumsKernel is the registers of a loop of depthwiseSums.

@@ -10,7 +10,7 @@ func elements(w *writer) {
 	exp := expPool(w)
 	emitAt := func(index, name, operands string, unroll int, setup func(k *rowsKernel) func(u int)) {
 		w.kernel("["+index+"]", name+"Rows", "r *Rows", func(a *asm) {
-			k := &rowsKernel{asm: a, operands: operands, exp: exp}
+			k := &rowsKernel{asm: a, part: a.wholeVector(), operands: operands, exp: exp}
 			k.emit(unroll, setup)
 		})
 	}
@@ -25,6 +25,7 @@ func elements(w *writer) {
 		emitAt(index+" + 1", f.name+"Backward", "xgy", 2, func(k *rowsKernel) func(u int) { return k.activateBackward(&f) })
 	}
 	emit("Add", "xgy", 4, (*rowsKernel).plus)
+	emit("Copy", "xy", 4, (*rowsKernel).duplicate)
 	emit("Dropout", "xgy", 4, (*rowsKernel).dropout)
 	emit("Divide", "xy", 2, (*rowsKernel).divide)
 	for _, u := range []update{
@@ -47,9 +48,10 @@ type rowsKernel struct {
 	*asm
 	operands   string // of x, g, y and z
 	exp        *pool
-	x, g, y, z ptr    // of the vectors of this iteration
-	oneByte    bool   // g is bytes
-	together   func() // emits all vectors of an iteration together; nil: one after another
+	x, g, y, z ptr     // of the vectors of this iteration
+	part       portion // of the present vector
+	oneByte    bool    // g is bytes
+	together   func()  // emits all vectors of an iteration together; nil: one after another
 }
 
 func (k *rowsKernel) emit(unroll int, setup func(k *rowsKernel) func(u int)) {
@@ -86,6 +88,9 @@ func (k *rowsKernel) emit(unroll int, setup func(k *rowsKernel) func(u int)) {
 				k.addConst(*o.current, n*o.bytes)
 			}
 		})
+		k.loadPointer(count, k.args, offsetOf("rows.n"))
+		k.part = k.lastVector(count) // only here, because whole vectors may need the register of its mask
+		k.part.unlessEmpty(func() { body(0) })
 		for _, o := range list {
 			k.addArgument(o.first, o.row)
 		}
@@ -99,9 +104,9 @@ func (k *rowsKernel) relu() func(u int) {
 	low, v, t := k.vector(), k.vector(), k.vector()
 	k.zero(low)
 	return func(u int) {
-		k.load(v, k.vectorOf(k.x, u))
+		k.part.load(v, k.vectorOf(k.x, u))
 		k.atLeast(v, low, t)
-		k.store(v, k.vectorOf(k.y, u))
+		k.part.store(v, k.vectorOf(k.y, u))
 	}
 }
 
@@ -109,11 +114,11 @@ func (k *rowsKernel) reluBackward() func(u int) {
 	zero, y, g, above := k.vector(), k.vector(), k.vector(), k.mask()
 	k.zero(zero)
 	return func(u int) {
-		k.load(y, k.vectorOf(k.x, u))
-		k.load(g, k.vectorOf(k.g, u))
+		k.part.load(y, k.vectorOf(k.x, u))
+		k.part.load(g, k.vectorOf(k.g, u))
 		k.compare(above, "gt", y, zero)
 		k.keep(g, above, g)
-		k.store(g, k.vectorOf(k.y, u))
+		k.part.store(g, k.vectorOf(k.y, u))
 	}
 }
 
@@ -122,11 +127,11 @@ func (k *rowsKernel) activate(f *activation, vectors int) func(u int) {
 	e, x := k.exponential(k.exp, k.keeps(f.constants)...), k.take(vectors)
 	some := func(x []vec) {
 		for u, v := range x {
-			k.load(v, k.vectorOf(k.x, u))
+			k.part.load(v, k.vectorOf(k.x, u))
 		}
 		f.apply(e, x)
 		for u, v := range x {
-			k.store(v, k.vectorOf(k.y, u))
+			k.part.store(v, k.vectorOf(k.y, u))
 		}
 	}
 	k.together = func() { some(x) }
@@ -137,20 +142,28 @@ func (k *rowsKernel) activate(f *activation, vectors int) func(u int) {
 func (k *rowsKernel) activateBackward(f *activation) func(u int) {
 	e, y, t := k.exponential(k.exp, f.slopeConstants...), k.vector(), k.vector()
 	return func(u int) {
-		k.load(y, k.vectorOf(k.x, u))
+		k.part.load(y, k.vectorOf(k.x, u))
 		f.slope(e, y, t)
-		k.load(t, k.vectorOf(k.g, u))
+		k.part.load(t, k.vectorOf(k.g, u))
 		k.mulv(y, t, y)
-		k.store(y, k.vectorOf(k.y, u))
+		k.part.store(y, k.vectorOf(k.y, u))
 	}
 }
 
 func (k *rowsKernel) plus() func(u int) {
 	v, t := k.vector(), k.vector()
 	return func(u int) {
-		k.load(v, k.vectorOf(k.g, u))
-		k.addMem(v, v, k.vectorOf(k.x, u), t)
-		k.store(v, k.vectorOf(k.y, u))
+		k.part.load(v, k.vectorOf(k.g, u))
+		k.part.addMem(v, v, k.vectorOf(k.x, u), t)
+		k.part.store(v, k.vectorOf(k.y, u))
+	}
+}
+
+func (k *rowsKernel) duplicate() func(u int) {
+	v := k.vector()
+	return func(u int) {
+		k.part.load(v, k.vectorOf(k.x, u))
+		k.part.store(v, k.vectorOf(k.y, u))
 	}
 }
 
@@ -160,12 +173,12 @@ func (k *rowsKernel) dropout() func(u int) {
 	k.zero(zero)
 	k.broadcast(scale, at(k.args, offsetOf("rows.s")))
 	return func(u int) {
-		k.loadBytes(b, at(k.g, u*k.lanes))
-		k.load(v, k.vectorOf(k.x, u))
+		k.part.loadBytes(b, at(k.g, u*k.lanes))
+		k.part.load(v, k.vectorOf(k.x, u))
 		k.equalInts(dropped, b, zero)
 		k.mulv(v, v, scale)
 		k.choose(v, dropped, zero, v)
-		k.store(v, k.vectorOf(k.y, u))
+		k.part.store(v, k.vectorOf(k.y, u))
 	}
 }
 
@@ -173,9 +186,9 @@ func (k *rowsKernel) divide() func(u int) {
 	n, v := k.vector(), k.vector()
 	k.broadcast(n, at(k.args, offsetOf("rows.s")))
 	return func(u int) {
-		k.load(v, k.vectorOf(k.x, u))
+		k.part.load(v, k.vectorOf(k.x, u))
 		k.divv(v, v, n)
-		k.store(v, k.vectorOf(k.y, u))
+		k.part.store(v, k.vectorOf(k.y, u))
 	}
 }
 
@@ -206,19 +219,19 @@ func (o update) setup(k *rowsKernel) func(u int) {
 	}
 	p, g, v := k.vector(), k.vector(), k.vector()
 	return func(u int) {
-		k.load(g, k.vectorOf(k.g, u))
+		k.part.load(g, k.vectorOf(k.g, u))
 		k.mulv(g, scale, g)
-		k.load(p, k.vectorOf(k.y, u))
+		k.part.load(p, k.vectorOf(k.y, u))
 		if o.decay {
 			k.mulv(v, decay, p)
 			k.addv(g, g, v)
 		}
 		step := g
 		if o.momentum {
-			k.load(v, k.vectorOf(k.x, u))
+			k.part.load(v, k.vectorOf(k.x, u))
 			k.mulv(v, momentum, v)
 			k.addv(v, v, g)
-			k.store(v, k.vectorOf(k.x, u))
+			k.part.store(v, k.vectorOf(k.x, u))
 			step = v
 			if o.nesterov {
 				k.mulv(v, momentum, v)
@@ -227,7 +240,7 @@ func (o update) setup(k *rowsKernel) func(u int) {
 		}
 		k.mulv(step, lr, step)
 		k.subv(p, p, step)
-		k.store(p, k.vectorOf(k.y, u))
+		k.part.store(p, k.vectorOf(k.y, u))
 	}
 }
 
@@ -241,24 +254,24 @@ func (k *rowsKernel) adam() func(u int) {
 	rate, decay, keep, scale, new1, old2, new2, unbias, epsilon := s[0], s[1], s[2], s[3], s[4], s[5], s[6], s[7], s[8]
 	p, g, m, v, t := k.vector(), k.vector(), k.vector(), k.vector(), k.vector()
 	return func(u int) {
-		k.load(g, k.vectorOf(k.g, u))
-		k.load(p, k.vectorOf(k.y, u))
+		k.part.load(g, k.vectorOf(k.g, u))
+		k.part.load(p, k.vectorOf(k.y, u))
 		k.mulv(g, scale, g)
 		k.mulv(t, decay, p)
 		k.addv(g, g, t)
 
-		k.load(m, k.vectorOf(k.x, u))
+		k.part.load(m, k.vectorOf(k.x, u))
 		k.subv(t, g, m)
 		k.mulv(t, new1, t)
 		k.addv(m, m, t)
-		k.store(m, k.vectorOf(k.x, u))
+		k.part.store(m, k.vectorOf(k.x, u))
 
-		k.load(v, k.vectorOf(k.z, u))
+		k.part.load(v, k.vectorOf(k.z, u))
 		k.mulv(v, old2, v)
 		k.mulv(t, new2, g)
 		k.mulv(t, t, g)
 		k.addv(v, v, t)
-		k.store(v, k.vectorOf(k.z, u))
+		k.part.store(v, k.vectorOf(k.z, u))
 
 		k.sqrt(v, v)
 		k.mulv(v, unbias, v)
@@ -267,7 +280,7 @@ func (k *rowsKernel) adam() func(u int) {
 		k.divv(m, m, v)
 		k.mulv(p, keep, p)
 		k.subv(p, p, m)
-		k.store(p, k.vectorOf(k.y, u))
+		k.part.store(p, k.vectorOf(k.y, u))
 	}
 }
 
@@ -275,11 +288,11 @@ func (k *rowsKernel) approach() func(u int) {
 	share, x, y := k.vector(), k.vector(), k.vector()
 	k.broadcast(share, at(k.args, offsetOf("rows.s")))
 	return func(u int) {
-		k.load(x, k.vectorOf(k.x, u))
-		k.load(y, k.vectorOf(k.y, u))
+		k.part.load(x, k.vectorOf(k.x, u))
+		k.part.load(y, k.vectorOf(k.y, u))
 		k.subv(x, x, y)
 		k.mulv(x, share, x)
 		k.addv(y, y, x)
-		k.store(y, k.vectorOf(k.y, u))
+		k.part.store(y, k.vectorOf(k.y, u))
 	}
 }

@@ -6,9 +6,8 @@
 // architecture also gets a file there that declares the functions, and a file loops_*.go in each
 // package that uses them, which enters them into its tables.
 //
-// The generated code has no masked instructions. Elements that do not fill a vector go through
-// a padded tile or the generic loop, on all targets alike. Only the tiles of convolutions can end
-// with 8 outputs instead of 16.
+// Elements that do not fill a vector go through partial loads and stores (partial.go), or through a
+// padded tile.
 package main
 
 import (

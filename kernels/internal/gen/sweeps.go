@@ -30,7 +30,7 @@ func sweepLoops(w *writer) {
 	} {
 		for kind, c := range f.fusedActivations {
 			w.kernel(fmt.Sprintf("[form%s][%d]", f.name, kind), "sweep"+f.name+c.name, "s *strips.Sweep", func(a *asm) {
-				k := &columnKernel{fusedKernel: newFusedKernel(a, constants, c), operands: f.operands, summing: f.summing, moves: f.summing, body: f.body}
+				k := &columnKernel{fusedKernel: newFusedKernel(a, constants, c), part: a.wholeVector(), operands: f.operands, summing: f.summing, moves: f.summing, body: f.body}
 				k.emitSweep(f.planes)
 			})
 		}

@@ -20,7 +20,7 @@ type columns struct {
 	skips       [columnMaps]uintptr // bytes from the end of a row to the next row
 	table, sums unsafe.Pointer
 	plane       uintptr // bytes from one coefficient or sum of a column to the next
-	rows, n     uintptr // n is a multiple of tensor.VectorGroup for generated loops
+	rows, n     uintptr
 	slope       float32
 	fetch       unsafe.Pointer // the thread's strips.LineFetch
 }
@@ -72,7 +72,10 @@ func (f columnForm) or(variant bool) columnForm {
 }
 
 // columnVectors are the loops by form and activation. Some forms have only the identity.
-type columnVectors [columnForms][Kinds]func(a *columns)
+type columnVectors [columnForms][Kinds]struct {
+	whole  func(a *columns) // for an n that is a multiple of tensor.VectorGroup
+	ragged func(a *columns) // for any n
+}
 
 var (
 	columnLoops = isa.Table[columnVectors]{isa.Generic: genericColumns()}
@@ -89,16 +92,47 @@ func columnsOf(th *threads.Thread) *columns {
 func genericColumns() (v columnVectors) {
 	for f := range columnForm(columnForms) {
 		for kind := range Kind(Kinds) {
-			v[f][kind] = func(a *columns) {
+			v[f][kind].whole = func(a *columns) {
 				for i := range a.rows {
 					for j := range int(a.n) {
 						a.compute(f, Activation{kind, a.slope}, i, j)
 					}
 				}
 			}
+			v[f][kind].ragged = v[f][kind].whole
 		}
 	}
 	return v
+}
+
+// run calls the active loops. It may change a.
+func (a *columns) run(f columnForm, kind Kind) {
+	loops, rest := &columnLoops.Active()[f][kind], a.n%tensor.VectorGroup
+	switch {
+	case rest == 0:
+		loops.whole(a)
+	case isa.Active == isa.AVX2 && kind >= SiLU && a.n > rest: // only its whole loops interleave long formulas
+		whole := a.n - rest
+		a.narrow(0, whole)
+		loops.whole(a)
+		a.narrow(whole, rest)
+		loops.ragged(a)
+	default:
+		loops.ragged(a)
+	}
+}
+
+// narrow makes the rows n columns long, from the present column first on.
+func (a *columns) narrow(first, n uintptr) {
+	for _, p := range [...]*unsafe.Pointer{&a.maps[columnX], &a.maps[columnZ], &a.maps[columnG], &a.maps[columnY], &a.table, &a.sums} {
+		if *p != nil {
+			*p = unsafe.Add(*p, 4*first)
+		}
+	}
+	for i := range a.skips {
+		a.skips[i] += 4 * (a.n - n)
+	}
+	a.n = n
 }
 
 // compute computes column j of row i.
@@ -197,38 +231,37 @@ func (p *columnPass) add(th *threads.Thread, low, high int, sums []float32) {
 		dense = dense && (m.V == nil || m.Pitch == p.c)
 	}
 	n := high - low
-	if dense {
+	switch {
+	case dense:
 		rest := n % p.pixels
-		p.rows(a, low, n/p.pixels, 0, p.width(), sums)
-		p.rows(a, high-rest, 1, 0, rest*p.c, sums)
-	} else {
+		p.rows(a, strips.Strip{Pixel: low, Pixels: n / p.pixels, Channels: p.width()}, p.pixels, sums)
+		p.rows(a, strips.Strip{Pixel: high - rest, Pixels: 1, Channels: rest * p.c}, 0, sums)
+	case p.sums():
 		for i := range p.pixels {
-			p.rows(a, low+i, (n-i+p.pixels-1)/p.pixels, i*p.c, p.c, sums)
+			p.rows(a, strips.Strip{Pixel: low + i, Pixels: (n - i + p.pixels - 1) / p.pixels, Channel: i * p.c, Channels: p.c}, p.pixels, sums)
 		}
+	default:
+		p.rows(a, strips.Strip{Pixel: low, Pixels: n, Channels: p.c}, 1, nil)
 	}
 	*a = columns{}
 }
 
-// rows computes n columns, from column first on, of some rows. They begin at a pixel.
-func (p *columnPass) rows(a *columns, pixel, rows, first, n int, sums []float32) {
-	part := func(with *columnVectors, from, n int) {
-		if rows*n == 0 {
-			return
-		}
-		*a = columns{table: unsafe.Pointer(&p.table[first+from]), plane: uintptr(4 * p.plane), rows: uintptr(rows), n: uintptr(n), slope: p.activation.Slope, fetch: a.fetch}
-		if sums != nil {
-			a.sums = unsafe.Pointer(&sums[first+from])
-		}
-		for i, m := range p.maps {
-			if m.V != nil {
-				a.set(i, m.At(pixel, from), p.pixels*m.Pitch)
-			}
-		}
-		with[p.form][p.activation.Kind](a)
+// rows computes the rows of s, which are step pixels apart. Each begins with the first channel of
+// a pixel, and has the sums from column s.Channel on.
+func (p *columnPass) rows(a *columns, s strips.Strip, step int, sums []float32) {
+	if s.Pixels*s.Channels == 0 {
+		return
 	}
-	whole := n &^ (tensor.VectorGroup - 1)
-	part(columnLoops.Active(), 0, whole)
-	part(&columnLoops[isa.Generic], whole, n-whole)
+	*a = columns{table: unsafe.Pointer(&p.table[0]), plane: uintptr(4 * p.plane), rows: uintptr(s.Pixels), n: uintptr(s.Channels), slope: p.activation.Slope, fetch: a.fetch}
+	if sums != nil {
+		a.sums = unsafe.Pointer(&sums[s.Channel])
+	}
+	for i := range p.maps {
+		if m := &p.maps[i]; m.V != nil {
+			a.set(i, m.At(s.Pixel, 0), step*m.Pitch)
+		}
+	}
+	a.run(p.form, p.activation.Kind)
 }
 
 // check panics unless all operands have room for the pixels.

@@ -7,6 +7,7 @@ import (
 
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/threads"
+	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
@@ -141,13 +142,13 @@ func (j *layerNormJob) padded(th *threads.Thread, low, high int, loop func(*pixe
 	x, gy, out := tensor.Maps{V: space, Pitch: j.width}, tensor.Maps{V: space[size:], Pitch: j.width}, tensor.Maps{V: space[2*size:], Pitch: j.width}
 	for ; low < high; low += paddedPixels {
 		pixels := min(paddedPixels, high-low)
-		j.x.From(low).CopyTo(x, pixels, j.c)
+		elementwise.Copy(th, pixels, j.c, j.x.From(low), x)
 		if j.gy.V != nil {
-			j.gy.From(low).CopyTo(gy, pixels, j.c)
+			elementwise.Copy(th, pixels, j.c, j.gy.From(low), gy)
 		}
 		a.over(pixels, x, gy, out)
 		loop(a)
-		out.CopyTo(j.out.From(low), pixels, j.c)
+		elementwise.Copy(th, pixels, j.c, out, j.out.From(low))
 	}
 }
 

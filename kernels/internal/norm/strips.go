@@ -9,7 +9,6 @@ import (
 
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/threads"
-	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
 )
@@ -76,30 +75,20 @@ func (p *stripPass) Fill(th *threads.Thread, dst tensor.Maps, s strips.Strip) {
 	*a = columns{}
 }
 
-// write computes the rows of s, which are step pixels apart, from a pixel of dst on. A row's last
-// vector overlaps the one before it, if the row has no whole number of them.
+// write computes the rows of s, which are step pixels apart, from a pixel of dst on.
 func (p *stripPass) write(a *columns, table []float32, dst tensor.Maps, pixel int, s strips.Strip, step int) {
 	if s.Pixels*s.Channels == 0 {
 		return
 	}
-	with, n := columnLoops.Active(), s.Channels&^(tensor.VectorGroup-1)
-	if n == 0 {
-		with, n = &columnLoops[isa.Generic], s.Channels
-	}
 	a.plane, a.rows, a.slope = uintptr(4*p.plane), uintptr(s.Pixels), p.activation.Slope
-	for from := 0; ; from, n = s.Channels-tensor.VectorGroup, tensor.VectorGroup {
-		a.table, a.n = unsafe.Pointer(&table[s.Channel+from]), uintptr(n)
-		for _, i := range [...]int{columnX, columnG} {
-			if m := &p.maps[i]; m.V != nil {
-				a.set(i, m.At(s.Pixel, s.Channel+from), step*m.Pitch)
-			}
-		}
-		a.set(columnY, dst.At(pixel, from), step*dst.Pitch)
-		with[p.form][p.activation.Kind](a)
-		if from+n == s.Channels {
-			return
+	a.table, a.n = unsafe.Pointer(&table[s.Channel]), uintptr(s.Channels)
+	for _, i := range [...]int{columnX, columnG} {
+		if m := &p.maps[i]; m.V != nil {
+			a.set(i, m.At(s.Pixel, s.Channel), step*m.Pitch)
 		}
 	}
+	a.set(columnY, dst.At(pixel, 0), step*dst.Pitch)
+	a.run(p.form, p.activation.Kind)
 }
 
 // restart forgets all sums.

@@ -34,6 +34,9 @@ func ScaledTanhBackwardRowsAVX512(r unsafe.Pointer)
 func AddRowsAVX512(r unsafe.Pointer)
 
 //go:noescape
+func CopyRowsAVX512(r unsafe.Pointer)
+
+//go:noescape
 func DropoutRowsAVX512(r unsafe.Pointer)
 
 //go:noescape
@@ -89,6 +92,9 @@ func ScaledTanhBackwardRowsAVX2(r unsafe.Pointer)
 
 //go:noescape
 func AddRowsAVX2(r unsafe.Pointer)
+
+//go:noescape
+func CopyRowsAVX2(r unsafe.Pointer)
 
 //go:noescape
 func DropoutRowsAVX2(r unsafe.Pointer)
@@ -295,238 +301,472 @@ func LrnGradientsAVX2(a unsafe.Pointer)
 func LrnBackwardAVX2(a unsafe.Pointer)
 
 //go:noescape
-func ColumnMomentsAVX512(a unsafe.Pointer)
+func WholeColumnsMomentsAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueAVX512(a unsafe.Pointer)
+func RaggedColumnsMomentsAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueReLUAVX512(a unsafe.Pointer)
+func WholeColumnsValueAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueReLU6AVX512(a unsafe.Pointer)
+func RaggedColumnsValueAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueLeakyAVX512(a unsafe.Pointer)
+func WholeColumnsValueReLUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueSiLUAVX512(a unsafe.Pointer)
+func RaggedColumnsValueReLUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueGELUAVX512(a unsafe.Pointer)
+func WholeColumnsValueReLU6AVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueGELUTanhAVX512(a unsafe.Pointer)
+func RaggedColumnsValueReLU6AVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueHardSigmoidAVX512(a unsafe.Pointer)
+func WholeColumnsValueLeakyAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueHardSwishAVX512(a unsafe.Pointer)
+func RaggedColumnsValueLeakyAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumAVX512(a unsafe.Pointer)
+func WholeColumnsValueSiLUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumReLUAVX512(a unsafe.Pointer)
+func RaggedColumnsValueSiLUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumReLU6AVX512(a unsafe.Pointer)
+func WholeColumnsValueGELUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumLeakyAVX512(a unsafe.Pointer)
+func RaggedColumnsValueGELUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumSiLUAVX512(a unsafe.Pointer)
+func WholeColumnsValueGELUTanhAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumGELUAVX512(a unsafe.Pointer)
+func RaggedColumnsValueGELUTanhAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumGELUTanhAVX512(a unsafe.Pointer)
+func WholeColumnsValueHardSigmoidAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumHardSigmoidAVX512(a unsafe.Pointer)
+func RaggedColumnsValueHardSigmoidAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumHardSwishAVX512(a unsafe.Pointer)
+func WholeColumnsValueHardSwishAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeAVX512(a unsafe.Pointer)
+func RaggedColumnsValueHardSwishAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeReLUAVX512(a unsafe.Pointer)
+func WholeColumnsValueOfSumAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeReLU6AVX512(a unsafe.Pointer)
+func RaggedColumnsValueOfSumAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeLeakyAVX512(a unsafe.Pointer)
+func WholeColumnsValueOfSumReLUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeSiLUAVX512(a unsafe.Pointer)
+func RaggedColumnsValueOfSumReLUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeGELUAVX512(a unsafe.Pointer)
+func WholeColumnsValueOfSumReLU6AVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeGELUTanhAVX512(a unsafe.Pointer)
+func RaggedColumnsValueOfSumReLU6AVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeHardSigmoidAVX512(a unsafe.Pointer)
+func WholeColumnsValueOfSumLeakyAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeHardSwishAVX512(a unsafe.Pointer)
+func RaggedColumnsValueOfSumLeakyAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumAVX512(a unsafe.Pointer)
+func WholeColumnsValueOfSumSiLUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumReLUAVX512(a unsafe.Pointer)
+func RaggedColumnsValueOfSumSiLUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumReLU6AVX512(a unsafe.Pointer)
+func WholeColumnsValueOfSumGELUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumLeakyAVX512(a unsafe.Pointer)
+func RaggedColumnsValueOfSumGELUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumSiLUAVX512(a unsafe.Pointer)
+func WholeColumnsValueOfSumGELUTanhAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumGELUAVX512(a unsafe.Pointer)
+func RaggedColumnsValueOfSumGELUTanhAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumGELUTanhAVX512(a unsafe.Pointer)
+func WholeColumnsValueOfSumHardSigmoidAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumHardSigmoidAVX512(a unsafe.Pointer)
+func RaggedColumnsValueOfSumHardSigmoidAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumHardSwishAVX512(a unsafe.Pointer)
+func WholeColumnsValueOfSumHardSwishAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnInputAVX512(a unsafe.Pointer)
+func RaggedColumnsValueOfSumHardSwishAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnInputAddedAVX512(a unsafe.Pointer)
+func WholeColumnsSlopeAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnMomentsAVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueAVX2(a unsafe.Pointer)
+func WholeColumnsSlopeReLUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueReLUAVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeReLUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueReLU6AVX2(a unsafe.Pointer)
+func WholeColumnsSlopeReLU6AVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueLeakyAVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeReLU6AVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueSiLUAVX2(a unsafe.Pointer)
+func WholeColumnsSlopeLeakyAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueGELUAVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeLeakyAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueGELUTanhAVX2(a unsafe.Pointer)
+func WholeColumnsSlopeSiLUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueHardSigmoidAVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeSiLUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueHardSwishAVX2(a unsafe.Pointer)
+func WholeColumnsSlopeGELUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumAVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeGELUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumReLUAVX2(a unsafe.Pointer)
+func WholeColumnsSlopeGELUTanhAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumReLU6AVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeGELUTanhAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumLeakyAVX2(a unsafe.Pointer)
+func WholeColumnsSlopeHardSigmoidAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumSiLUAVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeHardSigmoidAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumGELUAVX2(a unsafe.Pointer)
+func WholeColumnsSlopeHardSwishAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumGELUTanhAVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeHardSwishAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumHardSigmoidAVX2(a unsafe.Pointer)
+func WholeColumnsSlopeOfSumAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumHardSwishAVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeOfSumAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeAVX2(a unsafe.Pointer)
+func WholeColumnsSlopeOfSumReLUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeReLUAVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeOfSumReLUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeReLU6AVX2(a unsafe.Pointer)
+func WholeColumnsSlopeOfSumReLU6AVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeLeakyAVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeOfSumReLU6AVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeSiLUAVX2(a unsafe.Pointer)
+func WholeColumnsSlopeOfSumLeakyAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeGELUAVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeOfSumLeakyAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeGELUTanhAVX2(a unsafe.Pointer)
+func WholeColumnsSlopeOfSumSiLUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeHardSigmoidAVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeOfSumSiLUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeHardSwishAVX2(a unsafe.Pointer)
+func WholeColumnsSlopeOfSumGELUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumAVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeOfSumGELUAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumReLUAVX2(a unsafe.Pointer)
+func WholeColumnsSlopeOfSumGELUTanhAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumReLU6AVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeOfSumGELUTanhAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumLeakyAVX2(a unsafe.Pointer)
+func WholeColumnsSlopeOfSumHardSigmoidAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumSiLUAVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeOfSumHardSigmoidAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumGELUAVX2(a unsafe.Pointer)
+func WholeColumnsSlopeOfSumHardSwishAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumGELUTanhAVX2(a unsafe.Pointer)
+func RaggedColumnsSlopeOfSumHardSwishAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumHardSigmoidAVX2(a unsafe.Pointer)
+func WholeColumnsInputAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumHardSwishAVX2(a unsafe.Pointer)
+func RaggedColumnsInputAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnInputAVX2(a unsafe.Pointer)
+func WholeColumnsInputAddedAVX512(a unsafe.Pointer)
 
 //go:noescape
-func ColumnInputAddedAVX2(a unsafe.Pointer)
+func RaggedColumnsInputAddedAVX512(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsMomentsAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsMomentsAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueReLUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueReLUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueReLU6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueReLU6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueLeakyAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueLeakyAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueSiLUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueSiLUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueGELUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueGELUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueGELUTanhAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueGELUTanhAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueHardSigmoidAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueHardSigmoidAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueHardSwishAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueHardSwishAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueOfSumAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueOfSumAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueOfSumReLUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueOfSumReLUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueOfSumReLU6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueOfSumReLU6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueOfSumLeakyAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueOfSumLeakyAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueOfSumSiLUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueOfSumSiLUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueOfSumGELUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueOfSumGELUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueOfSumGELUTanhAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueOfSumGELUTanhAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueOfSumHardSigmoidAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueOfSumHardSigmoidAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsValueOfSumHardSwishAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsValueOfSumHardSwishAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeReLUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeReLUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeReLU6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeReLU6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeLeakyAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeLeakyAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeSiLUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeSiLUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeGELUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeGELUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeGELUTanhAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeGELUTanhAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeHardSigmoidAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeHardSigmoidAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeHardSwishAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeHardSwishAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumReLUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumReLUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumReLU6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumReLU6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumLeakyAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumLeakyAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumSiLUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumSiLUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumGELUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumGELUAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumGELUTanhAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumGELUTanhAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumHardSigmoidAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumHardSigmoidAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumHardSwishAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumHardSwishAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsInputAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsInputAVX2(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsInputAddedAVX2(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsInputAddedAVX2(a unsafe.Pointer)
 
 //go:noescape
 func SweepValueAVX2(s unsafe.Pointer)

@@ -34,6 +34,9 @@ func ScaledTanhBackwardRowsNEON(r unsafe.Pointer)
 func AddRowsNEON(r unsafe.Pointer)
 
 //go:noescape
+func CopyRowsNEON(r unsafe.Pointer)
+
+//go:noescape
 func DropoutRowsNEON(r unsafe.Pointer)
 
 //go:noescape
@@ -118,121 +121,238 @@ func LrnGradientsNEON(a unsafe.Pointer)
 func LrnBackwardNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnMomentsNEON(a unsafe.Pointer)
+func WholeColumnsMomentsNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueNEON(a unsafe.Pointer)
+func RaggedColumnsMomentsNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueReLUNEON(a unsafe.Pointer)
+func WholeColumnsValueNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueReLU6NEON(a unsafe.Pointer)
+func RaggedColumnsValueNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueLeakyNEON(a unsafe.Pointer)
+func WholeColumnsValueReLUNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueSiLUNEON(a unsafe.Pointer)
+func RaggedColumnsValueReLUNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueGELUNEON(a unsafe.Pointer)
+func WholeColumnsValueReLU6NEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueGELUTanhNEON(a unsafe.Pointer)
+func RaggedColumnsValueReLU6NEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueHardSigmoidNEON(a unsafe.Pointer)
+func WholeColumnsValueLeakyNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueHardSwishNEON(a unsafe.Pointer)
+func RaggedColumnsValueLeakyNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumNEON(a unsafe.Pointer)
+func WholeColumnsValueSiLUNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumReLUNEON(a unsafe.Pointer)
+func RaggedColumnsValueSiLUNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumReLU6NEON(a unsafe.Pointer)
+func WholeColumnsValueGELUNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumLeakyNEON(a unsafe.Pointer)
+func RaggedColumnsValueGELUNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumSiLUNEON(a unsafe.Pointer)
+func WholeColumnsValueGELUTanhNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumGELUNEON(a unsafe.Pointer)
+func RaggedColumnsValueGELUTanhNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumGELUTanhNEON(a unsafe.Pointer)
+func WholeColumnsValueHardSigmoidNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumHardSigmoidNEON(a unsafe.Pointer)
+func RaggedColumnsValueHardSigmoidNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnValueOfSumHardSwishNEON(a unsafe.Pointer)
+func WholeColumnsValueHardSwishNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeNEON(a unsafe.Pointer)
+func RaggedColumnsValueHardSwishNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeReLUNEON(a unsafe.Pointer)
+func WholeColumnsValueOfSumNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeReLU6NEON(a unsafe.Pointer)
+func RaggedColumnsValueOfSumNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeLeakyNEON(a unsafe.Pointer)
+func WholeColumnsValueOfSumReLUNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeSiLUNEON(a unsafe.Pointer)
+func RaggedColumnsValueOfSumReLUNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeGELUNEON(a unsafe.Pointer)
+func WholeColumnsValueOfSumReLU6NEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeGELUTanhNEON(a unsafe.Pointer)
+func RaggedColumnsValueOfSumReLU6NEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeHardSigmoidNEON(a unsafe.Pointer)
+func WholeColumnsValueOfSumLeakyNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeHardSwishNEON(a unsafe.Pointer)
+func RaggedColumnsValueOfSumLeakyNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumNEON(a unsafe.Pointer)
+func WholeColumnsValueOfSumSiLUNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumReLUNEON(a unsafe.Pointer)
+func RaggedColumnsValueOfSumSiLUNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumReLU6NEON(a unsafe.Pointer)
+func WholeColumnsValueOfSumGELUNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumLeakyNEON(a unsafe.Pointer)
+func RaggedColumnsValueOfSumGELUNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumSiLUNEON(a unsafe.Pointer)
+func WholeColumnsValueOfSumGELUTanhNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumGELUNEON(a unsafe.Pointer)
+func RaggedColumnsValueOfSumGELUTanhNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumGELUTanhNEON(a unsafe.Pointer)
+func WholeColumnsValueOfSumHardSigmoidNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumHardSigmoidNEON(a unsafe.Pointer)
+func RaggedColumnsValueOfSumHardSigmoidNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnSlopeOfSumHardSwishNEON(a unsafe.Pointer)
+func WholeColumnsValueOfSumHardSwishNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnInputNEON(a unsafe.Pointer)
+func RaggedColumnsValueOfSumHardSwishNEON(a unsafe.Pointer)
 
 //go:noescape
-func ColumnInputAddedNEON(a unsafe.Pointer)
+func WholeColumnsSlopeNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeReLUNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeReLUNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeReLU6NEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeReLU6NEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeLeakyNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeLeakyNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeSiLUNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeSiLUNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeGELUNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeGELUNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeGELUTanhNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeGELUTanhNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeHardSigmoidNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeHardSigmoidNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeHardSwishNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeHardSwishNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumReLUNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumReLUNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumReLU6NEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumReLU6NEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumLeakyNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumLeakyNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumSiLUNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumSiLUNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumGELUNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumGELUNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumGELUTanhNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumGELUTanhNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumHardSigmoidNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumHardSigmoidNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsSlopeOfSumHardSwishNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsSlopeOfSumHardSwishNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsInputNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsInputNEON(a unsafe.Pointer)
+
+//go:noescape
+func WholeColumnsInputAddedNEON(a unsafe.Pointer)
+
+//go:noescape
+func RaggedColumnsInputAddedNEON(a unsafe.Pointer)
 
 //go:noescape
 func NormalisePixelsNEON(a unsafe.Pointer)

@@ -7,6 +7,7 @@ package strips
 
 import (
 	"convoy/internal/numeric/threads"
+	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/tensor"
 )
 
@@ -37,11 +38,10 @@ func (x *Input) Stored() bool { return x.Formula == nil }
 
 // Load writes a strip to the first channels of the first pixels of dst, and nothing else. dst
 // overlaps no operand. th is the calling thread. A strip may span rows and examples, and
-// may be loaded any number of times. Strips with fewer than 16 channels can be slow, unless they
-// have all channels and no maps have a gap between their pixels.
+// may be loaded any number of times.
 func (x *Input) Load(th *threads.Thread, dst tensor.Maps, s Strip) {
 	if x.Stored() {
-		x.From(s.Pixel).Window(s.Channel).CopyTo(dst, s.Pixels, s.Channels)
+		elementwise.Copy(th, s.Pixels, s.Channels, x.From(s.Pixel).Window(s.Channel), dst)
 	} else {
 		x.Formula.Fill(th, dst, s)
 	}
