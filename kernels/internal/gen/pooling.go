@@ -1,36 +1,47 @@
 package main
 
-import (
-	"math/bits"
-	"strings"
-)
+import "math/bits"
+
+// poolingPiece is split.Piece: after how many terms a sum is cut.
+const poolingPiece = 256
 
 // poolings emits the loops of pooling.
 func poolings(w *writer) {
 	for _, k := range []windowsKernel{
-		{op: "MaxPool", max: true},
-		{op: "MaxPoolArg", max: true, arg: true, positions: true},
-		{op: "MaxPoolBackward", arg: true, positions: true, backward: true},
-		{op: "MaxPoolBackwardStream", arg: true, positions: true, backward: true, stream: true},
-		{op: "AvgPool"},
-		{op: "AvgPoolBackward", backward: true},
-		{op: "AvgPoolBackwardStream", backward: true, stream: true},
+		{op: "Max", max: true},
+		{op: "MaxArg", max: true, arg: true},
+		{op: "MaxBackward", arg: true, backward: true},
+		{op: "MaxSpread", arg: true, backward: true, spreads: true},
+		{op: "Avg"},
+		{op: "AvgBackward", backward: true},
+		{op: "AvgSpread", backward: true, spreads: true},
 	} {
-		w.kernel("["+strings.Replace(k.op, "Pool", "", 1)+"]", k.op+"Windows", "w *windows", func(a *asm) {
-			k.asm = a
-			k.emit()
-		})
+		emit := func(variant string) {
+			w.kernel("["+k.op+"]["+variant+"]", variant+"Pool"+k.op, "w *windows", func(a *asm) {
+				k.asm, k.stream, k.wide = a, variant == "streamed", variant == "wide"
+				k.emit()
+			})
+		}
+		emit("plain")
+		if k.backward {
+			emit("streamed")
+		}
+		if k.arg && k.op != "MaxBackward" {
+			emit("wide")
+		}
 	}
 }
 
 // A windowsKernel is the registers of one loop of pooling.
 type windowsKernel struct {
 	*asm
-	op             string
-	max            bool // the result is a maximum, else a sum
-	arg, positions bool // it reads or writes arg; it knows the position in the window
-	backward       bool
-	stream         bool // writes the results past the cache, and adds nothing
+	op       string
+	max      bool // the result is a maximum, else a sum
+	arg      bool // it reads or writes arg, and knows the position in the window
+	wide     bool // a position has four bytes
+	backward bool
+	spreads  bool // it reads y, and writes the windows in x
+	stream   bool // writes the results past the cache, and adds nothing
 
 	x, y, a              ptr // the first channel of the pixel, or of its window
 	offset, argOffset    ptr // of the channels of this block, in bytes
@@ -39,6 +50,9 @@ type windowsKernel struct {
 	position, kCol, kSeg vec
 	value, t             vec
 	m, m2                mask
+	part, last           portion // of the present vectors, and of a pixel's last vector
+	terms                ptr     // that the present piece of a sum still takes; empty if sums are not cut
+	totals               []vec   // of the finished pieces
 }
 
 // block returns how many vectors of channels are computed at a time.
@@ -51,10 +65,12 @@ func (k *windowsKernel) block() int {
 
 func (k *windowsKernel) emit() {
 	k.sums, k.value, k.t, k.m, k.m2 = k.take(k.block()), k.vector(), k.vector(), k.mask(), k.mask()
-	if k.max && k.arg {
-		k.where = k.take(k.block())
+	k.last = k.lastVector(k.argument(offsetOf("windows.n")))
+	if !k.max && !k.arg && !k.spreads {
+		k.terms, k.totals = k.pointer(), k.take(k.block())
 	}
-	if k.positions {
+	if k.arg {
+		k.where = k.take(k.block())
 		k.position, k.kCol, k.kSeg = k.vector(), k.vector(), k.vector()
 		k.broadcast(k.kCol, at(k.args, offsetOf("windows.kCol")))
 		k.broadcast(k.kSeg, at(k.args, offsetOf("windows.kSeg")))
@@ -91,10 +107,11 @@ func (k *windowsKernel) blocks(groups ptr) {
 	next := func(n int) {
 		k.addConst(k.offset, n*k.bytes())
 		if k.arg {
-			k.addConst(k.argOffset, n*k.lanes)
+			k.addConst(k.argOffset, n*k.argBytes())
 		}
 	}
 	n := k.block()
+	k.part = k.wholeVector()
 	k.addConst(groups, -n)
 	k.jumpIfBelowZero(groups, few)
 	k.place(many)
@@ -109,6 +126,18 @@ func (k *windowsKernel) blocks(groups ptr) {
 		next(1)
 	})
 	k.place(done)
+	if !k.stream {
+		k.part = k.last
+		k.last.unlessEmpty(func() { k.windows(1) })
+	}
+}
+
+// argBytes is the size of the positions of a vector.
+func (k *windowsKernel) argBytes() int {
+	if k.wide {
+		return k.bytes()
+	}
+	return k.lanes
 }
 
 // windows computes the window of one pixel for n vectors of channels.
@@ -122,12 +151,15 @@ func (k *windowsKernel) windows(n int) {
 			for u := range n {
 				k.visit(u)
 			}
+			k.countTerm(n)
 			k.step(offsetOf("windows.xCol"), offsetOf("windows.argCol"), k.kCol)
 		})
 		k.step(offsetOf("windows.xSeg"), offsetOf("windows.argSeg"), k.kSeg)
 	})
 	k.place(none)
-	k.finish(n)
+	if !k.spreads {
+		k.finish(n)
+	}
 }
 
 func (k *windowsKernel) begin(n int) {
@@ -137,38 +169,85 @@ func (k *windowsKernel) begin(n int) {
 		k.move(k.pa, k.a)
 		k.add(k.pa, k.argOffset)
 	}
-	if k.positions {
+	if k.arg {
 		k.broadcast(k.position, at(k.args, offsetOf("windows.k")))
 	}
-	for u := range n {
-		if !k.max {
-			k.zero(k.sums[u])
-			continue
-		}
-		k.load(k.sums[u], at(k.px, u*k.bytes()))
-		if k.arg {
-			k.copy(k.where[u], k.position)
-		}
-	}
-	if !k.max && !k.positions {
+	if !k.max && !k.arg {
 		k.broadcast(k.t, at(k.args, offsetOf("windows.count")))
 	}
+	switch {
+	case k.spreads:
+		k.loadGradients(n)
+	case k.max:
+		for u := range n {
+			k.part.load(k.sums[u], at(k.px, u*k.bytes()))
+			if k.arg {
+				k.copy(k.where[u], k.position)
+			}
+		}
+	case k.arg:
+		k.zero(k.sums[:n]...)
+	default:
+		k.zero(k.totals[:n]...)
+		k.beginPiece(n)
+	}
+}
+
+// loadGradients loads what a window spreads. Each gradient is a sum of one term, which starts at +0.
+func (k *windowsKernel) loadGradients(n int) {
+	k.move(k.rows, k.y)
+	k.add(k.rows, k.offset)
+	k.zero(k.value)
+	for u, sum := range k.sums[:n] {
+		k.part.load(sum, at(k.rows, u*k.bytes()))
+		switch arg := at(k.pa, u*k.argBytes()); {
+		case k.wide:
+			k.part.load(k.where[u], arg)
+		case k.arg:
+			k.part.loadBytes(k.where[u], arg)
+		default:
+			k.divv(sum, sum, k.t)
+		}
+		k.addv(sum, k.value, sum)
+	}
+}
+
+func (k *windowsKernel) beginPiece(n int) {
+	k.zero(k.sums[:n]...)
+	k.either("MOVQ $%d, %s", "MOVD $%d, %s", poolingPiece, k.terms)
+}
+
+// countTerm cuts the sums if their piece is full. No piece is −0, so totals that start at +0 and an
+// empty last piece change no bits.
+func (k *windowsKernel) countTerm(n int) {
+	if k.terms == "" {
+		return
+	}
+	open := k.label()
+	k.countDown(k.terms, 1, open, true)
+	each(n, func(u int) { k.addv(k.totals[u], k.totals[u], k.sums[u]) })
+	k.beginPiece(n)
+	k.place(open)
 }
 
 // step advances to another pixel of the window.
 func (k *windowsKernel) step(x, arg int, position vec) {
 	k.addArgument(k.px, x)
-	if k.arg && k.backward {
+	if k.arg && k.backward && !k.spreads {
 		k.addArgument(k.pa, arg)
 	}
-	if k.positions {
+	if k.arg {
 		k.addi(k.position, k.position, position)
 	}
 }
 
-// visit includes the u-th vector of a pixel in the result.
+// visit includes the u-th vector of a pixel in the result, or spreads a gradient to it.
 func (k *windowsKernel) visit(u int) {
-	k.load(k.value, at(k.px, u*k.bytes()))
+	if k.spreads {
+		k.spread(u)
+		return
+	}
+	k.part.load(k.value, at(k.px, u*k.bytes()))
 	switch {
 	case k.max:
 		k.notAbove(k.m, k.value, k.sums[u], k.m2)
@@ -177,14 +256,22 @@ func (k *windowsKernel) visit(u int) {
 			k.choose(k.where[u], k.m, k.where[u], k.position)
 		}
 		return
-	case k.positions:
-		k.loadBytes(k.t, at(k.pa, u*k.lanes))
+	case k.arg:
+		k.part.loadBytes(k.t, at(k.pa, u*k.lanes))
 		k.equalInts(k.m, k.t, k.position)
 		k.keep(k.value, k.m, k.value)
-	case k.backward:
-		k.divv(k.value, k.value, k.t)
 	}
 	k.addv(k.sums[u], k.sums[u], k.value)
+}
+
+func (k *windowsKernel) spread(u int) {
+	if k.arg {
+		k.equalInts(k.m, k.where[u], k.position)
+		k.keep(k.value, k.m, k.sums[u])
+	} else {
+		k.copy(k.value, k.sums[u])
+	}
+	k.write(k.value, at(k.px, u*k.bytes()))
 }
 
 // finish stores the results.
@@ -192,6 +279,9 @@ func (k *windowsKernel) finish(n int) {
 	k.move(k.px, k.y)
 	k.add(k.px, k.offset)
 	for u := range n {
+		if k.terms != "" {
+			k.addv(k.sums[u], k.totals[u], k.sums[u])
+		}
 		switch {
 		case k.max && k.arg:
 			k.broadcast(k.t, at(k.args, offsetOf("windows.none")))
@@ -199,24 +289,29 @@ func (k *windowsKernel) finish(n int) {
 			k.zero(k.value)
 			k.compare(k.m, "gt", k.sums[u], k.value)
 			k.choose(k.where[u], k.m, k.where[u], k.t)
-			k.storeBytes(k.where[u], at(k.pa, u*k.lanes), k.t)
+			if arg := at(k.pa, u*k.argBytes()); k.wide {
+				k.part.store(k.where[u], arg)
+			} else {
+				k.part.storeBytes(k.where[u], arg, k.t)
+			}
 		case !k.max && !k.backward:
 			k.divv(k.sums[u], k.sums[u], k.t)
 		}
+		k.write(k.sums[u], at(k.px, u*k.bytes()))
 	}
-	if k.backward && !k.stream {
+}
+
+// write stores a result, or adds it if a backward loop is asked to.
+func (k *windowsKernel) write(v vec, m mem) {
+	if k.stream {
+		k.storeStream(v, m)
+		return
+	}
+	if k.backward {
 		set := k.label()
-		k.jumpIfUnset(k.rows, offsetOf("windows.add"), set)
-		for u := range n {
-			k.addMem(k.sums[u], k.sums[u], at(k.px, u*k.bytes()), k.t)
-		}
+		k.jumpIfBelow(offsetOf("windows.add"), 1, set)
+		k.part.addMem(v, v, m, k.t)
 		k.place(set)
 	}
-	for u := range n {
-		if k.stream {
-			k.storeStream(k.sums[u], at(k.px, u*k.bytes()))
-		} else {
-			k.store(k.sums[u], at(k.px, u*k.bytes()))
-		}
-	}
+	k.part.store(v, m)
 }

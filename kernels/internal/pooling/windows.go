@@ -1,11 +1,11 @@
 package pooling
 
 import (
+	"encoding/binary"
 	"unsafe"
 
 	"convoy/kernels/internal/isa"
 	"convoy/kernels/internal/split"
-	"convoy/kernels/internal/tensor"
 )
 
 // windows is the argument of a pooling inner loop. The loop computes n channels of each of
@@ -17,85 +17,64 @@ type windows struct {
 	xCol, xSeg, xStep       uintptr
 	y                       unsafe.Pointer
 	yStep                   uintptr
-	arg                     unsafe.Pointer // a byte for each float: of y forward, of x backward
+	arg                     unsafe.Pointer // a position for each float of the pooling's output
 	argCol, argSeg, argStep uintptr
 	rows, cols              int
-	pixels, n               int   // n is a multiple of tensor.VectorGroup for generated ones
-	k, kCol, kSeg           int32 // the window's first position, and how it changes
-	none                    int32 // forward: or-ed to arg unless y > 0
-	add                     int   // backward: 1 to add to y, 0 to overwrite it
+	pixels, n               int
+	k, kCol, kSeg           int32   // the window's first position, and how it changes
+	none                    int32   // forward: or-ed to arg unless y > 0
+	add                     uintptr // backward: 1 to add to the result, 0 to overwrite it
 	count                   float32
-
-	// If the windows around a pixel have different counts, s is not nil and (oh, ow) is the
-	// first of them. Only the generic loop supports this.
-	s      *Shape
-	oh, ow int
 }
 
 // Op names a pooling inner loop.
 type Op int
 
+// The loops that spread are the backward pass of windows that do not overlap. They read y, and write the
+// windows in x. The other backward loops take the outputs that cover a pixel as its window.
 const (
 	Max Op = iota
 	MaxArg
 	MaxBackward
-	MaxBackwardStream // non-temporal stores: y is aligned, nothing is added
+	MaxSpread
 	Avg
-	AvgBackward
-	AvgBackwardStream
+	AvgBackward // only sums: x is already divided by the counts
+	AvgSpread
 	poolingOps = iota
 )
 
+// A variant is a version of a loop.
+type variant int
+
+const (
+	plain    variant = iota
+	streamed         // non-temporal stores: the result is whole aligned vectors, and nothing is added
+	wide             // a position has wideArg bytes instead of one
+	variants = iota
+)
+
 // poolingVectors are the inner loops of pooling.
-type poolingVectors [poolingOps]func(w *windows)
+type poolingVectors [poolingOps][variants]func(w *windows)
 
-var loops = isa.Table[poolingVectors]{isa.Generic: {
-	Max:               genericMaxPool,
-	MaxArg:            genericMaxPool,
-	MaxBackward:       func(w *windows) { w.sums((*windows).chosen) },
-	MaxBackwardStream: func(w *windows) { w.sums((*windows).chosen) },
-	Avg:               func(w *windows) { w.sums((*windows).mean) },
-	AvgBackward:       func(w *windows) { w.sums((*windows).shares) },
-	AvgBackwardStream: func(w *windows) { w.sums((*windows).shares) },
-}}
+var loops = isa.Table[poolingVectors]{isa.Generic: genericLoops()}
 
-// apply computes w. The active loop computes whole vectors of channels. For the rest it
-// computes a last vector that overlaps the one before, or the generic loop does the rest.
-func (w *windows) apply(op Op) {
-	n := w.n
-	whole := n &^ (tensor.VectorGroup - 1)
-	if w.s != nil || w.rows*w.cols > split.Piece {
-		whole = 0
+func genericLoops() (all poolingVectors) {
+	for v := range variant(variants) {
+		all[Max][v] = func(w *windows) { w.maxima(v) }
+		all[MaxArg][v] = all[Max][v]
+		all[MaxBackward][v] = func(w *windows) { w.sums((*windows).chosen) }
+		all[MaxSpread][v] = func(w *windows) { w.spread(v) }
+		all[Avg][v] = func(w *windows) { w.sums((*windows).mean) }
+		all[AvgBackward][v] = func(w *windows) { w.sums((*windows).total) }
+		all[AvgSpread][v] = all[MaxSpread][v]
 	}
-	if whole > 0 {
-		w.n = whole
-		loops.Active()[op](w)
-	}
-	switch rest := n - whole; {
-	case rest == 0:
-	case whole > 0 && w.add == 0:
-		w.n = tensor.VectorGroup
-		w.skip(n - tensor.VectorGroup)
-		loops.Active()[op](w)
-	default:
-		w.n = rest
-		w.skip(whole)
-		loops[isa.Generic][op](w)
-	}
+	return all
 }
 
-// skip advances w by some channels.
-func (w *windows) skip(channels int) {
-	w.y = unsafe.Add(w.y, 4*channels)
-	if w.x != nil { // nil if there is no window
-		w.x = unsafe.Add(w.x, 4*channels)
-	}
-	if w.arg != nil {
-		w.arg = unsafe.Add(w.arg, channels)
-	}
-}
+// apply computes w with the active loop.
+func (w *windows) apply(op Op, v variant) { loops.Active()[op][v](w) }
 
-func genericMaxPool(w *windows) {
+func (w *windows) maxima(of variant) {
 	for i := range w.pixels {
 		for c := range w.n {
 			at, k := uintptr(i)*w.xStep, w.k
@@ -113,7 +92,7 @@ func genericMaxPool(w *windows) {
 				if !(best > 0) {
 					where |= w.none
 				}
-				*w.argOf(i*int(w.argStep) + c) = uint8(where)
+				w.setPosition(of, i, c, where)
 			}
 			*isa.At(w.y, uintptr(i)*w.yStep, c) = best
 		}
@@ -122,21 +101,67 @@ func genericMaxPool(w *windows) {
 
 func (w *windows) argOf(offset int) *uint8 { return (*uint8)(unsafe.Add(w.arg, offset)) }
 
-// sums computes each pixel and channel with f.
-func (w *windows) sums(f func(w *windows, pixel, c int) float32) {
+// position returns the arg of channel c of pixel i of y.
+func (w *windows) position(of variant, i, c int) int32 {
+	if of == wide {
+		return int32(binary.LittleEndian.Uint32(w.wideArgOf(i, c)))
+	}
+	return int32(*w.argOf(i*int(w.argStep) + c))
+}
+
+func (w *windows) setPosition(of variant, i, c int, k int32) {
+	if of == wide {
+		binary.LittleEndian.PutUint32(w.wideArgOf(i, c), uint32(k))
+	} else {
+		*w.argOf(i*int(w.argStep) + c) = uint8(k)
+	}
+}
+
+func (w *windows) wideArgOf(i, c int) []uint8 {
+	return unsafe.Slice(w.argOf(i*int(w.argStep)+wideArg*c), wideArg)
+}
+
+// spread gives each gradient to the position in arg, or without arg a share of it to all positions.
+func (w *windows) spread(of variant) {
 	for i := range w.pixels {
-		for c := range w.n {
-			y := isa.At(w.y, uintptr(i)*w.yStep, c)
-			if v := f(w, i, c); w.add != 0 {
-				*y += v
-			} else {
-				*y = v
+		at, k := uintptr(i)*w.xStep, w.k
+		for range w.rows {
+			for range w.cols {
+				for c := range w.n {
+					var sum float32
+					if g := *isa.At(w.y, uintptr(i)*w.yStep, c); w.arg == nil {
+						sum += g / w.count
+					} else if w.position(of, i, c) == k {
+						sum += g
+					}
+					w.write(isa.At(w.x, at, c), sum)
+				}
+				at, k = at+w.xCol, k+w.kCol
 			}
+			at, k = at+w.xSeg, k+w.kSeg
 		}
 	}
 }
 
-func (w *windows) mean(i, c int) float32 {
+func (w *windows) write(result *float32, v float32) {
+	if w.add != 0 {
+		v += *result
+	}
+	*result = v
+}
+
+// sums computes each pixel and channel with f.
+func (w *windows) sums(f func(w *windows, pixel, c int) float32) {
+	for i := range w.pixels {
+		for c := range w.n {
+			w.write(isa.At(w.y, uintptr(i)*w.yStep, c), f(w, i, c))
+		}
+	}
+}
+
+func (w *windows) mean(i, c int) float32 { return w.total(i, c) / w.count }
+
+func (w *windows) total(i, c int) float32 {
 	var sum sum
 	at := uintptr(i) * w.xStep
 	for range w.rows {
@@ -146,7 +171,7 @@ func (w *windows) mean(i, c int) float32 {
 		}
 		at += w.xSeg
 	}
-	return sum.total() / w.count
+	return sum.total()
 }
 
 func (w *windows) chosen(i, c int) float32 {
@@ -160,24 +185,6 @@ func (w *windows) chosen(i, c int) float32 {
 			at, arg, k = at+w.xCol, arg+int(w.argCol), k+w.kCol
 		}
 		at, arg, k = at+w.xSeg, arg+int(w.argSeg), k+w.kSeg
-	}
-	return sum.total()
-}
-
-func (w *windows) shares(i, c int) float32 {
-	var sum sum
-	at, count := uintptr(i)*w.xStep, w.count
-	for row := range w.rows {
-		for col := range w.cols {
-			if s := w.s; s != nil {
-				h0, h1 := Window(w.oh+row, s.StrideH, s.PadH, s.KH, s.H)
-				w0, w1 := Window(w.ow+i+col, s.StrideW, s.PadW, s.KW, s.W)
-				count = s.count(h0, h1, w0, w1)
-			}
-			sum.add(*isa.At(w.x, at, c) / count)
-			at += w.xCol
-		}
-		at += w.xSeg
 	}
 	return sum.total()
 }

@@ -241,46 +241,82 @@ func Tree5x16AVX2(t unsafe.Pointer)
 func Tree6x16AVX2(t unsafe.Pointer)
 
 //go:noescape
-func MaxPoolWindowsAVX512(w unsafe.Pointer)
+func PlainPoolMaxAVX512(w unsafe.Pointer)
 
 //go:noescape
-func MaxPoolArgWindowsAVX512(w unsafe.Pointer)
+func PlainPoolMaxArgAVX512(w unsafe.Pointer)
 
 //go:noescape
-func MaxPoolBackwardWindowsAVX512(w unsafe.Pointer)
+func WidePoolMaxArgAVX512(w unsafe.Pointer)
 
 //go:noescape
-func MaxPoolBackwardStreamWindowsAVX512(w unsafe.Pointer)
+func PlainPoolMaxBackwardAVX512(w unsafe.Pointer)
 
 //go:noescape
-func AvgPoolWindowsAVX512(w unsafe.Pointer)
+func StreamedPoolMaxBackwardAVX512(w unsafe.Pointer)
 
 //go:noescape
-func AvgPoolBackwardWindowsAVX512(w unsafe.Pointer)
+func PlainPoolMaxSpreadAVX512(w unsafe.Pointer)
 
 //go:noescape
-func AvgPoolBackwardStreamWindowsAVX512(w unsafe.Pointer)
+func StreamedPoolMaxSpreadAVX512(w unsafe.Pointer)
 
 //go:noescape
-func MaxPoolWindowsAVX2(w unsafe.Pointer)
+func WidePoolMaxSpreadAVX512(w unsafe.Pointer)
 
 //go:noescape
-func MaxPoolArgWindowsAVX2(w unsafe.Pointer)
+func PlainPoolAvgAVX512(w unsafe.Pointer)
 
 //go:noescape
-func MaxPoolBackwardWindowsAVX2(w unsafe.Pointer)
+func PlainPoolAvgBackwardAVX512(w unsafe.Pointer)
 
 //go:noescape
-func MaxPoolBackwardStreamWindowsAVX2(w unsafe.Pointer)
+func StreamedPoolAvgBackwardAVX512(w unsafe.Pointer)
 
 //go:noescape
-func AvgPoolWindowsAVX2(w unsafe.Pointer)
+func PlainPoolAvgSpreadAVX512(w unsafe.Pointer)
 
 //go:noescape
-func AvgPoolBackwardWindowsAVX2(w unsafe.Pointer)
+func StreamedPoolAvgSpreadAVX512(w unsafe.Pointer)
 
 //go:noescape
-func AvgPoolBackwardStreamWindowsAVX2(w unsafe.Pointer)
+func PlainPoolMaxAVX2(w unsafe.Pointer)
+
+//go:noescape
+func PlainPoolMaxArgAVX2(w unsafe.Pointer)
+
+//go:noescape
+func WidePoolMaxArgAVX2(w unsafe.Pointer)
+
+//go:noescape
+func PlainPoolMaxBackwardAVX2(w unsafe.Pointer)
+
+//go:noescape
+func StreamedPoolMaxBackwardAVX2(w unsafe.Pointer)
+
+//go:noescape
+func PlainPoolMaxSpreadAVX2(w unsafe.Pointer)
+
+//go:noescape
+func StreamedPoolMaxSpreadAVX2(w unsafe.Pointer)
+
+//go:noescape
+func WidePoolMaxSpreadAVX2(w unsafe.Pointer)
+
+//go:noescape
+func PlainPoolAvgAVX2(w unsafe.Pointer)
+
+//go:noescape
+func PlainPoolAvgBackwardAVX2(w unsafe.Pointer)
+
+//go:noescape
+func StreamedPoolAvgBackwardAVX2(w unsafe.Pointer)
+
+//go:noescape
+func PlainPoolAvgSpreadAVX2(w unsafe.Pointer)
+
+//go:noescape
+func StreamedPoolAvgSpreadAVX2(w unsafe.Pointer)
 
 //go:noescape
 func LrnForwardAVX512(a unsafe.Pointer)

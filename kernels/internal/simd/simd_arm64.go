@@ -91,25 +91,43 @@ func Tree5x16NEON(t unsafe.Pointer)
 func Tree6x16NEON(t unsafe.Pointer)
 
 //go:noescape
-func MaxPoolWindowsNEON(w unsafe.Pointer)
+func PlainPoolMaxNEON(w unsafe.Pointer)
 
 //go:noescape
-func MaxPoolArgWindowsNEON(w unsafe.Pointer)
+func PlainPoolMaxArgNEON(w unsafe.Pointer)
 
 //go:noescape
-func MaxPoolBackwardWindowsNEON(w unsafe.Pointer)
+func WidePoolMaxArgNEON(w unsafe.Pointer)
 
 //go:noescape
-func MaxPoolBackwardStreamWindowsNEON(w unsafe.Pointer)
+func PlainPoolMaxBackwardNEON(w unsafe.Pointer)
 
 //go:noescape
-func AvgPoolWindowsNEON(w unsafe.Pointer)
+func StreamedPoolMaxBackwardNEON(w unsafe.Pointer)
 
 //go:noescape
-func AvgPoolBackwardWindowsNEON(w unsafe.Pointer)
+func PlainPoolMaxSpreadNEON(w unsafe.Pointer)
 
 //go:noescape
-func AvgPoolBackwardStreamWindowsNEON(w unsafe.Pointer)
+func StreamedPoolMaxSpreadNEON(w unsafe.Pointer)
+
+//go:noescape
+func WidePoolMaxSpreadNEON(w unsafe.Pointer)
+
+//go:noescape
+func PlainPoolAvgNEON(w unsafe.Pointer)
+
+//go:noescape
+func PlainPoolAvgBackwardNEON(w unsafe.Pointer)
+
+//go:noescape
+func StreamedPoolAvgBackwardNEON(w unsafe.Pointer)
+
+//go:noescape
+func PlainPoolAvgSpreadNEON(w unsafe.Pointer)
+
+//go:noescape
+func StreamedPoolAvgSpreadNEON(w unsafe.Pointer)
 
 //go:noescape
 func LrnForwardNEON(a unsafe.Pointer)
