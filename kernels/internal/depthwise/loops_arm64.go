@@ -120,4 +120,26 @@ func init() {
 	loops[isa.NEON].depthwise[7][2].sums[2] = isa.Typed[depthwiseSums](simd.Depthwise7Stride2Sums2NEON)
 	loops[isa.NEON].depthwise[7][2].sums[3] = isa.Typed[depthwiseSums](simd.Depthwise7Stride2Sums3NEON)
 	loops[isa.NEON].depthwise[7][2].mostLines = 3
+	loops[isa.NEON].depthwise[9][1].filter[1] = isa.Typed[depthwiseFilter](simd.Depthwise9Stride1Tile1NEON)
+	loops[isa.NEON].depthwise[9][1].filter[2] = isa.Typed[depthwiseFilter](simd.Depthwise9Stride1Tile2NEON)
+	loops[isa.NEON].depthwise[9][1].filter[3] = isa.Typed[depthwiseFilter](simd.Depthwise9Stride1Tile3NEON)
+	loops[isa.NEON].depthwise[9][1].filter[4] = isa.Typed[depthwiseFilter](simd.Depthwise9Stride1Tile4NEON)
+	loops[isa.NEON].depthwise[9][1].filter[5] = isa.Typed[depthwiseFilter](simd.Depthwise9Stride1Tile5NEON)
+	loops[isa.NEON].depthwise[9][1].filter[6] = isa.Typed[depthwiseFilter](simd.Depthwise9Stride1Tile6NEON)
+	loops[isa.NEON].depthwise[9][1].filter[7] = isa.Typed[depthwiseFilter](simd.Depthwise9Stride1Tile7NEON)
+	loops[isa.NEON].depthwise[9][1].filter[8] = isa.Typed[depthwiseFilter](simd.Depthwise9Stride1Tile8NEON)
+	loops[isa.NEON].depthwise[9][1].sums[1] = isa.Typed[depthwiseSums](simd.Depthwise9Stride1Sums1NEON)
+	loops[isa.NEON].depthwise[9][1].sums[2] = isa.Typed[depthwiseSums](simd.Depthwise9Stride1Sums2NEON)
+	loops[isa.NEON].depthwise[9][1].mostLines = 2
+	loops[isa.NEON].depthwise[11][1].filter[1] = isa.Typed[depthwiseFilter](simd.Depthwise11Stride1Tile1NEON)
+	loops[isa.NEON].depthwise[11][1].filter[2] = isa.Typed[depthwiseFilter](simd.Depthwise11Stride1Tile2NEON)
+	loops[isa.NEON].depthwise[11][1].filter[3] = isa.Typed[depthwiseFilter](simd.Depthwise11Stride1Tile3NEON)
+	loops[isa.NEON].depthwise[11][1].filter[4] = isa.Typed[depthwiseFilter](simd.Depthwise11Stride1Tile4NEON)
+	loops[isa.NEON].depthwise[11][1].filter[5] = isa.Typed[depthwiseFilter](simd.Depthwise11Stride1Tile5NEON)
+	loops[isa.NEON].depthwise[11][1].filter[6] = isa.Typed[depthwiseFilter](simd.Depthwise11Stride1Tile6NEON)
+	loops[isa.NEON].depthwise[11][1].filter[7] = isa.Typed[depthwiseFilter](simd.Depthwise11Stride1Tile7NEON)
+	loops[isa.NEON].depthwise[11][1].filter[8] = isa.Typed[depthwiseFilter](simd.Depthwise11Stride1Tile8NEON)
+	loops[isa.NEON].depthwise[11][1].sums[1] = isa.Typed[depthwiseSums](simd.Depthwise11Stride1Sums1NEON)
+	loops[isa.NEON].depthwise[11][1].sums[2] = isa.Typed[depthwiseSums](simd.Depthwise11Stride1Sums2NEON)
+	loops[isa.NEON].depthwise[11][1].mostLines = 2
 }

@@ -56,7 +56,7 @@ type depthwiseSums struct {
 type pixelFetch struct{ at, pitch, pixels, lines uintptr }
 
 const (
-	maxColumns = 7
+	maxColumns = 11
 	MaxStride  = 2
 	MaxTile    = 8
 	MaxLines   = 5

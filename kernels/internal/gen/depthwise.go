@@ -13,9 +13,9 @@ const (
 func depthwise(w *writer) {
 	w.set(".lanes", w.lanes)
 	w.kernel(".fetchPixels", "fetchPixels", "a *pixelFetch", fetchPixels)
-	for _, columns := range []int{1, 2, 3, 4, 5, 7} {
+	for _, columns := range []int{1, 2, 3, 4, 5, 7, 9, 11} {
 		depthwiseLoops(w, columns, 1)
-		if columns > 1 && columns%2 == 1 {
+		if columns == 3 || columns == 5 || columns == 7 {
 			depthwiseLoops(w, columns, 2)
 		}
 	}
@@ -65,9 +65,9 @@ func (a *asm) fetchLines(field, pixels, products int) {
 // of channels after the other.
 type filterKernel struct {
 	*asm
-	stride     int
-	sums, taps []vec
-	x          vec
+	columns, stride int
+	sums, taps      []vec // taps for which AVX2 has no registers stay in memory
+	x               vec
 
 	channel, weights  ptr // of the vector; channel is in bytes
 	lines             ptr // of the row
@@ -80,7 +80,7 @@ func filterField(name string) int { return offsetOf("depthwiseFilter." + name) }
 
 func newFilterKernel(a *asm, columns, stride, pixels int) *filterKernel {
 	return &filterKernel{
-		asm: a, stride: stride, sums: a.take(pixels), taps: a.take(columns), x: a.vector(),
+		asm: a, columns: columns, stride: stride, sums: a.take(pixels), taps: a.take(min(columns, a.vectors-pixels-1)), x: a.vector(),
 		channel: a.pointer(), weights: a.argument(filterField("weights")), lines: a.pointer(),
 		in: a.pointer(), out: a.pointer(), p: a.pointer(),
 		inPixel: a.argument(filterField("inPixel")), outPixel: a.argument(filterField("outPixel")),
@@ -99,7 +99,7 @@ func (k *filterKernel) emit() {
 		k.loadPointer(tiles, k.args, filterField("tiles"))
 		k.loop(tiles, func() {
 			k.multiply()
-			k.fetchLines(filterField("fetch"), len(k.sums), len(k.taps)*len(k.taps))
+			k.fetchLines(filterField("fetch"), len(k.sums), k.columns*k.columns)
 			k.finish()
 			k.addArgument(k.in, filterField("inTile"))
 		})
@@ -127,7 +127,7 @@ func (k *filterKernel) multiply() {
 	k.loop(depth, func() {
 		k.loadPointer(k.p, line, 0)
 		k.add(k.p, k.in)
-		for column := range (len(k.sums)-1)*k.stride + len(k.taps) {
+		for column := range (len(k.sums)-1)*k.stride + k.columns {
 			if column > 0 {
 				k.add(k.p, k.inPixel)
 			}
@@ -138,10 +138,12 @@ func (k *filterKernel) multiply() {
 			for q, sum := range k.sums {
 				if j := column - q*k.stride; j >= 0 && j < len(k.taps) {
 					k.fma(sum, k.x, k.taps[j])
+				} else if j >= 0 && j < k.columns {
+					k.fmaMem(sum, k.x, at(w, j*k.bytes()), k.x)
 				}
 			}
 		}
-		k.addConst(w, len(k.taps)*k.bytes())
+		k.addConst(w, k.columns*k.bytes())
 		k.addConst(line, 8)
 	})
 }
@@ -218,7 +220,7 @@ func sumsTile(t *target, columns, stride, lines int) int {
 	switch free := t.vectors - lines*columns - 2; {
 	case free >= (columns+stride-1)/stride:
 		return 7
-	case free >= 4:
+	case free >= 4, lines == 1:
 		return free
 	}
 	return 0

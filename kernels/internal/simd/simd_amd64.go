@@ -2257,6 +2257,66 @@ func Depthwise7Stride2Sums2AVX512(a unsafe.Pointer)
 func Depthwise7Stride2Sums3AVX512(a unsafe.Pointer)
 
 //go:noescape
+func Depthwise9Stride1Tile1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile4AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile5AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile6AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile7AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile8AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Sums1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Sums2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile2AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile3AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile4AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile5AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile6AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile7AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile8AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Sums1AVX512(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Sums2AVX512(a unsafe.Pointer)
+
+//go:noescape
 func FetchPixelsAVX2(a unsafe.Pointer)
 
 //go:noescape
@@ -2525,6 +2585,60 @@ func Depthwise7Stride2Tile8AVX2(a unsafe.Pointer)
 
 //go:noescape
 func Depthwise7Stride2Sums1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile2AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile3AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile4AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile5AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile7AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile8AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Sums1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile1AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile2AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile3AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile4AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile5AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile6AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile7AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile8AVX2(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Sums1AVX2(a unsafe.Pointer)
 
 //go:noescape
 func SoftmaxAVX512(a unsafe.Pointer)

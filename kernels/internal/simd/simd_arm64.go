@@ -1000,6 +1000,66 @@ func Depthwise7Stride2Sums2NEON(a unsafe.Pointer)
 func Depthwise7Stride2Sums3NEON(a unsafe.Pointer)
 
 //go:noescape
+func Depthwise9Stride1Tile1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile3NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile4NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile5NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile6NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile7NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Tile8NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Sums1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise9Stride1Sums2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile2NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile3NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile4NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile5NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile6NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile7NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Tile8NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Sums1NEON(a unsafe.Pointer)
+
+//go:noescape
+func Depthwise11Stride1Sums2NEON(a unsafe.Pointer)
+
+//go:noescape
 func SoftmaxNEON(a unsafe.Pointer)
 
 //go:noescape
