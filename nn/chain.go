@@ -119,6 +119,7 @@ type link struct {
 
 	traits traits
 	over   bool // its output overwrites its input, or is not stored
+	joins  bool // its output is the first channels of the next link's output, and likewise its gradient
 	side   int  // which of the two buffers (0 or 1) gets its input's gradient, or inPlace
 
 	x, y   kernels.Maps // input and output; set by forward and read by backward
@@ -163,7 +164,7 @@ func (c *chain) layOut() {
 			inner.layOut()
 		}
 		l.traits, l.buffer = l.op.traits(), new([]float32)
-		l.over = l.over || c.overwrites(i)
+		l.over = l.over || !l.joins && c.overwrites(i)
 	}
 	if c.first = c.firstTrained(); c.first < len(c.links) {
 		c.layOutGradients()
@@ -188,6 +189,8 @@ func (c *chain) layOutGradients() {
 		dense := i > 0 && window && !c.links[i-1].traits.windows
 		switch {
 		case i == c.first && !c.wantsInput:
+		case i > 0 && c.links[i-1].joins:
+			l.side, window = inPlace, true
 		case l.traits.view, l.traits.inPlace && !dense, l.traits.overGradient && !window:
 			l.side = inPlace
 		case i == 0 && (l.traits.adds || c.depth == 0):
@@ -224,7 +227,7 @@ func (c *chain) copies() bool {
 // buffers reports whether operator i's output has memory of its own.
 func (c *chain) buffers(i int) bool {
 	if l := c.links[i]; i < len(c.links)-1 || l.traits.view {
-		return !l.over
+		return !l.over && !l.joins
 	}
 	return c.copies()
 }
@@ -299,6 +302,8 @@ func (c *chain) place(i int, r *run, x, y kernels.Maps) kernels.Maps {
 	switch {
 	case i == len(c.links)-1 && (l.traits.windows || y.Pitch == l.out.C):
 		l.y = y
+	case l.joins:
+		l.y = c.place(i+1, r, x, y)
 	case c.buffers(i):
 		l.y = r.maps(l.buffer, l.out)
 	default:

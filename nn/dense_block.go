@@ -45,7 +45,7 @@ func (l DenseBlock) bind(b *binder, in Shape) (operator, error) {
 	return d, nil
 }
 
-// dense copies only its input. Each chain reads the first channels of the output and writes the
+// dense copies at most its input. Each chain reads the first channels of the output and writes the
 // next ones (Pleiss et al., "Memory-efficient implementation of DenseNets", 2017).
 type dense struct {
 	chains    []*chain
@@ -57,7 +57,9 @@ func (d *dense) out() Shape     { return d.shape }
 func (d *dense) traits() traits { return traits{windows: true, needs: values} }
 
 func (d *dense) forward(r *run, x, y kernels.Maps) {
-	kernels.CopyMaps(r.pool, r.n*d.in.pixels(), d.in.C, x, y)
+	if !same(x, y) {
+		kernels.CopyMaps(r.pool, r.n*d.in.pixels(), d.in.C, x, y)
+	}
 	d.written(r, y, 0, d.in.C)
 	for _, c := range d.chains {
 		first := c.links[0].in.C
@@ -71,7 +73,7 @@ func (d *dense) backward(r *run, _, y, gy, gx kernels.Maps, _ bool) {
 		first := c.links[0].in.C
 		c.backward(r, y, y.Window(first), gy.Window(first), gy, true)
 	}
-	if gx.V != nil {
+	if gx.V != nil && !same(gy, gx) {
 		kernels.CopyMaps(r.pool, r.n*d.in.pixels(), d.in.C, gy, gx)
 	}
 }

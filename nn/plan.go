@@ -26,6 +26,8 @@ var rewrites = []*rewrite{
 	&fuseConvEpilogue,
 	&fuseInverted,
 	&fuseConvPool,
+	&filterWindow,
+	&joinDense,
 	&compactWeights,
 }
 

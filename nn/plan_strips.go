@@ -20,8 +20,11 @@ var computeStrips = rewrite{
 			gate.upstream = upstream{from, before}
 			s.mark(2)
 		}
-		if c, to, ok := pair[*conv, receiver](s); ok && !c.relu {
-			c.receiver, c.received = to, to.receive()
+		if c, to, ok := pair[*conv, receiver](s); ok {
+			c.receiver = to
+			if !c.relu { // whose derivative needs a stored gradient
+				c.received = to.receive()
+			}
 			s.mark(2)
 		}
 	},

@@ -50,6 +50,7 @@ func rewritten(t *testing.T) map[string]*Net {
 		return Chain{Conv{Out: out, Kernel: kernel, Pad: kernel / 2, Groups: groups, NoBias: true}, BatchNorm{}}
 	}
 	layer := Block{Chain{BatchNorm{}, ReLU{}, unit(17, 1, 1), ReLU{}, Conv{Out: 5, Kernel: 3, Pad: 1}}}
+	ghost := Chain{unit(10, 1, 1), ReLU{}, DenseBlock{Chain{Block{Chain{unit(10, 3, 10), ReLU{}}}}}}
 	head := Chain{GlobalAvgPool{}, Linear{Out: 3}}
 	gated, _ := gatedNet(t, StochasticDepth{Rate: 0.3})
 	frozen, err := build(t, modern, Shape{3, 8, 8}).Freeze("0", "1", "3.0", "3.1")
@@ -64,6 +65,8 @@ func rewritten(t *testing.T) map[string]*Net {
 		"gated":      gated,
 		"integers":   pointwiseNet(t, true, "..c"),
 		"dense":      build(t, Chain{DenseBlock{Chain{layer, layer}}, BatchNorm{}, ReLU{}, head}, Shape{8, 6, 5}),
+		"ghost":      build(t, Chain{ghost, Residual{Layers: Chain{ghost, ghost}}, head}, Shape{8, 6, 5}),
+		"norm last":  build(t, Chain{Conv{Out: 20, Kernel: 1}, ReLU{}, BatchNorm{}, head}, Shape{2, 38, 37}),
 		"whole":      build(t, Chain{Conv{Out: 20, Kernel: 3}, GELU{}, Conv{Out: 9, Kernel: 4}, ReLU{}, Linear{Out: 5}}, Shape{3, 6, 6}),
 		"large maps": build(t, Chain{unit(64, 3, 1), ReLU{}, MaxPool{Kernel: 4}, head}, Shape{1, 52, 52}),
 	}

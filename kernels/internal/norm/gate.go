@@ -120,16 +120,14 @@ func (g *Gate) run(p *threads.Pool) {
 func (g *Gate) sum(p *threads.Pool, totals []float32) {
 	g.run(p)
 	for i := range len(totals) / g.c {
-		addRows(tensor.Plane(totals, i, g.c), tensor.Plane(g.partial, i, g.pieces(g.area)*g.c))
+		addRows(p.Caller(), tensor.Plane(totals, i, g.c), tensor.Plane(g.partial, i, g.pieces(g.area)*g.c))
 	}
 }
 
 // addRows sets sum to the first row of its length, and adds the others in order.
-func addRows(sum, rows []float32) {
+func addRows(th *threads.Thread, sum, rows []float32) {
 	for rows = rows[copy(sum, rows):]; len(rows) > 0; rows = rows[len(sum):] {
-		for c, v := range rows[:len(sum)] {
-			sum[c] += v
-		}
+		elementwise.AddTo(th, sum, rows[:len(sum)])
 	}
 }
 
@@ -152,5 +150,5 @@ func (j *gateJob) Do(th *threads.Thread, task int) {
 	if j.pass.form != formMoments {
 		sums = sums[j.plane:] // of the products
 	}
-	addRows(tensor.Plane(j.partial, task, j.c), sums[:j.width()])
+	addRows(th, tensor.Plane(j.partial, task, j.c), sums[:j.width()])
 }
