@@ -58,7 +58,7 @@ func winogradPlan(s tensor.Conv, batches, small bool) *winograd.Plan {
 	}
 	w.Gradient.BatchTiles = math.MaxInt
 	if batches {
-		w.Gradient.BatchTiles = 0
+		w.Gradient.BatchTiles, w.Gradient.ShortTiles = 0, 0
 	}
 	return w
 }

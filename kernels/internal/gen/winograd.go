@@ -10,6 +10,7 @@ import (
 // transforms emits Winograd's transforms.
 func transforms(w *writer) {
 	squares(w)
+	shortKernels(w)
 	emit := func(form string, s sequence) {
 		w.kernel(".transforms["+strings.ToUpper(form[:1])+form[1:]+"]", "transform"+strings.ToUpper(form[:1])+form[1:], "t *transform", func(a *asm) {
 			output := form == "outputs2" || form == "outputs4"

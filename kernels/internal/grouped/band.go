@@ -52,7 +52,9 @@ func (a *axis) input(out, tap int) int {
 }
 
 // imageEnd is end without the padding.
-func (a *axis) imageEnd(out int) int { return out/a.out*a.in + min(max(a.end(out%a.out)+a.origin, 0), a.in) }
+func (a *axis) imageEnd(out int) int {
+	return out/a.out*a.in + min(max(a.end(out%a.out)+a.origin, 0), a.in)
+}
 
 // most returns how many padded inputs n successive outputs read at most.
 func (a *axis) most(n int) int {

@@ -1675,6 +1675,12 @@ func SquareRowsAVX512(t unsafe.Pointer)
 func SquareColumnsAVX512(t unsafe.Pointer)
 
 //go:noescape
+func ShortSums3AVX512(s unsafe.Pointer)
+
+//go:noescape
+func ShortSums5AVX512(s unsafe.Pointer)
+
+//go:noescape
 func TransformInputs6AVX512(t unsafe.Pointer)
 
 //go:noescape
@@ -1703,6 +1709,12 @@ func TransformKernel5AVX512(t unsafe.Pointer)
 
 //go:noescape
 func SquareRowsAVX2(t unsafe.Pointer)
+
+//go:noescape
+func ShortSums3AVX2(s unsafe.Pointer)
+
+//go:noescape
+func ShortSums5AVX2(s unsafe.Pointer)
 
 //go:noescape
 func TransformInputs6AVX2(t unsafe.Pointer)

@@ -547,6 +547,12 @@ func ShuffleChannelsNEON(s unsafe.Pointer)
 func SquareRowsNEON(t unsafe.Pointer)
 
 //go:noescape
+func ShortSums3NEON(s unsafe.Pointer)
+
+//go:noescape
+func ShortSums5NEON(s unsafe.Pointer)
+
+//go:noescape
 func TransformInputs6NEON(t unsafe.Pointer)
 
 //go:noescape

@@ -126,9 +126,10 @@ const points = 36
 type planes struct {
 	v        []float32
 	tiles    int
-	channels int // whole groups
-	width    int // channels of a block, whole groups; the last may have fewer
-	pad      int // floats between tiles
+	channels int  // whole groups
+	width    int  // channels of a block, whole groups; the last may have fewer
+	pad      int  // floats between tiles
+	byTiles  bool // a block has the order of shortSums instead
 }
 
 // newPlanes returns planes in the memory of v, and the rest of v.
@@ -161,6 +162,9 @@ func (m *planes) planeSize(width int) int { return m.tiles*(width+m.pad) + 16 }
 
 // block returns the block that begins at channel c.
 func (m *planes) block(c int) planeBlock {
+	if m.byTiles {
+		return planeBlock{v: m.v[c/16*m.tiles*shortPitch:], pitch: shortPitch, size: 16}
+	}
 	width := m.blockWidth(c)
 	return planeBlock{
 		v:     m.v[c/m.width*points*m.planeSize(m.width):],

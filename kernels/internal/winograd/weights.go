@@ -16,7 +16,7 @@ import (
 // points, so that the sums can be transformed and added in the tree without leaving the core's
 // cache. A task is a part of the weights (runParts) or, if the weights are few, a micro-batch
 // (runBatches). Many threads take pieces of a micro-batch instead (runPieces), or share the
-// transforms (runWaves).
+// transforms (runWaves). Micro-batches of a few tiles have a kernel of their own (runShort).
 type gradient struct {
 	s           tensor.Conv
 	gemm        *gemm.Kernels
@@ -24,6 +24,7 @@ type gradient struct {
 	chain       int // tiles of a piece at most
 	BlockFloats int // bounds the transformed tiles of gy that a part of the weights holds
 	BatchTiles  int // the fewest tiles for which a micro-batch becomes a task
+	ShortTiles  int // the most tiles of a micro-batch in runShort
 
 	// Arguments and sums of the call.
 	pool    *threads.Pool
@@ -36,7 +37,8 @@ type gradient struct {
 	cached  bool      // whether a piece's tiles stay in the cache, so that the maps are prefetched instead
 	bias    biasGradient
 
-	wave wave // for runPieces and runWaves
+	wave          wave            // for runPieces, runWaves and runShort
+	rows, columns split.Partition // divide the squares of runShort among tasks
 
 	// For runParts.
 	partRows, partPanels split.Partition // groups of 16 input channels, and panels
@@ -64,7 +66,7 @@ func newGradient(s tensor.Conv, integers bool) gradient {
 	return gradient{
 		chain: ChainTiles(s),
 		bias:  biasGradient{s: s, gemm: gemm.Active()},
-		s:     s, gemm: kernelsFor(integers, min(s.C, 16*gradientGroups), s.O), BlockFloats: gradientFloats, BatchTiles: batchTiles(s),
+		s:     s, gemm: kernelsFor(integers, min(s.C, 16*gradientGroups), s.O), BlockFloats: gradientFloats, BatchTiles: batchTiles(s), ShortTiles: shortTiles,
 		x: patches{c: s.C, h: s.H, w: s.W, padH: s.PadH, padW: s.PadW, grid: grid, size: 6, form: Inputs6},
 		gy: patches{
 			c: s.O, h: s.OutH(), w: s.OutW(), grid: grid,
@@ -101,6 +103,8 @@ func (g *gradient) run(p *threads.Pool, x, gy tensor.Maps, cuts []int, gw, gb []
 	g.cached = (batches || pieces) && g.chain < tileChain
 	g.divide(p.Threads())
 	switch {
+	case g.short(p.Threads()):
+		g.runShort()
 	case batches:
 		g.runBatches()
 	case pieces:

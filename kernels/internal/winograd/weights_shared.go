@@ -37,12 +37,15 @@ func (g *gradient) byPoints() bool {
 	return 7*split.Even(g.blocks(), n).Parts*n > 8*g.blocks()
 }
 
-// nextWave splits a wave off pieces. Its tiles outweigh the sums that it reads and writes. If tasks are
-// points, it ends with a micro-batch.
-func (g *gradient) nextWave(pieces []piece) (wave, rest []piece) {
+// waveTiles returns about how many tiles a wave has. They outweigh the sums that it reads and writes.
+func (g *gradient) waveTiles() int {
 	c, o := g.s.C, g.s.O
-	limit := min(max(g.pool.Threads()*waveFloats/(points*(c+o)), min(4*c*o/(c+o), 256)), g.BlockFloats)
-	wave, _ = nextBlock(pieces, limit)
+	return min(max(g.pool.Threads()*waveFloats/(points*(c+o)), min(4*c*o/(c+o), 256)), g.BlockFloats)
+}
+
+// nextWave splits a wave off pieces. If tasks are points, it ends with a micro-batch.
+func (g *gradient) nextWave(pieces []piece) (wave, rest []piece) {
+	wave, _ = nextBlock(pieces, g.waveTiles())
 	if g.byPoints() {
 		wave, _ = nextRun(wave)
 	}

@@ -57,6 +57,10 @@ type winogradVectors struct {
 	// fetch, with two prefetch iterations for 6 or 8 rows. squareColumns is the form of columns
 	// with 16 rows.
 	squareRows, squareColumns gemm.Micro
+	// short are the kernels for short micro-batches by the side of the taps, or nil. They have
+	// shortIterations for each tile.
+	short           [6]func(s *shortSums)
+	shortIterations int
 }
 
 // ChannelChain and tileChain are how many products a chain over channels, and one over tiles,
@@ -172,6 +176,7 @@ func (w *Plan) Bytes([]int) int { return w.Forth.bytes() + w.Back.bytes() }
 type local struct {
 	tile      gemm.Tile
 	transform transform
+	short     shortSums
 }
 
 var locals = threads.NewLocal[local]()
