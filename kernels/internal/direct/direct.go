@@ -2,8 +2,9 @@
 // needs no im2col matrix when channels are innermost, as in Dukhan, "The Indirect Convolution
 // Algorithm", 2019, and in oneDNN.
 //
-// Read tiled.go first: it leads from the packing of weights to the calls of the micro-kernels.
+// Read tiled.go first: it leads from the shape of the GEMM to the calls of the micro-kernels.
 //
+//	pack.go         how it packs the weights
 //	blocks.go       how it divides pixels into blocks that fit the caches
 //	direct.go       the plan of a layer, and backward-data, the same GEMM for each phase of a stride
 //	weights*.go     backward-weights, a GEMM over pixels

@@ -45,7 +45,7 @@ func (c *Correlation) roundPanel(th *threads.Thread, panel []float32, o, width i
 		c.gemm.TransposeTo(th, width, c.panelDepth(), space, integer.Pitch(depth), panel, width)
 	case c.kh*c.kw == 1 && w.output == 1:
 		integer.Columns(th, dst, integer.Plain(first, width, w.channel, depth))
-	case w.channel == c.kh*c.kw && w.column == 1: // forward: a transposition gives [channel][tap][output]
+	case c.contiguous(): // a transposition gives [channel][tap][output]
 		c.gemm.TransposeTo(th, width, depth, c.unpacked[o*w.output:], w.output, space, width)
 		integer.Columns(th, dst, integer.Matrix{First: unsafe.Pointer(&space[0]), N: width, Step: w.channel * width, Runs: w.channel, RunStep: width, Run: c.channels})
 	default:

@@ -3,7 +3,6 @@ package direct
 import (
 	"unsafe"
 
-	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/integer"
@@ -114,63 +113,6 @@ func (c *Correlation) depth() int { return c.kh * c.kw * c.channels }
 // Floats returns the memory of the packed weights.
 func (c *Correlation) Floats() int {
 	return gemm.Padded(c.outputs, c.gemm.Cols)*(c.panelDepth()+1) + c.gemm.Rows*c.gemm.Cols
-}
-
-// Pack copies the weights into panels: the matrix B of the GEMM.
-func (c *Correlation) Pack(p *threads.Pool, w []float32) {
-	if c.gemm.Integer {
-		c.kBlocks = append(c.kBlocks[:0], split.KBlock{Rows: 1, N: integer.Pairs(c.depth())})
-		p.Reserve(c.gemm.Cols * c.depth())
-	} else if c.kBlocks == nil {
-		c.kBlocks = split.KBlocks(c.kh, c.kw*c.channels)
-	}
-	c.panels = floats.GrownAligned(c.panels, gemm.Padded(c.outputs, c.gemm.Cols)*c.panelDepth())
-	c.unpacked = w
-	c.sparse = c.canSkip()
-	p.Run((c.outputs+c.gemm.Cols-1)/c.gemm.Cols, (*packJob)(c))
-	c.unpacked = nil
-	for i := range p.Threads() {
-		l := locals.Of(p.Thread(i))
-		c.sparse, l.infinite = c.sparse && !l.infinite, false
-	}
-}
-
-// A packJob packs one panel per task.
-type packJob Correlation
-
-func (j *packJob) Do(th *threads.Thread, task int) {
-	c, l := (*Correlation)(j), localOf(th)
-	o := task * c.gemm.Cols
-	width := gemm.PanelWidth(c.outputs-o, c.gemm.Cols)
-	panel := c.panels[o*c.panelDepth():][:width*c.panelDepth()]
-	if c.gemm.Integer {
-		c.roundPanel(th, panel, o, width)
-		return
-	}
-	c.packPanel(th, panel, o, width)
-	l.infinite = l.infinite || c.sparse && !c.gemm.Finite(l.th, unsafe.Pointer(&panel[0]), len(panel))
-}
-
-func (c *Correlation) packPanel(th *threads.Thread, panel []float32, o, width int) {
-	w := c.unpacked
-	present := min(width, c.outputs-o)
-	if c.kh*c.kw == 1 && c.weights.channel == 1 {
-		if present < width {
-			clear(panel)
-		}
-		c.gemm.TransposeTo(th, present, c.channels, w[o*c.weights.output:], c.weights.output, panel, width)
-		return
-	}
-	at := 0
-	for row := range c.kh {
-		for column := range c.kw {
-			from := c.weights.first + o*c.weights.output + row*c.weights.row + column*c.weights.column
-			for channel := range c.channels {
-				tensor.PackRow(panel[at:][:width], w[from+channel*c.weights.channel:], present, c.weights.output)
-				at += width
-			}
-		}
-	}
 }
 
 // Share makes c read the packed weights of another.

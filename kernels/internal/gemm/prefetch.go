@@ -4,6 +4,7 @@ import (
 	"unsafe"
 
 	"convoy/internal/numeric/floats"
+	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
 )
@@ -18,7 +19,7 @@ type Prefetch struct {
 	at, step, end uintptr
 	more          uintptr // below maxPairs
 
-	// A window of wider maps is fetched in strips of IterationBytes of each pixel.
+	// A window of wider maps is fetched in strips, a pixel in each iteration.
 	strip  uintptr // where the current one begins
 	strips int     // that follow it
 }
@@ -43,7 +44,9 @@ func (f *Prefetch) Spread(v []float32, iterations int) {
 func (f *Prefetch) Maps(m tensor.Maps, pixels, c, iterations int) {
 	f.Spread(m.V[:(pixels-1)*m.Pitch+c], iterations)
 	if 4*c < 3*m.Pitch {
-		f.step, f.more, f.strip, f.strips = uintptr(4*m.Pitch), 0, f.at, (4*c-1)/IterationBytes
+		pairs := split.Even(4*c, IterationBytes).Parts
+		across := split.Even(pairs, min(split.Even(pairs*pixels, iterations).Parts, maxPairs))
+		f.step, f.more, f.strip, f.strips = uintptr(4*m.Pitch), uintptr(across.Longest()-1), f.at, across.Parts-1
 	}
 }
 
@@ -51,7 +54,7 @@ func (f *Prefetch) Maps(m tensor.Maps, pixels, c, iterations int) {
 func (f *Prefetch) Renew() {
 	if f.strips > 0 && f.at >= f.end {
 		f.strips--
-		f.strip += IterationBytes
+		f.strip += (1 + f.more) * IterationBytes
 		f.at = f.strip
 	}
 }

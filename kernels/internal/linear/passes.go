@@ -138,6 +138,7 @@ func (j *dataJob) Do(th *threads.Thread, task int) {
 			})
 			b, bStep, panel = unsafe.Pointer(&space[0]), 4*cols, 4*rows*cols
 		}
+		l.prefetchWeights(t, o, i, whole, examples)
 		for q := range whole {
 			t.B, t.BStep = unsafe.Add(b, q*panel), uintptr(bStep)
 			t.C = unsafe.Pointer(&call.gx[n*l.s.I+i+q*cols])
@@ -148,6 +149,19 @@ func (j *dataJob) Do(th *threads.Thread, task int) {
 		l.lastInputs(t, space, n, examples, (first+whole)*cols)
 	}
 	*t = gemm.Tile{}
+}
+
+// prefetchWeights makes the tiles of some panels from output o and input i on fetch the weights that
+// follow. They are short parts of many rows, which the processor does not foresee.
+func (l *Plan) prefetchWeights(t *gemm.Tile, o, i, panels, examples int) {
+	width := panels * l.gemm.Cols
+	iterations := panels * split.Even(examples, l.gemm.Rows).Parts * l.gemm.Iterations(min(split.Piece, l.s.O-o))
+	if o += split.Piece; o >= l.s.O {
+		o, i = 0, i+width
+	}
+	if !l.few() && i < l.s.I {
+		t.Fetch[0].Maps(tensor.Maps{V: l.call.w[o*l.s.I+i:], Pitch: l.s.I}, min(split.Piece, l.s.O-o), min(width, l.s.I-i), iterations)
+	}
 }
 
 // dataTiles adds the products of a piece of outputs from o on to the sums of
@@ -164,7 +178,7 @@ func (l *Plan) dataTiles(t *gemm.Tile, n, examples, o, width int) {
 		if o > 0 {
 			t.Init = t.C
 		}
-		l.gemm.TileRows[width/16][rows](t)
+		t.Run(l.gemm, l.gemm.TileRows[width/16][rows], 1, nil)
 	}
 }
 
