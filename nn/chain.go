@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"convoy/internal/numeric/threads"
 	"convoy/kernels"
 )
 
@@ -258,6 +259,7 @@ func (c *chain) reorder(r *run, images []float32, buffer *[]float32) kernels.Map
 	if !c.reorders() {
 		return kernels.Maps{V: images, Pitch: in.C}
 	}
+	(*threads.Pool)(r.pool).Begin("images to NHWC", "")
 	x := r.maps(buffer, in)
 	kernels.NCHWToMaps(r.pool, r.n, in.C, in.pixels(), images, x)
 	return x

@@ -25,6 +25,8 @@ func (n *Net) explain() *netplan.Plan {
 func (c *chain) explain() (list []netplan.Operator) {
 	for _, l := range c.links {
 		o := netplan.Operator{Depth: c.depth, Algorithms: []string{}, Rewrites: []string{}}
+		o.Input = [3]int{l.in.C, l.in.H, l.in.W}
+		o.Output = [3]int{l.out.C, l.out.H, l.out.W}
 		for _, info := range l.layers {
 			o.Layers, o.Types = append(o.Layers, info.Name), append(o.Types, info.Type)
 			if info.Algorithm != "" && info.Algorithm != fused {

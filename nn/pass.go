@@ -255,6 +255,7 @@ func (p *Pass) forward(images []float32, labels []int32, losses []float64, gy []
 	r.n = len(labels)
 	y := r.maps(&p.logits, p.net.out)
 	p.op.forward(r, p.input(images), y)
+	(*threads.Pool)(r.pool).Begin("loss", "")
 	return r.loss(p.net.lossOf, p.net.Classes(), y.V, labels, losses, gy)
 }
 

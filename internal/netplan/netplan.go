@@ -1,5 +1,5 @@
-// Package netplan describes the operators that nn plans for a network, for `model summary --plan`.
-// It is not a part of nn's API, because the plans change from release to release.
+// Package netplan describes the operators that nn plans for a network, for `model summary --plan`
+// and `bench`. It is not a part of nn's API, because the plans change from release to release.
 package netplan
 
 // Of returns the Plan of an *nn.Net. Package nn sets it.
@@ -19,6 +19,8 @@ type Operator struct {
 	Depth      int      `json:"depth"`      // how many operators it lies inside
 	Algorithms []string `json:"algorithms"` // of its convolutions and linear layers
 	Rewrites   []string `json:"rewrite_names"`
+	Input      [3]int   `json:"input"`
+	Output     [3]int   `json:"output"`
 }
 
 // A Rewrite is a rule of the planner.

@@ -9,6 +9,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"convoy/internal/netplan"
+	"convoy/internal/numeric/threads"
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/kernels"
@@ -18,17 +20,19 @@ import (
 
 // InferOptions are the settings of Infer.
 type InferOptions struct {
-	Model     string
-	Direct    bool          // only use the direct algorithm for convolutions
-	Precision string        // job.PrecisionInt16 for nn.Options.Mixed, or else float32
-	Batch     int           // images of a thread's call, if there are many
-	Threads   int           // goroutines of the kernels
-	Time      time.Duration // for each of the two figures
+	Model      string
+	Direct     bool          // only use the direct algorithm for convolutions
+	Precision  string        // job.PrecisionInt16 for nn.Options.Mixed, or else float32
+	Batch      int           // images of a thread's call, if there are many
+	Threads    int           // goroutines of the kernels
+	Time       time.Duration // for each of the two figures
+	Net        *nn.Net       // a job's network, which Model, Direct and Precision then only describe; or nil
+	LayerTimes bool          // also time each operator, which takes Time again
 }
 
 // Check returns an error for the first invalid option, including the model's name.
 func (o InferOptions) Check() error {
-	if _, err := models.Lookup(o.Model); err != nil {
+	if _, err := models.Lookup(o.Model); err != nil && o.Net == nil {
 		return err
 	}
 	if err := checkRun(o.Threads, o.Time); err != nil {
@@ -54,6 +58,8 @@ type InferResult struct {
 	Min            float64 `json:"min_images_per_second"`
 	Max            float64 `json:"max_images_per_second"`
 	Latency        float64 `json:"latency_seconds"` // median of the calls with one image
+
+	LayerTimes *LayerTimes `json:"layer_times,omitempty"`
 }
 
 // Untrained returns the network that Infer measures, with its layers and its initial parameters. It
@@ -75,13 +81,29 @@ func untrained(name string, o nn.Options) (nn.Chain, *nn.Net, []float32, error) 
 	if err != nil {
 		return nil, nil, nil, err
 	}
+	params, err := initialParams(name, net)
+	return model.Layers(outputs), net, params, err
+}
+
+// initialParams returns a network's initial parameters, unless they do not fit into memory.
+func initialParams(name string, net *nn.Net) ([]float32, error) {
 	m := net.Memory(1, 1)
-	if err := host.Afford("measuring "+name, int64(m.Parameters+m.Packed), "take a smaller model"); err != nil {
-		return nil, nil, nil, err
+	if err := host.Afford("measuring "+name, int64(m.Parameters+m.Packed+m.Activations), "take a smaller model"); err != nil {
+		return nil, err
 	}
 	params := make([]float32, net.NumParams())
 	net.Init(seed, params)
-	return model.Layers(outputs), net, params, nil
+	return params, nil
+}
+
+// network returns the network to measure, and its parameters.
+func (o InferOptions) network() (*nn.Net, []float32, error) {
+	if o.Net != nil {
+		params, err := initialParams(o.Model, o.Net)
+		return o.Net, params, err
+	}
+	_, net, params, err := untrained(o.Model, nn.Options{Direct: o.Direct, Mixed: o.Precision == job.PrecisionInt16})
+	return net, params, err
 }
 
 // Infer measures how fast a network answers, from prepared images to scores: many images, and a
@@ -90,7 +112,7 @@ func Infer(ctx context.Context, o InferOptions) (InferResult, error) {
 	if err := o.Check(); err != nil {
 		return InferResult{}, err
 	}
-	_, net, params, err := untrained(o.Model, nn.Options{Direct: o.Direct, Mixed: o.Precision == job.PrecisionInt16})
+	net, params, err := o.network()
 	if err != nil {
 		return InferResult{}, err
 	}
@@ -111,7 +133,15 @@ func Infer(ctx context.Context, o InferOptions) (InferResult, error) {
 	if err := r.measureStreams(ctx, network, images, o.Time); err != nil {
 		return InferResult{}, fmt.Errorf("measure %s: %w", o.Model, err)
 	}
-	return r, nil
+	if !o.LayerTimes {
+		return r, nil
+	}
+	timed := threads.NewTimedPool(1) // as each stream has
+	run, scores = network.NewRun((*kernels.Pool)(timed)), make([]float32, o.Batch*net.Classes())
+	run.AbandonWhen(ctx.Done())
+	times, err := timeParts(ctx, timed, o.Time, func() { run.Scores(images, scores) })
+	r.LayerTimes = times.byOperator(net, netplan.Of(net).Inference)
+	return r, err
 }
 
 // measureStreams adds up the speeds of threads that each take batch after batch and wait for no

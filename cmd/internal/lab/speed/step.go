@@ -13,6 +13,7 @@ import (
 
 	"convoy/cluster/state"
 	"convoy/digest"
+	"convoy/internal/netplan"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/host"
@@ -31,11 +32,13 @@ type StepOptions struct {
 	MicroBatches int           // a power of two
 	Threads      int           // goroutines of the kernels
 	Time         time.Duration // for all measurements; each takes at least one step
+	Net          *nn.Net       // a job's network, which Model, Direct and Precision then only describe; or nil
+	LayerTimes   bool          // also time each operator, which takes Time again
 }
 
 // Check returns an error for the first invalid option, including the model's name.
 func (o StepOptions) Check() error {
-	if _, err := models.Lookup(o.Model); err != nil {
+	if _, err := models.Lookup(o.Model); err != nil && o.Net == nil {
 		return err
 	}
 	switch {
@@ -77,12 +80,14 @@ type StepResult struct {
 	GFLOPS         float64 `json:"gflops"`                   // of the median
 	MS             float64 `json:"ms" common:"step_seconds"` // a step
 	Loss           float64 `json:"loss" common:"train_loss"` // of the last step
+
+	LayerTimes *LayerTimes `json:"layer_times,omitempty"`
 }
 
 // Step measures a worker's training step without the network: the gradient (with packing,
 // dropout and the sum over micro-batches), its division by the number of examples, its
 // digest, the update, and the digest of the state in the steps in which a job needs it.
-// Images and labels are random and always the same, with ten classes.
+// Images and labels are random and always the same. A built-in model has ten classes.
 func Step(ctx context.Context, o StepOptions) (StepResult, error) {
 	if err := o.Check(); err != nil {
 		return StepResult{}, err
@@ -91,6 +96,19 @@ func Step(ctx context.Context, o StepOptions) (StepResult, error) {
 	if err != nil {
 		return StepResult{}, err
 	}
+	r, err := o.measure(ctx, net)
+	if err != nil || !o.LayerTimes {
+		return r, err
+	}
+	runtime.GC() // the second stepper reuses the first one's memory
+	pool := threads.NewTimedPool(threads.Usable(o.Threads))
+	times, err := timeParts(ctx, pool, o.Time, newStepper(net, (*kernels.Pool)(pool), o).step)
+	r.LayerTimes = times.byOperator(net, netplan.Of(net).Training)
+	return r, err
+}
+
+// measure times whole steps of a network.
+func (o StepOptions) measure(ctx context.Context, net *nn.Net) (StepResult, error) {
 	pool := kernels.NewPool(threads.Usable(o.Threads)) // as in a worker
 	defer pool.Close()
 	s := newStepper(net, pool, o)
@@ -114,8 +132,10 @@ func Step(ctx context.Context, o StepOptions) (StepResult, error) {
 }
 
 // network returns the network and the memory of its step, unless that does not fit.
-func (o StepOptions) network() (*nn.Net, nn.Memory, error) {
-	net, err := build(o.Model, nn.Options{Direct: o.Direct, Mixed: o.Precision == job.PrecisionMixed})
+func (o StepOptions) network() (net *nn.Net, _ nn.Memory, err error) {
+	if net = o.Net; net == nil {
+		net, err = build(o.Model, nn.Options{Direct: o.Direct, Mixed: o.Precision == job.PrecisionMixed})
+	}
 	if err != nil {
 		return nil, nn.Memory{}, err
 	}
@@ -133,7 +153,7 @@ func afford(model string, batch, bytes int) error {
 	return host.Afford(fmt.Sprintf("measuring %s with %d examples", model, batch), int64(bytes), "take a smaller batch or model")
 }
 
-// All measurements use these classes and this seed.
+// Built-in models have these classes, and all measurements use this seed.
 const (
 	classes = 10
 	seed    = 1
@@ -189,7 +209,7 @@ const steadyState = 16
 func newStepper(net *nn.Net, pool *kernels.Pool, o StepOptions) *stepper {
 	j := state.NewJob("bench", job.Recipe{
 		Model:  o.Model,
-		Data:   job.Data{Name: "random", Train: o.Batch << 20, Test: 1, Classes: classes},
+		Data:   job.Data{Name: "random", Train: o.Batch << 20, Test: 1, Classes: net.Classes()},
 		Epochs: 1, Batch: o.Batch, MicroBatches: o.MicroBatches, Seed: seed, Algorithm: algorithm(o.Direct),
 		Optimizer: job.Optimizer{LR: 0.001},
 		Wire:      job.WireFloat32, ArithmeticVersion: job.ArithmeticVersion,
@@ -217,7 +237,7 @@ func randomBatch(net *nn.Net, n, m int) nn.Batch {
 	}
 	r := rand.New(rand.NewPCG(seed, 0))
 	for i := range b.Labels {
-		b.Labels[i] = r.Int32N(classes)
+		b.Labels[i] = r.Int32N(int32(net.Classes()))
 	}
 	return b
 }

@@ -18,17 +18,14 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/lab/scaling"
 	"convoy/internal/formats/picture"
-	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
-	"convoy/job/reading"
 )
 
 // toAccuracy is `bench scaling --to-accuracy`.
 func (f *scalingOptions) toAccuracy(c *cobra.Command, args []string) error {
-	offered := lists.Map(new(reading.Reading).Fields(), func(f reading.Field) string { return f.Flag })
-	if name := cmp.Or(f.givenJobFlag(c, append(offered, "model", "set", "job")...), firstGiven(c, "mode", "wire", "wire-unit", "simulate-compute")); name != "" {
+	if name := cmp.Or(f.givenJobFlag(c, append(readingFlags(), "model", "set", "job")...), firstGiven(c, "mode", "wire", "wire-unit", "simulate-compute")); name != "" {
 		return failure.Usagef("with --to-accuracy the jobs have their own settings: leave out --%s; --set changes a job file", name)
 	}
 	if len(args) == 0 {

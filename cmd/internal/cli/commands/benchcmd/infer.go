@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/lab/speed"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/system/failure"
@@ -20,6 +21,8 @@ func inferCommand() *cobra.Command {
 	var run measurement
 	var names []string
 	var batch int
+	var file jobFile
+	var layerTimes bool
 	precision := job.PrecisionFloat32
 	c := &cobra.Command{
 		Use:   "infer",
@@ -27,17 +30,28 @@ func inferCommand() *cobra.Command {
 		Long: `Measures the forward pass, without decoding or preprocessing. Throughput is in
 images/s for a large number of images. Latency is the median time for a single
 image on all threads. Weights and images are random, and the input size is the
-one in the network's paper.`,
+one in the network's paper.
+
+` + jobHelp + ` The job's batch size is not used.
+
+` + layerTimesHelp,
 		Example: `  coordinator bench infer
-  coordinator bench infer --model resnet18,vgg16 --threads 1 -o json`,
+  coordinator bench infer --model resnet18,vgg16 --threads 1 -o json
+  coordinator bench infer --job examples/network.yaml --layer-times`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if len(names) == 0 {
 				return failure.Usage(errors.New("--model is empty: name a network, such as resnet18"))
 			}
+			if c.Flags().Changed("job") && !c.Flags().Changed("model") {
+				names = []string{""} // the job names it
+			}
 			var all []speed.InferOptions
 			for _, name := range names {
-				o := speed.InferOptions{Model: name, Direct: run.algorithm.Direct(), Precision: precision, Batch: batch, Threads: run.threads, Time: run.time()}
+				o := speed.InferOptions{Model: name, Direct: run.algorithm.Direct(), Precision: precision, Batch: batch, Threads: run.threads, Time: run.time(), LayerTimes: layerTimes}
+				if err := file.applyToInference(c, &o); err != nil {
+					return err
+				}
 				if err := o.Check(); err != nil {
 					return failure.Usage(err)
 				}
@@ -49,7 +63,11 @@ one in the network's paper.`,
 	c.Flags().StringSliceVar(&names, "model", []string{"resnet18", "resnet50", "mobilenet-v2"}, "networks to measure")
 	c.Flags().IntVar(&batch, "batch", 8, "batch size per thread when measuring throughput")
 	c.Flags().Var(cli.InferencePrecision(&precision), "precision", "arithmetic: fp32, or int16 for 16-bit integer products")
+	file.flags(c)
+	layerTimesFlag(c, &layerTimes)
 	run.flags(c, 2)
+	help.Measurement.Add(c.Flags(), "seconds", "algorithm")
+	help.Common(c, "model", "job", "layer-times", "batch", "threads", "precision", "output")
 	return c
 }
 
@@ -62,7 +80,7 @@ func measureInference(c *cobra.Command, all []speed.InferOptions, output cli.Out
 		case output == cli.JSON:
 			err = jsonout.Line(c.OutOrStdout(), r)
 		default:
-			err = printInference(c.OutOrStdout(), r, i == 0)
+			err = errors.Join(printInference(c.OutOrStdout(), r, i == 0), printLayerTimes(c.OutOrStdout(), r.LayerTimes, r.Batch))
 		}
 		if err != nil {
 			return err

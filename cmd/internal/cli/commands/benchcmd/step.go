@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/lab/speed"
 	"convoy/internal/formats/jsonout"
@@ -22,18 +23,28 @@ func stepCommand() *cobra.Command {
 	var run measurement
 	o := speed.StepOptions{Precision: job.PrecisionFloat32}
 	var profile string
+	var file jobFile
 	c := &cobra.Command{
 		Use:   "step",
 		Short: "Measure a training step of a worker",
 		Long: `Measures a worker's training step without communication. That includes the
 forward and backward pass of each micro-batch, summing and hashing the
 gradients, the optimizer step, and hashing the state in the steps that need it.
-Images and labels are random. The result is the median of five measurements.`,
+Images and labels are random. The result is the median of five measurements.
+
+` + jobHelp + ` The job also gives batch size and micro-batches.
+All layers are trained, with plain SGD.
+
+` + layerTimesHelp,
 		Example: `  coordinator bench step --model lenet-relu
-  coordinator bench step --model lenet --batch 256 --threads 2 --seconds 10 -o json`,
+  coordinator bench step --model lenet --batch 256 --threads 2 --seconds 10 -o json
+  coordinator bench step --job examples/network.yaml --layer-times`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			run.complete(c, &o)
+			if err := file.applyToStep(c, &o); err != nil {
+				return err
+			}
 			if err := o.Check(); err != nil {
 				return failure.Usage(err)
 			}
@@ -48,14 +59,18 @@ Images and labels are random. The result is the median of five measurements.`,
 			if run.output == cli.JSON {
 				return jsonout.Line(c.OutOrStdout(), r)
 			}
-			return printStep(c.OutOrStdout(), r)
+			return errors.Join(printStep(c.OutOrStdout(), r), printLayerTimes(c.OutOrStdout(), r.LayerTimes, r.Batch))
 		},
 	}
 	stepFlags(c, &o)
+	file.flags(c)
+	layerTimesFlag(c, &o.LayerTimes)
 	c.Flags().Var(cli.TrainingPrecision(&o.Precision), "precision", "arithmetic: fp32, or mixed for 16-bit integer products")
 	c.Flags().StringVar(&profile, "cpu-profile", "", "write a profile to this file, for go tool pprof")
 	outfile.Flag(c)
 	run.flags(c, 5)
+	help.Measurement.Add(c.Flags(), "micro-batches", "seconds", "algorithm", "cpu-profile")
+	help.Common(c, "model", "job", "layer-times", "batch", "threads", "precision", "output")
 	return c
 }
 

@@ -28,7 +28,6 @@ import (
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/job"
-	"convoy/job/reading"
 	"convoy/models"
 	"convoy/nn"
 	"convoy/train/source"
@@ -75,12 +74,8 @@ type summaryFlags struct {
 	cluster   remote.Flags
 }
 
-// The same limits as a recipe has.
-const (
-	maxClasses = 1 << 16
-	maxValues  = 1 << 26
-	maxBatch   = 1 << 20
-)
+// maxBatch is the same limit as a recipe has.
+const maxBatch = 1 << 20
 
 func summaryCommand() *cobra.Command {
 	var o cli.Output
@@ -113,10 +108,10 @@ explains the rewrites. One that decides bits changes how results are rounded.`,
   coordinator model summary alexnet --batch 32 -o json`,
 		Args: cli.One("a model's name (see `coordinator model list`), a job file, a run or a cluster's job"),
 		RunE: func(c *cobra.Command, args []string) error {
-			switch {
-			case s.Classes < 2 || s.Classes > maxClasses:
-				return failure.Usagef("--classes %d: want 2 to %d", s.Classes, maxClasses)
-			case c.Flags().Changed("batch") && (s.Batch < 1 || s.Batch > maxBatch):
+			if err := inputs.CheckClasses(s.Classes); err != nil {
+				return err
+			}
+			if c.Flags().Changed("batch") && (s.Batch < 1 || s.Batch > maxBatch) {
 				return failure.Usagef("--batch %d: want 1 to %d examples", s.Batch, maxBatch)
 			}
 			m, err := s.model(c, args[0])
@@ -130,7 +125,7 @@ explains the rewrites. One that decides bits changes how results are rounded.`,
 			return o.Show(c, sum, func(w io.Writer) error { return printSummary(w, sum) })
 		},
 	}
-	c.Flags().Var((*imageShape)(&s.Input), "input", "channels, height and width of an image, as in 3x32x32 (default: that of the model, or of the job's data)")
+	c.Flags().Var((*inputs.ImageShape)(&s.Input), "input", "channels, height and width of an image, as in 3x32x32 (default: that of the model, or of the job's data)")
 	c.Flags().IntVar(&s.Classes, "classes", DefaultClasses, "number of classes (default for a job: that of its data)")
 	c.Flags().IntVar(&s.Batch, "batch", 0, "batch size for which to estimate memory")
 	c.Flags().BoolVar(&s.Plan, "plan", false, "also show the fused operators that run, and the rewrites that made them")
@@ -213,15 +208,9 @@ func (s *summaryFlags) ofJobFile(c *cobra.Command, path string) (models.Model, e
 	if err != nil {
 		return m, err
 	}
-	var d job.Data
-	if s.Input == (nn.Shape{}) || !c.Flags().Changed("classes") {
-		set, err := source.Opener{}.Data(c.Context(), &f)
-		if reading.IsAmbiguity(err) {
-			return m, err
-		} else if err != nil {
-			return m, fmt.Errorf("%w; or give --input and --classes", err)
-		}
-		d = set.Manifest.ForRecipe()
+	d, err := inputs.DataUnlessDescribed(c, &f)
+	if err != nil {
+		return m, err
 	}
 	return m, s.adopt(c.Flags(), f.Recipe(d))
 }
@@ -239,29 +228,6 @@ func (s *summaryFlags) adopt(flags *pflag.FlagSet, r job.Recipe) (err error) {
 		s.Input, err = models.ShapeOf(r)
 	}
 	return err
-}
-
-// imageShape is the --input flag.
-type imageShape nn.Shape
-
-func (s *imageShape) Type() string { return "CxHxW" }
-
-func (s *imageShape) String() string {
-	if *s == (imageShape{}) {
-		return ""
-	}
-	return strings.ReplaceAll(nn.Shape(*s).String(), "×", "x")
-}
-
-func (s *imageShape) Set(text string) error {
-	text = strings.ReplaceAll(text, "×", "x")
-	if _, err := fmt.Sscanf(text+"\n", "%dx%dx%d\n", &s.C, &s.H, &s.W); err != nil || min(s.C, s.H, s.W) < 1 {
-		return errors.New("want channels, height and width, as in 3x32x32")
-	}
-	if s.C > maxValues/s.H/s.W {
-		return fmt.Errorf("want at most %d values", maxValues)
-	}
-	return nil
 }
 
 func shapeOf(d [3]int) string { return nn.Shape{C: d[0], H: d[1], W: d[2]}.String() }
