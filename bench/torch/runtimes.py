@@ -1,4 +1,4 @@
-"""Runs an ONNX file, whose input is [N][3][224][224], in ONNX Runtime or OpenVINO. Call tuned.tune first."""
+"""Runs an ONNX file in ONNX Runtime, or in OpenVINO if its input is [N][3][224][224]. Call tuned.tune first."""
 
 import functools
 import statistics
@@ -99,9 +99,11 @@ def median_seconds(call: Call, seconds: float) -> float:
 class Streams:
     """A file that is ready to be measured in one setting. Its buffers have grown."""
 
-    def __init__(self, runtime: str, file: str, s: Setting, threads: int) -> None:
+    def __init__(
+        self, runtime: str, file: str, s: Setting, threads: int, image: tuple[int, ...] = (3, 224, 224)
+    ) -> None:
         self.runtime, self.setting = RUNTIMES[runtime](file, s, threads), s
-        x = np.random.default_rng(1).standard_normal((s.batch, 3, 224, 224), dtype=np.float32)
+        x = np.random.default_rng(1).standard_normal((s.batch, *image), dtype=np.float32)
         self.calls = [self.runtime.stream(x) for _ in range(s.streams)]
         with ThreadPoolExecutor(s.streams) as streams:
             list(streams.map(lambda call: call(), self.calls))

@@ -22,8 +22,13 @@ def network(model: str) -> nn.Module:
 
 def prepare(model: str, batch: int, layout: str, compiled: bool = False, bfloat16: bool = False, train: bool = True) -> Step:
     """Returns the step of a new network, or without train its forward pass. The first call compiles."""
-    net = network(model).train(train)
-    x = torch.randn(batch, *models.MODELS[model][1])
+    return step_of(network(model), models.MODELS[model][1], batch, layout, compiled, bfloat16, train)
+
+
+def step_of(net: nn.Module, image: tuple[int, ...], batch: int, layout: str, compiled: bool = False, bfloat16: bool = False, train: bool = True) -> Step:
+    """Is prepare for any network with ten classes."""
+    net.train(train)
+    x = torch.randn(batch, *image)
     y = torch.randint(0, 10, (batch,))
     if layout == "nhwc":
         net = net.to(memory_format=torch.channels_last)

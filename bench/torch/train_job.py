@@ -26,6 +26,8 @@ import PIL
 import torch
 from torch import nn
 
+from layer_lists import Shape
+from layer_modules import sequential
 from photographs import read
 
 torch.set_num_threads(a.threads)
@@ -62,59 +64,9 @@ def inputs(pixels):
     return torch.from_numpy(np.concatenate(parts)).contiguous(memory_format=layout)
 
 
-class GlobalAveragePool(nn.Module):
-    def forward(self, x):
-        return x.mean((2, 3))
-
-
-class Branches(nn.Module):
-    def __init__(self, *branches):
-        super().__init__()
-        for i, b in enumerate(branches):
-            self.add_module(str(i), nn.Sequential(*b))
-
-    def forward(self, x):
-        return torch.cat([b(x) for b in self.children()], 1)
-
-
-def inception(n, l):
-    def conv(n, out, kernel):
-        return [nn.Conv2d(n, out, kernel, padding=kernel // 2), nn.ReLU()]
-
-    return Branches(
-        conv(n, l["1x1"], 1),
-        conv(n, l["3x3_reduce"], 1) + conv(l["3x3_reduce"], l["3x3"], 3),
-        conv(n, l["5x5_reduce"], 1) + conv(l["5x5_reduce"], l["5x5"], 5),
-        [nn.MaxPool2d(3, 1, 1)] + conv(n, l["pool_proj"], 1))
-
-
-def layer(l, n):
-    """The layer of a line of the list, for an input of n channels."""
-    kernel, stride, padding = l.get("kernel"), l.get("stride"), l.get("padding", 0)
-    kind = l["type"]
-    if kind == "conv" and "table" not in l:
-        return nn.Conv2d(n, l["out"], kernel, stride, padding, groups=l.get("groups", 1))
-    if kind == "lrn":
-        return nn.LocalResponseNorm(l["size"], l.get("alpha", 0), l.get("beta", 0), l["k"])
-    make = {
-        "linear": lambda: nn.Linear(n, l["out"]), "inception": lambda: inception(n, l),
-        "maxpool": lambda: nn.MaxPool2d(kernel, stride, padding), "avgpool": lambda: nn.AvgPool2d(kernel, stride, padding),
-        "gap": GlobalAveragePool, "flatten": nn.Flatten, "dropout": lambda: nn.Dropout(l.get("rate", 0)),
-        "relu": nn.ReLU, "sigmoid": nn.Sigmoid, "tanh": nn.Tanh,
-    }.get(kind)
-    if make is None:
-        sys.exit(f"train_job.py: PyTorch's networks here have no layer {json.dumps(l)}")
-    return make()
-
-
 def network():
     d = recipe["data"]
-    x, layers = torch.zeros(1, d["channels"], d["height"], d["width"]), []
-    for l in recipe["layers"]:
-        layers.append(layer(l, x.shape[1]))
-        with torch.no_grad():
-            x = layers[-1](x)
-    return nn.Sequential(*layers)
+    return sequential(recipe["layers"], Shape(d["channels"], d["height"], d["width"]))
 
 
 def tensors(path):
