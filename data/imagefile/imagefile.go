@@ -20,6 +20,7 @@ import (
 	"strings"
 
 	"convoy/data/internal/codec"
+	"convoy/data/internal/pngfile"
 	"convoy/job"
 )
 
@@ -70,7 +71,7 @@ type format struct {
 }
 
 var formats = []format{
-	{"PNG", starts("\x89PNG\r\n\x1a\n"), pngHeader, decodePNG, nil, pngUnread},
+	{"PNG", starts("\x89PNG\r\n\x1a\n"), pngHeader, decodePNG, pngSamples, pngUnread},
 	{"JPEG", starts("\xff\xd8"), jpegHeader, decodeJPEG, nil, jpegUnread},
 	{"GIF", starts("GIF87a", "GIF89a"), gifHeader, decodeGIF, nil, gifUnread},
 	{"BMP", isBMP, bmpHeader, decodeBMP, nil, nothingUnread},
@@ -172,6 +173,10 @@ func (f format) fill(p *Image, content []byte, o Options) error {
 			return err
 		}
 		return p.window(s, o)
+	}
+	if m := pngfile.Decode(content); m != nil {
+		p.Channels, p.Pixels = m.Channels, m.Colours
+		return p.blend(m.Opacity, o.Background)
 	}
 	m, err := f.decode(content)
 	if err != nil {

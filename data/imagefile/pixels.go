@@ -1,6 +1,7 @@
 package imagefile
 
 import (
+	"bytes"
 	"fmt"
 	"image"
 	"image/color"
@@ -50,10 +51,7 @@ func (p *Image) fill(m image.Image, on Background) error {
 		}
 		return nil
 	}
-	ground := uint32(0)
-	if on == White {
-		ground = 255
-	}
+	var opacity []byte // nil while all pixels are opaque
 	p.Channels, p.Pixels = 3, make([]byte, 3*area)
 	read, buffer := rows(m), make([]byte, 4*width)
 	for y := range at.Dy() {
@@ -62,27 +60,21 @@ func (p *Image) fill(m image.Image, on Background) error {
 		for x := range red {
 			c := [4]byte(row[4*x:])
 			if a := c[3]; a != 0xff {
-				if on == None {
-					return ErrTransparent
+				if opacity == nil {
+					opacity = bytes.Repeat([]byte{0xff}, area)
 				}
-				p.Transparent = true
-				c[0], c[1], c[2] = over(c[0], a, ground), over(c[1], a, ground), over(c[2], a, ground)
+				opacity[y*width+x] = a
 			}
 			red[x], green[x], blue[x] = c[0], c[1], c[2]
 		}
 	}
-	if p.Transparent {
-		p.Lost |= p.blendLoss(func(y int) []byte { return read(at.Min.Y+y, buffer) }, at.Dy(), width, on)
+	if err := p.blend(opacity, on); err != nil {
+		return err
 	}
 	if model := m.ColorModel(); model == color.GrayModel || model == color.Gray16Model {
 		p.Channels, p.Pixels = 1, p.Pixels[:area]
 	}
 	return nil
-}
-
-// over blends the value v with opacity a over a background, rounded.
-func over(v, a uint8, ground uint32) uint8 {
-	return uint8((uint32(v)*uint32(a) + ground*(255-uint32(a)) + 127) / 255)
 }
 
 // moreBands returns the error for multispectral images.

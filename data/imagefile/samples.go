@@ -5,7 +5,6 @@ import (
 	"image"
 	"image/color"
 	"math"
-	"slices"
 
 	"convoy/job"
 )
@@ -213,26 +212,20 @@ func (p *Image) window(s *Samples, o Options) error {
 		return nil
 	}
 	opacity := make([]byte, area)
-	if through(full, opacity, s.Opacity); slices.Min(opacity) == 0xff {
-		return nil
-	}
-	m := image.NewNRGBA(image.Rect(0, 0, s.Width, s.Height))
-	step := area * (p.Channels / 3) // from one colour to the next
-	for i, a := range opacity {
-		*(*[4]byte)(m.Pix[4*i:]) = [4]byte{p.Pixels[i], p.Pixels[i+step], p.Pixels[i+2*step], a}
-	}
-	return p.fill(m, o.Background)
+	through(full, opacity, s.Opacity)
+	return p.blend(opacity, o.Background)
 }
 
 // through maps values to pixels as job.Intensity says. A missing value is black.
 func through(w job.Intensity, pixels []byte, values []float32) {
+	const rounder = 1 << 23 // a sum with it has the nearest integer in its lowest bits, the even one for a tie
 	scale := w.Scale()
 	for i, v := range values {
-		switch v = float32(v-w.Low) * scale; {
+		switch v = float32(float32(v-w.Low) * scale); {
 		case v >= 255:
 			pixels[i] = 255
 		case v > 0:
-			pixels[i] = byte(math.RoundToEven(float64(v)))
+			pixels[i] = byte(math.Float32bits(v + rounder))
 		}
 	}
 }
@@ -240,17 +233,20 @@ func through(w job.Intensity, pixels []byte, values []float32) {
 // misses reports whether a window that has given these pixels was made for other values: it leaves one
 // shade of an image that has more, or nine tenths of the values lie above it.
 func (s *Samples) misses(w job.Intensity, pixels []byte) bool {
-	if slices.Min(pixels) == slices.Max(pixels) {
+	if allAre(pixels, pixels[0]) {
 		low, high := s.Range()
 		return low < high
 	}
-	above := 0
+	notAbove := 0
 	for _, band := range s.Bands {
 		for _, v := range band {
 			if v > w.High {
-				above++
+				continue
+			}
+			if notAbove++; 10*notAbove >= len(pixels) {
+				return false
 			}
 		}
 	}
-	return 10*above > 9*len(pixels)
+	return true
 }
