@@ -204,7 +204,9 @@ func (f *Files) example(w *Work, dst *Fitted, h imagefile.Header, file []byte, d
 	if err != nil {
 		return example, err
 	}
-	example = inChannels(example, f.channels)
+	if f.fitter == nil || example.Channels > f.channels { // a fitter widens grey itself
+		example = inChannels(example, f.channels)
+	}
 	f.invert(example.Pixels)
 	return example, nil
 }
@@ -224,7 +226,7 @@ const pale = 230
 func (f *Files) visible(dst *Fitted, decode decoder) (resize.Planes, error) {
 	on := cmp.Or(f.options.Background, imagefile.White)
 	m, err := decode(on)
-	if err == nil && m.Transparent && f.options.Background == imagefile.None && slices.Min(m.Pixels) >= pale {
+	if err == nil && m.Transparent && f.options.Background == imagefile.None && !slices.ContainsFunc(m.Pixels, func(v byte) bool { return v < pale }) {
 		on = imagefile.Black
 		m, err = decode(on)
 	}

@@ -45,7 +45,7 @@ func newFitter(in job.Input, d job.Data, mean []float64) *fitter {
 	return f
 }
 
-// whole fits src into dst, as an evaluation sees it.
+// whole fits src into dst, as an evaluation sees it. A grey src is resized once for all channels.
 func (f *fitter) whole(s *resize.Scaler, dst []byte, src resize.Planes) {
 	height, width := f.size(src.Height, src.Width)
 	rows, top := f.centred(src.Height, height, f.height)
@@ -57,7 +57,15 @@ func (f *fitter) whole(s *resize.Scaler, dst []byte, src resize.Planes) {
 				plane[i] = bar
 			}
 		}
-		s.Plane(dst[(c*f.height+top)*f.width+left:], f.width, src.Plane(c), src.Width, rows, columns, f.filter)
+		first := dst[top*f.width+left:]
+		kept := first[c*f.height*f.width:]
+		if c < src.Channels {
+			s.Plane(kept, f.width, src.Plane(c), src.Width, rows, columns, f.filter)
+			continue
+		}
+		for y := range rows.Keep {
+			copy(kept[y*f.width:], first[y*f.width:][:columns.Keep])
+		}
 	}
 }
 
