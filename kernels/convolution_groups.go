@@ -2,19 +2,32 @@ package kernels
 
 import (
 	"convoy/internal/numeric/threads"
+	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
 )
 
-// A separateGroups is a convolution in groups. Each group is a convolution of its own
-// between windows of the channels of x and of y, with its own rows of the
-// weights. The algorithm follows from a group's geometry. The groups run one
-// after the other, and all threads share the work of each.
+// separateGroups computes each group as a convolution of its own, between windows of the channels
+// of x and of y, with its own rows of the weights. It serves the groups that package grouped does not:
+// wide ones, and those that take Winograd's algorithm or integers.
 type separateGroups struct {
 	s      tensor.Conv // the shape of one group
 	count  int
 	choose func(s tensor.Conv) algorithm
 	groups []algorithm // only the first, until all is called
+	call   groupCall
+}
+
+// A groupCall is the arguments of a call for all groups, and what computes one group.
+type groupCall struct {
+	compute  func(g *separateGroups, p *threads.Pool, group int)
+	runs     split.Partition // divides the groups among tasks
+	n        int
+	x, y, gx tensor.Maps // y is gy in Backward
+	e        tensor.Epilogue
+	cuts     []int
+	w, gb    []float32 // w is gw in Backward
+	backward bool      // of Pack
 }
 
 // newGroups plans s, which has several groups. choose returns the algorithm for one group.
@@ -34,41 +47,79 @@ func (g *separateGroups) Name() string { return g.groups[0].Name() }
 
 func (g *separateGroups) Integers() (bool, bool, bool) { return g.groups[0].Integers() }
 
-func (g *separateGroups) Pack(p *threads.Pool, w []float32, backward bool) {
-	for i, a := range g.all() {
-		a.Pack(p, tensor.Plane(w, i, g.s.Weights()), backward)
+// run computes all groups. Threads take different groups if that keeps them busy, and else share each.
+func (g *separateGroups) run(p *threads.Pool, call groupCall) {
+	g.call = call
+	n, threads := len(g.all()), p.Threads()
+	if threads > 1 && n >= 4 && split.Balanced(n, threads) {
+		g.call.runs = split.Partition{N: n, Parts: min(n, threads)}
+		p.Run(g.call.runs.Parts, g)
+	} else {
+		for i := range n {
+			call.compute(g, p, i)
+		}
 	}
+	g.call = groupCall{}
+}
+
+// Do computes successive groups.
+func (g *separateGroups) Do(th *threads.Thread, task int) {
+	for i := g.call.runs.From(task); i < g.call.runs.From(task+1); i++ {
+		g.call.compute(g, th.Alone(), i)
+	}
+}
+
+func (g *separateGroups) Pack(p *threads.Pool, w []float32, backward bool) {
+	g.run(p, groupCall{compute: (*separateGroups).pack, w: w, backward: backward})
+}
+
+func (g *separateGroups) pack(p *threads.Pool, i int) {
+	g.groups[i].Pack(p, tensor.Plane(g.call.w, i, g.s.Weights()), g.call.backward)
 }
 
 func (g *separateGroups) Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
-	if n == 0 {
-		return // empty maps have no windows
+	if n > 0 { // empty maps have no windows
+		g.run(p, groupCall{compute: (*separateGroups).forward, n: n, x: x.Maps, y: y.Maps, e: e})
 	}
-	bias := e.Bias
-	for i, a := range g.all() {
-		if bias != nil {
-			e.Bias = bias[i*g.s.O:]
-		}
-		a.Forward(p, n, strips.Input{Maps: x.Window(i * g.s.C)}, e, strips.Sink{Maps: y.Window(i * g.s.O)})
+}
+
+func (g *separateGroups) forward(p *threads.Pool, i int) {
+	c, e := &g.call, g.call.e
+	if e.Bias != nil {
+		e.Bias = e.Bias[i*g.s.O:]
 	}
+	if e.Shortcut.V != nil {
+		e.Shortcut = e.Shortcut.Window(i * g.s.O)
+	}
+	g.groups[i].Forward(p, c.n, strips.Input{Maps: c.x.Window(i * g.s.C)}, e, strips.Sink{Maps: c.y.Window(i * g.s.O)})
 }
 
 func (g *separateGroups) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool) {
-	outputs := func(i int) strips.Input { return strips.Input{Maps: gy.Window(i * g.s.O)} }
-	for i := 0; gw != nil && i < g.count; i++ {
-		var bias []float32
-		if gb != nil {
-			bias = tensor.Plane(gb, i, g.s.O)
-		}
-		g.all()[i].Backward(p, n, strips.Input{Maps: x.Window(i * g.s.C)}, outputs(i), cuts, tensor.Plane(gw, i, g.s.Weights()), bias, strips.Sink{}, false)
-	}
-	for i := 0; gx.V != nil && n > 0 && i < g.count; i++ {
-		g.all()[i].Backward(p, n, strips.Input{}, outputs(i), nil, nil, nil, strips.Sink{Maps: gx.Window(i * g.s.C)}, add)
+	if n > 0 {
+		g.run(p, groupCall{
+			compute: (*separateGroups).backward, n: n, x: x.Maps, y: gy.Maps, gx: gx.Maps,
+			e: tensor.Epilogue{Add: add}, cuts: cuts, w: gw, gb: gb,
+		})
 	}
 }
 
-func (*separateGroups) Strips() bool               { return false }
-func (*separateGroups) Fuses(tensor.Epilogue) bool { return false }
+func (g *separateGroups) backward(p *threads.Pool, i int) {
+	c := g.call
+	if c.w != nil {
+		c.x, c.w = c.x.Window(i*g.s.C), tensor.Plane(c.w, i, g.s.Weights())
+	}
+	if c.gb != nil {
+		c.gb = tensor.Plane(c.gb, i, g.s.O)
+	}
+	if c.gx.V != nil {
+		c.gx = c.gx.Window(i * g.s.C)
+	}
+	gy := strips.Input{Maps: c.y.Window(i * g.s.O)}
+	g.groups[i].Backward(p, c.n, strips.Input{Maps: c.x}, gy, c.cuts, c.w, c.gb, strips.Sink{Maps: c.gx}, c.e.Add)
+}
+
+func (*separateGroups) Strips() bool                   { return false }
+func (g *separateGroups) Fuses(e tensor.Epilogue) bool { return g.groups[0].Fuses(e) }
 
 func (g *separateGroups) Compact() {
 	for _, a := range g.all() {

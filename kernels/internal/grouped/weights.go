@@ -48,7 +48,7 @@ func (j *gradientJob) run(p *threads.Pool, pieces split.PixelPieces, cuts []int)
 		j.gx.Begin()
 	}
 	reserve(p, j.space, rows)
-	if busiest := split.Even(slabs, p.Threads()).Parts; len(j.pieces) == 1 || 4*busiest*p.Threads() <= 5*slabs {
+	if len(j.pieces) == 1 || split.Balanced(slabs, p.Threads()) {
 		p.Run(slabs, j)
 	} else {
 		j.total = j.waves.Sum(p, j.pieces, cuts, slabs, j.size, (*piecesJob)(j))

@@ -28,6 +28,9 @@ func (p Partition) at(from int) int {
 	return i
 }
 
+// Balanced reports whether equal tasks keep the threads busy for at least four fifths of the time.
+func Balanced(tasks, threads int) bool { return 4*Even(tasks, threads).Parts*threads <= 5*tasks }
+
 // A Tiling has parts of the same lengths as a partition, but the longer ones first. It finds
 // them without a division, which would delay a micro-kernel.
 type Tiling struct{ Parts, short, Longer int }

@@ -14,7 +14,7 @@ import (
 // byPieces reports whether that pays, and each micro-batch has pieces for all threads.
 func (g *gradient) byPieces(threads int) bool {
 	pieces := len(g.pieces) / g.batches()
-	return 3*g.s.C*g.s.O <= (g.s.C+g.s.O)*g.longest && 4*split.Even(pieces, threads).Parts*threads <= 5*pieces
+	return 3*g.s.C*g.s.O <= (g.s.C+g.s.O)*g.longest && split.Balanced(pieces, threads)
 }
 
 func (g *gradient) runPieces() {

@@ -42,7 +42,7 @@ func (g *gradient) blocks() int {
 // numerous enough to keep the threads busy to the end.
 func (g *gradient) byBatches(threads int) bool {
 	n := g.batches()
-	return 4*split.Even(n, threads).Parts*threads <= 5*n && tilesOf(g.pieces)/n >= g.BatchTiles
+	return split.Balanced(n, threads) && tilesOf(g.pieces)/n >= g.BatchTiles
 }
 
 // batches returns the number of micro-batches that have examples.
