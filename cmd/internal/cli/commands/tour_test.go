@@ -234,7 +234,7 @@ func (t tour) folders(c *clustertest.Cluster) {
 		"model embed "+run+" one.png -o one.npy", "model explain "+run+" one.png -o map.png",
 		"model features "+run+" --filters -o kernels.png", "model export "+run+" -o net.onnx",
 		"model calibrate "+run+" -o calibrated.safetensors", "model predict calibrated.safetensors one.png",
-		"bench step --batch 8 --seconds 0.001", "bench infer --model lenet --seconds 0.001", "bench kernels --model lenet --batch 2 --seconds 0.001",
+		"bench step --batch 8 --seconds 0.001 --layer-times", "bench infer --model lenet --seconds 0.001", "bench kernels --model lenet --batch 2 --seconds 0.001",
 		"bench cores --model lenet --batch 16 --threads 2,8 --seconds 0.001 --plot cores.svg")
 	t.both(1, "job diff "+run+" runs/a-long-name-for-one-experiment-1")
 	t.fails(2, "bad_input", "train --no-such-flag")
