@@ -27,12 +27,13 @@ type part struct {
 }
 
 // The pages in bench/results.
-const speedPage, accuracyPage, clustersPage = "speed", "accuracy", "clusters"
+const speedPage, networksPage, accuracyPage, clustersPage = "speed", "networks", "accuracy", "clusters"
 
 func parts() []part {
 	return []part{
 		mnistPart(), fineTuningPart(),
 		stepsPart(), trainPart(), mixedStepsPart(), inferencePart(), int16InferencePart(), int16AnswersPart(), twoCoresPart(), manyCoresPart(), firstRunPart(),
+		namedNetworksPart(), drawnNetworksPart(),
 		recoveryPart(), ddpPart(), replicasPart(), keysPart(), computingPart(), sleepingPart(), wholeJobPart(),
 		roundingPart(), gradientsPart(), accuracyPart(), mixedAccuracyPart(), bytesPart(), unevenPart(), roundsPart(), streamingPart(), studentPart(),
 	}

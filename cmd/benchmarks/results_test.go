@@ -23,12 +23,25 @@ func TestPagesAreCurrent(t *testing.T) {
 }
 
 func TestAllFiguresComeFromOneCleanCommit(t *testing.T) {
+	checkOneCleanCommit(t, func(p part) bool { return p.page != networksPage })
+}
+
+// The page of networks that are not built in names its own commit.
+func TestNetworksComeFromOneCleanCommit(t *testing.T) {
+	checkOneCleanCommit(t, func(p part) bool { return p.page == networksPage })
+}
+
+func checkOneCleanCommit(t *testing.T, includes func(part) bool) {
+	t.Helper()
 	all, err := choose([]string{everything})
 	if err != nil {
 		t.Fatal(err)
 	}
 	var revisions []string
 	for _, p := range all {
+		if !includes(p) {
+			continue
+		}
 		records, err := committed.records(p)
 		if err != nil || len(records) != len(p.subjects) {
 			t.Errorf("%s has %d of %d subjects (%v): run `make bench`", p.name, len(records), len(p.subjects), err)
