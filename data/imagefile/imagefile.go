@@ -167,16 +167,15 @@ func Decode(content []byte, o Options) (*Image, error) {
 
 // fill gives p the pixels of a file, as they are stored.
 func (f format) fill(p *Image, content []byte, o Options) error {
+	if m := pngfile.Decode(content); m != nil {
+		return p.fillPlanes(m, o)
+	}
 	if p.Depth != Plain || o.Values.Bands != (job.Bands{}) || f.decode == nil {
 		s, err := f.read(content, o.Values.Bands)
 		if err != nil {
 			return err
 		}
 		return p.window(s, o)
-	}
-	if m := pngfile.Decode(content); m != nil {
-		p.Channels, p.Pixels = m.Channels, m.Colours
-		return p.blend(m.Opacity, o.Background)
 	}
 	m, err := f.decode(content)
 	if err != nil {

@@ -95,35 +95,8 @@ func textOrientation(kind string, chunk []byte) Orientation {
 func decodePNG(content []byte) (image.Image, error) { return png.Decode(bytes.NewReader(content)) }
 
 func pngSamples(content []byte, chosen job.Bands) (*Samples, error) {
-	m := pngfile.Decode(content)
-	if m == nil {
-		return decodedSamples(decodePNG, content, chosen)
+	if m := pngfile.Decode(content); m != nil {
+		return planeSamples(m, chosen)
 	}
-	bands, alpha := m.Bands(), 0
-	if m.Opacity != nil {
-		alpha = m.Channels
-	}
-	high := 1<<(8*m.SampleBytes) - 1
-	s, planes, from, err := withOpacity(chosen, len(bands), alpha, image.Pt(m.Width, m.Height), 0, float32(high))
-	if err != nil {
-		return nil, err
-	}
-	for i, plane := range planes {
-		toFloats(plane, bands[from[i]])
-	}
-	return s, nil
-}
-
-// toFloats converts a band of a pngfile.Image, which has one or two planes.
-func toFloats(dst []float32, band []byte) {
-	if len(band) == len(dst) {
-		for i, v := range band {
-			dst[i] = float32(v)
-		}
-		return
-	}
-	high, low := band[:len(dst)], band[len(dst):][:len(dst)]
-	for i := range dst {
-		dst[i] = float32(int32(high[i])<<8 | int32(low[i]))
-	}
+	return decodedSamples(decodePNG, content, chosen)
 }

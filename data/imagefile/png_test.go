@@ -139,6 +139,27 @@ func TestPNGWithTheLongestRows(t *testing.T) {
 	checkWellFormedPNG(t, pngKind{6, 4, 16}.chunks(t, 1, MaxSide, 4))
 }
 
+func TestLargePNGThroughWindows(t *testing.T) {
+	for seed, kind := range []pngKind{{0, 1, 16}, {2, 3, 16}, {6, 4, 16}} {
+		content := joinChunks(kind.chunks(t, uint64(seed), 300, 300/kind.samples))
+		m, err := decodePNG(content)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, w := range []job.Intensity{{Full: true}, {Low: 900.5, High: 40_000}, {High: 510}, {Low: 70_000, High: 80_000}} {
+			o := Options{Background: Black, Values: job.Values{Intensity: w}}
+			got, gotErr := Decode(content, o)
+			want, wantErr := Of(m, o)
+			if err := errors.Join(gotErr, wantErr); err != nil {
+				t.Fatal(err)
+			}
+			if got.Header = want.Header; !reflect.DeepEqual(got, want) {
+				t.Errorf("%+v through %v differs from the image in memory", kind, w)
+			}
+		}
+	}
+}
+
 func TestPNGWithDamagedBytes(t *testing.T) {
 	for seed, kind := range pngKinds {
 		content := joinChunks(kind.chunks(t, uint64(seed), 3, 2))
