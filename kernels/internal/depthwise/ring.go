@@ -151,6 +151,9 @@ func (a *lookahead) begin() {
 	a.lines.Clear()
 }
 
+// fetchedGap is the most floats between the pixels of a window that still counts as contiguous.
+const fetchedGap = 40
+
 // add adds some channels of a band of m, which may be empty.
 func (a *lookahead) add(m tensor.Maps, b band, height, width, channel, channels int) {
 	first, n := b.pixels(height, width)
@@ -158,8 +161,8 @@ func (a *lookahead) add(m tensor.Maps, b band, height, width, channel, channels 
 		return
 	}
 	f := pixelFetch{at: uintptr(m.At(first, channel)), pitch: uintptr(4 * m.Pitch)}
-	if m.Pitch == channels && wholeRow() > 0 {
-		a.lines.Push(m.At(first, channel), n*channels)
+	if m.Pitch-channels <= fetchedGap && wholeRow() > 0 {
+		a.lines.Push(m.At(first, channel), n*m.Pitch)
 		return
 	}
 	f.lines = uintptr(tensor.Round16(channels) / 16)

@@ -98,7 +98,7 @@ var loops = isa.Table[depthwiseVectors]{isa.Generic: genericDepthwise()}
 // wholeRow returns up to how many floats of a step tasks take all channels. It is 0 unless the
 // loops advance a strips.LineFetch, which needs whole rows.
 func wholeRow() int {
-	if isa.Active == isa.AVX2 {
+	if isa.Active == isa.AVX2 || isa.Active == isa.AVX512 {
 		return 24 << 10
 	}
 	return 0

@@ -12,10 +12,10 @@ type lineFetcher struct {
 
 func fetchField(name string) int { return offsetOf("lineFetch." + name) }
 
-// beginLineFetch loads the LineFetch that an argument points to. Only AVX2 advances one, and only in loops
+// beginLineFetch loads the LineFetch that an argument points to. Only amd64 advances one, and only in loops
 // that have two registers to spare.
 func (a *asm) beginLineFetch(field int) lineFetcher {
-	if a.target.name != "avx2" || len(a.freePointers) < 2 {
+	if a.arm() || len(a.freePointers) < 2 {
 		return lineFetcher{}
 	}
 	f := lineFetcher{a, a.argument(field), a.pointer()}

@@ -6,7 +6,7 @@ import (
 	"convoy/internal/numeric/threads"
 )
 
-// A LineFetch is runs of contiguous memory that a thread needs for its next strip. The loops of AVX2
+// A LineFetch is runs of contiguous memory that a thread needs for its next strip. The loops of amd64
 // prefetch them into the second-level cache while they compute: those of depthwise convolutions, and those
 // of formulas and listeners. Each loop advances by as many bytes as memory delivers in its time, because
 // a core drops the prefetches that come faster.
