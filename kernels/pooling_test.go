@@ -20,6 +20,7 @@ var poolings = []Pool2D{
 	{C: 18, H: 5, W: 5, KH: 2, KW: 2, StrideH: 3, StrideW: 3},
 	{C: 96, H: 8, W: 8, KH: 3, KW: 3, StrideH: 2, StrideW: 2},
 	{C: 48, H: 6, W: 6, KH: 3, KW: 3, StrideH: 1, StrideW: 1, PadH: 1, PadW: 1, ReLU: true},
+	{C: 10, H: 9, W: 10, KH: 3, KW: 3, StrideH: 3, StrideW: 3, PadH: 1, PadW: 1},
 	{C: 17, H: 6, W: 5, KH: 6, KW: 5, StrideH: 1, StrideW: 1},
 	{C: 3, H: 4, W: 4, KH: 8, KW: 8, StrideH: 1, StrideW: 1, PadH: 4, PadW: 4},
 	{C: 20, H: 15, W: 17, KH: 15, KW: 17, StrideH: 1, StrideW: 1},
@@ -28,6 +29,7 @@ var poolings = []Pool2D{
 	{C: 17, H: 32, W: 32, KH: 32, KW: 32, StrideH: 32, StrideW: 32},
 	{C: 2, H: 18, W: 19, KH: 36, KW: 38, StrideH: 1, StrideW: 1, PadH: 18, PadW: 19}, // one input has over 256 terms
 	{C: 3, H: 21, W: 40, KH: 16, KW: 17, StrideH: 3, StrideW: 20, PadH: 5, PadW: 2, ReLU: true},
+	{C: 100, H: 15, W: 30, KH: 3, KW: 3, StrideH: 2, StrideW: 2, PadH: 1},              // tasks begin within an example
 	{C: 1, H: 2, W: 3, KH: 400, KW: 400, StrideH: 2, StrideW: 2, PadH: 200, PadW: 200}, // positions above 16 bits
 }
 
