@@ -57,18 +57,25 @@ func rewritten(t *testing.T) map[string]*Net {
 	if err != nil {
 		t.Fatal(err)
 	}
+	ghosts := build(t, Chain{ghost, Residual{Layers: Chain{ghost, ghost}}, head}, Shape{8, 6, 5})
+	frozenGhosts, err := ghosts.Freeze("0", "1", "3", "4.0", "4.1")
+	if err != nil {
+		t.Fatal(err)
+	}
 	return map[string]*Net{
-		"algorithms": build(t, algorithms, Shape{3, 19, 21}),
-		"narrow":     build(t, narrow, Shape{3, 19, 21}),
-		"modern":     build(t, modern, Shape{3, 8, 8}),
-		"frozen":     frozen,
-		"gated":      gated,
-		"integers":   pointwiseNet(t, true, "..c"),
-		"dense":      build(t, Chain{DenseBlock{Chain{layer, layer}}, BatchNorm{}, ReLU{}, head}, Shape{8, 6, 5}),
-		"ghost":      build(t, Chain{ghost, Residual{Layers: Chain{ghost, ghost}}, head}, Shape{8, 6, 5}),
-		"norm last":  build(t, Chain{Conv{Out: 20, Kernel: 1}, ReLU{}, BatchNorm{}, head}, Shape{2, 38, 37}),
-		"whole":      build(t, Chain{Conv{Out: 20, Kernel: 3}, GELU{}, Conv{Out: 9, Kernel: 4}, ReLU{}, Linear{Out: 5}}, Shape{3, 6, 6}),
-		"large maps": build(t, Chain{unit(64, 3, 1), ReLU{}, MaxPool{Kernel: 4}, head}, Shape{1, 52, 52}),
+		"algorithms":   build(t, algorithms, Shape{3, 19, 21}),
+		"narrow":       build(t, narrow, Shape{3, 19, 21}),
+		"modern":       build(t, modern, Shape{3, 8, 8}),
+		"frozen":       frozen,
+		"gated":        gated,
+		"integers":     pointwiseNet(t, true, "..c"),
+		"dense":        build(t, Chain{DenseBlock{Chain{layer, layer}}, BatchNorm{}, ReLU{}, head}, Shape{8, 6, 5}),
+		"ghost":        ghosts,
+		"frozen ghost": frozenGhosts,
+		"norm last":    build(t, Chain{Conv{Out: 20, Kernel: 1}, ReLU{}, BatchNorm{}, head}, Shape{2, 38, 37}),
+		"whole":        build(t, Chain{Conv{Out: 20, Kernel: 3}, GELU{}, Conv{Out: 9, Kernel: 4}, ReLU{}, Linear{Out: 5}}, Shape{3, 6, 6}),
+		"plain pool":   build(t, Chain{Conv{Out: 64, Kernel: 1}, ReLU{}, MaxPool{Kernel: 3}, head}, Shape{1, 52, 52}),
+		"large maps":   build(t, Chain{unit(64, 3, 1), ReLU{}, MaxPool{Kernel: 4}, head}, Shape{1, 52, 52}),
 	}
 }
 
