@@ -16,7 +16,7 @@ import tempfile
 import warnings
 from collections import defaultdict
 from collections.abc import Callable
-from concurrent.futures import ProcessPoolExecutor
+from concurrent.futures import BrokenExecutor, ProcessPoolExecutor
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 
@@ -110,6 +110,18 @@ class Comparison(NamedTuple):
         times = step.measure(take, 0) + step.measure(take, self.seconds)  # the heap may still grow in the first
         return Sample(self.case.batch / statistics.median_low(times), peak_mib()), idle
 
+    def fastest_layout(self, layouts: list[str]) -> tuple[tuple[Sample, float], str]:
+        """PyTorch crashes on a few shapes in one layout. Then the other one counts."""
+        results = []
+        for layout in layouts:
+            try:
+                results.append((in_fork(self.pytorch, layout), layout))
+            except BrokenExecutor:
+                print(f"PyTorch crashed on {self.case.name} in {layout}", file=sys.stderr)
+        if not results:
+            raise SystemExit(f"PyTorch cannot train {self.case.name}: choose other cases with --seed or --only")
+        return max(results)
+
     def onnx_runtime(self, file: str, candidates: list[Setting]) -> tuple[float, Setting]:
         return max(
             (Streams("onnxruntime", file, s, self.threads, self.case.image).images_per_second(self.seconds), s)
@@ -122,7 +134,7 @@ class Comparison(NamedTuple):
         figures, layouts = defaultdict(list), ["nhwc", "nchw"]
         for _ in range(self.turns):
             ours = self.convoy("step")
-            (theirs, idle), best = max((in_fork(self.pytorch, layout), layout) for layout in layouts)
+            (theirs, idle), best = self.fastest_layout(layouts)
             layouts = [best]
             for program, sample in ("convoy", ours), ("pytorch", theirs):
                 figures[program].append(sample.images_per_second)
