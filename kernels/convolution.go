@@ -6,7 +6,7 @@ import (
 	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/depthwise"
 	"convoy/kernels/internal/direct"
-	"convoy/kernels/internal/grouped"
+	"convoy/kernels/internal/interleaved"
 	"convoy/kernels/internal/norm"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
@@ -71,8 +71,8 @@ func chooseAlgorithm(s tensor.Conv, onlyDirect, mixed bool) algorithm {
 	switch {
 	case s.Depthwise():
 		return depthwise.New(s)
-	case s.GroupCount() > 1 && grouped.Pays(s) && directInFloat32(chooseAlgorithm(s.Group(), onlyDirect, mixed)):
-		return grouped.New(s)
+	case s.GroupCount() > 1 && interleaved.GroupsPay(s) && directInFloat32(chooseAlgorithm(s.Group(), onlyDirect, mixed)):
+		return interleaved.NewGroups(s)
 	case s.GroupCount() > 1:
 		return newGroups(s, func(s tensor.Conv) algorithm { return chooseAlgorithm(s, onlyDirect, mixed) })
 	case !onlyDirect && winograd.Pays(s):
@@ -81,7 +81,7 @@ func chooseAlgorithm(s tensor.Conv, onlyDirect, mixed bool) algorithm {
 	return direct.New(s, mixed)
 }
 
-// directInFloat32 reports whether an algorithm for one group has the bits of package grouped.
+// directInFloat32 reports whether an algorithm for one group has the bits of package interleaved.
 func directInFloat32(a algorithm) bool {
 	d, ok := a.(*direct.Plan)
 	return ok && !d.Rounds()

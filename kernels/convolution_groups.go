@@ -8,7 +8,7 @@ import (
 )
 
 // separateGroups computes each group as a convolution of its own, between windows of the channels
-// of x and of y, with its own rows of the weights. It serves the groups that package grouped does not:
+// of x and of y, with its own rows of the weights. It serves the groups that package interleaved does not:
 // wide ones, and those that take Winograd's algorithm or integers.
 type separateGroups struct {
 	s      tensor.Conv // the shape of one group
@@ -118,8 +118,12 @@ func (g *separateGroups) backward(p *threads.Pool, i int) {
 	g.groups[i].Backward(p, c.n, strips.Input{Maps: c.x}, gy, c.cuts, c.w, c.gb, strips.Sink{Maps: c.gx}, c.e.Add)
 }
 
-func (*separateGroups) Strips() bool                   { return false }
-func (g *separateGroups) Fuses(e tensor.Epilogue) bool { return g.groups[0].Fuses(e) }
+func (*separateGroups) Strips() bool { return false }
+
+// Fuses holds only for an algorithm without strips, because one with strips may leave a shortcut to its sink.
+func (g *separateGroups) Fuses(e tensor.Epilogue) bool {
+	return !g.groups[0].Strips() && g.groups[0].Fuses(e)
+}
 
 func (g *separateGroups) Compact() {
 	for _, a := range g.all() {

@@ -192,7 +192,7 @@ func NewPooledConvolution(c *Convolution, s Pool2D) *PooledConvolution {
 	if s.C != c.s.O || s.H != c.s.OutH() || s.W != c.s.OutW() {
 		panic(fmt.Sprintf("kernels: NewPooledConvolution: %+v does not pool the output of %+v", s, c.s))
 	}
-	if d, ok := c.algorithm.(*direct.Plan); ok && direct.PoolingPays(s.inner()) {
+	if d, ok := c.algorithm.(*direct.Plan); ok && d.PoolingPays(s.inner()) {
 		return &PooledConvolution{c, s, direct.NewPooledConvolution(d, s.inner())}
 	}
 	return nil

@@ -40,7 +40,10 @@ type block struct {
 }
 
 // A blockLine has the addresses of a line's first input, output and, if there is one, shortcut.
-type blockLine struct{ in, out, shortcut unsafe.Pointer }
+type blockLine struct {
+	in, out, shortcut unsafe.Pointer
+	above, below      int // if positive, the kernel rows outside of the image
+}
 
 // line returns the line from an input on to the pixels of out and shortcut from one on.
 func (call *correlationCall) line(in unsafe.Pointer, pixel int) blockLine {
@@ -210,7 +213,9 @@ func (c *Correlation) locate(l *local, first, end int, scratch []float32) {
 		}
 		for r := range rows {
 			pixel := (example*o.h+o.top+(low+r)*o.strideH)*o.w + o.left
-			b.lines = append(b.lines, call.line(unsafe.Add(in, r*c.strideH*b.inLine), pixel))
+			line, h := call.line(unsafe.Add(in, r*c.strideH*b.inLine), pixel), top+r*c.strideH
+			line.above, line.below = -h, h+c.kh-c.inH
+			b.lines = append(b.lines, line)
 		}
 		row += rows
 	}

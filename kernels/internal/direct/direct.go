@@ -10,6 +10,7 @@
 //	weights*.go     backward-weights, a GEMM over pixels
 //	integer.go      how they round their operands to 16-bit integers
 //	sparse.go       how float32 skips the zeros after a ReLU
+//	padding.go      and those above and below the image
 //	inverted*.go    for inference: inverted residual blocks, in strips of rows
 //	pooled.go       for inference: a stem and its max pooling, in strips of rows
 package direct
@@ -20,6 +21,7 @@ import (
 	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/depthwise"
 	"convoy/kernels/internal/gemm"
+	"convoy/kernels/internal/interleaved"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
@@ -45,19 +47,27 @@ import (
 // are spread evenly over as few pieces as have at most 256 products. If OutW is above 256 too,
 // each output row is cut evenly.
 type Plan struct {
-	s             tensor.Conv
-	mixed         bool
-	forth         Correlation
-	rows, columns []tensor.PhaseOf // the phases of input pixels that the kernel reaches
-	back          phases           // one for each pair of these, from the first pack for it on
-	filler        zeroJob
-	weights       weightGradient
+	s                     tensor.Conv
+	mixed                 bool
+	forth                 Correlation
+	rows, columns         []tensor.PhaseOf   // the phases of input pixels that the kernel reaches
+	back                  phases             // one for each pair of these, from the first pack for it on
+	forthBands, backBands *interleaved.Bands // replace forth and back, or nil
+	filler                zeroJob
+	weights               weightGradient
 }
 
 // New plans s. With mixed, each direction multiplies integers if that pays.
 func New(s tensor.Conv, mixed bool) *Plan {
 	d := &Plan{s: s, mixed: mixed, forth: newForwardCorrelation(s, mixed), weights: newWeightGradient(s, mixed)}
 	d.rows, d.columns = tensor.PhaseLines(s.H, s.KH, s.StrideH, s.PadH), tensor.PhaseLines(s.W, s.KW, s.StrideW, s.PadW)
+	// Whole vectors need no bands, and only these can take integers.
+	if s.O%tensor.VectorGroup != 0 {
+		d.forthBands = interleaved.NewBands(s, false, productsPercent(s, false))
+	}
+	if s.C%tensor.VectorGroup != 0 && !s.Pointwise() {
+		d.backBands = interleaved.NewBands(s, true, productsPercent(s, true))
+	}
 	return d
 }
 
@@ -76,8 +86,16 @@ func (d *Plan) Rounds() bool {
 }
 
 func (d *Plan) Pack(p *threads.Pool, w []float32, backward bool) {
-	d.forth.Pack(p, w)
+	if d.forthBands != nil {
+		d.forthBands.Pack(w)
+	} else {
+		d.forth.Pack(p, w)
+	}
 	if !backward {
+		return
+	}
+	if d.backBands != nil {
+		d.backBands.Pack(w)
 		return
 	}
 	if d.back == nil {
@@ -89,7 +107,11 @@ func (d *Plan) Pack(p *threads.Pool, w []float32, backward bool) {
 }
 
 func (d *Plan) Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
-	d.forth.Run(p, n, x, e, y)
+	if d.forthBands != nil {
+		d.forthBands.Run(p, n, x, e, y)
+	} else {
+		d.forth.Run(p, n, x, e, y)
+	}
 }
 
 func (d *Plan) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool) {
@@ -118,6 +140,10 @@ func (d *Plan) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, 
 }
 
 func (d *Plan) backwardData(p *threads.Pool, n int, gy strips.Input, e tensor.Epilogue, gx strips.Sink) {
+	if d.backBands != nil {
+		d.backBands.Run(p, n, gy, e, gx)
+		return
+	}
 	if reached := len(d.back) == min(d.s.StrideH, d.s.H)*min(d.s.StrideW, d.s.W); !reached && !e.Add {
 		d.filler = zeroJob{gx.Maps, d.s.H * d.s.W, d.s.C}
 		p.Run(n, &d.filler)
@@ -126,13 +152,19 @@ func (d *Plan) backwardData(p *threads.Pool, n int, gy strips.Input, e tensor.Ep
 	d.back.run(p, n, gy, e, gx)
 }
 
-func (*Plan) Strips() bool               { return true }
-func (*Plan) Fuses(tensor.Epilogue) bool { return true }
-func (d *Plan) Compact()                 { d.forth.planSparse() }
+func (*Plan) Strips() bool                   { return true }
+func (d *Plan) Fuses(e tensor.Epilogue) bool { return d.forthBands == nil || e.Shortcut.V == nil }
+func (d *Plan) Compact()                     { d.forth.planSparse() }
 
 func (d *Plan) Share(from any) {
 	packed := from.(*Plan)
 	d.forth.Share(&packed.forth)
+	if d.forthBands != nil {
+		d.forthBands.Share(packed.forthBands)
+	}
+	if d.backBands != nil {
+		d.backBands.Share(packed.backBands)
+	}
 	if d.back == nil && packed.back != nil {
 		d.back = d.newPhases()
 	}
@@ -144,7 +176,14 @@ func (d *Plan) Share(from any) {
 func (d *Plan) Multiplications() (int, int, int) { return d.s.Multiplications() }
 
 func (d *Plan) Bytes([]int) int {
-	return 4 * (d.forth.Floats() + d.phaseFloats())
+	forth, back := d.forth.Floats(), d.phaseFloats()
+	if d.forthBands != nil {
+		forth = d.forthBands.Floats()
+	}
+	if d.backBands != nil {
+		back = d.backBands.Floats()
+	}
+	return 4 * (forth + back)
 }
 
 // A zeroJob writes zeros to maps, one example per task.
@@ -190,10 +229,12 @@ type phases []Correlation
 
 // newPhases returns the phase of each row with each column.
 func (d *Plan) newPhases() phases {
-	all := make(phases, 0, len(d.rows)*len(d.columns))
+	all, muchPadding := make(phases, 0, len(d.rows)*len(d.columns)), insidePercent(d.s, true) <= skipPercent
 	for _, v := range d.rows {
 		for _, h := range d.columns {
-			all = append(all, d.phase(v, h))
+			c := d.phase(v, h)
+			c.muchPadding = muchPadding
+			all = append(all, c)
 		}
 	}
 	return all

@@ -3,6 +3,7 @@ package direct
 import (
 	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/depthwise"
+	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/integer"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
@@ -34,6 +35,9 @@ func (j *invertedJob) Do(th *threads.Thread, task int) {
 	t := invertedTask{invertedJob: j, l: l, expanded: j.ring}
 	l.filtering.Attach(th)
 	l.filtering.Table, scratch = depthwise.TakeOffsets(scratch, j.lines())
+	if j.expansion == nil && j.width > j.depthwise.C { // nothing writes the last lanes, and subnormal numbers there would be slow
+		clear(scratch[:j.ring.Floats()])
+	}
 	scratch = t.expanded.Begin(scratch)
 	t.filteredStrip = tensor.Maps{V: take(j.stripFloats()), Pitch: j.pitch}
 	l.block.tile, t.padded = &l.tile, take(j.paddedFloats())
@@ -74,7 +78,7 @@ func (t *invertedTask) compute(example, low, high int) {
 		case t.projects():
 			t.projectStrip(pixel, rows*width)
 		default: // y has no room for whole vectors
-			t.filteredStrip.CopyTo(t.y.From(pixel).Window(t.group), rows*width, min(t.groupWidth, s.C-t.group))
+			elementwise.Copy(t.l.th, rows*width, min(t.groupWidth, s.C-t.group), t.filteredStrip, t.y.From(pixel).Window(t.group))
 		}
 	}
 }
@@ -133,11 +137,7 @@ func (t *invertedTask) expand(low, high int) {
 	if c == nil {
 		present := min(t.channels, s.C-first)
 		for h := low; h < high; h++ {
-			from, to := t.in.From((h-t.inRow)*s.W).Window(first), t.row(h)
-			for q := range s.W {
-				pixel := to.V[q*to.Pitch:][:t.channels]
-				clear(pixel[copy(pixel[:present], from.V[q*from.Pitch:]):])
-			}
+			elementwise.Copy(t.l.th, s.W, present, t.in.From((h-t.inRow)*s.W).Window(first), t.row(h))
 		}
 		return
 	}

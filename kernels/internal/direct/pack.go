@@ -22,12 +22,14 @@ func (c *Correlation) Pack(p *threads.Pool, w []float32) {
 	c.panels = floats.GrownAligned(c.panels, gemm.Padded(c.outputs, c.gemm.Cols)*c.panelDepth())
 	p.Reserve(c.transposeFloats())
 	c.unpacked = w
-	c.sparse = c.canSkip()
+	c.sparse, c.clips = c.canSkip(), c.muchPadding && !c.gemm.Integer && c.gemm.FindInfinite != nil
 	p.Run((c.outputs+c.gemm.Cols-1)/c.gemm.Cols, (*packJob)(c))
 	c.unpacked = nil
 	for i := range p.Threads() {
 		l := locals.Of(p.Thread(i))
-		c.sparse, l.infinite = c.sparse && !l.infinite, false
+		if l.infinite {
+			c.sparse, c.clips, l.infinite = false, false, false
+		}
 	}
 }
 
@@ -44,7 +46,9 @@ func (j *packJob) Do(th *threads.Thread, task int) {
 		return
 	}
 	c.packPanel(th, panel, o, width)
-	l.infinite = l.infinite || c.sparse && !c.gemm.Finite(l.th, unsafe.Pointer(&panel[0]), len(panel))
+	if c.sparse || c.clips {
+		l.infinite = l.infinite || !c.gemm.Finite(l.th, unsafe.Pointer(&panel[0]), len(panel))
+	}
 }
 
 func (c *Correlation) packPanel(th *threads.Thread, panel []float32, o, width int) {

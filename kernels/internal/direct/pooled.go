@@ -31,8 +31,10 @@ type pooledThread struct {
 // stripFloats is about how many outputs of the convolution a strip has.
 const stripFloats = 64 << 10
 
-// PoolingPays reports whether the input of s exceeds the cache, and s has windows that can be pooled in strips.
-func PoolingPays(s pooling.Shape) bool { return !s.Wide() && s.In() > 2*stripFloats }
+// PoolingPays reports whether the input of s exceeds the cache, and both d and s can compute strips of rows.
+func (d *Plan) PoolingPays(s pooling.Shape) bool {
+	return d.forthBands == nil && !s.Wide() && s.In() > 2*stripFloats
+}
 
 // NewPooledConvolution plans the pooling s of c's output, with the weights that c has at each call.
 func NewPooledConvolution(c *Plan, s pooling.Shape) *PooledConvolution {

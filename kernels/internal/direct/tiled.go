@@ -27,16 +27,17 @@ import (
 //	tiles of up to 14 pixels                         panel
 //	the products of a tile, summed in registers      gemm.Tile
 type Correlation struct {
-	gemm              *gemm.Kernels
-	channels, outputs int
-	sparse            bool // it can skip zeros, and the packed weights are finite: see sparse.go
-	kh, kw            int
-	inH, inW          int
-	top, left         int
-	strideH, strideW  int
-	rows, width       int
-	out               lattice
-	weights           weightOrder
+	gemm               *gemm.Kernels
+	channels, outputs  int
+	sparse             bool // it can skip zeros, and the packed weights are finite: see sparse.go
+	muchPadding, clips bool // it should skip the padding, and does because the weights are finite: see padding.go
+	kh, kw             int
+	inH, inW           int
+	top, left          int
+	strideH, strideW   int
+	rows, width        int
+	out                lattice
+	weights            weightOrder
 
 	kBlocks  []split.KBlock // if unset, the first Pack takes those of split.KBlocks
 	panels   []float32      // [outputs/cols][kh][kw][channels][cols], zeros for missing outputs
@@ -75,7 +76,7 @@ func newForwardCorrelation(s tensor.Conv, mixed bool) Correlation {
 		channels: s.C, outputs: s.O, kh: s.KH, kw: s.KW,
 		inH: s.H, inW: s.W, top: -s.PadH, left: -s.PadW, strideH: s.StrideH, strideW: s.StrideW,
 		rows: s.OutH(), width: s.OutW(), out: lattice{s.OutH(), s.OutW(), 0, 0, 1, 1},
-		weights: weightOrder{0, s.Weights() / s.O, s.KH * s.KW, s.KW, 1},
+		weights: weightOrder{0, s.Weights() / s.O, s.KH * s.KW, s.KW, 1}, muchPadding: insidePercent(s, false) <= skipPercent,
 	}
 	c.plan(mixed)
 	return c
@@ -117,7 +118,7 @@ func (c *Correlation) Floats() int {
 
 // Share makes c read the packed weights of another.
 func (c *Correlation) Share(from *Correlation) {
-	c.gemm, c.sparse, c.kBlocks, c.panels = from.gemm, from.sparse, from.kBlocks, from.panels
+	c.gemm, c.sparse, c.clips, c.kBlocks, c.panels = from.gemm, from.sparse, from.clips, from.kBlocks, from.panels
 }
 
 // Run computes the maps of n examples.
@@ -182,8 +183,13 @@ func (c *Correlation) panel(b *block, o int) {
 	for i := range c.kBlocks {
 		f, in, toC := c.setKBlock(b, o, width, i)
 		sums := c.call.Shortcut.V != nil && i == len(c.kBlocks)-1
-		for _, line := range b.lines {
+		weights := t.B
+		for l := range b.lines {
+			line := &b.lines[l]
 			a, out := unsafe.Add(line.in, in), unsafe.Add(line.out, 4*(o-b.firstOutput))
+			if c.clips {
+				a = unsafe.Add(a, c.clip(b, line, c.kBlocks[i], weights))
+			}
 			for j := 0; j < b.tiles.Parts; {
 				q, n := b.tiles.Part(j)
 				t.A, t.C = unsafe.Add(a, q*b.inPixel), unsafe.Add(out, q*b.outPixel)

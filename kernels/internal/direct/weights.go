@@ -23,6 +23,7 @@ type weightGradient struct {
 	s      tensor.Conv
 	gemm   *gemm.Kernels
 	pieces split.PixelPieces
+	inside int // see insidePercent
 	// The spans of the panels, which are computed together. Each has one unless the call is sparse.
 	spans split.Partition
 	division
@@ -41,10 +42,11 @@ type weightCall struct {
 	total  []float32    // the sums of all blocks, if threads take different pieces
 	data   *Correlation // backward-data, if the tasks compute it too
 	sparse bool         // it skips the zeros of x: see sparse.go
+	clips  bool         // it skips the padding: see padding.go
 }
 
 func newWeightGradient(s tensor.Conv, mixed bool) weightGradient {
-	g := weightGradient{s: s, gemm: gemm.Active().Shaped(s.KW*s.Group().C, s.O), pieces: split.NewPixelPieces(s)}
+	g := weightGradient{s: s, gemm: gemm.Active().Shaped(s.KW*s.Group().C, s.O), pieces: split.NewPixelPieces(s), inside: insidePercent(s, false)}
 	if mixed && integer.Pays(s.C, s.KW*s.C, s.O) && s.OutH()*s.OutW() >= leastPixels {
 		g.gemm = gemm.Integers()
 	}
@@ -71,12 +73,21 @@ func (g *weightGradient) prepare(call weightCall) {
 
 func (g *weightGradient) run() {
 	g.call.pool.Reserve(g.scratch())
+	g.call.clips = g.clips()
+	g.runTasks()
+	if g.call.clips && doubtful(g.call.gw) {
+		g.call.clips = false
+		g.runTasks()
+	}
+	g.call = weightCall{}
+}
+
+func (g *weightGradient) runTasks() {
 	if g.byPieces {
 		g.runPieces()
 	} else {
 		g.call.pool.Run(g.tasks(), (*weightJob)(g))
 	}
-	g.call = weightCall{}
 }
 
 // A weightJob computes the gradients of a block of weights per task.
@@ -103,6 +114,8 @@ type weightBlock struct {
 	offsets             [split.Piece]uintptr // if sparse: the byte offset of each pixel's inputs
 	roundedX, roundedGy []float32            // with integers: the inputs of a piece, and a panel of its gradients
 	add                 bool                 // whether to add to sums or overwrite it
+	transposed          *gemm.Kernels        // see weights_transposed.go
+	clipped             lineRange            // if set, the current piece has only these lines of each example
 }
 
 func (j *weightJob) Do(th *threads.Thread, task int) {
@@ -191,11 +204,23 @@ func (g *weightGradient) addPiece(b *weightBlock, q split.PixelPiece) {
 	case q.Lines <= s.OutH():
 		x.line *= s.StrideH
 		g.gatherRows(b, q, line, b.row, (q.Lines-1)*s.StrideH+b.rows)
-		g.addRows(b, q, 0, b.rows, x)
+		for row, end := 0, 1; row < b.rows; row, end = end, end+1 { // kernel rows with the same lines share the panels
+			lines, from := g.linesUnder(q, b.row+row), x
+			for end < b.rows && g.linesUnder(q, b.row+end) == lines {
+				end++
+			}
+			from.at = unsafe.Add(x.at, 4*(row*x.row+lines.first*x.line))
+			g.addRows(b, split.PixelPiece{P: q.P + lines.first*q.Width, Lines: lines.n, Width: q.Width}, row, end-row, from)
+		}
 	default:
 		for row := range b.rows {
-			g.gatherLines(b, q, line, b.row+row)
-			g.addRows(b, q, row, 1, x)
+			lines := g.linesUnder(q, b.row+row)
+			if lines.n < s.OutH() {
+				b.clipped = lines
+			}
+			g.gatherLines(b, q, lines, line, b.row+row)
+			g.addRows(b, split.PixelPiece{P: q.P, Lines: q.Lines / s.OutH() * lines.n, Width: q.Width}, row, 1, x)
+			b.clipped = lineRange{}
 		}
 	}
 	if b.bias {
@@ -232,6 +257,10 @@ func (g *weightGradient) addRows(b *weightBlock, q split.PixelPiece, first, rows
 			g.roundGradients(b, q, t, width)
 		}
 		g.prefetchPanel(b, q, o)
+		if g.transposes(b, o) {
+			g.addTransposed(b, o, first, rows, x)
+			return
+		}
 		f := &g.gemm.TileColumns[width/16]
 		t.ARow, t.CRow, t.InitRow = 4, uintptr(4*width), uintptr(4*width)
 		for row := range rows {
@@ -281,7 +310,11 @@ func (g *weightGradient) write(b *weightBlock, o int) {
 		V: b.sums[o*b.rows*b.run:], Taps: b.rows * s.KW, Step: channels * width,
 		Channels: channels, Width: width, Outputs: min(width, b.outputs-o),
 	}
-	sums.Write(b.l.th, g.gemm, g.call.gw[(b.output+o)*pitch+b.channel%s.Group().C*kernel+b.row*s.KW:], pitch, kernel, b.gy)
+	if gw := g.call.gw[(b.output+o)*pitch+b.channel*kernel+b.row*s.KW:]; g.transposes(b, o) {
+		g.writeTransposed(b, o, gw)
+	} else {
+		sums.Write(b.l.th, g.gemm, gw, pitch, kernel, b.gy)
+	}
 	if b.bias {
 		copy(g.call.gb[b.output+o:][:sums.Outputs], b.sums[gemm.Padded(b.outputs, cols)*b.rows*b.run+o:])
 	}

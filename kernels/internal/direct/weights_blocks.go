@@ -101,6 +101,7 @@ func (g *weightGradient) take(b *weightBlock, task int) {
 	b.span, b.spans = g.shares.Part(share)
 	b.output = g.spans.From(b.span) * g.gemm.Cols
 	b.outputs = min(g.spans.From(b.span+b.spans)*g.gemm.Cols, g.s.O) - b.output
+	b.transposed = g.transposedKernels(b)
 }
 
 // xFloats returns how many floats the gathered inputs of a piece take.
@@ -136,6 +137,9 @@ const fewTiles = 16
 // panel returns the gradients of a piece for width outputs from o on, and the bytes from pixel
 // to pixel. tiles is how many tiles will read them.
 func (g *weightGradient) panel(b *weightBlock, q split.PixelPiece, o, width, tiles int) (unsafe.Pointer, uintptr) {
+	if b.clipped.n > 0 {
+		return g.clippedPanel(b, q, o, width)
+	}
 	gy := g.gradients(b, q, o)
 	spread := gy.Pitch%(2*width) != 0 // the pixels use all sets of the cache
 	if !g.loadsPanels() && gy.Holds(q.Pixels(), width) && (tiles <= fewTiles || spread || g.gemm.Integer) {
@@ -216,12 +220,14 @@ func (g *weightGradient) gatherRows(b *weightBlock, q split.PixelPiece, line, ro
 	}
 }
 
-// gatherLines copies for each line of a piece the input row under a kernel row.
-func (g *weightGradient) gatherLines(b *weightBlock, q split.PixelPiece, line, row int) {
+// gatherLines copies the input row under a kernel row for some lines of each example of a piece.
+func (g *weightGradient) gatherLines(b *weightBlock, q split.PixelPiece, lines lineRange, line, row int) {
 	s := &g.s
-	for i := range q.Lines {
-		l := q.P/s.OutW() + i
-		g.gatherRow(b, b.x[i*line:][:line], l/s.OutH(), l%s.OutH()*s.StrideH+row-s.PadH, -s.PadW)
+	first := q.P / (s.OutH() * s.OutW())
+	for e := range q.Lines / s.OutH() {
+		for i := range lines.n {
+			g.gatherRow(b, tensor.Plane(b.x, e*lines.n+i, line), first+e, (lines.first+i)*s.StrideH+row-s.PadH, -s.PadW)
+		}
 	}
 }
 

@@ -65,26 +65,27 @@ func sparseWith(cache, percent int) int {
 	return 0
 }
 
-// Shaped returns the variant of i whose tiles compute rows × columns sums fastest. A core
-// multiplies two vectors in a cycle, but may load only one of 512 bits, and an FMA has a
-// latency of four cycles.
+// Shaped returns the variant of i whose tiles compute rows × columns sums fastest.
 func (i *Kernels) Shaped(rows, columns int) *Kernels {
-	cost := func(v *Kernels) (quarters int) {
-		tiles := split.Even(rows, v.Rows).Parts
-		for c := 0; c < columns; c += v.Cols {
-			n := PanelWidth(columns-c, v.Cols) / 16
-			loads := rows + n*tiles
-			quarters += max(2*rows*n, 4*loads, 16*tiles) + loads
-		}
-		return quarters
-	}
 	best := i
 	for _, v := range i.Wider {
-		if cost(v) < cost(best) {
+		if v.Cost(rows, columns) < best.Cost(rows, columns) {
 			best = v
 		}
 	}
 	return best
+}
+
+// Cost estimates a product of rows × columns sums, in quarters of a cycle. A core multiplies two
+// vectors in a cycle, but may load only one of 512 bits, and an FMA has a latency of four cycles.
+func (i *Kernels) Cost(rows, columns int) (quarters int) {
+	tiles := split.Even(rows, i.Rows).Parts
+	for c := 0; c < columns; c += i.Cols {
+		n := PanelWidth(columns-c, i.Cols) / 16
+		loads := rows + n*tiles
+		quarters += max(2*rows*n, 4*loads, 16*tiles) + loads
+	}
+	return quarters
 }
 
 // ManyRows is a number of rows that fills tiles of every shape.

@@ -38,7 +38,7 @@ var groups = []group{
 	{"moments", "internal/norm", "momentLoops", stripMoments},
 	{"tile", "internal/gemm", "tileLoops", tiles},
 	{"indirect", "internal/gemm", "indirectLoops", indirectTiles},
-	{"shuffle", "internal/grouped", "shuffleLoops", shuffles},
+	{"shuffle", "internal/interleaved", "shuffleLoops", shuffles},
 	{"winograd", "internal/winograd", "loops", transforms},
 	{"sparse", "internal/gemm", "sparseLoops", sparse},
 	{"lanes", "internal/lanes", "loops", lanes},

@@ -1,4 +1,4 @@
-package grouped
+package interleaved
 
 import (
 	"slices"
@@ -46,6 +46,9 @@ func newShuffle(sources []int, n int) shuffle {
 		left := slices.Clone(sources[to:min(to+lanes, len(sources))])
 		for more := true; more; more = slices.Max(left) >= 0 {
 			from := vectorOf(slices.Max(left), n)
+			if lowest := max(slices.Max(left)+1-lanes, 0); slices.ContainsFunc(left, func(c int) bool { return lowest <= c && c < from }) {
+				from = lowest // an unaligned vector has more of them
+			}
 			step := shuffleStep{from: 4 * from, to: -1}
 			for lane, channel := range left {
 				step.index[lane] = laneIndex(channel - from)

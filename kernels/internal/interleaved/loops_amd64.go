@@ -2,7 +2,7 @@
 
 //go:build !purego
 
-package grouped
+package interleaved
 
 import (
 	"convoy/kernels/internal/isa"

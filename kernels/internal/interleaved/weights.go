@@ -1,4 +1,4 @@
-package grouped
+package interleaved
 
 import (
 	"unsafe"
@@ -120,7 +120,7 @@ type gradientTask struct {
 	*gradientCall
 	*pass
 	l         *local
-	band      band      // of x
+	window    window    // of x
 	gradients []float32 // gy of a block
 	data      mapsTask
 	end       int // the row of gy behind the task's last whole one
@@ -129,7 +129,7 @@ type gradientTask struct {
 func (j *gradientJob) begin(th *threads.Thread, slab int, pieces []split.Summand) gradientTask {
 	l, p, last := begin(th, j.space, j.forth[0]), j.forth[slab], pieces[len(pieces)-1]
 	t := gradientTask{gradientCall: &j.gradientCall, pass: p, l: l, end: (last.P + last.Pixels()) / p.columns.out}
-	t.band.v, t.gradients = l.take(p.rows.most(j.block)*p.line()), l.take(j.block*p.columns.out*p.out.pitch)
+	t.window.v, t.gradients = l.take(p.rows.most(j.block)*p.line()), l.take(j.block*p.columns.out*p.out.pitch)
 	if j.back != nil {
 		t.data = j.back[slab].newTask(l, j.dataRows, &j.gy, tensor.Epilogue{Add: j.add, Low: tensor.NoLow}, j.gx.Maps)
 	}
@@ -143,7 +143,7 @@ func (t *gradientTask) sum(piece split.PixelPiece, sums []float32) {
 	for i := range blocks.Parts {
 		first, lines := blocks.Part(i)
 		low, high := row+first, row+first+lines
-		t.cover(t.l, &t.band, &t.x, low, high)
+		t.cover(t.l, &t.window, &t.x, low, high)
 		t.out.load(t.l, t.gradients, &t.gy, low*t.columns.out+column, lines*piece.Width)
 		t.prefetch(low, high)
 		tile := &t.l.tile
@@ -179,7 +179,7 @@ func (t *gradientTask) prefetch(low, high int) {
 func (t *gradientTask) inputsOf(low, high, column, n int) []uintptr {
 	list := t.l.products[:0]
 	for row := low; row < high; row++ {
-		first := (t.rows.first(row) - t.band.first) * t.line()
+		first := (t.rows.first(row) - t.window.first) * t.line()
 		for i := range n {
 			list = append(list, uintptr(4*(first+(column+i)*t.columns.inStride*t.in.pitch)))
 		}
@@ -196,7 +196,7 @@ func (t *gradientTask) addWeights(pixels []uintptr, sums []float32) {
 	size := len(rows) * width
 	rows, tile.BStep = t.kernels.Pad(rows), uintptr(4*t.out.pitch)
 	for bundle := range t.bundles {
-		tile.A = unsafe.Pointer(&t.band.v[bundle*t.in.bundleFloats])
+		tile.A = unsafe.Pointer(&t.window.v[bundle*t.in.bundleFloats])
 		for panel := range t.panels.Parts {
 			vector, vectors := t.panels.Part(panel)
 			tile.B = unsafe.Pointer(&t.gradients[bundle*width+vector*t.kernels.Lanes])

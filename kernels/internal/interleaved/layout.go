@@ -1,29 +1,13 @@
-package grouped
+package interleaved
 
 import (
 	"slices"
 
-	"convoy/kernels/internal/gemm"
+	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/strips"
 	"convoy/kernels/internal/tensor"
 )
-
-// bundleSize returns with how many groups in a bundle a direction takes the fewest cycles for an
-// output pixel. Its groups have some inputs and outputs, and a sum has taps products for each input.
-func bundleSize(groups, inputs, outputs, taps int) (best int) {
-	k, least := gemm.Indirect(), 0
-	for q := 1; q <= k.Lanes; q *= 2 {
-		in, out := split.Even(q*inputs, k.Lanes).Parts, split.Even(q*outputs, k.Lanes).Parts
-		// In eighths of a cycle. A panel's loads and loop take a part of the time of its products.
-		products := taps * inputs * (4*out + 2*split.Even(out, k.Vectors).Parts)
-		shuffles := 12*q*inputs*min(q, in)/k.Lanes + 12*q*outputs*min(q, out)/k.Lanes + 16*out
-		if cost := split.Even(groups, q).Parts * (products + shuffles); best == 0 || cost < least {
-			best, least = q, cost
-		}
-	}
-	return best
-}
 
 // A layout is the order of a slab's channels in a thread's memory: [bundle][channel of a group][group].
 type layout struct {
@@ -33,6 +17,8 @@ type layout struct {
 	sources           []int // for each float the channel of the window, or −1 for a zero
 	same              bool  // it is the order of the maps
 	in, out           shuffle
+	buffered          int      // floats that go through a thread's buffer at most
+	bands             *banding // nil for groups
 }
 
 // newLayout lays out n groups from first on, each of size channels, in bundles of q groups. A bundle
@@ -51,6 +37,7 @@ func newLayout(first, n, size, q, align int) layout {
 	}
 	y.same = used == y.channels && slices.IsSorted(places)
 	y.in, y.out = newShuffle(y.sources, y.channels), newShuffle(places, y.floats)
+	y.buffered = max(chunkFloats, 4*y.channels)
 	return y
 }
 
@@ -67,7 +54,7 @@ func (y *layout) chunk() int { return max(chunkFloats/y.channels&^3, 4) }
 
 // bufferFloats returns the length of the buffer for a plan's widest slab, with a vector to spare.
 func bufferFloats(widest *pass) int {
-	return tensor.Round16(max(chunkFloats, 4*widest.in.channels, 4*widest.out.channels)) + tensor.VectorGroup
+	return tensor.Round16(max(widest.in.buffered, widest.out.buffered)) + tensor.VectorGroup
 }
 
 // load copies some pixels of x to dst.
@@ -99,6 +86,6 @@ func (y *layout) store(l *local, m tensor.Maps, src []float32, pixel, pixels int
 	for i := 0; i < pixels; i += chunk {
 		n := min(chunk, pixels-i)
 		y.out.run(&l.shuffled, buffer, from.From(i), n)
-		buffer.CopyTo(to.From(i), n, y.channels)
+		elementwise.Copy(l.th, n, y.channels, buffer, to.From(i))
 	}
 }
