@@ -18,11 +18,14 @@ func poolings(w *writer) {
 	} {
 		emit := func(variant string) {
 			w.kernel("["+k.op+"]["+variant+"]", variant+"Pool"+k.op, "w *windows", func(a *asm) {
-				k.asm, k.stream, k.wide = a, variant == "streamed", variant == "wide"
+				k.asm, k.stream, k.wide, k.square = a, variant == "streamed", variant == "wide", variant == "square"
 				k.emit()
 			})
 		}
 		emit("plain")
+		if k.max || k.spreads {
+			emit("square")
+		}
 		if k.backward {
 			emit("streamed")
 		}
@@ -39,6 +42,7 @@ type windowsKernel struct {
 	max      bool // the result is a maximum, else a sum
 	arg      bool // it reads or writes arg, and knows the position in the window
 	wide     bool // a position has four bytes
+	square   bool // the windows are 2×2, and nothing is added
 	backward bool
 	spreads  bool // it reads y, and writes the windows in x
 	stream   bool // writes the results past the cache, and adds nothing
@@ -143,6 +147,17 @@ func (k *windowsKernel) argBytes() int {
 // windows computes the window of one pixel for n vectors of channels.
 func (k *windowsKernel) windows(n int) {
 	k.begin(n)
+	if k.square {
+		k.visitSquare(n)
+	} else {
+		k.visitAll(n)
+	}
+	if !k.spreads {
+		k.finish(n)
+	}
+}
+
+func (k *windowsKernel) visitAll(n int) {
 	none := k.label()
 	k.jumpIfUnset(k.rows, offsetOf("windows.rows"), none)
 	k.loop(k.rows, func() {
@@ -157,8 +172,29 @@ func (k *windowsKernel) windows(n int) {
 		k.step(offsetOf("windows.xSeg"), offsetOf("windows.argSeg"), k.kSeg)
 	})
 	k.place(none)
-	if !k.spreads {
-		k.finish(n)
+}
+
+// visitSquare is visitAll without loops. It prefetches the window below.
+func (k *windowsKernel) visitSquare(n int) {
+	k.loadPointer(k.cols, k.args, offsetOf("windows.below"))
+	for i := range 4 {
+		for u := range n {
+			if u*k.bytes()%cacheLine == 0 {
+				k.indexed(k.px, k.cols, func(m mem) {
+					m.offset = u * k.bytes()
+					k.prefetchSecond(m)
+				})
+			}
+			if i > 0 || !k.max { // a maximum begins with the first
+				k.visit(u)
+			}
+		}
+		if i < 3 {
+			k.step(offsetOf("windows.xCol"), offsetOf("windows.argCol"), k.kCol)
+		}
+		if i == 1 {
+			k.addArgument(k.px, offsetOf("windows.xSeg"))
+		}
 	}
 }
 
@@ -307,7 +343,7 @@ func (k *windowsKernel) write(v vec, m mem) {
 		k.storeStream(v, m)
 		return
 	}
-	if k.backward {
+	if k.backward && !k.square {
 		set := k.label()
 		k.jumpIfBelow(offsetOf("windows.add"), 1, set)
 		k.part.addMem(v, v, m, k.t)

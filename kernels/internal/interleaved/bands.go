@@ -19,13 +19,13 @@ type Bands struct {
 	maps      mapsJob
 }
 
-// maxBandWeights bounds the packed weights, which have a copy for each band.
-const maxBandWeights = 1 << 20
+// maxBandFloats bounds the packed weights, which have a copy for each band, and the rows that a thread holds.
+const maxBandFloats = 1 << 20
 
 // NewBands plans a direction of s. It returns nil unless that is clearly faster than plain tiles, which
 // compute percent of the products.
 func NewBands(s tensor.Conv, backward bool, percent int) *Bands {
-	if s.Weights() > maxBandWeights || rowFloats(s) > slabInputs {
+	if s.Weights() > maxBandFloats || rowFloats(s) > maxBandFloats {
 		return nil
 	}
 	plain := newDirection(s)
@@ -37,7 +37,7 @@ func NewBands(s tensor.Conv, backward bool, percent int) *Bands {
 	for q := 2; q <= plain.kernels.Lanes; q *= 2 {
 		d := plain
 		d.bundle, d.columns = q, plain.columns.band(q)
-		if cost := d.rowCycles() + d.bandCycles(); cost < least && d.packedFloats(q) <= maxBandWeights {
+		if cost := d.rowCycles() + d.bandCycles(); cost < least && d.packedFloats(q) <= maxBandFloats {
 			best, least = &Bands{direction: d}, cost
 		}
 	}
@@ -45,7 +45,7 @@ func NewBands(s tensor.Conv, backward bool, percent int) *Bands {
 }
 
 // bandPercent is the share of the plain tiles' estimated time that bands must beat.
-const bandPercent = 85
+const bandPercent = 80
 
 // rowCycles estimates the products of an output row, in eighths of a cycle.
 func (d *direction) rowCycles() int {

@@ -51,7 +51,7 @@ func (d direction) bundled(groups int) (best direction) {
 
 // productCycles estimates a product of a bundle, in eighths of a cycle. Each panel loads the input again.
 func (d *direction) productCycles() int {
-	return 4*d.vectors() + 2*split.Even(d.vectors(), d.kernels.Vectors).Parts
+	return 4*d.vectors() + 3*split.Even(d.vectors(), d.kernels.Vectors).Parts
 }
 
 // stepCycles is the same for a step of a shuffle.

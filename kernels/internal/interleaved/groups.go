@@ -19,7 +19,8 @@ func GroupsPay(s tensor.Conv) bool {
 
 // rowFloats returns about how many inputs and outputs a thread holds for one output row of a group.
 func rowFloats(g tensor.Conv) int {
-	return min(g.KH+g.StrideH, slabInputs+1) * min((g.W+2*g.PadW)*max(g.C, g.O), slabInputs+1)
+	const many = 1 << 30 // so that the product cannot overflow
+	return min(g.KH+g.StrideH, many) * min((g.W+2*g.PadW)*max(g.C, g.O), many)
 }
 
 // Groups computes the three directions of a layer with groups.

@@ -11,16 +11,20 @@ import (
 
 func init() {
 	loops[isa.NEON][Max][plain] = isa.Typed[windows](simd.PlainPoolMaxNEON)
+	loops[isa.NEON][Max][square] = isa.Typed[windows](simd.SquarePoolMaxNEON)
 	loops[isa.NEON][MaxArg][plain] = isa.Typed[windows](simd.PlainPoolMaxArgNEON)
+	loops[isa.NEON][MaxArg][square] = isa.Typed[windows](simd.SquarePoolMaxArgNEON)
 	loops[isa.NEON][MaxArg][wide] = isa.Typed[windows](simd.WidePoolMaxArgNEON)
 	loops[isa.NEON][MaxBackward][plain] = isa.Typed[windows](simd.PlainPoolMaxBackwardNEON)
 	loops[isa.NEON][MaxBackward][streamed] = isa.Typed[windows](simd.StreamedPoolMaxBackwardNEON)
 	loops[isa.NEON][MaxSpread][plain] = isa.Typed[windows](simd.PlainPoolMaxSpreadNEON)
+	loops[isa.NEON][MaxSpread][square] = isa.Typed[windows](simd.SquarePoolMaxSpreadNEON)
 	loops[isa.NEON][MaxSpread][streamed] = isa.Typed[windows](simd.StreamedPoolMaxSpreadNEON)
 	loops[isa.NEON][MaxSpread][wide] = isa.Typed[windows](simd.WidePoolMaxSpreadNEON)
 	loops[isa.NEON][Avg][plain] = isa.Typed[windows](simd.PlainPoolAvgNEON)
 	loops[isa.NEON][AvgBackward][plain] = isa.Typed[windows](simd.PlainPoolAvgBackwardNEON)
 	loops[isa.NEON][AvgBackward][streamed] = isa.Typed[windows](simd.StreamedPoolAvgBackwardNEON)
 	loops[isa.NEON][AvgSpread][plain] = isa.Typed[windows](simd.PlainPoolAvgSpreadNEON)
+	loops[isa.NEON][AvgSpread][square] = isa.Typed[windows](simd.SquarePoolAvgSpreadNEON)
 	loops[isa.NEON][AvgSpread][streamed] = isa.Typed[windows](simd.StreamedPoolAvgSpreadNEON)
 }

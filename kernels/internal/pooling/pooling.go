@@ -114,6 +114,10 @@ func (j *job) chooseLoop() {
 	case j.op == AvgBackward && j.s.tiles():
 		j.op = AvgSpread
 	}
+	squares := j.s.KH == 2 && j.s.KW == 2 && j.s.PadH == 0 && j.s.PadW == 0
+	if squares && j.variant == plain && !j.add && !j.gathers() && j.op != Avg {
+		j.variant = square
+	}
 }
 
 func (j *job) gathers() bool { return j.op == MaxBackward || j.op == AvgBackward }
@@ -171,8 +175,8 @@ func (j *job) windowsRow(a *windows, n, oh int) {
 		*a = windows{
 			x:    j.in.At((n*s.H+h0)*s.W+w0, 0),
 			xCol: uintptr(4 * j.in.Pitch), xSeg: uintptr(4 * j.in.Pitch * (s.W - w1 + w0)),
-			xStep: uintptr(4 * j.in.Pitch * s.StrideW),
-			y:     j.out.At(pixel, 0), yStep: uintptr(4 * j.out.Pitch),
+			xStep: uintptr(4 * j.in.Pitch * s.StrideW), below: uintptr(4 * j.in.Pitch * s.StrideH * s.W),
+			y: j.out.At(pixel, 0), yStep: uintptr(4 * j.out.Pitch),
 			rows: h1 - h0, cols: w1 - w0, pixels: run, n: s.C,
 			k: int32(k), kCol: 1, kSeg: int32(s.KW - w1 + w0),
 			count: s.count(h0, h1, w0, w1), add: isa.Flag(j.add),
@@ -211,6 +215,7 @@ func (j *job) clearMargins(a *windows, n, oh int) {
 // MaxRows computes the first rows of one example's max pooling on the calling thread.
 func MaxRows(th *threads.Thread, s Shape, rows int, x, y tensor.Maps) {
 	j := job{s: s, in: x, out: y, op: Max, outW: s.OutW()}
+	j.chooseLoop()
 	for row := range rows {
 		j.windowsRow(&spaces.Of(th).windows, 0, row)
 	}

@@ -15,6 +15,7 @@ import (
 type windows struct {
 	x                       unsafe.Pointer
 	xCol, xSeg, xStep       uintptr
+	below                   uintptr // from a window to the one below it
 	y                       unsafe.Pointer
 	yStep                   uintptr
 	arg                     unsafe.Pointer // a position for each float of the pooling's output
@@ -50,6 +51,7 @@ const (
 	plain    variant = iota
 	streamed         // non-temporal stores: the result is whole aligned vectors, and nothing is added
 	wide             // a position has wideArg bytes instead of one
+	square           // whole windows of 2×2, to which nothing is added
 	variants = iota
 )
 

@@ -244,7 +244,13 @@ func Tree6x16AVX2(t unsafe.Pointer)
 func PlainPoolMaxAVX512(w unsafe.Pointer)
 
 //go:noescape
+func SquarePoolMaxAVX512(w unsafe.Pointer)
+
+//go:noescape
 func PlainPoolMaxArgAVX512(w unsafe.Pointer)
+
+//go:noescape
+func SquarePoolMaxArgAVX512(w unsafe.Pointer)
 
 //go:noescape
 func WidePoolMaxArgAVX512(w unsafe.Pointer)
@@ -257,6 +263,9 @@ func StreamedPoolMaxBackwardAVX512(w unsafe.Pointer)
 
 //go:noescape
 func PlainPoolMaxSpreadAVX512(w unsafe.Pointer)
+
+//go:noescape
+func SquarePoolMaxSpreadAVX512(w unsafe.Pointer)
 
 //go:noescape
 func StreamedPoolMaxSpreadAVX512(w unsafe.Pointer)
@@ -277,13 +286,22 @@ func StreamedPoolAvgBackwardAVX512(w unsafe.Pointer)
 func PlainPoolAvgSpreadAVX512(w unsafe.Pointer)
 
 //go:noescape
+func SquarePoolAvgSpreadAVX512(w unsafe.Pointer)
+
+//go:noescape
 func StreamedPoolAvgSpreadAVX512(w unsafe.Pointer)
 
 //go:noescape
 func PlainPoolMaxAVX2(w unsafe.Pointer)
 
 //go:noescape
+func SquarePoolMaxAVX2(w unsafe.Pointer)
+
+//go:noescape
 func PlainPoolMaxArgAVX2(w unsafe.Pointer)
+
+//go:noescape
+func SquarePoolMaxArgAVX2(w unsafe.Pointer)
 
 //go:noescape
 func WidePoolMaxArgAVX2(w unsafe.Pointer)
@@ -296,6 +314,9 @@ func StreamedPoolMaxBackwardAVX2(w unsafe.Pointer)
 
 //go:noescape
 func PlainPoolMaxSpreadAVX2(w unsafe.Pointer)
+
+//go:noescape
+func SquarePoolMaxSpreadAVX2(w unsafe.Pointer)
 
 //go:noescape
 func StreamedPoolMaxSpreadAVX2(w unsafe.Pointer)
@@ -314,6 +335,9 @@ func StreamedPoolAvgBackwardAVX2(w unsafe.Pointer)
 
 //go:noescape
 func PlainPoolAvgSpreadAVX2(w unsafe.Pointer)
+
+//go:noescape
+func SquarePoolAvgSpreadAVX2(w unsafe.Pointer)
 
 //go:noescape
 func StreamedPoolAvgSpreadAVX2(w unsafe.Pointer)

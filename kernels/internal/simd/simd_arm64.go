@@ -94,7 +94,13 @@ func Tree6x16NEON(t unsafe.Pointer)
 func PlainPoolMaxNEON(w unsafe.Pointer)
 
 //go:noescape
+func SquarePoolMaxNEON(w unsafe.Pointer)
+
+//go:noescape
 func PlainPoolMaxArgNEON(w unsafe.Pointer)
+
+//go:noescape
+func SquarePoolMaxArgNEON(w unsafe.Pointer)
 
 //go:noescape
 func WidePoolMaxArgNEON(w unsafe.Pointer)
@@ -107,6 +113,9 @@ func StreamedPoolMaxBackwardNEON(w unsafe.Pointer)
 
 //go:noescape
 func PlainPoolMaxSpreadNEON(w unsafe.Pointer)
+
+//go:noescape
+func SquarePoolMaxSpreadNEON(w unsafe.Pointer)
 
 //go:noescape
 func StreamedPoolMaxSpreadNEON(w unsafe.Pointer)
@@ -125,6 +134,9 @@ func StreamedPoolAvgBackwardNEON(w unsafe.Pointer)
 
 //go:noescape
 func PlainPoolAvgSpreadNEON(w unsafe.Pointer)
+
+//go:noescape
+func SquarePoolAvgSpreadNEON(w unsafe.Pointer)
 
 //go:noescape
 func StreamedPoolAvgSpreadNEON(w unsafe.Pointer)

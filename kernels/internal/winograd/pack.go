@@ -134,9 +134,11 @@ func (j *compactPack) Do(th *threads.Thread, task int) {
 	for first := 0; first < n; first += packDepth {
 		depth := min(packDepth, n-first)
 		q.gather(th, space, o, k+first, depth)
-		for i := range depth * taps {
-			copy(tensor.Plane(u, i%taps*n+first+i/taps, width), space[i*width:])
-		}
+		q.Gemm.Pack(th, gemm.PanelGather{
+			Src: unsafe.Pointer(&space[0]), SrcRow: uintptr(4 * taps * width),
+			Dst: unsafe.Pointer(&u[first*width]), DstPanel: uintptr(4 * n * width),
+			Rows: uintptr(depth), Panels: uintptr(taps), Width: uintptr(width / 16),
+		})
 	}
 }
 

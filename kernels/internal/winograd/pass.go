@@ -63,6 +63,9 @@ func (q *pass) plan(integers bool) {
 	if !q.few() {
 		q.BlockTiles = (q.uSize + q.uSize/4) / (q.k + q.o + 32)
 	}
+	if q.grid.tiles() == 1 { // even a whole batch has few tiles
+		q.makeCompact()
+	}
 }
 
 func (q *pass) few() bool { return points*q.uSize <= fewWeights }
@@ -100,7 +103,13 @@ func (q *pass) space() int {
 	return tileScratch + offset + v.floats() + q.roundedFloats()
 }
 
-func (q *pass) bytes() int { return 4 * (points*q.uSize + tensor.Round16(q.o)) }
+func (q *pass) bytes() int {
+	planes := points
+	if q.Compact {
+		planes = q.taps * q.taps
+	}
+	return 4 * (planes*q.uSize + tensor.Round16(q.o))
+}
 
 // run computes y from x.
 func (q *pass) run(p *threads.Pool, n int, x tensor.Maps, e tensor.Epilogue, y tensor.Maps) {
