@@ -234,6 +234,10 @@ func (c *Convolution) BackwardWeights(p *Pool, x, gy Maps, cuts []int, gw, gb []
 func (c *Convolution) checkWeights(op string, n int, x Source, gy Maps, gw, gb []float32) {
 	c.checkInput(op, n, x)
 	gy.check(op, "gy", n*c.s.OutH()*c.s.OutW(), c.s.O)
+	c.checkGradients(op, gw, gb)
+}
+
+func (c *Convolution) checkGradients(op string, gw, gb []float32) {
 	tensor.Length(op, "gw", len(gw), c.s.Weights())
 	if gb != nil {
 		tensor.Length(op, "gb", len(gb), c.s.O)

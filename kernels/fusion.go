@@ -201,10 +201,33 @@ func NewPooledConvolution(c *Convolution, s Pool2D) *PooledConvolution {
 // Forward computes the pooled maps y of n examples. The other arguments are those of
 // Convolution.Forward.
 func (q *PooledConvolution) Forward(p *Pool, n int, x Maps, b []float32, relu bool, y Maps) {
+	q.ForwardArg(p, n, x, b, relu, y, nil)
+}
+
+// ForwardArg is Forward that also writes the arg of MaxPoolForward, unless that is nil.
+func (q *PooledConvolution) ForwardArg(p *Pool, n int, x Maps, b []float32, relu bool, y Maps, arg []uint8) {
 	const op = "PooledConvolution.Forward"
+	q.check(op, n, x, y, arg)
+	q.plan.Forward(p.inner(), n, x.inner(), q.conv.plain(op, p, b, relu), y.inner(), arg)
+}
+
+// Trains reports whether the plan has BackwardWeights.
+func (q *PooledConvolution) Trains() bool { return q.plan.Trains() }
+
+// BackwardWeights is MaxPoolBackward and Convolution.BackwardWeights, without storing the gradient between them.
+func (q *PooledConvolution) BackwardWeights(p *Pool, x, gy Maps, arg []uint8, cuts []int, gw, gb []float32) {
+	const op = "PooledConvolution.BackwardWeights"
+	q.check(op, tensor.LastCut(op, cuts), x, gy, arg)
+	q.conv.checkGradients(op, gw, gb)
+	q.plan.BackwardWeights(p.inner(), x.inner(), gy.inner(), arg, cuts, gw, gb)
+}
+
+func (q *PooledConvolution) check(op string, n int, x, y Maps, arg []uint8) {
 	q.conv.checkInput(op, n, Source{Maps: x})
 	y.check(op, "y", n*q.s.OutH()*q.s.OutW(), q.s.C)
-	q.plan.Forward(p.inner(), n, x.inner(), q.conv.plain(op, p, b, relu), y.inner())
+	if arg != nil {
+		tensor.Length(op, "arg", len(arg), n*q.s.ArgBytes())
+	}
 }
 
 // A Stage is one convolution of an InvertedResidual, with the activation that follows it.

@@ -7,8 +7,8 @@ import "convoy/kernels"
 //
 // A layer binds to a plain operator, which computes that layer and knows no neighbour. Only
 // rewrites (plan.go) make an operator do more or less. They replace it, or set one of its options,
-// such as a convolution's ReLU or an epilogue. forward always leaves its result in y, with one
-// exception: plan_strips.go lets a supplier hand it to the next convolution instead.
+// such as a convolution's ReLU or an epilogue. forward always leaves its result in y, with two
+// exceptions: plan_strips.go and plan_pool_stem.go leave it to the next operator instead.
 //
 // What only some operators can do is in traits, or in one of the optional interfaces of this file.
 // An interface that only one rewrite asks for is in that rewrite's file.

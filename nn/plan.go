@@ -23,6 +23,7 @@ var rewrites = []*rewrite{
 	&maskInPool,
 	&shareMoments,
 	&computeStrips,
+	&poolStem,
 	&fuseConvEpilogue,
 	&fuseInverted,
 	&fuseConvPool,

@@ -12,7 +12,7 @@
 //	sparse.go       how float32 skips the zeros after a ReLU
 //	padding.go      and those above and below the image
 //	inverted*.go    for inference: inverted residual blocks, in strips of rows
-//	pooled.go       for inference: a stem and its max pooling, in strips of rows
+//	pooled.go       a stem and its max pooling, in strips of rows
 package direct
 
 import (

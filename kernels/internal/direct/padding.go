@@ -109,5 +109,6 @@ func (g *weightGradient) clippedPanel(b *weightBlock, q split.PixelPiece, o, wid
 		g.call.gy.Load(b.l.th, to.From(example*pixels), strip)
 		strip.Pixel += g.s.OutH() * q.Width
 	}
+	b.loaded = strips.Strip{}
 	return to.At(0, 0), uintptr(4 * width)
 }

@@ -18,6 +18,8 @@ type PooledConvolution struct {
 
 	// The state of the current call.
 	x, y     tensor.Maps
+	arg      []uint8
+	gradient pooling.MaxGradient
 	epilogue tensor.Epilogue
 	bands    split.Partition // divides an example's pooled rows among tasks
 }
@@ -41,7 +43,7 @@ func NewPooledConvolution(c *Plan, s pooling.Shape) *PooledConvolution {
 	return &PooledConvolution{conv: c, s: s, Rows: max(1, stripFloats/(s.StrideH*s.W*s.C))}
 }
 
-func (q *PooledConvolution) Forward(p *threads.Pool, n int, x tensor.Maps, e tensor.Epilogue, y tensor.Maps) {
+func (q *PooledConvolution) Forward(p *threads.Pool, n int, x tensor.Maps, e tensor.Epilogue, y tensor.Maps, arg []uint8) {
 	if n == 0 {
 		return
 	}
@@ -49,12 +51,23 @@ func (q *PooledConvolution) Forward(p *threads.Pool, n int, x tensor.Maps, e ten
 		strip := floats.Aligned(((q.Rows-1)*q.s.StrideH + q.s.KH) * q.s.W * q.s.C)
 		q.threads = append(q.threads, pooledThread{strip: strip})
 	}
-	q.x, q.y, q.epilogue, q.bands = x, y, e, split.Partition{N: q.s.OutH(), Parts: 1}
+	q.x, q.y, q.arg, q.epilogue, q.bands = x, y, arg, e, split.Partition{N: q.s.OutH(), Parts: 1}
 	if p.Threads() > 1 {
 		q.bands.Parts = p.Parts(n, q.s.OutH())
 	}
 	p.Run(n*q.bands.Parts, (*pooledJob)(q))
-	q.x, q.y, q.epilogue = tensor.Maps{}, tensor.Maps{}, tensor.Epilogue{}
+	q.x, q.y, q.arg, q.epilogue = tensor.Maps{}, tensor.Maps{}, nil, tensor.Epilogue{}
+}
+
+// Trains reports whether q has BackwardWeights. Its pieces must be whole rows.
+func (q *PooledConvolution) Trains() bool { return q.s.SpreadsRows() && q.s.W <= split.Piece }
+
+// BackwardWeights takes the gradient of the pooled maps, and spreads it piece by piece.
+func (q *PooledConvolution) BackwardWeights(p *threads.Pool, x, gy tensor.Maps, arg []uint8, cuts []int, gw, gb []float32) {
+	q.gradient = pooling.MaxGradient{Shape: q.s, Gy: gy, Arg: arg}
+	spread := strips.Input{Maps: tensor.Maps{V: gy.V}, Formula: &q.gradient} // without a pitch, nothing is prefetched
+	q.conv.Backward(p, cuts[len(cuts)-1], strips.Input{Maps: x}, spread, cuts, gw, gb, strips.Sink{}, false)
+	q.gradient = pooling.MaxGradient{}
 }
 
 // A pooledJob computes a band of one example per task.
@@ -78,7 +91,11 @@ func (j *pooledJob) Do(th *threads.Thread, task int) {
 		}
 		part := *s
 		part.H, part.PadH = end-top, top+s.PadH-row*s.StrideH
-		pooling.MaxRows(th, part, n, tensor.Maps{V: t.strip, Pitch: s.C}, q.y.From((example*s.OutH()+row)*s.OutW()))
+		pixel, arg := (example*s.OutH()+row)*s.OutW(), q.arg
+		if arg != nil {
+			arg = arg[pixel*s.C:]
+		}
+		pooling.MaxRows(th, part, n, tensor.Maps{V: t.strip, Pitch: s.C}, q.y.From(pixel), arg)
 	}
 }
 

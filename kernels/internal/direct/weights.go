@@ -104,11 +104,12 @@ type weightBlock struct {
 	tiles               split.Tiling // divides a run into the micro-kernel's tiles
 	end                 int          // the pixel behind the task's last
 	l                   *local
-	x, gy               []float32   // gathered operands of a piece: gy has one panel
-	held                tensor.Maps // all gradients of a piece, if the task computes backward-data too
-	data                []float32   // scratch memory for backward-data
-	sums                []float32   // [panel][row][run][cols] and, if bias, [panel][cols]
-	tile                *gemm.Tile  // the tile that carries the prefetches
+	x, gy               []float32    // gathered operands of a piece: gy has one panel
+	loaded              strips.Strip // that a formula has left in gy
+	held                tensor.Maps  // all gradients of a piece, if the task computes backward-data too
+	data                []float32    // scratch memory for backward-data
+	sums                []float32    // [panel][row][run][cols] and, if bias, [panel][cols]
+	tile                *gemm.Tile   // the tile that carries the prefetches
 	span, spans         int
 	masked, carry       []float32            // if sparse: the inputs under a kernel row, and a span's partial sums within a K block
 	offsets             [split.Piece]uintptr // if sparse: the byte offset of each pixel's inputs
@@ -292,7 +293,9 @@ func (g *weightGradient) addBias(b *weightBlock, q split.PixelPiece) {
 	t.ARow, t.CRow, t.InitRow = 4*16, 4*16, 4*16
 	for o := 0; o < b.outputs; {
 		rows := min(max((b.outputs-o)/16, 1), g.gemm.Rows)
-		if g.loadsPanels() {
+		if b.outputs-o <= g.gemm.Cols {
+			rows = tensor.Round16(b.outputs-o) / 16
+		} else if g.loadsPanels() {
 			rows = min(rows, g.gemm.Cols/16)
 		}
 		t.A, t.AStep = g.panel(b, q, o, 16*rows, 1)

@@ -159,11 +159,14 @@ func (g *weightGradient) gradients(b *weightBlock, q split.PixelPiece, o int) te
 // densePanel is panel without gaps between the pixels.
 func (g *weightGradient) densePanel(b *weightBlock, q split.PixelPiece, o, width int) (unsafe.Pointer, uintptr) {
 	switch gy, n := g.gradients(b, q, o), q.Pixels(); {
-	case g.loadsPanels(): // whole vectors, also if they begin before the panel
-		end := b.output + min(o+width, b.outputs)
-		first := min(b.output+o, max(end-tensor.VectorGroup, 0))
-		g.call.gy.Load(b.l.th, tensor.Maps{V: b.gy, Pitch: end - first}, strips.Strip{Pixel: q.P, Pixels: n, Channel: first, Channels: end - first})
-		return unsafe.Pointer(&b.gy[b.output+o-first]), uintptr(4 * (end - first))
+	case g.loadsPanels():
+		if s := (strips.Strip{Pixel: q.P, Pixels: n, Channel: b.output + o, Channels: min(width, b.outputs-o)}); s != b.loaded {
+			if s.Channels < width && b.loaded.Pixels == 0 { // subnormal numbers in the last columns would be slow
+				clear(b.gy[:split.Piece*width])
+			}
+			g.call.gy.Load(b.l.th, tensor.Maps{V: b.gy, Pitch: width}, s)
+			b.loaded = s
+		}
 	case !gy.Holds(n, width): // elsewhere, columns without an output read what follows
 		for i := range n {
 			tensor.PackRow(tensor.Plane(b.gy, i, width), gy.V[i*gy.Pitch:], b.outputs-o, 1)

@@ -211,12 +211,3 @@ func (j *job) clearMargins(a *windows, n, oh int) {
 		empty(h1, 0, (s.H-h1)*s.W)
 	}
 }
-
-// MaxRows computes the first rows of one example's max pooling on the calling thread.
-func MaxRows(th *threads.Thread, s Shape, rows int, x, y tensor.Maps) {
-	j := job{s: s, in: x, out: y, op: Max, outW: s.OutW()}
-	j.chooseLoop()
-	for row := range rows {
-		j.windowsRow(&spaces.Of(th).windows, 0, row)
-	}
-}
