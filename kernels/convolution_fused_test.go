@@ -54,7 +54,7 @@ func TestForwardFused(t *testing.T) {
 }
 
 func checkForwardFused(t *testing.T, s Conv, kind FusedKind, i int, divided bool) {
-	if s.inner().GroupCount() > 1 && !s.inner().Depthwise() || s.FLOPs() > 210e3 {
+	if s.FLOPs() > 210e3 {
 		return
 	}
 	z, pixels := kerneltest.Noise(i), s.OutH()*s.OutW()

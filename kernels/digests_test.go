@@ -87,6 +87,9 @@ var pinnedNetworks = []struct {
 }{
 	{"direct", "direct", nn.Chain{stem, nn.Conv{Out: 35, Kernel: 3, Stride: 2, Pad: 1}, head}, "d3a6d76e46c0", "a16671df7f69"},
 	{"grouped", "direct", nn.Chain{nn.Conv{Out: 18, Kernel: 1}, nn.Conv{Out: 34, Kernel: 3, Groups: 2}, head}, "d85f44c57e19", "c966122ecbaf"},
+	{"narrow groups", "direct", nn.Chain{wide, nn.BatchNorm{}, nn.ReLU{}, nn.Conv{Out: 48, Kernel: 3, Stride: 2, Pad: 1, Groups: 12}, nn.BatchNorm{}, nn.SiLU{}, head}, "3e323dfe708f", "c08a21f21441"},
+	{"depth multiplier", "direct", nn.Chain{stem, nn.Conv{Out: 3 * channels, Kernel: 3, Pad: 1, Groups: channels}, head}, "39558f58d990", "a4c961024ef5"},
+	{"grouped Winograd", "Winograd F(4×4,3×3)", nn.Chain{nn.Conv{Out: 64, Kernel: 1}, nn.Conv{Out: 68, Kernel: 3, Pad: 1, Groups: 4}, head}, "c665963d278b", "7a3f7d746f41"},
 	{"pointwise", "1×1", nn.Chain{stem, nn.Conv{Out: 67, Kernel: 1}, head}, "002d8e1f4261", "d4ed0b7c6398"},
 	{"sparse inputs", "1×1", nn.Chain{nn.Conv{Out: 64, Kernel: 3}, nn.ReLU{}, nn.Conv{Out: 128, Kernel: 1}, head}, "9cbe3e5ce5c9", "cefcd056582b"},
 	{"depthwise", "depthwise", nn.Chain{stem, depthwise, head}, "3c118de347ca", "b9be387e77f0"},

@@ -31,6 +31,7 @@
 // This package has the API and chooses the algorithms, which are packages below internal:
 //
 //	direct       the tiled convolution (implicit GEMM), also 1×1; inverted residual blocks
+//	interleaved  narrow groups, depth multipliers and few outputs, several in each vector
 //	depthwise    convolutions with a group for each channel
 //	winograd     F(4×4,3×3) and F(2×2,5×5)
 //	lanes        16 images in the lanes of the vectors

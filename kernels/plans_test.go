@@ -16,6 +16,7 @@ func TestPlansAllocateNothing(t *testing.T) {
 		squareConv(3, 9, 20, 3, 2, 1),
 		squareConv(16, 6, 33, 1, 1, 0),
 		squareConv(5, 6, 40, 5, 1, 2),
+		squareConv(2, 30, 2, 5, 1, 2),
 		{C: 10, H: 6, W: 6, O: 34, KH: 3, KW: 3, StrideH: 1, StrideW: 1, Groups: 2},
 		{C: 20, H: 6, W: 6, O: 20, KH: 3, KW: 3, StrideH: 2, StrideW: 2, Groups: 20},
 	} {

@@ -105,6 +105,10 @@ func TestStrips(t *testing.T) {
 		{s: squareConv(20, 8, 36, 3, 2, 1), cuts: []int{0, 2, 2}, kind: FusedLeaky, groups: 4, gap: 1},
 		{s: squareConv(17, 7, 6, 1, 2, 1), cuts: []int{0, 1, 3}, kind: FusedReLU},
 		{s: squareConv(7, 6, 33, 3, 1, 0), cuts: []int{0, 9}, kind: FusedReLU, add: true},
+		{s: groupedConv(6, 46, 3, 1, 1, 3), cuts: []int{0, 1}, kind: FusedReLU}, // has samples
+		{s: groupedConv(20, 7, 40, 3, 2, 5), cuts: []int{0, 1, 3}, kind: FusedSiLU, gap: 3, add: true},
+		{s: groupedConv(16, 5, 32, 3, 1, 16), cuts: []int{0, 2}, kind: FusedReLU6},
+		{s: squareConv(1, 46, 1, 5, 1, 2), cuts: []int{0, 1}, kind: FusedReLU, add: true}, // in bands
 		{s: depthwise, cuts: []int{0, 2, 3}, kind: FusedReLU6},
 		{s: depthwise, cuts: []int{0, 11}, kind: FusedSiLU}, // threads divide the channels of uneven pieces
 	} {

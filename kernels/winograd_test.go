@@ -296,7 +296,7 @@ func referenceWinogradBackwardWeights(s Conv, x, gy Maps, cuts []int, gw, gb []f
 
 // The transform of the outputs adds a shortcut as a second pass does, also at the edges.
 func TestWinogradFused(t *testing.T) {
-	for i, s := range []Conv{squareConv(16, 7, 48, 3, 1, 1), squareConv(16, 5, 16, 5, 1, 2), squareConv(17, 4, 16, 3, 1, 1)} {
+	for i, s := range []Conv{squareConv(16, 7, 48, 3, 1, 1), squareConv(16, 5, 16, 5, 1, 2), squareConv(17, 4, 27, 3, 1, 1), groupedConv(8, 3, 72, 3, 1, 4)} {
 		z, pixels, p := kerneltest.Noise(i), 2*s.OutH()*s.OutW(), newPool(t, 1+i)
 		l := newLayer(&z, s, FusedKind((i+1)%2))
 		x, shortcut, before := maps(z.Floats, 2*s.H*s.W, s.C, 0), maps(z.Sparse, pixels, s.O, i), maps(z.Floats, pixels, s.O, 3)

@@ -18,6 +18,9 @@ import (
 // the more the halves gain. A single thread gains only that their maps are smaller.
 var halfProducts = [...]int{2048, 2048, 512, 512, 256} // by the team's threads; the last is for all above
 
+// If weights and gradients fit into an L3 cache, two threads gain from halves with far fewer.
+const mediumParams, mediumProducts = 3 << 20, 64
+
 // pieceProducts is the same for a piece of a forward pass.
 const pieceProducts = 1024
 
@@ -46,7 +49,11 @@ func (n *Net) nodes(examples, microBatches, threads, macs int, streamed bool) in
 	nodes := 1
 	for ; nodes < microBatches; nodes *= 2 {
 		half, team := examples/(2*nodes), threads/nodes
-		pays := half*macs >= halfProducts[min(team, len(halfProducts)-1)]*n.params && 2*nodes <= max(4*threads, 8)
+		products := halfProducts[min(team, len(halfProducts)-1)]
+		if team == 2 && n.params <= mediumParams {
+			products = mediumProducts
+		}
+		pays := half*macs >= products*n.params && 2*nodes <= max(4*threads, 8)
 		if n.small() {
 			pays = nodes < threads || half >= smallExamples && nodes < smallNodes
 		}

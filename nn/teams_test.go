@@ -39,7 +39,8 @@ func TestNodesOfABatch(t *testing.T) {
 		{"a streamed gradient has one for each team", 128, 32, 128, 8, 2, true, 2},
 		{"also with an odd number of threads", 128, 32, 128, 8, 5, true, 4},
 		{"a micro-batch is never divided", 128, 32, 128, 2, 16, false, 2},
-		{"too few products for each weight", 128, 4, 32, 8, 2, false, 1},
+		{"two threads need few products for weights that the cache holds", 128, 4, 32, 8, 2, false, 2},
+		{"too few products for each weight", 640, 4, 32, 8, 2, false, 1},
 		{"but enough for large teams", 128, 4, 64, 8, 16, false, 2},
 	} {
 		net := convolutions(t, c.width, c.side)

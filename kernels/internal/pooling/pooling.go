@@ -114,10 +114,6 @@ func (j *job) chooseLoop() {
 	case j.op == AvgBackward && j.s.tiles():
 		j.op = AvgSpread
 	}
-	squares := j.s.KH == 2 && j.s.KW == 2 && j.s.PadH == 0 && j.s.PadW == 0
-	if squares && j.variant == plain && !j.add && !j.gathers() && j.op != Avg {
-		j.variant = square
-	}
 }
 
 func (j *job) gathers() bool { return j.op == MaxBackward || j.op == AvgBackward }
@@ -187,7 +183,7 @@ func (j *job) windowsRow(a *windows, n, oh int) {
 		if j.arg != nil {
 			a.arg, a.argStep = unsafe.Pointer(&j.arg[pixel*argStep]), uintptr(argStep)
 		}
-		a.apply(j.op, j.variant)
+		a.apply(j.op, a.variant(j.op, j.variant))
 		ow += run
 	}
 }

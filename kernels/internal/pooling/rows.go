@@ -37,17 +37,14 @@ func (g *MaxGradient) Fill(th *threads.Thread, dst tensor.Maps, s strips.Strip) 
 		rows, covered := 1, 0
 		if oh < outH {
 			rows, covered = min(g.KH-kh, (s.Pixels-done)/g.W), outW*g.KW
-			pixel, loop := (row/g.H*outH+oh)*outW, plain
+			pixel := (row/g.H*outH + oh) * outW
 			*a = windows{
 				x: dst.At(done, 0), xCol: pitch, xSeg: pitch * uintptr(g.W-g.KW), xStep: pitch * uintptr(g.KW),
 				y: g.Gy.At(pixel, s.Channel), yStep: uintptr(4 * g.Gy.Pitch),
 				arg: unsafe.Pointer(&g.Arg[pixel*g.C+s.Channel]), argStep: uintptr(g.C),
 				rows: rows, cols: g.KW, pixels: outW, n: s.Channels, k: int32(kh * g.KW), kCol: 1,
 			}
-			if rows == 2 && g.KW == 2 {
-				loop = square
-			}
-			a.apply(MaxSpread, loop)
+			a.apply(MaxSpread, a.variant(MaxSpread, plain))
 		}
 		for range rows {
 			for column := covered; column < g.W; column++ {

@@ -73,6 +73,14 @@ func genericLoops() (all poolingVectors) {
 	return all
 }
 
+// variant returns square in place of v, if a loop that visits whole windows can take it.
+func (w *windows) variant(op Op, v variant) variant {
+	if v == plain && op != Avg && w.rows == 2 && w.cols == 2 && w.kSeg == 0 && w.add == 0 {
+		return square
+	}
+	return v
+}
+
 // apply computes w with the active loop.
 func (w *windows) apply(op Op, v variant) { loops.Active()[op][v](w) }
 

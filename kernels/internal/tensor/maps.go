@@ -47,8 +47,7 @@ func (m Maps) CopyTo(dst Maps, pixels, c int) {
 	}
 }
 
-// VectorGroup is the unit of the generated loops, which compute a multiple of
-// it. The generic version computes the rest of a row, with the same bits.
+// VectorGroup is the floats of the widest vector, to which packed operands are padded.
 const VectorGroup = 16
 
 // Round16 returns n rounded up to whole VectorGroups.
