@@ -136,10 +136,7 @@ func squares(n int) iter.Seq2[int, int] {
 // GatherColumns copies n rows of some columns, pitch apart in src, to contiguous rows in dst.
 func GatherColumns(dst []float32, columns int, src []float32, pitch, n int) {
 	for k := range n {
-		to, from := dst[k*columns:][:columns], src[k*pitch:][:columns]
-		for i := range to {
-			to[i] = from[i]
-		}
+		copy(dst[k*columns:][:columns], src[k*pitch:])
 	}
 }
 

@@ -26,7 +26,7 @@ func (l *backwardJob) Do(th *threads.Thread, task int) {
 		t.gy, t.g = s.gOut, s.grad
 		t.gy.v, t.g.v = space[:small], space[small:small+large]
 		if i == len(l.stages)-1 {
-			t.gy.move(&t.blocks, 0, &l.groups[task], l.jobs.gy, true)
+			t.gy.move(&t.blocks, 0, &l.groups[task], l.jobs.gy, noExample[:], true)
 		}
 		b := lanePass{stage: s, local: t, group: task}
 		b.weights()

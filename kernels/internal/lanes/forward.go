@@ -14,11 +14,11 @@ type forwardJob Plan
 func (l *forwardJob) Do(th *threads.Thread, task int) {
 	g := &l.groups[task]
 	t := locals.Of(th)
-	l.stages[0].in.move(&t.blocks, task, g, l.jobs.x, true)
+	l.stages[0].in.move(&t.blocks, task, g, l.jobs.x, noExample[:], true)
 	for _, s := range l.stages {
 		s.forward(t, task, th.Space(s.forwardSpace()))
 	}
-	l.out.move(&t.blocks, task, g, l.jobs.y, false)
+	l.out.move(&t.blocks, task, g, l.jobs.y, th.Space(l.out.floats()), false)
 }
 
 // forwardSpace returns the scratch floats that forward needs, for sums that wait for their

@@ -189,7 +189,7 @@ func (l *Plan) reserve(p *threads.Pool) {
 		}
 	}
 	l.out.reserve(groups)
-	space := 0
+	space := l.out.floats()
 	for _, s := range l.stages {
 		space = max(space, s.forwardSpace())
 	}

@@ -80,32 +80,38 @@ func (l *Plan) divide(cuts []int) {
 	}
 }
 
+// noExample is only read.
+var noExample [laneFloats]float32
+
 // move copies a group's examples from v, [N][c][h][w], to the maps, without their padding, and sets
-// lanes without an example to zero. Unless load is set it copies them back, and skips those lanes.
-func (m *laneMaps) move(b *laneBlocks, group int, g *laneGroup, v []float32, load bool) {
+// lanes without an example to zero. Unless load is set it copies them back. absent stands for a missing
+// example: noExample for a load, and else scratch memory.
+func (m *laneMaps) move(b *laneBlocks, group int, g *laneGroup, v, absent []float32, load bool) {
 	rows, width := m.c*m.h, m.w
 	if m.padH == 0 && m.padW == 0 {
 		rows, width = 1, m.c*m.h*m.w // the rows are contiguous
 	}
 	for l := 0; l < lane; l += 4 {
-		e := [4]int(g[l : l+4])
-		whole := width / 4 * 4
-		if min(e[0], e[1], e[2], e[3]) < 0 {
-			whole = 0
+		e := [4][]float32{absent, absent, absent, absent}
+		for i, example := range g[l : l+4] {
+			if example >= 0 {
+				e[i] = v[example*rows*width:]
+			}
 		}
+		whole := width / 4 * 4
 		if whole > 0 {
-			m.moveBlocks(b, group, l, e, v, rows, width, load)
+			m.moveBlocks(b, group, l, &e, rows, width, load)
 		}
 		if whole < width {
-			m.moveSingly(group, l, e, v, rows, width, whole, load)
+			m.moveSingly(group, l, &e, rows, width, whole, load)
 		}
 	}
 }
 
 // moveBlocks moves the whole blocks of 4 pixels of the rows of 4 examples e,
 // which are in the lanes from first on.
-func (m *laneMaps) moveBlocks(b *laneBlocks, group, first int, e [4]int, v []float32, rows, width int, load bool) {
-	size, f := m.c*m.h*m.w, loops.Active().laneSave
+func (m *laneMaps) moveBlocks(b *laneBlocks, group, first int, e *[4][]float32, rows, width int, load bool) {
+	f := loops.Active().laneSave
 	if load {
 		f = loops.Active().laneLoad
 	}
@@ -118,27 +124,23 @@ func (m *laneMaps) moveBlocks(b *laneBlocks, group, first int, e [4]int, v []flo
 	for c := 0; c < rows; c += perPlane {
 		b.lanes = moved(m.at(group, c/perPlane, 0, 0), 4*first)
 		for i, example := range e {
-			b.examples[i] = unsafe.Pointer(&v[example*size+c*width])
+			b.examples[i] = unsafe.Pointer(&example[c*width])
 		}
 		f(b)
 	}
 }
 
 // moveSingly moves the pixels of each row from column from on, one by one.
-func (m *laneMaps) moveSingly(group, first int, e [4]int, v []float32, rows, width, from int, load bool) {
-	size := m.c * m.h * m.w
+func (m *laneMaps) moveSingly(group, first int, e *[4][]float32, rows, width, from int, load bool) {
 	for r := range rows {
 		at := m.at(group, r/m.h, r%m.h, 0)
 		for i, example := range e {
 			for x := from; x < width; x++ {
 				p := isa.At(at, uintptr(x*laneBytes), first+i)
-				switch {
-				case load && example < 0:
-					*p = 0
-				case load:
-					*p = v[example*size+r*width+x]
-				case example >= 0:
-					v[example*size+r*width+x] = *p
+				if load {
+					*p = example[r*width+x]
+				} else {
+					example[r*width+x] = *p
 				}
 			}
 		}
