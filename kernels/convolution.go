@@ -19,7 +19,7 @@ import (
 // time and memory, however large the layer: jobs are checked by planning their networks.
 //
 // All algorithms read and write maps in NHWC order and weights in PyTorch's order
-// [O][C / Groups][KH][KW]. x has a pitch of C unless the kernel is 1×1 or depthwise. y, gy and gx may be
+// [O][C / Groups][KH][KW]. x has a pitch of C unless the kernel is 1×1. y, gy and gx may be
 // windows of wider maps. The package of each algorithm says how it rounds sums.
 type Convolution struct {
 	s         Conv
@@ -249,7 +249,7 @@ func (c *Convolution) checkInput(op string, n int, x Source) {
 	if !x.Stored() && !c.algorithm.Strips() {
 		panic("kernels: " + op + ": the algorithm " + c.Algorithm() + " needs an x that is stored")
 	}
-	if c.s.KH*c.s.KW > 1 && x.Stored() && x.Pitch != c.s.C && !c.s.inner().Depthwise() {
+	if c.s.KH*c.s.KW > 1 && x.Stored() && x.Pitch != c.s.C {
 		panic(fmt.Sprintf("kernels: %s: x has a pitch of %d, want only its %d channels under a kernel of %d×%d",
 			op, x.Pitch, c.s.C, c.s.KH, c.s.KW))
 	}

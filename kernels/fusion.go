@@ -74,18 +74,16 @@ func (c *Convolution) BackwardStrips(p *Pool, x, gy Source, cuts []int, gw, gb [
 	if gx.V != nil {
 		c.checkData(op, n, gy.Maps, gx.Maps)
 	}
-	if !g.Stored() && (!c.Strips() || overlap(gy.Maps, gx.Maps, c.s.O, c.s.C)) {
+	if !g.Stored() && (!c.Strips() || overlap(gy.V, gx.V)) {
 		g = strips.Input{Maps: g.Store.Store(p.inner())}
 	}
 	c.algorithm.Backward(p.inner(), n, x.inner(), g, cuts, gw, gb, gx.inner(), add)
 }
 
-// overlap reports whether two maps of some channels may share memory. They do not if a is a window
-// behind b in the same maps.
-func overlap(a, b Maps, aChannels, bChannels int) bool {
-	distance := int(uintptr(unsafe.Pointer(unsafe.SliceData(a.V)))-uintptr(unsafe.Pointer(unsafe.SliceData(b.V)))) / 4
-	behind := a.Pitch == b.Pitch && distance >= bChannels && distance+aChannels <= a.Pitch
-	return !behind && distance < len(b.V) && -distance < len(a.V)
+// overlap reports whether two slices share memory.
+func overlap(a, b []float32) bool {
+	first, second := uintptr(unsafe.Pointer(unsafe.SliceData(a))), uintptr(unsafe.Pointer(unsafe.SliceData(b)))
+	return first < second+uintptr(4*len(b)) && second < first+uintptr(4*len(a))
 }
 
 // Compact prepares c for calls of Forward with few examples and weights that do not change. It may

@@ -27,7 +27,6 @@ var rewrites = []*rewrite{
 	&fuseConvEpilogue,
 	&fuseInverted,
 	&fuseConvPool,
-	&filterWindow,
 	&joinDense,
 	&compactWeights,
 }
