@@ -45,7 +45,7 @@ func onWindows(t *testing.T, p *Pool, c, gap int) (results []float32) {
 	if c > 1 {
 		d := NewConvolution(depthwiseConv(c, side, side, 3, 1, 1), false)
 		d.Pack(p, random.Floats(9*c), true)
-		check("depthwise", func(y Maps) { d.Forward(p, 1, x, nil, true, y) })
+		check("depthwise", func(y Maps) { d.Forward(p, 1, Maps{x.floats(pixels, c), c}, nil, true, y) })
 		check("depthwise backward", func(gx Maps) { d.BackwardData(p, 1, x, gx, true) })
 	}
 	return results

@@ -106,7 +106,8 @@ func (f *file) nextData() []byte {
 		if string(kind) != "IDAT" {
 			return nil
 		}
-		if f.data = rest; len(body) > 0 {
+		f.data = rest
+		if len(body) > 0 {
 			return body
 		}
 	}
