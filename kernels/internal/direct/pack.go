@@ -61,6 +61,10 @@ func (c *Correlation) packPanel(th *threads.Thread, panel []float32, o, width in
 		c.gemm.TransposeTo(th, present, c.channels, w[o*c.weights.output:], c.weights.output, panel, width)
 		return
 	}
+	if c.kh*c.kw == 1 && c.weights.output == 1 { // backward-data of a 1×1 kernel
+		c.gemm.GatherPanel(th, panel, tensor.Maps{V: w[o:], Pitch: c.weights.channel}, c.channels, present, width)
+		return
+	}
 	if c.contiguous() {
 		c.transposePanel(th, panel, o, width)
 		return
