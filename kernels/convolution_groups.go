@@ -120,9 +120,10 @@ func (g *separateGroups) backward(p *threads.Pool, i int) {
 
 func (*separateGroups) Strips() bool { return false }
 
-// Fuses holds only for an algorithm without strips, because one with strips may leave a shortcut to its sink.
+// Fuses always asks for a shortcut too, because without strips no sink can add it.
 func (g *separateGroups) Fuses(e tensor.Epilogue) bool {
-	return !g.groups[0].Strips() && g.groups[0].Fuses(e)
+	e.Shortcut.V = []float32{}
+	return g.groups[0].Fuses(e)
 }
 
 func (g *separateGroups) Compact() {
