@@ -27,6 +27,12 @@ func TestElementsAllocateNothing(t *testing.T) {
 			"average pooling": func() { AvgPoolForward(p, s, n, x, y); AvgPoolBackward(p, s, n, y, x, false) },
 			"ReLU":            func() { ReLUForward(p, ins, c, x, x); ReLUBackward(p, ins, c, x, x, x) },
 			"copies":          func() { AddMaps(p, outs, c, y, x); CopyMaps(p, outs, c, y, x) },
+			"channels": func() {
+				MultiplyMaps(p, ins, c, x, x, x)
+				ShuffleChannels(p, ins, c, 2, x, x)
+				SumChannels(p, c, x, planes[:ins])
+				BroadcastChannels(p, c, planes[:ins], x)
+			},
 			"transposition": func() {
 				NCHWToMaps(p, n, c, s.H*s.W, planes, x)
 				MapsToNCHW(p, n, c, s.H*s.W, x, planes)

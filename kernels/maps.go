@@ -33,6 +33,15 @@ func AddMaps(p *Pool, pixels, c int, x, sum Maps) {
 	elementwise.AddMaps(p.inner(), pixels, c, x.inner(), sum.inner())
 }
 
+// MultiplyMaps computes y = x·factors for c channels of each pixel. y may be x.
+func MultiplyMaps(p *Pool, pixels, c int, x, factors, y Maps) {
+	const op = "MultiplyMaps"
+	x.check(op, "x", pixels, c)
+	factors.check(op, "factors", pixels, c)
+	y.check(op, "y", pixels, c)
+	elementwise.Run(p.inner(), elementwise.OpMultiply, pixels, c, x.inner(), factors.inner(), y.inner())
+}
+
 // CopyMaps copies c channels of each pixel of x to y.
 func CopyMaps(p *Pool, pixels, c int, x, y Maps) {
 	const op = "CopyMaps"

@@ -29,6 +29,7 @@ type Op int
 
 const (
 	OpAdd Op = 2*(Activations-1) + iota
+	OpMultiply
 	OpCopy
 	OpDropout
 	OpDivide
@@ -56,6 +57,7 @@ func genericElements() elementVectors {
 		OpCopy:                genericCopy,
 		OpDivide:              genericDivide,
 		OpDropout:             genericDropout,
+		OpMultiply:            func(r *Rows) { r.each(func(x, factor float32) float32 { return x * factor }) },
 		OpUpdate:              func(r *Rows) { genericUpdate(r, false, false, false) },
 		OpUpdateDecay:         func(r *Rows) { genericUpdate(r, false, true, false) },
 		OpUpdateMomentum:      func(r *Rows) { genericUpdate(r, true, false, false) },

@@ -19,6 +19,7 @@ func init() {
 	Loops[isa.NEON][2*(ScaledTanh-ReLU)] = isa.Typed[Rows](simd.ScaledTanhRowsNEON)
 	Loops[isa.NEON][2*(ScaledTanh-ReLU)+1] = isa.Typed[Rows](simd.ScaledTanhBackwardRowsNEON)
 	Loops[isa.NEON][OpAdd] = isa.Typed[Rows](simd.AddRowsNEON)
+	Loops[isa.NEON][OpMultiply] = isa.Typed[Rows](simd.MultiplyRowsNEON)
 	Loops[isa.NEON][OpCopy] = isa.Typed[Rows](simd.CopyRowsNEON)
 	Loops[isa.NEON][OpDropout] = isa.Typed[Rows](simd.DropoutRowsNEON)
 	Loops[isa.NEON][OpDivide] = isa.Typed[Rows](simd.DivideRowsNEON)

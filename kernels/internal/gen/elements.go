@@ -25,6 +25,7 @@ func elements(w *writer) {
 		emitAt(index+" + 1", f.name+"Backward", "xgy", 2, func(k *rowsKernel) func(u int) { return k.activateBackward(&f) })
 	}
 	emit("Add", "xgy", 4, (*rowsKernel).plus)
+	emit("Multiply", "xgy", 4, (*rowsKernel).times)
 	emit("Copy", "xy", 4, (*rowsKernel).duplicate)
 	emit("Dropout", "xgy", 4, (*rowsKernel).dropout)
 	emit("Divide", "xy", 2, (*rowsKernel).divide)
@@ -155,6 +156,16 @@ func (k *rowsKernel) plus() func(u int) {
 	return func(u int) {
 		k.part.load(v, k.vectorOf(k.g, u))
 		k.part.addMem(v, v, k.vectorOf(k.x, u), t)
+		k.part.store(v, k.vectorOf(k.y, u))
+	}
+}
+
+func (k *rowsKernel) times() func(u int) {
+	v, factor := k.vector(), k.vector()
+	return func(u int) {
+		k.part.load(v, k.vectorOf(k.x, u))
+		k.part.load(factor, k.vectorOf(k.g, u))
+		k.mulv(v, v, factor)
 		k.part.store(v, k.vectorOf(k.y, u))
 	}
 }

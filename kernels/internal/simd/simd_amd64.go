@@ -34,6 +34,9 @@ func ScaledTanhBackwardRowsAVX512(r unsafe.Pointer)
 func AddRowsAVX512(r unsafe.Pointer)
 
 //go:noescape
+func MultiplyRowsAVX512(r unsafe.Pointer)
+
+//go:noescape
 func CopyRowsAVX512(r unsafe.Pointer)
 
 //go:noescape
@@ -92,6 +95,9 @@ func ScaledTanhBackwardRowsAVX2(r unsafe.Pointer)
 
 //go:noescape
 func AddRowsAVX2(r unsafe.Pointer)
+
+//go:noescape
+func MultiplyRowsAVX2(r unsafe.Pointer)
 
 //go:noescape
 func CopyRowsAVX2(r unsafe.Pointer)

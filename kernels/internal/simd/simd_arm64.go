@@ -34,6 +34,9 @@ func ScaledTanhBackwardRowsNEON(r unsafe.Pointer)
 func AddRowsNEON(r unsafe.Pointer)
 
 //go:noescape
+func MultiplyRowsNEON(r unsafe.Pointer)
+
+//go:noescape
 func CopyRowsNEON(r unsafe.Pointer)
 
 //go:noescape
