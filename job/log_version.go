@@ -56,6 +56,8 @@ var layerVersions = map[string]versions{
 	"hard_swish": {first: 3}, "hard_sigmoid": {first: 3}, "squeeze_excite": {first: 3},
 	"stochastic_depth": {first: 3}, "layernorm": {first: 3}, "layer_scale": {first: 3},
 	"attention": {first: 5}, "position_embedding": {first: 5}, "token_pool": {first: 5}, "standardized_linear": {first: 5},
+	"concat": {first: 8}, "slice": {first: 8}, "channel_shuffle": {first: 8}, "gate": {first: 8},
+	"channel_dropout": {first: 8}, "unflatten": {first: 8}, "offset": {first: 8},
 }
 
 // derivedVersions has the fields of Recipe that come from the data set, the network or the release.

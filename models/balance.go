@@ -153,8 +153,8 @@ func canBalance(net *nn.Net) error {
 		if l.Type == "batchnorm" || l.Type == "groupnorm" || l.Type == "layernorm" || l.MACs > 0 && !tensors[l.Name+".bias"] {
 			return fmt.Errorf("init %s is for networks with biases and without normalisation: choose %s or %s", job.InitBalanced, job.InitAuto, job.InitHe)
 		}
-		if l.Type == "squeeze_excite" {
-			return fmt.Errorf("init %s is for networks without squeeze_excite: choose %s or %s", job.InitBalanced, job.InitAuto, job.InitHe)
+		if l.Type == "squeeze_excite" || l.Type == "gate" {
+			return fmt.Errorf("init %s is for networks without %s: choose %s or %s", job.InitBalanced, l.Type, job.InitAuto, job.InitHe)
 		}
 		if l.Sparse {
 			return fmt.Errorf("init %s is for convolutions without a table: choose %s or %s", job.InitBalanced, job.InitAuto, job.InitLeCun)

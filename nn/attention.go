@@ -41,20 +41,9 @@ func (l Attention) bind(b *binder, in Shape) (operator, error) {
 	}
 	dense := Conv{Out: in.C, Kernel: 1, Matrix: true, Init: l.Init}
 	return Chain{
-		Named{"attention", Chain{projections{{Named{"query", dense}}, {Named{"key", dense}}, {Named{"value", dense}}}, dotProduct{l}}},
+		Named{"attention", Chain{namedBranches{{Named{"query", dense}}, {Named{"key", dense}}, {Named{"value", dense}}}, dotProduct{l}}},
 		Named{"output.dense", dense},
 	}.bind(b, in)
-}
-
-// projections are Branches whose layers have names of their own.
-type projections Branches
-
-func (projections) String() string { return "Projections" }
-func (projections) kind() string   { return "branches" }
-func (projections) composite()     {}
-
-func (l projections) bind(b *binder, in Shape) (operator, error) {
-	return Branches(l).concatenate(b, in, func(_ int, bind func() error) error { return bind() })
 }
 
 // dotProduct is the part of Attention between its fully connected layers.

@@ -20,6 +20,17 @@ func (l Branches) bind(b *binder, in Shape) (operator, error) {
 	return l.concatenate(b, in, func(i int, bind func() error) error { return b.within(strconv.Itoa(i), bind) })
 }
 
+// namedBranches are Branches whose layers have names of their own.
+type namedBranches Branches
+
+func (l namedBranches) String() string { return Branches(l).String() }
+func (namedBranches) kind() string     { return "branches" }
+func (namedBranches) composite()       {}
+
+func (l namedBranches) bind(b *binder, in Shape) (operator, error) {
+	return Branches(l).concatenate(b, in, func(_ int, bind func() error) error { return bind() })
+}
+
 // concatenate binds the branches. within calls bind with the name of branch i.
 func (l Branches) concatenate(b *binder, in Shape, within func(i int, bind func() error) error) (operator, error) {
 	if len(l) == 0 {

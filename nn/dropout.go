@@ -20,15 +20,27 @@ func (l Dropout) String() string { return fmt.Sprintf("Dropout %v", l.Rate) }
 func (Dropout) kind() string     { return "dropout" }
 
 var dropoutForm = newForm(Dropout{Rate: 0.4}, Shape{5, 2, 3}, "Dropout: sets random values to 0 during training.",
-	number("rate", "from 0 to below 1", func(v float32) bool { return v >= 0 && v < 1 }, func(l *Dropout) *float32 { return &l.Rate }, "Probability that a value is dropped."),
+	dropRate(func(l *Dropout) *float32 { return &l.Rate }, "Probability that a value is dropped."),
 )
+
+// dropRate is the attribute that says how often a layer drops values.
+func dropRate[L Layer](field func(*L) *float32, meaning string) attribute[L] {
+	return number("rate", "from 0 to below 1", func(v float32) bool { return checkRate(v) == nil }, field, meaning)
+}
+
+func checkRate(rate float32) error {
+	if !(rate >= 0 && rate < 1) {
+		return fmt.Errorf("a rate of %v: want one from 0 to below 1", rate)
+	}
+	return nil
+}
 
 // dropSteps is the resolution of a rate: each value uses 16 random bits.
 const dropSteps = 1 << 16
 
 func (l Dropout) bind(b *binder, in Shape) (operator, error) {
-	if !(l.Rate >= 0 && l.Rate < 1) {
-		return nil, fmt.Errorf("a rate of %v: want one from 0 to below 1", l.Rate)
+	if err := checkRate(l.Rate); err != nil {
+		return nil, err
 	}
 	words := (in.Len() + 1) / 2
 	if words > rng.MaxWords-b.drops { // all layers share an example's stream

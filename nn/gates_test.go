@@ -45,9 +45,40 @@ func TestGoldenStochasticDepth(t *testing.T) {
 func droppedExamples(r *run, op operator, n int) []bool {
 	dropped := make([]bool, n)
 	for i := range dropped {
-		dropped[i] = op.(*stochasticDepth).factor(r, i) == 0
+		var factor [1]float32
+		op.(*randomFactors).draw(r, i, factor[:])
+		dropped[i] = factor[0] == 0
 	}
 	return dropped
+}
+
+func TestChannelDropoutDropsWholeChannels(t *testing.T) {
+	const n, rate = 50, 0.25
+	in := Shape{40, 2, 2}
+	r, op := bound(t, ChannelDropout{Rate: rate}, in, true)
+	ones := slices.Repeat([]float32{1}, n*in.Len())
+	y, gx := through(r, op, ones, ones)
+	dropped := 0
+	for channel := range slices.Chunk(y, in.pixels()) {
+		if channel[0] == 0 {
+			dropped++
+		}
+		if v := slices.Max(channel); v != slices.Min(channel) || v != 0 && v != 1/(1-rate) {
+			t.Fatalf("a channel of ones becomes %v", channel)
+		}
+	}
+	if got := float64(dropped) / float64(n*in.C); math.Abs(got-rate) > 0.03 {
+		t.Errorf("%v of the channels are dropped, want %v", got, rate)
+	}
+	if first := example(y, 0, in); slices.Max(first) == slices.Min(first) || slices.Equal(first, example(y, 1, in)) {
+		t.Error("channels or examples share their random numbers")
+	}
+	if !slices.Equal(gx, y) {
+		t.Error("the gradient has another mask")
+	}
+	if y, _ := through(r, op, ones, nil); !slices.Equal(y, ones) {
+		t.Error("an evaluation changes values")
+	}
 }
 
 func TestStochasticDepthDraws(t *testing.T) {

@@ -19,8 +19,15 @@ var groupNormForm = newForm(GroupNorm{Groups: 2, Epsilon: 0.01}, Shape{6, 3, 2},
 )
 
 func (l GroupNorm) bind(b *binder, in Shape) (operator, error) {
-	if l.Groups < 1 || in.C%l.Groups != 0 {
-		return nil, fmt.Errorf("%d channels in %d groups: the groups must divide the channels", in.C, l.Groups)
+	if err := checkGroups(in, l.Groups); err != nil {
+		return nil, err
 	}
 	return bindNorm(b, in, l.Groups, l.Epsilon, true)
+}
+
+func checkGroups(in Shape, groups int) error {
+	if groups < 1 || in.C%groups != 0 {
+		return fmt.Errorf("%d channels in %d groups: the groups must divide the channels", in.C, groups)
+	}
+	return nil
 }

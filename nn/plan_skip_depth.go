@@ -12,7 +12,7 @@ var skipDepth = rewrite{
 		if !ok || res.beforeSum() == nil {
 			return
 		}
-		switch _, drops := res.main.last().(*stochasticDepth); {
+		switch _, drops := res.main.last().(*randomFactors); {
 		case drops && s.purpose == forInference:
 			res.passSum(s)
 		case drops:

@@ -32,23 +32,16 @@ func (l Residual) initialised(i Init) Layer {
 }
 
 func (l Residual) bind(b *binder, in Shape) (operator, error) {
-	below, field := b.below, b.field // of the input
-	main, err := l.Layers.chain(b, in)
+	main, shortcut, err := l.chains(b, in)
 	if err != nil {
 		return nil, err
 	}
 	add := b.identity("add", main.out())
 	main.links = append(main.links, add)
-	res, added := &residual{main: main, sum: freeEpilogue(add.op), buffer: new([]float32)}, in
+	res, added := &residual{main: main, shortcut: shortcut, sum: freeEpilogue(add.op), buffer: new([]float32)}, in
 	res.sum.sums = true
-	if len(l.Shortcut) > 0 {
-		learned, widest := b.below, b.field
-		b.below, b.field = below, field
-		if res.shortcut, err = l.shortcut().chain(b, in); err != nil {
-			return nil, err
-		}
-		added = res.shortcut.out()
-		b.below, b.field = b.below || learned, widest.wider(b.field)
+	if shortcut != nil {
+		added = shortcut.out()
 		add.learns = b.below // the shortcut needs the sum's backward pass
 	}
 	if added != main.out() {
@@ -57,6 +50,20 @@ func (l Residual) bind(b *binder, in Shape) (operator, error) {
 	}
 	b.list(l, Info{Out: added, Algorithm: fused})
 	return res, nil
+}
+
+// chains binds both branches. shortcut is nil if it has no layers.
+func (l Residual) chains(b *binder, in Shape) (main, shortcut *chain, err error) {
+	below, field := b.below, b.field // of the input
+	main, err = l.Layers.chain(b, in)
+	if err != nil || len(l.Shortcut) == 0 {
+		return main, nil, err
+	}
+	learned, widest := b.below, b.field
+	b.below, b.field = below, field
+	shortcut, err = l.shortcut().chain(b, in)
+	b.below, b.field = b.below || learned, widest.wider(b.field)
+	return main, shortcut, err
 }
 
 // shortcut returns the shortcut with its name.

@@ -19,6 +19,7 @@ var forms = []form{
 	hardSwishForm, hardSigmoidForm, squeezeExciteForm, stochasticDepthForm,
 	layerNormForm, layerScaleForm, attentionForm, positionEmbeddingForm, tokenPoolForm,
 	standardizedLinearForm,
+	concatForm, sliceForm, channelShuffleForm, gateForm, channelDropoutForm, unflattenForm, offsetForm,
 }
 
 // A Spec is a layer as a job file writes it: a type, and attributes with names.

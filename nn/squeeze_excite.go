@@ -74,7 +74,11 @@ func (l SqueezeExcite) bind(b *binder, in Shape) (operator, error) {
 		return nil, err
 	}
 	b.list(l, Info{Out: in})
-	return &squeezeExcite{epilogue: epilogue{shape: in}, plan: kernels.NewGate(in.C, in.pixels()), excitation: excitation}, nil
+	return newSqueezeExcite(in, excitation), nil
+}
+
+func newSqueezeExcite(in Shape, excitation *chain) *squeezeExcite {
+	return &squeezeExcite{epilogue: epilogue{shape: in}, plan: kernels.NewGate(in.C, in.pixels()), excitation: excitation}
 }
 
 type squeezeExcite struct {

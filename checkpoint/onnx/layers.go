@@ -26,6 +26,8 @@ func (g *graph) layer(l nn.Layer, x value) value {
 		return x
 	case nn.Inception:
 		return g.layer(nn.Chain{l}.Initialised(nn.Init{}), x) // which spells out its branches
+	case nn.Concat:
+		return g.layer(l.Branches(), x)
 	case nn.Branches:
 		var ends []value
 		for _, branch := range l {
@@ -46,6 +48,9 @@ func (g *graph) layer(l nn.Layer, x value) value {
 	case nn.SqueezeExcite:
 		x = g.maps(x)
 		return g.apply("Mul", x, g.layer(nn.Chain{nn.GlobalAvgPool{}, l.Excitation(x.C)}, x).name)
+	case nn.Gate:
+		factors := g.maps(g.layer(l.Layers, x))
+		return g.apply("Mul", g.maps(g.layer(l.Shortcut, x)), factors.name)
 	case nn.DenseBlock:
 		return g.grow(l.Layers, x)
 	}
@@ -110,6 +115,12 @@ func (g *graph) single(l nn.Layer, x value) value {
 		return g.affine(g.times(g.layer(nn.AvgPool{Kernel: 2}, x), 4))
 	case nn.Flatten:
 		return g.vector(x)
+	case nn.Unflatten:
+		return g.unflatten(l, x)
+	case nn.Slice:
+		return g.sliceChannels(l, x)
+	case nn.ChannelShuffle:
+		return g.shuffleChannels(l, x)
 	case nn.Widen:
 		before := (l.Out - x.C) / 2
 		x = g.apply("Pad", g.layer(nn.MaxPool{Kernel: 1, Stride: l.Stride}, x), g.indices(0, before, 0, 0, 0, l.Out-x.C-before, 0, 0))
@@ -136,7 +147,7 @@ func (g *graph) single(l nn.Layer, x value) value {
 // elementwise has the rules for layers that take each value by itself.
 func (g *graph) elementwise(l nn.Layer, x value) value {
 	switch l := l.(type) {
-	case nn.Dropout, nn.StochasticDepth:
+	case nn.Dropout, nn.ChannelDropout, nn.StochasticDepth:
 		return x
 	case nn.ReLU:
 		return g.apply("Relu", x)
@@ -160,6 +171,8 @@ func (g *graph) elementwise(l nn.Layer, x value) value {
 		return g.times(g.apply("Tanh", g.times(x, 2./3)), 1.7159)
 	case nn.GELU:
 		return g.times(g.apply("Mul", x, g.apply("Add", g.erf(l, x), g.scalar(1)).name), 0.5)
+	case nn.Offset:
+		return g.apply("Add", x, g.scalar(l.Value))
 	case nn.Multiply:
 		return g.times(x, l.Factor)
 	}
