@@ -30,7 +30,7 @@ var requestIDPattern = regexp.MustCompile(`^[0-9a-z-]{16,64}$`)
 
 // maxEntry is the most bytes that a log entry may have, so that it commits fast. The longest
 // entries list a network layer by layer, once in the job file and once in the recipe.
-const maxEntry = 64 << 10
+const maxEntry = 256 << 10
 
 const maxOwner = 128 // bytes
 

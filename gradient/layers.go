@@ -41,7 +41,11 @@ func Freeze(layout []Tensor, names ...string) ([]Tensor, error) {
 		last, upTo := strings.CutPrefix(name, "..")
 		found := false
 		for i, t := range slices.Backward(layout) {
-			if matches(last, t.Layer()) || last == Backbone && i < head || upTo && found {
+			named := matches(last, t.Layer())
+			if last == Backbone { // a block of that name may contain the head
+				named = i < head
+			}
+			if named || upTo && found {
 				layout[i].Frozen, layout[i].Factors, found = true, false, true
 			}
 		}

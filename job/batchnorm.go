@@ -88,8 +88,8 @@ func (r Recipe) measures(layout []gradient.Tensor) bool {
 // hasBatchNorm searches listed layers and their blocks.
 func hasBatchNorm(network nn.Chain) bool {
 	return slices.ContainsFunc(network, func(l nn.Layer) bool {
-		_, found := l.(nn.BatchNorm)
-		return found || slices.ContainsFunc(nn.SpecOf(l).Attributes, func(a nn.Attribute) bool {
+		spec := nn.SpecOf(l)
+		return spec.Type == "batchnorm" || slices.ContainsFunc(spec.Attributes, func(a nn.Attribute) bool {
 			inner, nested := a.Value.(*nn.Chain)
 			return nested && hasBatchNorm(*inner)
 		})

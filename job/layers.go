@@ -49,6 +49,9 @@ func List(network nn.Chain) []Layer {
 // listed converts a layer by way of JSON. It leaves out attributes that are 0.
 func listed(spec *nn.Spec) (l Layer) {
 	values := map[string]any{"type": spec.Type}
+	if spec.Name != "" {
+		values[nameKey] = spec.Name
+	}
 	for _, a := range spec.Attributes {
 		if isZero(a) && a.Check() != nil && a.Default != nil {
 			a.Default() // nn replaces 0 by the default too
@@ -143,6 +146,9 @@ func unmarshal(text []byte, value any) error {
 // check returns the name and the error of the first attribute that is out of
 // range.
 func check(spec *nn.Spec) (name string, err error) {
+	if err := checkLayerName(spec.Name); err != nil {
+		return nameKey, err
+	}
 	for _, a := range spec.Attributes {
 		if err := a.Check(); err != nil {
 			return a.Name, fmt.Errorf("%s %w", a.Name, err)
@@ -166,6 +172,9 @@ func newSpec(kind string) (*nn.Spec, error) {
 // attributeOf finds an attribute of a layer. The error for an unknown name
 // suggests the most similar one, or lists all.
 func attributeOf(spec *nn.Spec, name string) (nn.Attribute, error) {
+	if name == nameKey {
+		return nn.Attribute{Name: nameKey, Value: &spec.Name}, nil
+	}
 	names := []string{}
 	for _, a := range spec.Attributes {
 		if a.Name == name {
@@ -193,6 +202,9 @@ func (l Layer) String() string {
 
 func written(spec *nn.Spec) string {
 	text := "{type: " + spec.Type
+	if spec.Name != "" {
+		text += ", name: " + uncounted(quoted(spec.Name), 0)
+	}
 	for _, a := range spec.Attributes {
 		if value := valueText(a.Value); value != "" {
 			text += ", " + a.Name + ": " + value

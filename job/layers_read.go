@@ -113,6 +113,8 @@ func readAttribute(a nn.Attribute, n ast.Node) (err error) {
 	switch v := a.Value.(type) {
 	case *int:
 		*v, err = wholeNumber(a.Name, n)
+	case *string:
+		*v, err = readLayerName(n)
 	case *float32:
 		*v, err = realNumber(a.Name, n)
 	case *bool:

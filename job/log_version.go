@@ -71,10 +71,20 @@ var derivedVersions = map[string]uint32{
 // recipe. Later keys do so from the job file too, which the log also stores.
 const lastUngatedFile = 5
 
+// ownNetworksVersion is the first version of the log that knows the names of layers, and jobs whose file
+// and recipe together exceed smallJob.
+const (
+	ownNetworksVersion = 8
+	smallJob           = 64 << 10 // bytes
+)
+
 func logVersion(recipe, file []byte) uint32 {
 	version := uint32(1)
 	if r := new(Recipe); json.Unmarshal(recipe, r) == nil {
 		version = r.logVersion()
+	}
+	if len(recipe)+len(file) > smallJob {
+		version = max(version, ownNetworksVersion)
 	}
 	for path, value := range valuesIn(file) {
 		k := lookup(cmp.Or(shorthands[string(path)], string(path)))
@@ -117,6 +127,9 @@ func layersVersion(layers []Layer) (version uint32) {
 		}
 		for name, value := range attributes {
 			version = max(version, layerVersions[l.Type].with(name))
+			if name == nameKey {
+				version = max(version, ownNetworksVersion)
+			}
 			if inner := []Layer(nil); json.Unmarshal(value, &inner) == nil {
 				version = max(version, layersVersion(inner))
 			}

@@ -37,7 +37,7 @@ const (
 const (
 	maxClassWeight    = 1e6
 	maxWeighted       = 1000
-	maxClassWeightLen = maxSource / 2
+	maxClassWeightLen = 32 << 10
 )
 
 // IsZero reports whether all classes count the same.

@@ -13,9 +13,9 @@ import (
 	"github.com/goccy/go-yaml/parser"
 )
 
-// maxSource is the maximum size of a job file in bytes, far above what one
+// maxSource is the maximum size of a job file in bytes, about four times what DenseNet-201
 // needs. It protects the parser from hostile files.
-const maxSource = 64 << 10
+const maxSource = 256 << 10
 
 // parseSource returns the single YAML document in src, or nil if src is empty.
 func parseSource(src []byte, filename string) (ast.Node, error) {

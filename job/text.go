@@ -32,10 +32,10 @@ func decodeUnicode(src []byte) string {
 // These limits of a job file's form are far above what its keys need. The
 // parser's time and memory grow with the square of each.
 const (
-	maxNesting = 32   // levels of values inside each other
-	maxItems   = 32   // list items that start in one line; also tags and anchors, which job files do not have
-	maxEntries = 1200 // lines in one mapping, or in one list in brackets
-	maxQuotes  = 4 * maxLayers
+	maxNesting = 32             // levels of values inside each other
+	maxItems   = 32             // list items that start in one line; also tags and anchors, which job files do not have
+	maxEntries = 1200           // lines in one mapping, or in one list in brackets
+	maxQuotes  = 32 * maxLayers // for a list of layers in JSON
 )
 
 var (

@@ -102,7 +102,14 @@ func (b *binder) statistic(name string, initial float64, momentum float32, n int
 	return w
 }
 
-func (b *binder) name() string { return strings.Join(b.path, ".") }
+// name joins the path from its last full name on: see Named.
+func (b *binder) name() string {
+	name := "." + strings.Join(b.path, ".")
+	if full := strings.LastIndex(name, "./"); full >= 0 {
+		return name[full+2:]
+	}
+	return name[1:]
+}
 
 // within calls f with name added to the path.
 func (b *binder) within(name string, f func() error) error {

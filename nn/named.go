@@ -3,6 +3,8 @@ package nn
 // Named gives a layer a name instead of its number, such as the name in its paper.
 // Layer may be a Chain, such as a convolution and its activation. The summary shows it
 // as one layer, and only its first layer may have parameters.
+//
+// The names of the layers around it come before Name, unless that begins with a slash.
 type Named struct {
 	Name  string
 	Layer Layer

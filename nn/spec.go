@@ -25,13 +25,19 @@ var forms = []form{
 // A Spec is a layer as a job file writes it: a type, and attributes with names.
 type Spec struct {
 	Type       string
+	Name       string      // see Named; "" if the layer has its number
 	Meaning    string      // one line
 	Attributes []Attribute // in the order in which a job file is written
 	layer      func() Layer
 }
 
 // Layer returns the layer with the attributes' present values.
-func (s *Spec) Layer() Layer { return s.layer() }
+func (s *Spec) Layer() Layer {
+	if s.Name != "" {
+		return Named{s.Name, s.layer()}
+	}
+	return s.layer()
+}
 
 // An Attribute is one setting of a Spec's layer.
 type Attribute struct {
@@ -71,12 +77,17 @@ func NewSpec(kind string) *Spec {
 // SpecOf returns the Spec of a layer. It returns nil if a job file has no such layer,
 // or has no attribute for one of its settings.
 func SpecOf(l Layer) *Spec {
+	named, ok := l.(Named)
+	if !ok {
+		named.Layer = l
+	}
 	for _, f := range forms {
-		given := f.of(l)
+		given := f.of(named.Layer)
 		if given == nil {
 			continue
 		}
 		s := f.of(nil)
+		s.Name = named.Name
 		for i, a := range s.Attributes {
 			reflect.ValueOf(a.Value).Elem().Set(reflect.ValueOf(given.Attributes[i].Value).Elem())
 		}
@@ -102,12 +113,11 @@ type form struct {
 // newForm declares how a job file writes layers of type L.
 func newForm[L Layer](example L, in Shape, meaning string, attributes ...attribute[L]) form {
 	of := func(l Layer) *Spec {
-		v := new(L)
-		if given, ok := l.(L); ok {
-			*v = given
-		} else if l != nil {
+		given, ok := l.(L)
+		if !ok && l != nil {
 			return nil
 		}
+		v := new(given)
 		s := &Spec{Type: example.kind(), Meaning: meaning, layer: func() Layer { return *v }}
 		s.Attributes = lists.Map(attributes, func(a attribute[L]) Attribute { return a.of(v) })
 		return s

@@ -50,17 +50,12 @@ type mapping struct {
 }
 
 func mappingOf(t target, from part) (*mapping, error) {
-	extraEpsilon := spell(from.file, from.prefix)
-	paired, how, err := match(t.net, t.layers, from.file, from.ordered)
-	if err != nil {
+	p := &mapping{target: t, part: from, taken: pairs{}}
+	if err := p.pair(); err != nil {
 		return nil, err
 	}
-	p := &mapping{target: t, part: from, how: how, paired: paired, taken: pairs{}}
-	if how == matchedByName { // a list of layers has no such names, and states its own epsilon
-		p.extraEpsilon = extraEpsilon
-	}
 	for _, l := range t.layers {
-		switch from := paired[l]; {
+		switch from := p.paired[l]; {
 		case t.sketched && !l.main:
 		case from == nil:
 			p.missing = append(p.missing, l.name)
@@ -75,6 +70,20 @@ func mappingOf(t target, from part) (*mapping, error) {
 		}
 	}
 	return p, nil
+}
+
+// pair decides which layer of the file belongs to each layer of the network.
+func (p *mapping) pair() (err error) {
+	p.paired, p.how = byExactName(p.layers, p.file), matchedByName
+	if p.paired != nil {
+		return nil
+	}
+	extraEpsilon := spell(p.file, p.prefix)
+	p.paired, p.how, err = match(p.net, p.layers, p.file, p.ordered)
+	if p.how == matchedByName { // a list of layers has no such names, and states its own epsilon
+		p.extraEpsilon = extraEpsilon
+	}
+	return err
 }
 
 func (p *mapping) take(l, from *layer) {

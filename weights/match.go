@@ -58,6 +58,26 @@ func match(net *nn.Net, layers, file []*layer, ordered bool) (p pairs, how strin
 	return p, matchedByName, nil
 }
 
+// byExactName pairs layers without respelling the file's names, which a list of layers may have too.
+// It returns nil unless all main layers fit that way, and the file has the names of the others.
+func byExactName(layers, file []*layer) pairs {
+	named, p := map[string]*layer{}, pairs{}
+	for _, l := range file {
+		named[l.name] = l
+	}
+	for _, l := range layers {
+		from := named[l.name]
+		if from == nil || l.main && !l.fits(from) {
+			return nil
+		}
+		p[l] = from
+	}
+	if len(p) < len(file) && numbered(layers[0].name) { // the numbers may agree by chance
+		return nil
+	}
+	return p
+}
+
 // prefixes returns "" and the beginnings that more than half of a file's layers share. A
 // module that wraps a network adds one, such as "model." or "backbone.".
 func prefixes(file []*layer) []string {
