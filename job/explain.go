@@ -140,6 +140,10 @@ func (f File) valuesWith(d Data, layout []gradient.Tensor, overrides ...string) 
 	if f.origin.inherited != nil {
 		_, _ = u.Inherit(*f.origin.inherited) // f has taken the same values
 	}
+	if m := f.module(); m != nil {
+		u.origin.module = m
+		u.chooseAsModule()
+	}
 	u.ApplyDefaults(d)
 	layout = slices.Clone(layout)
 	for i := range layout {

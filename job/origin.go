@@ -18,6 +18,7 @@ type origins struct {
 
 	published []string // the input that the weights were published with; nil for other weights
 	inherited *Recipe  // of the run whose network and input the job has taken, or nil
+	module    *module  // the converted network that the job has taken, or nil
 	record    bool     // the file is a run's record
 	splits    bool     // it has the settings of a data folder, and no override has replaced them
 }

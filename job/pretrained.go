@@ -111,6 +111,7 @@ func (f *File) Inherit(r Recipe) (taken []string, err error) {
 	if !f.NamesModel() {
 		f.claim(OriginWeights, "model.name", "model.layers")
 		f.setModel(r.Model, r.Layers)
+		f.inheritModule()
 		taken = append(taken, "model="+r.Model)
 	}
 	more, err := f.takeInput(own, r.geometry())

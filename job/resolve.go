@@ -11,9 +11,11 @@ import (
 //
 //	Parse             the job is read   ResolvePretrained, and ApplyDefaults without a data set
 //	Adopt             the config.json   model and input
+//	AdoptConverted    the config.json   layers, and which are frozen
 //	Inherit           an earlier run    the same
 //	Choose            the images        validation split, fit and photos; normalisation, from the weights
-//	ApplyDefaults     the set's size    fineTune or fromScratch, then chooseMetric
+//	ApplyDefaults     the set's size    fineTune, fromScratch or fromModule, then chooseMetric
+//	MeasureWith       the weights       the learning rates of a converted network
 //	ProtectLastBatch  the network       share_last
 //	Choose            a step's cost     with plan_for: batch, micro-batches, epochs and wire format
 //
@@ -115,6 +117,8 @@ func (f *File) ApplyDefaults(d Data) {
 	// ones keep those of fine-tuning despite a learning rate, but only in a new job.
 	published := f.published() && !f.Recorded() && !f.Gives("model.loaded")
 	switch {
+	case f.module() != nil:
+		f.fromModule(d)
 	case f.Weights.From != "" && !f.Weights.Partial && (f.tuned() || published):
 		f.fineTune(d)
 	case f.tuned():

@@ -17,16 +17,23 @@ const (
 	usualFeatures = 4.5
 	// The backbone has ResNet's rates at this sensitivity.
 	usualSensitivity = 0.6
+	// A measured network keeps all of ResNet's defaults up to these sizes.
+	maxUsualFeatures, maxUsualSensitivity = 20, 1.6
 	// The smaller steps need more epochs than tuningEpochs.
 	scaledTuningEpochs = 4
 	// smallSide is the side of the photos for zoo.Scales.SmallFeatures.
 	smallSide = 64.0
 )
 
-func (f *File) scaled() bool {
+func (f *File) scales() zoo.Scales {
+	if m := f.module(); m != nil {
+		return m.scales()
+	}
 	m, _ := family(f.Model)
-	return m.Scales != zoo.Scales{}
+	return m.Scales
 }
+
+func (f *File) scaled() bool { return f.scales() != zoo.Scales{} }
 
 // rateShares returns the rates of the head and of the backbone as shares of ResNet's. The norm of
 // the features is about a power of the images' side.
@@ -34,8 +41,7 @@ func (f *File) rateShares(d Data) (head, backbone float64) {
 	if !f.scaled() {
 		return 1, 1
 	}
-	m, _ := family(f.Model)
-	s := m.Scales
+	s := f.scales()
 	power := fmath.Log(s.SmallFeatures/s.Features) / fmath.Log(smallSide/headSide)
 	features := s.Features * fmath.Exp(power*fmath.Log(f.relativeSide(d)))
 	return usualFeatures / features, usualSensitivity / s.Sensitivity

@@ -27,6 +27,11 @@ func (s *Source) headFor(m data.Manifest) head {
 	switch {
 	case slices.Equal(s.Classes, names):
 		return head{}
+	case s.Classes == nil && s.Converted != nil: // its outputs return to the module in this order
+		if rows := classnames.ByValue(len(names), names); !slices.IsSorted(rows) {
+			return head{note: "the module's outputs are in the order of the labels as text, as with ImageFolder: " + listed(names)}
+		}
+		return head{}
 	case s.Classes == nil:
 		// Convoy sorts labels as text, whereas other programs train output k for label k.
 		if h.rows = classnames.ByValue(len(names), names); h.rows == nil || s.ownOrder {

@@ -53,11 +53,7 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 	if err != nil {
 		return j, err
 	}
-	j.Notes = j.File.SideEffects(j.Recipe.Data, net.Layout())
-	j.Routine = lists.Where(j.Notes, func(note string) bool { return strings.HasPrefix(note, job.DefaultsAdapted) })
-	if warning := j.Recipe.LastBatchWarning(net.Layout()); warning != "" {
-		j.Notes = append(j.Notes, warning)
-	}
+	j.Notes, j.Routine = j.defaultsNotes(net)
 	if s == nil && len(f.Weights.Freeze) > 0 {
 		j.Notes = append(j.Notes, "model.freeze without model.weights: the frozen layers keep their random weights")
 	}
@@ -73,6 +69,16 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 		j.Notes = append(j.Notes, "the weights have changed since the job file was written: this job starts from the new ones")
 	}
 	return j, nil
+}
+
+// defaultsNotes returns the notes on the defaults that j has got, and those of them that are routine.
+func (j Job) defaultsNotes(net *nn.Net) (notes, routine []string) {
+	notes = j.File.SideEffects(j.Recipe.Data, net.Layout())
+	routine = lists.Where(notes, func(note string) bool { return strings.HasPrefix(note, job.DefaultsAdapted) })
+	if warning := j.Recipe.LastBatchWarning(net.Layout()); warning != "" {
+		notes = append(notes, warning)
+	}
+	return notes, routine
 }
 
 // Check returns those errors of Load that can be found without the data set, which can take
@@ -135,6 +141,9 @@ func (l *loader) load(recorded job.Loaded) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := l.adaptDefaults(); err != nil {
+		return err
+	}
 	if l.Initial, err = state.ToBlob(l.given); err != nil {
 		return err
 	}
@@ -170,7 +179,8 @@ func (l *loader) take(recorded job.Loaded) error {
 }
 
 // report puts the notes about a mapping first. They are routine if the weights are the model's pinned
-// ones and at most the classifier is new: the user has chosen no file that could be the wrong one.
+// ones or came with their layers, and at most the classifier is new: the user has chosen no file
+// that could be the wrong one.
 func (l *loader) report(c *choices, p *mapping) {
 	notes := c.notes(p)
 	l.Notes = append(notes, l.Notes...)
@@ -178,7 +188,7 @@ func (l *loader) report(c *choices, p *mapping) {
 	pinned := m.Pretrained.Repository != "" && strings.Contains(l.File.Weights.From, m.Pretrained.Repository+"@")
 	fresh := lists.Where(p.layers, func(l *layer) bool { return p.taken[l] == nil })
 	onlyHeadIsNew := len(fresh) == 1 && fresh[0].head && len(notes) == 2 // the count, and why the head is new
-	if pinned && (len(notes) == 1 || onlyHeadIsNew) {
+	if (pinned || l.source.Converted != nil) && (len(notes) == 1 || onlyHeadIsNew) {
 		l.Routine = slices.Concat(notes, l.Routine)
 	}
 }

@@ -1,6 +1,7 @@
 package weights
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -30,6 +31,9 @@ func (s *Source) Backbone(f job.File) (Network, error) { return s.network(f, tru
 func (s *Source) network(f job.File, backbone bool) (n Network, err error) {
 	if err := s.check(); err != nil {
 		return n, err
+	}
+	if s.Converted != nil {
+		return s.convertedNetwork(f)
 	}
 	m, err := models.Lookup(f.Model)
 	if err != nil {
@@ -73,15 +77,27 @@ func (s *Source) network(f job.File, backbone bool) (n Network, err error) {
 	return n, nil
 }
 
+// convertedNetwork is Network for a file that has the source's own layers.
+func (s *Source) convertedNetwork(f job.File) (n Network, err error) {
+	f.Input.Fit = cmp.Or(f.Input.Fit, job.FitSquash)
+	if n.Recipe, err = publishedRecipe(f, s.Converted.Shape[0], s.Converted.Classes); err != nil {
+		return n, err
+	}
+	n.Recipe.Weights.Freeze = f.Weights.Freeze
+	n.Params, err = wholly(n.Recipe, s.parts()[0], nil)
+	return n, err
+}
+
 // publishedRecipe returns a recipe with the model and the input of f, and defaults otherwise.
 func publishedRecipe(f job.File, channels, classes int) (job.Recipe, error) {
 	if f.Input.Normalize == job.NormalizeSet {
 		return job.Recipe{}, errors.New("input.normalize is dataset, but the weights come without one: set it to custom, with input.mean and input.std")
 	}
-	plain, err := job.ParseOverrides("model=" + f.Model)
+	plain, err := job.ParseOverrides()
 	if err != nil {
 		return job.Recipe{}, err
 	}
+	plain.Model, plain.Layers = f.Model, f.Layers
 	d := inspect.PublishedData(f.Input, channels, classes)
 	plain.ApplyDefaults(d)
 	plain.Input, plain.Augment = f.Input, job.Augment{}

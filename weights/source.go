@@ -18,6 +18,7 @@ import (
 	"convoy/checkpoint/export"
 	"convoy/data"
 	"convoy/inspect"
+	"convoy/internal/converted"
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/job/card"
@@ -29,6 +30,8 @@ type Source struct {
 	checkpoint.Weights
 	Classes []string // names; nil if they are unknown
 	Aliases []string // another name for each class, such as its synset; may be nil
+	// Converted is not nil if the weights came with their layers, from the Python package.
+	Converted *converted.Network
 
 	// A file can have several dictionaries of tensors. Weights is the first.
 	key     string

@@ -7,7 +7,6 @@ import (
 
 	"convoy/data"
 	"convoy/job"
-	"convoy/models"
 	"convoy/nn"
 )
 
@@ -22,11 +21,7 @@ const (
 // falling eigenvalue. The same kernels follow with the other sign.
 func whiten(kernels []float32, k int, in nn.Shape, r job.Recipe, set *data.Set) error {
 	n := in.C * k * k
-	input, err := models.InputOf(r)
-	if err != nil {
-		return err
-	}
-	p, err := data.NewPreparation(set.Manifest, input, job.Augment{}, 0)
+	p, err := plainPreparation(r, set)
 	if err != nil {
 		return err
 	}

@@ -45,19 +45,24 @@ func (c *cache) followRun(f *job.File, g *initialWeights, classes int) {
 	switch {
 	case !ok, g.config.Architecture != "", f.Weights.Loaded != job.Loaded{}:
 	case f.Origin("model.layers") == job.OriginWeights:
-		f.Layers = slices.Clone(f.Layers)
-		for i, l := range slices.Backward(f.Layers) {
-			if l.Out == r.Data.Classes {
-				f.Layers[i].Out = classes
-				break
-			}
-		}
+		resizeHead(f, r.Data.Classes, classes)
 	default:
 		other := *f
 		taken, err := other.Inherit(r)
 		taken = slices.DeleteFunc(taken, func(setting string) bool { return !strings.HasPrefix(setting, "input.") })
 		if err == nil && other.Input != f.Input {
 			c.notes("to prepare images as in the training of the weights, add --set " + strings.Join(taken, " --set "))
+		}
+	}
+}
+
+// resizeHead changes the outputs of the last listed layer that has one for each class.
+func resizeHead(f *job.File, from, to int) {
+	f.Layers = slices.Clone(f.Layers)
+	for i, l := range slices.Backward(f.Layers) {
+		if l.Out == from {
+			f.Layers[i].Out = to
+			return
 		}
 	}
 }

@@ -100,6 +100,7 @@ func (c *cache) network(ctx context.Context, name string, f *job.File) (*inspect
 	if err != nil {
 		return nil, err
 	}
+	s.Converted = g.config.Converted
 	load := s.Network
 	if c.Backbone {
 		load = s.Backbone
@@ -150,6 +151,9 @@ func (c *cache) settle(name string, f *job.File, g *initialWeights) error {
 		origin = "no config.json says how photos were fitted, so this follows torchvision unless --set says otherwise: "
 	}
 	if err := c.checkSettings(f, g); err != nil {
+		return err
+	}
+	if err := g.adoptConverted(f); err != nil {
 		return err
 	}
 	taken, err := f.Adopt(model, input)

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -176,7 +177,7 @@ func (c *cache) adopt(f *job.File, g *initialWeights) error {
 		c.notes(fmt.Sprintf("the config.json beside the weights is not used in a job with its own model and learning rate: name the folder %s to prepare images as it says", platform.Quote(filepath.Dir(g.path))))
 		return nil
 	}
-	if err := c.checkSettings(f, g); err != nil {
+	if err := cmp.Or(c.checkSettings(f, g), g.adoptConverted(f)); err != nil {
 		return err
 	}
 	taken, err := f.Adopt(g.config.Model, g.config.Input)
@@ -186,7 +187,9 @@ func (c *cache) adopt(f *job.File, g *initialWeights) error {
 	if len(taken) > 0 {
 		c.details("as the weights were published: " + strings.Join(taken, ", "))
 	}
-	c.notes(inputNotes(f, g.config.Input)...)
+	if g.config.Converted == nil { // explainConverted states the input
+		c.notes(inputNotes(f, g.config.Input)...)
+	}
 	if g.config.Border && f.Input.Fit == job.FitPad {
 		c.notes("the weights were published with bars of the mean colour (crop_mode border), but the job trains and predicts with black ones")
 	}
@@ -215,12 +218,9 @@ func (g *initialWeights) contradiction(f *job.File) error {
 	switch model := g.config.Model; {
 	case f.Model == job.Listed: // it may be any network
 	case model == "":
-		cause := ""
-		if strings.HasPrefix(g.config.Architecture, "tf_") {
-			cause = ", because timm's tf_ networks pad their maps asymmetrically"
-		}
-		return fmt.Errorf("%s has the architecture %s, which Convoy does not have%s: choose weights of timm's %s, of Transformers' ResNet-18, 34 or 50, or of facebook/dinov2-small or dinov2-base",
-			g.model.Name, g.config.Architecture, cause, strings.Join(hub.Architectures(), ", "))
+		return g.unsupported()
+	case f.NamesModel() && model == job.Listed:
+		return fmt.Errorf("%s has the layers of %s, but the job's model is %s: leave out the model", g.model.Name, g.config.Architecture, f.Model)
 	case f.NamesModel() && f.Model != model:
 		return fmt.Errorf("%s has weights of %s, but the job's model is %s: choose model %[2]s, or other weights", g.model.Name, model, f.Model)
 	}
@@ -243,7 +243,7 @@ func inputNotes(f *job.File, stated []string) (notes []string) {
 
 // published returns the file of a published model's weights, and notes their licence.
 func (c *cache) published(ctx context.Context, g *initialWeights) (string, error) {
-	if g.path == "" || g.config.Architecture != "" {
+	if described := g.config.Architecture != "" && g.config.Converted == nil; described || g.path == "" {
 		licence, err := g.model.Licence(ctx, g.config)
 		switch {
 		case err != nil:

@@ -46,10 +46,12 @@ func (p *preparation) stages() []stage {
 		{p.divideHeldData, forVisitor},
 		{p.surveyData, toTrain},
 		{p.matchClasses, toTrain | toCheck},
+		{p.fitConverted, toTrain},
 		// The defaults depend on all of that. The recipe is then complete.
 		{p.applyDefaults, toTrain | toCheck | forVisitor},
 		{p.findStart, toTrain},
 		{p.explain, toTrain},
+		{p.explainConverted, toTrain},
 		// A fold's job is made from the complete job.
 		{p.addFolds, toTrain | forVisitor | toRepeat},
 	}

@@ -70,6 +70,7 @@ func (c *cache) open(ctx context.Context, g *initialWeights, path string) (err e
 	if g.source, err = weights.Open(path); err != nil || g.model == nil {
 		return err
 	}
+	g.source.Converted = g.config.Converted
 	switch l, err := g.model.Classes(ctx, classnames.Any); {
 	case len(g.config.OtherOutput) > 0:
 		g.source.Classes = []string{} // no output belongs to a class

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"convoy/internal/converted"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/fmath"
@@ -31,10 +32,12 @@ const maxSmall = 16 << 20 // bytes
 
 // Config holds the architecture and preprocessing that a model's files specify.
 type Config struct {
-	Architecture string   // in the publisher's words; "" if there is no config.json of timm or Transformers
-	Model        string   // the same network in Convoy; "" if there is none
-	Input        []string // settings of a job file, such as "input.resize=224"
-	Border       bool     // the bars of input.fit=pad have the mean colour
+	Architecture string             // in the publisher's words; "" if there is no config.json of timm or Transformers
+	Model        string             // the same network in Convoy; "" if there is none
+	Input        []string           // settings of a job file, such as "input.resize=224"
+	Border       bool               // the bars of input.fit=pad have the mean colour
+	Timm         bool               // the config.json is timm's
+	Converted    *converted.Network // nil unless the Python package has written the files
 	MultiLabel   bool
 	Thresholds   []float32 // of a multi-label model that Convoy exported, as logits
 
@@ -64,7 +67,10 @@ func (m *Model) Config(ctx context.Context) (c Config, err error) {
 	}
 	c.MultiLabel = all["problem_type"] == multiLabel
 	switch {
+	case all[converted.Key] != nil:
+		return m.converted(ctx, all)
 	case textOf(all["architecture"]) != "":
+		c.Timm = true
 		err = m.timm(ctx, &c, all)
 	case textOf(all["model_type"]) != "":
 		err = m.transformers(ctx, &c, all)

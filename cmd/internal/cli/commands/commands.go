@@ -22,6 +22,7 @@ import (
 	"convoy/cmd/internal/cli/commands/jobcmd"
 	"convoy/cmd/internal/cli/commands/keyscmd"
 	"convoy/cmd/internal/cli/commands/modelcmd"
+	"convoy/cmd/internal/cli/commands/modulecmd"
 	"convoy/cmd/internal/cli/commands/servecmd"
 	"convoy/cmd/internal/cli/commands/tokencmd"
 	"convoy/cmd/internal/cli/commands/traincmd"
@@ -29,6 +30,7 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/cli/parent"
 	"convoy/cmd/internal/lab/local"
 	"convoy/internal/system/panics"
 )
@@ -76,6 +78,9 @@ Start with `+"`coordinator train`"+`, which needs no cluster and no download.`)
 	help.AddCommands(c, "Diagnostic", doctorcmd.Command(), servecmd.HealthcheckCommand(), benchcmd.Command(), benchcmd.ChaosCommand())
 	help.AddCommands(c, "Other", cli.Version("coordinator"))
 	c.AddCommand(jobFileTopic())
+	if parent.Attached() {
+		c.AddCommand(modulecmd.Command())
+	}
 	help.Common(c)
 	return c
 }

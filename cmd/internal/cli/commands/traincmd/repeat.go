@@ -155,6 +155,9 @@ func (r request) dataDifferences(ctx context.Context, asked job.Recipe, dir stri
 
 // fileDifferences names the first few, since one setting can change many defaults.
 func fileDifferences(prefix string, asked, recorded job.File) (list []string) {
+	if a, r := &asked.Weights, recorded.Weights; a.Loaded.Digest == r.Loaded.Digest { // the same weights may lie elsewhere
+		a.From, a.Loaded = r.From, r.Loaded
+	}
 	for _, d := range job.FileDifferences(asked, recorded) {
 		list = append(list, fmt.Sprintf("%s%s is %s, not %s", prefix, d.Key, cmp.Or(d.B, "left out"), cmp.Or(d.A, "left out")))
 	}

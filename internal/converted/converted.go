@@ -1,0 +1,33 @@
+// Package converted describes a PyTorch module that the Python package has translated into layers.
+// docs/reference/pytorch.md describes the folder that it writes.
+package converted
+
+import "encoding/json"
+
+// Key marks the config.json of such a folder. Its value is the Version of the folder's format.
+const (
+	Key     = "convoy_module"
+	Version = 1
+)
+
+// Network is the content of that config.json.
+type Network struct {
+	Layers json.RawMessage `json:"layers"` // as in model.layers
+	Freeze []string        `json:"freeze"` // as in model.freeze
+	Input  []string        `json:"input"`  // settings such as input.resize=224
+	// Shape has the channels, height and width for which the module was translated.
+	Shape      [3]int `json:"input_size"`
+	Classes    int    `json:"num_classes"`
+	Pretrained bool   `json:"pretrained"`
+	// Exact forbids other shapes and classes, because the module is waiting for the trained weights.
+	Exact bool `json:"exact"`
+}
+
+// Measures are the sizes within a network from which its learning rates follow.
+type Measures struct {
+	// FanIn is the most inputs of an output that no normalisation follows, except in the last layer.
+	FanIn int
+	// Features and Sensitivity are those of zoo.Scales, for the job's own images. They are measured
+	// only in pretrained weights.
+	Features, Sensitivity float64
+}

@@ -1,0 +1,137 @@
+package job
+
+import (
+	"cmp"
+	"math"
+
+	"convoy/internal/converted"
+	"convoy/nn/zoo"
+)
+
+// This file has the defaults of a network that was converted from a PyTorch module. No table describes
+// such a network, so they follow from what weights.Load measures in it. docs/reference/pytorch.md has
+// the experiments that chose the numbers.
+const (
+	// A fresh network trains for about freshSteps, in at most maxFreshEpochs.
+	freshSteps, maxFreshEpochs = 600, 30
+	// Adam moves each weight by about the rate, so an output moves by the rate times its inputs.
+	// Without normalisation, the widest layer's outputs may move by outputStep.
+	freshRate, outputStep = 0.004, 2.0
+	// Both rates suit batches of freshBatch, and the rate of SGD with momentum does.
+	freshBatch, freshSGDRate = 64, 0.05
+	// normalisedMicroBatch is the least number of examples that a batch normalisation should measure.
+	normalisedMicroBatch = 16
+)
+
+// A module is what a job knows about the converted network that it has taken.
+type module struct {
+	converted.Network
+	converted.Measures
+}
+
+// AdoptConverted gives a job that names no model a converted network. Call Adopt afterwards.
+func (f *File) AdoptConverted(n converted.Network) error {
+	f.origin = f.origin.clone()
+	f.origin.module = &module{Network: n}
+	f.claim(OriginWeights, "model.name")
+	if err := f.Choose(OriginWeights, "model.layers="+string(n.Layers)); err != nil {
+		return err
+	}
+	f.chooseAsModule()
+	return f.Weights.check()
+}
+
+// inheritModule treats a run's named layers as a pretrained module, which is where they usually come
+// from. Layers with numbers keep their released defaults.
+func (f *File) inheritModule() {
+	if len(f.Layers) == 0 {
+		return
+	}
+	if first, err := f.Layers[0].spec(); err == nil && first.Name != "" {
+		f.origin.module = &module{Network: converted.Network{Pretrained: true}}
+	}
+}
+
+// chooseAsModule chooses the frozen layers. Untrained weights count as partial ones, by which the job
+// file records that this is no fine-tuning.
+func (f *File) chooseAsModule() {
+	m := f.module()
+	if len(m.Freeze) > 0 {
+		choose(f, OriginWeights, "model.freeze", &f.Weights.Freeze, m.Freeze)
+	}
+	if !m.Pretrained {
+		choose(f, OriginWeights, "model.weights_partial", &f.Weights.Partial, true)
+	}
+}
+
+// module returns nil for any other network.
+func (f File) module() *module {
+	if f.origin == nil {
+		return nil
+	}
+	return f.origin.module
+}
+
+// MeasureWith calls measure if the job's defaults depend on its weights, and reports whether it did.
+// ApplyDefaults then follows the result.
+func (f *File) MeasureWith(measure func() (converted.Measures, error)) (bool, error) {
+	if f.module() == nil || f.hasOwnOptimizer() {
+		return false, nil
+	}
+	measures, err := measure()
+	f.origin = f.origin.clone()
+	f.origin.module = &module{f.origin.module.Network, measures}
+	return true, err
+}
+
+// hasOwnOptimizer reports whether the job says all that a PyTorch script says to its optimizer.
+func (f File) hasOwnOptimizer() bool {
+	return f.Gives("optimizer.lr") && (f.Gives("optimizer.type") || f.Gives("optimizer.momentum"))
+}
+
+// fromModule chooses the defaults of a converted network. They replace those of fine-tuning, which
+// Parse has chosen for any weights.
+func (f *File) fromModule(d Data) {
+	if !f.Weights.Partial && !f.hasOwnOptimizer() {
+		f.fineTune(d)
+		return
+	}
+	examples := 4
+	if network, _ := networkOf(f.Layers); hasBatchNorm(network) { // Check reports the error
+		examples = normalisedMicroBatch
+	}
+	batch := max(min(batchFor(d), 2*freshBatch), 2*normalisedMicroBatch, f.MicroBatches, f.weightedBatch(d))
+	choose(f, OriginData, "batch", &f.Batch, batch)
+	f.chooseMicroBatches(OriginWeights, examples)
+	if !f.hasOwnOptimizer() {
+		f.chooseFresh(d)
+	}
+}
+
+// chooseFresh chooses how untrained weights learn.
+func (f *File) chooseFresh(d Data) {
+	perEpoch := max(1, f.Recipe(d).Sequence().BatchesPerEpoch())
+	choose(f, OriginData, "epochs", &f.Epochs, min(max(freshSteps/perEpoch, defaultEpochs), maxFreshEpochs))
+	choose(f, OriginWeights, "stages", &f.Stages, nil)
+	choose(f, OriginWeights, "schedule.type", &f.Schedule.Type, ScheduleLinear)
+	if f.Schedule.WarmupEpochs == 0 && len(f.Stages) == 0 {
+		choose(f, OriginWeights, "schedule.warmup_steps", &f.Schedule.WarmupSteps, min(f.Epochs*perEpoch/5, freshSteps))
+	}
+	f.chooseOptimizer()
+	rate := freshSGDRate
+	if f.Optimizer.adam() {
+		rate = min(freshRate, outputStep/float64(cmp.Or(f.module().FanIn, 1)))
+	}
+	if f.tuned() {
+		choose(f, OriginWeights, "optimizer.lr", &f.Optimizer.LR, twoDigits(rate*math.Sqrt(float64(f.Batch)/freshBatch)))
+	}
+}
+
+// scales returns the zero value if the network is enough like a ResNet for its rates.
+func (m *module) scales() zoo.Scales {
+	if m.Features <= maxUsualFeatures && m.Sensitivity <= maxUsualSensitivity {
+		return zoo.Scales{}
+	}
+	features := max(m.Features, usualFeatures) // they are measured at the job's own size
+	return zoo.Scales{Features: features, SmallFeatures: features, Sensitivity: max(m.Sensitivity, usualSensitivity)}
+}

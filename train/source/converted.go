@@ -1,0 +1,142 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"convoy/gradient"
+	"convoy/internal/converted"
+	"convoy/internal/lists"
+	"convoy/internal/system/failure"
+	"convoy/job"
+	"convoy/models"
+	"convoy/nn"
+	"convoy/weights/hub"
+)
+
+// unsupported returns the error for an architecture that is not built in. For timm's, it shows how to
+// convert it.
+func (g *initialWeights) unsupported() error {
+	err := fmt.Errorf("%s has the architecture %s, which Convoy does not have: choose weights of timm's %s, of Transformers' ResNet-18, 34 or 50, or of facebook/dinov2-small or dinov2-base",
+		g.model.Name, g.config.Architecture, strings.Join(hub.Architectures(), ", "))
+	if !g.config.Timm {
+		return err
+	}
+	name := "hf-hub:" + g.model.Name
+	if g.path != "" {
+		name = "local-dir:" + g.path
+	}
+	return errors.Join(err, // a line break within one error would be escaped
+		errors.New("most other CNNs work with `--weights converted` after these lines of Python"),
+		errors.New("  import convoy, timm"),
+		fmt.Errorf("  net = timm.create_model(%q, pretrained=True)", name),
+		errors.New(`  convoy.convert(net, "converted")`))
+}
+
+// adoptConverted gives f the layers of converted weights, unless it has a model. Other weights leave f alone.
+func (g *initialWeights) adoptConverted(f *job.File) error {
+	if g.config.Converted == nil || f.NamesModel() {
+		return nil
+	}
+	if err := f.AdoptConverted(*g.config.Converted); err != nil {
+		return fmt.Errorf("config.json of %s: %w", g.model.Name, err)
+	}
+	if name := strings.Trim(strings.ToLower(g.config.Architecture), "._-"); jobName.MatchString(name) {
+		return f.Choose(job.OriginWeights, fmt.Sprintf("name=%.40s", name))
+	}
+	return nil
+}
+
+// converted returns the converted network whose layers the job has taken, or nil.
+func (p *preparation) converted() *converted.Network {
+	if p.weights == nil || p.File.Origin("model.layers") != job.OriginWeights {
+		return nil
+	}
+	return p.weights.config.Converted
+}
+
+// fitConverted gives a converted network an output for each class, and compares its input with the images.
+func (p *preparation) fitConverted(context.Context) error {
+	n := p.converted()
+	if n == nil {
+		return nil
+	}
+	d := p.Set.Manifest.ForRecipe()
+	height, width := p.File.Input.Size(d)
+	own, in := nn.Shape{C: n.Shape[0], H: n.Shape[1], W: n.Shape[2]}, nn.Shape{C: d.Channels, H: height, W: width}
+	switch {
+	case n.Exact && n.Classes != d.Classes:
+		return failure.Usagef("the module has %d outputs, but the data has %d classes: give its last layer %[2]d outputs, as num_classes=%[2]d does in timm and torchvision", n.Classes, d.Classes)
+	case n.Exact && own != in:
+		return failure.Usagef("the module takes images of %v, but the job's have %v: give both the same channels and size, as in_chans=%d does in timm", own, in, in.C)
+	case own.H != in.H || own.W != in.W:
+		p.notes(fmt.Sprintf("the module was converted for images of %d×%d; if its code computes paddings or windows from that size, convert it again with resize=(%d, %d)", own.H, own.W, in.H, in.W))
+	}
+	resizeHead(&p.File, n.Classes, d.Classes)
+	return nil
+}
+
+// explainConverted says what a PyTorch script would have to do to train like the job.
+func (p *preparation) explainConverted(context.Context) error {
+	if p.converted() == nil {
+		return nil
+	}
+	r := p.Recipe
+	net, err := models.ForRecipe(r)
+	if err != nil {
+		return err
+	}
+	p.notes(fmt.Sprintf("the module gets images of %v, %s", net.Input(), preprocessing(r.Input)))
+	if len(r.Weights.Freeze) > 0 {
+		p.notes("frozen layers: " + lists.First(r.Weights.Freeze, 6))
+	}
+	if note := statisticsNote(r, net.Layout()); note != "" {
+		p.notes(note)
+	}
+	return nil
+}
+
+func preprocessing(in job.Input) (text string) {
+	switch in.Normalize {
+	case job.NormalizeUnit:
+		text = "with values from 0 to 1, as from ToTensor"
+	case job.NormalizeImageNet:
+		text = "normalised by ImageNet's mean and std"
+	case job.NormalizeCustom:
+		text = fmt.Sprintf("normalised by mean %v and std %v", in.Mean, in.Std)
+	default:
+		text = "with input.normalize " + in.Normalize
+	}
+	switch {
+	case in.Fit == job.FitCrop && in.CropPct != 0:
+		text += fmt.Sprintf("; they are centre crops with crop_pct %v", in.CropPct)
+	case in.Fit != "":
+		text += "; input.fit is " + in.Fit
+	}
+	return text
+}
+
+// statisticsNote says which statistics batch normalisation uses in the job's last stage.
+func statisticsNote(r job.Recipe, layout []gradient.Tensor) string {
+	if n := len(r.Stages); n > 0 {
+		layout, _ = r.Stages[n-1].Layout(layout) // the recipe is checked
+	}
+	kept := slices.ContainsFunc(layout, func(t gradient.Tensor) bool { return t.Role == gradient.Statistic && t.Frozen })
+	note := fmt.Sprintf("batch normalisation measures each of %d micro-batches of %d examples by itself; with micro_batches=1 it measures the whole batch as in PyTorch, but only one worker computes",
+		r.MicroBatches, r.Batch/r.MicroBatches)
+	switch measures := slices.ContainsFunc(layout, gradient.Tensor.OfBatches); {
+	case !measures && kept:
+		return "batch normalisation keeps its running statistics, as in eval mode, so micro-batches do not affect it"
+	case !measures:
+		return ""
+	case r.MicroBatches == 1:
+		note = "the batch is one micro-batch, so batch normalisation measures all of it, as in PyTorch"
+	}
+	if kept {
+		note += "; frozen layers keep their running statistics, as in eval mode"
+	}
+	return note
+}

@@ -1,0 +1,142 @@
+package weights
+
+import (
+	"math"
+	"slices"
+
+	"convoy/cluster/resolve"
+	"convoy/data"
+	"convoy/gradient"
+	"convoy/internal/converted"
+	"convoy/internal/numeric/rng"
+	"convoy/job"
+	"convoy/kernels"
+	"convoy/models"
+	"convoy/nn"
+)
+
+// This file measures a converted network on the job's own images. It computes as training does, so
+// the defaults that follow are the same on every machine.
+
+const (
+	measuredImages = 8
+	// resNetGradient is what gradientSize gives for timm/resnet18.a1_in1k on photos.
+	resNetGradient = 1e4
+)
+
+// adaptDefaults chooses the job's defaults again, if they depend on the loaded weights.
+func (l *loader) adaptDefaults() error {
+	before := l.Job
+	measured, err := l.File.MeasureWith(l.measure)
+	if !measured || err != nil {
+		return err
+	}
+	if l.File, l.Recipe, err = resolve.Job(l.File, l.set.Manifest); err != nil {
+		return err
+	}
+	outdated, _ := before.defaultsNotes(l.net)
+	notes, routine := l.defaultsNotes(l.net)
+	l.Notes = append(slices.DeleteFunc(l.Notes, func(note string) bool { return slices.Contains(outdated, note) }), notes...)
+	l.Routine = append(l.Routine, routine...)
+	return nil
+}
+
+func (l *loader) measure() (m converted.Measures, err error) {
+	m.FanIn = widestPlainLayer(l.net)
+	if l.File.Weights.Partial {
+		return m, nil
+	}
+	images, err := l.someImages()
+	if err != nil {
+		return m, err
+	}
+	params := make([]float32, l.net.NumParams())
+	l.net.Init(0, params)
+	for i, v := range l.given.Params {
+		if !math.IsNaN(float64(v)) { // otherwise it is absent
+			params[i] = v
+		}
+	}
+	pool := kernels.NewPool(1)
+	defer pool.Close()
+	inference := l.net.NewInference(params, nn.Views{})
+	features := make([]float32, measuredImages*inference.FeatureLen())
+	inference.NewRun(pool).Features(images, features)
+	m.Features = math.Sqrt(kernels.SumOfSquares(features) / measuredImages)
+	size, err := l.gradientSize(pool, params, images, m.Features)
+	m.Sensitivity = size / resNetGradient
+	println("MEASURED", m.Features, m.Sensitivity)
+	if sum := m.Features + m.Sensitivity; math.IsNaN(sum) || math.IsInf(sum, 0) { // training will say what is wrong
+		m.Features, m.Sensitivity = 0, 0
+	}
+	return m, err
+}
+
+// widestPlainLayer returns converted.Measures.FanIn.
+func widestPlainLayer(net *nn.Net) (widest int) {
+	tensors := net.Tensors()
+	for i, t := range tensors {
+		next := slices.IndexFunc(tensors[i+1:], func(t nn.Tensor) bool { return t.Role != gradient.Bias })
+		if t.Role == gradient.Weight && next >= 0 && tensors[i+1+next].Role == gradient.Weight {
+			widest = max(widest, t.Len/t.Dims[0])
+		}
+	}
+	return widest
+}
+
+// someImages returns evenly spread training examples.
+func (l *loader) someImages() ([]float32, error) {
+	p, err := plainPreparation(l.Recipe, l.set)
+	if err != nil {
+		return nil, err
+	}
+	examples := make([]int, measuredImages)
+	for i := range examples {
+		examples[i] = i * l.Recipe.Data.Labelled() / measuredImages
+	}
+	images := make([]float32, measuredImages*l.net.Input().Len())
+	p.Evaluate(l.set.Train, examples, images, make([]int32, measuredImages))
+	return images, l.set.Err()
+}
+
+// plainPreparation prepares a recipe's images without augmentation.
+func plainPreparation(r job.Recipe, set *data.Set) (*data.Preparation, error) {
+	input, err := models.InputOf(r)
+	if err != nil {
+		return nil, err
+	}
+	return data.NewPreparation(set.Manifest, input, job.Augment{}, 0)
+}
+
+// gradientSize returns the sum of the absolute values in the backbone's gradient for one image. The
+// statistics are given, and the head in params becomes a random one whose logits have a size of about 1.
+func (l *loader) gradientSize(pool *kernels.Pool, params, images []float32, features float64) (size float64, err error) {
+	r := l.Recipe
+	r.Data.Target, r.Loss = "", job.LossCrossEntropy
+	net, err := models.ForRecipe(r)
+	if err != nil {
+		return 0, err
+	}
+	layout, head := net.Layout(), nn.Tensor{}
+	for i, t := range net.Tensors() {
+		layout[i].Frozen = t.Frozen || t.Role == gradient.Statistic
+		if t.Role == gradient.Weight {
+			head = t
+		}
+	}
+	if net, err = net.WithLayout(layout); err != nil {
+		return 0, err
+	}
+	pass, grad, each := net.NewPass(pool), make([]float32, len(params)), net.Input().Len()
+	for i := range measuredImages {
+		random := rng.At(0, rng.Initial, uint64(i), 0)
+		for k := range min(head.Len, rng.MaxWords) {
+			params[head.Offset+k] = float32(float64(2*int(random.Uint32()%2)-1) / features)
+		}
+		pass.Gradient(params, nn.Batch{Images: images[i*each:][:each], Labels: []int32{0}, Cuts: []int{0, 1}, First: i}, grad)
+		for _, g := range grad[:head.Offset] {
+			size += math.Abs(float64(g))
+		}
+	}
+	return size / measuredImages, nil
+}
