@@ -52,17 +52,19 @@ type algorithm interface {
 
 // NewConvolution plans the convolution s, and panics if s.Check returns an error. direct rules
 // out the algorithms that transform their operands.
-func NewConvolution(s Conv, direct bool) *Convolution {
-	must(s.Check())
-	return &Convolution{s: s, algorithm: chooseAlgorithm(s.inner(), direct, false)}
-}
+func NewConvolution(s Conv, direct bool) *Convolution { return newConvolution(s, direct, false) }
 
 // NewMixedConvolution is NewConvolution in mixed precision. Each direction rounds its operands to
 // 16-bit integers if the geometry of one example has enough channels for that to pay. All arguments and
 // results stay in float32. Their relative error is about 0.03 %, or 0.1 % with Winograd's algorithm.
-func NewMixedConvolution(s Conv, direct bool) *Convolution {
+func NewMixedConvolution(s Conv, direct bool) *Convolution { return newConvolution(s, direct, true) }
+
+func newConvolution(s Conv, onlyDirect, mixed bool) *Convolution {
 	must(s.Check())
-	return &Convolution{s: s, mixed: true, algorithm: chooseAlgorithm(s.inner(), direct, true)}
+	if s.Dilated() {
+		return &Convolution{s: s, mixed: mixed, algorithm: newDilated(s, onlyDirect, mixed)}
+	}
+	return &Convolution{s: s, mixed: mixed, algorithm: chooseAlgorithm(s.inner(), onlyDirect, mixed)}
 }
 
 // chooseAlgorithm looks only at the geometry of one example, because all machines must make
@@ -100,7 +102,7 @@ func (c *Convolution) Integers() (forward, backwardData, backwardWeights bool) {
 	return c.algorithm.Integers()
 }
 
-// Direct reports whether the plan uses direct convolution, and does not run group by group.
+// Direct reports whether the plan uses direct convolution, and runs neither group by group nor in phases.
 func (c *Convolution) Direct() bool { return c.algorithm.Strips() }
 
 // Multiplications returns how many multiply-adds the plan's algorithm needs for one example in

@@ -38,7 +38,8 @@
 //	linear       fully connected layers
 //	attention    scaled dot-product attention
 //	norm         normalisations and gates, with their residual sums and activations
-//	pooling      max and average pooling
+//	pooling      max and average pooling, also adaptive
+//	remap        padding and cropping; the phases of dilated convolutions
 //	elementwise  activations, dropout, copies and the optimizers' updates
 //
 // They are built on these:

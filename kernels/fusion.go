@@ -271,6 +271,9 @@ func newInvertedResidual(stages []Stage, sums, mixed bool) *InvertedResidual {
 	var inner []direct.Stage
 	for _, s := range stages {
 		must(s.Check())
+		if s.Dilated() {
+			return nil
+		}
 		inner = append(inner, direct.Stage{Conv: s.inner(), Activation: s.Activation.inner(), Mixed: mixed})
 	}
 	if plan := direct.NewInvertedResidual(inner, sums); plan != nil {

@@ -33,12 +33,12 @@ func (s LaneStage) inner() lanes.Stage {
 func (s LaneStage) Biases() int { return s.inner().Biases() }
 
 // Fits reports whether Lanes accepts the stage. The answer depends only on the geometry of one
-// example. The convolution must have one group, at most 16 channels on either side, a kernel
+// example. The convolution must have one group, no dilation, at most 16 channels on either side, a kernel
 // of at most 256 taps, and output rows of at most 256 pixels. The padded input and the output
 // of the convolution (after the maximum, with MaxPooled) must have at most 16384 values
 // together, so that those of 16 examples stay in a second-level cache. Beyond that the direct
 // algorithm is as fast. Pooling needs an output of at least 2×2.
-func (s LaneStage) Fits() bool { return s.Conv.Check() == nil && s.inner().Fits() }
+func (s LaneStage) Fits() bool { return s.Conv.Check() == nil && !s.Conv.Dilated() && s.inner().Fits() }
 
 // Out returns the shape of one example's output, [O][H][W].
 func (s LaneStage) Out() (o, h, w int) { return s.inner().Out() }
@@ -109,6 +109,9 @@ func NewLanes(stages []LaneStage) *Lanes {
 	var inner []lanes.Stage
 	for _, s := range stages {
 		must(s.Conv.Check())
+		if s.Conv.Dilated() {
+			panic("kernels: NewLanes: a stage is dilated")
+		}
 		inner = append(inner, s.inner())
 	}
 	return &Lanes{lanes.New(inner)}

@@ -49,7 +49,7 @@ func MaxPoolBackward(p *Pool, s Pool2D, n int, gy Maps, arg []uint8, gx Maps, ad
 //	y[oh][ow] = Σ x[oh·StrideH+kh−PadH][ow·StrideW+kw−PadW] / count
 //
 // over the kh, kw in row-major order that lie inside of the image, with a true division. count
-// is KH·KW if CountPad is set, else the number of terms. The sum is cut after every 256 terms.
+// is Pool2D.Count. The sum is cut after every 256 terms.
 // Each piece starts at +0, and the pieces are added in order to the first. x is [N][H][W][C],
 // y [N][OutH][OutW][C].
 func AvgPoolForward(p *Pool, s Pool2D, n int, x, y Maps) {

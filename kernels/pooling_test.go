@@ -31,6 +31,10 @@ var poolings = []Pool2D{
 	{C: 3, H: 21, W: 40, KH: 16, KW: 17, StrideH: 3, StrideW: 20, PadH: 5, PadW: 2, ReLU: true},
 	{C: 100, H: 15, W: 30, KH: 3, KW: 3, StrideH: 2, StrideW: 2, PadH: 1},              // tasks begin within an example
 	{C: 1, H: 2, W: 3, KH: 400, KW: 400, StrideH: 2, StrideW: 2, PadH: 200, PadW: 200}, // positions above 16 bits
+	{C: 16, H: 8, W: 6, KH: 3, KW: 3, StrideH: 2, StrideW: 2, PadH: 1, CountPad: true, Ceil: true},
+	{C: 9, H: 5, W: 7, KH: 2, KW: 2, StrideH: 2, StrideW: 2, ReLU: true, Ceil: true},
+	{C: 3, H: 2, W: 5, KH: 3, KW: 2, StrideH: 2, StrideW: 3, PadW: 1, Ceil: true},
+	{C: 2, H: 20, W: 19, KH: 16, KW: 17, StrideH: 3, StrideW: 5, Ceil: true},
 }
 
 // TestPooling has other numbers than the seeds of FuzzPooling, and the shapes that are too large for it.
@@ -43,10 +47,10 @@ func TestPooling(t *testing.T) {
 
 func FuzzPooling(f *testing.F) {
 	for i, s := range poolings {
-		f.Add(s.C, s.H, s.W, s.KH, s.KW, s.StrideH, s.StrideW, s.PadH, s.PadW, s.CountPad, s.ReLU, uint32(len(poolings)+i))
+		f.Add(s.C, s.H, s.W, s.KH, s.KW, s.StrideH, s.StrideW, s.PadH, s.PadW, s.CountPad, s.ReLU, s.Ceil, uint32(len(poolings)+i))
 	}
-	f.Fuzz(func(t *testing.T, c, h, w, kh, kw, sh, sw, ph, pw int, count, relu bool, seed uint32) {
-		s := Pool2D{c, h, w, kh, kw, sh, sw, ph, pw, count, relu}
+	f.Fuzz(func(t *testing.T, c, h, w, kh, kw, sh, sw, ph, pw int, count, relu, ceil bool, seed uint32) {
+		s := Pool2D{c, h, w, kh, kw, sh, sw, ph, pw, count, relu, ceil}
 		if s.Check() != nil || s.In() > 1e4 || s.Out()*kh*kw > 1e5 {
 			t.Skip()
 		}
@@ -172,9 +176,13 @@ func (r *pooled) output(s Pool2D, i int, x, gy []float32) {
 	example := i / s.Out()
 	best, where, kBest := float32(math.Inf(-1)), -1, 0
 	var inside []int
+	var padded int // positions in the padded input
 	var terms []float32
 	for k := range s.KH * s.KW {
 		h, w := oh*s.StrideH+k/s.KW-s.PadH, ow*s.StrideW+k%s.KW-s.PadW
+		if h < s.H+s.PadH && w < s.W+s.PadW {
+			padded++
+		}
 		if h < 0 || h >= s.H || w < 0 || w >= s.W {
 			continue
 		}
@@ -186,7 +194,7 @@ func (r *pooled) output(s Pool2D, i int, x, gy []float32) {
 	}
 	count := float32(len(inside))
 	if s.CountPad {
-		count = float32(s.KH * s.KW)
+		count = float32(padded)
 	}
 	r.max[i], r.mean[i] = best, sumOf(terms)/count
 	if s.ReLU && !(best > 0) {

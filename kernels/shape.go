@@ -25,9 +25,27 @@ type Conv struct {
 	// NoBias says that the layer has no bias. Such layers have more algorithms to choose
 	// from: layers with a bias must reproduce the digests of released recipes.
 	NoBias bool `json:",omitempty"`
+	// DilationH and DilationW are the distances between the kernel's taps. In the formulas of
+	// Convolution, they multiply kh and kw in the positions of x. Unset: 1.
+	DilationH, DilationW int `json:",omitempty"`
 }
 
-func (s Conv) inner() tensor.Conv { return tensor.Conv(s) }
+// inner returns s without its dilation.
+func (s Conv) inner() tensor.Conv {
+	return tensor.Conv{
+		C: s.C, H: s.H, W: s.W, O: s.O, KH: s.KH, KW: s.KW,
+		StrideH: s.StrideH, StrideW: s.StrideW, PadH: s.PadH, PadW: s.PadW, Groups: s.Groups, NoBias: s.NoBias,
+	}
+}
+
+// Span returns the height and width that the kernel covers with its dilation.
+func (s Conv) Span() (h, w int) { return s.rows().span(), s.columns().span() }
+
+// Dilated reports whether there are gaps between the kernel's taps.
+func (s Conv) Dilated() bool { return s.rows().dilation > 1 || s.columns().dilation > 1 }
+
+// Pointwise reports whether pixel p of the output depends only on pixel p of the input.
+func (s Conv) Pointwise() bool { return s.inner().Pointwise() }
 
 // TooSmall is the error for an image that is smaller than a single window.
 type TooSmall struct {
@@ -42,7 +60,7 @@ func (e TooSmall) Error() string {
 
 // Check returns an error that names the first invalid dimension.
 func (s Conv) Check() error {
-	switch {
+	switch spanH, spanW := s.Span(); {
 	case s.C < 1 || s.H < 1 || s.W < 1:
 		return fmt.Errorf("convolution input %d×%d×%d (C×H×W): each must be at least 1", s.C, s.H, s.W)
 	case s.O < 1 || s.KH < 1 || s.KW < 1:
@@ -53,33 +71,41 @@ func (s Conv) Check() error {
 		return fmt.Errorf("convolution stride %d×%d: each must be at least 1", s.StrideH, s.StrideW)
 	case s.PadH < 0 || s.PadW < 0:
 		return fmt.Errorf("convolution padding %d×%d: each must be at least 0", s.PadH, s.PadW)
+	case min(s.DilationH, s.DilationW) < 0 || max(s.DilationH, s.DilationW) > maxValues:
+		return fmt.Errorf("convolution dilation %d×%d: each must be between 1 and %d", s.DilationH, s.DilationW, maxValues)
 	case s.H+2*s.PadH < s.KH || s.W+2*s.PadW < s.KW:
 		return TooSmall{"convolution kernel", s.KH, s.KW, s.H + 2*s.PadH, s.W + 2*s.PadW}
+	case s.H+2*s.PadH < spanH || s.W+2*s.PadW < spanW:
+		return TooSmall{"dilated kernel", spanH, spanW, s.H + 2*s.PadH, s.W + 2*s.PadW}
 	}
-	return cmp.Or(
+	err := cmp.Or(
 		within(maxValues, "its input with the padding", smallerInput, s.C, s.H+2*s.PadH, s.W+2*s.PadW),
 		within(maxValues, "its output", "take fewer channels, a larger stride or smaller images", s.O, s.OutH(), s.OutW()),
 		within(maxElements, "its tensor of weights", "take fewer channels or a smaller kernel", s.O, s.C/s.inner().GroupCount(), s.KH, s.KW))
+	if err != nil || !s.Dilated() {
+		return err
+	}
+	return s.checkPhases()
 }
 
 // OutH is the height of the output.
-func (s Conv) OutH() int { return s.inner().OutH() }
+func (s Conv) OutH() int { return s.rows().outputs() }
 
 // OutW is the width of the output.
-func (s Conv) OutW() int { return s.inner().OutW() }
+func (s Conv) OutW() int { return s.columns().outputs() }
 
 // In is the number of elements of one example's input.
 func (s Conv) In() int { return s.inner().In() }
 
 // Out is the number of elements of one example's output.
-func (s Conv) Out() int { return s.inner().Out() }
+func (s Conv) Out() int { return s.O * s.OutH() * s.OutW() }
 
 // Weights is the number of elements of the weights, without the bias.
 func (s Conv) Weights() int { return s.inner().Weights() }
 
 // FLOPs is the number of multiplications and additions of one direction for one
 // example.
-func (s Conv) FLOPs() int { return s.inner().FLOPs() }
+func (s Conv) FLOPs() int { return 2 * s.Weights() * s.OutH() * s.OutW() }
 
 // Linear is a fully connected layer from I to O values, with weights [O][I].
 type Linear struct{ I, O int }
@@ -104,14 +130,17 @@ func (s Linear) Weights() int { return s.I * s.O }
 func (s Linear) FLOPs() int { return 2 * s.Weights() }
 
 // Pool2D is a pooling of one example [C][H][W] with windows of KH×KW. Its output is
-// [C][OutH][OutW]. Windows that would reach past the padded input are left out.
+// [C][OutH][OutW]. Windows that would reach past the padded input are left out, unless Ceil is set.
 type Pool2D struct {
 	C, H, W          int
 	KH, KW           int
 	StrideH, StrideW int  // at least 1
 	PadH, PadW       int  // added on each side, at most half the window
-	CountPad         bool // average pooling divides by KH·KW, padding included
+	CountPad         bool // average pooling counts the padding in its divisor
 	ReLU             bool // the input of max pooling is a ReLU's output; the backward pass includes that ReLU
+	// Ceil rounds the output's size up, as PyTorch's ceil_mode does: a last window may reach past the
+	// padding, if it begins before the input ends.
+	Ceil bool
 }
 
 // Check returns an error that names the first invalid dimension.
@@ -125,7 +154,7 @@ func (s Pool2D) Check() error {
 		return fmt.Errorf("pooling stride %d×%d: each must be at least 1", s.StrideH, s.StrideW)
 	case s.PadH < 0 || s.PadW < 0 || 2*s.PadH > s.KH || 2*s.PadW > s.KW:
 		return fmt.Errorf("pooling padding %d×%d: each must be between 0 and half the window %d×%d", s.PadH, s.PadW, s.KH, s.KW)
-	case s.H+2*s.PadH < s.KH || s.W+2*s.PadW < s.KW:
+	case s.OutH() < 1 || s.OutW() < 1:
 		return TooSmall{"pooling window", s.KH, s.KW, s.H + 2*s.PadH, s.W + 2*s.PadW}
 	}
 	return within(maxElements, "its input with the padding", smallerInput, s.C, s.H+2*s.PadH, s.W+2*s.PadW)
@@ -142,6 +171,10 @@ func (s Pool2D) In() int { return s.inner().In() }
 
 // Out is the number of elements of one example's output.
 func (s Pool2D) Out() int { return s.inner().Out() }
+
+// Count is average pooling's divisor for an output: the pixels of its window that lie in the input, or
+// with CountPad in the padded input.
+func (s Pool2D) Count(oh, ow int) int { return (*pooling.Shape)(&s).Count(oh, ow) }
 
 // ArgBytes is the length of max pooling's arg for one example.
 func (s Pool2D) ArgBytes() int { return s.inner().ArgBytes() }

@@ -143,6 +143,12 @@ func AddMaps(p *threads.Pool, pixels, c int, x, sum tensor.Maps) {
 	Run(p, OpAdd, pixels, c, x, sum, sum)
 }
 
+// Add is AddMaps on the calling thread.
+func Add(th *threads.Thread, pixels, c int, x, sum tensor.Maps) {
+	j := elementsJob{op: OpAdd, x: x, g: sum, y: sum, pixels: pixels, c: c, batch: pixels}
+	j.Do(th, 0)
+}
+
 // CopyMaps copies c channels of each pixel.
 func CopyMaps(p *threads.Pool, pixels, c int, x, y tensor.Maps) {
 	Run(p, OpCopy, pixels, c, x, tensor.Maps{}, y)

@@ -62,13 +62,12 @@ func (j *job) shares(th *threads.Thread, n, low, high int) terms {
 	_, end := covering(high-1, s.StrideH, s.PadH, s.KH, j.outH)
 	to := terms{tensor.Maps{V: th.Space((end - top) * j.outW * s.C), Pitch: s.C}, (n*j.outH + top) * j.outW}
 	for oh := top; oh < end; oh++ {
-		h0, h1 := Window(oh, s.StrideH, s.PadH, s.KH, s.H)
 		for ow := 0; ow < j.outW; ow += a.pixels {
-			w0, w1, run := s.columns(ow)
+			_, _, run := s.columns(ow)
 			pixel := (oh-top)*j.outW + ow
 			*a = windows{
 				x: j.out.At(to.first+pixel, 0), xStep: uintptr(4 * j.out.Pitch), y: to.At(pixel, 0), yStep: uintptr(4 * s.C),
-				rows: 1, cols: 1, pixels: run, n: s.C, count: s.count(h0, h1, w0, w1),
+				rows: 1, cols: 1, pixels: run, n: s.C, count: float32(s.Count(oh, ow)),
 			}
 			a.apply(Avg, plain)
 		}

@@ -14,13 +14,25 @@ import (
 type Shape struct {
 	C, H, W, KH, KW              int
 	StrideH, StrideW, PadH, PadW int
-	CountPad, ReLU               bool
+	CountPad, ReLU, Ceil         bool
 }
 
-func (s Shape) OutH() int { return (s.H+2*s.PadH-s.KH)/s.StrideH + 1 }
-func (s Shape) OutW() int { return (s.W+2*s.PadW-s.KW)/s.StrideW + 1 }
+func (s Shape) OutH() int { return outputs(s.StrideH, s.PadH, s.KH, s.H, s.Ceil) }
+func (s Shape) OutW() int { return outputs(s.StrideW, s.PadW, s.KW, s.W, s.Ceil) }
 func (s Shape) In() int   { return s.C * s.H * s.W }
 func (s Shape) Out() int  { return s.C * s.OutH() * s.OutW() }
+
+// outputs returns the number of windows along an axis, or 0 if the input is too small.
+func outputs(stride, pad, kernel, size int, ceil bool) int {
+	lastStart := size + 2*pad - kernel
+	if ceil {
+		lastStart = min(lastStart+stride, size+pad) - 1
+	}
+	if lastStart < 0 {
+		return 0
+	}
+	return lastStart/stride + 1
+}
 
 const (
 	noArg   = 255 // in all bytes of the arg of an output that passes no gradient on
@@ -49,11 +61,14 @@ func Window(i, stride, pad, kernel, size int) (low, high int) {
 	return max(low, 0), min(low+kernel, size)
 }
 
-func (s *Shape) count(h0, h1, w0, w1 int) float32 {
+// Count returns the divisor of a window's mean.
+func (s *Shape) Count(oh, ow int) int {
 	if s.CountPad {
-		return float32(s.KH * s.KW)
+		return min(s.KH, s.H+2*s.PadH-oh*s.StrideH) * min(s.KW, s.W+2*s.PadW-ow*s.StrideW)
 	}
-	return float32((h1 - h0) * (w1 - w0))
+	h0, h1 := Window(oh, s.StrideH, s.PadH, s.KH, s.H)
+	w0, w1 := Window(ow, s.StrideW, s.PadW, s.KW, s.W)
+	return (h1 - h0) * (w1 - w0)
 }
 
 // job is the job of all poolings. A task is some rows of out, or of in if the job gathers.
@@ -148,7 +163,7 @@ func (j *job) Do(th *threads.Thread, task int) {
 }
 
 // columns returns the columns of the input under window ow, and how many windows from there on go in
-// one call: all whole ones, or one that the padding cuts.
+// one call: all whole ones, or one that an edge cuts.
 func (s *Shape) columns(ow int) (w0, w1, run int) {
 	if w0, w1 = Window(ow, s.StrideW, s.PadW, s.KW, s.W); w1-w0 < s.KW {
 		return w0, w1, 1
@@ -175,7 +190,7 @@ func (j *job) windowsRow(a *windows, n, oh int) {
 			y: j.out.At(pixel, 0), yStep: uintptr(4 * j.out.Pitch),
 			rows: h1 - h0, cols: w1 - w0, pixels: run, n: s.C,
 			k: int32(k), kCol: 1, kSeg: int32(s.KW - w1 + w0),
-			count: s.count(h0, h1, w0, w1), add: isa.Flag(j.add),
+			count: float32(s.Count(oh, ow)), add: isa.Flag(j.add),
 		}
 		if s.ReLU {
 			a.none = none

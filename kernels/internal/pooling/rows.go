@@ -20,7 +20,10 @@ func MaxRows(th *threads.Thread, s Shape, rows int, x, y tensor.Maps, arg []uint
 }
 
 // SpreadsRows reports whether a MaxGradient can compute s.
-func (s Shape) SpreadsRows() bool { return s.tiles() && s.PadH == 0 && s.PadW == 0 && !s.Wide() }
+func (s Shape) SpreadsRows() bool {
+	whole := s.PadH == 0 && s.PadW == 0 && s.OutH()*s.KH <= s.H && s.OutW()*s.KW <= s.W
+	return s.tiles() && whole && !s.Wide()
+}
 
 // A MaxGradient is the gradient of the input, as a strips.Formula for strips of whole rows.
 type MaxGradient struct {
@@ -47,9 +50,7 @@ func (g *MaxGradient) Fill(th *threads.Thread, dst tensor.Maps, s strips.Strip) 
 			a.apply(MaxSpread, a.variant(MaxSpread, plain))
 		}
 		for range rows {
-			for column := covered; column < g.W; column++ {
-				clear(dst.From(done + column).V[:s.Channels])
-			}
+			dst.Clear(done+covered, done+g.W, s.Channels)
 			done += g.W
 		}
 	}

@@ -47,6 +47,17 @@ func (m Maps) CopyTo(dst Maps, pixels, c int) {
 	}
 }
 
+// Clear sets c channels of the pixels [low, high) to zero.
+func (m Maps) Clear(low, high, c int) {
+	if m.Pitch == c {
+		clear(m.V[low*c : high*c])
+		return
+	}
+	for q := low; q < high; q++ {
+		clear(m.V[q*m.Pitch:][:c])
+	}
+}
+
 // VectorGroup is the floats of the widest vector, to which packed operands are padded.
 const VectorGroup = 16
 

@@ -2,7 +2,7 @@ package tensor
 
 import "fmt"
 
-// Conv is the shape of a convolution, as kernels.Conv describes it.
+// Conv is the shape of an undilated convolution, as kernels.Conv describes it.
 type Conv struct {
 	C, H, W, O, KH, KW           int
 	StrideH, StrideW, PadH, PadW int
