@@ -219,6 +219,11 @@ func drawLayer(t *rapid.T) Layer {
 		switch v := a.Value.(type) {
 		case *int:
 			*v = rapid.IntRange(1, 16).Draw(t, a.Name)
+			if a.HW != nil && rapid.Bool().Draw(t, "has a width") {
+				a.SetSides(nn.Sides{H: *v, W: rapid.IntRange(1, 16).Draw(t, "width")})
+			}
+		case *nn.PadMode:
+			*v = nn.PadMode(rapid.IntRange(0, int(nn.PadCircular)).Draw(t, a.Name))
 		case *float32:
 			*v = rapid.Float32Range(1e-45, 0.999).Draw(t, a.Name)
 		case *bool:

@@ -9,7 +9,8 @@ import (
 // Make a list with List and read it with Recipe.Network: all other code works on nn's layers.
 //
 // The fields are the attributes of the first release, in the order of its JSON. Programs may set
-// them and compare Layers with ==, so newer attributes are kept in a string.
+// them and compare Layers with ==, so newer attributes are kept in a string. So is a
+// value [height, width], whose field is 0.
 type Layer struct {
 	Type    string `json:"type"`
 	Out     int    `json:"out,omitempty"`
@@ -54,10 +55,14 @@ func (l Layer) MarshalJSON() ([]byte, error) {
 func (l *Layer) UnmarshalJSON(text []byte) error {
 	var fields layerFields
 	var all, known map[string]json.RawMessage
-	if err := json.Unmarshal(text, &fields); err != nil {
+	if err := json.Unmarshal(text, &all); err != nil {
 		return err
 	}
-	if err := json.Unmarshal(text, &all); err != nil {
+	text, err := withoutPairs(text, all)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(text, &fields); err != nil {
 		return err
 	}
 	*l = Layer(fields)

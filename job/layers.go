@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -46,14 +45,14 @@ func List(network nn.Chain) []Layer {
 	return layers
 }
 
-// listed converts a layer by way of JSON. It leaves out attributes that are 0.
+// listed converts a layer by way of JSON. It leaves out attributes that are 0 or implied.
 func listed(spec *nn.Spec) (l Layer) {
 	values := map[string]any{"type": spec.Type}
 	if spec.Name != "" {
 		values[nameKey] = spec.Name
 	}
 	for _, a := range spec.Attributes {
-		if isZero(a) && a.Check() != nil && a.Default != nil {
+		if a.IsZero() && a.Check() != nil && a.Default != nil {
 			a.Default() // nn replaces 0 by the default too
 		}
 		switch v := a.Value.(type) {
@@ -62,7 +61,10 @@ func listed(spec *nn.Spec) (l Layer) {
 		default:
 			values[a.Name] = v
 		}
-		if isZero(a) {
+		if a.HW != nil {
+			values[a.Name] = json.RawMessage(a.Sides().String())
+		}
+		if a.IsZero() || isImplied(a) {
 			delete(values, a.Name)
 		}
 	}
@@ -75,8 +77,6 @@ func listed(spec *nn.Spec) (l Layer) {
 	}
 	return l
 }
-
-func isZero(a nn.Attribute) bool { return reflect.ValueOf(a.Value).Elem().IsZero() }
 
 // Network returns the layers that r lists, or none if r names a model. The
 // error names the first layer that has an unknown attribute or a value out of
@@ -122,7 +122,9 @@ func (l Layer) spec() (*nn.Spec, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := unmarshal(values[name], a.Value); err != nil {
+		if pair, ok := pairOf(values[name]); ok && a.HW != nil {
+			a.SetSides(pair)
+		} else if err := unmarshal(values[name], a.Value); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
@@ -206,11 +208,24 @@ func written(spec *nn.Spec) string {
 		text += ", name: " + uncounted(quoted(spec.Name), 0)
 	}
 	for _, a := range spec.Attributes {
-		if value := valueText(a.Value); value != "" {
+		if value := attributeText(a); value != "" && !isImplied(a) {
 			text += ", " + a.Name + ": " + value
 		}
 	}
 	return text + "}"
+}
+
+// isImplied reports whether an attribute has a default that is never written.
+func isImplied(a nn.Attribute) bool {
+	return a.Implied != "" && (a.IsZero() || attributeText(a) == a.Implied)
+}
+
+// attributeText is valueText for an attribute that may be [height, width].
+func attributeText(a nn.Attribute) string {
+	if a.HW != nil {
+		return a.Sides().String()
+	}
+	return valueText(a.Value)
 }
 
 // valueText returns an attribute's value as YAML, or "" if it need not be written.

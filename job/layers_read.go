@@ -110,6 +110,9 @@ func inside(n ast.Node, err error) error {
 
 // readAttribute sets an attribute's value.
 func readAttribute(a nn.Attribute, n ast.Node) (err error) {
+	if a.HW != nil {
+		return readSides(a, n)
+	}
 	switch v := a.Value.(type) {
 	case *int:
 		*v, err = wholeNumber(a.Name, n)

@@ -48,8 +48,10 @@ func (k key) adds(version uint32, values ...string) key {
 
 // layerVersions has each of LayerTypes.
 var layerVersions = map[string]versions{
-	"conv": {1, map[string]uint32{"bias": 2}}, "linear": {1, map[string]uint32{"bias": 2}},
-	"maxpool": {first: 1}, "avgpool": {first: 1}, "gap": {first: 1}, "lrn": {first: 1}, "inception": {first: 1}, "dropout": {first: 1},
+	"conv": {1, map[string]uint32{"bias": 2, "dilation": 8}}, "linear": {1, map[string]uint32{"bias": 2}},
+	"maxpool": {1, map[string]uint32{"ceil_mode": 8}}, "avgpool": {1, map[string]uint32{"ceil_mode": 8, "count_include_pad": 8}},
+	"adaptive_avgpool": {first: 8}, "adaptive_maxpool": {first: 8}, "pad": {first: 8},
+	"gap": {first: 1}, "lrn": {first: 1}, "inception": {first: 1}, "dropout": {first: 1},
 	"flatten": {first: 1}, "relu": {first: 1}, "sigmoid": {first: 1}, "tanh": {first: 1}, "scaled_tanh": {first: 1}, "subsample": {first: 1},
 	"batchnorm": {first: 2}, "groupnorm": {first: 2}, "gelu": {first: 2}, "silu": {first: 2}, "leaky_relu": {first: 2}, "relu6": {first: 2},
 	"multiply": {first: 2}, "block": {first: 2}, "residual": {first: 2}, "widen": {first: 2}, "dense_block": {first: 2}, "whiten": {first: 2},
@@ -129,6 +131,9 @@ func layersVersion(layers []Layer) (version uint32) {
 			version = max(version, layerVersions[l.Type].with(name))
 			if name == nameKey {
 				version = max(version, ownNetworksVersion)
+			}
+			if _, isPair := pairOf(value); isPair {
+				version = max(version, pairVersion)
 			}
 			if inner := []Layer(nil); json.Unmarshal(value, &inner) == nil {
 				version = max(version, layersVersion(inner))

@@ -58,7 +58,7 @@ func LayerKeys(kind string) (meaning string, attributes []Key) {
 		initial := "required"
 		if a.Default != nil {
 			a.Default()
-			initial = cmp.Or(a.DefaultFrom, valueText(a.Value), "none")
+			initial = cmp.Or(a.DefaultFrom, a.Implied, valueText(a.Value), "none")
 		}
 		if _, ok := a.Value.(*nn.Off); ok {
 			initial = "true"

@@ -46,8 +46,8 @@ func TestDescribedDefaultsApply(t *testing.T) {
 
 func TestDescribedLayerDefaults(t *testing.T) {
 	for kind, want := range map[string]string{
-		"conv":      "out=required kernel=required stride=1 padding=0 groups=1 table=none bias=true",
-		"avgpool":   "kernel=required stride=kernel padding=0",
+		"conv":      "out=required kernel=required stride=1 padding=0 groups=1 table=none bias=true dilation=1",
+		"avgpool":   "kernel=required stride=kernel padding=0 ceil_mode=false count_include_pad=true",
 		"batchnorm": "epsilon=1e-05 momentum=0.1 scale=true",
 		"nothing":   "",
 	} {

@@ -62,9 +62,9 @@ type attention struct {
 	plan  *kernels.Attention
 }
 
-func (a *attention) out() Shape         { return a.shape }
-func (a *attention) traits() traits     { return traits{windows: true} }
-func (a *attention) window() (int, int) { return tokenWindow(a.shape), 1 }
+func (a *attention) out() Shape             { return a.shape }
+func (a *attention) traits() traits         { return traits{windows: true} }
+func (a *attention) window() (Sides, Sides) { return both(tokenWindow(a.shape)), both(1) }
 
 func (a *attention) describe(i *Info) {
 	i.MACs, i.Algorithm = 2*a.shape.pixels()*a.shape.Len(), "matrix product"

@@ -3,7 +3,6 @@ package nn
 import (
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 
@@ -30,21 +29,8 @@ type binder struct {
 	inner       []*chain // of the layer being bound
 }
 
-// A field is a receptive field: the side of the square of input pixels that a value
-// depends on, and how many pixels apart the squares of neighbouring values are.
-type field struct{ size, stride int }
-
-// after returns the field of a value that is computed from a window. Paddings and strides can
-// make a field far larger than any image: it stops growing before it overflows.
-func (f field) after(kernel, stride int) field {
-	return field{min(f.size+(kernel-1)*f.stride, math.MaxInt32), min(f.stride*stride, math.MaxInt32)}
-}
-
-// wider returns the field of a value that is computed from two others.
-func (f field) wider(g field) field { return field{max(f.size, g.size), max(f.stride, g.stride)} }
-
 func newBinder(o Options, frozen map[string]bool) *binder {
-	b := &binder{options: o, field: field{1, 1}, frozen: map[string]bool{}}
+	b := &binder{options: o, field: onePixel, frozen: map[string]bool{}}
 	maps.Copy(b.frozen, frozen)
 	return b
 }
@@ -163,24 +149,9 @@ func (b *binder) listOperator(l Layer, op operator, params int) *Info {
 // list adds the layer at the end of the path to the summary.
 func (b *binder) list(l Layer, i Info) *Info {
 	i.Name, i.Layer, i.Type = b.name(), l.String(), l.kind()
-	i.ReceptiveField, i.Stride = b.field.size, b.field.stride
+	i.ReceptiveField, i.Stride = b.field.square()
 	b.infos = append(b.infos, &i)
 	return &i
-}
-
-// square formats a side as "5×5".
-func square(n int) string { return fmt.Sprintf("%d×%d", n, n) }
-
-// settings formats settings that differ from their defaults: ", stride 2, padding 1".
-func settings(stride, defaultStride, pad int) string {
-	var s string
-	if stride != 0 && stride != defaultStride {
-		s += fmt.Sprintf(", stride %d", stride)
-	}
-	if pad != 0 {
-		s += fmt.Sprintf(", padding %d", pad)
-	}
-	return s
 }
 
 // without formats a part that a layer lacks: ", no bias".

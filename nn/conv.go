@@ -10,8 +10,8 @@ import (
 )
 
 // Conv is a two-dimensional convolution (cross-correlation) with weights
-// [Out][C/Groups][Kernel][Kernel], or with a Table
-// [connections][Kernel][Kernel]. A ReLU that follows is fused with it.
+// [Out][C/Groups][height][width], or with a Table
+// [connections][height][width]. A ReLU that follows is fused with it.
 type Conv struct {
 	Out    int // output channels
 	Kernel int // height and width
@@ -28,10 +28,20 @@ type Conv struct {
 	// Matrix gives the weights of a 1×1 kernel the dimensions [Out][C/Groups], as in a
 	// torch.nn.Linear that is applied to each pixel.
 	Matrix bool
+	// Dilation is the distance between the kernel's taps. Unset: 1.
+	Dilation int
+
+	KernelHW, StrideHW, PadHW, DilationHW Sides
 }
 
+func (l Conv) kernel() Sides   { return l.KernelHW.or(l.Kernel) }
+func (l Conv) stride() Sides   { return l.StrideHW.or(cmp.Or(l.Stride, 1)) }
+func (l Conv) pad() Sides      { return l.PadHW.or(l.Pad) }
+func (l Conv) dilation() Sides { return l.DilationHW.or(l.Dilation) }
+
 func (l Conv) String() string {
-	s := fmt.Sprintf("Conv %d, kernel %s%s", l.Out, square(l.Kernel), settings(l.Stride, 1, l.Pad))
+	s := fmt.Sprintf("Conv %d, kernel %s", l.Out, l.kernel().area())
+	s += l.stride().setting("stride", both(1)) + l.pad().setting("padding", both(0)) + l.dilation().setting("dilation", both(1))
 	if l.Groups != 0 && l.Groups != 1 {
 		s += fmt.Sprintf(", groups %d", l.Groups)
 	}
@@ -45,9 +55,9 @@ func (Conv) kind() string { return "conv" }
 
 var convForm = newForm(Conv{Out: 3, Kernel: 3}, Shape{2, 5, 4}, "2D convolution, like nn.Conv2d. It is depthwise if groups and out equal the number of input channels.",
 	channels("out", func(l *Conv) *int { return &l.Out }, "Output channels."),
-	integer("kernel", 1, maxWindow, func(l *Conv) *int { return &l.Kernel }, "Side of the square kernel."),
-	integer("stride", 1, maxWindow, func(l *Conv) *int { return &l.Stride }, "Step between windows.").or(func(l *Conv) { l.Stride = 1 }),
-	integer("padding", 0, maxWindow, func(l *Conv) *int { return &l.Pad }, "Zero padding on each side.").orZero(),
+	sides("kernel", 1, func(l *Conv) (*int, *Sides) { return &l.Kernel, &l.KernelHW }, "Size of the kernel."),
+	sides("stride", 1, func(l *Conv) (*int, *Sides) { return &l.Stride, &l.StrideHW }, "Step between windows.").or(func(l *Conv) { l.Stride = 1 }),
+	sides("padding", 0, func(l *Conv) (*int, *Sides) { return &l.Pad, &l.PadHW }, "Zero padding on each side.").orZero(),
 	channels("groups", func(l *Conv) *int { return &l.Groups }, "Groups of channels that are convolved separately.").or(func(l *Conv) { l.Groups = 1 }),
 	attribute[Conv]{
 		name: "table", want: "rows of X and dots with slashes between them, such as XX./.XX",
@@ -56,21 +66,22 @@ var convForm = newForm(Conv{Out: 3, Kernel: 3}, Shape{2, 5, 4}, "2D convolution,
 		check:   func(l *Conv) error { return l.Table.checkRows(l.Out) },
 	}.orZero(),
 	truth("bias", func(l *Conv) *Off { return (*Off)(&l.NoBias) }, "Adds a trained bias to each channel."),
+	sides("dilation", 1, func(l *Conv) (*int, *Sides) { return &l.Dilation, &l.DilationHW }, "Distance between the kernel's taps.").implies("1"),
 )
 
-// geometry describes the convolution to the kernels.
-func (l Conv) geometry(in Shape) kernels.Conv {
-	stride := cmp.Or(l.Stride, 1)
+// Geometry describes the convolution of an input to the kernels.
+func (l Conv) Geometry(in Shape) kernels.Conv {
+	kernel, stride, pad, dilation := l.kernel(), l.stride(), l.pad(), l.dilation()
 	return kernels.Conv{
-		C: in.C, H: in.H, W: in.W, O: l.Out, KH: l.Kernel, KW: l.Kernel,
-		StrideH: stride, StrideW: stride, PadH: l.Pad, PadW: l.Pad,
+		C: in.C, H: in.H, W: in.W, O: l.Out, KH: kernel.H, KW: kernel.W,
+		StrideH: stride.H, StrideW: stride.W, PadH: pad.H, PadW: pad.W, DilationH: dilation.H, DilationW: dilation.W,
 		Groups: l.Groups, NoBias: l.NoBias,
 	}
 }
 
 // check returns an error if the layer does not take inputs of a shape.
 func (l Conv) check(in Shape) error {
-	if err := l.geometry(in).Check(); err != nil || l.Table == nil {
+	if err := l.Geometry(in).Check(); err != nil || l.Table == nil {
 		return err
 	}
 	if cmp.Or(l.Groups, 1) != 1 {
@@ -87,18 +98,19 @@ type convParams struct {
 }
 
 func (l Conv) params(b *binder, in Shape) (p convParams) {
-	k, groups := l.Kernel*l.Kernel, cmp.Or(l.Groups, 1)
+	kernel := l.kernel()
+	k, groups := kernel.H*kernel.W, cmp.Or(l.Groups, 1)
 	c, out := in.C/groups, l.Out/groups
 	w, z := l.Init.of(c*k, out*k)
 	if l.Table != nil {
 		p.table, w = l.Table.connect(l.Out, k, l.Init)
-		p.weights = b.param("weight", gradient.Weight, w, len(p.table.kernels), l.Kernel, l.Kernel)
+		p.weights = b.param("weight", gradient.Weight, w, len(p.table.kernels), kernel.H, kernel.W)
 	} else {
 		if l.Init == Identity && groups == 1 {
-			w.passes = passing{in.C, l.Kernel}
+			w.passes = passing{in.C, kernel}
 		}
-		dims := []int{l.Out, c, l.Kernel, l.Kernel}
-		if l.Matrix && l.Kernel == 1 {
+		dims := []int{l.Out, c, kernel.H, kernel.W}
+		if l.Matrix && k == 1 {
 			dims = dims[:2]
 		}
 		p.weights = b.param("weight", gradient.Weight, w, dims...)
@@ -146,7 +158,7 @@ func (l Conv) bind(b *binder, in Shape) (operator, error) {
 	if err := l.check(in); err != nil {
 		return nil, err
 	}
-	s := l.geometry(in)
+	s := l.Geometry(in)
 	return &conv{s: s, plan: b.options.convolution(s), below: b.below, convParams: l.params(b, in)}, nil
 }
 
@@ -168,8 +180,12 @@ type conv struct {
 	neighbours
 }
 
-func (c *conv) out() Shape         { return Shape{c.s.O, c.s.OutH(), c.s.OutW()} }
-func (c *conv) window() (int, int) { return c.s.KH, c.s.StrideH }
+func (c *conv) out() Shape { return Shape{c.s.O, c.s.OutH(), c.s.OutW()} }
+
+func (c *conv) window() (kernel, stride Sides) {
+	kernel.H, kernel.W = c.s.Span()
+	return kernel, Sides{c.s.StrideH, c.s.StrideW}
+}
 
 func (c *conv) describe(i *Info) {
 	i.Conv, i.MACs, i.Algorithm, i.Sparse = &c.s, c.macs(c.s), c.plan.Algorithm(), c.table != nil

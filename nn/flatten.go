@@ -14,9 +14,9 @@ func (Flatten) bind(_ *binder, in Shape) (operator, error) { return flatten{in},
 
 type flatten struct{ in Shape }
 
-func (f flatten) out() Shape         { return Shape{f.in.Len(), 1, 1} }
-func (f flatten) traits() traits     { return traits{view: f.in.C == 1 || f.in.pixels() == 1} }
-func (f flatten) window() (int, int) { return max(f.in.H, f.in.W), 1 }
+func (f flatten) out() Shape             { return Shape{f.in.Len(), 1, 1} }
+func (f flatten) traits() traits         { return traits{view: f.in.C == 1 || f.in.pixels() == 1} }
+func (f flatten) window() (Sides, Sides) { return Sides{f.in.H, f.in.W}, both(1) }
 
 // forward copies nothing if the values already have the vector's order.
 func (f flatten) forward(r *run, x, y kernels.Maps) {

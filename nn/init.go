@@ -128,14 +128,17 @@ type initializer struct {
 
 // passing describes the kernels of a convolution whose first outputs are its inputs. The zero
 // value stands for no such outputs.
-type passing struct{ channels, kernel int }
+type passing struct {
+	channels int
+	kernel   Sides
+}
 
 // set overwrites the weights of those outputs.
 func (p passing) set(weights []float32) {
-	taps := p.kernel * p.kernel
+	taps := p.kernel.H * p.kernel.W
 	for c := 0; c < p.channels && len(weights) > 0; c++ {
 		clear(weights[:p.channels*taps])
-		weights[c*taps+p.kernel/2*(p.kernel+1)] = 1
+		weights[c*taps+p.kernel.H/2*p.kernel.W+p.kernel.W/2] = 1
 		weights = weights[p.channels*taps:]
 	}
 }

@@ -88,7 +88,8 @@ type Info struct {
 	Sparse    bool                // a connection table gives each output its own subset of the inputs
 	// ReceptiveField is the side of the square of input pixels that a value depends on,
 	// padding included. Stride is how many pixels apart the squares of neighbouring
-	// values are. For a flat vector both belong to the whole image before it.
+	// values are. For a flat vector both belong to the whole image before it. If height and
+	// width differ, both are the larger number.
 	ReceptiveField, Stride int
 }
 

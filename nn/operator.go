@@ -50,7 +50,7 @@ const (
 type describer interface{ describe(i *Info) }
 
 // A windowed operator computes each value from a window of its input.
-type windowed interface{ window() (kernel, stride int) }
+type windowed interface{ window() (kernel, stride Sides) }
 
 // A holder is an operator with memory of its own, besides that of the chains inside it. memory
 // returns the bytes for Memory's Packed and Activations.

@@ -8,7 +8,7 @@ var poolFirst = rewrite{
 	about: "average pooling runs before the 1×1 convolution that it follows",
 	apply: func(s site) {
 		mix, pool, ok := pair[*conv, *avgPool](s)
-		if !ok || s.net.options.Direct || !mix.s.NoBias || mix.s.KH != 1 || mix.s.StrideH != 1 || mix.s.PadH != 0 {
+		if !ok || s.net.options.Direct || !mix.s.NoBias || !mix.s.Pointwise() {
 			return
 		}
 		first, second := s.links[s.i], s.links[s.i+1]

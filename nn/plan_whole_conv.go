@@ -11,7 +11,7 @@ var multiplyWhole = rewrite{
 	apply: func(s site) {
 		l := s.link(0)
 		c, ok := l.op.(*conv)
-		if !ok || s.net.options.Direct || c.table != nil || c.s.Groups > 1 || c.s.PadH != 0 || c.s.KH == 1 || c.s.H != c.s.KH || c.s.W != c.s.KH {
+		if !ok || s.net.options.Direct || c.table != nil || c.s.Groups > 1 || !coversInput(c.s) {
 			return
 		}
 		flat := kernels.Linear{I: l.in.Len(), O: c.s.O}
@@ -20,6 +20,12 @@ var multiplyWhole = rewrite{
 		w.describe(l.layers[0])
 		s.fuse(1, w)
 	},
+}
+
+// coversInput reports whether a kernel has one tap for each of several pixels. Without padding, it then
+// has no room for a dilation.
+func coversInput(s kernels.Conv) bool {
+	return s.PadH == 0 && s.PadW == 0 && s.KH == s.H && s.KW == s.W && s.H*s.W > 1
 }
 
 // wholeConv flattens its input, as Flatten does: the weights have that order.

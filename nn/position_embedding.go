@@ -17,7 +17,7 @@ type PositionEmbedding struct {
 	Side int // of the square
 }
 
-func (l PositionEmbedding) String() string { return "PositionEmbedding " + square(l.Side) }
+func (l PositionEmbedding) String() string { return "PositionEmbedding " + both(l.Side).area() }
 func (PositionEmbedding) kind() string     { return "position_embedding" }
 
 const maxPositionSide = 256
@@ -44,9 +44,11 @@ type positionEmbedding struct {
 	class, positions window
 }
 
-func (e *positionEmbedding) out() Shape         { return Shape{e.patches.C, 1, 1 + e.patches.pixels()} }
-func (e *positionEmbedding) traits() traits     { return traits{windows: true} }
-func (e *positionEmbedding) window() (int, int) { return max(e.patches.H, e.patches.W), 1 }
+func (e *positionEmbedding) out() Shape     { return Shape{e.patches.C, 1, 1 + e.patches.pixels()} }
+func (e *positionEmbedding) traits() traits { return traits{windows: true} }
+func (e *positionEmbedding) window() (Sides, Sides) {
+	return both(max(e.patches.H, e.patches.W)), both(1)
+}
 
 func (e *positionEmbedding) memory(cuts []int) (packed, activations int) {
 	return e.plan.Bytes(cuts), 0

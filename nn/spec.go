@@ -20,6 +20,7 @@ var forms = []form{
 	layerNormForm, layerScaleForm, attentionForm, positionEmbeddingForm, tokenPoolForm,
 	standardizedLinearForm,
 	concatForm, sliceForm, channelShuffleForm, gateForm, channelDropoutForm, unflattenForm, offsetForm,
+	adaptiveAvgPoolForm, adaptiveMaxPoolForm, padForm,
 }
 
 // A Spec is a layer as a job file writes it: a type, and attributes with names.
@@ -56,6 +57,17 @@ type Attribute struct {
 	// Check returns an error if Value is out of range. Its text follows the name, as
 	// in "0: want 1 to 4096".
 	Check func() error
+	// HW is nil unless the attribute also takes [height, width]. Then Value is an *int, and
+	// Sides and SetSides access both.
+	HW *Sides
+	// Implied is the default of an attribute that recipes and written job files have only with
+	// another value, as a job file writes it. A zero Value stands for it. It is "" for other attributes.
+	Implied string
+}
+
+// IsZero reports whether the setting is 0, false or none.
+func (a Attribute) IsZero() bool {
+	return reflect.ValueOf(a.Value).Elem().IsZero() && (a.HW == nil || *a.HW == Sides{})
 }
 
 // Types lists the types of layers that a job file can have.
@@ -90,6 +102,9 @@ func SpecOf(l Layer) *Spec {
 		s.Name = named.Name
 		for i, a := range s.Attributes {
 			reflect.ValueOf(a.Value).Elem().Set(reflect.ValueOf(given.Attributes[i].Value).Elem())
+			if a.HW != nil {
+				*a.HW = *given.Attributes[i].HW
+			}
 		}
 		if reflect.DeepEqual(s.Layer(), l) {
 			return s
@@ -131,10 +146,15 @@ type attribute[L Layer] struct {
 	value                     func(*L) any
 	check                     func(*L) error
 	unset                     func(*L) // sets the default; nil if the attribute is required
+	hw                        func(*L) *Sides
+	implied                   string
 }
 
 func (a attribute[L]) of(l *L) Attribute {
-	b := Attribute{Name: a.name, Meaning: a.meaning, Want: a.want, DefaultFrom: a.from, Value: a.value(l), Check: func() error { return a.check(l) }}
+	b := Attribute{Name: a.name, Meaning: a.meaning, Want: a.want, DefaultFrom: a.from, Implied: a.implied, Value: a.value(l), Check: func() error { return a.check(l) }}
+	if a.hw != nil {
+		b.HW = a.hw(l)
+	}
 	if a.unset != nil {
 		b.Default = func() { a.unset(l) }
 	}
@@ -150,11 +170,25 @@ func (a attribute[L]) or(unset func(*L)) attribute[L] {
 // orZero makes an attribute optional with the default 0, false or none.
 func (a attribute[L]) orZero() attribute[L] { return a.or(func(*L) {}) }
 
+// implies makes an attribute optional with a default that is never written. So a released type of
+// layer can get the attribute, and its recipes and job files stay the same.
+func (a attribute[L]) implies(text string) attribute[L] {
+	given := a
+	a.implied = text
+	a.check = func(l *L) error {
+		if given.of(l).IsZero() {
+			return nil
+		}
+		return given.check(l)
+	}
+	return a.orZero()
+}
+
 // Bounds of attributes. Recipes come over the network: within these bounds no size
 // overflows an int, and bind checks the shapes that follow.
 const (
 	maxChannels = 1 << 16
-	maxWindow   = 1 << 12 // of kernels, strides and paddings
+	maxWindow   = 1 << 12 // of kernels, strides, paddings and dilations
 )
 
 // integer is an attribute from low to high.

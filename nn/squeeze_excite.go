@@ -68,7 +68,7 @@ func (l SqueezeExcite) bind(b *binder, in Shape) (operator, error) {
 	if l.Hidden < 1 {
 		return nil, fmt.Errorf("layer %s (%s), input %v: %d hidden channels: want at least 1", b.name(), l, in, l.Hidden)
 	}
-	b.field = b.field.after(max(in.H, in.W), 1)
+	b.field = b.field.after(Sides{in.H, in.W}, both(1))
 	excitation, err := l.Excitation(in.C).chain(b, Shape{in.C, 1, 1})
 	if err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ func (l Subsample) initialised(i Init) Layer {
 }
 
 func (l Subsample) bind(b *binder, in Shape) (operator, error) {
-	geometry := pooling(in, 2, 2, 0)
+	geometry := AvgPool{Kernel: 2}.Geometry(in)
 	if err := geometry.Check(); err != nil {
 		return nil, err
 	}
@@ -64,9 +64,9 @@ type subsample struct {
 	taken  kernels.Maps // the windows' means or maxima
 }
 
-func (s *subsample) out() Shape         { return s.shape }
-func (s *subsample) traits() traits     { return traits{windows: true, adds: true} }
-func (s *subsample) window() (int, int) { return 2, 2 }
+func (s *subsample) out() Shape             { return s.shape }
+func (s *subsample) traits() traits         { return traits{windows: true, adds: true} }
+func (s *subsample) window() (Sides, Sides) { return both(2), both(2) }
 
 func (s *subsample) memory(cuts []int) (packed, activations int) {
 	if h, ok := s.pooling.(holder); ok {

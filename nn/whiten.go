@@ -13,7 +13,7 @@ type Whiten struct {
 	Kernel int // height and width
 }
 
-func (l Whiten) String() string { return "Whiten " + square(l.Kernel) }
+func (l Whiten) String() string { return "Whiten " + both(l.Kernel).area() }
 func (Whiten) kind() string     { return "whiten" }
 
 // maxPatch limits the values of a patch: the time for its eigenvectors grows with their cube.

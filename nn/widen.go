@@ -14,8 +14,10 @@ type Widen struct {
 	Stride int // unset: 1
 }
 
-func (l Widen) String() string { return fmt.Sprintf("Widen %d%s", l.Out, settings(l.Stride, 1, 0)) }
-func (Widen) kind() string     { return "widen" }
+func (l Widen) String() string {
+	return fmt.Sprintf("Widen %d%s", l.Out, both(l.Stride).setting("stride", both(1)))
+}
+func (Widen) kind() string { return "widen" }
 
 var widenForm = newForm(Widen{Out: 5, Stride: 2}, Shape{2, 5, 4}, "A shortcut without parameters: skips rows and columns, and adds channels of zeros.",
 	channels("out", func(l *Widen) *int { return &l.Out }, "Output channels."),
@@ -26,7 +28,7 @@ func (l Widen) bind(_ *binder, in Shape) (operator, error) {
 	if l.Out < in.C {
 		return nil, fmt.Errorf("it cannot remove channels: give it at least %d", in.C)
 	}
-	s := pooling(in, 1, l.Stride, 0)
+	s := AvgPool{Kernel: 1, Stride: l.Stride}.Geometry(in)
 	return &widen{avgPool{s}, l.Out, (l.Out - in.C) / 2}, s.Check()
 }
 

@@ -102,9 +102,15 @@ func (g *graph) single(l nn.Layer, x value) value {
 	case nn.StandardizedLinear:
 		return g.standardizedLinear(l, x)
 	case nn.MaxPool:
-		return g.window("MaxPool", x, l.Kernel, cmp.Or(l.Stride, l.Kernel), l.Pad, nil)
+		return g.maxPool(l.Geometry(x.Shape), x)
 	case nn.AvgPool:
-		return g.window("AveragePool", g.padded(x, l.Pad, l.Pad, l.Pad, l.Pad), l.Kernel, cmp.Or(l.Stride, l.Kernel), 0, nil)
+		return g.avgPool(l.Geometry(x.Shape), x)
+	case nn.AdaptiveAvgPool:
+		return g.adaptivePool(l.Geometry(x.Shape), x)
+	case nn.AdaptiveMaxPool:
+		return g.adaptivePool(l.Geometry(x.Shape), x)
+	case nn.Pad:
+		return g.pad(l, x)
 	case nn.GlobalAvgPool:
 		x.H, x.W = 1, 1
 		return g.apply("GlobalAveragePool", g.maps(x))
@@ -205,14 +211,6 @@ func (g *graph) concat(parts ...value) value {
 	return g.node("Concat", x, others, integer("axis", 1))
 }
 
-// window is node for an operator that slides a square over maps.
-func (g *graph) window(op string, x value, kernel, stride, pad int, more []string, attributes ...message) value {
-	attributes = append(attributes, integers("kernel_shape", kernel, kernel), integers("strides", stride, stride), integers("pads", pad, pad, pad, pad))
-	x = g.node(op, g.maps(x), more, attributes...)
-	x.H, x.W = (x.H+2*pad-kernel)/stride+1, (x.W+2*pad-kernel)/stride+1
-	return x
-}
-
 // padded puts zeros around maps. An AveragePool needs it instead of its own pads, because OpenCV 4
 // does not read count_include_pad.
 func (g *graph) padded(x value, top, left, bottom, right int) value {
@@ -232,23 +230,31 @@ func (g *graph) withBias(weights string, none bool) []string {
 }
 
 func (g *graph) conv(l nn.Conv, x value) value {
+	s := l.Geometry(x.Shape)
+	out := nn.Shape{C: s.O, H: s.OutH(), W: s.OutW()}
 	// OpenCV 4's depthwise 3×3 kernel assumes at least two rows and columns. With small images,
 	// MobileNet has smaller feature maps.
-	if l.Kernel == 3 && cmp.Or(l.Groups, 1) == x.C && min(x.H, x.W) == 1 {
-		x, l.Pad = g.padded(x, l.Pad, l.Pad, l.Pad, l.Pad), 0
+	if s.KH == 3 && s.KW == 3 && cmp.Or(l.Groups, 1) == x.C && min(x.H, x.W) == 1 {
+		x = g.padded(x, s.PadH, s.PadW, s.PadH, s.PadW)
+		s.PadH, s.PadW = 0, 0
 	}
-	x = g.window("Conv", x, l.Kernel, cmp.Or(l.Stride, 1), l.Pad, g.withBias(g.kernels(l, x.C), l.NoBias), integer("group", cmp.Or(l.Groups, 1)))
-	x.C = l.Out
+	attributes := append([]message{integer("group", cmp.Or(l.Groups, 1))}, sliding(s.KH, s.KW, s.StrideH, s.StrideW, s.PadH, s.PadW, s.PadH, s.PadW)...)
+	if s.Dilated() {
+		attributes = append(attributes, integers("dilations", max(s.DilationH, 1), max(s.DilationW, 1)))
+	}
+	tensors := g.withBias(g.kernels(l, x.C, s.KH, s.KW), l.NoBias)
+	x = g.node("Conv", g.maps(x), tensors, attributes...)
+	x.Shape = out
 	return x
 }
 
 // kernels stores the weights of a convolution. Those that its table leaves out are zeros.
-func (g *graph) kernels(l nn.Conv, in int) string {
+func (g *graph) kernels(l nn.Conv, in, kh, kw int) string {
 	if l.Table == nil {
-		return g.parameter(l.Out, in/cmp.Or(l.Groups, 1), l.Kernel, l.Kernel)
+		return g.parameter(l.Out, in/cmp.Or(l.Groups, 1), kh, kw)
 	}
 	t, connected := g.next()
-	area := l.Kernel * l.Kernel
+	area := kh * kw
 	all := make([]float32, l.Out*in*area)
 	var used [][]float32
 	for i := range l.Out * in {
@@ -258,7 +264,7 @@ func (g *graph) kernels(l nn.Conv, in int) string {
 			used = append(used, kernel)
 		}
 	}
-	name := g.weights(t.Name, all, l.Out, in, l.Kernel, l.Kernel)
+	name := g.weights(t.Name, all, l.Out, in, kh, kw)
 	if g.from != nil {
 		copy(connected, slices.Concat(used...))
 	}

@@ -2,8 +2,8 @@
 //
 // The graph is in inference mode: it has no dropout, and normalises by running statistics. Its
 // input "images" is [batch][C][H][W], and its output "logits" is [batch][classes]. Equal networks
-// give equal bytes. A new type of layer adds its rule in layers.go or tokens.go, and a case to
-// bench/torch/interop.py, which compares the results with ONNX Runtime's and OpenCV's.
+// give equal bytes. A new type of layer adds its rule in layers.go, windows.go or tokens.go, and a case
+// to bench/torch/interop.py, which compares the results with ONNX Runtime's and OpenCV's.
 //
 // EncodeWithPreprocessing puts a card's preprocessing before the network, and its answers after it.
 package onnx

@@ -39,7 +39,7 @@ func example(kind string) nn.Layer {
 // TestEveryTypeHasARule also pins the files. If they change on purpose, run
 // bench/torch/interop.py, which checks their results.
 func TestEveryTypeHasARule(t *testing.T) {
-	const want = "edf092febd936b62eb8599ef007645661549e7c811355ce7b35db47a96119a84"
+	const want = "579de9bba3cbece974aa2e6feac6f0993b2b9e2ac95df83fae6e84e076d27c7b"
 	var all []byte
 	for _, kind := range nn.Types() {
 		model, in := nn.Chain{example(kind), nn.Flatten{}, nn.Linear{Out: 2}}, nn.Shape{C: 2, H: 5, W: 4}

@@ -26,7 +26,7 @@ func (g *graph) onTokens(l nn.Layer, x value) (_ value, ok bool) {
 	}
 	switch l := l.(type) {
 	case nn.Conv:
-		if l.Kernel == 1 && l.Stride <= 1 && l.Pad == 0 && l.Groups <= 1 && l.Table == nil {
+		if l.Geometry(x.Shape).Pointwise() && l.Groups <= 1 && l.Table == nil {
 			return g.dense(x, l.Out, l.NoBias), true
 		}
 	case nn.LayerNorm:

@@ -116,6 +116,7 @@ func (g *generator) layer(kind string, depth int, in nn.Shape, wild bool) (*nn.S
 	var omitted []nn.Attribute
 	for _, a := range spec.Attributes {
 		_, rare := a.Value.(*nn.Table)
+		rare = rare || a.Name == "dilation" // most rewrites leave dilated layers out
 		if a.Default != nil && (g.oneIn(2) || rare && !g.oneIn(4)) {
 			omitted = append(omitted, a)
 			continue
@@ -133,7 +134,20 @@ func (g *generator) attribute(spec *nn.Spec, a nn.Attribute, depth int, in nn.Sh
 	switch v := a.Value.(type) {
 	case *int:
 		*v = g.integer(a, v, in, wild)
+		if a.Implied != "" && *v == 0 { // only Go takes 0 for the default
+			*v = 1
+		}
+		if spec.Type == "pad" && g.oneIn(4) {
+			*v = -*v
+		}
 		g.numbers = append(g.numbers, *v)
+		if height := *v; a.HW != nil && g.oneIn(4) {
+			a.SetSides(nn.Sides{H: height, W: g.integer(a, v, in, wild)})
+			return a.Sides()
+		}
+		return *v
+	case *nn.PadMode:
+		*v = pick(g, nn.PadZeros, nn.PadReflect, nn.PadReplicate, nn.PadCircular)
 		return *v
 	case *float32:
 		if *v = pick[float32](g, 0, 1e-5, 0.01, 0.1, 0.5, 0.75, 0.75, 0.9, 1, 2); wild && g.oneIn(2) {
