@@ -33,6 +33,7 @@ var formats = []reader.Format{
 	arrays.CIFAR100Format,
 	arrays.NumpyFormat,
 	arrays.CSVFormat,
+	examplesFormat,
 	parquetFormat,
 	tableFormat,
 	folderFormat,

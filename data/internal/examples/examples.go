@@ -1,0 +1,155 @@
+// Package examples reads the file in which the Python package hands over a data set. Unlike a table of
+// labels, it leaves nothing to infer: it numbers its classes, also those without an example, and its
+// names and paths are exact.
+//
+// The file is written in one pass, so its index comes last:
+//
+//	a line of text, so that the file does not pass for its first image
+//	image files, one after the other
+//	a Header, as a line of JSON
+//	an Example on each further line
+//	the offset of the Header, in 8 bytes, little-endian
+//
+// Runs name such files in their job.yaml, so the format must stay readable.
+package examples
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/tree"
+)
+
+// Ending ends the name of such a file.
+const Ending = ".convoy-examples"
+
+// HasEnding reports whether a file's name has the Ending.
+func HasEnding(name string) bool { return strings.HasSuffix(name, Ending) }
+
+// Header describes the whole set.
+type Header struct {
+	Count      int      `json:"count"`       // of examples
+	Classes    int      `json:"classes"`     // 0 if the images are unlabelled
+	ClassNames []string `json:"class_names"` // one for each class, or none
+	RGB        bool     `json:"rgb"`         // grey images get three channels too
+}
+
+// Example is an image with its labels. Examples with the same name have the same image and group.
+type Example struct {
+	Name   string  `json:"name"`
+	Split  string  `json:"split"`
+	Labels []int32 `json:"labels"` // ascending; the set is multi-label unless each example has one
+	Group  string  `json:"group"`
+	// The image is the file at Path, or else Size bytes at Offset in this file.
+	Path   string `json:"path"`
+	Offset int64  `json:"offset"`
+	Size   int64  `json:"size"`
+}
+
+// File is an fs.FS of the images, by the names of their examples.
+type File struct {
+	Header
+	Examples []Example
+
+	files   *tree.Tree
+	content *io.SectionReader
+	byName  map[string]int
+}
+
+// Open reads and checks the index. The images can be read until files is closed.
+func Open(files *tree.Tree, path string) (*File, error) {
+	content, err := files.Content(path)
+	if err != nil {
+		return nil, err
+	}
+	f := &File{files: files, content: content, byName: map[string]int{}}
+	if err := f.readIndex(); err != nil {
+		return nil, fmt.Errorf("%s cannot be read (%w): delete it, and give the data in Python again", path, err)
+	}
+	return f, nil
+}
+
+func (f *File) readIndex() error {
+	var trailer [8]byte
+	end := f.content.Size() - int64(len(trailer))
+	if _, err := f.content.ReadAt(trailer[:], end); err != nil {
+		return err
+	}
+	start := int64(binary.LittleEndian.Uint64(trailer[:]))
+	if start < 0 || start > end {
+		return errors.New("it has no index")
+	}
+	lines := json.NewDecoder(io.NewSectionReader(f.content, start, end-start))
+	lines.DisallowUnknownFields()
+	if err := lines.Decode(&f.Header); err != nil {
+		return err
+	}
+	if err := f.check(); err != nil {
+		return err
+	}
+	for i := range f.Count {
+		var e Example
+		if err := lines.Decode(&e); err != nil {
+			return fmt.Errorf("example %d: %w", i, err)
+		}
+		if err := e.check(f.Classes, start); err != nil {
+			return fmt.Errorf("example %d: %w", i, err)
+		}
+		f.byName[e.Name] = i
+		f.Examples = append(f.Examples, e)
+	}
+	return nil
+}
+
+func (h Header) check() error {
+	switch {
+	case h.Classes < 0 || h.Classes > dataset.MaxClasses:
+		return fmt.Errorf("%d classes, want at most %d", h.Classes, dataset.MaxClasses)
+	case len(h.ClassNames) > 0 && len(h.ClassNames) != h.Classes:
+		return fmt.Errorf("%d names for %d classes", len(h.ClassNames), h.Classes)
+	}
+	return dataset.AffordExamples(h.Count, 2*dataset.FileBytes)
+}
+
+func (e Example) check(classes int, imageBytes int64) error {
+	if !slices.Contains(dataset.Splits, e.Split) {
+		return fmt.Errorf("unknown split %.40q", e.Split)
+	}
+	if e.Offset < 0 || e.Size < 0 || e.Size > imageBytes-e.Offset {
+		return errors.New("its image lies outside the file")
+	}
+	previous := int32(-1)
+	for _, label := range e.Labels {
+		if label <= previous || int(label) >= classes {
+			return fmt.Errorf("label %d, want ascending labels from 0 to %d", label, classes-1)
+		}
+		previous = label
+	}
+	return nil
+}
+
+// Open opens the image of an example.
+func (f *File) Open(name string) (fs.File, error) {
+	i, found := f.byName[name]
+	if !found {
+		return nil, fs.ErrNotExist
+	}
+	e := f.Examples[i]
+	if e.Path == "" {
+		return tree.Made{name: io.NewSectionReader(f.content, e.Offset, e.Size)}.Open(name)
+	}
+	if !f.files.IsFile(e.Path) { // opening a pipe would wait
+		return nil, fmt.Errorf("there is no file %s", e.Path)
+	}
+	return f.files.Open(e.Path)
+}
+
+// GroupOf returns the group of one of the examples, "" if it has none.
+func (f *File) GroupOf(name string) string { return f.Examples[f.byName[name]].Group }

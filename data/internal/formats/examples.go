@@ -1,0 +1,117 @@
+package formats
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
+
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/decode"
+	"convoy/data/internal/examples"
+	"convoy/data/internal/reader"
+	"convoy/data/internal/tree"
+	"convoy/internal/lists"
+	"convoy/job/reading"
+)
+
+// Such a file can name images anywhere on this machine, so it is read only if the user names it.
+var examplesFormat = reader.Format{
+	Name: "examples", Files: "a " + examples.Ending + " file", Read: readExamples, Images: true,
+	Detect:    func(at tree.Location) bool { return examples.HasEnding(at.Named) },
+	Container: reader.Container{HasName: examples.HasEnding, Walk: walkExamples, Want: "write it again"},
+}
+
+func readExamples(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, error) {
+	if err := checkNoLabelFlags(o.Given()); err != nil {
+		return dataset.Set{}, err
+	}
+	path := at.Join(at.Named)
+	file, err := examples.Open(at.Tree, path)
+	if err != nil {
+		return dataset.Set{}, err
+	}
+	list, err := listOf(file, path)
+	if err != nil {
+		return dataset.Set{}, err
+	}
+	if !o.Whole {
+		list.Notes = noteEmptyClasses(list)
+	}
+	o.RGB = o.RGB || file.RGB
+	set, err := decode.Read(ctx, list, o)
+	set.ClassNames, set.LabelsFrom = file.ClassNames, "the list of examples"
+	if slices.ContainsFunc(file.Examples, func(e examples.Example) bool { return e.Group != "" }) {
+		set.Attributes = []dataset.Attribute{{Name: "group", Of: file.GroupOf}}
+	}
+	return set, err
+}
+
+// checkNoLabelFlags rejects the flags that choose files, labels or splits, which would have no effect.
+func checkNoLabelFlags(given reading.Reading) error {
+	given.GroupColumn, given.GroupPattern = "", ""
+	given.Intensity, given.Bands = "", ""
+	if given == (reading.Reading{}) {
+		return nil
+	}
+	return fmt.Errorf("%s does not apply to a list of examples, which has its own labels and splits: leave it out, and change the list", given.Arguments()[0])
+}
+
+func listOf(file *examples.File, path string) (*decode.List, error) {
+	list := &decode.List{From: file, Root: path, Classes: file.ClassNames}
+	for class := len(list.Classes); class < file.Classes; class++ {
+		list.Classes = append(list.Classes, strconv.Itoa(class))
+	}
+	if file.Classes == 0 {
+		return nil, fmt.Errorf("%s has no labels: name it with --unlabelled-data", path)
+	}
+	if slices.ContainsFunc(file.Examples, func(e examples.Example) bool { return len(e.Labels) != 1 }) {
+		sets := lists.Map(file.Examples, func(e examples.Example) []int32 { return append([]int32{}, e.Labels...) })
+		slices.SortFunc(sets, slices.Compare)
+		list.LabelSets = slices.CompactFunc(sets, slices.Equal)
+	}
+	list.Files = lists.Map(file.Examples, func(e examples.Example) decode.File {
+		if list.LabelSets == nil {
+			return decode.File{Path: e.Name, Split: e.Split, Label: int(e.Labels[0])}
+		}
+		set, _ := slices.BinarySearchFunc(list.LabelSets, e.Labels, slices.Compare)
+		return decode.File{Path: e.Name, Split: e.Split, Label: set}
+	})
+	return list, nil
+}
+
+func noteEmptyClasses(list *decode.List) []string {
+	var empty []string
+	for class, n := range list.Counts() {
+		if n == 0 {
+			empty = append(empty, list.Classes[class])
+		}
+	}
+	if empty == nil {
+		return nil
+	}
+	return []string{"these classes have an output but no training image, so the network cannot learn them: " + dataset.FirstOf(empty)}
+}
+
+func walkExamples(ctx context.Context, path string, v reader.Visit) error {
+	file, err := examples.Open(v.Files, path)
+	if err != nil {
+		return err
+	}
+	for _, e := range file.Examples {
+		if content, err := readImage(file, e.Name); err != nil {
+			v.Fail(e.Name, err)
+		} else if err := v.File(e.Name, content); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+func readImage(files fs.FS, name string) ([]byte, error) {
+	if info, err := fs.Stat(files, name); err == nil && info.Size() > decode.MaxImageFile {
+		return nil, fmt.Errorf("%s has %d bytes: an image has at most %d", name, info.Size(), decode.MaxImageFile)
+	}
+	return fs.ReadFile(files, name)
+}
