@@ -21,6 +21,22 @@ LAYERS = [
 TINY = {"model": {"layers": LAYERS}, "epochs": 3, "batch": 16, "threads": 1}
 
 
+class Tensor:
+    """Like PyTorch's, it is no NumPy array but converts to one."""
+
+    def __init__(self, values):
+        self._values, self.shape, self.tolist = values, values.shape, values.tolist
+
+    def __array__(self, dtype=None, copy=None):
+        return self._values
+
+    def __len__(self):
+        return len(self._values)
+
+    def __getitem__(self, index):
+        return Tensor(self._values[index])
+
+
 def write_photos(folder):
     """Writes noise in which one channel is brighter for each class. Every fifth image has a wrong label."""
     random = np.random.default_rng(1)

@@ -31,7 +31,8 @@ def addr(tmp_path):
 
 def test_jobs(addr, photos, run, files):
     cluster = {"addr": addr, "timeout": f"{PATIENCE}s"}
-    job = convoy.submit(data=photos, **JOB, **cluster)
+    paths = sorted(photos.glob("*/*"))
+    job = convoy.submit(data=paths, labels=[path.parent.name for path in paths], **JOB, **cluster)
     with job.model() as model:
         assert (job.phase, job.digest) == ("finished", run.digest)
         assert model.predict(files).labels == CLASSES

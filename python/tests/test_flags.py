@@ -2,7 +2,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from convoy._flags import arguments
+from convoy._flags import arguments, with_published_model
 from helpers import CLASSES
 
 import convoy
@@ -15,6 +15,7 @@ import convoy
         ({"pretrained": True, "decay_biases": False, "lr": None}, ["--pretrained=true", "--decay-biases=false"]),
         ({"data": Path("-a, b"), "class_": "--x"}, ["--data=-a, b", "--class=--x"]),
         ({"freeze": ["conv1", "bn*"], "resize": (32, 48)}, ["--freeze=conv1,bn*", "--resize=32x48"]),
+        ({"intensity": (0, 4095), "bands": (4, 3, 2)}, ["--intensity=0:4095", "--bands=4,3,2"]),
         ({"label_column": ["a,b", "c"]}, ['--label-column=["a,b", "c"]']),
         ({"class_weights": {"é": np.float32(2)}}, ['--class-weights={"é": 2.0}']),
         ({"set": {"notes": "-a, b", "tags": ["x", "y"]}}, ["--set=notes=-a, b", '--set=tags=["x", "y"]']),
@@ -25,10 +26,18 @@ def test_keywords_become_flags(flags, want):
     assert arguments(flags) == want
 
 
-@pytest.mark.parametrize("flags", [{"data": object()}, {"output": "text"}])
+@pytest.mark.parametrize("flags", [{"data": object()}, {"output": "text"}, {"validation": (np.eye(9), [1])}])
 def test_unusable_keywords(flags):
     with pytest.raises(TypeError):
         arguments(flags)
+
+
+def test_a_published_name_as_the_model():
+    name = "timm/resnet18.a1_in1k"
+    assert arguments(with_published_model({"model": name, "pretrained": True})) == [f"--weights={name}"]
+    assert with_published_model({"model": "vgg11/4"}) == {"model": "vgg11/4"}
+    with pytest.raises(convoy.BadInput, match="weights="):
+        convoy.train(model=name, pretrained=False)
 
 
 def test_the_program_reads_the_values(photos):

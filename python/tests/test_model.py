@@ -8,7 +8,7 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-from helpers import CLASSES, TINY, ended, program, programs, until
+from helpers import CLASSES, TINY, Tensor, ended, program, programs, until
 from PIL import Image
 
 import convoy
@@ -52,6 +52,20 @@ def test_a_pil_image_is_turned_like_its_file(run, files):
     assert file.turned and file.predictions == image.predictions
 
 
+def test_a_batch_equals_its_images(run, files):
+    batch = np.stack([Image.open(file) for file in files])
+    planes = Tensor(batch.transpose(0, 3, 1, 2) / 255)
+    assert scores(run.predict(batch)) == scores(run.predict(planes)) == scores(run.predict(files))
+    assert run.predict(planes[1]).labels == [CLASSES[1]]
+    assert len(run.embed(batch[:2, ..., 0])) == 2
+
+
+def test_flattened_rows_get_a_note(run, capsys):
+    for shape, noted in (((500, 12 * 16 * 3), True), ((120, 64 * 64 * 3), True), ((192, 256), False)):
+        assert len(run.predict(np.zeros(shape, np.uint8))) == 1
+        assert ("flattened" in capsys.readouterr().err) == noted
+
+
 def test_any_collection_of_paths(run, files):
     for collection in (iter(files), np.array(files), pd.Series(files), map(Path, files)):
         assert run.predict(collection).labels == CLASSES
@@ -63,9 +77,9 @@ def test_any_collection_of_paths(run, files):
 @pytest.mark.parametrize(
     ("image", "message"),
     [
-        (np.zeros((8, 8, 3)), "uint8, not float64"),
-        (np.zeros((3, 8, 8), np.uint8), "channels last"),
-        (np.zeros((2, 8, 8, 3), np.uint8), "list.batch"),
+        (np.full((8, 8, 3), -1.0), "normalised"),
+        (np.zeros((2, 8, 8, 5), np.uint8), "1, 3 or 4 channels"),
+        (np.zeros((120, 784)), "flattened"),
         (np.zeros((0, 8), np.uint8), "shape"),
         ([7], "image 0: want a path"),
         ([""], "not a path"),

@@ -2,6 +2,7 @@ import re
 import shutil
 from pathlib import Path
 
+import numpy as np
 import pytest
 from helpers import CLASSES, TINY, program, programs
 
@@ -71,7 +72,8 @@ def test_a_sweep_gives_its_winner(photos, files):
         with convoy.train(sweep="sweep.yaml", data=photos, out="sweep", **TINY) as sweep:
             assert len(sweep.trials.to_pandas()) == 2
             assert sweep.digest == sweep.winner.digest == convoy.open("sweep").digest
-            assert sweep.predict(files).labels == CLASSES
+            assert sweep.predict(files).labels == sweep.class_names == CLASSES
+            assert len(sweep.predict(np.zeros((3, 12, 16)))) == 1
 
 
 def test_cautions_reach_the_user(photos, capsys):

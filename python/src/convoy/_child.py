@@ -11,7 +11,7 @@ import weakref
 from collections.abc import Iterable, Mapping, Sequence
 from typing import IO, TYPE_CHECKING, Any
 
-from . import _errors, _flags, _images, _programs
+from . import _data, _errors, _flags, _images, _programs
 from ._progress import Progress, in_notebook
 
 if TYPE_CHECKING:
@@ -31,8 +31,9 @@ def command_line(command: Sequence[str], operands: Iterable[_flags.StrPath], fla
 
 
 def call(command: str, *operands: _flags.StrPath, flags: Mapping[str, Any], progress: Progress | None = None) -> Any:
-    """Runs a command to its end, and returns its JSON."""
-    with Child(command_line([*command.split(), "--output=json"], operands, flags)) as child:
+    """Runs a command to its end, and returns its JSON. The flags may have data in memory."""
+    words = [*command.split(), "--output=json"]
+    with _data.on_disk(flags) as plain, Child(command_line(words, operands, plain)) as child:
         return child.result(progress)
 
 

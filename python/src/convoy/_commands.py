@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from . import _child, _flags, _images
+from . import _child, _data, _flags, _images
 from ._flags import StrPath
 from ._model import Model
 from ._records import wrap
@@ -39,11 +39,18 @@ def plot(*runs: StrPath, **flags: Any) -> Picture:
     return draw("job plot", *runs, flags=flags)
 
 
-def sample(data: StrPath, **flags: Any) -> Picture:
-    """Draws some examples of a data set, as `data sample` does."""
-    return draw("data sample", data, flags=flags)
+def sample(data: _data.Data, **flags: Any) -> Picture:
+    """Draws some examples of a data set, as `data sample` does. `data` is as in `train`."""
+    with _data.on_disk(flags | {"data": data}) as plain:
+        return draw("data sample", plain.pop("data"), flags=plain)
 
 
-def command(name: str, /, *arguments: StrPath, **flags: Any) -> Any:
-    """Runs any command that prints JSON, such as `command("job list", "runs")`. Returns a Record or a Table."""
+def command(name: str, /, *arguments: Any, **flags: Any) -> Any:
+    """Runs any command that prints JSON, such as `command("job list", "runs")`. Returns a Record or a Table.
+
+    The set of `data check` or `data import` may be in memory, as in `train`.
+    """
+    if name in ("data check", "data import") and len(arguments) == 1:
+        with _data.on_disk(flags | {"data": arguments[0]}) as plain:
+            return wrap(_child.call(name, plain.pop("data"), flags=plain))
     return wrap(_child.call(name, *arguments, flags=flags))

@@ -1,5 +1,6 @@
 """The program's failures as exceptions."""
 
+import re
 from typing import Any
 
 
@@ -30,6 +31,12 @@ class Cancelled(Error):
     """The job was cancelled."""
 
 
+def bad_input(message: str) -> BadInput:
+    """Returns a refusal by the package, in the form of the program's."""
+    return BadInput(message, 2, "bad_input")
+
+
 def from_failure(failure: dict[str, Any]) -> Error:
     kinds: dict[str, type[Error]] = {"bad_input": BadInput, "unreachable": Unreachable, "cancelled": Cancelled}
-    return kinds.get(failure["error"], Error)(failure["message"], failure["exit_code"], failure["error"])
+    message = re.sub(r"(\S{100})\S{500,}", r"\1…", failure["message"])  # the program quotes a long list whole
+    return kinds.get(failure["error"], Error)(message, failure["exit_code"], failure["error"])

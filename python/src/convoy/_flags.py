@@ -1,11 +1,17 @@
-"""Turns keywords into flags. It knows no flag but --set: the program checks the names and the values."""
+"""Turns keywords into flags. It knows only the few with a form of their own: the program checks names and values."""
 
 import json
 import os
+import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from ._errors import bad_input
+
 StrPath = str | os.PathLike[str]
+
+# For other flags, a tuple of whole numbers is a size.
+_SEPARATORS = {"intensity": ":", "bands": ","}
 
 
 def arguments(flags: Mapping[str, Any]) -> list[str]:
@@ -17,9 +23,29 @@ def arguments(flags: Mapping[str, Any]) -> list[str]:
             continue
         if name == "output":
             raise TypeError("the package reads the program's JSON, so it takes no output=: name a file with out=")
-        texts = _settings(value) if name == "set" else [_text(value)]
-        words += [f"--{name}={text}" for text in texts]
+        words += [f"--{name}={text}" for text in _texts(name, value)]
     return words
+
+
+def with_published_model(flags: Mapping[str, Any]) -> dict[str, Any]:
+    """Lets `model=` name weights on Hugging Face. A built-in name has only a number after its slash, as in vgg11/4."""
+    model = flags.get("model")
+    if not isinstance(model, str) or not re.fullmatch(r"\w[\w.-]*/[\d._-]*[A-Za-z][\w.@-]*", model):
+        return dict(flags)
+    if flags.get("weights") is not None or flags.get("pretrained") is False:
+        raise bad_input(f"{model} names pretrained weights: write weights={model!r}, or name a built-in model")
+    return {**flags, "model": None, "pretrained": None, "weights": model}
+
+
+def _texts(name: str, value: Any) -> list[str]:
+    if name == "set":
+        return _settings(value)
+    items = value if isinstance(value, list | tuple) else [value]
+    if any(getattr(item, "ndim", 0) > 1 for item in items):
+        raise TypeError(f"{name.replace('-', '_')}= takes no array or table: give images as data=(images, labels)")
+    if name in _SEPARATORS and isinstance(_plain(value), list | tuple):
+        return [_SEPARATORS[name].join(map(_setting, _plain(value)))]
+    return [_text(value)]
 
 
 def _settings(value: Mapping[str, Any] | Iterable[str]) -> list[str]:

@@ -1,14 +1,14 @@
 """A job of a cluster."""
 
 import os
-import sys
 from collections.abc import Mapping
 from typing import Any
 
-from . import _child
+from . import _child, _flags
 from ._errors import Error
 from ._flags import StrPath
 from ._model import Model
+from ._progress import note
 from ._records import Field, Record, Table, wrap
 from ._results import Picture, draw
 
@@ -48,7 +48,7 @@ class Job(Record):
             self._fields = error.result or self._fields
             raise
         for caution in self.cautions:
-            print(f"note: {caution.text}", file=sys.stderr)
+            note(caution.text)
         return self
 
     def pause(self) -> "Job":
@@ -86,9 +86,12 @@ class Job(Record):
 
 
 def submit(*, addr: str | None = None, tls: StrPath | None = None, timeout: str | None = None, **flags: Any) -> Job:
-    """Submits a job to a cluster, as `job submit` does, and returns without waiting. The keywords are its flags."""
+    """Submits a job to a cluster, as `job submit` does, and returns without waiting.
+
+    The keywords are its flags. `data` and `model` are as in `train`.
+    """
     cluster = _cluster(addr, tls, timeout)
-    return Job(_child.call("job submit", flags=cluster | flags), cluster)
+    return Job(_child.call("job submit", flags=cluster | _flags.with_published_model(flags)), cluster)
 
 
 def job(name: str, *, addr: str | None = None, tls: StrPath | None = None, timeout: str | None = None) -> Job:

@@ -20,14 +20,16 @@ if TYPE_CHECKING:
 class Model:
     """A model file, a cluster's job or published weights. `convoy.open` returns one.
 
-    The keywords of each method are the flags of its command. An image is a path, a PIL image, an array of uint8
-    or uint16 (H×W, H×W×3 or H×W×4) or the bytes of a file. A path may also name a folder or an archive.
+    The keywords of each method are the flags of its command. An image is a path, a PIL image, an array or tensor
+    (H×W, H×W×C or C×H×W, of integers or of floats from 0 to 1) or the bytes of a file. A path may also name a folder
+    or an archive, and an array may be a batch. `data` is as in `convoy.train`.
     """
 
     def __init__(self, source: StrPath, flags: Mapping[str, Any] | None = None) -> None:
         self._source = os.path.abspath(source) if os.path.exists(source) else os.fspath(source)
         self._flags = dict(flags or {})
         self._predictor = Predictor()
+        self._input: tuple[Hashable, list[int]] | None = None  # with the version that has this shape
 
     def __fspath__(self) -> str:
         """A model can stand wherever a command takes its name, as in `train(weights=model)`."""
@@ -53,6 +55,12 @@ class Model:
         """Returns the name of the network and all flags for a command."""
         return self._source, self._flags | dict(flags)
 
+    def _input_shape(self) -> list[int]:
+        version = version_of(self._source)
+        if self._input is None or self._input[0] != version:
+            self._input = (version, self.summary().input)
+        return self._input[1]
+
     def predict(self, images: Images, **flags: Any) -> Predictions:
         """Classifies an image or several, as `model predict` does. The model stays loaded for the next call.
 
@@ -68,7 +76,8 @@ class Model:
         command = ["model", "predict", "--output=jsonl"]
         arguments = _child.command_line(command, [network, "-"], {"all_scores": complete} | flags)
         with _images.scratch() as folder:
-            output, error = self._predictor.ask(arguments, version_of(network), _images.paths(images, folder))
+            paths = _images.paths(_images.listed(images, self._input_shape), folder)
+            output, error = self._predictor.ask(arguments, version_of(network), paths)
         # A killed process may have left half a line.
         rows = [row for row in _child.json_lines(output[: output.rfind("\n") + 1]) if "error" not in row]
         result = Predictions((Prediction(row | {"image": _images.shorten(row["image"])}) for row in rows), complete)
@@ -81,7 +90,7 @@ class Model:
         """Returns the images' feature vectors, as `model embed` does. `out` also keeps them as a .npy file."""
         network, flags = self._target(flags)
         with _images.scratch() as folder:
-            paths = _images.paths(images, folder)
+            paths = _images.paths(_images.listed(images, self._input_shape), folder)
             flags["out"] = os.path.abspath(flags.get("out") or os.path.join(folder, "embeddings.npy"))
             arguments = _child.command_line(["model", "embed", "--output=json"], [network, "-"], flags)
             with _child.Child(arguments) as child:

@@ -1,16 +1,16 @@
 """Training on this machine, and the folder that it leaves."""
 
+import json
 import os
-import sys
 from collections.abc import Hashable, Mapping
 from pathlib import Path
 from typing import Any
 
-from . import _child, _format
+from . import _child, _data, _flags, _format, _suspects
 from ._errors import BadInput, Error
 from ._flags import StrPath
 from ._model import Model, version_of
-from ._progress import Progress, in_notebook
+from ._progress import Progress, in_notebook, note
 from ._records import Field, Record, Table, wrap
 from ._results import Evaluation, Picture, draw
 
@@ -59,6 +59,23 @@ class Run(Record, Model):
         epochs: Table[Record] = self.get("history") or wrap(_child.call("job history", self._source, flags={}))
         return epochs
 
+    @property
+    def class_names(self) -> list[str]:
+        """The name of each output of the network. Classes without names have their numbers, as texts."""
+        digest = _child.call("job status", self._source, flags={})["recipe"]["data"]["manifest"]
+        for path in self.path.glob(f"**/data/manifests/{digest}*"):  # a sweep has it in its trials
+            manifest = json.loads(path.read_bytes())
+            return manifest.get("class_names") or [str(number) for number in range(manifest["classes"])]
+        raise Error(f"{self.path} has lost its folder data: predict(image).classes has the names too")
+
+    @property
+    def suspects(self) -> Table[Record]:
+        """The labels that `folds` found doubtful, the likeliest first, with file, label, suggested and score.
+
+        For an image from memory, `position` is its index in the training data.
+        """
+        return _suspects.read(self.path)
+
     def plot(self, **flags: Any) -> Picture:
         """Draws the training curves, as `job plot` does."""
         return draw("job plot", self._source, flags=flags)
@@ -75,7 +92,8 @@ class Run(Record, Model):
         """Computes the metrics, each class's scores and the worst mistakes, as `model eval` does."""
         network, flags = self._target(flags)
         outside = not Path(network).is_relative_to(self.path)
-        if outside and not (flags.get("data") or flags.get("data_dir")) and any(self.path.glob("data/manifests/*")):
+        own_data = flags.get("data") is None and not flags.get("data_dir")
+        if outside and own_data and any(self.path.glob("data/manifests/*")):
             flags["data"] = self.path / "data"  # only a file in the run's folder finds the run's images
         return Model(network).evaluate(**flags)
 
@@ -106,24 +124,46 @@ class Run(Record, Model):
 def train(**flags: Any) -> Run:
     """Trains a network on this machine, as `coordinator train` does. The keywords are its flags.
 
+    data        a folder or an archive; (images, labels) as arrays, tensors or lists of images or paths; a DataFrame
+                with file, label and optionally split and group; a map-style Dataset; or a dict of those for train,
+                val and test. The default is built-in digits.
+    labels      a label for each image of `data`, or the path of a folder's table. Integer k is output k of the
+                network, and texts are sorted.
+    classes     for data in memory, the names of the outputs in their order, or their number
+    model       a built-in network such as "resnet18", {"layers": [...]}, or "timm/resnet18.a1_in1k"
+    pretrained  True fine-tunes published weights
+    weights     a run, a file or a name on Hugging Face to start from
+    resize      the side of the images in pixels, or (height, width)
+    epochs, batch, lr, seed, threads
+    validation  the fraction of the training images to hold out
+    folds       cross-validates, and finds `suspects`
+    set         any key of a job file, as in {"augment.flip": True}
+    out         the run's folder
+    resume      a run to continue
+
+    `coordinator train --help` lists all flags.
+
     An interrupt saves the step, and the same call then continues the run. If `out` already has the run that is
     asked for, the call continues it or returns its result. It never replaces another run.
     """
-    key = (os.getcwd(), *_child.command_line([], [], flags))
     progress = Progress()
-    run = None
-    if folder := _interrupted.pop(key, None):
-        try:
-            run = _train(flags | {"out": folder}, key, progress)
-        except BadInput:
-            pass  # the job file or the images have changed, so this is a new run
-    if run is None:
-        run = _train(flags, key, progress)
+    with _data.on_disk(_flags.with_published_model(flags), keep=True) as plain:
+        run = _train_or_continue(plain, progress)
     if in_notebook() and not flags.get("no_progress"):
         _show_report(run, progress, flags.get("threads"))
     elif run.advice:
-        print(f"note: {run.advice}", file=sys.stderr)
+        note(run.advice)
     return run
+
+
+def _train_or_continue(flags: dict[str, Any], progress: Progress) -> Run:
+    key = (os.getcwd(), *_child.command_line([], [], flags))
+    if folder := _interrupted.pop(key, None):
+        try:
+            return _train(flags | {"out": folder}, key, progress)
+        except BadInput:
+            pass  # the job file or the images have changed, so this is a new run
+    return _train(flags, key, progress)
 
 
 def _train(flags: Mapping[str, Any], key: tuple[str, ...], progress: Progress) -> Run:

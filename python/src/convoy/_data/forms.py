@@ -1,0 +1,172 @@
+"""Reads each form of `data=` as a series of examples."""
+
+import itertools
+import os
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Sized
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from .. import _arrays
+from .._errors import bad_input
+from .._flags import StrPath
+from . import datasets
+from .labels import is_missing
+
+Data = StrPath | Sized
+
+# The keywords that describe data in memory. The program never gets them with such data.
+KEYWORDS = ("labels", "classes", "file_column", "label_column", "split_column", "group_column")
+
+_SPLITS = {
+    **dict.fromkeys(("train", "training"), "train"),
+    **dict.fromkeys(("val", "valid", "validation", "dev"), "val"),
+    **dict.fromkeys(("test", "testing"), "test"),
+}
+
+
+class Example(NamedTuple):
+    image: Any
+    label: Any = None
+    split: str | None = None
+    group: str = ""
+
+
+@dataclass
+class Part:
+    """The whole of `data=`, or one value of its dict."""
+
+    examples: Iterable[Example]
+    classes: Sequence[str] = ()  # the names of its integer labels
+    rgb: bool = False  # whether grey files get three channels
+    split: str | None = None
+
+    def name(self, index: int) -> str:
+        """Names an example in messages and results. `position_of` reads it."""
+        return f"{self.split or 'data'}[{index}]"
+
+
+def position_of(name: str) -> int | None:
+    """Returns the index in the name of an example from memory, and None for a file."""
+    found = re.fullmatch(r"(?:data|train|val|test)\[(\d+)\]", name)
+    return int(found[1]) if found else None
+
+
+def in_memory(data: Any) -> bool:
+    """Reports whether a value has examples, and does not name a data set. A list of one name is that name."""
+    if isinstance(data, list | tuple) and len(data) == 1:
+        return not _is_path(data[0])
+    if isinstance(data, Mapping):
+        return not all(_is_setting(key, value) for key, value in data.items())
+    has_items = hasattr(data, "__getitem__") or isinstance(data, Iterable)
+    return has_items and not _is_path(data) and getattr(data, "ndim", None) != 0
+
+
+def _is_setting(key: Any, value: Any) -> bool:
+    """A dict may also be a job file's section, as in {"dir": "photos", "validation": 0.1}."""
+    if key in _SPLITS and key != "validation":
+        return False
+    return not any(map(in_memory, value if isinstance(value, list | tuple) else [value]))
+
+
+def _is_path(value: Any) -> bool:
+    return isinstance(value, str | os.PathLike)
+
+
+def labelled(data: Any, keywords: Mapping[str, Any]) -> list[Part]:
+    """Returns the parts of `data=`, the training examples first."""
+    if (labels := keywords.get("labels")) is not None:
+        if _is_path(labels) or isinstance(data, Mapping) or hasattr(data, "columns"):
+            raise bad_input("with data in memory, labels= takes a label for each image: data=images, labels=[…]")
+        data = (data, labels)
+    if not isinstance(data, Mapping):
+        return [_part(data, keywords)]
+    parts = {}
+    for key, value in data.items():
+        if (split := _split(key)) in parts:
+            raise bad_input(f"data= has two keys for the split {split}: keep one")
+        parts[split] = _part(value, keywords)
+        parts[split].split = split
+    return [parts[split] for split in ("train", "val", "test") if split in parts]
+
+
+def unlabelled(data: Any) -> Part:
+    """Returns the images of `unlabelled_data=`."""
+    if hasattr(data, "columns"):
+        data = _column(data, "file", {})
+    if _arrays.is_array(data) or hasattr(data, "iloc"):
+        return Part(map(Example, _rows(data)))
+    datasets.check_map_style(data)
+    return Part(Example(image) for image, _ in datasets.files(data) or datasets.items(data))
+
+
+def _split(name: Any) -> str:
+    if split := _SPLITS.get(str(name).lower()):
+        return split
+    raise bad_input(f"data= has the split {name!r:.40}: want train, val or test")
+
+
+def _part(data: Any, keywords: Mapping[str, Any]) -> Part:
+    if hasattr(data, "columns"):
+        return _frame(data, keywords)
+    if columns := [name for name in keywords if name.endswith("_column") and keywords[name] != "none"]:
+        raise bad_input(f"{columns[0]}= needs a DataFrame as data=; its column file may also hold images")
+    if _is_path(data):
+        raise bad_input("a dict takes no folders: write data=FOLDER, train_from=SUBFOLDER, test_from=SUBFOLDER")
+    if _is_pair(data):
+        return _pair(*data)
+    if hasattr(data, "__array__"):
+        raise bad_input("data= has no labels: write data=(images, labels)")
+    datasets.check_map_style(data)
+    files = datasets.files(data)
+    return Part(itertools.starmap(Example, files or datasets.items(data)), datasets.classes(data), rgb=bool(files))
+
+
+def _is_pair(data: Any) -> bool:
+    """Tells (images, labels) from a list of two examples."""
+    if isinstance(data, list):
+        return len(data) == 2 and not isinstance(data[0], tuple)
+    return isinstance(data, tuple) and len(data) == 2
+
+
+def _pair(images: Any, labels: Any) -> Part:
+    if any(_is_path(side) or not isinstance(side, Sized) or isinstance(side, set | dict) for side in (images, labels)):
+        raise bad_input(
+            f"data=(images, labels) takes lists, arrays or tensors, not {type(images).__name__} "
+            f"and {type(labels).__name__}"
+        )
+    if len(images) != len(labels):
+        raise bad_input(f"data= has {len(images)} images and {len(labels)} labels: give a label for each image")
+    marked = [str(name) for name in getattr(labels, "columns", ())]  # a 0/1 column for each class
+    return Part(map(Example, _rows(images), _rows(labels)), marked if len(marked) > 1 else ())
+
+
+def _rows(values: Any) -> Iterator[Any]:
+    """Iterates by position. A tensor's own iterator would make all rows at once."""
+    rows = values.to_numpy() if hasattr(values, "to_numpy") else values
+    return (rows[i] for i in range(len(rows))) if hasattr(rows, "shape") else iter(rows)
+
+
+def _frame(frame: Any, keywords: Mapping[str, Any]) -> Part:
+    def optional(role: str) -> Iterable[Any] | None:
+        name = keywords.get(f"{role}_column", role if role in frame.columns else "none")
+        return None if name == "none" else _column(frame, role, keywords)
+
+    part = _pair(_column(frame, "file", keywords), _column(frame, "label", keywords))
+    if (splits := optional("split")) is not None:
+        part.examples = (e._replace(split=_split(s)) for e, s in zip(part.examples, splits, strict=True))
+    if (groups := optional("group")) is not None:
+        names = ("" if is_missing(group) else str(group) for group in groups)
+        part.examples = (e._replace(group=name) for e, name in zip(part.examples, names, strict=True))
+    return part
+
+
+def _column(frame: Any, role: str, keywords: Mapping[str, Any]) -> Any:
+    wanted = keywords.get(f"{role}_column", role)
+    for name in wanted if isinstance(wanted, list) else [wanted]:
+        if name not in frame.columns:
+            raise bad_input(
+                f"the DataFrame has no column {name!r:.40}: rename one, or name it with {role}_column=; "
+                f"it has {', '.join(map(str, frame.columns)):.200}"
+            )
+    return frame[wanted]

@@ -1,0 +1,119 @@
+"""Replaces data in memory by the path of a file, and decides how long that file stays."""
+
+import contextlib
+import os
+import tempfile
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from .. import _images
+from .._errors import BadInput, bad_input
+from .._progress import note
+from . import forms
+from .file import ENDING, Writer
+
+_PARTIAL = ".partial"
+# A partial file that has not grown for so long was left by a killed process.
+_ABANDONED_SECONDS = 24 * 3600
+
+
+@contextlib.contextmanager
+def on_disk(flags: Mapping[str, Any], keep: bool = False) -> Iterator[dict[str, Any]]:
+    """Yields the flags with paths in place of data in memory. Flags without such data stay as they are.
+
+    The files are removed after the block, unless `keep` is set: a run's job.yaml names them, and training the run
+    further reads them again. They then lie beside the run, and all runs there share one file for the same data.
+    """
+    flags = dict(flags)
+    with contextlib.ExitStack() as stack:
+
+        def hand_over(keyword: str, parts: Sequence[forms.Part], classes: Any = None) -> Writer:
+            folder = _beside_run(flags) if keep else Path(stack.enter_context(_images.scratch()))
+            writer, is_new = _write(folder, parts, keyword == "data", classes)
+            flags[keyword] = os.fspath(folder / writer.name)
+            if keep and is_new:
+                stack.enter_context(_kept_unless_refused(folder / writer.name))
+            return writer
+
+        if _has_examples(flags):
+            keywords = {name: value for name in forms.KEYWORDS if (value := flags.pop(name, None)) is not None}
+            if hand_over("data", forms.labelled(flags["data"], keywords), keywords.get("classes")).has_groups:
+                flags["group_column"] = "group"
+        if forms.in_memory(flags.get("unlabelled_data")):
+            hand_over("unlabelled_data", [forms.unlabelled(flags["unlabelled_data"])])
+        yield flags
+
+
+def _has_examples(flags: Mapping[str, Any]) -> bool:
+    data, labels = flags.get("data"), flags.get("labels")
+    lists_of_one = all(isinstance(side, list) and len(side) == 1 for side in (data, labels))
+    found = forms.in_memory(data) or (lists_of_one and os.path.isfile(flags["data"][0]))
+    if found and flags.get("data_dir") is not None:
+        raise bad_input("data_dir= does not apply to data in memory: join the folder to each file's path")
+    if not found and forms.in_memory(labels) and not _names_tables(labels):
+        raise bad_input("labels= in memory need their images: write data=files, labels=labels")
+    return found
+
+
+def _names_tables(labels: Any) -> bool:
+    """Labels repeat, and the names of tables do not."""
+    return all(isinstance(item, str | os.PathLike) for item in labels) and len(set(labels)) == len(labels)
+
+
+def _beside_run(flags: Mapping[str, Any]) -> Path:
+    run = flags.get("out") or flags.get("resume")
+    parent = Path(os.path.abspath(run)).parent if run else None
+    if parent is None or (parent.exists() and not os.access(parent, os.W_OK)):
+        parent = Path.cwd() / "runs"
+    return parent / "python-data"
+
+
+def _write(folder: Path, parts: Sequence[forms.Part], labelled: bool, classes: Any) -> tuple[Writer, bool]:
+    """The file appears whole or not at all. Also reports whether it is new."""
+    folder.mkdir(parents=True, exist_ok=True)
+    _remove_abandoned(folder)
+    descriptor, partial = tempfile.mkstemp(_PARTIAL, "python-", folder)
+    try:
+        with open(descriptor, "wb") as file:
+            writer = Writer(file, labelled)
+            writer.write(parts, classes)
+            path = folder / writer.name
+            if path.exists() and path.stat().st_size == file.tell():
+                path.touch()  # tells the call that has made the file that it is in use
+                return writer, False
+            file.flush()
+            os.fsync(descriptor)
+        os.replace(partial, path)
+        return writer, True
+    finally:
+        Path(partial).unlink(missing_ok=True)
+
+
+def _remove_abandoned(folder: Path) -> None:
+    for path in folder.glob(f"python-*{_PARTIAL}"):
+        with contextlib.suppress(OSError):  # another process may be removing it too
+            if time.time() - path.stat().st_mtime > _ABANDONED_SECONDS:
+                path.unlink()
+
+
+@contextlib.contextmanager
+def _kept_unless_refused(path: Path) -> Iterator[None]:
+    """Tells the user of a new file, or removes it if the program has refused the job."""
+    written = path.stat()
+    try:
+        yield
+    except BadInput as error:
+        in_remedy = any(path.name in command for command in error.message.split("`")[1::2])
+        with contextlib.suppress(OSError):  # the refusal matters more
+            if path.stat().st_mtime_ns == written.st_mtime_ns and not in_remedy:
+                path.unlink()
+        raise
+    finally:
+        if path.exists():
+            total = sum(file.stat().st_size for file in path.parent.glob(f"*{ENDING}"))
+            note(
+                f"the examples are kept in {path} ({written.st_size / 1e6:.1f} of {total / 1e6:.1f} MB in that "
+                "folder); if you delete it, give resume= the data again"
+            )

@@ -1,0 +1,122 @@
+"""Numbers the classes. Integer label k is class k, and texts are sorted."""
+
+import collections
+import math
+import numbers
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from .._errors import bad_input
+from .._progress import note
+
+_MAX_CLASSES = 65535
+
+Class = int | str
+# A tuple lists classes, or has a 0 or 1 for each class. Only all labels together tell which.
+Label = tuple[Class, ...] | frozenset[Class]
+
+
+def is_missing(value: Any) -> bool:
+    if isinstance(value, float):
+        return math.isnan(value)
+    return value is None or type(value).__name__ in ("NAType", "NaTType")
+
+
+def _plain(value: Any) -> Any:
+    return value.tolist() if hasattr(value, "tolist") else value
+
+
+def read(label: Any) -> Label:
+    """Checks the label of one example."""
+    label = _plain(label)
+    if isinstance(label, set | frozenset):
+        return frozenset(map(_class, label))
+    return tuple(map(_class, label if isinstance(label, list | tuple) else [label]))
+
+
+def _class(value: Any) -> Class:
+    value = _plain(value)
+    if is_missing(value) or value == "":
+        raise ValueError("it has no label: give each image one, as in data=(images, labels), or leave it out")
+    if isinstance(value, str):
+        return value
+    if not isinstance(value, int | float):
+        raise TypeError(f"want an integer or a text as its label, or a list of those, not {value!r:.40}")
+    if not 0 <= value < _MAX_CLASSES or value != int(value):
+        raise ValueError(
+            f"its label {value} is not the number of an output, from 0 to {_MAX_CLASSES - 1}: "
+            "renumber the classes, or give their names as texts"
+        )
+    return int(value)
+
+
+def renumber(label: Label, new_numbers: Mapping[int, int]) -> Label:
+    if not new_numbers:
+        return label
+    if len(label) > 1:
+        raise ValueError(
+            "its split has other classes than the training examples: give all splits the same, in one order"
+        )
+    return tuple(new_numbers.get(c, c) if isinstance(c, int) else c for c in label)
+
+
+class Classes:
+    """The classes of a set. `names` is empty if they have only numbers."""
+
+    def __init__(self, labels: Sequence[Label], own_names: Sequence[str], asked: Any) -> None:
+        """Takes the different labels, the names that came with them, and the value of `classes=`."""
+        self._marks = _are_marks(labels)
+        used = {c for label in labels for c in self._classes_in(label)}
+        texts = sorted(c for c in used if isinstance(c, str))
+        if 0 < len(texts) < len(used):
+            raise bad_input(f"the labels mix numbers with texts such as {texts[0]!r:.40}: use one kind")
+        self.names = _distinct(_asked_names(asked) or own_names or texts)
+        self._numbers = {name: number for number, name in enumerate(self.names)}
+        if unknown := [text for text in texts if text not in self._numbers]:
+            raise bad_input(f"the label {unknown[0]!r:.40} is not among the classes: list all in classes=[…]")
+        needed = len(labels[0]) if self._marks else 1 + max(map(self._number, used), default=0)
+        self.count = len(self.names) or needed
+        if isinstance(asked, numbers.Integral):
+            self.count = int(asked)
+        if not needed <= self.count <= _MAX_CLASSES:
+            raise bad_input(f"the labels need {needed} classes, not {self.count}: correct them, or give classes=")
+        if self.names:
+            self.names = _distinct([*self.names[: self.count], *map(str, range(len(self.names), self.count))])
+
+    def of(self, label: Label) -> list[int]:
+        """Returns the ascending numbers of a label's classes."""
+        return sorted(map(self._number, self._classes_in(label)))
+
+    def _number(self, c: Class) -> int:
+        return self._numbers[c] if isinstance(c, str) else c
+
+    def _classes_in(self, label: Label) -> Iterable[Class]:
+        if self._marks:
+            return [number for number, mark in enumerate(label) if mark]
+        if len(set(label)) < len(label):
+            raise bad_input(
+                f"the label {list(label)!r:.60} is neither a list of different classes nor a row of 0 and 1"
+            )
+        return label
+
+
+def _are_marks(labels: Sequence[Label]) -> bool:
+    width = len(labels[0])
+    return width > 1 and all(isinstance(row, tuple) and len(row) == width and set(row) <= {0, 1} for row in labels)
+
+
+def _asked_names(asked: Any) -> list[str]:
+    asked = _plain(asked)
+    if asked is None or isinstance(asked, int):
+        return []
+    if not isinstance(asked, list | tuple | range):
+        raise bad_input(f"classes= takes a list of names or their number, not a {type(asked).__name__}")
+    return [str(name) for name in asked]
+
+
+def _distinct(names: Sequence[str]) -> list[str]:
+    """Results are keyed by the names of classes, so no two may be equal."""
+    counts = collections.Counter(names)
+    if len(counts) < len(names):
+        note(f"classes with the same name, such as {counts.most_common(1)[0][0]!r:.40}, get their numbers added to it")
+    return [name if counts[name] == 1 else f"{name} ({number})" for number, name in enumerate(names)]
