@@ -207,6 +207,13 @@ def test_a_file_stays_if_the_remedy_names_it():
     assert imported(*kept(), skip_broken=True).classes == 3
 
 
+def test_dicom_files_without_groups_are_noted(capsys):
+    frame = pd.DataFrame({"file": saved(X[:2], ["a.dcm", "b.dcm"]), "label": [0, 1]})
+    for data, noted in ((frame, True), (frame.assign(group=[0, 1]), False)):
+        with on_disk({"data": data}):
+            assert ("patient" in capsys.readouterr().err) == noted
+
+
 def rarely_flipped(image):
     return image[::-1] if random.random() < 0.005 else image
 

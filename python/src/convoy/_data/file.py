@@ -9,6 +9,7 @@ from typing import IO, Any, NamedTuple
 
 from .. import _images
 from .._errors import bad_input
+from .._progress import note
 from . import labels
 from .forms import Example, Part
 
@@ -52,6 +53,10 @@ class Writer:
             self._add_part(part, names)
         if not self._entries:
             raise bad_input("data= has no examples")
+        if self._labelled and not self.has_groups and any(e.path.lower().endswith(".dcm") for e in self._entries):
+            note(
+                "listed DICOM files are not grouped by patient: give a DataFrame with the patients in its column group"
+            )
         start = self._file.tell()
         header: dict[str, Any] = {"count": len(self._entries), "rgb": any(part.rgb for part in parts)}
         numbered: list[list[int]] = [[]]
