@@ -4,14 +4,18 @@
     run.test_accuracy, run.digest
     run.predict(["a.jpg", pil_image, array])
 
+    run = convoy.train(model=net, data=(images, labels))
+    net.load_state_dict(run.state_dict())
+
 Keywords are the program's flags, with underscores for dashes. See docs/guides/python.md.
 """
 
 from ._commands import command, plot, sample, summary
 from ._commands import open as open  # not in __all__, so that `import *` keeps Python's own
-from ._errors import BadInput, Cancelled, Error, Unreachable
+from ._errors import BadInput, Cancelled, Error, Unreachable, Unsupported
 from ._job import Job, job, submit
 from ._model import Model
+from ._module import convert
 from ._records import Record, Table
 from ._results import Embeddings, Evaluation, Picture, Prediction, Predictions, Summary
 from ._run import Run, train
@@ -32,7 +36,9 @@ __all__ = [
     "Summary",
     "Table",
     "Unreachable",
+    "Unsupported",
     "command",
+    "convert",
     "job",
     "plot",
     "sample",

@@ -2,14 +2,17 @@
 
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any, cast
 
-from . import _child, _data, _flags, _images
+from . import _child, _data, _flags, _images, _module
 from ._flags import StrPath
 from ._model import Model
 from ._records import wrap
 from ._results import Picture, Summary, draw
 from ._run import Run
+
+if TYPE_CHECKING:
+    import torch
 
 
 def open(source: StrPath, **flags: Any) -> Run | Model:
@@ -24,11 +27,17 @@ def open(source: StrPath, **flags: Any) -> Run | Model:
     return model
 
 
-def summary(model: StrPath | Mapping[str, Any], **flags: Any) -> Summary:
-    """Lists the layers of a network, as `model summary` does. It also takes a dict such as {"layers": [...]}."""
-    if not isinstance(model, Mapping):
-        return Summary(_child.call("model summary", model, flags=flags))
+def summary(model: "StrPath | Mapping[str, Any] | torch.nn.Module", **flags: Any) -> Summary:
+    """Lists the layers of a network, as `model summary` does.
+
+    It also takes a dict such as {"layers": [...]}, or a PyTorch module with `resize` or `input` as in `convert`.
+    """
+    if not isinstance(model, Mapping) and not _module.is_module(model):
+        return Summary(_child.call("model summary", cast(StrPath, model), flags=flags))
     with _images.scratch() as folder:
+        if _module.is_module(model):
+            size = {name: flags.pop(name, None) for name in ("resize", "input")}
+            return summary(_module.convert(model, Path(folder, "module"), pretrained=False, **size), **flags)
         file = Path(folder, "network.yaml")
         file.write_text(_flags.as_json({"model": model, "data": "digits"}), encoding="utf-8")
         return Summary(_child.call("model summary", file, flags=flags))

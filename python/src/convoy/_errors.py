@@ -23,6 +23,13 @@ class BadInput(Error, ValueError):
     """A keyword, a job file or the data is wrong."""
 
 
+class Unsupported(BadInput):
+    """A part of a PyTorch module cannot be translated. `submodule` is its name, or "" for the module itself."""
+
+    submodule = ""
+    operator = ""
+
+
 class Unreachable(Error):
     """No coordinator or download host answers."""
 

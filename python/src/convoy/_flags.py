@@ -37,6 +37,31 @@ def with_published_model(flags: Mapping[str, Any]) -> dict[str, Any]:
     return {**flags, "model": None, "pretrained": None, "weights": model}
 
 
+def normalisation(mean: Any, std: Any) -> list[str]:
+    """Returns the settings for the arguments of torchvision's Normalize, which may both be None."""
+    if mean is None and std is None:
+        return []
+    try:
+        mean, std = ([float(f"{float(v):.7g}") for v in _text(_listed(x)).split(",")] for x in (mean, std))
+    except ValueError:
+        raise bad_input("mean= and std= each need a number, or one for each colour, as Normalize does") from None
+    if (mean, std) == ([0.485, 0.456, 0.406], [0.229, 0.224, 0.225]):
+        return ["input.normalize=imagenet"]
+    return ["input.normalize=custom", f"input.mean={mean}", f"input.std={std}"]
+
+
+def _listed(value: Any) -> Any:
+    return list(value) if isinstance(value, tuple) else value
+
+
+def with_normalisation(flags: Mapping[str, Any]) -> dict[str, Any]:
+    """Replaces the keywords mean and std by their settings."""
+    rest = dict(flags)
+    if settings := normalisation(rest.pop("mean", None), rest.pop("std", None)):
+        rest["set"] = settings + _settings(rest.get("set") or [])
+    return rest
+
+
 def _texts(name: str, value: Any) -> list[str]:
     if name == "set":
         return _settings(value)

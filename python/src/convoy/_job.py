@@ -2,15 +2,18 @@
 
 import os
 from collections.abc import Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from . import _child, _flags
+from . import _child, _data, _flags, _module
 from ._errors import Error
 from ._flags import StrPath
 from ._model import Model
 from ._progress import note
 from ._records import Field, Record, Table, wrap
 from ._results import Picture, draw
+
+if TYPE_CHECKING:
+    import torch
 
 
 class Job(Record):
@@ -25,9 +28,10 @@ class Job(Record):
     test_loss = Field[float | None]()
     cautions = Field[Table[Record]]()
 
-    def __init__(self, status: Mapping[str, Any], cluster: Mapping[str, Any]) -> None:
+    def __init__(self, status: Mapping[str, Any], cluster: Mapping[str, Any], template: bytes | None = None) -> None:
         super().__init__(status)
         self._cluster = dict(cluster)  # the flags that reach it
+        self._template = template  # of the module that was submitted
 
     def _call(self, command: str, flags: Mapping[str, Any]) -> Any:
         return _child.call(command, self.job, flags=self._cluster | dict(flags))
@@ -81,8 +85,12 @@ class Job(Record):
         if self.status().phase in ("queued", "running"):
             self.wait()
         if out is None:
-            return Model(self.job, self._cluster | flags)
-        return Model(self._call("job model", flags | {"out": os.path.abspath(out)})["model_file"])
+            return Model(self.job, self._cluster | flags, self._template)
+        return Model(self._call("job model", flags | {"out": os.path.abspath(out)})["model_file"], {}, self._template)
+
+    def state_dict(self, module: "torch.nn.Module | None" = None, **flags: Any) -> dict[str, "torch.Tensor"]:
+        """Returns the weights of `model()` for PyTorch."""
+        return self.model().state_dict(module, **flags)
 
 
 def submit(*, addr: str | None = None, tls: StrPath | None = None, timeout: str | None = None, **flags: Any) -> Job:
@@ -91,7 +99,11 @@ def submit(*, addr: str | None = None, tls: StrPath | None = None, timeout: str 
     The keywords are its flags. `data` and `model` are as in `train`.
     """
     cluster = _cluster(addr, tls, timeout)
-    return Job(_child.call("job submit", flags=cluster | _flags.with_published_model(flags)), cluster)
+    with (
+        _data.on_disk(cluster | _flags.with_published_model(flags)) as with_paths,
+        _module.as_weights(with_paths, submit=True) as (plain, template),
+    ):
+        return Job(_child.call("job submit", flags=plain), cluster, template)
 
 
 def job(name: str, *, addr: str | None = None, tls: StrPath | None = None, timeout: str | None = None) -> Job:

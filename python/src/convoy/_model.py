@@ -5,7 +5,7 @@ from collections.abc import Hashable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from . import _child, _format, _images
+from . import _child, _format, _images, _module
 from ._errors import Error
 from ._flags import StrPath
 from ._images import Image, Images
@@ -16,6 +16,8 @@ from ._results import Embeddings, Evaluation, Picture, Prediction, Predictions, 
 if TYPE_CHECKING:
     from typing import Self
 
+    import torch
+
 
 class Model:
     """A model file, a cluster's job or published weights. `convoy.open` returns one.
@@ -25,9 +27,10 @@ class Model:
     or an archive, and an array may be a batch. `data` is as in `convoy.train`.
     """
 
-    def __init__(self, source: StrPath, flags: Mapping[str, Any] | None = None) -> None:
+    def __init__(self, source: StrPath, flags: Mapping[str, Any] | None = None, template: bytes | None = None) -> None:
         self._source = os.path.abspath(source) if os.path.exists(source) else os.fspath(source)
         self._flags = dict(flags or {})
+        self._template = template  # see _module.TEMPLATE
         self._predictor = Predictor()
         self._input: tuple[Hashable, list[int]] | None = None  # with the version that has this shape
 
@@ -116,6 +119,21 @@ class Model:
         network, flags = self._target(flags)
         flags["out"] = os.path.join(os.getcwd(), out)  # abspath would drop a final slash
         return Record(_child.call("model export", network, flags=flags))
+
+    def state_dict(self, module: "torch.nn.Module | None" = None, **flags: Any) -> dict[str, "torch.Tensor"]:
+        """Returns the weights for `load_state_dict` of the PyTorch module that they were trained from.
+
+        A model file or another process's job does not know that module's unused and unusual tensors. If keys are
+        missing for that reason, pass the module.
+        """
+        if module is None:
+            template = self._template or _module.stored_template(self._source)
+        else:
+            template = _module.template_of(module, self.summary()["input"])
+        with _images.scratch() as folder:
+            file = Path(folder, "model.safetensors")
+            _child.call("model export", self._source, flags=self._flags | flags | {"out": file})
+            return _module.state_dict(file, template)
 
     def calibrate(self, out: StrPath | None = None, **flags: Any) -> Record:
         """Writes a calibrated copy, as `model calibrate` does. `convoy.open(result.file)` opens it."""

@@ -6,7 +6,7 @@ from collections.abc import Hashable, Mapping
 from pathlib import Path
 from typing import Any
 
-from . import _child, _data, _flags, _format, _suspects
+from . import _child, _data, _flags, _format, _module, _suspects
 from ._errors import BadInput, Error
 from ._flags import StrPath
 from ._model import Model, version_of
@@ -130,10 +130,11 @@ def train(**flags: Any) -> Run:
     labels      a label for each image of `data`, or the path of a folder's table. Integer k is output k of the
                 network, and texts are sorted.
     classes     for data in memory, the names of the outputs in their order, or their number
-    model       a built-in network such as "resnet18", {"layers": [...]}, or "timm/resnet18.a1_in1k"
-    pretrained  True fine-tunes published weights
+    model       a torch.nn.Module, a built-in network such as "resnet18", {"layers": [...]}, or "timm/resnet18.a1_in1k"
+    pretrained  True fine-tunes published weights; for a module, it says whether its weights are trained
     weights     a run, a file or a name on Hugging Face to start from
     resize      the side of the images in pixels, or (height, width)
+    mean, std   normalise the pixels, as torchvision's Normalize does
     epochs, batch, lr, seed, threads
     validation  the fraction of the training images to hold out
     folds       cross-validates, and finds `suspects`
@@ -147,8 +148,11 @@ def train(**flags: Any) -> Run:
     asked for, the call continues it or returns its result. It never replaces another run.
     """
     progress = Progress()
-    with _data.on_disk(_flags.with_published_model(flags), keep=True) as plain:
-        run = _train_or_continue(plain, progress)
+    with (
+        _data.on_disk(_flags.with_published_model(flags), keep=True) as with_paths,
+        _module.as_weights(with_paths) as (plain, template),
+    ):
+        run = _train_or_continue(plain, template, progress)
     if in_notebook() and not flags.get("no_progress"):
         _show_report(run, progress, flags.get("threads"))
     elif run.advice:
@@ -156,17 +160,18 @@ def train(**flags: Any) -> Run:
     return run
 
 
-def _train_or_continue(flags: dict[str, Any], progress: Progress) -> Run:
-    key = (os.getcwd(), *_child.command_line([], [], flags))
+def _train_or_continue(flags: dict[str, Any], template: bytes | None, progress: Progress) -> Run:
+    lasting = flags | {"weights": "a module"} if template else flags  # its folder is new in each call
+    key = (os.getcwd(), *_child.command_line([], [], lasting))
     if folder := _interrupted.pop(key, None):
         try:
-            return _train(flags | {"out": folder}, key, progress)
+            return _train(flags | {"out": folder}, template, key, progress)
         except BadInput:
-            pass  # the job file or the images have changed, so this is a new run
-    return _train(flags, key, progress)
+            pass  # the job file, the weights or the images have changed, so this is a new run
+    return _train(flags, template, key, progress)
 
 
-def _train(flags: Mapping[str, Any], key: tuple[str, ...], progress: Progress) -> Run:
+def _train(flags: Mapping[str, Any], template: bytes | None, key: tuple[str, ...], progress: Progress) -> Run:
     with _child.Child(_child.command_line(["train", "--output=json"], [], flags)) as child:
         try:
             result = child.result(progress)
@@ -174,6 +179,9 @@ def _train(flags: Mapping[str, Any], key: tuple[str, ...], progress: Progress) -
             if child.folder and not _resumes_in_place(flags, child.folder):
                 _interrupted[key] = child.folder
             raise
+        finally:
+            if template and child.folder and os.path.isdir(child.folder):
+                _module.store_template(child.folder, template)
     # The program announces no folder if the run had finished before.
     run = Run(child.folder or flags.get("out") or os.path.dirname(result.get("model_file", "")) or flags["resume"])
     run._fields |= result

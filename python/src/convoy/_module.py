@@ -1,0 +1,161 @@
+"""Lets a torch.nn.Module stand for a model. Package _torch does the work, and is imported only for a module."""
+
+import contextlib
+import json
+import os
+import re
+import sys
+import tempfile
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeGuard
+
+from . import _child, _flags, _images
+from ._errors import bad_input
+from ._flags import StrPath
+
+if TYPE_CHECKING:
+    import torch
+
+# The file that leads trained weights back to the module's state_dict. A converted folder has it, and a run of `train`.
+TEMPLATE = "state_dict.template"
+_FILES = {"config.json", "model.safetensors", TEMPLATE}
+
+
+def is_module(value: object) -> TypeGuard["torch.nn.Module"]:
+    return isinstance(value, getattr(sys.modules.get("torch.nn"), "Module", ()))
+
+
+def convert(
+    module: "torch.nn.Module",
+    out: StrPath,
+    *,
+    resize: int | tuple[int, int] | None = None,
+    input: str | tuple[int, int, int] | None = None,
+    mean: float | Sequence[float] | None = None,
+    std: float | Sequence[float] | None = None,
+    pretrained: bool | None = None,
+    seed: int = 1,
+) -> Path:
+    """Writes a PyTorch module as a folder that `--weights` and the `model` commands take without Python.
+
+    resize      the side of the images, or (height, width); the default is that of timm's configuration, or 224
+    input       instead of resize: (channels, height, width), if the module's layers do not tell the channels
+    mean, std   as for torchvision's Normalize; docs/reference/pytorch.md has their defaults
+    pretrained  whether jobs get the defaults of fine-tuning; by default the weights show it
+    seed        initialises lazy layers
+
+    It replaces an earlier conversion, but no other folder. Raises Unsupported for what it cannot translate.
+    """
+    if not is_module(module):
+        raise TypeError(f"convert takes a torch.nn.Module, not a {type(module).__name__}")
+    from ._torch import conversion
+
+    target = Path(out).resolve()
+    if target.exists() and not (target.is_dir() and set(os.listdir(target)) in (set(), _FILES)):
+        raise bad_input(f"{os.fspath(out)} exists, and is not a converted module: name a new folder")
+    shapes = [_sides("input", input, 3)] if input is not None else []
+    size = shapes[0][1:] if shapes else _size(module, resize) or (224, 224)
+    settings = _geometry(module, size) + _flags.normalisation(mean, std)
+    target.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(prefix=".convoy-", dir=target.parent) as scratch:
+        new = Path(scratch, "new")
+        new.mkdir()
+        template = conversion.write(module, new, shapes or _shapes(module, size), settings, pretrained, seed, exact=False)
+        store_template(new, template)
+        if target.exists():
+            target.rename(Path(scratch, "old"))
+        new.rename(target)
+    return target
+
+
+@contextlib.contextmanager
+def as_weights(flags: Mapping[str, Any], submit: bool = False) -> Iterator[tuple[dict[str, Any], bytes | None]]:
+    """Yields the flags of a job with a temporary folder in place of a module, and the module's template."""
+    rest = _flags.with_normalisation(flags)
+    if not is_module(module := rest.get("model")):
+        yield rest, None
+        return
+    from ._torch import conversion
+
+    for other in "weights", "resume":
+        if rest.get(other) is not None:
+            raise bad_input(f"both the module and {other}= have weights to start from: leave out one of them")
+    pretrained = rest.get("pretrained")
+    rest |= {"model": None, "pretrained": None}
+    size = _size(module, rest.get("resize"))
+    geometry = _geometry(module, size)
+    sizes_input = any(re.match(r"--job=|--pad=|--set=input(=|\.resize|\.pad)", word) for word in _flags.arguments(rest))
+    if size and conversion.input_channels(module) and not sizes_input:  # then the data need not be read twice
+        shapes = _shapes(module, size)
+    else:
+        shapes = [_child.call("module input", *geometry, flags=rest | {"submit": submit})]
+    with _images.scratch() as folder:
+        seed = 1 if rest.get("seed") is None else int(rest["seed"])
+        template = conversion.write(module, Path(folder), shapes, geometry, pretrained, seed, exact=True)
+        yield rest | {"weights": folder}, template
+
+
+def _sides(name: str, value: Any, count: int) -> tuple[int, ...]:
+    (word,) = _flags.arguments({name: value})
+    texts = re.split(r"\s*[xX×*,]\s*", word.partition("=")[2])
+    texts *= 2 if len(texts) == 1 else 1
+    if len(texts) != count or not all(text.isdecimal() and 0 < int(text) <= 4096 for text in texts):
+        raise bad_input(f"{name}={value!r}: want sides from 1 to 4096, such as {(3, 224, 224)[-count:]}")
+    return tuple(map(int, texts))
+
+
+def _size(module: "torch.nn.Module", resize: Any) -> tuple[int, ...]:
+    """Returns the height and width that the keyword or timm gives. It is empty for the images' own."""
+    from ._torch import origin
+
+    if resize is None:
+        return tuple(origin.timm_config(module)[1].get("input_size", ())[1:])
+    return _sides("resize", resize, 2) if resize else ()
+
+
+def _geometry(module: "torch.nn.Module", size: Sequence[int]) -> list[str]:
+    from ._torch import origin
+
+    return ["input.resize={}x{}".format(*size), *origin.fitting(module)] if size else []
+
+
+def _shapes(module: "torch.nn.Module", size: Sequence[int]) -> list[tuple[int, ...]]:
+    """Returns the inputs that the module may take, the likeliest first."""
+    from ._torch import conversion
+
+    return [(channels, *size) for channels in dict.fromkeys([conversion.input_channels(module) or 3, 3, 1])]
+
+
+def template_of(module: "torch.nn.Module", shape: Sequence[int]) -> bytes:
+    from ._torch import conversion
+
+    return conversion.template_of(module, shape)
+
+
+def store_template(folder: StrPath, template: bytes) -> None:
+    partial = Path(folder, TEMPLATE + ".tmp")
+    partial.write_bytes(template)
+    partial.replace(partial.with_suffix(""))
+
+
+def stored_template(source: StrPath) -> bytes | None:
+    """Looks for a template in a folder, and then in the weights or the run that its job has started from."""
+    seen: set[Path] = set()
+    folder = Path(source)
+    while folder not in seen:
+        seen.add(folder)
+        with contextlib.suppress(OSError):
+            return (folder / TEMPLATE).read_bytes()
+        with contextlib.suppress(OSError, ValueError):
+            job = (folder / "job.yaml").read_text(encoding="utf-8")
+            if start := re.search(r'\b(?:weights|run): ("(?:\\.|[^"])*"|[^\s,}]+)', job):
+                folder = Path(json.loads(start[1]) if start[1].startswith('"') else start[1])
+    return None
+
+
+def state_dict(export: Path, template: bytes | None) -> dict[str, "torch.Tensor"]:
+    from ._torch import folder, tensor_file
+
+    tensors = tensor_file.read(export)
+    return folder.fill(template, tensors) if template else tensors

@@ -1,0 +1,12 @@
+"""Translates a torch.nn.Module into Convoy's layers. Only this package imports torch, and only _module.py imports it.
+
+conversion    runs these steps:
+private_copy  copies the module, and refuses what a trace would not show, such as hooks
+trace         lets torch.export record its operators, and makes a graph of layers from them
+nesting       turns that graph into a tree of chains: residuals, gates and concatenations
+translation   gives the layers the module's own names
+check         compares the program's outputs and gradients with the module's
+folder        writes what `--weights` takes, and leads the trained weights back
+
+A new operator is a function in operators.py or arithmetic.py.
+"""

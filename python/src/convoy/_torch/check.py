@@ -1,0 +1,171 @@
+"""Compares a translation with its module: the outputs in eval mode, and the gradients and statistics of a step.
+
+Both get random weights. A module's own would hide mistakes, because a scale of 0 switches a whole branch off.
+"""
+
+import itertools
+import math
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import torch
+from torch.utils._python_dispatch import TorchDispatchMode
+
+from .. import _child, _images
+from .._errors import BadInput, Unsupported
+from . import folder, tensor_file
+from .graph import Site, ancestors
+from .private_copy import failure, logits
+from .trace import trace
+from .translation import Translation, is_trained
+
+_EXAMPLES = 4  # more than in the trace, which shows code that depends on their number
+_SCORES = "scores"
+
+# Results agree if they differ by this share of their norm.
+_TOLERANCE = 2e-4
+# Deep networks amplify rounding. So results may also differ as much as the module's own do, times _MARGIN, when its
+# weights change by the share _JITTER.
+_JITTER, _MARGIN = 3e-6, 4
+# A ReLU or a maximum can flip by chance. A mistake shows in every attempt.
+_ATTEMPTS = 6
+
+_Results = dict[str, torch.Tensor]  # by the name of a layer, or _SCORES
+
+
+def check(module: torch.nn.Module, translation: Translation) -> None:
+    """Raises Unsupported if the two differ. It overwrites the module's weights."""
+    for attempt in range(_ATTEMPTS):
+        torch.default_generator.manual_seed(attempt)
+        trial = _Trial(module, translation)
+        ours, theirs = trial.in_convoy(), trial.in_torch()
+        errors = {name: _distance(ours[name], theirs[name]) for name in theirs}
+        wrong = [name for name, error in errors.items() if not error <= _TOLERANCE]
+        if wrong:
+            trial.jitter()
+            near = trial.in_torch()
+            wrong = [n for n in wrong if not errors[n] <= _TOLERANCE + _MARGIN * _distance(near[n], theirs[n])]
+        if not wrong:
+            return
+        if attempt == 0 and _SCORES in wrong:
+            _compare_modes(module, translation)
+    raise _mismatch(translation, wrong[-1], errors[wrong[-1]])
+
+
+def _distance(a: torch.Tensor, b: torch.Tensor) -> float:
+    return float((a.double() - b).norm() / b.double().norm().clamp(min=1e-30))
+
+
+class _Trial:
+    """One draw of weights and images."""
+
+    def __init__(self, module: torch.nn.Module, translation: Translation) -> None:
+        self._module, self._translation = module, translation
+        self._state = module.state_dict(keep_vars=True)
+        self._images = torch.randn(_EXAMPLES, *translation.shape) + torch.randn(_EXAMPLES, translation.shape[0], 1, 1)
+        self._labels = torch.arange(_EXAMPLES) % translation.classes
+        self._values = {
+            f"{layer}.{name}": _drawn(name, weight.tensor.shape)
+            for layer, node in translation.weighted.items()
+            for name, weight in node.weights.items()
+        }
+
+    def jitter(self) -> None:
+        for values in self._images, *self._values.values():
+            values *= 1 + _JITTER * torch.randn_like(values)
+
+    def in_convoy(self) -> _Results:
+        t = self._translation
+        settings = [f"input.resize={t.shape.height}x{t.shape.width}", "input.normalize=unit"]
+        with _images.scratch() as scratch:
+            path = Path(scratch)
+            folder.write_network(path, t, self._values, input=settings, layers=t.layers(dropout=False))
+            tensor_file.write(path / "batch.safetensors", {"images": self._images, "labels": self._labels})
+            try:
+                _child.call("module compute", path, flags={})
+            except BadInput as error:
+                raise Site("", type(self._module).__name__, "the layers").refusal(error.message) from None
+            results = tensor_file.read(path / "results.safetensors")
+        for layer, node in t.weighted.items():
+            if is_trained(node) != all(f"{layer}.{name}" in results for name in node.weights):
+                raise node.site.refusal("model.freeze cannot tell its name from another layer's: rename it")
+        scores = results[_SCORES].log_softmax(1) if t.log_softmax else results[_SCORES]
+
+        def result(name: str) -> torch.Tensor:
+            mean = results[name] / _EXAMPLES
+            if t.weights[name].trained:
+                return mean
+            return self._values[name].lerp(mean, t.weighted[name.rpartition(".")[0]].attributes["momentum"])
+
+        return self._collect(scores, result)
+
+    def in_torch(self) -> _Results:
+        t, module = self._translation, self._module
+        tensors = {name: self._state[weight.name] for name, weight in t.weights.items()}
+        for name, tensor in tensors.items():
+            tensor.detach().copy_(self._values[name].view(tensor.shape))
+            tensor.grad = torch.zeros_like(tensor) if tensor.requires_grad else None
+        try:
+            module.eval()
+            with torch.no_grad():
+                scores = logits(module, self._images)
+            module.train()
+            frozen = [node for node in t.nodes if node.type == "batchnorm" and not is_trained(node)]
+            for node in frozen:
+                module.get_submodule(node.weights["running_mean"].name.rpartition(".")[0]).training = False
+            with _NoDropout():
+                y = logits(module, self._images)
+            torch.nn.functional.cross_entropy(y, self._labels).backward()
+        except Exception as error:  # noqa: BLE001 (it runs the user's code)
+            raise failure(module, error, f"it fails on a batch of {_EXAMPLES}") from None
+        results = {name: tensor if tensor.grad is None else tensor.grad for name, tensor in tensors.items()}
+        return self._collect(scores, results.__getitem__)
+
+    def _collect(self, scores: torch.Tensor, result: Callable[[str], torch.Tensor]) -> _Results:
+        """Joins the gradients of a layer, because that of a bias before a normalisation is only rounding."""
+        parts: dict[str, list[torch.Tensor]] = {}
+        for layer, node in self._translation.weighted.items():
+            for name, weight in node.weights.items() if is_trained(node) else ():
+                kind = "gradient" if weight.trained else "statistics"
+                parts.setdefault(f"{layer}.{kind}", []).append(result(f"{layer}.{name}").flatten())
+        return {name: torch.cat(tensors) for name, tensors in parts.items()} | {_SCORES: scores}
+
+
+def _drawn(name: str, shape: torch.Size) -> torch.Tensor:
+    """Returns values with which a deep network keeps the size of its activations."""
+    if len(shape) > 1:
+        return torch.randn(shape) / math.sqrt(math.prod(shape[1:]))
+    if name in ("bias", "running_mean"):
+        return 0.2 * torch.randn(shape) + 0.3 * (name == "bias")
+    return torch.rand(shape) / 2 + (1 if name == "running_var" else 0.5)
+
+
+class _NoDropout(TorchDispatchMode):
+    """Replaces each random mask by its expectation."""
+
+    def __torch_dispatch__(self, func: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
+        if func in (torch.ops.aten.bernoulli_.float, torch.ops.aten.bernoulli.p):
+            mask = args[0] if func._schema.is_mutable else torch.empty_like(args[0])
+            return mask.fill_(args[1] if args[1:] else 0.5)
+        return func(*args, **kwargs or {})
+
+
+def _compare_modes(module: torch.nn.Module, translation: Translation) -> None:
+    """Refuses the first layer that only one of the two modes has."""
+    graphs = []
+    for training in True, False:
+        module.train(training)
+        graphs.append([node for node in ancestors(trace(module, translation.shape)) if "rate" not in node.attributes])
+    for a, b in itertools.zip_longest(*sorted(graphs, key=len, reverse=True)):
+        if b is None or (a.site, a.attributes) != (b.site, b.attributes):
+            raise a.site.refusal("it changes between calls, or with self.training; only dropout and BatchNorm may")
+
+
+def _mismatch(translation: Translation, result: str, error: float) -> Unsupported:
+    layer, _, kind = result.rpartition(".")
+    node = translation.weighted.get(layer, translation.nodes[-1])
+    return node.site.refusal(
+        f"Convoy's {kind} would differ from PyTorch's by {error:.2%} there: "
+        "look for code that depends on the batch size, keeps a state or changes gradients"
+    )
