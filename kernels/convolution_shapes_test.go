@@ -138,3 +138,10 @@ func withOneNaN(values ...[]float32) []float32 {
 	}
 	return all
 }
+
+// oneGroup returns the convolution of one of the groups of s.
+func oneGroup(s Conv) Conv {
+	g := s.inner().Group()
+	s.C, s.O, s.Groups = g.C, g.O, g.Groups
+	return s
+}

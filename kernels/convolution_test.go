@@ -267,7 +267,7 @@ type convolutionReference struct {
 func (r convolutionReference) inGroups() convolutionReference {
 	each := func(s Conv, f func(g Conv, i int)) {
 		for i := range s.inner().GroupCount() {
-			f(Conv(s.inner().Group()), i)
+			f(oneGroup(s), i)
 		}
 	}
 	part := func(v []float32, i, n int) []float32 {

@@ -107,7 +107,7 @@ func TestGroupsAreConvolutionsSideBySide(t *testing.T) {
 			continue
 		}
 		t.Run(name(s), func(t *testing.T) {
-			z, g, whole := kerneltest.Noise(i), Conv(s.inner().Group()), s
+			z, g, whole := kerneltest.Noise(i), oneGroup(s), s
 			whole.Groups = 0
 			x, w, sparse := Maps{z.Floats(s.In()), s.C}, z.Floats(s.Weights()), make([]float32, whole.Weights())
 			taps := s.KH * s.KW

@@ -150,6 +150,21 @@ def layer_norm() -> nn.Sequential:
 
 LAYER_NORM = listed(f"conv, out: 20, kernel: 3; layernorm, epsilon: 0.01; layer_scale; flatten; layernorm; layer_scale; linear, out: {CLASSES}")
 
+
+def geometry() -> nn.Sequential:
+    return nn.Sequential(
+        nn.ReflectionPad2d((2, -1, 0, 3)), nn.Conv2d(3, 8, (1, 5), (2, 1), (0, 2)), nn.MaxPool2d((3, 2), 2, ceil_mode=True),
+        nn.CircularPad2d((1, 2, 0, 0)), nn.Conv2d(8, 8, 3, padding=2, dilation=(2, 3), groups=8), nn.ZeroPad2d((0, 1, -1, 1)),
+        nn.AvgPool2d(3, 2, 1, ceil_mode=True, count_include_pad=False), nn.ReplicationPad2d((0, 0, 2, 0)),
+        nn.AdaptiveMaxPool2d((4, 5)), nn.AdaptiveAvgPool2d((7, 3)), nn.Flatten(), nn.Linear(168, CLASSES))
+
+
+GEOMETRY = listed(f"""pad, left: 2, right: -1, bottom: 3, mode: reflect; conv, out: 8, kernel: [1, 5], stride: [2, 1], padding: [0, 2];
+    maxpool, kernel: [3, 2], stride: 2, ceil_mode: true; pad, left: 1, right: 2, mode: circular;
+    conv, out: 8, kernel: 3, padding: 2, dilation: [2, 3], groups: 8; pad, right: 1, top: -1, bottom: 1;
+    avgpool, kernel: 3, stride: 2, padding: 1, ceil_mode: true, count_include_pad: false; pad, top: 2, mode: replicate;
+    adaptive_maxpool, size: [4, 5]; adaptive_avgpool, size: [7, 3]; flatten; linear, out: {CLASSES}""")
+
 # Attention takes maps and tokens here, and layers for maps take tokens.
 TOKENS = listed(f"""conv, out: 8, kernel: 3; residual, layers: [{{type: attention, heads: 2}}]; maxpool, kernel: 2;
     position_embedding, side: 3; groupnorm, groups: 2; attention, heads: 4; conv, out: 6, kernel: 1, bias: false; relu;
@@ -182,6 +197,7 @@ CASES = {
     "googlenet-d2l": Case("googlenet", 80, lambda: models.googlenet(3, CLASSES), flags=["--auxiliary"]),
     "resnet18-d2l": Case("resnet18-d2l", 48, numbered_resnet, saved="pt"),
     "layers": both(LAYERS, 12, layers),
+    "geometry": both(GEOMETRY, 20, geometry),
     "gates": both(GATES, 6, gates),
     "gates-timm": Case(GATES, 6, functools.partial(gates, timms=True)),
     "gates-flat": Case(listed(f"flatten; linear, out: 6; squeeze_excite, hidden: 2; hard_swish; linear, out: {CLASSES}"), 4),

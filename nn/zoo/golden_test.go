@@ -36,13 +36,9 @@ func listOf(t *testing.T, c golden.Case) nn.Chain {
 	for _, item := range c.Meta["layers"].([]any) {
 		given, l := item.(map[string]any), map[string]any{}
 		for name, value := range given {
-			pair, isPair := value.([]any)
+			pair, _ := value.([]any)
 			switch {
 			case name == "in":
-			case name == "kernel" && isPair: // height and width
-				if l[name] = pair[0]; pair[0] != pair[1] {
-					t.Fatalf("a kernel of %v×%v: the job file's are square", pair[0], pair[1])
-				}
 			case name == "c1":
 				l["1x1"] = value
 			case name == "c2":
@@ -63,7 +59,13 @@ func listOf(t *testing.T, c golden.Case) nn.Chain {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := job.Parse(fmt.Appendf(nil, "data: digits\nmodel: {layers: %s}\n", text), c.Name)
+	return parseLayers(t, string(text))
+}
+
+// parseLayers returns the network of a job file's list of layers.
+func parseLayers(t *testing.T, text string) nn.Chain {
+	t.Helper()
+	f, err := job.Parse(fmt.Appendf(nil, "data: digits\nmodel: {layers: %s}\n", text), "job.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,6 +84,7 @@ func TestEveryLayerHasAGoldenCase(t *testing.T) {
 		"kernels/testdata/linear_0":               "linear",
 		"kernels/testdata/maxpool_08":             "maxpool",
 		"kernels/testdata/avgpool_08_incl":        "avgpool",
+		"nn/zoo/testdata/geometry":                "adaptive_avgpool adaptive_maxpool pad",
 		"kernels/testdata/lrn_2":                  "lrn",
 		"kernels/testdata/dropout_mask":           "dropout",
 		"kernels/testdata/act_relu_1":             "relu",
