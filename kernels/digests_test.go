@@ -37,6 +37,12 @@ var pinnedLayers = []struct {
 }{
 	{nn.MaxPool{Kernel: 3, Stride: 2, Pad: 1}, "aa4f902a1435", "7813e418eeb6"},
 	{nn.AvgPool{Kernel: 3, Stride: 1, Pad: 1}, "cfadc3e83f65", "eb8e724dd406"},
+	{nn.MaxPool{KernelHW: nn.Sides{H: 3, W: 2}, Stride: 2, Ceil: true}, "6dc2b877d814", "c4556d5599b7"},
+	{nn.AvgPool{Kernel: 3, Stride: 2, Pad: 1, Ceil: true, ExcludePad: true}, "46d8dc582dcc", "814eae7b0bfc"},
+	{nn.AdaptiveAvgPool{Size: 7}, "7086f87f4e38", "2f0e93fe8e9e"},
+	{nn.AdaptiveMaxPool{Size: 5}, "c9bf70b70881", "e9eee98d02d9"},
+	{nn.Pad{Top: 2, Bottom: -1, Left: 3, Right: 2, Mode: nn.PadReflect}, "1fdd91171b8b", "466d8257ffac"},
+	{nn.Conv{Out: 17, KernelHW: nn.Sides{H: 2, W: 3}, Pad: 2, Dilation: 2}, "42c2bfd850a8", "7351c3a07fcd"},
 	{nn.GlobalAvgPool{}, "2c466aa3d0c7", "d17f1f3525f2"},
 	{nn.Subsample{}, "3ded14f0163d", "4ef5c4a55219"},
 	{nn.LRN{Size: 5, Alpha: 0.5, Beta: 0.75, K: 2}, "adde1df470cf", "abb87528c892"},

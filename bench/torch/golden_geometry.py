@@ -43,7 +43,9 @@ def draw_layer(kind: str, size: tuple[int, int]) -> Layer:
     options: dict[str, Any] = {"stride": pair(1, 3), "padding": pair(0, 3)}
     if kind == "conv":
         options |= {"dilation": pair(1, 4), "groups": random.choice([1, CHANNELS])}
-        return {"type": kind, "out": CHANNELS, "kernel": kernel, **options}, nn.Conv2d(CHANNELS, CHANNELS, kernel, **options)
+        return {"type": kind, "out": CHANNELS, "kernel": kernel, **options}, nn.Conv2d(
+            CHANNELS, CHANNELS, kernel, **options
+        )
     if kind in POOLS:
         options["ceil_mode"] = random.random() < 0.8
         if kind == "avgpool":
@@ -72,7 +74,7 @@ def main(folder: str, cases: str = "48") -> None:
     torch.manual_seed(1)
     torch.set_default_dtype(torch.float64)
     specs: list[str] = []
-    tensors = {}
+    tensors: dict[str, torch.Tensor] = {}
     while len(specs) < int(cases):
         try:
             spec, results = draw_case(KINDS[len(specs) % len(KINDS)])
@@ -80,7 +82,9 @@ def main(folder: str, cases: str = "48") -> None:
             continue
         tensors |= {f"{name}.{len(specs)}": t.detach().float().contiguous() for name, t in results.items()}
         specs.append(json.dumps(spec))
-    save_file(tensors, f"{folder}/geometry.safetensors", {"meta": json.dumps({"layers": specs, "torch": torch.__version__})})
+    save_file(
+        tensors, f"{folder}/geometry.safetensors", {"meta": json.dumps({"layers": specs, "torch": torch.__version__})}
+    )
 
 
 if __name__ == "__main__":
