@@ -29,22 +29,6 @@ type phases struct {
 	outputs           int // of a phase
 }
 
-// A convAxis is a Conv along one axis.
-type convAxis struct{ size, kernel, stride, pad, dilation int }
-
-func (s Conv) rows() convAxis    { return newConvAxis(s.H, s.KH, s.StrideH, s.PadH, s.DilationH) }
-func (s Conv) columns() convAxis { return newConvAxis(s.W, s.KW, s.StrideW, s.PadW, s.DilationW) }
-
-func newConvAxis(size, kernel, stride, pad, dilation int) convAxis {
-	if kernel == 1 || dilation == 0 {
-		dilation = 1
-	}
-	return convAxis{size, kernel, stride, pad, dilation}
-}
-
-func (a convAxis) span() int    { return (a.kernel-1)*a.dilation + 1 }
-func (a convAxis) outputs() int { return (a.size+2*a.pad-a.span())/a.stride + 1 }
-
 func (a convAxis) phases() (p phases) {
 	gcd := a.stride
 	for rest := a.dilation; rest > 0; {

@@ -246,7 +246,7 @@ func FuzzConvolution(f *testing.F) {
 		f.Add(s.C, s.H, s.W, s.O, s.KH, s.KW, s.StrideH, s.StrideW, s.PadH, s.PadW, s.Groups, 3, uint32(i))
 	}
 	f.Fuzz(func(t *testing.T, c, h, w, o, kh, kw, sh, sw, ph, pw, groups, n int, seed uint32) {
-		s := Conv{c, h, w, o, kh, kw, sh, sw, ph, pw, groups, false, 0, 0}
+		s := Conv{C: c, H: h, W: w, O: o, KH: kh, KW: kw, StrideH: sh, StrideW: sw, PadH: ph, PadW: pw, Groups: groups}
 		if s.Check() != nil || n < 1 || n > 300 || s.FLOPs()*n > 1e6 || (s.In()+s.Out()+s.C*(h+2*ph)*(w+2*pw))*n > 1e5 {
 			t.Skip()
 		}

@@ -17,7 +17,7 @@ import (
 )
 
 func depthwiseConv(c, h, w, kernel, stride, pad int) Conv {
-	return Conv{c, h, w, c, kernel, kernel, stride, stride, pad, pad, c, false, 0, 0}
+	return Conv{C: c, H: h, W: w, O: c, KH: kernel, KW: kernel, StrideH: stride, StrideW: stride, PadH: pad, PadW: pad, Groups: c}
 }
 
 // doubling is a formula that doubles maps, and a listener that negates them.

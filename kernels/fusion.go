@@ -241,7 +241,7 @@ type Stage struct {
 //
 //   - an expansion, which may be missing: a convolution without groups, usually of 1×1,
 //   - a depthwise convolution of 3×3 or 5×5, with a stride of 1 or 2 and the padding that keeps
-//     the size,
+//     the size, which may be TensorFlow's uneven one,
 //   - a projection of 1×1, to which a shortcut may be added before its activation. It may be
 //     missing behind an expansion, as before squeeze-and-excitation.
 //

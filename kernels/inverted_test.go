@@ -25,7 +25,10 @@ func (c invertedCase) stages() []Stage {
 	var stages []Stage
 	s := Conv{O: c.c, H: c.h, W: c.w, KH: 1, KW: 1, StrideH: 1, StrideW: 1}
 	add := func(out, kernel, stride, groups int, kind FusedKind) {
-		s = Conv{s.O, s.OutH(), s.OutW(), out, kernel, kernel, stride, stride, kernel / 2, kernel / 2, groups, true, 0, 0}
+		s = Conv{
+			C: s.O, H: s.OutH(), W: s.OutW(), O: out, KH: kernel, KW: kernel,
+			StrideH: stride, StrideW: stride, PadH: kernel / 2, PadW: kernel / 2, Groups: groups, NoBias: true,
+		}
 		stages = append(stages, Stage{s, FusedActivation{kind, 0.1}})
 	}
 	if c.first > 0 {

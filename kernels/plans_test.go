@@ -93,6 +93,8 @@ func TestShapes(t *testing.T) {
 		func(s *Conv) { s.StrideH = 0 },
 		func(s *Conv) { s.PadW = -1 },
 		func(s *Conv) { s.KH = 15 },
+		func(s *Conv) { s.DilationW = -1 },
+		func(s *Conv) { s.ExtraH = 1 }, // only for depthwise layers
 		func(s *Conv) { s.O = 1 << 31 },
 		func(s *Conv) { s.Groups = 3 }, // divides the channels alone
 		func(s *Conv) { s.Groups = 5 },

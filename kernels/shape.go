@@ -28,21 +28,50 @@ type Conv struct {
 	// DilationH and DilationW are the distances between the kernel's taps. In the formulas of
 	// Convolution, they multiply kh and kw in the positions of x. Unset: 1.
 	DilationH, DilationW int `json:",omitempty"`
+	// ExtraH and ExtraW are further zeros below and on the right. They must be 0 unless s TakesExtra.
+	ExtraH, ExtraW int `json:",omitempty"`
 }
 
 // inner returns s without its dilation.
 func (s Conv) inner() tensor.Conv {
 	return tensor.Conv{
 		C: s.C, H: s.H, W: s.W, O: s.O, KH: s.KH, KW: s.KW,
-		StrideH: s.StrideH, StrideW: s.StrideW, PadH: s.PadH, PadW: s.PadW, Groups: s.Groups, NoBias: s.NoBias,
+		StrideH: s.StrideH, StrideW: s.StrideW, PadH: s.PadH, PadW: s.PadW, ExtraH: s.ExtraH, ExtraW: s.ExtraW,
+		Groups: s.Groups, NoBias: s.NoBias,
 	}
 }
+
+// A convAxis is a Conv along one axis.
+type convAxis struct{ size, kernel, stride, pad, extra, dilation int }
+
+func (s Conv) rows() convAxis {
+	return convAxis{s.H, s.KH, s.StrideH, s.PadH, s.ExtraH, dilationOf(s.KH, s.DilationH)}
+}
+
+func (s Conv) columns() convAxis {
+	return convAxis{s.W, s.KW, s.StrideW, s.PadW, s.ExtraW, dilationOf(s.KW, s.DilationW)}
+}
+
+// dilationOf returns 1 if a dilation is unset or has no effect.
+func dilationOf(kernel, dilation int) int {
+	if kernel == 1 || dilation == 0 {
+		return 1
+	}
+	return dilation
+}
+
+func (a convAxis) padded() int  { return a.size + 2*a.pad + a.extra }
+func (a convAxis) span() int    { return (a.kernel-1)*a.dilation + 1 }
+func (a convAxis) outputs() int { return (a.padded()-a.span())/a.stride + 1 }
 
 // Span returns the height and width that the kernel covers with its dilation.
 func (s Conv) Span() (h, w int) { return s.rows().span(), s.columns().span() }
 
 // Dilated reports whether there are gaps between the kernel's taps.
 func (s Conv) Dilated() bool { return s.rows().dilation > 1 || s.columns().dilation > 1 }
+
+// TakesExtra reports whether the kernels can pad s unevenly: it must be depthwise and not dilated.
+func (s Conv) TakesExtra() bool { return s.inner().Depthwise() && !s.Dilated() }
 
 // Pointwise reports whether pixel p of the output depends only on pixel p of the input.
 func (s Conv) Pointwise() bool { return s.inner().Pointwise() }
@@ -60,6 +89,7 @@ func (e TooSmall) Error() string {
 
 // Check returns an error that names the first invalid dimension.
 func (s Conv) Check() error {
+	h, w := s.rows().padded(), s.columns().padded()
 	switch spanH, spanW := s.Span(); {
 	case s.C < 1 || s.H < 1 || s.W < 1:
 		return fmt.Errorf("convolution input %d×%d×%d (C×H×W): each must be at least 1", s.C, s.H, s.W)
@@ -73,13 +103,17 @@ func (s Conv) Check() error {
 		return fmt.Errorf("convolution padding %d×%d: each must be at least 0", s.PadH, s.PadW)
 	case min(s.DilationH, s.DilationW) < 0 || max(s.DilationH, s.DilationW) > maxValues:
 		return fmt.Errorf("convolution dilation %d×%d: each must be between 1 and %d", s.DilationH, s.DilationW, maxValues)
-	case s.H+2*s.PadH < s.KH || s.W+2*s.PadW < s.KW:
-		return TooSmall{"convolution kernel", s.KH, s.KW, s.H + 2*s.PadH, s.W + 2*s.PadW}
-	case s.H+2*s.PadH < spanH || s.W+2*s.PadW < spanW:
-		return TooSmall{"dilated kernel", spanH, spanW, s.H + 2*s.PadH, s.W + 2*s.PadW}
+	case min(s.ExtraH, s.ExtraW) < 0:
+		return fmt.Errorf("extra padding %d×%d: each must be at least 0", s.ExtraH, s.ExtraW)
+	case max(s.ExtraH, s.ExtraW) > 0 && !s.TakesExtra():
+		return fmt.Errorf("extra padding %d×%d: the convolution must be depthwise and not dilated", s.ExtraH, s.ExtraW)
+	case h < s.KH || w < s.KW:
+		return TooSmall{"convolution kernel", s.KH, s.KW, h, w}
+	case h < spanH || w < spanW:
+		return TooSmall{"dilated kernel", spanH, spanW, h, w}
 	}
 	err := cmp.Or(
-		within(maxValues, "its input with the padding", smallerInput, s.C, s.H+2*s.PadH, s.W+2*s.PadW),
+		within(maxValues, "its input with the padding", smallerInput, s.C, h, w),
 		within(maxValues, "its output", "take fewer channels, a larger stride or smaller images", s.O, s.OutH(), s.OutW()),
 		within(maxElements, "its tensor of weights", "take fewer channels or a smaller kernel", s.O, s.C/s.inner().GroupCount(), s.KH, s.KW))
 	if err != nil || !s.Dilated() {

@@ -101,7 +101,7 @@ func FuzzWinograd(f *testing.F) {
 		f.Add(s.C, s.H, s.W, s.O, s.KH == 5, s.PadH, s.PadW, s.Groups, 3, uint32(i))
 	}
 	f.Fuzz(func(t *testing.T, c, h, w, o int, five bool, ph, pw, groups, n int, seed uint32) {
-		s := Conv{c, h, w, o, 3, 3, 1, 1, ph, pw, groups, seed%3 == 0, 0, 0}
+		s := Conv{C: c, H: h, W: w, O: o, KH: 3, KW: 3, StrideH: 1, StrideW: 1, PadH: ph, PadW: pw, Groups: groups, NoBias: seed%3 == 0}
 		if five {
 			s.KH, s.KW = 5, 5
 		}

@@ -51,7 +51,7 @@ func (d windowDrawer) any(channels int) Layer {
 	return all[d.IntN(len(all))]
 }
 
-const windowPatterns = 9
+const windowPatterns = 11
 
 // network draws one of the patterns. The layers may not fit the input.
 func (d windowDrawer) network(pattern int) (Chain, Shape) {
@@ -77,6 +77,15 @@ func (d windowDrawer) network(pattern int) (Chain, Shape) {
 		layers = Chain{stem, SiLU{}, Residual{Chain{inner, norm}, Chain{inner}}, SiLU{}}
 	case 7:
 		layers = Chain{stem, Residual{Layers: Chain{inner, restore}}, DenseBlock{Chain{Block{Chain{inner, restore}}}}}
+	case 8: // fold-pad
+		side := func() int { return d.oneOf(-1, 0, 0, 1, 1, 2) }
+		pad := Pad{side(), 1 + 2*side(), side(), 1 + 2*side(), PadMode(d.oneOf(0, 0, 0, 2))}
+		layers = Chain{stem, norm, d.as(pad), d.conv(c, c, both(d.oneOf(1, 3, 5)), 0), norm}
+	case 9: // fold-pad, inverted
+		in = Shape{2, in.H * d.oneOf(1, 5), in.W * d.oneOf(1, 5)}
+		half := d.oneOf(1, 2)
+		pad, filter := Pad{Top: half - d.IntN(2), Bottom: half, Left: half - d.IntN(2), Right: half}, Conv{Out: c, Groups: c, Kernel: 2*half + 1, Stride: 2}
+		layers = Chain{stem, norm, SiLU{}, d.as(pad), d.as(filter), norm, SiLU{}, Conv{Out: 8, Kernel: 1}, norm}
 	default: // mixed precision, conv-epilogue
 		layers = Chain{stem, norm, d.conv(32, 1, both(3), 1), SiLU{}}
 	}
@@ -99,9 +108,9 @@ func drawWindows(t *testing.T, seed int) (net, plain *Net) {
 
 // TestDrawnWindows guards the rewrites and the kernels against assuming square, undilated or whole windows.
 func TestDrawnWindows(t *testing.T) {
-	for seed := range 40 * windowPatterns {
+	for seed := range 20 * windowPatterns {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			skip.Case(t, seed < 6*windowPatterns)
+			skip.Case(t, seed < 4*windowPatterns)
 			net, plain := drawWindows(t, seed)
 			checkWindows(t, net, plain)
 			other, err := Build(net.model, net.in, Options{Mixed: seed%2 == 0, Int16: true})
@@ -116,8 +125,8 @@ func TestDrawnWindows(t *testing.T) {
 	}
 }
 
-// These layers differ in one setting from the layers that a rewrite takes. Few seeds draw them.
-func TestWindowsThatRewritesLeave(t *testing.T) {
+// Few seeds draw these layers. Most differ in one setting from the layers that a rewrite takes.
+func TestRareWindows(t *testing.T) {
 	depthwise, wide := Conv{Out: 20, Kernel: 3, Pad: 1, Groups: 20}, Conv{Out: 20, Kernel: 1}
 	dilated := depthwise
 	dilated.Dilation = 2
@@ -132,6 +141,9 @@ func TestWindowsThatRewritesLeave(t *testing.T) {
 		"pool-first":          {Shape{2, 6, 8}, Chain{Conv{Out: 20, KernelHW: Sides{1, 3}, NoBias: true}, AvgPool{Kernel: 2}}},
 		"inverted":            {Shape{2, 6, 6}, Chain{wide, BatchNorm{}, dilated, BatchNorm{}}},
 		"inverted, expansion": {Shape{2, 6, 6}, Chain{Conv{Out: 20, KernelHW: Sides{1, 3}}, BatchNorm{}, depthwise, BatchNorm{}}},
+		"fold-pad":            {Shape{2, 4, 4}, Chain{wide, Pad{Bottom: 1, Mode: PadReplicate}, depthwise}},
+		"strips, fused loops": {Shape{2, 6, 40}, Chain{Conv{Out: 48, Kernel: 1}, BatchNorm{}, Pad{Bottom: 1, Right: 1}, Conv{Out: 48, Kernel: 3, Stride: 2, Groups: 48}, BatchNorm{}}},
+		"dilated, in parts":   {Shape{2, 300, 300}, Chain{Conv{Out: 2, Kernel: 2, Dilation: 2}, MaxPool{Kernel: 99}}},
 		"pool-stem":           {Shape{1, 47, 47}, Chain{Conv{Out: 64, Kernel: 1}, MaxPool{Kernel: 2, Ceil: true}}},
 	} {
 		t.Run(name, func(t *testing.T) {

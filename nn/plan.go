@@ -16,6 +16,7 @@ var rewrites = []*rewrite{
 	&poolFirst,
 	&foldNorm,
 	&multiplyIntegers,
+	&foldPad,
 	&fuseReLU,
 	&fuseActivation,
 	&fuseSum,

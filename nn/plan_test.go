@@ -74,6 +74,7 @@ func rewritten(t *testing.T) map[string]*Net {
 		"frozen ghost": frozenGhosts,
 		"norm last":    build(t, Chain{Conv{Out: 20, Kernel: 1}, ReLU{}, BatchNorm{}, head}, Shape{2, 38, 37}),
 		"whole":        build(t, Chain{Conv{Out: 20, Kernel: 3}, GELU{}, Conv{Out: 9, Kernel: 4}, ReLU{}, Linear{Out: 5}}, Shape{3, 6, 6}),
+		"same padding": build(t, Chain{unit(16, 1, 1), SiLU{}, Pad{Bottom: 1, Right: 1}, Conv{Out: 16, Kernel: 3, Stride: 2, Groups: 16}, BatchNorm{}, head}, Shape{2, 8, 6}),
 		"plain pool":   build(t, Chain{Conv{Out: 64, Kernel: 1}, ReLU{}, MaxPool{Kernel: 3}, head}, Shape{1, 52, 52}),
 		"pooled stem":  build(t, Chain{Conv{Out: 75, Kernel: 2}, ReLU{}, MaxPool{Kernel: 2}, head}, Shape{1, 40, 48}),
 		"large maps":   build(t, Chain{unit(64, 3, 1), ReLU{}, MaxPool{Kernel: 4}, head}, Shape{1, 52, 52}),

@@ -67,7 +67,8 @@ func feeds(s, next tensor.Conv) bool {
 
 func filtersStrips(s tensor.Conv) bool {
 	return s.Depthwise() && (s.KH == 3 || s.KH == 5) && s.StrideH <= depthwise.MaxStride &&
-		s.KW == s.KH && s.StrideW == s.StrideH && s.PadH == s.KH/2 && s.PadW == s.PadH
+		s.KW == s.KH && s.StrideW == s.StrideH &&
+		s.PadH+s.ExtraH == s.KH/2 && s.PadW+s.ExtraW == s.KW/2 && max(s.ExtraH, s.ExtraW) < s.StrideH
 }
 
 func (r *InvertedResidual) Pack(p *threads.Pool, stage int, w, b []float32) {
@@ -231,7 +232,7 @@ func (j *invertedJob) divide(n int) {
 	j.strip = split.Even(s.OutH(), max(mapFloats/(s.OutW()*j.pitch), 1)).Longest()
 	limit := min(stepFloats/(s.StrideH*s.W*j.panel), (maxLines-s.KH)/s.StrideH+1)
 	j.step = split.Even(j.strip, max(limit, 1)).Longest()
-	j.ring = depthwise.NewRowRing(s.H, s.W, -s.PadW, s.W+2*s.PadW, j.reads(j.step), j.pitch)
+	j.ring = depthwise.NewRowRing(s.H, s.W, -s.PadW, s.W+2*s.PadW+s.ExtraW, j.reads(j.step), j.pitch)
 }
 
 // reads returns how many expanded rows some output rows read at most.

@@ -6,12 +6,13 @@ import "fmt"
 type Conv struct {
 	C, H, W, O, KH, KW           int
 	StrideH, StrideW, PadH, PadW int
+	ExtraH, ExtraW               int
 	Groups                       int
 	NoBias                       bool
 }
 
-func (s Conv) OutH() int    { return (s.H+2*s.PadH-s.KH)/s.StrideH + 1 }
-func (s Conv) OutW() int    { return (s.W+2*s.PadW-s.KW)/s.StrideW + 1 }
+func (s Conv) OutH() int    { return (s.H+2*s.PadH+s.ExtraH-s.KH)/s.StrideH + 1 }
+func (s Conv) OutW() int    { return (s.W+2*s.PadW+s.ExtraW-s.KW)/s.StrideW + 1 }
 func (s Conv) In() int      { return s.C * s.H * s.W }
 func (s Conv) Out() int     { return s.O * s.OutH() * s.OutW() }
 func (s Conv) Weights() int { return s.O * (s.C / s.GroupCount()) * s.KH * s.KW }
@@ -30,7 +31,7 @@ func (s Conv) Depthwise() bool { return s.Groups > 1 && s.Groups == s.C && s.Gro
 
 // Pointwise reports whether pixel p of the output depends only on pixel p of the input.
 func (s Conv) Pointwise() bool {
-	return s.KH*s.KW == 1 && s.StrideH == 1 && s.StrideW == 1 && s.PadH == 0 && s.PadW == 0
+	return s.KH*s.KW == 1 && s.StrideH == 1 && s.StrideW == 1 && s.PadH+s.ExtraH == 0 && s.PadW+s.ExtraW == 0
 }
 
 // DirectName returns the name of the algorithms that compute s by its definition.
