@@ -45,6 +45,8 @@ def normalisation(mean: Any, std: Any) -> list[str]:
         mean, std = ([float(f"{float(v):.7g}") for v in _text(_listed(x)).split(",")] for x in (mean, std))
     except ValueError:
         raise bad_input("mean= and std= each need a number, or one for each colour, as Normalize does") from None
+    if (mean, std) == ([0], [1]):
+        return ["input.normalize=unit"]
     if (mean, std) == ([0.485, 0.456, 0.406], [0.229, 0.224, 0.225]):
         return ["input.normalize=imagenet"]
     return ["input.normalize=custom", f"input.mean={mean}", f"input.std={std}"]

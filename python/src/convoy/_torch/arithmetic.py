@@ -118,8 +118,11 @@ def _layer_scale(call: Call, x: Maps, gamma: Weight) -> Maps:
 def _drop(call: Call, x: Maps, mask: Mask) -> Maps:
     if mask.shape != (x.shape[0],) + (1,) * (len(x.shape) - 1) or not call.training or mask.keep == 0:
         raise call.site.refusal("a random mask must drop whole examples in training, as DropPath does: use nn.Dropout")
+    factor = mask.value * mask.keep
+    if x.node.type == "multiply" and math.isclose(factor * x.node.attributes["factor"], 1):  # as in x / keep * mask
+        x, factor = replace(x, node=x.node.inputs[0]), 1
     y = call.each(x, "stochastic_depth", rate=1 - mask.keep)
-    return y.each(call.site, lambda node: scaled(call.site, node, mask.value * mask.keep))
+    return y.each(call.site, lambda node: scaled(call.site, node, factor))
 
 
 def _unexpanded(call: Call, x: Maps) -> Maps:

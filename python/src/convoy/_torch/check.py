@@ -3,7 +3,6 @@
 Both get random weights. A module's own would hide mistakes, because a scale of 0 switches a whole branch off.
 """
 
-import itertools
 import math
 from collections.abc import Callable
 from pathlib import Path
@@ -15,19 +14,18 @@ from torch.utils._python_dispatch import TorchDispatchMode
 from .. import _child, _images
 from .._errors import BadInput, Unsupported
 from . import folder, tensor_file
-from .graph import Site, ancestors
+from .graph import Site
 from .private_copy import failure, logits
-from .trace import trace
 from .translation import Translation, is_trained
 
-_EXAMPLES = 4  # more than in the trace, which shows code that depends on their number
+_EXAMPLES = 4
 _SCORES = "scores"
 
 # Results agree if they differ by this share of their norm.
 _TOLERANCE = 2e-4
-# Deep networks amplify rounding. So results may also differ as much as the module's own do, times _MARGIN, when its
-# weights change by the share _JITTER.
-_JITTER, _MARGIN = 3e-6, 4
+# Deep networks amplify rounding. So the results of a step may also differ as much as the module's own do, times
+# _MARGIN, when its weights change by the share _JITTER, but never by more than _LIMIT.
+_JITTER, _MARGIN, _LIMIT = 3e-6, 4, 0.25
 # A ReLU or a maximum can flip by chance. A mistake shows in every attempt.
 _ATTEMPTS = 6
 
@@ -42,14 +40,13 @@ def check(module: torch.nn.Module, translation: Translation) -> None:
         ours, theirs = trial.in_convoy(), trial.in_torch()
         errors = {name: _distance(ours[name], theirs[name]) for name in theirs}
         wrong = [name for name, error in errors.items() if not error <= _TOLERANCE]
-        if wrong:
+        if wrong and _SCORES not in wrong:
             trial.jitter()
             near = trial.in_torch()
-            wrong = [n for n in wrong if not errors[n] <= _TOLERANCE + _MARGIN * _distance(near[n], theirs[n])]
+            allowed = {name: min(_LIMIT, _MARGIN * _distance(near[name], theirs[name])) for name in wrong}
+            wrong = [name for name in wrong if not errors[name] <= _TOLERANCE + allowed[name]]
         if not wrong:
             return
-        if attempt == 0 and _SCORES in wrong:
-            _compare_modes(module, translation)
     raise _mismatch(translation, wrong[-1], errors[wrong[-1]])
 
 
@@ -151,21 +148,10 @@ class _NoDropout(TorchDispatchMode):
         return func(*args, **kwargs or {})
 
 
-def _compare_modes(module: torch.nn.Module, translation: Translation) -> None:
-    """Refuses the first layer that only one of the two modes has."""
-    graphs = []
-    for training in True, False:
-        module.train(training)
-        graphs.append([node for node in ancestors(trace(module, translation.shape)) if "rate" not in node.attributes])
-    for a, b in itertools.zip_longest(*sorted(graphs, key=len, reverse=True)):
-        if b is None or (a.site, a.attributes) != (b.site, b.attributes):
-            raise a.site.refusal("it changes between calls, or with self.training; only dropout and BatchNorm may")
-
-
 def _mismatch(translation: Translation, result: str, error: float) -> Unsupported:
     layer, _, kind = result.rpartition(".")
     node = translation.weighted.get(layer, translation.nodes[-1])
     return node.site.refusal(
         f"Convoy's {kind} would differ from PyTorch's by {error:.2%} there: "
-        "look for code that depends on the batch size, keeps a state or changes gradients"
+        "look for code that keeps a state between calls, or changes gradients"
     )

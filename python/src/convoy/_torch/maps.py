@@ -12,9 +12,6 @@ import torch
 
 from .graph import Node, Shape, Site, concat
 
-# The examples in a trace.
-BATCH = 2
-
 # A choice of channels without a pattern becomes a concatenation of at most this many slices.
 _MAX_SLICES = 32
 
@@ -28,6 +25,7 @@ class Maps:
     # Where each element lies in the node's output, counted in the order NCHW. None is that order itself.
     moved: torch.Tensor | None = None
     mover: Site | None = None  # the view that has left that order
+    examples: int = 0  # in the batch, if a view may have moved its axis
 
     @property
     def positions(self) -> torch.Tensor:
@@ -35,11 +33,11 @@ class Maps:
 
     def at(self, positions: torch.Tensor, site: Site) -> "Maps":
         """Returns the view with these positions."""
-        shape = tuple(positions.shape)
-        whole = math.prod(shape[1:]) == math.prod(self.node.shape) and shape[:1] == (BATCH,)
+        shape, examples = tuple(positions.shape), self.examples or self.shape[0]
+        whole = math.prod(shape[1:]) == math.prod(self.node.shape) and shape[:1] == (examples,)
         if whole and torch.equal(positions, _counting(shape)):
             return Maps(self.node, shape)
-        return Maps(self.node, shape, positions, self.mover or site)
+        return Maps(self.node, shape, positions, self.mover or site, examples)
 
     def move_axis(self, source: int, target: int, site: Site) -> "Maps":
         rank = len(self.shape)
@@ -65,7 +63,7 @@ class Maps:
 
     def settle(self, site: Site) -> Node:
         """Returns a node whose output is this tensor, with axis 1 as its channels."""
-        node = self.node if self.moved is None else _gather(self.node, self.moved, self.mover or site)
+        node = self.node if self.moved is None else _gather(self, self.mover or site)
         channels, *sides = self.shape[1:] or (1,)
         if len(sides) == 2:
             return reshaped(node, Shape(channels, *sides), site)
@@ -84,10 +82,10 @@ def reshaped(node: Node, shape: Shape, site: Site) -> Node:
     return node
 
 
-def _gather(node: Node, positions: torch.Tensor, site: Site) -> Node:
-    """Returns a node with the values at the positions, in any shape."""
-    size = math.prod(node.shape)
-    if positions.shape[:1] != (BATCH,) or not positions.numel() or not torch.equal(positions[0] + size, positions[1]):
+def _gather(x: Maps, site: Site) -> Node:
+    """Returns a node with the values of a view, in any shape."""
+    node, positions, size = x.node, x.positions, math.prod(x.node.shape)
+    if x.shape[:1] != (x.examples,) or (positions.diff(dim=0) != size).any():
         raise site.refusal("it mixes the examples of a batch: keep the first axis, and check the size of the images")
     first = positions[0].flatten()
     found = _select_grid(node, first, site) or _select_channels(reshaped(node, Shape(size), site), first, site)

@@ -17,7 +17,8 @@ from torch.utils import _pytree as pytree
 
 from .._errors import Unsupported
 from .graph import Shape, Site
-from .maps import BATCH
+
+BATCH = 2  # the fewest examples that batch normalisation takes
 
 _HOOKS = ("forward_pre_hooks", "forward_hooks", "backward_pre_hooks", "backward_hooks")
 

@@ -1,4 +1,4 @@
-"""Reads and writes safetensors files of float32, so that a user needs no package but torch."""
+"""Reads and writes safetensors files, so that a user needs no package but torch."""
 
 import ctypes
 import json
@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from pathlib import Path
 
 import torch
+
+_TYPES = {"F32": torch.float32, "I64": torch.int64}  # an export has counters for batch normalisation
 
 
 def write(path: Path, tensors: Mapping[str, torch.Tensor]) -> None:
@@ -32,6 +34,6 @@ def read(path: Path) -> dict[str, torch.Tensor]:
         for name, entry in header.items():
             start, end = entry["data_offsets"]
             file.seek(first + start)
-            values = torch.frombuffer(bytearray(file.read(end - start)), dtype=torch.float32)
+            values = torch.frombuffer(bytearray(file.read(end - start)), dtype=_TYPES[entry["dtype"]])
             tensors[name] = values.view(entry["shape"]).clone()
     return tensors

@@ -15,8 +15,8 @@ from .._errors import Unsupported
 from . import operators  # noqa: F401 (it enters its rules)
 from .arithmetic import Mask
 from .graph import Node, Shape, Site, Weight, ancestors
-from .maps import BATCH, Maps
-from .private_copy import failure
+from .maps import Maps
+from .private_copy import BATCH, failure
 from .table import RULES, Call
 
 # These operators only move elements.
@@ -31,15 +31,16 @@ _COPIES = {"contiguous", "clone", "alias", "to", "type_as"}
 _FACTORIES = {"new_empty", "empty_like", "new_zeros", "zeros_like", "new_ones", "ones_like"}
 
 
-def trace(module: torch.nn.Module, shape: Shape) -> Node:
+def trace(module: torch.nn.Module, shape: Shape, examples: int = BATCH) -> Node:
     """Returns the last node of the module's graph in its present mode. That may be a log_softmax."""
+    images = torch.zeros(examples, *shape)
     try:
         with _quiet(), _WholeLRN():
-            program = torch.export.export(module, (torch.zeros(BATCH, *shape),), strict=False)
+            program = torch.export.export(module, (images,), strict=False)
     except Exception as error:
         remedy = "no branch or number may depend on a tensor's values"
         raise failure(module, error, f"torch.export cannot follow it; {remedy}") from None
-    end = _Interpreter(module, program, shape).run()
+    end = _Interpreter(module, program, images.shape).run()
     for node in ancestors(end)[:-1]:
         if node.type == "log_softmax":
             raise node.site.refusal("it works only at the end of the network")
@@ -78,7 +79,7 @@ class _Interpreter:
     Any other value is its refusal, which is raised only if the output needs it.
     """
 
-    def __init__(self, module: torch.nn.Module, program: torch.export.ExportedProgram, shape: Shape) -> None:
+    def __init__(self, module: torch.nn.Module, program: torch.export.ExportedProgram, shape: torch.Size) -> None:
         self._module, self._graph = module, program.graph
         self._state = module.state_dict(keep_vars=True)
         self._names = {id(tensor): name for name, tensor in reversed(self._state.items())}
@@ -87,7 +88,7 @@ class _Interpreter:
         tensors = program.constants | dict(module.named_buffers(remove_duplicate=False)) | self._state
         for spec in program.graph_signature.input_specs:
             if spec.target is None:
-                value: Any = Maps(Node("input", self._own("the input"), [], shape), (BATCH, *shape))
+                value: Any = Maps(Node("input", self._own("the input"), [], Shape(*shape[1:])), tuple(shape))
             else:
                 value = self._stored(spec.target, tensors[spec.target])
             self._values[spec.arg.name] = value
@@ -136,7 +137,7 @@ class _Interpreter:
         for name in aliases:
             other = self._values[name]
             parts = all(isinstance(x, Maps) and x.moved is not None for x in (written, other))
-            if not parts or written.node is other.node and torch.isin(other.moved, written.moved).any():
+            if not parts or torch.isin(other.moved.flatten(), written.moved.flatten()).any():
                 self._values[name] = site.refusal("it changes a view in place: compute a new tensor instead")
 
     def _site(self, step: torch.fx.Node) -> Site:

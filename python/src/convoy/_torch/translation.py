@@ -10,11 +10,15 @@ import torch
 
 from .graph import Node, Shape, Weight, ancestors
 from .nesting import Layer, nest
+from .private_copy import BATCH
 from .trace import trace
 
 # Attributes that a job file need not give. The stride of pooling has another default.
 _DEFAULTS = {"padding": 0, "dilation": 1, "bias": True, "ceil_mode": False, "count_include_pad": True}
 _CONV_DEFAULTS = _DEFAULTS | {"stride": 1, "groups": 1}
+
+# The layers that eval mode lacks, and those whose place can depend on them.
+_VARYING = {"dropout", "channel_dropout", "stochastic_depth", "flatten", "unflatten", "slice", "channel_shuffle"}
 
 
 class Translation:
@@ -23,6 +27,7 @@ class Translation:
     def __init__(self, module: torch.nn.Module, shape: Shape) -> None:
         end = trace(module, shape)
         self.shape, self.classes = shape, end.shape.channels
+        _compare_modes(end, module, shape)
         self.log_softmax = end.type == "log_softmax"
         end = end.inputs[0] if self.log_softmax else end
         self._tree = nest(ancestors(end)[0], end)
@@ -100,6 +105,17 @@ def _name_without_weights(module: torch.nn.Module, node: Node) -> str:
     except AttributeError:  # such as a slice of an nn.Sequential
         leaf = False
     return path if path and (leaf or node.inputs[1:]) else f"{path}.{node.type}".lstrip(".")
+
+
+def _compare_modes(training: Node, module: torch.nn.Module, shape: Shape) -> None:
+    """Refuses the first layer that differs in eval mode, or for another size of the batch."""
+    module.eval()
+    ends = training, trace(module, shape, BATCH + 1)
+    module.train()
+    graphs = [[node for node in ancestors(end) if node.type not in _VARYING] for end in ends]
+    for a, b in itertools.zip_longest(*sorted(graphs, key=len, reverse=True)):
+        if b is None or (a.type, a.attributes, a.shape) != (b.type, b.attributes, b.shape):
+            raise a.site.refusal("it depends on self.training or on the batch size, as only dropout and BatchNorm may")
 
 
 def _check_weights(nodes: list[Node], end: Node) -> None:
