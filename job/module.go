@@ -3,21 +3,23 @@ package job
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"convoy/internal/converted"
+	"convoy/nn"
 	"convoy/nn/zoo"
 )
 
 // This file has the defaults of a network that was converted from a PyTorch module. No table describes
-// such a network, so they follow from what weights.Load measures in it. docs/reference/pytorch.md has
-// the experiments that chose the numbers.
+// such a network, so they follow from what weights.Load measures in it. docs/reference/studies.md has
+// their results.
 const (
 	// A fresh network trains for about freshSteps, in at most maxFreshEpochs.
 	freshSteps, maxFreshEpochs = 600, 30
 	// Adam moves each weight by about the rate, so an output moves by the rate times its inputs.
 	// Without normalisation, the widest layer's outputs may move by outputStep.
 	freshRate, outputStep = 0.004, 2.0
-	// Both rates suit batches of freshBatch, and the rate of SGD with momentum does.
+	// All rates suit batches of freshBatch. freshSGDRate is for SGD with momentum.
 	freshBatch, freshSGDRate = 64, 0.05
 	// normalisedMicroBatch is the least number of examples that a batch normalisation should measure.
 	normalisedMicroBatch = 16
@@ -124,6 +126,34 @@ func (f *File) chooseFresh(d Data) {
 	}
 	if f.tuned() {
 		choose(f, OriginWeights, "optimizer.lr", &f.Optimizer.LR, twoDigits(rate*math.Sqrt(float64(f.Batch)/freshBatch)))
+	}
+}
+
+// QuickenStatistics gives the batch normalisations of an untrained, converted network at least PyTorch's
+// default momentum, and reports whether that has changed any. Smaller ones are meant for ImageNet's
+// 100,000 steps: after a few hundred, an evaluation would still see much of the initial statistics.
+func (f *File) QuickenStatistics() bool {
+	network, err := networkOf(f.Layers)
+	if err != nil || f.module() == nil || !f.Weights.Partial || f.hasOwnOptimizer() {
+		return false
+	}
+	before := f.Layers
+	raiseMomentum(network)
+	f.Layers = List(network)
+	return !slices.Equal(before, f.Layers)
+}
+
+func raiseMomentum(network nn.Chain) {
+	for i, l := range network {
+		spec := nn.SpecOf(l)
+		for _, a := range spec.Attributes {
+			if inner, nested := a.Value.(*nn.Chain); nested {
+				raiseMomentum(*inner)
+			} else if momentum, ok := a.Value.(*float32); ok && a.Name == "momentum" {
+				*momentum = max(*momentum, 0.1)
+			}
+		}
+		network[i] = spec.Layer()
 	}
 }
 

@@ -36,6 +36,7 @@ const (
 	maxItems   = 32             // list items that start in one line; also tags and anchors, which job files do not have
 	maxEntries = 1200           // lines in one mapping, or in one list in brackets
 	maxQuotes  = 32 * maxLayers // for a list of layers in JSON
+	maxCommas  = 32 << 10
 )
 
 var (
@@ -83,7 +84,7 @@ func checkForm(text string) (line int, err error) {
 			}
 		}
 	}
-	for sign, most := range map[string]int{"!": maxItems, "&": maxItems, `"`: maxQuotes} {
+	for sign, most := range map[string]int{"!": maxItems, "&": maxItems, `"`: maxQuotes, ",": maxCommas} {
 		if strings.Count(text, sign) > most {
 			return 1, fmt.Errorf("the file has more than %d %s characters: see examples/lenet.yaml for a valid job file", most, sign)
 		}

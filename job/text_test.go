@@ -130,6 +130,7 @@ func TestNestingIsRefusedEarly(t *testing.T) {
 		"indented lists": strings.ReplaceAll(indented, "a:", "-"),
 		"keys":           strings.Repeat("a:\n", n/3),
 		"quotes":         "a: " + strings.Repeat(`"`, n),
+		"commas":         "a: {" + strings.Repeat("a,", n),
 		"many lines":     "a: [\n" + strings.Repeat("a: \n", n/4),
 		"UTF-16":         inUTF16(strings.Repeat("[", n), binary.LittleEndian),
 	} {

@@ -21,7 +21,7 @@ import (
 const (
 	measuredImages = 8
 	// resNetGradient is what gradientSize gives for timm/resnet18.a1_in1k on photos.
-	resNetGradient = 1e4
+	resNetGradient = 1.2e4
 )
 
 // adaptDefaults chooses the job's defaults again, if they depend on the loaded weights.
@@ -65,7 +65,6 @@ func (l *loader) measure() (m converted.Measures, err error) {
 	m.Features = math.Sqrt(kernels.SumOfSquares(features) / measuredImages)
 	size, err := l.gradientSize(pool, params, images, m.Features)
 	m.Sensitivity = size / resNetGradient
-	println("MEASURED", m.Features, m.Sensitivity)
 	if sum := m.Features + m.Sensitivity; math.IsNaN(sum) || math.IsInf(sum, 0) { // training will say what is wrong
 		m.Features, m.Sensitivity = 0, 0
 	}

@@ -37,7 +37,7 @@ func Better(f job.File, d job.Data, s *api.Scores, dir string) Step {
 	switch {
 	case PhotosFromScratch(f, d):
 		return Step{"start from pretrained weights, usually far more accurate", train(f, append(teacherOf(f), "--pretrained")...)}
-	case !photos(d) || f.Weights.From == "" || f.Teacher.From != "":
+	case !photos(d) || f.Weights.From == "" || f.Weights.Partial || f.Teacher.From != "":
 		return Step{}
 	case !weak(s) && m.Probe:
 		f.Data.Folds = 0

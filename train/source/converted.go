@@ -76,6 +76,9 @@ func (p *preparation) fitConverted(context.Context) error {
 		p.notes(fmt.Sprintf("the module was converted for images of %d×%d; if its code computes paddings or windows from that size, convert it again with resize=(%d, %d)", own.H, own.W, in.H, in.W))
 	}
 	resizeHead(&p.File, n.Classes, d.Classes)
+	if p.File.QuickenStatistics() {
+		p.notes("batch normalisation gets the momentum 0.1, because with the module's its running statistics would lag far behind; a job with its own optimizer and lr keeps the module's")
+	}
 	return nil
 }
 

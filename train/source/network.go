@@ -142,6 +142,8 @@ func (c *cache) settle(name string, f *job.File, g *initialWeights) error {
 		return fmt.Errorf("%s has %s, so its outputs are not the scores of its classes: fine-tune it with `coordinator train --weights %[1]s`", platform.Quote(name), strings.Join(g.config.OtherOutput, " and "))
 	case !described && !f.NamesModel():
 		return fmt.Errorf("%s has no config.json that names its network: name it with --model", platform.Quote(name))
+	case g.config.Converted != nil:
+		origin = "as the module was converted: "
 	case !described:
 		m, err := models.Lookup(f.Model)
 		if err != nil {

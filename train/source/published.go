@@ -184,12 +184,13 @@ func (c *cache) adopt(f *job.File, g *initialWeights) error {
 	if err != nil {
 		return fmt.Errorf("config.json of %s: %w", g.model.Name, err)
 	}
+	if g.config.Converted != nil { // explainConverted states the input
+		return nil
+	}
 	if len(taken) > 0 {
 		c.details("as the weights were published: " + strings.Join(taken, ", "))
 	}
-	if g.config.Converted == nil { // explainConverted states the input
-		c.notes(inputNotes(f, g.config.Input)...)
-	}
+	c.notes(inputNotes(f, g.config.Input)...)
 	if g.config.Border && f.Input.Fit == job.FitPad {
 		c.notes("the weights were published with bars of the mean colour (crop_mode border), but the job trains and predicts with black ones")
 	}

@@ -176,7 +176,10 @@ class _Interpreter:
 
 def _view(site: Site, function: Any, args: Any, kwargs: Any) -> Any:
     x = args[0]
-    args = pytree.tree_map_only(Maps, lambda maps: maps.positions, args)
+    if isinstance(x, Maps) and x.shape[1:] == x.node.shape and x.channel_axis == 1:
+        with contextlib.suppress(Unsupported):  # a finished shuffle becomes a layer where it was written
+            x = Maps(x.settle(site), x.shape)
+    args = pytree.tree_map_only(Maps, lambda maps: maps.positions, (x, *args[1:]))
     if site.operator in ("view", "unsafe_view"):  # the positions have other strides than the tensor
         function = torch.reshape
     if isinstance(x, Maps):
