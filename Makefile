@@ -109,7 +109,7 @@ flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without roo
 
 .PHONY: release-check
 release-check: ## all that CI does not run; needs root
-	$(MAKE) --keep-going platforms wheels vet-systems windows avx512 faults lifetime networks random-jobs layouts interop fuzz dist-test compose-upgrade s3-test slurm-test kubernetes-test
+	$(MAKE) --keep-going platforms wheels vet-systems windows avx512 faults lifetime networks random-jobs layouts modules interop fuzz dist-test compose-upgrade s3-test slurm-test kubernetes-test
 
 .PHONY: check
 check: format vet lint python scripts fused generated manifests released purego arm64 race ## linters, generated code, the releases, and the tests in other configurations
@@ -151,6 +151,10 @@ scripts: ## shellcheck on shell scripts, oxlint and tsc on JavaScript, except th
 .PHONY: python-test
 python-test: selection ## the Python package from a git URL and from a wheel; its tests, and the notebook in a real kernel
 	$(CHANGED) -reads "README.md docs/guides/python.md" $@ tools/python-test.sh
+
+.PHONY: modules
+modules: ## PyTorch's modules import: the families of torchvision and timm, textbook networks and 200 random ones
+	TEST_LARGE=1 tools/python-test.sh -k test_agreement -rP --show-capture stdout
 
 .PHONY: sim
 sim: ## SEEDS simulated clusters from seed FIRST on, and as many with lost disks and with rounds

@@ -15,6 +15,10 @@ func TestGoldenGates(t *testing.T) {
 		"act_hard_sigmoid":    HardSigmoid{},
 		"squeeze_excite_silu": SqueezeExcite{Hidden: 5, SiLU: true},
 		"squeeze_excite_hard": SqueezeExcite{Hidden: 5, Hard: true},
+		"shuffled_branches":   Chain{Concat{Chain{Slice{End: 9}, Block{Chain{Slice{Start: 7}, Named{"/f", Conv{Out: 11, Kernel: 1}}}}}}, ChannelShuffle{Groups: 2}},
+		"gate_of_values":      Gate{Chain{Named{"f", Conv{Out: 19, Kernel: 1}}, Sigmoid{}}, Chain{Offset{Value: 0.5}}},
+		"gate_of_pixels":      Gate{Layers: Chain{Named{"f", Conv{Out: 1, Kernel: 1}}}},
+		"gate_of_channels":    Gate{Layers: Chain{GlobalAvgPool{}, Unflatten{Height: 1, Width: 19}, Named{"f", Conv{Out: 1, KernelHW: Sides{1, 3}, PadHW: Sides{0, 1}}}, Flatten{}}},
 	} {
 		t.Run(name, func(t *testing.T) { compareLayer(t, golden.Load(t, "testdata/"+name+".safetensors"), l) })
 	}
@@ -40,6 +44,18 @@ func TestGoldenStochasticDepth(t *testing.T) {
 	if y, _ := through(r, op, c.F32("x"), nil); !slices.Equal(y, c.F32("x")) {
 		t.Error("an evaluation changes values")
 	}
+}
+
+// TestGoldenChannelDropout compares at a step that drops the same channels as PyTorch did.
+func TestGoldenChannelDropout(t *testing.T) {
+	c := golden.Load(t, "testdata/channel_dropout.safetensors")
+	r, op := bound(t, Chain{Slice{End: 2}, ChannelDropout{Rate: 0.4}}, shapeOf(c), true)
+	var y, gx []float32
+	for ; r.step < 10_000 && !slices.EqualFunc(y, c.F32("y"), func(a, b float32) bool { return (a == 0) == (b == 0) }); r.step++ {
+		y, gx = throughFrom(shapeOf(c), r, op, c.F32("x"), c.F32("gy"))
+	}
+	c.Near(t, "y", y, 2e-6)
+	c.Near(t, "gx", gx, 2e-6)
 }
 
 func droppedExamples(r *run, op operator, n int) []bool {

@@ -21,6 +21,8 @@ def case(layer: nn.Module) -> dict[str, Tensor]:
     x[1, :, 0] = torch.nextafter(CORNERS, torch.zeros(3))
     x = x.double().requires_grad_()
     y = layer.double()(x)
+    if y.shape != gy.shape:
+        gy = torch.randn(y.shape)
     y.backward(gy.double())
     tensors = {"x": x, "gy": gy, "y": y, "gx": x.grad}
     for name, p in layer.named_parameters():

@@ -15,6 +15,9 @@ func example(kind string) nn.Layer {
 	if kind == "token_pool" {
 		return nn.Chain{example("position_embedding"), nn.TokenPool{}}
 	}
+	if kind == "unflatten" {
+		return nn.Chain{nn.Flatten{}, nn.Unflatten{Height: 2, Width: 5}}
+	}
 	if kind == "standardized_linear" {
 		return nn.Chain{nn.Flatten{}, nn.StandardizedLinear{Out: 2}}
 	}

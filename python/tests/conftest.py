@@ -1,11 +1,14 @@
 """The tests run the real programs: those of the installed package, or those in CONVOY_BIN."""
 
+import json
 import os
+import subprocess
 
 import pytest
-from helpers import TINY, write_photos
+from helpers import TINY, until, write_photos
 
 import convoy
+from convoy import _programs
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -48,3 +51,22 @@ def run(trained):
 def files(photos):
     """One image of each class."""
     return [str(folder / "0.png") for folder in sorted(photos.iterdir())]
+
+
+@pytest.fixture
+def addr(tmp_path):
+    """The address of a coordinator with a worker."""
+    flags = ["--listen=127.0.0.1:0", "--nats-listen=127.0.0.1:0", "--http=off", "--worker", "--threads=1"]
+    log = tmp_path / "serve.log"
+
+    def address():
+        assert server.poll() is None, log.read_text()
+        lines = [json.loads(line) for line in log.read_text().split("\n")[:-1]]
+        return next((line["address"] for line in lines if line["msg"] == "serving"), None)
+
+    command = [_programs.path("coordinator"), "serve", "--min-free=1MB", *flags]
+    with log.open("w") as stderr, subprocess.Popen(command, stderr=stderr) as server:
+        try:
+            yield until(address)
+        finally:
+            server.kill()

@@ -24,7 +24,8 @@ def test_the_first_course():
     NotebookClient(notebook, timeout=4 * PATIENCE).execute()
 
     runs = convoy.command("job list", "runs")
-    assert len(runs) == 5
+    assert len(runs) == 6
+    assert cells[-1].outputs[0].data["text/plain"] == "7"
     assert min(run.test_accuracy for run in runs) > 0.9
     for cell in cells:
         if "convoy.train(" in cell.source:

@@ -67,6 +67,11 @@ func (p *preparation) fitConverted(context.Context) error {
 	d := p.Set.Manifest.ForRecipe()
 	height, width := p.File.Input.Size(d)
 	own, in := nn.Shape{C: n.Shape[0], H: n.Shape[1], W: n.Shape[2]}, nn.Shape{C: d.Channels, H: height, W: width}
+	if n.Exact && own.C == 3 && in.C == 1 { // otherwise weights.Load would change the first kernels' shape
+		repeat := nn.Named{Name: "grey_to_rgb", Layer: nn.Concat{Layers: nn.Chain{nn.Slice{}, nn.Slice{}, nn.Slice{}}}}
+		p.File.Layers, in.C = append(job.List(nn.Chain{repeat}), p.File.Layers...), own.C
+		p.notes("the images are grey, so the module gets each of them in all three channels")
+	}
 	switch {
 	case n.Exact && n.Classes != d.Classes:
 		return failure.Usagef("the module has %d outputs, but the data has %d classes: give its last layer %[2]d outputs, as num_classes=%[2]d does in timm and torchvision", n.Classes, d.Classes)
@@ -92,7 +97,7 @@ func (p *preparation) explainConverted(context.Context) error {
 	if err != nil {
 		return err
 	}
-	p.notes(fmt.Sprintf("the module gets images of %v, %s", net.Input(), preprocessing(r.Input)))
+	p.notes(fmt.Sprintf("the module gets images of %v, %s", net.Input(), preprocessing(r.Input, r.Data.Channels)))
 	if len(r.Weights.Freeze) > 0 {
 		p.notes("frozen layers: " + lists.First(r.Weights.Freeze, 6))
 	}
@@ -102,7 +107,7 @@ func (p *preparation) explainConverted(context.Context) error {
 	return nil
 }
 
-func preprocessing(in job.Input) (text string) {
+func preprocessing(in job.Input, channels int) (text string) {
 	switch in.Normalize {
 	case job.NormalizeUnit:
 		text = "with values from 0 to 1, as from ToTensor"
@@ -112,6 +117,9 @@ func preprocessing(in job.Input) (text string) {
 		text = fmt.Sprintf("normalised by mean %v and std %v", in.Mean, in.Std)
 	default:
 		text = "with input.normalize " + in.Normalize
+	}
+	if differ := in.Normalize == job.NormalizeImageNet || in.Mean[0] != in.Mean[2]; differ && channels == 1 {
+		text += ", averaged over the colours"
 	}
 	switch {
 	case in.Fit == job.FitCrop && in.CropPct != 0:

@@ -85,11 +85,11 @@ def as_weights(flags: Mapping[str, Any], submit: bool = False) -> Iterator[tuple
     rest |= {"model": None, "pretrained": None}
     size = _size(module, rest.get("resize"))
     geometry = _geometry(module, size)
-    sizes_input = any(re.match(r"--job=|--pad=|--set=input(=|\.resize|\.pad)", word) for word in _flags.arguments(rest))
+    sizes_input = any(re.match(r"--job=|--set=input(=|\.resize|\.pad)", word) for word in _flags.arguments(rest))
     if size and conversion.input_channels(module) and not sizes_input:  # then the data need not be read twice
         shapes = _shapes(module, size)
     else:
-        shapes = [_child.call("module input", *geometry, flags=rest | {"submit": submit})]
+        shapes = _or_in_colour(_child.call("module input", *geometry, flags=rest | {"submit": submit}))
     with _images.scratch() as folder:
         seed = 1 if rest.get("seed") is None else int(rest["seed"])
         template = conversion.write(module, Path(folder), shapes, geometry, pretrained, seed, exact=True)
@@ -127,10 +127,15 @@ def _shapes(module: "torch.nn.Module", size: Sequence[int]) -> list[tuple[int, .
     return [(channels, *size) for channels in dict.fromkeys([conversion.input_channels(module) or 3, 3, 1])]
 
 
+def _or_in_colour(shape: Sequence[int]) -> list[tuple[int, ...]]:
+    """The program repeats grey images for a module that takes three channels."""
+    return [tuple(shape), (3, *shape[1:])] if shape[0] == 1 else [tuple(shape)]
+
+
 def template_of(module: "torch.nn.Module", shape: Sequence[int]) -> bytes:
     from ._torch import conversion
 
-    return conversion.template_of(module, shape)
+    return conversion.template_of(module, _or_in_colour(shape))
 
 
 def store_template(folder: StrPath, template: bytes) -> None:

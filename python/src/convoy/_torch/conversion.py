@@ -57,8 +57,8 @@ def write(
     return template
 
 
-def template_of(module: torch.nn.Module, shape: Sequence[int]) -> bytes:
-    with _translated(module, [shape], 0) as (own, translation):
+def template_of(module: torch.nn.Module, shapes: Sequence[Sequence[int]]) -> bytes:
+    with _translated(module, shapes, 0) as (own, translation):
         return folder.template_of(own, translation)
 
 

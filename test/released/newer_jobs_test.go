@@ -23,11 +23,27 @@ precision: mixed
 
 // TestMixedPrecision: no release before format 5 computes a job in mixed precision, or with its model.
 // Each would get other bits.
-func TestMixedPrecision(t *testing.T) { between(t, 1, 4, testMixedPrecision) }
+func TestMixedPrecision(t *testing.T) {
+	between(t, 1, 4, func(t *testing.T, old *release) { testNewerJob(t, old, mixedJob, `precision`) })
+}
 
-func testMixedPrecision(t *testing.T, old *release) {
+// An imported module may have only old types of layers, but it always names them.
+const namedJob = `model:
+  layers: [{type: conv, name: conv1, out: 8, kernel: 14, stride: 14}, {type: flatten}, {type: linear, name: fc, out: 10}]
+data: digits
+epochs: 1
+batch: 1024
+`
+
+func TestNamedLayers(t *testing.T) {
+	between(t, 5, 5, func(t *testing.T, old *release) { testNewerJob(t, old, namedJob, `unknown\s+attribute`) })
+}
+
+// testNewerJob wants all programs of a release to refuse a job. cause matches what they say about it.
+func testNewerJob(t *testing.T, old *release, file, cause string) {
+	refusal := regexp.MustCompile(cause + `|same\s+release`)
 	now, cl := binaries.Build(t), newCluster(t)
-	write(t, cl.dir, "job.yaml", mixedJob)
+	write(t, cl.dir, "job.yaml", file)
 	want := parse(t, succeed(t, now, "coordinator", cl.dir, strings.Fields("train --job job.yaml --out run --no-progress -o json")...)).Digest
 	refuses := func(bin, line string) {
 		t.Helper()
@@ -65,6 +81,3 @@ func testMixedPrecision(t *testing.T, old *release) {
 	}
 	cl.stop(t)
 }
-
-// refusal matches what the releases say about the key, or about a recipe that has it.
-var refusal = regexp.MustCompile(`precision|same\s+release`)
