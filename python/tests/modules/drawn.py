@@ -29,6 +29,14 @@ class Scale(nn.Module):
         return self.factors * x - self.shift
 
 
+class Warming(nn.Module):
+    calls = 0
+
+    def forward(self, x):
+        self.calls += 1
+        return x if self.calls < 100 else 2 * x
+
+
 class Reverse(torch.autograd.Function):
     forward = staticmethod(lambda _, x: x.clone())
     backward = staticmethod(lambda _, gradient: -gradient)
@@ -95,6 +103,7 @@ UNSUPPORTED = {
     "eval mode": lambda c: Part(F.dropout),
     "self.training": lambda c: Part(lambda x, mode: 1.01 * x if mode.training else x, nn.Identity()),
     "batch size": lambda c: Part(lambda x: x / len(x)),
+    "self.calls": lambda c: Warming(),
     "in place": lambda c: Part(overwrite),
     "ModuleList": lambda c: unregistered(nn.Conv2d(c, c, 1)),
 }

@@ -8,7 +8,7 @@ import timm
 import torch
 import torchvision
 from agreement import CLASSES, assert_agreement
-from drawn import UNSUPPORTED, drawn
+from drawn import UNSUPPORTED, Part, drawn
 from torch import nn
 
 import convoy
@@ -57,6 +57,23 @@ def test_drawn_modules(number):
     else:
         word = list(UNSUPPORTED)[number // 4 % len(UNSUPPORTED)]
         assert_refusal(*drawn(number // 4, word), word)
+
+
+def drop_path(x, mode):
+    return x / 0.8 * (0.8 + torch.rand(len(x), 1, 1, 1)).floor() if mode.training else x
+
+
+def test_idioms_become_layers():
+    colours = torch.tensor([0.2, 0.3, 0.4]).view(3, 1, 1)
+    net = nn.Sequential(
+        Part(lambda x: (x - colours) / colours),
+        Part(lambda x, f: torch.cat([x, torch.zeros_like(x)], 1) + f(x), nn.Conv2d(3, 6, 1)),
+        *(Part(drop_path, nn.Identity()), timm.layers.DropPath(0.3), torchvision.ops.StochasticDepth(0.4, "row")),
+        *(timm.layers.EcaModule(6), nn.LocalResponseNorm(3), nn.Upsample(scale_factor=2), nn.AdaptiveMaxPool2d(1)),
+    )
+    layers = [row.layer for row in convoy.summary(net, resize=5).layers]
+    assert [text for text in layers if "Depth" in text] == [f"StochasticDepth {rate}" for rate in (0.2, 0.3, 0.4)]
+    assert {"Offset by -0.3", "Multiply by 2.5", "Unflatten to 1×6", "Gate"} < set(layers)
 
 
 @pytest.mark.parametrize("word", UNSUPPORTED)

@@ -24,10 +24,26 @@ class Mask:
     value: float = 1
 
 
+@dataclass(frozen=True)
+class Uniform:
+    """A random tensor from `low` to `low` + 1. Many copies of DropPath make their mask as floor(keep + rand)."""
+
+    shape: tuple[int, ...]
+    low: float = 0
+
+
 def scaled(site: Site, node: Node, factor: float) -> Node:
-    if factor == 0 or not math.isfinite(factor):
+    if factor == 0:
+        return _zeros(site, node, node.shape.channels)
+    if not math.isfinite(factor):
         raise site.refusal(f"it multiplies by {factor}")
     return node if math.isclose(factor, 1) else node.then(site, "multiply", factor=factor)
+
+
+def _zeros(site: Site, node: Node, channels: int) -> Node:
+    """Returns empty maps of a node's size."""
+    wide = node.shape._replace(channels=2 * channels + 1)
+    return node.channels(site, 0, 1).then(site, "widen", wide, out=wide.channels).channels(site, 0, channels)
 
 
 def _shifted(site: Site, node: Node, value: float) -> Node:
@@ -35,7 +51,9 @@ def _shifted(site: Site, node: Node, value: float) -> Node:
 
 
 @rule("add")
-def _add(call: Call, a: Any, b: Any, alpha: float) -> Maps:
+def _add(call: Call, a: Any, b: Any, alpha: float) -> Any:
+    if isinstance(a, Uniform) and isinstance(b, float):
+        return Uniform(a.shape, a.low + alpha * b)
     if isinstance(b, Maps):
         b = _multiply(call, b, alpha)
         if isinstance(a, Maps):
@@ -44,13 +62,20 @@ def _add(call: Call, a: Any, b: Any, alpha: float) -> Maps:
     return _with_constant(call, a, _constant(call, b) * alpha, _shifted)
 
 
+@rule("floor")
+def _floor(call: Call, x: Any) -> Mask:
+    if not isinstance(x, Uniform) or not 0 < x.low <= 1:
+        raise call.site.refusal("Convoy has no layer that rounds")
+    return Mask(x.shape, x.low)
+
+
 @rule("sub")
-def _subtract(call: Call, a: Any, b: Any, alpha: float) -> Maps:
+def _subtract(call: Call, a: Any, b: Any, alpha: float) -> Any:
     return _add(call, a, b, -alpha)
 
 
 @rule("rsub")
-def _subtract_from(call: Call, a: Any, b: Any, alpha: float) -> Maps:
+def _subtract_from(call: Call, a: Any, b: Any, alpha: float) -> Any:
     return _add(call, b, a, -alpha)
 
 
@@ -70,7 +95,7 @@ def _multiply(call: Call, a: Any, b: Any = -1) -> Any:
             return _drop(call, a, b)
         case Maps(), Weight() if b.trained or b.tensor.numel() > _MAX_CONSTANTS:
             return _layer_scale(call, a, b)
-        case Maps(), 1:
+        case Maps(), int(1):
             return a
         case Maps(), _:
             return _with_constant(call, a, _constant(call, b), scaled)
@@ -78,7 +103,7 @@ def _multiply(call: Call, a: Any, b: Any = -1) -> Any:
             return _multiply(call, b, a)
         case Mask(), _:
             return replace(a, value=a.value * _constant(call, b).item())
-    return _multiply(call, b, a)
+    raise call.site.refusal("Convoy draws random numbers only for dropout and stochastic depth")
 
 
 def _constant(call: Call, value: Any) -> torch.Tensor:
@@ -156,8 +181,13 @@ def _join(call: Call, type: str, a: Maps, b: Maps) -> Maps:
 
 
 @rule("cat concat concatenate")
-def _cat(call: Call, parts: Sequence[Maps], axis: int) -> Maps:
+def _cat(call: Call, parts: Sequence[Any], axis: int) -> Maps:
     site, rank = call.site, len(call.shape)
+    some = next(part for part in parts if isinstance(part, Maps))
+    parts = [
+        Maps(_zeros(site, call.input(some), x.shape[1]), tuple(x.shape)) if torch.is_tensor(x) and not x.any() else x
+        for x in parts
+    ]
     if not all(isinstance(part, Maps) for part in parts) or axis % rank not in (1, parts[0].channel_axis):
         raise site.refusal("Convoy concatenates only the channels of layers' outputs")
     parts = [part.move_axis(axis, 1, site) for part in parts]

@@ -145,6 +145,10 @@ class _NoDropout(TorchDispatchMode):
         if func in (torch.ops.aten.bernoulli_.float, torch.ops.aten.bernoulli.p):
             mask = args[0] if func._schema.is_mutable else torch.empty_like(args[0])
             return mask.fill_(args[1] if args[1:] else 0.5)
+        if func is torch.ops.aten.rand.default:  # floor(keep + rand) becomes keep
+            return torch.zeros(args[0])
+        if func in (torch.ops.aten.floor.default, torch.ops.aten.floor_.default) and not args[0].floor().any():
+            return args[0]
         return func(*args, **kwargs or {})
 
 

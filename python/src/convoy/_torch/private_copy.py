@@ -2,6 +2,7 @@
 
 import copy
 import itertools
+import math
 import pickle
 import random
 import sys
@@ -68,7 +69,7 @@ def _check_parts(module: torch.nn.Module) -> None:
         raise _site("", module, "a global hook").refusal(no_python)
     owners: dict[int, torch.Tensor] = {}
     for path, part in module.named_modules():
-        if isinstance(part, torch.jit.ScriptModule):
+        if isinstance(part, getattr(torch.jit, "ScriptModule", ())):
             raise _site(path, part, "TorchScript").refusal("pass the module as it was before torch.jit")
         makes_lazy = getattr(getattr(part, "_initialize_hook", None), "id", None)
         for hooks in _HOOKS:
@@ -108,6 +109,7 @@ def _rehearse(module: torch.nn.Module, images: torch.Tensor) -> None:
     buffers = {name: buffer.clone() for name, buffer in module.named_buffers() if not is_lazy(buffer)}
     with _Watch(module):
         outputs = pytree.tree_leaves(module(images.clone()))
+    _check_stateless(module, images)
     for name, buffer in buffers.items():
         module.get_buffer(name).detach().copy_(buffer)
     outputs = [y for y in outputs if torch.is_tensor(y)]
@@ -119,6 +121,24 @@ def _rehearse(module: torch.nn.Module, images: torch.Tensor) -> None:
         raise site.refusal(
             f"it is {shape} for images of {list(images.shape)}: it needs one logit for each class, also for two classes"
         )
+
+
+def _check_stateless(module: torch.nn.Module, images: torch.Tensor) -> None:
+    """Refuses a number or a tensor that another call changes, such as a counter of steps or a running average."""
+
+    def state() -> Iterator[tuple[Site, float]]:
+        for path, part in module.named_modules():
+            numbers = [(name, x) for name, x in vars(part).items() if isinstance(x, int | float)]
+            if not isinstance(part, torch.nn.modules.batchnorm._NormBase):
+                numbers += [(name, float(x.detach().sum())) for name, x in _tensors(part) if not is_lazy(x)]
+            yield from ((_site(path, part, "self." + name), x) for name, x in numbers if not math.isnan(x))
+
+    before = dict(state())
+    with torch.no_grad():
+        module(images.clone())
+    for site, number in state():
+        if before.get(site) != number:
+            raise site.refusal("it changes with each call, but Convoy keeps no state besides BatchNorm's statistics")
 
 
 def logits(module: torch.nn.Module, images: torch.Tensor) -> torch.Tensor:

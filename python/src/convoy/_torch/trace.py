@@ -13,7 +13,7 @@ from torch.utils import _pytree as pytree
 
 from .._errors import Unsupported
 from . import operators  # noqa: F401 (it enters its rules)
-from .arithmetic import Mask
+from .arithmetic import Mask, Uniform
 from .graph import Node, Shape, Site, Weight, ancestors
 from .maps import Maps
 from .private_copy import BATCH, failure
@@ -74,7 +74,7 @@ class _WholeLRN(torch.overrides.TorchFunctionMode):
 
 
 class _Interpreter:
-    """Gives each traced value a meaning: Maps, a Weight, a Mask or a constant.
+    """Gives each traced value a meaning: Maps, a Weight, random numbers or a constant.
 
     Any other value is its refusal, which is raised only if the output needs it.
     """
@@ -163,11 +163,13 @@ class _Interpreter:
             return first
         if name in _FACTORIES:
             return torch.full(call.shape, float("ones" in name))
+        if name == "rand":
+            return Uniform(call.shape)
         if name == "bernoulli" and isinstance(keep := [*args, *rest][1], float):
             return Mask(call.shape, keep)
         if name in _VIEWS and not torch.is_tensor(first):
             return _view(site, function, args, kwargs)
-        if not any(isinstance(x, Maps | Mask) for x in operands):
+        if not any(isinstance(x, Maps | Mask | Uniform) for x in operands):
             return _constant(site, function, args, kwargs)
         if name not in RULES:
             raise site.refusal("Convoy has no such layer: docs/reference/pytorch.md lists the operators that work")
