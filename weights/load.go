@@ -163,7 +163,7 @@ func (l *loader) take(recorded job.Loaded) error {
 	if recorded.Digest != "" && l.repeat(c, recorded.Digest) {
 		return nil
 	}
-	if recorded.For == l.Recipe.LoadedFor() { // earlier releases took all of a classifier or none of it
+	if recorded.For == l.Recipe.LoadedFor() { // earlier releases took all of a classifier or none of it, and renewHead none
 		for _, classes := range []head{{}, {renewed: true}} {
 			if c, err := l.choices(classes); err == nil && l.repeat(c, recorded.Digest) {
 				return nil

@@ -5,14 +5,17 @@ import (
 	"slices"
 
 	"convoy/cluster/resolve"
+	"convoy/cluster/state"
 	"convoy/data"
 	"convoy/gradient"
 	"convoy/internal/converted"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/rng"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/weights/classifier"
 )
 
 // This file measures a converted network on the job's own images. It computes as training does, so
@@ -46,7 +49,7 @@ func (l *loader) measure() (m converted.Measures, err error) {
 	if l.File.Weights.Partial {
 		return m, nil
 	}
-	images, err := l.someImages()
+	images, labels, err := l.someExamples()
 	if err != nil {
 		return m, err
 	}
@@ -61,7 +64,11 @@ func (l *loader) measure() (m converted.Measures, err error) {
 	defer pool.Close()
 	inference := l.net.NewInference(params, nn.Views{})
 	features := make([]float32, measuredImages*inference.FeatureLen())
-	inference.NewRun(pool).Features(images, features)
+	run := inference.NewRun(pool)
+	run.Features(images, features)
+	if l.source.Converted != nil && !l.File.Gives("optimizer.lr") && l.misleads(run, images, labels) {
+		l.renewHead()
+	}
 	m.Features = math.Sqrt(kernels.SumOfSquares(features) / measuredImages)
 	size, err := l.gradientSize(pool, params, images, m.Features)
 	m.Sensitivity = size / resNetGradient
@@ -69,6 +76,39 @@ func (l *loader) measure() (m converted.Measures, err error) {
 		m.Features, m.Sensitivity = 0, 0
 	}
 	return m, err
+}
+
+// misleads reports whether the network's loss is far above that of equal scores. timm gives a new head of
+// a MobileNet such large weights that a short fine-tuning does not unlearn them.
+func (l *loader) misleads(run *nn.Run, images []float32, labels []int32) bool {
+	scores, losses := make([]float32, len(labels)*l.net.Classes()), make([]float64, len(labels))
+	loss := func() (sum float64) {
+		run.Losses(scores, labels, l.set.Manifest.LabelSets, losses)
+		for _, each := range losses {
+			sum += each
+		}
+		return sum
+	}
+	guessing := loss()
+	run.Scores(images, scores)
+	return loss() > 1.5*guessing
+}
+
+// renewHead gives the classifier the job's initial weights, unless it is frozen or new already.
+func (l *loader) renewHead() {
+	names := classifier.Layers(l.net)
+	head := lists.Where(l.net.Tensors(), func(t nn.Tensor) bool {
+		layer, _ := split(t.Name)
+		return slices.Contains(names, layer)
+	})
+	settled := func(t nn.Tensor) bool { return t.Frozen || math.IsNaN(float64(l.given.Params[t.Offset])) }
+	if len(head) == 0 || slices.ContainsFunc(head, settled) {
+		return
+	}
+	for _, t := range head {
+		state.MarkAbsent(l.given.Params[t.Offset:][:t.Len])
+	}
+	l.Notes = append(l.Notes, listed(names)+" starts from new weights, because the module's own do far worse than guessing; a job with its own learning rate keeps them")
 }
 
 // widestPlainLayer returns converted.Measures.FanIn.
@@ -83,19 +123,19 @@ func widestPlainLayer(net *nn.Net) (widest int) {
 	return widest
 }
 
-// someImages returns evenly spread training examples.
-func (l *loader) someImages() ([]float32, error) {
+// someExamples returns evenly spread training examples.
+func (l *loader) someExamples() (images []float32, labels []int32, _ error) {
 	p, err := plainPreparation(l.Recipe, l.set)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	examples := make([]int, measuredImages)
 	for i := range examples {
 		examples[i] = i * l.Recipe.Data.Labelled() / measuredImages
 	}
-	images := make([]float32, measuredImages*l.net.Input().Len())
-	p.Evaluate(l.set.Train, examples, images, make([]int32, measuredImages))
-	return images, l.set.Err()
+	images, labels = make([]float32, measuredImages*l.net.Input().Len()), make([]int32, measuredImages)
+	p.Evaluate(l.set.Train, examples, images, labels)
+	return images, labels, l.set.Err()
 }
 
 // plainPreparation prepares a recipe's images without augmentation.

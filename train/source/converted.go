@@ -30,7 +30,7 @@ func (g *initialWeights) unsupported() error {
 		name = "local-dir:" + g.path
 	}
 	return errors.Join(err, // a line break within one error would be escaped
-		errors.New("most other CNNs work with `--weights converted` after these lines of Python"),
+		errors.New("or convert the network with these lines of Python, and then give `--weights converted`"),
 		errors.New("  import convoy, timm"),
 		fmt.Errorf("  net = timm.create_model(%q, pretrained=True)", name),
 		errors.New(`  convoy.convert(net, "converted")`))

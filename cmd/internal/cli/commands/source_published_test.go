@@ -51,7 +51,7 @@ func TestPublishedWeightsAreRefusedEarly(t *testing.T) {
 		"l/config.json", strings.Replace(hubtest.ResNet18, "bicubic", "lanczos", 1),
 		"job.yaml", "model: {weights: org/net}\ndata: digits", "org/local/model.safetensors", "")
 	wantAll(t, 2, "train --data ./absent --weights d", "resnet18d, which Convoy does not have", "resnet18, resnet34")
-	wantAll(t, 2, "train --data ./absent --weights tf", "asymmetrically", ", efficientnet_b0")
+	wantAll(t, 2, "train --data ./absent --weights tf", `convoy.convert(net, "converted")`, `timm.create_model("local-dir:`, ", efficientnet_b0")
 	wantAll(t, 2, "train --data ./absent --weights l", "lanczos", "give input.filter yourself")
 	wantAll(t, 2, "train --data ./absent --pretrained --model lenet", "choose resnet18")
 	wantAll(t, 2, "train --weights org/local", filepath.Join("org", "local", "model.safetensors"))
