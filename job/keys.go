@@ -38,7 +38,7 @@ var keys = []key{
 		since(1).when(hasModelSettings).flag("auxiliary", "bool", "train the model's auxiliary classifiers too"),
 	choiceKey("model.init", func(f *File) *string { return &f.Init }, inits, ownOr(inits), "Weight initialisation. auto uses the model's own method if it has one, otherwise Xavier.").or(byModel(InitAuto)).
 		since(1).adds(2, InitBalanced, InitIdentity).omits(InitAuto),
-	listKey("model.layers", "list of layers", func(f *File) *[]Layer { return &f.Layers }, itemLines, setLayers, checkLayers, "Custom architecture, layer by layer. The last layer must have one output per class.").
+	listKey("model.layers", "list of layers", func(f *File) *[]Layer { return &f.Layers }, itemLines, setLayers, checkLayers, "Custom architecture, layer by layer. The last layer must have one output per class. Any layer may have a `name`, which replaces its number.").
 		since(1).after("model.loaded.digest").example("[{type: flatten}, {type: linear, out: 10}]"),
 	textKey("data.name", func(f *File) *string { return &f.Data.Name }, checkDataName, "Name of the data set, such as digits.").or("required, unless data.dir is set").
 		since(1).when(func(f *File) bool { return f.Data.Name != "" || f.Data == Source{} }).groupFlag("name", "folder, name or s3://bucket/prefix of the data set (default digits, which is built in)"),
