@@ -150,7 +150,7 @@ scripts: ## shellcheck on shell scripts, oxlint and tsc on JavaScript, except th
 
 .PHONY: python-test
 python-test: selection ## the Python package from a git URL and from a wheel; its tests, and the notebook in a real kernel
-	$(CHANGED) -reads "README.md docs/guides/python.md" $@ tools/python-test.sh
+	$(CHANGED) -reads "README.md docs/guides/python.md docs/guides/pytorch.md" $@ tools/python-test.sh
 
 .PHONY: modules
 modules: ## PyTorch's modules import: the families of torchvision and timm, textbook networks and 200 random ones

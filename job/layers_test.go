@@ -21,7 +21,7 @@ func TestList(t *testing.T) {
 	if !reflect.DeepEqual(got, network) {
 		t.Errorf("reads back as %#v, want %#v", got, network)
 	}
-	for _, l := range []nn.Layer{nn.RBF{Out: 2}, nn.Linear{Out: 2, Init: nn.He}, nn.Named{Name: "C1", Layer: nn.ReLU{}}} {
+	for _, l := range []nn.Layer{nn.RBF{Out: 2}, nn.Linear{Out: 2, Init: nn.He}, nn.Named{Name: "C1", Layer: nn.Chain{nn.ReLU{}}}} {
 		t.Run(l.String(), func(t *testing.T) {
 			defer func() {
 				if recover() == nil {

@@ -33,7 +33,7 @@ func throughFrom(from Shape, r *run, op branch, x, gy []float32) (y, gx []float3
 	}
 	above := maps(to, gy)
 	below := above
-	if from != to {
+	if t := op.traits(); from != to || !t.overGradient && !t.inPlace {
 		below = maps(from, x)
 	}
 	op.backward(r, in, out, above, below, false)

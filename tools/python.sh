@@ -11,9 +11,9 @@ PATH=$linters/bin:$PATH
 ruff format --config tools/ruff.toml --no-cache --check "${files[@]}"
 ruff check --config tools/ruff.toml --no-cache "${files[@]}"
 
-# The package is checked against the types of the libraries that it can use.
+# The package is checked against the types of the libraries that it can use. Parts of PyTorch have none.
 libraries=$(tools/venv.sh python-package --requirement python/tests/requirements.txt pandas-stubs)
-mypy --strict --python-executable "$libraries/bin/python" --cache-dir "$libraries/mypy" python/src/convoy python/hatch_build.py
+mypy --strict --untyped-calls-exclude torch --python-executable "$libraries/bin/python" --cache-dir "$libraries/mypy" python/src/convoy python/hatch_build.py
 
 mapfile -t scripts < <(printf '%s\n' "${files[@]}" | grep -vE '^python/|\.ipynb$|(^|/)(tests/|test_[^/]*$|conftest\.py$)')
 # PyTorch and the like are not installed, and what the older scripts lack is not reported.

@@ -16,5 +16,5 @@ if ! "$venv/bin/python" -c 'import pip' 2>/dev/null; then
 	fi
 	python3 -m venv --clear "$venv" >&2
 fi
-"$venv/bin/python" -m pip install --quiet --disable-pip-version-check "${@:2}" >&2
+"$venv/bin/python" -m pip install --quiet --no-compile --disable-pip-version-check "${@:2}" >&2
 echo "$venv"

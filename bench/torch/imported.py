@@ -16,12 +16,12 @@ import tuned
 THREADS, BATCH, CLASSES = 2, 32, 10
 tuned.tune(THREADS)
 
-import step  # noqa: E402
-import timm  # noqa: E402
-import torch  # noqa: E402
-import torchvision  # noqa: E402
+import step
+import timm
+import torch
+import torchvision
 
-import convoy  # noqa: E402
+import convoy
 
 
 def module(name: str, classes: int, seed: int = 1) -> Any:

@@ -42,7 +42,10 @@ func example(kind string) nn.Layer {
 // TestEveryTypeHasARule also pins the files. If they change on purpose, run
 // bench/torch/interop.py, which checks their results.
 func TestEveryTypeHasARule(t *testing.T) {
-	const want = "579de9bba3cbece974aa2e6feac6f0993b2b9e2ac95df83fae6e84e076d27c7b"
+	upTo := map[string]string{ // the digest of all files up to a type's
+		"standardized_linear":         "edf092febd936b62eb8599ef007645661549e7c811355ce7b35db47a96119a84",
+		nn.Types()[len(nn.Types())-1]: "3d3ddc6ee05658f6656e83125858c4b1f8dca89d9948b1d24189df415e01765e",
+	}
 	var all []byte
 	for _, kind := range nn.Types() {
 		model, in := nn.Chain{example(kind), nn.Flatten{}, nn.Linear{Out: 2}}, nn.Shape{C: 2, H: 5, W: 4}
@@ -67,9 +70,9 @@ func TestEveryTypeHasARule(t *testing.T) {
 			t.Errorf("%s: %v", kind, err)
 		}
 		all = append(all, file...)
-	}
-	if got := digest.Of(all).String(); got != want {
-		t.Errorf("the files have the digest %s, want %s", got, want)
+		if got, want := digest.Of(all).String(), upTo[kind]; want != "" && got != want {
+			t.Errorf("the files up to %s have the digest %s, want %s", kind, got, want)
+		}
 	}
 }
 

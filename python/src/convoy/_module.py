@@ -61,7 +61,9 @@ def convert(
     with tempfile.TemporaryDirectory(prefix=".convoy-", dir=target.parent) as scratch:
         new = Path(scratch, "new")
         new.mkdir()
-        template = conversion.write(module, new, shapes or _shapes(module, size), settings, pretrained, seed, exact=False)
+        template = conversion.write(
+            module, new, shapes or _shapes(module, size), settings, pretrained, seed, exact=False
+        )
         store_template(new, template)
         if target.exists():
             target.rename(Path(scratch, "old"))

@@ -116,7 +116,9 @@ class Drawing(random.Random):
     def conv(self, c, out):
         groups = self.choice([1] + [g for g in (1, 2, c) if c % g == out % g == 0])
         options = {"dilation": self.pair(1, 1, 2), "padding_mode": self.choice(["zeros", "zeros", "replicate"])}
-        conv = nn.Conv2d(c, out, self.pair(1, 2, 3, 3, 5), 1, "same", groups=groups, bias=self.random() < 0.5, **options)
+        conv = nn.Conv2d(
+            c, out, self.pair(1, 2, 3, 3, 5), 1, "same", groups=groups, bias=self.random() < 0.5, **options
+        )
         return conv.requires_grad_(self.random() < 0.85)
 
     def activation(self):

@@ -2,8 +2,6 @@
 
 import copy
 import json
-import os
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -133,8 +131,7 @@ def test_mistakes(net, photos):
     }.items():
         with pytest.raises(convoy.BadInput, match=message):
             call()
-    shutil.rmtree("runs", ignore_errors=True)
-    assert os.listdir() == ["mine"]
+    assert [path for path in Path().rglob("*") if path.is_file()] == [Path("mine/config.json")]
 
 
 def test_the_check_finds_a_wrong_rule(net, monkeypatch):
@@ -144,6 +141,14 @@ def test_the_check_finds_a_wrong_rule(net, monkeypatch):
     monkeypatch.setitem(table.RULES, "relu", lambda call, x: operators._leaky_relu(call, x, 0.01))
     with pytest.raises(convoy.Unsupported, match="would differ from PyTorch's"):
         convoy.convert(net, "folder", resize=12)
+
+
+def test_the_guide(capsys):
+    guide = (Path(__file__).parents[3] / "docs/guides/pytorch.md").read_text(encoding="utf-8")
+    code, notes = (block.partition("\n")[2] for block in guide.split("```")[1:4:2])
+    exec(code, names := {})  # noqa: S102
+    said = capsys.readouterr().err
+    assert names["run"].test_accuracy > 0.9 and all(line.rstrip("…") in said for line in notes.splitlines())
 
 
 def test_torch_stays_optional():

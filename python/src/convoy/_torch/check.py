@@ -111,7 +111,7 @@ class _Trial:
             frozen = [node for node in t.nodes if node.type == "batchnorm" and not is_trained(node)]
             for node in frozen:
                 module.get_submodule(node.weights["running_mean"].name.rpartition(".")[0]).training = False
-            with _NoDropout():
+            with _NoDropout():  # type: ignore[no-untyped-call, unused-ignore]
                 y = logits(module, self._images)
             torch.nn.functional.cross_entropy(y, self._labels).backward()
         except Exception as error:  # noqa: BLE001 (it runs the user's code)

@@ -22,7 +22,13 @@ def _translated(
     module: torch.nn.Module, shapes: Sequence[Sequence[int]], seed: int
 ) -> Iterator[tuple[torch.nn.Module, Translation]]:
     """Yields a copy and its translation. The seed initialises lazy layers; the user's random numbers stay."""
-    with _lock, torch.random.fork_rng([]), torch.inference_mode(False), torch.enable_grad(), torch.compiler.set_stance("force_eager"):
+    with (
+        _lock,
+        torch.random.fork_rng([]),
+        torch.inference_mode(False),
+        torch.enable_grad(),
+        torch.compiler.set_stance("force_eager"),
+    ):
         torch.default_generator.manual_seed(seed)
         own, shape = private_copy(module, [Shape(*shape) for shape in shapes])
         yield own, Translation(own, shape)

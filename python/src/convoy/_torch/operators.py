@@ -66,7 +66,16 @@ def _normalised(call: Call, x: Maps, type: str, weight: Any, bias: Any, **attrib
 
 @rule("batch_norm")
 def _batch_norm(
-    call: Call, x: Maps, weight: Any, bias: Any, mean: Any, var: Any, measures: bool, momentum: float, eps: float, _: Any
+    call: Call,
+    x: Maps,
+    weight: Any,
+    bias: Any,
+    mean: Any,
+    var: Any,
+    measures: bool,
+    momentum: float,
+    eps: float,
+    _: Any,
 ) -> Maps:
     if mean is None or measures and not 0 < momentum <= 1:
         raise call.site.refusal("it updates no running statistics: set track_running_stats=True and a momentum")
@@ -246,7 +255,7 @@ def _log_softmax(call: Call, x: Maps, axis: int, _: Any) -> Maps:
 
 @rule("softmax")
 def _softmax(call: Call, *_: Any) -> Maps:
-    raise call.site.refusal("Convoy has it only in the loss: let the network end in logits or in log_softmax")
+    raise call.site.refusal("Convoy has it only in the loss: at the end of a network, remove it or use log_softmax")
 
 
 @rule("detach wrap_with_set_grad_enabled")

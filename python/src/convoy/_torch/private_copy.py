@@ -69,7 +69,7 @@ def _check_parts(module: torch.nn.Module) -> None:
         raise _site("", module, "a global hook").refusal(no_python)
     owners: dict[int, torch.Tensor] = {}
     for path, part in module.named_modules():
-        if isinstance(part, getattr(torch.jit, "ScriptModule", ())):
+        if type(part).__module__.startswith("torch.jit."):
             raise _site(path, part, "TorchScript").refusal("pass the module as it was before torch.jit")
         makes_lazy = getattr(getattr(part, "_initialize_hook", None), "id", None)
         for hooks in _HOOKS:

@@ -38,7 +38,9 @@ class Call:
             if isinstance(weight, Weight):
                 node.weights[name] = weight
             elif weight is not None:
-                raise self.site.refusal(f"its {name} is not in the state_dict: make it a parameter or a buffer")
+                raise self.site.refusal(
+                    f"its {name} is not in the state_dict: make it a parameter or a persistent buffer"
+                )
         return node
 
 

@@ -37,7 +37,7 @@ def trace(module: torch.nn.Module, shape: Shape, examples: int = BATCH) -> Node:
     try:
         with _quiet(), _WholeLRN():
             program = torch.export.export(module, (images,), strict=False)
-    except Exception as error:
+    except Exception as error:  # noqa: BLE001 (it runs the user's code)
         remedy = "no branch or number may depend on a tensor's values"
         raise failure(module, error, f"torch.export cannot follow it; {remedy}") from None
     end = _Interpreter(module, program, images.shape).run()

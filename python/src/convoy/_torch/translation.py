@@ -45,7 +45,9 @@ class Translation:
         # The layers with weights, and their tensors, by Convoy's names.
         self.weighted = {self._names[node]: node for node in weighted}
         self.weights: dict[str, Weight] = {
-            f"{name}.{tensor}": weight for name, node in self.weighted.items() for tensor, weight in node.weights.items()
+            f"{name}.{tensor}": weight
+            for name, node in self.weighted.items()
+            for tensor, weight in node.weights.items()
         }
 
     def _name(self, node: Node, wish: str) -> None:
