@@ -18,4 +18,4 @@ mypy --strict --untyped-calls-exclude torch --python-executable "$libraries/bin/
 mapfile -t scripts < <(printf '%s\n' "${files[@]}" | grep -vE '^python/|\.ipynb$|(^|/)(tests/|test_[^/]*$|conftest\.py$)')
 # PyTorch and the like are not installed, and what the older scripts lack is not reported.
 [ "${#scripts[@]}" -eq 0 ] ||
-	mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports silent --cache-dir "$linters/mypy" "${scripts[@]}"
+	MYPYPATH=python/src mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports silent --cache-dir "$linters/mypy" "${scripts[@]}"

@@ -12,7 +12,16 @@ from torch import nn
 import convoy
 
 CLASSES = 10
-ONE_STEP = {"optimizer": "sgd", "lr": 1, "epochs": 1, "batch": CLASSES, "micro_batches": 1, "threads": 1}
+ONE_STEP = {
+    "optimizer": "sgd",
+    "epochs": 1,
+    "batch": CLASSES,
+    "micro_batches": 1,
+    "threads": 1,
+    "resize": 0,
+    "mean": 0,
+    "std": 1,
+}
 UNCHANGED_PIXELS = {"input.crop_pct": 1, "input.fit": "squash"}
 
 
@@ -43,23 +52,23 @@ def awaken(net, images):
                 setattr(part, rate, 0.0)
 
 
-def stepped(net, images, labels, dtype):
+def stepped(net, images, labels, lr, dtype):
     net = copy.deepcopy(net).to(dtype).train()
     for part in net.modules():
         if isinstance(part, nn.modules.batchnorm._BatchNorm) and not part.weight.requires_grad:
             part.eval()
     F.cross_entropy(net(images.to(dtype) / 255), labels).backward()
-    torch.optim.SGD(net.parameters(), lr=ONE_STEP["lr"]).step()
+    torch.optim.SGD(net.parameters(), lr=lr).step()
     return net
 
 
-def errors(net, shape):
+def errors(net, shape, lr):
     """Returns the relative errors of one SGD step, of PyTorch's own in float32, and of the outputs."""
     images, labels = examples(shape)
     awaken(net, images)
     with tempfile.TemporaryDirectory() as folder:
         data = {"train": (images, labels), "test": examples(shape)}
-        run = convoy.train(model=net, data=data, resize=0, mean=0, std=1, out=os.path.join(folder, "run"), **ONE_STEP)
+        run = convoy.train(model=net, data=data, lr=lr, out=os.path.join(folder, "run"), **ONE_STEP)
         ours = copy.deepcopy(net)
         ours.load_state_dict(run.state_dict(), strict=True)
         start = convoy.open(convoy.convert(net, os.path.join(folder, "start"), input=shape, mean=0, std=1))
@@ -68,7 +77,7 @@ def errors(net, shape):
         with start:
             predicted = start.predict(images, set=UNCHANGED_PIXELS).__array__()
 
-    exact, rounded = (stepped(net, images, labels, dtype) for dtype in (torch.float64, torch.float32))
+    exact, rounded = (stepped(net, images, labels, lr, dtype) for dtype in (torch.float64, torch.float32))
     before = flat(net.parameters())
     with torch.no_grad():
         logits = copy.deepcopy(net).double().eval()(images.double() / 255)
@@ -81,8 +90,8 @@ def errors(net, shape):
     }
 
 
-def assert_agreement(net, shape, step=1e-3):
+def assert_agreement(net, shape, step=1e-3, lr=1):
     """`step` allows for the ReLUs that rounding flips in a deep network, in PyTorch's float32 too."""
-    found = errors(net, shape)
+    found = errors(net, shape, lr)
     print(", ".join(f"{name} {error:.1e}" for name, error in found.items()))
     assert found["step"] < step and max(found["statistics"], found["predict"], found["onnx"]) < 1e-4, found

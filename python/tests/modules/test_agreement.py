@@ -21,7 +21,7 @@ vgg11_bn wide_resnet50_2 densenet201"""
 TIMM = """lcnet_050 resnet18d seresnext26d_32x4d ecaresnet26t resnetv2_50 res2net50_48w_2s regnety_002
 efficientnet_lite0 tf_efficientnet_b0 tf_efficientnetv2_b0 mobilenetv1_100 mobilenetv3_large_100 mobilenetv4_conv_small
 mixnet_s ghostnet_100 rexnet_100 convnext_atto repvgg_a0 cspresnet50 ese_vovnet19b_dw legacy_xception fasternet_t0"""
-DEEP = 0.1
+DEEP = 0.1  # PyTorch's own step in float32 is off by up to 0.03
 
 
 def some(cases, count=1):
@@ -37,7 +37,8 @@ def seed():
 def test_torchvision(name):
     options = {"aux_logits": False, "init_weights": False} if name in ("googlenet", "inception_v3") else {}
     side = 107 if name == "inception_v3" else 64
-    assert_agreement(torchvision.models.get_model(name, num_classes=CLASSES, **options), (3, side, side), DEEP)
+    lr = 0.01 if name in ("efficientnet_v2_s", "mnasnet1_0") else 1  # their outputs overflow after a larger step
+    assert_agreement(torchvision.models.get_model(name, num_classes=CLASSES, **options), (3, side, side), DEEP, lr)
 
 
 @pytest.mark.parametrize("name", some(TIMM.split()))
