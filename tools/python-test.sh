@@ -49,9 +49,11 @@ python3 -m venv "$work/wheel"
 within wheel pip install --quiet --no-index "$work"/dist/*.whl
 check wheel "$(tools/version.sh)"
 
-# Only the tests get NumPy, Jupyter and the like, from an environment that is kept.
+# Only the tests get NumPy, PyTorch, Jupyter and the like, from an environment that is kept.
 libraries=$(tools/venv.sh python-package --requirement python/tests/requirements.txt)
 packages() { "$1/bin/python" -c 'import sysconfig; print(sysconfig.get_path("purelib"))'; }
 packages "$libraries" >"$(packages "$work/wheel")/libraries.pth"
+within wheel python "$top/examples/module.py" >"$work/log" 2>&1 || die "module.py: $(cat "$work/log")"
+go run ./test/manual/opening docs/guides/pytorch.md "python examples/module.py" <"$work/log" || die "module.py: the guide shows other output"
 cd "$work"
 PATH=$work/wheel/bin:$PATH python -m pytest -p no:cacheprovider --quiet --durations 5 "$top/python/tests" "$@"

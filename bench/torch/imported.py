@@ -54,18 +54,17 @@ def speed(name: str, turns: int, seconds: float) -> None:
         for split, n in counts.items()
     }
     job = {"data": data, "epochs": 1, "batch": BATCH, "optimizer": "sgd", "lr": 0.001}
-    rates: dict[str, list[float]] = {"imported": [], "PyTorch": [], "built-in": []}
+    models = [("imported", module(name, CLASSES))] + [("built-in", name)] * (name == "resnet18")
+    rates: dict[str, list[float]] = {kind: [] for kind in ("PyTorch", *dict(models))}
     for _ in range(turns):
-        run = train(model=module(name, CLASSES), **job)
-        rates["imported"].append(run.images_per_second)
-        if name == "resnet18":
-            rates["built-in"].append(train(model=name, micro_batches=run.recipe.micro_batches, **job).images_per_second)
+        for kind, model in models:
+            rates[kind].append(train(model=model, **job).images_per_second)
+        models.reverse()  # the first run after a pause is slower
         rates["PyTorch"].append(BATCH / statistics.median(step.measure(steps[best], seconds)))
     ours = rates.pop("imported")
     for rival, theirs in rates.items():
-        if theirs:
-            ratios = [a / b for a, b in zip(ours, theirs, strict=True)]
-            print(f"| {name} | {spread(ours, 1)} | {rival} | {spread(theirs, 1)} | {spread(ratios, 2)} |", flush=True)
+        ratios = [a / b for a, b in zip(ours, theirs, strict=True)]
+        print(f"| {name} | {spread(ours, 1)} | {rival} | {spread(theirs, 1)} | {spread(ratios, 2)} |", flush=True)
 
 
 def defaults(name: str, data: str, resize: int, seeds: int) -> None:

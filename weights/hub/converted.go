@@ -15,7 +15,8 @@ import (
 
 // converted reads the config.json of a converted module, whose settings are all.
 func (m *Model) converted(ctx context.Context, all map[string]any) (c Config, _ error) {
-	if version, _ := all[converted.Key].(float64); version != converted.Version {
+	version, _ := all[converted.Key].(float64)
+	if version > converted.Version {
 		return c, fmt.Errorf("%s was converted by another release of Convoy: upgrade this program, or convert the module again", m.Name)
 	}
 	n := new(converted.Network)
@@ -25,6 +26,8 @@ func (m *Model) converted(ctx context.Context, all map[string]any) (c Config, _ 
 	var layers bytes.Buffer
 	fault := ""
 	switch {
+	case version != converted.Version:
+		fault = fmt.Sprintf("%s is not the number %d", converted.Key, converted.Version)
 	case json.Compact(&layers, n.Layers) != nil:
 		fault = "it has no layers"
 	case slices.Min(n.Shape[:]) < 1 || n.Classes < 1:

@@ -143,14 +143,6 @@ def test_the_check_finds_a_wrong_rule(net, monkeypatch):
         convoy.convert(net, "folder", resize=12)
 
 
-def test_the_guide(capsys):
-    guide = (Path(__file__).parents[3] / "docs/guides/pytorch.md").read_text(encoding="utf-8")
-    code, notes = (block.partition("\n")[2] for block in guide.split("```")[1:4:2])
-    exec(code, names := {})  # noqa: S102
-    said = capsys.readouterr().err
-    assert names["run"].test_accuracy > 0.9 and all(line.rstrip("…") in said for line in notes.splitlines())
-
-
 def test_torch_stays_optional():
     code = "import sys, convoy; convoy.summary('lenet'); sys.exit('torch' in sys.modules)"
     subprocess.run([sys.executable, "-c", code], check=True)
