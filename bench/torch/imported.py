@@ -54,11 +54,13 @@ def speed(name: str, turns: int, seconds: float) -> None:
         for split, n in counts.items()
     }
     job = {"data": data, "epochs": 1, "batch": BATCH, "optimizer": "sgd", "lr": 0.001}
-    models = [("imported", module(name, CLASSES))] + [("built-in", name)] * (name == "resnet18")
+    models = [("imported", {"model": module(name, CLASSES)})]
+    if name == "resnet18":  # with the same micro-batches
+        models.append(("built-in", {"model": name, "micro_batches": 2}))
     rates: dict[str, list[float]] = {kind: [] for kind in ("PyTorch", *dict(models))}
     for _ in range(turns):
         for kind, model in models:
-            rates[kind].append(train(model=model, **job).images_per_second)
+            rates[kind].append(train(**model, **job).images_per_second)
         models.reverse()  # the first run after a pause is slower
         rates["PyTorch"].append(BATCH / statistics.median(step.measure(steps[best], seconds)))
     ours = rates.pop("imported")
