@@ -40,7 +40,19 @@ func (l list) String() string { return "[" + strings.Join(l.texts, ", ") + "]" }
 func (g *generator) list(n, depth int, in nn.Shape, keep bool) list {
 	l := list{out: in}
 	for tries := 0; len(l.texts) < n && tries < 3*n && g.probes < mostProbes; tries++ {
-		g.extend(&l, g.kind(depth), depth, keep)
+		kind, before := g.kind(depth), len(l.texts)
+		g.extend(&l, kind, depth, keep)
+		for _, first := range []string{"flatten", "position_embedding"} { // some types take only vectors or tokens
+			if keep || len(l.texts) > before {
+				break
+			}
+			longer := l
+			g.extend(&longer, first, depth, keep)
+			g.extend(&longer, kind, depth, keep)
+			if len(longer.texts) == before+2 {
+				l = longer
+			}
+		}
 	}
 	return l
 }
