@@ -250,3 +250,10 @@ def test_refusals_are_short_and_leave_no_file(flags, message):
     with pytest.raises(convoy.BadInput, match=message) as caught:
         convoy.train(**flags, **TINY)
     assert len(str(caught.value)) < 500 and kept() == []
+
+
+def test_lists_of_one_name_stay_a_set_and_its_table():
+    Path("pets.zip").touch()
+    flags = {"data": ["pets.zip"], "labels": ["a.csv"]}
+    with on_disk(flags) as plain:
+        assert plain == flags

@@ -48,8 +48,7 @@ def on_disk(flags: Mapping[str, Any], keep: bool = False) -> Iterator[dict[str, 
 
 def _has_examples(flags: Mapping[str, Any]) -> bool:
     data, labels = flags.get("data"), flags.get("labels")
-    lists_of_one = all(isinstance(side, list) and len(side) == 1 for side in (data, labels))
-    found = forms.in_memory(data) or (lists_of_one and os.path.isfile(flags["data"][0]))
+    found = forms.in_memory(data)
     if found and flags.get("data_dir") is not None:
         raise bad_input("data_dir= does not apply to data in memory: join the folder to each file's path")
     if not found and forms.in_memory(labels) and not _names_tables(labels):
