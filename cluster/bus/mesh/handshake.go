@@ -136,10 +136,14 @@ func (m *Mesh) accept() {
 // admit serves a connection if it comes from a peer. ctx limits only the handshake.
 func (m *Mesh) admit(ctx context.Context, tcp net.Conn) {
 	var p *peer
+	called := false
 	s, err := m.handshake(ctx, tcp, tls.Server, func(s socket) error {
 		line, err := s.in.ReadSlice('\n')
 		if err != nil {
 			return err
+		}
+		if called = string(line) == callGreeting && m.opts.Answer != nil; called {
+			return s.say(callGreeting)
 		}
 		named, err := m.await(ctx, string(line))
 		if err != nil {
@@ -154,7 +158,9 @@ func (m *Mesh) admit(ctx context.Context, tcp net.Conn) {
 		}
 		return s.expect(confirmation)
 	})
-	if err == nil {
+	if err == nil && called {
+		m.answer(tcp, s)
+	} else if err == nil {
 		lobby.Leave(tcp) // without keys, the greeting counts
 		p.serve(s)
 	} else if p == nil && m.ctx.Err() == nil {

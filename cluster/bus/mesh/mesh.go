@@ -63,6 +63,8 @@ type Options struct {
 	Log     *zap.Logger // nil means no log
 	// Keys, if not nil, turns TLS on. All names must then be a bus.ReplicaIn or bus.WorkerIn.
 	Keys *keys.Ring
+	// Answer, if not nil, serves each connection that another process makes with Call.
+	Answer func(net.Conn)
 }
 
 // Mesh has the connections of one process. It is safe for concurrent use.
