@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"convoy/internal/system/failpoint"
 )
 
 // A part is one table.
@@ -35,7 +37,7 @@ func parts() []part {
 		stepsPart(), trainPart(), mixedStepsPart(), inferencePart(), int16InferencePart(), int16AnswersPart(), twoCoresPart(), manyCoresPart(), firstRunPart(),
 		namedNetworksPart(), drawnNetworksPart(),
 		recoveryPart(), ddpPart(), replicasPart(), keysPart(), computingPart(), sleepingPart(), wholeJobPart(),
-		roundingPart(), gradientsPart(), accuracyPart(), mixedAccuracyPart(), bytesPart(), unevenPart(), roundsPart(), streamingPart(), studentPart(),
+		roundingPart(), gradientsPart(), accuracyPart(), mixedAccuracyPart(), bytesPart(), unevenPart(), roundsPart(), streamingPart(), studentPart(), phasesPart(),
 	}
 }
 
@@ -47,7 +49,10 @@ func Main() {
 	flag.StringVar(&m.photos, "photos", "", "for the parts that need photos: a folder with train/CLASS/FILE and test/CLASS/FILE")
 	flag.StringVar(&m.unlabelled, "unlabelled", "", "for student: a folder with more photos")
 	flag.StringVar(&m.runs, "runs", "", "for rounds: folders of ResNet-20's runs with commas between them, the synchronous one first")
+	flag.StringVar(&m.programs, "programs", built, "for studies: the folder with the programs coordinator and worker")
+	flag.Var(&m.given, "speed", "for phases: a photo's `times` of forward pass and training, such as 12.4ms:36.8ms, in place of a measurement")
 	flag.Parse()
+	coordinator, worker = programsIn(m.programs)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	if err := run(ctx, m, flag.Args()); err != nil {
@@ -63,7 +68,11 @@ func run(ctx context.Context, m machine, args []string) error {
 		return err
 	}
 	if _, err := os.Stat(coordinator); err != nil && len(chosen) > 0 || m.turns < 1 {
-		return errors.New("want at least one turn, and the programs in bin: run `make build` at the top of the repository")
+		return fmt.Errorf("want at least one turn, and the programs in %s: run `make build` at the top of the repository", m.programs)
+	}
+	isStored := func(p part) bool { return p.page != "" }
+	if i := slices.IndexFunc(chosen, isStored); i >= 0 && (m.programs != built || m.given != failpoint.Speed{}) {
+		return fmt.Errorf("the table of %s is stored as a measurement of this commit: leave out --programs and --speed", chosen[i].name)
 	}
 	if slices.Contains(args, everything) && m.photos == "" {
 		return errNoPhotos

@@ -7,21 +7,29 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
 	"time"
 
 	"convoy/cmd/internal/cli"
+	"convoy/internal/system/failpoint"
 	"convoy/internal/system/host"
 )
 
 // The programs, from the top of the repository.
 const (
-	coordinator = "bin/coordinator"
-	worker      = "bin/worker"
-	python      = "bench/torch/python"
+	built  = "bin"
+	python = "bench/torch/python"
 )
+
+// Convoy's programs. --programs replaces their folder.
+var coordinator, worker = programsIn(built)
+
+func programsIn(folder string) (coordinator, worker string) {
+	return filepath.Join(folder, "coordinator"), filepath.Join(folder, "worker")
+}
 
 // cores is how many Convoy and PyTorch get.
 const cores = 2
@@ -40,6 +48,8 @@ type machine struct {
 	photos     string
 	unlabelled string
 	runs       string
+	programs   string
+	given      failpoint.Speed // of simulated machines; zero: it is measured
 	others     []float64 // cores that other processes used, for each call of the current subject
 }
 

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"time"
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cmd/internal/lab/local"
 	"convoy/internal/system/failpoint"
 	"convoy/job"
 	"convoy/train"
@@ -32,78 +32,111 @@ func (m *machine) tuning(settings ...string) (job.File, error) {
 // wholeJobPhotos is the size of a set for which eight machines pay.
 const wholeJobPhotos = 4000
 
+// planForEight is the setting that the eight machines have, and one machine lacks.
+const planForEight = "plan_for=8"
+
 // wholeJob runs a job from its submission to its last checkpoint, in turn in one process and on a new
 // cluster. Both sleep in place of the network's passes, for as long as this machine takes.
-func wholeJob(ctx context.Context, m *machine, model string) (rows []row, err error) {
-	err = inScratch(func(dir string) error {
-		if err := writeCrops(dir, m.photos, wholeJobPhotos); err != nil {
-			return err
+func wholeJob(ctx context.Context, m *machine, model string) ([]row, error) {
+	onCrops, s, err := m.onCrops(ctx)
+	if err != nil {
+		return nil, err
+	}
+	times := fmt.Sprintf("%.1f, %.1f", 1000*s.Forward.Seconds(), 1000*s.Training.Seconds())
+	return onCrops.oneAndEight(ctx, model, times, s, nil, []string{planForEight})
+}
+
+// onCrops returns a machine whose photos are wholeJobPhotos crops of m's, and its speed on them.
+func (m *machine) onCrops(ctx context.Context) (onCrops *machine, s failpoint.Speed, err error) {
+	c, err := m.cache()
+	if err != nil {
+		return nil, s, err
+	}
+	onCrops = &machine{turns: m.turns, photos: filepath.Join(c.dir, fmt.Sprint("crops-", wholeJobPhotos))}
+	if _, err := os.Stat(onCrops.photos); err != nil {
+		unfinished := onCrops.photos + ".tmp"
+		if err := writeCrops(unfinished, m.photos, wholeJobPhotos); err != nil {
+			return nil, s, err
 		}
-		onCrops := &machine{turns: m.turns, photos: dir}
-		s, err := onCrops.measureSpeed(ctx)
-		if err != nil {
-			return err
+		if err := os.Rename(unfinished, onCrops.photos); err != nil {
+			return nil, s, err
 		}
-		times := fmt.Sprintf("%.1f, %.1f", 1000*s.Forward.Seconds(), 1000*s.Training.Seconds())
-		rows, err = onCrops.oneAndEight(ctx, model, times, s, nil, []string{"plan_for=8"})
-		return err
-	})
-	return rows, err
+	}
+	if s = m.given; s == (failpoint.Speed{}) {
+		s, err = onCrops.measureSpeed(ctx)
+		progress("measured --speed %v", s)
+	}
+	return onCrops, s, err
 }
 
 const simulated = "simulate_compute_ms=1"
 
+// A follower waits for the end of a job that has been submitted.
+type follower func(ctx context.Context, c *client.Client, id string) error
+
 // oneAndEight measures a job with its settings for one machine and for eight. times describes the speed.
 func (m *machine) oneAndEight(ctx context.Context, subject, times string, s failpoint.Speed, forOne, forEight []string) ([]row, error) {
 	one, err := m.tuning(append(forOne, simulated)...)
-	eight, failed := m.tuning(append(forEight, simulated)...)
-	if err = errors.Join(err, failed); err != nil {
-		return nil, err
-	}
-	j, err := source.Opener{}.Job(ctx, eight)
 	if err != nil {
 		return nil, err
 	}
-	defer j.Close()
-	d, speed := j.Recipe.Data, fmt.Sprintf("speed:%v:%v:%v", s.Forward, s.Training, s.Teacher)
+	eight, err := m.openSimulated(ctx, forEight...)
+	if err != nil {
+		return nil, err
+	}
+	defer eight.Close()
+	d := eight.Recipe.Data
 	r := newRow(subject, d.Train+d.Val+d.Test, times)
-	return []row{r}, m.inTurn(func() error {
-		err := errors.Join(failpoint.Arm(speed), inProcess(ctx, one, func(ctx context.Context, c *client.Client, id string) error {
-			return addDuration(ctx, c, id, r, "one")
-		}))
-		return errors.Join(err, failpoint.Arm(""))
-	}, func() error {
-		c, err := startMachines(ctx, func(string) []string { return []string{failpoint.Variable + "=" + speed} })
-		if err != nil {
-			return err
-		}
-		return errors.Join(onMachines(ctx, c, j.Submission("", ""), r), c.Close())
-	})
+	return []row{r}, m.inTurn(
+		func() error { return onOneMachine(ctx, one, s, addDuration(r, "one")) },
+		func() error { return onEightMachines(ctx, eight.Submission("", ""), s, addDuration(r, "eight")) })
 }
 
-func onMachines(ctx context.Context, c *local.Cluster, s client.Submission, r row) error {
-	if err := errors.Join(upload(ctx, c, s), coldWorkers(ctx, c)); err != nil {
-		return err
+// openSimulated opens the data and the weights of a fine-tuning job for simulated machines.
+func (m *machine) openSimulated(ctx context.Context, settings ...string) (source.Job, error) {
+	f, err := m.tuning(append(settings, simulated)...)
+	if err != nil {
+		return source.Job{}, err
 	}
-	status, err := submit(ctx, c.Client(), s)
+	return source.Opener{}.Job(ctx, f)
+}
+
+// onOneMachine trains a job in this process, as a simulated machine.
+func onOneMachine(ctx context.Context, f job.File, s failpoint.Speed, follow follower) error {
+	return errors.Join(failpoint.Arm(s.Value()), inProcess(ctx, f, follow), failpoint.Arm(""))
+}
+
+// onEightMachines trains a job on a new cluster of simulated machines, which has its data.
+func onEightMachines(ctx context.Context, j client.Submission, s failpoint.Speed, follow follower) (err error) {
+	c, err := startMachines(ctx, func(string) []string { return []string{failpoint.Variable + "=" + s.Value()} })
 	if err != nil {
 		return err
 	}
-	return addDuration(ctx, c.Client(), status.Job, r, "eight")
+	defer func() { err = errors.Join(err, c.Close()) }()
+	if err := errors.Join(upload(ctx, c, j), coldWorkers(ctx, c)); err != nil {
+		return err
+	}
+	status, err := submit(ctx, c.Client(), j)
+	if err != nil {
+		return err
+	}
+	return follow(ctx, c.Client(), status.Job)
 }
 
-// addDuration waits for a job, and adds the time from its submission to its end to a figure.
-func addDuration(ctx context.Context, c *client.Client, id string, r row, figure string) error {
-	s, err := finished(ctx, c, id)
-	if err == nil {
-		r.add(figure, time.Duration(s.EndedUnixNanos-s.SubmittedUnixNanos).Seconds())
+// addDuration adds the time from a job's submission to its end to a figure.
+func addDuration(r row, figure string) follower {
+	return func(ctx context.Context, c *client.Client, id string) error {
+		s, err := finished(ctx, c, id)
+		if err == nil {
+			r.add(figure, time.Duration(s.EndedUnixNanos-s.SubmittedUnixNanos).Seconds())
+		}
+		return err
 	}
-	return err
 }
 
 // inProcess trains a job as `coordinator train` does, and meanwhile calls see. It stops the job
 // once see returns.
-func inProcess(ctx context.Context, f job.File, see func(ctx context.Context, c *client.Client, id string) error) error {
+func inProcess(ctx context.Context, f job.File, see follower) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var seen error

@@ -1,6 +1,8 @@
 package failpoint
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -13,20 +15,41 @@ type Speed struct{ Forward, Training, Teacher time.Duration }
 
 var speed atomic.Pointer[Speed]
 
-// armSpeed reports whether the value is a Speed.
-func armSpeed(value string) bool {
-	parts := strings.Split(value, ":")
-	if len(parts) < 3 || len(parts) > 4 || parts[0] != "speed" {
-		return false
+const speedPrefix = "speed:"
+
+var errSpeed = errors.New("want the times of an example's forward pass and of its training, such as 8ms:25ms")
+
+// Set reads two or three times with colons between them.
+func (s *Speed) Set(text string) error {
+	parts := strings.Split(text, ":")
+	if len(parts) < 2 || len(parts) > 3 {
+		return errSpeed
 	}
 	var times [3]time.Duration
-	for i, part := range parts[1:] {
+	for i, part := range parts {
 		var err error
 		if times[i], err = time.ParseDuration(part); err != nil {
-			return false
+			return errSpeed
 		}
 	}
-	speed.Store(&Speed{times[0], times[1], times[2]})
+	*s = Speed{times[0], times[1], times[2]}
+	return nil
+}
+
+// String writes the Speed as Set reads it.
+func (s Speed) String() string { return fmt.Sprintf("%v:%v:%v", s.Forward, s.Training, s.Teacher) }
+
+// Value returns the value of Variable that arms the Speed.
+func (s Speed) Value() string { return speedPrefix + s.String() }
+
+// armSpeed reports whether the value is a Speed.
+func armSpeed(value string) bool {
+	var s Speed
+	text, is := strings.CutPrefix(value, speedPrefix)
+	if !is || s.Set(text) != nil {
+		return false
+	}
+	speed.Store(&s)
 	return true
 }
 
