@@ -66,7 +66,7 @@ func (w *Worker) work(a *assignment, c Compute) {
 	defer a.poolLock.release()
 	w.onPool(a, func() {
 		a.computer.StopAt(c.Stop)
-		a.computer.SimulateFor(c.EvenShare)
+		a.computer.Simulate(c.EvenShare, c.Late)
 		a.forgetIf(c.Differed)
 		a.computer.SetShare(c.Share)
 		a.computer.Schedule(c.Step, c.Nodes)

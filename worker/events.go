@@ -123,6 +123,8 @@ type (
 		Differed    int  // changes whenever what was computed from earlier states is suspect
 		Answers     bool // the step is an evaluation, and its results have the answers as Data
 		EvenShare   int  // see api.Plan
+
+		Late time.Duration // set by the shell: see Worker.decideTimed
 	}
 	// Extract takes one turn of the pass in which the job's workers share the features of a stage's
 	// frozen layers. The machine does not change the state before Idle.

@@ -370,7 +370,7 @@ func (w *Worker) step(ev Event) {
 	if row {
 		failpoint.Pass(failpoint.WorkerBeforeApply)
 	}
-	actions := w.decide(ev)
+	actions := w.decideTimed(ev)
 	if row {
 		failpoint.Pass(failpoint.WorkerAfterApply)
 	}

@@ -30,6 +30,7 @@ import (
 // buffers.
 type Computer struct {
 	job  *state.Job
+	net  *nn.Net // the whole network
 	form *gradient.Form
 	pass *nn.Pass
 	feed *feed
@@ -53,13 +54,13 @@ type Computer struct {
 	features    []float32  // of the block that is computed
 	labels      []int32
 
-	scheduled int         // micro-batches in the schedule
-	halves    [][]float32 // right halves of sums that are rounded, or of a round
-	unitCuts  []int
+	halves   [][]float32 // right halves of sums that are rounded, or of a round
+	unitCuts []int
 
-	layout    []gradient.Tensor // of the whole network
-	replica   *optim.Replica    // of the stage; nil until a round needs it
-	evenShare int               // see SimulateFor
+	layout  []gradient.Tensor // of the whole network
+	replica *optim.Replica    // of the stage; nil until a round needs it
+
+	simulation simulation
 }
 
 // New returns a Computer for a job's nodes. It needs exclusive use of pool
@@ -80,6 +81,7 @@ func New(ctx context.Context, j *state.Job, net *nn.Net, set *core.Set, lazy *co
 	c := assemble(j, net, set, inputs, pool)
 	c.feed.job, c.feed.lazy = j.ID, lazy
 	if j.Recipe.Simulated() > 0 && failpoint.Speeds() != (failpoint.Speed{}) {
+		c.simulation.clock.onAllCores()
 		if err := c.feed.simulateSpeeds(ctx); err != nil {
 			return nil, err
 		}
@@ -97,7 +99,7 @@ func New(ctx context.Context, j *state.Job, net *nn.Net, set *core.Set, lazy *co
 }
 
 func assemble(j *state.Job, net *nn.Net, set *core.Set, inputs *core.Preparation, pool *kernels.Pool) *Computer {
-	c := &Computer{job: j, layout: net.Layout(), form: j.Recipe.Form(net.Layout()), pass: net.NewPass(pool), feed: newFeed(j.Recipe, set, inputs, pool)}
+	c := &Computer{job: j, net: net, layout: net.Layout(), form: j.Recipe.Form(net.Layout()), pass: net.NewPass(pool), feed: newFeed(j.Recipe, set, inputs, pool)}
 	c.answers, c.scored = answers{form: j.Recipe.Data.Answers(), manifest: &set.Manifest}, c.answers.put
 	return c
 }
@@ -122,11 +124,11 @@ func (c *Computer) LimitEvaluation(examples int) {
 func (c *Computer) Schedule(t int, nodes []tree.Node) {
 	c.enter(t)
 	if c.sleeps() {
-		c.scheduled = 0
+		microBatches := 0
 		for _, n := range nodes {
-			c.scheduled += n.High - n.Low
+			microBatches += n.High - n.Low
 		}
-		c.scheduled = cmp.Or(c.evenShare, c.scheduled)
+		c.simulation.scheduled = cmp.Or(c.simulation.evenShare, microBatches)
 		return
 	}
 	c.feed.follow(t, nodes, c.pass.Piece())
@@ -164,9 +166,9 @@ func (c *Computer) Node(params []float32, t int, n tree.Node, grad []float32, fi
 	case c.job.Sequence.At(t).Blank:
 		return digest.Sums{Examples: state.Examples(c.job.Sequence, t, n.Low, n.High)}
 	case c.sleeps():
-		return c.simulated(t, n, grad)
+		return c.simulated(t, n, grad, final)
 	case c.feed.onlyFetches && c.feed.cutAt(t).Operators == 0:
-		return c.atSpeed(t, n, grad)
+		return c.atSpeed(t, n, grad, final)
 	case c.job.Sequence.At(t).Evaluation:
 		failpoint.PassIn(c.job.ID, failpoint.Evaluate)
 		return digest.Sums(c.evaluate(params, t, n, grad))
@@ -176,7 +178,7 @@ func (c *Computer) Node(params []float32, t int, n tree.Node, grad []float32, fi
 		return c.round(params, t, n, grad, 0)
 	}
 	if c.job.Recipe.BFloat16() {
-		return c.rounded(params, t, n, grad, final)
+		return c.rounded(c.pass.Gradient, params, t, n, grad, final)
 	}
 	b := c.batch(t, n)
 	c.toFeatures(params, &b)

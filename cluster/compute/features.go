@@ -146,7 +146,7 @@ func (c *Computer) toFeatures(params []float32, b *nn.Batch) {
 func (c *Computer) forward(views nn.Views, params []float32, training bool, b nn.Batch, cuts []nn.Cut, see func(cut, example, view int, values []float32)) {
 	c.forwarded += len(b.Labels) * views.Len()
 	if c.feed.onlyFetches {
-		forwardAtSpeed(views, b, cuts, see)
+		c.forwardAtSpeed(views, b, cuts, see)
 	} else {
 		c.pass.Viewer(views).Features(params, training, b, cuts, see)
 	}

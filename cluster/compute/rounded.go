@@ -17,8 +17,8 @@ import (
 // The recipe says how many micro-batches a unit has. Rounding happens outside of
 // the kernels, which costs one pass over the weights for each unit. Statistics of
 // batch normalisation are not rounded: a chunk's head repeats them exactly.
-func (c *Computer) rounded(params []float32, t int, n tree.Node, grad []float32, final func(from int)) digest.Sums {
-	r := rounding{c: c, params: params, batch: c.batch(t, n), low: n.Low, grad: grad, final: final}
+func (c *Computer) rounded(pass trainingPass, params []float32, t int, n tree.Node, grad []float32, final func(from int)) digest.Sums {
+	r := rounding{c: c, pass: pass, params: params, batch: c.batch(t, n), low: n.Low, grad: grad, final: final}
 	r.cuts = append(r.cuts, r.batch.Cuts...)
 	if r.empty(n) {
 		return digest.Sums{}
@@ -27,9 +27,13 @@ func (c *Computer) rounded(params []float32, t int, n tree.Node, grad []float32,
 	return r.sum(n, grad, nil, 0)
 }
 
+// A trainingPass is nn.Pass.Gradient, or its simulation.
+type trainingPass func(params []float32, b nn.Batch, grad []float32) nn.Sums
+
 // rounding is the computation of one node.
 type rounding struct {
 	c      *Computer
+	pass   trainingPass
 	params []float32
 	batch  nn.Batch // all of the node's examples
 	low    int      // the node's first micro-batch
@@ -95,7 +99,7 @@ func (r *rounding) unit(n tree.Node, dst []float32, lefts [][]float32) digest.Su
 			}
 		}
 	}
-	sums := r.c.pass.Gradient(r.params, b, dst)
+	sums := r.pass(r.params, b, dst)
 	r.join(dst[:joined], 0, lefts, low)
 	return digest.Sums(sums)
 }

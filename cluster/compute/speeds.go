@@ -54,9 +54,9 @@ func (f *feed) fetchInputs(step job.Step, indices []int, labels []int32) {
 }
 
 // forwardAtSpeed replaces nn.Viewer.Features. The features are zeros.
-func forwardAtSpeed(views nn.Views, b nn.Batch, cuts []nn.Cut, see func(cut, example, view int, values []float32)) {
+func (c *Computer) forwardAtSpeed(views nn.Views, b nn.Batch, cuts []nn.Cut, see func(cut, example, view int, values []float32)) {
 	b.Ready(b.First, b.First+len(b.Labels))
-	time.Sleep(failpoint.Speeds().Forward * time.Duration(len(b.Labels)*views.Len()))
+	c.sleepFor(len(b.Labels)*views.Len(), failpoint.Speeds().Forward)
 	for at, cut := range cuts {
 		zeros := make([]float32, cut.Shape.Len())
 		for k := range len(b.Labels) * views.Len() {
@@ -65,16 +65,42 @@ func forwardAtSpeed(views nn.Views, b nn.Batch, cuts []nn.Cut, see func(cut, exa
 	}
 }
 
-// atSpeed replaces Node for a step without frozen layers. The gradient is zeros.
-func (c *Computer) atSpeed(t int, n tree.Node, grad []float32) digest.Sums {
-	examples, each := state.Examples(c.job.Sequence, t, n.Low, n.High), failpoint.Speeds().Training
-	if c.job.Sequence.At(t).Evaluation {
-		each = failpoint.Speeds().Forward * time.Duration(c.job.Recipe.Views(t).Len())
+// sleepFor simulates a pass of some images that releases no gradient early.
+func (c *Computer) sleepFor(images int, each time.Duration) {
+	defer c.simulation.clock.start(nil)()
+	c.simulation.clock.sleep(each * time.Duration(images))
+}
+
+// passAtSpeed replaces nn.Pass.Gradient.
+func (c *Computer) passAtSpeed(_ []float32, b nn.Batch, grad []float32) nn.Sums {
+	examples := len(b.Labels)
+	if examples > 0 {
+		b.Ready(b.First, b.First+examples)
 	}
+	defer c.simulation.clock.start(grad)()
+	c.sleepThroughPass(failpoint.Speeds().Training*time.Duration(examples), examples, b.Final)
+	return nn.Sums{Examples: examples}
+}
+
+// atSpeed replaces Node for a step without frozen layers. The gradient is zeros.
+func (c *Computer) atSpeed(t int, n tree.Node, grad []float32, final func(from int)) digest.Sums {
+	r, each := c.job.Recipe, failpoint.Speeds().Training
+	switch {
+	case c.job.Sequence.At(t).Evaluation:
+		each = failpoint.Speeds().Forward * time.Duration(r.Views(t).Len())
+	case r.Local():
+	case r.BFloat16():
+		return c.rounded(c.passAtSpeed, nil, t, n, grad, final)
+	default:
+		b := c.batch(t, n)
+		b.Final = final
+		return digest.Sums(c.passAtSpeed(nil, b, grad))
+	}
+	examples := state.Examples(c.job.Sequence, t, n.Low, n.High)
 	for left := examples; left > 0 && !c.abandoned(); {
 		p := c.feed.take()
 		c.feed.ready(p, 0, len(p.labels))
-		time.Sleep(each * time.Duration(len(p.labels)))
+		c.sleepFor(len(p.labels), each)
 		left -= len(p.labels)
 	}
 	clear(grad)

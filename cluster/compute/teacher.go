@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"convoy/cluster/teacher"
 	"convoy/data/core"
@@ -60,7 +59,7 @@ func (c *Computer) ask(indices []int, see func(index int, e example)) {
 	for _, index := range indices {
 		keep(index, f.fetch(core.Train, index), make(teacher.Answer, c.job.Recipe.Data.Classes+1))
 	}
-	time.Sleep(failpoint.Speeds().Teacher * time.Duration(len(indices)))
+	c.sleepFor(len(indices), failpoint.Speeds().Teacher)
 }
 
 // teacherShelf returns nil unless the teacher's answers are cached.

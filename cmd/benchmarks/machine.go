@@ -50,7 +50,7 @@ type machine struct {
 	runs       string
 	programs   string
 	given      failpoint.Speed // of simulated machines; zero: it is measured
-	others     []float64 // cores that other processes used, for each call of the current subject
+	others     []float64       // cores that other processes used, for each call of the current subject
 }
 
 // inTurn calls each function m.turns times, in turn with the others.

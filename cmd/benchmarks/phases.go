@@ -12,11 +12,11 @@ import (
 
 // The phases of a fine-tuning job.
 const (
-	phaseStart  = "start"        // until the coordinators have the initial state
-	phaseState  = "state"        // until the first features are done, for which a worker needs the state
-	phaseFrozen = "frozen pass"  // until the end of the first step
-	phaseHead   = "head"         // the other steps before the last stage
-	phaseAll    = "all layers"   // steps of the last stage
+	phaseStart  = "start"         // until the coordinators have the initial state
+	phaseState  = "state"         // until the first features are done, for which a worker needs the state
+	phaseFrozen = "frozen pass"   // until the end of the first step
+	phaseHead   = "head"          // the other steps before the last stage
+	phaseAll    = "all layers"    // steps of the last stage
 	phaseFewer  = "fewer workers" // the same, if fewer workers than before computed them
 	phaseTests  = "tests"
 	phaseEnd    = "end" // from the last step until its checkpoint is recorded
