@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"net"
@@ -21,6 +22,7 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/bus"
+	"convoy/cluster/swarm"
 	"convoy/internal/test/patience"
 	"convoy/ps"
 	"convoy/ps/control"
@@ -84,6 +86,10 @@ func (g *fakeGroup) submits() (n int) {
 		}
 	}
 	return n
+}
+
+func (*fake) StateSwarm(context.Context, string) (*swarm.Swarm, error) {
+	return nil, errors.ErrUnsupported
 }
 
 func (f *fake) Run(ctx context.Context) error { <-ctx.Done(); return nil }

@@ -7,6 +7,7 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/resolve"
+	"convoy/cluster/swarm"
 	"convoy/internal/system/host"
 	"convoy/models"
 	"convoy/ps"
@@ -51,6 +52,8 @@ type replica interface {
 	RemoveMember(ctx context.Context, id string) error
 	TransferLeadership(ctx context.Context, id string) error
 	Rows(job string, from uint64) iter.Seq2[*api.LedgerRow, error]
+	// StateSwarm returns the swarm of a job's current state, which lasts until ctx ends.
+	StateSwarm(ctx context.Context, job string) (*swarm.Swarm, error)
 	// Checkpoint returns the newest recorded checkpoint whose file is here.
 	Checkpoint(job string) (path string, record *api.CheckpointRecord, ok bool)
 	// RepairCheckpoint fetches a recorded checkpoint from another replica.

@@ -94,6 +94,7 @@ var permits = map[string]permit{
 	api.Examples_FetchExamples_FullMethodName: {roles: machines},
 	api.Places_FindSet_FullMethodName:         {roles: machines},
 	api.Features_ShareFeatures_FullMethodName: {roles: machines},
+	api.Swarms_JoinSwarm_FullMethodName:       {roles: machines},
 	api.Replicas_FetchState_FullMethodName:    {roles: machines},
 
 	api.Replicas_Acknowledge_FullMethodName: {},

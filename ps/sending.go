@@ -17,8 +17,8 @@ const largeState = 8 << 20
 
 var errBusy = errors.New("it is sending a state to another process")
 
-// sending bounds the copies of states that are on their way to other processes. Each receiver
-// gets a copy of its own, and all workers of a job ask at the same moment.
+// sending bounds the copies of states that are on their way to other processes. Each wave has
+// one, and so has each receiver of FetchState.
 type sending struct {
 	bytes int64
 	free  *semaphore.Weighted

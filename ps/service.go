@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
+	"convoy/cluster/metrics"
 	"convoy/cluster/state"
 	"convoy/internal/lists"
 	"convoy/ps/control"
@@ -36,6 +37,7 @@ type service struct {
 	journal      *journal
 	completeness *completeness
 	sending      sending
+	waves        waves
 	arrival      *arrival
 	neighbours   *neighbours
 	readiness    *readiness
@@ -103,7 +105,8 @@ func (s *service) FetchGradient(req *api.FetchGradientRequest, out grpc.ServerSt
 	return g.Send(out.Send)
 }
 
-// FetchState sends a consistent copy of the state.
+// FetchState sends a consistent copy of the state. Workers get a large one from StateSwarm, unless they
+// are of an earlier release.
 func (s *service) FetchState(req *api.FetchStateRequest, out grpc.ServerStreamingServer[api.StatePiece]) error {
 	done, err := s.roomForState(out.Context(), req)
 	if errors.Is(err, errBusy) {
@@ -114,18 +117,13 @@ func (s *service) FetchState(req *api.FetchStateRequest, out grpc.ServerStreamin
 	}
 	defer done()
 	var snapshot func() *state.Copy
-	err = s.loop.call(out.Context(), func() {
-		if k := s.jobs.find(req.Job).keeper(); k != nil {
-			snapshot = k.Snapshot()
-		}
+	if err := s.withKeeper(out.Context(), req.Job, func(k *state.Keeper) { snapshot = k.Snapshot() }); err != nil {
+		return err
+	}
+	return snapshot().Send(func(piece *api.StatePiece) error {
+		s.cfg.Metrics.Sent(metrics.State, len(piece.Data))
+		return out.Send(piece)
 	})
-	if err != nil {
-		return status.Error(codes.Unavailable, err.Error())
-	}
-	if snapshot == nil {
-		return status.Errorf(codes.FailedPrecondition, "replica %s holds no state of job %s: ask another one", s.cfg.ID, req.Job)
-	}
-	return snapshot().Send(out.Send)
 }
 
 // Acknowledge takes a receipt that the bus could not carry.

@@ -13,42 +13,55 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cluster/state"
+	"convoy/cluster/swarm"
 	"convoy/internal/system/sleep"
 	"convoy/models"
 	"convoy/optim"
 )
 
-// All workers of a job ask for its state at the same moment. For up to queueLimit each looks for a
-// replica that is not sending one. So all replicas' links are used, and the first workers can begin
-// early. The limit keeps a receiver with a slow link from holding up the others.
+// Without a swarm, all workers of a job ask for a copy of its state at the same moment. For up to queueLimit
+// each looks for a replica that is not sending one. So all replicas' links are used, and the first workers
+// can begin early. The limit keeps a receiver with a slow link from holding up the others.
 const (
 	queueLimit = 2 * time.Second
 	queuePause = 20 * time.Millisecond
 )
 
+// fetchState posts a FetchedState, or returns one.
 func (w *Worker) fetchState(ctx context.Context, id string, a *assignment) Event {
 	if a == nil {
 		return FetchedState{Job: id, Err: errors.New("the job is not joined")}
 	}
 	blank := func() *optim.State { return models.ZerosOf(a.net, a.job.Recipe) }
-	got, err := queue(ctx, w.cfg.Replicas, func(ctx context.Context, from api.ReplicasClient, unlessBusy bool) (*state.Copy, error) {
+	var loan *swarm.Loan
+	got, err := queue(ctx, w.cfg.Replicas, func(ctx context.Context, from grpc.ClientConnInterface, unlessBusy bool) (got *state.Copy, err error) {
 		if err := cmp.Or(a.ctx.Err(), a.gradients.settle()); err != nil {
 			return nil, err
 		}
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(a.ctx, cancel)()
-		return state.FetchState(ctx, from, &api.FetchStateRequest{Job: id, UnlessBusy: unlessBusy}, blank)
+		if w.swarms(4 * int64(a.net.NumParams())) {
+			got, loan, err = state.FetchPieces(ctx, w.peer, from, w.wanted(id), blank)
+			if status.Code(err) != codes.Unimplemented {
+				return got, err
+			}
+		}
+		return state.FetchState(ctx, api.NewReplicasClient(from), &api.FetchStateRequest{Job: id, UnlessBusy: unlessBusy}, blank)
 	})
-	return FetchedState{Job: id, Copy: got, Err: err}
+	w.call(func() { // from here on, readState gives the pieces
+		loan.End()
+		w.step(FetchedState{Job: id, Copy: got, Err: err})
+	})
+	return nil
 }
 
 // queue asks the replicas until one gives a state, or until all fail for other reasons than being busy.
-func queue(ctx context.Context, replicas func() []grpc.ClientConnInterface, fetch func(_ context.Context, _ api.ReplicasClient, unlessBusy bool) (*state.Copy, error)) (*state.Copy, error) {
+func queue(ctx context.Context, replicas func() []grpc.ClientConnInterface, fetch func(_ context.Context, _ grpc.ClientConnInterface, unlessBusy bool) (*state.Copy, error)) (*state.Copy, error) {
 	for begun := time.Now(); ; sleep.For(ctx, queuePause) {
 		patient, busy := time.Since(begun) < queueLimit, false
 		got, err := client.Ask(ctx, replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*state.Copy, error) {
-			got, err := fetch(ctx, api.NewReplicasClient(conn), patient)
+			got, err := fetch(ctx, conn, patient)
 			busy = busy || status.Code(err) == codes.ResourceExhausted
 			return got, err
 		})

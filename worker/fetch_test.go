@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"convoy/api"
 	"convoy/cluster/state"
 )
 
@@ -30,7 +29,7 @@ func TestQueueForAState(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			begun := time.Now()
 			replicas := func() []grpc.ClientConnInterface { return make([]grpc.ClientConnInterface, 3) }
-			got, err := queue(t.Context(), replicas, func(_ context.Context, _ api.ReplicasClient, unlessBusy bool) (*state.Copy, error) {
+			got, err := queue(t.Context(), replicas, func(_ context.Context, _ grpc.ClientConnInterface, unlessBusy bool) (*state.Copy, error) {
 				if unlessBusy && time.Since(begun) < c.lasts {
 					return nil, fmt.Errorf("fetch the state: %w", status.Error(c.refusal, c.name))
 				}

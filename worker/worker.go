@@ -29,6 +29,7 @@ import (
 	"convoy/cluster/metrics"
 	"convoy/cluster/place"
 	"convoy/cluster/state"
+	"convoy/cluster/swarm"
 	"convoy/data/core"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/coalesce"
@@ -70,7 +71,7 @@ type Config struct {
 	Beside  int
 	Carrier bus.Carrier
 	// Listen is the host:port for direct connections, over which workers all-reduce large
-	// gradients. If it is empty, the leader sums them. Advertise is the host:port at which
+	// gradients and pass states on. If it is empty, the leader sums them. Advertise is the host:port at which
 	// others reach it; empty: the listener's.
 	Listen, Advertise string
 	Keys              *keys.Ring // for direct connections; nil means no TLS
@@ -113,6 +114,7 @@ type Worker struct {
 	cfg      Config
 	machine  *Machine
 	mesh     *mesh.Mesh
+	peer     *swarm.Peer
 	gate     *Gate
 	locating locating
 	pool     *kernels.Pool
@@ -155,7 +157,8 @@ func New(cfg Config) (*Worker, error) {
 	if w.allowed, err = place.Allow(cfg.Places...); err != nil {
 		return nil, err
 	}
-	if w.mesh, err = mesh.Open(mesh.Options{Name: bus.WorkerIn(cfg.Cluster, cfg.ID), Listen: cfg.Listen, Receive: w.receive, Keys: cfg.Keys, Log: cfg.Log}); err != nil {
+	w.peer = w.newPeer()
+	if w.mesh, err = mesh.Open(mesh.Options{Name: bus.WorkerIn(cfg.Cluster, cfg.ID), Listen: cfg.Listen, Receive: w.receive, Answer: w.peer.Answer, Keys: cfg.Keys, Log: cfg.Log}); err != nil {
 		return nil, err
 	}
 	bus.Show(cfg.Carrier, &cfg.Metrics.Process, w.mesh)

@@ -24,6 +24,12 @@ const (
 	Manifest   = "manifest"
 )
 
+// The values of the label "what" of convoy_sent_bytes_total, besides State.
+const (
+	Features = "features"
+	Teacher  = "teacher"
+)
+
 // Process has the metrics that all processes share.
 type Process struct {
 	registry *prometheus.Registry
@@ -69,7 +75,7 @@ func (p *Process) RefusedMessage(kind, reason string) {
 // Replica has a coordinator's metrics.
 type Replica struct {
 	Process
-	calls *prometheus.CounterVec
+	calls, sent *prometheus.CounterVec
 
 	// Lag is the number of steps held here that are not committed, of the job with the most.
 	Lag prometheus.Gauge
@@ -95,6 +101,7 @@ func NewReplica() *Replica {
 		Delivered:     events.WithLabelValues("delivered"),
 		Abandoned:     events.WithLabelValues("abandoned"),
 		calls:         vector("convoy_refused_total", "Calls that were refused for what they say.", "method", "reason"),
+		sent:          vector("convoy_sent_bytes_total", "Bytes of states, features and teachers sent from here.", "what"),
 		Lag:           gauge("convoy_commit_lag_steps", "Steps held here that are not committed."),
 		Planned:       gauge("convoy_workers_planned", "Workers in the standing plans, on the leader."),
 		Active:        gauge("convoy_jobs_active", "Jobs whose states are kept here."),
@@ -105,12 +112,15 @@ func NewReplica() *Replica {
 			Name: "convoy_checkpoint_seconds", Help: "Time until a checkpoint is durable.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 		}),
 	}
-	r.registry.MustRegister(events, r.calls, r.Lag, r.Planned, r.Active, r.Queued, r.Leads, r.LeaderChanges, r.CheckpointSeconds)
+	r.registry.MustRegister(events, r.calls, r.sent, r.Lag, r.Planned, r.Active, r.Queued, r.Leads, r.LeaderChanges, r.CheckpointSeconds)
 	return r
 }
 
 // Refused counts a rejected call. method and reason must come from fixed lists.
 func (r *Replica) Refused(method, reason string) { r.calls.WithLabelValues(method, reason).Inc() }
+
+// Sent counts bytes that many processes need, and that this coordinator has sent.
+func (r *Replica) Sent(what string, bytes int) { r.sent.WithLabelValues(what).Add(float64(bytes)) }
 
 // Worker has a worker's metrics.
 type Worker struct {
@@ -128,6 +138,9 @@ type Worker struct {
 	DataBytes prometheus.Counter
 	// Features counts the images that it has passed through frozen first layers.
 	Features prometheus.Counter
+	// PassedOn counts the bytes of pieces that it has sent to other workers, and WrongPieces the pieces
+	// of others that had another digest.
+	PassedOn, WrongPieces prometheus.Counter
 }
 
 // NewWorker returns a worker's metrics, all 0.
@@ -142,7 +155,10 @@ func NewWorker() *Worker {
 		Joins:     counter("convoy_worker_joins_total", "Jobs joined."),
 		DataBytes: counter("convoy_worker_data_bytes_total", "Bytes of data sets downloaded."),
 		Features:  counter("convoy_worker_features_total", "Images passed through frozen first layers or a teacher here."),
+
+		PassedOn:    counter("convoy_worker_passed_on_bytes_total", "Bytes of states, features and teachers sent to other workers."),
+		WrongPieces: counter("convoy_worker_wrong_pieces_total", "Pieces from other workers that had a wrong digest."),
 	}
-	w.registry.MustRegister(seconds, w.Steps, w.Images, w.Joins, w.DataBytes, w.Features)
+	w.registry.MustRegister(seconds, w.Steps, w.Images, w.Joins, w.DataBytes, w.Features, w.PassedOn, w.WrongPieces)
 	return w
 }

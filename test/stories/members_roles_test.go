@@ -27,7 +27,7 @@ import (
 
 // The calls that each role may make, apart from the table that the coordinators use.
 const (
-	workerCalls = "Status Held Machine Refresh FetchGradient FetchState FetchManifest FetchShard FetchExamples FindSet ShareFeatures"
+	workerCalls = "Status Held Machine Refresh FetchGradient FetchState FetchManifest FetchShard FetchExamples FindSet ShareFeatures JoinSwarm"
 	userCalls   = "Status Held Machine Refresh FetchShard Submit SubmitSweep List Watch Logs Rows Sweep WatchSweep ListSweeps Cluster MissingShards PutShard KnownImages PutPatch PlaceSet Usage CreatePersonalToken"
 	ownerCalls  = userCalls + " Cancel Pause Resume Label Model CancelSweep DeleteJobs FetchCheckpoint FetchManifest PutNames FetchNames HeldOut"
 	adminCalls  = ownerCalls + " AddReplica RemoveReplica TransferLeader DeleteData Retain Revoke Backup EnableTokens CreateToken ListTokens RevokeTokens Evict"
