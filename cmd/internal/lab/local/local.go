@@ -49,6 +49,8 @@ type Options struct {
 	// LimitLinks and Traffic. This needs root on Linux. Each coordinator then runs a NATS
 	// server, which its share of the workers uses. It excludes Links.
 	Hosts bool
+	// LinkOf, if not nil, describes the link of the named process from its start on. It needs Hosts.
+	LinkOf func(name string) hosts.Link
 	// Delay is the time that a packet takes from one host to another. It needs Hosts.
 	Delay time.Duration
 
@@ -199,7 +201,7 @@ func (c *Cluster) AddWorker() (string, error) {
 	c.workers = append(c.workers, id)
 	c.mu.Unlock()
 	if c.network != nil {
-		if _, err := c.network.Add(id); err != nil {
+		if _, err := c.addHost(id); err != nil {
 			return "", err
 		}
 	}

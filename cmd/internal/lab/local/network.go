@@ -19,7 +19,7 @@ func (c *Cluster) assignHosts() (err error) {
 		return err
 	}
 	for _, id := range c.replicas {
-		ip, err := c.network.Add(id)
+		ip, err := c.addHost(id)
 		if err != nil {
 			return err
 		}
@@ -27,6 +27,15 @@ func (c *Cluster) assignHosts() (err error) {
 		c.addresses[id] = addresses{host: ip, own: grpc, known: grpc, nats: net.JoinHostPort(ip, natsPort)}
 	}
 	return nil
+}
+
+// addHost makes the host of a process, and returns its IP address.
+func (c *Cluster) addHost(name string) (string, error) {
+	ip, err := c.network.Add(name)
+	if err == nil && c.o.LinkOf != nil {
+		err = c.network.Shape(name, c.o.LinkOf(name))
+	}
+	return ip, err
 }
 
 // onHost calls start, which starts the named process, so that it runs on its host.
@@ -47,8 +56,8 @@ func (c *Cluster) NATSOf(worker string) string {
 var errNoHosts = errors.New("the processes of this cluster have no network links of their own: start it with Options.Hosts")
 
 // LimitLinks caps the bandwidth of each coordinator's and worker's link at rate, in
-// each direction. loss is the packet loss, from 0 to 1.
-func (c *Cluster) LimitLinks(rate hosts.Rate, loss float64) error {
+// each direction. loss is the packet loss, from 0 to 1. The first workers get ofWorkers instead.
+func (c *Cluster) LimitLinks(rate hosts.Rate, loss float64, ofWorkers ...hosts.Rate) error {
 	if c.network == nil {
 		return errNoHosts
 	}
@@ -57,7 +66,11 @@ func (c *Cluster) LimitLinks(rate hosts.Rate, loss float64) error {
 			return err
 		}
 	}
-	return c.network.Limit(rate)
+	err, workers := c.network.Limit(rate), c.Workers()
+	for i, own := range ofWorkers[:min(len(ofWorkers), len(workers))] {
+		err = errors.Join(err, c.network.Shape(workers[i], hosts.Link{Up: own, Down: own}))
+	}
+	return err
 }
 
 // Traffic returns what each coordinator and worker has sent and received over its link.

@@ -117,7 +117,7 @@ func (w *sampler) stepEnded(ctx context.Context, now sample) (err error) {
 	case w.start.steps == 0:
 		w.start = now
 		if w.o.Link > 0 { // all have the data set, which is not measured
-			return w.local.LimitLinks(w.o.Link, w.o.Loss/100)
+			return w.local.LimitLinks(w.o.Link, w.o.Loss/100, w.o.WorkerLinks...)
 		}
 		return nil
 	case !warm(now.steps-w.start.steps, now.at.Sub(w.start.at)), n > 0 && now.at.Sub(w.samples[n-1].at) < w.o.Time/parts:

@@ -73,6 +73,14 @@ type Result struct {
 	Disturbances []string `json:"disturbances,omitempty"`
 	Verdict      string   `json:"verdict"`
 	Problem      string   `json:"problem,omitempty"` // why points are missing
+	// WorkerLinks are those of the first workers, if links differ. All other processes have Link.
+	WorkerLinks []WorkerLink `json:"worker_links,omitempty"`
+}
+
+// WorkerLink is the rate of one worker's network link.
+type WorkerLink struct {
+	Worker string `json:"worker"`
+	Link   string `json:"link"`
 }
 
 // compare computes speed-up and efficiency, and compares the digests.

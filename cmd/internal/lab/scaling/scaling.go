@@ -58,10 +58,12 @@ type Options struct {
 	Simulate time.Duration
 	// Link, if not 0, gives each coordinator and worker a network link of its own with this
 	// bandwidth. It needs root on Linux.
-	Link   hosts.Rate
-	Loss   float64       // percent of the packets that are lost, with Link
-	Delay  time.Duration // of a packet from one process to another, with Link
-	Worker string        // path of the worker's binary; empty: see local.FindWorker
+	Link hosts.Rate
+	// WorkerLinks are the bandwidths of the first workers, in place of Link.
+	WorkerLinks hosts.Rates
+	Loss        float64       // percent of the packets that are lost, with Link
+	Delay       time.Duration // of a packet from one process to another, with Link
+	Worker      string        // path of the worker's binary; empty: see local.FindWorker
 }
 
 // most is how many workers a point may start.
@@ -123,6 +125,8 @@ func (o Options) CheckClusters() error {
 		return fmt.Errorf("a delay of %v: want 1ms to %v, or 0 for none", o.Delay, longestDelay)
 	case o.Delay > 0 && o.Link == 0:
 		return errors.New("only limited links delay packets: add --link-rate, such as --link-rate 100mbit")
+	case len(o.WorkerLinks) > slices.Max(o.Workers):
+		return fmt.Errorf("--link-rate has a rate for each of %d workers, and the largest cluster has %d: add --workers %[1]d, or give fewer rates", len(o.WorkerLinks), slices.Max(o.Workers))
 	case o.Time < time.Second || o.Time > time.Hour:
 		return fmt.Errorf("a measurement of %v: want 1 s to 1 h", o.Time)
 	}
@@ -172,7 +176,7 @@ func Run(ctx context.Context, o Options, see func(Point)) (Result, error) {
 func (o Options) emptyResult() Result {
 	r := Result{
 		Model: o.Model, Mode: o.Mode, Threads: o.Threads, SimulateMS: int(o.simulated() / time.Millisecond), Link: o.Link.String(),
-		Loss: o.Loss, Delay: o.Delay.Seconds(), CPUs: runtime.NumCPU(), Warnings: o.Warnings(),
+		WorkerLinks: o.workerLinks(), Loss: o.Loss, Delay: o.Delay.Seconds(), CPUs: runtime.NumCPU(), Warnings: o.Warnings(),
 	}
 	if s := o.Subject; s != nil {
 		if r.Model, r.Data = s.File.Model, s.Set.Manifest.Name; r.Model == job.Listed {
@@ -183,6 +187,14 @@ func (o Options) emptyResult() Result {
 		r.Cluster, r.Threads, r.CPUs = e.name, e.threads(), 0
 	}
 	return r
+}
+
+// workerLinks returns nil if all links are equal.
+func (o Options) workerLinks() (links []WorkerLink) {
+	for i, rate := range o.WorkerLinks {
+		links = append(links, WorkerLink{Worker: fmt.Sprint("w", i+1), Link: rate.String()})
+	}
+	return links
 }
 
 // measureAll passes each point to add. A point can be complete although cleaning up after it fails.

@@ -33,7 +33,7 @@ func (o Options) measureStarted(ctx context.Context, t trial, p *Point) (err err
 	if err != nil {
 		return err
 	}
-	limit := stepLimit(net.StepOf(*p), o.Link)
+	limit := stepLimit(net.StepOf(*p), slices.Min(append(hosts.Rates{o.Link}, o.WorkerLinks...)))
 	if o.Subject != nil {
 		limit = max(limit, longPatience)
 	}

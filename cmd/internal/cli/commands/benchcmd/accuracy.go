@@ -31,7 +31,7 @@ func (f *scalingOptions) toAccuracy(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return failure.Usagef("--to-accuracy needs jobs: name job files such as examples/lenet.yaml, or folders of runs")
 	}
-	g := scaling.Goal{Options: f.o, Accuracy: f.accuracy, Links: f.links, Calculate: f.calculate}
+	g := scaling.Goal{Options: f.o, Accuracy: f.accuracy, Links: f.links.Distinct(), Calculate: f.calculate}
 	g.Model, f.curves.sets = textOf(c, "model"), append(c.Flag("set").Value.(pflag.SliceValue).GetSlice(), inputs.ReadingOverrides(c)...)
 	if !c.Flags().Changed("replicas") {
 		g.Replicas = []int{3}

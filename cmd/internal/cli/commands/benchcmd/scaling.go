@@ -72,7 +72,9 @@ on separate computers. The link has that bandwidth in each direction.
 Coordinators then run the NATS servers. The command also prints the busiest
 link, how many gradients it carried in a step, and the bytes on all links
 relative to those that the protocol needs. This needs root on Linux. The
-machine's own network interfaces are not used.
+machine's own network interfaces are not used. A list, such as
+1gbit,1gbit,100mbit, gives the workers w1, w2 and so on unequal links. Further
+workers and the coordinators get its first rate.
 
 With --to-accuracy it estimates how long jobs take to reach an accuracy, for
 each number of workers and each link. A job file is trained in this process,
@@ -102,7 +104,7 @@ size of the traffic. A single worker is assumed to have no network traffic.
 	flags.StringVar(&f.o.Wire, "wire", "", "number format in which gradients are sent: fp32, the default, or bf16")
 	flags.IntVar(&f.o.WireUnit, "wire-unit", 0, "with --wire bf16, the number of micro-batches that are summed before rounding")
 	flags.Var(cli.DurationFlag(&f.o.Simulate), "simulate-compute", "let each worker sleep this long in each step instead of computing")
-	flags.Var(&f.links, "link-rate", "limit each process to this network bandwidth, such as 100mbit or 1gbit (needs root on Linux); --to-accuracy takes a list")
+	flags.Var(&f.links, "link-rate", "limit each process to this network bandwidth, such as 100mbit or 1gbit (needs root on Linux); a list has a rate for each worker, or with --to-accuracy for each cluster")
 	flags.Var(cli.DurationFlag(&f.o.Delay), "link-delay", "with --link-rate, the one-way latency between processes")
 	flags.Float64Var(&f.o.Loss, "packet-loss", 0, "with --link-rate, the `percent` of packets that are lost (needs nftables)")
 	flags.Float64Var(&f.accuracy, "to-accuracy", 0, "estimate the time until the named jobs reach this accuracy, a `fraction` such as 0.9")
@@ -143,9 +145,9 @@ func (f *scalingOptions) run(c *cobra.Command, args []string) error {
 		return failure.Usagef("%d jobs: name one, or add --to-accuracy", len(args))
 	case len(f.curves.localSteps) > 1:
 		return failure.Usagef("--local-steps: give one number, or add --to-accuracy")
-	case len(f.links) > 1:
-		return failure.Usagef("--link-rate %s: give one rate, or add --to-accuracy", f.links)
-	case len(f.links) == 1:
+	case len(f.links.Distinct()) > 1:
+		f.o.Link, f.o.WorkerLinks = f.links[0], f.links
+	case len(f.links) > 0:
 		f.o.Link = f.links[0]
 	}
 	file, err := f.readJob(c, args)

@@ -25,8 +25,21 @@ func conditions(r scaling.Result) string {
 	return fmt.Sprintf("%s scaling, %s", r.Mode, where) +
 		text.If(r.Threads > 0, ", "+text.NumberOf(r.Threads, "thread")+" a worker") +
 		text.If(r.SimulateMS > 0, fmt.Sprintf("; computing is simulated by sleeping %d ms", r.SimulateMS)) +
-		text.If(r.Link != "", fmt.Sprintf("; each process has a link of %s", r.Link)) +
-		linkFaults(r.Delay, r.Loss)
+		linkRates(r) + linkFaults(r.Delay, r.Loss)
+}
+
+// linkRates continues a heading with the rates of the processes' links.
+func linkRates(r scaling.Result) string {
+	var unequal []string
+	for _, w := range r.WorkerLinks {
+		if w.Link != r.Link {
+			unequal = append(unequal, w.Worker+" has a link of "+w.Link)
+		}
+	}
+	if len(unequal) > 0 {
+		return fmt.Sprintf("; %s, and each other process one of %s", strings.Join(unequal, ", "), r.Link)
+	}
+	return text.If(r.Link != "", "; each process has a link of "+r.Link)
 }
 
 // linkFaults continues a heading with the links' delay in seconds and their loss in percent.

@@ -32,6 +32,10 @@ func TestScalingShowsLinks(t *testing.T) {
 			t.Errorf("%q is missing in: %s", want, text)
 		}
 	}
+	r.WorkerLinks = []scaling.WorkerLink{{Worker: "w1", Link: "1gbit"}, {Worker: "w2", Link: "100mbit"}}
+	if want := "; w2 has a link of 100mbit, and each other process one of 1gbit;"; !strings.Contains(shown(), want) {
+		t.Errorf("%q is missing in: %s", want, shown())
+	}
 	if s := scalingPanels(r)[3].Series; len(s) != 1 || s[0].Points[0].X != 8 || s[0].Points[0].Y != 15.83 {
 		t.Errorf("curves %+v", s)
 	}

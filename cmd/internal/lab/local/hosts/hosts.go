@@ -27,7 +27,13 @@ type Traffic struct {
 	Headers        uint64 // of Ethernet, IP and TCP, within Sent
 }
 
-// Rate is a link's bandwidth in each direction, in bits per second. 0 means unlimited.
+// A Link describes the connection of one host.
+type Link struct {
+	Up, Down Rate // at which the host sends and receives
+	Firewall bool // drops the SYN packets of connections to the host
+}
+
+// Rate is a link's bandwidth in one direction, in bits per second. 0 means unlimited.
 type Rate uint64
 
 const (
@@ -82,12 +88,20 @@ func (all *Rates) Set(text string) error {
 		if err := r.Set(part); err != nil {
 			return err
 		}
-		if !slices.Contains(read, r) {
-			read = append(read, r)
-		}
+		read = append(read, r)
 	}
 	*all = read
 	return nil
+}
+
+// Distinct returns each rate once, in the list's order.
+func (all Rates) Distinct() (distinct Rates) {
+	for _, r := range all {
+		if !slices.Contains(distinct, r) {
+			distinct = append(distinct, r)
+		}
+	}
+	return distinct
 }
 
 // String writes the rates as Set reads them.

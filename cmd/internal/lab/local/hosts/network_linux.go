@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -134,21 +136,38 @@ func (n *Network) addEnds(name string, host netns.NsHandle) error {
 // Limit caps the bandwidth of each host's link at rate, in each direction.
 func (n *Network) Limit(rate Rate) error {
 	n.mu.Lock()
+	names := slices.Collect(maps.Keys(n.hosts))
+	n.mu.Unlock()
+	for _, name := range names {
+		if err := n.Shape(name, Link{Up: rate, Down: rate}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Shape caps the bandwidths of one host's link. A firewall stays once it is there.
+func (n *Network) Shape(name string, l Link) error {
+	n.mu.Lock()
 	defer n.mu.Unlock()
+	host, known := n.hosts[name]
+	if !known {
+		return fmt.Errorf("no host %s", name)
+	}
 	parent := uint32(netlink.HANDLE_ROOT) // at the bridge
 	if n.netem {
 		parent = netlink.MakeHandle(netemHandle, 1)
 	}
-	for name, host := range n.hosts {
-		inside, err := netlink.NewHandleAt(host, unix.NETLINK_ROUTE)
-		if err != nil {
-			return fmt.Errorf("limit the link of %s: %w", name, err)
-		}
-		err = errors.Join(limit(inside, port, netlink.HANDLE_ROOT, rate), limit(n.links, name, parent, rate))
-		inside.Close()
-		if err != nil {
-			return fmt.Errorf("limit the link of %s: %w", name, err)
-		}
+	inside, err := netlink.NewHandleAt(host, unix.NETLINK_ROUTE)
+	if err == nil {
+		defer inside.Close()
+		err = errors.Join(limit(inside, port, netlink.HANDLE_ROOT, l.Up), limit(n.links, name, parent, l.Down))
+	}
+	if err == nil && l.Firewall {
+		err = within(host, func() error { return nft(fmt.Sprintf(firewallRules, port)) })
+	}
+	if err != nil {
+		return fmt.Errorf("limit the link of %s: %w", name, err)
 	}
 	return nil
 }

@@ -23,6 +23,9 @@ func (*Network) Add(string) (string, error) { return "", errSystem }
 // Limit returns an error.
 func (*Network) Limit(Rate) error { return errSystem }
 
+// Shape returns an error.
+func (*Network) Shape(string, Link) error { return errSystem }
+
 // CheckLoss returns an error.
 func CheckLoss() error { return errSystem }
 

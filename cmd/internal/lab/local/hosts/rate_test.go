@@ -27,10 +27,10 @@ func TestRate(t *testing.T) {
 
 func TestRates(t *testing.T) {
 	var all Rates
-	if err := all.Set("1gbit,10mbit,1000mbit"); err != nil || all.String() != "1gbit,10mbit" {
-		t.Errorf("%v (%v), want each rate once", all, err)
+	if err := all.Set("1gbit,10mbit,1000mbit"); err != nil || all.String() != "1gbit,10mbit,1gbit" || all.Distinct().String() != "1gbit,10mbit" {
+		t.Errorf("%v (%v) has the distinct rates %v", all, err, all.Distinct())
 	}
-	if err := all.Set("5mbit,"); err == nil || len(all) != 2 {
+	if err := all.Set("5mbit,"); err == nil || len(all) != 3 {
 		t.Errorf("an empty rate is accepted: %v", all)
 	}
 }

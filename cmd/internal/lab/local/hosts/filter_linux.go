@@ -48,7 +48,23 @@ func lose(share float64) error {
 	if err := netlink.LinkSetGSOMaxSegs(l, 1); err != nil {
 		return err
 	}
-	if out, err := exec.Command("nft", fmt.Sprintf(lossRules, port, 1e6*share)).CombinedOutput(); err != nil {
+	return nft(fmt.Sprintf(lossRules, port, 1e6*share))
+}
+
+// firewallRules drop the first packet of each connection that arrives at an interface, so that the
+// caller gets no answer.
+const firewallRules = `add table ip firewall
+add chain ip firewall arriving { type filter hook input priority 0; }
+flush chain ip firewall arriving
+add rule ip firewall arriving iifname %q tcp flags & (syn | ack) == syn drop`
+
+// nft applies rules of nftables to the calling thread's namespace.
+func nft(rules string) error {
+	out, err := exec.Command("nft", rules).CombinedOutput()
+	if errors.Is(err, exec.ErrNotFound) {
+		return fmt.Errorf("%w: install nftables, such as with `apt-get install nftables`", err)
+	}
+	if err != nil {
 		return fmt.Errorf("nft: %w: %s", err, bytes.TrimSpace(out))
 	}
 	return nil

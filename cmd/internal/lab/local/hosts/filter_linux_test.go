@@ -5,6 +5,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 )
 
 // A connection that is already open sends small packets, and sends the lost ones again.
@@ -39,6 +40,35 @@ func TestLose(t *testing.T) {
 	}
 	if sent := float64(a.Sent-a.Headers) / size; sent < 1.02 || sent > 1.5 {
 		t.Errorf("each byte was sent %.3f times, want about 1.05", sent)
+	}
+}
+
+func TestFirewallDropsOnlyArrivingConnections(t *testing.T) {
+	if err := CheckLoss(); err != nil {
+		t.Skip(err)
+	}
+	n := network(t, 0)
+	closed, first := n.Add("a")
+	open, second := n.Add("b")
+	if err := errors.Join(first, second, n.Shape("a", Link{Up: gbit, Down: 10 * gbit, Firewall: true})); err != nil {
+		t.Fatal(err)
+	}
+	if got := limited(t, n, 10*gbit); got != 1 {
+		t.Errorf("the bridge sends at the rate Down on %d links, want 1", got)
+	}
+	listener := listen(t, n, open)
+	var from net.Conn
+	if err := n.Start("a", func() (err error) { from, err = net.Dial("tcp", listener.Addr().String()); return err }); err != nil {
+		t.Fatal(err)
+	}
+	send(t, listener, from, 1<<10)
+	// Without the firewall, the host would refuse the connection at once.
+	err := n.Start("b", func() error {
+		_, err := net.DialTimeout("tcp", net.JoinHostPort(closed, "7070"), 200*time.Millisecond)
+		return err
+	})
+	if failed, is := errors.AsType[net.Error](err); !is || !failed.Timeout() {
+		t.Errorf("dialling through the firewall: %v, want a timeout", err)
 	}
 }
 
