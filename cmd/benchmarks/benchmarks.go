@@ -36,8 +36,8 @@ func parts() []part {
 		mnistPart(), fineTuningPart(),
 		stepsPart(), trainPart(), mixedStepsPart(), inferencePart(), int16InferencePart(), int16AnswersPart(), twoCoresPart(), manyCoresPart(), firstRunPart(),
 		namedNetworksPart(), drawnNetworksPart(),
-		recoveryPart(), ddpPart(), replicasPart(), keysPart(), computingPart(), sleepingPart(), wholeJobPart(),
-		roundingPart(), gradientsPart(), accuracyPart(), mixedAccuracyPart(), bytesPart(), unevenPart(), roundsPart(), streamingPart(), studentPart(), phasesPart(),
+		recoveryPart(), ddpPart(), replicasPart(), keysPart(), computingPart(), sleepingPart(), simulationPart(), wholeJobPart(),
+		roundingPart(), gradientsPart(), accuracyPart(), mixedAccuracyPart(), bytesPart(), unevenPart(), roundsPart(), streamingPart(), studentPart(), phasesPart(), unequalPart(),
 	}
 }
 
@@ -51,6 +51,8 @@ func Main() {
 	flag.StringVar(&m.runs, "runs", "", "for rounds: folders of ResNet-20's runs with commas between them, the synchronous one first")
 	flag.StringVar(&m.programs, "programs", built, "for studies: the folder with the programs coordinator and worker")
 	flag.Var(&m.given, "speed", "for phases: a photo's `times` of forward pass and training, such as 12.4ms:36.8ms, in place of a measurement")
+	flag.StringVar(&m.seeds, "seeds", "1-30", "for unequal: the clusters, such as 7 or 1-4,9")
+	flag.IntVar(&m.parallel, "parallel", 6, "for unequal: how many clusters run at the same time")
 	flag.Parse()
 	coordinator, worker = programsIn(m.programs)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -97,13 +99,13 @@ func (m *machine) measurePart(ctx context.Context, p part, results folder) (fail
 	for _, subject := range p.subjects {
 		m.others = nil
 		rows, err := p.measure(ctx, m, subject)
-		switch {
-		case err != nil:
+		if err != nil {
 			progress("%s:%s failed: %v", p.name, subject, err)
 			failed = errors.Join(failed, fmt.Errorf("%s:%s: %w", p.name, subject, err))
-		case p.page == "":
+		}
+		if p.page == "" {
 			study = append(study, rows...)
-		default:
+		} else if err == nil {
 			failed = errors.Join(failed, results.write(p, subject, record{m.origin(), rows}))
 		}
 		if ctx.Err() != nil {

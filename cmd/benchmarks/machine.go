@@ -48,6 +48,8 @@ type machine struct {
 	photos     string
 	unlabelled string
 	runs       string
+	seeds      string
+	parallel   int
 	programs   string
 	given      failpoint.Speed // of simulated machines; zero: it is measured
 	others     []float64       // cores that other processes used, for each call of the current subject

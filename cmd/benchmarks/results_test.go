@@ -22,8 +22,15 @@ func TestPagesAreCurrent(t *testing.T) {
 	}
 }
 
+// simulating are the parts whose workers sleep. They change with the simulation, and no other table
+// is compared with them. So each names its own commit.
+var simulating = []string{"sleeping", "simulation", "whole-job"}
+
 func TestAllFiguresComeFromOneCleanCommit(t *testing.T) {
-	checkOneCleanCommit(t, func(p part) bool { return p.page != networksPage })
+	checkOneCleanCommit(t, func(p part) bool { return p.page != networksPage && !slices.Contains(simulating, p.name) })
+	for _, name := range simulating {
+		checkOneCleanCommit(t, func(p part) bool { return p.name == name })
+	}
 }
 
 // The page of networks that are not built in names its own commit.
