@@ -234,6 +234,7 @@ type ShareFeaturesRequest struct {
 	// Without shelves, a worker that has all answers of the job's teacher says how many unlabelled
 	// examples they keep out.
 	Unfamiliar    uint32 `protobuf:"varint,12,opt,name=unfamiliar,proto3" json:"unfamiliar,omitempty"`
+	Swarm         bool   `protobuf:"varint,13,opt,name=swarm,proto3" json:"swarm,omitempty"` // with download: it would rather get the features from other workers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -352,6 +353,13 @@ func (x *ShareFeaturesRequest) GetUnfamiliar() uint32 {
 	return 0
 }
 
+func (x *ShareFeaturesRequest) GetSwarm() bool {
+	if x != nil {
+		return x.Swarm
+	}
+	return false
+}
+
 // FeatureShelf names the features of one split.
 type FeatureShelf struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -416,7 +424,7 @@ func (x *FeatureShelf) GetFloats() uint32 {
 type Feature struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Example       uint32                 `protobuf:"varint,1,opt,name=example,proto3" json:"example,omitempty"`
-	Label         uint32                 `protobuf:"varint,2,opt,name=label,proto3" json:"label,omitempty"`  // only in a response
+	Label         uint32                 `protobuf:"varint,2,opt,name=label,proto3" json:"label,omitempty"`  // not in a request
 	Values        []byte                 `protobuf:"bytes,3,opt,name=values,proto3" json:"values,omitempty"` // little-endian float32
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -481,6 +489,7 @@ type ShareFeaturesResponse struct {
 	Features      []*Feature             `protobuf:"bytes,4,rep,name=features,proto3" json:"features,omitempty"`
 	Done          uint32                 `protobuf:"varint,5,opt,name=done,proto3" json:"done,omitempty"`
 	Total         uint32                 `protobuf:"varint,6,opt,name=total,proto3" json:"total,omitempty"`
+	Swarm         bool                   `protobuf:"varint,7,opt,name=swarm,proto3" json:"swarm,omitempty"` // the features come from Swarms.JoinSwarm with this session, not in responses
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -557,6 +566,58 @@ func (x *ShareFeaturesResponse) GetTotal() uint32 {
 	return 0
 }
 
+func (x *ShareFeaturesResponse) GetSwarm() bool {
+	if x != nil {
+		return x.Swarm
+	}
+	return false
+}
+
+// FeaturePiece is a piece in the swarm of a pass.
+type FeaturePiece struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Features      []*Feature             `protobuf:"bytes,1,rep,name=features,proto3" json:"features,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FeaturePiece) Reset() {
+	*x = FeaturePiece{}
+	mi := &file_workers_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FeaturePiece) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FeaturePiece) ProtoMessage() {}
+
+func (x *FeaturePiece) ProtoReflect() protoreflect.Message {
+	mi := &file_workers_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FeaturePiece.ProtoReflect.Descriptor instead.
+func (*FeaturePiece) Descriptor() ([]byte, []int) {
+	return file_workers_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *FeaturePiece) GetFeatures() []*Feature {
+	if x != nil {
+		return x.Features
+	}
+	return nil
+}
+
 // Extraction is the progress of the pass in which workers compute the features of frozen layers.
 type Extraction struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -569,7 +630,7 @@ type Extraction struct {
 
 func (x *Extraction) Reset() {
 	*x = Extraction{}
-	mi := &file_workers_proto_msgTypes[7]
+	mi := &file_workers_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +642,7 @@ func (x *Extraction) String() string {
 func (*Extraction) ProtoMessage() {}
 
 func (x *Extraction) ProtoReflect() protoreflect.Message {
-	mi := &file_workers_proto_msgTypes[7]
+	mi := &file_workers_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +655,7 @@ func (x *Extraction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extraction.ProtoReflect.Descriptor instead.
 func (*Extraction) Descriptor() ([]byte, []int) {
-	return file_workers_proto_rawDescGZIP(), []int{7}
+	return file_workers_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Extraction) GetDone() uint32 {
@@ -632,7 +693,7 @@ type Loading struct {
 
 func (x *Loading) Reset() {
 	*x = Loading{}
-	mi := &file_workers_proto_msgTypes[8]
+	mi := &file_workers_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -644,7 +705,7 @@ func (x *Loading) String() string {
 func (*Loading) ProtoMessage() {}
 
 func (x *Loading) ProtoReflect() protoreflect.Message {
-	mi := &file_workers_proto_msgTypes[8]
+	mi := &file_workers_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -657,7 +718,7 @@ func (x *Loading) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loading.ProtoReflect.Descriptor instead.
 func (*Loading) Descriptor() ([]byte, []int) {
-	return file_workers_proto_rawDescGZIP(), []int{8}
+	return file_workers_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Loading) GetBytes() uint64 {
@@ -713,7 +774,7 @@ const file_workers_proto_rawDesc = "" +
 	"\adigests\x18\x02 \x03(\fR\adigests\x12\x16\n" +
 	"\x06images\x18\x03 \x03(\fR\x06images\x12\x18\n" +
 	"\aoffsets\x18\x04 \x03(\rR\aoffsets\x12\x14\n" +
-	"\x05sizes\x18\x05 \x03(\rR\x05sizes\"\xf5\x02\n" +
+	"\x05sizes\x18\x05 \x03(\rR\x05sizes\"\x8b\x03\n" +
 	"\x14ShareFeaturesRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06worker\x18\x02 \x01(\tR\x06worker\x12 \n" +
@@ -729,7 +790,8 @@ const file_workers_proto_rawDesc = "" +
 	"\bdownload\x18\v \x01(\bR\bdownload\x12\x1e\n" +
 	"\n" +
 	"unfamiliar\x18\f \x01(\rR\n" +
-	"unfamiliar\"N\n" +
+	"unfamiliar\x12\x14\n" +
+	"\x05swarm\x18\r \x01(\bR\x05swarm\"N\n" +
 	"\fFeatureShelf\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05split\x18\x02 \x01(\tR\x05split\x12\x16\n" +
@@ -737,14 +799,17 @@ const file_workers_proto_rawDesc = "" +
 	"\aFeature\x12\x18\n" +
 	"\aexample\x18\x01 \x01(\rR\aexample\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\rR\x05label\x12\x16\n" +
-	"\x06values\x18\x03 \x01(\fR\x06values\"\xbd\x01\n" +
+	"\x06values\x18\x03 \x01(\fR\x06values\"\xd3\x01\n" +
 	"\x15ShareFeaturesResponse\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\rR\x06cursor\x12\x18\n" +
 	"\aclaimed\x18\x03 \x03(\rR\aclaimed\x12.\n" +
 	"\bfeatures\x18\x04 \x03(\v2\x12.convoy.v1.FeatureR\bfeatures\x12\x12\n" +
 	"\x04done\x18\x05 \x01(\rR\x04done\x12\x14\n" +
-	"\x05total\x18\x06 \x01(\rR\x05total\"P\n" +
+	"\x05total\x18\x06 \x01(\rR\x05total\x12\x14\n" +
+	"\x05swarm\x18\a \x01(\bR\x05swarm\">\n" +
+	"\fFeaturePiece\x12.\n" +
+	"\bfeatures\x18\x01 \x03(\v2\x12.convoy.v1.FeatureR\bfeatures\"P\n" +
 	"\n" +
 	"Extraction\x12\x12\n" +
 	"\x04done\x18\x01 \x01(\rR\x04done\x12\x14\n" +
@@ -773,7 +838,7 @@ func file_workers_proto_rawDescGZIP() []byte {
 	return file_workers_proto_rawDescData
 }
 
-var file_workers_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_workers_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_workers_proto_goTypes = []any{
 	(*FetchExamplesRequest)(nil),  // 0: convoy.v1.FetchExamplesRequest
 	(*ShardExamples)(nil),         // 1: convoy.v1.ShardExamples
@@ -782,23 +847,25 @@ var file_workers_proto_goTypes = []any{
 	(*FeatureShelf)(nil),          // 4: convoy.v1.FeatureShelf
 	(*Feature)(nil),               // 5: convoy.v1.Feature
 	(*ShareFeaturesResponse)(nil), // 6: convoy.v1.ShareFeaturesResponse
-	(*Extraction)(nil),            // 7: convoy.v1.Extraction
-	(*Loading)(nil),               // 8: convoy.v1.Loading
+	(*FeaturePiece)(nil),          // 7: convoy.v1.FeaturePiece
+	(*Extraction)(nil),            // 8: convoy.v1.Extraction
+	(*Loading)(nil),               // 9: convoy.v1.Loading
 }
 var file_workers_proto_depIdxs = []int32{
 	1, // 0: convoy.v1.FetchExamplesRequest.shards:type_name -> convoy.v1.ShardExamples
 	4, // 1: convoy.v1.ShareFeaturesRequest.shelves:type_name -> convoy.v1.FeatureShelf
 	5, // 2: convoy.v1.ShareFeaturesRequest.delivered:type_name -> convoy.v1.Feature
 	5, // 3: convoy.v1.ShareFeaturesResponse.features:type_name -> convoy.v1.Feature
-	0, // 4: convoy.v1.Examples.FetchExamples:input_type -> convoy.v1.FetchExamplesRequest
-	3, // 5: convoy.v1.Features.ShareFeatures:input_type -> convoy.v1.ShareFeaturesRequest
-	2, // 6: convoy.v1.Examples.FetchExamples:output_type -> convoy.v1.FetchExamplesResponse
-	6, // 7: convoy.v1.Features.ShareFeatures:output_type -> convoy.v1.ShareFeaturesResponse
-	6, // [6:8] is the sub-list for method output_type
-	4, // [4:6] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	5, // 4: convoy.v1.FeaturePiece.features:type_name -> convoy.v1.Feature
+	0, // 5: convoy.v1.Examples.FetchExamples:input_type -> convoy.v1.FetchExamplesRequest
+	3, // 6: convoy.v1.Features.ShareFeatures:input_type -> convoy.v1.ShareFeaturesRequest
+	2, // 7: convoy.v1.Examples.FetchExamples:output_type -> convoy.v1.FetchExamplesResponse
+	6, // 8: convoy.v1.Features.ShareFeatures:output_type -> convoy.v1.ShareFeaturesResponse
+	7, // [7:9] is the sub-list for method output_type
+	5, // [5:7] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_workers_proto_init() }
@@ -812,7 +879,7 @@ func file_workers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_workers_proto_rawDesc), len(file_workers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

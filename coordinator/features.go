@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
+	"convoy/cluster/metrics"
 	"convoy/cluster/place"
 	"convoy/coordinator/internal/features"
 	"convoy/data/core"
@@ -74,6 +75,11 @@ func (s *featureService) ShareFeatures(ctx context.Context, req *api.ShareFeatur
 	case err != nil:
 		return nil, status.Errorf(codes.FailedPrecondition, "coordinator %s: %v", s.shards.cfg.ID, err)
 	}
+	bytes := 0
+	for _, f := range reply.Features {
+		bytes += len(f.Values)
+	}
+	s.shards.cfg.Metrics.Sent(metrics.Features, bytes)
 	return reply, nil
 }
 

@@ -153,7 +153,7 @@ func (s *Server) newGRPC() {
 	api.RegisterExamplesServer(s.grpc, &exampleService{shards: s.shards})
 	api.RegisterPlacesServer(s.grpc, placeService{jobService: s.jobs})
 	api.RegisterFeaturesServer(s.grpc, s.features)
-	api.RegisterSwarmsServer(s.grpc, &swarmService{node: s.node, features: s.features})
+	api.RegisterSwarmsServer(s.grpc, newSwarmService(s.node, s.features))
 	api.RegisterFoldsServer(s.grpc, s.folds)
 	api.RegisterFileNamesServer(s.grpc, s.shards)
 	api.RegisterPatchesServer(s.grpc, s.shards)

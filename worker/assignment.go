@@ -34,6 +34,7 @@ type assignment struct {
 	budget     models.Budget
 	differed   int         // see Compute; poolLock guards it
 	extraction *extraction // of the stage that had one last
+	downloads  []*download // of that stage
 	gradients  subscription
 	drop       func() // ends the reuse of buffers
 
@@ -64,6 +65,7 @@ func (a *assignment) close() {
 	a.gradients.end()
 	a.poolLock.acquire()
 	defer a.poolLock.release()
+	a.stopDownloads()
 	a.computer.Close()
 	a.drop()
 	a.free()
@@ -129,7 +131,7 @@ func (w *Worker) prepare(ctx context.Context, id string, meter *stream.Meter) (*
 	if err != nil {
 		return nil, err
 	}
-	if err := w.fetchTeacher(ctx, a, meter); err != nil {
+	if err := w.fetchTeacher(ctx, life, a, meter); err != nil {
 		return nil, err
 	}
 	a.ctx, a.cancel, a.budget, a.free, a.meter = life, end, budget, free, meter

@@ -91,6 +91,7 @@ func (w *Worker) work(a *assignment, c Compute) {
 func (a *assignment) forgetIf(differed int) {
 	if differed != a.differed {
 		a.differed = differed
+		a.stopDownloads()
 		a.computer.Forget()
 	}
 }

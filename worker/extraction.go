@@ -15,6 +15,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cluster/compute"
+	"convoy/cluster/swarm"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/system/sleep"
 )
@@ -36,12 +37,16 @@ const (
 // the cluster. The leader's part is in package coordinator. poolLock guards it.
 type extraction struct {
 	stage, differed int
-	teacher         bool              // the pass is for the answers of the job's teacher
-	lacksAnswers    bool              // that pass has ended while the worker had no nodes, so it downloaded nothing
-	shelves         []*compute.Shared // none if the worker goes on by itself
+	teacher         bool    // the pass is for the answers of the job's teacher
+	lacksAnswers    bool    // that pass has ended while the worker had no nodes, so it downloaded nothing
+	shelves         shelves // none if the worker goes on by itself
 	request         *api.ShareFeaturesRequest
 	failures        int
+	download        *download // nil unless the leader has offered a swarm
 }
+
+// shelves are those of a pass, which numbers their examples one shelf after the other.
+type shelves []*compute.Shared
 
 // extract takes one turn of an extraction: it computes the examples that it claimed in the last
 // one, while those that it claims now are fetched.
@@ -51,6 +56,7 @@ func (w *Worker) extract(a *assignment, x Extract) {
 	w.onPool(a, func() {
 		a.forgetIf(x.Differed)
 		if e := a.extraction; e == nil || e.stage != x.Stage || e.differed != x.Differed || e.lacksAnswers && x.Download {
+			a.stopDownloads()
 			a.extraction = w.beginExtraction(a, x, true)
 		}
 		done := Extracted{Extract: x, Over: true}
@@ -80,6 +86,7 @@ func (w *Worker) beginExtraction(a *assignment, x Extract, withTeacher bool) *ex
 	}
 	random := maphash.String(maphash.MakeSeed(), w.cfg.ID) | 1
 	e.request = &api.ShareFeaturesRequest{Job: a.job.ID, Worker: w.cfg.ID, Incarnation: w.gate.Incarnation, Client: random, Want: mostClaim}
+	e.request.Swarm = w.swarms(swarm.MinBytes) // the leader knows the size
 	for _, s := range e.shelves {
 		e.request.Shelves = append(e.request.Shelves, &api.FeatureShelf{Key: s.Key[:], Split: s.Split, Floats: uint32(s.Floats)})
 		want := max(leastClaim, a.budget.Threads*max(4, int(claimMACs/float64(s.MACs()))))
@@ -102,8 +109,12 @@ func (w *Worker) takeTurn(a *assignment, e *extraction, x Extract) (_ *api.Extra
 		return nil, w.failedTurn(a, e, err)
 	}
 	e.failures, req.Session, req.Cursor, req.Delivered = 0, reply.Session, reply.Cursor, nil
+	w.follow(a, e, reply)
 	if reply.Done == reply.Total {
 		req.Held = nil // others were faster
+		if reply.Swarm {
+			return nil, e.download.endsWithin(downloadWait) && e.download.err == nil
+		}
 		return nil, len(reply.Features) == 0
 	}
 	if a.data.stream != nil {
@@ -144,8 +155,8 @@ func (w *Worker) failedTurn(a *assignment, e *extraction, err error) (over bool)
 }
 
 // locate returns the shelf of an example of the pass, and the number of the shelf's first one.
-func (e *extraction) locate(example uint32) (_ *compute.Shared, first int) {
-	for _, s := range e.shelves {
+func (all shelves) locate(example uint32) (_ *compute.Shared, first int) {
+	for _, s := range all {
 		if int(example) < first+s.Examples {
 			return s, first
 		}
@@ -157,7 +168,7 @@ func (e *extraction) locate(example uint32) (_ *compute.Shared, first int) {
 // byShelf calls f for each run of examples on one shelf, with their indices in its split.
 func (e *extraction) byShelf(examples []uint32, f func(s *compute.Shared, indices []int, first int)) {
 	for len(examples) > 0 {
-		s, first := e.locate(examples[0])
+		s, first := e.shelves.locate(examples[0])
 		var indices []int
 		for ; len(examples) > 0 && first <= int(examples[0]) && int(examples[0]) < first+s.Examples; examples = examples[1:] {
 			indices = append(indices, int(examples[0])-first)
@@ -170,11 +181,16 @@ var errOtherPass = errors.New("the leader's answer does not fit the job")
 
 // take checks a reply, and caches its features.
 func (e *extraction) take(reply *api.ShareFeaturesResponse) error {
-	if slices.ContainsFunc(reply.Claimed, func(example uint32) bool { s, _ := e.locate(example); return s == nil }) {
+	if slices.ContainsFunc(reply.Claimed, func(example uint32) bool { s, _ := e.shelves.locate(example); return s == nil }) {
 		return errOtherPass
 	}
-	for _, f := range reply.Features {
-		s, first := e.locate(f.Example)
+	return e.shelves.put(reply.Features)
+}
+
+// put checks and caches features.
+func (all shelves) put(features []*api.Feature) error {
+	for _, f := range features {
+		s, first := all.locate(f.Example)
 		values, err := floats.View(f.Values)
 		if s == nil || err != nil || len(values) != s.Floats {
 			return errOtherPass

@@ -13,13 +13,17 @@ import (
 )
 
 // fetchTeacher gives the computer the job's teacher, if it has one.
-func (w *Worker) fetchTeacher(ctx context.Context, a *assignment, meter *stream.Meter) error {
+func (w *Worker) fetchTeacher(ctx, life context.Context, a *assignment, meter *stream.Meter) error {
 	r := a.job.Recipe
 	if !r.Taught() {
 		return nil
 	}
 	defer meter.Whole(0)
 	blob, err := w.sets(int64(r.Teacher.Loaded.Bytes), meter).Blob(ctx, r.Teacher.Stored())
+	if err == nil && w.swarms(int64(r.Teacher.Loaded.Bytes)) {
+		meter.Whole(blob.Manifest().Bytes())
+		blob, err = w.swarmTeacher(ctx, life, a.job.ID, blob, meter)
+	}
 	if err != nil {
 		return fmt.Errorf("the teacher: %w", err)
 	}

@@ -64,7 +64,10 @@ func (s school) must(err error) {
 	}
 }
 
-func newSchool(t *testing.T) school {
+func newSchool(t *testing.T) school { return newSchoolOf(t, smallNetwork) }
+
+// newSchoolOf is newSchool with the network of the teacher.
+func newSchoolOf(t *testing.T, network string) school {
 	s := school{t, t.TempDir()}
 	for i, c := range []color.RGBA{{R: 120}, {G: 120}} {
 		s.draw(fmt.Sprint("set/train/", i), labelledEach, uint64(10+i), c)
@@ -72,7 +75,7 @@ func newSchool(t *testing.T) school {
 		s.draw(fmt.Sprint("more/", i), unlabelledEach, uint64(30+i), c)
 	}
 	s.draw("more/foreign", foreign, 40, color.RGBA{B: 120})
-	f, err := job.ParseOverrides(smallNetwork, "data.dir="+filepath.Join(s.dir, "set"), "epochs=6", "batch=12", "optimizer.lr=0.3")
+	f, err := job.ParseOverrides(network, "data.dir="+filepath.Join(s.dir, "set"), "epochs=6", "batch=12", "optimizer.lr=0.3")
 	s.must(err)
 	result, err := train.Run(t.Context(), f, train.Options{Dir: filepath.Join(s.dir, "run"), Threads: 1})
 	s.must(err)

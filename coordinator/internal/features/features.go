@@ -5,6 +5,9 @@
 // to the others. Features are stored under the digests of what computed them and of the image.
 // So trials of a sweep, later jobs and later versions of a set find them. All of it is a cache
 // that only this process knows: after its loss the workers compute the same bits again.
+//
+// Each epoch is shuffled completely, so a worker that trains needs all features. Several workers get
+// them through a swarm (spread.go), and a single one in the answers to its calls.
 package features
 
 import (
@@ -61,7 +64,9 @@ type Cache struct {
 }
 
 type running struct {
-	usedAt time.Time // the Cache's lock guards it
+	// The Cache's lock guards these.
+	usedAt  time.Time
+	offered offer
 
 	lock  sync.Mutex
 	*pass // nil before the first call
@@ -148,9 +153,11 @@ func (c *Cache) step(manifest digest.Sum, req *api.ShareFeaturesRequest) (reply 
 	if req.Session == r.session {
 		reply.Cursor = req.Cursor
 	}
-	if err = r.deliver(req, time.Now()); err == nil && req.Download {
+	reply.Swarm = req.Download && req.Swarm && c.offersSwarm(r, req.Client)
+	if err = r.deliver(req, time.Now()); err == nil && req.Download && !reply.Swarm {
 		err = r.download(reply, req.Client)
 	}
+	r.cut()
 	reply.Claimed, reply.Done = r.claim(req, time.Now()), uint32(r.done)
 	return reply, r.changed, err
 }
@@ -194,7 +201,7 @@ func (c *Cache) begin(manifest digest.Sum, shelves []*api.FeatureShelf) (*pass, 
 		}
 		missing += p.add(&shelf{digest.Sum(sh.Key), int(sh.Floats)}, examples)
 	}
-	if missing == 0 {
+	if p.bytes = all; missing == 0 {
 		return p, nil
 	}
 	if err := errors.Join(p.store.trim(c.o.Limit-missing), c.o.Room(missing)); err != nil {

@@ -36,6 +36,10 @@ type pass struct {
 	longest  time.Duration // between a worker's call and its delivery
 	losses   int
 	changed  chan struct{} // closed at the next delivery
+
+	bytes           int64   // of all records
+	firstDownloader uint64  // the first client that could use a swarm
+	spread          *spread // nil without a swarm
 }
 
 type shelf struct {

@@ -1,0 +1,50 @@
+package features
+
+import (
+	"os"
+	"testing"
+
+	"convoy/api"
+	"convoy/digest"
+)
+
+// TestSwarmOrDownload: who is offered a swarm for 40 examples of 64 KiB.
+func TestSwarmOrDownload(t *testing.T) {
+	dir := t.TempDir()
+	c := cacheIn(dir, 1<<30)
+	share := func(client uint64, swarm bool, delivered ...*api.Feature) *api.ShareFeaturesResponse {
+		t.Helper()
+		reply, err := c.Share(t.Context(), digest.Sum{}, &api.ShareFeaturesRequest{
+			Worker: "w", Client: client, Download: true, Swarm: swarm, Delivered: delivered,
+			Shelves: []*api.FeatureShelf{{Key: make([]byte, idBytes), Split: "train", Floats: 16 << 10}},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return reply
+	}
+	var all []*api.Feature
+	for i := range uint32(examples) {
+		all = append(all, &api.Feature{Example: i, Values: make([]byte, 64<<10)})
+	}
+	if alone := share(1, true, all...); alone.Swarm || c.Swarm(alone.Session) != nil {
+		t.Error("a single worker is offered a swarm")
+	}
+	if second := share(2, true); !second.Swarm || len(second.Features) > 0 || c.Swarm(second.Session) == nil || c.Swarm(second.Session+1) != nil {
+		t.Errorf("the second worker gets %d features; a swarm: %t", len(second.Features), second.Swarm)
+	}
+	if released := share(3, false); released.Swarm || len(released.Features) == 0 {
+		t.Error("a worker of an earlier release gets no features")
+	}
+	if err := os.RemoveAll(dir); err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range c.passes {
+		if _, err := r.readPiece(0); err == nil {
+			t.Error("a piece is read from a lost file")
+		}
+	}
+	if after := share(2, true); after.Swarm || after.Done > 0 {
+		t.Errorf("after the loss, %d examples count as done; a swarm: %t", after.Done, after.Swarm)
+	}
+}
