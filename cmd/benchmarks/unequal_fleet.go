@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -41,9 +40,11 @@ func drawFleet(seed int) fleet {
 		f.coordinators = 3
 	}
 	speeds, links := tenfold(random, len(f.workers)), tenfold(random, len(f.workers))
-	if random.IntN(3) == 0 { // the hardest case: the slowest link joins
-		slowest, last := slices.Index(links, 1), len(links)-1
-		links[slowest], links[last] = links[last], links[slowest]
+	if random.IntN(3) == 0 { // the hardest case: a slow link joins fast ones
+		for i := range links {
+			links[i] = 10 - 4*random.Float64()
+		}
+		links[0], links[len(links)-1] = 10, 1
 	}
 	rate := func(factor float64) hosts.Rate { return hosts.Rate(math.Round(10*factor)) * slowLink / 10 }
 	together := 0.0
