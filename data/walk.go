@@ -8,6 +8,7 @@ import (
 	"convoy/data/core"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/formats"
+	"convoy/data/search"
 )
 
 // Image is an image that Images has found. One of Path, Content and Pixels is set, and the caller
@@ -46,21 +47,28 @@ type Search struct {
 
 // Images is the function Images with these options.
 func (s Search) Images(ctx context.Context, paths []string, note func(string)) iter.Seq2[Image, error] {
-	walk := formats.Walk{Note: note, Further: s.All, IsImported: IsImported, OpenImported: func(dir string) (dataset.Set, error) { return importedImages(ctx, dir) }}
+	walk := s.walk(ctx)
+	walk.Note = note
 	return func(yield func(Image, error) bool) {
-		walk.Images(ctx, paths)(func(m formats.WalkedImage, err error) bool { return yield(Image(m), err) })
+		walk.Images(ctx, paths)(func(m formats.WalkedImage, err error) bool {
+			return yield(Image{m.Name, m.Path, m.Content, m.Pixels}, err)
+		})
 	}
 }
 
 // Count is CountImages with these options.
 func (s Search) Count(ctx context.Context, paths []string) (n int) {
-	for m, err := range (formats.Walk{Note: func(string) {}, Further: s.All, Closed: true, IsImported: IsImported}).Images(ctx, paths) {
-		n++
-		if err == nil && m.Path == "" {
-			return 0
-		}
-	}
-	return n
+	return s.walk(ctx).Count(ctx, paths)
+}
+
+// Open is for Convoy's own commands, which also read S3 and tell changed files from others. Other
+// programs call Images.
+func (s Search) Open(ctx context.Context, paths []string) (*search.Inputs, error) {
+	return search.Open(ctx, s.walk(ctx), paths)
+}
+
+func (s Search) walk(ctx context.Context) formats.Walk {
+	return formats.Walk{Further: s.All, IsImported: IsImported, OpenImported: func(dir string) (dataset.Set, error) { return importedImages(ctx, dir) }}
 }
 
 func importedImages(ctx context.Context, dir string) (files dataset.Set, err error) {

@@ -143,6 +143,15 @@ func (m Missing) Error() string {
 	return "no installed converter reads " + m.Format
 }
 
+// Bytes returns a form of m that can be stored.
+func (m Missing) Bytes() []byte { return fmt.Appendf(nil, "%t %t %q", m.alpha, m.libheif, m.Format) }
+
+// ParseMissing is the inverse of Missing.Bytes.
+func ParseMissing(b []byte) (m Missing, err error) {
+	_, err = fmt.Sscanf(string(b), "%t %t %q", &m.alpha, &m.libheif, &m.Format)
+	return m, err
+}
+
 // remedy says what to install on a system with this package manager.
 func (m Missing) remedy(manager string) string {
 	what, packages := "libheif's tools or ImageMagick 7", map[string]string{"apt": "libheif-examples", "brew": "libheif"}

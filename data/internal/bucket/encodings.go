@@ -42,6 +42,21 @@ func compressionOf(name, encoding string) (how compression, has bool) {
 	return how, false
 }
 
+// undo returns at most limit bytes of what stored has compressed. Like decompress, it returns stored if
+// that does not begin as a compressed stream.
+func (how compression) undo(stored []byte, limit int64) (plain []byte, err error) {
+	r, err := how.open(bytes.NewReader(stored))
+	if err == nil {
+		plain, err = io.ReadAll(io.LimitReader(r, limit))
+	}
+	if err != nil && len(plain) == 0 {
+		return stored, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("undo its Content-Encoding: %w: upload it again, without that encoding", err)
+	}
+	return plain, nil
+}
+
 // contentOf returns the content of a file, without its Content-Encoding. Only an answer shows that
 // header, so this waits for the first block.
 func (c *cache) contentOf(n *node) (*io.SectionReader, error) {

@@ -154,6 +154,35 @@ func (f *Files) Open(path string) (fs.File, error) {
 	return file{content, n}, nil
 }
 
+// ReadFile returns the content of a file of at most limit bytes. Unlike Open it keeps no blocks, so it
+// suits files that are read once.
+func (f *Files) ReadFile(path string, limit int64) ([]byte, error) {
+	n, err := f.find(path)
+	if err != nil {
+		return nil, err
+	}
+	tooLarge := fmt.Errorf("the file has more than %d bytes: name an image file, or make it smaller", limit)
+	if n.IsDir() {
+		return nil, fmt.Errorf("%s is a folder", path)
+	} else if n.Size() > limit {
+		return nil, tooLarge
+	}
+	stored := make([]byte, n.Size())
+	encoding, err := f.fetch(n.object, stored, 0)
+	if err != nil {
+		return nil, err
+	}
+	how, has := compressionOf(n.name, encoding)
+	if !has {
+		return stored, nil
+	}
+	plain, err := how.undo(stored, limit+1)
+	if int64(len(plain)) > limit {
+		return nil, tooLarge
+	}
+	return plain, err
+}
+
 // Prefetch downloads files before they are read: the first bytes of each of n files, in their order.
 // Call reach before reading file i. Paths that are not those of objects are ignored.
 func (f *Files) Prefetch(n int, path func(i int) string, bytes int64) (reach func(i int)) {

@@ -24,7 +24,7 @@ type node struct {
 func (n *node) Name() string       { return n.name }
 func (n *node) IsDir() bool        { return n.object == nil }
 func (n *node) ModTime() time.Time { return time.Time{} }
-func (n *node) Sys() any           { return nil }
+func (n *node) Sys() any           { return n.object }
 
 func (n *node) Size() int64 {
 	if n.IsDir() {

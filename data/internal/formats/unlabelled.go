@@ -33,7 +33,7 @@ func (w Walk) ReadUnlabelled(ctx context.Context, path string, shape dataset.Sha
 	}
 	u := &unlabelled{root: root, shape: shape, options: o, files: tree.New(nil), spool: quietSpool(ctx, o.Scratch)}
 	u.files.Connect(ctx, cmp.Or(o.Scratch, os.TempDir()))
-	w.system, w.scratch, w.onePath = u.files.System, o.Scratch, true
+	w.System, w.scratch, w.onePath = u.files.System, o.Scratch, true
 	w.Further = o.Values.Intensity != job.Intensity{}
 	w.Note = func(note string) { u.notes = append(u.notes, shown(note)) }
 	err = u.read(ctx, w)

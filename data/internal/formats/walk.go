@@ -24,27 +24,29 @@ import (
 	"convoy/internal/text"
 )
 
-// WalkedImage is data.Image.
+// WalkedImage is data.Image, with what the walk has learnt about its file.
 type WalkedImage struct {
 	Name, Path string
 	Content    []byte
 	Pixels     image.Image
+	Info       fs.FileInfo // of Path; it may be nil
 }
 
 // Walk finds images without their labels, for data.Images. Of folders on the disk it holds only the
-// names in those that it is in: some tens of MB for a million.
+// names in those that it is in: little more than their bytes.
 type Walk struct {
-	Note   func(string)
-	Closed bool // containers are yielded by name, and not opened
+	Note func(string)
 	// Further images are yielded also beside others. Without it, they are only where there are no others.
 	Further bool
 	// These recognise and open the folder of an imported set.
 	IsImported   func(dir string) bool
 	OpenImported func(dir string) (dataset.Set, error)
 
-	system  *bucket.Files // reads S3 too; nil for only the disk
-	scratch string        // as in dataset.Options
-	onePath bool          // the user cannot name further paths
+	System *bucket.Files // reads S3 too; nil for only the disk
+
+	scratch  string // as in dataset.Options
+	counting bool   // containers are yielded by name, and not opened; the order is any
+	onePath  bool   // the user cannot name further paths
 }
 
 // These mark the errors for a path without any image, and for one with only images that are not read.
@@ -56,7 +58,7 @@ var (
 // newTree is tree.New with the walk's access to S3.
 func (o Walk) newTree(b *tree.Spool) *tree.Tree {
 	t := tree.New(b)
-	t.System = o.system
+	t.System = o.System
 	return t
 }
 
@@ -72,6 +74,18 @@ func (o Walk) Images(ctx context.Context, paths []string) iter.Seq2[WalkedImage,
 			}
 		}
 	}
+}
+
+// Count returns the length of the sequence of Images, or 0 if it would have to open a container.
+func (o Walk) Count(ctx context.Context, paths []string) (n int) {
+	o.Note, o.counting = func(string) {}, true
+	for m, err := range o.Images(ctx, paths) {
+		n++
+		if err == nil && m.Path == "" {
+			return 0
+		}
+	}
+	return n
 }
 
 // walker is a Walk under way. Its context also ends when the consumer stops.
@@ -112,20 +126,20 @@ func (w *walker) inArchive() bool { return len(w.files.Mounts) > 0 }
 func (w *walker) root(path string) {
 	before := w.count
 	w.left = tree.Passed{}
-	info, err := w.system.Stat(path)
+	info, err := w.System.Stat(path)
 	switch {
 	case err != nil && objects.IsAddress(path):
-		w.Fail(path, errors.New("images to predict are not read from S3: copy them to a folder"))
+		w.Fail(path, errors.New("images are not read from S3 here: copy them to a folder"))
 	case err == nil && info.IsDir():
 		if w.search(path); w.count == before {
 			w.failEmpty(path, fmt.Errorf("folder %s has no images: name an image file", path))
 		}
 	case err != nil || !info.Mode().IsRegular() || imagefile.Recognise(w.files.Open, path).Standing >= imagefile.Foreign:
-		w.file(path)
+		w.file(path, info)
 	default:
 		c, is := w.containerAt(path)
 		if !is {
-			w.file(path) // reading it says what is wrong
+			w.file(path, info) // reading it says what is wrong
 		} else if w.open(c); w.count == before {
 			w.failEmpty(path, fmt.Errorf("%s has no images: %s", path, c.Want))
 		}
@@ -167,7 +181,7 @@ func (w *walker) search(path string) {
 	w.entry(path, nil, &p)
 	var rows, archives []container
 	for _, other := range p.paths {
-		if w.ctx.Err() != nil || p.images && (w.Closed || !w.isPlainContainer(other)) || w.isPackedCopy(other) {
+		if w.ctx.Err() != nil || p.images && (w.counting || !w.isPlainContainer(other)) || w.isPackedCopy(other) {
 			continue
 		}
 		if c, is := w.containerAt(other); is && w.files.IsArchive(other) {
@@ -209,10 +223,13 @@ func (w *walker) folder(path string, info fs.FileInfo, around []fs.FileInfo, p *
 		w.Note(path + " leads back to a folder around it and is not followed")
 		return
 	}
-	names, err := w.list(path)
+	names, err := w.list(path, p)
 	around = append(around, info)
-	for i := 0; i < len(names) && w.ctx.Err() == nil; i++ {
-		w.entry(filepath.Join(path, names[i]), around, p)
+	for name := range names {
+		if w.ctx.Err() != nil {
+			break
+		}
+		w.entry(filepath.Join(path, name), around, p)
 	}
 	if cause, ok := errors.AsType[*fs.PathError](err); ok && cause.Path == path {
 		err = cause.Err
@@ -224,41 +241,46 @@ func (w *walker) folder(path string, info fs.FileInfo, around []fs.FileInfo, p *
 
 // list returns a folder's names in bytewise order. Unlike os.ReadDir it can be cancelled, and keeps
 // only the names.
-func (w *walker) list(path string) (names []string, _ error) {
+func (w *walker) list(path string, p *passed) (iter.Seq[string], error) {
+	var names nameList
 	add := func(entries []fs.DirEntry) {
 		for _, e := range entries {
-			if !junkfiles.Is(e.Name(), !e.Type().IsRegular()) {
-				names = append(names, e.Name())
+			switch name, regular := e.Name(), e.Type().IsRegular(); {
+			case junkfiles.Is(name, !regular):
+			case w.counting && regular && imagefile.HasEnding(name): // a count needs neither order nor Stat
+				p.images = true
+				_ = w.give(WalkedImage{Path: name}, nil) // the loops watch the context
+			default:
+				names.add(name)
 			}
 		}
 	}
-	if w.inArchive() || w.system != nil && bucket.Has(path) {
+	if w.inArchive() || w.System != nil && bucket.Has(path) {
 		entries, err := w.files.ReadDir(path)
 		add(entries)
-		return names, err
+		return names.sorted, err
 	}
 	dir, err := os.Open(path)
 	if err != nil {
-		return nil, err
+		return names.sorted, err
 	}
 	defer func() { _ = dir.Close() }() // only read
 	for w.ctx.Err() == nil {
 		entries, err := dir.ReadDir(512)
 		if errors.Is(err, io.EOF) {
-			slices.Sort(names)
-			return names, nil
+			return names.sorted, nil
 		} else if err != nil {
-			return nil, err
+			return nameList{}.sorted, err
 		}
 		add(entries)
 	}
-	return nil, w.ctx.Err()
+	return nameList{}.sorted, w.ctx.Err()
 }
 
 func (w *walker) entry(path string, around []fs.FileInfo, p *passed) {
 	switch info, err := w.files.Stat(path); {
 	case err != nil && imagefile.HasEnding(path):
-		w.file(path)
+		w.file(path, nil)
 	case errors.Is(err, fs.ErrNotExist):
 		w.Note("the link " + path + " leads nowhere and is not used")
 	case err != nil:
@@ -273,15 +295,15 @@ func (w *walker) entry(path string, around []fs.FileInfo, p *passed) {
 	case !info.Mode().IsRegular():
 		w.Note(path + " is a pipe, a socket or a device, not a file, and is not used")
 	default:
-		w.regular(path, imagefile.Recognise(w.files.Open, path), p)
+		w.regular(path, info, imagefile.Recognise(w.files.Open, path), p)
 	}
 }
 
-func (w *walker) regular(path string, kind imagefile.Kind, p *passed) {
+func (w *walker) regular(path string, info fs.FileInfo, kind imagefile.Kind, p *passed) {
 	switch kind.Standing {
 	case imagefile.Usual:
 		p.images = true
-		w.file(path)
+		w.file(path, info)
 		return
 	case imagefile.Further:
 		if w.Further {
@@ -308,15 +330,15 @@ func (w *walker) further(f furtherImage) bool {
 			return false
 		}
 	}
-	w.file(f.path)
+	w.file(f.path, nil)
 	return true
 }
 
 // file yields an image file. The consumer reads those on the disk, on several cores.
-func (w *walker) file(path string) {
+func (w *walker) file(path string, info fs.FileInfo) {
 	m := WalkedImage{Name: path}
 	if !w.inArchive() {
-		m.Path = path
+		m.Path, m.Info = path, info
 	} else if err := tree.WithFile(w.files, path, func(file *io.SectionReader) error {
 		if file.Size() > decode.MaxImageFile {
 			return fmt.Errorf("more than %d bytes: unpack it", decode.MaxImageFile)

@@ -76,7 +76,7 @@ func (w *walker) isPackedCopy(path string) bool {
 
 // open yields a container's images, and then frees its files and its scratch space.
 func (w *walker) open(c container) {
-	if w.Closed || w.ctx.Err() != nil {
+	if w.counting || w.ctx.Err() != nil {
 		_ = w.give(WalkedImage{Name: c.path}, nil) // the loops watch the context
 		return
 	}

@@ -1,0 +1,157 @@
+// Package search lists the images that a command is given, on the disk or in S3. It walks as
+// data.Images does. Beyond that it describes each file without reading it, so that a command can
+// skip the files that it has results for, or that another task reads.
+package search
+
+import (
+	"context"
+	"fmt"
+	"image"
+	"iter"
+	"os"
+	"slices"
+	"sync"
+
+	"convoy/data/internal/bucket"
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/decode"
+	"convoy/data/internal/formats"
+)
+
+// Image is one place in the order of a walk. One of Path, Content, Pixels and Err is set.
+type Image struct {
+	Name    string      // as in data.Image, or an s3:// address
+	Path    string      // of a file that has not been read; after Inputs.Download it is on the disk
+	Content []byte      // an image file from a container or from S3
+	Pixels  image.Image // from an array, a table or an imported set
+	Err     error       // why a folder or a container cannot be read, which names it
+
+	Version Version
+}
+
+// Inputs are the images at some paths and s3:// addresses. They are safe for concurrent use.
+type Inputs struct {
+	walk  formats.Walk
+	paths []string
+}
+
+// Open makes no request yet. Close the result after use.
+func Open(ctx context.Context, walk formats.Walk, names []string) (*Inputs, error) {
+	in := &Inputs{walk: walk}
+	for _, name := range names {
+		path, err := bucket.Path(name)
+		if err != nil {
+			return nil, dataset.Escape(err)
+		}
+		in.paths = append(in.paths, path)
+	}
+	if slices.Equal(in.paths, names) {
+		return in, nil
+	}
+	in.walk.System = bucket.New(ctx, dataset.SmallBytes(), os.TempDir())
+	in.walk.IsImported = func(dir string) bool { // in S3 each question costs a request
+		return (!bucket.Has(dir) || slices.Contains(in.paths, dir)) && walk.IsImported(bucket.Shown(dir))
+	}
+	in.walk.OpenImported = func(dir string) (dataset.Set, error) { return walk.OpenImported(bucket.Shown(dir)) }
+	return in, nil
+}
+
+// Close ends all requests.
+func (in *Inputs) Close() error {
+	if in.walk.System == nil {
+		return nil
+	}
+	return in.walk.System.Close()
+}
+
+// Err returns why a request to S3 has failed. That ends all sequences early, so check it after each.
+func (in *Inputs) Err() error {
+	if in.walk.System == nil {
+		return nil
+	}
+	return in.walk.System.Err()
+}
+
+// Count returns the length of Images, or 0 if it would have to open a container.
+func (in *Inputs) Count(ctx context.Context) int { return in.walk.Count(ctx, in.paths) }
+
+// Images walks the paths. It calls note for skipped entries that the user may expect.
+func (in *Inputs) Images(ctx context.Context, note func(string)) iter.Seq[Image] {
+	walk := in.walk
+	walk.Note = func(text string) { note(in.shown(text)) }
+	return func(yield func(Image) bool) {
+		for found, err := range walk.Images(ctx, in.paths) {
+			m := Image{Name: in.shown(found.Name), Path: found.Path, Content: found.Content, Pixels: found.Pixels, Err: err}
+			if walk.System != nil {
+				m.Err = bucket.ShownError(err)
+			}
+			if found.Path != "" && found.Info == nil {
+				found.Info, _ = walk.System.Stat(found.Path) // reading it reports the error
+			}
+			m.Version = versionOf(m, found.Info)
+			if in.Err() != nil || !yield(m) {
+				return
+			}
+		}
+		if walk.System != nil {
+			for _, text := range walk.System.Notes() {
+				note(text)
+			}
+		}
+	}
+}
+
+func (in *Inputs) shown(text string) string {
+	if in.walk.System == nil {
+		return text
+	}
+	return bucket.Shown(text)
+}
+
+// downloads is the number of objects that Download requests at a time.
+const downloads = 32
+
+// Download yields the images in their order, with the content of those that are objects in S3. It
+// requests no other objects.
+func (in *Inputs) Download(images iter.Seq[Image]) iter.Seq[Image] {
+	if in.walk.System == nil {
+		return images
+	}
+	type download struct {
+		Image
+		running sync.WaitGroup
+	}
+	return func(yield func(Image) bool) {
+		var queue []*download
+		var bytes int64
+		passOn := func() bool {
+			d := queue[0]
+			d.running.Wait()
+			queue[0], queue, bytes = nil, queue[1:], bytes-d.Version.Size
+			return in.Err() == nil && yield(d.Image)
+		}
+		for m := range images {
+			d := &download{Image: m}
+			if bucket.Has(m.Path) {
+				d.running.Go(func() { d.Image = in.read(m) })
+			}
+			queue, bytes = append(queue, d), bytes+m.Version.Size
+			for len(queue) >= downloads || bytes > dataset.SmallBytes() {
+				if !passOn() {
+					return
+				}
+			}
+		}
+		for len(queue) > 0 && passOn() {
+		}
+	}
+}
+
+func (in *Inputs) read(m Image) Image {
+	content, err := in.walk.System.ReadFile(m.Path, decode.MaxImageFile)
+	m.Path, m.Content = "", content
+	if err != nil {
+		m.Err = fmt.Errorf("image %s: %w", m.Name, bucket.ShownError(err))
+	}
+	return m
+}
