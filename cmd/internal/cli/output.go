@@ -169,11 +169,16 @@ func (l *JSONList) Add(v any) error {
 	if err := WriteJSON(&element, v); err != nil {
 		return err
 	}
+	return l.Copy(element.String())
+}
+
+// Copy prints an element that WriteJSON has written.
+func (l *JSONList) Copy(element string) error {
 	before := ","
 	if !l.begun {
 		before, l.begun = "[", true
 	}
-	_, err := io.WriteString(l.To, strings.ReplaceAll(before+"\n"+strings.TrimSuffix(element.String(), "\n"), "\n", "\n  "))
+	_, err := io.WriteString(l.To, strings.ReplaceAll(before+"\n"+strings.TrimSuffix(element, "\n"), "\n", "\n  "))
 	return err
 }
 

@@ -57,8 +57,13 @@ func (w *Writer) Row(cells ...string) error {
 		}
 		row = append(row, cell...)
 	}
-	w.nonASCII = w.nonASCII || utf8.RuneCount(row) < len(row)
-	_, err := w.To.Write(append(row, '\n'))
+	return w.Copy(append(row, '\n'))
+}
+
+// Copy writes whole rows that another Writer has written.
+func (w *Writer) Copy(rows []byte) error {
+	w.nonASCII = w.nonASCII || utf8.RuneCount(rows) < len(rows)
+	_, err := w.To.Write(rows)
 	return err
 }
 

@@ -71,8 +71,12 @@ func (b *batch) task(job, number, nodes int, more ...string) *task {
 	c := exec.Command("coordinator", slices.Concat(b.job, []string{"--distributed", "--listen", "127.0.0.1:0", "--out", b.dir}, more)...)
 	c.Env = append(os.Environ(), "TMPDIR="+b.tmp, brakeVariable+"="+b.brake, "CONVOY_USER_CACHE="+filepath.Dir(b.brake))
 	c.Env = append(c.Env, strings.Fields(b.launcher(job, number, nodes))...)
+	return startTask(b.t, c)
+}
+
+func startTask(t *testing.T, c *exec.Cmd) *task {
 	started := make(chan error)
-	r := start(b.t, func(ctx context.Context, r *running) error {
+	r := start(t, func(ctx context.Context, r *running) error {
 		c.Stdout, c.Stderr = r, r
 		err := c.Start()
 		if started <- err; err != nil {
@@ -82,7 +86,7 @@ func (b *batch) task(job, number, nodes int, more ...string) *task {
 		return c.Wait()
 	})
 	if err := <-started; err != nil {
-		b.t.Fatal(err)
+		t.Fatal(err)
 	}
 	return &task{r, c.Process}
 }

@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/rogpeppe/go-internal/robustio"
 	"github.com/spf13/cobra"
 
 	"convoy/client/runs/protected"
@@ -49,6 +50,7 @@ type File struct {
 	inputs    []string
 	overwrite bool
 	stdout    *os.File // if Path is another name for it
+	stage     string   // the folder of the temporary file, if that is not the file's own
 }
 
 // Claim returns an error unless c may write path. Call it before the long work. inputs are the
@@ -118,6 +120,16 @@ func (f *File) unwritable(err error) error {
 	return failure.Usagef("write %s: %w: name a file in a folder that exists, can be written and has room", platform.Quote(f.Path), err)
 }
 
+// Place returns the path of a regular file without links.
+func (f *File) Place() (string, error) { return f.check() }
+
+// StagedIn returns a File that keeps its temporary file in a folder on the same file system. After
+// a crash the folder's owner can remove that file.
+func (f File) StagedIn(dir string) *File {
+	f.stage = dir
+	return &f
+}
+
 // Write is Fill for content in memory.
 func (f *File) Write(content []byte) error {
 	return f.Fill(func(to *os.File) error {
@@ -142,13 +154,20 @@ func (f *File) Fill(fill func(*os.File) error) error {
 	if old, err := os.Stat(place); err == nil && old.Size() > 0 {
 		mode &= old.Mode() | 0o600 // a private file stays private
 	}
-	err = platform.Replace(place, mode, func(to *os.File) error {
+	whole := place
+	if f.stage != "" {
+		whole = filepath.Join(f.stage, filepath.Base(place))
+	}
+	err = platform.Replace(whole, mode, func(to *os.File) error {
 		if err := fill(to); err != nil {
 			return err
 		}
 		_, err := f.check()
 		return err
 	})
+	if err == nil && whole != place {
+		err = robustio.Rename(whole, place)
+	}
 	switch {
 	case errors.As(err, new(platform.CreateError)):
 		return f.unwritable(err)

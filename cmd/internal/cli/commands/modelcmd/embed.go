@@ -3,6 +3,9 @@ package modelcmd
 import (
 	"bufio"
 	"cmp"
+	"context"
+	"io"
+	"iter"
 	"math"
 	"os"
 	"path/filepath"
@@ -15,7 +18,9 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/formats/npy"
+	"convoy/infer"
 	"convoy/internal/formats/csvout"
+	"convoy/internal/numeric/floats"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
@@ -23,7 +28,8 @@ import (
 // embedFlags are the flags of `model embed`.
 type embedFlags struct {
 	imageFlags
-	out cli.Destination
+	tasks taskFlags
+	out   cli.Destination
 }
 
 func embedCommand() *cobra.Command {
@@ -38,13 +44,16 @@ Similar images have similar embeddings. Images and folders are read as by
 
 Beside NAME.npy, the table NAME.files.csv lists the files in the same order. A
 file that cannot be read keeps its row, which is NaN. The table has its error,
-and the exit code is 2.` + networkHelp,
+and the exit code is 2.` + resumeHelp + networkHelp,
 		Example: `  coordinator model embed runs/lenet-relu-1 scans -o features.npy`,
 		Args:    cli.AtLeast(2, "a run's folder, a checkpoint or a cluster's job, and the images"),
-		RunE:    f.run,
+		RunE: func(c *cobra.Command, args []string) error {
+			return f.tasks.asTask(c, func() error { return f.run(c, args) })
+		},
 	}
 	f.flags(c)
 	f.speedFlags(c)
+	f.tasks.flags(c)
 	f.published.backbone = true
 	f.out.Flag(c, ".npy file to write")
 	outfile.Flag(c)
@@ -69,15 +78,23 @@ func (f *embedFlags) run(c *cobra.Command, args []string) error {
 		return err
 	}
 	return f.withClassifier(c, args[0], func(m classifier) error {
-		s := startSurvey(c, m, "embedding", args[1:])
-		err := matrix.Fill(func(rows *os.File) error {
-			return list.Fill(func(names *os.File) error { return embed(s, rows, names) })
-		})
-		if s.end(); err != nil {
+		e := embeddings{m.Describe().Features}
+		s, err := startSurvey(c, m, e, "embedding", args[1:])
+		if err != nil {
 			return err
 		}
-		j := EmbeddingsJSON{matrix.Path, list.Path, [2]int{s.read + s.unread, m.Describe().Features}}
-		return cmp.Or(f.out.Print(c, j, "%s: %d×%d features of %s; %s names the rows", j.File, j.Shape[0], j.Shape[1], s.summary(), j.FileList), s.failures())
+		return f.tasks.write(s, output{
+			files: []*outfile.File{matrix, list}, form: "embeddings", rowBytes: 4 * e.columns,
+			fill: func(files []*outfile.File, results iter.Seq2[result, error]) error {
+				return files[0].Fill(func(rows *os.File) error {
+					return files[1].Fill(func(names *os.File) error { return e.fill(s, results, rows, names) })
+				})
+			},
+			report: func(n counts) error {
+				j := EmbeddingsJSON{matrix.Path, list.Path, [2]int{n.read + n.unread, e.columns}}
+				return f.out.Print(c, j, "%s: %d×%d features of %v; %s names the rows", j.File, j.Shape[0], j.Shape[1], n, j.FileList)
+			},
+		})
 	})
 }
 
@@ -99,23 +116,45 @@ func (f *embedFlags) claim(c *cobra.Command, args []string) (matrix, list *outfi
 	return matrix, list, err
 }
 
-// embed fills both files.
-func embed(s *survey, rows, names *os.File) error {
-	ctx, columns, buffer := s.c.Context(), s.model.Describe().Features, bufio.NewWriter(names)
-	matrix, list := npy.NewWriter(rows, columns), csvout.Writer{To: buffer}
-	missing := slices.Repeat([]float32{float32(math.NaN())}, columns)
+// embeddings is the product of `model embed`. An image's row has its features, and then its line in the
+// list of files.
+type embeddings struct{ columns int }
+
+func (embeddings) rows(ctx context.Context, m *infer.Model, sources iter.Seq[infer.Source], to io.Writer) iter.Seq2[infer.ImageInfo, error] {
+	return func(yield func(infer.ImageInfo, error) bool) {
+		for e, err := range m.EmbedAll(ctx, sources) {
+			if err == nil {
+				err = embeddingRow(to, e.Features, e.Image.Name, "")
+			}
+			if !yield(e.Image, err) {
+				return
+			}
+		}
+	}
+}
+
+func (e embeddings) unread(to io.Writer, name string, why error) error {
+	return embeddingRow(to, slices.Repeat([]float32{float32(math.NaN())}, e.columns), name, why.Error())
+}
+
+func embeddingRow(to io.Writer, features []float32, name, problem string) error {
+	_, err := to.Write(floats.Bytes(features))
+	return cmp.Or(err, (&csvout.Writer{To: to}).Row(csvout.Path(name), csvout.Text(problem)))
+}
+
+// fill writes both files.
+func (e embeddings) fill(s *survey, results iter.Seq2[result, error], rows, names *os.File) error {
+	buffer, features := bufio.NewWriter(names), make([]float32, e.columns)
+	matrix, list := npy.NewWriter(rows, e.columns), csvout.Writer{To: buffer}
 	if err := list.Row("file", "error"); err != nil {
 		return err
 	}
-	for e, err := range s.model.EmbedAll(ctx, s.sources()) {
-		if ctx.Err() != nil {
-			break
+	for r, err := range results {
+		if err != nil {
+			return err
 		}
-		problem := ""
-		if why := s.record(e.Image, err); why != nil {
-			e.Features, problem = missing, why.Error()
-		}
-		if err := cmp.Or(matrix.Write(e.Features), list.Row(csvout.Path(e.Image.Name), csvout.Text(problem))); err != nil {
+		line := r.row[copy(floats.Bytes(features), r.row):]
+		if err := cmp.Or(matrix.Write(features), list.Copy(line)); err != nil {
 			return err
 		}
 	}

@@ -95,7 +95,7 @@ func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m class
 		return err
 	}
 	if f.out.Output != cli.JSON {
-		if err := (textFormat{c.OutOrStdout(), shown}).answer(e.Answer); err != nil {
+		if err := (textFormat{shown}).answer(c.OutOrStdout(), e.Answer); err != nil {
 			return err
 		}
 	}

@@ -4,7 +4,10 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"context"
+	"fmt"
 	"io"
+	"iter"
 	"os"
 	"time"
 
@@ -14,7 +17,7 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
-	"convoy/internal/formats/csvout"
+	"convoy/infer"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
 )
@@ -22,6 +25,7 @@ import (
 // predictFlags are the flags of `model predict`.
 type predictFlags struct {
 	imageFlags
+	tasks  taskFlags
 	choice choice
 	out    cli.Destination
 }
@@ -41,7 +45,8 @@ and resized like the images that the network was trained on.
 
 You can also name an archive, WebDataset shards, Parquet files, arrays, a table
 of pixels or an imported set. They need no labels. Their images get names such
-as pets.zip/cat/1.jpg and test.parquet#7.
+as pets.zip/cat/1.jpg and test.parquet#7. All of these may be in S3: name them
+as s3://BUCKET/PREFIX.
 
 If the network was trained on single figures on black, such as MNIST's digits,
 the command finds the figure in each image, crops it and centres it. The output
@@ -62,17 +67,20 @@ the exit code is 2.
 
 The flags for data sets and labels are rarely needed: they describe the data
 that the network was trained on. Of these, --background, --bands and --intensity
-also apply to the images.` + networkHelp,
+also apply to the images.` + resumeHelp + networkHelp,
 		Example: `  coordinator model predict runs/lenet-relu-1 seven.png
   coordinator model predict runs/resnet18-1 photos --top 3 -o answers.csv
   coordinator model predict model.safetensors scan.tif photo.jpg -o json`,
 		Args: cli.AtLeast(2, "a run's folder, a checkpoint or a cluster's job, and the images"),
-		RunE: f.run,
+		RunE: func(c *cobra.Command, args []string) error {
+			return f.tasks.asTask(c, func() error { return f.run(c, args) })
+		},
 	}
 	c.Flags().IntVar(&f.choice.top, "top", 0, "classes for each image (default 5, and 1 in CSV)")
 	c.Flags().BoolVar(&f.choice.all, "all-scores", false, "show all classes; in CSV each gets a column")
 	f.flags(c)
 	f.speedFlags(c)
+	f.tasks.flags(c)
 	f.out.Flag(c, "file to write, .csv, .jsonl or .json", cli.JSONLines, cli.CSV)
 	outfile.Flag(c)
 	help.Common(c, "out", "top", "all-scores", "best", "output")
@@ -86,6 +94,9 @@ func (f *predictFlags) run(c *cobra.Command, args []string) error {
 	if f.choice.top > 0 && f.choice.all {
 		return failure.Usagef("--top and --all-scores contradict each other: leave out one")
 	}
+	if f.tasks.distributed && (f.out.Path == "" || outfile.IsStream(c, f.out.Path)) {
+		return failure.Usagef("--distributed needs -o with a regular file: name one in a folder that all tasks share, such as answers.csv")
+	}
 	file, format, err := f.claim(c, args)
 	if err != nil {
 		return err
@@ -95,16 +106,10 @@ func (f *predictFlags) run(c *cobra.Command, args []string) error {
 		if fromParent(args[1:]) {
 			return f.answerRequests(c, m, format)
 		}
-		s := startSurvey(c, m, "classifying", args[1:])
 		if file == nil {
-			defer s.end()
-			return cmp.Or(f.print(c, s, format), c.Context().Err(), s.failures())
+			return f.print(c, m, format, args[1:])
 		}
-		err := file.Fill(func(to *os.File) error { return f.fill(to, s, format) })
-		if s.end(); err != nil {
-			return err
-		}
-		return cmp.Or(f.out.Print(c, PredictionsFileJSON{cli.FileJSON{File: file.Path}, m.calibrated}, "%s: %s", file.Path, s.summary()), s.failures())
+		return f.write(c, m, format, args[1:], file)
 	})
 }
 
@@ -130,54 +135,89 @@ func (f *predictFlags) claim(c *cobra.Command, args []string) (file *outfile.Fil
 	return file, format, err
 }
 
-func (f *predictFlags) format(name string, to io.Writer) format {
-	switch name {
-	case cli.JSON:
-		return &arrayFormat{cli.JSONList{To: to}, f.choice}
-	case cli.JSONLines:
-		return linesFormat{to, f.choice}
-	case cli.CSV:
-		return &csvFormat{Writer: csvout.Writer{To: to}, choice: f.choice}
-	}
-	return textFormat{to, f.choice}
+func (f *predictFlags) startSurvey(c *cobra.Command, m classifier, format string, paths []string) (*survey, error) {
+	return startSurvey(c, m, predictions{formatOf(format, f.choice)}, "classifying", paths)
 }
 
 // print writes to stdout while it classifies. After an interruption the output is short, but valid.
-func (f *predictFlags) print(c *cobra.Command, s *survey, format string) error {
+func (f *predictFlags) print(c *cobra.Command, m classifier, format string, paths []string) error {
+	s, err := f.startSurvey(c, m, format, paths)
+	if err != nil {
+		return err
+	}
+	defer s.end()
 	out := &rowBuffer{to: c.OutOrStdout(), meter: s.meter}
 	if format != cli.Text && format != cli.Wide {
 		out.to = layout.Raw(out.to)
 	}
-	return cmp.Or(classify(s, f.format(format, out)), out.flush())
+	err = writeRows(formatOf(format, f.choice).document(out), s.all())
+	return cmp.Or(out.flush(), err, s.failures())
 }
 
-func (f *predictFlags) fill(to *os.File, s *survey, format string) error {
-	out := bufio.NewWriter(to)
-	rows := f.format(format, out)
-	err := cmp.Or(classify(s, rows), s.complete(), out.Flush())
-	if table, ok := rows.(*csvFormat); ok && err == nil && !outfile.IsStream(s.c, f.out.Path) {
-		return table.MarkFile(to)
+// write gives a file all predictions. Beside a regular file it keeps those that are finished.
+func (f *predictFlags) write(c *cobra.Command, m classifier, format string, paths []string, file *outfile.File) error {
+	s, err := f.startSurvey(c, m, format, paths)
+	if err != nil {
+		return err
 	}
-	return err
+	stream := outfile.IsStream(c, file.Path)
+	out := output{
+		files: []*outfile.File{file}, form: fmt.Sprintf("%s, top %d, all scores %t", format, f.choice.top, f.choice.all), rowBytes: f.choice.rowBytes(),
+		fill: func(files []*outfile.File, results iter.Seq2[result, error]) error {
+			return files[0].Fill(func(to *os.File) error {
+				buffer := bufio.NewWriterSize(to, 64<<10)
+				rows := formatOf(format, f.choice).document(buffer)
+				err := cmp.Or(writeRows(rows, results), s.complete(), buffer.Flush())
+				if table, ok := rows.(*csvDocument); ok && err == nil && !stream {
+					return table.MarkFile(to)
+				}
+				return err
+			})
+		},
+		report: func(n counts) error {
+			return f.out.Print(c, PredictionsFileJSON{cli.FileJSON{File: file.Path}, m.calibrated}, "%s: %v", file.Path, n)
+		},
+	}
+	if !stream {
+		return f.tasks.write(s, out)
+	}
+	err = out.fill(out.files, s.all())
+	if s.end(); err != nil {
+		return err
+	}
+	return cmp.Or(out.report(counts{s.read, s.unread}), s.failures())
 }
 
-// classify writes all results, or those before an interruption. Its error is that of writing.
-func classify(s *survey, to format) error {
-	ctx := s.c.Context()
-	for a, err := range s.model.PredictAll(ctx, s.sources()) {
-		if ctx.Err() != nil {
-			break
+// predictions is the product of `model predict`.
+type predictions struct{ format }
+
+func (p predictions) rows(ctx context.Context, m *infer.Model, sources iter.Seq[infer.Source], to io.Writer) iter.Seq2[infer.ImageInfo, error] {
+	return func(yield func(infer.ImageInfo, error) bool) {
+		for a, err := range m.PredictAll(ctx, sources) {
+			if err == nil {
+				err = p.answer(to, a)
+			}
+			if !yield(a.Image, err) {
+				return
+			}
 		}
-		if why := s.record(a.Image, err); why != nil {
-			err = to.unread(a.Image.Name, why)
-		} else {
-			err = to.answer(a)
-		}
+	}
+}
+
+// writeRows writes all results, or those before an error.
+func writeRows(to document, results iter.Seq2[result, error]) error {
+	for r, err := range results {
 		if err != nil {
+			return cmp.Or(to.End(), err)
+		}
+		if len(r.row) == 0 {
+			continue
+		}
+		if err := to.add(r.row); err != nil {
 			return err
 		}
 	}
-	return to.end()
+	return to.End()
 }
 
 // A rowBuffer collects writes for a moment. It never splits a write, so the output has only whole

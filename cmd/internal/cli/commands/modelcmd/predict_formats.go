@@ -16,11 +16,39 @@ import (
 	"convoy/internal/text/printable"
 )
 
-// A format writes predictions one by one. It writes nothing before the first.
+// A format writes the row of each image by itself, so that any task can. Its document joins the rows.
 type format interface {
-	answer(infer.Answer) error
-	unread(path string, why error) error
-	end() error
+	answer(to io.Writer, a infer.Answer) error
+	unread(to io.Writer, path string, why error) error
+	document(to io.Writer) document
+}
+
+func formatOf(name string, c choice) format {
+	switch name {
+	case cli.JSON:
+		return arrayFormat{c}
+	case cli.JSONLines:
+		return linesFormat{c}
+	case cli.CSV:
+		return csvFormat{c}
+	}
+	return textFormat{c}
+}
+
+// A document writes rows with what stands around them. It writes nothing before the first.
+type document interface {
+	add(row []byte) error
+	End() error
+}
+
+// plainDocument has only the rows.
+type plainDocument struct{ to io.Writer }
+
+func (plainDocument) End() error { return nil }
+
+func (d plainDocument) add(row []byte) error {
+	_, err := d.to.Write(row)
+	return err
 }
 
 // A choice says which classes of an image are shown.
@@ -37,19 +65,25 @@ func (c choice) of(a infer.Answer) []infer.Class {
 	return a.Leading(cmp.Or(c.top, inspect.TopN))
 }
 
+// rowBytes is about the most that a format writes for an image.
+func (c choice) rowBytes() int {
+	const classBytes = 100
+	if c.all {
+		return classBytes * len(c.Classes)
+	}
+	return classBytes * min(len(c.Classes), cmp.Or(c.top, inspect.TopN))
+}
+
 // marks reports whether the model marks unfamiliar images.
 func (c choice) marks() bool { return c.MaxDistance > 0 }
 
 // textFormat is for people. They find unread files on stderr.
-type textFormat struct {
-	to io.Writer
-	choice
-}
+type textFormat struct{ choice }
 
-func (textFormat) unread(string, error) error { return nil }
-func (textFormat) end() error                 { return nil }
+func (textFormat) unread(io.Writer, string, error) error { return nil }
+func (textFormat) document(to io.Writer) document        { return plainDocument{to} }
 
-func (f textFormat) answer(a infer.Answer) error {
+func (f textFormat) answer(to io.Writer, a infer.Answer) error {
 	var lines strings.Builder
 	lines.WriteString(strings.TrimSuffix(printable.Sprintf("%s, %d×%d: %s", a.Image.Name, a.Image.Width, a.Image.Height, a.Image.Changes), ": "))
 	labelled := false
@@ -62,7 +96,7 @@ func (f textFormat) answer(a infer.Answer) error {
 	if a.Unfamiliar {
 		fmt.Fprintf(&lines, "\n  unfamiliar, so it may be none of these: its distance %.3g is above %.3g", a.Distance, f.MaxDistance)
 	}
-	_, err := fmt.Fprintln(f.to, lines.String())
+	_, err := fmt.Fprintln(to, lines.String())
 	return err
 }
 
@@ -139,40 +173,32 @@ func (c choice) classJSON(class infer.Class) classJSON {
 }
 
 // linesFormat is JSON Lines.
-type linesFormat struct {
-	to io.Writer
-	choice
-}
+type linesFormat struct{ choice }
 
-func (f linesFormat) answer(a infer.Answer) error { return jsonout.Line(f.to, f.json(a)) }
-func (linesFormat) end() error                    { return nil }
+func (f linesFormat) answer(to io.Writer, a infer.Answer) error { return jsonout.Line(to, f.json(a)) }
+func (linesFormat) document(to io.Writer) document              { return plainDocument{to} }
 
-func (f linesFormat) unread(path string, why error) error {
-	return jsonout.Line(f.to, UnreadJSON{path, why.Error()})
+func (linesFormat) unread(to io.Writer, path string, why error) error {
+	return jsonout.Line(to, UnreadJSON{path, why.Error()})
 }
 
 // arrayFormat is one indented list. Its readers rely on a prediction in each element, so it leaves
 // out unread files.
-type arrayFormat struct {
-	cli.JSONList
-	choice
-}
+type arrayFormat struct{ choice }
 
-func (f *arrayFormat) answer(a infer.Answer) error { return f.Add(f.json(a)) }
-func (*arrayFormat) unread(string, error) error    { return nil }
-func (f *arrayFormat) end() error                  { return f.End() }
+func (f arrayFormat) answer(to io.Writer, a infer.Answer) error { return cli.WriteJSON(to, f.json(a)) }
+func (arrayFormat) unread(io.Writer, string, error) error       { return nil }
+func (arrayFormat) document(to io.Writer) document              { return &arrayDocument{cli.JSONList{To: to}} }
+
+type arrayDocument struct{ cli.JSONList }
+
+func (d *arrayDocument) add(row []byte) error { return d.Copy(string(row)) }
 
 // csvFormat has a row for an image's most probable class, or for each of its top classes. For a
 // multi-label model it has a row for each label, or one row without a label.
-type csvFormat struct {
-	csvout.Writer
-	choice
-	begun bool
-}
+type csvFormat struct{ choice }
 
-func (*csvFormat) end() error { return nil }
-
-func (f *csvFormat) answer(a infer.Answer) error {
+func (f csvFormat) answer(to io.Writer, a infer.Answer) error {
 	var more []string
 	if f.marks() {
 		more = []string{strconv.FormatBool(a.Unfamiliar), strconv.FormatFloat(float64(a.Distance), 'g', -1, 32)}
@@ -185,14 +211,14 @@ func (f *csvFormat) answer(a infer.Answer) error {
 	classes := a.Labels()
 	switch {
 	case len(classes) == 0:
-		return f.row(a.Image.Name, "", "", "", more)
+		return csvRow(to, a.Image.Name, "", "", "", more)
 	case f.top > 0 && f.Several:
 		classes = classes[:min(f.top, len(classes))]
 	case f.top > 0:
 		classes = a.Top(f.top)
 	}
 	for _, c := range classes {
-		if err := f.row(a.Image.Name, c.Name, shortest(c.Probability), "", more); err != nil {
+		if err := csvRow(to, a.Image.Name, c.Name, shortest(c.Probability), "", more); err != nil {
 			return err
 		}
 	}
@@ -202,12 +228,12 @@ func (f *csvFormat) answer(a infer.Answer) error {
 // shortest returns the fewest digits that give x back.
 func shortest(x float64) string { return strconv.FormatFloat(x, 'g', -1, 64) }
 
-func (f *csvFormat) unread(path string, why error) error {
-	return f.row(path, "", "", why.Error(), make([]string, len(f.more())))
+func (f csvFormat) unread(to io.Writer, path string, why error) error {
+	return csvRow(to, path, "", "", why.Error(), make([]string, len(f.more())))
 }
 
 // more returns the headings of the columns after the first four.
-func (f *csvFormat) more() (headings []string) {
+func (f csvFormat) more() (headings []string) {
 	if f.marks() {
 		headings = []string{"unfamiliar", "distance"}
 	}
@@ -219,12 +245,27 @@ func (f *csvFormat) more() (headings []string) {
 	return headings
 }
 
-func (f *csvFormat) row(path, label, score, problem string, more []string) error {
-	if !f.begun {
-		f.begun = true
-		if err := f.Row(append([]string{"file", "label", "score", "error"}, f.more()...)...); err != nil {
+func csvRow(to io.Writer, path, label, score, problem string, more []string) error {
+	return (&csvout.Writer{To: to}).Row(append([]string{csvout.Path(path), csvout.Text(label), score, csvout.Text(problem)}, more...)...)
+}
+
+func (f csvFormat) document(to io.Writer) document {
+	return &csvDocument{csvout.Writer{To: to}, append([]string{"file", "label", "score", "error"}, f.more()...)}
+}
+
+type csvDocument struct {
+	csvout.Writer
+	headings []string // nil once they are written
+}
+
+func (*csvDocument) End() error { return nil }
+
+func (d *csvDocument) add(row []byte) error {
+	if d.headings != nil {
+		if err := d.Row(d.headings...); err != nil {
 			return err
 		}
+		d.headings = nil
 	}
-	return f.Row(append([]string{csvout.Path(path), csvout.Text(label), score, csvout.Text(problem)}, more...)...)
+	return d.Copy(row)
 }

@@ -1,7 +1,6 @@
 package modelcmd
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -32,9 +31,8 @@ func (f *predictFlags) answerRequests(c *cobra.Command, m classifier, format str
 		if err != nil {
 			return err
 		}
-		s := startSurvey(c, m, "classifying", images)
-		err = cmp.Or(f.print(c, s, format), s.failures())
-		if s.end(); c.Context().Err() != nil {
+		err = f.print(c, m, format, images)
+		if c.Context().Err() != nil {
 			return c.Context().Err()
 		}
 		parent.Send("answered", cli.FailureOf(err))

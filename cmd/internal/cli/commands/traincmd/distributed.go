@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -16,9 +15,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/distributed"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
-	"convoy/internal/text"
 	"convoy/train"
 )
 
@@ -48,7 +45,7 @@ func (f *trainFlags) runTask(c *cobra.Command) error {
 	if err != nil {
 		return task.Explain(err)
 	}
-	keepToCores(c, task)
+	distributed.KeepToCores(c, task)
 	t.Train = func(ctx context.Context, share func(*train.Options)) error {
 		now, o := *f, o
 		if repeats, err := asked.repeats(ctx, c, t.Dir); err != nil {
@@ -63,36 +60,6 @@ func (f *trainFlags) runTask(c *cobra.Command) error {
 		return err
 	}
 	return distributed.Run(ctx, t)
-}
-
-// keepToCores limits this process to the cores that Slurm has given it, which is one by default.
-func keepToCores(c *cobra.Command, task distributed.Task) {
-	if os.Getenv("GOMAXPROCS") != "" {
-		return
-	}
-	cores := host.SlurmCores(os.Getenv)
-	if cores > 0 {
-		runtime.GOMAXPROCS(min(cores, runtime.GOMAXPROCS(0)))
-	}
-	switch spare, one := host.SlurmSpareCores(os.Getenv), runtime.GOMAXPROCS(0) == 1; {
-	case task.Number > 0:
-	case task.Launcher == distributed.Mpirun && runtime.NumCPU() == 1:
-		cli.Note(c, "this task computes on one core: start one task on each node, with `mpirun --bind-to none`")
-	case task.Launcher != distributed.Mpirun && spare > 0:
-		cli.Note(c, fmt.Sprintf("this task computes on %s, although the job has %d for it: give them to it with `srun --cpus-per-task=%d`",
-			cmp.Or(text.If(cores == 1, "one core"), text.NumberOf(cores, "core")), spare, spare))
-	case cores > 0 && one:
-		cli.Note(c, "this task computes on one core: ask Slurm for more with `srun --cpus-per-task=N`")
-	}
-}
-
-// explainUsage keeps the tasks of one launcher from all printing the same error of the command line.
-func explainUsage(_ *cobra.Command, err error) error {
-	task, unread := distributed.ReadTask(os.Getenv)
-	if unread != nil {
-		return err
-	}
-	return task.Explain(err)
 }
 
 // checkTask checks the flags that mean something else with --distributed, and returns the host of
@@ -114,11 +81,4 @@ func (f *trainFlags) checkTask() (string, error) {
 		err = failure.Usagef("--listen %s: with --distributed the tasks take free ports: give the port 0", s.listen)
 	}
 	return address, err
-}
-
-// noteIdleTasks warns if a launcher has started several copies of a command that is not distributed.
-func noteIdleTasks(c *cobra.Command) {
-	if task, err := distributed.ReadTask(os.Getenv); err == nil && task.OneOutput && task.Tasks > 1 && task.Number == 0 {
-		cli.Note(c, "each of "+task.Launcher+"'s tasks trains by itself: add --distributed and --out to train one run on all of them")
-	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/distributed"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
@@ -77,10 +78,10 @@ the number of machines. The command opens no port unless a flag asks for one.`,
   coordinator train --workers 4 --out runs/four -o json
   coordinator train --sweep examples/sweep.yaml
   coordinator train --resume runs/four`,
-		Args: func(c *cobra.Command, args []string) error { return explainUsage(c, noTrainArgument(args)) },
+		Args: func(c *cobra.Command, args []string) error { return distributed.ExplainUsage(c, noTrainArgument(args)) },
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
-	c.SetFlagErrorFunc(explainUsage)
+	c.SetFlagErrorFunc(distributed.ExplainUsage)
 	f.job.Flags(c.Flags())
 	c.Flags().StringVar(&f.sweep, "sweep", "", "run the hyperparameter search in this sweep file, by default with one worker per core")
 	c.Flags().IntVar(&f.workers, "workers", 1, "number of data-parallel workers in this process")
@@ -153,7 +154,7 @@ func (f *trainFlags) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	noteIdleTasks(c)
+	distributed.NoteCopies(c, "trains by itself: add --distributed and --out to train one run on all of them")
 	l, err := f.monitor.share.open()
 	if err != nil {
 		return err

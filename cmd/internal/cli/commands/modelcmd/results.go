@@ -1,0 +1,163 @@
+package modelcmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"iter"
+
+	"convoy/data"
+	"convoy/data/external"
+	"convoy/data/imagefile"
+	"convoy/data/search"
+	"convoy/digest"
+	"convoy/infer"
+	"convoy/internal/lists"
+	"convoy/job"
+)
+
+// A product is what a command computes for each image: a row of its output.
+type product interface {
+	// rows runs the model. It writes the row of each image that it can read, and then yields the image.
+	rows(ctx context.Context, m *infer.Model, sources iter.Seq[infer.Source], to io.Writer) iter.Seq2[infer.ImageInfo, error]
+	// unread writes the row of a file that cannot be read. That may be empty.
+	unread(to io.Writer, name string, why error) error
+}
+
+// A fate says what has become of an image.
+type fate byte
+
+const (
+	fateRead        fate = iota
+	fateLight            // read, and light at its border
+	fateBroken           // the image cannot be read
+	fateUnlisted         // a folder or a container cannot be read; the error names it
+	fateUnconverted      // no installed converter reads the format
+)
+
+// A result has an image's row, and what the summary and the warnings say about it.
+type result struct {
+	name       string
+	fate       fate
+	why        error // nil if the image was read
+	lost       imagefile.Loss
+	by         external.Program
+	unwindowed bool   // no intensity window was applied
+	row        []byte // valid until the next result
+
+	content uint64 // digest.Bytes of the file; not encoded
+}
+
+// appendTo encodes r for a part.
+func (r result) appendTo(b []byte) []byte {
+	var why []byte
+	if missing, is := errors.AsType[external.Missing](r.why); is {
+		why = missing.Bytes()
+	} else if r.why != nil {
+		why = []byte(r.why.Error())
+	}
+	b = append(b, byte(r.fate), byte(r.lost), byte(r.by), 0)
+	if r.unwindowed {
+		b[len(b)-1] = 1
+	}
+	b = binary.LittleEndian.AppendUint32(b, uint32(len(r.name)))
+	b = binary.LittleEndian.AppendUint32(b, uint32(len(why)))
+	return append(append(append(b, r.name...), why...), r.row...)
+}
+
+// decodeResult is the inverse of appendTo. A part's checksums vouch for b.
+func decodeResult(b []byte) (r result, err error) {
+	name := b[12:][:binary.LittleEndian.Uint32(b[4:])]
+	why := b[12+len(name):][:binary.LittleEndian.Uint32(b[8:])]
+	r = result{name: string(name), fate: fate(b[0]), lost: imagefile.Loss(b[1]), by: external.Program(b[2]), unwindowed: b[3] == 1, row: b[12+len(name)+len(why):]}
+	switch r.fate {
+	case fateUnconverted:
+		r.why, err = external.ParseMissing(why)
+	case fateBroken, fateUnlisted:
+		r.why = errors.New(string(why))
+	}
+	return r, err
+}
+
+// A reading is an image on its way through the model.
+type reading struct {
+	converters *external.Programs
+	walkErr    error
+	converted  external.Converted // without its file
+	content    uint64
+}
+
+// convert is infer.Source.Convert. It passes the user's HEIC, AVIF, JPEG XL and JPEG 2000 files to
+// installed programs. `model serve` must not use it.
+func (r *reading) convert(ctx context.Context, file []byte) (_ []byte, err error) {
+	r.content = digest.Bytes(file)
+	if !external.Needed(bytes.NewReader(file)) {
+		return file, nil
+	}
+	r.converted, err = r.converters.Convert(ctx, file)
+	file, r.converted.File = r.converted.File, nil
+	return file, err
+}
+
+// result takes what the model has returned. It leaves the row empty.
+func (r *reading) result(image infer.ImageInfo, err error) result {
+	done := result{name: image.Name, why: err, content: r.content}
+	switch {
+	case r.walkErr != nil:
+		done.fate, done.why = fateUnlisted, r.walkErr
+	case err == nil:
+		done.lost, done.by = image.Lost|r.converted.Lost, r.converted.By
+		done.unwindowed = image.Changes.Values.Intensity == job.Intensity{}
+		if image.Light {
+			done.fate = fateLight
+		}
+	case errors.As(err, new(external.Missing)):
+		done.fate = fateUnconverted
+	default:
+		done.fate = fateBroken
+	}
+	return done
+}
+
+// results yields a result for each image. A folder or a container with an error passes as a file,
+// which keeps its place. An error, such as that of ctx, ends the sequence.
+func (m classifier) results(ctx context.Context, p product, in *search.Inputs, images iter.Seq[search.Image]) iter.Seq2[result, error] {
+	return func(yield func(result, error) bool) {
+		var readings lists.Queue[*reading]
+		converters := external.Installed()
+		sources := func(yield func(infer.Source) bool) {
+			for found := range in.Download(images) {
+				r := &reading{converters: converters, walkErr: found.Err}
+				source := sourceOf(data.Image{Name: found.Name, Path: found.Path, Content: found.Content, Pixels: found.Pixels})
+				source.Convert = r.convert
+				if readings.Push(r); !yield(source) {
+					return
+				}
+			}
+		}
+		var row bytes.Buffer
+		for image, err := range p.rows(ctx, m.Model, sources, &row) {
+			if ctx.Err() != nil {
+				break
+			}
+			next, _ := readings.Pop()
+			r := next.result(image, err)
+			var errRow error
+			if r.why != nil {
+				row.Reset()
+				errRow = p.unread(&row, r.name, r.why)
+			}
+			r.row = row.Bytes()
+			if !yield(r, errRow) || errRow != nil {
+				return
+			}
+			row.Reset()
+		}
+		if err := cmp.Or(ctx.Err(), in.Err()); err != nil {
+			yield(result{}, err)
+		}
+	}
+}
