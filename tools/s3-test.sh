@@ -212,7 +212,7 @@ case_mistakes() {
 	refused "there is no object at or below s3://sets/fotos" coordinator train --data s3://sets/fotos
 	refused "has no server or credentials" coordinator train --data "s3://$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY@sets/photos"
 	refused "name a folder in place of s3://sets/run" coordinator train --out s3://sets/run
-	refused "not read from S3" coordinator model predict runs/folder s3://sets/photos
+	refused "there is no object at or below s3://sets/fotos" coordinator model predict runs/folder s3://sets/fotos
 	AWS_SECRET_ACCESS_KEY=convoy-test-secret-2 refused "rejects the credentials" coordinator train --data s3://sets/photos
 	AWS_ACCESS_KEY_ID=CONVOYTESTKEY2 refused "rejects the credentials" coordinator data check s3://sets/photos
 	AWS_ACCESS_KEY_ID='' refused "none were found" coordinator data import s3://sets/photos -o unwritten
@@ -371,6 +371,33 @@ case_tasks() {
 	! grep 'cannot read the data set' runs/tasks/tasks/*.jsonl >&3 || die "a task does not read in place"
 }
 
+# Predictions of objects equal those of their files, also after a kill and with three tasks.
+case_predict() {
+	local i pid bytes pids=() read=0 line=(coordinator model predict runs/folder s3://sets/photos --threads 1)
+	coordinator model predict runs/folder photos -o csv 2>logs/predict | sed 's,^photos/,s3://sets/&,' >folder.csv
+	"${line[@]}" -o killed.csv >logs/predict 2>&1 &
+	pid=$!
+	pause "$pid" rchar $((3 * quarter))
+	kill -KILL "$pid"
+	wait "$pid" 2>/dev/null || true
+	"${line[@]}" -o killed.csv >logs/predict 2>&1 || die "$(cat logs/predict)"
+	cmp killed.csv folder.csv || die "the objects have other predictions than their files"
+	grep 'reused the results' logs/predict >&3 || die "the killed command has kept nothing"
+
+	for i in 0 1 2; do # a shell's counters include those of its ended children
+		(JOB_COMPLETION_INDEX=$i CONVOY_TASKS=3 CONVOY_ALLOCATION=one "${line[@]}" --distributed -o tasks.csv >"logs/predict$i" 2>&1 &&
+			read -r _ bytes <"/proc/$BASHPID/io" && echo "$bytes" >"logs/read$i") &
+		pids+=($!)
+	done
+	for i in 0 1 2; do
+		wait "${pids[i]}" || die "$(cat "logs/predict$i")"
+		read=$((read + $(<"logs/read$i")))
+	done
+	cmp tasks.csv folder.csv || die "three tasks have other predictions than one process"
+	[ "$read" -lt $((8 * quarter)) ] || die "three tasks have read $read bytes for images of $((4 * quarter))"
+	say "three tasks have read $(cat logs/read[012] | xargs) bytes, with listings and models, for images of $((4 * quarter))"
+}
+
 mkdir -p logs photos/cat photos/dog
 for ((i = 0; i < IMAGES; i += 2)); do
 	image "photos/cat/$((1000 + i)).ppm"
@@ -383,7 +410,7 @@ upload photos
 digest=$(field digest <logs/folder.json)
 say "$IMAGES images are in s3://sets/photos; their folder gives the digest ${digest:0:12}"
 
-[ "$#" -gt 0 ] || set -- folders resume import restart changed encoded mistakes cluster streamed tasks
+[ "$#" -gt 0 ] || set -- folders resume import restart changed encoded mistakes cluster streamed tasks predict
 for name in "$@"; do "case_$name"; done
 
 if grep -rlF -e "$AWS_ACCESS_KEY_ID" -e "$AWS_SECRET_ACCESS_KEY" --exclude-dir server . >&3; then

@@ -1,9 +1,11 @@
 #!/bin/bash
 # Runs train.sbatch as it stands, srun and mpirun on the cluster of tools/slurm.sh. Every job that finishes
-# must give the digest of plain `train`. Name parts to run only those. Called by `make slurm-test`.
+# must give the digest of plain `train`, or the bytes of plain `model predict`.
+# Name parts to run only those. Called by `make slurm-test`.
 set -euo pipefail
 
 PATIENCE=600 # seconds for what must happen next
+IMAGES=${IMAGES:-200000} # for predict, which must outlast its faults
 batch=deploy/slurm/train.sbatch
 job=(--model lenet5 --epochs "${EPOCHS:-12}") # it must outlast the faults
 tiny=(--set 'model={layers: [{type: conv, out: 2, kernel: 4, stride: 4}, {type: flatten}, {type: linear, out: 10}]}'
@@ -316,7 +318,65 @@ power() {
 	say "a job whose first node loses its power gives the digest"
 }
 
+# album makes IMAGES links to 100 images, and their results from one uninterrupted process.
+album() {
+	[ ! -d album ] || return 0
+	mkdir -p album samples/{0..9}
+	for sample in samples/{0..9}/{0..9}.pgm; do { printf 'P5 28 28 255\n' && head -c 784 /dev/urandom; } >"$sample"; done
+	perl -e 'link(sprintf("samples/%d/%d.pgm", $_ % 10, $_ / 10 % 10), sprintf("album/%07d.pgm", $_)) or die $! for 1 .. shift' "$IMAGES"
+	coordinator train --data samples --model lenet5 --resize 28 --epochs 1 --out runs/album &>album.out || die "no model for the album"
+	coordinator model predict runs/album album --as-is -o csv >album.csv 2>album.out || die "one process cannot predict"
+}
+
+parts() { find ".$1.parts" -name '*.part' 2>/dev/null | wc -l; }
+
+# has_parts FILE PERCENT: a part has about 512 of these images.
+has_parts() { [ "$(parts "$1")" -ge $((IMAGES * $2 / 51200)) ]; }
+
+# predicted NAME wants the bytes of one process, one summary, and no parts.
+predicted() {
+	cmp "$1.csv" album.csv || die "$1.csv differs from the file of one process"
+	[ "$(grep -c "^$1.csv: $IMAGES images" "$1.out")" -eq 1 ] || die "$1 does not print its summary once"
+	[ ! -e ".$1.csv.parts" ] || die "the parts of $1 are left"
+}
+
+predict() {
+	album
+	local kept launcher line=(coordinator model predict runs/album album --as-is --distributed -o)
+	local srun=(srun --exclusive --kill-on-bad-exit=0 --wait=0)
+	victim() { pgrep --oldest --full "^[^ ]*${line[*]}"; }
+
+	"${srun[@]}" --nodes=3 --job-name=first "${line[@]}" resumed.csv &>resumed.out </dev/null &
+	await "first parts" has_parts resumed.csv 15
+	kill -KILL "$(victim)"
+	await "parts after the kill" has_parts resumed.csv 45
+	scancel --name=first --signal=USR1
+	! wait $! || die "the first allocation has ended by itself"
+	[ ! -e resumed.csv ] || die "there is an output before the end"
+	[ "$(grep -c 'results are kept in' resumed.out)" -eq 1 ] || die "the interruption is not explained once"
+	kept=$(parts resumed.csv)
+	"${srun[@]}" --nodes=2 "${line[@]}" resumed.csv &>>resumed.out </dev/null || die "the second allocation exits with $?"
+	counts resumed 'continuing with' 1 || die "the second allocation does not say that it continues"
+	predicted resumed
+	say "$IMAGES images on three nodes, with a killed task, and after $kept parts on two nodes, give the bytes of one process"
+
+	"${srun[@]}" --nodes=3 "${line[@]}" taken.csv &>taken.out </dev/null &
+	await "first parts" has_parts taken.csv 15
+	kill -KILL "$(victim)"
+	! wait $! || die "srun does not report the killed task"
+	predicted taken
+	say "two tasks take over the parts of a killed one"
+
+	for launcher in 'mpirun.openmpi --map-by ppr:1:node --bind-to none' 'mpiexec.hydra -ppn 1'; do
+		rm -f mpi.csv
+		# shellcheck disable=SC2086
+		timeout "$PATIENCE" salloc --nodes=3 --exclusive $launcher "${line[@]}" mpi.csv &>mpi.out </dev/null || die "$launcher exits with $?"
+		predicted mpi
+	done
+	say "Open MPI and MPICH give the same bytes"
+}
+
 [ "$(id -u)" -ne 0 ] || die "run this as an ordinary user"
 plain tiny "${tiny[@]}"
-[ $# -gt 0 ] || set -- start guide three requeued fewer killed limit array heterogeneous steps cores mpi together sweep memory offline power
+[ $# -gt 0 ] || set -- start guide three requeued fewer killed limit array heterogeneous steps cores mpi together sweep memory offline power predict
 for part; do "$part"; done
