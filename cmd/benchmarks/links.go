@@ -16,7 +16,7 @@ type series struct {
 
 const (
 	computing = "--link-rate 1gbit --workers 1,2 --micro-batches 2 "
-	// The sleep outlasts the delay of a job's status, so counters are read between two steps' traffic.
+	// The forward pass takes about as long as a job's status, so counters are read between two steps' traffic.
 	sleeping  = "--batch 32 --simulate-compute 250ms "
 	byLeader  = sleeping + "--model lenet-relu --workers 4 "
 	byWorkers = sleeping + "--model nin --workers 8 "

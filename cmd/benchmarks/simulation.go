@@ -8,7 +8,7 @@ import (
 	"convoy/cmd/internal/lab/scaling"
 )
 
-// simulationFlags have links on which the exchange takes between a half and all of the computation's time.
+// simulationFlags have links on which the exchange is too long to hide behind the backward pass.
 var simulationFlags = map[string]struct {
 	batch int
 	link  string
