@@ -56,7 +56,8 @@ func (c *Computer) sleepThroughPass(takes time.Duration, examples int, final fun
 	if final != nil {
 		for _, r := range c.releases() {
 			at := time.Duration(r.share * float64(takes))
-			if c.simulation.clock.sleep(at - slept); c.abandoned() {
+			c.simulation.clock.sleep(at - slept)
+			if c.abandoned() {
 				return
 			}
 			slept = at

@@ -40,7 +40,8 @@ func releasesOf(net *nn.Net) (releases []release) {
 		return nil
 	}
 	for _, o := range slices.Backward(operators[firstTrained+1:]) {
-		if spent += float64(backwardCost * o.forward); o.first >= 0 {
+		spent += float64(backwardCost * o.forward)
+		if o.first >= 0 {
 			releases = append(releases, release{spent, o.first})
 		}
 	}

@@ -30,7 +30,8 @@ func simulation(ctx context.Context, m *machine, model string) ([]row, error) {
 		others, err := call(ctx, &result, strings.Fields(fmt.Sprintf(
 			"%s bench scaling -o json --mode weak --replicas 1 --workers 2 --micro-batches 2 --seconds 5 --model %s --batch %d --link-rate %s %s",
 			coordinator, model, f.batch, f.link, flags))...)
-		if m.others = append(m.others, others); err != nil {
+		m.others = append(m.others, others)
+		if err != nil {
 			return p, err
 		}
 		return result.Points[0], nil
