@@ -49,7 +49,7 @@ func (r *run) join(ctx context.Context, p *plan) (Summary, error) {
 		return s, err
 	}
 	_ = platform.SyncFolder(filepath.Dir(r.folder.stem)) // before the parts go; some mounts refuse it
-	if s.Read == 0 { // see cleanUp
+	if s.Read == 0 {                                     // see cleanUp
 		defer r.folder.removeParts(p)
 	}
 	if r.alone() {
