@@ -11,8 +11,9 @@ const (
 	lanes, maxTransfers = 2, 4
 	// A source earns a credit for each timely transfer, up to maxCredit. A late one halves them, and costs lateCost.
 	maxCredit, lateCost = 8, 2
-	// A source rests for firstRest if it fails or is in debt, and each further time for twice as long.
-	firstRest = 5 * time.Second
+	// A source rests if it fails or is in debt. Each rest is twice as long as the one before, until it is
+	// timely again.
+	failedRest, lateRest = 5 * time.Second, 500 * time.Millisecond
 	// A receiver's caution rises by setback with each late or failed transfer, and falls by one with
 	// each timely one. Above setback, it tries only one unproven source at a time.
 	setback = 8
@@ -39,10 +40,12 @@ type member struct {
 	slow     bool      // its last transfer as a receiver was late
 	suspects []*member // sources that were late since its last timely transfer
 	caution  int
+	bestIn   time.Duration // its shortest transfer; 0 before the first
 	failures int
 
 	sending, sendingLate int
 	credit               int
+	bestOut              time.Duration // like bestIn
 	rests                int
 	restsUntil           time.Duration
 }
@@ -62,7 +65,7 @@ func (m *member) proven() bool { return m.credit > 0 }
 // cautious reports whether m should count only on proven sources for its next piece.
 func (m *member) cautious() bool {
 	exploring := slices.ContainsFunc(m.incoming, func(t *transfer) bool { return t.from != nil && !t.from.proven() })
-	return exploring && m.caution > setback
+	return exploring && (m.caution > setback || m.lateIncoming() > 0)
 }
 
 // cutOff reports whether m gets all pieces from the coordinator, because it reaches no other worker.
@@ -119,14 +122,15 @@ func (m *member) copiesOf(piece int) (n int) {
 	return n
 }
 
-// hedge lets m order its late pieces a second time. The first copy counts. If m itself may be slow, it
+// hedge lets m order its late pieces again. The first copy counts. If m itself may be slow, it
 // first orders all others.
 func (m *member) hedge() {
 	if m.slow && !m.wanted.empty() {
 		return
 	}
 	for _, t := range m.incoming {
-		if t.late && !m.has.has(t.piece) && m.copiesOf(t.piece) == 1 {
+		timely := func(other *transfer) bool { return other.piece == t.piece && !other.late }
+		if !m.has.has(t.piece) && !slices.ContainsFunc(m.incoming, timely) && m.copiesOf(t.piece) < maxTransfers-1 {
 			m.wanted.add(t.piece)
 		}
 	}
@@ -139,7 +143,7 @@ func (m *member) setBack() { m.caution = min(m.caution+setback, 4*setback) }
 func (m *member) timely(now time.Duration) {
 	for _, from := range m.suspects {
 		if from.credit = from.credit/2 - lateCost; from.credit < 0 {
-			from.rest(now)
+			from.rest(now, lateRest)
 		}
 	}
 	m.suspects, m.slow, m.caution = nil, false, max(0, m.caution-1)
@@ -154,9 +158,9 @@ func (m *member) suspect(from *member) {
 }
 
 // rest keeps m from sending for a while.
-func (m *member) rest(now time.Duration) {
+func (m *member) rest(now, first time.Duration) {
 	if m.credit = 0; now >= m.restsUntil {
-		m.restsUntil = now + firstRest<<min(m.rests, 10)
+		m.restsUntil = now + first<<min(m.rests, 10)
 		m.rests++
 	}
 }

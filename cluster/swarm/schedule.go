@@ -1,7 +1,6 @@
 package swarm
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -20,12 +19,6 @@ const (
 	maxTried = 32
 	// maxComputing limits the sources that have not joined.
 	maxComputing = 32
-
-	// A transfer is late after lateFactor times the usual time, but not before minPatience and the time
-	// that its bytes take at 250 Mbit/s.
-	lateFactor      = 4
-	minPatience     = 40 * time.Millisecond
-	patiencePerByte = 32 * time.Nanosecond
 )
 
 // A schedule decides who sends which piece to whom. It is pure: the caller sets now before each call,
@@ -41,34 +34,17 @@ type schedule struct {
 	largest int   // bytes of a piece
 	lastID  uint64
 	usual   time.Duration // of a transfer; 0 before the first
+	jitter  time.Duration // the longest recent transfer between fast links, as on machines whose cores are busy
 
-	own         int  // timely transfers from the coordinator
-	ownSetbacks int  // its late ones since the last timely one
-	ownIdle     bool // its last search found nothing to send
+	own         int           // timely transfers from the coordinator
+	ownSetbacks int           // its late ones since the last timely one
+	ownTook     time.Duration // its last one
+	ownIdle     bool          // its last search found nothing to send
 
 	// survey computes these, and order adds to the sets.
 	covered, coveredByProven set  // pieces that a usable source has, or will soon have
 	relays                   bool // some usable source lacks pieces
 	overloaded               bool // see maxLoad
-}
-
-// measure takes the time of a transfer. The usual time follows shorter ones quickly and longer ones
-// slowly, so that it is that of the fast links even if most are slow.
-func (s *schedule) measure(took time.Duration) {
-	switch {
-	case s.usual == 0:
-		s.usual = took
-	case took < s.usual:
-		s.usual -= (s.usual - took) / 2
-	default:
-		s.usual += min(took-s.usual, s.usual/64)
-	}
-}
-
-// patience is the time after which a transfer is late.
-func (s *schedule) patience() time.Duration {
-	least := minPatience + time.Duration(s.largest)*patiencePerByte
-	return max(least, lateFactor*cmp.Or(s.usual, least))
 }
 
 // add appends a piece.
@@ -154,7 +130,7 @@ func (s *schedule) report(m *member, id uint64, outcome api.PieceOutcome) bool {
 			m.failures++
 		}
 		m.setBack()
-		t.from.rest(s.now)
+		t.from.rest(s.now, failedRest)
 	}
 	if !m.has.has(t.piece) && m.copiesOf(t.piece) == 0 {
 		m.wanted.add(t.piece)
@@ -177,9 +153,12 @@ func (s *schedule) arrived(t *transfer) {
 		m.wanted.remove(t.piece)
 		m.missing--
 	}
-	if s.measure(took); took > s.patience() {
+	if s.measure(t); took > s.patience() {
 		if !t.late {
 			m.suspect(t.from)
+		}
+		if t.from != nil && s.fast(m.bestIn) && !s.fast(t.from.bestOut) {
+			t.from.rest(s.now, lateRest)
 		}
 		return
 	}
@@ -193,7 +172,8 @@ func (s *schedule) arrived(t *transfer) {
 	if t.from == nil {
 		s.ownSetbacks = 0
 	} else {
-		t.from.credit, m.failures = min(t.from.credit+1, maxCredit), 0
+		t.from.credit = min(t.from.credit+1, maxCredit)
+		t.from.rests, m.failures = 0, 0
 	}
 }
 
@@ -325,7 +305,7 @@ func (s *schedule) seedTo(m *member) bool {
 	switch {
 	case s.own >= ownLanes || !m.canReceive() || !m.accepts(nil):
 		return false
-	case s.overloaded || m.cutOff():
+	case s.overloaded || m.cutOff() || s.mayBeFaster(m):
 		return s.order(nil, m, s.all, nil)
 	case m.cautious():
 		return s.order(nil, m, s.all, s.coveredByProven)
@@ -333,6 +313,13 @@ func (s *schedule) seedTo(m *member) bool {
 		return false
 	}
 	return s.order(nil, m, s.all, s.covered)
+}
+
+// mayBeFaster reports whether the coordinator should try a piece, because it is idle and the usual transfer
+// is slow. Otherwise a swarm whose only sources are slow would find them usual.
+func (s *schedule) mayBeFaster(m *member) bool {
+	slowLink := m.slow && !s.fast(m.bestIn)
+	return s.own == 0 && !slowLink && lateFactor*s.usual > s.leastPatience() && s.usual > s.ownTook+s.ownTook/4
 }
 
 // rescue orders a late piece from the coordinator, if only its late source has it.

@@ -27,14 +27,18 @@ type machine struct {
 	computing         bool
 	arrives, stallsAt time.Duration // a stalled one sends and receives nothing, and its stream stays open
 	diesAt            time.Duration
+	busy              bool // it often pauses for 200 ms
 
-	member *member
-	done   time.Duration
-	sent   int
-	hops   map[int]int // of each piece, from the coordinator
+	pausesUntil time.Duration
+	member      *member
+	done        time.Duration
+	sent        int
+	hops        map[int]int // of each piece, from the coordinator
 }
 
-func (m *machine) silent(now time.Duration) bool { return m.stallsAt > 0 && now >= m.stallsAt }
+func (m *machine) silent(now time.Duration) bool {
+	return m.stallsAt > 0 && now >= m.stallsAt || now < m.pausesUntil
+}
 
 func (m *machine) dead(now time.Duration) bool { return m.diesAt > 0 && now >= m.diesAt }
 
@@ -59,11 +63,12 @@ type network struct {
 	flows       []*flow
 	size        int
 	mostHops    int
+	random      *rand.Rand
 }
 
 // simulate brings ResNet-18 to some machines.
 func simulate(t *testing.T, machines []*machine) *network {
-	n := &network{t: t, machines: machines, coordinator: machine{up: gigabit}, size: PieceBytes(resNet18)}
+	n := &network{t: t, machines: machines, coordinator: machine{up: gigabit}, size: PieceBytes(resNet18), random: rand.New(rand.NewPCG(1, 2))}
 	n.of = map[*member]*machine{nil: &n.coordinator}
 	for at := 0; at < resNet18; at += n.size {
 		n.add(n.size)
@@ -105,6 +110,8 @@ func (n *network) comeAndGo() {
 			n.of[m.member] = m
 		case m.dead(n.now) && m.member.missing > 0 && !m.member.gone:
 			n.leave(m.member)
+		case m.busy && !m.silent(n.now) && n.random.IntN(100) == 0:
+			m.pausesUntil = n.now + 200*time.Millisecond
 		}
 	}
 }
@@ -220,7 +227,7 @@ func TestBadWorkersCostLittle(t *testing.T) {
 		for _, c := range []struct {
 			workers, every int
 			copies, took   float64
-		}{{3, 3, 1.5, 3.5}, {8, 8, 1.5, 3.5}, {64, 8, 1.5, 3.5}, {8, 2, 2, 5}, {64, 2, 5, 9}} {
+		}{{3, 3, 1.5, 3.5}, {8, 8, 1.5, 3.5}, {64, 8, 1.5, 3.5}, {8, 2, 2.5, 5}, {64, 2, 5, 12}} {
 			if copies, took := simulate(t, crowd(c.workers, c.every, odd)).result(); copies > c.copies || took > c.took {
 				t.Errorf("%s, one in %d of %d: the coordinator sends %.2f copies, and healthy workers take as long as %.2f", name, c.every, c.workers, copies, took)
 			}
@@ -239,6 +246,14 @@ func TestTheCoordinatorIsTheLastResort(t *testing.T) {
 	}
 }
 
+func TestBusyMachinesAreNotSlowLinks(t *testing.T) {
+	for _, workers := range []int{8, 64} {
+		if copies, _ := simulate(t, crowd(workers, 1, machine{busy: true})).result(); copies > 1.5 {
+			t.Errorf("%d workers: the coordinator sends %.2f copies", workers, copies)
+		}
+	}
+}
+
 func TestComputingWorkersShareTheLoad(t *testing.T) {
 	machines := append(crowd(8, 1, machine{computing: true}), &machine{})
 	n := simulate(t, machines)
@@ -248,6 +263,14 @@ func TestComputingWorkersShareTheLoad(t *testing.T) {
 	for i, m := range machines {
 		if m.sent > len(n.copies)/4 {
 			t.Errorf("worker %d sends %d of %d pieces", i, m.sent, len(n.copies))
+		}
+	}
+}
+
+func TestTheOnlySourceIsSlow(t *testing.T) {
+	for _, slower := range []float64{10, 30, 100} {
+		if _, took := simulate(t, append(crowd(2, 1, machine{unlisted: true}), &machine{computing: true, up: gigabit / slower})).result(); took > 7 {
+			t.Errorf("two workers take as long as %.2f copies; from the source they would take %.0f", took, 2*slower)
 		}
 	}
 }

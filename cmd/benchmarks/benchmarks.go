@@ -37,7 +37,7 @@ func parts() []part {
 		stepsPart(), trainPart(), mixedStepsPart(), inferencePart(), int16InferencePart(), int16AnswersPart(), twoCoresPart(), manyCoresPart(), firstRunPart(),
 		namedNetworksPart(), drawnNetworksPart(),
 		recoveryPart(), ddpPart(), replicasPart(), keysPart(), computingPart(), sleepingPart(), simulationPart(), wholeJobPart(),
-		roundingPart(), gradientsPart(), accuracyPart(), mixedAccuracyPart(), bytesPart(), unevenPart(), roundsPart(), streamingPart(), studentPart(), phasesPart(), unequalPart(),
+		roundingPart(), gradientsPart(), accuracyPart(), mixedAccuracyPart(), bytesPart(), unevenPart(), roundsPart(), streamingPart(), studentPart(), phasesPart(), spreadingPart(), unequalPart(),
 	}
 }
 
