@@ -5,6 +5,7 @@
 # coordinator, Helm and images.tar. PARTS chooses among:
 #
 #   indexed    loses a worker's pod and pod 0, and is continued by a Job of two pods
+#   predict    is an Indexed Job of four pods, two at a time, that predicts and loses a pod
 #   chart      loses the leader's pod, is upgraded, uninstalled and installed again
 #   manifests  lose the leader's pod, then the next leader's pod with its volume
 #
@@ -12,7 +13,7 @@
 # that the pods fit two cores. EPOCHS is the job's length.
 set -euo pipefail
 
-PARTS=${PARTS:-indexed chart manifests}
+PARTS=${PARTS:-indexed predict chart manifests}
 EPOCHS=${EPOCHS:-8}
 PATIENCE=${PATIENCE:-300} # seconds for what must happen next
 top=$PWD
@@ -186,6 +187,31 @@ indexed() {
 	outcome=$(kube get job/train --output jsonpath='{.status.conditions[?(@.type=="Failed")].reason}')
 	[ "$outcome" = PodFailurePolicy ] || die "wrong input has ended the Job by $outcome"
 	say "a third Job returns the result, and one with other settings fails"
+}
+
+predict() {
+	local volume images=20000 args='[model, predict, /runs/model.safetensors, /runs/album, --as-is, --distributed, --out=/runs/answers.csv]'
+	kubectl create namespace convoy >>typed
+	kube apply --filename deploy/kubernetes-job/volume.yaml >>typed
+	await "bound volume" kube wait --for jsonpath=.status.phase=Bound --timeout 5s pvc/runs >/dev/null
+	volume=$(kubectl get pv "$(kube get pvc runs --output jsonpath='{.spec.volumeName}')" --output jsonpath='{.spec.local.path}')
+	mkdir "$volume/album"
+	for sample in "$volume"/album/{0..99}.pgm; do { printf 'P5 28 28 255\n' && head -c 784 /dev/urandom; } >"$sample"; done
+	(cd "$volume/album" && perl -e 'link($_ % 100 . ".pgm", "$_.pgm") or die $! for 100 .. shift() - 1' "$images")
+	install --mode 644 run/model.safetensors "$volume"
+	(cd "$volume" && coordinator model predict model.safetensors album --as-is -o csv) 2>>typed | sed 's,^album/,/runs/&,' >answers.csv
+
+	sed "/^ *- train$/d; /^ *- --/d; s|args:$|& $args|; s/parallelism: 4/parallelism: 2/; s/limits: {cpu: .*}/limits: {cpu: 100m, memory: 512Mi}/" \
+		"$top/deploy/kubernetes-job/job.yaml" | kube apply --filename - >>typed
+	await "first part" compgen -G "$volume/.answers.csv.parts/*/*.part" >/dev/null
+	kube delete pod "$(pod 0)" --grace-period 0 --force >>typed 2>&1
+	[ ! -e "$volume/answers.csv" ] || die "the Job has ended before the loss of its pod"
+	await "complete Job" is complete
+	cmp answers.csv "$volume/answers.csv" || die "the pods have other predictions than one process"
+	kube logs --selector job-name=train --tail -1 >logs
+	[ "$(grep -c "answers.csv: $images images" logs)" -eq 1 ] || die "the summary is not printed once: $(cat logs)"
+	[ ! -e "$volume/.answers.csv.parts" ] || die "the parts are left"
+	say "four pods, two at a time, give the bytes of one process"
 }
 
 # noted WORDS prints the command of the chart's notes that has these words.
