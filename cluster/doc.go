@@ -5,6 +5,7 @@
 //
 //   - bus carries gradients and plans, over NATS, TCP or memory.
 //   - rpc has what the users of the gRPC API share.
+//   - swarm lets workers pass states, features and teachers on.
 //   - port lets all protocols of a coordinator share one TCP port.
 //   - admission exchanges a newcomer's token for a key.
 //   - lineage says which cluster this is, also after a recovery or a restore.

@@ -44,8 +44,8 @@ func (w *Worker) carryOut(a Action) {
 			w.counts.dropped()
 		}
 	case FetchState:
-		current := w.current
-		w.answer(a.Job, func(ctx context.Context) Event { return w.fetchState(ctx, a.Job, current) })
+		current, hurry := w.current, w.hurries()
+		w.answer(a.Job, func(ctx context.Context) Event { return w.fetchState(ctx, a.Job, current, hurry) })
 	case Locate:
 		w.locate(a.Job)
 	case FetchGradient:

@@ -36,7 +36,8 @@ type assignment struct {
 	extraction *extraction // of the stage that had one last
 	downloads  []*download // of that stage
 	gradients  subscription
-	drop       func() // ends the reuse of buffers
+	fetchedAt  time.Time // when the last fetch of the state ended; the loop owns it
+	drop       func()    // ends the reuse of buffers
 
 	ctx    context.Context // of the job
 	cancel context.CancelFunc

@@ -27,8 +27,17 @@ const (
 	queuePause = 20 * time.Millisecond
 )
 
-// fetchState posts a FetchedState, or returns one.
-func (w *Worker) fetchState(ctx context.Context, id string, a *assignment) Event {
+// staleWithin is the time within which a second fetch shows that the first state came too late.
+const staleWithin = 5 * time.Second
+
+// hurries reports whether the worker has fallen behind right after a fetch. The job's steps may then be so
+// quick that no swarm's state would ever be recent enough, as one closed port can delay it.
+func (w *Worker) hurries() bool {
+	return w.machine.keeper != nil && w.current != nil && time.Since(w.current.fetchedAt) < staleWithin
+}
+
+// fetchState posts a FetchedState, or returns one. In a hurry it uses no swarm.
+func (w *Worker) fetchState(ctx context.Context, id string, a *assignment, hurry bool) Event {
 	if a == nil {
 		return FetchedState{Job: id, Err: errors.New("the job is not joined")}
 	}
@@ -41,7 +50,7 @@ func (w *Worker) fetchState(ctx context.Context, id string, a *assignment) Event
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(a.ctx, cancel)()
-		if w.swarms(4 * int64(a.net.NumParams())) {
+		if !hurry && w.swarms(4*int64(a.net.NumParams())) {
 			got, loan, err = state.FetchPieces(ctx, w.peer, from, w.wanted(id), blank)
 			if status.Code(err) != codes.Unimplemented {
 				return got, err
@@ -51,6 +60,7 @@ func (w *Worker) fetchState(ctx context.Context, id string, a *assignment) Event
 	})
 	w.call(func() { // from here on, readState gives the pieces
 		loan.End()
+		a.fetchedAt = time.Now()
 		w.step(FetchedState{Job: id, Copy: got, Err: err})
 	})
 	return nil

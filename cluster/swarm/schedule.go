@@ -123,7 +123,9 @@ func (s *schedule) report(m *member, id uint64, outcome api.PieceOutcome) bool {
 	case api.PieceOutcome_PIECE_OUTCOME_ARRIVED:
 		s.arrived(t)
 	case api.PieceOutcome_PIECE_OUTCOME_OVERTAKEN:
-	case api.PieceOutcome_PIECE_OUTCOME_GONE, api.PieceOutcome_PIECE_OUTCOME_WRONG:
+	case api.PieceOutcome_PIECE_OUTCOME_GONE:
+		s.lost(t.from)
+	case api.PieceOutcome_PIECE_OUTCOME_WRONG:
 		t.from.Address = ""
 	default:
 		if t.from.proven() {
@@ -144,6 +146,18 @@ func (s *schedule) report(m *member, id uint64, outcome api.PieceOutcome) bool {
 		s.offer(t.from)
 	}
 	return true
+}
+
+// lost takes a source that has given up its pieces. Computing workers all do that at the end of a step.
+func (s *schedule) lost(from *member) {
+	for _, m := range s.members {
+		if m == from || from.computing && m.computing {
+			m.Address = ""
+		}
+	}
+	if from.computing {
+		s.survey()
+	}
 }
 
 func (s *schedule) arrived(t *transfer) {

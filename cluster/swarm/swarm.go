@@ -129,7 +129,12 @@ func (s *Swarm) Serve(ctx context.Context, stream Stream, who Source, sent func(
 		var orders []*api.PieceOrder
 		var complete bool
 		var err error
-		s.decide(func() { orders, out.orders, complete, err = out.orders, nil, s.complete(m), s.err })
+		s.decide(func() {
+			orders, out.orders = out.orders, nil
+			if complete, err = s.complete(m), s.err; m.gone {
+				err = status.Errorf(codes.Aborted, "%s has joined again", who.Worker)
+			}
+		})
 		if err != nil || complete {
 			return err
 		}
@@ -139,7 +144,10 @@ func (s *Swarm) Serve(ctx context.Context, stream Stream, who Source, sent func(
 		select {
 		case <-out.news:
 		case <-ctx.Done():
-			return context.Cause(ctx)
+			if _, known := status.FromError(context.Cause(ctx)); known {
+				return context.Cause(ctx)
+			}
+			return status.FromContextError(ctx.Err()).Err()
 		}
 	}
 }

@@ -38,6 +38,7 @@ type pass struct {
 	changed  chan struct{} // closed at the next delivery
 
 	bytes           int64   // of all records
+	downloaded      int64   // bytes in replies
 	firstDownloader uint64  // the first client that could use a swarm
 	spread          *spread // nil without a swarm
 }
@@ -208,6 +209,7 @@ func (p *pass) download(reply *api.ShareFeaturesResponse, client uint64) error {
 		}
 		if values := from.read(e.position, e.Image, e.floats); values != nil {
 			reply.Features, bytes = append(reply.Features, &api.Feature{Example: d.example, Label: uint32(e.Label), Values: values}), bytes+len(values)
+			p.downloaded += int64(len(values))
 		} else if p.losses++; p.losses > len(p.examples) {
 			return errors.New("the features that are written cannot be read back")
 		} else {

@@ -51,12 +51,12 @@ func (c *Cache) Swarm(session uint64) *swarm.Swarm {
 }
 
 // offersSwarm reports whether a client that downloads should use the pass's swarm, and makes that. It
-// pays from the second client on. The caller holds r.lock.
+// pays from the second client on, or for few features once many have downloaded them. The caller holds r.lock.
 func (c *Cache) offersSwarm(r *running, client uint64) bool {
 	if r.firstDownloader == 0 {
 		r.firstDownloader = client
 	}
-	if r.spread == nil && r.firstDownloader != client && r.bytes >= swarm.MinBytes {
+	if r.spread == nil && r.firstDownloader != client && r.bytes+r.downloaded >= swarm.MinBytes {
 		r.spread = &spread{
 			swarm:      swarm.New(&api.SwarmHead{Name: fmt.Sprint("features ", r.session)}, r.readPiece),
 			pieceBytes: max(swarm.PieceBytes(r.bytes), int(min(r.bytes/fewPieces, largePiece))),

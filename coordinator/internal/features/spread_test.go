@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/cluster/swarm"
 	"convoy/digest"
 )
 
@@ -46,5 +47,24 @@ func TestSwarmOrDownload(t *testing.T) {
 	}
 	if after := share(2, true); after.Swarm || after.Done > 0 {
 		t.Errorf("after the loss, %d examples count as done; a swarm: %t", after.Done, after.Swarm)
+	}
+}
+
+func TestFewFeaturesForManyWorkers(t *testing.T) {
+	const floats, workers = 1 << 10, 64
+	c, sent := cacheIn(t.TempDir(), 1<<30), 0
+	req := &api.ShareFeaturesRequest{Worker: "w", Download: true, Swarm: true, Shelves: []*api.FeatureShelf{{Key: make([]byte, idBytes), Split: "train", Floats: floats}}}
+	for i := range uint32(examples) {
+		req.Delivered = append(req.Delivered, &api.Feature{Example: i, Values: make([]byte, 4*floats)})
+	}
+	for req.Client = 1; req.Client <= workers; req.Client++ {
+		reply, err := c.Share(t.Context(), digest.Sum{}, req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sent += 4 * floats * len(reply.Features)
+	}
+	if sent == 0 || sent > swarm.MinBytes {
+		t.Errorf("the replies have %d bytes of features", sent)
 	}
 }
