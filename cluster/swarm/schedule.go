@@ -39,6 +39,7 @@ type schedule struct {
 	own         int           // timely transfers from the coordinator
 	ownSetbacks int           // its late ones since the last timely one
 	ownTook     time.Duration // its last one
+	trials      int           // see mayBeFaster
 	ownIdle     bool          // its last search found nothing to send
 
 	// survey computes these, and order adds to the sets.
@@ -319,7 +320,10 @@ func (s *schedule) seedTo(m *member) bool {
 	switch {
 	case s.own >= ownLanes || !m.canReceive() || !m.accepts(nil):
 		return false
-	case s.overloaded || m.cutOff() || s.mayBeFaster(m):
+	case s.overloaded || m.cutOff():
+		return s.order(nil, m, s.all, nil)
+	case s.mayBeFaster(m) && !m.wanted.empty():
+		s.trials++
 		return s.order(nil, m, s.all, nil)
 	case m.cautious():
 		return s.order(nil, m, s.all, s.coveredByProven)
@@ -330,10 +334,11 @@ func (s *schedule) seedTo(m *member) bool {
 }
 
 // mayBeFaster reports whether the coordinator should try a piece, because it is idle and the usual transfer
-// is slow. Otherwise a swarm whose only sources are slow would find them usual.
+// is slow. Otherwise a swarm whose only sources are slow would find them usual. Trials cost
+// about an eighth of a copy at most.
 func (s *schedule) mayBeFaster(m *member) bool {
 	slowLink := m.slow && !s.fast(m.bestIn)
-	return s.own == 0 && !slowLink && lateFactor*s.usual > s.leastPatience() && s.usual > s.ownTook+s.ownTook/4
+	return s.own == 0 && s.trials <= len(s.copies)/8 && !slowLink && lateFactor*s.usual > s.leastPatience() && s.usual > s.ownTook+s.ownTook/4
 }
 
 // rescue orders a late piece from the coordinator, if only its late source has it.

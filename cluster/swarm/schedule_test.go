@@ -269,7 +269,7 @@ func TestComputingWorkersShareTheLoad(t *testing.T) {
 
 func TestTheOnlySourceIsSlow(t *testing.T) {
 	for _, slower := range []float64{10, 30, 100} {
-		if _, took := simulate(t, append(crowd(2, 1, machine{unlisted: true}), &machine{computing: true, up: gigabit / slower})).result(); took > 7 {
+		if _, took := simulate(t, append(crowd(2, 1, machine{unlisted: true}), &machine{computing: true, up: gigabit / slower})).result(); took > 8 {
 			t.Errorf("two workers take as long as %.2f copies; from the source they would take %.0f", took, 2*slower)
 		}
 	}
