@@ -210,6 +210,21 @@ func TestContinuing(t *testing.T) {
 	}
 }
 
+// A kill leaves only what is in the files, so a slow model's results must not wait for the end of their part.
+func TestSlowResultsReachTheDisk(t *testing.T) {
+	a := newAlbum(t)
+	synctest.Test(t, func(t *testing.T) {
+		a.t = t
+		var running sync.WaitGroup
+		running.Go(func() { (&process{album: a, perImage: time.Minute, stopAfter: 3}).run() })
+		defer running.Wait()
+		time.Sleep(2*time.Minute + time.Second)
+		if content, err := os.ReadFile(a.kept()[0]); !bytes.Contains(content, []byte("001.png")) {
+			t.Errorf("the file has %q, %v", content, err)
+		}
+	})
+}
+
 func TestOtherSettings(t *testing.T) {
 	a := newAlbum(t)
 	a.interrupt(50)

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"os"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/rogpeppe/go-internal/robustio"
@@ -68,6 +69,9 @@ func (r *run) walk(ctx context.Context, do func(part) (more bool, err error)) er
 
 // store adds each result to the first unfinished draft.
 func (r *run) store(results iter.Seq2[Result, error], drafts *lists.Queue[*draft]) error {
+	var due atomic.Bool // reading the clock for each result would cost a small network 1 %
+	timer := time.AfterFunc(flushEvery, func() { due.Store(true) })
+	defer timer.Stop()
 	var d *draft
 	defer func() {
 		if d != nil {
@@ -92,7 +96,9 @@ func (r *run) store(results iter.Seq2[Result, error], drafts *lists.Queue[*draft
 		if d.writeKnown(); d.written == len(d.records) {
 			r.slowest = max(r.slowest, time.Since(d.claimed))
 			err, d = r.finish(d), nil
-		} else if len(d.pending) >= flushBytes || time.Since(d.flushed) > flushEvery {
+		} else if len(d.pending) >= flushBytes || due.Load() {
+			due.Store(false)
+			timer.Reset(flushEvery)
 			err = r.folder.failed(d.flush())
 		}
 		if err != nil {
@@ -124,7 +130,7 @@ func (r *run) take(p part, claim int, begun []string) (d *draft, missing []int, 
 	if file == nil {
 		return nil, nil, err
 	}
-	d = &draft{id: p.id, start: p.start, records: records, file: file, claimed: time.Now(), flushed: time.Now()}
+	d = &draft{id: p.id, start: p.start, records: records, file: file, claimed: time.Now()}
 	if !r.alone() && r.folder.isFinished(p.id) { // the claim was free because its owner has just renamed it
 		r.abandon(d)
 		return nil, nil, nil
@@ -174,7 +180,7 @@ type draft struct {
 	file    *os.File
 	pending []byte // written records that the file lacks
 
-	claimed, flushed time.Time
+	claimed time.Time
 }
 
 func (d *draft) write() {
@@ -193,7 +199,7 @@ func (d *draft) writeKnown() {
 
 func (d *draft) flush() error {
 	_, err := d.file.Write(d.pending)
-	d.pending, d.flushed = d.pending[:0], time.Now()
+	d.pending = d.pending[:0]
 	return err
 }
 
