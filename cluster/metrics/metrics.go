@@ -112,6 +112,9 @@ func NewReplica() *Replica {
 			Name: "convoy_checkpoint_seconds", Help: "Time until a checkpoint is durable.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 		}),
 	}
+	for _, what := range []string{State, Features, Teacher} {
+		r.Sent(what, 0)
+	}
 	r.registry.MustRegister(events, r.calls, r.sent, r.Lag, r.Planned, r.Active, r.Queued, r.Leads, r.LeaderChanges, r.CheckpointSeconds)
 	return r
 }

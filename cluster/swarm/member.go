@@ -159,7 +159,8 @@ func (m *member) suspect(from *member) {
 
 // rest keeps m from sending for a while.
 func (m *member) rest(now, first time.Duration) {
-	if m.credit = 0; now >= m.restsUntil {
+	m.credit = 0
+	if now >= m.restsUntil {
 		m.restsUntil = now + first<<min(m.rests, 10)
 		m.rests++
 	}

@@ -30,10 +30,12 @@ func (s *schedule) measure(t *transfer) {
 	default:
 		s.usual += min(took-s.usual, s.usual/64)
 	}
-	if s.jitter -= s.jitter / 128; took > s.expected() && s.fast(t.to.bestIn) && (t.from == nil || s.fast(t.from.bestOut)) {
+	s.jitter -= s.jitter / 128
+	if took > s.expected() && s.fast(t.to.bestIn) && (t.from == nil || s.fast(t.from.bestOut)) {
 		s.jitter = max(s.jitter, min(took, maxJitter))
 	}
-	if t.to.bestIn = min(cmp.Or(t.to.bestIn, took), took); t.from != nil {
+	t.to.bestIn = min(cmp.Or(t.to.bestIn, took), took)
+	if t.from != nil {
 		t.from.bestOut = min(cmp.Or(t.from.bestOut, took), took)
 	}
 }

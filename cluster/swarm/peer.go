@@ -134,7 +134,8 @@ func (p *Peer) Answer(conn net.Conn) {
 func (p *Peer) note(conn net.Conn, open bool) {
 	var oldest net.Conn
 	p.lock.Lock()
-	if p.callers = slices.DeleteFunc(p.callers, func(c net.Conn) bool { return c == conn }); open {
+	p.callers = slices.DeleteFunc(p.callers, func(c net.Conn) bool { return c == conn })
+	if open {
 		p.callers = append(p.callers, conn)
 	}
 	if len(p.callers) > maxCallers {

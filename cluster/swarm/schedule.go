@@ -265,7 +265,8 @@ func (s *schedule) search(suits, try func(*member) bool) {
 	for left, tried := len(s.members), 0; left > 0 && tried < maxTried; left-- {
 		s.next = (s.next + 1) % len(s.members)
 		if m := s.members[s.next]; suits(m) {
-			if tried++; !try(m) {
+			tried++
+			if !try(m) {
 				return
 			}
 		}

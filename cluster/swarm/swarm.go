@@ -76,7 +76,8 @@ func (s *Swarm) Add(sum digest.Sum, bytes int) {
 // Seal says that no more pieces follow. With an error, the members' streams end with it.
 func (s *Swarm) Seal(err error) {
 	s.decide(func() {
-		if s.sealed = true; s.err == nil {
+		s.sealed = true
+		if s.err == nil {
 			s.err = err
 		}
 		for _, out := range s.streams {
@@ -112,7 +113,8 @@ func (s *Swarm) Serve(ctx context.Context, stream Stream, who Source, sent func(
 	out := &outbox{news: make(chan struct{}, 1)}
 	s.decide(func() {
 		m = s.schedule.join(who)
-		if s.streams[m] = out; s.ticker == nil {
+		s.streams[m] = out
+		if s.ticker == nil {
 			s.ticker = time.AfterFunc(tickEvery, s.tick)
 		}
 	})
@@ -131,7 +133,8 @@ func (s *Swarm) Serve(ctx context.Context, stream Stream, who Source, sent func(
 		var err error
 		s.decide(func() {
 			orders, out.orders = out.orders, nil
-			if complete, err = s.complete(m), s.err; m.gone {
+			complete, err = s.complete(m), s.err
+			if m.gone {
 				err = status.Errorf(codes.Aborted, "%s has joined again", who.Worker)
 			}
 		})

@@ -128,7 +128,8 @@ func addSent(pages map[string]string, r row) error {
 			return err
 		}
 		sent["both"] = sent[metrics.State] + sent[metrics.Features]
-		if all += sent["both"]; sent["both"] > busiest["both"] {
+		all += sent["both"]
+		if sent["both"] > busiest["both"] {
 			busiest = sent
 		}
 	}

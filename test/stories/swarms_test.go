@@ -124,13 +124,13 @@ func TestWorkersPassTheTeacherOn(t *testing.T) {
 	skip.Long(t)
 	t.Parallel()
 	s := newSchoolOf(t, strings.Replace(smallNetwork, "{type: gap}", "{type: gap}, {type: linear, out: 512}, {type: tanh}, {type: linear, out: 512}, {type: tanh}", 1))
-	alone, j := uncached(t), s.student("workers.min=4")
+	alone, j := uncached(t), s.student("workers.min=9")
 	want := alone.WaitDone(submitStudent(alone, s.student())).Digest
-	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 4, Steady: true})
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 9, Steady: true})
 	if got := c.WaitDone(submitStudent(c, j)).Digest; got != want {
 		t.Errorf("digest %s, want %s", got, want)
 	}
-	if byCoordinators, file := sent(c, metrics.Teacher), float64(j.Recipe.Teacher.Loaded.Bytes); passedOn(c) == 0 || byCoordinators+passedOn(c) < 4*file {
+	if byCoordinators, file := sent(c, metrics.Teacher), float64(j.Recipe.Teacher.Loaded.Bytes); passedOn(c) == 0 || byCoordinators+passedOn(c) < 8*file {
 		t.Errorf("of a file of %.0f bytes, coordinators sent %.0f and workers %.0f", file, byCoordinators, passedOn(c))
 	}
 }

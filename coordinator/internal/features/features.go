@@ -201,7 +201,8 @@ func (c *Cache) begin(manifest digest.Sum, shelves []*api.FeatureShelf) (*pass, 
 		}
 		missing += p.add(&shelf{digest.Sum(sh.Key), int(sh.Floats)}, examples)
 	}
-	if p.bytes = all; missing == 0 {
+	p.bytes = all
+	if missing == 0 {
 		return p, nil
 	}
 	if err := errors.Join(p.store.trim(c.o.Limit-missing), c.o.Room(missing)); err != nil {
