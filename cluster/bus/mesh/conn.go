@@ -40,6 +40,8 @@ type conn struct {
 	socket
 	peer *peer
 	end  context.CancelCauseFunc
+	done <-chan struct{} // closed by end
+	made time.Time
 	wake chan struct{}
 
 	beatDue           atomic.Bool
@@ -55,13 +57,13 @@ func (p *peer) serve(s socket) {
 	defer s.close() // which stops the reader and the writer
 	m := p.mesh
 	ctx, end := context.WithCancelCause(p.ctx)
-	c := &conn{socket: s, peer: p, end: end, wake: make(chan struct{}, 1)}
+	c := &conn{socket: s, peer: p, end: end, done: ctx.Done(), made: time.Now(), wake: make(chan struct{}, 1)}
 	c.heard.Store(true)
 	m.mu.Lock()
 	if p.conn != nil {
 		p.conn.end(errReplaced)
 	}
-	p.conn = c
+	p.conn, p.claims = c, p.claims-1
 	m.mu.Unlock()
 
 	m.running.Go(func() { end(c.read(ctx)) })

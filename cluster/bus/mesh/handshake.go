@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -81,21 +82,6 @@ func (m *Mesh) handshake(ctx context.Context, tcp net.Conn, side bus.Side, part 
 	return s, nil
 }
 
-// redial keeps a connection to p until p leaves the set.
-func (p *peer) redial() {
-	warned := false
-	for wait := time.Duration(0); sleep.For(p.ctx, wait); wait = min(max(2*wait, firstBackoff), maxBackoff) {
-		s, err := p.dial(confirmation)
-		if err == nil {
-			p.serve(s)
-			wait, warned = 0, false
-		} else if wait == maxBackoff && !warned && p.ctx.Err() == nil {
-			warned = true
-			p.mesh.opts.Log.Warn("cannot reach a peer", zap.String("peer", p.Name), zap.String("address", p.Address), zap.Error(err))
-		}
-	}
-}
-
 // dial connects to p and ends the handshake with the line last.
 func (p *peer) dial(last string) (socket, error) {
 	dialer := net.Dialer{Timeout: dialTimeout}
@@ -103,7 +89,8 @@ func (p *peer) dial(last string) (socket, error) {
 	if err != nil {
 		return socket{}, err
 	}
-	return p.mesh.handshake(p.ctx, tcp, tls.Client, func(s socket) error {
+	claimed := false
+	s, err := p.mesh.handshake(p.ctx, tcp, tls.Client, func(s socket) error {
 		if err := s.checkName(p.Name); err != nil {
 			return err
 		}
@@ -113,8 +100,15 @@ func (p *peer) dial(last string) (socket, error) {
 		if err := s.expect(p.theirs); err != nil {
 			return err
 		}
+		if claimed = last == confirmation && p.claim(time.Time{}); last == confirmation && !claimed {
+			return cmp.Or(s.say(farewell), errConnected)
+		}
 		return s.say(last)
 	})
+	if err != nil && claimed {
+		p.addClaims(-1)
+	}
+	return s, err
 }
 
 // accept admits connections until Close.
@@ -136,6 +130,7 @@ func (m *Mesh) accept() {
 // admit serves a connection if it comes from a peer. ctx limits only the handshake.
 func (m *Mesh) admit(ctx context.Context, tcp net.Conn) {
 	var p *peer
+	arrived, claimed := time.Now(), false
 	called := false
 	s, err := m.handshake(ctx, tcp, tls.Server, func(s socket) error {
 		line, err := s.in.ReadSlice('\n')
@@ -153,11 +148,18 @@ func (m *Mesh) admit(ctx context.Context, tcp net.Conn) {
 			return err
 		}
 		p = named
+		if !p.yields(ctx, arrived) {
+			return errConnected
+		}
+		claimed = true
 		if err := s.say(p.ours); err != nil {
 			return err
 		}
 		return s.expect(confirmation)
 	})
+	if err != nil && claimed {
+		p.addClaims(-1)
+	}
 	if err == nil && called {
 		m.answer(tcp, s)
 	} else if err == nil {

@@ -4,7 +4,8 @@
 // of CPU time in a step of NiN, more than the worker's whole part in the all-reduce, and it
 // could not join an external NATS server.
 //
-// A process that does not listen dials. If both listen, the one with the lower name dials.
+// A process that does not listen dials. If both listen, the one with the lower name dials
+// first, and the other one if that fails, as it does behind a firewall or NAT.
 // After a handshake, both sides send each bus.Frame prefixed by its length: 4 bytes,
 // little-endian. A length of 0 is a heartbeat. Without keys, the handshake protects only
 // against mistakes. With keys, all of this runs inside TLS, and a peer can send only
@@ -43,6 +44,7 @@ const (
 type timing struct {
 	grace time.Duration // a peer without a connection for longer is unreached
 	hold  time.Duration // a connection from an unknown peer waits this long for Connect
+	yield time.Duration // of two that listen, the lower name may dial alone for this long
 	beat  time.Duration // between heartbeats
 	crawl time.Duration // a frame that takes longer shows that the link is congested
 }
@@ -90,7 +92,7 @@ type Mesh struct {
 
 // Open returns a mesh without peers. Call Close to release it.
 func Open(o Options) (*Mesh, error) {
-	return open(o, timing{grace: time.Second, hold: 3 * time.Second, beat: 2 * time.Second, crawl: time.Second})
+	return open(o, timing{grace: time.Second, hold: 3 * time.Second, yield: 250 * time.Millisecond, beat: 2 * time.Second, crawl: time.Second})
 }
 
 func open(o Options, t timing) (*Mesh, error) {

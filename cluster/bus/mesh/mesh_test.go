@@ -23,7 +23,7 @@ const (
 )
 
 // timeless lets nothing expire. Tests call beat themselves.
-var timeless = timing{grace: time.Hour, hold: time.Hour, beat: time.Hour, crawl: time.Hour}
+var timeless = timing{grace: time.Hour, hold: time.Hour, yield: time.Hour, beat: time.Hour, crawl: time.Hour}
 
 // node is a mesh whose Receive blocks until the test takes the message.
 type node struct {

@@ -46,9 +46,10 @@ type peer struct {
 	receivedBytes atomic.Uint64
 
 	// The mesh's lock guards these.
-	conn  *conn
-	since time.Time // when conn became nil
-	queue []*outgoing
+	conn   *conn
+	since  time.Time // when conn became nil
+	claims int       // see claim
+	queue  []*outgoing
 }
 
 func (m *Mesh) newPeer(to Peer) *peer {
@@ -58,7 +59,7 @@ func (m *Mesh) newPeer(to Peer) *peer {
 		theirs: greeting(m.cluster, to.Name, m.opts.Name),
 	}
 	p.ctx, p.cancel = context.WithCancel(m.ctx)
-	if to.Address != "" && (m.listener == nil || m.opts.Name < to.Name) {
+	if to.Address != "" {
 		m.running.Go(p.redial)
 	}
 	return p
