@@ -85,6 +85,10 @@ var written = sync.Pool{New: func() any { return new([]float32) }}
 
 // squareLeaves sums the squares of a task's leaves of the gradient.
 func (o *Optimizer) squareLeaves(task int) {
+	if a := &o.arrived; a.of(o.grad) && a.squared[task] {
+		o.squares[task] = a.squares[task]
+		return
+	}
 	keeps := o.kept.rows != nil
 	if keeps {
 		if o.kept.done[task] {
@@ -92,9 +96,14 @@ func (o *Optimizer) squareLeaves(task int) {
 		}
 		o.kept.done[task] = true
 	}
+	o.sumSquares(task, o.squares, keeps)
+}
+
+// sumSquares writes the sums of a task's leaves to squares, and keeps its products if asked.
+func (o *Optimizer) sumSquares(task int, squares []float64, keeps bool) {
 	low, high := o.factors.part(task, o.grad.Params)
 	if o.grad.Unfrozen(low) == o.grad.Unfrozen(high) {
-		clear(o.squares[low/digest.LeafFloats : digest.Leaves(high)])
+		clear(squares[low/digest.LeafFloats : digest.Leaves(high)])
 		return
 	}
 	v := written.Get().(*[]float32)
@@ -113,7 +122,7 @@ func (o *Optimizer) squareLeaves(task int) {
 		at = end
 	}
 	for i := range digest.Leaves(high - low) {
-		o.squares[low/digest.LeafFloats+i] = kernels.SumOfSquares(digest.LeafAt(*v, i))
+		squares[low/digest.LeafFloats+i] = kernels.SumOfSquares(digest.LeafAt(*v, i))
 	}
 	written.Put(v)
 }

@@ -29,6 +29,7 @@ type Optimizer struct {
 	aheadTask                          func(i int)
 	ahead                              ahead
 	kept                               kept
+	arrived                            arrived
 	stageDigests                       stageDigests
 
 	// The state of the current call.
@@ -125,6 +126,10 @@ func (o *Optimizer) Digest(s *State) digest.Sum {
 // Gradient returns digest.OfGradient of g, and the clip factor of the gradient.
 func (o *Optimizer) Gradient(g gradient.Vector, sums digest.Sums) (sum digest.Gradient, clip float32) {
 	o.grad = g
+	if !o.arrived.of(g) || o.divisor != 0 {
+		o.arrived.data = nil
+	}
+	defer func() { o.arrived.data = nil }()
 	count := digest.Leaves(len(g.Data))
 	o.leaves[0] = floats.Grown(o.leaves[0], count)
 	if o.divisor != 0 && o.inPieces(len(g.Data)) {
@@ -194,6 +199,10 @@ func (o *Optimizer) run(count, span int, task func(int)) {
 
 // gradientLeaf computes a leaf of the mean, if one is wanted, and its digest.
 func (o *Optimizer) gradientLeaf(i int) {
+	if a := &o.arrived; a.data != nil && a.hashed[i] {
+		o.leaves[0][i] = a.leaves[i]
+		return
+	}
 	v := digest.LeafAt(o.grad.Data, i)
 	if o.divisor != 0 {
 		o.mean(v, i*digest.LeafFloats)

@@ -69,6 +69,9 @@ func (k *Keeper) AddPart(p *api.Part, data []float32) error {
 	if !in.parts.add(int(p.First), data) {
 		return bus.Duplicate
 	}
+	if t == k.step {
+		k.optimizer.Arrived(k.vector(in.parts.buffer.Floats), in.parts.has)
+	}
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 // RoundBF16 rounds each element of v to the nearest bfloat16, with ties to even.
 // Overflow gives an infinity, and a NaN stays a NaN.
 func RoundBF16(v []float32) {
+	v = v[roundBlocks(v):]
 	if n := len(v); n%2 != 0 {
 		v[n-1] = math.Float32frombits(roundBF16(math.Float32bits(v[n-1])))
 		v = v[:n-1]

@@ -3,6 +3,7 @@ package floats
 import (
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
@@ -28,10 +29,12 @@ func TestRoundBF16(t *testing.T) {
 		{0xff80ffff, 0xffc00000},
 		{0x7fffffff, 0x7fff0000},
 	} {
-		v := []float32{math.Float32frombits(c.bits)}
+		v := slices.Repeat([]float32{math.Float32frombits(c.bits)}, 19) // a block, a pair and a single one
 		RoundBF16(v)
-		if got := math.Float32bits(v[0]); got != c.want {
-			t.Errorf("%#08x rounds to %#08x, want %#08x", c.bits, got, c.want)
+		for i := range v {
+			if got := math.Float32bits(v[i]); got != c.want {
+				t.Errorf("%#08x rounds to %#08x at %d, want %#08x", c.bits, got, i, c.want)
+			}
 		}
 	}
 }

@@ -89,3 +89,18 @@ func BenchmarkFinite(b *testing.B) {
 		Finite(v)
 	}
 }
+
+func TestSum(t *testing.T) {
+	for n := range 40 {
+		a, b, dst := make([]float32, n), make([]float32, n), make([]float32, n+1)
+		for i := range a {
+			a[i], b[i] = 1/float32(i+3), float32(i)
+		}
+		Sum(dst[:n], a, b)
+		for i := range a {
+			if dst[i] != a[i]+b[i] || dst[n] != 0 {
+				t.Fatalf("%v + %v = %v", a, b, dst)
+			}
+		}
+	}
+}

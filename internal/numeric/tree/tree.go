@@ -4,7 +4,11 @@
 // give the reasons; a tree over fixed leaves is the simplest such scheme).
 package tree
 
-import "fmt"
+import (
+	"fmt"
+
+	"convoy/internal/numeric/floats"
+)
 
 // Node is an aligned block of micro-batches: [Low, High) with a power of two
 // wide and Low a multiple of the width.
@@ -91,7 +95,5 @@ func Add(dst, v []float32) {
 	if len(dst) != len(v) {
 		panic(fmt.Sprintf("tree: add %d floats to %d", len(v), len(dst)))
 	}
-	for i, x := range v {
-		dst[i] += x
-	}
+	floats.Sum(dst, dst, v)
 }

@@ -11,7 +11,13 @@ package floats
 func orBlocks(v []float32) (all uint64, done int)
 
 //go:noescape
+func roundBlocks(v []float32) (done int)
+
+//go:noescape
 func packBlocks(b []byte, v []float32) (done int)
 
 //go:noescape
 func unpackBlocks(v []float32, b []byte) (done int)
+
+//go:noescape
+func sumBlocks(dst, a, b []float32) (done int)

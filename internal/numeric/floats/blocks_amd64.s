@@ -88,3 +88,78 @@ loop:
 
 end:
 	RET
+
+// ROUND4 rounds four floats in memory. A NaN keeps its upper half, and becomes quiet.
+#define ROUND4(at) \
+	MOVOU  at(SI), X0; \
+	MOVO   X0, X1;     \
+	MOVO   X0, X2;     \
+	CMPPS  X2, X2, $3; \
+	PSRLL  $16, X1;    \
+	PAND   X4, X1;     \
+	PADDL  X5, X1;     \
+	MOVO   X2, X3;     \
+	PANDN  X1, X3;     \
+	PADDL  X3, X0;     \
+	PAND   X7, X2;     \
+	POR    X2, X0;     \
+	PAND   X6, X0;     \
+	MOVOU  X0, at(SI)
+
+#define SPLAT(value, to) \
+	MOVL   value, AX; \
+	MOVL   AX, to;    \
+	PSHUFD $0, to, to
+
+// func roundBlocks(v []float32) (done int)
+TEXT ·roundBlocks(SB), NOSPLIT, $0-32
+	MOVQ v_base+0(FP), SI
+	MOVQ v_len+8(FP), CX
+	SPLAT($1, X4)
+	SPLAT($0x7fff, X5)
+	SPLAT($0xffff0000, X6)
+	SPLAT($0x00400000, X7)
+	ANDQ $-16, CX
+	MOVQ CX, done+24(FP)
+	JZ   end
+
+loop:
+	ROUND4(0)
+	ROUND4(16)
+	ROUND4(32)
+	ROUND4(48)
+	ADDQ $64, SI
+	SUBQ $16, CX
+	JNZ  loop
+
+end:
+	RET
+
+#define ADD4(at, to) \
+	MOVOU at(DX), X4; \
+	ADDPS X4, to;     \
+	MOVOU to, at(DI)
+
+// func sumBlocks(dst, a, b []float32) (done int)
+TEXT ·sumBlocks(SB), NOSPLIT, $0-80
+	MOVQ dst_base+0(FP), DI
+	MOVQ dst_len+8(FP), CX
+	MOVQ a_base+24(FP), SI
+	MOVQ b_base+48(FP), DX
+	ANDQ $-16, CX
+	MOVQ CX, done+72(FP)
+	JZ   end
+
+loop:
+	LOAD16
+	ADD4(0, X0)
+	ADD4(16, X1)
+	ADD4(32, X2)
+	ADD4(48, X3)
+	ADDQ $64, DX
+	ADDQ $64, DI
+	SUBQ $16, CX
+	JNZ  loop
+
+end:
+	RET
