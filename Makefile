@@ -157,8 +157,8 @@ modules: ## PyTorch's modules import: the families of torchvision and timm, text
 	TEST_LARGE=1 tools/python-test.sh -k test_agreement -rP --show-capture stdout
 
 .PHONY: sim
-sim: ## SEEDS simulated clusters from seed FIRST on, and as many with lost disks and with rounds
-	go test ./ps/protocol -count=1 -timeout 0 -v -run '^TestSimulated(Faults|LostDisks|Rounds)$$' -sim.first $(FIRST) -sim.seeds $(SEEDS) -sim.disks $(SEEDS) -sim.rounds $(SEEDS)
+sim: ## SEEDS simulated clusters from seed FIRST on, and as many with lost disks, with rounds and in groups
+	go test ./ps/protocol -count=1 -timeout 0 -v -run '^TestSimulated(Faults|LostDisks|Rounds|Groups)$$' -sim.first $(FIRST) -sim.seeds $(SEEDS) -sim.disks $(SEEDS) -sim.rounds $(SEEDS)
 
 .PHONY: random-jobs
 random-jobs: ## SEEDS random job files from seed FIRST on: each is rejected, or trains, evaluates and exports

@@ -1225,6 +1225,7 @@ type Needs struct {
 	Coordinator   uint64                 `protobuf:"varint,1,opt,name=coordinator,proto3" json:"coordinator,omitempty"` // bytes of memory, on each of them
 	Worker        uint64                 `protobuf:"varint,2,opt,name=worker,proto3" json:"worker,omitempty"`           // bytes of memory, at least
 	Blocks        uint32                 `protobuf:"varint,3,opt,name=blocks,proto3" json:"blocks,omitempty"`           // most workers that can share a step
+	Summed        uint32                 `protobuf:"varint,4,opt,name=summed,proto3" json:"summed,omitempty"`           // most workers whose partials the leader adds itself; 0: any number
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1276,6 +1277,13 @@ func (x *Needs) GetWorker() uint64 {
 func (x *Needs) GetBlocks() uint32 {
 	if x != nil {
 		return x.Blocks
+	}
+	return 0
+}
+
+func (x *Needs) GetSummed() uint32 {
+	if x != nil {
+		return x.Summed
 	}
 	return 0
 }
@@ -4829,11 +4837,12 @@ const file_log_proto_rawDesc = "" +
 	"\x05sweep\x18\x01 \x01(\v2\x16.convoy.v1.SweepRecordR\x05sweep\x12(\n" +
 	"\x04jobs\x18\x02 \x03(\v2\x14.convoy.v1.JobSubmitR\x04jobs\x12\x14\n" +
 	"\x05first\x18\x03 \x01(\rR\x05first\x12\x12\n" +
-	"\x04last\x18\x04 \x01(\bR\x04last\"Y\n" +
+	"\x04last\x18\x04 \x01(\bR\x04last\"q\n" +
 	"\x05Needs\x12 \n" +
 	"\vcoordinator\x18\x01 \x01(\x04R\vcoordinator\x12\x16\n" +
 	"\x06worker\x18\x02 \x01(\x04R\x06worker\x12\x16\n" +
-	"\x06blocks\x18\x03 \x01(\rR\x06blocks\"P\n" +
+	"\x06blocks\x18\x03 \x01(\rR\x06blocks\x12\x16\n" +
+	"\x06summed\x18\x04 \x01(\rR\x06summed\"P\n" +
 	"\bJobAdmit\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1e\n" +
 	"\n" +

@@ -143,17 +143,21 @@ func (x *Timing) GetWhy() string {
 
 // WorkerTiming divides a step into three parts. They are 0 for a worker without blocks.
 type WorkerTiming struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Worker         string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
-	ComputeSeconds float64                `protobuf:"fixed64,2,opt,name=compute_seconds,json=computeSeconds,proto3" json:"compute_seconds,omitempty"`
-	SendSeconds    float64                `protobuf:"fixed64,3,opt,name=send_seconds,json=sendSeconds,proto3" json:"send_seconds,omitempty"`          // results and gradient travel, are added and applied
-	WaitSeconds    float64                `protobuf:"fixed64,4,opt,name=wait_seconds,json=waitSeconds,proto3" json:"wait_seconds,omitempty"`          // for other workers and for coordinators
-	WaitsFor       string                 `protobuf:"bytes,5,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`                     // the other worker that was last most often
-	MicroBatches   uint32                 `protobuf:"varint,6,opt,name=micro_batches,json=microBatches,proto3" json:"micro_batches,omitempty"`        // in the plan
-	ExampleSeconds float64                `protobuf:"fixed64,7,opt,name=example_seconds,json=exampleSeconds,proto3" json:"example_seconds,omitempty"` // that it computes for one example; 0 if unknown
-	DataSeconds    float64                `protobuf:"fixed64,8,opt,name=data_seconds,json=dataSeconds,proto3" json:"data_seconds,omitempty"`          // the part of compute_seconds in which it waits for examples
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Worker           string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
+	ComputeSeconds   float64                `protobuf:"fixed64,2,opt,name=compute_seconds,json=computeSeconds,proto3" json:"compute_seconds,omitempty"`
+	SendSeconds      float64                `protobuf:"fixed64,3,opt,name=send_seconds,json=sendSeconds,proto3" json:"send_seconds,omitempty"`                 // results and gradient travel, are added and applied
+	WaitSeconds      float64                `protobuf:"fixed64,4,opt,name=wait_seconds,json=waitSeconds,proto3" json:"wait_seconds,omitempty"`                 // for other workers and for coordinators
+	WaitsFor         string                 `protobuf:"bytes,5,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`                            // the other worker that was last most often
+	MicroBatches     uint32                 `protobuf:"varint,6,opt,name=micro_batches,json=microBatches,proto3" json:"micro_batches,omitempty"`               // in the plan
+	ExampleSeconds   float64                `protobuf:"fixed64,7,opt,name=example_seconds,json=exampleSeconds,proto3" json:"example_seconds,omitempty"`        // that it computes for one example; 0 if unknown
+	DataSeconds      float64                `protobuf:"fixed64,8,opt,name=data_seconds,json=dataSeconds,proto3" json:"data_seconds,omitempty"`                 // the part of compute_seconds in which it waits for examples
+	SendBandwidth    float64                `protobuf:"fixed64,9,opt,name=send_bandwidth,json=sendBandwidth,proto3" json:"send_bandwidth,omitempty"`           // bits per second to the leader; 0 if it was not measured
+	ReceiveBandwidth float64                `protobuf:"fixed64,10,opt,name=receive_bandwidth,json=receiveBandwidth,proto3" json:"receive_bandwidth,omitempty"` // likewise from the leader
+	ThinLink         bool                   `protobuf:"varint,11,opt,name=thin_link,json=thinLink,proto3" json:"thin_link,omitempty"`                          // its link is clearly slower than the best one
+	Spare            string                 `protobuf:"bytes,12,opt,name=spare,proto3" json:"spare,omitempty"`                                                 // why it is left out, if its link or port is the cause
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *WorkerTiming) Reset() {
@@ -242,6 +246,34 @@ func (x *WorkerTiming) GetDataSeconds() float64 {
 	return 0
 }
 
+func (x *WorkerTiming) GetSendBandwidth() float64 {
+	if x != nil {
+		return x.SendBandwidth
+	}
+	return 0
+}
+
+func (x *WorkerTiming) GetReceiveBandwidth() float64 {
+	if x != nil {
+		return x.ReceiveBandwidth
+	}
+	return 0
+}
+
+func (x *WorkerTiming) GetThinLink() bool {
+	if x != nil {
+		return x.ThinLink
+	}
+	return false
+}
+
+func (x *WorkerTiming) GetSpare() string {
+	if x != nil {
+		return x.Spare
+	}
+	return ""
+}
+
 var File_timing_proto protoreflect.FileDescriptor
 
 const file_timing_proto_rawDesc = "" +
@@ -259,7 +291,7 @@ const file_timing_proto_rawDesc = "" +
 	"\x05cause\x18\b \x01(\tR\x05cause\x12\x12\n" +
 	"\x04gain\x18\t \x01(\x01R\x04gain\x12\x10\n" +
 	"\x03why\x18\n" +
-	" \x01(\tR\x03why\"\xa3\x02\n" +
+	" \x01(\tR\x03why\"\xaa\x03\n" +
 	"\fWorkerTiming\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12'\n" +
 	"\x0fcompute_seconds\x18\x02 \x01(\x01R\x0ecomputeSeconds\x12!\n" +
@@ -268,7 +300,12 @@ const file_timing_proto_rawDesc = "" +
 	"\twaits_for\x18\x05 \x01(\tR\bwaitsFor\x12#\n" +
 	"\rmicro_batches\x18\x06 \x01(\rR\fmicroBatches\x12'\n" +
 	"\x0fexample_seconds\x18\a \x01(\x01R\x0eexampleSeconds\x12!\n" +
-	"\fdata_seconds\x18\b \x01(\x01R\vdataSecondsB\x10Z\x0econvoy/api;apib\x06proto3"
+	"\fdata_seconds\x18\b \x01(\x01R\vdataSeconds\x12%\n" +
+	"\x0esend_bandwidth\x18\t \x01(\x01R\rsendBandwidth\x12+\n" +
+	"\x11receive_bandwidth\x18\n" +
+	" \x01(\x01R\x10receiveBandwidth\x12\x1b\n" +
+	"\tthin_link\x18\v \x01(\bR\bthinLink\x12\x14\n" +
+	"\x05spare\x18\f \x01(\tR\x05spareB\x10Z\x0econvoy/api;apib\x06proto3"
 
 var (
 	file_timing_proto_rawDescOnce sync.Once

@@ -21,8 +21,58 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Pass says to whom the receiver of a Part passes it on.
+type Pass int32
+
+const (
+	Pass_PASS_NONE     Pass = 0
+	Pass_PASS_TO_OWNER Pass = 1 // who then sends it to all
+	Pass_PASS_TO_GROUP Pass = 2 // the receivers of the groups in which it is the owner's relay
+)
+
+// Enum value maps for Pass.
+var (
+	Pass_name = map[int32]string{
+		0: "PASS_NONE",
+		1: "PASS_TO_OWNER",
+		2: "PASS_TO_GROUP",
+	}
+	Pass_value = map[string]int32{
+		"PASS_NONE":     0,
+		"PASS_TO_OWNER": 1,
+		"PASS_TO_GROUP": 2,
+	}
+)
+
+func (x Pass) Enum() *Pass {
+	p := new(Pass)
+	*p = x
+	return p
+}
+
+func (x Pass) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Pass) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_proto_enumTypes[0].Descriptor()
+}
+
+func (Pass) Type() protoreflect.EnumType {
+	return &file_wire_proto_enumTypes[0]
+}
+
+func (x Pass) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Pass.Descriptor instead.
+func (Pass) EnumDescriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{0}
+}
+
 // Envelope is the head of every message on the bus. Floats accompany Partial,
-// Gradient, Addend and Part.
+// Gradient, Addend, Part and Gauge.
 type Envelope struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Body:
@@ -39,6 +89,7 @@ type Envelope struct {
 	//	*Envelope_Probe
 	//	*Envelope_Addend
 	//	*Envelope_Part
+	//	*Envelope_Gauge
 	Body isEnvelope_Body `protobuf_oneof:"body"`
 	Term uint64          `protobuf:"varint,9,opt,name=term,proto3" json:"term,omitempty"` // Raft term of the leader that sends or receives the message
 	Job  string          `protobuf:"bytes,10,opt,name=job,proto3" json:"job,omitempty"`
@@ -196,6 +247,15 @@ func (x *Envelope) GetPart() *Part {
 	return nil
 }
 
+func (x *Envelope) GetGauge() *Gauge {
+	if x != nil {
+		if x, ok := x.Body.(*Envelope_Gauge); ok {
+			return x.Gauge
+		}
+	}
+	return nil
+}
+
 func (x *Envelope) GetTerm() uint64 {
 	if x != nil {
 		return x.Term
@@ -290,6 +350,10 @@ type Envelope_Part struct {
 	Part *Part `protobuf:"bytes,17,opt,name=part,proto3,oneof"`
 }
 
+type Envelope_Gauge struct {
+	Gauge *Gauge `protobuf:"bytes,19,opt,name=gauge,proto3,oneof"`
+}
+
 func (*Envelope_Hello) isEnvelope_Body() {}
 
 func (*Envelope_Plan) isEnvelope_Body() {}
@@ -313,6 +377,8 @@ func (*Envelope_Probe) isEnvelope_Body() {}
 func (*Envelope_Addend) isEnvelope_Body() {}
 
 func (*Envelope_Part) isEnvelope_Body() {}
+
+func (*Envelope_Gauge) isEnvelope_Body() {}
 
 // Exact has floats of a message that are not rounded to bfloat16: running means and variances.
 type Exact struct {
@@ -395,6 +461,7 @@ type Hello struct {
 	Alone             bool                   `protobuf:"varint,23,opt,name=alone,proto3" json:"alone,omitempty"`                                   // it takes no gradients, and needs rows and heads at its inbox
 	Loading           *Loading               `protobuf:"bytes,24,opt,name=loading,proto3" json:"loading,omitempty"`                                // unset if it has downloaded nothing for its job
 	Extraction        *Extraction            `protobuf:"bytes,25,opt,name=extraction,proto3" json:"extraction,omitempty"`                          // while it takes part in one
+	Relays            bool                   `protobuf:"varint,26,opt,name=relays,proto3" json:"relays,omitempty"`                                 // it knows Gauge, Exchange.groups and Part.pass; earlier releases do not
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -604,6 +671,13 @@ func (x *Hello) GetExtraction() *Extraction {
 	return nil
 }
 
+func (x *Hello) GetRelays() bool {
+	if x != nil {
+		return x.Relays
+	}
+	return false
+}
+
 // Plan is valid until a plan with a higher term or version replaces it, even
 // one of another job.
 type Plan struct {
@@ -749,7 +823,8 @@ func (x *Plan) GetEvenShare() uint32 {
 // Exchange spreads the sums of training steps over the workers. The sums of a
 // gradient are divided into chunks, and chunk i belongs to worker i mod owners.
 // Each source sends each chunk to its owner as an Addend. The owner sends the
-// mean to all workers and replicas as a Part.
+// mean to all workers and replicas as a Part. A worker that says Hello.relays
+// gets the workers, sources and groups that do not concern it as empty messages.
 type Exchange struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Workers  []*Peer                `protobuf:"bytes,1,rep,name=workers,proto3" json:"workers,omitempty"` // the owners first
@@ -759,6 +834,7 @@ type Exchange struct {
 	Sources  []*Share               `protobuf:"bytes,5,rep,name=sources,proto3" json:"sources,omitempty"` // the nodes that are added, in order; worker is an index into workers
 	// By owner: the sizes of their chunks relative to each other. Without weights they are equal.
 	Weights       []uint32 `protobuf:"varint,6,rep,packed,name=weights,proto3" json:"weights,omitempty"`
+	Groups        []*Group `protobuf:"bytes,7,rep,name=groups,proto3" json:"groups,omitempty"` // in order; if there are any, each source is in one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -835,18 +911,98 @@ func (x *Exchange) GetWeights() []uint32 {
 	return nil
 }
 
-// Peer is a worker that accepts direct connections.
+func (x *Exchange) GetGroups() []*Group {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+// Group is a node of the tree whose sources are added first, which bounds the
+// connections of a worker. For each owner it has a relay. The relay adds that
+// owner's chunks of the group's sources, and passes that owner's parts on to the
+// group's receivers. A group without sources is the empty node after the last
+// micro-batch.
+type Group struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Low           uint32                 `protobuf:"varint,1,opt,name=low,proto3" json:"low,omitempty"`
+	High          uint32                 `protobuf:"varint,2,opt,name=high,proto3" json:"high,omitempty"`
+	Relays        []uint32               `protobuf:"varint,3,rep,packed,name=relays,proto3" json:"relays,omitempty"`       // by owner: an index into the exchange's workers
+	Receivers     []uint32               `protobuf:"varint,4,rep,packed,name=receivers,proto3" json:"receivers,omitempty"` // each worker is a receiver of one group
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Group) Reset() {
+	*x = Group{}
+	mi := &file_wire_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Group) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Group) ProtoMessage() {}
+
+func (x *Group) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Group.ProtoReflect.Descriptor instead.
+func (*Group) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Group) GetLow() uint32 {
+	if x != nil {
+		return x.Low
+	}
+	return 0
+}
+
+func (x *Group) GetHigh() uint32 {
+	if x != nil {
+		return x.High
+	}
+	return 0
+}
+
+func (x *Group) GetRelays() []uint32 {
+	if x != nil {
+		return x.Relays
+	}
+	return nil
+}
+
+func (x *Group) GetReceivers() []uint32 {
+	if x != nil {
+		return x.Receivers
+	}
+	return nil
+}
+
+// Peer is a worker with direct connections.
 type Peer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"` // empty if it accepts none, and so dials
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_wire_proto_msgTypes[5]
+	mi := &file_wire_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -858,7 +1014,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[5]
+	mi := &file_wire_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -871,7 +1027,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{5}
+	return file_wire_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Peer) GetId() string {
@@ -888,13 +1044,13 @@ func (x *Peer) GetAddress() string {
 	return ""
 }
 
-// Addend is one chunk of the sums of a node, for the chunk's owner.
+// Addend is one chunk of the sums of a node, for the chunk's owner or a relay.
 type Addend struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Step          uint64                 `protobuf:"varint,1,opt,name=step,proto3" json:"step,omitempty"`
 	Chain         []byte                 `protobuf:"bytes,2,opt,name=chain,proto3" json:"chain,omitempty"`    // c(step)
 	Plan          uint64                 `protobuf:"varint,3,opt,name=plan,proto3" json:"plan,omitempty"`     // version
-	Source        uint32                 `protobuf:"varint,4,opt,name=source,proto3" json:"source,omitempty"` // index into the sources of the plan's Exchange
+	Source        uint32                 `protobuf:"varint,4,opt,name=source,proto3" json:"source,omitempty"` // index into the sources of the plan's Exchange, which its groups follow
 	Chunk         uint32                 `protobuf:"varint,5,opt,name=chunk,proto3" json:"chunk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -902,7 +1058,7 @@ type Addend struct {
 
 func (x *Addend) Reset() {
 	*x = Addend{}
-	mi := &file_wire_proto_msgTypes[6]
+	mi := &file_wire_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -914,7 +1070,7 @@ func (x *Addend) String() string {
 func (*Addend) ProtoMessage() {}
 
 func (x *Addend) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[6]
+	mi := &file_wire_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -927,7 +1083,7 @@ func (x *Addend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Addend.ProtoReflect.Descriptor instead.
 func (*Addend) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{6}
+	return file_wire_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Addend) GetStep() uint64 {
@@ -975,13 +1131,15 @@ type Part struct {
 	Chain         []byte                 `protobuf:"bytes,3,opt,name=chain,proto3" json:"chain,omitempty"` // c(step)
 	Plan          uint64                 `protobuf:"varint,4,opt,name=plan,proto3" json:"plan,omitempty"`  // version
 	First         uint64                 `protobuf:"varint,5,opt,name=first,proto3" json:"first,omitempty"`
+	Pass          Pass                   `protobuf:"varint,6,opt,name=pass,proto3,enum=convoy.v1.Pass" json:"pass,omitempty"`
+	Owner         uint32                 `protobuf:"varint,7,opt,name=owner,proto3" json:"owner,omitempty"` // with pass: the owner whose relays carry the part
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_wire_proto_msgTypes[7]
+	mi := &file_wire_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -993,7 +1151,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[7]
+	mi := &file_wire_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1006,7 +1164,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{7}
+	return file_wire_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Part) GetRecipeHash() []byte {
@@ -1044,6 +1202,91 @@ func (x *Part) GetFirst() uint64 {
 	return 0
 }
 
+func (x *Part) GetPass() Pass {
+	if x != nil {
+		return x.Pass
+	}
+	return Pass_PASS_NONE
+}
+
+func (x *Part) GetOwner() uint32 {
+	if x != nil {
+		return x.Owner
+	}
+	return 0
+}
+
+// Gauge is one message of a train, by whose time the leader measures a worker's
+// bandwidth. Its floats mean nothing. The worker answers the last message of a
+// train with a train of its own.
+type Gauge struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Train         uint64                 `protobuf:"varint,1,opt,name=train,proto3" json:"train,omitempty"`
+	Last          bool                   `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	Floats        uint32                 `protobuf:"varint,3,opt,name=floats,proto3" json:"floats,omitempty"`                                    // that the answer should have in all
+	MessageFloats uint32                 `protobuf:"varint,4,opt,name=message_floats,json=messageFloats,proto3" json:"message_floats,omitempty"` // that one message of the answer may have
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Gauge) Reset() {
+	*x = Gauge{}
+	mi := &file_wire_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Gauge) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Gauge) ProtoMessage() {}
+
+func (x *Gauge) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Gauge.ProtoReflect.Descriptor instead.
+func (*Gauge) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Gauge) GetTrain() uint64 {
+	if x != nil {
+		return x.Train
+	}
+	return 0
+}
+
+func (x *Gauge) GetLast() bool {
+	if x != nil {
+		return x.Last
+	}
+	return false
+}
+
+func (x *Gauge) GetFloats() uint32 {
+	if x != nil {
+		return x.Floats
+	}
+	return 0
+}
+
+func (x *Gauge) GetMessageFloats() uint32 {
+	if x != nil {
+		return x.MessageFloats
+	}
+	return 0
+}
+
 // Want asks a worker to send lost nodes of [low, high) again.
 type Want struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1057,7 +1300,7 @@ type Want struct {
 
 func (x *Want) Reset() {
 	*x = Want{}
-	mi := &file_wire_proto_msgTypes[8]
+	mi := &file_wire_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1069,7 +1312,7 @@ func (x *Want) String() string {
 func (*Want) ProtoMessage() {}
 
 func (x *Want) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[8]
+	mi := &file_wire_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1082,7 +1325,7 @@ func (x *Want) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Want.ProtoReflect.Descriptor instead.
 func (*Want) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{8}
+	return file_wire_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Want) GetStep() uint64 {
@@ -1140,7 +1383,7 @@ type Partial struct {
 
 func (x *Partial) Reset() {
 	*x = Partial{}
-	mi := &file_wire_proto_msgTypes[9]
+	mi := &file_wire_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1152,7 +1395,7 @@ func (x *Partial) String() string {
 func (*Partial) ProtoMessage() {}
 
 func (x *Partial) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[9]
+	mi := &file_wire_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1165,7 +1408,7 @@ func (x *Partial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partial.ProtoReflect.Descriptor instead.
 func (*Partial) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{9}
+	return file_wire_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Partial) GetRecipeHash() []byte {
@@ -1288,7 +1531,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_wire_proto_msgTypes[10]
+	mi := &file_wire_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1300,7 +1543,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[10]
+	mi := &file_wire_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1313,7 +1556,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{10}
+	return file_wire_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Probe) GetStep() uint64 {
@@ -1366,7 +1609,7 @@ type Gradient struct {
 
 func (x *Gradient) Reset() {
 	*x = Gradient{}
-	mi := &file_wire_proto_msgTypes[11]
+	mi := &file_wire_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1378,7 +1621,7 @@ func (x *Gradient) String() string {
 func (*Gradient) ProtoMessage() {}
 
 func (x *Gradient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[11]
+	mi := &file_wire_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1391,7 +1634,7 @@ func (x *Gradient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gradient.ProtoReflect.Descriptor instead.
 func (*Gradient) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{11}
+	return file_wire_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Gradient) GetRecipeHash() []byte {
@@ -1449,7 +1692,7 @@ type Head struct {
 
 func (x *Head) Reset() {
 	*x = Head{}
-	mi := &file_wire_proto_msgTypes[12]
+	mi := &file_wire_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1461,7 +1704,7 @@ func (x *Head) String() string {
 func (*Head) ProtoMessage() {}
 
 func (x *Head) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[12]
+	mi := &file_wire_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1474,7 +1717,7 @@ func (x *Head) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Head.ProtoReflect.Descriptor instead.
 func (*Head) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{12}
+	return file_wire_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Head) GetRecipeHash() []byte {
@@ -1561,7 +1804,7 @@ type Quarantined struct {
 
 func (x *Quarantined) Reset() {
 	*x = Quarantined{}
-	mi := &file_wire_proto_msgTypes[13]
+	mi := &file_wire_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1573,7 +1816,7 @@ func (x *Quarantined) String() string {
 func (*Quarantined) ProtoMessage() {}
 
 func (x *Quarantined) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[13]
+	mi := &file_wire_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1586,7 +1829,7 @@ func (x *Quarantined) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quarantined.ProtoReflect.Descriptor instead.
 func (*Quarantined) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{13}
+	return file_wire_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Quarantined) GetWorker() string {
@@ -1626,7 +1869,7 @@ type Credit struct {
 
 func (x *Credit) Reset() {
 	*x = Credit{}
-	mi := &file_wire_proto_msgTypes[14]
+	mi := &file_wire_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1638,7 +1881,7 @@ func (x *Credit) String() string {
 func (*Credit) ProtoMessage() {}
 
 func (x *Credit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[14]
+	mi := &file_wire_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1651,7 +1894,7 @@ func (x *Credit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credit.ProtoReflect.Descriptor instead.
 func (*Credit) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{14}
+	return file_wire_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Credit) GetStep() uint64 {
@@ -1694,7 +1937,7 @@ var File_wire_proto protoreflect.FileDescriptor
 const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"wire.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\rworkers.proto\"\x9b\x05\n" +
+	"wire.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\rworkers.proto\"\xc5\x05\n" +
 	"\bEnvelope\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x10.convoy.v1.HelloH\x00R\x05hello\x12%\n" +
 	"\x04plan\x18\x02 \x01(\v2\x0f.convoy.v1.PlanH\x00R\x04plan\x12%\n" +
@@ -1707,7 +1950,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x06credit\x18\f \x01(\v2\x11.convoy.v1.CreditH\x00R\x06credit\x12(\n" +
 	"\x05probe\x18\x0f \x01(\v2\x10.convoy.v1.ProbeH\x00R\x05probe\x12+\n" +
 	"\x06addend\x18\x10 \x01(\v2\x11.convoy.v1.AddendH\x00R\x06addend\x12%\n" +
-	"\x04part\x18\x11 \x01(\v2\x0f.convoy.v1.PartH\x00R\x04part\x12\x12\n" +
+	"\x04part\x18\x11 \x01(\v2\x0f.convoy.v1.PartH\x00R\x04part\x12(\n" +
+	"\x05gauge\x18\x13 \x01(\v2\x10.convoy.v1.GaugeH\x00R\x05gauge\x12\x12\n" +
 	"\x04term\x18\t \x01(\x04R\x04term\x12\x10\n" +
 	"\x03job\x18\n" +
 	" \x01(\tR\x03job\x12\x12\n" +
@@ -1718,7 +1962,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04body\"5\n" +
 	"\x05Exact\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x16\n" +
-	"\x06values\x18\x02 \x03(\x02R\x06values\"\xd2\x05\n" +
+	"\x06values\x18\x02 \x03(\x02R\x06values\"\xea\x05\n" +
 	"\x05Hello\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12-\n" +
 	"\x12arithmetic_version\x18\x02 \x01(\rR\x11arithmeticVersion\x12\x18\n" +
@@ -1747,7 +1991,8 @@ const file_wire_proto_rawDesc = "" +
 	"\aloading\x18\x18 \x01(\v2\x12.convoy.v1.LoadingR\aloading\x125\n" +
 	"\n" +
 	"extraction\x18\x19 \x01(\v2\x15.convoy.v1.ExtractionR\n" +
-	"extraction\"\xf9\x02\n" +
+	"extraction\x12\x16\n" +
+	"\x06relays\x18\x1a \x01(\bR\x06relays\"\xf9\x02\n" +
 	"\x04Plan\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x10\n" +
@@ -1764,14 +2009,20 @@ const file_wire_proto_rawDesc = "" +
 	"\areserve\x18\v \x01(\bR\areserve\x12\x14\n" +
 	"\x05alone\x18\f \x01(\bR\x05alone\x12\x1d\n" +
 	"\n" +
-	"even_share\x18\r \x01(\rR\tevenShare\"\xc7\x01\n" +
+	"even_share\x18\r \x01(\rR\tevenShare\"\xf1\x01\n" +
 	"\bExchange\x12)\n" +
 	"\aworkers\x18\x01 \x03(\v2\x0f.convoy.v1.PeerR\aworkers\x12\x1a\n" +
 	"\breplicas\x18\x02 \x03(\tR\breplicas\x12\x16\n" +
 	"\x06owners\x18\x03 \x01(\rR\x06owners\x12\x16\n" +
 	"\x06chunks\x18\x04 \x01(\rR\x06chunks\x12*\n" +
 	"\asources\x18\x05 \x03(\v2\x10.convoy.v1.ShareR\asources\x12\x18\n" +
-	"\aweights\x18\x06 \x03(\rR\aweights\"0\n" +
+	"\aweights\x18\x06 \x03(\rR\aweights\x12(\n" +
+	"\x06groups\x18\a \x03(\v2\x10.convoy.v1.GroupR\x06groups\"c\n" +
+	"\x05Group\x12\x10\n" +
+	"\x03low\x18\x01 \x01(\rR\x03low\x12\x12\n" +
+	"\x04high\x18\x02 \x01(\rR\x04high\x12\x16\n" +
+	"\x06relays\x18\x03 \x03(\rR\x06relays\x12\x1c\n" +
+	"\treceivers\x18\x04 \x03(\rR\treceivers\"0\n" +
 	"\x04Peer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\"t\n" +
@@ -1780,14 +2031,21 @@ const file_wire_proto_rawDesc = "" +
 	"\x05chain\x18\x02 \x01(\fR\x05chain\x12\x12\n" +
 	"\x04plan\x18\x03 \x01(\x04R\x04plan\x12\x16\n" +
 	"\x06source\x18\x04 \x01(\rR\x06source\x12\x14\n" +
-	"\x05chunk\x18\x05 \x01(\rR\x05chunk\"{\n" +
+	"\x05chunk\x18\x05 \x01(\rR\x05chunk\"\xb6\x01\n" +
 	"\x04Part\x12\x1f\n" +
 	"\vrecipe_hash\x18\x01 \x01(\fR\n" +
 	"recipeHash\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\x04R\x04step\x12\x14\n" +
 	"\x05chain\x18\x03 \x01(\fR\x05chain\x12\x12\n" +
 	"\x04plan\x18\x04 \x01(\x04R\x04plan\x12\x14\n" +
-	"\x05first\x18\x05 \x01(\x04R\x05first\"T\n" +
+	"\x05first\x18\x05 \x01(\x04R\x05first\x12#\n" +
+	"\x04pass\x18\x06 \x01(\x0e2\x0f.convoy.v1.PassR\x04pass\x12\x14\n" +
+	"\x05owner\x18\a \x01(\rR\x05owner\"p\n" +
+	"\x05Gauge\x12\x14\n" +
+	"\x05train\x18\x01 \x01(\x04R\x05train\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\bR\x04last\x12\x16\n" +
+	"\x06floats\x18\x03 \x01(\rR\x06floats\x12%\n" +
+	"\x0emessage_floats\x18\x04 \x01(\rR\rmessageFloats\"T\n" +
 	"\x04Want\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x10\n" +
 	"\x03low\x18\x02 \x01(\rR\x03low\x12\x12\n" +
@@ -1847,7 +2105,11 @@ const file_wire_proto_rawDesc = "" +
 	"\x03low\x18\x02 \x01(\rR\x03low\x12\x12\n" +
 	"\x04high\x18\x03 \x01(\rR\x04high\x12\x16\n" +
 	"\x06chunks\x18\x04 \x01(\rR\x06chunks\x12\x12\n" +
-	"\x04lost\x18\x05 \x01(\rR\x04lostB\x10Z\x0econvoy/api;apib\x06proto3"
+	"\x04lost\x18\x05 \x01(\rR\x04lost*;\n" +
+	"\x04Pass\x12\r\n" +
+	"\tPASS_NONE\x10\x00\x12\x11\n" +
+	"\rPASS_TO_OWNER\x10\x01\x12\x11\n" +
+	"\rPASS_TO_GROUP\x10\x02B\x10Z\x0econvoy/api;apib\x06proto3"
 
 var (
 	file_wire_proto_rawDescOnce sync.Once
@@ -1861,57 +2123,64 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_wire_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_wire_proto_goTypes = []any{
-	(*Envelope)(nil),    // 0: convoy.v1.Envelope
-	(*Exact)(nil),       // 1: convoy.v1.Exact
-	(*Hello)(nil),       // 2: convoy.v1.Hello
-	(*Plan)(nil),        // 3: convoy.v1.Plan
-	(*Exchange)(nil),    // 4: convoy.v1.Exchange
-	(*Peer)(nil),        // 5: convoy.v1.Peer
-	(*Addend)(nil),      // 6: convoy.v1.Addend
-	(*Part)(nil),        // 7: convoy.v1.Part
-	(*Want)(nil),        // 8: convoy.v1.Want
-	(*Partial)(nil),     // 9: convoy.v1.Partial
-	(*Probe)(nil),       // 10: convoy.v1.Probe
-	(*Gradient)(nil),    // 11: convoy.v1.Gradient
-	(*Head)(nil),        // 12: convoy.v1.Head
-	(*Quarantined)(nil), // 13: convoy.v1.Quarantined
-	(*Credit)(nil),      // 14: convoy.v1.Credit
-	(*StepRow)(nil),     // 15: convoy.v1.StepRow
-	(*Ack)(nil),         // 16: convoy.v1.Ack
-	(*Loading)(nil),     // 17: convoy.v1.Loading
-	(*Extraction)(nil),  // 18: convoy.v1.Extraction
-	(*Block)(nil),       // 19: convoy.v1.Block
-	(*Share)(nil),       // 20: convoy.v1.Share
+	(Pass)(0),           // 0: convoy.v1.Pass
+	(*Envelope)(nil),    // 1: convoy.v1.Envelope
+	(*Exact)(nil),       // 2: convoy.v1.Exact
+	(*Hello)(nil),       // 3: convoy.v1.Hello
+	(*Plan)(nil),        // 4: convoy.v1.Plan
+	(*Exchange)(nil),    // 5: convoy.v1.Exchange
+	(*Group)(nil),       // 6: convoy.v1.Group
+	(*Peer)(nil),        // 7: convoy.v1.Peer
+	(*Addend)(nil),      // 8: convoy.v1.Addend
+	(*Part)(nil),        // 9: convoy.v1.Part
+	(*Gauge)(nil),       // 10: convoy.v1.Gauge
+	(*Want)(nil),        // 11: convoy.v1.Want
+	(*Partial)(nil),     // 12: convoy.v1.Partial
+	(*Probe)(nil),       // 13: convoy.v1.Probe
+	(*Gradient)(nil),    // 14: convoy.v1.Gradient
+	(*Head)(nil),        // 15: convoy.v1.Head
+	(*Quarantined)(nil), // 16: convoy.v1.Quarantined
+	(*Credit)(nil),      // 17: convoy.v1.Credit
+	(*StepRow)(nil),     // 18: convoy.v1.StepRow
+	(*Ack)(nil),         // 19: convoy.v1.Ack
+	(*Loading)(nil),     // 20: convoy.v1.Loading
+	(*Extraction)(nil),  // 21: convoy.v1.Extraction
+	(*Block)(nil),       // 22: convoy.v1.Block
+	(*Share)(nil),       // 23: convoy.v1.Share
 }
 var file_wire_proto_depIdxs = []int32{
-	2,  // 0: convoy.v1.Envelope.hello:type_name -> convoy.v1.Hello
-	3,  // 1: convoy.v1.Envelope.plan:type_name -> convoy.v1.Plan
-	8,  // 2: convoy.v1.Envelope.want:type_name -> convoy.v1.Want
-	9,  // 3: convoy.v1.Envelope.partial:type_name -> convoy.v1.Partial
-	11, // 4: convoy.v1.Envelope.gradient:type_name -> convoy.v1.Gradient
-	15, // 5: convoy.v1.Envelope.row:type_name -> convoy.v1.StepRow
-	16, // 6: convoy.v1.Envelope.ack:type_name -> convoy.v1.Ack
-	12, // 7: convoy.v1.Envelope.head:type_name -> convoy.v1.Head
-	14, // 8: convoy.v1.Envelope.credit:type_name -> convoy.v1.Credit
-	10, // 9: convoy.v1.Envelope.probe:type_name -> convoy.v1.Probe
-	6,  // 10: convoy.v1.Envelope.addend:type_name -> convoy.v1.Addend
-	7,  // 11: convoy.v1.Envelope.part:type_name -> convoy.v1.Part
-	1,  // 12: convoy.v1.Envelope.exact:type_name -> convoy.v1.Exact
-	17, // 13: convoy.v1.Hello.loading:type_name -> convoy.v1.Loading
-	18, // 14: convoy.v1.Hello.extraction:type_name -> convoy.v1.Extraction
-	4,  // 15: convoy.v1.Plan.exchange:type_name -> convoy.v1.Exchange
-	19, // 16: convoy.v1.Plan.ranges:type_name -> convoy.v1.Block
-	5,  // 17: convoy.v1.Exchange.workers:type_name -> convoy.v1.Peer
-	20, // 18: convoy.v1.Exchange.sources:type_name -> convoy.v1.Share
-	15, // 19: convoy.v1.Gradient.row:type_name -> convoy.v1.StepRow
-	13, // 20: convoy.v1.Head.quarantined:type_name -> convoy.v1.Quarantined
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	3,  // 0: convoy.v1.Envelope.hello:type_name -> convoy.v1.Hello
+	4,  // 1: convoy.v1.Envelope.plan:type_name -> convoy.v1.Plan
+	11, // 2: convoy.v1.Envelope.want:type_name -> convoy.v1.Want
+	12, // 3: convoy.v1.Envelope.partial:type_name -> convoy.v1.Partial
+	14, // 4: convoy.v1.Envelope.gradient:type_name -> convoy.v1.Gradient
+	18, // 5: convoy.v1.Envelope.row:type_name -> convoy.v1.StepRow
+	19, // 6: convoy.v1.Envelope.ack:type_name -> convoy.v1.Ack
+	15, // 7: convoy.v1.Envelope.head:type_name -> convoy.v1.Head
+	17, // 8: convoy.v1.Envelope.credit:type_name -> convoy.v1.Credit
+	13, // 9: convoy.v1.Envelope.probe:type_name -> convoy.v1.Probe
+	8,  // 10: convoy.v1.Envelope.addend:type_name -> convoy.v1.Addend
+	9,  // 11: convoy.v1.Envelope.part:type_name -> convoy.v1.Part
+	10, // 12: convoy.v1.Envelope.gauge:type_name -> convoy.v1.Gauge
+	2,  // 13: convoy.v1.Envelope.exact:type_name -> convoy.v1.Exact
+	20, // 14: convoy.v1.Hello.loading:type_name -> convoy.v1.Loading
+	21, // 15: convoy.v1.Hello.extraction:type_name -> convoy.v1.Extraction
+	5,  // 16: convoy.v1.Plan.exchange:type_name -> convoy.v1.Exchange
+	22, // 17: convoy.v1.Plan.ranges:type_name -> convoy.v1.Block
+	7,  // 18: convoy.v1.Exchange.workers:type_name -> convoy.v1.Peer
+	23, // 19: convoy.v1.Exchange.sources:type_name -> convoy.v1.Share
+	6,  // 20: convoy.v1.Exchange.groups:type_name -> convoy.v1.Group
+	0,  // 21: convoy.v1.Part.pass:type_name -> convoy.v1.Pass
+	18, // 22: convoy.v1.Gradient.row:type_name -> convoy.v1.StepRow
+	16, // 23: convoy.v1.Head.quarantined:type_name -> convoy.v1.Quarantined
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -1934,19 +2203,21 @@ func file_wire_proto_init() {
 		(*Envelope_Probe)(nil),
 		(*Envelope_Addend)(nil),
 		(*Envelope_Part)(nil),
+		(*Envelope_Gauge)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   15,
+			NumEnums:      1,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_wire_proto_goTypes,
 		DependencyIndexes: file_wire_proto_depIdxs,
+		EnumInfos:         file_wire_proto_enumTypes,
 		MessageInfos:      file_wire_proto_msgTypes,
 	}.Build()
 	File_wire_proto = out.File

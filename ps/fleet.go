@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +28,8 @@ type fleet struct {
 
 	workers     protocol.Workers    // by name
 	quarantined protocol.Quarantine // workers that compute wrongly, by name
+	links       protocol.Links      // the bandwidths that this replica has measured
+	addresses   []netip.Addr        // of this machine
 	plans       uint64              // version of the last plan that this replica made
 
 	reports map[string]*report // by worker and incarnation
@@ -57,9 +61,20 @@ const (
 func newFleet(clock func() time.Duration, n *notifier, log *zap.Logger) *fleet {
 	return &fleet{
 		clock: clock, notifier: n, log: log,
-		workers: protocol.Workers{}, quarantined: protocol.Quarantine{},
+		workers: protocol.Workers{}, quarantined: protocol.Quarantine{}, links: protocol.Links{}, addresses: ownAddresses(),
 		reports: map[string]*report{}, lost: map[string]*lost{},
 	}
+}
+
+// ownAddresses returns the addresses of this machine. Without them, its workers count as remote ones.
+func ownAddresses() (own []netip.Addr) {
+	all, _ := net.InterfaceAddrs()
+	for _, a := range all {
+		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
+			own = append(own, prefix.Addr().Unmap())
+		}
+	}
+	return own
 }
 
 // hello takes a worker's hello, or returns why it is rejected.

@@ -158,7 +158,7 @@ func (j *jobs) receive(m bus.Message) error {
 		}
 		return err
 	}
-	if m.GetPartial() != nil {
+	if m.GetPartial() != nil || m.GetGauge() != nil {
 		j.fleet.heard(m.From)
 	}
 	s := j.shells[m.Job]

@@ -2,11 +2,11 @@ package worker
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"convoy/api"
 	"convoy/cluster/bus"
-	"convoy/cluster/bus/mesh"
 	"convoy/cluster/state"
 	"convoy/digest"
 	"convoy/internal/numeric/floats"
@@ -17,12 +17,11 @@ import (
 // exchange is a worker's part in the sums of one step under one plan: a reduce-scatter and
 // an all-gather. Under another plan it begins again, from the results that workers keep.
 type exchange struct {
-	attempt   attempt
-	layout    *api.Exchange // the layout of the all-reduce; nil if the leader sums the partials
-	self      int           // among the plan's workers, or −1
-	receivers []string      // inboxes of all other processes
-	partials  []ownPartial  // the nodes that this worker contributes
-	owner     owner
+	attempt  attempt
+	layout   *api.Exchange  // the layout of the all-reduce; nil if the leader sums the partials
+	self     int            // among the plan's workers, or −1
+	partials []ownPartial   // the nodes that this worker contributes
+	adders   map[int]*adder // by wire.Level, once a chunk has arrived there
 }
 
 // attempt names an exchange. The chain names its step and state.
@@ -39,17 +38,6 @@ type ownPartial struct {
 	rowsSent bool
 }
 
-// peers returns the processes to which a plan's workers connect.
-func peers(cluster string, x *api.Exchange) (all []mesh.Peer) {
-	for _, id := range x.GetReplicas() {
-		all = append(all, mesh.Peer{Name: bus.ReplicaIn(cluster, id)})
-	}
-	for _, w := range x.GetWorkers() {
-		all = append(all, mesh.Peer{Name: bus.WorkerIn(cluster, w.Id), Address: w.Address})
-	}
-	return all
-}
-
 // maxWeight keeps the products of weights and sizes within 64 bits.
 const maxWeight = 1 << 16
 
@@ -62,10 +50,24 @@ func checkExchange(x *api.Exchange, microBatches, sums int) error {
 		return fmt.Errorf("%d owners of %d chunks have %d weights of up to %d", x.Owners, x.Chunks, len(w), slices.Max(w))
 	}
 	end := 0
-	for _, s := range x.Sources {
+	for _, g := range x.Groups {
+		n := wire.Node(g)
+		if onlyReceives := (tree.Node{Low: microBatches, High: microBatches}); !n.Valid(microBatches) && n != onlyReceives || n.Low < end {
+			return fmt.Errorf("%v is a group, after micro-batch %d", n, end)
+		}
+		end = n.High
+	}
+	end = 0
+	for i, s := range x.Sources {
 		n := wire.Node(s)
+		if len(x.Groups) > 0 && n == (tree.Node{}) {
+			continue // see wire.View
+		}
 		if int(s.Worker) >= len(x.Workers) || !n.Valid(microBatches) || n.Low < end {
 			return fmt.Errorf("worker %d of %d is the source of %v, after micro-batch %d", s.Worker, len(x.Workers), n, end)
+		}
+		if group := wire.Level(x, i); group != wire.Top && (s.Low < x.Groups[group].Low || s.High > x.Groups[group].High) {
+			return fmt.Errorf("source %v is in no group", n)
 		}
 		end = n.High
 	}
@@ -97,23 +99,16 @@ func (m *Machine) nextExchange() {
 
 func (m *Machine) beginExchange(x *api.Exchange) {
 	e := &m.exchange
-	e.layout, e.owner = x, newOwner(m.keeper, x, m.cfg.Rules)
-	e.self = slices.IndexFunc(x.Workers, func(p *api.Peer) bool { return p.Id == m.cfg.Self })
-	own := bus.WorkerIn(m.cfg.Cluster, m.cfg.Self)
-	for _, p := range m.peers {
-		if p.Name != own {
-			e.receivers = append(e.receivers, p.Name)
-		}
-	}
+	e.layout, e.self, e.adders = x, m.route().self, map[int]*adder{}
 	for i, s := range x.Sources {
-		if int(s.Worker) == e.self {
+		if int(s.Worker) == e.self && s.High > 0 {
 			e.partials = append(e.partials, ownPartial{index: i, node: wire.Node(s), unsent: int(x.Chunks)})
 		}
 	}
 }
 
 // scatter is the sending half of the reduce-scatter. It sends the finished parts of this
-// worker's partials: rows of factors to all peers, and each chunk of the sums to its owner.
+// worker's partials: rows of factors to all processes, and each chunk of the sums to its adder.
 func (m *Machine) scatter() {
 	e, sums := &m.exchange, m.keeper.Form().Sums
 	for i := range e.partials {
@@ -124,7 +119,7 @@ func (m *Machine) scatter() {
 		}
 		if !s.rowsSent {
 			s.rowsSent = true
-			m.sendRows(d)
+			m.sendRows(s.index, d)
 		}
 		for ; s.unsent > 0; s.unsent-- {
 			low, high := wire.Chunk(e.layout, sums, s.unsent-1)
@@ -138,67 +133,100 @@ func (m *Machine) scatter() {
 	}
 }
 
-// sendRows sends a node's rows of factors, which are concatenated, not summed.
-func (m *Machine) sendRows(d *result) {
+// sendRows sends a node's rows of factors, which are concatenated, not summed. A worker that is not
+// an owner has no connections to all, so an owner passes its rows on.
+func (m *Machine) sendRows(source int, d *result) {
+	x, owner := m.exchange.layout, m.exchange.self
+	via := owner
+	if owner >= int(x.Owners) {
+		owner = source % int(x.Owners)
+		via = wire.Adder(x, wire.Level(x, source), owner)
+	}
 	form, before := m.keeper.Form(), 0
 	if d.Node.Low > 0 {
 		before = state.Examples(m.job.Sequence, d.Step, 0, d.Node.Low)
 	}
 	first := form.Len(before)
 	for part := range slices.Chunk(form.Rows(d.Data), state.DirectChunkFloats(m.cfg.ChunkFloats)) {
-		m.sendPart(first, part, d.Buffer)
+		m.sendPart(owner, via, first, part, d.Buffer)
 		first += len(part)
 	}
 }
 
-func (m *Machine) sendAddend(source, chunk, first int, data []float32, buffer *floats.Buffer) {
+// sendAddend sends a chunk of an input to the worker that adds it.
+func (m *Machine) sendAddend(input, chunk, first int, data []float32, buffer *floats.Buffer) {
 	e, chain := &m.exchange, m.keeper.Chain()
 	msg := m.out.Message(&api.Envelope{Body: &api.Envelope_Addend{Addend: &api.Addend{
-		Step: uint64(m.keeper.Step()), Chain: chain[:], Plan: m.plan.version, Source: uint32(source), Chunk: uint32(chunk),
+		Step: uint64(m.keeper.Step()), Chain: chain[:], Plan: m.plan.version, Source: uint32(input), Chunk: uint32(chunk),
 	}}}, first, data, buffer)
-	if to := chunk % int(e.layout.Owners); to != e.self {
-		m.out.Do(SendDirect{m.keeper.Step(), []string{bus.WorkerIn(m.cfg.Cluster, e.layout.Workers[to].Id)}, msg})
+	if to := wire.Adder(e.layout, wire.Level(e.layout, input), chunk%int(e.layout.Owners)); to != e.self {
+		m.out.Do(SendDirect{m.keeper.Step(), []string{bus.WorkerIn(m.cfg.Cluster, wire.Name(e.layout, to))}, msg})
 		return
 	}
 	m.received(msg)
 	buffer.Release()
 }
 
-// sendPart gives elements of the step's gradient to all processes, including this one.
-func (m *Machine) sendPart(first int, data []float32, buffer *floats.Buffer) {
+// sendPart gives elements of the step's gradient to all processes, including this one. They
+// travel as passUp says.
+func (m *Machine) sendPart(owner, via, first int, data []float32, buffer *floats.Buffer) {
 	t, chain := m.keeper.Step(), m.keeper.Chain()
 	p := &api.Part{RecipeHash: m.job.Hash[:], Step: uint64(t), Chain: chain[:], Plan: m.plan.version, First: uint64(first)}
-	m.out.Do(SendDirect{t, m.exchange.receivers, m.out.Message(&api.Envelope{Body: &api.Envelope_Part{Part: p}}, first, data, buffer)})
+	m.passUp(m.route(), m.out.Message(&api.Envelope{Body: &api.Envelope_Part{Part: p}}, first, data, buffer), owner, via)
+	buffer.Release()
 	_ = m.keeper.AddPart(p, data) // an earlier plan may have brought it
 }
 
-// addend takes a chunk that this worker owns, and sends the mean once all sources have sent
-// theirs. An addend that has overtaken its plan or the gradient before it is kept.
+// newer compares a message's plan with the current one.
+func (m *Machine) newer(term, plan uint64) int {
+	return slices.Compare([]uint64{term, plan}, []uint64{m.out.Term, m.plan.version})
+}
+
+// postpone keeps a message until the next exchange begins.
+func (m *Machine) postpone(msg bus.Message) {
+	if len(m.addends) < maxEarly && !m.cfg.Rules.DropAddends {
+		msg.Buffer.Retain()
+		m.addends = append(m.addends, msg)
+	}
+}
+
+// addend takes a chunk that this worker adds. Once it has that chunk of all inputs, a relay sends
+// the sum to the owner, and an owner sends the mean to all. An addend that has overtaken its plan
+// or the gradient before it is kept.
 func (m *Machine) addend(msg bus.Message, a *api.Addend) error {
 	e, t := &m.exchange, uint64(m.keeper.Step())
-	newer := slices.Compare([]uint64{msg.Term, a.Plan}, []uint64{m.out.Term, m.plan.version})
+	newer := m.newer(msg.Term, a.Plan)
 	switch {
 	case newer < 0 && !m.cfg.Rules.AnyPlan:
 		return bus.OldTerm
 	case a.Step < t || a.Step > t+state.MaxAhead:
 		return bus.OtherStep
 	case newer > 0 || a.Step > t:
-		if len(m.addends) < maxEarly && !m.cfg.Rules.DropAddends {
-			msg.Buffer.Retain()
-			m.addends = append(m.addends, msg)
-		}
+		m.postpone(msg)
 		return nil
 	case string(a.Chain) != string(e.attempt.chain[:]):
 		return bus.OtherChain
-	case e.layout == nil || int(a.Chunk%e.layout.Owners) != e.self:
+	case e.layout == nil:
 		return bus.Unexpected
 	}
-	mean, first, err := e.owner.add(msg)
-	if mean != nil {
-		m.sendPart(first, mean.Floats, mean)
-		mean.Release()
+	level, owner := wire.Level(e.layout, int(min(a.Source, math.MaxInt32))), int(a.Chunk%e.layout.Owners)
+	if e.self < 0 || wire.Adder(e.layout, level, owner) != e.self {
+		return bus.Unexpected
 	}
-	return err
+	if e.adders[level] == nil {
+		e.adders[level] = newAdder(m.keeper, e.layout, level, m.cfg.Rules)
+	}
+	sum, first, err := e.adders[level].add(msg)
+	if sum == nil {
+		return err
+	}
+	defer sum.Release()
+	if level == wire.Top {
+		m.sendPart(owner, owner, first, sum.Floats, sum)
+	} else {
+		m.sendAddend(len(e.layout.Sources)+level, int(a.Chunk), first, sum.Floats, sum)
+	}
+	return nil
 }
 
 // updateAhead uses the time in which the worker only waits for the rest of the gradient.

@@ -106,10 +106,8 @@ func (m *Machine) forgetCluster() {
 	m.out.Do(logs.Event("following a cluster with a new identity"))
 	m.drop()
 	m.out.Term, m.plan = 0, plan{}
-	if m.peers != nil {
-		m.peers = nil
-		m.out.Do(Connect{})
-	}
+	m.routes = nil
+	m.connect()
 }
 
 // headed handles the leader's head, and compares where the leader is with where this

@@ -68,13 +68,7 @@ func (m *Machine) planned(term uint64, jobID string, p *api.Plan) error {
 	m.heardAt, m.idle = m.out.Now, false
 	m.out.Term = term
 	m.plan = planOf(p)
-	if now := peers(m.cfg.Cluster, p.Exchange); !slices.Equal(now, m.peers) {
-		if m.keeper != nil && len(now) < len(m.peers) {
-			m.missing.Broken(m.keeper.Step())
-		}
-		m.peers = now
-		m.out.Do(Connect{Peers: now})
-	}
+	m.reroute()
 	if jobID == m.out.Job {
 		return nil
 	}

@@ -84,7 +84,8 @@ type Machine struct {
 
 	sharing sharing
 
-	peers          []mesh.Peer // the direct connections that the current plan needs
+	routes         []*route    // of the current plan, which is last, and of earlier ones that linger
+	peers          []mesh.Peer // the direct connections that they need
 	links          Tick        // the last Tick, with the state of the direct connections
 	exchange       exchange
 	addends        []bus.Message // all-reduce chunks that arrived ahead of their step or plan
@@ -176,6 +177,7 @@ func (m *Machine) TickEvery() time.Duration {
 }
 
 func (m *Machine) tick() {
+	m.endRoutes()
 	askAfter := locateAfter
 	if m.idle {
 		askAfter = locateIdle
@@ -205,7 +207,7 @@ func (m *Machine) hello(leaving bool) {
 		UpNanos: uint64(m.out.Now), ComputeNanos: uint64(spent), Memory: m.cfg.Memory,
 		Received: m.bytesIn + m.links.Received, Widest: uint32(m.widest), Answers: true,
 		Ranges: true, OwnSum: m.cfg.OwnSum, Alone: m.alone(), Reserve: m.reserved, Idle: m.reserved && m.plan.reserve,
-		Address: m.cfg.Address, Unreached: m.links.Unreached[:min(len(m.links.Unreached), wire.MaxUnreached)],
+		Address: m.cfg.Address, Unreached: m.unreached(), Relays: true,
 	}
 	if l := m.links.Loading; l != nil && m.out.Job != "" {
 		h.Loading = &api.Loading{Bytes: l.Bytes, OfBytes: l.OfBytes, WaitedNanos: l.WaitedNanos, WaitingNanos: l.WaitingNanos, Trouble: cut(l.Trouble)}
@@ -230,6 +232,13 @@ func (m *Machine) take(msg bus.Message) error {
 	}
 	if m.out.Job == "" || msg.Job != m.out.Job {
 		return bus.OtherJob
+	}
+	if g := msg.GetGauge(); g != nil {
+		return m.gauged(msg.From, g)
+	}
+	if p := msg.GetPart(); p.GetPass() != api.Pass_PASS_NONE && !m.relay(msg, p) && m.keeper != nil {
+		m.postpone(msg)
+		return nil
 	}
 	if m.keeper == nil {
 		return m.keepEarly(msg)

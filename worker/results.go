@@ -34,6 +34,7 @@ type result struct {
 	acknowledged int           // chunks that the leader has acknowledged in this attempt
 	attempt      uint32        // the number of transmissions begun
 	reported     attempt       // the all-reduce in which its digest was sent to the leader
+	leaves       []digest.Leaf // the digests of the last leaves of Data, from its end
 	missed       bool          // the leader has asked for it again
 	took         time.Duration // the time from the start of the Compute to this result
 	dropped      bool          // see Rules.DropResults
@@ -50,6 +51,9 @@ func (r *results) begin(step int) {
 // add takes a node, or more of one.
 func (r *results) add(c Computed, took time.Duration) {
 	if d := r.result(c.Node); d != nil {
+		if c.From > d.From || c.Buffer != d.Buffer { // it is computed again
+			d.leaves = nil
+		}
 		d.Computed, d.took = c, took
 		return
 	}
@@ -165,12 +169,21 @@ func (m *Machine) sendResults() {
 func (m *Machine) report() {
 	for _, d := range m.results.done {
 		d.term = 0 // the leader has dropped its chunks
-		if d.From > 0 || d.dropped || d.reported == m.exchange.attempt && !d.missed {
+		if d.hash(); d.From > 0 || d.dropped || d.reported == m.exchange.attempt && !d.missed {
 			continue
 		}
 		d.reported, d.missed, d.dropped = m.exchange.attempt, false, m.cfg.Rules.DropResults
-		sum := digest.OfGradient(d.Data, d.Sums)
+		leaves := slices.Clone(d.leaves)
+		slices.Reverse(leaves)
+		sum := digest.OfGradientLeaves(leaves, d.Sums)
 		m.sendPartial(d, &api.Partial{Chunks: 1, Digest: sum[:]}, 0, nil, nil)
+	}
+}
+
+// hash digests the leaves that are final, so that little is left when the node is done.
+func (d *result) hash() {
+	for i := digest.Leaves(len(d.Data)) - 1 - len(d.leaves); i >= 0 && i*digest.LeafFloats >= d.From; i-- {
+		d.leaves = append(d.leaves, digest.LeafOf(digest.LeafAt(d.Data, i)))
 	}
 }
 

@@ -113,13 +113,16 @@ type timingJSON struct {
 }
 
 type workerTimingJSON struct {
-	Worker         string  `json:"worker"`
-	MicroBatches   uint32  `json:"micro_batches"`
-	ComputeSeconds float64 `json:"compute_seconds"`
-	DataSeconds    float64 `json:"data_seconds,omitempty"`
-	SendSeconds    float64 `json:"send_seconds"`
-	WaitSeconds    float64 `json:"wait_seconds"`
-	WaitsFor       string  `json:"waits_for,omitempty"`
+	Worker           string  `json:"worker"`
+	MicroBatches     uint32  `json:"micro_batches"`
+	ComputeSeconds   float64 `json:"compute_seconds"`
+	DataSeconds      float64 `json:"data_seconds,omitempty"`
+	SendSeconds      float64 `json:"send_seconds"`
+	WaitSeconds      float64 `json:"wait_seconds"`
+	WaitsFor         string  `json:"waits_for,omitempty"`
+	SendBandwidth    float64 `json:"send_bits_per_second,omitempty"`
+	ReceiveBandwidth float64 `json:"receive_bits_per_second,omitempty"`
+	Spare            string  `json:"spare_reason,omitempty"`
 }
 
 func timingOf(s *api.JobStatus) *timingJSON {
@@ -129,7 +132,10 @@ func timingOf(s *api.JobStatus) *timingJSON {
 	}
 	j := &timingJSON{Steps: t.Steps, StepSeconds: t.StepSeconds, HoldSeconds: t.HoldSeconds, Cause: t.Cause, Gain: t.Gain, Why: t.Why, Remedies: advice.ForLinks(s)}
 	for _, k := range t.Workers {
-		j.Workers = append(j.Workers, workerTimingJSON{k.Worker, k.MicroBatches, k.ComputeSeconds, k.DataSeconds, k.SendSeconds, k.WaitSeconds, k.WaitsFor})
+		j.Workers = append(j.Workers, workerTimingJSON{
+			k.Worker, k.MicroBatches, k.ComputeSeconds, k.DataSeconds, k.SendSeconds, k.WaitSeconds, k.WaitsFor,
+			k.SendBandwidth, k.ReceiveBandwidth, k.Spare,
+		})
 	}
 	return j
 }

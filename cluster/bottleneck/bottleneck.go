@@ -10,6 +10,7 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/steptime"
+	"convoy/internal/lists"
 	"convoy/internal/system/host"
 	"convoy/job"
 )
@@ -33,6 +34,8 @@ const (
 	thinUpTo = 1.5e9
 	// thinFrom is in seconds. Shorter times count as latency, not as a lack of bandwidth.
 	thinFrom = 0.005
+
+	namedSpares = 3
 )
 
 type finding struct {
@@ -77,7 +80,7 @@ func LinksLimit(t *api.Timing, r job.Recipe) (seconds float64, limit bool) {
 // Explain sets t's cause, gain and sentence.
 func Explain(t *api.Timing, r job.Recipe) {
 	s := stepOf(t, r)
-	best := slices.MaxFunc([]finding{s.data(), s.slowWorker(), s.sending(), s.coordinators()}, func(a, b finding) int { return cmp.Compare(a.gain, b.gain) })
+	best := slices.MaxFunc([]finding{s.data(), s.slowWorker(), s.thinWorker(), s.sending(), s.coordinators()}, func(a, b finding) int { return cmp.Compare(a.gain, b.gain) })
 	switch {
 	case best.gain >= worthNaming:
 	case t.EnoughWorkers > 0:
@@ -85,7 +88,19 @@ func Explain(t *api.Timing, r job.Recipe) {
 	default:
 		best = s.arithmetic()
 	}
-	t.Cause, t.Gain, t.Why = best.cause, best.gain, best.text
+	t.Cause, t.Gain, t.Why = best.cause, best.gain, best.text+s.spares()
+}
+
+// spares names the first workers that are left out, each with the reason.
+func (s step) spares() (text string) {
+	out := lists.Where(s.Workers, func(w *api.WorkerTiming) bool { return w.Spare != "" })
+	for _, w := range out[:min(len(out), namedSpares)] {
+		text += fmt.Sprintf(" %s is a spare, because %s.", w.Worker, w.Spare)
+	}
+	if len(out) > namedSpares {
+		text += fmt.Sprintf(" %d more workers are left out.", len(out)-namedSpares)
+	}
+	return text
 }
 
 func (s step) share(seconds float64) float64 { return min(1, max(0, seconds)/max(s.StepSeconds, 1e-9)) }
@@ -97,7 +112,7 @@ func (s step) part(seconds float64) string {
 
 // slowWorker compares with the step that the slowest worker would allow at the usual speed.
 func (s step) slowWorker() finding {
-	known := slices.DeleteFunc(slices.Clone(s.Workers), func(w *api.WorkerTiming) bool { return w.ExampleSeconds == 0 })
+	known := slices.DeleteFunc(slices.Clone(s.Workers), func(w *api.WorkerTiming) bool { return w.ExampleSeconds == 0 || w.Spare != "" })
 	if len(known) < 2 {
 		return finding{}
 	}
@@ -126,6 +141,20 @@ func (s step) data() (f finding) {
 	return f
 }
 
+// thinWorker finds the slowest link among those that are slower than the best one and carry gradients.
+func (s step) thinWorker() finding {
+	thin := lists.Where(s.Workers, func(w *api.WorkerTiming) bool { return w.ThinLink && w.MicroBatches > 0 })
+	if len(thin) == 0 {
+		return finding{}
+	}
+	slowest := func(w *api.WorkerTiming) float64 { return min(w.SendBandwidth, w.ReceiveBandwidth) }
+	compare := func(a, b *api.WorkerTiming) int { return cmp.Compare(slowest(a), slowest(b)) }
+	w, best := slices.MinFunc(thin, compare), slices.MaxFunc(s.Workers, compare)
+	return finding{ThinLink, s.share(s.rest), fmt.Sprintf("The network takes %s, longest for %s, which sends %s and receives %s, while %s sends %s and receives %s: "+
+		"a faster link for %[2]s or a larger batch (--plan-for) saves up to that share.", s.part(s.rest), w.Worker,
+		steptime.Rate(w.SendBandwidth), steptime.Rate(w.ReceiveBandwidth), best.Worker, steptime.Rate(best.SendBandwidth), steptime.Rate(best.ReceiveBandwidth))}
+}
+
 func (s step) sending() finding {
 	gain := s.share(s.rest)
 	switch {
@@ -143,17 +172,25 @@ func (s step) thin(seconds float64) bool {
 	return s.LinkBytes > 0 && seconds >= thinFrom && steptime.Bandwidth(float64(s.LinkBytes), seconds) < thinUpTo
 }
 
+// measured is the bandwidth of the best link in its slower direction, or 0 if none was measured.
+func (s step) measured() (best float64) {
+	for _, w := range s.Workers {
+		best = max(best, min(w.SendBandwidth, w.ReceiveBandwidth))
+	}
+	return best
+}
+
 func (s step) thinLink(seconds float64) finding {
 	remedies := []string{"a faster link"}
 	if !s.recipe.BFloat16() {
 		remedies = append(remedies, "`wire: bf16`")
 	}
-	where := ""
-	if w := slices.MaxFunc(s.Workers, func(a, b *api.WorkerTiming) int { return cmp.Compare(a.SendSeconds, b.SendSeconds) }); s.busy > 1 {
-		where = ", longest for " + w.Worker
+	rate := fmt.Sprintf("an estimated %.0f Mbit/s", steptime.Bandwidth(float64(s.LinkBytes), seconds)/1e6)
+	if measured := s.measured(); measured > 0 {
+		rate = "up to " + steptime.Rate(measured)
 	}
-	return finding{ThinLink, s.share(seconds), fmt.Sprintf("The network takes %s%s, and carries %s at an estimated %.0f Mbit/s: %s or a larger batch (--plan-for) saves up to that share.",
-		s.part(seconds), where, host.Bytes(int64(s.LinkBytes)), steptime.Bandwidth(float64(s.LinkBytes), seconds)/1e6, strings.Join(remedies, ", "))}
+	return finding{ThinLink, s.share(seconds), fmt.Sprintf("The network takes %s, and carries %s at %s: %s or a larger batch (--plan-for) saves up to that share.",
+		s.part(seconds), host.Bytes(int64(s.LinkBytes)), rate, strings.Join(remedies, ", "))}
 }
 
 func (s step) tooMany() finding {

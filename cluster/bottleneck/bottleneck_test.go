@@ -32,6 +32,13 @@ func TestCauses(t *testing.T) {
 			t.Workers = append(t.Workers, &api.WorkerTiming{Worker: "old", ExampleSeconds: 1})
 		}), SlowWorker, "computes 0 of 8"},
 		{with(timing(20, 20), func(t *api.Timing) { t.LinkBytes = 1e6 }), ThinLink, "100 Mbit/s"},
+		{with(timing(70, 70), func(t *api.Timing) {
+			t.Workers[0].SendBandwidth, t.Workers[0].ReceiveBandwidth, t.Workers[0].SendSeconds = 1e8, 1e8, 0.03
+			t.Workers[1].SendBandwidth, t.Workers[1].ReceiveBandwidth, t.Workers[1].ThinLink = 1e7, 1e8, true
+		}), ThinLink, "longest for w2, which sends 10 Mbit/s"},
+		{with(timing(90), func(t *api.Timing) {
+			t.Workers = append(t.Workers, &api.WorkerTiming{Worker: "far", ExampleSeconds: 1, ThinLink: true, Spare: "it is far"})
+		}), Arithmetic, "far is a spare, because it is far."},
 		{with(timing(20, 20), func(t *api.Timing) { t.LinkBytes = 1e8 }), TooManyWorkers, "80 %"},
 		{with(timing(80, 80), func(t *api.Timing) { t.EnoughWorkers = 1 }), TooManyWorkers, "{max: 1}"},
 		{with(timing(30, 90), func(t *api.Timing) { t.Workers[1].DataSeconds = 0.06 }), Data, "60 % of a step of 100.0 ms, longest for w2"},

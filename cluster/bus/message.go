@@ -33,7 +33,7 @@ const (
 
 // vector reports whether m is of a kind that carries floats.
 func (m Message) vector() bool {
-	return m.GetPartial() != nil || m.GetGradient() != nil || m.GetAddend() != nil || m.GetPart() != nil
+	return m.GetPartial() != nil || m.GetGradient() != nil || m.GetAddend() != nil || m.GetPart() != nil || m.GetGauge() != nil
 }
 
 // Bulk reports whether m travels in order with the floats. Rows, heads and probes do: when

@@ -43,7 +43,7 @@ func (m Message) workersSend(subject string) bool {
 	switch m.Body.(type) {
 	case *api.Envelope_Hello:
 		return matches(Hello("*", m.From), subject)
-	case *api.Envelope_Partial, *api.Envelope_Probe, *api.Envelope_Credit,
+	case *api.Envelope_Partial, *api.Envelope_Probe, *api.Envelope_Credit, *api.Envelope_Gauge,
 		*api.Envelope_Gradient, *api.Envelope_Row: // a worker offers its last gradient to a new leader
 		return matches(ReplicaIn("*", "*"), subject)
 	}

@@ -9,12 +9,17 @@
 //   - Package pace measures the speed of a running job, and scales it by the work that is left.
 //   - Package bottleneck divides a measured step among its causes. Package advice scales those
 //     parts for other settings.
+//   - Package division compares teams of workers by their measured speeds and links.
 //   - `coordinator bench` knows a cluster's layout, and counts the bytes on each link.
 //
 // A change of these results can change what plan_for chooses.
 package steptime
 
-import "convoy/job"
+import (
+	"fmt"
+
+	"convoy/job"
+)
 
 // Units returns the number of parts of a step that cannot be divided. It is the most workers that
 // can share the step.
@@ -42,3 +47,11 @@ func LinkSeconds(bytes, bandwidth float64) float64 { return 8 * bytes / bandwidt
 
 // Bandwidth returns the bits per second of a link that carries some bytes in that time.
 func Bandwidth(bytes, seconds float64) float64 { return 8 * bytes / seconds }
+
+// Rate describes a bandwidth in bits per second for people.
+func Rate(bandwidth float64) string {
+	if bandwidth < 100e6 {
+		return fmt.Sprintf("%.3g Mbit/s", bandwidth/1e6)
+	}
+	return fmt.Sprintf("%.0f Mbit/s", bandwidth/1e6)
+}

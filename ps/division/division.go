@@ -1,5 +1,6 @@
 // Package division divides the work of a step among workers: its micro-batches, and the chunks
-// of its sums. It is arithmetic only; package protocol decides when to use it.
+// of its sums. It also estimates which workers make the shortest step. It is arithmetic only;
+// package protocol decides when to use it.
 //
 // A worker sends one gradient for each aligned block of its micro-batches. A share of n
 // micro-batches needs as many blocks as n has bits set, and any shares can be laid out with no
@@ -29,6 +30,10 @@ type Worker struct {
 	Widest int     // most micro-batches that it computes as one node; 0: all
 	// Adjacent says that it takes only one range of micro-batches, as earlier releases do.
 	Adjacent bool
+
+	Link  Link // zero in a direction that is as fast as the best link
+	Port  Port
+	Local bool // it runs on the leader's machine
 }
 
 // Share gives some blocks to a worker. They are in order.
@@ -100,6 +105,10 @@ type Batch struct {
 	MicroBatches int     // a power of two
 	Unit         int     // micro-batches of the smallest block
 	Node         float64 // seconds that a node takes to send
+
+	Best     Link    // the fastest link of a worker
+	Rows     float64 // the size of the batch's rows of factors, relative to that of the sums
+	Replicas int     // coordinators that receive the gradient
 }
 
 // Evenly is the plan for equally fast workers. Its largest share is as small as possible, and
@@ -177,18 +186,22 @@ func (b Batch) atMost(workers []Worker, unit int) (seconds float64) {
 // Seconds is how long the slowest worker of a plan takes to compute and send its share.
 func (b Batch) Seconds(p Plan, workers []Worker) (slowest float64) {
 	for _, w := range workers {
-		seconds := 0.0
-		for _, n := range p.Of(w.ID) {
-			seconds += b.seconds(w, n.High-n.Low)
+		own, nodes := Share{Blocks: p.Of(w.ID)}, 0
+		for _, n := range own.Blocks {
+			nodes += w.nodes(n.High - n.Low)
 		}
-		slowest = max(slowest, seconds)
+		slowest = max(slowest, b.secondsIn(w, own.Len(), nodes))
 	}
 	return slowest
 }
 
 // seconds is how long a worker takes to compute and send n micro-batches in the fewest nodes.
-func (b Batch) seconds(w Worker, n int) float64 {
-	return float64(w.Each*float64(n)) + float64(b.Node*float64(w.nodes(n)))
+func (b Batch) seconds(w Worker, n int) float64 { return b.secondsIn(w, n, w.nodes(n)) }
+
+// secondsIn is seconds for some number of nodes. A thin link works during the backward pass too.
+func (b Batch) secondsIn(w Worker, n, nodes int) float64 {
+	compute := float64(w.Each * float64(n))
+	return max(compute, compute/3+b.delay(w, nodes)) + float64(b.Node*float64(nodes))
 }
 
 // nodes is the fewest nodes that w sends for n micro-batches.

@@ -105,7 +105,7 @@ func TestFastest(t *testing.T) {
 		{"in units by speed", []float64{1, 3}, 1024, 0, "768 256"},
 	} {
 		workers := workersOf(c.each...)
-		if got := widths(workers, Batch{c.m, 1, c.node}.Fastest(workers)); got != c.want {
+		if got := widths(workers, Batch{MicroBatches: c.m, Unit: 1, Node: c.node}.Fastest(workers)); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}
 	}

@@ -29,7 +29,15 @@ func (l *leader) allReduces() bool {
 
 // arrange chooses the owners from a step on, and sends the plan if it has changed.
 func (l *leader) arrange(step int) {
-	if x := l.owners.exchange(step); !proto.Equal(x, l.schedule.plan.exchange) {
+	x, summed := l.owners.exchange(step), 0
+	if l.owners.why != "" {
+		summed = int(l.m.record.Submit.Needs.GetSummed())
+	}
+	if l.schedule.limitSummed(summed) {
+		l.schedule.replan(step, 0)
+		x = l.owners.exchange(step)
+	}
+	if !proto.Equal(x, l.schedule.plan.exchange) {
 		l.schedule.setExchange(x, step)
 	}
 	if now := l.owners.String(); now != l.addedBy {
@@ -89,7 +97,10 @@ func (l *leader) gather(total *node, shares []share) *state.Gradient {
 	k := l.m.keeper
 	if !slices.Equal(shares, l.sources()) && !l.m.cfg.rules.keepSources {
 		x := proto.CloneOf(l.schedule.plan.exchange)
-		setSources(x, shares) // only owners' results were accepted
+		setSources(x, shares) // only senders' results were accepted
+		if len(x.Groups) > 0 {
+			l.owners.group(x, l.owners.able)
+		}
 		l.schedule.setExchange(x, k.Step())
 		l.schedule.announce()
 		l.dropParts()
@@ -148,12 +159,17 @@ func (m *Machine) connect() {
 	if m.keeper == nil || m.record.Submit.Audit > 0 && !m.cfg.rules.allReduceAudits {
 		return
 	}
+	workers := 0
 	for id := range sorted(m.workers) {
-		if w := m.workers[id]; w.Job == m.job.ID && w.Hello.Address != "" && !w.standsBy() && m.out.Now-w.At < connectedFor {
+		w := m.workers[id]
+		if w.Job != m.job.ID || w.standsBy() || m.out.Now-w.At >= connectedFor {
+			continue
+		}
+		if workers++; w.Hello.Address != "" {
 			peers = append(peers, mesh.Peer{Name: bus.WorkerIn(m.cfg.Cluster, id), Address: w.Hello.Address})
 		}
 	}
-	if !m.keeper.Forms().Any(func(f *gradient.Form) bool { return m.worthAllReduce(len(peers), f) }) {
+	if !m.keeper.Forms().Any(func(f *gradient.Form) bool { return m.worthAllReduce(workers, f) }) {
 		peers = nil
 	}
 	if !slices.Equal(peers, m.peers) {

@@ -15,10 +15,14 @@
 //     speeds and their progress with the step, and finds stragglers and lost results.
 //   - sizing: how many workers help. The scheduler keeps the others in reserve (reserve.go),
 //     where they usually have no state (standby.go).
+//   - team: which unequal workers would make the steps longer, by an estimate and by the
+//     measured steps (probation.go). They stand by too.
+//   - links: each worker's bandwidth. survey decides when a gauge measures it.
+//   - reach: which workers lack direct connections.
 //   - liveness: the failure detector. It decides whether a silent worker is gone,
 //     or its messages wait in a queue.
 //   - owners: whether the leader sums the partials, or the workers all-reduce them.
-//     allreduce.go leads the steps that use all-reduce.
+//     allreduce.go leads the steps that use all-reduce, and groups.go divides a large one.
 //   - crosscheck: nodes that more than one worker computes. It owns audits, speculative
 //     execution of stragglers' blocks, and the search for the worker that computes wrongly.
 //   - collection: the results of one step, and their sum in the tree over its micro-batches.

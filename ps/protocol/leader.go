@@ -35,6 +35,7 @@ type leader struct {
 	schedule scheduler
 	collect  *collection // partials of the current step; nil before the first, and stale until begin
 	owners   owners
+	survey   survey
 	checks   crosscheck
 	fan      fanout
 	log      proposals
@@ -62,9 +63,14 @@ func newLeader(m *Machine) *leader {
 		out: &m.out, job: m.job, submit: m.record.Submit, workers: m.workers, quarantine: m.cfg.Quarantined,
 		live: &l.live, versions: m.cfg.Plans, lastSent: l.fan.lastSent, measuring: m.record.Measuring,
 		forms:      func() *state.Forms { return m.keeper.Forms() },
+		replicas:   func() int { return len(m.members.voters) + len(m.members.joining) },
 		reassigned: map[string]string{}, waited: map[string]time.Duration{}, reserve: newReserve(m.job.Recipe, m.record.Submit),
 	}
-	l.owners, l.addedBy = owners{m: m, schedule: &l.schedule, receipts: &l.receipts}, addedByLeader
+	l.schedule.links = links{known: m.cfg.Links, workers: m.workers, own: m.cfg.Addresses}
+	l.schedule.reach = reach{m: m, receipts: &l.receipts, live: &l.live, ports: map[string]*verdict{}}
+	l.schedule.team.excluded = map[string]*exclusion{}
+	l.survey = survey{m: m, schedule: &l.schedule, links: &l.schedule.links, since: m.out.Now, trains: uint64(m.out.Now)}
+	l.owners, l.addedBy = owners{m: m, schedule: &l.schedule}, addedByLeader
 	l.checks = crosscheck{
 		out: &m.out, schedule: &l.schedule, verdicts: l, auditShare: m.record.Submit.Audit, seed: m.job.Recipe.Seed,
 	}
@@ -96,6 +102,7 @@ func (l *leader) tick() {
 		return
 	}
 	l.replan()
+	l.survey.tick()
 	l.fan.push()
 	if !l.resting() && l.collecting() {
 		l.schedule.retransmit(l.checks.due)
@@ -103,10 +110,17 @@ func (l *leader) tick() {
 	}
 }
 
-// replan replaces the plan within a step if workers have come or gone.
+// replan replaces the plan within a step if workers or their connections have come or gone.
 func (l *leader) replan() {
-	l.schedule.replan(l.m.keeper.Step(), int(l.m.record.Committed))
-	if l.schedule.plan.revised || l.owners.lost() {
+	s, step := &l.schedule, l.m.keeper.Step()
+	s.screen(l.survey.matters() && !s.job.Recipe.Local())
+	broken := s.reach.review(s.plan.exchange, s.plan.place) && s.plan.version > 0
+	s.links.changed = s.links.changed || broken
+	if broken && l.allReduces() {
+		s.choose(step)
+	}
+	s.replan(step, int(l.m.record.Committed))
+	if s.plan.revised || l.owners.lost() || broken && l.owners.obstructed() {
 		l.rearrange()
 	}
 }
@@ -170,7 +184,7 @@ func (l *leader) step() {
 		l.publishPart()
 	case l.measuring.row != nil:
 		l.measure()
-	case l.mayPublish():
+	case l.mayPublish() && !l.survey.holds():
 		l.publish()
 	}
 }
@@ -276,7 +290,11 @@ func (l *leader) publish() {
 	for _, inbox := range l.schedule.inboxes() {
 		l.m.out.SendRow(inbox, g.Row)
 	}
-	l.schedule.retune(t + 1)
+	c, typical := l.schedule.cost()
+	if typical {
+		l.survey.stepped(c)
+	}
+	l.schedule.retune(t+1, c, typical)
 	if l.schedule.plan.version > 0 {
 		l.arrange(t + 1)
 	}
@@ -338,7 +356,7 @@ func (l *leader) refuse(worker string, p *api.Partial, data []float32) error {
 		return bus.OtherStep
 	case !bytes.Equal(p.Chain, chain[:]) && !l.m.cfg.rules.anyChain:
 		return bus.OtherChain
-	case quarantined || w == nil || l.collect.allReduce && !l.owners.owns(worker):
+	case quarantined || w == nil || l.collect.allReduce && !inOrder(l.owners.senders, worker) || l.schedule.reserve.summed > 0 && l.schedule.standsBy(worker):
 		return bus.OtherSender
 	case l.collect.allReduce && !l.expects(worker, tree.Node{Low: int(p.Low), High: int(p.High)}):
 		return bus.Duplicate
@@ -355,7 +373,7 @@ func (l *leader) credit(from string, c *api.Credit) {
 func (l *leader) acknowledged(a *api.Ack) {
 	l.receipts.add(l.m.out.Now, a)
 	l.log.noteCheckpoint(a)
-	if k := l.m.keeper; l.adoption.done && k != nil && l.pending == nil && int(a.Applied) > k.Step() {
+	if k := l.m.keeper; l.adoption.done && k != nil && l.pending == nil && int(a.Applied) > k.Step() && !l.m.cfg.rules.noAdoption {
 		l.adoption.reopen(a) // it had not answered in time
 	}
 }

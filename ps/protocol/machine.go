@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"net/netip"
 	"time"
 
 	"go.uber.org/zap"
@@ -37,12 +38,18 @@ type MachineConfig struct {
 	// AllReduceFrom is the threshold for all-reduce, as the number of floats in a step's
 	// partials; 0 means 1.5 MB of them.
 	AllReduceFrom int
+	// GroupSize is the most partials that one relay of a large all-reduce adds; 0 means 32.
+	GroupSize int
 	// Silence is how long a worker may be silent before others get its blocks; 0 means
 	// 300 ms.
 	Silence time.Duration
 	// Quarantined are the workers that compute wrongly. The replica keeps them from one job
 	// to the next. Nil begins with none.
 	Quarantined Quarantine
+	// Links are the bandwidths that the replica has measured, for any job. Nil begins with none.
+	Links Links
+	// Addresses are those of the replica's machine. Workers at them need no link.
+	Addresses []netip.Addr
 	// Plans is the version of the newest plan that this replica has made, for any job: a plan
 	// is replaced by one with a higher version. Nil begins at 0.
 	Plans *uint64
@@ -56,9 +63,13 @@ type MachineConfig struct {
 func (c *MachineConfig) setDefaults() {
 	c.ChunkFloats = cmp.Or(c.ChunkFloats, state.ChunkFloats)
 	c.AllReduceFrom = cmp.Or(c.AllReduceFrom, allReduceFrom)
+	c.GroupSize = cmp.Or(c.GroupSize, groupSize)
 	c.Silence = cmp.Or(c.Silence, 300*time.Millisecond)
 	if c.Quarantined == nil {
 		c.Quarantined = Quarantine{}
+	}
+	if c.Links == nil {
+		c.Links = Links{}
 	}
 	if c.Plans == nil {
 		c.Plans = new(uint64)
@@ -250,6 +261,12 @@ func (m *Machine) take(msg bus.Message) error {
 	case *api.Envelope_Probe:
 		if m.lead != nil {
 			return m.lead.probed(msg.From, body.Probe)
+		}
+		return bus.OldTerm
+	case *api.Envelope_Gauge:
+		if m.lead != nil {
+			m.lead.survey.answered(msg.From, body.Gauge, len(msg.Data))
+			return nil
 		}
 		return bus.OldTerm
 	case *api.Envelope_Credit:

@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bus"
 	"convoy/cluster/state"
 	"convoy/gradient"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/tree"
+	"convoy/internal/text"
 	"convoy/ps/division"
 )
 
@@ -20,6 +21,8 @@ const (
 	// turns is how many chunks each owner should have. Backward finishes a gradient from its
 	// end, so with one chunk each, a single link would carry all of the last one.
 	turns = 4
+	// A worker with a thin link owns nothing if the largest chunks would be leastPart times its own.
+	leastPart = 8
 	// centralFor is how long the leader sums the partials itself after the all-reduce has
 	// stalled twice. It doubles up to centralAtMost until an all-reduce succeeds.
 	centralFor    = 10 * time.Second
@@ -32,7 +35,9 @@ const (
 type owners struct {
 	m        *Machine
 	schedule *scheduler
-	receipts *receipts
+
+	senders []string // the workers whose results the all-reduce can add, in order
+	able    int      // its first workers, which can add
 
 	doubted int           // the steps before this one are in doubt
 	stalled time.Duration // all-reduce is suspended until this time
@@ -46,34 +51,71 @@ func (m *Machine) worthAllReduce(workers int, form *gradient.Form) bool {
 	return workers > 1 && form.Sums > 0 && workers*form.Len(m.job.Recipe.Batch) >= m.cfg.AllReduceFrom
 }
 
-// exchange returns the layout of the all-reduce for the current plan from a step on, or nil.
+// exchange returns the layout of the all-reduce for the current plan from a step on. If it has no
+// owners, the workers only try to connect. It is nil if they need not.
 func (o *owners) exchange(step int) *api.Exchange {
-	form := o.m.keeper.Forms().At(step)
-	o.why = ""
+	form, s := o.m.keeper.Forms().At(step), o.schedule
+	o.why, o.senders = "", nil
+	audits := o.m.record.Submit.Audit > 0 && !o.m.cfg.rules.allReduceAudits
+	s.team.forced = audits || !o.m.worthAllReduce(len(o.m.workers), form)
 	if !o.m.worthAllReduce(len(o.m.workers), form) {
 		return nil
 	}
-	healthy := o.schedule.healthy()
-	if !o.m.worthAllReduce(len(healthy), form) {
+	healthy := s.healthy()
+	switch {
+	case s.reserve.summed == 0 && !o.m.worthAllReduce(len(healthy), form):
 		return nil
-	}
-	if o.m.record.Submit.Audit > 0 && !o.m.cfg.rules.allReduceAudits {
+	case audits:
 		o.why = "the job has audits, which trust no worker's additions"
 		return nil
 	}
-	x := &api.Exchange{Replicas: slices.Concat(o.m.members.voters, o.m.members.joining)}
-	for _, id := range slices.Concat(healthy, o.catchingUp(healthy)) {
-		address := o.m.workers[id].Hello.Address
-		if address == "" {
-			o.why = id + " accepts no direct connections"
-			return nil
+	members := slices.Concat(healthy, o.catchingUp(healthy))
+	relays := !slices.ContainsFunc(members, func(id string) bool { return !o.m.workers[id].Hello.Relays })
+	if o.why = o.obstacle(healthy, members, relays, step); o.why == "" && o.m.worthAllReduce(len(healthy), form) {
+		if x := o.layOut(healthy, members[len(healthy):], relays, step); x != nil {
+			o.senders = healthy
+			return x
 		}
-		x.Workers = append(x.Workers, &api.Peer{Id: id, Address: address})
 	}
-	if o.why = o.obstacle(x, step); o.why == "" && setSources(x, o.planned()) {
-		x.Owners = uint32(len(healthy))
-		o.cut(x, form)
+	if !slices.ContainsFunc(members, func(id string) bool { return o.m.workers[id].Hello.Address != "" }) {
+		return nil
 	}
+	slices.SortStableFunc(members, func(a, b string) int { return int(s.reach.port(b) - s.reach.port(a)) })
+	return o.among(members[:min(len(members), 2*o.m.cfg.GroupSize)])
+}
+
+// among returns an exchange of some workers that has no owners yet.
+func (o *owners) among(ids []string) *api.Exchange {
+	return &api.Exchange{
+		Replicas: slices.Concat(o.m.members.voters, o.m.members.joining),
+		Workers:  lists.Map(ids, func(id string) *api.Peer { return &api.Peer{Id: id, Address: o.m.workers[id].Hello.Address} }),
+	}
+}
+
+// layOut returns the all-reduce of the standing plan, or nil if one of its workers is not healthy.
+// relays says that all workers know how to pass parts on.
+func (o *owners) layOut(healthy, catchingUp []string, relays bool, step int) *api.Exchange {
+	shares, sums := o.planned(), o.m.keeper.Forms().At(step).Sums
+	grouped := relays && len(healthy)+len(catchingUp) > 2*o.m.cfg.GroupSize
+	var able []string
+	var weights []uint32
+	if grouped {
+		if able = lists.Where(healthy, o.relays); len(able) == 0 {
+			able = lists.Where(healthy, func(id string) bool { return o.schedule.reach.port(id) == division.Open })
+		}
+	} else {
+		able, weights = o.weigh(healthy, shares, len(catchingUp), relays, step)
+	}
+	x := o.among(slices.Concat(able, lists.Where(healthy, func(id string) bool { return !inOrder(able, id) }), catchingUp))
+	if !setSources(x, shares) {
+		return nil
+	}
+	x.Owners, x.Weights, o.able = uint32(len(able)), weights, len(able)
+	if grouped {
+		x.Owners = uint32(min(len(able), o.m.cfg.GroupSize, sums))
+		o.group(x, o.able)
+	}
+	o.cut(x, sums)
 	return x
 }
 
@@ -88,36 +130,21 @@ func (o *owners) catchingUp(healthy []string) (ids []string) {
 	return ids
 }
 
-// obstacle says why the workers of an exchange cannot all-reduce a step, or returns "".
-func (o *owners) obstacle(x *api.Exchange, step int) string {
-	const remedy = "give each worker a --peer-listen that the others can reach, and open its port"
-	for _, w := range x.Workers {
-		for _, inbox := range o.m.workers[w.Id].Hello.Unreached {
-			if id := o.receiver(x, inbox); id != "" {
-				return fmt.Sprintf("%s (%s) and %s have no direct connection: %s", w.Id, w.Address, id, remedy)
-			}
+// obstacle says why some workers cannot all-reduce a step, or returns "". Workers with closed ports
+// can take part if all know how to pass parts on.
+func (o *owners) obstacle(healthy, members []string, relays bool, step int) string {
+	r := &o.schedule.reach
+	opens := slices.ContainsFunc(healthy, func(id string) bool { return r.port(id) == division.Open })
+	for _, id := range members {
+		if port := r.port(id); port == division.CutOff || port == division.Closed && (!relays || !opens || o.schedule.team.central) {
+			return r.why(id)
 		}
 	}
 	switch {
 	case o.m.out.Now < o.stalled:
-		return "chunks between workers do not arrive: " + remedy
+		return "chunks between workers do not arrive: " + openPorts
 	case step < max(o.doubted, int(o.m.record.Committed)):
 		return "it checks the results of this step"
-	}
-	return ""
-}
-
-// receiver describes the process with an inbox if it runs and takes gradients.
-func (o *owners) receiver(x *api.Exchange, inbox string) string {
-	for _, w := range x.Workers {
-		if inbox == bus.WorkerIn(o.m.cfg.Cluster, w.Id) {
-			return fmt.Sprintf("%s (%s)", w.Id, w.Address)
-		}
-	}
-	for _, r := range append(o.receipts.listeners(o.m.out.Now), listener{id: o.m.cfg.Self}) {
-		if inbox == bus.ReplicaIn(o.m.cfg.Cluster, r.id) {
-			return r.id
-		}
 	}
 	return ""
 }
@@ -139,24 +166,36 @@ func (o *owners) planned() (all []share) {
 	return all
 }
 
-// cut divides the sums into chunks, equally many for each owner. An owner that sends more nodes
-// gets smaller ones, so that no link carries much more than the others.
-func (o *owners) cut(x *api.Exchange, form *gradient.Form) {
-	r, owners := o.m.job.Recipe, int(x.Owners)
-	loads := make([]division.Load, owners)
-	rows := float64(form.Len(r.Batch)-form.Sums) / float64(form.Sums)
-	for i, p := range x.Workers[:owners] {
-		loads[i].Rows = rows * float64(division.Share{Blocks: o.schedule.plan.assigned.Of(p.Id)}.Len()) / float64(r.MicroBatches)
+// weigh returns the owners among the healthy workers, and the sizes of their chunks. An owner that
+// sends more nodes or has a thin link gets smaller ones, so that no link takes much longer than the
+// others. others is the number of further workers that receive the gradient.
+func (o *owners) weigh(healthy []string, shares []share, others int, relays bool, step int) (ids []string, weights []uint32) {
+	nodes, microBatches := map[string]int{}, map[string]int{}
+	for _, s := range shares {
+		nodes[s.worker]++
+		microBatches[s.worker] += s.node.High - s.node.Low
 	}
-	for _, s := range x.Sources {
-		if s.Worker < x.Owners {
-			loads[s.Worker].Nodes++
+	b := o.schedule.batchAt(step)
+	workers := lists.Map(healthy, func(id string) division.Worker { return o.schedule.describe(id, step) })
+	loads := lists.Map(workers, func(w division.Worker) division.Load { return b.Load(w, nodes[w.ID], microBatches[w.ID]) })
+	all := division.Weights(loads, len(healthy)+others+b.Replicas-1)
+	if all == nil {
+		return healthy, nil
+	}
+	for i, w := range workers {
+		if !relays || w.Port == division.Open && (!w.Thin() || all[i] > slices.Max(all)/leastPart) {
+			ids, weights = append(ids, w.ID), append(weights, all[i])
 		}
 	}
-	x.Weights = division.Weights(loads, len(x.Workers)+len(x.Replicas)-1)
-	chunks := owners * o.turns(int(slices.Max(division.Parts(x.Weights, owners))*float64(form.Sums)))
-	if chunks > min(form.Sums, state.MaxChunks) || slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return !o.m.workers[p.Id].Hello.Ranges }) {
-		x.Weights, chunks = nil, min(form.Sums, owners*o.turns(form.Sums/owners))
+	return ids, weights
+}
+
+// cut divides the sums into chunks, equally many for each owner.
+func (o *owners) cut(x *api.Exchange, sums int) {
+	owners := int(x.Owners)
+	chunks := owners * o.turns(int(slices.Max(division.Parts(x.Weights, owners))*float64(sums)))
+	if chunks > min(sums, state.MaxChunks) || slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return !o.m.workers[p.Id].Hello.Ranges }) {
+		x.Weights, chunks = nil, min(sums, owners*o.turns(sums/owners))
 	}
 	x.Chunks = uint32(chunks)
 }
@@ -171,14 +210,24 @@ func (o *owners) turns(floats int) int {
 // their workers takes no part.
 func setSources(x *api.Exchange, shares []share) bool {
 	x.Sources = nil
+	place := places(x)
 	for _, s := range shares {
-		i := slices.IndexFunc(x.Workers, func(p *api.Peer) bool { return p.Id == s.worker })
-		if i < 0 {
+		i, is := place[s.worker]
+		if !is {
 			return false
 		}
 		x.Sources = append(x.Sources, &api.Share{Worker: uint32(i), Low: uint32(s.node.Low), High: uint32(s.node.High)})
 	}
 	return len(shares) > 0
+}
+
+// places returns the indexes of an exchange's workers.
+func places(x *api.Exchange) map[string]int {
+	place := make(map[string]int, len(x.GetWorkers()))
+	for i, p := range x.GetWorkers() {
+		place[p.Id] = i
+	}
+	return place
 }
 
 // giveUp suspends all-reduce for a while.
@@ -187,25 +236,37 @@ func (o *owners) giveUp() {
 	o.stalled = o.m.out.Now + o.backOff
 }
 
-// lost reports whether an owner of the standing exchange can no longer add.
+// lost reports whether an owner or a relay of the standing exchange can no longer add.
 func (o *owners) lost() bool {
-	x := o.schedule.plan.exchange
-	return slices.ContainsFunc(x.GetWorkers()[:x.GetOwners()], func(p *api.Peer) bool {
+	return slices.ContainsFunc(addingPeers(o.schedule.plan.exchange), func(p *api.Peer) bool {
 		return !o.schedule.isHealthy(p.Id) || o.m.workers[p.Id].Hello.Address != p.Address
 	})
 }
 
+// obstructed reports whether the standing all-reduce needs a connection that is missing.
+func (o *owners) obstructed() bool {
+	x, r := o.schedule.plan.exchange, &o.schedule.reach
+	return x.GetOwners() > 0 && (slices.ContainsFunc(addingPeers(x), func(p *api.Peer) bool { return r.port(p.Id) != division.Open }) ||
+		slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return r.port(p.Id) == division.CutOff }))
+}
+
 // owns reports whether a worker is an owner in the standing exchange.
 func (o *owners) owns(id string) bool {
-	x := o.schedule.plan.exchange
-	return slices.ContainsFunc(x.GetWorkers()[:x.GetOwners()], func(p *api.Peer) bool { return p.Id == id })
+	i, is := o.schedule.plan.place[id]
+	return is && i < int(o.schedule.plan.exchange.Owners)
 }
 
 // String describes how gradients are reduced, for display.
 func (o *owners) String() string {
-	switch n := o.schedule.plan.exchange.GetOwners(); {
+	x, r := o.schedule.plan.exchange, &o.schedule.reach
+	closed := lists.Where(o.senders, func(id string) bool { return r.port(id) == division.Closed })
+	switch n := x.GetOwners(); {
+	case len(x.GetGroups()) > 0:
+		return fmt.Sprintf("added by %d workers, in groups", o.able)
+	case n > 0 && len(closed) > 0:
+		return fmt.Sprintf("added by %s, but not by %s, because %s", text.NumberOf(int(n), "worker"), lists.First(closed, 3), r.why(closed[0]))
 	case n > 0:
-		return fmt.Sprintf("added by %d workers", n)
+		return fmt.Sprintf("added by %s", text.NumberOf(int(n), "worker"))
 	case o.why != "":
 		return addedByLeader + ", because " + o.why
 	}

@@ -11,6 +11,7 @@ import (
 // progress is how far the workers are with one step.
 type progress struct {
 	begun      time.Duration
+	held       bool                     // it has waited for the measurement of a link
 	arithmetic time.Duration            // the longest that a worker has computed
 	each       time.Duration            // the longest that an example has taken
 	computed   map[string]time.Duration // by worker: its compute time in this step
@@ -41,6 +42,12 @@ func (s *scheduler) restart() { clear(s.step.done) }
 // began is when workers could begin with the step: once the gradient before it had been
 // sent, and the plan.
 func (s *scheduler) began() time.Duration { return max(s.step.begun, s.lastSent(), s.plan.at) }
+
+// computingFor is for how long workers have had their blocks of the step. Unlike began, it ignores
+// plans that change only the all-reduce, as one does that takes a helper's result.
+func (s *scheduler) computingFor() time.Duration {
+	return s.out.Now - max(s.step.begun, s.lastSent(), s.plan.divided)
+}
 
 // received notes that a worker has sent something new of a node, and measures it once its whole share
 // is here. computed is how long it says that it has computed, or 0.
@@ -77,7 +84,7 @@ func (s *scheduler) finished() {
 		if w := s.workers[a.Worker]; w != nil && s.step.helped[a.Worker] {
 			w.speed.patience = max(w.speed.patience-1, 0)
 		}
-		if s.out.Now-s.began() > s.expected(a.Worker, a.Blocks) {
+		if s.computingFor() > s.expected(a.Worker, a.Blocks) {
 			s.measure(a, 0)
 		}
 	}

@@ -35,7 +35,7 @@ func (z *sizing) tryFewest(c cost) bool {
 	}
 	q := &z.quick
 	median, done := q.measure(c)
-	if !done || !median.trivial() || q.tooMuch > 0 && median.allArithmetic() > q.tooMuch/2 {
+	if !done || !median.trivial() || z.left <= quickSteps || q.tooMuch > 0 && median.allArithmetic() > q.tooMuch/2 {
 		return false
 	}
 	q.before, q.limit = median, z.limit

@@ -29,6 +29,7 @@ const (
 // because they would not help. standby.go says which of them follow the job all the same.
 type reserve struct {
 	sizing   sizing
+	summed   int      // most workers that may be active, because the leader adds their gradients; 0: any
 	recalled bool     // all workers are active until the next measurement
 	fleet    []string // the workers that it was measured for
 	resting  []string // those in reserve, the most useful first
@@ -62,10 +63,28 @@ func (r *reserve) helps(now time.Duration) int {
 
 // keeps is how many workers may be active.
 func (r *reserve) keeps() int {
+	most := cmp.Or(r.summed, maxWorkers)
 	if r.recalled {
-		return maxWorkers
+		return most
 	}
-	return cmp.Or(r.sizing.limit, r.sizing.useful)
+	return min(most, cmp.Or(r.sizing.limit, r.sizing.useful))
+}
+
+// limitSummed sets the most workers whose gradients the leader adds, where 0 is any number. It
+// reports whether other workers are active then.
+func (s *scheduler) limitSummed(most int) (changed bool) {
+	r := &s.reserve
+	if most >= len(s.workers) {
+		most = 0
+	}
+	if most == r.summed {
+		return false
+	}
+	r.summed = most
+	s.eligible()
+	resting := r.resting
+	s.rest()
+	return !slices.Equal(resting, r.resting)
 }
 
 // forget drops all measurements.
@@ -79,6 +98,9 @@ func (r *reserve) forget() {
 func (s *scheduler) active(fleet []string) []string {
 	r := &s.reserve
 	if !slices.Equal(fleet, r.fleet) {
+		if slices.ContainsFunc(r.fleet, func(id string) bool { return !inOrder(fleet, id) && s.team.excluded[id] == nil }) {
+			s.team.lift(slower) // it may be as good as the one that is lost
+		}
 		r.fleet, r.sizing.fleet = slices.Clone(fleet), len(fleet)
 		if !r.sizing.saturated() {
 			r.sizing.reset()
@@ -95,14 +117,16 @@ func inOrder(ids []string, id string) bool {
 	return is
 }
 
-// rest puts the slowest workers into the reserve.
+// rest puts the workers into the reserve that take longest for a share, with their links.
 func (s *scheduler) rest() {
-	r := &s.reserve
-	workers, _ := s.rate(r.fleet)
+	r, b := &s.reserve, s.batchAt(s.plan.step)
+	workers, _ := s.rate(r.fleet, s.plan.step)
+	share := b.EvenShare(r.keeps())
 	for i, w := range workers {
 		if r.sizing.last.trivial() { // such speeds are mostly noise, and not worth a fetch of the state
-			workers[i].Each = 1
+			w.Each = r.sizing.last.step.Seconds() / float64(share)
 		}
+		workers[i].Each = b.Takes(w, share)
 		if s.workers[w.ID].Hello.Reserve {
 			workers[i].Each *= swapWithoutState
 		} else if !inOrder(s.plan.workers, w.ID) {
@@ -113,20 +137,23 @@ func (s *scheduler) rest() {
 	r.resting = lists.Map(workers[min(r.keeps(), len(workers)):], func(w division.Worker) string { return w.ID })
 }
 
-// resize measures the step that is being published, and reports whether other workers may be
-// active from the next one on.
-func (s *scheduler) resize() (changed bool) {
-	if s.evaluates() || s.publishedAt <= s.plan.at || s.step.arithmetic == 0 {
-		return false
+// cost measures the step that is being published, and reports whether it is typical of the plan.
+func (s *scheduler) cost() (c cost, typical bool) {
+	if s.evaluates() || s.publishedAt <= s.plan.at || s.step.arithmetic == 0 || s.step.held {
+		return c, false
 	}
-	r, z := &s.reserve, &s.reserve.sizing
 	s.eligible() // the fleet may have changed since the last tick
-	if slices.ContainsFunc(r.fleet, func(id string) bool { return s.workers[id].Hello.Reserve && !s.standsBy(id) }) {
-		return false // it still fetches the state
-	}
+	fetches := slices.ContainsFunc(s.reserve.fleet, func(id string) bool { return s.workers[id].Hello.Reserve && !s.standsBy(id) })
+	return cost{len(s.plan.assigned), s.out.Now - s.publishedAt, s.step.arithmetic}, !fetches
+}
+
+// resize takes the cost of a step, and reports whether other workers may be active from the next one on.
+func (s *scheduler) resize(c cost) (changed bool) {
+	r, z := &s.reserve, &s.reserve.sizing
+	s.eligible()
 	limit, count := z.limit, z.count
 	z.allReduce = s.collect.allReduce
-	if z.add(cost{len(s.plan.assigned), s.out.Now - s.publishedAt, s.step.arithmetic}) {
+	if z.add(c) {
 		s.out.Note(logs.Event("scaling measured", zap.Int("step", s.collect.step)), "step %d: %s", s.collect.step, z)
 	}
 	if z.limit > 0 && !z.trying {
@@ -145,8 +172,13 @@ func (s *scheduler) resize() (changed bool) {
 // and may be the only active worker.
 func (s *scheduler) recall(late string) {
 	limit := behindAfter + 2*s.patience(late, s.expected(late, s.plan.assigned.Of(late)))
-	if len(s.reserve.resting) > 0 && s.live.passed(s.began(), limit) {
+	if !s.live.passed(s.began(), limit) {
+		return
+	}
+	if len(s.reserve.resting) > 0 {
 		s.reserve.forget()
 		s.reserve.recalled = true
+	} else if len(s.plan.workers) == 1 {
+		clear(s.team.excluded)
 	}
 }

@@ -47,7 +47,7 @@ func (s *scheduler) mend(ids []string, step int) {
 	if s.plan.begun == nil {
 		s.plan.begun = s.plan.assigned
 	}
-	workers, _ := s.rate(ids)
+	workers, _ := s.rate(ids, step)
 	s.revise(step) // a new worker must be an owner before it can help
 	s.setPlan(ids, s.batch().Mend(s.plan.begun, workers), step)
 }

@@ -42,10 +42,15 @@ type scheduler struct {
 	versions   *uint64              // the highest plan version issued here; shared by all jobs, and only grows
 	lastSent   func() time.Duration // when the last gradient was sent, which workers wait for
 	forms      func() *state.Forms
+	replicas   func() int // that receive the gradients
 
 	version     uint64 // stamped on outgoing plans, also invitations before the first; at most *versions
 	plan        plan
 	reserve     reserve
+	links       links
+	reach       reach
+	team        team
+	probation   probation
 	stage       *gradient.Form // that of the steps that are planned
 	opened      *gradient.Form // that of the step that was published last
 	collect     *collection    // the current step's results; nil before the first step
@@ -63,17 +68,19 @@ type plan struct {
 	version  uint64 // 0: there is none
 	revised  bool   // workers have not been sent this version
 	assigned division.Plan
-	begun    division.Plan // the round's original assignment, if assigned was mended mid-round; else nil
-	standby  []string      // workers that take no gradients, sorted
-	exchange *api.Exchange // the layout of the all-reduce; nil if the leader sums the partials
-	workers  []string      // the eligible workers when the plan was made, sorted
-	step     int           // the first step to which this version applies
-	at       time.Duration // when it was made
-	admitted time.Duration // when its workers last changed
-	retuned  time.Duration // when it was last compared with the workers' speeds
-	waiting  string        // why too few workers are ready, or ""
-	lacking  time.Duration // when waiting became non-empty
-	unready  time.Duration // before the first plan: the last time at which no worker was ready
+	begun    division.Plan  // the round's original assignment, if assigned was mended mid-round; else nil
+	standby  []string       // workers that take no gradients, sorted
+	exchange *api.Exchange  // the layout of the all-reduce; nil if the leader sums the partials
+	place    map[string]int // by worker: its index in exchange
+	workers  []string       // the eligible workers when the plan was made, sorted
+	step     int            // the first step to which this version applies
+	at       time.Duration  // when it was made
+	divided  time.Duration  // when assigned last changed
+	admitted time.Duration  // when its workers last changed
+	retuned  time.Duration  // when it was last compared with the workers' speeds
+	waiting  string         // why too few workers are ready, or ""
+	lacking  time.Duration  // when waiting became non-empty
+	unready  time.Duration  // before the first plan: the last time at which no worker was ready
 }
 
 // isHealthy reports whether a worker follows the job and can compute.
@@ -105,12 +112,12 @@ func (s *scheduler) fleet() (ids []string) {
 
 // healthy are the healthy workers that take gradients under the plan, in order.
 func (s *scheduler) healthy() []string {
-	return slices.DeleteFunc(s.fleet(), func(id string) bool { return s.workers[id].Hello.Reserve || s.standsBy(id) })
+	return slices.DeleteFunc(s.fleet(), func(id string) bool { return s.workers[id].Hello.Reserve || s.standsBy(id) || s.team.leavesOut(id) })
 }
 
 // eligible are the workers that may be given blocks, in order.
 func (s *scheduler) eligible() []string {
-	ids := s.fleet()
+	ids := s.team.without(s.fleet(), s.reserve.sizing.least)
 	if most := int(s.submit.WorkersMax); most > 0 && len(ids) > most {
 		ids = ids[:most]
 	}
@@ -157,15 +164,34 @@ func (s *scheduler) admitsLater(ids []string) bool {
 		!slices.ContainsFunc(before, func(id string) bool { return !inOrder(ids, id) })
 }
 
-// divide makes a plan from a step on that does not depend on the current one.
+// divide makes a plan from a step on that does not depend on the current one. Workers that have
+// proven a plan begin with that again.
 func (s *scheduler) divide(ids []string, step int) {
-	workers, _ := s.rate(ids)
+	workers, _ := s.rate(ids, step)
 	s.plan.begun = nil
-	s.setPlan(ids, s.faster(ids, s.batch().Evenly(workers)), step)
+	given := s.batch().Evenly(workers)
+	if p := s.probation.proven; p != nil && slices.Equal(p.workers, ids) {
+		given = p.assigned
+	}
+	s.setPlan(ids, s.faster(ids, given, step), step)
 }
 
 func (s *scheduler) batch() division.Batch {
 	return division.Batch{MicroBatches: s.job.Recipe.MicroBatches, Unit: s.job.Recipe.Unit()}
+}
+
+// batchAt is batch with the sizes and times of a step's gradient.
+func (s *scheduler) batchAt(step int) division.Batch {
+	b, form := s.batch(), s.forms().At(step)
+	b.Best, b.Replicas = s.links.bestSeconds(s.bytesOfSums(step)), s.replicas()
+	b.Rows = float64(form.Len(s.job.Recipe.Batch)-form.Sums) / float64(max(1, form.Sums))
+	if s.collect != nil {
+		b.Node = s.transferTimeOfSums()
+	}
+	if s.links.best.up > 0 { // the transfers so far may have waited for a thin link
+		b.Node = min(b.Node, b.Best.Up)
+	}
+	return b
 }
 
 // unable says what keeps the first worker that has a problem from the job, or "".
@@ -190,23 +216,28 @@ func (s *scheduler) unable() string {
 // retune adapts the plan to what was measured as a step is published, where that is worth
 // it. next is the step after it. The plan goes out before the gradient that the workers wait
 // for: in the middle of a step they would compute what others have begun.
-func (s *scheduler) retune(next int) {
-	s.opened = s.collect.form
+// c is the step's cost if that is typical of the plan.
+func (s *scheduler) retune(next int, c cost, typical bool) {
+	s.opened, s.team.firstAt = s.collect.form, cmp.Or(s.team.firstAt, s.out.Now)
 	if next == s.job.Sequence.Len() {
 		return
 	}
+	s.reserve.sizing.left = s.job.Recipe.StageAt(next).End - s.job.Sequence.TrainingBefore(next)
 	switch {
 	case s.enter(s.forms().At(next)):
 		s.replan(next, 0)
 	case s.plan.begun != nil:
 		s.plan.workers = nil // so that the mended plan is replaced
 		s.replan(next, 0)
-	case s.resize():
+	case (s.links.changed || s.out.Now-s.team.chosenAt >= chooseEvery) && s.choose(next):
+		s.replan(next, 0)
+	case typical && s.judge(c, next):
+	case typical && s.resize(c):
 		s.replan(next, 0)
 	case s.out.Now-s.plan.retuned >= retuneEvery && slices.Equal(s.eligible(), s.plan.workers):
-		s.setPlan(s.plan.workers, s.faster(s.plan.workers, s.plan.assigned), next)
+		s.setPlan(s.plan.workers, s.faster(s.plan.workers, s.plan.assigned, next), next)
 	}
-	if len(s.reserve.resting) > 0 {
+	if len(s.reserve.resting) > 0 || len(s.team.excluded) > 0 {
 		s.eligible()
 		s.setStandby(next)
 	}
@@ -221,13 +252,17 @@ func (s *scheduler) published() {
 }
 
 // faster returns the given plan, or another one if that makes a step shorter by enough.
-func (s *scheduler) faster(ids []string, given division.Plan) division.Plan {
-	workers, known := s.rate(ids)
+func (s *scheduler) faster(ids []string, given division.Plan, step int) division.Plan {
+	workers, known := s.rate(ids, step)
 	if !known || s.collect == nil {
 		return given
 	}
-	b := s.batch()
-	b.Node = s.transferTimeOfSums()
+	for i, w := range workers {
+		if s.workers[w.ID].speed.last() == 0 && s.reserve.sizing.left > triesFrom { // a share shows its speed
+			workers[i].Link = division.Link{}
+		}
+	}
+	b := s.batchAt(step)
 	if better := b.Fastest(workers); b.Seconds(better, workers) <= retuneGain*b.Seconds(given, workers) {
 		return better
 	}
@@ -242,7 +277,7 @@ func (s *scheduler) setPlan(ids []string, assigned division.Plan, step int) {
 	}
 	s.revise(step)
 	s.noteReassigned(assigned)
-	s.plan.assigned = assigned
+	s.plan.assigned, s.plan.divided = assigned, s.out.Now
 	s.out.Note(logs.Event("new plan", zap.Int("step", step), zap.Int("count", len(assigned))),
 		"step %d: plan %d: %s", step, s.plan.version, assigned)
 }
@@ -250,7 +285,7 @@ func (s *scheduler) setPlan(ids []string, assigned division.Plan, step int) {
 // setExchange sets the layout of the all-reduce, or nil for none, from a step on.
 func (s *scheduler) setExchange(x *api.Exchange, step int) {
 	s.revise(step)
-	s.plan.exchange = x
+	s.plan.exchange, s.plan.place = x, places(x)
 }
 
 // revise begins a new version of the plan, which announce sends.
@@ -337,7 +372,7 @@ func (s *scheduler) greet(id string, step int) {
 
 func (s *scheduler) sendPlan(id string, step int) {
 	p := &api.Plan{
-		Version: s.version, Leader: s.out.From, Exchange: s.plan.exchange, Answers: s.measuring != api.Measuring_MEASURING_NEVER,
+		Version: s.version, Leader: s.out.From, Answers: s.measuring != api.Measuring_MEASURING_NEVER,
 		RecipeHash: s.job.Hash[:], Step: uint64(max(s.plan.step, step)),
 		Ranges: wire.Blocks(division.Ranges(s.plan.assigned.Of(id))), Reserve: s.standsBy(id), Alone: s.alone(id),
 	}
@@ -347,8 +382,11 @@ func (s *scheduler) sendPlan(id string, step int) {
 	if len(p.Ranges) > 0 {
 		p.Low, p.High, p.EvenShare = p.Ranges[0].Low, p.Ranges[0].High, uint32(s.batch().EvenShare(max(len(s.plan.workers), len(s.plan.assigned))))
 	}
-	if p.Reserve {
-		p.Exchange = nil
+	if i, takesPart := s.plan.place[id]; takesPart && !p.Reserve {
+		p.Exchange = s.plan.exchange
+		if s.workers[id] != nil && s.workers[id].Hello.Relays {
+			p.Exchange = wire.View(p.Exchange, i)
+		}
 	}
 	s.out.Send(bus.WorkerIn(s.out.Cluster, id), &api.Envelope{Body: &api.Envelope_Plan{Plan: p}})
 }

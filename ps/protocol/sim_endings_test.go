@@ -164,7 +164,7 @@ var endingScenarios = map[string]scenario{
 	"the only worker crashes five times at one step": baneful(1, func(sim *simulation) {
 		sim.workers[0].bane = &bane{from: 3, times: 5, back: 400 * time.Millisecond}
 	}, nil),
-	"all workers lose power for long": baneful(4, func(sim *simulation) {
+	"all workers lose power for long": alone(baneful(4, func(sim *simulation) {
 		sim.submit.WorkersMin = 4
 		sim.atLeader(func(*simReplica) {
 			for _, k := range sim.workers {
@@ -173,7 +173,7 @@ var endingScenarios = map[string]scenario{
 				sim.after(15*time.Second, k.start)
 			}
 		})
-	}, nil),
+	}, nil)),
 	"the only worker is cut off four times at one step": alone(baneful(1, func(sim *simulation) {
 		k := sim.workers[0]
 		sim.atLeader(func(*simReplica) {

@@ -11,6 +11,7 @@ import (
 	"convoy/internal/system/host"
 	"convoy/internal/test/skip"
 	"convoy/job"
+	"convoy/worker"
 )
 
 // load is what a process has done. Its methods accept nil.
@@ -61,7 +62,7 @@ func largeCluster(workers, steps int) scenario {
 }
 
 // runCounting runs a scenario, and returns the loads of the leader and of one worker.
-func runCounting(t testing.TB, s scenario) (sim *simulation, leader, worker *load) {
+func runCounting(t testing.TB, s scenario) (sim *simulation, ofLeader, ofWorker *load) {
 	sim = newSimulation(1, s, silent)
 	for _, p := range sim.processes()[:len(sim.replicas)+1] {
 		p.load = &load{}
@@ -81,15 +82,52 @@ func TestLargeCluster(t *testing.T) {
 	}
 }
 
+// TestThousandWorkers loses an owner, a relay and the leader. Some workers have closed ports.
+func TestThousandWorkers(t *testing.T) {
+	skip.Long(t)
+	const workers, steps = 1024, 6
+	s, connections, killed := largeCluster(workers, steps), 0, 0
+	s.script = func(sim *simulation) {
+		sim.submit.Needs.Summed = groupSize
+		for i := 100; i < workers; i += 100 {
+			sim.workers[i].portless = true
+		}
+		victims := []func() *process{
+			func() *process { return &sim.workers[0].process },
+			func() *process { return &sim.workers[555].process },
+			func() *process { return &sim.leader().process },
+		}
+		sim.inject = func(_ *process, a any) bool {
+			switch a := a.(type) {
+			case worker.Connect:
+				if len(a.Peers) > 0 && a.Peers[0].Address == "" { // a worker's, which begin with the replicas
+					connections = max(connections, len(a.Peers))
+				}
+			case worker.SendDirect:
+				if a.Message.GetAddend() != nil && killed < len(victims) && a.Step > killed {
+					victims[killed]().crash(500 * time.Millisecond)
+					killed++
+				}
+			}
+			return false
+		}
+	}
+	sim, _, _ := runCounting(t, s)
+	t.Logf("%v: a worker had at most %d connections", sim.now, connections)
+	if got := len(sim.rows[steps-1].Workers); killed < 3 || got < workers-2 || connections > 8*groupSize || sim.traffic.toLeader > 0 {
+		t.Errorf("after %d faults %d workers computed, with up to %d connections, and the leader was sent %d floats", killed, got, connections, sim.traffic.toLeader)
+	}
+}
+
 // BenchmarkLargeClusters reports what the machines of the leader and of a worker do in a step.
 func BenchmarkLargeClusters(b *testing.B) {
-	for _, workers := range []int{8, 16, 32, 64, 128, 256} {
+	for _, workers := range []int{8, 16, 32, 64, 128, 256, 1024} {
 		b.Run(fmt.Sprint(workers), func(b *testing.B) {
 			for b.Loop() {
-				sim, leader, worker := runCounting(b, largeCluster(workers, 20))
+				sim, leader, first := runCounting(b, largeCluster(workers, 20))
 				steps := float64(len(sim.rows))
 				b.ReportMetric(float64(leader.planBytes)/float64(leader.plans), "plan-B")
-				for name, l := range map[string]*load{"leader": leader, "worker": worker} {
+				for name, l := range map[string]*load{"leader": leader, "worker": first} {
 					b.ReportMetric(l.spent.Seconds()*1000/steps, name+"-ms")
 					b.ReportMetric(float64(l.in+l.out)/steps, name+"-messages")
 					b.ReportMetric(float64(l.bytesIn+l.bytesOut)/1000/steps, name+"-kB")

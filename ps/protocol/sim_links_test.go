@@ -15,10 +15,17 @@ type port struct {
 	address  string                 // for direct connections, new at every start; "" for a replica
 	peers    []mesh.Peer            // that its machine wants connections to
 	wanted   map[string]*connection // the same, by name
-	bytesIn  uint64                 // over direct connections
-	in, out  time.Duration          // until when its link is busy
-	receives func(bus.Message)
-	load     *load // nil unless it is counted
+	lacks    []string               // the peers that were unreached at lookedAt
+	lookedAt time.Duration
+	bytesIn  uint64        // over direct connections
+	in, out  time.Duration // until when its link is busy
+	// slowerIn and slowerOut say by how many times the scenario's floatTime its link takes longer.
+	slowerIn, slowerOut float64
+	latency             time.Duration
+	firewalled          bool // it has an address, but nobody can dial it
+	portless            bool // it has no address
+	receives            func(bus.Message)
+	load                *load // nil unless it is counted
 }
 
 // transmit returns when a message has passed the links of both processes. On slow links all
@@ -28,12 +35,12 @@ func (sim *simulation) transmit(from, to *process, m bus.Message) time.Duration 
 		return sim.now
 	}
 	takes := sim.scenario.floatTime * time.Duration(len(m.Data))
-	from.out = max(from.out, sim.now) + takes
+	from.out = max(from.out, sim.now) + time.Duration((1+from.slowerOut)*float64(takes))
 	if takes == 0 {
-		return max(from.out, to.in)
+		return max(from.out, to.in) + from.latency + to.latency
 	}
-	to.in = max(to.in+takes, from.out)
-	return to.in
+	to.in = max(to.in, sim.now) + time.Duration((1+to.slowerIn)*float64(takes))
+	return max(to.in, from.out) + from.latency + to.latency
 }
 
 // connection is one that a machine wants.
@@ -60,10 +67,16 @@ func (p *process) connected(o *process) bool {
 		c := a.wanted[b.inbox]
 		return a.up && c != nil && c.address == b.address && a.sim.open(a, b, directNet)
 	}
-	return wants(p, o) && wants(o, p)
+	accepts := func(a *process) bool { return a.address != "" && !a.firewalled }
+	return wants(p, o) && wants(o, p) && (accepts(p) || accepts(o))
 }
 
+// unreached looks at many peers less often, which takes most of a large simulation's time.
 func (p *process) unreached() (names []string) {
+	if len(p.peers) > groupSize && p.sim.now-p.lookedAt < 200*time.Millisecond {
+		return p.lacks
+	}
+	defer func() { p.lookedAt, p.lacks = p.sim.now, names }()
 	for _, peer := range p.peers {
 		if c := p.wanted[peer.Name]; p.connected(p.sim.byInbox[peer.Name]) {
 			c.seen = p.sim.now

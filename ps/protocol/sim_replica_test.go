@@ -321,7 +321,7 @@ func (r *simReplica) propose(e *api.Entry, answer func(error)) {
 	sim := r.sim
 	e.UnixNanos = int64(sim.now)
 	b, err := proto.Marshal(e)
-	if err != nil || len(b) > 4000 {
+	if err != nil || len(b) > max(4000, 20*len(e.GetStepCommit().GetWorkers())) { // one row names all its workers
 		sim.violated("an entry of %d bytes: %v", len(b), err)
 	}
 	r.later(sim.between(500*time.Microsecond, 20*time.Millisecond), func() {

@@ -43,6 +43,9 @@ func drawRoundTime(sim *simulation) time.Duration {
 // roundsAtMost is how much longer rounds may hold up a step: the slowest worker ends one that is of
 // no use, and then computes the whole step, also for an audit.
 func (sim *simulation) roundsAtMost() time.Duration {
+	if sim.scenario.roundTime == 0 {
+		return 0
+	}
 	slowest := slices.MaxFunc(sim.workers, func(a, b *simWorker) int { return a.slow - b.slow })
 	return 4 * time.Duration(max(slowest.slow, 1)) * sim.scenario.roundTime
 }

@@ -38,6 +38,7 @@ const (
 // scenario sets up a run. The seed decides what is zero.
 type scenario struct {
 	replicas, workers, microBatches, chunk int
+	groupSize                              int  // 0: the default
 	validates                              bool // the jobs have validation examples
 	several                                bool // labels for an example, in the first job
 	staged                                 bool

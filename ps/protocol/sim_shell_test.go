@@ -94,7 +94,7 @@ func (r *simShell) open(record *api.JobRecord) {
 			}
 			return digest.FromBytes(r.rows[t].Chain)
 		},
-		rules: r.sim.scenario.rules, AllReduceFrom: map[adders]int{workersAdd: 1}[r.sim.scenario.adders],
+		rules: r.sim.scenario.rules, GroupSize: r.sim.scenario.groupSize, AllReduceFrom: map[adders]int{workersAdd: 1}[r.sim.scenario.adders],
 	}, j, record)
 	r.begun, r.record, r.memorySince = false, record, r.sim.now
 	r.applyRole()

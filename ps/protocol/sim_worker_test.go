@@ -54,7 +54,9 @@ func (k *simWorker) start() {
 	k.begin()
 	k.job, k.wants, k.onOther, k.unsubscribed = nil, "", false, false
 	incarnation := fmt.Sprintf("%s %08d", k.id, k.lives)
-	k.address = incarnation
+	if k.address = incarnation; k.portless {
+		k.address = ""
+	}
 	k.gate = &worker.Gate{Cluster: simCluster, Self: k.id, Incarnation: incarnation, Rules: k.sim.scenario.workerRules}
 	k.machine = worker.NewMachine(worker.MachineConfig{
 		Cluster: simCluster, Self: k.id, Incarnation: incarnation, Threads: 1, ChunkFloats: k.sim.chunk,
@@ -88,7 +90,7 @@ func (k *simWorker) received(m bus.Message) {
 	if p := m.GetPlan(); p != nil && k.earlier {
 		x := p.Exchange
 		weighted := len(x.GetWeights()) > 0 && slices.ContainsFunc(x.Workers, func(w *api.Peer) bool { return w.Id == k.id })
-		if len(p.Ranges) > 1 || p.Reserve || p.Alone || weighted {
+		if len(p.Ranges) > 1 || p.Reserve || p.Alone || weighted || len(x.GetGroups()) > 0 {
 			k.sim.violated("%s has an earlier release, and cannot follow %v", k.id, p)
 		}
 	}
@@ -126,7 +128,7 @@ func (k *simWorker) carryOut(a worker.Action) {
 	switch a := a.(type) {
 	case worker.Send:
 		if h := a.Message.GetHello(); h != nil && k.earlier {
-			h.Answers, h.Ranges, h.OwnSum = false, false, false
+			h.Answers, h.Ranges, h.OwnSum, h.Relays = false, false, false, false
 		}
 		if k.gate.Out(k.clock(), a.Message) {
 			k.publish(a.Subject, a.Message)

@@ -18,6 +18,7 @@ const (
 	// A trial of half as many at most doubles the time of one, so trials cost about 1 %.
 	firstTrial = 5
 	trialEvery = 100
+	trialShare = 0.02 // of the remaining time, which a trial may cost although it cannot pay by the estimate
 	asFast     = 1.02 // steps up to this factor slower count as equally fast
 	tooSlow    = 1.25 // a slowdown beyond this factor brings all workers back
 	// Spare workers are tried as owners if arithmetic is at most ownersBelow of a step. They stay
@@ -36,6 +37,7 @@ type sizing struct {
 	most      int  // workers that its micro-batches can occupy
 	useful    int  // workers that its blocks and audits can occupy, or that it must keep
 	fleet     int  // workers that it has
+	left      int  // training steps of the stage that remain
 	allReduce bool // its steps use all-reduce
 
 	limit int // workers that get blocks; 0: all
@@ -82,7 +84,7 @@ func (z *sizing) saturated() bool { return z.limit == z.least && !z.trying && z.
 
 // reset forgets all measurements, and gives blocks to all workers.
 func (z *sizing) reset() {
-	*z = sizing{batch: z.batch, least: z.least, most: z.most, useful: z.useful, fleet: z.fleet}
+	*z = sizing{batch: z.batch, least: z.least, most: z.most, useful: z.useful, fleet: z.fleet, left: z.left}
 }
 
 // add takes a step, and may change the limit. It reports whether a search has ended.
@@ -109,7 +111,7 @@ func (z *sizing) add(c cost) (decided bool) {
 	case z.trying && median.step.Seconds() > asFast*z.fastest.Seconds():
 		z.rejected, z.trying, z.limit = median, false, z.kept.workers
 		if z.kept == z.all {
-			z.limit, z.owning = 0, z.allReduce && z.fleet > z.useful && z.all.share() <= ownersBelow
+			z.limit, z.owning = 0, z.allReduce && z.fleet > z.useful && z.left > 2*z.all.trialSteps() && z.all.share() <= ownersBelow
 			z.trying = z.owning
 		}
 		return !z.trying
@@ -134,9 +136,22 @@ func (z *sizing) add(c cost) (decided bool) {
 // halve tries the next lower power of two, which divides the micro-batches evenly.
 func (z *sizing) halve() {
 	fewer := max(z.least, 1<<bits.Len(uint(z.kept.workers-1))/2)
-	if z.trying = fewer < z.kept.workers; z.trying {
+	if z.trying = fewer < z.kept.workers && z.mayPay(fewer); z.trying {
 		z.limit = fewer
 	}
+}
+
+// trialSteps is about how many steps a measurement takes.
+func (c cost) trialSteps() int { return max(sizingSteps, int(sizingTime/max(c.step, 1))) }
+
+// mayPay reports whether a trial of fewer workers can pay in the remaining steps. At best, only their
+// arithmetic remains of a step. But workers that share cores compute faster when they are fewer, so a
+// long job tries in any case.
+func (z *sizing) mayPay(fewer int) bool {
+	c, steps := z.kept, z.kept.trialSteps()
+	arithmetic := c.allArithmetic().Seconds() / float64(fewer)
+	loss, gain := float64(steps)*(arithmetic-c.arithmetic.Seconds()), c.step.Seconds()-arithmetic
+	return z.left > steps && (gain*float64(z.left-steps) > loss || loss < trialShare*float64(z.left)*c.step.Seconds())
 }
 
 // String says what a step costs and what more workers gain, "" while neither is known.

@@ -78,9 +78,26 @@ func TestTheReserveReplacesALostWorker(t *testing.T) {
 	}
 }
 
+// A trial of half as many doubles five steps. A job that ends soon cannot win them back.
+func TestFewerWorkersAreTriedOnlyIfThatCanPay(t *testing.T) {
+	for _, c := range []struct {
+		left       int
+		arithmetic time.Duration // of a step of one second
+		tries      bool
+	}{{7, 300 * time.Millisecond, false}, {100, 900 * time.Millisecond, false}, {100, 300 * time.Millisecond, true}, {1000, 900 * time.Millisecond, true}} {
+		z := sizing{batch: 256, least: 1, most: 8, left: c.left}
+		for range firstTrial * sizingSteps {
+			z.add(cost{8, time.Second, c.arithmetic})
+		}
+		if z.trying != c.tries {
+			t.Errorf("%d steps are left, with %v of arithmetic: it tries fewer: %v", c.left, c.arithmetic, z.trying)
+		}
+	}
+}
+
 // Workers come back from the reserve when they help again, and trials cost little.
 func TestSizingFollowsChanges(t *testing.T) {
-	z := sizing{batch: 256, least: 1, most: 16}
+	z := sizing{batch: 256, least: 1, most: 16, left: 1000}
 	run := func(steps int, overhead time.Duration) (spent time.Duration) {
 		for range steps {
 			n := 8

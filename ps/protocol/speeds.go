@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"convoy/cluster/steptime"
 	"convoy/internal/numeric/tree"
 	"convoy/ps/division"
 )
@@ -14,8 +15,12 @@ const (
 	// carried enough to be measured.
 	wireSpeed = 1e9
 	// speedLasts is how long a measurement is used for a worker that is given no blocks.
-	// After that it is tried again.
+	// After that it is tried again. A try holds up some steps, so the time doubles after each of the
+	// first maxTries in vain.
 	speedLasts = 30 * time.Second
+	maxTries   = 5
+	// farOff is the factor beyond which a measurement is an outlier.
+	farOff = 2
 	// speedSteps is how many long steps it is used for at least.
 	speedSteps = 16
 	// guessAtLeast is the shortest time that is guessed: a first step also loads and allocates.
@@ -27,11 +32,17 @@ const (
 // queues does not count.
 type speed struct {
 	train, evaluate float64
+	outlier         float64       // the last measurement of train if it was far off, else 0
+	tries           int           // how often it was tried again, and was not much faster
+	forgotten       float64       // train before it was found too old
 	at              time.Duration // when it was last measured
 	// patience is how often the worker beat a helper that was asked for its block, less how
 	// often a helper beat it; 0 to maxPatience.
 	patience int
 }
+
+// last returns the last known speed in training steps, however old, or 0.
+func (s *speed) last() float64 { return cmp.Or(s.train, s.forgotten) }
 
 func (s *speed) of(evaluation bool) *float64 {
 	if evaluation {
@@ -40,13 +51,30 @@ func (s *speed) of(evaluation bool) *float64 {
 	return &s.train
 }
 
-// add takes a measurement. One long pause does not make a worker slow.
+// add takes a measurement. One long pause does not make a worker slow, but two measurements in a
+// row that are both far off replace what was known.
 func (s *speed) add(now time.Duration, evaluation bool, each float64) {
 	s.at = now
+	if !evaluation && s.train > 0 && s.train < s.forgotten/(2*farOff) {
+		s.tries = 0
+	}
 	known := s.of(evaluation)
 	if *known == 0 {
 		*known = each
 		return
+	}
+	before := s.outlier
+	s.outlier = 0
+	switch higher, lower := min(each, before), max(each, before); {
+	case evaluation || each < farOff**known && *known < farOff*each:
+	case higher > *known:
+		*known = higher
+		return
+	case before > 0 && lower < *known:
+		*known = lower
+		return
+	default:
+		s.outlier = each
 	}
 	*known += float64((min(each, 4**known) - *known) / 8)
 }
@@ -93,7 +121,7 @@ func (s *scheduler) exchanged(took time.Duration) {
 func (s *scheduler) measure(a division.Share, computed time.Duration) {
 	w := s.workers[a.Worker]
 	examples := s.examples(a.Blocks)
-	if w == nil || examples == 0 || s.plan.at > s.step.begun { // it may have had results before this plan
+	if w == nil || examples == 0 || s.plan.divided > s.step.begun { // it may have had results before this plan
 		return
 	}
 	if s.sharesFeatures(s.collect.form) { // the step may have waited for minutes
@@ -101,7 +129,7 @@ func (s *scheduler) measure(a division.Share, computed time.Duration) {
 	}
 	took := computed.Seconds()
 	if computed <= 0 && s.step.again[a.Worker] == nil { // a lost message says nothing of it
-		took = (s.out.Now - s.began()).Seconds()
+		took = s.computingFor().Seconds()
 		took = max(took-float64(s.transferTime()*float64(len(a.Blocks))), took/4)
 	}
 	if took > 0 {
@@ -134,12 +162,12 @@ func (s *scheduler) expected(id string, blocks []tree.Node) time.Duration {
 
 // rate returns the seconds that a micro-batch of a training step costs each worker. One
 // that has not been measured counts as average. known is false while none has been.
-func (s *scheduler) rate(ids []string) (workers []division.Worker, known bool) {
+func (s *scheduler) rate(ids []string, step int) (workers []division.Worker, known bool) {
 	var measured []float64
 	for _, id := range ids {
 		speed := &s.workers[id].speed
-		if s.out.Now-speed.at > max(speedLasts, speedSteps*s.arithmetic) && s.plan.assigned.Of(id) == nil {
-			speed.train = 0
+		if s.out.Now-speed.at > max(speedLasts, speedSteps*s.arithmetic)<<speed.tries && speed.train > 0 && s.plan.assigned.Of(id) == nil && s.team.excluded[id] == nil {
+			speed.train, speed.forgotten, speed.tries = 0, speed.train, min(speed.tries+1, maxTries)
 		}
 		if speed.train > 0 {
 			measured = append(measured, speed.train)
@@ -152,9 +180,23 @@ func (s *scheduler) rate(ids []string) (workers []division.Worker, known bool) {
 	}
 	perBatch := float64(s.job.Recipe.Batch) / float64(s.job.Recipe.MicroBatches)
 	for _, id := range ids {
-		w := s.workers[id]
-		each := cmp.Or(w.speed.train, usual)
-		workers = append(workers, division.Worker{ID: id, Each: each * perBatch, Widest: int(w.Hello.Widest), Adjacent: !w.Hello.Ranges})
+		w := s.describe(id, step)
+		w.Each = cmp.Or(s.workers[id].speed.train, usual) * perBatch
+		workers = append(workers, w)
 	}
 	return workers, len(measured) > 0
+}
+
+// describe returns all that a plan for a step needs to know of a worker, except its speed.
+func (s *scheduler) describe(id string, step int) division.Worker {
+	w := s.workers[id]
+	return division.Worker{
+		ID: id, Widest: int(w.Hello.Widest), Adjacent: !w.Hello.Ranges,
+		Link: s.links.seconds(id, s.bytesOfSums(step)), Port: s.reach.port(id), Local: s.links.local(w),
+	}
+}
+
+// bytesOfSums is the size on the wire of the sums of a step's gradient.
+func (s *scheduler) bytesOfSums(step int) float64 {
+	return float64(steptime.FloatBytes(s.job.Recipe.BFloat16()) * max(1, s.forms().At(step).Sums))
 }

@@ -33,7 +33,13 @@ func (s *scheduler) setStandby(step int) {
 			ids = append(ids, id)
 		}
 	}
-	if slices.Sort(ids); !slices.Equal(ids, s.plan.standby) {
+	for id, e := range s.team.excluded {
+		if s.team.leavesOut(id) && !e.follows {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	if ids = slices.Compact(ids); !slices.Equal(ids, s.plan.standby) {
 		s.revise(step)
 		s.plan.standby = ids
 	}
@@ -80,6 +86,8 @@ func (s *scheduler) enter(form *gradient.Form) bool {
 		return false
 	}
 	s.reserve.forget()
+	s.team.lift(slower)
+	s.probation, s.links.changed = probation{}, true
 	s.plan.workers = nil // so that the batch is divided again
 	for _, w := range s.workers {
 		w.speed = speed{}

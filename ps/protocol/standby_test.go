@@ -150,7 +150,7 @@ func TestTheReserveFollowsACheapStage(t *testing.T) {
 }
 
 func TestAQuickTrialIsMeasured(t *testing.T) {
-	z := sizing{batch: 8, least: 1, most: 2, useful: 2, fleet: 2}
+	z := sizing{batch: 8, least: 1, most: 2, useful: 2, fleet: 2, left: 1000}
 	trials := 0
 	for range 1000 {
 		if z.limit == 1 {
@@ -167,7 +167,7 @@ func TestAQuickTrialIsMeasured(t *testing.T) {
 
 func TestSpareWorkersOwnChunksIfThatIsFaster(t *testing.T) {
 	for withOwners, want := range map[time.Duration]bool{800 * time.Millisecond: true, 990 * time.Millisecond: false} {
-		z, tried := sizing{batch: 8, least: 1, most: 2, useful: 2, fleet: 4, allReduce: true}, false
+		z, tried := sizing{batch: 8, least: 1, most: 2, useful: 2, fleet: 4, allReduce: true, left: 1000}, false
 		for range 60 {
 			switch {
 			case z.owning:

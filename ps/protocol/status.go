@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"convoy/cluster/state"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/tree"
 	"convoy/ps/division"
 )
@@ -62,7 +63,8 @@ func (m *Machine) Scaling() string {
 	if m.lead == nil {
 		return ""
 	}
-	return m.lead.schedule.reserve.sizing.String()
+	s := &m.lead.schedule
+	return strings.Join(lists.Where([]string{s.reserve.sizing.String(), s.team.String()}, func(text string) bool { return text != "" }), "; ")
 }
 
 // waiting says what holds up the job, "" while it goes on.
@@ -83,7 +85,7 @@ func (l *leader) waiting() string {
 		return l.schedule.plan.waiting + l.schedule.downloading()
 	case l.ready == nil:
 		return cmp.Or(l.checks.waiting(), l.schedule.waitingForData())
-	case l.m.out.Now-max(l.movedAt, l.schedule.plan.at) < long || l.measuring.row != nil:
+	case l.m.out.Now-max(l.movedAt, l.schedule.plan.at) < long || l.measuring.row != nil || l.survey.holding:
 		return ""
 	case l.receipts.held(t) < t:
 		return "waiting for coordinators to hold the last gradient: " + strings.Join(l.receipts.lacking(t), ", ")

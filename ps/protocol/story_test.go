@@ -31,7 +31,7 @@ type story struct {
 func newStory(t *testing.T, workers int, change func(*api.JobSubmit)) *story {
 	t.Helper()
 	r := toyjob.Recipe(4)
-	r.Epochs, r.Schedule.WarmupSteps = 200, 0
+	r.Epochs, r.Schedule.WarmupSteps = 1000, 0
 	return newStoryOf(t, r, workers, change)
 }
 

@@ -1,7 +1,6 @@
 package protocol
 
 import (
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -57,7 +56,7 @@ func (l *leader) timeReady() {
 func (l *leader) timeStep() {
 	s, w, now := &l.schedule, &l.watch, l.m.out.Now
 	defer clear(w.data)
-	if s.evaluates() || s.publishedAt == 0 || s.plan.at > s.step.begun || w.readyAt < s.step.begun || len(s.plan.assigned) == 0 {
+	if s.evaluates() || s.step.held || s.publishedAt == 0 || s.plan.at > s.step.begun || w.readyAt < s.step.begun || len(s.plan.assigned) == 0 {
 		return
 	}
 	if !w.assigned.Equal(s.plan.assigned) {
@@ -106,6 +105,7 @@ func (m *Machine) Timing() *api.Timing {
 	slowest := w.assigned[slices.Index(lasts, slices.Max(lasts))].Worker
 	for id := range sorted(m.workers) {
 		own := &api.WorkerTiming{Worker: id, ExampleSeconds: m.workers[id].speed.train}
+		m.lead.schedule.describeLink(own)
 		t.Workers = append(t.Workers, own)
 		i := slices.IndexFunc(w.assigned, func(a division.Share) bool { return a.Worker == id })
 		if i < 0 {
@@ -124,13 +124,22 @@ func (m *Machine) Timing() *api.Timing {
 	return t
 }
 
+// describeLink adds what is known of a worker's link.
+func (s *scheduler) describeLink(w *api.WorkerTiming) {
+	if link := s.links.of(w.Worker); link != nil {
+		w.SendBandwidth, w.ReceiveBandwidth, w.ThinLink = 8*link.up, 8*link.down, s.links.thin(w.Worker)
+	}
+	if s.team.leavesOut(w.Worker) {
+		w.Spare = s.team.excluded[w.Worker].why
+	}
+}
+
 // linkBytes estimates what the busiest link carries in a step, one way after the other.
 func (l *leader) linkBytes() uint64 {
 	remote, results := false, 0
 	for _, a := range l.watch.assigned {
 		if w := l.m.workers[a.Worker]; w != nil {
-			at, err := netip.ParseAddrPort(w.Hello.Address)
-			remote = remote || err != nil || !at.Addr().IsLoopback()
+			remote = remote || !l.schedule.links.local(w)
 		}
 		results += len(a.Blocks)
 	}

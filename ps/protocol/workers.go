@@ -34,6 +34,7 @@ type Worker struct {
 	receiving bool          // chunks have reached it since the hello before
 	gone      bool          // see liveness.gone
 	caughtUp  time.Duration // when it last was at the leader's step
+	screened  bool          // see scheduler.screen
 	speed     speed
 	lateNoted time.Duration // until then the log does not say again that it is late
 }
@@ -94,7 +95,7 @@ func (all Workers) hello(now time.Duration, msg bus.Message, step uint64) error 
 	if before := all[msg.From]; before != nil {
 		w.speed, w.lateNoted = before.speed, before.lateNoted
 		if h.Incarnation == before.Hello.Incarnation {
-			w.clock = before.clock
+			w.clock, w.screened = before.clock, before.screened
 			w.receiving = h.Received > before.Hello.Received && h.Step+1 >= step
 		}
 		if h.Step == before.Hello.Step && !extracts(before.Hello, h) {

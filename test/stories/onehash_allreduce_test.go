@@ -2,6 +2,7 @@ package stories
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 
@@ -40,9 +41,9 @@ func TestWorkersAddWithOneHash(t *testing.T) {
 	}
 }
 
-// TestLeaderAddsForUnreachableWorker: the status says why, and the other workers add once
-// that worker has left.
-func TestLeaderAddsForUnreachableWorker(t *testing.T) {
+// TestAnUnreachableWorkerOwnsNothing: it computes, an owner passes its factors on, and the status
+// says why.
+func TestAnUnreachableWorkerOwnsNothing(t *testing.T) {
 	skip.Long(t)
 	t.Parallel()
 	for reason, change := range map[string]func(*clustertest.Cluster, *worker.Config){
@@ -59,12 +60,26 @@ func TestLeaderAddsForUnreachableWorker(t *testing.T) {
 			c := clustertest.Start(t, clustertest.Config{Replicas: 2, Workers: 2})
 			odd := c.AddWorkerWith(func(w *worker.Config) { change(c, w) })
 			id := c.Submit(clustertest.OnWorkers(3, file), clustertest.Small())
+			waitSums(c, id, "added by 2 workers, but not by "+odd)
 			waitSums(c, id, reason)
-			c.StopWorker(odd)
-			waitSums(c, id, "added by 2 workers")
+			c.WaitFor(id, func(s *api.JobStatus) bool { return s.WorkersUsed[odd] > 0 })
 			compareWithOneProcess(c, id, file)
 		})
 	}
+}
+
+// A worker without an address may be on any machine, so the leader measures its link, also with keys.
+func TestALinkIsMeasured(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Config{Replicas: 1, Workers: 1, Keys: true})
+	far := c.AddWorkerWith(func(w *worker.Config) { w.Listen = "" })
+	id := c.Submit(clustertest.OnWorkers(2, clustertest.AllReduceJob(longEpochs)), clustertest.Small())
+	c.WaitFor(id, func(s *api.JobStatus) bool {
+		return slices.ContainsFunc(s.Timing.GetWorkers(), func(w *api.WorkerTiming) bool {
+			return w.Worker == far && w.SendBandwidth > 0 && w.ReceiveBandwidth > 0
+		})
+	})
 }
 
 // checkFactors requires that a part of the job's gradient travels as factors.

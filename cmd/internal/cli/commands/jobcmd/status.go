@@ -15,6 +15,7 @@ import (
 	"convoy/api/apitext"
 	"convoy/client/advice"
 	"convoy/client/runs"
+	"convoy/cluster/steptime"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/progress"
@@ -182,9 +183,16 @@ func PrintWhy(w io.Writer, s *api.JobStatus) error {
 		return err
 	}
 	ms := func(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) }
-	rows := [][]string{{"WORKER", "SHARE", "COMPUTE", "OF THAT DATA", "SEND", "WAIT", "FOR"}}
+	rate := func(bandwidth float64) string { return text.If(bandwidth > 0, steptime.Rate(bandwidth)) }
+	rows := [][]string{{"WORKER", "SHARE", "COMPUTE", "OF THAT DATA", "SEND", "WAIT", "LINK OUT", "LINK IN", "FOR"}}
 	for _, k := range t.Workers {
-		rows = append(rows, []string{k.Worker, fmt.Sprint(k.MicroBatches), ms(k.ComputeSeconds), ms(k.DataSeconds), ms(k.SendSeconds), ms(k.WaitSeconds), k.WaitsFor})
+		rows = append(rows, []string{
+			k.Worker, fmt.Sprint(k.MicroBatches), ms(k.ComputeSeconds), ms(k.DataSeconds), ms(k.SendSeconds), ms(k.WaitSeconds),
+			rate(k.SendBandwidth), rate(k.ReceiveBandwidth), k.WaitsFor,
+		})
+	}
+	if !slices.ContainsFunc(t.Workers, func(k *api.WorkerTiming) bool { return k.SendBandwidth > 0 }) {
+		rows = lists.Map(rows, func(row []string) []string { return slices.Delete(row, 6, 8) })
 	}
 	if !slices.ContainsFunc(t.Workers, func(k *api.WorkerTiming) bool { return k.DataSeconds > 0 }) {
 		rows = lists.Map(rows, func(row []string) []string { return slices.Delete(row, 3, 4) })

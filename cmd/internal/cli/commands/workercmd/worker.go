@@ -100,7 +100,7 @@ Every flag can be set by an environment variable: CONVOY_NATS sets --nats.`,
 	flags.Var(cli.MebibytesFlag(&f.memory), "data-memory", "maximum memory for a data set, reduced if training needs the memory; the rest of the set is read from --cache or the coordinators")
 	f.places.Flags(flags)
 	cli.FeatureMemoryFlag(flags, &f.features)
-	flags.StringVar(&f.peerListen, "peer-listen", "", "address to listen on for the all-reduce between workers: host:port, :port or off (default: a free port on the address that reaches NATS)")
+	flags.StringVar(&f.peerListen, "peer-listen", "", "address to listen on for gradients, states and features from other workers: host:port, :port or off (default: a free port on the address that reaches NATS)")
 	flags.StringVar(&f.peerAdvertise, "peer-advertise", "", "host:port at which other workers reach this one, if it differs from --peer-listen")
 	f.probes.Flags(flags)
 	f.logging.Flags(flags)

@@ -53,7 +53,7 @@ func TestOwnerAddsInTheTree(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 99))
 		k := state.NewKeeper(j, start.State(), r.IntN(2), start.Chain())
 		x := &api.Exchange{Workers: []*api.Peer{{Id: "w2"}}, Owners: 1, Chunks: 1 + r.Uint32N(5), Sources: randomCover(r, root)}
-		o, chunks, got := newOwner(k, x, Rules{}), int(x.Chunks), make([]float32, testFloats)
+		o, chunks, got := newAdder(k, x, wire.Top, Rules{}), int(x.Chunks), make([]float32, testFloats)
 		for _, i := range r.Perm(len(x.Sources) * chunks) {
 			sum := treeSum(k, seed, wire.Node(x.Sources[i/chunks]))
 			if sum == nil {

@@ -1,0 +1,189 @@
+package protocol
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"convoy/api"
+	"convoy/cluster/bus"
+	"convoy/ps/division"
+	"convoy/ps/wire"
+)
+
+const (
+	// reportedAfter is how long after its plan a worker has reported all peers that it cannot reach.
+	reportedAfter            = 1500 * time.Millisecond
+	stoppedAfter, missingFor = 300 * time.Millisecond, 3 * time.Second // see believes
+	// dialledAfter is how long a follower that has just started may take to dial the workers.
+	dialledAfter = time.Second
+	// A worker that is cut off is tried again after cutOffFor, which doubles up to centralAtMost.
+	cutOffFor = 30 * time.Second
+
+	openPorts = "give each worker a --peer-listen that the others can reach, and open its port"
+)
+
+// reach knows which workers lack direct connections, from what their hellos report. A worker that
+// the coordinators cannot dial is closed. If two workers that are not both closed have no
+// connection, one of them is cut off. A spare reports nothing, so its last verdict stays.
+type reach struct {
+	m        *Machine
+	receipts *receipts
+	live     *liveness
+	ports    map[string]*verdict
+}
+
+// verdict is what is known of one worker's connections.
+type verdict struct {
+	incarnation string
+	listed      time.Duration // since when it is in the exchange; 0 if it is not
+	reporting   time.Duration // since when it has reported missing connections; 0 if it reports none
+	undialled   time.Duration // since when a follower has not reached it; 0 if all have
+	closed      string        // why it is closed, or ""
+	cutOff      string        // why it is cut off, or ""
+	cutAt       time.Duration // when that was last seen
+	backOff     time.Duration
+}
+
+// port returns who can connect to a worker.
+func (r *reach) port(id string) division.Port {
+	switch p := r.ports[id]; {
+	case p == nil:
+		return division.Open
+	case p.cutOff != "":
+		return division.CutOff
+	case p.closed != "":
+		return division.Closed
+	}
+	return division.Open
+}
+
+// why describes the connections that a worker lacks, or returns "".
+func (r *reach) why(id string) string {
+	if p := r.ports[id]; p != nil {
+		return cmp.Or(p.cutOff, p.closed)
+	}
+	return ""
+}
+
+// review reads the reports under the standing exchange, and reports whether a verdict has changed.
+func (r *reach) review(x *api.Exchange, place map[string]int) (changed bool) {
+	now := r.m.out.Now
+	maps.DeleteFunc(r.ports, func(id string, p *verdict) bool {
+		return r.m.workers[id] == nil || r.m.workers[id].Hello.Incarnation != p.incarnation
+	})
+	var reporting []string
+	for id, w := range r.m.workers {
+		if r.ports[id] == nil {
+			r.ports[id] = &verdict{incarnation: w.Hello.Incarnation}
+		}
+		p := r.ports[id]
+		_, listed := place[id]
+		p.listed, p.reporting = since(p.listed, now, listed), since(p.reporting, now, listed && len(w.Hello.Unreached) > 0)
+		if p.reporting > 0 && r.believes(p, x) {
+			reporting = append(reporting, id)
+		}
+		if why := r.closed(id, x); why != "" || r.knows(p) {
+			changed = changed || (why == "") != (p.closed == "")
+			p.closed = why
+		}
+	}
+	slices.Sort(reporting)
+	cutOff := r.cutOff(reporting)
+	for id, p := range r.ports {
+		switch why := cutOff[id]; {
+		case why != "" && p.cutOff == "":
+			p.cutOff, p.cutAt, p.backOff, changed = why, now, min(max(cutOffFor, 2*p.backOff), centralAtMost), true
+		case why != "":
+			p.cutAt = now
+		case p.cutOff != "" && (r.knows(p) && x.Owners == 0 || now-p.cutAt > p.backOff):
+			p.cutOff, changed = "", true
+		}
+	}
+	return changed
+}
+
+// since returns the time from which a condition has held, given that time before. It is 0 if it does not hold.
+func since(before, now time.Duration, holds bool) time.Duration {
+	if !holds {
+		return 0
+	}
+	return cmp.Or(before, now)
+}
+
+// believes reports whether a worker's missing connections are more than slow to come, as they are
+// on a busy machine: the all-reduce has stopped, or they have been missing for long.
+func (r *reach) believes(p *verdict, x *api.Exchange) bool {
+	return x.GetOwners() == 0 || p.closed != "" || r.live.still(stoppedAfter) || r.m.out.Now-p.reporting > missingFor
+}
+
+// knows reports whether a worker has been in the exchange for long enough to report all that it lacks.
+func (r *reach) knows(p *verdict) bool { return p.listed > 0 && r.m.out.Now-p.listed > reportedAfter }
+
+// closed says why a coordinator has no connection to a worker, or returns "". In groups, a follower
+// must help itself: it would cost too much to let the leader add.
+func (r *reach) closed(id string, x *api.Exchange) string {
+	h, p, now := r.m.workers[id].Hello, r.ports[id], r.m.out.Now
+	lacks := func(replica string) bool {
+		return p.reporting > 0 && r.believes(p, x) && slices.Contains(h.Unreached, bus.ReplicaIn(r.m.cfg.Cluster, replica))
+	}
+	describe := func(replica string) string {
+		return fmt.Sprintf("%s (%s) and %s have no direct connection: %s", id, h.Address, replica, openPorts)
+	}
+	switch {
+	case h.Address == "":
+		return id + " accepts no direct connections"
+	case lacks(r.m.cfg.Self):
+		return describe(r.m.cfg.Self)
+	case len(h.Unreached) > 0 && len(x.GetGroups()) == 0:
+		for _, follower := range r.receipts.listeners(now) {
+			if !lacks(follower.id) {
+				continue
+			}
+			if p.undialled = cmp.Or(p.undialled, now); now-p.undialled < dialledAfter {
+				return ""
+			}
+			return describe(follower.id)
+		}
+	}
+	p.undialled = 0
+	return ""
+}
+
+// cutOff returns few workers without which the others have all connections, each with the reason.
+// Both ends must report a missing connection, so that both reports about coordinators are known.
+func (r *reach) cutOff(reporting []string) map[string]string {
+	byInbox, lacks, why := map[string]string{}, map[string][]string{}, map[string]string{}
+	for _, id := range reporting {
+		byInbox[bus.WorkerIn(r.m.cfg.Cluster, id)] = id
+	}
+	for _, id := range reporting {
+		for _, inbox := range r.m.workers[id].Hello.Unreached {
+			other := byInbox[inbox]
+			if other == "" || other == id || r.ports[id].closed != "" && r.ports[other].closed != "" || slices.Contains(lacks[id], other) {
+				continue
+			}
+			theirs := r.m.workers[other].Hello.Unreached
+			if len(theirs) == wire.MaxUnreached || slices.Contains(theirs, bus.WorkerIn(r.m.cfg.Cluster, id)) {
+				lacks[id], lacks[other] = append(lacks[id], other), append(lacks[other], id)
+			}
+		}
+	}
+	for len(lacks) > 0 {
+		worst := slices.MaxFunc(slices.Collect(maps.Keys(lacks)), func(a, b string) int {
+			return cmp.Or(len(lacks[a])-len(lacks[b]), int(r.port(a)-r.port(b)), cmp.Compare(a, b))
+		})
+		other := lacks[worst][0]
+		why[worst] = fmt.Sprintf("%s (%s) and %s (%s) have no direct connection: %s",
+			worst, cmp.Or(r.m.workers[worst].Hello.Address, "no port"), other, cmp.Or(r.m.workers[other].Hello.Address, "no port"), openPorts)
+		for _, id := range lacks[worst] {
+			if lacks[id] = slices.DeleteFunc(lacks[id], func(o string) bool { return o == worst }); len(lacks[id]) == 0 {
+				delete(lacks, id)
+			}
+		}
+		delete(lacks, worst)
+	}
+	return why
+}
