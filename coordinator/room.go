@@ -14,6 +14,7 @@ import (
 	"convoy/job"
 	"convoy/models"
 	"convoy/ps"
+	"convoy/ps/control"
 )
 
 // CheckMemory returns an error if a job does not fit into this process together with its
@@ -39,15 +40,20 @@ func (c Config) fits(r job.Recipe, id string, memory int64) error {
 	return models.Fits("coordinator "+id, need.Coordinator, memory)
 }
 
+// If the workers cannot all-reduce, the leader adds the gradients of leastSummed of them, or of as
+// many as fit into summedBytes. Its link could not carry more, and its memory would grow with them.
+const leastSummed, summedBytes = 32, 1 << 30
+
 // room is the memory of a cluster's processes at one moment.
 type room struct {
 	coordinators, workers []ps.Room
 	inProcess             bool
+	limitsSums            bool // all coordinators know api.Needs.Summed
 	log                   *zap.Logger
 }
 
 func (s *jobService) room(ctx context.Context) room {
-	r := room{inProcess: s.cfg.InProcess, log: s.log}
+	r := room{inProcess: s.cfg.InProcess, limitsSums: s.replica.FSM().Has(control.SummedVersion), log: s.log}
 	for _, p := range s.replica.Room(ctx) {
 		if p.Worker {
 			r.workers = append(r.workers, p)
@@ -59,8 +65,9 @@ func (s *jobService) room(ctx context.Context) room {
 }
 
 // admit returns an error if a coordinator, or too many of the present workers, have no memory
-// for a job. Otherwise it records the job's needs, and limits its workers to those whose
-// partials fit into every coordinator. jobs is how many jobs come together and share the workers.
+// for a job. Otherwise it records the job's needs, and limits the workers whose gradients the
+// leader adds to those that fit into every coordinator. With audits that is the limit for all
+// workers. jobs is how many jobs come together and share the workers.
 func (r room) admit(submit *api.JobSubmit, recipe job.Recipe, jobs int) error {
 	need, err := models.NeedWithCheckpoints(recipe, int(submit.CheckpointEvery))
 	if err != nil {
@@ -70,6 +77,12 @@ func (r room) admit(submit *api.JobSubmit, recipe job.Recipe, jobs int) error {
 	if submit.Audit >= 1 {
 		least = max(least, 2)
 	}
+	var summed uint32
+	limit := &submit.WorkersMax
+	if r.limitsSums && submit.Audit == 0 && !r.inProcess {
+		summed, limit = uint32(max(leastSummed, summedBytes/max(1, need.EachWorker))), &summed
+		least = min(least, int(summed))
+	}
 	for _, c := range r.coordinators {
 		who, bytes := "coordinator "+c.ID, need.CoordinatorFor(least)
 		if r.inProcess {
@@ -78,18 +91,18 @@ func (r room) admit(submit *api.JobSubmit, recipe job.Recipe, jobs int) error {
 		if err := models.Fits(who, bytes, c.Memory); err != nil {
 			return invalid(err)
 		}
-		if most := uint32(need.MostWorkers(c.Memory)); !r.inProcess && most > 0 && most < cmp.Or(submit.WorkersMax, math.MaxUint32) {
-			submit.WorkersMax = most
-			r.log.Warn("a coordinator's memory limits the job's workers", zap.String("job", submit.Job), zap.String("peer", c.ID), zap.Uint32("count", most))
+		if most := uint32(need.MostWorkers(c.Memory)); !r.inProcess && most > 0 && most < cmp.Or(*limit, math.MaxUint32) {
+			*limit = most
+			r.log.Warn("a coordinator's memory limits the workers whose gradients it can add", zap.String("job", submit.Job), zap.String("peer", c.ID), zap.Uint32("count", most))
 		}
 	}
-	expected := max(least, min(len(r.workers)/jobs, int(cmp.Or(submit.WorkersMax, math.MaxInt32))))
+	expected := max(least, min(len(r.workers)/jobs, int(cmp.Or(submit.WorkersMax, math.MaxInt32)), int(cmp.Or(summed, math.MaxInt32))))
 	taken := need.CoordinatorFor(expected)
 	if r.inProcess { // the data set's memory is set aside for all jobs together
 		taken = need.Together(1) - need.Data
 	}
 	submit.Needs = &api.Needs{
-		Coordinator: uint64(taken - models.ProcessBytes), Worker: uint64(need.Worker), Blocks: uint32(steptime.Units(recipe)),
+		Coordinator: uint64(taken - models.ProcessBytes), Worker: uint64(need.Worker), Blocks: uint32(steptime.Units(recipe)), Summed: summed,
 	}
 	return r.hasWorkers(need.Worker, int(submit.WorkersMin))
 }

@@ -54,3 +54,31 @@ func TestAdmissionByMemory(t *testing.T) {
 		}
 	}
 }
+
+// What a coordinator reserves for ResNet-18 does not grow beyond the workers whose gradients it adds.
+func TestAThousandWorkersFitIntoACoordinator(t *testing.T) {
+	file, err := job.Parse([]byte("model: resnet18\ndata: digits\ninput: {resize: 224}\nbatch: 4096\nmicro_batches: 1024\n"), "job.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, recipe, err := resolveJob(file, core.Digits().Manifest)
+	if err != nil {
+		t.Fatal(err)
+	}
+	admit := func(workers int, memory int64) *api.JobSubmit {
+		r := room{log: zap.NewNop(), limitsSums: true, coordinators: []ps.Room{{ID: "a", Memory: memory}}, workers: make([]ps.Room, workers)}
+		submit := &api.JobSubmit{}
+		if err := r.admit(submit, recipe, 1); err != nil {
+			t.Fatal(err)
+		}
+		t.Logf("%d workers, %d bytes: %v", workers, memory, submit.Needs)
+		return submit
+	}
+	few, many, small := admit(leastSummed, 32e9), admit(1000, 32e9), admit(1000, 4e9)
+	if many.WorkersMax != 0 || many.Needs.Summed != leastSummed || many.Needs.Coordinator != few.Needs.Coordinator || many.Needs.Coordinator > 32e9*4/5 {
+		t.Errorf("with 32 GB: %v", many)
+	}
+	if small.WorkersMax != 0 || small.Needs.Summed >= leastSummed || small.Needs.Coordinator > 4e9 {
+		t.Errorf("with 4 GB: %v", small)
+	}
+}

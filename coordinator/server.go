@@ -129,13 +129,14 @@ func (s *Server) newGRPC() {
 	calls := logging.LoggerFunc(g.logCall)
 	finished := []logging.Option{logging.WithLogOnEvents(logging.FinishCall), logging.WithLevels(callLevel)}
 	panics := recovery.WithRecoveryHandlerContext(g.recovered)
+	data := newDownloads(maxDownloads)
 	s.grpc = grpc.NewServer(
 		grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(maxMessage),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
 		grpc.Creds(s.cfg.Keys.Credentials(s.refusedKey)), grpc.ConnectionTimeout(10*time.Second), grpc.InTapHandle(g.admit),
-		grpc.StatsHandler(refusals{s.cfg.Metrics}),
-		grpc.ChainUnaryInterceptor(
+		grpc.StatsHandler(refusals{s.cfg.Metrics}), grpc.ForceServerCodecV2(data),
+		grpc.ChainUnaryInterceptor(data.limit,
 			logging.UnaryServerInterceptor(calls, finished...), recovery.UnaryServerInterceptor(panics), s.ownClusterUnary, f.unary, g.guardUnary),
 		grpc.ChainStreamInterceptor(
 			logging.StreamServerInterceptor(calls, finished...), recovery.StreamServerInterceptor(panics), s.ownClusterStream, f.stream, g.guardStream),

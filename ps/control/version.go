@@ -25,6 +25,8 @@ const (
 	PeopleVersion = 6
 	// FoldsVersion is the first version that keeps the results of cross-validations.
 	FoldsVersion = 8
+	// SummedVersion is the first version whose leaders obey api.Needs.Summed.
+	SummedVersion = 8
 )
 
 // Has reports whether the log has reached a version.
