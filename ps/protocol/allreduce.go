@@ -165,7 +165,8 @@ func (m *Machine) connect() {
 		if w.Job != m.job.ID || w.standsBy() || m.out.Now-w.At >= connectedFor {
 			continue
 		}
-		if workers++; w.Hello.Address != "" {
+		workers++
+		if w.Hello.Address != "" {
 			peers = append(peers, mesh.Peer{Name: bus.WorkerIn(m.cfg.Cluster, id), Address: w.Hello.Address})
 		}
 	}

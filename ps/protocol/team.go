@@ -95,6 +95,7 @@ func (s *scheduler) exclude(id string, c cause, why string) {
 	if !s.workers[id].Hello.Ranges || before != nil && before.cause == c { // the first release has no spares
 		return
 	}
+	s.workers[id].screened = true
 	s.team.excluded[id] = &exclusion{cause: c, since: s.out.Now, why: why, handicapped: s.links.thin(id) || s.reach.port(id) == division.CutOff}
 	s.out.Note(logs.Event("worker left out", zap.String("worker", id)), "%s is a spare, because %s", id, why)
 }
