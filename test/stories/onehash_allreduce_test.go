@@ -72,7 +72,7 @@ func TestAnUnreachableWorkerOwnsNothing(t *testing.T) {
 func TestALinkIsMeasured(t *testing.T) {
 	skip.Long(t)
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Config{Replicas: 1, Workers: 1, Keys: true})
+	c := clustertest.Start(t, clustertest.Config{Replicas: 2, Workers: 1, Keys: true})
 	far := c.AddWorkerWith(func(w *worker.Config) { w.Listen = "" })
 	id := c.Submit(clustertest.OnWorkers(2, clustertest.AllReduceJob(longEpochs)), clustertest.Small())
 	c.WaitFor(id, func(s *api.JobStatus) bool {
