@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -12,15 +11,12 @@ import (
 	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
-	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
 	"convoy/inspect"
-	"convoy/inspect/crossval"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"
-	"convoy/job"
 	"convoy/job/card"
 	"convoy/kernels"
 )
@@ -186,61 +182,8 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 	if err != nil {
 		return r, err
 	}
-	own := t.TrainedOn(r.data)
-	switch {
-	case !own:
-		for _, n := range s.set.Notes { // the network, not a flag, decides how images are fitted
-			note(c, strings.Replace(n, ": "+data.KeepShape, ", as in training", 1))
-		}
-	case r.split == inspect.All:
-		note(c, "the network was trained on most of these examples, so the figures are better than those for new images")
-	case r.split == data.Test && (f.data.Name != "" || f.data.Dir != ""):
-		note(c, r.data.Name+" is the data set that the network was trained on, so only the job's test examples count: --split all takes all")
-	}
-	if own && f.mistakes > 0 && (r.split == inspect.All || r.split == data.Train) {
-		note(c, "a network repeats the labels that it trained on, so its mistakes show few of the wrong ones: "+findWrongLabels(t.Recipe))
-	}
-	note(c, append(r.Notes, thresholds)...)
-	if fit := t.Calibration().FittedOn; fit.Manifest == r.data.Digest().String() && (fit.Split == r.split || r.split == inspect.All) {
-		note(c, "the temperature was fitted on these images, so the calibration error is lower than that for new ones")
-	}
-	r.cautions = runs.CautionsFor(runs.Evaluated{
-		Scores: r.Figures(), Examples: r.Examples, Split: strings.TrimSpace(r.kind()), Recipe: t.Recipe,
-		Name: func(class int) string { return r.names[class] },
-	})
-	r.cautions = append(r.cautions, s.warnings(c, t)...)
-	if own && (r.split == data.Test || r.split == data.Val) {
-		r.cautions = append(r.cautions, s.cautions(c, runs.Caution.IsLeak)...)
-	} else if !own && s.run != nil {
-		trained, err := f.trainedAmong(c, r, s)
-		r.cautions = append(r.cautions, trained...)
-		return r, err
-	}
-	return r, nil
-}
-
-func findWrongLabels(r job.Recipe) string {
-	if r.CrossValidates() {
-		return "see " + crossval.SuspectsTable + ", which the folds have written"
-	}
-	return "to find those, repeat its `coordinator train` with --folds 5"
-}
-
-// warnings returns the warnings about s.set. The run has those of its own set.
-func (s subject) warnings(c *cobra.Command, t *inspect.Trained) []runs.Caution {
-	if len(s.set.Warnings) == 0 && s.run != nil && t.TrainedOn(s.set.Manifest) {
-		return s.cautions(c, runs.Caution.IsWarning)
-	}
-	return runs.Warned(inputs.Lines(s.set.Warnings))
-}
-
-// cautions returns those of the run's cautions that are wanted.
-func (s subject) cautions(c *cobra.Command, wanted func(runs.Caution) bool) []runs.Caution {
-	status, err := s.run.Status(c.Context())
-	if err != nil { // a checkpoint outside its run
-		return nil
-	}
-	return slices.DeleteFunc(runs.CautionsOf(status), func(c runs.Caution) bool { return !wanted(c) })
+	r.cautions, err = f.qualify(c, r, s, thresholds)
+	return r, err
 }
 
 // evaluated is the result of `model eval`.

@@ -1,0 +1,74 @@
+package modelcmd
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/client/runs"
+	"convoy/cmd/internal/cli/inputs"
+	"convoy/data"
+	"convoy/inspect"
+	"convoy/inspect/crossval"
+	"convoy/job"
+)
+
+// qualify prints the notes of an evaluation, and returns its cautions. thresholds is a note, or "".
+func (f *evalFlags) qualify(c *cobra.Command, r evaluated, s subject, thresholds string) ([]runs.Caution, error) {
+	t := r.network
+	own := t.TrainedOn(r.data)
+	switch {
+	case !own:
+		for _, n := range s.set.Notes { // the network, not a flag, decides how images are fitted
+			note(c, strings.Replace(n, ": "+data.KeepShape, ", as in training", 1))
+		}
+	case r.split == inspect.All:
+		note(c, "the network was trained on most of these examples, so the figures are better than those for new images")
+	case r.split == data.Test && (f.data.Name != "" || f.data.Dir != ""):
+		note(c, r.data.Name+" is the data set that the network was trained on, so only the job's test examples count: --split all takes all")
+	}
+	if own && f.mistakes > 0 && (r.split == inspect.All || r.split == data.Train) {
+		note(c, "a network repeats the labels that it trained on, so its mistakes show few of the wrong ones: "+findWrongLabels(t.Recipe))
+	}
+	note(c, append(r.Notes, thresholds)...)
+	if fit := t.Calibration().FittedOn; fit.Manifest == r.data.Digest().String() && (fit.Split == r.split || r.split == inspect.All) {
+		note(c, "the temperature was fitted on these images, so the calibration error is lower than that for new ones")
+	}
+	cautions := runs.CautionsFor(runs.Evaluated{
+		Scores: r.Figures(), Examples: r.Examples, Split: strings.TrimSpace(r.kind()), Recipe: t.Recipe,
+		Name: func(class int) string { return r.names[class] },
+	})
+	cautions = append(cautions, s.warnings(c, t)...)
+	if own && (r.split == data.Test || r.split == data.Val) {
+		cautions = append(cautions, s.cautions(c, runs.Caution.IsLeak)...)
+	} else if !own && s.run != nil {
+		trained, err := f.trainedAmong(c, r, s)
+		return append(cautions, trained...), err
+	}
+	return cautions, nil
+}
+
+func findWrongLabels(r job.Recipe) string {
+	if r.CrossValidates() {
+		return "see " + crossval.SuspectsTable + ", which the folds have written"
+	}
+	return "to find those, repeat its `coordinator train` with --folds 5"
+}
+
+// warnings returns the warnings about s.set. The run has those of its own set.
+func (s subject) warnings(c *cobra.Command, t *inspect.Trained) []runs.Caution {
+	if len(s.set.Warnings) == 0 && s.run != nil && t.TrainedOn(s.set.Manifest) {
+		return s.cautions(c, runs.Caution.IsWarning)
+	}
+	return runs.Warned(inputs.Lines(s.set.Warnings))
+}
+
+// cautions returns those of the run's cautions that are wanted.
+func (s subject) cautions(c *cobra.Command, wanted func(runs.Caution) bool) []runs.Caution {
+	status, err := s.run.Status(c.Context())
+	if err != nil { // a checkpoint outside its run
+		return nil
+	}
+	return slices.DeleteFunc(runs.CautionsOf(status), func(c runs.Caution) bool { return !wanted(c) })
+}
