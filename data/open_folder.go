@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"convoy/data/core"
-	"convoy/data/internal/archive"
 	"convoy/data/internal/formats"
+	"convoy/internal/formats/archivename"
 )
 
 // OpenFolder calls Open for a folder whose set has no given name. An imported
@@ -66,7 +66,7 @@ func defaultName(ctx context.Context, dir, format string) (string, error) {
 		dir = full
 	}
 	if isFile { // mnist.npz becomes mnist
-		stem, isArchive := archive.Stem(dir)
+		stem, isArchive := archivename.Stem(dir)
 		dir = stem
 		if !isArchive {
 			dir = strings.TrimSuffix(dir, filepath.Ext(dir))

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 
 	"convoy/internal/system/host"
 )
@@ -29,16 +28,6 @@ const entryMemory = 512
 
 // unpackIt is the remedy for archives that other programs can read.
 const unpackIt = "unpack it, and name the folder that comes out"
-
-var ending = regexp.MustCompile(`(?i)^(.+?)\.(zip|tar|tar\.(gz|bz2|zst|xz)|tgz|tbz2?|tzst|txz)$`)
-
-// Stem returns a file's name without the ending of an archive, and whether it has one.
-func Stem(name string) (stem string, is bool) {
-	if m := ending.FindStringSubmatch(name); m != nil {
-		return m[1], true
-	}
-	return name, false
-}
 
 // A Spool stores the files that an archive cannot give in any order. It is safe for concurrent
 // use.

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"convoy/data/internal/archive"
 	"convoy/data/internal/arrays"
 	"convoy/data/internal/rules"
 	"convoy/data/internal/tree"
+	"convoy/internal/formats/archivename"
 )
 
 // openArchives shows the archives at path as folders, as far as that is needed to find a set.
@@ -79,7 +79,7 @@ func namesLabels(ctx context.Context, at tree.Location) bool {
 // their name.
 func unopened(at tree.Location) []string {
 	names := slices.DeleteFunc(slices.Clone(at.Files), func(name string) bool {
-		stem, is := archive.Stem(name)
+		stem, is := archivename.Stem(name)
 		return !is || at.Tree.IsFolder(at.Join(stem))
 	})
 	if len(names) == 0 {

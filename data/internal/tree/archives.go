@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"convoy/data/internal/archive"
+	"convoy/internal/formats/archivename"
 	"convoy/internal/system/junkfiles"
 	"convoy/internal/system/objects"
 	"convoy/job/reading"
@@ -34,7 +35,7 @@ type Mounted struct {
 
 // IsArchive reports whether path is a file with the ending of an archive.
 func (t *Tree) IsArchive(path string) bool {
-	_, is := archive.Stem(filepath.Base(path))
+	_, is := archivename.Stem(filepath.Base(path))
 	return is && t.IsFile(path)
 }
 
@@ -50,7 +51,7 @@ func (t *Tree) IsFolder(path string) bool {
 
 // Shown returns the folder as which an archive is shown. Other paths stay as they are.
 func (t *Tree) Shown(path string) string {
-	stem, _ := archive.Stem(filepath.Base(path))
+	stem, _ := archivename.Stem(filepath.Base(path))
 	if folder := filepath.Join(filepath.Dir(path), stem); t.Mounts[folder] != nil && t.Mounts[folder].File == filepath.Clean(path) {
 		return folder
 	}
@@ -78,7 +79,7 @@ func ArchivesIn(at Location, depth int) (paths []string) {
 
 // PathFor returns where an archive is shown: under its name without the ending, if that is free.
 func (t *Tree) PathFor(file string) (string, error) {
-	stem, _ := archive.Stem(filepath.Base(file))
+	stem, _ := archivename.Stem(filepath.Base(file))
 	path := filepath.Join(filepath.Dir(file), stem)
 	if other := t.Mounts[path]; other != nil {
 		return "", t.Excluded.OneOf(fmt.Sprintf("%s and %s may both be meant", other.File, file), []string{other.File, file})
@@ -113,7 +114,7 @@ func (t *Tree) Mount(ctx context.Context, file, path string) error {
 			names = append(names, e.Name())
 		}
 	}
-	if _, again := archive.Stem(filepath.Base(path)); !again && slices.Equal(names, []string{filepath.Base(path)}) {
+	if _, again := archivename.Stem(filepath.Base(path)); !again && slices.Equal(names, []string{filepath.Base(path)}) {
 		m.top = names[0]
 	}
 	for _, note := range m.Notes {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/data/internal/archive"
+	"convoy/internal/formats/archivename"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/job/reading"
@@ -40,7 +40,7 @@ func (t *Tree) Exclude(dir, patterns string) error {
 func (x *exclusion) Has(path string) (found bool) {
 	for i, g := range x.Globs {
 		if g.Reach(path) != "" {
-			_, packed := archive.Stem(filepath.Base(path))
+			_, packed := archivename.Stem(filepath.Base(path))
 			x.used[i], x.Archives, found = true, x.Archives || packed, true
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"convoy/data/internal/archive"
 	"convoy/data/internal/bucket"
 	"convoy/data/internal/codepage"
+	"convoy/internal/formats/archivename"
 )
 
 // Tree gives the readers their files: those on the disk or in S3, and those in the archives that it has
@@ -91,7 +92,7 @@ func (t *Tree) ReadDir(path string) (entries []fs.DirEntry, err error) {
 		return entries, err
 	}
 	for i, e := range entries {
-		stem, is := archive.Stem(e.Name())
+		stem, is := archivename.Stem(e.Name())
 		if !is {
 			continue
 		}
