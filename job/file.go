@@ -85,6 +85,8 @@ type Source struct {
 	Background string
 	// Table says how to read labels that are not the names of folders.
 	Table Table
+	// Corrected records the corrections that a job has applied. They take the place of any table.
+	Corrected string
 	// Layout says what the files mean, where that is not evident.
 	Layout Layout
 	// Copies says whether duplicate images stay in one split when examples are set aside:

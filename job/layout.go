@@ -3,6 +3,8 @@ package job
 import (
 	"fmt"
 	"regexp"
+
+	"convoy/internal/formats/corrections"
 )
 
 // Layout says what the files of a data set mean. Empty fields are inferred from the files. Paths
@@ -19,10 +21,19 @@ type Layout struct {
 	Encoding string
 	// Intensity and Bands are the texts that ParseValues reads.
 	Intensity, Bands string
+	// Corrections names the table that amends the labels. "" uses those around the set, and TableNone none.
+	Corrections string
 }
 
 // Values returns Intensity and Bands.
 func (l Layout) Values() (Values, error) { return ParseValues(l.Intensity, l.Bands) }
+
+func checkCorrected(f *File) error {
+	if _, err := corrections.ParseRecord(f.Data.Corrected); err != nil {
+		return fmt.Errorf("data.corrected: %w", err)
+	}
+	return nil
+}
 
 // lineKey is a key that takes one line of text.
 func lineKey(path string, field func(*File) *string, meaning string) key {

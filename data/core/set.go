@@ -48,6 +48,8 @@ type Set struct {
 	LabelsFrom, Separator string
 	// LabelTable is the job.Table.Path that was inferred, if Options.Recorded needs it to read the same set.
 	LabelTable string
+	// Corrected records the corrections that have changed the set, as job.Source.Corrected does.
+	Corrected string
 	// Duplicates counts the validation and test examples that are duplicates of training
 	// examples. It is zero for sets that are not read whole when they are opened.
 	Duplicates Duplicates

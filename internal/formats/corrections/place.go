@@ -1,0 +1,190 @@
+package corrections
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"convoy/internal/formats/archivename"
+	"convoy/internal/system/platform"
+)
+
+// None is the value of --corrections that reads no table.
+const None = "none"
+
+// levelsAbove is how many folders above a set's are searched, as for photos/images/test.
+const levelsAbove = 2
+
+// A Place is where a table is, or will be, on this machine.
+type Place struct {
+	Path  string
+	scope Scope
+}
+
+// Around returns the tables on this machine that have rows about the set in dir, the outermost first.
+// dir is a folder, an archive, or a file whose images lie beside it. named is the value of
+// --corrections: a table that it names is the only one.
+func Around(dir, named string) (tables []*Table, _ error) {
+	places, err := placesOf(dir, named)
+	if err != nil {
+		return nil, err
+	}
+	for i, p := range places {
+		t, err := p.open()
+		above := i < len(places)-1
+		switch {
+		case named == "" && errors.Is(err, fs.ErrNotExist), above && errors.Is(err, fs.ErrPermission):
+		case errors.Is(err, fs.ErrNotExist):
+			return nil, fmt.Errorf("--corrections: there is no %s: name a table with the columns file and label", platform.Quote(p.Path))
+		case err != nil:
+			return nil, err
+		case len(t.byFile) > 0:
+			tables = append(tables, t)
+		}
+	}
+	return tables, nil
+}
+
+// Of returns the place for further corrections of a set: its outermost table, or a new one in its
+// folder. The arguments are those of Around.
+func Of(dir, named string) (Place, error) {
+	if named == None {
+		return Place{}, errors.New("the run was trained with --corrections none: train without it")
+	}
+	if _, err := os.Stat(dir); err != nil {
+		return Place{}, fmt.Errorf("the data set is not at %s on this machine: put it back, or train again where it is", platform.Quote(dir))
+	}
+	places, err := placesOf(dir, named)
+	if err != nil {
+		return Place{}, err
+	}
+	last := len(places) - 1
+	for _, p := range places[:last] {
+		if t, err := p.open(); err == nil && len(t.byFile) > 0 {
+			return p, nil
+		}
+	}
+	return places[last], nil
+}
+
+// placesOf lists where a set's tables may be, the outermost first.
+func placesOf(dir, named string) (places []Place, _ error) {
+	root, err := filepath.Abs(dir)
+	if err != nil || named == None {
+		return nil, err
+	}
+	folder := root
+	info, missing := os.Stat(root)
+	if missing == nil && !info.IsDir() {
+		folder = filepath.Dir(root)
+		if _, packed := archivename.Stem(filepath.Base(root)); !packed {
+			root = folder
+		}
+	}
+	if named != "" {
+		table, err := filepath.Abs(named)
+		return []Place{placeAt(table, root, true)}, err
+	}
+	for level := 0; missing == nil && level <= levelsAbove; level++ {
+		places = append([]Place{placeAt(filepath.Join(folder, FileName), root, false)}, places...)
+		if folder == filepath.Dir(folder) {
+			break
+		}
+		folder = filepath.Dir(folder)
+	}
+	return places, nil
+}
+
+func placeAt(table, root string, named bool) Place {
+	p := Place{table, Scope{Root: root, Named: named}}
+	if set, err := filepath.Rel(filepath.Dir(table), root); err == nil && set != "." && filepath.IsLocal(set) {
+		p.scope.Set = filepath.ToSlash(set)
+	}
+	return p
+}
+
+func (p Place) open() (*Table, error) {
+	if info, err := os.Stat(p.Path); err == nil && !info.Mode().IsRegular() { // a pipe would wait
+		return nil, fmt.Errorf("%s is not a file: want a table of corrections", platform.Quote(p.Path))
+	}
+	f, err := os.Open(p.Path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // nothing was written
+	return Parse(f, p.Path, p.scope)
+}
+
+// Read returns the table, which is empty if its file does not exist yet.
+func (p Place) Read() (*Table, error) {
+	t, err := p.open()
+	if errors.Is(err, fs.ErrNotExist) {
+		return emptyTable(p.Path, p.scope), nil
+	}
+	return t, err
+}
+
+// Update reads the table, lets change edit it, and replaces the file. Processes take turns, so none
+// undoes another's change.
+func (p Place) Update(change func(*Table) error) error {
+	if target, err := filepath.EvalSymlinks(p.Path); err == nil {
+		p.Path = target
+	}
+	unlock, err := lock(filepath.Join(filepath.Dir(p.Path), "."+filepath.Base(p.Path)+".lock"))
+	if err != nil {
+		return p.unwritable(err)
+	}
+	defer unlock()
+	t, err := p.Read()
+	if err == nil {
+		err = change(t)
+	}
+	if err != nil {
+		return err
+	}
+	mode := fs.FileMode(0o644)
+	if info, err := os.Stat(p.Path); err == nil {
+		mode = info.Mode().Perm()
+	}
+	if err := cmp.Or(platform.Replace(p.Path, mode, t.write), platform.SyncFolder(filepath.Dir(p.Path))); err != nil {
+		return p.unwritable(err)
+	}
+	return nil
+}
+
+func (p Place) unwritable(err error) error {
+	if platform.Full(err) {
+		return fmt.Errorf("%s cannot be written: %w: free some space", platform.Quote(p.Path), err)
+	}
+	return fmt.Errorf("%s cannot be written: %w: close it in other programs, or train with --corrections FILE to keep the table elsewhere", platform.Quote(p.Path), err)
+}
+
+// lock waits for a lock file, and removes it afterwards. On a disk without locks the last writer wins.
+func lock(path string) (unlock func(), _ error) {
+	const patience, pause = 10 * time.Second, 5 * time.Millisecond
+	for start := time.Now(); time.Since(start) < patience; time.Sleep(pause) {
+		f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o666)
+		if err != nil {
+			return nil, err
+		}
+		if !errors.Is(platform.Lock(f), platform.ErrLocked) && isAt(f, path) {
+			return func() {
+				_ = os.Remove(path) // Windows keeps an open file, which does no harm
+				_ = f.Close()       // nothing was written
+			}, nil
+		}
+		_ = f.Close() // likewise
+	}
+	return nil, platform.ErrLocked
+}
+
+// isAt reports whether an open file still has its name: the last holder of a lock removes that.
+func isAt(f *os.File, path string) bool {
+	open, err := f.Stat()
+	named, missing := os.Stat(path)
+	return err == nil && missing == nil && os.SameFile(open, named)
+}

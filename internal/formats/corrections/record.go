@@ -1,0 +1,100 @@
+package corrections
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"convoy/internal/lists"
+)
+
+// MaxApplied is the number of corrections that a job file has room for.
+const MaxApplied = 10_000
+
+// A Record has the corrections that have changed a data set. A job file stores its text, so that the
+// job gets the same examples after the table has changed. It knows an image only by a hash of its path,
+// because everybody who watches a cluster may read job files.
+//
+// The text has a word for each distinct correction: the escaped labels with Separator between them,
+// or "-" for exclusion, then "=" and the hashes in base 64.
+type Record map[imageHash]Correction
+
+type imageHash [9]byte
+
+func hashOf(file string) imageHash {
+	sum := sha256.Sum256([]byte(Key(file)))
+	return imageHash(sum[:])
+}
+
+const excluded = "-"
+
+// Of returns the correction of an image, whose path is below the set's folder.
+func (r Record) Of(file string) (Correction, bool) {
+	c, found := r[hashOf(file)]
+	return c, found
+}
+
+// Put sets the correction of an image.
+func (r Record) Put(file string, c Correction) { r[hashOf(file)] = c }
+
+// String returns the text that ParseRecord reads. Equal records have equal texts.
+func (r Record) String() string {
+	hashes := map[string][]string{}
+	for h, c := range r {
+		what := strings.Join(lists.Map(c.Labels, url.QueryEscape), Separator)
+		if c.Exclude {
+			what = excluded
+		} else if what == excluded {
+			what = "%2D"
+		}
+		hashes[what] = append(hashes[what], base64.RawURLEncoding.EncodeToString(h[:]))
+	}
+	return strings.Join(lists.Map(slices.Sorted(maps.Keys(hashes)), func(what string) string {
+		slices.Sort(hashes[what])
+		return what + "=" + strings.Join(hashes[what], "")
+	}), " ")
+}
+
+var errDamaged = errors.New("it is not what a run has written: restore it, or remove it and name the table with --corrections")
+
+// ParseRecord reads the result of Record.String. None is an empty record too.
+func ParseRecord(text string) (Record, error) {
+	r := Record{}
+	if text == None {
+		return r, nil
+	}
+	for word := range strings.FieldsSeq(text) {
+		what, encoded, _ := strings.Cut(word, "=")
+		hashes, err := base64.RawURLEncoding.DecodeString(encoded)
+		if err != nil || len(hashes) == 0 || len(hashes)%len(imageHash{}) != 0 {
+			return nil, errDamaged
+		}
+		c := Correction{Exclude: what == excluded}
+		for label := range strings.SplitSeq(what, Separator) {
+			if label, err = url.QueryUnescape(label); err != nil {
+				return nil, errDamaged
+			} else if label != "" && !c.Exclude {
+				c.Labels = append(c.Labels, label)
+			}
+		}
+		for h := range slices.Chunk(hashes, len(imageHash{})) {
+			r[imageHash(h)] = c
+		}
+	}
+	return r, nil
+}
+
+// Count returns how many images the text of a record relabels, and how many it leaves out.
+func Count(recorded string) (relabelled, excluded int) {
+	r, _ := ParseRecord(recorded) // a job file's check has read it
+	for _, c := range r {
+		if c.Exclude {
+			excluded++
+		}
+	}
+	return len(r) - excluded, excluded
+}
