@@ -92,7 +92,11 @@ func openImported(ctx context.Context, name, dir string, memory int64, o Options
 	if err != nil {
 		return nil, fmt.Errorf("data set %q: %w", name, err)
 	}
-	return f.Open(ctx, name, memory, o.Progress)
+	set, err := f.Open(ctx, name, memory, o.Progress)
+	if err != nil {
+		return nil, err
+	}
+	return core.Corrected(ctx, set, dir, o)
 }
 
 // Verify reads every shard of the imported set in dir. It calls damaged for

@@ -54,7 +54,9 @@ func Open(name, dir string) (*Set, error) {
 
 // OpenWith opens the data set called name. It is the built-in set, or dir holds
 // its files: an imported set or one of Formats. The options say how to read
-// files. They do not affect built-in or imported sets.
+// files. They do not affect built-in sets, and of an imported set only its
+// corrections. A table of corrections in dir amends the labels: see
+// job.Layout.Corrections.
 //
 // dir may be s3://bucket/prefix. The AWS_* variables and profiles then give server and
 // credentials, and ctx must last as long as examples are read from there.

@@ -98,7 +98,7 @@ func (r *run) crossValidate(ctx context.Context, c localCluster, s *api.JobStatu
 	recipe, _ := runs.CrossValidated(s)
 	content, err := json.Marshal(h)
 	if err == nil {
-		err = errors.Join(platform.WriteFile(filepath.Join(r.Dir, rundir.HeldOut), content, 0o644), runs.WriteSuspects(c.life, c.Client, recipe.Data, h, r.Dir))
+		err = errors.Join(platform.WriteFile(filepath.Join(r.Dir, rundir.HeldOut), content, 0o644), runs.WriteSuspects(c.life, c.Client, s, h, r.Dir))
 	}
 	if err != nil {
 		return err

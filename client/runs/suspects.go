@@ -4,6 +4,7 @@ import (
 	"context"
 	"image"
 
+	"convoy/api"
 	"convoy/data/core"
 	"convoy/inspect"
 	"convoy/inspect/crossval"
@@ -14,8 +15,9 @@ import (
 
 // WriteSuspects writes the table and the picture of a job's suspect labels into dir. If the examples
 // have files, it also writes the table of all labels.
-func WriteSuspects(ctx context.Context, from Reader, d job.Data, h *folds.HeldOut, dir string) error {
-	set, err := SetOf(ctx, from, d)
+func WriteSuspects(ctx context.Context, from Reader, s *api.JobStatus, h *folds.HeldOut, dir string) error {
+	r, _ := CrossValidated(s)
+	set, err := SetOf(ctx, from, r.Data)
 	if err != nil {
 		return err
 	}
@@ -24,11 +26,11 @@ func WriteSuspects(ctx context.Context, from Reader, d job.Data, h *folds.HeldOu
 		return err
 	}
 	p := h.Predictions()
-	suspects := p.Suspects()
-	if err := p.WriteSuspects(dir, suspects, TrainingImages(set)); err != nil || all == nil {
+	if err := p.WriteSuspects(dir, p.Suspects(), TrainingImages(set)); err != nil || all == nil {
 		return err
 	}
-	return crossval.WriteLabels(dir, all, suspects)
+	f, _ := job.Parse([]byte(s.JobFile), s.Job) // without it, the usual separator serves
+	return crossval.WriteLabels(dir, all, f.Data.Table.Separator)
 }
 
 // TrainingImages gives the images of a set's held-out predictions.

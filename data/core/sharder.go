@@ -157,6 +157,7 @@ func (s sharder) explain(set *Set) {
 	set.Notes, set.testFolder, set.names, set.Regrouped = slices.Clip(s.files.Notes), s.files.TestFolder, s.names(), s.regrouped
 	set.LabelsFrom, set.Separator, set.LabelTable, set.Warnings = s.files.LabelsFrom, s.files.Separator, s.files.LabelTable, s.files.Warnings
 	set.groupings, set.grouped, set.roles = s.groupings, true, s.roles
+	set.Corrected = s.files.Corrected
 	set.noteDuplicates(s.census)
 	set.noteGroups()
 	set.countTrained()

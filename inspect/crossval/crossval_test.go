@@ -180,11 +180,13 @@ func TestNothingIsWrittenWithoutTheImages(t *testing.T) {
 func TestWriteLabels(t *testing.T) {
 	dir := t.TempDir()
 	all := []Labelled{{"a.png", "train", []string{"cat"}}, {"b.png", "train", []string{"cat", "dog"}}, {"c.png", "train", nil}, {"d.png", "test", []string{"dog"}}}
-	if err := WriteLabels(dir, all, []Suspect{{File: "c.png"}, {File: "b.png"}}); err != nil {
-		t.Fatal(err)
-	}
-	const want = "file,label,split\nc.png,,train\nb.png,cat|dog,train\na.png,cat,train\nd.png,dog,test\n"
-	if got, err := os.ReadFile(filepath.Join(dir, LabelTable)); err != nil || string(got) != want {
-		t.Errorf("%q, %v; want %q", got, err, want)
+	for separator, cells := range map[string]string{"": "cat|dog", "space": "cat dog", ",": `"cat,dog"`, "none": "cat,train\nb.png,dog"} {
+		if err := WriteLabels(dir, all, separator); err != nil {
+			t.Fatal(err)
+		}
+		want := "file,label,split\na.png,cat,train\nb.png," + cells + ",train\nc.png,,train\nd.png,dog,test\n"
+		if got, err := os.ReadFile(filepath.Join(dir, LabelTable)); err != nil || string(got) != want {
+			t.Errorf("separator %q: %q, %v; want %q", separator, got, err, want)
+		}
 	}
 }

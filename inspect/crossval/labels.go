@@ -1,10 +1,13 @@
 package crossval
 
 import (
+	"cmp"
 	"path/filepath"
-	"slices"
+	"strings"
 
+	"convoy/internal/formats/corrections"
 	"convoy/internal/formats/csvout"
+	"convoy/job/reading"
 )
 
 // LabelTable is the file that WriteLabels writes.
@@ -16,19 +19,20 @@ type Labelled struct {
 	Label       []string
 }
 
-// WriteLabels writes LabelTable into dir: all given labels of a set, with the suspects first. A user
-// corrects a copy of it and trains with --labels, which needs a row for every image. It has no
-// suggestions, because the reader would warn of a second column of labels.
-func WriteLabels(dir string, all []Labelled, suspects []Suspect) error {
-	rank := make(map[string]int, len(suspects)) // negative, so that other files come last
-	for i, s := range suspects {
-		rank[s.File] = i - len(suspects)
-	}
-	all = slices.Clone(all)
-	slices.SortStableFunc(all, func(a, b Labelled) int { return rank[a.File] - rank[b.File] })
+// WriteLabels writes LabelTable into dir: all given labels of a set. With --labels it gives the same set
+// again, so it keeps their order, and the job's value of --label-separator. It has no suggestions, because
+// the reader would warn of a second column of labels.
+func WriteLabels(dir string, all []Labelled, separator string) error {
+	between := reading.Between(cmp.Or(separator, corrections.Separator))
 	rows := [][]string{{"file", "label", "split"}}
 	for _, l := range all {
-		rows = append(rows, []string{csvout.Path(l.File), cell(l.Label), l.Split})
+		cells := []string{strings.Join(l.Label, between)}
+		if between == "" && len(l.Label) > 1 { // a row for each label
+			cells = l.Label
+		}
+		for _, cell := range cells {
+			rows = append(rows, []string{csvout.Path(l.File), csvout.Text(cell), l.Split})
+		}
 	}
 	return writeTable(filepath.Join(dir, LabelTable), rows)
 }

@@ -99,11 +99,22 @@ func (r Reading) Check() error {
 
 // Unused returns a note if r has flags that cannot change a built-in or imported set.
 func (r Reading) Unused() []string {
-	r.GroupColumn, r.GroupPattern = "", ""
+	r.GroupColumn, r.GroupPattern, r.Corrections = "", "", ""
 	if r == (Reading{}) {
 		return nil
 	}
 	return []string{fmt.Sprintf("`%s` has no effect on a built-in or imported data set: name the original files instead", r)}
+}
+
+// Between returns the text between the labels of a cell for a value of --label-separator, "" if there is none.
+func Between(separator string) string {
+	switch separator {
+	case job.SeparatorNone:
+		return ""
+	case job.SeparatorSpace:
+		return " "
+	}
+	return separator
 }
 
 // Pattern compiles the value of --label-pattern or --group-pattern. The result returns what the first

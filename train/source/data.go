@@ -113,6 +113,9 @@ func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options)
 	options.Scratch, options.PhotoCache, options.Progress, options.Values = o.scratch(), o.PhotoCache, o.progress(), o.values
 	defer o.endProgress()
 	f.Data.Name = builtinName(f.Data)
+	if options.Corrected == "" { // they may be those of another set
+		f.Data.Corrected = ""
+	}
 	found := o.held
 	if found == nil {
 		var err error
@@ -146,7 +149,7 @@ func optionsOf(f job.File) data.Options {
 	o := data.Options{
 		TestSplit: f.Data.TestSplit, Val: f.Data.Validation, Background: imagefile.Background(f.Data.Background), Transparent: true,
 		FitHeight: f.Input.Height, FitWidth: f.Input.Width, KeepAspect: f.Input.Fit != "", CropPct: f.Input.CropPct, HugeBytes: hugeBytes,
-		Table: f.Data.Table, Layout: f.Data.Layout, Recorded: f.Recorded(), Side: f.Data.Side, Folds: f.Data.Folds,
+		Table: f.Data.Table, Layout: f.Data.Layout, Recorded: f.Recorded(), Side: f.Data.Side, Folds: f.Data.Folds, Corrected: recordedCorrections(f),
 		IgnoreDuplicates: f.Data.Copies == job.CopiesIgnore || f.Data.Copies == "" && f.Recorded(),
 	}
 	if f.ReadsOriginals() {
@@ -204,7 +207,7 @@ func DataKeyOf(f job.File) DataKey {
 func adoptData(f *job.File, opened job.File) {
 	f.Data.Name, f.Data.Dir, f.Data.Validation = opened.Data.Name, opened.Data.Dir, opened.Data.Validation
 	f.Data.Table, f.Data.Layout, f.Data.Copies = opened.Data.Table, opened.Data.Layout, cmp.Or(f.Data.Copies, opened.Data.Copies)
-	f.Data.UnlabelledDir = opened.Data.UnlabelledDir
+	f.Data.UnlabelledDir, f.Data.Corrected = opened.Data.UnlabelledDir, opened.Data.Corrected
 	f.Input.Fit = cmp.Or(f.Input.Fit, opened.Input.Fit)
 	f.Input.Photos = cmp.Or(f.Input.Photos, opened.Input.Photos)
 }
@@ -240,7 +243,7 @@ func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*d
 		}
 		f.Data.Name = found.Name
 	}
-	f.Data.Table.Path = locateTable(f)
+	f.Data.Table.Path, f.Data.Layout.Corrections = locateTable(f), o.locateCorrections(f)
 	options.Table, options.Layout = f.Data.Table, f.Data.Layout
 	set, err := data.Stream(ctx, f.Data.Name, dir, options)
 	if ctx.Err() != nil {
@@ -250,7 +253,7 @@ func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*d
 		return nil, failure.Usage(f.Errorf("data.dir", "%w", err))
 	}
 	recordSeparator(f, set)
-	f.Data.Table.Path = cmp.Or(f.Data.Table.Path, set.LabelTable)
+	f.Data.Table.Path, f.Data.Corrected = cmp.Or(f.Data.Table.Path, set.LabelTable), set.Corrected
 	if m := set.Manifest; m.HasPhotos() && f.Input.Fit == "" && !data.IsImported(dir) {
 		err = f.Choose(job.OriginData, "input.fit="+job.FitSquash)
 		note := "the images are far larger than %d×%d, so they are stored reduced, and then squashed: %s"

@@ -49,20 +49,35 @@ func (o Opener) Like(ctx context.Context, run runs.Run) Opener {
 	return o
 }
 
-// likeWeights is Like for the run whose weights f starts from, which have been read.
-func (o Opener) likeWeights(ctx context.Context, f job.File, g *initialWeights) Opener {
-	if g == nil || g.model != nil || f.Recorded() {
+// likeEarlier is Like for the run whose weights f starts from, which have been read. If the job's teacher
+// was trained on the job's folder and the weights were not, it is Like for the teacher.
+func (o Opener) likeEarlier(ctx context.Context, f job.File, g *initialWeights) Opener {
+	if f.Recorded() {
 		return o
 	}
+	like, dir := o, folderOf(f)
+	if g != nil && g.model == nil {
+		like = o.likeNamed(ctx, f.Weights.From, g.path != "")
+	}
+	if from := f.Teacher.From; from != "" && dir != "" && like.earlier.data.Dir != dir {
+		if teacher := o.likeNamed(ctx, from, rundir.Exists(from)); teacher.earlier.data.Dir == dir {
+			return teacher
+		}
+	}
+	return like
+}
+
+// likeNamed is Like for a path on this machine, or else a cluster's job.
+func (o Opener) likeNamed(ctx context.Context, name string, local bool) Opener {
 	find := func(cl *client.Client) error {
 		finder := runs.Finder{Note: func(string) {}, Dial: func() (*client.Client, error) { return cl, nil }}
-		if run, err := finder.Run(ctx, f.Weights.From); err == nil {
+		if run, err := finder.Run(ctx, name); err == nil {
 			o = o.Like(ctx, run)
 		}
 		return finder.Close()
 	}
-	// Weights need not come from a run, so errors only mean that there is nothing to remember.
-	if g.path != "" {
+	// A network need not come from a run, so errors only mean that there is nothing to remember.
+	if local {
 		_ = find(nil)
 	} else if o.Cluster != nil {
 		_ = o.Cluster(find)
@@ -122,6 +137,7 @@ func (m earlierReading) fits(set data.Manifest) bool {
 // parts lists what may be added to the given reading for the files in dir, the largest part first.
 func (m earlierReading) parts(dir string, given reading.Reading) (parts []reading.Reading) {
 	r := reading.Of(m.data).Without(given)
+	r.Corrections = "" // they are not a guess that may fail: see locateCorrections
 	if dir != m.data.Dir {
 		// A table elsewhere has the labels of other images, even if these have the same names.
 		for _, path := range []*string{&r.Path, &r.TrainFrom, &r.ValFrom, &r.TestFrom} {

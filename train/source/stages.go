@@ -120,7 +120,7 @@ func (p *preparation) openData(ctx context.Context) error {
 	}
 	first, known := p.data[key]
 	if p.newData = !known; p.newData {
-		o := p.likeWeights(ctx, *f, g)
+		o := p.likeEarlier(ctx, *f, g)
 		o.origin, o.values = key.origin, o.values.Or(g.values().Or(p.teacher.values()))
 		set, l, err := o.untrainedData(ctx, f)
 		if err != nil {

@@ -39,6 +39,7 @@ type Options struct {
 	Table                      job.Table
 	Layout                     job.Layout
 	Recorded                   bool
+	Corrected                  string
 	// A folder's images become photos whose shorter side has at most Side pixels: images of
 	// different sizes with KeepAspect, and n images of one shape if Reduces says so.
 	Side       int

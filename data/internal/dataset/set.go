@@ -97,8 +97,8 @@ type Set struct {
 	Warnings []reading.Warning
 	// LabelsFrom says where the labels came from, such as "the column dx of metadata.csv".
 	LabelsFrom string
-	// Separator and LabelTable are as in data.Set.
-	Separator, LabelTable string
+	// Separator, LabelTable and Corrected are as in data.Set.
+	Separator, LabelTable, Corrected string
 	// Attributes are the columns of the tables that name neither files, labels nor splits.
 	Attributes []Attribute
 	// Losses lists the files that are read only in part. With Options.Summary, no note tells of them.

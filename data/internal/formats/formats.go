@@ -69,6 +69,7 @@ func readAsGiven(ctx context.Context, files *tree.Tree, name, dir string, o data
 	if err := files.Exclude(dir, o.Layout.Exclude); err != nil {
 		return dataset.Set{}, errors.Join(dataset.Escape(err), files.Close())
 	}
+	files.HideCorrections(o.Layout.Corrections)
 	at, f, err := detect(ctx, files, dir, o.Format)
 	if err == nil {
 		err = suit(o, f, at, dir)
@@ -86,7 +87,7 @@ func readAsGiven(ctx context.Context, files *tree.Tree, name, dir string, o data
 	if f.Images {
 		s.Notes = append(s.Notes, unopened(at)...)
 	} else {
-		s.LabelsFrom = f.Labels
+		s.LabelsFrom, s.Warnings = f.Labels, append(s.Warnings, uncorrected(files, f, o)...)
 	}
 	for _, texts := range [][]string{s.Notes, s.Skipped} {
 		for i := range texts {
@@ -95,6 +96,15 @@ func readAsGiven(ctx context.Context, files *tree.Tree, name, dir string, o data
 	}
 	s.Close = closeAll
 	return s, nil
+}
+
+// uncorrected warns of a table of corrections in a set whose images have no names.
+func uncorrected(files *tree.Tree, f reader.Format, o dataset.Options) []reading.Warning {
+	tables := files.CorrectionTables()
+	if len(tables) == 0 || o.Layout.Corrections == job.TableNone {
+		return nil
+	}
+	return []reading.Warning{{Finding: fmt.Sprintf("the corrections in %s are not applied, because the images of the format %s are not files: change the labels themselves", tables[0], f.Name)}}
 }
 
 // A tree shows names and tables in UTF-8 if --encoding says what they are in. So the readers see the
@@ -131,6 +141,9 @@ func readDecoded(ctx context.Context, name, dir string, o dataset.Options) (data
 func suit(o dataset.Options, f reader.Format, at tree.Location, dir string) error {
 	forImages, byPaths := o.Given(), o.Table.Path == job.TableNone || o.Layout.LabelPattern != ""
 	forImages.Exclude, forImages.Table = "", job.Table{}
+	if forImages.Corrections == job.TableNone {
+		forImages.Corrections = ""
+	}
 	var why string
 	switch {
 	case (o.Height != 0 || o.SkipBroken || o.RGB) && !f.Images:

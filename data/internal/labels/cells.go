@@ -40,6 +40,8 @@ func (r *reader) divide() ([][]string, error) {
 		} else if note != "" {
 			r.note("%s", note)
 		}
+	} else if other := s.suspectOther(plain); other != nil {
+		r.Ambiguities = append(r.Ambiguities, other)
 	}
 	if s != job.SeparatorNone || !written && len(plain) > 0 {
 		r.Separator = string(s)

@@ -66,6 +66,8 @@ type Set struct {
 	Examples []Row     // the first row of each image that has labels
 	Missing  []Row     // rows with labels and without an image
 	Notes    []string
+	// Ambiguities say what else the cells may mean, although a flag has decided.
+	Ambiguities []*reading.Ambiguity
 	// Separator is the value of --label-separator that was given or inferred, or "".
 	Separator string
 }

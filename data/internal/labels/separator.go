@@ -58,6 +58,20 @@ func findSeparator(cells []string) (s separator, note string, err error) {
 	return job.SeparatorNone, note, nil
 }
 
+// suspectOther returns an ambiguity if the user's separator divides no cell, and another one clearly does.
+// The combinations of labels then become classes.
+func (s separator) suspectOther(cells []string) *reading.Ambiguity {
+	if s == job.SeparatorNone || s.weigh(cells).joined > 0 {
+		return nil
+	}
+	other, _, err := findSeparator(cells)
+	if err != nil || other == job.SeparatorNone {
+		return nil
+	}
+	return Ambiguity(fmt.Sprintf("%s divides no cell, so %.60q is read as one class", s.flag(), other.weigh(cells).example),
+		Choice("it lists several labels", job.Table{Separator: string(other)}, false))
+}
+
 // oneOrSeveral returns the ambiguity of a cell that s would divide.
 func oneOrSeveral(cell string, s separator, assumed bool) *reading.Ambiguity {
 	return Ambiguity(fmt.Sprintf("%.60q may be one class or several labels", cell),

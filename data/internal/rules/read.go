@@ -42,6 +42,11 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 		return dataset.Set{}, err
 	}
 	s.Notes = slices.Concat(s.Notes, s.noteUnused(), s.noteAlike())
+	corrected, err := s.correct(at, o.Options)
+	if err != nil {
+		return dataset.Set{}, err
+	}
+	warnings = append(warnings, corrected.Warnings...)
 	asked := at.Tree.Excluded.Complete && len(s.subjects) > 0
 	s.evidence, s.tables, s.spools, s.paired, s.subjects = nil, nil, nil, nil, nil // decoding need not hold them
 	set, err := decode.Read(ctx, &s.List, s.forDecoding(o))
@@ -50,7 +55,7 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 	}
 	set.Attributes, set.Warnings, set.Skipped = attributes, warnings, append(s.missing, set.Skipped...)
 	set.Damaged = set.Damaged || len(s.missing) > 0
-	set.LabelsFrom, set.Separator, set.LabelTable = s.labelsFrom, s.separator, s.recorded
+	set.LabelsFrom, set.Separator, set.LabelTable, set.Corrected = s.labelsFrom, s.separator, s.recorded, corrected.Corrected
 	return set, err
 }
 

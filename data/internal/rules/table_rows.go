@@ -39,7 +39,7 @@ func (l *labelled) listing(ctx context.Context) (s *listing, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s = &listing{List: decode.List{From: l.at, Root: l.at.Path, Classes: found.Classes, LabelSets: found.Sets}, tables: l.tables, separator: found.Separator}
+	s = &listing{List: decode.List{From: l.at, Root: l.at.Path, Classes: found.Classes, LabelSets: found.Sets}, tables: l.tables, separator: found.Separator, ambiguities: found.Ambiguities}
 	if s.missing, err = l.missing(found); err == nil && !l.o.Whole && !l.o.Recorded {
 		err = found.CheckRepeats()
 	}

@@ -95,7 +95,7 @@ func HoldOut(set *dataset.Set, folds []byte, fold int) {
 			kept = append(kept, i)
 		}
 	}
-	set.Train, set.Test = selected(set.Train, kept), selected(set.Train, taken)
+	set.Train, set.Test = Selected(set.Train, kept), Selected(set.Train, taken)
 }
 
 // Beyond returns the examples after the first n.
@@ -104,5 +104,5 @@ func Beyond(e dataset.Examples, n int) dataset.Examples {
 	for i := n; i < e.Len(); i++ {
 		rest = append(rest, i)
 	}
-	return selected(e, rest)
+	return Selected(e, rest)
 }

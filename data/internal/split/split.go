@@ -101,7 +101,7 @@ func (d *Divider) take(ctx context.Context, a Aside, s strata, aside []bool, spl
 			kept = append(kept, i)
 		}
 	}
-	e = selected(d.Files.Train, taken)
+	e = Selected(d.Files.Train, taken)
 	if d.Roles != nil {
 		d.Roles[split] = pick(d.Roles[dataset.Train], taken)
 	}
@@ -214,7 +214,7 @@ func (d *Divider) Recall(split string) {
 
 // keep leaves the training examples at indices, in that order.
 func (d *Divider) keep(indices []int) {
-	d.Files.Train, d.Hashes = selected(d.Files.Train, indices), pick(d.Hashes, indices)
+	d.Files.Train, d.Hashes = Selected(d.Files.Train, indices), pick(d.Hashes, indices)
 	if d.Roles != nil {
 		d.Roles[dataset.Train] = pick(d.Roles[dataset.Train], indices)
 	}
@@ -285,8 +285,8 @@ func (a Aside) byClass(s strata, draw uint64) []bool {
 	return aside
 }
 
-// selected returns the examples at indices, in that order.
-func selected(e dataset.Examples, indices []int) dataset.Examples {
+// Selected returns the examples at indices, in that order.
+func Selected(e dataset.Examples, indices []int) dataset.Examples {
 	return dataset.Examples{
 		Labels: pick(e.Labels, indices), Sizes: pick(e.Sizes, indices), Files: pick(e.Files, indices),
 		Image:  func(i int, pixels []byte) error { return e.Image(indices[i], pixels) },

@@ -36,6 +36,8 @@ type Tree struct {
 
 	Made     Made // tables that were joined from other files
 	Excluded exclusion
+
+	corrections correctionTables
 }
 
 // New returns a tree that unpacks into b what it must. Without b it only lists archives.
@@ -88,6 +90,7 @@ func (t *Tree) ReadDir(path string) (entries []fs.DirEntry, err error) {
 	} else {
 		entries, err = t.readDisk(path)
 	}
+	entries = t.corrections.without(path, entries)
 	if len(t.Mounts) == 0 {
 		return entries, err
 	}

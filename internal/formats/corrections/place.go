@@ -39,7 +39,7 @@ func Around(dir, named string) (tables []*Table, _ error) {
 		switch {
 		case named == "" && errors.Is(err, fs.ErrNotExist), above && errors.Is(err, fs.ErrPermission):
 		case errors.Is(err, fs.ErrNotExist):
-			return nil, fmt.Errorf("--corrections: there is no %s: name a table with the columns file and label", platform.Quote(p.Path))
+			return nil, fmt.Errorf("--corrections: there is no %s: name a table with the columns file and label, or add --corrections none", platform.Quote(p.Path))
 		case err != nil:
 			return nil, err
 		case len(t.byFile) > 0:
@@ -107,9 +107,14 @@ func placeAt(table, root string, named bool) Place {
 	return p
 }
 
+// NotAFile is the error for a folder or a pipe in the place of a table.
+func NotAFile(path string) error {
+	return fmt.Errorf("%s is not a file: want a table of corrections", platform.Quote(path))
+}
+
 func (p Place) open() (*Table, error) {
 	if info, err := os.Stat(p.Path); err == nil && !info.Mode().IsRegular() { // a pipe would wait
-		return nil, fmt.Errorf("%s is not a file: want a table of corrections", platform.Quote(p.Path))
+		return nil, NotAFile(p.Path)
 	}
 	f, err := os.Open(p.Path)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"convoy/internal/lists"
+	"convoy/internal/text"
 )
 
 // MaxApplied is the number of corrections that a job file has room for.
@@ -62,12 +63,12 @@ func (r Record) String() string {
 var errDamaged = errors.New("it is not what a run has written: restore it, or remove it and name the table with --corrections")
 
 // ParseRecord reads the result of Record.String. None is an empty record too.
-func ParseRecord(text string) (Record, error) {
+func ParseRecord(recorded string) (Record, error) {
 	r := Record{}
-	if text == None {
+	if recorded == None {
 		return r, nil
 	}
-	for word := range strings.FieldsSeq(text) {
+	for word := range strings.FieldsSeq(recorded) {
 		what, encoded, _ := strings.Cut(word, "=")
 		hashes, err := base64.RawURLEncoding.DecodeString(encoded)
 		if err != nil || len(hashes) == 0 || len(hashes)%len(imageHash{}) != 0 {
@@ -97,4 +98,12 @@ func Count(recorded string) (relabelled, excluded int) {
 		}
 	}
 	return len(r) - excluded, excluded
+}
+
+// Summary says in words what Count returns. It is "" for an empty record.
+func Summary(recorded string) string {
+	relabelled, excluded := Count(recorded)
+	changed := text.If(relabelled > 0, text.NumberOf(relabelled, "image")+" relabelled")
+	left := text.If(excluded > 0, text.NumberOf(excluded, "image")+" left out")
+	return changed + text.If(changed != "" && left != "", ", ") + left
 }

@@ -109,8 +109,7 @@ func (suspects suspectFiles) write(c *cobra.Command, from runs.Reader, s *api.Jo
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
-	r, _ := runs.CrossValidated(s)
-	if err := runs.WriteSuspects(c.Context(), from, r.Data, h, scratch); err != nil {
+	if err := runs.WriteSuspects(c.Context(), from, s, h, scratch); err != nil {
 		return err
 	}
 	for _, f := range suspects {

@@ -1,0 +1,158 @@
+// Package amend applies corrections to the labels of a set, wherever those came from. Package
+// corrections reads the tables.
+package amend
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"convoy/internal/formats/corrections"
+	"convoy/internal/lists"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
+	"convoy/job"
+	"convoy/job/reading"
+)
+
+// Options say which corrections to apply.
+type Options struct {
+	// Tables returns the set's tables. Of several rows about one image, the first counts.
+	Tables func() ([]*corrections.Table, error)
+	// Recorded, unless it is "", has the corrections of a run, which take the place of the tables.
+	Recorded  string
+	Separator string // of the set's own table, as in job.Table
+	Whole     bool   // the set is only evaluated, so a correction may name a class that it lacks
+	// Exists reports whether a file is in the set's folder, although it is not an example.
+	Exists func(file string) bool
+}
+
+// Result is a set after its corrections.
+type Result struct {
+	Labels
+	Corrected string // the text of a corrections.Record; "" if nothing has changed
+	Notes     []string
+	Warnings  []reading.Warning
+}
+
+// Apply corrects l, without changing it.
+func Apply(l Labels, o Options) (Result, error) {
+	tables, err := o.Tables()
+	var current Result
+	if err == nil {
+		current, err = byTables(l, tables, o)
+	}
+	if o.Recorded == "" {
+		return current, err
+	}
+	recorded, failed := byRecord(l, o)
+	if err == nil && len(tables) > 0 && current.Corrected != recorded.Corrected {
+		recorded.Warnings = []reading.Warning{{
+			Finding: fmt.Sprintf("the corrections in %s have changed since this job was recorded, and the job keeps the labels that it had", tables[0].Path),
+			Choices: []reading.Choice{{Meaning: "the changes should count", Add: reading.Reading{Layout: job.Layout{Corrections: tables[0].Path}}}},
+		}}
+	}
+	return recorded, failed
+}
+
+func byRecord(l Labels, o Options) (Result, error) {
+	record, err := corrections.ParseRecord(o.Recorded)
+	if err != nil || len(record) == 0 {
+		return Result{Labels: l}, err
+	}
+	e := newEdit(l, o)
+	for i, file := range l.Files {
+		if c, found := record.Of(file); found {
+			if err := e.correct(i, c); err != nil {
+				return Result{}, fmt.Errorf("the recorded correction of %s no longer fits the files: restore them, or name the folder with --data to use its table", file)
+			}
+		}
+	}
+	return e.finish(l, "the job file"), nil
+}
+
+func byTables(l Labels, tables []*corrections.Table, o Options) (Result, error) {
+	if len(tables) == 0 {
+		return Result{Labels: l}, nil
+	}
+	files := map[string][]int{} // a table of labels may name a file twice
+	for i, file := range l.Files {
+		key := corrections.Key(file)
+		files[key] = append(files[key], i)
+	}
+	e, decided := newEdit(l, o), map[string]bool{}
+	var warnings []reading.Warning
+	for _, t := range tables {
+		var strays []corrections.Row
+		for _, row := range t.Rows() {
+			if decided[row.File] {
+				continue
+			}
+			if decided[row.File] = true; files[row.File] == nil {
+				strays = append(strays, row)
+			}
+			for _, i := range files[row.File] {
+				if err := e.correct(i, row.Correction); err != nil {
+					return Result{}, fmt.Errorf("row %d of %s %w", row.Line, t.Path, err)
+				}
+			}
+		}
+		warnings = append(warnings, e.warnOfStrays(l, t.Path, strays)...)
+	}
+	from := strings.Join(lists.Map(tables, func(t *corrections.Table) string { return t.Path }), " and ")
+	if len(e.record) > corrections.MaxApplied {
+		return Result{}, fmt.Errorf("%s changes %d images, and a job can record %d corrections: change the labels themselves, or name a table of all labels with --labels", from, len(e.record), corrections.MaxApplied)
+	}
+	if e.added != nil {
+		warnings = append(warnings, reading.Warning{Finding: fmt.Sprintf("only the corrections in %s have the class %s: check its spelling", from, lists.First(e.added, 5))})
+	}
+	r := e.finish(l, from)
+	r.Warnings = warnings
+	return r, nil
+}
+
+// warnOfStrays tells of rows whose corrections are lost, because their files are not there. A row is
+// fulfilled if its image was moved to the class that it names, or deleted as it says.
+func (e *edit) warnOfStrays(l Labels, table string, rows []corrections.Row) []reading.Warning {
+	rows = slices.DeleteFunc(rows, func(r corrections.Row) bool { return e.Exists != nil && e.Exists(r.File) })
+	if len(rows) == 0 {
+		return nil
+	}
+	namesakes := map[string][]int{}
+	for i, file := range l.Files {
+		name := path.Base(corrections.Key(file))
+		namesakes[name] = append(namesakes[name], i)
+	}
+	rows = slices.DeleteFunc(rows, func(r corrections.Row) bool {
+		others := namesakes[path.Base(r.File)]
+		label := corrections.Class(strings.Join(r.Labels, corrections.Separator))
+		class, known := e.index[label]
+		moved := known && slices.ContainsFunc(others, func(i int) bool { return slices.Equal(l.classesOf(l.Of[i]), []int32{class}) })
+		return r.Exclude && others == nil || !r.Exclude && moved
+	})
+	if len(rows) == 0 {
+		return nil
+	}
+	hint := ""
+	if others := namesakes[path.Base(rows[0].File)]; len(others) == 1 {
+		hint = fmt.Sprintf(" (did you mean %s?)", l.Files[others[0]])
+	}
+	return []reading.Warning{{Finding: fmt.Sprintf("%s has %s for files that the set does not have, such as row %d for %s%s: correct the paths, or delete those rows",
+		table, text.NumberOf(len(rows), "row"), rows[0].Line, rows[0].File, hint)}}
+}
+
+// finish returns the result, and says what the corrections in a place have done.
+func (e *edit) finish(before Labels, place string) Result {
+	if len(e.record) == 0 {
+		return Result{Labels: before, Notes: []string{printable.Text("the corrections in " + place + " change nothing")}}
+	}
+	after, emptied := e.result(before)
+	r := Result{Labels: after, Corrected: e.record.String()}
+	note := fmt.Sprintf("the corrections in %s apply: %s", place, corrections.Summary(r.Corrected))
+	if emptied != nil {
+		note += "; no image is left of " + lists.First(emptied, 5)
+	}
+	r.Notes = []string{printable.Text(note)}
+	return r
+}

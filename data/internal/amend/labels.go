@@ -1,0 +1,166 @@
+package amend
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"convoy/internal/formats/corrections"
+	"convoy/internal/lists"
+	"convoy/internal/text/suggest"
+	"convoy/job/reading"
+)
+
+// Labels says which classes the images of a set have.
+type Labels struct {
+	Classes []string
+	Sets    [][]int32 // as dataset.Set.LabelSets
+	Files   []string
+	Of      []int // for each file, an index into Sets if there are any, else into Classes; or Excluded
+}
+
+// Excluded is the label of an image that a correction leaves out.
+const Excluded = -1
+
+func (l Labels) classesOf(label int) []int32 {
+	if l.Sets != nil {
+		return l.Sets[label]
+	}
+	return []int32{int32(label)}
+}
+
+// An edit collects changes of labels.
+type edit struct {
+	Labels
+	Options
+	index   map[string]int32 // of each class, by corrections.Class
+	changed map[int][]int32  // the new classes of files
+	record  corrections.Record
+	added   []string // classes that only corrections have
+}
+
+func newEdit(l Labels, o Options) *edit {
+	l.Classes, l.Of = slices.Clip(l.Classes), slices.Clone(l.Of)
+	e := &edit{Labels: l, Options: o, index: map[string]int32{}, changed: map[int][]int32{}, record: corrections.Record{}}
+	for class, name := range l.Classes {
+		e.index[corrections.Class(name)] = int32(class)
+	}
+	return e
+}
+
+// correct applies a correction to file i. One that repeats the file's labels changes nothing.
+func (e *edit) correct(i int, c corrections.Correction) error {
+	if c.Exclude {
+		e.Of[i] = Excluded
+		e.record.Put(e.Files[i], corrections.Correction{Exclude: true})
+		return nil
+	}
+	classes, err := e.find(c.Labels)
+	if err != nil || slices.Equal(classes, e.classesOf(e.Of[i])) {
+		return err
+	}
+	e.changed[i] = classes
+	e.record.Put(e.Files[i], corrections.Correction{Labels: lists.Map(classes, func(class int32) string { return e.Classes[class] })})
+	return nil
+}
+
+// find returns the ascending classes that the parts of a cell name.
+func (e *edit) find(parts []string) (classes []int32, _ error) {
+	names := e.namesIn(parts)
+	switch {
+	case e.Sets == nil && len(names) == 0:
+		return nil, fmt.Errorf("has no label: write one of %s, or yes in the column exclude", e.some())
+	case e.Sets == nil && len(names) > 1:
+		return nil, fmt.Errorf("has the labels %.80q, but each image of this set has one: choose one", strings.Join(parts, corrections.Separator))
+	}
+	for _, name := range names {
+		if !e.has(name) && !e.Whole { // a slip of the keyboard must not become a class
+			hint := suggest.Closest(name, e.Classes)
+			if hint != "" {
+				hint = fmt.Sprintf(" (did you mean %q?)", hint)
+			}
+			return nil, fmt.Errorf("has the label %.80q, which is not a class of the set%s: write one of %s, or first add an image of the new class to the set", name, hint, e.some())
+		} else if !e.has(name) {
+			e.index[corrections.Class(name)] = int32(len(e.Classes))
+			e.Classes, e.added = append(e.Classes, name), append(e.added, name)
+		}
+		classes = append(classes, e.index[corrections.Class(name)])
+	}
+	slices.Sort(classes)
+	return slices.Compact(classes), nil
+}
+
+// namesIn joins the parts of classes whose names have the separator, and divides those that use the
+// separator of the set's own table.
+func (e *edit) namesIn(parts []string) (names []string) {
+	for len(parts) > 0 {
+		n := len(parts)
+		for n > 1 && !e.has(strings.Join(parts[:n], corrections.Separator)) {
+			n--
+		}
+		name := strings.Join(parts[:n], corrections.Separator)
+		parts = parts[n:]
+		if between := reading.Between(e.Separator); e.Sets != nil && between != "" && !e.has(name) {
+			names = append(names, strings.Split(name, between)...)
+		} else {
+			names = append(names, name)
+		}
+	}
+	return slices.DeleteFunc(lists.Map(names, strings.TrimSpace), func(name string) bool { return name == "" })
+}
+
+func (e *edit) has(name string) bool {
+	_, found := e.index[corrections.Class(name)]
+	return found
+}
+
+func (e *edit) some() string {
+	return lists.First(lists.Map(e.Classes, func(name string) string { return fmt.Sprintf("%.40q", name) }), 5)
+}
+
+// result returns the labels after the changes, and the classes that have lost all their images. Those
+// are gone, as if their folders had been emptied.
+func (e *edit) result(before Labels) (after Labels, emptied []string) {
+	had, has := make([]bool, len(e.Classes)), make([]bool, len(e.Classes))
+	classes := make([][]int32, len(e.Files))
+	for i, label := range before.Of {
+		classes[i] = before.classesOf(label)
+		mark(had, classes[i])
+		if changed, is := e.changed[i]; is {
+			classes[i] = changed
+		}
+		if e.Of[i] != Excluded {
+			mark(has, classes[i])
+		}
+	}
+	after = Labels{Files: e.Files, Of: e.Of}
+	number := make([]int32, len(e.Classes))
+	for class, name := range e.Classes {
+		if number[class] = int32(len(after.Classes)); had[class] && !has[class] {
+			emptied = append(emptied, name)
+		} else {
+			after.Classes = append(after.Classes, name)
+		}
+	}
+	for i := range classes {
+		if classes[i] = lists.Map(classes[i], func(class int32) int32 { return number[class] }); e.Sets != nil && after.Of[i] != Excluded {
+			after.Sets = append(after.Sets, classes[i])
+		}
+	}
+	slices.SortFunc(after.Sets, slices.Compare)
+	after.Sets = slices.Clone(slices.CompactFunc(after.Sets, slices.Equal))
+	for i, label := range after.Of {
+		if label != Excluded && e.Sets != nil {
+			after.Of[i], _ = slices.BinarySearchFunc(after.Sets, classes[i], slices.Compare)
+		} else if label != Excluded {
+			after.Of[i] = int(classes[i][0])
+		}
+	}
+	return after, emptied
+}
+
+func mark(seen []bool, classes []int32) {
+	for _, class := range classes {
+		seen[class] = true
+	}
+}
