@@ -7,10 +7,12 @@ import (
 	"context"
 	"fmt"
 	"image"
+	"io/fs"
 	"iter"
 	"os"
 	"slices"
 	"sync"
+	"time"
 
 	"convoy/data/internal/bucket"
 	"convoy/data/internal/dataset"
@@ -26,7 +28,8 @@ type Image struct {
 	Pixels  image.Image // from an array, a table or an imported set
 	Err     error       // why a folder or a container cannot be read, which names it
 
-	Version Version
+	Modified time.Time // of a file, also in an archive or in S3; zero for a row
+	Version  Version
 }
 
 // Inputs are the images at some paths and s3:// addresses. They are safe for concurrent use.
@@ -55,6 +58,9 @@ func Open(ctx context.Context, walk formats.Walk, names []string) (*Inputs, erro
 	in.walk.OpenImported = func(dir string) (dataset.Set, error) { return walk.OpenImported(bucket.Shown(dir)) }
 	return in, nil
 }
+
+// Skip leaves a folder on the disk out of all walks. Call it before the first.
+func (in *Inputs) Skip(folder fs.FileInfo) { in.walk.Output = folder }
 
 // Close ends all requests.
 func (in *Inputs) Close() error {
@@ -88,6 +94,7 @@ func (in *Inputs) Images(ctx context.Context, note func(string)) iter.Seq[Image]
 			if found.Path != "" && found.Info == nil {
 				found.Info, _ = walk.System.Stat(found.Path) // reading it reports the error
 			}
+			m.Modified = modifiedOf(found.Info)
 			m.Version = versionOf(m, found.Info)
 			if in.Err() != nil || !yield(m) {
 				return

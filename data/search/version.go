@@ -6,6 +6,7 @@ import (
 	"image"
 	"io/fs"
 	"os"
+	"time"
 
 	"convoy/data/internal/decode"
 	"convoy/digest"
@@ -46,6 +47,16 @@ func versionOf(m Image, info fs.FileInfo) Version {
 	binary.LittleEndian.PutUint64(stamp[8:], inode)
 	binary.LittleEndian.PutUint64(stamp[16:], uint64(changed))
 	return Version{Size: info.Size(), Stamp: digest.Bytes(stamp[:])}
+}
+
+func modifiedOf(info fs.FileInfo) time.Time {
+	if info == nil {
+		return time.Time{}
+	}
+	if o, _ := info.Sys().(*objects.Object); o != nil {
+		return o.Modified
+	}
+	return info.ModTime()
 }
 
 func versionOfPixels(m image.Image) Version {

@@ -19,13 +19,14 @@ type Archive struct {
 
 // node is a file, a folder or a link. It is its own fs.FileInfo.
 type node struct {
-	name    string
-	mode    fs.FileMode // only the type
-	size    int64
-	parent  *node
-	inner   map[string]*node // of a folder
-	target  string           // of a link
-	content content          // of a file
+	name     string
+	mode     fs.FileMode // only the type
+	size     int64
+	modified int64 // of a file, in Unix seconds; 0 if it is unknown
+	parent   *node
+	inner    map[string]*node // of a folder
+	target   string           // of a link
+	content  content          // of a file
 }
 
 // content is where the bytes of a file are.
@@ -45,12 +46,17 @@ func newFolder(name string, parent *node) *node {
 	return &node{name: name, mode: fs.ModeDir, parent: parent, inner: map[string]*node{}}
 }
 
-func (n *node) Name() string       { return n.name }
-func (n *node) Size() int64        { return n.size }
-func (n *node) Mode() fs.FileMode  { return n.mode }
-func (n *node) ModTime() time.Time { return time.Time{} }
-func (n *node) IsDir() bool        { return n.mode.IsDir() }
-func (n *node) Sys() any           { return nil }
+func (n *node) Name() string      { return n.name }
+func (n *node) Size() int64       { return n.size }
+func (n *node) Mode() fs.FileMode { return n.mode }
+func (n *node) ModTime() time.Time {
+	if n.modified == 0 {
+		return time.Time{}
+	}
+	return time.Unix(n.modified, 0)
+}
+func (n *node) IsDir() bool { return n.mode.IsDir() }
+func (n *node) Sys() any    { return nil }
 
 // SameFile is os.SameFile for the results of an Archive's Stat.
 func SameFile(a, b fs.FileInfo) bool {

@@ -186,7 +186,7 @@ func (s *tarStream) entry(h *tar.Header, r io.Reader) error {
 		return s.add(h.Name, &node{mode: fs.ModeDevice})
 	case tar.TypeReg, tar.TypeCont, tar.TypeGNUSparse:
 		c, err := s.contentOf(h, r)
-		return cmp.Or(err, s.add(h.Name, &node{size: h.Size, content: c}))
+		return cmp.Or(err, s.add(h.Name, &node{size: h.Size, modified: h.ModTime.Unix(), content: c}))
 	}
 	return nil // such as a volume's label
 }
@@ -203,7 +203,7 @@ func (s *tarStream) hardLink(h *tar.Header) error {
 	if s.unpacked += n.size; s.unpacked > s.allowed() {
 		return s.tooLarge()
 	}
-	return s.add(h.Name, &node{mode: n.mode, size: n.size, content: n.content})
+	return s.add(h.Name, &node{mode: n.mode, size: n.size, modified: n.modified, content: n.content})
 }
 
 // contentOf returns the content of the file whose header was just read.

@@ -10,6 +10,7 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
+	"time"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
@@ -129,5 +130,15 @@ func (b *builder) zipEntry(name string, f *zip.File) error {
 		target, err := io.ReadAll(io.LimitReader(r, maxName+1))
 		return cmp.Or(damaged(errors.Join(err, r.Close())), b.addLink(name, b.decoded(string(target), true)))
 	}
-	return b.add(name, &node{size: int64(f.UncompressedSize64), content: &zipped{file: f, spool: b.Spool}})
+	return b.add(name, &node{size: int64(f.UncompressedSize64), modified: modifiedOf(f), content: &zipped{file: f, spool: b.Spool}})
+}
+
+// modifiedOf returns an entry's time in Unix seconds. Package zip reports a time without a zone as UTC,
+// but archivers write and read it as local time.
+func modifiedOf(f *zip.File) int64 {
+	t := f.Modified
+	if t.Location() == time.UTC {
+		t = time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), 0, time.Local)
+	}
+	return t.Unix()
 }

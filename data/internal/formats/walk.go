@@ -29,7 +29,7 @@ type WalkedImage struct {
 	Name, Path string
 	Content    []byte
 	Pixels     image.Image
-	Info       fs.FileInfo // of Path; it may be nil
+	Info       fs.FileInfo // of the file, also in an archive; it may be nil
 }
 
 // Walk finds images without their labels, for data.Images. Of folders on the disk it holds only the
@@ -38,6 +38,8 @@ type Walk struct {
 	Note func(string)
 	// Further images are yielded also beside others. Without it, they are only where there are no others.
 	Further bool
+	// Output is a folder that the command copies images to, or nil. It is skipped.
+	Output fs.FileInfo
 	// These recognise and open the folder of an imported set.
 	IsImported   func(dir string) bool
 	OpenImported func(dir string) (dataset.Set, error)
@@ -130,6 +132,7 @@ func (w *walker) root(path string) {
 	switch {
 	case err != nil && objects.IsAddress(path):
 		w.Fail(path, errors.New("images are not read from S3 here: copy them to a folder"))
+	case err == nil && w.skips(path, info):
 	case err == nil && info.IsDir():
 		if w.search(path); w.count == before {
 			w.failEmpty(path, fmt.Errorf("folder %s has no images: name an image file", path))
@@ -149,6 +152,15 @@ func (w *walker) root(path string) {
 			w.Note(note)
 		}
 	}
+}
+
+// skips reports whether a path is the Output, and tells the user.
+func (w *walker) skips(path string, info fs.FileInfo) bool {
+	is := w.Output != nil && os.SameFile(info, w.Output)
+	if is {
+		w.Note(path + " gets the copies, so it is not read")
+	}
+	return is
 }
 
 // failEmpty yields the error for a path without images, or names the formats that it has instead.
@@ -171,6 +183,7 @@ type passed struct {
 
 type furtherImage struct {
 	path string
+	info fs.FileInfo
 	kind imagefile.Kind
 }
 
@@ -285,6 +298,7 @@ func (w *walker) entry(path string, around []fs.FileInfo, p *passed) {
 		w.Note("the link " + path + " leads nowhere and is not used")
 	case err != nil:
 		w.Note(fmt.Sprintf("%s is not used: %v", path, errors.Unwrap(err)))
+	case w.skips(path, info):
 	case info.IsDir():
 		if w.IsImported(path) {
 			p.paths = append(p.paths, path)
@@ -307,10 +321,10 @@ func (w *walker) regular(path string, info fs.FileInfo, kind imagefile.Kind, p *
 		return
 	case imagefile.Further:
 		if w.Further {
-			p.images = w.further(furtherImage{path, kind}) || p.images
+			p.images = w.further(furtherImage{path, info, kind}) || p.images
 			return
 		}
-		p.further = append(p.further, furtherImage{path, kind})
+		p.further = append(p.further, furtherImage{path, info, kind})
 	case imagefile.Foreign, imagefile.Unknown:
 		if _, is := w.containerAt(path); !is {
 			w.left.Add(path, kind)
@@ -330,15 +344,15 @@ func (w *walker) further(f furtherImage) bool {
 			return false
 		}
 	}
-	w.file(f.path, nil)
+	w.file(f.path, f.info)
 	return true
 }
 
 // file yields an image file. The consumer reads those on the disk, on several cores.
 func (w *walker) file(path string, info fs.FileInfo) {
-	m := WalkedImage{Name: path}
+	m := WalkedImage{Name: path, Info: info}
 	if !w.inArchive() {
-		m.Path, m.Info = path, info
+		m.Path = path
 	} else if err := tree.WithFile(w.files, path, func(file *io.SectionReader) error {
 		if file.Size() > decode.MaxImageFile {
 			return fmt.Errorf("more than %d bytes: unpack it", decode.MaxImageFile)

@@ -123,6 +123,10 @@ func (l *lister) entry(f *Folder, e fs.DirEntry, above []fs.FileInfo) error {
 		}
 	}
 	switch {
+	case mode.IsDir() && slices.Contains(junkfiles.SetApart, e.Name()):
+		if left, _ := l.root.ReadDir(path); slices.ContainsFunc(left, func(e fs.DirEntry) bool { return !junkfiles.Is(e.Name(), e.IsDir()) }) {
+			l.note("%s is not a class and is not used: move its images to the folders of their classes", path)
+		}
 	case mode.IsDir():
 		inner, err := l.list(path, above)
 		if err != nil {

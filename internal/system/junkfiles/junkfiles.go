@@ -25,6 +25,16 @@ var names = []string{
 	"__pycache__", "node_modules", "cvs", "paxheader", "paxheaders",
 }
 
+// `model predict --sort-into` makes these folders for the images that it gives no class.
+const (
+	Unfamiliar = "convoy-unfamiliar"
+	NoLabel    = "convoy-no-label"
+)
+
+// SetApart lists those folders. A data set skips them with a note. They are not junk: commands that
+// need no labels read them.
+var SetApart = []string{Unfamiliar, NoLabel}
+
 // scrapEndings lists the endings of incomplete files and of editors' backups.
 var scrapEndings = []string{"~", ".part", ".partial", ".crdownload", ".download", ".tmp", ".temp"}
 

@@ -26,6 +26,9 @@ type CalibratedJSON struct {
 // the network itself, because a run's name always means the same scores.
 func (f *networkFlags) nameCalibrated(c *cobra.Command, t *inspect.Trained, run runs.Run) (j CalibratedJSON) {
 	needsNone := f.published.backbone || f.calibrates || t.Calibration().Temperature != 0
+	if f.wantsUnfamiliar && t.Calibration().MaxDistance == 0 {
+		note(c, "this model cannot tell unfamiliar images, so all go to its classes: a model from `coordinator model calibrate` can")
+	}
 	if run == nil || needsNone {
 		return j
 	}

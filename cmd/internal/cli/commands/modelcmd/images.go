@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"image/png"
+	"io/fs"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -55,6 +56,7 @@ type classifier struct {
 
 	calibrated CalibratedJSON
 	search     data.Search
+	copies     fs.FileInfo            // the folder that gets copies of the images, or nil
 	macs       int                    // multiply-adds for one image
 	identify   func() (string, error) // names all that decides an image's result
 }

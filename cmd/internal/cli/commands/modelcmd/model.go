@@ -65,6 +65,7 @@ type networkFlags struct {
 	// plainUnreachable leaves the exit code at 1 if no cluster answers, as `model export` has it.
 	plainUnreachable bool
 	calibrates       bool // the command makes a calibration, so it names no earlier one
+	wantsUnfamiliar  bool // the command sets unfamiliar images apart, so it says if the model cannot
 }
 
 func (f *networkFlags) flags(c *cobra.Command) {

@@ -17,8 +17,10 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
+	"convoy/cmd/internal/cli/sorter"
 	"convoy/infer"
 	"convoy/internal/system/failure"
+	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
 
@@ -28,6 +30,8 @@ type predictFlags struct {
 	tasks  taskFlags
 	choice choice
 	out    cli.Destination
+
+	sortInto string
 }
 
 func predictCommand() *cobra.Command {
@@ -65,11 +69,18 @@ its most probable class, or for each of its labels. -o jsonl prints a line of
 JSON for each image. A file that cannot be read gets a row with its error, and
 the exit code is 2.
 
+--sort-into copies each image into a folder for its predicted class, and prints
+only a summary. Unfamiliar images go to convoy-unfamiliar, and those without a
+label to convoy-no-label. Training skips these two folders. No file is replaced.
+An image that is already somewhere in the folder is not copied again, so you can
+move copies to their right classes and repeat the command.
+
 The flags for data sets and labels are rarely needed: they describe the data
 that the network was trained on. Of these, --background, --bands and --intensity
 also apply to the images.` + resumeHelp + networkHelp,
 		Example: `  coordinator model predict runs/lenet-relu-1 seven.png
   coordinator model predict runs/resnet18-1 photos --top 3 -o answers.csv
+  coordinator model predict runs/resnet18-1 new-photos --sort-into sorted
   coordinator model predict model.safetensors scan.tif photo.jpg -o json`,
 		Args: cli.AtLeast(2, "a run's folder, a checkpoint or a cluster's job, and the images"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -78,12 +89,14 @@ also apply to the images.` + resumeHelp + networkHelp,
 	}
 	c.Flags().IntVar(&f.choice.top, "top", 0, "classes for each image (default 5, and 1 in CSV)")
 	c.Flags().BoolVar(&f.choice.all, "all-scores", false, "show all classes; in CSV each gets a column")
+	c.Flags().StringVar(&f.sortInto, "sort-into", "", "copy the images into this folder, with a subfolder for each predicted class")
+	help.Output.Add(c.Flags(), "sort-into")
 	f.flags(c)
 	f.speedFlags(c)
 	f.tasks.flags(c)
 	f.out.Flag(c, "file to write, .csv, .jsonl or .json", cli.JSONLines, cli.CSV)
 	outfile.Flag(c)
-	help.Common(c, "out", "top", "all-scores", "best", "output")
+	help.Common(c, "out", "sort-into", "top", "all-scores", "best", "output")
 	return c
 }
 
@@ -96,6 +109,12 @@ func (f *predictFlags) run(c *cobra.Command, args []string) error {
 	}
 	if f.tasks.distributed && (f.out.Path == "" || outfile.IsStream(c, f.out.Path)) {
 		return failure.Usagef("--distributed needs -o with a regular file: name one in a folder that all tasks share, such as answers.csv")
+	}
+	if c.Flags().Changed("sort-into") {
+		if err := checkSortInto(c, f.sortInto); err != nil {
+			return err
+		}
+		f.wantsUnfamiliar = true
 	}
 	file, format, err := f.claim(c, args)
 	if err != nil {
@@ -117,6 +136,7 @@ func (f *predictFlags) run(c *cobra.Command, args []string) error {
 type PredictionsFileJSON struct {
 	cli.FileJSON
 	CalibratedJSON
+	Sorted *sorter.Sorted `json:"sorted,omitempty"`
 }
 
 // claim returns the file that -o names, or nil, and the format of the predictions. If a path is
@@ -135,39 +155,53 @@ func (f *predictFlags) claim(c *cobra.Command, args []string) (file *outfile.Fil
 	return file, format, err
 }
 
-func (f *predictFlags) startSurvey(c *cobra.Command, m classifier, format string, paths []string) (*survey, error) {
-	return startSurvey(c, m, predictions{formatOf(format, f.choice)}, "classifying", paths)
+func (f *predictFlags) startSurvey(c *cobra.Command, m classifier, rows format, paths []string) (*survey, *sorting, error) {
+	g, err := f.startSorting(c, &m, paths)
+	if err != nil {
+		return nil, nil, err
+	}
+	if g != nil {
+		rows = sortedFormat{rows}
+	}
+	s, err := startSurvey(c, m, predictions{rows}, "classifying", paths)
+	return s, g, err
 }
 
 // print writes to stdout while it classifies. After an interruption the output is short, but valid.
 func (f *predictFlags) print(c *cobra.Command, m classifier, format string, paths []string) error {
-	s, err := f.startSurvey(c, m, format, paths)
+	rows, isText := formatOf(format, f.choice), format == cli.Text || format == cli.Wide
+	if wantsScores := f.choice.top > 0 || f.choice.all; f.sortInto != "" && isText && !wantsScores {
+		rows = summaryFormat{}
+	}
+	s, g, err := f.startSurvey(c, m, rows, paths)
 	if err != nil {
 		return err
 	}
-	defer s.end()
-	out := &rowBuffer{to: c.OutOrStdout(), meter: s.meter}
-	if format != cli.Text && format != cli.Wide {
-		out.to = layout.Raw(out.to)
+	out, summaryTo := &rowBuffer{to: c.OutOrStdout(), meter: s.meter}, c.OutOrStdout()
+	if !isText {
+		out.to, summaryTo = layout.Raw(out.to), c.ErrOrStderr()
 	}
-	err = writeRows(formatOf(format, f.choice).document(out), s.all())
-	return cmp.Or(out.flush(), err, s.failures())
+	err = writeRows(rows.document(out), g.copied(s, s.all()))
+	err = cmp.Or(out.flush(), err, s.failures())
+	s.end()
+	return cmp.Or(err, g.print(summaryTo))
 }
 
 // write gives a file all predictions. Beside a regular file it keeps those that are finished.
 func (f *predictFlags) write(c *cobra.Command, m classifier, format string, paths []string, file *outfile.File) error {
-	s, err := f.startSurvey(c, m, format, paths)
+	s, g, err := f.startSurvey(c, m, formatOf(format, f.choice), paths)
 	if err != nil {
 		return err
 	}
 	stream := outfile.IsStream(c, file.Path)
+	form := fmt.Sprintf("%s, top %d, all scores %t", format, f.choice.top, f.choice.all) + text.If(g != nil, ", sorted into "+f.sortInto)
 	out := output{
-		files: []*outfile.File{file}, form: fmt.Sprintf("%s, top %d, all scores %t", format, f.choice.top, f.choice.all), rowBytes: f.choice.rowBytes(),
+		files: []*outfile.File{file}, form: form, rowBytes: f.choice.rowBytes(),
 		fill: func(files []*outfile.File, results iter.Seq2[result, error]) error {
 			return files[0].Fill(func(to *os.File) error {
 				buffer := bufio.NewWriterSize(to, 64<<10)
 				rows := formatOf(format, f.choice).document(buffer)
-				err := cmp.Or(writeRows(rows, results), s.complete(), buffer.Flush())
+				err := cmp.Or(writeRows(rows, g.copied(s, results)), s.complete(), buffer.Flush())
 				if table, ok := rows.(*csvDocument); ok && err == nil && !stream {
 					return table.MarkFile(to)
 				}
@@ -175,7 +209,9 @@ func (f *predictFlags) write(c *cobra.Command, m classifier, format string, path
 			})
 		},
 		report: func(n counts) error {
-			return f.out.Print(c, PredictionsFileJSON{cli.FileJSON{File: file.Path}, m.calibrated}, "%s: %v", file.Path, n)
+			return f.out.Show(c, PredictionsFileJSON{cli.FileJSON{File: file.Path}, m.calibrated, g.result()}, func(w io.Writer) error {
+				return cmp.Or(layout.Printf(w, "%s: %v\n", file.Path, n), g.print(w))
+			})
 		},
 	}
 	if !stream {

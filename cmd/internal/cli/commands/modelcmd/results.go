@@ -48,7 +48,9 @@ type result struct {
 	unwindowed bool   // no intensity window was applied
 	row        []byte // valid until the next result
 
-	content uint64 // digest.Bytes of the file; not encoded
+	// These are not encoded.
+	content  uint64        // digest.Bytes of the file
+	original *search.Image // only if the command copies it
 }
 
 // appendTo encodes r for a part.
@@ -88,6 +90,7 @@ type reading struct {
 	walkErr    error
 	converted  external.Converted // without its file
 	content    uint64
+	original   *search.Image
 }
 
 // convert is infer.Source.Convert. It passes the user's HEIC, AVIF, JPEG XL and JPEG 2000 files to
@@ -104,7 +107,7 @@ func (r *reading) convert(ctx context.Context, file []byte) (_ []byte, err error
 
 // result takes what the model has returned. It leaves the row empty.
 func (r *reading) result(image infer.ImageInfo, err error) result {
-	done := result{name: image.Name, why: err, content: r.content}
+	done := result{name: image.Name, why: err, content: r.content, original: r.original}
 	switch {
 	case r.walkErr != nil:
 		done.fate, done.why = fateUnlisted, r.walkErr
@@ -131,6 +134,9 @@ func (m classifier) results(ctx context.Context, p product, in *search.Inputs, i
 		sources := func(yield func(infer.Source) bool) {
 			for found := range in.Download(images) {
 				r := &reading{converters: converters, walkErr: found.Err}
+				if m.copies != nil {
+					r.original = new(found)
+				}
 				source := sourceOf(data.Image{Name: found.Name, Path: found.Path, Content: found.Content, Pixels: found.Pixels})
 				source.Convert = r.convert
 				if readings.Push(r); !yield(source) {

@@ -44,6 +44,7 @@ func startSurvey(c *cobra.Command, m classifier, p product, what string, paths [
 		hangUp()
 		return nil, failure.Usage(err)
 	}
+	in.Skip(m.copies)
 	s := &survey{c: c, model: m, product: p, inputs: in, hangUp: hangUp, meter: progress.Start(c, what, "images")}
 	s.tally = tally{c: c, model: m, above: s.meter.Above}
 	ctx, cancel := context.WithCancel(c.Context())

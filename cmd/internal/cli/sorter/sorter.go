@@ -1,0 +1,273 @@
+// Package sorter copies images into a folder for each class, for `model predict --sort-into`.
+//
+//   - It writes only below its folder, whatever the names and the symbolic links there.
+//   - A copy appears whole or not at all, and never replaces a file.
+//   - An image that the folder already has is not copied again. The content decides, not the name or
+//     the place, so a copy stays where the user has moved it.
+//
+// The folder itself is the only record, and several processes may fill it at the same time.
+package sorter
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"convoy/client/runs/protected"
+	"convoy/digest"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/junkfiles"
+	"convoy/internal/system/platform"
+)
+
+// An Image is a file to copy.
+type Image struct {
+	Name     string // the copy gets the last element of this path
+	Path     string // of the original, if that is on the disk
+	Content  []byte
+	Modified time.Time // zero if it is unknown
+	Private  bool      // only the owner may read the copy
+
+	// Classes has the indexes of the predicted classes. An unfamiliar image goes to none of them.
+	Classes    []int
+	Unfamiliar bool
+}
+
+// Sorted says what a Sorter has done.
+type Sorted struct {
+	Folder  string         `json:"folder"`
+	Copied  int            `json:"copied"`
+	Present int            `json:"already_there"`
+	Folders []SortedFolder `json:"folders"`
+}
+
+// A SortedFolder has the number of new copies in one folder.
+type SortedFolder struct {
+	Name   string `json:"name"`
+	Copied int    `json:"copied"`
+}
+
+// A Sorter fills one folder. It is not safe for concurrent use.
+type Sorter struct {
+	path  string // as the user named it
+	place string // without links
+	root  *os.Root
+	link  func(from, to string) error // root.Link; tests replace it
+
+	rules   nameRules
+	classes []string        // the folder of each class
+	isClass map[string]bool // by folder
+
+	index     index
+	originals map[string]bool // the resolved paths that Add has seen
+	numbered  map[string]int  // how many alternatives to a path are known to be taken
+
+	copies          map[string]int // by folder
+	copied, present int            // images
+}
+
+// Check creates the folder if it is missing, and returns the name of each class's folder in it. Call it
+// before the long work: it fails if the copies cannot be written there.
+func Check(path string, classes []string) ([]string, error) {
+	s, err := create(path, classes)
+	if err != nil {
+		return nil, err
+	}
+	return s.classes, s.Close()
+}
+
+// Open repeats Check, and lists the folder's files. inputs are the paths that the images come from.
+// Close the result after use.
+func Open(path string, classes, inputs []string) (*Sorter, error) {
+	s, err := create(path, classes)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.scan(inputs); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+func create(path string, classes []string) (_ *Sorter, err error) {
+	s := &Sorter{path: path, isClass: map[string]bool{}, originals: map[string]bool{}, numbered: map[string]int{}, copies: map[string]int{}}
+	if s.place, err = protected.Resolve(path); err == nil {
+		err = os.MkdirAll(s.place, 0o777)
+	}
+	if err == nil {
+		s.root, err = os.OpenRoot(s.place)
+	}
+	if err != nil {
+		return nil, s.unwritable(".", err)
+	}
+	s.link = s.root.Link
+	if err := s.nameFolders(classes); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// Close releases the folder.
+func (s *Sorter) Close() error { return s.root.Close() }
+
+// nameFolders gives each class its folder, and checks those that exist.
+func (s *Sorter) nameFolders(classes []string) error {
+	entries, err := readDir(s.root, ".")
+	if err == nil {
+		s.rules, err = probeRules(s.root)
+	}
+	if err != nil {
+		return s.unwritable(".", err)
+	}
+	var existing []string
+	for _, e := range entries {
+		if !e.Type().IsRegular() {
+			existing = append(existing, e.Name())
+		}
+	}
+	s.classes = s.rules.folders(classes, existing)
+	for _, name := range s.classes {
+		s.isClass[name] = true
+	}
+	for _, name := range slices.Concat(s.classes, junkfiles.SetApart) {
+		if err := s.checkFolder(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Sorter) checkFolder(name string) error {
+	entry, errEntry := s.root.Lstat(name)
+	if errEntry == nil {
+		if info, err := s.root.Stat(name); err != nil && entry.Mode()&fs.ModeSymlink != 0 {
+			return failure.Usagef("%s is a link that is absolute, is broken or leads out of %s: replace it with a folder, or sort into another folder", s.shown(name), s.shown("."))
+		} else if err == nil && !info.IsDir() {
+			return failure.Usagef("%s is not a folder, and the copies need that name: rename it, or sort into another folder", s.shown(name))
+		}
+	}
+	return protected.CheckFolder(filepath.Join(s.place, name))
+}
+
+// Add copies an image to its folders, unless it is already there.
+func (s *Sorter) Add(m Image) error {
+	if s.needsNoCopy(m.Path) {
+		s.present++
+		return nil
+	}
+	folders, sum := s.foldersOf(m), digest.Of(m.Content)
+	found := s.index.claim(s.root, int64(len(m.Content)), sum, folders)
+	missing := slices.DeleteFunc(slices.Clone(folders), func(name string) bool { return slices.Contains(found, name) })
+
+	// An image with several labels may lack a copy because the user has deleted it, or because a
+	// process was killed between two copies. A marker tells these cases apart.
+	marker := unfinishedPrefix + sum.String()[:32]
+	if len(found) > 0 && !s.index.taken[marker] {
+		s.present++
+		return nil
+	}
+	marked := len(folders) > 1 || s.index.taken[marker]
+	if marked {
+		if err := s.root.WriteFile(marker, nil, 0o666); err != nil {
+			return s.unwritable(".", err)
+		}
+	}
+	made := false
+	for _, folder := range missing {
+		isNew, err := s.copy(m, sum, folder)
+		if err != nil {
+			return s.unwritable(filepath.Join(folder, s.rules.file(m.Name, "")), err)
+		}
+		if isNew {
+			s.copies[folder]++
+			made = true
+		}
+	}
+	if made {
+		s.copied++
+	} else {
+		s.present++
+	}
+	if marked {
+		_ = s.root.Remove(marker) // another process may have been faster
+	}
+	return nil
+}
+
+// needsNoCopy reports whether a file lies in a class's folder, or was added under another name.
+func (s *Sorter) needsNoCopy(path string) bool {
+	if path == "" {
+		return false
+	}
+	place, err := protected.Resolve(path)
+	if err != nil {
+		return false
+	}
+	seen := s.originals[place]
+	s.originals[place] = true
+	inner, inside := s.within(place)
+	isCopy := inside && (s.isClass[topOf(inner)] || s.index.taken[inner])
+	return seen || isCopy
+}
+
+// within returns a resolved path relative to the folder.
+func (s *Sorter) within(place string) (inner string, inside bool) {
+	inner, err := filepath.Rel(s.place, place)
+	return inner, err == nil && filepath.IsLocal(inner)
+}
+
+// topOf returns the first element of a relative path.
+func topOf(path string) string {
+	top, _, _ := strings.Cut(path, string(filepath.Separator))
+	return top
+}
+
+func (s *Sorter) foldersOf(m Image) (folders []string) {
+	switch {
+	case m.Unfamiliar:
+		return []string{junkfiles.Unfamiliar}
+	case len(m.Classes) == 0:
+		return []string{junkfiles.NoLabel}
+	}
+	for _, class := range m.Classes {
+		folders = append(folders, s.classes[class])
+	}
+	return folders
+}
+
+// Sorted lists the folders that have new copies, in the order of the classes.
+func (s *Sorter) Sorted() Sorted {
+	summary := Sorted{Folder: s.path, Copied: s.copied, Present: s.present, Folders: []SortedFolder{}}
+	for _, name := range slices.Concat(s.classes, junkfiles.SetApart) {
+		if n := s.copies[name]; n > 0 {
+			summary.Folders = append(summary.Folders, SortedFolder{name, n})
+		}
+	}
+	return summary
+}
+
+func (s *Sorter) shown(inner string) string { return platform.Quote(filepath.Join(s.path, inner)) }
+
+func (s *Sorter) unwritable(inner string, err error) error {
+	remedy := "sort into a folder that can be written"
+	if platform.Full(err) {
+		remedy = "free some space, and repeat the command to copy the rest"
+	}
+	return failure.Usagef("write %s: %w: %s", s.shown(inner), cause(err), remedy)
+}
+
+// cause removes the name of a temporary file from an error.
+func cause(err error) error {
+	var inner error
+	if e, is := errors.AsType[*fs.PathError](err); is {
+		inner = e.Err
+	} else if e, is := errors.AsType[*os.LinkError](err); is {
+		inner = e.Err
+	}
+	return cmp.Or(inner, err)
+}
