@@ -33,3 +33,13 @@ func TestACorrectedTableTrains(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUneditedTableGivesTheSameModel(t *testing.T) {
+	t.Chdir(t.TempDir())
+	writeNoisy(t, "photos", 8, 1)
+	first, _ := crossValidate(t, parse(t, "epochs=1", "data.folds=2"), train.Options{})
+	second, _ := crossValidate(t, parse(t, "epochs=1", "data.folds=2", "data.labels="+filepath.Join(first.Dir, crossval.LabelTable)), train.Options{})
+	if first.Digest != second.Digest {
+		t.Errorf("digests %s and %s", first.Digest, second.Digest)
+	}
+}

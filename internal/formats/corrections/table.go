@@ -13,7 +13,6 @@ import (
 	"io"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -180,9 +179,6 @@ func Parse(r io.Reader, name string, s Scope) (*Table, error) {
 	return t, nil
 }
 
-// sepLine is Excel's way to name the separator.
-var sepLine = regexp.MustCompile(`^"?(?i:sep)=."?\n`)
-
 func (t *Table) parse(r io.Reader) error {
 	decoded, _, err := charset.Decode(r)
 	if err != nil {
@@ -195,7 +191,7 @@ func (t *Table) parse(r io.Reader) error {
 		return fmt.Errorf("the table has more than %d MiB: keep only the rows that change something", maxBytes>>20)
 	}
 	content = bytes.ReplaceAll(bytes.ReplaceAll(content, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
-	if content = sepLine.ReplaceAll(content, []byte("\n")); len(bytes.TrimSpace(content)) == 0 {
+	if len(bytes.TrimSpace(content)) == 0 {
 		return nil
 	}
 	rows, err := t.readHeader(content)
@@ -212,20 +208,23 @@ func (t *Table) parse(r io.Reader) error {
 	return err
 }
 
-// readHeader tries each usual separator, and returns the reader of the rows.
+// readHeader tries each usual separator, and returns the reader of the rows. It skips titles.
 func (t *Table) readHeader(content []byte) (*csv.Reader, error) {
+	const titles = 8 // at most
+	column := func(name string) int {
+		return slices.IndexFunc(t.header, func(h string) bool { return strings.EqualFold(strings.TrimSpace(h), name) })
+	}
 	for _, comma := range ",;\t" {
 		rows := csv.NewReader(bytes.NewReader(content))
 		rows.Comma, rows.FieldsPerRecord, rows.TrimLeadingSpace = comma, -1, comma != '\t'
-		t.header, _ = readRow(rows) // with another separator, quotes are misplaced
-		column := func(name string) int {
-			return slices.IndexFunc(t.header, func(h string) bool { return strings.EqualFold(strings.TrimSpace(h), name) })
-		}
-		if t.file, t.label, t.exclude = column("file"), column("label"), column("exclude"); t.file >= 0 && t.label >= 0 {
-			return rows, nil
+		for range titles + 1 {
+			t.header, _ = readRow(rows) // with another separator, quotes are misplaced
+			if t.file, t.label, t.exclude = column("file"), column("label"), column("exclude"); t.file >= 0 && t.label >= 0 {
+				return rows, nil
+			}
 		}
 	}
-	return nil, errors.New("the first row does not name the columns: save the table as CSV, and begin it with `file,label,exclude`")
+	return nil, errors.New("no row names the columns: save the table as CSV, and begin it with `file,label,exclude`")
 }
 
 // readRow returns the next row that is not blank.
