@@ -122,5 +122,5 @@ func (s *JobStatus) Pooled() *Scores {
 	if v == nil {
 		return nil
 	}
-	return &Scores{Accuracy: v.Accuracy, Measured: &Measured{Metrics: v.Metrics}}
+	return &Scores{Accuracy: v.Accuracy, Measured: cmp.Or(v.Measured, &Measured{Metrics: v.Metrics})}
 }

@@ -215,9 +215,10 @@ type CrossValidation struct {
 	Suspects    uint32                 `protobuf:"varint,8,opt,name=suspects,proto3" json:"suspects,omitempty"`
 	Temperature float32                `protobuf:"fixed32,9,opt,name=temperature,proto3" json:"temperature,omitempty"` // 0 if the examples are too few for a calibration
 	// The file held-out.json, with the calibration, is stored as a blob until the job is deleted.
-	Manifest      string `protobuf:"bytes,10,opt,name=manifest,proto3" json:"manifest,omitempty"`
-	Bytes         uint64 `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Problem       string `protobuf:"bytes,12,opt,name=problem,proto3" json:"problem,omitempty"` // why there is no result; the other fields are then unset
+	Manifest      string    `protobuf:"bytes,10,opt,name=manifest,proto3" json:"manifest,omitempty"`
+	Bytes         uint64    `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Problem       string    `protobuf:"bytes,12,opt,name=problem,proto3" json:"problem,omitempty"`   // why there is no result; the other fields are then unset
+	Measured      *Measured `protobuf:"bytes,13,opt,name=measured,proto3" json:"measured,omitempty"` // without thresholds; unset in the results of earlier releases
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -334,6 +335,13 @@ func (x *CrossValidation) GetProblem() string {
 		return x.Problem
 	}
 	return ""
+}
+
+func (x *CrossValidation) GetMeasured() *Measured {
+	if x != nil {
+		return x.Measured
+	}
+	return nil
 }
 
 // Course sums up how a job's training has gone.
@@ -709,7 +717,7 @@ const file_scores_proto_rawDesc = "" +
 	"thresholds\x12\x1c\n" +
 	"\toccurring\x18\a \x01(\rR\toccurring\x12\x16\n" +
 	"\x06labels\x18\b \x01(\rR\x06labels\x12'\n" +
-	"\x0frarest_examples\x18\t \x01(\rR\x0erarestExamples\"\xdd\x02\n" +
+	"\x0frarest_examples\x18\t \x01(\rR\x0erarestExamples\"\x8e\x03\n" +
 	"\x0fCrossValidation\x12\x14\n" +
 	"\x05folds\x18\x01 \x01(\rR\x05folds\x12\x1a\n" +
 	"\bexamples\x18\x02 \x01(\rR\bexamples\x12\x1a\n" +
@@ -724,7 +732,8 @@ const file_scores_proto_rawDesc = "" +
 	"\bmanifest\x18\n" +
 	" \x01(\tR\bmanifest\x12\x14\n" +
 	"\x05bytes\x18\v \x01(\x04R\x05bytes\x12\x18\n" +
-	"\aproblem\x18\f \x01(\tR\aproblem\"\xe8\x01\n" +
+	"\aproblem\x18\f \x01(\tR\aproblem\x12/\n" +
+	"\bmeasured\x18\r \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\"\xe8\x01\n" +
 	"\x06Course\x12+\n" +
 	"\x04last\x18\x01 \x01(\v2\x17.convoy.v1.EpochSummaryR\x04last\x12/\n" +
 	"\x06staged\x18\x02 \x01(\v2\x17.convoy.v1.EpochSummaryR\x06staged\x12\x19\n" +
@@ -786,14 +795,15 @@ var file_scores_proto_depIdxs = []int32{
 	1, // 0: convoy.v1.Scores.measured:type_name -> convoy.v1.Measured
 	5, // 1: convoy.v1.Measured.metrics:type_name -> convoy.v1.Metric
 	5, // 2: convoy.v1.CrossValidation.metrics:type_name -> convoy.v1.Metric
-	4, // 3: convoy.v1.Course.last:type_name -> convoy.v1.EpochSummary
-	4, // 4: convoy.v1.Course.staged:type_name -> convoy.v1.EpochSummary
-	4, // 5: convoy.v1.Course.lowest:type_name -> convoy.v1.EpochSummary
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	1, // 3: convoy.v1.CrossValidation.measured:type_name -> convoy.v1.Measured
+	4, // 4: convoy.v1.Course.last:type_name -> convoy.v1.EpochSummary
+	4, // 5: convoy.v1.Course.staged:type_name -> convoy.v1.EpochSummary
+	4, // 6: convoy.v1.Course.lowest:type_name -> convoy.v1.EpochSummary
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_scores_proto_init() }

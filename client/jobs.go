@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
+	"convoy/client/internal/setfacts"
 	"convoy/data/core"
 )
 
@@ -46,7 +47,7 @@ func (c *Client) Submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 
 // request uploads what a job needs, and returns the request that submits it.
 func (c *Client) request(ctx context.Context, s Submission) (*api.SubmitRequest, error) {
-	request := &api.SubmitRequest{RequestId: s.RequestID, JobFile: s.File, Owner: s.Owner, Copies: copiesIn(s.Data), DataWarnings: warningsOf(s.Data)}
+	request := &api.SubmitRequest{RequestId: s.RequestID, JobFile: s.File, Owner: s.Owner, Copies: setfacts.Of(s.Data), DataWarnings: warningsOf(s.Data)}
 	var err error
 	if s.Held != nil {
 		request.Manifest = s.Held.Canonical()
@@ -79,21 +80,6 @@ func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 		c.putNames(ctx, s.Data)
 	}
 	return response.GetJob(), err
-}
-
-// copiesIn returns nil for a set without leaks, and for nil.
-func copiesIn(set *core.Set) *api.Copies {
-	if set == nil || set.Duplicates == (core.Duplicates{}) && set.Leaks == (core.Leaks{}) {
-		return nil
-	}
-	l := set.Leaks
-	return &api.Copies{
-		Validation: uint32(set.Duplicates.Val), Test: uint32(set.Duplicates.Test),
-		NearValidation: uint32(l.Near.Val), NearTest: uint32(l.Near.Test),
-		GroupedValidation: uint32(l.Grouped.Val), GroupedTest: uint32(l.Grouped.Test),
-		TrainedValidation: uint32(l.Trained.Val), TrainedTest: uint32(l.Trained.Test), Untraced: l.Untraced,
-		TaughtValidation: uint32(l.Taught.Val), TaughtTest: uint32(l.Taught.Test), TeacherUntraced: l.TeacherUntraced,
-	}
 }
 
 // warningsOf returns the warnings of a set, which may be nil. It shortens them to what a job may have.

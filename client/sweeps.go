@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
+	"convoy/client/internal/setfacts"
 	"convoy/data/core"
 	"convoy/digest"
 	"convoy/job"
@@ -62,7 +63,7 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 		trial := &api.TrialRequest{JobFile: t.File.YAML(), Values: t.Values}
 		if i < len(s.Data) {
 			trial.AspectRatios, trial.DataWarnings = ratios[s.Data[i]], warningsOf(s.Data[i])
-			trial.Manifest, trial.Copies = sent[s.Data[i]], copiesIn(s.Data[i])
+			trial.Manifest, trial.Copies = sent[s.Data[i]], setfacts.Of(s.Data[i])
 		}
 		request.Trials = append(request.Trials, trial)
 	}

@@ -96,7 +96,7 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 	}
 	top5 := recipe.Data.Classes > 5 && !recipe.Data.Several()
 	j.HasTestTop5, j.HasValidationTop5 = j.HasTest && top5, j.Validation != nil && top5
-	j.ClassNames = s.names.of(recipe.Data, append(j.Validation.GetMeasured().Classes(), j.TestMeasured.Classes()...))
+	j.ClassNames = s.names.of(recipe.Data, slices.Concat(j.Validation.GetMeasured().Classes(), j.TestMeasured.Classes(), j.CrossValidation.GetMeasured().Classes()))
 	if j.Step > 0 {
 		j.Epoch = uint32(seq.At(int(j.Step)-1).Epoch) + 1
 	}

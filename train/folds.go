@@ -83,31 +83,28 @@ func (r *run) showEvaluation(ctx context.Context, c localCluster, s *api.JobStat
 }
 
 // crossValidate writes the files that follow from the folds of a finished job, and adds their
-// figures to its result. It does nothing for a job without folds.
-func (r *run) crossValidate(ctx context.Context, c localCluster, s *api.JobStatus, res *Result) error {
+// figures to its status. It returns s for a job without folds.
+func (r *run) crossValidate(ctx context.Context, c localCluster, s *api.JobStatus) (*api.JobStatus, error) {
 	h, err := runs.HeldOut(ctx, c.Client, s, func(done, total int) {
 		r.emit(Progress{predicting, "folds", int64(done), int64(total)})
 	})
 	if err != nil && c.interrupted(ctx) {
-		return failure.Interruptedf("interrupted before the folds were evaluated; the model is saved: continue with `%s`", resumeCommand(r.Dir))
+		return nil, failure.Interruptedf("interrupted before the folds were evaluated; the model is saved: continue with `%s`", resumeCommand(r.Dir))
 	}
 	if h == nil || err != nil {
-		return err
+		return s, err
 	}
 	r.emit(Progress{predicting, "folds", int64(h.Folds), int64(h.Folds)})
-	recipe, _ := runs.CrossValidated(s)
 	content, err := json.Marshal(h)
 	if err == nil {
 		err = errors.Join(platform.WriteFile(filepath.Join(r.Dir, rundir.HeldOut), content, 0o644), runs.WriteSuspects(c.life, c.Client, s, h, r.Dir))
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	res.CrossValidation, res.Cautions = runs.CrossValidationOf(h), append(runs.FoldCautions(h, recipe), res.Cautions...)
-	res.Locate(r.Dir)
 	model, err := runs.CalibratedModel(h, filepath.Join(r.Dir, rundir.Model))
-	if model == nil || err != nil {
-		return err
+	if model != nil && err == nil {
+		err = platform.WriteFile(filepath.Join(r.Dir, rundir.Calibrated), model, 0o644)
 	}
-	return platform.WriteFile(res.CrossValidation.CalibratedFile, model, 0o644)
+	return runs.WithFolds(s, h), err
 }

@@ -63,6 +63,7 @@ func (r *run) result(c localCluster, dir string, s *api.JobStatus) (*Result, err
 		TrainLoss: s.GetTrainLoss(), TestAccuracy: s.GetTestAccuracy(), TestLoss: s.GetTestLoss(), Digest: s.GetDigest(),
 		Best: runs.BestOf(s), StoppedEarly: s.GetStoppedEarly(), Reason: s.GetReason(), History: h.JSON(),
 		Thresholds: h.Thresholds(s.GetEpoch()), Cautions: runs.CautionsOf(s), Unfamiliar: s.GetUnfamiliar(),
+		CrossValidation: runs.PooledOf(s.GetCrossValidation()),
 	}
 	if res.Best != nil {
 		res.Best.Thresholds = h.Thresholds(res.Best.Epoch)

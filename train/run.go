@@ -122,11 +122,11 @@ func (r *run) follow(ctx context.Context, c localCluster) (*Result, error) {
 	if last, err = r.writeModels(c, last.GetJob()); err != nil {
 		return nil, err
 	}
-	result, err := r.result(c, r.Dir, last)
-	if err != nil {
+	if last, err = r.crossValidate(ctx, c, last); err != nil {
 		return nil, err
 	}
-	if err := r.crossValidate(ctx, c, last, result); err != nil {
+	result, err := r.result(c, r.Dir, last)
+	if err != nil {
 		return nil, err
 	}
 	result.Comparison = r.compare(ctx, last)

@@ -2,7 +2,6 @@ package runs
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
@@ -17,7 +16,7 @@ import (
 	"convoy/job"
 )
 
-// A Caution says why a result may mislead. This file decides on them for runs, jobs, sweeps,
+// A Caution says why a result may mislead. CautionsFor decides on them for runs, jobs, sweeps,
 // evaluations and the web UI.
 type Caution struct {
 	Kind   string   `json:"kind"`
@@ -53,35 +52,19 @@ const (
 	ChosenByTest          = "chosen_by_test"           // the examples have chosen what they measure
 )
 
-// Evaluated is one evaluation of a network.
-type Evaluated struct {
-	Scores   *api.Scores
-	Examples int
-	Split    string                 // for people, such as "test"; it may be empty
-	Recipe   job.Recipe             // of the network's training; it decides the remedies
-	Name     func(class int) string // "" if a class has only its number
-}
-
-// CautionsFor returns the cautions of an evaluation.
-func CautionsFor(e Evaluated) []Caution {
-	if e.Scores == nil || e.Examples == 0 {
-		return nil
-	}
-	return append(e.answers(), e.fewExamples()...)
-}
-
 // CautionsOf returns the cautions of jobs, without repeats. A job that has not ended has only the
 // warnings about its data.
 func CautionsOf(jobs ...*api.JobStatus) (all []Caution) {
 	var chosen []string
 	for _, s := range jobs {
 		chosen = append(chosen, chosenIn(s)...)
+		earlier := len(all) // a job's folds and its test may have cautions of one kind
 		for _, c := range ofJob(s) {
 			if len(jobs) > 1 {
 				c.Jobs = []string{s.Job}
 			}
-			if i := slices.IndexFunc(all, c.Repeats); i >= 0 {
-				all[i].Jobs = append(all[i].Jobs, s.Job)
+			if i := slices.IndexFunc(all[:earlier], c.Repeats); i >= 0 {
+				all[i].Jobs = slices.Compact(append(all[i].Jobs, s.Job))
 			} else {
 				all = append(all, c)
 			}
@@ -121,29 +104,6 @@ func Remarks(advice string, cautions []Caution) string {
 		}
 	}
 	return all.String()
-}
-
-// ofJob returns the cautions of one job, which may be nil.
-func ofJob(s *api.JobStatus) []Caution {
-	if s == nil {
-		return nil
-	}
-	return append(ofLastEvaluation(s), Warned(s.DataWarnings)...)
-}
-
-// ofLastEvaluation returns the cautions of the figures with which a job has ended.
-func ofLastEvaluation(s *api.JobStatus) []Caution {
-	e := Evaluated{Name: func(class int) string { return s.ClassNames[uint32(class)] }}
-	if !s.GetPhase().Ended() || json.Unmarshal([]byte(s.Recipe), &e.Recipe) != nil || e.Recipe.Simulated() > 0 {
-		return nil
-	}
-	if e.Scores, e.Split, e.Examples = s.Test(), "test", e.Recipe.Data.Test; e.Scores == nil {
-		e.Scores, e.Split, e.Examples = s.Validation, "validation", e.Recipe.Data.Val
-	}
-	if e.Scores == nil {
-		return nil
-	}
-	return append(append(e.harms(s), CautionsFor(e)...), leaks(s.Copies, e.Recipe.Data)...)
 }
 
 // A normal variable exceeds its mean by oneSided standard deviations in 5 % of all cases.
@@ -236,6 +196,9 @@ const widestMargin, fewestOfClass = 0.03, 30
 func (e Evaluated) fewExamples() []Caution {
 	c := Caution{Kind: FewExamples, Examples: e.Examples}
 	low, high := measure.Wilson(e.Scores.Accuracy, float64(e.Examples))
+	if e.Split == PooledSplit { // the mistakes of folds are correlated
+		low, high = e.Pooled.GetLow(), e.Pooled.GetHigh()
+	}
 	switch rarest := e.Scores.Measured.GetRarestExamples(); {
 	case e.Scores.Several() && rarest > 0 && rarest < fewestOfClass:
 		c.Text = fmt.Sprintf("The rarest class has only %d of the %d %s, so mAP and F1 are uncertain. Evaluate more examples of it.", rarest, e.Examples, e.of("examples"))

@@ -152,11 +152,11 @@ func CrossValidationOf(h *folds.HeldOut) *CrossValidationJSON {
 	if h == nil {
 		return nil
 	}
-	return pooledJSON(h.Pooled())
+	return PooledOf(h.Pooled())
 }
 
-// pooledJSON converts a result, which may be nil.
-func pooledJSON(v *api.CrossValidation) *CrossValidationJSON {
+// PooledOf converts a result, which may be nil.
+func PooledOf(v *api.CrossValidation) *CrossValidationJSON {
 	if v == nil {
 		return nil
 	}
@@ -170,7 +170,7 @@ func pooledJSON(v *api.CrossValidation) *CrossValidationJSON {
 	return j
 }
 
-// message is the reverse of pooledJSON.
+// message is the reverse of PooledOf.
 func (j *CrossValidationJSON) message() *api.CrossValidation {
 	if j == nil || len(j.Interval) != 2 {
 		return nil

@@ -24,6 +24,22 @@ func (c Caution) IsLeak() bool {
 	return slices.Contains([]string{Copies, NearCopies, SharedGroups, TrainedBefore, MaybeTrained, TaughtBefore}, c.Kind)
 }
 
+// leaks returns the cautions about scored examples that depend on the training.
+func (e Evaluated) leaks() []Caution {
+	switch {
+	case e.Overlap.Trained > 0:
+		return []Caution{e.onTrained()}
+	case e.Overlap.Untraced:
+		return []Caution{UnknownTraining()}
+	case e.Foreign:
+	case e.Split == TestSplit, e.Split == ValidationSplit:
+		return leaks(e.Set.Counts, e.Recipe.Data)
+	case e.Split == PooledSplit && e.Recipe.Taught():
+		return []Caution{{Kind: MaybeTrained, Text: "If the teacher was trained on these images, it has taught each fold about its held-out ones, and the pooled figures are optimistic. Test on new images."}}
+	}
+	return nil
+}
+
 // leaks cautions about each kind of leakage that affects at least 1 % of a split's examples. Fewer
 // cannot change a metric by a percentage point, and published sets have some.
 func leaks(n *api.Copies, d job.Data) (all []Caution) {
@@ -67,15 +83,15 @@ func UnknownTraining() Caution {
 		"Name the weights by the folder of their run, or test only on new images."}
 }
 
-// EvaluatedOnTrained returns the caution for an evaluation of examples of which some have trained the
-// network. rest has the scores of the others, and is nil if there are none.
-func EvaluatedOnTrained(trained, examples int, rest *api.Scores) Caution {
-	c := Caution{Kind: TrainedBefore, TestCopies: trained, Text: fmt.Sprintf("The network was trained on %d of these %d images, so the figures are optimistic. ", trained, examples)}
+// onTrained returns the caution for scored examples that have trained the network.
+func (e Evaluated) onTrained() Caution {
+	trained, rest := e.Overlap.Trained, e.Overlap.Rest
+	c := Caution{Kind: TrainedBefore, TestCopies: trained, Text: fmt.Sprintf("The network was trained on %d of these %d images, so the figures are optimistic. ", trained, e.Examples)}
 	if rest == nil {
 		c.Text += "Evaluate other images."
 		return c
 	}
 	metric := apitext.Leading(rest)
-	c.Text += fmt.Sprintf("On the other %d, the %s is %s.", examples-trained, apitext.Words(metric), apitext.Metric(rest, metric))
+	c.Text += fmt.Sprintf("On the other %d, the %s is %s.", e.Examples-trained, apitext.Words(metric), apitext.Metric(rest, metric))
 	return c
 }

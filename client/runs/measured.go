@@ -19,7 +19,7 @@ import (
 // WriteMeasured saves a finished job's measurements in the folder of its run.
 func WriteMeasured(dir string, s *api.JobStatus) error {
 	content, err := protojson.Marshal(&api.JobStatus{
-		Validation: s.Validation, TestMeasured: s.TestMeasured, ClassNames: s.ClassNames,
+		Validation: s.Validation, TestMeasured: s.TestMeasured, ClassNames: s.ClassNames, CrossValidation: s.CrossValidation,
 		Copies: s.Copies, AspectRatios: s.AspectRatios, DataWarnings: s.DataWarnings, Unfamiliar: s.Unfamiliar,
 	})
 	if err != nil {

@@ -173,7 +173,9 @@ func (o *reading) readResult(dir string) error {
 	}
 	s.Steps, s.Digest, s.DigestStep = s.Step, res.Digest, s.Step
 	s.HasTrainLoss, s.TrainLoss, s.ImagesPerSecond, s.WorkersUsed = true, res.TrainLoss, res.ImagesPerSecond, res.WorkersUsed
-	s.CrossValidation = res.CrossValidation.message()
+	if s.CrossValidation = res.CrossValidation.message(); s.CrossValidation != nil {
+		s.CrossValidation.Measured = o.measured.GetCrossValidation().GetMeasured()
+	}
 	if b := res.Best; b != nil {
 		s.Best, s.BestSha256 = b.evaluated(), b.SHA256
 	}

@@ -84,7 +84,7 @@ func StatusOf(s *api.JobStatus) StatusJSON {
 		Best: BestOf(s), StoppedEarly: s.GetStoppedEarly(), JobFile: s.GetJobFile(),
 		Owner: s.GetOwner(), Priority: s.GetPriority(), Sweep: s.GetSweep(), Tags: s.GetTags(), Notes: s.GetNotes(),
 		ValidationJSON: validationOf(s.GetValidation(), s.GetHasValidationTop5()), TestMetrics: MetricsOf(s.Test()), Cautions: CautionsOf(s),
-		CrossValidation: pooledJSON(s.GetCrossValidation()), FoldOf: s.GetFoldOf(),
+		CrossValidation: PooledOf(s.GetCrossValidation()), FoldOf: s.GetFoldOf(),
 	}
 	var recipe struct{ Model string }
 	if json.Unmarshal([]byte(s.GetRecipe()), &recipe) == nil {

@@ -20,6 +20,7 @@ import (
 	"convoy/inspect/crossval"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/measure"
 	"convoy/internal/numeric/novelty"
 	"convoy/job/card"
 )
@@ -187,7 +188,7 @@ func (h *HeldOut) Pooled() *api.CrossValidation {
 	pooled := p.Pooled()
 	v := &api.CrossValidation{
 		Folds: uint32(h.Folds), Examples: uint32(pooled.Examples), Accuracy: pooled.Accuracy, Low: pooled.Low, High: pooled.High,
-		MultiLabel: h.MultiLabel, Suspects: uint32(len(p.Suspects())),
+		MultiLabel: h.MultiLabel, Suspects: uint32(len(p.Suspects())), Measured: h.measured(),
 	}
 	for _, m := range pooled.Metrics {
 		v.Metrics = append(v.Metrics, &api.Metric{Name: m.Name, Value: m.Value})
@@ -196,4 +197,16 @@ func (h *HeldOut) Pooled() *api.CrossValidation {
 		v.Temperature = float32(p.Temperature())
 	}
 	return v
+}
+
+// measured returns what the cautions need to know about the predictions.
+func (h *HeldOut) measured() *api.Measured {
+	form := measure.Form{Classes: len(h.Classes), Several: h.MultiLabel}
+	answers := make([]float32, len(h.Examples)*form.Row())
+	for i, e := range h.Examples {
+		form.Put(answers[i*form.Row():][:form.Row()], e.Labels, e.Logits)
+	}
+	m := api.NewMeasured(form.Of(answers, nil))
+	m.Thresholds = nil // their number grows with the classes
+	return m
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/api"
 	"convoy/client/runs"
 	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
@@ -162,7 +163,7 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 	}
 	var given [][]float32
 	if r.split == data.Test && r.data.Test == 0 {
-		if given, err = f.heldOutScores(c, t, s); err != nil {
+		if given, r.pooled, err = f.heldOutScores(c, t, s); err != nil {
 			return r, err
 		}
 		r.split = card.Folds
@@ -195,6 +196,7 @@ type evaluated struct {
 	precision string
 	names     []string // of the network's classes
 	cautions  []runs.Caution
+	pooled    *api.CrossValidation // if the split is card.Folds
 
 	calibrated CalibratedJSON
 }

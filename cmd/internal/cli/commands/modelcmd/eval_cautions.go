@@ -1,17 +1,20 @@
 package modelcmd
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"convoy/api"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/data"
 	"convoy/inspect"
 	"convoy/inspect/crossval"
 	"convoy/job"
+	"convoy/job/card"
 )
 
 // qualify prints the notes of an evaluation, and returns its cautions. thresholds is a note, or "".
@@ -35,18 +38,21 @@ func (f *evalFlags) qualify(c *cobra.Command, r evaluated, s subject, thresholds
 	if fit := t.Calibration().FittedOn; fit.Manifest == r.data.Digest().String() && (fit.Split == r.split || r.split == inspect.All) {
 		note(c, "the temperature was fitted on these images, so the calibration error is lower than that for new ones")
 	}
-	cautions := runs.CautionsFor(runs.Evaluated{
-		Scores: r.Figures(), Examples: r.Examples, Split: strings.TrimSpace(r.kind()), Recipe: t.Recipe,
-		Name: func(class int) string { return r.names[class] },
-	})
-	cautions = append(cautions, s.warnings(c, t)...)
-	if own && (r.split == data.Test || r.split == data.Val) {
-		cautions = append(cautions, s.cautions(c, runs.Caution.IsLeak)...)
-	} else if !own && s.run != nil {
-		trained, err := f.trainedAmong(c, r, s)
-		return append(cautions, trained...), err
+	e, err := f.describe(c, r, s)
+	return runs.CautionsFor(e), err
+}
+
+// describe says what an evaluation has scored, and how that depends on the network's training.
+func (f *evalFlags) describe(c *cobra.Command, r evaluated, s subject) (e runs.Evaluated, err error) {
+	split := cmp.Or(map[string]string{data.Val: runs.ValidationSplit, card.Folds: runs.PooledSplit}[r.split], strings.TrimSpace(r.kind()))
+	e = runs.EvaluatedBy(r.network, r.Evaluation, s.set, split)
+	if status := s.status(c); !e.Foreign && status != nil {
+		e.Set = e.Set.Beside(runs.FactsOfJob(status))
 	}
-	return cautions, nil
+	if e.Pooled = r.pooled; e.Foreign && s.run != nil {
+		e.Overlap, err = f.overlap(c, r, s)
+	}
+	return e, err
 }
 
 func findWrongLabels(r job.Recipe) string {
@@ -66,9 +72,17 @@ func (s subject) warnings(c *cobra.Command, t *inspect.Trained) []runs.Caution {
 
 // cautions returns those of the run's cautions that are wanted.
 func (s subject) cautions(c *cobra.Command, wanted func(runs.Caution) bool) []runs.Caution {
-	status, err := s.run.Status(c.Context())
-	if err != nil { // a checkpoint outside its run
+	return slices.DeleteFunc(runs.CautionsOf(s.status(c)), func(c runs.Caution) bool { return !wanted(c) })
+}
+
+// status returns nil for published weights, and for a model's file outside its run.
+func (s subject) status(c *cobra.Command) *api.JobStatus {
+	if s.run == nil {
 		return nil
 	}
-	return slices.DeleteFunc(runs.CautionsOf(status), func(c runs.Caution) bool { return !wanted(c) })
+	status, err := s.run.Status(c.Context())
+	if err != nil {
+		return nil
+	}
+	return status
 }

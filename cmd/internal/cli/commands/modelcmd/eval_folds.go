@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/api"
 	"convoy/client/runs"
 	"convoy/inspect"
 	"convoy/inspect/folds"
@@ -13,8 +14,8 @@ import (
 	"convoy/internal/system/failure"
 )
 
-// heldOutScores returns the predictions of the folds, for a network whose set has no test split.
-func (f *evalFlags) heldOutScores(c *cobra.Command, t *inspect.Trained, s subject) (_ [][]float32, err error) {
+// heldOutScores returns the predictions of the folds and their result, for a network whose set has no test split.
+func (f *evalFlags) heldOutScores(c *cobra.Command, t *inspect.Trained, s subject) (_ [][]float32, _ *api.CrossValidation, err error) {
 	run := s.run
 	if dir := filepath.Dir(t.File); rundir.IsRun(dir) { // also for its calibrated file
 		run = runs.Open(dir)
@@ -22,12 +23,12 @@ func (f *evalFlags) heldOutScores(c *cobra.Command, t *inspect.Trained, s subjec
 	var h *folds.HeldOut
 	if run != nil && t.TrainedOn(s.set.Manifest) && f.precision == "" {
 		if h, err = runs.HeldOutOf(c.Context(), run, t); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 	if m := s.set.Manifest; h == nil || len(h.Examples) != m.Labelled() || len(h.Classes) != m.Classes {
-		return nil, failure.Usagef("%s has no test examples, because all are in its folds: name new images with --data, or evaluate the training images with --split train", m.Name)
+		return nil, nil, failure.Usagef("%s has no test examples, because all are in its folds: name new images with --data, or evaluate the training images with --split train", m.Name)
 	}
 	note(c, "the network was trained on all images, so these are the pooled predictions of the folds, each for images that did not train it")
-	return lists.Map(h.Examples, func(e folds.Example) []float32 { return e.Logits }), nil
+	return lists.Map(h.Examples, func(e folds.Example) []float32 { return e.Logits }), h.Pooled(), nil
 }

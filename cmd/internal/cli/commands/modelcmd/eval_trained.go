@@ -5,7 +5,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/api"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
@@ -15,34 +14,33 @@ import (
 	"convoy/kernels"
 )
 
-// trainedAmong cautions if the network was trained on some of the examples of another set than its
-// own, and gives the figure for the rest.
-func (f *evalFlags) trainedAmong(c *cobra.Command, r evaluated, s subject) ([]runs.Caution, error) {
+// overlap counts the scored examples of another set than its own that have trained the network, and
+// evaluates the rest.
+func (f *evalFlags) overlap(c *cobra.Command, r evaluated, s subject) (runs.Overlap, error) {
 	others, examples, untraced, err := s.untrained(c, r.split)
 	if err != nil {
-		return nil, err
+		return runs.Overlap{}, err
 	}
 	if len(others) == examples {
 		// Evaluating a model's file on new images is usual, and needs no caution.
-		if was := r.network.Recipe.Data; untraced && (r.data.Name == was.Name || examples >= was.Labelled()) {
-			return []runs.Caution{runs.UnknownTraining()}, nil
+		was := r.network.Recipe.Data
+		return runs.Overlap{Untraced: untraced && (r.data.Name == was.Name || examples >= was.Labelled())}, nil
+	}
+	o := runs.Overlap{Trained: r.Examples}
+	if others == nil {
+		return o, nil
+	}
+	err = cli.WithPool(f.threads, func(pool *kernels.Pool) error {
+		e, err := r.network.Evaluate(c.Context(), pool, s.set, inspect.EvalOptions{Split: r.split, Only: others, Precision: f.precision})
+		if err == nil {
+			o.Trained, o.Rest = r.Examples-e.Examples, e.Figures()
 		}
-		return nil, nil
-	}
-	var rest *api.Scores
-	if others != nil {
-		err = cli.WithPool(f.threads, func(pool *kernels.Pool) error {
-			e, err := r.network.Evaluate(c.Context(), pool, s.set, inspect.EvalOptions{Split: r.split, Only: others, Precision: f.precision})
-			if err == nil {
-				rest = e.Figures()
-			}
-			return err
-		})
-	}
+		return err
+	})
 	if errors.Is(err, failure.ErrUsage) { // the others are all of classes that the network lacks
 		err = nil
 	}
-	return []runs.Caution{runs.EvaluatedOnTrained(examples-len(others), examples, rest)}, err
+	return o, err
 }
 
 // untrained returns those of all examples in a split of s.set that have not trained s.run. With

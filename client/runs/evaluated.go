@@ -1,0 +1,151 @@
+package runs
+
+import (
+	"encoding/json"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"convoy/api"
+	"convoy/client/internal/setfacts"
+	"convoy/data/core"
+	"convoy/inspect"
+	"convoy/inspect/folds"
+	"convoy/internal/lists"
+	"convoy/job"
+)
+
+// Evaluated says what a network was trained on, and what one evaluation has scored. Every command that
+// prints an accuracy fills one in, and passes it to CautionsFor.
+type Evaluated struct {
+	Scores   *api.Scores
+	Examples int                    // that were scored
+	Split    string                 // TestSplit, ValidationSplit or PooledSplit; else a word for people, or ""
+	Recipe   job.Recipe             // of the network's training; it decides the remedies
+	Name     func(class int) string // "" if a class has only its number
+
+	Set Facts // of the scored set
+	// Foreign means that the scored set is not the network's own. The leaks among its splits then do not count.
+	Foreign bool
+	Overlap Overlap
+	Pooled  *api.CrossValidation // for PooledSplit
+}
+
+// These are the splits that a job holds out from its training.
+const (
+	TestSplit       = "test"
+	ValidationSplit = "validation"
+	PooledSplit     = "pooled" // the held-out predictions of all folds
+)
+
+// Facts are what was found when a data set's files were read.
+type Facts struct {
+	Counts   *api.Copies // may be nil
+	Warnings []string
+}
+
+// FactsOfJob returns those that the job has stored. s may be nil.
+func FactsOfJob(s *api.JobStatus) Facts {
+	return Facts{Counts: s.GetCopies(), Warnings: s.GetDataWarnings()}
+}
+
+// FactsOfSet returns those of an open set.
+func FactsOfSet(set *core.Set) Facts {
+	return Facts{Counts: setfacts.Of(set), Warnings: lists.Map(set.Warnings, core.Warning.String)}
+}
+
+// Beside joins the facts of a job's own set, as it is open, with those that the job has stored. Only the
+// job has counted all leaks.
+func (f Facts) Beside(stored Facts) Facts {
+	if len(f.Warnings) > 0 {
+		stored.Warnings = f.Warnings
+	}
+	return stored
+}
+
+// Overlap says how the scored examples depend on the training, unless they are a split that the job held out.
+type Overlap struct {
+	Trained  int         // scored examples that have trained the network
+	Rest     *api.Scores // of the other scored examples; nil if there are none
+	Untraced bool        // further examples may have trained it
+}
+
+// EvaluatedBy describes an evaluation of t on a set. The caller adds the Overlap.
+func EvaluatedBy(t *inspect.Trained, e inspect.Evaluation, set *core.Set, split string) Evaluated {
+	names := t.ClassNames()
+	return Evaluated{
+		Scores: e.Figures(), Examples: e.Examples, Split: split, Recipe: t.Recipe, Name: func(class int) string { return names[class] },
+		Set: FactsOfSet(set), Foreign: !t.TrainedOn(set.Manifest),
+	}
+}
+
+// CautionsFor returns all cautions of an evaluation: about the answers, about what the figures cover, about
+// leakage, and the warnings of the set.
+func CautionsFor(e Evaluated) []Caution {
+	if e.Scores == nil || e.Examples == 0 {
+		return nil
+	}
+	return slices.Concat(e.answers(), e.fewExamples(), e.leaks(), Warned(e.Set.Warnings))
+}
+
+// evaluationsOf returns the evaluations with which a job has ended: that of its folds, and that of its
+// test split or else its validation split.
+func evaluationsOf(s *api.JobStatus) (all []Evaluated) {
+	e := Evaluated{Name: func(class int) string { return s.ClassNames[uint32(class)] }}
+	if !s.GetPhase().Ended() || json.Unmarshal([]byte(s.Recipe), &e.Recipe) != nil || e.Recipe.Simulated() > 0 {
+		return nil
+	}
+	e.Set = FactsOfJob(s)
+	add := func(scores *api.Scores, split string, examples int) {
+		e.Scores, e.Split, e.Examples = scores, split, examples
+		all = append(all, e)
+	}
+	if e.Pooled = s.CrossValidation; e.Pooled != nil {
+		add(s.Pooled(), PooledSplit, int(e.Pooled.Examples))
+	}
+	switch {
+	case s.HasTest:
+		add(s.Test(), TestSplit, e.Recipe.Data.Test)
+	case s.Validation != nil:
+		add(s.Validation, ValidationSplit, e.Recipe.Data.Val)
+	}
+	return all
+}
+
+// ofJob returns the cautions of one job, which may be nil.
+func ofJob(s *api.JobStatus) (all []Caution) {
+	for _, e := range evaluationsOf(s) {
+		found := CautionsFor(e)
+		if e.Split == PooledSplit { // the interval is part of the result
+			found = slices.DeleteFunc(found, func(c Caution) bool { return c.Interval != nil })
+		} else {
+			found = append(e.harms(s), found...)
+		}
+		// What holds for the whole set is said once, at the end.
+		all = slices.DeleteFunc(all, func(c Caution) bool {
+			return slices.ContainsFunc(found, func(later Caution) bool { return later.Text == c.Text })
+		})
+		all = append(all, found...)
+	}
+	if all == nil {
+		return Warned(s.GetDataWarnings())
+	}
+	return all
+}
+
+// WithFolds returns a job's status with the result of its held-out predictions, which may be nil. The
+// statuses of earlier releases lack that result, or a part of it.
+func WithFolds(s *api.JobStatus, h *folds.HeldOut) *api.JobStatus {
+	if h == nil {
+		return s
+	}
+	s = proto.CloneOf(s)
+	s.CrossValidation = h.Pooled()
+	if s.ClassNames == nil {
+		s.ClassNames = map[uint32]string{}
+	}
+	for _, class := range s.CrossValidation.Measured.Classes() {
+		s.ClassNames[class] = h.Classes[class]
+	}
+	return s
+}
