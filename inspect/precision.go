@@ -1,8 +1,9 @@
 package inspect
 
 import (
+	"slices"
+
 	"convoy/checkpoint/modelfile"
-	"convoy/internal/numeric/measure"
 	"convoy/nn"
 )
 
@@ -22,21 +23,9 @@ func (t *Trained) netIn(precision string) (*nn.Net, error) {
 // different sets of labels.
 func (t *Trained) changedAnswers(a, b []float32) (changed int) {
 	for n := len(t.names); len(a) > 0; a, b = a[n:], b[n:] {
-		if !t.sameAnswer(a[:n], b[:n]) {
+		if !slices.Equal(t.predicted(a[:n]), t.predicted(b[:n])) {
 			changed++
 		}
 	}
 	return changed
-}
-
-func (t *Trained) sameAnswer(a, b []float32) bool {
-	if !t.Several() {
-		return measure.Greatest(a) == measure.Greatest(b)
-	}
-	for class := range a {
-		if threshold := t.threshold(class); (a[class] > threshold) != (b[class] > threshold) {
-			return false
-		}
-	}
-	return true
 }

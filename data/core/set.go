@@ -62,6 +62,7 @@ type Set struct {
 
 	groupings      []split.Grouping          // all given, or all suspected
 	grouped        bool                      // the options' groups are among them
+	findGroups     groupFinder               // replaces groupings after Options.Whole; see GroupsOf
 	groupNote      string                    // among Notes
 	roles          map[string][]split.Role   // of each split; nil except after After
 	duplicateNotes []string                  // those of Notes that another split outdates

@@ -27,6 +27,8 @@ type sharder struct {
 	regrouped bool                    // see Set, also for the rest
 	groupings []split.Grouping
 	roles     map[string][]split.Role
+
+	findGroups groupFinder
 }
 
 // A Reader reads the files of one set.
@@ -70,6 +72,7 @@ func openSharder(ctx context.Context, name string, read Reader, o Options) (shar
 	if err != nil {
 		return sharder{}, errors.Join(fmt.Errorf("data set %q: %w", name, err), files.Close())
 	}
+	s.findGroups = o.groupFinder(files)
 	return s, nil
 }
 
@@ -158,6 +161,7 @@ func (s sharder) explain(set *Set) {
 	set.LabelsFrom, set.Separator, set.LabelTable, set.Warnings = s.files.LabelsFrom, s.files.Separator, s.files.LabelTable, s.files.Warnings
 	set.groupings, set.grouped, set.roles = s.groupings, true, s.roles
 	set.Corrected = s.files.Corrected
+	set.findGroups = s.findGroups
 	set.noteDuplicates(s.census)
 	set.noteGroups()
 	set.countTrained()

@@ -150,6 +150,23 @@ def test_a_calibration_is_used(photos, files):
         assert run.predict(files, best=True)[0].unfamiliar is not None
 
 
+def test_compare(run, photos):
+    shutil.copytree(photos, "fewer", ignore=shutil.ignore_patterns(CLASSES[2]))
+    old = convoy.train(data="fewer", out="old", **TINY)
+    result = convoy.compare(old, run, data=photos)
+    assert result == program("model", "compare", old.path, run.path, "--data", photos)
+    assert result.old.unknown_classes == [CLASSES[2]] and result.trained_examples + result.examples == 300
+    assert result.gained - result.lost == result.new.correct - result.old.correct
+    assert len(result.gained_images) == result.gained > 0 and "<img" in result._repr_html_()
+    assert result.to_pandas()["examples"].sum() == result.examples and result.verdict in repr(result)
+
+    images = np.random.default_rng(3).integers(0, 255, (6, 12, 16, 3), dtype=np.uint8)
+    same = convoy.compare(run.model_file, run, data=(images, CLASSES * 2))
+    assert (same.examples, same.verdict, same.picture) == (6, "unclear", None)
+    with pytest.raises(ValueError, match="both runs"):
+        convoy.compare(old, convoy.open(run.path, best=True), data=photos)
+
+
 def test_embed(run, files):
     program("model", "embed", run.path, *files, "--out", "want.npy")
     got = run.embed([*files[:2], Image.open(files[2])])

@@ -102,8 +102,8 @@ func (r regrouping) fits(c int32, n int) int {
 	return 1
 }
 
-// connect joins the units of first that share a group. In both, an example maps to the first one.
-func connect(first, groups []int32) {
+// Connect joins the units of first that share a group. In both, an example maps to the first one.
+func Connect(first, groups []int32) {
 	root := func(i int32) int32 {
 		for first[i] != i {
 			first[i] = first[first[i]]

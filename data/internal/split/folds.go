@@ -14,7 +14,7 @@ import (
 func JoinGroups(first []int32, groupings []Grouping, files []string) {
 	for _, g := range groupings {
 		if g.Given {
-			connect(first, g.First(files))
+			Connect(first, g.First(files))
 		}
 	}
 }

@@ -129,7 +129,7 @@ func (d *Divider) separate(a Aside, s strata, aside []bool, first []int32, split
 	for _, g := range d.Groupings {
 		if g.Given {
 			groups := g.First(d.Files.Train.Files)
-			connect(first, groups)
+			Connect(first, groups)
 			flags, grouped = append(flags, g.Flag()), grouped || distinct(groups) < len(groups)
 		}
 	}

@@ -10,19 +10,20 @@
 Keywords are the program's flags, with underscores for dashes. See docs/guides/python.md.
 """
 
-from ._commands import command, plot, sample, summary
+from ._commands import command, compare, plot, sample, summary
 from ._commands import open as open  # not in __all__, so that `import *` keeps Python's own
 from ._errors import BadInput, Cancelled, Error, Unreachable, Unsupported
 from ._job import Job, job, submit
 from ._model import Model
 from ._module import convert
 from ._records import Record, Table
-from ._results import Embeddings, Evaluation, Picture, Prediction, Predictions, Summary
+from ._results import Comparison, Embeddings, Evaluation, Picture, Prediction, Predictions, Summary
 from ._run import Run, train
 
 __all__ = [
     "BadInput",
     "Cancelled",
+    "Comparison",
     "Embeddings",
     "Error",
     "Evaluation",
@@ -38,6 +39,7 @@ __all__ = [
     "Unreachable",
     "Unsupported",
     "command",
+    "compare",
     "convert",
     "job",
     "plot",

@@ -8,7 +8,7 @@ from . import _child, _data, _flags, _images, _module
 from ._flags import StrPath
 from ._model import Model
 from ._records import wrap
-from ._results import Picture, Summary, draw
+from ._results import Comparison, Picture, Summary, draw
 from ._run import Run
 
 if TYPE_CHECKING:
@@ -41,6 +41,29 @@ def summary(model: "StrPath | Mapping[str, Any] | torch.nn.Module", **flags: Any
         file = Path(folder, "network.yaml")
         file.write_text(_flags.as_json({"model": model, "data": "digits"}), encoding="utf-8")
         return Summary(_child.call("model summary", file, flags=flags))
+
+
+def compare(old: StrPath, new: StrPath, data: _data.Data | None = None, **flags: Any) -> Comparison:
+    """Tests whether the new model is better on the same unseen images, as `model compare` does.
+
+    Each model is a Run, a Model or a name. `data` is as in `train`.
+    """
+    names = []
+    shared: dict[str, Any] = {}
+    best = set()
+    for model in (old, new):
+        name, own = model._target({}) if isinstance(model, Model) else (model, {})
+        names.append(name)
+        shared |= {flag: value for flag, value in own.items() if value is not None}
+        if not Path(name).is_file():
+            best.add(bool(own.get("best")))
+    if len(best) > 1 and "best" not in flags:
+        raise ValueError("best=True would apply to both runs: open both with it, or name one's best.safetensors")
+    flags = shared | flags | ({} if data is None else {"data": data})
+    with _images.scratch() as folder:
+        drawn = flags["picture"] = flags.get("picture") or Path(folder, "changes.png")
+        fields = _child.call("model compare", *names, flags=flags)
+        return Comparison(fields, Picture({}, Path(drawn).read_bytes()) if fields["gained"] + fields["lost"] else None)
 
 
 def plot(*runs: StrPath, **flags: Any) -> Picture:

@@ -186,6 +186,40 @@ class Evaluation(Record):
         return super()._repr_html_() + self.class_scores._repr_html_() + picture
 
 
+class Comparison(Record):
+    """The result of `model compare`. `old` and `new` each have `test_accuracy` and `correct`."""
+
+    _shown = ("data", "examples", "gained", "lost", "accuracy_difference", "difference_interval", "p_value", "verdict")
+
+    old = Field[Record]()
+    new = Field[Record]()
+    examples = Field[int]()
+    gained = Field[int]()
+    lost = Field[int]()
+    accuracy_difference = Field[float]()
+    difference_interval = Field[list[float]]()
+    p_value = Field[float]()
+    verdict = Field[str]()  # about the new model: "better", "worse" or "unclear"
+    class_scores = Field[Table[Record]]()
+    gained_images = Field[Table[Record]]()
+    lost_images = Field[Table[Record]]()
+
+    def __init__(self, fields: Mapping[str, Any], picture: Picture | None) -> None:
+        super().__init__(fields)
+        self.picture = picture  # of the lost and gained images; None if there are none
+
+    def to_pandas(self) -> Any:
+        """Returns a DataFrame with the gains and losses of each class."""
+        return self.class_scores.to_pandas()
+
+    def _summary(self) -> dict[str, Any]:
+        return {f"{role}.test_accuracy": self[role].test_accuracy for role in ("old", "new")} | super()._summary()
+
+    def _repr_html_(self) -> str:
+        picture = self.picture._repr_html_() if self.picture else ""
+        return super()._repr_html_() + self.class_scores._repr_html_() + picture
+
+
 class Summary(Record):
     """The result of `model summary`."""
 

@@ -80,11 +80,20 @@ func (d *DataFlags) Flags(c *cobra.Command, unset string) {
 	ReadingFlags(c, d.Reading.Fields())
 }
 
+// Source checks the flags, and returns what they say.
+func (d *DataFlags) Source() (job.Source, error) {
+	if b := imagefile.Background(d.Background); b != imagefile.None && b != imagefile.White && b != imagefile.Black {
+		return job.Source{}, failure.Usagef("--background %q: want %s or %s", b, imagefile.White, imagefile.Black)
+	}
+	return d.Reading.Source(job.Source{Name: d.Name, Dir: d.Dir, Background: d.Background}), nil
+}
+
 // Open opens the data set that the flags name, for a network that was trained by r. It returns
 // nil if they name none. run is nil if the network has none.
 func (d *DataFlags) Open(c *cobra.Command, r job.Recipe, run runs.Run) (*data.Set, error) {
-	if b := imagefile.Background(d.Background); b != imagefile.None && b != imagefile.White && b != imagefile.Black {
-		return nil, failure.Usagef("--background %q: want %s or %s", b, imagefile.White, imagefile.Black)
+	from, err := d.Source()
+	if err != nil {
+		return nil, err
 	}
 	if d.Name == "" && d.Dir == "" {
 		if ofSets := d.Reading.OfSets(); ofSets != (reading.Reading{}) {
@@ -92,7 +101,7 @@ func (d *DataFlags) Open(c *cobra.Command, r job.Recipe, run runs.Run) (*data.Se
 		}
 		return nil, nil
 	}
-	set, err := Opener(c, nil).Like(c.Context(), run).ForRecipe(c.Context(), d.Reading.Source(job.Source{Name: d.Name, Dir: d.Dir, Background: d.Background}), r)
+	set, err := Opener(c, nil).Like(c.Context(), run).ForRecipe(c.Context(), from, r)
 	if err == nil {
 		cli.Warn(c, Lines(set.Warnings)...)
 	}

@@ -125,7 +125,7 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 			err = confusion.Draw(r.Picture(r.title(), r.names).Draw)
 		}
 		if err == nil && album != nil {
-			err = r.drawMistakes(album, s.set)
+			err = drawAlbum(album, r.album(), s.set, r.Mistakes)
 		}
 		switch {
 		case err != nil:
@@ -224,12 +224,12 @@ func (r evaluated) title() string {
 	return title + ", " + r.split
 }
 
-func (r evaluated) drawMistakes(file *outfile.PictureFile, set *data.Set) error {
-	images, err := inspect.Pictures(set, r.Mistakes, picture.AlbumSide)
+// drawAlbum gives the captions of an album their images, and writes it.
+func drawAlbum(file *outfile.PictureFile, album picture.Album, set *data.Set, shown []inspect.Mistake) error {
+	images, err := inspect.Pictures(set, shown, picture.AlbumSide)
 	if err != nil {
 		return err
 	}
-	album := r.album()
 	for i, img := range images {
 		album.Photos[i].Image = img
 	}

@@ -38,7 +38,7 @@ name. The other commands use a trained network, or export it for other programs.
 They compute on this machine, and connect to a cluster only to download from a
 job that you name.`)
 	help.AddCommands(c, "Prediction", predictCommand(), serveCommand(), exportCommand(), embedCommand())
-	help.AddCommands(c, "Evaluation", evalCommand(), calibrateCommand(), explainCommand(), featuresCommand())
+	help.AddCommands(c, "Evaluation", evalCommand(), compareCommand(), calibrateCommand(), explainCommand(), featuresCommand())
 	help.AddCommands(c, "Architecture", listCommand(), summaryCommand())
 	return c
 }
@@ -64,7 +64,7 @@ type networkFlags struct {
 	cluster    remote.Flags
 	// plainUnreachable leaves the exit code at 1 if no cluster answers, as `model export` has it.
 	plainUnreachable bool
-	calibrates       bool // the command makes a calibration, so it names no earlier one
+	calibrates       bool // the command makes a calibration or needs none, so it names no earlier one
 	wantsUnfamiliar  bool // the command sets unfamiliar images apart, so it says if the model cannot
 }
 

@@ -1,0 +1,135 @@
+package modelcmd
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli/inputs"
+	"convoy/data"
+	"convoy/data/core"
+	"convoy/inspect"
+	"convoy/internal/lists"
+	"convoy/internal/system/failure"
+	"convoy/internal/text"
+)
+
+// comparedImages are the examples of a data set on which two networks can be compared fairly.
+type comparedImages struct {
+	split      string
+	positions  []inspect.Position
+	files      []string // of the whole split; nil if they are unknown
+	classNames []string
+
+	groups core.Groups
+	units  []int // for each position, a number that its group and its duplicates share
+
+	trained, related int // left out: they have trained a network, or share a named group with such an image
+	suspected        int // not left out: they seem to share a group with such an image
+}
+
+// chooseImages leaves out the images that either network has seen. It tells the networks' sets which those are.
+func chooseImages(c *cobra.Command, older, newer *contender) (images comparedImages, err error) {
+	for _, m := range []*contender{older, newer} {
+		if m.set = core.Labelled(m.set); m.run != nil {
+			if m.set, err = inputs.Opener(c, nil).Influenced(c.Context(), m.run, m.set); err != nil {
+				return images, err
+			}
+		}
+	}
+	set := newer.set
+	images = comparedImages{split: core.SampleSplit(set.Manifest), classNames: set.Manifest.NamesOfClasses()}
+	if images.files, err = set.Files(images.split); err != nil {
+		return images, err
+	}
+	if images.groups, err = core.GroupsOf(set); err != nil {
+		return images, err
+	}
+	note(c, images.groups.Notes...)
+	images.choose(older, newer)
+	if len(images.positions) == 0 {
+		return images, failure.Usagef("no image is left to compare the models on: of %s, %s. Add labelled images that neither model has seen%s, or name a folder of them with --data",
+			images.source(set.Manifest), images.leftOut(), text.If(images.related > 0, ", from other groups"))
+	}
+	units, err := core.WithDuplicates(c.Context(), set, images.groups, images.split)
+	images.units = lists.Map(images.positions, func(p inspect.Position) int { return units.Of(p.Split, p.Index) })
+	return images, err
+}
+
+// choose sets the positions, and counts the other images.
+func (images *comparedImages) choose(older, newer *contender) {
+	m, groups := newer.set.Manifest, images.groups
+	seen := func(split string, i int) bool { return older.hasSeen(split, i) || newer.hasSeen(split, i) }
+	seenGroups := map[int]bool{}
+	for _, split := range []string{data.Train, data.Val, data.Test} {
+		for i := range m.Len(split) {
+			if seen(split, i) {
+				seenGroups[groups.Of(split, i)] = true
+			}
+		}
+	}
+	seenNames := seenGroupNames(groups, older, newer)
+	for i, name := range groups.Names(images.files) {
+		if seenNames[name] {
+			seenGroups[groups.Of(images.split, i)] = true
+		}
+	}
+	for i := range m.Len(images.split) {
+		switch related := seenGroups[groups.Of(images.split, i)]; {
+		case seen(images.split, i):
+			images.trained++
+		case related && !groups.Suspected:
+			images.related++
+		default:
+			images.positions = append(images.positions, inspect.Position{Split: images.split, Index: i})
+			if related {
+				images.suspected++
+			}
+		}
+	}
+}
+
+// hasSeen reports whether an image has trained the network. Validation images count too, because they
+// choose epochs, trials and thresholds.
+func (m *contender) hasSeen(split string, i int) bool {
+	return m.set.Trained(split, i) || core.Validated(m.set, split, i)
+}
+
+// seenGroupNames returns the groups that a pattern finds in the files that have trained the networks. Those
+// files need not be among the compared ones.
+func seenGroupNames(groups core.Groups, networks ...*contender) map[string]bool {
+	seen := map[string]bool{}
+	for _, m := range networks {
+		if groups.Flags == "" {
+			break
+		}
+		own, err := m.network.Set()
+		if err != nil { // a single file, which gets a caution
+			continue
+		}
+		for _, split := range []string{data.Train, data.Val} {
+			files, _ := own.Files(split) // an earlier release has not stored them
+			for _, name := range groups.Names(files) {
+				seen[name] = name != ""
+			}
+		}
+	}
+	return seen
+}
+
+// source names all images of the split.
+func (images comparedImages) source(m data.Manifest) string {
+	return text.NumberOf(m.Len(images.split), text.If(m.Train > 0 && m.Test > 0, "test ")+"image") + " in " + m.Name
+}
+
+// leftOut says why images were left out, "" if none was.
+func (images comparedImages) leftOut() string {
+	var parts []string
+	if images.trained > 0 {
+		parts = append(parts, text.Grouped(images.trained)+" trained or validated a model")
+	}
+	if images.related > 0 {
+		parts = append(parts, text.Grouped(images.related)+" had a group in common with a training image")
+	}
+	return strings.Join(parts, ", and ")
+}

@@ -1,0 +1,149 @@
+package modelcmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"convoy/client/runs"
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/outfile"
+	"convoy/inspect"
+	"convoy/internal/formats/picture"
+	"convoy/internal/lists"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
+)
+
+func (r compared) print(w io.Writer) error {
+	out := cli.Printer{To: w}
+	out.Pairs(r.figureRows())
+	classes := r.classes()
+	if all := len(classes); all > printedClasses {
+		change := func(s inspect.ClassChanges) int { return max(s.New-s.Old, s.Old-s.New) }
+		slices.SortStableFunc(classes, func(a, b inspect.ClassChanges) int { return cmp.Or(change(b)-change(a), b.Lost-a.Lost) })
+		classes = classes[:printedWorst]
+		out.Printf("\nright answers in the %d of %d classes that changed most\n", len(classes), all)
+	} else {
+		out.Printf("\nright answers by class\n")
+	}
+	out.Table(layout.Table{}, r.classRows(classes, cli.CellRoom(w)))
+	out.Printf("\n%s\n%s", r.conclusion(), runs.Remarks("", r.cautions))
+	return out.Err
+}
+
+func (r compared) figureRows() [][]string {
+	rows := [][]string{{"data", text.If(r.images.leftOut() != "", fmt.Sprintf("%d of ", r.Examples)) + r.images.source(r.data())}}
+	add := func(label, value string) {
+		if value != "" {
+			rows = append(rows, []string{label, printable.Text(value)})
+		}
+	}
+	add("left out", r.images.leftOut())
+	add("groups", r.groups())
+	add("old", r.score(r.older, r.Old))
+	add("new", r.score(r.newer, r.New))
+	add("difference", r.difference())
+	add("changes", r.gainedAndLost())
+	for _, m := range r.both() {
+		if names := r.unknownTo(m); names != nil {
+			add(m.role+" lacks", quotedList(names)+", whose images count as its mistakes")
+		}
+	}
+	return rows
+}
+
+func (r compared) score(m *contender, correct int) string {
+	return fmt.Sprintf("%s, %d of %d right: %s", text.Percent(r.share(correct)), correct, r.Examples, m.name)
+}
+
+func (r compared) difference() string {
+	return fmt.Sprintf("%+.2f points (95 %% confidence: %+.2f to %+.2f)", 100*r.Test.Difference, 100*r.Test.Low, 100*r.Test.High)
+}
+
+func (r compared) gainedAndLost() string {
+	return fmt.Sprintf("%s gained, %d lost", text.NumberOf(r.Gained, "image"), r.Lost)
+}
+
+// groups says which images the test has kept together, "" if none.
+func (r compared) groups() string {
+	switch g := r.images.groups; {
+	case r.Groups == r.Examples:
+		return ""
+	case g.Flags == "":
+		return fmt.Sprintf("%d, because equal images count as one", r.Groups)
+	case g.Suspected:
+		return fmt.Sprintf("%d, because the images seem to be grouped as by `%s`; if they are independent, add `--group-column none`", r.Groups, g.Flags)
+	default:
+		return fmt.Sprintf("%d, by `%s`", r.Groups, g.Flags)
+	}
+}
+
+func (r compared) classRows(classes []inspect.ClassChanges, room int) [][]string {
+	rows := [][]string{{"CLASS", "EXAMPLES", "OLD", "NEW", "GAINED", "LOST"}}
+	if r.older.network.Several() || r.newer.network.Several() {
+		rows[0] = append(rows[0], "FALSE POSITIVES")
+	}
+	names := text.Abridged(lists.Map(lists.Map(classes, r.className), printable.Text), room)
+	for i, s := range classes {
+		row := slices.Concat(names[i:i+1], lists.Map([]int{s.Examples, s.Old, s.New, s.Gained, s.Lost}, strconv.Itoa))
+		rows = append(rows, append(row, fmt.Sprintf("%d old, %d new", s.OldFalse, s.NewFalse))[:len(rows[0])])
+	}
+	return rows
+}
+
+// conclusion is the verdict in words.
+func (r compared) conclusion() string {
+	test, unit := "McNemar's exact test", "images"
+	if r.Groups < r.Examples {
+		test, unit = "permutation test of whole groups", "groups"
+	}
+	p := fmt.Sprintf("p = %.3g", r.Test.P)
+	if r.Test.P < 0.0001 {
+		p = "p < 0.0001"
+	}
+	switch {
+	case r.verdict() != unclear:
+		return fmt.Sprintf("The new model is %s: chance is unlikely to explain the difference (%s, %s).", r.verdict(), p, test)
+	case r.Gained+r.Lost == 0:
+		return "It is unclear which model is better: both get the same images right."
+	}
+	return fmt.Sprintf("It is unclear which model is better: chance can explain the difference (%s, %s). More %s can decide it.", p, test, unit)
+}
+
+// mostChanges is the number of lost images in a picture, and of gained ones.
+const mostChanges = 30
+
+// draw writes a picture of the lost images, and then of the gained ones.
+func (r compared) draw(file *outfile.PictureFile) error {
+	album := picture.Album{
+		Title: fmt.Sprintf("from %s to %s, on %s", r.older.name, r.newer.name, r.data().Name),
+		Lines: []string{r.gainedAndLost() + text.If(max(r.Gained, r.Lost) > mostChanges, fmt.Sprintf("; at most %d of each are shown", mostChanges)), r.difference()},
+	}
+	var shown []inspect.Mistake
+	for _, change := range []string{"lost", "gained"} {
+		for _, j := range r.changedImages(evenly(r.changed(change == "gained"), mostChanges)) {
+			m := inspect.Mistake{Position: inspect.Position{Split: j.Split, Index: j.Index}, File: j.File}
+			shown = append(shown, m)
+			album.Photos = append(album.Photos, picture.Captioned{File: exampleOf(m), Caption: []string{
+				strings.ToUpper(change) + ": " + labelList(j.Labels), "old: " + labelList(j.Old), "new: " + labelList(j.New),
+			}})
+		}
+	}
+	return drawAlbum(file, album, r.newer.set, shown)
+}
+
+// evenly returns at most n elements that are spread over a list, which is usually in the order of the classes.
+func evenly(list []int, n int) (some []int) {
+	n = min(n, len(list))
+	for k := range n {
+		some = append(some, list[k*len(list)/n])
+	}
+	return some
+}
+
+func labelList(names []string) string { return cmp.Or(strings.Join(names, ", "), "no label") }

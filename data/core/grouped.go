@@ -1,0 +1,118 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/zeebo/xxh3"
+
+	"convoy/data/internal/dataset"
+	"convoy/data/internal/similar"
+	"convoy/data/internal/split"
+	"convoy/internal/lists"
+)
+
+// Groups says which examples of a set belong together, such as the images of one patient.
+type Groups struct {
+	// Flags name the groups on a command line. They are "" if the set has no groups.
+	Flags string
+	// Suspected means that nobody has named the groups: a column or the paths only look like them.
+	Suspected bool
+	Notes     []string // for the user
+
+	first  []int32 // for the examples of all splits, the first one of the group; may be nil
+	counts dataset.Counts
+	name   func(file string) string // of a given pattern; may be nil
+}
+
+// Of returns a number that the examples of one group share.
+func (g Groups) Of(name string, i int) int {
+	at := g.counts.Start(name) + i
+	if g.first == nil {
+		return at
+	}
+	return int(g.first[at])
+}
+
+// Names returns the group that --group-pattern finds in each path, which may be of another set. It returns
+// nil without a pattern.
+func (g Groups) Names(files []string) []string {
+	if g.name == nil {
+		return nil
+	}
+	return lists.Map(files, g.name)
+}
+
+// groupFinder finds the groupings of a set that was read with Options.Whole, and the notes about them.
+type groupFinder func() ([]split.Grouping, []string)
+
+// groupFinder returns nil unless o.Whole. An evaluation does not need the groups, so flags that do not
+// fit the files cause only a note.
+func (o Options) groupFinder(files dataset.Set) groupFinder {
+	if !o.Whole {
+		return nil
+	}
+	named := func(e dataset.Examples) dataset.Examples { return dataset.Examples{Labels: e.Labels, Files: e.Files} }
+	names := dataset.Set{Train: named(files.Train), Val: named(files.Val), Test: named(files.Test), Attributes: files.Attributes}
+	return func() ([]split.Grouping, []string) {
+		noted := names
+		groupings, err := split.GroupingsOf(&noted, o.Table.GroupColumn, o.Layout.GroupPattern)
+		if err != nil {
+			return nil, []string{err.Error()}
+		}
+		return groupings, noted.Notes
+	}
+}
+
+// GroupsOf returns the groups of a set's labelled examples. Several groupings are joined.
+func GroupsOf(s *Set) (Groups, error) {
+	s = Labelled(s)
+	g, groupings := Groups{counts: s.Manifest.counts()}, s.groupings
+	if s.findGroups != nil {
+		groupings, g.Notes = s.findGroups()
+	}
+	if len(groupings) == 0 {
+		return g, nil
+	}
+	files, err := s.allFiles()
+	if files == nil {
+		return g, err
+	}
+	g.Flags, g.Suspected = strings.Join(lists.Map(groupings, split.Grouping.Flag), " "), !groupings[0].Given
+	g.first = unjoined(len(files))
+	for _, grouping := range groupings {
+		split.Connect(g.first, grouping.First(files))
+		if grouping.Given && grouping.Pattern != "" {
+			g.name = grouping.Of
+		}
+	}
+	return g, nil
+}
+
+// WithDuplicates returns g, the groups of s, with the equal images of a split joined.
+func WithDuplicates(ctx context.Context, s *Set, g Groups, name string) (Groups, error) {
+	hashes := make([]xxh3.Uint128, s.Manifest.Len(name))
+	var stored []byte
+	for i := 0; i < len(hashes) && ctx.Err() == nil && s.Err() == nil; i++ {
+		stored = s.record(s.Split(name), i, stored)
+		hashes[i] = xxh3.Hash128(stored)
+	}
+	equal, start := unjoined(g.counts.All()), g.counts.Start(name)
+	for i, first := range similar.FirstEqual(hashes) {
+		equal[start+i] = int32(start) + first
+	}
+	split.Connect(equal, g.first)
+	g.first = equal
+	return g, cmp.Or(s.Err(), ctx.Err())
+}
+
+// Validated reports whether After has recognised an example as a validation example of the weights.
+func Validated(s *Set, name string, i int) bool {
+	return i < len(s.roles[name]) && s.roles[name][i] == split.Validated
+}
+
+// Tested reports whether After has recognised an example as a test example of the weights.
+func Tested(s *Set, name string, i int) bool {
+	return i < len(s.roles[name]) && s.roles[name][i] == split.Tested
+}

@@ -1,0 +1,87 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"convoy/data/core"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/measure"
+	"convoy/internal/system/failure"
+	"convoy/job"
+	"convoy/kernels"
+)
+
+// An Answer is what a network says about one example.
+type Answer struct {
+	Label   int32   // the example's, in its data set
+	Classes []int32 // the network's: the most probable one, or all that a multi-label model predicts
+	Right   bool    // they are exactly the example's classes
+}
+
+// Answers are those of a network for some examples of a data set.
+type Answers struct {
+	List  []Answer
+	Notes []string // for the user, such as how the classes were matched
+
+	classes []int32 // the network's for each class of the set; may be unknown
+}
+
+// Knows reports whether the network has a class of the data set.
+func (a Answers) Knows(class int) bool { return a.classes[class] != unknown }
+
+// Answer classifies examples of a set, as Evaluate does. But it leaves none out: an example of a class
+// that the network lacks gets a wrong answer. progress may be nil.
+func (t *Trained) Answer(ctx context.Context, pool *kernels.Pool, set *core.Set, examples []Position, progress func(done, total int)) (Answers, error) {
+	m := set.Manifest
+	found, err := t.labelling(m)
+	if suits := t.Several() || m.Target != job.TargetSeveral; err != nil && suits && t.KnowsNames() { // it has none of the classes
+		found.classes, err = slices.Repeat([]int32{unknown}, m.Classes), nil
+	}
+	if err = cmp.Or(t.converts(m), err); err != nil {
+		return Answers{}, failure.Usage(err)
+	}
+	a := Answers{classes: found.classes}
+	if found.byPosition || found.byValue {
+		a.Notes = t.matchNotes(m, found.match, 0)[:1]
+	}
+	unchanged := labelling{labels: make([]int32, max(m.Classes, len(m.LabelSets)))}
+	for label := range unchanged.labels {
+		unchanged.labels[label] = int32(label)
+	}
+	var scores []float32
+	pass, classes := t.inference(t.Net, pool), t.Net.Classes()
+	err = t.blocks(ctx, pool, selection{set: set}.of(examples), unchanged, EvalOptions{Progress: progress}, func(b block) error {
+		scores = floats.Grown(scores, len(b.labels)*classes)
+		pass.Scores(b.images, scores)
+		for k, label := range b.labels {
+			predicted := t.predicted(scores[k*classes:][:classes])
+			a.List = append(a.List, Answer{label, predicted, slices.Equal(predicted, a.translated(m.ClassesOf(int(label))))})
+		}
+		return nil
+	})
+	return a, err
+}
+
+// translated returns the network's classes for some of the data set, in ascending order.
+func (a Answers) translated(classes []int32) (own []int32) {
+	for _, class := range classes {
+		own = append(own, a.classes[class])
+	}
+	slices.Sort(own)
+	return slices.Compact(own)
+}
+
+// predicted returns the classes that the scores of one example mean.
+func (t *Trained) predicted(scores []float32) (classes []int32) {
+	if !t.Several() {
+		return []int32{int32(measure.Greatest(scores))}
+	}
+	for class, score := range scores {
+		if score > t.threshold(class) {
+			classes = append(classes, int32(class))
+		}
+	}
+	return classes
+}

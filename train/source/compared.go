@@ -1,0 +1,128 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"convoy/client"
+	"convoy/client/runs"
+	"convoy/data"
+	"convoy/internal/system/failure"
+	"convoy/job"
+	"convoy/job/reading"
+)
+
+// LikeBoth is Like for the comparison of two runs, each of which may be nil. The newer run decides how files
+// are read. The older one supplies the groups if the newer one names none, and everything if that
+// remembers nothing. Each network keeps its own intensity window and bands.
+func (o Opener) LikeBoth(ctx context.Context, older, newer runs.Run) Opener {
+	old := o.Like(ctx, older).earlier
+	if o = o.Like(ctx, newer); o.earlier.data.Dir == "" {
+		o.earlier = old
+	}
+	r := reading.Of(o.earlier.data).OfSets()
+	if r.GroupColumn == "" && r.GroupPattern == "" {
+		r.GroupColumn, r.GroupPattern = old.data.Table.GroupColumn, old.data.Layout.GroupPattern
+	}
+	o.earlier.data = r.Source(o.earlier.data)
+	return o
+}
+
+// ForBoth opens a data set once for each of two networks, which were trained by these recipes. Each result has
+// the images in the form of its network, but both have the same examples in the same order. Unlike
+// ForRecipe it never repeats a job's splits: if the set has no test examples, all are test examples.
+func (o Opener) ForBoth(ctx context.Context, from job.Source, recipes [2]job.Recipe) (sets [2]*data.Set, err error) {
+	o.values = recipes[0].Data.Values
+	if sets[0], err = o.toEvaluate(ctx, fileFor(from, recipes[0]), true); err != nil {
+		return sets, err
+	}
+	o.values, o.Note = recipes[1].Data.Values, nil // the notes would be the same
+	if sets[1], err = o.toEvaluate(ctx, fileFor(from, recipes[1]), true); err != nil {
+		return sets, errors.Join(err, sets[0].Close())
+	}
+	if err = sameExamples(ctx, sets[0], sets[1]); err != nil {
+		return sets, errors.Join(err, sets[0].Close(), sets[1].Close())
+	}
+	return sets, nil
+}
+
+// sameExamples returns an error unless two readings of a set have the same files and labels.
+func sameExamples(ctx context.Context, a, b *data.Set) error {
+	same := slices.Equal(a.Manifest.ClassNames, b.Manifest.ClassNames) && slices.EqualFunc(a.Manifest.LabelSets, b.Manifest.LabelSets, slices.Equal)
+	for _, split := range []string{data.Train, data.Val, data.Test} {
+		filesA, errFilesA := a.Files(split)
+		filesB, errFilesB := b.Files(split)
+		labelsA, errLabelsA := a.Labels(ctx, split)
+		labelsB, errLabelsB := b.Labels(ctx, split)
+		if err := cmp.Or(errFilesA, errFilesB, errLabelsA, errLabelsB); err != nil {
+			return err
+		}
+		same = same && slices.Equal(filesA, filesB) && slices.Equal(labelsA, labelsB)
+	}
+	if !same {
+		return failure.Usagef("data set %s gave the two models different images or labels: if its files have just changed, try again", a.Manifest.Name)
+	}
+	return nil
+}
+
+// Influenced is like Trained. For a student it also knows the images that have trained its teacher, and its
+// unlabelled images.
+func (o Opener) Influenced(ctx context.Context, run runs.Run, set *data.Set) (*data.Set, error) {
+	r, _ := recipeOfRun(run)
+	if !r.Taught() || generated(set.Manifest.Name) {
+		return o.Trained(ctx, run, set)
+	}
+	defer o.endProgress()
+	near := run.ID()
+	if cl, inCluster := run.Reader().(*client.Client); inCluster {
+		near, o.Cluster = "", func(do func(*client.Client) error) error { return do(cl) }
+	}
+	own, err := o.traceRun(ctx, run, mostAncestors)
+	if err != nil {
+		return nil, err
+	}
+	teacher, err := o.teacherOfRun(ctx, run, near, r)
+	if err == nil {
+		err = cmp.Or(o.readSets(ctx, own), o.readSets(ctx, teacher))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if r.Data.Unlabelled > 0 {
+		o.readUnlabelled(ctx, run, r.Data, own)
+	}
+	if set, err = set.After(ctx, slices.Concat(own.Images, teacher.Images), o.progress()); err != nil {
+		return nil, err
+	}
+	set.Leaks.Untraced = set.Leaks.Untraced || own.Lost || teacher.Lost
+	return set, nil
+}
+
+// teacherOfRun returns the lineage of the teacher of a run, whose recipe is r. near is as in earlierSet.
+func (o Opener) teacherOfRun(ctx context.Context, run runs.Run, near string, r job.Recipe) (*lineage, error) {
+	if l, err := storedLineage(near, r.Teacher.Stored()); l != nil || err != nil {
+		return l, err
+	}
+	status, _ := run.Status(ctx) // a single file has no job file
+	if f, err := job.Parse([]byte(status.GetJobFile()), run.ID()); err == nil && f.Teacher.From != "" {
+		return o.trace(ctx, f.Teacher.From, mostAncestors)
+	}
+	return &lineage{Lost: true}, nil
+}
+
+// readUnlabelled adds the whole set of a run to l, in which its unlabelled images count as trained.
+func (o Opener) readUnlabelled(ctx context.Context, run runs.Run, d job.Data, l *lineage) {
+	life, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	if d.Train <= mostEarlierImages {
+		if set, _, err := run.Data(life, fail); err == nil {
+			if images, err := l.Images.With(life, set, o.progress()); err == nil {
+				l.Images = images
+				return
+			}
+		}
+	}
+	l.Lost = true
+}
