@@ -18,6 +18,13 @@ def scores(predictions):
     return [p["predictions"] for p in predictions]
 
 
+def test_predict_sorts_into_a_folder(run: convoy.Run, files: list[str]) -> None:
+    for _ in range(2):  # the second call copies nothing
+        got = run.predict(files, sort_into=Path("sorted"))
+        copies = [(path.parent.name, path.read_bytes()) for path in Path("sorted").glob("*/*")]
+        assert sorted(copies) == sorted(zip(got.labels, (Path(file).read_bytes() for file in files), strict=True))
+
+
 def test_predict_equals_the_command(run, photos):
     got = run.predict(photos)
     assert got.to_list() == program("model", "predict", run.path, photos, "--all-scores")
