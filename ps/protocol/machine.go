@@ -313,8 +313,12 @@ func (m *Machine) recorded(r *api.JobRecord) {
 		m.notePhase(r)
 	}
 	if m.lead != nil && r.Checkpoint.GetStep() > m.record.Checkpoint.GetStep() {
+		where := "a majority's disks"
+		if m.members.alone() {
+			where = "the disk"
+		}
 		m.out.Note(logs.Event("checkpoint recorded", zap.Uint64("step", r.Checkpoint.Step)),
-			"checkpoint at step %d is on a majority's disks", r.Checkpoint.Step)
+			"checkpoint at step %d is on %s", r.Checkpoint.Step, where)
 	}
 	begins := !m.running() && r.Phase.Running()
 	m.record = r

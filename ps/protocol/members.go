@@ -13,6 +13,10 @@ func (m *members) votes(id string) bool { return slices.Contains(m.voters, id) }
 
 func (m *members) has(id string) bool { return m.votes(id) || slices.Contains(m.joining, id) }
 
+// alone reports whether this replica is the only voter, as in a local run. Messages then speak of
+// neither coordinators nor a majority.
+func (m *members) alone() bool { return len(m.voters) == 1 }
+
 // majority is the size of a quorum of voters.
 func (m *members) majority() int { return len(m.voters)/2 + 1 }
 

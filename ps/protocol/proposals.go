@@ -308,6 +308,8 @@ func (p *proposals) waitingToRest(k *state.Keeper, r *api.JobRecord) string {
 		doing = "ending"
 	}
 	switch step := k.Step(); {
+	case p.members.alone():
+		return doing + ": " + waitingForDisk
 	case step > int(r.Committed) && p.receipts.held(step) < step:
 		return doing + ": waiting for replicas to hold the last gradient: " + strings.Join(p.receipts.lacking(step), ", ")
 	case step > int(r.Committed) || r.RestStep == 0:

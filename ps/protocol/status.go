@@ -67,19 +67,27 @@ func (m *Machine) Scaling() string {
 	return strings.Join(lists.Where([]string{s.reserve.sizing.String(), s.team.String()}, func(text string) bool { return text != "" }), "; ")
 }
 
+// waitingForDisk is all that holds up the log of a replica that is alone.
+const waitingForDisk = "waiting for the disk"
+
 // waiting says what holds up the job, "" while it goes on.
 func (l *leader) waiting() string {
 	const long = time.Second
 	if l.m.keeper == nil {
 		return "preparing the first state"
 	}
-	t := l.m.keeper.Step()
+	t, alone := l.m.keeper.Step(), l.m.members.alone()
 	switch {
+	case !l.adoption.done && alone:
+		return "starting"
 	case !l.adoption.done:
 		return "asking the other coordinators what they hold"
 	case l.resting():
 		return l.log.waitingToRest(l.m.keeper, l.m.record)
 	case (!l.m.goesOn() || l.ready != nil && l.m.awaitsModel()) && l.m.out.Now-l.movedAt >= long:
+		if alone {
+			return "writing the last checkpoint"
+		}
 		return "waiting for a majority of the coordinators to write the last checkpoint"
 	case l.lacksWorkers():
 		return l.schedule.plan.waiting + l.schedule.downloading()
@@ -87,6 +95,8 @@ func (l *leader) waiting() string {
 		return cmp.Or(l.checks.waiting(), l.schedule.waitingForData())
 	case l.m.out.Now-max(l.movedAt, l.schedule.plan.at) < long || l.measuring.row != nil || l.survey.holding:
 		return ""
+	case alone:
+		return waitingForDisk
 	case l.receipts.held(t) < t:
 		return "waiting for coordinators to hold the last gradient: " + strings.Join(l.receipts.lacking(t), ", ")
 	}

@@ -90,7 +90,7 @@ func Report(ctx context.Context, reader runs.Reader, job string, best bool) ([]b
 	shown.Job = printable.Text(j.Job) // that of a run is its folder
 	v := &visit{Static: true}
 	d := &jobView{visit: v, Run: run{JobStatus: shown, History: newHistory(j)}}
-	if err := reader.Logs(ctx, j.Job, false, d.Log.add); err != nil && !errors.Is(err, runs.ErrNoLog) {
+	if err := reader.Logs(ctx, j.Job, false, runs.Readable(reader, d.Log.add)); err != nil && !errors.Is(err, runs.ErrNoLog) {
 		return nil, err
 	}
 	for row, err := range reader.Rows(ctx, j.Job, 0) {

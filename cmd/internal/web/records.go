@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/client/runs"
 )
 
 const (
@@ -75,6 +76,11 @@ func (l *eventLog) add(line *api.LogLine) error {
 	return nil
 }
 
+// HasCoordinators reports whether the lines name their coordinators. Those of a local run do not.
+func (l *eventLog) HasCoordinators() bool {
+	return slices.ContainsFunc(l.lines, func(line *api.LogLine) bool { return line.Replica != "" })
+}
+
 // NewestFirst returns the lines so that new ones appear without scrolling.
 func (l *eventLog) NewestFirst() []*api.LogLine {
 	lines := slices.Clone(l.lines)
@@ -86,7 +92,7 @@ func (v *visit) log() view {
 	return v.ofJob(v.Query.Get("job"), func(d *jobView) {
 		j := d.Run.JobStatus
 		d.Log = ask(v, &v.page.logs, identity(j), j.Phase, func(ctx context.Context) (l eventLog, _ time.Duration, err error) {
-			err = v.page.reader.Logs(ctx, j.Job, false, l.add)
+			err = v.page.reader.Logs(ctx, j.Job, false, runs.Readable(v.page.reader, l.add))
 			return l, often + time.Duration(l.Total)*2*time.Millisecond, err // each call reads the whole log
 		})
 	}, "log")

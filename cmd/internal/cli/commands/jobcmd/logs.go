@@ -28,9 +28,11 @@ lines. If one is unreachable, a line says what is missing.`,
 		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
 			return r.WithRun(c, args[0], func(run runs.Run) error {
-				err := run.Reader().Logs(c.Context(), run.ID(), following, func(l *api.LogLine) error {
-					return printLogLine(c.OutOrStdout(), o, l)
-				})
+				see := func(l *api.LogLine) error { return printLogLine(c.OutOrStdout(), o, l) }
+				if o != cli.JSON {
+					see = runs.Readable(run.Reader(), see)
+				}
+				err := run.Reader().Logs(c.Context(), run.ID(), following, see)
 				if following {
 					return result{id: run.ID()}.unfinished(c, err)
 				}
@@ -55,5 +57,5 @@ func printLogLine(w io.Writer, o cli.Output, l *api.LogLine) error {
 	if o == cli.JSON {
 		return jsonout.Line(w, LogLineJSON{text.Instant(l.GetUnixNanos()), l.GetReplica(), message})
 	}
-	return layout.Printf(w, "%s  %s  %s\n", text.Local(l.GetUnixNanos()), l.GetReplica(), message)
+	return layout.Printf(w, "%s  %s%s\n", text.Local(l.GetUnixNanos()), text.If(l.GetReplica() != "", l.GetReplica()+"  "), message)
 }
