@@ -13,15 +13,12 @@ import (
 // zsh and cmd would read a comment after it as arguments.
 type NextSteps struct {
 	out   *Printer
-	width int // of the terminal; in a file or a pipe it is unlimited
+	width int // layout.Room
 }
 
 // WhatNext begins the list.
 func WhatNext(out *Printer) NextSteps {
-	width := layout.Unlimited
-	if layout.IsTerminal(out.To) {
-		width = layout.Room(out.To)
-	}
+	width := layout.Room(out.To)
 	out.To = layout.Raw(out.To)
 	out.Printf("\nWhat next?\n")
 	return NextSteps{out, width}
@@ -29,7 +26,7 @@ func WhatNext(out *Printer) NextSteps {
 
 // Add suggests a command of the coordinator.
 func (n NextSteps) Add(what string, args ...string) {
-	n.out.Printf("  %s:\n%s\n", what, n.lines(args))
+	n.out.Printf("  %s\n%s\n", strings.Join(layout.Wrap(what+":", n.width-2), "\n  "), n.lines(args))
 }
 
 // lines writes a command. If it is wider than the terminal, backslashes continue it between its words,
@@ -42,7 +39,8 @@ func (n NextSteps) lines(args []string) string {
 	done, line := "", indent+platform.Coordinator(args[0])
 	for rest := args[1:]; len(rest) > 0; {
 		words := 1
-		if len(rest) > 1 && strings.HasPrefix(rest[0], "--") && !strings.HasPrefix(rest[1], "--") { // a flag and its value
+		isPair := len(rest) > 1 && strings.HasPrefix(rest[0], "--") && !strings.HasPrefix(rest[1], "--") // a flag and its value
+		if isPair && layout.Width(indent+"  "+platform.Command(rest[:2]...)+more) <= n.width {
 			words = 2
 		}
 		part := platform.Command(rest[:words]...)

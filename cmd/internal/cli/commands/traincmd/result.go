@@ -114,6 +114,9 @@ func printNextSteps(out *cli.Printer, res *train.Result) {
 	if mistakes := advice.Mistakes(platform.Operand(dir)); (res.TestExamples > 0 || res.CrossValidation != nil) && !slices.Equal(mistakes, better.Args) {
 		next.Add("evaluate each class, and draw the worst mistakes", mistakes...)
 	}
+	if pooled := res.CrossValidation; pooled != nil && pooled.Suspects > 0 {
+		next.Add("review the labels that may be wrong", "job", "web", platform.Operand(dir))
+	}
 	next.Predict(dir)
 	switch pooled := res.CrossValidation; {
 	case better.Args != nil || folds.Args != nil:
