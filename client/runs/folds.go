@@ -181,13 +181,13 @@ func (j *CrossValidationJSON) message() *api.CrossValidation {
 	}
 }
 
-// Locate sets the paths of the files: calibrated for the model, and the others in dir.
+// Locate sets the paths of the files: calibrated for the model if that exists, and the others in dir.
 func (j *CrossValidationJSON) Locate(dir, calibrated string) {
 	if j == nil {
 		return
 	}
 	j.SuspectsFile, j.SuspectsPicture = filepath.Join(dir, crossval.SuspectsTable), filepath.Join(dir, crossval.SuspectsPicture)
-	if j.Temperature != 0 {
+	if j.CalibratedFile = ""; j.Temperature != 0 && isFile(calibrated) {
 		j.CalibratedFile = calibrated
 	}
 }

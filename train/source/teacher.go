@@ -13,7 +13,6 @@ import (
 	"convoy/data"
 	"convoy/inspect"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/job/card"
 	"convoy/nn"
@@ -27,6 +26,8 @@ type teacherModel struct {
 	blob   *data.Blob
 	loaded job.LoadedTeacher
 	card   *card.Card
+	// calibrate ends the note about a teacher that cannot tell unfamiliar images.
+	calibrate string
 }
 
 // teacherOf opens the teacher of f, and stores in f which file that is. It returns nil for a job
@@ -71,7 +72,7 @@ func (o Opener) storedTeacher(f job.File, t job.Teacher) (*teacherModel, error) 
 	if m, err = teacher.Unpack(blob, t.Loaded); err != nil {
 		return nil, err
 	}
-	return &teacherModel{t.From, blob, t.Loaded, m.Card}, nil
+	return &teacherModel{t.From, blob, t.Loaded, m.Card, ": this run keeps its copy of the teacher, so train another with a calibrated one to keep them out"}, nil
 }
 
 // findTeacher opens the teacher of f on this machine, or else in the cluster.
@@ -101,13 +102,16 @@ func (c *cache) findTeacher(ctx context.Context, f *job.File) (t *teacherModel, 
 // packTeacher reads a model, with the calibration of its run if there is one. It closes the finder.
 func (c *cache) packTeacher(ctx context.Context, finder *runs.Finder, name string) (_ *teacherModel, err error) {
 	defer func() { err = errors.Join(err, finder.Close()) }()
-	trained, err := c.trainedTeacher(ctx, finder, name)
+	trained, run, err := c.trainedTeacher(ctx, finder, name)
 	if err != nil {
 		return nil, err
 	}
 	t := &teacherModel{from: name}
 	if t.card, err = trained.Card(); err != nil {
 		return nil, err
+	}
+	if t.card.Calibration.Summary == nil && !trained.IsPublished() {
+		t.calibrate = ": to keep them out, teach with a calibrated file, which you get from " + runs.AdviseCalibration(ctx, run, trained, name, false).String()
 	}
 	file, _, err := trained.Export(inspect.Safetensors)
 	if err != nil {
@@ -117,29 +121,31 @@ func (c *cache) packTeacher(ctx context.Context, finder *runs.Finder, name strin
 	return t, err
 }
 
-func (c *cache) trainedTeacher(ctx context.Context, finder *runs.Finder, name string) (*inspect.Trained, error) {
+// trainedTeacher returns no run for a model file.
+func (c *cache) trainedTeacher(ctx context.Context, finder *runs.Finder, name string) (*inspect.Trained, runs.Run, error) {
 	if runs.IsPath(name) && !runs.IsFolder(name) {
-		return inspect.Open(name)
+		trained, err := inspect.Open(name)
+		return trained, nil, err
 	}
 	run, err := finder.Run(ctx, name)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	path, err := run.Model(ctx, false)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	trained, err := inspect.Open(path)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	calibrated, unusable := run.Calibrated(trained.Digest)
 	if calibrated != nil {
-		return calibrated, nil
+		return calibrated, run, nil
 	} else if unusable != nil {
 		c.notes(fmt.Sprintf("%v, so the teacher is not calibrated", unusable))
 	}
-	return trained, runs.CalibrateByFolds(ctx, run, trained)
+	return trained, run, runs.CalibrateByFolds(ctx, run, trained)
 }
 
 // check returns an error if the teacher cannot teach a set. t may be nil.
@@ -151,8 +157,7 @@ func (t *teacherModel) check(f job.File, set *data.Set, note func(...string)) er
 		return failure.Usage(f.Errorf("teacher.from", "%w", err))
 	}
 	if set.Manifest.Unlabelled > 0 && t.card.Calibration.Summary == nil {
-		note(fmt.Sprintf("the teacher is not calibrated, so it also labels images of none of the classes: to keep them out, teach with the file that `%s` writes",
-			platform.Coordinator("model", "calibrate", platform.Operand(t.from))))
+		note("the teacher is not calibrated, so it also labels images of none of the classes" + t.calibrate)
 	}
 	return nil
 }

@@ -16,7 +16,6 @@ import (
 	"convoy/inspect"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
-	"convoy/internal/system/platform"
 )
 
 // Limits of visitors' photos.
@@ -63,10 +62,10 @@ type photoAnswer struct {
 	Picture    template.URL
 	Legend     string
 
-	Calibrated   string  // the file that has answered, or "" for the checkpoint
-	Uncalibrated string  // why the run's file has not, or ""
-	Calibrate    string  // the command that calibrates the run, or ""
-	MaxDistance  float32 // 0 if the model marks no images
+	Calibrated   string                 // the file that has answered, or "" for the checkpoint
+	Uncalibrated string                 // why the run's file has not, or ""
+	Calibrate    runs.CalibrationAdvice // zero for a calibrated run, and for a cluster's job
+	MaxDistance  float32                // 0 if the model marks no images
 	Distance     float32
 	Unfamiliar   bool
 }
@@ -140,11 +139,10 @@ func (v *visit) explainCalibrated(run string, checkpoint *inspect.Trained, file 
 		a.Calibrated = calibrated.File
 		return a, nil
 	}
-	again := []string{"model", "calibrate", platform.Operand(run)}
 	if unusable != nil {
-		a.Uncalibrated, again = unusable.Error(), append(again, "--overwrite")
+		a.Uncalibrated = unusable.Error()
 	}
-	a.Calibrate = platform.Coordinator(again...)
+	a.Calibrate = runs.AdviseCalibration(v.ctx, runs.Open(run), checkpoint, run, false)
 	return a, nil
 }
 

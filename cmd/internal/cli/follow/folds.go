@@ -7,6 +7,7 @@ import (
 	"convoy/client/runs"
 	"convoy/inspect"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
@@ -36,7 +37,9 @@ func FoldFileRows(j *runs.CrossValidationJSON) [][]string {
 		return nil
 	}
 	calibrated := layout.Whole(j.CalibratedFile)
-	if j.CalibratedFile == "" {
+	if j.CalibratedFile == "" && j.Temperature != 0 {
+		calibrated = "the file is missing: `" + platform.Coordinator("model", "calibrate", platform.Operand(filepath.Dir(j.SuspectsFile))) + "` writes it again"
+	} else if j.CalibratedFile == "" {
 		calibrated = fmt.Sprintf("no: that needs %d images", inspect.FewestToCalibrate)
 	}
 	return [][]string{

@@ -1,6 +1,7 @@
 package modelcmd
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -22,6 +23,7 @@ import (
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
+	"convoy/job/card"
 	"convoy/kernels"
 )
 
@@ -53,7 +55,8 @@ then uses it for photos.
 
 The fit takes images that did not train the network: the validation split if it
 has at least 20, or else the test split. --data names other labelled images. At
-most 10,000 count. The file keeps the features of at most 1,024 training images.` + networkHelp,
+most 10,000 count. The file keeps the features of at most 1,024 training images.
+Without --data, a run or a job with --folds gets the calibration of its folds.` + networkHelp,
 		Example: `  coordinator model calibrate runs/pets
   coordinator model calibrate runs/pets --data new-photos --accept 0.99 -o pets.safetensors`,
 		Args: cli.One(aNetwork),
@@ -81,7 +84,7 @@ func (f *calibrateFlags) run(c *cobra.Command, name string) error {
 		if file == nil {
 			return failure.Usagef("%s is not a run's folder: name the file to write with -o, such as -o %s", platform.Quote(name), rundir.Calibrated)
 		}
-		r, err := f.calibrate(c, t, s)
+		r, err := f.calibrate(c, t, s, name)
 		if err != nil {
 			return err
 		}
@@ -118,21 +121,29 @@ func (f *calibrateFlags) claim(c *cobra.Command, name string) (file *outfile.Fil
 	return file, format, err
 }
 
-func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s subject) (r CalibrationJSON, err error) {
-	if s.set == nil {
-		if s.set, err = t.Set(); err != nil {
-			return r, failure.Usage(err)
-		}
+func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s subject, name string) (r CalibrationJSON, err error) {
+	own, errOwn := t.Set()
+	switch {
+	case s.set == nil && errOwn != nil && t.IsPublished():
+		return r, failure.Usage(errOwn)
+	case s.set == nil && errOwn != nil:
+		return r, failure.Usagef("%w, as in %v", errOwn, f.advice(c, t, s.run, name))
+	case s.set == nil:
+		s.set = own
+	case errOwn != nil && f.accept < 1 && !t.IsPublished():
+		return r, failure.Usagef("to mark unfamiliar images, the command needs the training images, and %s is not the set as it was trained on: name the folder of the network's run, or add --accept 1", s.set.Manifest.Name)
 	}
 	m := s.set.Manifest
 	if m.Test == 0 {
-		return r, failure.Usagef("all images of %s trained the network, whose folds have calibrated it: use %s in the run's folder, or name new images with --data", m.Name, rundir.Calibrated)
+		return f.byFolds(c, t, s, name)
 	}
 	o := inspect.CalibrateOptions{Split: data.Test, Accept: f.accept}
 	if m.Val >= inspect.FewestToCalibrate {
 		o.Split = data.Val
 	}
-	if o.Only, r.Cautions, err = s.heldOut(c, t, o.Split); err != nil {
+	if o.Only, r.Cautions, err = s.heldOut(c, t, o.Split); errors.Is(err, errAllTrained) {
+		return r, failure.Usagef("%w: run %v", err, f.advice(c, t, s.run, name))
+	} else if err != nil {
 		return r, err
 	}
 	r.Cautions = append(r.Cautions, s.warnings(c, t)...)
@@ -161,6 +172,8 @@ func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s subje
 	return r, nil
 }
 
+var errAllTrained = errors.New("all images have trained the network")
+
 // heldOut returns the examples of a split of s.set that did not train the network, or nil for all.
 func (s subject) heldOut(c *cobra.Command, t *inspect.Trained, split string) ([]inspect.Position, []runs.Caution, error) {
 	switch {
@@ -174,7 +187,7 @@ func (s subject) heldOut(c *cobra.Command, t *inspect.Trained, split string) ([]
 	case err != nil:
 		return nil, nil, err
 	case len(others) == 0 && all > 0:
-		return nil, nil, failure.Usagef("the network was trained on all %d images of %s: leave out --data, or name new images", all, s.set.Manifest.Name)
+		return nil, nil, failure.Mark(fmt.Errorf("the network was trained on all %d images of %s", all, s.set.Manifest.Name), errAllTrained)
 	case len(others) < all:
 		note(c, fmt.Sprintf("left out %d of the %d images, because the network was trained on them", all-len(others), all))
 	}
@@ -216,7 +229,7 @@ type CalibrationJSON struct {
 }
 
 func (r CalibrationJSON) print(w io.Writer) error {
-	kind := text.If(!r.whole, strings.Replace(r.Split, data.Val, "validation", 1)+" ")
+	kind := text.If(!r.whole, strings.NewReplacer(data.Val, "validation", card.Folds, "held-out").Replace(r.Split)+" ")
 	rows := [][]string{
 		{"fitted on", fmt.Sprintf("%d %simages of %s", r.Examples, kind, r.Data)},
 		{"temperature", fmt.Sprintf("%.3g", r.Temperature)},

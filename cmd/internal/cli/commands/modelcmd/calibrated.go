@@ -3,6 +3,7 @@ package modelcmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"strings"
 
@@ -24,24 +25,36 @@ type CalibratedJSON struct {
 
 // nameCalibrated tells the user about a calibrated copy of a run's network. The command still uses
 // the network itself, because a run's name always means the same scores.
-func (f *networkFlags) nameCalibrated(c *cobra.Command, t *inspect.Trained, run runs.Run) (j CalibratedJSON) {
-	needsNone := f.published.backbone || f.calibrates || t.Calibration().Temperature != 0
-	if f.wantsUnfamiliar && t.Calibration().MaxDistance == 0 {
-		note(c, "this model cannot tell unfamiliar images, so all go to its classes: a model from `coordinator model calibrate` can")
+func (f *networkFlags) nameCalibrated(c *cobra.Command, t *inspect.Trained, run runs.Run, name string) (j CalibratedJSON) {
+	lack := "this model is not calibrated"
+	suffices := func(t *inspect.Trained) bool { return t.Calibration().Temperature != 0 }
+	if f.wantsUnfamiliar {
+		lack = "this model cannot tell unfamiliar images, so all go to its classes"
+		suffices = func(t *inspect.Trained) bool { return t.Calibration().MaxDistance > 0 }
 	}
-	if run == nil || needsNone {
+	if f.published.backbone || f.calibrates || suffices(t) {
+		return j
+	}
+	if run == nil || t.IsPublished() {
+		note(c, text.If(f.wantsUnfamiliar, lack+": that needs a model which you have trained and calibrated"))
 		return j
 	}
 	switch calibrated, err := run.Calibrated(t.Digest); {
-	case calibrated != nil:
+	case calibrated != nil && suffices(calibrated):
 		j.CalibratedFile = calibrated.File
-		note(c, "this model is not calibrated: to use its calibration, name "+platform.Quote(platform.Operand(calibrated.File))+" instead"+text.If(f.best, ", without --best"))
+		note(c, lack+": to use its calibration, name "+platform.Quote(platform.Operand(calibrated.File))+" instead"+text.If(f.best, ", without --best"))
 	case err != nil && !errors.Is(err, runs.ErrOtherWeights):
-		note(c, err.Error()+": write it again with `coordinator model calibrate --overwrite`")
+		note(c, fmt.Sprintf("%s%v: write it again with %v", text.If(f.wantsUnfamiliar, lack+", and "), err, f.advice(c, t, run, name)))
 	case !f.best && calibratedByFolds(c.Context(), run):
-		note(c, "this model is not calibrated: to use the calibration of its folds, name the calibrated file that `"+platform.Coordinator("job", "model", run.ID())+"` writes")
+		note(c, lack+": to use the calibration of its folds, name the calibrated file that `"+platform.Coordinator("job", "model", run.ID())+"` writes")
+	case f.wantsUnfamiliar:
+		note(c, fmt.Sprintf("%s: write a model that can with %v", lack, f.advice(c, t, run, name)))
 	}
 	return j
+}
+
+func (f *networkFlags) advice(c *cobra.Command, t *inspect.Trained, run runs.Run, name string) runs.CalibrationAdvice {
+	return runs.AdviseCalibration(c.Context(), run, t, name, f.best)
 }
 
 // calibratedByFolds reports whether a run is a cluster's job whose folds have calibrated its model.
@@ -87,11 +100,17 @@ func (f *calibrateFlags) suggest(c *cobra.Command, t *inspect.Trained, s subject
 
 // notYetCalibrated returns an error if a name is a run's calibrated file that does not exist. The
 // manual uses that name, and users may skip the step that writes it.
-func notYetCalibrated(name string) error {
+func (f *networkFlags) notYetCalibrated(c *cobra.Command, name string) error {
 	dir := filepath.Dir(name)
 	if filepath.Base(name) != rundir.Calibrated || rundir.Exists(name) || !runs.Resumable(dir) {
 		return nil
 	}
-	return failure.Usagef("%s does not exist: write it with `%s`, or name %s for the model without a calibration",
-		platform.Quote(name), platform.Coordinator("model", "calibrate", platform.Operand(dir)), platform.Quote(dir))
+	return f.cluster.WithRun(c, dir, func(run runs.Run) error {
+		t, err := f.open(c, run)
+		if err != nil {
+			return failure.Usagef("%s does not exist, and %w", platform.Quote(name), err)
+		}
+		return failure.Usagef("%s does not exist: write it with %v; or name %s for the model without a calibration",
+			platform.Quote(name), f.advice(c, t, run, dir), platform.Quote(dir))
+	})
 }

@@ -94,7 +94,7 @@ type subject struct {
 
 // withNetwork resolves a name and the flags, and calls do with the resulting network.
 func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*inspect.Trained, subject) error) error {
-	if err := notYetCalibrated(name); err != nil {
+	if err := f.notYetCalibrated(c, name); err != nil {
 		return err
 	}
 	if f.published.meant(c, name) {
@@ -110,7 +110,7 @@ func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*inspe
 		if err != nil {
 			return err
 		}
-		return f.use(c, t, run, do)
+		return f.use(c, name, t, run, do)
 	})
 	unreachable := !found && errors.As(err, new(*client.UnreachableError)) && !c.Flags().Changed("addr")
 	switch {
@@ -130,11 +130,11 @@ func (f *networkFlags) withPublished(c *cobra.Command, name string, do func(*ins
 	if err != nil {
 		return err
 	}
-	return f.use(c, t, nil, do)
+	return f.use(c, name, t, nil, do)
 }
 
 // use gives a network the names and the data set of the flags, and calls do.
-func (f *networkFlags) use(c *cobra.Command, t *inspect.Trained, run runs.Run, do func(*inspect.Trained, subject) error) error {
+func (f *networkFlags) use(c *cobra.Command, name string, t *inspect.Trained, run runs.Run, do func(*inspect.Trained, subject) error) error {
 	if f.classNames != "" {
 		names, err := classnames.ReadFile(f.classNames, t.Net.Classes())
 		if err != nil {
@@ -152,7 +152,7 @@ func (f *networkFlags) use(c *cobra.Command, t *inspect.Trained, run runs.Run, d
 	if err != nil {
 		return err
 	}
-	return do(t, subject{run, set, f.nameCalibrated(c, t, run)})
+	return do(t, subject{run, set, f.nameCalibrated(c, t, run, name)})
 }
 
 // open reads a run's network. A cluster supplies its job's data set.

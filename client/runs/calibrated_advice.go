@@ -1,0 +1,104 @@
+package runs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"convoy/api"
+	"convoy/inspect"
+	"convoy/internal/formats/rundir"
+	"convoy/internal/system/platform"
+	"convoy/job"
+)
+
+// CalibrationAdvice is the command that gives a network a calibrated file. All messages that advise a
+// calibration take it from AdviseCalibration, so none points to a command that would refuse.
+type CalibrationAdvice struct {
+	Command string
+	Remark  string // follows the command in a sentence; it explains FOLDER, or names another way
+}
+
+func (a CalibrationAdvice) String() string { return "`" + a.Command + "`" + a.Remark }
+
+// AdviseCalibration looks at what exists for t, a network that Convoy has trained. The user has called it
+// name, perhaps with --best. run is nil for a model file that was opened by itself.
+func AdviseCalibration(ctx context.Context, run Run, t *inspect.Trained, name string, best bool) CalibrationAdvice {
+	command := func(flags ...string) string {
+		return platform.Coordinator(append(calibrateArgs(run, t, name, best), flags...)...)
+	}
+	var s *api.JobStatus
+	if run != nil {
+		s, _ = run.Status(ctx) // a single file has none
+	}
+	local, _ := run.(*folder)
+	heldOut := max(t.Recipe.Data.Val, t.Recipe.Data.Test) >= inspect.FewestToCalibrate
+	newImages := fmt.Sprintf(", where FOLDER has %d or more labelled images that did not train it", inspect.FewestToCalibrate)
+	_, errSet := t.Set()
+	switch {
+	case errSet == nil && heldOut, foldsCalibrate(local, s, t):
+		return CalibrationAdvice{Command: command()}
+	case errSet != nil && heldOut:
+		return CalibrationAdvice{command("--data", "FOLDER"), ", where FOLDER is the data set that trained it"}
+	case errSet != nil:
+		return CalibrationAdvice{command("--data", "FOLDER", "--accept", "1"), newImages + "; to mark unfamiliar images too, name the folder of its run instead"}
+	case t.Recipe.CrossValidates() && local.awaitsResume():
+		return CalibrationAdvice{platform.Coordinator("train", "--resume", platform.Operand(local.dir)), ", which finishes the folds"}
+	case t.Recipe.CrossValidates() && s != nil && !s.GetPhase().Ended():
+		newImages += ", or without --data when its folds have finished"
+	case t.Recipe.Data.Folds > 0 && local != nil:
+		if first := crossValidatedStart(ctx, s); first != "" {
+			newImages += ", or cross-validate the longer training with `" + platform.Coordinator("train", "--job", filepath.Join(first, rundir.JobFile), "--epochs", strconv.Itoa(t.Recipe.Epochs)) + "`"
+		}
+	}
+	return CalibrationAdvice{command("--data", "FOLDER"), newImages}
+}
+
+// calibrateArgs names the network for `model calibrate`, and the file to write.
+func calibrateArgs(run Run, t *inspect.Trained, name string, best bool) []string {
+	args := []string{"model", "calibrate", platform.Operand(name)}
+	if best {
+		args = append(args, "--best")
+	}
+	if !IsFolder(name) {
+		stem := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(name), ".safetensors"), ".onnx")
+		return append(args, "--out", platform.Operand(stem+"-"+rundir.Calibrated))
+	}
+	if _, err := run.Calibrated(t.Digest); err != nil && !errors.Is(err, ErrOtherWeights) {
+		args = append(args, "--overwrite")
+	}
+	return args
+}
+
+// foldsCalibrate reports whether t is the final model of a cross-validation whose calibration is stored.
+// local is nil for a cluster's job.
+func foldsCalibrate(local *folder, s *api.JobStatus, t *inspect.Trained) bool {
+	stored := local == nil || isFile(filepath.Join(local.dir, rundir.HeldOut))
+	return stored && s.GetDigest() == t.Digest.String() && s.GetCrossValidation().GetTemperature() != 0
+}
+
+// awaitsResume reports whether a run has stopped before its result. r may be nil.
+func (r *folder) awaitsResume() bool {
+	return r != nil && rundir.IsRun(r.dir) && !rundir.Exists(filepath.Join(r.dir, rundir.Result)) && !inUse(r.home)
+}
+
+// crossValidatedStart returns the folder of the cross-validation that a run continues, or "" if that is gone.
+func crossValidatedStart(ctx context.Context, s *api.JobStatus) string {
+	for seen := map[string]bool{}; ; {
+		f, err := job.Parse([]byte(s.GetJobFile()), s.GetJob())
+		start := f.Schedule.Start
+		if err != nil || seen[start.Run] || start.Run == "" || !rundir.IsRun(start.Run) {
+			return ""
+		}
+		seen[start.Run] = true
+		if s, err = Open(start.Run).Status(ctx); err != nil || s.GetDigest() != start.State {
+			return ""
+		}
+		if _, is := CrossValidated(s); is {
+			return start.Run
+		}
+	}
+}

@@ -1,0 +1,37 @@
+package modelcmd
+
+import (
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"convoy/client/runs"
+	"convoy/inspect"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
+	"convoy/job/card"
+)
+
+// byFolds gives a network that has trained on all images the calibration of its folds. A cluster has no
+// calibrated file for it, and a run's may have been deleted.
+func (f *calibrateFlags) byFolds(c *cobra.Command, t *inspect.Trained, s subject, name string) (r CalibrationJSON, err error) {
+	t.SetCalibration(card.Calibration{})
+	if s.run != nil {
+		err = runs.CalibrateByFolds(c.Context(), s.run, t)
+	}
+	fit := t.Calibration()
+	switch {
+	case err != nil && !errors.Is(err, failure.ErrUsage): // the advice covers a missing file
+		return r, err
+	case fit.Temperature == 0:
+		return r, failure.Usagef("all images of %s trained the network, and no folds have calibrated these weights%s: run %v", t.Recipe.Data.Name,
+			text.If(!t.Recipe.CrossValidates(), ", because the run continues another"), f.advice(c, t, s.run, name))
+	case fit.Accept != f.accept:
+		return r, failure.Usagef("--accept %v: the folds of %s have chosen the threshold for %v: leave out --accept, or name new images with --data", f.accept, platform.Quote(name), fit.Accept)
+	}
+	r.Data, r.Split, r.Examples = t.Recipe.Data.Name, fit.FittedOn.Split, fit.FittedOn.Count
+	r.Temperature, r.Accept, r.MaxDistance, r.Prototypes = float32(fit.Temperature), fit.Accept, fit.MaxDistance, fit.Summary.Len()
+	r.Cautions = s.cautions(c, runs.Caution.IsLeak)
+	return r, nil
+}
