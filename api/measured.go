@@ -11,7 +11,7 @@ import (
 	"convoy/internal/numeric/measure"
 )
 
-// mostUnpredicted is the length of Measured.SomeUnpredicted at most.
+// mostUnpredicted is the length of Measured.SomeUnpredicted and Measured.SomeAbsent at most.
 const mostUnpredicted = 5
 
 // NewMeasured returns what the record keeps of an evaluation's result.
@@ -21,9 +21,11 @@ func NewMeasured(r measure.Result) *Measured {
 		Commonest: uint32(commonest), CommonestExamples: uint32(r.ByClass[commonest].Examples),
 		Unpredicted: uint32(len(unpredicted)), Thresholds: r.Thresholds,
 	}
-	for _, c := range r.ByClass {
+	for class, c := range r.ByClass {
 		if n := uint32(c.Examples); n > 0 {
 			m.Occurring, m.Labels, m.RarestExamples = m.Occurring+1, m.Labels+n, min(n, cmp.Or(m.RarestExamples, n))
+		} else if len(m.SomeAbsent) < mostUnpredicted {
+			m.SomeAbsent = append(m.SomeAbsent, uint32(class))
 		}
 	}
 	for _, v := range r.Values() {
@@ -76,6 +78,8 @@ func (m *Measured) Check(form measure.Form, examples int) error {
 		return fmt.Errorf("classes %v are named and the first has %d examples, of %d classes and %d examples", m.Classes(), m.CommonestExamples, classes, examples)
 	case m.Occurring > classes || m.RarestExamples > m.CommonestExamples:
 		return fmt.Errorf("%d of %d classes occur, with %d to %d examples", m.Occurring, classes, m.RarestExamples, m.CommonestExamples)
+	case len(m.SomeAbsent) > int(min(classes-m.Occurring, mostUnpredicted)):
+		return fmt.Errorf("%d of %d classes occur, and %d are named as absent", m.Occurring, classes, len(m.SomeAbsent))
 	case len(m.Thresholds) != thresholds || slices.ContainsFunc(m.Thresholds, func(v float32) bool { return v-v != 0 }):
 		return fmt.Errorf("%d thresholds: want %d finite ones", len(m.Thresholds), thresholds)
 	}
@@ -87,7 +91,7 @@ func (m *Measured) Classes() []uint32 {
 	if m == nil {
 		return nil
 	}
-	return append([]uint32{m.Commonest}, m.SomeUnpredicted...)
+	return slices.Concat([]uint32{m.Commonest}, m.SomeUnpredicted, m.SomeAbsent)
 }
 
 // SummaryOf is ScoresOf without the thresholds, whose number grows with the classes. Records and

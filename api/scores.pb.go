@@ -105,6 +105,7 @@ type Measured struct {
 	Occurring      uint32    `protobuf:"varint,7,opt,name=occurring,proto3" json:"occurring,omitempty"`                                 // number of classes that have examples
 	Labels         uint32    `protobuf:"varint,8,opt,name=labels,proto3" json:"labels,omitempty"`                                       // sum of their examples
 	RarestExamples uint32    `protobuf:"varint,9,opt,name=rarest_examples,json=rarestExamples,proto3" json:"rarest_examples,omitempty"` // of the one that has the fewest
+	SomeAbsent     []uint32  `protobuf:"varint,10,rep,packed,name=some_absent,json=someAbsent,proto3" json:"some_absent,omitempty"`     // the first five classes without examples; earlier releases name none
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -200,6 +201,13 @@ func (x *Measured) GetRarestExamples() uint32 {
 		return x.RarestExamples
 	}
 	return 0
+}
+
+func (x *Measured) GetSomeAbsent() []uint32 {
+	if x != nil {
+		return x.SomeAbsent
+	}
+	return nil
 }
 
 // CrossValidation is the pooled result of a job's folds.
@@ -562,7 +570,8 @@ func (x *Metric) GetValue() float64 {
 	return 0
 }
 
-// Copies counts examples whose image is also among the training examples.
+// Copies counts examples whose image is also among the training examples. It also has the other facts about a
+// job's data set that qualify its figures. Coordinators only store it, and keep fields that they do not know.
 type Copies struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Validation uint32                 `protobuf:"varint,1,opt,name=validation,proto3" json:"validation,omitempty"`
@@ -578,8 +587,14 @@ type Copies struct {
 	TaughtValidation  uint32 `protobuf:"varint,10,opt,name=taught_validation,json=taughtValidation,proto3" json:"taught_validation,omitempty"`
 	TaughtTest        uint32 `protobuf:"varint,11,opt,name=taught_test,json=taughtTest,proto3" json:"taught_test,omitempty"`
 	TeacherUntraced   bool   `protobuf:"varint,12,opt,name=teacher_untraced,json=teacherUntraced,proto3" json:"teacher_untraced,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// These messages are unset if the client has not counted them, as in earlier releases.
+	Folds           *FoldLeaks       `protobuf:"bytes,13,opt,name=folds,proto3" json:"folds,omitempty"`
+	Unlabelled      *UnlabelledLeaks `protobuf:"bytes,14,opt,name=unlabelled,proto3" json:"unlabelled,omitempty"`
+	ValidationSplit *Holdout         `protobuf:"bytes,15,opt,name=validation_split,json=validationSplit,proto3" json:"validation_split,omitempty"`
+	TestSplit       *Holdout         `protobuf:"bytes,16,opt,name=test_split,json=testSplit,proto3" json:"test_split,omitempty"`
+	LeftOut         []*LeftOut       `protobuf:"bytes,17,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Copies) Reset() {
@@ -696,6 +711,301 @@ func (x *Copies) GetTeacherUntraced() bool {
 	return false
 }
 
+func (x *Copies) GetFolds() *FoldLeaks {
+	if x != nil {
+		return x.Folds
+	}
+	return nil
+}
+
+func (x *Copies) GetUnlabelled() *UnlabelledLeaks {
+	if x != nil {
+		return x.Unlabelled
+	}
+	return nil
+}
+
+func (x *Copies) GetValidationSplit() *Holdout {
+	if x != nil {
+		return x.ValidationSplit
+	}
+	return nil
+}
+
+func (x *Copies) GetTestSplit() *Holdout {
+	if x != nil {
+		return x.TestSplit
+	}
+	return nil
+}
+
+func (x *Copies) GetLeftOut() []*LeftOut {
+	if x != nil {
+		return x.LeftOut
+	}
+	return nil
+}
+
+// FoldLeaks counts the examples of a cross-validation that depend on the training of their fold.
+type FoldLeaks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Copies        uint32                 `protobuf:"varint,1,opt,name=copies,proto3" json:"copies,omitempty"`                       // with a duplicate in another fold
+	Near          uint32                 `protobuf:"varint,2,opt,name=near,proto3" json:"near,omitempty"`                           // with a near-duplicate there
+	Grouped       uint32                 `protobuf:"varint,3,opt,name=grouped,proto3" json:"grouped,omitempty"`                     // whose suspected group has examples there
+	GroupFlag     string                 `protobuf:"bytes,4,opt,name=group_flag,json=groupFlag,proto3" json:"group_flag,omitempty"` // names those groups on a command line
+	Taught        uint32                 `protobuf:"varint,5,opt,name=taught,proto3" json:"taught,omitempty"`                       // that have trained the teacher
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FoldLeaks) Reset() {
+	*x = FoldLeaks{}
+	mi := &file_scores_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FoldLeaks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FoldLeaks) ProtoMessage() {}
+
+func (x *FoldLeaks) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FoldLeaks.ProtoReflect.Descriptor instead.
+func (*FoldLeaks) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *FoldLeaks) GetCopies() uint32 {
+	if x != nil {
+		return x.Copies
+	}
+	return 0
+}
+
+func (x *FoldLeaks) GetNear() uint32 {
+	if x != nil {
+		return x.Near
+	}
+	return 0
+}
+
+func (x *FoldLeaks) GetGrouped() uint32 {
+	if x != nil {
+		return x.Grouped
+	}
+	return 0
+}
+
+func (x *FoldLeaks) GetGroupFlag() string {
+	if x != nil {
+		return x.GroupFlag
+	}
+	return ""
+}
+
+func (x *FoldLeaks) GetTaught() uint32 {
+	if x != nil {
+		return x.Taught
+	}
+	return 0
+}
+
+// UnlabelledLeaks counts the held-out examples whose group has unlabelled training images.
+type UnlabelledLeaks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Validation    uint32                 `protobuf:"varint,1,opt,name=validation,proto3" json:"validation,omitempty"`
+	Test          uint32                 `protobuf:"varint,2,opt,name=test,proto3" json:"test,omitempty"`
+	Folds         uint32                 `protobuf:"varint,3,opt,name=folds,proto3" json:"folds,omitempty"`
+	Unknown       uint32                 `protobuf:"varint,4,opt,name=unknown,proto3" json:"unknown,omitempty"` // unlabelled images whose group is not known, although the set has groups
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnlabelledLeaks) Reset() {
+	*x = UnlabelledLeaks{}
+	mi := &file_scores_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnlabelledLeaks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnlabelledLeaks) ProtoMessage() {}
+
+func (x *UnlabelledLeaks) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnlabelledLeaks.ProtoReflect.Descriptor instead.
+func (*UnlabelledLeaks) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *UnlabelledLeaks) GetValidation() uint32 {
+	if x != nil {
+		return x.Validation
+	}
+	return 0
+}
+
+func (x *UnlabelledLeaks) GetTest() uint32 {
+	if x != nil {
+		return x.Test
+	}
+	return 0
+}
+
+func (x *UnlabelledLeaks) GetFolds() uint32 {
+	if x != nil {
+		return x.Folds
+	}
+	return 0
+}
+
+func (x *UnlabelledLeaks) GetUnknown() uint32 {
+	if x != nil {
+		return x.Unknown
+	}
+	return 0
+}
+
+// Holdout says why a validation or test split may lack classes.
+type Holdout struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	SetAside      bool                   `protobuf:"varint,1,opt,name=set_aside,json=setAside,proto3" json:"set_aside,omitempty"`             // it was taken from the training examples, and is not the set's own
+	SpentClasses  uint32                 `protobuf:"varint,2,opt,name=spent_classes,json=spentClasses,proto3" json:"spent_classes,omitempty"` // that it lacks because their images have trained an earlier model
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Holdout) Reset() {
+	*x = Holdout{}
+	mi := &file_scores_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Holdout) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Holdout) ProtoMessage() {}
+
+func (x *Holdout) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Holdout.ProtoReflect.Descriptor instead.
+func (*Holdout) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Holdout) GetSetAside() bool {
+	if x != nil {
+		return x.SetAside
+	}
+	return false
+}
+
+func (x *Holdout) GetSpentClasses() uint32 {
+	if x != nil {
+		return x.SpentClasses
+	}
+	return 0
+}
+
+// LeftOut counts the images of a set's folder that are not among its examples for one reason.
+type LeftOut struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Reason        string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	Images        uint32                 `protobuf:"varint,2,opt,name=images,proto3" json:"images,omitempty"`
+	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"` // for people: which images they are, and what to do
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeftOut) Reset() {
+	*x = LeftOut{}
+	mi := &file_scores_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeftOut) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeftOut) ProtoMessage() {}
+
+func (x *LeftOut) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeftOut.ProtoReflect.Descriptor instead.
+func (*LeftOut) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *LeftOut) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *LeftOut) GetImages() uint32 {
+	if x != nil {
+		return x.Images
+	}
+	return 0
+}
+
+func (x *LeftOut) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 var File_scores_proto protoreflect.FileDescriptor
 
 const file_scores_proto_rawDesc = "" +
@@ -705,7 +1015,7 @@ const file_scores_proto_rawDesc = "" +
 	"\x04loss\x18\x01 \x01(\x01R\x04loss\x12\x1a\n" +
 	"\baccuracy\x18\x02 \x01(\x01R\baccuracy\x12\x12\n" +
 	"\x04top5\x18\x03 \x01(\x01R\x04top5\x12/\n" +
-	"\bmeasured\x18\x04 \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\"\xd0\x02\n" +
+	"\bmeasured\x18\x04 \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\"\xf1\x02\n" +
 	"\bMeasured\x12+\n" +
 	"\ametrics\x18\x01 \x03(\v2\x11.convoy.v1.MetricR\ametrics\x12\x1c\n" +
 	"\tcommonest\x18\x02 \x01(\rR\tcommonest\x12-\n" +
@@ -717,7 +1027,10 @@ const file_scores_proto_rawDesc = "" +
 	"thresholds\x12\x1c\n" +
 	"\toccurring\x18\a \x01(\rR\toccurring\x12\x16\n" +
 	"\x06labels\x18\b \x01(\rR\x06labels\x12'\n" +
-	"\x0frarest_examples\x18\t \x01(\rR\x0erarestExamples\"\x8e\x03\n" +
+	"\x0frarest_examples\x18\t \x01(\rR\x0erarestExamples\x12\x1f\n" +
+	"\vsome_absent\x18\n" +
+	" \x03(\rR\n" +
+	"someAbsent\"\x8e\x03\n" +
 	"\x0fCrossValidation\x12\x14\n" +
 	"\x05folds\x18\x01 \x01(\rR\x05folds\x12\x1a\n" +
 	"\bexamples\x18\x02 \x01(\rR\bexamples\x12\x1a\n" +
@@ -750,7 +1063,7 @@ const file_scores_proto_rawDesc = "" +
 	"\x05score\x18\x05 \x01(\x01R\x05score\"2\n" +
 	"\x06Metric\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05value\"\xbb\x03\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value\"\xc4\x05\n" +
 	"\x06Copies\x12\x1e\n" +
 	"\n" +
 	"validation\x18\x01 \x01(\rR\n" +
@@ -767,7 +1080,36 @@ const file_scores_proto_rawDesc = "" +
 	" \x01(\rR\x10taughtValidation\x12\x1f\n" +
 	"\vtaught_test\x18\v \x01(\rR\n" +
 	"taughtTest\x12)\n" +
-	"\x10teacher_untraced\x18\f \x01(\bR\x0fteacherUntracedB\x10Z\x0econvoy/api;apib\x06proto3"
+	"\x10teacher_untraced\x18\f \x01(\bR\x0fteacherUntraced\x12*\n" +
+	"\x05folds\x18\r \x01(\v2\x14.convoy.v1.FoldLeaksR\x05folds\x12:\n" +
+	"\n" +
+	"unlabelled\x18\x0e \x01(\v2\x1a.convoy.v1.UnlabelledLeaksR\n" +
+	"unlabelled\x12=\n" +
+	"\x10validation_split\x18\x0f \x01(\v2\x12.convoy.v1.HoldoutR\x0fvalidationSplit\x121\n" +
+	"\n" +
+	"test_split\x18\x10 \x01(\v2\x12.convoy.v1.HoldoutR\ttestSplit\x12-\n" +
+	"\bleft_out\x18\x11 \x03(\v2\x12.convoy.v1.LeftOutR\aleftOut\"\x88\x01\n" +
+	"\tFoldLeaks\x12\x16\n" +
+	"\x06copies\x18\x01 \x01(\rR\x06copies\x12\x12\n" +
+	"\x04near\x18\x02 \x01(\rR\x04near\x12\x18\n" +
+	"\agrouped\x18\x03 \x01(\rR\agrouped\x12\x1d\n" +
+	"\n" +
+	"group_flag\x18\x04 \x01(\tR\tgroupFlag\x12\x16\n" +
+	"\x06taught\x18\x05 \x01(\rR\x06taught\"u\n" +
+	"\x0fUnlabelledLeaks\x12\x1e\n" +
+	"\n" +
+	"validation\x18\x01 \x01(\rR\n" +
+	"validation\x12\x12\n" +
+	"\x04test\x18\x02 \x01(\rR\x04test\x12\x14\n" +
+	"\x05folds\x18\x03 \x01(\rR\x05folds\x12\x18\n" +
+	"\aunknown\x18\x04 \x01(\rR\aunknown\"K\n" +
+	"\aHoldout\x12\x1b\n" +
+	"\tset_aside\x18\x01 \x01(\bR\bsetAside\x12#\n" +
+	"\rspent_classes\x18\x02 \x01(\rR\fspentClasses\"M\n" +
+	"\aLeftOut\x12\x16\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x16\n" +
+	"\x06images\x18\x02 \x01(\rR\x06images\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04textB\x10Z\x0econvoy/api;apib\x06proto3"
 
 var (
 	file_scores_proto_rawDescOnce sync.Once
@@ -781,7 +1123,7 @@ func file_scores_proto_rawDescGZIP() []byte {
 	return file_scores_proto_rawDescData
 }
 
-var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_scores_proto_goTypes = []any{
 	(*Scores)(nil),          // 0: convoy.v1.Scores
 	(*Measured)(nil),        // 1: convoy.v1.Measured
@@ -790,20 +1132,29 @@ var file_scores_proto_goTypes = []any{
 	(*EpochSummary)(nil),    // 4: convoy.v1.EpochSummary
 	(*Metric)(nil),          // 5: convoy.v1.Metric
 	(*Copies)(nil),          // 6: convoy.v1.Copies
+	(*FoldLeaks)(nil),       // 7: convoy.v1.FoldLeaks
+	(*UnlabelledLeaks)(nil), // 8: convoy.v1.UnlabelledLeaks
+	(*Holdout)(nil),         // 9: convoy.v1.Holdout
+	(*LeftOut)(nil),         // 10: convoy.v1.LeftOut
 }
 var file_scores_proto_depIdxs = []int32{
-	1, // 0: convoy.v1.Scores.measured:type_name -> convoy.v1.Measured
-	5, // 1: convoy.v1.Measured.metrics:type_name -> convoy.v1.Metric
-	5, // 2: convoy.v1.CrossValidation.metrics:type_name -> convoy.v1.Metric
-	1, // 3: convoy.v1.CrossValidation.measured:type_name -> convoy.v1.Measured
-	4, // 4: convoy.v1.Course.last:type_name -> convoy.v1.EpochSummary
-	4, // 5: convoy.v1.Course.staged:type_name -> convoy.v1.EpochSummary
-	4, // 6: convoy.v1.Course.lowest:type_name -> convoy.v1.EpochSummary
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	1,  // 0: convoy.v1.Scores.measured:type_name -> convoy.v1.Measured
+	5,  // 1: convoy.v1.Measured.metrics:type_name -> convoy.v1.Metric
+	5,  // 2: convoy.v1.CrossValidation.metrics:type_name -> convoy.v1.Metric
+	1,  // 3: convoy.v1.CrossValidation.measured:type_name -> convoy.v1.Measured
+	4,  // 4: convoy.v1.Course.last:type_name -> convoy.v1.EpochSummary
+	4,  // 5: convoy.v1.Course.staged:type_name -> convoy.v1.EpochSummary
+	4,  // 6: convoy.v1.Course.lowest:type_name -> convoy.v1.EpochSummary
+	7,  // 7: convoy.v1.Copies.folds:type_name -> convoy.v1.FoldLeaks
+	8,  // 8: convoy.v1.Copies.unlabelled:type_name -> convoy.v1.UnlabelledLeaks
+	9,  // 9: convoy.v1.Copies.validation_split:type_name -> convoy.v1.Holdout
+	9,  // 10: convoy.v1.Copies.test_split:type_name -> convoy.v1.Holdout
+	10, // 11: convoy.v1.Copies.left_out:type_name -> convoy.v1.LeftOut
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_scores_proto_init() }
@@ -817,7 +1168,7 @@ func file_scores_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scores_proto_rawDesc), len(file_scores_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -130,6 +130,9 @@ func manifestOf(file job.File, given []byte) (core.Manifest, error) {
 	return m, err
 }
 
+// maxCopiesBytes bounds a job's api.Copies, which has a few sentences and paths.
+const maxCopiesBytes = 16 << 10
+
 // dataFacts is a request with what the client has measured in a job's data set.
 type dataFacts interface {
 	GetCopies() *api.Copies
@@ -146,6 +149,9 @@ func (s *jobService) submitEntry(ctx context.Context, requestID, owner string, f
 	}
 	if n := len(strings.Join(facts.GetDataWarnings(), "\n")); n > api.MaxDataWarningBytes {
 		return nil, status.Errorf(codes.InvalidArgument, "data_warnings: %d bytes, want at most %d", n, api.MaxDataWarningBytes)
+	}
+	if n := proto.Size(copies); n > maxCopiesBytes {
+		return nil, status.Errorf(codes.InvalidArgument, "copies: %d bytes, want at most %d", n, maxCopiesBytes)
 	}
 	if d := recipe.Data; int64(copies.GetValidation()) > int64(d.Val) || int64(copies.GetTest()) > int64(d.Test) {
 		return nil, status.Errorf(codes.InvalidArgument, "%d validation and %d test examples are copies, of %d and %d: count them in the job's data set", copies.GetValidation(), copies.GetTest(), d.Val, d.Test)

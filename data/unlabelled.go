@@ -12,9 +12,10 @@ import (
 // WithUnlabelled returns a set whose training examples end with the images at path, which get no
 // labels. path is as for Images, or an s3:// address. The images are stored like those of the set.
 // Its validation and test images and their near-duplicates are kept out, and so are duplicates.
+// So are the images of those images' groups, unless o.Recorded; Leaks.Unlabelled counts what remains.
 // A note of the result counts them, and unreadable lists the files that were left out, with the reasons.
 //
-// Of o it uses Background, Scratch, PhotoCache and Progress. The result is as from Stream, and replaces
+// Of o it uses Background, Recorded, Scratch, PhotoCache and Progress. The result is as from Stream, and replaces
 // labelled: close only the result.
 func WithUnlabelled(ctx context.Context, labelled *Set, path string, o Options) (set *Set, unreadable []string, err error) {
 	walk := formats.Walk{

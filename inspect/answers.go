@@ -44,9 +44,10 @@ func (t *Trained) Answer(ctx context.Context, pool *kernels.Pool, set *core.Set,
 	}
 	a := Answers{classes: found.classes}
 	if found.byPosition || found.byValue {
-		a.Notes = t.matchNotes(m, found.match, 0)[:1]
+		a.Notes = t.matchNotes(m, found)[:1]
 	}
-	unchanged := labelling{labels: make([]int32, max(m.Classes, len(m.LabelSets)))}
+	labels := max(m.Classes, len(m.LabelSets))
+	unchanged := labelling{labels: make([]int32, labels), read: make([]int, labels)}
 	for label := range unchanged.labels {
 		unchanged.labels[label] = int32(label)
 	}

@@ -89,7 +89,7 @@ func (t *Trained) Calibrate(ctx context.Context, pool *kernels.Pool, set *core.S
 		t.judge(&c.Before, 0, e)
 		t.judge(&c.After, c.Temperature, e)
 	}
-	t.calibration, c.Notes = c.Calibration, t.matchNotes(m, labels.match, heldOut.n-len(examples))
+	t.calibration, c.Notes = c.Calibration, t.matchNotes(m, labels)
 	return c, nil
 }
 

@@ -93,6 +93,9 @@ type labelling struct {
 	match
 	labels []int32   // for each label of the set: an index into sets, or unknown
 	sets   [][]int32 // the network's classes for each of its labels
+	// partial marks the labels of a multi-label set that have an unknown class.
+	partial map[int32]bool
+	read    []int // for each label of the set, the examples that blocks has read
 }
 
 func (t *Trained) labelling(m core.Manifest) (l labelling, err error) {
@@ -103,6 +106,7 @@ func (t *Trained) labelling(m core.Manifest) (l labelling, err error) {
 	if l.match, err = t.match(m); err != nil {
 		return l, err
 	}
+	l.read, l.partial = make([]int, max(m.Classes, len(m.LabelSets))), map[int32]bool{}
 	if !several {
 		l.labels = l.classes
 		for class := range t.Recipe.Data.Classes {
@@ -118,20 +122,56 @@ func (t *Trained) labelling(m core.Manifest) (l labelling, err error) {
 			}
 		}
 		slices.Sort(own)
+		l.partial[int32(label)] = len(own) < len(theirs)
 		l.labels, l.sets = append(l.labels, int32(label)), append(l.sets, slices.Compact(own))
 	}
 	return l, nil
 }
 
-// matchNotes tells the user how m was matched with the network. left examples were left out.
-func (t *Trained) matchNotes(m core.Manifest, found match, left int) (notes []string) {
-	var strangers []string
-	for i, name := range ClassNamesOf(m) {
-		if found.classes[i] == unknown {
-			strangers = append(strangers, name)
+// UnknownClasses describes the classes of the evaluated examples that the network lacks.
+type UnknownClasses struct {
+	Classes []string
+	Listed  string // the first of them for people, with similar names of the network
+	// Examples have one of them. Unscored of those are left out, and the others are scored without that label.
+	Examples, Unscored int
+	Correct            int    // is Evaluation.Correct if all those examples count as mistakes
+	Note               string // the one of Evaluation.Notes that tells of them
+}
+
+// unknownClasses describes those of the examples that have been read. It leaves Correct to the caller.
+func (t *Trained) unknownClasses(m core.Manifest, l labelling) (u UnknownClasses) {
+	occurs := make([]bool, m.Classes)
+	for label, n := range l.read {
+		if n == 0 || l.labels[label] != unknown && !l.partial[int32(label)] {
+			continue
+		}
+		if u.Examples += n; l.labels[label] == unknown {
+			u.Unscored += n
+		}
+		for _, class := range m.ClassesOf(label) {
+			occurs[class] = l.classes[class] == unknown
 		}
 	}
-	switch list := listed(withHints(strangers, t.names)); {
+	for class, name := range ClassNamesOf(m) {
+		if occurs[class] {
+			u.Classes = append(u.Classes, name)
+		}
+	}
+	switch u.Listed = listed(withHints(u.Classes, t.names)); {
+	case u.Unscored > 0:
+		u.Note = fmt.Sprintf("left out %d of the images, because the network does not know their classes: %s", u.Unscored, u.Listed)
+	case u.Examples > 0:
+		u.Note = "left out the labels that the network does not know: " + u.Listed
+	}
+	return u
+}
+
+// matchNotes tells the user how m was matched with the network, after its examples have been read.
+func (t *Trained) matchNotes(m core.Manifest, found labelling) (notes []string) {
+	if note := t.unknownClasses(m, found).Note; note != "" {
+		notes = append(notes, note)
+	}
+	switch {
 	case found.byValue:
 		last := slices.Index(found.classes, slices.Max(found.classes))
 		notes = append(notes, fmt.Sprintf("the network's classes have no names, so the labels of %s are matched by value, such as %s with output %d: --class-names gives another order", m.Name, m.ClassNames[last], found.classes[last]))
@@ -139,13 +179,9 @@ func (t *Trained) matchNotes(m core.Manifest, found match, left int) (notes []st
 		notes = append(notes, fmt.Sprintf("the classes of %s have no names, so they are matched by their numbers", m.Name))
 	case found.byPosition:
 		notes = append(notes, fmt.Sprintf("the names of the network's classes are not known, so the classes of %s are matched by position: check that their order is that of training", m.Name))
-	case left > 0:
-		notes = append(notes, fmt.Sprintf("left out %d of the images, because the network does not know their classes: %s", left, list))
-	case len(strangers) > 0 && m.Target == job.TargetSeveral:
-		notes = append(notes, "left out the labels that the network does not know: "+list)
 	}
 	if m.Train == 0 && m.Name == t.Recipe.Data.Name {
-		notes = append(notes, fmt.Sprintf("%s has the name of the network's data set, but other images or labels, so all of its images are evaluated: any that the network was trained on make the figures too good", m.Name))
+		notes = append(notes, fmt.Sprintf("%s has the name of the network's data set, but other images or labels, so all of its images are evaluated", m.Name))
 	}
 	if t.Several() && m.Target != job.TargetSeveral {
 		notes = append(notes, fmt.Sprintf("%s has one label for each image, so any other label that the network finds counts as wrong", m.Name))

@@ -56,8 +56,8 @@ func TestMatch(t *testing.T) {
 		found, err := tr.match(theirs)
 		got := fmt.Sprint(err)
 		if err == nil {
-			left := len(slices.DeleteFunc(slices.Clone(found.classes), func(c int32) bool { return c != unknown }))
-			got = fmt.Sprint(found.classes, " ", strings.Join(tr.matchNotes(theirs, found, left), "; "))
+			oneOfEach := labelling{match: found, labels: found.classes, read: slices.Repeat([]int{1}, theirs.Classes)}
+			got = fmt.Sprint(found.classes, " ", strings.Join(tr.matchNotes(theirs, oneOfEach), "; "))
 		}
 		if !strings.Contains(got, c.want) || strings.HasSuffix(c.want, "] ") && got != c.want {
 			t.Errorf("%s on %s: %s, want %s", c.own, c.theirs, got, c.want)

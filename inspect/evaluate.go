@@ -28,6 +28,7 @@ type Evaluation struct {
 	Confusion Confusion // nil for multi-label models
 	Mistakes  []Mistake // the most confident first
 	LeftOut   int       // examples of classes that the network does not know
+	Unknown   UnknownClasses
 	// Changed counts the examples whose answer differs from that in the network's own precision. It
 	// is nil unless EvalOptions.Compare asks for it and the precisions differ.
 	Changed *int
@@ -110,7 +111,9 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *core.Se
 		return Evaluation{}, err
 	}
 	e := count.finish(t.thresholds, o.choose)
-	e.LossSum, e.Notes = nn.SumLosses(count.losses, tree.Cuts(e.Examples, t.Recipe.MicroBatches)), t.matchNotes(m, labels.match, e.LeftOut)
+	e.LossSum, e.Notes = nn.SumLosses(count.losses, tree.Cuts(e.Examples, t.Recipe.MicroBatches)), t.matchNotes(m, labels)
+	e.Unknown = t.unknownClasses(m, labels)
+	e.Unknown.Correct = e.Correct - count.partlyCorrect
 	if e.Examples == 0 {
 		return Evaluation{}, failure.Usagef("no image of %s is left to evaluate: %s; it knows %s", m.Name, e.Notes[0], listed(quoted(t.names)))
 	}
@@ -169,6 +172,7 @@ type tally struct {
 	answers       []float32 // in form
 	seen          []seen    // only for multi-label data, where mistakes depend on the thresholds
 	correct, top5 int
+	partlyCorrect int  // of the correct examples, those that have a class that the network lacks
 	changed       *int // see Evaluation.Changed
 	worst         ranking
 	reliability   calibration.Reliability
@@ -189,6 +193,9 @@ func (c *tally) add(i int, label int32, loss float64, scores []float32) {
 		c.seen = append(c.seen, seen{int32(i), label})
 		if len(wrongLabels(classes, scores, nil, 0)) == 0 {
 			c.correct, c.top5 = c.correct+1, c.top5+1
+			if c.partial[label] {
+				c.partlyCorrect++
+			}
 		}
 		return
 	}

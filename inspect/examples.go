@@ -139,6 +139,7 @@ func (t *Trained) blocks(ctx context.Context, pool *kernels.Pool, s selection, l
 		}
 		var known []int // the examples of classes that the network has move to the front
 		for i, label := range read {
+			l.read[label]++
 			if own := l.labels[label]; own != unknown {
 				copy(images[len(known)*size:], images[i*size:][:size])
 				labels[len(known)], known = own, append(known, low+i)

@@ -90,7 +90,7 @@ type Source struct {
 	// Layout says what the files mean, where that is not evident.
 	Layout Layout
 	// Copies says whether duplicate images stay in one split when examples are set aside:
-	// CopiesTogether or CopiesIgnore. "" is CopiesTogether, except in a Recorded file.
+	// CopiesTogether, CopiesGroups or CopiesIgnore. "" is CopiesTogether, except in a Recorded file.
 	Copies string
 }
 
@@ -98,6 +98,8 @@ type Source struct {
 const (
 	CopiesTogether = "together"
 	CopiesIgnore   = "ignore"
+	// CopiesGroups is CopiesTogether, and records that unlabelled images of held-out groups are kept out.
+	CopiesGroups = "groups"
 )
 
 // Wire is the format in which gradients travel. It is part of the recipe, since

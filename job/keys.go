@@ -105,7 +105,8 @@ var keys = []key{
 		since(5).readingFlag("column", "column that names groups, such as patients, whose images must stay in one split; none says that there are none"),
 	patternKey("data.group_pattern", func(f *File) *string { return &f.Data.Layout.GroupPattern }, "Takes groups from file names: the part of each path that the parentheses match.").or("no groups").
 		since(5).example("([a-z]+)_").readingFlag("regexp", "take groups from file names: the part of each path that the parentheses match, as in '(patient[0-9]+)'"),
-	wordKey("data.copies", func(f *File) *string { return &f.Data.Copies }, []string{CopiesTogether, CopiesIgnore}, "How duplicate images are treated when examples are held out. together keeps them in one split, which prevents leakage.").or(CopiesTogether).since(3),
+	wordKey("data.copies", func(f *File) *string { return &f.Data.Copies }, []string{CopiesTogether, CopiesGroups, CopiesIgnore}, "How duplicate images are treated when examples are held out. together keeps them in one split, which prevents leakage. A job changes it to groups if it also keeps out unlabelled images of held-out groups.").or(CopiesTogether).
+		since(3).adds(8, CopiesGroups),
 	customKey("input.resize", "a side, or HEIGHTxWIDTH", func(f *File) *int { return &f.Input.Height }, func(f *File) any { return f.Input.resize() }, setResize, checkResize, "Resizes images to this size in pixels. 0 keeps their size.").and(func(f *File) any { return &f.Input.Width }).
 		since(1).withGroup().example("30x40").flag("resize", "size", "resize images to this side in pixels, or to HEIGHTxWIDTH (default: no change)"),
 	wholeKey("input.pad", func(f *File) *int { return &f.Input.Pad }, 0, maxPad, "Pads each side of the resized image with this many black pixels.").

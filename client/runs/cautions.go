@@ -33,12 +33,24 @@ type Caution struct {
 	CroppedLength float64 `json:"cropped_length_share,omitempty"`
 	// BetterEpoch is for WorseStage.
 	BetterEpoch int `json:"better_epoch,omitempty"`
-	// These are for FewExamples. There is no interval for multi-label data.
+	// These are for FewExamples, and Examples also for UnknownClasses. There is no interval for multi-label data.
 	Examples int       `json:"examples,omitempty"`
 	Interval []float64 `json:"accuracy_interval,omitempty"`
 	// These are for the kinds of leakage.
 	ValidationCopies int `json:"validation_copies,omitempty"`
 	TestCopies       int `json:"test_copies,omitempty"`
+	FoldCopies       int `json:"fold_copies,omitempty"`
+	// These are for UntestedClasses. Jobs of earlier releases have only the count.
+	Untested      []string `json:"untested_classes,omitempty"` // the first five
+	UntestedCount int      `json:"untested_count,omitempty"`
+	// These are for UnknownClasses.
+	Unknown         []string `json:"unknown_classes,omitempty"` // the first five
+	UnknownCount    int      `json:"unknown_count,omitempty"`
+	UnknownExamples int      `json:"unknown_examples,omitempty"`
+	Overall         *float64 `json:"overall_accuracy,omitempty"` // with those examples counted as mistakes
+	// These are for LeftOutImages.
+	LeftOut   int            `json:"left_out_count,omitempty"`
+	LeftOutBy map[string]int `json:"left_out_by_reason,omitempty"`
 
 	Text string `json:"text"` // cause and remedy, for people
 }
@@ -126,9 +138,9 @@ func (e Evaluated) answers() []Caution {
 	case c.Text == "" && m.Unpredicted == 0:
 		return nil
 	case c.Text == "":
-		c.Kind, c.Text = NeverPredicted, "The network never predicts "+classList(c)+". "
+		c.Kind, c.Text = NeverPredicted, "The network never predicts "+classList(c.Unpredicted, c.UnpredictedCount)+". "
 	case m.Unpredicted > 0:
-		c.Text += "The network never predicts " + classList(c) + ". "
+		c.Text += "The network never predicts " + classList(c.Unpredicted, c.UnpredictedCount) + ". "
 	}
 	c.Text += e.remedy()
 	return []Caution{c}
@@ -219,10 +231,10 @@ func (e Evaluated) of(noun string) string { return strings.TrimSpace(e.Split + "
 
 func (e Evaluated) name(class uint32) string { return cmp.Or(e.Name(int(class)), fmt.Sprint(class)) }
 
-// classList writes the classes that are never predicted: "ant", "bee" or 3 other classes.
-func classList(c Caution) string {
-	items := lists.Map(c.Unpredicted, func(name string) string { return fmt.Sprintf("%.40q", name) })
-	if more := c.UnpredictedCount - len(items); more > 0 {
+// classList writes a number of classes, of which at least one is named: "ant", "bee" or 3 other classes.
+func classList(names []string, all int) string {
+	items := lists.Map(names, func(name string) string { return fmt.Sprintf("%.40q", name) })
+	if more := all - len(items); more > 0 {
 		items = append(items, fmt.Sprintf("%d other class%s", more, text.If(more > 1, "es")))
 	}
 	last := len(items) - 1

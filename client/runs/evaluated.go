@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -26,9 +27,11 @@ type Evaluated struct {
 
 	Set Facts // of the scored set
 	// Foreign means that the scored set is not the network's own. The leaks among its splits then do not count.
-	Foreign bool
-	Overlap Overlap
-	Pooled  *api.CrossValidation // for PooledSplit
+	Foreign   bool
+	Published bool // the network has published weights
+	Unknown   inspect.UnknownClasses
+	Overlap   Overlap
+	Pooled    *api.CrossValidation // for PooledSplit
 }
 
 // These are the splits that a job holds out from its training.
@@ -42,11 +45,13 @@ const (
 type Facts struct {
 	Counts   *api.Copies // may be nil
 	Warnings []string
+
+	jobFile string // says how to read the files; "" unless the facts are a job's
 }
 
 // FactsOfJob returns those that the job has stored. s may be nil.
 func FactsOfJob(s *api.JobStatus) Facts {
-	return Facts{Counts: s.GetCopies(), Warnings: s.GetDataWarnings()}
+	return Facts{Counts: s.GetCopies(), Warnings: s.GetDataWarnings(), jobFile: s.GetJobFile()}
 }
 
 // FactsOfSet returns those of an open set.
@@ -54,12 +59,24 @@ func FactsOfSet(set *core.Set) Facts {
 	return Facts{Counts: setfacts.Of(set), Warnings: lists.Map(set.Warnings, core.Warning.String)}
 }
 
-// Beside joins the facts of a job's own set, as it is open, with those that the job has stored. Only the
-// job has counted all leaks.
-func (f Facts) Beside(stored Facts) Facts {
-	if len(f.Warnings) > 0 {
-		stored.Warnings = f.Warnings
+// FactsOfOwnSet returns the facts of a job's set, which has been opened again. Only the job has counted all
+// leaks, but the folder may have gained images that are not examples. s may be nil.
+func FactsOfOwnSet(s *api.JobStatus, set *core.Set) Facts {
+	now, stored := FactsOfSet(set), FactsOfJob(s)
+	if s == nil {
+		return now
 	}
+	if len(now.Warnings) > 0 {
+		stored.Warnings = now.Warnings
+	}
+	counts := cmp.Or(proto.CloneOf(stored.Counts), &api.Copies{})
+	if fromFiles := set.LabelsFrom != ""; fromFiles || len(set.LeftOut) > 0 {
+		counts.LeftOut = now.Counts.LeftOut
+	}
+	if counts.Folds == nil && now.Counts.Folds.GetGrouped() > 0 { // earlier releases have not counted that
+		counts.Folds = now.Counts.Folds
+	}
+	stored.Counts = counts
 	return stored
 }
 
@@ -68,6 +85,7 @@ type Overlap struct {
 	Trained  int         // scored examples that have trained the network
 	Rest     *api.Scores // of the other scored examples; nil if there are none
 	Untraced bool        // further examples may have trained it
+	Grouped  int         // other scored examples whose named group has trained it
 }
 
 // EvaluatedBy describes an evaluation of t on a set. The caller adds the Overlap.
@@ -75,7 +93,7 @@ func EvaluatedBy(t *inspect.Trained, e inspect.Evaluation, set *core.Set, split 
 	names := t.ClassNames()
 	return Evaluated{
 		Scores: e.Figures(), Examples: e.Examples, Split: split, Recipe: t.Recipe, Name: func(class int) string { return names[class] },
-		Set: FactsOfSet(set), Foreign: !t.TrainedOn(set.Manifest),
+		Set: FactsOfSet(set), Foreign: !t.TrainedOn(set.Manifest), Published: t.IsPublished(), Unknown: e.Unknown,
 	}
 }
 
@@ -85,7 +103,7 @@ func CautionsFor(e Evaluated) []Caution {
 	if e.Scores == nil || e.Examples == 0 {
 		return nil
 	}
-	return slices.Concat(e.answers(), e.fewExamples(), e.leaks(), Warned(e.Set.Warnings))
+	return slices.Concat(e.answers(), e.fewExamples(), e.unknownClasses(), e.untestedClasses(), e.leftOutImages(), e.leaks(), Warned(e.Set.Warnings))
 }
 
 // evaluationsOf returns the evaluations with which a job has ended: that of its folds, and that of its

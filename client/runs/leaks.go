@@ -1,13 +1,17 @@
 package runs
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
-	"convoy/api"
 	"convoy/api/apitext"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
 	"convoy/job"
+	flags "convoy/job/reading"
 )
 
 // These kinds of cautions, and Copies, say that evaluated examples depend on the training.
@@ -26,72 +30,158 @@ func (c Caution) IsLeak() bool {
 
 // leaks returns the cautions about scored examples that depend on the training.
 func (e Evaluated) leaks() []Caution {
+	all := e.overlap()
 	switch {
-	case e.Overlap.Trained > 0:
-		return []Caution{e.onTrained()}
-	case e.Overlap.Untraced:
-		return []Caution{UnknownTraining()}
 	case e.Foreign:
-	case e.Split == TestSplit, e.Split == ValidationSplit:
-		return leaks(e.Set.Counts, e.Recipe.Data)
-	case e.Split == PooledSplit && e.Recipe.Taught():
-		return []Caution{{Kind: MaybeTrained, Text: "If the teacher was trained on these images, it has taught each fold about its held-out ones, and the pooled figures are optimistic. Test on new images."}}
-	}
-	return nil
-}
-
-// leaks cautions about each kind of leakage that affects at least 1 % of a split's examples. Fewer
-// cannot change a metric by a percentage point, and published sets have some.
-func leaks(n *api.Copies, d job.Data) (all []Caution) {
-	add := func(kind string, val, test uint32, fact, remedy string) {
-		c := Caution{Kind: kind, ValidationCopies: int(val), TestCopies: int(test)}
-		parts := slices.Concat(affected(c.ValidationCopies, d.Val, "validation"), affected(c.TestCopies, d.Test, "test"))
-		if len(parts) > 0 {
-			c.Text = fmt.Sprintf("%s %s, so the figures are optimistic. %s", fact, strings.Join(parts, " and "), remedy)
-			all = append(all, c)
-		}
-	}
-	add(Copies, n.GetValidation(), n.GetTest(), "The training examples include copies of", "Find them with `coordinator data check`.")
-	add(NearCopies, n.GetNearValidation(), n.GetNearTest(), "The training examples include near-duplicates of about",
-		"Find these copies with `coordinator data check`, and keep one of each. If their names show them, --group-pattern keeps them in one split.")
-	add(SharedGroups, n.GetGroupedValidation(), n.GetGroupedTest(), "Training examples share a group, such as a patient, with",
-		"Keep each group in one split: `coordinator data check` lists the groups and says how.")
-	add(TrainedBefore, n.GetTrainedValidation(), n.GetTrainedTest(), "The initial weights were trained on", "Hold out images that no earlier run has trained on.")
-	if n.GetUntraced() && !slices.ContainsFunc(all, func(c Caution) bool { return c.Kind == TrainedBefore }) {
-		all = append(all, UnknownTraining())
-	}
-	before := len(all)
-	add(TaughtBefore, n.GetTaughtValidation(), n.GetTaughtTest(), "The teacher was trained on",
-		"Evaluate new images with `coordinator model eval RUN --data FOLDER`.")
-	if n.GetTeacherUntraced() && len(all) == before {
-		all = append(all, Caution{Kind: TaughtBefore, Text: "It is not known whether the evaluated images have trained the teacher, so the figures may be optimistic. " +
-			"Name the teacher by the folder of its run, or test only on new images."})
+	case e.Split == PooledSplit:
+		return append(all, e.recordedLeaks(e.foldLeaks())...)
+	case e.Split == TestSplit, e.Split == ValidationSplit, e.Overlap.Rest != nil:
+		return append(all, e.recordedLeaks(e.splitLeaks())...)
 	}
 	return all
 }
 
-func affected(n, of int, split string) []string {
-	if n == 0 || 100*n < of {
+// overlap returns the cautions of e.Overlap.
+func (e Evaluated) overlap() (all []Caution) {
+	switch o := e.Overlap; {
+	case o.Trained > 0:
+		rest := "Evaluate other images."
+		if metric := o.Rest.Leading(); o.Rest != nil {
+			rest = fmt.Sprintf("On the other %d, the %s is %s.", e.Examples-o.Trained, apitext.Words(metric), apitext.Metric(o.Rest, metric))
+		}
+		all = append(all, Caution{Kind: TrainedBefore, TestCopies: o.Trained, Text: fmt.Sprintf(
+			"The network was trained on %d of these %d images, so the figures are optimistic. %s", o.Trained, e.Examples, rest)})
+	case o.Untraced:
+		all = append(all, UnknownTraining())
+	}
+	if shared := affected(uint32(e.Overlap.Grouped), e.Examples-e.Overlap.Trained, text.If(e.Overlap.Trained > 0, "other ")+"images"); shared != nil {
+		all = append(all, Caution{Kind: SharedGroups, TestCopies: e.Overlap.Grouped, Text: fmt.Sprintf(
+			"Training examples share a group, such as a patient, with %s, so the figures are optimistic. Evaluate images of other groups.", shared[0])})
+	}
+	return all
+}
+
+// A leak counts the held-out examples that depend on the training in one way.
+type leak struct {
+	val, test, folds uint32
+	remedy           func() string
+}
+
+// heldOutLeaks has the leaks of a job's validation and test splits, or those of its folds.
+type heldOutLeaks struct{ copies, near, grouped, unlabelled, trained, taught leak }
+
+func saying(remedy string) func() string { return func() string { return remedy } }
+
+const (
+	keepUnlabelledOut = "Keep those out with `--set data.copies=" + job.CopiesGroups + "`."
+	evaluateNewImages = "Evaluate the model on a folder of new images."
+)
+
+func (e Evaluated) splitLeaks() heldOutLeaks {
+	n := e.Set.Counts
+	checking := func(format string) func() string {
+		return func() string { return fmt.Sprintf(format, e.Set.checkCommand()) }
+	}
+	return heldOutLeaks{
+		copies: leak{val: n.GetValidation(), test: n.GetTest(), remedy: checking("Find them with %s.")},
+		near: leak{val: n.GetNearValidation(), test: n.GetNearTest(), remedy: checking(
+			"Find these copies with %s, and keep one of each. If their names show them, --group-pattern keeps them in one split.")},
+		grouped:    leak{val: n.GetGroupedValidation(), test: n.GetGroupedTest(), remedy: checking("Keep each group in one split: %s lists the groups and says how.")},
+		unlabelled: leak{val: n.GetUnlabelled().GetValidation(), test: n.GetUnlabelled().GetTest(), remedy: saying(keepUnlabelledOut)},
+		trained:    leak{val: n.GetTrainedValidation(), test: n.GetTrainedTest(), remedy: saying("Hold out images that no earlier run has trained on.")},
+		taught:     leak{val: n.GetTaughtValidation(), test: n.GetTaughtTest(), remedy: saying(evaluateNewImages)},
+	}
+}
+
+// foldLeaks has no trained examples, because a job with such weights is refused.
+func (e Evaluated) foldLeaks() heldOutLeaks {
+	n, together := e.Set.Counts.GetFolds(), saying("Keep them in one fold with `--set data.copies="+job.CopiesTogether+"`.")
+	return heldOutLeaks{
+		copies: leak{folds: n.GetCopies(), remedy: together},
+		near:   leak{folds: n.GetNear(), remedy: together},
+		grouped: leak{folds: n.GetGrouped(), remedy: saying(
+			"Keep each group in one fold with `" + printable.Text(n.GetGroupFlag()) + "`; `--group-column none` says that there are no groups.")},
+		unlabelled: leak{folds: e.Set.Counts.GetUnlabelled().GetFolds(), remedy: saying("All folds train on the same unlabelled images: use only those of other groups.")},
+		taught:     leak{folds: n.GetTaught(), remedy: saying(evaluateNewImages)},
+	}
+}
+
+// recordedLeaks cautions about each leak that affects at least 1 % of a split's examples. Fewer cannot
+// change a metric by a percentage point, and published sets have some.
+func (e Evaluated) recordedLeaks(l heldOutLeaks) (all []Caution) {
+	d, n := e.Recipe.Data, e.Set.Counts
+	add := func(kind string, l leak, fact string) bool {
+		c := Caution{Kind: kind, ValidationCopies: int(l.val), TestCopies: int(l.test), FoldCopies: int(l.folds)}
+		parts := slices.Concat(affected(l.val, d.Val, "validation examples"), affected(l.test, d.Test, "test examples"), affected(l.folds, e.Examples, "examples that the folds hold out"))
+		if len(parts) > 0 {
+			c.Text = fmt.Sprintf("%s %s, so the figures are optimistic. %s", fact, strings.Join(parts, " and "), l.remedy())
+			all = append(all, c)
+		}
+		return len(parts) > 0
+	}
+	add(Copies, l.copies, "The training examples include copies of")
+	add(NearCopies, l.near, "The training examples include near-duplicates of about")
+	add(SharedGroups, l.grouped, "Training examples share a group, such as a patient, with")
+	if !add(SharedGroups, l.unlabelled, "Unlabelled training images share a group, such as a patient, with") {
+		all = append(all, e.unknownGroups()...)
+	}
+	if !add(TrainedBefore, l.trained, "The initial weights were trained on") && n.GetUntraced() {
+		all = append(all, UnknownTraining())
+	}
+	switch {
+	case add(TaughtBefore, l.taught, "The teacher was trained on"):
+	case n.GetTeacherUntraced():
+		all = append(all, Caution{Kind: TaughtBefore, Text: "It is not known whether the evaluated images have trained the teacher, so the figures may be optimistic. " +
+			"Name the teacher by the folder of its run, or test only on new images."})
+	case e.Split == PooledSplit && e.Recipe.Taught() && n.GetFolds() == nil:
+		all = append(all, Caution{Kind: MaybeTrained, Text: "If the teacher was trained on these images, it has taught each fold about its held-out ones, and the pooled figures are optimistic. Test on new images."})
+	}
+	return all
+}
+
+func affected(n uint32, of int, examples string) []string {
+	if n == 0 || 100*int(n) < of {
 		return nil
 	}
-	return []string{fmt.Sprintf("%d of the %d %s examples", n, of, split)}
+	return []string{fmt.Sprintf("%d of the %d %s", n, of, examples)}
+}
+
+// unknownGroups cautions if a set has groups, and those of some unlabelled training images are not known.
+func (e Evaluated) unknownGroups() []Caution {
+	counted, all := e.Set.Counts.GetUnlabelled(), e.Recipe.Data.Unlabelled
+	n := int(counted.GetUnknown())
+	if counted == nil && all > 0 { // earlier releases have not looked
+		d := e.Set.source()
+		if d.Layout.GroupPattern != "" || cmp.Or(d.Table.GroupColumn, job.TableNone) != job.TableNone {
+			n = all
+		}
+	}
+	if n == 0 {
+		return nil
+	}
+	return []Caution{{Kind: SharedGroups, Text: fmt.Sprintf(
+		"The data set has groups, such as patients, but the group of %d of the %s is not known. If they share one with evaluated images, the figures are optimistic. "+
+			"Train on the set's own files, and give each unlabelled image its group in the same way: by a row in the table, its path or its DICOM header.",
+		n, text.NumberOf(all, "unlabelled image"))}}
+}
+
+// source returns the zero value unless the facts are a job's.
+func (f Facts) source() job.Source {
+	file, _ := job.Parse([]byte(f.jobFile), "")
+	return file.Data
+}
+
+// checkCommand returns the command that checks the set's files, in backquotes.
+func (f Facts) checkCommand() string {
+	d := f.source()
+	if d.Dir == "" {
+		return "`data check` on the set's files"
+	}
+	return "`" + printable.Text(platform.Coordinator(append([]string{"data", "check", platform.Operand(d.Dir)}, flags.Of(d).Arguments()...)...)) + "`"
 }
 
 // UnknownTraining returns the caution for weights whose training images cannot be recognised.
 func UnknownTraining() Caution {
 	return Caution{Kind: MaybeTrained, Text: "It is not known whether the evaluated images have trained these weights before, so the figures may be optimistic. " +
 		"Name the weights by the folder of their run, or test only on new images."}
-}
-
-// onTrained returns the caution for scored examples that have trained the network.
-func (e Evaluated) onTrained() Caution {
-	trained, rest := e.Overlap.Trained, e.Overlap.Rest
-	c := Caution{Kind: TrainedBefore, TestCopies: trained, Text: fmt.Sprintf("The network was trained on %d of these %d images, so the figures are optimistic. ", trained, e.Examples)}
-	if rest == nil {
-		c.Text += "Evaluate other images."
-		return c
-	}
-	metric := apitext.Leading(rest)
-	c.Text += fmt.Sprintf("On the other %d, the %s is %s.", e.Examples-trained, apitext.Words(metric), apitext.Metric(rest, metric))
-	return c
 }

@@ -9,7 +9,9 @@ import (
 )
 
 func TestLeaks(t *testing.T) {
-	got := leaks(&api.Copies{NearTest: 10, GroupedValidation: 7, TrainedTest: 9}, job.Data{Val: 100, Test: 1_000})
+	e := Evaluated{Split: TestSplit, Recipe: job.Recipe{Data: job.Data{Val: 100, Test: 1_000}}}
+	e.Set.Counts = &api.Copies{NearTest: 10, GroupedValidation: 7, TrainedTest: 9}
+	got := e.leaks()
 	if len(got) != 2 || got[0].Kind != NearCopies || got[0].TestCopies != 10 || got[1].Kind != SharedGroups || !strings.Contains(got[1].Text, "7 of the 100 validation") {
 		t.Errorf("cautions %+v", got)
 	}

@@ -93,6 +93,7 @@ func (s *Set) relabelled(ctx context.Context, r amend.Result, p Progress) (*Set,
 		*e = split.Selected(*e, kept)
 	}
 	files.Classes, files.ClassNames, files.LabelSets, files.Corrected = len(r.Classes), r.Classes, r.Sets, r.Corrected
+	files.LeftOut = slices.Concat(files.LeftOut, dataset.LeftOutExcluded(r.Corrected))
 	m.Classes, m.ClassNames, m.LabelSets = files.Classes, files.ClassNames, files.LabelSets
 	corrected, err := newSharder(ctx, m, split.Divider{Files: files, Groupings: s.groupings, Regrouped: s.Regrouped}, p)
 	if err != nil {

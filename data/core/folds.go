@@ -63,10 +63,19 @@ func InFolds(ctx context.Context, s *Set, o Options) (*Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	first, err := Labelled(s).units(ctx, labels[:n], o)
+	alike, err := Labelled(s).alike(ctx, labels[:n], o.Progress)
 	if err != nil {
 		return nil, err
 	}
+	files, err := Labelled(s).Files(Train)
+	if err != nil {
+		return nil, err
+	}
+	first := unjoined(n)
+	if !o.IgnoreDuplicates {
+		copy(first, alike.Near)
+	}
+	split.JoinGroups(first, s.groupings, files)
 	labelled := dataset.Set{Classes: m.Classes, LabelSets: m.LabelSets, Train: dataset.Examples{Labels: labels[:n]}}
 	if m.FoldOf, err = split.Folds(labelled, first, o.Folds); err != nil {
 		return nil, err
@@ -79,7 +88,8 @@ func InFolds(ctx context.Context, s *Set, o Options) (*Set, error) {
 		m.Name, m.Generator = DigitsInFolds, 0
 	}
 	with := *s
-	with.Manifest, with.Notes = m, slices.Concat(s.Notes, s.foldNotes(m, split.InOneFold(labelled, m.FoldOf)))
+	with.Leaks.Folds = foldLeaks(m.FoldOf, alike, s.groupings, files)
+	with.Manifest, with.Notes = m, slices.Concat(s.Notes, with.foldNotes(m, split.InOneFold(labelled, m.FoldOf)))
 	return &with, m.Check()
 }
 
@@ -92,34 +102,21 @@ func unjoined(n int) []int32 {
 	return first
 }
 
-// units returns for each labelled example the first one that must be in its fold.
-func (s *Set) units(ctx context.Context, labels []int32, o Options) ([]int32, error) {
-	first := unjoined(len(labels))
-	if !o.IgnoreDuplicates {
-		load := func(i int) (resize.Planes, error) {
-			var p Photo
-			ReadImage(s, s.Train, i, &p)
-			return p.planes(s.Manifest.Channels), s.Err()
-		}
-		prints := make([]similar.Print, len(labels))
-		err := s.eachImage(ctx, Train, len(labels), begin(o.Progress, StageCopies, len(labels)), func(i int, image resize.Planes, _ int) error {
-			prints[i] = similar.PrintOf(image)
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-		found, err := similar.Find(ctx, prints, labels, load, func() {})
-		if err != nil {
-			return nil, err
-		}
-		first = found.Near
+// alike finds the duplicates and near-duplicates among the training examples, which have these labels.
+func (s *Set) alike(ctx context.Context, labels []int32, p Progress) (similar.Groups, error) {
+	prints := make([]similar.Print, len(labels))
+	err := s.eachImage(ctx, Train, len(labels), begin(p, StageCopies, len(labels)), func(i int, image resize.Planes, _ int) error {
+		prints[i] = similar.PrintOf(image)
+		return nil
+	})
+	if err != nil {
+		return similar.Groups{}, err
 	}
-	files, err := s.Files(Train)
-	if err == nil {
-		split.JoinGroups(first, s.groupings, files)
-	}
-	return first, err
+	return similar.Find(ctx, prints, labels, func(i int) (resize.Planes, error) {
+		var p Photo
+		ReadImage(s, s.Train, i, &p)
+		return p.planes(s.Manifest.Channels), s.Err()
+	}, func() {})
 }
 
 // foldNotes says what a user should know about the folds of m. lonely are the classes in one fold.
@@ -133,11 +130,8 @@ func (s *Set) foldNotes(m Manifest, lonely []int) (notes []string) {
 		notes = append(notes, fmt.Sprintf("all images of %s are in one fold, whose model cannot learn them: add independent ones",
 			lists.First(lists.Map(lonely, func(class int) string { return printable.Text(names[class]) }), 5)))
 	}
-	for _, g := range s.groupings {
-		if !g.Given {
-			notes = append(notes, fmt.Sprintf("the images seem to form groups, which the folds divide, so results may look better than they are: add `%s`", g.Flag()))
-			break
-		}
+	if flag := s.Leaks.Folds.GroupFlag; flag != "" {
+		notes = append(notes, fmt.Sprintf("the images seem to form groups, which the folds divide, so results may look better than they are: add `%s`", flag))
 	}
 	return notes
 }
@@ -164,7 +158,7 @@ func FoldSets(ctx context.Context, s *Set, p Progress) ([]*Set, error) {
 	unlabelled := split.Beyond(files.Train, s.Manifest.Labelled())
 	sets := make([]*Set, s.Manifest.Folds)
 	for fold := range sets {
-		m, d := s.Manifest, split.Divider{Files: files}
+		m, d := s.Manifest, split.Divider{Files: files, Groupings: s.groupings}
 		m.Name = fmt.Sprintf("%.55s-fold-%d", m.Name, fold+1)
 		m.Folds, m.FoldOf, m.GroupOf, m.Fitted, m.Validation, m.Unlabelled = 0, nil, nil, "", nil, 0
 		split.HoldOut(&d.Files, s.Manifest.FoldOf, fold)

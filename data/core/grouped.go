@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/zeebo/xxh3"
@@ -72,7 +73,7 @@ func GroupsOf(s *Set) (Groups, error) {
 	if s.findGroups != nil {
 		groupings, g.Notes = s.findGroups()
 	}
-	if len(groupings) == 0 {
+	if groupings = slices.DeleteFunc(slices.Clone(groupings), split.Grouping.Single); len(groupings) == 0 {
 		return g, nil
 	}
 	files, err := s.allFiles()

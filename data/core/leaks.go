@@ -24,6 +24,9 @@ type Leaks struct {
 	// Taught and TeacherUntraced say the same of a job's teacher.
 	Taught          Duplicates
 	TeacherUntraced bool
+
+	Folds      FoldLeaks
+	Unlabelled UnlabelledLeaks
 }
 
 // setAside reports whether some of the counted examples are in a split that can be chosen again.

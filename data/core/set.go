@@ -59,7 +59,10 @@ type Set struct {
 	Regrouped bool
 	// Leaks counts the other ways in which validation and test examples depend on the training.
 	Leaks Leaks
+	// LeftOut counts the images of the set's folder that a user may miss among its examples.
+	LeftOut []LeftOut
 
+	spent          Duplicates                // see SpentClasses
 	groupings      []split.Grouping          // all given, or all suspected
 	grouped        bool                      // the options' groups are among them
 	findGroups     groupFinder               // replaces groupings after Options.Whole; see GroupsOf

@@ -162,6 +162,7 @@ func (s sharder) explain(set *Set) {
 	set.groupings, set.grouped, set.roles = s.groupings, true, s.roles
 	set.Corrected = s.files.Corrected
 	set.findGroups = s.findGroups
+	set.LeftOut, set.spent = s.files.LeftOut, Duplicates{s.spentClasses(Val), s.spentClasses(Test)}
 	set.noteDuplicates(s.census)
 	set.noteGroups()
 	set.countTrained()

@@ -73,21 +73,21 @@ func WithUnlabelled(ctx context.Context, s *Set, o Options, read func(dataset.Sh
 		return nil, nil, fmt.Errorf("the examples of %s have %d channels, and image files have 1 or 3: train without unlabelled images", m.Name, m.Channels)
 	}
 	form := o.forReader()
-	form.Values = m.Values
+	form.Values, form.Subjects = m.Values, s.hasPatients()
 	form.Side, form.Background = m.Photos.Side, cmp.Or(imagefile.Background(m.Photos.Background), o.Background, imagefile.White)
 	files, err := read(m.shape(), form)
 	if err != nil {
 		return nil, nil, err
 	}
 	var set *Set
-	added, note, err := s.admit(ctx, files.Train, o.Progress)
+	added, leaks, note, err := s.admit(ctx, files, o)
 	if err == nil {
 		set, err = s.followedBy(ctx, added, o.Progress)
 	}
 	if err != nil {
 		return nil, nil, errors.Join(err, files.Close())
 	}
-	set.Notes = slices.Concat(s.Notes, files.Notes, []string{note})
+	set.Notes, set.Leaks.Unlabelled = slices.Concat(s.Notes, files.Notes, []string{note}), leaks
 	set.close = func() error { return errors.Join(s.Close(), files.Close()) }
 	return set, files.Skipped, nil
 }

@@ -17,17 +17,22 @@ import (
 )
 
 // admit returns those of the unlabelled examples that may join the training examples, and a note that
-// counts the others. Near-duplicates of training images stay: they do no harm.
-func (s *Set) admit(ctx context.Context, found dataset.Examples, p Progress) (added dataset.Examples, note string, err error) {
-	m := s.Manifest
-	advance := begin(p, StageCopies, m.counts().All()+found.Len())
+// counts the others. Near-duplicates of training images stay: they do no harm. With o.Recorded, so do the
+// images of held-out groups.
+func (s *Set) admit(ctx context.Context, files dataset.Set, o Options) (added dataset.Examples, l UnlabelledLeaks, note string, err error) {
+	m, found := s.Manifest, files.Train
+	groups, err := s.membershipsOf(files)
+	if err != nil {
+		return added, l, "", err
+	}
+	advance := begin(o.Progress, StageCopies, m.counts().All()+found.Len())
 	hashes, leaks := make([]xxh3.Uint128, m.Train+found.Len()), make([]bool, found.Len())
 	watched, err := s.heldOutWatchlist(ctx, advance)
 	if err == nil {
 		err = s.hashTraining(ctx, hashes, advance)
 	}
 	if err != nil {
-		return added, "", err
+		return added, l, "", err
 	}
 	err = found.Each(ctx, m.ImageBytes(), advance, func(i int, stored []byte) (err error) {
 		hashes[m.Train+i] = xxh3.Hash128(stored)
@@ -53,11 +58,15 @@ func (s *Set) admit(ctx context.Context, found dataset.Examples, p Progress) (ad
 			out.heldOut++
 		case int(first) < m.Train+i:
 			out.repeated++
+		case !o.Recorded && groups.heldOut(i):
+			out.grouped++
 		default:
 			kept = append(kept, i)
 		}
 	}
-	return subset(found, kept), out.note(len(kept), m.Val > 0), err
+	l = groups.leaks(m, kept)
+	l.KeptOut = out.grouped
+	return subset(found, kept), l, out.note(len(kept), m.Val > 0), err
 }
 
 // heldOutWatchlist returns the watchlist of the validation and test images.
@@ -110,7 +119,7 @@ func subset(all dataset.Examples, indices []int) dataset.Examples {
 }
 
 // keptOut counts the unlabelled images that are not added, by the reason.
-type keptOut struct{ heldOut, labelled, repeated int }
+type keptOut struct{ heldOut, grouped, labelled, repeated int }
 
 func (k keptOut) note(added int, hasVal bool) string {
 	var reasons []string
@@ -121,6 +130,7 @@ func (k keptOut) note(added int, hasVal bool) string {
 	}
 	held := text.If(hasVal, "validation or ") + "test image"
 	count(k.heldOut, held+" or a copy of one", held+"s or their copies")
+	count(k.grouped, "image of the same group, such as a patient, as a "+held, "images of the same groups, such as patients, as "+held+"s")
 	count(k.labelled, "labelled training image", "labelled training images")
 	count(k.repeated, "duplicate", "duplicates")
 	return fmt.Sprintf("%s %s added; kept out: %s", text.NumberOf(added, "unlabelled image"), dataset.Plural(added, "is", "are"), cmp.Or(strings.Join(reasons, ", "), "none"))

@@ -104,7 +104,7 @@ func (o Opener) divided(ctx context.Context, f *job.File, found *data.Set, ignor
 		f.Data.Validation = cmp.Or(m.ForRecipe().ValShare, job.ValidationAuto)
 	}
 	if set.Regrouped {
-		f.Data.Copies = job.CopiesTogether
+		f.Data.Copies = cmp.Or(f.Data.Copies, job.CopiesTogether)
 	}
 	return set, nil
 }
@@ -196,11 +196,12 @@ func sizeNote(in job.Input, m data.Manifest) string {
 type DataKey struct {
 	name, dir, unlabelled, teacher string
 	options                        data.Options
+	keepsGroupsOut                 bool
 }
 
 // DataKeyOf returns the settings on which Opener.Data depends.
 func DataKeyOf(f job.File) DataKey {
-	return DataKey{f.Data.Name, f.Data.Dir, f.Data.UnlabelledDir, f.Teacher.Loaded.Manifest, optionsOf(f)}
+	return DataKey{f.Data.Name, f.Data.Dir, f.Data.UnlabelledDir, f.Teacher.Loaded.Manifest, optionsOf(f), keepsGroupsOut(f)}
 }
 
 // adoptData stores in f what Opener.Data has decided for a file with the same DataKey.
@@ -208,6 +209,9 @@ func adoptData(f *job.File, opened job.File) {
 	f.Data.Name, f.Data.Dir, f.Data.Validation = opened.Data.Name, opened.Data.Dir, opened.Data.Validation
 	f.Data.Table, f.Data.Layout, f.Data.Copies = opened.Data.Table, opened.Data.Layout, cmp.Or(f.Data.Copies, opened.Data.Copies)
 	f.Data.UnlabelledDir, f.Data.Corrected = opened.Data.UnlabelledDir, opened.Data.Corrected
+	if opened.Data.Copies == job.CopiesGroups {
+		f.Data.Copies = job.CopiesGroups
+	}
 	f.Input.Fit = cmp.Or(f.Input.Fit, opened.Input.Fit)
 	f.Input.Photos = cmp.Or(f.Input.Photos, opened.Input.Photos)
 }

@@ -95,12 +95,15 @@ func (o Opener) dividedLike(ctx context.Context, f job.File, r job.Recipe) *data
 	if r.Taught() && r.Input.Height == 0 && was.Photos.Side == min(was.Height, was.Width) { // the photos have kept their own size
 		f.Input.Height, f.Input.Width = 0, 0
 	}
-	f.Data.Validation = was.ValShare
+	f.Data.Validation, f.Data.Folds = was.ValShare, was.Folds
 	if was.Val == 0 {
 		f.Data.Validation = job.ValidationNone
 	}
 	for _, f.Data.Copies = range []string{job.CopiesTogether, job.CopiesIgnore} {
 		set, err := o.toEvaluate(ctx, f, false)
+		if dealt := f; err == nil && was.Folds > 0 { // it may rename the set
+			set, err = o.inFolds(ctx, &dealt, set)
+		}
 		if err != nil {
 			continue
 		}

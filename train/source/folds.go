@@ -38,17 +38,17 @@ func (o Opener) inFolds(ctx context.Context, f *job.File, set *data.Set) (*data.
 	return dealt, nil
 }
 
-// trainedInFolds counts the examples in a job's folds that have trained its initial weights. A lineage
-// does not list the images of the job's own set, or of the built-in one.
-func (j Job) trainedInFolds() int {
-	d := j.Recipe.Data
+// trainedInFolds counts the examples in a set's folds that have trained the weights of l, which may be nil.
+// After must have compared the set with l.Images. Those lack the job's own set, and the built-in one.
+func (l *lineage) trainedInFolds(set *data.Set) int {
+	d := set.Manifest.ForRecipe()
 	same := func(s earlierSet) bool {
 		return generated(s.Data.Name) && generated(d.Name) || cmp.Or(s.Data.LabelledManifest, s.Data.Manifest) == cmp.Or(d.LabelledManifest, d.Manifest)
 	}
-	if l := j.lineage.weights; l != nil && slices.ContainsFunc(l.Sets, same) {
-		return d.Labelled()
+	if l != nil && slices.ContainsFunc(l.Sets, same) {
+		return len(set.Manifest.FoldOf)
 	}
-	return core.TrainedInFolds(j.Set)
+	return core.TrainedInFolds(set)
 }
 
 // addFolds adds the jobs of the job's folds, if they need some.
@@ -59,7 +59,7 @@ func (p *preparation) addFolds(ctx context.Context) error {
 		}
 		return nil
 	}
-	if n := p.trainedInFolds(); n > 0 {
+	if n := p.lineage.weights.trainedInFolds(p.Set); n > 0 {
 		return failure.Usage(p.File.Errorf("data.folds", "the given weights were trained on %d of the %d images, so no fold could hold them out: leave out --folds, or start from the weights that their run started from", n, p.Recipe.Data.Labelled()))
 	}
 	if !folds.NeedJobs(p.Recipe) {

@@ -47,8 +47,8 @@ func (o Opener) untaught(ctx context.Context, f *job.File, set *data.Set, l line
 		counted.Notes = append(slices.Clip(counted.Notes), fmt.Sprintf("the teacher was trained on %d of the %d held-out images, so results may look better than they are",
 			n.Val+n.Test, counted.Manifest.Val+counted.Manifest.Test))
 	}
-	if counted.Manifest.Folds > 0 {
-		counted.Notes = append(slices.Clip(counted.Notes), "all folds have the same teacher: if it was trained on their images, the cross-validated accuracy may look better than it is")
+	if n := counted.Leaks.Folds.Taught; n > 0 {
+		counted.Notes = append(slices.Clip(counted.Notes), fmt.Sprintf("all folds have the same teacher, which was trained on %d of their images, so the cross-validated accuracy may look better than it is", n))
 	}
 	return counted, nil
 }
@@ -58,7 +58,7 @@ func (o Opener) untaught(ctx context.Context, f *job.File, set *data.Set, l line
 func (o Opener) countTaught(ctx context.Context, set *data.Set, l *lineage) (*data.Set, error) {
 	counted, m := *set, core.Labelled(set).Manifest
 	if generated(m.Name) {
-		counted.Leaks.Taught.Val = l.generatedVal(m)
+		counted.Leaks.Taught.Val, counted.Leaks.Folds.Taught = l.generatedVal(m), l.trainedInFolds(&data.Set{Manifest: m})
 		return &counted, nil
 	}
 	if slices.ContainsFunc(l.Sets, func(s earlierSet) bool { return !generated(s.Data.Name) && !inspect.SameSet(m, s.Data) }) {
@@ -66,7 +66,7 @@ func (o Opener) countTaught(ctx context.Context, set *data.Set, l *lineage) (*da
 			return nil, err
 		}
 	}
-	counted.Leaks.TeacherUntraced = l.Lost
+	counted.Leaks.TeacherUntraced, counted.Leaks.Folds.Taught = l.Lost, l.trainedInFolds(&data.Set{Manifest: m})
 	if len(l.Images) == 0 {
 		return &counted, nil
 	}
@@ -75,6 +75,7 @@ func (o Opener) countTaught(ctx context.Context, set *data.Set, l *lineage) (*da
 		return nil, err
 	}
 	counted.Leaks.Taught, counted.Leaks.TeacherUntraced = after.Leaks.Trained, l.Lost || after.Leaks.Untraced
+	counted.Leaks.Folds.Taught = l.trainedInFolds(after)
 	return &counted, nil
 }
 

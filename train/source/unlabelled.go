@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 
 	"convoy/data"
 	"convoy/data/core"
@@ -42,7 +43,7 @@ func (o Opener) withUnlabelled(ctx context.Context, f *job.File, labelled *data.
 		return labelled, nil
 	}
 	defer o.endProgress()
-	options := data.Options{Background: optionsOf(*f).Background, Scratch: o.scratch(), PhotoCache: o.PhotoCache, Progress: o.progress()}
+	options := data.Options{Background: optionsOf(*f).Background, Recorded: !keepsGroupsOut(*f), Scratch: o.scratch(), PhotoCache: o.PhotoCache, Progress: o.progress()}
 	set, unreadable, err := data.WithUnlabelled(ctx, labelled, f.Data.UnlabelledDir, options)
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(f.Errorf(unlabelledKey, "%w", err), labelled.Close())))
@@ -53,8 +54,28 @@ func (o Opener) withUnlabelled(ctx context.Context, f *job.File, labelled *data.
 	if set.Place == "" && o.readsInPlace(labelled) {
 		set.Notes = append(set.Notes, fmt.Sprintf("with unlabelled images, %s is copied and cannot be read in place", labelled.Manifest.Name))
 	}
-	f.Data.Name = set.Manifest.Name
+	if set.Leaks.Unlabelled.KeptOut > 0 { // otherwise older coordinators can read the job file
+		f.Data.Copies = job.CopiesGroups
+	}
+	f.Data.Name, set.LeftOut = set.Manifest.Name, stillLeftOut(set.LeftOut, f.Data)
 	return set, nil
+}
+
+// keepsGroupsOut reports whether a job keeps out the unlabelled images of its held-out groups. A run whose job
+// file does not say so has trained on any that there were, and must keep its digest.
+func keepsGroupsOut(f job.File) bool {
+	return f.Data.Copies == job.CopiesGroups || f.Data.Copies != job.CopiesIgnore && !f.Recorded()
+}
+
+// stillLeftOut returns the counts without the images that train as unlabelled ones.
+func stillLeftOut(all []core.LeftOut, d job.Source) (rest []core.LeftOut) {
+	for _, l := range all {
+		rest = append(rest, l.Without(func(file string) bool {
+			below, err := filepath.Rel(d.UnlabelledDir, filepath.Join(d.Dir, file))
+			return err == nil && filepath.IsLocal(below)
+		})...)
+	}
+	return rest
 }
 
 // readsInPlace reports whether a job would read an imported set where it lies.

@@ -148,7 +148,7 @@ func (o Opener) dividedAgain(ctx context.Context, f *job.File, set *data.Set, le
 		return set, err
 	}
 	if divided.Regrouped {
-		f.Data.Copies = job.CopiesTogether
+		f.Data.Copies = cmp.Or(f.Data.Copies, job.CopiesTogether)
 	}
 	divided.Notes = append(divided.Notes, fmt.Sprintf("the usual split would hold out %s that trained %s, so it is chosen again: %s",
 		text.NumberOf(leaked.Val+leaked.Test, "image"), who, splitSizes(divided.Manifest)))

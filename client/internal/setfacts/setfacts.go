@@ -5,19 +5,34 @@ package setfacts
 import (
 	"convoy/api"
 	"convoy/data/core"
+	"convoy/internal/text/printable"
 )
 
-// Of returns nil for a set without leaks, and for nil.
+// Of returns nil for nil.
 func Of(set *core.Set) *api.Copies {
-	if set == nil || set.Duplicates == (core.Duplicates{}) && set.Leaks == (core.Leaks{}) {
+	if set == nil {
 		return nil
 	}
-	l := set.Leaks
-	return &api.Copies{
+	l, m, spent := set.Leaks, set.Manifest, core.SpentClasses(set)
+	facts := &api.Copies{
 		Validation: uint32(set.Duplicates.Val), Test: uint32(set.Duplicates.Test),
 		NearValidation: uint32(l.Near.Val), NearTest: uint32(l.Near.Test),
 		GroupedValidation: uint32(l.Grouped.Val), GroupedTest: uint32(l.Grouped.Test),
 		TrainedValidation: uint32(l.Trained.Val), TrainedTest: uint32(l.Trained.Test), Untraced: l.Untraced,
 		TaughtValidation: uint32(l.Taught.Val), TaughtTest: uint32(l.Taught.Test), TeacherUntraced: l.TeacherUntraced,
+		ValidationSplit: &api.Holdout{SetAside: m.ValAside != nil, SpentClasses: uint32(spent.Val)},
+		TestSplit:       &api.Holdout{SetAside: m.Validation != nil, SpentClasses: uint32(spent.Test)},
 	}
+	for _, out := range set.LeftOut {
+		facts.LeftOut = append(facts.LeftOut, &api.LeftOut{Reason: out.Reason, Images: uint32(out.Images), Text: out.String()})
+	}
+	if f := l.Folds; f.Counted || f.Taught > 0 {
+		facts.Folds = &api.FoldLeaks{
+			Copies: uint32(f.Copies), Near: uint32(f.Near), Grouped: uint32(f.Grouped), GroupFlag: printable.Text(f.GroupFlag), Taught: uint32(f.Taught),
+		}
+	}
+	if u := l.Unlabelled; u.Counted {
+		facts.Unlabelled = &api.UnlabelledLeaks{Validation: uint32(u.Grouped.Val), Test: uint32(u.Grouped.Test), Folds: uint32(u.InFolds), Unknown: uint32(u.Unknown)}
+	}
+	return facts
 }

@@ -40,6 +40,7 @@ type Options struct {
 	Layout                     job.Layout
 	Recorded                   bool
 	Corrected                  string
+	Subjects                   bool // read whom unlabelled DICOM files are about
 	// A folder's images become photos whose shorter side has at most Side pixels: images of
 	// different sizes with KeepAspect, and n images of one shape if Reduces says so.
 	Side       int

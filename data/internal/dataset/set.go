@@ -101,6 +101,10 @@ type Set struct {
 	Separator, LabelTable, Corrected string
 	// Attributes are the columns of the tables that name neither files, labels nor splits.
 	Attributes []Attribute
+	// LeftOut counts the images that a user may miss among the examples.
+	LeftOut []LeftOut
+	// Subjects has that of each unlabelled image, if Options.Subjects asks for them.
+	Subjects []Subject
 	// Losses lists the files that are read only in part. With Options.Summary, no note tells of them.
 	Losses []Loss
 	// Close closes the files from which the pixels are read.
@@ -112,9 +116,21 @@ type Attribute struct {
 	Name string // as a flag names it
 	// Of returns the cell of one of Examples.Files, "" if it has none.
 	Of func(file string) string
+	// OfOther is Of for an image that is not an example, such as an unlabelled one. It is nil, or known is
+	// false, if the set does not tell.
+	OfOther func(Other) (cell string, known bool)
 	// Note is not "" for the attribute Patients, and says what was found.
 	Note string
 }
+
+// Other is an image outside a set.
+type Other struct {
+	File string // with slashes, below its own folder
+	Subject
+}
+
+// Subject is dicomfile.Subject. It is zero for other files.
+type Subject struct{ ID, Name, Study string }
 
 // Patients is the name of the attribute that tells the patients of DICOM files apart, by numbers
 // that say nothing about them. Unless other groups are named, these stay in one split.

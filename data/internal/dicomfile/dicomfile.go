@@ -72,7 +72,12 @@ func Describe(files fs.FS, path string) (about Subject, noImage bool) {
 	if err != nil || !is {
 		return Subject{}, false
 	}
-	f, err := open(r, info.Size())
+	return DescribeContent(r, info.Size())
+}
+
+// DescribeContent is Describe for an open file.
+func DescribeContent(r io.ReaderAt, size int64) (about Subject, noImage bool) {
+	f, err := open(r, size)
 	if err != nil {
 		return Subject{}, false
 	}

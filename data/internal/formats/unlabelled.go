@@ -16,6 +16,7 @@ import (
 	"convoy/data/internal/bucket"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/decode"
+	"convoy/data/internal/dicomfile"
 	"convoy/data/internal/tree"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/text/printable"
@@ -24,7 +25,7 @@ import (
 
 // ReadUnlabelled stores the images at a path or an s3:// address in the form of a set of this shape.
 // They are the result's training examples, in the order of the walk, and have the label 0. Files that
-// cannot be read are in its Skipped. Of o it uses Background, Side, Scratch, PhotoCache and Begin.
+// cannot be read are in its Skipped. Of o it uses Background, Side, Scratch, PhotoCache, Subjects and Begin.
 // Close the set after use.
 func (w Walk) ReadUnlabelled(ctx context.Context, path string, shape dataset.Shape, o dataset.Options) (dataset.Set, error) {
 	root, err := bucket.Path(path)
@@ -71,6 +72,7 @@ type converted struct {
 	name   string
 	stored *io.SectionReader
 	by     external.Program
+	about  dicomfile.Subject
 	err    error
 }
 
@@ -118,7 +120,7 @@ func (u *unlabelled) convertWaiting(ctx context.Context, total int) error {
 		if images[i].err != nil {
 			return nil
 		}
-		stored, by, err := u.convert(waiting[i])
+		stored, by, err := u.convert(waiting[i], &images[i].about)
 		images[i].by = by
 		if external.Stops(err) {
 			return fmt.Errorf("%s: %w", waiting[i].Name, err)
@@ -133,10 +135,13 @@ func (u *unlabelled) convertWaiting(ctx context.Context, total int) error {
 	})
 }
 
-func (u *unlabelled) convert(m WalkedImage) (stored []byte, by external.Program, err error) {
+func (u *unlabelled) convert(m WalkedImage, about *dicomfile.Subject) (stored []byte, by external.Program, err error) {
 	var squashed bool
 	file := func(file *io.SectionReader) (err error) {
 		stored, squashed, by, err = u.converter.File(file)
+		if u.options.Subjects && err == nil {
+			*about, _ = dicomfile.DescribeContent(file, file.Size())
+		}
 		return err
 	}
 	switch {
@@ -166,6 +171,9 @@ func (u *unlabelled) set() (dataset.Set, error) {
 			continue
 		}
 		stored, s.Train.Files = append(stored, m.stored), append(s.Train.Files, filepath.ToSlash(name))
+		if u.options.Subjects {
+			s.Subjects = append(s.Subjects, dataset.Subject(m.about))
+		}
 		if s.Side > 0 {
 			s.Train.Sizes = append(s.Train.Sizes, int32(m.stored.Size()))
 		}

@@ -3,11 +3,14 @@ package rules
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"convoy/data/internal/dataset"
+	"convoy/data/internal/decode"
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
 )
@@ -22,12 +25,14 @@ func (s *listing) describing() []*labelTable {
 	return slices.Concat(s.tables, lists.Map(others, func(t *surveyed) *labelTable { return t.labelTable }))
 }
 
+// cells are a column of a table, with the name and the image of each row.
+type cells struct {
+	images        []string
+	files, column *sheet.Column
+}
+
 // attributes returns the columns that describe the examples without labelling them, such as that of groups.
 func (s *listing) attributes(o dataset.Options) ([]dataset.Attribute, error) {
-	type cells struct {
-		images []string
-		column *sheet.Column
-	}
 	var names []string
 	columns := map[string][]cells{}
 	for i, t := range s.describing() {
@@ -38,7 +43,7 @@ func (s *listing) attributes(o dataset.Options) ([]dataset.Attribute, error) {
 			} else if t.hasRole(c) || isLabel || c.Holds != "" {
 				continue
 			}
-			if columns[name] = append(columns[name], cells{t.images, c}); len(columns[name]) == 1 {
+			if columns[name] = append(columns[name], cells{t.images, t.Files, c}); len(columns[name]) == 1 {
 				names = append(names, name)
 			}
 		}
@@ -60,6 +65,45 @@ func (s *listing) attributes(o dataset.Options) ([]dataset.Attribute, error) {
 			}
 			return values
 		})
-		return dataset.Attribute{Name: name, Of: func(file string) string { return byFile()[file] }}
+		a := dataset.Attribute{Name: name, Of: func(file string) string { return byFile()[file] }}
+		if name == o.Table.GroupColumn {
+			a.OfOther = s.otherRows(columns[name]).cellOf
+		}
+		return a
 	}), patients...), nil
+}
+
+// otherRows has the rows of a column whose images are not examples, by the stem of their names.
+type otherRows map[string][]otherRow
+
+type otherRow struct{ name, cell string }
+
+// matchedName returns a path without its ending, in the form in which ends of paths are compared.
+func matchedName(name string) string { return "/" + strings.ToLower(withoutEnding(tidy(name))) }
+
+func (s *listing) otherRows(columns []cells) otherRows {
+	examples, rows := setOf(lists.Map(s.Files, func(f decode.File) string { return f.Path })), otherRows{}
+	for _, c := range columns {
+		for row, image := range c.images {
+			if cell := c.column.Cell(row); !examples[image] && cell != "" && !sheet.IsNull(cell) {
+				name := matchedName(cmp.Or(image, c.files.Cell(row)))
+				rows[path.Base(name)] = append(rows[path.Base(name)], otherRow{name, cell})
+			}
+		}
+	}
+	return rows
+}
+
+// cellOf returns the cell of the rows whose path ends like an image's. It is not known if they differ.
+func (rows otherRows) cellOf(o dataset.Other) (cell string, known bool) {
+	name := matchedName(o.File)
+	for _, row := range rows[path.Base(name)] {
+		if !strings.HasSuffix(name, row.name) && !strings.HasSuffix(row.name, name) {
+			continue
+		} else if known && row.cell != cell {
+			return "", false
+		}
+		cell, known = row.cell, true
+	}
+	return cell, known
 }

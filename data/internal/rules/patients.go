@@ -24,7 +24,7 @@ var patientFields = []struct {
 }
 
 // patients returns the attribute dataset.Patients, or nothing if no example is a DICOM file. Only the
-// order in which the patients first appear leaves this function.
+// order in which the patients first appear is ever shown or stored.
 func (s *listing) patients() []dataset.Attribute {
 	var left []string
 	for _, f := range s.Files {
@@ -37,12 +37,15 @@ func (s *listing) patients() []dataset.Attribute {
 	}
 	all, groups, byFile := left, 0, map[string]string{}
 	var used []string
+	var numbered []map[string]string // the patient of each value of each field; nil for a field that is not used
 	for _, field := range patientFields {
 		first := field.of(s.subjects[all[0]])
 		if lists.Find(all, func(path string) bool { return field.of(s.subjects[path]) != first }) == "" {
+			numbered = append(numbered, nil)
 			continue
 		}
 		numbers := map[string]string{}
+		numbered = append(numbered, numbers)
 		left = lists.Where(left, func(path string) bool {
 			value := field.of(s.subjects[path])
 			if value == "" {
@@ -58,7 +61,22 @@ func (s *listing) patients() []dataset.Attribute {
 			used = append(used, field.name)
 		}
 	}
-	return []dataset.Attribute{{Name: dataset.Patients, Of: func(file string) string { return byFile[file] }, Note: patientsNote(len(all), len(left), groups, used)}}
+	a := dataset.Attribute{Name: dataset.Patients, Of: func(file string) string { return byFile[file] }, Note: patientsNote(len(all), len(left), groups, used)}
+	if groups > 0 {
+		a.OfOther = func(o dataset.Other) (string, bool) { return patientOf(dicomfile.Subject(o.Subject), numbered) }
+	}
+	return []dataset.Attribute{a}
+}
+
+// patientOf returns the number of a further file's patient, or "" for a new one. known is false if its header
+// has none of the fields that tell the set's patients apart.
+func patientOf(s dicomfile.Subject, numbered []map[string]string) (patient string, known bool) {
+	for i, field := range patientFields {
+		if value := field.of(s); value != "" && len(numbered[i]) > 0 {
+			return numbered[i][value], true
+		}
+	}
+	return "", false
 }
 
 // patientsNote describes the groups of some files. unknown files have none.

@@ -42,6 +42,7 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 		return dataset.Set{}, err
 	}
 	s.Notes = slices.Concat(s.Notes, s.noteUnused(), s.noteAlike())
+	absent := v.leftOut(s)
 	corrected, err := s.correct(at, o.Options)
 	if err != nil {
 		return dataset.Set{}, err
@@ -54,6 +55,7 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 		set.Values.Intensity = cmp.Or(set.Values.Intensity, job.Intensity{Full: true})
 	}
 	set.Attributes, set.Warnings, set.Skipped = attributes, warnings, append(s.missing, set.Skipped...)
+	set.LeftOut = slices.Concat(absent, set.LeftOut, dataset.LeftOutExcluded(corrected.Corrected))
 	set.Damaged = set.Damaged || len(s.missing) > 0
 	set.LabelsFrom, set.Separator, set.LabelTable, set.Corrected = s.labelsFrom, s.separator, s.recorded, corrected.Corrected
 	return set, err

@@ -36,6 +36,9 @@ type labelTable struct {
 	// folders says in which folder each file is, if names repeat. It may be nil.
 	folders *sheet.Column
 	sheet   *worksheet // nil unless the file is a workbook
+
+	unlabelled []string        // the images whose rows give no label, with slashes
+	omitted    map[string]bool // as in the inventory that has read it
 }
 
 // open reads a table and chooses its columns. If it has no labels of the images, it says why.

@@ -46,6 +46,7 @@ func (l *labelled) listing(ctx context.Context) (s *listing, err error) {
 	if err != nil {
 		return nil, err
 	}
+	l.keepUnlabelled(rows, found)
 	s.Files = lists.Map(found.Examples, func(e labels.Row) decode.File {
 		return decode.File{Path: l.tables[e.Table].images[e.Index], Split: dataset.Splits[e.Split], Label: e.Label}
 	})

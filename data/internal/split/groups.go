@@ -20,12 +20,17 @@ type Grouping struct {
 	Given bool `json:"given"`
 	// Of returns the group of one of formats.Examples.Files, "" if it has none.
 	Of func(file string) string `json:"-"`
+	// OfOther is as in dataset.Attribute.
+	OfOther func(dataset.Other) (string, bool) `json:"-"`
 }
 
 // Flag returns the flag that gives g, for a shell.
 func (g Grouping) Flag() string {
 	return reading.Reading{Table: job.Table{GroupColumn: g.Column}, Layout: job.Layout{GroupPattern: g.Pattern}}.String()
 }
+
+// Single reports whether g has the patients of DICOM files, of whom each has one image.
+func (g Grouping) Single() bool { return g.Column == dataset.Patients && !g.Given }
 
 // First returns for each file the index of the first one in its group.
 func (g Grouping) First(files []string) []int32 {
@@ -54,24 +59,27 @@ func GroupingsOf(set *dataset.Set, column, pattern string) ([]Grouping, error) {
 	if column == "" && pattern == "" {
 		return unnamed(set), nil
 	}
-	columns := lists.Map(set.Attributes, func(a dataset.Attribute) Grouping { return Grouping{Column: a.Name, Of: a.Of} })
+	columns := lists.Map(set.Attributes, func(a dataset.Attribute) Grouping { return Grouping{Column: a.Name, Of: a.Of, OfOther: a.OfOther} })
 	given, notes, err := Given(AllFiles(*set), columns, column, pattern)
 	set.Notes = append(set.Notes, notes...)
 	return given, err
 }
 
-// unnamed returns the patients if some have several images, and else the suspects.
+// unnamed returns the patients if some have several images, and else the suspects before them.
 func unnamed(set *dataset.Set) []Grouping {
 	patients := lists.Find(set.Attributes, func(a dataset.Attribute) bool { return a.Name == dataset.Patients })
 	if patients.Of == nil {
 		return suspects(*set)
 	}
 	set.Notes = append(set.Notes, patients.Note)
-	g, files := Grouping{Column: patients.Name, Given: true, Of: patients.Of}, AllFiles(*set)
-	if distinct(g.First(files)) == len(files) {
-		return suspects(*set)
+	g, files := Grouping{Column: patients.Name, Of: patients.Of, OfOther: patients.OfOther}, AllFiles(*set)
+	switch g.Given = distinct(g.First(files)) < len(files); {
+	case g.Given:
+		return []Grouping{g}
+	case g.OfOther != nil: // unlabelled images may be of the same patients
+		return append(suspects(*set), g)
 	}
-	return []Grouping{g}
+	return suspects(*set)
 }
 
 // ErrNoColumn is the error of Given for a column that is not among the known ones.
@@ -80,7 +88,8 @@ var ErrNoColumn = errors.New("the labels do not come from a table with this colu
 // Given returns the groups that a column and a pattern name, of which each may be empty.
 func Given(files []string, known []Grouping, column, pattern string) (given []Grouping, notes []string, err error) {
 	if column != "" && column != job.TableNone {
-		given = append(given, Grouping{Column: column, Given: true, Of: lists.Find(known, func(g Grouping) bool { return g.Column == column }).Of})
+		found := lists.Find(known, func(g Grouping) bool { return g.Column == column })
+		given = append(given, Grouping{Column: column, Given: true, Of: found.Of, OfOther: found.OfOther})
 	}
 	if pattern != "" {
 		of, err := reading.Pattern("--group-pattern", pattern)

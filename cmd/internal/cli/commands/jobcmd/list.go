@@ -17,9 +17,11 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
 	"convoy/job/query"
 )
 
@@ -99,6 +101,7 @@ func (f listFlags) list(c *cobra.Command, r *remote.Flags, names []string) error
 		err = writeStatuses(w, jobs)
 	case len(jobs) > 0:
 		err = printJobs(c, jobs, named, len(f.columns) == 0)
+		noteCoverage(c, jobs)
 		if total > len(jobs) {
 			cli.Note(c, fmt.Sprintf("these are %d of %d jobs: --limit N shows more, --limit 0 all", len(jobs), total))
 		}
@@ -174,4 +177,18 @@ func writeStatuses(w io.Writer, jobs []*api.JobStatus) error {
 		}
 	}
 	return cmp.Or(list.End(), out.Flush())
+}
+
+// noteCoverage names the jobs whose figures cover less, or other images, than a list suggests.
+func noteCoverage(c *cobra.Command, jobs []*api.JobStatus) {
+	var ids []string
+	for _, s := range jobs {
+		if slices.ContainsFunc(runs.CautionsOf(s), runs.Caution.IsAboutCoverage) {
+			ids = append(ids, s.Job)
+		}
+	}
+	if ids != nil {
+		cli.Note(c, printable.Text(fmt.Sprintf("the figures of %s leave out classes or images, or may be optimistic: `%s` says why",
+			lists.First(ids, 3), platform.Coordinator("job", "status", platform.Operand(ids[0])))))
+	}
 }

@@ -166,7 +166,9 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 		if given, r.pooled, err = f.heldOutScores(c, t, s); err != nil {
 			return r, err
 		}
-		r.split = card.Folds
+		if r.split = card.Folds; given == nil {
+			r.split = inspect.All
+		}
 	}
 	var thresholds string
 	err = cli.WithPool(f.threads, func(pool *kernels.Pool) (err error) {

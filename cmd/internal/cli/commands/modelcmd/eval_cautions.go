@@ -11,8 +11,10 @@ import (
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/data"
+	"convoy/data/core"
 	"convoy/inspect"
 	"convoy/inspect/crossval"
+	"convoy/internal/lists"
 	"convoy/job"
 	"convoy/job/card"
 )
@@ -23,18 +25,14 @@ func (f *evalFlags) qualify(c *cobra.Command, r evaluated, s subject, thresholds
 	own := t.TrainedOn(r.data)
 	switch {
 	case !own:
-		for _, n := range s.set.Notes { // the network, not a flag, decides how images are fitted
-			note(c, strings.Replace(n, ": "+data.KeepShape, ", as in training", 1))
-		}
-	case r.split == inspect.All:
-		note(c, "the network was trained on most of these examples, so the figures are better than those for new images")
+		note(c, setNotes(s.set)...)
 	case r.split == data.Test && (f.data.Name != "" || f.data.Dir != ""):
 		note(c, r.data.Name+" is the data set that the network was trained on, so only the job's test examples count: --split all takes all")
 	}
 	if own && f.mistakes > 0 && (r.split == inspect.All || r.split == data.Train) {
 		note(c, "a network repeats the labels that it trained on, so its mistakes show few of the wrong ones: "+findWrongLabels(t.Recipe))
 	}
-	note(c, append(r.Notes, thresholds)...)
+	note(c, append(lists.Where(r.Notes, func(n string) bool { return n != r.Unknown.Note }), thresholds)...)
 	if fit := t.Calibration().FittedOn; fit.Manifest == r.data.Digest().String() && (fit.Split == r.split || r.split == inspect.All) {
 		note(c, "the temperature was fitted on these images, so the calibration error is lower than that for new ones")
 	}
@@ -42,16 +40,24 @@ func (f *evalFlags) qualify(c *cobra.Command, r evaluated, s subject, thresholds
 	return runs.CautionsFor(e), err
 }
 
+// setNotes returns the notes of another set than the network's own, except those that a caution repeats.
+func setNotes(set *data.Set) (notes []string) {
+	for _, n := range set.Notes {
+		if !slices.ContainsFunc(set.LeftOut, func(l core.LeftOut) bool { return l.Repeats(n) }) {
+			notes = append(notes, strings.Replace(n, ": "+data.KeepShape, ", as in training", 1)) // the network, not a flag, decides
+		}
+	}
+	return notes
+}
+
 // describe says what an evaluation has scored, and how that depends on the network's training.
 func (f *evalFlags) describe(c *cobra.Command, r evaluated, s subject) (e runs.Evaluated, err error) {
 	split := cmp.Or(map[string]string{data.Val: runs.ValidationSplit, card.Folds: runs.PooledSplit}[r.split], strings.TrimSpace(r.kind()))
 	e = runs.EvaluatedBy(r.network, r.Evaluation, s.set, split)
-	if status := s.status(c); !e.Foreign && status != nil {
-		e.Set = e.Set.Beside(runs.FactsOfJob(status))
+	if e.Pooled = r.pooled; !e.Foreign {
+		e.Set = runs.FactsOfOwnSet(s.status(c), s.set)
 	}
-	if e.Pooled = r.pooled; e.Foreign && s.run != nil {
-		e.Overlap, err = f.overlap(c, r, s)
-	}
+	e.Overlap, err = f.overlap(c, r, s)
 	return e, err
 }
 

@@ -14,7 +14,8 @@ import (
 	"convoy/internal/system/failure"
 )
 
-// heldOutScores returns the predictions of the folds and their result, for a network whose set has no test split.
+// heldOutScores returns the predictions of the folds and their result, for a network whose set has no
+// test split. If there are none, that is an error unless the user has named the set.
 func (f *evalFlags) heldOutScores(c *cobra.Command, t *inspect.Trained, s subject) (_ [][]float32, _ *api.CrossValidation, err error) {
 	run := s.run
 	if dir := filepath.Dir(t.File); rundir.IsRun(dir) { // also for its calibrated file
@@ -27,6 +28,9 @@ func (f *evalFlags) heldOutScores(c *cobra.Command, t *inspect.Trained, s subjec
 		}
 	}
 	if m := s.set.Manifest; h == nil || len(h.Examples) != m.Labelled() || len(h.Classes) != m.Classes {
+		if f.data.Name != "" || f.data.Dir != "" {
+			return nil, nil, nil
+		}
 		return nil, nil, failure.Usagef("%s has no test examples, because all are in its folds: name new images with --data, or evaluate the training images with --split train", m.Name)
 	}
 	note(c, "the network was trained on all images, so these are the pooled predictions of the folds, each for images that did not train it")

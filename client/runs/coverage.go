@@ -1,0 +1,117 @@
+package runs
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"convoy/api"
+	"convoy/internal/lists"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
+	"convoy/job"
+)
+
+// These kinds of cautions say that the figures cover less than a user may believe.
+const (
+	UntestedClasses = "untested_classes" // no scored example has some of the network's classes
+	UnknownClasses  = "unknown_classes"  // the network lacks some classes of the scored set
+	LeftOutImages   = "left_out_images"  // some images of the set's folder are not among its examples
+)
+
+// IsAboutCoverage reports whether c says that the figures cover less, or other images, than a user may believe.
+func (c Caution) IsAboutCoverage() bool {
+	return c.Kind == UntestedClasses || c.Kind == UnknownClasses || c.Kind == LeftOutImages || c.IsLeak()
+}
+
+// mostNamed is the number of classes that a caution names, as in api.Measured.
+const mostNamed = 5
+
+// unknownClasses cautions if the figures leave out images or labels whose classes the network lacks.
+func (e Evaluated) unknownClasses() []Caution {
+	u := e.Unknown
+	if u.Examples == 0 {
+		return nil
+	}
+	all, n := e.Examples+u.Unscored, len(u.Classes)
+	accuracy := float64(u.Correct) / float64(all)
+	c := Caution{Kind: UnknownClasses, Unknown: u.Classes[:min(n, mostNamed)], UnknownCount: n, UnknownExamples: u.Examples, Examples: all, Overall: &accuracy}
+	omitted := fmt.Sprintf("%d of the %d images", u.Examples, all)
+	if u.Unscored == 0 {
+		omitted = "a label of " + omitted
+	}
+	c.Text = fmt.Sprintf("The network does not know the class%s %s, so the figures leave out %s. With those images counted as mistakes, the %s is %s. Train on images of %s, or use the network's own names.",
+		text.If(n > 1, "es"), u.Listed, omitted, cmp.Or(text.If(e.Scores.Several(), "exact match ratio"), "accuracy"), text.Percent(accuracy), these(n))
+	return []Caution{c}
+}
+
+func these(classes int) string {
+	if classes == 1 {
+		return "this class"
+	}
+	return "these classes"
+}
+
+// untestedClasses cautions if some of the network's classes have no scored example.
+func (e Evaluated) untestedClasses() []Caution {
+	m, all := e.Scores.Measured, e.Recipe.Data.Classes
+	n := all - int(m.GetOccurring())
+	if n <= 0 || m.GetOccurring() == 0 { // earlier releases have not counted them
+		return nil
+	}
+	c := Caution{Kind: UntestedClasses, Untested: lists.Map(m.SomeAbsent, e.name), UntestedCount: n}
+	c.Text = fmt.Sprintf("The %s cover only %d of the %d classes", e.of("figures"), m.Occurring, all)
+	switch {
+	case e.Published: // few users want most of its classes
+		c.Text += " of the published network, and an answer among the others counts as a mistake. A network that is fine-tuned on your classes gives only those."
+	case len(c.Untested) > 0:
+		c.Text += ": no evaluated image has " + classList(c.Untested, n) + ". " + e.whyUntested(n)
+	default:
+		c.Text += ". " + e.whyUntested(n)
+	}
+	return []Caution{c}
+}
+
+// whyUntested gives the cause and the remedy for n classes.
+func (e Evaluated) whyUntested(n int) string {
+	held := map[string]*api.Holdout{TestSplit: e.Set.Counts.GetTestSplit(), ValidationSplit: e.Set.Counts.GetValidationSplit()}[e.Split]
+	switch spent := int(held.GetSpentClasses()); {
+	case e.Split == PooledSplit:
+		return "Add training images of " + these(n) + "."
+	case e.Foreign || held == nil:
+		return "Evaluate a folder that has new images of " + these(n) + " too."
+	case !held.SetAside:
+		return fmt.Sprintf("The %s split is the data set's own: add images of %s to it.", e.Split, these(n))
+	case spent == 0:
+		return "An image is held out only if its class has another one for training that is neither a duplicate nor in the same group. Add images of " + these(n) + "."
+	case spent < n:
+		return fmt.Sprintf("The images of %d of these classes have trained %s, and the others have too few independent images to hold one out. Add new images of them.", spent, e.earlierModel())
+	}
+	return fmt.Sprintf("The images of %s have trained %s, so none is held out. Add new images of %[1]s%[3]s.",
+		these(n), e.earlierModel(), text.If(!e.Recipe.Taught(), ", or train without the earlier run's weights"))
+}
+
+// earlierModel names what a job has learned from, besides its images.
+func (e Evaluated) earlierModel() string {
+	switch r := e.Recipe; {
+	case !r.Taught():
+		return "the initial weights"
+	case r.Stored() == job.Start{}:
+		return "the teacher"
+	}
+	return "the teacher or the initial weights"
+}
+
+// leftOutImages cautions if images of the set's folder are not among its examples.
+func (e Evaluated) leftOutImages() []Caution {
+	c, reasons := Caution{Kind: LeftOutImages, LeftOutBy: map[string]int{}}, []string(nil)
+	for _, l := range e.Set.Counts.GetLeftOut() { // a client has sent the texts
+		c.LeftOut, c.LeftOutBy[l.Reason] = c.LeftOut+int(l.Images), c.LeftOutBy[l.Reason]+int(l.Images)
+		reasons = append(reasons, printable.Text(l.Text))
+	}
+	if reasons == nil {
+		return nil
+	}
+	c.Text = "The data set leaves out " + strings.Join(reasons, ". It also leaves out ") + "."
+	return []Caution{c}
+}

@@ -1,0 +1,121 @@
+package dataset
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"convoy/internal/formats/corrections"
+	"convoy/internal/lists"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
+	"convoy/job"
+	"convoy/job/reading"
+)
+
+// LeftOut counts the images that are not among a set's examples for one reason, although a user may
+// believe that they are. Its String is for people.
+type LeftOut struct {
+	Reason string `json:"reason"`
+	Images int    `json:"images"`
+	Where  string `json:"where,omitempty"` // such as "in cat and dog", or "such as 1.jpg"
+	// Amendment is the path of a table of labels that only repeats or amends the class folders, or "".
+	Amendment string `json:"amendment,omitempty"`
+
+	Files    []string `json:"-"` // with slashes, below the set's folder; nil if they are not known
+	Imported bool     `json:"-"` // a remedy needs a new import
+}
+
+// These are the reasons to leave images out.
+const (
+	NoRow        = "no_row"
+	NoLabel      = "no_label"
+	NoMatch      = "no_match"
+	NoClass      = "no_class"
+	UnreadFormat = "unread_format"
+	MissingFile  = "missing_file"
+	Unreadable   = "unreadable"
+	Excluded     = "excluded"
+)
+
+// reasons has the words for each reason. note is a part of the reader's note that tells of the same images.
+var reasons = map[string]struct{ fact, remedy, note string }{
+	NoRow:        {"without a row in the table of labels", "add rows for them, or name them with --exclude", " without a row "},
+	NoLabel:      {"with a blank or uncertain label", "label them, since such images are often the hard ones", "rows without a label are left out"},
+	NoMatch:      {"whose path gives no label", "correct --label-pattern, or name them with --exclude", "--label-pattern does not match"},
+	NoClass:      {"beside the class folders", "move them into those, or name them with --exclude", " beside the folders of classes "},
+	UnreadFormat: {"in a format that is not read", "convert them to PNG, or name them with --exclude", " not read ("},
+	MissingFile:  {"with a row but without a file", "add the files", ""},
+	Unreadable:   {"that cannot be read", "replace the files", ""},
+	Excluded:     {"that corrections exclude", "exclude only images that the model will never get, since leaving out hard ones flatters the accuracy", ""},
+}
+
+// LeftOutFiles returns the count of some files, or nothing if there are none.
+func LeftOutFiles(reason string, files []string) []LeftOut {
+	if len(files) == 0 {
+		return nil
+	}
+	return []LeftOut{{Reason: reason, Images: len(files), Where: placeOf(files), Files: files}}
+}
+
+// LeftOutSkipped returns the count of some elements of Set.Skipped, or nothing if there are none.
+func LeftOutSkipped(reason string, skipped []string) []LeftOut {
+	if len(skipped) == 0 {
+		return nil
+	}
+	file, _, _ := strings.Cut(skipped[0], " (")
+	return []LeftOut{{Reason: reason, Images: len(skipped), Where: fmt.Sprintf("such as %.80s", file)}}
+}
+
+// LeftOutExcluded returns the count of the images that recorded corrections exclude, or nothing.
+func LeftOutExcluded(corrected string) []LeftOut {
+	if _, n := corrections.Count(corrected); n > 0 {
+		return []LeftOut{{Reason: Excluded, Images: n}}
+	}
+	return nil
+}
+
+// placeOf names the folders with the most files, or else one of the files.
+func placeOf(files []string) string {
+	counts := map[string]int{}
+	for _, file := range files {
+		counts[path.Dir(file)]++
+	}
+	if len(files) == 1 || counts["."] > 0 {
+		return fmt.Sprintf("such as %.80s", files[0])
+	}
+	folders := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(counts[b]-counts[a], cmp.Compare(a, b)) })
+	return lists.First(lists.Map(folders, func(folder string) string { return fmt.Sprintf("%d in %.60s", counts[folder], folder) }), 5)
+}
+
+// Without returns the count without the files that are used in another way, or nothing if none is left.
+func (l LeftOut) Without(used func(file string) bool) []LeftOut {
+	if l.Files == nil || l.Reason == UnreadFormat {
+		return []LeftOut{l}
+	}
+	rest := LeftOutFiles(l.Reason, slices.DeleteFunc(slices.Clone(l.Files), used))
+	for i := range rest {
+		rest[i].Amendment = l.Amendment
+	}
+	return rest
+}
+
+// Repeats reports whether one of a set's notes tells of the same images.
+func (l LeftOut) Repeats(note string) bool {
+	part := reasons[l.Reason].note
+	return part != "" && strings.Contains(note, part)
+}
+
+// String says which images are left out, and what to do.
+func (l LeftOut) String() string {
+	words := reasons[l.Reason]
+	if l.Amendment != "" {
+		flags := reading.Reading{Table: job.Table{Path: job.TableNone}, Layout: job.Layout{Corrections: l.Amendment}}
+		words.remedy = "the table only repeats or amends the class folders, so read it as corrections, with `" + flags.String() + "`"
+	}
+	return printable.Text(fmt.Sprintf("%s %s%s: %s%s", text.NumberOf(l.Images, "image"), words.fact, text.If(l.Where != "", " ("+l.Where+")"),
+		words.remedy, text.If(l.Imported, "; that needs a new import")))
+}
