@@ -102,3 +102,14 @@ func TestAdviceForAClustersFoldsCalibrates(t *testing.T) {
 	wantCalibrated(t, "folds.safetensors")
 	wantAll(t, 0, adviceIn(t, wantAll(t, 0, "model predict cv new --sort-into sorted"+at, "cannot tell"), 1)[0]+at, "calibrated")
 }
+
+func TestNextStepsReviewAndCompare(t *testing.T) {
+	amongFoldSets(t)
+	must(t, os.Rename("set/dark/0.pgm", "set/light/wrong.pgm"))
+	wantAll(t, 0, "train --job job.yaml --epochs 6 --threads 1 --out cv", "job web cv")
+	if printed := wantAll(t, 0, "train --weights cv --data set --epochs 1 --threads 1 --out same", "What next?"); strings.Contains(printed, "model compare") {
+		t.Errorf("a comparison is offered without an unseen image:\n%s", printed)
+	}
+	steps := suggested(wantAll(t, 0, "train --weights cv --data new --epochs 1 --threads 1 --out further", "model compare"))
+	wantAll(t, 0, steps[0], "gained")
+}

@@ -100,13 +100,14 @@ func printNextSteps(out *cli.Printer, res *train.Result) {
 	path := filepath.Join(dir, rundir.JobFile)
 	f, errFile := source.ReadJobFile(path, nil)
 	r, errRecipe := job.ParseRecipe(res.Recipe)
-	var better, folds advice.Step
+	var compare, better, folds advice.Step
 	if errFile == nil && errRecipe == nil {
 		f.Data.Dir = nearby(f.Data.Dir)
+		compare = compareStep(res, f)
 		better = advice.Better(f, r.Data, cmp.Or(res.CrossValidation.Scores(), res.Validation(), res.Test()), platform.Operand(dir))
 		folds = advice.Folds(f, r.Data, path, data.IsImported)
 	}
-	for _, step := range []advice.Step{better, folds} {
+	for _, step := range []advice.Step{compare, better, folds} {
 		if step.Args != nil {
 			next.Add(step.What, step.Args...)
 		}
@@ -126,6 +127,19 @@ func printNextSteps(out *cli.Printer, res *train.Result) {
 		next.Add("calibrate the probabilities, and mark images of no class", "model", "calibrate", platform.Operand(dir))
 	default:
 		next.Export(dir, dir, r.Data.Channels)
+	}
+}
+
+// compareStep offers to compare a run with the run whose weights it started from. That needs test
+// images which have trained neither.
+func compareStep(res *train.Result, f job.File) advice.Step {
+	old, hasUnseen := f.Weights.From, res.TestExamples > 0 && !slices.ContainsFunc(res.Cautions, runs.Caution.IsLeak)
+	if !hasUnseen || old == "" || !runs.Resumable(old) || f.Data.Dir == "" {
+		return advice.Step{}
+	}
+	return advice.Step{
+		What: "see what it has gained and lost against the earlier run",
+		Args: []string{"model", "compare", platform.Operand(nearby(old)), platform.Operand(res.Dir), "--data", f.Data.Dir},
 	}
 }
 
