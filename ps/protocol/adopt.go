@@ -79,7 +79,7 @@ func (l *leader) adopt() bool {
 	a.done = true
 	if t, committed := l.m.keeper.Step(), int(l.m.record.Committed); t < committed {
 		l.m.out.Note(logs.Event("computing steps again", zap.Int("step", t)),
-			"no coordinator has the state of step %d any more: computing again from step %d", committed, t)
+			"the state of step %d is lost: computing again from step %d", committed, t)
 	}
 	return true
 }
