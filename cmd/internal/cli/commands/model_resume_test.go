@@ -87,12 +87,25 @@ func TestPredictingFromS3(t *testing.T) {
 	})
 	t.Run("predict", s.testPredict)
 	t.Run("embed", s.testEmbed)
+	t.Run("sort", s.testSort)
 	t.Run("changes", s.testChanges)
 	says(t, 2, "model predict run s3://sets/nothing -o none.csv", "no object at or below s3://sets/nothing")
 	says(t, 2, "model predict run s3://other/many -o none.csv", `no bucket "other"`)
 	if left := matching(t, "*none*"); left != nil {
 		t.Errorf("%q are left", left)
 	}
+}
+
+// testSort stops while it predicts, and so has kept parts but no copies yet.
+func (s *rationedS3) testSort(t *testing.T) {
+	line := "model predict run s3://sets/many --sort-into sorted -o sorted.csv"
+	s.stop(t, line)
+	says(t, 2, line, "reused the results of", "sorted: copied 150 images")
+	copies := matching(t, "sorted/*/00002.png")
+	if len(copies) != 1 || !bytes.Equal(contentOf(t, copies[0]), contentOf(t, "many/00002.png")) {
+		t.Errorf("the copies of an image are %q", copies)
+	}
+	says(t, 2, "model predict run s3://sets/many --sort-into sorted", "copied 0 images, and already had 150")
 }
 
 func (s *rationedS3) testPredict(t *testing.T) {
