@@ -187,7 +187,8 @@ func (j *CrossValidationJSON) Locate(dir, calibrated string) {
 		return
 	}
 	j.SuspectsFile, j.SuspectsPicture = filepath.Join(dir, crossval.SuspectsTable), filepath.Join(dir, crossval.SuspectsPicture)
-	if j.CalibratedFile = ""; j.Temperature != 0 && isFile(calibrated) {
+	j.CalibratedFile = "" // a stored result may name a deleted file
+	if j.Temperature != 0 && isFile(calibrated) {
 		j.CalibratedFile = calibrated
 	}
 }
