@@ -37,13 +37,13 @@ func AdviseCalibration(ctx context.Context, run Run, t *inspect.Trained, name st
 	local, _ := run.(*folder)
 	heldOut := max(t.Recipe.Data.Val, t.Recipe.Data.Test) >= inspect.FewestToCalibrate
 	newImages := fmt.Sprintf(", where FOLDER has %d or more labelled images that did not train it", inspect.FewestToCalibrate)
-	_, errSet := t.Set()
+	hasSet := findsItsSet(t, name)
 	switch {
-	case errSet == nil && heldOut, foldsCalibrate(local, s, t):
+	case hasSet && heldOut, foldsCalibrate(local, s, t):
 		return CalibrationAdvice{Command: command()}
-	case errSet != nil && heldOut:
+	case !hasSet && heldOut:
 		return CalibrationAdvice{command("--data", "FOLDER"), ", where FOLDER is the data set that trained it"}
-	case errSet != nil:
+	case !hasSet:
 		return CalibrationAdvice{command("--data", "FOLDER", "--accept", "1"), newImages + "; to mark unfamiliar images too, name the folder of its run instead"}
 	case t.Recipe.CrossValidates() && local.awaitsResume():
 		return CalibrationAdvice{platform.Coordinator("train", "--resume", platform.Operand(local.dir)), ", which finishes the folds"}
@@ -55,6 +55,19 @@ func AdviseCalibration(ctx context.Context, run Run, t *inspect.Trained, name st
 		}
 	}
 	return CalibrationAdvice{command("--data", "FOLDER"), newImages}
+}
+
+// findsItsSet reports whether a command finds t's training images without --data. A model file is opened
+// again, because the present command's --data may have supplied them.
+func findsItsSet(t *inspect.Trained, name string) bool {
+	var err error
+	if isFile(name) {
+		t, err = inspect.Open(name)
+	}
+	if err == nil {
+		_, err = t.Set()
+	}
+	return err == nil
 }
 
 // calibrateArgs names the network for `model calibrate`, and the file to write.

@@ -76,7 +76,8 @@ func TestAdviceAfterFoldsCalibrates(t *testing.T) {
 	wantCalibrated(t, "again/calibrated.safetensors")
 
 	command(t, "model", "export", "cv", "-o", "alone.safetensors")
-	wantAll(t, 2, "model calibrate alone.safetensors --data set -o other.safetensors", "or add --accept 1")
+	wantAll(t, 2, "model calibrate alone.safetensors --data new -o other.safetensors", "or add --accept 1")
+	wantAll(t, 2, "model calibrate alone.safetensors --data set -o other.safetensors", "--data FOLDER --accept 1")
 	wantAll(t, 0, adviceIn(t, wantAll(t, 2, "model calibrate alone.safetensors -o other.safetensors", ""), 1)[0], "fitted on")
 	wantCalibrated(t, "alone-calibrated.safetensors")
 }
