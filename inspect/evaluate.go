@@ -38,6 +38,8 @@ type Evaluation struct {
 	// Like all probabilities here it has the network's temperature, but the loss does not.
 	Reliability calibration.Reliability
 
+	Outcomes *Outcomes // nil unless EvalOptions.Outcomes
+
 	temperature calibration.Temperature
 }
 
@@ -66,6 +68,7 @@ type EvalOptions struct {
 
 	Precision string // modelfile.Float32 or modelfile.Int16; "" is the network's own
 	Compare   bool   // also compute the answers in its own precision, for Evaluation.Changed
+	Outcomes  bool   // keep what Diagnose and WholeGroups need
 
 	// Given, if not nil, has the scores of the first training examples. They are evaluated in place of
 	// the split, and the network computes nothing.
@@ -107,6 +110,9 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *core.Se
 	if err := t.Afford("the evaluation", bytes, "take fewer examples"); err != nil {
 		return Evaluation{}, err
 	}
+	if o.Outcomes {
+		count.outcomes = newOutcomes(examples.n, net.Classes())
+	}
 	if err := t.examine(ctx, pool, net, count, o); err != nil {
 		return Evaluation{}, err
 	}
@@ -138,6 +144,7 @@ func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, net *nn.Net, 
 		for k, label := range b.labels {
 			own := scores[k*classes:][:classes]
 			count.add(b.indices[k], label, losses[k], own)
+			count.record(b.indices[k], label, own)
 			t.judge(&count.reliability, count.temperature, calibration.Example{Scores: own, Classes: count.sets[label]})
 		}
 	}
@@ -176,6 +183,7 @@ type tally struct {
 	changed       *int // see Evaluation.Changed
 	worst         ranking
 	reliability   calibration.Reliability
+	outcomes      *Outcomes // may be nil
 }
 
 // seen is an example of the selection with its label.
@@ -217,7 +225,7 @@ func (c *tally) add(i int, label int32, loss float64, scores []float32) {
 
 // finish returns the evaluation, without its loss and notes.
 func (c *tally) finish(thresholds []float32, choose bool) Evaluation {
-	e := Evaluation{Examples: len(c.losses), LeftOut: c.examples.n - len(c.losses), Correct: c.correct, Top5: c.top5, Changed: c.changed}
+	e := Evaluation{Examples: len(c.losses), LeftOut: c.examples.n - len(c.losses), Correct: c.correct, Top5: c.top5, Changed: c.changed, Outcomes: c.outcomes}
 	e.Reliability, e.temperature = c.reliability, c.temperature
 	if choose {
 		e.Result = c.form.Choosing(c.answers)

@@ -206,14 +206,14 @@ func (d *runData) close() (err error) {
 	return err
 }
 
-// keepOrigins stores in a run's folder which file each example came from, and which images
+// keepOrigins stores in a run's folder which file each example came from, its group, and which images
 // have trained the initial weights.
 func keepOrigins(dir string, jobs ...source.Job) error {
 	store, err := data.OpenStore(filepath.Join(dir, rundir.Data))
 	kept := map[*data.Set]bool{}
 	for _, j := range jobs {
 		if err == nil && !kept[j.Set] {
-			kept[j.Set], err = true, store.PutNames(j.Set)
+			kept[j.Set], err = true, errors.Join(store.PutNames(j.Set), j.KeepGroups(dir))
 		}
 		err = errors.Join(err, j.KeepLineage(dir))
 	}

@@ -3,6 +3,9 @@ package core
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -12,6 +15,9 @@ import (
 	"convoy/data/internal/similar"
 	"convoy/data/internal/split"
 	"convoy/internal/lists"
+	"convoy/internal/system/platform"
+	"convoy/job"
+	"convoy/job/reading"
 )
 
 // Groups says which examples of a set belong together, such as the images of one patient.
@@ -80,14 +86,20 @@ func GroupsOf(s *Set) (Groups, error) {
 	if files == nil {
 		return g, err
 	}
-	g.Flags, g.Suspected = strings.Join(lists.Map(groupings, split.Grouping.Flag), " "), !groupings[0].Given
+	var flags []string
 	g.first = unjoined(len(files))
 	for _, grouping := range groupings {
-		split.Connect(g.first, grouping.First(files))
+		first := grouping.First(files)
+		if !grouping.Given && slices.Equal(first, unjoined(len(files))) {
+			continue
+		}
+		split.Connect(g.first, first)
+		flags, g.Suspected = append(flags, grouping.Flag()), !grouping.Given
 		if grouping.Given && grouping.Pattern != "" {
-			g.name = grouping.Of
+			g.name, _ = reading.Pattern("--group-pattern", grouping.Pattern) // it has been checked; Of may know only this set
 		}
 	}
+	g.Flags = strings.Join(flags, " ")
 	return g, nil
 }
 
@@ -116,4 +128,39 @@ func Validated(s *Set, name string, i int) bool {
 // Tested reports whether After has recognised an example as a test example of the weights.
 func Tested(s *Set, name string, i int) bool {
 	return i < len(s.roles[name]) && s.roles[name][i] == split.Tested
+}
+
+// GroupsByPattern is GroupsOf for a stored set, with the groups that a pattern finds. That may be "".
+func GroupsByPattern(s *Set, pattern string) (Groups, error) {
+	s, err := s.withGroups(Options{Layout: job.Layout{GroupPattern: pattern}})
+	if err != nil {
+		return Groups{}, err
+	}
+	return GroupsOf(s)
+}
+
+// WriteGroups stores the groups of a set's labelled examples in a folder, as an import does. It writes nothing
+// if there are none.
+func WriteGroups(s *Set, dir string) error {
+	if len(s.groupings) == 0 {
+		return nil
+	}
+	files, err := Labelled(s).allFiles()
+	if files == nil {
+		return err
+	}
+	b, err := marshalGroups(s.groupings, files)
+	if err = cmp.Or(err, os.MkdirAll(dir, 0o755)); err != nil {
+		return err
+	}
+	return platform.WriteFile(filepath.Join(dir, groupsFile), b, 0o644)
+}
+
+// ReadGroups is GroupsOf for a stored set, with the groups that WriteGroups has written.
+func ReadGroups(s *Set, dir string) (Groups, error) {
+	grouped := *Labelled(s)
+	if err := grouped.readGroups(os.DirFS(dir), "."); err != nil {
+		return Groups{}, fmt.Errorf("%s: %w", platform.Quote(dir), err)
+	}
+	return GroupsOf(&grouped)
 }

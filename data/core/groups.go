@@ -77,12 +77,15 @@ type storedGrouping struct {
 	First []int32 `json:"first"` // see split.Grouping.First
 }
 
+func marshalGroups(groupings []split.Grouping, files []string) ([]byte, error) {
+	return json.Marshal(lists.Map(groupings, func(g split.Grouping) storedGrouping { return storedGrouping{g, g.First(files)} }))
+}
+
 func (s sharder) writeGroups(to Destination) error {
 	if len(s.groupings) == 0 {
 		return nil
 	}
-	files := split.AllFiles(s.files)
-	b, err := json.Marshal(lists.Map(s.groupings, func(g split.Grouping) storedGrouping { return storedGrouping{g, g.First(files)} }))
+	b, err := marshalGroups(s.groupings, split.AllFiles(s.files))
 	if err != nil {
 		return err
 	}

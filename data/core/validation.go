@@ -92,6 +92,7 @@ func (s *Set) Divided(ctx context.Context, o Options) (*Set, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Manifest.Title(), err)
 	}
+	divided.findGroups = s.findGroups
 	return divided.open(ctx, dataset.SmallBytes())
 }
 

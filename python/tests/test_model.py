@@ -157,9 +157,21 @@ def test_a_calibration_is_used(photos, files):
         assert run.predict(files, best=True)[0].unfamiliar is not None
 
 
+def test_roc(run, photos):
+    evaluation = run.evaluate(split="all", roc=True)
+    predictions = run.predict(photos)
+    positive = np.array([Path(p.image).parent.name == CLASSES[0] for p in predictions])
+    scores = np.asarray(predictions)[:, 0]
+    assert evaluation.class_scores[0].auc == pytest.approx((scores[positive, None] > scores[~positive]).mean())
+    assert evaluation.auc == pytest.approx(evaluation.to_pandas()["auc"].mean())
+    assert evaluation.class_scores[0].roc_curve[-1].true_positive_rate == 1
+    assert evaluation.roc_picture.content.startswith(b"\x89PNG") and evaluation.whole_groups is None
+    assert run.evaluate().roc_picture is None and os.listdir() == []
+
+
 def test_compare(run, photos):
     shutil.copytree(photos, "fewer", ignore=shutil.ignore_patterns(CLASSES[2]))
-    old = convoy.train(data="fewer", out="old", **TINY)
+    old = convoy.train(data="fewer", out="old", epochs=3, batch=16, threads=1)
     result = convoy.compare(old, run, data=photos)
     assert result == program("model", "compare", old.path, run.path, "--data", photos)
     assert result.old.unknown_classes == [CLASSES[2]] and result.trained_examples + result.examples == 300

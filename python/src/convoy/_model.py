@@ -105,14 +105,20 @@ class Model:
                     raise
 
     def evaluate(self, **flags: Any) -> Evaluation:
-        """Computes the metrics, each class's scores and the worst mistakes, as `model eval` does."""
+        """Computes the metrics, each class's scores and the worst mistakes, as `model eval` does.
+
+        `roc=True` or a path also gives the ROC curves, as `roc_picture` and in `class_scores`.
+        """
         network, flags = self._target(flags)
         with _images.scratch() as folder:
             if flags.get("mistakes") != 0 and flags.get("mistakes_picture") is None:
                 flags["mistakes_picture"] = os.path.join(folder, "mistakes.png")
+            if isinstance(flags.get("roc"), bool):
+                flags["roc"] = os.path.join(folder, "roc.png") if flags["roc"] else None
             fields = _child.call("model eval", network, flags=flags)
             drawn = flags.get("mistakes_picture") if fields["mistakes"] else None
-            return Evaluation(fields, Picture({}, Path(drawn).read_bytes()) if drawn else None)
+            pictures = (Picture({}, Path(file).read_bytes()) if file else None for file in (drawn, flags.get("roc")))
+            return Evaluation(fields, *pictures)
 
     def export(self, out: StrPath, **flags: Any) -> Record:
         """Writes an .onnx file, a .safetensors file or a folder, as `model export` does."""

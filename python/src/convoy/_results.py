@@ -163,27 +163,36 @@ class Evaluation(Record):
     _shown = (
         *("data", "split", "examples"),
         *(f"{split}_{name}" for split in ("test", "validation", "train", "all") for name in ("accuracy", "loss")),
-        *("pooled_accuracy", "pooled_loss", "calibration_error", "temperature"),
+        *("pooled_accuracy", "pooled_loss", "auc", "calibration_error", "temperature"),
     )
 
     test_accuracy = Field[float | None]()
     test_loss = Field[float | None]()
+    # These are of `positive_class` if there are two classes, and else the means of all classes.
+    auc = Field[float | None]()
+    sensitivity = Field[float | None]()
+    specificity = Field[float | None]()
+    positive_class = Field[str | None]()
+    whole_groups = Field[Record | None]()  # with `group_accuracy`, if the images are in named groups
     calibration_error = Field[float | None]()
     class_scores = Field[Table[Record]]()
     mistakes = Field[Table[Record]]()
     confusion = Field[Sequence[list[int]] | None]()  # a row for each true class
 
-    def __init__(self, fields: Mapping[str, Any], mistakes_picture: Picture | None) -> None:
+    def __init__(
+        self, fields: Mapping[str, Any], mistakes_picture: Picture | None, roc_picture: Picture | None = None
+    ) -> None:
         super().__init__(fields)
         self.mistakes_picture = mistakes_picture
+        self.roc_picture = roc_picture
 
     def to_pandas(self) -> Any:
-        """Returns a DataFrame with the precision and recall of each class."""
+        """Returns a DataFrame with the precision, recall, specificity and AUC of each class."""
         return self.class_scores.to_pandas()
 
     def _repr_html_(self) -> str:
-        picture = self.mistakes_picture._repr_html_() if self.mistakes_picture else ""
-        return super()._repr_html_() + self.class_scores._repr_html_() + picture
+        pictures = "".join(picture._repr_html_() for picture in (self.roc_picture, self.mistakes_picture) if picture)
+        return super()._repr_html_() + self.class_scores._repr_html_() + pictures
 
 
 class Comparison(Record):

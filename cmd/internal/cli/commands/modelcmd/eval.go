@@ -25,10 +25,10 @@ import (
 // evalFlags are the flags of `model eval`.
 type evalFlags struct {
 	networkFlags
-	split, confusion, album string
-	precision               string
-	mistakes, threads       int
-	output                  cli.Output
+	split, confusion, album, roc string
+	precision                    string
+	mistakes, threads            int
+	output                       cli.Output
 }
 
 // mostInAlbum is the largest number of mistakes in a picture.
@@ -40,8 +40,9 @@ func evalCommand() *cobra.Command {
 		Use:   "eval RUN|JOB|FILE",
 		Short: "Evaluate a trained network on a data set",
 		Long: `Computes the loss and the metrics of a trained network on a data set's test
-examples, precision and recall of each class, the confusion matrix, and the most
-confident mistakes.
+examples, the confusion matrix, and the most confident mistakes. Each class gets
+its precision, sensitivity (recall), specificity and AUC. If the images are in
+groups, such as patients, each whole group also gets one answer.
 
 Such mistakes are often mislabelled examples. But a network repeats
 the labels that it trained on: to check these, train with --folds 5. The results
@@ -61,6 +62,7 @@ files are read with the run's flags for labels, where those fit. The command
 also reads the run's own data set, to count the images that trained the network.` + networkHelp,
 		Example: `  coordinator model eval runs/lenet-relu-1
   coordinator model eval runs/lenet-relu-1 --confusion confusion.png
+  coordinator model eval runs/skin --roc roc.png
   coordinator model eval runs/pets --data new-photos
   coordinator model eval runs/pets --mistakes 30 --mistakes-picture mistakes.png
   coordinator model eval lenet-relu-k3v9qa --best --addr 10.0.0.5:7070
@@ -70,6 +72,7 @@ also reads the run's own data set, to count the images that trained the network.
 	}
 	c.Flags().StringVar(&f.split, "split", data.Test, "examples to evaluate: test, val, train or all")
 	c.Flags().StringVar(&f.confusion, "confusion", "", "PNG file for the confusion matrix")
+	c.Flags().StringVar(&f.roc, "roc", "", "PNG or SVG file for the ROC curves; -o json then has their points")
 	c.Flags().IntVar(&f.mistakes, "mistakes", 10, "number of the most confident mistakes to show")
 	c.Flags().StringVar(&f.album, "mistakes-picture", "", "PNG file for the images of those mistakes")
 	c.Flags().IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
@@ -78,7 +81,7 @@ also reads the run's own data set, to count the images that trained the network.
 	outfile.Flag(c)
 	f.output.Flag(c)
 	help.Performance.Add(c.Flags(), "threads")
-	help.Common(c, "data", "split", "best", "confusion", "mistakes", "mistakes-picture", "output")
+	help.Common(c, "data", "split", "best", "confusion", "roc", "mistakes", "mistakes-picture", "output")
 	return c
 }
 
@@ -92,6 +95,8 @@ func (f *evalFlags) check() error {
 		return failure.Usagef("--mistakes %d: want 1 to %d for --mistakes-picture", f.mistakes, mostInAlbum)
 	case f.album != "" && f.confusion != "" && samePlace(f.album, f.confusion):
 		return failure.Usagef("--confusion and --mistakes-picture name the same file: name two")
+	case f.roc != "" && (f.album != "" && samePlace(f.roc, f.album) || f.confusion != "" && samePlace(f.roc, f.confusion)):
+		return failure.Usagef("--roc names the file of another picture: name a file for each")
 	}
 	return nil
 }
@@ -114,6 +119,10 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
+	roc, err := outfile.ClaimPicture(c, f.roc, picture.Formats, name, f.data.Name, f.data.Dir)
+	if err != nil {
+		return err
+	}
 	return f.withNetwork(c, name, func(t *inspect.Trained, s subject) (err error) {
 		if s.set == nil {
 			if s.set, err = t.Set(); err != nil {
@@ -121,6 +130,9 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 			}
 		}
 		r, err := f.evaluate(c, t, s)
+		if err == nil && roc != nil {
+			err = r.drawROC(roc)
+		}
 		if err == nil && confusion != nil {
 			err = confusion.Draw(r.Picture(r.title(), r.names).Draw)
 		}
@@ -131,7 +143,7 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 		case err != nil:
 			return err
 		case f.output == cli.JSON:
-			return cli.WriteJSON(c.OutOrStdout(), r.json())
+			return cli.WriteJSON(c.OutOrStdout(), r.json(roc != nil))
 		}
 		return r.print(c.OutOrStdout())
 	})
@@ -178,13 +190,14 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 		meter := progress.Start(c, "evaluating", "examples")
 		defer meter.Close()
 		r.Evaluation, err = t.Evaluate(c.Context(), pool, s.set, inspect.EvalOptions{
-			Split: r.split, Mistakes: f.mistakes, Progress: meter.Count, Precision: f.precision, Compare: true, Given: given,
+			Split: r.split, Mistakes: f.mistakes, Progress: meter.Count, Precision: f.precision, Compare: true, Given: given, Outcomes: true,
 		})
 		return err
 	})
 	if err != nil {
 		return r, err
 	}
+	r.diagnosis = f.diagnose(c, r, s)
 	r.cautions, err = f.qualify(c, r, s, thresholds)
 	return r, err
 }
@@ -192,6 +205,7 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 // evaluated is the result of `model eval`.
 type evaluated struct {
 	inspect.Evaluation
+	diagnosis
 	network   *inspect.Trained
 	data      data.Manifest
 	split     string

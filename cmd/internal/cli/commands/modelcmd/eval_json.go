@@ -6,6 +6,7 @@ import (
 	"convoy/inspect"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/calibration"
+	"convoy/internal/numeric/measure"
 	"convoy/job/card"
 )
 
@@ -45,6 +46,10 @@ type EvaluationJSON struct {
 	Mistakes       []mistakeJSON  `json:"mistakes"` // the most confident first
 	Classes        []scoreJSON    `json:"classes" common:"class_scores"`
 	Confusion      [][]int        `json:"confusion"` // [class][class predicted]; empty for multi-label models
+
+	RatesJSON
+	Positive    string           `json:"positive_class,omitempty"`
+	WholeGroups *wholeGroupsJSON `json:"whole_groups,omitempty"`
 
 	CalibrationError *float64        `json:"calibration_error,omitempty"` // none if a multi-label model predicts no label
 	Confident        []confidentJSON `json:"confident_answers"`
@@ -95,6 +100,72 @@ type scoreJSON struct {
 	// These are set only for multi-label models.
 	AveragePrecision *float64 `json:"average_precision,omitempty"` // none if the class has no examples
 	Threshold        *float64 `json:"threshold,omitempty"`
+	RatesJSON
+}
+
+// RatesJSON has the rates of one class against the others, or their means. Undefined ones are left out.
+type RatesJSON struct {
+	Sensitivity         *float64     `json:"sensitivity,omitempty"`
+	SensitivityInterval []float64    `json:"sensitivity_interval,omitempty"`
+	Specificity         *float64     `json:"specificity,omitempty"`
+	SpecificityInterval []float64    `json:"specificity_interval,omitempty"`
+	AUC                 *float64     `json:"auc,omitempty"`
+	AUCInterval         []float64    `json:"auc_interval,omitempty"`
+	Curve               []cornerJSON `json:"roc_curve,omitempty"`
+}
+
+type cornerJSON struct {
+	FalsePositives float64 `json:"false_positive_rate"`
+	TruePositives  float64 `json:"true_positive_rate"`
+	Threshold      float64 `json:"min_probability"`
+}
+
+func ratesJSON(r inspect.Rates, withCurve bool) (j RatesJSON) {
+	j.Sensitivity, j.SensitivityInterval = estimateJSON(r.Sensitivity)
+	j.Specificity, j.SpecificityInterval = estimateJSON(r.Specificity)
+	j.AUC, j.AUCInterval = estimateJSON(r.AUC)
+	if withCurve && r.ROC != nil {
+		j.Curve = lists.Map(r.ROC.Corners(), func(c measure.Corner) cornerJSON { return cornerJSON(c) })
+	}
+	return j
+}
+
+func estimateJSON(e *inspect.Estimate) (value *float64, interval []float64) {
+	if e == nil {
+		return nil, nil
+	}
+	return &e.Value, e.Interval
+}
+
+type wholeGroupsJSON struct {
+	GroupedBy string    `json:"grouped_by"`
+	Groups    int       `json:"group_count"`
+	Mixed     int       `json:"mixed_group_count"`
+	Correct   int       `json:"correct"`
+	Accuracy  *float64  `json:"group_accuracy,omitempty"`
+	Interval  []float64 `json:"accuracy_interval,omitempty"`
+	RatesJSON
+	Classes []groupScoreJSON `json:"class_scores"`
+}
+
+type groupScoreJSON struct {
+	Class  int    `json:"class"`
+	Name   string `json:"name"`
+	Groups int    `json:"group_count"`
+	RatesJSON
+}
+
+func (r evaluated) wholeGroupsJSON(withCurves bool) *wholeGroupsJSON {
+	g := r.byGroup
+	if g == nil {
+		return nil
+	}
+	j := &wholeGroupsJSON{GroupedBy: r.groupedBy, Groups: g.Groups, Mixed: g.Mixed, Correct: g.Correct, RatesJSON: ratesJSON(g.Overall, false)}
+	j.Accuracy, j.Interval = estimateJSON(g.Accuracy)
+	for class, rates := range g.ByClass {
+		j.Classes = append(j.Classes, groupScoreJSON{class, r.names[class], g.Counts[class].Examples, ratesJSON(rates, withCurves)})
+	}
+	return j
 }
 
 type mistakeJSON struct {
@@ -110,7 +181,7 @@ type mistakeJSON struct {
 	LabelProbability *float64 `json:"label_probability,omitempty"` // none for multi-label models
 }
 
-func (r evaluated) json() EvaluationJSON {
+func (r evaluated) json(withCurves bool) EvaluationJSON {
 	figures := r.Figures()
 	j := EvaluationJSON{
 		Model: r.network.Recipe.Model, Checkpoint: r.network.File, Step: r.network.Step, Digest: r.network.Digest.String(),
@@ -119,6 +190,10 @@ func (r evaluated) json() EvaluationJSON {
 		Accuracy: r.Accuracy(), Top5: figures.Top5, Confusion: r.Confusion.Matrix(1), Cautions: r.cautions, Mistakes: lists.Map(r.Mistakes, r.mistakeJSON),
 		CalibrationError: errorOf(r.Reliability), Confident: confidentOf(r.Reliability), Temperature: float32(r.network.Calibration().Temperature),
 		Precision: r.precision, Changed: r.Changed, CalibratedJSON: r.calibrated,
+		RatesJSON: ratesJSON(r.byImage.Overall, false), WholeGroups: r.wholeGroupsJSON(withCurves),
+	}
+	if r.byImage.Binary {
+		j.Positive = r.names[1]
 	}
 	if r.Changed != nil {
 		j.OwnPrecision = r.network.Precision()
@@ -140,7 +215,9 @@ func (r evaluated) json() EvaluationJSON {
 		j.AllLoss, j.AllAccuracy, j.AllTop5, j.AllMetrics = &j.Loss, &j.Accuracy, top5, metrics
 	}
 	for i, s := range r.Scores() {
-		j.Classes = append(j.Classes, scoreJSON{i, r.names[i], s.Examples, s.Predicted, s.Correct, s.Precision, s.Recall, s.AveragePrecision, s.Threshold})
+		j.Classes = append(j.Classes, scoreJSON{
+			i, r.names[i], s.Examples, s.Predicted, s.Correct, s.Precision, s.Recall, s.AveragePrecision, s.Threshold, ratesJSON(r.byImage.ByClass[i], withCurves),
+		})
 	}
 	return j
 }

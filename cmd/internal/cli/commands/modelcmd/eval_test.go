@@ -35,6 +35,8 @@ func TestEvaluationsFit(t *testing.T) {
 			r.Confusion = append(r.Confusion, maps.Collect(slices.All(slices.Repeat([]int{12345}, classes))))
 		}
 		r.Result = resultOf(r.Confusion)
+		widest := &inspect.Estimate{Value: 1, Interval: []float64{1, 1}}
+		r.byImage.ByClass = slices.Repeat([]inspect.Rates{{Sensitivity: widest, Specificity: widest, AUC: widest}}, classes)
 		var out strings.Builder
 		if err := r.print(layout.Screen{Stream: &out, Width: layout.Standard, Notes: &out}); err != nil {
 			t.Fatal(err)

@@ -60,6 +60,7 @@ func (r evaluated) figureRows() [][]string {
 	for _, v := range r.Result.Values() {
 		rows = append(rows, []string{apitext.Words(v.Name), text.Percent(v.Value)})
 	}
+	rows = append(rows, r.aucRow()...)
 	if r.Reliability.Answers > 0 {
 		value := fmt.Sprintf("%.3f (ECE)", r.Reliability.ECE())
 		if t := r.network.Calibration().Temperature; t != 0 {
@@ -116,14 +117,15 @@ func (r evaluated) printClasses(out *cli.Printer) {
 	if r.Result.Several {
 		worst = "average precision"
 	}
+	scores := r.Scores()
 	if few {
 		out.Printf("\n")
-		out.Table(layout.Table{}, r.classRows(r.Scores()))
 	} else {
-		scores := slices.DeleteFunc(r.Worst(printedWorst), func(s inspect.ClassScore) bool { return s.Examples == 0 })
+		scores = slices.DeleteFunc(r.Worst(printedWorst), func(s inspect.ClassScore) bool { return s.Examples == 0 })
 		out.Printf("\nthe %d of %d classes with the lowest %s\n", len(scores), len(r.names), worst)
-		out.Table(layout.Table{}, r.classRows(scores))
 	}
+	out.Table(layout.Table{}, r.classRows(scores))
+	r.printDiagnosis(out, scores)
 	switch {
 	case r.Result.Several:
 	case few:

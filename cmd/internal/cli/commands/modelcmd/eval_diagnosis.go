@@ -1,0 +1,196 @@
+package modelcmd
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/inputs"
+	"convoy/cmd/internal/cli/outfile"
+	"convoy/data/core"
+	"convoy/inspect"
+	"convoy/internal/formats/picture"
+	"convoy/internal/lists"
+	"convoy/internal/numeric/measure"
+	"convoy/internal/system/failure"
+	"convoy/internal/text"
+	"convoy/internal/text/layout"
+	"convoy/internal/text/printable"
+	"convoy/job/card"
+)
+
+// diagnosis has the figures of `model eval` that laboratories report.
+type diagnosis struct {
+	byImage   inspect.Diagnosis
+	byGroup   *inspect.WholeGroups // nil without named groups
+	groupedBy string
+	dependent string // why the images are not independent; "" if they are
+}
+
+func (f *evalFlags) diagnose(c *cobra.Command, r evaluated, s subject) (d diagnosis) {
+	groups, lost := f.groups(c, r, s)
+	members := r.Outcomes.Members(groups)
+	switch {
+	case r.split == card.Folds:
+		d.dependent = "the folds share training images"
+	case members != nil && groups.Suspected:
+		d.dependent = "the images seem to be grouped as by `" + groups.Flags + "`"
+	case members != nil || lost:
+		d.dependent = "the images are in groups"
+	}
+	d.byImage = r.Diagnose(d.dependent == "")
+	if !r.Outcomes.HasProbabilities() {
+		note(c, "the AUC and the figures of whole groups are left out: "+r.tooLarge())
+	} else if members != nil && !groups.Suspected {
+		d.byGroup, d.groupedBy = new(r.WholeGroups(members, r.split != card.Folds)), groups.Flags
+	}
+	return d
+}
+
+// groups returns those of the evaluated set. With lost, it has groups that are not known. The other figures do
+// not depend on them, so an error is only a note.
+func (f *evalFlags) groups(c *cobra.Command, r evaluated, s subject) (groups core.Groups, lost bool) {
+	var err error
+	if f.data.Name == "" && f.data.Dir == "" && s.run != nil {
+		groups, lost, err = inputs.Opener(c, nil).GroupsOfRun(c.Context(), s.run, r.network.Recipe.Data, s.set)
+	} else {
+		groups, err = core.GroupsOf(s.set)
+	}
+	if err != nil {
+		note(c, "the figures of whole groups are left out: "+err.Error())
+		return core.Groups{}, true
+	}
+	note(c, groups.Notes...)
+	return groups, lost
+}
+
+func (r evaluated) tooLarge() string {
+	return fmt.Sprintf("%s examples of %s classes have more than %s probabilities, or need over a quarter of the memory: evaluate fewer examples",
+		text.Grouped(r.Examples+r.LeftOut), text.Grouped(len(r.names)), text.Grouped(inspect.MaxProbabilities))
+}
+
+// aucRow returns the line of the AUC among the main figures, or nothing.
+func (d diagnosis) aucRow() [][]string {
+	if d.byImage.Overall.AUC == nil {
+		return nil
+	}
+	return [][]string{{"AUC", aucCell(d.byImage.Overall.AUC) + text.If(!d.byImage.Binary, ", the mean of the classes")}}
+}
+
+func (r evaluated) printDiagnosis(out *cli.Printer, shown []inspect.ClassScore) {
+	if r.byImage.ByClass == nil {
+		return
+	}
+	intervals := ", with 95 % confidence intervals"
+	if r.dependent != "" {
+		intervals = "; no intervals, because " + printable.Text(r.dependent)
+	}
+	out.Printf("\neach class as the positive one%s\n", intervals)
+	out.Table(layout.Table{}, r.rateRows(r.byImage, lists.Map(shown, func(s inspect.ClassScore) int { return s.Class })))
+	g := r.byGroup
+	if g == nil {
+		return
+	}
+	out.Printf("\nwhole groups of `%s`, by their mean probabilities\n", printable.Text(r.groupedBy))
+	rows := [][]string{{"groups", strconv.Itoa(g.Groups) + text.If(g.Mixed > 0, fmt.Sprintf(", without %d whose images have different labels", g.Mixed))}}
+	if g.Accuracy != nil {
+		rows = append(rows, []string{"group accuracy", fmt.Sprintf("%s%s, %d right", text.Percent(g.Accuracy.Value), interval(g.Accuracy, 100, 1), g.Correct)})
+	}
+	out.Pairs(rows)
+	if g.Binary && g.Groups > 0 {
+		out.Table(layout.Table{}, r.rateRows(g.Diagnosis, []int{0, 1}))
+	}
+}
+
+func (r evaluated) rateRows(d inspect.Diagnosis, classes []int) [][]string {
+	rows := [][]string{{"CLASS", "SENSITIVITY, %", "SPECIFICITY, %", "AUC"}}
+	add := func(name string, rates inspect.Rates) {
+		rows = append(rows, []string{name, rateCell(rates.Sensitivity), rateCell(rates.Specificity), aucCell(rates.AUC)})
+	}
+	for _, class := range classes {
+		if d.ByClass[class].Sensitivity != nil || d.Binary {
+			add(r.names[class], d.ByClass[class])
+		}
+	}
+	if !d.Binary {
+		add("mean of all", d.Overall)
+	}
+	return rows
+}
+
+func rateCell(e *inspect.Estimate) string { return estimateCell(e, 100, 1) }
+func aucCell(e *inspect.Estimate) string  { return estimateCell(e, 1, 3) }
+
+func estimateCell(e *inspect.Estimate, scale float64, decimals int) string {
+	if e == nil {
+		return ""
+	}
+	return fmt.Sprintf("%.*f%s", decimals, scale*e.Value, interval(e, scale, decimals))
+}
+
+func interval(e *inspect.Estimate, scale float64, decimals int) string {
+	if e.Interval == nil {
+		return ""
+	}
+	return fmt.Sprintf(" (%.*f–%.*f)", decimals, scale*e.Interval[0], decimals, scale*e.Interval[1])
+}
+
+// drawROC writes the curves of the classes with the lowest AUC.
+func (r evaluated) drawROC(file *outfile.PictureFile) error {
+	if !r.Outcomes.HasProbabilities() {
+		return failure.Usagef("--roc: %s", r.tooLarge())
+	}
+	var classes []int
+	for class, rates := range r.byImage.ByClass {
+		if rates.ROC != nil {
+			classes = append(classes, class)
+		}
+	}
+	p := picture.ROC{Title: "ROC curves of " + r.title(), Lines: []string{r.examples()}}
+	auc := func(class int) float64 { return r.byImage.ByClass[class].AUC.Value }
+	switch n := len(classes); {
+	case n == 0:
+		return failure.Usagef("--roc: no class has both positive and negative examples: evaluate images of at least two classes")
+	case r.byImage.Binary:
+		classes = classes[1:]
+	case n > picture.MaxROCCurves:
+		slices.SortStableFunc(classes, func(a, b int) int { return cmp.Compare(auc(a), auc(b)) })
+		classes = classes[:picture.MaxROCCurves]
+		p.Lines[0] += fmt.Sprintf("; the %d of %d classes with the lowest AUC", len(classes), n)
+	}
+	p.Lines[0] += text.If(!r.byImage.Binary, fmt.Sprintf("; mean AUC %.3f", r.byImage.Overall.AUC.Value))
+	column := func(heading string, d inspect.Diagnosis, cell func(inspect.Rates) string) {
+		p.Columns = append(p.Columns, slices.Concat([]string{heading}, lists.Map(classes, func(class int) string { return cell(d.ByClass[class]) })))
+	}
+	column("AUC", r.byImage, func(r inspect.Rates) string { return aucCell(r.AUC) })
+	column("sensitivity, %", r.byImage, func(r inspect.Rates) string { return rateCell(r.Sensitivity) })
+	column("specificity, %", r.byImage, func(r inspect.Rates) string { return rateCell(r.Specificity) })
+	p.Classes, p.Examples = lists.Map(classes, func(class int) string { return r.names[class] }), r.curvesOf(r.byImage, classes)
+	if g := r.byGroup; g != nil && g.Overall.AUC != nil {
+		column("AUC of "+text.NumberOf(g.Groups, "group"), g.Diagnosis, func(r inspect.Rates) string { return aucCell(r.AUC) })
+		p.Groups = r.curvesOf(g.Diagnosis, classes)
+	}
+	content, err := p.Encode(file.Format)
+	if err != nil {
+		return err
+	}
+	return file.Write(content)
+}
+
+func (r evaluated) curvesOf(d inspect.Diagnosis, classes []int) []picture.ROCCurve {
+	return lists.Map(classes, func(class int) (curve picture.ROCCurve) {
+		rates := d.ByClass[class]
+		if rates.ROC == nil {
+			return curve
+		}
+		curve.Corners = lists.Map(rates.ROC.Corners(), func(c measure.Corner) picture.Point { return picture.Point{X: c.FalsePositives, Y: c.TruePositives} })
+		if d.Binary || r.Result.Several { // other answers follow from no threshold, so they are not on the curve
+			curve.Working = &picture.Point{X: 1 - rates.Specificity.Value, Y: rates.Sensitivity.Value}
+		}
+		return curve
+	})
+}
