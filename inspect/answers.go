@@ -22,8 +22,10 @@ type Answer struct {
 
 // Answers are those of a network for some examples of a data set.
 type Answers struct {
-	List  []Answer
-	Notes []string // for the user, such as how the classes were matched
+	List []Answer
+	// Result counts them by the network's classes. It has no average precision.
+	Result measure.Result
+	Notes  []string // for the user, such as how the classes were matched
 
 	classes []int32 // the network's for each class of the set; may be unknown
 }
@@ -42,7 +44,7 @@ func (t *Trained) Answer(ctx context.Context, pool *kernels.Pool, set *core.Set,
 	if err = cmp.Or(t.converts(m), err); err != nil {
 		return Answers{}, failure.Usage(err)
 	}
-	a := Answers{classes: found.classes}
+	a := Answers{classes: found.classes, Result: measure.Result{ByClass: make([]measure.Class, t.Net.Classes())}}
 	if found.byPosition || found.byValue {
 		a.Notes = t.matchNotes(m, found)[:1]
 	}
@@ -57,8 +59,9 @@ func (t *Trained) Answer(ctx context.Context, pool *kernels.Pool, set *core.Set,
 		scores = floats.Grown(scores, len(b.labels)*classes)
 		pass.Scores(b.images, scores)
 		for k, label := range b.labels {
-			predicted := t.predicted(scores[k*classes:][:classes])
-			a.List = append(a.List, Answer{label, predicted, slices.Equal(predicted, a.translated(m.ClassesOf(int(label))))})
+			predicted, truth := t.predicted(scores[k*classes:][:classes]), a.translated(m.ClassesOf(int(label)))
+			a.List = append(a.List, Answer{label, predicted, slices.Equal(predicted, truth)})
+			countAnswer(a.Result.ByClass, slices.DeleteFunc(truth, func(class int32) bool { return class == unknown }), predicted)
 		}
 		return nil
 	})

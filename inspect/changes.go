@@ -62,10 +62,9 @@ func Compare(m core.Manifest, older, newer Answers, groups []int) Changes {
 		sum.Examples++
 		sum.Gain += oneIf(newer.List[i].Right) - oneIf(old.Right)
 	}
-	oldCounts, newCounts := older.predictedCounts(), newer.predictedCounts()
 	for class := range c.ByClass {
 		own := &c.ByClass[class]
-		own.Class, own.OldFalse, own.NewFalse = class, oldCounts[older.classes[class]]-own.Old, newCounts[newer.classes[class]]-own.New
+		own.Class, own.OldFalse, own.NewFalse = class, older.predictedAs(class)-own.Old, newer.predictedAs(class)-own.New
 	}
 	c.Test, c.Groups = paired.Test(sums), len(sums)
 	return c
@@ -76,13 +75,10 @@ func (a Answers) predicts(i int, class int32) bool {
 	return slices.Contains(a.List[i].Classes, a.classes[class])
 }
 
-// predictedCounts returns how many answers include each of the network's classes.
-func (a Answers) predictedCounts() map[int32]int {
-	counts := map[int32]int{}
-	for _, answer := range a.List {
-		for _, class := range answer.Classes {
-			counts[class]++
-		}
+// predictedAs counts the answers that include a class of the data set.
+func (a Answers) predictedAs(class int) int {
+	if !a.Knows(class) {
+		return 0
 	}
-	return counts
+	return a.Result.ByClass[a.classes[class]].Predicted
 }

@@ -218,6 +218,7 @@ func (e Evaluated) fewExamples() []Caution {
 		c.Interval = []float64{low, high}
 		c.Text = fmt.Sprintf("With only %d %s, the true accuracy may be %.1f to %.1f %% (95 %% confidence). More of them narrow this.",
 			e.Examples, e.of("example"+text.If(e.Examples > 1, "s")), 100*low, 100*high)
+		c.Text += text.If(e.Grouped, " The range assumes independent images. These are in groups, so it is too narrow.")
 	default:
 		return nil
 	}
@@ -279,4 +280,10 @@ func chosenByTest(chosen ...string) []Caution {
 	return []Caution{{Kind: ChosenByTest, Chosen: chosen, Text: fmt.Sprintf(
 		"The test examples chose %s, so %s optimistic. Let other examples choose: --set data.validation=0.1",
 		strings.Join(words, " and "), figures)}}
+}
+
+// Chose reports whether c says that a job's test examples have chosen the network that is evaluated: its best
+// checkpoint, or else its last one.
+func (c Caution) Chose(best bool) bool {
+	return c.Kind == ChosenByTest && (best || !slices.Equal(c.Chosen, []string{chosenBest}))
 }

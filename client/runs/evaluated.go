@@ -29,6 +29,7 @@ type Evaluated struct {
 	// Foreign means that the scored set is not the network's own. The leaks among its splits then do not count.
 	Foreign   bool
 	Published bool // the network has published weights
+	Grouped   bool // the scored examples are in groups, so they are not independent
 	Unknown   inspect.UnknownClasses
 	Overlap   Overlap
 	Pooled    *api.CrossValidation // for PooledSplit

@@ -89,11 +89,7 @@ func GroupsOf(s *Set) (Groups, error) {
 	var flags []string
 	g.first = unjoined(len(files))
 	for _, grouping := range groupings {
-		first := grouping.First(files)
-		if !grouping.Given && slices.Equal(first, unjoined(len(files))) {
-			continue
-		}
-		split.Connect(g.first, first)
+		split.Connect(g.first, grouping.First(files))
 		flags, g.Suspected = append(flags, grouping.Flag()), !grouping.Given
 		if grouping.Given && grouping.Pattern != "" {
 			g.name, _ = reading.Pattern("--group-pattern", grouping.Pattern) // it has been checked; Of may know only this set

@@ -67,7 +67,7 @@ func TestCompareAfterANewClass(t *testing.T) {
 		t.Errorf("on the grown folder: %+v", j)
 	}
 	addPhotos(t, "only", 100, 108, 1, "blue")
-	says(t, 0, "model compare old new --data only", "0 of 8 right: old", "The new model is better")
+	says(t, 0, "model compare old new --data only", "0 of 8 right: old", "The new model is better", "new model: The figures cover only 1 of the 3 classes")
 	says(t, 2, "model compare old old --data only", `neither model knows a class of these images. They have "blue"`)
 	says(t, 2, "model compare old new", "name the images with --data")
 }
@@ -94,6 +94,9 @@ func TestCompareRespectsGroups(t *testing.T) {
 	if j := comparison(t, "old.safetensors new --data fresh"); !j.Suspected || j.Groups != 13 || j.Verdict != "unclear" {
 		t.Errorf("with groups that nobody has named: %+v", j)
 	}
+	addPhotos(t, "set", 100, 116, 4, "red", "green", "blue")
+	glowing(t, "set/red/red0_9.png", 1, 16, 999)
+	says(t, 0, "model compare new new --data set", "49 of 121 images", "the images seem to be grouped", "share a group, such as a patient, with 1 of the 49 images")
 
 	for i := range 8 {
 		glowing(t, fmt.Sprintf("copies/blue/%d.png", i), 4, 16, uint64(200+i%2))
@@ -115,7 +118,7 @@ func TestCompareLeavesOutWhatTaughtAStudent(t *testing.T) {
 		t.Errorf("%+v", j)
 	}
 	command(t, "job", "model", "teacher", "-o", "alone.safetensors")
-	says(t, 0, "model compare alone.safetensors teacher --data all --best", "It is not known whether the evaluated images have trained")
+	says(t, 0, "model compare alone.safetensors teacher --data all --best", "old model: It is not known whether the evaluated images have trained")
 }
 
 func TestCompareSeveralLabels(t *testing.T) {

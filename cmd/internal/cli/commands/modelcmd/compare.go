@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -149,9 +148,7 @@ func isForeign(c *cobra.Command, name string) bool {
 func (f *compareFlags) compare(c *cobra.Command, older, newer *contender) (r compared, err error) {
 	r = compared{older: older, newer: newer}
 	cli.Warn(c, inputs.Lines(newer.set.Warnings)...)
-	for _, n := range newer.set.Notes { // the networks, not a flag, decide how images are fitted
-		note(c, strings.Replace(n, ": "+data.KeepShape, ", as in training", 1))
-	}
+	note(c, setNotes(newer.set)...)
 	if r.images, err = chooseImages(c, older, newer); err != nil {
 		return r, err
 	}

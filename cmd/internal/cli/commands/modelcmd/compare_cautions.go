@@ -5,29 +5,43 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/api"
 	"convoy/client/runs"
-	"convoy/cmd/internal/cli/inputs"
 	"convoy/data/core"
 	"convoy/inspect"
+	"convoy/internal/lists"
 )
 
-// qualify returns the cautions of a comparison.
+// qualify returns the cautions of a comparison. One that holds for only one network names it.
 func (r compared) qualify(c *cobra.Command) (cautions []runs.Caution) {
-	for _, m := range r.both() {
-		for _, caution := range r.cautionsOf(c, m) {
-			if !slices.ContainsFunc(cautions, func(other runs.Caution) bool { return other.Text == caution.Text }) {
-				cautions = append(cautions, caution)
-			}
+	ofOld, ofNew := r.cautionsOf(c, r.older), r.cautionsOf(c, r.newer)
+	among := func(caution runs.Caution, others []runs.Caution) bool {
+		return slices.ContainsFunc(others, func(other runs.Caution) bool { return other.Text == caution.Text })
+	}
+	for _, caution := range ofOld {
+		if !among(caution, ofNew) {
+			caution.Text = "old model: " + caution.Text
+			cautions = append(cautions, caution)
 		}
 	}
-	return append(cautions, runs.Warned(inputs.Lines(r.newer.set.Warnings))...)
+	for _, caution := range ofNew {
+		if !among(caution, ofOld) {
+			caution.Text = "new model: " + caution.Text
+		}
+		cautions = append(cautions, caution)
+	}
+	return cautions
 }
 
-// cautionsOf returns those about one of the networks.
-func (r compared) cautionsOf(c *cobra.Command, m *contender) (cautions []runs.Caution) {
-	if was := m.network.Recipe.Data; m.set.Leaks.Untraced && (r.data().Name == was.Name || r.data().Len(r.images.split) >= was.Labelled()) {
-		cautions = append(cautions, runs.UnknownTraining())
-	}
+// cautionsOf returns those about what the images cover for one network. The comparison itself says how good the
+// answers are, how much chance matters, and which classes the network lacks.
+func (r compared) cautionsOf(c *cobra.Command, m *contender) []runs.Caution {
+	t, names := m.network, m.network.ClassNames()
+	cautions := lists.Where(runs.CautionsFor(runs.Evaluated{
+		Scores: &api.Scores{Measured: api.NewMeasured(m.answers.Result)}, Examples: r.Examples,
+		Recipe: t.Recipe, Name: func(class int) string { return names[class] }, Set: runs.FactsOfSet(m.set), Foreign: true, Published: t.IsPublished(),
+		Overlap: runs.Overlap{Untraced: mayHaveTrained(t, m.set, r.data().Len(r.images.split)), Grouped: r.images.suspected},
+	}), func(c runs.Caution) bool { return c.IsAboutCoverage() || c.IsWarning() })
 	if slices.ContainsFunc(r.images.positions, func(p inspect.Position) bool { return core.Tested(m.set, p.Split, p.Index) }) {
 		cautions = append(cautions, m.cautions(c, func(c runs.Caution) bool { return c.Chose(m.best) })...)
 	}

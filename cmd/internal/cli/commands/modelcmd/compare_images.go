@@ -46,7 +46,9 @@ func chooseImages(c *cobra.Command, older, newer *contender) (images comparedIma
 		return images, err
 	}
 	note(c, images.groups.Notes...)
-	images.choose(older, newer)
+	if err := images.choose(older, newer); err != nil {
+		return images, err
+	}
 	if len(images.positions) == 0 {
 		return images, failure.Usagef("no image is left to compare the models on: of %s, %s. Add labelled images that neither model has seen%s, or name a folder of them with --data",
 			images.source(set.Manifest), images.leftOut(), text.If(images.related > 0, ", from other groups"))
@@ -57,23 +59,10 @@ func chooseImages(c *cobra.Command, older, newer *contender) (images comparedIma
 }
 
 // choose sets the positions, and counts the other images.
-func (images *comparedImages) choose(older, newer *contender) {
+func (images *comparedImages) choose(older, newer *contender) error {
 	m, groups := newer.set.Manifest, images.groups
 	seen := func(split string, i int) bool { return older.hasSeen(split, i) || newer.hasSeen(split, i) }
-	seenGroups := map[int]bool{}
-	for _, split := range []string{data.Train, data.Val, data.Test} {
-		for i := range m.Len(split) {
-			if seen(split, i) {
-				seenGroups[groups.Of(split, i)] = true
-			}
-		}
-	}
-	seenNames := seenGroupNames(groups, older, newer)
-	for i, name := range groups.Names(images.files) {
-		if seenNames[name] {
-			seenGroups[groups.Of(images.split, i)] = true
-		}
-	}
+	seenGroups, err := trainedGroups(newer.set, groups, seen, []string{data.Train, data.Val}, older.network, newer.network)
 	for i := range m.Len(images.split) {
 		switch related := seenGroups[groups.Of(images.split, i)]; {
 		case seen(images.split, i):
@@ -87,34 +76,13 @@ func (images *comparedImages) choose(older, newer *contender) {
 			}
 		}
 	}
+	return err
 }
 
 // hasSeen reports whether an image has trained the network. Validation images count too, because they
 // choose epochs, trials and thresholds.
 func (m *contender) hasSeen(split string, i int) bool {
 	return m.set.Trained(split, i) || core.Validated(m.set, split, i)
-}
-
-// seenGroupNames returns the groups that a pattern finds in the files that have trained the networks. Those
-// files need not be among the compared ones.
-func seenGroupNames(groups core.Groups, networks ...*contender) map[string]bool {
-	seen := map[string]bool{}
-	for _, m := range networks {
-		if groups.Flags == "" {
-			break
-		}
-		own, err := m.network.Set()
-		if err != nil { // a single file, which gets a caution
-			continue
-		}
-		for _, split := range []string{data.Train, data.Val} {
-			files, _ := own.Files(split) // an earlier release has not stored them
-			for _, name := range groups.Names(files) {
-				seen[name] = name != ""
-			}
-		}
-	}
-	return seen
 }
 
 // source names all images of the split.

@@ -1,7 +1,6 @@
 package modelcmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -36,9 +35,8 @@ func (f *evalFlags) overlap(c *cobra.Command, r evaluated, s subject) (runs.Over
 	others, examples := untrainedIn(set, r.split)
 	if len(others) < examples {
 		o, err = f.withRest(c, r, s, others)
-	} else { // evaluating a model's file on new images is usual, and needs no caution
-		was := r.network.Recipe.Data
-		o.Untraced = set.Leaks.Untraced && (r.data.Name == was.Name || examples >= was.Labelled())
+	} else {
+		o.Untraced = mayHaveTrained(r.network, set, examples)
 	}
 	if err == nil {
 		o.Grouped, err = r.inTrainedGroups(c.Context(), set, others)
@@ -47,31 +45,21 @@ func (f *evalFlags) overlap(c *cobra.Command, r evaluated, s subject) (runs.Over
 }
 
 // inTrainedGroups counts the scored ones of some untrained examples whose named group has trained the network.
-// set knows its trained examples. A pattern also finds the groups of training images that are not in set.
+// set knows its trained examples.
 func (r evaluated) inTrainedGroups(ctx context.Context, set *data.Set, untrained []inspect.Position) (n int, _ error) {
 	groups, err := core.GroupsOf(set)
 	if err != nil || groups.Flags == "" || groups.Suspected {
 		return 0, err
 	}
-	trainedNames := map[string]bool{}
-	if own, err := r.network.Set(); err == nil { // a model's file has no set
-		files, _ := own.Files(data.Train) // an earlier release has not stored them
-		for _, name := range groups.Names(files) {
-			trainedNames[name] = name != ""
+	trained, err := trainedGroups(set, groups, set.Trained, []string{data.Train}, r.network)
+	labels := map[string][]int32{}
+	for _, split := range []string{data.Train, data.Val, data.Test} {
+		if err == nil {
+			labels[split], err = set.Labels(ctx, split)
 		}
 	}
-	trained, labels := map[int]bool{}, map[string][]int32{}
-	for _, split := range []string{data.Train, data.Val, data.Test} {
-		files, errFiles := set.Files(split)
-		if labels[split], err = set.Labels(ctx, split); err != nil || errFiles != nil {
-			return 0, cmp.Or(err, errFiles)
-		}
-		names := groups.Names(files)
-		for i := range labels[split] {
-			if set.Trained(split, i) || names != nil && trainedNames[names[i]] {
-				trained[groups.Of(split, i)] = true
-			}
-		}
+	if err != nil {
+		return 0, err
 	}
 	classes := inspect.ClassNamesOf(r.data)
 	for _, p := range untrained {
@@ -81,6 +69,47 @@ func (r evaluated) inTrainedGroups(ctx context.Context, set *data.Set, untrained
 		}
 	}
 	return n, nil
+}
+
+// trainedGroups returns the groups of a set that have a trained example. A pattern also finds them among the
+// files of some splits of the networks' own sets, which need not be in this one.
+func trainedGroups(set *data.Set, groups core.Groups, isTrained func(split string, i int) bool, splits []string, networks ...*inspect.Trained) (map[int]bool, error) {
+	trained, trainedNames := map[int]bool{}, map[string]bool{}
+	if groups.Flags == "" {
+		return trained, nil
+	}
+	for _, t := range networks {
+		own, err := t.Set()
+		if err != nil { // a model's file has no set
+			continue
+		}
+		for _, split := range splits {
+			files, _ := own.Files(split) // an earlier release has not stored them
+			for _, name := range groups.Names(files) {
+				trainedNames[name] = name != ""
+			}
+		}
+	}
+	for _, split := range []string{data.Train, data.Val, data.Test} {
+		files, err := set.Files(split)
+		if err != nil {
+			return nil, err
+		}
+		names := groups.Names(files)
+		for i := range files {
+			if isTrained(split, i) || names != nil && trainedNames[names[i]] {
+				trained[groups.Of(split, i)] = true
+			}
+		}
+	}
+	return trained, nil
+}
+
+// mayHaveTrained reports whether some examples of a set, which knows its trained ones, may have trained t without
+// being recognised. Evaluating a model's file on a few new images is usual, and needs no caution.
+func mayHaveTrained(t *inspect.Trained, set *data.Set, examples int) bool {
+	was := t.Recipe.Data
+	return set.Leaks.Untraced && (set.Manifest.Name == was.Name || examples >= was.Labelled())
 }
 
 // heldOutOf returns the validation and test examples of a set.
