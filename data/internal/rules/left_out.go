@@ -68,11 +68,12 @@ func (v *inventory) leftOut(s *listing) []dataset.LeftOut {
 // unlisted returns the images that neither are examples nor have a row.
 func (v *inventory) unlisted(s *listing) (files []string) {
 	inParquet := len(s.tables) > 0 && s.tables[0].content != nil
-	if v.all == nil || v.all.Total == len(s.Files) || inParquet || v.o.Layout.TrainFrom != "" {
+	competes := slices.ContainsFunc(s.unused(), func(t *surveyed) bool { return t.why == submission }) // that table is not opened
+	if v.all == nil || v.all.Total == len(s.Files) || inParquet || competes || v.o.Layout.TrainFrom != "" {
 		return nil
 	}
 	known := setOf(lists.Map(s.Files, func(f decode.File) string { return f.Path }))
-	// A table that names no example lists other images, such as those for a submission.
+	// A table that names no example lists other images, such as those to predict.
 	others := lists.Where(s.unused(), func(t *surveyed) bool {
 		return !slices.ContainsFunc(t.images, func(image string) bool { return known[image] })
 	})
