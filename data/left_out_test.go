@@ -59,7 +59,7 @@ func TestLeftOutImagesAreCounted(t *testing.T) {
 	}{
 		"a new class behind a corrected table": {joined(folders, repeating, numbered(t, "fox/%d.png", 0, 4), numbered(t, "cat/%d.png", 30, 32)), fixed, "no_row 6 4 in fox, 2 in cat fixed.csv"},
 		"new photos without rows":              {joined(flat, numbered(t, "images/%d.png", 30, 33)), Options{}, "no_row 3 3 in images"},
-		"a new batch without rows":             {joined(flat, numbered(t, "may/%d.png", 30, 33)), Options{}, "no_row 3 3 in may"},
+		"a new batch without rows":             {joined(flat, numbered(t, "may/%d.png", 30, 39)), Options{}, "no_row 9 9 in may"},
 		"blank labels":                         {joined(flat, tableOf("labels.csv", "file,label", 0, 20, "%d.png,cat", "%d.png,dog", "%d.png,cat", "%d.png,dog", "%d.png,")), Options{}, "no_label 4 4 in images"},
 		"uncertain marks": {
 			joined(flat, tableOf("labels.csv", "file,cat,dog", 0, 20, "%d.png,1,0", "%d.png,0,1", "%d.png,1,1", "%d.png,-1,1")),
@@ -76,14 +76,14 @@ func TestLeftOutImagesAreCounted(t *testing.T) {
 		"corrections":               {joined(folders, map[string][]byte{"convoy-corrections.csv": []byte("file,label,exclude\ncat/1.png,,yes\ncat/2.png,dog,\n")}), Options{}, "excluded 1"},
 
 		"class folders":            {files: folders},
-		"a preview":                {files: joined(flat, numbered(t, "preview%d.png", 30, 32))},
-		"--exclude":                {files: joined(flat, numbered(t, "may/%d.png", 30, 33)), o: Options{Layout: job.Layout{Exclude: "may"}}},
+		"previews and figures":     {files: joined(flat, numbered(t, "%d.png", 30, 32), numbered(t, "docs/figure%d.png", 0, 3))},
+		"--exclude":                {files: joined(flat, numbered(t, "may/%d.png", 30, 39)), o: Options{Layout: job.Layout{Exclude: "may"}}},
 		"a competition's folder":   {files: joined(flat, numbered(t, "test_images/%d.png", 30, 40))},
 		"a competition's list":     {files: joined(flat, numbered(t, "images/%d.png", 30, 40), tableOf("test.csv", "file", 30, 40, "%d.png"))},
 		"a list beside --labels":   {files: joined(flat, numbered(t, "images/%d.png", 30, 40), tableOf("test.csv", "file", 30, 40, "%d.png")), o: Options{Table: job.Table{Path: "labels.csv"}}},
 		"a submission":             {files: joined(flat, numbered(t, "images/%d.png", 30, 40), tableOf("sample_submission.csv", "file,label", 30, 40, "%d.png,cat"))},
 		"withheld labels":          {files: joined(flat, tableOf("labels.csv", "file,label,split", 0, 20, "%d.png,cat,train", "%d.png,dog,train", "%d.png,,test"))},
-		"masks":                    {files: joined(flat, numbered(t, "masks/%d.png", 0, 20), numbered(t, "images/%d_segmentation.png", 0, 20))},
+		"masks":                    {files: joined(flat, numbered(t, "masks/%d.png", 0, 20), numbered(t, "images/%d_maske.png", 0, 20))},
 		"smaller copies":           {files: joined(flat, numbered(t, "small/%d.png", 0, 20), tableOf("labels.csv", "file,label", 0, 20, "images/%d.png,cat", "images/%d.png,dog"))},
 		"the originals of exports": {files: joined(folders, map[string][]byte{"cat/1.dng": datafiles.Noise(99)})},
 	} {

@@ -117,7 +117,7 @@ func (v *inventory) leftOutUnlisted(s *listing, used usedImages, files []string)
 // usedImages says where a listing's examples are, and how they are named. Its paths have slashes.
 type usedImages struct {
 	folders        map[string]bool // that hold examples
-	above          map[string]bool // the folders around those
+	parents, above map[string]bool // the folders directly around those, and all around them
 	names          map[string]bool // of all these folders
 	stems          map[string]bool // of the examples, with and without their folder
 	derived        bool            // examples are named like masks or thumbnails
@@ -125,7 +125,7 @@ type usedImages struct {
 }
 
 func newUsedImages(s *listing) usedImages {
-	u := usedImages{folders: map[string]bool{}, above: map[string]bool{}, names: map[string]bool{}, stems: map[string]bool{}}
+	u := usedImages{folders: map[string]bool{}, parents: map[string]bool{}, above: map[string]bool{}, names: map[string]bool{}, stems: map[string]bool{}}
 	inClass := 0
 	for _, f := range s.Files {
 		file := filepath.ToSlash(f.Path)
@@ -137,6 +137,7 @@ func newUsedImages(s *listing) usedImages {
 		}
 	}
 	for dir := range u.folders {
+		u.parents[path.Dir(dir)] = true
 		for ; dir != path.Dir(dir); dir = path.Dir(dir) {
 			u.names[path.Base(dir)], u.above[path.Dir(dir)] = true, true
 		}
@@ -159,16 +160,33 @@ func (u usedImages) setApart(file string) bool {
 	})
 }
 
+// mayBeClass reports whether a folder lies beside the class folders.
+func (u usedImages) mayBeClass(dir string) bool { return u.inClassFolders && u.parents[path.Dir(dir)] }
+
 // isVersion reports whether a file is an example in another format, size or folder, or its mask. Class
 // folders often number their images alike.
 func (u usedImages) isVersion(file string) bool {
 	dir, stem := path.Dir(file), stemOf(file)
-	elsewhere := !u.folders[dir] && (!u.inClassFolders || !u.above[path.Dir(dir)] || !imagefile.HasEnding(file))
-	return u.stems[dir+"/"+stem] || elsewhere && u.stems[stem] || !u.derived && isDerived(stem)
+	elsewhere := !u.folders[dir] && (!u.mayBeClass(dir) || !imagefile.HasEnding(file))
+	isExample := func(stem string) bool { return u.stems[dir+"/"+stem] || elsewhere && u.stems[stem] }
+	return slices.ContainsFunc(withoutAffixes(stem), isExample) || !u.derived && isDerived(stem)
 }
 
-// expected returns those of some unused files that a user would expect among the examples. A few files
-// above the examples' folders are previews.
+// withoutAffixes returns a stem, and what is left of it without a word at its start or its end.
+func withoutAffixes(stem string) []string {
+	const separators = "_-. "
+	stems, isWord := []string{stem}, func(affix string) bool { return !digits.MatchString(affix) }
+	if i := strings.IndexAny(stem, separators); i > 0 && isWord(stem[:i]) {
+		stems = append(stems, stem[i+1:])
+	}
+	if i := strings.LastIndexAny(stem, separators); i > 0 && isWord(stem[i+1:]) {
+		stems = append(stems, stem[:i])
+	}
+	return stems
+}
+
+// expected returns those of some unused files that a user would expect among the examples. A few files in a
+// folder without examples are previews or figures, unless they may be a new class.
 func (u usedImages) expected(files []string) []string {
 	counts := map[string]int{}
 	for _, file := range files {
@@ -176,7 +194,7 @@ func (u usedImages) expected(files []string) []string {
 	}
 	return slices.DeleteFunc(files, func(file string) bool {
 		dir := path.Dir(file)
-		preview := u.above[dir] && !u.folders[dir] && counts[dir] <= tree.MaxPreviews
-		return preview || u.setApart(file) || u.isVersion(file)
+		belongs := u.folders[dir] || !u.above[dir] && u.mayBeClass(dir)
+		return !belongs && counts[dir] <= tree.MaxPreviews || u.setApart(file) || u.isVersion(file)
 	})
 }
