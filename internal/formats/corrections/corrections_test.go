@@ -168,7 +168,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		for _, r := range table.Rows() {
-			if c, found := table.Of(r.File); !found || !c.equal(r.Correction) {
+			if c, found := table.Of(r.File); !found || !c.Equal(r.Correction) {
 				t.Errorf("row %d is not found by its file %q", r.Line, r.File)
 			}
 		}

@@ -134,7 +134,7 @@ func (p Place) Read() (*Table, error) {
 }
 
 // Update reads the table, lets change edit it, and replaces the file. Processes take turns, so none
-// undoes another's change.
+// undoes another's change. An editor takes no lock: if it saves meanwhile, Update begins again.
 func (p Place) Update(change func(*Table) error) error {
 	if target, err := filepath.EvalSymlinks(p.Path); err == nil {
 		p.Path = target
@@ -144,6 +144,26 @@ func (p Place) Update(change func(*Table) error) error {
 		return p.unwritable(err)
 	}
 	defer unlock()
+	const attempts = 5
+	for range attempts {
+		if err = p.replace(change); !errors.Is(err, errEdited) {
+			break
+		}
+	}
+	return err
+}
+
+var errEdited = errors.New("another program is writing it")
+
+func (p Place) replace(change func(*Table) error) error {
+	mode := fs.FileMode(0o644)
+	before, missing := os.Stat(p.Path)
+	if missing == nil {
+		mode = before.Mode().Perm()
+	}
+	if mode&0o222 == 0 { // a rename would ignore that
+		return p.unwritable(fs.ErrPermission)
+	}
 	t, err := p.Read()
 	if err == nil {
 		err = change(t)
@@ -151,21 +171,32 @@ func (p Place) Update(change func(*Table) error) error {
 	if err != nil {
 		return err
 	}
-	mode := fs.FileMode(0o644)
-	if info, err := os.Stat(p.Path); err == nil {
-		mode = info.Mode().Perm()
-	}
-	if err := cmp.Or(platform.Replace(p.Path, mode, t.write), platform.SyncFolder(filepath.Dir(p.Path))); err != nil {
+	err = platform.Replace(p.Path, mode, func(f *os.File) error {
+		if err := cmp.Or(t.write(f), f.Sync()); err != nil { // the slow part comes before the check
+			return err
+		}
+		now, gone := os.Stat(p.Path)
+		if (gone == nil) != (missing == nil) || gone == nil && !sameVersion(before, now) {
+			return errEdited
+		}
+		return nil
+	})
+	if err = cmp.Or(err, platform.SyncFolder(filepath.Dir(p.Path))); err != nil {
 		return p.unwritable(err)
 	}
 	return nil
 }
 
+func sameVersion(a, b fs.FileInfo) bool {
+	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
+}
+
 func (p Place) unwritable(err error) error {
+	remedy := "make it and its folder writable, close it in other programs, or train with --corrections FILE to keep the table elsewhere"
 	if platform.Full(err) {
-		return fmt.Errorf("%s cannot be written: %w: free some space", platform.Quote(p.Path), err)
+		remedy = "free some space"
 	}
-	return fmt.Errorf("%s cannot be written: %w: close it in other programs, or train with --corrections FILE to keep the table elsewhere", platform.Quote(p.Path), err)
+	return fmt.Errorf("%s cannot be written: %w: %s", platform.Quote(p.Path), err, remedy)
 }
 
 // lock waits for a lock file, and removes it afterwards. On a disk without locks the last writer wins.

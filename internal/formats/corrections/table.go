@@ -38,7 +38,8 @@ type Correction struct {
 	Exclude bool
 }
 
-func (c Correction) equal(other Correction) bool {
+// Equal reports whether two corrections have the same effect.
+func (c Correction) Equal(other Correction) bool {
 	return c.Exclude == other.Exclude && (c.Exclude || slices.Equal(c.Labels, other.Labels))
 }
 
@@ -269,7 +270,7 @@ func (t *Table) add(cells []string, line int) error {
 	switch first := t.byFile[r.File]; {
 	case first == nil && r.File != "":
 		t.byFile[r.File] = r
-	case first != nil && !first.equal(r.Correction):
+	case first != nil && !first.Equal(r.Correction):
 		return fmt.Errorf("rows %d and %d correct %s in different ways: delete one", first.Line, line, printable.Text(r.File))
 	}
 	return nil
