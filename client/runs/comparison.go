@@ -75,3 +75,14 @@ func (j *ComparisonJSON) Rows(testExamples int) [][]string {
 func KeptOut(unfamiliar uint32, d DataJSON) string {
 	return text.If(unfamiliar > 0, fmt.Sprintf("%d of %d unlabelled images, which the teacher finds unfamiliar", unfamiliar, d.UnlabelledExamples))
 }
+
+// DataDiffers returns the note for a comparison of jobs with different data sets, or "".
+func DataDiffers(jobs []*api.JobStatus) string {
+	sets := map[string]bool{}
+	for _, s := range jobs {
+		if recipe, err := job.ParseRecipe([]byte(s.Recipe)); err == nil {
+			sets[recipe.Data.Manifest] = true
+		}
+	}
+	return text.If(len(sets) > 1, "the data sets of these jobs differ, so their results may not be comparable")
+}

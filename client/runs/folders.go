@@ -108,6 +108,17 @@ func LocalName(ctx context.Context, from Reader, id string) string {
 	return id
 }
 
+// Only returns a Reader that looks for a run's data set only in its own folder. Another run may have
+// the same examples under other file names.
+func Only(ctx context.Context, from Reader, id string) Reader {
+	if f, ok := from.(*Folders); ok {
+		if r, err := f.run(ctx, id); err == nil {
+			return r.Reader()
+		}
+	}
+	return from
+}
+
 func (f *Folders) Status(ctx context.Context, id string) (*api.JobStatus, error) {
 	r, err := f.run(ctx, id)
 	if err != nil {

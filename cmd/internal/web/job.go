@@ -26,6 +26,7 @@ type jobView struct {
 	Network  networkView
 	Mistakes mistakesView
 	Folds    foldsView
+	Review   *review
 	Photo    photoView
 	Log      eventLog
 	Ledger   ledgerPage
@@ -46,7 +47,7 @@ func (v *visit) job(id string) view {
 	return v.ofJob(id, func(d *jobView) {
 		d.Run.History = v.history(d.Run.JobStatus)
 		d.Curves = v.curves("Curves", []run{d.Run}).inFull()
-		d.Folds = v.folds(d.Run, 0)
+		d.Folds = v.folds(d.Run)
 	}, "folds", "curves", "timing", "results")
 }
 
@@ -60,6 +61,7 @@ type comparison struct {
 	*visit
 	Curves   curves
 	Settings []query.Key // that differ
+	Note     string      // why the results may not be comparable
 }
 
 func (v *visit) compare(ids []string) view {
@@ -75,7 +77,7 @@ func (v *visit) compare(ids []string) view {
 	if len(jobs) == 0 {
 		return v.blank()
 	}
-	c := comparison{v, v.curves("Curves", runsOf(jobs...)).inFull(), query.Differing(jobs)}
+	c := comparison{v, v.curves("Curves", runsOf(jobs...)).inFull(), query.Differing(jobs), runs.DataDiffers(jobs)}
 	return view{"Comparison", c, []string{"compare", "curves", "differences"}}
 }
 
@@ -108,14 +110,17 @@ func Report(ctx context.Context, reader runs.Reader, job string, best bool) ([]b
 	}
 	if err != nil {
 		d.Network.Note = "The network is not drawn: " + err.Error()
-	} else if d.Mistakes.Examination, err = loaded.examine(ctx, reader, atRest); err != nil {
+	} else if d.Mistakes.Examination, err = loaded.examine(ctx, reader, j, atRest); err != nil {
 		d.Mistakes.Note = "The mistakes are not shown: " + err.Error()
 	}
-	d.Folds = foldsOf(crossValidationOf(ctx, reader, j, maxSuspects))
+	d.Folds = reportedFolds(ctx, reader, j)
+	if d.Folds.Result != nil || d.Mistakes.Examination != nil {
+		d.Review = v.review(j, nil, nil)
+	}
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	return v.document(view{shown.Job, d, []string{"job", "folds", "curves", "timing", "suspects", "mistakes", "network", "results", "log", "ledger"}})
+	return v.document(view{shown.Job, d, []string{"job", "folds", "curves", "timing", "suspects", "examined", "mistakes", "corrections", "network", "results", "log", "ledger"}})
 }
 
 // run is a job as templates see it.

@@ -4,13 +4,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"html/template"
-	"strings"
+	"fmt"
+	"slices"
 	"time"
 
+	"convoy/api"
 	"convoy/client/runs"
 	"convoy/data"
 	"convoy/inspect"
+	"convoy/inspect/folds"
+	"convoy/internal/lists"
 	"convoy/kernels"
 )
 
@@ -58,6 +61,7 @@ type examination struct {
 	Step         int
 	Split        string // for people
 	Examples, Of int    // they differ in a sample
+	HeldOut      bool   // the folds have made the predictions
 	Several      bool
 	Figures      []figure
 	Cautions     []runs.Caution
@@ -66,6 +70,7 @@ type examination struct {
 	AllClasses   int
 	Mistakes     []mistake
 	Notes        []string
+	names        []string // of all classes
 }
 
 type classRow struct {
@@ -74,13 +79,12 @@ type classRow struct {
 }
 
 type mistake struct {
-	inspect.Mistake
-	Image       template.URL
-	Truth, Name string // of its Labels and its Class
+	card
+	Class               int    // that is wrongly predicted, or Missed
+	Name                string // of the Class
+	Missed              bool
+	Probability, Margin float64
 }
-
-// Path returns the parts of the file's name, between which a line may break.
-func (m mistake) Path() []string { return strings.SplitAfter(m.File, "/") }
 
 func (v *visit) mistakes() view {
 	return v.ofJob(v.Query.Get("job"), func(d *jobView) {
@@ -89,39 +93,61 @@ func (v *visit) mistakes() view {
 			return
 		}
 		if dataOf(j).Untested() {
-			d.Mistakes.Note = "There are no mistakes to show: " + errUntested.Error() + "."
-			return
+			if d.Mistakes.Note = v.withoutHeldOut(j); d.Mistakes.Note != "" {
+				return
+			}
 		}
 		within := atRest
 		if j.Phase.Running() {
 			within = whileRunning
 		}
 		found, err := p.examinations.get(v.ctx, identity(j), [2]any{j.CheckpointSha256, within}, func(ctx context.Context, old *examination) (*examination, time.Duration, error) {
-			found, err := p.painter.examine(ctx, p.reader, j, within, old != nil && j.Phase.Running())
+			found, err := p.painter.examine(ctx, runs.Only(ctx, p.reader, j.Job), j, within, old != nil && j.Phase.Running())
 			return found, lifeOf(err), err
 		})
 		v.note(err)
 		d.Mistakes.Examination = found
+		if found != nil {
+			d.Review = v.review(j, lists.Map(found.Mistakes, func(m mistake) card { return m.card }), found.names)
+		}
 		if errors.Is(err, errResting) {
 			d.Mistakes.Note = "The mistakes will follow: finding them may take only a small share of this machine's time."
 		}
-	}, "mistakes")
+	}, "examined", "corrections", "mistakes", "class names")
 }
 
-var errUntested = errors.New("the job has no test examples, because all images are in its folds, whose mistakes `coordinator model eval RUN` lists")
+// heldOutScores returns the logits that the folds have given the labelled examples of a job.
+func heldOutScores(ctx context.Context, c runs.Reader, j *api.JobStatus, m data.Manifest) ([][]float32, error) {
+	held, err := runs.HeldOut(ctx, c, j, nil)
+	switch {
+	case err != nil:
+		return nil, err
+	case held == nil:
+		return nil, errors.New("all images are in the job's folds, which have no result before it has finished")
+	case len(held.Examples) != m.Labelled() || len(held.Classes) != m.Classes:
+		return nil, errors.New("the held-out predictions belong to another data set: train again")
+	}
+	return lists.Map(held.Examples, func(e folds.Example) []float32 { return e.Logits }), nil
+}
 
-// examine evaluates the model on one thread: on the validation examples, or else the test examples.
-func (d *download) examine(ctx context.Context, c runs.Reader, within effort) (*examination, error) {
+// examine evaluates the model on one thread: on the validation examples, or else the test examples. If
+// all examples are in folds, it evaluates their held-out predictions.
+func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus, within effort) (_ *examination, err error) {
 	t, m := d.model.Trained, d.manifest
-	if m.Test == 0 {
-		return nil, errUntested
-	}
-	x, split := &examination{Step: t.Step, Split: "test", Several: t.Several(), AllClasses: m.Classes}, data.Test
+	x := &examination{Step: t.Step, Split: "test", HeldOut: m.Test == 0, Several: t.Several(), AllClasses: m.Classes}
+	o := inspect.EvalOptions{Split: data.Test, AtOnce: inspect.SamplesAtOnce, Mistakes: maxMistakes}
 	if m.Val > 0 {
-		x.Split, split = "validation", data.Val
+		x.Split, o.Split = "validation", data.Val
 	}
-	views := t.Recipe.Views(t.Step).Len()
-	x.Of, x.Examples = m.Len(split), within.examples(m, split, float64(t.Net.MACs())*float64(views))
+	if x.HeldOut {
+		if o.Given, err = heldOutScores(ctx, c, j, m); err != nil {
+			return nil, err
+		}
+		x.Split, x.Of, x.Examples = "held-out", len(o.Given), len(o.Given)
+	} else {
+		o.Most = within.examples(m, o.Split, float64(t.Net.MACs())*float64(t.Recipe.Views(t.Step).Len()))
+		x.Of, x.Examples = m.Len(o.Split), o.Most
+	}
 	set, err := inspect.ShardByShard(ctx, m, c.Shard)
 	if err != nil {
 		return nil, err
@@ -131,7 +157,7 @@ func (d *download) examine(ctx context.Context, c runs.Reader, within effort) (*
 	}
 	pool := kernels.NewPool(1)
 	defer pool.Close()
-	e, err := t.Evaluate(ctx, pool, set, inspect.EvalOptions{Split: split, Most: x.Examples, AtOnce: inspect.SamplesAtOnce, Mistakes: maxMistakes})
+	e, err := t.Evaluate(ctx, pool, set, o)
 	if err != nil {
 		return nil, err
 	}
@@ -142,9 +168,32 @@ func (d *download) examine(ctx context.Context, c runs.Reader, within effort) (*
 	}
 	var png encoder
 	for i, wrong := range e.Mistakes {
-		x.Mistakes = append(x.Mistakes, mistake{wrong, png.url(images[i]), t.Names(wrong.Labels), t.Names([]int32{int32(wrong.Class)})})
+		shown := card{
+			Example: exampleID(t.Recipe.Data, wrong.Position), File: wrong.File, Image: png.url(images[i]),
+			Title: cmp.Or(wrong.File, fmt.Sprintf("%s example %d", x.Split, wrong.Index)),
+			Given: labelsOf(wrong.Labels, x.names), Suggested: labelsOf(x.suggestion(wrong, e.Mistakes), x.names),
+		}
+		x.Mistakes = append(x.Mistakes, mistake{shown, wrong.Class, x.names[wrong.Class], wrong.Missed, wrong.Probability, wrong.Margin})
 	}
 	return x, png.err
+}
+
+// suggestion returns the labels with which the network would be right. A multi-label example may have
+// several of the listed mistakes, and each of its cards suggests mending all of them.
+func (x *examination) suggestion(wrong inspect.Mistake, listed []inspect.Mistake) []int32 {
+	if !x.Several {
+		return []int32{int32(wrong.Class)}
+	}
+	classes := slices.Clone(wrong.Labels)
+	for _, m := range lists.Where(listed, func(m inspect.Mistake) bool { return m.Position == wrong.Position }) {
+		if m.Missed {
+			classes = slices.DeleteFunc(classes, func(class int32) bool { return int(class) == m.Class })
+		} else {
+			classes = append(classes, int32(m.Class))
+		}
+	}
+	slices.Sort(classes)
+	return classes
 }
 
 // sumUp fills in the figures of all classes and of each.
@@ -156,8 +205,9 @@ func (x *examination) sumUp(e inspect.Evaluation, t *inspect.Trained) {
 			measured = append(measured, m.Name)
 		}
 	}
-	x.Figures, x.Notes = figuresOf("", scores, measured), e.Notes
-	if x.Examples == x.Of { // a sample lacks examples that the set has
+	x.Figures, x.Notes, x.names = figuresOf("", scores, measured), e.Notes, names
+	// A sample lacks examples that the set has, and the folds have an interval of their own.
+	if x.Examples == x.Of && !x.HeldOut {
 		x.Cautions = runs.CautionsFor(runs.Evaluated{
 			Scores: scores, Examples: e.Examples, Split: x.Split, Recipe: t.Recipe, Name: func(class int) string { return names[class] },
 		})

@@ -95,7 +95,7 @@ func TestMistakesOfOneClass(t *testing.T) {
 	expect(t, p, get(link("")), 200, "Validation balanced accuracy, %", "Validation macro F1, %", "!mAP", "With only 10 test examples")
 	expect(t, p, get(link("suspects")), 200, "The job has no folds", "!Suspect labels", "!Pooled")
 	expect(t, p, get(link("mistakes")), 200, "all 10 validation examples", "<dd>"+apitext.Metric(j.Validation, job.MetricAccuracy))
-	body := expect(t, p, get(link("mistakes")), 200, "Confusion matrix", "true: &lt;s&gt;dark", "!Threshold", "!a&amp;b")
+	body := expect(t, p, get(link("mistakes")), 200, "Confusion matrix", "<small>labelled &lt;s&gt;dark", "!Threshold", "!a&amp;b")
 	if n := strings.Count(body, "<code>wrong&amp;4"); n != 3 {
 		t.Errorf("%d of the 3 wrong labels are listed in\n%s", n, body)
 	}

@@ -62,7 +62,7 @@ func (p *painter) paint(ctx context.Context, c runs.Reader, j *api.JobStatus, la
 
 func (p *painter) examine(ctx context.Context, c runs.Reader, j *api.JobStatus, within effort, following bool) (x *examination, err error) {
 	err = p.work(ctx, c, j, &p.examinationsPaid, following, func() (err error) {
-		x, err = p.loaded.examine(ctx, c, within)
+		x, err = p.loaded.examine(ctx, c, j, within)
 		return err
 	})
 	if errors.Is(ctx.Err(), context.Canceled) && err != nil { // the visitor has left

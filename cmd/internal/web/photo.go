@@ -50,6 +50,8 @@ type photoView struct {
 // Limit is the size of the largest file in bytes.
 func (photoView) Limit() int64 { return maxPhotoBytes }
 
+var errNoAnswer = refusal(codes.FailedPrecondition, "the cluster has not answered: try again")
+
 var errNoPhoto = refusal(codes.PermissionDenied, "this link is only for watching: to classify a photo, ask for a full link")
 
 // A photoAnswer is the newest checkpoint's answer for a photo.
@@ -106,7 +108,7 @@ func (v *visit) answerPhoto(body io.Reader) (a *photoAnswer, err error) {
 	if v.Visitor.WatchOnly {
 		return nil, errNoPhoto
 	}
-	note := "the cluster has not answered: try again"
+	note := errNoAnswer.Error()
 	j, class := v.status(v.Query.Get("job")), v.number("class", infer.Best, math.MaxInt32)
 	if j == nil || !v.mayOpen(j, &note) || v.Problem != nil {
 		return nil, cmp.Or(v.Problem, refusal(codes.FailedPrecondition, "%s", note))

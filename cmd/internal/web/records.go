@@ -22,6 +22,9 @@ type pager struct {
 	First, Previous, Next, Last string
 }
 
+// Rows returns the rows for people, who count from 1.
+func (p pager) Rows() string { return fmt.Sprint(p.From+1, " to ", p.End) }
+
 // pager reads the query's "from", which is a row's number or "last".
 func (v *visit) pager(total, size int) pager {
 	p := pager{From: total, Total: total}

@@ -63,7 +63,7 @@ var templates = sync.OnceValue(func() *template.Template {
 		"phase": api.Phase.Name, "loss": text.Loss, "trainLoss": apitext.TrainLoss, "testLoss": apitext.TestLoss,
 		"percent": text.Percent, "rate": text.Rate, "time": text.Local, "short": text.Short,
 		"outcome": apitext.Outcome, "sweepPhase": apitext.SweepPhase, "size": host.Bytes, "join": strings.Join, "meanLoss": ledger.MeanLoss,
-		"name": printable.Text, "metric": apitext.Metric, "words": apitext.Words, "heading": heading, "labelled": labelled,
+		"count": text.NumberOf, "name": printable.Text, "metric": apitext.Metric, "words": apitext.Words, "heading": heading, "labelled": labelled,
 		"whyLagging": runs.WhyLagging,
 		"loading":    runs.Loading,
 		"extracting": runs.Extracting,

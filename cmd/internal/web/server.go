@@ -1,6 +1,6 @@
 // Package web is the web UI. It shows jobs and the runs in folders in a browser, live or as one
 // file. It reads and changes a cluster only through a client, so roles and the audit log apply as
-// they do to commands.
+// they do to commands. The only file that it writes is the table of corrections of a local run.
 //
 // A view is a function that collects data, and a file of templates that render its parts. An open
 // page's stream repeats both, and sends the parts that have changed. Views get their data from
@@ -43,6 +43,11 @@ type Page struct {
 	// that it is over. Set it before the first request.
 	OpenOnRun bool
 
+	// Local says that the jobs are the user's own runs, whose data folders are on this machine. Visitors
+	// with a full link then see the original photos, and correct their labels. Never set it for a cluster
+	// that takes jobs from other people: a job file could name any folder.
+	Local bool
+
 	reader  runs.Reader
 	cluster Cluster // the same, or nil if it reads folders
 	mux     http.ServeMux
@@ -53,6 +58,9 @@ type Page struct {
 	changes atomic.Int64 // that visitors have made; each outdates the statuses and lists
 	crowded atomic.Bool  // a list has had manyJobs
 	painter painter
+
+	enlarging chan struct{}                 // has an element while a photo is enlarged
+	corrected atomic.Pointer[chan struct{}] // is closed and replaced after each correction
 
 	statuses     memo[*api.JobStatus]
 	lists        memo[list]
@@ -68,6 +76,8 @@ type Page struct {
 	updates      memo[update]
 
 	crossValidations memo[*crossValidation]
+	suspects         memo[[]suspect]
+	tables           memo[*tableReading]
 }
 
 // views has the views by their paths.
@@ -89,11 +99,15 @@ func ReadOnly(reader runs.Reader) *Page {
 	p := &Page{reader: reader, streams: make(chan struct{}, maxStreams), photos: make(chan struct{}, maxPhotos), over: make(chan struct{})}
 	p.drawings.size, p.lists.size, p.logs.size, p.sweeps.size = 32, 64, 64, 64
 	p.examinations.size, p.examinations.patience = 8, tick
-	p.crossValidations.size = 8
+	p.crossValidations.size, p.suspects.size, p.tables.size = 8, 8, 8
+	p.enlarging = make(chan struct{}, 1)
+	p.corrected.Store(new(make(chan struct{})))
 	p.mux.HandleFunc("GET /{$}", p.show)
 	p.mux.HandleFunc("GET /{view}", p.show)
 	p.mux.HandleFunc("GET /events", p.events)
+	p.mux.HandleFunc("GET /example", p.enlarge)
 	p.mux.HandleFunc("POST /photo", p.classifyPhoto)
+	p.mux.HandleFunc("POST /correct", p.correct)
 	return p
 }
 
@@ -126,6 +140,12 @@ func (p *Page) Finish() {
 		p.changes.Add(1)
 		close(p.over)
 	})
+}
+
+// outdate makes every stream send an update without waiting for its tick.
+func (p *Page) outdate() {
+	p.changes.Add(1)
+	close(*p.corrected.Swap(new(make(chan struct{}))))
 }
 
 func (p *Page) finished() bool {

@@ -48,7 +48,7 @@ func (p *Page) events(w http.ResponseWriter, r *http.Request) {
 	}
 	var sent update
 	for r.Context().Err() == nil {
-		last := p.finished()
+		last, corrected := p.finished(), *p.corrected.Load()
 		u, err := p.update(r)
 		if err != nil || send(w, u.since(sent)) != nil || last && !u.pending {
 			return
@@ -62,6 +62,7 @@ func (p *Page) events(w http.ResponseWriter, r *http.Request) {
 		select {
 		case <-r.Context().Done():
 		case <-over:
+		case <-corrected:
 		case <-time.After(pause):
 		}
 	}

@@ -4,38 +4,42 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"html/template"
-	"strings"
+	"slices"
 	"time"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client/runs"
+	"convoy/data"
+	"convoy/inspect"
 	"convoy/inspect/crossval"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/text"
 )
 
-const maxSuspects = 96
+// Numbers of suspects on a page and in a report.
+const pageSuspects, reportedSuspects = 48, 96
 
 type foldsView struct {
-	Result *crossValidation
-	Note   string // why it may be missing
+	Result   *crossValidation
+	Note     string // why it or the suspects may be missing
+	Suspects []suspect
+	Pager    pager
 }
 
 // A crossValidation shows what the held-out predictions of a job's folds say.
 type crossValidation struct {
 	Folds, Examples int
 	Figures         []figure
-	AllSuspects     int
-	Suspects        []suspect // the first ones, if their photos were wanted
+	Suspects        []suspect // all, without images
+	classes         []string
 }
 
 type suspect struct {
-	Image            template.URL
-	Path             []string // the parts of the file's name, between which a line may break
-	Label, Suggested string
-	Score            float64
+	card
+	Score float64
+	index int // among the training examples
 }
 
 // CrossValidates reports whether the job has folds.
@@ -49,34 +53,80 @@ func (v *visit) suspects() view {
 		if !d.Run.CrossValidates() {
 			d.Folds.Note = "The job has no folds. To find wrong labels, train with --folds 5."
 		} else if v.mayOpen(d.Run.JobStatus, &d.Folds.Note) {
-			d.Folds = v.folds(d.Run, maxSuspects)
+			if d.Folds = v.folds(d.Run); d.Folds.Result != nil {
+				v.turnToSuspects(d)
+			}
 		}
-	}, "folds", "suspects")
+	}, "folds", "corrections", "suspects", "class names")
 }
 
-// folds returns a job's cross-validation with the photos of some suspects. Its failure is only a
-// note, because the rest of a job's view does not depend on it.
-func (v *visit) folds(r run, photos int) foldsView {
-	j, p, set := r.JobStatus, v.page, dataOf(r.JobStatus)
-	switch {
-	case !r.CrossValidates() || !v.MaySee(j.Owner):
-		return foldsView{}
-	case !j.Phase.Ended():
-		return foldsView{Note: "The result of the folds follows when the job has finished."}
-	case j.Phase != api.Phase_PHASE_FINISHED:
-		return foldsView{Note: "The job has not finished, so its folds have no result."}
-	case !p.painter.dedicated && set.Train*set.Classes > maxAnswers:
-		return foldsView{Note: "The folds have too many predictions to examine beside the training: open the job with `coordinator job web`."}
+// turnToSuspects adds the page of suspects that the query names.
+func (v *visit) turnToSuspects(d *jobView) {
+	j, f := d.Run.JobStatus, &d.Folds
+	f.Pager = v.pager(len(f.Result.Suspects), pageSuspects)
+	shown := f.Result.Suspects[f.Pager.From:f.Pager.End]
+	var err error
+	f.Suspects, err = v.page.suspects.get(v.ctx, fmt.Sprint(identity(j), "/", f.Pager.From), nil, func(ctx context.Context, _ []suspect) ([]suspect, time.Duration, error) {
+		shown, err := withImages(ctx, v.page.reader, j, shown)
+		return shown, lifeOf(err), err
+	})
+	if _, pending := errors.AsType[pendingError](err); pending {
+		v.Pending, f.Note = true, "Reading the photos…"
+	} else if err != nil {
+		f.Note = noSuspects + err.Error()
 	}
-	result, err := p.crossValidations.get(v.ctx, fmt.Sprint(identity(j), "/", photos), nil, func(ctx context.Context, _ *crossValidation) (*crossValidation, time.Duration, error) {
-		result, err := crossValidationOf(ctx, p.reader, j, photos)
+	d.Review = v.review(j, lists.Map(shown, func(s suspect) card { return s.card }), f.Result.classes)
+}
+
+const noSuspects = "The suspects are not shown: "
+
+// reportedFolds returns a job's cross-validation with its first suspects.
+func reportedFolds(ctx context.Context, from runs.Reader, j *api.JobStatus) foldsView {
+	f := foldsOf(crossValidationOf(ctx, from, j))
+	if f.Result == nil {
+		return f
+	}
+	all := f.Result.Suspects
+	f.Pager = pager{End: min(len(all), reportedSuspects), Total: len(all)}
+	var err error
+	if f.Suspects, err = withImages(ctx, from, j, all[:f.Pager.End]); err != nil {
+		f.Note = noSuspects + err.Error()
+	}
+	return f
+}
+
+// folds returns a job's cross-validation. Its failure is only a note, because the rest of a job's view
+// does not depend on it.
+func (v *visit) folds(r run) foldsView {
+	j := r.JobStatus
+	if !r.CrossValidates() || !v.MaySee(j.Owner) {
+		return foldsView{}
+	}
+	if note := v.withoutHeldOut(j); note != "" {
+		return foldsView{Note: note}
+	}
+	result, err := v.page.crossValidations.get(v.ctx, identity(j), nil, func(ctx context.Context, _ *crossValidation) (*crossValidation, time.Duration, error) {
+		result, err := crossValidationOf(ctx, v.page.reader, j)
 		return result, lifeOf(err), err
 	})
 	if _, pending := errors.AsType[pendingError](err); pending {
 		v.Pending = true
-		return foldsView{result, "Evaluating the folds…"}
+		return foldsView{Result: result, Note: "Evaluating the folds…"}
 	}
 	return foldsOf(result, err)
+}
+
+// withoutHeldOut says why the page cannot use the held-out predictions of a job with folds, or "".
+func (v *visit) withoutHeldOut(j *api.JobStatus) string {
+	switch set := dataOf(j); {
+	case !j.Phase.Ended():
+		return "The result of the folds follows when the job has finished."
+	case j.Phase != api.Phase_PHASE_FINISHED:
+		return "The job has not finished, so its folds have no result."
+	case !v.page.painter.dedicated && set.Train*set.Classes > maxAnswers:
+		return "The folds have too many predictions to examine beside the training: open the job with `coordinator job web`."
+	}
+	return ""
 }
 
 func foldsOf(result *crossValidation, err error) foldsView {
@@ -87,31 +137,51 @@ func foldsOf(result *crossValidation, err error) foldsView {
 }
 
 // crossValidationOf returns nil unless the job is a finished cross-validation.
-func crossValidationOf(ctx context.Context, from runs.Reader, j *api.JobStatus, photos int) (*crossValidation, error) {
+func crossValidationOf(ctx context.Context, from runs.Reader, j *api.JobStatus) (*crossValidation, error) {
 	held, err := runs.HeldOut(ctx, from, j, nil)
 	if held == nil || err != nil {
 		return nil, err
 	}
-	p := held.Predictions()
-	all := p.Suspects()
-	c := &crossValidation{Folds: held.Folds, Examples: len(p.Examples), Figures: pooledFigures(p), AllSuspects: len(all)}
-	shown := all[:min(photos, len(all))]
-	if len(shown) == 0 {
-		return c, nil
+	p, set := held.Predictions(), dataOf(j)
+	c := &crossValidation{Folds: held.Folds, Examples: len(p.Examples), Figures: pooledFigures(p), classes: p.Classes}
+	for _, s := range p.Suspects() {
+		suggested := lists.Map(s.Suggested, func(name string) int32 { return int32(slices.Index(p.Classes, name)) })
+		c.Suspects = append(c.Suspects, suspect{Score: s.Score, index: s.Example, card: card{
+			Example: exampleID(set, inspect.Position{Split: data.Train, Index: s.Example}), File: s.File, Title: s.Name(),
+			Given: labels{p.Examples[s.Example].Labels, s.Label}, Suggested: labels{suggested, s.Suggested},
+		}})
+	}
+	return c, nil
+}
+
+// withImages returns a copy of some suspects that has their thumbnails.
+func withImages(ctx context.Context, from runs.Reader, j *api.JobStatus, suspects []suspect) ([]suspect, error) {
+	if len(suspects) == 0 {
+		return nil, nil
 	}
 	set, err := runs.SetOf(ctx, from, dataOf(j))
 	if err != nil {
 		return nil, err
 	}
-	images, err := runs.TrainingImages(set)(lists.Map(shown, func(s crossval.Suspect) int { return s.Example }), mistakeSide)
+	images, err := runs.TrainingImages(set)(lists.Map(suspects, func(s suspect) int { return s.index }), mistakeSide)
 	if err != nil {
 		return nil, err
 	}
 	var png encoder
-	for i, s := range shown {
-		c.Suspects = append(c.Suspects, suspect{png.url(images[i]), strings.SplitAfter(s.Name(), "/"), crossval.Words(s.Label), crossval.Words(s.Suggested), s.Score})
+	suspects = slices.Clone(suspects)
+	for i := range suspects {
+		suspects[i].Image = png.url(images[i])
 	}
-	return c, png.err
+	return suspects, png.err
+}
+
+// PooledMetrics returns the rows of a comparison for the runs with folds.
+func (c curves) PooledMetrics() []string {
+	pooled := lists.Where(lists.Map(c.Runs, run.Pooled), func(s *api.Scores) bool { return s != nil })
+	if len(pooled) == 0 {
+		return nil
+	}
+	return apitext.Shown([]string{measure.Accuracy}, pooled...)
 }
 
 func pooledFigures(p crossval.Predictions) []figure {

@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -49,4 +50,24 @@ func TestSuspects(t *testing.T) {
 func TestSuspectsOfSeveralLabels(t *testing.T) {
 	_, p, link := foldsPage(t, `, label_separator: "|"`, "dark", "bright|light")
 	expect(t, p, get(link("suspects")), 200, "Pooled mAP", "Pooled exact match", "labelled dark", "suggested: bright, light", "a&amp;b5.png")
+}
+
+func TestMistakesOfTheFolds(t *testing.T) {
+	const onlyTraining = `, exclude: "a&b4?.png,a&b5?.png,wrong*"`
+	dir, p, link := foldsPage(t, onlyTraining, "<s>dark", "<s>bright")
+	j, err := p.reader.Status(t.Context(), dir)
+	must(t, err)
+	expect(t, p, get(link("mistakes")), 200, "Results of the folds", "all 40 held-out examples",
+		"Accuracy</dt><dd>"+text.Percent(j.CrossValidation.Accuracy), "Confusion matrix", "a&amp;b5.png", "<small>labelled &lt;s&gt;dark")
+	_, p, link = foldsPage(t, onlyTraining+`, label_separator: "|"`, "dark", "bright|light")
+	expect(t, p, get(link("mistakes")), 200, "✗ missed dark", `data-suggested-words="bright, light"`)
+}
+
+func TestAComparisonSaysThatTheDataSetsDiffer(t *testing.T) {
+	const note = "the data sets of these jobs differ"
+	a, _, _ := foldsPage(t, "", "dark", "bright")
+	b, _, _ := foldsPage(t, "", "night", "day")
+	p := ReadOnly(runs.NewFolders(a, b))
+	expect(t, p, get("/?"+url.Values{"job": {a, b}}.Encode()), 200, note, "Pooled accuracy")
+	expect(t, p, get("/?"+url.Values{"job": {a, a}}.Encode()), 200, "!"+note)
 }

@@ -130,6 +130,9 @@ func (v *visit) HasCluster() bool { return v.Served() && v.page.cluster != nil }
 // Over reports whether the process that trained and served the web UI is ending.
 func (v *visit) Over() bool { return v.Served() && v.page.OpenOnRun && v.page.finished() }
 
+// Reviews reports whether the view has photos that a dialog enlarges.
+func (v *visit) Reviews() bool { return v.Path == "mistakes" || v.Path == "suspects" }
+
 // MaySubmit reports whether the visitor may submit jobs.
 func (v *visit) MaySubmit() bool { return v.HasCluster() && !v.Visitor.WatchOnly && !v.page.OpenOnRun }
 

@@ -166,6 +166,6 @@ func (p *Personal) Announce(c *cobra.Command) {
 // state.
 func (p *Personal) During(ctx context.Context, cl *client.Client, train func(context.Context) error) error {
 	page := web.New(cl)
-	page.OpenOnRun = true
+	page.OpenOnRun, page.Local = true, true
 	return p.Beside(ctx, auth.ForSecrets(p.Secrets, p.Person, page), train, page.Finish)
 }

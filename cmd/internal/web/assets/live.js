@@ -38,6 +38,7 @@ function receive(update) {
   if (document.title !== update.title) document.title = update.title;
   showParts(update.parts);
   showReadout();
+  showReview();
   over = update.over;
   if (over) freeze();
   else if (!update.lost) say("● live", "good");

@@ -95,17 +95,13 @@ func readComparison(c *cobra.Command, r *remote.Flags, names []string) (jobs com
 	if err != nil {
 		return nil, err
 	}
-	sets := map[string]bool{}
 	for _, o := range jobs {
 		if o.Status.Best == nil && len(o.Epochs) > 0 { // it keeps no best checkpoint
 			o.Status.Best = runs.Best(o.Status, o.Epochs, o.Last().Deciding().Leading())
 		}
-		if recipe, err := job.ParseRecipe([]byte(o.Status.Recipe)); err == nil {
-			sets[recipe.Data.Manifest] = true
-		}
 	}
-	if len(sets) > 1 {
-		cli.Note(c, "the data sets of these jobs differ, so their results may not be comparable")
+	if note := runs.DataDiffers(jobs.statuses()); note != "" {
+		cli.Note(c, note)
 	}
 	return jobs, nil
 }

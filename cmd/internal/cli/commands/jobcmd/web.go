@@ -43,7 +43,8 @@ fails. Anyone with a full link can act in your name, so keep it secret and share
 only read-only links.
 
 If you name folders, the web UI shows the runs and sweeps in and below them,
-even while they train. This needs no cluster and changes nothing.`,
+even while they train. This needs no cluster. With the full link you can
+correct the labels of suspects and mistakes.`,
 		Example: `  coordinator job web --addr 10.0.0.5 --tls keys/ada --link
   coordinator job web --tls keys/ada --link --watch-only --valid 2h
   coordinator job web --addr 10.0.0.5
@@ -112,6 +113,7 @@ func (f *webFlags) check(c *cobra.Command, ring *keys.Ring, dirs []string) error
 
 func (f *webFlags) serveFolders(c *cobra.Command, ring *keys.Ring, dirs []string) error {
 	shown := web.ReadOnly(runs.NewFolders(dirs...))
+	shown.Local = true
 	shown.OpenOnRun = len(dirs) == 1 && (runs.MadeByTrain(dirs[0]) || rundir.IsSweep(dirs[0]))
 	return f.serve(c, ring, shown, nil)
 }
