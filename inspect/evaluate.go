@@ -81,7 +81,7 @@ type EvalOptions struct {
 // counts and metrics are bit-identical, with any number of threads. A set other than the network's
 // own may have any size of images, in grey or colour, and its classes are matched by name.
 func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *core.Set, o EvalOptions) (Evaluation, error) {
-	m := set.Manifest
+	m := core.AmendedManifest(set)
 	labels, err := t.labelling(m)
 	if err = cmp.Or(t.converts(m), err); err != nil {
 		return Evaluation{}, failure.Usage(err)
@@ -119,8 +119,10 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *core.Se
 	e := count.finish(t.thresholds, o.choose)
 	e.LossSum, e.Notes = nn.SumLosses(count.losses, tree.Cuts(e.Examples, t.Recipe.MicroBatches)), t.matchNotes(m, labels)
 	e.Unknown = t.unknownClasses(m, labels)
-	e.Unknown.Correct = e.Correct - count.partlyCorrect
-	if e.Examples == 0 {
+	e.Unknown.Correct, e.LeftOut = e.Correct-count.partlyCorrect, e.Unknown.Unscored
+	if e.Examples == 0 && e.LeftOut == 0 {
+		return Evaluation{}, failure.Usagef("the corrections exclude all these images of %s: evaluate others, or add --corrections none", m.Name)
+	} else if e.Examples == 0 {
 		return Evaluation{}, failure.Usagef("no image of %s is left to evaluate: %s; it knows %s", m.Name, e.Notes[0], listed(quoted(t.names)))
 	}
 	if err := nameFiles(set, e.Mistakes); err != nil { // the figures do not depend on them
@@ -151,7 +153,14 @@ func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, net *nn.Net, 
 	if o.Given != nil {
 		labels, err := count.examples.set.Labels(ctx, core.Train)
 		for i := range min(len(o.Given), len(labels)) {
-			take(block{indices: []int{i}, labels: []int32{count.labels[labels[i]]}}, o.Given[i])
+			label := core.LabelOf(count.examples.set, core.Train, i, int(labels[i]))
+			if label == core.Excluded {
+				continue
+			}
+			count.read[label]++
+			if own := count.labels[label]; own != unknown {
+				take(block{indices: []int{i}, labels: []int32{own}}, o.Given[i])
+			}
 		}
 		return err
 	}
@@ -225,7 +234,7 @@ func (c *tally) add(i int, label int32, loss float64, scores []float32) {
 
 // finish returns the evaluation, without its loss and notes.
 func (c *tally) finish(thresholds []float32, choose bool) Evaluation {
-	e := Evaluation{Examples: len(c.losses), LeftOut: c.examples.n - len(c.losses), Correct: c.correct, Top5: c.top5, Changed: c.changed, Outcomes: c.outcomes}
+	e := Evaluation{Examples: len(c.losses), Correct: c.correct, Top5: c.top5, Changed: c.changed, Outcomes: c.outcomes}
 	e.Reliability, e.temperature = c.reliability, c.temperature
 	if choose {
 		e.Result = c.form.Choosing(c.answers)

@@ -138,7 +138,12 @@ func (t *Trained) blocks(ctx context.Context, pool *kernels.Pool, s selection, l
 			return err
 		}
 		var known []int // the examples of classes that the network has move to the front
-		for i, label := range read {
+		for i, stored := range read {
+			at := s.position(low + i)
+			label := core.LabelOf(s.set, at.Split, at.Index, int(stored))
+			if label == core.Excluded {
+				continue
+			}
 			l.read[label]++
 			if own := l.labels[label]; own != unknown {
 				copy(images[len(known)*size:], images[i*size:][:size])

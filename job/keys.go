@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 
-	"convoy/internal/formats/corrections"
 	"convoy/internal/numeric/measure"
 	"convoy/nn/zoo"
 )
@@ -81,9 +80,9 @@ var keys = []key{
 		since(5).readingFlag("cells", "comma-separated cells that stand for a missing label, such as unknown; none makes NA or -1 a class"),
 	wordKey("data.label_spelling", func(f *File) *string { return &f.Data.Table.Spelling }, []string{SpellingExact, SpellingLoose}, "exact keeps labels such as Cat and cat, or 1 and 01, apart. loose merges them.").or("detected where it is evident").
 		since(5).readingFlag("rule", "exact keeps a table's labels such as Cat and cat, or 1 and 01, apart; loose merges them"),
-	pathKey("data.corrections", func(f *File) *string { return &f.Data.Layout.Corrections }, noCheck, "Table that relabels or excludes single images. none applies no corrections.").or(corrections.FileName+" in the data set's folder").
-		since(8).readingFlag("path", "table that relabels or excludes single images, or none (default: "+corrections.FileName+" in the data set's folder)"),
-	textKey("data.corrected", func(f *File) *string { return &f.Data.Corrected }, checkCorrected, "The corrections that a run has applied, so that its job file does not depend on the table. Do not edit it.").or("set by the run").
+	pathKey("data.corrections", func(f *File) *string { return &f.Data.Layout.Corrections }, noCheck, "Table that relabels or excludes single images. none applies no corrections.").or("convoy-corrections.csv in the data set's folder").
+		since(8).readingFlag("path", "table that relabels or excludes single images, or none (default: convoy-corrections.csv in the data set's folder)"),
+	textKey("data.corrected", func(f *File) *string { return &f.Data.Corrected }, noCheck, "The corrections that a run has applied, so that its job file does not depend on the table. Do not edit it.").or("set by the run").
 		since(8).example("cat=AAAAAAAAAAAA"),
 	patternKey("data.label_pattern", func(f *File) *string { return &f.Data.Layout.LabelPattern }, "Takes labels from file names: the part of each path that the parentheses match.").or("none").
 		since(5).example("([a-z]+)_").readingFlag("regexp", "take labels from file names: the part of each path that the parentheses match, as in '([a-z]+)_[0-9]+'"),

@@ -3,8 +3,6 @@ package job
 import (
 	"fmt"
 	"regexp"
-
-	"convoy/internal/formats/corrections"
 )
 
 // Layout says what the files of a data set mean. Empty fields are inferred from the files. Paths
@@ -27,13 +25,6 @@ type Layout struct {
 
 // Values returns Intensity and Bands.
 func (l Layout) Values() (Values, error) { return ParseValues(l.Intensity, l.Bands) }
-
-func checkCorrected(f *File) error {
-	if _, err := corrections.ParseRecord(f.Data.Corrected); err != nil {
-		return fmt.Errorf("data.corrected: %w", err)
-	}
-	return nil
-}
 
 // lineKey is a key that takes one line of text.
 func lineKey(path string, field func(*File) *string, meaning string) key {

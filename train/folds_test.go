@@ -94,7 +94,7 @@ func TestFoldsAsJobs(t *testing.T) {
 			t.Fatal(err)
 		}
 		s, err := run.Status(t.Context())
-		if d := runs.DataOf([]byte(s.GetRecipe())); err != nil || s.TestAccuracy != correct[fold]/examples[fold] || d.TrainExamples != 41-int(examples[fold]) {
+		if d := runs.DataOf(s); err != nil || s.TestAccuracy != correct[fold]/examples[fold] || d.TrainExamples != 41-int(examples[fold]) {
 			t.Errorf("fold %d has %v of %v right, its job %v: %v", fold, correct[fold], examples[fold], s, err)
 		}
 	}

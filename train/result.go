@@ -99,7 +99,7 @@ func (r *run) storedResult() (*Result, error) {
 	}
 	res.Locate(r.Dir)     // the folder may have moved
 	if res.Classes == 0 { // of an earlier release
-		res.DataJSON = runs.DataOf(res.Recipe)
+		res.DataJSON = runs.DataOf(&api.JobStatus{Recipe: string(res.Recipe)})
 	}
 	res.Complete("")
 	if err := r.unedited(res.Recipe); err != nil {

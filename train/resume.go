@@ -160,5 +160,5 @@ func (r *run) recorded(s *api.JobStatus) Data {
 	if platform.ReadJSON(filepath.Join(r.Dir, rundir.About), &about) == nil {
 		return about
 	}
-	return runs.DataOf([]byte(s.GetRecipe()))
+	return runs.DataOf(s)
 }

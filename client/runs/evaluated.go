@@ -71,8 +71,11 @@ func FactsOfOwnSet(s *api.JobStatus, set *core.Set) Facts {
 		stored.Warnings = now.Warnings
 	}
 	counts := cmp.Or(proto.CloneOf(stored.Counts), &api.Copies{})
-	if fromFiles := set.LabelsFrom != ""; fromFiles || len(set.LeftOut) > 0 {
-		counts.LeftOut = now.Counts.LeftOut
+	if fromFiles := set.LabelsFrom != ""; fromFiles {
+		counts.LeftOut = nil
+	}
+	for _, l := range now.Counts.LeftOut {
+		counts.LeftOut = append(slices.DeleteFunc(counts.LeftOut, func(then *api.LeftOut) bool { return then.Reason == l.Reason }), l)
 	}
 	if counts.Folds == nil && now.Counts.Folds.GetGrouped() > 0 { // earlier releases have not counted that
 		counts.Folds = now.Counts.Folds

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"strings"
 
 	"convoy/api"
 	"convoy/api/apitext"
 	"convoy/data/core"
+	"convoy/internal/formats/corrections"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/text"
 	"convoy/job"
@@ -134,13 +136,31 @@ type DataJSON struct {
 	ValidationExamples int    `json:"validation_examples,omitempty"`
 	TestExamples       int    `json:"test_examples"`
 	TestSource         string `json:"test_source,omitempty"` // where the test examples come from
+	CorrectionsJSON
+}
+
+// CorrectionsJSON counts the images of a data set that corrections have changed.
+type CorrectionsJSON struct {
+	Relabelled int `json:"relabelled_examples,omitempty"`
+	Excluded   int `json:"excluded_examples,omitempty"`
+}
+
+// CorrectionsIn counts those of job.Source.Corrected.
+func CorrectionsIn(recorded string) (c CorrectionsJSON) {
+	c.Relabelled, c.Excluded = corrections.Count(recorded)
+	return c
+}
+
+// Clause returns the end of a line that describes the data, "" if no image was corrected.
+func (c CorrectionsJSON) Clause() string {
+	return text.If(c != CorrectionsJSON{}, "; corrections: "+corrections.Summary(c.Relabelled, c.Excluded))
 }
 
 // AboutSet describes an open data set.
 func AboutSet(set *core.Set) DataJSON {
 	m := set.Manifest
 	about := AboutRecipe(m.ForRecipe())
-	about.TestSource = set.TestFrom()
+	about.TestSource, about.CorrectionsJSON = set.TestFrom(), CorrectionsIn(set.Corrected)
 	return about
 }
 
@@ -149,13 +169,19 @@ func AboutRecipe(d job.Data) DataJSON {
 	return DataJSON{Data: d.Name, Classes: d.Classes, TrainExamples: d.Labelled(), UnlabelledExamples: d.Unlabelled, ValidationExamples: d.Val, TestExamples: d.Test}
 }
 
-// DataOf describes the data of a canonical recipe, which may be another release's.
-func DataOf(recipe []byte) DataJSON {
+// DataOf describes the data of a job, which may be nil or another release's.
+func DataOf(s *api.JobStatus) DataJSON {
 	var r job.Recipe
-	if json.Unmarshal(recipe, &r) != nil {
+	if json.Unmarshal([]byte(s.GetRecipe()), &r) != nil {
 		return DataJSON{}
 	}
-	return AboutRecipe(r.Data)
+	about := AboutRecipe(r.Data)
+	// Lists of many jobs should not parse every file.
+	if strings.Contains(s.JobFile, "corrected:") {
+		f, _ := job.Parse([]byte(s.JobFile), s.Job) // a later release's file says nothing
+		about.CorrectionsJSON = CorrectionsIn(f.Data.Corrected)
+	}
+	return about
 }
 
 func (d DataJSON) String() string {
@@ -165,11 +191,11 @@ func (d DataJSON) String() string {
 	others := text.If(d.UnlabelledExamples > 0, fmt.Sprintf(", %d unlabelled", d.UnlabelledExamples)) +
 		text.If(d.ValidationExamples > 0, fmt.Sprintf(", %d validation", d.ValidationExamples))
 	if d.TestExamples == 0 {
-		return fmt.Sprintf("%s: %d classes, %d training examples, all in the folds%s", d.Data, d.Classes, d.TrainExamples, others)
+		return fmt.Sprintf("%s: %d classes, %d training examples, all in the folds%s", d.Data, d.Classes, d.TrainExamples, others) + d.Clause()
 	}
 	text := fmt.Sprintf("%s: %d classes, %d training%s and %d test examples", d.Data, d.Classes, d.TrainExamples, others, d.TestExamples)
 	if d.TestSource != "" {
 		text += " (" + d.TestSource + ")"
 	}
-	return text
+	return text + d.Clause()
 }

@@ -70,7 +70,7 @@ type StatusJSON struct {
 // StatusOf converts a job's status.
 func StatusOf(s *api.JobStatus) StatusJSON {
 	j := StatusJSON{
-		Job: s.GetJob(), Name: s.GetName(), DataJSON: DataOf([]byte(s.GetRecipe())), Phase: s.GetPhase().Name(), Reason: s.GetReason(),
+		Job: s.GetJob(), Name: s.GetName(), DataJSON: DataOf(s), Phase: s.GetPhase().Name(), Reason: s.GetReason(),
 		RecipeHash: s.GetRecipeHash(),
 		Step:       s.GetStep(), Steps: s.GetSteps(), Committed: s.GetCommitted(),
 		TrainingSteps: s.GetTrainingSteps(), TrainingStepsTotal: s.GetTrainingStepsTotal(),

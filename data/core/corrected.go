@@ -83,7 +83,8 @@ func (s *Set) relabelled(ctx context.Context, r amend.Result, p Progress) (*Set,
 	for k, e := range []*dataset.Examples{&files.Train, &files.Val, &files.Test} {
 		var kept []int
 		for i, label := range r.Of[m.counts().Start(dataset.Splits[k]):][:e.Len()] {
-			if e.Labels[i] = int32(label); label != amend.Excluded {
+			e.Labels[i] = int32(label)
+			if label != amend.Excluded {
 				kept = append(kept, i)
 			}
 		}

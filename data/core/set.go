@@ -69,6 +69,7 @@ type Set struct {
 	groupNote      string                    // among Notes
 	roles          map[string][]split.Role   // of each split; nil except after After
 	duplicateNotes []string                  // those of Notes that another split outdates
+	amendments     *amendments               // may be nil
 	testFolder     string                    // folder with the test examples, if they came from one
 	names          func() (fileNames, error) // may be nil
 	labels         map[string][]int32        // of each split, if they are known without reading shards

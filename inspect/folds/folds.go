@@ -60,6 +60,25 @@ func (h *HeldOut) Predictions() crossval.Predictions {
 	return crossval.Predictions{Classes: h.Classes, MultiLabel: h.MultiLabel, Examples: examples}
 }
 
+// Amended returns the predictions with the labels of the job's set, if corrections have changed it since.
+// It leaves out the examples that are excluded, or of a class that the folds have not learned.
+func (h *HeldOut) Amended(set *core.Set) *HeldOut {
+	const unchanged = core.Excluded - 1
+	amended, m := *h, core.AmendedManifest(set)
+	amended.Examples = nil
+	for i, e := range h.Examples {
+		switch label := core.LabelOf(set, core.Train, i, unchanged); {
+		case label == unchanged:
+		case label == core.Excluded, !h.MultiLabel && label >= len(h.Classes):
+			continue
+		default:
+			e.Labels = lists.Where(m.ClassesOf(label), func(class int32) bool { return int(class) < len(h.Classes) })
+		}
+		amended.Examples = append(amended.Examples, e)
+	}
+	return &amended
+}
+
 // A model passes the logits and the features of some training examples to see, with their places
 // in examples. The values are valid during the call.
 type model func(ctx context.Context, examples []int, see func(k int, logits, features []float32)) error

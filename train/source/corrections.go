@@ -2,9 +2,16 @@ package source
 
 import (
 	"cmp"
+	"context"
+	"fmt"
 	"path/filepath"
 
+	"convoy/data"
+	"convoy/data/core"
+	"convoy/internal/formats/corrections"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/system/failure"
+	"convoy/internal/text/printable"
 	"convoy/job"
 )
 
@@ -36,4 +43,41 @@ func (o Opener) locateCorrections(f *job.File) string {
 		return inSet
 	}
 	return path
+}
+
+// Amended returns a view of the own set of the run that o is Like, with the corrections that were made
+// since. from has the user's flags for the folder and the table.
+func (o Opener) Amended(ctx context.Context, own *data.Set, from job.Source) (*data.Set, error) {
+	f := job.Default()
+	f.Data = from
+	f.Data.Dir = o.earlier.data.Dir
+	if from.Name != "" || from.Dir != "" {
+		f.Data.Dir = folderOf(job.File{Data: from})
+	}
+	if f.Data.Dir == "" {
+		return own, nil
+	}
+	named := o.locateCorrections(&f)
+	if from.Layout.Corrections == "" && !rundir.Exists(named) { // the run may have come from another machine
+		named = ""
+	}
+	tables, err := corrections.Around(f.Data.Dir, named)
+	if err == nil {
+		own, err = core.Amended(ctx, own, o.earlier.data.Corrected, tables)
+	}
+	if err != nil {
+		return nil, cmp.Or(ctx.Err(), failure.Usage(err))
+	}
+	if core.IsAmended(own) {
+		o.note(fmt.Sprintf("the corrections in %s have changed since the run, and count here: --corrections none gives the run's own labels", printable.Text(tables[0].Path)))
+	}
+	return own, nil
+}
+
+// correctedSince reports whether a set may be the one of r, apart from later corrections.
+func (o Opener) correctedSince(set *data.Set, r job.Recipe) bool {
+	m, recorded := set.Manifest, o.earlier.data.Corrected
+	_, excluded := corrections.Count(set.Corrected)
+	_, excludedThen := corrections.Count(recorded)
+	return o.earlier.data.Dir != "" && set.Corrected != recorded && m.Train+m.Val+m.Test+excluded == r.Data.Labelled()+r.Data.Val+r.Data.Test+excludedThen
 }

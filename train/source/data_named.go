@@ -31,8 +31,27 @@ func (o Opener) Shown(ctx context.Context, from job.Source, side int) (*data.Set
 
 // ForRecipe opens a data set for a network that was trained by r. It converts a folder's images as
 // that job did. The job's own set gets the same splits. Nothing is set aside from another set: if
-// it has no test examples, all its examples are test examples.
+// it has no test examples, all its examples are test examples. Later corrections do not make the job's
+// set another one: see Amended.
 func (o Opener) ForRecipe(ctx context.Context, from job.Source, r job.Recipe) (*data.Set, error) {
+	set, err := o.forRecipe(ctx, from, r)
+	if err != nil || !o.correctedSince(set, r) {
+		return set, err
+	}
+	then, silent := from, o
+	then.Corrected, then.Layout.Corrections, silent.Note = cmp.Or(o.earlier.data.Corrected, job.TableNone), job.TableNone, nil
+	own, err := silent.forRecipe(ctx, then, r)
+	switch {
+	case err != nil: // today's corrections may exclude a broken file
+		return set, ctx.Err()
+	case !inspect.SameSet(own.Manifest, r.Data):
+		return set, own.Close()
+	}
+	amended, err := o.Amended(ctx, own, from)
+	return amended, errors.Join(err, set.Close())
+}
+
+func (o Opener) forRecipe(ctx context.Context, from job.Source, r job.Recipe) (*data.Set, error) {
 	f, was := fileFor(from, r), r.Data
 	o.values = was.Values
 	set, err := o.toEvaluate(ctx, f, true)

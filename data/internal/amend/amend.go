@@ -89,7 +89,8 @@ func byTables(l Labels, tables []*corrections.Table, o Options) (Result, error) 
 			if decided[row.File] {
 				continue
 			}
-			if decided[row.File] = true; files[row.File] == nil {
+			decided[row.File] = true
+			if files[row.File] == nil {
 				strays = append(strays, row)
 			}
 			for _, i := range files[row.File] {
@@ -149,7 +150,7 @@ func (e *edit) finish(before Labels, place string) Result {
 	}
 	after, emptied := e.result(before)
 	r := Result{Labels: after, Corrected: e.record.String()}
-	note := fmt.Sprintf("the corrections in %s apply: %s", place, corrections.Summary(r.Corrected))
+	note := fmt.Sprintf("the corrections in %s apply: %s", place, corrections.Summary(corrections.Count(r.Corrected)))
 	if emptied != nil {
 		note += "; no image is left of " + lists.First(emptied, 5)
 	}

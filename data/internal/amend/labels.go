@@ -136,14 +136,16 @@ func (e *edit) result(before Labels) (after Labels, emptied []string) {
 	after = Labels{Files: e.Files, Of: e.Of}
 	number := make([]int32, len(e.Classes))
 	for class, name := range e.Classes {
-		if number[class] = int32(len(after.Classes)); had[class] && !has[class] {
+		number[class] = int32(len(after.Classes))
+		if had[class] && !has[class] {
 			emptied = append(emptied, name)
 		} else {
 			after.Classes = append(after.Classes, name)
 		}
 	}
 	for i := range classes {
-		if classes[i] = lists.Map(classes[i], func(class int32) int32 { return number[class] }); e.Sets != nil && after.Of[i] != Excluded {
+		classes[i] = lists.Map(classes[i], func(class int32) int32 { return number[class] })
+		if e.Sets != nil && after.Of[i] != Excluded {
 			after.Sets = append(after.Sets, classes[i])
 		}
 	}

@@ -24,7 +24,8 @@ func (s *listing) correct(at tree.Location, o dataset.Options) (amend.Result, er
 		Recorded: o.Corrected, Separator: s.separator, Whole: o.Whole,
 		Exists: func(file string) bool { return at.Tree.IsFile(at.Join(file)) },
 	})
-	if s.Notes = append(s.Notes, r.Notes...); err != nil || r.Corrected == "" {
+	s.Notes = append(s.Notes, r.Notes...)
+	if err != nil || r.Corrected == "" {
 		return r, err
 	}
 	for i, label := range r.Of {

@@ -182,8 +182,8 @@ func TestTheTextOfARecord(t *testing.T) {
 	record.Put("cat/2.png", Correction{Exclude: true})
 	record.Put("cat/3.png", Correction{})
 	const want = "=ZsH8ejI--xd0 -=cHyxHzB88W4q big+dog|cow=ajuEPPZsRhLz"
-	if got := record.String(); got != want || Summary(want) != "2 images relabelled, 1 image left out" {
-		t.Errorf("%s: %s", got, Summary(got))
+	if got := record.String(); got != want || Summary(Count(want)) != "2 images relabelled, 1 image left out" {
+		t.Errorf("%s: %s", got, Summary(Count(got)))
 	}
 	for _, damaged := range []string{"cat", "cat=AAAA", "%=AAAAAAAAAAAA"} {
 		if _, err := ParseRecord(damaged); err == nil {

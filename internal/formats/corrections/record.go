@@ -60,7 +60,7 @@ func (r Record) String() string {
 	}), " ")
 }
 
-var errDamaged = errors.New("it is not what a run has written: restore it, or remove it and name the table with --corrections")
+var errDamaged = errors.New("data.corrected of the job file is not what a run has written: restore it, or remove it and name the table with --corrections")
 
 // ParseRecord reads the result of Record.String. None is an empty record too.
 func ParseRecord(recorded string) (Record, error) {
@@ -91,7 +91,7 @@ func ParseRecord(recorded string) (Record, error) {
 
 // Count returns how many images the text of a record relabels, and how many it leaves out.
 func Count(recorded string) (relabelled, excluded int) {
-	r, _ := ParseRecord(recorded) // a job file's check has read it
+	r, _ := ParseRecord(recorded) // a damaged one has corrected nothing
 	for _, c := range r {
 		if c.Exclude {
 			excluded++
@@ -100,9 +100,8 @@ func Count(recorded string) (relabelled, excluded int) {
 	return len(r) - excluded, excluded
 }
 
-// Summary says in words what Count returns. It is "" for an empty record.
-func Summary(recorded string) string {
-	relabelled, excluded := Count(recorded)
+// Summary says in words what Count returns.
+func Summary(relabelled, excluded int) string {
 	changed := text.If(relabelled > 0, text.NumberOf(relabelled, "image")+" relabelled")
 	left := text.If(excluded > 0, text.NumberOf(excluded, "image")+" left out")
 	return changed + text.If(changed != "" && left != "", ", ") + left

@@ -96,7 +96,9 @@ func (d *DataFlags) Open(c *cobra.Command, r job.Recipe, run runs.Run) (*data.Se
 		return nil, err
 	}
 	if d.Name == "" && d.Dir == "" {
-		if ofSets := d.Reading.OfSets(); ofSets != (reading.Reading{}) {
+		ofSets := d.Reading.OfSets()
+		ofSets.Corrections = "" // they also amend a run's own set
+		if ofSets != (reading.Reading{}) {
 			return nil, failure.Usagef("%s says how to read a folder: name that with --data", ofSets.Arguments()[0])
 		}
 		return nil, nil

@@ -190,7 +190,7 @@ func (jobs comparison) lastScores() (all []*api.Scores) {
 
 // split names the examples by which the jobs compare their epochs.
 func (jobs comparison) split() string {
-	return api.SplitOfAll(jobs, func(o compared) bool { return runs.DataOf([]byte(o.Status.Recipe)).ValidationExamples > 0 })
+	return api.SplitOfAll(jobs, func(o compared) bool { return runs.DataOf(o.Status).ValidationExamples > 0 })
 }
 
 // print prints the jobs side by side, so each of the columns becomes a line.

@@ -49,7 +49,7 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 					}
 					return PrintWhy(c.OutOrStdout(), s)
 				}
-				return showStatus(c, run.Reader(), o, s, runs.DataOf([]byte(s.GetRecipe())), runs.CalibratedFile(c.Context(), run, false), heldOutSoon(c, run.Reader(), s), nil)
+				return showStatus(c, run.Reader(), o, s, runs.DataOf(s), runs.CalibratedFile(c.Context(), run, false), heldOutSoon(c, run.Reader(), s), nil)
 			})
 		},
 	}
@@ -237,7 +237,7 @@ func watch(c *cobra.Command, r *remote.Flags, from runs.Reader, job result, o cl
 	if err != nil && !errors.As(err, new(runs.Stopped)) {
 		return job.unfinished(c, err)
 	}
-	about := runs.DataOf([]byte(last.GetRecipe()))
+	about := runs.DataOf(last)
 	about.TestSource = testSource
 	h, unpooled := heldOut(c.Context(), c, from, last)
 	if unpooled != nil {

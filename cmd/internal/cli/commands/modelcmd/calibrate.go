@@ -122,14 +122,16 @@ func (f *calibrateFlags) claim(c *cobra.Command, name string) (file *outfile.Fil
 }
 
 func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s subject, name string) (r CalibrationJSON, err error) {
-	own, errOwn := t.Set()
+	_, errOwn := t.Set()
 	switch {
 	case s.set == nil && errOwn != nil && t.IsPublished():
 		return r, failure.Usage(errOwn)
 	case s.set == nil && errOwn != nil:
 		return r, failure.Usagef("%w, as in %v", errOwn, f.advice(c, t, s.run, name))
 	case s.set == nil:
-		s.set = own
+		if s.set, err = f.ownSet(c, t, s.run); err != nil {
+			return r, err
+		}
 	case errOwn != nil && f.accept < 1 && !t.IsPublished():
 		return r, failure.Usagef("to mark unfamiliar images, the command needs the training images, and %s is not the set as it was trained on: name the folder of the network's run, or add --accept 1", s.set.Manifest.Name)
 	}

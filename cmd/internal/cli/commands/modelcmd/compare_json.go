@@ -13,6 +13,7 @@ type ModelComparisonJSON struct {
 	Examples int           `json:"examples"`
 	Trained  int           `json:"trained_examples"`
 	Related  int           `json:"related_examples"`
+	runs.CorrectionsJSON
 
 	Groups    int    `json:"group_count"`
 	GroupedBy string `json:"grouped_by,omitempty"`
@@ -64,7 +65,7 @@ type changedImageJSON struct {
 func (r compared) json() ModelComparisonJSON {
 	j := ModelComparisonJSON{
 		Old: r.contenderJSON(r.older, r.Old), New: r.contenderJSON(r.newer, r.New),
-		Data: r.data().Name, Examples: r.Examples, Trained: r.images.trained, Related: r.images.related,
+		Data: r.data().Name, Examples: r.Examples, Trained: r.images.trained, Related: r.images.related, CorrectionsJSON: runs.CorrectionsIn(r.newer.set.Corrected),
 		Groups: r.Groups, GroupedBy: r.images.groups.Flags, Suspected: r.images.groups.Suspected,
 		Gained: r.Gained, Lost: r.Lost, Difference: r.Test.Difference, Interval: []float64{r.Test.Low, r.Test.High}, P: r.Test.P, Verdict: r.verdict(),
 		GainedImages: r.changedImages(r.changed(true)), LostImages: r.changedImages(r.changed(false)), Cautions: r.cautions,

@@ -37,7 +37,7 @@ func (r compared) print(w io.Writer) error {
 }
 
 func (r compared) figureRows() [][]string {
-	rows := [][]string{{"data", text.If(r.images.leftOut() != "", fmt.Sprintf("%d of ", r.Examples)) + r.images.source(r.data())}}
+	rows := [][]string{{"data", text.If(r.images.leftOut() != "", fmt.Sprintf("%d of ", r.Examples)) + r.images.source(r.data()) + runs.CorrectionsIn(r.newer.set.Corrected).Clause()}}
 	add := func(label, value string) {
 		if value != "" {
 			rows = append(rows, []string{label, printable.Text(value)})

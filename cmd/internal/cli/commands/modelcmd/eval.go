@@ -56,6 +56,9 @@ probability of an answer and the accuracy of such answers. A table shows how
 many answers reach a probability, and how many of those are right. The answers
 of a multi-label model are the labels that it predicts.
 
+Corrections of the data set count, also those made after the run.
+--corrections none gives the run's own labels.
+
 --data evaluates other images, of any size. If they have no test split, all of
 them are evaluated. Their classes are matched with the network's by name. The
 files are read with the run's flags for labels, where those fit. The command
@@ -125,8 +128,8 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 	}
 	return f.withNetwork(c, name, func(t *inspect.Trained, s subject) (err error) {
 		if s.set == nil {
-			if s.set, err = t.Set(); err != nil {
-				return failure.Usage(err)
+			if s.set, err = f.ownSet(c, t, s.run); err != nil {
+				return err
 			}
 		}
 		r, err := f.evaluate(c, t, s)
@@ -166,7 +169,7 @@ func (f *evalFlags) suits(t *inspect.Trained, m data.Manifest) error {
 }
 
 func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r evaluated, err error) {
-	r = evaluated{network: t, data: s.set.Manifest, split: f.split, precision: cmp.Or(f.precision, t.Precision()), names: t.ClassNames(), calibrated: s.calibrated}
+	r = evaluated{network: t, data: s.set.Manifest, corrected: runs.CorrectionsIn(s.set.Corrected), split: f.split, precision: cmp.Or(f.precision, t.Precision()), names: t.ClassNames(), calibrated: s.calibrated}
 	if err := f.suits(t, r.data); err != nil {
 		return r, err
 	}
@@ -208,6 +211,7 @@ type evaluated struct {
 	diagnosis
 	network   *inspect.Trained
 	data      data.Manifest
+	corrected runs.CorrectionsJSON
 	split     string
 	precision string
 	names     []string // of the network's classes

@@ -34,5 +34,5 @@ func (f *evalFlags) heldOutScores(c *cobra.Command, t *inspect.Trained, s subjec
 		return nil, nil, failure.Usagef("%s has no test examples, because all are in its folds: name new images with --data, or evaluate the training images with --split train", m.Name)
 	}
 	note(c, "the network was trained on all images, so these are the pooled predictions of the folds, each for images that did not train it")
-	return lists.Map(h.Examples, func(e folds.Example) []float32 { return e.Logits }), h.Pooled(), nil
+	return lists.Map(h.Examples, func(e folds.Example) []float32 { return e.Logits }), h.Amended(s.set).Pooled(), nil
 }

@@ -47,6 +47,7 @@ type EvaluationJSON struct {
 	Classes        []scoreJSON    `json:"classes" common:"class_scores"`
 	Confusion      [][]int        `json:"confusion"` // [class][class predicted]; empty for multi-label models
 
+	runs.CorrectionsJSON
 	RatesJSON
 	Positive    string           `json:"positive_class,omitempty"`
 	WholeGroups *wholeGroupsJSON `json:"whole_groups,omitempty"`
@@ -189,7 +190,7 @@ func (r evaluated) json(withCurves bool) EvaluationJSON {
 		Examples: r.Examples, Loss: r.Loss(), LossSum: r.LossSum, Correct: r.Correct, LeftOut: r.LeftOut,
 		Accuracy: r.Accuracy(), Top5: figures.Top5, Confusion: r.Confusion.Matrix(1), Cautions: r.cautions, Mistakes: lists.Map(r.Mistakes, r.mistakeJSON),
 		CalibrationError: errorOf(r.Reliability), Confident: confidentOf(r.Reliability), Temperature: float32(r.network.Calibration().Temperature),
-		Precision: r.precision, Changed: r.Changed, CalibratedJSON: r.calibrated,
+		Precision: r.precision, Changed: r.Changed, CalibratedJSON: r.calibrated, CorrectionsJSON: r.corrected,
 		RatesJSON: ratesJSON(r.byImage.Overall, false), WholeGroups: r.wholeGroupsJSON(withCurves),
 	}
 	if r.byImage.Binary {

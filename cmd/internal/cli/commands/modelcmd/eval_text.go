@@ -45,7 +45,7 @@ func (r evaluated) figureRows() [][]string {
 	figures := r.Figures()
 	rows := [][]string{
 		{"model", fmt.Sprintf("%s, %s of %s", r.network.Recipe.Model, r.state(), r.network.File)},
-		{"data", r.data.Name + ", " + r.examples()},
+		{"data", r.data.Name + ", " + r.examples() + r.corrected.Clause()},
 	}
 	if r.Changed != nil {
 		rows = append(rows, []string{"arithmetic", r.changes()})

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -20,9 +21,11 @@ import (
 	"convoy/digest"
 	"convoy/inspect"
 	"convoy/internal/formats/classnames"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/printable"
+	"convoy/job"
 	"convoy/kernels"
 	"convoy/train/source"
 )
@@ -180,6 +183,18 @@ func (f *networkFlags) open(c *cobra.Command, run runs.Run) (*inspect.Trained, e
 		}
 		return nil
 	})
+}
+
+// ownSet returns the data set that a network was trained on, with the corrections that were made since.
+func (f *networkFlags) ownSet(c *cobra.Command, t *inspect.Trained, run runs.Run) (*data.Set, error) {
+	set, err := t.Set()
+	if err != nil {
+		return nil, failure.Usage(err)
+	}
+	if dir := filepath.Dir(t.File); rundir.IsRun(dir) { // also for its calibrated file
+		run = runs.Open(dir)
+	}
+	return inputs.Opener(c, nil).Like(c.Context(), run).Amended(c.Context(), set, f.data.Reading.Source(job.Source{}))
 }
 
 // prepare is for commands that do not evaluate the data set in the flags. It tells the user how that
