@@ -109,7 +109,7 @@ flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without roo
 
 .PHONY: release-check
 release-check: ## all that CI does not run; needs root
-	$(MAKE) --keep-going platforms wheels vet-systems windows avx512 faults lifetime networks random-jobs layouts modules interop fuzz dist-test compose-upgrade s3-test slurm-test kubernetes-test
+	$(MAKE) --keep-going platforms wheels vet-systems windows avx512 faults lifetime projects networks random-jobs layouts modules interop fuzz dist-test compose-upgrade s3-test slurm-test kubernetes-test
 
 .PHONY: check
 check: format vet lint python scripts fused generated manifests released purego arm64 race ## linters, generated code, the releases, and the tests in other configurations
@@ -168,6 +168,11 @@ random-jobs: ## SEEDS random job files from seed FIRST on: each is rejected, or 
 lifetime: SEEDS = 200
 lifetime: build ## 200 token clusters from seed FIRST on, PARALLEL at a time, live through lost folders, moves and restores
 	$(PROGRAMS) $(TEST) -timeout 0 -parallel $(PARALLEL) ./test/lifetime -lifetime.first $(FIRST) -lifetime.seeds $(SEEDS)
+
+.PHONY: projects
+projects: SEEDS = 100
+projects: build ## 100 projects from seed FIRST on, PARALLEL at a time, live through new photos, corrections and models
+	$(PROGRAMS) $(TEST) -v -timeout 0 -parallel $(PARALLEL) ./test/projects -projects.first $(FIRST) -projects.seeds $(SEEDS)
 
 .PHONY: fused
 fused: selection ## the compiler fuses no product into a sum on arm64, which would change bits

@@ -1,0 +1,9 @@
+// Package projects lets a user's project live through random events: photos and classes arrive, labels
+// are corrected, and models are trained, continued, cross-validated, taught, evaluated and compared.
+//
+// The test keeps its own account of the labels, and of the photos that have trained each model. It
+// recomputes each accuracy from `model predict`, checks that a caution appears exactly when its
+// account says so, and runs every command that the output advises.
+//
+// `make projects` runs 100 seeds, and `make projects FIRST=17 SEEDS=1` repeats one.
+package projects
