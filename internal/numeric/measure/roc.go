@@ -39,7 +39,8 @@ func NewROC(scores []float64, positive func(i int) bool) *ROC {
 		if equal {
 			bin = &bins[2*k+1]
 		}
-		if bin.lowest = min(bin.lowest, score); positive(i) {
+		bin.lowest = min(bin.lowest, score)
+		if positive(i) {
 			bin.positives++
 		} else {
 			bin.negatives++

@@ -19,6 +19,7 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/text"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/train/source"
@@ -148,7 +149,15 @@ func isForeign(c *cobra.Command, name string) bool {
 func (f *compareFlags) compare(c *cobra.Command, older, newer *contender) (r compared, err error) {
 	r = compared{older: older, newer: newer}
 	cli.Warn(c, inputs.Lines(newer.set.Warnings)...)
-	note(c, setNotes(newer.set)...)
+	ofOld, ofNew := setNotes(older.set), setNotes(newer.set)
+	for _, n := range ofOld {
+		if !slices.Contains(ofNew, n) {
+			note(c, "old model: "+n)
+		}
+	}
+	for _, n := range ofNew {
+		note(c, text.If(!slices.Contains(ofOld, n), "new model: ")+n)
+	}
 	if r.images, err = chooseImages(c, older, newer); err != nil {
 		return r, err
 	}

@@ -31,7 +31,8 @@ type comparedImages struct {
 // chooseImages leaves out the images that either network has seen. It tells the networks' sets which those are.
 func chooseImages(c *cobra.Command, older, newer *contender) (images comparedImages, err error) {
 	for _, m := range []*contender{older, newer} {
-		if m.set = core.Labelled(m.set); m.run != nil {
+		m.set = core.Labelled(m.set)
+		if m.run != nil {
 			if m.set, err = inputs.Opener(c, nil).Influenced(c.Context(), m.run, m.set); err != nil {
 				return images, err
 			}

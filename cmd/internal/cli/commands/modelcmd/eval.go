@@ -181,7 +181,8 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 		if given, r.pooled, err = f.heldOutScores(c, t, s); err != nil {
 			return r, err
 		}
-		if r.split = card.Folds; given == nil {
+		r.split = card.Folds
+		if given == nil {
 			r.split = inspect.All
 		}
 	}

@@ -55,7 +55,8 @@ func (f *evalFlags) describe(c *cobra.Command, r evaluated, s subject) (e runs.E
 	split := cmp.Or(map[string]string{data.Val: runs.ValidationSplit, card.Folds: runs.PooledSplit}[r.split], strings.TrimSpace(r.kind()))
 	e = runs.EvaluatedBy(r.network, r.Evaluation, s.set, split)
 	e.Grouped = r.dependent != "" && r.pooled == nil // the interval of folds respects their groups
-	if e.Pooled = r.pooled; !e.Foreign {
+	e.Pooled = r.pooled
+	if !e.Foreign {
 		e.Set = runs.FactsOfOwnSet(s.status(c), s.set)
 	}
 	e.Overlap, err = f.overlap(c, r, s)
