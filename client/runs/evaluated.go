@@ -63,7 +63,9 @@ func FactsOfSet(set *core.Set) Facts {
 // FactsOfOwnSet returns the facts of a job's set, which has been opened again. Only the job has counted all
 // leaks, but the folder may have gained images that are not examples. s may be nil.
 func FactsOfOwnSet(s *api.JobStatus, set *core.Set) Facts {
-	now, stored := FactsOfSet(set), FactsOfJob(s)
+	stored, opened := FactsOfJob(s), *set
+	opened.LeftOut = core.StillLeftOut(set.LeftOut, stored.source())
+	now := FactsOfSet(&opened)
 	if s == nil {
 		return now
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/api"
 	"convoy/api/apitext"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
@@ -45,12 +46,7 @@ func (e Evaluated) leaks() []Caution {
 func (e Evaluated) overlap() (all []Caution) {
 	switch o := e.Overlap; {
 	case o.Trained > 0:
-		rest := "Evaluate other images."
-		if metric := o.Rest.Leading(); o.Rest != nil {
-			rest = fmt.Sprintf("On the other %d, the %s is %s.", e.Examples-o.Trained, apitext.Words(metric), apitext.Metric(o.Rest, metric))
-		}
-		all = append(all, Caution{Kind: TrainedBefore, TestCopies: o.Trained, Text: fmt.Sprintf(
-			"The network was trained on %d of these %d images, so the figures are optimistic. %s", o.Trained, e.Examples, rest)})
+		all = append(all, OnTrained(o.Trained, e.Examples, o.Rest))
 	case o.Untraced:
 		all = append(all, UnknownTraining())
 	}
@@ -59,6 +55,17 @@ func (e Evaluated) overlap() (all []Caution) {
 			"Training examples share a group, such as a patient, with %s, so the figures are optimistic. Evaluate images of other groups.", shared[0])})
 	}
 	return all
+}
+
+// OnTrained returns the caution for examples of which some have trained the network. rest has the scores of the
+// others, and is nil if there are none.
+func OnTrained(trained, examples int, rest *api.Scores) Caution {
+	others := "Evaluate other images."
+	if metric := rest.Leading(); rest != nil {
+		others = fmt.Sprintf("On the other %d, the %s is %s.", examples-trained, apitext.Words(metric), apitext.Metric(rest, metric))
+	}
+	return Caution{Kind: TrainedBefore, TestCopies: trained, Text: fmt.Sprintf(
+		"The network was trained on %d of these %d images, so the figures are optimistic. %s", trained, examples, others)}
 }
 
 // A leak counts the held-out examples that depend on the training in one way.

@@ -10,11 +10,23 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/split"
+	"convoy/job"
 )
 
 // LeftOut counts the Images of a set's folder that are not among its examples for one Reason. Its String
 // is for people.
 type LeftOut = dataset.LeftOut
+
+// StillLeftOut returns the counts without the images that train a job with this source as unlabelled ones.
+func StillLeftOut(all []LeftOut, d job.Source) (rest []LeftOut) {
+	for _, l := range all {
+		rest = append(rest, l.Without(func(file string) bool {
+			below, err := filepath.Rel(d.UnlabelledDir, filepath.Join(d.Dir, file))
+			return d.UnlabelledDir != "" && err == nil && filepath.IsLocal(below)
+		})...)
+	}
+	return rest
+}
 
 // leftOutFile is the file of an imported set that counts the images that its import has left out. Like
 // the names, it is not part of the content.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 
 	"convoy/data"
 	"convoy/data/core"
@@ -57,7 +56,7 @@ func (o Opener) withUnlabelled(ctx context.Context, f *job.File, labelled *data.
 	if set.Leaks.Unlabelled.KeptOut > 0 { // otherwise older coordinators can read the job file
 		f.Data.Copies = job.CopiesGroups
 	}
-	f.Data.Name, set.LeftOut = set.Manifest.Name, stillLeftOut(set.LeftOut, f.Data)
+	f.Data.Name, set.LeftOut = set.Manifest.Name, core.StillLeftOut(set.LeftOut, f.Data)
 	return set, nil
 }
 
@@ -65,17 +64,6 @@ func (o Opener) withUnlabelled(ctx context.Context, f *job.File, labelled *data.
 // file does not say so has trained on any that there were, and must keep its digest.
 func keepsGroupsOut(f job.File) bool {
 	return f.Data.Copies == job.CopiesGroups || f.Data.Copies != job.CopiesIgnore && !f.Recorded()
-}
-
-// stillLeftOut returns the counts without the images that train as unlabelled ones.
-func stillLeftOut(all []core.LeftOut, d job.Source) (rest []core.LeftOut) {
-	for _, l := range all {
-		rest = append(rest, l.Without(func(file string) bool {
-			below, err := filepath.Rel(d.UnlabelledDir, filepath.Join(d.Dir, file))
-			return err == nil && filepath.IsLocal(below)
-		})...)
-	}
-	return rest
 }
 
 // readsInPlace reports whether a job would read an imported set where it lies.

@@ -51,6 +51,9 @@ func TestCoverageOfAGrowingSet(t *testing.T) {
 	covered(t, briefly+"p --folds 2 --out old"+advisedFlags(divided[0]), "")
 	says(t, 0, "model eval old --data p", "these are the pooled predictions of the folds")
 	says(t, 0, "model eval old --data p --precision fp32", "The network was trained on 30 of these 30 images")
+	says(t, 0, "model export old --out alone.safetensors")
+	covered(t, "model eval alone.safetensors --data p --group-pattern (patient[0-9]+)", "trained_before")
+	says(t, 0, "model calibrate alone.safetensors --data p --group-pattern (patient[0-9]+) --out fitted.safetensors", "trained on 30 of these 30 images")
 	says(t, 0, "job compare cv old", "pooled accuracy", "cv: Training examples share a group")
 
 	patientPhotos(t, "p/cow", 4, 10, 14)
@@ -88,6 +91,10 @@ func TestATableThatHidesNewPhotos(t *testing.T) {
 	covered(t, briefly+"p --weights old --out hidden", "left_out_images")
 	covered(t, briefly+"p --weights old --out new"+advisedFlags(hidden[0]), "")
 	says(t, 0, "job status new", "3 classes")
+
+	// Unlabelled images train, so they are not left out.
+	covered(t, briefly+"p --labels fixed.csv --teacher old --unlabelled-data p --out student", "")
+	covered(t, "model eval student --data p", "")
 }
 
 func TestCoverageOfStudents(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
+	"convoy/data/core"
 	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/calibration"
@@ -136,10 +137,11 @@ func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s subje
 		return r, failure.Usagef("to mark unfamiliar images, the command needs the training images, and %s is not the set as it was trained on: name the folder of the network's run, or add --accept 1", s.set.Manifest.Name)
 	}
 	m := s.set.Manifest
-	if m.Test == 0 {
+	withoutFolds := (f.data.Name != "" || f.data.Dir != "") && s.status(c) == nil // a file outside its run
+	if m.Test == 0 && !withoutFolds {
 		return f.byFolds(c, t, s, name)
 	}
-	o := inspect.CalibrateOptions{Split: data.Test, Accept: f.accept}
+	o := inspect.CalibrateOptions{Split: core.SampleSplit(m), Accept: f.accept}
 	if m.Val >= inspect.FewestToCalibrate {
 		o.Split = data.Val
 	}
@@ -181,6 +183,8 @@ func (s subject) heldOut(c *cobra.Command, t *inspect.Trained, split string) ([]
 	switch {
 	case s.run == nil:
 		return nil, nil, nil
+	case t.TrainedOn(s.set.Manifest) && split == data.Train:
+		return nil, []runs.Caution{runs.OnTrained(s.set.Manifest.Train, s.set.Manifest.Train, nil)}, nil
 	case t.TrainedOn(s.set.Manifest):
 		return nil, s.cautions(c, runs.Caution.IsLeak), nil
 	}

@@ -67,7 +67,7 @@ func findWrongLabels(r job.Recipe) string {
 	if r.CrossValidates() {
 		return "see " + crossval.SuspectsTable + ", which the folds have written"
 	}
-	return "to find those, repeat its `coordinator train` with --folds 5"
+	return "to find those, repeat its training with `--folds 5`"
 }
 
 // warnings returns the warnings about s.set. The run has those of its own set.

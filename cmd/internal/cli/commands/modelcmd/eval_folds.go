@@ -17,13 +17,12 @@ import (
 // heldOutScores returns the predictions of the folds and their result, for a network whose set has no
 // test split. If there are none, that is an error unless the user has named the set.
 func (f *evalFlags) heldOutScores(c *cobra.Command, t *inspect.Trained, s subject) (_ [][]float32, _ *api.CrossValidation, err error) {
-	run := s.run
 	if dir := filepath.Dir(t.File); rundir.IsRun(dir) { // also for its calibrated file
-		run = runs.Open(dir)
+		s.run = runs.Open(dir)
 	}
 	var h *folds.HeldOut
-	if run != nil && t.TrainedOn(s.set.Manifest) && f.precision == "" {
-		if h, err = runs.HeldOutOf(c.Context(), run, t); err != nil {
+	if s.status(c) != nil && t.TrainedOn(s.set.Manifest) && f.precision == "" {
+		if h, err = runs.HeldOutOf(c.Context(), s.run, t); err != nil {
 			return nil, nil, err
 		}
 	}
