@@ -64,6 +64,7 @@ func TestCoverageOfAGrowingSet(t *testing.T) {
 		!strings.Contains(grown[1].Text, "On the other 2,") || grown[2].TestCopies != 1 {
 		t.Errorf("the grown folder: %+v", grown)
 	}
+	says(t, 0, "model eval old --data p -o json", `note: The network does not know the class "cow"`)
 	untested := covered(t, briefly+"p --weights old --out new", "untested_classes")
 	if !strings.Contains(untested[0].Text, `"bee". The images of this class have trained the initial weights`) {
 		t.Errorf("a new class: %+v", untested)

@@ -9,6 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/client/runs"
+	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/data"
 	"convoy/data/core"
@@ -37,7 +38,16 @@ func (f *evalFlags) qualify(c *cobra.Command, r evaluated, s subject, thresholds
 		note(c, "the temperature was fitted on these images, so the calibration error is lower than that for new ones")
 	}
 	e, err := f.describe(c, r, s)
-	return runs.CautionsFor(e), err
+	if err != nil {
+		return nil, err
+	}
+	cautions := runs.CautionsFor(e)
+	for _, caution := range cautions {
+		if f.output == cli.JSON && caution.IsAboutCoverage() { // the JSON goes to a file or a program
+			note(c, caution.Text)
+		}
+	}
+	return cautions, nil
 }
 
 // setNotes returns the notes of another set than the network's own, except those that a caution repeats.
