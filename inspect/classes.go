@@ -145,7 +145,8 @@ func (t *Trained) unknownClasses(m core.Manifest, l labelling) (u UnknownClasses
 		if n == 0 || l.labels[label] != unknown && !l.partial[int32(label)] {
 			continue
 		}
-		if u.Examples += n; l.labels[label] == unknown {
+		u.Examples += n
+		if l.labels[label] == unknown {
 			u.Unscored += n
 		}
 		for _, class := range m.ClassesOf(label) {

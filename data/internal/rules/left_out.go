@@ -84,7 +84,8 @@ func (v *inventory) unlisted(s *listing) (files []string) {
 	for _, t := range s.tables {
 		maps.Copy(known, t.omitted)
 		for row, image := range t.images {
-			if known[image] = true; t.splitAt(row) == leftOut {
+			known[image] = true
+			if t.splitAt(row) == leftOut {
 				otherSplits[stemOf(tidy(t.Files.Cell(row)))] = true
 			}
 		}

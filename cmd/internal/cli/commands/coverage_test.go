@@ -53,7 +53,7 @@ func TestCoverageOfAGrowingSet(t *testing.T) {
 	says(t, 0, "model eval old --data p --precision fp32", "The network was trained on 30 of these 30 images")
 	says(t, 0, "model export old --out alone.safetensors")
 	covered(t, "model eval alone.safetensors --data p --group-pattern (patient[0-9]+)", "trained_before")
-	says(t, 0, "model calibrate alone.safetensors --data p --group-pattern (patient[0-9]+) --out fitted.safetensors", "trained on 30 of these 30 images")
+	says(t, 0, "model calibrate alone.safetensors --data p --group-pattern (patient[0-9]+) --accept 1 --out fitted.safetensors", "trained on 30 of these 30 images")
 	says(t, 0, "job compare cv old", "pooled accuracy", "cv: Training examples share a group")
 
 	patientPhotos(t, "p/cow", 4, 10, 14)

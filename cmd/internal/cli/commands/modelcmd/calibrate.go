@@ -137,7 +137,8 @@ func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s subje
 		return r, failure.Usagef("to mark unfamiliar images, the command needs the training images, and %s is not the set as it was trained on: name the folder of the network's run, or add --accept 1", s.set.Manifest.Name)
 	}
 	m := s.set.Manifest
-	withoutFolds := (f.data.Name != "" || f.data.Dir != "") && s.status(c) == nil // a file outside its run
+	// A file outside its run has no folds. Its training images can fit a temperature, but no distance.
+	withoutFolds := (f.data.Name != "" || f.data.Dir != "") && s.status(c) == nil && f.accept == 1
 	if m.Test == 0 && !withoutFolds {
 		return f.byFolds(c, t, s, name)
 	}
