@@ -106,6 +106,12 @@ func storedLineage(near string, blob job.Start) (l *lineage, err error) {
 	return l, nil
 }
 
+// StartsFromTrained reports whether f is the job file of a run whose initial weights were trained by earlier runs.
+func StartsFromTrained(f job.File) bool {
+	l, err := storedLineage(f.At(""), f.Recipe(job.Data{}).Stored())
+	return err != nil || l != nil && len(l.Images)+len(l.Sets) > 0
+}
+
 // mostAncestors ends the search for earlier runs, whose folders may have been replaced by later ones.
 const mostAncestors = 32
 

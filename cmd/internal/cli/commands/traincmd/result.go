@@ -105,7 +105,9 @@ func printNextSteps(out *cli.Printer, res *train.Result) {
 		f.Data.Dir = nearby(f.Data.Dir)
 		compare = compareStep(res, f)
 		better = advice.Better(f, r.Data, cmp.Or(res.CrossValidation.Scores(), res.Validation(), res.Test()), platform.Operand(dir))
-		folds = advice.Folds(f, r.Data, path, data.IsImported)
+		if !source.StartsFromTrained(f) { // no fold could hold those images out
+			folds = advice.Folds(f, r.Data, path, data.IsImported)
+		}
 	}
 	for _, step := range []advice.Step{compare, better, folds} {
 		if step.Args != nil {
