@@ -26,6 +26,7 @@ var samples = map[string]func(t *testing.T, path string){
 	"shapes":    drawShapes,
 	"unsorted":  drawUnsorted,
 	"cells":     drawCells,
+	"arrived":   drawArrived,
 }
 
 // drawSamples writes the samples that the steps name into a folder.
@@ -100,6 +101,21 @@ func drawUnsorted(t *testing.T, dir string) {
 	random := rand.NewPCG(2, 0)
 	for i := range 90 {
 		save(t, filepath.Join(dir, fmt.Sprintf("%d.png", i)), shapes[i%len(shapes)].draw(random))
+	}
+}
+
+// drawArrived makes 30 more images of each shape, and 70 of a new one. Only their names tell the shape.
+func drawArrived(t *testing.T, dir string) {
+	random := rand.NewPCG(4, 0)
+	ring := shape{"ring", func(x, y, r int) bool { return x*x+y*y < r*r && 2*(x*x+y*y) > r*r }}
+	for class, s := range append(slices.Clip(shapes), ring) {
+		n := 30
+		if s.name == ring.name {
+			n = 70
+		}
+		for i := range n {
+			save(t, filepath.Join(dir, fmt.Sprintf("%s-%d.png", s.name, 100*(class+1)+i)), s.draw(random))
+		}
 	}
 }
 
