@@ -35,10 +35,13 @@ func spelledOut() File {
 	return f
 }
 
+// isDigest reports whether a run writes the key, to identify an input. People neither write nor compare these.
+func (k key) isDigest() bool { return strings.HasPrefix(k.path, "model.loaded.") || k.path == "data.corrected" }
+
 var settings = sync.OnceValue(func() (all []Setting) {
 	f := spelledOut()
 	for _, k := range keys {
-		if k.path == "tags" || k.path == "notes" || k.path == "record" || k.path == "plan_for" || strings.HasPrefix(k.path, "model.loaded.") {
+		if k.path == "tags" || k.path == "notes" || k.path == "record" || k.path == "plan_for" || k.isDigest() {
 			continue
 		}
 		s := Setting{Key: k.path}

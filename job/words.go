@@ -106,7 +106,7 @@ func Meant(name string) string {
 		return ""
 	}
 	for _, k := range keys {
-		if strings.HasPrefix(k.path, "model.loaded.") { // people do not write these
+		if k.isDigest() {
 			continue
 		}
 		switch word {
