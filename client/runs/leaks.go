@@ -136,7 +136,7 @@ func (e Evaluated) recordedLeaks(l heldOutLeaks) (all []Caution) {
 		all = append(all, UnknownTraining())
 	}
 	switch {
-	case add(TaughtBefore, l.taught, "The teacher was trained on"):
+	case add(TaughtBefore, l.taught, cmp.Or(text.If(e.Recipe.Taught(), "The teacher"), "A teacher of the initial weights")+" was trained on"):
 	case n.GetTeacherUntraced():
 		all = append(all, Caution{Kind: TaughtBefore, Text: "It is not known whether the evaluated images have trained the teacher, so the figures may be optimistic. " +
 			"Name the teacher by the folder of its run, or test only on new images."})

@@ -60,6 +60,15 @@ func (p *project) train(how training) *model {
 	splits := p.checkExamples(m, result.Recipe)
 	m.test, p.models = splits[data.Test], append(p.models, m)
 
+	if how.weights != nil {
+		maps.Copy(m.trained, how.weights.trained)
+		maps.Copy(m.taught, how.weights.taught)
+	}
+	if how.teacher != nil {
+		maps.Copy(m.taught, how.teacher.trained)
+		maps.Copy(m.taught, how.teacher.taught)
+	}
+
 	want := map[string]bool{runs.LeftOutImages: len(m.labels) < m.photos, runs.UnknownClasses: false}
 	switch {
 	case m.folds:
@@ -74,14 +83,6 @@ func (p *project) train(how training) *model {
 
 	for _, file := range splits[data.Train] {
 		m.trained[file] = true
-	}
-	if how.weights != nil {
-		maps.Copy(m.trained, how.weights.trained)
-		maps.Copy(m.taught, how.weights.taught)
-	}
-	if how.teacher != nil {
-		maps.Copy(m.taught, how.teacher.trained)
-		maps.Copy(m.taught, how.teacher.taught)
 	}
 	return m
 }
@@ -116,9 +117,7 @@ func (p *project) checkTest(m *model, train []string, how training, result runs.
 	want[runs.UntestedClasses] = lacksClass(m.classes, m.labels, m.test)
 	want[runs.SharedGroups] = p.sharePatients(train, m.test)
 	want[runs.TrainedBefore] = how.weights != nil && among(how.weights.trained, m.test) > 0
-	if !how.resumes {
-		want[runs.TaughtBefore] = how.teacher != nil && among(how.teacher.trained, m.test) > 0
-	}
+	want[runs.TaughtBefore] = among(m.taught, m.test) > 0
 	if how.teacher != nil {
 		p.wantAccuracy("the teacher", *result.Comparison.Teacher.TestAccuracy, share(right(p.predict(how.teacher.dir, p.set), m.labels, m.test), len(m.test)))
 	}

@@ -148,18 +148,26 @@ func (t *tally) count(check string, found bool) {
 	t.found[check] = n
 }
 
+// usualSeeds have each layout. They start from a student's weights, continue a student whose splits avoid its
+// teacher's images, and start from weights that have seen the folder.
+var usualSeeds = []int{68, 1, 94, 11}
+
 func TestProjects(t *testing.T) {
-	seeds := *seedCount
-	if seeds == 0 {
+	seeds := usualSeeds
+	if *seedCount == 0 {
 		skip.Long(t)
-		seeds = len(layouts)
+	} else {
+		seeds = nil
+		for i := range *seedCount {
+			seeds = append(seeds, *firstSeed+i)
+		}
 	}
 	if runtime.GOOS == "windows" {
 		t.Skip("the advised commands are run by sh")
 	}
 	programs, all := binaries.Build(t), &tally{found: map[string][2]int{}}
 	t.Cleanup(func() { t.Logf("present and absent: %v", all.found) })
-	for seed := *firstSeed; seed < *firstSeed+seeds; seed++ {
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			p := &project{

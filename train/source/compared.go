@@ -67,49 +67,35 @@ func sameExamples(ctx context.Context, a, b *data.Set) error {
 	return nil
 }
 
-// Influenced is like Trained. For a student it also knows the images that have trained its teacher, and its
-// unlabelled images.
+// Influenced is like Trained. It also knows the images that have trained the teachers of the run and of
+// earlier ones, and a student's unlabelled images.
 func (o Opener) Influenced(ctx context.Context, run runs.Run, set *data.Set) (*data.Set, error) {
-	r, _ := recipeOfRun(run)
-	if !r.Taught() || generated(set.Manifest.Name) {
-		return o.Trained(ctx, run, set)
+	if generated(set.Manifest.Name) {
+		return set, nil
 	}
 	defer o.endProgress()
-	near := run.ID()
 	if cl, inCluster := run.Reader().(*client.Client); inCluster {
-		near, o.Cluster = "", func(do func(*client.Client) error) error { return do(cl) }
+		o.Cluster = func(do func(*client.Client) error) error { return do(cl) }
 	}
 	own, err := o.traceRun(ctx, run, mostAncestors)
-	if err != nil {
-		return nil, err
-	}
-	teacher, err := o.teacherOfRun(ctx, run, near, r)
 	if err == nil {
-		err = cmp.Or(o.readSets(ctx, own), o.readSets(ctx, teacher))
+		err = o.readSets(ctx, own)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if r.Data.Unlabelled > 0 {
+	teachers, err := o.readTeachers(ctx, own.Teachers)
+	if err != nil {
+		return nil, err
+	}
+	if r, _ := recipeOfRun(run); r.Data.Unlabelled > 0 {
 		o.readUnlabelled(ctx, run, r.Data, own)
 	}
-	if set, err = set.After(ctx, slices.Concat(own.Images, teacher.Images), o.progress()); err != nil {
+	if set, err = set.After(ctx, slices.Concat(own.Images, teachers.Images), o.progress()); err != nil {
 		return nil, err
 	}
-	set.Leaks.Untraced = set.Leaks.Untraced || own.Lost || teacher.Lost
+	set.Leaks.Untraced = set.Leaks.Untraced || own.Lost || teachers.Lost
 	return set, nil
-}
-
-// teacherOfRun returns the lineage of the teacher of a run, whose recipe is r. near is as in earlierSet.
-func (o Opener) teacherOfRun(ctx context.Context, run runs.Run, near string, r job.Recipe) (*lineage, error) {
-	if l, err := storedLineage(near, r.Teacher.Stored()); l != nil || err != nil {
-		return l, err
-	}
-	status, _ := run.Status(ctx) // a single file has no job file
-	if f, err := job.Parse([]byte(status.GetJobFile()), run.ID()); err == nil && f.Teacher.From != "" {
-		return o.trace(ctx, f.Teacher.From, mostAncestors)
-	}
-	return &lineage{Lost: true}, nil
 }
 
 // readUnlabelled adds the whole set of a run to l, in which its unlabelled images count as trained.

@@ -35,6 +35,8 @@ type lineage struct {
 	Lost bool         `json:"lost,omitempty"` // some images are unknown
 	// Continued is the manifest of the run that the job continues. That set keeps its splits.
 	Continued string `json:"continued,omitempty"`
+	// Teachers are those of the runs. Their images decide no split, but a test on them is optimistic.
+	Teachers []*lineage `json:"teachers,omitempty"`
 }
 
 // earlierSet is the data set of an earlier run.
@@ -155,6 +157,13 @@ func (o Opener) traceRun(ctx context.Context, run runs.Run, ancestors int) (*lin
 	}
 	if err != nil {
 		return nil, err
+	}
+	if r.Taught() && ancestors > 0 {
+		teacher, err := o.teacherOfRun(ctx, run, own.near, r, ancestors-1)
+		if err != nil {
+			return nil, err
+		}
+		l.addTeacher(teacher)
 	}
 	l.Origin, l.Continued = r.Hash().String(), ""
 	l.Sets = append(slices.DeleteFunc(l.Sets, func(s earlierSet) bool { return s.Data.Manifest == r.Data.Manifest }), own)

@@ -67,10 +67,13 @@ func (o Opener) untrainedData(ctx context.Context, f *job.File) (set *data.Set, 
 	if l.teacher, err = o.teacherLineage(ctx, *f); err != nil {
 		return nil, l, failure.Usage(err)
 	}
-	if set, l.weights, err = o.labelledData(ctx, f); err != nil {
+	if set, l.weights, err = o.labelledData(ctx, f, l.teacher); err != nil {
 		return nil, l, err
 	}
 	if set, err = o.untaught(ctx, f, set, l); err != nil {
+		return nil, l, err
+	}
+	if set, err = o.countEarlierTeachers(ctx, set, l); err != nil {
 		return nil, l, err
 	}
 	labelled := core.Labelled(set).Manifest
@@ -81,8 +84,8 @@ func (o Opener) untrainedData(ctx context.Context, f *job.File) (set *data.Set, 
 	return set, l, err
 }
 
-// labelledData returns the set of f as it suits the job's weights, and their lineage, which may be nil.
-func (o Opener) labelledData(ctx context.Context, f *job.File) (*data.Set, *lineage, error) {
+// labelledData returns the set of f as it suits the job's weights, and their lineage. Both lineages may be nil.
+func (o Opener) labelledData(ctx context.Context, f *job.File, teacher *lineage) (*data.Set, *lineage, error) {
 	l, err := o.lineageOf(ctx, *f)
 	if err != nil {
 		return nil, nil, failure.Usage(err)
@@ -92,7 +95,7 @@ func (o Opener) labelledData(ctx context.Context, f *job.File) (*data.Set, *line
 		return usual, nil, err
 	}
 	defer o.endProgress()
-	set, err := o.after(ctx, f, usual, l)
+	set, err := o.after(ctx, f, usual, l, teacher)
 	if err != nil {
 		return nil, nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(err, usual.Close())))
 	}
@@ -106,18 +109,19 @@ func (o Opener) labelledData(ctx context.Context, f *job.File) (*data.Set, *line
 
 // after returns a set with splits that suit the lineage. It does not read an earlier set that equals
 // the result, as it does when a job goes on with the same files.
-func (o Opener) after(ctx context.Context, f *job.File, usual *data.Set, l *lineage) (*data.Set, error) {
+func (o Opener) after(ctx context.Context, f *job.File, usual *data.Set, l, teacher *lineage) (*data.Set, error) {
 	m := usual.Manifest
 	all := func(fits func(job.Data) bool) bool {
 		return !slices.ContainsFunc(l.Sets, func(s earlierSet) bool { return !generated(s.Data.Name) && !fits(s.Data) })
 	}
 	if all(func(d job.Data) bool { return d.Labelled()+d.Val+d.Test == m.Labelled()+m.Val+m.Test }) {
 		set, err := o.avoiding(ctx, f, usual, l)
-		if err != nil {
-			return nil, err
+		same := func(d job.Data) bool { return inspect.SameSet(set.Manifest, d) }
+		if err == nil && !all(same) && l.Continued != "" && teacher != nil { // the run's splits may have avoided its teacher's images
+			set, err = o.avoidTaught(ctx, f, set, lineages{&lineage{Images: l.Images}, teacher})
 		}
-		if all(func(d job.Data) bool { return inspect.SameSet(set.Manifest, d) }) {
-			return set, nil
+		if err != nil || all(same) {
+			return set, err
 		}
 	}
 	if err := o.readSets(ctx, l); err != nil {
