@@ -11,7 +11,9 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/formats/corrections"
+	"convoy/internal/test/s3test"
 	"convoy/job"
 )
 
@@ -79,7 +81,7 @@ func TestCorrectionsAmendEveryFormOfASet(t *testing.T) {
 	if err := errors.Join(w.AddFS(os.DirFS("pets")), w.Close(), packed.Close()); err != nil {
 		t.Fatal(err)
 	}
-	for _, dir := range []string{"pets", "pets.zip", "imported"} {
+	for _, dir := range []string{"pets", "pets.zip", "imported", s3test.Start(t).PutFolder("pets", "pets")} {
 		set, labels := openCorrected(t, dir, data.Options{})
 		if labels != afterFixes || len(set.Warnings) > 0 || !strings.Contains(strings.Join(set.Notes, "\n"), "2 images relabelled, 1 image left out") {
 			t.Errorf("%s: %s, %v, %v", dir, labels, set.Notes, set.Warnings)
@@ -147,6 +149,34 @@ func TestCorrectionsOfSeveralLabels(t *testing.T) {
 	set, _ = openCorrected(t, "pets/train", data.Options{Table: job.Table{Path: path, Separator: job.SeparatorSpace}, Layout: job.Layout{Corrections: job.TableNone}})
 	if !strings.Contains(fmt.Sprint(set.Warnings), "--label-separator '|'") {
 		t.Errorf("a wrong separator gives the classes %v, and the warnings %v", set.Manifest.ClassNames, set.Warnings)
+	}
+}
+
+func TestLaterCorrectionsLeaveTheManifestAlone(t *testing.T) {
+	inPets(t)
+	putFile(t, "labels.csv", "file,label\ncat/0.pgm,cat\ncat/1.pgm,cat|dog\ndog/0.pgm,dog\ndog/1.pgm,dog\n")
+	path, _ := filepath.Abs("labels.csv")
+	set, _ := openCorrected(t, "pets/train", data.Options{Table: job.Table{Path: path, Separator: "|"}})
+	table, err := corrections.Parse(strings.NewReader("file,label,exclude\ncat/0.pgm,wet|cat\ndog/0.pgm,,yes\ndog/1.pgm,cat|dog\n"), "fix.csv", corrections.Scope{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	amended, err := core.Amended(t.Context(), set, "", []*corrections.Table{table})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, got := core.AmendedManifest(amended), map[string][]int32{}
+	for _, split := range []string{data.Train, data.Test} {
+		files, _ := set.Files(split)
+		stored, _ := set.Labels(t.Context(), split)
+		for i, file := range files {
+			if label := core.LabelOf(amended, split, i, int(stored[i])); label != core.Excluded {
+				got[file] = m.ClassesOf(label)
+			}
+		}
+	}
+	if want := "[cat dog wet] map[cat/0.pgm:[0 2] cat/1.pgm:[0 1] dog/1.pgm:[0 1]]"; fmt.Sprint(m.ClassNames, got) != want || amended.Manifest.Digest() != set.Manifest.Digest() {
+		t.Error(m.ClassNames, got)
 	}
 }
 

@@ -134,7 +134,7 @@ func TestWritersTakeTurns(t *testing.T) {
 
 // FuzzNames checks that any file and class survive both the table and the record.
 func FuzzNames(f *testing.F) {
-	for _, name := range []string{"a b", "=x", "'=x", "-", "é\xff", "a\nb", `a\b`, `"`, " a", "a,b;c", "%2D=!"} {
+	for _, name := range []string{"a b", "=x", "'=x", "-", "é\xff", "a\nb", `a\b`, `"`, " a", "a,b;c", "%2D=!", "a\n", " =a", "\n+0"} {
 		f.Add(name+".png", name)
 	}
 	f.Fuzz(func(t *testing.T, file, class string) {

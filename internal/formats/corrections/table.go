@@ -12,13 +12,13 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path"
 	"slices"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
 
 	"convoy/internal/formats/csvout"
+	"convoy/internal/lists"
 	"convoy/internal/text/charset"
 	"convoy/internal/text/printable"
 )
@@ -76,7 +76,7 @@ type Scope struct {
 
 // inSet returns the key of a cell's file, or "" if that is not in the set.
 func (s Scope) inSet(cell string) string {
-	file := Key(cell)
+	file := Key(strings.TrimSpace(cell))
 	if rest, below := strings.CutPrefix(file, Key(s.Root)+"/"); below && s.Root != "" {
 		return rest
 	}
@@ -86,23 +86,21 @@ func (s Scope) inSet(cell string) string {
 	if s.Set != "" && !s.Named {
 		return ""
 	}
-	return path.Join(Key(s.Table), file)
+	return Key(s.Table + "/" + file)
 }
 
 // Key returns a path in the form in which paths are compared. A path has the same key after it was
 // written to a table, and on all systems.
 func Key(file string) string {
-	if file = strings.ReplaceAll(clean(file), `\`, "/"); file == "" {
-		return ""
-	}
-	return path.Clean(file)
+	parts := lists.Map(strings.Split(strings.ReplaceAll(clean(file), `\`, "/"), "/"), strings.TrimSpace)
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" || part == "." }), "/")
 }
 
 // Class is Key for the name of a class.
-func Class(name string) string { return clean(csvout.Text(name)) }
+func Class(name string) string { return csvout.Text(clean(name)) }
 
 func clean(cell string) string {
-	return norm.NFC.String(strings.ReplaceAll(printable.Lines(strings.TrimSpace(cell)), "\n", `\n`))
+	return norm.NFC.String(strings.TrimSpace(strings.ReplaceAll(printable.Lines(cell), "\n", `\n`)))
 }
 
 // Of returns the correction of an image, whose path is below the set's folder.
@@ -129,7 +127,7 @@ func (t *Table) Put(file string, c Correction) {
 	r := t.byFile[key]
 	if r == nil {
 		r = &Row{File: key, cells: make([]string, len(t.header))}
-		r.cells[t.file] = csvout.Path(path.Join(t.scope.Set, file))
+		r.cells[t.file] = csvout.Path(strings.TrimPrefix(t.scope.Set+"/"+file, "/"))
 		t.rows, t.byFile[key] = append(t.rows, r), r
 	}
 	t.rows = slices.DeleteFunc(t.rows, func(other *Row) bool { return other.File == key && other != r })
@@ -137,7 +135,7 @@ func (t *Table) Put(file string, c Correction) {
 		t.exclude, t.header = len(t.header), append(t.header, "exclude")
 	}
 	r.Correction, r.cells = c, padded(r.cells, len(t.header))
-	r.cells[t.label], r.cells[t.exclude] = csvout.Text(strings.Join(c.Labels, Separator)), ""
+	r.cells[t.label], r.cells[t.exclude] = Class(strings.Join(c.Labels, Separator)), ""
 	if c.Exclude {
 		r.cells[t.exclude] = "yes"
 	}
