@@ -233,7 +233,7 @@ func (t tour) folders(c *clustertest.Cluster) {
 		"model list", "model summary resnet18 --batch 8", "model summary densenet121", "model eval "+run, "model predict "+run+" one.png --as-is",
 		"model embed "+run+" one.png -o one.npy", "model explain "+run+" one.png -o map.png",
 		"model features "+run+" --filters -o kernels.png", "model export "+run+" -o net.onnx",
-		"model calibrate "+run+" -o calibrated.safetensors", "model predict calibrated.safetensors one.png",
+		"model calibrate "+run+" -o calibrated.safetensors", "model predict calibrated.safetensors one.png", "model compare "+run+" calibrated.safetensors --data bars",
 		"bench step --batch 8 --seconds 0.001 --layer-times", "bench infer --model lenet --seconds 0.001", "bench kernels --model lenet --batch 2 --seconds 0.001",
 		"bench cores --model lenet --batch 16 --threads 2,8 --seconds 0.001 --plot cores.svg")
 	t.both(1, "job diff "+run+" runs/a-long-name-for-one-experiment-1")
@@ -304,7 +304,7 @@ func (t tour) unreachable() {
 	special := map[string]string{
 		"bench scaling": "job.yaml --addr " + testports.Address(t), "cluster add": "d=" + testports.Address(t) + "/" + testports.Address(t), "job diff": "a b", "job list": " ", "job web": "--link", "job plot": "a -o a.svg",
 		"job report": "a -o a.html", "job submit": "job.yaml", "job sweep": "sweep.yaml", "keys revoke": "first ada", "token enable": "first", "model export": "a -o a.onnx",
-		"model calibrate": "a", "model predict": "a one.png", "model embed": "a one.png -o a.npy", "model explain": "a one.png -o a.png", "model features": "a --filters -o a.png",
+		"model calibrate": "a", "model compare": "a b --data digits", "model predict": "a one.png", "model embed": "a one.png -o a.npy", "model explain": "a one.png -o a.png", "model features": "a --filters -o a.png",
 	}
 	eachCommand(root(), func(c *cobra.Command) {
 		name, argument := commandName(c), ""
