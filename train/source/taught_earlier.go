@@ -14,10 +14,11 @@ import (
 
 // A student passes on what its teacher has seen: to a run that starts from its weights, and to its own students.
 
-// teacherOfRun returns the lineage of the teacher of a run, whose recipe is r. near is as in earlierSet.
+// teacherOfRun returns the lineage of the teacher of a run, whose recipe is r. near is as in earlierSet. A
+// damaged list counts as a missing one, because it decides only a caution.
 func (o Opener) teacherOfRun(ctx context.Context, run runs.Run, near string, r job.Recipe, ancestors int) (*lineage, error) {
-	if l, err := storedLineage(near, r.Teacher.Stored()); l != nil || err != nil {
-		return l, err
+	if l, _ := storedLineage(near, r.Teacher.Stored()); l != nil {
+		return l, nil
 	}
 	status, _ := run.Status(ctx) // a single file has no job file
 	if f, err := job.Parse([]byte(status.GetJobFile()), run.ID()); err == nil && f.Teacher.From != "" {

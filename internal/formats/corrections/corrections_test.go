@@ -89,6 +89,18 @@ func TestATableServesTheSetsBelowIt(t *testing.T) {
 	}
 }
 
+// A colleague may evaluate a run whose data folder is private.
+func TestAClosedFolderHasNoTable(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "photos")
+	if err := os.Mkdir(dir, 0); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.Chmod(dir, 0o755) }) // so that it can be removed
+	if tables, err := Around(dir, ""); tables != nil || err != nil {
+		t.Errorf("%v, %v", tables, err)
+	}
+}
+
 func TestUpdateKeepsWhatTheUserHasWritten(t *testing.T) {
 	t.Chdir(t.TempDir())
 	write(t, "photos/test/cat/1.png", "")

@@ -34,10 +34,13 @@ func Around(dir, named string) (tables []*Table, _ error) {
 		return nil, err
 	}
 	for i, p := range places {
+		if _, err := os.Stat(p.Path); err != nil && named == "" { // also in a folder that the user may not read
+			continue
+		}
 		t, err := p.open()
 		above := i < len(places)-1
 		switch {
-		case named == "" && errors.Is(err, fs.ErrNotExist), above && errors.Is(err, fs.ErrPermission):
+		case above && errors.Is(err, fs.ErrPermission):
 		case errors.Is(err, fs.ErrNotExist):
 			return nil, fmt.Errorf("--corrections: there is no %s: name a table with the columns file and label, or add --corrections none", platform.Quote(p.Path))
 		case err != nil:
