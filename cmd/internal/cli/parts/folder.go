@@ -101,9 +101,16 @@ func (f folder) remove() {
 	}
 }
 
+// removeParts removes all files of a plan's parts. A file that stays does no harm.
 func (f folder) removeParts(p *plan) {
 	for _, part := range p.parts {
-		_ = os.Remove(f.path(part.id, finishedEnding)) // it does no harm
+		_ = os.Remove(f.path(part.id, finishedEnding))
+	}
+	found, _ := f.list(0) // only now, because another task may have renamed a finished part
+	for _, part := range p.parts {
+		for _, ending := range found.begun[part.id] {
+			_ = os.Remove(f.path(part.id, ending))
+		}
 	}
 }
 

@@ -27,8 +27,8 @@ import (
 	"convoy/cmd/internal/cli/distributed"
 	"convoy/data/search"
 	"convoy/digest"
+	"convoy/internal/lists"
 	"convoy/internal/system/failure"
-
 	"convoy/internal/system/sleep"
 	"convoy/internal/text"
 )
@@ -99,6 +99,8 @@ type run struct {
 	slowest time.Duration
 	// earlier is the receipt that existed when this process started.
 	earlier receipt
+	// written has the paths of the claims and the parts that this process has made.
+	written lists.Queue[string]
 
 	reused, computed int // results in the latest pass
 }
@@ -118,7 +120,15 @@ func Run(ctx context.Context, job Job) (Outcome, error) {
 }
 
 // cleanUp may fail while another process writes in the folder, which then removes the rest.
+//
+// If no image was read, earlier results keep the folder. A task may have written its own after the
+// joining task has removed the parts. So each removes those first, and the last one finds none.
 func (r *run) cleanUp(o Outcome) {
+	if o.Read == 0 && o.By == AnotherTask {
+		for path, has := r.written.Pop(); has; path, has = r.written.Pop() {
+			_ = os.Remove(path) // most are gone
+		}
+	}
 	switch {
 	case o.Read > 0 && o.By == ThisTask:
 		_ = os.RemoveAll(r.folder.top())
@@ -219,11 +229,8 @@ func (r *run) distrust() error {
 // Task.Explain prints their common error once.
 func (r *run) explain(err error) error {
 	interrupted := errors.Is(err, context.Canceled)
-	switch empty := !r.folder.hasResults(); {
-	case empty && r.alone():
-		r.folder.remove()
-		return err
-	case empty && !interrupted:
+	if (r.alone() || !interrupted) && !r.folder.hasResults() {
+		r.folder.remove() // a task that still works creates it again
 		return err
 	}
 	kept := "the finished results are kept in " + r.folder.shown()

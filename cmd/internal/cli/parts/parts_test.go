@@ -93,6 +93,7 @@ type process struct {
 	perImage  time.Duration // of computing
 	beforeRow func(row int) // of the output
 	retry     string        // the file with a passing failure
+	walk      func() error  // is called before each walk, and may end it
 
 	computed int
 	notes    []string
@@ -113,6 +114,12 @@ func (p *process) run() *process {
 		Outputs: []string{p.output}, Settings: p.settings, Cost: Cost{MACs: partMACs / photosInPart}, Task: p.task,
 		Walk: func(ctx context.Context) iter.Seq2[search.Image, error] {
 			return func(yield func(search.Image, error) bool) {
+				if p.walk != nil {
+					if err := p.walk(); err != nil {
+						yield(search.Image{}, err)
+						return
+					}
+				}
 				in.Images(ctx, func(string) {})(func(m search.Image) bool { return yield(m, nil) })
 			}
 		},
@@ -425,5 +432,63 @@ func TestLateTasksAndLaterAllocations(t *testing.T) {
 			}
 		}
 		(&process{album: a}).finish()
+	})
+}
+
+// If no image can be read, the parts' folder stays only for earlier results. No task's own may keep it there.
+func TestTasksWithoutOutputLeaveNoParts(t *testing.T) {
+	for name, run := range map[string]func(a *album){
+		"a task begins while another ends": func(a *album) {
+			a.dir = "absent"
+			late := a.task("a", 1, 3)
+			late.walk = func() error { // it has found no receipt, and creates the folder again
+				return errors.Join(a.task("a", 0, 3).run().err, folderOf(a.output, "").create())
+			}
+			must(a.t, late.run().err)
+		},
+		"a task is lost within a part": func(a *album) {
+			for i := range photos {
+				a.put(fmt.Sprintf("%03d", i), "")
+			}
+			lost := a.task("a", 1, 2)
+			lost.stopAfter = 1
+			lost.run()
+			must(a.t, a.task("a", 0, 2).run().err)
+		},
+		"the walk fails": func(a *album) {
+			p := a.task("a", 0, 2)
+			p.walk = func() error { return fs.ErrPermission }
+			if err := p.run().err; !errors.Is(err, fs.ErrPermission) {
+				a.t.Error(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := newAlbum(t)
+			synctest.Test(t, func(t *testing.T) {
+				a.t = t
+				run(a)
+			})
+			if left, _ := fs.Glob(os.DirFS("out"), "*.parts"); left != nil {
+				t.Errorf("%q are left, with %q", left, a.kept())
+			}
+		})
+	}
+}
+
+// One task lacks the mount with the images, and ends the work of one that has it.
+func TestTaskWithoutImagesCostsNoEarlierResults(t *testing.T) {
+	a := newAlbum(t)
+	a.interrupt(50)
+	synctest.Test(t, func(t *testing.T) {
+		a.t = t
+		p := a.task("a", 1, 2)
+		p.walk = func() error { return (&album{t, "absent", a.output}).task("a", 0, 2).run().err }
+		if p.run(); p.err != nil || p.By != AnotherTask || p.computed == 0 {
+			t.Errorf("%d results, %+v, %v", p.computed, p.Outcome, p.err)
+		}
+		if n := (&process{album: a}).finish(); n > photos-50 {
+			t.Errorf("%d results are computed", n)
+		}
 	})
 }

@@ -130,6 +130,7 @@ func (r *run) take(p part, claim int, begun []string) (d *draft, missing []int, 
 	if file == nil {
 		return nil, nil, err
 	}
+	r.written.Push(file.Name())
 	d = &draft{id: p.id, start: p.start, records: records, file: file, claimed: time.Now()}
 	if !r.alone() && r.folder.isFinished(p.id) { // the claim was free because its owner has just renamed it
 		r.abandon(d)
@@ -207,6 +208,7 @@ func (d *draft) flush() error {
 func (r *run) finish(d *draft) error {
 	err := cmp.Or(d.flush(), d.file.Close())
 	if err == nil && !r.folder.isFinished(d.id) { // on NFS, replacing a file disturbs its readers
+		r.written.Push(r.folder.path(d.id, finishedEnding))
 		err = robustio.Rename(d.file.Name(), r.folder.path(d.id, finishedEnding))
 	}
 	return r.folder.failed(err)
