@@ -1,5 +1,5 @@
-// Package external reads HEIC, AVIF, JPEG XL and JPEG 2000 with a converter that the user has
-// installed: ImageMagick, the tools of libheif or libjxl, or sips on macOS. Go has no well-kept decoders
+// Package external reads HEIC, AVIF, JPEG XL and JPEG 2000, also in DICOM, with a converter that the user
+// has installed: ImageMagick, the tools of libheif or libjxl, or sips on macOS. Go has no well-kept decoders
 // for them under a permissive licence.
 //
 // It reads the headers itself. So sizes cost no process, no converter sees an image that is too large, and
@@ -24,8 +24,10 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"convoy/data/imagefile"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/host"
+	"convoy/internal/text"
 )
 
 // Programs are the converters on this machine. They are safe for concurrent use.
@@ -90,7 +92,20 @@ func (p *Programs) Convert(ctx context.Context, content []byte) (Converted, erro
 		return Converted{}, err
 	}
 	defer release()
-	var first error // about the file
+	convert := p.firstThatReads
+	if h.Format == imagefile.DICOM2000 {
+		convert = p.convertDICOM
+	}
+	file, by, err := convert(ctx, h, content)
+	if err != nil {
+		return Converted{}, err
+	}
+	return Converted{h, file, by}, nil
+}
+
+// firstThatReads tries the converters for a file in their order.
+func (p *Programs) firstThatReads(ctx context.Context, h Header, content []byte) ([]byte, Program, error) {
+	var failed unreadable
 	missing, paths := Missing{Format: h.Format}, p.paths()
 	for _, program := range programsFor(h) {
 		if paths[program] == "" {
@@ -99,18 +114,43 @@ func (p *Programs) Convert(ctx context.Context, content []byte) (Converted, erro
 		file, err := process{program, paths[program], h, p.timeLimit(h)}.convert(ctx, content)
 		switch {
 		case err == nil:
-			return Converted{h, file, program}, nil
-		case ctx.Err() != nil, Stops(err), errors.As(err, new(exceeded)):
-			return Converted{}, cmp.Or(ctx.Err(), err)
+			return file, program, nil
+		case ctx.Err() != nil, Stops(err):
+			return nil, 0, cmp.Or(ctx.Err(), err)
+		case errors.As(err, new(exceeded)):
+			return nil, 0, unreadable{h, []complaint{{program, err}}}
 		case errors.Is(err, errLacks):
 			missing.libheif = missing.libheif || program == heifDec || program == heifConvert
 		case errors.Is(err, errOpaque):
 			missing.alpha = true
 		default:
-			first = cmp.Or(first, err)
+			failed = unreadable{h, append(failed.complaints, complaint{program, err})}
 		}
 	}
-	return Converted{}, cmp.Or(first, error(missing))
+	if failed.complaints != nil {
+		return nil, 0, failed
+	}
+	return nil, 0, missing
+}
+
+// unreadable is the error for a file on which all converters have failed. It has the reason of each, because
+// ImageMagick does not always pass on that of its library.
+type unreadable struct {
+	header     Header
+	complaints []complaint
+}
+
+type complaint struct {
+	by  Program
+	why error
+}
+
+func (u unreadable) Error() string {
+	all := fmt.Sprintf("%v cannot read this %s file (%v)", u.complaints[0].by, u.header.Format, u.complaints[0].why)
+	for _, c := range u.complaints[1:] {
+		all += fmt.Sprintf(", nor can %v (%v)", c.by, c.why)
+	}
+	return all + ": try a newer converter" + text.If(u.header.Format == imagefile.HEIC, ", with libheif 1.18 or later") + ", or copy the file again"
 }
 
 // convertedPixel is about the number of bytes that a pixel needs in a converter and in its result.

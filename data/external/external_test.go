@@ -53,7 +53,7 @@ func TestCommandsOfOtherSystems(t *testing.T) {
 func TestFailures(t *testing.T) {
 	turned, _ := fakeconverter.Photo(3, 6, 4, 1)
 	for image, want := range map[string]string{
-		fakeconverter.Fail:            "ImageMagick's magick cannot read this HEIC file (magick: unexpected end of file): copy",
+		fakeconverter.Fail:            "ImageMagick's magick cannot read this HEIC file (magick: unexpected end of file): try a newer converter, with libheif 1.18",
 		fakeconverter.Crash:           "(it crashed, signal: killed)",
 		fakeconverter.Flood:           "(it was stopped after writing more than",
 		fakeconverter.Lack + "magick": "no installed converter reads HEIC",
@@ -68,6 +68,14 @@ func TestFailures(t *testing.T) {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+func TestEachConverterGivesItsReason(t *testing.T) {
+	fakeconverter.Install(t, "magick", "convert")
+	_, err := Installed().Convert(t.Context(), fakeconverter.HEIC(3, 4, 6, fakeconverter.Fail))
+	if err == nil || !strings.Contains(err.Error(), "(magick: unexpected end of file), nor can ImageMagick's convert (convert: unexpected end of file)") {
+		t.Error(err)
 	}
 }
 

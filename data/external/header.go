@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"convoy/data/imagefile"
+	"convoy/data/internal/dicomfile"
 )
 
 // Header describes the primary image of a file, as Convert returns it.
@@ -15,12 +16,13 @@ type Header struct {
 	Grey             bool
 	Lost             imagefile.Loss // further images or frames
 
-	bits   int // of a channel
-	alpha  bool
-	stored int     // the bits of a channel in HEIC or AVIF; 0 if the file does not say
-	bare   bool    // a codestream of JPEG 2000 without its container
-	linear bool    // libjxl may return this image without its gamma, unless it is told a colour space
-	edits  []patch // see forLibheif
+	bits    int // of a channel
+	alpha   bool
+	stored  int     // the bits of a channel in HEIC or AVIF; 0 if the file does not say
+	bare    bool    // a codestream of JPEG 2000 without its container
+	linear  bool    // libjxl may return this image without its gamma, unless it is told a colour space
+	edits   []patch // see forLibheif
+	relinks []patch // see forOldLibheif
 }
 
 func (h Header) pixels() int64 { return int64(h.Height) * int64(h.Width) }
@@ -32,6 +34,9 @@ func (h Header) Kind() string { return fmt.Sprint(h.Format, h.alpha) }
 func Needed(file io.ReaderAt) bool { return formatOf(file) != "" }
 
 func formatOf(file io.ReaderAt) string {
+	if dicomfile.HasJPEG2000(file) {
+		return imagefile.DICOM2000
+	}
 	head := make([]byte, imagefile.ExternalHead)
 	n, _ := file.ReadAt(head, 0) // whatever reads the file next reports the error
 	return imagefile.External(head[:n])
@@ -48,19 +53,28 @@ func ReadHeader(r io.ReaderAt, size int64) (h Header, err error) {
 		h, err = jxlHeader(file)
 	case imagefile.JPEG2000:
 		h, err = jp2Header(file)
+	case imagefile.DICOM2000:
+		h, err = dicomHeader(file)
 	default:
 		return h, errors.New("this file needs no converter")
 	}
-	h.Format, h.Depth = format, imagefile.Integers(h.bits, false)
-	switch {
-	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
-		err = fmt.Errorf("this %s file ends too early: copy or download it again", format)
-	case errors.As(err, new(damage)):
-		err = fmt.Errorf("this %s file is damaged (%w): copy or download it again", format, err)
-	case err == nil:
-		err = checkSize(int64(h.Height), int64(h.Width))
+	h.Format = format
+	if format != imagefile.DICOM2000 {
+		h.Depth = imagefile.Integers(h.bits, false)
 	}
-	return h, err
+	if err != nil {
+		return h, explained(format, err)
+	}
+	return h, checkSize(int64(h.Height), int64(h.Width))
+}
+
+// explained adds the remedy to an error about a file.
+func explained(format string, err error) error {
+	truncated := errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)
+	if truncated || errors.As(err, new(damage)) || format == imagefile.DICOM2000 {
+		return imagefile.Explained(format, err)
+	}
+	return err
 }
 
 // damage says what is wrong with a header.

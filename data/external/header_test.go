@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -71,6 +72,7 @@ func TestLargeImagesNeedNoConverter(t *testing.T) {
 }
 
 func FuzzReadHeader(f *testing.F) {
+	f.Add(linked("auxl531", "cdsc413", "dimg312"))
 	for _, file := range samples(f) {
 		f.Add(file)
 	}
@@ -82,7 +84,7 @@ func FuzzReadHeader(f *testing.F) {
 		if err := checkSize(int64(h.Height), int64(h.Width)); err != nil {
 			t.Error(err)
 		}
-		for _, edit := range h.edits {
+		for _, edit := range slices.Concat(h.edits, h.relinks) {
 			if edit.at < 0 || edit.at+int64(len(edit.with)) > int64(len(file)) {
 				t.Errorf("%+v lies outside of %d bytes", edit, len(file))
 			}

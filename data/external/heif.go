@@ -23,6 +23,7 @@ type heif struct {
 	primary    int64
 	images     []item
 	links      []link
+	linksBox   box
 	all        []property
 	properties map[int64][]property // by item, in the order in which they apply
 }
@@ -33,7 +34,8 @@ type item struct {
 	flags  int64 // the offset of the byte that hides it
 }
 
-// A link makes an item the thumbnail (thmb) or an auxiliary image (auxl) of another, or derives it from that (dimg).
+// A link makes an item the thumbnail (thmb), an auxiliary image (auxl) or the metadata (cdsc) of another, or
+// derives it from that (dimg).
 type link struct {
 	kind     string
 	from, to int64
@@ -112,6 +114,7 @@ func (f *heif) readItems(list box) {
 }
 
 func (f *heif) readLinks(list box) {
+	f.linksBox = list
 	head := fieldsOf(f.file, list, 4)
 	n, _ := idBytes(&head, 1)
 	for _, b := range boxes(f.file, list.at+4, list.at+list.size) {
@@ -180,6 +183,7 @@ func (f *heif) header() (h Header, _ error) {
 		return h, err
 	}
 	h.Height, h.Width, h.bits, h.alpha, h.edits = int(height), int(width), 8, f.hasAlpha(), f.forLibheif()
+	h.relinks = f.forOldLibheif()
 	if f.hasMorePages() {
 		h.Lost = imagefile.LostPages
 	}
@@ -197,13 +201,19 @@ func rounded(numerator, denominator int64) int64 {
 	return (numerator + denominator/2) / max(1, denominator)
 }
 
-func (f *heif) hasAlpha() bool {
+// alphas tells the items that are alpha channels.
+func (f *heif) alphas() map[int64]bool {
 	alpha := map[int64]bool{}
 	for id, list := range f.properties {
 		alpha[id] = slices.ContainsFunc(list, func(p property) bool {
 			return p.kind == "auxC" && (bytes.Contains(p.content, []byte(":auxiliary:alpha")) || bytes.Contains(p.content, []byte(":auxid:1\x00")))
 		})
 	}
+	return alpha
+}
+
+func (f *heif) hasAlpha() bool {
+	alpha := f.alphas()
 	return slices.ContainsFunc(f.links, func(l link) bool { return l.kind == "auxl" && l.to == f.primary && alpha[l.from] })
 }
 
@@ -224,15 +234,21 @@ func (f *heif) hasMorePages() bool {
 // forLibheif returns the changes to the copy that libheif's tools get. They convert every image that is
 // not hidden, and do not say which is the primary one. They also fail on colour profiles that libpng
 // dislikes, such as the commonest one for sRGB, and no profile is used here.
-func (f *heif) forLibheif() (edits []patch) {
-	for _, m := range f.images {
-		if m.id != f.primary {
-			edits = append(edits, patch{m.flags, "\x01"})
-		}
-	}
+func (f *heif) forLibheif() []patch {
+	edits := f.hideOthers()
 	for _, p := range f.all {
 		if kind := string(p.content.take(4)); p.kind == "colr" && (kind == "prof" || kind == "rICC") {
 			edits = append(edits, patch{p.at - 4, "free"})
+		}
+	}
+	return edits
+}
+
+// hideOthers hides all images but the primary one.
+func (f *heif) hideOthers() (edits []patch) {
+	for _, m := range f.images {
+		if m.id != f.primary {
+			edits = append(edits, patch{m.flags, "\x01"})
 		}
 	}
 	return edits

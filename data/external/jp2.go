@@ -6,10 +6,20 @@ import (
 	"io"
 )
 
+const codestreamStart = "\xff\x4f\xff\x51"
+
+// tooDeep is the error for more bands or bits than converters keep.
+type tooDeep struct{ bands, bits int }
+
+func (e tooDeep) Error() string {
+	return fmt.Sprintf("this JPEG 2000 image has %d bands of %d bits, and converters keep at most 4 of 16: "+
+		"convert it with GDAL, which keeps the values: gdal_translate -ot Float32 -co NBITS=32 OLD NEW.tif", e.bands, e.bits)
+}
+
 // jp2Header reads the marker SIZ of a JPEG 2000 codestream (ITU-T T.800, A.5.1). The container repeats
 // the size, but decoders go by the codestream.
 func jp2Header(file *io.SectionReader) (h Header, _ error) {
-	const start, end = "\xff\x4f\xff\x51", "\xff\xd9"
+	const start, end = codestreamStart, "\xff\xd9"
 	stream, palette := box{size: file.Size(), open: true}, false
 	if h.bare = string(fieldsOf(file, stream, 4)) == start; !h.bare {
 		top := boxes(file, 0, file.Size())
@@ -34,7 +44,7 @@ func jp2Header(file *io.SectionReader) (h Header, _ error) {
 	}
 	h.Height, h.Width, h.bits, h.Grey = int(bottom-top), int(right-left), int(depth&0x7f)+1, channels < 3 && !palette
 	if channels > 4 || h.bits > 16 {
-		return h, fmt.Errorf("this JPEG 2000 image has %d bands of %d bits, and converters keep at most 4 of 16: convert it to TIFF with `gdal_translate OLD NEW.tif`", channels, h.bits)
+		return h, tooDeep{int(channels), h.bits}
 	}
 	return h, nil
 }

@@ -28,7 +28,7 @@ func jxlHeader(file *io.SectionReader) (h Header, _ error) {
 	}
 	if h.bits > 16 {
 		return h, errors.New("this JPEG XL image has floating-point numbers or more than 16 bits, which converters do not keep: " +
-			"convert it to TIFF, for example with ImageMagick 7: magick OLD -define quantum:format=floating-point -depth 32 NEW.tif")
+			"convert it with libjxl and OpenImageIO, which keep the values: djxl OLD NEW.pfm && oiiotool NEW.pfm -d float -o NEW.tif")
 	}
 	h.Height, h.Width = int(height), int(width)
 	return h, checkSize(height, width)

@@ -45,12 +45,7 @@ func (p process) convert(ctx context.Context, content []byte) (file []byte, err 
 		return nil, scratchError(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // a virus scanner may hold a file, and the image is still good
-	if p.program == heifDec || p.program == heifConvert {
-		content = slices.Clone(content)
-		for _, edit := range p.header.edits {
-			copy(content[edit.at:], edit.with)
-		}
-	}
+	content = p.edited(content)
 	c := p.program.call(p.header)
 	if err := os.WriteFile(filepath.Join(dir, c.in), content, 0o600); err != nil {
 		return nil, scratchError(err)
@@ -70,7 +65,25 @@ func (p process) convert(ctx context.Context, content []byte) (file []byte, err 
 	if space, unknown := disk.Measure(dir); unknown == nil && space.Free < metadata {
 		return nil, scratchError(errors.New("its disk is full"))
 	}
-	return nil, p.explain(err, said)
+	return nil, explain(err, said)
+}
+
+// edited returns the copy of a file that the converter gets.
+func (p process) edited(content []byte) []byte {
+	edits := p.header.relinks
+	switch p.program {
+	case sips: // which does not use libheif
+		return content
+	case heifDec, heifConvert:
+		edits = slices.Concat(edits, p.header.edits)
+	}
+	if len(edits) > 0 {
+		content = slices.Clone(content)
+	}
+	for _, edit := range edits {
+		copy(content[edit.at:], edit.with)
+	}
+	return content
 }
 
 func scratchError(err error) error {
@@ -159,8 +172,8 @@ func readStart(path string, most int64) ([]byte, error) {
 
 var errNoImage = errors.New("it wrote no image")
 
-// explain turns the failure of a converter into an error about the file, or into errLacks.
-func (p process) explain(err error, said string) error {
+// explain turns the failure of a converter into its reason, or into errLacks.
+func explain(err error, said string) error {
 	exit, exited := errors.AsType[*exec.ExitError](err)
 	lower := strings.ToLower(said)
 	switch {
@@ -174,7 +187,7 @@ func (p process) explain(err error, said string) error {
 	case (exited || errors.Is(err, errNoImage)) && reason(said) != "":
 		err = errors.New(reason(said))
 	}
-	return fmt.Errorf("%v cannot read this %s file (%w): copy or download it again, or try a newer converter", p.program, p.header.Format, err)
+	return err
 }
 
 // chatter matches the lines that converters also print when they succeed.

@@ -43,6 +43,8 @@ func programsFor(h Header) (order []Program) {
 	switch {
 	case h.Format == imagefile.JPEGXL:
 		order = []Program{djxl, magick, magick6}
+	case h.Format == imagefile.DICOM2000: // whose values must be exact, and sips may apply a colour profile
+		return []Program{magick, magick6}
 	case h.Format == imagefile.JPEG2000:
 		order = []Program{magick, magick6}
 	case h.alpha: // which Debian's ImageMagick 6 drops
@@ -158,7 +160,7 @@ func (m Missing) remedy(manager string) string {
 	switch {
 	case m.Format == imagefile.JPEGXL:
 		what, packages = "libjxl's tools or ImageMagick 7", map[string]string{"apt": "libjxl-tools", "brew": "jpeg-xl"}
-	case m.Format == imagefile.JPEG2000:
+	case m.Format == imagefile.JPEG2000, m.Format == imagefile.DICOM2000:
 		what, packages = "ImageMagick with OpenJPEG", map[string]string{"apt": "imagemagick", "brew": "imagemagick"}
 	case m.libheif && m.Format == imagefile.HEIC:
 		what, packages = "libheif's plugin for HEVC", map[string]string{"apt": "libheif-plugin-libde265"}

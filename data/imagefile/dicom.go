@@ -44,6 +44,9 @@ func isDICOM(head []byte) bool {
 // Unsupported returns the error for a valid file of a kind that is not read. Its message has the remedy.
 func Unsupported(message string) error { return unsupported{message} }
 
+// Explained adds the remedy to an error about a file in a format, unless that is from Unsupported.
+func Explained(format string, err error) error { return wrong(format, err) }
+
 // UnpackBits returns the first size bytes of a PackBits stream.
 func UnpackBits(stored []byte, size int) ([]byte, error) { return unpackBits(stored, size) }
 

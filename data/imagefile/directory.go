@@ -15,6 +15,7 @@ type directory struct {
 	word        int            // bytes of an offset: 4, or 8 in BigTIFF
 	entries     map[int][]byte // tag, type, and two words: the count, and the values or their offset
 	start, next int64          // offsets; next is 0 for the last directory
+	bytes       int64          // its size
 }
 
 // newDirectory reads the first directory.
@@ -64,7 +65,7 @@ func (d *directory) read(start int64) error {
 	if err != nil {
 		return err
 	}
-	d.entries, d.start, d.next = map[int][]byte{}, start, 0
+	d.entries, d.start, d.next, d.bytes = map[int][]byte{}, start, 0, int64(len(list))
 	for ; len(list) >= entrySize; list = list[entrySize:] {
 		tag := int(d.order.Uint16(list))
 		if d.entries[tag] == nil {
@@ -96,6 +97,14 @@ func (d directory) values(tag int) ([]uint32, error) {
 
 // raw returns the bytes of a tag's values, and the size of one value.
 func (d directory) raw(tag int) (bytes []byte, size int, err error) {
+	if bytes, size, err = d.first(tag, maxValues+1); len(bytes) > maxValues*size {
+		return nil, 0, fmt.Errorf("tag %d has more than %d values", tag, maxValues)
+	}
+	return bytes, size, err
+}
+
+// first is raw for at most n values.
+func (d directory) first(tag, n int) (bytes []byte, size int, err error) {
 	e := d.entries[tag]
 	if e == nil {
 		return nil, 1, nil
@@ -112,12 +121,9 @@ func (d directory) raw(tag int) (bytes []byte, size int, err error) {
 	default:
 		return nil, 0, fmt.Errorf("tag %d has type %d", tag, kind)
 	}
-	count, held := d.number(e[4:][:d.word]), e[4+d.word:]
-	if count > maxValues {
-		return nil, 0, fmt.Errorf("tag %d has %d values", tag, count)
-	}
-	n := int(count) * size
-	if n <= len(held) {
+	count, held := int(d.number(e[4:][:d.word])), e[4+d.word:]
+	n = min(n, count) * size
+	if count*size <= len(held) {
 		return held[:n], size, nil
 	}
 	bytes, err = d.at(int64(d.number(held)), n)
@@ -126,9 +132,9 @@ func (d directory) raw(tag int) (bytes []byte, size int, err error) {
 
 // value returns a tag's first number, or otherwise if the tag is missing.
 func (d directory) value(tag int, otherwise uint32) (int, error) {
-	v, err := d.values(tag)
+	v, _, err := d.first(tag, 1)
 	if err != nil || len(v) == 0 {
 		return int(otherwise), err
 	}
-	return int(v[0]), nil
+	return int(d.number(v)), nil
 }

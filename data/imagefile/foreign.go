@@ -14,9 +14,11 @@ func foreign(head []byte, size int64) error {
 	if size == 0 {
 		return unsupported{"the file is empty: copy or download it again"}
 	}
-	if format := External(head); format != "" {
-		return unsupported{fmt.Sprintf("this is %s, which only the commands that read files pass to a converter: "+
-			"convert it to JPEG or PNG first, for example with ImageMagick: magick OLD NEW.png", format)}
+	switch format := External(head); format {
+	case HEIC, AVIF:
+		return unsupported{"this is " + format + onlyCommands + "convert it to JPEG or PNG first, for example with ImageMagick: magick OLD NEW.png"}
+	case JPEGXL, JPEG2000: // whose values a conversion to PNG may scale
+		return unsupported{"this is " + format + onlyCommands + "use `coordinator model predict`, or convert it to PNG first if it has 8 or 16 bits"}
 	}
 	if k := isoMedia(head); k.name != "" {
 		return k.error()
@@ -51,23 +53,29 @@ func (k kind) error() error {
 }
 
 // convert returns the error for images in unsupported formats, with the
-// remedy.
+// remedy. Their values must fit into PNG.
 func convert(name string) error {
 	return unsupported{fmt.Sprintf("this is %s, which is not read: convert it to PNG or JPEG, for example with ImageMagick: magick OLD NEW.png", name)}
 }
 
 const (
-	unpackIt   = "unpack it first"
-	takeFrames = "save single frames of it as PNG, for example with ffmpeg: ffmpeg -i FILE frame%04d.png"
-	removeIt   = "remove it"
-	nameImages = "use the image files themselves"
-	exportIt   = "export the image in it as PNG"
+	unpackIt     = "unpack it first"
+	takeFrames   = "save single frames of it as PNG, for example with ffmpeg: ffmpeg -i FILE frame%04d.png"
+	removeIt     = "remove it"
+	nameImages   = "use the image files themselves"
+	exportIt     = "export the image as PNG, or as TIFF if it has more than 8 bits"
+	exportArray  = "save the image in it as PNG, or as TIFF if it has more than 8 bits"
+	onlyCommands = ", which only the commands that read files pass to a converter: "
+	// These keep signed and floating-point values, which most builds of ImageMagick clip.
+	throughGDAL     = "convert it with GDAL, which keeps the values: gdal_translate -unscale -ot Float32 -co NBITS=32 OLD NEW.tif"
+	throughTifffile = "read it with Python's tifffile and imagecodecs, and write the array again, which keeps the values"
+	throughOIIO     = "convert it with OpenImageIO, which keeps the values: oiiotool OLD -d float -o NEW.tif"
 )
 
 var foreignKinds = []kind{
-	{"JPEG XR", "", 0, []string{"II\xbc\x01"}},
-	{"a Photoshop document (PSD)", "", 0, []string{"8BPS"}},
-	{"a GIMP document (XCF)", "", 0, []string{"gimp xcf"}},
+	{"JPEG XR", exportIt, 0, []string{"II\xbc\x01"}},
+	{"a Photoshop document (PSD)", exportIt, 0, []string{"8BPS"}},
+	{"a GIMP document (XCF)", exportIt, 0, []string{"gimp xcf"}},
 	{"a PDF document", "", 0, []string{"%PDF"}},
 	{"PostScript", "", 0, []string{"%!PS", "\xc5\xd0\xd3\xc6"}},
 	{"an icon (ICO)", "", 0, []string{"\x00\x00\x01\x00"}},
@@ -76,23 +84,23 @@ var foreignKinds = []kind{
 	{"XPM", "", 0, []string{"/* XPM */"}},
 	{"XBM", "", 0, []string{"#define "}},
 	{"SGI's format", "", 0, []string{"\x01\xda\x00\x01", "\x01\xda\x01\x01"}},
-	{"OpenEXR", "", 0, []string{"\x76\x2f\x31\x01"}},
-	{"Radiance HDR", "", 0, []string{"#?RADIANCE", "#?RGBE"}},
+	{"OpenEXR", throughOIIO, 0, []string{"\x76\x2f\x31\x01"}},
+	{"Radiance HDR", throughOIIO, 0, []string{"#?RADIANCE", "#?RGBE"}},
 	{"QOI", "", 0, []string{"qoif"}},
 	{"a DirectDraw surface (DDS)", "", 0, []string{"DDS "}},
-	{"a FITS file", "", 0, []string{"SIMPLE  ="}},
-	{"a PFM image of floating-point numbers", "", 0, []string{"PF\n", "Pf\n"}},
-	{"camera raw", "", 0, []string{"FUJIFILMCCD-RAW", "IIRO", "IIRS", "MMOR", "IIU\x00", "FOVb", "\x00MRM"}},
-	{"camera raw", "", 8, []string{"CR\x02\x00"}},
+	{"a FITS file", throughGDAL, 0, []string{"SIMPLE  ="}},
+	{"a PFM image of floating-point numbers", throughOIIO, 0, []string{"PF\n", "Pf\n"}},
+	{"camera raw", exportIt, 0, []string{"FUJIFILMCCD-RAW", "IIRO", "IIRS", "MMOR", "IIU\x00", "FOVb", "\x00MRM"}},
+	{"camera raw", exportIt, 8, []string{"CR\x02\x00"}},
 	{"a video", takeFrames, 8, []string{"AVI "}},
 	{"a video", takeFrames, 0, []string{"\x1a\x45\xdf\xa3", "\x00\x00\x01\xba", "\x00\x00\x01\xb3", "FLV\x01", "\x30\x26\xb2\x75"}},
 	{"a ZIP archive", unpackIt, 0, []string{"PK\x03\x04", "PK\x05\x06"}},
 	{"a compressed file", unpackIt, 0, []string{"\x1f\x8b", "BZh", "\xfd7zXZ\x00", "\x28\xb5\x2f\xfd"}},
 	{"an archive", unpackIt, 0, []string{"7z\xbc\xaf\x27\x1c", "Rar!"}},
 	{"a tar archive", unpackIt, 257, []string{"ustar"}},
-	{"an IDX file of a whole data set", exportIt, 0, []string{"\x00\x00\x08\x01", "\x00\x00\x08\x03"}},
-	{"a NumPy array", exportIt, 0, []string{"\x93NUMPY"}},
-	{"an HDF5 or MATLAB file", exportIt, 0, []string{"\x89HDF", "MATLAB 5.0"}},
+	{"an IDX file of a whole data set", exportArray, 0, []string{"\x00\x00\x08\x01", "\x00\x00\x08\x03"}},
+	{"a NumPy array", exportArray, 0, []string{"\x93NUMPY"}},
+	{"an HDF5 or MATLAB file", exportArray, 0, []string{"\x89HDF", "MATLAB 5.0"}},
 	{"a file of macOS about another file, without an image", removeIt, 0, []string{"\x00\x05\x16\x07", "\x00\x05\x16\x00"}},
 	{
 		"a pointer of Git LFS, not the image itself", "fetch the image with `git lfs pull`",
@@ -107,6 +115,8 @@ const (
 	AVIF     = "AVIF"
 	JPEGXL   = "JPEG XL"
 	JPEG2000 = "JPEG 2000"
+	// DICOM2000 is DICOM with pixels in JPEG 2000. External cannot tell it from other DICOM files.
+	DICOM2000 = "JPEG 2000 DICOM"
 )
 
 // ExternalHead is the number of bytes that External looks at.
@@ -140,7 +150,7 @@ func isoMedia(head []byte) (k kind) {
 	case !has(head, 4, "ftyp") || len(head) < 12:
 		return k
 	case has(head, 8, "crx "):
-		return kind{name: "camera raw"}
+		return kind{name: "camera raw", remedy: exportIt}
 	}
 	return kind{name: "a video", remedy: takeFrames}
 }

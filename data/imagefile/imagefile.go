@@ -102,7 +102,7 @@ func formatOf(f file) (format, error) {
 			return known, nil
 		}
 	}
-	return format{}, errors.New("this is not an image in a format that is read: convert it to PNG or JPEG")
+	return format{}, errors.New("this is not an image in a format that is read: " + exportIt)
 }
 
 // ReadHeader reads the size and orientation of the image in a file. size is
@@ -135,6 +135,7 @@ type Image struct {
 	Pixels      []byte
 	Transparent bool // some pixels were transparent and have the background's colour mixed in
 	Lost        Loss
+	Bands       int // how many there are to choose from, if Lost has LostBands
 }
 
 // Options say how the content of a file becomes pixels.
@@ -158,6 +159,9 @@ func Decode(content []byte, o Options) (*Image, error) {
 		return nil, err
 	}
 	p.Lost |= found.unread(content) &^ lossIf(o.Values.Bands != job.Bands{}, LostBands)
+	if p.Lost&LostBands != 0 { // as only a TIFF file can
+		p.Bands = tiffBands(content)
+	}
 	if h.Orientation.swaps() {
 		h.Height, h.Width = h.Width, h.Height
 	}

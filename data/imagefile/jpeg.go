@@ -93,13 +93,13 @@ func (j *jpegFrame) start(f file, at int64, marker byte) error {
 	j.Height, j.Width, j.components = int(binary.BigEndian.Uint16(b[1:])), int(binary.BigEndian.Uint16(b[3:])), int(b[5])
 	switch {
 	case marker == 0xc3 || marker == 0xc7 || marker == 0xcb || marker == 0xcf:
-		return convert("lossless JPEG")
+		return kind{name: "lossless JPEG, which is not read", remedy: exportIt}.error()
 	case marker >= 0xc9:
 		return convert("JPEG with arithmetic coding")
 	case marker > 0xc2:
 		return convert("hierarchical JPEG")
 	case b[0] != 8:
-		return convert(fmt.Sprintf("JPEG with %d bits a channel", b[0]))
+		return kind{name: fmt.Sprintf("JPEG with %d bits a channel, which is not read", b[0]), remedy: exportIt}.error()
 	case j.components != 1 && j.components != 3 && j.components != 4:
 		return convert(fmt.Sprintf("JPEG with %d channels", j.components))
 	}

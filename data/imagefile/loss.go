@@ -7,9 +7,9 @@ type Loss uint8
 
 // These are the kinds of losses.
 const (
-	LostPages      Loss = 1 << iota // further images of a TIFF, PNM or MPO file, other than thumbnails
+	LostPages      Loss = 1 << iota // further images of a TIFF, PNM or MPO file, other than thumbnails and bands
 	LostFrames                      // further frames of an animation
-	LostBands                       // channels besides grey, RGB or CMYK and their opacity
+	LostBands                       // channels besides grey, RGB or CMYK and their opacity; or pages that are bands
 	LostInBlend                     // most pixels are translucent, so the alpha channel may be a band of data
 	LostUnderAlpha                  // all pixels are transparent, but have different colours
 	LostOnWhite                     // the image is visible only on a black background
@@ -17,18 +17,20 @@ const (
 	LostInWindow                    // the intensity window was made for other values
 )
 
-const removeAlpha = "read only the colours with --bands 1,2,3, or remove the alpha channel with `magick OLD -alpha off NEW.png`"
+const removeAlpha = "read only the colours with --bands 1,2,3, or with --bands 1 if they are grey"
 
 var lossTexts = map[Loss]string{
-	LostPages:      "only the first of several pages is read: save each with `magick OLD NEW-%d.png`, or join three channels with `magick OLD -combine NEW.png`",
-	LostFrames:     "only the first frame of an animation is read: save each with `magick OLD -coalesce NEW-%d.png`",
-	LostBands:      "extra channels, such as infrared, are not read: " + chooseBands,
+	LostPages:      "only the first of several pages, slices or time points is read: " + splitPages,
+	LostFrames:     "only the first frame of an animation is read: " + splitPages,
+	LostBands:      "further channels, or pages that may be channels, are not read: " + chooseBands,
 	LostInBlend:    "the alpha channel looks like data, such as infrared or depth, and fades the colours into the background: " + removeAlpha,
 	LostUnderAlpha: "all pixels are transparent, so their colours are lost: " + removeAlpha,
 	LostOnWhite:    "the content is in the alpha channel, and vanishes on white: train, import or predict with --background black",
 	LostOnBlack:    "the content is in the alpha channel, and vanishes on black: train, import or predict with --background white",
 	LostInWindow:   "the values lie outside the intensity window, so little of the image is left: --intensity LOW:HIGH sets another",
 }
+
+const splitPages = "save those that matter as files of their own"
 
 const chooseBands = "choose up to three with --bands, such as --bands 4,3,2"
 

@@ -117,7 +117,7 @@ func foreignKind(head []byte, ending string) Kind {
 	switch {
 	case k.name == "":
 		return Kind{Unknown, cmp.Or(ending, "without an ending")}
-	case k.remedy == "" || k.remedy == takeFrames:
+	case slices.Contains([]string{"", exportIt, throughGDAL, throughOIIO, takeFrames}, k.remedy):
 		return Kind{Foreign, cmp.Or(ending, strings.TrimPrefix(strings.TrimPrefix(k.name, "a "), "an "))}
 	}
 	return Kind{}

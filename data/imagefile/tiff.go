@@ -25,6 +25,7 @@ const (
 	tagCompression   = 259
 	tagColours       = 262
 	tagFillOrder     = 266
+	tagDescription   = 270
 	tagStripOffsets  = 273
 	tagSamples       = 277
 	tagRowsPerStrip  = 278
@@ -69,9 +70,10 @@ type tiffFile struct {
 	colours       int
 	compression   int
 	predictor     int
-	planes        bool // each channel is stored separately
-	alpha         int  // index of the opacity channel, or 0
-	multiplied    bool // colours are multiplied by opacity
+	planes        bool  // each channel is stored separately
+	alpha         int   // index of the opacity channel, or 0
+	multiplied    bool  // colours are multiplied by opacity
+	shift         int64 // see page
 }
 
 func tiffHeader(f file) (Header, error) {
@@ -96,6 +98,12 @@ func parseTIFF(f file) (t tiffFile, err error) {
 	if t.directory, err = newDirectory(f); err != nil {
 		return t, err
 	}
+	err = t.parse()
+	return t, err
+}
+
+// parse interprets t's directory.
+func (t *tiffFile) parse() (err error) {
 	var reduced, planes int
 	for _, tag := range []struct {
 		into      *int
@@ -114,14 +122,14 @@ func parseTIFF(f file) (t tiffFile, err error) {
 		{&reduced, tagReduced, 0},
 	} {
 		if *tag.into, err = t.value(tag.number, tag.otherwise); err != nil {
-			return t, err
+			return err
 		}
 	}
 	t.planes = planes == 2 && t.samples > 1
 	if t.entries[tagRawDimensions] != nil || reduced&1 == 1 {
-		return t, convert("camera raw, or a TIFF that begins with a thumbnail")
+		return kind{name: "camera raw, or a TIFF that begins with a thumbnail", remedy: exportIt}.error()
 	}
-	return t, cmp.Or(t.checkNumbers(), t.checkColours())
+	return cmp.Or(t.checkNumbers(), t.checkColours())
 }
 
 // checkColours determines the meaning of the channels.
@@ -132,9 +140,9 @@ func (t *tiffFile) checkColours() error {
 	case err != nil:
 		return err
 	case len(slices.Compact(bits[:min(len(bits), t.samples)])) > 1:
-		return convert("TIFF whose channels have different numbers of bits")
+		return t.convert("TIFF whose channels have different numbers of bits")
 	case wanted == 0:
-		return convert("TIFF with colours of a rare kind")
+		return t.convert("TIFF with colours of a rare kind")
 	case t.samples < wanted || t.samples > math.MaxUint16:
 		return fmt.Errorf("%d channels", t.samples)
 	case t.colours == asYCbCr && t.compression != packedJPEG:
@@ -145,6 +153,15 @@ func (t *tiffFile) checkColours() error {
 		t.alpha, t.multiplied = wanted, extra == 1
 	}
 	return err
+}
+
+// convert returns the error for a kind of TIFF that is not read. PNG holds only unsigned numbers of 8 or 16 bits,
+// and ImageMagick scales or clips all others.
+func (t *tiffFile) convert(name string) error {
+	if t.numbers == unsignedSamples && (t.bits <= 8 || t.bits == 16) {
+		return convert(name)
+	}
+	return kind{name: name + ", which is not read", remedy: throughGDAL}.error()
 }
 
 func decodeTIFF(content []byte) (image.Image, error) {

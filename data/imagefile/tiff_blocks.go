@@ -9,8 +9,11 @@ import (
 	"image"
 	"image/color"
 	"io"
+	"math"
 	"math/bits"
 	"slices"
+	"strconv"
+	"sync"
 
 	"golang.org/x/image/ccitt"
 	"golang.org/x/image/tiff/lzw"
@@ -70,7 +73,7 @@ func (t *tiffFile) layout() (l tiffLayout, err error) {
 		l.passes, l.samples = t.samples, 1
 	}
 	if len(l.lengths) == 0 && len(l.offsets) == 1 { // allowed for uncompressed files
-		l.lengths = []uint32{uint32(t.size - int64(l.offsets[0]))}
+		l.lengths = []uint32{uint32(t.size - t.shift - int64(l.offsets[0]))}
 	}
 	if n := l.passes * l.across * l.down; len(l.offsets) < n || len(l.lengths) < n {
 		return l, fmt.Errorf("%d blocks of %d", min(len(l.offsets), len(l.lengths)), n)
@@ -90,6 +93,7 @@ type rowUser func(line []byte, pixel, width, first, n int)
 // blocks reads the strips or tiles. It leaves out the planes that are not wanted.
 func (t *tiffFile) blocks(l tiffLayout, wanted func(band int) bool, use rowUser) error {
 	row := (l.width*l.samples*t.bits + 7) / 8
+	emptyRow := sync.OnceValue(func() []byte { return t.emptyRow(min(l.width, t.width) * l.samples) })
 	for i := range l.passes * l.across * l.down {
 		column, line, pass := i%l.across, i/l.across%l.down, i/l.across/l.down
 		if t.planes && !wanted(pass) {
@@ -99,7 +103,13 @@ func (t *tiffFile) blocks(l tiffLayout, wanted func(band int) bool, use rowUser)
 		if t.entries[tagTileWidth] == nil {
 			at.Max.Y = min(at.Max.Y, t.height)
 		}
-		stored, err := t.at(int64(l.offsets[i]), int(l.lengths[i]))
+		if l.offsets[i] == 0 && l.lengths[i] == 0 {
+			for y := at.Min.Y; y < min(at.Max.Y, t.height); y++ {
+				use(emptyRow(), y*t.width+at.Min.X, min(at.Max.X, t.width)-at.Min.X, pass, l.samples)
+			}
+			continue
+		}
+		stored, err := t.at(int64(l.offsets[i])+t.shift, int(l.lengths[i]))
 		if err != nil {
 			return err
 		}
@@ -115,6 +125,30 @@ func (t *tiffFile) blocks(l tiffLayout, wanted func(band int) bool, use rowUser)
 		}
 	}
 	return nil
+}
+
+// emptyRow returns a row of n samples for a block that a sparse file omits. As in GDAL, they have the value for
+// missing data, or else 0.
+func (t *tiffFile) emptyRow(n int) []byte {
+	text, _, _ := t.raw(tagNoData) // a damaged tag counts as missing
+	var code uint64
+	switch v, err := strconv.ParseFloat(string(bytes.Trim(text, "\x00 ")), 64); {
+	case err != nil:
+	case t.numbers == floatSamples:
+		code = math.MaxUint64 // NaN, which that value becomes
+	case v >= 0 && v < 1<<64:
+		code = uint64(v)
+	case v < 0 && v >= math.MinInt64:
+		code = uint64(int64(v))
+	}
+	if t.bits%8 == 0 && t.order == binary.LittleEndian {
+		code = bits.ReverseBytes64(code) >> (64 - t.bits)
+	}
+	eight := make([]byte, t.bits) // samples
+	for i := range 8 * t.bits {
+		eight[i/8] |= byte(code>>(t.bits-1-i%t.bits)&1) << (7 - i%8)
+	}
+	return bytes.Repeat(eight, (n+7)/8)
 }
 
 // unpack decompresses a block and returns its samples, row by row.
@@ -167,7 +201,7 @@ func (t *tiffFile) addUp(block []byte, row, samples int) error {
 	case t.predictor == noPredictor:
 		return nil
 	case t.bits%8 != 0, t.predictor != wholePredictor && (t.predictor != floatPredictor || t.numbers != floatSamples):
-		return convert("TIFF with a predictor of a rare kind")
+		return kind{name: "TIFF with a predictor of a rare kind, which is not read", remedy: throughTifffile}.error()
 	}
 	for line := range slices.Chunk(block, row) {
 		if t.predictor == wholePredictor && size > 1 {

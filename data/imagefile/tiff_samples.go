@@ -29,26 +29,20 @@ func (t *tiffFile) depth() Depth {
 
 // checkNumbers returns an error for a type of samples that is not read.
 func (t *tiffFile) checkNumbers() error {
-	bits := map[int][]int{unsignedSamples: {1, 2, 4, 8, 10, 12, 14, 16, 32}, signedSamples: {8, 16, 32}, floatSamples: {16, 32, 64}}[t.numbers]
+	bits := map[int][]int{unsignedSamples: {1, 2, 4, 8, 10, 12, 14, 16, 32, 64}, signedSamples: {8, 16, 32, 64}, floatSamples: {16, 32, 64}}[t.numbers]
 	switch {
 	case bits == nil:
-		return convert("TIFF with numbers of a rare kind")
+		return kind{name: "TIFF with complex or untyped numbers, which is not read", remedy: "save real numbers, such as their magnitudes"}.error()
 	case !slices.Contains(bits, t.bits):
-		return convert(fmt.Sprintf("TIFF with %d bits a channel", t.bits))
+		return t.convert(fmt.Sprintf("TIFF with %d bits a channel", t.bits))
 	case t.depth() != Plain && (t.colours > asRGB || t.compression == packedJPEG):
-		return convert(fmt.Sprintf("%v TIFF with a palette, CMYK or JPEG compression", t.depth()))
+		return kind{name: fmt.Sprintf("%v TIFF with a palette, CMYK or JPEG compression, which is not read", t.depth()), remedy: throughTifffile}.error()
 	}
 	return nil
 }
 
-func tiffSamples(content []byte, chosen job.Bands) (*Samples, error) {
-	t, err := parseTIFF(fileOf(content))
-	if err != nil {
-		return nil, err
-	}
-	if t.colours == asPalette || t.colours == asCMYK {
-		return decodedSamples(decodeTIFF, content, chosen)
-	}
+// readSamples reads the chosen bands of one page.
+func (t *tiffFile) readSamples(chosen job.Bands) (*Samples, error) {
 	l, err := t.layout()
 	if err != nil {
 		return nil, err
@@ -98,7 +92,7 @@ func (t *tiffFile) fullRange() (low, high float32) {
 	case signedSamples:
 		return float32(int64(-1) << (t.bits - 1)), float32(int64(1)<<(t.bits-1) - 1)
 	}
-	return 0, float32(int64(1)<<t.bits - 1)
+	return 0, float32(uint64(1)<<t.bits - 1)
 }
 
 // missing returns the value that GDAL's tag gives to pixels without data. Otherwise it returns NaN,
@@ -132,7 +126,11 @@ func (t *tiffFile) number() func(line []byte, i int) float32 {
 	case 32:
 		raw = func(line []byte, i int) uint32 { return order.Uint32(line[4*i:]) }
 	case 64:
-		return func(line []byte, i int) float32 { return float32(math.Float64frombits(order.Uint64(line[8*i:]))) }
+		return map[int]func(line []byte, i int) float32{
+			unsignedSamples: func(line []byte, i int) float32 { return float32(order.Uint64(line[8*i:])) },
+			signedSamples:   func(line []byte, i int) float32 { return float32(int64(order.Uint64(line[8*i:]))) },
+			floatSamples:    func(line []byte, i int) float32 { return float32(math.Float64frombits(order.Uint64(line[8*i:]))) },
+		}[t.numbers]
 	}
 	switch {
 	case t.numbers == floatSamples && bits == 16:

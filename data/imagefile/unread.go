@@ -3,7 +3,6 @@ package imagefile
 import (
 	"bytes"
 	"encoding/binary"
-	"slices"
 )
 
 // These functions find the parts of a file that its decoder leaves out. Damage behind the first
@@ -93,28 +92,6 @@ func tiffUnread(content []byte) Loss {
 	} else if t.depth() != Plain && t.alpha == 0 {
 		read = 3
 	}
-	return lossIf(t.samples > read, LostBands) | lossIf(t.hasMorePages(), LostPages)
-}
-
-// hasMorePages ignores masks, thumbnails and the levels of a pyramid, which not all programs mark.
-func (t *tiffFile) hasMorePages() bool {
-	const mostLevels, reducedOrMask = 64, 1 | 4
-	if depth, err := t.value(tagDepth, 1); err == nil && depth > 1 {
-		return true
-	}
-	seen := []int64{0, t.start}
-	for d := t.directory; len(seen) < mostLevels && !slices.Contains(seen, d.next); {
-		seen = append(seen, d.next)
-		if d.read(d.next) != nil {
-			break
-		}
-		value := func(tag int) int { v, _ := d.value(tag, 0); return v } // a damaged tag counts as missing
-		width, height := value(tagWidth), value(tagHeight)
-		skew := width*t.height - height*t.width // rounding changes each side by less than a pixel
-		scaled := 3*width <= 2*t.width && max(skew, -skew) <= t.width+t.height
-		if value(tagReduced)&reducedOrMask == 0 && !scaled {
-			return true
-		}
-	}
-	return false
+	s := t.stack()
+	return lossIf(t.samples > read || len(s.bands) > 1, LostBands) | lossIf(s.more, LostPages)
 }

@@ -49,7 +49,7 @@ func (a array) count() (int, error) {
 // check returns the reason why a cannot be read, or nil.
 func (a array) check() error {
 	if a.width() == 0 {
-		return fmt.Errorf("its type is %.20q: save it as whole numbers, with x.astype('uint8')", a.kind)
+		return fmt.Errorf("its type is %.20q: save real numbers, as with x.astype('float32')", a.kind)
 	}
 	n, err := a.count()
 	if err == nil && int64(n*a.width()) != a.data.Size() {

@@ -63,7 +63,7 @@ func newOutside(ctx context.Context, o dataset.Options, files int) *outside {
 }
 
 func isExternal(h imagefile.Header) bool {
-	return slices.Contains([]string{imagefile.HEIC, imagefile.AVIF, imagefile.JPEGXL, imagefile.JPEG2000}, h.Format)
+	return slices.Contains([]string{imagefile.HEIC, imagefile.AVIF, imagefile.JPEGXL, imagefile.JPEG2000, imagefile.DICOM2000}, h.Format)
 }
 
 // header reads the header of any image file. A file without a converter has none, so that it has no say in

@@ -30,9 +30,15 @@ func header(r io.ReaderAt, size int64) (imagefile.Header, error) {
 	m, err := openImage(r, size)
 	if err != nil {
 		return imagefile.Header{}, err
+	} else if isJPEG2000(m.syntax) {
+		return imagefile.Header{}, errNeedsConverter
 	}
+	return m.header(), nil
+}
+
+func (m *image) header() imagefile.Header {
 	const sample = 4 // bytes of a float32
-	return imagefile.Header{Height: m.height, Width: m.width, Depth: m.depth(), PixelBytes: m.channels() * max(sample, m.allocated/8)}, nil
+	return imagefile.Header{Height: m.height, Width: m.width, Depth: m.depth(), PixelBytes: m.channels() * max(sample, m.allocated/8)}
 }
 
 func samples(content []byte, chosen job.Bands) (*imagefile.Samples, error) {

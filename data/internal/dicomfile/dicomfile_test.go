@@ -158,7 +158,7 @@ func TestRefusals(t *testing.T) {
 	}{
 		"frames":          {pair(1, 2).Text(frames, "IS", "30").File(), "with 30 frames, which is not read: save each frame"},
 		"untold frames":   {datafiles.NewDICOM(1, 1, 1, 2).File(), "with several frames"},
-		"JPEG 2000":       {compressed(pair(0, 0), "1.2.840.10008.1.2.4.90", nil).File(), "compressed with JPEG 2000, which is not read: decompress it with `gdcmconv --raw"},
+		"JPEG 2000":       {compressed(pair(0, 0), "1.2.840.10008.1.2.4.90", nil).File(), "compressed with JPEG 2000, which only the commands that read files pass to a converter: decompress it with `gdcmconv --raw"},
 		"JPEG lossless":   {compressed(pair(0, 0), "1.2.840.10008.1.2.4.70", nil).File(), "with JPEG Lossless, which"},
 		"JPEG-LS":         {compressed(pair(0, 0), "1.2.840.10008.1.2.4.80", nil).File(), "with JPEG-LS Lossless, which"},
 		"12-bit JPEG":     {compressed(pair(0, 0), "1.2.840.10008.1.2.4.51", nil).File(), "JPEG of more than 8 bits"},

@@ -54,8 +54,8 @@ type excerpt struct {
 	class   string // the UID of the SOP class, if the file's meta information has it
 }
 
-// newExcerpt reads a file up to its pixels, or to its end if it has none.
-func newExcerpt(r io.ReaderAt, size int64) (*excerpt, error) {
+// startExcerpt reads a file's meta information.
+func startExcerpt(r io.ReaderAt, size int64) (*excerpt, error) {
 	source := io.NewSectionReader(r, 0, size)
 	x := &excerpt{stream: &stream{in: bufio.NewReader(source), source: source, left: size, order: binary.LittleEndian}, kept: []byte(keptStart)}
 	if head, _ := x.in.Peek(132); len(head) == 132 && string(head[128:]) == "DICM" { // next reports a failure
@@ -63,7 +63,13 @@ func newExcerpt(r io.ReaderAt, size int64) (*excerpt, error) {
 			return nil, err
 		}
 	}
-	if err := x.readMeta(); err != nil {
+	return x, x.readMeta()
+}
+
+// newExcerpt reads a file up to its pixels, or to its end if it has none.
+func newExcerpt(r io.ReaderAt, size int64) (*excerpt, error) {
+	x, err := startExcerpt(r, size)
+	if err != nil {
 		return nil, err
 	}
 	x.chooseCoding()

@@ -104,8 +104,13 @@ func (m *image) checkSyntax() error {
 		return nil
 	case m.syntax == jpegBaseline || m.syntax == jpegExtended:
 		name = "JPEG of more than 8 bits"
-	case strings.HasPrefix(m.syntax, "1.2.840.10008.1.2.4.20"): // newer than the library
-		name = "High-Throughput JPEG 2000"
+	case isJPEG2000(m.syntax) && m.stored <= 16:
+		if m.colours == "YBR_ICT" || m.colours == "YBR_RCT" { // which its decoders undo
+			m.colours = rgb
+		}
+		return nil
+	case isJPEG2000(m.syntax):
+		name = "JPEG 2000 of more than 16 bits"
 	case strings.HasPrefix(m.syntax, "1.2.840.10008.1.2.4.11"):
 		name = "JPEG XL"
 	case err == nil && known.Type == uid.TypeTransferSyntax:

@@ -1,0 +1,199 @@
+package imagefile
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"convoy/internal/test/allocs"
+	"convoy/internal/test/datafiles"
+	"convoy/job"
+)
+
+type tiffTags = map[uint16]any
+
+// numbered returns n pages of 2×2 pixels, whose values are their indices.
+func numbered(n int, description string) []datafiles.TIFFPage {
+	pages := make([]datafiles.TIFFPage, n)
+	for i := range pages {
+		pages[i] = datafiles.TIFFPage{Width: 2, Pixels: bytes.Repeat([]byte{byte(i)}, 4), Tags: tiffTags{}}
+	}
+	pages[0].Tags[tagDescription] = description
+	return pages
+}
+
+func ome(order string, z, c, t int, inner string) string {
+	return fmt.Sprintf(`<?xml version="1.0"?><!-- <Pixels> --><ome:OME UUID="urn:own"><Image Name="a > b"><ome:Pixels DimensionOrder='XY%s'
+		PhysicalSizeZ="9" SizeZ = "%d" SizeC="%d" SizeT="%d">%s</ome:Pixels></Image><Image><Pixels/><TiffData IFD="1"/></Image></ome:OME>`, order, z, c, t, inner)
+}
+
+type stacked struct {
+	file  []byte
+	bands []byte // the value of each
+	more  bool
+}
+
+func stackedFiles() map[string]stacked {
+	file := func(n int, description string) []byte { return datafiles.TIFF(numbered(n, description)...) }
+	with := func(pages []datafiles.TIFFPage, at int, other datafiles.TIFFPage) []byte {
+		return datafiles.TIFF(slices.Insert(pages, at, other)...)
+	}
+	const three = "ImageJ=1.54\nimages=3\nchannels=3"
+	contiguous := func(pixels string) []byte {
+		return datafiles.TIFF(datafiles.TIFFPage{Width: 1, Pixels: []byte(pixels), Tags: tiffTags{tagHeight: uint32(1), tagStripLengths: uint32(1), tagDescription: three}})
+	}
+	tinted := numbered(3, three)
+	for _, p := range tinted {
+		p.Tags[tagColours], p.Tags[tagPalette] = uint32(asPalette), make([]uint32, 3*256)
+	}
+	circle := file(2, "")
+	copy(circle[len(circle)-8:], circle[4:8])
+	in := func(uuid string, c int) string {
+		return fmt.Sprintf(`<TiffData FirstC="%d" IFD="0" PlaneCount="1"><UUID FileName="a.tif">%s</UUID></TiffData>`, c, uuid)
+	}
+	return map[string]stacked{
+		"ImageJ":             {file(3, three), []byte{0, 1, 2}, false},
+		"hyperstack":         {file(6, "ImageJ=1.54\nimages=6\nchannels=2\nslices=3\n"), []byte{0, 1}, true},
+		"slices":             {file(2, "ImageJ=1.54\nimages=2\nslices=2\n"), []byte{0, 1}, false},
+		"contiguous":         {contiguous("\x00\x07\x09"), []byte{0, 7, 9}, false},
+		"an extracted page":  {datafiles.TIFF(datafiles.TIFFPage{Width: 8, Pixels: make([]byte, 64), Tags: tiffTags{tagDescription: three}}), []byte{0}, false},
+		"too few pages":      {file(2, three), []byte{0, 1}, false},
+		"tinted":             {datafiles.TIFF(tinted...), []byte{0, 1, 2}, false},
+		"plain pages":        {file(5, ""), []byte{0, 1, 2, 3, 4}, false},
+		"a circle":           {circle, []byte{0, 1}, false},
+		"a thumbnail":        {with(numbered(2, ""), 1, datafiles.TIFFPage{Width: 1, Pixels: []byte{9}}), []byte{0, 1}, false},
+		"a mask":             {with(numbered(1, ""), 1, datafiles.TIFFPage{Width: 2, Pixels: make([]byte, 4), Tags: tiffTags{tagReduced: uint32(4)}}), []byte{0}, false},
+		"another size":       {with(numbered(2, ""), 2, datafiles.TIFFPage{Width: 3, Pixels: make([]byte, 9)}), []byte{0, 1}, true},
+		"an array":           {file(6, `{"shape": [2, 3, 2, 2], "axes": "CZYX"}`), []byte{0, 3}, true},
+		"an unnamed array":   {file(3, `{"shape": [3, 2, 2]}`), []byte{0, 1, 2}, false},
+		"OME, CZT":           {file(24, ome("CZT", 3, 2, 4, `<TiffData/>`)), []byte{0, 1}, true},
+		"OME, ZCT":           {file(24, ome("ZCT", 3, 2, 4, `<TiffData IFD="0" PlaneCount="24"/>`)), []byte{0, 3}, true},
+		"OME, TCZ":           {file(24, ome("TCZ", 3, 2, 4, "")), []byte{0, 4}, true},
+		"OME, ZTC":           {file(24, ome("ZTC", 3, 2, 4, "")), []byte{0, 12}, true},
+		"OME, plane by page": {file(4, ome("CZT", 2, 2, 1, `<TiffData IFD="0"/><TiffData IFD="1" FirstZ="1"/><TiffData IFD="2" FirstC="1"/>`)), []byte{0, 2}, true},
+		"OME, a later time":  {file(4, ome("ZCT", 2, 2, 9, `<TiffData FirstT="5" PlaneCount="4"/>`)), []byte{0, 2}, true},
+		"OME, several files": {file(1, ome("CZT", 1, 2, 1, in("urn:other", 0)+in("urn:own", 1))), []byte{0}, false},
+		"OME, other's pages": {file(2, ome("CZT", 1, 3, 1, in("urn:own", 0)+`<TiffData FirstC="1" IFD="1"/>`+in("urn:other", 2))), []byte{0, 1}, false},
+		"OME, cut":           {file(2, ome("ZCT", 1, 2, 1, "")[:120]), []byte{0, 1}, false},
+	}
+}
+
+func TestBandsOfPages(t *testing.T) {
+	for name, c := range stackedFiles() {
+		n, more := len(c.bands), lossIf(c.more, LostPages)
+		if p, err := Decode(c.file, Options{}); err != nil || p.Pixels[0] != 0 || p.Lost != more|lossIf(n > 1, LostBands) || n > 1 && p.Bands != n {
+			t.Errorf("%s without bands: %+v, %v", name, p, err)
+		}
+		for i, want := range c.bands {
+			p, err := Decode(c.file, Options{Values: job.Values{Bands: job.Bands{1, i + 1}}})
+			if err != nil || p.Pixels[0] != 0 || p.Pixels[p.Height*p.Width] != want || p.Lost != more {
+				t.Errorf("%s, band %d: %+v, %v; want %d", name, i+1, p, err, want)
+			}
+		}
+		if _, err := ReadSamples(c.file, job.Bands{n + 1}); !errors.Is(err, ErrBands) {
+			t.Errorf("%s, band %d: %v", name, n+1, err)
+		}
+	}
+}
+
+// Each directory of the second file is a part of the one before, and has 65,535 entries.
+func TestManyPagesCostLittle(t *testing.T) {
+	overlapping := append(datafiles.TIFF(numbered(1, "")...), make([]byte, 4)...)
+	start := len(overlapping)
+	binary.LittleEndian.PutUint32(overlapping[start-12:], uint32(start))
+	overlapping = append(overlapping, bytes.Repeat([]byte{0xff}, 2+12*math.MaxUint16)...)
+	for i := range 1000 {
+		overlapping = binary.LittleEndian.AppendUint32(overlapping, uint32(start+4*(i+1)))
+	}
+	long := ome("ZCT", 1, 60_000, 1, strings.Repeat(`<TiffData PlaneCount="60000"/>`, 10_000))
+	for i, file := range [][]byte{datafiles.TIFF(numbered(2, long)...), overlapping} {
+		var err error
+		if spent := allocs.Bytes(func() { _, err = ReadSamples(file, job.Bands{1}) }); err != nil || spent > 50<<20 {
+			t.Errorf("file %d: %v after %d bytes", i, err, spent)
+		}
+	}
+}
+
+// sparse returns a file of two rows, of which only the first is stored.
+func sparse(row []byte, tags tiffTags) []byte {
+	all := tiffTags{tagHeight: uint32(2), tagRowsPerStrip: uint32(1), tagStripOffsets: []uint32{0, 0}, tagStripLengths: []uint32{uint32(len(row)), 0}}
+	for tag, v := range tags {
+		all[tag] = v
+	}
+	all[tagStripOffsets] = []uint32{uint32(8 + 2 + 12*(len(all)+1) + 4), 0} // one more tag has the width
+	return datafiles.TIFF(datafiles.TIFFPage{Width: 1, Pixels: row, Tags: all})
+}
+
+func TestSparseAndWideSamples(t *testing.T) {
+	nan := math.NaN()
+	for _, c := range []struct {
+		bits, numbers uint32
+		noData, row   string
+		want          []float64
+	}{
+		{8, unsignedSamples, "", "\x07", []float64{7, 0}},
+		{8, unsignedSamples, "254", "\x07", []float64{7, 254}},
+		{12, unsignedSamples, "4000", "\x00\x70", []float64{7, nan}},
+		{16, unsignedSamples, "", "\x07\x00", []float64{7, 0}},
+		{16, signedSamples, "-9999", "\x07\x00", []float64{7, nan}},
+		{32, floatSamples, "nan", "\x00\x00\x80\x3f", []float64{1, nan}},
+		{64, signedSamples, "", "\xfe\xff\xff\xff\xff\xff\xff\xff", []float64{-2, 0}},
+		{64, unsignedSamples, "5", "\x00\x00\x00\x00\x00\x00\x00\x80", []float64{1 << 63, nan}},
+	} {
+		s, err := ReadSamples(sparse([]byte(c.row), tiffTags{tagBits: c.bits, tagSampleFormat: c.numbers, tagNoData: c.noData}), job.Bands{})
+		if err != nil || fmt.Sprintf("%.0f", s.Bands[0]) != fmt.Sprintf("%.0f", c.want) || s.High <= 0 {
+			t.Errorf("%+v: %+v, %v", c, s, err)
+		}
+	}
+	huge := sparse([]byte{1}, tiffTags{tagBits: uint32(8), tagHeight: uint32(1 << 20)})
+	if _, err := Decode(huge, Options{}); err == nil || !strings.Contains(err.Error(), "make it smaller") {
+		t.Error(err)
+	}
+}
+
+// ImageMagick clips floating-point and signed values, and scales those of other depths.
+func TestAdviceKeepsValues(t *testing.T) {
+	for _, file := range [][]byte{
+		tiffOf(t, []uint16{1}, map[uint16]uint32{tagBits: 11}), tiffOf(t, []uint16{1}, map[uint16]uint32{tagBits: 24, tagSampleFormat: floatSamples}),
+		tiffOf(t, []uint16{1}, map[uint16]uint32{tagSampleFormat: signedSamples, tagPredictor: 9}), []byte("SIMPLE  ="), []byte("Pf\n"), []byte("#?RADIANCE"), []byte("\x76\x2f\x31\x01"),
+	} {
+		if _, err := ReadSamples(file, job.Bands{}); err == nil || strings.Contains(err.Error(), "magick") || !strings.Contains(err.Error(), "keeps the values") {
+			t.Errorf("%.20q: %v", file, err)
+		}
+	}
+}
+
+// FuzzPages: the bands that a file is said to have can be asked for.
+func FuzzPages(f *testing.F) {
+	f.Add(sparse([]byte{1, 2}, tiffTags{tagBits: uint32(16), tagNoData: "7"}))
+	for _, c := range stackedFiles() {
+		f.Add(c.file)
+	}
+	f.Fuzz(func(t *testing.T, file []byte) {
+		h, err := ReadHeader(bytes.NewReader(file), int64(len(file)))
+		if err != nil || h.Format != "TIFF" || h.Height*h.Width*h.PixelBytes > 1<<16 {
+			return
+		}
+		if s, err := ReadSamples(file, job.Bands{tiffBands(file), 1}); err == nil && (len(s.Bands) != 2 || len(s.Bands[0]) != len(s.Bands[1])) {
+			t.Errorf("%+v", s)
+		}
+	})
+}
+
+// FuzzDescription: any text gives channels that are pages.
+func FuzzDescription(f *testing.F) {
+	for _, text := range []string{"ImageJ=\nimages=6\nchannels=2", `{"shape": [2, 3, 2, 2], "axes": "CZYX"}`, ome("ZCT", 3, 2, 1, `<TiffData IFD="0" FirstC="1" PlaneCount="3"><UUID>a</UUID>`)} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		file := datafiles.TIFF(numbered(6, text)...)
+		if s, err := ReadSamples(file, job.Bands{tiffBands(file)}); err != nil || s.Bands[0][0] > 5 {
+			t.Errorf("%+v, %v", s, err)
+		}
+	})
+}
