@@ -21,12 +21,30 @@ import (
 // cautions of package runs apply to them. again is the shell command that trains the recipe's
 // resolved job file again, such as `coordinator train --job runs/lenet-1/job.yaml`.
 func Of(history []ledger.Epoch, r job.Recipe, again string) string {
-	if len(history) == 0 || r.Simulated() > 0 || r.Data.Several() || r.Data.Untested() {
+	if fault := OfOptimizer(history, r, again); fault != "" || !judged(history, r) {
+		return fault
+	}
+	last := history[len(history)-1]
+	split, by := api.SplitOf(last.Validation), besideGuessing(last, r)
+	switch {
+	case guesses(last, r.Data):
+		return fmt.Sprintf("The network has learned next to nothing: %s. %s", by, remedy(r, again))
+	case stuck(history, r.Data) && !last.Deciding().Measured.Unequal(): // else a caution has the remedy
+		return fmt.Sprintf("The loss stays at %.3g, and the network seems to give every image the same answer. %s", last.TrainLoss, remedy(r, again))
+	case memorised(last, r.Data):
+		return fmt.Sprintf("The network knows its training examples (%s are right) but not the %s examples (%s). %s",
+			text.Percent(last.TrainAccuracy), split, text.Percent(last.Deciding().Accuracy), variety(r, again))
+	}
+	return ""
+}
+
+// OfOptimizer is Of for only those failures that the images cannot explain.
+func OfOptimizer(history []ledger.Epoch, r job.Recipe, again string) string {
+	if !judged(history, r) {
 		return ""
 	}
 	first, last := history[0], history[len(history)-1]
-	split := api.SplitOf(last.Validation)
-	by := fmt.Sprintf("%s of the %s examples are right, guessing gives %s", text.Percent(last.Deciding().Accuracy), split, text.Percent(guess(r.Data)))
+	by := besideGuessing(last, r)
 	sane := first.Deciding().Loss
 	if r.ClassWeights.IsZero() { // else even the best constant answer may have a greater loss than guessing
 		sane = cmp.Or(guessingLoss(r), sane)
@@ -37,15 +55,17 @@ func Of(history []ledger.Epoch, r job.Recipe, again string) string {
 	case lags(last, r):
 		return fmt.Sprintf("The average of the weights is still close to the initial ones: %s, and training reached %s. Let it follow faster at first: %s",
 			by, text.Percent(last.TrainAccuracy), with(again, "average.ramp=3"))
-	case guesses(last, r.Data):
-		return fmt.Sprintf("The network has learned next to nothing: %s. %s", by, remedy(r, again))
-	case stuck(history, r.Data) && !last.Deciding().Measured.Unequal(): // else a caution has the remedy
-		return fmt.Sprintf("The loss stays at %.3g, and the network seems to give every image the same answer. %s", last.TrainLoss, remedy(r, again))
-	case memorised(last, r.Data):
-		return fmt.Sprintf("The network knows its training examples (%s are right) but not the %s examples (%s). %s",
-			text.Percent(last.TrainAccuracy), split, text.Percent(last.Deciding().Accuracy), variety(r, again))
 	}
 	return ""
+}
+
+// judged reports whether a job has an accuracy to judge by.
+func judged(history []ledger.Epoch, r job.Recipe) bool {
+	return len(history) > 0 && r.Simulated() == 0 && !r.Data.Several() && !r.Data.Untested()
+}
+
+func besideGuessing(e ledger.Epoch, r job.Recipe) string {
+	return fmt.Sprintf("%s of the %s examples are right, guessing gives %s", text.Percent(e.Deciding().Accuracy), api.SplitOf(e.Validation), text.Percent(guess(r.Data)))
 }
 
 // PhotosFromScratch reports whether a job trains on what seem to be photos without pretrained

@@ -48,7 +48,7 @@ type Caution struct {
 	UnknownCount    int      `json:"unknown_count,omitempty"`
 	UnknownExamples int      `json:"unknown_examples,omitempty"`
 	Overall         *float64 `json:"overall_accuracy,omitempty"` // with those examples counted as mistakes
-	// These are for LeftOutImages.
+	// These are for LeftOutImages, and LeftOutBy also for PartlyRead.
 	LeftOut   int            `json:"left_out_count,omitempty"`
 	LeftOutBy map[string]int `json:"left_out_by_reason,omitempty"`
 
@@ -191,6 +191,8 @@ func (e Evaluated) remedy() string {
 	balanced, _ := e.Scores.Metric(measure.BalancedAccuracy)
 	chance := 1 / float64(m.Occurring)
 	switch {
+	case lacksParts(e.Set.Counts, r.Data):
+		return "What tells the classes apart may be in the channels, pages or frames that are not read."
 	case m.Unequal() && r.ClassWeights.IsZero() && r.Sampling == "":
 		return balanceClasses
 	case m.Unequal() && m.Unpredicted == 0 && balanced > chance:

@@ -3,9 +3,11 @@ package runs
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"convoy/api"
+	"convoy/data/core"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -17,11 +19,12 @@ const (
 	UntestedClasses = "untested_classes" // no scored example has some of the network's classes
 	UnknownClasses  = "unknown_classes"  // the network lacks some classes of the scored set
 	LeftOutImages   = "left_out_images"  // some images of the set's folder are not among its examples
+	PartlyRead      = "partly_read"      // some examples lack channels, pages or frames of their files
 )
 
 // IsAboutCoverage reports whether c says that the figures cover less, or other images, than a user may believe.
 func (c Caution) IsAboutCoverage() bool {
-	return c.Kind == UntestedClasses || c.Kind == UnknownClasses || c.Kind == LeftOutImages || c.IsLeak()
+	return c.Kind == UntestedClasses || c.Kind == UnknownClasses || c.Kind == LeftOutImages || c.Kind == PartlyRead || c.IsLeak()
 }
 
 // mostNamed is the number of classes that a caution names, as in api.Measured.
@@ -106,6 +109,9 @@ func (e Evaluated) earlierModel() string {
 func (e Evaluated) leftOutImages() []Caution {
 	c, reasons := Caution{Kind: LeftOutImages, LeftOutBy: map[string]int{}}, []string(nil)
 	for _, l := range e.Set.Counts.GetLeftOut() { // a client has sent the texts
+		if core.IsPart(l.Reason) {
+			continue
+		}
 		c.LeftOut, c.LeftOutBy[l.Reason] = c.LeftOut+int(l.Images), c.LeftOutBy[l.Reason]+int(l.Images)
 		reasons = append(reasons, printable.Text(l.Text))
 	}
@@ -114,4 +120,27 @@ func (e Evaluated) leftOutImages() []Caution {
 	}
 	c.Text = "The data set leaves out " + strings.Join(reasons, ". It also leaves out ") + "."
 	return []Caution{c}
+}
+
+// partlyRead cautions if examples lack parts of their files.
+func (e Evaluated) partlyRead() []Caution {
+	c, parts := Caution{Kind: PartlyRead, LeftOutBy: map[string]int{}}, []string(nil)
+	for _, l := range e.Set.Counts.GetLeftOut() {
+		if core.IsPart(l.Reason) {
+			c.LeftOutBy[l.Reason], parts = int(l.Images), append(parts, printable.Text(l.Text)+".")
+		}
+	}
+	if parts == nil {
+		return nil
+	}
+	c.Text = strings.Join(parts, " ")
+	return []Caution{c}
+}
+
+// lacksParts reports whether so many examples lack parts of their files that this may be why a network has
+// not learned: a tenth of them.
+func lacksParts(counts *api.Copies, d job.Data) bool {
+	return slices.ContainsFunc(counts.GetLeftOut(), func(l *api.LeftOut) bool {
+		return core.IsPart(l.Reason) && 10*int(l.Images) >= d.Labelled()+d.Val+d.Test
+	})
 }

@@ -109,7 +109,7 @@ func CautionsFor(e Evaluated) []Caution {
 	if e.Scores == nil || e.Examples == 0 {
 		return nil
 	}
-	return slices.Concat(e.answers(), e.fewExamples(), e.unknownClasses(), e.untestedClasses(), e.leftOutImages(), e.leaks(), Warned(e.Set.Warnings))
+	return slices.Concat(e.answers(), e.fewExamples(), e.unknownClasses(), e.untestedClasses(), e.leftOutImages(), e.partlyRead(), e.leaks(), Warned(e.Set.Warnings))
 }
 
 // evaluationsOf returns the evaluations with which a job has ended: that of its folds, and that of its

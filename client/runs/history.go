@@ -32,8 +32,9 @@ type EpochJSON struct {
 
 // History is the outcome of a job's epochs.
 type History struct {
-	recipe job.Recipe
-	epochs []ledger.Epoch
+	recipe     job.Recipe
+	epochs     []ledger.Epoch
+	lacksParts bool
 }
 
 // HistoryFrom reads the rows of a job's ledger.
@@ -41,12 +42,18 @@ func HistoryFrom(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) (h His
 	if h.recipe, err = job.ParseRecipe([]byte(s.GetRecipe())); err != nil {
 		return h, fmt.Errorf("job %s: %w", s.GetJob(), err)
 	}
+	h.lacksParts = lacksParts(s.GetCopies(), h.recipe.Data)
 	h.epochs, err = ledger.History(h.recipe, rows)
 	return h, err
 }
 
 // Advice says what to do if the network did not learn. again trains the job again.
-func (h History) Advice(again string) string { return advice.Of(h.epochs, h.recipe, again) }
+func (h History) Advice(again string) string {
+	if h.lacksParts { // the cautions have the likelier remedy
+		return advice.OfOptimizer(h.epochs, h.recipe, again)
+	}
+	return advice.Of(h.epochs, h.recipe, again)
+}
 
 // Thresholds returns a multi-label job's decision thresholds after an epoch, as probabilities. A
 // single-label job has none.

@@ -17,6 +17,9 @@ import (
 // is for people.
 type LeftOut = dataset.LeftOut
 
+// IsPart reports whether a reason of LeftOut is for channels, pages or frames of images that are examples.
+func IsPart(reason string) bool { return dataset.IsPart(reason) }
+
 // StillLeftOut returns the counts without the images that train a job with this source as unlabelled ones.
 func StillLeftOut(all []LeftOut, d job.Source) (rest []LeftOut) {
 	for _, l := range all {

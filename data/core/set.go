@@ -59,7 +59,8 @@ type Set struct {
 	Regrouped bool
 	// Leaks counts the other ways in which validation and test examples depend on the training.
 	Leaks Leaks
-	// LeftOut counts the images of the set's folder that a user may miss among its examples.
+	// LeftOut counts the images of the set's folder that a user may miss among its examples, and the
+	// examples that lack channels, pages or frames of their files.
 	LeftOut []LeftOut
 
 	spent          Duplicates                // see SpentClasses

@@ -11,7 +11,7 @@ import (
 
 func (e *examined) partlyRead() []Finding {
 	return lists.Map(e.files.Losses, func(l dataset.Loss) Finding {
-		what, remedy, _ := strings.Cut(l.Kind.String(), ": ")
+		what, remedy, _ := strings.Cut(l.String(), ": ")
 		return Finding{
 			Kind: PartlyRead, Summary: "in " + text.NumberOf(len(l.Files), "image") + ", " + what, Remedy: remedy,
 			Cases: lists.Map(l.Files, func(file string) Case { return Case{Detail: printable.Text(file)} }),

@@ -17,13 +17,14 @@ import (
 )
 
 // LeftOut counts the images that are not among a set's examples for one reason, although a user may
-// believe that they are. Its String is for people.
+// believe that they are. For the reasons of IsPart they are examples, and lack a part. Its String is for people.
 type LeftOut struct {
 	Reason string `json:"reason"`
 	Images int    `json:"images"`
 	Where  string `json:"where,omitempty"` // such as "in cat and dog", or "such as 1.jpg"
 	// Amendment is the path of a table of labels that only repeats or amends the class folders, or "".
 	Amendment string `json:"amendment,omitempty"`
+	Bands     int    `json:"bands,omitempty"` // see Loss
 
 	Files    []string `json:"-"` // with slashes, below the set's folder; nil if they are not known
 	Imported bool     `json:"-"` // a remedy needs a new import
@@ -47,7 +48,7 @@ var reasons = map[string]struct{ fact, remedy, note string }{
 	NoLabel:      {"with a blank or uncertain label", "label them, since such images are often the hard ones", "rows without a label are left out"},
 	NoMatch:      {"whose path gives no label", "correct --label-pattern, or name them with --exclude", "--label-pattern does not match"},
 	NoClass:      {"beside the class folders", "move them into those, or name them with --exclude", " beside the folders of classes "},
-	UnreadFormat: {"in a format that is not read", "convert them to PNG, or name them with --exclude", " not read ("},
+	UnreadFormat: {"in a format that is not read", "convert them to PNG or TIFF, or name them with --exclude", " not read ("},
 	MissingFile:  {"with a row but without a file", "add the files", ""},
 	Unreadable:   {"that cannot be read", "replace the files", ""},
 	Excluded:     {"that corrections exclude", "exclude only images that the model will never get, since leaving out hard ones flatters the accuracy", ""},
@@ -106,11 +107,17 @@ func (l LeftOut) Without(used func(file string) bool) []LeftOut {
 // Repeats reports whether one of a set's notes tells of the same images.
 func (l LeftOut) Repeats(note string) bool {
 	part := reasons[l.Reason].note
+	if IsPart(l.Reason) {
+		part = l.loss().String()
+	}
 	return part != "" && strings.Contains(note, part)
 }
 
 // String says which images are left out, and what to do.
 func (l LeftOut) String() string {
+	if IsPart(l.Reason) {
+		return l.partString()
+	}
 	words := reasons[l.Reason]
 	if l.Amendment != "" {
 		flags := reading.Reading{Table: job.Table{Path: job.TableNone}, Layout: job.Layout{Corrections: l.Amendment}}

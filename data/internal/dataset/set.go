@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 
-	"convoy/data/imagefile"
 	"convoy/data/internal/resize"
 	"convoy/internal/numeric/threads"
 	"convoy/job"
@@ -101,7 +100,7 @@ type Set struct {
 	Separator, LabelTable, Corrected string
 	// Attributes are the columns of the tables that name neither files, labels nor splits.
 	Attributes []Attribute
-	// LeftOut counts the images that a user may miss among the examples.
+	// LeftOut counts the images that a user may miss among the examples, or their parts.
 	LeftOut []LeftOut
 	// Subjects has that of each unlabelled image, if Options.Subjects asks for them.
 	Subjects []Subject
@@ -190,12 +189,6 @@ const (
 	MaxClassName  = 256        // bytes
 	MaxImageBytes = 16<<20 - 1 // of one example
 )
-
-// Loss lists the files that lose one kind of part.
-type Loss struct {
-	Kind  imagefile.Loss
-	Files []string
-}
 
 // ErrChanged is the error for files that differ from what they were when their set
 // was opened.

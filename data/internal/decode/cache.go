@@ -32,6 +32,7 @@ type cachedRead struct {
 	Transparent             bool
 	By                      external.Program
 	Lost, Spoiled           imagefile.Loss
+	Bands                   int32
 }
 
 // cached is prepare with the cache. Errors are not kept. The result shares no memory with content.
@@ -45,13 +46,13 @@ func (c conversion) cached(content []byte, h imagefile.Header) ([]byte, read, er
 	if end := len(entry) - binary.Size(was); end > 0 {
 		_, err := binary.Decode(entry[end:], binary.LittleEndian, &was)
 		shape := dataset.Shape{Channels: int(was.Channels), Height: int(was.Height), Width: int(was.Width)}
-		return entry[:end], read{shape, was.FileHeight, was.FileWidth, was.Transparent, was.By, was.Lost, was.Spoiled}, err
+		return entry[:end], read{shape, was.FileHeight, was.FileWidth, was.Transparent, was.By, was.Lost, was.Spoiled, was.Bands}, err
 	}
 	b, r, err := c.prepare(content, h)
 	if err != nil {
 		return nil, r, err
 	}
-	was = cachedRead{int32(r.shape.Channels), int32(r.shape.Height), int32(r.shape.Width), r.height, r.width, r.transparent, r.by, r.lost, r.spoiled}
+	was = cachedRead{int32(r.shape.Channels), int32(r.shape.Height), int32(r.shape.Width), r.height, r.width, r.transparent, r.by, r.lost, r.spoiled, r.bands}
 	if entry, err = binary.Append(b[:len(b):len(b)], binary.LittleEndian, was); err != nil {
 		return nil, r, err
 	}

@@ -59,6 +59,7 @@ type read struct {
 	by            external.Program
 	lost          imagefile.Loss
 	spoiled       imagefile.Loss // those of lost that falsify its pixels
+	bands         int32          // as in imagefile.Image
 }
 
 // load converts an image file.
@@ -147,7 +148,7 @@ func pixelsOf(f dataset.Form, content []byte) ([]byte, read, error) {
 	if f.RGB && s.Channels == 1 {
 		pixels, s.Channels = slices.Concat(pixels, pixels, pixels), 3
 	}
-	return pixels, read{shape: s, transparent: p.Transparent, lost: p.Lost}, nil
+	return pixels, read{shape: s, transparent: p.Transparent, lost: p.Lost, bands: int32(p.Bands)}, nil
 }
 
 // photo returns the stored photo. A grey one stays grey, also in an RGB set.
@@ -160,7 +161,7 @@ func (c conversion) photo(content []byte, h imagefile.Header) (stored []byte, r 
 		var p *imagefile.Image
 		if p, err = imagefile.Decode(content, c.Decoding()); err == nil {
 			stored = photo.EncodePixels(resize.Planes{Pixels: p.Pixels, Channels: p.Channels, Height: p.Height, Width: p.Width}, side)
-			r.transparent, r.lost = p.Transparent, p.Lost
+			r.transparent, r.lost, r.bands = p.Transparent, p.Lost, int32(p.Bands)
 			if c.reduced != nil {
 				c.reduced(p, stored)
 			}

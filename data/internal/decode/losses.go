@@ -3,6 +3,7 @@ package decode
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
@@ -35,7 +36,10 @@ func (s *List) noteLosses(o dataset.Options) (losses []dataset.Loss, _ error) {
 				}
 			}
 		}
-		note := fmt.Sprintf("in %d of %d images, such as %s, %v", len(l.Files), len(s.Files), l.Files[0], kind)
+		if kind == imagefile.LostBands {
+			l.Bands = int(slices.MinFunc(s.Files, func(a, b File) int { return int(a.bands - b.bands) }).bands)
+		}
+		note := fmt.Sprintf("in %d of %d images, such as %s, %v", len(l.Files), len(s.Files), l.Files[0], l)
 		if 2*spoiled > len(s.Files) && o.Filled && !o.Recorded {
 			return nil, fmt.Errorf("%s: %s; --background white accepts the loss", s.Root, note)
 		}

@@ -96,7 +96,7 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	set := s.set(first.shape)
 	set.Losses, set.Values, set.Remedies, set.Damaged = losses, to.Values, remedies, damaged
 	set.Skipped, set.Side, set.Transparent, set.Summarised = skipped, to.side, transparent, o.Summary != nil
-	set.LeftOut = dataset.LeftOutSkipped(dataset.Unreadable, skipped)
+	set.LeftOut = append(dataset.LeftOutSkipped(dataset.Unreadable, skipped), dataset.LeftOutParts(losses)...)
 	to.useCache(o.PhotoCache, len(s.Files))
 	set.Train, set.Val, set.Test = s.examples(dataset.Train, to, o.Spool), s.examples(dataset.Val, to, o.Spool), s.examples(dataset.Test, to, o.Spool)
 	if to.side == 0 || o.FitFor.Fit == "" || first.shape.Bytes() > largestFitted {
