@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -28,7 +27,6 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
-	"convoy/internal/system/sleep"
 	"convoy/job"
 	"convoy/models"
 )
@@ -341,10 +339,8 @@ func (r *folder) Label(ctx context.Context, change *api.JobLabel) (labels job.Me
 		return labels, failure.Usagef("%s has no run: %w; name a folder that `job list FOLDER` shows", platform.Quote(dir), err)
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	for errors.Is(platform.Lock(f), platform.ErrLocked) { // on a disk without locks, the last writer wins
-		if !sleep.For(ctx, 5*time.Millisecond) {
-			return labels, ctx.Err()
-		}
+	if errors.Is(platform.AwaitLock(ctx, f), platform.ErrLocked) { // on a disk without locks, the last writer wins
+		return labels, ctx.Err()
 	}
 	if _, labels, err = r.jobFile(); err != nil {
 		return labels, failure.Usage(err)

@@ -2,6 +2,7 @@ package corrections
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -204,13 +205,14 @@ func (p Place) unwritable(err error) error {
 
 // lock waits for a lock file, and removes it afterwards. On a disk without locks the last writer wins.
 func lock(path string) (unlock func(), _ error) {
-	const patience, pause = 10 * time.Second, 5 * time.Millisecond
-	for start := time.Now(); time.Since(start) < patience; time.Sleep(pause) {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	for ctx.Err() == nil {
 		f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o666)
 		if err != nil {
 			return nil, err
 		}
-		if !errors.Is(platform.Lock(f), platform.ErrLocked) && isAt(f, path) {
+		if !errors.Is(platform.AwaitLock(ctx, f), platform.ErrLocked) && isAt(f, path) {
 			return func() {
 				_ = os.Remove(path) // Windows keeps an open file, which does no harm
 				_ = f.Close()       // nothing was written

@@ -3,7 +3,24 @@
 // commands for the shell, CPU priority, and escape sequences on a terminal.
 package platform
 
-import "errors"
+import (
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"convoy/internal/system/sleep"
+)
 
 // ErrLocked means that another process has locked the file.
 var ErrLocked = errors.New("locked by another process")
+
+// AwaitLock is Lock, but waits while another process has locked the file. It returns ErrLocked only if ctx
+// ends first. Any other error means that the file system has no locks.
+func AwaitLock(ctx context.Context, f *os.File) error {
+	for pause := time.Millisecond; ; pause = min(2*pause, 10*time.Millisecond) {
+		if err := Lock(f); !errors.Is(err, ErrLocked) || !sleep.For(ctx, pause) {
+			return err
+		}
+	}
+}

@@ -1,11 +1,13 @@
 package platform
 
 import (
+	"context"
 	"errors"
 	"net"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"convoy/internal/test/testports"
 )
@@ -33,10 +35,13 @@ func TestLockIsHeldUntilTheFileIsClosed(t *testing.T) {
 	if text, err := os.ReadFile(path); err != nil || string(text) != "1234\n" {
 		t.Errorf("a locked file reads as %q, %v", text, err)
 	}
-	if err := first.Close(); err != nil {
-		t.Fatal(err)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := AwaitLock(ended, second); !errors.Is(err, ErrLocked) {
+		t.Errorf("waiting in vain: %v, want ErrLocked", err)
 	}
-	if err := Lock(second); err != nil {
+	time.AfterFunc(5*time.Millisecond, func() { _ = first.Close() }) // otherwise the test hangs
+	if err := AwaitLock(t.Context(), second); err != nil {
 		t.Errorf("lock after the first was closed: %v", err)
 	}
 }

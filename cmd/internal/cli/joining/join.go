@@ -152,10 +152,8 @@ func lock(ctx context.Context, dir string) (unlock func(), err error) {
 	if err != nil {
 		return nil, failure.Usagef("folder for the key: %w: set %s, or --store for a coordinator, to one that this user may write", err, ConfigVariable)
 	}
-	for errors.Is(platform.Lock(f), platform.ErrLocked) { // a file system without locks goes on
-		if !sleep.For(ctx, retryEvery/5) {
-			return nil, errors.Join(ctx.Err(), f.Close())
-		}
+	if errors.Is(platform.AwaitLock(ctx, f), platform.ErrLocked) { // a file system without locks goes on
+		return nil, errors.Join(ctx.Err(), f.Close())
 	}
 	return func() { _ = f.Close() }, nil // nothing was written
 }

@@ -2,6 +2,7 @@ package sorter
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -103,11 +104,9 @@ func (s *Sorter) publish(temp, path string) error {
 		return err
 	}
 	defer func() { _ = lock.Close() }() // it is empty
-	begun := time.Now()
-	for err = platform.Lock(lock); errors.Is(err, platform.ErrLocked) && time.Since(begun) < lockPatience; err = platform.Lock(lock) {
-		time.Sleep(time.Millisecond)
-	}
-	if err != nil {
+	ctx, cancel := context.WithTimeout(context.Background(), lockPatience)
+	defer cancel()
+	if err := platform.AwaitLock(ctx, lock); err != nil {
 		return fmt.Errorf("the file system has no hard links, and its lock fails: %w", err)
 	}
 	if _, err := s.root.Lstat(path); !errors.Is(err, fs.ErrNotExist) {

@@ -19,7 +19,6 @@ import (
 
 	"convoy/api"
 	"convoy/internal/system/platform"
-	"convoy/internal/system/sleep"
 	"convoy/job"
 )
 
@@ -95,10 +94,8 @@ func (r *Run) Update(ctx context.Context, rows Rows) (err error) {
 func lock(ctx context.Context, f *os.File) error {
 	ctx, cancel := context.WithTimeout(ctx, lockLimit)
 	defer cancel()
-	for errors.Is(platform.Lock(f), platform.ErrLocked) {
-		if !sleep.For(ctx, 20*time.Millisecond) {
-			return fmt.Errorf("another process has locked %s", f.Name())
-		}
+	if errors.Is(platform.AwaitLock(ctx, f), platform.ErrLocked) {
+		return fmt.Errorf("another process has locked %s", f.Name())
 	}
 	return nil
 }
