@@ -71,7 +71,29 @@ func (t *tally) describes(finer tally) bool {
 }
 
 // columnOfGroups reports whether the structure of a column says that it names groups.
-func (t *tally) columnOfGroups() bool { return t.groupsByLabels() && !t.measurement() }
+func (t *tally) columnOfGroups() bool {
+	return t.groupsByLabels() && !t.measurement() && !t.descriptions()
+}
+
+// descriptions reports whether the values are texts that describe images, such as findings. Their frequencies
+// fall steeply from one usual value, and their rows are scattered over the table. Patients with many images
+// have numbers or codes, or a smaller share, or rows that lie together.
+func (t *tally) descriptions() bool {
+	top := slices.Max(t.sizes)
+	commonest := int32(slices.Index(t.sizes, top))
+	standsOut := top*(t.shared-1) >= 3*(t.sharing()-top)
+	if !standsOut || t.most(hasDigit) {
+		return false
+	}
+	adjacent := 0 // in the other groups, because the commonest may fill its class
+	for row := 1; row < len(t.group); row++ {
+		if g := t.group[row]; g >= 0 && g != commonest && g == t.group[row-1] {
+			adjacent++
+		}
+	}
+	scattered := 4*adjacent < 3*(t.repeats()-top+1)
+	return 3*top >= t.rows || scattered && 6*top >= t.rows
+}
 
 // groupsByLabels reports whether there are many groups whose rows tend to share a label, and which
 // are not classes by another name. Folds and row numbers say nothing about the labels.

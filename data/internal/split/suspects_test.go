@@ -50,6 +50,27 @@ func TestColumnsOfGroups(t *testing.T) {
 		return func(r row) int { return []int{usual(r), usual(r), r.IntN(3)}[r.IntN(3)] }
 	}
 	person := func(r row) any { return 100 + r.person }
+	finding := func(percent int) func(row) int { // 0 has that share, and the others grow ever rarer
+		return func(r row) int {
+			if n := scrambled(r.i, 100); n >= percent {
+				return 1 + scrambled(r.i, 1+scrambled(r.i, 40))
+			}
+			return 0
+		}
+	}
+	frequent := func(patients, rows int) func(row) int { // the first patients have that many rows each
+		return func(r row) int {
+			if r.i < patients*rows {
+				return r.i / rows
+			}
+			return r.person
+		}
+	}
+	shuffled := func(of func(row) int) func(row) int {
+		return func(r row) int { return of(row{i: r.i * 277 % 600, person: r.i * 277 % 600 / 6}) }
+	}
+	classOf := func(of func(row) int) func(row) int { return func(r row) int { return of(r) % 3 } }
+	inWords := func(of func(row) int) func(row) any { return func(r row) any { return word(of(r)) } }
 	for _, c := range []struct {
 		heading string
 		label   func(row) int
@@ -68,7 +89,12 @@ func TestColumnsOfGroups(t *testing.T) {
 		{"StudyInstanceUID", atRandom, person, true},
 		{"tree_id", atRandom, person, true},
 		{"subject", atRandom, func(r row) any { return r.i % 5 }, true},
+		{"one frequent name", classOf(frequent(1, 150)), inWords(frequent(1, 150)), true},
+		{"frequent names, shuffled", classOf(shuffled(frequent(3, 80))), inWords(shuffled(frequent(3, 80))), true},
+		{"one frequent code, shuffled", classOf(shuffled(frequent(1, 240))), func(r row) any { return fmt.Sprint("K", shuffled(frequent(1, 240))(r)) }, true},
 
+		{"findings", often(classOf(finding(40))), inWords(finding(40)), false},
+		{"more findings", often(classOf(finding(22))), inWords(finding(22)), false},
 		{"lote", atRandom, person, false},
 		{"imbalanced by chance", rare, func(r row) any { return fmt.Sprint("K", r.IntN(200)) }, false},
 		{"Patient Age", atRandom, func(r row) any { return 20 + r.IntN(60) }, false},
