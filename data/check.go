@@ -9,7 +9,7 @@ import (
 // Examine looks for faults in the set called name: duplicates and near-duplicates, divided groups,
 // tiny or missing classes, odd sizes, blank images and unreadable files. It reads the files as they are,
 // and sets no examples aside. Images may have any size. It uses only the options Format, Nested,
-// Table, Layout, Scratch and Progress.
+// Table, Layout, Scratch and Progress. With SkipBroken, a row without its image is a finding, and no error.
 func Examine(ctx context.Context, name, dir string, o Options) (Examination, error) {
 	o = core.ToExamine(o)
 	imported, err := isImported(ctx, dir)

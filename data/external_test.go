@@ -152,7 +152,12 @@ func TestWithoutAConverter(t *testing.T) {
 	for _, installed := range [][]string{nil, {"magick"}} {
 		fakeconverter.Install(t, installed...)
 		_, err := Stream(t.Context(), "album", dir, Options{})
-		datafiles.CheckError(t, err, []string{"no installed converter reads HEIC (3 files, such as", "reads JPEG 2000", "install ImageMagick", "--skip-broken"})
+		datafiles.CheckError(t, err, []string{"no installed converter reads HEIC (3 files, such as", "reads JPEG 2000", "install ImageMagick", "*.heic,*.jp2"})
+		_, strict := Stream(t.Context(), "album", dir, Options{SkipDamaged: true})
+		datafiles.CheckError(t, strict, []string{err.Error()})
+		if got := mustStream(t, dir, Options{Layout: job.Layout{Exclude: "*.heic,*.jp2"}}); got.Manifest.Digest() != want.Digest() {
+			t.Errorf("the advised flag gives %+v", got.Manifest)
+		}
 		if strings.Count(err.Error(), "HEIC") != 1 || strings.Contains(err.Error(), "repair") {
 			t.Error(err)
 		}

@@ -105,7 +105,7 @@ func TestAnImportKeepsItsLeftOutImages(t *testing.T) {
 	files := joined(numbered(t, "%d.png", 2, 23), tableOf("labels.csv", "file,label", 0, 20, "%d.png,cat", "%d.png,dog"))
 	files["5.png"] = files["5.png"][:60]
 	dir := mustImport(t, datafiles.Write(t, files), Options{SkipBroken: true})
-	const want = "no_row 3 such as 20.png; missing_file 2 such as 0.png; unreadable 1 such as 5.png"
+	const want = "no_row 3 such as 20.png; missing_file 2 0.png, 1.png; unreadable 1 5.png"
 	set, err := mustStream(t, dir, Options{}).WithValidation(t.Context(), job.ValidationUnit/5, nil)
 	if err != nil {
 		t.Fatal(err)

@@ -87,6 +87,10 @@ type Source struct {
 	Table Table
 	// Corrected records the corrections that a job has applied. They take the place of any table.
 	Corrected string
+	// SkipBroken leaves out files that cannot be decoded, and rows whose image is missing. Skipped records
+	// which those were. Neither is part of the recipe.
+	SkipBroken bool
+	Skipped    string
 	// Layout says what the files mean, where that is not evident.
 	Layout Layout
 	// Copies says whether duplicate images stay in one split when examples are set aside:

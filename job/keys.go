@@ -58,6 +58,10 @@ var keys = []key{
 		since(7).as(func(r *Recipe) any { return &r.Data.Folds }).example("5").flag("folds", "number", "cross-validate with this many folds, such as 5, and then train on all their images"),
 	wordKey("data.background", func(f *File) *string { return &f.Data.Background }, backgrounds[1:], "Colour that fills the transparent pixels of a folder's images.").or("white").
 		since(3).as(func(r *Recipe) any { return &r.Data.Photos.Background }).flag("background", "colour", "colour behind transparent pixels: white or black (default white)"),
+	boolKey("data.skip_broken", func(f *File) *bool { return &f.Data.SkipBroken }, "Leaves out image files that cannot be decoded, and rows whose image is missing. The result counts them.").
+		since(8).flag("skip-broken", "bool", "leave out images that cannot be read or are missing; the result counts them"),
+	lineKey("data.skipped", func(f *File) *string { return &f.Data.Skipped }, "Identifies the images that a run has left out and kept, so that its job file cannot train on others unnoticed. Do not edit it.").or("set by the run").
+		since(8).example("0123456789abcdef-0123456789abcdef"),
 	pathKey("data.labels", func(f *File) *string { return &f.Data.Table.Path }, noCheck, "Label table such as a CSV file or a workbook, a pattern of several, or the ending of per-image label files. none uses folder names as labels.").or("found beside the images").
 		since(3).readingFlag("file", "label table such as a CSV or .xlsx file, a pattern of several, the ending of per-image label files such as .cls, or none to use folder names (default: the table that is found)"),
 	sheetKey("data.sheet", func(f *File) *string { return &f.Data.Table.Sheet }, "Sheet of the workbook that has the labels.").or("the only one that names the images").

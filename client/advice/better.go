@@ -99,6 +99,9 @@ func teacherOf(f job.File) (flags []string) {
 // train returns the command of another job that reads, weighs and fits the images as f does.
 func train(f job.File, flags ...string) []string {
 	args := append([]string{"train", "--data", cmp.Or(f.Data.Dir, f.Data.Name)}, reading.Of(f.Data).Arguments()...)
+	if f.Data.SkipBroken {
+		args = append(args, "--skip-broken")
+	}
 	if !f.ClassWeights.IsZero() {
 		args = append(args, "--class-weights", f.ClassWeights.String())
 	}

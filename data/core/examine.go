@@ -65,7 +65,7 @@ type Located struct {
 
 // ToExamine returns the options by which a set is read for an examination.
 func ToExamine(o Options) Options {
-	return Options{Format: o.Format, Nested: o.Nested, Table: o.Table, Layout: o.Layout, Scratch: o.Scratch, Progress: o.Progress, Whole: true, Background: imagefile.White}
+	return Options{Format: o.Format, Nested: o.Nested, SkipBroken: o.SkipBroken, Table: o.Table, Layout: o.Layout, Scratch: o.Scratch, Progress: o.Progress, Whole: true, Background: imagefile.White}
 }
 
 // ExamineFiles examines the set that read returns. o comes from ToExamine.

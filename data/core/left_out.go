@@ -31,6 +31,11 @@ func StillLeftOut(all []LeftOut, d job.Source) (rest []LeftOut) {
 	return rest
 }
 
+// UnreadableUnlabelled counts the files that WithUnlabelled could not read for a set.
+func UnreadableUnlabelled(s *Set, unreadable []string) []LeftOut {
+	return dataset.LeftOutSkipped(dataset.UnreadableUnlabelled, unreadable, s.Manifest.Train, nil)
+}
+
 // leftOutFile is the file of an imported set that counts the images that its import has left out. Like
 // the names, it is not part of the content.
 const leftOutFile = "left-out.json"

@@ -18,6 +18,10 @@ type Options struct {
 	Coarse     bool   // CIFAR-100's 20 superclasses instead of its 100 classes
 	RGB        bool   // convert a folder's grey images to RGB, with three equal channels
 	SkipBroken bool   // leave out files of a folder that cannot be read
+	// SkipDamaged is a job's data.skip_broken. Unlike SkipBroken, it leaves out no file that lacks only a
+	// converter, a permission or an intensity window, and the set has the digest that it would have without
+	// the files. It has no effect on other formats than image files and Parquet.
+	SkipDamaged bool
 	// Background is the colour behind transparent pixels of a folder's images.
 	// If it is "", transparent pixels are an error, except with KeepAspect or
 	// Transparent: then they become white, with a note.
@@ -167,7 +171,7 @@ func (o Options) forReader() dataset.Options {
 	return dataset.Options{
 		Form:   dataset.Form{Background: o.background(), Values: values.Or(o.Values), RGB: o.RGB, Height: o.Height, Width: o.Width},
 		Format: o.Format, TestSplit: o.TestSplit, Scratch: o.Scratch, PhotoCache: o.PhotoCache,
-		Coarse: o.Coarse, SkipBroken: o.SkipBroken, Nested: o.Nested, FitHeight: o.FitHeight, FitWidth: o.FitWidth,
+		Coarse: o.Coarse, SkipBroken: o.SkipBroken || o.SkipDamaged, OnlyDamaged: o.SkipDamaged && !o.SkipBroken, Nested: o.Nested, FitHeight: o.FitHeight, FitWidth: o.FitWidth,
 		Whole: o.Whole, Table: o.Table, Layout: o.Layout, Recorded: o.Recorded, Corrected: o.Corrected,
 		NoVal: o.Val == job.ValidationNone, Side: max(o.side(), o.Side), KeepAspect: o.KeepAspect || o.Side > 0, Reduces: o.reduces, Filled: o.Background == "", FitFor: o.FitFor,
 		Begin: func(stage string, total int) func(int) { return begin(o.Progress, Stage(stage), total) },

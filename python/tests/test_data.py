@@ -201,10 +201,12 @@ def test_names_and_settings_go_to_the_program(data):
         assert plain == flags
 
 
-def test_a_file_stays_if_the_remedy_names_it():
+def test_a_broken_image_is_left_out_if_asked():
     with pytest.raises(convoy.BadInput, match=r"data\[23\].*--skip-broken"):
         convoy.train(data=([*X[1:], b"no image"], Y), **TINY)
-    assert imported(*kept(), skip_broken=True).classes == 3
+    with convoy.train(data=([*X[1:], b"no image"], Y), skip_broken=True, **TINY) as run:
+        (caution,) = [c for c in run.cautions if c["kind"] == "left_out_images"]
+    assert caution["left_out_count"] == 1 and "data[23]" in caution["text"]
 
 
 def test_dicom_files_without_groups_are_noted(capsys):

@@ -27,6 +27,7 @@ func (o Opener) LikeBoth(ctx context.Context, older, newer runs.Run) Opener {
 		r.GroupColumn, r.GroupPattern = old.data.Table.GroupColumn, old.data.Layout.GroupPattern
 	}
 	o.earlier.data = r.Source(o.earlier.data)
+	o.earlier.data.SkipBroken = o.earlier.data.SkipBroken || old.data.SkipBroken && old.data.Dir == o.earlier.data.Dir
 	return o
 }
 

@@ -26,6 +26,9 @@ func OtherClasses(run string, f job.File, change classnames.Change) error {
 	if f.Data.TestSplit != "" {
 		args = append(args, "--test-split", f.Data.TestSplit)
 	}
+	if f.Data.SkipBroken {
+		args = append(args, "--skip-broken")
+	}
 	return failure.Usagef("the data set has other classes than %s (%s), whose state cannot be continued with them: start from its weights with `%s`",
 		platform.Quote(run), change, platform.Coordinator(append(args, reading.Of(f.Data).Arguments()...)...))
 }

@@ -116,6 +116,8 @@ func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options)
 	if options.Corrected == "" { // they may be those of another set
 		f.Data.Corrected = ""
 	}
+	f.Data.SkipBroken = f.Data.SkipBroken || o.earlierSkipped(*f)
+	options.SkipDamaged = f.Data.SkipBroken
 	found := o.held
 	if found == nil {
 		var err error
@@ -150,6 +152,7 @@ func optionsOf(f job.File) data.Options {
 		TestSplit: f.Data.TestSplit, Val: f.Data.Validation, Background: imagefile.Background(f.Data.Background), Transparent: true,
 		FitHeight: f.Input.Height, FitWidth: f.Input.Width, KeepAspect: f.Input.Fit != "", CropPct: f.Input.CropPct, HugeBytes: hugeBytes,
 		Table: f.Data.Table, Layout: f.Data.Layout, Recorded: f.Recorded(), Side: f.Data.Side, Folds: f.Data.Folds, Corrected: recordedCorrections(f),
+		SkipDamaged:      f.Data.SkipBroken,
 		IgnoreDuplicates: f.Data.Copies == job.CopiesIgnore || f.Data.Copies == "" && f.Recorded(),
 	}
 	if f.ReadsOriginals() {
@@ -195,13 +198,14 @@ func sizeNote(in job.Input, m data.Manifest) string {
 // DataKey is equal for job files that open the same data set.
 type DataKey struct {
 	name, dir, unlabelled, teacher string
+	skipped                        string
 	options                        data.Options
 	keepsGroupsOut                 bool
 }
 
 // DataKeyOf returns the settings on which Opener.Data depends.
 func DataKeyOf(f job.File) DataKey {
-	return DataKey{f.Data.Name, f.Data.Dir, f.Data.UnlabelledDir, f.Teacher.Loaded.Manifest, optionsOf(f), keepsGroupsOut(f)}
+	return DataKey{f.Data.Name, f.Data.Dir, f.Data.UnlabelledDir, f.Teacher.Loaded.Manifest, recordedSkipped(f), optionsOf(f), keepsGroupsOut(f)}
 }
 
 // adoptData stores in f what Opener.Data has decided for a file with the same DataKey.
@@ -209,6 +213,7 @@ func adoptData(f *job.File, opened job.File) {
 	f.Data.Name, f.Data.Dir, f.Data.Validation = opened.Data.Name, opened.Data.Dir, opened.Data.Validation
 	f.Data.Table, f.Data.Layout, f.Data.Copies = opened.Data.Table, opened.Data.Layout, cmp.Or(f.Data.Copies, opened.Data.Copies)
 	f.Data.UnlabelledDir, f.Data.Corrected = opened.Data.UnlabelledDir, opened.Data.Corrected
+	f.Data.SkipBroken, f.Data.Skipped = opened.Data.SkipBroken, opened.Data.Skipped
 	if opened.Data.Copies == job.CopiesGroups {
 		f.Data.Copies = job.CopiesGroups
 	}
@@ -257,6 +262,7 @@ func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*d
 		return nil, failure.Usage(f.Errorf("data.dir", "%w", err))
 	}
 	recordSeparator(f, set)
+	noteSkipped(*f, set)
 	f.Data.Table.Path, f.Data.Corrected = cmp.Or(f.Data.Table.Path, set.LabelTable), set.Corrected
 	if m := set.Manifest; m.HasPhotos() && f.Input.Fit == "" && !data.IsImported(dir) {
 		err = f.Choose(job.OriginData, "input.fit="+job.FitSquash)

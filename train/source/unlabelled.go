@@ -57,6 +57,9 @@ func (o Opener) withUnlabelled(ctx context.Context, f *job.File, labelled *data.
 		f.Data.Copies = job.CopiesGroups
 	}
 	f.Data.Name, set.LeftOut = set.Manifest.Name, core.StillLeftOut(set.LeftOut, f.Data)
+	if f.Data.SkipBroken {
+		set.LeftOut = append(set.LeftOut, core.UnreadableUnlabelled(set, unreadable)...)
+	}
 	return set, nil
 }
 

@@ -77,11 +77,17 @@ func (o Opener) untrainedData(ctx context.Context, f *job.File) (set *data.Set, 
 		return nil, l, err
 	}
 	labelled := core.Labelled(set).Manifest
-	if set, err = o.withUnlabelled(ctx, f, set); err == nil && l != (lineages{}) {
+	if set, err = o.withUnlabelled(ctx, f, set); err != nil {
+		return nil, l, err
+	}
+	if err := recordSkipped(f, set); err != nil {
+		return nil, l, errors.Join(err, set.Close())
+	}
+	if l != (lineages{}) {
 		l.weights.rename(labelled, set.Manifest.ForRecipe())
 		l.teacher.rename(labelled, set.Manifest.ForRecipe())
 	}
-	return set, l, err
+	return set, l, nil
 }
 
 // labelledData returns the set of f as it suits the job's weights, and their lineage. Both lineages may be nil.

@@ -42,7 +42,7 @@ func counting(n int, one, several string) string {
 }
 
 func (e *examined) unreadable() Finding {
-	f := Finding{Kind: Unreadable, Serious: true, Remedy: "repair or remove them, or leave them out with `coordinator data import --skip-broken`"}
+	f := Finding{Kind: Unreadable, Serious: true, Remedy: "repair or remove them, or train with --skip-broken"}
 	if len(e.files.Remedies) > 0 {
 		f.Remedy = strings.Join(e.files.Remedies, "; ") + text.If(e.files.Damaged, "; repair or remove any others")
 	}

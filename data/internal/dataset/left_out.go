@@ -28,6 +28,9 @@ type LeftOut struct {
 
 	Files    []string `json:"-"` // with slashes, below the set's folder; nil if they are not known
 	Imported bool     `json:"-"` // a remedy needs a new import
+	// Skipped names the images that --skip-broken has left out, and Listing is a command that lists them, or "".
+	Skipped []string `json:"-"`
+	Listing string   `json:"-"`
 }
 
 // These are the reasons to leave images out.
@@ -40,6 +43,8 @@ const (
 	MissingFile  = "missing_file"
 	Unreadable   = "unreadable"
 	Excluded     = "excluded"
+
+	UnreadableUnlabelled = "unreadable_unlabelled"
 )
 
 // reasons has the words for each reason. note is a part of the reader's note that tells of the same images.
@@ -49,9 +54,11 @@ var reasons = map[string]struct{ fact, remedy, note string }{
 	NoMatch:      {"whose path gives no label", "correct --label-pattern, or name them with --exclude", "--label-pattern does not match"},
 	NoClass:      {"beside the class folders", "move them into those, or name them with --exclude", " beside the folders of classes "},
 	UnreadFormat: {"in a format that is not read", "convert them to PNG or TIFF, or name them with --exclude", " not read ("},
-	MissingFile:  {"with a row but without a file", "add the files", ""},
-	Unreadable:   {"that cannot be read", "replace the files", ""},
+	MissingFile:  {"with a row but without a file", "add the files", " but without a file ("},
+	Unreadable:   {"that cannot be read", "replace the files", " that cannot be read ("},
 	Excluded:     {"that corrections exclude", "exclude only images that the model will never get, since leaving out hard ones flatters the accuracy", ""},
+
+	UnreadableUnlabelled: {"without a label that cannot be read", "replace the files", ""},
 }
 
 // LeftOutFiles returns the count of some files, or nothing if there are none.
@@ -62,13 +69,23 @@ func LeftOutFiles(reason string, files []string) []LeftOut {
 	return []LeftOut{{Reason: reason, Images: len(files), Where: placeOf(files), Files: files}}
 }
 
-// LeftOutSkipped returns the count of some elements of Set.Skipped, or nothing if there are none.
-func LeftOutSkipped(reason string, skipped []string) []LeftOut {
-	if len(skipped) == 0 {
+// mostSkippedNamed is the number of skipped images, and of their classes, that a count names.
+const mostSkippedNamed = 3
+
+// LeftOutSkipped returns the count of the images that --skip-broken leaves out beside those that it keeps, or
+// nothing if there are none. classes describes the classes that lose most of their images.
+func LeftOutSkipped(reason string, names []string, kept int, classes []string) []LeftOut {
+	if len(names) == 0 {
 		return nil
 	}
-	file, _, _ := strings.Cut(skipped[0], " (")
-	return []LeftOut{{Reason: reason, Images: len(skipped), Where: fmt.Sprintf("such as %.80s", file)}}
+	where := lists.First(lists.Map(names, func(name string) string { return fmt.Sprintf("%.80s", name) }), mostSkippedNamed)
+	if len(names) > kept {
+		where += fmt.Sprintf("; that is most of the set, and only %d remain", kept)
+	}
+	if len(classes) > 0 {
+		where += "; they include " + lists.First(classes, mostSkippedNamed)
+	}
+	return []LeftOut{{Reason: reason, Images: len(names), Where: where, Skipped: names}}
 }
 
 // LeftOutExcluded returns the count of the images that recorded corrections exclude, or nothing.
@@ -122,6 +139,9 @@ func (l LeftOut) String() string {
 	if l.Amendment != "" {
 		flags := reading.Reading{Table: job.Table{Path: job.TableNone}, Layout: job.Layout{Corrections: l.Amendment}}
 		words.remedy = "the table only repeats or amends the class folders, so read it as corrections, with `" + flags.String() + "`"
+	}
+	if l.Listing != "" && l.Images > mostSkippedNamed {
+		words.remedy += ", which `" + l.Listing + "` lists"
 	}
 	return printable.Text(fmt.Sprintf("%s %s%s: %s%s", text.NumberOf(l.Images, "image"), words.fact, text.If(l.Where != "", " ("+l.Where+")"),
 		words.remedy, text.If(l.Imported, "; that needs a new import")))

@@ -34,6 +34,7 @@ type Options struct {
 	Format, TestSplit, Scratch string
 	PhotoCache                 string
 	Coarse, SkipBroken, Nested bool
+	OnlyDamaged                bool // narrows SkipBroken to data.Options.SkipDamaged
 	FitHeight, FitWidth        int
 	NoVal, Whole               bool
 	Table                      job.Table
@@ -82,3 +83,6 @@ const (
 	Table   = "table"
 	Parquet = "parquet"
 )
+
+// SkipsIntact reports whether a file is also left out if another machine, or another option, could read it.
+func (o Options) SkipsIntact() bool { return o.SkipBroken && !o.OnlyDamaged }

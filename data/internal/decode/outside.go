@@ -190,7 +190,7 @@ func (x *outside) fromSpool(f fact) (value []byte, found bool) {
 }
 
 // noteConverters says which converters have read the files. For files without one it returns an error, or
-// with SkipBroken what to install.
+// what to install if they may be left out.
 func (s *List) noteConverters(o dataset.Options) (install string, _ error) {
 	var tally external.Tally
 	for i := range s.Files {
@@ -206,8 +206,8 @@ func (s *List) noteConverters(o dataset.Options) (install string, _ error) {
 		return "", nil
 	case readable == 0:
 		return "", fmt.Errorf("%s: %w", s.Root, missing)
-	case !o.SkipBroken:
-		return "", fmt.Errorf("%s: %w; or leave them out with %s, and train on that folder", s.Root, missing, Importing(s.Root, "--skip-broken"))
+	case !o.SkipsIntact(): // each machine would get another set
+		return "", fmt.Errorf("%s: %w; or leave them out with %s", s.Root, missing, s.excludingUnconverted())
 	case o.Summary == nil: // otherwise a finding says it
 		s.Notes = append(s.Notes, missing.Error())
 	}

@@ -3,7 +3,6 @@ package decode
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -17,8 +16,8 @@ import (
 	"convoy/data/internal/tree"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/disk"
-	"convoy/internal/system/platform"
 	"convoy/internal/text"
+	"convoy/job"
 )
 
 // decoded says where a decoded image of size bytes is in the spool. If it is not there, its
@@ -57,18 +56,13 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	keep := keeper(o.Spool, len(s.Files))
 	s.outside = newOutside(ctx, o.Options, len(s.Files))
 	s.outside.spool, s.outside.keep = o.Spool, keep
-	to, err := s.chooseSize(ctx, o.Options)
-	if err != nil {
-		return dataset.Set{}, err
-	}
 	o.SkipBroken = o.SkipBroken || o.Summary != nil
-	if to.side > 0 {
-		s.outside.fitFor = o.FitFor
+	convert := s.convertAll
+	if o.OnlyDamaged {
+		convert = s.convertIntact
 	}
-	if err := s.decodeAll(ctx, to, o.Options, keep); err != nil {
-		return dataset.Set{}, err
-	}
-	if to.Values, err = s.decodeDeep(ctx, to, o.Options, keep); err != nil {
+	to, err := convert(ctx, o.Options, keep)
+	if err != nil {
 		return dataset.Set{}, err
 	}
 	install, err := s.noteConverters(o.Options)
@@ -76,7 +70,7 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 		return dataset.Set{}, err
 	}
 	remedies, damaged := s.remedies(install)
-	skipped, err := s.leaveOutBroken(o.Options)
+	skipped, leftOut, err := s.leaveOutBroken(o.Options)
 	if err != nil {
 		return dataset.Set{}, err
 	}
@@ -96,7 +90,7 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	set := s.set(first.shape)
 	set.Losses, set.Values, set.Remedies, set.Damaged = losses, to.Values, remedies, damaged
 	set.Skipped, set.Side, set.Transparent, set.Summarised = skipped, to.side, transparent, o.Summary != nil
-	set.LeftOut = append(dataset.LeftOutSkipped(dataset.Unreadable, skipped), dataset.LeftOutParts(losses)...)
+	set.LeftOut = append(leftOut, dataset.LeftOutParts(losses)...)
 	to.useCache(o.PhotoCache, len(s.Files))
 	set.Train, set.Val, set.Test = s.examples(dataset.Train, to, o.Spool), s.examples(dataset.Val, to, o.Spool), s.examples(dataset.Test, to, o.Spool)
 	if to.side == 0 || o.FitFor.Fit == "" || first.shape.Bytes() > largestFitted {
@@ -105,12 +99,30 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	return set, s.addFitted(&set, to, o, keep)
 }
 
+// convertAll chooses how the files are converted, and converts them.
+func (s *List) convertAll(ctx context.Context, o dataset.Options, keep func([]byte) decoded) (to conversion, err error) {
+	if to, err = s.chooseSize(ctx, o); err != nil {
+		return to, err
+	}
+	if err := s.decodeAll(ctx, to, o, keep); err != nil {
+		return to, err
+	}
+	to.Values, err = s.decodeDeep(ctx, to, o, keep)
+	return to, err
+}
+
 // decodeAll converts the files, and notes in each what that has shown.
 func (s *List) decodeAll(ctx context.Context, to conversion, o dataset.Options, keep func([]byte) decoded) error {
 	to.useCache(o.PhotoCache, len(s.Files))
+	if s.outside.fitFor = (job.Input{}); to.side > 0 {
+		s.outside.fitFor = o.FitFor
+	}
 	return s.eachFile(ctx, MaxImageFile, o.Begin(dataset.StageDecode, len(s.Files)), func(f *File) error {
 		var pixels []byte
 		pixels, f.read, f.err = to.load(s.From, f.Path)
+		if o.OnlyDamaged && f.damaged() && f.depth() == imagefile.Plain {
+			pixels, f.read, f.err = to.loadAgain(s.From, f.Path)
+		}
 		if external.Stops(f.err) {
 			return fmt.Errorf("%s: %w", filepath.Join(s.Root, f.Path), f.err)
 		}
@@ -229,81 +241,6 @@ func (s *List) mixesGrey() bool {
 	return true
 }
 
-// remedies says what makes the intact ones of the unreadable files readable, and whether there are
-// others. install is for those that lack a converter.
-func (s *List) remedies(install string) (all []string, damaged bool) {
-	if install != "" {
-		all, damaged = []string{install}, true
-	}
-	for _, f := range s.Files {
-		remedy := ""
-		switch {
-		case f.err == nil:
-			continue
-		case f.depth() != imagefile.Plain:
-			remedy = "for the images with more than 8 bits, add --intensity LOW:HIGH or --intensity full"
-		case errors.Is(f.err, imagefile.ErrBands):
-			remedy = "choose bands that all images have with --bands"
-		case errors.Is(f.err, imagefile.ErrTransparent):
-			remedy = "for the images with transparent pixels, add --background white or --background black"
-		default:
-			damaged = true
-		}
-		if remedy != "" && !slices.Contains(all, remedy) {
-			all = append(all, remedy)
-		}
-	}
-	return all, damaged
-}
-
-// leaveOutBroken removes the files that could not be read and returns them. It
-// returns an error without SkipBroken.
-func (s *List) leaveOutBroken(o dataset.Options) (skipped []string, err error) {
-	for _, f := range s.Files {
-		if errors.Is(f.err, imagefile.ErrTransparent) && !o.SkipBroken {
-			n, first := s.Count(func(f *File) bool { return errors.Is(f.err, imagefile.ErrTransparent) })
-			return nil, fmt.Errorf("%s in %s %s transparent pixels, such as %s: choose the colour behind them with --background white or --background black",
-				text.NumberOf(n, "image"), s.Root, dataset.Plural(n, "has", "have"), first)
-		} else if f.err != nil {
-			skipped = append(skipped, fmt.Sprintf("%s (%v)", f.Path, f.err))
-		}
-	}
-	switch {
-	case len(skipped) == 0:
-		return nil, nil
-	case !slices.ContainsFunc(s.Files, func(f File) bool { return f.err == nil || f.err.Error() != s.Files[0].err.Error() }):
-		return nil, fmt.Errorf("%s: no image can be read, such as %s", s.Root, skipped[0])
-	case len(skipped) == len(s.Files):
-		return nil, fmt.Errorf("%s: no image can be read: %s", s.Root, dataset.FirstOf(skipped))
-	case !o.SkipBroken:
-		return nil, fmt.Errorf("%d of %d files in %s cannot be read: %s: repair or remove them, or leave them out with %s, and train on that folder",
-			len(skipped), len(s.Files), s.Root, dataset.FirstOf(skipped), Importing(s.Root, "--skip-broken"))
-	}
-	before := *s
-	s.Files = slices.DeleteFunc(slices.Clone(s.Files), func(f File) bool { return f.err != nil })
-	return skipped, cmp.Or(s.checkLost(&before, o), s.checkAside(o))
-}
-
-// checkLost returns an error if a split, or a class in training, had images before and has none.
-func (s *List) checkLost(before *List, o dataset.Options) error {
-	had := before.Counts()
-	for class, n := range s.Counts() {
-		if n == 0 && had[class] > 0 && !o.Whole {
-			return fmt.Errorf("%s: no training image of class %s can be read: repair them, or remove the class", s.Root, s.Classes[class])
-		}
-	}
-	for _, held := range [][3]string{{dataset.Val, "validation", s.ValFolder}, {dataset.Test, "test", s.TestFolder}} {
-		if s.InSplit(held[0]) == 0 && before.InSplit(held[0]) > 0 {
-			what := "them"
-			if held[2] != "" {
-				what = "the folder " + held[2]
-			}
-			return fmt.Errorf("%s: no %s image can be read: repair them, or remove %s", s.Root, held[1], what)
-		}
-	}
-	return nil
-}
-
 // Counts returns the number of training images in each class.
 func (s *List) Counts() []int {
 	count := make([]int, len(s.Classes))
@@ -340,11 +277,4 @@ func (s *List) checkAside(o dataset.Options) error {
 		s.Notes = append(s.Notes, fmt.Sprintf("one image each of %s: the accuracy says nothing about them", dataset.FirstOf(single)))
 	}
 	return nil
-}
-
-// Importing returns the command that imports the folder root with an additional
-// flag.
-func Importing(root, flag string) string {
-	root = platform.Operand(filepath.Clean(root))
-	return "`coordinator data import " + platform.Command(root, flag, "-o", root+"-imported") + "`"
 }

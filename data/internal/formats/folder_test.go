@@ -65,7 +65,7 @@ func TestFolderErrors(t *testing.T) {
 		},
 		"broken": {
 			change: func(f map[string][]byte) { f["train/dog/a.png"] = f["train/dog/a.png"][:40] },
-			want:   []string{"1 of 6 files", "train/dog/a.png (this PNG file ends too early", " --skip-broken -o "},
+			want:   []string{"train/dog/a.png (this PNG file ends too early", "no training image of class dog"},
 		},
 		"class without a whole image": {
 			change: func(f map[string][]byte) { f["train/dog/a.png"] = nil },

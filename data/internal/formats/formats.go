@@ -146,7 +146,7 @@ func suit(o dataset.Options, f reader.Format, at tree.Location, dir string) erro
 	}
 	var why string
 	switch {
-	case (o.Height != 0 || o.SkipBroken || o.RGB) && !f.Images:
+	case (o.Height != 0 || o.SkipsIntact() || o.RGB) && !f.Images:
 		why = "resizing, RGB and leaving out broken files are for folders of images"
 	case o.TestSplit != "" && !f.Images:
 		why = "a test split is chosen among folders of images"

@@ -145,7 +145,7 @@ func TestS3MessagesShowAddresses(t *testing.T) {
 	s.PutFolder("x", manyImages(t, 20))
 	s.Put("x/a+b%20/bad.png", bytes.Repeat([]byte("?"), 100))
 	for address, want := range map[string]string{
-		"s3://sets/x":      "`coordinator data import s3://sets/x --skip-broken -o s3://sets/x-imported`",
+		"s3://sets/x":      "files in s3://sets/x cannot be read",
 		"s3://sets/y":      "there is no object at or below s3://sets/y",
 		"s3://other/x":     `has no bucket "other"`,
 		"s3://sets/y/../x": "s3://sets/y/../x has // or a folder called . or ..",

@@ -65,6 +65,7 @@ type Set struct {
 	Sets     [][]int32 // the combinations of classes, as in data.Manifest; nil if each image has one class
 	Examples []Row     // the first row of each image that has labels
 	Missing  []Row     // rows with labels and without an image
+	Lost     []string  // the classes that only those rows have
 	Notes    []string
 	// Ambiguities say what else the cells may mean, although a flag has decided.
 	Ambiguities []*reading.Ambiguity
@@ -289,6 +290,20 @@ func sortedSet(classes []int32) []int32 {
 	return slices.Compact(classes)
 }
 
+// onlyMissing returns the classes of the rows without an image, apart from the sorted ones that examples have.
+func (r *reader) onlyMissing(present []int32) (names []string) {
+	var classes []int32
+	for _, row := range r.Missing {
+		classes = append(classes, r.sets[row.Label]...)
+	}
+	for _, class := range sortedSet(classes) {
+		if _, found := slices.BinarySearch(present, class); !found {
+			names = append(names, r.Classes[class])
+		}
+	}
+	return names
+}
+
 // number keeps the classes and combinations that the examples have, and puts them in order.
 func (r *reader) number(multi bool) {
 	var labels []int // that occur
@@ -300,6 +315,7 @@ func (r *reader) number(multi bool) {
 		}
 	}
 	names, classes := r.Classes, sortedSet(classes)
+	r.Lost = r.onlyMissing(classes)
 	slices.SortFunc(classes, func(a, b int32) int { return strings.Compare(names[a], names[b]) })
 	numbers := make([]int32, len(names))
 	r.Classes = nil

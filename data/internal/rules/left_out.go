@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"fmt"
 	"maps"
 	"path"
 	"path/filepath"
@@ -54,7 +55,7 @@ func (v *inventory) leftOut(s *listing) []dataset.LeftOut {
 			unread = append(unread, filepath.ToSlash(file))
 		}
 	}
-	missing, unlisted := dataset.LeftOutSkipped(dataset.MissingFile, s.missing), v.unlisted(s)
+	missing, unlisted := s.leftOutMissing(), v.unlisted(s)
 	if len(unlabelled)+len(unread)+len(unlisted) == 0 {
 		return missing
 	}
@@ -63,6 +64,19 @@ func (v *inventory) leftOut(s *listing) []dataset.LeftOut {
 		v.leftOutUnlisted(s, used, unlisted),
 		dataset.LeftOutFiles(dataset.NoLabel, slices.DeleteFunc(unlabelled, used.setApart)),
 		dataset.LeftOutFiles(dataset.UnreadFormat, used.expected(unread)), missing)
+}
+
+// leftOutMissing counts the images that rows name, and that do not exist.
+func (s *listing) leftOutMissing() []dataset.LeftOut {
+	var names []string
+	seen := map[string]bool{} // several rows, or a table and a list, may name one image
+	for _, row := range s.missing {
+		if name, _, _ := strings.Cut(row, " (row "); !seen[name] {
+			names, seen[name] = append(names, name), true
+		}
+	}
+	lost := lists.Where(s.lost, func(class string) bool { return !slices.Contains(s.Classes, class) }) // another table may have it
+	return dataset.LeftOutSkipped(dataset.MissingFile, names, len(s.Files), lists.Map(lost, func(class string) string { return fmt.Sprintf("all of class %.60s", class) }))
 }
 
 // unlisted returns the images that neither are examples nor have a row.

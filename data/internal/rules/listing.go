@@ -20,6 +20,7 @@ type listing struct {
 	tables      []*labelTable
 	tried       map[string]bool      // the tables of which the notes tell
 	missing     []string             // files that rows name
+	lost        []string             // the classes that only those rows have
 	ambiguities []*reading.Ambiguity // that the readers have passed, and that become warnings
 	spools      []func() error       // copy images out of their tables
 

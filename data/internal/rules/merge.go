@@ -25,6 +25,7 @@ func merge(parts []*listing) *listing {
 		}
 		from, origins, multi = append(from, s.From), append(origins, s.labelsFrom), multi || s.LabelSets != nil
 		all.Notes, all.missing, all.tables = append(all.Notes, s.Notes...), append(all.missing, s.missing...), append(all.tables, s.tables...)
+		all.lost = append(all.lost, s.lost...)
 		all.ambiguities, all.spools, all.unclear = append(all.ambiguities, s.ambiguities...), append(all.spools, s.spools...), all.unclear || s.unclear
 	}
 	all.From, all.Classes, all.labelsFrom = from, slices.Sorted(maps.Keys(classes)), strings.Join(slices.Compact(origins), " and ")

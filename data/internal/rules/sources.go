@@ -42,6 +42,7 @@ type division struct {
 	selected map[string]string // the split of each image that a folder or a list names
 	tables   []*surveyed       // with labels
 	taken    map[string]bool   // these and their images, and the bare lists
+	missing  []string          // as in listing, for the lines of lists
 }
 
 // readSources reads a set of which flags name some splits.
@@ -69,6 +70,7 @@ func (v *inventory) readSources(ctx context.Context) (*listing, error) {
 		parts = append(parts, s)
 	}
 	s := merge(parts)
+	s.missing = slices.Concat(s.missing, d.missing)
 	for _, split := range dataset.Splits {
 		if d.given[split] != "" && s.InSplit(split) == 0 {
 			return nil, fmt.Errorf("%s: none of its images has a label: name a folder of class folders, or the table of their labels", d.given[split])
@@ -153,9 +155,12 @@ func (d *division) add(ctx context.Context, path, split string) error {
 	case len(list.images) == 0:
 		return fmt.Errorf("%s: name a folder, a table, or a list with an image in each line", cmp.Or(t.why, "it names no image"))
 	case len(list.missing) > 0 && !d.o.SkipBroken:
-		return fmt.Errorf("no single image matches %s, such as %.80q: correct the list, or add the files", text.NumberOf(len(list.missing), "line"), list.missing[0])
+		return fmt.Errorf("no single image matches %s, such as %.80q: correct the list, add the files, or leave them out with `--skip-broken`", text.NumberOf(len(list.missing), "line"), list.missing[0])
 	case len(list.of(split)) == 0:
 		return errors.New("it gives no image to this split: leave out the flag")
+	}
+	for _, line := range list.missing {
+		d.missing = append(d.missing, fmt.Sprintf("%.200s (row in the list for %s: no single image matches it)", line, split))
 	}
 	d.taken[path] = !t.labelled()
 	return d.selectAll(list.of(split), split)

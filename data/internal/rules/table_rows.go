@@ -47,6 +47,7 @@ func (l *labelled) listing(ctx context.Context) (s *listing, err error) {
 		return nil, err
 	}
 	l.keepUnlabelled(rows, found)
+	s.lost = found.Lost
 	s.Files = lists.Map(found.Examples, func(e labels.Row) decode.File {
 		return decode.File{Path: l.tables[e.Table].images[e.Index], Split: dataset.Splits[e.Split], Label: e.Label}
 	})
@@ -184,8 +185,7 @@ func (l *labelled) missing(found labels.Set) (list []string, err error) {
 	for i, r := range found.Missing[:min(n, 5)] {
 		list[i] = fmt.Sprintf("%.80q in %s", l.tables[r.Table].Files.Cell(r.Index), l.tables[r.Table].RowName(r.Index))
 	}
-	remedy := "add the files, correct the rows, or leave them out with " + decode.Importing(l.at.Join(l.at.Named), "--skip-broken") +
-		text.If(l.o.AsksForTable(), " and the same flags for the table") + ", and train on that folder"
+	remedy := "add the files, correct the rows, or leave them out with `--skip-broken`"
 	if len(found.Examples) == 0 {
 		remedy = "name the folder that holds the images, and the table with --labels"
 		if len(l.index.images) > 0 {

@@ -68,6 +68,7 @@ func OnMeter(meter *progress.Stages) data.ProgressFunc {
 // DataFlags name a data set for a trained network.
 type DataFlags struct {
 	Name, Dir, Background string
+	SkipBroken            bool
 	Reading               reading.Reading
 }
 
@@ -77,7 +78,14 @@ func (d *DataFlags) Flags(c *cobra.Command, unset string) {
 	c.Flags().StringVar(&d.Dir, "data-dir", "", "folder that holds the data set's files")
 	c.Flags().StringVar(&d.Background, "background", "", "colour behind transparent pixels: white or black (default white)")
 	help.Data.Add(c.Flags(), "data", "data-dir", "background")
+	SkipBrokenFlag(c, &d.SkipBroken)
 	ReadingFlags(c, d.Reading.Fields())
+}
+
+// SkipBrokenFlag adds --skip-broken to a command that reads a set without a job file.
+func SkipBrokenFlag(c *cobra.Command, skip *bool) {
+	c.Flags().BoolVar(skip, "skip-broken", false, "leave out images that cannot be read or are missing")
+	help.Data.Add(c.Flags(), "skip-broken")
 }
 
 // Source checks the flags, and returns what they say.
@@ -85,7 +93,7 @@ func (d *DataFlags) Source() (job.Source, error) {
 	if b := imagefile.Background(d.Background); b != imagefile.None && b != imagefile.White && b != imagefile.Black {
 		return job.Source{}, failure.Usagef("--background %q: want %s or %s", b, imagefile.White, imagefile.Black)
 	}
-	return d.Reading.Source(job.Source{Name: d.Name, Dir: d.Dir, Background: d.Background}), nil
+	return d.Reading.Source(job.Source{Name: d.Name, Dir: d.Dir, Background: d.Background, SkipBroken: d.SkipBroken}), nil
 }
 
 // Open opens the data set that the flags name, for a network that was trained by r. It returns

@@ -111,7 +111,8 @@ cases of each finding, and -o json lists all of them.`,
 	inputs.ReadingFlags(c, reading.Fields(&o.Table, &o.Layout))
 	out.Flag(c)
 	progress.Flag(c)
-	help.Import.Add(c.Flags(), "nested")
+	c.Flags().BoolVar(&o.SkipBroken, "skip-broken", false, "list rows whose image is missing among the unreadable files, and check the rest")
+	help.Import.Add(c.Flags(), "nested", "skip-broken")
 	help.Common(c, "labels", "label-column", "exclude", "format", "output")
 	return c
 }

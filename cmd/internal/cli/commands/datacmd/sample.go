@@ -32,12 +32,13 @@ import (
 
 // sampleFlags are the flags of `data sample`.
 type sampleFlags struct {
-	n       int
-	split   string
-	out     cli.Destination
-	augment string // job file
-	seed    uint64
-	reading reading.Reading
+	n          int
+	split      string
+	out        cli.Destination
+	augment    string // job file
+	seed       uint64
+	reading    reading.Reading
+	skipBroken bool
 }
 
 // SampleJSON is what `data sample -o json` prints.
@@ -80,7 +81,7 @@ examples came from image files, it lists those.`,
 			if err != nil {
 				return err
 			}
-			set, err := inputs.Opener(c, nil).Shown(c.Context(), f.reading.Source(job.Source{Name: args[0]}), sampleSide)
+			set, err := inputs.Opener(c, nil).Shown(c.Context(), f.reading.Source(job.Source{Name: args[0], SkipBroken: f.skipBroken}), sampleSide)
 			if err != nil {
 				return err
 			}
@@ -107,6 +108,7 @@ examples came from image files, it lists those.`,
 	c.Flags().StringVar(&f.split, "split", data.Train, "split to sample from: train, val or test")
 	c.Flags().Uint64Var(&f.seed, "seed", 1, "random seed for choosing the examples")
 	c.Flags().StringVar(&f.augment, "augment", "", "apply the augmentation of this job file, as in its first epoch")
+	inputs.SkipBrokenFlag(c, &f.skipBroken)
 	inputs.ReadingFlags(c, f.reading.Fields())
 	f.out.Flag(c, "PNG file to write")
 	outfile.Flag(c)
