@@ -47,7 +47,8 @@ func recordedSkipped(f job.File) string {
 // alone changes if images were added or removed, which no job file prevents.
 func recordSkipped(f *job.File, set *data.Set) error {
 	recorded := recordedSkipped(*f)
-	if f.Data.Skipped = ""; !f.Data.SkipBroken || set.LabelsFrom == "" && f.Data.UnlabelledDir == "" {
+	f.Data.Skipped = ""
+	if !f.Data.SkipBroken || set.LabelsFrom == "" && f.Data.UnlabelledDir == "" {
 		return nil
 	}
 	var skipped, kept []string

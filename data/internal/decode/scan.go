@@ -114,7 +114,8 @@ func (s *List) convertAll(ctx context.Context, o dataset.Options, keep func([]by
 // decodeAll converts the files, and notes in each what that has shown.
 func (s *List) decodeAll(ctx context.Context, to conversion, o dataset.Options, keep func([]byte) decoded) error {
 	to.useCache(o.PhotoCache, len(s.Files))
-	if s.outside.fitFor = (job.Input{}); to.side > 0 {
+	s.outside.fitFor = job.Input{}
+	if to.side > 0 {
 		s.outside.fitFor = o.FitFor
 	}
 	return s.eachFile(ctx, MaxImageFile, o.Begin(dataset.StageDecode, len(s.Files)), func(f *File) error {
