@@ -66,8 +66,8 @@ var keys = []key{
 		since(3).readingFlag("file", "label table such as a CSV or .xlsx file, a pattern of several, the ending of per-image label files such as .cls, or none to use folder names (default: the table that is found)"),
 	sheetKey("data.sheet", func(f *File) *string { return &f.Data.Table.Sheet }, "Sheet of the workbook that has the labels.").or("the only one that names the images").
 		since(7).readingFlag("name", "name or number of the workbook's sheet that has the labels"),
-	columnKey("data.file_column", func(f *File) *string { return &f.Data.Table.FileColumn }, "Column of the label table that names the images.").or("detected").
-		since(3).readingFlag("column", "name or number of the label table's column that names the images"),
+	columnsKey("data.file_column", func(f *File) *string { return &f.Data.Table.FileColumn }, "Column of the label table that names each image, its folder or a part of its name; or a list of columns that each name an image.").or("detected").
+		since(3).readingFlag("column", "the label table's column that names each image, its folder or a part of its name; or a comma-separated list of columns of files"),
 	columnsKey("data.label_column", func(f *File) *string { return &f.Data.Table.LabelColumn }, "Label column of the table, or a list with one column per class.").or("detected").
 		since(3).readingFlag("column", "label column of the table, or a comma-separated list with one column per class"),
 	columnKey("data.split_column", func(f *File) *string { return &f.Data.Table.SplitColumn }, "Column of the label table that gives the splits.").or("detected").
@@ -78,7 +78,7 @@ var keys = []key{
 		since(5).readingFlag("column", "column in which 0 says that the row's label is absent, such as Confidence; none ignores it"),
 	wordKey("data.blank", func(f *File) *string { return &f.Data.Table.Blank }, marks, "Meaning of an empty mark in the label table. skip leaves the image out.").or("detected where it is evident").
 		since(5).readingFlag("meaning", "meaning of an empty mark in the label table: absent, present, or skip to leave the image out"),
-	wordKey("data.uncertain", func(f *File) *string { return &f.Data.Table.Uncertain }, marks, "Meaning of an uncertain mark, such as -1. skip leaves the image out.").or("required if there are any").
+	wordKey("data.uncertain", func(f *File) *string { return &f.Data.Table.Uncertain }, marks, "Meaning of an uncertain mark, such as -1. skip leaves the image out, as it does if the image's rows disagree.").or("required if there are any").
 		since(5).readingFlag("meaning", "meaning of an uncertain mark, such as -1: absent, present, or skip to leave the image out"),
 	lineKey("data.unlabelled", func(f *File) *string { return &f.Data.Table.Unlabelled }, "Cells of the label table that stand for a missing label, with commas between them. none makes NA or -1 a class.").or("detected").
 		since(5).readingFlag("cells", "comma-separated cells that stand for a missing label, such as unknown; none makes NA or -1 a class"),

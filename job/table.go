@@ -15,8 +15,8 @@ type Table struct {
 	Path string
 	// Sheet names a workbook's sheet by its name, or by its number from 1.
 	Sheet string
-	// These name columns by their heading, or by their number from 1. LabelColumn may list a column
-	// for each class, with commas between them.
+	// These name columns by their heading, or by their number from 1. With commas between them, FileColumn
+	// may list several columns of files, and LabelColumn a column for each class.
 	FileColumn, LabelColumn, SplitColumn string
 	// Separator divides a multi-label cell into its labels. It may also be SeparatorSpace or
 	// SeparatorNone.

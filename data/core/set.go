@@ -46,8 +46,9 @@ type Set struct {
 	// Separator is the job.Table.Separator that was given or inferred. Both are empty for built-in
 	// and imported sets.
 	LabelsFrom, Separator string
-	// LabelTable is the job.Table.Path that was inferred, if Options.Recorded needs it to read the same set.
-	LabelTable string
+	// LabelTable and LabelColumn are the job.Table.Path and LabelColumn that were inferred, if Options.Recorded
+	// needs them to read the same set.
+	LabelTable, LabelColumn string
 	// Corrected records the corrections that have changed the set, as job.Source.Corrected does.
 	Corrected string
 	// Duplicates counts the validation and test examples that are duplicates of training

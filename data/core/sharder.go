@@ -158,7 +158,8 @@ func (s sharder) open(ctx context.Context, memory int64) (set *Set, err error) {
 // explain gives a set that was built from s all that its manifest does not say.
 func (s sharder) explain(set *Set) {
 	set.Notes, set.testFolder, set.names, set.Regrouped = slices.Clip(s.files.Notes), s.files.TestFolder, s.names(), s.regrouped
-	set.LabelsFrom, set.Separator, set.LabelTable, set.Warnings = s.files.LabelsFrom, s.files.Separator, s.files.LabelTable, s.files.Warnings
+	set.LabelsFrom, set.Separator, set.Warnings = s.files.LabelsFrom, s.files.Separator, s.files.Warnings
+	set.LabelTable, set.LabelColumn = s.files.LabelTable, s.files.LabelColumn
 	set.groupings, set.grouped, set.roles = s.groupings, true, s.roles
 	set.Corrected = s.files.Corrected
 	set.findGroups = s.findGroups

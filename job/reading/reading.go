@@ -17,10 +17,12 @@ import (
 type Reading struct {
 	job.Table
 	job.Layout
+	// SkipBroken is set only in the offer of a table that names missing images.
+	SkipBroken bool
 }
 
 // Of returns the reading of a job's data set.
-func Of(s job.Source) Reading { return Reading{s.Table, s.Layout} }
+func Of(s job.Source) Reading { return Reading{Table: s.Table, Layout: s.Layout} }
 
 // Source returns s with this reading.
 func (r Reading) Source(s job.Source) job.Source {
@@ -36,6 +38,7 @@ func (r Reading) With(later Reading) Reading {
 			*fields[i].Value = f.Next(*fields[i].Value, *f.Value)
 		}
 	}
+	r.SkipBroken = r.SkipBroken || later.SkipBroken
 	return r
 }
 
@@ -74,6 +77,9 @@ func (r Reading) Arguments() (args []string) {
 		if *f.Value != "" {
 			args = append(args, "--"+f.Flag, *f.Value)
 		}
+	}
+	if r.SkipBroken {
+		args = append(args, "--skip-broken")
 	}
 	return args
 }

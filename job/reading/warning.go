@@ -4,6 +4,9 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/lists"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
 	"convoy/internal/text/printable"
 )
 
@@ -15,7 +18,8 @@ type Warning struct {
 	Imported bool
 }
 
-// String returns one line that is safe for a terminal. Each choice's flags stand between backticks.
+// String returns one line that is safe for a terminal, and wraps into a few. It has the likeliest choices,
+// with their flags between backticks.
 func (w Warning) String() string { return w.line("add") }
 
 // ForJob is String for the record of a job, which is shown by commands that do not take the flags.
@@ -28,13 +32,31 @@ func (w Warning) Afterwards() Warning {
 	return w
 }
 
-// Remedy returns the part of String that follows the finding, or "" if there is no choice.
+// Remedy returns all choices in the words of String, or "" if there is none.
 func (w Warning) Remedy() string { return w.remedy("add") }
 
 func (w Warning) line(action string) string {
+	const room, mostColumns = 360, 16 // room is in bytes
 	line := printable.Text(w.Finding)
+	assumed, others := lists.Where(w.Choices, func(c Choice) bool { return c.Assumed }), w.Afterwards().Choices
+	// A second choice is hardly longer than the advice to look it up.
+	for n := min(len(others)-1, 3); n > 0 && len(others) > 2 && len(line)+len(w.remedy(action)) > room; n-- {
+		w.Choices = slices.Concat(others[:n], assumed)
+	}
 	if remedy, found := strings.CutPrefix(w.remedy(action), "if "); found {
 		line += ". If " + remedy
+	}
+	// Other columns of the same table need only their names.
+	rest := others[len(w.Choices)-len(assumed):]
+	columns := lists.Where(rest, func(c Choice) bool {
+		c.Add.LabelColumn = text.If(c.Add.LabelColumn != "", others[0].Add.LabelColumn)
+		return c.Add.LabelColumn != "" && c.Add == others[0].Add
+	})
+	if columns = columns[:min(len(columns), mostColumns)]; len(columns) > 0 {
+		line += printable.Text("; --label-column also takes " + strings.Join(lists.Map(columns, func(c Choice) string { return platform.Quote(c.Add.LabelColumn) }), ", "))
+	}
+	if more := len(rest) - len(columns); more > 0 {
+		line += "; data check shows " + text.NumberOf(more, "more choice")
 	}
 	return line
 }

@@ -2,9 +2,11 @@ package layouts
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"convoy/internal/test/skip"
+	"convoy/internal/text/layout"
 	"convoy/job/reading"
 )
 
@@ -31,6 +33,9 @@ func TestLayouts(t *testing.T) {
 			func(r reading.Reading) Result { return Read(t.Context(), root, r) },
 			func(jobFile string) Result { return Resume(t.Context(), jobFile) })
 		report.Count(l, "without flags: "+l.Outcome(v.First))
+		if strings.Count(layout.Lines(v.First.Stop, layout.Standard), "\n") >= 24 {
+			report.Count(l, "without flags: stops with more than a screen")
+		}
 		if v.Truth != nil && v.Truth.Steps > 0 {
 			report.Count(l, fmt.Sprint("right after offers: ", v.Truth.Steps))
 		}

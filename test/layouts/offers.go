@@ -80,6 +80,7 @@ func flagsOf(offer string) (r reading.Reading, err error) {
 			return nil
 		})
 	}
+	flags.BoolVar(&r.SkipBroken, "skip-broken", false, "")
 	if err = flags.Parse(args); err == nil && flags.NArg() > 0 {
 		err = fmt.Errorf("the shell gives the extra arguments %q", flags.Args())
 	}

@@ -47,6 +47,9 @@ func Overrides(root string, r reading.Reading) []string {
 			overrides = append(overrides, f.Key()+"="+*f.Value)
 		}
 	}
+	if r.SkipBroken {
+		overrides = append(overrides, "data.skip_broken=true")
+	}
 	return overrides
 }
 
@@ -76,7 +79,7 @@ func open(ctx context.Context, f job.File) Result {
 	m := set.Manifest
 	r := Result{Digest: m.Digest().String(), Classes: m.NamesOfClasses(), LabelsFrom: set.LabelsFrom, Notes: set.Notes, JobFile: string(f.YAML())}
 	for _, w := range set.Warnings {
-		r.Questions = append(r.Questions, questionOf(w.String(), w.Choices))
+		r.Questions = append(r.Questions, questionOf(w.Finding+": "+w.Remedy(), w.Choices))
 	}
 	pixels := make([]byte, m.ImageBytes())
 	for _, split := range []string{data.Train, data.Val, data.Test} {

@@ -27,6 +27,7 @@ var samples = map[string]func(t *testing.T, path string){
 	"unsorted":  drawUnsorted,
 	"cells":     drawCells,
 	"arrived":   drawArrived,
+	"clinic":    drawClinic,
 }
 
 // drawSamples writes the samples that the steps name into a folder.
@@ -93,6 +94,20 @@ func drawShapes(t *testing.T, dir string) {
 			}
 			save(t, filepath.Join(dir, s.name, fmt.Sprintf("%d.png", i)), drawn.draw(random))
 		}
+	}
+}
+
+// drawClinic makes a folder of three shapes for each of 20 patients, and a table with a row for each.
+func drawClinic(t *testing.T, dir string) {
+	random, table := rand.NewPCG(5, 0), "patient,sex,diagnosis\n"
+	for p := range 20 {
+		for i := range 3 {
+			save(t, filepath.Join(dir, fmt.Sprintf("P%02d", p+1), fmt.Sprintf("%d.png", i+1)), shapes[p%2].draw(random))
+		}
+		table += fmt.Sprintf("%d,%s,%s\n", p+1, []string{"f", "m"}[p/3%2], []string{"benign", "malignant"}[p%2])
+	}
+	if err := os.WriteFile(filepath.Join(dir, "cases.csv"), []byte(table), 0o644); err != nil {
+		t.Fatal(err)
 	}
 }
 

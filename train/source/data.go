@@ -264,6 +264,7 @@ func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*d
 	recordSeparator(f, set)
 	noteSkipped(*f, set)
 	f.Data.Table.Path, f.Data.Corrected = cmp.Or(f.Data.Table.Path, set.LabelTable), set.Corrected
+	f.Data.Table.LabelColumn = cmp.Or(f.Data.Table.LabelColumn, set.LabelColumn)
 	if m := set.Manifest; m.HasPhotos() && f.Input.Fit == "" && !data.IsImported(dir) {
 		err = f.Choose(job.OriginData, "input.fit="+job.FitSquash)
 		note := "the images are far larger than %d×%d, so they are stored reduced, and then squashed: %s"

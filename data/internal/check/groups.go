@@ -60,6 +60,9 @@ func (s Shared) Summary() string {
 		return "the DICOM headers show that training images share their patients with " + HeldOut(s.Val, s.Test, s.of)
 	}
 	what := "the column " + s.Column
+	if s.Column == dataset.Rows {
+		what = "the table of labels"
+	}
 	if part, err := reading.Pattern("", s.Pattern); err == nil { // not Of, which gives numbers in an imported set
 		what = fmt.Sprintf("a part of the paths, such as %s in %s,", part(s.example), s.example)
 	}

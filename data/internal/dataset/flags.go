@@ -30,6 +30,9 @@ func (o Options) AsksForGroups() bool {
 	return o.Table.GroupColumn != "" && o.Table.GroupColumn != job.TableNone
 }
 
+// Evaluates reports whether the set is only scored, so that it may be a small sample.
+func (o Options) Evaluates() bool { return o.Whole && o.Summary == nil }
+
 // NamesSources reports whether a flag says where the examples of a split are.
 func (o Options) NamesSources() bool {
 	return o.Layout.TrainFrom != "" || o.Layout.ValFrom != "" || o.Layout.TestFrom != ""

@@ -96,8 +96,8 @@ type Set struct {
 	Warnings []reading.Warning
 	// LabelsFrom says where the labels came from, such as "the column dx of metadata.csv".
 	LabelsFrom string
-	// Separator, LabelTable and Corrected are as in data.Set.
-	Separator, LabelTable, Corrected string
+	// Separator, LabelTable, LabelColumn and Corrected are as in data.Set.
+	Separator, LabelTable, LabelColumn, Corrected string
 	// Attributes are the columns of the tables that name neither files, labels nor splits.
 	Attributes []Attribute
 	// LeftOut counts the images that a user may miss among the examples, or their parts.
@@ -120,6 +120,9 @@ type Attribute struct {
 	OfOther func(Other) (cell string, known bool)
 	// Note is not "" for the attribute Patients, and says what was found.
 	Note string
+	// Cases means that the images with one cell have got their labels from one row. Unless other groups are
+	// named, they stay in one split.
+	Cases bool
 }
 
 // Other is an image outside a set.
@@ -134,6 +137,9 @@ type Subject struct{ ID, Name, Study string }
 // Patients is the name of the attribute that tells the patients of DICOM files apart, by numbers
 // that say nothing about them. Unless other groups are named, these stay in one split.
 const Patients = "dicom:patient"
+
+// Rows is the name of the attribute that tells the rows of a table apart, if several columns name images.
+const Rows = "table:row"
 
 // Split returns the examples of Train, Val or Test.
 func (s Set) Split(name string) Examples {

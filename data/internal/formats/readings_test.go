@@ -95,7 +95,7 @@ func tell(t *testing.T, plain string, stories map[string]story) {
 			} else if err == nil && s.advice != "" {
 				r = r.With(adviceWith(t, set, s.advice))
 				set, err = openAs(t, dir, r, false)
-			} else if err == nil && ((s.warns == "") != (set.Warnings == nil) || !strings.Contains(fmt.Sprint(set.Warnings), s.warns)) {
+			} else if err == nil && ((s.warns == "") != (set.Warnings == nil) || !strings.Contains(inFull(set.Warnings), s.warns)) {
 				t.Errorf("warnings %v, want %q", set.Warnings, s.warns)
 			}
 			if err != nil {
@@ -110,6 +110,14 @@ func tell(t *testing.T, plain string, stories map[string]story) {
 			}
 		})
 	}
+}
+
+// inFull returns warnings with all their choices, as `data check` shows them.
+func inFull(warnings []data.Warning) (text string) {
+	for _, w := range warnings {
+		text += w.Finding + ": " + w.Remedy() + "\n"
+	}
+	return text
 }
 
 func choiceWith(t *testing.T, err error, part string) reading.Reading {

@@ -1,14 +1,11 @@
 package labels
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
-	"convoy/job"
-	"convoy/job/reading"
 )
 
 // Choose returns the columns of labels among the free ones, which have no other role. want is the
@@ -17,25 +14,35 @@ func Choose(t *sheet.Table, free Columns, want string) (Columns, error) {
 	if want != "" {
 		return wanted(t, free, want)
 	}
-	free = lists.Where(free, func(c *sheet.Column) bool { cells, _ := c.Size(); return cells > 0 || isHeaded(c) })
+	free = withCells(free)
+	found := likeliest(free)
+	if len(found) == 0 {
+		return nil, nil
+	}
+	best, others := found.asOne(), rivals(found, free)
+	hasClasses := slices.ContainsFunc(best.oneHotRuns(), func(run Columns) bool { return len(run) < len(best) })
+	if best != nil && len(others) == 0 && !best.areSeparate() && !hasClasses {
+		return best, nil
+	}
+	return nil, whichColumns(t, append(others, found...), free, best)
+}
+
+func withCells(free Columns) Columns {
+	return lists.Where(free, func(c *sheet.Column) bool { cells, _ := c.Size(); return cells > 0 || isHeaded(c) })
+}
+
+// likeliest returns the columns that their format, or else their heading, or else their content suggests.
+func likeliest(free Columns) Columns {
 	found := lists.Where(free, func(c *sheet.Column) bool { return c.Named })
 	if len(found) == 0 {
 		found = lists.Where(free, isHeaded)
 	}
 	if rest := lists.Where(found, func(c *sheet.Column) bool { return !isCoordinate(c, free) }); len(rest) > 0 {
-		found = rest
+		return rest
+	} else if len(found) > 0 {
+		return found
 	}
-	if len(found) == 0 {
-		found = guess(free)
-	}
-	if len(found) == 0 {
-		return nil, nil
-	}
-	best, others := found.asOne(), rivals(found, free)
-	if best != nil && len(others) == 0 && !best.areSeparate() {
-		return best, nil
-	}
-	return nil, whichColumns(t, append(others, found...), best)
+	return guess(free)
 }
 
 // guess returns the columns that may hold labels by their content.
@@ -66,6 +73,12 @@ func guess(free Columns) Columns {
 func differs(c *sheet.Column) bool {
 	_, distinct := c.Size()
 	return distinct > 1 || distinct == 1 && !isMarks(c) && slices.ContainsFunc(c.Values, mayBeClass)
+}
+
+// hasFewValues reports whether the cells of a column repeat as often as classes do.
+func hasFewValues(c *sheet.Column) bool {
+	cells, distinct := c.Size()
+	return 3*distinct <= cells
 }
 
 // countsRows reports whether a column without a heading numbers the rows.
@@ -117,18 +130,22 @@ func rivals(found, free Columns) Columns {
 	if !first.Named && !isHeaded(first) { // all plausible columns were found
 		return nil
 	}
-	marks := lists.Where(free, isMarks)
-	amongClasses := isMarks(first) && len(marks) > 2 && marks.areOneHot() // a class may be called target
+	// A class may be called "missing label", and a heading may end in "tag" by accident.
+	amongClasses := isMarks(first) && (!Declares(first) || rank(first) == rankSomeLabel && len(lists.Where(free, isMarks)) > 2)
+	var plausible Columns
+	if !Declares(first) {
+		plausible = lists.Where(guess(free), func(c *sheet.Column) bool { return rank(c) < rankOrigin && hasFewValues(c) })
+	}
 	return lists.Where(free, func(c *sheet.Column) bool {
 		switch {
 		case slices.Contains(found, c):
 			return false
-		case isMarks(c) && (amongClasses || isMarks(first) && !Declares(first)):
+		case isMarks(c) && amongClasses:
 			return true
 		case !differs(c) || parallel(c, first):
 			return false
 		}
-		return isCoordinate(first, free) || rank(c) < min(rank(first), rankOther) || isRevision(c, first) || tellsApart(c, first)
+		return slices.Contains(plausible, c) || isCoordinate(first, free) || rank(c) < min(rank(first), rankOther) || isRevision(c, first) || tellsApart(c, first)
 	})
 }
 
@@ -167,55 +184,4 @@ func isRevision(c, labels *sheet.Column) bool {
 	}
 	cells, _ := c.Size()
 	return 10*c.Count(func(cell string) bool { return known[cell] }) >= 9*cells
-}
-
-// whichColumns returns the ambiguity among columns. assumed may be nil.
-func whichColumns(t *sheet.Table, found, assumed Columns) error {
-	const most, width = 12, 56 // choices, and bytes of one
-	slices.SortFunc(found, func(a, b *sheet.Column) int { return a.Number - b.Number })
-	var options []Columns
-	if found.areNumbered() {
-		options = append(options, found)
-	}
-	marks := lists.Where(found, saysYesOrNo)
-	for _, group := range []Columns{lists.Where(marks, func(c *sheet.Column) bool { return rank(c) != rankOrigin }), marks} {
-		if len(group) > 1 {
-			options = append(options, group)
-		}
-	}
-	for _, c := range found {
-		if len(marks) <= few || !slices.Contains(marks, c) || rank(c) < rankOther {
-			options = append(options, Columns{c})
-		}
-	}
-	slices.SortStableFunc(options, func(a, b Columns) int { return cmp.Compare(a.unlikeliness(), b.unlikeliness()) })
-	options = slices.CompactFunc(options[:min(most, len(options))], slices.Equal)
-	if assumed != nil && !slices.ContainsFunc(options, func(o Columns) bool { return slices.Equal(o, assumed) }) {
-		options = append(options, assumed)
-	}
-	var choices []reading.Choice
-	for _, o := range options {
-		what := "the labels are in " + o.String()
-		if o.meanMarks() {
-			what = "each class has a column"
-		}
-		choices = append(choices, Choice(what, job.Table{LabelColumn: o.Flag(t, width)}, slices.Equal(o, assumed)))
-	}
-	return Ambiguity("the labels may be in the columns "+found.String(), choices...)
-}
-
-// unlikeliness orders the choices: by heading, and then names that repeat before other cells.
-func (cs Columns) unlikeliness() int {
-	if len(cs) > 1 {
-		return 4*rankSubject + 3
-	}
-	n := 4 * rank(cs[0])
-	cells, distinct := cs[0].Size()
-	if 3*distinct > cells {
-		n += 2
-	}
-	if cs[0].Count(sheet.IsNumber) == cells {
-		n++
-	}
-	return n
 }

@@ -45,8 +45,8 @@ func (cs Columns) Flag(t *sheet.Table, longest int) string {
 	return strings.Join(runs, ",")
 }
 
-// wanted returns the columns that the user has named. A heading may itself have a comma.
-func wanted(t *sheet.Table, free Columns, want string) (found Columns, err error) {
+// Find returns the columns that a flag lists. A heading may itself have a comma.
+func Find(t *sheet.Table, want string) (found Columns, err error) {
 	names := []string{want}
 	if _, err := t.Find(want); err != nil {
 		names = strings.Split(want, ",")
@@ -54,16 +54,24 @@ func wanted(t *sheet.Table, free Columns, want string) (found Columns, err error
 	for _, name := range names {
 		run, err := findRun(t, name)
 		if err != nil {
-			return nil, fmt.Errorf("--label-column: %w", err)
+			return nil, err
 		}
-		for _, c := range run {
-			if c.Holds != "" {
-				return nil, fmt.Errorf("--label-column: the column %s holds %s: the others are %s", c, c.Holds, sheet.Describe(free))
-			} else if !slices.Contains(free, c) {
-				return nil, fmt.Errorf("--label-column: the column %s holds the images, their splits or their groups: the others are %s", c, sheet.Describe(free))
-			} else if !slices.Contains(found, c) {
-				found = append(found, c)
-			}
+		found = append(found, lists.Where(run, func(c *sheet.Column) bool { return !slices.Contains(found, c) })...)
+	}
+	return found, nil
+}
+
+// wanted returns the columns of --label-column.
+func wanted(t *sheet.Table, free Columns, want string) (Columns, error) {
+	found, err := Find(t, want)
+	if err != nil {
+		return nil, fmt.Errorf("--label-column: %w", err)
+	}
+	for _, c := range found {
+		if c.Holds != "" {
+			return nil, fmt.Errorf("--label-column: the column %s holds %s: the others are %s", c, c.Holds, sheet.Describe(free))
+		} else if !slices.Contains(free, c) {
+			return nil, fmt.Errorf("--label-column: the column %s holds the images, their splits or their groups: the others are %s", c, sheet.Describe(free))
 		}
 	}
 	return found, nil

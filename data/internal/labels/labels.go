@@ -71,6 +71,8 @@ type Set struct {
 	Ambiguities []*reading.Ambiguity
 	// Separator is the value of --label-separator that was given or inferred, or "".
 	Separator string
+	// Failed asks about classes such as #VALUE!, or is nil. A run's job file keeps them.
+	Failed error
 }
 
 // reader holds the steps of Read.
@@ -116,6 +118,7 @@ func Read(tables []Table, rows []Row, o job.Table) (Set, error) {
 		r.Separator = o.Separator
 	}
 	r.number(multi || joined)
+	r.Failed = r.checkFormulas()
 	return r.Set, nil
 }
 
@@ -253,13 +256,22 @@ func (r *reader) join(multi bool) (joined bool, err error) {
 	labels := fmt.Sprintf("%s, with the labels %.40q and %.40q", r.both(differ[0], differ[1]), r.cells.Values[differ[0].Label], r.cells.Values[differ[1].Label])
 	many := len(more) >= 3 && 10*len(more) >= len(r.Examples)
 	if sure := many && !multi && r.o.Separator == ""; !r.given && r.tables[0].Presence == nil && (!sure || r.hasVotes()) {
+		mayBeMistakes := !sure && 2*len(more) <= len(r.Examples) // else --uncertain is only for marks
+		if mayBeMistakes && r.o.Uncertain == job.MarkSkip {
+			r.leaveOutContested(more, labels)
+			return false, nil
+		}
 		s := r.Separator
 		if s == "" || s == job.SeparatorNone {
 			s = string(r.freeSeparator())
 		}
 		add := job.Table{Separator: s, Blank: text.If(r.o.Blank == "" && !multi && r.cells.Counts[0] > 0, job.MarkSkip)}
+		choices := []reading.Choice{Choice("an image has the labels of all its rows", add, sure)}
+		if mayBeMistakes {
+			choices = append(choices, Choice("images whose rows disagree are left out", job.Table{Uncertain: job.MarkSkip}, false))
+		}
 		return false, Ambiguity(fmt.Sprintf("the rows of %d of %d images contradict each other: %s: correct them if these are mistakes", len(more), len(r.Examples), labels),
-			Choice("each row gives one of several labels", add, sure))
+			choices...)
 	}
 	r.note("%d of %d images get several labels from several rows: %s", len(more), len(r.Examples), labels)
 	for at := range r.Examples {
@@ -270,6 +282,18 @@ func (r *reader) join(multi bool) (joined bool, err error) {
 		}
 	}
 	return true, nil
+}
+
+// leaveOutContested removes the examples whose rows disagree. example describes the first.
+func (r *reader) leaveOutContested(contested map[int][]int32, example string) {
+	r.note("rows without a label are left out, since those of %d of %d images contradict each other: %s", len(contested), len(r.Examples), example)
+	kept := r.Examples[:0]
+	for at, e := range r.Examples {
+		if _, is := contested[at]; !is {
+			kept = append(kept, e)
+		}
+	}
+	r.Examples = kept
 }
 
 // hasVotes reports whether several people have labelled the images, so that rows may disagree.

@@ -85,16 +85,6 @@ func isProbability(cell string) bool {
 	return err == nil && 0 < x && x < 1
 }
 
-// areOneHot reports whether each row has one yes.
-func (cs Columns) areOneHot() bool {
-	for row := range cs[0].Cells {
-		if len(lists.Where(cs, func(c *sheet.Column) bool { return markOf(c.Cell(row)) == yes })) != 1 {
-			return false
-		}
-	}
-	return true
-}
-
 // tally counts the marks of each kind.
 type tally [skipped]int
 

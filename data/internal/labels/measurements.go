@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
+	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // mostGrades is the number of values up to which numbers such as 1.5 may be classes.
@@ -40,6 +43,31 @@ func (s Set) CheckRepeats() error {
 		return errMeasured(numbers)
 	}
 	return nil
+}
+
+// SuspectMeasured returns an ambiguity if the classes in a column are many numbers that may be amounts, such as
+// ages. Classes are numbered without gaps, or have about equally many rows. Under a heading that does not
+// speak of labels, they need both.
+func (s Set) SuspectMeasured(c *sheet.Column) *reading.Ambiguity {
+	numbers := lists.Where(s.Classes, quantity.MatchString)
+	identifies := stem(c.Heading) != sheet.Key(c.Heading) // as class_id does
+	if s.Sets != nil || len(numbers) <= mostGrades || 10*len(numbers) < 9*len(s.Classes) || c.Named || identifies {
+		return nil
+	}
+	gaps := slices.ContainsFunc(numbers, func(class string) bool {
+		n, err := strconv.Atoi(class)
+		return err != nil || n < -1 || n > len(numbers)
+	})
+	sizes := make([]int, len(s.Classes))
+	for _, e := range s.Examples {
+		sizes[e.Label]++
+	}
+	uneven, headed := slices.Max(sizes) > 2*slices.Min(sizes), c.Heading == "" || rank(c) < rankOther
+	if !gaps && !uneven || headed && gaps != uneven {
+		return nil
+	}
+	return Ambiguity(fmt.Sprintf("the column %s has %d different numbers, which may be measurements. A network learns classes here, and does not know that these are ordered: a column with a few ranges is learned better", c, len(numbers)),
+		Choice("each number is a class", job.Table{Separator: job.SeparatorNone}, true))
 }
 
 var withComma = regexp.MustCompile(`^[-+]?\d[\d.]*(,\d+)?$`)

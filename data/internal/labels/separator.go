@@ -75,7 +75,7 @@ func (s separator) suspectOther(cells []string) *reading.Ambiguity {
 // oneOrSeveral returns the ambiguity of a cell that s would divide.
 func oneOrSeveral(cell string, s separator, assumed bool) *reading.Ambiguity {
 	return Ambiguity(fmt.Sprintf("%.60q may be one class or several labels", cell),
-		Choice("it is one class", job.Table{Separator: job.SeparatorNone}, false), Choice("it lists several labels", job.Table{Separator: string(s)}, assumed))
+		Choice("a cell is one class", job.Table{Separator: job.SeparatorNone}, false), Choice("a cell lists several labels", job.Table{Separator: string(s)}, assumed))
 }
 
 // areQualified reports whether no word behind a comma ever comes first, as in "Smith, Ann" and "apple, red".

@@ -3,6 +3,7 @@ package labels
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -95,6 +96,23 @@ func (r *reader) checkNull(null []bool, trains []int) error {
 		choices = append(choices, Choice(fmt.Sprintf("only %s is a class", ambiguous[i]), r.asClasses(func(cell string) bool { return cell == ambiguous[i] }), false))
 	}
 	return Ambiguity(fmt.Sprintf("in %s, %s may be a class or stand for a missing label", r.tables[0].Name, strings.Join(ambiguous, " or ")), choices...)
+}
+
+// failedFormula matches what spreadsheets show for a formula that has failed, in any language.
+var failedFormula = regexp.MustCompile(`^(#[¡¿]?\p{Lu}[\p{Lu}/0_ .]*[!?]|#\p{Lu}+/\p{Lu}+|#NV|#GETTING_DATA|Err: ?\d{3}|#{3,})$`)
+
+// checkFormulas returns an ambiguity if some classes are a spreadsheet's errors.
+func (r *reader) checkFormulas() error {
+	failed := lists.Where(r.Classes, failedFormula.MatchString)
+	if len(failed) == 0 || r.o.Unlabelled == job.TableNone {
+		return nil
+	}
+	missing := r.asClasses(isMinus, failed...)
+	if r.o.Unlabelled != "" {
+		missing.Unlabelled = r.o.Unlabelled + "," + strings.Join(failed, ",")
+	}
+	return Ambiguity(fmt.Sprintf("%s has labels that are errors of formulas, %s: correct them if you can", r.tables[0].Name, lists.First(failed, few)),
+		Choice("their rows are left out", missing, false), Choice("they are classes", job.Table{Unlabelled: job.TableNone}, false))
 }
 
 // leaveOut removes rows without a label.

@@ -34,15 +34,16 @@ type cells struct {
 // attributes returns the columns that describe the examples without labelling them, such as that of groups.
 func (s *listing) attributes(o dataset.Options) ([]dataset.Attribute, error) {
 	var names []string
-	columns := map[string][]cells{}
+	columns, cases := map[string][]cells{}, map[string]bool{}
 	for i, t := range s.describing() {
 		for _, c := range t.Columns {
 			name, isLabel := c.Flag(), (i < len(s.tables) || t.ending != "") && slices.Contains(t.Labels, c)
 			if c == t.groups {
 				name = o.Table.GroupColumn
-			} else if t.hasRole(c) || isLabel || c.Holds != "" {
+			} else if c != t.cases && t.hasRole(c) || isLabel || c.Holds != "" {
 				continue
 			}
+			cases[name] = cases[name] || c == t.cases
 			if columns[name] = append(columns[name], cells{t.images, t.Files, c}); len(columns[name]) == 1 {
 				names = append(names, name)
 			}
@@ -65,8 +66,8 @@ func (s *listing) attributes(o dataset.Options) ([]dataset.Attribute, error) {
 			}
 			return values
 		})
-		a := dataset.Attribute{Name: name, Of: func(file string) string { return byFile()[file] }}
-		if name == o.Table.GroupColumn {
+		a := dataset.Attribute{Name: name, Of: func(file string) string { return byFile()[file] }, Cases: cases[name]}
+		if name == o.Table.GroupColumn || a.Cases {
 			a.OfOther = s.otherRows(columns[name]).cellOf
 		}
 		return a

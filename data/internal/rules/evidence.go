@@ -22,6 +22,8 @@ type evidence struct {
 	byFolder  view
 	surveyed  []*surveyed
 	readings  []*tableReading // the likeliest first
+
+	casesConfirm bool // suspectCases has found a table that repeats the classes
 }
 
 func (e *evidence) gather(ctx context.Context) error {
@@ -53,7 +55,7 @@ func (e *evidence) rival() *tableReading {
 // confirmsFolders reports whether the likeliest table repeats the class folders.
 func (e *evidence) confirmsFolders() bool {
 	table := e.rival()
-	return table != nil && table.relate(e.byFolder) >= renamed
+	return e.casesConfirm || table != nil && table.relate(e.byFolder) >= renamed
 }
 
 // areStorage reports whether the folders that a view has as labels may only store the images.

@@ -63,7 +63,7 @@ func (v *inventory) with(add reading.Reading) *inventory {
 
 func withFlags(o tree.Request, add reading.Reading) tree.Request {
 	r := o.Given().With(add)
-	o.Table, o.Layout = r.Table, r.Layout
+	o.Table, o.Layout, o.SkipBroken = r.Table, r.Layout, o.SkipBroken || add.SkipBroken
 	return o
 }
 

@@ -45,7 +45,9 @@ func (s *listing) forDecoding(o tree.Request) tree.Request {
 }
 
 // byRows reports whether rows name the images one by one, so that none is there by accident.
-func (s *listing) byRows() bool { return len(s.tables) > 0 && s.tables[0].ending == "" }
+func (s *listing) byRows() bool {
+	return len(s.tables) > 0 && s.tables[0].ending == "" && s.tables[0].keyed == nil
+}
 
 // classesOf returns the classes of a file.
 func (s *listing) classesOf(f decode.File) []int32 {

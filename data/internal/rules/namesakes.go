@@ -17,15 +17,15 @@ import (
 )
 
 // A row that has only a file's name may mean several images, such as a photo and its mask. Then the
-// table gives no labels until the user has said which of them to leave out.
+// table gives no labels until the user has said which of them are meant.
 
 // whichNamesake asks which of several images of one name is meant. A choice leaves out all images that
 // differ from it as the others do: in a folder, or in the ending.
-func whichNamesake(question string, paths []string) error {
+func (v *inventory) whichNamesake(t *labelTable, question string, paths []string) error {
+	d, named := &reading.Ambiguity{Question: question}, len(t.Lines)*len(paths)
 	if len(paths) > mostChoices {
-		return errors.New(question)
+		paths = nil
 	}
-	d := &reading.Ambiguity{Question: question}
 	for i, path := range paths {
 		own := setOf(strings.Split(tree.Slashed(path), "/"))
 		patterns := lists.Map(slices.Delete(slices.Clone(paths), i, i+1), func(other string) string {
@@ -40,6 +40,15 @@ func whichNamesake(question string, paths []string) error {
 			return tree.Exactly(filepath.Dir(other)) + "/*" + tree.Literal(filepath.Ext(other))
 		})
 		d.Choices = append(d.Choices, reading.Choice{Meaning: "the rows mean files such as " + path, Add: tree.Excluding(strings.Join(slices.Compact(patterns), ","))})
+	}
+	sameViews := len(t.Lines) > mostChoices && nearlyAll(named, v.top.Total) && nearlyAll(v.top.Total, named)
+	if sameViews && t.dividing(t.Files) != nil {
+		all := labels.Choice("each row means all images of its name", job.Table{Path: t.flag(), FileColumn: t.Files.Flag()}, false)
+		all.Add.GroupPattern = `([^/]+)\.\w+$`
+		d.Choices = append(d.Choices, all)
+	}
+	if d.Choices == nil {
+		return errors.New(question)
 	}
 	return d
 }
@@ -57,7 +66,7 @@ func (e *evidence) namesakes() *reading.Ambiguity {
 		return nil
 	}
 	question := t.path + " may hold the labels, but its rows each name several images, such as " + few(t.alike)
-	ambiguity, _ := errors.AsType[*reading.Ambiguity](whichNamesake(question, t.alike))
+	ambiguity, _ := errors.AsType[*reading.Ambiguity](e.whichNamesake(t.labelTable, question, t.alike))
 	return ambiguity
 }
 
@@ -90,17 +99,3 @@ func (e *evidence) suspectOuterNamesakes(s *listing) *reading.Ambiguity {
 }
 
 func hasFolder(cell string) bool { return strings.ContainsAny(cell, `/\`) }
-
-// namesakeChoices returns further offers for a stop, since no other rule can offer such a table.
-func (v *inventory) namesakeChoices(ctx context.Context) []reading.Choice {
-	e := &evidence{inventory: v.with(reading.Reading{})}
-	if v.all == nil || v.sourceChosen() || e.list(ctx) != nil {
-		return nil
-	}
-	e.surveyed = e.survey(ctx)
-	ambiguity := e.namesakes()
-	if ambiguity == nil {
-		return nil
-	}
-	return ambiguity.Choices
-}

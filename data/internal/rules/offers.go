@@ -47,7 +47,11 @@ func answers(c reading.Choice, err error) []reading.Choice {
 	}
 	fresh := lists.Where(ambiguity.Choices, func(answer reading.Choice) bool { return c.Add.With(answer.Add) != c.Add })
 	return lists.Map(fresh, func(answer reading.Choice) reading.Choice {
-		return reading.Choice{Meaning: c.Meaning + ", and " + answer.Meaning, Add: c.Add.With(answer.Add)}
+		both := reading.Choice{Meaning: c.Meaning + ", and " + answer.Meaning, Add: c.Add.With(answer.Add)}
+		if answer.Topic != "" {
+			both.Topic, both.Values = "If "+c.Meaning+", "+strings.ToLower(answer.Topic), answer.Values
+		}
+		return both
 	})
 }
 
@@ -61,52 +65,126 @@ func (v *inventory) works(ctx context.Context, add reading.Reading) bool {
 	return works(reading.Choice{Add: add}, mostQuestions)
 }
 
-// working returns the choices that give different sets, each with what it gives, and the first
-// failure. A choice that leads to a short question is replaced by its answers. read is the set without
-// them, or nil.
-func (v *inventory) working(ctx context.Context, choices []reading.Choice, read *listing) (kept []reading.Choice, failure error) {
-	const short = 3
-	seed, seen, tried, classes := maphash.MakeSeed(), map[uint64]bool{}, map[reading.Reading]bool{}, ""
-	if read != nil {
-		seen[read.fingerprint(seed)], classes = true, read.namedClasses()
-	}
-	var add func(c reading.Choice, answered bool)
-	add = func(c reading.Choice, answered bool) {
-		if tried[c.Add] {
-			return
-		}
-		tried[c.Add] = true
-		s, err := v.try(ctx, c.Add)
-		switch next := answers(c, err); {
-		case len(next) > 0 && len(next) <= short && !answered:
-			for _, answer := range next {
-				add(answer, true)
-			}
-		case slices.ContainsFunc(next, func(answer reading.Choice) bool { return v.works(ctx, answer.Add) }):
-			kept = append(kept, c)
-		case err != nil:
-			failure = cmp.Or(failure, err)
-		case !seen[s.fingerprint(seed)]:
-			seen[s.fingerprint(seed)] = true
-			named := s.namedClasses()
-			c.Meaning += " (" + s.sizes() + text.If(named != classes, " of "+named) + ")"
-			kept, classes = append(kept, c), named
-		}
-	}
-	for _, c := range choices {
-		add(c, false)
-	}
-	return kept, failure
+// trial tries the choices of one question.
+type trial struct {
+	*inventory
+	stops   bool // the choices are those of a stop, not of a warning
+	seed    maphash.Seed
+	seen    map[uint64]bool // the fingerprints of the sets
+	tried   map[reading.Reading]bool
+	classes string // of the last set
+
+	kept    []reading.Choice
+	failure error    // the first
+	first   *listing // the first set that a table labels, or nil
+	flags   reading.Reading
+
+	columns bool // a choice has been replaced by the columns that it leads to
 }
 
-// checkStop keeps the offers of a stop that work. err is the ambiguity, or wraps it.
-func (v *inventory) checkStop(ctx context.Context, ambiguity *reading.Ambiguity, err error) error {
-	place := strings.TrimSuffix(err.Error(), ambiguity.Error())
-	kept, failure := v.working(ctx, slices.Concat(ambiguity.Choices, v.namesakeChoices(ctx)), nil)
-	if len(kept) == 0 {
-		return fmt.Errorf("%s%s; with %s: %s", place, ambiguity.Question, ambiguity.Choices[0].Add, failure.Error())
+// screen is the number of lines up to which the answers to further questions are shown.
+const screen = 14
+
+// working tries choices. It keeps those that give different sets, and says what they give. read is the set
+// without them, or nil.
+func (v *inventory) working(ctx context.Context, choices []reading.Choice, read *listing) *trial {
+	t := &trial{inventory: v, stops: read == nil, seed: maphash.MakeSeed(), seen: map[uint64]bool{}, tried: map[reading.Reading]bool{}}
+	if read != nil {
+		t.seen[read.fingerprint(t.seed)], t.classes = true, read.namedClasses()
 	}
-	return &reading.Ambiguity{Question: place + ambiguity.Question, Choices: kept}
+	for _, c := range choices {
+		t.add(ctx, c, 0)
+	}
+	return t
+}
+
+// add tries a choice that has answered some further questions. A choice that leads to another question is
+// replaced by the answers if they fit, so that the next command trains.
+func (t *trial) add(ctx context.Context, c reading.Choice, answered int) {
+	if t.tried[c.Add] {
+		return
+	} else if t.tried[c.Add] = true; c.Topic != "" && t.isSpent() {
+		t.kept = append(t.kept, c)
+		return
+	}
+	s, err := t.attempt(ctx, &c.Add)
+	next := answers(c, err)
+	asksColumn := len(next) > 0 && c.Topic == "" && next[0].Topic != ""
+	fits := len(reading.Lines(slices.Concat(t.kept, next), false)) <= screen
+	switch {
+	case len(next) > 0 && c.Topic != "" && t.stops:
+		if c.Then = t.further(ctx, c.Add, err); c.Then != nil {
+			t.kept = append(t.kept, c)
+		}
+	case len(next) > 0 && answered < 2 && (fits || asksColumn && !t.columns):
+		t.columns = t.columns || asksColumn
+		for _, answer := range next {
+			t.add(ctx, answer, answered+1)
+		}
+	case slices.ContainsFunc(next, func(answer reading.Choice) bool { return t.works(ctx, answer.Add) }):
+		t.kept = append(t.kept, c)
+	case err != nil:
+		t.failure = cmp.Or(t.failure, err)
+	case !t.seen[s.fingerprint(t.seed)]:
+		t.keep(c, s)
+	}
+}
+
+// attempt is try, but adds --skip-broken to the flags if a table only lacks some images.
+func (t *trial) attempt(ctx context.Context, flags *reading.Reading) (*listing, error) {
+	s, err := t.try(ctx, *flags)
+	if missing, is := errors.AsType[missingImages](err); is && missing.few && (t.stops || flags.FileColumn != "") {
+		flags.SkipBroken = true
+		return t.try(ctx, *flags)
+	}
+	return s, err
+}
+
+// further returns the answers that work to the question that some flags have led to.
+func (t *trial) further(ctx context.Context, flags reading.Reading, question error) (then []reading.Choice) {
+	ambiguity, _ := errors.AsType[*reading.Ambiguity](question)
+	for _, answer := range ambiguity.Choices[:min(len(ambiguity.Choices), mostChoices)] {
+		both := flags.With(answer.Add)
+		t.tried[both] = true
+		if s, err := t.attempt(ctx, &both); err == nil {
+			t.remember(s, both)
+		} else if !reading.IsAmbiguity(err) || !t.works(ctx, both.With(reading.Reading{SkipBroken: true})) {
+			t.failure = cmp.Or(t.failure, err)
+			continue
+		}
+		answer.Add.SkipBroken, answer.Meaning = both.SkipBroken, cmp.Or(answer.Values, answer.Meaning)
+		then = append(then, answer)
+	}
+	return then
+}
+
+// isSpent reports whether a large table has been read so often that its last columns are offered untried.
+func (t *trial) isSpent() bool {
+	const fewestTries, mostImages = 16, 400_000
+	all := cmp.Or(t.wider, t.cache).all
+	return t.first != nil && len(t.tried) > fewestTries && len(t.tried)*max(len(t.first.Files), all.Total) > mostImages
+}
+
+func (t *trial) remember(s *listing, flags reading.Reading) {
+	if t.first == nil && len(s.tables) > 0 {
+		t.first, t.flags = s, flags
+	}
+}
+
+func (t *trial) keep(c reading.Choice, s *listing) {
+	t.remember(s, c.Add)
+	named := s.namedClasses()
+	c.Meaning += " (" + s.sizes() + text.If(named != t.classes, " of "+named) + ")"
+	t.seen[s.fingerprint(t.seed)], t.kept, t.classes = true, append(t.kept, c), named
+}
+
+// checkStop returns a question with the choices that work.
+func (v *inventory) checkStop(ctx context.Context, question string, choices []reading.Choice) error {
+	t := v.working(ctx, choices, nil)
+	if len(t.kept) == 0 {
+		return fmt.Errorf("%s; with %s: %s", question, choices[0].Add, t.failure.Error())
+	}
+	return &reading.Ambiguity{Question: question, Choices: t.kept, Also: t.otherQuestions(ctx)}
 }
 
 // fingerprint is equal for listings that give their files the same labels and splits.

@@ -23,15 +23,20 @@ import (
 func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, error) {
 	v := newInventory(at, o)
 	s, err := v.with(reading.Reading{}).find(ctx)
+	if err != nil && o.Table.FileColumn != "" && !v.sourceChosen() { // the user need not name the only table of cases
+		if cases, _ := v.furtherChoices(ctx); len(cases) == 1 {
+			v = v.with(cases[0].Add)
+			if s, err = v.with(reading.Reading{}).find(ctx); err == nil {
+				s.recorded = v.o.Table.Path
+			}
+		}
+	}
 	var warnings []reading.Warning
 	if err == nil {
 		warnings, err = v.warnings(ctx, s)
 	}
-	if ambiguity, is := errors.AsType[*reading.Ambiguity](err); is {
-		err = v.checkStop(ctx, ambiguity, err)
-	}
 	if err != nil {
-		return dataset.Set{}, v.explainPassed(err)
+		return dataset.Set{}, v.explainPassed(v.explain(ctx, err))
 	}
 	warnings = append(warnings, v.tellPassed(ctx, s)...)
 	attributes, err := s.attributes(o.Options)
@@ -49,6 +54,10 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 	}
 	warnings = append(warnings, corrected.Warnings...)
 	asked := at.Tree.Excluded.Complete && len(s.subjects) > 0
+	oneHot := ""
+	if len(s.tables) > 0 {
+		oneHot = s.tables[0].oneHot
+	}
 	s.evidence, s.tables, s.spools, s.paired, s.subjects = nil, nil, nil, nil, nil // decoding need not hold them
 	set, err := decode.Read(ctx, &s.List, s.forDecoding(o))
 	if asked { // a window tells its job file from a released one, whose `--exclude none` left DICOM files out
@@ -56,6 +65,7 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 	}
 	set.Attributes, set.Warnings, set.Skipped = attributes, warnings, append(s.missing, set.Skipped...)
 	set.LeftOut = slices.Concat(absent, set.LeftOut, dataset.LeftOutExcluded(corrected.Corrected))
+	set.LabelColumn = oneHot
 	set.Damaged = set.Damaged || len(s.missing) > 0
 	set.LabelsFrom, set.Separator, set.LabelTable, set.Corrected = s.labelsFrom, s.separator, s.recorded, corrected.Corrected
 	return set, err

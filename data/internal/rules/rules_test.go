@@ -120,6 +120,7 @@ func TestEveryRuleHasAnExample(t *testing.T) {
 
 func TestEverySuspicionHasAnExample(t *testing.T) {
 	examples := map[string][]example{
+		"cases":             {{files: "p{n}/a.png; a.csv:who,label|p{n},{pet}", want: "--labels a.csv --file-column who"}},
 		"tables of splits":  {{files: "images/{n}.png; 0-8 treino.csv" + byName + "; 8-12 teste.csv" + byName, want: "--train-from treino.csv --test-from teste.csv"}},
 		"folders of splits": {{files: "{half}/{pet}/{n}.png; a.csv" + byName, want: "--train-from ana --test-from bo"}},
 		"other labels":      {{files: inClasses + "a.csv:archivo,tiempo|{n}.png,{third}", want: "--labels a.csv"}},
@@ -236,11 +237,10 @@ func TestValuesOfASplitColumn(t *testing.T) {
 func TestAStopOffersATableWithNamesakes(t *testing.T) {
 	v := example{files: "{half}/fotos/{n}.png; {half}/qzx/{n}.png; a.csv" + byName}.inventory(t)
 	_, err := v.with(reading.Reading{}).find(t.Context())
-	ambiguity, is := errors.AsType[*reading.Ambiguity](err)
-	if !is {
+	if !reading.IsAmbiguity(err) {
 		t.Fatal(err)
 	}
-	if got := v.checkStop(t.Context(), ambiguity, err).Error(); !strings.Contains(got, "--exclude '**/qzx'") {
+	if got := v.explain(t.Context(), err).Error(); !strings.Contains(got, "--exclude '**/qzx'") {
 		t.Errorf("no offer leaves out the folders qzx: %s", got)
 	}
 }
@@ -254,7 +254,8 @@ func TestOffersAreTried(t *testing.T) {
 		t.Fatal(err)
 	}
 	ambiguity.Choices = append(ambiguity.Choices, reading.Choice{Add: labelsIn("*.csv")}, reading.Choice{Add: labelsIn("train_0.csv,test_0.csv")})
-	kept, failure := v.working(t.Context(), ambiguity.Choices, nil)
+	tried := v.working(t.Context(), ambiguity.Choices, nil)
+	kept, failure := tried.kept, tried.failure
 	if len(kept) != 2 || !strings.Contains(kept[1].Meaning, "train_1.csv, test_1.csv (8 train, 4 test images)") || failure == nil {
 		t.Errorf("offers %v, first failure %v", kept, failure)
 	}

@@ -216,7 +216,10 @@ func (e *evidence) suspectSplitColumn(_ context.Context, s *listing) *reading.Am
 		if marks := lists.Where(columns, func(c *sheet.Column) bool { return c.Count(sheet.IsNumber) > 0 }); len(marks) > mostMarks {
 			columns = besides(columns, marks...)
 		}
-		for _, c := range columns[:min(len(columns), mostChoices)] {
+		if len(columns) > mostMarks {
+			continue
+		}
+		for _, c := range columns {
 			found = append(found, c)
 			all := valueChoices(c, labelsIn(text.If(len(s.tables) == 0, job.TableNone)))
 			if read && len(all) > 2 {

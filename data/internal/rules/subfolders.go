@@ -92,6 +92,13 @@ func (n nesting) mayBeSplits() bool {
 	return len(sizes) <= len(byNeed) && 4*slices.Max(sizes) > 5*slices.Min(sizes)
 }
 
+// repeatNames reports whether the first two of a few subfolders have images of the same names, as masks do.
+func (n nesting) repeatNames() bool {
+	stems := setOf(lists.Map(n.inner[0].Images, withoutEnding))
+	repeated := lists.Where(n.inner[1].Images, func(name string) bool { return stems[withoutEnding(name)] })
+	return len(n.count) <= len(byNeed) && most(len(repeated), len(stems))
+}
+
 // holdsSplits reports whether f has a folder of training examples with folders of classes, or only splits.
 func (l *layout) holdsSplits(f *tree.Folder) bool {
 	train, _ := l.trainIn(l.within(f, nil)) // several are no clear set
@@ -162,6 +169,10 @@ func (n nesting) choices() (choices []reading.Choice) {
 	choices = append(choices, ownFolderIsClass, outer)
 	if len(n.shared) == 0 {
 		return choices
+	}
+	for i := 0; i < len(n.shared) && n.repeatNames(); i++ {
+		patterns := lists.Map(besides(n.shared, n.shared[i]), func(name string) string { return "./" + strings.Repeat("*/", below) + tree.Literal(name) })
+		add("the outer folders are the classes, and only their folders "+n.shared[i]+" hold examples", tree.Excluding(strings.Join(patterns, ",")))
 	}
 	add("both names make up a class", levels(top, below))
 	for i := 0; i < len(n.nested) && fewFolders; i++ {

@@ -27,6 +27,7 @@ type surveyed struct {
 	sure     bool           // their headings say so
 	aside    bool           // they seem to describe the files, as sizes and credits do
 	faulty   bool           // it may have labels, but cannot be read or joined with the images
+	offered  bool           // a warning says that it may have a row for each case
 	why      string         // it has no labels of the images
 	unchosen error          // asks for the sheet, if this is only the first of several
 }
@@ -93,7 +94,8 @@ func (l *labelled) examine(ctx context.Context, path string) *surveyed {
 	why, err := l.open(ctx, t.labelTable)
 	ambiguity, undecided := errors.AsType[*reading.Ambiguity](err)
 	if undecided && t.Files == nil && len(ambiguity.Choices) > 0 { // the user is asked if this table is chosen
-		if next := withFlags(l.o, ambiguity.Choices[0].Add); next.Given() != l.o.Given() {
+		flags, _ := assumed(ambiguity, true)
+		if next := withFlags(l.o, cmp.Or(flags, ambiguity.Choices[0].Add)); next.Given() != l.o.Given() {
 			l.o = next
 			t = l.examine(ctx, path)
 			if ambiguity.Choices[0].Add.Sheet != "" {

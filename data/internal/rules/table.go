@@ -110,8 +110,8 @@ func (l labelled) read(ctx context.Context, paths ...string) (*listing, error) {
 	s, again := l.read(ctx, paths...)
 	if again == nil {
 		s.ambiguities = slices.Insert(s.ambiguities, 0, ambiguity)
-	} else if !reading.IsAmbiguity(again) {
-		return nil, err
+	} else if _, lacks := errors.AsType[missingImages](again); !lacks && (!reading.IsAmbiguity(again) || flags.LabelColumn != "") {
+		return nil, err // another answer may lead to a set
 	}
 	return s, again
 }

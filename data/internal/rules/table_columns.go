@@ -2,6 +2,7 @@ package rules
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,10 +37,19 @@ type labelTable struct {
 	// folders says in which folder each file is, if names repeat. It may be nil.
 	folders *sheet.Column
 	sheet   *worksheet // nil unless the file is a workbook
+	// oneHot is the value of --label-column that a run's job file needs, or "".
+	oneHot string
+
+	// These are nil unless a row labels several images (table_cases.go).
+	fileColumns labels.Columns
+	keyed       []int         // the image of each row, or labels.Missing
+	cases       *sheet.Column // is equal in the rows of a case
 
 	unlabelled []string        // the images whose rows give no label, with slashes
 	omitted    map[string]bool // as in the inventory that has read it
 }
+
+const namesNoImages = "none of its columns names the images here, unless --file-column says so: "
 
 // open reads a table and chooses its columns. If it has no labels of the images, it says why.
 func (l *labelled) open(ctx context.Context, t *labelTable) (why string, err error) {
@@ -48,12 +58,16 @@ func (l *labelled) open(ctx context.Context, t *labelTable) (why string, err err
 	} else {
 		err = l.openText(ctx, t)
 	}
+	if err == nil && t.HasRecords() && l.isNamed(t.path) { // releases passed over such files, so they are only offered
+		t.Table.Table, err = t.ByRecords(ctx)
+	}
 	if err != nil {
 		return "", err
 	} else if len(t.Lines) == 0 {
 		return "it has no rows", nil
 	}
 	t.Name = t.path
+	var cases byKey
 	if t.content == nil {
 		if err := l.indexImages(ctx); err != nil {
 			return "", err
@@ -64,21 +78,37 @@ func (l *labelled) open(ctx context.Context, t *labelTable) (why string, err err
 			if c := lists.Find(t.Columns, func(c *sheet.Column) bool { return c.Holds == parquet.ImageLists }); c != nil {
 				return "", errImageLists(c)
 			}
-			return fmt.Sprintf("none of its columns names the images here, unless --file-column says so: %s", sheet.Describe(t.Columns)), nil
+			return namesNoImages + sheet.Describe(t.Columns), nil
+		}
+		if t.fileColumns == nil {
+			if cases, err = l.findCases(t); err != nil {
+				return "", err
+			}
 		}
 	}
 	if t.splits, err = l.splitColumn(t); err != nil {
 		return "", err
 	}
 	t.splitOf = l.splitsOfValues(t.splits)
-	if t.content == nil {
-		t.folders = l.index.folderColumn(t)
-	}
 	t.Presence, t.groups = t.flagged(l.o.Table.PresenceColumn), t.flagged(l.o.Table.GroupColumn)
-	if t.Labels, err = l.labelColumns(t); err == nil && len(t.Labels) == 0 {
+	t.Labels, err = l.labelColumns(t)
+	if err = cmp.Or(l.joinRows(t, cases), err); err == nil && len(t.Labels) == 0 {
 		return fmt.Sprintf("it has no labels, unless --label-column names them: %s", sheet.Describe(t.Columns)), nil
 	}
 	return "", err
+}
+
+// joinRows prepares t so that each row has one image. cases may be nil.
+func (l *labelled) joinRows(t *labelTable, cases byKey) (err error) {
+	if cases != nil {
+		return l.spreadCases(t, cases)
+	} else if t.fileColumns != nil {
+		err = t.spreadColumns()
+	}
+	if t.content == nil && err == nil {
+		t.folders = l.index.folderColumn(t)
+	}
+	return err
 }
 
 func (l *labelled) openText(ctx context.Context, t *labelTable) error {
@@ -171,12 +201,19 @@ func (l *labelled) labelColumns(t *labelTable) (labels.Columns, error) {
 	if len(l.tables) > 0 {
 		return l.tables[0].Labels.In(t.Table.Table, free), nil
 	}
+	if l.o.Table.LabelColumn == "" && !l.o.Recorded { // released job files depend on Choose
+		const flagBytes = 1000
+		if classes := labels.OneHot(free); classes != nil {
+			t.oneHot = classes.Flag(t.Table.Table, flagBytes)
+			return classes, nil
+		}
+	}
 	return labels.Choose(t.Table.Table, free, l.o.Table.LabelColumn)
 }
 
 // hasRole reports whether a column is read for something other than labels.
 func (t *labelTable) hasRole(c *sheet.Column) bool {
-	return c == t.Files || c == t.splits || c == t.groups || c == t.Presence
+	return c == t.Files || c == t.splits || c == t.groups || c == t.Presence || c == t.cases || slices.Contains(t.fileColumns, c)
 }
 
 // folder returns the folder in which a table lies, with slashes. It is "." outside the set's folder.

@@ -2,15 +2,18 @@ package rules
 
 import (
 	"fmt"
+	"path"
 	"slices"
+	"strings"
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/labels"
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
 	"convoy/job"
-	"convoy/job/reading"
 )
 
 // A column joins rows to files only if no other plausible column joins them differently.
@@ -117,13 +120,19 @@ func (x *imageIndex) agree(a, b *sheet.Column) bool {
 func (l *labelled) fileColumn(t *labelTable) (*sheet.Column, error) {
 	if want := l.o.Table.FileColumn; want != "" {
 		c, err := t.Find(want)
+		if err != nil && strings.Contains(want, ",") {
+			if t.fileColumns, err = labels.Find(t.Table.Table, want); err == nil {
+				c = t.fileColumns[0]
+			}
+		}
 		if err != nil && len(l.tables) == 0 && (t.split != "" || l.isNamed(t.path)) {
 			return nil, fmt.Errorf("--file-column: %w", err)
 		}
 		return c, nil
 	}
 	columns := lists.Where(t.Columns, func(c *sheet.Column) bool {
-		return !c.Named && (!labels.IsHeading(c.Heading) || most(c.Count(imagefile.HasEnding), len(c.Cells)))
+		mayName := !c.Named && (!labels.IsHeading(c.Heading) || most(c.Count(imagefile.HasEnding), len(c.Cells)))
+		return mayName && (l.o.Recorded || !l.index.numbersFolders(c))
 	})
 	slices.SortStableFunc(columns, byHeading)
 	all, most := lists.Map(columns, l.index.joinOf), 0
@@ -136,6 +145,7 @@ func (l *labelled) fileColumn(t *labelTable) (*sheet.Column, error) {
 	} else if most == 0 { // the error then says that the files are missing
 		return paths, nil
 	}
+	joins := slices.Clone(all)
 	// Labels such as 1 and 2 may name images too, but fewer. So do paths if an image has several rows.
 	found := slices.DeleteFunc(all, func(j join) bool {
 		return 2*j.named <= most && (!j.paths || 2*j.named < len(j.Values) || headingRank(j.Heading) > headedAnyName)
@@ -161,17 +171,44 @@ func (l *labelled) fileColumn(t *labelTable) (*sheet.Column, error) {
 	if paths != nil && best.numbers && headingRank(best.Heading) >= headedAnyName && !slices.Contains(rivals, paths) { // it may number the rows
 		rivals = append(rivals, paths)
 	}
-	return onlyFileColumn(rivals)
+	return onlyFileColumn(rivals, l.index.sideBySide(t, best, joins))
 }
 
-// onlyFileColumn returns an ambiguity if there are several columns. The first is the likeliest.
-func onlyFileColumn(found []*sheet.Column) (*sheet.Column, error) {
-	if len(found) == 1 {
+// sideBySide returns the value of --file-column that names all columns with other files than the best one, as
+// those of the left and the right eye. It returns "" if there are none.
+func (x *imageIndex) sideBySide(t *labelTable, best join, all []join) string {
+	columns := labels.Columns{best.Column}
+	for _, j := range all {
+		cells, distinct := j.Size()
+		files := most(j.Count(imagefile.HasEnding), cells) || !j.numbers && !best.paths
+		isMask := headsCompanions(j.Column) || most(j.markings, j.named)
+		repeats := func(c *sheet.Column) bool { return x.agree(c, j.Column) }
+		if files && most(j.sure, distinct) && !isMask && !slices.ContainsFunc(columns, repeats) {
+			columns = append(columns, j.Column)
+		}
+	}
+	slices.SortFunc(columns, func(a, b *sheet.Column) int { return a.Number - b.Number })
+	return text.If(len(columns) > 1, columns.Flag(t.Table.Table, 48))
+}
+
+// onlyFileColumn returns an ambiguity if there are several columns, of which the first is the likeliest, or if
+// together is a list of columns.
+func onlyFileColumn(found []*sheet.Column, together string) (*sheet.Column, error) {
+	if len(found) == 1 && together == "" {
 		return found[0], nil
 	}
-	ambiguity := labels.Ambiguity(fmt.Sprintf("the columns %s give the rows different images", labels.Columns(found)), lists.Map(found, func(c *sheet.Column) reading.Choice {
-		return labels.Choice("the images are in "+sheet.Describe([]*sheet.Column{c}), job.Table{FileColumn: c.Flag()}, c == found[0])
-	})...)
+	ambiguity := labels.Ambiguity("several columns name images")
+	add := func(meaning, values, flag string) {
+		c := labels.Choice(meaning, job.Table{FileColumn: flag}, flag == found[0].Flag())
+		c.Topic, c.Values = "Which columns name the images?", values
+		ambiguity.Choices = append(ambiguity.Choices, c)
+	}
+	if together != "" {
+		add("a row labels all of its images", "all images of a row", together)
+	}
+	for _, c := range found {
+		add("the images are in the column "+c.String(), "such as "+platform.Quote(fmt.Sprintf("%.60s", path.Base(tidy(c.Values[min(1, len(c.Values)-1)])))), c.Flag())
+	}
 	padded := func(c *sheet.Column) bool {
 		return c.Count(func(cell string) bool { return len(cell) > 1 && cell[0] == '0' }) > 0
 	}

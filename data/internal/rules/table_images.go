@@ -24,6 +24,7 @@ type imageIndex struct {
 	depth   int             // the most parts of a path
 	tails   map[tailKind]map[string][]int
 	uploads map[string][]string // see beforeUpload
+	cases   map[caseKey]byKey   // see findCases
 	omitted map[string]bool     // by path; such an image is a row's last resort
 }
 
@@ -32,12 +33,9 @@ type indexed struct {
 	path    string // as in a listing
 	key     string // tidy, and in lower case
 	split   string // that its folder names, or ""
-	marking bool   // its folder is called masks, or the like
-}
-
-// amongCompanions reports whether one of its folders is called thumbnails, or the like.
-func (m indexed) amongCompanions() bool {
-	return slices.ContainsFunc(strings.Split(path.Dir(m.key), "/"), isCompanion)
+	marking bool   // one of its folders is called masks, or the like
+	// companion means that one of its folders is called masks, thumbnails, or the like.
+	companion bool
 }
 
 // tailKind says how much of a path is compared: its last parts, with or without the ending.
@@ -52,7 +50,7 @@ func (v *inventory) indexImages(ctx context.Context) error {
 		return err
 	}
 	if v.indexed == nil {
-		v.indexed = &imageIndex{folders: map[string]bool{}, tails: map[tailKind]map[string][]int{}, images: make([]indexed, 0, v.all.Total)}
+		v.indexed = &imageIndex{folders: map[string]bool{}, tails: map[tailKind]map[string][]int{}, cases: map[caseKey]byKey{}, images: make([]indexed, 0, v.all.Total)}
 		v.indexed.add(v.all, 1, false)
 	}
 	v.index = new(*v.indexed)
@@ -62,10 +60,10 @@ func (v *inventory) indexImages(ctx context.Context) error {
 
 func (x *imageIndex) add(f *tree.Folder, depth int, marking bool) {
 	x.depth = max(x.depth, depth)
-	split := folderPart(f.Path).split
+	split, companion := folderPart(f.Path).split, slices.ContainsFunc(strings.Split(strings.ToLower(tidy(f.Path)), "/"), isCompanion)
 	for _, name := range f.Images {
 		name = filepath.Join(f.Path, name)
-		x.images = append(x.images, indexed{name, strings.ToLower(tidy(name)), split, marking})
+		x.images = append(x.images, indexed{name, strings.ToLower(tidy(name)), split, marking, companion})
 	}
 	for _, inner := range f.Folders {
 		x.folders[strings.ToLower(inner.Name)] = true
@@ -181,7 +179,7 @@ func (x *imageIndex) find(name string, t *labelTable, split string) (found []int
 	for _, better := range []func(indexed) bool{
 		beside,
 		func(m indexed) bool {
-			return strings.Count(m.key, "/") == strings.Count(path.Join(dir, name), "/") && (dir == "." || beside(m) || !m.amongCompanions())
+			return strings.Count(m.key, "/") == strings.Count(path.Join(dir, name), "/") && (dir == "." || beside(m) || !m.companion)
 		},
 		func(m indexed) bool { return !m.marking },
 		func(m indexed) bool { return m.split == split },
@@ -191,7 +189,7 @@ func (x *imageIndex) find(name string, t *labelTable, split string) (found []int
 			return strings.HasSuffix(own, "/"+name) || strings.HasSuffix(withoutEnding(own), "/"+name)
 		},
 		func(m indexed) bool { return !x.omitted[m.path] },
-		func(m indexed) bool { return !m.amongCompanions() },
+		func(m indexed) bool { return !m.companion },
 	} {
 		found = preferring(found, func(i int) bool { return better(x.images[i]) })
 	}

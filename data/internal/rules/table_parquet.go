@@ -87,7 +87,7 @@ func (t *labelTable) chooseImages(want string) (err error) {
 		return nil
 	}
 	if want == "" {
-		t.Files, err = onlyFileColumn(preferring(images, func(c *sheet.Column) bool { return !headsCompanions(c) }))
+		t.Files, err = onlyFileColumn(preferring(images, func(c *sheet.Column) bool { return !headsCompanions(c) }), "")
 	} else if t.Files, err = t.Find(want); err != nil {
 		err = fmt.Errorf("--file-column: %w", err)
 	}

@@ -40,8 +40,8 @@ func (l *labelled) listing(ctx context.Context) (s *listing, err error) {
 		return nil, err
 	}
 	s = &listing{List: decode.List{From: l.at, Root: l.at.Path, Classes: found.Classes, LabelSets: found.Sets}, tables: l.tables, separator: found.Separator, ambiguities: found.Ambiguities}
-	if s.missing, err = l.missing(found); err == nil && !l.o.Whole && !l.o.Recorded {
-		err = found.CheckRepeats()
+	if s.missing, err = l.missing(found); err == nil && !l.o.Recorded {
+		err = l.checkClasses(s, found)
 	}
 	if err != nil {
 		return nil, err
@@ -61,9 +61,26 @@ func (l *labelled) listing(ctx context.Context) (s *listing, err error) {
 	return s, l.checkSplits(s)
 }
 
+// checkClasses looks for errors and measurements among the classes. A set to evaluate may be a small sample.
+func (l *labelled) checkClasses(s *listing, found labels.Set) error {
+	if l.inventory.o.Evaluates() || found.Failed != nil {
+		return found.Failed
+	}
+	if d := found.SuspectMeasured(l.tables[0].Labels[0]); d != nil && l.o.Table.Separator == "" && len(l.tables[0].Labels) == 1 {
+		s.ambiguities = append(s.ambiguities, d)
+	}
+	if l.o.Whole {
+		return nil
+	}
+	return found.CheckRepeats()
+}
+
 // roles says what each column is read as.
 func (t *labelTable) roles() string {
 	roles := fmt.Sprintf("images in the column %s, labels in %s", t.Files, t.Labels)
+	if t.keyed != nil {
+		roles = fmt.Sprintf("the column %s names the folder or a part of the name of each image, labels in %s", t.Files, t.Labels)
+	}
 	if t.folders != nil && t.folders != t.splits {
 		roles += fmt.Sprintf(", folders in %s", t.folders)
 	}
@@ -121,6 +138,9 @@ type claimant struct {
 
 // imagesOf returns the name in a row, and what imageIndex.find returns for it.
 func (l *labelled) imagesOf(t *labelTable, row int, split string) (name string, found []int, shortened bool) {
+	if t.keyed != nil {
+		return "", besides(t.keyed[row:row+1], labels.Missing), false
+	}
 	name = l.index.nameIn(t.Files.Cell(row))
 	found, shortened = l.index.find(name, t, split)
 	if t.folders != nil {
@@ -137,9 +157,9 @@ func (l *labelled) imageOf(t *labelTable, row int, split string, claims map[int]
 	}
 	if len(found) > 1 && slices.ContainsFunc(found, func(i int) bool { return !l.omits("", i) }) {
 		paths := lists.Map(found, func(i int) string { return l.index.images[i].path })
-		return 0, whichNamesake(fmt.Sprintf("%s names %.80q, which may be %s: write the whole path in the table, or leave out the other files", t.RowName(row), t.Files.Cell(row), few(paths)), paths)
+		return 0, l.whichNamesake(t, fmt.Sprintf("%s names %.80q, which may be %s: write the whole path in the table, or leave out the other files", t.RowName(row), t.Files.Cell(row), few(paths)), paths)
 	}
-	if !hasFolder(t.Files.Cell(row)) {
+	if t.keyed != nil || !hasFolder(t.Files.Cell(row)) {
 		return found[0], nil
 	}
 	before, claimed := claims[found[0]]
@@ -192,7 +212,14 @@ func (l *labelled) missing(found labels.Set) (list []string, err error) {
 			remedy = fmt.Sprintf("the images here have names such as %s: correct the table, or choose another column with --file-column", l.index.images[0].path)
 		}
 	}
-	return nil, fmt.Errorf("%d of %d rows name an image that is missing in %s: %s: %s", n, n+len(found.Examples), l.at.Path, few(list), remedy)
+	err = fmt.Errorf("%d of %d rows name an image that is missing in %s: %s: %s", n, n+len(found.Examples), l.at.Path, few(list), remedy)
+	return nil, missingImages{err, most(len(found.Examples), min(l.top.Total, n+len(found.Examples)))}
+}
+
+// missingImages is the error for rows without an image.
+type missingImages struct {
+	error
+	few bool // most rows have an image, or most images have a row
 }
 
 // withoutRow returns a note about the images that no table names.

@@ -30,6 +30,9 @@ func (e *evidence) suspectUnread(ctx context.Context, s *listing) *reading.Ambig
 		if t := lists.Find(e.surveyed, func(t *surveyed) bool { return t.faulty && isWorkbook(t.path) && strings.HasPrefix(files, t.path) }); t != nil {
 			why = t.path + ": " + t.why
 		}
+		if records := lists.Where(e.recordChoices(), func(c reading.Choice) bool { return e.works(ctx, c.Add) }); records != nil {
+			return &reading.Ambiguity{Question: files + " may hold the labels", Choices: append(records, assume(foldersAreClasses)), Stops: stops}
+		}
 		return &reading.Ambiguity{
 			Question: fmt.Sprintf("%s may hold the labels, but cannot be read as a table of the images in %s; %s", files, s.Root, why),
 			Choices:  []reading.Choice{assume(foldersAreClasses)}, Stops: stops,
@@ -66,10 +69,20 @@ func (e *evidence) suspectUnread(ctx context.Context, s *listing) *reading.Ambig
 	return nil
 }
 
+// recordChoices offers the JSON files that have an object for each key.
+func (e *evidence) recordChoices() []reading.Choice {
+	tables := lists.Where(e.surveyed, func(t *surveyed) bool {
+		return t.Table.Table != nil && t.HasRecords() && !minor(len(t.Columns), e.top.Total)
+	})
+	return lists.Map(tables[:min(len(tables), mostChoices)], func(t *surveyed) reading.Choice {
+		return reading.Choice{Meaning: "the labels are in " + t.path, Add: labelsIn(t.flag())}
+	})
+}
+
 // isUnjoined reports whether t may have labels for training, but is faulty or names other images.
 func (e *evidence) isUnjoined(t *surveyed) bool {
 	large := t.Table.Table != nil && t.size == 0 && !minor(len(t.Lines), e.top.Total) && MayHoldLabels(filepath.Base(t.path))
-	return (large || t.faulty) && !isWorkbook(t.path) && !isHeldOut(t.split)
+	return (large || t.faulty) && !t.offered && !isWorkbook(t.path) && !isHeldOut(t.split)
 }
 
 // unreadFiles returns the documents that have given no table of the images, and one of the files of
@@ -77,7 +90,7 @@ func (e *evidence) isUnjoined(t *surveyed) bool {
 func (e *evidence) unreadFiles() (documents []string, perImage string) {
 	joined, byEnding := map[string]bool{}, map[string][]string{}
 	for _, t := range e.surveyed {
-		joined[t.flag()] = t.size > 0
+		joined[t.flag()] = t.size > 0 || t.offered
 	}
 	for f := range e.top.Walk {
 		for _, name := range f.Others {

@@ -17,6 +17,8 @@ type suspicion struct {
 // suspicions become warnings, as do the ambiguities that the readers of folders and tables have passed.
 // Each has an example in rules_test.go.
 var suspicions = []suspicion{
+	// A table may have a row for each folder, or for a part of the names: p1/a.png, and p1,cat in a.csv.
+	{"cases", (*evidence).suspectCases},
 	// Tables with the same columns and different images may be splits, and stop the command: treino.csv, teste.csv.
 	{"tables of splits", (*evidence).suspectMergedTables},
 	// So may two or three folders that have the same classes: treino/cat/1.png, teste/cat/2.png, a.csv.
@@ -57,7 +59,7 @@ func (v *inventory) asWarnings(ctx context.Context, ambiguities []*reading.Ambig
 	for _, d := range ambiguities {
 		w := reading.Warning{Finding: d.Question}
 		others := lists.Where(d.Choices, func(c reading.Choice) bool { return !c.Assumed })
-		if w.Choices, _ = v.working(ctx, others, s); len(w.Choices) == 0 && len(others) > 0 {
+		if w.Choices = v.working(ctx, others, s).kept; len(w.Choices) == 0 && len(others) > 0 {
 			continue
 		}
 		if c := lists.Find(d.Choices, func(c reading.Choice) bool { return c.Assumed }); c.Assumed {

@@ -96,8 +96,14 @@ func FuzzRead(f *testing.F) {
 	for _, c := range saved(f) {
 		f.Add([]byte(c[0]))
 	}
+	f.Add([]byte(`{"1": {"file": "1.jpg", "label": "cat"}, "2": {"file": "2.jpg", "tags": ["a"]}}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		table, err := Read(t.Context(), bytes.NewReader(b), hints)
+		if err == nil && table.HasRecords() {
+			table, err = table.ByRecords(t.Context())
+		} else if err == nil && len(b)%2 == 0 && len(table.Lines) > 0 {
+			table, err = table.WithoutHeader()
+		}
 		if err != nil {
 			return
 		}

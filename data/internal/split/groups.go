@@ -57,7 +57,7 @@ func AllFiles(set dataset.Set) []string {
 // files, or those that the set seems to have. It adds notes to the set.
 func GroupingsOf(set *dataset.Set, column, pattern string) ([]Grouping, error) {
 	if column == "" && pattern == "" {
-		return unnamed(set), nil
+		return withCases(set, unnamed(set)), nil
 	}
 	columns := lists.Map(set.Attributes, func(a dataset.Attribute) Grouping { return Grouping{Column: a.Name, Of: a.Of, OfOther: a.OfOther} })
 	given, notes, err := Given(AllFiles(*set), columns, column, pattern)
@@ -80,6 +80,25 @@ func unnamed(set *dataset.Set) []Grouping {
 		return append(suspects(*set), g)
 	}
 	return suspects(*set)
+}
+
+// withCases adds the rows of a table that label several images each. It keeps the suspects that join such cases.
+func withCases(set *dataset.Set, others []Grouping) []Grouping {
+	a := lists.Find(set.Attributes, func(a dataset.Attribute) bool { return a.Cases })
+	if !a.Cases {
+		return others
+	}
+	g, files := Grouping{Column: a.Name, Given: true, Of: a.Of, OfOther: a.OfOther}, AllFiles(*set)
+	first := g.First(files)
+	if distinct(first) == len(files) {
+		return others
+	}
+	set.Notes = append(set.Notes, fmt.Sprintf("the %d images get their labels from %d rows, and those of a row stay in one split: --group-column none allows dividing them", len(files), distinct(first)))
+	return append([]Grouping{g}, lists.Where(others, func(other Grouping) bool {
+		joined := slices.Clone(first)
+		Connect(joined, other.First(files))
+		return other.Column == dataset.Patients || distinct(joined) < distinct(first)
+	})...)
 }
 
 // ErrNoColumn is the error of Given for a column that is not among the known ones.

@@ -29,11 +29,13 @@ func WithOffers(args []string, execute func(args []string) (*cobra.Command, erro
 			return err
 		}
 		subject, _, _ := strings.Cut(err.Error(), ambiguity.Error())
-		choice, ok := pick(c, subject+ambiguity.Question, ambiguity.Choices)
-		if !ok {
-			return err
+		for _, q := range append([]*reading.Ambiguity{ambiguity}, ambiguity.Also...) {
+			choice, ok := pick(c, subject+q.Question, q.Choices)
+			if !ok {
+				return err
+			}
+			picked, subject = picked.With(choice.Add), ""
 		}
-		picked = picked.With(choice.Add)
 		_, _ = fmt.Fprintf(c.ErrOrStderr(), "Next time, add:\n    %s\n\n", picked) // the work matters more
 	}
 }
@@ -68,8 +70,8 @@ func namesPipe(arg string) bool {
 func pick(c *cobra.Command, question string, choices []reading.Choice) (reading.Choice, bool) {
 	out := cli.Printer{To: c.ErrOrStderr()}
 	out.Printf("%s.\n", printable.Text(question))
-	for i, choice := range choices {
-		out.Printf("  %d) %s:\n    %s\n", i+1, printable.Text(choice.Meaning), choice.Add)
+	for _, line := range reading.Lines(choices, true) {
+		out.Printf("%s\n", line)
 	}
 	numbers := "1"
 	if len(choices) > 1 {

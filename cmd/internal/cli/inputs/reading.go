@@ -31,6 +31,8 @@ func OfferedFlags(c *cobra.Command) {
 	for _, f := range new(reading.Reading).Fields() {
 		c.Flags().VarPF(readingFlag{f}, f.Flag, "", f.Usage).Hidden = true
 	}
+	c.Flags().Bool("skip-broken", false, "leave out images that cannot be read or are missing")
+	c.Flag("skip-broken").Hidden = true
 }
 
 // ReadingOverrides returns the keys of a job file that these flags of c set.
@@ -39,6 +41,9 @@ func ReadingOverrides(c *cobra.Command) (overrides []string) {
 		if c.Flags().Changed(f.Flag) {
 			overrides = append(overrides, f.Key()+"="+c.Flag(f.Flag).Value.String())
 		}
+	}
+	if c.Flags().Changed("skip-broken") {
+		overrides = append(overrides, "data.skip_broken="+c.Flag("skip-broken").Value.String())
 	}
 	return overrides
 }

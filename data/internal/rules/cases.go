@@ -1,0 +1,192 @@
+package rules
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"convoy/data/internal/labels"
+	"convoy/data/internal/sheet"
+	"convoy/internal/lists"
+	"convoy/job"
+	"convoy/job/reading"
+)
+
+// This file finds the tables that may have a row for each case. Numbers occur in paths by accident, so such a
+// table is only ever offered, with an example.
+
+// caseTable is a table whose rows may label the images by a column of keys.
+type caseTable struct {
+	*surveyed
+	by   keyed
+	flag string // of --file-column
+}
+
+// caseTables returns the ways in which tables that name no files may label a good part of the images.
+func (v *inventory) caseTables(tables []*surveyed) (all []caseTable) {
+	const mostColumns, mostKept = 64, 2
+	for _, t := range tables {
+		if t.Table.Table == nil || t.content != nil || t.ending != "" || most(t.size, len(t.Lines)) || len(t.Columns) < 2 || len(all) > mostChoices {
+			continue
+		}
+		x, sample := v.index, v.index.sample()
+		columns := lists.Where(t.Columns, func(c *sheet.Column) bool {
+			cells, distinct := c.Size()
+			return distinct > 1 && !minor(distinct, cells) && !c.Named && !labels.IsHeading(c.Heading) && !measures(c)
+		})
+		if c, err := t.Find(v.o.Table.FileColumn); err == nil {
+			columns = []*sheet.Column{c}
+		}
+		found := lists.Map(columns[:min(len(columns), mostColumns)], func(c *sheet.Column) keyed { return x.locateKeys(c, sample) })
+		found = lists.Where(found, func(k keyed) bool {
+			_, distinct := k.column.Size()
+			fewNumbers := k.found < mostChoices && minor(k.found, distinct) && k.column.Count(sheet.IsNumber) > 0 // as in part1 and part2
+			exceedsFiles := k.images*len(x.images) > 2*t.size*len(sample)
+			return k.found > 1 && !fewNumbers && !minor(k.images, len(sample)) && exceedsFiles
+		})
+		found = preferring(found, func(k keyed) bool { return k.column.Heading != "" && headingRank(k.column.Heading) != headedRowNumbers })
+		slices.SortStableFunc(found, func(a, b keyed) int { return b.found - a.found })
+		for _, k := range found[:min(len(found), mostKept)] {
+			flag := k.column.Flag()
+			if hasDigit(k.column.Heading) && x.byPlace(k).hasHeading(x, k.column) {
+				flag = "0" + strconv.Itoa(k.column.Number) // 1 may be the label in the first row
+			}
+			if 10*k.found >= 9*found[0].found {
+				all = append(all, caseTable{t, k, flag})
+			}
+		}
+	}
+	return preferring(all, func(t caseTable) bool { return !isHeldOut(t.split) })
+}
+
+func (t caseTable) choice(x *imageIndex) reading.Choice {
+	cell := lists.Find(t.by.column.Values, func(cell string) bool { return x.keyOf(cell) == t.by.key })
+	meaning := fmt.Sprintf("each row of %s labels several images, as %.60q does %s", t.path, cell, t.by.example)
+	return labels.Choice(meaning, job.Table{Path: t.surveyed.flag(), FileColumn: t.flag}, false)
+}
+
+// dividing returns the columns in which several keys share a value, as they do with labels. A table that only
+// gives each class folder a name has none.
+func (t *labelTable) dividing(keys *sheet.Column) []*sheet.Column {
+	_, cases := keys.Size()
+	return lists.Where(besides(t.Columns, keys), func(c *sheet.Column) bool {
+		cells, distinct := c.Size()
+		return distinct > 1 && 3*distinct <= 2*min(cells, cases) && !measures(c)
+	})
+}
+
+func (t caseTable) divides() bool { return t.dividing(t.by.column) != nil }
+
+// confirms reports whether a column gives a sample of the images the classes that they have.
+func (t caseTable) confirms(x *imageIndex, classes view) bool {
+	rows, sample := map[string]int{}, x.sample()
+	for row := range t.Lines {
+		rows[x.keyOf(t.by.column.Cell(row))] = row
+	}
+	keys := lists.Map(sample, func(m indexed) string { return t.by.at(m.spell(), t.by.place) })
+	return slices.ContainsFunc(t.dividing(t.by.column), func(c *sheet.Column) bool {
+		cells := view{}
+		for i, key := range keys {
+			if key != "" {
+				cells[sample[i].path] = c.Cell(rows[key])
+			}
+		}
+		return len(cells.counts()) > 1 && 2*len(cells.counts()) <= t.by.found && cells.relate(classes) >= renamed
+	})
+}
+
+// mayNameClasses reports whether a column has a different text for each key.
+func (t caseTable) mayNameClasses() bool {
+	return slices.ContainsFunc(besides(t.Columns, t.by.column), func(c *sheet.Column) bool {
+		_, distinct := c.Size()
+		return distinct == len(t.Lines) && c.Count(hasDigit) < distinct/2
+	})
+}
+
+// suspectCases looks for unused tables with a row for each case. It stops the command if many numbered folders
+// have been read as classes, and are the cases of such a table.
+func (e *evidence) suspectCases(_ context.Context, s *listing) *reading.Ambiguity {
+	const manyFolders = 12
+	if e.sourceChosen() || e.o.AsksForTable() || e.o.NamesSources() {
+		return nil
+	}
+	d, tables := &reading.Ambiguity{}, lists.Where(e.caseTables(s.unused()), caseTable.divides)
+	e.casesConfirm = slices.ContainsFunc(tables, func(t caseTable) bool { return t.confirms(e.index, s.view()) })
+	if e.casesConfirm {
+		return nil
+	}
+	var paths []string
+	for _, t := range tables {
+		byAccident := t.by.column.Count(sheet.IsNumber) > 0 && !t.by.folders // as the epochs of a training's log do
+		if byAccident && !t.declaresLabels() && !e.areStorage(e.byFolder) {
+			continue
+		}
+		numbered := areNumbered(s.Classes) || len(seriesOf(s.Classes)) == 1 && t.declaresLabels()
+		areCases := len(s.tables) == 0 && t.by.folders && numbered && len(s.Classes) > manyFolders
+		d.Stops = d.Stops || areCases && !t.mayNameClasses()
+		t.offered = true
+		paths, d.Choices = append(paths, t.path), append(d.Choices, t.choice(e.index))
+	}
+	if paths == nil {
+		return nil
+	}
+	d.Question, d.Choices = few(slices.Compact(paths))+" may have a row for each case, such as a patient", append(d.Choices, assume(e.confirm(s)))
+	return d
+}
+
+// furtherChoices returns the offers of tables that no rule can read: those with a row for each case, and
+// others, whose rows name several files or are the members of a JSON object.
+func (v *inventory) furtherChoices(ctx context.Context) (cases, others []reading.Choice) {
+	e := &evidence{inventory: v.with(reading.Reading{})}
+	e.cache = cmp.Or(v.wider, v.cache)
+	if e.all == nil || v.o.Recorded || v.o.AsksForFolders() || v.o.Layout.LabelPattern != "" || e.indexImages(ctx) != nil {
+		return nil, nil
+	}
+	if want := cmp.Or(v.o.Table.Path, v.at.Named); want == "" {
+		e.surveyed = e.survey(ctx)
+	} else if paths, err := e.locate(want); err == nil && len(paths) == 1 {
+		e.surveyed = []*surveyed{e.reader().examine(ctx, paths[0])}
+	}
+	for _, t := range e.caseTables(e.surveyed) {
+		if t.divides() || v.o.AsksForTable() || v.at.Named != "" {
+			cases = append(cases, t.choice(e.index))
+		}
+	}
+	if ambiguity := e.namesakes(); ambiguity != nil {
+		others = ambiguity.Choices
+	}
+	return cases, append(others, e.recordChoices()...)
+}
+
+// explain returns the error of a set that cannot be read, with the offers that work.
+func (v *inventory) explain(ctx context.Context, err error) error {
+	const ofCases = "a table may have a row for each case, such as a patient"
+	cases, others := v.furtherChoices(ctx)
+	if ambiguity, is := errors.AsType[*reading.Ambiguity](err); is {
+		question := strings.TrimSuffix(err.Error(), ambiguity.Error()) + ambiguity.Question
+		if cases != nil && strings.Contains(question, namesNoImages) {
+			question = v.at.Path + ": " + ofCases
+		}
+		if ambiguity.Choices[0].Topic != "" { // a table that names the files is likelier
+			return v.checkStop(ctx, question, slices.Concat(ambiguity.Choices, cases, others))
+		}
+		return v.checkStop(ctx, question, slices.Concat(cases, ambiguity.Choices, others))
+	}
+	question := fmt.Sprintf("%v. But %s", err, ofCases)
+	if errors.As(err, new(noTables)) {
+		question = v.at.Path + ": " + ofCases
+	}
+	if cases == nil {
+		question = fmt.Sprintf("%v. But a table may have the labels", err)
+	}
+	if cases != nil || others != nil {
+		if checked := v.checkStop(ctx, question, append(cases, others...)); reading.IsAmbiguity(checked) || cases != nil && errors.As(err, new(noTables)) {
+			return checked
+		}
+	}
+	return err
+}
