@@ -32,7 +32,7 @@ var lossTexts = map[Loss]string{
 
 const splitPages = "save those that matter as files of their own"
 
-const chooseBands = "choose up to three with --bands, such as --bands 4,3,2"
+const chooseBands = "choose up to three with --bands"
 
 // Kinds returns each loss of the set alone.
 func (l Loss) Kinds() (kinds []Loss) {

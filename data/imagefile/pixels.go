@@ -79,7 +79,7 @@ func (p *Image) fill(m image.Image, on Background) error {
 
 // moreBands returns the error for multispectral images.
 func moreBands(n int) error {
-	return otherBands{unsupported{fmt.Sprintf("the image has %d bands, and grey or RGB is read: %s", n, chooseBands)}}
+	return otherBands{unsupported{fmt.Sprintf("the image has %d bands, and grey or RGB is read: %s, such as --bands 4,3,2", n, chooseBands)}}
 }
 
 // rows returns a function that gives a row of an image as image.NRGBA has it. It may use the buffer.

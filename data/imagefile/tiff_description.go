@@ -185,10 +185,11 @@ type xmlTag struct {
 	text       []byte // up to the next tag
 }
 
-// xmlTags yields the start tags outside of comments.
+// xmlTags yields the start tags outside of comments, and stops after more than the pages of a file can need.
 func xmlTags(text []byte) iter.Seq[xmlTag] {
 	return func(yield func(xmlTag) bool) {
-		for _, text, _ = bytes.Cut(text, []byte("<")); len(text) > 0; {
+		_, text, _ = bytes.Cut(text, []byte("<"))
+		for n := 0; n < 8*maxPages && len(text) > 0; n++ {
 			if has(text, 0, "!--") {
 				_, text, _ = bytes.Cut(text, []byte("-->"))
 				_, text, _ = bytes.Cut(text, []byte("<"))

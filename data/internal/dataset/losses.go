@@ -2,6 +2,8 @@ package dataset
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"convoy/data/imagefile"
@@ -42,9 +44,9 @@ func IsPart(reason string) bool { return parts[reason] != 0 }
 
 // LeftOutParts returns the counts of the images that lack channels, pages or frames.
 func LeftOutParts(losses []Loss) (all []LeftOut) {
-	for _, l := range losses {
-		for reason, kind := range parts {
-			if kind == l.Kind {
+	for _, reason := range slices.Sorted(maps.Keys(parts)) {
+		for _, l := range losses {
+			if l.Kind == parts[reason] {
 				all = append(all, LeftOut{Reason: reason, Images: len(l.Files), Where: fmt.Sprintf("such as %.80s", l.Files[0]), Bands: l.Bands})
 			}
 		}
