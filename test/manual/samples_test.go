@@ -106,7 +106,7 @@ func drawClinic(t *testing.T, dir string) {
 		}
 		table += fmt.Sprintf("%d,%s,%s\n", p+1, []string{"f", "m"}[p/3%2], []string{"benign", "malignant"}[p%2])
 	}
-	if err := os.WriteFile(filepath.Join(dir, "cases.csv"), []byte(table), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "labels.csv"), []byte(table), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }

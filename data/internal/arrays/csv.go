@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/reader"
 	"convoy/data/internal/tree"
@@ -51,7 +52,7 @@ func imageTables(at tree.Location) []string {
 			return false
 		}
 		square, numbers := holdsImages(at, name)
-		return !square || !numbers && tree.BesideImages(at) // then it has their labels
+		return !square || !numbers && (tree.BesideImages(at) || tree.HasPassed(at, imagefile.Further, 2*tree.MaxWrappers)) // then it has their labels
 	})
 }
 

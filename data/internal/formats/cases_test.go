@@ -66,6 +66,7 @@ func TestARowLabelsManyImages(t *testing.T) {
 		"folders":                {"{ppp}/IMG_{n}.png", "patient,label", "{p},{dx}", "", byPatient},
 		"files numbered alike":   {"{p}/{i}.png", "patient,label", "{p},{dx}", "", byPatient},
 		"files numbered through": {"{p}/{n}.png", "patient,label", "{p},{dx}", "", byPatient},
+		"each number everywhere": {"{p}/1.png {p}/2.png {p}/3.png {p}/4.png {p}/5.png {p}/6.png {p}/7.png {p}/8.png {p}/9.png {p}/10.png {p}/11.png {p}/12.png", "patient,label", "{p},{dx}", "", byPatient},
 		"numbered visits":        {"scans/{p}/{i}/a.png", "patient,label", "{p}.0,{dx}", "", byPatient},
 		"a word before":          {"Patient_{ppp}/a{i}.png", "patient,dx", "{p},{dx}", "", byPatient},
 		"masks":                  {"p{p}/images/{i}.png", "patient,label", "P{p},{dx}", "p{p}/masks/{i}.png", byPatient},
@@ -125,6 +126,48 @@ func checkCases(t *testing.T, set *data.Set, patientOf map[string]int) {
 	}
 	if len(patientIn) != cases {
 		t.Errorf("%d groups by %q, want %d", len(patientIn), groups.Flags, cases)
+	}
+}
+
+func TestTwoColumnsMakeUpAKey(t *testing.T) {
+	dir, patientOf := clinic{images: "scans/p{ppp}/slice{i}.png", header: "slice,patient,label", row: "1,{p},{dx}\n2,{p},{dx}\n3,{p},{dx}"}.write(t)
+	set, err := openAs(t, dir, reading.Reading{}, false)
+	at := slices.IndexFunc(offered(set, err), func(c reading.Choice) bool { return c.Add.FileColumn == "patient,slice" })
+	if at < 0 {
+		t.Fatal(offered(set, err), err)
+	}
+	if set, err = openAs(t, dir, offered(set, err)[at].Add, false); err != nil {
+		t.Fatal(err)
+	}
+	checkCases(t, set, patientOf)
+}
+
+// TestAColumnOfFoldersKeepsItsMeaning: the numbers of the slices name folders too.
+func TestAColumnOfFoldersKeepsItsMeaning(t *testing.T) {
+	dir, _ := clinic{images: "scans/{ppp}/{i}.png", header: "slice,patient,label", row: "1,{p},{dx}\n2,{p},{dx}\n3,{p},{dx}"}.write(t)
+	for _, flags := range []string{"--labels cases.csv", "--labels cases.csv --file-column slice"} {
+		if set, err := openAs(t, dir, flagsIn(flags), false); err != nil || set.Manifest.Train+set.Manifest.Test != 3*cases || set.Manifest.LabelSets != nil {
+			t.Errorf("%s: %v", flags, err)
+		}
+	}
+}
+
+// TestAWideTableBesideDICOMHasNoPixels: 25 columns of grades would make a square image.
+func TestAWideTableBesideDICOMHasNoPixels(t *testing.T) {
+	files, table := petFiles{}, "study"
+	for k := range 25 {
+		table += fmt.Sprint(",level", k)
+	}
+	for p := range 8 {
+		for i := range 2 {
+			files[fmt.Sprintf("images/s%d/series/%d.dcm", p, i)] = datafiles.NewDICOM(1, 2, p, 9+i).File()
+		}
+		table += fmt.Sprint("\ns", p, strings.Repeat(","+diagnosisOf(p), 25))
+	}
+	files["train.csv"] = []byte(table)
+	set, err := openAs(t, datafiles.Write(t, files), reading.Reading{}, false)
+	if !slices.ContainsFunc(offered(set, err), func(c reading.Choice) bool { return c.Add.FileColumn == "study" }) {
+		t.Error(offered(set, err), err)
 	}
 }
 

@@ -136,7 +136,7 @@ func TestNumpyErrors(t *testing.T) {
 		arrays map[string][]byte
 		want   string
 	}{
-		"objects":          {map[string][]byte{"x_train": datafiles.NPY("|O", false, []byte("abc"), 3), "y_train": y}, "save it as whole numbers"},
+		"objects":          {map[string][]byte{"x_train": datafiles.NPY("|O", false, []byte("abc"), 3), "y_train": y}, "save real numbers"},
 		"cut":              {map[string][]byte{"x_train": x[:len(x)-1], "y_train": y}, "holds 5 bytes instead of 6"},
 		"huge":             {map[string][]byte{"x_train": datafiles.NPY("<f8", false, nil, 1<<40, 1<<40), "y_train": y}, "too large"},
 		"negative":         {map[string][]byte{"x_train": datafiles.NPY("|i1", false, []byte("\xffbcdef"), 2, 1, 3), "y_train": y}, "element 0 is -1"},

@@ -6,6 +6,7 @@ import (
 
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
+	"convoy/job/reading"
 )
 
 // Choose returns the columns of labels among the free ones, which have no other role. want is the
@@ -20,11 +21,35 @@ func Choose(t *sheet.Table, free Columns, want string) (Columns, error) {
 		return nil, nil
 	}
 	best, others := found.asOne(), rivals(found, free)
-	hasClasses := slices.ContainsFunc(best.oneHotRuns(), func(run Columns) bool { return len(run) < len(best) })
-	if best != nil && len(others) == 0 && !best.areSeparate() && !hasClasses {
+	if best != nil && len(others) == 0 && !best.areSeparate() {
 		return best, nil
 	}
-	return nil, whichColumns(t, append(others, found...), free, best)
+	return nil, whichColumns(t, slices.Concat(others, found, weakRivals(best, free)), free, best)
+}
+
+// Doubt returns the question that Choose has not asked about the columns that it has chosen, or nil. They may
+// rest on a weak heading, or include a column for each class among other marks.
+func Doubt(t *sheet.Table, free, chosen Columns) *reading.Ambiguity {
+	free = withCells(free)
+	others := weakRivals(chosen, free)
+	if others == nil && !slices.ContainsFunc(chosen.oneHotRuns(), func(run Columns) bool { return len(run) < len(chosen) }) {
+		return nil
+	}
+	return whichColumns(t, append(others, chosen...), free, chosen)
+}
+
+// weakRivals returns the other plausible columns if only the end of its heading speaks for the chosen one. A
+// heading may end in "tag" by accident, and a class may be called "missing label".
+func weakRivals(chosen, free Columns) Columns {
+	if len(chosen) != 1 || chosen[0].Named || !isHeaded(chosen[0]) {
+		return nil
+	}
+	first, marks := chosen[0], lists.Where(free, isMarks)
+	amongClasses := isMarks(first) && rank(first) == rankSomeLabel && len(marks) > 2
+	return lists.Where(guess(free), func(c *sheet.Column) bool {
+		plausible := !Declares(first) && rank(c) < rankOrigin && hasFewValues(c) && differs(c) && !parallel(c, first)
+		return c != first && (plausible || amongClasses && isMarks(c))
+	})
 }
 
 func withCells(free Columns) Columns {
@@ -130,22 +155,16 @@ func rivals(found, free Columns) Columns {
 	if !first.Named && !isHeaded(first) { // all plausible columns were found
 		return nil
 	}
-	// A class may be called "missing label", and a heading may end in "tag" by accident.
-	amongClasses := isMarks(first) && (!Declares(first) || rank(first) == rankSomeLabel && len(lists.Where(free, isMarks)) > 2)
-	var plausible Columns
-	if !Declares(first) {
-		plausible = lists.Where(guess(free), func(c *sheet.Column) bool { return rank(c) < rankOrigin && hasFewValues(c) })
-	}
 	return lists.Where(free, func(c *sheet.Column) bool {
 		switch {
 		case slices.Contains(found, c):
 			return false
-		case isMarks(c) && amongClasses:
+		case isMarks(c) && isMarks(first) && !Declares(first):
 			return true
 		case !differs(c) || parallel(c, first):
 			return false
 		}
-		return slices.Contains(plausible, c) || isCoordinate(first, free) || rank(c) < min(rank(first), rankOther) || isRevision(c, first) || tellsApart(c, first)
+		return isCoordinate(first, free) || rank(c) < min(rank(first), rankOther) || isRevision(c, first) || tellsApart(c, first)
 	})
 }
 

@@ -17,9 +17,10 @@ import (
 
 // whichColumns asks for the columns of labels, the likeliest first. Without assumed columns the command
 // stops, and the question also has the other free columns that divide the rows.
-func whichColumns(t *sheet.Table, found, free, assumed Columns) error {
+func whichColumns(t *sheet.Table, found, free, assumed Columns) *reading.Ambiguity {
 	const mostListed, flagBytes = 200, 32
 	slices.SortFunc(found, func(a, b *sheet.Column) int { return a.Number - b.Number })
+	found = slices.Compact(found)
 	question := "the labels may be in the columns " + found.String()
 	if assumed == nil {
 		question = "the labels may be in several columns"

@@ -44,8 +44,13 @@ func TestTheQuestionNamesEveryColumn(t *testing.T) {
 
 func TestAWeakHeadingHasRivals(t *testing.T) {
 	text := rowsOf("Contrast=ContrastTag", 12, func(i int) string { return []string{"a=on", "b=on", "b=off"}[i%3] })
-	if _, err := readWith(t, text, job.Table{}); !reading.IsAmbiguity(err) || !strings.Contains(err.Error(), "--label-column Contrast ") {
-		t.Error(err)
+	s, err := parse(t, text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	chosen, err := Choose(s, s.Columns[1:], "")
+	if d := Doubt(s, s.Columns[1:], chosen); err != nil || d == nil || !strings.Contains(d.Error(), "--label-column Contrast ") {
+		t.Error(d, err)
 	}
 }
 

@@ -19,67 +19,94 @@ import (
 // This file finds the tables that may have a row for each case. Numbers occur in paths by accident, so such a
 // table is only ever offered, with an example.
 
-// caseTable is a table whose rows may label the images by a column of keys.
+// caseTable is a table whose rows may label the images by their keys.
 type caseTable struct {
 	*surveyed
-	by   keyed
-	flag string // of --file-column
+	by   keyed          // the first of the columns
+	keys labels.Columns // one, or the two of a compound key
+	flag string         // of --file-column
 }
 
 // caseTables returns the ways in which tables that name no files may label a good part of the images.
 func (v *inventory) caseTables(tables []*surveyed) (all []caseTable) {
-	const mostColumns, mostKept = 64, 2
 	for _, t := range tables {
-		if t.Table.Table == nil || t.content != nil || t.ending != "" || most(t.size, len(t.Lines)) || len(t.Columns) < 2 || len(all) > mostChoices {
+		namesNoFiles := t.Table.Table != nil && t.content == nil && t.ending == "" && !most(t.size, len(t.Lines))
+		if !namesNoFiles || len(t.Columns) < 2 || len(all) > mostChoices {
 			continue
 		}
-		x, sample := v.index, v.index.sample()
-		columns := lists.Where(t.Columns, func(c *sheet.Column) bool {
-			cells, distinct := c.Size()
-			return distinct > 1 && !minor(distinct, cells) && !c.Named && !labels.IsHeading(c.Heading) && !measures(c)
-		})
-		if c, err := t.Find(v.o.Table.FileColumn); err == nil {
-			columns = []*sheet.Column{c}
+		found := v.keyedTables(t)
+		if v.o.Table.FileColumn == "" && !slices.ContainsFunc(found, caseTable.isUnique) {
+			found = append(v.index.compoundTable(t), found...)
 		}
-		found := lists.Map(columns[:min(len(columns), mostColumns)], func(c *sheet.Column) keyed { return x.locateKeys(c, sample) })
-		found = lists.Where(found, func(k keyed) bool {
-			_, distinct := k.column.Size()
-			fewNumbers := k.found < mostChoices && minor(k.found, distinct) && k.column.Count(sheet.IsNumber) > 0 // as in part1 and part2
-			exceedsFiles := k.images*len(x.images) > 2*t.size*len(sample)
-			return k.found > 1 && !fewNumbers && !minor(k.images, len(sample)) && exceedsFiles
-		})
-		found = preferring(found, func(k keyed) bool { return k.column.Heading != "" && headingRank(k.column.Heading) != headedRowNumbers })
-		slices.SortStableFunc(found, func(a, b keyed) int { return b.found - a.found })
-		for _, k := range found[:min(len(found), mostKept)] {
-			flag := k.column.Flag()
-			if hasDigit(k.column.Heading) && x.byPlace(k).hasHeading(x, k.column) {
-				flag = "0" + strconv.Itoa(k.column.Number) // 1 may be the label in the first row
-			}
-			if 10*k.found >= 9*found[0].found {
-				all = append(all, caseTable{t, k, flag})
-			}
-		}
+		all = append(all, found...)
 	}
 	return preferring(all, func(t caseTable) bool { return !isHeldOut(t.split) })
 }
 
+func (t caseTable) isUnique() bool {
+	cells, distinct := t.by.column.Size()
+	return nearlyAll(distinct, cells)
+}
+
+func mayBeKeys(c *sheet.Column) bool {
+	_, distinct := c.Size()
+	return distinct > 1 && !c.Named && !labels.IsHeading(c.Heading) && !measures(c)
+}
+
+// keyedTables returns t with each of the columns that have the most keys in the paths.
+func (v *inventory) keyedTables(t *surveyed) (all []caseTable) {
+	const mostColumns, mostKept = 64, 2
+	x, sample := v.index, v.index.sample()
+	columns := lists.Where(t.Columns, func(c *sheet.Column) bool {
+		cells, distinct := c.Size()
+		return mayBeKeys(c) && !minor(distinct, cells)
+	})
+	if c, err := t.Find(v.o.Table.FileColumn); err == nil {
+		columns = []*sheet.Column{c}
+	}
+	found := lists.Map(columns[:min(len(columns), mostColumns)], func(c *sheet.Column) keyed { return x.locateKeys(c, sample, false) })
+	found = lists.Where(found, func(k keyed) bool {
+		_, distinct := k.column.Size()
+		fewNumbers := k.found < mostChoices && minor(k.found, distinct) && k.column.Count(sheet.IsNumber) > 0 // as in part1 and part2
+		exceedsFiles := k.images*len(x.images) > 2*t.size*len(sample)
+		return k.found > 1 && !fewNumbers && !minor(k.images, len(sample)) && exceedsFiles
+	})
+	found = preferring(found, func(k keyed) bool { return headingRank(k.column.Heading) != headedRowNumbers })
+	slices.SortStableFunc(found, func(a, b keyed) int { return b.found - a.found })
+	for _, k := range found[:min(len(found), mostKept)] {
+		flag := k.column.Flag()
+		if hasDigit(k.column.Heading) && x.byPlace(k).hasHeading(x, k.column) {
+			flag = "0" + strconv.Itoa(k.column.Number) // 1 may be the label in the first row
+		}
+		if 10*k.found >= 9*found[0].found {
+			all = append(all, caseTable{t, k, labels.Columns{k.column}, flag})
+		}
+	}
+	return all
+}
+
+// choice shows which image one of the rows would label.
 func (t caseTable) choice(x *imageIndex) reading.Choice {
-	cell := lists.Find(t.by.column.Values, func(cell string) bool { return x.keyOf(cell) == t.by.key })
-	meaning := fmt.Sprintf("each row of %s labels several images, as %.60q does %s", t.path, cell, t.by.example)
+	row := 0
+	for row+1 < len(t.Lines) && x.rowKey(t.keys, row) != t.by.key {
+		row++
+	}
+	cells := lists.Map(t.keys, func(c *sheet.Column) string { return fmt.Sprintf("%.60q", c.Cell(row)) })
+	meaning := fmt.Sprintf("the row with %s in %s labels images such as %s", strings.Join(cells, " and "), t.path, t.by.example)
 	return labels.Choice(meaning, job.Table{Path: t.surveyed.flag(), FileColumn: t.flag}, false)
 }
 
 // dividing returns the columns in which several keys share a value, as they do with labels. A table that only
 // gives each class folder a name has none.
-func (t *labelTable) dividing(keys *sheet.Column) []*sheet.Column {
-	_, cases := keys.Size()
-	return lists.Where(besides(t.Columns, keys), func(c *sheet.Column) bool {
+func (t *labelTable) dividing(keys ...*sheet.Column) []*sheet.Column {
+	_, cases := keys[0].Size()
+	return lists.Where(besides(t.Columns, keys...), func(c *sheet.Column) bool {
 		cells, distinct := c.Size()
 		return distinct > 1 && 3*distinct <= 2*min(cells, cases) && !measures(c)
 	})
 }
 
-func (t caseTable) divides() bool { return t.dividing(t.by.column) != nil }
+func (t caseTable) divides() bool { return t.dividing(t.keys...) != nil }
 
 // confirms reports whether a column gives a sample of the images the classes that they have.
 func (t caseTable) confirms(x *imageIndex, classes view) bool {
@@ -88,7 +115,7 @@ func (t caseTable) confirms(x *imageIndex, classes view) bool {
 		rows[x.keyOf(t.by.column.Cell(row))] = row
 	}
 	keys := lists.Map(sample, func(m indexed) string { return t.by.at(m.spell(), t.by.place) })
-	return slices.ContainsFunc(t.dividing(t.by.column), func(c *sheet.Column) bool {
+	return len(t.keys) == 1 && slices.ContainsFunc(t.dividing(t.keys...), func(c *sheet.Column) bool {
 		cells := view{}
 		for i, key := range keys {
 			if key != "" {
@@ -108,7 +135,7 @@ func (t caseTable) mayNameClasses() bool {
 }
 
 // suspectCases looks for unused tables with a row for each case. It stops the command if many numbered folders
-// have been read as classes, and are the cases of such a table.
+// have been read as classes, and such a table declares labels for them. Other tables may describe classes.
 func (e *evidence) suspectCases(_ context.Context, s *listing) *reading.Ambiguity {
 	const manyFolders = 12
 	if e.sourceChosen() || e.o.AsksForTable() || e.o.NamesSources() {
@@ -125,9 +152,8 @@ func (e *evidence) suspectCases(_ context.Context, s *listing) *reading.Ambiguit
 		if byAccident && !t.declaresLabels() && !e.areStorage(e.byFolder) {
 			continue
 		}
-		numbered := areNumbered(s.Classes) || len(seriesOf(s.Classes)) == 1 && t.declaresLabels()
-		areCases := len(s.tables) == 0 && t.by.folders && numbered && len(s.Classes) > manyFolders
-		d.Stops = d.Stops || areCases && !t.mayNameClasses()
+		numbered := len(s.tables) == 0 && t.by.folders && len(s.Classes) > manyFolders && len(seriesOf(s.Classes)) == 1
+		d.Stops = d.Stops || numbered && t.declaresLabels() && !t.mayNameClasses()
 		t.offered = true
 		paths, d.Choices = append(paths, t.path), append(d.Choices, t.choice(e.index))
 	}

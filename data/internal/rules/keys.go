@@ -167,11 +167,11 @@ func (x *imageIndex) sample() []indexed {
 	return some
 }
 
-// locateKeys finds the place at which a sample has the most of a column's keys. A file's whole name does not
-// count, since imageIndex.find is for that.
-func (x *imageIndex) locateKeys(c *sheet.Column, sample []indexed) (best keyed) {
+// locateKeys finds the place at which a sample has the most of a column's keys. A file's whole name counts
+// only as a part of a compound key, since imageIndex.find is for that.
+func (x *imageIndex) locateKeys(c *sheet.Column, sample []indexed, part bool) (best keyed) {
 	k, paths := x.keysOf(c.Values), lists.Map(sample, indexed.spell)
-	named := x.keysOf(lists.Where(c.Values, x.has))
+	named := x.keysOf(lists.Where(c.Values, func(cell string) bool { return !part && x.has(cell) }))
 	best = keyed{column: c, keys: k}
 	for _, at := range places(x.depth) {
 		here, seen := keyed{column: c, keys: k, place: at}, map[string]bool{}

@@ -125,9 +125,23 @@ func (l *labelled) readAsGiven(ctx context.Context, paths []string) (*listing, e
 		why := cmp.Or(strings.Join(l.unused[:min(len(l.unused), 5)], "; "), "want a workbook or a file of CSV, JSON Lines or Parquet, or name one with --labels")
 		return nil, noTables{fmt.Errorf("%s has no table with labels of its images: %s", l.at.Path, why)}
 	}
+	first := l.tables[0]
 	s, err := l.listing(ctx)
 	if err == nil {
 		s.tried = setOf(paths)
+	}
+	ambiguity, asks := errors.AsType[*reading.Ambiguity](err)
+	if asks {
+		_, goesOn := assumed(ambiguity, false)
+		asks = !goesOn
+	}
+	switch {
+	case l.o.Recorded:
+	case err == nil:
+		s.ambiguities = append(besides([]*reading.Ambiguity{first.fileDoubt, first.labelDoubt}, nil), s.ambiguities...)
+	case asks && first.labelDoubt != nil: // another column may raise no question
+		first.labelDoubt.Stops = true
+		return nil, fmt.Errorf("%s: %w", l.full(first.path), first.labelDoubt)
 	}
 	return s, err
 }

@@ -28,12 +28,16 @@ type caseKey struct {
 	column, rows          int
 }
 
-// namesFiles estimates the number of rows whose cell in t.Files names exactly one image. It is 0 if all these
+// namesFiles estimates the number of rows whose cell in a column names exactly one image. It is 0 if all these
 // images are left out.
-func (l *labelled) namesFiles(t *labelTable) (rows int) {
-	step, used := 1+len(t.Lines)/sampledCells, false
+func (l *labelled) namesFiles(t *labelTable, c *sheet.Column) (rows int) {
+	step, used, byName := 1+len(t.Lines)/sampledCells, false, *t
+	byName.Files = c
+	if t.fileColumns == nil {
+		byName.folders = l.index.folderColumn(&byName)
+	}
 	for row := 0; row < len(t.Lines); row += step {
-		if found, _ := l.index.find(l.index.nameIn(t.Files.Cell(row)), t, t.split); len(found) == 1 {
+		if _, found, _ := l.imagesOf(&byName, row, t.split); len(found) == 1 {
 			rows, used = rows+step, used || !l.omits("", found[0])
 		}
 	}
@@ -47,16 +51,20 @@ func (l *labelled) namesFiles(t *labelTable) (rows int) {
 // and these files lie in the folders of other rows.
 func (x *imageIndex) numbersFolders(c *sheet.Column) bool {
 	cells, distinct := c.Size()
-	if distinct > 2*len(x.folders) || distinct < 3 || c.Count(sheet.IsNumber) < cells || !most(x.joinOf(c).sure, distinct) {
+	if distinct > 2*len(x.folders) || distinct < 3 || !nearlyAll(distinct, cells) || c.Count(sheet.IsNumber) < cells || !most(x.joinOf(c).named, distinct) {
 		return false
 	}
-	k, elsewhere := x.locateKeys(c, x.sample()), 0
+	k, elsewhere := x.locateKeys(c, x.sample(), false), 0
 	for cell := range c.Filled() {
-		if found := x.meant(cell); len(found) == 1 {
-			p := x.images[found[0]].spell()
-			if key := k.at(p, k.place); k.inFolder(p) && key != "" && key != x.keyOf(cell) {
-				elsewhere++
-			}
+		found := x.meant(cell)
+		found = found[:min(len(found), mostChoices)]
+		strays := lists.Where(found, func(i int) bool {
+			p := x.images[i].spell()
+			key := k.at(p, k.place)
+			return k.inFolder(p) && key != "" && key != x.keyOf(cell)
+		})
+		if most(len(strays), len(found)) {
+			elsewhere++
 		}
 	}
 	return most(elsewhere, distinct) && nearlyAll(k.found, min(distinct, sampledImages/2))
@@ -66,10 +74,12 @@ func (x *imageIndex) numbersFolders(c *sheet.Column) bool {
 // tables that the user has named, with the column.
 func (l *labelled) findCases(t *labelTable) (byKey, error) {
 	chosen := l.isNamed(t.path) && len(l.tables) == 0 || len(l.tables) > 0 && l.tables[0].keyed != nil
-	if !chosen || l.o.Table.FileColumn == "" {
+	if !chosen || l.inventory.o.Table.FileColumn == "" { // not one that a reader has assumed
 		return nil, nil
+	} else if t.fileColumns != nil {
+		return l.findCompound(t), nil
 	}
-	x, files := l.index, l.namesFiles(t)
+	x, files := l.index, l.namesFiles(t, t.Files)
 	if x.numbersFolders(t.Files) {
 		files = 0
 	}
@@ -77,7 +87,7 @@ func (l *labelled) findCases(t *labelTable) (byKey, error) {
 	if cases == nil && err == nil && !most(files, len(t.Lines)) {
 		key := caseKey{t.path, l.o.Table.Sheet, l.o.Layout.Exclude, t.Files.Number, len(t.Lines)}
 		if x.cases[key] == nil {
-			x.cases[key] = x.byPlace(x.locateKeys(t.Files, x.sample()))
+			x.cases[key] = x.byPlace(x.locateKeys(t.Files, x.sample(), false))
 		}
 		if cases = x.cases[key]; len(cases) <= 2*files {
 			return nil, nil
@@ -147,7 +157,7 @@ func (l *labelled) spreadCases(t *labelTable, cases byKey) error {
 	var rows []int
 	t.keyed = []int{}
 	for row := range t.Lines {
-		images := l.ofCase(t, row, cases[l.index.keyOf(t.Files.Cell(row))])
+		images := l.ofCase(t, row, cases[l.index.rowKey(t.naming(), row)])
 		if t.keyed = append(t.keyed, images...); len(t.keyed) > len(t.Lines)+mostRows*len(l.index.images) {
 			return fmt.Errorf("--file-column: many rows have the same cell in the column %s: choose the column that tells the cases apart", t.Files)
 		}
@@ -156,6 +166,14 @@ func (l *labelled) spreadCases(t *labelTable, cases byKey) error {
 	err := t.repeat(rows)
 	t.cases = t.Files
 	return err
+}
+
+// naming returns the columns of --file-column.
+func (t *labelTable) naming() labels.Columns {
+	if len(t.fileColumns) > 0 {
+		return t.fileColumns
+	}
+	return labels.Columns{t.Files}
 }
 
 // ofCase returns those of a key's images that a row means, or labels.Missing. Splits may number their cases

@@ -19,6 +19,7 @@ import (
 	"convoy/data/internal/workbook"
 	"convoy/internal/lists"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // labelTable is a table whose columns are known.
@@ -39,6 +40,8 @@ type labelTable struct {
 	sheet   *worksheet // nil unless the file is a workbook
 	// oneHot is the value of --label-column that a run's job file needs, or "".
 	oneHot string
+	// These say what else the columns may mean, and may be nil.
+	fileDoubt, labelDoubt *reading.Ambiguity
 
 	// These are nil unless a row labels several images (table_cases.go).
 	fileColumns labels.Columns
@@ -80,10 +83,8 @@ func (l *labelled) open(ctx context.Context, t *labelTable) (why string, err err
 			}
 			return namesNoImages + sheet.Describe(t.Columns), nil
 		}
-		if t.fileColumns == nil {
-			if cases, err = l.findCases(t); err != nil {
-				return "", err
-			}
+		if cases, err = l.findCases(t); err != nil {
+			return "", err
 		}
 	}
 	if t.splits, err = l.splitColumn(t); err != nil {
@@ -208,7 +209,11 @@ func (l *labelled) labelColumns(t *labelTable) (labels.Columns, error) {
 			return classes, nil
 		}
 	}
-	return labels.Choose(t.Table.Table, free, l.o.Table.LabelColumn)
+	chosen, err := labels.Choose(t.Table.Table, free, l.o.Table.LabelColumn)
+	if l.o.Table.LabelColumn == "" && err == nil {
+		t.labelDoubt = labels.Doubt(t.Table.Table, free, chosen)
+	}
+	return chosen, err
 }
 
 // hasRole reports whether a column is read for something other than labels.

@@ -14,6 +14,7 @@ import (
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/job/reading"
 )
 
 // A column joins rows to files only if no other plausible column joins them differently.
@@ -171,7 +172,11 @@ func (l *labelled) fileColumn(t *labelTable) (*sheet.Column, error) {
 	if paths != nil && best.numbers && headingRank(best.Heading) >= headedAnyName && !slices.Contains(rivals, paths) { // it may number the rows
 		rivals = append(rivals, paths)
 	}
-	return onlyFileColumn(rivals, l.index.sideBySide(t, best, joins))
+	together := l.index.sideBySide(t, best, joins)
+	if len(rivals) == 1 && together != "" {
+		t.fileDoubt = whichFileColumn(rivals, together)
+	}
+	return onlyFileColumn(rivals, together)
 }
 
 // sideBySide returns the value of --file-column that names all columns with other files than the best one, as
@@ -191,12 +196,16 @@ func (x *imageIndex) sideBySide(t *labelTable, best join, all []join) string {
 	return text.If(len(columns) > 1, columns.Flag(t.Table.Table, 48))
 }
 
-// onlyFileColumn returns an ambiguity if there are several columns, of which the first is the likeliest, or if
-// together is a list of columns.
+// onlyFileColumn returns an ambiguity if there are several columns. The first is the likeliest.
 func onlyFileColumn(found []*sheet.Column, together string) (*sheet.Column, error) {
-	if len(found) == 1 && together == "" {
+	if len(found) == 1 {
 		return found[0], nil
 	}
+	return nil, whichFileColumn(found, together)
+}
+
+// whichFileColumn asks for the column of files. together is the result of sideBySide.
+func whichFileColumn(found []*sheet.Column, together string) *reading.Ambiguity {
 	ambiguity := labels.Ambiguity("several columns name images")
 	add := func(meaning, values, flag string) {
 		c := labels.Choice(meaning, job.Table{FileColumn: flag}, flag == found[0].Flag())
@@ -213,7 +222,7 @@ func onlyFileColumn(found []*sheet.Column, together string) (*sheet.Column, erro
 		return c.Count(func(cell string) bool { return len(cell) > 1 && cell[0] == '0' }) > 0
 	}
 	ambiguity.Stops = !padded(found[0]) && found[0].Count(sheet.IsNumber) > 0 && slices.ContainsFunc(found, padded) // no row is numbered 007
-	return nil, ambiguity
+	return ambiguity
 }
 
 // folderColumn returns the column that says in which folder each file is, if names repeat among the

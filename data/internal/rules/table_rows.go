@@ -79,7 +79,7 @@ func (l *labelled) checkClasses(s *listing, found labels.Set) error {
 func (t *labelTable) roles() string {
 	roles := fmt.Sprintf("images in the column %s, labels in %s", t.Files, t.Labels)
 	if t.keyed != nil {
-		roles = fmt.Sprintf("the column %s names the folder or a part of the name of each image, labels in %s", t.Files, t.Labels)
+		roles = fmt.Sprintf("parts of the images' paths in %s, labels in %s", t.naming(), t.Labels)
 	}
 	if t.folders != nil && t.folders != t.splits {
 		roles += fmt.Sprintf(", folders in %s", t.folders)

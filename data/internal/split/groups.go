@@ -93,7 +93,7 @@ func withCases(set *dataset.Set, others []Grouping) []Grouping {
 	if distinct(first) == len(files) {
 		return others
 	}
-	set.Notes = append(set.Notes, fmt.Sprintf("the %d images get their labels from %d rows, and those of a row stay in one split: --group-column none allows dividing them", len(files), distinct(first)))
+	set.Notes = append(set.Notes, fmt.Sprintf("by the table of labels, the %d images are of %d cases, and none is divided when a split is set aside: --group-column none allows that", len(files), distinct(first)))
 	return append([]Grouping{g}, lists.Where(others, func(other Grouping) bool {
 		joined := slices.Clone(first)
 		Connect(joined, other.First(files))
