@@ -1100,6 +1100,7 @@ type CardFacts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Background    string                 `protobuf:"bytes,1,opt,name=background,proto3" json:"background,omitempty"`                 // data.background of the job file
 	FigureBox     uint32                 `protobuf:"varint,2,opt,name=figure_box,json=figureBox,proto3" json:"figure_box,omitempty"` // the longer side of the examples' figures; 0 if they are not single figures
+	Files         string                 `protobuf:"bytes,3,opt,name=files,proto3" json:"files,omitempty"`                           // Copies.files; see JobRecord.describes_files
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1146,6 +1147,13 @@ func (x *CardFacts) GetFigureBox() uint32 {
 		return x.FigureBox
 	}
 	return 0
+}
+
+func (x *CardFacts) GetFiles() string {
+	if x != nil {
+		return x.Files
+	}
+	return ""
 }
 
 // SweepPart has trials [first, first+len(jobs)) of a new sweep. The log collects
@@ -3711,6 +3719,7 @@ type JobRecord struct {
 	AwaitsFolds     bool             `protobuf:"varint,180,opt,name=awaits_folds,json=awaitsFolds,proto3" json:"awaits_folds,omitempty"`
 	Trained         bool             `protobuf:"varint,181,opt,name=trained,proto3" json:"trained,omitempty"`
 	CrossValidation *CrossValidation `protobuf:"bytes,182,opt,name=cross_validation,json=crossValidation,proto3" json:"cross_validation,omitempty"`
+	DescribesFiles  bool             `protobuf:"varint,190,opt,name=describes_files,json=describesFiles,proto3" json:"describes_files,omitempty"` // its cards have CardFacts.files: all replicas knew that field when it was submitted
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -4093,6 +4102,13 @@ func (x *JobRecord) GetCrossValidation() *CrossValidation {
 		return x.CrossValidation
 	}
 	return nil
+}
+
+func (x *JobRecord) GetDescribesFiles() bool {
+	if x != nil {
+		return x.DescribesFiles
+	}
+	return false
 }
 
 // Standing is what a job's evaluations so far decide.
@@ -4826,13 +4842,14 @@ const file_log_proto_rawDesc = "" +
 	"\x06copies\x18\x82\x01 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\x12)\n" +
 	"\x04card\x18\x8c\x01 \x01(\v2\x14.convoy.v1.CardFactsR\x04card\x12$\n" +
 	"\raspect_ratios\x18\x96\x01 \x03(\x02R\faspectRatios\x12$\n" +
-	"\rdata_warnings\x18\x97\x01 \x03(\tR\fdataWarnings\"J\n" +
+	"\rdata_warnings\x18\x97\x01 \x03(\tR\fdataWarnings\"`\n" +
 	"\tCardFacts\x12\x1e\n" +
 	"\n" +
 	"background\x18\x01 \x01(\tR\n" +
 	"background\x12\x1d\n" +
 	"\n" +
-	"figure_box\x18\x02 \x01(\rR\tfigureBox\"\x8d\x01\n" +
+	"figure_box\x18\x02 \x01(\rR\tfigureBox\x12\x14\n" +
+	"\x05files\x18\x03 \x01(\tR\x05files\"\x8d\x01\n" +
 	"\tSweepPart\x12,\n" +
 	"\x05sweep\x18\x01 \x01(\v2\x16.convoy.v1.SweepRecordR\x05sweep\x12(\n" +
 	"\x04jobs\x18\x02 \x03(\v2\x14.convoy.v1.JobSubmitR\x04jobs\x12\x14\n" +
@@ -5028,7 +5045,7 @@ const file_log_proto_rawDesc = "" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
 	"\x06serial\x18\x03 \x01(\fR\x06serial\x12\x14\n" +
 	"\x05token\x18\x04 \x01(\tR\x05token\x12\x16\n" +
-	"\x06former\x18\x05 \x01(\bR\x06former\"\xba\x0f\n" +
+	"\x06former\x18\x05 \x01(\bR\x06former\"\xe4\x0f\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
@@ -5094,7 +5111,8 @@ const file_log_proto_rawDesc = "" +
 	"\x06course\x18\x96\x01 \x01(\v2\x11.convoy.v1.CourseR\x06course\x12\"\n" +
 	"\fawaits_folds\x18\xb4\x01 \x01(\bR\vawaitsFolds\x12\x19\n" +
 	"\atrained\x18\xb5\x01 \x01(\bR\atrained\x12F\n" +
-	"\x10cross_validation\x18\xb6\x01 \x01(\v2\x1a.convoy.v1.CrossValidationR\x0fcrossValidation\x1a>\n" +
+	"\x10cross_validation\x18\xb6\x01 \x01(\v2\x1a.convoy.v1.CrossValidationR\x0fcrossValidation\x12(\n" +
+	"\x0fdescribes_files\x18\xbe\x01 \x01(\bR\x0edescribesFiles\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x83\x01\n" +

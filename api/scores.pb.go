@@ -593,6 +593,7 @@ type Copies struct {
 	ValidationSplit *Holdout         `protobuf:"bytes,15,opt,name=validation_split,json=validationSplit,proto3" json:"validation_split,omitempty"`
 	TestSplit       *Holdout         `protobuf:"bytes,16,opt,name=test_split,json=testSplit,proto3" json:"test_split,omitempty"`
 	LeftOut         []*LeftOut       `protobuf:"bytes,17,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	Files           string           `protobuf:"bytes,30,opt,name=files,proto3" json:"files,omitempty"` // how the image files store their values, as JSON (job/coding); empty for 8-bit images
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -744,6 +745,13 @@ func (x *Copies) GetLeftOut() []*LeftOut {
 		return x.LeftOut
 	}
 	return nil
+}
+
+func (x *Copies) GetFiles() string {
+	if x != nil {
+		return x.Files
+	}
+	return ""
 }
 
 // FoldLeaks counts the examples of a cross-validation that depend on the training of their fold.
@@ -1063,7 +1071,7 @@ const file_scores_proto_rawDesc = "" +
 	"\x05score\x18\x05 \x01(\x01R\x05score\"2\n" +
 	"\x06Metric\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05value\"\xc4\x05\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value\"\xda\x05\n" +
 	"\x06Copies\x12\x1e\n" +
 	"\n" +
 	"validation\x18\x01 \x01(\rR\n" +
@@ -1088,7 +1096,8 @@ const file_scores_proto_rawDesc = "" +
 	"\x10validation_split\x18\x0f \x01(\v2\x12.convoy.v1.HoldoutR\x0fvalidationSplit\x121\n" +
 	"\n" +
 	"test_split\x18\x10 \x01(\v2\x12.convoy.v1.HoldoutR\ttestSplit\x12-\n" +
-	"\bleft_out\x18\x11 \x03(\v2\x12.convoy.v1.LeftOutR\aleftOut\"\x88\x01\n" +
+	"\bleft_out\x18\x11 \x03(\v2\x12.convoy.v1.LeftOutR\aleftOut\x12\x14\n" +
+	"\x05files\x18\x1e \x01(\tR\x05files\"\x88\x01\n" +
 	"\tFoldLeaks\x12\x16\n" +
 	"\x06copies\x18\x01 \x01(\rR\x06copies\x12\x12\n" +
 	"\x04near\x18\x02 \x01(\rR\x04near\x12\x18\n" +

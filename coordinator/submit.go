@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -21,6 +22,7 @@ import (
 	"convoy/data/core"
 	"convoy/digest"
 	"convoy/job"
+	"convoy/job/coding"
 	"convoy/job/crop"
 	"convoy/keys"
 	"convoy/models"
@@ -156,6 +158,10 @@ func (s *jobService) submitEntry(ctx context.Context, requestID, owner string, f
 	if d := recipe.Data; int64(copies.GetValidation()) > int64(d.Val) || int64(copies.GetTest()) > int64(d.Test) {
 		return nil, status.Errorf(codes.InvalidArgument, "%d validation and %d test examples are copies, of %d and %d: count them in the job's data set", copies.GetValidation(), copies.GetTest(), d.Val, d.Test)
 	}
+	files, err := coding.Parse(copies.GetFiles())
+	if err := cmp.Or(err, files.Check(recipe.Data.Values)); err != nil { // no replica could write such a card
+		return nil, status.Errorf(codes.InvalidArgument, "copies.files %v", err)
+	}
 	if file.Priority > 0 && caller(ctx).Role == keys.User {
 		return nil, status.Errorf(codes.PermissionDenied, "priority %d would take workers from other users: give 0 or less, or ask an admin to submit the job", file.Priority)
 	}
@@ -171,7 +177,7 @@ func (s *jobService) submitEntry(ctx context.Context, requestID, owner string, f
 		CheckpointEvery: uint64(file.Checkpoint.Every), CheckpointKeep: uint32(file.Checkpoint.Keep), CheckpointBest: file.BestBy(),
 		WorkersMin: uint32(file.Workers.Min), WorkersMax: uint32(file.Workers.Max), Audit: file.Audit,
 		Priority: int32(file.Priority), Owner: owner, Tags: file.Labels.Tags, Notes: file.Labels.Notes, Copies: copies,
-		Card: &api.CardFacts{Background: file.Data.Background}, AspectRatios: ratios, DataWarnings: facts.GetDataWarnings(),
+		Card: &api.CardFacts{Background: file.Data.Background, Files: copies.GetFiles()}, AspectRatios: ratios, DataWarnings: facts.GetDataWarnings(),
 	}}}
 	if n := proto.Size(entry); n > maxEntry {
 		return nil, status.Errorf(codes.InvalidArgument, "the job takes %d bytes of the log, at most %d: shorten model.layers", n, maxEntry)

@@ -72,6 +72,9 @@ type ImageInfo struct {
 	Light bool
 	// Lost has the parts of the file that the network did not get, such as further pages.
 	Lost imagefile.Loss
+	// Unlike is not "" if the file's values differ from those of the training files, as with another depth.
+	// The answer may then be wrong. The text says how they differ, and what to do.
+	Unlike string
 }
 
 // Changes are the changes to an image besides resizing it.
@@ -119,7 +122,7 @@ type Input struct {
 func (in *Input) Image() ImageInfo {
 	f := in.fitted
 	return ImageInfo{
-		Name: in.name, Height: f.Height, Width: f.Width, Seen: f.Seen, Light: f.Light, Lost: f.Lost,
+		Name: in.name, Height: f.Height, Width: f.Width, Seen: f.Seen, Light: f.Light, Lost: f.Lost, Unlike: f.Unlike,
 		Changes: Changes{Turned: f.Turned, Background: string(f.Background), Values: f.Values, Figure: f.Figure, Inverted: f.Inverted},
 	}
 }

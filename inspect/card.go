@@ -9,6 +9,7 @@ import (
 	"convoy/internal/numeric/floats"
 	"convoy/job"
 	"convoy/job/card"
+	"convoy/job/coding"
 	"convoy/models"
 )
 
@@ -39,6 +40,23 @@ func (t *Trained) cardOfData() (*card.Card, error) {
 		c.Input.Figure.Box = form.Box
 	}
 	return c, nil
+}
+
+// Unlike says how the values in the files of another set differ from those of the training files, and what to do.
+// It is "" if they do not.
+func (t *Trained) Unlike(set *core.Set) string {
+	if t.TrainedOn(set.Manifest) {
+		return ""
+	}
+	return t.TrainedFiles().Notice(core.CodingOf(set), set.Manifest.Values.Intensity)
+}
+
+// TrainedFiles says what is known about the values in the training files.
+func (t *Trained) TrainedFiles() coding.Trained {
+	if t.card != nil {
+		return t.card.Input.Trained()
+	}
+	return coding.Trained{Window: t.Recipe.Data.Values.Intensity}
 }
 
 // KnowsNames reports whether the network's file, its data set or the user has named its classes.

@@ -82,6 +82,7 @@ func (t *Trained) Export(format string) (file []byte, notes []string, err error)
 	if c := m.Card.Calibration; c.Summary != nil && format == ONNX {
 		notes = append(notes, "the graph divides its logits by the temperature, but marks no unfamiliar images: `coordinator model export --with-preprocessing` writes one that does")
 	}
+	notes = append(notes, m.UnmatchedValues("the exported network")...)
 	switch format {
 	case ONNX:
 		file, err = onnx.Encode(m.Layers, m.Net, m.Params, float32(m.Card.Calibration.Temperature), meta)
@@ -106,12 +107,25 @@ func (t *Trained) ExportWithPreprocessing() (file []byte, notes []string, err er
 	file, err = onnx.EncodeWithPreprocessing(m.Layers, m.Net, m.Params, m.Card, meta)
 	takes := "the graph takes upright RGB pixels: apply a photo's Exif orientation and fill transparent pixels first"
 	if in := m.Card.Input; onnx.TakesValues(in) {
-		takes = "the graph takes the values of an upright image as they are, in float32 and as height × width × bands"
+		takes, notes = valuesTaken(onnx.Bands(in)), append(notes, m.UnmatchedSteps("the graph")...)
 	} else {
 		notes = append(notes, m.UnmatchedValues("the graph")...)
 	}
 	notes = append(notes, takes)
 	return file, append(notes, m.Unmatched("the graph")...), err
+}
+
+// valuesTaken describes the input of a graph that takes this many bands, or any number for 0.
+func valuesTaken(bands int) string {
+	const takes = "the graph takes the values of an upright image in float32, as height × width × "
+	const move = ": if a reader returns the bands first, as tifffile does for planar files, move them with `numpy.moveaxis(v, 0, -1)`"
+	switch bands {
+	case 0:
+		return takes + "bands" + move
+	case 1:
+		return takes + "1"
+	}
+	return fmt.Sprintf("%s%d bands%s", takes, bands, move)
 }
 
 // WeightsFile returns a safetensors file for PyTorch. It adds a key to meta.

@@ -12,7 +12,9 @@ import (
 // Summary describes a model layer by layer. It is what `model summary -o json` prints.
 type Summary struct {
 	Model       string         `json:"model"`
-	Input       [3]int         `json:"input"` // channels, height, width
+	Input       [3]int         `json:"input"`               // channels, height, width
+	Bands       string         `json:"bands,omitempty"`     // that a trained network reads
+	Intensity   string         `json:"intensity,omitempty"` // its window
 	Classes     int            `json:"classes"`
 	Algorithm   string         `json:"algorithm"` // auto or direct
 	Params      int            `json:"params"`    // that are trained

@@ -100,8 +100,8 @@ var keys = []key{
 		since(5).readingFlag("path", "folder, archive, table, list or value of the split column that has the test examples"),
 	lineKey("data.encoding", func(f *File) *string { return &f.Data.Layout.Encoding }, "Encoding of tables and file names that are not Unicode, such as gbk or shift_jis.").or("detected").
 		since(5).readingFlag("name", "encoding of tables and file names that are not Unicode, such as gbk or shift_jis"),
-	textKey("data.intensity", func(f *File) *string { return &f.Data.Layout.Intensity }, checkIntensity, "Values that become black and white in images with more than 8 bits a channel. full takes the whole range of each file's depth.").or("chosen from the training images").
-		since(7).example("0:4095").readingFlag("window", "for images with more than 8 bits per channel: the values that map to black and to white, such as 0:4095, or full (default: from the training images)"),
+	textKey("data.intensity", func(f *File) *string { return &f.Data.Layout.Intensity }, checkIntensity, "Values that become black and white in images with more than 8 bits a channel. Commas separate a window for each band. full takes the whole range of each file's depth. A last part inverted=N or inverted=no is for files that show high values as dark.").or("chosen from the training images").
+		since(7).example("0:4095").readingFlag("window", "for images with more than 8 bits per channel: the values that map to black and to white, such as 0:4095, one such pair for each band, or full (default: from the training images)"),
 	bandsKey("One to three bands of the images that become their channels, counted from 1.").or("grey or RGB").
 		since(7).example("4,3,2").readingFlag("numbers", "for multispectral images: the one to three bands to use as channels, counted from 1, such as 4,3,2"),
 	columnKey("data.group_column", func(f *File) *string { return &f.Data.Table.GroupColumn }, "Column that names groups, such as patients, whose images must stay in one split. none says that there are none.").or("no groups").

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -46,57 +45,6 @@ func (v Values) Check() error {
 		err = fmt.Errorf("intensity or bands %#v: the parts exclude each other", v)
 	}
 	return err
-}
-
-// Intensity is the window for images with more than 8 bits a channel, or with signed or
-// floating-point numbers. It never changes other images.
-type Intensity struct {
-	// Low becomes black, and High white. A value v becomes (v − Low) × Scale in float32, rounded to
-	// the nearest even and limited to 0 to 255.
-	Low  float32 `json:"low"`
-	High float32 `json:"high"`
-	// Full takes both from each file's type of numbers instead: 0 and 65535 for 16 bits, and 0 and 1
-	// for floating point.
-	Full bool `json:"full,omitempty"`
-}
-
-// IntensityFull is the text for Intensity.Full.
-const IntensityFull = "full"
-
-// Scale returns 255 ÷ (High − Low).
-func (w Intensity) Scale() float32 { return float32(255 / (float64(w.High) - float64(w.Low))) }
-
-// String returns the value as a job file writes it, "" for the zero value.
-func (w Intensity) String() string {
-	switch {
-	case w.Full:
-		return IntensityFull
-	case w == Intensity{}:
-		return ""
-	}
-	return shortest(w.Low) + ":" + shortest(w.High)
-}
-
-// shortest avoids the exponent for numbers of a usual size.
-func shortest(v float32) string {
-	if plain := strconv.FormatFloat(float64(v), 'f', -1, 32); len(plain) <= 12 {
-		return plain
-	}
-	return strconv.FormatFloat(float64(v), 'g', -1, 32)
-}
-
-func parseIntensity(text string) (Intensity, error) {
-	if text == "" || text == IntensityFull {
-		return Intensity{Full: text != ""}, nil
-	}
-	first, second, _ := strings.Cut(text, ":")
-	low, errLow := strconv.ParseFloat(strings.TrimSpace(first), 32)
-	high, errHigh := strconv.ParseFloat(strings.TrimSpace(second), 32)
-	w := Intensity{Low: float32(low) + 0, High: float32(high) + 0} // −0 becomes 0
-	if errLow != nil || errHigh != nil || !(w.Scale() > 0 && w.Scale() <= math.MaxFloat32) {
-		return Intensity{}, fmt.Errorf("%q: want the value for black and a higher one for white, such as 0:4095, or %s", clip(text), IntensityFull)
-	}
-	return w, nil
 }
 
 // Bands lists the bands of an image file that become its channels, counted from 1 and followed by

@@ -11,6 +11,11 @@ func TestValuesInAJobFile(t *testing.T) {
 		"intensity: 0:4095":               `{"intensity":{"low":0,"high":4095}}`,
 		"intensity: -0:1e-3, bands: 8":    `{"bands":[8],"intensity":{"low":0,"high":0.001}}`,
 		"intensity: full, bands: [4,3,2]": `{"bands":[4,3,2],"intensity":{"low":0,"high":0,"full":true}}`,
+		"intensity: 0:9,1:2,inverted=7":   `{"intensity":{"low":0,"high":0,"per_band":[{"low":0,"high":9},{"low":1,"high":2},{"low":0,"high":0}],"mirror":7}}`,
+		"intensity: 0:9,inverted=no":      `{"intensity":{"low":0,"high":9,"as_stored":true}}`,
+		"intensity: 0:9,inverted=0":       "want inverted=no",
+		"intensity: inverted=no":          "a higher one for white",
+		"intensity: 0:1,0:1,0:1,0:1":      "up to three",
 		"intensity: 5:5":                  "a higher one for white",
 		"intensity: 0:inf":                "a higher one for white",
 		"intensity: nan:1":                "a higher one for white",
@@ -37,7 +42,7 @@ func TestValuesInAJobFile(t *testing.T) {
 }
 
 func TestValuesThatNoJobFileGives(t *testing.T) {
-	for _, v := range []Values{{Bands: Bands{0, 2}}, {Bands: Bands{-1}}, {Intensity: Intensity{Low: 1}}, {Intensity: Intensity{High: 1, Full: true}}} {
+	for _, v := range []Values{{Bands: Bands{0, 2}}, {Bands: Bands{-1}}, {Intensity: Intensity{Low: 1}}, {Intensity: Intensity{High: 1, Full: true}}, {Intensity: Intensity{PerBand: [3]Window{{High: 1}}}}} {
 		if v.Check() == nil {
 			t.Errorf("%#v is accepted", v)
 		}

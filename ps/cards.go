@@ -13,6 +13,7 @@ import (
 	"convoy/internal/system/sleep"
 	"convoy/job"
 	"convoy/job/card"
+	"convoy/job/coding"
 )
 
 // cards makes the cards of one job's checkpoints. A card follows from the log, the manifest and a
@@ -69,6 +70,11 @@ func (c *cards) of(ctx context.Context, record *api.JobRecord, t int) (*card.Car
 		made.Input.Background = facts.Background
 	}
 	made.Input.Figure.Box, made.Thresholds = int(facts.FigureBox), thresholds
+	if record.DescribesFiles {
+		if made.Input.Files, err = coding.Parse(facts.Files); err != nil {
+			return nil, fmt.Errorf("the description of the image files %w", err)
+		}
+	}
 	return made, made.Check()
 }
 

@@ -22,6 +22,7 @@ import (
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/job/card"
+	"convoy/job/coding"
 	"convoy/models"
 )
 
@@ -38,10 +39,11 @@ type Source struct {
 	unusual bool
 	others  []checkpoint.Network
 
-	recipe   job.Recipe // zero if the file is not from Convoy
-	ownOrder bool       // Convoy has trained the classifier, with the classes in the order of its data set
-	input    job.Input  // zero if it is unknown
-	changed  bool       // it is a checkpoint that fails its checks
+	recipe   job.Recipe   // zero if the file is not from Convoy
+	files    coding.Files // that it was trained on; zero if they are unknown
+	ownOrder bool         // Convoy has trained the classifier, with the classes in the order of its data set
+	input    job.Input    // zero if it is unknown
+	changed  bool         // it is a checkpoint that fails its checks
 }
 
 // Open reads the weights of a run's folder, a checkpoint, an export, any other safetensors file, or
@@ -70,6 +72,9 @@ func Open(path string) (*Source, error) {
 		if in, err := models.InputOf(r); err == nil {
 			s.recipe, s.input, s.ownOrder = r, in, !inspect.IsPublished(r)
 		}
+		if c, err := card.Read(w.Meta); err == nil && c != nil {
+			s.files = c.Input.Files
+		}
 	}
 	return s, nil
 }
@@ -80,6 +85,7 @@ func sourceOf(t *inspect.Trained) (*Source, error) {
 		return nil, err
 	}
 	s := &Source{Weights: checkpoint.Weights{Tensors: tensorsOf(p.Net, p.Params), Ordered: true}, recipe: t.Recipe, ownOrder: !t.IsPublished()}
+	s.files = t.TrainedFiles().Files
 	if t.KnowsNames() {
 		s.Classes = t.ClassNames()
 	}
@@ -89,6 +95,11 @@ func sourceOf(t *inspect.Trained) (*Source, error) {
 
 // Recipe returns the recipe of the weights, if Convoy wrote their file.
 func (s *Source) Recipe() (_ job.Recipe, ok bool) { return s.recipe, s.recipe.Model != "" }
+
+// TrainedFiles says what is known about the values in the files that the weights were trained on.
+func (s *Source) TrainedFiles() coding.Trained {
+	return coding.Trained{Files: s.files, Window: s.recipe.Data.Values.Intensity}
+}
 
 func (s *Source) dictionaries() []checkpoint.Network {
 	return append([]checkpoint.Network{{Weights: s.Weights, Key: s.key, Usual: !s.unusual}}, s.others...)

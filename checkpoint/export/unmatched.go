@@ -2,8 +2,12 @@ package export
 
 import (
 	"fmt"
+	"strings"
 
+	"convoy/internal/lists"
+	"convoy/job"
 	"convoy/job/card"
+	"convoy/job/coding"
 )
 
 // Unmatched returns notes on the causes of other answers than Convoy's that no export can remove.
@@ -29,14 +33,30 @@ func (m *Model) Unmatched(program string) (notes []string) {
 // UnmatchedValues says how to prepare images for a program that takes only RGB pixels of 8 bits.
 func (m *Model) UnmatchedValues(program string) (notes []string) {
 	v := m.Card.Input.Values
+	notes = m.UnmatchedSteps(program)
 	if bands := v.Bands.String(); bands != "" {
 		notes = append(notes, fmt.Sprintf("%s takes RGB pixels: first choose the bands %s, counted from 1", program, bands))
 	}
-	switch w := v.Intensity; {
-	case w.Full:
+	ranges := lists.Map(v.Intensity.Windows(), func(w job.Window) string { return fmt.Sprintf("%v to %v", w.Low, w.High) })
+	switch {
+	case v.Intensity.Full:
 		notes = append(notes, program+" takes 8 bits a channel: first scale the whole range of an image with more to 0 to 255")
-	case w.Low < w.High:
-		notes = append(notes, fmt.Sprintf("%s takes 8 bits a channel: first map the values %v to %v to 0 to 255, round them and clip the rest", program, w.Low, w.High))
+	case len(ranges) > 0:
+		notes = append(notes, fmt.Sprintf("%s takes 8 bits a channel: first map the values %s to 0 to 255, round them and clip the rest",
+			program, strings.Join(ranges, " and the next band's ")))
 	}
 	return notes
+}
+
+// UnmatchedSteps names the steps that depend on a file's header, and that no export can therefore do.
+func (m *Model) UnmatchedSteps(program string) []string {
+	in := m.Card.Input
+	if steps := in.Files.Steps(in.Values.Intensity); steps != "" {
+		return []string{fmt.Sprintf("%s cannot read a file's header, as `model predict` does: for the stored values v, first %s", program, steps)}
+	}
+	if in.Files == (coding.Files{}) && in.Values.Intensity != (job.Intensity{}) {
+		return []string{fmt.Sprintf("%s cannot read a file's header, and this model does not record what those of its training files said: "+
+			"first rescale DICOM values with pydicom's apply_modality_lut, and invert MONOCHROME1 and white-is-zero files within their bits", program)}
+	}
+	return nil
 }

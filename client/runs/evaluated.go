@@ -28,8 +28,9 @@ type Evaluated struct {
 	Set Facts // of the scored set
 	// Foreign means that the scored set is not the network's own. The leaks among its splits then do not count.
 	Foreign   bool
-	Published bool // the network has published weights
-	Grouped   bool // the scored examples are in groups, so they are not independent
+	Published bool   // the network has published weights
+	Grouped   bool   // the scored examples are in groups, so they are not independent
+	Unlike    string // how the scored files differ from the training files; see inspect.Trained.Unlike
 	Unknown   inspect.UnknownClasses
 	Overlap   Overlap
 	Pooled    *api.CrossValidation // for PooledSplit
@@ -98,6 +99,7 @@ type Overlap struct {
 func EvaluatedBy(t *inspect.Trained, e inspect.Evaluation, set *core.Set, split string) Evaluated {
 	names := t.ClassNames()
 	return Evaluated{
+		Unlike: t.Unlike(set),
 		Scores: e.Figures(), Examples: e.Examples, Split: split, Recipe: t.Recipe, Name: func(class int) string { return names[class] },
 		Set: FactsOfSet(set), Foreign: !t.TrainedOn(set.Manifest), Published: t.IsPublished(), Unknown: e.Unknown,
 	}
@@ -109,7 +111,7 @@ func CautionsFor(e Evaluated) []Caution {
 	if e.Scores == nil || e.Examples == 0 {
 		return nil
 	}
-	return slices.Concat(e.answers(), e.fewExamples(), e.unknownClasses(), e.untestedClasses(), e.leftOutImages(), e.partlyRead(), e.leaks(), Warned(e.Set.Warnings))
+	return slices.Concat(e.answers(), e.fewExamples(), e.unknownClasses(), e.untestedClasses(), e.leftOutImages(), e.partlyRead(), e.otherValues(), e.leaks(), Warned(e.Set.Warnings))
 }
 
 // evaluationsOf returns the evaluations with which a job has ended: that of its folds, and that of its

@@ -77,7 +77,7 @@ func (s sharder) write(ctx context.Context, to Destination) (Manifest, error) {
 	if err == nil && names != nil {
 		err = to.Put(storedName(store.Names, m.Digest()), names)
 	}
-	return m, cmp.Or(err, s.writeGroups(to), s.writeWarnings(to), s.writeLeftOut(to))
+	return m, cmp.Or(err, s.writeGroups(to), s.writeWarnings(to), s.writeLeftOut(to), s.writeCoding(to))
 }
 
 // stagedFolder is a Destination on a disk, which appears when it is complete.

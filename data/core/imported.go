@@ -115,7 +115,7 @@ func (f Folder) Open(ctx context.Context, name string, memory int64, p Progress)
 	if c != nil {
 		set.noteDuplicates(c)
 	}
-	if err := cmp.Or(set.readGroups(f.Files, f.Path), set.readWarnings(f.Files, f.Path), set.readLeftOut(f.Files, f.Path)); err != nil {
+	if err := cmp.Or(set.readGroups(f.Files, f.Path), set.readWarnings(f.Files, f.Path), set.readLeftOut(f.Files, f.Path), set.readCoding(f.Files, f.Path)); err != nil {
 		return nil, err
 	}
 	return set, nil

@@ -15,6 +15,7 @@ import (
 	"convoy/data/internal/shard"
 	"convoy/data/internal/split"
 	"convoy/internal/text/suggest"
+	"convoy/job/coding"
 	"convoy/job/reading"
 )
 
@@ -65,6 +66,7 @@ type Set struct {
 	LeftOut []LeftOut
 
 	spent          Duplicates                // see SpentClasses
+	coding         coding.Files              // see CodingOf
 	groupings      []split.Grouping          // all given, or all suspected
 	grouped        bool                      // the options' groups are among them
 	findGroups     groupFinder               // replaces groupings after Options.Whole; see GroupsOf

@@ -161,7 +161,7 @@ func (s sharder) explain(set *Set) {
 	set.LabelsFrom, set.Separator, set.Warnings = s.files.LabelsFrom, s.files.Separator, s.files.Warnings
 	set.LabelTable, set.LabelColumn = s.files.LabelTable, s.files.LabelColumn
 	set.groupings, set.grouped, set.roles = s.groupings, true, s.roles
-	set.Corrected = s.files.Corrected
+	set.Corrected, set.coding = s.files.Corrected, s.files.Coding
 	set.findGroups = s.findGroups
 	set.LeftOut, set.spent = s.files.LeftOut, Duplicates{s.spentClasses(Val), s.spentClasses(Test)}
 	set.noteDuplicates(s.census)

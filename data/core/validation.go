@@ -150,7 +150,7 @@ func AsFiles(ctx context.Context, s *Set, p Progress) (dataset.Set, error) {
 func (s *Set) asFiles(ctx context.Context, see func(split string, stored []byte)) (files dataset.Set, err error) {
 	m := s.Manifest
 	files = dataset.Set{
-		Shape: m.shape(), Side: m.Photos.Side, Fit: m.Fitted, Values: m.Values, Corrected: s.Corrected,
+		Shape: m.shape(), Side: m.Photos.Side, Fit: m.Fitted, Values: m.Values, Coding: s.coding, Corrected: s.Corrected,
 		Classes: m.Classes, ClassNames: m.ClassNames, LabelSets: m.LabelSets, TestFolder: s.testFolder, LabelsFrom: s.LabelsFrom, Warnings: s.Warnings, LeftOut: s.LeftOut, Close: s.Close,
 		Notes: slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return note == s.groupNote || slices.Contains(s.duplicateNotes, note) }),
 	}

@@ -22,6 +22,7 @@ import (
 	"convoy/data/internal/codec"
 	"convoy/data/internal/pngfile"
 	"convoy/job"
+	"convoy/job/coding"
 )
 
 // Header describes an image. It can be read without decoding pixels.
@@ -135,7 +136,8 @@ type Image struct {
 	Pixels      []byte
 	Transparent bool // some pixels were transparent and have the background's colour mixed in
 	Lost        Loss
-	Bands       int // how many there are to choose from, if Lost has LostBands
+	Bands       int         // how many there are to choose from, if Lost has LostBands
+	Coding      coding.File // zero unless the image needs a window, has chosen bands, or is DICOM
 }
 
 // Options say how the content of a file becomes pixels.
@@ -194,7 +196,11 @@ func ReadSamples(content []byte, chosen job.Bands) (*Samples, error) {
 	if err != nil {
 		return nil, err
 	}
-	return found.read(content, chosen)
+	s, err := found.read(content, chosen)
+	if err == nil && found.name == "TIFF" {
+		s.Masked = tiffMask(content, s.Height, s.Width)
+	}
+	return s, err
 }
 
 func (f format) read(content []byte, chosen job.Bands) (s *Samples, err error) {

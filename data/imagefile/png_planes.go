@@ -12,12 +12,12 @@ import (
 // wideValues is the number of 16-bit values. An image with more samples is worth a table of them.
 const wideValues = 1 << 16
 
-var wideRange = job.Intensity{High: math.MaxUint16}
+var wideRange = job.Window{High: math.MaxUint16}
 
 // fillPlanes gives p the pixels of a decoded PNG file.
 func (p *Image) fillPlanes(m *pngfile.Image, o Options) error {
-	w, area := o.Values.Intensity, m.Height*m.Width
-	if w.Full {
+	w, area := job.Window{Low: o.Values.Intensity.Low, High: o.Values.Intensity.High}, m.Height*m.Width
+	if o.Values.Intensity.Full {
 		w = wideRange
 	}
 	p.Channels = m.Channels
@@ -28,6 +28,8 @@ func (p *Image) fillPlanes(m *pngfile.Image, o Options) error {
 		return p.blend(m.Opacity, o.Background)
 	case w.Low < w.High && m.Channels*area > wideValues:
 		if p.Pixels = throughTable(w, m.Colours, area); !mayMiss(p.Pixels) {
+			p.Coding.Bands = uint32(len(m.Bands()))
+			p.look(w, area, func(i int) float32 { return float32(int32(m.Colours[i])<<8 | int32(m.Colours[area+i])) })
 			return p.blend(throughTable(wideRange, m.Opacity, area), o.Background)
 		}
 		p.Pixels = nil
@@ -39,13 +41,13 @@ func (p *Image) fillPlanes(m *pngfile.Image, o Options) error {
 	return p.window(s, o)
 }
 
-// mayMiss reports whether Samples.misses could hold for these pixels. Values above a window are white.
+// mayMiss reports whether misses could hold for these pixels. Values above a window are white.
 func mayMiss(pixels []byte) bool {
 	return allAre(pixels, pixels[0]) || 10*bytes.Count(pixels, []byte{255}) > 9*len(pixels)
 }
 
 // throughTable is through for the 16-bit bands of a pngfile.Image, without a float for each sample.
-func throughTable(w job.Intensity, bands []byte, area int) []byte {
+func throughTable(w job.Window, bands []byte, area int) []byte {
 	if bands == nil {
 		return nil
 	}

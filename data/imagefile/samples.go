@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"convoy/job"
+	"convoy/job/coding"
 )
 
 // Depth names the type of a file's numbers, such as "16-bit". Numbers of one depth are comparable.
@@ -16,6 +17,8 @@ type Depth string
 const (
 	Plain    Depth = ""
 	Floating Depth = "floating-point"
+	// Hounsfield is the depth of CT images, whose values are comparable however they are stored.
+	Hounsfield Depth = "Hounsfield"
 )
 
 // Integers returns the depth of whole numbers.
@@ -42,6 +45,12 @@ type Samples struct {
 	Bands         [][]float32 // one to three; NaN marks a missing value
 	Opacity       []float32   // or nil
 	Low, High     float32     // the full range of their type
+	// Masked marks the pixels that a file's mask leaves out, or is nil. Only ReadSamples sets it, and
+	// the pixels keep their values.
+	Masked []bool
+	// Coding says what the reader has done to the stored numbers. The window completes it.
+	Coding    coding.File
+	MissingAs float32 // the value that Coding.Missing would have, if it were a measurement
 }
 
 // NewSamples returns n bands of zeros.
@@ -82,7 +91,7 @@ func withOpacity(chosen job.Bands, n, alpha int, size image.Point, low, high flo
 		from = append(from[:min(len(from), alpha)], alpha)
 	}
 	s = NewSamples(len(from), size.Y, size.X, low, high)
-	planes = s.Bands
+	planes, s.Coding.Bands = s.Bands, uint32(n)
 	if last := len(planes) - 1; !opaque {
 		s.Bands, s.Opacity = planes[:last], planes[last]
 	}
@@ -187,66 +196,4 @@ func (s *Samples) Range() (low, high float32) {
 		return 0, 0
 	}
 	return low, high
-}
-
-// window fills p with the samples, seen through the window.
-func (p *Image) window(s *Samples, o Options) error {
-	w, full := o.Values.Intensity, job.Intensity{Low: s.Low, High: s.High}
-	if w.Full || p.Depth == Plain {
-		w = full
-	} else if w == (job.Intensity{}) {
-		low, high := s.Range()
-		return NoWindow{p.Depth, low, high}
-	}
-	area := s.Height * s.Width
-	p.Channels = 3
-	if len(s.Bands) == 1 {
-		p.Channels = 1
-	}
-	p.Pixels = make([]byte, p.Channels*area)
-	for c, band := range s.Bands {
-		through(w, p.Pixels[c*area:], band)
-	}
-	p.Lost |= lossIf(p.Depth != Plain && s.misses(w, p.Pixels[:len(s.Bands)*area]), LostInWindow)
-	if s.Opacity == nil {
-		return nil
-	}
-	opacity := make([]byte, area)
-	through(full, opacity, s.Opacity)
-	return p.blend(opacity, o.Background)
-}
-
-// through maps values to pixels as job.Intensity says. A missing value is black.
-func through(w job.Intensity, pixels []byte, values []float32) {
-	const rounder = 1 << 23 // a sum with it has the nearest integer in its lowest bits, the even one for a tie
-	scale := w.Scale()
-	for i, v := range values {
-		switch v = float32(float32(v-w.Low) * scale); {
-		case v >= 255:
-			pixels[i] = 255
-		case v > 0:
-			pixels[i] = byte(math.Float32bits(v + rounder))
-		}
-	}
-}
-
-// misses reports whether a window that has given these pixels was made for other values: it leaves one
-// shade of an image that has more, or nine tenths of the values lie above it.
-func (s *Samples) misses(w job.Intensity, pixels []byte) bool {
-	if allAre(pixels, pixels[0]) {
-		low, high := s.Range()
-		return low < high
-	}
-	notAbove := 0
-	for _, band := range s.Bands {
-		for _, v := range band {
-			if v > w.High {
-				continue
-			}
-			if notAbove++; 10*notAbove >= len(pixels) {
-				return false
-			}
-		}
-	}
-	return true
 }

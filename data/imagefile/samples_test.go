@@ -77,24 +77,27 @@ func windowedFiles(t testing.TB) map[string]windowed {
 	clear.SetNRGBA64(0, 0, color.NRGBA64{10, 20, 30, 0xffff})
 	nan, five := float32(math.NaN()), tags{tagWidth: 1, tagSamples: 5}
 	return map[string]windowed{
-		"PNG":               {made(t, png.Encode, grey), "100:610", "", []byte{0, 128, 255}, 0},
-		"PNG with opacity":  {made(t, png.Encode, clear), "0:255", "", []byte{10, 255, 20, 255, 30, 255}, 0},
-		"opacity as a band": {made(t, png.Encode, clear), "full", "4", []byte{255, 0}, 0},
-		"PGM":               {[]byte("P5 2 1 4095\n\x00\x10\x0f\xff"), "0:255", "", []byte{16, 255}, 0},
-		"PGM as text":       {[]byte("P2 3 1 1020\n0 8 1020"), "full", "", []byte{0, 2, 255}, 0},
-		"8 bits stay":       {[]byte("P2 2 1 255\n7 9"), "0:10", "", []byte{7, 9}, 0},
-		"bands of 8 bits":   {[]byte("P3 1 1 255\n7 8 9"), "0:10", "3,1", []byte{9, 7, 0}, 0},
-		"halves go to even": {tiffOf(t, []uint16{1, 3, 5, 600}, nil), "0:510", "", []byte{0, 2, 2, 255}, 0},
-		"signed":            {tiffOf(t, []int16{-1000, -990, 0}, tags{tagSampleFormat: 2}), "-1000:-745", "", []byte{0, 10, 255}, 0},
-		"white is zero":     {tiffOf(t, []uint16{0, 0xffff}, tags{tagColours: whiteIsZero}), "full", "", []byte{255, 0}, 0},
-		"BigTIFF":           {bigTIFF(t), "0:255", "", []byte{7, 255}, 0},
-		"packed":            {tiffOf(t, []byte{0x00, 0x1f, 0xff}, tags{tagWidth: 2, tagBits: 12}), "0:255", "", []byte{1, 255}, 0},
-		"predictor":         {tiffOf(t, []uint16{255, 2, 0xffff}, tags{tagPredictor: 2}), "250:505", "", []byte{5, 7, 6}, 0},
-		"turned":            {tiffOf(t, []uint16{1, 2}, tags{orientationTag: 8}), "0:255", "", []byte{2, 1}, 0},
-		"floats":            {tiffOf(t, []float32{nan, 0.2, float32(math.Inf(1))}, tags{tagWidth: 3, tagBits: 32, tagSampleFormat: 3}), "full", "", []byte{0, 51, 255}, 0},
-		"chosen bands":      {tiffOf(t, []uint16{1, 2, 3, 4, 5}, five), "0:255", "5,1,3", []byte{5, 1, 3}, 0},
-		"a fourth band":     {tiffOf(t, []uint16{1, 2, 3, 4}, tags{tagWidth: 1, tagSamples: 4}), "0:255", "", []byte{1, 2, 3}, LostBands},
-		"below the window":  {tiffOf(t, []uint16{1, 2}, nil), "0:4095", "", []byte{0, 0}, LostInWindow},
+		"PNG":                {made(t, png.Encode, grey), "100:610", "", []byte{0, 128, 255}, 0},
+		"PNG with opacity":   {made(t, png.Encode, clear), "0:255", "", []byte{10, 255, 20, 255, 30, 255}, 0},
+		"opacity as a band":  {made(t, png.Encode, clear), "full", "4", []byte{255, 0}, 0},
+		"PGM":                {[]byte("P5 2 1 4095\n\x00\x10\x0f\xff"), "0:255", "", []byte{16, 255}, 0},
+		"PGM as text":        {[]byte("P2 3 1 1020\n0 8 1020"), "full", "", []byte{0, 2, 255}, 0},
+		"8 bits stay":        {[]byte("P2 2 1 255\n7 9"), "0:10", "", []byte{7, 9}, 0},
+		"bands of 8 bits":    {[]byte("P3 1 1 255\n7 8 9"), "0:10", "3,1", []byte{9, 7, 0}, 0},
+		"halves go to even":  {tiffOf(t, []uint16{1, 3, 5, 600}, nil), "0:510", "", []byte{0, 2, 2, 255}, 0},
+		"signed":             {tiffOf(t, []int16{-1000, -990, 0}, tags{tagSampleFormat: 2}), "-1000:-745", "", []byte{0, 10, 255}, 0},
+		"white is zero":      {tiffOf(t, []uint16{0, 0xffff}, tags{tagColours: whiteIsZero}), "full", "", []byte{255, 0}, 0},
+		"BigTIFF":            {bigTIFF(t), "0:255", "", []byte{7, 255}, 0},
+		"packed":             {tiffOf(t, []byte{0x00, 0x1f, 0xff}, tags{tagWidth: 2, tagBits: 12}), "0:255", "", []byte{1, 255}, 0},
+		"predictor":          {tiffOf(t, []uint16{255, 2, 0xffff}, tags{tagPredictor: 2}), "250:505", "", []byte{5, 7, 6}, 0},
+		"turned":             {tiffOf(t, []uint16{1, 2}, tags{orientationTag: 8}), "0:255", "", []byte{2, 1}, 0},
+		"floats":             {tiffOf(t, []float32{nan, 0.2, float32(math.Inf(1))}, tags{tagWidth: 3, tagBits: 32, tagSampleFormat: 3}), "full", "", []byte{0, 51, 255}, 0},
+		"chosen bands":       {tiffOf(t, []uint16{1, 2, 3, 4, 5}, five), "0:255", "5,1,3", []byte{5, 1, 3}, 0},
+		"a window for each":  {tiffOf(t, []uint16{1, 2, 3, 4, 5}, five), "0:255,0:5", "5,1", []byte{5, 51, 0}, 0},
+		"inverted in 8 bits": {tiffOf(t, []uint16{0, 5}, tags{tagColours: whiteIsZero}), "0:255,inverted=255", "", []byte{255, 250}, 0},
+		"not inverted":       {tiffOf(t, []uint16{0, 5}, tags{tagColours: whiteIsZero}), "0:255,inverted=no", "", []byte{0, 5}, 0},
+		"a fourth band":      {tiffOf(t, []uint16{1, 2, 3, 4}, tags{tagWidth: 1, tagSamples: 4}), "0:255", "", []byte{1, 2, 3}, LostBands},
+		"below the window":   {tiffOf(t, []uint16{1, 2}, nil), "0:4095", "", []byte{0, 0}, LostInWindow},
 	}
 }
 
@@ -115,6 +118,15 @@ func TestWhatValuesLack(t *testing.T) {
 		if _, err := Decode(five, withValues(t, "", bands)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("bands %q: %v, want %q", bands, err, want)
 		}
+	}
+}
+
+func TestAnInternalMask(t *testing.T) {
+	mask := tiffOf(t, []byte{0b0100_0000, 0}, map[uint16]uint32{tagReduced: 4, tagWidth: 2, tagBits: 1, tagColours: 4, tagStripOffsets: 10})
+	file := tiffOf(t, []uint16{7, 0b0100_0000}, nil) // the second value is also the mask's strip
+	binary.LittleEndian.PutUint32(file[len(file)-4:], uint32(len(file)))
+	if s, err := ReadSamples(append(file, mask[10:]...), job.Bands{}); err != nil || !slices.Equal(s.Masked, []bool{true, false}) || s.Bands[0][0] != 7 {
+		t.Errorf("got %+v, %v", s, err)
 	}
 }
 
@@ -156,6 +168,9 @@ func FuzzWindow(f *testing.F) {
 		}
 		o := withValues(t, "-3:900", "")
 		o.Values.Bands[0] = int(band)
+		if s, err := ReadSamples(b, o.Values.Bands); err == nil && s.Masked != nil && len(s.Masked) != s.Height*s.Width {
+			t.Errorf("a mask of %d pixels, header %+v", len(s.Masked), h)
+		}
 		if p, err := Decode(b, o); err == nil && (p.Header != h || len(p.Pixels) != p.Channels*h.Height*h.Width) {
 			t.Errorf("%d values in %d channels, header %+v", len(p.Pixels), p.Channels, h)
 		}

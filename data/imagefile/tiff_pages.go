@@ -143,5 +143,6 @@ func (t *tiffFile) readPages(pages []page, chosen job.Bands) (all *Samples, _ er
 			all.Bands = append(all.Bands, s.Bands...)
 		}
 	}
+	all.Coding.Bands = uint32(t.samples * len(pages))
 	return all, nil
 }

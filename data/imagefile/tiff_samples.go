@@ -73,6 +73,7 @@ func (t *tiffFile) readSamples(chosen job.Bands) (*Samples, error) {
 
 // interpret undoes the multiplication by the opacity, and makes high values light.
 func (t *tiffFile) interpret(s *Samples) {
+	t.noteCoding(s)
 	for _, band := range s.Bands {
 		for i := range band {
 			if t.multiplied && s.Opacity != nil && s.Opacity[i] > 0 {
@@ -82,6 +83,22 @@ func (t *tiffFile) interpret(s *Samples) {
 				band[i] = s.Low + s.High - band[i]
 			}
 		}
+	}
+}
+
+// noteCoding fills in s.Coding.
+func (t *tiffFile) noteCoding(s *Samples) {
+	c := &s.Coding
+	c.TIFF = true
+	if t.bits > 8 && t.bits < 16 {
+		c.Bits = uint8(t.bits)
+	}
+	if missing := t.missing(); math.Abs(float64(missing)) <= math.MaxFloat32 {
+		c.Masks, c.Missing, s.MissingAs = true, missing, missing
+	}
+	if t.colours == whiteIsZero {
+		c.Inverted, c.Mirror = true, float64(s.Low+s.High)
+		s.MissingAs = s.Low + s.High - s.MissingAs
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/job/card"
+	"convoy/job/coding"
 )
 
 // These are the kinds of errors about an image.
@@ -38,6 +39,7 @@ type Options struct {
 type Files struct {
 	*Examples
 	options Options
+	trained coding.Trained
 	side    int         // to which the import reduces photos, or 0
 	oneSize bool        // the import squashes images to the examples' size
 	form    figure.Form // Box is 0 unless the examples are single figures
@@ -63,7 +65,7 @@ func ForFiles(in card.Input, o Options) (*Files, error) {
 	o.MaxPixels = min(cmp.Or(o.MaxPixels, imagefile.MaxPixels), imagefile.MaxPixels)
 	given, d := in.Job()
 	return &Files{
-		Examples: ForExamples(given, d, in.Mean, in.Std), options: o, side: in.Reduce.Side,
+		Examples: ForExamples(given, d, in.Mean, in.Std), options: o, trained: in.Trained(), side: in.Reduce.Side,
 		oneSize: in.WidthFirst || in.Stored != [2]int{} || in.Figure.Box > 0,
 		form:    figure.Form{Height: d.Height, Width: d.Width, Box: in.Figure.Box},
 	}, nil
@@ -84,6 +86,7 @@ type Fitted struct {
 	Inverted      bool                 // a dark figure became light
 	Light         bool                 // the example is grey, and its border is lighter than the rest
 	Lost          imagefile.Loss
+	Unlike        string // see coding.Trained.Notice
 }
 
 // File prepares an image file. It reuses the memory of dst. It waits while other goroutines use too
@@ -176,7 +179,7 @@ func (f *Files) example(w *Work, dst *Fitted, h imagefile.Header, file []byte, d
 	side := photo.SideOf(h.Height, h.Width, f.side)
 	own := h.Format == "JPEG" && !f.oneSize && f.options.Values.Bands == job.Bands{} // which has no transparent pixels, and a faster way
 	if own {
-		dst.Lost = imagefile.Unread(file)
+		f.notice(dst, imagefile.Unread(file), coding.File{})
 	}
 	switch {
 	case own && f.side > 0:
@@ -233,7 +236,8 @@ func (f *Files) visible(dst *Fitted, decode decoder) (resize.Planes, error) {
 	if err != nil {
 		return resize.Planes{}, err
 	}
-	dst.Lost, dst.Values.Bands = m.Lost, f.options.Values.Bands
+	f.notice(dst, m.Lost, m.Coding)
+	dst.Values.Bands = f.options.Values.Bands
 	if m.Depth != imagefile.Plain {
 		dst.Values.Intensity = f.options.Values.Intensity
 	}
@@ -241,6 +245,15 @@ func (f *Files) visible(dst *Fitted, decode decoder) (resize.Planes, error) {
 		dst.Background = on
 	}
 	return resize.Planes{Pixels: m.Pixels, Channels: m.Channels, Height: m.Height, Width: m.Width}, nil
+}
+
+// notice records what an image has lost, and how it differs from the training images.
+func (f *Files) notice(dst *Fitted, lost imagefile.Loss, c coding.File) {
+	used := f.options.Values.Intensity
+	dst.Lost, dst.Unlike = lost, f.trained.Notice(coding.Of(1, &c), used)
+	if f.trained.IsUsual(c.Look, used) {
+		dst.Lost &^= imagefile.LostInWindow
+	}
 }
 
 // squashed gives an image the size of the examples, and its figure their form.

@@ -2,11 +2,13 @@ package inferhttp
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"image/jpeg"
 	"net/http"
 
+	"convoy/data/imagefile"
 	"convoy/infer"
 )
 
@@ -22,6 +24,8 @@ type predictionJSON struct {
 	// them, because Hugging Face's clients want a list.
 	Unfamiliar *bool    `json:"unfamiliar,omitempty"`
 	Distance   *float32 `json:"distance,omitempty"`
+	// Warning is repeated likewise. It says why the image's values may not suit the model.
+	Warning string `json:"warning,omitempty"`
 }
 
 // defaultTop is that of Hugging Face's pipeline.
@@ -41,7 +45,7 @@ func (t *ticket) predictions(a infer.Answer) (list []predictionJSON) {
 		softmax = t.temperature.Softmax(a.Scores)
 	}
 	for _, c := range classes {
-		p := predictionJSON{Label: c.Name, Score: c.Probability}
+		p := predictionJSON{Label: c.Name, Score: c.Probability, Warning: cmp.Or(a.Image.Unlike, (a.Image.Lost & imagefile.LostInWindow).String())}
 		switch t.function {
 		case "softmax":
 			p.Score = softmax[c.Index]

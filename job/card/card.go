@@ -43,7 +43,7 @@ type Card struct {
 
 // New returns the card of state t of a recipe. in is the recipe's input as models.InputOf resolves
 // it, and mean and std are its data.InputMoments. classes may be nil. The caller adds what a recipe
-// does not say: Thresholds, Input.Figure, and Input.Background unless the examples are photos.
+// does not say: Thresholds, Input.Files, Input.Figure, and Input.Background unless the examples are photos.
 func New(r job.Recipe, t int, in job.Input, classes []string, mean, std []float64) *Card {
 	c := &Card{Input: trained(in, r.Data, mean, std), Outputs: r.Data.Classes, Classes: classes, Several: r.Data.Several()}
 	c.Input.Views = Views(r.Views(t))

@@ -80,6 +80,9 @@ func (in Input) checkWindow() error {
 	if err := in.Values.Check(); err != nil {
 		return fmt.Errorf("%s.values.%w", InputKey, err)
 	}
+	if err := in.Files.Check(in.Values); err != nil {
+		return fmt.Errorf("%s.files %w", InputKey, err)
+	}
 	return nil
 }
 

@@ -4,11 +4,15 @@ import (
 	"cmp"
 
 	"convoy/job"
+	"convoy/job/coding"
 )
 
 // Input says how an image file becomes the network's input. The fields are in the order of the
 // steps. Before them, the image is turned upright as its EXIF orientation says.
 type Input struct {
+	// Files describes the training files, with what their readers have done to the stored numbers. It is no
+	// step of its own, because each file's header decides that. Earlier releases have not recorded it.
+	Files coding.Files `json:"files,omitzero"`
 	// Values chooses the bands of a file, and maps numbers of more than 8 bits to pixels.
 	Values job.Values `json:"values,omitzero"`
 	// Background is the colour behind transparent pixels: white, black or BackgroundAuto.
@@ -143,6 +147,11 @@ func trained(given job.Input, d job.Data, mean, std []float64) Input {
 		}
 	}
 	return in
+}
+
+// Trained returns what the card says about the values in the training files.
+func (in Input) Trained() coding.Trained {
+	return coding.Trained{Files: in.Files, Window: in.Values.Intensity}
 }
 
 // Size returns the height and width of the network's input, with its border.

@@ -32,7 +32,8 @@ func (c *FSM) submit(s *api.JobSubmit, sweep *api.SweepPlan, now int64) {
 		c.jobs.put(&api.JobRecord{
 			Submit: s, Number: c.state.Submitted, Phase: api.Phase_PHASE_QUEUED, SubmittedUnixNanos: now, Tags: s.Tags, Notes: s.Notes,
 			Measuring: c.measuring(s, sweep), Carded: s.Card != nil && c.state.Version >= 3, Course: c.newCourse(),
-			AwaitsFolds: c.state.Version >= FoldsVersion && crossValidates(s),
+			AwaitsFolds:    c.state.Version >= FoldsVersion && crossValidates(s),
+			DescribesFiles: c.state.Version >= FilesVersion && s.Card.GetFiles() != "",
 		})
 	}
 }

@@ -27,6 +27,8 @@ const (
 	FoldsVersion = 8
 	// SummedVersion is the first version whose leaders obey api.Needs.Summed.
 	SummedVersion = 8
+	// FilesVersion is the first version whose cards have api.CardFacts.Files.
+	FilesVersion = 8
 )
 
 // Has reports whether the log has reached a version.

@@ -15,6 +15,7 @@ import convoy
         ({"pretrained": True, "decay_biases": False, "lr": None}, ["--pretrained=true", "--decay-biases=false"]),
         ({"data": Path("-a, b"), "class_": "--x"}, ["--data=-a, b", "--class=--x"]),
         ({"freeze": ["conv1", "bn*"], "resize": (32, 48)}, ["--freeze=conv1,bn*", "--resize=32x48"]),
+        ({"intensity": [(0, 4095), (-1, 1)]}, ["--intensity=0:4095,-1:1"]),
         ({"intensity": (0, 4095), "bands": (4, 3, 2)}, ["--intensity=0:4095", "--bands=4,3,2"]),
         ({"label_column": ["a,b", "c"]}, ['--label-column=["a,b", "c"]']),
         ({"class_weights": {"é": np.float32(2)}}, ['--class-weights={"é": 2.0}']),

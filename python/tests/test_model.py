@@ -12,6 +12,7 @@ from helpers import CLASSES, TINY, Tensor, ended, program, programs, until
 from PIL import Image
 
 import convoy
+from convoy import _measured
 
 
 def scores(predictions):
@@ -234,3 +235,21 @@ def test_measured_values_from_memory(run):
     images = ["deep.png", values, values.astype(">u2"), Image.fromarray(values.astype("f4"))]
     got = run.predict(images, intensity="0:4095")
     assert scores(got) == scores(got[:1]) * len(images)
+
+
+def test_arrays_give_the_answers_of_their_files(tmp_path):
+    values = np.random.default_rng(3).random((8, 20, 24, 6), dtype=np.float32)
+    values[::2, :10] /= 2
+    paths = [tmp_path / "bands" / "ab"[i % 2] / f"{i}.tif" for i in range(len(values))]
+    for path, image in zip(paths, values, strict=True):
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(_measured._tiff(image))
+    windows = [(0, 0.5), (0.2, 1), (0.1, 0.9)]
+    flags = {"model": "lenet", "resize": 28, "epochs": 1, "batch": 4, "threads": 1}
+    with convoy.train(data=tmp_path / "bands", bands=(4, 3, 2), intensity=windows, **flags) as model:
+        want = scores(model.predict(paths))
+        assert scores(model.predict(values)) == want
+        assert scores(model.predict(values[0])) == scores(model.predict(np.moveaxis(values[0], -1, 0))) == want[:1]
+        whole = (values[0] * 4000 - 1000).astype("int16")
+        got = model.predict([whole, whole.astype("float64")], intensity=(-1000, 3000))
+        assert scores(got[:1]) == scores(got[1:]) and got[0].intensity == "-1000:3000"

@@ -122,9 +122,13 @@ func (p *preparation) openData(ctx context.Context) error {
 	if p.newData = !known; p.newData {
 		o := p.likeEarlier(ctx, *f, g)
 		o.origin, o.values = key.origin, o.values.Or(g.values().Or(p.teacher.values()))
+		inherits := f.Data.Layout.Intensity == ""
 		set, l, err := o.untrainedData(ctx, f)
 		if err != nil {
 			return err
+		}
+		if inherits {
+			g.warnUnlike(set)
 		}
 		first = Job{File: *f, Set: shared(p.sets, fmt.Sprint(set.Manifest.Digest(), set.Leaks), set), lineage: l}
 		p.data[key] = first

@@ -2,9 +2,12 @@ package source
 
 import (
 	"fmt"
+	"slices"
 
 	"convoy/data"
+	"convoy/data/core"
 	"convoy/job"
+	"convoy/job/coding"
 	"convoy/job/reading"
 )
 
@@ -15,6 +18,17 @@ func (g *initialWeights) values() job.Values {
 	}
 	r, _ := g.source.Recipe() // published weights have none
 	return r.Data.Values
+}
+
+// warnUnlike adds a warning to a set that has inherited the weights' window, if that was made for other files. g may be nil.
+func (g *initialWeights) warnUnlike(set *data.Set) {
+	files := core.CodingOf(set)
+	if g == nil || g.source == nil || files.Plain || files == (coding.Files{}) {
+		return
+	}
+	if notice := g.source.TrainedFiles().Notice(files, set.Manifest.Values.Intensity); notice != "" {
+		set.Warnings = append(slices.Clip(set.Warnings), reading.Warning{Finding: "the job takes the intensity window of its initial weights, but in some or all images " + notice})
+	}
 }
 
 // values returns those of the teacher. t may be nil.

@@ -1,5 +1,5 @@
 // Package setfacts converts what a client knows about an open data set to the message that travels with
-// a job. Coordinators store the message without reading it, so all releases keep fields that they do not know.
+// a job. Coordinators store the message whole, so all releases keep fields that they do not know.
 package setfacts
 
 import (
@@ -22,6 +22,7 @@ func Of(set *core.Set) *api.Copies {
 		TaughtValidation: uint32(l.Taught.Val), TaughtTest: uint32(l.Taught.Test), TeacherUntraced: l.TeacherUntraced,
 		ValidationSplit: &api.Holdout{SetAside: m.ValAside != nil, SpentClasses: uint32(spent.Val)},
 		TestSplit:       &api.Holdout{SetAside: m.Validation != nil, SpentClasses: uint32(spent.Test)},
+		Files:           core.CodingOf(set).Text(),
 	}
 	for _, out := range set.LeftOut {
 		facts.LeftOut = append(facts.LeftOut, &api.LeftOut{Reason: out.Reason, Images: uint32(out.Images), Text: out.String()})

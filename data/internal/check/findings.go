@@ -55,15 +55,26 @@ func (e *examined) unreadable() Finding {
 
 // duplicateGroups returns the groups of two or more duplicates or near-duplicates, each in its order.
 func (e *examined) duplicateGroups() (groups [][]int) {
-	place := map[int32]int{}
+	// Images that the intensity window has flattened look alike, so their values must agree too.
+	type likeness struct {
+		first int32
+		flat  uint32
+	}
+	place := map[likeness]int{}
+	firsts := map[likeness]int{}
 	for at, first := range e.groups.Near {
-		if int(first) == at {
+		like := likeness{first: first}
+		if e.files.Flat != nil {
+			like.flat = e.files.Flat[at]
+		}
+		if _, seen := firsts[like]; !seen {
+			firsts[like] = at
 			continue
 		}
-		if _, found := place[first]; !found {
-			place[first], groups = len(groups), append(groups, []int{int(first)})
+		if _, found := place[like]; !found {
+			place[like], groups = len(groups), append(groups, []int{firsts[like]})
 		}
-		groups[place[first]] = append(groups[place[first]], at)
+		groups[place[like]] = append(groups[place[like]], at)
 	}
 	return groups
 }

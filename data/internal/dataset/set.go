@@ -11,6 +11,7 @@ import (
 	"convoy/data/internal/resize"
 	"convoy/internal/numeric/threads"
 	"convoy/job"
+	"convoy/job/coding"
 	"convoy/job/reading"
 )
 
@@ -106,6 +107,10 @@ type Set struct {
 	Subjects []Subject
 	// Losses lists the files that are read only in part. With Options.Summary, no note tells of them.
 	Losses []Loss
+	// Coding says how the image files store their values.
+	Coding coding.Files
+	// Flat has each image's coding.Look.Flat in the order of Splits, if the set is Summarised. It is nil if all are 0.
+	Flat []uint32
 	// Close closes the files from which the pixels are read.
 	Close func() error
 }

@@ -8,6 +8,7 @@ import (
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/photocache"
+	"convoy/job/coding"
 )
 
 // worthCaching reports whether decoding an image takes much longer than reading a file of the cache.
@@ -33,6 +34,7 @@ type cachedRead struct {
 	By                      external.Program
 	Lost, Spoiled           imagefile.Loss
 	Bands                   int32
+	Coding                  coding.File
 }
 
 // cached is prepare with the cache. Errors are not kept. The result shares no memory with content.
@@ -46,13 +48,16 @@ func (c conversion) cached(content []byte, h imagefile.Header) ([]byte, read, er
 	if end := len(entry) - binary.Size(was); end > 0 {
 		_, err := binary.Decode(entry[end:], binary.LittleEndian, &was)
 		shape := dataset.Shape{Channels: int(was.Channels), Height: int(was.Height), Width: int(was.Width)}
-		return entry[:end], read{shape, was.FileHeight, was.FileWidth, was.Transparent, was.By, was.Lost, was.Spoiled, was.Bands}, err
+		return entry[:end], read{shape, was.FileHeight, was.FileWidth, was.Transparent, was.By, was.Lost, was.Spoiled, was.Bands, notable(was.Coding)}, err
 	}
 	b, r, err := c.prepare(content, h)
 	if err != nil {
 		return nil, r, err
 	}
-	was = cachedRead{int32(r.shape.Channels), int32(r.shape.Height), int32(r.shape.Width), r.height, r.width, r.transparent, r.by, r.lost, r.spoiled, r.bands}
+	was = cachedRead{int32(r.shape.Channels), int32(r.shape.Height), int32(r.shape.Width), r.height, r.width, r.transparent, r.by, r.lost, r.spoiled, r.bands, coding.File{}}
+	if r.coding != nil {
+		was.Coding = *r.coding
+	}
 	if entry, err = binary.Append(b[:len(b):len(b)], binary.LittleEndian, was); err != nil {
 		return nil, r, err
 	}

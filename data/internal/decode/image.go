@@ -15,6 +15,7 @@ import (
 	"convoy/data/internal/resize"
 	"convoy/data/internal/tree"
 	"convoy/job"
+	"convoy/job/coding"
 )
 
 // MaxImageFile is the maximum size of an image's file in bytes.
@@ -60,6 +61,15 @@ type read struct {
 	lost          imagefile.Loss
 	spoiled       imagefile.Loss // those of lost that falsify its pixels
 	bands         int32          // as in imagefile.Image
+	coding        *coding.File   // nil for an ordinary 8-bit image
+}
+
+// notable returns nil for the coding of an ordinary 8-bit image.
+func notable(c coding.File) *coding.File {
+	if c == (coding.File{}) {
+		return nil
+	}
+	return new(c)
 }
 
 // load converts an image file.
@@ -148,7 +158,7 @@ func pixelsOf(f dataset.Form, content []byte) ([]byte, read, error) {
 	if f.RGB && s.Channels == 1 {
 		pixels, s.Channels = slices.Concat(pixels, pixels, pixels), 3
 	}
-	return pixels, read{shape: s, transparent: p.Transparent, lost: p.Lost, bands: int32(p.Bands)}, nil
+	return pixels, read{shape: s, transparent: p.Transparent, lost: p.Lost, bands: int32(p.Bands), coding: notable(p.Coding)}, nil
 }
 
 // photo returns the stored photo. A grey one stays grey, also in an RGB set.
@@ -161,7 +171,7 @@ func (c conversion) photo(content []byte, h imagefile.Header) (stored []byte, r 
 		var p *imagefile.Image
 		if p, err = imagefile.Decode(content, c.Decoding()); err == nil {
 			stored = photo.EncodePixels(resize.Planes{Pixels: p.Pixels, Channels: p.Channels, Height: p.Height, Width: p.Width}, side)
-			r.transparent, r.lost, r.bands = p.Transparent, p.Lost, int32(p.Bands)
+			r.transparent, r.lost, r.bands, r.coding = p.Transparent, p.Lost, int32(p.Bands), notable(p.Coding)
 			if c.reduced != nil {
 				c.reduced(p, stored)
 			}

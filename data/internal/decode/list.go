@@ -12,6 +12,7 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/tree"
+	"convoy/job/reading"
 )
 
 // List is a set as a list of image files with their labels.
@@ -25,7 +26,8 @@ type List struct {
 	TestFolder, ValFolder string
 	Notes                 []string
 
-	outside *outside // set by scan
+	outside        *outside // set by scan
+	windowWarnings []reading.Warning
 }
 
 // File is an image file of a set. scan fills in what decoding it shows.

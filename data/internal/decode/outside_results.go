@@ -1,13 +1,15 @@
 package decode
 
 import (
-	"encoding/binary"
+	"bytes"
+	"encoding/gob"
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/photo"
 	"convoy/data/internal/resize"
 	"convoy/data/internal/similar"
+	"convoy/data/internal/window"
 	"convoy/digest"
 	"convoy/job"
 )
@@ -97,23 +99,23 @@ func (s *List) forComparing(file File) (m resize.Planes, found bool) {
 
 // someValues is valuesIn for a file that needs a converter. Decoding must wait for the window, so it holds
 // the converter's result.
-func (x *outside) someValues(content []byte, bands job.Bands) ([]float32, error) {
+func (x *outside) someValues(content []byte, depth imagefile.Depth, bands job.Bands) (m window.Image, _ error) {
 	sampled := fact{digest.Of(content), "values " + bands.String()}
 	if stored, found := x.recall(sampled); found {
-		values := make([]float32, len(stored)/4)
-		_, err := binary.Decode(stored, binary.LittleEndian, values)
-		return values, err
+		err := gob.NewDecoder(bytes.NewReader(stored)).Decode(&m)
+		return m, err
 	}
 	converted, err := x.convert(content, sampled.of)
 	if err != nil {
-		return nil, err
+		return m, err
 	}
 	x.hold(fact{sampled.of, "converted"}, func() []byte { return append(converted.File, byte(converted.By)) })
-	values, err := valuesIn(converted.File, bands)
-	if err != nil {
-		return nil, err
+	if m, err = valuesIn(converted.File, depth, bands); err != nil {
+		return m, err
 	}
-	stored, err := binary.Append(nil, binary.LittleEndian, values)
-	x.remember(sampled, stored)
-	return values, err
+	var stored bytes.Buffer
+	if err = gob.NewEncoder(&stored).Encode(m); err == nil {
+		x.remember(sampled, stored.Bytes())
+	}
+	return m, err
 }

@@ -83,6 +83,7 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	}
 	s.noteSquashed(to, o.Options)
 	transparent := s.noteTransparent(o.Options)
+	s.excuseEmpty(to.Values.Intensity)
 	losses, err := s.noteLosses(o.Options)
 	if err != nil {
 		return dataset.Set{}, err
@@ -91,6 +92,7 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	set.Losses, set.Values, set.Remedies, set.Damaged = losses, to.Values, remedies, damaged
 	set.Skipped, set.Side, set.Transparent, set.Summarised = skipped, to.side, transparent, o.Summary != nil
 	set.LeftOut = append(leftOut, dataset.LeftOutParts(losses)...)
+	s.judgeWindow(&set)
 	to.useCache(o.PhotoCache, len(s.Files))
 	set.Train, set.Val, set.Test = s.examples(dataset.Train, to, o.Spool), s.examples(dataset.Val, to, o.Spool), s.examples(dataset.Test, to, o.Spool)
 	if to.side == 0 || o.FitFor.Fit == "" || first.shape.Bytes() > largestFitted {

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -18,6 +16,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/photo"
 	"convoy/data/internal/tree"
+	"convoy/data/internal/window"
 	"convoy/internal/lists"
 	"convoy/job"
 	"convoy/job/reading"
@@ -45,16 +44,15 @@ func (s *List) decodeDeep(ctx context.Context, to conversion, o dataset.Options,
 	if len(deep.Files) == 0 || skipsDeep(o, plain) || o.Whole && o.Summary == nil {
 		return to.Values, nil
 	}
-	window, err := deep.chooseWindow(ctx, o)
+	chosen, err := deep.chooseWindow(ctx, o)
 	if err != nil {
 		return to.Values, err
 	}
 	if depths := s.depths(); len(depths) > 1 {
-		return to.Values, s.mixedDepths(depths, window, plain > 0)
+		return to.Values, s.mixedDepths(depths, chosen.Intensity, plain > 0)
 	}
-	s.Notes = append(s.Notes, fmt.Sprintf("the images have %v values, of which %s become black to white: --intensity LOW:HIGH sets another window",
-		deep.Files[0].depth(), strings.Replace(window.String(), ":", " to ", 1)))
-	to.Values.Intensity = window
+	depth := deep.Files[0].depth()
+	to.Values.Intensity = chosen.Intensity
 	if err := deep.decodeAll(ctx, to, o, keep); err != nil {
 		return to.Values, err
 	}
@@ -63,6 +61,7 @@ func (s *List) decodeDeep(ctx context.Context, to conversion, o dataset.Options,
 			s.Files[i], deep.Files = deep.Files[0], deep.Files[1:]
 		}
 	}
+	s.explainWindow(chosen, depth)
 	return to.Values, nil
 }
 
@@ -79,10 +78,7 @@ func (s *List) depths() (found []string) {
 	return found
 }
 
-func (s *List) mixedDepths(depths []string, window job.Intensity, plain bool) error {
-	with := func(w job.Intensity) reading.Reading {
-		return reading.Reading{Layout: job.Layout{Intensity: w.String()}}
-	}
+func (s *List) mixedDepths(depths []string, w job.Intensity, plain bool) error {
 	shared := "equal values mean the same in all images"
 	if plain {
 		shared = "the 8-bit images stay as they are, and one window suits the others"
@@ -90,19 +86,14 @@ func (s *List) mixedDepths(depths []string, window job.Intensity, plain bool) er
 	return &reading.Ambiguity{
 		Question: fmt.Sprintf("the images in %s differ in depth: %s", s.Root, strings.Join(depths, ", ")),
 		Choices: []reading.Choice{
-			{Meaning: shared, Add: with(window)},
-			{Meaning: "each image uses the whole range of its depth, as photos do", Add: with(anyWindow.Intensity)},
+			choosing(shared, w),
+			choosing("each image uses the whole range of its depth, as photos do", anyWindow.Intensity),
 		},
 	}
 }
 
-// A window is chosen from up to mostValues of each band, in about mostImages. It leaves out one of
-// clipped values at each end, so that hot pixels do not count.
-const (
-	mostImages = 512
-	mostValues = 2048
-	clipped    = 1000
-)
+// A window is chosen from about this many images.
+const mostImages = 512
 
 // sample returns evenly spaced training images, and the first one of each label while there is room.
 func (s *List) sample() *List {
@@ -122,16 +113,19 @@ func (s *List) sample() *List {
 }
 
 // chooseWindow ignores broken files, which decoding reports.
-func (s *List) chooseWindow(ctx context.Context, o dataset.Options) (job.Intensity, error) {
+func (s *List) chooseWindow(ctx context.Context, o dataset.Options) (window.Choice, error) {
 	var lock sync.Mutex
-	var values []float32
+	var images []window.Image
 	some := s.sample()
 	err := some.eachFile(ctx, MaxImageFile, o.Begin(dataset.StageValues, len(some.Files)), func(f *File) error {
 		err := tree.WithFile(s.From, f.Path, func(file *io.SectionReader) error {
-			found, err := s.someValues(ctx, file, o.Values.Bands)
-			lock.Lock()
-			defer lock.Unlock()
-			values = append(values, found...)
+			m, err := s.someValues(ctx, file, o.Values.Bands)
+			if err == nil {
+				m.Path, m.Label = f.Path, f.Label
+				lock.Lock()
+				defer lock.Unlock()
+				images = append(images, m)
+			}
 			return err
 		})
 		if external.Stops(err) { // other machines would choose another window
@@ -139,77 +133,38 @@ func (s *List) chooseWindow(ctx context.Context, o dataset.Options) (job.Intensi
 		}
 		return ctx.Err()
 	})
-	return windowOf(values), err
+	slices.SortFunc(images, func(a, b window.Image) int { return cmp.Or(a.Label-b.Label, strings.Compare(a.Path, b.Path)) })
+	return window.Choose(images), err
 }
 
-// someValues returns finite values from all over an image.
-func (s *List) someValues(ctx context.Context, file *io.SectionReader, bands job.Bands) (values []float32, _ error) {
+// someValues returns values from all over an image.
+func (s *List) someValues(ctx context.Context, file *io.SectionReader, bands job.Bands) (none window.Image, _ error) {
 	if file.Size() > MaxImageFile {
-		return nil, errTooLarge
+		return none, errTooLarge
 	}
 	h, err := s.outside.header(file, file.Size())
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	reserved, err := photo.Reserve(ctx, h.Header, file.Size())
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	defer reserved.Release()
 	content := make([]byte, file.Size())
 	if _, err := io.ReadFull(file, content); err != nil {
-		return nil, err
+		return none, err
 	}
 	if isExternal(h.Header) {
-		return s.outside.someValues(content, bands)
+		return s.outside.someValues(content, h.Depth, bands)
 	}
-	return valuesIn(content, bands)
+	return valuesIn(content, h.Depth, bands)
 }
 
-func valuesIn(content []byte, bands job.Bands) (values []float32, _ error) {
+func valuesIn(content []byte, depth imagefile.Depth, bands job.Bands) (window.Image, error) {
 	s, err := imagefile.ReadSamples(content, bands)
 	if err != nil {
-		return nil, err
+		return window.Image{}, err
 	}
-	const prime = 2654435761 // no width shares a factor with it, so no column is preferred
-	for _, band := range s.Bands {
-		for k := range min(len(band), mostValues) {
-			if v := band[k*prime%len(band)]; math.Abs(float64(v)) <= math.MaxFloat32 {
-				values = append(values, v)
-			}
-		}
-	}
-	return values, nil
-}
-
-// windowOf widens the window to round numbers, so that a few more images seldom change it.
-func windowOf(values []float32) job.Intensity {
-	if len(values) == 0 {
-		return job.Intensity{High: 1}
-	}
-	slices.Sort(values)
-	last := len(values) - 1
-	for _, cut := range []int{len(values) / clipped, 0} {
-		if w, ok := rounded(values[cut], values[last-cut]); ok {
-			return w
-		}
-	}
-	w, _ := rounded(min(values[0], 0), max(values[last], 0))
-	return cmp.Or(w, job.Intensity{High: 1})
-}
-
-// rounded keeps two digits of the distance between low and high. ok is false if they give no window.
-func rounded(low, high float32) (w job.Intensity, ok bool) {
-	_, digits, _ := strings.Cut(strconv.FormatFloat(float64(high)-float64(low), 'e', -1, 64), "e")
-	exponent, _ := strconv.Atoi(digits) // it is always a number
-	unit := "e" + strconv.Itoa(exponent-1)
-	step, _ := strconv.ParseFloat("1"+unit, 64)
-	steps := func(v float32) float64 { return float64(float32(float64(v) / step)) }
-	exact := job.Intensity{Low: low, High: high}.String()
-	for _, text := range []string{fmt.Sprintf("%.0f%s:%.0f%[2]s", math.Floor(steps(low)), unit, math.Ceil(steps(high))), exact} {
-		if v, err := job.ParseValues(text, ""); err == nil && low < high {
-			return v.Intensity, true
-		}
-	}
-	return w, false
+	return window.Sample(s, depth), nil
 }

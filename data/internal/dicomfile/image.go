@@ -224,9 +224,6 @@ func (m *image) readRescaling() (err error) {
 	return err
 }
 
-// hounsfield is the depth of CT images, whose values are comparable however they are stored.
-const hounsfield imagefile.Depth = "Hounsfield"
-
 func (m *image) depth() imagefile.Depth {
 	depth := imagefile.Integers(m.stored, m.signed)
 	switch {
@@ -242,7 +239,7 @@ func (m *image) depth() imagefile.Depth {
 		return depth
 	}
 	if m.text(tag.Modality) == "CT" && (m.unit == "" || strings.EqualFold(m.unit, "HU")) {
-		return hounsfield
+		return imagefile.Hounsfield
 	}
 	return cmp.Or(depth, "rescaled 8-bit")
 }

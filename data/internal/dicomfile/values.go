@@ -20,6 +20,10 @@ func (m *image) values() (*imagefile.Samples, error) {
 	}
 	low, high := m.storedRange()
 	s := imagefile.NewSamples(m.channels(), m.height, m.width, float32(low), float32(high))
+	s.Coding.DICOM, s.Coding.Bands = true, uint32(m.channels())
+	if m.depth() == imagefile.Integers(m.stored, m.signed) && m.stored > 8 && m.slope == 1 {
+		s.Coding.Bits = uint8(m.stored)
+	}
 	switch m.colours {
 	case grey, inverted:
 		m.fillGrey(s, planes[0])
@@ -57,22 +61,40 @@ func (m *image) fillGrey(s *imagefile.Samples, stored plane) {
 	if m.table != nil { // its entries take the place of the stored numbers
 		low, high = 0, float64(int(1)<<m.table.bits-1)
 		s.Low, s.High = 0, float32(high)
-	} else if m.depth() == hounsfield { // one range for all bits: that of usual scanners
+	} else if m.depth() == imagefile.Hounsfield { // one range for all bits: that of usual scanners
 		s.Low, s.High = -1024, 3071
 	}
 	firstPad, lastPad := m.padding()
 	invert := m.colours == inverted
-	for i := range s.Bands[0] {
-		v := m.meaning(stored(i))
-		if v >= firstPad && v <= lastPad {
-			v = math.NaN()
-		} else if m.table != nil {
+	value := func(v float64) float32 {
+		if m.table != nil {
 			v = m.table.of(v)
 		}
 		if invert {
 			v = low + high - v
 		}
-		s.Bands[0][i] = float32(rescale(v))
+		return float32(rescale(v))
+	}
+	for i := range s.Bands[0] {
+		if v := m.meaning(stored(i)); v >= firstPad && v <= lastPad {
+			s.Bands[0][i] = float32(math.NaN())
+		} else {
+			s.Bands[0][i] = value(v)
+		}
+	}
+	c := &s.Coding
+	c.Table = m.table != nil
+	if m.slope != 1 || m.intercept != 0 {
+		c.Slope, c.Intercept = m.slope, m.intercept
+	}
+	if invert {
+		c.Inverted, c.Mirror = true, rescale(low)+rescale(high)
+	}
+	if firstPad <= lastPad {
+		c.Masks, s.MissingAs = true, max(value(firstPad), value(lastPad))
+	}
+	if firstPad == lastPad {
+		c.Missing = float32(firstPad)
 	}
 }
 

@@ -63,7 +63,7 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 	if asked { // a window tells its job file from a released one, whose `--exclude none` left DICOM files out
 		set.Values.Intensity = cmp.Or(set.Values.Intensity, job.Intensity{Full: true})
 	}
-	set.Attributes, set.Warnings, set.Skipped = attributes, warnings, append(s.missing, set.Skipped...)
+	set.Attributes, set.Warnings, set.Skipped = attributes, append(warnings, set.Warnings...), append(s.missing, set.Skipped...)
 	set.LeftOut = slices.Concat(absent, set.LeftOut, dataset.LeftOutExcluded(corrected.Corrected))
 	set.LabelColumn = oneHot
 	set.Damaged = set.Damaged || len(s.missing) > 0

@@ -47,7 +47,11 @@ def may_be_flattened(shape: Sequence[int], model_input: Callable[[], Sequence[in
 
 def pixels(image: Any) -> tuple[Any, bool]:
     """Returns an image as H×W×C of uint8 or uint16, and whether that has rounded its values."""
-    values = _channels_last(as_numpy(image))
+    return unsigned(channels_last(as_numpy(image)))
+
+
+def unsigned(values: Any) -> tuple[Any, bool]:
+    """Is `pixels` for an array whose axes are in order."""
     kind = values.dtype.kind
     if kind == "u" and values.itemsize <= 2:
         return values, False
@@ -63,7 +67,7 @@ def pixels(image: Any) -> tuple[Any, bool]:
     return values.astype("uint8"), False
 
 
-def _channels_last(values: Any) -> Any:
+def channels_last(values: Any) -> Any:
     shape = values.shape
     if values.ndim == 2 and values.size:
         return values[..., None]

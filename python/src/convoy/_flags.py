@@ -3,7 +3,7 @@
 import json
 import os
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from ._errors import bad_input
@@ -71,8 +71,15 @@ def _texts(name: str, value: Any) -> list[str]:
     if any(getattr(item, "ndim", 0) > 1 for item in items):
         raise TypeError(f"{name.replace('-', '_')}= takes no array or table: give images as data=(images, labels)")
     if name in _SEPARATORS and isinstance(_plain(value), list | tuple):
-        return [_SEPARATORS[name].join(map(_setting, _plain(value)))]
+        return [_joined(_SEPARATORS[name], _plain(value))]
     return [_text(value)]
+
+
+def _joined(separator: str, items: Sequence[Any]) -> str:
+    """A list of pairs has a window for each band."""
+    if any(isinstance(_plain(item), list | tuple) for item in items):
+        return ",".join(_joined(separator, v if isinstance(v, list | tuple) else [v]) for v in map(_plain, items))
+    return separator.join(map(_setting, items))
 
 
 def _settings(value: Mapping[str, Any] | Iterable[str]) -> list[str]:

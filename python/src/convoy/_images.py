@@ -9,8 +9,9 @@ import tempfile
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, Protocol
 
-from . import _arrays
+from . import _arrays, _measured
 from ._flags import StrPath
+from ._measured import ModelReading
 from ._progress import note
 
 
@@ -31,12 +32,14 @@ Images = Image | Iterable[Image]
 _PREFIX = "convoy-python-"
 
 
-def listed(images: Any, model_input: Callable[[], Sequence[int]]) -> Iterable[Image]:
+def listed(images: Any, model_input: Callable[[], Sequence[int]], reading: ModelReading) -> Iterable[Image]:
     """Returns the images of a list or a batch, or a single one. The model's input shape settles doubtful arrays."""
     if not _arrays.is_array(images):
         single = isinstance(images, str | os.PathLike | bytes) or is_pil(images)
         return [images] if single or not isinstance(images, Iterable) else images
     array = _arrays.as_numpy(images)
+    if _measured.band_axis(array.shape, reading) is not None:
+        return [array]
     if _arrays.may_be_flattened(array.shape, model_input):
         doubt = f"if its {len(array)} rows are flattened images, reshape it to N×H×W or N×H×W×C; if not, give [array]"
         if array.dtype.kind != "u":
@@ -45,9 +48,9 @@ def listed(images: Any, model_input: Callable[[], Sequence[int]]) -> Iterable[Im
     return list(array) if _arrays.is_batch(array.shape, model_input) else [array]
 
 
-def paths(images: Iterable[Image], folder: str) -> list[str]:
+def paths(images: Iterable[Image], folder: str, reading: ModelReading) -> list[str]:
     """Returns a path for each image. It writes those from memory into a `scratch` folder."""
-    encoder = Encoder()
+    encoder = Encoder(reading)
     found = [_path(index, image, folder, encoder) for index, image in enumerate(images)]
     if not found:
         raise ValueError("the list of images is empty")
@@ -92,7 +95,8 @@ def is_pil(image: Any) -> bool:
 class Encoder:
     """Turns images into the content of files. It notes the first one whose floats lose precision."""
 
-    def __init__(self) -> None:
+    def __init__(self, reading: ModelReading | None = None) -> None:
+        self._reading = reading  # of the model that gets the images
         self._has_rounded = False
 
     def encode(self, image: Any) -> bytes:
@@ -102,6 +106,8 @@ class Encoder:
             return _encode_pil(image)
         if not _arrays.is_array(image):
             raise TypeError(f"want a path, a PIL image, an array or the bytes of a file, not {type(image).__name__}")
+        if self._reading and (file := _measured.encode(_arrays.as_numpy(image), self._reading)):
+            return file
         pixels, rounded = _arrays.pixels(image)
         if rounded and not self._has_rounded:
             self._has_rounded = True

@@ -1,14 +1,16 @@
 """A trained network, and the commands of `coordinator model`."""
 
+import functools
 import os
 from collections.abc import Hashable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from . import _child, _format, _images, _module
+from . import _child, _flags, _format, _images, _module
 from ._errors import Error
 from ._flags import StrPath
 from ._images import Image, Images
+from ._measured import ModelReading, Reading
 from ._predictor import Predictor
 from ._records import Record
 from ._results import Embeddings, Evaluation, Picture, Prediction, Predictions, Summary, draw
@@ -24,7 +26,8 @@ class Model:
 
     The keywords of each method are the flags of its command. An image is a path, a PIL image, an array or tensor
     (H×W, H×W×C or C×H×W, of integers or of floats from 0 to 1) or the bytes of a file. A path may also name a folder
-    or an archive, and an array may be a batch. `data` is as in `convoy.train`.
+    or an archive, and an array may be a batch. A model with an intensity window or chosen bands also takes arrays of
+    measured values, with all their bands. `data` is as in `convoy.train`.
     """
 
     def __init__(self, source: StrPath, flags: Mapping[str, Any] | None = None, template: bytes | None = None) -> None:
@@ -32,7 +35,7 @@ class Model:
         self._flags = dict(flags or {})
         self._template = template  # see _module.TEMPLATE
         self._predictor = Predictor()
-        self._input: tuple[Hashable, list[int]] | None = None  # with the version that has this shape
+        self._known: tuple[Hashable, Summary] | None = None  # with the version that has this summary
 
     def __fspath__(self) -> str:
         """A model can stand wherever a command takes its name, as in `train(weights=model)`."""
@@ -58,11 +61,22 @@ class Model:
         """Returns the name of the network and all flags for a command."""
         return self._source, self._flags | dict(flags)
 
-    def _input_shape(self) -> list[int]:
+    def _known_summary(self) -> Summary:
         version = version_of(self._source)
-        if self._input is None or self._input[0] != version:
-            self._input = (version, self.summary().input)
-        return self._input[1]
+        if self._known is None or self._known[0] != version:
+            self._known = (version, self.summary())
+        return self._known[1]
+
+    def _reading(self, flags: Mapping[str, Any]) -> ModelReading:
+        def text(name: str) -> str:
+            given = _flags.arguments({name: flags.get(name)})
+            return given[0].partition("=")[2] if given else str(self._known_summary().get(name) or "")
+
+        return functools.cache(lambda: Reading.parse(text("intensity"), text("bands")))
+
+    def _paths(self, images: Images, folder: str, flags: Mapping[str, Any]) -> list[str]:
+        reading = self._reading(flags)
+        return _images.paths(_images.listed(images, lambda: self._known_summary().input, reading), folder, reading)
 
     def predict(self, images: Images, **flags: Any) -> Predictions:
         """Classifies an image or several, as `model predict` does. The model stays loaded for the next call.
@@ -79,7 +93,7 @@ class Model:
         command = ["model", "predict", "--output=jsonl"]
         arguments = _child.command_line(command, [network, "-"], {"all_scores": complete} | flags)
         with _images.scratch() as folder:
-            paths = _images.paths(_images.listed(images, self._input_shape), folder)
+            paths = self._paths(images, folder, flags)
             output, error = self._predictor.ask(arguments, version_of(network), paths)
         # A killed process may have left half a line.
         rows = [row for row in _child.json_lines(output[: output.rfind("\n") + 1]) if "error" not in row]
@@ -93,7 +107,7 @@ class Model:
         """Returns the images' feature vectors, as `model embed` does. `out` also keeps them as a .npy file."""
         network, flags = self._target(flags)
         with _images.scratch() as folder:
-            paths = _images.paths(_images.listed(images, self._input_shape), folder)
+            paths = self._paths(images, folder, flags)
             flags["out"] = os.path.abspath(flags.get("out") or os.path.join(folder, "embeddings.npy"))
             arguments = _child.command_line(["model", "embed", "--output=json"], [network, "-"], flags)
             with _child.Child(arguments) as child:
@@ -157,7 +171,7 @@ class Model:
     def _draw(self, command: str, image: Image | None, flags: Mapping[str, Any]) -> Picture:
         network, flags = self._target(flags)
         with _images.scratch() as folder:
-            paths = [] if image is None else _images.paths([image], folder)
+            paths = [] if image is None else _images.paths([image], folder, self._reading(flags))
             return draw(command, network, *paths, flags=flags)
 
     def summary(self, **flags: Any) -> Summary:

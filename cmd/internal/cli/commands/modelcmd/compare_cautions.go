@@ -40,6 +40,7 @@ func (r compared) cautionsOf(c *cobra.Command, m *contender) []runs.Caution {
 	cautions := lists.Where(runs.CautionsFor(runs.Evaluated{
 		Scores: &api.Scores{Measured: api.NewMeasured(m.answers.Result)}, Examples: r.Examples,
 		Recipe: t.Recipe, Name: func(class int) string { return names[class] }, Set: runs.FactsOfSet(m.set), Foreign: true, Published: t.IsPublished(),
+		Unlike:  t.Unlike(m.set),
 		Overlap: runs.Overlap{Untraced: mayHaveTrained(t, m.set, r.data().Len(r.images.split)), Grouped: r.images.suspected},
 	}), func(c runs.Caution) bool { return c.IsAboutCoverage() || c.IsWarning() })
 	if slices.ContainsFunc(r.images.positions, func(p inspect.Position) bool { return core.Tested(m.set, p.Split, p.Index) }) {

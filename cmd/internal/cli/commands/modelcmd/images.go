@@ -51,8 +51,7 @@ func (f *imageFlags) inputs(args []string) []string {
 // A classifier is a network that is ready for the user's images.
 type classifier struct {
 	*infer.Model
-	lightHint string        // completes "FILE is light at its border, "; "" if that does no harm
-	window    job.Intensity // that the network was trained with
+	lightHint string // completes "FILE is light at its border, "; "" if that does no harm
 
 	calibrated CalibratedJSON
 	search     data.Search
@@ -85,8 +84,7 @@ func (f *imageFlags) classifier(c *cobra.Command, t *inspect.Trained) (m classif
 		return m, failure.Usage(err)
 	}
 	m.macs, m.identify = t.Net.MACs(), func() (string, error) { return identify(t, f.options) }
-	m.window = t.Recipe.Data.Values.Intensity
-	m.search.All = cmp.Or(f.options.Values.Intensity, m.window) != job.Intensity{}
+	m.search.All = cmp.Or(f.options.Values.Intensity, t.Recipe.Data.Values.Intensity) != job.Intensity{}
 	if err := t.FigureTrouble(); err != nil && !f.options.AsIs {
 		warn(c, "%v, so whole images are used: name the set with --data", err)
 	}

@@ -16,7 +16,6 @@ import (
 	"convoy/digest"
 	"convoy/infer"
 	"convoy/internal/lists"
-	"convoy/job"
 )
 
 // A product is what a command computes for each image: a row of its output.
@@ -40,13 +39,13 @@ const (
 
 // A result has an image's row, and what the summary and the warnings say about it.
 type result struct {
-	name       string
-	fate       fate
-	why        error // nil if the image was read
-	lost       imagefile.Loss
-	by         external.Program
-	unwindowed bool   // no intensity window was applied
-	row        []byte // valid until the next result
+	name   string
+	fate   fate
+	why    error // nil if the image was read
+	lost   imagefile.Loss
+	by     external.Program
+	unlike string // see infer.ImageInfo
+	row    []byte // valid until the next result
 
 	// These are not encoded.
 	content  uint64        // digest.Bytes of the file
@@ -60,11 +59,10 @@ func (r result) appendTo(b []byte) []byte {
 		why = missing.Bytes()
 	} else if r.why != nil {
 		why = []byte(r.why.Error())
+	} else {
+		why = []byte(r.unlike)
 	}
 	b = append(b, byte(r.fate), byte(r.lost), byte(r.by), 0)
-	if r.unwindowed {
-		b[len(b)-1] = 1
-	}
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(r.name)))
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(why)))
 	return append(append(append(b, r.name...), why...), r.row...)
@@ -74,12 +72,14 @@ func (r result) appendTo(b []byte) []byte {
 func decodeResult(b []byte) (r result, err error) {
 	name := b[12:][:binary.LittleEndian.Uint32(b[4:])]
 	why := b[12+len(name):][:binary.LittleEndian.Uint32(b[8:])]
-	r = result{name: string(name), fate: fate(b[0]), lost: imagefile.Loss(b[1]), by: external.Program(b[2]), unwindowed: b[3] == 1, row: b[12+len(name)+len(why):]}
+	r = result{name: string(name), fate: fate(b[0]), lost: imagefile.Loss(b[1]), by: external.Program(b[2]), row: b[12+len(name)+len(why):]}
 	switch r.fate {
 	case fateUnconverted:
 		r.why, err = external.ParseMissing(why)
 	case fateBroken, fateUnlisted:
 		r.why = errors.New(string(why))
+	default:
+		r.unlike = string(why)
 	}
 	return r, err
 }
@@ -113,7 +113,7 @@ func (r *reading) result(image infer.ImageInfo, err error) result {
 		done.fate, done.why = fateUnlisted, r.walkErr
 	case err == nil:
 		done.lost, done.by = image.Lost|r.converted.Lost, r.converted.By
-		done.unwindowed = image.Changes.Values.Intensity == job.Intensity{}
+		done.unlike = image.Unlike
 		if image.Light {
 			done.fate = fateLight
 		}

@@ -70,6 +70,7 @@ the weights that --pretrained downloads.`,
 type summaryFlags struct {
 	inspect.SummaryOptions
 	auxiliary bool
+	values    job.Values // of a trained network
 	published publishedFlags
 	cluster   remote.Flags
 }
@@ -122,6 +123,7 @@ explains the rewrites. One that decides bits changes how results are rounded.`,
 			if err != nil {
 				return failure.Usage(err)
 			}
+			sum.Bands, sum.Intensity = s.values.Bands.String(), s.values.Intensity.String()
 			return o.Show(c, sum, func(w io.Writer) error { return printSummary(w, sum) })
 		},
 	}
@@ -163,7 +165,7 @@ func (s *summaryFlags) model(c *cobra.Command, name string) (models.Model, error
 	} else if err := s.published.unused(name); err != nil {
 		return models.Model{}, err
 	}
-	r.Auxiliary = r.Auxiliary || s.auxiliary
+	r.Auxiliary, s.values = r.Auxiliary || s.auxiliary, r.Data.Values
 	m, err := models.Of(r)
 	s.Input = cmp.Or(s.Input, m.Input)
 	return m, failure.Usage(err)

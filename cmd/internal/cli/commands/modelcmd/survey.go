@@ -152,9 +152,12 @@ func (t *tally) warnLight(name string) {
 }
 
 func (t *tally) addLosses(r result) {
+	if r.unlike != "" { // which names the cause
+		r.lost &^= imagefile.LostInWindow
+	}
 	kinds := lists.Map(r.lost.Kinds(), imagefile.Loss.String)
-	if window := t.model.window; window.Low < window.High && r.unwindowed {
-		kinds = append(kinds, fmt.Sprintf("the values have 8 bits, so the network's intensity window %v does not apply: give it files like those it was trained on", window))
+	if r.unlike != "" {
+		kinds = append(kinds, r.unlike)
 	}
 	for _, kind := range kinds {
 		if t.lost == nil {

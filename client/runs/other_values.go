@@ -1,0 +1,12 @@
+package runs
+
+// OtherValues is the kind of caution for scored files whose values differ from those of the training files,
+// as with another depth.
+const OtherValues = "other_values"
+
+func (e Evaluated) otherValues() []Caution {
+	if e.Unlike == "" {
+		return nil
+	}
+	return []Caution{{Kind: OtherValues, Text: "The figures may be too low. In some or all images, " + e.Unlike + "."}}
+}
