@@ -66,7 +66,7 @@ var keys = []key{
 		since(3).readingFlag("file", "label table such as a CSV or .xlsx file, a pattern of several, the ending of per-image label files such as .cls, or none to use folder names (default: the table that is found)"),
 	sheetKey("data.sheet", func(f *File) *string { return &f.Data.Table.Sheet }, "Sheet of the workbook that has the labels.").or("the only one that names the images").
 		since(7).readingFlag("name", "name or number of the workbook's sheet that has the labels"),
-	columnsKey("data.file_column", func(f *File) *string { return &f.Data.Table.FileColumn }, "Column of the label table that names each image, its folder or a part of its name; or a list of such columns.").or("detected").
+	columnKey("data.file_column", func(f *File) *string { return &f.Data.Table.FileColumn }, "Column of the label table that names each image, its folder or a part of its name; or several such columns, with commas between them.").or("detected").
 		since(3).readingFlag("column", "the label table's column that names each image, its folder or a part of its name; or a comma-separated list of such columns"),
 	columnsKey("data.label_column", func(f *File) *string { return &f.Data.Table.LabelColumn }, "Label column of the table, or a list with one column per class.").or("detected").
 		since(3).readingFlag("column", "label column of the table, or a comma-separated list with one column per class"),

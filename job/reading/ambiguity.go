@@ -19,7 +19,7 @@ type Ambiguity struct {
 	Choices  []Choice // the likeliest first
 	// Stops means that the assumed choice is so unlikely that only a run's job file gets it.
 	Stops bool
-	// Also has the questions that would be warnings after any answer to this one.
+	// Also has the questions that would remain after any answer to this one.
 	Also []*Ambiguity
 }
 

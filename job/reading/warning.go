@@ -36,12 +36,16 @@ func (w Warning) Afterwards() Warning {
 func (w Warning) Remedy() string { return w.remedy("add") }
 
 func (w Warning) line(action string) string {
-	const room, mostColumns = 360, 16 // room is in bytes
+	// room is in bytes. The likeliest choice, or all of a few, may take twice that.
+	const room, mostColumns = 320, 16
 	line := printable.Text(w.Finding)
 	assumed, others := lists.Where(w.Choices, func(c Choice) bool { return c.Assumed }), w.Afterwards().Choices
-	// A second choice is hardly longer than the advice to look it up.
-	for n := min(len(others)-1, 3); n > 0 && len(others) > 2 && len(line)+len(w.remedy(action)) > room; n-- {
+	for n := min(len(others), 3); ; n-- {
 		w.Choices = slices.Concat(others[:n], assumed)
+		length, complete := len(line)+len(w.remedy(action)), n == 1 || n == len(others)
+		if n == 0 || length <= room || complete && length <= 2*room {
+			break
+		}
 	}
 	if remedy, found := strings.CutPrefix(w.remedy(action), "if "); found {
 		line += ". If " + remedy
@@ -50,7 +54,7 @@ func (w Warning) line(action string) string {
 	rest := others[len(w.Choices)-len(assumed):]
 	columns := lists.Where(rest, func(c Choice) bool {
 		c.Add.LabelColumn = text.If(c.Add.LabelColumn != "", others[0].Add.LabelColumn)
-		return c.Add.LabelColumn != "" && c.Add == others[0].Add
+		return c.Add.LabelColumn != "" && c.Add == others[0].Add && len(rest) < len(others)
 	})
 	if columns = columns[:min(len(columns), mostColumns)]; len(columns) > 0 {
 		line += printable.Text("; --label-column also takes " + strings.Join(lists.Map(columns, func(c Choice) string { return platform.Quote(c.Add.LabelColumn) }), ", "))

@@ -206,6 +206,14 @@ func TestAStopAsksAllThatTheNextCommandNeeds(t *testing.T) {
 	checkCases(t, set, patientOf)
 }
 
+func TestAStopAlsoAsksAboutSplits(t *testing.T) {
+	const rows = ":file,kind,site|{nn}.png,{pet},s{part}"
+	_, err := openAs(t, laidOut(t, "img/{nn}.png", "0-8 treino.csv"+rows, "8-12 teste.csv"+rows), reading.Reading{}, false)
+	if got := fmt.Sprint(err); !strings.Contains(got, "--label-column kind") || !strings.Contains(got, "--train-from treino.csv --test-from teste.csv") {
+		t.Error(got)
+	}
+}
+
 // TestAClassMayBeCalledLikeLabels: a released run has read one column, and its job file still does.
 func TestAClassMayBeCalledLikeLabels(t *testing.T) {
 	files, table := petFiles{}, "file,good,missing label,scratch"

@@ -59,7 +59,7 @@ func (cs Columns) together() (groups []Columns) {
 		all = slices.Insert(all, 0, cs)
 	}
 	for _, group := range all {
-		if len(group) > 1 && !slices.ContainsFunc(groups, func(other Columns) bool { return slices.Equal(other, group) }) {
+		if len(lists.Where(group, differs)) > 1 && !slices.ContainsFunc(groups, func(other Columns) bool { return slices.Equal(other, group) }) {
 			groups = append(groups, group)
 		}
 	}

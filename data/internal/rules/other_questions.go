@@ -14,9 +14,9 @@ import (
 	"convoy/job/reading"
 )
 
-// A command that stops also asks what the next one would warn about, whichever column has the labels.
+// A command that stops also asks what the next one would ask or warn about, whichever column has the labels.
 
-// otherQuestions returns the questions about the images and their groups, if all choices read one table.
+// otherQuestions returns the questions about the images, their splits and their groups, if all choices read one table.
 func (t *trial) otherQuestions(ctx context.Context) (all []*reading.Ambiguity) {
 	s := t.first
 	otherTable := func(c reading.Choice) bool {
@@ -26,8 +26,9 @@ func (t *trial) otherQuestions(ctx context.Context) (all []*reading.Ambiguity) {
 		return nil
 	}
 	found := lists.Where(s.ambiguities, func(d *reading.Ambiguity) bool { return d.Choices[0].Add.FileColumn != "" })
-	if s.evidence != nil {
-		found = append(found, s.evidence.suspectPartners(ctx, s))
+	if e := s.evidence; e != nil {
+		splits := lists.Where([]*reading.Ambiguity{e.suspectMergedTables(ctx, s), e.suspectSplitFolders(ctx, s)}, func(d *reading.Ambiguity) bool { return d != nil && d.Stops })
+		found = slices.Concat(found, splits[:min(len(splits), 1)], []*reading.Ambiguity{e.suspectPartners(ctx, s)})
 	}
 	for _, d := range besides(found, nil) {
 		choices := lists.Where(d.Choices, func(c reading.Choice) bool { return t.works(ctx, t.flags.With(c.Add)) })
