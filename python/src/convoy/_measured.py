@@ -65,7 +65,7 @@ def _is_measured(values: Any, model: ModelReading) -> bool:
 def _tiff(image: Any) -> bytes:
     """Encodes H×W×C of uint8, uint16 or float32 as one strip."""
     height, width, bands = image.shape
-    strip = image.astype(image.dtype.newbyteorder("<"), order="C").tobytes()
+    strip: bytes = image.astype(image.dtype.newbyteorder("<"), order="C").tobytes()
     tags = {
         256: width,
         257: height,
