@@ -21,7 +21,7 @@ func TestLongWarningsAreShortened(t *testing.T) {
 		{Finding: "pairs", Choices: []reading.Choice{{Meaning: "all is well", Assumed: true}, excluding("a"), excluding(long)}}, {Finding: long}, {Finding: "\xff" + long},
 	}})
 	all := strings.Join(lines, "\n")
-	if len(lines) != 3 || len(all) > api.MaxDataWarningBytes || !utf8.ValidString(all) || !slices.Contains(lines, "pairs. If so, train again with `--exclude a`") {
+	if len(lines) != 3 || len(all) > api.MaxDataWarningBytes || !utf8.ValidString(all) || !slices.Contains(lines, "pairs. If so, train again with `--exclude a`; data check shows 1 more choice") {
 		t.Errorf("%d bytes: %.80q", len(all), lines)
 	}
 }

@@ -103,7 +103,9 @@ func (v *inventory) working(ctx context.Context, choices []reading.Choice, read 
 func (t *trial) add(ctx context.Context, c reading.Choice, answered int) {
 	if t.tried[c.Add] {
 		return
-	} else if t.tried[c.Add] = true; c.Topic != "" && t.isSpent() {
+	}
+	t.tried[c.Add] = true
+	if c.Topic != "" && t.isSpent() {
 		t.kept = append(t.kept, c)
 		return
 	}
