@@ -31,7 +31,7 @@ type caseTable struct {
 func (v *inventory) caseTables(tables []*surveyed) (all []caseTable) {
 	for _, t := range tables {
 		namesNoFiles := t.Table.Table != nil && t.content == nil && t.ending == "" && !most(t.size, len(t.Lines))
-		if !namesNoFiles || len(t.Columns) < 2 || len(all) > mostChoices {
+		if !namesNoFiles || v.index == nil || len(t.Columns) < 2 || len(all) > mostChoices {
 			continue
 		}
 		found := v.keyedTables(t)
@@ -164,37 +164,53 @@ func (e *evidence) suspectCases(_ context.Context, s *listing) *reading.Ambiguit
 	return d
 }
 
-// furtherChoices returns the offers of tables that no rule can read: those with a row for each case, and
-// others, whose rows name several files or are the members of a JSON object.
-func (v *inventory) furtherChoices(ctx context.Context) (cases, others []reading.Choice) {
+// surveyAgain returns the tables that the flags allow, with the workbooks and among the images that have been
+// tried last. It has none if the labels are not in a table.
+func (v *inventory) surveyAgain(ctx context.Context) *evidence {
 	e := &evidence{inventory: v.with(reading.Reading{})}
 	e.cache = cmp.Or(v.wider, v.cache)
 	if e.all == nil || v.o.Recorded || v.o.AsksForFolders() || v.o.Layout.LabelPattern != "" || e.indexImages(ctx) != nil {
-		return nil, nil
+		return e
 	}
 	if want := cmp.Or(v.o.Table.Path, v.at.Named); want == "" {
 		e.surveyed = e.survey(ctx)
 	} else if paths, err := e.locate(want); err == nil && len(paths) == 1 {
 		e.surveyed = []*surveyed{e.reader().examine(ctx, paths[0])}
 	}
-	for _, t := range e.caseTables(e.surveyed) {
-		if t.divides() || v.o.AsksForTable() || v.at.Named != "" {
-			cases = append(cases, t.choice(e.index))
-		}
+	return e
+}
+
+// caseChoices offers the tables that may have a row for each case.
+func (e *evidence) caseChoices() []reading.Choice {
+	tables := lists.Where(e.caseTables(e.surveyed), func(t caseTable) bool { return t.divides() || e.o.AsksForTable() || e.at.Named != "" })
+	return lists.Map(tables, func(t caseTable) reading.Choice { return t.choice(e.index) })
+}
+
+// onlyCaseTable returns the flags of the table that --file-column must mean, because no table names files by
+// that column and only one has keys in it.
+func (v *inventory) onlyCaseTable(ctx context.Context) (_ reading.Reading, found bool) {
+	if v.o.Table.FileColumn == "" || v.sourceChosen() {
+		return reading.Reading{}, false
 	}
-	if ambiguity := e.namesakes(); ambiguity != nil {
-		others = ambiguity.Choices
+	e := v.surveyAgain(ctx)
+	choices := e.caseChoices()
+	if len(choices) != 1 || slices.ContainsFunc(e.surveyed, func(t *surveyed) bool { return t.size > 0 && most(t.size, len(t.Lines)) }) {
+		return reading.Reading{}, false
 	}
-	return cases, append(others, e.recordChoices()...)
+	return choices[0].Add, true
 }
 
 // explain returns the error of a set that cannot be read, with the offers that work.
 func (v *inventory) explain(ctx context.Context, err error) error {
 	const ofCases = "a table may have a row for each case, such as a patient"
-	cases, others := v.furtherChoices(ctx)
+	e := v.surveyAgain(ctx) // no rule can read these tables
+	cases, others := e.caseChoices(), e.recordChoices()
+	if namesakes := e.namesakes(); namesakes != nil {
+		others = append(namesakes.Choices, others...)
+	}
 	if ambiguity, is := errors.AsType[*reading.Ambiguity](err); is {
 		question := strings.TrimSuffix(err.Error(), ambiguity.Error()) + ambiguity.Question
-		if cases != nil && strings.Contains(question, namesNoImages) {
+		if len(cases) > 0 && strings.Contains(question, namesNoImages) {
 			question = v.at.Path + ": " + ofCases
 		}
 		if ambiguity.Choices[0].Topic != "" { // a table that names the files is likelier
@@ -206,11 +222,11 @@ func (v *inventory) explain(ctx context.Context, err error) error {
 	if errors.As(err, new(noTables)) {
 		question = v.at.Path + ": " + ofCases
 	}
-	if cases == nil {
+	if len(cases) == 0 {
 		question = fmt.Sprintf("%v. But a table may have the labels", err)
 	}
-	if cases != nil || others != nil {
-		if checked := v.checkStop(ctx, question, append(cases, others...)); reading.IsAmbiguity(checked) || cases != nil && errors.As(err, new(noTables)) {
+	if len(cases)+len(others) > 0 {
+		if checked := v.checkStop(ctx, question, append(cases, others...)); reading.IsAmbiguity(checked) || len(cases) > 0 && errors.As(err, new(noTables)) {
 			return checked
 		}
 	}

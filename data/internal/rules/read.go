@@ -23,9 +23,9 @@ import (
 func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, error) {
 	v := newInventory(at, o)
 	s, err := v.with(reading.Reading{}).find(ctx)
-	if err != nil && o.Table.FileColumn != "" && !v.sourceChosen() { // the user need not name the only table of cases
-		if cases, _ := v.furtherChoices(ctx); len(cases) == 1 {
-			v = v.with(cases[0].Add)
+	if err != nil {
+		if flags, found := v.onlyCaseTable(ctx); found {
+			v = v.with(flags)
 			if s, err = v.with(reading.Reading{}).find(ctx); err == nil {
 				s.recorded = v.o.Table.Path
 			}
