@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/test/skip"
 )
 
 const (
@@ -211,6 +212,7 @@ func TestTimeGrowsWithTheLogarithm(t *testing.T) {
 }
 
 func TestBadWorkersCostLittle(t *testing.T) {
+	skip.Long(t)
 	for name, odd := range map[string]machine{
 		"slow":            {up: gigabit / 10, down: gigabit / 10},
 		"very slow":       {up: gigabit / 100, down: gigabit / 100},

@@ -13,6 +13,7 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/bottleneck"
+	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/test/toyjob"
 )
@@ -150,6 +151,7 @@ func TestOneMoreMachineNeverSlowsAJob(t *testing.T) {
 }
 
 func TestALinkChanges(t *testing.T) {
+	skip.Long(t)
 	for name, by := range map[string]adders{"all-reduce": workersAdd, "the leader adds": leaderAdds} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

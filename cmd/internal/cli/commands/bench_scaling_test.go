@@ -61,6 +61,7 @@ func TestScalingMeasuresACluster(t *testing.T) {
 
 // An impossible batch ends the command once it has chosen its cluster.
 func TestScalingTakesItsClusterFromTheVariable(t *testing.T) {
+	skip.Long(t)
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
 	awaitWorkers(c, 1)
 	t.Setenv(client.AddressVariable, c.Addresses())

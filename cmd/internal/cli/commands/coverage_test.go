@@ -40,6 +40,7 @@ func patientPhotos(t *testing.T, dir string, colours, first, end int) {
 }
 
 func TestCoverageOfAGrowingSet(t *testing.T) {
+	skip.Long(t)
 	t.Chdir(t.TempDir())
 	patientPhotos(t, "p/ant", 1, 0, 5)
 	patientPhotos(t, "p/bee", 2, 5, 10)

@@ -112,6 +112,7 @@ func wantResult(t *testing.T, id, at string, local runs.Result) {
 }
 
 func TestACancelledCrossValidationLeavesNothing(t *testing.T) {
+	skip.Long(t)
 	t.Chdir(t.TempDir())
 	writeShades(t, "set", 6)
 	c := clustertest.Start(t, clustertest.Config{Replicas: 2})

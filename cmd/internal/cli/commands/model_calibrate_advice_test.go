@@ -48,6 +48,7 @@ func amongFoldSets(t *testing.T) {
 }
 
 func TestAdviceAfterFoldsCalibrates(t *testing.T) {
+	skip.Long(t)
 	amongFoldSets(t)
 	wantAll(t, 0, "train --job job.yaml --threads 1 --out cv", "calibrated.safetensors")
 	written, err := os.ReadFile("cv/calibrated.safetensors")
@@ -105,6 +106,7 @@ func TestAdviceForAClustersFoldsCalibrates(t *testing.T) {
 }
 
 func TestNextStepsReviewAndCompare(t *testing.T) {
+	skip.Long(t)
 	amongFoldSets(t)
 	must(t, os.Rename("set/dark/0.pgm", "set/light/wrong.pgm"))
 	wantAll(t, 0, "train --job job.yaml --epochs 6 --threads 1 --out cv", "job web cv")

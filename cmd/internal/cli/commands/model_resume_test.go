@@ -73,6 +73,7 @@ func (s *rationedS3) stop(t *testing.T, line string, texts ...string) {
 }
 
 func TestPredictingFromS3(t *testing.T) {
+	skip.Long(t)
 	inTree(t)
 	linkMany(t, s3Images)
 	s := &rationedS3{Server: s3test.Start(t)}
