@@ -1,7 +1,9 @@
 package dicomfile_test
 
 import (
+	"bytes"
 	"encoding/binary"
+	"errors"
 	"math"
 	"os"
 	"path/filepath"
@@ -9,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/data/external"
 	"convoy/data/imagefile"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
@@ -29,6 +32,18 @@ func TestAgainstPydicom(t *testing.T) {
 	}
 }
 
+// samplesOf reads a file as the commands do: JPEG 2000 goes through the installed converter.
+func samplesOf(t *testing.T, content []byte) (*imagefile.Samples, error) {
+	if external.Needed(bytes.NewReader(content)) {
+		converted, err := external.Installed().Convert(t.Context(), content)
+		if err != nil {
+			return nil, err
+		}
+		content = converted.File
+	}
+	return imagefile.ReadSamples(content, job.Bands{})
+}
+
 // compare returns what a file has shown. Only JPEG may differ: decoders round and interpolate differently.
 func compare(t *testing.T, path string, mayRefuse bool) string {
 	content, err := os.ReadFile(path)
@@ -37,8 +52,10 @@ func compare(t *testing.T, path string, mayRefuse bool) string {
 	}
 	name := filepath.Base(path)
 	want, unread := os.ReadFile(path + ".want")
-	s, err := imagefile.ReadSamples(content, job.Bands{})
+	s, err := samplesOf(t, content)
 	switch {
+	case errors.As(err, new(external.Missing)):
+		return "no converter is installed"
 	case err != nil && mayRefuse && strings.Contains(err.Error(), "which is not read"):
 		return "refused by name"
 	case err != nil && unread != nil:
