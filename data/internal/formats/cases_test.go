@@ -190,6 +190,22 @@ func TestTablesAboutClassesLeaveTheFolders(t *testing.T) {
 	}
 }
 
+// TestARunningNumberBesideFileNamesIsNoKey: the numbers also occur in the names, but of other rows.
+func TestARunningNumberBesideFileNamesIsNoKey(t *testing.T) {
+	files, table := petFiles{}, "number,file,label"
+	for p := 1; p <= cases; p++ {
+		for _, folder := range []string{"", "small/"} {
+			files[fmt.Sprintf("%d/%sscan_%d.png", p%2, folder, p)] = datafiles.Grey(t, 2, 2, byte(len(files)))
+		}
+		table += fmt.Sprintf("\n%d,scan_%d.png,%s", cases+1-p, p, diagnosisOf(p))
+	}
+	files["cases.csv"] = []byte(table)
+	_, err := openAs(t, datafiles.Write(t, files), reading.Reading{}, false)
+	if got := fmt.Sprint(err); !strings.Contains(got, "--labels cases.csv --exclude '**/small'") || strings.Contains(got, "--file-column number") {
+		t.Error(got)
+	}
+}
+
 // TestAStopAsksAllThatTheNextCommandNeeds: one answer to each question gives the set, without a warning.
 func TestAStopAsksAllThatTheNextCommandNeeds(t *testing.T) {
 	dir, patientOf := clinic{images: "eyes/{p}_l.png eyes/{p}_r.png", header: "left,right,site,dx", row: "{p}_l.png,{p}_r.png,{site},{dx}"}.write(t)

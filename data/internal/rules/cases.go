@@ -53,13 +53,20 @@ func mayBeKeys(c *sheet.Column) bool {
 	return distinct > 1 && !c.Named && !labels.IsHeading(c.Heading) && !measures(c)
 }
 
+// numbersRows reports whether c only has numbers beside a column of file names. What is in doubt then is which
+// images of those names are meant, even if the numbers occur in the paths.
+func (t *surveyed) numbersRows(c *sheet.Column) bool {
+	cells, _ := c.Size()
+	return most(t.size+t.unclear, len(t.Lines)) && c.Count(sheet.IsNumber) == cells && t.Files.Count(sheet.IsNumber) == 0
+}
+
 // keyedTables returns t with each of the columns that have the most keys in the paths.
 func (v *inventory) keyedTables(t *surveyed) (all []caseTable) {
 	const mostColumns, mostKept = 64, 2
 	x, sample := v.index, v.index.sample()
 	columns := lists.Where(t.Columns, func(c *sheet.Column) bool {
 		cells, distinct := c.Size()
-		return mayBeKeys(c) && !minor(distinct, cells)
+		return mayBeKeys(c) && !minor(distinct, cells) && !t.numbersRows(c)
 	})
 	if c, err := t.Find(v.o.Table.FileColumn); err == nil {
 		columns = []*sheet.Column{c}
