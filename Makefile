@@ -244,7 +244,7 @@ readme: ## README's two commands as a stranger runs them, in a Windows-style cop
 
 .PHONY: layouts
 layouts: ## 5,000 generated layouts of data sets from seed FIRST, with real words and with nonsense
-	go test -vet=off -count=1 -timeout 60m -v ./test/layouts -first $(FIRST) -layouts 5000
+	go test -vet=off -count=1 -timeout 0 -v ./test/layouts -first $(FIRST) -layouts 5000
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME (10s)

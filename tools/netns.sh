@@ -151,8 +151,10 @@ sums() {
 
 # compare waits for the job's end, and compares its digest with that of one process.
 compare() {
-	await "end of the job" finished
 	local there steps here
+	until finished; do # a slow machine takes long, but a job must not stall
+		await "progress towards the job's end" past $(($(step) + 1))
+	done
 	there=$(field digest <"$work/status")
 	steps=$(field steps <"$work/status")
 	coordinator job ledger "$job" --output json >"$work/ledger"
