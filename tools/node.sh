@@ -196,7 +196,7 @@ volumes() {
 		{"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "kubernetes.io/no-provisioner",
 		 "metadata": {"name": "local", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}}
 	YAML
-	for volume in volume-{1..8}; do
+	for volume in volume-{1..16}; do # a released volume is not bound again
 		mkdir "$work/$volume"
 		cat <<-YAML
 			---
