@@ -1456,6 +1456,7 @@ type JobStatus struct {
 	CrossValidation   *CrossValidation  `protobuf:"bytes,180,opt,name=cross_validation,json=crossValidation,proto3" json:"cross_validation,omitempty"`  // of a finished job with folds
 	EvaluatingFolds   bool              `protobuf:"varint,181,opt,name=evaluating_folds,json=evaluatingFolds,proto3" json:"evaluating_folds,omitempty"` // its model and its folds are trained, and the result follows
 	FoldOf            string            `protobuf:"bytes,182,opt,name=fold_of,json=foldOf,proto3" json:"fold_of,omitempty"`                             // ID of the job whose fold it trains, or empty
+	MeasuresLinks     bool              `protobuf:"varint,190,opt,name=measures_links,json=measuresLinks,proto3" json:"measures_links,omitempty"`       // the leader has yet to measure some workers' links, which adds traffic and can hold up steps
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1901,6 +1902,13 @@ func (x *JobStatus) GetFoldOf() string {
 		return x.FoldOf
 	}
 	return ""
+}
+
+func (x *JobStatus) GetMeasuresLinks() bool {
+	if x != nil {
+		return x.MeasuresLinks
+	}
+	return false
 }
 
 type MissingShardsRequest struct {
@@ -3208,7 +3216,7 @@ const file_jobs_proto_rawDesc = "" +
 	" \x01(\x01R\vwaitSeconds\x12(\n" +
 	"\x06ranges\x18\v \x03(\v2\x10.convoy.v1.BlockR\x06ranges\x12\x18\n" +
 	"\areserve\x18\f \x01(\bR\areserve\x12,\n" +
-	"\aloading\x18\r \x01(\v2\x12.convoy.v1.LoadingR\aloading\"\xc3\x11\n" +
+	"\aloading\x18\r \x01(\v2\x12.convoy.v1.LoadingR\aloading\"\xeb\x11\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -3280,7 +3288,8 @@ const file_jobs_proto_rawDesc = "" +
 	"unfamiliar\x12F\n" +
 	"\x10cross_validation\x18\xb4\x01 \x01(\v2\x1a.convoy.v1.CrossValidationR\x0fcrossValidation\x12*\n" +
 	"\x10evaluating_folds\x18\xb5\x01 \x01(\bR\x0fevaluatingFolds\x12\x18\n" +
-	"\afold_of\x18\xb6\x01 \x01(\tR\x06foldOf\x1a>\n" +
+	"\afold_of\x18\xb6\x01 \x01(\tR\x06foldOf\x12&\n" +
+	"\x0emeasures_links\x18\xbe\x01 \x01(\bR\rmeasuresLinks\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a=\n" +

@@ -53,6 +53,7 @@ type progress struct {
 	workers         int    // in the plan
 	waiting         string // why there is no plan
 	sums, scaling   string // status texts, from Machine.Sums and Machine.Scaling
+	measuresLinks   bool
 	imagesPerSecond float64
 	timing          *api.Timing
 	left            time.Duration
@@ -61,7 +62,7 @@ type progress struct {
 
 // progress returns how far the job is. It runs in the loop.
 func (s *jobShell) progress() *progress {
-	p := &progress{sums: s.machine.Sums(), scaling: s.machine.Scaling(), timing: s.explain(), left: s.left}
+	p := &progress{sums: s.machine.Sums(), scaling: s.machine.Scaling(), measuresLinks: s.machine.MeasuresLinks(), timing: s.explain(), left: s.left}
 	if k := s.keeper(); k != nil {
 		p.step, p.figures = k.Step(), s.machine.Figures()
 		p.imagesPerSecond = s.speed.add(time.Now(), imagesBefore(k.Job().Sequence, k.Step()))
@@ -137,7 +138,7 @@ func (s *jobShell) explain() *api.Timing {
 func (p *progress) addTo(j *api.JobStatus) {
 	j.Step = max(j.Step, uint64(p.step))
 	j.Reason, j.Workers, j.ImagesPerSecond = p.waiting, uint32(p.workers), p.imagesPerSecond
-	j.Sums, j.Scaling, j.Extraction = p.sums, p.scaling, p.extraction
+	j.Sums, j.Scaling, j.Extraction, j.MeasuresLinks = p.sums, p.scaling, p.extraction, p.measuresLinks
 	if p.waiting == "" {
 		j.Timing = p.timing
 	}

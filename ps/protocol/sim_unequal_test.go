@@ -77,15 +77,20 @@ func (u unequal) add(id string, kind machineKind) *simWorker {
 	return k
 }
 
-// settle runs for some time, and returns the median of the steps in its second half.
-func (u unequal) settle(d time.Duration) time.Duration {
-	u.t.Helper()
-	end := u.now + d
-	for u.now < end && len(u.invariants.violations) == 0 {
+// pass runs for some time.
+func (u unequal) pass(d time.Duration) {
+	for end := u.now + d; u.now < end && len(u.invariants.violations) == 0; {
 		t := heap.Pop(&u.queue).(task)
 		u.now = t.at
 		t.do()
 	}
+}
+
+// settle runs for some time, and returns the median of the steps in its second half.
+func (u unequal) settle(d time.Duration) time.Duration {
+	u.t.Helper()
+	end := u.now + d
+	u.pass(d)
 	var took []time.Duration
 	for i, at := range u.publishedAt {
 		if i > 0 && at > end-d/2 {
@@ -186,6 +191,20 @@ func TestAThinLinkIsNamed(t *testing.T) {
 		if math.Abs(w.SendBandwidth/want-1) > 0.25 || math.Abs(w.ReceiveBandwidth/want-1) > 0.25 {
 			t.Errorf("%s sends %.0f and receives %.0f bit/s, want %.0f", w.Worker, w.SendBandwidth, w.ReceiveBandwidth, want)
 		}
+	}
+}
+
+func TestTheStatusSaysWhileLinksAreMeasured(t *testing.T) {
+	u := newUnequal(t, 1, workersAdd, usualKind, usualKind, usualKind, withLink(4))
+	u.pass(3 * time.Second)
+	if !u.machine().MeasuresLinks() {
+		t.Fatal("the links are known at once")
+	}
+	for u.machine().MeasuresLinks() && u.now < time.Minute {
+		u.pass(100 * time.Millisecond)
+	}
+	if u.machine().MeasuresLinks() || !u.machine().lead.schedule.links.thin("w4") {
+		t.Errorf("after %v the leader is not done, or has missed the thin link", u.now)
 	}
 }
 

@@ -67,6 +67,11 @@ func (m *Machine) Scaling() string {
 	return strings.Join(lists.Where([]string{s.reserve.sizing.String(), s.team.String()}, func(text string) bool { return text != "" }), "; ")
 }
 
+// MeasuresLinks reports whether this replica leads, and has yet to measure a link that the job needs.
+func (m *Machine) MeasuresLinks() bool {
+	return m.lead != nil && m.lead.schedule.plan.version > 0 && m.running() && m.lead.survey.unsettled()
+}
+
 // waitingForDisk is all that holds up the log of a replica that is alone.
 const waitingForDisk = "waiting for the disk"
 

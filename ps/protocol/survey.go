@@ -134,8 +134,23 @@ func (v *survey) begin(quiet bool) {
 	v.gauge.send()
 }
 
-// next returns the worker whose link is due first, or "". A worker that still loads the job has no
+// covers reports whether a worker's link can be measured now. A worker that still loads the job has no
 // quiet link.
+func (v *survey) covers(id string, w *Worker) bool {
+	return v.links.measurable(w) && (w.Hello.Ready || w.standsBy()) && v.schedule.isFit(id)
+}
+
+// unsettled reports whether a link that matters is unknown or in doubt. Routine checks do not count.
+func (v *survey) unsettled() bool {
+	for id, w := range v.m.workers {
+		if link := v.links.of(id); v.covers(id, w) && (link == nil || link.outdated || v.links.doubted(id)) {
+			return v.matters() && v.schedule.linksMatter(v.m.keeper.Step())
+		}
+	}
+	return false
+}
+
+// next returns the worker whose link is due first, or "".
 func (v *survey) next(quiet bool) (first string) {
 	if !v.matters() {
 		return ""
@@ -144,7 +159,7 @@ func (v *survey) next(quiet bool) (first string) {
 	busy := v.usual.step > 0 && v.schedule.linksMatter(v.m.keeper.Step()) && 1-v.usual.share() > busyFrom
 	urgency := 0
 	for id, w := range v.m.workers {
-		if !v.links.measurable(w) || !w.Hello.Ready && !w.standsBy() || !v.schedule.isFit(id) {
+		if !v.covers(id, w) {
 			continue
 		}
 		own, link := 0, v.links.of(id)

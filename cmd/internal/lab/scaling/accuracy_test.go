@@ -140,6 +140,14 @@ func TestOverheadOf(t *testing.T) {
 	}
 }
 
+func TestEpochAfter(t *testing.T) {
+	for disturbed, want := range map[int]int{1: 0, 3: 0, 4: 9, 12: 9, 13: 18} {
+		if got := epochAfter(disturbed, 8); got != want {
+			t.Errorf("after %d steps: %d, want %d", disturbed, got, want)
+		}
+	}
+}
+
 func TestShares(t *testing.T) {
 	w := workload{recipe: job.Recipe{MicroBatches: 16, WireUnit: 2}}
 	for workers, want := range map[int][2]int{1: {1, 16}, 3: {3, 6}, 5: {5, 4}, 12: {8, 2}} {

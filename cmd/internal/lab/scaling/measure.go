@@ -23,6 +23,8 @@ const (
 	warmTime  = 2 * time.Second
 	warmLong  = 5 * time.Second // after it, half of warmSteps are enough
 	patience  = 2 * time.Minute // for a cluster to begin, and for each step besides its traffic
+	// linksPatience is how long a warm-up waits at most for the leader to measure the links.
+	linksPatience = 2 * time.Minute
 	// longPatience replaces patience where nothing is known about the job or the machines.
 	longPatience = 10 * time.Minute
 )
@@ -34,6 +36,8 @@ type sample struct {
 	rows  uint64        // the same with evaluations
 	cpu   time.Duration // used on this machine
 	links map[string]hosts.Traffic
+
+	measuresLinks bool // the leader's own traffic is not over
 }
 
 // errEnough ends watching.
@@ -81,12 +85,14 @@ func (w *sampler) take(ctx context.Context, id string, limit time.Duration, p *P
 	err := follow(ctx, w.client, id, limit, func(ctx context.Context, s *api.JobStatus) error {
 		if len(w.samples) > 0 {
 			p.added(s.GetSums())
+		} else {
+			p.AddedBy, p.AddedWhy = "", "" // the measurement may have begun anew
 		}
 		if s.GetTrainingSteps() <= seen {
 			return nil
 		}
 		seen = s.GetTrainingSteps()
-		return w.stepEnded(ctx, sample{at: time.Now(), steps: seen, rows: s.GetStep()})
+		return w.stepEnded(ctx, sample{at: time.Now(), steps: seen, rows: s.GetStep(), measuresLinks: s.GetMeasuresLinks()})
 	})
 	if err != nil {
 		return err
@@ -116,9 +122,9 @@ func (w *sampler) stepEnded(ctx context.Context, now sample) (err error) {
 	switch {
 	case w.start.steps == 0:
 		w.start = now
-		if w.o.Link > 0 { // all have the data set, which is not measured
-			return w.local.LimitLinks(w.o.Link, w.o.Loss/100, w.o.WorkerLinks...)
-		}
+		return nil
+	case now.measuresLinks && now.at.Sub(w.start.at) < linksPatience:
+		w.samples = nil
 		return nil
 	case !warm(now.steps-w.start.steps, now.at.Sub(w.start.at)), n > 0 && now.at.Sub(w.samples[n-1].at) < w.o.Time/parts:
 		return nil

@@ -44,7 +44,8 @@ func (w workload) calculateOverhead(o Options, workers int) cost {
 const fewestSteps, mostSteps = 4, 200
 
 // measureOverhead returns what a cluster needs besides the arithmetic, which takes compute seconds
-// in a step. The cluster runs a stand-in for one epoch, its evaluation and one more step.
+// in a step. The cluster runs a stand-in. The figures come from the first epoch whose measured steps
+// follow the leader's measurement of links, its evaluation and one more step.
 func (w workload) measureOverhead(ctx context.Context, o Options, workers int, compute float64) (_ cost, err error) {
 	mean := steptime.Batches(w.recipe)
 	batches, sleep := int(math.Round(mean)), max(time.Millisecond, seconds(compute/mean).Round(time.Millisecond))
@@ -75,11 +76,37 @@ func (w workload) measureOverhead(ctx context.Context, o Options, workers int, c
 	if err != nil {
 		return cost{}, err
 	}
-	ends, err := stepEnds(ctx, cluster, s.GetJob(), steps+2, slept+stepLimit(w.stepOn(o, workers), o.Link))
+	limit := slept + stepLimit(w.stepOn(o, workers), o.Link)
+	disturbed, err := awaitLinks(ctx, cluster.Client(), s.GetJob(), limit)
 	if err != nil {
 		return cost{}, err
 	}
-	return overheadOf(ends, slept, sleep), nil
+	first := epochAfter(disturbed, steps)
+	ends, err := stepEnds(ctx, cluster, s.GetJob(), first+steps+2, limit)
+	if err != nil {
+		return cost{}, err
+	}
+	return overheadOf(ends[first:], slept, sleep), nil
+}
+
+// awaitLinks waits until a job has begun and its leader has measured the links. It returns the number
+// of steps by then, each of which may take up to limit.
+func awaitLinks(ctx context.Context, cl *client.Client, id string, limit time.Duration) (steps int, err error) {
+	began := time.Now()
+	err = follow(ctx, cl, id, limit, func(_ context.Context, s *api.JobStatus) error {
+		if steps = int(s.GetStep()); steps == 0 || s.GetMeasuresLinks() && time.Since(began) < linksPatience {
+			return nil
+		}
+		return errEnough
+	})
+	return steps, err
+}
+
+// epochAfter returns the step that begins the first epoch whose measured steps come after some disturbed
+// ones and the step that was then under way. An epoch has some training steps and an evaluation.
+func epochAfter(disturbed, training int) int {
+	epoch := training + 1
+	return (disturbed + 1 - warmSteps + epoch - 1) / epoch * epoch
 }
 
 // overheadOf takes the ends of the stand-in's steps, and what workers slept in a training step and

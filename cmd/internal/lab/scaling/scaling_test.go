@@ -180,6 +180,16 @@ func TestAdded(t *testing.T) {
 	}
 }
 
+func TestAMeasurementBeginsAnewWhileLinksAreMeasured(t *testing.T) {
+	start := sample{at: time.Unix(0, 0), steps: 1}
+	for after, want := range map[time.Duration]int{time.Minute: 0, linksPatience: 2} {
+		w := sampler{start: start, samples: []sample{start}}
+		if err := w.stepEnded(t.Context(), sample{at: start.at.Add(after), steps: 9, measuresLinks: true}); err != nil || len(w.samples) != want {
+			t.Errorf("after %v: %d samples, want %d: %v", after, len(w.samples), want, err)
+		}
+	}
+}
+
 // At 1 Mbit/s the leader needs 510 s to receive eight partials of NiN.
 func TestSlowLinksGetTheirTime(t *testing.T) {
 	if limit := stepLimit(network(t, "nin", "").StepOf(Point{Replicas: 3, Workers: 8, Batch: 256, MicroBatches: 8}), 1e6); limit < 2*510*time.Second {

@@ -29,13 +29,18 @@ func (o Options) measureStarted(ctx context.Context, t trial, p *Point) (err err
 		return err
 	}
 	defer func() { err = errors.Join(err, cluster.Close()) }()
-	s, err := cluster.Client().Submit(ctx, t.submission())
-	if err != nil {
-		return err
-	}
 	limit := stepLimit(net.StepOf(*p), slices.Min(append(hosts.Rates{o.Link}, o.WorkerLinks...)))
 	if o.Subject != nil {
 		limit = max(limit, longPatience)
+	}
+	if o.Link > 0 {
+		if err := o.limitLinksAfterLoading(ctx, cluster, t, limit); err != nil {
+			return err
+		}
+	}
+	s, err := cluster.Client().Submit(ctx, t.submission())
+	if err != nil {
+		return err
 	}
 	w := sampler{o: o, client: cluster.Client(), local: cluster}
 	if err := w.take(ctx, s.GetJob(), limit, p); err != nil || o.Link == 0 {
@@ -45,6 +50,33 @@ func (o Options) measureStarted(ctx context.Context, t trial, p *Point) (err err
 	step.leader = max(0, slices.Index(cluster.Replicas(), w.after.GetLeader()))
 	p.Traffic = step.traffic(w.samples[0].links, w.samples[parts].links, p.Steps)
 	return nil
+}
+
+// limitLinksAfterLoading lets the workers download a job's data at full speed, and then limits the
+// links. It restarts the workers, because the leader remembers the bandwidth of a running worker, and
+// would take the links that it measures later for slower ones.
+func (o Options) limitLinksAfterLoading(ctx context.Context, cluster *local.Cluster, t trial, limit time.Duration) error {
+	s, err := cluster.Client().Submit(ctx, t.submission())
+	if err != nil {
+		return err
+	}
+	if _, err := stepEnds(ctx, cluster, s.GetJob(), 1, limit); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if _, err := cluster.Client().Cancel(ctx, s.GetJob()); err != nil {
+		return err
+	}
+	for _, name := range cluster.Workers() {
+		if err := errors.Join(cluster.Term(name), cluster.Restart(name)); err != nil {
+			return err
+		}
+	}
+	if err := cluster.LimitLinks(o.Link, o.Loss/100, o.WorkerLinks...); err != nil {
+		return err
+	}
+	return cluster.WaitReady(ctx)
 }
 
 // start starts the cluster of a point. Its links are not limited yet.
