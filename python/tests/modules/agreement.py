@@ -11,6 +11,8 @@ from torch import nn
 
 import convoy
 
+torch.set_num_threads(1)  # on a busy machine, its threads spend most of their time waiting for each other
+
 CLASSES = 10
 ONE_STEP = {
     "optimizer": "sgd",
