@@ -197,7 +197,11 @@ func (w *world) holdBack() {
 func (w *world) release() {
 	if w.paused {
 		w.paused = false
-		w.admin.run("coordinator", "job", "resume", w.job)
+		if r := w.admin.ask("coordinator", "job", "resume", w.job); r.code != 0 { // a pause after the last step lets it finish
+			if s, err := w.jobStatus(); s.GetPhase() != api.Phase_PHASE_FINISHED {
+				w.t.Fatalf("the job is %v (%v), and cannot be resumed:\n%s", s.GetPhase(), err, r.text)
+			}
+		}
 		w.awaitStep()
 	}
 }
