@@ -37,7 +37,7 @@ type sample struct {
 	cpu   time.Duration // used on this machine
 	links map[string]hosts.Traffic
 
-	measuresLinks bool // the leader's own traffic is not over
+	measuresLinks bool // the leader still measures the workers' bandwidth
 }
 
 // errEnough ends watching.

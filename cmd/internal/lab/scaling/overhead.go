@@ -44,8 +44,8 @@ func (w workload) calculateOverhead(o Options, workers int) cost {
 const fewestSteps, mostSteps = 4, 200
 
 // measureOverhead returns what a cluster needs besides the arithmetic, which takes compute seconds
-// in a step. The cluster runs a stand-in. The figures come from the first epoch whose measured steps
-// follow the leader's measurement of links, its evaluation and one more step.
+// in a step. The cluster runs a stand-in. Once the leader has measured the links, the figures come from
+// one epoch, its evaluation and one more step.
 func (w workload) measureOverhead(ctx context.Context, o Options, workers int, compute float64) (_ cost, err error) {
 	mean := steptime.Batches(w.recipe)
 	batches, sleep := int(math.Round(mean)), max(time.Millisecond, seconds(compute/mean).Round(time.Millisecond))
