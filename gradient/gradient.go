@@ -8,6 +8,9 @@
 // (Xie, Kim, Zhou, Ho, Kumar, Yu and Xing, "Lighter-communication distributed machine
 // learning via sufficient factor broadcasting", 2016). The form depends only on the layout
 // of the parameters and the recipe (job.Recipe.Form), so all processes of a job find the same one.
+//
+// Batch normalisation's means and variances travel in the gradient too, as tensors with the role
+// [Statistic], so they need no separate message.
 package gradient
 
 import (

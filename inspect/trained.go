@@ -5,6 +5,10 @@
 // as training does (core.Preparation) and scores them as predictions do (nn.Inference). Loss and
 // counts are bit-identical to the run's record.
 //
+// diagnosis.go reports AUC, from the ROC curves of package measure, and groups.go the figures of
+// whole groups. calibrate.go chooses the images for temperature scaling and out-of-distribution
+// detection, whose results the model's card stores.
+//
 // It is not a public package, and can change at any time.
 package inspect
 

@@ -15,4 +15,19 @@
 // resolver (resolve.go) decides the keys that a file leaves out. The idea of
 // separating the arithmetic from the rest of a job comes from reproducible
 // builds (reproducible-builds.org): name a result by its inputs.
+//
+// # The job file of a run
+//
+// A run's job.yaml gets no new defaults ([File.Recorded]): if it lacks a key, the run did not use
+// that feature. The key record marks such a file, but only on disk, because released coordinators
+// reject unknown keys. The file's digest of the pretrained weights overrides the rules that choose
+// among the networks in a weights file.
+//
+// # Implementation notes
+//
+// The resolver records the origin of each default, and explain.go has the notes on keys that change
+// other defaults. module.go chooses the defaults of a PyTorch module from the measurements of
+// weights/measure.go. A job that continues another one names that job's last state in its recipe
+// (start.go). [Values] carries the intensity window and the bands through manifest, recipe and
+// card.
 package job

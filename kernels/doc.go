@@ -51,6 +51,10 @@
 //	tensor       feature maps and shapes
 //	isa          the choice of an instruction set
 //	gen, simd    the generator of the assembly, and its output
+//
+// A dilated convolution runs one of these algorithms on the phases of the image
+// (convolution_dilated.go). A vision transformer's tokens are maps of one row, so its fully
+// connected layers are 1×1 convolutions.
 package kernels
 
 //go:generate go run ./internal/gen

@@ -1,11 +1,3 @@
-// Package worker computes gradients in data-parallel training: it follows the plan
-// of the leader, computes its micro-batches with the current state, and applies the
-// gradients that come back.
-//
-// It owns the worker's side of the protocol as a pure machine (machine.go), and the shell
-// that carries out what the machine decides (this file). Package compute does the
-// arithmetic. It knows no Raft. Adding a worker, removing it or stopping it at any moment
-// only changes how long a step takes.
 package worker
 
 import (

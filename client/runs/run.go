@@ -1,10 +1,3 @@
-// Package runs reads a job's status, history and checkpoints, from a cluster or from the folder
-// that `train` made.
-//
-// A Run is one job of either kind, and a Reader has many. A Finder turns the name that a user
-// typed into them, by the same rule for every command.
-//
-// It is not a public package, and can change at any time.
 package runs
 
 import (

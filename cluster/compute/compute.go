@@ -1,13 +1,3 @@
-// Package compute computes nodes of a job's steps. It prepares the examples of
-// a node's micro-batches, in parallel with the arithmetic if a core is free,
-// and runs the network on them.
-//
-// A node's gradient and sums are deterministic: they are bit-identical on every
-// machine, with any number of goroutines and after any earlier computation.
-// Workers compute their partials with this package, and verification repeats
-// steps with it to compare them with the record. The package knows no protocol
-// and keeps no state of the job. Kept is its feature cache for the outputs of
-// frozen first layers.
 package compute
 
 import (

@@ -1,12 +1,3 @@
-// Package ledger stores the record of a job on a replica's disk: one row for each committed
-// step, in an append-only file.
-//
-// It returns exactly the rows that were appended. Each row has a checksum, and two hash chains
-// link the rows (Haber and Stornetta, "How to time-stamp a digital document", 1991). The
-// result chain is the same in every run of a recipe. The record chain also covers which
-// workers computed what. A crash can damage the last rows that were not synced. Open then
-// removes them, and they are appended again from Raft or from another replica. Rows can be
-// read while others are appended, but only one process may append.
 package ledger
 
 import (

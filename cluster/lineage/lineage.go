@@ -7,6 +7,9 @@
 //
 // An identity is ORIGIN or ORIGIN.GENERATION. Generations sort as text. Earlier releases compare
 // identities only as a whole.
+//
+// Coordinators mix only within one generation. Logins and workers follow to later generations, and
+// never back.
 package lineage
 
 import (

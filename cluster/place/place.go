@@ -8,6 +8,11 @@
 //
 // A job is not trusted either. Each process reads only below the places that its operator allows, and
 // with the credentials of its own environment.
+//
+// Coordinators index the checked shards as they are asked for, and keep only the indexes. An index
+// from the client or the import would spare them this one pass, but could give one digest two
+// models. Coordinators also serve such a set's shards and examples, so older workers and all
+// commands that read data need no access to the place.
 package place
 
 import (

@@ -3,6 +3,10 @@
 // One new example changes nearly all shards of a set, but no other image. As in rsync (Tridgell and
 // Mackerras, 1996), the receiver lists short hashes of what it has, and the sender answers with
 // references and new bytes. The shard's SHA-256 then proves the result.
+//
+// The shards themselves keep their form, because released programs and digests depend on their
+// bytes. So coordinators store each version of a set whole. A patch refers to parts of stored
+// shards by their digests, so it gives access to nothing that FetchShard does not.
 package shardpatch
 
 import (

@@ -5,6 +5,14 @@
 // A gradient is buffered until all of it has arrived, and compared with its digest before it
 // is applied. So a damaged gradient, or one from another run, never changes the visible
 // parameters. A Keeper belongs to one goroutine. It knows no clock, network or disk.
+//
+// The buffer costs a worker the memory of one gradient. In an all-reduce, parts.go joins the
+// owners' chunks in it. A worker that waits for the network begins the update early, but saves the
+// old values until the row confirms the gradient. "Ahead" in the name of a file or type means such
+// an update; loading data early is called prefetching.
+//
+// If a state differs from the leader's, the Keeper notices with the next row, and the state is
+// fetched again.
 package state
 
 import (

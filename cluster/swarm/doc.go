@@ -8,6 +8,8 @@
 // its digests. It sends a piece itself if no usable worker has it.
 //
 // Swarm is the coordinator's side, and schedule.go has its decisions. Peer is the worker's side.
+//
+// The workers that share one copy of a state are a wave (ps/sending_waves.go).
 package swarm
 
 const (

@@ -4,6 +4,9 @@
 // answer is a pure function of that file and of a stored image. So workers divide its pass and
 // share the results, as they do with the features of frozen layers.
 //
+// So a student is one ordinary job, whose recipe names that blob. Package compute gives the answers
+// to a block, and nn/loss_taught.go has the loss.
+//
 // It is not a public package, and can change at any time.
 package teacher
 

@@ -1,9 +1,3 @@
-// Package core has the part of package data that knows no file format and no S3: manifests, sets, stores,
-// blobs, the order of examples and their preparation. The cluster imports it, and so links no reader.
-//
-// It is not a public package, and can change at any time. Other programs import package data, which has
-// aliases of its types. So the exported fields and methods of these types must keep working. What only
-// package data needs is therefore a function, and not a method.
 package core
 
 import (

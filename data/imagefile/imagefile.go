@@ -10,6 +10,10 @@
 // If a format leaves a choice, pixels follow Pillow, with which most data sets
 // of the field were read. JPEG is the exception: image/jpeg repeats the samples
 // of smaller colour planes, while Pillow interpolates them.
+//
+// recognise.go decides which files count as images. tiff_pages.go reads channels that are pages of
+// a TIFF file, in the order that tiff_description.go finds. data/internal/dataset/losses.go words
+// the caution about unread pages.
 package imagefile
 
 import (

@@ -3,6 +3,7 @@
 // the steps that it leaves to its user, and a prediction can notice files of another kind.
 //
 // The description never changes a pixel, and is in no digest.
+// So it reaches the card as a fact in the cluster's log, which the leader records at submission.
 package coding
 
 import (

@@ -11,6 +11,12 @@
 // job's memory. A job that yields to another and a trial at a rung stop in the same way. So
 // does a job that is cancelled, or that fails because of its workers: JobEnd ends it when
 // its state is saved or the time for that has run out (ending.go).
+//
+// The log says which jobs are active, because all replicas must keep the states of the same jobs.
+// It does not say which workers they have. So workers move between jobs without a disk write, and
+// their hello messages tell a new leader where they are.
+//
+// If a data set is deleted while a job on it is submitted, the entry that comes second is refused.
 package control
 
 import (

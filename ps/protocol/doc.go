@@ -40,4 +40,57 @@
 //
 // A whole cluster can run in one goroutine from one seed: see the README. Each rule of the
 // protocol can be switched off there (rules.go), and the tests then have to fail.
+//
+// # A step
+//
+// The leader proposes JobStart when a majority has computed the same state 0. collect.go then sums
+// each step's partials, and leader.mayPublish is the receipt rule. Finished chunks are sent while
+// workers still compute (early_send.go). A worker that computed the whole sum gets only the row
+// (alone.go). proposals.go proposes up to 64 steps at a time, and workclock.go measures their
+// times. A new leader begins with adopt.go.
+//
+// # All-reduce
+//
+// The plan has an Exchange: the nodes that make up the sum, which the wire format calls its
+// sources, and an owner for each chunk. The leader gets only a digest of each partial, which is
+// enough for scheduling and for comparing results. Under a new plan the exchange begins again, from
+// the partials that workers keep.
+//
+// In a large all-reduce, a relay sums one owner's chunks within a group, and passes the means back.
+// Each worker gets only its part of that layout (ps/wire/routes.go).
+//
+// # Slow workers
+//
+// Bandwidth is measured with separate traffic. In an all-reduce all workers wait for the slowest
+// link, so the gradients' times blame the wrong machine, and a spare sends no gradients. Estimates
+// choose the workers, but measured steps overrule them.
+//
+//   - A worker with a slow link gets less work, or becomes a spare.
+//   - scheduler.retune reduces a slow worker's share to match its measured throughput.
+//   - leader.speculate gives a straggler's block to an idle worker too. The first result wins.
+//   - On a saturated link, a worker is not timed out while its chunks still arrive, and timeouts
+//     grow with the measured delay.
+//
+// # Lost messages
+//
+//   - Machine.take refuses a message that is malformed, old or for another process. The metrics
+//     count the reasons.
+//   - scheduler.retransmit asks for a missing partial once its worker has nothing to compute. The
+//     worker sends it again if a probe that followed its chunks proves the loss.
+//   - Machine.repairIfBehind fetches a lost gradient, or the state, over gRPC. A replica that
+//     receives nothing from NATS follows and acknowledges over gRPC (repair.go).
+//   - If a connection between workers breaks, leader.retryIfStalled repeats the exchange. If that
+//     fails, the leader sums the gradients itself.
+//   - A worker that accepts no connections dials the owners, and owns no chunks (reach.go).
+//
+// # Failed workers
+//
+//   - scheduler.replan gives a silent worker's blocks to the others, and leader.rearrange its
+//     chunks.
+//   - If a worker joins or leaves during a round, the others keep their blocks.
+//   - If two workers disagree about a block, a third decides, and the outvoted one is quarantined.
+//     Without that decision the job ends as suspect.
+//   - If a computation panics, watch.go fails the job once every worker has tried it.
+//   - losses.go counts the workers that are lost in succession at one step, and fails a job that
+//     keeps killing them.
 package protocol

@@ -1,12 +1,3 @@
-// Package raftnode runs this replica's node of the Raft group: hashicorp/raft with a
-// log on disk that detects damage, a transport that finds members which have moved, and
-// an election that begins as soon as the leader's process is gone.
-//
-// It promises that a node votes only with the log that it had. A damaged log is an error
-// and is never repaired here, because a node that has lost a part of its log could vote
-// for two leaders of one term. The first write that fails ends the node: after a failed
-// fsync the disk's content is unknown (Rebello et al., "Can applications recover from
-// fsync failures?", 2020).
 package raftnode
 
 import (

@@ -1,6 +1,3 @@
-// Package source prepares jobs: it opens the weights, the teacher and the data set that a job file names,
-// and completes the file. Every command and package train do that here, by the stages in stages.go, so
-// a job means the same everywhere.
 package source
 
 import (

@@ -5,6 +5,9 @@
 // Downloads go into the cache of Python's huggingface_hub, with the same layout and locks, and
 // the same environment variables configure them. Only clients use this package: a coordinator
 // downloads nothing that a job names.
+//
+// A recipe has only the digest of the weights' values. A pinned file is identified by its SHA-256,
+// so a mirror may serve it from another commit.
 package hub
 
 import (

@@ -1,10 +1,3 @@
-// Package web is the web UI. It shows jobs and the runs in folders in a browser, live or as one
-// file. It reads and changes a cluster only through a client, so roles and the audit log apply as
-// they do to commands. The only file that it writes is the table of corrections of a local run.
-//
-// A view is a function that collects data, and a file of templates that render its parts. An open
-// page's stream repeats both, and sends the parts that have changed. Views get their data from
-// memos, so the load on a cluster does not grow with the number of people who watch a job.
 package web
 
 import (

@@ -8,6 +8,11 @@
 //
 // Each epoch is shuffled completely, so a worker that trains needs all features. Several workers get
 // them through a swarm (spread.go), and a single one in the answers to its calls.
+//
+// The key of a feature covers the frozen weights and the preprocessing, so neither the log nor the
+// chain needs to know of the cache. To the scheduler, an extraction is a long first step. A
+// teacher's pass comes before it, and is divided in the same way. A step computes the features that
+// it still lacks.
 package features
 
 import (

@@ -1,5 +1,12 @@
 // Package decode makes a data set of a list of labelled image files. It chooses their size, decodes them
 // on all cores and reports those that cannot be read. It does not know how the labels were found.
+//
+// broken.go chooses the files that --skip-broken leaves out. outside.go lets one run of an
+// installed converter serve all stages.
+//
+// fitted.go fits held-out photos with the code that prepares a prediction's file, so inference
+// gives the scores of an evaluation. For a model with reduced photos, a prediction repeats the
+// import instead.
 package decode
 
 import (

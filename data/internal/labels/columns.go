@@ -1,6 +1,8 @@
 // Package labels finds the labels in tables, and turns them into classes. It decides which columns
 // hold them, and whether the set is single-label or multi-label. Where a table can be read in two
 // ways, it returns a reading.Ambiguity. It knows images only by number.
+//
+// question.go lists the columns that a question about a table offers.
 package labels
 
 import (

@@ -1,9 +1,3 @@
-// Package rules finds the labels and splits of image files, in the names of folders and files or in
-// tables. Package decode makes a set of the resulting list.
-//
-// Structure decides, and words only advise. The list in rules.go chooses a reading, or stops with a
-// reading.Ambiguity. The list in warnings.go looks for what else the files may mean. Every flag that
-// either of them offers is tried first (offers.go). A run's job file is read by replay.go.
 package rules
 
 import (

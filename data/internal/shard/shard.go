@@ -1,5 +1,9 @@
 // Package shard encodes, checks and reads shards: the files in which a data set's examples are
 // stored and sent. A Split reads them from memory or through a Cache.
+//
+// There are two formats. Images of one size are stored as pixels (shard.go), and photos as
+// downscaled, compressed files (photos.go). Downscaling depends on the input's size and crop_pct,
+// but not on the fit or the filter, so changing those needs no new import.
 package shard
 
 import (

@@ -6,6 +6,8 @@
 // window leaves out what has stretched it: inverted files, fill values, a few odd files, or other bands.
 //
 // The choice depends only on the sample, and is the same on every machine.
+//
+// Package imagefile applies the window, and package decode warns about its outcome.
 package window
 
 import (

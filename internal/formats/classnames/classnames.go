@@ -1,6 +1,9 @@
 // Package classnames reads the names of a network's classes from the files in which they are
 // published: lists, ImageNet's synset files, JSON, and the config.json of timm and Transformers. It
 // also decides which class a name means, for all commands.
+//
+// weights/head.go moves the parameters of matched classes for --weights, and train/classes.go for
+// --resume.
 package classnames
 
 import (

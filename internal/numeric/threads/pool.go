@@ -5,6 +5,10 @@
 //
 // Cores says how many cores a pool or a loop may use. `bench cores` times only work that goes
 // through this package.
+//
+// No thread is pinned to a core or to a team: see [Pool.Teams]. A waiting thread polls, unless the
+// thread that it waits for has lost its core (wait.go). Only Linux reveals that, by a thread's CPU
+// time.
 package threads
 
 import (

@@ -14,6 +14,9 @@
 //	window.go               the input rows that a thread holds
 //	pass.go, maps.go        the packed weights and the tasks of forward and backward-data
 //	weights.go              backward-weights
+//
+// Without groups, several parts of the image share each vector. Every sum keeps its order, so the
+// choice of this algorithm may depend on the instruction set.
 package interleaved
 
 import (

@@ -1,5 +1,9 @@
 // Package winograd computes convolutions with Winograd's F(4×4,3×3) and F(2×2,5×5), in all three
 // directions. It transforms tiles of the maps, and multiplies them by a GEMM at each of 36 points.
+//
+// Reading what another core has written is slow, so two threads each transform the tiles that they
+// multiply. With more threads the repeated work would cost more, so they share the transforms
+// (weights_shared.go).
 package winograd
 
 import (

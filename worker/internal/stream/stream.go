@@ -8,6 +8,9 @@
 //
 // If the set lies at a place, the coordinators send only labels, digests and offsets, and the Stream
 // reads the images there. What it cannot read there, it asks the coordinators for.
+//
+// Streaming examples instead of shards keeps the shuffle complete. The digests must come from a
+// coordinator, because a manifest has digests only for whole shards.
 package stream
 
 import (

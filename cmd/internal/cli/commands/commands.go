@@ -3,6 +3,8 @@
 // Each group of commands has a package below this one, and each command or family of small commands
 // has a file: jobcmd/submit.go has `coordinator job submit`. The tests here type commands as users
 // do.
+//
+// testdata/flags.txt says what each flag means, in all commands.
 package commands
 
 import (

@@ -9,6 +9,12 @@
 // The replica in the run's folder is the only one that outlasts an allocation. If the owner dies, the
 // other two keep the job running, and a guest claims the folder and opens that replica again. If they
 // have no majority, it continues alone from the folder's newest checkpoint.
+//
+// The tasks use no token, because it would lie in the same folder as the key, with the same
+// permissions.
+//
+// task.go reads the variables of a launcher such as srun, and explain.go chooses the task that
+// prints an error. lead.go opens the folder's replica, at a new address after a change of owner.
 package distributed
 
 import (

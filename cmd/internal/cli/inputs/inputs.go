@@ -1,5 +1,8 @@
 // Package inputs opens data sets and weights for commands: it adds flags, notes, progress and
 // prompts to package source.
+//
+// When a user picks one of the offered readings, offers.go runs the command line again with its
+// flags. cmd/internal/cli/input.go decides whether the user can be asked.
 package inputs
 
 import (

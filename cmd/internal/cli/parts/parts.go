@@ -9,6 +9,8 @@
 // Processes share only the output's folder. They rely on exclusive creation, on rename, and on
 // close-to-open consistency, because locks may be local to a node, and the nodes' clocks may differ.
 // No part is synced: each result has a checksum, and a damaged one is computed again.
+//
+// A hash of the images' names ends a part, so a new image changes only the parts around it.
 package parts
 
 import (

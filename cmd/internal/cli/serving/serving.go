@@ -1,5 +1,8 @@
 // Package serving has the flags that describe a coordinator. `serve` runs one from them, and
 // `doctor` checks them.
+//
+// A founder that has lost its data folder waits for the other members, which the authority's folder
+// names (founded.go).
 package serving
 
 import (

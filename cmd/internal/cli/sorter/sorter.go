@@ -6,6 +6,7 @@
 //     the place, so a copy stays where the user has moved it.
 //
 // The folder itself is the only record, and several processes may fill it at the same time.
+// internal/system/junkfiles names the two subfolders that data sets skip.
 package sorter
 
 import (

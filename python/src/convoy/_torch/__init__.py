@@ -8,5 +8,9 @@ translation   gives the layers the module's own names
 check         compares the program's outputs and gradients with the module's
 folder        writes what `--weights` takes, and leads the trained weights back
 
+Go's package nn stays a tree of chains, so branches that feed each other are concatenated and sliced again. The layers
+have the module's names, so every checkpoint has them too. The route is torch.export, because ONNX's export folds batch
+normalisation into weights that keep their old names. The check uses Go's package modulecmd.
+
 A new operator is a function in operators.py or arithmetic.py.
 """

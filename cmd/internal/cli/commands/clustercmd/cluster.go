@@ -1,4 +1,6 @@
 // Package clustercmd implements the commands of `coordinator cluster`.
+//
+// `cluster up` starts its processes with package lab/local.
 package clustercmd
 
 import (

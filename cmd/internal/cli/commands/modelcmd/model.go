@@ -1,4 +1,7 @@
 // Package modelcmd implements the commands of `coordinator model`. Package inspect does their work.
+//
+// compare_images.go chooses the images on which two models are compared. resume.go names the
+// settings that must be equal for `predict` and `embed` to reuse results.
 package modelcmd
 
 import (

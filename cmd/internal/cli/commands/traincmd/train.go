@@ -1,4 +1,6 @@
 // Package traincmd implements `coordinator train`: its flags and what it prints.
+//
+// repeat.go lets a task of --distributed recognise a repeated command.
 package traincmd
 
 import (

@@ -1,0 +1,18 @@
+// Package client submits jobs to a cluster and follows them. It wraps the gRPC services
+// with Go types, typed errors and retries.
+//
+// The address of one coordinator is enough, since coordinators forward calls to their
+// leader. If there are several addresses, the client tries them in turn. It also learns the
+// addresses of coordinators that are added later. All calls can safely be repeated: a
+// request ID names a job, and a shard is named by its content. So a call retries during an
+// election or a restart. After a time limit it returns an error that names the addresses and
+// says what to do. Calls that wait for a job outlast a reboot: see Options.Timeout. A
+// submission lasts as long as the leader works on it.
+//
+// # Data sets
+//
+// A submission first offers the location of an imported set, which the cluster reads in place if
+// its --data-place allows that. Otherwise the client uploads the shards that the cluster lacks,
+// without the images that other sets there already have. Warnings about the set's files travel with
+// the job, and become cautions of its result.
+package client

@@ -1,0 +1,20 @@
+// Package runs reads a job's status, history and checkpoints, from a cluster or from the folder
+// that `train` made.
+//
+// A Run is one job of either kind, and a Reader has many. A Finder turns the name that a user
+// typed into them, by the same rule for every command.
+//
+// It is not a public package, and can change at any time.
+//
+// # Readers
+//
+// The web UI, TensorBoard, webhooks and all read-only commands use a [Reader], the read-only part
+// of the client. [Folders] implements it for folders, so they treat a job and a run alike.
+//
+// # Results
+//
+// CautionsFor (evaluated.go) gives the cautions of an accuracy for every command, from the facts
+// about the set that the client has sent with the job. ambiguous.go turns a warning about a set's
+// files into a caution. calibrated.go finds a run's calibrated model, and calibrated_advice.go says
+// how to get one. folds.go reads the result of a cross-validation.
+package runs

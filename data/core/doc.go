@@ -1,0 +1,34 @@
+// Package core has the part of package data that knows no file format and no S3: manifests, sets, stores,
+// blobs, the order of examples and their preparation. The cluster imports it, and so links no reader.
+//
+// It is not a public package, and can change at any time. Other programs import package data, which has
+// aliases of its types. So the exported fields and methods of these types must keep working. What only
+// package data needs is therefore a function, and not a method.
+//
+// # From examples to a network's input
+//
+//   - sharder.go holds examples out, with the groups of grouped.go. folds.go assigns the folds of a
+//     cross-validation, which the manifest records.
+//   - build.go cuts each split into shards of about 4 MB.
+//   - import.go writes the manifest and the shards, and warnings.go keeps the warnings about the
+//     set's files with them. Large image files go into packs instead (packs.go).
+//   - amended.go applies later corrections to a run's own set.
+//   - order.go says which examples a step has. If the set does not fit into memory, lazy.go loads
+//     shards as they are needed.
+//   - prepare.go decodes, augments, resizes and normalises an example. With input.fit, it first
+//     resizes the photo or a random crop of it.
+//
+// # Held-out photos
+//
+// A held-out photo is stored twice: reduced like a training photo, and fitted from its original
+// pixels (fitted.go). Evaluations read the second form, so a model needs no step that other
+// programs cannot repeat. Duplicates, splits and pictures use the first, so the training examples
+// do not depend on the fit.
+//
+// # Unlabelled images
+//
+// A student's unlabelled images are the last training examples of its set, and [Labelled] is the
+// set without them. unlabelled_copies.go chooses the images to keep out, with the groups of
+// unlabelled_groups.go. Out-of-distribution images are known only after the teacher's pass, when
+// the steps are already counted. So other examples replace them in the order (order_skip.go).
+package core

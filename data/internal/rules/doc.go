@@ -1,0 +1,22 @@
+// Package rules finds the labels and splits of image files, in the names of folders and files or in
+// tables. Package decode makes a set of the resulting list.
+//
+// Structure decides, and words only advise. The list in rules.go chooses a reading, or stops with a
+// reading.Ambiguity. The list in warnings.go looks for what else the files may mean. Every flag that
+// either of them offers is tried first (offers.go). A run's job file is read by replay.go.
+//
+// Words cannot decide, because a class may be called fig and a test table prueba.csv. Where two
+// layouts have the same structure, the usual one is read with a warning. The lists in words.go are
+// documented conventions, or keep released readings.
+//
+// # Files
+//
+//	table_workbook.go  chooses the sheet of a workbook
+//	workbooks_last.go  says when workbooks count
+//	keys.go            finds a table's cells in the paths, if it has a row for each patient
+//	table_cases.go     expands such a table to a row for each image
+//	cases.go           offers that reading
+//	further.go         says when DICOM and other further formats are examples
+//	patients.go        groups DICOM files by patient
+//	left_out.go        finds the images that the set leaves out
+package rules
