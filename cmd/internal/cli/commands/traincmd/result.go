@@ -126,7 +126,7 @@ func printNextSteps(out *cli.Printer, res *train.Result) {
 	case pooled != nil && pooled.CalibratedFile != "":
 		next.Export(pooled.CalibratedFile, dir, r.Data.Channels)
 	case errRecipe == nil && max(r.Data.Val, r.Data.Test) >= inspect.FewestToCalibrate:
-		next.Add("calibrate the probabilities, and mark images of no class", "model", "calibrate", platform.Operand(dir))
+		next.Add("calibrate the probabilities, and mark out-of-distribution images", "model", "calibrate", platform.Operand(dir))
 	default:
 		next.Export(dir, dir, r.Data.Channels)
 	}
