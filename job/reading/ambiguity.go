@@ -30,7 +30,7 @@ func IsAmbiguity(err error) bool { return errors.As(err, new(*Ambiguity)) }
 type Choice struct {
 	Meaning string  // a clause, such as "the labels are in a.csv"
 	Add     Reading // the flags to add to the command
-	// Assumed marks the usual meaning, which formats 1 to 3 took without asking. It is read, and the
+	// Assumed marks the usual meaning, which releases 1 to 3 took without asking. It is read, and the
 	// ambiguity becomes a Warning.
 	Assumed bool
 	// A choice of a column takes one line, with its flags and some of its Values. Topic stands above such

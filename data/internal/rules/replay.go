@@ -26,7 +26,7 @@ func (e *evidence) byRecord(ctx context.Context) (*listing, error) {
 	return s, err
 }
 
-// replay reads class folders, or else the tables with usual names, as formats 1 to 3 did.
+// replay reads class folders, or else the tables with usual names, as releases 1 to 3 did.
 func (v *inventory) replay(ctx context.Context) (*listing, error) {
 	var unlabelled noTables
 	if v.o.AsksForTable() || !v.replaysFolders() {

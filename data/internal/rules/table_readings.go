@@ -218,7 +218,7 @@ func (r *tableReading) corrects(other view) bool {
 
 // rivals reports whether r is as likely as the likeliest reading, and gives another set.
 func (r *tableReading) rivals(lead *tableReading) bool {
-	released := r.usual && r.claim == plausible && lead.tables[0].ending != sidecarEndings[0] // format 3 has read it
+	released := r.usual && r.claim == plausible && lead.tables[0].ending != sidecarEndings[0] // release 3 has read it
 	likely := released || r.claim == lead.claim
 	if !likely || minor(r.size, lead.size) || r.heldOut() {
 		return false

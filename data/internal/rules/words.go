@@ -21,7 +21,7 @@ var (
 	markingWords = words(setOf(strings.Fields("mask masks label labels annotation annotations segmentation segmentations trimap trimaps groundtruth gt bbox boxes")))
 )
 
-// Format 4 chose between two readings of the same structure by these words, and its results are
+// Release 4 chose between two readings of the same structure by these words, and its results are
 // released. They never stop a command, and do not change how class folders without a table are read.
 var (
 	// storageWords name folders or tables that only divide the files.

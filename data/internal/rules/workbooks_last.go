@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Formats 1 to 4 read no workbook, and people keep one beside their class folders or their CSV file. So
+// Releases 1 to 4 read no workbook, and people keep one beside their class folders or their CSV file. So
 // the rules first run without workbooks. These count only if that gives no set, or gives one whose
 // classes are evidently storage.
 
