@@ -57,4 +57,4 @@
 // connected layers are 1×1 convolutions.
 package kernels
 
-//go:generate go run ./internal/gen
+//go:generate go run -tags generator ./internal/gen

@@ -10,7 +10,7 @@ import (
 	"convoy/internal/numeric/rng"
 )
 
-//go:generate go run ../glyphgen glyphs.bin
+//go:generate go run -tags generator ../glyphgen glyphs.bin
 
 // To change what an example looks like, raise Version and run go generate
 // ./data/..., which changes data.DigitsManifest.

@@ -1,3 +1,5 @@
+//go:build generator
+
 // Command glyphgen draws the glyphs for the built-in data set `digits` and
 // writes them to ../digits/glyphs.bin, which is committed. So the libraries
 // used here never run during training, and their rounding cannot affect a model.

@@ -1,14 +1,19 @@
+//go:build generator
+
 package main
 
 import (
 	"os"
 	"testing"
+
+	"convoy/internal/test/skip"
 )
 
 // TestGlyphs checks that the committed glyphs are those that this program draws.
 // It draws with package math, which on another processor may round one unit
 // apart; the committed file is what counts.
 func TestGlyphs(t *testing.T) {
+	skip.Long(t)
 	committed, err := os.ReadFile("../digits/glyphs.bin")
 	if err != nil {
 		t.Fatal(err)

@@ -1,3 +1,5 @@
+//go:build generator
+
 package main
 
 // copies emits the loops between planes and maps. They copy squares of 4×4,

@@ -1,3 +1,5 @@
+//go:build generator
+
 package main
 
 // lineCycles is about how many cycles memory takes to deliver a cache line to one core.

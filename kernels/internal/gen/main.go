@@ -1,3 +1,5 @@
+//go:build generator
+
 // Command gen writes the assembly of package kernels; go generate runs it there.
 //
 // A kernel is a Go function that emits instructions through an asm. It is written once, on

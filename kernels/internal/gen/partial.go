@@ -1,3 +1,5 @@
+//go:build generator
+
 package main
 
 // A portion loads and stores the lanes of a vector that a row has: all of them, or the first few of

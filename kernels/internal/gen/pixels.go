@@ -1,3 +1,5 @@
+//go:build generator
+
 package main
 
 // pixelsAhead is how many bytes ahead of a loop its maps are fetched.

@@ -1,3 +1,5 @@
+//go:build generator
+
 package main
 
 // shufflePixels is how many pixels take each step of a shuffle together.

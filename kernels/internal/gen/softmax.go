@@ -1,3 +1,5 @@
+//go:build generator
+
 package main
 
 // softmaxLoops emits the loops of attention's softmax.
