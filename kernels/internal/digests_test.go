@@ -1,4 +1,4 @@
-package kernels_test
+package internal_test
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package isa_test
+package internal_test
 
 import (
 	"math/big"
