@@ -7,7 +7,6 @@ import (
 	"convoy/data/external"
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
-	"convoy/data/internal/photocache"
 	"convoy/job/coding"
 )
 
@@ -22,7 +21,7 @@ var fileBuffers = sync.Pool{New: func() any { return new([]byte) }}
 // useCache makes c keep its results for a set of n files in dir, unless that is "".
 func (c *conversion) useCache(dir string, n int) {
 	if c.summary == nil {
-		c.cache = photocache.Open(dir, photocache.Limit, c.settings(), n)
+		c.cache = openPhotoCache(dir, cacheLimit, c.settings(), n)
 	}
 }
 

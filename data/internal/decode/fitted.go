@@ -10,7 +10,6 @@ import (
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/photo"
-	"convoy/data/internal/photocache"
 	"convoy/data/internal/resize"
 	"convoy/data/internal/tree"
 	"convoy/data/prepare"
@@ -25,9 +24,9 @@ const largestFitted = dataset.MaxImageBytes / 3
 type fitter struct {
 	shape dataset.Shape
 	steps *prepare.Files
-	name  string            // as dataset.Set.Fit
-	to    conversion        // that has reduced the photos
-	cache *photocache.Cache // may be nil
+	name  string      // as dataset.Set.Fit
+	to    conversion  // that has reduced the photos
+	cache *photoCache // may be nil
 }
 
 func newFitter(in job.Input, shape dataset.Shape, to conversion) (fitter, error) {
@@ -47,7 +46,7 @@ func (s *List) addFitted(set *dataset.Set, to conversion, o tree.Request, keep f
 	if err != nil {
 		return err
 	}
-	set.Fit, f.cache = f.name, photocache.Open(o.PhotoCache, photocache.Limit, f.settings(), len(s.Files))
+	set.Fit, f.cache = f.name, openPhotoCache(o.PhotoCache, cacheLimit, f.settings(), len(s.Files))
 	for k, e := range []*dataset.Examples{&set.Train, &set.Val, &set.Test} {
 		files := s.filesOf(dataset.Splits[k])
 		kept, sizes, image := make([]decoded, len(files)), e.Sizes, e.Image

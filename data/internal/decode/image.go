@@ -11,7 +11,6 @@ import (
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/photo"
-	"convoy/data/internal/photocache"
 	"convoy/data/internal/resize"
 	"convoy/data/internal/tree"
 	"convoy/job"
@@ -43,7 +42,7 @@ type conversion struct {
 	dataset.Form
 	side    int
 	summary func(resize.Planes) []byte // see Options
-	cache   *photocache.Cache          // for this conversion; may be nil
+	cache   *photoCache                // for this conversion; may be nil
 	outside *outside                   // nil starts no converter
 	// reduced, if not nil, sees each image that has become a stored photo.
 	reduced func(m *imagefile.Image, stored []byte)

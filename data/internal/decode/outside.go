@@ -13,7 +13,6 @@ import (
 	"convoy/data/external"
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
-	"convoy/data/internal/photocache"
 	"convoy/data/internal/tree"
 	"convoy/digest"
 	"convoy/job"
@@ -26,8 +25,8 @@ type outside struct {
 	ctx      context.Context
 	programs *external.Programs
 	identity func() string
-	cache    func() *photocache.Cache // may return nil
-	fitFor   job.Input                // for which photos are fitted, if it has a Fit
+	cache    func() *photoCache // may return nil
+	fitFor   job.Input          // for which photos are fitted, if it has a Fit
 
 	// Without a spool, every file is read only once.
 	spool *tree.Spool
@@ -58,7 +57,7 @@ type fact struct {
 func newOutside(ctx context.Context, o dataset.Options, files int) *outside {
 	x := &outside{ctx: ctx, programs: external.Installed(), trials: map[string]*trial{}, kept: map[fact]decoded{}}
 	x.identity = sync.OnceValue(x.programs.Identity)
-	x.cache = sync.OnceValue(func() *photocache.Cache { return photocache.Open(o.PhotoCache, photocache.Limit, x.identity(), files) })
+	x.cache = sync.OnceValue(func() *photoCache { return openPhotoCache(o.PhotoCache, cacheLimit, x.identity(), files) })
 	return x
 }
 

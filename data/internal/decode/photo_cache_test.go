@@ -1,4 +1,4 @@
-package photocache
+package decode
 
 import (
 	"bytes"
@@ -38,7 +38,7 @@ func readSet(t *testing.T, dir string, room int64, photos ...int) (misses int) {
 			t.Fatal(err)
 		}
 	}
-	c := Open(dir, room*entryBytes*folders, "", len(photos))
+	c := openPhotoCache(dir, room*entryBytes*cacheFolders, "", len(photos))
 	for _, i := range photos {
 		key, content := sameFolder(i)
 		if got := c.Get(key); got == nil {
@@ -61,7 +61,7 @@ func numbers(first, end int) (all []int) {
 	return all
 }
 
-func TestEvictsTheLeastRecentlyUsed(t *testing.T) {
+func TestCacheEvictsTheLeastRecentlyUsed(t *testing.T) {
 	dir := t.TempDir()
 	for i, step := range []struct{ first, end, misses int }{
 		{0, 10, 10}, {10, 20, 10}, {0, 10, 0}, {20, 30, 10}, {0, 10, 0}, {20, 30, 0}, {10, 20, 10},
@@ -80,8 +80,8 @@ func TestASetLargerThanTheCacheKeepsAPart(t *testing.T) {
 	}
 }
 
-func TestDamageIsAMiss(t *testing.T) {
-	c := Open(t.TempDir(), Limit, "", 1)
+func TestCacheDamageIsAMiss(t *testing.T) {
+	c := openPhotoCache(t.TempDir(), cacheLimit, "", 1)
 	key, content := sameFolder(1)
 	other, _ := sameFolder(2)
 	c.Put(key, content)
@@ -113,9 +113,11 @@ func TestDamageIsAMiss(t *testing.T) {
 	}
 }
 
-func TestKeys(t *testing.T) {
+func TestCacheKeys(t *testing.T) {
 	dir := t.TempDir()
-	key := func(settings, file string) digest.Sum { return Open(dir, Limit, settings, 1).Key([]byte(file)) }
+	key := func(settings, file string) digest.Sum {
+		return openPhotoCache(dir, cacheLimit, settings, 1).Key([]byte(file))
+	}
 	first := key("a", "file")
 	if key("a", "file") != first || key("b", "file") == first || key("a", "file\x00") == first || key("a", "fine") == first {
 		t.Error("a key must depend on the settings and the file, and on nothing else")
@@ -128,8 +130,8 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-func TestLeavesTheDiskToTheSet(t *testing.T) {
-	c := Open(t.TempDir(), Limit, "", 10)
+func TestCacheLeavesTheDiskToTheSet(t *testing.T) {
+	c := openPhotoCache(t.TempDir(), cacheLimit, "", 10)
 	key, content := sameFolder(1)
 	c.spare = 29 * entryBytes
 	if c.Put(key, content); c.Get(key) != nil {
@@ -137,12 +139,12 @@ func TestLeavesTheDiskToTheSet(t *testing.T) {
 	}
 }
 
-func TestSharedFolder(t *testing.T) {
+func TestSharedCacheFolder(t *testing.T) {
 	dir := t.TempDir()
 	var all sync.WaitGroup
 	for range 4 {
 		all.Go(func() {
-			c := Open(dir, Limit, "", 50)
+			c := openPhotoCache(dir, cacheLimit, "", 50)
 			for i := range 200 {
 				key, content := sameFolder(i % 50)
 				if got := c.Get(key); got != nil && !bytes.Equal(got, content) {

@@ -1,13 +1,4 @@
-// Package photocache keeps prepared photos on disk, so that reading a set again prepares only the
-// files that are new or changed.
-//
-// An entry is named by a hash of all that decides its bytes: the program, the settings and the
-// content of the photo's file. It ends with a checksum of its name and content. So processes share
-// the folder without locks, renaming or syncing: an entry that is partial or damaged counts as
-// missing. No failure of the cache reaches its caller.
-//
-// As in ccache, each of 256 subfolders has its part of the limit, so making room lists only few files.
-package photocache
+package decode
 
 import (
 	"bytes"
@@ -31,17 +22,25 @@ import (
 )
 
 const (
-	// Limit is the size of a full cache, in bytes.
-	Limit = 16 << 30
+	// cacheLimit is the size of a full cache, in bytes.
+	cacheLimit = 16 << 30
 
-	folders       = 256
+	cacheFolders  = 256
 	checksumBytes = 16
 	// clockSlack covers file systems that round the times of files.
 	clockSlack = 2 * time.Second
 )
 
-// A Cache serves one reading of a set. It is safe for concurrent use.
-type Cache struct {
+// A photoCache keeps prepared photos on disk, so that reading a set again prepares only the
+// files that are new or changed. It serves one reading of a set, and is safe for concurrent use.
+//
+// An entry is named by a hash of all that decides its bytes: the program, the settings and the
+// content of the photo's file. It ends with a checksum of its name and content. So processes share
+// the folder without locks, renaming or syncing: an entry that is partial or damaged counts as
+// missing. No failure of the cache reaches its caller.
+//
+// As in ccache, each of 256 subfolders has its part of the limit, so making room lists only few files.
+type photoCache struct {
 	dir     string
 	prefix  digest.Sum  // of the program and the settings
 	mac     cipher.AEAD // see Key
@@ -49,25 +48,25 @@ type Cache struct {
 	limit   int64
 	spare   int64     // bytes on the disk
 	since   time.Time // entries that were used since then are not evicted
-	folders [folders]folder
+	folders [cacheFolders]cacheFolder
 }
 
-// folder is what this process knows of a subfolder.
-type folder struct {
+// cacheFolder is what this process knows of a subfolder.
+type cacheFolder struct {
 	sync.Mutex
 	bytes     int64
-	unlisted  int64   // bytes that it may still offer before it lists the folder again
-	evictable []entry // in the order of eviction
+	unlisted  int64        // bytes that it may still offer before it lists the folder again
+	evictable []cacheEntry // in the order of eviction
 }
 
-type entry struct {
+type cacheEntry struct {
 	key       digest.Sum
 	size, day int64 // of its last use
 }
 
-// Open returns the cache in dir, of at most limit bytes, for a set of this many photos. settings
+// openPhotoCache returns the cache in dir, of at most limit bytes, for a set of this many photos. settings
 // describes how they are prepared. It returns nil if dir is "" or cannot be created.
-func Open(dir string, limit int64, settings string, photos int) *Cache {
+func openPhotoCache(dir string, limit int64, settings string, photos int) *photoCache {
 	if dir == "" || os.MkdirAll(dir, 0o700) != nil {
 		return nil
 	}
@@ -76,15 +75,15 @@ func Open(dir string, limit int64, settings string, photos int) *Cache {
 		return nil
 	}
 	space, _ := disk.Measure(dir) // without it nothing is added
-	return &Cache{
-		dir: dir, prefix: digest.Of([]byte(program() + settings)), mac: mac, photos: int64(photos), limit: limit,
+	return &photoCache{
+		dir: dir, prefix: digest.Of([]byte(buildID() + settings)), mac: mac, photos: int64(photos), limit: limit,
 		spare: space.Free - space.MinFree(), since: time.Now().Add(-clockSlack),
 	}
 }
 
-// program tells builds apart, since another decoder may give other bytes. The size stands in for
+// buildID tells builds apart, since another decoder may give other bytes. The size stands in for
 // changes that are not committed.
-var program = sync.OnceValue(func() string {
+var buildID = sync.OnceValue(func() string {
 	var size int64
 	if path, err := os.Executable(); err == nil {
 		if info, err := os.Stat(path); err == nil {
@@ -119,29 +118,29 @@ func macIn(dir string) (cipher.AEAD, error) {
 // Key names the entry for a photo's file. SHA-256 of the whole file would be the largest cost of a
 // cached photo. GMAC is several times faster, and without the secret no two files can be made to
 // collide. Its nonce may repeat, because no tag is revealed.
-func (c *Cache) Key(file []byte) digest.Sum {
+func (c *photoCache) Key(file []byte) digest.Sum {
 	return digest.Of(c.mac.Seal(slices.Clone(c.prefix[:]), make([]byte, c.mac.NonceSize()), nil, file))
 }
 
-func (c *Cache) path(key digest.Sum) string {
+func (c *photoCache) path(key digest.Sum) string {
 	name := key.String()
 	return filepath.Join(c.dir, name[:2], name)
 }
 
-func checksum(key digest.Sum, content []byte) []byte {
+func entryChecksum(key digest.Sum, content []byte) []byte {
 	sum := xxh3.Hash128Seed(content, xxh3.Hash(key[:])).Bytes()
 	return sum[:]
 }
 
 // Get returns what Put has stored, or nil.
-func (c *Cache) Get(key digest.Sum) []byte {
+func (c *photoCache) Get(key digest.Sum) []byte {
 	path := c.path(key)
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > c.limit/folders {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > c.limit/cacheFolders {
 		return nil
 	}
 	b, err := os.ReadFile(path)
 	end := len(b) - checksumBytes
-	if err != nil || end < 0 || !bytes.Equal(b[end:], checksum(key, b[:end])) {
+	if err != nil || end < 0 || !bytes.Equal(b[end:], entryChecksum(key, b[:end])) {
 		return nil
 	}
 	_ = os.Chtimes(path, time.Time{}, time.Now()) // a cache that cannot be written still serves
@@ -150,7 +149,7 @@ func (c *Cache) Get(key digest.Sum) []byte {
 
 // Put stores an entry if there is room. It leaves the disk enough for the set's temporary file
 // and its shards.
-func (c *Cache) Put(key digest.Sum, content []byte) {
+func (c *photoCache) Put(key digest.Sum, content []byte) {
 	size, path := int64(len(content)+checksumBytes), c.path(key)
 	if set := size * c.photos; 2*set+min(set, c.limit) > c.spare {
 		return
@@ -159,14 +158,14 @@ func (c *Cache) Put(key digest.Sum, content []byte) {
 	f.Lock()
 	defer f.Unlock()
 	if c.makeRoom(f, filepath.Dir(path), size) {
-		_ = os.WriteFile(path, slices.Concat(content, checksum(key, content)), 0o600) // Get detects a part of it
+		_ = os.WriteFile(path, slices.Concat(content, entryChecksum(key, content)), 0o600) // Get detects a part of it
 	}
 }
 
 // makeRoom evicts entries until size more bytes fit into a subfolder, and counts those. It spares the
 // entries of the set that is being read, so a set that is larger than the cache keeps a part there.
-func (c *Cache) makeRoom(f *folder, dir string, size int64) bool {
-	limit := c.limit / folders
+func (c *photoCache) makeRoom(f *cacheFolder, dir string, size int64) bool {
+	limit := c.limit / cacheFolders
 	if f.unlisted -= size; f.unlisted < 0 { // other processes add entries too
 		if os.MkdirAll(dir, 0o700) != nil || f.list(dir, c.since) != nil {
 			return false
@@ -190,7 +189,7 @@ func (c *Cache) makeRoom(f *folder, dir string, size int64) bool {
 
 // list orders the entries by the day of their last use, and then by their random names. In the
 // exact order of use, each miss would evict the photo that is needed next.
-func (f *folder) list(dir string, since time.Time) error {
+func (f *cacheFolder) list(dir string, since time.Time) error {
 	entries, err := os.ReadDir(dir)
 	f.bytes, f.evictable = 0, nil
 	for _, e := range entries {
@@ -201,9 +200,9 @@ func (f *folder) list(dir string, since time.Time) error {
 		}
 		f.bytes += info.Size()
 		if info.ModTime().Before(since) {
-			f.evictable = append(f.evictable, entry{key, info.Size(), info.ModTime().Unix() / (24 * 60 * 60)})
+			f.evictable = append(f.evictable, cacheEntry{key, info.Size(), info.ModTime().Unix() / (24 * 60 * 60)})
 		}
 	}
-	slices.SortStableFunc(f.evictable, func(a, b entry) int { return cmp.Compare(a.day, b.day) })
+	slices.SortStableFunc(f.evictable, func(a, b cacheEntry) int { return cmp.Compare(a.day, b.day) })
 	return err
 }
