@@ -21,6 +21,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/junkfiles"
 	"convoy/internal/system/objects"
+	"convoy/internal/system/platform"
 	"convoy/internal/text"
 )
 
@@ -255,7 +256,7 @@ func (w *walker) folder(path string, info fs.FileInfo, around []fs.FileInfo, p *
 // list returns a folder's names in bytewise order. Unlike os.ReadDir it can be cancelled, and keeps
 // only the names.
 func (w *walker) list(path string, p *passed) (iter.Seq[string], error) {
-	var names nameList
+	var names platform.NameList
 	add := func(entries []fs.DirEntry) {
 		for _, e := range entries {
 			switch name, regular := e.Name(), e.Type().IsRegular(); {
@@ -264,30 +265,30 @@ func (w *walker) list(path string, p *passed) (iter.Seq[string], error) {
 				p.images = true
 				_ = w.give(WalkedImage{Path: name}, nil) // the loops watch the context
 			default:
-				names.add(name)
+				names.Add(name)
 			}
 		}
 	}
 	if w.inArchive() || w.System != nil && bucket.Has(path) {
 		entries, err := w.files.ReadDir(path)
 		add(entries)
-		return names.sorted, err
+		return names.Sorted, err
 	}
 	dir, err := os.Open(path)
 	if err != nil {
-		return names.sorted, err
+		return names.Sorted, err
 	}
 	defer func() { _ = dir.Close() }() // only read
 	for w.ctx.Err() == nil {
 		entries, err := dir.ReadDir(512)
 		if errors.Is(err, io.EOF) {
-			return names.sorted, nil
+			return names.Sorted, nil
 		} else if err != nil {
-			return nameList{}.sorted, err
+			return platform.NameList{}.Sorted, err
 		}
 		add(entries)
 	}
-	return nameList{}.sorted, w.ctx.Err()
+	return platform.NameList{}.Sorted, w.ctx.Err()
 }
 
 func (w *walker) entry(path string, around []fs.FileInfo, p *passed) {

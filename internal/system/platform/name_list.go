@@ -1,4 +1,4 @@
-package formats
+package platform
 
 import (
 	"bytes"
@@ -6,16 +6,17 @@ import (
 	"slices"
 )
 
-// nameList holds the names in a folder, which may be millions. It needs about 5 bytes more than each
+// NameList holds the names in a folder, which may be millions. It needs about 5 bytes more than each
 // name, and does not copy the names while it grows.
-type nameList struct {
+type NameList struct {
 	blocks [][]byte // names, each after its length; all start within nameBlock bytes
 	count  int
 }
 
 const nameBlock = 1 << 16
 
-func (l *nameList) add(name string) {
+// Add appends a name.
+func (l *NameList) Add(name string) {
 	if len(l.blocks) == 0 {
 		l.blocks = append(l.blocks, nil) // most folders are small
 	} else if len(l.blocks[len(l.blocks)-1])+binary.MaxVarintLen64+len(name) > nameBlock {
@@ -26,8 +27,8 @@ func (l *nameList) add(name string) {
 	l.count++
 }
 
-// sorted yields the names in bytewise order.
-func (l nameList) sorted(yield func(string) bool) {
+// Sorted yields the names in bytewise order.
+func (l NameList) Sorted(yield func(string) bool) {
 	starts := make([]uint32, 0, l.count)
 	for i, block := range l.blocks {
 		for at := 0; at < len(block); {

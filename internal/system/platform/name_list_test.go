@@ -1,4 +1,4 @@
-package formats
+package platform
 
 import (
 	"fmt"
@@ -12,11 +12,11 @@ func TestNameListSortsAcrossBlocks(t *testing.T) {
 	for i := range 20000 {
 		names = append(names, fmt.Sprint(i*7919%20011, ".png"))
 	}
-	var l nameList
+	var l NameList
 	for _, name := range names {
-		l.add(name)
+		l.Add(name)
 	}
-	if slices.Sort(names); !slices.Equal(slices.Collect(l.sorted), names) || len(l.blocks) < 3 {
+	if slices.Sort(names); !slices.Equal(slices.Collect(l.Sorted), names) || len(l.blocks) < 3 {
 		t.Errorf("the %d blocks give other names", len(l.blocks))
 	}
 }
