@@ -75,11 +75,8 @@ const (
 	nested     = "nested or long values"
 )
 
-// Key is a column that a partition leaves out of its files, since all their rows have one cell.
-type Key struct{ Heading, Cell string }
-
-// add appends the column, unless the file has it. names are those of its classes, if any.
-func (k Key) add(t *sheet.Table, names []string) error {
+// addKey appends the key's column, unless the file has it. names are those of its classes, if any.
+func addKey(t *sheet.Table, k sheet.PartitionKey, names []string) error {
 	if slices.ContainsFunc(t.Columns, func(c *sheet.Column) bool { return c.Heading == sheet.Clean(k.Heading) }) {
 		return nil
 	}
@@ -102,7 +99,7 @@ func (k Key) add(t *sheet.Table, names []string) error {
 // Read returns a file's table, and those of its columns that hold images. The cells of these have the
 // images' names, if any. Columns of other types than numbers, text and lists of them stay empty.
 // Its errors continue the file's name.
-func Read(ctx context.Context, content *io.SectionReader, keys ...Key) (t *sheet.Table, images []*sheet.Column, err error) {
+func Read(ctx context.Context, content *io.SectionReader, keys ...sheet.PartitionKey) (t *sheet.Table, images []*sheet.Column, err error) {
 	t = &sheet.Table{}
 	err = with(ctx, content, func(f file) error {
 		rows, err := f.rows()
@@ -129,7 +126,7 @@ func Read(ctx context.Context, content *io.SectionReader, keys ...Key) (t *sheet
 			}
 		}
 		for _, k := range keys {
-			if err := k.add(t, names[k.Heading]); err != nil {
+			if err := addKey(t, k, names[k.Heading]); err != nil {
 				return err
 			}
 		}

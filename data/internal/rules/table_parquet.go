@@ -44,7 +44,7 @@ func (l *labelled) openParquet(ctx context.Context, t *labelTable) error {
 			keys = tree.KeysOf(below)
 		}
 		if bySplit {
-			keys = append(keys, parquet.Key{Heading: "split", Cell: splitOfFile(path)})
+			keys = append(keys, sheet.PartitionKey{Heading: "split", Cell: splitOfFile(path)})
 		}
 		if err = cmp.Or(err, l.addPiece(ctx, t, name, keys)); err != nil {
 			return fmt.Errorf("%s%w", text.If(path != full, below+": "), err)
@@ -54,7 +54,7 @@ func (l *labelled) openParquet(ctx context.Context, t *labelTable) error {
 }
 
 // addPiece appends the rows of a file to t.
-func (l *labelled) addPiece(ctx context.Context, t *labelTable, name string, keys []parquet.Key) error {
+func (l *labelled) addPiece(ctx context.Context, t *labelTable, name string, keys []sheet.PartitionKey) error {
 	content, err := l.at.Tree.Content(l.full(name))
 	if err != nil {
 		return err

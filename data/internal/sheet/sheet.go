@@ -275,3 +275,7 @@ func Describe(columns []*Column) string {
 	}
 	return lists.First(names, most)
 }
+
+// PartitionKey is a column that a partition of a Parquet table leaves out of its files, since all
+// their rows have one cell.
+type PartitionKey struct{ Heading, Cell string }

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"convoy/data/internal/dataset"
-	"convoy/data/internal/parquet"
 	"convoy/data/internal/sheet"
 )
 
@@ -17,7 +16,7 @@ import (
 const partitioned = "=*.parquet"
 
 // keyOf returns the column and the cell that a folder's name gives.
-func keyOf(name string) (key parquet.Key, is bool) {
+func keyOf(name string) (key sheet.PartitionKey, is bool) {
 	key.Heading, key.Cell, is = strings.Cut(name, "=")
 	for _, part := range []*string{&key.Heading, &key.Cell} {
 		if plain, err := url.PathUnescape(*part); err == nil {
@@ -31,7 +30,7 @@ func keyOf(name string) (key parquet.Key, is bool) {
 }
 
 // KeysOf returns the columns that the folders of a file give.
-func KeysOf(path string) (keys []parquet.Key) {
+func KeysOf(path string) (keys []sheet.PartitionKey) {
 	for name := range strings.SplitSeq(filepath.ToSlash(filepath.Dir(path)), "/") {
 		if key, is := keyOf(name); is {
 			keys = append(keys, key)
