@@ -33,9 +33,9 @@ PROGRAMS := TEST_BIN="$(CURDIR)/bin"
 # Packages whose bits have to be those of amd64 on arm64 too. Their tests pin digests.
 # Those that are left out under emulation or the race detector say so themselves:
 # internal/test/skip.
-ARM64 := ./data ./data/core ./data/internal/augment ./data/internal/digits ./data/internal/arrays ./data/internal/decode ./data/internal/formats ./data/internal/codec ./data/internal/inflate ./data/internal/photo ./data/imagefile ./data/internal/resize ./data/internal/shard ./data/internal/split ./data/prepare ./digest ./infer ./job ./kernels/... ./models ./nn/zoo ./nn ./optim ./internal/numeric/floats ./internal/numeric/fmath ./internal/numeric/rng ./internal/numeric/tree
+ARM64 := ./data ./data/core ./data/internal/augment ./data/internal/digits ./data/internal/arrays ./data/internal/decode ./data/internal/formats ./data/internal/codec ./data/internal/inflate ./data/internal ./data/imagefile ./data/internal/resize ./data/internal/shard ./data/internal/split ./data/prepare ./digest ./infer ./job ./kernels/... ./models ./nn/zoo ./nn ./optim ./internal/numeric/floats ./internal/numeric ./internal/numeric/rng
 
-PUREGO := ./kernels/... ./data/prepare ./data/internal/codec ./data/internal/inflate ./data/internal/photo ./data/imagefile ./data/internal/resize
+PUREGO := ./kernels/... ./data/prepare ./data/internal/codec ./data/internal/inflate ./data/internal ./data/imagefile ./data/internal/resize
 
 # The shells around the pure machines, and whole clusters of them. Simulated clusters run
 # in one goroutine, and so need no race detector.
@@ -266,7 +266,7 @@ interop: build ## weights and exported models against PyTorch, timm, onnxruntime
 	bench/torch/python bench/torch/interop_published.py --coordinator "$(CURDIR)/bin/coordinator"
 	bench/torch/python bench/torch/interop_dinov2.py features --coordinator "$(CURDIR)/bin/coordinator"
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestConverter ./data/internal/formats
-	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -v -run TestAgainstPydicom ./data/internal/dicomfile
+	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -v -run TestAgainstPydicom ./data/internal
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -v -run TestSamplesAgainst ./data/imagefile
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestWorkbookWriters ./data/internal/formats
 	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestAgainstPillow ./data/external

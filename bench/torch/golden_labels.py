@@ -1,7 +1,7 @@
 """Writes the golden cases for several labels and rare classes: PyTorch's losses and gradients in float64, and
 scikit-learn's metrics.
 
-  ./python golden_labels.py ../../nn/testdata/losses.json ../../internal/numeric/measure/testdata/metrics.json"""
+  ./python golden_labels.py ../../nn/testdata/losses.json ../../internal/numeric/testdata/metrics.json"""
 import json
 import sys
 from typing import Any

@@ -3,7 +3,6 @@ package formats_test
 import (
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -43,14 +42,6 @@ func pets(t *testing.T, pattern string, n int, others petFiles) petFiles {
 	}
 	maps.Copy(files, others)
 	return files
-}
-
-func parquetFile(t *testing.T, name string) []byte {
-	b, err := os.ReadFile(filepath.Join("..", "parquet", "testdata", name+".parquet"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
 }
 
 // petCase is a set's files, and what reading them says in its notes or its error.

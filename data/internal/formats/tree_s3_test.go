@@ -23,7 +23,7 @@ import (
 
 func TestS3GivesTheFoldersDigest(t *testing.T) {
 	dirs, images := everyFormat(t), datafiles.TwoClasses(t)
-	parquet, err := os.ReadFile("../parquet/testdata/snappy.parquet")
+	parquet, err := os.ReadFile("testdata/parquet/snappy.parquet")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ func (f file) classNames() (map[string][]string, error) {
 	names := map[string][]string{}
 	for column, raw := range about.Info.Features {
 		if list := namesIn(raw); len(list) > 0 {
-			names[column] = distinct(list)
+			names[column] = sheet.DistinctNames(list)
 		}
 	}
 	return names, nil
@@ -47,19 +47,4 @@ func namesIn(raw json.RawMessage) []string {
 		return inner.Names
 	}
 	return outer.Names
-}
-
-// distinct adds the class's number to names that are empty or occur twice, which would else become one class.
-func distinct(names []string) []string {
-	counts := map[string]int{"": 1}
-	for class, name := range names {
-		names[class] = sheet.Clean(name)
-		counts[names[class]]++
-	}
-	for class, name := range names {
-		if counts[name] > 1 {
-			names[class] = fmt.Sprintf("%s (%d)", name, class)
-		}
-	}
-	return names
 }

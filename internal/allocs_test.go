@@ -1,0 +1,30 @@
+package internal_test
+
+import (
+	"testing"
+
+	"convoy/internal/test/allocs"
+)
+
+var kept []byte
+
+func TestAllocsSteady(t *testing.T) {
+	if n := allocs.Steady(func() { kept = make([]byte, 1000) }); n != 1 {
+		t.Errorf("one allocation is counted as %v", n)
+	}
+	if n := allocs.Steady(func() { kept[0]++ }); n != 0 {
+		t.Errorf("none is counted as %v", n)
+	}
+	if n := allocs.Few(func() { kept = make([]byte, 1000) }); n != 1 {
+		t.Errorf("Few counts one allocation as %v", n)
+	}
+	if n := allocs.Few(func() { kept[0]++ }); n != 0 {
+		t.Errorf("Few counts none as %v", n)
+	}
+}
+
+func TestAllocsBytes(t *testing.T) {
+	if n := allocs.Bytes(func() { kept = make([]byte, 3<<20) }); n>>20 != 3 {
+		t.Errorf("3 MiB are counted as %d bytes", n)
+	}
+}

@@ -1,0 +1,66 @@
+package numeric_test
+
+import (
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"convoy/internal/numeric/measure"
+)
+
+// The area and the corners are those of scikit-learn's roc_auc_score and roc_curve. The interval was computed
+// with NumPy from all pairs.
+func TestROCEqualsScikitLearn(t *testing.T) {
+	labels := []int{1, 1, 0, 1, 0, 1, 0, 0, 1, 0, 0, 1, 1}
+	r := measure.NewROC([]float64{.9, .8, .8, .7, .5, .5, .5, .3, .2, .1, .05, .95, .6}, func(i int) bool { return labels[i] == 1 })
+	want := []measure.Corner{
+		{0, 0, math.Inf(1)},
+		{0, 2. / 7, .9},
+		{1. / 6, 3. / 7, .8},
+		{1. / 6, 5. / 7, .6},
+		{3. / 6, 6. / 7, .5},
+		{4. / 6, 6. / 7, .3},
+		{4. / 6, 1, .2},
+		{1, 1, .05},
+	}
+	if !slices.Equal(r.Corners(), want) {
+		t.Errorf("corners %v, want %v", r.Corners(), want)
+	}
+	if low, high, ok := r.DeLong(); math.Abs(r.AUC()-0.7976190476190477) > 1e-15 || math.Abs(low-0.5404579077634081) > 1e-15 || high != 1 || !ok {
+		t.Errorf("AUC %v, from %v to %v", r.AUC(), low, high)
+	}
+}
+
+func TestAUCCountsPairs(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 200 {
+		scores, positive := make([]float64, 2+random.IntN(30)), func(i int) bool { return i%3 == 0 }
+		for i := range scores {
+			scores[i] = float64(random.IntN(8))
+		}
+		var halves, pairs float64
+		for i, a := range scores {
+			for k, b := range scores {
+				if positive(i) && !positive(k) {
+					halves, pairs = halves+1+max(-1, min(1, a-b)), pairs+1
+				}
+			}
+		}
+		if got := measure.NewROC(scores, positive).AUC(); got != halves/(2*pairs) {
+			t.Fatalf("%v: AUC %v, want %v", scores, got, halves/(2*pairs))
+		}
+	}
+}
+
+func TestUndefinedROC(t *testing.T) {
+	scores := []float64{1, 2, 3, 4}
+	if measure.NewROC(scores, func(int) bool { return true }) != nil || measure.NewROC(scores, func(int) bool { return false }) != nil {
+		t.Error("examples of one side have a curve")
+	}
+	for name, positive := range map[string]func(int) bool{"a perfect ranking": func(i int) bool { return i > 1 }, "one positive": func(i int) bool { return i == 1 }} {
+		if _, _, ok := measure.NewROC(scores, positive).DeLong(); ok {
+			t.Errorf("%s has an interval", name)
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package numeric_test
+
+import (
+	"encoding/json"
+	"math"
+	"os"
+	"slices"
+	"testing"
+
+	"convoy/internal/numeric/measure"
+)
+
+const (
+	bitsInFloat   = 24 // of a whole number that a float32 holds exactly
+	leastToChoose = 5  // examples that a class needs for a threshold of its own
+)
+
+// answersOf returns the answers of examples with these classes and scores.
+func answersOf(f measure.Form, classes [][]int32, scores [][]float32) []float32 {
+	answers := slices.Repeat([]float32{7}, len(classes)*f.Row())
+	for i := range classes {
+		f.Put(answers[i*f.Row():], classes[i], scores[i])
+	}
+	return answers
+}
+
+// bench/torch/golden_labels.py has written the cases. It finds thresholds by trying all.
+func TestMetricsAreScikitLearns(t *testing.T) {
+	var cases []struct {
+		Name              string
+		Several, Choosing bool
+		Classes           [][]int32
+		Scores            [][]float32
+		Thresholds        []float32
+		Precisions        []float64
+		Values            map[string]float64
+	}
+	text, err := os.ReadFile("testdata/metrics.json")
+	if err == nil {
+		err = json.Unmarshal(text, &cases)
+	}
+	if err != nil || len(cases) == 0 {
+		t.Fatal(len(cases), err)
+	}
+	for _, c := range cases {
+		f := measure.Form{len(c.Scores[0]), c.Several}
+		answers := answersOf(f, c.Classes, c.Scores)
+		r := f.Of(answers, nil)
+		if c.Choosing {
+			r = f.Choosing(answers)
+		}
+		if !f.Valid(answers) || !slices.Equal(r.Thresholds, c.Thresholds) || len(r.Values()) != len(c.Values) {
+			t.Errorf("%s: %v at the thresholds %v, want %v", c.Name, r.Values(), r.Thresholds, c.Thresholds)
+		}
+		if again := f.Of(answers, r.Thresholds); !slices.Equal(again.ByClass, r.ByClass) {
+			t.Errorf("%s: the same thresholds give %v, want %v", c.Name, again.ByClass, r.ByClass)
+		}
+		for _, v := range r.Values() {
+			if m, _ := measure.Find(v.Name); !(math.Abs(v.Value-c.Values[v.Name]) < 1e-14) || c.Several && !m.Several || !c.Several && !m.One {
+				t.Errorf("%s: %+v is %v, want %v", c.Name, m, v.Value, c.Values[v.Name])
+			}
+		}
+		for class, want := range c.Precisions {
+			if got := r.ByClass[class].AveragePrecision; !(math.Abs(got-want) < 1e-14) {
+				t.Errorf("%s: class %d has the average precision %v, want %v", c.Name, class, got, want)
+			}
+		}
+	}
+}
+
+// No float lies between neighbouring scores, and their mean may round to either.
+func TestThresholdSeparatesNeighbouringScores(t *testing.T) {
+	f := measure.Form{1, true}
+	for _, low := range []float32{1, math.Nextafter32(1, 2), 0, -math.SmallestNonzeroFloat32} {
+		classes := slices.Repeat([][]int32{{0}, {}}, leastToChoose)
+		scores := slices.Repeat([][]float32{{math.Nextafter32(low, 2)}, {low}}, leastToChoose)
+		if r := f.Choosing(answersOf(f, classes, scores)); r.ByClass[0].F1() != 1 {
+			t.Errorf("above %v: %+v", low, r)
+		}
+	}
+}
+
+func TestCommonestAndUnpredicted(t *testing.T) {
+	r := measure.Form{Classes: 5}.Of([]float32{0, 1, 1, 1, 1, 3, 2, 1, 2, 1}, nil)
+	if r.Commonest() != 1 || !slices.Equal(r.Unpredicted(), []int{0, 2}) {
+		t.Errorf("the commonest class is %d, and %v are never predicted", r.Commonest(), r.Unpredicted())
+	}
+}
+
+func TestAnswersThatPutCannotWrite(t *testing.T) {
+	nan, inf := float32(math.NaN()), float32(math.Inf(1))
+	for f, all := range map[measure.Form][][]float32{
+		{2, false}: {{0}, {0, 2}, {-1, 0}, {0.5, 0}, {0, nan}, {0, 1, inf, 0}},
+		{2, true}:  {{0, 0}, {nan, 0, 1}, {0, -inf, 1}, {0, 0, -1}, {0, 0, 0.5}, {0, 0, 1 << bitsInFloat}},
+	} {
+		for _, answers := range all {
+			if f.Valid(answers) {
+				t.Errorf("%v are valid for %+v", answers, f)
+			}
+		}
+	}
+}
