@@ -39,10 +39,10 @@ PUREGO := ./kernels/... ./data/prepare ./data/internal/codec ./data/internal/inf
 
 # The shells around the pure machines, and whole clusters of them. Simulated clusters run
 # in one goroutine, and so need no race detector.
-RACE := ./internal/numeric/threads ./client ./infer/... ./cmd/internal/web/... ./coordinator/... ./ps ./ps/control ./ps/raftnode ./train ./worker/... ./cluster/bus/... ./cluster/compute ./cmd/internal/lab/local ./cluster/state ./test/stories
+RACE := ./internal/numeric/threads ./client ./infer/... ./cmd/internal/web/... ./coordinator/... ./ps ./ps/control ./ps/raftnode ./train ./worker/... ./cluster/bus/... ./cluster/compute ./lab/local ./cluster/state ./test/stories
 
 # Packages with files of their own for macOS or Windows.
-NATIVE := ./ps ./internal/system/host ./cmd/internal/lab/local ./internal/system/platform
+NATIVE := ./ps ./internal/system/host ./lab/local ./internal/system/platform
 
 .PHONY: help
 help: ## list the targets
@@ -323,7 +323,7 @@ computers: build selection ## README's second machine and cluster, typed into ne
 
 .PHONY: faults
 faults: build ## real processes: 1 to 8 workers with up to 10 faults, a kill at every failpoint, links cut; up to 10 minutes
-	$(PROGRAMS) $(TEST) -tags faults -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./cmd/internal/lab/chaos
+	$(PROGRAMS) $(TEST) -tags faults -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./lab/chaos
 	@if [ "$$(id -u)" -eq 0 ] && ip netns list >/dev/null 2>&1; then tools/netns.sh && tools/netns.sh sums; else \
 		echo "LEFT OUT: links cut between network namespaces, which needs root and iproute2"; fi
 

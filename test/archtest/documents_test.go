@@ -86,7 +86,7 @@ func TestFilesInPackageDocsExist(t *testing.T) {
 }
 
 // sourcePath matches a path of this repository in backquotes.
-var sourcePath = regexp.MustCompile("`((?:internal|cmd|ps|bench|tools|cluster|client|checkpoint|job|nn|weights)/[\\w./-]+|[\\w/-]+/[\\w-]+\\.go)`")
+var sourcePath = regexp.MustCompile("`((?:internal|cmd|lab|ps|bench|tools|cluster|client|checkpoint|job|nn|weights)/[\\w./-]+|[\\w/-]+/[\\w-]+\\.go)`")
 
 // TestNamedSourcesExist checks the packages and source files that Markdown pages name, from the
 // top or from the page's folder.

@@ -19,13 +19,13 @@ import (
 // cosmetic are the folders that may use inexact functions and fused arithmetic, each with the
 // reason why that changes neither a model nor a score. All other packages are checked.
 var cosmetic = map[string]string{
-	"cmd/benchmarks":           "measures speed and rounding errors",
+	"bench":                    "measures speed and rounding errors",
 	"data/internal/glyphgen":   "draws the glyphs, which are committed",
 	"internal/formats/picture": "draws charts",
 	"client/advice":            "only writes hints",
-	"cmd/internal/lab/chaos":   "chooses faults at random",
-	"cmd/internal/lab/scaling": "measures and estimates times",
-	"cmd/internal/lab/speed":   "measures speed",
+	"lab/chaos":                "chooses faults at random",
+	"lab/scaling":              "measures and estimates times",
+	"lab/speed":                "measures speed",
 	"internal/system/host":     "reads and writes sizes of memory",
 	"internal/system/ports":    "chooses ports at random",
 	"test":                     "is not part of the programs",

@@ -11,7 +11,7 @@ import (
 )
 
 // notProduct matches the sources whose strings no user sees.
-var notProduct = regexp.MustCompile(`_test\.go$|\.pb\.go$|^(cmd/benchmarks|tools|test|internal/test|cmd/internal/lab)/`)
+var notProduct = regexp.MustCompile(`_test\.go$|\.pb\.go$|^(bench|tools|test|internal/test|lab)/`)
 
 // literals returns the strings in the product's source.
 func literals(t *testing.T) (all []string) {

@@ -33,8 +33,8 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/parent"
-	"convoy/cmd/internal/lab/local"
 	"convoy/internal/system/panics"
+	"convoy/lab/local"
 )
 
 // Main runs the command that the process was started with, and returns its exit code.

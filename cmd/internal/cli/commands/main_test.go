@@ -18,11 +18,11 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/joining"
-	"convoy/cmd/internal/lab/local"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/sleep"
 	"convoy/internal/test/binaries"
+	"convoy/lab/local"
 )
 
 // leakChecked fails a run of tests that passed but left goroutines behind.

@@ -27,12 +27,12 @@ import (
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/page"
 	"convoy/cmd/internal/cli/storage"
-	"convoy/cmd/internal/lab/chaos"
-	"convoy/cmd/internal/lab/cores"
-	"convoy/cmd/internal/lab/scaling"
-	"convoy/cmd/internal/lab/speed"
 	"convoy/inspect"
 	"convoy/internal/formats/jsonout"
+	"convoy/lab/chaos"
+	"convoy/lab/cores"
+	"convoy/lab/scaling"
+	"convoy/lab/speed"
 )
 
 const schemaFile = "../../../../docs/output.schema.json"

@@ -22,13 +22,13 @@ import (
 	"convoy/cmd/internal/cli/commands/benchcmd"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/cmd/internal/cli/page"
-	"convoy/cmd/internal/lab/chaos"
-	"convoy/cmd/internal/lab/scaling"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/testports"
 	"convoy/internal/text/layout"
 	"convoy/keys"
+	"convoy/lab/chaos"
+	"convoy/lab/scaling"
 	"convoy/test/clustertest"
 )
 

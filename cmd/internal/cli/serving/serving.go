@@ -24,7 +24,7 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/cmd/internal/cli/page"
-	"convoy/cmd/internal/lab/doctor"
+	"convoy/cmd/internal/doctor"
 	"convoy/coordinator"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"

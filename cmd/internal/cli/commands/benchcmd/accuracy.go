@@ -16,11 +16,11 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/cmd/internal/lab/scaling"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/lab/scaling"
 )
 
 // toAccuracy is `bench scaling --to-accuracy`.

@@ -13,9 +13,9 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
-	"convoy/cmd/internal/lab/chaos"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
+	"convoy/lab/chaos"
 	"convoy/train/source"
 )
 

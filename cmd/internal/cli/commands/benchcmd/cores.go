@@ -9,12 +9,12 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/cmd/internal/lab/cores"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/lab/cores"
 )
 
 func coresCommand() *cobra.Command {

@@ -13,13 +13,13 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/cmd/internal/lab/cores"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/picture"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/lab/cores"
 	"convoy/train"
 )
 

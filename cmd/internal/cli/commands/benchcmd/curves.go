@@ -16,11 +16,11 @@ import (
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
-	"convoy/cmd/internal/lab/scaling"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
+	"convoy/lab/scaling"
 	"convoy/train"
 	"convoy/train/source"
 )

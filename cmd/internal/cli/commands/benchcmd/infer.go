@@ -9,12 +9,12 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
-	"convoy/cmd/internal/lab/speed"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/job"
+	"convoy/lab/speed"
 )
 
 func inferCommand() *cobra.Command {

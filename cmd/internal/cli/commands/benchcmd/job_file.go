@@ -8,11 +8,11 @@ import (
 
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
-	"convoy/cmd/internal/lab/speed"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/job/reading"
+	"convoy/lab/speed"
 	"convoy/models"
 	"convoy/nn"
 	"convoy/train/source"

@@ -4,10 +4,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/lab/speed"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/system/failure"
 	"convoy/job"
+	"convoy/lab/speed"
 )
 
 func kernelsCommand() *cobra.Command {

@@ -5,10 +5,10 @@ import (
 	"io"
 	"strings"
 
-	"convoy/cmd/internal/lab/speed"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/lab/speed"
 )
 
 // kernelsTable prints each result when it is ready, since the measurement takes long. So the

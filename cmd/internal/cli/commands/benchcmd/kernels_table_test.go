@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/cmd/internal/lab/speed"
 	"convoy/internal/text/layout"
+	"convoy/lab/speed"
 )
 
 // Long names and shapes do not move the columns.

@@ -13,14 +13,14 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/cmd/internal/lab/local/hosts"
-	"convoy/cmd/internal/lab/scaling"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/lab/local/hosts"
+	"convoy/lab/scaling"
 )
 
 // scalingOptions are the flags of `bench scaling`, as they are typed.

@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"convoy/cmd/internal/lab/speed"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/job"
+	"convoy/lab/speed"
 )
 
 // addJobFlags adds the flags of `train`, except for two that flags already has with their released

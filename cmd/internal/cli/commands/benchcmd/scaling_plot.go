@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/cmd/internal/lab/scaling"
 	"convoy/internal/formats/picture"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
+	"convoy/lab/scaling"
 )
 
 // draw does nothing without a file.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/cmd/internal/lab/scaling"
 	"convoy/internal/formats/picture"
+	"convoy/lab/scaling"
 )
 
 // Only measurements with --link-rate have the columns and the curve of links.

@@ -12,11 +12,11 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/cmd/internal/lab/speed"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
 	"convoy/job"
+	"convoy/lab/speed"
 )
 
 func stepCommand() *cobra.Command {

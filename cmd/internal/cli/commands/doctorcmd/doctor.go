@@ -16,7 +16,7 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/serving"
-	"convoy/cmd/internal/lab/doctor"
+	"convoy/cmd/internal/doctor"
 	"convoy/coordinator"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"

@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/internal/system/sleep"
+)
+
+const (
+	// A step is measured over the last windowSteps training steps, or windowTime if that is more.
+	windowSteps, windowTime = 8, 8 * time.Second
+	// steadyWithin is how much the medians of a window's halves may differ.
+	steadyWithin = 0.05
+	// A step settles leastSettling after a change at the earliest, and the wait ends after mostSettling.
+	leastSettling, mostSettling = 20 * time.Second, 60 * time.Second
+)
+
+// A pace describes the last window of a job's steps.
+type pace struct {
+	ms      float64 // the median step; 0 if there are too few
+	steady  bool    // both halves have the same workers, and about the same median
+	shares  string  // micro-batches of each worker in the last step
+	sums    string  // who sums the gradients
+	settled time.Duration
+}
+
+// paceOf returns the pace of consecutive rows.
+func paceOf(rows []*api.LedgerRow) pace {
+	var ms []float64 // from the last step back
+	var steps []*api.LedgerRow
+	var covered time.Duration
+	for i := len(rows) - 1; i > 0 && (len(ms) < windowSteps || covered < windowTime); i-- {
+		if !rows[i].Evaluation {
+			took := time.Duration(rows[i].DoneUnixNanos() - rows[i-1].DoneUnixNanos())
+			ms, steps, covered = append(ms, 1000*took.Seconds()), append(steps, rows[i]), covered+took
+		}
+	}
+	if len(ms) < windowSteps {
+		return pace{}
+	}
+	half := len(ms) / 2
+	sameWorkers := slices.Equal(workersOf(steps[:half]), workersOf(steps[half:]))
+	sameTime := math.Abs(median(ms[:half])/median(ms[half:])-1) <= steadyWithin
+	return pace{ms: median(ms), steady: sameWorkers && sameTime, shares: sharesOf(steps[0])}
+}
+
+// workersOf returns the workers that have computed in most of some steps.
+func workersOf(steps []*api.LedgerRow) []string {
+	counts := map[string]int{}
+	for _, row := range steps {
+		for _, name := range row.Workers {
+			counts[name]++
+		}
+	}
+	maps.DeleteFunc(counts, func(_ string, n int) bool { return 2*n <= len(steps) })
+	return slices.Sorted(maps.Keys(counts))
+}
+
+func sharesOf(row *api.LedgerRow) string {
+	counts := map[string]uint32{}
+	for _, s := range row.Shares {
+		counts[row.Workers[s.Worker]] += s.High - s.Low
+	}
+	var all []string
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		all = append(all, fmt.Sprintf("%s×%d", name, counts[name]))
+	}
+	return strings.Join(all, " ")
+}
+
+// A runningJob has the rows of a job that were read so far.
+type runningJob struct {
+	client *client.Client
+	id     string
+	rows   []*api.LedgerRow
+}
+
+// update reads the new rows. It fails if the job has ended.
+func (j *runningJob) update(ctx context.Context) (*api.JobStatus, error) {
+	for row, err := range j.client.Rows(ctx, j.id, uint64(len(j.rows))) {
+		if err != nil {
+			return nil, err
+		}
+		j.rows = append(j.rows, row)
+	}
+	s, err := j.client.Status(ctx, j.id)
+	if err == nil && s.Phase.Ended() {
+		err = fmt.Errorf("job %s is %s: %s", j.id, s.Phase.Name(), s.Reason)
+	}
+	return s, err
+}
+
+// settle waits until the steps from now on are steady and take at most wantedMS, or else for
+// mostSettling. It returns the last pace.
+func (j *runningJob) settle(ctx context.Context, wantedMS float64) (pace, error) {
+	for began, first := time.Now(), len(j.rows); sleep.For(ctx, time.Second); {
+		s, err := j.update(ctx)
+		if err != nil {
+			return pace{}, err
+		}
+		p := paceOf(j.rows[first:])
+		p.sums, _, _ = strings.Cut(strings.TrimPrefix(s.Sums, "added by "), ", because")
+		p.settled = time.Since(began).Round(time.Second)
+		switch {
+		case p.settled >= mostSettling && p.ms == 0:
+			return p, fmt.Errorf("only %d steps in %v", len(j.rows)-first, p.settled)
+		case p.settled >= mostSettling, p.settled >= leastSettling && p.steady && p.ms <= wantedMS:
+			return p, nil
+		}
+	}
+	return pace{}, ctx.Err()
+}

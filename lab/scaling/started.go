@@ -1,0 +1,117 @@
+package scaling
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"time"
+
+	"convoy/lab/local"
+	"convoy/lab/local/hosts"
+)
+
+// measureStarted starts a cluster on this machine, has it train, and fills in the figures of p.
+func (o Options) measureStarted(ctx context.Context, t trial, p *Point) (err error) {
+	net, err := networkOf(t.Recipe)
+	if err != nil {
+		return err
+	}
+	p.Pinned = local.Pins && p.Workers*o.Threads <= runtime.NumCPU()
+	if p.others, err = busyCores(ctx); err != nil {
+		return err
+	}
+	begin, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	cluster, err := o.start(begin, *p)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, cluster.Close()) }()
+	limit := stepLimit(net.StepOf(*p), slices.Min(append(hosts.Rates{o.Link}, o.WorkerLinks...)))
+	if o.Subject != nil {
+		limit = max(limit, longPatience)
+	}
+	if o.Link > 0 {
+		if err := o.limitLinksAfterLoading(ctx, cluster, t, limit); err != nil {
+			return err
+		}
+	}
+	s, err := cluster.Client().Submit(ctx, t.submission())
+	if err != nil {
+		return err
+	}
+	w := sampler{o: o, client: cluster.Client(), local: cluster}
+	if err := w.take(ctx, s.GetJob(), limit, p); err != nil || o.Link == 0 {
+		return err
+	}
+	step := net.StepOf(*p) // p says by now who added
+	step.leader = max(0, slices.Index(cluster.Replicas(), w.after.GetLeader()))
+	p.Traffic = step.traffic(w.samples[0].links, w.samples[parts].links, p.Steps)
+	return nil
+}
+
+// limitLinksAfterLoading lets the workers download a job's data at full speed, and then limits the
+// links. It restarts the workers, because the leader remembers the bandwidth of a running worker, and
+// would take the links that it measures later for slower ones.
+func (o Options) limitLinksAfterLoading(ctx context.Context, cluster *local.Cluster, t trial, limit time.Duration) error {
+	s, err := cluster.Client().Submit(ctx, t.submission())
+	if err != nil {
+		return err
+	}
+	if _, err := stepEnds(ctx, cluster, s.GetJob(), 1, limit); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if _, err := cluster.Client().Cancel(ctx, s.GetJob()); err != nil {
+		return err
+	}
+	for _, name := range cluster.Workers() {
+		if err := errors.Join(cluster.Term(name), cluster.Restart(name)); err != nil {
+			return err
+		}
+	}
+	if err := cluster.LimitLinks(o.Link, o.Loss/100, o.WorkerLinks...); err != nil {
+		return err
+	}
+	return cluster.WaitReady(ctx)
+}
+
+// start starts the cluster of a point. Its links are not limited yet.
+func (o Options) start(ctx context.Context, p Point) (*local.Cluster, error) {
+	cluster, err := local.Start(ctx, local.Options{
+		Replicas: p.Replicas, Workers: p.Workers, Threads: o.Threads, Pin: p.Pinned, Worker: o.Worker, Hosts: o.Link > 0, Delay: o.Delay,
+	})
+	if err != nil || o.Link == 0 {
+		return cluster, err
+	}
+	if err := leadWithFirst(ctx, cluster); err != nil {
+		return nil, errors.Join(err, cluster.Close())
+	}
+	return cluster, nil
+}
+
+// leadWithFirst makes the first coordinator the leader, so that every measurement has the same
+// traffic on the same links.
+func leadWithFirst(ctx context.Context, cluster *local.Cluster) error {
+	first := cluster.Replicas()[0]
+	leader, err := cluster.Leader(ctx)
+	if err != nil || leader == first {
+		return err
+	}
+	if _, err := cluster.Client().TransferLeader(ctx, first); err != nil {
+		return fmt.Errorf("make %s the leader: %w", first, err)
+	}
+	return cluster.WaitReady(ctx)
+}
+
+// stepLimit returns the time after which a step counts as stalled.
+func stepLimit(s Step, link hosts.Rate) time.Duration {
+	if link == 0 {
+		return patience
+	}
+	s.allReduce = false // the slower way, to which a cluster can fall back
+	return patience + time.Duration(4*s.linkSeconds(link))*time.Second
+}
