@@ -15,10 +15,10 @@ import (
 // links are a coordinator's listeners, and its connection to NATS.
 type links struct {
 	*node
-	listener  net.Listener     // of gRPC
-	port      *port.Port       // nil without keys
-	nats      *embedded.Server // nil unless embedded
-	hasRoutes bool             // nats takes routes, except for a moment after a revocation, when it restarts
+	listener  net.Listener    // of gRPC
+	port      *port.Port      // nil without keys
+	nats      embedded.Server // nil unless embedded
+	hasRoutes bool            // nats takes routes, except for a moment after a revocation, when it restarts
 }
 
 func (s *links) openListeners() (raft net.Listener, err error) {

@@ -11,7 +11,6 @@ import (
 	"sync"
 
 	"convoy/client"
-	"convoy/cluster/place"
 	"convoy/cluster/shardstore"
 	"convoy/coordinator"
 	"convoy/data"
@@ -20,6 +19,7 @@ import (
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
+	"convoy/internal/system/location"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -62,7 +62,7 @@ func (d *runData) allow(cfg *coordinator.Config) error {
 	return err
 }
 
-func ownPlace(dir string) string { return place.Spellings(filepath.Join(dir, rundir.Data))[0] }
+func ownPlace(dir string) string { return location.Spellings(filepath.Join(dir, rundir.Data))[0] }
 
 // placeSets puts the sets and weights of jobs into the run's store on all cores, which spares their
 // upload. In a distributed run that store becomes the place of sets that have none. A run that other
@@ -145,7 +145,7 @@ func (s *session) takeMove(dir string, overrides []string) []string {
 		name := cmp.Or(f.Data.Dir, f.Data.Name)
 		moves := err == nil && name != "" && (objects.IsAddress(name) || data.IsImported(name))
 		if moves {
-			s.movedTo = place.Spellings(name)[0]
+			s.movedTo = location.Spellings(name)[0]
 		}
 		return moves
 	})

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"convoy/internal/system/failure"
+	"convoy/internal/system/location"
 	"convoy/internal/system/objects"
 	"convoy/internal/text/printable"
 )
@@ -58,7 +59,7 @@ func (a *Allowed) add(name string) error {
 	if _, err := filepath.Abs(name); err != nil {
 		return err
 	}
-	a.folders = append(a.folders, Spellings(name)...)
+	a.folders = append(a.folders, location.Spellings(name)...)
 	return nil
 }
 
@@ -66,19 +67,6 @@ func (a *Allowed) add(name string) error {
 func plain(key string) bool {
 	odd := func(part string) bool { return part == "" || part == "." || part == ".." }
 	return key == "" || !strings.Contains(key, `\`) && !slices.ContainsFunc(strings.Split(key, "/"), odd)
-}
-
-// Spellings returns the names under which another process may know a place: a folder's absolute
-// path, and that path without symbolic links.
-func Spellings(name string) []string {
-	full, err := filepath.Abs(name)
-	if objects.IsAddress(name) || err != nil {
-		return []string{name}
-	}
-	if direct, err := filepath.EvalSymlinks(full); err == nil && direct != full {
-		return []string{full, direct}
-	}
-	return []string{full}
 }
 
 // None reports whether no place is allowed.

@@ -64,3 +64,22 @@ func TestWorkerLinksNoReader(t *testing.T) {
 		t.Error("the worker links the readers of data sets: import data/core instead of data")
 	}
 }
+
+// Each of these libraries slows the linking of every test program that imports it.
+func TestHeavyLibrariesStayOut(t *testing.T) {
+	const cli = "convoy/cmd/internal/cli/"
+	for library, packages := range map[string][]string{
+		"github.com/nats-io/nats-server/": {cli + "follow", cli + "parts", cli + "commands/jobcmd", cli + "commands/modelcmd", "convoy/cmd/worker", "convoy/lab/..."},
+		"github.com/aws/":                 {"convoy/client", "convoy/lab/chaos", "convoy/lab/local"},
+	} {
+		out, err := exec.Command("go", append([]string{"list", "-f", "{{.ImportPath}} {{.Deps}}"}, packages...)...).Output()
+		if err != nil {
+			t.Fatalf("go list %v: %v", packages, err)
+		}
+		for line := range strings.Lines(string(out)) {
+			if pkg, deps, _ := strings.Cut(line, " "); strings.Contains(deps, library) {
+				t.Errorf("%s links %s: move the code that it needs into a lighter package", pkg, library)
+			}
+		}
+	}
+}

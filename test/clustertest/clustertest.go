@@ -64,7 +64,7 @@ type Cluster struct {
 	Members  []raftnode.Member // that the cluster began with
 	Replicas map[string]*Process
 	Workers  map[string]*Process
-	NATS     *embedded.Server
+	NATS     embedded.Server
 	// Authority is nil without Config.Keys. Client has its key Admin.
 	Authority *testkeys.Authority
 

@@ -14,7 +14,7 @@ import (
 	"convoy/data"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/objects"
+	"convoy/internal/system/location"
 	"convoy/internal/system/platform"
 	"convoy/keys"
 )
@@ -89,7 +89,7 @@ func CheckFolder(path string) error {
 	if path == "" {
 		return nil
 	}
-	if objects.IsAddress(path) {
+	if location.IsS3(path) {
 		return failure.Usagef("only `coordinator data import` writes to S3: name a folder in place of %s, and copy it there afterwards", platform.Quote(path))
 	}
 	place, err := Resolve(path)

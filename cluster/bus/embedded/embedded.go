@@ -58,8 +58,21 @@ type Options struct {
 	Log         *zap.Logger // nil means no log
 }
 
-// Server is a running nats-server.
-type Server struct {
+// Server is a running nats-server. It is an interface to hide the library's types: every package
+// that can reach them compiles their generic code again, which takes a second.
+type Server interface {
+	// ClientURL returns the URL for clients that can reach Host.
+	ClientURL() string
+	// ClusterURL returns the URL that other servers use as a route, or "" without a cluster.
+	ClusterURL() string
+	// Pipe connects a client in this process. It needs no key, and may do everything.
+	Pipe() (net.Conn, error)
+	// Shutdown disconnects all clients and returns after the server has ended.
+	Shutdown()
+}
+
+// instance implements Server. A restart replaces its nats-server.
+type instance struct {
 	server   atomic.Pointer[server.Server]
 	guard    *guard // nil without keys
 	cancel   context.CancelFunc
@@ -67,9 +80,9 @@ type Server struct {
 }
 
 // Start starts a server, which runs until Shutdown.
-func Start(o Options) (*Server, error) {
+func Start(o Options) (Server, error) {
 	o.Log = cmp.Or(o.Log, zap.NewNop())
-	s := new(Server)
+	s := new(instance)
 	if err := s.start(&o); err != nil {
 		return nil, err
 	}
@@ -82,8 +95,8 @@ func Start(o Options) (*Server, error) {
 }
 
 // start starts a nats-server, and writes its ports into o.
-func (s *Server) start(o *Options) error {
-	opts, err := o.server()
+func (s *instance) start(o *Options) error {
+	opts, err := serverOptions(*o)
 	if err != nil {
 		return err
 	}
@@ -117,7 +130,7 @@ func (s *Server) start(o *Options) error {
 
 // endStaleRoutes restarts the server when the certificate of a route is revoked or expires,
 // because nats-server has no call that closes a route. Clients and the other routes reconnect.
-func (s *Server) endStaleRoutes(ctx context.Context, o Options) {
+func (s *instance) endStaleRoutes(ctx context.Context, o Options) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -135,8 +148,8 @@ func (s *Server) endStaleRoutes(ctx context.Context, o Options) {
 	}
 }
 
-// server checks o and converts it to the options of nats-server.
-func (o Options) server() (*server.Options, error) {
+// serverOptions checks o and converts it to the options of nats-server.
+func serverOptions(o Options) (*server.Options, error) {
 	o.Host = cmp.Or(o.Host, "127.0.0.1")
 	// For port 0, nats-server would use its default port.
 	opts := &server.Options{
@@ -188,31 +201,26 @@ func free(host string, port int) error {
 	return l.Close()
 }
 
-// ClientURL returns the URL for clients that can reach Host.
-func (s *Server) ClientURL() string {
+func (s *instance) ClientURL() string {
 	return strings.Replace(s.server.Load().ClientURL(), "tls://", "nats://", 1) // a key turns TLS on, not the URL
 }
 
-// ClusterURL returns the URL that other servers use as a route, or "" without a
-// cluster.
-func (s *Server) ClusterURL() string {
+func (s *instance) ClusterURL() string {
 	if a := s.server.Load().ClusterAddr(); a != nil {
 		return "nats://" + a.String()
 	}
 	return ""
 }
 
-// Pipe connects a client in this process. It needs no key, and may do everything.
-func (s *Server) Pipe() (net.Conn, error) { return s.server.Load().InProcessConn() }
+func (s *instance) Pipe() (net.Conn, error) { return s.server.Load().InProcessConn() }
 
-// Shutdown disconnects all clients and returns after the server has ended.
-func (s *Server) Shutdown() {
+func (s *instance) Shutdown() {
 	s.cancel()
 	s.watching.Wait()
 	s.stop()
 }
 
-func (s *Server) stop() {
+func (s *instance) stop() {
 	s.server.Load().Shutdown()
 	s.server.Load().WaitForShutdown()
 	if s.guard != nil {

@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func start(t *testing.T, o Options) *Server {
+func start(t *testing.T, o Options) *instance {
 	t.Helper()
 	s, err := Start(o)
 	if err != nil {
@@ -124,4 +124,4 @@ func TestStartRefuses(t *testing.T) {
 }
 
 // routes returns the number of connections to other servers. Two servers have several.
-func (s *Server) routes() int { return s.server.Load().NumRoutes() }
+func (s *instance) routes() int { return s.server.Load().NumRoutes() }

@@ -43,7 +43,7 @@ func until(t *testing.T, what string, holds func() bool) {
 }
 
 // connect returns a client that follows none of the carrier's rules.
-func connect(t *testing.T, s *Server, key *keys.Ring, id string) (*nats.Conn, error) {
+func connect(t *testing.T, s *instance, key *keys.Ring, id string) (*nats.Conn, error) {
 	config := &tls.Config{InsecureSkipVerify: true}
 	if key != nil {
 		config = key.Config(keys.Coordinator)
@@ -78,9 +78,9 @@ func TestKeysOfServers(t *testing.T) {
 }
 
 // routed starts two servers, of which the second dials the first.
-func routed(t *testing.T, first, second *keys.Ring, log *zap.Logger) [2]*Server {
+func routed(t *testing.T, first, second *keys.Ring, log *zap.Logger) [2]*instance {
 	s := start(t, Options{Name: "a", ClusterName: "c", Port: testports.Number(t), ClusterPort: testports.Number(t), Keys: first, Log: log})
-	return [2]*Server{s, start(t, Options{Name: "b", ClusterName: "c", Port: testports.Number(t), ClusterPort: testports.Number(t), Keys: second, Log: log, Routes: []string{s.ClusterURL()}})}
+	return [2]*instance{s, start(t, Options{Name: "b", ClusterName: "c", Port: testports.Number(t), ClusterPort: testports.Number(t), Keys: second, Log: log, Routes: []string{s.ClusterURL()}})}
 }
 
 func TestKeysOfRoutes(t *testing.T) {

@@ -5,9 +5,10 @@ import (
 	"strings"
 
 	"convoy/internal/system/failure"
+	"convoy/internal/system/location"
 )
 
-const scheme = "s3://"
+const scheme = location.S3Scheme
 
 // Address names an object, or the folder of all objects whose keys begin with Key and a slash.
 type Address struct {
@@ -17,9 +18,7 @@ type Address struct {
 
 // IsAddress reports whether s is meant as an address, and not as a path. Such a string must not
 // pass through package filepath, which drops one of its slashes.
-func IsAddress(s string) bool {
-	return len(s) >= len(scheme) && strings.EqualFold(s[:len(scheme)], scheme)
-}
+func IsAddress(s string) bool { return location.IsS3(s) }
 
 // bucketName is wider than Amazon's rule, because old buckets and other servers are.
 var bucketName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 
+	"convoy/cmd/internal/cli/launcher"
 	"convoy/internal/system/platform"
 )
 
@@ -17,13 +18,13 @@ import (
 // highest counts. They rely only on exclusive creation, on rename, and on close-to-open consistency,
 // because locks may be local to a node, and the nodes' clocks may differ.
 type claim struct {
-	Number    int      `json:"-"` // 0 if the folder has no claim
-	Owner     Task     // zero for a moment after the file is made
-	Addresses []string // where the owner may be reached, the fastest network first
-	Beat      int      // rises while the owner lives
-	Stopping  bool     // the owner is saving its step
+	Number    int           `json:"-"` // 0 if the folder has no claim
+	Owner     launcher.Task // zero for a moment after the file is made
+	Addresses []string      // where the owner may be reached, the fastest network first
+	Beat      int           // rises while the owner lives
+	Stopping  bool          // the owner is saving its step
 	Cluster   cluster
-	End       *outcome // set when the owner has released the folder
+	End       *launcher.Outcome // set when the owner has released the folder
 }
 
 // cluster describes the replicas, which can outlive their owner.

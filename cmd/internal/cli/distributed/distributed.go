@@ -26,6 +26,7 @@ import (
 
 	"convoy/client/runs"
 	"convoy/client/runs/protected"
+	"convoy/cmd/internal/cli/launcher"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -35,7 +36,7 @@ import (
 
 // Options describe a task.
 type Options struct {
-	Task Task
+	Task launcher.Task
 	Dir  string // the run's folder
 	Host string // the address to listen on; "" means all interfaces
 	// Workers, Threads and FeatureMemory are as in train.Options, for each task.
@@ -66,7 +67,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err := prepareFolder(o.Dir); err != nil {
 		return o.Task.Explain(err)
 	}
-	o.Task.removeDeadReplicas()
+	removeDeadReplicas(o.Task)
 	p.guest.process = p
 	defer func() {
 		if left := p.guest.close(); left != nil {
@@ -75,13 +76,13 @@ func Run(ctx context.Context, o Options) (err error) {
 	}()
 	for {
 		m, err := p.meet(ctx)
-		var end *outcome
+		var end *launcher.Outcome
 		switch {
 		case err != nil:
 			return o.Task.Explain(err)
 		case m.owns:
 			if err := p.own(ctx, m); !errors.Is(err, errReplaced) {
-				return o.Task.linger(err)
+				return o.Task.Linger(err)
 			}
 		case m.link != nil:
 			if end, err = p.follow(ctx, m.link, m.Owner); err != nil {
@@ -90,8 +91,8 @@ func Run(ctx context.Context, o Options) (err error) {
 		default:
 			end = m.End
 		}
-		if end != nil && (!end.interrupted() || ctx.Err() != nil) {
-			return o.Task.referTo(m.Owner.Number, end)
+		if end != nil && (!end.Interrupted() || ctx.Err() != nil) {
+			return o.Task.ReferTo(m.Owner.Number, end)
 		}
 	}
 }

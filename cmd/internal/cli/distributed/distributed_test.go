@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"convoy/client/runs"
+	"convoy/cmd/internal/cli/launcher"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/keys"
@@ -40,7 +41,7 @@ func TestReadTask(t *testing.T) {
 		slurm + "PMI_RANK=5 PMI_SIZE=6":                             {5, 6, 2, 3},
 		"JOB_COMPLETION_INDEX=3 CONVOY_TASKS=4 CONVOY_ALLOCATION=a": {3, 4, 3, 4},
 	} {
-		task, err := ReadTask(environment(variables))
+		task, err := launcher.ReadTask(environment(variables))
 		if got := [4]int{task.Number, task.Tasks, task.Node, task.Nodes}; err != nil || got != want {
 			t.Errorf("%s: %v, want %v: %v", variables, got, want, err)
 		}
@@ -55,19 +56,19 @@ func TestReadTask(t *testing.T) {
 		"CONVOY_TASK=2 CONVOY_TASKS=2 CONVOY_ALLOCATION=a": `CONVOY_TASK is "2": want a number from 0 to 1`,
 		"CONVOY_TASK=0 CONVOY_TASKS=x CONVOY_ALLOCATION=a": `CONVOY_TASKS is "x"`,
 	} {
-		if _, err := ReadTask(environment(variables)); !errors.Is(err, failure.ErrUsage) || !strings.Contains(err.Error(), want) {
+		if _, err := launcher.ReadTask(environment(variables)); !errors.Is(err, failure.ErrUsage) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", variables, err, want)
 		}
 	}
 }
 
 func TestAllocationsOfSlurm(t *testing.T) {
-	first, _ := ReadTask(environment(slurm))
+	first, _ := launcher.ReadTask(environment(slurm))
 	for variable, same := range map[string]bool{
 		"SLURM_SRUN_COMM_PORT=1": true, "SLURM_PROCID=0": true, "SLURM_NODEID=0": true,
 		"SLURM_RESTART_COUNT=1": false, "SLURM_STEP_ID=1": false, "SLURM_JOB_ID=8": false, "SLURM_CLUSTER_NAME=b": false,
 	} {
-		if other, err := ReadTask(environment(variable + " " + slurm)); err != nil || (other.Allocation == first.Allocation) != same {
+		if other, err := launcher.ReadTask(environment(variable + " " + slurm)); err != nil || (other.Allocation == first.Allocation) != same {
 			t.Errorf("with %s: %q beside %q: %v", variable, other.Allocation, first.Allocation, err)
 		}
 	}
@@ -80,7 +81,7 @@ func TestTasksOfMPI(t *testing.T) {
 		"PMI_RANK=1 PMI_SIZE=4":                           0,
 		slurm + "PMI_RANK=1 PMI_SIZE=4 MPI_LOCALNRANKS=2": 0,
 	} {
-		if task, err := ReadTask(environment(variables)); err != nil || task.Launcher != Mpirun || task.Number != 1 || task.Tasks != 4 || task.Nodes != nodes {
+		if task, err := launcher.ReadTask(environment(variables)); err != nil || task.Launcher != launcher.Mpirun || task.Number != 1 || task.Tasks != 4 || task.Nodes != nodes {
 			t.Errorf("%s: %#v: %v", variables, task, err)
 		}
 	}
@@ -90,9 +91,9 @@ func TestTasksOfMPI(t *testing.T) {
 func TestAnEarlierFailureIsNotTaken(t *testing.T) {
 	for repeats, late := range map[bool]time.Duration{false: signalSpread / 2, true: time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
-			task := Task{Allocation: "this", Number: 1, Tasks: 500, Together: true, NameRepeats: repeats}
+			task := launcher.Task{Allocation: "this", Number: 1, Tasks: 500, Together: true, NameRepeats: repeats}
 			p := &process{Options: Options{Task: task}, claims: claims(t.TempDir())}
-			if err := p.claims.write(claim{Number: 1, Owner: Task{Allocation: "this"}, End: &outcome{Message: "earlier"}}); err != nil {
+			if err := p.claims.write(claim{Number: 1, Owner: launcher.Task{Allocation: "this"}, End: &launcher.Outcome{Message: "earlier"}}); err != nil {
 				t.Fatal(err)
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), late)
@@ -129,9 +130,9 @@ func TestOneTaskGetsEachClaim(t *testing.T) {
 
 // Without locks and without a connection, only the claim's beats say whether its owner lives.
 func TestMeetingWithoutLocks(t *testing.T) {
-	other := claim{Number: 1, Owner: Task{Allocation: "other"}, Beat: 1}
+	other := claim{Number: 1, Owner: launcher.Task{Allocation: "other"}, Beat: 1}
 	meet := func(t *testing.T, number int, beats bool) (*meeting, time.Duration, error) {
-		p := &process{Options: Options{Task: Task{Allocation: "this", Number: number, Tasks: 500, Together: true}}, claims: claims(t.TempDir())}
+		p := &process{Options: Options{Task: launcher.Task{Allocation: "this", Number: number, Tasks: 500, Together: true}}, claims: claims(t.TempDir())}
 		if err := p.claims.write(other); err != nil {
 			t.Fatal(err)
 		}
@@ -166,7 +167,7 @@ func TestMeetingWithoutLocks(t *testing.T) {
 func TestAPodWaitsForTaskZero(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said []string
-		p := &process{Options: Options{Task: Task{Allocation: "this", Number: 1, Tasks: 500}, Say: func(line string) { said = append(said, line) }}, claims: claims(t.TempDir())}
+		p := &process{Options: Options{Task: launcher.Task{Allocation: "this", Number: 1, Tasks: 500}, Say: func(line string) { said = append(said, line) }}, claims: claims(t.TempDir())}
 		ctx, cancel := context.WithTimeout(t.Context(), 3*firstClaimLimit)
 		defer cancel()
 		if _, err := p.meet(ctx); !errors.Is(err, failure.ErrInterrupted) || len(said) != 1 {
@@ -177,7 +178,7 @@ func TestAPodWaitsForTaskZero(t *testing.T) {
 
 func TestADamagedClaimIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &process{Options: Options{Task: Task{Allocation: "this", Tasks: 500}}, claims: claims(t.TempDir())}
+		p := &process{Options: Options{Task: launcher.Task{Allocation: "this", Tasks: 500}}, claims: claims(t.TempDir())}
 		if err := os.WriteFile(p.claims.path(4), []byte(`{"Owner":`), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -201,7 +202,7 @@ func TestTheKeyChoosesTheAddress(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		g, own := newGuests(t.Context(), Task{Tasks: 1}, cluster{}, nil), ring
+		g, own := newGuests(t.Context(), launcher.Task{Tasks: 1}, cluster{}, nil), ring
 		serving.Go(func() { g.serve(t.Context(), l, own) })
 		addresses = append(addresses, l.Addr().String())
 	}
@@ -232,7 +233,7 @@ func TestReplicasAreOnThreeNodes(t *testing.T) {
 	} {
 		var all []*visit
 		for i, node := range c.nodes {
-			all = append(all, &visit{report: report{Task: Task{Number: i, Node: node}}})
+			all = append(all, &visit{report: report{Task: launcher.Task{Number: i, Node: node}}})
 		}
 		for _, i := range c.have {
 			all[i].replica = "its"

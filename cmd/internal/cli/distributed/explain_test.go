@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/launcher"
 	"convoy/internal/system/failure"
 )
 
@@ -18,7 +19,7 @@ func TestEachErrorIsPrintedOnce(t *testing.T) {
 	cache := t.TempDir()
 	t.Setenv(cli.UserCacheVariable, cache)
 	prints := func(allocation string, number int, reason string) bool {
-		err := Task{Allocation: allocation, Number: number, Tasks: 50, OneOutput: true}.Explain(failure.Usagef("%s", reason))
+		err := launcher.Task{Allocation: allocation, Number: number, Tasks: 50, OneOutput: true}.Explain(failure.Usagef("%s", reason))
 		printed := strings.Contains(err.Error(), reason)
 		if !errors.Is(err, failure.ErrUsage) || !printed && !strings.Contains(err.Error(), "says why") {
 			t.Errorf("task %d exits with %q", number, err)
@@ -44,8 +45,8 @@ func TestEachErrorIsPrintedOnce(t *testing.T) {
 	if !prints("a", 7, "its own") || !prints("b", 8, "its own") {
 		t.Error("a task does not print an error that it alone has")
 	}
-	for _, receipt := range entriesWith(filepath.Join(cache, "errors"), receiptPrefix) {
-		if err := os.Chtimes(receipt, time.Time{}, time.Now().Add(-2*receiptLife)); err != nil {
+	for _, receipt := range entriesWith(filepath.Join(cache, "errors"), "convoy-error-") {
+		if err := os.Chtimes(receipt, time.Time{}, time.Now().Add(-2*time.Minute)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -7,12 +7,13 @@ import (
 	"fmt"
 	"sync"
 
+	"convoy/cmd/internal/cli/launcher"
 	"convoy/internal/system/failure"
 )
 
 // follow does what the owner asks, until it says how the run has ended. Without an outcome the owner
 // is lost, and the workers and the replica go on.
-func (p *process) follow(ctx context.Context, l *link, owner Task) (*outcome, error) {
+func (p *process) follow(ctx context.Context, l *link, owner launcher.Task) (*launcher.Outcome, error) {
 	if owner.Node != p.Task.Node {
 		p.route = hostOf(l.LocalAddr())
 	}

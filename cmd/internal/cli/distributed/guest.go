@@ -23,6 +23,7 @@ import (
 	"convoy/cluster/bus/embedded"
 	"convoy/cluster/compute"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/launcher"
 	"convoy/coordinator"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/logs"
@@ -78,7 +79,7 @@ func (s *service) stop() (err error) {
 }
 
 // obey starts and stops what a notice asks for.
-func (g *guest) obey(n notice, l *link, owner Task) error {
+func (g *guest) obey(n notice, l *link, owner launcher.Task) error {
 	if n.Cluster.ID != g.cluster {
 		g.stop()
 		g.cluster = n.Cluster.ID
@@ -176,7 +177,7 @@ func runWorker(ctx context.Context, cl *client.Client, cfg worker.Config) error 
 // replicate runs a replica at an address of this node, until the owner removes it from the cluster.
 func (g *guest) replicate(ctx context.Context, n notice, host string, join []string) (err error) {
 	name := n.Replica
-	dir, err := os.MkdirTemp("", g.Task.replicaPrefix())
+	dir, err := os.MkdirTemp("", replicaPrefix(g.Task))
 	if err != nil {
 		return err
 	}
@@ -233,6 +234,6 @@ func (g *guest) close() (err error) {
 	if g.cache != nil {
 		err = errors.Join(err, g.cache.Trim(0))
 	}
-	g.Task.removeDeadReplicas()
+	removeDeadReplicas(g.Task)
 	return err
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"convoy/cmd/internal/cli/launcher"
 	"convoy/internal/system/lobby"
 	"convoy/internal/system/sleep"
 	"convoy/keys"
@@ -18,7 +19,7 @@ import (
 
 // guests are the owner's links to the other tasks.
 type guests struct {
-	self Task
+	self launcher.Task
 	say  func(string)
 
 	mu       sync.Mutex
@@ -39,7 +40,7 @@ type visit struct {
 	dismissed bool
 }
 
-func newGuests(ctx context.Context, self Task, c cluster, say func(string)) *guests {
+func newGuests(ctx context.Context, self launcher.Task, c cluster, say func(string)) *guests {
 	return &guests{ctx: ctx, self: self, say: say, changed: make(chan struct{}), common: notice{Cluster: c}, complete: self.Tasks == 1}
 }
 
@@ -212,7 +213,7 @@ func (g *guests) leaves(v *visit) bool {
 }
 
 // end tells the guests the outcome, and waits a moment for them to hang up.
-func (g *guests) end(o *outcome) {
+func (g *guests) end(o *launcher.Outcome) {
 	g.change(func() { g.common.End = o })
 	ctx, cancel := context.WithTimeout(g.ctx, writeLimit)
 	defer cancel()

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"convoy/cmd/internal/cli/launcher"
 	"convoy/internal/system/platform"
 	"convoy/internal/system/sleep"
 	"convoy/keys"
@@ -17,7 +18,7 @@ import (
 
 // report is what a guest tells the owner, at first and after each change.
 type report struct {
-	Task    Task
+	Task    launcher.Task
 	Replica string // the name of the replica that it runs, or ""
 	Unfit   string // why its replica has failed
 	Leaving bool   // it has got a signal
@@ -31,7 +32,7 @@ type notice struct {
 	Places    []string // where the run's data sets lie
 	Replica   string   // the name of a replica that the guest is to run, or ""
 	Dismissed bool     // the run goes on without the guest
-	End       *outcome
+	End       *launcher.Outcome
 }
 
 // link is a connection between the owner and a guest, with TLS and a line of JSON for each message.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"convoy/cmd/internal/cli/launcher"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/system/sleep"
@@ -80,7 +81,7 @@ func (p *process) meet(ctx context.Context) (*meeting, error) {
 		if signalled {
 			err := failure.Interruptedf("interrupted while the tasks were meeting: repeat the command to continue")
 			if p.met && c.End == nil { // the owner may have died
-				p.recordExit(outcomeOf(err), os.O_EXCL)
+				p.recordExit(launcher.OutcomeOf(err), os.O_EXCL)
 			}
 			return nil, err
 		}
@@ -93,7 +94,7 @@ func (p *process) look(ctx context.Context, w *watch) (*meeting, error) {
 	c := w.last
 	same := c.Owner.Allocation == p.Task.Allocation
 	ours := same && (p.met || !p.Task.NameRepeats)
-	if c.End != nil && ours && !c.End.interrupted() && (p.met || p.Task.Number > 0) { // a new task 0 prints the result again
+	if c.End != nil && ours && !c.End.Interrupted() && (p.met || p.Task.Number > 0) { // a new task 0 prints the result again
 		// The error may be that of an earlier command in this allocation. Then task 0 claims the folder soon.
 		if !p.met && c.End.Message != "" && w.unchanged < signalSpread {
 			return nil, nil
@@ -127,10 +128,10 @@ func (p *process) look(ctx context.Context, w *watch) (*meeting, error) {
 	return p.tryClaim(ctx, w, silentAfter)
 }
 
-func (p *process) occupied(by Task) error {
+func (p *process) occupied(by launcher.Task) error {
 	remedy := "wait until that has ended, or give --out another folder"
 	if p.Task.Tasks == 1 && by.Tasks == 1 { // perhaps of a launcher whose variables are unknown
-		remedy += "; to train with both processes, " + describeTasks
+		remedy += "; to train with both processes, " + launcher.DescribeTasks
 	}
 	return failure.Usagef("%s is being trained by %v (%s): %s", platform.Quote(p.Dir), by, by.Allocation, remedy)
 }

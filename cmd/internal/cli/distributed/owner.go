@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"convoy/client/runs"
+	"convoy/cmd/internal/cli/launcher"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -42,7 +43,7 @@ func (p *process) own(ctx context.Context, before *meeting) (err error) {
 	if before.ours && before.End == nil {
 		o.claim.Cluster = before.Cluster
 	}
-	if before.ours && before.Owner.Number != p.Task.Number && (before.End == nil || before.End.interrupted()) {
+	if before.ours && before.Owner.Number != p.Task.Number && (before.End == nil || before.End.Interrupted()) {
 		p.Say(fmt.Sprintf("%v has ended, and %v takes over", before.Owner, p.Task))
 	} else {
 		p.Say(text.NumberOf(p.Task.Tasks, "task") + text.If(p.Task.Nodes > 0, " on "+text.NumberOf(p.Task.Nodes, "node")))
@@ -61,7 +62,7 @@ func (p *process) own(ctx context.Context, before *meeting) (err error) {
 	if errors.Is(context.Cause(owning), errReplaced) {
 		err = errReplaced
 	} else {
-		end := outcomeOf(err)
+		end := launcher.OutcomeOf(err)
 		o.recordExit(end, os.O_TRUNC)
 		_ = o.update(func(c *claim) { c.End, c.Cluster = end, cluster{} }) // the guests hear it too
 		o.guests.end(end)

@@ -3,11 +3,14 @@ package distributed
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/launcher"
 	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/formats/rundir"
@@ -150,13 +153,13 @@ func (c *cache) Trim(limit int64) (err error) {
 
 // replicaPrefix begins the names of the replicas' folders. It has the host's name, because nodes may
 // share a temporary folder and not see each other's locks.
-func (t Task) replicaPrefix() string {
+func replicaPrefix(t launcher.Task) string {
 	return "convoy-replica-" + digest.Of([]byte(t.Host)).String()[:8] + "-"
 }
 
 // removeDeadReplicas removes the folders of replicas whose tasks were killed on this node, in any run.
-func (t Task) removeDeadReplicas() {
-	for _, dir := range entriesWith(os.TempDir(), t.replicaPrefix()) {
+func removeDeadReplicas(t launcher.Task) {
+	for _, dir := range entriesWith(os.TempDir(), replicaPrefix(t)) {
 		if released(filepath.Join(dir, rundir.Lock)) {
 			_ = os.RemoveAll(dir) // the next task tries again
 		}
@@ -170,4 +173,23 @@ func released(lock string) bool {
 	}
 	f, err := os.Open(lock)
 	return err == nil && errors.Join(platform.Lock(f), f.Close()) == nil
+}
+
+// entriesWith returns the paths of a folder's entries whose names have a prefix.
+func entriesWith(dir, prefix string) (paths []string) {
+	entries, _ := os.ReadDir(dir) // none after an error
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), prefix) {
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+	}
+	return paths
+}
+
+// withoutPath returns the cause of an error whose path differs from task to task.
+func withoutPath(err error) error {
+	if at, is := errors.AsType[*fs.PathError](err); is {
+		return at.Err
+	}
+	return err
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"convoy/cmd/internal/cli/launcher"
 	"convoy/digest"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
@@ -77,10 +78,10 @@ func TestCacheLimit(t *testing.T) {
 }
 
 func TestOnlyDeadReplicasAreRemoved(t *testing.T) {
-	tmp, here := t.TempDir(), Task{Host: "n1"}
+	tmp, here := t.TempDir(), launcher.Task{Host: "n1"}
 	t.Setenv("TMPDIR", tmp)
-	folder := func(of Task, name string) (string, func() error) {
-		dir := filepath.Join(tmp, of.replicaPrefix()+name)
+	folder := func(of launcher.Task, name string) (string, func() error) {
+		dir := filepath.Join(tmp, replicaPrefix(of)+name)
 		unlock, err := rundir.LockFolder(dir)
 		if err != nil {
 			t.Fatal(err)
@@ -88,13 +89,13 @@ func TestOnlyDeadReplicasAreRemoved(t *testing.T) {
 		return dir, unlock
 	}
 	dead, kill := folder(here, "dead")
-	elsewhere, hide := folder(Task{Host: "n2"}, "hidden")
+	elsewhere, hide := folder(launcher.Task{Host: "n2"}, "hidden")
 	living, end := folder(here, "living")
-	starting := filepath.Join(tmp, here.replicaPrefix()+"starting")
+	starting := filepath.Join(tmp, replicaPrefix(here)+"starting")
 	if kill() != nil || hide() != nil || os.Mkdir(starting, 0o700) != nil {
 		t.Fatal("no folders")
 	}
-	here.removeDeadReplicas()
+	removeDeadReplicas(here)
 	for dir, stays := range map[string]bool{dead: false, elsewhere: true, living: true, starting: true} {
 		if rundir.Exists(dir) != stays {
 			t.Errorf("%s stays: %v", dir, !stays)

@@ -18,7 +18,6 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/webhook"
-	"convoy/coordinator"
 	"convoy/digest"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
@@ -78,8 +77,8 @@ func readSecret(path string) ([]byte, error) {
 	return webhook.ParseSecret(string(content))
 }
 
-// ForCluster returns the webhook of `serve`, or nil.
-func (f WebhookFlags) ForCluster(log *zap.Logger) (coordinator.Webhook, error) {
+// ForCluster returns the coordinator.Webhook of `serve`, or nil.
+func (f WebhookFlags) ForCluster(log *zap.Logger) (func(context.Context, *api.JobStatus, iter.Seq2[*api.LedgerRow, error]) error, error) {
 	to, err := f.sender()
 	if to == nil {
 		return nil, err

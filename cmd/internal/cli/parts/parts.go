@@ -26,7 +26,7 @@ import (
 	"syscall"
 	"time"
 
-	"convoy/cmd/internal/cli/distributed"
+	"convoy/cmd/internal/cli/launcher"
 	"convoy/data/search"
 	"convoy/digest"
 	"convoy/internal/lists"
@@ -42,7 +42,7 @@ type Job struct {
 	// Settings is a text that names all that decides a result, other than its image.
 	Settings string
 	Cost     Cost
-	Task     distributed.Task // zero for a process that works by itself
+	Task     launcher.Task // zero for a process that works by itself
 
 	// Walk yields all images in their order, and then an error if it is not complete. It is called again
 	// if this task takes over parts. It must end when ctx does.
@@ -110,7 +110,7 @@ type run struct {
 // Run returns when the output is whole. After an error the finished results stay, and the error says so.
 func Run(ctx context.Context, job Job) (Outcome, error) {
 	if job.Task.Tasks <= 1 { // no claim of another process counts
-		job.Task = distributed.Task{Tasks: 1, Allocation: rand.Text()}
+		job.Task = launcher.Task{Tasks: 1, Allocation: rand.Text()}
 	}
 	r := &run{Job: job, folder: folderOf(job.Outputs[0], job.Settings), allocation: digest.Bytes([]byte(job.Task.Allocation))}
 	o, err := r.run(ctx)

@@ -17,7 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"convoy/cmd/internal/cli/distributed"
+	"convoy/cmd/internal/cli/launcher"
 	"convoy/data"
 	"convoy/data/search"
 	"convoy/digest"
@@ -87,7 +87,7 @@ func (a *album) kept() []string {
 // A process runs the album's job.
 type process struct {
 	*album
-	task      distributed.Task
+	task      launcher.Task
 	settings  string
 	stopAfter int           // results, if it is not 0
 	perImage  time.Duration // of computing
@@ -102,7 +102,7 @@ type process struct {
 }
 
 func (a *album) task(allocation string, number, tasks int) *process {
-	return &process{album: a, task: distributed.Task{Allocation: allocation, Number: number, Tasks: tasks}, perImage: 10 * time.Millisecond}
+	return &process{album: a, task: launcher.Task{Allocation: allocation, Number: number, Tasks: tasks}, perImage: 10 * time.Millisecond}
 }
 
 func (p *process) run() *process {

@@ -14,6 +14,7 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/distributed"
+	"convoy/cmd/internal/cli/launcher"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/train"
@@ -24,7 +25,7 @@ func (f *trainFlags) runTask(c *cobra.Command) error {
 	// An engine may repeat its signal, so these stay caught while the step is saved.
 	ctx, stop := signal.NotifyContext(c.Context(), platform.Warnings...)
 	defer stop()
-	task, err := distributed.ReadTask(os.Getenv)
+	task, err := launcher.ReadTask(os.Getenv)
 	if err != nil {
 		return err
 	}
@@ -45,7 +46,7 @@ func (f *trainFlags) runTask(c *cobra.Command) error {
 	if err != nil {
 		return task.Explain(err)
 	}
-	distributed.KeepToCores(c, task)
+	launcher.KeepToCores(c, task)
 	t.Train = func(ctx context.Context, share func(*train.Options)) error {
 		now, o := *f, o
 		if repeats, err := asked.repeats(ctx, c, t.Dir); err != nil {

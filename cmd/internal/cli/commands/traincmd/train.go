@@ -17,9 +17,9 @@ import (
 
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/distributed"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
+	"convoy/cmd/internal/cli/launcher"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/parent"
 	"convoy/cmd/internal/cli/progress"
@@ -80,10 +80,10 @@ the number of machines. The command opens no port unless a flag asks for one.`,
   coordinator train --workers 4 --out runs/four -o json
   coordinator train --sweep examples/sweep.yaml
   coordinator train --resume runs/four`,
-		Args: func(c *cobra.Command, args []string) error { return distributed.ExplainUsage(c, noTrainArgument(args)) },
+		Args: func(c *cobra.Command, args []string) error { return launcher.ExplainUsage(c, noTrainArgument(args)) },
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
-	c.SetFlagErrorFunc(distributed.ExplainUsage)
+	c.SetFlagErrorFunc(launcher.ExplainUsage)
 	f.job.Flags(c.Flags())
 	c.Flags().StringVar(&f.sweep, "sweep", "", "run the hyperparameter search in this sweep file, by default with one worker per core")
 	c.Flags().IntVar(&f.workers, "workers", 1, "number of data-parallel workers in this process")
@@ -156,7 +156,7 @@ func (f *trainFlags) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	distributed.NoteCopies(c, "trains by itself: add --distributed and --out to train one run on all of them")
+	launcher.NoteCopies(c, "trains by itself: add --distributed and --out to train one run on all of them")
 	l, err := f.monitor.share.open()
 	if err != nil {
 		return err

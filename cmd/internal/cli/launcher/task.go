@@ -1,4 +1,6 @@
-package distributed
+// Package launcher describes a process as one of the tasks that srun, mpirun or Kubernetes has
+// started. It limits a task to its cores, and lets one task print an error that several have.
+package launcher
 
 import (
 	"cmp"
@@ -21,7 +23,8 @@ const (
 	indexVariable = "JOB_COMPLETION_INDEX"
 )
 
-const describeTasks = "start the tasks with srun or mpirun, or give each one " + TaskVariable + " (from 0), " + TasksVariable +
+// DescribeTasks tells a user how to start processes as tasks.
+const DescribeTasks = "start the tasks with srun or mpirun, or give each one " + TaskVariable + " (from 0), " + TasksVariable +
 	", and a " + AllocationVariable + " that is new with each start of all tasks"
 
 // The launchers whose own variables describe a task.
@@ -117,7 +120,7 @@ type variables struct {
 func (v *variables) text(name string) string {
 	value := strings.TrimSpace(v.getenv(name))
 	if value == "" {
-		v.err = cmp.Or(v.err, failure.Usagef("--distributed: %s is not set: %s", name, describeTasks))
+		v.err = cmp.Or(v.err, failure.Usagef("--distributed: %s is not set: %s", name, DescribeTasks))
 	}
 	return value
 }

@@ -1,4 +1,4 @@
-package distributed
+package launcher
 
 import (
 	"errors"
@@ -37,21 +37,22 @@ func (t Task) Explain(err error) error {
 		name := receiptPrefix + digest.Of([]byte(t.Allocation + "\n" + err.Error())).String()[:16]
 		// A receipt with this task's number is from an earlier command.
 		if first, known := t.firstWith(name); known && first != t.Number {
-			return t.referTo(first, outcomeOf(err))
+			return t.ReferTo(first, OutcomeOf(err))
 		}
 	}
-	return t.linger(fmt.Errorf("%v: %w", t, err))
+	return t.Linger(fmt.Errorf("%v: %w", t, err))
 }
 
-// referTo returns an error with the exit code of an outcome, and without its message.
-func (t Task) referTo(printing int, o *outcome) error {
+// ReferTo returns an error with the exit code of an outcome, and without its message.
+func (t Task) ReferTo(printing int, o *Outcome) error {
 	if !t.OneOutput || o.Message == "" {
-		return o.err()
+		return o.Err()
 	}
-	return t.linger((&outcome{fmt.Sprintf("%v stops: task %d says why", t, printing), o.Kind}).err())
+	return t.Linger((&Outcome{fmt.Sprintf("%v stops: task %d says why", t, printing), o.Kind}).Err())
 }
 
-func (t Task) linger(err error) error {
+// Linger delays the exit with err, so that the other tasks can print before the launcher kills them.
+func (t Task) Linger(err error) error {
 	if err == nil || !t.OneOutput || t.Tasks <= 1 {
 		return err
 	}
@@ -82,28 +83,13 @@ func (t Task) firstWith(name string) (number int, known bool) {
 }
 
 func removeOldReceipts(dir string) {
-	for _, path := range entriesWith(dir, receiptPrefix) {
-		if info, err := os.Lstat(path); err == nil && time.Since(info.ModTime()).Abs() > receiptLife {
-			_ = os.Remove(path) // another task may be faster
-		}
-	}
-}
-
-// entriesWith returns the paths of a folder's entries whose names have a prefix.
-func entriesWith(dir, prefix string) (paths []string) {
 	entries, _ := os.ReadDir(dir) // none after an error
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), prefix) {
-			paths = append(paths, filepath.Join(dir, e.Name()))
+		if !strings.HasPrefix(e.Name(), receiptPrefix) {
+			continue
+		}
+		if info, err := e.Info(); err == nil && time.Since(info.ModTime()).Abs() > receiptLife {
+			_ = os.Remove(filepath.Join(dir, e.Name())) // another task may be faster
 		}
 	}
-	return paths
-}
-
-// withoutPath returns the cause of an error whose path differs from task to task.
-func withoutPath(err error) error {
-	if at, is := errors.AsType[*fs.PathError](err); is {
-		return at.Err
-	}
-	return err
 }
