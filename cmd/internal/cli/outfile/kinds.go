@@ -66,14 +66,6 @@ func CheckpointOf(recipeHash string, step uint64) Kind {
 	}}
 }
 
-// LabelsOf is a table of labels with the given content. Any other one may have a user's corrections.
-func LabelsOf(content []byte) Kind {
-	return Kind{name: "this job's table of labels", where: " in another folder", mode: public, holds: func(path string) bool {
-		old, err := os.ReadFile(path)
-		return err == nil && bytes.Equal(old, content)
-	}}
-}
-
 // reading applies a test to a file's content. A file that cannot be read fails it.
 func reading(test func(io.Reader) bool) func(path string) bool {
 	return func(path string) bool {

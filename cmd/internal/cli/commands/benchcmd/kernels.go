@@ -48,7 +48,7 @@ examples, can exceed 100 %.`,
 				}
 				return jsonout.Line(c.OutOrStdout(), k.KernelsResult)
 			}
-			table, err := newKernelsTable(c.OutOrStdout(), o)
+			table, err := speed.NewKernelsTable(c.OutOrStdout(), o)
 			if err != nil {
 				return err
 			}

@@ -1,10 +1,7 @@
 package benchcmd
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
-	"strings"
 
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/formats/picture"
@@ -43,89 +40,13 @@ func scalingPicture(r scaling.Result) picture.Scaling {
 	for _, d := range r.Disturbances {
 		texts = append(texts, "Warning: "+d+".")
 	}
-	return picture.Scaling{Title: "How training " + jobOf(r) + " scales with the number of workers", Lines: captions(texts...), Panels: scalingPanels(r)}
-}
-
-// scalingPanels returns the charts of a result, with a curve for each number of coordinators.
-func scalingPanels(r scaling.Result) []picture.Panel {
-	panels := []picture.Panel{
-		{Title: "throughput, images/s"},
-		{Title: "speed-up over 1 worker", Ideal: picture.Proportional},
-		{Title: "efficiency, % of ideal", Ideal: picture.Complete},
-	}
-	if r.SimulateMS > 0 {
-		panels[0].Title = "simulated images/s"
-	}
-	if r.Link != "" {
-		panels = append(panels, picture.Panel{Title: "busiest link ÷ gradient"})
-	}
-	points := slices.SortedStableFunc(slices.Values(r.Points), func(a, b scaling.Point) int {
-		return cmp.Or(cmp.Compare(a.Replicas, b.Replicas), cmp.Compare(a.Workers, b.Workers))
-	})
-	for i, p := range points {
-		values := []float64{p.ImagesPerSec, p.SpeedUp, 100 * p.Efficiency}
-		if r.Link != "" {
-			values = append(values, p.Traffic.BusiestGradients)
-		}
-		for k, y := range values {
-			c := &panels[k]
-			if i == 0 || p.Replicas != points[i-1].Replicas {
-				c.Series = append(c.Series, picture.Series{Name: "measured with " + text.NumberOf(p.Replicas, "coordinator")})
-			}
-			s := &c.Series[len(c.Series)-1]
-			s.Points = append(s.Points, picture.Point{X: float64(p.Workers), Y: y})
-			if k == 0 {
-				s.Low, s.High = append(s.Low, p.Min), append(s.High, p.Max)
-			}
-		}
-	}
-	return panels
+	return picture.Scaling{Title: "How training " + jobOf(r) + " scales with the number of workers", Lines: captions(texts...), Panels: r.Panels()}
 }
 
 func timesPicture(t scaling.Times) picture.Scaling {
 	return picture.Scaling{
 		Title:  fmt.Sprintf("Estimated training time to an accuracy of %s (logarithmic scale; lower is better)", text.Percent(t.Accuracy)),
 		Lines:  captions(t.Verdict),
-		Panels: timePanels(t),
+		Panels: t.Panels(),
 	}
-}
-
-// timePanels returns a chart for each link, with a curve for each run.
-func timePanels(t scaling.Times) (panels []picture.Panel) {
-	var links []scaling.Estimate // the first of each
-	unit, seconds := "seconds", 1.0
-	for _, e := range t.Estimates {
-		if e.Basis != scaling.Alone && !slices.ContainsFunc(links, func(known scaling.Estimate) bool { return known.Link == e.Link }) {
-			links = append(links, e)
-		}
-		if e.Seconds > 600 {
-			unit, seconds = "minutes", 60
-		}
-	}
-	if len(links) == 0 {
-		links = t.Estimates[:1]
-	}
-	for _, link := range links {
-		p := picture.Panel{Title: unit + text.If(link.Basis != scaling.Alone, fmt.Sprintf(" on %s (%s)", linkName(link), link.Basis)), Log: true}
-		for _, r := range t.Runs {
-			s := picture.Series{Name: seriesName(t, r)}
-			for _, e := range t.Estimates {
-				if e.Folder == r.Folder && (e.Basis == scaling.Alone || e.Link == link.Link) {
-					s.Points = append(s.Points, picture.Point{X: float64(e.Workers), Y: e.Seconds / seconds})
-				}
-			}
-			p.Series = append(p.Series, s)
-		}
-		panels = append(panels, p)
-	}
-	return panels
-}
-
-func seriesName(t scaling.Times, r scaling.Training) string {
-	about := []string{cmp.Or(t.Model, r.Model), fmt.Sprint("batch ", r.Batch), text.NumberOf(r.LocalSteps, "local step"), r.Wire}
-	outcome := "after " + text.NumberOf(r.Needed, "epoch")
-	if r.Needed == 0 {
-		outcome = notReached + " in " + text.NumberOf(r.Epochs, "epoch")
-	}
-	return fmt.Sprintf("%s: %s %s%s", strings.Join(about, ", "), text.Percent(t.Accuracy), outcome, text.If(t.Model != "", ", assumed from "+r.Model))
 }

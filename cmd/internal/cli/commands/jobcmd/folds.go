@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -122,24 +121,7 @@ func (suspects suspectFiles) write(c *cobra.Command, from runs.Reader, s *api.Jo
 		}
 	}
 	cli.Note(c, fmt.Sprintf("the labels that may be wrong are in %s and %s", printable.Text(suspects[0].Path), printable.Text(suspects[1].Path)))
-	return deliverLabels(c, scratch, filepath.Dir(suspects[0].Path))
-}
-
-// deliverLabels copies the table of all labels, if the set has one. A different table of that name
-// may have the user's corrections, so only --overwrite replaces it.
-func deliverLabels(c *cobra.Command, from, to string) error {
-	content, err := os.ReadFile(filepath.Join(from, crossval.LabelTable))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	f, err := outfile.Claim(c, filepath.Join(to, crossval.LabelTable), outfile.LabelsOf(content))
-	if err != nil {
-		cli.Note(c, "the table of all labels is not written: "+err.Error())
-		return nil
-	}
-	return f.Write(content)
+	return outfile.CopyLabels(c, filepath.Join(scratch, crossval.LabelTable), filepath.Join(filepath.Dir(suspects[0].Path), crossval.LabelTable))
 }
 
 // besideCheckpoint adds the files of a cluster's finished cross-validation to its downloaded

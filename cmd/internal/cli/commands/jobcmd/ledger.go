@@ -24,8 +24,8 @@ import (
 	"convoy/internal/text/layout"
 )
 
-// Steps is the --steps flag: the steps [from, to) of a job. If to is −1, it means the last one.
-type Steps struct{ from, to int }
+// Steps is the --steps flag: the steps [From, To) of a job. If To is −1, it means the last one.
+type Steps struct{ From, To int }
 
 func (s *Steps) flag(c *cobra.Command, usage string) {
 	*s = Steps{0, -1}
@@ -36,10 +36,10 @@ func (s *Steps) String() string {
 	if *s == (Steps{0, -1}) {
 		return ""
 	}
-	if s.to < 0 {
-		return fmt.Sprintf("%d:", s.from)
+	if s.To < 0 {
+		return fmt.Sprintf("%d:", s.From)
 	}
-	return fmt.Sprintf("%d:%d", s.from, s.to)
+	return fmt.Sprintf("%d:%d", s.From, s.To)
 }
 
 func (s *Steps) Type() string { return "A:B" }
@@ -94,10 +94,10 @@ line.`,
 				if c.Flags().Changed("steps") {
 					return failure.Usagef("--from %d --steps %v: give one of them", from, &wanted)
 				}
-				wanted.from = int(min(from, 1<<40))
+				wanted.From = int(min(from, 1<<40))
 			}
 			return r.WithRun(c, args[0], func(run runs.Run) error {
-				before := uint64(max(0, wanted.from-1)) // needed for the time that the first step took
+				before := uint64(max(0, wanted.From-1)) // needed for the time that the first step took
 				rows := Timed(run.Rows(c.Context(), before), run.Began(), wanted)
 				if o == cli.JSON {
 					return ledgerJSON(c.OutOrStdout(), rows)
@@ -115,8 +115,8 @@ line.`,
 // timedRow is a row with its times.
 type timedRow struct {
 	*api.LedgerRow
-	since float64  // seconds from the job's start
-	took  *float64 // seconds since the previous step, nil if not known
+	Since float64  // seconds from the job's start
+	Took  *float64 // seconds since the previous step, nil if not known
 }
 
 // Timed returns the wanted rows with their times. If start is 0, time starts with the first
@@ -129,19 +129,19 @@ func Timed(rows iter.Seq2[*api.LedgerRow, error], start int64, wanted Steps) ite
 				yield(timedRow{}, err)
 				return
 			}
-			if wanted.to >= 0 && row.GetStep() >= uint64(wanted.to) {
+			if wanted.To >= 0 && row.GetStep() >= uint64(wanted.To) {
 				return
 			}
 			start = cmp.Or(start, row.DoneUnixNanos())
-			t := timedRow{LedgerRow: row, since: seconds(row.DoneUnixNanos() - start)}
+			t := timedRow{LedgerRow: row, Since: seconds(row.DoneUnixNanos() - start)}
 			switch {
 			case row.GetStep() == 0:
-				t.took = &t.since
+				t.Took = &t.Since
 			case before != nil:
-				t.took = new(seconds(row.DoneUnixNanos() - before.DoneUnixNanos()))
+				t.Took = new(seconds(row.DoneUnixNanos() - before.DoneUnixNanos()))
 			}
 			before = row
-			if row.GetStep() >= uint64(wanted.from) && !yield(t, nil) {
+			if row.GetStep() >= uint64(wanted.From) && !yield(t, nil) {
 				return
 			}
 		}
@@ -214,7 +214,7 @@ func rowOf(r timedRow) RowJSON {
 		Chain: hex.EncodeToString(r.GetChain()), GradientDigest: hex.EncodeToString(r.GetGradientDigest()),
 		StateDigest: hex.EncodeToString(r.GetStateDigest()),
 		LossSum:     r.GetLossSum(), Correct: r.GetCorrect(), Top5: r.GetTop5(), Examples: r.GetExamples(),
-		Time: text.Instant(r.GetUnixNanos()), Seconds: r.since, Took: r.took,
+		Time: text.Instant(r.GetUnixNanos()), Seconds: r.Since, Took: r.Took,
 		Audited: r.GetAudited(), RecordChain: hex.EncodeToString(r.GetRecordChain()), measuredJSON: measuredOf(r.GetMeasured()),
 	}
 	if r.GetPublishedUs() > 0 {

@@ -85,7 +85,7 @@ func (f verifyFlags) recordOf(c *cobra.Command, run runs.Run) (verify.Run, error
 func (f verifyFlags) verify(c *cobra.Command, name string, run verify.Run, pool *kernels.Pool) error {
 	meter := progress.Start(c, "verifying", "steps")
 	report, err := run.Verify(c.Context(), verify.Options{
-		From: f.steps.from, To: f.steps.to, Pool: pool, Progress: meter.Count,
+		From: f.steps.From, To: f.steps.To, Pool: pool, Progress: meter.Count,
 		Note: func(text string) { meter.Above(func() { cli.Note(c, text) }) },
 	})
 	meter.Close()

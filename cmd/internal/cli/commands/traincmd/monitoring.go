@@ -102,7 +102,7 @@ func (m *monitoring) around(ctx context.Context, cl *client.Client, train func(c
 	watching, stop := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	if m.share.on {
-		watcher.Go(func() { watchHelpers(watching, cl, m.say) })
+		watcher.Go(func() { progress.WatchHelpers(watching, cl, m.say) })
 	}
 	err := train(ctx)
 	stop()

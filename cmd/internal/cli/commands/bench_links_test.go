@@ -1,12 +1,10 @@
-package benchcmd
+package commands
 
 import (
-	"math"
-	"slices"
 	"strings"
 	"testing"
 
-	"convoy/internal/formats/picture"
+	"convoy/cmd/internal/cli/commands/benchcmd"
 	"convoy/lab/scaling"
 )
 
@@ -16,12 +14,12 @@ func TestScalingShowsLinks(t *testing.T) {
 	shown := func() string {
 		t.Helper()
 		var b strings.Builder
-		if err := PrintScaling(&b, r); err != nil {
+		if err := benchcmd.PrintScaling(&b, r); err != nil {
 			t.Fatal(err)
 		}
 		return strings.Join(strings.Fields(b.String()), " ")
 	}
-	if text := shown(); strings.Contains(text, "LINK") || len(scalingPanels(r)) != 3 {
+	if text := shown(); strings.Contains(text, "LINK") || len(r.Panels()) != 3 {
 		t.Errorf("links are shown without --link-rate: %s", text)
 	}
 	r.Link, r.Delay, r.Loss = "1gbit", 0.02, 0.5
@@ -36,25 +34,7 @@ func TestScalingShowsLinks(t *testing.T) {
 	if want := "; w2 has a link of 100mbit, and each other process one of 1gbit;"; !strings.Contains(shown(), want) {
 		t.Errorf("%q is missing in: %s", want, shown())
 	}
-	if s := scalingPanels(r)[3].Series; len(s) != 1 || s[0].Points[0].X != 8 || s[0].Points[0].Y != 15.83 {
+	if s := r.Panels()[3].Series; len(s) != 1 || s[0].Points[0].X != 8 || s[0].Points[0].Y != 15.83 {
 		t.Errorf("curves %+v", s)
-	}
-}
-
-func TestTimesHaveAChartForEachLink(t *testing.T) {
-	times := scaling.Times{Accuracy: 0.9, Runs: []scaling.Training{{Folder: "a", Needed: 3}, {Folder: "b", Epochs: 5}}}
-	for folder, seconds := range map[string]float64{"a": 1200, "b": math.NaN()} {
-		times.Estimates = append(times.Estimates,
-			scaling.Estimate{Folder: folder, Workers: 1, Basis: scaling.Alone, Seconds: seconds},
-			scaling.Estimate{Folder: folder, Workers: 8, Link: "10mbit", Basis: scaling.Simulated, Seconds: 2 * seconds},
-			scaling.Estimate{Folder: folder, Workers: 8, Link: "1gbit", Basis: scaling.Simulated, Seconds: seconds / 4})
-	}
-	panels := timePanels(times)
-	if len(panels) != 2 || panels[1].Title != "minutes on 1gbit (simulated)" {
-		t.Fatalf("%+v", panels)
-	}
-	reached, missed := panels[1].Series[0], panels[1].Series[1]
-	if !slices.Equal(reached.Points, []picture.Point{{X: 1, Y: 20}, {X: 8, Y: 5}}) || !strings.Contains(missed.Name, "not reached in 5 epochs") {
-		t.Errorf("%+v", panels[1])
 	}
 }

@@ -1,4 +1,4 @@
-package inputs
+package commands
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"convoy/cmd/internal/cli/inputs"
 	"convoy/internal/jobkeys"
 )
 
@@ -19,7 +20,7 @@ func TestEveryDeclaredFlagGivesItsOverride(t *testing.T) {
 		if f.Kind == "bool" {
 			args, want = args[:1], f.Key+"=true"
 		}
-		var s Settings
+		var s inputs.Settings
 		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 		s.Flags(flags)
 		if err := flags.Parse(args); err != nil || !slices.Equal(s.Overrides(), []string{want}) {

@@ -1,4 +1,4 @@
-package benchcmd
+package speed
 
 import (
 	"fmt"
@@ -8,12 +8,11 @@ import (
 	"convoy/internal/system/host"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
-	"convoy/lab/speed"
 )
 
-// kernelsTable prints each result when it is ready, since the measurement takes long. So the
+// KernelsTable prints each result when it is ready, since the measurement takes long. So the
 // widths of its columns follow from the list of layers.
-type kernelsTable struct {
+type KernelsTable struct {
 	w       io.Writer
 	widths  map[string]labelWidths // by model
 	section string                 // the model of the last row, or "" after a network
@@ -27,9 +26,10 @@ type (
 
 var labelHeadings = labels{"LAYER", "SHAPE", "ALGORITHM"}
 
-func newKernelsTable(w io.Writer, o speed.KernelOptions) (*kernelsTable, error) {
-	layers, err := speed.Layers(o.Model, o.Batch)
-	k := &kernelsTable{w: w, widths: map[string]labelWidths{}}
+// NewKernelsTable returns a table for the layers that o selects.
+func NewKernelsTable(w io.Writer, o KernelOptions) (*KernelsTable, error) {
+	layers, err := Layers(o.Model, o.Batch)
+	k := &KernelsTable{w: w, widths: map[string]labelWidths{}}
 	for _, l := range layers {
 		widths := k.widths[l.Model]
 		for i, cell := range (labels{l.Name, l.Shape(), l.ChosenAlgorithm(o)}) {
@@ -44,7 +44,7 @@ func newKernelsTable(w io.Writer, o speed.KernelOptions) (*kernelsTable, error) 
 const figuresWidth = 7 + 3*17
 
 // row returns a row of the current section. Without room, its figures get a line of their own.
-func (k *kernelsTable) row(cells labels, pack string, directions ...[2]string) string {
+func (k *KernelsTable) row(cells labels, pack string, directions ...[2]string) string {
 	line := ""
 	for i, width := range k.widths[k.section] {
 		line += fmt.Sprintf("%-*s  ", width, cells[i])
@@ -59,15 +59,17 @@ func (k *kernelsTable) row(cells labels, pack string, directions ...[2]string) s
 	return line + "\n"
 }
 
-func (k *kernelsTable) Peak(p speed.Peak) error {
+// Peak prints the machine's limits.
+func (k *KernelsTable) Peak(p Peak) error {
 	clock := text.If(p.GHz > 0, fmt.Sprintf(" at %.2f GHz", p.GHz))
-	memory := text.If(p.BytesPerSecond > 0, fmt.Sprintf("memory: %.1f GB/s, reading %s\n", p.BytesPerSecond/1e9, host.Bytes(speed.MemoryBytes)))
+	memory := text.If(p.BytesPerSecond > 0, fmt.Sprintf("memory: %.1f GB/s, reading %s\n", p.BytesPerSecond/1e9, host.Bytes(MemoryBytes)))
 	_, err := fmt.Fprintf(k.w, "peak of %s, %d threads: %.1f GFLOP/s%s\npeak with int16: %.1f GOP/s\n%sTimes are in ms. LIMIT is the share reached of A, arithmetic, or M, memory.\n",
 		p.Implementation, p.Threads, p.GFLOPS, clock, p.IntegerGOPS, memory)
 	return err
 }
 
-func (k *kernelsTable) Layer(l speed.LayerResult) error {
+// Layer prints a row, after a heading if it is its model's first.
+func (k *KernelsTable) Layer(l LayerResult) error {
 	lines := ""
 	if k.section != l.Model {
 		k.section = l.Model
@@ -79,7 +81,8 @@ func (k *kernelsTable) Layer(l speed.LayerResult) error {
 	return err
 }
 
-func (k *kernelsTable) Network(n speed.NetworkResult) error {
+// Network prints the result of a whole model.
+func (k *KernelsTable) Network(n NetworkResult) error {
 	gap := text.If(k.section != "", "\n")
 	k.section = ""
 	_, err := fmt.Fprintf(k.w, "%s%s, batch %d: forward pass in %.3f ms, %.1f GFLOP/s\nAt their limits, its layers would train %s images/s.\n",
@@ -87,7 +90,7 @@ func (k *kernelsTable) Network(n speed.NetworkResult) error {
 	return err
 }
 
-func rateCells(r speed.Rate) [2]string {
+func rateCells(r Rate) [2]string {
 	if r.Limit == nil {
 		return [2]string{"-", "-"}
 	}

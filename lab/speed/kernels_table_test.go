@@ -1,25 +1,24 @@
-package benchcmd
+package speed
 
 import (
 	"strings"
 	"testing"
 
 	"convoy/internal/text/layout"
-	"convoy/lab/speed"
 )
 
 // Long names and shapes do not move the columns.
 func TestKernelsTableIsAligned(t *testing.T) {
 	t.Setenv("COLUMNS", "")
 	var out strings.Builder
-	table, err := newKernelsTable(&out, speed.KernelOptions{Model: "mobilenet-v4-small"})
-	layers, failed := speed.Layers("mobilenet-v4-small", 0)
+	table, err := NewKernelsTable(&out, KernelOptions{Model: "mobilenet-v4-small"})
+	layers, failed := Layers("mobilenet-v4-small", 0)
 	if err != nil || failed != nil {
 		t.Fatal(err, failed)
 	}
 	for _, l := range layers {
-		r := speed.Rate{MS: 1234.5, Limit: &speed.Limit{Bound: speed.Memory, Share: 1.02}}
-		if err := table.Layer(speed.LayerResult{Layer: l, Algorithm: l.ChosenAlgorithm(speed.KernelOptions{}), Forward: r, BackwardWeights: r}); err != nil {
+		r := Rate{MS: 1234.5, Limit: &Limit{Bound: Memory, Share: 1.02}}
+		if err := table.Layer(LayerResult{Layer: l, Algorithm: l.ChosenAlgorithm(KernelOptions{}), Forward: r, BackwardWeights: r}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -1,4 +1,4 @@
-package npy
+package outfile
 
 import (
 	"errors"
@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"convoy/cmd/internal/formats/npy"
 )
 
 func TestWriter(t *testing.T) {
@@ -13,7 +15,7 @@ func TestWriter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := NewWriter(f, 1)
+	w := npy.NewWriter(f, 1)
 	if w.Write([]float32{1, 2}) == nil {
 		t.Error("a row that is too long was written")
 	}
@@ -24,7 +26,7 @@ func TestWriter(t *testing.T) {
 	if got, err := os.ReadFile(f.Name()); string(got) != want {
 		t.Errorf("got %q, %v", got, err)
 	}
-	if numpys := strings.Replace(want, ")}  ", "), }", 1); !Wrote(strings.NewReader(want)) || Wrote(strings.NewReader(numpys)) {
+	if numpys := strings.Replace(want, ")}  ", "), }", 1); !npy.Wrote(strings.NewReader(want)) || npy.Wrote(strings.NewReader(numpys)) {
 		t.Error("Wrote does not tell its own file from NumPy's")
 	}
 }

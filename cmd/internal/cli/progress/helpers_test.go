@@ -1,4 +1,4 @@
-package traincmd
+package progress
 
 import (
 	"strings"
