@@ -215,7 +215,7 @@ race: build selection ## what goroutines share under the race detector, long tes
 
 .PHONY: networks
 networks: ## the large models too learn, and have one digest on clusters; some minutes
-	TEST_LARGE=1 go test -vet=off -p 1 -parallel 2 -timeout 30m -run 'TestDefaultsLearn|TestNormalisedNetworks' ./test/learning ./test/stories
+	TEST_LARGE=1 go test -vet=off -p 1 -parallel 2 -timeout 30m -run 'TestDefaultsLearn|TestNormalisedNetworks' ./cluster ./test/stories
 	TEST_LARGE=1 TEST_LONG=1 go test -vet=off -run TestMobileNetworks ./models
 
 .PHONY: browser

@@ -1,5 +1,6 @@
 // Package cluster has no code. Its folders hold the parts that coordinators and workers are made of.
-// They are not public packages, and can change at any time.
+// They are not public packages, and can change at any time. The smaller ones are tested here, in one
+// test program.
 //
 // Connections:
 //

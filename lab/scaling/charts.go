@@ -62,7 +62,7 @@ func (t Times) Panels() (panels []picture.Panel) {
 		links = t.Estimates[:1]
 	}
 	for _, link := range links {
-		p := picture.Panel{Title: unit + text.If(link.Basis != Alone, fmt.Sprintf(" on %s (%s)", linkName(link), link.Basis)), Log: true}
+		p := picture.Panel{Title: unit + text.If(link.Basis != Alone, fmt.Sprintf(" on %s (%s)", link.LinkName(), link.Basis)), Log: true}
 		for _, r := range t.Runs {
 			s := picture.Series{Name: seriesName(t, r)}
 			for _, e := range t.Estimates {
@@ -81,7 +81,15 @@ func seriesName(t Times, r Training) string {
 	about := []string{cmp.Or(t.Model, r.Model), fmt.Sprint("batch ", r.Batch), text.NumberOf(r.LocalSteps, "local step"), r.Wire}
 	outcome := "after " + text.NumberOf(r.Needed, "epoch")
 	if r.Needed == 0 {
-		outcome = notReached + " in " + text.NumberOf(r.Epochs, "epoch")
+		outcome = "not reached in " + text.NumberOf(r.Epochs, "epoch")
 	}
 	return fmt.Sprintf("%s: %s %s%s", strings.Join(about, ", "), text.Percent(t.Accuracy), outcome, text.If(t.Model != "", ", assumed from "+r.Model))
+}
+
+// LinkName names the link in tables and charts.
+func (e Estimate) LinkName() string {
+	if e.Basis == Alone {
+		return "none"
+	}
+	return cmp.Or(e.Link, "loopback")
 }

@@ -34,14 +34,15 @@ func Export(t *inspect.Trained, library string) (*Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	model, _ := zoo.Find(m.Recipe.Model) // no library has the others
-	if library, err = choose(m, model.Names, library); err != nil {
+	library, inputNotes, err := LibraryFor(m, library)
+	if err != nil {
 		return nil, err
 	}
+	model, _ := zoo.Find(m.Recipe.Model) // LibraryFor has found it
 	d := hub.Description{Names: model.Names, Classes: t.ClassNames(), Thresholds: m.Card.DecisionThresholds(), Input: inputOf(m.Card.Input)}
 	d.Mean, d.Std = inRGB(m.Card.Input, m.Card.Input.Mean), inRGB(m.Card.Input, m.Card.Input.Std)
 	d.First, d.Last = ends(m, model.Names, library)
-	f := &Folder{Library: library, Notes: slices.Concat(notes, m.UnmatchedValues(titles[library]), m.Unmatched(titles[library]), differences(m, library))}
+	f := &Folder{Library: library, Notes: slices.Concat(notes, m.UnmatchedValues(titles[library]), m.Unmatched(titles[library]), inputNotes)}
 	if f.Files, err = d.Files(library); err != nil {
 		return nil, err
 	}
@@ -63,6 +64,16 @@ var titles = map[string]string{hub.Timm: "timm", hub.Transformers: "Transformers
 
 func has(library string, names zoo.Names) bool {
 	return library == hub.Timm && names.Timm != "" || library == hub.Transformers && names.Transformers != ""
+}
+
+// LibraryFor checks that the wanted library can load a model, or chooses one for "". The notes say
+// how the library's preprocessing differs from the model's.
+func LibraryFor(m *export.Model, wanted string) (library string, notes []string, err error) {
+	model, _ := zoo.Find(m.Recipe.Model) // no library has the others
+	if library, err = choose(m, model.Names, wanted); err != nil {
+		return "", nil, err
+	}
+	return library, differences(m, library), nil
 }
 
 // choose prefers the library that crops as the model does, which is usually that of its weights.

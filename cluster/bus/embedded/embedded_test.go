@@ -24,7 +24,7 @@ func start(t *testing.T, o Options) *instance {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Shutdown)
-	return s
+	return s.(*instance)
 }
 
 func dial(t *testing.T, url string) *bus.NATS {

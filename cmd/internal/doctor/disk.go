@@ -22,9 +22,10 @@ const (
 
 // Disk checks a data folder, or the folder that it would be made in. A minFree of 0 means the
 // default.
-func Disk(dir string, minFree int64) []Finding { return diskWith(dir, minFree, (*os.File).Sync) }
+func Disk(dir string, minFree int64) []Finding { return DiskWith(dir, minFree, (*os.File).Sync) }
 
-func diskWith(dir string, minFree int64, sync func(*os.File) error) (all []Finding) {
+// DiskWith is Disk with the call that flushes a file.
+func DiskWith(dir string, minFree int64, sync func(*os.File) error) (all []Finding) {
 	existing := filepath.Clean(dir)
 	for existing != filepath.Dir(existing) {
 		if _, err := os.Stat(existing); !errors.Is(err, fs.ErrNotExist) {

@@ -10,7 +10,7 @@ import (
 	"convoy/cmd/internal/formats/npy"
 )
 
-func TestWriter(t *testing.T) {
+func TestNPYWriter(t *testing.T) {
 	f, err := os.Create(filepath.Join(t.TempDir(), "a.npy"))
 	if err != nil {
 		t.Fatal(err)

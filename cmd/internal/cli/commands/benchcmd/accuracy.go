@@ -97,7 +97,7 @@ func PrintTimes(w io.Writer, t scaling.Times) error {
 			took, speedUp = text.Roughly(time.Duration(e.Seconds*float64(time.Second))), text.Significant(e.SpeedUp)
 		}
 		rows = append(rows, []string{
-			runName(t, e.Folder), fmt.Sprint(e.Workers), linkName(e), took, speedUp, e.Basis, fmt.Sprint(t.Of(e).LocalSteps),
+			runName(t, e.Folder), fmt.Sprint(e.Workers), e.LinkName(), took, speedUp, e.Basis, fmt.Sprint(t.Of(e).LocalSteps),
 			text.Significant(e.EpochSeconds), text.Significant(1000 * e.Compute), text.Significant(1000 * e.Overhead),
 		})
 	}
@@ -120,11 +120,4 @@ func runName(t scaling.Times, folder string) string {
 		return folder
 	}
 	return name
-}
-
-func linkName(e scaling.Estimate) string {
-	if e.Basis == scaling.Alone {
-		return "none"
-	}
-	return cmp.Or(e.Link, "loopback")
 }

@@ -1,21 +1,30 @@
-package wire
+package ps_test
 
 import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"convoy/ps/wire"
+)
+
+// The limits that wire.Clock and wire.Delay promise.
+const (
+	maxDelay   = 30 * time.Second // a longer delay means another clock
+	delayLasts = 15 * time.Second // after this time a delay counts half
+	drift      = 1000             // two clocks differ in speed by at most one part in 1,000
 )
 
 // receiver is a process with a Clock for one sender.
 type receiver struct {
-	out   Outbox
-	clock Clock
+	out   wire.Outbox
+	clock wire.Clock
 }
 
 // waited ticks until now, and then takes a message.
 func (r *receiver) waited(now, sent time.Duration) time.Duration {
 	for r.out.Now < now {
-		r.out.Begin(min(now, r.out.Now+TickEvery))
+		r.out.Begin(min(now, r.out.Now+wire.TickEvery))
 	}
 	return r.clock.Waited(&r.out, uint64(sent))
 }
@@ -56,7 +65,7 @@ func TestClockIgnoresWhatIsNoQueue(t *testing.T) {
 }
 
 func TestDelayRisesAtOnceAndFades(t *testing.T) {
-	var d Delay
+	var d wire.Delay
 	for _, s := range []struct{ now, waited, margin time.Duration }{
 		{0, 0, 0},
 		{0, 400, 800},

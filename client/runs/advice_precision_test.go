@@ -1,15 +1,16 @@
-package advice
+package runs_test
 
 import (
 	"strings"
 	"testing"
 
+	"convoy/client/advice"
 	"convoy/cluster/resolve"
 	"convoy/data/core"
 	"convoy/job"
 )
 
-func TestForPrecision(t *testing.T) {
+func TestAdviceForPrecision(t *testing.T) {
 	const dino = "model=dinov2-small model.pretrained=true "
 	for _, c := range []struct {
 		overrides    string
@@ -35,7 +36,7 @@ func TestForPrecision(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := ForPrecision(f, r, c.cores); strings.Contains(got, "`--precision mixed`") != c.want {
+		if got := advice.ForPrecision(f, r, c.cores); strings.Contains(got, "`--precision mixed`") != c.want {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}

@@ -1,19 +1,20 @@
-package resolve
+package cluster
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 
+	"convoy/cluster/resolve"
 	"convoy/data/core"
 	"convoy/internal/test/allocs"
 	"convoy/job"
 	"convoy/models"
 )
 
-// TestLimits: a job at the limits is accepted or rejected with its layer, the limit and a
+// TestResolveLimits: a job at the limits is accepted or rejected with its layer, the limit and a
 // remedy. Neither takes much memory, so that no job file can exhaust a coordinator's.
-func TestLimits(t *testing.T) {
+func TestResolveLimits(t *testing.T) {
 	const head = ", {type: gap}, {type: linear, out: 10}"
 	many := func(layer string) string { return strings.Repeat(", "+layer, 20) }
 	for _, c := range []struct{ layers, more, want string }{
@@ -42,7 +43,7 @@ func TestLimits(t *testing.T) {
 				t.Fatal(invalid)
 			}
 			var r job.Recipe
-			if _, r, err = Job(f, digits); err == nil {
+			if _, r, err = resolve.Job(f, digits); err == nil {
 				need, err = models.NeedOf(r)
 			}
 		})

@@ -1,15 +1,16 @@
-package advice
+package runs_test
 
 import (
 	"strings"
 	"testing"
 
+	"convoy/client/advice"
 	"convoy/cluster/resolve"
 	"convoy/data/core"
 	"convoy/job"
 )
 
-func TestForMachines(t *testing.T) {
+func TestAdviceForMachines(t *testing.T) {
 	for _, c := range []struct {
 		overrides              string
 		train, machines, cores int
@@ -33,7 +34,7 @@ func TestForMachines(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := ForMachines(f, r, c.machines, c.cores); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+		if got := advice.ForMachines(f, r, c.machines, c.cores); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}

@@ -1,4 +1,4 @@
-package wire
+package ps_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/ps/wire"
 )
 
 // Two workers connect only if each one's view names the other.
@@ -31,11 +32,11 @@ func TestViewsAgree(t *testing.T) {
 		var last []string
 		for i := range workers {
 			for j := range workers {
-				if (Name(View(x, i), j) == "") != (Name(View(x, j), i) == "") {
+				if (wire.Name(wire.View(x, i), j) == "") != (wire.Name(wire.View(x, j), i) == "") {
 					t.Errorf("%d groups: only one of workers %d and %d names the other", len(c.groups), i, j)
 				}
 			}
-			if name := Name(View(x, workers-1), i); name != "" {
+			if name := wire.Name(wire.View(x, workers-1), i); name != "" {
 				last = append(last, name)
 			}
 		}

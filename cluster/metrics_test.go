@@ -1,4 +1,4 @@
-package metrics
+package cluster
 
 import (
 	"net/http"
@@ -10,23 +10,22 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"convoy/api"
+	"convoy/cluster/metrics"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// TestPagesShowWhatTheDocsList: every metric of ours is on a page and in
+// TestMetricsPagesShowWhatTheDocsList: every metric of ours is on a page and in
 // docs/reference/metrics.md, and the other way round.
-func TestPagesShowWhatTheDocsList(t *testing.T) {
-	replica, worker := NewReplica(), NewWorker()
+func TestMetricsPagesShowWhatTheDocsList(t *testing.T) {
+	replica, worker := metrics.NewReplica(), metrics.NewWorker()
 	replica.Refused("/a/method", "malformed")
 	replica.Disk(func() *api.DiskSpace { return &api.DiskSpace{} })
 	measured := &api.Measured{Metrics: []*api.Metric{{Name: "macro_f1"}}}
 	running := &api.JobStatus{Job: "a", Phase: api.Phase_PHASE_RUNNING, HasTrainLoss: true, HasTest: true, TestMeasured: measured, Validation: &api.Scores{Measured: measured}}
-	replica.Cluster(func() *Cluster { return &Cluster{Jobs: []Job{{JobStatus: running}}, Webhook: true} })
-	text, err := os.ReadFile("../../docs/reference/metrics.md")
+	replica.Cluster(func() *metrics.Cluster {
+		return &metrics.Cluster{Jobs: []metrics.Job{{JobStatus: running}}, Webhook: true}
+	})
+	text, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,11 +33,11 @@ func TestPagesShowWhatTheDocsList(t *testing.T) {
 	both, coordinators, _ := strings.Cut(both, "\n## Coordinator\n")
 	coordinators, workers, _ := strings.Cut(coordinators, "\n## Worker\n")
 	workers, servers, _ := strings.Cut(workers, "\n## Model server\n")
-	server := NewModelServer(func() int { return 0 })
+	server := metrics.NewModelServer(func() int { return 0 })
 	server.Answered("predict", http.StatusOK, time.Second)
 	for _, c := range []struct {
 		name   string
-		of     *Process
+		of     *metrics.Process
 		listed string
 	}{
 		{"coordinator", &replica.Process, both + coordinators},
@@ -48,9 +47,9 @@ func TestPagesShowWhatTheDocsList(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			c.of.Release("v1")
 			c.of.Key(time.Now)
-			c.of.Repaired(State, 2)
+			c.of.Repaired(metrics.State, 2)
 			c.of.RefusedMessage("partial", "step")
-			c.of.Carrier(func() Carried { return Carried{SentBytes: 7} })
+			c.of.Carrier(func() metrics.Carried { return metrics.Carried{SentBytes: 7} })
 			page := pageOf(c.of)
 			shown, listed := names(page, `(?m)^# TYPE (convoy_\w+) `), names(c.listed, "(?m)^\\| `(convoy_\\w+)` ")
 			if len(shown) == 0 || !slices.Equal(shown, listed) {
@@ -73,7 +72,7 @@ func names(text, pattern string) (list []string) {
 	return list
 }
 
-func pageOf(p *Process) string {
+func pageOf(p *metrics.Process) string {
 	page := httptest.NewRecorder()
 	p.Page().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	return page.Body.String()

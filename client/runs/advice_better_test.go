@@ -1,4 +1,4 @@
-package advice
+package runs_test
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/client/advice"
 	"convoy/gradient"
 	"convoy/job"
 	"convoy/models"
@@ -36,14 +37,15 @@ func TestBetter(t *testing.T) {
 			t.Fatal(err)
 		}
 		d := job.Data{Channels: c.channels, Height: 32, Width: 32, Train: c.train, Classes: 10}
-		if got := strings.Join(Better(f, d, &api.Scores{Accuracy: c.accuracy}, "run").Args, " "); got != c.want {
+		if got := strings.Join(advice.Better(f, d, &api.Scores{Accuracy: c.accuracy}, "run").Args, " "); got != c.want {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}
 }
 
+// The model and the layer are those of the advice above.
 func TestTwoBlocksAreLeftToTrain(t *testing.T) {
-	net, err := models.ForRecipe(job.Recipe{Model: bestModel, Data: job.Data{Channels: 3, Height: 28, Width: 28, Classes: 2}, Weights: job.Weights{Freeze: []string{beforeBlocks}}})
+	net, err := models.ForRecipe(job.Recipe{Model: "dinov2-small", Data: job.Data{Channels: 3, Height: 28, Width: 28, Classes: 2}, Weights: job.Weights{Freeze: []string{"..encoder.layer.9"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package pace
+package cluster
 
 import (
 	"math"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/cluster/pace"
 	"convoy/cluster/steptime"
 	"convoy/job"
 )
@@ -56,7 +57,7 @@ func (m machine) rows(r job.Recipe, costs []steptime.Cost) (rows []*api.LedgerRo
 	return rows
 }
 
-func TestLeft(t *testing.T) {
+func TestTimeLeft(t *testing.T) {
 	head := steptime.Cost{Training: steptime.Pass{Always: 0.003, Frozen: 1}, Evaluation: steptime.Pass{Always: 0.001, Frozen: 1}}
 	whole := steptime.Cost{Training: steptime.Pass{Always: 3}, Evaluation: steptime.Pass{Always: 1}}
 	staged := func(epochs float32) func(*job.Recipe) {
@@ -87,7 +88,7 @@ func TestLeft(t *testing.T) {
 			c.change(&r)
 		}
 		c.machine.workers = max(1, c.machine.workers)
-		rows, p := c.machine.rows(r, c.costs), New(r, c.costs, false)
+		rows, p := c.machine.rows(r, c.costs), pace.New(r, c.costs, false)
 		var left time.Duration
 		for _, row := range rows {
 			left += time.Duration(row.TookUs) * time.Microsecond
@@ -103,18 +104,20 @@ func TestLeft(t *testing.T) {
 	}
 }
 
-// TestLeftWithExtraction: 3,560 images take 30 ms each before the first step, and the second stage three times that.
-func TestLeftWithExtraction(t *testing.T) {
+// TestTimeLeftWithExtraction: 3,560 images take 30 ms each before the first step, and the second stage three times that.
+func TestTimeLeftWithExtraction(t *testing.T) {
 	r := job.Recipe{Data: job.Data{Train: 2560, Test: 1000}, Epochs: 3, Batch: 64, MicroBatches: 4, Stages: []job.Stage{{Epochs: 2}, {}}}
 	shared := steptime.Pass{Frozen: 1, Shared: true}
-	p := New(r, []steptime.Cost{{Training: shared, Evaluation: shared, Extraction: 3560}, {Training: steptime.Pass{Always: 3}, Evaluation: steptime.Pass{Always: 1}}}, false)
+	costs := []steptime.Cost{{Training: shared, Evaluation: shared, Extraction: 3560}, {Training: steptime.Pass{Always: 3}, Evaluation: steptime.Pass{Always: 1}}}
+	p := pace.New(r, costs, false)
 	const each = 30 * time.Millisecond
 	rest := (3*2560 + 1000) * each
 	if got, want := p.LeftDuring(false, 0.25, 0.5, 890*each), 1780*each+rest; (got - want).Abs() > time.Second {
 		t.Errorf("%v left in the middle of the extraction, want %v", got, want)
 	}
-	taught := New(r, slices.Clone(p.costs), false)
-	taught.costs[0].Teacher = 80_000
+	withTeacher := slices.Clone(costs)
+	withTeacher[0].Teacher = 80_000
+	taught := pace.New(r, withTeacher, false)
 	if got, want := taught.LeftDuring(true, 0.25, 0.5, 20_000*each), (40_000+3560)*each+rest; (got - want).Abs() > time.Second {
 		t.Errorf("%v left in the middle of a teacher's pass, want %v", got, want)
 	}

@@ -1,8 +1,9 @@
-package resolve
+package cluster
 
 import (
 	"testing"
 
+	"convoy/cluster/resolve"
 	"convoy/data/core"
 	"convoy/job"
 )
@@ -12,11 +13,11 @@ func TestCostsFollowTheFeatureCache(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, r, err := Job(f, core.Digits().Manifest)
+	_, r, err := resolve.Job(f, core.Digits().Manifest)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := Costs(r)
+	c := resolve.Costs(r)
 	if len(c) != 3 {
 		t.Fatalf("%d stages", len(c))
 	}

@@ -1,4 +1,4 @@
-package crossval
+package inspect_test
 
 import (
 	"errors"
@@ -13,17 +13,18 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/inspect/crossval"
 	"convoy/internal/formats/picture"
 	"convoy/internal/numeric/measure"
 )
 
-func example(file string, label int32, logits ...float32) Example {
-	return Example{File: file, Labels: []int32{label}, Logits: logits}
+func example(file string, label int32, logits ...float32) crossval.Example {
+	return crossval.Example{File: file, Labels: []int32{label}, Logits: logits}
 }
 
 // pets has right predictions, and then the given ones.
-func pets(right int, more ...Example) Predictions {
-	p := Predictions{Classes: []string{"cat", "dog", "=fox"}}
+func pets(right int, more ...crossval.Example) crossval.Predictions {
+	p := crossval.Predictions{Classes: []string{"cat", "dog", "=fox"}}
 	for i := range right {
 		logits := make([]float32, 3)
 		logits[i%3] = 6
@@ -37,11 +38,11 @@ func TestCheck(t *testing.T) {
 	if err := pets(3).Check(); err != nil {
 		t.Error(err)
 	}
-	for want, p := range map[string]Predictions{
+	for want, p := range map[string]crossval.Predictions{
 		"0 examples":     pets(0),
 		"2 logits":       pets(1, example("", 0, 1, 2)),
 		"not finite":     pets(1, example("", 0, 1, 2, float32(math.NaN()))),
-		"0 labels":       pets(1, Example{Logits: []float32{1, 2, 3}}),
+		"0 labels":       pets(1, crossval.Example{Logits: []float32{1, 2, 3}}),
 		"none of the 3 ": pets(1, example("", 3, 1, 2, 3)),
 	} {
 		if err := p.Check(); err == nil || !strings.Contains(err.Error(), want) {
@@ -61,7 +62,7 @@ func TestPooled(t *testing.T) {
 }
 
 func TestTheIntervalAllowsForOverlappingFolds(t *testing.T) {
-	p := pets(81, slices.Repeat([]Example{example("", 0, 0, 1, 0)}, 9)...)
+	p := pets(81, slices.Repeat([]crossval.Example{example("", 0, 0, 1, 0)}, 9)...)
 	for i := range p.Examples {
 		p.Examples[i].Fold = i % 5
 	}
@@ -82,7 +83,7 @@ func TestTheIntervalHoldsWithGroups(t *testing.T) {
 			for g := range groups {
 				accuracy := 1 - math.Pow(random.Float64(), 4)
 				for range size {
-					e := Example{Group: fmt.Sprint(g), Fold: g % 5, Labels: []int32{0}, Logits: []float32{1, 0, 0}}
+					e := crossval.Example{Group: fmt.Sprint(g), Fold: g % 5, Labels: []int32{0}, Logits: []float32{1, 0, 0}}
 					if random.Float64() > accuracy {
 						e.Labels[0] = 1
 					}
@@ -110,7 +111,7 @@ func TestAPerfectResultCountsGroups(t *testing.T) {
 	}
 }
 
-func listed(suspects []Suspect) (rows []string) {
+func listed(suspects []crossval.Suspect) (rows []string) {
 	for _, s := range suspects {
 		rows = append(rows, fmt.Sprint(s.File, s.Label, s.Suggested))
 	}
@@ -128,13 +129,13 @@ func TestSuspects(t *testing.T) {
 }
 
 func TestMultiLabel(t *testing.T) {
-	p := Predictions{Classes: []string{"sea", "ship"}, MultiLabel: true}
+	p := crossval.Predictions{Classes: []string{"sea", "ship"}, MultiLabel: true}
 	for range 30 {
-		p.Examples = append(p.Examples, Example{Labels: []int32{0}, Logits: []float32{6, -6}})
+		p.Examples = append(p.Examples, crossval.Example{Labels: []int32{0}, Logits: []float32{6, -6}})
 	}
 	p.Examples = append(p.Examples,
-		Example{File: "missing", Labels: []int32{0}, Logits: []float32{6, 5}},
-		Example{File: "extra", Labels: []int32{1}, Logits: []float32{-6, -8}})
+		crossval.Example{File: "missing", Labels: []int32{0}, Logits: []float32{6, 5}},
+		crossval.Example{File: "extra", Labels: []int32{1}, Logits: []float32{-6, -8}})
 	if got, want := listed(p.Suspects()), []string{"extra[ship] []", "missing[sea] [sea ship]"}; !reflect.DeepEqual(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -152,7 +153,7 @@ func grey(examples []int, _ int) (images []image.Image, _ error) {
 
 func TestWriteSuspects(t *testing.T) {
 	const heading = "file,label,suggested,score\n"
-	for want, suspects := range map[string][]Suspect{
+	for want, suspects := range map[string][]crossval.Suspect{
 		heading: nil,
 		heading + "\"./=a,b.png\",cat,'=fox,0.5000\n": {{File: "=a,b.png", Label: []string{"cat"}, Suggested: []string{"=fox"}, Score: 0.5}},
 	} {
@@ -160,10 +161,10 @@ func TestWriteSuspects(t *testing.T) {
 		if err := pets(3).WriteSuspects(dir, suspects, grey); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := os.ReadFile(filepath.Join(dir, SuspectsTable)); err != nil || string(got) != want {
+		if got, err := os.ReadFile(filepath.Join(dir, crossval.SuspectsTable)); err != nil || string(got) != want {
 			t.Errorf("%q, %v; want %q", got, err, want)
 		}
-		if png, err := os.ReadFile(filepath.Join(dir, SuspectsPicture)); err != nil || !picture.Drew(strings.NewReader(string(png))) {
+		if png, err := os.ReadFile(filepath.Join(dir, crossval.SuspectsPicture)); err != nil || !picture.Drew(strings.NewReader(string(png))) {
 			t.Errorf("no picture: %v", err)
 		}
 	}
@@ -171,7 +172,7 @@ func TestWriteSuspects(t *testing.T) {
 
 func TestNothingIsWrittenWithoutTheImages(t *testing.T) {
 	dir, lost := t.TempDir(), errors.New("lost")
-	err := pets(3).WriteSuspects(dir, []Suspect{{}}, func([]int, int) ([]image.Image, error) { return nil, lost })
+	err := pets(3).WriteSuspects(dir, []crossval.Suspect{{}}, func([]int, int) ([]image.Image, error) { return nil, lost })
 	if files, _ := os.ReadDir(dir); !errors.Is(err, lost) || len(files) > 0 {
 		t.Errorf("error %v, files %v", err, files)
 	}
@@ -179,13 +180,13 @@ func TestNothingIsWrittenWithoutTheImages(t *testing.T) {
 
 func TestWriteLabels(t *testing.T) {
 	dir := t.TempDir()
-	all := []Labelled{{"a.png", "train", []string{"cat"}}, {"b.png", "train", []string{"cat", "dog"}}, {"c.png", "train", nil}, {"d.png", "test", []string{"dog"}}}
+	all := []crossval.Labelled{{"a.png", "train", []string{"cat"}}, {"b.png", "train", []string{"cat", "dog"}}, {"c.png", "train", nil}, {"d.png", "test", []string{"dog"}}}
 	for separator, cells := range map[string]string{"": "cat|dog", "space": "cat dog", ",": `"cat,dog"`, "none": "cat,train\nb.png,dog"} {
-		if err := WriteLabels(dir, all, separator); err != nil {
+		if err := crossval.WriteLabels(dir, all, separator); err != nil {
 			t.Fatal(err)
 		}
 		want := "file,label,split\na.png,cat,train\nb.png," + cells + ",train\nc.png,,train\nd.png,dog,test\n"
-		if got, err := os.ReadFile(filepath.Join(dir, LabelTable)); err != nil || string(got) != want {
+		if got, err := os.ReadFile(filepath.Join(dir, crossval.LabelTable)); err != nil || string(got) != want {
 			t.Errorf("separator %q: %q, %v; want %q", separator, got, err, want)
 		}
 	}

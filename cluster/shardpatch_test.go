@@ -1,4 +1,4 @@
-package shardpatch
+package cluster
 
 import (
 	"bytes"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/cluster/shardpatch"
 	"convoy/data/core"
 	"convoy/digest"
 )
@@ -35,20 +36,20 @@ func shardOf(t *testing.T, images string) (digest.Sum, []byte) {
 	return digest.Of(content), content
 }
 
-func receiver(t *testing.T, shards ...string) (*core.Store, *Known) {
+func receiver(t *testing.T, shards ...string) (*core.Store, *shardpatch.Known) {
 	t.Helper()
 	store, err := core.OpenStore(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	known := &Known{}
+	known := &shardpatch.Known{}
 	for _, images := range shards {
 		sum, content := shardOf(t, images)
 		examples, err := core.ExamplesIn(content)
 		if err = errors.Join(err, store.Put(sum, content)); err != nil {
 			t.Fatal(err)
 		}
-		known.Add(List(sum, examples))
+		known.Add(shardpatch.List(sum, examples))
 	}
 	return store, known
 }
@@ -66,7 +67,7 @@ func TestPatchHasOnlyTheNewImages(t *testing.T) {
 		if sent/imageBytes != want.sent || len(patch.Pieces) != want.pieces || len(patch.Bases) != want.bases {
 			t.Errorf("%s: %d bytes in %d pieces with %d bases, want %+v", images, sent, len(patch.Pieces), len(patch.Bases), want)
 		}
-		if _, got, err := Apply(patch, store, len(content)); err != nil || !bytes.Equal(got, content) {
+		if _, got, err := shardpatch.Apply(patch, store, len(content)); err != nil || !bytes.Equal(got, content) {
 			t.Errorf("%s: other bytes, or %v", images, err)
 		}
 	}
@@ -81,7 +82,7 @@ func TestBadPatches(t *testing.T) {
 	}{
 		"short digest":     {func(p *api.Patch) { p.Sha256 = p.Sha256[1:] }, true},
 		"no pieces":        {func(p *api.Patch) { p.Pieces = nil }, true},
-		"too many pieces":  {func(p *api.Patch) { p.Pieces = append(p.Pieces, make([]*api.PatchPiece, maxPieces)...) }, true},
+		"too many pieces":  {func(p *api.Patch) { p.Pieces = append(p.Pieces, make([]*api.PatchPiece, 1<<16)...) }, true},
 		"no such base":     {func(p *api.Patch) { p.Pieces[0].Base = 1 }, true},
 		"short base":       {func(p *api.Patch) { p.Bases = [][]byte{{1}} }, true},
 		"too long":         {func(p *api.Patch) { p.Pieces[0].Length = 1<<32 - 1 }, true},
@@ -91,7 +92,7 @@ func TestBadPatches(t *testing.T) {
 	} {
 		patch := known.Patch(sum, content)
 		c.change(patch)
-		if _, got, err := Apply(patch, store, 1<<20); err == nil || got != nil || errors.Is(err, ErrInvalid) != c.invalid {
+		if _, got, err := shardpatch.Apply(patch, store, 1<<20); err == nil || got != nil || errors.Is(err, shardpatch.ErrInvalid) != c.invalid {
 			t.Errorf("%s: %d bytes, %v", name, len(got), err)
 		}
 	}

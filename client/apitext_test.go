@@ -1,9 +1,10 @@
-package apitext
+package client_test
 
 import (
 	"testing"
 
 	"convoy/api"
+	"convoy/api/apitext"
 )
 
 func TestFigures(t *testing.T) {
@@ -23,7 +24,7 @@ func TestFigures(t *testing.T) {
 		{scores(0.5, balanced, macro), "macro_f1", "accuracy 50.00 %, macro F1 25.00 %"},
 		{several, "", "mAP 75.00 %, micro F1 50.00 %, macro F1 25.00 %"},
 	} {
-		if got := Listed(Figures(c.of, c.deciding), ", "); got != c.want {
+		if got := apitext.Listed(apitext.Figures(c.of, c.deciding), ", "); got != c.want {
 			t.Errorf("%v by %q: %q, want %q", c.of, c.deciding, got, c.want)
 		}
 	}

@@ -1,5 +1,4 @@
-// Package learning tests that each model learns with its own settings.
-package learning
+package cluster
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package division
+package ps_test
 
 import (
 	"fmt"
@@ -11,25 +11,26 @@ import (
 	"pgregory.net/rapid"
 
 	"convoy/internal/test/property"
+	"convoy/ps/division"
 )
 
 // workersOf returns workers a, b, c, … with these seconds for a micro-batch.
-func workersOf(each ...float64) (workers []Worker) {
+func workersOf(each ...float64) (workers []division.Worker) {
 	for i, x := range each {
-		workers = append(workers, Worker{ID: string(rune('a' + i)), Each: x})
+		workers = append(workers, division.Worker{ID: string(rune('a' + i)), Each: x})
 	}
 	return workers
 }
 
-func equal(n int) []Worker { return workersOf(slices.Repeat([]float64{1}, n)...) }
+func equal(n int) []division.Worker { return workersOf(slices.Repeat([]float64{1}, n)...) }
 
 // widths is how many micro-batches each worker gets: "4 4", "-" for none.
-func widths(workers []Worker, p Plan) string {
+func widths(workers []division.Worker, p division.Plan) string {
 	var all []string
 	for _, w := range workers {
 		text := "-"
 		if blocks := p.Of(w.ID); blocks != nil {
-			text = fmt.Sprint(Share{Blocks: blocks}.Len())
+			text = fmt.Sprint(division.Share{Blocks: blocks}.Len())
 		}
 		all = append(all, text)
 	}
@@ -37,7 +38,7 @@ func widths(workers []Worker, p Plan) string {
 }
 
 // check fails unless a plan has each micro-batch once, in nodes of whole units.
-func check(t *rapid.T, b Batch, p Plan) {
+func check(t *rapid.T, b division.Batch, p division.Plan) {
 	seen := make([]int, b.MicroBatches)
 	for _, s := range p {
 		for _, n := range s.Blocks {
@@ -54,12 +55,12 @@ func check(t *rapid.T, b Batch, p Plan) {
 	}
 }
 
-func drawBatch(t *rapid.T, logMost int) Batch {
+func drawBatch(t *rapid.T, logMost int) division.Batch {
 	logM := rapid.IntRange(0, logMost).Draw(t, "log M")
-	return Batch{MicroBatches: 1 << logM, Unit: 1 << rapid.IntRange(0, min(logM, 2)).Draw(t, "log unit")}
+	return division.Batch{MicroBatches: 1 << logM, Unit: 1 << rapid.IntRange(0, min(logM, 2)).Draw(t, "log unit")}
 }
 
-func TestEvenly(t *testing.T) {
+func TestDivideEvenly(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		b, workers := drawBatch(t, 10), equal(rapid.IntRange(1, 20).Draw(t, "workers"))
 		workers[0].Adjacent = rapid.Bool().Draw(t, "an earlier release")
@@ -72,17 +73,17 @@ func TestEvenly(t *testing.T) {
 			if s.Len() > b.EvenShare(len(workers)) {
 				t.Fatalf("%v has a share above %d", p, b.EvenShare(len(workers)))
 			}
-			if workers[0].Adjacent && len(Ranges(s.Blocks)) != 1 || !workers[0].Adjacent && len(s.Blocks) != bits.OnesCount(uint(s.Len())) {
+			if workers[0].Adjacent && len(division.Ranges(s.Blocks)) != 1 || !workers[0].Adjacent && len(s.Blocks) != bits.OnesCount(uint(s.Len())) {
 				t.Fatalf("%v has too many blocks for %s", p, s.Worker)
 			}
 		}
 	})
-	if got := widths(equal(5), Batch{MicroBatches: 16, Unit: 1}.Evenly(equal(5))); got != "2 2 4 4 4" {
+	if got := widths(equal(5), division.Batch{MicroBatches: 16, Unit: 1}.Evenly(equal(5))); got != "2 2 4 4 4" {
 		t.Errorf("five workers get %s", got)
 	}
 }
 
-func TestFastest(t *testing.T) {
+func TestDivideFastest(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		each []float64
@@ -105,7 +106,7 @@ func TestFastest(t *testing.T) {
 		{"in units by speed", []float64{1, 3}, 1024, 0, "768 256"},
 	} {
 		workers := workersOf(c.each...)
-		if got := widths(workers, Batch{MicroBatches: c.m, Unit: 1, Node: c.node}.Fastest(workers)); got != c.want {
+		if got := widths(workers, division.Batch{MicroBatches: c.m, Unit: 1, Node: c.node}.Fastest(workers)); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}
 	}
@@ -128,7 +129,7 @@ func TestFastestIsBest(t *testing.T) {
 	})
 }
 
-func exhaustive(b Batch, workers []Worker, left int) float64 {
+func exhaustive(b division.Batch, workers []division.Worker, left int) float64 {
 	best := math.Inf(1)
 	if len(workers) == 0 && left == 0 {
 		return 0
@@ -144,7 +145,7 @@ func TestMendKeepsWhatWasBegun(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		b, all := drawBatch(t, 6), equal(8)
 		begun := b.Evenly(all[:rapid.IntRange(1, 8).Draw(t, "before")])
-		now := rapid.SliceOfNDistinct(rapid.SampledFrom(all), 1, 8, func(w Worker) string { return w.ID }).Draw(t, "now")
+		now := rapid.SliceOfNDistinct(rapid.SampledFrom(all), 1, 8, func(w division.Worker) string { return w.ID }).Draw(t, "now")
 		p := b.Mend(begun, now)
 		check(t, b, p)
 		for _, w := range now {
@@ -155,7 +156,7 @@ func TestMendKeepsWhatWasBegun(t *testing.T) {
 			}
 		}
 	})
-	b := Batch{MicroBatches: 8, Unit: 1}
+	b := division.Batch{MicroBatches: 8, Unit: 1}
 	if got := widths(equal(4), b.Mend(b.Evenly(equal(4)), equal(3))); got != "3 3 2 -" {
 		t.Errorf("without the fourth worker the shares are %s", got)
 	}
@@ -163,12 +164,12 @@ func TestMendKeepsWhatWasBegun(t *testing.T) {
 
 // busiest is what the busiest link of a worker carries in one direction, in gradients, with three
 // coordinators.
-func busiest(p Plan, workers []Worker) (most float64) {
-	loads, receivers := make([]Load, len(workers)), len(workers)+2
+func busiest(p division.Plan, workers []division.Worker) (most float64) {
+	loads, receivers := make([]division.Load, len(workers)), len(workers)+2
 	for i, w := range workers {
 		loads[i].Nodes = len(p.Of(w.ID))
 	}
-	for i, f := range Parts(Weights(loads, receivers), len(workers)) {
+	for i, f := range division.Parts(division.Weights(loads, receivers), len(workers)) {
 		own := float64(loads[i].Nodes)
 		most = max(most, own*(1-f)+f*float64(receivers), f*(float64(p.Nodes())-own)+1-f)
 	}
@@ -180,7 +181,7 @@ func busiest(p Plan, workers []Worker) (most float64) {
 func TestNoLinkCarriesMoreThanThreeGradients(t *testing.T) {
 	for _, n := range []int{3, 5, 6, 7, 12} {
 		for _, m := range []int{8, 16, 32, 64} {
-			b := Batch{MicroBatches: m, Unit: 1, Node: 0.064}
+			b := division.Batch{MicroBatches: m, Unit: 1, Node: 0.064}
 			workers := workersOf(slices.Repeat([]float64{0.25 / float64(b.EvenShare(n))}, n)...)
 			p := b.Evenly(workers)
 			if m > 16 {
@@ -197,7 +198,7 @@ func TestNoLinkCarriesMoreThanThreeGradients(t *testing.T) {
 func TestFastestUsesManyWorkers(t *testing.T) {
 	workers := equal(256)
 	workers[7].Each = 2
-	b := Batch{MicroBatches: 1024, Unit: 1}
+	b := division.Batch{MicroBatches: 1024, Unit: 1}
 	if p := b.Fastest(workers); len(p) != len(workers) || b.Seconds(p, workers) != 5 {
 		t.Errorf("%d workers take %g s, want %d and 5 s", len(p), b.Seconds(p, workers), len(workers))
 	}

@@ -1,4 +1,4 @@
-package pretrained
+package weights_test
 
 import (
 	"encoding/json"
@@ -20,6 +20,7 @@ import (
 	"convoy/nn/zoo"
 	"convoy/weights"
 	"convoy/weights/hub"
+	"convoy/weights/pretrained"
 )
 
 var classes = []string{`say "é"`, "b, c", "<d>"}
@@ -81,9 +82,9 @@ func written(t *testing.T, files map[string][]byte) string {
 }
 
 // exported returns a folder, what package hub reads from it, and its tensors.
-func exported(t *testing.T, from *inspect.Trained, library string) (f *Folder, dir string, c hub.Config, tensors map[string][]float32) {
+func exported(t *testing.T, from *inspect.Trained, library string) (f *pretrained.Folder, dir string, c hub.Config, tensors map[string][]float32) {
 	t.Helper()
-	f, err := Export(from, library)
+	f, err := pretrained.Export(from, library)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,8 +113,9 @@ var landmarks = map[string]string{
 
 func TestFoldersAreReadBack(t *testing.T) {
 	for _, m := range zoo.All {
+		nameIn := map[string]string{hub.Timm: m.Names.Timm, hub.Transformers: m.Names.Transformers}
 		for _, library := range hub.Libraries {
-			if name := m.Name + " " + library; has(library, m.Names) {
+			if name := m.Name + " " + library; nameIn[library] != "" {
 				t.Run(name, func(t *testing.T) {
 					skip.Case(t, landmarks[name] != "")
 					checkReadBack(t, m, library, strings.Fields(landmarks[name]))
@@ -135,7 +137,7 @@ func checkReadBack(t *testing.T, m zoo.Model, library string, landmarks []string
 		t.Error("the file has tensors that only Convoy knows")
 	}
 	names, err := hub.Local(dir).Classes(t.Context(), len(classes))
-	if err != nil || !slices.Equal(names.Names, classes) || c.Model != m.Name || !Wrote(dir) {
+	if err != nil || !slices.Equal(names.Names, classes) || c.Model != m.Name || !pretrained.Wrote(dir) {
 		t.Fatalf("the folder has %s for %q: %v", c.Model, names.Names, err)
 	}
 	if got := strings.Join(slices.DeleteFunc(slices.Clone(c.Input), func(s string) bool { return s == "input.crop_rounding=down" }), " ") + " "; got != cropped {
@@ -237,15 +239,14 @@ func TestChoiceOfLibrary(t *testing.T) {
 		in := card.Whole(job.Input{Height: 56, Width: 56, Fit: job.FitCrop, CropPct: 0.875}, make([]float64, 3), nil)
 		c.change(&in)
 		m := &export.Model{Recipe: job.Recipe{Model: c.model}, Card: &card.Card{Input: in}}
-		model, _ := zoo.Find(c.model)
-		got, err := choose(m, model.Names, c.wanted)
+		got, differences, err := pretrained.LibraryFor(m, c.wanted)
 		if err != nil {
 			if slices.Contains(hub.Libraries, c.want) || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%s with %+v: %v, want %s", c.model, in, err, c.want)
 			}
 			continue
 		}
-		notes := strings.Join(differences(m, got), "\n")
+		notes := strings.Join(differences, "\n")
 		if got != c.want || !strings.Contains(notes, c.note) || c.note == "" && notes != "" {
 			t.Errorf("%s with %+v is for %s and has the notes %q, want %s and %q", c.model, in, got, notes, c.want, c.note)
 		}

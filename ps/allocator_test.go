@@ -1,4 +1,4 @@
-package allocator
+package ps_test
 
 import (
 	"fmt"
@@ -9,17 +9,18 @@ import (
 	"pgregory.net/rapid"
 
 	"convoy/internal/test/property"
+	"convoy/ps/allocator"
 )
 
 // cluster has one worker for each letter, which names its job; "-" is none. Its jobs are active,
 // are called a, b, c and so on, and can use eight workers.
-func cluster(workers string, jobs int) Cluster {
-	c := Cluster{Room: 100}
+func cluster(workers string, jobs int) allocator.Cluster {
+	c := allocator.Cluster{Room: 100}
 	for i, job := range strings.Split(workers, "") {
-		c.Workers = append(c.Workers, Worker{ID: fmt.Sprint("w", i), Job: strings.Trim(job, "-"), Memory: 1})
+		c.Workers = append(c.Workers, allocator.Worker{ID: fmt.Sprint("w", i), Job: strings.Trim(job, "-"), Memory: 1})
 	}
 	for i := range jobs {
-		c.Jobs = append(c.Jobs, Job{ID: string(rune('a' + i)), Turn: Turn{Number: uint64(i)}, Active: true, Least: 1, First: 1, Helps: 8, Arithmetic: 1, Memory: 1})
+		c.Jobs = append(c.Jobs, allocator.Job{ID: string(rune('a' + i)), Turn: allocator.Turn{Number: uint64(i)}, Active: true, Least: 1, First: 1, Helps: 8, Arithmetic: 1, Memory: 1})
 	}
 	return c
 }
@@ -28,27 +29,27 @@ func TestShares(t *testing.T) {
 	for name, test := range map[string]struct {
 		workers string
 		jobs    int
-		change  func(j []Job, w []Worker)
+		change  func(j []allocator.Job, w []allocator.Worker)
 		want    string
 	}{
-		"equal shares":      {"aaaa", 2, func([]Job, []Worker) {}, "aabb"},
-		"the oldest first":  {"--", 3, func([]Job, []Worker) {}, "ab"},
-		"no needless move":  {"cb", 3, func([]Job, []Worker) {}, "cb"},
-		"priority":          {"aab", 3, func(j []Job, _ []Worker) { j[2].Priority, j[2].Helps = 1, 2 }, "acc"},
-		"owners":            {"abca", 4, func(j []Job, _ []Worker) { j[3].Owner = "ada" }, "abdd"},
-		"a sweep is one":    {"abca", 4, func(j []Job, _ []Worker) { j[0].Sweep, j[1].Sweep, j[2].Sweep = "s", "s", "s" }, "abdd"},
-		"the greater gain":  {"ab-", 2, func(j []Job, _ []Worker) { j[0].Arithmetic = 0.3 }, "abb"},
-		"no gain":           {"aabb", 2, func(j []Job, w []Worker) { j[0].Helps, w[0].Spare = 1, true }, "babb"},
-		"a reserve":         {"a--", 1, func(j []Job, _ []Worker) { j[0].Helps, j[0].Most = 1, 2 }, "aa-"},
-		"a minimum is kept": {"aaab", 2, func(j []Job, _ []Worker) { j[0].First = 3 }, "aaab"},
-		"passing":           {"aa", 2, func(j []Job, _ []Worker) { j[0].Least, j[0].First = 3, 3 }, "bb"},
-		"the large worker":  {"a-", 2, func(j []Job, w []Worker) { j[1].WorkerMemory, w[0].Memory = 2, 2 }, "ba"},
-		"before admission":  {"aa", 2, func(j []Job, _ []Worker) { j[1].Active = false }, "aa"},
+		"equal shares":      {"aaaa", 2, func([]allocator.Job, []allocator.Worker) {}, "aabb"},
+		"the oldest first":  {"--", 3, func([]allocator.Job, []allocator.Worker) {}, "ab"},
+		"no needless move":  {"cb", 3, func([]allocator.Job, []allocator.Worker) {}, "cb"},
+		"priority":          {"aab", 3, func(j []allocator.Job, _ []allocator.Worker) { j[2].Priority, j[2].Helps = 1, 2 }, "acc"},
+		"owners":            {"abca", 4, func(j []allocator.Job, _ []allocator.Worker) { j[3].Owner = "ada" }, "abdd"},
+		"a sweep is one":    {"abca", 4, func(j []allocator.Job, _ []allocator.Worker) { j[0].Sweep, j[1].Sweep, j[2].Sweep = "s", "s", "s" }, "abdd"},
+		"the greater gain":  {"ab-", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].Arithmetic = 0.3 }, "abb"},
+		"no gain":           {"aabb", 2, func(j []allocator.Job, w []allocator.Worker) { j[0].Helps, w[0].Spare = 1, true }, "babb"},
+		"a reserve":         {"a--", 1, func(j []allocator.Job, _ []allocator.Worker) { j[0].Helps, j[0].Most = 1, 2 }, "aa-"},
+		"a minimum is kept": {"aaab", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].First = 3 }, "aaab"},
+		"passing":           {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].Least, j[0].First = 3, 3 }, "bb"},
+		"the large worker":  {"a-", 2, func(j []allocator.Job, w []allocator.Worker) { j[1].WorkerMemory, w[0].Memory = 2, 2 }, "ba"},
+		"before admission":  {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[1].Active = false }, "aa"},
 	} {
 		c := cluster(test.workers, test.jobs)
 		test.change(c.Jobs, c.Workers)
 		got := ""
-		for _, job := range Decide(c).Jobs {
+		for _, job := range allocator.Decide(c).Jobs {
 			got += (job + "-")[:1]
 		}
 		if got != test.want {
@@ -67,13 +68,13 @@ func TestJobsSayWhatTheyWaitFor(t *testing.T) {
 		"c": "it needs 1, and 0 of 2 can work on it; each needs 2",
 		"e": "waiting for workers: in use by a and 1 more",
 	} {
-		if got := Decide(c).Waits[job]; !strings.Contains(got, want) {
+		if got := allocator.Decide(c).Waits[job]; !strings.Contains(got, want) {
 			t.Errorf("%s is %q, want %q", job, got, want)
 		}
 	}
 }
 
-func drawCluster(t *rapid.T) Cluster {
+func drawCluster(t *rapid.T) allocator.Cluster {
 	draw := func(low, high int) int { return rapid.IntRange(low, high).Draw(t, "") }
 	c := cluster(strings.Repeat("-", draw(1, 7)), draw(1, 7))
 	c.Room = int64(draw(3, 9))
@@ -89,7 +90,7 @@ func drawCluster(t *rapid.T) Cluster {
 }
 
 // carryOut applies a decision, and reports whether that changed anything.
-func carryOut(c Cluster, d Decision) (changed bool) {
+func carryOut(c allocator.Cluster, d allocator.Decision) (changed bool) {
 	for i, j := range c.Jobs {
 		c.Jobs[i].Active = slices.Contains(d.Admit, j.ID) || j.Active && !slices.Contains(d.Yield, j.ID)
 	}
@@ -109,7 +110,7 @@ func TestDecisionsSettle(t *testing.T) {
 		all := c.Jobs
 		for n := range all {
 			c.Jobs = all[:n+1]
-			for round := 0; carryOut(c, Decide(c)); round++ {
+			for round := 0; carryOut(c, allocator.Decide(c)); round++ {
 				taken := int64(0)
 				for _, j := range c.Jobs {
 					if j.Active {
@@ -117,7 +118,7 @@ func TestDecisionsSettle(t *testing.T) {
 					}
 				}
 				if round > 8 || taken > c.Room {
-					t.Fatalf("round %d, with %d bytes taken: %+v\nthen %+v", round, taken, c, Decide(c))
+					t.Fatalf("round %d, with %d bytes taken: %+v\nthen %+v", round, taken, c, allocator.Decide(c))
 				}
 			}
 		}
@@ -128,17 +129,17 @@ func BenchmarkDecide(b *testing.B) {
 	c := cluster(strings.Repeat("-", 256), 512)
 	c.Room = 1000
 	for b.Loop() {
-		Decide(c)
+		allocator.Decide(c)
 	}
 }
 
 func TestLineGoesByPriorityAndThenByOwner(t *testing.T) {
-	c := Cluster{Workers: []Worker{{ID: "w", Job: "a1"}}}
+	c := allocator.Cluster{Workers: []allocator.Worker{{ID: "w", Job: "a1"}}}
 	for i, id := range []string{"a1", "c1", "a2", "a3", "b1", "b2"} {
-		c.Jobs = append(c.Jobs, Job{ID: id, Owner: id[:1], Turn: Turn{Number: uint64(i)}, Least: 1, First: 1, Helps: 1})
+		c.Jobs = append(c.Jobs, allocator.Job{ID: id, Owner: id[:1], Turn: allocator.Turn{Number: uint64(i)}, Least: 1, First: 1, Helps: 1})
 	}
 	c.Jobs[0].Active, c.Jobs[1].Priority = true, -1
-	if got, want := Decide(c).Line, []string{"b1", "a2", "b2", "a3", "c1"}; !slices.Equal(got, want) {
+	if got, want := allocator.Decide(c).Line, []string{"b1", "a2", "b2", "a3", "c1"}; !slices.Equal(got, want) {
 		t.Errorf("line %v, want %v", got, want)
 	}
 }

@@ -1,4 +1,4 @@
-package bottleneck
+package cluster
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/cluster/bottleneck"
 	"convoy/job"
 )
 
@@ -20,32 +21,32 @@ func timing(ms ...float64) *api.Timing {
 	return t
 }
 
-func TestCauses(t *testing.T) {
+func TestBottleneckCauses(t *testing.T) {
 	with := func(t *api.Timing, change func(*api.Timing)) *api.Timing { change(t); return t }
 	for _, test := range []struct {
 		timing      *api.Timing
 		cause, says string
 	}{
-		{timing(90, 80), Arithmetic, "up to 45 %"},
-		{timing(30, 90), SlowWorker, "w2 takes 3.0 times as long"},
+		{timing(90, 80), bottleneck.Arithmetic, "up to 45 %"},
+		{timing(30, 90), bottleneck.SlowWorker, "w2 takes 3.0 times as long"},
 		{with(timing(90), func(t *api.Timing) {
 			t.Workers = append(t.Workers, &api.WorkerTiming{Worker: "old", ExampleSeconds: 1})
-		}), SlowWorker, "computes 0 of 8"},
-		{with(timing(20, 20), func(t *api.Timing) { t.LinkBytes = 1e6 }), ThinLink, "100 Mbit/s"},
+		}), bottleneck.SlowWorker, "computes 0 of 8"},
+		{with(timing(20, 20), func(t *api.Timing) { t.LinkBytes = 1e6 }), bottleneck.ThinLink, "100 Mbit/s"},
 		{with(timing(70, 70), func(t *api.Timing) {
 			t.Workers[0].SendBandwidth, t.Workers[0].ReceiveBandwidth, t.Workers[0].SendSeconds = 1e8, 1e8, 0.03
 			t.Workers[1].SendBandwidth, t.Workers[1].ReceiveBandwidth, t.Workers[1].ThinLink = 1e7, 1e8, true
-		}), ThinLink, "longest for w2, which sends 10 Mbit/s"},
+		}), bottleneck.ThinLink, "longest for w2, which sends 10 Mbit/s"},
 		{with(timing(90), func(t *api.Timing) {
 			t.Workers = append(t.Workers, &api.WorkerTiming{Worker: "far", ExampleSeconds: 1, ThinLink: true, Spare: "it is far"})
-		}), Arithmetic, "far is a spare, because it is far."},
-		{with(timing(20, 20), func(t *api.Timing) { t.LinkBytes = 1e8 }), TooManyWorkers, "80 %"},
-		{with(timing(80, 80), func(t *api.Timing) { t.EnoughWorkers = 1 }), TooManyWorkers, "{max: 1}"},
-		{with(timing(30, 90), func(t *api.Timing) { t.Workers[1].DataSeconds = 0.06 }), Data, "60 % of a step of 100.0 ms, longest for w2"},
-		{timing(20), ShortSteps, "batch 256"},
-		{with(timing(20), func(t *api.Timing) { t.HoldSeconds, t.HeldBy = 0.07, "b" }), Coordinators, "(b) takes 70 %"},
+		}), bottleneck.Arithmetic, "far is a spare, because it is far."},
+		{with(timing(20, 20), func(t *api.Timing) { t.LinkBytes = 1e8 }), bottleneck.TooManyWorkers, "80 %"},
+		{with(timing(80, 80), func(t *api.Timing) { t.EnoughWorkers = 1 }), bottleneck.TooManyWorkers, "{max: 1}"},
+		{with(timing(30, 90), func(t *api.Timing) { t.Workers[1].DataSeconds = 0.06 }), bottleneck.Data, "60 % of a step of 100.0 ms, longest for w2"},
+		{timing(20), bottleneck.ShortSteps, "batch 256"},
+		{with(timing(20), func(t *api.Timing) { t.HoldSeconds, t.HeldBy = 0.07, "b" }), bottleneck.Coordinators, "(b) takes 70 %"},
 	} {
-		Explain(test.timing, job.Recipe{Batch: 256, MicroBatches: 8})
+		bottleneck.Explain(test.timing, job.Recipe{Batch: 256, MicroBatches: 8})
 		if got := test.timing; got.Cause != test.cause || !strings.Contains(got.Why, test.says) {
 			t.Errorf("%s: %s\nwant %s with %q", got.Cause, got.Why, test.cause, test.says)
 		}

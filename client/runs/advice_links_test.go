@@ -1,4 +1,4 @@
-package advice
+package runs_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/client/advice"
 	"convoy/job"
 )
 
@@ -33,7 +34,7 @@ func limited(t *testing.T, busy int, further float64, overrides ...string) *api.
 	return &api.JobStatus{Recipe: string(r.Canonical()), JobFile: string(f.YAML()), Timing: timing}
 }
 
-func TestForLinks(t *testing.T) {
+func TestAdviceForLinks(t *testing.T) {
 	loopback, fast := limited(t, 8, 0.3), limited(t, 8, 0.3)
 	loopback.Timing.LinkBytes, fast.Timing.LinkBytes = 0, 1e9
 	for name, c := range map[string]struct {
@@ -59,7 +60,7 @@ func TestForLinks(t *testing.T) {
 		"not measured":                 {&api.JobStatus{}, "", ""},
 	} {
 		var got, texts []string
-		for _, r := range ForLinks(c.status) {
+		for _, r := range advice.ForLinks(c.status) {
 			what := r.Kind
 			if r.Setting != "" {
 				if what = r.Setting; new(job.Default()).Set(what) != nil || !strings.Contains(r.Text, strings.Replace("`--set "+what+"`", "set plan_for=", "plan-for ", 1)) {

@@ -1,4 +1,4 @@
-package wire
+package ps_test
 
 import (
 	"testing"
@@ -7,6 +7,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/test/property"
+	"convoy/ps/wire"
 )
 
 // The chunks follow each other without a gap, and an owner's floats are its weight's part.
@@ -18,7 +19,7 @@ func TestWeightedChunks(t *testing.T) {
 		x := &api.Exchange{Weights: weights, Chunks: uint32(owners * turns)}
 		at, all, own := 0, 0, make([]int, owners)
 		for i := range int(x.Chunks) {
-			first, end := Chunk(x, sums, i)
+			first, end := wire.Chunk(x, sums, i)
 			if first != at || end < first {
 				t.Fatalf("chunk %d is [%d,%d), after %d", i, first, end, at)
 			}

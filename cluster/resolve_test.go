@@ -1,15 +1,16 @@
-package resolve
+package cluster
 
 import (
 	"strings"
 	"testing"
 
+	"convoy/cluster/resolve"
 	"convoy/data/core"
 	"convoy/job"
 	"convoy/models"
 )
 
-func TestJob(t *testing.T) {
+func TestResolveJob(t *testing.T) {
 	digits := core.Digits().Manifest
 	huge := digits
 	huge.Train = 2e9 // not even their index fits into memory
@@ -34,7 +35,7 @@ func TestJob(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f, r, err := Job(f, c.data)
+		f, r, err := resolve.Job(f, c.data)
 		if c.want != "" {
 			if err == nil || !strings.HasPrefix(err.Error(), c.want) {
 				t.Errorf("%s: error %v, want %q", name, err, c.want)
@@ -47,8 +48,8 @@ func TestJob(t *testing.T) {
 	}
 }
 
-// TestFactors: only large layers with large batches add the key to a recipe.
-func TestFactors(t *testing.T) {
+// TestResolveFactors: only large layers with large batches add the key to a recipe.
+func TestResolveFactors(t *testing.T) {
 	for _, c := range []struct {
 		file      string
 		named     bool
@@ -65,7 +66,7 @@ func TestFactors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, r, err := Job(f, core.Digits().Manifest)
+		_, r, err := resolve.Job(f, core.Digits().Manifest)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +84,7 @@ func TestFactors(t *testing.T) {
 	}
 }
 
-// TestModel: an unknown model is found without the data set.
+// TestResolveModel: an unknown model is found without the data set.
 func TestDefaultStagesSuitEveryNetwork(t *testing.T) {
 	for model, stages := range map[string]int{
 		"name: lenet": 2, "name: lenet5": 2, "name: lenet, freeze: 11": 1, "layers: [{type: flatten}, {type: linear, out: 10}]": 1,
@@ -92,18 +93,18 @@ func TestDefaultStagesSuitEveryNetwork(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if f, r, err := Job(f, core.Digits().Manifest); err != nil || len(f.Stages) != stages || len(r.Stages) != stages {
+		if f, r, err := resolve.Job(f, core.Digits().Manifest); err != nil || len(f.Stages) != stages || len(r.Stages) != stages {
 			t.Errorf("%s: stages %v, %v: want %d", model, r.Stages, err, stages)
 		}
 	}
 }
 
-func TestModel(t *testing.T) {
+func TestResolveModel(t *testing.T) {
 	f, err := job.Parse([]byte("model: lenot\ndata: nowhere\n"), "job.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Model(f); err == nil || !strings.HasPrefix(err.Error(), "job.yaml:1:8: ") {
+	if _, err := resolve.Model(f); err == nil || !strings.HasPrefix(err.Error(), "job.yaml:1:8: ") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package advice
+package runs_test
 
 import (
 	"math"
@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/client/advice"
 	"convoy/cluster/ledger"
 	"convoy/job"
 )
@@ -117,7 +118,7 @@ func TestAdvice(t *testing.T) {
 		{"no epoch", manyDigits, nil, nil, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			got := Of(c.history, recipeOf(t, c.data, c.sets...), "coordinator train --job runs/a/job.yaml")
+			got := advice.Of(c.history, recipeOf(t, c.data, c.sets...), "coordinator train --job runs/a/job.yaml")
 			for _, want := range c.want {
 				if !strings.Contains(got, want) {
 					t.Errorf("%q\nlacks %q", got, want)
@@ -151,7 +152,7 @@ func TestAdviceLeavesToCautions(t *testing.T) {
 		if history[1].Test.Measured = c.measured; c.measured == favouring {
 			history[1].TrainLoss = 0.3
 		}
-		if got := Of(history, recipeOf(t, c.data), "again"); got != "" {
+		if got := advice.Of(history, recipeOf(t, c.data), "again"); got != "" {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
@@ -168,7 +169,7 @@ func TestAdviceWorks(t *testing.T) {
 		{"model=googlenet", "batch=31"},
 	} {
 		r := recipeOf(t, manyDigits, sets...)
-		text := Of(dead, r, "again")
+		text := advice.Of(dead, r, "again")
 		_, command, found := strings.Cut(strings.TrimSuffix(text, "`"), "`again --set ")
 		if !found {
 			t.Errorf("%v: %q has no command", sets, text)
@@ -210,7 +211,7 @@ func TestNoFalseAlarm(t *testing.T) {
 			})
 			skill += (1 - skill) / 3
 		}
-		if text := Of(history, recipeOf(t, d), "again"); text != "" {
+		if text := advice.Of(history, recipeOf(t, d), "again"); text != "" {
 			alarms++
 			t.Logf("%+v of %+v: %s", history, d, text)
 		}

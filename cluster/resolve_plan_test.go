@@ -1,10 +1,11 @@
-package resolve
+package cluster
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 
+	"convoy/cluster/resolve"
 	"convoy/data/core"
 	"convoy/internal/test/skip"
 	"convoy/job"
@@ -26,7 +27,7 @@ func parsed(t *testing.T, overrides string) job.File {
 
 func resolved(t *testing.T, f job.File, m core.Manifest) (job.File, job.Recipe) {
 	t.Helper()
-	f, r, err := Job(f, m)
+	f, r, err := resolve.Job(f, m)
 	if err != nil {
 		t.Fatalf("%d examples: %v", m.Train, err)
 	}
@@ -65,7 +66,7 @@ func TestPlans(t *testing.T) {
 			if n := f.Schedule.WarmupSteps; n > 0 {
 				got += fmt.Sprint(", warm-up ", n)
 			}
-			if notes := strings.Join(PlanNotes(unplanned, m), "\n"); got != c.want || !strings.Contains(notes, c.note) {
+			if notes := strings.Join(resolve.PlanNotes(unplanned, m), "\n"); got != c.want || !strings.Contains(notes, c.note) {
 				t.Errorf("%d examples, %s: %q, want %q and the note %q in\n%s", c.train, c.overrides, got, c.want, c.note, notes)
 			}
 		})

@@ -1,4 +1,4 @@
-package shardindex
+package cluster
 
 import (
 	"bytes"
@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"convoy/cluster/place"
+	"convoy/cluster/shardindex"
 	"convoy/cluster/shardstore"
 	"convoy/data/core"
 )
@@ -23,15 +24,8 @@ func (ramps) Example(i int, pixels []byte) int {
 	return i % 3
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// TestDamage changes each byte of an index in turn, and then the shard.
-func TestDamage(t *testing.T) {
+// TestShardIndexDamage changes each byte of an index in turn, and then the shard.
+func TestShardIndexDamage(t *testing.T) {
 	set, err := core.Import(core.Manifest{Name: "ramps", Classes: 3, Channels: 1, Height: 2, Width: 3}, ramps(3), ramps(1))
 	must(t, err)
 	dir, shard := t.TempDir(), set.Manifest.Shards[0]
@@ -39,7 +33,7 @@ func TestDamage(t *testing.T) {
 	must(t, err)
 	content, err := set.Shard(shard)
 	must(t, errors.Join(err, store.Put(shard.Digest(), content)))
-	x := New(filepath.Join(dir, "indexes"), store)
+	x := shardindex.New(filepath.Join(dir, "indexes"), store)
 	imageOf := func(e core.StoredExample) ([]byte, error) {
 		return store.Image(t.Context(), place.Example{Shard: shard.Digest(), Offset: e.Offset, Size: e.Size, Sum: e.Sum})
 	}
@@ -56,15 +50,16 @@ func TestDamage(t *testing.T) {
 		return all[2]
 	}
 	last := check()
-	index, err := os.ReadFile(x.path(shard.Digest()))
+	path := filepath.Join(dir, "indexes", shard.SHA256)
+	index, err := os.ReadFile(path)
 	must(t, err)
 	for at := range index {
 		damaged := bytes.Clone(index)
 		damaged[at] ^= 1
-		must(t, os.WriteFile(x.path(shard.Digest()), damaged, 0o600))
+		must(t, os.WriteFile(path, damaged, 0o600))
 		check()
 	}
-	if _, err := x.Examples(t.Context(), shard.Digest(), []int{3}); !errors.Is(err, ErrNoExample) {
+	if _, err := x.Examples(t.Context(), shard.Digest(), []int{3}); !errors.Is(err, shardindex.ErrNoExample) {
 		t.Errorf("an example beyond the shard: %v", err)
 	}
 	content[last.Offset]++
@@ -73,13 +68,13 @@ func TestDamage(t *testing.T) {
 		t.Errorf("a damaged image: %v", err)
 	}
 	must(t, x.Tidy())
-	if _, err := os.Stat(x.path(shard.Digest())); err == nil {
+	if _, err := os.Stat(path); err == nil {
 		t.Error("the index outlives its shard")
 	}
 }
 
-func TestForeignContent(t *testing.T) {
-	x := New(t.TempDir(), nil)
+func TestShardIndexForeignContent(t *testing.T) {
+	x := shardindex.New(t.TempDir(), nil)
 	for _, magic := range []string{"convoyS1", "convoyS2", "convoyS3", `{"name":`} {
 		for _, fill := range []byte{0, 1, 0xff} {
 			if _, err := x.Add([32]byte{}, append([]byte(magic), bytes.Repeat([]byte{fill}, 100)...)); err == nil {

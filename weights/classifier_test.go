@@ -1,10 +1,11 @@
-package classifier
+package weights_test
 
 import (
 	"strings"
 	"testing"
 
 	"convoy/nn"
+	"convoy/weights/classifier"
 )
 
 func TestTensors(t *testing.T) {
@@ -26,7 +27,7 @@ func TestTensors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Join(Tensors(net), " "); got != c.want {
+		if got := strings.Join(classifier.Tensors(net), " "); got != c.want {
 			t.Errorf("%v: %q, want %q", c.layers, got, c.want)
 		}
 	}

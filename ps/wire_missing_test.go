@@ -1,4 +1,4 @@
-package wire
+package ps_test
 
 import (
 	"strings"
@@ -10,6 +10,7 @@ import (
 	"convoy/digest"
 	"convoy/job"
 	"convoy/optim"
+	"convoy/ps/wire"
 )
 
 // keeperWith returns a keeper at step 0 that has so many of its gradient's 2 floats as parts.
@@ -38,15 +39,15 @@ func TestMissingIsLateAfter(t *testing.T) {
 		chunksFor    time.Duration // the bus brings chunks
 		want         time.Duration
 	}{
-		"nothing arrives": {sent: 1, want: RepairAfter},
-		"chunks arrive":   {sent: 1, chunksFor: busy, want: busy + RepairAfter},
-		"parts stall":     {floats: 1, sent: 1, want: StalledAfter},
-		"parts crawl":     {floats: 1, sent: 1, bytesFor: busy, want: busy + StalledAfter},
-		"far behind":      {floats: 1, sent: state.MaxAhead, bytesFor: busy, want: RepairAfter},
+		"nothing arrives": {sent: 1, want: wire.RepairAfter},
+		"chunks arrive":   {sent: 1, chunksFor: busy, want: busy + wire.RepairAfter},
+		"parts stall":     {floats: 1, sent: 1, want: wire.StalledAfter},
+		"parts crawl":     {floats: 1, sent: 1, bytesFor: busy, want: busy + wire.StalledAfter},
+		"far behind":      {floats: 1, sent: state.MaxAhead, bytesFor: busy, want: wire.RepairAfter},
 	} {
-		var m Missing
+		var m wire.Missing
 		k := keeperWith(t, c.floats)
-		for passed := time.Duration(0); passed <= c.want+TickEvery; passed += TickEvery {
+		for passed := time.Duration(0); passed <= c.want+wire.TickEvery; passed += wire.TickEvery {
 			if passed <= c.chunksFor {
 				m.Found()
 			}
@@ -59,7 +60,7 @@ func TestMissingIsLateAfter(t *testing.T) {
 }
 
 func TestMissingWaitsAgainForEachStep(t *testing.T) {
-	var m Missing
+	var m wire.Missing
 	k := keeperWith(t, 0)
 	m.Late(time.Second, k, 2, 0)
 	k.Adopt(k.State(), 1, k.Chain(), nil)
