@@ -125,7 +125,7 @@ format: ## gofumpt has nothing to change
 
 .PHONY: vet
 vet: ## go vet, for amd64 and arm64
-	GOARCH=amd64 go vet -tags $(TAGS) ./...
+	GOARCH=amd64 go vet -tags $(TAGS) ./... ./bench
 	GOARCH=arm64 go vet $(ARM64)
 	go -C tools/browser vet .
 
@@ -136,8 +136,8 @@ vet-systems: ## go vet for the packages that have files for macOS or Windows
 
 .PHONY: lint
 lint: ## staticcheck and errcheck
-	$(TOOL) staticcheck -tags $(TAGS) ./...
-	$(TOOL) errcheck -tags $(TAGS) ./...
+	$(TOOL) staticcheck -tags $(TAGS) ./... ./bench
+	$(TOOL) errcheck -tags $(TAGS) ./... ./bench
 	for name in staticcheck errcheck; do tool=$$($(TOOL) -n $$name) && (cd tools/browser && "$$tool" .) || exit 1; done
 
 .PHONY: python

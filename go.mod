@@ -2,6 +2,9 @@ module convoy
 
 go 1.26.0
 
+// `./...` leaves out the benchmarks, so that `go test ./...` need not compile them.
+ignore ./bench
+
 require (
 	codeberg.org/go-fonts/liberation v0.5.0
 	github.com/andybalholm/brotli v1.3.0

@@ -1,7 +1,7 @@
 // The race detector makes training slow. test/clustertest runs whole clusters
 // under it.
 
-//go:build !race
+//go:build long && !race
 
 package client_test
 

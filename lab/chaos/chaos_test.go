@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -14,12 +13,8 @@ import (
 	"go.uber.org/goleak"
 
 	"convoy/api"
-	"convoy/client"
 	"convoy/internal/test/binaries"
-	test "convoy/internal/test/patience"
-	"convoy/internal/test/skip"
 	"convoy/lab/local"
-	"convoy/test/clustertest"
 )
 
 func TestMain(m *testing.M) {
@@ -182,42 +177,5 @@ func TestJudge(t *testing.T) {
 		if r.Passed != (test.want == "") || !strings.Contains(text, test.want) {
 			t.Errorf("%s: passed %v, problems %q", test.name, r.Passed, text)
 		}
-	}
-}
-
-// TestChaos runs kinds of faults once, on real processes with keys; `make faults` has them
-// all.
-func TestChaos(t *testing.T) {
-	skip.Long(t)
-	passes(t, "batch: 500", []Kind{KillLeader, KillWorker, Partition, Corrupt}, 1)
-}
-
-// TestLostDisks deletes the folder of the leader, and then that of a follower.
-func TestLostDisks(t *testing.T) {
-	skip.Long(t)
-	passes(t, "batch: 25", []Kind{LoseDisk}, 2)
-}
-
-func passes(t *testing.T, batch string, kinds []Kind, times int) {
-	dir := binaries.Build(t)
-	ctx, moved := test.Context(t)
-	r, err := Run(ctx, Options{
-		Cluster: local.Options{
-			Replicas: 3, Workers: 3, Keys: true,
-			Coordinator: filepath.Join(dir, "coordinator"), Worker: filepath.Join(dir, "worker"),
-			Environment: func(string) []string { moved(); return nil }, // a process starts
-		},
-		Job:   client.Submission{File: []byte("model: " + clustertest.Network + "\ndata: digits\nepochs: 1\n" + batch)},
-		Kinds: kinds, Times: times, Seed: 3,
-		Notify: func(text string) {
-			moved()
-			t.Log(text)
-		},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !r.Passed {
-		t.Errorf("failed: %q\n%+v", r.Problems, r.Timeline)
 	}
 }

@@ -1,3 +1,5 @@
+//go:build long || faults
+
 package chaos
 
 import (

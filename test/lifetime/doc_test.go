@@ -1,3 +1,5 @@
+//go:build long
+
 // Package lifetime lets a cluster with tokens live through random events, such as lost folders, new
 // addresses and restores. Three coordinators, a worker and some people's commands are real processes.
 //

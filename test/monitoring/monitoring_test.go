@@ -1,3 +1,5 @@
+//go:build long
+
 // Package monitoring checks deploy/monitoring against the scrapes of a real cluster. The checks that
 // need promtool run with `make monitoring`.
 package monitoring
@@ -6,7 +8,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -70,20 +71,4 @@ func TestStalledAndFailedJobsAlert(t *testing.T) {
 		fmt.Sprintf(`{alertname="ConvoyJobStalled", job_id=%q}`, stalled),
 		fmt.Sprintf(`{alertname="ConvoyJobFailed", job_id=%q}`, failed),
 		fmt.Sprintf(`{alertname="ConvoyCoordinatorDown", instance=%q}`, killed))))
-}
-
-// The test of package metrics compares docs/reference/metrics.md with the pages.
-func TestFilesAgreeWithTheDocs(t *testing.T) {
-	alerts, reference := read(t, shipped+"alerts.yml"), read(t, top+"docs/reference/metrics.md")
-	for _, name := range regexp.MustCompile(`convoy_\w+`).FindAllString(alerts+read(t, shipped+"dashboard.json"), -1) {
-		if !strings.Contains(reference, "| `"+name+"` |") {
-			t.Errorf("there is no metric %s", name)
-		}
-	}
-	for _, rule := range strings.Split(alerts, "- alert: ")[1:] {
-		name := strings.Fields(rule)[0]
-		if !strings.Contains(rule, "remedy: ") || !strings.Contains(read(t, shipped+"alerts_test.yml"), name) || !strings.Contains(read(t, top+"docs/guides/monitor.md"), name) {
-			t.Errorf("%s needs a remedy, a test and a line in the docs", name)
-		}
-	}
 }

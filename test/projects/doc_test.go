@@ -1,3 +1,5 @@
+//go:build long
+
 // Package projects lets a user's project live through random events: photos and classes arrive, labels
 // are corrected, and models are trained, continued, cross-validated, taught, evaluated and compared.
 //
