@@ -13,7 +13,7 @@
 // The tasks use no token, because it would lie in the same folder as the key, with the same
 // permissions.
 //
-// task.go reads the variables of a launcher such as srun, and explain.go chooses the task that
+// Package launcher reads the variables of a launcher such as srun, and chooses the task that
 // prints an error. lead.go opens the folder's replica, at a new address after a change of owner.
 package distributed
 
