@@ -20,6 +20,7 @@ import (
 
 	"convoy/data/fetch"
 	"convoy/internal/system/download"
+	"convoy/internal/test/skip"
 	"convoy/internal/test/testports"
 )
 
@@ -31,7 +32,7 @@ func sum(b []byte) string {
 func packed(t testing.TB, b []byte) []byte {
 	t.Helper()
 	var out bytes.Buffer
-	w := gzip.NewWriter(&out)
+	w, _ := gzip.NewWriterLevel(&out, gzip.BestSpeed) // the level is valid
 	if _, err := w.Write(b); err != nil {
 		t.Fatal(err)
 	}
@@ -160,6 +161,7 @@ func listed(t testing.TB, dir string) (names []string) {
 // TestFetchBroken: a connection that breaks again and again is taken up where it broke,
 // whether or not the server can send a part.
 func TestFetchBroken(t *testing.T) {
+	skip.Under(t, skip.Emulation, "pins no bits")
 	content := noise(6 << 20)
 	for name, ranges := range map[string]bool{"ranges": true, "no ranges": false} {
 		t.Run(name, func(t *testing.T) {

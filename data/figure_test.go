@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"convoy/data/figure"
+	"convoy/internal/test/skip"
 )
 
 // page is an image of one colour on which rectangles are painted one after the other.
@@ -81,6 +82,7 @@ var scenes = map[string]func() (page, image.Rectangle){
 }
 
 func TestFigureFind(t *testing.T) {
+	skip.Under(t, skip.Emulation, "pins no bits")
 	for name, make := range scenes {
 		t.Run(name, func(t *testing.T) {
 			p, want := make()

@@ -124,6 +124,7 @@ func taps(i, kernel, stride, pad int) (list []int) {
 }
 
 func referenceBackwardData(s Conv, n int, gy Maps, w []float32, gx Maps, add bool) {
+	outH, outW := s.OutH(), s.OutW()
 	for p := range n * s.H * s.W {
 		example, ih, iw := p/(s.H*s.W), p/s.W%s.H, p%s.W
 		rows, columns := taps(ih, s.KH, s.StrideH, s.PadH), taps(iw, s.KW, s.StrideW, s.PadW)
@@ -140,7 +141,7 @@ func referenceBackwardData(s Conv, n int, gy Maps, w []float32, gx Maps, add boo
 			*at = kernelSum(sum, len(rows), len(columns)*s.O, func(row, k int) (float32, float32) {
 				kh, kw, o := rows[row], columns[k/s.O], k%s.O
 				oh, ow := (ih+s.PadH-kh)/s.StrideH, (iw+s.PadW-kw)/s.StrideW
-				return pixel(gy, s.OutH(), s.OutW(), example, oh, ow, o), w[((o*s.C+c)*s.KH+kh)*s.KW+kw]
+				return pixel(gy, outH, outW, example, oh, ow, o), w[((o*s.C+c)*s.KH+kh)*s.KW+kw]
 			})
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"convoy/data/internal/dicomfile"
 	"convoy/internal/test/allocs"
 	"convoy/internal/test/datafiles"
+	"convoy/internal/test/skip"
 	"convoy/job"
 )
 
@@ -143,6 +144,7 @@ func raw(elements string) []byte {
 }
 
 func TestDICOMRefusals(t *testing.T) {
+	skip.Under(t, skip.Emulation, "pins no bits")
 	const sequence, item = "\x09\x00\x01\x10SQ\x00\x00\xff\xff\xff\xff", "\xfe\xff\x00\xe0\xff\xff\xff\xff"
 	huge := func() datafiles.DICOM {
 		d := datafiles.NewDICOM(11000, 11000)

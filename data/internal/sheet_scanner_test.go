@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"convoy/data/internal/sheet"
+	"convoy/internal/test/skip"
 )
 
 // withoutBlanks trims cells and drops blank rows, as the reader of tables of pixels does.
@@ -33,19 +34,21 @@ func withoutBlanks(read func() ([]string, error), comma byte) (rows []string) {
 // Released versions read tables of pixels with encoding/csv, so the cells must be the same for every
 // text. This tries all short ones.
 func TestLazyQuotesAreThoseOfEncodingCSV(t *testing.T) {
+	skip.Under(t, skip.Emulation, "pins no bits")
 	texts, scanned, lines := []string{""}, bufio.NewReader(nil), bufio.NewReader(nil)
 	for i := 0; len(texts[i]) < 6; i++ {
 		for _, c := range "1\", \r\n" {
 			texts = append(texts, texts[i]+string(c))
 		}
 	}
+	toLF := strings.NewReplacer("\r\n", "\n", "\r", "\n")
 	for _, text := range texts {
 		for _, s := range []sheet.Scanner{{Comma: ',', KeepCR: true}, {Comma: ' ', KeepCR: true}, {Comma: ','}} {
 			scanned.Reset(strings.NewReader(text))
 			s.Text, s.LazyQuotes, s.Fits = scanned, true, func(int, int) error { return nil }
 			lines.Reset(strings.NewReader(text))
 			if !s.KeepCR {
-				lines.Reset(strings.NewReader(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)))
+				lines.Reset(strings.NewReader(toLF.Replace(text)))
 			}
 			r := csv.NewReader(lines)
 			r.Comma, r.FieldsPerRecord, r.LazyQuotes = rune(s.Comma), -1, true

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"convoy/internal/numeric/paired"
+	"convoy/internal/test/skip"
 )
 
 // singles returns independent examples.
@@ -134,6 +135,7 @@ func (s simulation) rates(oldAccuracy, newAccuracy float64) (claims, ungrouped, 
 }
 
 func TestErrorRates(t *testing.T) {
+	skip.Under(t, skip.Emulation, "pins no bits")
 	for _, s := range []simulation{
 		{"300 independent images", 300, func(*rand.Rand) int { return 1 }, 0},
 		{"60 groups of 5", 60, func(*rand.Rand) int { return 5 }, 0.9},
