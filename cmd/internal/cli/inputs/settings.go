@@ -36,12 +36,13 @@ type Settings struct {
 // Flags adds the flags. The table in job/keys.go declares them.
 func (s *Settings) Flags(flags *pflag.FlagSet) {
 	s.flags, s.list = flags, nil
+	labels := new(reading.Reading).Fields()
 	for _, declared := range jobkeys.Flags() {
 		one := &setting{Flag: declared}
 		s.list = append(s.list, one)
 		f := flags.VarPF(one, one.Name, "", one.Usage)
 		cli.SetsKey(f, one.Key)
-		groupOf(declared).Add(flags, one.Name)
+		groupOf(declared, labels).Add(flags, one.Name)
 		if one.Kind == "bool" {
 			f.NoOptDefVal = "true"
 		}
@@ -50,9 +51,9 @@ func (s *Settings) Flags(flags *pflag.FlagSet) {
 	help.JobFile.Add(flags, "set")
 }
 
-// groupOf returns a flag's group in the help, which follows from its key.
-func groupOf(flag jobkeys.Flag) help.Group {
-	if slices.ContainsFunc(new(reading.Reading).Fields(), func(f reading.Field) bool { return f.Flag == flag.Name }) {
+// groupOf returns a flag's group in the help, which follows from its key unless it is one of labels.
+func groupOf(flag jobkeys.Flag, labels []reading.Field) help.Group {
+	if slices.ContainsFunc(labels, func(f reading.Field) bool { return f.Flag == flag.Name }) {
 		return help.Labels
 	}
 	switch section, _, _ := strings.Cut(flag.Key, "."); section {

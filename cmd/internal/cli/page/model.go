@@ -3,7 +3,6 @@ package page
 import (
 	"net"
 	"os"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -96,7 +95,11 @@ func (f *ModelFlags) callers(keyDir string) (c auth.Callers, err error) {
 }
 
 // A token is hard to guess, and fits into a header.
-var tokenPattern = regexp.MustCompile(`^[!-~]{16,1000}$`)
+// isToken reports whether s has 16 to 1,000 visible ASCII characters.
+func isToken(s string) bool {
+	invisible := func(r rune) bool { return r < '!' || r > '~' }
+	return len(s) >= 16 && len(s) <= 1000 && !strings.ContainsFunc(s, invisible)
+}
 
 // token returns "" if there is none. An empty one is an error, so that a failed script does not
 // open the server to everyone.
@@ -111,7 +114,7 @@ func (f *ModelFlags) token() (string, error) {
 		}
 		token = string(content)
 	}
-	if token = strings.TrimSpace(token); given && !tokenPattern.MatchString(token) {
+	if token = strings.TrimSpace(token); given && !isToken(token) {
 		return "", failure.Usagef("%s: want a token of 16 to 1,000 ASCII characters without spaces, such as the output of `openssl rand -hex 16`", source)
 	}
 	return token, nil
