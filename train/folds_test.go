@@ -18,6 +18,7 @@ import (
 	"convoy/inspect/folds"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/test/clustertest"
 	"convoy/train"
@@ -72,7 +73,7 @@ func TestFoldsAsJobs(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeNoisy(t, "photos", 20, 1)
 	writeFile(t, "photos/dark/copy.pgm", fileOf(t, "photos/dark/p3_0.pgm"))
-	file := parse(t, "epochs=4", "name=lenet-relu"+strings.Repeat("-", 52)+"x", "data.folds=3", "data.group_pattern=(p[0-9]+)_")
+	file := parse(t, "epochs=4", "name=small-conv"+strings.Repeat("-", 52)+"x", "data.folds=3", "data.group_pattern=(p[0-9]+)_")
 	res, h := crossValidate(t, file, train.Options{})
 	if res.TrainExamples != 41 || res.TestExamples != 0 || !math.IsNaN(res.TestAccuracy) || res.History[3].TestAccuracy != nil || res.Best != nil {
 		t.Errorf("a run without test examples has the result %+v", res.Summary)
@@ -109,7 +110,7 @@ func TestFoldsAsJobs(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	remove := clustertest.StallAfter("lenet-relu", 5)
+	remove := clustertest.StallAfter("small-conv", 5)
 	_, err = train.Run(ctx, file, train.Options{Dir: "cancelled", Events: func(e train.Event) {
 		if p, ok := e.(train.Progress); ok && p.Unit == "steps" {
 			cancel()
@@ -183,6 +184,7 @@ func TestFoldsOfAHeadNeedNoJobs(t *testing.T) {
 }
 
 func TestFoldsSurviveTheirLeader(t *testing.T) {
+	skip.Long(t, skip.Race)
 	jobOf := frozen(t)
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
 	var ids []string

@@ -20,7 +20,12 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-const photosJob = "model: lenet-relu\ndata: photos\nbatch: 8\n"
+// The network is small, because checkpoints take most of a short run's time.
+const photosJob = `name: small-conv
+model: {layers: [{type: conv, out: 4, kernel: 4, stride: 4}, {type: relu}, {type: flatten}, {type: linear, out: 16}, {type: relu}, {type: linear, out: 2}]}
+data: photos
+batch: 8
+`
 
 // inPhotos makes a folder with the data set photos the working directory.
 func inPhotos(t *testing.T) {
@@ -48,13 +53,13 @@ func TestCancelAndResume(t *testing.T) {
 	if at := func(kind string) int { return slices.Index(kinds, "train."+kind) }; at("Progress") != 0 || at("Started") < 0 || at("Step") < at("Started") {
 		t.Errorf("events %v", slices.Compact(kinds))
 	}
-	if whole.Dir != filepath.Join("runs", "lenet-relu-1") || len(whole.History) != 8 || whole.Stored {
+	if whole.Dir != filepath.Join("runs", "small-conv-1") || len(whole.History) != 8 || whole.Stored {
 		t.Errorf("result %+v", whole)
 	}
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	remove := clustertest.StallAfter("lenet-relu", 30)
+	remove := clustertest.StallAfter("small-conv", 30)
 	_, err = train.Run(ctx, parse(t, "epochs=8"), train.Options{Dir: "cancelled", Events: func(e train.Event) {
 		if _, ok := e.(train.Started); ok {
 			cancel()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"convoy/cmd/internal/cli/commands/modelcmd"
+	"convoy/internal/test/skip"
 )
 
 // suggested returns the arguments of the model commands in a list "What next?".
@@ -22,6 +23,7 @@ func suggested(printed string) (lines []string) {
 }
 
 func TestSuggestedCommandsUseTheCalibration(t *testing.T) {
+	skip.Long(t)
 	t.Chdir(t.TempDir())
 	writeShades(t, "set", 120)
 	// With early stopping, cross-validation is not suggested in place of the calibration.

@@ -14,9 +14,11 @@ import (
 
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/fakeconverter"
+	"convoy/internal/test/skip"
 )
 
 func TestModelCommandsUseAConverter(t *testing.T) {
+	skip.Long(t)
 	run := filepath.Join(t.TempDir(), "run")
 	trained(t, append(tiny(t), "--out", run)...)
 	files := map[string][]byte{}
