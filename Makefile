@@ -20,12 +20,18 @@ PACKAGES ?= ./...
 # Tests and linters use Go's default flags, so they share the build cache with a plain
 # `go test ./...`. Only the programs are compiled differently: static, and without paths.
 STATIC := CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath"
-TAGS := released,faults
+
+# These tags keep long tests and generators out of the build of a plain `go test ./...`.
+LONG := long,generator
+TAGS := released,faults,$(LONG)
 
 # Go's test cache sees neither the programs that a test starts, nor that a new clone has the same
 # files. CHANGED sees both. With SKIP_UNCHANGED=1 it leaves out what has passed with the same inputs.
 TEST := go test -vet=off -count=1
 CHANGED := bin/changed
+
+# $(call found,RULE) runs the tests that internal/test/findtests finds by that rule.
+found = $(CHANGED) -packages "$$(bin/findtests $1 || echo none)" $@ $(TEST) -exec "'$(CURDIR)/bin/findtests' $1"
 
 # For tests that start the programs of `make build`.
 PROGRAMS := TEST_BIN="$(CURDIR)/bin"
@@ -36,10 +42,6 @@ PROGRAMS := TEST_BIN="$(CURDIR)/bin"
 ARM64 := ./data ./data/core ./data/internal/augment ./data/internal/digits ./data/internal/arrays ./data/internal/decode ./data/internal/formats ./data/internal/codec ./data/internal/inflate ./data/internal ./data/imagefile ./data/internal/resize ./data/internal/shard ./data/internal/split ./data/prepare ./digest ./infer ./job ./kernels/... ./models ./nn/zoo ./nn ./optim ./internal/numeric/floats ./internal/numeric ./internal/numeric/rng
 
 PUREGO := ./kernels/... ./data/prepare ./data/internal/codec ./data/internal/inflate ./data/internal ./data/imagefile ./data/internal/resize
-
-# The shells around the pure machines, and whole clusters of them. Simulated clusters run
-# in one goroutine, and so need no race detector.
-RACE := ./internal/numeric/threads ./client ./infer/... ./cmd/internal/web/... ./coordinator/... ./ps ./ps/control ./ps/raftnode ./train ./worker/... ./cluster/bus/... ./cluster/compute ./lab/local ./cluster/state ./test/stories
 
 # Packages with files of their own for macOS or Windows.
 NATIVE := ./ps ./internal/system/host ./lab/local ./internal/system/platform
@@ -92,7 +94,7 @@ windows: build platforms ## the Windows programs under wine compute what this ma
 # The programs that choose tests. They are built, because `go run` would obey the tests' GOARCH.
 .PHONY: selection
 selection:
-	@go build -o bin/ ./internal/test/changed ./internal/test/longtests
+	@go build -o bin/ ./internal/test/changed ./internal/test/findtests
 
 .PHONY: test
 test: selection ## the quick tests, as `go test ./...` runs them; ends with the slowest packages
@@ -101,7 +103,11 @@ test: selection ## the quick tests, as `go test ./...` runs them; ends with the 
 # GOLDEN_DIR, MNIST_DIR and CIFAR_DIR name more results of PyTorch, and real data.
 .PHONY: test-long
 test-long: build selection ## the tests that `make test` leaves out: long stories, further seeds, the programs
-	long=$$(bin/longtests) && TEST_LONG=1 $(PROGRAMS) $(CHANGED) -packages "$$long" $@ $(TEST) -timeout 30m -exec "'$(CURDIR)/bin/longtests'"
+	TEST_LONG=1 $(PROGRAMS) $(call found,long) -tags $(LONG) -timeout 30m
+
+.PHONY: test-large
+test-large: build selection ## the tests that are too slow for CI: large networks, large sets, further cases
+	TEST_LARGE=1 TEST_LONG=1 $(PROGRAMS) $(call found,large) -tags $(LONG) -p 1 -parallel 2 -timeout 60m
 
 .PHONY: flakes
 flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without root, with GOMAXPROCS from 1 to 64
@@ -210,13 +216,8 @@ avx512: ## the AVX-512 code, natively or under Bochs (BOCHS=1 forces that); run 
 	tools/avx512.sh
 
 .PHONY: race
-race: build selection ## what goroutines share under the race detector, long tests shortened
-	CGO_ENABLED=1 $(PROGRAMS) $(CHANGED) -packages "$(RACE)" $@ $(TEST) -race -short -timeout $(RACETIME)
-
-.PHONY: networks
-networks: ## the large models too learn, and have one digest on clusters; some minutes
-	TEST_LARGE=1 go test -vet=off -p 1 -parallel 2 -timeout 30m -run 'TestDefaultsLearn|TestNormalisedNetworks' ./cluster ./test/stories
-	TEST_LARGE=1 TEST_LONG=1 go test -vet=off -run TestMobileNetworks ./models
+race: build selection ## the race detector on all code and tests that start goroutines
+	CGO_ENABLED=1 $(PROGRAMS) $(call found,race) -race -short -timeout $(RACETIME)
 
 .PHONY: browser
 browser: build selection ## the web UI in Chromium, on a cluster whose leader is killed; needs Linux

@@ -37,4 +37,4 @@ mkdir -p bin/flakes
 for ((i = 0; i < ${BUSY:-$(getconf _NPROCESSORS_ONLN)}; i++)); do
 	while kill -0 $$; do :; done >/dev/null 2>&1 & # until this script ends
 done
-go test -vet=off -count=1 -timeout 0 -exec "'$PWD/tools/flakes.sh' --repeat '$PWD'" "$@"
+go test -tags long -vet=off -count=1 -timeout 0 -exec "'$PWD/tools/flakes.sh' --repeat '$PWD'" "$@"

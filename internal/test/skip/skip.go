@@ -45,11 +45,12 @@ func Under(t testing.TB, w Where, why string) {
 	}
 }
 
-// Large skips the test of a large model, unless `make networks` runs it.
+// Large leaves a test to `make test-large`, a part of the release check. It is for a slow test
+// whose feature has a smaller test too.
 func Large(t testing.TB) {
 	t.Helper()
 	if os.Getenv("TEST_LARGE") == "" {
-		t.Skip("a smaller model has the same layers; `make networks` tests this one")
+		t.Skip("`make test-large` runs this test")
 	}
 }
 
