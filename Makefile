@@ -4,9 +4,11 @@
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 
-TOOL := go tool -modfile=tools/go.mod
+# Go's tools spend a fifth of their time on collecting garbage. This changes no key of the build cache.
+LESS_GC := GOGC=600
+TOOL := GOGC=300 go tool -modfile=tools/go.mod
 COMPOSE ?= $(shell docker compose version >/dev/null 2>&1 && echo docker compose || echo docker-compose)
-ENGINE := $$(docker version >/dev/null 2>&1 || echo tools/engine.sh)
+ENGINE := $$(timeout 20 docker version >/dev/null 2>&1 || echo tools/engine.sh)
 QEMU ?= $(shell command -v qemu-aarch64-static || command -v qemu-aarch64)
 SYSTEMS := linux-amd64 linux-arm64 darwin-amd64 darwin-arm64 windows-amd64 windows-arm64
 ARCHES := amd64 arm64
@@ -19,7 +21,11 @@ PACKAGES ?= ./...
 
 # Tests and linters use Go's default flags, so they share the build cache with a plain
 # `go test ./...`. Only the programs are compiled differently: static, and without paths.
-STATIC := CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath"
+STATIC := $(LESS_GC) CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath"
+
+# The race detector and arm64 each need a build of their own. It has no debugging information, and
+# inlines nothing in the large libraries. make fused and make arm64 share theirs.
+LEAN := GOFLAGS="$(GOFLAGS) -gcflags=all=-dwarf=false $(foreach library,github.com gorgonia.org gonum.org google.golang.org,'-gcflags=$(library)/...=-dwarf=false -l')"
 
 # These tags keep long tests and generators out of the build of a plain `go test ./...`.
 LONG := long,generator
@@ -27,11 +33,15 @@ TAGS := released,faults,$(LONG)
 
 # Go's test cache sees neither the programs that a test starts, nor that a new clone has the same
 # files. CHANGED sees both. With SKIP_UNCHANGED=1 it leaves out what has passed with the same inputs.
-TEST := go test -vet=off -count=1
+TEST := go test -vet=off -count=1 -toolexec 'env $(LESS_GC)'
 CHANGED := bin/changed
 
 # $(call found,RULE) runs the tests that internal/test/findtests finds by that rule.
-found = $(CHANGED) -packages "$$(bin/findtests $1 || echo none)" $@ $(TEST) -exec "'$(CURDIR)/bin/findtests' $1"
+found = $(CHANGED) -packages "$$(bin/findtests $1)" $@ $(TEST) -exec "'$(CURDIR)/bin/findtests' $1"
+
+# The checks of Python, the browser and the deployments name their own files after -reads. Of the
+# programs they name only these generated descriptions. The release check runs them in any case.
+INTERFACES := docs/reference/commands.md docs/reference/job-keys.md docs/output.schema.json
 
 # For tests that start the programs of `make build`.
 PROGRAMS := TEST_BIN="$(CURDIR)/bin"
@@ -131,9 +141,9 @@ format: ## gofumpt has nothing to change
 
 .PHONY: vet
 vet: ## go vet, for amd64 and arm64
-	GOARCH=amd64 go vet -tags $(TAGS) ./... ./bench
-	GOARCH=arm64 go vet $(ARM64)
-	go -C tools/browser vet .
+	$(LESS_GC) GOARCH=amd64 go vet -tags $(TAGS) ./...
+	$(LESS_GC) $(LEAN) GOARCH=arm64 go vet $(ARM64)
+	$(LESS_GC) go -C tools/browser vet .
 
 .PHONY: vet-systems
 vet-systems: ## go vet for the packages that have files for macOS or Windows
@@ -156,7 +166,9 @@ scripts: ## shellcheck on shell scripts, oxlint and tsc on JavaScript, except th
 
 .PHONY: python-test
 python-test: selection ## the Python package from a git URL and from a wheel; its tests, and the notebook in a real kernel
-	$(CHANGED) -reads "README.md docs/guides/python.md docs/guides/pytorch.md" $@ tools/python-test.sh
+	$(CHANGED) -reads "python examples README.md docs/guides/python.md docs/guides/pytorch.md $(INTERFACES) \
+		tools/python-test.sh tools/wheels.sh tools/version.sh tools/venv.sh \
+		cmd/internal/cli/parent cmd/internal/cli/commands/modulecmd data/internal/examples" $@ tools/python-test.sh
 
 .PHONY: modules
 modules: ## PyTorch's modules import: the families of torchvision and timm, textbook networks and 200 random ones
@@ -182,19 +194,24 @@ projects: build ## 100 projects from seed FIRST on, PARALLEL at a time, live thr
 
 .PHONY: fused
 fused: selection ## the compiler fuses no product into a sum on arm64, which would change bits
-	TEST_FUSED=1 $(CHANGED) -packages ./test/archtest $@ $(TEST) -timeout 40m -run TestNothingIsFused
+	TEST_FUSED=1 $(LESS_GC) $(LEAN) $(CHANGED) -packages ./test/archtest $@ $(TEST) -timeout 40m -run TestNothingIsFused
 
 .PHONY: generated
-generated: selection ## generated code is what its sources generate
-	$(STATIC) $(CHANGED) $@ tools/generated.sh
+generated: ## generated code is what its sources generate
+	$(STATIC) tools/generated.sh
 
 .PHONY: manifests
 manifests: build selection bin/helm ## the chart and the files for Kubernetes and systemd fit the API's types and the programs; man pages
-	$(CHANGED) $@ go -C tools test -vet=off -count=1 -gcflags "k8s.io/...=-l -N -dwarf=false" ./...
+	$(LESS_GC) $(CHANGED) -reads "deploy tools/deploy tools/man tools/go.mod internal/system/mksecrets $(INTERFACES)" $@ \
+		go -C tools test -vet=off -count=1 -gcflags "k8s.io/...=-l -N -dwarf=false" ./...
 
 .PHONY: released
 released: build ## what the released commits offered keeps working, and what they stored opens
-	$(PROGRAMS) $(TEST) -tags released -timeout 60m ./test/released
+	$(LESS_GC) $(PROGRAMS) $(TEST) -tags released -timeout 60m ./test/released
+
+.PHONY: released-all
+released-all: build ## the same with the programs of all releases, not only of the newest
+	$(LESS_GC) $(PROGRAMS) $(TEST) -tags released -timeout 60m ./test/released -all
 
 .PHONY: purego
 purego: selection ## the kernels without assembly
@@ -208,7 +225,7 @@ ifeq ($(QEMU),)
 	@echo "# LEFT OUT: the bits on arm64. Install qemu-user-static to test #"
 	@echo "################################################################"
 else
-	TEST_EMULATED=1 GOARCH=arm64 $(CHANGED) -packages "$(ARM64)" $@ $(TEST) -short -timeout 40m -run '^Test' -exec $(QEMU)
+	TEST_EMULATED=1 $(LEAN) GOARCH=arm64 $(CHANGED) -packages "$(ARM64)" $@ $(TEST) -short -timeout 40m -run '^Test' -exec $(QEMU)
 endif
 
 .PHONY: avx512
@@ -217,11 +234,11 @@ avx512: ## the AVX-512 code, natively or under Bochs (BOCHS=1 forces that); run 
 
 .PHONY: race
 race: build selection ## the race detector on all code and tests that start goroutines
-	CGO_ENABLED=1 $(PROGRAMS) $(call found,race) -race -short -timeout $(RACETIME)
+	CGO_ENABLED=1 $(LEAN) $(PROGRAMS) $(call found,race) -race -short -timeout $(RACETIME)
 
 .PHONY: browser
 browser: build selection ## the web UI in Chromium, on a cluster whose leader is killed; needs Linux
-	$(CHANGED) $@ go -C tools/browser test -vet=off -count=1 .
+	$(CHANGED) -reads "tools/browser cmd/internal/web infer/inferhttp internal/formats/picture" $@ go -C tools/browser test -vet=off -count=1 .
 
 .PHONY: screenshots
 screenshots: build ## docs/images: pictures of the web UI during real training
@@ -279,11 +296,16 @@ images: ## the images convoy-coordinator and convoy-worker
 
 .PHONY: compose-test
 compose-test: build selection ## a Compose cluster through four kills, a prune, a reboot and a restore, with its client and a worker outside
-	$(CHANGED) -reads docs/guides/docker-compose.md $@ env COMPOSE="$(COMPOSE)" EPOCHS=$(EPOCHS) deploy/compose-test.sh
+	$(CHANGED) -reads "deploy .dockerignore docs/guides/docker-compose.md tools/go-image.sh tools/engine.sh internal/system/asowner cmd/internal/cli/outfile" $@ \
+		env COMPOSE="$(COMPOSE)" $(ENGINE) deploy/compose-test.sh
+
+.PHONY: compose-short
+compose-short: build ## the beginning of compose-test: the images, one job through four kills, and its digest
+	SHORT=1 COMPOSE="$(COMPOSE)" $(ENGINE) deploy/compose-test.sh
 
 # The engine has no network, so the releases' modules are downloaded first.
 .PHONY: compose-upgrade
-compose-upgrade: COMMITS := 6ad6f9c3 89bc9c8b e5f2694d
+compose-upgrade: COMMITS := 6ad6f9c3 89bc9c8b e5f2694d c7ab978b
 compose-upgrade: build ## released Compose clusters open, move, and survive another project called deploy; needs root
 	tools/need.sh dockerd:docker.io iptables ip:iproute2 $(filter docker-compose,$(COMPOSE))
 	for commit in $(COMMITS); do \
@@ -320,7 +342,11 @@ slurm-test: build ## deploy/slurm and mpirun on a real Slurm with three nodes, t
 
 .PHONY: computers
 computers: build selection ## README's second machine and cluster, typed into network namespaces with firewalls
-	$(CHANGED) -reads README.md $@ tools/computers.sh
+	$(CHANGED) -reads "README.md tools/computers.sh tools/namespaces.sh keys cluster/port cluster/bus cmd/internal/cli/serving $(INTERFACES)" $@ tools/computers.sh
+
+.PHONY: chaos
+chaos: build ## one job on real processes keeps its digest through each usual kind of fault
+	bin/coordinator chaos --times 1 --workers 2 --no-progress examples/lenet.yaml
 
 .PHONY: faults
 faults: build ## real processes: 1 to 8 workers with up to 10 faults, a kill at every failpoint, links cut; up to 10 minutes

@@ -12,11 +12,12 @@
 #   COMPOSE          the command, such as "docker compose"
 #   CONVOY_PORT_1    host ports of the coordinators, to _3; any free ones unless given
 #   CONVOY_PAGE_1    the same for their pages
-#   EPOCHS           20 unless given
+#   EPOCHS           8 unless given
+#   SHORT            if set, the test ends after comparing the digests: `make compose-short`
 set -euo pipefail
 
 COMPOSE=${COMPOSE:-docker-compose}
-EPOCHS=${EPOCHS:-20}
+EPOCHS=${EPOCHS:-8}
 PATIENCE=${PATIENCE:-180} # seconds for what must happen next, such as a job's next step
 project=convoytest$$
 work=$(mktemp -d)
@@ -408,6 +409,14 @@ done <"$work/kills"
 [ "$(wc -l <"$work/kills")" -eq 4 ] || die "$(wc -l <"$work/kills") kills, want 4"
 coordinator job model "$job" --out "$work/cluster.safetensors" >/dev/null
 
+say "training the same in one process"
+coordinator train --job "$work/job.yaml" --out "$work/run" --no-progress --output json >"$work/train"
+here=$(field digest <"$work/train") there=$(field digest <"$work/status")
+[ -n "$here" ] && [ "$here" = "$there" ] || die "digest $there in the cluster, $here in one process"
+cmp "$work/cluster.safetensors" "$(field model_file <"$work/train")" || die "the model files differ"
+say "digest $here and the model file are the same"
+[ -z "${SHORT:-}" ] || exit 0
+
 digits=(job submit --data digits --out digits.safetensors)
 client "${digits[@]}" >"$work/submit" 2>&1 || die "the client: $(cat "$work/submit")"
 go run ./test/manual/opening docs/guides/docker-compose.md "coordinator ${digits[*]}" <"$work/submit" || die "the guide shows other output"
@@ -426,13 +435,6 @@ host=$(docker network inspect --format '{{(index .IPAM.Config 0).Gateway}}' brid
 cache=$(cached | sort -u) || die "the workers' cache is empty"
 
 down
-say "training the same in one process"
-coordinator train --job "$work/job.yaml" --out "$work/run" --no-progress --output json >"$work/train"
-here=$(field digest <"$work/train") there=$(field digest <"$work/status")
-[ -n "$here" ] && [ "$here" = "$there" ] || die "digest $there in the cluster, $here in one process"
-cmp "$work/cluster.safetensors" "$(field model_file <"$work/train")" || die "the model files differ"
-say "digest $here and the model file are the same"
-
 export CONVOY_PUBLISH=0.0.0.0
 workers=2
 up

@@ -148,7 +148,7 @@ func TestInexactMathIsSeen(t *testing.T) {
 
 // TestNothingIsFused looks for fused instructions in the code for arm64, where Go fuses a product
 // into a sum unless the source rounds it. It reads the archives in the build cache, so it
-// compiles nothing after `GOARCH=arm64 CGO_ENABLED=0 go build ./...`.
+// shares the compiled packages with `make arm64`.
 func TestNothingIsFused(t *testing.T) {
 	if os.Getenv("TEST_FUSED") == "" {
 		t.Skip("`make fused` runs it: it compiles all packages for arm64")

@@ -2,7 +2,7 @@
 // passed. If SKIP_UNCHANGED is set, it leaves out what has passed with the same inputs, and says so.
 //
 //	changed -packages "./a ./b/..." NAME go test FLAG...
-//	changed [-reads "README.md docs"] NAME COMMAND...
+//	changed -reads "README.md python" NAME COMMAND...
 //
 // The first form decides for each package, appends the packages to the command, and ends with the
 // slowest. The second decides for the whole command. tree.go says what their inputs are.
@@ -39,10 +39,10 @@ type check struct {
 func main() {
 	log.SetFlags(0)
 	packages := flag.String("packages", "", "the packages that the command tests")
-	reads := flag.String("reads", "", "the pages and tests that the command reads")
+	reads := flag.String("reads", "", "the files and folders whose change repeats the command")
 	flag.Parse()
-	if flag.NArg() < 2 {
-		log.Fatal("usage: changed [-packages LIST | -reads LIST] NAME COMMAND...")
+	if flag.NArg() < 2 || (*packages == "") == (*reads == "") {
+		log.Fatal("usage: changed {-packages LIST | -reads LIST} NAME COMMAND...")
 	}
 	c := check{
 		name: flag.Arg(0), command: flag.Args()[1:], packages: strings.Fields(*packages), reads: strings.Fields(*reads),
@@ -91,7 +91,8 @@ func (c check) inputs() (map[string]hash, error) {
 		return nil, err
 	}
 	if len(c.packages) == 0 {
-		return map[string]hash{wholeCommand: t.ofProduct(c.reads)}, nil
+		sum, err := t.ofPaths(c.reads)
+		return map[string]hash{wholeCommand: sum}, err
 	}
 	inputs := map[string]hash{}
 	for _, pattern := range c.packages {

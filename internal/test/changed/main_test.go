@@ -51,7 +51,7 @@ func loader(files map[string]string) func() (*tree, error) {
 func TestAChangeReachesWhatDependsOnIt(t *testing.T) {
 	inputs := func(files map[string]string) map[string]hash {
 		tests, err := check{packages: []string{"./..."}, load: loader(files)}.inputs()
-		script, other := check{reads: []string{"README.md"}, load: loader(files)}.inputs()
+		script, other := check{reads: []string{"README.md", "b", "deploy", "tools/x"}, load: loader(files)}.inputs()
 		if err := errors.Join(err, other); err != nil {
 			t.Fatal(err)
 		}
@@ -60,14 +60,15 @@ func TestAChangeReachesWhatDependsOnIt(t *testing.T) {
 	}
 	before := inputs(module())
 	for file, want := range map[string]string{
-		"go.mod":                     "./a ./b ./c ./d script",
-		"a/a.go":                     "./a ./b ./c ./d script",
-		"a/new_arm64.s":              "./a ./b ./c ./d script",
-		"a/static/style.css":         "./a ./b ./c ./d script",
+		"go.mod":                     "./a ./b ./c ./d",
+		"a/a.go":                     "./a ./b ./c ./d",
+		"a/new_arm64.s":              "./a ./b ./c ./d",
+		"a/static/style.css":         "./a ./b ./c ./d",
 		"a/a_test.go":                "./a ./d",
 		"a/testdata/x.go":            "./a ./d",
 		"b/b.go":                     "./b ./c ./d script",
-		"cmd/p/main.go":              "./c ./d script",
+		"b/b_test.go":                "./b ./d",
+		"cmd/p/main.go":              "./c ./d",
 		"internal/test/h/testdata/x": "./c ./d",
 		"deploy/compose.yml":         "./c ./d script",
 		"docs/page.md":               "./b ./d",
@@ -81,6 +82,12 @@ func TestAChangeReachesWhatDependsOnIt(t *testing.T) {
 		if got := strings.Join(changed, " "); got != want {
 			t.Errorf("%s changes the inputs of %q, want %q", file, got, want)
 		}
+	}
+}
+
+func TestAMovedInputIsNoticed(t *testing.T) {
+	if _, err := (check{reads: []string{"moved"}, load: loader(module())}).inputs(); err == nil {
+		t.Error("a script may name an input that does not exist")
 	}
 }
 

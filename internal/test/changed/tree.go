@@ -102,15 +102,17 @@ func (t *tree) tested(pattern string) (dirs []string) {
 	return dirs
 }
 
-// ofProduct hashes the inputs of a script: all files but Markdown pages and the module's tests, and
-// those of them that it reads.
-func (t *tree) ofProduct(reads []string) hash {
-	return t.sum(wholeCommand, func(name string) bool {
-		if within(name, developerTools) || withinAny(name, reads) {
-			return true
+// ofPaths hashes the inputs of a script: the files and folders that it names, without the module's tests.
+func (t *tree) ofPaths(paths []string) (hash, error) {
+	for _, name := range paths {
+		if !t.exists(name) {
+			return hash{}, fmt.Errorf("its input %s does not exist: correct the Makefile", name)
 		}
-		return !isTest(name) && !isTestdata(name) && path.Ext(name) != ".md"
-	})
+	}
+	return t.sum(wholeCommand, func(name string) bool {
+		moduleTest := isTest(name) && !within(name, developerTools)
+		return withinAny(name, paths) && !moduleTest
+	}), nil
 }
 
 // ofTests hashes the inputs of a package's tests: its own files, the code that they import or start,

@@ -36,10 +36,13 @@ func run(find rule, program []string) error {
 	m := newModule(os.DirFS(top))
 	if len(program) == 0 {
 		found, err := m.findAll(find)
+		if err != nil {
+			return err
+		}
 		for _, dir := range slices.Sorted(maps.Keys(found)) {
 			fmt.Println("./" + dir)
 		}
-		return err
+		return nil
 	}
 	// `go test` starts this in the package's folder. A -run of its own comes later, and so wins.
 	names, err := m.find(find, dir)
