@@ -18,6 +18,15 @@ FIRST ?= 1
 PARALLEL ?= 4
 RACETIME ?= 20m
 PACKAGES ?= ./...
+TIMEOUT ?= 8h
+
+# A target with seeds has SEEDS of them from FIRST on. It divides them into SHARES equal shares, and
+# takes the one with the number SHARE, counted from 0.
+SHARE ?= 0
+SHARES ?= 1
+export SHARE SHARES
+count = $$(( ($(SEEDS) + $(SHARES) - 1) / $(SHARES) ))
+first = $$(( $(FIRST) + $(SHARE) * $(count) ))
 
 # Tests and linters use Go's default flags, so they share the build cache with a plain
 # `go test ./...`. Only the programs are compiled differently: static, and without paths.
@@ -123,9 +132,17 @@ test-large: build selection ## the tests that are too slow for CI: large network
 flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without root, with GOMAXPROCS from 1 to 64
 	$(PROGRAMS) tools/flakes.sh $(PACKAGES)
 
+# The targets of the release check, with their time limits. CI runs the last row only if its files change.
+RELEASE := released-all:60m test-large:90m faults:60m avx512:70m \
+	lifetime:40m projects:30m random-jobs:20m layouts:30m fuzz:40m modules:60m interop:60m \
+	platforms:60m wheels:60m vet-systems:20m windows:30m dist-test:30m \
+	compose-upgrade:60m s3-test:30m slurm-test:30m kubernetes-test:40m \
+	python-test:30m browser:20m manifests:20m computers:20m compose-test:30m
+
 .PHONY: release-check
-release-check: ## all that CI does not run; needs root
-	$(MAKE) --keep-going platforms wheels vet-systems windows avx512 faults lifetime projects networks random-jobs layouts modules interop fuzz dist-test compose-upgrade s3-test slurm-test kubernetes-test
+release-check: ## all that CI does not always run; continues where it stopped; ALL_SEEDS=1 takes all seeds; needs root
+	tools/need.sh protoc:protobuf-compiler chromium dockerd:docker.io iptables ip:iproute2 $(filter docker-compose,$(COMPOSE))
+	TEST_HUB=1 tools/release-check.sh $(RELEASE)
 
 .PHONY: check
 check: format vet lint python scripts fused generated manifests released purego arm64 race ## linters, generated code, the releases, and the tests in other configurations
@@ -176,25 +193,25 @@ modules: ## PyTorch's modules import: the families of torchvision and timm, text
 
 .PHONY: sim
 sim: ## SEEDS simulated clusters from seed FIRST on, and as many with lost disks, with rounds and in groups
-	go test ./ps/protocol -count=1 -timeout 0 -v -run '^TestSimulated(Faults|LostDisks|Rounds|Groups)$$' -sim.first $(FIRST) -sim.seeds $(SEEDS) -sim.disks $(SEEDS) -sim.rounds $(SEEDS)
+	$(TEST) ./ps/protocol -tags $(LONG) -timeout $(TIMEOUT) -v -run '^TestSimulated(Faults|LostDisks|Rounds|Groups)$$' -sim.first $(first) -sim.seeds $(count) -sim.disks $(count) -sim.rounds $(count)
 
 .PHONY: random-jobs
 random-jobs: ## SEEDS random job files from seed FIRST on: each is rejected, or trains, evaluates and exports
-	go test ./test/randomjobs -count=1 -timeout 0 -v -run '^TestRandomJobs$$' -jobs.first $(FIRST) -jobs.seeds $(SEEDS)
+	$(TEST) ./test/randomjobs -tags $(LONG) -timeout $(TIMEOUT) -v -run '^TestRandomJobs$$' -jobs.first $(first) -jobs.seeds $(count)
 
 .PHONY: lifetime
 lifetime: SEEDS = 200
 lifetime: build ## 200 token clusters from seed FIRST on, PARALLEL at a time, live through lost folders, moves and restores
-	$(PROGRAMS) $(TEST) -timeout 0 -parallel $(PARALLEL) ./test/lifetime -lifetime.first $(FIRST) -lifetime.seeds $(SEEDS)
+	$(PROGRAMS) $(TEST) -tags $(LONG) -timeout $(TIMEOUT) -parallel $(PARALLEL) ./test/lifetime -lifetime.first $(first) -lifetime.seeds $(count)
 
 .PHONY: projects
 projects: SEEDS = 100
 projects: build ## 100 projects from seed FIRST on, PARALLEL at a time, live through new photos, corrections and models
-	$(PROGRAMS) $(TEST) -v -timeout 0 -parallel $(PARALLEL) ./test/projects -projects.first $(FIRST) -projects.seeds $(SEEDS)
+	$(PROGRAMS) $(TEST) -v -tags $(LONG) -timeout $(TIMEOUT) -parallel $(PARALLEL) ./test/projects -projects.first $(first) -projects.seeds $(count)
 
 .PHONY: fused
 fused: selection ## the compiler fuses no product into a sum on arm64, which would change bits
-	TEST_FUSED=1 $(LESS_GC) $(LEAN) $(CHANGED) -packages ./test/archtest $@ $(TEST) -timeout 40m -run TestNothingIsFused
+	TEST_FUSED=1 $(LESS_GC) $(LEAN) $(CHANGED) -packages ./test/archtest $@ $(TEST) -gcflags=all= -timeout 40m -run TestNothingIsFused
 
 .PHONY: generated
 generated: ## generated code is what its sources generate
@@ -254,15 +271,16 @@ $(CURDIR)/bin/promtool:
 .PHONY: monitoring
 monitoring: selection $(PROMTOOL) ## metrics, alerts and the dashboard's queries under promtool, on a real cluster
 	cd deploy/monitoring && $(PROMTOOL) check config prometheus.yml && $(PROMTOOL) check rules alerts.yml && $(PROMTOOL) test rules alerts_test.yml
-	PROMTOOL=$(PROMTOOL) $(CHANGED) -packages ./test/monitoring $@ $(TEST) -run TestStalledAndFailedJobsAlert
+	PROMTOOL=$(PROMTOOL) $(CHANGED) -packages ./test/monitoring $@ $(TEST) -tags $(LONG) -run TestStalledAndFailedJobsAlert
 
 .PHONY: readme
 readme: ## README's two commands as a stranger runs them, in a Windows-style copy of this checkout
 	tools/in-copy.sh tools/readme.sh
 
 .PHONY: layouts
+layouts: SEEDS = 5000
 layouts: ## 5,000 generated layouts of data sets from seed FIRST, with real words and with nonsense
-	go test -vet=off -count=1 -timeout 0 -v ./test/layouts -first $(FIRST) -layouts 5000
+	$(TEST) -tags $(LONG) -timeout $(TIMEOUT) -v ./test/layouts -first $(first) -layouts $(count)
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME (10s)
@@ -350,7 +368,7 @@ chaos: build ## one job on real processes keeps its digest through each usual ki
 
 .PHONY: faults
 faults: build ## real processes: 1 to 8 workers with up to 10 faults, a kill at every failpoint, links cut; up to 10 minutes
-	$(PROGRAMS) $(TEST) -tags faults -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./lab/chaos
+	$(PROGRAMS) $(TEST) -tags faults,$(LONG) -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./cmd/internal/lab/chaos
 	@if [ "$$(id -u)" -eq 0 ] && ip netns list >/dev/null 2>&1; then tools/netns.sh && tools/netns.sh sums; else \
 		echo "LEFT OUT: links cut between network namespaces, which needs root and iproute2"; fi
 

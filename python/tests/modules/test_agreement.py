@@ -14,6 +14,7 @@ from torch import nn
 import convoy
 
 LARGE = bool(os.environ.get("TEST_LARGE"))
+SHARE, SHARES = int(os.environ.get("SHARE", "0")), int(os.environ.get("SHARES", "1"))  # as in the Makefile
 
 TORCHVISION = """squeezenet1_1 alexnet convnext_tiny densenet121 efficientnet_b0 efficientnet_v2_s googlenet
 inception_v3 mnasnet1_0 mobilenet_v2 mobilenet_v3_small regnet_y_400mf resnet18 resnext50_32x4d shufflenet_v2_x1_0
@@ -51,7 +52,7 @@ def test_textbooks(make):
     assert_agreement(make(), (1, textbook.SIDES[make], textbook.SIDES[make]))
 
 
-@pytest.mark.parametrize("number", some(range(200), 4))
+@pytest.mark.parametrize("number", some(range(200 * SHARE // SHARES, 200 * (SHARE + 1) // SHARES), 4))
 def test_drawn_modules(number):
     if number % 4 < 3:
         assert_agreement(*drawn(number))
