@@ -158,7 +158,7 @@ format: ## gofumpt has nothing to change
 
 .PHONY: vet
 vet: ## go vet, for amd64 and arm64
-	$(LESS_GC) GOARCH=amd64 go vet -tags $(TAGS) ./...
+	$(LESS_GC) GOARCH=amd64 go vet -tags $(TAGS) ./... ./bench
 	$(LESS_GC) $(LEAN) GOARCH=arm64 go vet $(ARM64)
 	$(LESS_GC) go -C tools/browser vet .
 
@@ -368,7 +368,7 @@ chaos: build ## one job on real processes keeps its digest through each usual ki
 
 .PHONY: faults
 faults: build ## real processes: 1 to 8 workers with up to 10 faults, a kill at every failpoint, links cut; up to 10 minutes
-	$(PROGRAMS) $(TEST) -tags faults,$(LONG) -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./cmd/internal/lab/chaos
+	$(PROGRAMS) $(TEST) -tags faults,$(LONG) -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./lab/chaos
 	@if [ "$$(id -u)" -eq 0 ] && ip netns list >/dev/null 2>&1; then tools/netns.sh && tools/netns.sh sums; else \
 		echo "LEFT OUT: links cut between network namespaces, which needs root and iproute2"; fi
 
