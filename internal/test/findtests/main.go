@@ -3,8 +3,7 @@
 //	findtests RULE                       prints the packages that have such tests
 //	go test -exec "findtests RULE" ...   runs only these tests
 //
-// The rules are long, large and race. They follow names, not types, from each test through the test
-// files of its package. So they may select too many tests, but never too few.
+// The rules are long, large and race. They compare names, not types, so they may select too many tests.
 package main
 
 import (

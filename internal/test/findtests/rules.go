@@ -31,8 +31,9 @@ func switchedBy(switches ...string) rule {
 }
 
 // concurrent finds all tests of a package whose code starts goroutines. If such a package has no
-// tests, it finds the tests elsewhere that use it. It also finds each test that starts goroutines
-// itself, which is how a package with locks is tested. Files for the long tier are left out.
+// tests, it finds the tests elsewhere that name it. It also finds each test that starts goroutines
+// itself, which is how a package with locks is tested. It does not follow a test's helpers, through
+// which every test of a command would count. Files for the long tier are left out.
 func concurrent(m *module, p *pkg) ([]string, error) {
 	starters := []string{goroutine}
 	for name, dir := range p.testImports {
@@ -44,7 +45,7 @@ func concurrent(m *module, p *pkg) ([]string, error) {
 			starters = append(starters, name+".")
 		}
 	}
-	found := p.tests.reaching(starters...)
+	found := p.tests.naming(starters...)
 	if p.code.mention(goroutine) {
 		found = p.tests.all()
 	}

@@ -51,7 +51,7 @@ func TestTheRaceDetectorFollowsGoroutines(t *testing.T) {
 		"server/l_test.go":  "//go:build long\n\npackage p; func TestTagged() {}",
 		"pool/p.go":         "func Run() { p.group.Go(work) }",
 		"pure/p.go":         "func Add() {}",
-		"user/u_test.go":    `import (q "convoy/pool"; "convoy/pure"); func TestPool() { start() }; func start() { q.Run() }; func TestPure() { pure.Add() }`,
+		"user/u_test.go":    `import (q "convoy/pool"; "convoy/pure"); func TestPool() { q.Run() }; func TestPure() { pure.Add() }`,
 		"client/c_test.go":  `import "convoy/server"; func TestServerHasItsOwn() { server.Run() }`,
 		"counter/c_test.go": "func TestShared() { go count() }; func TestOne() { count() }",
 	}, "map[counter:[TestShared] server:[TestAny] user:[TestPool]]")

@@ -78,13 +78,24 @@ func (u uses) all() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(u)), func(name string) bool { return name == "TestMain" || !testName.MatchString(name) })
 }
 
-// reaching returns the tests that reach one of the targets. If the package's set-up does, that is all of them.
+// naming returns the tests that have one of the targets in their own body.
+func (u uses) naming(targets ...string) []string {
+	return u.where(func(name string) bool {
+		return slices.ContainsFunc(u[name], func(used string) bool { return slices.Contains(targets, used) })
+	})
+}
+
+// reaching returns the tests that reach one of the targets, also through helpers.
 func (u uses) reaching(targets ...string) []string {
-	reaches := func(name string) bool { return u.reaches(name, targets, map[string]bool{}) }
-	if reaches("TestMain") || reaches("init") {
+	return u.where(func(name string) bool { return u.reaches(name, targets, map[string]bool{}) })
+}
+
+// where returns the tests that match. If the package's set-up matches, that is all of them.
+func (u uses) where(matches func(name string) bool) []string {
+	if matches("TestMain") || matches("init") {
 		return u.all()
 	}
-	return slices.DeleteFunc(u.all(), func(test string) bool { return !reaches(test) })
+	return slices.DeleteFunc(u.all(), func(test string) bool { return !matches(test) })
 }
 
 func (u uses) reaches(name string, targets []string, seen map[string]bool) bool {
