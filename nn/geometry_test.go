@@ -110,7 +110,7 @@ func drawWindows(t *testing.T, seed int) (net, plain *Net) {
 func TestDrawnWindows(t *testing.T) {
 	for seed := range 20 * windowPatterns {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			skip.Case(t, seed < 4*windowPatterns)
+			skip.Case(t, seed < 2*windowPatterns)
 			net, plain := drawWindows(t, seed)
 			checkWindows(t, net, plain)
 			other, err := Build(net.model, net.in, Options{Mixed: seed%2 == 0, Int16: true})

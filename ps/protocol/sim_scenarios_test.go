@@ -491,12 +491,9 @@ func TestAimedFaults(t *testing.T) {
 				}
 				return
 			}
-			// The quick tier has seeds of its own, and stops once the fault has occurred.
-			first, occurred, enough := uint64(scenarioSeeds+1), 0, 1
-			if skip.Full() {
-				first, enough = 1, scenarioSeeds/2+1
-			}
-			for seed := first; seed < first+scenarioSeeds && (skip.Full() || occurred < enough); seed++ {
+			skip.Long(t)
+			occurred := 0
+			for seed := uint64(1); seed <= scenarioSeeds; seed++ {
 				failure, came := s.check(seed, silent)
 				if failure != "" {
 					t.Errorf("seed %d: %s\nreplay it with: go test ./ps/protocol -run '%s' -v -sim.seed %d", seed, failure, t.Name(), seed)
@@ -505,7 +502,7 @@ func TestAimedFaults(t *testing.T) {
 					occurred++
 				}
 			}
-			if occurred < enough {
+			if occurred <= scenarioSeeds/2 {
 				t.Errorf("it came about in %d of %d runs", occurred, scenarioSeeds)
 			}
 		})

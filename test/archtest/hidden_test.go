@@ -3,8 +3,8 @@ package archtest
 import (
 	"go/ast"
 	"go/parser"
+	"go/printer"
 	"go/token"
-	"go/types"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -36,12 +36,22 @@ func hiddenAssignments(file *ast.File) (found []ast.Stmt) {
 }
 
 func mentions(condition, target ast.Expr) bool {
+	want := printed(target)
 	for n := range ast.Preorder(condition) {
-		if e, is := n.(ast.Expr); is && types.ExprString(e) == types.ExprString(target) {
+		if e, is := n.(ast.Expr); is && printed(e) == want {
 			return true
 		}
 	}
 	return false
+}
+
+// printed does what types.ExprString does, whose package takes seconds to compile.
+func printed(e ast.Expr) string {
+	var text strings.Builder
+	if err := printer.Fprint(&text, token.NewFileSet(), e); err != nil {
+		panic(err)
+	}
+	return text.String()
 }
 
 // TestNoHiddenAssignments wants an assignment on its own line, unless the `if` tests it.

@@ -17,5 +17,5 @@
 // `make layouts` tries 5,000 seeds, and testdata/known_faults.txt lists the faults that remain.
 // To look at the files of seed 17, run:
 //
-//	go test ./test/layouts -first 17 -layouts 1 -keep FOLDER
+//	go test -tags long ./test/layouts -first 17 -layouts 1 -keep FOLDER
 package layouts

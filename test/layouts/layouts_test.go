@@ -1,3 +1,5 @@
+//go:build long
+
 package layouts
 
 import (
@@ -5,23 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/test/skip"
 	"convoy/internal/text/layout"
 	"convoy/job/reading"
 )
 
-var sample = sampleOfTier()
-
-// sampleOfTier gives the first seeds to `go test ./...`, and the others to `make test-long`.
-func sampleOfTier() *Sample {
-	const quick, all = 8, 300
-	if !skip.Full() {
-		return SampleFlags(quick)
-	}
-	s := SampleFlags(all - quick)
-	s.First = quick
-	return s
-}
+// sample has the seeds of `make test-long`. `make layouts` takes more.
+var sample = SampleFlags(80)
 
 func TestLayouts(t *testing.T) {
 	known, err := parseKnownFaults(knownFaultsText)

@@ -1,3 +1,5 @@
+//go:build long
+
 // Package randomjobs tests that a job that is accepted can run. It draws job files from seeds,
 // with all types of layers, nested, and with attributes up to their limits and beyond. Each file
 // is rejected with a sentence, or it trains, evaluates and exports.
@@ -16,7 +18,6 @@ import (
 	"testing"
 
 	"convoy/cluster/resolve"
-	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
@@ -24,14 +25,11 @@ import (
 )
 
 // usual is the number of seeds that must cover all that the test is for.
-const usual = 300
-
-// quick is the number of seeds in `go test ./...`. `make test-long` takes the usual number after them.
-const quick = 25
+const usual = 325
 
 var (
-	first = flag.Uint64("jobs.first", map[bool]uint64{false: 1, true: 1 + quick}[skip.Full()], "the seed of the first job")
-	seeds = flag.Uint64("jobs.seeds", map[bool]uint64{false: quick, true: usual}[skip.Full()], "the number of jobs")
+	first = flag.Uint64("jobs.first", 1, "the seed of the first job")
+	seeds = flag.Uint64("jobs.seeds", usual, "the number of jobs")
 )
 
 // What becomes of a job.

@@ -23,6 +23,7 @@ import (
 	"convoy/data"
 	"convoy/inspect"
 	"convoy/internal/formats/corrections"
+	"convoy/internal/test/skip"
 	"convoy/job"
 )
 
@@ -301,6 +302,7 @@ func testEnlarging(r localRun) {
 }
 
 func TestCorrectingSeveralLabels(t *testing.T) {
+	skip.Long(t)
 	r := newLocalRun(t, `, label_separator: "|"`, "dark", "bright|light")
 	p := r.page()
 	expect(t, p, r.get("/suspects?"), 200, `data-several="true"`, `data-suggested="0 2"`)

@@ -17,6 +17,7 @@ import (
 	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/host"
+	"convoy/internal/test/skip"
 	"convoy/internal/text"
 	"convoy/kernels"
 	"convoy/keys"
@@ -120,6 +121,7 @@ func calibrate(t *testing.T, run, dir string) *infer.Model {
 }
 
 func TestAPhotoGetsTheCalibrationThatTheRunHasAtTheTime(t *testing.T) {
+	skip.Long(t)
 	labels := func(bright bool, _ int) string { return fmt.Sprint(bright) }
 	dir := trained(t, "", labels)
 	p, v := ReadOnly(runs.NewFolders(dir)), visit{Query: map[string][]string{}}

@@ -10,6 +10,7 @@ import (
 
 	"convoy/client/runs"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/test/skip"
 	"convoy/internal/text"
 )
 
@@ -48,11 +49,13 @@ func TestSuspects(t *testing.T) {
 }
 
 func TestSuspectsOfSeveralLabels(t *testing.T) {
+	skip.Long(t)
 	_, p, link := foldsPage(t, `, label_separator: "|"`, "dark", "bright|light")
 	expect(t, p, get(link("suspects")), 200, "Pooled mAP", "Pooled exact match", "labelled dark", "suggested: bright, light", "a&amp;b5.png")
 }
 
 func TestMistakesOfTheFolds(t *testing.T) {
+	skip.Long(t)
 	const onlyTraining = `, exclude: "a&b4?.png,a&b5?.png,wrong*"`
 	dir, p, link := foldsPage(t, onlyTraining, "<s>dark", "<s>bright")
 	j, err := p.reader.Status(t.Context(), dir)
@@ -64,6 +67,7 @@ func TestMistakesOfTheFolds(t *testing.T) {
 }
 
 func TestAComparisonSaysThatTheDataSetsDiffer(t *testing.T) {
+	skip.Long(t)
 	const note = "the data sets of these jobs differ"
 	a, _, _ := foldsPage(t, "", "dark", "bright")
 	b, _, _ := foldsPage(t, "", "night", "day")

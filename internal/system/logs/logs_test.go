@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"go/types"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -113,7 +112,8 @@ var productCalls = sync.OnceValues(func() (all []productCall, err error) {
 		file, err := parser.ParseFile(files, path, source, parser.SkipObjectResolution)
 		for n := range ast.Preorder(file) {
 			if call, ok := n.(*ast.CallExpr); ok && len(call.Args) > 0 {
-				all = append(all, productCall{files.Position(call.Pos()), types.ExprString(call.Fun), call.Args})
+				name := string(source[call.Fun.Pos()-file.FileStart : call.Fun.End()-file.FileStart])
+				all = append(all, productCall{files.Position(call.Pos()), name, call.Args})
 			}
 		}
 		return err
