@@ -363,8 +363,8 @@ computers: build selection ## README's second machine and cluster, typed into ne
 	$(CHANGED) -reads "README.md tools/computers.sh tools/namespaces.sh keys cluster/port cluster/bus cmd/internal/cli/serving $(INTERFACES)" $@ tools/computers.sh
 
 .PHONY: chaos
-chaos: build ## one job on real processes keeps its digest through each usual kind of fault
-	bin/coordinator chaos --times 1 --workers 2 --no-progress examples/lenet.yaml
+chaos: build ## one job on real processes keeps its digest through kills, a partition and damaged messages
+	TEST_LONG=1 $(PROGRAMS) $(TEST) -tags $(LONG) -v -run '^TestChaos$$' ./lab/chaos
 
 .PHONY: faults
 faults: build ## real processes: 1 to 8 workers with up to 10 faults, a kill at every failpoint, links cut; up to 10 minutes

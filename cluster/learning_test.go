@@ -28,18 +28,18 @@ func TestDefaultsLearn(t *testing.T) {
 		{"lenet-relu", 28, 100},
 		{"lenet5", 28, 100},
 		{"lenet5-codes", 28, 100},
+		{"vgg11/8", 32, 40},
+		{"lenet-bn", 28, 100},
+		{"resnet20", 16, 50},
+	}
+	large := []training{
 		{"alexnet", 65, 28},
 		{"alexnet-2012", 67, 50},
-		{"vgg11/8", 32, 40},
 		{"vgg13/8", 32, 48},
 		{"vgg16/8", 32, 64},
 		{"vgg19/8", 32, 100},
 		{"nin", 67, 60},
 		{"googlenet", 32, 48},
-		{"lenet-bn", 28, 100},
-		{"resnet20", 16, 50},
-	}
-	large := []training{
 		{"vgg11-bn/8", 32, 100},
 		{"vgg13-bn/8", 32, 100},
 		{"vgg16-bn/8", 32, 100},

@@ -15,7 +15,7 @@ import (
 
 // The plan for inference gives each model the scores of its evaluation, and features and evidence.
 func TestEveryModelInfers(t *testing.T) {
-	skip.Long(t)
+	skip.Large(t)
 	skip.Under(t, skip.Race|skip.Emulation, "computes for minutes there")
 	for _, m := range All() {
 		t.Run(m.Name, func(t *testing.T) {

@@ -157,7 +157,12 @@ func killed(t *testing.T, dir string, p failpoint.Point) int {
 func TestCrashesAtPoints(t *testing.T) {
 	skip.Long(t)
 	for _, p := range []failpoint.Point{failpoint.BeforePublish, failpoint.AfterRename, failpoint.WorkerAfterPartial} {
-		t.Run(string(p), func(t *testing.T) { crash(t, p) })
+		t.Run(string(p), func(t *testing.T) {
+			if p != failpoint.BeforePublish {
+				skip.Large(t)
+			}
+			crash(t, p)
+		})
 	}
 }
 

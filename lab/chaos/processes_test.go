@@ -23,7 +23,7 @@ func TestChaos(t *testing.T) {
 
 // TestLostDisks deletes the folder of the leader, and then that of a follower.
 func TestLostDisks(t *testing.T) {
-	skip.Long(t)
+	skip.Large(t)
 	passes(t, "batch: 25", []Kind{LoseDisk}, 2)
 }
 

@@ -84,7 +84,7 @@ func TestLargeCluster(t *testing.T) {
 
 // TestThousandWorkers loses an owner, a relay and the leader. Some workers have closed ports.
 func TestThousandWorkers(t *testing.T) {
-	skip.Long(t)
+	skip.Large(t)
 	const workers, steps = 1024, 6
 	s, connections, killed := largeCluster(workers, steps), 0, 0
 	s.script = func(sim *simulation) {

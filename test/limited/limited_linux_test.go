@@ -76,6 +76,9 @@ func TestTheNeedSuffices(t *testing.T) {
 	newGroup(t, 1<<30)
 	for _, s := range shapes {
 		t.Run(s.name, func(t *testing.T) {
+			if s.name != "workers add" {
+				skip.Large(t)
+			}
 			r := &run{shape: s, t: t, dir: t.TempDir(), bin: binaries.Build(t), start: inGroup}
 			r.prepare()
 			if set := int64(s.train * s.side * s.side); s.name == "large set" && set < 2*r.need.Together(s.workers) {

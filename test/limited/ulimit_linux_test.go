@@ -44,7 +44,7 @@ var ulimits = map[string]starter{
 // TestTheNeedSufficesUnderUlimit trains on a set that does not fit. Its programs come from a
 // plain `go build`, which links the C library, and so needs more than the static ones of make.
 func TestTheNeedSufficesUnderUlimit(t *testing.T) {
-	skip.Long(t)
+	skip.Large(t)
 	skip.Under(t, skip.Race|skip.Emulation, "it only starts the programs")
 	if out, err := exec.Command("/bin/sh", "-c", "ulimit -s 1048576").CombinedOutput(); err != nil {
 		t.Skipf("the stack's hard limit is too low: %s", out)

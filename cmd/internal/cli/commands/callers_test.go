@@ -219,6 +219,9 @@ func TestEachCallerTakesEachFeature(t *testing.T) {
 	} {
 		t.Run(caller.name, func(t *testing.T) {
 			skip.Case(t, caller.quick)
+			if caller.name == "chaos" { // two clusters of processes for each feature
+				skip.Large(t)
+			}
 			cluster := idle
 			if caller.workers {
 				cluster = working()
