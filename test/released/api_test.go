@@ -23,50 +23,52 @@ import (
 	"convoy/internal/lists"
 )
 
-// exported has the packages that other programs may import, by the format that added them.
+// exported has the packages that other programs may import, by the release that added them.
 var exported = [][]string{
 	1: {"api", "client", "job", "models", "nn", "optim", "data", "kernels", "checkpoint"},
 	2: {"weights", "keys", "digest", "gradient"},
 	3: {"infer", "infer/inferhttp", "train"},
 	4: {},
 	5: {"data/dicom"},
+	6: {},
 }
 
 // TestGoAPI lets apidiff look for changes that break a program that imports Convoy.
 func TestGoAPI(t *testing.T) {
-	t.Parallel()
 	const top = "../.."
-	bin, tool := filepath.Split(strings.TrimSpace(succeed(t, "", "go", top, "tool", "-modfile=tools/go.mod", "-n", "apidiff")))
-	// describe returns a file in dir with the API of a package. It loads each package only once.
-	describe := func(source, name, dir string) string {
-		file := filepath.Join(dir, name+".api")
-		if _, err := os.Stat(file); err != nil {
-			must(t, os.MkdirAll(filepath.Dir(file), 0o700))
-			succeed(t, bin, tool, source, "-w", file+".part", "convoy/"+name)
-			must(t, os.Rename(file+".part", file))
+	tool := filepath.Join(t.TempDir(), "apidiff")
+	succeed(t, "", "go", top, "build", "-modfile=tools/go.mod", "-buildvcs=false", "-ldflags=-s -w", "-o", tool, "./test/released/testdata/apidiff")
+	// describe writes a checkout's API, for the packages that a release exports. It returns their paths.
+	describe := func(t *testing.T, dir, source string, number int) []string {
+		paths := lists.Map(slices.Concat(exported[:number+1]...), func(name string) string { return "convoy/" + name })
+		if number >= 5 {
+			paths = append(paths, "convoy/data/core")
 		}
-		return file
+		succeed(t, "", tool, top, append([]string{"write", dir, source}, paths...)...)
+		return paths
 	}
 	now := t.TempDir()
-	for _, old := range releases {
-		kept := filepath.Join(old.programs, filepath.Base(bin)) // Go names the tool's folder by its hash
-		for _, name := range slices.Concat(exported[:old.format+1]...) {
-			changes := func(before, today string) []string {
-				out := succeed(t, bin, tool, top, "-incompatible", describe(old.source, before, kept), describe(top, today, now))
-				return slices.Collect(strings.Lines(out))
-			}
+	describe(t, now, ".", newest)
+	each(t, func(t *testing.T, old *release) {
+		dir := t.TempDir()
+		recall(t, old, dir, func(old *built) []string { return describe(t, dir, old.source, old.number) })
+		changes := func(before, today string) []string {
+			out := succeed(t, "", tool, top, "compare", dir, "convoy/"+before, now, "convoy/"+today)
+			return slices.Collect(strings.Lines(out))
+		}
+		for _, name := range slices.Concat(exported[:old.number+1]...) {
 			breaks := changes(name, name)
 			switch { // the fields and methods of data's aliases
-			case name == "data" && old.format < 5:
+			case name == "data" && old.number < 5:
 				breaks = append(breaks, slices.DeleteFunc(changes(name, "data/core"), outsideCore.MatchString)...)
 			case name == "data":
 				breaks = append(breaks, lists.Where(changes("data/core", "data/core"), aliasedMembers(t, old).MatchString)...)
 			}
 			if breaks = slices.DeleteFunc(breaks, isMove); len(breaks) > 0 {
-				t.Errorf("package %s breaks programs that were written against %s:\n%s", name, old.commit, strings.Join(breaks, ""))
+				t.Errorf("package %s breaks programs that were written against %s:\n%s", name, old, strings.Join(breaks, ""))
 			}
 		}
-	}
+	})
 }
 
 // outsideCore matches apidiff's line for a top-level name of package data that its core does not have.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -50,7 +51,7 @@ func (c *cluster) process(t *testing.T, bin, name string, args ...string) *exec.
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.Dir, p.Stdout, p.Stderr, p.Env = c.dir, log, log, append(os.Environ(), c.environment...)
+	p.Dir, p.Stdout, p.Stderr, p.Env = c.dir, log, log, slices.Concat(os.Environ(), anonymous, c.environment)
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
 	}

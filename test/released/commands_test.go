@@ -12,15 +12,15 @@ import (
 	"convoy/internal/test/binaries"
 )
 
-// changed are defaults that were wrong in a release, with why. The key is commit, command
+// changed are defaults that were wrong in a release, with why. The key is release, command
 // and flag.
 var changed = map[string]string{
-	"ab39832 coordinator train --lr":        "one rate for all models taught most of them nothing",
-	"ab39832 coordinator train --momentum":  "the same",
-	"ab39832 coordinator train --clip-norm": "the same",
-	"ab39832 coordinator train --schedule":  "the same",
-	"ab39832 coordinator train --normalize": "the same",
-	"ab39832 coordinator train --batch":     "a small data set had a dozen steps",
+	"release 1 coordinator train --lr":        "one rate for all models taught most of them nothing",
+	"release 1 coordinator train --momentum":  "the same",
+	"release 1 coordinator train --clip-norm": "the same",
+	"release 1 coordinator train --schedule":  "the same",
+	"release 1 coordinator train --normalize": "the same",
+	"release 1 coordinator train --batch":     "a small data set had a dozen steps",
 }
 
 // reworded has defaults that are the same in other words, by their text in the release.
@@ -66,26 +66,33 @@ var commandList = regexp.MustCompile(`(?m)^[A-Z].* [Cc]ommands:\n(?:  .*\n)+`)
 // commandLine is a subcommand in the help of a command.
 var commandLine = regexp.MustCompile(`(?m)^  ([a-z][\w-]*) +\S`)
 
-type flag struct{ Letter, Kind, Standard string }
+type option struct{ Letter, Kind, Standard string }
+
+// plainHome is an environment in which the default folders are the same on every machine.
+var plainHome = []string{"HOME=/home/tester", "XDG_CACHE_HOME=", "XDG_CONFIG_HOME=", "TMPDIR="}
 
 // offers returns the flags of a program's commands, by command and flag, and a key
 // without a flag for each command and each of its variables.
-func offers(t *testing.T, bin, program string) map[string]flag {
+func offers(t *testing.T, bin, program string) map[string]option {
 	t.Helper()
-	all := map[string]flag{}
+	all := map[string]option{}
 	open := [][]string{nil}
 	for len(open) > 0 {
 		path := open[0]
 		open = open[1:]
 		name := strings.Join(append([]string{program}, path...), " ")
-		help := succeed(t, bin, program, t.TempDir(), append(slices.Clone(path), "--help")...)
-		all[name] = flag{}
+		answer := askWith(t, plainHome, bin, program, t.TempDir(), append(slices.Clone(path), "--help")...)
+		if answer.code != 0 {
+			t.Fatalf("%s --help: %+v", name, answer)
+		}
+		help := answer.stdout
+		all[name] = option{}
 		for _, v := range variable.FindAllString(help, -1) {
-			all[name+" "+v] = flag{}
+			all[name+" "+v] = option{}
 		}
 		for _, f := range flagLine.FindAllStringSubmatch(help, -1) {
-			offered := flag{Letter: f[1], Kind: f[3]}
-			if d := standard.FindStringSubmatch(f[4]); d != nil {
+			offered := option{Letter: f[1], Kind: f[3]}
+			if d := standard.FindStringSubmatch(f[4]); d != nil && f[2] != "id" { // an ID has the names of host and process
 				offered.Standard = strings.Trim(d[1], "[]")
 			}
 			all[name+" --"+f[2]] = offered
@@ -101,8 +108,8 @@ func offers(t *testing.T, bin, program string) map[string]flag {
 	return all
 }
 
-func offersOfBoth(t *testing.T, bin string) map[string]map[string]flag {
-	return map[string]map[string]flag{"coordinator": offers(t, bin, "coordinator"), "worker": offers(t, bin, "worker")}
+func offersOfBoth(t *testing.T, bin string) map[string]map[string]option {
+	return map[string]map[string]option{"coordinator": offers(t, bin, "coordinator"), "worker": offers(t, bin, "worker")}
 }
 
 func TestCommandsAndFlags(t *testing.T) {
@@ -110,8 +117,8 @@ func TestCommandsAndFlags(t *testing.T) {
 	each(t, func(t *testing.T, old *release) { testCommandsAndFlags(t, old, now) })
 }
 
-func testCommandsAndFlags(t *testing.T, old *release, programs map[string]map[string]flag) {
-	released := offersOfBoth(t, old.programs) // not recalled, because defaults depend on the environment
+func testCommandsAndFlags(t *testing.T, old *release, programs map[string]map[string]option) {
+	released := recall(t, old, t.TempDir(), func(old *built) map[string]map[string]option { return offersOfBoth(t, old.programs) })
 	for program, now := range programs {
 		before := released[program]
 		if len(before) < 10 {
@@ -133,7 +140,7 @@ func testCommandsAndFlags(t *testing.T, old *release, programs map[string]map[st
 				t.Errorf("%s is gone", key)
 			case was.Letter != "" && is.Letter != was.Letter || (is.Kind == "") != (was.Kind == ""):
 				t.Errorf("%s was %+v and is %+v", key, was, is)
-			case is.Standard != was.Standard && is.Standard != reworded[was.Standard] && changed[old.commit+" "+key] == "" && !strings.HasSuffix(key, "--id"): // the process's number
+			case is.Standard != was.Standard && is.Standard != reworded[was.Standard] && changed[old.String()+" "+key] == "":
 				t.Errorf("the default of %s was %q and is %q", key, was.Standard, is.Standard)
 			}
 		}

@@ -5,7 +5,6 @@ package released
 import (
 	"fmt"
 	"image"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,11 +13,11 @@ import (
 	"convoy/internal/test/datafiles"
 )
 
-// TestGrownSet uploads a further version of a set at each stage of an upgrade. Released coordinators
-// take no patches, and have not indexed what they store. Beside format 1, an upgraded leader takes no job.
-func TestGrownSet(t *testing.T) { since(t, 2, testGrownSet) }
+// TestGrownSet uploads a further version of a set at each stage of an upgrade. The first releases
+// take no patches, and have not indexed what they store. Beside release 1, an upgraded leader takes no job.
+func TestGrownSet(t *testing.T) { since(t, 2, live(testGrownSet)) }
 
-func testGrownSet(t *testing.T, old *release) {
+func testGrownSet(t *testing.T, old *built) {
 	now, r := binaries.Build(t), startRolling(t, old, false)
 	write(t, r.dir, "grown.yaml", "model:\n  layers: [{type: flatten}, {type: linear, out: 2}]\ndata: {name: grown, dir: grown}\nbatch: 8\nepochs: 1\n")
 	images := 0
@@ -27,7 +26,6 @@ func testGrownSet(t *testing.T, old *release) {
 			img := image.NewGray(image.Rect(0, 0, 64, 64))
 			img.Pix[0] = byte(images)
 			folder := filepath.Join(r.dir, "grown", fmt.Sprint("class", images%2))
-			must(t, os.MkdirAll(folder, 0o700))
 			write(t, folder, fmt.Sprint(1000-images, ".png"), string(datafiles.PNG(t, img)))
 			images++
 		}

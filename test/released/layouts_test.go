@@ -18,26 +18,26 @@ var sample = layouts.SampleFlags(200)
 // rareSeeds have structures that the first seeds lack, and that only some releases read correctly.
 var rareSeeds = []int{1099, 3654, 4210, 4357, 4575, 4889}
 
-// overruled has the seeds whose classes format 3 reads correctly, and later formats take for storage,
+// overruled has the seeds whose classes release 3 reads correctly, and later releases take for storage,
 // because they have names such as camera and drive. These are right if the table beside them has the labels.
 var overruled = []int{4357, 4889}
 
 // TestLayouts gives generated data sets to the releases that read tables. What one of them reads
-// correctly, this checkout must read with the same digest and no further flag. Since format 4 that
+// correctly, this checkout must read with the same digest and no further flag. Since release 4 that
 // includes the flags that a release has offered, and every set that a run has recorded.
 //
-// One case allows a question instead. Format 4 takes folders with dates beside a table for storage,
-// and format 3 for classes. Each is right about some sets, and the plain ones win. For the overruled
+// One case allows a question instead. Release 4 takes folders with dates beside a table for storage,
+// and release 3 for classes. Each is right about some sets, and the plain ones win. For the overruled
 // seeds the newer reading stands, with a warning that offers the older one.
 func TestLayouts(t *testing.T) {
 	t.Parallel()
+	sample.Also = rareSeeds
 	var readers []*reader
 	for _, old := range releases {
-		if old.format >= 3 {
+		if old.number >= 3 {
 			readers = append(readers, newReader(t, old))
 		}
 	}
-	sample.Also = rareSeeds
 	sample.Each(t, func(l *layouts.Layout, root string, report *layouts.Report) {
 		unflagged := layouts.Read(t.Context(), root, reading.Reading{})
 		report.Count(l, "this checkout: "+l.Outcome(unflagged))
@@ -45,26 +45,26 @@ func TestLayouts(t *testing.T) {
 			same := func(what string, before *layouts.Attempt, now layouts.Result) {
 				if now.Digest != before.Digest {
 					report.Fail(l, layouts.Fault{
-						Kind:   fmt.Sprintf("%s %s, and this checkout: %s", old.commit, what, l.Outcome(now)),
+						Kind:   fmt.Sprintf("%s %s, and this checkout: %s", old, what, l.Outcome(now)),
 						Detail: fmt.Sprintf("with `%s`, the release: %s\nthis checkout: %s", before.Flags, l.Describe(before.Result), l.Describe(now)),
 					})
 				}
 			}
 			first, right := old.follow(l, root)
-			report.Count(l, old.commit+": "+outcomeOf(l, first.Result))
+			report.Count(l, old.String()+": "+outcomeOf(l, first.Result))
 			switch {
 			case right != nil && l.Asks() && asksInstead(layouts.Read(t.Context(), root, right.Flags), right.Result):
-				report.Count(l, old.commit+": right, and this checkout must ask")
-			case right == first && old.format == 3 && l.Words == layouts.Real && slices.Contains(overruled, l.Seed):
+				report.Count(l, old.String()+": right, and this checkout must ask")
+			case right == first && old.number == 3 && l.Words == layouts.Real && slices.Contains(overruled, l.Seed):
 				newer, _ := readers[1].follow(l, root)
-				same("is overruled by "+readers[1].commit, newer, unflagged)
+				same("is overruled by "+readers[1].String(), newer, unflagged)
 				same("is right, which a warning must offer", first, offered(t, root, first.Digest))
 			case right == first:
 				same("is right without flags", first, unflagged)
 			case right != nil:
 				same("is right with the flags that it offers", right, layouts.Read(t.Context(), root, right.Flags))
 			}
-			if old.format < 4 {
+			if old.number < 4 {
 				continue
 			}
 			if right != nil {
@@ -108,7 +108,7 @@ func (r *reader) follow(l *layouts.Layout, root string) (first, right *layouts.A
 	return first, nil
 }
 
-// outcomeOf also counts the notes of releases before format 5, which have no warnings.
+// outcomeOf also counts the notes of releases 3 and 4, which have no warnings.
 func outcomeOf(l *layouts.Layout, r layouts.Result) string {
 	outcome := l.Outcome(r)
 	if outcome == "misread" && slices.ContainsFunc(r.Notes, flagName.MatchString) {

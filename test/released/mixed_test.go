@@ -5,8 +5,6 @@ package released
 import (
 	"fmt"
 	"image"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -26,9 +24,9 @@ optimizer: {lr: 0.1}
 
 // TestMixedWorkers: a released worker downloads shards and computes its own features, while a new
 // one streams examples and shares them. Each release's worker is tried with each release's coordinator.
-func TestMixedWorkers(t *testing.T) { since(t, 3, testMixedWorkers) }
+func TestMixedWorkers(t *testing.T) { since(t, 3, live(testMixedWorkers)) }
 
-func testMixedWorkers(t *testing.T, old *release) {
+func testMixedWorkers(t *testing.T, old *built) {
 	now, want := binaries.Build(t), ""
 	for _, c := range []struct{ first, second, client string }{{old.programs, now, now}, {now, old.programs, old.programs}} {
 		cl := newCluster(t)
@@ -36,7 +34,6 @@ func testMixedWorkers(t *testing.T, old *release) {
 			img := image.NewGray(image.Rect(0, 0, 72, 72))
 			copy(img.Pix, datafiles.Noise(len(img.Pix) + i)[i:])
 			name := fmt.Sprintf("photos/%d/%d.png", i%2, i)
-			must(t, os.MkdirAll(filepath.Join(cl.dir, filepath.Dir(name)), 0o700))
 			write(t, cl.dir, name, string(datafiles.PNG(t, img)))
 		}
 		write(t, cl.dir, "job.yaml", frozenJob+"data: {name: photos, dir: photos}\n")

@@ -21,10 +21,10 @@ optimizer: {lr: 0.1}
 precision: mixed
 `
 
-// TestMixedPrecision: no release before format 5 computes a job in mixed precision, or with its model.
+// TestMixedPrecision: none of releases 1 to 4 computes a job in mixed precision, or with its model.
 // Each would get other bits.
 func TestMixedPrecision(t *testing.T) {
-	between(t, 1, 4, func(t *testing.T, old *release) { testNewerJob(t, old, mixedJob, `precision`) })
+	between(t, 1, 4, live(func(t *testing.T, old *built) { testNewerJob(t, old, mixedJob, `precision`) }))
 }
 
 // An imported module may have only old types of layers, but it always names them.
@@ -36,11 +36,11 @@ batch: 1024
 `
 
 func TestNamedLayers(t *testing.T) {
-	between(t, 5, 5, func(t *testing.T, old *release) { testNewerJob(t, old, namedJob, `unknown\s+attribute`) })
+	between(t, 5, 5, live(func(t *testing.T, old *built) { testNewerJob(t, old, namedJob, `unknown\s+attribute`) }))
 }
 
 // testNewerJob wants all programs of a release to refuse a job. cause matches what they say about it.
-func testNewerJob(t *testing.T, old *release, file, cause string) {
+func testNewerJob(t *testing.T, old *built, file, cause string) {
 	refusal := regexp.MustCompile(cause + `|same\s+release`)
 	now, cl := binaries.Build(t), newCluster(t)
 	write(t, cl.dir, "job.yaml", file)

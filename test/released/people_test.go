@@ -19,30 +19,93 @@ import (
 // Each computer has its own login: desk that of the admin root, and desktop that of the user ada.
 type invited struct {
 	*rolling
-	old                 *release
-	shared              string // the login command of users
-	once, leaked, spare string // those of admins: used up, revoked and unused
+	logins
 }
 
-// startInvited starts the coordinator a. The user eve has logged in on gone, and was evicted.
-func startInvited(t *testing.T, old *release) *invited {
-	r := &rolling{t: t, dir: t.TempDir(), addr: map[string]string{"a": testports.Address(t)}, args: map[string][]string{}, running: map[string]*exec.Cmd{}}
-	c, bin := &invited{rolling: r, old: old}, old.programs
-	write(t, r.dir, "job.yaml", longJob)
+// logins has commands with tokens.
+type logins struct {
+	Shared              string // for users
+	Once, Leaked, Spare string // for admins: used up, revoked and unused
+}
+
+func newInvited(t *testing.T) *invited {
+	return &invited{rolling: &rolling{t: t, dir: t.TempDir(), addr: map[string]string{"a": testports.Address(t)}, args: map[string][]string{}, running: map[string]*exec.Cmd{}}}
+}
+
+// found starts the coordinator a. The user eve has logged in on gone, and was evicted.
+func (c *invited) found(bin string) {
+	write(c.t, c.dir, "job.yaml", longJob)
 	c.run(bin, "desk", "keys init keys")
-	c.launch("a", bin, "coordinator serve --init --authority keys --id a --store a --http off --listen "+r.addr["a"])
-	c.once = c.run(bin, "desk", "token create --authority keys --role admin --uses 1 --advertise "+r.addr["a"])
-	c.run(bin, "desk", c.once+" --name root --timeout 2m")
-	var err error
-	r.admin, err = keys.Open(filepath.Join(r.dir, "desk", "login"))
-	must(t, err)
-	r.client = r.dial(r.addr["a"])
-	c.shared, c.leaked, c.spare = c.run(bin, "desk", "token create --role user"), c.run(bin, "desk", "token create --role admin"), c.run(bin, "desk", "token create --role admin")
-	c.run(bin, "desk", "token revoke "+strings.Fields(c.leaked)[4])
-	c.run(bin, "desktop", c.shared+" --name ada")
-	c.run(bin, "gone", c.shared+" --name eve")
+	c.launch("a", bin, "coordinator serve --init --authority keys --id a --store a --http off --listen "+c.addr["a"])
+	c.Once = c.run(bin, "desk", "token create --authority keys --role admin --uses 1 --advertise "+c.addr["a"]+longValid)
+	c.run(bin, "desk", c.Once+" --name root --timeout 2m")
+	c.connect()
+	c.Shared = c.run(bin, "desk", "token create --role user"+longValid)
+	c.Leaked = c.run(bin, "desk", "token create --role admin"+longValid)
+	c.Spare = c.run(bin, "desk", "token create --role admin"+longValid)
+	c.run(bin, "desk", "token revoke "+strings.Fields(c.Leaked)[4])
+	c.run(bin, "desktop", c.Shared+" --name ada")
+	c.run(bin, "gone", c.Shared+" --name eve")
 	c.run(bin, "desk", "cluster evict eve")
-	return c
+}
+
+// connect gives the test root's login.
+func (c *invited) connect() {
+	var err error
+	c.admin, err = keys.Open(filepath.Join(c.dir, "desk", "login"))
+	must(c.t, err)
+	c.client = c.dial(c.addr["a"])
+}
+
+// storedPeople describes a stopped cluster whose backup is old.tar.
+type storedPeople struct {
+	Logins    logins
+	Addresses map[string]string
+	Job       string // belongs to ada
+	Personal  string // her login command, since release 5
+}
+
+// recallInvited returns a release's stopped cluster. Before the backup, the release also runs more.
+func recallInvited(t *testing.T, old *release, more func(c *invited, bin string)) (*invited, storedPeople) {
+	c := newInvited(t)
+	stored := recall(t, old, c.dir, func(old *built) storedPeople {
+		c.found(old.programs)
+		s := storedPeople{Logins: c.logins, Addresses: c.addr, Job: c.run(old.programs, "desktop", "job submit job.yaml")}
+		if old.number >= 5 {
+			s.Personal = c.run(old.programs, "desktop", "token create --name ada"+longValid)
+		}
+		if more != nil {
+			more(c, old.programs)
+		}
+		c.run(old.programs, "desk", "cluster backup old.tar")
+		for id := range c.running {
+			c.stop(id)
+		}
+		return s
+	})
+
+	// The recorded ports may be taken, so logins and their commands get this run's ports.
+	var pairs []string
+	for id, recorded := range stored.Addresses {
+		if c.addr[id] == "" {
+			c.addr[id] = testports.Address(t)
+		}
+		pairs = append(pairs, recorded, c.addr[id])
+	}
+	move := strings.NewReplacer(pairs...).Replace
+	rewrite(t, c.dir, "cluster.json", func(text []byte) []byte { return []byte(move(string(text))) })
+	c.logins = stored.Logins
+	for _, line := range []*string{&c.Shared, &c.Once, &c.Leaked, &c.Spare, &stored.Personal} {
+		*line = move(*line)
+	}
+	c.connect()
+	return c, stored
+}
+
+// reopen starts the coordinator a on a store.
+func (c *invited) reopen(bin, store string) {
+	c.launch("a", bin, "coordinator serve --init --authority keys --id a --http off --store "+store+" --listen "+c.addr["a"])
+	c.await("tokens", func() bool { return c.try(bin, "desk", "token list").code == 0 })
 }
 
 // launch starts a process. Without a line it repeats the last one.
@@ -70,8 +133,7 @@ func (c *invited) join(id, bin, store string) {
 
 // try runs a command with a computer's login.
 func (c *invited) try(bin, computer, line string) said {
-	args := append([]string{"CONVOY_CONFIG=" + computer, "GOMAXPROCS=1", filepath.Join(bin, "coordinator")}, strings.Fields(strings.TrimPrefix(line, "coordinator"))...)
-	return ask(c.t, "", "env", c.dir, args...)
+	return askWith(c.t, []string{"CONVOY_CONFIG=" + computer}, bin, "coordinator", c.dir, strings.Fields(strings.TrimPrefix(line, "coordinator"))...)
 }
 
 func (c *invited) run(bin, computer, line string) string {
@@ -91,11 +153,11 @@ func (c *invited) refuses(bin, computer, line, why string) {
 }
 
 // exchangesTokens lets each program make tokens that the other one uses, at a leader.
-func (c *invited) exchangesTokens(now, maker, leader string) {
+func (c *invited) exchangesTokens(old, now, maker, leader string) {
 	c.t.Helper()
 	c.lead(maker)
 	lines := map[string]string{}
-	for name, bin := range map[string]string{"old": c.old.programs, "new": now} {
+	for name, bin := range map[string]string{"old": old, "new": now} {
 		lines[name+"_online"] = c.run(bin, "desk", "token create --role user")
 		lines[name+"_offline"] = c.run(bin, "desk", "token create --role user --authority keys --advertise "+c.addr["b"])
 	}
@@ -103,7 +165,7 @@ func (c *invited) exchangesTokens(now, maker, leader string) {
 	for name, line := range lines {
 		bin := now
 		if strings.HasPrefix(name, "new") {
-			bin = c.old.programs
+			bin = old
 		}
 		c.run(bin, name+leader, line+" --name "+name+"_"+leader)
 	}
@@ -112,16 +174,17 @@ func (c *invited) exchangesTokens(now, maker, leader string) {
 
 func (c *invited) keepsOut(now, usedUp, revoked string) {
 	c.t.Helper()
-	c.refuses(now, "stranger", c.once, usedUp)
-	c.refuses(now, "stranger", c.leaked, revoked)
+	c.refuses(now, "stranger", c.Once, usedUp)
+	c.refuses(now, "stranger", c.Leaked, revoked)
 	c.refuses(now, "gone", "job list", "refuses this key")
 }
 
 // TestATokenClusterUpgrades replaces one process at a time, while a job of ada runs.
-func TestATokenClusterUpgrades(t *testing.T) { since(t, 4, testATokenClusterUpgrades) }
+func TestATokenClusterUpgrades(t *testing.T) { since(t, 4, live(testATokenClusterUpgrades)) }
 
-func testATokenClusterUpgrades(t *testing.T, old *release) {
-	now, c := binaries.Build(t), startInvited(t, old)
+func testATokenClusterUpgrades(t *testing.T, old *built) {
+	now, c := binaries.Build(t), newInvited(t)
+	c.found(old.programs)
 	c.join("b", old.programs, "b")
 	c.join("c", old.programs, "c")
 	c.client = c.dial(c.addr["a"] + "," + c.addr["b"] + "," + c.addr["c"])
@@ -135,18 +198,18 @@ func testATokenClusterUpgrades(t *testing.T, old *release) {
 		c.goesOn(job, "after the upgrade of "+id)
 	}
 	upgrade("a")
-	c.exchangesTokens(now, "a", "c")
-	if old.format < 5 {
+	c.exchangesTokens(old.programs, now, "a", "c")
+	if old.number < 5 {
 		c.refuses(now, "desktop", "token create --name ada", "earlier release")
 	}
 	upgrade("b")
-	c.exchangesTokens(now, "c", "b")
+	c.exchangesTokens(old.programs, now, "c", "b")
 	upgrade("c")
 	upgrade("w")
 
 	c.keepsOut(now, "is used up", "is revoked")
-	c.run(now, "second", c.spare+" --name boss")
-	c.run(now, "other", c.shared+" --name bob")
+	c.run(now, "second", c.Spare+" --name boss")
+	c.run(now, "other", c.Shared+" --name bob")
 	c.refuses(now, "other", "job cancel "+job, "belongs to ada")
 	var personal said
 	c.await("personal tokens", func() bool { personal = c.try(now, "desktop", "token create --name ada"); return personal.code == 0 })
@@ -162,7 +225,7 @@ func testATokenClusterUpgrades(t *testing.T, old *release) {
 		t.Errorf("digest %s, the release gives %s", got, want.Digest)
 	}
 	c.run(now, "desk", "cluster backup new.tar")
-	if old.format < 5 {
+	if old.number < 5 {
 		c.refuses(old.programs, "desk", "cluster restore new.tar --check", "a newer release wrote it")
 	}
 }
@@ -171,31 +234,28 @@ func testATokenClusterUpgrades(t *testing.T, old *release) {
 func TestRestoringATokenCluster(t *testing.T) { between(t, 4, 4, testRestoringATokenCluster) }
 
 func testRestoringATokenCluster(t *testing.T, old *release) {
-	now, c := binaries.Build(t), startInvited(t, old)
-	c.join("b", old.programs, "b")
-	c.run(old.programs, "idle", c.shared+" --name bob")
-	job := c.run(old.programs, "desktop", "job submit job.yaml")
-	c.run(old.programs, "desk", "job submit job.yaml --set name=of-b --tls b/key --addr "+c.addr["b"])
-	c.run(old.programs, "desk", "cluster backup old.tar")
-	c.stop("b")
-	c.stop("a")
+	now := binaries.Build(t)
+	c, stored := recallInvited(t, old, func(c *invited, bin string) {
+		c.join("b", bin, "b")
+		c.run(bin, "idle", c.Shared+" --name bob")
+		c.run(bin, "desk", "job submit job.yaml --set name=of-b --tls b/key --addr "+c.addr["b"])
+	})
 
 	s := c.try(now, "desk", "cluster restore old.tar --store restored")
 	if s.code != 0 || !strings.Contains(s.stderr, "left out the records") || !strings.Contains(s.stderr, "`coordinator serve --init --store restored --authority DIR`") {
 		t.Fatalf("the restore: %+v", s)
 	}
-	c.launch("a", now, "coordinator serve --init --store restored --authority keys --id a --http off --listen "+c.addr["a"])
-	c.await("tokens", func() bool { return c.try(now, "desk", "token list").code == 0 })
+	c.reopen(now, "restored")
 	const unknown = "restored from a backup without the records"
 	c.keepsOut(now, unknown, unknown)
-	c.refuses(now, "stranger", c.spare, unknown)
+	c.refuses(now, "stranger", c.Spare, unknown)
 	for name, flags := range map[string]string{"online": "", "offline": " --authority keys --advertise " + c.addr["a"]} {
 		line := c.run(now, "desk", "token create --role user"+flags)
 		c.refuses(now, name, line+" --name ada", "owns jobs")
 		c.run(now, name, line+" --name "+name)
 	}
 	c.run(now, "laptop", c.run(now, "desktop", "token create --name ada"))
-	c.run(now, "laptop", "job tag "+job+" mine")
+	c.run(now, "laptop", "job tag "+stored.Job+" mine")
 	c.run(now, "idle", "job list")
 	c.run(now, "desk", "cluster evict ada bob")
 	for _, computer := range []string{"desktop", "laptop", "idle"} {
@@ -208,18 +268,31 @@ func testRestoringATokenCluster(t *testing.T, old *release) {
 func TestRestoringTokenRecords(t *testing.T) { since(t, 5, testRestoringTokenRecords) }
 
 func testRestoringTokenRecords(t *testing.T, old *release) {
-	now, c := binaries.Build(t), startInvited(t, old)
-	job := c.run(old.programs, "desktop", "job submit job.yaml")
-	personal := c.run(old.programs, "desktop", "token create --name ada")
-	c.run(old.programs, "desk", "cluster backup old.tar")
-	c.stop("a")
-
+	now := binaries.Build(t)
+	c, stored := recallInvited(t, old, nil)
 	c.run(now, "desk", "cluster restore old.tar --store restored")
-	c.launch("a", now, "coordinator serve --init --store restored --authority keys --id a --http off --listen "+c.addr["a"])
-	c.await("tokens", func() bool { return c.try(now, "desk", "token list").code == 0 })
+	c.reopen(now, "restored")
+	c.knowsPeople(now, stored.Job)
+	c.run(now, "laptop", stored.Personal)
+	c.run(now, "laptop", "job cancel "+stored.Job)
+}
+
+// TestStoredTokenCluster has the new programs take over the folder of a cluster with tokens.
+func TestStoredTokenCluster(t *testing.T) { since(t, 4, testStoredTokenCluster) }
+
+func testStoredTokenCluster(t *testing.T, old *release) {
+	now := binaries.Build(t)
+	c, stored := recallInvited(t, old, nil)
+	c.reopen(now, "a")
+	c.knowsPeople(now, stored.Job)
+	c.run(now, "second", c.Spare+" --name boss")
+	c.run(now, "desktop", "job cancel "+stored.Job)
+}
+
+// knowsPeople checks the records of the tokens, and that ada owns a job.
+func (c *invited) knowsPeople(now, job string) {
+	c.t.Helper()
 	c.keepsOut(now, "is used up", "is revoked")
-	c.run(now, "other", c.shared+" --name bob")
+	c.run(now, "other", c.Shared+" --name bob")
 	c.refuses(now, "other", "job cancel "+job, "belongs to ada")
-	c.run(now, "laptop", personal)
-	c.run(now, "laptop", "job cancel "+job)
 }

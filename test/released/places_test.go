@@ -13,10 +13,10 @@ import (
 )
 
 // TestSetInPlace submits an imported set from an allowed place at each stage of an upgrade. It is
-// uploaded until all coordinators have format 4. After that, the released workers can use it in place.
-func TestSetInPlace(t *testing.T) { since(t, 3, testSetInPlace) }
+// uploaded until all coordinators have release 4. After that, the released workers can use it in place.
+func TestSetInPlace(t *testing.T) { since(t, 3, live(testSetInPlace)) }
 
-func testSetInPlace(t *testing.T, old *release) {
+func testSetInPlace(t *testing.T, old *built) {
 	now, r := binaries.Build(t), startRolling(t, old, false)
 	write(t, r.dir, "placed.yaml", "model:\n  layers: [{type: flatten}, {type: linear, out: 2}]\nbatch: 8\nepochs: 1\n")
 	succeed(t, now, "coordinator", r.dir, "data", "import", datafiles.Write(t, datafiles.NoisyPhotos(60)), "-o", filepath.Join("sets", "noise"))
@@ -46,7 +46,7 @@ func testSetInPlace(t *testing.T, old *release) {
 	during := inPlace()
 	upgrade("b")
 	upgrade("c")
-	if tooEarly := during && old.format < 4; before || tooEarly {
+	if tooEarly := during && old.number < 4; before || tooEarly {
 		t.Errorf("the set is read in place before the upgrade (%v) or during it (%v)", before, during)
 	}
 	r.await("a job that reads in place", inPlace)

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,7 +19,7 @@ import (
 	"convoy/test/layouts"
 )
 
-// The sources of the reader's program, by the first format for which they compile.
+// The sources of the reader's program, by the first release for which they compile.
 var (
 	//go:embed testdata/reader3/main.go
 	reader3 []byte
@@ -28,47 +27,59 @@ var (
 	reader5 []byte
 )
 
-// reader opens data sets with a release's code. Its answers are cached, and its program is built
-// and started only if one is missing.
+// reader says how a release opens the data sets of sample.
 type reader struct {
 	*release
-	t       *testing.T
-	program []byte // its source
-	answers string // a folder
+	t *testing.T
 
 	mu      sync.Mutex
-	started func() error
-	in      io.WriteCloser
+	answers map[string]json.RawMessage // by the set's files and the flags
+	in      *json.Encoder              // nil unless the release's program runs
 	out     *json.Decoder
 }
 
 func newReader(t *testing.T, old *release) *reader {
+	return &reader{release: old, t: t, answers: recall(t, old, t.TempDir(), func(old *built) map[string]json.RawMessage {
+		r := startReader(t, old)
+		sample.Each(t, func(l *layouts.Layout, root string, _ *layouts.Report) { r.follow(l, root) })
+		return r.answers
+	})}
+}
+
+// startReader compiles a program within the release's source, and starts it.
+func startReader(t *testing.T, old *built) *reader {
 	program := reader3
-	if old.format >= 5 {
+	if old.number >= 5 {
 		program = reader5
 	}
-	r := &reader{release: old, t: t, program: program, answers: filepath.Join(old.cache, "layouts", digest.Of(program).String())}
-	r.started = sync.OnceValue(r.start)
-	must(t, os.MkdirAll(r.answers, 0o700))
-	return r
+	write(t, old.source, "cmd/reader/main.go", string(program))
+	must(t, old.compile("./cmd/reader"))
+	p := exec.Command(filepath.Join(old.programs, "reader"))
+	in, inErr := p.StdinPipe()
+	out, outErr := p.StdoutPipe()
+	p.Stderr = os.Stderr
+	must(t, errors.Join(inErr, outErr, p.Start()))
+	t.Cleanup(func() { must(t, errors.Join(in.Close(), p.Wait())) })
+	return &reader{release: old.release, t: t, answers: map[string]json.RawMessage{}, in: json.NewEncoder(in), out: json.NewDecoder(out)}
 }
 
 // read returns what the release makes of the set at root, whose files have a sum.
 func (r *reader) read(sum digest.Sum, root string, flags reading.Reading) (result layouts.Result) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	place, placeholder := []byte(filepath.Dir(root)), []byte("/PLACE")
-	file := filepath.Join(r.answers, digest.Of(fmt.Append(nil, sum, flags.String())).String())
-	answer, err := os.ReadFile(file)
-	if err != nil || !json.Valid(answer) { // an interrupted run may have left half of it
-		if answer, err = r.ask(layouts.Overrides(root, flags)); err == nil {
-			answer = bytes.ReplaceAll(answer, place, placeholder)
-			err = os.WriteFile(file, answer, 0o600)
-		}
+	key := fmt.Sprintf("%.16s %s", sum, bytes.ReplaceAll([]byte(flags.String()), place, placeholder))
+	var err error
+	if r.answers[key] == nil {
+		var answer json.RawMessage
+		answer, err = r.ask(layouts.Overrides(root, flags))
+		r.answers[key] = bytes.ReplaceAll(answer, place, placeholder)
 	}
 	if err == nil {
-		err = json.Unmarshal(bytes.ReplaceAll(answer, placeholder, place), &result)
+		err = json.Unmarshal(bytes.ReplaceAll(r.answers[key], placeholder, place), &result)
 	}
 	if err != nil {
-		r.t.Errorf("the reader of %s: %v", r.commit, err)
+		r.t.Errorf("%v on layout %s: %v", r.release, filepath.Base(string(place)), err)
 		return layouts.Result{Stop: err.Error()}
 	}
 	if offers := offersIn(result.Stop); offers != nil && result.Questions == nil {
@@ -78,33 +89,11 @@ func (r *reader) read(sum digest.Sum, root string, flags reading.Reading) (resul
 }
 
 func (r *reader) ask(overrides []string) (answer json.RawMessage, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if err = r.started(); err == nil {
-		err = json.NewEncoder(r.in).Encode(overrides)
+	if r.in == nil {
+		return nil, fmt.Errorf("not recorded: add -all for other seeds; if the generator has changed, delete %s and run `%s`", r.recording(r.t), recordCommand)
 	}
-	if err == nil {
+	if err = r.in.Encode(overrides); err == nil {
 		err = r.out.Decode(&answer)
 	}
 	return answer, err
-}
-
-func (r *reader) start() error {
-	dir := filepath.Join(r.source, "cmd", "reader")
-	if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "main.go"), r.program, 0o600)); err != nil {
-		return err
-	}
-	if err := r.compile("./cmd/reader"); err != nil {
-		return err
-	}
-	p := exec.Command(filepath.Join(r.programs, "reader"))
-	in, inErr := p.StdinPipe()
-	out, outErr := p.StdoutPipe()
-	p.Stderr = os.Stderr
-	if err := errors.Join(inErr, outErr, p.Start()); err != nil {
-		return err
-	}
-	r.in, r.out = in, json.NewDecoder(out)
-	r.t.Cleanup(func() { must(r.t, errors.Join(in.Close(), p.Wait())) })
-	return nil
 }

@@ -3,56 +3,139 @@
 package released
 
 import (
+	"archive/tar"
+	"bytes"
 	"encoding/json"
+	"errors"
+	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"testing"
 
-	"convoy/digest"
-	"convoy/internal/formats/rundir"
+	"github.com/klauspost/compress/zstd"
 )
 
-// recall returns what a release does by itself, without this checkout's programs. That never
-// changes, so the answer is kept once the test has passed, until a file of this package changes.
-// Call it at most once in a test, and not for an answer that depends on the environment.
-func recall[T any](t *testing.T, old *release, find func() T) (answer T) {
+const (
+	answerFile        = "answer.json" // in a recording, beside the release's files
+	maxRecordingBytes = 1 << 20
+	recordCommand     = "go test -tags released -timeout 0 ./test/released -record"
+)
+
+// recall returns what a release does by itself, and leaves the files that it stored in the empty
+// folder dir. Both come from the test's recording, unless the release has to run.
+//
+// So act must write its own inputs, end its processes, and not use this checkout's programs. A test
+// calls recall at most once for each release.
+func recall[T any](t *testing.T, old *release, dir string, act func(old *built) T) (answer T) {
 	t.Helper()
-	sources, err := filepath.Glob("*.go")
-	must(t, err)
-	key := []byte(t.Name())
-	for _, name := range sources {
-		source, err := os.ReadFile(name)
-		must(t, err)
-		key = append(key, source...)
+	if old.unrecorded {
+		return act(old.build(t))
 	}
-	file := filepath.Join(old.cache, "answers", digest.Of(key).String())
-	if kept, err := os.ReadFile(file); err == nil && json.Valid(kept) { // an interrupted run may have left half of it
-		must(t, json.Unmarshal(kept, &answer))
+	file := old.recording(t)
+	archive, err := os.ReadFile(file)
+	switch missing := errors.Is(err, fs.ErrNotExist); {
+	case missing && *record:
+		answer = act(old.build(t))
+		save(t, file, dir, answer)
 		return answer
+	case missing:
+		t.Fatalf("%s is missing: run `%s`, and commit the file", file, recordCommand)
+	case *runAll:
+		return act(old.build(t))
 	}
-	answer = find()
-	text, err := json.Marshal(answer)
 	must(t, err)
-	t.Cleanup(func() {
-		if !t.Failed() {
-			must(t, os.MkdirAll(filepath.Dir(file), 0o700))
-			must(t, os.WriteFile(file, text, 0o600))
-		}
-	})
+	extract(t, archive, dir)
+	redateKeys(t, dir)
+	must(t, json.Unmarshal(read(t, dir, answerFile), &answer))
 	return answer
 }
 
-// trained is the outcome of a run.
-type trained struct {
-	Digest   string
-	ModelSum string // SHA-256
+// recording returns the path of a test's archive.
+func (r *release) recording(t *testing.T) string {
+	test, _, _ := strings.Cut(t.Name(), "/")
+	return filepath.Join("testdata", "recorded", strconv.Itoa(r.number), test+".tar.zst")
 }
 
-// trainAlone recalls what the release trains in dir.
-func trainAlone(t *testing.T, old *release, dir string, flags ...string) trained {
-	t.Helper()
-	return recall(t, old, func() trained {
-		out := succeed(t, old.programs, "coordinator", dir, append([]string{"train", "--no-progress", "-o", "json", "--out", "alone"}, flags...)...)
-		return trained{parse(t, out).Digest, fileSum(t, filepath.Join(dir, "alone", rundir.Model))}
+// save archives an answer and the present content of dir. It writes the file once the test has passed.
+func save(t *testing.T, file, dir string, answer any) {
+	text, err := json.MarshalIndent(answer, "", "\t")
+	must(t, err)
+	write(t, dir, answerFile, string(text))
+	archive := pack(t, dir)
+	if len(archive) > maxRecordingBytes {
+		t.Fatalf("%s would have %d bytes, want at most %d: use a smaller network or fewer images", file, len(archive), maxRecordingBytes)
+	}
+	t.Cleanup(func() {
+		if !t.Failed() {
+			must(t, os.MkdirAll(filepath.Dir(file), 0o755))
+			must(t, os.WriteFile(file, archive, 0o644))
+		}
 	})
+}
+
+// leftOut names the output of processes, and the 8 MiB of random bytes that a store keeps for a full disk.
+var leftOut = []string{"coordinator.log", "worker.log", "reserve"}
+
+// pack archives a folder without owners and times. Equal files become links, which extract copies.
+func pack(t *testing.T, dir string) []byte {
+	var archive bytes.Buffer
+	compressor, err := zstd.NewWriter(&archive, zstd.WithEncoderLevel(zstd.SpeedBetterCompression), zstd.WithWindowSize(32<<20))
+	must(t, err)
+	firstWith := map[string]string{} // by content
+	w := tar.NewWriter(compressor)
+	must(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || slices.Contains(leftOut, entry.Name()) {
+			return err
+		}
+		info, err := entry.Info()
+		must(t, err)
+		header := &tar.Header{Name: name, Mode: int64(info.Mode().Perm())}
+		if entry.IsDir() {
+			header.Typeflag = tar.TypeDir
+			return w.WriteHeader(header)
+		}
+		content := read(t, dir, name)
+		if temporary := filepath.Dir(dir); bytes.Contains(content, []byte(temporary)) {
+			t.Errorf("%s names the folder %s, which a later run does not have", name, temporary)
+		}
+		if header.Linkname = firstWith[string(content)]; header.Linkname != "" {
+			header.Typeflag = tar.TypeLink
+			return w.WriteHeader(header)
+		}
+		firstWith[string(content)] = name
+		header.Size = int64(len(content))
+		must(t, w.WriteHeader(header))
+		_, err = w.Write(content)
+		return err
+	}))
+	must(t, errors.Join(w.Close(), compressor.Close()))
+	return archive.Bytes()
+}
+
+func extract(t *testing.T, archive []byte, dir string) {
+	decompressor, err := zstd.NewReader(bytes.NewReader(archive))
+	must(t, err)
+	defer decompressor.Close()
+	for r := tar.NewReader(decompressor); ; {
+		header, err := r.Next()
+		if err == io.EOF {
+			return
+		}
+		must(t, err)
+		path, mode := filepath.Join(dir, header.Name), fs.FileMode(header.Mode)
+		switch header.Typeflag {
+		case tar.TypeDir:
+			must(t, os.MkdirAll(path, mode))
+		case tar.TypeLink:
+			must(t, os.WriteFile(path, read(t, dir, header.Linkname), mode))
+		default:
+			content := make([]byte, header.Size)
+			_, err := io.ReadFull(r, content)
+			must(t, errors.Join(err, os.WriteFile(path, content, mode)))
+		}
+	}
 }

@@ -5,8 +5,8 @@ package released
 import (
 	"bytes"
 	"errors"
+	"flag"
 	"fmt"
-	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,40 +19,69 @@ import (
 	"convoy/internal/test/patience"
 )
 
+var (
+	runAll = flag.Bool("all", false, "build and run every release, not only the newest")
+	record = flag.Bool("record", false, "write the recordings that are missing")
+)
+
 // A release is a commit that this checkout is compared with.
 type release struct {
-	commit                  string
-	format                  int          // the version of what it stores
-	cache, source, programs string       // folders; the first holds the others
-	built                   func() error // compiles the coordinator and the worker, once
+	number        int // also the version of what it stores
+	commit        string
+	cache, source string       // folders; the first holds the second
+	compiled      func() error // compiles the coordinator and the worker, once
+	unrecorded    bool         // recall runs the programs
 }
 
 var releases = []*release{
-	{commit: "ab39832", format: 1},
-	{commit: "1e7accf", format: 2},
-	{commit: "6ad6f9c3", format: 3},
-	{commit: "89bc9c8b", format: 4},
-	{commit: "e5f2694d", format: 5},
+	{number: 1, commit: "ab39832"},
+	{number: 2, commit: "1e7accf"},
+	{number: 3, commit: "6ad6f9c3"},
+	{number: 4, commit: "89bc9c8b"},
+	{number: 5, commit: "e5f2694d"},
+	{number: 6, commit: "c7ab978b"},
+}
+
+// newest is the number of the last release.
+var newest = len(releases)
+
+func (r *release) String() string { return fmt.Sprint("release ", r.number) }
+
+// built is a release whose programs can run. Tests get one from live or recall.
+type built struct {
+	*release
+	programs string // a folder
+}
+
+func (r *release) build(t *testing.T) *built {
+	t.Helper()
+	must(t, r.compiled())
+	return &built{r, filepath.Join(r.cache, "bin")}
 }
 
 // each runs a test for every release.
 func each(t *testing.T, test func(*testing.T, *release)) { since(t, 1, test) }
 
-// since runs a test for the releases whose format has at least this version.
-func since(t *testing.T, format int, test func(*testing.T, *release)) {
-	between(t, format, math.MaxInt, test)
-}
+// since runs a test for a release and all later ones.
+func since(t *testing.T, first int, test func(*testing.T, *release)) { between(t, first, newest, test) }
 
-// between runs a test for the releases with the formats from first to last.
+// between runs a test for the releases from first to last.
 func between(t *testing.T, first, last int, test func(*testing.T, *release)) {
 	t.Parallel()
-	for _, r := range releases {
-		if first <= r.format && r.format <= last {
-			t.Run(r.commit, func(t *testing.T) {
-				must(t, r.built())
-				test(t, r)
-			})
+	for _, r := range releases[first-1 : last] {
+		t.Run(r.String(), func(t *testing.T) { test(t, r) })
+	}
+}
+
+// live marks a test that no recording can serve. Without -all it runs only for the newest release.
+func live(test func(*testing.T, *built)) func(*testing.T, *release) {
+	return func(t *testing.T, r *release) {
+		if r.number < newest && !*runAll {
+			t.Skipf("needs the programs of %v: run `make released-all`", r)
 		}
+		running := *r
+		running.unrecorded = true
+		test(t, running.build(t))
 	}
 }
 
@@ -82,8 +111,9 @@ func run(m *testing.M) (code int, err error) {
 // unpack puts the release's source into a folder. The folder stays, so that the next run finds the
 // programs up to date.
 func (r *release) unpack(dir string) error {
-	r.cache, r.source, r.programs = dir, filepath.Join(dir, "source"), filepath.Join(dir, "bin")
-	r.built = sync.OnceValue(func() error { return r.compile("./cmd/coordinator", "./cmd/worker") })
+	r.cache = dir
+	r.source = filepath.Join(dir, "source")
+	r.compiled = sync.OnceValue(func() error { return r.compile("./cmd/coordinator", "./cmd/worker") })
 	const script = `
 		if [ ! -d "$2" ]; then
 			git cat-file -e "$1^{commit}" 2>/dev/null || git fetch --quiet --unshallow
@@ -98,7 +128,7 @@ func (r *release) unpack(dir string) error {
 }
 
 func (r *release) compile(programs ...string) error {
-	args := []string{"-C", r.source, "build", "-buildvcs=false", "-ldflags", "-s -w", "-o", r.programs + "/"}
+	args := []string{"-C", r.source, "build", "-buildvcs=false", "-ldflags", "-s -w", "-o", "../bin/"}
 	if out, err := exec.Command("go", append(args, programs...)...).CombinedOutput(); err != nil {
 		return fmt.Errorf("build commit %s: %w\n%s", r.commit, err, out)
 	}
@@ -117,6 +147,10 @@ func eventually(holds func() bool) bool {
 	return true
 }
 
+// anonymous is the environment that keeps this machine out of the files that a program stores. A run
+// records the absolute path of its data. With this PWD, that path holds wherever the test's folder is.
+var anonymous = []string{"PWD=/proc/self/cwd", "CONVOY_USER=tester"}
+
 // said is how a program ended and what it printed.
 type said struct {
 	code           int
@@ -126,13 +160,21 @@ type said struct {
 // ask runs a program in a folder. Without bin, it finds the program on the path.
 func ask(t *testing.T, bin, name, dir string, args ...string) said {
 	t.Helper()
+	return askWith(t, nil, bin, name, dir, args...)
+}
+
+// askWith is ask with further environment variables.
+func askWith(t *testing.T, environment []string, bin, name, dir string, args ...string) said {
+	t.Helper()
 	c := exec.CommandContext(t.Context(), filepath.Join(bin, name), args...)
 	var stdout, stderr bytes.Buffer
 	c.Dir, c.Stdout, c.Stderr = dir, &stdout, &stderr
 	c.Env = append(os.Environ(), "TERM=dumb", "COLUMNS=10000") // one line for each flag
 	if bin != "" {
+		c.Env = append(c.Env, anonymous...)
 		c.Env = append(c.Env, "GOMAXPROCS=1") // the tests fill the cores, so further threads would only poll
 	}
+	c.Env = append(c.Env, environment...)
 	err := c.Run()
 	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
 		t.Fatal(err)
@@ -150,6 +192,14 @@ func succeed(t *testing.T, bin, name, dir string, args ...string) string {
 	return s.stdout
 }
 
+// commandIn returns a function that runs a coordinator's command line in dir, which has to succeed.
+func commandIn(t *testing.T, dir string) func(bin, line string) string {
+	return func(bin, line string) string {
+		t.Helper()
+		return succeed(t, bin, "coordinator", dir, strings.Fields(line)...)
+	}
+}
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -157,10 +207,17 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// write puts a file into a folder.
+// write puts a file below a folder.
 func write(t *testing.T, dir, name, text string) {
 	t.Helper()
-	if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	path := filepath.Join(dir, name)
+	must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+	must(t, os.WriteFile(path, []byte(text), 0o600))
+}
+
+func read(t *testing.T, path ...string) []byte {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join(path...))
+	must(t, err)
+	return content
 }

@@ -113,7 +113,7 @@ func picture(t *testing.T, path string) {
 
 const jobFile = "name: small\nmodel: lenet-relu\ndata: digits\nepochs: 1\n"
 
-// firstCommands are those of format 1.
+// firstCommands are those of release 1.
 var firstCommands = []string{
 	"job list -o json",
 	"job pause SECOND -o json",
@@ -149,7 +149,7 @@ var firstCommands = []string{
 	"nonsense",
 }
 
-// laterCommands are those of format 2. Some write the same file twice, as scripts do.
+// laterCommands are those of release 2. Some write the same file twice, as scripts do.
 var laterCommands = []string{
 	"job status FIRST --why -o json",
 	"job tag FIRST kept -o json",
@@ -208,20 +208,20 @@ type session struct {
 	*cluster
 	t      *testing.T
 	bin    string
-	format int
+	number int             // of the last release whose commands are used
 	page   string          // the address of the web UI
 	jobs   []string        // the IDs for which commands write FIRST and SECOND
 	seen   map[string]bool // JSON fields, metrics, exit codes and HTTP answers
 }
 
-// observe runs all that a format offers, and returns what it saw.
-func observe(t *testing.T, bin string, format int) map[string]bool {
-	s := &session{cluster: newCluster(t), t: t, bin: bin, format: format, page: testports.Address(t), seen: map[string]bool{}}
-	if format >= 2 {
+// observe runs all that a release offers, and returns what it saw.
+func observe(t *testing.T, bin string, number int) map[string]bool {
+	s := &session{cluster: newCluster(t), t: t, bin: bin, number: number, page: testports.Address(t), seen: map[string]bool{}}
+	if number >= 2 {
 		s.flags = []string{"--http", s.page}
 	}
 	s.start(t, bin)
-	for _, part := range []func(){s.format1, s.format2, s.format3, s.format4, s.format5}[:format] {
+	for _, part := range []func(){s.release1, s.release2, s.release3, s.release4, s.release5, s.release6}[:number] {
 		part()
 		scrape(t, s.metrics, s.seen)
 		scrape(t, s.workerMetrics, s.seen)
@@ -280,7 +280,7 @@ func (s *session) submit(flags string) {
 	s.jobs = append(s.jobs, job.Job)
 }
 
-func (s *session) format1() {
+func (s *session) release1() {
 	write(s.t, s.dir, "job.yaml", jobFile)
 	picture(s.t, filepath.Join(s.dir, "seven.png"))
 	must(s.t, s.worker.Process.Signal(syscall.SIGSTOP)) // so both jobs wait when they are submitted
@@ -290,10 +290,10 @@ func (s *session) format1() {
 	s.use("job watch FIRST -o json")
 	status := []string{"train_loss float64", "test_accuracy float64", "digest string", "checkpoint_sha256 string"}
 	members := []string{"replicas[].job string", "workers[].job string"}
-	if s.format >= 2 {
+	if s.number >= 2 {
 		status = append(status, "best.checkpoint_sha256 string", "timing.workers[].worker string")
 	}
-	if s.format >= 3 {
+	if s.number >= 3 {
 		members = append(members, "workers[].ranges[].high float64")
 	}
 	s.await("job status SECOND -o json", status...)
@@ -301,14 +301,14 @@ func (s *session) format1() {
 	s.use(firstCommands...)
 }
 
-func (s *session) format2() {
+func (s *session) release2() {
 	write(s.t, s.dir, "sweep.yaml", sweepFile)
 	s.use(laterCommands...)
 	s.visit(s.page, "GET /", "GET /jobs", "GET /sweep", "GET /network", "GET /log", "GET /ledger", "GET /submit", "GET /events", "GET /absent",
 		"POST /submit", "POST /pause", "POST /resume", "POST /cancel", "POST /cancel-sweep")
 }
 
-func (s *session) format3() {
+func (s *session) release3() {
 	photos(s.t, s.dir)
 	s.use(
 		"data check photos -o json",
@@ -335,7 +335,7 @@ func (s *session) format3() {
 	scrape(s.t, addr, s.seen)
 }
 
-func (s *session) format4() {
+func (s *session) release4() {
 	s.use(
 		"model calibrate run -o json",
 		"model predict run/calibrated.safetensors seven.png -o json",
@@ -348,8 +348,8 @@ func (s *session) format4() {
 	)
 }
 
-func (s *session) format5() {
-	noisyPhotos(s.t, s.dir)
+func (s *session) release5() {
+	noisyPhotos(s.t, s.dir, 60)
 	write(s.t, s.dir, "folds.yaml", foldsJob)
 	s.use(
 		"job submit folds.yaml --out folds.safetensors -o json",
@@ -366,13 +366,31 @@ func (s *session) format5() {
 	s.visit(s.page, "GET /suspects")
 }
 
+func (s *session) release6() {
+	flawedPhotos(s.t, s.dir)
+	write(s.t, s.dir, "module.yaml", moduleJob+"data: flawed\n")
+	s.use(
+		"job list -o json", // with the jobs of folds
+		"data check flawed --skip-broken -o json",
+		"train --job module.yaml --skip-broken --out flawed-run --no-progress -o json",
+		"model eval flawed-run --roc roc.svg -o json",
+		"model compare folds-run student --data flawed --skip-broken --picture changes.png -o json",
+		"model predict folds-run noise --sort-into sorted -o json",
+		"bench infer --job module.yaml --input 3x64x64 --classes 2 --layer-times --seconds 0.1 -o json",
+		// These fail.
+		"train --job module.yaml",
+		"train --job folds.yaml --corrections absent.csv",
+		"model compare folds-run",
+	)
+	s.visit(s.page, "GET /example", "POST /correct")
+}
+
 func TestJSONExitCodesAndMetrics(t *testing.T) {
 	t.Parallel()
-	now := observe(t, binaries.Build(t), releases[len(releases)-1].format)
+	now := observe(t, binaries.Build(t), newest)
 	for _, old := range releases {
-		t.Run(old.commit, func(t *testing.T) {
-			must(t, old.built())
-			before := recall(t, old, func() map[string]bool { return observe(t, old.programs, old.format) })
+		t.Run(old.String(), func(t *testing.T) {
+			before := recall(t, old, t.TempDir(), func(old *built) map[string]bool { return observe(t, old.programs, old.number) })
 			if len(before) < 200 {
 				t.Errorf("only %d fields, metrics and exit codes were seen", len(before))
 			}

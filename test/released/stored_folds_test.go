@@ -13,28 +13,21 @@ import (
 
 	"convoy/internal/system/failpoint"
 	"convoy/internal/test/binaries"
-	"convoy/internal/test/datafiles"
 )
 
-// The tests of this file open the cross-validations that releases store since format 5. They spell
+// The tests of this file open the cross-validations that are stored since release 5. They spell
 // out the names of the release's files, so that they do not follow a change of this checkout's.
 
 // foldsJob trains all layers, so each fold is a job.
 const foldsJob = `name: folds
 model:
-  layers: [{type: conv, out: 4, kernel: 4, stride: 4}, {type: relu}, {type: flatten}, {type: linear, out: 2}]
+  layers: [{type: conv, out: 4, kernel: 2, stride: 16}, {type: relu}, {type: flatten}, {type: linear, out: 2}]
 data: {name: noise, dir: noise, folds: 3}
 batch: 8
 micro_batches: 2
 epochs: 2
 checkpoint: {every: 4}
 `
-
-// noisyPhotos puts enough images for a calibration into dir/noise.
-func noisyPhotos(t *testing.T, dir string) {
-	t.Helper()
-	must(t, os.Symlink(datafiles.Write(t, datafiles.NoisyPhotos(60)), filepath.Join(dir, "noise")))
-}
 
 // crossValidation is what a user gets from a job with folds.
 type crossValidation struct {
@@ -73,24 +66,34 @@ func TestStoredFoldRuns(t *testing.T) { since(t, 5, testStoredFoldRuns) }
 
 func testStoredFoldRuns(t *testing.T, old *release) {
 	now, dir := binaries.Build(t), t.TempDir()
-	command := func(bin, line string) string {
-		t.Helper()
-		return succeed(t, bin, "coordinator", dir, strings.Fields(line)...)
-	}
+	command := commandIn(t, dir)
 	// outcome runs a command whose last word is a run.
 	outcome := func(bin, line string) crossValidation {
 		t.Helper()
 		run := line[strings.LastIndex(line, " ")+1:]
 		return crossValidationOf(t, command(bin, line), filepath.Join(dir, run, "calibrated.safetensors"))
 	}
-	noisyPhotos(t, dir)
-	write(t, dir, "job.yaml", foldsJob)
-	const train = "train --no-progress -o json "
-	want := outcome(old.programs, train+"--job job.yaml --out finished")
-	crash(t, old, dir, strings.Fields(train+"--job job.yaml --out crashed")...)
-	slow := &cluster{dir: dir, environment: []string{failpoint.Variable + "=slow:200ms"}}
-	p := slow.process(t, old.programs, "coordinator", strings.Fields(train+"--job job.yaml --out interrupted")...)
-	endAt(t, p, syscall.SIGINT, filepath.Join(dir, "interrupted", "jobs", "*-fold1", "checkpoints", "*"))
+	const predict = "model predict finished/calibrated.safetensors noise/c0 -o csv"
+	type results struct {
+		Finished, Frozen crossValidation
+		Predictions      string
+	}
+	want := recall(t, old, dir, func(old *built) (want results) {
+		noisyPhotos(t, dir, 60)
+		write(t, dir, "job.yaml", foldsJob)
+		want.Finished = outcome(old.programs, train+"--job job.yaml --out finished")
+		want.Predictions = command(old.programs, predict)
+		crash(t, old, dir, strings.Fields(train+"--job job.yaml --out crashed")...)
+		slow := &cluster{dir: dir, environment: []string{failpoint.Variable + "=slow:200ms"}}
+		p := slow.process(t, old.programs, "coordinator", strings.Fields(train+"--job job.yaml --out interrupted")...)
+		endAt(t, p, syscall.SIGINT, filepath.Join(dir, "interrupted", "jobs", "*-fold1", "checkpoints", "*"))
+
+		photos(t, dir)
+		write(t, dir, "frozen.yaml", frozenJob)
+		command(old.programs, train+"--job frozen.yaml --data photos --resize 64 --out backbone")
+		want.Frozen = outcome(old.programs, train+"--job frozen.yaml --data noise --folds 3 --weights backbone --out frozen")
+		return want
+	})
 	for _, line := range []string{
 		"job status -o json finished",
 		train + "--resume finished",
@@ -98,31 +101,25 @@ func testStoredFoldRuns(t *testing.T, old *release) {
 		train + "--resume crashed",
 		train + "--job finished/job.yaml --out repeated",
 	} {
-		want.check(t, line, outcome(now, line))
+		want.Finished.check(t, line, outcome(now, line))
 	}
 	for _, line := range []string{"job verify finished", "job verify interrupted", "job compare finished interrupted", "model eval finished"} {
 		command(now, line)
 	}
-	const predict = "model predict finished/calibrated.safetensors noise/c0 -o csv"
-	if got, want := command(now, predict), command(old.programs, predict); got != want {
-		t.Errorf("%s gives\n%s\nand the release\n%s", predict, got, want)
-	}
+	checkOutput(t, dir, predict, want.Predictions)
 
 	// If only the last layer trains, the folds have no jobs.
-	photos(t, dir)
-	write(t, dir, "frozen.yaml", frozenJob)
-	command(old.programs, train+"--job frozen.yaml --data photos --resize 64 --out backbone")
-	want = outcome(old.programs, train+"--job frozen.yaml --data noise --folds 3 --weights backbone --out frozen")
 	if jobs, err := os.ReadDir(filepath.Join(dir, "frozen", "jobs")); err != nil || len(jobs) != 1 {
 		t.Fatalf("the frozen run has the jobs %v, want one: %v", jobs, err)
 	}
 	for _, line := range []string{"job status -o json frozen", train + "--job frozen/job.yaml --out frozen-repeated"} {
-		want.check(t, line, outcome(now, line))
+		want.Frozen.check(t, line, outcome(now, line))
 	}
 }
 
 // TestStoredFoldJobs has the new programs take over a cluster's folder, and then restore its backup.
-// Both have a finished cross-validation whose folds were jobs, and one that waits for a worker.
+// Both have a finished cross-validation whose folds were jobs, and one that waits for a worker. Since
+// release 6 they also have the result of the first.
 func TestStoredFoldJobs(t *testing.T) { since(t, 5, testStoredFoldJobs) }
 
 func testStoredFoldJobs(t *testing.T, old *release) {
@@ -138,23 +135,31 @@ func testStoredFoldJobs(t *testing.T, old *release) {
 		succeed(t, bin, "coordinator", out, "job", "model", job, "--out", "model.safetensors", "--addr", c.addr)
 		return crossValidationOf(t, command(bin, "job status -o json "+job), filepath.Join(out, "model-calibrated.safetensors"))
 	}
-	noisyPhotos(t, c.dir)
-	write(t, c.dir, "job.yaml", foldsJob)
-	c.start(t, old.programs)
-	finished := command(old.programs, "job submit job.yaml")
-	want := outcome(old.programs, finished)
-	must(t, c.worker.Process.Signal(syscall.SIGSTOP))
-	waiting := command(old.programs, "job submit job.yaml")
-	command(old.programs, "cluster backup backup.tar")
-	must(t, c.worker.Process.Signal(syscall.SIGCONT))
-	c.stop(t)
+	type jobs struct {
+		Finished, Waiting string
+		Result            crossValidation
+	}
+	stored := recall(t, old, c.dir, func(old *built) jobs {
+		noisyPhotos(t, c.dir, 60)
+		write(t, c.dir, "job.yaml", foldsJob)
+		c.start(t, old.programs)
+		finished := command(old.programs, "job submit job.yaml")
+		want := outcome(old.programs, finished)
+		must(t, c.worker.Process.Signal(syscall.SIGSTOP))
+		waiting := command(old.programs, "job submit job.yaml")
+		command(old.programs, "cluster backup backup.tar")
+		must(t, c.worker.Process.Signal(syscall.SIGCONT))
+		c.stop(t)
+		return jobs{finished, waiting, want}
+	})
+	finished := stored.Finished
 
 	succeed(t, now, "coordinator", c.dir, "cluster", "restore", "backup.tar", "--store", "restored")
 	for _, store := range []string{"data", "restored"} {
 		c.flags = []string{"--store", store}
 		c.start(t, now)
-		for _, job := range []string{finished, waiting} {
-			want.check(t, job+" in "+store, outcome(now, job))
+		for _, job := range []string{finished, stored.Waiting} {
+			stored.Result.check(t, job+" in "+store, outcome(now, job))
 		}
 		command(now, "job verify "+finished)
 		command(now, "job delete --yes "+finished)

@@ -14,11 +14,9 @@ import (
 	"convoy/internal/test/binaries"
 )
 
-// The tests of this file open what releases store since format 2.
+// The tests of this file open what is stored since release 2.
 
-const sweepFile = `model:
-  layers: [{type: flatten}, {type: linear, out: 10}]
-data: digits
+const sweepFile = tinyNetwork + `data: digits
 batch: 500
 micro_batches: 2
 epochs: 3
@@ -43,11 +41,13 @@ func TestStoredSweeps(t *testing.T) { since(t, 2, testStoredSweeps) }
 
 func testStoredSweeps(t *testing.T, old *release) {
 	now, dir := binaries.Build(t), t.TempDir()
-	write(t, dir, "sweep.yaml", sweepFile)
 	sweep := []string{"train", "--sweep", "sweep.yaml", "--no-progress", "-o", "json", "--out"}
-	want := trials(t, succeed(t, old.programs, "coordinator", dir, append(sweep, "whole")...))
-	killed := (&cluster{dir: dir}).process(t, old.programs, "coordinator", append(sweep, "killed")...)
-	endAt(t, killed, syscall.SIGKILL, filepath.Join(dir, "killed", "jobs", "*", "*", "*.safetensors"))
+	want := recall(t, old, dir, func(old *built) []result {
+		write(t, dir, "sweep.yaml", sweepFile)
+		killed := (&cluster{dir: dir}).process(t, old.programs, "coordinator", append(sweep, "killed")...)
+		endAt(t, killed, syscall.SIGKILL, filepath.Join(dir, "killed", "jobs", "*", "*", "*.safetensors"))
+		return trials(t, succeed(t, old.programs, "coordinator", dir, append(sweep, "whole")...))
+	})
 	for _, args := range [][]string{
 		append(sweep, "new"),
 		{"train", "--resume", "whole", "--no-progress", "-o", "json"},
@@ -67,41 +67,48 @@ func TestBackupAndKeys(t *testing.T) { since(t, 2, testBackupAndKeys) }
 
 func testBackupAndKeys(t *testing.T, old *release) {
 	now, c := binaries.Build(t), newCluster(t)
-	for _, command := range []string{"init keys", "add keys coordinator a", "add keys worker w1", "add keys admin ada"} {
-		succeed(t, old.programs, "coordinator", c.dir, append([]string{"keys"}, strings.Fields(command)...)...)
-	}
-	write(t, c.dir, "job.yaml", longJob)
 	c.flags, c.workerFlags = []string{"--id", "a", "--tls", "keys/a", "--http", "off"}, []string{"--tls", "keys/w1"}
 	command := func(bin string, args ...string) string {
 		t.Helper()
 		return strings.TrimSpace(succeed(t, bin, "coordinator", c.dir, append(args, "--addr", c.addr, "--tls", "keys/ada")...))
 	}
-	c.start(t, old.programs)
-	finished := command(old.programs, "job", "submit", "job.yaml", "--set", "batch=2000")
-	command(old.programs, "job", "watch", finished)
-	succeed(t, old.programs, "coordinator", c.dir, "model", "export", finished, "-o", "given.safetensors", "--addr", c.addr, "--tls", "keys/ada")
-	write(t, c.dir, "tuned.yaml", strings.NewReplacer("epochs: 2", "epochs: 1", "model:\n", "model:\n  weights: given.safetensors\n").Replace(longJob))
-	must(t, c.worker.Process.Signal(syscall.SIGSTOP)) // so that the job cannot finish before its pause
-	paused := command(old.programs, "job", "submit", "tuned.yaml")
-	command(old.programs, "job", "pause", paused)
-	must(t, c.worker.Process.Signal(syscall.SIGCONT))
-	command(old.programs, "cluster", "backup", "backup.tar")
-	want := []result{
-		parse(t, command(old.programs, "job", "status", finished, "-o", "json")),
-		parse(t, succeed(t, old.programs, "coordinator", c.dir, "train", "--job", "tuned.yaml", "--out", "run", "--no-progress", "-o", "json")),
+	type jobs struct {
+		Finished, Paused string
+		Results          []result
 	}
-	c.stop(t)
+	stored := recall(t, old, c.dir, func(old *built) jobs {
+		for _, command := range []string{"init keys", "add keys coordinator a", "add keys worker w1", "add keys admin ada"} {
+			succeed(t, old.programs, "coordinator", c.dir, append([]string{"keys"}, strings.Fields(command)...)...)
+		}
+		write(t, c.dir, "job.yaml", tinyJob)
+		c.start(t, old.programs)
+		finished := command(old.programs, "job", "submit", "job.yaml", "--set", "batch=1000")
+		command(old.programs, "job", "watch", finished)
+		succeed(t, old.programs, "coordinator", c.dir, "model", "export", finished, "-o", "given.safetensors", "--addr", c.addr, "--tls", "keys/ada")
+		write(t, c.dir, "tuned.yaml", strings.Replace(tinyJob, "model:\n", "model:\n  weights: given.safetensors\n", 1))
+		must(t, c.worker.Process.Signal(syscall.SIGSTOP)) // so that the job cannot finish before its pause
+		paused := command(old.programs, "job", "submit", "tuned.yaml")
+		command(old.programs, "job", "pause", paused)
+		must(t, c.worker.Process.Signal(syscall.SIGCONT))
+		command(old.programs, "cluster", "backup", "backup.tar")
+		want := []result{
+			parse(t, command(old.programs, "job", "status", finished, "-o", "json")),
+			parse(t, succeed(t, old.programs, "coordinator", c.dir, "train", "--job", "tuned.yaml", "--out", "run", "--no-progress", "-o", "json")),
+		}
+		c.stop(t)
+		return jobs{finished, paused, want}
+	})
 
 	succeed(t, now, "coordinator", c.dir, "cluster", "restore", "backup.tar", "--data", "restored")
 	succeed(t, now, "coordinator", c.dir, "keys", "add", "keys", "user", "bob")
 	succeed(t, now, "coordinator", c.dir, "job", "verify", "run", "--steps", "0:30")
 	c.flags = append(slices.Clone(c.flags), "--data", "restored")
 	c.start(t, now)
-	command(now, "job", "resume", paused)
-	for i, job := range []string{finished, paused} {
+	command(now, "job", "resume", stored.Paused)
+	for i, job := range []string{stored.Finished, stored.Paused} {
 		command(now, "job", "watch", job)
-		if got := parse(t, command(now, "job", "status", job, "-o", "json")); got.Digest != want[i].Digest || got.Digest == "" {
-			t.Errorf("job %s has digest %s, in the release %s", job, got.Digest, want[i].Digest)
+		if got := parse(t, command(now, "job", "status", job, "-o", "json")); got.Digest != stored.Results[i].Digest || got.Digest == "" {
+			t.Errorf("job %s has digest %s, in the release %s", job, got.Digest, stored.Results[i].Digest)
 		}
 		command(now, "job", "verify", job, "--steps", "0:30")
 	}

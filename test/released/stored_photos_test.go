@@ -24,63 +24,128 @@ func photos(t *testing.T, dir string) {
 	table := "file,labels\n"
 	for i := range 40 {
 		img := image.NewGray(image.Rect(0, 0, 40+i, 48))
-		copy(img.Pix, datafiles.Noise(len(img.Pix)))
+		greys := datafiles.Noise(32 * (i + 1))[32*i:]
+		for at := range img.Pix {
+			x, y := at%img.Stride, at/img.Stride
+			img.Pix[at] = greys[y/30*16+x/5] // tiles keep the recording small
+		}
 		name := fmt.Sprintf("%s/%d.png", []string{"cat", "dog"}[i%2], i)
-		must(t, os.MkdirAll(filepath.Join(dir, "photos", filepath.Dir(name)), 0o700))
 		write(t, dir, filepath.Join("photos", name), string(datafiles.PNG(t, img)))
 		table += name + "," + []string{"wet", "wet;young", "young;asleep"}[i%3] + "\n"
 	}
 	write(t, dir, "tags.csv", table)
 }
 
+// mosaic returns a colour image of 64×64 pixels. It has 16 random tiles, so its recording is small.
+func mosaic(seed int) string {
+	colours := datafiles.Noise(48 * (seed + 1))[48*seed:]
+	file := []byte("P6 64 64 255\n")
+	for y := range 64 {
+		for x := range 64 {
+			file = append(file, colours[3*(y/32*8+x/8):][:3]...)
+		}
+	}
+	return string(file)
+}
+
+// noisyPhotos puts two classes of images into dir/noise. 60 are enough for a calibration.
+func noisyPhotos(t *testing.T, dir string, images int) {
+	t.Helper()
+	for i := range images {
+		write(t, dir, fmt.Sprintf("noise/c%d/%02x%x.ppm", i%2, i%251, i), mosaic(i))
+	}
+}
+
 // crash runs a command of the release, which dies as soon as it has written its first checkpoint.
-func crash(t *testing.T, old *release, dir string, args ...string) {
+func crash(t *testing.T, old *built, dir string, args ...string) {
 	t.Helper()
 	point := string(failpoint.AfterRename)
-	s := ask(t, "", "env", dir, append([]string{failpoint.Variable + "=" + point, filepath.Join(old.programs, "coordinator")}, args...)...)
+	s := askWith(t, []string{failpoint.Variable + "=" + point}, old.programs, "coordinator", dir, args...)
 	if s.code == 0 || !strings.Contains(s.stderr, point) {
 		t.Fatalf("%v did not crash: %+v", args, s)
 	}
 }
 
-// TestStoredPhotoRuns opens what releases store since format 3: sets of compressed photos, and
-// runs with fine-tuning stages, multi-label data or local SGD.
-func TestStoredPhotoRuns(t *testing.T) { since(t, 3, testStoredPhotoRuns) }
-
-func testStoredPhotoRuns(t *testing.T, old *release) {
-	now, dir := binaries.Build(t), t.TempDir()
-	command := func(bin, line string) string {
-		t.Helper()
-		return succeed(t, bin, "coordinator", dir, strings.Fields(line)...)
+// checkOutput compares the output of this checkout's command with the release's.
+func checkOutput(t *testing.T, dir, line, want string) {
+	t.Helper()
+	if got := commandIn(t, dir)(binaries.Build(t), line); got != want || got == "" {
+		t.Errorf("%s gives\n%s\nand the release\n%s", line, got, want)
 	}
-	photos(t, dir)
-	command(old.programs, "data import photos --resize 32 --keep-aspect --out set")
+}
+
+// A storedRun is a run that a release has finished in the folder Name. Its twin in Name-crashed has crashed.
+type storedRun struct {
+	Name        string
+	Flags       string // of train, without --out
+	Predict     string // a command
+	Result      result
+	Predictions string
+}
+
+// storeRun lets the release train with some flags, and predict a folder of images.
+func storeRun(t *testing.T, old *built, dir, name, images, flags string) storedRun {
+	t.Helper()
+	command := commandIn(t, dir)
+	r := storedRun{Name: name, Flags: flags, Predict: "model predict " + name + "/model.safetensors " + images + " -o csv"}
+	r.Result = parse(t, command(old.programs, train+flags+" --out "+name))
+	r.Predictions = command(old.programs, r.Predict)
+	crash(t, old, dir, strings.Fields(train+flags+" --out "+name+"-crashed")...)
+	return r
+}
+
+// check resumes, repeats, verifies and uses the run. Training with each of sameFlags must repeat it too.
+func (r storedRun) check(t *testing.T, dir string, sameFlags ...string) {
+	t.Helper()
+	now, command := binaries.Build(t), commandIn(t, dir)
+	for _, again := range append(sameFlags, "--resume "+r.Name+"-crashed", "--job "+r.Name+"/job.yaml") {
+		if got := parse(t, command(now, train+again)); got != r.Result || got.Digest == "" {
+			t.Errorf("%s gives %+v, the release %+v", again, got, r.Result)
+		}
+	}
+	command(now, "job verify "+r.Name)
+	checkOutput(t, dir, r.Predict, r.Predictions)
+}
+
+// photoNetwork lacks its number of classes.
+const photoNetwork = `model:
+  layers: [{type: conv, out: 4, kernel: 3, stride: 2}, {type: batchnorm}, {type: relu}, {type: gap}, {type: linear, out: %d}]
+`
+
+// TestStoredPhotoRuns opens what is stored since release 3: sets of compressed photos, and
+// runs with fine-tuning stages, multi-label data or local SGD.
+func TestStoredPhotoRuns(t *testing.T) {
+	since(t, 3, func(t *testing.T, old *release) {
+		testStoredPhotoRuns(t, old, photoNetworks{"--job two.yaml", "--job three.yaml", "--job two.yaml"})
+	})
+}
+
+// photoNetworks has the flags that choose the network of each run.
+type photoNetworks struct{ tuned, multiLabel, local string }
+
+func testStoredPhotoRuns(t *testing.T, old *release, networks photoNetworks) {
+	now, dir := binaries.Build(t), t.TempDir()
+	command := commandIn(t, dir)
+	runs := recall(t, old, dir, func(old *built) []storedRun {
+		photos(t, dir)
+		write(t, dir, "two.yaml", fmt.Sprintf(photoNetwork, 2))
+		write(t, dir, "three.yaml", fmt.Sprintf(photoNetwork, 3))
+		command(old.programs, "data import photos --resize 32 --keep-aspect --out set")
+		const flags = " --data photos --resize 32 --fit crop --batch 8 --micro-batches 2 --epochs 4 "
+		return []storedRun{
+			storeRun(t, old, dir, "imported", "photos", networks.tuned+flags+"--data-dir set"),
+			storeRun(t, old, dir, "tuned", "photos", networks.tuned+flags+"--weights imported"),
+			storeRun(t, old, dir, "multi-label", "photos", networks.multiLabel+flags+"--labels tags.csv"),
+			storeRun(t, old, dir, "local", "photos", networks.local+flags+"--local-steps 2"),
+		}
+	})
 	command(now, "data verify set")
-	for _, run := range []struct{ name, flags string }{
-		{"imported", "--model resnet20 --data photos --data-dir set"},
-		{"tuned", "--model resnet20 --data photos --weights imported"},
-		{"multi-label", "--data photos --labels tags.csv"},
-		{"local", "--data photos --local-steps 2"},
-	} {
-		train := "train --no-progress -o json "
-		flags := run.flags + " --resize 32 --fit crop --batch 8 --micro-batches 2 --epochs 4 --out " + run.name
-		want := parse(t, command(old.programs, train+flags))
-		crash(t, old, dir, strings.Fields(train+flags+"-crashed")...)
-		// The same command tests on the original photos. Before format 5, that is another recipe for the same weights.
-		if got := parse(t, command(now, train+flags+"-new")); got.Digest != want.Digest {
-			t.Errorf("%s gives %+v, the release %+v", flags, got, want)
+	for _, run := range runs {
+		// The same command tests on the original photos. Before release 5, that is another recipe for the same weights.
+		if got := parse(t, command(now, train+run.Flags)); got.Digest != run.Result.Digest {
+			t.Errorf("%s gives %+v, the release %+v", run.Flags, got, run.Result)
 		}
-		same := flags + "-same" + text.If(old.format < 5, " --set input.photos=reduced")
-		for _, again := range []string{same, "--resume " + run.name + "-crashed", "--job " + run.name + "/job.yaml"} {
-			if got := parse(t, command(now, train+again)); got != want || got.Digest == "" {
-				t.Errorf("%s gives %+v, the release %+v", again, got, want)
-			}
-		}
-		command(now, "job verify "+run.name)
-		predict := "model predict " + run.name + "/model.safetensors photos -o csv"
-		if got, want := command(now, predict), command(old.programs, predict); got != want {
-			t.Errorf("%s gives\n%s\nand the release\n%s", predict, got, want)
-		}
+		run.check(t, dir, run.Flags+text.If(old.number < 5, " --set input.photos=reduced"))
 	}
 }
 
@@ -93,35 +158,35 @@ batch: 64
 epochs: 2
 `
 
-// TestStoredPacksAndCalibration opens what releases store since format 4: a set in packs, a run with
+// TestStoredPacksAndCalibration opens what is stored since release 4: a set in packs, a run with
 // a reading and integer products, and a calibrated model.
 func TestStoredPacksAndCalibration(t *testing.T) { since(t, 4, testStoredPacksAndCalibration) }
 
 func testStoredPacksAndCalibration(t *testing.T, old *release) {
 	now, dir := binaries.Build(t), t.TempDir()
-	command := func(bin, line string) string {
-		t.Helper()
-		return succeed(t, bin, "coordinator", dir, strings.Fields(line)...)
+	command := commandIn(t, dir)
+	const predict = "model predict run/calibrated.safetensors noise/c0 -o csv"
+	type results struct {
+		Run         result
+		Predictions string
 	}
-	must(t, os.Symlink(datafiles.Write(t, datafiles.NoisyPhotos(300)), filepath.Join(dir, "noise")))
-	command(old.programs, "data import noise --out set")
+	want := recall(t, old, dir, func(old *built) results {
+		noisyPhotos(t, dir, 300)
+		command(old.programs, "data import noise --out set")
+		write(t, dir, "job.yaml", integerJob)
+		run := parse(t, command(old.programs, train+"--job job.yaml --out run"))
+		command(old.programs, "model calibrate run")
+		return results{run, command(old.programs, predict)}
+	})
 	_, err := os.Stat(filepath.Join(dir, "set", "packs"))
 	must(t, err)
 	command(now, "data verify set")
-
-	write(t, dir, "job.yaml", integerJob)
-	const train = "train --no-progress -o json --job "
-	want := parse(t, command(old.programs, train+"job.yaml --out run"))
 	for _, file := range []string{"job.yaml", "run/job.yaml"} {
-		if got := parse(t, command(now, train+file)); got != want || got.Digest == "" {
-			t.Errorf("%s gives %+v, the release %+v", file, got, want)
+		if got := parse(t, command(now, train+"--job "+file)); got != want.Run || got.Digest == "" {
+			t.Errorf("%s gives %+v, the release %+v", file, got, want.Run)
 		}
 	}
-	command(old.programs, "model calibrate run")
-	const predict = "model predict run/calibrated.safetensors noise/c0 -o csv"
-	if got, want := command(now, predict), command(old.programs, predict); got != want {
-		t.Errorf("%s gives\n%s\nand the release\n%s", predict, got, want)
-	}
+	checkOutput(t, dir, predict, want.Predictions)
 }
 
 // scans writes DICOM files with 12 bits into dir/scans, whose labels are in a workbook's second sheet.
@@ -135,46 +200,32 @@ func scans(t *testing.T, dir string) {
 	}
 	files["study.xlsx"] = datafiles.Workbook(t,
 		datafiles.Tab{Name: "about", XML: datafiles.SheetData("site,year\n")}, datafiles.Tab{Name: "findings", XML: datafiles.SheetData(rows)})
-	must(t, os.Symlink(datafiles.Write(t, files), filepath.Join(dir, "scans")))
+	must(t, os.Rename(datafiles.Write(t, files), filepath.Join(dir, "scans")))
 }
 
-// TestStoredWindowsAndStudents opens what releases store since format 5: runs in mixed precision, with
+// TestStoredWindowsAndStudents opens what is stored since release 5: runs in mixed precision, with
 // an intensity window, a workbook or bands, and with a teacher.
 func TestStoredWindowsAndStudents(t *testing.T) { since(t, 5, testStoredWindowsAndStudents) }
 
 func testStoredWindowsAndStudents(t *testing.T, old *release) {
-	now, dir := binaries.Build(t), t.TempDir()
-	command := func(bin, line string) string {
-		t.Helper()
-		return succeed(t, bin, "coordinator", dir, strings.Fields(line)...)
-	}
-	photos(t, dir)
-	noisyPhotos(t, dir)
-	scans(t, dir)
-	write(t, dir, "job.yaml", `model:
-  layers: [{type: conv, out: 64, kernel: 8, stride: 8}, {type: relu}, {type: conv, out: 64, kernel: 1}, {type: gap}, {type: linear, out: 2}]
-batch: 8
-epochs: 2
+	dir := t.TempDir()
+	runs := recall(t, old, dir, func(old *built) []storedRun {
+		photos(t, dir)
+		noisyPhotos(t, dir, 60)
+		scans(t, dir)
+		write(t, dir, "wide.yaml", `model:
+  layers: [{type: conv, out: 64, kernel: 1, stride: 8}, {type: relu}, {type: conv, out: 64, kernel: 1}, {type: gap}, {type: linear, out: 2}]
 `)
-	for _, run := range []struct{ name, data, flags string }{
-		{"mixed", "noise", "--precision mixed"},
-		{"bands", "noise", "--bands 3,1"},
-		{"window", "scans", "--labels study.xlsx --sheet findings"},
-		{"student", "noise", "--teacher mixed --unlabelled-data photos --resize 32 --fit crop"},
-	} {
-		const train = "train --no-progress -o json "
-		flags := "--job job.yaml --data " + run.data + " " + run.flags + " --out " + run.name
-		want := parse(t, command(old.programs, train+flags))
-		crash(t, old, dir, strings.Fields(train+flags+"-crashed")...)
-		for _, again := range []string{"--resume " + run.name + "-crashed", "--job " + run.name + "/job.yaml"} {
-			if got := parse(t, command(now, train+again)); got != want || got.Digest == "" {
-				t.Errorf("%s gives %+v, the release %+v", again, got, want)
-			}
+		write(t, dir, "job.yaml", fmt.Sprintf(photoNetwork, 2))
+		const flags = "--batch 8 --micro-batches 2 --epochs 2 --job "
+		return []storedRun{
+			storeRun(t, old, dir, "mixed", "noise", flags+"wide.yaml --data noise --precision mixed"),
+			storeRun(t, old, dir, "bands", "noise", flags+"job.yaml --data noise --bands 3,1"),
+			storeRun(t, old, dir, "window", "scans", flags+"job.yaml --data scans --labels study.xlsx --sheet findings"),
+			storeRun(t, old, dir, "student", "noise", flags+"job.yaml --data noise --teacher mixed --unlabelled-data photos --resize 32 --fit crop"),
 		}
-		command(now, "job verify "+run.name)
-		predict := "model predict " + run.name + "/model.safetensors " + run.data + " -o csv"
-		if got, want := command(now, predict), command(old.programs, predict); got != want {
-			t.Errorf("%s gives\n%s\nand the release\n%s", predict, got, want)
-		}
+	})
+	for _, run := range runs {
+		run.check(t, dir)
 	}
 }

@@ -33,27 +33,62 @@ func parse(t *testing.T, text string) (r result) {
 	return r
 }
 
-// TestStoredRuns opens what the release wrote: a run that finished, one that was
-// interrupted, and a data set that was imported.
-func TestStoredRuns(t *testing.T) { each(t, testStoredRuns) }
+// train begins a command that prints a result.
+const train = "train --no-progress -o json "
 
-func testStoredRuns(t *testing.T, old *release) {
+// tinyNetwork has so few weights that its checkpoints can be recorded.
+const tinyNetwork = `model:
+  layers: [{type: conv, out: 2, kernel: 7, stride: 7}, {type: relu}, {type: flatten}, {type: linear, out: 10}]
+`
+
+const tinyJob = tinyNetwork + `name: tiny
+data: digits
+batch: 500
+micro_batches: 2
+epochs: 1
+optimizer: {lr: 0.01, momentum: 0.9}
+checkpoint: {every: 20}
+`
+
+// TestLargeNetworks repeats the tests of stored files with networks whose checkpoints are too large to record.
+func TestLargeNetworks(t *testing.T) { each(t, live(testLargeNetworks)) }
+
+func testLargeNetworks(t *testing.T, old *built) {
+	t.Run("run", func(t *testing.T) {
+		dir := testStoredRuns(t, old.release, "")
+		commandIn(t, dir)(old.programs, "model predict now/model.safetensors pictures/test/left/a.png") // despite its card
+	})
+	t.Run("interrupted run", func(t *testing.T) { testInterruptedRun(t, old.release, "--epochs", "3") })
+	t.Run("cluster", func(t *testing.T) { takeOver(t, old.release, jobFile) })
+	t.Run("large batch", func(t *testing.T) { takeOver(t, old.release, largeBatch+"epochs: 1\nwire: {format: bf16, unit: 8}\n") })
+	if old.number >= 3 {
+		t.Run("photos", func(t *testing.T) { testStoredPhotoRuns(t, old.release, photoNetworks{tuned: "--model resnet20"}) })
+	}
+}
+
+// TestStoredRuns opens a data set that the release imported, and a finished run on it.
+func TestStoredRuns(t *testing.T) {
+	each(t, func(t *testing.T, old *release) { testStoredRuns(t, old, "--job job.yaml") })
+}
+
+// testStoredRuns returns a folder that has this checkout's run in now.
+func testStoredRuns(t *testing.T, old *release, networkFlags string) string {
 	now, dir := binaries.Build(t), t.TempDir()
-	for _, class := range []string{"left", "right"} {
-		for _, split := range []string{"train", "test"} {
-			folder := filepath.Join(dir, "pictures", split, class)
-			if err := os.MkdirAll(folder, 0o700); err != nil {
-				t.Fatal(err)
-			}
+	command := commandIn(t, dir)
+	line := train + networkFlags + " --data pictures --data-dir set --batch 2 --micro-batches 2 --epochs 2 --lr 0.2 --out "
+	before := recall(t, old, dir, func(old *built) result {
+		for _, class := range []string{"train/left", "train/right", "test/left", "test/right"} {
+			folder := filepath.Join(dir, "pictures", class)
+			must(t, os.MkdirAll(folder, 0o700))
 			picture(t, filepath.Join(folder, "a.png"))
 			picture(t, filepath.Join(folder, "b.png"))
 		}
-	}
-	succeed(t, old.programs, "coordinator", dir, "data", "import", "pictures", "--out", "set")
-	train := []string{"train", "--data", "pictures", "--data-dir", "set", "--batch", "2", "--micro-batches", "2", "--epochs", "2", "--lr", "0.2", "--no-progress", "-o", "json", "--out"}
-	before := parse(t, succeed(t, old.programs, "coordinator", dir, append(train, "before")...))
-	succeed(t, now, "coordinator", dir, "data", "verify", "set")
-	if got := parse(t, succeed(t, now, "coordinator", dir, append(train, "now")...)); got.Digest != before.Digest || got.Digest == "" {
+		write(t, dir, "job.yaml", strings.Replace(tinyNetwork, "out: 10", "out: 2", 1))
+		command(old.programs, "data import pictures --out set")
+		return parse(t, command(old.programs, line+"before"))
+	})
+	command(now, "data verify set")
+	if got := parse(t, command(now, line+"now")); got.Digest != before.Digest || got.Digest == "" {
 		t.Errorf("the imported set gave %s and gives %s", before.Digest, got.Digest)
 	}
 	for _, args := range [][]string{
@@ -66,19 +101,31 @@ func testStoredRuns(t *testing.T, old *release) {
 	} {
 		succeed(t, now, "coordinator", dir, args...)
 	}
-	succeed(t, old.programs, "coordinator", dir, "model", "predict", "now/model.safetensors", "pictures/test/left/a.png") // despite its card
+	return dir
 }
 
 // fileSum returns the SHA-256 of a file.
 func fileSum(t *testing.T, path string) string {
 	t.Helper()
-	content, err := os.ReadFile(path)
-	must(t, err)
-	return digest.Of(content).String()
+	return digest.Of(read(t, path)).String()
+}
+
+// trained is the outcome of a run.
+type trained struct {
+	Digest   string
+	ModelSum string // SHA-256
+}
+
+// trainAlone returns what the release trains in dir.
+func trainAlone(t *testing.T, old *built, dir string, flags ...string) trained {
+	t.Helper()
+	run := filepath.Join(t.TempDir(), "alone")
+	out := succeed(t, old.programs, "coordinator", dir, append([]string{"train", "--no-progress", "-o", "json", "--out", run}, flags...)...)
+	return trained{parse(t, out).Digest, fileSum(t, filepath.Join(run, rundir.Model))}
 }
 
 // interrupt leaves an interrupted run of the release in dir/run.
-func interrupt(t *testing.T, old *release, dir string, flags ...string) {
+func interrupt(t *testing.T, old *built, dir string, flags ...string) {
 	t.Helper()
 	p := (&cluster{dir: dir}).process(t, old.programs, "coordinator", append([]string{"train", "--no-progress", "--out", "run"}, flags...)...)
 	// Temporary files count: a short job may end before a slow disk has stored its checkpoint.
@@ -100,14 +147,18 @@ func endAt(t *testing.T, p *exec.Cmd, signal syscall.Signal, pattern string) {
 	}
 }
 
-func TestInterruptedRun(t *testing.T) { each(t, testInterruptedRun) }
+func TestInterruptedRun(t *testing.T) {
+	each(t, func(t *testing.T, old *release) { testInterruptedRun(t, old, "--job", "job.yaml", "--epochs", "3") })
+}
 
-func testInterruptedRun(t *testing.T, old *release) {
+func testInterruptedRun(t *testing.T, old *release, flags ...string) {
 	now, dir := binaries.Build(t), t.TempDir()
-	const epochs = "3"
-	interrupt(t, old, dir, "--epochs", epochs)
+	want := recall(t, old, dir, func(old *built) trained {
+		write(t, dir, "job.yaml", tinyJob)
+		interrupt(t, old, dir, flags...)
+		return trainAlone(t, old, dir, flags...)
+	})
 	got := parse(t, succeed(t, now, "coordinator", dir, "train", "--resume", "run", "--no-progress", "-o", "json"))
-	want := trainAlone(t, old, dir, "--epochs", epochs)
 	if got.Digest != want.Digest || got.Digest == "" {
 		t.Errorf("the resumed run has digest %s, a whole one %s", got.Digest, want.Digest)
 	}
@@ -125,10 +176,10 @@ batch: 320
 `
 
 // TestRunsOfBothForms: a run keeps the form of its gradients, and both give the same model.
-func TestRunsOfBothForms(t *testing.T) {
-	t.Parallel()
-	old, now, dir := releases[0], binaries.Build(t), t.TempDir()
-	must(t, old.built())
+func TestRunsOfBothForms(t *testing.T) { between(t, 1, 1, live(testRunsOfBothForms)) }
+
+func testRunsOfBothForms(t *testing.T, old *built) {
+	now, dir := binaries.Build(t), t.TempDir()
 	write(t, dir, "job.yaml", largeBatch+"epochs: 1\ncheckpoint: {every: 20}\n")
 	train := func(flags ...string) result {
 		return parse(t, succeed(t, now, "coordinator", dir, append([]string{"train", "--no-progress", "-o", "json"}, flags...)...))
@@ -162,28 +213,27 @@ func TestRunsOfBothForms(t *testing.T) {
 
 // TestStoredCluster has the new programs take over a cluster's folder in the middle
 // of a job.
-func TestStoredCluster(t *testing.T) { each(t, testStoredCluster) }
-
-func testStoredCluster(t *testing.T, old *release) {
-	t.Run("small", func(t *testing.T) { takeOver(t, old, jobFile) })
-	t.Run("large batch", func(t *testing.T) { takeOver(t, old, largeBatch+"epochs: 1\nwire: {format: bf16, unit: 8}\n") })
+func TestStoredCluster(t *testing.T) {
+	each(t, func(t *testing.T, old *release) { takeOver(t, old, tinyJob) })
 }
 
 func takeOver(t *testing.T, old *release, jobFile string) {
 	now, c := binaries.Build(t), newCluster(t)
-	write(t, c.dir, "job.yaml", jobFile)
-	c.start(t, old.programs)
-	var ids [2]string
-	for i := range ids {
-		var job struct{ Job string }
-		out := succeed(t, old.programs, "coordinator", c.dir, "job", "submit", "job.yaml", "-o", "json", "--addr", c.addr)
-		if err := json.Unmarshal([]byte(out), &job); err != nil {
-			t.Fatal(err)
+	ids := recall(t, old, c.dir, func(old *built) (ids [2]string) {
+		write(t, c.dir, "job.yaml", jobFile)
+		c.start(t, old.programs)
+		for i := range ids {
+			var job struct{ Job string }
+			out := succeed(t, old.programs, "coordinator", c.dir, "job", "submit", "job.yaml", "-o", "json", "--addr", c.addr)
+			if err := json.Unmarshal([]byte(out), &job); err != nil {
+				t.Fatal(err)
+			}
+			ids[i] = job.Job
 		}
-		ids[i] = job.Job
-	}
-	succeed(t, old.programs, "coordinator", c.dir, "job", "watch", ids[0], "--addr", c.addr)
-	c.stop(t) // the second job has begun or waits
+		succeed(t, old.programs, "coordinator", c.dir, "job", "watch", ids[0], "--addr", c.addr)
+		c.stop(t) // the second job has begun or waits
+		return ids
+	})
 
 	c.start(t, now)
 	var digests [2]string
@@ -212,7 +262,7 @@ func testJobFiles(t *testing.T, old *release) {
 	recipes := func(bin string) []string {
 		return lists.Map(files, func(file string) string { return recipeOf(t, bin, file) })
 	}
-	before := recall(t, old, func() []string { return recipes(old.programs) })
+	before := recall(t, old, t.TempDir(), func(old *built) []string { return recipes(old.programs) })
 	for i, now := range recipes(binaries.Build(t)) {
 		if now != before[i] || now == "" {
 			t.Errorf("%s: recipe %s was %s", filepath.Base(files[i]), now, before[i])

@@ -14,11 +14,11 @@ import (
 )
 
 // TestTokensAfterAnUpgrade upgrades a release's cluster, whose authority is offline, while a job
-// runs. Then a worker and a coordinator join it with tokens. Since format 4, the release has enabled
+// runs. Then a worker and a coordinator join it with tokens. Since release 4, the release has enabled
 // them and created the worker's.
-func TestTokensAfterAnUpgrade(t *testing.T) { since(t, 3, testTokensAfterAnUpgrade) }
+func TestTokensAfterAnUpgrade(t *testing.T) { since(t, 3, live(testTokensAfterAnUpgrade)) }
 
-func testTokensAfterAnUpgrade(t *testing.T, old *release) {
+func testTokensAfterAnUpgrade(t *testing.T, old *built) {
 	now, r := binaries.Build(t), startRolling(t, old, true)
 	job := r.command(old.programs, "job", "submit", "job.yaml", "--set", "epochs=1000")
 	enable := func(bin string) said {
@@ -30,7 +30,7 @@ func testTokensAfterAnUpgrade(t *testing.T, old *release) {
 		return strings.Fields(r.command(bin, "token", "create", "--advertise", r.addr["b"]))
 	}
 	var join []string
-	if old.format >= 4 {
+	if old.number >= 4 {
 		join = invite(old.programs)
 	}
 	for _, id := range []string{"a", "b"} {

@@ -49,7 +49,7 @@ type rolling struct {
 }
 
 // startRolling gives the cluster keys from the release, if it is asked to.
-func startRolling(t *testing.T, old *release, withKeys bool) *rolling {
+func startRolling(t *testing.T, old *built, withKeys bool) *rolling {
 	r := &rolling{t: t, dir: t.TempDir(), addr: map[string]string{}, args: map[string][]string{}, running: map[string]*exec.Cmd{}, direct: map[string]api.JobsClient{}}
 	var addrs, peers, nats, routes []string
 	if withKeys {
@@ -179,19 +179,19 @@ func (r *rolling) agree(job string) {
 	}
 }
 
-// adam submits an endless job that format 1 cannot run. Its epochs are short, so it soon has metrics.
+// adam submits an endless job that release 1 cannot run. Its epochs are short, so it soon has metrics.
 var adam = []string{"job", "submit", "job.yaml", "--set", "optimizer.type=adam", "--set", "batch=2000", "--set", "epochs=10000", "--set", "workers.max=1"}
 
 // submitWhileMixed submits jobs while only c runs the release. The cluster must refuse those that
 // c cannot follow, and all coordinators must agree on the others.
-func (r *rolling) submitWhileMixed(old *release) {
+func (r *rolling) submitWhileMixed(old *built) {
 	now := binaries.Build(r.t)
 	refused := func(flags ...string) {
 		if s := ask(r.t, now, "coordinator", r.dir, slices.Concat(adam, flags)...); s.code == 0 || !strings.Contains(s.stderr, "earlier release") {
 			r.t.Fatalf("a job with %v, which c cannot follow: %+v", flags, s)
 		}
 	}
-	switch old.format {
+	switch old.number {
 	case 1:
 		refused("--addr", r.addr["c"])
 		return
@@ -211,9 +211,9 @@ func (r *rolling) submitWhileMixed(old *release) {
 
 // TestRollingUpgrade replaces each process of a released cluster while one job runs and another
 // one waits. No machine is fast enough to finish the first, and the second needs a third worker.
-func TestRollingUpgrade(t *testing.T) { each(t, testRollingUpgrade) }
+func TestRollingUpgrade(t *testing.T) { each(t, live(testRollingUpgrade)) }
 
-func testRollingUpgrade(t *testing.T, old *release) {
+func testRollingUpgrade(t *testing.T, old *built) {
 	now, r := binaries.Build(t), startRolling(t, old, false)
 	short := []string{"job.yaml", "--set", "batch=2000", "--set", "micro_batches=4"}
 	want := trainAlone(t, old, r.dir, append([]string{"--job"}, short...)...)
@@ -256,7 +256,7 @@ func testRollingUpgrade(t *testing.T, old *release) {
 	r.await("the metrics of a new job", func() bool { return r.job(one).TestMeasured != nil })
 	measured := r.job(one).Step
 	r.await("their commit", func() bool { return r.job(one).Committed >= measured })
-	if old.format >= 2 { // a client that is not upgraded accepts the chains of rows with metrics
+	if old.number >= 2 { // a client that is not upgraded accepts the chains of rows with metrics
 		r.command(old.programs, "job", "verify", one, "--steps", "0")
 	}
 	r.command(now, "job", "delete", queued, "--yes")

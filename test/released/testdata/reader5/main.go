@@ -1,4 +1,4 @@
-// Reader is reader3 for releases since format 5, whose own package layouts also gives their warnings.
+// Reader is reader3 for release 5 and later ones, whose own package layouts also gives their warnings.
 package main
 
 import (
@@ -7,6 +7,7 @@ import (
 	"io"
 	"log"
 	"os"
+	"reflect"
 	"strings"
 
 	"convoy/job/reading"
@@ -37,6 +38,9 @@ func read(overrides []string) layouts.Result {
 	var flags reading.Reading
 	for _, f := range flags.Fields() {
 		*f.Value = values[f.Key()]
+	}
+	if values["data.skip_broken"] == "true" {
+		reflect.ValueOf(&flags).Elem().FieldByName("SkipBroken").SetBool(true) // release 5 lacks the field
 	}
 	return layouts.Read(context.Background(), values["data"], flags)
 }
