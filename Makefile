@@ -58,7 +58,10 @@ PROGRAMS := TEST_BIN="$(CURDIR)/bin"
 # Packages whose bits have to be those of amd64 on arm64 too. Their tests pin digests.
 # Those that are left out under emulation or the race detector say so themselves:
 # internal/test/skip.
-ARM64 := ./data ./data/core ./data/internal/augment ./data/internal/digits ./data/internal/arrays ./data/internal/decode ./data/internal/formats ./data/internal/codec ./data/internal/inflate ./data/internal ./data/imagefile ./data/internal/resize ./data/internal/shard ./data/internal/split ./data/prepare ./digest ./infer ./job ./kernels/... ./models ./nn/zoo ./nn ./optim ./internal/numeric/floats ./internal/numeric ./internal/numeric/rng
+ARM64 := ./data/core ./data/internal/augment ./data/internal/digits ./data/internal/codec ./data/internal/inflate ./data/internal ./data/imagefile ./data/internal/resize ./data/internal/shard ./data/internal/split ./data/prepare ./digest ./infer ./job ./kernels/... ./nn/zoo ./nn ./optim ./internal/numeric/floats ./internal/numeric ./internal/numeric/rng
+
+# These tests link the large libraries, which only the release check compiles for arm64.
+ARM64_HEAVY := ./data ./data/internal/arrays ./data/internal/decode ./data/internal/formats ./models
 
 PUREGO := ./kernels/... ./data/prepare ./data/internal/codec ./data/internal/inflate ./data/internal ./data/imagefile ./data/internal/resize
 
@@ -135,7 +138,7 @@ flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without roo
 # The targets of the release check, with their time limits. CI runs the last row only if its files change.
 RELEASE := released-all:60m test-large:90m faults:60m avx512:70m \
 	lifetime:40m projects:30m random-jobs:20m layouts:30m fuzz:40m modules:60m interop:60m \
-	platforms:60m wheels:60m vet-systems:20m windows:30m dist-test:30m \
+	platforms:60m arm64-all:40m wheels:60m vet-systems:20m windows:30m dist-test:30m \
 	compose-upgrade:60m s3-test:30m slurm-test:30m kubernetes-test:40m \
 	python-test:30m browser:20m manifests:20m computers:20m compose-test:30m
 
@@ -244,6 +247,12 @@ ifeq ($(QEMU),)
 else
 	TEST_EMULATED=1 $(LEAN) GOARCH=arm64 $(CHANGED) -packages "$(ARM64)" $@ $(TEST) -short -timeout 40m -run '^Test' -exec $(QEMU)
 endif
+
+.PHONY: arm64-all
+arm64-all: ## make fused and make arm64 for the packages with large libraries too; shares the build of make platforms
+	tools/need.sh qemu-aarch64-static:qemu-user-static
+	TEST_LARGE=1 $(MAKE) fused LEAN='$(STATIC)'
+	$(MAKE) arm64 LEAN='$(STATIC)' ARM64="$(ARM64_HEAVY)"
 
 .PHONY: avx512
 avx512: ## the AVX-512 code, natively or under Bochs (BOCHS=1 forces that); run it after changing the generator

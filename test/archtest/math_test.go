@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -151,19 +152,18 @@ func TestInexactMathIsSeen(t *testing.T) {
 // shares the compiled packages with `make arm64`.
 func TestNothingIsFused(t *testing.T) {
 	if os.Getenv("TEST_FUSED") == "" {
-		t.Skip("`make fused` runs it: it compiles all packages for arm64")
+		t.Skip("`make fused` runs it: it compiles the packages for arm64")
 	}
 	const sample = "test/archtest/testdata/fused"
 	nm := strings.TrimSpace(output(t, exec.Command("go", "tool", "-n", "nm")))
-	list := exec.Command("go", "list", "-export", "-f", "{{if .GoFiles}}{{.ImportPath}} {{.Export}}{{end}}", "./...", "./"+sample)
+	list := exec.Command("go", "list", "-export", "-f", "{{if .GoFiles}}{{.ImportPath}} {{.Export}}{{end}}", "./"+sample)
+	list.Args = append(list.Args, exactPackages(t)...)
 	list.Dir = "../.."
 	list.Env = append(os.Environ(), "GOOS=linux", "GOARCH=arm64", "CGO_ENABLED=0")
 	found := map[string][]string{}
 	for line := range strings.Lines(output(t, list)) {
 		pkg, archive, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "convoy/"), " ")
-		if pkg == sample || !exempt(pkg) {
-			found[pkg] = fusedFunctions(t, nm, archive)
-		}
+		found[pkg] = fusedFunctions(t, nm, archive)
 	}
 	if want := []string{"convoy/" + sample + ".Difference", "convoy/" + sample + ".Sum"}; !slices.Equal(found[sample], want) {
 		t.Fatalf("the fused functions of the sample are %v, want %v: has Go's object format changed?", found[sample], want)
@@ -175,6 +175,29 @@ func TestNothingIsFused(t *testing.T) {
 				"GOARCH=arm64 go build -gcflags=-S ./%s 2>&1 | grep -E 'FN?M(ADD|SUB)'", function, pkg)
 		}
 	}
+}
+
+// largeLibrary matches the libraries that take longest to compile.
+var largeLibrary = regexp.MustCompile(`nats-io/nats-server|aws/aws-sdk|parquet-go/|xuri/excelize|gorgonia\.org/`)
+
+// exactPackages returns the packages that are not exempt. Those that need a large library are left
+// to `make arm64-all`.
+func exactPackages(t *testing.T) (packages []string) {
+	list := exec.Command("go", "list", "-f", "{{.ImportPath}} {{.Deps}}", "./...")
+	list.Dir = "../.."
+	for line := range strings.Lines(output(t, list)) {
+		pkg, deps, _ := strings.Cut(line, " ")
+		affordable := os.Getenv("TEST_LARGE") != "" || !largeLibrary.MatchString(deps)
+		if affordable && !exempt(strings.TrimPrefix(pkg, "convoy/")) {
+			packages = append(packages, pkg)
+		}
+	}
+	for _, needed := range []string{"kernels", "nn", "optim", "models", "data/core", "cluster/compute", "infer"} {
+		if !slices.Contains(packages, "convoy/"+needed) {
+			t.Errorf("%s imports a large library, so CI would not check its arithmetic", needed)
+		}
+	}
+	return packages
 }
 
 // fusedFunctions returns the Go functions of an arm64 archive that have FMADD, FMSUB, FNMADD or
