@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"convoy/internal/test/skip"
 )
 
 // pointwise has convolutions that take integers (b, c, d and e), and two that do not.
@@ -85,6 +87,7 @@ func TestIntegerInferenceHasTheBitsOfEvaluations(t *testing.T) {
 // A network with many products for each weight takes its images one by one, also if their number
 // is no multiple of the teams.
 func TestIntegersTakeSingleImages(t *testing.T) {
+	skip.Under(t, skip.Emulation, "images are divided alike everywhere")
 	model := Chain{
 		Conv{Out: 256, Kernel: 1},
 		PositionEmbedding{Side: 3},

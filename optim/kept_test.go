@@ -11,12 +11,14 @@ import (
 	"convoy/gradient"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/system/host"
+	"convoy/internal/test/skip"
 	"convoy/kernels"
 )
 
 // TestKeptProducts: however far Ahead gets, and although gradients reuse their memory, the clip
 // factor and the state have the usual bits.
 func TestKeptProducts(t *testing.T) {
+	skip.Under(t, skip.Emulation, "computes for a minute there; TestFactors has the same kernels")
 	pool := kernels.NewPool(2)
 	defer pool.Close()
 	form, r := formOf(network, 32), rand.New(rand.NewPCG(1, 0))

@@ -280,7 +280,7 @@ func TestCoordinatorsStoreAsPlace(t *testing.T) {
 
 // TestFaultsOfS3: each fault begins during training and has its message, and the job goes on after it.
 func TestFaultsOfS3(t *testing.T) {
-	skip.Long(t, skip.Race)
+	skip.Long(t)
 	server, set := s3test.Start(t), packedAt(t, filepath.Join(t.TempDir(), "set"))
 	set.Place = server.PutFolder("data/set", set.Place)
 	c := clustertest.Start(t, clustertest.Config{Places: []string{"s3://" + s3test.Bucket + "/data"}, DataMemory: 300_000})
