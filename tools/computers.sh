@@ -91,7 +91,7 @@ said() { [ "$(grep -c -- "$2" "$work/$1.log")" -ge "${3:-1}" ]; }
 # A slow link keeps a job from ending before the faults, however fast the machine is.
 share() {
 	local section="A second machine" line trainer
-	start pc1 "$(typed "$section" 1) ${SHARE:---set workers.min=2} --out shared"
+	start pc1 "$(typed "$section" 1) ${SHARE_FLAGS:---set workers.min=2} --out shared"
 	trainer=$pid
 	await "line for a second machine" printed pc1.log "$section" 2 >"$work/line"
 	line=$(cat "$work/line")
