@@ -259,7 +259,7 @@ avx512: ## the AVX-512 code, natively or under Bochs (BOCHS=1 forces that); run 
 	tools/avx512.sh
 
 .PHONY: race
-race: build selection ## the race detector on all code and tests that start goroutines
+race: build selection ## the race detector on the packages and tests that start goroutines
 	CGO_ENABLED=1 $(LEAN) $(PROGRAMS) $(call found,race) -race -short -timeout $(RACETIME)
 
 .PHONY: browser

@@ -20,7 +20,7 @@ if [ "${1:-}" = --repeat ]; then
 		for procs in ${PROCS:-1 2 16 64}; do
 			order=$RANDOM
 			log=$top/bin/flakes/${package//\//-}-$procs-$order.log
-			echo "GOMAXPROCS=$procs go test -count=1 -shuffle=$order ./$package" >"$log"
+			echo "GOMAXPROCS=$procs go test -tags long -count=1 -shuffle=$order ./$package" >"$log"
 			if GOMAXPROCS=$procs ${user[@]+"${user[@]}"} "$@" -test.shuffle="$order" -test.timeout=30m >>"$log" 2>&1; then
 				rm "$log"
 			else

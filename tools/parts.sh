@@ -17,10 +17,9 @@ part() {
 		flock 8
 		printf '\n=== %s: %s after %d s\n' "$name" "$result" "$wall"
 		cat "$log"
-		grep -a '^SKIPPED: ' "$log" >>"$work/notes"
+		grep -aE '^SKIPPED: |^(# |[a-z-]+: )?LEFT OUT: ' "$log" >>"$work/notes"
 		printf '%-16s %6d %6d %7d  %s\n' "$name" "$wall" $((user + system)) "$SECONDS" "$result" >&8
 	} 8>>"$work/times"
-	[ "$result" = passed ]
 }
 
 # summary prints the times and notes, and fails if a part has failed. It repeats what failed, for

@@ -10,10 +10,10 @@
 # ALL_SEEDS=1 takes all seeds, and allows each target ten times its limit.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
-unset SKIP_UNCHANGED
+unset SKIP_UNCHANGED MAKEFLAGS # with make -i, a failure would count as a pass
 
 shares=10 patience=1
-[ -z "${ALL_SEEDS:-}" ] || shares=1 patience=10
+[ "${ALL_SEEDS:-0}" = 0 ] || shares=1 patience=10
 commits=$(git rev-list --count HEAD) || exit 1
 share=$((commits % shares))
 
@@ -21,7 +21,7 @@ work=bin/release-check
 mkdir -p "$work"
 exec 9>"$work/lock"
 flock --nonblock 9 || { echo "another release check runs in this checkout: wait for it, or end it" >&2 && exit 1; }
-rm -f "$work"/*.failed
+rm -f "$work"/*.failed "$work/group"
 : >"$work/times"
 echo "The seeds were those of SHARE=$share SHARES=$shares." >"$work/notes"
 # shellcheck source=tools/parts.sh
@@ -30,7 +30,7 @@ echo "The seeds were those of SHARE=$share SHARES=$shares." >"$work/notes"
 # inputs prints a hash of the checkout's files, committed or not, and of the seeds.
 inputs() {
 	{
-		echo "$share $shares"
+		echo "$share $shares ${SEEDS:-} ${FIRST:-} ${FUZZTIME:-}"
 		go env GOVERSION
 		git rev-parse 'HEAD^{tree}'
 		git diff --binary HEAD
@@ -38,17 +38,25 @@ inputs() {
 	} | sha256sum
 }
 
-# limited LIMIT COMMAND... ends the command and its children at the limit. They get a process group
-# of their own for that, which the terminal's signals do not reach, so these are passed on.
+# limited LIMIT COMMAND... ends the command at the limit. It gets a process group of its own, whose
+# other members have a minute to clean up after it.
 limited() {
-	local limit=$((${1%[smh]} * patience))${1: -1} status=0
+	local limit=$((${1%[smh]} * patience))${1: -1} status=0 group tenths
 	timeout --kill-after 1m "$limit" "${@:2}" 9>&- &
-	trap 'kill $!; wait; exit 130' INT TERM HUP
-	wait $! || status=$?
+	group=$!
+	echo "$group" >"$work/group"
+	wait "$group" || status=$?
+	rm "$work/group"
+	for ((tenths = 0; tenths < 600; tenths++)); do
+		kill -0 -- "-$group" 2>/dev/null || break
+		sleep 0.1
+	done
+	kill -KILL -- "-$group" 2>/dev/null
 	[ "$status" -ne 124 ] || echo "FAILED: it has not ended within its limit of $limit"
 	return "$status"
 }
-trap 'exit 130' INT TERM HUP
+# The terminal's signals do not reach that group.
+trap '[ ! -e "$work/group" ] || kill "$(cat "$work/group")"; wait; exit 130' INT TERM HUP
 
 open=() passed_before=()
 for entry; do
@@ -66,8 +74,13 @@ for entry in "${open[@]}" "${passed_before[@]}"; do
 	fi
 	rm -f "$record"
 	echo "running $target; its output goes to $work/$target.log"
-	part "$target" limited "${entry#*:}" make "$target" "SHARE=$share" "SHARES=$shares" || continue
-	[ "$(inputs)" = "$checked" ] || { echo "files have changed during $target: see git status, and run the check again" >&2 && exit 1; }
-	printf '%s\n' "$checked" "$(tail -n 1 "$work/times")" >"$record"
+	part "$target" limited "${entry#*:}" make "$target" "SHARE=$share" "SHARES=$shares" &
+	wait $! # in the foreground, a part would delay the trap
+	if [ "$(inputs)" != "$checked" ]; then
+		summary
+		echo "files have changed during $target: see git status, and run the check again" >&2
+		exit 1
+	fi
+	[ -e "$work/$target.failed" ] || printf '%s\n' "$checked" "$(tail -n 1 "$work/times")" >"$record"
 done
 summary
