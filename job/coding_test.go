@@ -63,7 +63,7 @@ func TestCodingNotices(t *testing.T) {
 		"an inverted display":          {cells, "0:4000", "`--intensity 0:4000,inverted=no`", level(coding.File{TIFF: true, Inverted: true}, 64000)},
 		"inverted in 16 bits":          {cells, "0:4000", "`--intensity 0:4000,inverted=4095`", level(coding.File{DICOM: true, Inverted: true}, 63000)},
 	} {
-		trained := coding.Trained{c.trained, windowOf(t, c.window)}
+		trained := coding.Trained{Files: c.trained, Window: windowOf(t, c.window)}
 		if got := trained.Notice(described(c.file), trained.Window); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}

@@ -25,7 +25,7 @@ func TestListCheckpoints(t *testing.T) {
 	if list := rundir.ListCheckpoints(job); list != nil {
 		t.Errorf("no folder has %v", list)
 	}
-	want := []rundir.Checkpoint{{rundir.CheckpointAt(job, 20), 20}, {rundir.CheckpointAt(job, 1_000_000_000), 1_000_000_000}}
+	want := []rundir.Checkpoint{{Path: rundir.CheckpointAt(job, 20), Step: 20}, {Path: rundir.CheckpointAt(job, 1_000_000_000), Step: 1_000_000_000}}
 	for _, c := range want {
 		writeRunFile(t, c.Path)
 	}

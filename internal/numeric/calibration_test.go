@@ -60,7 +60,7 @@ func TestFitOfUselessScores(t *testing.T) {
 		scores []float32
 		want   calibration.Temperature
 	}{{[]float32{0, 1}, calibration.Hottest}, {[]float32{1e-3, 0}, calibration.Coldest}, {[]float32{2, 2}, 1}, {[]float32{3}, 1}} {
-		if got := calibration.Fit(slices.Repeat([]calibration.Example{{c.scores, []int32{0}}}, 50), false); got != c.want {
+		if got := calibration.Fit(slices.Repeat([]calibration.Example{{Scores: c.scores, Classes: []int32{0}}}, 50), false); got != c.want {
 			t.Errorf("scores %v: %v, want %v", c.scores, got, c.want)
 		}
 	}
@@ -75,7 +75,7 @@ func TestCalibrationReliability(t *testing.T) {
 	if want := (0.9 + 0.45) / 4; math.Abs(r.ECE()-want) > 1e-12 {
 		t.Errorf("ECE %v, want %v", r.ECE(), want)
 	}
-	if want := [...]calibration.Count{{3, 2}, {2, 1}, {2, 1}, {1, 1}, {1, 1}}; r.Above != want {
+	if want := [...]calibration.Count{{Answers: 3, Right: 2}, {Answers: 2, Right: 1}, {Answers: 2, Right: 1}, {Answers: 1, Right: 1}, {Answers: 1, Right: 1}}; r.Above != want {
 		t.Errorf("%v, want %v", r.Above, want)
 	}
 }

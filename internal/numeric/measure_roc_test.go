@@ -15,14 +15,14 @@ func TestROCEqualsScikitLearn(t *testing.T) {
 	labels := []int{1, 1, 0, 1, 0, 1, 0, 0, 1, 0, 0, 1, 1}
 	r := measure.NewROC([]float64{.9, .8, .8, .7, .5, .5, .5, .3, .2, .1, .05, .95, .6}, func(i int) bool { return labels[i] == 1 })
 	want := []measure.Corner{
-		{0, 0, math.Inf(1)},
-		{0, 2. / 7, .9},
-		{1. / 6, 3. / 7, .8},
-		{1. / 6, 5. / 7, .6},
-		{3. / 6, 6. / 7, .5},
-		{4. / 6, 6. / 7, .3},
-		{4. / 6, 1, .2},
-		{1, 1, .05},
+		{FalsePositives: 0, TruePositives: 0, Threshold: math.Inf(1)},
+		{FalsePositives: 0, TruePositives: 2. / 7, Threshold: .9},
+		{FalsePositives: 1. / 6, TruePositives: 3. / 7, Threshold: .8},
+		{FalsePositives: 1. / 6, TruePositives: 5. / 7, Threshold: .6},
+		{FalsePositives: 3. / 6, TruePositives: 6. / 7, Threshold: .5},
+		{FalsePositives: 4. / 6, TruePositives: 6. / 7, Threshold: .3},
+		{FalsePositives: 4. / 6, TruePositives: 1, Threshold: .2},
+		{FalsePositives: 1, TruePositives: 1, Threshold: .05},
 	}
 	if !slices.Equal(r.Corners(), want) {
 		t.Errorf("corners %v, want %v", r.Corners(), want)

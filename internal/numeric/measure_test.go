@@ -43,7 +43,7 @@ func TestMetricsAreScikitLearns(t *testing.T) {
 		t.Fatal(len(cases), err)
 	}
 	for _, c := range cases {
-		f := measure.Form{len(c.Scores[0]), c.Several}
+		f := measure.Form{Classes: len(c.Scores[0]), Several: c.Several}
 		answers := answersOf(f, c.Classes, c.Scores)
 		r := f.Of(answers, nil)
 		if c.Choosing {
@@ -70,7 +70,7 @@ func TestMetricsAreScikitLearns(t *testing.T) {
 
 // No float lies between neighbouring scores, and their mean may round to either.
 func TestThresholdSeparatesNeighbouringScores(t *testing.T) {
-	f := measure.Form{1, true}
+	f := measure.Form{Classes: 1, Several: true}
 	for _, low := range []float32{1, math.Nextafter32(1, 2), 0, -math.SmallestNonzeroFloat32} {
 		classes := slices.Repeat([][]int32{{0}, {}}, leastToChoose)
 		scores := slices.Repeat([][]float32{{math.Nextafter32(low, 2)}, {low}}, leastToChoose)
@@ -90,8 +90,8 @@ func TestCommonestAndUnpredicted(t *testing.T) {
 func TestAnswersThatPutCannotWrite(t *testing.T) {
 	nan, inf := float32(math.NaN()), float32(math.Inf(1))
 	for f, all := range map[measure.Form][][]float32{
-		{2, false}: {{0}, {0, 2}, {-1, 0}, {0.5, 0}, {0, nan}, {0, 1, inf, 0}},
-		{2, true}:  {{0, 0}, {nan, 0, 1}, {0, -inf, 1}, {0, 0, -1}, {0, 0, 0.5}, {0, 0, 1 << bitsInFloat}},
+		{Classes: 2, Several: false}: {{0}, {0, 2}, {-1, 0}, {0.5, 0}, {0, nan}, {0, 1, inf, 0}},
+		{Classes: 2, Several: true}:  {{0, 0}, {nan, 0, 1}, {0, -inf, 1}, {0, 0, -1}, {0, 0, 0.5}, {0, 0, 1 << bitsInFloat}},
 	} {
 		for _, answers := range all {
 			if f.Valid(answers) {

@@ -12,12 +12,12 @@ import (
 
 // singles returns independent examples.
 func singles(gained, lost, unchanged int) []paired.Group {
-	return slices.Concat(slices.Repeat([]paired.Group{{1, 1}}, gained), slices.Repeat([]paired.Group{{1, -1}}, lost), slices.Repeat([]paired.Group{{1, 0}}, unchanged))
+	return slices.Concat(slices.Repeat([]paired.Group{{Examples: 1, Gain: 1}}, gained), slices.Repeat([]paired.Group{{Examples: 1, Gain: -1}}, lost), slices.Repeat([]paired.Group{{Examples: 1, Gain: 0}}, unchanged))
 }
 
 func ofTen(gains ...int) (groups []paired.Group) {
 	for _, gain := range gains {
-		groups = append(groups, paired.Group{10, gain})
+		groups = append(groups, paired.Group{Examples: 10, Gain: gain})
 	}
 	return groups
 }
@@ -66,7 +66,7 @@ func TestIntervalAgreesWithTest(t *testing.T) {
 		groups := make([]paired.Group, 1+random.IntN(15))
 		for i := range groups {
 			n := 1 + random.IntN(1<<random.IntN(8))
-			groups[i] = paired.Group{n, random.IntN(n+1) - random.IntN(n+1)*random.IntN(2)}
+			groups[i] = paired.Group{Examples: n, Gain: random.IntN(n+1) - random.IntN(n+1)*random.IntN(2)}
 		}
 		check(groups)
 	}
@@ -77,7 +77,7 @@ func TestLargeSetsStayExact(t *testing.T) {
 	groups, sum, squares := make([]paired.Group, 50_000), 0.0, 0.0
 	for i := range groups {
 		gain := random.IntN(11) - 5
-		groups[i], sum, squares = paired.Group{20, gain}, sum+float64(gain), squares+float64(gain*gain)
+		groups[i], sum, squares = paired.Group{Examples: 20, Gain: gain}, sum+float64(gain), squares+float64(gain*gain)
 	}
 	normal := math.Erfc((math.Abs(sum) - 1) / math.Sqrt(2*squares))
 	if p := paired.Test(groups).P; math.Abs(p-normal) > 1e-4 {
@@ -122,7 +122,7 @@ func (s simulation) rates(oldAccuracy, newAccuracy float64) (claims, ungrouped, 
 				if random.Float64() >= s.correlation {
 					own = gain()
 				}
-				g.Gain, examples = g.Gain+own, append(examples, paired.Group{1, own})
+				g.Gain, examples = g.Gain+own, append(examples, paired.Group{Examples: 1, Gain: own})
 			}
 			groups = append(groups, g)
 		}

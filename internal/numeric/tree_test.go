@@ -13,21 +13,21 @@ import (
 )
 
 func TestTreeNode(t *testing.T) {
-	for _, n := range []tree.Node{{0, 1}, {7, 8}, {0, 8}, {4, 6}, {4, 8}} {
+	for _, n := range []tree.Node{{Low: 0, High: 1}, {Low: 7, High: 8}, {Low: 0, High: 8}, {Low: 4, High: 6}, {Low: 4, High: 8}} {
 		if !n.Valid(8) {
 			t.Errorf("%v is a node of the tree over 8", n)
 		}
 	}
-	for _, n := range []tree.Node{{0, 0}, {1, 0}, {1, 3}, {0, 3}, {2, 6}, {0, 16}, {8, 9}, {-2, 0}, {-1, 0}, {math.MinInt, math.MaxInt}} {
+	for _, n := range []tree.Node{{Low: 0, High: 0}, {Low: 1, High: 0}, {Low: 1, High: 3}, {Low: 0, High: 3}, {Low: 2, High: 6}, {Low: 0, High: 16}, {Low: 8, High: 9}, {Low: -2, High: 0}, {Low: -1, High: 0}, {Low: math.MinInt, High: math.MaxInt}} {
 		if n.Valid(8) {
 			t.Errorf("%v is not a node of the tree over 8", n)
 		}
 	}
-	left, right := tree.Node{8, 16}.Children()
-	if left != (tree.Node{8, 12}) || right != (tree.Node{12, 16}) {
+	left, right := tree.Node{Low: 8, High: 16}.Children()
+	if left != (tree.Node{Low: 8, High: 12}) || right != (tree.Node{Low: 12, High: 16}) {
 		t.Errorf("the children of [8,16) are %v and %v", left, right)
 	}
-	if (tree.Node{0, 2}).Leaf() || !(tree.Node{3, 4}).Leaf() || (tree.Node{2, 4}).String() != "[2,4)" {
+	if (tree.Node{Low: 0, High: 2}).Leaf() || !(tree.Node{Low: 3, High: 4}).Leaf() || (tree.Node{Low: 2, High: 4}).String() != "[2,4)" {
 		t.Error("leaf or text of a node")
 	}
 }
@@ -43,7 +43,7 @@ func TestTreeCover(t *testing.T) {
 				if n.Low != at || !n.Valid(m) {
 					t.Fatalf("[%d,%d) is covered by %v", low, high, nodes)
 				}
-				if merged := (tree.Node{at, n.High}); i > 0 {
+				if merged := (tree.Node{Low: at, High: n.High}); i > 0 {
 					merged.Low = nodes[i-1].Low
 					if merged.Valid(m) {
 						t.Fatalf("[%d,%d): %v could be one", low, high, nodes)
@@ -109,7 +109,7 @@ func TestSumIsTheDefinition(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		values := drawValues(t)
 		want := plainly(values)
-		got, there := sum(tree.Node{0, len(values)}, values)
+		got, there := sum(tree.Node{Low: 0, High: len(values)}, values)
 		if there != (want != nil) || there && math.Float32bits(got) != math.Float32bits(*want) {
 			t.Fatalf("sum %v, %v, want %v", got, there, want)
 		}
@@ -142,8 +142,8 @@ func TestAnyAssignmentGivesTheSameRoot(t *testing.T) {
 			left, right := n.Children()
 			return plainly([]*float32{finish(left), finish(right)})
 		}
-		want, there := sum(tree.Node{0, m}, values)
-		got := finish(tree.Node{0, m})
+		want, there := sum(tree.Node{Low: 0, High: m}, values)
+		got := finish(tree.Node{Low: 0, High: m})
 		if there != (got != nil) || there && math.Float32bits(*got) != math.Float32bits(want) {
 			t.Fatalf("cut at %v: %v, want %v", cuts, got, want)
 		}
@@ -162,12 +162,12 @@ func TestAbsentIsNotZero(t *testing.T) {
 		{[]*float32{nil, nil, nil, &minus}, minus},
 		{[]*float32{&minus, &zero}, zero},
 	} {
-		got, there := sum(tree.Node{0, len(c.values)}, c.values)
+		got, there := sum(tree.Node{Low: 0, High: len(c.values)}, c.values)
 		if !there || math.Float32bits(got) != math.Float32bits(c.want) {
 			t.Errorf("%v of %d: %v", got, len(c.values), there)
 		}
 	}
-	if _, there := sum(tree.Node{0, 4}, make([]*float32, 4)); there {
+	if _, there := sum(tree.Node{Low: 0, High: 4}, make([]*float32, 4)); there {
 		t.Error("the sum of nothing is there")
 	}
 }

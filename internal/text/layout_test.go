@@ -45,7 +45,7 @@ func TestLayoutTable(t *testing.T) {
 		{19, layout.Table{}, "ID         猫猫猫猫\nTEST LOSS  1\nDIGEST     0123456789\n"},
 	} {
 		var out strings.Builder
-		if err := c.table.Print(layout.Screen{&out, c.width, &out}, rows); err != nil || out.String() != c.want {
+		if err := c.table.Print(layout.Screen{Stream: &out, Width: c.width, Notes: &out}, rows); err != nil || out.String() != c.want {
 			t.Errorf("%d columns: %v\n%swant\n%s", c.width, err, &out, c.want)
 		}
 	}
