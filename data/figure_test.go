@@ -13,7 +13,7 @@ import (
 type page struct{ figure.Image }
 
 func newPage(width, height int, colour ...byte) page {
-	p := page{figure.Image{make([]byte, len(colour)*width*height), len(colour), height, width}}
+	p := page{figure.Image{Pixels: make([]byte, len(colour)*width*height), Channels: len(colour), Height: height, Width: width}}
 	p.paint(image.Rect(0, 0, width, height), colour...)
 	return p
 }
@@ -94,7 +94,7 @@ func TestFigureFind(t *testing.T) {
 			if !f.At.In(want.Inset(-off)) || !want.Inset(off).In(f.At) {
 				t.Errorf("at %v, want %v", f.At, want)
 			}
-			form := figure.Form{28, 28, 20}
+			form := figure.Form{Height: 28, Width: 28, Box: 20}
 			example := f.Draw(form)
 			if side, own := form.Shows(example); !own || side < 19 || side > 20 {
 				t.Errorf("drawn %d pixels high, in the form: %v", side, own)

@@ -12,7 +12,7 @@ import (
 
 // An index with a right checksum is rejected, or is what Bytes writes.
 func FuzzPacksIndex(f *testing.F) {
-	whole := packs.Index{[]byte("head"), []byte("tail"), []packs.Example{{digest.Sum{1}, 2, 3, 4, digest.Sum{5}}}}.Bytes()
+	whole := packs.Index{Head: []byte("head"), Tail: []byte("tail"), Examples: []packs.Example{{Pack: digest.Sum{1}, Offset: 2, Size: 3, Label: 4, Sum: digest.Sum{5}}}}.Bytes()
 	if x, ok := packs.Parse(whole); !ok || x.Size() != 11 {
 		f.Fatalf("index %+v, %v", x, ok)
 	}

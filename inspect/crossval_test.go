@@ -180,7 +180,7 @@ func TestNothingIsWrittenWithoutTheImages(t *testing.T) {
 
 func TestWriteLabels(t *testing.T) {
 	dir := t.TempDir()
-	all := []crossval.Labelled{{"a.png", "train", []string{"cat"}}, {"b.png", "train", []string{"cat", "dog"}}, {"c.png", "train", nil}, {"d.png", "test", []string{"dog"}}}
+	all := []crossval.Labelled{{File: "a.png", Split: "train", Label: []string{"cat"}}, {File: "b.png", Split: "train", Label: []string{"cat", "dog"}}, {File: "c.png", Split: "train", Label: nil}, {File: "d.png", Split: "test", Label: []string{"dog"}}}
 	for separator, cells := range map[string]string{"": "cat|dog", "space": "cat dog", ",": `"cat,dog"`, "none": "cat,train\nb.png,dog"} {
 		if err := crossval.WriteLabels(dir, all, separator); err != nil {
 			t.Fatal(err)

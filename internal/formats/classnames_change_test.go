@@ -14,7 +14,7 @@ func TestClassNamesCompare(t *testing.T) {
 		if list[0] == "_" {
 			return classnames.Classes{Count: len(list)}
 		}
-		return classnames.Classes{len(list), list}
+		return classnames.Classes{Count: len(list), Names: list}
 	}
 	for _, c := range []struct{ was, now, want string }{
 		{"cat dog", "cat dog", "in place"},

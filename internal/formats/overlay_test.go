@@ -10,10 +10,10 @@ import (
 	"convoy/internal/formats/overlay"
 )
 
-var grey = overlay.Photo{bytes.Repeat([]byte{120}, 20*40), 1, 20, 40}
+var grey = overlay.Photo{Pixels: bytes.Repeat([]byte{120}, 20*40), Channels: 1, Height: 20, Width: 40}
 
 func TestTheMapLiesOverWhatWasSeen(t *testing.T) {
-	out := overlay.Draw(grey, overlay.Map{[]float32{-5, 3, 0, 0}, 2, 2, image.Rect(10, 0, 30, 20)}, 80)
+	out := overlay.Draw(grey, overlay.Map{Values: []float32{-5, 3, 0, 0}, Height: 2, Width: 2, Seen: image.Rect(10, 0, 30, 20)}, 80)
 	if out.Rect != image.Rect(0, 0, 80, 40) {
 		t.Fatalf("size %v", out.Rect)
 	}
@@ -27,16 +27,16 @@ func TestTheMapLiesOverWhatWasSeen(t *testing.T) {
 
 func TestNothingGlowsWithoutEvidence(t *testing.T) {
 	nan, inf := float32(math.NaN()), float32(math.Inf(1))
-	want := overlay.Draw(grey, overlay.Map{[]float32{0, 0}, 1, 2, image.Rect(0, -10, 40, 30)}, 8)
+	want := overlay.Draw(grey, overlay.Map{Values: []float32{0, 0}, Height: 1, Width: 2, Seen: image.Rect(0, -10, 40, 30)}, 8)
 	for _, values := range [][]float32{{-1, -2}, {-1, -1}, {nan, 1}, {inf, 1}} {
-		if got := overlay.Draw(grey, overlay.Map{values, 1, 2, image.Rect(0, -10, 40, 30)}, 8); !bytes.Equal(got.Pix, want.Pix) {
+		if got := overlay.Draw(grey, overlay.Map{Values: values, Height: 1, Width: 2, Seen: image.Rect(0, -10, 40, 30)}, 8); !bytes.Equal(got.Pix, want.Pix) {
 			t.Errorf("%v: %v", values, got.Pix)
 		}
 	}
 }
 
 func TestWithoutAMapThePhotoIsReduced(t *testing.T) {
-	out := overlay.Draw(overlay.Photo{[]byte{0, 10, 20, 40, 100, 200}, 3, 1, 2}, overlay.Map{}, 1)
+	out := overlay.Draw(overlay.Photo{Pixels: []byte{0, 10, 20, 40, 100, 200}, Channels: 3, Height: 1, Width: 2}, overlay.Map{}, 1)
 	if want := []byte{5, 30, 150, 255}; !bytes.Equal(out.Pix, want) {
 		t.Errorf("%v, want %v", out.Pix, want)
 	}

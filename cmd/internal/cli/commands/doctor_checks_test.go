@@ -88,11 +88,11 @@ func TestDoctorKey(t *testing.T) {
 
 func TestDoctorFree(t *testing.T) {
 	address := testports.Address(t)
-	all := doctor.Free(doctor.Port{"--one", address}, doctor.Port{"--other", address}, doctor.Port{"--wrong", "127.0.0.1:99999"})
+	all := doctor.Free(doctor.Port{Flag: "--one", Address: address}, doctor.Port{Flag: "--other", Address: address}, doctor.Port{Flag: "--wrong", Address: "127.0.0.1:99999"})
 	wantFinding(t, doctor.OK, "--one", all...)
 	wantFinding(t, doctor.Problem, "--other "+address+" is in use", all...)
 	wantFinding(t, doctor.Problem, "an address of this machine", all...)
-	wantFinding(t, doctor.OK, "is free", doctor.Free(doctor.Port{"--one", address})...)
+	wantFinding(t, doctor.OK, "is free", doctor.Free(doctor.Port{Flag: "--one", Address: address})...)
 }
 
 // ailing is a coordinator without NATS, and with little memory and disk space.
@@ -141,7 +141,7 @@ func TestDoctorCluster(t *testing.T) {
 	address := first.Members[0].Address
 	first.Members = append(first.Members, &api.Member{Id: "swapped", Address: address})
 	all := doctor.Cluster{Role: keys.Coordinator, Need: 2, Stopped: "own"}.Check(t.Context(), address, first)
-	if !slices.Contains(all, doctor.Finding{doctor.Problem, "cluster", "coordinator exact: is odd: very", "run `mend: it`"}) {
+	if !slices.Contains(all, doctor.Finding{Level: doctor.Problem, Check: "cluster", Text: "coordinator exact: is odd: very", Remedy: "run `mend: it`"}) {
 		t.Errorf("the cluster's advice is not a remedy: %q", all)
 	}
 	if slices.ContainsFunc(all, func(f doctor.Finding) bool { return f.Level == doctor.Problem && strings.Contains(f.Text, "own:") }) {
