@@ -94,8 +94,8 @@ func (f *ModelFlags) callers(keyDir string) (c auth.Callers, err error) {
 	return c, err
 }
 
-// A token is hard to guess, and fits into a header.
 // isToken reports whether s has 16 to 1,000 visible ASCII characters.
+// Such a token is hard to guess, and fits into a header.
 func isToken(s string) bool {
 	invisible := func(r rune) bool { return r < '!' || r > '~' }
 	return len(s) >= 16 && len(s) <= 1000 && !strings.ContainsFunc(s, invisible)
