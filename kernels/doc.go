@@ -45,6 +45,7 @@
 // They are built on these:
 //
 //	gemm         the micro-kernels of matrix multiplication, their packing and prefetching
+//	matrix       products of small matrices on one thread
 //	integer      how their operands are rounded to 16-bit integers, for mixed precision
 //	strips       how a convolution runs its neighbours' passes on strips that are in the cache
 //	split        how outputs are divided among tasks, and sums into K blocks

@@ -16,6 +16,7 @@ import (
 
 	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/gemm"
+	"convoy/kernels/internal/matrix"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
 )
@@ -84,21 +85,21 @@ type forwardJob Plan
 
 func (j *forwardJob) Do(th *threads.Thread, task int) {
 	a, head := (*Plan)(j), task/j.shares.Parts
-	w := workspace{th, a.gemm, th.Space(a.floats(1))}
-	k := w.rows(a.window(a.x, head, keys), a.tokens, a.depth)
-	v := w.panels(a.window(a.x, head, values), a.tokens, a.depth)
+	w := matrix.NewWorkspace(th, a.gemm, a.floats(1))
+	k := w.Rows(a.window(a.x, head, keys), a.tokens, a.depth)
+	v := w.Panels(a.window(a.x, head, values), a.tokens, a.depth)
 	first, strips := a.shares.Part(task % a.shares.Parts)
 	for low := first * a.strip; strips > 0; low, strips = low+a.strip, strips-1 {
 		w, n := w, min(a.strip, a.tokens-low)
 		weights := a.weights(&w, k, a.window(a.x, head, queries).From(low), n)
-		w.product(weights.transposed(n), v).CopyTo(a.window(a.y, head, 0).From(low), n, a.depth)
+		w.Product(weights.Transposed(n), v).CopyTo(a.window(a.y, head, 0).From(low), n, a.depth)
 	}
 }
 
 // weights returns the softmax of the scores of n queries, [key][query].
-func (a *Plan) weights(w *workspace, k matrix, q tensor.Maps, n int) matrix {
-	s := w.product(k, w.transposedPanels(q, n, a.depth))
-	softmax(w.th, softmaxLoops.Active().softmax, s, s, a.scale())
+func (a *Plan) weights(w *matrix.Workspace, k matrix.Matrix, q tensor.Maps, n int) matrix.Matrix {
+	s := w.Product(k, w.TransposedPanels(q, n, a.depth))
+	softmax(w.Thread, softmaxLoops.Active().softmax, s, s, a.scale())
 	return s
 }
 
@@ -107,19 +108,19 @@ type backwardJob Plan
 
 func (j *backwardJob) Do(th *threads.Thread, head int) {
 	a := (*Plan)(j)
-	w := workspace{th, a.gemm, th.Space(a.floats(3))}
-	k, v := w.rows(a.window(a.x, head, keys), a.tokens, a.depth), w.rows(a.window(a.x, head, values), a.tokens, a.depth)
-	keyPanels := w.panels(k.Maps, a.tokens, a.depth)
-	gk, gv := w.matrix(a.tokens, a.padded), w.matrix(a.tokens, a.padded)
+	w := matrix.NewWorkspace(th, a.gemm, a.floats(3))
+	k, v := w.Rows(a.window(a.x, head, keys), a.tokens, a.depth), w.Rows(a.window(a.x, head, values), a.tokens, a.depth)
+	keyPanels := w.Panels(k.Maps, a.tokens, a.depth)
+	gk, gv := w.Matrix(a.tokens, a.padded), w.Matrix(a.tokens, a.padded)
 	for low := 0; low < a.tokens; low += a.strip {
 		w, n := w, min(a.strip, a.tokens-low)
 		q, gy := a.window(a.x, head, queries).From(low), a.window(a.gy, head, 0).From(low)
 		weights := a.weights(&w, k, q, n)
-		scores := w.product(v, w.transposedPanels(gy, n, a.depth)) // the gradient of the weights, then of the scores
+		scores := w.Product(v, w.TransposedPanels(gy, n, a.depth)) // the gradient of the weights, then of the scores
 		softmax(th, softmaxLoops.Active().softmaxGradient, weights, scores, a.scale())
-		w.product(scores.transposed(n), keyPanels).CopyTo(a.window(a.g, head, queries).From(low), n, a.depth)
-		w.multiply(gk, scores, w.panels(q, n, a.depth), low > 0)
-		w.multiply(gv, weights, w.panels(gy, n, a.depth), low > 0)
+		w.Product(scores.Transposed(n), keyPanels).CopyTo(a.window(a.g, head, queries).From(low), n, a.depth)
+		w.Multiply(gk, scores, w.Panels(q, n, a.depth), low > 0)
+		w.Multiply(gv, weights, w.Panels(gy, n, a.depth), low > 0)
 	}
 	gk.CopyTo(a.window(a.g, head, keys), a.tokens, a.depth)
 	gv.CopyTo(a.window(a.g, head, values), a.tokens, a.depth)

@@ -6,6 +6,7 @@ import (
 	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/isa"
+	"convoy/kernels/internal/matrix"
 	"convoy/kernels/internal/tensor"
 )
 
@@ -29,10 +30,10 @@ var (
 )
 
 // softmax runs a loop on all columns.
-func softmax(th *threads.Thread, loop func(*softmaxColumns), weights, scores matrix, scale float32) {
+func softmax(th *threads.Thread, loop func(*softmaxColumns), weights, scores matrix.Matrix, scale float32) {
 	a := softmaxArgs.Of(th)
 	for c := 0; c < scores.Pitch; c += tensor.VectorGroup {
-		*a = softmaxColumns{weights.At(0, c), scores.At(0, c), uintptr(4 * scores.Pitch), uintptr(scores.rows), scale}
+		*a = softmaxColumns{weights.At(0, c), scores.At(0, c), uintptr(4 * scores.Pitch), uintptr(scores.Rows), scale}
 		loop(a)
 	}
 	*a = softmaxColumns{}

@@ -1,5 +1,5 @@
 // Package gemm has the micro-kernels of matrix multiplication (GEMM), on which packages direct,
-// winograd, linear and attention are built. One operand is packed into panels, and a micro-kernel
+// winograd, linear and matrix are built. One operand is packed into panels, and a micro-kernel
 // keeps a tile of sums in registers, as in Goto and van de Geijn, "Anatomy of high-performance matrix
 // multiplication", 2008. Tile says what it computes.
 package gemm
