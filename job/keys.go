@@ -189,8 +189,8 @@ var keys = []key{
 		since(2).withGroup().given("early_stop.patience=2"),
 	wordKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, measure.Names(), "Metric to monitor on the validation split, or on the test split if there is none.").or(leading).
 		since(2).adds(3, MetricBalancedAccuracy, MetricMacroF1, MetricMicroF1, MetricMeanAP).completedBy(completeEarlyStop).given("early_stop.patience=2"),
-	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, noCheck, "Optimizer, with the same update rule as in PyTorch.").of(OptimizerSGD, OptimizerAdam, OptimizerAdamW).or("sgd; adamw when fine-tuning"). // optim.Check knows the types
-																														since(2).completedBy(completeOptimizer).after("optimizer.clip_norm").flag("optimizer", "name", "optimizer: sgd, adam or adamw (default sgd, or adamw when fine-tuning)"),
+	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, noCheck, "Optimizer, with the same update rule as in PyTorch. muon orthogonalises the updates of the hidden layers, and uses AdamW for the rest.").of(OptimizerSGD, OptimizerAdam, OptimizerAdamW, OptimizerMuon).or("sgd; adamw when fine-tuning"). // optim.Check knows the types
+																																										since(2).adds(9, OptimizerMuon).completedBy(completeOptimizer).after("optimizer.clip_norm").flag("optimizer", "name", "optimizer: sgd, adam, adamw or muon (default sgd, or adamw when fine-tuning)"),
 	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, positive, "Learning rate. Setting it turns off the other tuned defaults, as the introduction explains.").or("the model's; 0.001 for Adam and AdamW; depends on the data when fine-tuning").
 		since(1).when(always).flag("lr", "x", "learning rate; setting it turns off the model's other tuned defaults; see coordinator help job-file (default the model's own)"),
 	floatKey("optimizer.momentum", func(f *File) *float32 { return &f.Optimizer.Momentum }, fraction, "Momentum of SGD.").or(byModel("0")).
@@ -209,6 +209,12 @@ var keys = []key{
 		since(2).given("optimizer.type=adam"),
 	optionalKey("optimizer.epsilon", func(f *File) *Optional { return &f.Optimizer.Epsilon }, positive, "Term that Adam and AdamW add to the denominator.").
 		since(2).given("optimizer.type=adam"),
+	wholeKey("optimizer.iterations", func(f *File) *int { return &f.Optimizer.Iterations }, 0, maxIterations, "Number of Muon's Newton-Schulz iterations.").or("5").
+		since(9).example("3").given("optimizer.type=muon"),
+	wholeKey("optimizer.block_rows", func(f *File) *int { return &f.Optimizer.BlockRows }, 0, maxBlockRows, "Muon orthogonalises a large layer in blocks of at most this many outputs. The time of an update grows with it.").or("64").
+		since(9).example("32").given("optimizer.type=muon"),
+	floatKey("optimizer.batchnorm_momentum", func(f *File) *float32 { return &f.Optimizer.BatchNormMomentum }, fraction, "Minimum momentum of the running statistics in batch normalisation, which would lag in a short job.").or("0; depends on the steps with Muon").
+		since(9),
 	optionalKey("optimizer.bias.lr_factor", func(f *File) *Optional { return &f.Optimizer.Bias.LRFactor }, notNegative, "Learning rate multiplier for biases, including those of normalisation layers.").
 		since(2).omits("1"),
 	optionalKey("optimizer.bias.weight_decay", func(f *File) *Optional { return &f.Optimizer.Bias.WeightDecay }, notNegative, "Weight decay of biases. It overrides optimizer.decay_biases.").or("follows optimizer.decay_biases").since(2),

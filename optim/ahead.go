@@ -8,7 +8,8 @@ import (
 	"convoy/internal/numeric/floats"
 )
 
-// ahead is an update that began before its gradient was whole. It has the tasks of Apply.
+// ahead is an update that began before its gradient was whole. It has the tasks of Apply: some leaves
+// each, or with Muon only the blocks, which take nearly all of the time.
 type ahead struct {
 	state *State // nil: nothing is ahead
 	at    Step
@@ -42,7 +43,7 @@ func (o *Optimizer) Ahead(s *State, g gradient.Vector, at Step, have func(first,
 	defer o.end()
 	a := &o.ahead
 	if a.state == nil {
-		a.done = o.factors.noneDone(a.done)
+		a.done = o.noneDone(a.done)
 	}
 	rows := len(g.Data) > g.Sums && have(g.Sums, len(g.Data))
 	more = o.chooseSlice(a.done, have, rows)
@@ -61,8 +62,38 @@ func (o *Optimizer) Ahead(s *State, g gradient.Vector, at Step, have func(first,
 		}
 	}
 	o.digest = false
-	o.run(len(a.slice)*o.factors.span(), o.factors.span(), o.aheadTask)
+	o.runTasks(len(a.slice), o.aheadTask)
 	return more
+}
+
+// aheadInBlocks reports whether the tasks of Ahead are blocks.
+func (o *Optimizer) aheadInBlocks() bool { return o.muon != nil && o.rule.MaxNorm() == 0 }
+
+// noneDone returns a flag for each task, all false, in the memory of done.
+func (o *Optimizer) noneDone(done []bool) []bool {
+	tasks := (digest.Leaves(o.factors.form.Params) + o.factors.span() - 1) / o.factors.span()
+	if o.aheadInBlocks() {
+		tasks = len(o.blocks)
+	}
+	done = floats.Grown(done, tasks)
+	clear(done)
+	return done
+}
+
+// rangeOf returns the parameters of a task.
+func (o *Optimizer) rangeOf(task int) (low, high int) {
+	if o.aheadInBlocks() {
+		return o.blocks[task].low, o.blocks[task].high
+	}
+	return o.factors.part(task, o.factors.form.Params)
+}
+
+func (o *Optimizer) runTasks(count int, task func(int)) {
+	if o.aheadInBlocks() {
+		o.runBlocks(count, task)
+	} else {
+		o.run(count*o.factors.span(), o.factors.span(), task)
+	}
 }
 
 // Undo restores the state that Ahead has changed. It does nothing if nothing is ahead.
@@ -71,9 +102,9 @@ func (o *Optimizer) Undo() {
 	if a.state == nil {
 		return
 	}
-	o.run(digest.Leaves(len(a.state.Params)), o.factors.span(), func(task int) {
+	o.runTasks(len(a.done), func(task int) {
 		if a.done[task] {
-			low, high := o.factors.part(task, len(a.state.Params))
+			low, high := o.rangeOf(task)
 			for i := range a.saved {
 				copy(a.state.window(i, low, high), a.savedFrom(i, low))
 			}
@@ -88,7 +119,7 @@ func (o *Optimizer) chooseSlice(done []bool, have func(first, end int) bool, row
 	a, total, threads := &o.ahead, 0, o.threads()
 	a.slice = a.slice[:0]
 	for task := range done {
-		if done[task] || o.state.fixed(o.factors.part(task, o.grad.Params)) {
+		if done[task] || o.state.fixed(o.rangeOf(task)) {
 			continue
 		}
 		work, arrived := o.workOf(task, have, rows)
@@ -105,8 +136,11 @@ func (o *Optimizer) chooseSlice(done []bool, have func(first, end int) bool, row
 
 // workOf returns the work of a task if its gradient has arrived.
 func (o *Optimizer) workOf(task int, have func(first, end int) bool, rows bool) (work int, arrived bool) {
-	low, high := o.factors.part(task, o.grad.Params)
+	low, high := o.rangeOf(task)
 	work = (high - low) * updateWork
+	if o.aheadInBlocks() {
+		work += int(o.blocks[task].MACs(o.muon.matrices.Iterations))
+	}
 	for low < high {
 		end, product := o.factors.next(low, high)
 		if product != nil {
@@ -127,11 +161,15 @@ func (o *Optimizer) workOf(task int, have func(first, end int) bool, rows bool) 
 func (o *Optimizer) saveAndUpdate(i int) {
 	a := &o.ahead
 	task := a.slice[i]
-	low, high := o.factors.part(task, o.grad.Params)
+	low, high := o.rangeOf(task)
 	for i := range a.saved {
 		copy(a.savedFrom(i, low), a.state.window(i, low, high))
 	}
-	o.stateLeaves(task)
+	if o.aheadInBlocks() {
+		o.updateBlock(task)
+	} else {
+		o.stateLeaves(task)
+	}
 	a.done[task] = true
 }
 

@@ -52,13 +52,6 @@ func (f *factors) span() int {
 	return factorSpan
 }
 
-// noneDone returns a flag for each task, all false, in the memory of done.
-func (f *factors) noneDone(done []bool) []bool {
-	done = floats.Grown(done, (digest.Leaves(f.form.Params)+f.span()-1)/f.span())
-	clear(done)
-	return done
-}
-
 // part returns the range of a task's parameters, of n in all.
 func (f *factors) part(task, n int) (low, high int) {
 	size := f.span() * digest.LeafFloats

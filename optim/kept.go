@@ -63,7 +63,7 @@ func (o *Optimizer) beginSquares(g gradient.Vector) {
 	if n := KeptFloats(o.rule, g.Form, g.Examples()); len(k.products) < n {
 		k.products = floats.Make(n)
 	}
-	k.rows, k.first, k.done = &g.Data[g.Sums], g.Products[0].First, o.factors.noneDone(k.done)
+	k.rows, k.first, k.done = &g.Data[g.Sums], g.Products[0].First, o.noneDone(k.done)
 }
 
 // squareAhead is Ahead for a rule that clips. It does not change s.

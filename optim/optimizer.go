@@ -22,11 +22,12 @@ type Runner interface {
 // and serves one caller at a time.
 type Optimizer struct {
 	rule                               Rule
+	muon                               *muonRule // within rule; nil for other optimizers
 	slots                              int
 	runner                             Runner
 	gradientTask, squaresTask, updates func(task int)
 	meanPieces, updatePieces           func(i int)
-	aheadTask                          func(i int)
+	aheadTask, blockTask               func(i int)
 	ahead                              ahead
 	kept                               kept
 	arrived                            arrived
@@ -35,6 +36,7 @@ type Optimizer struct {
 	// The state of the current call.
 	state          *State
 	spans          []span // of its parameters
+	blocks         []block
 	averaging      averaging
 	grad           gradient.Vector
 	factors        factors // of grad
@@ -65,6 +67,7 @@ func New(r Rule, runner Runner) *Optimizer {
 	o := &Optimizer{rule: r, slots: len(r.Slots()), runner: runner, leaves: make([][]digest.Leaf, 1)}
 	o.gradientTask, o.squaresTask, o.updates = o.gradientLeaf, o.squareLeaves, o.stateLeaves
 	o.aheadTask, o.meanPieces, o.updatePieces = o.saveAndUpdate, o.meanPiece, o.updatePiece
+	o.muon, o.blockTask = muonOf(r), o.updateBlock
 	return o
 }
 
@@ -78,6 +81,10 @@ func (o *Optimizer) Apply(s *State, g gradient.Vector, at Step, wantDigest bool)
 	}
 	if o.kept.rows == nil && !o.ahead.hasRows(g) {
 		o.factors.take(g)
+	}
+	if o.muon != nil {
+		o.runBlocks(len(o.blocks), o.blockTask)
+		o.ahead.forget()
 	}
 	o.digest = wantDigest && s.stage == nil
 	if n := len(s.Params); o.inPieces(n) && len(g.Products) == 0 && o.ahead.state == nil {

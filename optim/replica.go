@@ -41,6 +41,8 @@ type Replica struct {
 	state     *State
 	form      *gradient.Form
 	steps     int // since Begin
+
+	batchNormMomentum float32
 }
 
 // ReplicaRule returns the rule of a recipe's local steps.
@@ -61,7 +63,7 @@ func NewReplica(r job.Recipe, layout []gradient.Tensor, params []float32, runner
 	for range s.Names {
 		s.Slots = append(s.Slots, floats.Make(trained.form.Sums))
 	}
-	return &Replica{optimizer: New(rule, runner), state: s, form: trained.form}
+	return &Replica{optimizer: New(rule, runner), state: s, form: trained.form, batchNormMomentum: r.Optimizer.BatchNormMomentum}
 }
 
 // Begin starts a round from params, with an optimizer that has seen no step.
@@ -84,7 +86,7 @@ func (r *Replica) Step(sum []float32, examples int, lr float32) {
 	for _, s := range r.form.Statistics {
 		kernels.Divide(sum[s.First:s.End], sum[s.First:s.End], n)
 	}
-	r.optimizer.Apply(r.state, g, Step{Before: r.steps, LR: lr, Clip: r.optimizer.clip(g, examples) / n}, false)
+	r.optimizer.Apply(r.state, g, Step{Before: r.steps, LR: lr, Clip: r.optimizer.clip(g, examples) / n, BatchNormMomentum: r.batchNormMomentum}, false)
 	r.steps++
 }
 

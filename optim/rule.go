@@ -3,7 +3,8 @@
 //
 // An optimizer is a Rule. It computes the scalars of a step once, and then updates each
 // element independently. So an Optimizer can divide the work by leaves of the digest
-// without changing the result. Every product is rounded before it is added: a machine that
+// without changing the result. Muon has an earlier phase for whole blocks of matrices
+// (blocks.go). Every product is rounded before it is added: a machine that
 // fuses the two (FMA) would round differently.
 package optim
 
@@ -43,6 +44,8 @@ type Step struct {
 	// Round is the number of local steps behind a mean of Replica.Change, and 0 for a gradient.
 	// Before and Steps count local steps.
 	Round int
+	// BatchNormMomentum is the least momentum of the statistics of batch normalisation.
+	BatchNormMomentum float32
 }
 
 // rules are the optimizers by the type that a job file names.
@@ -50,6 +53,7 @@ var rules = map[string]func(job.Optimizer) Rule{
 	job.OptimizerSGD:   func(o job.Optimizer) Rule { return newSGD(o) },
 	job.OptimizerAdam:  newAdam,
 	job.OptimizerAdamW: newAdam,
+	job.OptimizerMuon:  newMuon,
 }
 
 // Check returns an error if there is no optimizer of o's type.

@@ -17,6 +17,7 @@ type span struct {
 // A treatment is what a step does to a tensor.
 type treatment struct {
 	frozen, statistic bool
+	inBlocks          bool // updateBlock does it
 	scalars           kernels.Scalars
 }
 
@@ -27,8 +28,9 @@ func (o *Optimizer) setScalars(at Step) {
 		scalars[r] = o.rule.At(at, gradient.Role(r))
 	}
 	end := 0
-	o.spans = o.spans[:0]
-	for _, t := range o.state.training() {
+	o.spans, o.blocks = o.spans[:0], o.blocks[:0]
+	layout := o.state.training()
+	for i, t := range layout {
 		end += t.Len()
 		s := span{end: end}
 		switch {
@@ -36,13 +38,21 @@ func (o *Optimizer) setScalars(at Step) {
 			s.frozen = true
 		case t.Role == gradient.Statistic && at.Round > 0: // the replicas have averaged it
 			s.statistic, s.scalars.LR = true, 1
+		case t.Role == gradient.Statistic && t.Momentum == 0:
+			s.statistic, s.scalars.LR = true, 1/float32(at.Before+1)
 		case t.Role == gradient.Statistic:
-			s.statistic, s.scalars.LR = true, cmp.Or(t.Momentum, 1/float32(at.Before+1))
+			s.statistic, s.scalars.LR = true, max(t.Momentum, at.BatchNormMomentum)
 		default:
 			s.scalars = scalars[t.Role]
 			s.scalars.LR *= cmp.Or(t.LRFactor, 1)
 			if t.NoDecay {
 				s.scalars.Decay = 0
+			}
+			s.inBlocks = o.muon != nil && isMatrix(layout, i)
+			if s.inBlocks {
+				o.addBlocks(t, end-t.Len(), s.scalars)
+			} else if o.muon != nil {
+				s.scalars.LR *= adamShareOf(t)
 			}
 		}
 		if n := len(o.spans); n > 0 && o.spans[n-1].treatment == s.treatment {
@@ -51,6 +61,7 @@ func (o *Optimizer) setScalars(at Step) {
 			o.spans = append(o.spans, s)
 		}
 	}
+	o.sortBlocks()
 }
 
 // updateRange updates elements [low, high).
@@ -58,8 +69,10 @@ func (o *Optimizer) updateRange(low, high int) {
 	for i := sort.Search(len(o.spans), func(i int) bool { return o.spans[i].end > low }); low < high; i++ {
 		s := &o.spans[i]
 		end := min(high, s.end)
-		o.averaging.before(o.state, low, end)
-		if !s.frozen {
+		if !s.inBlocks {
+			o.averaging.before(o.state, low, end)
+		}
+		if !s.inBlocks && !s.frozen {
 			o.updateAlike(s, low, end)
 			o.averaging.after(o.state, low, end)
 		}

@@ -42,6 +42,7 @@ func NewJob(id string, r job.Recipe) *Job {
 func (j *Job) update(t int, lr, clip float32) optim.Step {
 	s := j.Sequence
 	at := optim.Step{Before: s.BatchesBefore(t), Steps: s.BatchesBefore(s.Len()), Missed: j.Recipe.Schedule.Start.Missed, LR: lr, Clip: clip}
+	at.BatchNormMomentum = j.Recipe.Optimizer.BatchNormMomentum
 	if len(j.Recipe.Stages) > 0 {
 		before, count := j.Recipe.BatchesOf(j.Recipe.StageAt(t))
 		at.Before, at.Steps, at.Missed = at.Before-before, count, 0

@@ -39,7 +39,7 @@ var flagKinds = map[string]string{
 	"mode":       "strong|weak",
 	"model":      "MODEL",
 	"normalize":  anyOf(job.NormalizeAuto, job.NormalizeUnit, job.NormalizeSet, job.NormalizeImageNet),
-	"optimizer":  anyOf(job.OptimizerSGD, job.OptimizerAdam, job.OptimizerAdamW),
+	"optimizer":  anyOf(job.OptimizerSGD, job.OptimizerAdam, job.OptimizerAdamW, job.OptimizerMuon),
 	"output":     anyOf(cli.Formats()...),
 	"precision":  anyOf(job.PrecisionFloat32, job.PrecisionInt16, job.PrecisionMixed),
 	"resume":     "RUN",

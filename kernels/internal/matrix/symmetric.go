@@ -1,0 +1,21 @@
+package matrix
+
+import "convoy/kernels/internal/tensor"
+
+// MultiplyUpper is Multiply for a symmetric result, in little more than half of the time. It computes
+// the squares of 16 × 16 on and above the diagonal. Mirror completes c.
+func (w *Workspace) MultiplyUpper(c, a Matrix, b Panels, add bool) {
+	for column := 0; column < b.columns; column += w.gemm.Cols {
+		a.Rows = min(c.Rows, column+w.gemm.Cols)
+		w.multiplyPanel(c, a, b, column, add)
+	}
+}
+
+// Mirror copies the squares above the diagonal of c to those below it. That includes squares which wide
+// tiles have computed, so that all instruction sets agree. The side of c is a multiple of 16.
+func (w *Workspace) Mirror(c Matrix) {
+	const side = tensor.VectorGroup
+	for r := side; r < c.Rows; r += side {
+		w.gemm.TransposeTo(w.Thread, r, side, c.Window(r).V, c.Pitch, c.From(r).V, c.Pitch)
+	}
+}
