@@ -29,6 +29,9 @@ func (f File) Check() error {
 			return f.Errorf(k.path, "%w", err)
 		}
 	}
+	if err := f.checkEffort(); err != nil {
+		return f.Errorf("effort", "%w", err)
+	}
 	if err := f.checkPretrained(); err != nil {
 		return f.Errorf("model.pretrained", "%w", err)
 	}

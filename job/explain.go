@@ -92,11 +92,11 @@ func (f File) changedDefaults(d Data, layout []gradient.Tensor) (causes, changes
 	var changed, typed []int
 	for i, v := range now {
 		switch {
-		case subject(v.Key), v.Origin == OriginPlan: // a plan has its own note
+		case subject(v.Key), v.Origin == OriginPlan, v.Origin == OriginEffort: // those two have their own notes
 		case v.Origin == OriginTyped:
 			typed = append(typed, i)
 		case parent(v.Key) == "input" && v.Origin.rank() >= OriginData.rank(): // weights and images have their own notes
-		case v.Value != usual[i].Value && !slices.Contains(adamKeys, v.Key): // those only come and go with Adam
+		case v.Value != usual[i].Value && !slices.Contains(slices.Concat(adamKeys, muonKeys), v.Key): // those come and go with the type
 			changed, changes = append(changed, i), append(changes, change(v.Key, usual[i].Value, v.Value))
 		}
 	}
@@ -119,11 +119,12 @@ func (f File) changedDefaults(d Data, layout []gradient.Tensor) (causes, changes
 	return causes, changes
 }
 
-// valuesWith returns the values of a job that has only the subject and the plan of f, and these
+// valuesWith returns the values of a job that has only the subject, the effort and the plan of f, and these
 // overrides.
 func (f File) valuesWith(d Data, layout []gradient.Tensor, overrides ...string) []Value {
 	u := unread("")
 	u.Model, u.Layers, u.Data, u.Weights.From = f.Model, f.Layers, f.Data, f.Weights.From
+	u.Effort, u.origin.facts = f.Effort, f.facts()
 	u.Teacher = Teacher{From: f.Teacher.From, Loaded: f.Teacher.Loaded}
 	for _, o := range overrides {
 		_ = u.Set(o) // a value that is invalid by itself changes nothing

@@ -26,9 +26,20 @@ const (
 	// A planned batch leaves all layers few steps. They need a short momentum, and a higher rate in
 	// the first layers.
 	plannedBeta1, plannedFirstLayer = 0.6, 0.02
-	// sgdFactor converts Adam's rates to those of SGD with momentum.
-	sgdFactor = 10
+	// sgdFactor converts Adam's rates to those of SGD with momentum, and muonFactor to Muon's.
+	sgdFactor, muonFactor = 10, 16
 )
+
+// rateFactor converts Adam's rates of fine-tuning to the optimizer's.
+func (o Optimizer) rateFactor() float64 {
+	switch {
+	case o.adam():
+		return 1
+	case o.muon():
+		return muonFactor
+	}
+	return sgdFactor
+}
 
 // fineTune chooses the defaults of fine-tuning.
 func (f *File) fineTune(d Data) {
@@ -61,7 +72,9 @@ func (f *File) chooseTransfer(d Data, batch int, headOnly bool) {
 		choose(f, OriginData, "checkpoint.best", &f.Checkpoint.Best, BestNone)
 	}
 	f.chooseNormalize(plain)
-	if f.published() && !headOnly && f.Input.Fit == FitCrop {
+	if f.hasEffort() {
+		f.strengthenTuning(d, headOnly)
+	} else if f.published() && !headOnly && f.Input.Fit == FitCrop {
 		choose(f, OriginWeights, "augment", &f.Augment, Augment{Flip: true, ResizedCrop: 0.7})
 	}
 }
@@ -74,7 +87,7 @@ func (f *File) chooseEpochs(wanted int, headOnly bool) (head float64) {
 	case headOnly:
 		epochs = wanted
 	case f.Gives("stages"):
-		epochs = int(math.Ceil(epochsBeforeLast(f.Stages))) + tuningEpochs
+		epochs = int(math.Ceil(epochsBeforeLast(f.Stages))) + f.lengthened(tuningEpochs)
 	}
 	choose(f, OriginData, "epochs", &f.Epochs, epochs)
 	switch {
@@ -117,9 +130,7 @@ func (f *File) chooseStages(d Data, head, perEpoch float64, headOnly bool) {
 	if f.Gives("stages") { // they may give the backbone the whole rate
 		rate = adamLR
 	}
-	if !f.Optimizer.adam() {
-		first, rate = first*sgdFactor, rate*sgdFactor
-	}
+	first, rate = first*f.Optimizer.rateFactor(), rate*f.Optimizer.rateFactor()
 	tuning := Stage{BackboneLRFactor: [2]float32{0.01, 0.1}}
 	if f.chosen("batch") == OriginPlan && !headOnly {
 		tuning.BackboneLRFactor[0] = plannedFirstLayer

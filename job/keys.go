@@ -32,7 +32,7 @@ type shared struct {
 var keys = []key{
 	textKey("name", func(f *File) *string { return &f.Name }, checkName, "Name of the job, made of lower-case letters, digits, dots, dashes and underscores.").or("the model's name").
 		since(1).when(always),
-	textKey("model.name", func(f *File) *string { return &f.Model }, checkModel, "Built-in architecture, such as resnet18, or vgg11/4 for a quarter of the width.").or("required, unless model.layers or pretrained weights define the network").
+	textKey("model.name", func(f *File) *string { return &f.Model }, checkModel, "Built-in architecture, such as resnet18, or vgg11/4 for a quarter of the width.").or("required, unless model.layers, effort or pretrained weights define the network").
 		since(1).when(func(f *File) bool { return len(f.Layers) == 0 }).groupFlag("name", "network to train (default lenet-relu)"),
 	boolKey("model.auxiliary", func(f *File) *bool { return &f.Auxiliary }, "Also trains the model's auxiliary classifiers.").
 		since(1).when(hasModelSettings).flag("auxiliary", "bool", "train the model's auxiliary classifiers too"),
@@ -154,6 +154,8 @@ var keys = []key{
 	boolKey("augment.trivial", func(f *File) *bool { return &f.Augment.Trivial }, "TrivialAugment: applies one of 14 geometric or colour transforms with a random strength.").since(3),
 	floatKey("augment.mixup", func(f *File) *float32 { return &f.Augment.Mixup }, alpha, "Mixup blends two examples and their labels. The value is α of the Beta distribution, such as 0.2.").since(3),
 	floatKey("augment.cutmix", func(f *File) *float32 { return &f.Augment.Cutmix }, alpha, "CutMix pastes a box of one example into another. The value is α of the Beta distribution, such as 1.").since(3),
+	wholeKey("effort", func(f *File) *int { return &f.Effort }, 0, maxEffort, "Chooses the optimizer, learning rates, epochs, augmentation and test-time views, and without a model also the network and the input size. Each level takes about three times as long as the one before. Keys that you set stay, and the resolved job has the chosen values in its place. 0 disables it.").
+		since(9).when(never).flag("effort", "n", "choose a recipe, and without --model a network: 1 is quick, 4 is most accurate; each level takes about three times as long"),
 	wholeKey("epochs", func(f *File) *int { return &f.Epochs }, 1, maxCount, "Number of passes over the training split.").or("3; when fine-tuning 3 to 14, depending on the data set's size").
 		since(1).when(always).flag("epochs", "n", "number of epochs (default 3, or 3 to 14 when fine-tuning)"),
 	wholeKey("batch", func(f *File) *int { return &f.Batch }, 1, maxCount, "Batch size, over all workers.").or("256; less for small data sets and when fine-tuning").
@@ -189,23 +191,23 @@ var keys = []key{
 		since(2).withGroup().given("early_stop.patience=2"),
 	wordKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, measure.Names(), "Metric to monitor on the validation split, or on the test split if there is none.").or(leading).
 		since(2).adds(3, MetricBalancedAccuracy, MetricMacroF1, MetricMicroF1, MetricMeanAP).completedBy(completeEarlyStop).given("early_stop.patience=2"),
-	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, noCheck, "Optimizer, with the same update rule as in PyTorch. muon orthogonalises the updates of the hidden layers, and uses AdamW for the rest.").of(OptimizerSGD, OptimizerAdam, OptimizerAdamW, OptimizerMuon).or("sgd; adamw when fine-tuning"). // optim.Check knows the types
-																																										since(2).adds(9, OptimizerMuon).completedBy(completeOptimizer).after("optimizer.clip_norm").flag("optimizer", "name", "optimizer: sgd, adam, adamw or muon (default sgd, or adamw when fine-tuning)"),
-	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, positive, "Learning rate. Setting it turns off the other tuned defaults, as the introduction explains.").or("the model's; 0.001 for Adam and AdamW; depends on the data when fine-tuning").
+	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, noCheck, "Optimizer, with the same update rule as in PyTorch. muon orthogonalises the updates of the hidden layers, and uses AdamW for the rest.").of(OptimizerSGD, OptimizerAdam, OptimizerAdamW, OptimizerMuon).or("sgd; adamw when fine-tuning; otherwise muon with effort"). // optim.Check knows the types
+																																													since(2).adds(9, OptimizerMuon).completedBy(completeOptimizer).after("optimizer.clip_norm").flag("optimizer", "name", "optimizer: sgd, adam, adamw or muon (default sgd, or adamw when fine-tuning)"),
+	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, positive, "Learning rate. Setting it turns off the other tuned defaults, as the introduction explains, but not those of Muon or effort.").or("the model's; 0.001 for Adam and AdamW; depends on the data when fine-tuning").
 		since(1).when(always).flag("lr", "x", "learning rate; setting it turns off the model's other tuned defaults; see coordinator help job-file (default the model's own)"),
-	floatKey("optimizer.momentum", func(f *File) *float32 { return &f.Optimizer.Momentum }, fraction, "Momentum of SGD.").or(byModel("0")).
-		since(1).when(func(f *File) bool { return !f.Optimizer.adam() }).flag("momentum", "x", "SGD momentum (default the model's own, 0 with --lr)"),
-	boolKey("optimizer.nesterov", func(f *File) *bool { return &f.Optimizer.Nesterov }, "Uses Nesterov momentum in SGD. It needs a momentum above 0.").
+	floatKey("optimizer.momentum", func(f *File) *float32 { return &f.Optimizer.Momentum }, fraction, "Momentum of SGD and Muon.").or(byModel("0")).
+		since(1).when(func(f *File) bool { return !f.Optimizer.adam() }).flag("momentum", "x", "momentum of SGD or Muon (default the model's own, 0 with --lr)"),
+	boolKey("optimizer.nesterov", func(f *File) *bool { return &f.Optimizer.Nesterov }, "Uses Nesterov momentum in SGD and Muon. It needs a momentum above 0.").
 		since(1).when(func(f *File) bool { return !f.Optimizer.adam() }).given("optimizer.momentum=0.9").flag("nesterov", "bool", "use Nesterov momentum"),
-	floatKey("optimizer.weight_decay", func(f *File) *float32 { return &f.Optimizer.WeightDecay }, notNegative, "Weight decay: an L2 penalty for SGD and Adam, and decoupled for AdamW.").or("0; 0.01 for AdamW").
-		since(1).when(always).flag("weight-decay", "x", "weight decay: an L2 penalty, or decoupled with adamw (default 0, or 0.01 with adamw)"),
+	floatKey("optimizer.weight_decay", func(f *File) *float32 { return &f.Optimizer.WeightDecay }, notNegative, "Weight decay: an L2 penalty for SGD and Adam, and decoupled for AdamW and Muon.").or("0; 0.01 for AdamW; depends on the steps with Muon").
+		since(1).when(always).flag("weight-decay", "x", "weight decay: an L2 penalty, or decoupled with adamw and muon (default 0, or 0.01 with adamw)"),
 	boolKey("optimizer.decay_biases", func(f *File) *bool { return &f.Optimizer.DecayBiases }, "Applies weight decay to biases and normalisation scales too.").
 		since(1).when(always).flag("decay-biases", "bool", "apply weight decay to biases and normalisation scales too (default true)"),
 	floatKey("optimizer.clip_norm", func(f *File) *float32 { return &f.Optimizer.ClipNorm }, bounds{notNegative.contain, "above 0, or 0 for no clipping"}, "Gradient clipping: the maximum norm of the whole gradient, as in `clip_grad_norm_`.").or(byModel("0")).
 		since(1).when(always).flag("clip-norm", "x", "clip the gradient to this norm, 0 for no clipping (default the model's own, 0 with --lr)"),
-	optionalKey("optimizer.beta1", func(f *File) *Optional { return &f.Optimizer.Beta1 }, fraction, "Decay rate of the first moment in Adam and AdamW.").
+	optionalKey("optimizer.beta1", func(f *File) *Optional { return &f.Optimizer.Beta1 }, fraction, "Decay rate of the first moment in Adam and AdamW. Within Muon the default is 0.8.").
 		since(2).given("optimizer.type=adam"),
-	optionalKey("optimizer.beta2", func(f *File) *Optional { return &f.Optimizer.Beta2 }, fraction, "Decay rate of the second moment in Adam and AdamW.").
+	optionalKey("optimizer.beta2", func(f *File) *Optional { return &f.Optimizer.Beta2 }, fraction, "Decay rate of the second moment in Adam and AdamW. Within Muon the default is 0.95.").
 		since(2).given("optimizer.type=adam"),
 	optionalKey("optimizer.epsilon", func(f *File) *Optional { return &f.Optimizer.Epsilon }, positive, "Term that Adam and AdamW add to the denominator.").
 		since(2).given("optimizer.type=adam"),

@@ -110,10 +110,15 @@ func (f *File) fromModule(d Data) {
 	}
 }
 
+// freshEpochs returns the length of a job whose epochs have some steps.
+func freshEpochs(steps int) int {
+	return min(max(freshSteps/max(1, steps), defaultEpochs), maxFreshEpochs)
+}
+
 // chooseFresh chooses how untrained weights learn.
 func (f *File) chooseFresh(d Data) {
 	perEpoch := max(1, f.Recipe(d).Sequence().BatchesPerEpoch())
-	choose(f, OriginData, "epochs", &f.Epochs, min(max(freshSteps/perEpoch, defaultEpochs), maxFreshEpochs))
+	choose(f, OriginData, "epochs", &f.Epochs, freshEpochs(perEpoch))
 	choose(f, OriginWeights, "stages", &f.Stages, nil)
 	choose(f, OriginWeights, "schedule.type", &f.Schedule.Type, ScheduleLinear)
 	if f.Schedule.WarmupEpochs == 0 && len(f.Stages) == 0 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -134,6 +135,10 @@ func (o Optimizer) check() (key string, err error) {
 // Settings from overrides stay, so that Check rejects them.
 func (f *File) leaveOptimizer(former Optimizer) {
 	o := &f.Optimizer
+	if !former.muon() && o.muon() { // they have other scales, so Muon's defaults replace them
+		scaled := []string{"optimizer.lr", "optimizer.momentum", "optimizer.nesterov", "optimizer.weight_decay", "optimizer.clip_norm"}
+		f.origin = f.origin.without(slices.DeleteFunc(scaled, f.Overridden)...)
+	}
 	for i, key := range muonKeys {
 		if former.muon() && !o.muon() && !f.Overridden(key) {
 			*o.muonFields()[i] = 0

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"convoy/internal/jobfacts"
 )
 
 // origins records where the values of a File come from. Copies of a File share it, so clone it
@@ -19,8 +21,9 @@ type origins struct {
 	published []string // the input that the weights were published with; nil for other weights
 	inherited *Recipe  // of the run whose network and input the job has taken, or nil
 	module    *module  // the converted network that the job has taken, or nil
-	record    bool     // the file is a run's record
-	splits    bool     // it has the settings of a data folder, and no override has replaced them
+	facts     jobfacts.Facts
+	record    bool // the file is a run's record
+	splits    bool // it has the settings of a data folder, and no override has replaced them
 }
 
 // clone returns a copy that may be changed. o may be nil.
@@ -121,4 +124,6 @@ func (f *File) recognise() {
 // Recorded reports whether f is the record of a job on a folder, such as a run's job.yaml. Such a
 // file names every choice that its job made, so a default that it does not name must not change
 // which examples are read.
-func (f File) Recorded() bool { return f.origin != nil && f.origin.record && f.origin.splits }
+func (f File) Recorded() bool { return f.isRecord() && f.origin.splits }
+
+func (f File) isRecord() bool { return f.origin != nil && f.origin.record }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"convoy/nn"
+	"convoy/nn/zoo"
 )
 
 // This file has the defaults of pretrained networks with zoo.Model.Probe. The backbone is frozen,
@@ -32,7 +33,11 @@ var afterProbe = Stage{BackboneLRFactor: [2]float32{0.003, 0.03}, NoBackboneDeca
 
 // probe is fineTune for these networks.
 func (f *File) probe(d Data) {
-	choose(f, OriginWeights, "model.freeze", &f.Weights.Freeze, []string{nn.Backbone})
+	frozen := nn.Backbone
+	if f.Effort > 1 {
+		frozen = zoo.BeforeLastBlocks
+	}
+	choose(f, OriginWeights, "model.freeze", &f.Weights.Freeze, []string{frozen})
 	if f.origin != nil && !f.origin.record { // the pass through the backbone takes nearly all of the time
 		choose(f, OriginWeights, "precision", &f.Precision, PrecisionInt16)
 	}
@@ -54,8 +59,9 @@ func (f *File) probe(d Data) {
 	head := f.chooseEpochs(epochs, headOnly)
 	first := probeRate * min(math.Sqrt(probeSteps/(head*float64(perEpoch))), 1)
 	rate := afterProbeRate * math.Sqrt(float64(f.Batch)/tuningBatch)
-	if !f.Optimizer.adam() {
-		rate *= sgdFactor
+	rate *= f.Optimizer.rateFactor()
+	if f.Optimizer.muon() {
+		first *= muonFactor
 	}
 	f.headThen(afterProbe, d, head, first, rate, headOnly)
 }
@@ -68,7 +74,7 @@ func (f *File) choosePenalty(d Data) {
 		o.Type, o.Momentum = OptimizerAdam, 0
 	}
 	f.chooseOptimizer()
-	if o.canonical().Type != OptimizerAdamW {
+	if o.canonical().Type != OptimizerAdamW && !o.muon() {
 		choose(f, OriginWeights, "optimizer.weight_decay", &o.WeightDecay, twoDigits(1/(probeC*float64(max(d.Train, 1)))))
 		choose(f, OriginWeights, "optimizer.decay_biases", &o.DecayBiases, false)
 	}

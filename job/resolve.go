@@ -14,7 +14,8 @@ import (
 //	AdoptConverted    the config.json   layers, and which are frozen
 //	Inherit           an earlier run    the same
 //	Choose            the images        validation split, fit and photos; normalisation, from the weights
-//	ApplyDefaults     the set's size    fineTune, fromScratch or fromModule, then chooseMetric
+//	ApplyDefaults     the set's size    withEffort, withMuon, fromModule, fineTune or fromScratch, then chooseMetric
+//	Learn             images, network   facts for withEffort and withMuon
 //	MeasureWith       the weights       the learning rates of a converted network
 //	ProtectLastBatch  the network       share_last
 //	Choose            a step's cost     with plan_for: batch, micro-batches, epochs and wire format
@@ -28,6 +29,7 @@ type Origin string
 const (
 	OriginTyped   Origin = "typed"   // the job file, an override or a flag
 	OriginPlan    Origin = "plan"    // the machines of plan_for
+	OriginEffort  Origin = "effort"  // the level of effort
 	OriginWeights Origin = "weights" // how pretrained weights were published, and the defaults of fine-tuning
 	OriginData    Origin = "data"    // the data set's size, labels or files
 	OriginModel   Origin = "model"   // the model's tuned defaults
@@ -37,7 +39,7 @@ const (
 // rank is higher for an origin that takes precedence. The last two are equal: one step chooses
 // between them, and may choose again.
 func (o Origin) rank() int {
-	return slices.Index([]Origin{OriginData, OriginWeights, OriginPlan, OriginTyped}, o)
+	return slices.Index([]Origin{OriginData, OriginWeights, OriginEffort, OriginPlan, OriginTyped}, o)
 }
 
 // Origin returns where the value of a key comes from.
@@ -116,10 +118,17 @@ func (f *File) ApplyDefaults(d Data) {
 	// Weights that leave main layers random need the defaults of training from scratch. Published
 	// ones keep those of fine-tuning despite a learning rate, but only in a new job.
 	published := f.published() && !f.Recorded() && !f.Gives("model.loaded")
+	transfer := f.Weights.From != "" && !f.Weights.Partial
 	switch {
+	case f.hasEffort() && !transfer:
+		f.withEffort(d)
+	case f.hasMuonDefaults() && !transfer:
+		f.withMuon(d)
+	case f.hasEffort(), f.hasMuonDefaults():
+		f.fineTune(d)
 	case f.module() != nil:
 		f.fromModule(d)
-	case f.Weights.From != "" && !f.Weights.Partial && (f.tuned() || published):
+	case transfer && (f.tuned() || published):
 		f.fineTune(d)
 	case f.tuned():
 		f.fromScratch(d)

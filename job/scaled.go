@@ -50,7 +50,7 @@ func (f *File) rateShares(d Data) (head, backbone float64) {
 // tuningEpochs returns for how many epochs all layers train after the head.
 func (f *File) tuningEpochs() int {
 	if f.scaled() {
-		return scaledTuningEpochs
+		return f.lengthened(scaledTuningEpochs)
 	}
-	return tuningEpochs
+	return f.lengthened(tuningEpochs)
 }

@@ -23,7 +23,7 @@ type Setting struct {
 	initial string // the default
 }
 
-// Settings lists the keys of a job file, without tags, notes, record and plan_for. Do not change the result.
+// Settings lists the keys of a job file, without tags, notes, record, effort and plan_for. Do not change the result.
 func Settings() []Setting { return settings() }
 
 // spelledOut returns Default with values in the fields whose zero value stands for a default.
@@ -43,7 +43,7 @@ func (k key) isDigest() bool {
 var settings = sync.OnceValue(func() (all []Setting) {
 	f := spelledOut()
 	for _, k := range keys {
-		if k.path == "tags" || k.path == "notes" || k.path == "record" || k.path == "plan_for" || k.isDigest() {
+		if k.path == "tags" || k.path == "notes" || k.path == "record" || k.path == "effort" || k.path == "plan_for" || k.isDigest() {
 			continue
 		}
 		s := Setting{Key: k.path}

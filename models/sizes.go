@@ -21,6 +21,7 @@ type sizes struct {
 	gradient int64 // of a whole batch
 	partial  int64 // the sums of a node; the rows of all nodes together are those of a gradient
 	products int64 // of a gradient's factors, if they are worth keeping
+	matrices int64 // the work space of a thread for Muon's update
 	blocks   int   // the most nodes of a step
 	levels   int   // of the tree above them
 
@@ -38,6 +39,8 @@ func sizesOf(net *nn.Net, r job.Recipe) sizes {
 		gradient: floatBytes * int64(form.Len(r.Batch)), partial: floatBytes * int64(form.Sums),
 		products: floatBytes * int64(optim.KeptFloats(optim.RuleFor(r), form, r.Batch)),
 	}
+	_, scratch := optim.MatrixCost(optim.RuleOf(r.Optimizer), net.Layout())
+	s.matrices = floatBytes * int64(scratch)
 	s.levels = bits.Len(uint(s.blocks)) - 1
 	// Narrow nodes have fewer activations, but each keeps its result until the step ends.
 	for width := r.MicroBatches; width >= min(r.Unit(), r.MicroBatches); width /= 2 {
@@ -53,9 +56,10 @@ func (s sizes) need() Need {
 	n := Need{
 		// The state, a copy that is being written or sent, and part of the next copy. A
 		// gradient that arrives, one that is applied, and one that is kept for others, and the products
-		// of its factors. The copies of a shard that is uploaded. An evaluation's answers: in partials, joined, and
+		// of its factors. Two threads' work space for Muon.
+		// The copies of a shard that is uploaded. An evaluation's answers: in partials, joined, and
 		// repeated by a second worker.
-		Coordinator: ProcessBytes + s.state*9/4 + 3*s.gradient + s.products + 5*s.shard() + 3*s.answers(),
+		Coordinator: ProcessBytes + s.state*9/4 + 3*s.gradient + s.products + 2*s.matrices + 5*s.shard() + 3*s.answers(),
 		FirstWorker: int64(nodes-1) * s.partial,
 		// Each cut between two shares makes up to one more node on each level. A worker may also
 		// repeat a node of another, and fetch a shard.
@@ -161,7 +165,7 @@ func (s sizes) workSpace() int64 {
 			largest = max(largest, l.Conv.Weights())
 		}
 	}
-	return 2<<20 + 4*floatBytes*int64(largest)
+	return 2<<20 + 4*floatBytes*int64(largest) + s.matrices
 }
 
 // evaluated is what an evaluation needs for each example that it holds: the activations, two

@@ -24,9 +24,8 @@ const (
 	// With fewer than fewPerClass training images in a class, a backbone has too little to learn from.
 	fewPerClass = 100
 
-	bestModel    = "dinov2-small"
-	fastModel    = "mobilenet-v3-small"
-	beforeBlocks = "..encoder.layer.9" // leaves the last two blocks of both DINOv2 models
+	bestModel = "dinov2-small"
+	fastModel = "mobilenet-v3-small"
 )
 
 // Better returns the step that is most likely to give a better model than the run in a folder, whose
@@ -47,7 +46,7 @@ func Better(f job.File, d job.Data, s *api.Scores, dir string) Step {
 	case !m.Probe:
 		return Step{"try a backbone that is usually more accurate, but predicts more slowly", train(f, "--model", bestModel, "--pretrained")}
 	case d.Labelled() >= fewPerClass*d.Classes && slices.Contains(f.Weights.Freeze, gradient.Backbone):
-		return Step{"train the backbone's last two blocks too", train(f, "--model", f.Model, "--pretrained", "--freeze", beforeBlocks)}
+		return Step{"train the backbone's last two blocks too", train(f, "--model", f.Model, "--pretrained", "--freeze", zoo.BeforeLastBlocks)}
 	}
 	return Step{"more images help most: see which classes need them, and whether labels are wrong", Mistakes(dir)}
 }

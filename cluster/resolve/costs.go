@@ -5,6 +5,7 @@ import (
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/optim"
 )
 
 // These are rough equivalents in multiply-adds. They matter only until a stage's steps are measured.
@@ -33,7 +34,7 @@ func Costs(r job.Recipe) (costs []steptime.Cost) {
 		if err != nil {
 			return nil
 		}
-		c := uncached(net)
+		c := uncached(net, r)
 		for i, f := range features {
 			pass := &c.Training
 			if f.Evaluation {
@@ -59,9 +60,10 @@ func Costs(r job.Recipe) (costs []steptime.Cost) {
 
 // uncached returns the cost of a network without the feature cache. The backward pass ends at the first
 // layer that trains.
-func uncached(net *nn.Net) steptime.Cost {
+func uncached(net *nn.Net, r job.Recipe) steptime.Cost {
 	forward, backward := float64(net.MACs()), float64(2*int64(net.MACs()-net.Cut(false).MACs))
 	c := steptime.Cost{Training: steptime.Pass{Always: forward + backward}, Evaluation: steptime.Pass{Always: forward}, Update: stepMACs}
+	c.Update += matrixMACs(optim.RuleFor(r), net.Layout())
 	for _, t := range net.Layout() {
 		if !t.Frozen {
 			c.Update += float64(parameterMACs * int64(t.Len()))

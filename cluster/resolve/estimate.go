@@ -35,7 +35,7 @@ func EstimateOf(r job.Recipe) (Estimate, error) {
 	}
 	costs := Costs(r)
 	if costs == nil {
-		costs = []steptime.Cost{uncached(net)}
+		costs = []steptime.Cost{uncached(net, r)}
 	}
 	e, seq := Estimate{units: steptime.Units(r), rounded: r.BFloat16()}, r.Sequence()
 	e.features = costs[0].Teacher

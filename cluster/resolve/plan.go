@@ -23,6 +23,9 @@ const (
 	// take more epochs.
 	leastSteps, longSteps = 100, 600
 	warmupShare           = 5 // of this many steps from scratch, one warms up
+	// With Muon, a job needs about as many examples as with small batches, and extraSteps more steps. A
+	// plan may round its epochs down to tolerated of that, which costs about as much as another seed.
+	extraSteps, tolerated = 40, 0.88
 
 	// A micro-batch has at least fewExamples, or normalisedExamples if batch normalisation
 	// measures it. A worker's memory must hold it, so it does not grow beyond mostExamples.
@@ -91,7 +94,15 @@ func plan(f job.File, m core.Manifest) (usual, best candidate, err error) {
 }
 
 // fineTunes reports whether the job has the learning rate of fine-tuning's defaults.
-func (c candidate) fineTunes() bool { return c.file.Origin("optimizer.lr") == job.OriginWeights }
+func (c candidate) fineTunes() bool {
+	return c.file.Origin("optimizer.lr") == job.OriginWeights && !c.hasMuonRates()
+}
+
+// hasMuonRates reports whether the job trains from scratch with Muon, whose defaults follow the batch
+// for every network.
+func (c candidate) hasMuonRates() bool {
+	return c.recipe.Optimizer.Type == job.OptimizerMuon && (c.file.Weights.From == "" || c.file.Weights.Partial)
+}
 
 // keepsBatch returns why a plan cannot change the batch, or "".
 func (c candidate) keepsBatch() string {
@@ -104,8 +115,9 @@ func (c candidate) keepsBatch() string {
 	switch {
 	case c.recipe.Local():
 		return "the job has local steps"
+	case c.hasMuonRates():
 	case !c.fineTunes() && (c.file.Origin("optimizer.lr") != job.OriginModel || rates.Rate(1) == rates.Rate(largestPlannedBatch)):
-		return "no learning rates are known for other batches of this model and optimizer"
+		return "no learning rates are known for other batches of this model and optimizer, as they are with --effort"
 	}
 	return ""
 }
@@ -119,6 +131,8 @@ func (c candidate) bears(batch int) bool {
 	switch _, steps := c.length(batch); {
 	case c.fineTunes():
 		return batch <= LargestTuningBatch(c.recipe.Data.Train) && (!fixed || steps >= leastSteps)
+	case fixed && c.hasMuonRates():
+		return c.muonEpochs(batch) == c.file.Epochs
 	case fixed:
 		return steps >= longSteps
 	default:
@@ -126,15 +140,25 @@ func (c candidate) bears(batch int) bool {
 	}
 }
 
-// length returns the epochs and steps of the usual job c with a larger batch. From scratch, the
+// length returns the epochs and steps of the usual job c with a larger batch. With SGD from scratch, the
 // epochs grow with the square root of the batch.
 func (c candidate) length(batch int) (epochs, steps int) {
 	seq := c.recipe.Sequence()
-	if !c.fineTunes() && !c.file.Gives("epochs") {
+	switch {
+	case c.fineTunes(), c.file.Gives("epochs"):
+	case c.hasMuonRates():
+		seq.Epochs = c.muonEpochs(batch)
+	default:
 		seq.Epochs = int(math.Ceil(float64(seq.Epochs) * math.Sqrt(float64(batch/seq.Batch))))
 	}
 	seq.Batch = batch
 	return seq.Epochs, seq.Epochs * seq.BatchesPerEpoch()
+}
+
+// muonEpochs returns the epochs in which the usual job c reaches its accuracy with a larger batch.
+func (c candidate) muonEpochs(batch int) int {
+	needed := float64(c.file.Epochs) + float64(extraSteps*(batch-c.file.Batch))/float64(c.recipe.Data.Train)
+	return max(c.file.Epochs, int(math.Ceil(tolerated*needed)))
 }
 
 // withBatch returns the settings that give the usual job c a batch.
@@ -148,7 +172,7 @@ func (c candidate) withBatch(batch int) []string {
 	}
 	if epochs, steps := c.length(batch); !c.fineTunes() {
 		settings = append(settings, fmt.Sprint("epochs=", epochs))
-		if !c.file.Gives("schedule.warmup_epochs") {
+		if !c.file.Gives("schedule.warmup_epochs") && !c.hasMuonRates() {
 			settings = append(settings, fmt.Sprint("schedule.warmup_steps=", steps/warmupShare))
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"errors"
 
 	"convoy/data/core"
+	"convoy/internal/jobfacts"
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
@@ -69,6 +70,9 @@ func complete(f job.File, m core.Manifest) (job.File, job.Recipe, error) {
 	}
 	if err != nil {
 		return f, r, f.Errorf(f.ModelKey(), "%w", err)
+	}
+	if f.Learn(func(facts *jobfacts.Facts) { describe(net, facts) }) {
+		return complete(f, m)
 	}
 	if most := largestBatch(net); r.Batch > most {
 		return f, r, f.Errorf("batch", "batch %d: no machine has the memory for that many examples of this network: take a far smaller batch, the limit is %d", r.Batch, most)

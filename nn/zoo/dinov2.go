@@ -82,3 +82,6 @@ func (d dinoV2) block() nn.Chain {
 		}},
 	}
 }
+
+// BeforeLastBlocks freezes all of a DINOv2 model but its last two blocks.
+const BeforeLastBlocks = "..encoder.layer.9"

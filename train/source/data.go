@@ -135,7 +135,8 @@ func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options)
 	if err != nil {
 		return nil, err
 	}
-	if note := sizeNote(f.Input, set.Manifest); note != "" {
+	sizeIsFinal := f.Origin("input.resize") != job.OriginEffort // an effort adapts it to the set
+	if note := sizeNote(f.Input, set.Manifest); note != "" && sizeIsFinal {
 		noted := *set // the built-in set is shared
 		noted.Notes = append(slices.Clip(set.Notes), note)
 		set = &noted

@@ -9,6 +9,7 @@ import (
 
 	"convoy/client/advice"
 	"convoy/cluster/resolve"
+	"convoy/data/symmetry"
 	"convoy/inspect"
 	"convoy/internal/system/failure"
 	"convoy/job"
@@ -47,9 +48,11 @@ func (p *preparation) stages() []stage {
 		{p.surveyData, toTrain},
 		{p.matchClasses, toTrain | toCheck},
 		{p.fitConverted, toTrain},
+		{p.testSymmetry, toTrain | toCheck | forVisitor},
 		// The defaults depend on all of that. The recipe is then complete.
 		{p.applyDefaults, toTrain | toCheck | forVisitor},
 		{p.findStart, toTrain},
+		{p.explainEffort, toTrain},
 		{p.explain, toTrain},
 		{p.explainConverted, toTrain},
 		// A fold's job is made from the complete job.
@@ -63,9 +66,10 @@ type preparation struct {
 	Job
 	use use
 
-	weights *initialWeights // nil if the job has none to load
-	teacher *teacherModel   // nil likewise
-	newData bool            // no other job of the cache has opened its set
+	weights  *initialWeights  // nil if the job has none to load
+	teacher  *teacherModel    // nil likewise
+	newData  bool             // no other job of the cache has opened its set
+	symmetry symmetry.Verdict // only with an effort
 	// remarks say which weights, splits and defaults the job has got. routine has those that ask for no action.
 	remarks, routine []string
 }

@@ -1,0 +1,135 @@
+// Package symmetry finds out whether a data set's images may be mirrored in training.
+//
+// That is so if the mirror images of each class look like further images of that class. Cats pass, and
+// digits, arrows and left hands fail. For each image, the package subtracts the features of its mirror
+// image from its own. In a symmetric class these differences have no common direction. In a class with a
+// direction, the other images' mean difference tells an image from its mirror image.
+//
+// The result enters a recipe, so the arithmetic is the same on every machine.
+package symmetry
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"convoy/data/core"
+	"convoy/job"
+)
+
+const (
+	// The test reads about usualImages, and minPerClass to maxPerClass of each class that has them.
+	usualImages, minPerClass, maxPerClass = 2000, 20, 200
+	// maxClasses limits the classes that are tested. They are spread evenly.
+	maxClasses = 500
+	// A class with fewer than fewImages shows nothing.
+	fewImages = 8
+	// A class has a direction if minAgreement of its images point the same way, and their mean
+	// difference is minDeviations from what chance gives.
+	minAgreement, minDeviations = 0.75, 5
+)
+
+// A Verdict is the result of Test.
+type Verdict struct {
+	Symmetric bool
+	// Class is the one with the clearest direction, or -1. If the set is not Symmetric and there is no
+	// such class, most classes have too few images to tell.
+	Class int
+}
+
+// Test examines the labelled training images of a set.
+func Test(ctx context.Context, set *core.Set) (Verdict, error) {
+	m := set.Manifest
+	labels, err := set.Labels(ctx, core.Train)
+	if err != nil {
+		return Verdict{}, err
+	}
+	classesOf, tested := sample(m, labels[:m.Train-m.Unlabelled])
+	prepare, err := core.NewPreparation(m, job.Input{Height: side, Width: side, Fit: job.FitSquash, Normalize: job.NormalizeUnit}, job.Augment{}, 0)
+	if err != nil {
+		return Verdict{}, err
+	}
+	differences, image := make([][][]float32, m.Classes), make([]float32, prepare.Len())
+	for i := 0; i < m.Train && ctx.Err() == nil; i++ { // in order, so that each shard is read once
+		if classesOf[i] == nil {
+			continue
+		}
+		prepare.Evaluate(set.Train, []int{i}, image, []int32{0})
+		d := difference(image)
+		for _, class := range classesOf[i] {
+			differences[class] = append(differences[class], d)
+		}
+	}
+	if err := ctx.Err(); err != nil {
+		return Verdict{}, err
+	}
+	v, clearest := Verdict{Symmetric: tested, Class: -1}, float64(minDeviations)
+	for class, all := range differences {
+		for _, part := range featureParts {
+			if agreement, deviations := direction(all, part[0], part[1]); agreement >= minAgreement && deviations >= clearest {
+				v, clearest = Verdict{Class: class}, deviations
+			}
+		}
+	}
+	return v, set.Err()
+}
+
+// sample chooses examples, and returns the classes for which each counts. enough says whether most
+// classes have enough images.
+func sample(m core.Manifest, labels []int32) (classesOf map[int][]int, enough bool) {
+	members := make([][]int32, m.Classes)
+	for i, label := range labels {
+		classes := []int32{label}
+		if m.Target == job.TargetSeveral {
+			classes = m.LabelSets[label]
+		}
+		for _, class := range classes {
+			members[class] = append(members[class], int32(i))
+		}
+	}
+	classesOf = map[int][]int{}
+	tested, large := min(m.Classes, maxClasses), 0
+	for k := range tested {
+		class := k * m.Classes / tested
+		all := members[class]
+		if len(all) < fewImages {
+			continue
+		}
+		large++
+		n := min(len(all), max(usualImages/tested, minPerClass), maxPerClass)
+		for j := range n {
+			i := int(all[int64(j)*int64(len(all))/int64(n)])
+			classesOf[i] = append(classesOf[i], class)
+		}
+	}
+	return classesOf, 2*large > tested
+}
+
+// direction tests whether elements [low, high) of some vectors have a mean other than 0. agreement is the
+// share of the vectors that point the way of the others' sum. deviations is the sum of all products of two
+// vectors, divided by its standard deviation if each vector had a random sign.
+func direction(vectors [][]float32, low, high int) (agreement, deviations float64) {
+	var sum, squares float64
+	withOthers := make([]float64, len(vectors))
+	for i, a := range vectors {
+		for j, b := range vectors[:i] {
+			product := float64(dot(a[low:high], b[low:high]))
+			withOthers[i] += product
+			withOthers[j] += product
+			sum += product
+			squares += float64(product * product)
+		}
+	}
+	if squares == 0 {
+		return 0, 0
+	}
+	agreeing := slices.DeleteFunc(withOthers, func(v float64) bool { return v <= 0 })
+	return float64(len(agreeing)) / float64(len(vectors)), sum / math.Sqrt(squares)
+}
+
+func dot(a, b []float32) (sum float32) {
+	for i, v := range a {
+		sum += float32(v * b[i])
+	}
+	return sum
+}

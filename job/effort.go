@@ -1,0 +1,199 @@
+package job
+
+import (
+	"cmp"
+	"errors"
+	"math"
+
+	"convoy/nn"
+	"convoy/nn/zoo"
+)
+
+// This file has what the key effort chooses, besides the rates of muon.go. Each value follows from the
+// level, the data set and the network. A typed key replaces one value, and changes another only where the
+// two would contradict each other. docs/reference/studies.md has the experiments.
+
+// A level is one value of effort. Each takes about three times the arithmetic of the one before.
+type level struct {
+	// These are for a job without a model.
+	network zoo.Fast
+	side    int // larger images are reduced to about side × side pixels
+	epochs  int // on levelExamples
+
+	modelEpochs int // for the job's own model, likewise
+
+	// These are for fine-tuning.
+	tuningEpochs int     // of all layers
+	resizedCrop  float32 // see Augment
+}
+
+var levels = [...]level{
+	1: {zoo.Fast{Widths: [3]int{32, 64, 96}}, 64, 2, 3, 3, 0.7},
+	2: {zoo.Fast{Widths: [3]int{32, 64, 96}}, 64, 6, 9, 9, 0.5},
+	3: {zoo.Fast{Widths: [3]int{32, 96, 128}, Deep: true}, 64, 10, 27, 27, 0.35},
+	4: {zoo.Fast{Widths: [3]int{48, 128, 192}, Deep: true}, 128, 15, 81, 81, 0.25},
+}
+
+const (
+	maxEffort = len(levels) - 1
+	// Smaller sets get more epochs, by the square root of their share, down to tinySet examples.
+	levelExamples, tinySet = 50_000, 300
+	// Sets with largeSet examples get a wider network.
+	largeSet = 150_000
+	// Augmentation pays once an example is seen this often: shifts, and then larger ones with cutout.
+	shiftEpochs, cutoutEpochs = 8, 40
+	// fastName is the default name of a job whose network the effort has chosen.
+	fastName = "fast"
+)
+
+// level returns the zero level for a job without an effort, or with one that Check rejects.
+func (f File) level() level {
+	if f.Effort < 0 || f.Effort > maxEffort {
+		return level{}
+	}
+	return levels[f.Effort]
+}
+
+func (f File) hasEffort() bool { return f.level() != level{} && !f.isRecord() }
+
+func (f File) checkEffort() error {
+	if f.Effort > 0 && f.isRecord() {
+		return errors.New("effort chooses the keys that a job leaves out, but a run's job file gives them all: start a new job with --data and --effort")
+	}
+	return nil
+}
+
+// choosesNetwork reports whether the effort chooses the job's network.
+func (f File) choosesNetwork() bool {
+	unnamed := !f.NamesModel() || f.chosen("model.name") == OriginEffort
+	return f.hasEffort() && unnamed && f.Weights.From == "" && !f.Pretrained
+}
+
+// chooseNetwork chooses the input size and the layers. Without a data set, that is the size to which
+// images are brought if they differ.
+func (f *File) chooseNetwork(d Data) {
+	l := f.level()
+	if f.claim(OriginEffort, "input.resize") {
+		f.Input.Height, f.Input.Width = l.resize(d)
+	}
+	network := l.network
+	if d.Train >= largeSet {
+		for i := range network.Widths {
+			network.Widths[i] += network.Widths[i] / 32 * 16
+		}
+	}
+	network.Widths[2] = max(network.Widths[2], min(32*ceilDiv(2*d.Classes, 32), 512))
+	height, width := f.Input.Size(d)
+	f.claim(OriginEffort, "model.name", "model.layers")
+	choose(f, OriginEffort, "name", &f.Name, fastName)
+	f.Model, f.Layers = Listed, List(network.Layers(nn.Shape{H: max(1, height), W: max(1, width)}, max(1, d.Classes)))
+	choose(f, OriginEffort, "model.init", &f.Init, InitIdentity)
+}
+
+// resize returns the level's input.resize. It enlarges no image, and keeps the aspect ratio.
+func (l level) resize(d Data) (height, width int) {
+	storedForIt := d.Height == l.side && d.Width == l.side
+	if d.Height == 0 || storedForIt {
+		return l.side, l.side
+	}
+	scale := float64(l.side) / math.Sqrt(float64(d.Height)*float64(d.Width))
+	if scale > 0.9 {
+		return 0, 0
+	}
+	scaled := func(side int) int { return min(side, 8*max(1, int(math.Round(scale*float64(side)/8)))) }
+	return scaled(d.Height), scaled(d.Width)
+}
+
+// levelEpochs returns the level's epochs from scratch.
+func (f File) levelEpochs(d Data) int {
+	epochs := f.level().modelEpochs
+	if f.choosesNetwork() {
+		epochs = f.level().epochs
+	}
+	return int(float64(epochs) * math.Sqrt(levelExamples/float64(min(max(d.Train, tinySet), levelExamples))))
+}
+
+// withEffort chooses how a network trains from scratch.
+func (f *File) withEffort(d Data) {
+	if f.choosesNetwork() && f.Weights.Loaded == (Loaded{}) { // a fold keeps the network that was whitened
+		f.chooseNetwork(d)
+	}
+	epochs := f.levelEpochs(d)
+	choose(f, OriginEffort, "epochs", &f.Epochs, epochs)
+	choose(f, OriginEffort, "optimizer.type", &f.Optimizer.Type, OptimizerMuon)
+	if f.choosesNetwork() && f.Optimizer.muon() {
+		choose(f, OriginEffort, "optimizer.iterations", &f.Optimizer.Iterations, 3)
+	}
+	f.chooseRates(OriginEffort, d, epochs)
+	if d.Train == 0 {
+		return
+	}
+	if f.facts().Normalised && !d.Several() && (f.Loss == LossAuto || f.Loss == LossCrossEntropy) {
+		choose(f, OriginEffort, "label_smoothing", &f.LabelSmoothing, 0.1)
+	}
+	if d.Val == 0 && f.EarlyStop.Patience == 0 { // the test examples would choose
+		choose(f, OriginEffort, "checkpoint.best", &f.Checkpoint.Best, BestNone)
+	}
+	f.chooseAugment(d, epochs)
+	f.chooseViews(d, f.Effort > 1)
+}
+
+// chooseAugment chooses the augmentation for a number of epochs from scratch.
+func (f *File) chooseAugment(d Data, epochs int) {
+	if f.Input.Fit != "" { // augmentation changes the fitted image
+		d.Height, d.Width = f.Input.Resized(d)
+	}
+	a, side := &f.Augment, min(d.Height, d.Width)
+	var shift, cutout int
+	switch {
+	case epochs >= cutoutEpochs:
+		shift, cutout = side/8, side*5/16
+	case epochs >= shiftEpochs || f.Sampling == SamplingBalanced:
+		shift = side / 14
+	}
+	if a.Crop == 0 {
+		choose(f, OriginEffort, "augment.shift", &a.Shift, min(shift, maxPad))
+	}
+	choose(f, OriginEffort, "augment.cutout", &a.Cutout, min(cutout, maxInputSide))
+	f.chooseFlip()
+}
+
+// chooseFlip mirrors images if the data set allows it.
+func (f *File) chooseFlip() {
+	if f.claim(OriginEffort, "augment.flip") {
+		f.Augment.Flip, f.Augment.Alternate = f.facts().Symmetric, f.facts().Symmetric
+	}
+}
+
+// chooseViews chooses the test-time augmentation.
+func (f *File) chooseViews(d Data, shifted bool) {
+	e := &f.Evaluation
+	choose(f, OriginEffort, "evaluation.flip", &e.Flip, f.facts().Symmetric && f.Augment.Flip)
+	if height, width := f.Input.Size(d); shifted {
+		choose(f, OriginEffort, "evaluation.shift", &e.Shift, min(height, width)/28)
+	}
+	if (e.Flip || e.Shift > 0) && f.EarlyStop.Patience == 0 {
+		choose(f, OriginEffort, "evaluation.views", &e.Views, ViewsLast)
+	}
+}
+
+// strengthenTuning chooses the augmentation with which all layers of a pretrained network train.
+func (f *File) strengthenTuning(d Data, headOnly bool) {
+	if d.Train == 0 { // the weights may yet turn out to be untrained
+		return
+	}
+	f.chooseFlip()
+	if !headOnly && f.Input.Fit == FitCrop {
+		choose(f, OriginEffort, "augment.resized_crop", &f.Augment.ResizedCrop, f.level().resizedCrop)
+	}
+	f.chooseViews(d, false)
+}
+
+// lengthened returns the epochs of fine-tuning in place of the usual ones.
+func (f File) lengthened(usual int) int {
+	l := f.level()
+	if m, _ := family(f.Model); m.Probe && f.hasEffort() { // level 1 trains only its head
+		l = levels[f.Effort-1]
+	}
+	return usual * cmp.Or(l.tuningEpochs, tuningEpochs) / tuningEpochs
+}
