@@ -128,6 +128,7 @@ type Estimate struct {
 	Basis        string  `json:"basis"`
 	Compute      float64 `json:"compute_seconds"` // of a step or round
 	Overhead     float64 `json:"besides_seconds"` // likewise
+	Update       float64 `json:"update_seconds"`  // the optimizer's part of Compute
 	Evaluation   float64 `json:"evaluation_seconds"`
 	EpochSeconds float64 `json:"epoch_seconds"`
 	Seconds      float64 `json:"seconds"`
@@ -219,14 +220,16 @@ func (g Goal) estimate(ctx context.Context, c Curve, add func(Estimate)) error {
 	return nil
 }
 
-// cost is in seconds: of a mean training step or round, and of an evaluation.
-type cost struct{ step, evaluation float64 }
+// cost is in seconds: of a mean training step or round, of an evaluation, and of the update
+// within the step.
+type cost struct{ step, evaluation, update float64 }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
 // epoch completes an estimate with the times of an epoch.
 func (w workload) epoch(e Estimate, computing, overhead cost) Estimate {
 	e.Compute, e.Overhead, e.Evaluation = computing.step, overhead.step, computing.evaluation+overhead.evaluation
+	e.Update = computing.update
 	e.EpochSeconds = float64(w.recipe.Sequence().TrainingPerEpoch())*(e.Compute+e.Overhead) + e.Evaluation
 	return e
 }

@@ -135,7 +135,7 @@ func TestOverheadOf(t *testing.T) {
 		at += ms * time.Millisecond
 		ends = append(ends, at)
 	}
-	if got, want := overheadOf(ends, 100*time.Millisecond, 25*time.Millisecond), (cost{0.05, 0.035}); got != want {
+	if got, want := overheadOf(ends, 100*time.Millisecond, 25*time.Millisecond), (cost{step: 0.05, evaluation: 0.035}); got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 }

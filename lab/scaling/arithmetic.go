@@ -9,12 +9,14 @@ import (
 	"convoy/cluster/compute"
 	"convoy/cluster/state"
 	"convoy/cluster/steptime"
+	"convoy/gradient"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/optim"
 )
 
 // A workload is a recipe whose steps are timed, with its network.
@@ -56,8 +58,9 @@ func (w workload) share(workers int) int {
 // evaluated is the number of examples in a micro-batch of the evaluation that is timed.
 const evaluated = 32
 
-// measureArithmetic returns what the busiest worker computes, for each number of workers. It times
-// real steps on the run's data, each kind for about length.
+// measureArithmetic returns what the busiest worker computes, for each number of workers. That includes
+// the update, which each of them repeats. It times real steps
+// on the run's data, each kind for about length.
 func (w workload) measureArithmetic(ctx context.Context, c Curve, workers []int, threads int, length time.Duration) (map[int]cost, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -89,6 +92,7 @@ func (w workload) measureArithmetic(ctx context.Context, c Curve, workers []int,
 	least := s.narrowest(0, r.Unit())
 	training := map[int]float64{least: s.time(least, false)} // by the width of a node
 	evaluation := s.time(s.narrowest(s.steps.TrainingPerEpoch(), 1), true)
+	update := s.timeUpdate(w, pool)
 	for _, n := range workers {
 		// Wider nodes are more efficient, so the widest is timed that fits into length.
 		width, share := least, w.share(n)
@@ -100,7 +104,8 @@ func (w workload) measureArithmetic(ctx context.Context, c Curve, workers []int,
 		}
 		part := float64(share) / float64(r.MicroBatches)
 		costs[n] = cost{
-			step:       part * training[width] * float64(whole.Trained()) / float64(whole.TrainingPerEpoch()),
+			update:     update,
+			step:       update + part*training[width]*float64(whole.Trained())/float64(whole.TrainingPerEpoch()),
 			evaluation: part * evaluation * float64(cmp.Or(whole.Val, whole.Test)),
 		}
 	}
@@ -157,6 +162,20 @@ func (s stopwatch) time(width int, evaluation bool) float64 {
 		if took > 0 { // a clock may be too coarse
 			fastest = min(fastest, took.Seconds()/float64(state.Examples(s.steps, t, 0, width)))
 		}
+	}
+	return fastest
+}
+
+// timeUpdate returns the seconds of the optimizer's step, likewise. The initial parameters stand for a gradient.
+func (s stopwatch) timeUpdate(w workload, pool *kernels.Pool) float64 {
+	r, fastest := w.recipe, math.Inf(1)
+	optimizer, changed := optim.New(optim.RuleFor(r), pool), models.ZerosOf(w.net, r)
+	g := gradient.Vector{Form: r.Form(w.net.Layout()), Cuts: []int{0, r.Batch}}
+	g.Data = make([]float32, g.Len(r.Batch))
+	copy(g.Data, s.params)
+	for i, began := 0, time.Now(); (i < 2 || time.Since(began) < s.length/4) && s.ctx.Err() == nil; i++ {
+		took := s.clock(func() { optimizer.Apply(changed, g, optim.Step{Before: i, LR: r.Optimizer.LR, Clip: 1}, false) })
+		fastest = min(fastest, took.Seconds())
 	}
 	return fastest
 }

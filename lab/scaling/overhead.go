@@ -115,7 +115,7 @@ func epochAfter(disturbed, training int) int {
 func overheadOf(ends []time.Duration, training, evaluation time.Duration) cost {
 	last := len(ends) - 3 // training step of the epoch
 	step := (ends[last] - ends[warmSteps-1]) / time.Duration(last-warmSteps+1)
-	return cost{max(0, step-training).Seconds(), max(0, ends[last+2]-ends[last]-step-evaluation).Seconds()}
+	return cost{step: max(0, step-training).Seconds(), evaluation: max(0, ends[last+2]-ends[last]-step-evaluation).Seconds()}
 }
 
 // standIn returns a job with the workload's traffic, whose workers sleep for each batch. Its epochs
@@ -130,7 +130,8 @@ func (w workload) standIn(workers, steps, batches int, sleep time.Duration) (cli
 	f := job.Default()
 	f.Name, f.Data.Name, f.Data.Dir, f.Input.Height, f.Input.Width = about.Name, about.Name, ".", in.H, in.W
 	f.Model, f.Auxiliary, f.Layers, f.Init = r.Model, r.Auxiliary, r.Layers, cmp.Or(r.Init, f.Init)
-	f.Batch, f.MicroBatches, f.Optimizer, f.Wire = r.Batch, r.MicroBatches, r.Optimizer, job.Wire{Format: r.Wire, Unit: r.WireUnit}
+	f.Optimizer.ClipNorm = r.Optimizer.ClipNorm // the workers sleep for the rest of the update: they share this machine's cores
+	f.Batch, f.MicroBatches, f.Wire = r.Batch, r.MicroBatches, job.Wire{Format: r.Wire, Unit: r.WireUnit}
 	if batches > 1 {
 		f.LocalSteps, f.Outer = batches, r.Outer
 	}

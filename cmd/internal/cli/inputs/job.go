@@ -23,10 +23,13 @@ func (j *Job) Flags(flags *pflag.FlagSet) {
 }
 
 // Read returns the job of the file, if there is one, with the settings applied.
-func (j *Job) Read() (job.File, error) {
-	if j.File != "" {
-		return source.ReadJobFile(j.File, j.Overrides())
+func (j *Job) Read() (job.File, error) { return ReadJob(j.File, j.Overrides()) }
+
+// ReadJob is Job.Read for a path, which may be empty, and some overrides.
+func ReadJob(path string, overrides []string) (job.File, error) {
+	if path != "" {
+		return source.ReadJobFile(path, overrides)
 	}
-	file, err := job.ParseOverrides(j.Overrides()...)
+	file, err := job.ParseOverrides(overrides...)
 	return file, failure.Usage(err)
 }

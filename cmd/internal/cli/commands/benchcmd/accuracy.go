@@ -11,10 +11,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"
@@ -25,14 +23,23 @@ import (
 
 // toAccuracy is `bench scaling --to-accuracy`.
 func (f *scalingOptions) toAccuracy(c *cobra.Command, args []string) error {
-	if name := cmp.Or(f.givenJobFlag(c, append(readingFlags(), "model", "set", "job")...), firstGiven(c, "mode", "wire", "wire-unit", "simulate-compute")); name != "" {
-		return failure.Usagef("with --to-accuracy the jobs have their own settings: leave out --%s; --set changes a job file", name)
-	}
-	if len(args) == 0 {
-		return failure.Usagef("--to-accuracy needs jobs: name job files such as examples/lenet.yaml, or folders of runs")
-	}
 	g := scaling.Goal{Options: f.o, Accuracy: f.accuracy, Links: f.links.Distinct(), Calculate: f.calculate}
-	g.Model, f.curves.sets = textOf(c, "model"), append(c.Flag("set").Value.(pflag.SliceValue).GetSlice(), inputs.ReadingOverrides(c)...)
+	refused := firstGiven(c, "mode", "wire", "wire-unit", "simulate-compute")
+	f.curves.sets = f.job.Overrides()
+	if len(args) > 0 {
+		refused = cmp.Or(f.givenJobFlag(c, append(readingFlags(), "model", "set", "job", "effort", "plan-for")...), refused)
+		g.Model = textOf(c, "model")
+	}
+	if g.Model != "" { // it only replaces the network that is timed
+		i := slices.Index(f.curves.sets, "model="+g.Model)
+		f.curves.sets = slices.Delete(f.curves.sets, i, i+1)
+	}
+	switch {
+	case refused != "":
+		return failure.Usagef("with --to-accuracy the jobs have their own settings: leave out --%s; --set changes a job file", refused)
+	case len(args)+len(f.curves.sets) == 0:
+		return failure.Usagef("--to-accuracy needs jobs: name job files such as examples/lenet.yaml, or folders of runs, or give flags such as --data and --effort")
+	}
 	if !c.Flags().Changed("replicas") {
 		g.Replicas = []int{3}
 	}

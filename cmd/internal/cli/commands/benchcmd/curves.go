@@ -22,7 +22,6 @@ import (
 	"convoy/job"
 	"convoy/lab/scaling"
 	"convoy/train"
-	"convoy/train/source"
 )
 
 // curveFlags say how job files become runs.
@@ -42,6 +41,9 @@ type subject struct {
 // all of them before it trains any.
 func (f curveFlags) curves(c *cobra.Command, args []string) (curves []scaling.Curve, err error) {
 	var all []subject
+	if len(args) == 0 {
+		args = []string{onlyFlags}
+	}
 	for _, arg := range args {
 		some, err := f.subjects(c, arg)
 		if err != nil {
@@ -71,6 +73,31 @@ func (f curveFlags) curves(c *cobra.Command, args []string) (curves []scaling.Cu
 	return curves, nil
 }
 
+// onlyFlags stands for the job that has no file.
+const onlyFlags = ""
+
+// jobs returns the jobs of a file: one for each number of local steps. A job with a plan comes after the
+// same job without one, which is the best for a single machine.
+func (f curveFlags) jobs(path string) (all []job.File, err error) {
+	for i := range max(1, len(f.localSteps)) {
+		sets := f.sets
+		if len(f.localSteps) > 0 {
+			sets = append(slices.Clone(sets), fmt.Sprint("local_steps=", f.localSteps[i]))
+		}
+		file, err := inputs.ReadJob(path, sets)
+		if err != nil {
+			return nil, err
+		}
+		if file.PlanFor > 1 {
+			alone := file
+			alone.PlanFor = 0
+			all = append(all, alone)
+		}
+		all = append(all, file)
+	}
+	return all, nil
+}
+
 // subjects returns what an argument names.
 func (f curveFlags) subjects(c *cobra.Command, arg string) (all []subject, err error) {
 	if info, err := os.Stat(arg); err == nil && info.IsDir() {
@@ -80,16 +107,12 @@ func (f curveFlags) subjects(c *cobra.Command, arg string) (all []subject, err e
 		_, err := curveOf(c.Context(), arg)
 		return []subject{{dir: filepath.Clean(arg)}}, err
 	}
+	files, err := f.jobs(arg)
+	if err != nil {
+		return nil, err
+	}
 	opener := inputs.Opener(c, nil)
-	for i := range max(1, len(f.localSteps)) {
-		sets := f.sets
-		if len(f.localSteps) > 0 {
-			sets = append(slices.Clone(sets), fmt.Sprint("local_steps=", f.localSteps[i]))
-		}
-		file, err := source.ReadJobFile(arg, sets)
-		if err != nil {
-			return nil, err
-		}
+	for _, file := range files {
 		j, err := opener.Job(c.Context(), file)
 		if err != nil {
 			return nil, err
@@ -97,7 +120,7 @@ func (f curveFlags) subjects(c *cobra.Command, arg string) (all []subject, err e
 		j.Close()
 		opener.Note, opener.Warn = nil, nil // the others would repeat them
 		if err := scaling.CheckRecipe(j.Recipe); err != nil {
-			return nil, failure.Usagef("%s: %w", platform.Quote(arg), err)
+			return nil, failure.Usagef("%s: %w", platform.Quote(cmp.Or(arg, j.File.Name)), err)
 		}
 		own := filepath.Join(f.folder, j.File.Name+"-"+j.Recipe.Hash().String()[:8])
 		all = append(all, subject{cmp.Or(f.kept(c.Context(), j.Recipe), own), &file})

@@ -77,13 +77,15 @@ machine's own network interfaces are not used. A list, such as
 workers and the coordinators get its first rate.
 
 With --to-accuracy it estimates how long jobs take to reach an accuracy, for
-each number of workers and each link. A job file is trained in this process,
-once for each of --local-steps. Its run stays in --runs, where later calls reuse
-or resume it. You can also name a run's folder, which is not changed. A worker's
-compute time is measured on this machine. Then a cluster of workers that sleep
-for that time measures the rest of a step, or --calculate derives it from the
-size of the traffic. A single worker is assumed to have no network traffic.
---model times another network, and assumes that it needs the same epochs.`,
+each number of workers and each link. A job is trained in this process, once for
+each of --local-steps. With --plan-for it is also trained without the plan, and
+speed-ups refer to the better job for one machine. Runs stay in --runs, where
+later calls reuse or resume them. You can also name a run's folder, which is not
+changed. A worker's compute time, with the optimizer's update, is measured on
+this machine. Then a cluster of workers that sleep for that time measures the
+rest of a step, or --calculate derives it from the size of the traffic. A single
+worker is assumed to have no network traffic. Beside a file or a run, --model
+times another network, and assumes that it needs the same epochs.`,
 		Example: `  coordinator bench scaling --addr 192.168.1.20:7070 --data photos --pretrained --plot scaling.svg
   coordinator bench scaling --local examples/lenet.yaml
   coordinator bench scaling --workers 1,2 --replicas 1,3 --model lenet
