@@ -30,12 +30,14 @@ type level struct {
 var levels = [...]level{
 	1: {zoo.Fast{Widths: [3]int{32, 64, 96}}, 64, 2, 3, 3, 0.7},
 	2: {zoo.Fast{Widths: [3]int{32, 64, 96}}, 64, 6, 9, 9, 0.5},
-	3: {zoo.Fast{Widths: [3]int{32, 96, 128}, Deep: true}, 64, 10, 27, 27, 0.35},
+	3: {zoo.Fast{Widths: [3]int{32, 96, 128}, Deep: true}, 96, 10, 27, 27, 0.35},
 	4: {zoo.Fast{Widths: [3]int{48, 128, 192}, Deep: true}, 128, 15, 81, 81, 0.25},
 }
 
+// MaxEffort is the highest value of File.Effort.
+const MaxEffort = len(levels) - 1
+
 const (
-	maxEffort = len(levels) - 1
 	// Smaller sets get more epochs, by the square root of their share, down to tinySet examples.
 	levelExamples, tinySet = 50_000, 300
 	// Sets with largeSet examples get a wider network.
@@ -48,7 +50,7 @@ const (
 
 // level returns the zero level for a job without an effort, or with one that Check rejects.
 func (f File) level() level {
-	if f.Effort < 0 || f.Effort > maxEffort {
+	if f.Effort < 0 || f.Effort > MaxEffort {
 		return level{}
 	}
 	return levels[f.Effort]

@@ -13,8 +13,9 @@ const (
 	// muonRate suits batches of muonBatch, and a network with batch normalisation. The rate grows with
 	// the batch to the power ratePower.
 	muonRate, muonBatch, ratePower = 0.07, 128, 0.4
-	// Without normalisation the layers' changes add up, so the layers share plainRate.
-	plainRate = 0.45
+	// Without normalisation the layers' changes add up, so the layers share plainRate. Each gets at most
+	// maxPlainRate, or maxLargeRate in a network with largeNetwork parameters.
+	plainRate, maxPlainRate, maxLargeRate, largeNetwork = 0.45, 0.05, 0.015, 1_000_000
 	// Weight decay forgets the initial weights about decayCycles·√epochs times in a job.
 	decayCycles, maxMuonDecay = 1.5, 0.3
 	// The running statistics of batch normalisation span 1 ÷ statisticsSpans of a short job.
@@ -141,7 +142,11 @@ func (f *File) chooseUpdate(from Origin, batch int, epochs, steps float64) {
 		rate, momentum = muonRate*growth, 0.7
 		decay = min(decayCycles*math.Sqrt(epochs)/(rate*steps), maxMuonDecay)
 	default:
-		rate, momentum = plainRate/max(9, float64(facts.Layers))*growth, 0.8
+		limit := maxPlainRate
+		if facts.Parameters >= largeNetwork {
+			limit = maxLargeRate
+		}
+		rate, momentum = min(plainRate/float64(max(1, facts.Layers)), limit)*growth, 0.8
 	}
 	if o.canonical().Type == OptimizerAdamW {
 		decay = adamWDecay

@@ -2,6 +2,7 @@ package advice
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -24,8 +25,9 @@ const (
 	// With fewer than fewPerClass training images in a class, a backbone has too little to learn from.
 	fewPerClass = 100
 
-	bestModel = "dinov2-small"
-	fastModel = "mobilenet-v3-small"
+	defaultModel = "lenet-relu"
+	bestModel    = "dinov2-small"
+	fastModel    = "mobilenet-v3-small"
 )
 
 // Better returns the step that is most likely to give a better model than the run in a folder, whose
@@ -49,6 +51,29 @@ func Better(f job.File, d job.Data, s *api.Scores, dir string) Step {
 		return Step{"train the backbone's last two blocks too", train(f, "--model", f.Model, "--pretrained", "--freeze", zoo.BeforeLastBlocks)}
 	}
 	return Step{"more images help most: see which classes need them, and whether labels are wrong", Mistakes(dir)}
+}
+
+// MoreEffort returns the step that repeats a weak run with a higher effort, or the zero Step. effort is the
+// run's own, or 0. The step keeps a model that the user has named.
+func MoreEffort(f job.File, effort int, s *api.Scores) Step {
+	m, _ := zoo.Find(f.Model)
+	pinned := f.Weights.From != "" && f.Weights.From == m.Pretrained.Address()
+	ownStart := f.Weights.From != "" && !pinned || f.Schedule.Start != job.Start{}
+	mayHaveEffort := effort == 0 && f.Optimizer.Type == job.OptimizerMuon // a resumed run has forgotten it
+	if !weak(s) || ownStart || mayHaveEffort || m.Probe || effort >= job.MaxEffort {
+		return Step{}
+	}
+	flags := append(teacherOf(f), "--effort", strconv.Itoa(max(2, effort+1)))
+	if pinned {
+		flags = append(flags, "--pretrained")
+	}
+	if f.Model != job.Listed && f.Model != defaultModel {
+		flags = append(flags, "--model", f.Model)
+		if f.Input.Height > 0 {
+			flags = append(flags, "--resize", fmt.Sprintf("%dx%d", f.Input.Height, f.Input.Width))
+		}
+	}
+	return Step{"train longer, with a stronger recipe", train(f, flags...)}
 }
 
 // fewTestExamples is the size below which a test split's accuracy is uncertain by about three points or more.

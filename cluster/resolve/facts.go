@@ -18,6 +18,7 @@ const stepsPerUpdate = 10
 func describe(net *nn.Net, facts *jobfacts.Facts) {
 	layout := net.Layout()
 	facts.Layers = len(lists.Where(layout, func(t gradient.Tensor) bool { return t.Role == gradient.Weight }))
+	facts.Parameters = net.NumParams()
 	facts.Normalised = slices.ContainsFunc(layout, gradient.Tensor.OfBatches)
 	update := matrixMACs(optim.RuleOf(job.Optimizer{Type: job.OptimizerMuon}), layout)
 	facts.MinBatch = int((stepsPerUpdate - 1) * update / max(1, 3*float64(net.MACs())))

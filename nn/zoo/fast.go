@@ -24,7 +24,7 @@ func (f Fast) Layers(in nn.Shape, classes int) nn.Chain {
 	} else {
 		b.add(conv(f.Widths[0], 3, 1), false)
 	}
-	if b.exceeds(4*stageArea) || !f.Deep && b.exceeds(stageArea) {
+	if b.exceeds(stageArea) {
 		b.halve()
 	}
 	if f.Deep && !b.exceeds(stageArea) {

@@ -28,6 +28,7 @@ import (
 const (
 	maxFormBytes = 256 << 10
 	firstJob     = "model: lenet-relu\ndata: digits\nepochs: 3\noptimizer:\n  lr: 0.2\n"
+	fromScratch  = "data: %s\neffort: 2\n"
 	fineTuning   = "model:\n  name: " + zoo.DefaultPretrained + "\n  pretrained: true\ndata: %s\n"
 )
 
@@ -42,19 +43,23 @@ type draft struct {
 
 var errNoSubmit = refusal(codes.PermissionDenied, "this page takes no jobs: it is only for watching, or belongs to one run")
 
-// form offers a first job, one that fine-tunes pretrained weights, or the file of the job that the query names.
+// form offers a first job, one with an effort, one that fine-tunes pretrained weights, or the file
+// of the job that the query names.
 func (v *visit) form() view {
 	v.Static, v.ctx = true, context.WithoutCancel(v.ctx) // no stream would bring late data
 	if !v.MaySubmit() {
 		return v.failed(errNoSubmit)
 	}
 	d := draft{visit: v, ID: rand.Text(), File: firstJob, Sets: v.heldSets()}
-	if v.Query.Has("pretrained") {
-		name := "photos"
+	if v.Query.Has("pretrained") || v.Query.Has("effort") {
+		file, name := fromScratch, "digits"
+		if v.Query.Has("pretrained") {
+			file, name = fineTuning, "photos"
+		}
 		if len(d.Sets) > 0 {
 			name, d.Set = d.Sets[0].Name, d.Sets[0].Manifest
 		}
-		d.File = fmt.Sprintf(fineTuning, strconv.Quote(name))
+		d.File = fmt.Sprintf(file, strconv.Quote(name))
 	}
 	if id := v.Query.Get("job"); id != "" {
 		j := v.status(id)

@@ -131,6 +131,7 @@ def train(**flags: Any) -> Run:
                 network, and texts are sorted.
     classes     for data in memory, the names of the outputs in their order, or their number
     model       a torch.nn.Module, a built-in network such as "resnet18", {"layers": [...]}, or "timm/resnet18.a1_in1k"
+    effort      1 to 4 chooses the recipe, and without a model the network; each level takes three times as long
     pretrained  True fine-tunes published weights; for a module, it says whether its weights are trained
     weights     a run, a file or a name on Hugging Face to start from
     resize      the side of the images in pixels, or (height, width)

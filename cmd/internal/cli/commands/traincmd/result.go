@@ -26,7 +26,7 @@ import (
 	"convoy/train/source"
 )
 
-func printResult(c *cobra.Command, o cli.Output, res *train.Result) error {
+func printResult(c *cobra.Command, o cli.Output, res *train.Result, effort int) error {
 	w := c.OutOrStdout()
 	if o == cli.JSON {
 		noteCautions(c, res.Cautions)
@@ -63,7 +63,7 @@ func printResult(c *cobra.Command, o cli.Output, res *train.Result) error {
 	}
 	out.Pairs(append(rows, res.Comparison.Rows(res.TestExamples)...))
 	out.Printf("%s", runs.Remarks(res.Advice, res.Cautions))
-	printNextSteps(&out, res)
+	printNextSteps(&out, res, effort)
 	return out.Err
 }
 
@@ -95,21 +95,23 @@ func metricRows(res *train.Result, deciding []string) (rows [][]string) {
 
 // printNextSteps names the few steps that matter most for a finished run: how to get a better model
 // or a surer result, and how to try it. Only a run that needs neither is told how to deploy its model.
-func printNextSteps(out *cli.Printer, res *train.Result) {
+func printNextSteps(out *cli.Printer, res *train.Result, effort int) {
 	dir, next := res.Dir, cli.WhatNext(out)
 	path := filepath.Join(dir, rundir.JobFile)
 	f, errFile := source.ReadJobFile(path, nil)
 	r, errRecipe := job.ParseRecipe(res.Recipe)
-	var compare, better, folds advice.Step
+	var compare, longer, better, folds advice.Step
 	if errFile == nil && errRecipe == nil {
 		f.Data.Dir = nearby(f.Data.Dir)
 		compare = compareStep(res, f)
-		better = advice.Better(f, r.Data, cmp.Or(res.CrossValidation.Scores(), res.Validation(), res.Test()), platform.Operand(dir))
+		scores := cmp.Or(res.CrossValidation.Scores(), res.Validation(), res.Test())
+		longer = advice.MoreEffort(f, effort, scores)
+		better = advice.Better(f, r.Data, scores, platform.Operand(dir))
 		if !source.StartsFromTrained(f) { // no fold could hold those images out
 			folds = advice.Folds(f, r.Data, path, data.IsImported)
 		}
 	}
-	for _, step := range []advice.Step{compare, better, folds} {
+	for _, step := range []advice.Step{compare, longer, better, folds} {
 		if step.Args != nil {
 			next.Add(step.What, step.Args...)
 		}
@@ -122,7 +124,7 @@ func printNextSteps(out *cli.Printer, res *train.Result) {
 	}
 	next.Predict(dir)
 	switch pooled := res.CrossValidation; {
-	case better.Args != nil || folds.Args != nil:
+	case longer.Args != nil || better.Args != nil || folds.Args != nil:
 	case pooled != nil && pooled.CalibratedFile != "":
 		next.Export(pooled.CalibratedFile, dir, r.Data.Channels)
 	case errRecipe == nil && max(r.Data.Val, r.Data.Test) >= inspect.FewestToCalibrate:

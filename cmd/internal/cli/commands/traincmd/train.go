@@ -42,6 +42,8 @@ type trainFlags struct {
 	output           cli.Output
 	distributed      bool
 	monitor          *monitoring
+
+	effort int // of the job that was read; its run does not record it
 }
 
 // Command returns `train`.
@@ -51,8 +53,9 @@ func Command() *cobra.Command {
 		Use:   "train",
 		Short: "Train or fine-tune a network on this machine",
 		Long: `Trains a network on this machine. Use --data for your own images, with one
-folder for each class, and add --pretrained to download a pretrained network and
-fine-tune it. Without flags it trains a small network on built-in digits.
+folder for each class. Add --effort to let Convoy choose the recipe, and
+--pretrained to fine-tune a downloaded network. Without flags it trains a small
+network on built-in digits.
 
 Progress goes to stderr and the result to stdout. The run's folder has the model
 and everything that --resume needs. Ctrl-C saves the current step and exits;
@@ -73,7 +76,7 @@ Training is deterministic: the model does not depend on --workers, --threads or
 the number of machines. The command opens no port unless a flag asks for one.`,
 		Example: `  coordinator train
   coordinator train --data photos --pretrained
-  coordinator train --data photos --resize 64 --epochs 10
+  coordinator train --data photos --effort 2
   coordinator train --data photos --pretrained --share --plan-for 4
   srun coordinator train --distributed --data photos --out runs/a
   coordinator train --data photos --weights timm/resnet50.a1_in1k
@@ -98,7 +101,7 @@ the number of machines. The command opens no port unless a flag asks for one.`,
 	help.JobFile.Add(c.Flags(), "sweep")
 	help.Performance.Add(c.Flags(), "workers", "threads")
 	help.Distributed.Add(c.Flags(), "distributed")
-	help.Common(c, "data", "pretrained", "model", "epochs", "resize", "out", "resume", "share", "web")
+	help.Common(c, "data", "effort", "pretrained", "model", "resize", "out", "resume", "share", "web")
 	return c
 }
 
@@ -201,7 +204,7 @@ func (f *trainFlags) train(ctx context.Context, c *cobra.Command, o train.Option
 		f.monitor.print("the run in %s has already finished\n", platform.Quote(result.Dir))
 		f.monitor.reporters.ReportFolder(ctx, result.Dir)
 	}
-	return printResult(c, f.output, result)
+	return printResult(c, f.output, result, f.effort)
 }
 
 func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Result, error) {
@@ -215,6 +218,7 @@ func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Resu
 	if err != nil {
 		return nil, err
 	}
+	f.effort = file.Effort
 	return train.Run(ctx, file, o)
 }
 
