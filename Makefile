@@ -297,9 +297,9 @@ fuzz: ## every fuzz target for FUZZTIME (10s)
 
 .PHONY: bench
 bench: PARTS ?= all
-bench: build ## bench/results: measure all tables on PHOTOS in about two hours, or PARTS such as steps:lenet; needs root
+bench: build ## bench/results: measure all tables on PHOTOS and SETS in about eight hours, or PARTS such as steps:lenet; needs root
 	bench/torch/install.sh
-	go run ./bench --photos "$(PHOTOS)" $(PARTS)
+	go run ./bench --photos "$(PHOTOS)" --sets "$(SETS)" $(PARTS)
 
 .PHONY: interop
 interop: build ## weights and exported models against PyTorch, timm, onnxruntime and OpenCV

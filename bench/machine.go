@@ -45,6 +45,7 @@ type machine struct {
 	turns      int
 	disturbed  bool // disturbed measurements count
 	photos     string
+	sets       string
 	unlabelled string
 	runs       string
 	seeds      string

@@ -30,11 +30,11 @@ type part struct {
 }
 
 // The pages in bench/results.
-const speedPage, networksPage, accuracyPage, clustersPage = "speed", "networks", "accuracy", "clusters"
+const speedPage, networksPage, accuracyPage, effortPage, clustersPage = "speed", "networks", "accuracy", "effort", "clusters"
 
 func parts() []part {
 	return []part{
-		mnistPart(), fineTuningPart(),
+		mnistPart(), fineTuningPart(), effortPart(), muonPart(),
 		stepsPart(), trainPart(), mixedStepsPart(), inferencePart(), int16InferencePart(), int16AnswersPart(), twoCoresPart(), manyCoresPart(), firstRunPart(),
 		namedNetworksPart(), drawnNetworksPart(),
 		recoveryPart(), ddpPart(), replicasPart(), keysPart(), computingPart(), sleepingPart(), simulationPart(), wholeJobPart(),
@@ -47,6 +47,7 @@ func main() {
 	flag.IntVar(&m.turns, "turns", 3, "how often each figure is measured")
 	flag.BoolVar(&m.disturbed, "disturbed", false, "accept figures although other processes use the cores")
 	flag.StringVar(&m.photos, "photos", "", "for the parts that need photos: a folder with train/CLASS/FILE and test/CLASS/FILE")
+	flag.StringVar(&m.sets, "sets", "", "for effort and muon: the folder with their data sets")
 	flag.StringVar(&m.unlabelled, "unlabelled", "", "for student: a folder with more photos")
 	flag.StringVar(&m.runs, "runs", "", "for rounds: folders of ResNet-20's runs with commas between them, the synchronous one first")
 	flag.StringVar(&m.programs, "programs", built, "for studies: the folder with the programs coordinator and worker")
@@ -79,6 +80,9 @@ func run(ctx context.Context, m machine, args []string) error {
 	if slices.Contains(args, everything) && m.photos == "" {
 		return errNoPhotos
 	}
+	if slices.Contains(args, everything) && m.sets == "" {
+		return errNoSets
+	}
 	for _, p := range chosen {
 		began := time.Now()
 		err = errors.Join(err, m.measurePart(ctx, p, results))
@@ -87,7 +91,7 @@ func run(ctx context.Context, m machine, args []string) error {
 		}
 		progress("%s took %v", p.name, time.Since(began).Round(time.Second))
 	}
-	return errors.Join(err, results.writePages())
+	return errors.Join(err, results.writePages(), results.writeEffortPlot())
 }
 
 var errNoPhotos = errors.New("name a folder with train/CLASS/FILE and test/CLASS/FILE: `make bench PHOTOS=FOLDER`, or --photos")

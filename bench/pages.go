@@ -43,7 +43,7 @@ func writeJSON(path string, v any) error {
 	return os.WriteFile(path, append(b, '\n'), 0o644)
 }
 
-var pages = []string{speedPage, networksPage, accuracyPage, clustersPage}
+var pages = []string{speedPage, networksPage, accuracyPage, effortPage, clustersPage}
 
 func (f folder) pagePath(name string) string { return filepath.Join(string(f), name+".md") }
 

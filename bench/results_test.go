@@ -29,7 +29,9 @@ func TestPagesAreCurrent(t *testing.T) {
 var simulating = []string{"sleeping", "simulation", "whole-job"}
 
 func TestAllFiguresComeFromOneCleanCommit(t *testing.T) {
-	checkOneCleanCommit(t, func(p part) bool { return p.page != networksPage && !slices.Contains(simulating, p.name) })
+	checkOneCleanCommit(t, func(p part) bool {
+		return p.page != networksPage && p.page != effortPage && !slices.Contains(simulating, p.name)
+	})
 	for _, name := range simulating {
 		checkOneCleanCommit(t, func(p part) bool { return p.name == name })
 	}
@@ -38,6 +40,10 @@ func TestAllFiguresComeFromOneCleanCommit(t *testing.T) {
 // The page of networks that are not built in names its own commit.
 func TestNetworksComeFromOneCleanCommit(t *testing.T) {
 	checkOneCleanCommit(t, func(p part) bool { return p.page == networksPage })
+}
+
+func TestEffortComesFromOneCleanCommit(t *testing.T) {
+	checkOneCleanCommit(t, func(p part) bool { return p.page == effortPage })
 }
 
 func checkOneCleanCommit(t *testing.T, includes func(part) bool) {

@@ -30,6 +30,9 @@ type Panel struct {
 	Series []Series
 	Ideal  Ideal
 	Log    bool // the values' axis is logarithmic instead of beginning at 0
+	// Measured says that the points lie at measured values, such as times, and not at counts. That axis
+	// is then logarithmic, and the other one spans only the points.
+	Measured bool
 }
 
 // Scaling is a picture of panels beside each other. They share one legend, so all must have their
@@ -90,6 +93,9 @@ func (p Panel) plane(points Path) (_ plane, ideal Path) {
 	slices.Sort(workers)
 	fewest := workers[0]
 	most := max(workers[len(workers)-1], fewest+1)
+	if p.Measured {
+		return plane{x: fitAxis(fewest, most, true), y: fitAxis(low, high, false)}, nil
+	}
 	switch p.Ideal {
 	case Proportional:
 		ideal = Path{{fewest, fewest}, {most, most}}
