@@ -13,8 +13,9 @@
 //	X = Q·X
 //
 // All these matrices are polynomials of the first R, so their products are symmetric, and only one half
-// is computed. Rounding gives R small negative eigenvalues, which each iteration multiplies by 12. That
-// is harmless in float32 for up to six iterations.
+// is computed. They must stay exactly symmetric, or the iteration is unstable for a momentum of low rank.
+// Rounding gives R small negative eigenvalues, which each iteration multiplies by 12. That is harmless
+// in float32 for up to six iterations.
 package muon
 
 import (
