@@ -88,7 +88,7 @@ func TestEveryKey(t *testing.T) {
 func checkRecord(t *testing.T, f File) {
 	t.Helper()
 	again := mustParse(t, f.YAML())
-	again.PlanFor = f.PlanFor // job.yaml has only the result of a plan
+	again.PlanFor, again.Effort = f.PlanFor, f.Effort // job.yaml has only their results
 	if f.origin, again.origin = nil, nil; !reflect.DeepEqual(again, f) {
 		t.Errorf("job.yaml loses a value: change the row's .when\n%s\nread %+v\nwant %+v", f.YAML(), again, f)
 	}

@@ -32,7 +32,7 @@ func TestDescribedDefaultsApply(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dependent := []string{"optimizer.type", "wire.unit", "average.every", "early_stop.metric", "outer.lr", "outer.momentum"} // on other keys
+	dependent := []string{"optimizer.type", "optimizer.iterations", "optimizer.block_rows", "wire.unit", "average.every", "early_stop.metric", "outer.lr", "outer.momentum"} // on other keys
 	for _, k := range Keys() {
 		if k.Default == "none" || strings.Contains(k.Default, " ") || lookup(k.Default) != nil || slices.Contains(dependent, k.Name) {
 			continue

@@ -62,7 +62,7 @@ var words = map[string]string{
 // absent lists settings of other programs that job files do not have, with what
 // to do instead. The names are in the form that bare returns.
 var absent = []struct{ names, remedy string }{
-	{"optimizer optimizername optim solver adam adamw sgd", "choose sgd, adam or adamw with optimizer.type, and give its settings, such as optimizer.lr"},
+	{"optimizer optimizername optim solver adam adamw muon sgd", "choose sgd, adam, adamw or muon with optimizer.type, and give its settings, such as optimizer.lr"},
 	{"device gpu gpus ngpu ngpus cuda nocuda usecuda accelerator devices", "networks are trained on the processor's cores: leave it out"},
 	{"numclasses nclasses nbclasses classes numlabels", "the data set says how many classes there are: leave it out"},
 	{"datatrain dataval datatest datavalidation traindata testdata valdata", "give the folder that holds the training and the test examples as data.dir"},

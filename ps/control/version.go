@@ -10,7 +10,8 @@ import (
 // says which. In versions 1 and 2, a job ends without saving its state, rows have no Measured, and
 // checkpoints have no card. Version 4 adds tokens, the times of steps and a job's course, version 5
 // data sets that lie at places, version 6 personal tokens, version 7 jobs in mixed precision and
-// a course's lowest epoch, and version 8 the rules of folds.go. A replica ignores entries and fields
+// a course's lowest epoch, version 8 the rules of folds.go, and version 9 jobs with Muon.
+// A replica ignores entries and fields
 // that it does not know, and its state would differ from then on. So a cluster keeps its version until
 // all members know the next one.
 //

@@ -129,6 +129,7 @@ var settings = []choice{
 		"optimizer: {lr: 0.001, momentum: 0.5, clip_norm: 0.1, bias: {lr_factor: 2}, scale: {lr_factor: 0}}",
 		"optimizer: {type: adam, lr: 0.001, beta1: 0, clip_norm: 1}",
 		"optimizer: {type: adamw}",
+		"optimizer: {type: muon, lr: 0.001, block_rows: 8}",
 	}},
 	{5, []string{"average: {decay: 0.9}", "average: {decay: 0.5, ramp: 3, lookahead: true}", "average: {decay: 0.99, every: 2}"}},
 	{5, []string{"schedule: cosine", "schedule: linear", "schedule: {type: step, every: 1}", "schedule: {warmup_steps: 1}"}},

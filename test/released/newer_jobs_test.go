@@ -39,6 +39,12 @@ func TestNamedLayers(t *testing.T) {
 	between(t, 5, 5, live(func(t *testing.T, old *built) { testNewerJob(t, old, namedJob, `unknown\s+attribute`) }))
 }
 
+// Releases before 7 lack Muon.
+func TestMuonJob(t *testing.T) {
+	const file = "model: lenet-relu\ndata: digits\nepochs: 1\noptimizer: muon\n"
+	between(t, 6, 6, live(func(t *testing.T, old *built) { testNewerJob(t, old, file, `muon|iterations`) }))
+}
+
 // testNewerJob wants all programs of a release to refuse a job. cause matches what they say about it.
 func testNewerJob(t *testing.T, old *built, file, cause string) {
 	refusal := regexp.MustCompile(cause + `|same\s+release`)

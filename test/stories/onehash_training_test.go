@@ -39,6 +39,20 @@ func TestStatisticsAndFrozenLayers(t *testing.T) {
 	}
 }
 
+// TestMuon: with factors, bfloat16, stages and audits, the loss of the leader changes no bit.
+func TestMuon(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
+	file := strings.Replace(clustertest.AllReduceJob(longEpochs), "lr: 0.01, momentum: 0.5", "type: muon, iterations: 2, block_rows: 16", 1) +
+		"wire: bf16\naudit: 0.2\nstages: [{epochs: 0.5, freeze: [backbone]}, {lr_factor: 0.5}]\n"
+	cluster := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 3})
+	id := cluster.Submit(clustertest.OnWorkers(3, file), clustertest.Small())
+	cluster.WaitStep(id, 20)
+	cluster.Kill(cluster.Leader())
+	cluster.WaitMore(id)
+	compareWithOneProcess(cluster, id, file)
+}
+
 // TestEarlyStopAndBest: a job ends at the same step and keeps the same best checkpoint after
 // the loss of the leader, a pause, and the loss of all replicas. A late replica gets the file.
 func TestEarlyStopAndBest(t *testing.T) {
