@@ -114,3 +114,11 @@ func TestARecordTakesNoEffort(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestAnotherOptimizerDropsMuonsRates(t *testing.T) {
+	muon, _ := withEffort(t, images(300, 32, 32), "")
+	f, err := job.Parse(muon.YAML(), "job.yaml", "optimizer=adam")
+	if o := f.Optimizer; err != nil || o.LR != 0.001 || o.WeightDecay != 0 || muon.Optimizer.WeightDecay == 0 {
+		t.Errorf("got %+v, %v", o, err)
+	}
+}

@@ -38,7 +38,7 @@ func TestSymmetry(t *testing.T) {
 	}{
 		"both ways":   {arrows{200, either}, symmetry.Verdict{Symmetric: true, Class: -1}},
 		"one way":     {arrows{60, secondPointsRight}, symmetry.Verdict{Class: 1}},
-		"few to tell": {arrows{10, either}, symmetry.Verdict{Class: -1}},
+		"few to tell": {arrows{24, either}, symmetry.Verdict{Class: -1}},
 	} {
 		set, err := Import(Manifest{Name: "arrows", Classes: 2, Channels: 1, Height: 32, Width: 32}, c.arrows, c.arrows)
 		if err != nil {

@@ -27,7 +27,8 @@
 //
 // The resolver records the origin of each default, and explain.go has the notes on keys that change
 // other defaults. module.go chooses the defaults of a PyTorch module from the measurements of
-// weights/measure.go. A job that continues another one names that job's last state in its recipe
+// weights/measure.go. effort.go has the levels of effort, and muon.go the rates that they use.
+// A job that continues another one names that job's last state in its recipe
 // (start.go). [Values] carries the intensity window and the bands through manifest, recipe and
 // card.
 package job

@@ -92,7 +92,7 @@ func (f *File) chooseNetwork(d Data) {
 	choose(f, OriginEffort, "model.init", &f.Init, InitIdentity)
 }
 
-// resize returns the level's input.resize. It enlarges no image, and keeps the aspect ratio.
+// resize returns the level's input.resize. Stored images are not enlarged, and keep their aspect ratio.
 func (l level) resize(d Data) (height, width int) {
 	storedForIt := d.Height == l.side && d.Width == l.side
 	if d.Height == 0 || storedForIt {

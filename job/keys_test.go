@@ -146,7 +146,8 @@ func checkChange(t *testing.T, k *key, before File, value string) {
 		t.Errorf("%s changes the hash: %v, but the recipe has the key: %v", value, changes, stored)
 	}
 	got, want := logVersion(f.Recipe(d).Canonical(), f.YAML()), k.with(value)
-	if got < want && (changes || want > lastUngatedFile) {
+	inLog := k.path != "effort" // the log gets the keys that it has chosen
+	if got < want && inLog && (changes || want > lastUngatedFile) {
 		t.Errorf("%s waits for version %d of the log, want %d", value, got, want)
 	}
 }

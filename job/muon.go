@@ -113,7 +113,7 @@ func (f *File) chooseRates(from Origin, d Data, epochs int) {
 func (f *File) chooseMuonBatch(from Origin, batch int) {
 	parts := MicroBatchesOf(batch, muonMicroBatch)
 	if f.Gives("micro_batches") {
-		batch = max(batch, f.MicroBatches)
+		batch = max(batch, fewExamples*f.MicroBatches)
 	}
 	choose(f, from, "batch", &f.Batch, batch)
 	if !f.hasEffort() || f.Batch < parts*fewExamples {

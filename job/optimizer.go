@@ -135,9 +135,13 @@ func (o Optimizer) check() (key string, err error) {
 // Settings from overrides stay, so that Check rejects them.
 func (f *File) leaveOptimizer(former Optimizer) {
 	o := &f.Optimizer
-	if !former.muon() && o.muon() { // they have other scales, so Muon's defaults replace them
+	if former.muon() != o.muon() { // Muon's settings have other scales, so defaults replace them
 		scaled := []string{"optimizer.lr", "optimizer.momentum", "optimizer.nesterov", "optimizer.weight_decay", "optimizer.clip_norm"}
 		f.origin = f.origin.without(slices.DeleteFunc(scaled, f.Overridden)...)
+		if !f.Overridden("optimizer.weight_decay") {
+			o.WeightDecay = 0
+		}
+		o.Nesterov = o.Nesterov && f.Overridden("optimizer.nesterov")
 	}
 	for i, key := range muonKeys {
 		if former.muon() && !o.muon() && !f.Overridden(key) {

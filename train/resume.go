@@ -89,6 +89,9 @@ func contradiction(f job.File, overrides []string) (string, error) {
 		if err := changed.Set(o); err != nil {
 			return "", failure.Usage(err)
 		}
+		if changed.Effort > 0 { // YAML does not show it, and a run's file takes none
+			return o, failure.Usage(changed.Check())
+		}
 		if !bytes.Equal(changed.YAML(), f.YAML()) {
 			return o, nil
 		}

@@ -2,7 +2,6 @@ package advice
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strconv"
 
@@ -25,9 +24,8 @@ const (
 	// With fewer than fewPerClass training images in a class, a backbone has too little to learn from.
 	fewPerClass = 100
 
-	defaultModel = "lenet-relu"
-	bestModel    = "dinov2-small"
-	fastModel    = "mobilenet-v3-small"
+	bestModel = "dinov2-small"
+	fastModel = "mobilenet-v3-small"
 )
 
 // Better returns the step that is most likely to give a better model than the run in a folder, whose
@@ -53,27 +51,16 @@ func Better(f job.File, d job.Data, s *api.Scores, dir string) Step {
 	return Step{"more images help most: see which classes need them, and whether labels are wrong", Mistakes(dir)}
 }
 
-// MoreEffort returns the step that repeats a weak run with a higher effort, or the zero Step. effort is the
-// run's own, or 0. The step keeps a model that the user has named.
-func MoreEffort(f job.File, effort int, s *api.Scores) Step {
+// MoreEffort returns the step that repeats a weak run with a higher effort, or the zero Step. flags
+// describe the job f, which is not resolved. An effort would change little if f has its own length or rate.
+func MoreEffort(f job.File, flags []string, s *api.Scores) Step {
 	m, _ := zoo.Find(f.Model)
-	pinned := f.Weights.From != "" && f.Weights.From == m.Pretrained.Address()
-	ownStart := f.Weights.From != "" && !pinned || f.Schedule.Start != job.Start{}
-	mayHaveEffort := effort == 0 && f.Optimizer.Type == job.OptimizerMuon // a resumed run has forgotten it
-	if !weak(s) || ownStart || mayHaveEffort || m.Probe || effort >= job.MaxEffort {
+	ownRecipe := f.Gives("epochs") || f.Gives("optimizer.lr")
+	if !weak(s) || ownRecipe || m.Probe || f.Effort >= job.MaxEffort {
 		return Step{}
 	}
-	flags := append(teacherOf(f), "--effort", strconv.Itoa(max(2, effort+1)))
-	if pinned {
-		flags = append(flags, "--pretrained")
-	}
-	if f.Model != job.Listed && f.Model != defaultModel {
-		flags = append(flags, "--model", f.Model)
-		if f.Input.Height > 0 {
-			flags = append(flags, "--resize", fmt.Sprintf("%dx%d", f.Input.Height, f.Input.Width))
-		}
-	}
-	return Step{"train longer, with a stronger recipe", train(f, flags...)}
+	level := strconv.Itoa(max(2, f.Effort+1))
+	return Step{"train longer, with a stronger recipe", slices.Concat([]string{"train"}, flags, []string{"--effort", level})}
 }
 
 // fewTestExamples is the size below which a test split's accuracy is uncertain by about three points or more.

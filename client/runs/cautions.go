@@ -198,9 +198,9 @@ func (e Evaluated) remedy() string {
 	case m.Unequal() && m.Unpredicted == 0 && balanced > chance:
 		return fmt.Sprintf("Judge by the balanced accuracy, where that answer gives %s.", text.Percent(chance))
 	case r.Stored() == job.Start{} && r.Data.Channels == 3:
-		return "Train with a higher --effort, with --pretrained, or on more examples."
+		return "Train with --pretrained, on more examples, or for more --epochs."
 	}
-	return "Train with a higher --effort, or on more examples."
+	return "Train for more --epochs, or on more examples."
 }
 
 // An accuracy is uncertain if its confidence interval reaches further than this on each side.

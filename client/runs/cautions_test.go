@@ -64,7 +64,7 @@ func kindsAndTexts(all []Caution) string {
 }
 
 func TestCautionsFor(t *testing.T) {
-	const longer = "Train with a higher --effort, or on more examples."
+	const longer = "Train for more --epochs, or on more examples."
 	for name, c := range map[string]struct {
 		of   Evaluated
 		want string

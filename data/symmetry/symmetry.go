@@ -22,8 +22,8 @@ const (
 	usualImages, minPerClass, maxPerClass = 2000, 20, 200
 	// maxClasses limits the classes that are tested. They are spread evenly.
 	maxClasses = 500
-	// A class with fewer than fewImages shows nothing.
-	fewImages = 8
+	// A class with fewer than fewImages shows nothing. Up to enoughImages it shows only a very clear direction.
+	fewImages, enoughImages = 8, 16
 	// A class has a direction if minAgreement of its images point the same way, and their mean
 	// difference is minDeviations from what chance gives.
 	minAgreement, minDeviations = 0.75, 5
@@ -95,7 +95,9 @@ func sample(m core.Manifest, labels []int32) (classesOf map[int][]int, enough bo
 		if len(all) < fewImages {
 			continue
 		}
-		large++
+		if len(all) >= enoughImages {
+			large++
+		}
 		n := min(len(all), max(usualImages/tested, minPerClass), maxPerClass)
 		for j := range n {
 			i := int(all[int64(j)*int64(len(all))/int64(n)])

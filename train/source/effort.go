@@ -19,6 +19,7 @@ func (p *preparation) testSymmetry(ctx context.Context) error {
 		return nil
 	case f.Gives("augment.flip"):
 		p.symmetry.Symmetric = f.Augment.Flip
+	case p.continuesUnmirrored():
 	default:
 		var err error
 		if p.symmetry, err = symmetry.Test(ctx, p.Set); err != nil {
@@ -27,6 +28,15 @@ func (p *preparation) testSymmetry(ctx context.Context) error {
 	}
 	f.Learn(func(facts *jobfacts.Facts) { facts.Symmetric = p.symmetry.Symmetric })
 	return nil
+}
+
+// continuesUnmirrored reports whether the job starts from a run that did not mirror its images.
+func (p *preparation) continuesUnmirrored() bool {
+	if p.weights == nil || p.weights.source == nil {
+		return false
+	}
+	r, isRun := p.weights.source.Recipe()
+	return isRun && !r.Augment.Flip
 }
 
 // explainEffort names the main choices of an effort.
@@ -43,6 +53,8 @@ func (p *preparation) explainEffort(context.Context) error {
 	parts := []string{fmt.Sprintf("effort %d: %s", f.Effort, what)}
 	switch v := p.symmetry; {
 	case f.Gives("augment.flip"):
+	case p.continuesUnmirrored():
+		parts = append(parts, "images are not mirrored, as in the training of the weights")
 	case v.Symmetric:
 		parts = append(parts, "images are also mirrored (if left and right matter, add `--set augment.flip=false`)")
 	case v.Class < 0:

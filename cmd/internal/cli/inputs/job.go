@@ -33,3 +33,25 @@ func ReadJob(path string, overrides []string) (job.File, error) {
 	file, err := job.ParseOverrides(overrides...)
 	return file, failure.Usage(err)
 }
+
+// Arguments returns the flags that describe the job again, except one.
+func (j *Job) Arguments(except string) (args []string) {
+	if j.File != "" {
+		args = []string{"--job", j.File}
+	}
+	for _, one := range j.list {
+		switch name := "--" + one.Name; {
+		case one.Name == except || !j.flags.Changed(one.Name):
+		case one.Kind != "bool":
+			args = append(args, name, one.text)
+		case one.text == "true":
+			args = append(args, name)
+		default:
+			args = append(args, name+"="+one.text)
+		}
+	}
+	for _, set := range j.sets {
+		args = append(args, "--set", set)
+	}
+	return args
+}

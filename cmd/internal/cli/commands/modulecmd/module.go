@@ -18,6 +18,7 @@ import (
 	"convoy/inspect"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
+	"convoy/job"
 	"convoy/kernels"
 	"convoy/nn"
 	"convoy/train/source"
@@ -40,6 +41,9 @@ func inputCommand() *cobra.Command {
 		Use: "input SETTING...", FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true},
 		RunE: func(c *cobra.Command, settings []string) error {
 			f, err := j.Read()
+			if err == nil && f.Origin("model.name") == job.OriginEffort { // its input size is not the module's
+				f, err = inputs.ReadJob(j.File, append(j.Overrides(), "model=lenet-relu"))
+			}
 			if err == nil {
 				_, err = f.Adopt(f.Model, settings)
 			}

@@ -26,7 +26,7 @@ import (
 	"convoy/train/source"
 )
 
-func printResult(c *cobra.Command, o cli.Output, res *train.Result, effort int) error {
+func printResult(c *cobra.Command, o cli.Output, res *train.Result, longer advice.Step) error {
 	w := c.OutOrStdout()
 	if o == cli.JSON {
 		noteCautions(c, res.Cautions)
@@ -63,7 +63,7 @@ func printResult(c *cobra.Command, o cli.Output, res *train.Result, effort int) 
 	}
 	out.Pairs(append(rows, res.Comparison.Rows(res.TestExamples)...))
 	out.Printf("%s", runs.Remarks(res.Advice, res.Cautions))
-	printNextSteps(&out, res, effort)
+	printNextSteps(&out, res, longer)
 	return out.Err
 }
 
@@ -95,18 +95,16 @@ func metricRows(res *train.Result, deciding []string) (rows [][]string) {
 
 // printNextSteps names the few steps that matter most for a finished run: how to get a better model
 // or a surer result, and how to try it. Only a run that needs neither is told how to deploy its model.
-func printNextSteps(out *cli.Printer, res *train.Result, effort int) {
+func printNextSteps(out *cli.Printer, res *train.Result, longer advice.Step) {
 	dir, next := res.Dir, cli.WhatNext(out)
 	path := filepath.Join(dir, rundir.JobFile)
 	f, errFile := source.ReadJobFile(path, nil)
 	r, errRecipe := job.ParseRecipe(res.Recipe)
-	var compare, longer, better, folds advice.Step
+	var compare, better, folds advice.Step
 	if errFile == nil && errRecipe == nil {
 		f.Data.Dir = nearby(f.Data.Dir)
 		compare = compareStep(res, f)
-		scores := cmp.Or(res.CrossValidation.Scores(), res.Validation(), res.Test())
-		longer = advice.MoreEffort(f, effort, scores)
-		better = advice.Better(f, r.Data, scores, platform.Operand(dir))
+		better = advice.Better(f, r.Data, decidingScores(res), platform.Operand(dir))
 		if !source.StartsFromTrained(f) { // no fold could hold those images out
 			folds = advice.Folds(f, r.Data, path, data.IsImported)
 		}
@@ -132,6 +130,18 @@ func printNextSteps(out *cli.Printer, res *train.Result, effort int) {
 	default:
 		next.Export(dir, dir, r.Data.Channels)
 	}
+}
+
+func decidingScores(res *train.Result) *api.Scores {
+	return cmp.Or(res.CrossValidation.Scores(), res.Validation(), res.Test())
+}
+
+// moreEffort offers the command's own job with a higher effort. A resumed run does not know its command.
+func (f *trainFlags) moreEffort(res *train.Result) advice.Step {
+	if f.asked == nil {
+		return advice.Step{}
+	}
+	return advice.MoreEffort(*f.asked, f.job.Arguments("effort"), decidingScores(res))
 }
 
 // compareStep offers to compare a run with the run whose weights it started from. That needs test

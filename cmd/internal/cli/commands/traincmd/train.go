@@ -43,7 +43,7 @@ type trainFlags struct {
 	distributed      bool
 	monitor          *monitoring
 
-	effort int // of the job that was read; its run does not record it
+	asked *job.File // a new job, once it is read
 }
 
 // Command returns `train`.
@@ -204,7 +204,7 @@ func (f *trainFlags) train(ctx context.Context, c *cobra.Command, o train.Option
 		f.monitor.print("the run in %s has already finished\n", platform.Quote(result.Dir))
 		f.monitor.reporters.ReportFolder(ctx, result.Dir)
 	}
-	return printResult(c, f.output, result, f.effort)
+	return printResult(c, f.output, result, f.moreEffort(result))
 }
 
 func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Result, error) {
@@ -218,7 +218,7 @@ func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Resu
 	if err != nil {
 		return nil, err
 	}
-	f.effort = file.Effort
+	f.asked = &file
 	return train.Run(ctx, file, o)
 }
 
