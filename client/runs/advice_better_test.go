@@ -54,3 +54,18 @@ func TestTwoBlocksAreLeftToTrain(t *testing.T) {
 		t.Errorf("training begins at %s", first.Name)
 	}
 }
+
+func TestMoreEffort(t *testing.T) {
+	for sets, want := range map[string]string{"": "train --data pets --effort 2", "effort=2": "train --data pets --effort 3", "effort=4": "", "epochs=50": ""} {
+		f, err := job.ParseOverrides(strings.Fields(sets)...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(advice.MoreEffort(f, []string{"--data", "pets"}, &api.Scores{Accuracy: 0.5}).Args, " "); got != want {
+			t.Errorf("%s: %q, want %q", sets, got, want)
+		}
+		if step := advice.MoreEffort(f, nil, &api.Scores{Accuracy: 0.99}); step.Args != nil {
+			t.Errorf("%s: a good result gets %v", sets, step)
+		}
+	}
+}

@@ -240,6 +240,7 @@ func TestTheFormOffersPretrainedWeights(t *testing.T) {
 	p := New(newFake(t, "lenet-relu"))
 	expect(t, p, httptest.NewRequest("GET", "/submit", nil), 200, "submit?pretrained=1")
 	expect(t, p, httptest.NewRequest("GET", "/submit?pretrained=1", nil), 200, "pretrained: true", "selected")
+	expect(t, p, httptest.NewRequest("GET", "/submit?effort=1", nil), 200, "effort: 2", "selected")
 
 	form := url.Values{"file": {fmt.Sprintf(fineTuning, "photos")}, "set": {markup}}
 	r := httptest.NewRequest("POST", "/submit", strings.NewReader(form.Encode()))
