@@ -72,7 +72,7 @@ them. --weights also takes one of the cluster's jobs.`,
 	c.Flags().StringVar(&f.out, "out", "", "wait, and save the model to this safetensors file")
 	outfile.Flag(c)
 	f.attach(c, "print the job's settings, and submit nothing", "follow the job until it ends")
-	help.Common(c, "data", "effort", "pretrained", "model", "out", "watch", "dry-run", "set", "addr")
+	help.Common(c, "data", "pretrained", "effort", "model", "out", "watch", "dry-run", "set", "addr")
 	return c
 }
 
