@@ -92,8 +92,13 @@ def updaters(recipe: Recipe, net: nn.Module, steps: int, same: bool) -> list[Any
         return [sgd, torch.optim.lr_scheduler.OneCycleLR(sgd, 0.2, steps + 1)]
     o, warmup = recipe["optimizer"], recipe["schedule"]["warmup_steps"]
     trained = [p for p in net.parameters() if p.requires_grad]
-    groups = [{"params": [p for p in trained if p.ndim == n], "weight_decay": (n - 1) * o["weight_decay"]} for n in (1, 2)]
-    both = [Muon([p for p in trained if p.ndim == 4], o), torch.optim.AdamW(groups, o["lr"] / 4, (o["beta1"], o["beta2"]))]
+    groups = [
+        {"params": [p for p in trained if p.ndim == n], "weight_decay": (n - 1) * o["weight_decay"]} for n in (1, 2)
+    ]
+    both = [
+        Muon([p for p in trained if p.ndim == 4], o),
+        torch.optim.AdamW(groups, o["lr"] / 4, (o["beta1"], o["beta2"])),
+    ]
 
     def share(step: int) -> float:
         return float(min((step + 1) / (warmup + 1), (steps - step) / (steps - warmup)))

@@ -82,6 +82,13 @@ def test_frozen_layers_and_grey_images(net, capsys):
     assert "keeps its running statistics" in capsys.readouterr().err
 
 
+def test_an_effort_trains_the_module_on_the_images_own_size(net):
+    data = torch.randint(256, (60, 8, 9), dtype=torch.uint8), torch.arange(60) % 3
+    run = convoy.train(model=net, data=data, effort=1, **QUICK)
+    assert "type: muon" in (run.path / "job.yaml").read_text()
+    net.load_state_dict(run.state_dict(), strict=True)
+
+
 def test_lazy_layers_follow_the_seed(photos):
     net = nn.Sequential(nn.LazyConv2d(4, 3), nn.LazyBatchNorm2d(), nn.Flatten(), nn.LazyLinear(3), nn.LogSoftmax(1))
     first, second = (convoy.train(model=net, data=photos, set={"input.pad": 1}, **QUICK) for _ in range(2))
