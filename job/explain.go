@@ -96,7 +96,8 @@ func (f File) changedDefaults(d Data, layout []gradient.Tensor) (causes, changes
 		case v.Origin == OriginTyped:
 			typed = append(typed, i)
 		case parent(v.Key) == "input" && v.Origin.rank() >= OriginData.rank(): // weights and images have their own notes
-		case v.Value != usual[i].Value && !slices.Contains(slices.Concat(adamKeys, muonKeys), v.Key): // those come and go with the type
+		case slices.Contains(adamKeys, v.Key) && (v.Value == "" || usual[i].Value == ""): // it comes and goes with the type
+		case v.Value != usual[i].Value:
 			changed, changes = append(changed, i), append(changes, change(v.Key, usual[i].Value, v.Value))
 		}
 	}

@@ -48,6 +48,8 @@ var changes = map[string]change{
 	"optimizer.beta1":      {with: "optimizer.type=adam"},
 	"optimizer.beta2":      {with: "optimizer.type=adam"},
 	"optimizer.epsilon":    {with: "optimizer.type=adam"},
+	"optimizer.iterations": {with: "optimizer.type=muon"},
+	"optimizer.block_rows": {with: "optimizer.type=muon"},
 	"average.ramp":         {with: "average.decay=0.9"},
 	"average.lookahead":    {with: "average.decay=0.9"},
 	"average.every":        {with: "average.decay=0.9"},
@@ -113,9 +115,9 @@ func resolves(t *testing.T, args ...string) (d resolution, ok bool) {
 }
 
 // silentChanges lists the values that setting a key has changed, and that no note names. The keys
-// that choose model, weights, data and teacher may change values that say that they come from these.
+// that choose model, weights, data, teacher and effort may change values that say that they come from these.
 func silentChanges(key string, before, after resolution) (silent []string) {
-	chooses := regexp.MustCompile(`^(data\..*|model\.(name|layers|weights|pretrained)|teacher\.from)$`).MatchString(key)
+	chooses := regexp.MustCompile(`^(data\..*|model\.(name|layers|weights|pretrained)|teacher\.from|effort)$`).MatchString(key)
 	notes := slices.DeleteFunc(strings.Split(after.notes, "\n"), func(note string) bool { return strings.Contains(before.notes, note) })
 	named := strings.Fields(strings.NewReplacer(",", " ", ":", " ").Replace(strings.Join(notes, " ")))
 	for i, now := range after.Values {
