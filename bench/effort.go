@@ -24,7 +24,7 @@ var trainingRecipes = map[string]trainingRecipe{
 	"default": {}, "default-32": {flags: "--resize 32"},
 	"effort-1": {flags: "--effort 1"}, "effort-2": {flags: "--effort 2"}, "effort-3": {flags: "--effort 3"}, "effort-4": {flags: "--effort 4"},
 	"planned":       {flags: "--effort 2 --plan-for 8"},
-	"torch-usual-1": {"--effort 1", "usual"}, "torch-same-1": {"--effort 1", "same"}, "torch-same-2": {"--effort 2", "same"},
+	"torch-usual-1": {"--effort 1", "usual"}, "torch-same-1": {"--effort 1", "same"},
 
 	"resnet20": {flags: "--optimizer muon --model resnet20"},
 	"nin-file": {flags: "--optimizer muon --job examples/cifar-nin.yaml"},
@@ -32,7 +32,7 @@ var trainingRecipes = map[string]trainingRecipe{
 
 	"lenet":     {flags: "--optimizer muon --model lenet"},
 	"alexnet":   {flags: "--optimizer muon --model alexnet --resize 65"},
-	"vgg":       {flags: "--optimizer muon --model vgg11/4 --resize 32"},
+	"vgg":       {flags: "--optimizer muon --model vgg11/4 --resize 64"},
 	"nin":       {flags: "--optimizer muon --model nin --resize 67"},
 	"googlenet": {flags: "--optimizer muon --model googlenet"},
 }
@@ -47,7 +47,7 @@ func recipesOn(set, recipes string) (subjects []string) {
 
 func effortPart() part {
 	const all = " effort-1 effort-2 effort-3 effort-4 torch-usual-1 torch-same-1"
-	return recipesPart("effort", recipesOn("cifar10", "default"+all+" torch-same-2 planned"), recipesOn("fashion-mnist", "default"+all),
+	return recipesPart("effort", recipesOn("cifar10", "default"+all+" planned"), recipesOn("fashion-mnist", "default"+all),
 		recipesOn("trashnet", "default-32"+all), recipesOn("sign-digits", "default-32"+all))
 }
 

@@ -29,7 +29,7 @@ type level struct {
 
 var levels = [...]level{
 	1: {zoo.Fast{Widths: [3]int{32, 64, 96}}, 64, 2, 3, 3, 0.7},
-	2: {zoo.Fast{Widths: [3]int{32, 64, 96}}, 64, 6, 9, 9, 0.5},
+	2: {zoo.Fast{Widths: [3]int{32, 64, 96}, Deep: true}, 64, 7, 9, 9, 0.5},
 	3: {zoo.Fast{Widths: [3]int{32, 96, 128}, Deep: true}, 72, 10, 27, 27, 0.35},
 	4: {zoo.Fast{Widths: [3]int{48, 128, 192}, Deep: true}, 128, 15, 81, 81, 0.25},
 }
