@@ -34,11 +34,14 @@ type Timing struct {
 	EnoughWorkers uint32                 `protobuf:"varint,7,opt,name=enough_workers,json=enoughWorkers,proto3" json:"enough_workers,omitempty"` // that are as fast as all; 0 if that is not known of fewer
 	// cause is arithmetic, slow_worker, thin_link, too_many_workers, short_steps,
 	// coordinators or data.
-	Cause         string  `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`
-	Gain          float64 `protobuf:"fixed64,9,opt,name=gain,proto3" json:"gain,omitempty"` // the share of a step that the remedy saves at most, 0 to 1
-	Why           string  `protobuf:"bytes,10,opt,name=why,proto3" json:"why,omitempty"`    // for people: cause, gain and remedy in one sentence
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Cause               string  `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`
+	Gain                float64 `protobuf:"fixed64,9,opt,name=gain,proto3" json:"gain,omitempty"`                                                             // the share of a step that the remedy saves at most, 0 to 1
+	Why                 string  `protobuf:"bytes,10,opt,name=why,proto3" json:"why,omitempty"`                                                                // for people: cause, gain and remedy in one sentence
+	Leader              string  `protobuf:"bytes,11,opt,name=leader,proto3" json:"leader,omitempty"`                                                          // its replica id
+	SlowLeaderBandwidth float64 `protobuf:"fixed64,12,opt,name=slow_leader_bandwidth,json=slowLeaderBandwidth,proto3" json:"slow_leader_bandwidth,omitempty"` // bits per second if its link is clearly slower than the workers', else 0
+	LeaderSums          bool    `protobuf:"varint,13,opt,name=leader_sums,json=leaderSums,proto3" json:"leader_sums,omitempty"`                               // all gradients cross its link
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Timing) Reset() {
@@ -141,6 +144,27 @@ func (x *Timing) GetWhy() string {
 	return ""
 }
 
+func (x *Timing) GetLeader() string {
+	if x != nil {
+		return x.Leader
+	}
+	return ""
+}
+
+func (x *Timing) GetSlowLeaderBandwidth() float64 {
+	if x != nil {
+		return x.SlowLeaderBandwidth
+	}
+	return 0
+}
+
+func (x *Timing) GetLeaderSums() bool {
+	if x != nil {
+		return x.LeaderSums
+	}
+	return false
+}
+
 // WorkerTiming divides a step into three parts. They are 0 for a worker without blocks.
 type WorkerTiming struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
@@ -152,10 +176,12 @@ type WorkerTiming struct {
 	MicroBatches     uint32                 `protobuf:"varint,6,opt,name=micro_batches,json=microBatches,proto3" json:"micro_batches,omitempty"`               // in the plan
 	ExampleSeconds   float64                `protobuf:"fixed64,7,opt,name=example_seconds,json=exampleSeconds,proto3" json:"example_seconds,omitempty"`        // that it computes for one example; 0 if unknown
 	DataSeconds      float64                `protobuf:"fixed64,8,opt,name=data_seconds,json=dataSeconds,proto3" json:"data_seconds,omitempty"`                 // the part of compute_seconds in which it waits for examples
-	SendBandwidth    float64                `protobuf:"fixed64,9,opt,name=send_bandwidth,json=sendBandwidth,proto3" json:"send_bandwidth,omitempty"`           // bits per second to the leader; 0 if it was not measured
-	ReceiveBandwidth float64                `protobuf:"fixed64,10,opt,name=receive_bandwidth,json=receiveBandwidth,proto3" json:"receive_bandwidth,omitempty"` // likewise from the leader
+	SendBandwidth    float64                `protobuf:"fixed64,9,opt,name=send_bandwidth,json=sendBandwidth,proto3" json:"send_bandwidth,omitempty"`           // bits per second on the gradients' path; 0 if it was not measured
+	ReceiveBandwidth float64                `protobuf:"fixed64,10,opt,name=receive_bandwidth,json=receiveBandwidth,proto3" json:"receive_bandwidth,omitempty"` // likewise
 	ThinLink         bool                   `protobuf:"varint,11,opt,name=thin_link,json=thinLink,proto3" json:"thin_link,omitempty"`                          // its link is clearly slower than the best one
-	Spare            string                 `protobuf:"bytes,12,opt,name=spare,proto3" json:"spare,omitempty"`                                                 // why it is left out, if its link or port is the cause
+	Spare            string                 `protobuf:"bytes,12,opt,name=spare,proto3" json:"spare,omitempty"`                                                 // why it is a spare, if it is one
+	Role             string                 `protobuf:"bytes,13,opt,name=role,proto3" json:"role,omitempty"`                                                   // joining, active, on_trial, paused or spare
+	RetrySeconds     float64                `protobuf:"fixed64,14,opt,name=retry_seconds,json=retrySeconds,proto3" json:"retry_seconds,omitempty"`             // until a spare is tried again; 0 if the job ends before
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -274,11 +300,25 @@ func (x *WorkerTiming) GetSpare() string {
 	return ""
 }
 
+func (x *WorkerTiming) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *WorkerTiming) GetRetrySeconds() float64 {
+	if x != nil {
+		return x.RetrySeconds
+	}
+	return 0
+}
+
 var File_timing_proto protoreflect.FileDescriptor
 
 const file_timing_proto_rawDesc = "" +
 	"\n" +
-	"\ftiming.proto\x12\tconvoy.v1\"\xb2\x02\n" +
+	"\ftiming.proto\x12\tconvoy.v1\"\x9f\x03\n" +
 	"\x06Timing\x12\x14\n" +
 	"\x05steps\x18\x01 \x01(\rR\x05steps\x12!\n" +
 	"\fstep_seconds\x18\x02 \x01(\x01R\vstepSeconds\x12!\n" +
@@ -291,7 +331,11 @@ const file_timing_proto_rawDesc = "" +
 	"\x05cause\x18\b \x01(\tR\x05cause\x12\x12\n" +
 	"\x04gain\x18\t \x01(\x01R\x04gain\x12\x10\n" +
 	"\x03why\x18\n" +
-	" \x01(\tR\x03why\"\xaa\x03\n" +
+	" \x01(\tR\x03why\x12\x16\n" +
+	"\x06leader\x18\v \x01(\tR\x06leader\x122\n" +
+	"\x15slow_leader_bandwidth\x18\f \x01(\x01R\x13slowLeaderBandwidth\x12\x1f\n" +
+	"\vleader_sums\x18\r \x01(\bR\n" +
+	"leaderSums\"\xe3\x03\n" +
 	"\fWorkerTiming\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12'\n" +
 	"\x0fcompute_seconds\x18\x02 \x01(\x01R\x0ecomputeSeconds\x12!\n" +
@@ -305,7 +349,9 @@ const file_timing_proto_rawDesc = "" +
 	"\x11receive_bandwidth\x18\n" +
 	" \x01(\x01R\x10receiveBandwidth\x12\x1b\n" +
 	"\tthin_link\x18\v \x01(\bR\bthinLink\x12\x14\n" +
-	"\x05spare\x18\f \x01(\tR\x05spareB\x10Z\x0econvoy/api;apib\x06proto3"
+	"\x05spare\x18\f \x01(\tR\x05spare\x12\x12\n" +
+	"\x04role\x18\r \x01(\tR\x04role\x12#\n" +
+	"\rretry_seconds\x18\x0e \x01(\x01R\fretrySecondsB\x10Z\x0econvoy/api;apib\x06proto3"
 
 var (
 	file_timing_proto_rawDescOnce sync.Once

@@ -462,6 +462,7 @@ type Hello struct {
 	Loading           *Loading               `protobuf:"bytes,24,opt,name=loading,proto3" json:"loading,omitempty"`                                // unset if it has downloaded nothing for its job
 	Extraction        *Extraction            `protobuf:"bytes,25,opt,name=extraction,proto3" json:"extraction,omitempty"`                          // while it takes part in one
 	Relays            bool                   `protobuf:"varint,26,opt,name=relays,proto3" json:"relays,omitempty"`                                 // it knows Gauge, Exchange.groups and Part.pass; earlier releases do not
+	TimesBursts       bool                   `protobuf:"varint,27,opt,name=times_bursts,json=timesBursts,proto3" json:"times_bursts,omitempty"`    // it knows Gauge.peer and Gauge.messages; earlier releases do not
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -674,6 +675,13 @@ func (x *Hello) GetExtraction() *Extraction {
 func (x *Hello) GetRelays() bool {
 	if x != nil {
 		return x.Relays
+	}
+	return false
+}
+
+func (x *Hello) GetTimesBursts() bool {
+	if x != nil {
+		return x.TimesBursts
 	}
 	return false
 }
@@ -1216,15 +1224,19 @@ func (x *Part) GetOwner() uint32 {
 	return 0
 }
 
-// Gauge is one message of a train, by whose time the leader measures a worker's
-// bandwidth. Its floats mean nothing. The worker answers the last message of a
-// train with a train of its own.
+// Gauge belongs to a bandwidth probe. It is the leader's request to a worker, one
+// message of the burst that follows, or the receiver's result. A burst's floats mean
+// nothing. Leaders of earlier releases send floats with a request, and time the answer.
 type Gauge struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Train         uint64                 `protobuf:"varint,1,opt,name=train,proto3" json:"train,omitempty"`
-	Last          bool                   `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
-	Floats        uint32                 `protobuf:"varint,3,opt,name=floats,proto3" json:"floats,omitempty"`                                    // that the answer should have in all
-	MessageFloats uint32                 `protobuf:"varint,4,opt,name=message_floats,json=messageFloats,proto3" json:"message_floats,omitempty"` // that one message of the answer may have
+	Train         uint64                 `protobuf:"varint,1,opt,name=train,proto3" json:"train,omitempty"`                                      // the burst's number
+	Last          bool                   `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`                                        // of a burst's messages; in a request: send a burst
+	Floats        uint32                 `protobuf:"varint,3,opt,name=floats,proto3" json:"floats,omitempty"`                                    // request: that the burst should have in all
+	MessageFloats uint32                 `protobuf:"varint,4,opt,name=message_floats,json=messageFloats,proto3" json:"message_floats,omitempty"` // request: that one of its messages may have
+	Peer          *Peer                  `protobuf:"bytes,5,opt,name=peer,proto3" json:"peer,omitempty"`                                         // request: connect to this inbox, and send the burst there directly
+	Step          uint64                 `protobuf:"varint,6,opt,name=step,proto3" json:"step,omitempty"`                                        // request: the job's step
+	Messages      uint32                 `protobuf:"varint,7,opt,name=messages,proto3" json:"messages,omitempty"`                                // burst: how many it has
+	GapNanos      uint64                 `protobuf:"varint,8,opt,name=gap_nanos,json=gapNanos,proto3" json:"gap_nanos,omitempty"`                // result: between two of its messages
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1283,6 +1295,34 @@ func (x *Gauge) GetFloats() uint32 {
 func (x *Gauge) GetMessageFloats() uint32 {
 	if x != nil {
 		return x.MessageFloats
+	}
+	return 0
+}
+
+func (x *Gauge) GetPeer() *Peer {
+	if x != nil {
+		return x.Peer
+	}
+	return nil
+}
+
+func (x *Gauge) GetStep() uint64 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+func (x *Gauge) GetMessages() uint32 {
+	if x != nil {
+		return x.Messages
+	}
+	return 0
+}
+
+func (x *Gauge) GetGapNanos() uint64 {
+	if x != nil {
+		return x.GapNanos
 	}
 	return 0
 }
@@ -1962,7 +2002,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04body\"5\n" +
 	"\x05Exact\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x16\n" +
-	"\x06values\x18\x02 \x03(\x02R\x06values\"\xea\x05\n" +
+	"\x06values\x18\x02 \x03(\x02R\x06values\"\x8d\x06\n" +
 	"\x05Hello\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12-\n" +
 	"\x12arithmetic_version\x18\x02 \x01(\rR\x11arithmeticVersion\x12\x18\n" +
@@ -1992,7 +2032,8 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"extraction\x18\x19 \x01(\v2\x15.convoy.v1.ExtractionR\n" +
 	"extraction\x12\x16\n" +
-	"\x06relays\x18\x1a \x01(\bR\x06relays\"\xf9\x02\n" +
+	"\x06relays\x18\x1a \x01(\bR\x06relays\x12!\n" +
+	"\ftimes_bursts\x18\x1b \x01(\bR\vtimesBursts\"\xf9\x02\n" +
 	"\x04Plan\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x10\n" +
@@ -2040,12 +2081,16 @@ const file_wire_proto_rawDesc = "" +
 	"\x04plan\x18\x04 \x01(\x04R\x04plan\x12\x14\n" +
 	"\x05first\x18\x05 \x01(\x04R\x05first\x12#\n" +
 	"\x04pass\x18\x06 \x01(\x0e2\x0f.convoy.v1.PassR\x04pass\x12\x14\n" +
-	"\x05owner\x18\a \x01(\rR\x05owner\"p\n" +
+	"\x05owner\x18\a \x01(\rR\x05owner\"\xe2\x01\n" +
 	"\x05Gauge\x12\x14\n" +
 	"\x05train\x18\x01 \x01(\x04R\x05train\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\bR\x04last\x12\x16\n" +
 	"\x06floats\x18\x03 \x01(\rR\x06floats\x12%\n" +
-	"\x0emessage_floats\x18\x04 \x01(\rR\rmessageFloats\"T\n" +
+	"\x0emessage_floats\x18\x04 \x01(\rR\rmessageFloats\x12#\n" +
+	"\x04peer\x18\x05 \x01(\v2\x0f.convoy.v1.PeerR\x04peer\x12\x12\n" +
+	"\x04step\x18\x06 \x01(\x04R\x04step\x12\x1a\n" +
+	"\bmessages\x18\a \x01(\rR\bmessages\x12\x1b\n" +
+	"\tgap_nanos\x18\b \x01(\x04R\bgapNanos\"T\n" +
 	"\x04Want\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x10\n" +
 	"\x03low\x18\x02 \x01(\rR\x03low\x12\x12\n" +
@@ -2174,13 +2219,14 @@ var file_wire_proto_depIdxs = []int32{
 	23, // 19: convoy.v1.Exchange.sources:type_name -> convoy.v1.Share
 	6,  // 20: convoy.v1.Exchange.groups:type_name -> convoy.v1.Group
 	0,  // 21: convoy.v1.Part.pass:type_name -> convoy.v1.Pass
-	18, // 22: convoy.v1.Gradient.row:type_name -> convoy.v1.StepRow
-	16, // 23: convoy.v1.Head.quarantined:type_name -> convoy.v1.Quarantined
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	7,  // 22: convoy.v1.Gauge.peer:type_name -> convoy.v1.Peer
+	18, // 23: convoy.v1.Gradient.row:type_name -> convoy.v1.StepRow
+	16, // 24: convoy.v1.Head.quarantined:type_name -> convoy.v1.Quarantined
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }

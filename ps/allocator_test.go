@@ -44,7 +44,18 @@ func TestShares(t *testing.T) {
 		"a minimum is kept": {"aaab", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].First = 3 }, "aaab"},
 		"passing":           {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].Least, j[0].First = 3, 3 }, "bb"},
 		"the large worker":  {"a-", 2, func(j []allocator.Job, w []allocator.Worker) { j[1].WorkerMemory, w[0].Memory = 2, 2 }, "ba"},
-		"before admission":  {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[1].Active = false }, "aa"},
+		"the fastest cores": {"---", 1, func(j []allocator.Job, w []allocator.Worker) { j[0].Helps, j[0].Most, w[1].Speed = 1, 1, 2 }, "-a-"},
+		"a good link for the small job": {"aaa", 2, func(j []allocator.Job, w []allocator.Worker) {
+			j[1].Helps, w[0].Spare, w[0].Bandwidth, w[1].Bandwidth = 1, true, 1e6, 1e8
+		}, "aba"},
+		"a short job keeps its worker": {"a-", 1, func(j []allocator.Job, w []allocator.Worker) { j[0].Helps, j[0].Most, w[1].Speed = 1, 1, 2 }, "a-"},
+		"a long job changes it": {"a-", 1, func(j []allocator.Job, w []allocator.Worker) {
+			j[0].Helps, j[0].Most, j[0].Lasts, w[1].Speed = 1, 1, true, 2
+		}, "-a"},
+		"but not for a little": {"a-", 1, func(j []allocator.Job, w []allocator.Worker) {
+			j[0].Helps, j[0].Most, j[0].Lasts, w[1].Speed = 1, 1, true, 1.3
+		}, "a-"},
+		"before admission": {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[1].Active = false }, "aa"},
 	} {
 		c := cluster(test.workers, test.jobs)
 		test.change(c.Jobs, c.Workers)

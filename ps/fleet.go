@@ -28,7 +28,7 @@ type fleet struct {
 
 	workers     protocol.Workers    // by name
 	quarantined protocol.Quarantine // workers that compute wrongly, by name
-	links       protocol.Links      // the bandwidths that this replica has measured
+	profiles    protocol.Profiles   // the speeds and bandwidths that this replica has measured
 	addresses   []netip.Addr        // of this machine
 	plans       uint64              // version of the last plan that this replica made
 
@@ -61,7 +61,7 @@ const (
 func newFleet(clock func() time.Duration, n *notifier, log *zap.Logger) *fleet {
 	return &fleet{
 		clock: clock, notifier: n, log: log,
-		workers: protocol.Workers{}, quarantined: protocol.Quarantine{}, links: protocol.Links{}, addresses: ownAddresses(),
+		workers: protocol.Workers{}, quarantined: protocol.Quarantine{}, addresses: ownAddresses(),
 		reports: map[string]*report{}, lost: map[string]*lost{},
 	}
 }

@@ -36,7 +36,8 @@ type jobs struct {
 func newJobs(cfg shellConfig, fsm *control.FSM, l *leadership, replays func(uint64) bool) *jobs {
 	j := &jobs{shellConfig: cfg, control: fsm, leadership: l, replays: replays, shells: map[string]*jobShell{}, startFailures: map[string]startFailure{}}
 	j.dispatcher = protocol.NewDispatcher(protocol.DispatcherConfig{
-		Cluster: j.cfg.Cluster, Self: j.cfg.ID, Quarantined: j.fleet.quarantined, Plans: &j.fleet.plans, Log: fsm, Machine: j.machine,
+		Cluster: j.cfg.Cluster, Self: j.cfg.ID, Quarantined: j.fleet.quarantined, Plans: &j.fleet.plans, Profiles: &j.fleet.profiles,
+		Log: fsm, Machine: j.machine,
 	})
 	j.setRoom(nil)
 	return j

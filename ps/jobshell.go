@@ -94,7 +94,7 @@ func newJobShell(cfg shellConfig, record *api.JobRecord, unable func(job string,
 	s.machine = protocol.NewMachine(protocol.MachineConfig{
 		Cluster: s.cfg.Cluster, Self: s.cfg.ID, Voters: voters, Joining: joining,
 		ChunkFloats: s.cfg.ChunkFloats,
-		Quarantined: s.fleet.quarantined, Plans: &s.fleet.plans, Links: s.fleet.links, Addresses: s.fleet.addresses,
+		Quarantined: s.fleet.quarantined, Plans: &s.fleet.plans, Profiles: &s.fleet.profiles, Addresses: s.fleet.addresses,
 		Recorded: func(t int) (digest.Sum, bool) { c, ok := s.known[t]; return c, ok },
 	}, s.job, record)
 	s.leave, err = s.cfg.Carrier.Subscribe(bus.Gradients(s.cfg.Cluster, s.job.ID), s.receive)
@@ -235,6 +235,8 @@ func (s *jobShell) carryOut(a protocol.Action, decided time.Time) {
 	switch a := a.(type) {
 	case protocol.Send:
 		s.send(a)
+	case protocol.SendDirect:
+		s.messenger.sendDirect(a.Step, a.To, a.Message)
 	case protocol.Connect:
 		s.messenger.connect(s.id(), a.Peers)
 	case protocol.Note:

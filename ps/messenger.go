@@ -52,6 +52,11 @@ func (m *messenger) publish(subject string, msg bus.Message) error {
 	return err
 }
 
+func (m *messenger) sendDirect(step int, to []string, msg bus.Message) {
+	msg.Cluster = m.uid()
+	m.mesh.Send(step, to, msg)
+}
+
 // connect replaces the direct connections of one job.
 func (m *messenger) connect(job string, peers []mesh.Peer) {
 	m.peers[job] = peers

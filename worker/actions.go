@@ -106,7 +106,7 @@ func (w *Worker) sendDirect(a SendDirect) {
 	}
 	if a.Message.GetAddend() != nil {
 		failpoint.Pass(failpoint.WorkerBeforeAddend)
-	} else {
+	} else if a.Message.GetPart() != nil {
 		failpoint.Pass(failpoint.WorkerBeforePart)
 	}
 	w.mesh.Send(a.Step, a.To, a.Message)

@@ -94,11 +94,7 @@ type (
 	// Connect replaces the direct connections.
 	Connect = wire.Connect
 	// SendDirect sends a message of a step over direct connections.
-	SendDirect struct {
-		Step    int
-		To      []string
-		Message bus.Message
-	}
+	SendDirect = wire.SendDirect
 	// Join prepares a job: its recipe, data, network and subscription.
 	Join struct{ Job string }
 	// Drop ends the work on the job.

@@ -160,7 +160,7 @@ func (m *Machine) sendAddend(input, chunk, first int, data []float32, buffer *fl
 		Step: uint64(m.keeper.Step()), Chain: chain[:], Plan: m.plan.version, Source: uint32(input), Chunk: uint32(chunk),
 	}}}, first, data, buffer)
 	if to := wire.Adder(e.layout, wire.Level(e.layout, input), chunk%int(e.layout.Owners)); to != e.self {
-		m.out.Do(SendDirect{m.keeper.Step(), []string{bus.WorkerIn(m.cfg.Cluster, wire.Name(e.layout, to))}, msg})
+		m.out.Do(SendDirect{Step: m.keeper.Step(), To: []string{bus.WorkerIn(m.cfg.Cluster, wire.Name(e.layout, to))}, Message: msg})
 		return
 	}
 	m.received(msg)

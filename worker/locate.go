@@ -27,6 +27,7 @@ const (
 type locating struct {
 	asking     bool // a question is under way
 	silent     bool // the last one was not answered
+	moved      bool // another coordinator than the first one has led
 	at         time.Time
 	reported   string // the problem that was last logged
 	reportedAt time.Time
@@ -75,6 +76,19 @@ func (w *Worker) answered(answer *api.HeldResponse, err error) {
 	w.gate.Located(w.clock(), answer)
 	w.report(cmp.Or(w.gate.Problem(w.clock()), w.gate.problem))
 	w.step(Located{answer})
+	w.followLeader(answer)
+}
+
+// followLeader moves the connection to NATS to the leader's machine, so that no gradient crosses a
+// follower's link. That loses messages, so the worker does it only while it holds no state.
+func (w *Worker) followLeader(answer *api.HeldResponse) {
+	carrier, movable := w.cfg.Carrier.(interface{ Prefer(address string) })
+	if !movable || w.machine.keeper != nil || answer.LeaderAddress == "" {
+		return
+	}
+	if w.locating.moved = w.locating.moved || answer.Replica != answer.Leader; w.locating.moved {
+		carrier.Prefer(answer.LeaderAddress)
+	}
 }
 
 // unanswered logs that no coordinator answers. The cause may differ with each question, as the

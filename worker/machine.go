@@ -83,6 +83,7 @@ type Machine struct {
 	warning  string // a problem that does not keep it from working
 
 	sharing sharing
+	probing probing
 
 	routes         []*route    // of the current plan, which is last, and of earlier ones that linger
 	peers          []mesh.Peer // the direct connections that they need
@@ -178,6 +179,7 @@ func (m *Machine) TickEvery() time.Duration {
 
 func (m *Machine) tick() {
 	m.endRoutes()
+	m.dropProbePeers()
 	askAfter := locateAfter
 	if m.idle {
 		askAfter = locateIdle
@@ -207,7 +209,7 @@ func (m *Machine) hello(leaving bool) {
 		UpNanos: uint64(m.out.Now), ComputeNanos: uint64(spent), Memory: m.cfg.Memory,
 		Received: m.bytesIn + m.links.Received, Widest: uint32(m.widest), Answers: true,
 		Ranges: true, OwnSum: m.cfg.OwnSum, Alone: m.alone(), Reserve: m.reserved, Idle: m.reserved && m.plan.reserve,
-		Address: m.cfg.Address, Unreached: m.unreached(), Relays: true,
+		Address: m.cfg.Address, Unreached: m.unreached(), Relays: true, TimesBursts: true,
 	}
 	if l := m.links.Loading; l != nil && m.out.Job != "" {
 		h.Loading = &api.Loading{Bytes: l.Bytes, OfBytes: l.OfBytes, WaitedNanos: l.WaitedNanos, WaitingNanos: l.WaitingNanos, Trouble: cut(l.Trouble)}
@@ -234,7 +236,7 @@ func (m *Machine) take(msg bus.Message) error {
 		return bus.OtherJob
 	}
 	if g := msg.GetGauge(); g != nil {
-		return m.gauged(msg.From, g)
+		return m.takeGauge(msg, g)
 	}
 	if p := msg.GetPart(); p.GetPass() != api.Pass_PASS_NONE && !m.relay(msg, p) && m.keeper != nil {
 		m.postpone(msg)

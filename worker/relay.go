@@ -72,7 +72,7 @@ func (m *Machine) endRoutes() {
 	}
 }
 
-// connect keeps a connection to each peer of a route.
+// connect keeps a connection to each peer of a route or of a bandwidth probe.
 func (m *Machine) connect() {
 	var all []mesh.Peer
 	for _, r := range slices.Backward(m.routes) {
@@ -80,6 +80,11 @@ func (m *Machine) connect() {
 			if r == m.route() || !hasPeer(all, p.Name) {
 				all = append(all, p)
 			}
+		}
+	}
+	for _, p := range m.probing.peers {
+		if !hasPeer(all, p.Name) {
+			all = append(all, p)
 		}
 	}
 	if !slices.Equal(all, m.peers) {
@@ -178,5 +183,5 @@ func (m *Machine) passOn(r *route, msg bus.Message, owner int, pass api.Pass, wo
 	own := &api.Part{RecipeHash: p.RecipeHash, Step: p.Step, Chain: p.Chain, Plan: p.Plan, First: p.First, Pass: pass, Owner: uint32(owner)}
 	msg.Envelope = &api.Envelope{Body: &api.Envelope_Part{Part: own}, Term: msg.Term, Job: msg.Job, From: m.cfg.Self, Bf16: msg.Bf16, Exact: msg.Exact}
 	msg.Buffer.Retain()
-	m.out.Do(SendDirect{int(p.Step), to, msg})
+	m.out.Do(SendDirect{Step: int(p.Step), To: to, Message: msg})
 }

@@ -123,6 +123,8 @@ type workerTimingJSON struct {
 	SendBandwidth    float64 `json:"send_bits_per_second,omitempty"`
 	ReceiveBandwidth float64 `json:"receive_bits_per_second,omitempty"`
 	Spare            string  `json:"spare_reason,omitempty"`
+	Role             string  `json:"role,omitempty"`          // joining, active, on_trial, paused or spare
+	RetrySeconds     float64 `json:"retry_seconds,omitempty"` // until a spare is tried again
 }
 
 func timingOf(s *api.JobStatus) *timingJSON {
@@ -134,7 +136,7 @@ func timingOf(s *api.JobStatus) *timingJSON {
 	for _, k := range t.Workers {
 		j.Workers = append(j.Workers, workerTimingJSON{
 			k.Worker, k.MicroBatches, k.ComputeSeconds, k.DataSeconds, k.SendSeconds, k.WaitSeconds, k.WaitsFor,
-			k.SendBandwidth, k.ReceiveBandwidth, k.Spare,
+			k.SendBandwidth, k.ReceiveBandwidth, k.Spare, k.Role, k.RetrySeconds,
 		})
 	}
 	return j

@@ -12,6 +12,7 @@ import (
 	"convoy/cluster/steptime"
 	"convoy/internal/lists"
 	"convoy/internal/system/host"
+	"convoy/internal/text"
 	"convoy/job"
 )
 
@@ -35,7 +36,7 @@ const (
 	// thinFrom is in seconds. Shorter times count as latency, not as a lack of bandwidth.
 	thinFrom = 0.005
 
-	namedSpares = 3
+	namedSpares = 8
 )
 
 type finding struct {
@@ -81,7 +82,9 @@ func LinksLimit(t *api.Timing, r job.Recipe) (seconds float64, limit bool) {
 func Explain(t *api.Timing, r job.Recipe) {
 	s := stepOf(t, r)
 	best := slices.MaxFunc([]finding{s.data(), s.slowWorker(), s.thinWorker(), s.sending(), s.coordinators()}, func(a, b finding) int { return cmp.Compare(a.gain, b.gain) })
-	switch {
+	switch leader := s.slowLeader(); {
+	case leader.gain >= worthNaming:
+		best = leader
 	case best.gain >= worthNaming:
 	case t.EnoughWorkers > 0:
 		best = s.tooMany()
@@ -91,16 +94,27 @@ func Explain(t *api.Timing, r job.Recipe) {
 	t.Cause, t.Gain, t.Why = best.cause, best.gain, best.text+s.spares()
 }
 
-// spares names the first workers that are left out, each with the reason.
-func (s step) spares() (text string) {
-	out := lists.Where(s.Workers, func(w *api.WorkerTiming) bool { return w.Spare != "" })
-	for _, w := range out[:min(len(out), namedSpares)] {
-		text += fmt.Sprintf(" %s is a spare, because %s.", w.Worker, w.Spare)
+// spares says why each spare waits, and when it is tried again. Spares with one reason share a sentence.
+func (s step) spares() (all string) {
+	why := func(w *api.WorkerTiming) string {
+		if w.RetrySeconds == 0 {
+			return w.Spare + ". The job ends before the next try."
+		}
+		return fmt.Sprintf("%s. The next try is in %.0f s.", w.Spare, w.RetrySeconds)
 	}
-	if len(out) > namedSpares {
-		text += fmt.Sprintf(" %d more workers are left out.", len(out)-namedSpares)
+	var reasons []string
+	names := map[string][]string{}
+	for _, w := range lists.Where(s.Workers, func(w *api.WorkerTiming) bool { return w.Spare != "" }) {
+		reason := why(w)
+		if names[reason] == nil {
+			reasons = append(reasons, reason)
+		}
+		names[reason] = append(names[reason], w.Worker)
 	}
-	return text
+	for _, reason := range reasons[:min(len(reasons), namedSpares)] {
+		all += fmt.Sprintf(" %s%s is a spare, because %s", text.If(len(names[reason]) > 1, "Each of "), lists.First(names[reason], namedSpares), reason)
+	}
+	return all + text.If(len(reasons) > namedSpares, " `-o json` lists the other spares.")
 }
 
 func (s step) share(seconds float64) float64 { return min(1, max(0, seconds)/max(s.StepSeconds, 1e-9)) }
@@ -112,7 +126,7 @@ func (s step) part(seconds float64) string {
 
 // slowWorker compares with the step that the slowest worker would allow at the usual speed.
 func (s step) slowWorker() finding {
-	known := slices.DeleteFunc(slices.Clone(s.Workers), func(w *api.WorkerTiming) bool { return w.ExampleSeconds == 0 || w.Spare != "" })
+	known := slices.DeleteFunc(slices.Clone(s.Workers), func(w *api.WorkerTiming) bool { return w.ExampleSeconds == 0 || w.Spare != "" && w.ThinLink })
 	if len(known) < 2 {
 		return finding{}
 	}
@@ -155,6 +169,21 @@ func (s step) thinWorker() finding {
 		steptime.Rate(w.SendBandwidth), steptime.Rate(w.ReceiveBandwidth), best.Worker, steptime.Rate(best.SendBandwidth), steptime.Rate(best.ReceiveBandwidth))}
 }
 
+// slowLeader finds a leader whose link is slower than the workers'. It receives every gradient, so it can
+// also be the reason why workers are spares.
+func (s step) slowLeader() finding {
+	if s.SlowLeaderBandwidth == 0 {
+		return finding{}
+	}
+	idle := 1 - float64(s.busy)/float64(min(len(s.Workers), steptime.Units(s.recipe)))
+	seconds := s.StepSeconds - s.compute + float64(idle*s.compute)
+	return finding{ThinLink, s.share(seconds), fmt.Sprintf("The leader %s has a slow link, with %s where workers have %s, and it must receive every gradient: "+
+		"give it a faster link, or let another coordinator lead (%s), to save up to %s.",
+		s.Leader, steptime.Rate(s.SlowLeaderBandwidth), steptime.Rate(s.measured()), transferLeader, s.part(seconds))}
+}
+
+const transferLeader = "`coordinator cluster transfer-leader`"
+
 func (s step) sending() finding {
 	gain := s.share(s.rest)
 	switch {
@@ -190,7 +219,8 @@ func (s step) thinLink(seconds float64) finding {
 		rate = "up to " + steptime.Rate(measured)
 	}
 	return finding{ThinLink, s.share(seconds), fmt.Sprintf("The network takes %s, and carries %s at %s: %s or a larger batch (--plan-for) saves up to that share.",
-		s.part(seconds), host.Bytes(int64(s.LinkBytes)), rate, strings.Join(remedies, ", "))}
+		s.part(seconds), host.Bytes(int64(s.LinkBytes)), rate, strings.Join(remedies, ", ")) +
+ text.If(s.LeaderSums, fmt.Sprintf(" All of it crosses the link of the leader %s: if that is the slow one, use %s.", s.Leader, transferLeader))}
 }
 
 func (s step) tooMany() finding {

@@ -31,8 +31,10 @@ type link struct {
 	done    chan struct{} // closed by the goroutine when it ends
 	stop    sync.Once
 
-	failures  int      // of dialThrough, whose calls do not overlap
-	strangers sync.Map // has the addresses at which dialThrough has met errDistrusted
+	failures  atomic.Int64           // of dialThrough
+	dialled   atomic.Pointer[string] // the address that it has reached last
+	preferred atomic.Pointer[string] // see NATS.Prefer
+	strangers sync.Map               // has the addresses at which dialThrough has met errDistrusted
 }
 
 type outgoing struct {

@@ -85,6 +85,7 @@ type NATS struct {
 	closed bool
 
 	open      atomic.Bool // true from the end of Dial to Close, while changes are logged
+	moving    atomic.Bool // Prefer has ended the connection
 	changeMu  sync.Mutex
 	connected bool // as last logged
 
@@ -274,9 +275,9 @@ func (n *NATS) changed() {
 		return
 	}
 	n.connected = now
-	if now {
+	if moving := n.moving.Swap(false); now {
 		n.opts.Log.Info("connected to NATS", zap.String("url", Redact(n.control.conn.ConnectedUrl())))
-	} else {
+	} else if !moving {
 		n.opts.Log.Warn("lost the connection to NATS, reconnecting", zap.String("url", RedactList(n.opts.URLs)))
 	}
 }

@@ -29,12 +29,16 @@ var errNoRelay = errors.New("the coordinator does not relay NATS: upgrade it, or
 // dialThrough connects to NATS at the first coordinator that answers.
 func (l *link) dialThrough() (net.Conn, error) {
 	addresses := l.opts.Through()
-	first := l.failures % len(addresses) // a frozen process still accepts connections
+	if i := slices.Index(addresses, l.preferredAddress()); i > 0 {
+		addresses = slices.Concat(addresses[i:], addresses[:i])
+	}
+	first := int(l.failures.Load()) % len(addresses) // a frozen process still accepts connections
 	raw, address, err := dialFirst(&l.dialer, slices.Concat(addresses[first:], addresses[:first]))
 	if err != nil {
 		return nil, err
 	}
 	s := l.newSocket(raw, raw.RemoteAddr().String())
+	l.dialled.Store(&address)
 	g := &greeted{Conn: s}
 	err = s.SetReadDeadline(time.Now().Add(l.dialer.Timeout)) // nats.go resets it
 	var conn net.Conn
@@ -42,7 +46,7 @@ func (l *link) dialThrough() (net.Conn, error) {
 		conn, err = l.secure(s, g, asNATS, func() []byte { return g.greeting })
 	}
 	if err != nil {
-		l.failures++
+		l.failures.Add(1)
 		s.abort()
 	}
 	if errors.Is(err, errDistrusted) {
@@ -50,6 +54,24 @@ func (l *link) dialThrough() (net.Conn, error) {
 	}
 	return conn, err
 }
+
+// Prefer connects through one of the addresses of Options.Through from now on, if that answers. Messages
+// are lost while it reconnects. Other addresses are ignored.
+func (n *NATS) Prefer(address string) {
+	if n.opts.Through == nil || !slices.Contains(n.opts.Through(), address) || n.control.preferredAddress() == address {
+		return
+	}
+	for _, l := range []*link{n.control, n.bulk} {
+		l.preferred.Store(&address)
+		l.failures.Store(0)
+		if *l.dialled.Load() != address {
+			n.moving.Store(true)
+			l.socket.Load().abort()
+		}
+	}
+}
+
+func (l *link) preferredAddress() string { return *cmp.Or(l.preferred.Load(), new("")) }
 
 // awaitsOthers reports whether a denial concerns only some addresses. After a power cut, a founder
 // that has lost its folder may answer before the cluster's other coordinators do.

@@ -10,7 +10,8 @@
 //  5. the earlier turn
 //
 // This is max-min fairness by progressive filling (Bertsekas and Gallager, "Data Networks",
-// 6.5.2). A job that cannot get its minimum or its memory is skipped.
+// 6.5.2). A job that cannot get its minimum or its memory is skipped. best.go then decides
+// which workers each job gets.
 package allocator
 
 import "slices"
@@ -30,6 +31,9 @@ type Worker struct {
 	Memory int64  // bytes; 0 if unknown
 	Unfit  bool   // for any job
 	Spare  bool   // its job gives it no blocks
+
+	Speed     float64 // of its computation, relative to the other workers; 0 means 1
+	Bandwidth float64 // bytes per second; 0 if unknown
 }
 
 // Job is an active or queued job.
@@ -47,6 +51,8 @@ type Job struct {
 	Most  int // workers that it takes, as a reserve too; 0 means any number
 	// Arithmetic is the share of a step that more workers can shorten, 0 to 1.
 	Arithmetic float64
+	Traffic    float64 // bytes that a worker sends for each second of computation; 0 if unknown
+	Lasts      bool    // for long enough to exchange a worker for a better one
 
 	Memory       int64    // bytes on each coordinator, at most Cluster.Room
 	WorkerMemory int64    // bytes

@@ -18,6 +18,7 @@ func (s *shares) assign() []string {
 			count[j]++
 		}
 	}
+	s.preferBest(&m)
 	s.assignRest(&m, count)
 	jobs := make([]string, len(s.Workers))
 	for i, j := range m.jobs {

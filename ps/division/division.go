@@ -1,5 +1,5 @@
 // Package division divides the work of a step among workers: its micro-batches, and the chunks
-// of its sums. It also estimates which workers make the shortest step. It is arithmetic only;
+// of its sums. It also estimates the time of a step. It is arithmetic only;
 // package protocol decides when to use it.
 //
 // A worker sends one gradient for each aligned block of its micro-batches. A share of n
@@ -107,6 +107,7 @@ type Batch struct {
 	Node         float64 // seconds that a node takes to send
 
 	Best     Link    // the fastest link of a worker
+	Leader   Link    // the leader's link, like a Worker's
 	Rows     float64 // the size of the batch's rows of factors, relative to that of the sums
 	Replicas int     // coordinators that receive the gradient
 }
@@ -167,6 +168,27 @@ func (b Batch) Fastest(workers []Worker) Plan {
 	return layOut(workers, counts)
 }
 
+// Sampling returns a plan that gives the smallest share to some workers, which shows their speeds. The
+// others, of which there must be one, divide the rest.
+func (b Batch) Sampling(workers []Worker, sampled func(Worker) bool) Plan {
+	counts, left := make([]int, len(workers)), b.MicroBatches
+	var others []int
+	for i, w := range workers {
+		if !sampled(w) {
+			others = append(others, i)
+		} else if left > b.Unit || b.MicroBatches == left {
+			counts[i], left = b.Unit, left-b.Unit
+		}
+	}
+	for ; left > 0; left -= b.Unit {
+		next := slices.MinFunc(others, func(i, j int) int {
+			return cmp.Compare(b.Takes(workers[i], counts[i]+b.Unit), b.Takes(workers[j], counts[j]+b.Unit))
+		})
+		counts[next] += b.Unit
+	}
+	return layOut(workers, counts)
+}
+
 // atMost is a time that the fastest plan does not exceed: that of shares in proportion to the
 // workers' speeds, rounded up.
 func (b Batch) atMost(workers []Worker, unit int) (seconds float64) {
@@ -198,10 +220,10 @@ func (b Batch) Seconds(p Plan, workers []Worker) (slowest float64) {
 // seconds is how long a worker takes to compute and send n micro-batches in the fewest nodes.
 func (b Batch) seconds(w Worker, n int) float64 { return b.secondsIn(w, n, w.nodes(n)) }
 
-// secondsIn is seconds for some number of nodes. A thin link works during the backward pass too.
+// secondsIn is seconds for some number of nodes. The backward pass hides up to half of a slow link's delay.
 func (b Batch) secondsIn(w Worker, n, nodes int) float64 {
-	compute := float64(w.Each * float64(n))
-	return max(compute, compute/3+b.delay(w, nodes)) + float64(b.Node*float64(nodes))
+	compute, delay := float64(w.Each*float64(n)), b.delay(w, nodes)
+	return max(compute+float64(delay/2), compute/3+delay) + float64(b.Node*float64(nodes))
 }
 
 // nodes is the fewest nodes that w sends for n micro-batches.

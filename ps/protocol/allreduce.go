@@ -30,10 +30,11 @@ func (l *leader) allReduces() bool {
 // arrange chooses the owners from a step on, and sends the plan if it has changed.
 func (l *leader) arrange(step int) {
 	x, summed := l.owners.exchange(step), 0
-	if l.owners.why != "" {
-		summed = int(l.m.record.Submit.Needs.GetSummed())
+	if limit := int(l.m.record.Submit.Needs.GetSummed()); l.owners.why != "" && limit < len(l.m.workers) {
+		summed = limit
 	}
-	if l.schedule.limitSummed(summed) {
+	if summed != l.schedule.summed {
+		l.schedule.summed = summed
 		l.schedule.replan(step, 0)
 		x = l.owners.exchange(step)
 	}
@@ -172,6 +173,9 @@ func (m *Machine) connect() {
 	}
 	if !m.keeper.Forms().Any(func(f *gradient.Form) bool { return m.worthAllReduce(workers, f) }) {
 		peers = nil
+	}
+	if m.lead != nil {
+		peers = append(peers, m.lead.prober.bursts.peers...)
 	}
 	if !slices.Equal(peers, m.peers) {
 		m.peers = peers

@@ -2,12 +2,16 @@ package protocol
 
 import (
 	"cmp"
+	"time"
 
 	"convoy/api"
 	"convoy/job"
 	"convoy/ps/allocator"
 	"convoy/ps/control"
 )
+
+// A job that lasts for exchangeFrom gives up a worker for a much better one.
+const exchangeFrom = 2 * time.Minute
 
 // describe returns the workers and some jobs as the allocator sees them.
 func (d *Dispatcher) describe(records map[string]*api.JobRecord) allocator.Cluster {
@@ -37,7 +41,10 @@ func (d *Dispatcher) describe(records map[string]*api.JobRecord) allocator.Clust
 func (d *Dispatcher) supply(id string) allocator.Worker {
 	w := d.workers[id]
 	_, quarantined := d.cfg.Quarantined.Has(id, w)
-	return allocator.Worker{ID: id, Memory: int64(w.Hello.Memory), Unfit: quarantined || w.Hello.ArithmeticVersion != job.ArithmeticVersion}
+	return allocator.Worker{
+		ID: id, Memory: int64(w.Hello.Memory), Unfit: quarantined || w.Hello.ArithmeticVersion != job.ArithmeticVersion,
+		Speed: d.cfg.Profiles.speed(d.out.Now, id, w), Bandwidth: d.cfg.Profiles.bandwidth(d.out.Now, id),
+	}
 }
 
 // works reports whether an active job has new steps to compute.
@@ -70,8 +77,11 @@ func demand(r *api.JobRecord, m *Machine) allocator.Job {
 	case m.lead.resting() || !m.goesOn():
 		j.Leaving, j.Helps = true, 0
 	default:
-		reserve := &m.lead.schedule.reserve
-		j.Helps, j.Arithmetic = min(j.Helps, reserve.helps(m.out.Now)), reserve.sizing.kept.share()
+		schedule := &m.lead.schedule
+		step := schedule.roles.Baseline()
+		if j.Helps, j.Arithmetic = min(j.Helps, schedule.helps()), step.Share(); step.Arithmetic > 0 {
+			j.Traffic, j.Lasts = schedule.bytesOfSums(m.keeper.Step())/step.Arithmetic.Seconds(), schedule.timeLeft() > exchangeFrom
+		}
 	}
 	return j
 }

@@ -42,10 +42,11 @@ type Tell struct {
 	Event Event
 }
 
-// DispatcherConfig sets up a Dispatcher. It shares Quarantined and Plans with the machines.
+// DispatcherConfig sets up a Dispatcher. It shares Quarantined, Profiles and Plans with the machines.
 type DispatcherConfig struct {
 	Cluster, Self string
 	Quarantined   Quarantine
+	Profiles      *Profiles
 	Plans         *uint64
 	Log           *control.FSM
 	Machine       func(job string) *Machine // nil if the job does not run here

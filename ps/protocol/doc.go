@@ -13,11 +13,10 @@
 //
 //   - scheduler: which worker computes which micro-batches. It owns the plan, the workers'
 //     speeds and their progress with the step, and finds stragglers and lost results.
-//   - sizing: how many workers help. The scheduler keeps the others in reserve (reserve.go),
-//     where they usually have no state (standby.go).
-//   - team: which unequal workers would make the steps longer, by an estimate and by the
-//     measured steps (probation.go). They stand by too.
-//   - links: each worker's bandwidth. survey decides when a gauge measures it.
+//   - selection.Selector: which workers compute, and which are spares. roles.go connects it with
+//     the scheduler, and spares.go reports its reasons.
+//   - prober: when the bandwidths of the links are measured. bursts.go sends the probes, and
+//     links.go has the results. profiles.go keeps speeds and bandwidths for the allocator.
 //   - reach: which workers lack direct connections.
 //   - liveness: the failure detector. It decides whether a silent worker is gone,
 //     or its messages wait in a queue.
@@ -60,10 +59,6 @@
 // Each worker gets only its part of that layout (ps/wire/routes.go).
 //
 // # Slow workers
-//
-// Bandwidth is measured with separate traffic. In an all-reduce all workers wait for the slowest
-// link, so the gradients' times blame the wrong machine, and a spare sends no gradients. Estimates
-// choose the workers, but measured steps overrule them.
 //
 //   - A worker with a slow link gets less work, or becomes a spare.
 //   - scheduler.retune reduces a slow worker's share to match its measured throughput.

@@ -74,6 +74,8 @@ type (
 	Action = any
 	// Send publishes a message.
 	Send = wire.Send
+	// SendDirect sends a message over a direct connection.
+	SendDirect = wire.SendDirect
 	// Connect replaces the direct connections.
 	Connect = wire.Connect
 	// Acknowledge sends a receipt over gRPC, where NATS is silent.

@@ -57,7 +57,7 @@ func (o *owners) group(x *api.Exchange, relays int) {
 
 // relays reports whether a worker has the port and the link to add and pass on others' chunks.
 func (o *owners) relays(id string) bool {
-	return o.schedule.reach.port(id) == division.Open && !o.schedule.links.thin(id)
+	return o.schedule.reach.port(id) == division.Open && !o.schedule.links.of(id).Slow()
 }
 
 // addingPeers returns the workers that add chunks in an exchange. One may come several times.

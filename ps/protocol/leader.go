@@ -15,6 +15,7 @@ import (
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/logs"
+	"convoy/ps/selection"
 	"convoy/ps/wire"
 )
 
@@ -35,7 +36,7 @@ type leader struct {
 	schedule scheduler
 	collect  *collection // partials of the current step; nil before the first, and stale until begin
 	owners   owners
-	survey   survey
+	prober   prober
 	checks   crosscheck
 	fan      fanout
 	log      proposals
@@ -64,12 +65,12 @@ func newLeader(m *Machine) *leader {
 		live: &l.live, versions: m.cfg.Plans, lastSent: l.fan.lastSent, measuring: m.record.Measuring,
 		forms:      func() *state.Forms { return m.keeper.Forms() },
 		replicas:   func() int { return len(m.members.voters) + len(m.members.joining) },
-		reassigned: map[string]string{}, waited: map[string]time.Duration{}, reserve: newReserve(m.job.Recipe, m.record.Submit),
+		reassigned: map[string]string{}, waited: map[string]time.Duration{}, noted: map[string]selection.Reason{},
+		prober: &l.prober, profiles: m.cfg.Profiles,
 	}
-	l.schedule.links = links{known: m.cfg.Links, workers: m.workers, own: m.cfg.Addresses}
+	l.schedule.links = links{byHost: m.cfg.Profiles.recentLinks(m.out.Now), workers: m.workers, own: m.cfg.Addresses}
 	l.schedule.reach = reach{m: m, receipts: &l.receipts, live: &l.live, ports: map[string]*verdict{}}
-	l.schedule.team.excluded = map[string]*exclusion{}
-	l.survey = survey{m: m, schedule: &l.schedule, links: &l.schedule.links, since: m.out.Now, trains: uint64(m.out.Now)}
+	l.prober = prober{m: m, schedule: &l.schedule, bursts: bursts{m: m, live: &l.live, number: uint64(m.out.Now)}}
 	l.owners, l.addedBy = owners{m: m, schedule: &l.schedule}, addedByLeader
 	l.checks = crosscheck{
 		out: &m.out, schedule: &l.schedule, verdicts: l, auditShare: m.record.Submit.Audit, seed: m.job.Recipe.Seed,
@@ -102,7 +103,7 @@ func (l *leader) tick() {
 		return
 	}
 	l.replan()
-	l.survey.tick()
+	l.prober.tick()
 	l.fan.push()
 	if !l.resting() && l.collecting() {
 		l.schedule.retransmit(l.checks.due)
@@ -113,12 +114,7 @@ func (l *leader) tick() {
 // replan replaces the plan within a step if workers or their connections have come or gone.
 func (l *leader) replan() {
 	s, step := &l.schedule, l.m.keeper.Step()
-	s.screen(l.survey.matters() && !s.job.Recipe.Local())
 	broken := s.reach.review(s.plan.exchange, s.plan.place) && s.plan.version > 0
-	s.links.changed = s.links.changed || broken
-	if broken && l.allReduces() {
-		s.choose(step)
-	}
 	s.replan(step, int(l.m.record.Committed))
 	if s.plan.revised || l.owners.lost() || broken && l.owners.obstructed() {
 		l.rearrange()
@@ -184,7 +180,7 @@ func (l *leader) step() {
 		l.publishPart()
 	case l.measuring.row != nil:
 		l.measure()
-	case l.mayPublish() && !l.survey.holds():
+	case l.mayPublish() && !l.prober.holds():
 		l.publish()
 	}
 }
@@ -290,11 +286,7 @@ func (l *leader) publish() {
 	for _, inbox := range l.schedule.inboxes() {
 		l.m.out.SendRow(inbox, g.Row)
 	}
-	c, typical := l.schedule.cost()
-	if typical {
-		l.survey.stepped(c)
-	}
-	l.schedule.retune(t+1, c, typical)
+	l.schedule.retune(t + 1)
 	if l.schedule.plan.version > 0 {
 		l.arrange(t + 1)
 	}
@@ -356,7 +348,7 @@ func (l *leader) refuse(worker string, p *api.Partial, data []float32) error {
 		return bus.OtherStep
 	case !bytes.Equal(p.Chain, chain[:]) && !l.m.cfg.rules.anyChain:
 		return bus.OtherChain
-	case quarantined || w == nil || l.collect.allReduce && !inOrder(l.owners.senders, worker) || l.schedule.reserve.summed > 0 && l.schedule.standsBy(worker):
+	case quarantined || w == nil || l.collect.allReduce && !inOrder(l.owners.senders, worker) || l.schedule.summed > 0 && l.schedule.standsBy(worker):
 		return bus.OtherSender
 	case l.collect.allReduce && !l.expects(worker, tree.Node{Low: int(p.Low), High: int(p.High)}):
 		return bus.Duplicate

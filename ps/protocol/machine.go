@@ -46,8 +46,8 @@ type MachineConfig struct {
 	// Quarantined are the workers that compute wrongly. The replica keeps them from one job
 	// to the next. Nil begins with none.
 	Quarantined Quarantine
-	// Links are the bandwidths that the replica has measured, for any job. Nil begins with none.
-	Links Links
+	// Profiles has what the replica has measured of workers, for any job. Nil begins with nothing.
+	Profiles *Profiles
 	// Addresses are those of the replica's machine. Workers at them need no link.
 	Addresses []netip.Addr
 	// Plans is the version of the newest plan that this replica has made, for any job: a plan
@@ -68,8 +68,8 @@ func (c *MachineConfig) setDefaults() {
 	if c.Quarantined == nil {
 		c.Quarantined = Quarantine{}
 	}
-	if c.Links == nil {
-		c.Links = Links{}
+	if c.Profiles == nil {
+		c.Profiles = new(Profiles)
 	}
 	if c.Plans == nil {
 		c.Plans = new(uint64)
@@ -265,7 +265,7 @@ func (m *Machine) take(msg bus.Message) error {
 		return bus.OldTerm
 	case *api.Envelope_Gauge:
 		if m.lead != nil {
-			m.lead.survey.answered(msg.From, body.Gauge, len(msg.Data))
+			m.lead.prober.bursts.take(msg, body.Gauge)
 			return nil
 		}
 		return bus.OldTerm

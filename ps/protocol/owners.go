@@ -21,7 +21,7 @@ const (
 	// turns is how many chunks each owner should have. Backward finishes a gradient from its
 	// end, so with one chunk each, a single link would carry all of the last one.
 	turns = 4
-	// A worker with a thin link owns nothing if the largest chunks would be leastPart times its own.
+	// A worker with a slow link owns nothing if the largest chunks would be leastPart times its own.
 	leastPart = 8
 	// centralFor is how long the leader sums the partials itself after the all-reduce has
 	// stalled twice. It doubles up to centralAtMost until an all-reduce succeeds.
@@ -57,13 +57,13 @@ func (o *owners) exchange(step int) *api.Exchange {
 	form, s := o.m.keeper.Forms().At(step), o.schedule
 	o.why, o.senders = "", nil
 	audits := o.m.record.Submit.Audit > 0 && !o.m.cfg.rules.allReduceAudits
-	s.team.forced = audits || !o.m.worthAllReduce(len(o.m.workers), form)
+	s.leaderSums = audits || !o.m.worthAllReduce(len(o.m.workers), form)
 	if !o.m.worthAllReduce(len(o.m.workers), form) {
 		return nil
 	}
-	healthy := s.healthy()
+	healthy := s.eligible()
 	switch {
-	case s.reserve.summed == 0 && !o.m.worthAllReduce(len(healthy), form):
+	case s.summed == 0 && !o.m.worthAllReduce(len(healthy), form):
 		return nil
 	case audits:
 		o.why = "the job has audits, which trust no worker's additions"
@@ -136,7 +136,7 @@ func (o *owners) obstacle(healthy, members []string, relays bool, step int) stri
 	r := &o.schedule.reach
 	opens := slices.ContainsFunc(healthy, func(id string) bool { return r.port(id) == division.Open })
 	for _, id := range members {
-		if port := r.port(id); port == division.CutOff || port == division.Closed && (!relays || !opens || o.schedule.team.central) {
+		if port := r.port(id); port == division.CutOff || port == division.Closed && (!relays || !opens || o.schedule.roles.Central()) {
 			return r.why(id)
 		}
 	}
@@ -167,7 +167,7 @@ func (o *owners) planned() (all []share) {
 }
 
 // weigh returns the owners among the healthy workers, and the sizes of their chunks. An owner that
-// sends more nodes or has a thin link gets smaller ones, so that no link takes much longer than the
+// sends more nodes or has a slow link gets smaller ones, so that no link takes much longer than the
 // others. others is the number of further workers that receive the gradient.
 func (o *owners) weigh(healthy []string, shares []share, others int, relays bool, step int) (ids []string, weights []uint32) {
 	nodes, microBatches := map[string]int{}, map[string]int{}
@@ -177,17 +177,33 @@ func (o *owners) weigh(healthy []string, shares []share, others int, relays bool
 	}
 	b := o.schedule.batchAt(step)
 	workers := lists.Map(healthy, func(id string) division.Worker { return o.schedule.describe(id, step) })
+	o.excuseStragglers(workers)
 	loads := lists.Map(workers, func(w division.Worker) division.Load { return b.Load(w, nodes[w.ID], microBatches[w.ID]) })
 	all := division.Weights(loads, len(healthy)+others+b.Replicas-1)
 	if all == nil {
 		return healthy, nil
 	}
 	for i, w := range workers {
-		if !relays || w.Port == division.Open && (!w.Thin() || all[i] > slices.Max(all)/leastPart) {
+		if !relays || w.Port == division.Open && (!w.SlowLink() || all[i] > slices.Max(all)/leastPart) {
 			ids, weights = append(ids, w.ID), append(weights, all[i])
 		}
 	}
 	return ids, weights
+}
+
+// excuseStragglers keeps workers from owning chunks if they may still compute an earlier step.
+func (o *owners) excuseStragglers(workers []division.Worker) {
+	lags := func(w division.Worker) bool {
+		return inOrder(o.schedule.plan.sampled, w.ID) || o.m.workers[w.ID].speed.overtaken
+	}
+	if !slices.ContainsFunc(workers, func(w division.Worker) bool { return w.Port == division.Open && !lags(w) }) {
+		return
+	}
+	for i, w := range workers {
+		if lags(w) {
+			workers[i].Port = division.Closed
+		}
+	}
 }
 
 // cut divides the sums into chunks, equally many for each owner.

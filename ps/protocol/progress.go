@@ -62,8 +62,10 @@ func (s *scheduler) received(id string, n tree.Node, computed time.Duration) {
 		return
 	}
 	s.step.done[id] = true
-	if w := s.workers[id]; w != nil && s.step.helped[id] {
-		w.speed.patience = min(w.speed.patience+1, maxPatience)
+	if w := s.workers[id]; w != nil {
+		if w.speed.overtaken = false; s.step.helped[id] {
+			w.speed.patience = min(w.speed.patience+1, maxPatience)
+		}
 	}
 	s.measure(a, computed)
 }
@@ -72,7 +74,7 @@ func (s *scheduler) received(id string, n tree.Node, computed time.Duration) {
 // too: they have taken at least until now.
 func (s *scheduler) finished() {
 	if !s.evaluates() {
-		s.arithmetic = s.step.arithmetic
+		s.lastStep = s.out.Now - max(s.step.begun, s.plan.divided)
 	}
 	for id, at := range s.step.heard {
 		s.waited[id] += s.out.Now - at
@@ -82,7 +84,7 @@ func (s *scheduler) finished() {
 			continue
 		}
 		if w := s.workers[a.Worker]; w != nil && s.step.helped[a.Worker] {
-			w.speed.patience = max(w.speed.patience-1, 0)
+			w.speed.patience, w.speed.overtaken = max(w.speed.patience-1, 0), true
 		}
 		if s.computingFor() > s.expected(a.Worker, a.Blocks) {
 			s.measure(a, 0)
@@ -139,7 +141,7 @@ func (s *scheduler) helper(n tree.Node, idle bool, except func(id string) bool) 
 	best, at := "", time.Duration(0)
 	for _, id := range s.eligible() {
 		free := s.free(id)
-		if except(id) || !s.workers[id].fits(n) || idle && (free > s.out.Now || s.owesBlock(id)) {
+		if except(id) || idle && inOrder(s.plan.sampled, id) || !s.workers[id].fits(n) || idle && (free > s.out.Now || s.owesBlock(id)) {
 			continue
 		}
 		if done := max(s.out.Now, free) + s.expected(id, []tree.Node{n}); best == "" || done < at {

@@ -18,6 +18,7 @@ import (
 	"convoy/internal/system/logs"
 	"convoy/job"
 	"convoy/ps/division"
+	"convoy/ps/selection"
 	"convoy/ps/wire"
 )
 
@@ -39,6 +40,8 @@ type scheduler struct {
 	workers    Workers
 	quarantine Quarantine
 	live       *liveness
+	prober     *prober
+	profiles   *Profiles
 	versions   *uint64              // the highest plan version issued here; shared by all jobs, and only grows
 	lastSent   func() time.Duration // when the last gradient was sent, which workers wait for
 	forms      func() *state.Forms
@@ -46,11 +49,12 @@ type scheduler struct {
 
 	version     uint64 // stamped on outgoing plans, also invitations before the first; at most *versions
 	plan        plan
-	reserve     reserve
+	roles       selection.Selector
+	noted       map[string]selection.Reason // the spares that the log has named
+	leaderSums  bool                        // the job cannot all-reduce, whichever workers compute
+	summed      int                         // most workers that may compute, because the leader adds their gradients; 0: any
 	links       links
 	reach       reach
-	team        team
-	probation   probation
 	stage       *gradient.Form // that of the steps that are planned
 	opened      *gradient.Form // that of the step that was published last
 	collect     *collection    // the current step's results; nil before the first step
@@ -58,7 +62,8 @@ type scheduler struct {
 	reassigned  map[string]string        // by departed worker: a status text that says where its blocks went
 	waited      map[string]time.Duration // how long workers' results have waited for those of others
 	interval    time.Duration            // smoothed time between two publications
-	arithmetic  time.Duration            // the slowest worker's compute time in the last training step
+	lastStep    time.Duration            // how long the last training step took until its gradient was complete
+	startedAt   time.Duration            // when the first step was published; 0 before
 	publishedAt time.Duration
 }
 
@@ -69,6 +74,7 @@ type plan struct {
 	revised  bool   // workers have not been sent this version
 	assigned division.Plan
 	begun    division.Plan  // the round's original assignment, if assigned was mended mid-round; else nil
+	sampled  []string       // workers whose share only serves to measure their speed, sorted
 	standby  []string       // workers that take no gradients, sorted
 	exchange *api.Exchange  // the layout of the all-reduce; nil if the leader sums the partials
 	place    map[string]int // by worker: its index in exchange
@@ -99,10 +105,10 @@ func (s *scheduler) isFit(id string) bool {
 	return w.Job == s.job.ID && w.Unfit() == "" && !w.tooOld(s.measuring) && !quarantined
 }
 
-// fleet are the workers that are healthy, or lack a state only because they were in reserve, in order.
-func (s *scheduler) fleet() (ids []string) {
+// eligible are the workers that may be given blocks and chunks, in order.
+func (s *scheduler) eligible() (ids []string) {
 	for id, w := range s.workers {
-		if s.isHealthy(id) || w.Hello.Reserve && s.isFit(id) {
+		if s.roles.Computes(id) && s.isHealthy(id) && !w.Hello.Reserve {
 			ids = append(ids, id)
 		}
 	}
@@ -110,26 +116,19 @@ func (s *scheduler) fleet() (ids []string) {
 	return ids
 }
 
-// healthy are the healthy workers that take gradients under the plan, in order.
-func (s *scheduler) healthy() []string {
-	return slices.DeleteFunc(s.fleet(), func(id string) bool { return s.workers[id].Hello.Reserve || s.standsBy(id) || s.team.leavesOut(id) })
-}
-
-// eligible are the workers that may be given blocks, in order.
-func (s *scheduler) eligible() []string {
-	ids := s.team.without(s.fleet(), s.reserve.sizing.least)
-	if most := int(s.submit.WorkersMax); most > 0 && len(ids) > most {
-		ids = ids[:most]
-	}
-	return slices.DeleteFunc(s.active(ids), func(id string) bool { return s.workers[id].Hello.Reserve })
+// inOrder reports whether a sorted list has a name.
+func inOrder(ids []string, id string) bool {
+	_, is := slices.BinarySearch(ids, id)
+	return is
 }
 
 // replan replaces the plan if the eligible workers have changed. If there are none, the old
 // plan stands: they may only be silent for a moment. step is the next one to compute, and
 // committed is the number of committed steps.
 func (s *scheduler) replan(step, committed int) {
-	ids := s.eligible()
+	s.updateRoles(step)
 	s.setStandby(step)
+	ids := s.eligible()
 	least := 1
 	if s.plan.version == 0 && committed == 0 && step == 0 { // a job that has begun goes on with the workers that are left
 		least = max(least, int(s.submit.WorkersMin), s.gathering(len(ids)))
@@ -164,16 +163,15 @@ func (s *scheduler) admitsLater(ids []string) bool {
 		!slices.ContainsFunc(before, func(id string) bool { return !inOrder(ids, id) })
 }
 
-// divide makes a plan from a step on that does not depend on the current one. Workers that have
-// proven a plan begin with that again.
+// divide makes a plan from a step on that does not depend on the current one.
 func (s *scheduler) divide(ids []string, step int) {
 	workers, _ := s.rate(ids, step)
-	s.plan.begun = nil
-	given := s.batch().Evenly(workers)
-	if p := s.probation.proven; p != nil && slices.Equal(p.workers, ids) {
-		given = p.assigned
+	s.plan.begun, s.plan.sampled = nil, s.toSample(ids)
+	if len(s.plan.sampled) > 0 {
+		s.setPlan(ids, s.batchAt(step).Sampling(workers, func(w division.Worker) bool { return inOrder(s.plan.sampled, w.ID) }), step)
+		return
 	}
-	s.setPlan(ids, s.faster(ids, given, step), step)
+	s.setPlan(ids, s.faster(ids, s.batch().Evenly(workers), step), step)
 }
 
 func (s *scheduler) batch() division.Batch {
@@ -184,11 +182,12 @@ func (s *scheduler) batch() division.Batch {
 func (s *scheduler) batchAt(step int) division.Batch {
 	b, form := s.batch(), s.forms().At(step)
 	b.Best, b.Replicas = s.links.bestSeconds(s.bytesOfSums(step)), s.replicas()
+	b.Leader = slowSeconds(s.links.leader(), s.bytesOfSums(step))
 	b.Rows = float64(form.Len(s.job.Recipe.Batch)-form.Sums) / float64(max(1, form.Sums))
 	if s.collect != nil {
 		b.Node = s.transferTimeOfSums()
 	}
-	if s.links.best.up > 0 { // the transfers so far may have waited for a thin link
+	if s.links.measured() { // the transfers so far may have waited for a slow link
 		b.Node = min(b.Node, b.Best.Up)
 	}
 	return b
@@ -216,31 +215,47 @@ func (s *scheduler) unable() string {
 // retune adapts the plan to what was measured as a step is published, where that is worth
 // it. next is the step after it. The plan goes out before the gradient that the workers wait
 // for: in the middle of a step they would compute what others have begun.
-// c is the step's cost if that is typical of the plan.
-func (s *scheduler) retune(next int, c cost, typical bool) {
-	s.opened, s.team.firstAt = s.collect.form, cmp.Or(s.team.firstAt, s.out.Now)
+func (s *scheduler) retune(next int) {
+	first := s.opened != s.collect.form
+	s.opened, s.startedAt = s.collect.form, cmp.Or(s.startedAt, s.out.Now)
 	if next == s.job.Sequence.Len() {
 		return
 	}
-	s.reserve.sizing.left = s.job.Recipe.StageAt(next).End - s.job.Sequence.TrainingBefore(next)
-	switch {
-	case s.enter(s.forms().At(next)):
-		s.replan(next, 0)
-	case s.plan.begun != nil:
-		s.plan.workers = nil // so that the mended plan is replaced
-		s.replan(next, 0)
-	case (s.links.changed || s.out.Now-s.team.chosenAt >= chooseEvery) && s.choose(next):
-		s.replan(next, 0)
-	case typical && s.judge(c, next):
-	case typical && s.resize(c):
-		s.replan(next, 0)
-	case s.out.Now-s.plan.retuned >= retuneEvery && slices.Equal(s.eligible(), s.plan.workers):
+	if !s.enter(s.forms().At(next)) && !first && !s.evaluates() && s.step.arithmetic > 0 {
+		s.stepped(next)
+	}
+	if s.plan.begun != nil || len(s.plan.sampled)+len(s.toSample(s.eligible())) > 0 {
+		s.plan.workers = nil // so that the batch is divided again
+	}
+	if s.replan(next, 0); s.out.Now-s.plan.retuned >= retuneEvery && slices.Equal(s.eligible(), s.plan.workers) {
 		s.setPlan(s.plan.workers, s.faster(s.plan.workers, s.plan.assigned, next), next)
 	}
-	if len(s.reserve.resting) > 0 || len(s.team.excluded) > 0 {
-		s.eligible()
-		s.setStandby(next)
+	s.noteSpares()
+}
+
+// stepped reports the training step that is being published. next is the step after it.
+func (s *scheduler) stepped(next int) {
+	step := selection.Step{Took: s.out.Now - s.publishedAt, Arithmetic: s.step.arithmetic, Workers: len(s.plan.assigned)}
+	if s.step.held {
+		step.Took = s.lastStep
 	}
+	whole := 10*s.collect.examples(s.collect.root()) >= 7*s.job.Sequence.At(0).Examples
+	typical := whole && !s.step.held && len(s.plan.sampled) == 0 && step.Took > 0
+	if typical && s.publishedAt > s.plan.divided {
+		s.prober.stepped(step)
+	}
+	s.profiles.setSpeeds(s.out.Now, s.workers)
+	if s.updateRoles(next); s.roles.Stepped(step, typical) {
+		s.out.Note(logs.Event("scaling measured", zap.Int("step", s.collect.step)), "step %d: %s", s.collect.step, s.roles.Summary(s.job.Recipe.Batch))
+	}
+}
+
+// timeLeft estimates how long the job goes on, from its last training step.
+func (s *scheduler) timeLeft() time.Duration {
+	if s.collect == nil {
+		return 0
+	}
+	return s.lastStep * time.Duration(min(s.job.Sequence.Len()-s.collect.step, 1e6))
 }
 
 // published measures the time between two publications. One long pause does not count much.
@@ -256,11 +271,6 @@ func (s *scheduler) faster(ids []string, given division.Plan, step int) division
 	workers, known := s.rate(ids, step)
 	if !known || s.collect == nil {
 		return given
-	}
-	for i, w := range workers {
-		if s.workers[w.ID].speed.last() == 0 && s.reserve.sizing.left > triesFrom { // a share shows its speed
-			workers[i].Link = division.Link{}
-		}
 	}
 	b := s.batchAt(step)
 	if better := b.Fastest(workers); b.Seconds(better, workers) <= retuneGain*b.Seconds(given, workers) {

@@ -56,6 +56,7 @@ type simReplica struct {
 	diskFull    bool
 	plans       uint64 // version of the newest plan
 	quarantined Quarantine
+	profiles    Profiles
 
 	members         []simMember // as the shell knows them
 	changing        bool        // a change is under way
@@ -88,15 +89,16 @@ func (r *simReplica) start() {
 	r.fsm = control.New(r.watch, func() error { return nil })
 	r.fsm.Rules = r.sim.scenario.logRules
 	r.applied, r.pumping, r.role, r.quarantined = 0, false, leadership{}, Quarantine{}
-	r.connectedAt, r.handedAt = r.sim.now, 0
+	r.connectedAt, r.handedAt, r.profiles = r.sim.now, 0, Profiles{}
 	for _, s := range r.shells {
 		s.rows, s.final, s.wanted, s.partBytes, s.memorySince = nil, nil, nil, 0, r.sim.now
 	}
 	r.dispatcher = NewDispatcher(DispatcherConfig{
-		Cluster: simCluster, Self: r.id, Quarantined: r.quarantined, Plans: &r.plans, Log: r.fsm, Machine: r.machineOf, rules: r.sim.scenario.rules,
+		Cluster: simCluster, Self: r.id, Quarantined: r.quarantined, Plans: &r.plans, Profiles: &r.profiles,
+		Log: r.fsm, Machine: r.machineOf, rules: r.sim.scenario.rules,
 	})
 	r.dispatch(Room{r.sim.room})
-	r.every(wire.TickEvery, r.tick)
+	r.every(max(wire.TickEvery, r.sim.scenario.tick), r.tick)
 	r.changing, r.asked, r.leaderlessSince = false, 0, 0
 	r.raft.restart()
 	r.members = r.raft.members

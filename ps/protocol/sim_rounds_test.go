@@ -11,6 +11,7 @@ import (
 
 	"convoy/internal/test/skip"
 	"convoy/job"
+	"convoy/ps/selection"
 	"convoy/test/toyjob"
 	"convoy/worker"
 )
@@ -60,24 +61,33 @@ func randomReserves(sim *simulation) {
 // keepOnly has the leader find that some workers are as fast as all, which takes more steps than a
 // simulated job has.
 func (sim *simulation) keepOnly(workers int) {
-	for job, r := range sim.reserves() {
-		if max(workers, r.sizing.least) < len(r.fleet) {
-			r.sizing.limit, r.sizing.count, r.sizing.all = max(workers, r.sizing.least), firstTrial, cost{len(r.fleet), time.Hour, time.Hour}
-			r.resting = slices.Clone(r.fleet[r.sizing.limit:])
-			sim.trace("%v: %v go into the reserve of %s", sim.now, r.resting, job)
+	for job, s := range sim.schedulers() {
+		if len(s.eligible()) <= max(workers, s.roles.Min) {
+			continue
 		}
+		for range 100 {
+			c := s.roles.Cluster
+			c.Min, c.StepsLeft, c.Probing = max(workers, c.Min), 1000, false
+			for i := range c.Workers {
+				c.Workers[i].Each = 1
+			}
+			s.roles.Update(c)
+			n := len(s.eligible())
+			s.roles.Stepped(selection.Step{Took: time.Duration(n) * time.Hour, Arithmetic: 1, Workers: n}, true)
+		}
+		sim.trace("%v: only %v compute %s", sim.now, s.eligible(), job)
 	}
 }
 
-// reserves yields those of the leader's jobs, each with its job's ID.
-func (sim *simulation) reserves() iter.Seq2[string, *reserve] {
-	return func(yield func(string, *reserve) bool) {
+// schedulers yields those of the leader's jobs, each with its job's ID.
+func (sim *simulation) schedulers() iter.Seq2[string, *scheduler] {
+	return func(yield func(string, *scheduler) bool) {
 		l := sim.leader()
 		if l == nil {
 			return
 		}
 		for _, s := range l.shells {
-			if s.machine != nil && s.machine.lead != nil && !yield(s.job.id, &s.machine.lead.schedule.reserve) {
+			if s.machine != nil && s.machine.lead != nil && !yield(s.job.id, &s.machine.lead.schedule) {
 				return
 			}
 		}
@@ -163,14 +173,20 @@ func init() { maps.Copy(scenarios, reserveScenarios) }
 // gradient or fetch one then, unless a much faster one takes its place. After that comes a fault.
 func withReserve(fault func(*simulation)) scenario {
 	const from, quiet, until = 2 * time.Second, 3 * time.Second, 4 * time.Second
-	s := sharing(3, func(sim *simulation) { sim.recipe.Epochs, sim.submit.WorkersMin = 10, 1 }, nil)
+	s := sharing(3, func(sim *simulation) { sim.recipe.Epochs, sim.recipe.WireUnit = 14, min(1, sim.recipe.WireUnit) }, nil)
+	s.microBatches = 1
 	s.script = func(sim *simulation) {
-		sim.after(from, func() { sim.keepOnly(1) })
+		sim.after(from, func() { // the faults aim at the first worker
+			for _, r := range sim.schedulers() {
+				i := max(0, slices.IndexFunc(sim.workers, func(k *simWorker) bool { return r.roles.Computes(k.id) }))
+				sim.workers[0], sim.workers[i] = sim.workers[i], sim.workers[0]
+			}
+		})
 		swapped := false
 		sim.after(quiet, func() {
 			sim.inject = func(p *process, a any) bool {
-				for _, r := range sim.reserves() {
-					swapped = swapped || slices.Contains(r.resting, sim.workers[0].id)
+				for _, r := range sim.schedulers() {
+					swapped = swapped || len(r.eligible()) > 1 || !r.roles.Computes(sim.workers[0].id)
 				}
 				if swapped {
 					return false

@@ -52,6 +52,7 @@ type scenario struct {
 	adders                                 adders        // 0: the leader in a calm scenario, else the seed decides
 	together                               bool          // the job waits for all workers
 	floatTime                              time.Duration // that a link takes for a float; 0: none
+	tick                                   time.Duration // between two Ticks; 0: wire.TickEvery
 	audit                                  float32
 	roundTime                              time.Duration // that one worker takes for a whole round; 0: the jobs have no rounds
 	drawsRounds                            bool          // the seed decides roundTime

@@ -88,6 +88,7 @@ func (r *simShell) open(record *api.JobRecord) {
 	r.runner++
 	r.machine = NewMachine(MachineConfig{
 		Cluster: simCluster, Self: r.id, Voters: voters, Joining: joining, ChunkFloats: r.sim.chunk, Plans: &r.plans, Quarantined: r.quarantined,
+		Profiles: &r.profiles,
 		Recorded: func(t int) (digest.Sum, bool) {
 			if t >= len(r.rows) {
 				return digest.Sum{}, false
@@ -170,6 +171,9 @@ func (r *simShell) carryOut(a Action) {
 		sim.invariants.publication(r, a.Message)
 		sim.invariants.rests(r, a.Message)
 		r.publish(a.Subject, a.Message)
+	case SendDirect:
+		a.Message.Cluster = simUID
+		r.sendDirect(a)
 	case Connect:
 		r.wanted = a.Peers
 		r.reconnect()

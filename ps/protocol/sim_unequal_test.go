@@ -45,14 +45,26 @@ type unequal struct {
 }
 
 func newUnequal(t *testing.T, seed uint64, by adders, kinds ...machineKind) unequal {
-	s := scenario{replicas: 1, workers: len(kinds), microBatches: 8, chunk: 2, calm: true, adders: by, floatTime: fastLink, jobs: func(sim *simulation) {
+	return clusterShape{replicas: 1, microBatches: 8, steps: 1200, by: by}.start(t, seed, kinds...)
+}
+
+type clusterShape struct {
+	replicas, microBatches, steps int
+	by                            adders
+	fixed                         bool          // the job keeps all workers
+	tick                          time.Duration // see scenario
+}
+
+func (c clusterShape) start(t *testing.T, seed uint64, kinds ...machineKind) unequal {
+	s := scenario{replicas: c.replicas, workers: len(kinds), microBatches: c.microBatches, chunk: 2, calm: true, together: c.fixed, adders: c.by, floatTime: fastLink, jobs: func(sim *simulation) {
 		r := &sim.recipe
-		r.Model, r.Epochs, r.Batch, r.Data.Train, r.Wire, r.WireUnit = "toy", 1, 8, 8*1200, job.WireFloat32, 0
+		r.Model, r.Epochs, r.Batch, r.Data.Train, r.Wire, r.WireUnit = "toy", 1, c.microBatches, c.microBatches*c.steps, job.WireFloat32, 0
 		sim.submit.CheckpointEvery = 0
 		for i, k := range sim.workers {
 			k.become(kinds[i])
 		}
 	}}
+	s.tick = c.tick
 	trace := silent
 	if *simSeed != 0 {
 		trace = t.Logf
@@ -176,7 +188,7 @@ func TestALinkChanges(t *testing.T) {
 }
 
 // A worker that the job must keep is named, and owns nothing.
-func TestAThinLinkIsNamed(t *testing.T) {
+func TestASlowLinkIsNamed(t *testing.T) {
 	u := newUnequal(t, 1, workersAdd, usualKind, usualKind, usualKind, withLink(4).with(func(k *machineKind) { k.each /= 10 }))
 	u.settle(30 * time.Second)
 	why := u.why()
@@ -203,13 +215,13 @@ func TestTheStatusSaysWhileLinksAreMeasured(t *testing.T) {
 	for u.machine().MeasuresLinks() && u.now < time.Minute {
 		u.pass(100 * time.Millisecond)
 	}
-	if u.machine().MeasuresLinks() || !u.machine().lead.schedule.links.thin("w4") {
+	if u.machine().MeasuresLinks() || !u.machine().lead.schedule.links.of("w4").Slow() {
 		t.Errorf("after %v the leader is not done, or has missed the thin link", u.now)
 	}
 }
 
 // No estimate knows of latency, so only the measured steps can show it.
-func TestANewWorkerIsOnProbation(t *testing.T) {
+func TestANewWorkerIsOnTrial(t *testing.T) {
 	u := newUnequal(t, 1, workersAdd, usualKind, usualKind, usualKind, usualKind)
 	before := u.settle(10 * time.Second)
 	u.add("w5", usualKind).latency = 150 * time.Millisecond
@@ -273,4 +285,59 @@ func TestSimulatedGroups(t *testing.T) { simulate(t, inGroups, seedsOf(*simSeeds
 func (s scenario) wide() scenario {
 	s.chunk, s.jobs = 7*128, func(sim *simulation) { sim.recipe.Model = toyjob.Wide }
 	return s
+}
+
+// With four micro-batches, a third worker helps only together with a fourth.
+func TestMachinesThatJoinOneByOneAreUsed(t *testing.T) {
+	slower := usualKind.with(func(k *machineKind) { k.each = 540 * time.Millisecond })
+	usual := usualKind.with(func(k *machineKind) { k.each = 500 * time.Millisecond })
+	u := clusterShape{replicas: 1, microBatches: 4, steps: 300, by: workersAdd, tick: 50 * time.Millisecond}.start(t, 1, usual, usual)
+	two := u.settle(15 * time.Second)
+	u.add("w3", slower)
+	u.pass(30 * time.Second)
+	u.add("w4", slower)
+	u.expectAtMost("with two more machines", u.settle(30*time.Second), 0.7, two)
+}
+
+func TestALeaderOnASlowLinkIsNamed(t *testing.T) {
+	u := newUnequal(t, 1, workersAdd, usualKind, usualKind, usualKind, usualKind)
+	u.pass(time.Second)
+	u.slowCoordinators([]float64{10})
+	u.settle(20 * time.Second)
+	why := u.why()
+	blamed := slices.ContainsFunc(why.Workers, func(w *api.WorkerTiming) bool { return w.ThinLink })
+	if blamed || !strings.Contains(why.Why, "The leader r1 has a slow link") || !strings.Contains(why.Why, "transfer-leader") {
+		t.Errorf("the cause is %q, and the workers are %v", why.Why, why.Workers)
+	}
+}
+
+func TestASpareSaysWhenItIsTriedAgain(t *testing.T) {
+	skip.Long(t)
+	u := newUnequal(t, 1, workersAdd, usualKind, usualKind.with(func(k *machineKind) { k.each *= 20 }))
+	u.settle(time.Minute)
+	spare := u.why().Workers[1]
+	if spare.Role != "spare" || !strings.Contains(u.why().Why, "too slow for a share. The next try is in ") {
+		t.Fatalf("%v: %s", spare, u.why().Why)
+	}
+	u.workers[1].become(usualKind)
+	if u.pass(time.Duration(spare.RetrySeconds-1) * time.Second); len(u.computing()) != 1 {
+		t.Errorf("%v compute before the time", u.computing())
+	}
+	if u.pass(20 * time.Second); u.why().Workers[1].Role != "active" {
+		t.Errorf("after its trial, the recovered worker is %v", u.why().Workers[1])
+	}
+}
+
+// Probes and trials cost a healthy cluster at most 3 %.
+func TestEqualWorkersAllCompute(t *testing.T) {
+	skip.Long(t)
+	for _, n := range []int{2, 4, 8} {
+		u := newUnequal(t, 1, workersAdd, slices.Repeat([]machineKind{usualKind.with(func(k *machineKind) { k.each *= 4 })}, n)...)
+		u.pass(10 * time.Second)
+		first := len(u.publishedAt)
+		step := u.settle(4 * time.Minute)
+		mean := (u.publishedAt[len(u.publishedAt)-1] - u.publishedAt[first]) / time.Duration(len(u.publishedAt)-1-first)
+		u.expectAtMost(fmt.Sprint("on average, with ", n), mean, 1.03, step)
+		u.expectAtMost(fmt.Sprint("with ", n), step, 1.5, 32*usualKind.each/time.Duration(n))
+	}
 }

@@ -64,7 +64,7 @@ func (k *simWorker) start() {
 	})
 	k.locate()
 	var tickedAt time.Duration
-	k.every(wire.TickEvery, func() {
+	k.every(max(wire.TickEvery, k.sim.scenario.tick), func() {
 		if every := k.machine.TickEvery(); every > wire.TickEvery && k.clock()-tickedAt < every {
 			return
 		}
@@ -128,7 +128,7 @@ func (k *simWorker) carryOut(a worker.Action) {
 	switch a := a.(type) {
 	case worker.Send:
 		if h := a.Message.GetHello(); h != nil && k.earlier {
-			h.Answers, h.Ranges, h.OwnSum, h.Relays = false, false, false, false
+			h.Answers, h.Ranges, h.OwnSum, h.Relays, h.TimesBursts = false, false, false, false, false
 		}
 		if k.gate.Out(k.clock(), a.Message) {
 			k.publish(a.Subject, a.Message)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"convoy/cluster/steptime"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/tree"
 	"convoy/ps/division"
 )
@@ -14,15 +15,8 @@ const (
 	// wireSpeed is the assumed bandwidth of a carrier, in bytes per second, until it has
 	// carried enough to be measured.
 	wireSpeed = 1e9
-	// speedLasts is how long a measurement is used for a worker that is given no blocks.
-	// After that it is tried again. A try holds up some steps, so the time doubles after each of the
-	// first maxTries in vain.
-	speedLasts = 30 * time.Second
-	maxTries   = 5
 	// farOff is the factor beyond which a measurement is an outlier.
 	farOff = 2
-	// speedSteps is how many long steps it is used for at least.
-	speedSteps = 16
 	// guessAtLeast is the shortest time that is guessed: a first step also loads and allocates.
 	guessAtLeast = time.Second
 )
@@ -33,16 +27,12 @@ const (
 type speed struct {
 	train, evaluate float64
 	outlier         float64       // the last measurement of train if it was far off, else 0
-	tries           int           // how often it was tried again, and was not much faster
-	forgotten       float64       // train before it was found too old
-	at              time.Duration // when it was last measured
+	at              time.Duration // when train was last measured
 	// patience is how often the worker beat a helper that was asked for its block, less how
 	// often a helper beat it; 0 to maxPatience.
-	patience int
+	patience  int
+	overtaken bool // a helper has beaten it to its last share
 }
-
-// last returns the last known speed in training steps, however old, or 0.
-func (s *speed) last() float64 { return cmp.Or(s.train, s.forgotten) }
 
 func (s *speed) of(evaluation bool) *float64 {
 	if evaluation {
@@ -54,9 +44,8 @@ func (s *speed) of(evaluation bool) *float64 {
 // add takes a measurement. One long pause does not make a worker slow, but two measurements in a
 // row that are both far off replace what was known.
 func (s *speed) add(now time.Duration, evaluation bool, each float64) {
-	s.at = now
-	if !evaluation && s.train > 0 && s.train < s.forgotten/(2*farOff) {
-		s.tries = 0
+	if !evaluation {
+		s.at = now
 	}
 	known := s.of(evaluation)
 	if *known == 0 {
@@ -121,7 +110,7 @@ func (s *scheduler) exchanged(took time.Duration) {
 func (s *scheduler) measure(a division.Share, computed time.Duration) {
 	w := s.workers[a.Worker]
 	examples := s.examples(a.Blocks)
-	if w == nil || examples == 0 || s.plan.divided > s.step.begun { // it may have had results before this plan
+	if w == nil || examples == 0 || s.plan.divided > s.step.begun && s.step.done[a.Worker] { // it may have had results before this plan
 		return
 	}
 	if s.sharesFeatures(s.collect.form) { // the step may have waited for minutes
@@ -132,9 +121,36 @@ func (s *scheduler) measure(a division.Share, computed time.Duration) {
 		took = s.computingFor().Seconds()
 		took = max(took-float64(s.transferTime()*float64(len(a.Blocks))), took/4)
 	}
-	if took > 0 {
-		w.speed.add(s.out.Now, s.evaluates(), took/float64(examples))
+	if took <= 0 {
+		return
 	}
+	each := took / float64(examples)
+	if !s.evaluates() && inOrder(s.plan.sampled, a.Worker) {
+		if !s.step.done[a.Worker] { // a helper was faster, so this is a lower bound
+			each = max(each, w.speed.train)
+		}
+		w.speed.train = 0
+	}
+	w.speed.add(s.out.Now, s.evaluates(), each)
+}
+
+// untimed reports whether a worker's speed is unknown or has expired.
+func (s *scheduler) untimed(id string) bool {
+	speed := s.workers[id].speed
+	return speed.train == 0 || speed.at+2*s.lastStep < s.roles.RetriedAt()
+}
+
+// toSample returns the workers that get the smallest share until their speeds are known again. They may
+// still be slow, and a whole share would then hold up the step.
+func (s *scheduler) toSample(ids []string) []string {
+	sampled := lists.Where(ids, func(id string) bool {
+		idle := s.plan.assigned.Of(id) == nil || inOrder(s.plan.sampled, id)
+		return idle && s.untimed(id) && s.workers[id].joinedAt < s.roles.RetriedAt()
+	})
+	if len(sampled) == len(ids) {
+		return nil
+	}
+	return sampled
 }
 
 // expected is how long a worker should take for some blocks of the step. One that has not
@@ -142,6 +158,9 @@ func (s *scheduler) measure(a division.Share, computed time.Duration) {
 // Without any it is 0.
 func (s *scheduler) expected(id string, blocks []tree.Node) time.Duration {
 	evaluation := s.evaluates()
+	if !evaluation && inOrder(s.plan.sampled, id) { // it is late, and of no use, once the others' step is over
+		return s.roles.Baseline().Arithmetic*6/5/lateFactor + time.Millisecond
+	}
 	each := 0.0
 	if w := s.workers[id]; w != nil {
 		each = *w.speed.of(evaluation)
@@ -165,12 +184,8 @@ func (s *scheduler) expected(id string, blocks []tree.Node) time.Duration {
 func (s *scheduler) rate(ids []string, step int) (workers []division.Worker, known bool) {
 	var measured []float64
 	for _, id := range ids {
-		speed := &s.workers[id].speed
-		if s.out.Now-speed.at > max(speedLasts, speedSteps*s.arithmetic)<<speed.tries && speed.train > 0 && s.plan.assigned.Of(id) == nil && s.team.excluded[id] == nil {
-			speed.train, speed.forgotten, speed.tries = 0, speed.train, min(speed.tries+1, maxTries)
-		}
-		if speed.train > 0 {
-			measured = append(measured, speed.train)
+		if each := s.workers[id].speed.train; each > 0 {
+			measured = append(measured, each)
 		}
 	}
 	slices.Sort(measured)
@@ -192,7 +207,7 @@ func (s *scheduler) describe(id string, step int) division.Worker {
 	w := s.workers[id]
 	return division.Worker{
 		ID: id, Widest: int(w.Hello.Widest), Adjacent: !w.Hello.Ranges,
-		Link: s.links.seconds(id, s.bytesOfSums(step)), Port: s.reach.port(id), Local: s.links.local(w),
+		Link: slowSeconds(s.links.of(id), s.bytesOfSums(step)), Port: s.reach.port(id), Local: s.links.local(id),
 	}
 }
 

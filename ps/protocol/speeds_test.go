@@ -34,8 +34,7 @@ func TestPlansFollowTheSpeed(t *testing.T) {
 			t.Errorf("%s: %s, %d plans later, want %s", c.name, got, s.m.lead.schedule.plan.version-before, c.plan)
 		}
 	}
-	s.pass(speedLasts)
-	s.next()
+	s.run(2000, 4*time.Millisecond)
 	if got := s.m.lead.schedule.plan.assigned.String(); got != "w1 [0,2), w2 [2,4)" {
 		t.Errorf("after a while: %s", got)
 	}

@@ -64,12 +64,12 @@ func (m *Machine) Scaling() string {
 		return ""
 	}
 	s := &m.lead.schedule
-	return strings.Join(lists.Where([]string{s.reserve.sizing.String(), s.team.String()}, func(text string) bool { return text != "" }), "; ")
+	return strings.Join(lists.Where([]string{s.roles.Summary(m.job.Recipe.Batch), s.spares()}, func(text string) bool { return text != "" }), "; ")
 }
 
 // MeasuresLinks reports whether this replica leads, and has yet to measure a link that the job needs.
 func (m *Machine) MeasuresLinks() bool {
-	return m.lead != nil && m.lead.schedule.plan.version > 0 && m.running() && m.lead.survey.unsettled()
+	return m.lead != nil && m.lead.schedule.plan.version > 0 && m.running() && m.lead.prober.unsettled()
 }
 
 // waitingForDisk is all that holds up the log of a replica that is alone.
@@ -98,7 +98,7 @@ func (l *leader) waiting() string {
 		return l.schedule.plan.waiting + l.schedule.downloading()
 	case l.ready == nil:
 		return cmp.Or(l.checks.waiting(), l.schedule.waitingForData())
-	case l.m.out.Now-max(l.movedAt, l.schedule.plan.at) < long || l.measuring.row != nil || l.survey.holding:
+	case l.m.out.Now-max(l.movedAt, l.schedule.plan.at) < long || l.measuring.row != nil || l.prober.holding:
 		return ""
 	case alone:
 		return waitingForDisk

@@ -196,7 +196,9 @@ func (s *story) run(steps int, each time.Duration) {
 				s.pass(left)
 			}
 			for _, n := range a.Blocks {
-				s.sends(a.Worker, n.Low, n.High)
+				r := s.result(a.Worker, n, false)
+				r.GetPartial().ComputeNanos = uint64(took(a))
+				s.step(r)
 			}
 		}
 	}

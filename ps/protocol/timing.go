@@ -94,8 +94,12 @@ func (m *Machine) Timing() *api.Timing {
 	}
 	w, n := &m.lead.watch, float64(len(m.lead.watch.steps))
 	t := &api.Timing{Steps: uint32(n), StepSeconds: w.spent.Seconds() / n, HeldBy: strings.Join(w.heldBy, ", "), LinkBytes: m.lead.linkBytes()}
-	if enough := m.lead.schedule.reserve.helps(m.out.Now); enough < len(m.workers) {
+	if enough := m.lead.schedule.helps(); enough < len(m.workers) {
 		t.EnoughWorkers = uint32(enough)
+	}
+	t.Leader, t.LeaderSums = m.cfg.Self, m.lead.schedule.plan.exchange.GetOwners() == 0
+	if link := m.lead.schedule.links.leader(); link.Slow() {
+		t.SlowLeaderBandwidth = 8 * slowerRate(link)
 	}
 	lasts := make([]int, len(w.assigned))
 	for _, step := range w.steps {
@@ -105,7 +109,7 @@ func (m *Machine) Timing() *api.Timing {
 	slowest := w.assigned[slices.Index(lasts, slices.Max(lasts))].Worker
 	for id := range sorted(m.workers) {
 		own := &api.WorkerTiming{Worker: id, ExampleSeconds: m.workers[id].speed.train}
-		m.lead.schedule.describeLink(own)
+		m.lead.schedule.describeRole(own)
 		t.Workers = append(t.Workers, own)
 		i := slices.IndexFunc(w.assigned, func(a division.Share) bool { return a.Worker == id })
 		if i < 0 {
@@ -124,22 +128,12 @@ func (m *Machine) Timing() *api.Timing {
 	return t
 }
 
-// describeLink adds what is known of a worker's link.
-func (s *scheduler) describeLink(w *api.WorkerTiming) {
-	if link := s.links.of(w.Worker); link != nil {
-		w.SendBandwidth, w.ReceiveBandwidth, w.ThinLink = 8*link.up, 8*link.down, s.links.thin(w.Worker)
-	}
-	if s.team.leavesOut(w.Worker) {
-		w.Spare = s.team.excluded[w.Worker].why
-	}
-}
-
 // linkBytes estimates what the busiest link carries in a step, one way after the other.
 func (l *leader) linkBytes() uint64 {
 	remote, results := false, 0
 	for _, a := range l.watch.assigned {
-		if w := l.m.workers[a.Worker]; w != nil {
-			remote = remote || !l.schedule.links.local(w)
+		if l.m.workers[a.Worker] != nil {
+			remote = remote || !l.schedule.links.local(a.Worker)
 		}
 		results += len(a.Blocks)
 	}

@@ -28,13 +28,14 @@ type Worker struct {
 	Job   string
 	At    time.Duration // when Hello arrived
 
+	joinedAt  time.Duration // when its first hello arrived
 	heard     time.Duration // when it last sent or acknowledged a chunk
 	since     time.Duration // when it was first seen at its step, or its extraction last advanced
 	clock     wire.Clock
 	receiving bool          // chunks have reached it since the hello before
 	gone      bool          // see liveness.gone
 	caughtUp  time.Duration // when it last was at the leader's step
-	screened  bool          // see scheduler.screen
+	host      string        // see links.host; "" until that is called
 	speed     speed
 	lateNoted time.Duration // until then the log does not say again that it is late
 }
@@ -60,7 +61,10 @@ func (w *Worker) fits(n tree.Node) bool {
 	return w.Hello.Widest == 0 || n.High-n.Low <= int(w.Hello.Widest)
 }
 
-// standsBy reports whether the worker is in reserve, without a state.
+// loaded reports whether the worker has loaded its job.
+func (w *Worker) loaded() bool { return w.Hello.Ready || w.Hello.Reserve }
+
+// standsBy reports whether the worker is a spare without a state.
 func (w *Worker) standsBy() bool { return w.Hello.Reserve && w.Hello.Idle }
 
 // Workers are the workers that a replica has heard of, by name.
@@ -91,11 +95,11 @@ func (all Workers) hello(now time.Duration, msg bus.Message, step uint64) error 
 		delete(all, msg.From)
 		return nil
 	}
-	w := &Worker{Hello: h, Term: msg.Term, Job: msg.Job, At: now, since: now, caughtUp: now}
+	w := &Worker{Hello: h, Term: msg.Term, Job: msg.Job, At: now, joinedAt: now, since: now, caughtUp: now}
 	if before := all[msg.From]; before != nil {
-		w.speed, w.lateNoted = before.speed, before.lateNoted
+		w.speed, w.lateNoted, w.joinedAt = before.speed, before.lateNoted, before.joinedAt
 		if h.Incarnation == before.Hello.Incarnation {
-			w.clock, w.screened = before.clock, before.screened
+			w.clock, w.host = before.clock, before.host
 			w.receiving = h.Received > before.Hello.Received && h.Step+1 >= step
 		}
 		if h.Step == before.Hello.Step && !extracts(before.Hello, h) {

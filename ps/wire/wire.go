@@ -53,6 +53,12 @@ type (
 	// Connect replaces the processes to which there are direct connections. Each is named by
 	// its inbox on the bus.
 	Connect struct{ Peers []mesh.Peer }
+	// SendDirect sends a message of a step over direct connections.
+	SendDirect struct {
+		Step    int
+		To      []string
+		Message bus.Message
+	}
 	// Note is an event of a job.
 	Note struct {
 		Line logs.Line // for the process's log

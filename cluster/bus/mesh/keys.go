@@ -44,7 +44,7 @@ func (c *conn) forged(msg bus.Message) bool {
 		return false
 	}
 	name, _ := bus.Holder(c.peer.Name, secure.Peer)
-	return msg.From != name || msg.GetAddend() == nil && msg.GetPart() == nil
+	return msg.From != name || msg.GetAddend() == nil && msg.GetPart() == nil && msg.GetGauge().GetMessages() == 0
 }
 
 // writeParts uses writev, or its counterpart for TLS.

@@ -9,7 +9,7 @@
 // After a handshake, both sides send each bus.Frame prefixed by its length: 4 bytes,
 // little-endian. A length of 0 is a heartbeat. Without keys, the handshake protects only
 // against mistakes. With keys, all of this runs inside TLS, and a peer can send only
-// addends and parts, in a name that its key allows.
+// addends, parts and the bursts of bandwidth probes, in a name that its key allows.
 //
 // A connection neither loses nor reorders messages. If it breaks, the messages in transit
 // are lost without notice, and the queued ones wait for the next connection. Send says

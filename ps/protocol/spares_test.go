@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/lists"
+	"convoy/ps/division"
 )
 
 // runFor runs steps for some time. Their arithmetic takes 80 ms, divided among the workers,
@@ -15,11 +17,14 @@ func (s *story) runFor(d, overhead time.Duration) {
 	for end := s.now + d; s.now < end; {
 		plan := slices.Clone(s.m.lead.schedule.plan.assigned)
 		n := time.Duration(len(plan))
-		s.pass(80*time.Millisecond/n + n*overhead)
+		computes := func(a division.Share) time.Duration {
+			return 80 * time.Millisecond * time.Duration(s.m.lead.schedule.examples(a.Blocks)) / time.Duration(s.m.job.Recipe.Batch)
+		}
+		s.pass(slices.Max(lists.Map(plan, computes)) + n*overhead)
 		for _, a := range plan {
 			for _, node := range a.Blocks {
 				r := s.result(a.Worker, node, false)
-				r.GetPartial().ComputeNanos = uint64(80 * time.Millisecond / n)
+				r.GetPartial().ComputeNanos = uint64(computes(a))
 				s.step(r)
 			}
 		}
@@ -33,10 +38,10 @@ func TestJobsTakeTheWorkersThatHelp(t *testing.T) {
 		workers  int
 		says     string
 	}{
-		"all help":      {5 * time.Millisecond, 0, 4, "4 workers are 1.25 times as fast as 2; a step takes 40.0 ms"},
+		"all help":      {5 * time.Millisecond, 0, 4, "4 workers are 1.14 times as fast as 2; a step takes 44.0 ms"},
 		"half of them":  {10 * time.Millisecond, 0, 2, "2 workers are as fast as 4: batch 10 is small for this network; a step takes 60.0 ms"},
 		"one is enough": {50 * time.Millisecond, 0, 1, "1 worker is as fast as 4"},
-		"workers.min":   {50 * time.Millisecond, 4, 4, "a step takes 220.0 ms"},
+		"workers.min":   {50 * time.Millisecond, 4, 4, "a step takes 224.0 ms"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStory(t, 4, func(submit *api.JobSubmit) { submit.WorkersMin = c.least })
@@ -60,7 +65,7 @@ func TestTheReserveIsForOtherJobs(t *testing.T) {
 	if got := demand(s.m.record, s.m).Helps; got != 1 {
 		t.Errorf("the job asks for %d workers, but one is as fast", got)
 	}
-	s.now += trialEvery * sizingTime
+	s.now += 5 * time.Minute
 	s.pass(time.Second)
 	if got := demand(s.m.record, s.m).Helps; got != 4 {
 		t.Errorf("much later it asks for %d workers, want 4", got)
@@ -73,52 +78,7 @@ func TestTheReserveReplacesALostWorker(t *testing.T) {
 	only := s.m.lead.schedule.plan.assigned[0].Worker
 	s.workers = slices.DeleteFunc(s.workers, func(id string) bool { return id == only })
 	s.pass(400 * time.Millisecond)
-	if got := s.m.lead.schedule.plan.workers; !slices.Equal(got, s.workers) {
+	if got := s.m.lead.schedule.plan.workers; len(got) != 1 || got[0] == only {
 		t.Errorf("without %s the plan is for %v", only, got)
-	}
-}
-
-// A trial of half as many doubles five steps. A job that ends soon cannot win them back.
-func TestFewerWorkersAreTriedOnlyIfThatCanPay(t *testing.T) {
-	for _, c := range []struct {
-		left       int
-		arithmetic time.Duration // of a step of one second
-		tries      bool
-	}{{7, 300 * time.Millisecond, false}, {100, 900 * time.Millisecond, false}, {100, 300 * time.Millisecond, true}, {1000, 900 * time.Millisecond, true}} {
-		z := sizing{batch: 256, least: 1, most: 8, left: c.left}
-		for range firstTrial * sizingSteps {
-			z.add(cost{8, time.Second, c.arithmetic})
-		}
-		if z.trying != c.tries {
-			t.Errorf("%d steps are left, with %v of arithmetic: it tries fewer: %v", c.left, c.arithmetic, z.trying)
-		}
-	}
-}
-
-// Workers come back from the reserve when they help again, and trials cost little.
-func TestSizingFollowsChanges(t *testing.T) {
-	z := sizing{batch: 256, least: 1, most: 16, left: 1000}
-	run := func(steps int, overhead time.Duration) (spent time.Duration) {
-		for range steps {
-			n := 8
-			if z.limit > 0 {
-				n = z.limit
-			}
-			arithmetic := 8 * time.Second / time.Duration(n)
-			c := cost{n, arithmetic + time.Duration(n)*overhead, arithmetic}
-			z.add(c)
-			spent += c.step
-		}
-		return spent
-	}
-	if run(100, 300*time.Millisecond); z.limit != 4 {
-		t.Errorf("on slow links the limit is %d, want 4", z.limit)
-	}
-	const want = "8 workers are 2.00 times as fast as 4; a step takes 1000.0 ms, 100 % of it arithmetic; one more worker gains at most 12 %"
-	if run(600, 0); z.limit != 0 || z.String() != want {
-		t.Errorf("on fast links the limit is %d: %s", z.limit, &z)
-	}
-	if spent := run(5000, 0); spent > 5055*time.Second {
-		t.Errorf("5000 steps of a second take %v", spent)
 	}
 }

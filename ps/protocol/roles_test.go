@@ -49,7 +49,7 @@ func (s *story) roles() string {
 func (s *story) expectRoles(when, want string) {
 	s.t.Helper()
 	if got := s.roles(); got != want {
-		s.t.Errorf("%s: with blocks and standing by are %s, want %s", when, got, want)
+		s.t.Errorf("%s: with blocks and standing by are %s, want %s\n%s", when, got, want, strings.Join(s.notes, "\n"))
 	}
 }
 
@@ -89,7 +89,7 @@ func TestSpareWorkersReplaceOthers(t *testing.T) {
 	s.pass(100 * time.Millisecond)
 	s.expectRoles("with a new worker", "[w2 w3] [w0 w4]")
 
-	s.takeSteps(40, func(id string) time.Duration {
+	s.takeSteps(50, func(id string) time.Duration {
 		if id == "w2" {
 			return 60 * time.Millisecond
 		}
@@ -147,40 +147,4 @@ func TestTheReserveFollowsACheapStage(t *testing.T) {
 		return 5 * time.Microsecond
 	}, 300*time.Microsecond)
 	s.expectRoles("after 40 steps", "[w1] [w3 w4]")
-}
-
-func TestAQuickTrialIsMeasured(t *testing.T) {
-	z := sizing{batch: 8, least: 1, most: 2, useful: 2, fleet: 2, left: 1000}
-	trials := 0
-	for range 1000 {
-		if z.limit == 1 {
-			trials++
-			z.add(cost{1, 1200 * time.Microsecond, 400 * time.Microsecond})
-		} else {
-			z.add(cost{2, time.Millisecond, 200 * time.Microsecond})
-		}
-	}
-	if z.limit != 0 && !z.trying || trials == 0 || trials > 500 {
-		t.Errorf("one worker is slower, but had %d of 1000 steps, and the limit is %d", trials, z.limit)
-	}
-}
-
-func TestSpareWorkersOwnChunksIfThatIsFaster(t *testing.T) {
-	for withOwners, want := range map[time.Duration]bool{800 * time.Millisecond: true, 990 * time.Millisecond: false} {
-		z, tried := sizing{batch: 8, least: 1, most: 2, useful: 2, fleet: 4, allReduce: true, left: 1000}, false
-		for range 60 {
-			switch {
-			case z.owning:
-				tried = true
-				z.add(cost{2, withOwners, 500 * time.Millisecond})
-			case z.limit == 1:
-				z.add(cost{1, 1500 * time.Millisecond, time.Second})
-			default:
-				z.add(cost{2, time.Second, 500 * time.Millisecond})
-			}
-		}
-		if !tried || z.owning != want || z.trying {
-			t.Errorf("steps of %v instead of 1s: tried %v, owning %v: %s", withOwners, tried, z.owning, &z)
-		}
-	}
 }

@@ -1,0 +1,78 @@
+// Package bandwidth finds the bandwidth of each machine's link, from probes between pairs of machines.
+// It only decides; package protocol sends the probes.
+//
+// A probe shows the slower of two links, and a busy core can make it slower still. So a link has the
+// bandwidth of its fastest probe. It counts as slow only if two probes with fast machines were slow, one
+// of them a long one. A Scan begins without any earlier results, so an error does not outlast it.
+//
+// The gradients cannot serve as probes. In an all-reduce all workers wait for the slowest link, so
+// their times blame the wrong machine, and a spare sends none.
+package bandwidth
+
+import (
+	"fmt"
+
+	"convoy/cluster/steptime"
+)
+
+const (
+	// slowBelow is the share of the usual bandwidth below which a link is slow.
+	slowBelow = 0.6
+	// Two measurements of one link differ by at most the factor noise.
+	noise = 1.3
+)
+
+// A Direction is seen from the machine that has the link.
+type Direction int
+
+// These are the directions.
+const (
+	Up Direction = iota
+	Down
+)
+
+var directions = [2]Direction{Up, Down}
+
+// Rates has the bytes per second of each Direction, 0 where they are unknown.
+type Rates [2]float64
+
+func (r Rates) String() string {
+	switch {
+	case r[Down] == 0:
+		return "sends " + steptime.Rate(8*r[Up])
+	case r[Up] == 0:
+		return "receives " + steptime.Rate(8*r[Down])
+	}
+	return fmt.Sprintf("sends %s and receives %s", steptime.Rate(8*r[Up]), steptime.Rate(8*r[Down]))
+}
+
+// A Link is what a Scan has found of one machine.
+type Link struct {
+	Rates Rates
+	Usual Rates // of the fast links in that scan
+}
+
+// SlowIn reports whether a direction is clearly slower than that of the fast links.
+func (l Link) SlowIn(d Direction) bool { return l.Rates[d] > 0 && l.Rates[d] < slowBelow*l.Usual[d] }
+
+// Slow reports whether either direction is slow.
+func (l Link) Slow() bool { return l.SlowIn(Up) || l.SlowIn(Down) }
+
+// Rate returns the bytes per second to plan with. All links that are not slow count as equal.
+func (l Link) Rate(d Direction) float64 {
+	if l.SlowIn(d) {
+		return l.Rates[d]
+	}
+	return l.Usual[d]
+}
+
+// Resembles reports whether noise explains the difference from another result.
+func (l Link) Resembles(o Link) bool {
+	near := func(a, b float64) bool { return a <= noise*b && b <= noise*a }
+	for _, d := range directions {
+		if l.SlowIn(d) != o.SlowIn(d) || !near(l.Rate(d), o.Rate(d)) || !near(l.Usual[d], o.Usual[d]) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,73 @@
+package ps_test
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"convoy/ps/bandwidth"
+)
+
+// scanLinks scans hosts with some bandwidths, the leader's first. disturb may change a probe's result.
+func scanLinks(t *testing.T, rates []float64, direct bool, disturb func(bandwidth.Probe) float64) (slow []int, waves int) {
+	t.Helper()
+	hosts := slices.Repeat([]bandwidth.Host{{Open: true}}, len(rates))
+	hosts[bandwidth.Leader].Open = false
+	s := bandwidth.NewScan(hosts, direct)
+	for probes, _ := s.Next(); len(probes) > 0; probes, _ = s.Next() {
+		waves++
+		for i, p := range probes {
+			if slices.ContainsFunc(probes[:i], func(o bandwidth.Probe) bool { return o.Hosts[0] == p.Hosts[0] || o.Hosts[1] == p.Hosts[1] }) {
+				t.Fatalf("the probes %v share a link", probes)
+			}
+			s.Add(p, disturb(p)*min(rates[p.Hosts[0]], rates[p.Hosts[1]]))
+		}
+	}
+	for host := range hosts {
+		if s.Link(host).Slow() {
+			slow = append(slow, host)
+		}
+	}
+	return slow, waves
+}
+
+func undisturbed(bandwidth.Probe) float64 { return 1 }
+
+func TestAScanBlamesOnlySlowLinks(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 1))
+	for range 300 {
+		rates, direct := slices.Repeat([]float64{100}, 3+r.IntN(7)), r.IntN(3) > 0
+		want := r.Perm(len(rates))[:r.IntN(len(rates)-1)]
+		want = slices.DeleteFunc(want, func(host int) bool { return !direct && host == bandwidth.Leader })
+		for _, host := range want {
+			rates[host] = 10
+		}
+		slices.Sort(want)
+		if slow, _ := scanLinks(t, rates, direct, undisturbed); !slices.Equal(slow, want) {
+			t.Fatalf("of %v (direct: %v), %v are called slow", rates, direct, slow)
+		}
+	}
+}
+
+func TestBusyCoresAreNotASlowLink(t *testing.T) {
+	for name, disturb := range map[string]func(bandwidth.Probe) float64{
+		"all short probes of a host wait": func(p bandwidth.Probe) float64 {
+			return map[bool]float64{true: 0.2, false: 0.9}[!p.Long && slices.Contains(p.Hosts[:], 2)]
+		},
+		"one probe seems too fast": func(p bandwidth.Probe) float64 {
+			return map[bool]float64{true: 2.5, false: 0.9}[!p.Long && p.Hosts == [2]int{1, 2}]
+		},
+	} {
+		if slow, _ := scanLinks(t, slices.Repeat([]float64{30}, 5), true, disturb); slow != nil {
+			t.Errorf("%s: %v are called slow", name, slow)
+		}
+	}
+}
+
+func TestALargeScanTakesFewWaves(t *testing.T) {
+	rates := slices.Repeat([]float64{100}, 1000)
+	rates[17] = 5
+	if slow, waves := scanLinks(t, rates, true, undisturbed); !slices.Equal(slow, []int{17}) || waves > 4 {
+		t.Errorf("%v are slow after %d waves", slow, waves)
+	}
+}

@@ -1,0 +1,172 @@
+package protocol
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"convoy/gradient"
+	"convoy/internal/system/logs"
+	"convoy/ps/bandwidth"
+	"convoy/ps/division"
+	"convoy/ps/selection"
+	"convoy/ps/wire"
+)
+
+const (
+	// The links are scanned again after linksLast and linksLastSteps. Steps wait for that for at most probeShare of the
+	// time, and for holdEach at once.
+	linksLast, probeShare, holdEach = 40 * time.Second, 0.04, time.Second
+	linksLastSteps                  = 8
+	// A job that ends within shortJob is not worth a scan.
+	shortJob = 5 * time.Second
+	// Steps are slower if they take slowerBy of the usual step more for other things than arithmetic.
+	// The links are scanned once that has cost minLoss.
+	slowerBy, minLoss = 0.2, time.Second
+	// No step waits for the probes of a spare whose link has less than verySlow of the usual bandwidth.
+	verySlow = 0.125
+)
+
+// prober decides when the leader scans the bandwidths of the job's links. Gradients would disturb the
+// probes, so a finished step waits for them.
+type prober struct {
+	m        *Machine
+	schedule *scheduler
+	bursts   bursts
+
+	scan      *bandwidth.Scan // under way, or nil
+	hosts     []string        // of the scan
+	quiet     bool            // its next probes need a step to wait
+	expiresAt time.Duration   // of the last scan's results
+	budget    selection.Budget
+
+	holding   bool
+	heldSince time.Duration
+
+	workers  []string      // for which overhead was measured
+	overhead time.Duration // the usual part of a step that is not arithmetic
+	loss     time.Duration // by consecutive slower steps
+}
+
+func (p *prober) messageFloats() int { return min(p.m.cfg.ChunkFloats, wire.BurstMessageFloats) }
+
+// covers reports whether a worker has a link to measure, and a release that times bursts.
+func (p *prober) covers(id string) bool {
+	s := p.schedule
+	return s.workers[id].Hello.TimesBursts && !s.links.local(id) && s.reach.port(id) != division.CutOff && s.isFit(id) &&
+		p.m.keeper.Forms().Any(func(f *gradient.Form) bool { return f.Len(p.m.job.Recipe.Batch) >= p.messageFloats()/16 })
+}
+
+// lacks reports whether no scan has included a worker's link yet.
+func (p *prober) lacks(id string) bool {
+	_, known := p.schedule.links.byHost[p.schedule.links.host(id)]
+	return !known && p.covers(id)
+}
+
+// due reports whether a scan should begin. A worker that still loads the job has no quiet link.
+func (p *prober) due() bool {
+	now := p.m.out.Now
+	for id, w := range p.m.workers {
+		if w.loaded() && (p.lacks(id) || now >= p.expiresAt && p.covers(id)) {
+			return now >= p.budget.PaidAt() && (p.schedule.lastStep == 0 || p.schedule.timeLeft() > shortJob)
+		}
+	}
+	return false
+}
+
+// unsettled reports whether the links are about to be measured.
+func (p *prober) unsettled() bool { return p.scan != nil && p.quiet || p.scan == nil && p.due() }
+
+// holds reports whether the finished step must wait for probes.
+func (p *prober) holds() bool {
+	s, now := p.schedule, p.m.out.Now
+	if !p.holding {
+		p.heldSince = now
+	}
+	if p.scan == nil && !p.holding && s.lastStep > 0 && !s.evaluates() && p.due() {
+		p.begin()
+	}
+	if p.scan != nil && !p.bursts.running() && now-p.heldSince < max(holdEach, s.lastStep) {
+		p.next()
+	}
+	if p.holding = p.quiet && p.bursts.running(); p.holding {
+		s.step.held = true
+	} else if now > p.heldSince {
+		p.budget.Spend(now, now-p.heldSince, probeShare)
+	}
+	return p.holding
+}
+
+// tick continues the probes for which no step waits.
+func (p *prober) tick() {
+	if p.scan == nil {
+		return
+	}
+	if p.bursts.tick(p.schedule.lastStep); !p.quiet && !p.bursts.running() {
+		p.next()
+	}
+}
+
+// begin starts a scan, with one worker of each machine.
+func (p *prober) begin() {
+	s, direct := p.schedule, false
+	hosts, ids := []bandwidth.Host{bandwidth.Leader: {}}, []string{bandwidth.Leader: ""}
+	p.hosts = []string{bandwidth.Leader: leadersHost}
+	for id := range sorted(s.workers) {
+		if host := s.links.host(id); s.workers[id].loaded() && p.covers(id) && !slices.Contains(p.hosts, host) {
+			link, open := s.links.of(id), s.reach.port(id) == division.Open
+			idle := s.standsBy(id) && slowerRate(link) < verySlow*link.Usual[bandwidth.Up]
+			hosts, ids, p.hosts = append(hosts, bandwidth.Host{Open: open, Idle: idle}), append(ids, id), append(p.hosts, host)
+			direct = direct || open && !s.leaderSums
+		}
+	}
+	p.scan, p.quiet = bandwidth.NewScan(hosts, direct), true
+	p.bursts.use(p.scan, ids, direct, p.messageFloats())
+}
+
+func slowerRate(l bandwidth.Link) float64 { return min(l.Rate(bandwidth.Up), l.Rate(bandwidth.Down)) }
+
+// next starts the scan's next probes, or ends it.
+func (p *prober) next() {
+	var probes []bandwidth.Probe
+	if probes, p.quiet = p.scan.Next(); len(probes) > 0 {
+		p.bursts.start(probes)
+		return
+	}
+	found := map[string]bandwidth.Link{}
+	for i, host := range p.hosts {
+		found[host] = p.scan.Link(i)
+	}
+	p.scan, p.expiresAt, p.loss, p.bursts.peers = nil, p.m.out.Now+max(linksLast, linksLastSteps*p.schedule.lastStep), 0, nil
+	p.store(found)
+}
+
+// store takes a scan's results. If they resemble the last ones, those stay, and so do the chunks' sizes.
+func (p *prober) store(found map[string]bandwidth.Link) {
+	s := p.schedule
+	if !maps.EqualFunc(found, s.links.byHost, bandwidth.Link.Resembles) {
+		for id := range sorted(s.workers) {
+			if link := found[s.links.host(id)]; link.Slow() && !link.Resembles(s.links.of(id)) {
+				s.out.Note(logs.Event("a link is slow", zap.String("worker", id)), "%s %s, and a fast link %s", id, link.Rates, link.Usual)
+			}
+		}
+		s.links.byHost, s.plan.retuned = found, 0
+	}
+	s.profiles.setLinks(s.out.Now, &s.links)
+}
+
+// stepped takes a typical training step, and notices if a link may have become slow.
+func (p *prober) stepped(step selection.Step) {
+	overhead := step.Took - step.Arithmetic
+	if workers := p.schedule.plan.workers; !slices.Equal(workers, p.workers) {
+		p.workers, p.overhead, p.loss = workers, overhead, 0
+	}
+	more := overhead - p.overhead
+	if more.Seconds() < slowerBy*(step.Arithmetic+p.overhead).Seconds() {
+		p.overhead, p.loss = p.overhead+more/8, 0
+	} else if p.loss += more; p.loss >= minLoss {
+		p.overhead, p.loss, p.expiresAt = overhead, 0, 0
+	}
+}

@@ -1,0 +1,207 @@
+package selection
+
+import (
+	"cmp"
+	"math"
+	"math/bits"
+	"slices"
+	"time"
+
+	"convoy/internal/lists"
+	"convoy/ps/division"
+)
+
+const (
+	// Up to fewWorkers, sets of every size are considered, and all spares are tried together.
+	fewWorkers = 8
+	// promising is the ratio to the baseline that a prediction must reach.
+	promising = 0.93
+	// Other sets are explored with exploreShare of the time, because the estimate may be wrong.
+	exploreShare, minTrialCost = 0.01, 0.1 // seconds
+	// resultsLast is how long a measured set is not explored again.
+	resultsLast = 5 * time.Minute
+	// A worker whose speed was never measured, or has expired, may be hopeFactor times as fast as the best one.
+	hopeFactor = 8
+)
+
+// A set has workers that may compute together, sorted by ID.
+type set struct {
+	workers []Worker
+	central bool
+	division.Estimate
+}
+
+// A result is the measured step of a set.
+type result struct {
+	set
+	took float64 // seconds
+	at   time.Duration
+}
+
+func (s *Selector) setOf(workers []Worker, central bool) set {
+	workers = slices.SortedFunc(slices.Values(workers), func(a, b Worker) int { return cmp.Compare(a.ID, b.ID) })
+	plain := lists.Map(workers, func(w Worker) division.Worker { return w.Worker })
+	central = central && division.FewOwners(plain)
+	return set{workers, central, s.Batch.Estimate(plain, central || s.LeaderSums)}
+}
+
+func (s *Selector) activeSet() set { return s.setOf(s.with(Active, Paused), s.central) }
+func (s *Selector) wantedSet() set { return s.setOf(s.with(Active, OnTrial), s.Central()) }
+
+func (a set) equal(b set) bool {
+	return a.central == b.central && slices.EqualFunc(a.workers, b.workers, func(v, w Worker) bool { return v.ID == w.ID })
+}
+
+func (s *Selector) record(measured set, took time.Duration) {
+	s.results = slices.DeleteFunc(s.results, func(r result) bool { return r.equal(measured) || s.Now-r.at > resultsLast })
+	s.results = append(s.results, result{measured, took.Seconds(), s.Now})
+}
+
+// resultOf returns a set's result, unless it is older than some time, or the set's links or speeds have changed.
+func (s *Selector) resultOf(c set, since time.Duration) (took float64, known bool) {
+	r := lists.Find(s.results, func(r result) bool { return r.equal(c) && r.at >= since && !differ(r.Seconds, c.Seconds) })
+	return r.took, r.took > 0
+}
+
+// predict returns the seconds of a set's step. The estimate misses latency, updates and shared cores. Its
+// error is interpolated between the measured sets with the nearest sizes, and is 0 for no workers.
+func (s *Selector) predict(c, active set) float64 {
+	if took, known := s.resultOf(c, s.retriedAt); known {
+		return took
+	}
+	var below, above result
+	for _, r := range append(slices.Clip(s.results), result{active, s.baseline.Took.Seconds(), s.Now}) {
+		switch n := len(r.workers); {
+		case r.at < s.retriedAt:
+		case n <= len(c.workers) && n >= len(below.workers):
+			below = r
+		case n > len(c.workers) && (above.took == 0 || n <= len(above.workers)):
+			above = r
+		}
+	}
+	missed := below.took - below.Seconds
+	if above.took > 0 {
+		part := float64(len(c.workers)-len(below.workers)) / float64(len(above.workers)-len(below.workers))
+		missed += float64(part * (above.took - above.Seconds - missed))
+	}
+	return c.Seconds + max(0, missed)
+}
+
+// candidates returns the sets that may be best. For each limit on the links, they have the fastest
+// workers. The workers beside the leader need no link, and are considered by themselves too.
+func (s *Selector) candidates(active set) (all []set) {
+	workers := s.sortedBy(s.with(Active, Spare), func(w Worker) float64 {
+		if s.baseline.Share() < 1-promising { // such speeds are mostly noise
+			return 1
+		}
+		return w.Each
+	})
+	pools := [][]Worker{lists.Where(workers, func(w Worker) bool { return w.Local })}
+	limits := lists.Map(workers, func(w Worker) float64 { return s.Batch.Slowness(w.Worker) })
+	for limit := math.Inf(1); limit > slices.Min(limits); {
+		pools = append(pools, lists.Where(workers, func(w Worker) bool { return s.Batch.Slowness(w.Worker) < limit && w.Port != division.CutOff }))
+		limit = slices.Max(lists.Where(limits, func(l float64) bool { return l < limit })) / muchSlower
+	}
+	for _, pool := range append(pools, s.ranked(workers)) {
+		all = append(all, s.prefixes(pool, false)...)
+		if slices.ContainsFunc(pool, func(w Worker) bool { return w.Port == division.Closed }) {
+			all = append(all, s.prefixes(pool, true)...)
+		}
+	}
+	if busy := active.busy(); len(busy) >= s.Min {
+		all = append(all, s.setOf(busy, active.central))
+	}
+	return slices.DeleteFunc(all, active.equal)
+}
+
+// prefixes returns sets of a pool's first workers. It skips a set if a smaller one is as good by all estimates.
+func (s *Selector) prefixes(pool []Worker, central bool) (all []set) {
+	largest := min(len(pool), s.Max, 2*s.Useful)
+	sizes := []int{s.Min, s.count(Active), largest}
+	for n := s.Min; n <= largest; n++ {
+		if n > fewWorkers && bits.OnesCount(uint(n)) > 1 && !slices.Contains(sizes, n) {
+			continue
+		}
+		c := s.setOf(pool[:n], central)
+		if !slices.ContainsFunc(all, func(o set) bool { return c.Seconds > faster*o.Seconds && c.Arithmetic > faster*o.Arithmetic }) {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// busy returns the workers that get micro-batches.
+func (a set) busy() []Worker {
+	return lists.Where(a.workers, func(w Worker) bool { return a.Plan.Of(w.ID) != nil })
+}
+
+func (a set) onlyBusyOf(b set) bool { return a.equal(set{workers: b.busy(), central: b.central}) }
+
+// propose begins the next trial, if one is worth its cost.
+func (s *Selector) propose() {
+	steps := max(windowSteps, min(trivialSteps, int(windowTime/s.baseline.Took)))
+	if s.Probing || s.StepsLeft < 2*steps {
+		return
+	}
+	active, baseline := s.activeSet(), s.baseline.Took.Seconds()
+	var best, other set
+	shortest, cheapest := promising*baseline, math.Inf(1)
+	for _, c := range s.candidates(active) {
+		predicted := s.predict(c, active)
+		_, known := s.resultOf(c, s.Now-resultsLast)
+		if predicted < shortest || best.workers == nil && !known && c.onlyBusyOf(active) && predicted < asFast*baseline {
+			best, shortest = c, min(shortest, predicted)
+		}
+		if doubtful := predicted < muchSlower*baseline || len(c.workers) == len(active.workers)/2; !known && doubtful && predicted < cheapest {
+			other, cheapest = c, predicted
+		}
+	}
+	// A trial changes the workers twice, which disturbs a step each time.
+	cost := float64(max(0, cheapest/baseline-1)*max(windowSteps*baseline, windowTime.Seconds()/4)) + max(baseline/4, minTrialCost)
+	switch {
+	case best.workers != nil && (shortest < baseline/muchSlower || s.Now >= s.budget.PaidAt()):
+		s.try(best, active, shortest)
+	case s.Now >= s.NextRetry():
+		s.retry(active)
+	case cost < exploreShare*min((s.Now-s.exploredAt).Seconds(), float64(s.StepsLeft)*baseline) && s.Now >= s.budget.fullAt:
+		s.exploredAt = s.Now
+		s.try(other, active, cheapest)
+	}
+}
+
+func (s *Selector) try(c, active set, predicted float64) {
+	baseline := s.baseline.Took.Seconds()
+	t := trial{accepts: faster, central: c.central}
+	if 2*len(c.workers) <= len(active.workers) || c.onlyBusyOf(active) {
+		t.accepts = asFast
+	}
+	t.keepsStates = predicted > muchSlower*baseline || active.Seconds-active.Arithmetic < (1-promising)*baseline
+	s.begin(c.workers, t)
+}
+
+// retry lets the speeds and results expire, and tries spares together with the active workers. It leaves
+// out those that could not help at any speed.
+func (s *Selector) retry(active set) {
+	s.retriedAt, s.retryAt = s.Now, s.Now+max(retryEvery, retrySteps*s.baseline.Took)
+	fastest := slices.MinFunc(active.workers, func(a, b Worker) int { return cmp.Compare(a.Each, b.Each) })
+	spares := lists.Where(s.with(Spare), func(w Worker) bool {
+		w.Each = fastest.Each / hopeFactor
+		hoped := s.Batch.Takes(w.Worker, s.Batch.Unit)
+		return w.Port != division.CutOff && hoped < s.baseline.Took.Seconds()
+	})
+	slices.SortStableFunc(spares, func(a, b Worker) int { return cmp.Compare(s.members[a.ID].triedAt, s.members[b.ID].triedAt) })
+	n := len(active.workers)
+	if spares = spares[:min(len(spares), max(fewWorkers, n), s.Max-n)]; len(spares) > 0 && s.baseline.Share() > 1-promising {
+		s.begin(slices.Concat(active.workers, spares), trial{accepts: faster, central: s.central, timesSpares: true})
+	}
+}
+
+// sparesCannotHelp reports whether the workers on trial have shown their speeds, and are not worth more steps.
+func (s *Selector) sparesCannotHelp() bool {
+	if slices.ContainsFunc(s.with(OnTrial), func(w Worker) bool { return w.Untimed }) {
+		return s.Now-s.changedAt > 2*max(fetchTime, fetchSteps*s.baseline.Took)
+	}
+	s.trial.timesSpares = false
+	all, active := s.wantedSet(), s.activeSet()
+	return all.Arithmetic > faster*active.Arithmetic || all.Seconds > muchSlower*s.baseline.Took.Seconds() || len(all.busy()) < len(all.workers)
+}

@@ -1,0 +1,295 @@
+package selection
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"convoy/internal/lists"
+	"convoy/ps/division"
+)
+
+const (
+	// A measurement has windowSteps and takes windowTime. Two steps are enough after longWindow, and
+	// trivialSteps if they have next to no arithmetic, like those of a head on cached features.
+	windowSteps, trivialSteps, maxWindowSteps = 3, 12, 500
+	windowTime, longWindow                    = 2 * time.Second, 5 * time.Second
+
+	// These are ratios of the times of steps.
+	faster                  = 0.96 // a trial must reach it
+	asFast                  = 1.03 // enough for a trial of new workers, or one that frees workers
+	muchSlower              = 1.25 // a trial ends early, and measurements are outdated
+	slowerCores, maxOutlier = 1.5, 1.5
+
+	// Spares are tried again after firstRetry, and then after each retryEvery and retrySteps.
+	firstRetry, retryEvery, retrySteps = 15 * time.Second, 50 * time.Second, 12
+	// Trials may cost trialShare of the time.
+	trialShare = 0.05
+	// A worker may take fetchTime and fetchSteps to get the state.
+	fetchTime, fetchSteps = 20 * time.Second, 8
+)
+
+// A Budget limits the share of a job's time that measurements cost. It is a token bucket, which holds the
+// share of budgetSpan.
+type Budget struct{ fullAt time.Duration }
+
+const budgetSpan = 2 * time.Minute
+
+// Spend notes a cost, which is repaid from a share of the time.
+func (b *Budget) Spend(now, cost time.Duration, share float64) {
+	b.fullAt = max(b.fullAt, now) + time.Duration(float64(cost)/share)
+}
+
+// PaidAt returns the time from which more may be spent.
+func (b *Budget) PaidAt() time.Duration { return b.fullAt - budgetSpan }
+
+// A Step has the times of a training step.
+type Step struct {
+	Took, Arithmetic time.Duration // the whole step, and the slowest worker's computation
+	Workers          int           // that had micro-batches
+}
+
+// Share is the part of the step that is arithmetic, 1 if that is not measured.
+func (s Step) Share() float64 {
+	if s.Took == 0 {
+		return 1
+	}
+	return min(1, s.Arithmetic.Seconds()/s.Took.Seconds())
+}
+
+// trivial reports whether the arithmetic of all workers together takes less than the rest of the step.
+func (s Step) trivial() bool { return time.Duration(s.Workers)*s.Arithmetic < s.Took-s.Arithmetic }
+
+// A window has the steps of one measurement.
+type window struct {
+	steps []Step // sorted by their time
+	spent time.Duration
+}
+
+// add takes a step, and returns the mean so far. A pause counts as at most maxOutlier times the median.
+// The median itself would mislead, because long and short steps alternate on a slow link.
+func (w *window) add(step Step) (mean Step, full bool) {
+	at, _ := slices.BinarySearchFunc(w.steps, step, func(a, b Step) int { return cmp.Compare(a.Took, b.Took) })
+	w.steps, w.spent = slices.Insert(w.steps, at, step), w.spent+step.Took
+	n := len(w.steps)
+	mean = w.steps[(n-1)/2]
+	limit, sum := time.Duration(maxOutlier*float64(mean.Took)), time.Duration(0)
+	for _, step := range w.steps {
+		sum += min(step.Took, limit)
+	}
+	mean.Took = sum / time.Duration(n)
+	return mean, n >= windowSteps && w.spent >= windowTime || n >= 2 && w.spent >= longWindow || n >= trivialSteps && mean.trivial() || n == maxWindowSteps
+}
+
+// measurements is what a Selector knows of the steps of one stage.
+type measurements struct {
+	window    window
+	settled   bool // the first step of these workers is over
+	last      Step // the last measurement of the active workers
+	baseline  Step // the shorter of their last two, so that a busy moment does not count against them
+	trial     *trial
+	results   []result
+	changedAt time.Duration // when the wanted workers last changed
+
+	loss       time.Duration // by trials, and not yet charged to the budget
+	budget     Budget
+	retryAt    time.Duration // 0 until the first measurement
+	retriedAt  time.Duration
+	exploredAt time.Duration
+
+	rival    Step // of the most workers that have lost a trial, or else of the last ones
+	enough   int  // workers that were as fast as more, or 0
+	enoughAt time.Duration
+}
+
+type trial struct {
+	accepts     float64 // the highest ratio to the baseline
+	central     bool
+	keepsStates bool // Paused workers go on receiving gradients, because they will probably return
+	timesSpares bool // it ends as soon as their speeds show that they cannot help
+}
+
+// NextRetry returns when spares are tried again, or 0 if that is not planned yet.
+func (s *Selector) NextRetry() time.Duration {
+	if s.retryAt == 0 {
+		return 0
+	}
+	return max(s.retryAt, s.budget.PaidAt())
+}
+
+// RetriedAt returns the time before which the workers' speeds have expired.
+func (s *Selector) RetriedAt() time.Duration { return s.retriedAt }
+
+// forget ends a trial without a result, and keeps the workers of both sides. The active workers are about to change.
+func (s *Selector) forget() {
+	for _, m := range s.members {
+		if m.Role == OnTrial || m.Role == Paused {
+			m.Role, m.computes = Active, true
+		}
+	}
+	s.trial, s.last, s.baseline, s.rival, s.loss = nil, Step{}, Step{}, Step{}, 0
+	s.restart()
+}
+
+func (s *Selector) restart() { s.window, s.settled, s.changedAt = window{}, false, s.Now }
+
+// welcome returns the role of a new worker. It is on trial if there is a step to compare with.
+func (s *Selector) welcome() Role {
+	if s.baseline.Took == 0 {
+		s.forget()
+		return Active
+	}
+	if s.trial == nil {
+		s.trial = &trial{accepts: asFast, central: s.central}
+		s.restart()
+	}
+	return OnTrial
+}
+
+// Stepped takes a training step, after an Update. A step is typical if it had a whole batch, and no
+// worker's speed was being sampled. Stepped reports whether a trial has ended with a measurement.
+func (s *Selector) Stepped(step Step, typical bool) (decided bool) {
+	if (s.trial != nil || !s.settled) && s.baseline.Took > 0 {
+		s.loss += step.Took - s.baseline.Took
+	}
+	settled := s.settled
+	s.settled = true
+	switch t := s.trial; {
+	case !s.switchOver():
+		return false
+	case t != nil && t.timesSpares && s.sparesCannotHelp():
+		s.conclude(Step{}, false)
+		s.propose()
+	case !settled || !typical:
+	case t != nil:
+		decided = s.judge(step)
+	default:
+		if mean, full := s.window.add(step); full {
+			s.measured(mean)
+			s.propose()
+		}
+	}
+	s.switchOver()
+	return decided
+}
+
+// switchOver lets the wanted workers compute, once they all have the state. It reports whether they did
+// so already.
+func (s *Selector) switchOver() (steady bool) {
+	if late := lists.Where(s.with(Active, OnTrial), func(w Worker) bool { return !w.Ready }); len(late) > 0 {
+		if s.Now-s.changedAt < max(fetchTime, fetchSteps*s.baseline.Took) {
+			s.settled = false
+			return false
+		}
+		if s.trial != nil {
+			s.record(s.wantedSet(), s.Now-s.changedAt)
+			s.conclude(Step{}, false)
+			return false
+		}
+	}
+	steady = true
+	for _, m := range s.members {
+		steady = steady && m.computes == m.wanted()
+		m.computes = m.wanted()
+	}
+	s.settled = s.settled && steady
+	return steady
+}
+
+// measured takes a measurement of the active workers.
+func (s *Selector) measured(mean Step) {
+	s.budget.Spend(s.Now, max(0, s.loss), trialShare)
+	before := s.baseline
+	s.window, s.loss, s.baseline = window{}, 0, mean
+	if s.last.Took > 0 && s.last.Took < mean.Took && !differ(s.last.Took.Seconds(), mean.Took.Seconds()) {
+		s.baseline = s.last
+	}
+	if s.last = mean; before.Took > 0 && differ(before.Took.Seconds(), s.baseline.Took.Seconds()) {
+		s.results = nil
+	}
+	if s.retryAt == 0 {
+		s.retryAt, s.exploredAt = s.Now+firstRetry, s.Now
+	}
+	s.noteEnough()
+}
+
+func differ(a, b float64) bool { return a > muchSlower*b || b > muchSlower*a }
+
+// begin starts a trial of some workers.
+func (s *Selector) begin(workers []Worker, t trial) {
+	for _, w := range s.with(Active) {
+		s.members[w.ID].Role = Paused
+	}
+	for _, w := range workers {
+		if m := s.members[w.ID]; m.Role == Paused {
+			m.Role = Active
+		} else {
+			m.Role = OnTrial
+		}
+	}
+	s.trial = &t
+	s.restart()
+}
+
+// judge takes a step of the trial, and reports whether that has ended.
+func (s *Selector) judge(step Step) bool {
+	mean, full := s.window.add(step)
+	ratio := mean.Took.Seconds() / s.baseline.Took.Seconds()
+	shortest := s.window.steps[0].Took.Seconds()
+	if lost := shortest > muchSlower*s.baseline.Took.Seconds() && len(s.window.steps) >= 2 && s.window.spent >= windowTime/4; !full && !lost {
+		return false
+	}
+	s.record(s.wantedSet(), mean.Took)
+	s.record(s.activeSet(), s.baseline.Took)
+	s.conclude(mean, ratio <= s.trial.accepts)
+	s.propose()
+	return true
+}
+
+// conclude ends the trial. measured is its step, or zero.
+func (s *Selector) conclude(measured Step, accepted bool) {
+	winners, losers := s.with(Paused), s.with(OnTrial)
+	if accepted {
+		winners, losers = losers, winners
+		s.baseline, s.last, measured = measured, measured, s.baseline
+		s.central = s.trial.central
+	}
+	for _, w := range winners {
+		s.members[w.ID].State = State{Role: Active}
+	}
+	active := s.with(Active)
+	if slices.ContainsFunc(losers, func(w Worker) bool { return s.blame(w, active) == NoGain }) {
+		for _, m := range s.members {
+			if m.Reason == NoRoom { // it must not take a loser's place
+				m.Reason = NoGain
+			}
+		}
+	}
+	for _, w := range losers {
+		m := s.members[w.ID]
+		m.Role, m.Reason, m.triedAt = Spare, s.blame(w, active), s.Now
+		if measured.Took > 0 {
+			m.With, m.Without = measured.Took, s.baseline.Took
+		}
+	}
+	if s.trial = nil; measured.Took > 0 && measured.Workers != s.baseline.Workers && (measured.Workers > s.rival.Workers || s.rival.Workers <= s.baseline.Workers) {
+		s.rival = measured
+	}
+	s.restart()
+	s.noteEnough()
+}
+
+// blame returns why a worker has lost against the active ones.
+func (s *Selector) blame(w Worker, active []Worker) Reason {
+	switch {
+	case w.Port == division.CutOff:
+		return CutOff
+	case w.SlowLink():
+		return SlowLink
+	case !s.baseline.trivial() && !slices.ContainsFunc(active, func(a Worker) bool { return w.Each < slowerCores*a.Each }):
+		return SlowCores
+	case len(active) >= s.room():
+		return NoRoom
+	}
+	return NoGain
+}
