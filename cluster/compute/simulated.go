@@ -26,17 +26,22 @@ func (c *Computer) Simulate(evenShare int, late time.Duration) {
 }
 
 // simulated replaces Node if the recipe says so. It only sleeps: for the largest
-// even share, as long as the recipe says, and in a round that long for
-// each local step. The gradient is zeros, the loss is 0 and no example is
+// even share of a full batch, as long as the recipe says, and for other numbers
+// of examples in proportion. The gradient is zeros, the loss is 0 and no example is
 // correct. This measures what a cluster costs besides the arithmetic.
 func (c *Computer) simulated(t int, n tree.Node, grad []float32, final func(from int)) digest.Sums {
 	s, r := &c.simulation, c.job.Recipe
-	each := r.Simulated() * time.Duration(n.High-n.Low) / time.Duration(max(s.scheduled, 1))
 	examples := state.Examples(c.job.Sequence, t, n.Low, n.High)
+	batches := max(1, c.job.Sequence.Batches(t))
+	microBatches := float64(examples*r.MicroBatches) / float64(batches*r.Batch) // full ones, in each batch
+	if c.job.Sequence.At(t).Evaluation {
+		microBatches = float64(n.High - n.Low) // it takes as long as a batch, whatever its size
+	}
+	each := time.Duration(float64(r.Simulated()) * microBatches / float64(max(s.scheduled, 1)))
 	defer s.clock.start(grad)()
 	switch {
 	case r.Local() || c.job.Sequence.At(t).Evaluation:
-		for k := 0; k < max(1, c.job.Sequence.Batches(t)) && !c.abandoned(); k++ {
+		for k := 0; k < batches && !c.abandoned(); k++ {
 			s.clock.sleep(each) // like a layer, it cannot be abandoned
 		}
 	case r.BFloat16(): // only the last unit's pass makes sums final

@@ -105,6 +105,13 @@ func TestSimulatedPassReleasesLayers(t *testing.T) {
 	}
 }
 
+func TestAShortBatchSleepsLess(t *testing.T) {
+	moments := simulateNode(t, 0, func(r *job.Recipe) { r.Batch = 40 }) // the step keeps its ten examples
+	if end := moments[len(moments)-1]; end != 250*time.Millisecond {
+		t.Errorf("a quarter of a batch takes %v, want a quarter of 1s", end)
+	}
+}
+
 func TestOtherWorkLengthensASleep(t *testing.T) {
 	const s = time.Second
 	for work, want := range map[time.Duration]time.Duration{0: 4 * s, s: 5 * s, 9 * s: 8 * s} {

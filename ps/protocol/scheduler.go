@@ -390,7 +390,7 @@ func (s *scheduler) sendPlan(id string, step int) {
 		p.Incarnation = w.Hello.Incarnation
 	}
 	if len(p.Ranges) > 0 {
-		p.Low, p.High, p.EvenShare = p.Ranges[0].Low, p.Ranges[0].High, uint32(s.batch().EvenShare(max(len(s.plan.workers), len(s.plan.assigned))))
+		p.Low, p.High, p.EvenShare = p.Ranges[0].Low, p.Ranges[0].High, uint32(s.batch().EvenShare(max(int(s.submit.WorkersMin), len(s.plan.workers), len(s.plan.assigned))))
 	}
 	if i, takesPart := s.plan.place[id]; takesPart && !p.Reserve {
 		p.Exchange = s.plan.exchange
