@@ -71,6 +71,8 @@ type Options struct {
 	// NAME=value. Processes do not inherit variables that begin with CONVOY_, since they set
 	// flags.
 	Environment func(name string) []string
+	// WorkerNames replace the names w1, w2 and so on of the first workers.
+	WorkerNames []string
 	// WorkerFlags are added to each worker's command line.
 	WorkerFlags []string
 }
@@ -198,6 +200,9 @@ func (c *Cluster) startNATS(ctx context.Context) error {
 func (c *Cluster) AddWorker() (string, error) {
 	c.mu.Lock()
 	id := fmt.Sprintf("w%d", len(c.workers)+1)
+	if i := len(c.workers); i < len(c.o.WorkerNames) {
+		id = c.o.WorkerNames[i]
+	}
 	c.workers = append(c.workers, id)
 	c.mu.Unlock()
 	if c.network != nil {

@@ -16,6 +16,7 @@ func (r Result) Panels() []picture.Panel {
 		{Title: "throughput, images/s"},
 		{Title: "speed-up over 1 worker", Ideal: picture.Proportional},
 		{Title: "efficiency, % of ideal", Ideal: picture.Complete},
+		{Title: "workers that computed", Ideal: picture.Proportional},
 	}
 	if r.SimulateMS > 0 {
 		panels[0].Title = "simulated images/s"
@@ -27,7 +28,7 @@ func (r Result) Panels() []picture.Panel {
 		return cmp.Or(cmp.Compare(a.Replicas, b.Replicas), cmp.Compare(a.Workers, b.Workers))
 	})
 	for i, p := range points {
-		values := []float64{p.ImagesPerSec, p.SpeedUp, 100 * p.Efficiency}
+		values := []float64{p.ImagesPerSec, p.SpeedUp, 100 * p.Efficiency, p.Busy}
 		if r.Link != "" {
 			values = append(values, p.Traffic.BusiestGradients)
 		}

@@ -18,7 +18,7 @@ import (
 // Existing is a cluster that runs already, and that others may use too.
 type Existing struct {
 	Owner string       // of the benchmark's jobs
-	Note  func(string) // says why a job has not started yet
+	Note  func(string) // reports on the survey, and says why a job has not started
 
 	client   *client.Client
 	name     string
@@ -80,8 +80,51 @@ func (o Options) Sizes() (sizes []int) {
 	return append(sizes, all)
 }
 
-// measureExisting submits a job, fills in the figures of p, and removes the job.
-func (o Options) measureExisting(ctx context.Context, t trial, p *Point) (err error) {
+// survey trains briefly on all healthy workers, so that the leader learns their speeds and links, and
+// gives the following jobs the best ones. It returns what the leader has measured. The requested sizes
+// may need fewer workers than the survey, so only an interrupt is an error.
+func (o Options) survey(ctx context.Context) (timings, error) {
+	e := o.Existing
+	p := Point{Workers: len(lists.Where(e.workers, func(w *api.WorkerStatus) bool { return w.GetProblem() == "" }))}
+	if p.Workers < 2 {
+		return nil, nil
+	}
+	e.Note(fmt.Sprintf("all %d workers train briefly first, to find the best one", p.Workers))
+	o.Mode, o.Time = Strong, time.Second
+	o.MicroBatches = o.microBatches(p.Workers)
+	for o.MicroBatches < p.Workers*o.unit() {
+		o.MicroBatches *= 2
+	}
+	t, err := o.trial(p.Workers)
+	if err == nil {
+		err = o.measureExisting(ctx, t, &p, e.awaitWorkers)
+	}
+	if err != nil && ctx.Err() == nil {
+		e.Note(fmt.Sprintf("the %d workers could not be compared: %v", p.Workers, err))
+		err = nil
+	}
+	return p.timings, err
+}
+
+// awaitWorkers is awaitStart for a job that is not worth a wait in the queue.
+func (e *Existing) awaitWorkers(ctx context.Context, id string) error {
+	for began := time.Now(); time.Since(began) < queuePatience; {
+		s, err := e.client.Cluster(ctx)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(s.GetWorkers(), func(w *api.WorkerStatus) bool { return w.GetJob() == id }) {
+			return e.awaitStart(ctx, id)
+		}
+		if !sleep.For(ctx, poll) {
+			return context.Cause(ctx)
+		}
+	}
+	return fmt.Errorf("job %s did not get them within %v", id, queuePatience)
+}
+
+// measureExisting submits a job, awaits its start, fills in the figures of p, and removes the job.
+func (o Options) measureExisting(ctx context.Context, t trial, p *Point, await func(ctx context.Context, id string) error) (err error) {
 	e := o.Existing
 	// The name finds the job even if an interrupt cuts off the answer to its submission.
 	t.File.Name = "scaling-" + requestID()[:8]
@@ -97,11 +140,11 @@ func (o Options) measureExisting(ctx context.Context, t trial, p *Point) (err er
 	if err != nil {
 		return err
 	}
-	if err := e.awaitStart(ctx, s.GetJob()); err != nil {
+	if err := await(ctx, s.GetJob()); err != nil {
 		return err
 	}
 	w := sampler{o: o, client: e.client}
-	return w.take(ctx, s.GetJob(), longPatience, p)
+	return w.take(ctx, s.GetJob(), t.Recipe.Sequence(), longPatience, p)
 }
 
 // explainAfter is how long a job may wait before the user is told why.

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/cluster/state"
+	"convoy/job"
 )
 
 // added reads from a job's status whether it uses all-reduce.
@@ -29,8 +31,8 @@ func (p *Point) added(status string) {
 // costs computes what a step takes besides its computation. cpu is the CPU time of all steps.
 func (p *Point) costs(o Options, cpu time.Duration, cores int) {
 	computeMS, computing := p.Compute*p.StepMS, min(cores, p.Workers*o.Threads)
-	if slept := o.simulated(); slept > 0 {
-		computeMS, computing = float64(slept.Milliseconds()), 0
+	if p.exampleSleep > 0 {
+		computeMS, computing = float64(p.exampleSleep*p.largestShare*p.ImagesPerSec*p.StepMS), 0
 	}
 	p.OverheadMS = max(0, p.StepMS-computeMS)
 	p.CPUMS = 1000 * cpu.Seconds() / float64(p.Steps)
@@ -61,19 +63,34 @@ func (p *Point) rate(samples []sample, rows []*api.LedgerRow) {
 	p.StepMS = 1000 * all / float64(p.Steps) / p.ImagesPerSec
 }
 
-// count finds out from the measured rows which workers computed, and how many in a training step.
-func (p *Point) count(rows []*api.LedgerRow) {
-	names, sum, steps := map[string]bool{}, 0, 0
+// count finds out from the measured rows which workers computed, how many in a training step, and how
+// much the busiest one did.
+func (p *Point) count(sequence job.Sequence, rows []*api.LedgerRow) {
+	names := map[string]bool{}
+	var steps, busy, examples, ofBusiest int
 	for _, row := range rows {
 		if row.GetEvaluation() {
 			continue
 		}
-		for _, name := range row.GetWorkers() {
-			names[name] = true
+		computed := make([]int, len(row.GetWorkers())) // examples
+		for _, s := range row.GetShares() {
+			computed[s.GetWorker()] += state.Examples(sequence, int(row.GetStep()), int(s.GetLow()), int(s.GetHigh()))
 		}
-		sum, steps = sum+len(row.GetWorkers()), steps+1
+		largest := 0
+		for i, n := range computed {
+			if n > 0 {
+				names[row.GetWorkers()[i]] = true
+				busy++
+			}
+			largest = max(largest, n)
+		}
+		steps++
+		examples += int(row.GetExamples())
+		ofBusiest += largest
 	}
-	p.ComputedBy, p.busy = slices.Sorted(maps.Keys(names)), float64(sum)/float64(steps)
+	p.ComputedBy = slices.Sorted(maps.Keys(names))
+	p.Busy = float64(busy) / float64(steps)
+	p.largestShare = float64(ofBusiest) / float64(examples)
 }
 
 // shares compares what a job's workers had done before and after.

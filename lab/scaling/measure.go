@@ -13,6 +13,7 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/system/host"
 	"convoy/internal/system/sleep"
+	"convoy/job"
 	"convoy/lab/local"
 	"convoy/lab/local/hosts"
 )
@@ -25,6 +26,8 @@ const (
 	patience  = 2 * time.Minute // for a cluster to begin, and for each step besides its traffic
 	// linksPatience is how long a warm-up waits at most for the leader to measure the links.
 	linksPatience = 2 * time.Minute
+	// queuePatience is how long the survey waits for workers that are busy or unsuitable.
+	queuePatience = 30 * time.Second
 	// longPatience replaces patience where nothing is known about the job or the machines.
 	longPatience = 10 * time.Minute
 )
@@ -80,9 +83,13 @@ type sampler struct {
 
 // take follows a job through its warm-up and its measurement, and fills in the figures of p. A step
 // may take up to limit.
-func (w *sampler) take(ctx context.Context, id string, limit time.Duration, p *Point) error {
+func (w *sampler) take(ctx context.Context, id string, steps job.Sequence, limit time.Duration, p *Point) error {
 	var seen uint64 // steps
+	p.timings = timings{}
 	err := follow(ctx, w.client, id, limit, func(ctx context.Context, s *api.JobStatus) error {
+		for _, worker := range s.GetTiming().GetWorkers() {
+			p.timings[worker.GetWorker()] = worker
+		}
 		if len(w.samples) > 0 {
 			p.added(s.GetSums())
 		} else {
@@ -109,7 +116,7 @@ func (w *sampler) take(ctx context.Context, id string, limit time.Duration, p *P
 	}
 	p.chains = lists.Map(rows, (*api.LedgerRow).GetChain)
 	p.rate(w.samples, rows)
-	p.count(rows[first.rows:])
+	p.count(steps, rows[first.rows:])
 	p.shares(id, w.before, w.after)
 	p.costs(w.o, last.cpu-first.cpu, runtime.NumCPU())
 	return nil

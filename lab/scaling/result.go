@@ -2,6 +2,7 @@ package scaling
 
 import (
 	"fmt"
+	"math"
 
 	"convoy/internal/text"
 )
@@ -17,7 +18,7 @@ type Point struct {
 	Min          float64 `json:"min" common:"min_images_per_second"` // images/s
 	Max          float64 `json:"max" common:"max_images_per_second"`
 	StepMS       float64 `json:"step_ms" common:"step_seconds"`
-	SpeedUp      float64 `json:"speed_up"`   // over the fewest workers with as many replicas, times their number
+	SpeedUp      float64 `json:"speed_up"`   // over the Baseline with as many replicas
 	Efficiency   float64 `json:"efficiency"` // speed-up over workers
 	// Shares of the workers' time: computing; waiting for the partials of others;
 	// the rest, which is sending, the leader's work, receiving and applying.
@@ -41,17 +42,24 @@ type Point struct {
 	Traffic *Traffic `json:"traffic,omitempty"`
 	// ComputedBy names the workers that had a share in any measured step.
 	ComputedBy []string `json:"computed_by"`
+	// Busy is the number of workers with a share, as a mean over the measured steps.
+	Busy float64 `json:"busy_workers"`
 
-	chains [][]byte
-	usable int     // workers that the micro-batches can occupy, at most Workers
-	busy   float64 // workers with a share, as a mean over the measured steps
-	others float64 // cores of this machine that other programs used just before
+	chains       [][]byte
+	timings      timings
+	usable       int     // workers that the micro-batches can occupy, at most Workers
+	largestShare float64 // the busiest worker's fraction of the examples
+	exampleSleep float64 // seconds of simulated computation for an example
+	others       float64 // cores of this machine that other programs used just before
 }
 
 // Size names the point's cluster.
 func (p Point) Size() string {
 	return text.NumberOf(p.Replicas, "coordinator") + ", " + text.NumberOf(p.Workers, "worker")
 }
+
+// BusyText rounds Busy for tables and sentences.
+func (p Point) BusyText() string { return fmt.Sprint(math.Round(10*p.Busy) / 10) }
 
 // Result has all points.
 type Result struct {
@@ -75,6 +83,11 @@ type Result struct {
 	Problem      string   `json:"problem,omitempty"` // why points are missing
 	// WorkerLinks are those of the first workers, if links differ. All other processes have Link.
 	WorkerLinks []WorkerLink `json:"worker_links,omitempty"`
+	// Baselines has an entry for each number of coordinators.
+	Baselines []Baseline `json:"baselines"`
+
+	survey     timings  // of an Existing cluster
+	unsurveyed []string // its workers of unknown speed
 }
 
 // WorkerLink is the rate of one worker's network link.
@@ -83,16 +96,19 @@ type WorkerLink struct {
 	Link   string `json:"link"`
 }
 
-// compare computes speed-up and efficiency, and compares the digests.
+// compare corrects the baselines, computes speed-up and efficiency, and compares the digests.
 func (r *Result) compare() {
+	for i := range r.Baselines {
+		r.Baselines[i].correct(r.Points, r.survey)
+	}
 	last := len(r.Points[0].chains)
 	for _, p := range r.Points {
 		last = min(last, len(p.chains))
 	}
 	digests := map[string]bool{}
 	for i := range r.Points {
-		p, b := &r.Points[i], r.base(r.Points[i].Replicas)
-		p.SpeedUp = p.ImagesPerSec / b.ImagesPerSec * float64(b.Workers)
+		p := &r.Points[i]
+		p.SpeedUp = p.ImagesPerSec / r.baseline(p.Replicas).ImagesPerSec
 		p.Efficiency = p.SpeedUp / float64(p.Workers)
 		p.DigestStep = last
 		if last > 0 {
@@ -101,14 +117,4 @@ func (r *Result) compare() {
 		digests[p.Digest] = true
 	}
 	r.OneHash = len(digests) == 1 && last > 0
-}
-
-// base returns the point with the fewest workers for a number of coordinators.
-func (r Result) base(replicas int) (base Point) {
-	for _, p := range r.Points {
-		if p.Replicas == replicas && (base.Workers == 0 || p.Workers < base.Workers) {
-			base = p
-		}
-	}
-	return base
 }

@@ -7,10 +7,12 @@
 // Amdahl's law with one batch for all workers (strong scaling), and Gustafson's law with a batch
 // for each (weak scaling).
 //
-// step.go has the bytes that a step needs, and accuracy.go the time to an accuracy.
+// baseline.go has the single worker that speed-ups refer to, step.go the bytes that a step needs,
+// and accuracy.go the time to an accuracy.
 package scaling
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +20,7 @@ import (
 	"slices"
 	"time"
 
+	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/lab/local/hosts"
@@ -53,13 +56,14 @@ type Options struct {
 	Wire         string        // of gradients, as a job file has it; empty: fp32
 	WireUnit     int           // with Wire bf16
 	Time         time.Duration // of each point's measurement, after the warm-up
-	// Simulate, if not 0, is how long a worker sleeps in each step instead of computing. The
-	// gradients are zeros, but all traffic is real.
+	// Simulate, if not 0, is how long a worker sleeps for its part of a step instead of computing (see
+	// sleepFor). The gradients are zeros, but all traffic is real.
 	Simulate time.Duration
 	// Link, if not 0, gives each coordinator and worker a network link of its own with this
 	// bandwidth. It needs root on Linux.
 	Link hosts.Rate
-	// WorkerLinks are the bandwidths of the first workers, in place of Link.
+	// WorkerLinks are the bandwidths of the first workers, in place of Link. Each point takes the
+	// workers with the fastest links.
 	WorkerLinks hosts.Rates
 	Loss        float64       // percent of the packets that are lost, with Link
 	Delay       time.Duration // of a packet from one process to another, with Link
@@ -81,10 +85,13 @@ func (o Options) Check() error {
 		return fmt.Errorf("mode %q: want %s or %s", o.Mode, Strong, Weak)
 	}
 	if o.Subject == nil {
-		return o.checkGenerated()
+		if err := o.checkGenerated(); err != nil {
+			return err
+		}
+		return o.checkSleep()
 	}
 	_, err := o.trial(slices.Max(o.Workers))
-	return err
+	return cmp.Or(o.checkSleep(), err)
 }
 
 // checkGenerated checks the options that describe the job if there is no Subject.
@@ -147,7 +154,8 @@ func (o Options) CheckClusters() error {
 }
 
 // Run measures every number of workers with every number of coordinators, and calls see after
-// each point. It stops at the first error. The result then has the points before it.
+// each measurement. It measures one worker first, as the baseline, even if that is not among the
+// points. It stops at the first error. The result then has the points before it.
 func Run(ctx context.Context, o Options, see func(Point)) (Result, error) {
 	if err := o.Check(); err != nil {
 		return Result{}, err
@@ -158,10 +166,7 @@ func Run(ctx context.Context, o Options, see func(Point)) (Result, error) {
 		}
 	}
 	r := o.emptyResult()
-	err := o.measureAll(ctx, func(p Point) {
-		r.Points = append(r.Points, p)
-		see(p)
-	})
+	err := o.measureAll(ctx, &r, see)
 	if len(r.Points) > 0 {
 		r.compare()
 		r.Disturbances = r.disturbances()
@@ -192,42 +197,72 @@ func (o Options) emptyResult() Result {
 // workerLinks returns nil if all links are equal.
 func (o Options) workerLinks() (links []WorkerLink) {
 	for i, rate := range o.WorkerLinks {
-		links = append(links, WorkerLink{Worker: fmt.Sprint("w", i+1), Link: rate.String()})
+		links = append(links, WorkerLink{Worker: workerName(i), Link: rate.String()})
 	}
 	return links
 }
 
-// measureAll passes each point to add. A point can be complete although cleaning up after it fails.
-func (o Options) measureAll(ctx context.Context, add func(Point)) error {
-	measure, coordinators := o.measureStarted, o.Replicas
-	if o.Existing != nil {
-		measure, coordinators = o.measureExisting, []int{o.Existing.replicas}
+// measureAll adds the baselines and the points to r.
+func (o Options) measureAll(ctx context.Context, r *Result, see func(Point)) (err error) {
+	coordinators := o.Replicas
+	if e := o.Existing; e != nil {
+		coordinators = []int{e.replicas}
+		if r.survey, err = o.survey(ctx); err != nil {
+			return err
+		}
+		r.unsurveyed = r.survey.unknown(e.workers)
+	}
+	asListed := func(a, b Point) int {
+		return cmp.Compare(slices.Index(o.Workers, a.Workers), slices.Index(o.Workers, b.Workers))
 	}
 	for _, replicas := range coordinators {
-		for _, workers := range o.Workers {
-			t, err := o.trial(workers)
-			if err != nil {
-				return failure.Usage(err)
-			}
-			p := Point{Replicas: replicas, Workers: workers, Batch: t.Recipe.Batch, MicroBatches: t.Recipe.MicroBatches, usable: min(workers, shares(t.File))}
-			err = measure(ctx, t, &p)
-			if p.Steps > 0 {
-				add(p)
-			}
-			if err != nil {
-				return fmt.Errorf("%s: %w", p.Size(), err)
-			}
+		first := len(r.Points)
+		err := o.measureSizes(ctx, replicas, r, see)
+		slices.SortStableFunc(r.Points[first:], asListed)
+		if err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// simulated returns how long workers sleep in a step, or 0 if they compute.
-func (o Options) simulated() time.Duration {
-	if o.Subject != nil {
-		return time.Duration(o.Subject.File.SimulateComputeMS) * time.Millisecond
+// measureSizes adds the baseline and the points of one number of coordinators to r.
+func (o Options) measureSizes(ctx context.Context, replicas int, r *Result, see func(Point)) error {
+	several := lists.Where(o.Workers, func(n int) bool { return n > 1 })
+	for _, workers := range append([]int{1}, several...) {
+		p, err := o.measure(ctx, replicas, workers)
+		if p.Steps > 0 { // a point can be complete although cleaning up after it fails
+			if workers == 1 {
+				r.Baselines = append(r.Baselines, baselineOf(p))
+			}
+			if slices.Contains(o.Workers, workers) {
+				r.Points = append(r.Points, p)
+			}
+			see(p)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", p.Size(), err)
+		}
 	}
-	return o.Simulate
+	return nil
+}
+
+// measure returns the point of one cluster size.
+func (o Options) measure(ctx context.Context, replicas, workers int) (Point, error) {
+	p := Point{Replicas: replicas, Workers: workers}
+	t, err := o.trial(workers)
+	if err != nil {
+		return p, failure.Usage(err)
+	}
+	p.Batch, p.MicroBatches = t.Recipe.Batch, t.Recipe.MicroBatches
+	p.usable = min(workers, shares(t.File))
+	p.exampleSleep = t.exampleSleep(workers)
+	if o.Existing != nil {
+		err = o.measureExisting(ctx, t, &p, o.Existing.awaitStart)
+	} else {
+		err = o.measureStarted(ctx, t, &p)
+	}
+	return p, err
 }
 
 // microBatches returns the number of micro-batches for that many workers. Unless the options fix
@@ -249,4 +284,12 @@ func (o Options) microBatches(workers int) int {
 		m *= 2
 	}
 	return m
+}
+
+// unit returns the fewest micro-batches that a worker can compute.
+func (o Options) unit() int {
+	if o.Subject != nil {
+		return max(1, o.Subject.File.Wire.Unit)
+	}
+	return max(1, o.WireUnit)
 }

@@ -67,7 +67,8 @@ func TestFigures(t *testing.T) {
 	rows, samples, now := []*api.LedgerRow{{}}, []sample{{rows: 1}}, time.Duration(0)
 	add := func(took time.Duration, evaluation bool, workers ...string) {
 		now += took
-		rows = append(rows, &api.LedgerRow{Examples: 10, UnixNanos: int64(now), Evaluation: evaluation, Workers: workers})
+		shares := []*api.Share{{High: 1}, {Worker: uint32(len(workers) - 1), Low: 1, High: 2}}
+		rows = append(rows, &api.LedgerRow{Examples: 10, Shares: shares, UnixNanos: int64(now), Evaluation: evaluation, Workers: workers})
 	}
 	for _, ms := range []time.Duration{100, 50, 100, 100, 100} {
 		add(ms*time.Millisecond, false, "w2", "w1")
@@ -76,8 +77,8 @@ func TestFigures(t *testing.T) {
 		samples = append(samples, sample{rows: uint64(len(rows))})
 	}
 	p.rate(samples, rows)
-	p.count(rows[1:])
-	if p.ImagesPerSec != 100 || p.Min != 100 || p.Max != 200 || p.StepMS != 100 || p.Steps != 10 || p.busy != 1.5 || strings.Join(p.ComputedBy, " ") != "w1 w2" {
+	p.count(job.Sequence{Train: 100, Epochs: 1, Batch: 10, MicroBatches: 2}, rows[1:])
+	if p.ImagesPerSec != 100 || p.Min != 100 || p.Max != 200 || p.StepMS != 100 || p.Steps != 10 || p.Busy != 1.5 || p.largestShare != 0.75 || strings.Join(p.ComputedBy, " ") != "w1 w2" {
 		t.Errorf("%+v", p)
 	}
 	worker := func(id string, up, compute, wait float64) *api.WorkerStatus {
@@ -93,7 +94,7 @@ func TestFigures(t *testing.T) {
 	}
 }
 
-// Speed-up is over the fewest workers with as many replicas, and one hash is one
+// Speed-up is over the baseline with as many replicas, and one hash is one
 // up to the last step that all runs have.
 func TestCompare(t *testing.T) {
 	a, b, c := []byte{1}, []byte{2}, []byte{3}
@@ -101,7 +102,7 @@ func TestCompare(t *testing.T) {
 		{Replicas: 1, Workers: 2, ImagesPerSec: 200, chains: [][]byte{a, b, c}},
 		{Replicas: 1, Workers: 4, ImagesPerSec: 300, chains: [][]byte{a, b}},
 		{Replicas: 3, Workers: 2, ImagesPerSec: 100, chains: [][]byte{a, b, a}},
-	}}
+	}, Baselines: []Baseline{{Replicas: 1, ImagesPerSec: 100}, {Replicas: 3, ImagesPerSec: 80}}}
 	r.compare()
 	if !r.OneHash || r.Points[0].Digest != "02" || r.Points[2].DigestStep != 2 {
 		t.Errorf("%+v", r)
@@ -109,7 +110,7 @@ func TestCompare(t *testing.T) {
 	if p := r.Points[1]; p.SpeedUp != 3 || p.Efficiency != 0.75 {
 		t.Errorf("speed-up %g, efficiency %g", p.SpeedUp, p.Efficiency)
 	}
-	if p := r.Points[2]; p.SpeedUp != 2 || p.Efficiency != 1 {
+	if p := r.Points[2]; p.SpeedUp != 1.25 || p.Efficiency != 0.625 {
 		t.Errorf("speed-up %g, efficiency %g", p.SpeedUp, p.Efficiency)
 	}
 	r.Points[1].chains[1] = c
@@ -155,7 +156,8 @@ func TestCosts(t *testing.T) {
 	if p.costs(Options{Threads: 1}, 3*time.Second, 2); p.OverheadMS != 200 || p.CPUMS != 300 || p.CoreLoad != 0.25 {
 		t.Errorf("computed: %+v", p)
 	}
-	if p.costs(Options{Threads: 1, Simulate: 250 * time.Millisecond}, 3*time.Second, 2); p.OverheadMS != 150 || p.CoreLoad != 1 {
+	p.ImagesPerSec, p.largestShare, p.exampleSleep = 10, 0.5, 0.125 // two of a step's four examples
+	if p.costs(Options{Threads: 1}, 3*time.Second, 2); p.OverheadMS != 150 || p.CoreLoad != 1 {
 		t.Errorf("simulated: %+v", p)
 	}
 }

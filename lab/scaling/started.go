@@ -1,6 +1,7 @@
 package scaling
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"convoy/internal/lists"
 	"convoy/lab/local"
 	"convoy/lab/local/hosts"
 )
@@ -43,7 +45,7 @@ func (o Options) measureStarted(ctx context.Context, t trial, p *Point) (err err
 		return err
 	}
 	w := sampler{o: o, client: cluster.Client(), local: cluster}
-	if err := w.take(ctx, s.GetJob(), limit, p); err != nil || o.Link == 0 {
+	if err := w.take(ctx, s.GetJob(), t.Recipe.Sequence(), limit, p); err != nil || o.Link == 0 {
 		return err
 	}
 	step := net.StepOf(*p) // p says by now who added
@@ -73,7 +75,8 @@ func (o Options) limitLinksAfterLoading(ctx context.Context, cluster *local.Clus
 			return err
 		}
 	}
-	if err := cluster.LimitLinks(o.Link, o.Loss/100, o.WorkerLinks...); err != nil {
+	rates := lists.Map(o.fastestWorkers(len(cluster.Workers())), o.linkOf)
+	if err := cluster.LimitLinks(o.Link, o.Loss/100, rates...); err != nil {
 		return err
 	}
 	return cluster.WaitReady(ctx)
@@ -83,6 +86,7 @@ func (o Options) limitLinksAfterLoading(ctx context.Context, cluster *local.Clus
 func (o Options) start(ctx context.Context, p Point) (*local.Cluster, error) {
 	cluster, err := local.Start(ctx, local.Options{
 		Replicas: p.Replicas, Workers: p.Workers, Threads: o.Threads, Pin: p.Pinned, Worker: o.Worker, Hosts: o.Link > 0, Delay: o.Delay,
+		WorkerNames: lists.Map(o.fastestWorkers(p.Workers), workerName),
 	})
 	if err != nil || o.Link == 0 {
 		return cluster, err
@@ -92,6 +96,27 @@ func (o Options) start(ctx context.Context, p Point) (*local.Cluster, error) {
 	}
 	return cluster, nil
 }
+
+// fastestWorkers returns the n workers of the largest cluster that have the fastest links, in
+// ascending order. They are numbered from 0.
+func (o Options) fastestWorkers(n int) []int {
+	all := make([]int, slices.Max(o.Workers))
+	for i := range all {
+		all[i] = i
+	}
+	slices.SortStableFunc(all, func(a, b int) int { return cmp.Compare(o.linkOf(b), o.linkOf(a)) })
+	slices.Sort(all[:n])
+	return all[:n]
+}
+
+func (o Options) linkOf(worker int) hosts.Rate {
+	if worker < len(o.WorkerLinks) {
+		return o.WorkerLinks[worker]
+	}
+	return o.Link
+}
+
+func workerName(worker int) string { return fmt.Sprint("w", worker+1) }
 
 // leadWithFirst makes the first coordinator the leader, so that every measurement has the same
 // traffic on the same links.

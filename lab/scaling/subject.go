@@ -33,7 +33,7 @@ func requestID() string { return strings.ToLower(rand.Text()) }
 func shares(f job.File) int { return f.MicroBatches / max(1, f.Wire.Unit) }
 
 // trial returns the job for a number of workers. workers.min and workers.max both have that number,
-// because the leader would otherwise try fewer (ps/protocol/sizing.go).
+// because the leader would otherwise try fewer.
 func (o Options) trial(workers int) (trial, error) {
 	batches := 1
 	if o.Mode == Weak {
@@ -42,12 +42,13 @@ func (o Options) trial(workers int) (trial, error) {
 	if o.Subject == nil {
 		return Job{
 			Model: o.Model, Batch: batches * o.Batch, MicroBatches: o.microBatches(workers), Workers: workers,
-			Wire: o.Wire, WireUnit: o.WireUnit, Simulate: o.Simulate,
+			Wire: o.Wire, WireUnit: o.WireUnit, Simulate: o.sleepFor(workers),
 		}.trial()
 	}
 	t := trial{*o.Subject}
 	f, about := t.File, t.Set.Manifest.ForRecipe()
 	f.Batch, f.MicroBatches, f.Workers = batches*f.Batch, o.microBatches(workers), job.Workers{Min: workers, Max: workers}
+	f.SimulateComputeMS = int(o.sleepFor(workers).Milliseconds())
 	if batches > 1 && f.Batch > about.Train {
 		return t, fmt.Errorf("a batch of %d for each of %d workers: the data set has only %d training examples", t.File.Batch, workers, about.Train)
 	}

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"convoy/internal/lists"
 	"convoy/internal/text"
 )
 
@@ -40,20 +41,20 @@ func (r Result) deciding() (points []Point) {
 
 // gain recommends the fewest workers that are about as fast as any. points are sorted by workers.
 func gain(model string, points []Point) string {
-	bySpeed := func(a, b Point) int { return cmp.Compare(a.ImagesPerSec, b.ImagesPerSec) }
-	base, last, fastest := points[0], points[len(points)-1], slices.MaxFunc(points, bySpeed)
-	if base.Workers == last.Workers {
-		return fmt.Sprintf("With %s, %s trains on %s images/s; a speed-up needs a second number of workers",
-			text.NumberOf(base.Workers, "worker"), model, text.Significant(base.ImagesPerSec))
+	several := lists.Where(points, func(p Point) bool { return p.Workers > 1 })
+	if len(several) == 0 {
+		return fmt.Sprintf("With 1 worker, %s trains on %s images/s; a speed-up needs a second number of workers", model, text.Significant(points[0].ImagesPerSec))
 	}
 	times := func(p Point) string {
-		return fmt.Sprintf("%d workers train %s %.2f times as fast as %d", p.Workers, model, p.ImagesPerSec/base.ImagesPerSec, base.Workers)
+		idle := text.If(p.Busy < fullyUse*float64(p.Workers), ", of which "+p.BusyText()+" computed,")
+		return fmt.Sprintf("%d workers%s train %s %.2f times as fast as 1", p.Workers, idle, model, p.SpeedUp)
 	}
-	best := points[slices.IndexFunc(points, func(p Point) bool { return worthwhile*p.ImagesPerSec >= fastest.ImagesPerSec })]
-	if best.Workers == base.Workers {
-		more := slices.DeleteFunc(slices.Clone(points), func(p Point) bool { return p.Workers == base.Workers })
-		return "More workers do not help: " + times(slices.MaxFunc(more, bySpeed))
+	fastest := slices.MaxFunc(several, func(a, b Point) int { return cmp.Compare(a.SpeedUp, b.SpeedUp) })
+	if fastest.SpeedUp <= worthwhile {
+		return "More workers do not help: " + times(fastest)
 	}
+	best := lists.Find(several, func(p Point) bool { return worthwhile*p.SpeedUp >= fastest.SpeedUp })
+	last := several[len(several)-1]
 	return fmt.Sprintf("%s, which is %.0f %% of the ideal%s", times(best), 100*best.Efficiency, text.If(best.Workers < last.Workers, ", and more workers add nothing"))
 }
 

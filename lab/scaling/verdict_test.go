@@ -12,9 +12,11 @@ func calm(rates ...float64) Result {
 	for i, rate := range rates {
 		n := i + 1
 		r.Points = append(r.Points, Point{
-			Replicas: 3, Workers: n, ImagesPerSec: rate, Min: rate, Max: rate, Compute: rate / rates[0] / float64(n), usable: n, busy: float64(n),
+			Replicas: 3, Workers: n, ImagesPerSec: rate, Min: rate, Max: rate, Compute: rate / rates[0] / float64(n), usable: n, Busy: float64(n),
 		})
 	}
+	r.Points[0].ComputedBy = []string{"w1"}
+	r.Baselines = []Baseline{baselineOf(r.Points[0])}
 	r.compare()
 	return r
 }
@@ -26,7 +28,11 @@ func TestVerdict(t *testing.T) {
 	disturbed.Disturbances = []string{"overloaded"}
 	asleep := calm(100, 90)
 	asleep.Mode, asleep.SimulateMS, asleep.Points[1].OverheadMS = Strong, 50, 7
+	idle := calm(100, 0, 190)
+	idle.Points = idle.Points[2:]
+	idle.Points[0].Busy = 2
 	for want, r := range map[string]Result{
+		"3 workers, of which 2 computed, train nin 1.90 times as fast as 1, which is 63 % of the ideal.":               idle,
 		"With 2 workers, coordination adds 7.00 ms to a step of nin.":                                                  asleep,
 		"With 1 worker, nin trains on 100 images/s; a speed-up needs a second number of workers.":                      calm(100),
 		"3 workers train nin 2.70 times as fast as 1, which is 90 % of the ideal.":                                     calm(100, 190, 270),
@@ -60,7 +66,7 @@ func TestDisturbances(t *testing.T) {
 	for want, spoil := range map[string]func(*Result, *Point){
 		"":                                func(_ *Result, p *Point) { p.others, p.CoreLoad = 1.9, 3 }, // two cores are free
 		"used 2.5 of its 4 cores":         func(_ *Result, p *Point) { p.others = 2.5 },
-		"only 1.2 of 2 workers":           func(_ *Result, p *Point) { p.busy = 1.2 },
+		"only 1.2 of 2 workers":           func(_ *Result, p *Point) { p.Busy = 1.2 },
 		"took 1.8 times as long":          func(_ *Result, p *Point) { p.Compute *= 1.8 },
 		"varied from 60.0 to 110":         func(_ *Result, p *Point) { p.Min = 60 },
 		"cores limited the communication": func(r *Result, p *Point) { r.Link, p.CoreLoad = "1gbit", 1.1 },

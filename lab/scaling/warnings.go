@@ -56,7 +56,7 @@ func (o Options) mostShares() int {
 	case o.Subject != nil && (o.Mode == Strong || o.MicroBatches > 0):
 		return shares(o.Subject.File)
 	case o.MicroBatches > 0:
-		return o.MicroBatches / max(1, o.WireUnit)
+		return o.MicroBatches / o.unit()
 	}
 	return 0
 }
@@ -121,16 +121,17 @@ func (g Goal) Overload(ctx context.Context) (string, error) {
 
 const (
 	unsteady   = 1.5 // ratio of a point's fastest part to its slowest
-	slowed     = 1.5 // ratio of a point's compute time for an image to that of the fewest workers
+	slowed     = 1.5 // ratio of a point's compute time for an image to the baseline's
 	noticeable = 0.1 // share of a step from which its overhead matters
 	fullyUse   = 0.9 // share of a point's workers that must compute in a mean step
 )
 
 // disturbances returns the first sign of each kind that a point does not show what its cluster can do.
 func (r Result) disturbances() (all []string) {
-	for _, kind := range []func(Point) string{r.overloaded, r.underused, r.slowed, r.shortOfCores, r.unsteady} {
+	points := append(lists.Map(r.Baselines, func(b Baseline) Point { return b.measured }), r.Points...)
+	for _, kind := range []func(Point) string{r.corrected, r.uncompared, r.overloaded, r.underused, r.slowed, r.shortOfCores, r.unsteady} {
 		var found string
-		for _, p := range r.Points {
+		for _, p := range points {
 			found = cmp.Or(found, kind(p))
 		}
 		if found != "" {
@@ -140,17 +141,26 @@ func (r Result) disturbances() (all []string) {
 	return all
 }
 
+func (r Result) corrected(p Point) string { return r.baseline(p.Replicas).Correction }
+
+func (r Result) uncompared(p Point) string {
+	alone := r.baseline(p.Replicas).Worker
+	others := lists.Where(r.unsurveyed, func(name string) bool { return name != alone })
+	return text.If(len(others) > 0, fmt.Sprintf(
+		"the baseline %s was not compared with %s: if another worker is faster, the speed-ups are too high", alone, lists.First(others, 3)))
+}
+
 func (r Result) overloaded(p Point) string { return overload(p.others, p.Workers*r.Threads, r.CPUs) }
 
 func (r Result) underused(p Point) string {
-	return text.If(p.busy < fullyUse*float64(p.usable), fmt.Sprintf(
-		"only %.1f of %s computed in a step, on average: the others were too slow, were lost, or had other jobs", p.busy, text.NumberOf(p.Workers, "worker")))
+	return text.If(p.Busy < fullyUse*float64(p.usable), fmt.Sprintf(
+		"only %s of %s computed in a step, on average: the others were too slow, were lost, or had other jobs", p.BusyText(), text.NumberOf(p.Workers, "worker")))
 }
 
 // slowed is the only sign of overload that another machine gives: its worker computes more slowly.
 func (r Result) slowed(p Point) string {
 	perImage := func(p Point) float64 { return p.Compute * float64(p.Workers) / p.ImagesPerSec }
-	base := r.base(p.Replicas)
+	base := r.baseline(p.Replicas).measured
 	ratio := perImage(p) / perImage(base)
 	return text.If(r.SimulateMS == 0 && base.Compute > 0 && ratio >= slowed, fmt.Sprintf(
 		"with %d workers, computing an image took %.1f times as long as with %d: a machine is overloaded or slower, or workers share its cores", p.Workers, ratio, base.Workers))

@@ -1,10 +1,17 @@
 package commands
 
 import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"convoy/cmd/internal/cli/commands/benchcmd"
+	"convoy/internal/test/binaries"
+	"convoy/internal/test/skip"
+	"convoy/lab/local/hosts"
 	"convoy/lab/scaling"
 )
 
@@ -19,7 +26,7 @@ func TestScalingShowsLinks(t *testing.T) {
 		}
 		return strings.Join(strings.Fields(b.String()), " ")
 	}
-	if text := shown(); strings.Contains(text, "LINK") || len(r.Panels()) != 3 {
+	if text := shown(); strings.Contains(text, "LINK") || len(r.Panels()) != 4 {
 		t.Errorf("links are shown without --link-rate: %s", text)
 	}
 	r.Link, r.Delay, r.Loss = "1gbit", 0.02, 0.5
@@ -34,7 +41,40 @@ func TestScalingShowsLinks(t *testing.T) {
 	if want := "; w2 has a link of 100mbit, and each other process one of 1gbit;"; !strings.Contains(shown(), want) {
 		t.Errorf("%q is missing in: %s", want, shown())
 	}
-	if s := r.Panels()[3].Series; len(s) != 1 || s[0].Points[0].X != 8 || s[0].Points[0].Y != 15.83 {
+	if s := r.Panels()[4].Series; len(s) != 1 || s[0].Points[0].X != 8 || s[0].Points[0].Y != 15.83 {
 		t.Errorf("curves %+v", s)
+	}
+}
+
+// The job has one epoch of a few steps. w2 needs three times a step's computation to send one gradient.
+func TestScalingOnUnequalLinks(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
+	n, err := hosts.New(0)
+	if err != nil {
+		t.Skip("this test makes network namespaces: ", err)
+	}
+	must(t, n.Close())
+	dir := t.TempDir()
+	must(t, writeIDX(filepath.Join(dir, "bars"), 96, 8))
+	c := exec.CommandContext(t.Context(), filepath.Join(binaries.Build(t), "coordinator"), strings.Fields(
+		"bench scaling --data bars --model resnet20 --resize 16 --batch 8 --micro-batches 8 --epochs 1 --mode weak --simulate-compute 320ms "+
+			"--workers 3,2 --replicas 1 --link-rate 100mbit,10mbit,200mbit --seconds 3 --plot plot.svg -o json")...)
+	c.Dir, c.Stderr, c.Env = dir, t.Output(), append(os.Environ(), "TMPDIR="+dir)
+	out, err := c.Output()
+	must(t, err)
+	r := decode[scaling.Result](t, string(out))
+	if len(r.Points) != 2 || len(r.Baselines) != 1 || r.Baselines[0].Worker != "w3" || slices.Contains(r.Points[1].ComputedBy, "w2") {
+		t.Fatalf("want w3 as the baseline, and two workers without w2: %s", out)
+	}
+	const ideal = 8 / 0.32 // images/s of one worker; a busy machine only lowers the throughput
+	for _, p := range r.Points {
+		computed := float64(len(p.ComputedBy))
+		if p.Busy < 1 || p.Busy > computed || p.ImagesPerSec > 1.2*computed*ideal || p.SpeedUp > 1.2*computed {
+			t.Errorf("%d workers achieve more than those that computed can: %s", p.Workers, out)
+		}
+	}
+	if svg, err := os.ReadFile(filepath.Join(dir, "plot.svg")); err != nil || !strings.Contains(string(svg), "workers that computed") {
+		t.Errorf("the plot does not show how many workers computed: %v", err)
 	}
 }

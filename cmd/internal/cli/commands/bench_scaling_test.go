@@ -53,6 +53,9 @@ func TestScalingMeasuresACluster(t *testing.T) {
 	if len(r.Points) != 2 || !r.OneHash || r.Data != "bars" || r.Verdict == "" || r.Points[1].Workers != 2 || len(r.Points[0].ComputedBy) == 0 {
 		t.Errorf("want 1 and 2 workers with one digest: %s", out)
 	}
+	if len(r.Baselines) != 1 || strings.Contains(errs, "could not be compared") {
+		t.Errorf("want a survey and a baseline: %s%s", errs, out)
+	}
 	wantJobs(t, c, 1)
 	if code, _, errs := ran(t, scalingOn(t, c, "--workers", "3")...); code != 2 || !strings.Contains(errs, "the cluster's 2") {
 		t.Errorf("3 of 2 workers: exit code %d, %s", code, errs)
@@ -87,14 +90,16 @@ func TestInterruptedScalingKeepsItsResultsAndRemovesItsJob(t *testing.T) {
 	var out, errs bytes.Buffer
 	ended := make(chan error, 1)
 	go func() { ended <- run(ctx, args, &out, &errs) }()
-	c.Eventually("the job for two workers runs", func(ctx context.Context) bool {
-		jobs, err := c.Client.List(ctx)
-		if err != nil || len(jobs) != 1 {
-			return false
-		}
-		s, err := c.Client.Status(ctx, jobs[0].Job)
-		return err == nil && s.Phase == api.Phase_PHASE_RUNNING && strings.Contains(s.JobFile, "min: 2")
-	})
+	for _, size := range []string{"max: 1", "max: 2"} { // the survey before them has two workers too
+		c.Eventually("the job with "+size+" runs", func(ctx context.Context) bool {
+			jobs, err := c.Client.List(ctx)
+			if err != nil || len(jobs) != 1 {
+				return false
+			}
+			s, err := c.Client.Status(ctx, jobs[0].Job)
+			return err == nil && s.Phase == api.Phase_PHASE_RUNNING && strings.Contains(s.JobFile, size)
+		})
+	}
 	interrupt()
 	err := <-ended
 	if code := cli.Exit("coordinator", &errs, err); code != 130 {

@@ -1,8 +1,9 @@
 package benchcmd
 
 const scalingHelp = `Trains a job for a few seconds with each number of workers. Prints throughput,
-speed-up, efficiency, how the workers spend their time, the common digest, and
-a verdict. If one size fails, the results before it are still printed.
+speed-up over the best single worker, efficiency, how many workers computed, how
+they spend their time, the common digest, and a verdict. If one size fails, the
+results before it are still printed.
 
 The job is a job file, a run's folder, or the flags of ` + "`train`" + `. Of a job with
 stages, such as fine-tuning, the last stage is measured. With no more than
@@ -27,7 +28,8 @@ link, how many gradients it carried in a step, and the bytes on all links
 relative to those that the protocol needs. This needs root on Linux. The
 machine's own network interfaces are not used. A list, such as
 1gbit,1gbit,100mbit, gives the workers w1, w2 and so on unequal links. Further
-workers and the coordinators get its first rate.
+workers and the coordinators get its first rate. Each size takes the workers
+with the fastest links.
 
 With --to-accuracy it estimates how long jobs take to reach an accuracy, for
 each number of workers and each link. A job is trained in this process, once for

@@ -36,7 +36,7 @@ func scalingPicture(r scaling.Result) picture.Scaling {
 	if r.Mode == scaling.Weak {
 		batch = fmt.Sprintf("Batch %d for each worker", first.Batch/first.Workers)
 	}
-	texts := []string{r.Verdict, fmt.Sprintf("%s, %s. Bars span the slowest and the fastest of five intervals.", batch, conditions(r))}
+	texts := []string{r.Verdict, fmt.Sprintf("%s, %s. Baseline: %s. Bars span the slowest and the fastest of five intervals.", batch, conditions(r), baselines(r))}
 	for _, d := range r.Disturbances {
 		texts = append(texts, "Warning: "+d+".")
 	}

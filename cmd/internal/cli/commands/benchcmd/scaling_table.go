@@ -47,23 +47,36 @@ func linkFaults(delay, loss float64) string {
 	return text.If(delay > 0, fmt.Sprintf("; links delay packets by %.4g ms", 1000*delay)) + text.If(loss > 0, fmt.Sprintf("; links lose %.4g %% of the packets", loss))
 }
 
+// baselines says what the speed-ups refer to.
+func baselines(r scaling.Result) string {
+	return strings.Join(lists.Map(r.Baselines, func(b scaling.Baseline) string {
+		source := b.Worker + " alone"
+		if b.Correction != "" {
+			source = "corrected"
+		}
+		return fmt.Sprintf("%s images/s (%s%s)", text.Significant(b.ImagesPerSec), source,
+			text.If(len(r.Baselines) > 1, ", "+text.NumberOf(b.Replicas, "coordinator")))
+	}), ", ")
+}
+
 // PrintScaling prints the tables of `bench scaling`.
 func PrintScaling(w io.Writer, r scaling.Result) error {
 	out := cli.Printer{To: w}
 	out.Printf("%s, %s\n\n", jobOf(r), conditions(r))
-	rows := [][]string{{"COORDINATORS", "WORKERS", "IMAGES/S", "SPEED-UP", "EFFICIENCY", "MIN", "MAX", "MS/STEP", "BATCH", "COMPUTE", "WAIT", "COMMUNICATION", "DIGEST"}}
+	rows := [][]string{{"COORDINATORS", "WORKERS", "IMAGES/S", "SPEED-UP", "EFFICIENCY", "MIN", "MAX", "MS/STEP", "BUSY", "BATCH", "COMPUTE", "WAIT", "COMMUNICATION", "DIGEST"}}
 	for _, p := range r.Points {
 		rows = append(rows, []string{
 			fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), text.Significant(p.ImagesPerSec), fmt.Sprintf("%.2f", p.SpeedUp), wholePercent(p.Efficiency),
-			text.Significant(p.Min), text.Significant(p.Max), text.Significant(p.StepMS), fmt.Sprint(p.Batch),
+			text.Significant(p.Min), text.Significant(p.Max), text.Significant(p.StepMS), p.BusyText(), fmt.Sprint(p.Batch),
 			wholePercent(p.Compute), wholePercent(p.Wait), wholePercent(p.Communication),
 			text.Short(p.Digest),
 		})
 	}
-	out.Table(layout.Table{Keys: 2, Second: "BATCH"}, rows)
+	out.Table(layout.Table{Keys: 2, Second: "BUSY"}, rows)
 	out.Printf("\n")
 	out.Table(layout.Table{Keys: 2, Second: "BUSIEST LINK"}, stepCosts(r))
 	out.Printf("\n")
+	out.Printf("baseline: %s\n", baselines(r))
 	if r.Mode == scaling.Strong && r.OneHash {
 		out.Printf("one digest for all of them after %d steps\n", r.Points[0].DigestStep)
 	}
