@@ -73,6 +73,14 @@ func (c *Cluster) LimitLinks(rate hosts.Rate, loss float64, ofWorkers ...hosts.R
 	return err
 }
 
+// ShapeLink changes the link of one coordinator or worker.
+func (c *Cluster) ShapeLink(name string, l hosts.Link) error {
+	if c.network == nil {
+		return errNoHosts
+	}
+	return c.network.Shape(name, l)
+}
+
 // Traffic returns what each coordinator and worker has sent and received over its link.
 func (c *Cluster) Traffic() (map[string]hosts.Traffic, error) {
 	if c.network == nil {

@@ -83,6 +83,7 @@ func Arm(value string) error {
 	armed.Store(nil)
 	traps.Store(nil)
 	speed.Store(nil)
+	speedFile.Store(nil)
 	stepDelay.Store(0)
 	if value == "" || armSpeed(value) || armDelay(value) || armInJobs(value) {
 		return nil

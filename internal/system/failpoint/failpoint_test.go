@@ -4,9 +4,11 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // TestMain is also the program that dies: it passes two points, one of them
@@ -62,5 +64,23 @@ func TestArmRefuses(t *testing.T) {
 func BenchmarkPass(b *testing.B) {
 	for b.Loop() {
 		Pass(BeforeRename)
+	}
+}
+
+func TestASpeedFollowsItsFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "speed")
+	if err := Arm(SpeedFile(path)); err == nil {
+		t.Error("a missing file is accepted")
+	}
+	if err := errors.Join(os.WriteFile(path, []byte("1s:2s"), 0o644), Arm(SpeedFile(path))); err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range []string{"1s:3s\n", ""} {
+		if err := os.WriteFile(path, []byte(text), 0o644); err != nil || Speeds().Training != 3*time.Second {
+			t.Errorf("after %q: %v (%v), want 3s", text, Speeds(), err)
+		}
+	}
+	if err := Arm(""); err != nil || Speeds() != (Speed{}) {
+		t.Errorf("disarmed: %v (%v)", Speeds(), err)
 	}
 }
