@@ -38,7 +38,7 @@ func parts() []part {
 		stepsPart(), trainPart(), mixedStepsPart(), inferencePart(), int16InferencePart(), int16AnswersPart(), twoCoresPart(), manyCoresPart(), firstRunPart(),
 		namedNetworksPart(), drawnNetworksPart(),
 		recoveryPart(), ddpPart(), replicasPart(), keysPart(), computingPart(), sleepingPart(), simulationPart(), wholeJobPart(),
-		roundingPart(), gradientsPart(), accuracyPart(), mixedAccuracyPart(), bytesPart(), unevenPart(), roundsPart(), streamingPart(), studentPart(), phasesPart(), spreadingPart(), unequalPart(),
+		roundingPart(), gradientsPart(), accuracyPart(), mixedAccuracyPart(), bytesPart(), unevenPart(), roundsPart(), streamingPart(), studentPart(), phasesPart(), spreadingPart(), unequalPart(), historiesPart(),
 	}
 }
 
@@ -52,8 +52,8 @@ func main() {
 	flag.StringVar(&m.runs, "runs", "", "for rounds: folders of ResNet-20's runs with commas between them, the synchronous one first")
 	flag.StringVar(&m.programs, "programs", built, "for studies: the folder with the programs coordinator and worker")
 	flag.Var(&m.given, "speed", "for phases: a photo's `times` of forward pass and training, such as 12.4ms:36.8ms, in place of a measurement")
-	flag.StringVar(&m.seeds, "seeds", "1-30", "for unequal: the clusters, such as 7 or 1-4,9")
-	flag.IntVar(&m.parallel, "parallel", 6, "for unequal: how many clusters run at the same time")
+	flag.StringVar(&m.seeds, "seeds", "", "for unequal and histories: the clusters, such as 7 or 1-4,9 (default 1-30 and 1-10)")
+	flag.IntVar(&m.parallel, "parallel", 6, "for unequal and histories: how many clusters run at the same time")
 	flag.Parse()
 	coordinator, worker = programsIn(m.programs)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)

@@ -2,11 +2,13 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -18,18 +20,17 @@ import (
 	"convoy/data"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/sleep"
-	"convoy/internal/text"
 	"convoy/lab/local"
 )
 
 // mostSlowdown is how much longer a step may settle once a machine has joined.
 const mostSlowdown = 1.1
 
-const unequalBatch = 64
+const unequalBatch, unequalMicroBatches = 64, 16
 
 // unequalJob has gradients of 1.1 MB, and never ends.
-var unequalJob = fmt.Sprintf("model: resnet20\ndata: {name: noise, dir: .}\nbatch: %d\nmicro_batches: 16\nepochs: 1000\n"+
-	"simulate_compute_ms: 1\ncheckpoint: {every: 100000}\n", unequalBatch)
+var unequalJob = fmt.Sprintf("model: resnet20\ndata: {name: noise, dir: .}\nbatch: %d\nmicro_batches: %d\nepochs: 1000\n"+
+	"simulate_compute_ms: 1\ncheckpoint: {every: 100000}\n", unequalBatch, unequalMicroBatches)
 
 func unequalPart() part {
 	return part{
@@ -42,7 +43,23 @@ func unequalPart() part {
 // unequal adds a machine to a running job in each seeded cluster. It fails if that makes the step
 // longer than mostSlowdown allows, or changes the job's ledger.
 func unequal(ctx context.Context, m *machine, _ string) ([]row, error) {
-	seeds, err := parseSeeds(m.seeds)
+	return m.eachSeed(ctx, "1-30", joinOne)
+}
+
+// A seededRun is one seed's cluster.
+type seededRun struct {
+	seed int
+	dir  string // for its logs
+	job  client.Submission
+	want []*api.LedgerRow // the job's ledger on one worker
+}
+
+// A seededStudy measures one seed. It returns a row without the last column, even with an error.
+type seededStudy func(context.Context, seededRun) (row, error)
+
+// eachSeed runs a study for --seeds, or else for its usual seeds, with --parallel clusters at a time.
+func (m *machine) eachSeed(ctx context.Context, usual string, study seededStudy) ([]row, error) {
+	seeds, err := parseSeeds(cmp.Or(m.seeds, usual))
 	if err != nil {
 		return nil, err
 	}
@@ -58,17 +75,25 @@ func unequal(ctx context.Context, m *machine, _ string) ([]row, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the job on one worker: %w", err)
 	}
+	dir, err := os.MkdirTemp("", "bench-seeds-")
+	if err != nil {
+		return nil, err
+	}
 	rows, failures := make([]row, len(seeds)), make([]error, len(seeds))
 	var clusters errgroup.Group
 	clusters.SetLimit(m.parallel)
 	for i, seed := range seeds {
 		clusters.Go(func() error {
-			rows[i], failures[i] = joinOne(ctx, seed, s, want)
+			rows[i], failures[i] = study.report(ctx, seededRun{seed, filepath.Join(dir, fmt.Sprint(i+1, "-seed-", seed)), s, want})
 			return nil
 		})
 		sleep.For(ctx, time.Second) // clusters need the cores while they start
 	}
-	return rows, errors.Join(append(failures, clusters.Wait())...)
+	err = clusters.Wait()
+	if err = errors.Join(append(failures, err)...); err == nil {
+		err = os.Remove(dir)
+	}
+	return rows, err
 }
 
 // expectedLedger returns the rows of the job on one worker, for as many steps as the fastest fleets take.
@@ -89,43 +114,44 @@ func expectedLedger(ctx context.Context, s client.Submission) (_ []*api.LedgerRo
 	return j.rows, err
 }
 
-// joinOne measures one seed, and prints its row. It keeps the logs if the seed fails.
-func joinOne(ctx context.Context, seed int, s client.Submission, want []*api.LedgerRow) (row, error) {
-	f := drawFleet(seed)
-	var before, after pace
-	dir, err := os.MkdirTemp("", fmt.Sprintf("unequal-%d-", seed))
-	if err == nil {
-		before, after, err = f.measure(ctx, dir, s, want)
-	}
-	if err == nil && after.ms > mostSlowdown*before.ms {
-		err = errors.New("one more machine makes the step longer")
-	}
+// report measures one seed, and prints its row with the result. It keeps the logs if the seed fails.
+func (study seededStudy) report(ctx context.Context, run seededRun) (row, error) {
+	r, err := study(ctx, run)
 	result := "ok"
 	if err != nil && ctx.Err() == nil {
-		result, err = "FAILED", fmt.Errorf("seed %d: %w; the logs are in %s", seed, err, dir)
+		result, err = "FAILED", fmt.Errorf("seed %d: %w; the logs are in %s", run.seed, err, run.dir)
 	} else {
-		err = errors.Join(err, os.RemoveAll(dir))
+		err = errors.Join(err, os.RemoveAll(run.dir))
 	}
-	ms := func(p pace) string { return fmt.Sprintf("%.0f", p.ms) + text.If(!p.steady, ", unsteady") }
-	r := newRow(seed, f.coordinators, f, ms(before), ms(after), fmt.Sprintf("%.2f", after.ms/before.ms), after.settled,
-		before.shares+" → "+after.shares, before.sums+" → "+after.sums, result)
+	r.Labels = append(r.Labels, result)
 	progress("%s", strings.Join(r.Labels, " | "))
 	return r, err
 }
 
-// measure trains on all workers but the last one, and then on all. It compares the ledger with want.
-func (f fleet) measure(ctx context.Context, dir string, s client.Submission, want []*api.LedgerRow) (before, after pace, err error) {
+// joinOne is the study of unequal.
+func joinOne(ctx context.Context, run seededRun) (row, error) {
+	f := drawFleet(run.seed)
+	before, after, err := f.measure(ctx, run)
+	if err == nil && after.ms > mostSlowdown*before.ms {
+		err = errors.New("one more machine makes the step longer")
+	}
+	return newRow(run.seed, f.coordinators, f, before.milliseconds(), after.milliseconds(), fmt.Sprintf("%.2f", after.ms/before.ms), after.settled,
+		before.shares+" → "+after.shares, before.sums+" → "+after.sums), err
+}
+
+// measure trains on all workers but the last one, and then on all. It compares the ledger with one worker's.
+func (f fleet) measure(ctx context.Context, run seededRun) (before, after pace, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 4*mostSettling)
 	defer cancel()
 	c, err := local.Start(ctx, local.Options{
 		Replicas: f.coordinators, Workers: len(f.workers) - 1, Hosts: true, LinkOf: f.linkOf, Environment: f.environment,
-		Coordinator: coordinator, Worker: worker, Dir: dir,
+		Coordinator: coordinator, Worker: worker, Dir: run.dir,
 	})
 	if err != nil {
 		return before, after, err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	status, err := submit(ctx, c.Client(), s)
+	status, err := submit(ctx, c.Client(), run.job)
 	if err != nil {
 		return before, after, err
 	}
@@ -140,7 +166,7 @@ func (f fleet) measure(ctx context.Context, dir string, s client.Submission, wan
 		return before, after, err
 	}
 	after, err = j.settle(ctx, mostSlowdown*before.ms)
-	return before, after, errors.Join(err, c.Fallen(), compareLedgers(j.rows, want))
+	return before, after, errors.Join(err, c.Fallen(), compareLedgers(j.rows, run.want))
 }
 
 // compareLedgers returns an error unless the steps that both have agree in their chains and state digests.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -12,6 +13,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/internal/system/sleep"
+	"convoy/internal/text"
 )
 
 const (
@@ -32,18 +34,28 @@ type pace struct {
 	settled time.Duration
 }
 
-// paceOf returns the pace of consecutive rows.
-func paceOf(rows []*api.LedgerRow) pace {
+func (p pace) milliseconds() string {
+	return fmt.Sprintf("%.0f", p.ms) + text.If(!p.steady, ", unsteady")
+}
+
+// summedBy returns who sums a job's gradients.
+func summedBy(s *api.JobStatus) string {
+	who, _, _ := strings.Cut(strings.TrimPrefix(s.Sums, "added by "), ", because")
+	return who
+}
+
+// paceOf returns the pace of consecutive rows, over a window of at least minSteps.
+func paceOf(rows []*api.LedgerRow, minSteps int) pace {
 	var ms []float64 // from the last step back
 	var steps []*api.LedgerRow
 	var covered time.Duration
-	for i := len(rows) - 1; i > 0 && (len(ms) < windowSteps || covered < windowTime); i-- {
+	for i := len(rows) - 1; i > 0 && (len(ms) < minSteps || covered < windowTime); i-- {
 		if !rows[i].Evaluation {
 			took := time.Duration(rows[i].DoneUnixNanos() - rows[i-1].DoneUnixNanos())
 			ms, steps, covered = append(ms, 1000*took.Seconds()), append(steps, rows[i]), covered+took
 		}
 	}
-	if len(ms) < windowSteps {
+	if len(ms) < minSteps {
 		return pace{}
 	}
 	half := len(ms) / 2
@@ -98,6 +110,8 @@ func (j *runningJob) update(ctx context.Context) (*api.JobStatus, error) {
 	return s, err
 }
 
+var errFewSteps = errors.New("too few steps")
+
 // settle waits until the steps from now on are steady and take at most wantedMS, or else for
 // mostSettling. It returns the last pace.
 func (j *runningJob) settle(ctx context.Context, wantedMS float64) (pace, error) {
@@ -106,15 +120,25 @@ func (j *runningJob) settle(ctx context.Context, wantedMS float64) (pace, error)
 		if err != nil {
 			return pace{}, err
 		}
-		p := paceOf(j.rows[first:])
-		p.sums, _, _ = strings.Cut(strings.TrimPrefix(s.Sums, "added by "), ", because")
+		p := paceOf(j.rows[first:], windowSteps)
+		p.sums = summedBy(s)
 		p.settled = time.Since(began).Round(time.Second)
 		switch {
 		case p.settled >= mostSettling && p.ms == 0:
-			return p, fmt.Errorf("only %d steps in %v", len(j.rows)-first, p.settled)
+			return p, fmt.Errorf("%w: %d in %v", errFewSteps, len(j.rows)-first, p.settled)
 		case p.settled >= mostSettling, p.settled >= leastSettling && p.steady && p.ms <= wantedMS:
 			return p, nil
 		}
 	}
 	return pace{}, ctx.Err()
+}
+
+// await reads new rows until done returns true, and returns the job's status at that time.
+func (j *runningJob) await(ctx context.Context, done func() bool) (*api.JobStatus, error) {
+	for sleep.For(ctx, time.Second) {
+		if s, err := j.update(ctx); err != nil || done() {
+			return s, err
+		}
+	}
+	return nil, fmt.Errorf("job %s after %d steps: %w", j.id, len(j.rows), ctx.Err())
 }

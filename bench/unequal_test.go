@@ -58,7 +58,7 @@ func TestPace(t *testing.T) {
 		"faster":        {stepsOf(slow, 4, time.Second, "w1"), pace{ms: 1500, shares: "w1×16"}},
 		"other workers": {stepsOf(slow, 4, 2*time.Second, "w2"), pace{ms: 2000, shares: "w2×16"}},
 	} {
-		if got := paceOf(c.rows); got != c.want {
+		if got := paceOf(c.rows, windowSteps); got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
 	}
