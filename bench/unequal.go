@@ -117,11 +117,14 @@ func expectedLedger(ctx context.Context, s client.Submission) (_ []*api.LedgerRo
 // report measures one seed, and prints its row with the result. It keeps the logs if the seed fails.
 func (study seededStudy) report(ctx context.Context, run seededRun) (row, error) {
 	r, err := study(ctx, run)
-	result := "ok"
-	if err != nil && ctx.Err() == nil {
+	var result string
+	switch {
+	case err == nil:
+		result, err = "ok", os.RemoveAll(run.dir)
+	case ctx.Err() != nil:
+		result, err = "interrupted", errors.Join(err, os.RemoveAll(run.dir))
+	default:
 		result, err = "FAILED", fmt.Errorf("seed %d: %w; the logs are in %s", run.seed, err, run.dir)
-	} else {
-		err = errors.Join(err, os.RemoveAll(run.dir))
 	}
 	r.Labels = append(r.Labels, result)
 	progress("%s", strings.Join(r.Labels, " | "))
