@@ -1,8 +1,11 @@
 package data_test
 
 import (
+	"fmt"
+	"hash/crc32"
 	"image"
 	"math"
+	"math/rand/v2"
 	"testing"
 
 	"convoy/data/figure"
@@ -141,5 +144,36 @@ func TestFindNothing(t *testing.T) {
 		if f, found := figure.Find(p.Image); found {
 			t.Errorf("%s: found something at %v", name, f.At)
 		}
+	}
+}
+
+// scribble returns a small, noisy scan with some lines of any width.
+func scribble(seed uint64) figure.Image {
+	random := rand.New(rand.NewPCG(seed, 0))
+	next := func(n int) int { return int(random.Uint64() % uint64(n)) }
+	channels := 1 + 2*(next(4)/3)
+	colour := func() []byte { return []byte{byte(next(230)), byte(next(230)), byte(next(230))}[:channels] }
+	p, ink := newPage(8+next(90), 8+next(90), colour()...), colour()
+	for i, stroke := 0, 1+next(12); i < 4; i++ {
+		line := [...]image.Rectangle{image.Rect(0, 0, stroke, p.Height/2), image.Rect(0, 0, p.Width/2, stroke)}[i%2]
+		p.paint(line.Add(image.Pt(next(p.Width/2), next(p.Height/2))).Intersect(image.Rect(0, 0, p.Width, p.Height)), ink...)
+	}
+	noise := 1 + next(16)
+	for i := range p.Pixels {
+		p.Pixels[i] += byte(next(noise) + i%p.Width/10)
+	}
+	return p.Image
+}
+
+// Released models must keep their answers, so the drawings must keep their bytes.
+func TestFiguresKeepTheirPixels(t *testing.T) {
+	var all []byte
+	for seed := range uint64(24) {
+		if f, found := figure.Find(scribble(seed)); found {
+			all = fmt.Appendln(all, f.At, f.Dark, f.Draw(figure.Form{Height: 28, Width: 28, Box: 20}))
+		}
+	}
+	if got, want := crc32.ChecksumIEEE(all), uint32(0xe828c334); got != want {
+		t.Errorf("the drawings have the checksum %#x, want %#x", got, want)
 	}
 }

@@ -2,6 +2,7 @@ package figure
 
 import (
 	"image"
+	"slices"
 
 	"convoy/data/internal/resize"
 )
@@ -89,24 +90,39 @@ func centred(small []byte, height, width int, form Form) []byte {
 	return example
 }
 
-// grown makes lines wider by a radius on each side, or narrower.
+// grown makes lines wider by a radius on each side, or narrower: a dilation or an erosion by a disc.
+// It takes the disc's rows from the shortest to the longest, so its time is linear in the radius.
 func (f field) grown(radius int, narrower bool) field {
-	g := field{make([]byte, len(f.values)), f.height, f.width}
-	for i, best := range f.values {
-		for dy := -radius; dy <= radius; dy++ {
-			for dx := -radius; dx <= radius; dx++ {
-				switch v := f.at(i/f.width+dy, i%f.width+dx); {
-				case dy*dy+dx*dx > radius*radius+radius/2:
-				case narrower:
-					best = min(best, v)
-				default:
-					best = max(best, v)
-				}
-			}
+	stride := f.width + 2*radius
+	padded := make([]byte, (f.height+2*radius)*stride)
+	for y := range f.height {
+		copy(padded[(y+radius)*stride+radius:], f.row(y))
+	}
+	g := field{slices.Clone(f.values), f.height, f.width}
+	rows, reach := slices.Clone(padded), 0 // the extreme of the pixels within reach, to the left and right
+	for dy := radius; dy >= 0; dy-- {
+		for dy*dy+(reach+1)*(reach+1) <= radius*radius+radius/2 {
+			reach++
+			keepExtreme(rows[reach:len(rows)-reach], padded, padded[2*reach:], narrower)
 		}
-		g.values[i] = best
+		for y := range f.height {
+			at := (y+radius)*stride + radius
+			keepExtreme(g.row(y), rows[at-dy*stride:], rows[at+dy*stride:], narrower)
+		}
 	}
 	return g
+}
+
+// keepExtreme sets to[i] to the largest or the lowest of to[i], a[i] and b[i].
+func keepExtreme(to, a, b []byte, lowest bool) {
+	a, b = a[:len(to)], b[:len(to)]
+	for i, v := range to {
+		if lowest {
+			to[i] = min(v, a[i], b[i])
+		} else {
+			to[i] = max(v, a[i], b[i])
+		}
+	}
 }
 
 // bounds is the rectangle around the ink.

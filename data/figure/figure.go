@@ -84,7 +84,7 @@ func (p Image) find(within image.Rectangle) (f Figure, found bool) {
 	f.colour = small.colour(ink)
 	middle := at.Min.Add(at.Max).Div(2)
 	for _, s := range light {
-		f.ground = append(f.ground, s.at(basis(middle.Y, middle.X, small.Height, small.Width)))
+		f.ground = append(f.ground, level(s.at(place(middle.X, small.Width), place(middle.Y, small.Height))))
 	}
 	f.Dark = sum(f.colour) < sum(f.ground)
 	full, outline := ink.covers(at)

@@ -19,13 +19,11 @@ func (f field) at(y, x int) byte {
 	return f.values[y*f.width+x]
 }
 
-// around calls see with pixel i and its up to eight neighbours.
-func (f field) around(i int, see func(int)) {
-	for y := max(0, i/f.width-1); y <= min(f.height-1, i/f.width+1); y++ {
-		for x := max(0, i%f.width-1); x <= min(f.width-1, i%f.width+1); x++ {
-			see(y*f.width + x)
-		}
-	}
+func (f field) row(y int) []byte { return f.values[y*f.width:][:f.width] }
+
+// around returns a rectangle with its neighbouring pixels in the field.
+func (f field) around(r image.Rectangle) image.Rectangle {
+	return r.Inset(-1).Intersect(image.Rect(0, 0, f.width, f.height))
 }
 
 // half divides ink from ground.
@@ -39,16 +37,28 @@ const least = 12
 // the level that the given number of pixels reach. It also returns each channel's ground light.
 func stands(p Image, pixels int) (f field, light []surface) {
 	f = field{make([]byte, p.Height*p.Width), p.Height, p.Width}
+	columns := make([]float64, p.Width)
+	for x := range columns {
+		columns[x] = place(x, p.Width)
+	}
 	for c := range p.Channels {
 		plane := p.Pixels[c*len(f.values) : (c+1)*len(f.values)]
 		s := ground(plane, p.Height, p.Width)
 		light = append(light, s)
-		for i, v := range plane {
-			f.values[i] = max(f.values[i], byte(far(int(v), s.at(basis(i/p.Width, i%p.Width, p.Height, p.Width)))))
+		for y := range p.Height {
+			s.raise(f.row(y), plane[y*p.Width:], columns, place(y, p.Height))
 		}
 	}
 	f.stretch(pixels)
 	return f, light
+}
+
+// raise lifts a row of ink to the distances of its pixels from the surface.
+func (s surface) raise(ink, pixels []byte, columns []float64, v float64) {
+	ink, pixels = ink[:len(columns)], pixels[:len(columns)]
+	for x, u := range columns {
+		ink[x] = byte(max(int(ink[x]), far(int(pixels[x]), level(s.at(u, v)))))
+	}
 }
 
 // stretch brings noise to 0 and ink to 255. Noise is what half of all pixels stay
@@ -66,8 +76,12 @@ func (f field) stretch(pixels int) {
 	}
 	low := max(noise, ink/5)
 	high := max(ink*4/5, low+1)
+	var stretched [256]byte
+	for v := range stretched {
+		stretched[v] = byte(min(max(v-low, 0)*255/(high-low), 255))
+	}
 	for i, v := range f.values {
-		f.values[i] = byte(min(max(int(v)-low, 0)*255/(high-low), 255))
+		f.values[i] = stretched[v]
 	}
 }
 
@@ -82,16 +96,19 @@ func (f field) figure(in image.Rectangle) (at image.Rectangle, ok bool) {
 	if len(parts) == 0 {
 		return at, false
 	}
-	best := slices.MaxFunc(parts, func(a, b part) int { return len(a.pixels) - len(b.pixels) })
+	best := slices.MaxFunc(parts, func(a, b part) int { return a.pixels - b.pixels })
 	old := slices.Clone(f.values)
 	clear(f.values)
 	for _, p := range parts {
-		if 8*len(p.pixels) < len(best.pixels) {
+		if 8*p.pixels < best.pixels {
 			continue
 		}
 		at = at.Union(p.at)
-		for _, i := range p.pixels { // with its neighbours: the soft edge of ink belongs to it
-			f.around(i, func(k int) { f.values[k] = old[k] })
+		for _, run := range p.runs { // with its neighbours: the soft edge of ink belongs to it
+			near := f.around(run)
+			for y := near.Min.Y; y < near.Max.Y; y++ {
+				copy(f.row(y)[near.Min.X:near.Max.X], old[y*f.width+near.Min.X:])
+			}
 		}
 	}
 	return at, true
@@ -107,9 +124,7 @@ func (f field) surrounds(p part) bool {
 	if 4*max(p.at.Dx(), p.at.Dy()) < max(f.width, f.height) || within.Empty() {
 		return false
 	}
-	return !slices.ContainsFunc(p.pixels, func(i int) bool {
-		return image.Pt(i%f.width, i/f.width).In(within)
-	})
+	return !slices.ContainsFunc(p.runs, within.Overlaps)
 }
 
 // covers returns which part of a rectangle is ink, and which part lies within the ink's
@@ -131,7 +146,8 @@ func (f field) covers(at image.Rectangle) (ink, outline float64) {
 
 // part is a connected part of the ink.
 type part struct {
-	pixels []int
+	runs   []image.Rectangle // each is one pixel high
+	pixels int
 	at     image.Rectangle
 	edge   int // pixels at the image's edge
 }
@@ -139,36 +155,55 @@ type part struct {
 // parts finds what is connected, diagonally too.
 func (f field) parts() []part {
 	var parts []part
-	seen := make([]bool, len(f.values))
-	for start, v := range f.values {
-		if v <= half || seen[start] {
-			continue
+	unseen := field{slices.Clone(f.values), f.height, f.width}
+	for start, v := range unseen.values {
+		if v > half {
+			parts = append(parts, unseen.takePart(start/f.width, start%f.width))
 		}
-		p := part{pixels: []int{start}}
-		seen[start] = true
-		for n := 0; n < len(p.pixels); n++ {
-			y, x := p.pixels[n]/f.width, p.pixels[n]%f.width
-			p.at = p.at.Union(image.Rect(x, y, x+1, y+1))
-			if y == 0 || x == 0 || y == f.height-1 || x == f.width-1 {
-				p.edge++
-			}
-			f.around(p.pixels[n], func(i int) {
-				if f.values[i] > half && !seen[i] {
-					seen[i], p.pixels = true, append(p.pixels, i)
-				}
-			})
-		}
-		parts = append(parts, p)
 	}
 	return parts
+}
+
+// takePart clears and returns the part that has a pixel, by a scanline flood fill.
+func (f field) takePart(y, x int) part {
+	p := part{runs: []image.Rectangle{f.takeRun(y, x)}}
+	inside := image.Rect(0, 0, f.width, f.height).Inset(1)
+	for n := 0; n < len(p.runs); n++ {
+		run := p.runs[n]
+		p.at = p.at.Union(run)
+		p.pixels += run.Dx()
+		p.edge += run.Dx() - run.Intersect(inside).Dx()
+		near := f.around(run)
+		for y := near.Min.Y; y < near.Max.Y; y++ {
+			for i, v := range f.row(y)[near.Min.X:near.Max.X] {
+				if v > half {
+					p.runs = append(p.runs, f.takeRun(y, near.Min.X+i))
+				}
+			}
+		}
+	}
+	return p
+}
+
+// takeRun clears and returns the unbroken ink to the left and right of a pixel.
+func (f field) takeRun(y, x int) image.Rectangle {
+	row, left, right := f.row(y), x, x+1
+	for left > 0 && row[left-1] > half {
+		left--
+	}
+	for right < len(row) && row[right] > half {
+		right++
+	}
+	clear(row[left:right])
+	return image.Rect(left, y, right, y+1)
 }
 
 // stroke is the mean width of lines: a line has twice its length in edge pixels.
 func (f field) stroke() float64 {
 	area, edge := 0, 0
 	for i, v := range f.values {
-		y, x := i/f.width, i%f.width
 		if v > half {
+			y, x := i/f.width, i%f.width
 			area++
 			if min(f.at(y-1, x), f.at(y+1, x), f.at(y, x-1), f.at(y, x+1)) <= half {
 				edge++
