@@ -240,8 +240,8 @@ func (f File) Warnings(workers int) []string {
 		all = append(all, "local steps cost much accuracy in fine-tuning, and more CPU time: leave out local_steps, and give --plan-for the number of machines, which saves exchanges by a larger batch")
 	}
 	if text := Uneven(f.MicroBatches, workers); text != "" {
-		if f.PlanFor != workers {
-			text += fmt.Sprintf("; `--plan-for %d` chooses it", workers)
+		if f.PlanFor < workers { // a plan for more machines has already said how many pay
+			text += fmt.Sprintf("; `--plan-for %d` chooses one if that pays", workers)
 		}
 		all = append(all, text)
 	}

@@ -272,6 +272,16 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
+func TestNoPlanIsAdvisedAfterALargerOne(t *testing.T) {
+	for planFor, advised := range map[int]bool{0: true, 2: true, 3: false, 4: false} {
+		f := Default()
+		f.MicroBatches, f.PlanFor = 4, planFor
+		if got := fmt.Sprint(f.Warnings(3)); strings.Contains(got, "--plan-for 3") != advised {
+			t.Errorf("plan_for %d: %s", planFor, got)
+		}
+	}
+}
+
 func TestWarnings(t *testing.T) {
 	for _, c := range []struct {
 		m, workers int

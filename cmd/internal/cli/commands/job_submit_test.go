@@ -28,7 +28,7 @@ func TestUnsuitedWorkers(t *testing.T) {
 		{4, 0, ""},
 		{5, 0, "8 micro-batches divide badly among 5 workers: the busiest computes 2, efficiency 0.80; use 4 workers, or another micro_batches, which is part of the recipe"},
 		{6, 0, "efficiency 0.67"},
-		{16, 0, "`--plan-for 16` chooses it"},
+		{16, 0, "`--plan-for 16` chooses one if that pays"},
 		{6, 4, ""},
 	} {
 		f := job.Default()
