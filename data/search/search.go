@@ -10,8 +10,11 @@ import (
 	"io/fs"
 	"iter"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"convoy/data/internal/bucket"
@@ -23,6 +26,7 @@ import (
 // Image is one place in the order of a walk. One of Path, Content, Pixels and Err is set.
 type Image struct {
 	Name    string      // as in data.Image, or an s3:// address
+	Prefix  string      // the start of Name that depends on how the user has spelled a path
 	Path    string      // of a file that has not been read; after Inputs.Download it is on the disk
 	Content []byte      // an image file from a container or from S3
 	Pixels  image.Image // from an array, a table or an imported set
@@ -32,10 +36,16 @@ type Image struct {
 	Version  Version
 }
 
+// Key returns the rest of the name after Prefix. Images below different paths may have the same key.
+func (m Image) Key() string { return m.Name[len(m.Prefix):] }
+
 // Inputs are the images at some paths and s3:// addresses. They are safe for concurrent use.
 type Inputs struct {
 	walk  formats.Walk
 	paths []string
+
+	listed   folderSizes // by List
+	vanished atomic.Pointer[error]
 }
 
 // Open makes no request yet. Close the result after use.
@@ -70,22 +80,26 @@ func (in *Inputs) Close() error {
 	return in.walk.System.Close()
 }
 
-// Err returns why a request to S3 has failed. That ends all sequences early, so check it after each.
+// Err returns why a request to S3 has failed, or which files have vanished since List. That ends all
+// sequences early, so check it after each.
 func (in *Inputs) Err() error {
+	if err := in.vanished.Load(); err != nil {
+		return *err
+	}
 	if in.walk.System == nil {
 		return nil
 	}
 	return in.walk.System.Err()
 }
 
-// Count returns the length of Images, or 0 if it would have to open a container.
-func (in *Inputs) Count(ctx context.Context) int { return in.walk.Count(ctx, in.paths) }
-
 // Images walks the paths. It calls note for skipped entries that the user may expect.
 func (in *Inputs) Images(ctx context.Context, note func(string)) iter.Seq[Image] {
-	walk := in.walk
-	walk.Note = func(text string) { note(in.shown(text)) }
 	return func(yield func(Image) bool) {
+		walk, walked := in.walk, folderSizes{}
+		walk.Note = func(text string) { note(in.shown(text)) }
+		walk.Found = func(_, path string) { walked.add(path) }
+		folderID := withLastResult(folderID)
+		prefixOf := in.prefixes()
 		for found, err := range walk.Images(ctx, in.paths) {
 			m := Image{Name: in.shown(found.Name), Path: found.Path, Content: found.Content, Pixels: found.Pixels, Err: err}
 			if walk.System != nil {
@@ -95,16 +109,45 @@ func (in *Inputs) Images(ctx context.Context, note func(string)) iter.Seq[Image]
 				found.Info, _ = walk.System.Stat(found.Path) // reading it reports the error
 			}
 			m.Modified = modifiedOf(found.Info)
-			m.Version = versionOf(m, found.Info)
+			m.Prefix = prefixOf(found.Root, m.Name)
+			m.Version = versionOf(m, found.Info, folderID(m.Prefix))
 			if in.Err() != nil || !yield(m) {
 				return
 			}
+		}
+		if ctx.Err() == nil && in.Err() == nil {
+			in.compareWithList(walked)
 		}
 		if walk.System != nil {
 			for _, text := range walk.System.Notes() {
 				note(text)
 			}
 		}
+	}
+}
+
+// prefixes returns a function for Image.Prefix. That is the path that the user has named if the image
+// lies below it, and otherwise the image's folder.
+func (in *Inputs) prefixes() func(root, name string) string {
+	below := withLastResult(func(root string) string { return strings.TrimSuffix(in.shown(filepath.Join(root, "x")), "x") })
+	return func(root, name string) string {
+		prefix := below(root)
+		if !strings.HasPrefix(name, prefix) {
+			prefix, _ = filepath.Split(name)
+		}
+		return prefix
+	}
+}
+
+// withLastResult returns a form of f that calls it only when the argument changes.
+func withLastResult[T any](f func(string) T) func(string) T {
+	var last string
+	var result *T
+	return func(argument string) T {
+		if result == nil || argument != last {
+			last, result = argument, new(f(argument))
+		}
+		return *result
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"image"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"time"
 
 	"convoy/data/internal/decode"
@@ -19,13 +20,14 @@ type Version struct {
 	// an object's ETag, the content of an image in a container, and an error's text.
 	Size int64
 	Tag  uint64
-	// Stamp covers the times and the inode of a file on the disk, as Git's index does. If it is the
+	// Stamp covers the folder, the times and the inode of a file on the disk, as Git's index does. If it is the
 	// same, the file has not changed. Otherwise only the content tells: a copy has another stamp too.
 	Stamp uint64
 }
 
-// versionOf takes the description of m.Path, which is nil if there is no such file.
-func versionOf(m Image, info fs.FileInfo) Version {
+// versionOf takes the description of m.Path, which is nil if there is no such file, and the folderID
+// of m.Prefix.
+func versionOf(m Image, info fs.FileInfo, folder uint64) Version {
 	switch {
 	case m.Err != nil:
 		return Version{Tag: digest.Bytes([]byte(m.Err.Error()))}
@@ -42,11 +44,24 @@ func versionOf(m Image, info fs.FileInfo) Version {
 		return Version{Size: o.Size, Tag: uint64(o.Modified.Unix())}
 	}
 	inode, changed := identityOf(info)
-	var stamp [24]byte
+	var stamp [32]byte
 	binary.LittleEndian.PutUint64(stamp[0:], uint64(info.ModTime().UnixNano()))
 	binary.LittleEndian.PutUint64(stamp[8:], inode)
 	binary.LittleEndian.PutUint64(stamp[16:], uint64(changed))
+	binary.LittleEndian.PutUint64(stamp[24:], folder)
 	return Version{Size: info.Size(), Stamp: digest.Bytes(stamp[:])}
+}
+
+// folderID is the same for all spellings of a folder. It tells apart the files of two folders where
+// inodes do not, as on Windows or on two disks.
+func folderID(dir string) uint64 {
+	if absolute, err := filepath.Abs(dir); err == nil {
+		dir = absolute
+	}
+	if resolved, err := filepath.EvalSymlinks(dir); err == nil {
+		dir = resolved
+	}
+	return digest.Bytes([]byte(dir))
 }
 
 func modifiedOf(info fs.FileInfo) time.Time {

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/bucket"
@@ -28,6 +29,7 @@ import (
 // WalkedImage is data.Image, with what the walk has learnt about its file.
 type WalkedImage struct {
 	Name, Path string
+	Root       string // the path of the walk that leads to the image
 	Content    []byte
 	Pixels     image.Image
 	Info       fs.FileInfo // of the file, also in an archive; it may be nil
@@ -37,6 +39,9 @@ type WalkedImage struct {
 // names in those that it is in: little more than their bytes.
 type Walk struct {
 	Note func(string)
+	// Found, unless it is nil, gets each image file and each container outside of archives, and the
+	// path of the walk that leads to it. It does not get those that have Vanished.
+	Found func(root, path string)
 	// Further images are yielded also beside others. Without it, they are only where there are no others.
 	Further bool
 	// Output is a folder that the command copies images to, or nil. It is skipped.
@@ -79,10 +84,29 @@ func (o Walk) Images(ctx context.Context, paths []string) iter.Seq2[WalkedImage,
 	}
 }
 
+// Files is a quick form of Images, in any order. It opens no container, and yields one without a Path.
+func (o Walk) Files(ctx context.Context, paths []string) iter.Seq2[WalkedImage, error] {
+	o.Note, o.counting = func(string) {}, true
+	return o.Images(ctx, paths)
+}
+
+// Vanished reports whether a file on the disk has failed with err because the file or its disk has
+// gone. Otherwise the fault is the file's own, such as a bad sector or a missing permission.
+func Vanished(path string, err error) bool {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESTALE) {
+		return true
+	}
+	dir, err := os.Open(filepath.Dir(path))
+	if err == nil {
+		_, err = dir.Readdirnames(1)
+		_ = dir.Close() // only read
+	}
+	return err != nil && !errors.Is(err, fs.ErrPermission)
+}
+
 // Count returns the length of the sequence of Images, or 0 if it would have to open a container.
 func (o Walk) Count(ctx context.Context, paths []string) (n int) {
-	o.Note, o.counting = func(string) {}, true
-	for m, err := range o.Images(ctx, paths) {
+	for m, err := range o.Files(ctx, paths) {
 		n++
 		if err == nil && m.Path == "" {
 			return 0
@@ -94,12 +118,14 @@ func (o Walk) Count(ctx context.Context, paths []string) (n int) {
 // walker is a Walk under way. Its context also ends when the consumer stops.
 type walker struct {
 	Walk
-	ctx   context.Context
-	stop  func()
-	yield func(WalkedImage, error) bool
-	files *tree.Tree
-	count int // of what was yielded
+	ctx    context.Context
+	stop   func()
+	yield  func(WalkedImage, error) bool
+	files  *tree.Tree
+	count  int // of what was yielded
+	failed int // of count
 
+	present string      // the path that is being walked
 	left    tree.Passed // below the present path
 	crowded bool        // the container that is open lies beside other images or containers
 }
@@ -108,7 +134,9 @@ type walker struct {
 func (w *walker) give(m WalkedImage, err error) error {
 	if err != nil {
 		m, err = WalkedImage{Name: m.Name}, dataset.Escape(err)
+		w.failed++
 	}
+	m.Root = w.present
 	w.count++
 	if w.ctx.Err() == nil && !w.yield(m, err) {
 		w.stop()
@@ -126,7 +154,14 @@ func (w *walker) Fail(path string, err error) {
 
 func (w *walker) inArchive() bool { return len(w.files.Mounts) > 0 }
 
+func (w *walker) found(path string) {
+	if w.Found != nil && !w.inArchive() {
+		w.Found(w.present, path)
+	}
+}
+
 func (w *walker) root(path string) {
+	w.present = path
 	before := w.count
 	w.left = tree.Passed{}
 	info, err := w.System.Stat(path)
@@ -263,6 +298,7 @@ func (w *walker) list(path string, p *passed) (iter.Seq[string], error) {
 			case junkfiles.Is(name, !regular):
 			case w.counting && regular && imagefile.HasEnding(name): // a count needs neither order nor Stat
 				p.images = true
+				w.found(filepath.Join(path, name))
 				_ = w.give(WalkedImage{Path: name}, nil) // the loops watch the context
 			default:
 				names.Add(name)
@@ -294,6 +330,9 @@ func (w *walker) list(path string, p *passed) (iter.Seq[string], error) {
 func (w *walker) entry(path string, around []fs.FileInfo, p *passed) {
 	switch info, err := w.files.Stat(path); {
 	case err != nil && imagefile.HasEnding(path):
+		if !Vanished(path, err) {
+			w.found(path)
+		}
 		w.file(path, nil)
 	case errors.Is(err, fs.ErrNotExist):
 		w.Note("the link " + path + " leads nowhere and is not used")
@@ -351,6 +390,9 @@ func (w *walker) further(f furtherImage) bool {
 
 // file yields an image file. The consumer reads those on the disk, on several cores.
 func (w *walker) file(path string, info fs.FileInfo) {
+	if info != nil {
+		w.found(path)
+	}
 	m := WalkedImage{Name: path, Info: info}
 	if !w.inArchive() {
 		m.Path = path

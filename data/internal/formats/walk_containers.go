@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"convoy/data/internal/bucket"
 	"convoy/data/internal/codec"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/reader"
@@ -76,6 +77,20 @@ func (w *walker) isPackedCopy(path string) bool {
 
 // open yields a container's images, and then frees its files and its scratch space.
 func (w *walker) open(c container) {
+	before := w.failed
+	if w.read(c); w.failed == before || w.remains(c) {
+		w.found(c.path)
+	}
+}
+
+// remains reports whether a container with errors is still there, and so is damaged.
+func (w *walker) remains(c container) bool {
+	_, err := w.files.Stat(c.path)
+	_, is := w.containerAt(c.path)
+	return is && (bucket.Has(c.path) || !Vanished(c.path, err))
+}
+
+func (w *walker) read(c container) {
 	if w.counting || w.ctx.Err() != nil {
 		_ = w.give(WalkedImage{Name: c.path}, nil) // the loops watch the context
 		return

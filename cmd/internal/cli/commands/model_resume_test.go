@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -18,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"convoy/cmd/internal/cli"
 	"convoy/internal/formats/csvout"
 	"convoy/internal/system/sleep"
 	"convoy/internal/test/s3test"
@@ -198,6 +200,48 @@ func TestPredictingThroughKills(t *testing.T) {
 			}
 		}
 		sameAsStdout(t, output, line+format)
+	}
+}
+
+// vanishAt moves a folder away when a command writes a text.
+type vanishAt struct {
+	written      bytes.Buffer
+	t            *testing.T
+	text, folder string
+}
+
+func (v *vanishAt) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte(v.text)) {
+		if err := os.Rename(v.folder, "away"); err != nil {
+			v.t.Error(err)
+		}
+	}
+	return v.written.Write(p)
+}
+
+func TestVanishingImagesAndAnotherSpelling(t *testing.T) {
+	skip.Long(t)
+	inTree(t)
+	linkMany(t, 1100)
+	must(t, errors.Join(os.Symlink("gone", "many/link"), os.Rename("tree", "many/tree"), os.Symlink("many", `=a,"ü`)))
+	for _, line := range []string{"predict run --top 2 -o a.csv", "predict run -o a.json", "predict run --sort-into sorted -o a.jsonl", "embed run -o a.npy"} {
+		outputs := func() (all string) {
+			for _, name := range matching(t, "a.*") {
+				all += string(contentOf(t, name))
+			}
+			return all
+		}
+		respelled := "model " + line + ` ./=a,"ü/`
+		says(t, 2, respelled, "2 unreadable files")
+		whole, stderr := outputs(), &vanishAt{t: t, text: "many/link leads nowhere", folder: "many/tree"}
+		code := cli.Exit("coordinator", stderr, run(t.Context(), strings.Fields("model "+line+" many"), io.Discard, stderr))
+		if code != 2 || !strings.Contains(stderr.written.String(), "4 files, the first in many/tree, vanished") || outputs() != whole {
+			t.Errorf("%s exits with %d, and must leave the output:\n%s", line, code, &stderr.written)
+		}
+		must(t, os.Rename("away", "many/tree"))
+		if says(t, 2, respelled, "reused the results of"); outputs() != whole {
+			t.Errorf("%s writes other bytes from the parts", line)
+		}
 	}
 }
 

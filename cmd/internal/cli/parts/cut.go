@@ -35,7 +35,7 @@ func (c Cost) share(m search.Image) float64 {
 	return max(1.0/partImages, float64(c.MACs)/partMACs, float64(c.Bytes)/partResultBytes, float64(m.Version.Size)/bytes)
 }
 
-// An id names a part by the names, sizes and tags of its images.
+// An id names a part by the keys, sizes and tags of its images. No two parts of a walk have the same id.
 type id [16]byte
 
 // A part is a stretch of the walk.
@@ -47,7 +47,7 @@ type part struct {
 
 // cut yields the parts of a walk. Their images are valid until the next part.
 //
-// A hash of an image's name decides whether a part ends with it, as in content-defined chunking
+// A hash of an image's key decides whether a part ends with it, as in content-defined chunking
 // (Muthitacharoen et al., "A low-bandwidth network file system", 2001). So an added or removed
 // image changes only the parts around it, where parts of a fixed length would all shift.
 func (c Cost) cut(images iter.Seq2[search.Image, error]) iter.Seq2[part, error] {
@@ -55,8 +55,11 @@ func (c Cost) cut(images iter.Seq2[search.Image, error]) iter.Seq2[part, error] 
 		var p part
 		var described []byte
 		var size float64
+		taken := map[id]uint64{} // how often: two folders may have the same keys and sizes
 		end := func() bool {
-			p.id = xxh3.Hash128(described).Bytes()
+			plain := xxh3.Hash128(described).Bytes()
+			p.id = xxh3.Hash128Seed(plain[:], taken[plain]).Bytes()
+			taken[plain]++
 			more := yield(p, nil)
 			clear(p.images)
 			p, described, size = part{start: p.start + len(p.images), images: p.images[:0]}, described[:0], 0
@@ -67,12 +70,12 @@ func (c Cost) cut(images iter.Seq2[search.Image, error]) iter.Seq2[part, error] 
 				yield(part{}, err)
 				return
 			}
-			name, share := xxh3.HashString(m.Name), c.share(m)
-			for _, field := range [...]uint64{name, uint64(m.Version.Size), m.Version.Tag} {
+			key, share := xxh3.HashString(m.Key()), c.share(m)
+			for _, field := range [...]uint64{key, uint64(m.Version.Size), m.Version.Tag} {
 				described = binary.LittleEndian.AppendUint64(described, field)
 			}
 			p.images, size = append(p.images, m), size+share
-			drawn := size > 0.5 && float64(name)/math.MaxUint64 < 2*share
+			drawn := size > 0.5 && float64(key)/math.MaxUint64 < 2*share
 			if (drawn || size >= 2) && !end() {
 				return
 			}
@@ -86,18 +89,24 @@ func (c Cost) cut(images iter.Seq2[search.Image, error]) iter.Seq2[part, error] 
 // A plan is what a process remembers of a walk.
 type plan struct {
 	parts  []planned
-	stamps uint64 // covers search.Version.Stamp of all images
+	stamps uint64 // covers the prefixes and search.Version.Stamp of all images
 }
 
 type planned struct {
-	id     id
-	images int
+	id       id
+	images   int
+	prefixes map[int]string // search.Image.Prefix, by the indexes at which it changes
 }
 
 func (p *plan) add(next part) {
-	p.parts = append(p.parts, planned{next.id, len(next.images)})
+	prefixes := map[int]string{}
+	p.parts = append(p.parts, planned{next.id, len(next.images), prefixes})
 	stamps := make([]byte, 0, 8*len(next.images))
-	for _, m := range next.images {
+	for i, m := range next.images {
+		if i == 0 || m.Prefix != next.images[i-1].Prefix {
+			prefixes[i] = m.Prefix
+			stamps = append(stamps, m.Prefix...)
+		}
 		stamps = binary.LittleEndian.AppendUint64(stamps, m.Version.Stamp)
 	}
 	p.stamps = xxh3.HashSeed(stamps, p.stamps)

@@ -22,6 +22,7 @@ import (
 //	.NAME.parts/SETTINGS/ID.part                a finished part
 //	.NAME.parts/SETTINGS/ID.ALLOCATION-N        the Nth claim of an allocation, with the results so far
 //	.NAME.parts/SETTINGS/ID.old                 a part with a damaged or outdated result
+//	.NAME.parts/SETTINGS/list.ALLOCATION-N      the view that task N has of the images
 //	.NAME.parts/SETTINGS/join.ALLOCATION-N      the Nth claim to join the parts
 //	.NAME.parts/SETTINGS/join.ALLOCATION-N.d/   the output until it is whole
 //	.NAME.done                                  a receipt, after tasks have made the output
@@ -80,6 +81,18 @@ func (f folder) create() error {
 		}
 		if _, notLink := os.Readlink(f.top()); !removed(err) || notLink == nil { // else another process has just cleaned up
 			return f.unusable(err)
+		}
+	}
+}
+
+// inFolder creates the folder and calls write. It repeats both if another process removes the folder meanwhile.
+func (f folder) inFolder(write func() error) error {
+	for {
+		if err := f.create(); err != nil {
+			return err
+		}
+		if err := write(); !removed(err) {
+			return f.failed(err)
 		}
 	}
 }

@@ -57,7 +57,7 @@ func (r *run) join(ctx context.Context, p *plan) (Summary, error) {
 		return s, nil
 	}
 	return s, r.folder.failed(r.folder.writeReceipt(stage, receipt{
-		Token: rand.Text(), Settings: r.folder.settings, Allocation: r.allocation, Host: r.Task.Host,
+		Token: rand.Text(), Settings: r.folder.settings, Allocation: r.allocation, Host: r.Task.Host, View: r.view,
 		Parts: p.sum(), Stamps: p.stamps, Retry: retry, Outputs: stampsOf(r.Outputs), Summary: s,
 	}))
 }
@@ -108,8 +108,8 @@ func hold(ctx context.Context, claim *os.File, next string) func() {
 }
 
 // results yields the data of all records, and notes whether one is worth a retry.
-func (r *run) results(ctx context.Context, p *plan, retry *bool) iter.Seq2[[]byte, error] {
-	return func(yield func([]byte, error) bool) {
+func (r *run) results(ctx context.Context, p *plan, retry *bool) iter.Seq2[Kept, error] {
+	return func(yield func(Kept, error) bool) {
 		var content bytes.Buffer
 		var records []record
 		for _, part := range p.parts {
@@ -119,12 +119,16 @@ func (r *run) results(ctx context.Context, p *plan, retry *bool) iter.Seq2[[]byt
 				err = errDamaged
 			}
 			if err != nil {
-				yield(nil, err)
+				yield(Kept{}, err)
 				return
 			}
-			for _, result := range records {
+			prefix := ""
+			for i, result := range records {
+				if next, changes := part.prefixes[i]; changes {
+					prefix = next
+				}
 				*retry = *retry || result.retry != 0
-				if !yield(result.data, nil) {
+				if !yield(Kept{result.data, prefix}, nil) {
 					return
 				}
 			}
@@ -155,6 +159,7 @@ type receipt struct {
 	Settings   string
 	Allocation uint64
 	Host       string // of the task that has joined the parts
+	View       view   // of that task, or of the first task of a later allocation that has found the output whole
 	Parts      uint64 // plan.sum
 	Stamps     uint64 // plan.stamps
 	Retry      bool   // a result has Result.Retry
@@ -210,11 +215,14 @@ func (r *run) joined() bool {
 	return token != "" && token != r.earlier.Token
 }
 
+func (r *run) describesOutput(e receipt) bool { return slices.Equal(e.Outputs, stampsOf(r.Outputs)) }
+
 // upToDate reports whether the output was whole when this process started, and still fits the images.
 func (r *run) upToDate(ctx context.Context) (o Outcome, whole bool, err error) {
 	e := r.earlier
 	sameName := e.Allocation == r.allocation
-	if e.Token == "" || e.Retry && !sameName || !slices.Equal(e.Outputs, stampsOf(r.Outputs)) {
+	worthRetrying := e.Retry && !sameName
+	if !r.describesOutput(e) || e.View.Images != r.view.Images || worthRetrying {
 		return o, false, nil
 	}
 	var p plan

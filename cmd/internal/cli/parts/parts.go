@@ -10,7 +10,10 @@
 // close-to-open consistency, because locks may be local to a node, and the nodes' clocks may differ.
 // No part is synced: each result has a checksum, and a damaged one is computed again.
 //
-// A hash of the images' names ends a part, so a new image changes only the parts around it.
+// Tasks compare their views of the images before they compute and before they join, and stop if those
+// differ. A task that starts after the output is whole compares its view with the receipt.
+//
+// A hash of the images' keys ends a part, so a new image changes only the parts around it.
 package parts
 
 import (
@@ -44,15 +47,17 @@ type Job struct {
 	Cost     Cost
 	Task     launcher.Task // zero for a process that works by itself
 
+	// Fingerprint describes the images, and calls progress while it does. Only tasks call it, before Walk.
+	Fingerprint func(ctx context.Context, progress func()) (search.Fingerprint, error)
 	// Walk yields all images in their order, and then an error if it is not complete. It is called again
 	// if this task takes over parts. It must end when ctx does.
 	Walk func(ctx context.Context) iter.Seq2[search.Image, error]
 	// Compute yields a result for each image, in their order, until it fails or ctx ends. It may run
 	// images on another goroutine, which must have returned when the sequence ends.
 	Compute func(ctx context.Context, images iter.Seq[search.Image]) iter.Seq2[Result, error]
-	// Join writes the Outputs from the Data of all results. Its temporary files belong into the folder
+	// Join writes the Outputs from all results. Its temporary files belong into the folder
 	// stage. It must fail if results has an error, and may then be called again.
-	Join func(stage string, results iter.Seq2[[]byte, error]) (Summary, error)
+	Join func(stage string, results iter.Seq2[Kept, error]) (Summary, error)
 
 	Note     func(string)
 	Progress func(images int) // gets the place in the walk of the latest result
@@ -64,6 +69,12 @@ type Result struct {
 	Content uint64 // digest.Bytes of the image's file, if that was read
 	// Retry marks a failure that another allocation may not have, such as a missing permission.
 	Retry bool
+}
+
+// Kept is a result from a part. It may have been computed under another spelling of its image's name.
+type Kept struct {
+	Data   []byte
+	Prefix string // search.Image.Prefix in this process
 }
 
 // A Summary describes the joined output. If no image was read, there is none.
@@ -101,6 +112,10 @@ type run struct {
 	slowest time.Duration
 	// earlier is the receipt that existed when this process started.
 	earlier receipt
+	// view is this task's own. others has the other tasks' views, which last changed at othersSince.
+	view        view
+	others      map[int]view
+	othersSince time.Time
 	// written has the paths of the claims and the parts that this process has made.
 	written lists.Queue[string]
 
@@ -146,8 +161,13 @@ func (r *run) run(outer context.Context) (Outcome, error) {
 		return r.work(outer)
 	}
 	r.earlier = r.folder.receipt()
-	if o, whole, err := r.upToDate(outer); whole || err != nil {
+	if err := r.list(outer); err != nil {
+		return Outcome{}, err
+	}
+	if o, whole, err := r.upToDate(outer); err != nil {
 		return o, err
+	} else if whole {
+		return o, r.endorse()
 	}
 	ctx, cancel := context.WithCancel(outer)
 	var watching sync.WaitGroup
@@ -159,7 +179,8 @@ func (r *run) run(outer context.Context) (Outcome, error) {
 	o, err := r.work(ctx)
 	cancel()
 	if watching.Wait(); err != nil && r.joined() {
-		return Outcome{Summary: r.folder.receipt().Summary, By: AnotherTask}, nil
+		e := r.folder.receipt()
+		return Outcome{Summary: e.Summary, By: AnotherTask}, r.view.compare(e.View)
 	}
 	return o, err
 }
@@ -172,11 +193,17 @@ func (r *run) work(ctx context.Context) (Outcome, error) {
 	if err := r.begin(); err != nil {
 		return Outcome{}, err
 	}
+	if err := r.agree(ctx); err != nil {
+		return Outcome{}, err
+	}
 	var overdue map[id]int
 	for damaged := 0; ; {
 		p, err := r.pass(ctx, overdue)
 		if err == nil {
 			overdue, err = r.await(ctx, p)
+		}
+		if err == nil {
+			err = r.agree(ctx)
 		}
 		if err == nil {
 			var s Summary
@@ -230,6 +257,9 @@ func (r *run) distrust() error {
 // explain adds what is kept to the error that ends a run. Tasks leave their counts out, so that
 // Task.Explain prints their common error once.
 func (r *run) explain(err error) error {
+	if errors.Is(err, errDiffer) { // the folder stays, because the other tasks must see this task's view
+		return err
+	}
 	interrupted := errors.Is(err, context.Canceled)
 	if (r.alone() || !interrupted) && !r.folder.hasResults() {
 		r.folder.remove() // a task that still works creates it again

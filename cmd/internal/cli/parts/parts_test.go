@@ -23,6 +23,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/sleep"
+	"convoy/internal/test/skip"
 )
 
 func must(t *testing.T, err error) {
@@ -34,20 +35,33 @@ func must(t *testing.T, err error) {
 
 // An album is a folder of files, and an output that has the name and the content of each.
 type album struct {
-	t           *testing.T
-	dir, output string
+	t                 *testing.T
+	home, dir, output string
 }
 
 const photos, photosInPart = 120, 8
 
 func newAlbum(t *testing.T) *album {
-	t.Chdir(t.TempDir()) // the names decide the parts
-	a := &album{t, "photos", filepath.Join("out", "rows")}
-	must(t, errors.Join(os.Mkdir(a.dir, 0o700), os.Mkdir("out", 0o700)))
+	a := &album{t: t, home: t.TempDir(), output: filepath.Join("out", "rows")}
+	t.Chdir(a.home)
+	must(t, os.Mkdir("out", 0o700))
+	return a.copy("photos", "old")
+}
+
+// at returns an album with the same output, and another folder.
+func (a album) at(dir string) *album {
+	a.dir = dir
+	return &a
+}
+
+// copy fills another folder.
+func (a *album) copy(dir, content string) *album {
+	other := a.at(dir)
+	must(a.t, os.Mkdir(dir, 0o700))
 	for i := range photos {
-		a.put(fmt.Sprintf("%03d", i), "old")
+		other.put(fmt.Sprintf("%03d", i), content)
 	}
-	return a
+	return other
 }
 
 func (a *album) path(name string) string { return filepath.Join(a.dir, name+".png") }
@@ -91,6 +105,8 @@ type process struct {
 	settings  string
 	stopAfter int           // results, if it is not 0
 	perImage  time.Duration // of computing
+	perFile   time.Duration // of listing
+	delay     time.Duration // of its start
 	beforeRow func(row int) // of the output
 	retry     string        // the file with a passing failure
 	walk      func() error  // is called before each walk, and may end it
@@ -106,12 +122,20 @@ func (a *album) task(allocation string, number, tasks int) *process {
 }
 
 func (p *process) run() *process {
+	time.Sleep(p.delay)
 	ctx, cancel := context.WithCancel(p.t.Context())
 	defer cancel()
 	in, err := data.Search{}.Open(ctx, []string{p.dir})
 	must(p.t, err)
 	p.Outcome, p.err = Run(ctx, Job{
 		Outputs: []string{p.output}, Settings: p.settings, Cost: Cost{MACs: partMACs / photosInPart}, Task: p.task,
+		Fingerprint: func(ctx context.Context, progress func()) (search.Fingerprint, error) {
+			f, _, err := in.Fingerprint(ctx, func() {
+				time.Sleep(p.perFile)
+				progress()
+			})
+			return f, err
+		},
 		Walk: func(ctx context.Context) iter.Seq2[search.Image, error] {
 			return func(yield func(search.Image, error) bool) {
 				if p.walk != nil {
@@ -134,7 +158,7 @@ func (p *process) run() *process {
 					}
 					p.computed++
 					content, _ := os.ReadFile(m.Path) // a folder that is missing has a row too
-					if !yield(Result{fmt.Appendf(nil, "%s %s\n", m.Name, content), digest.Bytes(content), m.Name == p.retry}, nil) {
+					if !yield(Result{fmt.Appendf(nil, "%s %s\n", m.Key(), content), digest.Bytes(content), m.Name == p.retry}, nil) {
 						return
 					}
 				}
@@ -145,7 +169,7 @@ func (p *process) run() *process {
 	return p
 }
 
-func (p *process) join(stage string, results iter.Seq2[[]byte, error]) (s Summary, _ error) {
+func (p *process) join(stage string, results iter.Seq2[Kept, error]) (s Summary, _ error) {
 	var rows bytes.Buffer
 	for row, err := range results {
 		if err != nil {
@@ -154,10 +178,11 @@ func (p *process) join(stage string, results iter.Seq2[[]byte, error]) (s Summar
 		if p.beforeRow != nil {
 			p.beforeRow(s.Read)
 		}
-		if bytes.HasSuffix(row, []byte(" \n")) {
+		if bytes.HasSuffix(row.Data, []byte(" \n")) {
 			return Summary{Unread: 1, Failure: "no images"}, nil
 		}
-		rows.Write(row)
+		rows.WriteString(row.Prefix)
+		rows.Write(row.Data)
 		s.Read++
 	}
 	staged := filepath.Join(stage, "rows")
@@ -197,8 +222,10 @@ func TestContinuing(t *testing.T) {
 		"another size":             {func(a *album) { a.put("050", "longer") }, 1, 4 * photosInPart},
 		"a file before all others": {func(a *album) { a.put("+", "new") }, 1, 4 * photosInPart},
 		"a removed file":           {func(a *album) { must(a.t, os.Remove(a.path("003"))) }, 0, 4 * photosInPart},
+		"another spelling":         {func(a *album) { a.dir = filepath.Join("..", filepath.Base(a.home), "photos") }, 0, 0},
+		"another folder with the same names and sizes": {func(a *album) { *a = *a.copy("other", "new") }, before, before},
 		"a mistyped folder": {func(a *album) {
-			if p := (&process{album: &album{a.t, "fotos", a.output}}).run(); p.err != nil || p.Read > 0 {
+			if p := (&process{album: a.at("fotos")}).run(); p.err != nil || p.Read > 0 {
 				a.t.Error(p.Outcome, p.err)
 			}
 		}, 0, 0},
@@ -476,19 +503,103 @@ func TestTasksWithoutOutputLeaveNoParts(t *testing.T) {
 	}
 }
 
-// One task lacks the mount with the images, and ends the work of one that has it.
-func TestTaskWithoutImagesCostsNoEarlierResults(t *testing.T) {
-	a := newAlbum(t)
-	a.interrupt(50)
+// differ runs tasks at the same time, and wants each to name tasks 0 and 1 as different.
+func differ(t *testing.T, tasks ...*process) {
+	t.Helper()
+	var running sync.WaitGroup
+	for _, p := range tasks {
+		running.Go(func() {
+			err := p.run().err
+			if text := fmt.Sprint(err); !errors.Is(err, errDiffer) || !strings.Contains(text, "task 0 on") || !strings.Contains(text, "task 1 on") {
+				t.Errorf("%v ends with %v", p.task, err)
+			}
+		})
+	}
+	running.Wait()
+}
+
+func TestTasksWithDifferentImages(t *testing.T) {
+	for name, change := range map[string]func(b *album){
+		"fewer":         func(b *album) { must(b.t, os.Remove(b.path("119"))) },
+		"more":          func(b *album) { b.put("120", "old") },
+		"none":          func(b *album) { b.dir = "absent" },
+		"renamed":       func(b *album) { must(b.t, os.Rename(b.path("050"), b.path("050a"))) },
+		"other content": func(b *album) { b.put("050", "new") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			skip.Case(t, name == "fewer" || name == "other content")
+			synctest.Test(t, func(t *testing.T) {
+				a := newAlbum(t)
+				b := a.copy("copy", "old")
+				change(b)
+				a.interrupt(50)
+				differ(t, a.task("a", 0, 2), b.task("a", 1, 2))
+				differ(t, b.task("a", 1, 2)) // a restarted pod
+
+				mended := a.task("a", 1, 2)
+				mended.delay = time.Second
+				if n, _ := together(t, a.task("a", 0, 2), mended); n != photos-50 {
+					t.Errorf("%d results are computed", n)
+				}
+				for _, allocation := range []string{"a", "later"} {
+					a.task(allocation, 0, 2).finish(".rows.done")
+					if err := b.task(allocation, 2, 3).run().err; !errors.Is(err, errDiffer) {
+						t.Errorf("a late task of allocation %q ends with %v", allocation, err)
+					}
+					a.check(".rows.done", ".rows.parts")
+				}
+			})
+		})
+	}
+}
+
+// mpirun's allocations have the same name, so a receipt may be from an earlier start of the same task.
+func TestNodeLosesImagesBetweenTwoStarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a.t = t
-		p := a.task("a", 1, 2)
-		p.walk = func() error { return (&album{t, "absent", a.output}).task("a", 0, 2).run().err }
-		if p.run(); p.err != nil || p.By != AnotherTask || p.computed == 0 {
-			t.Errorf("%d results, %+v, %v", p.computed, p.Outcome, p.err)
+		a := newAlbum(t)
+		task := func(images *album, number int) *process {
+			p := images.task("mpirun", number, 2)
+			p.task.NameRepeats = true
+			return p
 		}
-		if n := (&process{album: a}).finish(); n > photos-50 {
-			t.Errorf("%d results are computed", n)
-		}
+		task(a, 1).finish(".rows.done")
+		task(a, 0).finish(".rows.done")
+		differ(t, task(a.at("absent"), 1))
 	})
+}
+
+func TestQuickTaskWithFewerImagesWritesNothing(t *testing.T) {
+	for name, slow := range map[string]func(short, whole *process){
+		"the other starts later":       func(_, whole *process) { whole.delay = leastPatience - time.Second },
+		"the other lists slowly":       func(_, whole *process) { whole.perFile = 2 * joinPatience / photos },
+		"the other starts in the work": func(short, whole *process) { short.perImage, whole.delay = time.Second, time.Minute },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				a := newAlbum(t)
+				b := a.copy("copy", "old")
+				must(t, os.Remove(b.path("119")))
+				short, whole := b.task("a", 0, 2), a.task("a", 1, 2)
+				slow(short, whole)
+				differ(t, short, whole)
+				if _, err := os.Stat(a.output); err == nil {
+					t.Error("there is an output")
+				}
+			})
+		})
+	}
+}
+
+func TestEqualFoldersHaveDifferentParts(t *testing.T) {
+	walk := func(yield func(search.Image, error) bool) {
+		_ = yield(search.Image{Name: "a/1.png", Prefix: "a/"}, nil) && yield(search.Image{Name: "b/1.png", Prefix: "b/"}, nil)
+	}
+	ids := map[id]bool{}
+	for p, err := range (Cost{MACs: 2 * partMACs}).cut(walk) {
+		must(t, err)
+		ids[p.id] = true
+	}
+	if len(ids) != 2 {
+		t.Errorf("two parts have %d ids", len(ids))
+	}
 }

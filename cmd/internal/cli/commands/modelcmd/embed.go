@@ -85,6 +85,7 @@ func (f *embedFlags) run(c *cobra.Command, args []string) error {
 		}
 		return f.tasks.write(s, output{
 			files: []*outfile.File{matrix, list}, form: "embeddings", rowBytes: 4 * e.columns,
+			rename: func(row []byte, from, to string) []byte { return renameInCSV(row, 4*e.columns, from, to) },
 			fill: func(files []*outfile.File, results iter.Seq2[result, error]) error {
 				return files[0].Fill(func(rows *os.File) error {
 					return files[1].Fill(func(names *os.File) error { return e.fill(s, results, rows, names) })

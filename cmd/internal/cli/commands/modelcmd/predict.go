@@ -197,6 +197,12 @@ func (f *predictFlags) write(c *cobra.Command, m classifier, format string, path
 	form := fmt.Sprintf("%s, top %d, all scores %t", format, f.choice.top, f.choice.all) + text.If(g != nil, ", sorted into "+f.sortInto)
 	out := output{
 		files: []*outfile.File{file}, form: form, rowBytes: f.choice.rowBytes(),
+		rename: func(row []byte, from, to string) []byte {
+			if format == cli.CSV {
+				return renameInCSV(row, g.headBytes(row), from, to)
+			}
+			return renameInJSON(row, g.headBytes(row), from, to)
+		},
 		fill: func(files []*outfile.File, results iter.Seq2[result, error]) error {
 			return files[0].Fill(func(to *os.File) error {
 				buffer := bufio.NewWriterSize(to, 64<<10)

@@ -1,9 +1,11 @@
 package modelcmd
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -172,6 +174,17 @@ func (c choice) classJSON(class infer.Class) classJSON {
 	return j
 }
 
+// renameInJSON replaces the image's name in the PredictionJSON at row[start:]. It is the first value.
+func renameInJSON(row []byte, start int, from, to string) []byte {
+	quoted := func(name string) []byte {
+		var line bytes.Buffer
+		_ = jsonout.Line(&line, name) // a buffer takes every string
+		return bytes.TrimSpace(line.Bytes())
+	}
+	start += bytes.IndexByte(row[start:], ':')
+	return slices.Concat(row[:start], bytes.Replace(row[start:], quoted(from), quoted(to), 1))
+}
+
 // linesFormat is JSON Lines.
 type linesFormat struct{ choice }
 
@@ -247,6 +260,20 @@ func (f csvFormat) more() (headings []string) {
 
 func csvRow(to io.Writer, path, label, score, problem string, more []string) error {
 	return (&csvout.Writer{To: to}).Row(append([]string{csvout.Path(path), csvout.Text(label), score, csvout.Text(problem)}, more...)...)
+}
+
+// renameInCSV replaces the file's name in the first cell of each line of row[start:].
+func renameInCSV(row []byte, start int, from, to string) []byte {
+	cell := func(name string) []byte {
+		var line bytes.Buffer
+		_ = (&csvout.Writer{To: &line}).Row(csvout.Path(name)) // a buffer takes every row
+		return line.Bytes()[:line.Len()-1]
+	}
+	renamed, before, after := slices.Clone(row[:start]), cell(from), cell(to)
+	for line := range bytes.Lines(row[start:]) {
+		renamed = append(append(renamed, after...), line[len(before):]...)
+	}
+	return renamed
 }
 
 func (f csvFormat) document(to io.Writer) document {

@@ -114,17 +114,21 @@ func (f sortedFormat) answer(to io.Writer, a infer.Answer) error {
 
 // cutDestination reads and removes what sortedFormat has put before a row.
 func cutDestination(row []byte) (m sorter.Image, rest []byte) {
-	next := func() int {
-		value, n := binary.Uvarint(row)
-		row = row[n:]
-		return int(value)
-	}
-	count := next()
+	count := cutNumber(&row)
 	m.Unfamiliar = count == 0
 	for range count - 1 {
-		m.Classes = append(m.Classes, next())
+		m.Classes = append(m.Classes, cutNumber(&row))
 	}
 	return m, row
+}
+
+// headBytes returns the length of what sortedFormat has put before a row.
+func (g *sorting) headBytes(row []byte) int {
+	if g == nil {
+		return 0
+	}
+	_, rest := cutDestination(row)
+	return len(row) - len(rest)
 }
 
 // summaryFormat prints nothing for an image.

@@ -39,18 +39,23 @@ const (
 
 // A result has an image's row, and what the summary and the warnings say about it.
 type result struct {
-	name   string
-	fate   fate
-	why    error // nil if the image was read
-	lost   imagefile.Loss
-	by     external.Program
-	unlike string // see infer.ImageInfo
-	row    []byte // valid until the next result
+	name        string
+	prefixBytes int // of name: see search.Image.Prefix
+	fate        fate
+	why         error // nil if the image was read
+	lost        imagefile.Loss
+	by          external.Program
+	unlike      string // see infer.ImageInfo
+	row         []byte // valid until the next result
 
 	// These are not encoded.
 	content  uint64        // digest.Bytes of the file
 	original *search.Image // only if the command copies it
+	vanished error         // see search.Image.Vanished
 }
+
+// resultEncoding is the version of appendTo. It tells apart the parts of builds that name no release.
+const resultEncoding = 2
 
 // appendTo encodes r for a part.
 func (r result) appendTo(b []byte) []byte {
@@ -62,17 +67,22 @@ func (r result) appendTo(b []byte) []byte {
 	} else {
 		why = []byte(r.unlike)
 	}
-	b = append(b, byte(r.fate), byte(r.lost), byte(r.by), 0)
-	b = binary.LittleEndian.AppendUint32(b, uint32(len(r.name)))
-	b = binary.LittleEndian.AppendUint32(b, uint32(len(why)))
+	b = append(b, byte(r.fate), byte(r.lost), byte(r.by))
+	for _, n := range [...]int{r.prefixBytes, len(r.name), len(why)} {
+		b = binary.AppendUvarint(b, uint64(n))
+	}
 	return append(append(append(b, r.name...), why...), r.row...)
 }
 
 // decodeResult is the inverse of appendTo. A part's checksums vouch for b.
 func decodeResult(b []byte) (r result, err error) {
-	name := b[12:][:binary.LittleEndian.Uint32(b[4:])]
-	why := b[12+len(name):][:binary.LittleEndian.Uint32(b[8:])]
-	r = result{name: string(name), fate: fate(b[0]), lost: imagefile.Loss(b[1]), by: external.Program(b[2]), row: b[12+len(name)+len(why):]}
+	r = result{fate: fate(b[0]), lost: imagefile.Loss(b[1]), by: external.Program(b[2])}
+	b = b[3:]
+	r.prefixBytes = cutNumber(&b)
+	nameBytes, whyBytes := cutNumber(&b), cutNumber(&b)
+	r.name = string(b[:nameBytes])
+	why := b[nameBytes:][:whyBytes]
+	r.row = b[nameBytes+whyBytes:]
 	switch r.fate {
 	case fateUnconverted:
 		r.why, err = external.ParseMissing(why)
@@ -84,10 +94,17 @@ func decodeResult(b []byte) (r result, err error) {
 	return r, err
 }
 
+// cutNumber reads and removes what binary.AppendUvarint has written.
+func cutNumber(b *[]byte) int {
+	value, n := binary.Uvarint(*b)
+	*b = (*b)[n:]
+	return int(value)
+}
+
 // A reading is an image on its way through the model.
 type reading struct {
 	converters *external.Programs
-	walkErr    error
+	found      search.Image       // without its content
 	converted  external.Converted // without its file
 	content    uint64
 	original   *search.Image
@@ -107,10 +124,10 @@ func (r *reading) convert(ctx context.Context, file []byte) (_ []byte, err error
 
 // result takes what the model has returned. It leaves the row empty.
 func (r *reading) result(image infer.ImageInfo, err error) result {
-	done := result{name: image.Name, why: err, content: r.content, original: r.original}
+	done := result{name: image.Name, prefixBytes: len(r.found.Prefix), why: err, content: r.content, original: r.original}
 	switch {
-	case r.walkErr != nil:
-		done.fate, done.why = fateUnlisted, r.walkErr
+	case r.found.Err != nil:
+		done.fate, done.why = fateUnlisted, r.found.Err
 	case err == nil:
 		done.lost, done.by = image.Lost|r.converted.Lost, r.converted.By
 		done.unlike = image.Unlike
@@ -121,6 +138,9 @@ func (r *reading) result(image infer.ImageInfo, err error) result {
 		done.fate = fateUnconverted
 	default:
 		done.fate = fateBroken
+		if r.content == 0 { // the file was not read
+			done.vanished = r.found.Vanished(err)
+		}
 	}
 	return done
 }
@@ -133,7 +153,8 @@ func (m classifier) results(ctx context.Context, p product, in *search.Inputs, i
 		converters := external.Installed()
 		sources := func(yield func(infer.Source) bool) {
 			for found := range in.Download(images) {
-				r := &reading{converters: converters, walkErr: found.Err}
+				r := &reading{converters: converters, found: found}
+				r.found.Content, r.found.Pixels = nil, nil
 				if m.copies != nil {
 					r.original = new(found)
 				}

@@ -1,6 +1,7 @@
 package modelcmd
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -41,6 +42,8 @@ type output struct {
 	files    []*outfile.File
 	form     string // names all that decides the product's rows, other than the classifier
 	rowBytes int    // roughly
+	// rename returns the row of an image that was read, for another spelling of its name.
+	rename func(row []byte, from, to string) []byte
 	// fill writes the files, which are given in the same order.
 	fill func(files []*outfile.File, results iter.Seq2[result, error]) error
 	// report prints the command's result.
@@ -119,15 +122,23 @@ func (r *resumable) run() (o parts.Outcome, err error) {
 	if err != nil {
 		return o, err
 	}
+	if r.alone() {
+		r.total = r.inputs.List(r.c.Context())
+	}
 	return parts.Run(r.c.Context(), parts.Job{
-		Outputs: r.places, Settings: settings + "output " + r.form + "\n", Task: r.tasks.task,
-		Cost: parts.Cost{MACs: r.model.macs, Bytes: r.rowBytes},
-		Walk: r.walk, Compute: r.compute, Join: r.join,
-		Note: r.note, Progress: func(images int) { r.meter.Set(int64(images), r.total.Load()) },
+		Outputs: r.places, Settings: fmt.Sprintf("%soutput %s\nencoding %d\n", settings, r.form, resultEncoding), Task: r.tasks.task,
+		Cost:        parts.Cost{MACs: r.model.macs, Bytes: r.rowBytes},
+		Fingerprint: r.fingerprint, Walk: r.walk, Compute: r.compute, Join: r.join,
+		Note: r.note, Progress: func(images int) { r.meter.Set(int64(images), int64(r.total)) },
 	})
 }
 
 func (r *resumable) alone() bool { return r.tasks.task.Tasks <= 1 }
+
+func (r *resumable) fingerprint(ctx context.Context, progress func()) (f search.Fingerprint, err error) {
+	f, r.total, err = r.inputs.Fingerprint(ctx, progress)
+	return f, err
+}
 
 func (r *resumable) walk(ctx context.Context) iter.Seq2[search.Image, error] {
 	return func(yield func(search.Image, error) bool) {
@@ -163,16 +174,33 @@ func (r *resumable) compute(ctx context.Context, images iter.Seq[search.Image]) 
 			}
 			encoded = done.appendTo(encoded[:0])
 			retry := done.fate == fateUnconverted || done.fate == fateBroken && !errors.Is(done.why, infer.ErrNotImage)
-			if !yield(parts.Result{Data: encoded, Content: done.content, Retry: retry}, err) {
+			if !yield(parts.Result{Data: encoded, Content: done.content, Retry: retry}, cmp.Or(err, done.vanished)) {
 				return
 			}
 		}
 	}
 }
 
+// restore decodes a result, and spells its image's name as this command does.
+func (r *resumable) restore(kept parts.Kept) (result, error) {
+	done, err := decodeResult(kept.Data)
+	if err != nil || done.name[:done.prefixBytes] == kept.Prefix {
+		return done, err
+	}
+	earlier := done.name
+	done.name = kept.Prefix + earlier[done.prefixBytes:]
+	if done.why == nil {
+		done.row = r.rename(done.row, earlier, done.name)
+		return done, nil
+	}
+	var row bytes.Buffer
+	err = r.product.unread(&row, done.name, done.why)
+	done.row = row.Bytes()
+	return done, err
+}
+
 // join writes the output. It counts the results from the start, because an earlier call may have failed.
-func (r *resumable) join(stage string, encoded iter.Seq2[[]byte, error]) (s parts.Summary, err error) {
-	r.stopCounting()
+func (r *resumable) join(stage string, results iter.Seq2[parts.Kept, error]) (s parts.Summary, err error) {
 	r.tasks.speak(r.c)
 	for _, text := range r.notes {
 		r.note(text)
@@ -186,10 +214,10 @@ func (r *resumable) join(stage string, encoded iter.Seq2[[]byte, error]) (s part
 		}
 	}
 	err = r.fill(files, r.counted(func(yield func(result, error) bool) {
-		for b, err := range encoded {
+		for kept, err := range results {
 			var next result
 			if err == nil {
-				next, err = decodeResult(b)
+				next, err = r.restore(kept)
 			}
 			if !yield(next, err) {
 				return

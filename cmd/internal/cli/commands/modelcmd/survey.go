@@ -8,8 +8,6 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"sync"
-	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
@@ -32,8 +30,7 @@ type survey struct {
 	hangUp  func() // ends the requests of inputs
 	meter   *progress.Meter
 
-	total        atomic.Int64 // 0 until the files are counted
-	stopCounting func()
+	total int // of the images; 0 if unknown
 	tally
 }
 
@@ -47,12 +44,6 @@ func startSurvey(c *cobra.Command, m classifier, p product, what string, paths [
 	in.Skip(m.copies)
 	s := &survey{c: c, model: m, product: p, inputs: in, hangUp: hangUp, meter: progress.Start(c, what, "images")}
 	s.tally = tally{c: c, model: m, above: s.meter.Above}
-	ctx, cancel := context.WithCancel(c.Context())
-	var counting sync.WaitGroup
-	s.stopCounting = func() { cancel(); counting.Wait() }
-	if !progress.Off(c) { // beside the work, because a large tree takes minutes on a slow disk
-		counting.Go(func() { s.total.Store(int64(in.Count(ctx))) })
-	}
 	return s, nil
 }
 
@@ -61,6 +52,7 @@ func (s *survey) note(text string) { s.meter.Above(func() { note(s.c, text) }) }
 // all computes the results of all images, and keeps none.
 func (s *survey) all() iter.Seq2[result, error] {
 	ctx := s.c.Context()
+	s.total = s.inputs.List(ctx)
 	return s.counted(s.model.results(ctx, s.product, s.inputs, s.inputs.Images(ctx, s.note)))
 }
 
@@ -70,7 +62,7 @@ func (s *survey) counted(results iter.Seq2[result, error]) iter.Seq2[result, err
 		for r, err := range results {
 			if err == nil {
 				s.add(r)
-				s.meter.Set(int64(s.read+s.unread), s.total.Load())
+				s.meter.Set(int64(s.read+s.unread), int64(s.total))
 			}
 			if !yield(r, err) {
 				return
@@ -94,7 +86,6 @@ var errNoneRead = errors.New("no image was read")
 
 func (s *survey) end() {
 	s.hangUp()
-	s.stopCounting()
 	_ = s.inputs.Close() // nothing was written
 	s.meter.Close()
 	s.conclude()

@@ -1,0 +1,127 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"convoy/data/internal/formats"
+	"convoy/digest"
+	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
+)
+
+// folderSizes has the number of image files and containers in each folder.
+type folderSizes map[string]int
+
+func (s folderSizes) add(path string) {
+	dir, _ := filepath.Split(path)
+	s[dir]++
+}
+
+// List counts the files, so that later walks fail if some have vanished. A walk by itself would not
+// notice a folder that is emptied before it gets there. Call List before the first walk. It returns
+// the length of Images, or 0 if it would have to open a container.
+func (in *Inputs) List(ctx context.Context) int { return in.list(ctx, func(_, _ string) {}) }
+
+func (in *Inputs) list(ctx context.Context, each func(root, path string)) (images int) {
+	in.listed = folderSizes{}
+	walk, hasContainers := in.walk, false
+	walk.Found = func(root, path string) {
+		in.listed.add(path)
+		each(root, path)
+	}
+	for m, err := range walk.Files(ctx, in.paths) {
+		images++
+		if err == nil && m.Path == "" {
+			hasContainers = true
+		}
+	}
+	if hasContainers {
+		return 0
+	}
+	return images
+}
+
+// compareWithList sets Err if a complete walk has found fewer files in a folder than List has.
+func (in *Inputs) compareWithList(walked folderSizes) {
+	missing, first := 0, ""
+	for _, dir := range slices.Sorted(maps.Keys(in.listed)) {
+		if n := in.listed[dir] - walked[dir]; n > 0 {
+			missing += n
+			first = cmp.Or(first, filepath.Clean(dir))
+		}
+	}
+	if missing > 0 {
+		in.vanished.Store(new(vanishedError(text.NumberOf(missing, "file") + ", the first in " + platform.Quote(in.shown(first)) + ",")))
+	}
+}
+
+// Vanished takes the error of reading m.Path. It returns an error if the walk has seen the file, and
+// the file or its disk has gone since.
+func (m Image) Vanished(reading error) error {
+	if seen := m.Version.Stamp != 0; !seen || !formats.Vanished(m.Path, reading) {
+		return nil
+	}
+	return vanishedError(platform.Quote(m.Name))
+}
+
+func vanishedError(files string) error {
+	return failure.Usagef("%s vanished while the command ran: check that the images' disk is connected", files)
+}
+
+// A Fingerprint is the same for two copies of the images, wherever they lie. It covers the keys and
+// sizes of all files, and the start of a sample of them.
+type Fingerprint struct {
+	Files int // image files and containers
+	Sum   uint64
+}
+
+const sampleFiles, sampleBytes = 256, 64 << 10
+
+// Fingerprint is List, and also describes the files. It calls progress for each of them.
+func (in *Inputs) Fingerprint(ctx context.Context, progress func()) (f Fingerprint, images int, _ error) {
+	type file struct {
+		hash uint64
+		path string
+	}
+	var sample []file // the lowest hashes, because files come in any order
+	prefixOf, roots := in.prefixes(), 0
+	numberOf := withLastResult(func(string) int { roots++; return roots })
+	images = in.list(ctx, func(root, path string) {
+		progress()
+		var v Version
+		if info, err := in.walk.System.Stat(path); err == nil && info.Mode().IsRegular() {
+			v = versionOf(Image{Path: path}, info, 0)
+		}
+		name := in.shown(path)
+		hash := digest.Bytes(fmt.Appendln(nil, numberOf(root), strings.TrimPrefix(name, prefixOf(root, name)), v.Size, v.Tag))
+		f.Files++
+		f.Sum += hash
+		if onDisk := v.Stamp != 0; onDisk {
+			at, _ := slices.BinarySearchFunc(sample, hash, func(f file, hash uint64) int { return cmp.Compare(f.hash, hash) })
+			sample = slices.Insert(sample, at, file{hash, path})[:min(len(sample)+1, sampleFiles)]
+		}
+	})
+	for _, file := range sample {
+		progress()
+		f.Sum = digest.Bytes(fmt.Append(startOf(file.path), f.Sum))
+	}
+	return f, images, cmp.Or(ctx.Err(), in.Err())
+}
+
+// startOf returns as much of a file's first sampleBytes as can be read.
+func startOf(path string) (start []byte) {
+	if file, err := os.Open(path); err == nil {
+		start, _ = io.ReadAll(io.LimitReader(file, sampleBytes)) // the image's row has the error
+		_ = file.Close()                                         // only read
+	}
+	return start
+}
