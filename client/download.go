@@ -42,7 +42,7 @@ func (c *Client) model(ctx context.Context, job, path string, best bool) (s *api
 
 // replace writes a file whole or not at all.
 func replace(path string, fill func(*os.File) error) error {
-	err := platform.Replace(path, 0o644, fill)
+	err := platform.Replace(path, 0o666, fill)
 	if errors.As(err, new(platform.CreateError)) {
 		return fmt.Errorf("%w: choose a folder that exists and can be written", err)
 	}

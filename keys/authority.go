@@ -61,8 +61,11 @@ func Init(dir string) (*Authority, error) {
 	if err == nil { // last, so that an interrupted Init can be repeated
 		err = writePair(filepath.Join(dir, authorityFile), root)
 	}
+	if errors.As(err, new(*fs.PathError)) {
+		err = fmt.Errorf("%w: name a folder that this user may write", err)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("create an authority: %w: name a folder that this user may write", err)
+		return nil, fmt.Errorf("create an authority: %w", err)
 	}
 	return &Authority{Issuer{root, renewer}, dir}, nil
 }

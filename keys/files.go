@@ -52,7 +52,7 @@ func read(path string) ([]byte, error) {
 	return bytes.TrimPrefix(text, []byte("\ufeff")), err
 }
 
-// write replaces a file as a whole. Only this user can read it.
+// write replaces a file as a whole. It asks for a mode that admits only this user.
 func write(path string, content []byte) error {
 	if err := platform.WriteFile(path, content, 0o600); err != nil {
 		return err
@@ -122,7 +122,21 @@ func readSplitPair(path, keyPath string) (*tls.Certificate, error) {
 	return &pair, nil
 }
 
+// writePair saves a new private key, unless other users could read it.
 func writePair(path string, pair *tls.Certificate) error {
+	text, err := encodePair(pair)
+	if err == nil {
+		err = platform.WriteSecret(path, text)
+	}
+	if err != nil {
+		return err
+	}
+	return platform.SyncFolder(filepath.Dir(path))
+}
+
+// writeRenewed saves another certificate of a key that the folder has already. A refusal would hide
+// nothing, and let the key expire.
+func writeRenewed(path string, pair *tls.Certificate) error {
 	text, err := encodePair(pair)
 	if err != nil {
 		return err

@@ -41,11 +41,11 @@ func longest(dir string, pair *tls.Certificate) *tls.Certificate {
 func (r *Ring) save(pair *tls.Certificate) error {
 	path := filepath.Join(r.dir, keyFile)
 	if old, err := readPair(path); err == nil && sameKey(old.Leaf, pair.Leaf) && old.Leaf.NotAfter.After(pair.Leaf.NotAfter) {
-		if err := writePair(filepath.Join(r.dir, spareFile), longest(r.dir, old)); err != nil {
+		if err := writeRenewed(filepath.Join(r.dir, spareFile), longest(r.dir, old)); err != nil {
 			return err
 		}
 	}
-	return writePair(path, pair)
+	return writeRenewed(path, pair)
 }
 
 // refreshPair gives the better key of process and folder to the other.

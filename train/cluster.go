@@ -114,7 +114,7 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 // openLog opens the log in a run's folder. Two processes may append to one
 // log; the coordinator's lock protects everything else.
 func openLog(dir string) (*zap.Logger, func() error, error) {
-	f, err := os.OpenFile(filepath.Join(dir, rundir.Log), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
+	f, err := os.OpenFile(filepath.Join(dir, rundir.Log), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o666)
 	if err != nil {
 		return nil, nil, failure.Usagef("folder for the run: %w: name one that can be written", err)
 	}

@@ -42,7 +42,7 @@ func (s *session) makeFolder(name string) (err error) {
 	if s.Dir == "" {
 		s.Dir, err = newFolder(name)
 	} else {
-		err = os.MkdirAll(s.Dir, 0o755)
+		err = os.MkdirAll(s.Dir, 0o777)
 	}
 	if err != nil {
 		return failure.Usagef("folder for the run: %w: name one that can be written with --out", err)
@@ -53,13 +53,13 @@ func (s *session) makeFolder(name string) (err error) {
 // newFolder makes the first of runs/NAME-1, runs/NAME-2 and so on that does not exist. Making
 // the folder claims it, so runs that start together get different ones.
 func newFolder(name string) (string, error) {
-	if err := os.MkdirAll(rundir.Runs, 0o755); err != nil {
+	if err := os.MkdirAll(rundir.Runs, 0o777); err != nil {
 		return "", err
 	}
 	name = strings.ReplaceAll(name, "/", "-") // as in vgg11/4
 	for n := 1; ; n++ {
 		dir := filepath.Join(rundir.Runs, fmt.Sprintf("%s-%d", name, n))
-		if err := os.Mkdir(dir, 0o755); err == nil {
+		if err := os.Mkdir(dir, 0o777); err == nil {
 			return dir, nil
 		} else if !errors.Is(err, fs.ErrExist) {
 			return "", err

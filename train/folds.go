@@ -97,14 +97,14 @@ func (r *run) crossValidate(ctx context.Context, c localCluster, s *api.JobStatu
 	r.emit(Progress{predicting, "folds", int64(h.Folds), int64(h.Folds)})
 	content, err := json.Marshal(h)
 	if err == nil {
-		err = errors.Join(platform.WriteFile(filepath.Join(r.Dir, rundir.HeldOut), content, 0o644), runs.WriteSuspects(c.life, c.Client, s, h, r.Dir))
+		err = errors.Join(platform.WriteFile(filepath.Join(r.Dir, rundir.HeldOut), content, 0o666), runs.WriteSuspects(c.life, c.Client, s, h, r.Dir))
 	}
 	if err != nil {
 		return nil, err
 	}
 	model, err := runs.CalibratedModel(h, filepath.Join(r.Dir, rundir.Model))
 	if model != nil && err == nil {
-		err = platform.WriteFile(filepath.Join(r.Dir, rundir.Calibrated), model, 0o644)
+		err = platform.WriteFile(filepath.Join(r.Dir, rundir.Calibrated), model, 0o666)
 	}
 	return runs.WithFolds(s, h), err
 }

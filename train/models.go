@@ -80,14 +80,14 @@ func (r *run) restoreCheckpoints() error {
 
 // linkFile gives a file a second name. It copies the file if the file system has no hard links.
 func linkFile(from, to string) error {
-	if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), robustio.RemoveAll(to)); err != nil || os.Link(from, to) == nil {
+	if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o777), robustio.RemoveAll(to)); err != nil || os.Link(from, to) == nil {
 		return err
 	}
 	content, err := os.Open(from)
 	if err != nil {
 		return err
 	}
-	return errors.Join(platform.Replace(to, 0o644, func(f *os.File) error {
+	return errors.Join(platform.Replace(to, 0o666, func(f *os.File) error {
 		_, err := io.Copy(f, content)
 		return err
 	}), content.Close())

@@ -63,7 +63,7 @@ func (s *sweepRun) writeResults(result *SweepResult, trials []endedTrial) error 
 // write makes a folder that other commands read like that of a run. from is the job's folder in
 // the sweep's cluster.
 func (t endedTrial) write(from string) error {
-	if err := os.MkdirAll(t.dir, 0o755); err != nil {
+	if err := os.MkdirAll(t.dir, 0o777); err != nil {
 		return err
 	}
 	if err := runs.WriteRecord(t.dir, []byte(t.status.GetJobFile())); err != nil || t.result == nil {

@@ -291,11 +291,11 @@ func WriteJSONFile(path string, v any) error {
 	if err := jsonout.Write(&b, v); err != nil {
 		return err
 	}
-	return platform.WriteFile(path, b.Bytes(), 0o644)
+	return platform.WriteFile(path, b.Bytes(), 0o666)
 }
 
 // WriteRecord writes the output of job.File.YAML as the job file of the run in dir, with the key
 // that marks it as a record.
 func WriteRecord(dir string, resolved []byte) error {
-	return platform.WriteFile(filepath.Join(dir, rundir.JobFile), append([]byte("record: true\n"), resolved...), 0o644)
+	return platform.WriteFile(filepath.Join(dir, rundir.JobFile), append([]byte("record: true\n"), resolved...), 0o666)
 }

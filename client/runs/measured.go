@@ -25,7 +25,7 @@ func WriteMeasured(dir string, s *api.JobStatus) error {
 	if err != nil {
 		return err
 	}
-	return platform.WriteFile(rundir.Measured(rundir.Job(dir, s.Job)), content, 0o644)
+	return platform.WriteFile(rundir.Measured(rundir.Job(dir, s.Job)), content, 0o666)
 }
 
 // storedMeasured returns nil if the file is missing, as in folders of earlier releases, or damaged.

@@ -146,10 +146,10 @@ func WriteGroups(s *Set, dir string) error {
 		return err
 	}
 	b, err := marshalGroups(s.groupings, files)
-	if err = cmp.Or(err, os.MkdirAll(dir, 0o755)); err != nil {
+	if err = cmp.Or(err, os.MkdirAll(dir, 0o777)); err != nil {
 		return err
 	}
-	return platform.WriteFile(filepath.Join(dir, groupsFile), b, 0o644)
+	return platform.WriteFile(filepath.Join(dir, groupsFile), b, 0o666)
 }
 
 // ReadGroups is GroupsOf for a stored set, with the groups that WriteGroups has written.

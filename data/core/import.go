@@ -102,10 +102,10 @@ func NewStagedFolder(to string) (Destination, error) {
 
 func (f stagedFolder) Put(name string, content []byte) error {
 	file := filepath.Join(f.stage.Dir, name)
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(file), 0o777); err != nil {
 		return err
 	}
-	return platform.WriteFile(file, content, 0o644)
+	return platform.WriteFile(file, content, 0o666)
 }
 
 func (f stagedFolder) Finish(name string, content []byte) error {

@@ -109,10 +109,10 @@ func (s *Store) PutPackedNames(manifest digest.Sum, packed []byte) error {
 	if old, err := s.PackedNames(manifest); err == nil && bytes.Equal(old, packed) {
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
 		return err
 	}
-	return platform.WriteFile(path, packed, 0o644)
+	return platform.WriteFile(path, packed, 0o666)
 }
 
 // PackedNames returns a set's list of file names, or nil if the store has none.

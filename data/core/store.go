@@ -23,7 +23,7 @@ type Store struct{ dir store.Dir }
 func OpenStore(dir string) (*Store, error) {
 	s := &Store{store.Dir(dir)}
 	for _, kind := range []string{store.Shards, store.Manifests} {
-		if err := os.MkdirAll(s.dir.Folder(kind), 0o755); err != nil {
+		if err := os.MkdirAll(s.dir.Folder(kind), 0o777); err != nil {
 			return nil, fmt.Errorf("open data store: %w: choose a folder that can be written", err)
 		}
 	}

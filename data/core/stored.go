@@ -33,5 +33,5 @@ func FromRecords(life context.Context, m Manifest, records Records) *Set {
 // Cache is like Put for content that can be fetched again, such as a stored image. It neither
 // checks the digest nor waits for the disk: Get removes what a crash has damaged.
 func (s *Store) Cache(sha digest.Sum, b []byte) error {
-	return os.WriteFile(s.dir.Path(store.Shards, sha), b, 0o644)
+	return os.WriteFile(s.dir.Path(store.Shards, sha), b, 0o666)
 }

@@ -73,7 +73,7 @@ func (s Set) Fetch(ctx context.Context, dir string, o Options) (got Got, err err
 		}
 		hosts = []string{o.Mirror}
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return Got{}, fmt.Errorf("%w: name a folder that can be written", err)
 	}
 	for _, f := range s.Files {

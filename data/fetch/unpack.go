@@ -55,7 +55,7 @@ func (f File) unpack(from, dir string) (err error) {
 // write creates a file, which appears only when it is complete. It replaces none, but accepts the
 // same content, which an interrupted call leaves.
 func write(path string, content io.Reader) error {
-	return platform.Replace(path, 0o644, func(f *os.File) error {
+	return platform.Replace(path, 0o666, func(f *os.File) error {
 		want, got := sha256.New(), sha256.New()
 		if _, err := io.Copy(io.MultiWriter(f, want), content); err != nil {
 			return err

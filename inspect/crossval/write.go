@@ -35,7 +35,7 @@ func (p Predictions) WriteSuspects(dir string, suspects []Suspect, images Images
 	if err != nil {
 		return fmt.Errorf("draw %s: %w", SuspectsPicture, err)
 	}
-	if err := platform.WriteFile(filepath.Join(dir, SuspectsPicture), png, 0o644); err != nil {
+	if err := platform.WriteFile(filepath.Join(dir, SuspectsPicture), png, 0o666); err != nil {
 		return err
 	}
 	rows := [][]string{{"file", "label", "suggested", "score"}}
@@ -46,7 +46,7 @@ func (p Predictions) WriteSuspects(dir string, suspects []Suspect, images Images
 }
 
 func writeTable(path string, rows [][]string) error {
-	return platform.Replace(path, 0o644, func(f *os.File) error {
+	return platform.Replace(path, 0o666, func(f *os.File) error {
 		w := csvout.Writer{To: f}
 		for _, row := range rows {
 			if err := w.Row(row...); err != nil {

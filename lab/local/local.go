@@ -114,7 +114,7 @@ func Start(ctx context.Context, o Options) (_ *Cluster, err error) {
 		if c.o.Dir, err = os.MkdirTemp("", "convoy-cluster-"); err != nil {
 			return nil, fmt.Errorf("folder of the cluster: %w", err)
 		}
-	} else if err := os.MkdirAll(c.o.Dir, 0o755); err != nil {
+	} else if err := os.MkdirAll(c.o.Dir, 0o777); err != nil {
 		return nil, fmt.Errorf("folder of the cluster: %w; give one that this user may write", err)
 	}
 	if err := c.start(ctx); err != nil {

@@ -69,7 +69,7 @@ func (c *Cluster) run(name, path string, args []string, env ...string) error {
 		return fmt.Errorf("key of %s: %w", name, err)
 	}
 	p := &process{path: path, args: args, log: c.Log(name), ended: make(chan struct{})}
-	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o666)
 	if err != nil {
 		return fmt.Errorf("log of %s: %w", name, err)
 	}

@@ -47,7 +47,7 @@ const (
 
 // openSeal reads the seal at path, or creates one, and compares the index with it.
 func openSeal(path, indexPath string) (*seal, error) {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644)
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o666)
 	if err != nil {
 		return nil, err
 	}

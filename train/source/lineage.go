@@ -63,10 +63,10 @@ func (l *lineage) keep(dir string, blob job.Start) error {
 	}
 	var b bytes.Buffer
 	packed := gzip.NewWriter(&b) // its checksum shows damage
-	if err := errors.Join(json.NewEncoder(packed).Encode(l), packed.Close(), os.MkdirAll(filepath.Dir(path), 0o755)); err != nil {
+	if err := errors.Join(json.NewEncoder(packed).Encode(l), packed.Close(), os.MkdirAll(filepath.Dir(path), 0o777)); err != nil {
 		return err
 	}
-	return platform.WriteFile(path, b.Bytes(), 0o644)
+	return platform.WriteFile(path, b.Bytes(), 0o666)
 }
 
 // folderWith returns the run's folder that has a file, and is near or holds it; "" if there is none.

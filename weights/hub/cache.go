@@ -62,7 +62,7 @@ func (c cache) markAbsent(commit, file string) { record(c.absent(commit, file), 
 // record writes a file that only saves a request to the server, so a read-only cache still works.
 func record(path, text string) {
 	if os.MkdirAll(filepath.Dir(path), 0o777) == nil {
-		_ = platform.WriteFile(path, []byte(text), 0o644)
+		_ = platform.WriteFile(path, []byte(text), 0o666)
 	}
 }
 

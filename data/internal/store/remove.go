@@ -24,9 +24,9 @@ func (d Dir) Pin(manifest digest.Sum, deletions uint64) error {
 		return nil
 	}
 	path := fmt.Sprint(d.Path(pinFiles, manifest), "-", deletions)
-	err := os.MkdirAll(filepath.Dir(path), 0o755)
+	err := os.MkdirAll(filepath.Dir(path), 0o777)
 	if err == nil {
-		err = os.WriteFile(path, nil, 0o644)
+		err = os.WriteFile(path, nil, 0o666)
 	}
 	if err != nil {
 		return fmt.Errorf("pin manifest %.8s: %w", manifest, err)

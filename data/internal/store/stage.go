@@ -38,7 +38,7 @@ func NewStage(to string) (*Stage, error) {
 		}
 		s.made = append(s.made, dir)
 	}
-	if err := os.MkdirAll(parent, 0o755); err != nil {
+	if err := os.MkdirAll(parent, 0o777); err != nil {
 		return nil, err
 	}
 	prefix := platform.TempPrefix + filepath.Base(s.to) + "-"
@@ -61,7 +61,7 @@ func NewStage(to string) (*Stage, error) {
 		s.lock = lock
 	}
 	s.Dir = strings.TrimSuffix(s.lock.Name(), lockEnding)
-	if err := os.Mkdir(s.Dir, 0o755); err != nil {
+	if err := os.Mkdir(s.Dir, 0o777); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil

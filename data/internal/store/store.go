@@ -92,7 +92,7 @@ func (d Dir) Put(kind string, sum digest.Sum, b []byte) error {
 		return fmt.Errorf("content has digest %.8s: it was damaged on the way, send it again", got)
 	}
 	path := d.Path(kind, sum)
-	if err := platform.WriteFile(path, b, 0o644); err != nil {
+	if err := platform.WriteFile(path, b, 0o666); err != nil {
 		return err
 	}
 	return platform.SyncFolder(filepath.Dir(path))

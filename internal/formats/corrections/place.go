@@ -160,7 +160,7 @@ func (p Place) Update(change func(*Table) error) error {
 var errEdited = errors.New("another program is writing it")
 
 func (p Place) replace(change func(*Table) error) error {
-	mode := fs.FileMode(0o644)
+	mode := fs.FileMode(0o666)
 	before, missing := os.Stat(p.Path)
 	if missing == nil {
 		mode = before.Mode().Perm()
@@ -176,6 +176,9 @@ func (p Place) replace(change func(*Table) error) error {
 		return err
 	}
 	err = platform.Replace(p.Path, mode, func(f *os.File) error {
+		if missing == nil {
+			_ = f.Chmod(mode) // a shared table stays shared under any umask, unless the mount refuses
+		}
 		if err := cmp.Or(t.write(f), f.Sync()); err != nil { // the slow part comes before the check
 			return err
 		}

@@ -15,10 +15,10 @@ import (
 // LockFolder creates dir and locks it for this process. The kernel releases the lock when
 // the process ends, however it ends. So a lock file that is left behind blocks nothing.
 func LockFolder(dir string) (unlock func() error, err error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return nil, fmt.Errorf("run folder %s cannot be made: %w: choose a folder that you may write to", dir, err)
 	}
-	f, err := os.OpenFile(filepath.Join(dir, Lock), os.O_RDWR|os.O_CREATE, 0o644)
+	f, err := os.OpenFile(filepath.Join(dir, Lock), os.O_RDWR|os.O_CREATE, 0o666)
 	if err != nil {
 		return nil, fmt.Errorf("run folder %s cannot be written: %w: choose a folder that you may write to", dir, err)
 	}

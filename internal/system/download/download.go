@@ -125,7 +125,7 @@ func (d *download) attempt(ctx context.Context) (size int64, err error) {
 	default:
 		return 0, Refusal(response)
 	}
-	out, err := os.OpenFile(d.Part, os.O_CREATE|os.O_WRONLY, 0o644)
+	out, err := os.OpenFile(d.Part, os.O_CREATE|os.O_WRONLY, 0o666)
 	if err != nil {
 		return 0, err
 	}

@@ -22,7 +22,7 @@ const (
 // to another user, or that has the setgid or sticky bit because several users share it. On
 // Windows a folder inherits its permissions instead.
 func Private(dir string, ours ...string) error {
-	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(dir), 0o777); err != nil {
 		return unusable(dir, err)
 	}
 	if err := os.Mkdir(dir, 0o700); err == nil {
@@ -44,7 +44,7 @@ func Private(dir string, ours ...string) error {
 		case e.IsDir():
 			err = closeFolder(path)
 		case e.Type().IsRegular():
-			err = gone(os.Chmod(path, 0o600))
+			err = unlessRefused(os.Chmod(path, 0o600))
 		}
 		if err != nil {
 			return unusable(dir, err)
@@ -72,26 +72,25 @@ func closeFolder(dir string) error {
 	if err != nil || info.Mode()&others == 0 || info.Mode()&shared != 0 {
 		return err
 	}
-	if err := os.Chmod(dir, 0o700); errors.Is(err, fs.ErrPermission) {
-		return nil
-	} else if err != nil {
-		return err
+	if err := os.Chmod(dir, 0o700); err != nil {
+		return unlessRefused(err)
 	}
 	return fs.WalkDir(root.FS(), ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || path == "." || !d.IsDir() && !d.Type().IsRegular() {
-			return gone(err)
+			return unlessRefused(err)
 		}
 		info, err := d.Info()
 		if err != nil || info.Mode()&others == 0 {
-			return gone(err)
+			return unlessRefused(err)
 		}
-		return gone(root.Chmod(path, info.Mode()&^(others|fs.ModeType)))
+		return unlessRefused(root.Chmod(path, info.Mode()&^(others|fs.ModeType)))
 	})
 }
 
-// gone ignores errors about entries that another process has removed, or owns.
-func gone(err error) error {
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+// unlessRefused ignores errors about entries that another process has removed or owns, and about
+// shares that have no chmod.
+func unlessRefused(err error) error {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) {
 		return nil
 	}
 	return err

@@ -1,10 +1,13 @@
 package platform
 
 import (
+	"crypto/rand"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 
 	"github.com/rogpeppe/go-internal/robustio"
 )
@@ -19,15 +22,16 @@ func (e CreateError) Unwrap() error { return e.error }
 
 // Replace creates or replaces a file with what fill writes. After an error or a crash the file is
 // old or new, never partial. Call SyncFolder too if the new one must survive a power cut.
+//
+// The umask narrows mode, so outputs take 0o666. The file is created with its mode, because some
+// shares refuse chmod.
 func Replace(path string, mode fs.FileMode, fill func(*os.File) error) error {
-	f, err := os.CreateTemp(filepath.Dir(path), TempPrefix+"*")
+	temp := filepath.Join(filepath.Dir(path), TempPrefix+rand.Text()[:12])
+	f, err := os.OpenFile(temp, os.O_RDWR|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
 		return CreateError{&fs.PathError{Op: "create", Path: path, Err: errors.Unwrap(err)}}
 	}
-	if err = fill(f); err == nil && mode != 0o600 { // it has that mode, and some mounts refuse Chmod
-		err = f.Chmod(mode)
-	}
-	return Commit(f, f.Name(), err, func() error { return robustio.Rename(f.Name(), path) })
+	return Commit(f, temp, fill(f), func() error { return robustio.Rename(temp, path) })
 }
 
 // A TempFile is open, and does not have its final name yet.
@@ -57,4 +61,26 @@ func WriteFile(path string, content []byte, mode fs.FileMode) error {
 		_, err := f.Write(content)
 		return err
 	})
+}
+
+// WriteSecret is WriteFile for a key. It writes nothing to a file system that would let other users
+// read or change the file, such as a share that gives all files one mode.
+func WriteSecret(path string, content []byte) error {
+	return Replace(path, 0o600, func(f *os.File) error {
+		_ = f.Chmod(0o600) // some shares ignore only the mode of a new file; the check decides
+		return writeIfPrivate(f, path, content)
+	})
+}
+
+func writeIfPrivate(f *os.File, path string, content []byte) error {
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if mode := info.Mode().Perm(); mode&0o066 != 0 && runtime.GOOS != "windows" { // its rights are not in the mode
+		return fmt.Errorf("%s would be open to other users, because its file system enforces mode %04o: "+
+			"use a folder on a local disk, or mount the share with a private mode, such as file_mode=0600", Quote(path), uint32(mode))
+	}
+	_, err = f.Write(content)
+	return err
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -60,6 +61,22 @@ func TestCommitRenamesOnlyADurableFile(t *testing.T) {
 		_, gone := os.Stat(temp)
 		if got, failed := strings.Join(f.log, " "), fail != ""; got != want || errors.Is(err, io.ErrShortWrite) != failed || (gone != nil) != failed {
 			t.Errorf("if %q fails: %s, error %v, the temporary file: %v", fail, got, err, gone)
+		}
+	}
+}
+
+func TestSecretStaysOutOfAnOpenFile(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("files have no modes")
+	}
+	for mode, want := range map[fs.FileMode]string{0o600: "secret", 0o700: "secret", 0o640: "", 0o604: "", 0o777: ""} {
+		f, err := os.Create(filepath.Join(t.TempDir(), "key"))
+		if err = errors.Join(err, f.Chmod(mode)); err != nil {
+			t.Fatal(err)
+		}
+		err = errors.Join(writeIfPrivate(f, "key", []byte("secret")), f.Close())
+		if got, _ := os.ReadFile(f.Name()); string(got) != want || (err != nil) != (want == "") {
+			t.Errorf("mode %v: the file has %q, and the error is %v", mode, got, err)
 		}
 	}
 }

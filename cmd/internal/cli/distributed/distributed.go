@@ -107,7 +107,7 @@ func prepareFolder(dir string) error {
 	if begun := len(entries) == 1 && entries[0].Name() == rundir.Tasks; len(entries) > 0 && !begun && !rundir.IsDistributed(dir) && !runs.Resumable(dir) {
 		return failure.Usagef("--out %s: the folder has files, but no run: name one that is new or empty", platform.Quote(dir))
 	}
-	err := os.MkdirAll(dir, 0o755)
+	err := os.MkdirAll(dir, 0o777)
 	if err == nil {
 		err = os.MkdirAll(rundir.TasksMark(dir), 0o700)
 	}

@@ -17,7 +17,7 @@ func (p *process) exitFile() string { return filepath.Join(p.Dir, rundir.Tasks, 
 
 // recordExit opens the file with a flag that says whether to replace it.
 func (p *process) recordExit(o *launcher.Outcome, flag int) {
-	if f, err := os.OpenFile(p.exitFile(), os.O_WRONLY|os.O_CREATE|flag, 0o644); err == nil {
+	if f, err := os.OpenFile(p.exitFile(), os.O_WRONLY|os.O_CREATE|flag, 0o666); err == nil {
 		_, _ = fmt.Fprintln(f, cli.Exit("", io.Discard, o.Err())) // without it, the launcher's code counts
 		_ = f.Close()
 	}

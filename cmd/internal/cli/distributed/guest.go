@@ -134,7 +134,7 @@ func (g *guest) open() (err error) {
 	}
 	if g.logFile == nil {
 		path := filepath.Join(g.Dir, rundir.Tasks, fmt.Sprintf("task-%d.jsonl", g.Task.Number))
-		if g.logFile, err = os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644); err != nil {
+		if g.logFile, err = os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o666); err != nil {
 			return fmt.Errorf("open the log in %s: %w", platform.Quote(filepath.Dir(path)), withoutPath(err))
 		}
 		g.log = zap.New(zapcore.NewCore(logs.JSON(), zapcore.Lock(g.logFile), zapcore.InfoLevel))

@@ -129,7 +129,7 @@ func (f *Folder) Write(files map[string][]byte) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(stage)) }()
 	made := filepath.Join(stage, "folder") // unlike stage, it has the usual permissions
-	if err := os.Mkdir(made, 0o755); err != nil {
+	if err := os.Mkdir(made, 0o777); err != nil {
 		return f.unwritable(err)
 	}
 	for name, content := range files {

@@ -33,7 +33,7 @@ type Kind struct {
 	holds   func(path string) bool
 }
 
-const public, private = 0o644, 0o600
+const public, private = 0o666, 0o600 // before the umask
 
 // The kinds of output.
 var (

@@ -63,11 +63,17 @@ func TestModes(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("files have no modes")
 	}
+	plain := filepath.Join(t.TempDir(), "plain")
+	put(t, plain, "", public)
+	usual, err := os.Stat(plain)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct {
 		kind         Kind
 		content      string
 		before, want os.FileMode
-	}{{Backup, "", public, private}, {anything, "", private, public}, {anything, "earlier", private, private}} {
+	}{{Backup, "", public, private}, {anything, "", private, usual.Mode()}, {anything, "earlier", private, private}} {
 		path := filepath.Join(t.TempDir(), "out")
 		put(t, path, c.content, c.before)
 		err := claimed(t, path, c.kind).Write([]byte("new"))

@@ -40,7 +40,7 @@ func Check(dir string) error {
 	}
 	trial, err := os.MkdirTemp(existing, ".check-")
 	if err == nil {
-		err = cmp.Or(os.MkdirAll(filepath.Join(trial, missing), 0o755), os.RemoveAll(trial))
+		err = cmp.Or(os.MkdirAll(filepath.Join(trial, missing), 0o777), os.RemoveAll(trial))
 	}
 	return cmp.Or(errors.Unwrap(err), err) // without the temporary name
 }
@@ -72,10 +72,10 @@ func NewRun(dir string, s *api.JobStatus) (*Run, error) {
 
 // Update appends the rows that the file lacks. Other processes may update the same file.
 func (r *Run) Update(ctx context.Context, rows Rows) (err error) {
-	if err := os.MkdirAll(r.dir, 0o755); err != nil {
+	if err := os.MkdirAll(r.dir, 0o777); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(filepath.Join(r.dir, fileName), os.O_RDWR|os.O_CREATE, 0o644)
+	f, err := os.OpenFile(filepath.Join(r.dir, fileName), os.O_RDWR|os.O_CREATE, 0o666)
 	if err != nil {
 		return err
 	}

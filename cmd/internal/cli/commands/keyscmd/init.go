@@ -133,5 +133,5 @@ func copyKeyFile(from, to string) error {
 		}
 		return err
 	}
-	return platform.WriteFile(to, text, 0o600)
+	return platform.WriteSecret(to, text)
 }
