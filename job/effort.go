@@ -16,9 +16,10 @@ import (
 // A level is one value of effort. Each takes about three times the arithmetic of the one before.
 type level struct {
 	// These are for a job without a model.
-	network zoo.Fast
-	side    int // larger images are reduced to about side × side pixels
-	epochs  int // on levelExamples
+	network   zoo.Fast
+	side      int     // larger images are reduced to about side × side pixels
+	epochs    int     // on levelExamples
+	smoothing float32 // of the labels; 0 means usualSmoothing
 
 	modelEpochs int // for the job's own model, likewise
 
@@ -28,10 +29,10 @@ type level struct {
 }
 
 var levels = [...]level{
-	1: {zoo.Fast{Widths: [3]int{32, 64, 96}}, 64, 2, 3, 3, 0.7},
-	2: {zoo.Fast{Widths: [3]int{32, 64, 96}, Deep: true}, 64, 7, 9, 9, 0.5},
-	3: {zoo.Fast{Widths: [3]int{32, 96, 128}, Deep: true}, 72, 10, 27, 27, 0.35},
-	4: {zoo.Fast{Widths: [3]int{48, 128, 192}, Deep: true}, 128, 15, 81, 81, 0.25},
+	1: {zoo.Fast{Widths: [3]int{32, 64, 96}}, 64, 2, 0, 3, 3, 0.7},
+	2: {zoo.Fast{Widths: [3]int{32, 64, 96}, Deep: true}, 64, 7, 0.2, 9, 9, 0.5}, // the longest one without shifts
+	3: {zoo.Fast{Widths: [3]int{32, 96, 128}, Deep: true}, 72, 10, 0, 27, 27, 0.35},
+	4: {zoo.Fast{Widths: [3]int{48, 128, 192}, Deep: true}, 128, 15, 0, 81, 81, 0.25},
 }
 
 // MaxEffort is the highest value of File.Effort.
@@ -44,6 +45,7 @@ const (
 	largeSet = 150_000
 	// Augmentation pays once an example is seen this often: shifts, and then larger ones with cutout.
 	shiftEpochs, cutoutEpochs = 8, 40
+	usualSmoothing            = 0.1
 	// fastName is the default name of a job whose network the effort has chosen.
 	fastName = "fast"
 )
@@ -131,7 +133,11 @@ func (f *File) withEffort(d Data) {
 		return
 	}
 	if f.facts().Normalised && !d.Several() && (f.Loss == LossAuto || f.Loss == LossCrossEntropy) {
-		choose(f, OriginEffort, "label_smoothing", &f.LabelSmoothing, 0.1)
+		smoothing := float32(usualSmoothing)
+		if f.choosesNetwork() {
+			smoothing = cmp.Or(f.level().smoothing, smoothing)
+		}
+		choose(f, OriginEffort, "label_smoothing", &f.LabelSmoothing, smoothing)
 	}
 	if d.Val == 0 && f.EarlyStop.Patience == 0 { // the test examples would choose
 		choose(f, OriginEffort, "checkpoint.best", &f.Checkpoint.Best, BestNone)
