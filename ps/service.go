@@ -144,6 +144,7 @@ func (s *service) Rows(job string, from uint64) iter.Seq2[*api.LedgerRow, error]
 
 func (s *service) rows(job string, from uint64, whole bool) iter.Seq2[*api.LedgerRow, error] {
 	if record := s.control.Job(job); record != nil {
+		s.ledgers.control.AwaitWatch() // the record's last rows may not have reached the ledger yet
 		return s.ledgers.rows(record, from, whole)
 	}
 	return func(func(*api.LedgerRow, error) bool) {}

@@ -38,6 +38,8 @@ import (
 type FSM struct {
 	Rules Rules
 
+	applying sync.Mutex // held from an entry's change until watch has been told
+
 	mu     sync.Mutex
 	state  *api.Control // without jobs and sweeps
 	jobs   table
@@ -136,6 +138,8 @@ func (c *FSM) Apply(l *raft.Log) any {
 		return fmt.Errorf("log entry %d: %w", l.Index, err)
 	}
 	failpoint.Pass(failpoint.BeforeCommit)
+	c.applying.Lock()
+	defer c.applying.Unlock()
 	c.mu.Lock()
 	made := c.carryOut(entry)
 	c.followTrials(entry.UnixNanos)
@@ -146,6 +150,12 @@ func (c *FSM) Apply(l *raft.Log) any {
 	failpoint.Pass(failpoint.AfterCommit)
 	c.watch(made)
 	return nil
+}
+
+// AwaitWatch returns once watch has been told of every change that a reader can have seen.
+func (c *FSM) AwaitWatch() {
+	c.applying.Lock()
+	defer c.applying.Unlock()
 }
 
 func (c *FSM) carryOut(e *api.Entry) (made Change) {
