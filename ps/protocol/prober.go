@@ -20,6 +20,7 @@ const (
 	// time, and for holdEach at once.
 	linksLast, probeShare, holdEach = 40 * time.Second, 0.04, time.Second
 	linksLastSteps                  = 8
+	overdraft                       = 3 * time.Minute
 	// A job that ends within shortJob is not worth a scan.
 	shortJob = 5 * time.Second
 	// Steps are slower if they take slowerBy of the usual step more for other things than arithmetic.
@@ -70,14 +71,21 @@ func (p *prober) due() bool {
 	now := p.m.out.Now
 	for id, w := range p.m.workers {
 		if w.loaded() && (p.lacks(id) || now >= p.expiresAt && p.covers(id)) {
-			return now >= p.budget.PaidAt() && (p.schedule.lastStep == 0 || p.schedule.timeLeft() > shortJob)
+			return p.affordable()
 		}
 	}
 	return false
 }
 
+func (p *prober) affordable() bool {
+	return p.m.out.Now >= p.budget.PaidAt() && (p.schedule.lastStep == 0 || p.schedule.timeLeft() > shortJob)
+}
+
+// continues reports whether a scan is under way, and has not overdrawn the budget by much.
+func (p *prober) continues() bool { return p.scan != nil && p.m.out.Now+overdraft >= p.budget.PaidAt() }
+
 // unsettled reports whether the links are about to be measured.
-func (p *prober) unsettled() bool { return p.scan != nil && p.quiet || p.scan == nil && p.due() }
+func (p *prober) unsettled() bool { return p.continues() && p.quiet || p.scan == nil && p.due() }
 
 // holds reports whether the finished step must wait for probes.
 func (p *prober) holds() bool {
@@ -87,8 +95,10 @@ func (p *prober) holds() bool {
 	}
 	if p.scan == nil && !p.holding && s.lastStep > 0 && !s.evaluates() && p.due() {
 		p.begin()
+	} else if len(s.links.byHost) > 0 && now >= p.expiresAt && !slices.ContainsFunc(slices.Collect(maps.Keys(s.workers)), p.covers) {
+		s.links.byHost = nil // no scan would replace them
 	}
-	if p.scan != nil && !p.bursts.running() && now-p.heldSince < max(holdEach, s.lastStep) {
+	if p.continues() && !p.bursts.running() && now-p.heldSince < max(holdEach, s.lastStep) {
 		p.next()
 	}
 	if p.holding = p.quiet && p.bursts.running(); p.holding {

@@ -42,7 +42,8 @@ func (s *scheduler) updateRoles(step int) {
 		Useful:    max(least, units+int(math.Ceil(float64(s.submit.Audit)*float64(units)))),
 		StepsLeft: s.job.Recipe.StageAt(step).End - s.job.Sequence.TrainingBefore(step),
 	}
-	waits := s.startedAt > 0 && s.out.Now-s.startedAt > probesAfter && !s.job.Recipe.Local() && s.timeLeft() > shortJob
+	stepping := s.startedAt > 0 && s.out.Now-s.startedAt > probesAfter && s.out.Now-s.step.begun < shortJob+lateFactor*s.lastStep
+	waits := stepping && !s.job.Recipe.Local() && (c.Probing || s.prober.affordable())
 	rated, _ := s.rate(slices.Sorted(maps.Keys(s.workers)), step)
 	c.Workers = make([]selection.Worker, 0, len(rated))
 	for _, r := range rated {

@@ -27,6 +27,10 @@ func (s *scheduler) whySpare(id string) string {
 	switch state := s.roles.State(id); {
 	case state.Role != selection.Spare:
 		return ""
+	case state.Reason == selection.NoRoom && s.summed > 0 && s.summed < s.roles.Useful:
+		return "the leader sums the gradients of at most " + text.NumberOf(s.summed, "worker")
+	case state.Reason == selection.SlowFetch:
+		return "it took too long to download the model"
 	case state.Reason == selection.NoRoom:
 		return "the job has work for only " + text.NumberOf(min(s.roles.Useful, s.roles.Max), "worker")
 	case state.Reason == selection.CutOff:

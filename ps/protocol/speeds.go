@@ -144,8 +144,8 @@ func (s *scheduler) untimed(id string) bool {
 // still be slow, and a whole share would then hold up the step.
 func (s *scheduler) toSample(ids []string) []string {
 	sampled := lists.Where(ids, func(id string) bool {
-		idle := s.plan.assigned.Of(id) == nil || inOrder(s.plan.sampled, id)
-		return idle && s.untimed(id) && s.workers[id].joinedAt < s.roles.RetriedAt()
+		expired := s.untimed(id) && s.workers[id].joinedAt < s.roles.RetriedAt()
+		return expired && (s.plan.assigned.Of(id) == nil || inOrder(s.plan.sampled, id))
 	})
 	if len(sampled) == len(ids) {
 		return nil
@@ -158,8 +158,8 @@ func (s *scheduler) toSample(ids []string) []string {
 // Without any it is 0.
 func (s *scheduler) expected(id string, blocks []tree.Node) time.Duration {
 	evaluation := s.evaluates()
-	if !evaluation && inOrder(s.plan.sampled, id) { // it is late, and of no use, once the others' step is over
-		return s.roles.Baseline().Arithmetic*6/5/lateFactor + time.Millisecond
+	if others := s.roles.Baseline().Arithmetic; others > 0 && !evaluation && inOrder(s.plan.sampled, id) { // it is late, and of no use, once the others' step is over
+		return others*6/5/lateFactor + time.Millisecond
 	}
 	each := 0.0
 	if w := s.workers[id]; w != nil {

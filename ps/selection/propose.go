@@ -143,6 +143,7 @@ func (s *Selector) propose() {
 	if s.Probing || s.StepsLeft < 2*steps {
 		return
 	}
+	s.proposeAt = s.Now + windowTime/2
 	active, baseline := s.activeSet(), s.baseline.Took.Seconds()
 	var best, other set
 	shortest, cheapest := promising*baseline, math.Inf(1)
@@ -191,7 +192,7 @@ func (s *Selector) retry(active set) {
 	})
 	slices.SortStableFunc(spares, func(a, b Worker) int { return cmp.Compare(s.members[a.ID].triedAt, s.members[b.ID].triedAt) })
 	n := len(active.workers)
-	if spares = spares[:min(len(spares), max(fewWorkers, n), s.Max-n)]; len(spares) > 0 && s.baseline.Share() > 1-promising {
+	if spares = spares[:min(len(spares), max(fewWorkers, n), max(0, s.Max-n))]; len(spares) > 0 && s.baseline.Share() > 1-promising {
 		s.begin(slices.Concat(active.workers, spares), trial{accepts: faster, central: s.central, timesSpares: true})
 	}
 }
@@ -199,7 +200,7 @@ func (s *Selector) retry(active set) {
 // sparesCannotHelp reports whether the workers on trial have shown their speeds, and are not worth more steps.
 func (s *Selector) sparesCannotHelp() bool {
 	if slices.ContainsFunc(s.with(OnTrial), func(w Worker) bool { return w.Untimed }) {
-		return s.Now-s.changedAt > 2*max(fetchTime, fetchSteps*s.baseline.Took)
+		return s.Now-s.changedAt > 2*s.fetchLimit()
 	}
 	s.trial.timesSpares = false
 	all, active := s.wantedSet(), s.activeSet()

@@ -31,6 +31,7 @@ const (
 	CutOff                      // it lacks connections that an all-reduce needs
 	SlowLink                    // its link costs more than its share saves
 	SlowCores                   // it computes too slowly for a share
+	SlowFetch                   // it did not get the state in time
 	NoGain                      // steps were no shorter with it
 )
 
@@ -51,6 +52,14 @@ type member struct {
 }
 
 func (m *member) wanted() bool { return m.Role == Active || m.Role == OnTrial }
+
+// absent returns what a member becomes if it falls behind or silent.
+func (m *member) absent() *member {
+	if m.Reason != 0 {
+		return &member{State: State{Role: Spare, Reason: m.Reason}, incarnation: m.incarnation, triedAt: m.triedAt}
+	}
+	return &member{State: State{Role: Joining}, incarnation: m.incarnation, returns: m.Role == Active}
+}
 
 // Worker is a worker of the job.
 type Worker struct {
@@ -142,14 +151,12 @@ func (s *Selector) Update(c Cluster) {
 		s.dismiss(s.ranked(s.with(Active))[s.Max:], NoRoom)
 	}
 	replaced := s.admit()
-	lacking := min(s.Min, s.Max) - s.count(Active, OnTrial)
-	if lost <= replaced && lacking <= 0 {
-		return
-	}
-	for i, w := range s.ranked(s.with(Spare, Joining)) {
-		if i < lacking || i < lost-replaced && w.Usable() && s.count(Active) < s.room() {
-			s.forget()
-			s.enlist(w, Active)
+	if lacking := min(s.Min, s.Max) - s.count(Active, OnTrial); lost > replaced || lacking > 0 {
+		for i, w := range s.ranked(s.with(Spare, Joining)) {
+			if i < lacking || i < lost-replaced && w.Usable() && s.count(Active) < s.room() {
+				s.forget()
+				s.enlist(w, Active)
+			}
 		}
 	}
 }
@@ -166,21 +173,29 @@ func (s *Selector) track() (lost int) {
 		m := before[w.ID]
 		if m == nil || m.incarnation != w.Incarnation {
 			m = &member{State: State{Role: Joining}, incarnation: w.Incarnation}
-		} else if !w.Present && m.Role != Spare && m.Role != Joining {
-			m = &member{State: State{Role: Joining}, incarnation: w.Incarnation, returns: m.Role == Active}
+		} else if !w.Present && (m.computes || m.wanted() || m.Role == Paused) {
+			m = m.absent()
 		}
 		if w.Port == division.CutOff && !m.cutOff {
 			cutOff = append(cutOff, w)
 		}
 		s.members[w.ID], m.cutOff = m, w.Port == division.CutOff
 	}
+	disturbed := false
 	for id, m := range before {
-		if m != s.members[id] && (m.Role == Active || m.Role == Paused) {
-			lost++
+		if m != s.members[id] {
+			if disturbed = disturbed || m.computes || m.wanted(); m.Role == Active || m.Role == Paused {
+				lost++
+			}
 		}
 	}
 	if lost > 0 {
 		s.forget()
+	} else if disturbed {
+		if s.trial != nil && (s.count(Paused) > 0 || s.count(OnTrial) == 0) {
+			s.conclude(Step{}, false)
+		}
+		s.hurry()
 	}
 	if len(cutOff) > 0 && len(lists.Where(s.with(Active, OnTrial), Worker.Usable)) >= max(2, s.Min) {
 		s.forget()
@@ -234,7 +249,7 @@ func (s *Selector) dismiss(workers []Worker, why Reason) {
 // Recall makes spares active, because a worker hangs. Those with a bad link come only if that worker is alone.
 func (s *Selector) Recall() {
 	s.forget()
-	active, spares := s.count(Active), s.ranked(s.with(Spare))
+	active, spares := s.count(Active), s.ranked(s.with(Spare, Joining))
 	for i, w := range spares[:min(len(spares), max(0, s.Max-active))] {
 		if w.Usable() || active+i == 1 {
 			s.enlist(w, Active)

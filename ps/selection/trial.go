@@ -91,11 +91,13 @@ type measurements struct {
 	results   []result
 	changedAt time.Duration // when the wanted workers last changed
 
-	loss       time.Duration // by trials, and not yet charged to the budget
-	budget     Budget
-	retryAt    time.Duration // 0 until the first measurement
-	retriedAt  time.Duration
-	exploredAt time.Duration
+	loss        time.Duration // by trials, and not yet charged to the budget
+	budget      Budget
+	retryAt     time.Duration // 0 until the first measurement
+	proposeAt   time.Duration // the estimates take time, and a measurement may have few short steps
+	lateFetches int           // each doubles the time for the next one
+	retriedAt   time.Duration
+	exploredAt  time.Duration
 
 	rival    Step // of the most workers that have lost a trial, or else of the last ones
 	enough   int  // workers that were as fast as more, or 0
@@ -105,16 +107,14 @@ type measurements struct {
 type trial struct {
 	accepts     float64 // the highest ratio to the baseline
 	central     bool
+	ofNewcomers bool
 	keepsStates bool // Paused workers go on receiving gradients, because they will probably return
 	timesSpares bool // it ends as soon as their speeds show that they cannot help
 }
 
-// NextRetry returns when spares are tried again, or 0 if that is not planned yet.
+// NextRetry returns when spares are tried again.
 func (s *Selector) NextRetry() time.Duration {
-	if s.retryAt == 0 {
-		return 0
-	}
-	return max(s.retryAt, s.budget.PaidAt())
+	return max(cmp.Or(s.retryAt, s.Now+firstRetry), s.budget.PaidAt())
 }
 
 // RetriedAt returns the time before which the workers' speeds have expired.
@@ -124,11 +124,19 @@ func (s *Selector) RetriedAt() time.Duration { return s.retriedAt }
 func (s *Selector) forget() {
 	for _, m := range s.members {
 		if m.Role == OnTrial || m.Role == Paused {
-			m.Role, m.computes = Active, true
+			m.State = State{Role: Active}
 		}
 	}
+	s.hurry()
 	s.trial, s.last, s.baseline, s.rival, s.loss = nil, Step{}, Step{}, Step{}, 0
 	s.restart()
+}
+
+// hurry lets each wanted worker compute as soon as it has the state. The step may have no others left.
+func (s *Selector) hurry() {
+	for _, m := range s.members {
+		m.computes = m.computes || m.wanted()
+	}
 }
 
 func (s *Selector) restart() { s.window, s.settled, s.changedAt = window{}, false, s.Now }
@@ -139,10 +147,11 @@ func (s *Selector) welcome() Role {
 		s.forget()
 		return Active
 	}
-	if s.trial == nil {
-		s.trial = &trial{accepts: asFast, central: s.central}
-		s.restart()
+	if s.trial != nil && !s.trial.ofNewcomers {
+		s.conclude(Step{}, false)
 	}
+	s.trial = &trial{accepts: asFast, central: s.central, ofNewcomers: true}
+	s.restart()
 	return OnTrial
 }
 
@@ -155,7 +164,7 @@ func (s *Selector) Stepped(step Step, typical bool) (decided bool) {
 	settled := s.settled
 	s.settled = true
 	switch t := s.trial; {
-	case !s.switchOver():
+	case s.count(Active, OnTrial) == 0 || !s.switchOver():
 		return false
 	case t != nil && t.timesSpares && s.sparesCannotHelp():
 		s.conclude(Step{}, false)
@@ -165,8 +174,9 @@ func (s *Selector) Stepped(step Step, typical bool) (decided bool) {
 		decided = s.judge(step)
 	default:
 		if mean, full := s.window.add(step); full {
-			s.measured(mean)
-			s.propose()
+			if s.measured(mean); s.Now >= s.proposeAt {
+				s.propose()
+			}
 		}
 	}
 	s.switchOver()
@@ -177,13 +187,16 @@ func (s *Selector) Stepped(step Step, typical bool) (decided bool) {
 // so already.
 func (s *Selector) switchOver() (steady bool) {
 	if late := lists.Where(s.with(Active, OnTrial), func(w Worker) bool { return !w.Ready }); len(late) > 0 {
-		if s.Now-s.changedAt < max(fetchTime, fetchSteps*s.baseline.Took) {
+		if s.Now-s.changedAt < s.fetchLimit() {
 			s.settled = false
 			return false
 		}
 		if s.trial != nil {
 			s.record(s.wantedSet(), s.Now-s.changedAt)
+			late = lists.Where(late, func(w Worker) bool { return s.members[w.ID].Role == OnTrial })
+			s.dismiss(late, SlowFetch)
 			s.conclude(Step{}, false)
+			s.lateFetches++
 			return false
 		}
 	}
@@ -194,6 +207,10 @@ func (s *Selector) switchOver() (steady bool) {
 	}
 	s.settled = s.settled && steady
 	return steady
+}
+
+func (s *Selector) fetchLimit() time.Duration {
+	return max(fetchTime, fetchSteps*s.baseline.Took) << min(s.lateFetches, 5)
 }
 
 // measured takes a measurement of the active workers.

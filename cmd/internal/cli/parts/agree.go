@@ -41,7 +41,7 @@ func (v view) compare(other view) error {
 	if other.Images.Files == v.Images.Files {
 		seen = "as many with other names, sizes or contents"
 	}
-	return failure.Usagef("%w: task %d on %s has %s, but task %d on %s has %s: give all nodes the same images, and repeat the command in a new allocation",
+	return failure.Usagef("%w: task %d on %s has %s, but task %d on %s has %s: give all nodes the same images, do not change them meanwhile, and repeat the command in a new allocation",
 		errDiffer, v.Task, v.Host, text.NumberOf(v.Images.Files, "file"), other.Task, other.Host, seen)
 }
 
