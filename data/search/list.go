@@ -100,6 +100,8 @@ func (in *Inputs) Fingerprint(ctx context.Context, progress func()) (f Fingerpri
 		var v Version
 		if info, err := in.walk.System.Stat(path); err == nil && info.Mode().IsRegular() {
 			v = versionOf(Image{Path: path}, info, 0)
+		} else if err == nil && info.IsDir() {
+			v.Tag = in.manifestsOf(path)
 		}
 		name := in.shown(path)
 		hash := digest.Bytes(fmt.Appendln(nil, numberOf(root), strings.TrimPrefix(name, prefixOf(root, name)), v.Size, v.Tag))
@@ -115,6 +117,15 @@ func (in *Inputs) Fingerprint(ctx context.Context, progress func()) (f Fingerpri
 		f.Sum = digest.Bytes(fmt.Append(startOf(file.path), f.Sum))
 	}
 	return f, images, cmp.Or(ctx.Err(), in.Err())
+}
+
+// manifestsOf hashes the names of an imported set's manifests, which are their digests.
+func (in *Inputs) manifestsOf(dir string) (sum uint64) {
+	entries, _ := in.walk.System.ReadDir(filepath.Join(dir, "manifests")) // the walk reports the error
+	for _, e := range entries {
+		sum += digest.Bytes([]byte(e.Name()))
+	}
+	return sum
 }
 
 // startOf returns as much of a file's first sampleBytes as can be read.
