@@ -122,3 +122,11 @@ func TestAnotherOptimizerDropsMuonsRates(t *testing.T) {
 		t.Errorf("got %+v, %v", o, err)
 	}
 }
+
+func TestAnEffortFineTunesOnlyResNetsWithMuon(t *testing.T) {
+	for overrides, want := range map[string]string{"": "muon", "optimizer=adamw": "adamw", "effort=0": "adamw", "model=dinov2-small input.resize=56": "adamw"} {
+		if f, _ := withEffort(t, images(500, 240, 320), "model.pretrained=true "+overrides); f.Optimizer.Type != want {
+			t.Errorf("%q: the optimizer is %s, want %s", overrides, f.Optimizer.Type, want)
+		}
+	}
+}

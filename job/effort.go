@@ -197,6 +197,16 @@ func (f *File) strengthenTuning(d Data, headOnly bool) {
 	f.chooseViews(d, false)
 }
 
+// preferMuon fine-tunes the published ResNets with Muon. It was not compared with AdamW on other networks.
+func (f *File) preferMuon() {
+	m, _ := family(f.Model)
+	isResNet := m.Pretrained != zoo.Pin{} && !m.Probe && !f.scaled()
+	if f.hasEffort() && f.published() && isResNet && f.claim(OriginEffort, "optimizer.type") {
+		f.Optimizer.Type = OptimizerMuon
+		choose(f, OriginEffort, "optimizer.weight_decay", &f.Optimizer.WeightDecay, 0)
+	}
+}
+
 // lengthened returns the epochs of fine-tuning in place of the usual ones.
 func (f File) lengthened(usual int) int {
 	l := f.level()

@@ -49,6 +49,7 @@ func (f *File) fineTune(d Data) {
 	}
 	headOnly := slices.Contains(f.Weights.Freeze, nn.Backbone)
 	f.chooseTransfer(d, tuningBatchFor(d), headOnly)
+	f.preferMuon()
 	f.chooseOptimizer()
 	perEpoch := max(1, f.Recipe(d).Sequence().BatchesPerEpoch())
 	head := headEpochs
