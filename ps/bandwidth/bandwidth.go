@@ -3,7 +3,7 @@
 //
 // A probe shows the slower of two links, and a busy core can make it slower still. So a link has the
 // bandwidth of its fastest probe. It counts as slow only if two probes with fast machines were slow, one
-// of them a long one. A Scan begins without any earlier results, so an error does not outlast it.
+// of them a long one. A Scan keeps no earlier bandwidth, so an error does not outlast it.
 //
 // The gradients cannot serve as probes. In an all-reduce all workers wait for the slowest link, so
 // their times blame the wrong machine, and a spare sends none.

@@ -5,7 +5,7 @@ import "time"
 // The sizes of bursts are in full messages, which usually have 64 KB.
 const (
 	minMessages, maxMessages = 4, 64
-	// A burst is long enough after shortBurst, or longBurst in a long probe. One of less than minMessages
+	// A burst is long enough after shortBurst, or longBurst in a long probe. One of only minMessages
 	// needs anyBurst, because a shaped link lets its beginning pass faster.
 	shortBurst, longBurst, anyBurst = 30 * time.Millisecond, 120 * time.Millisecond, 200 * time.Millisecond
 	// minGap is the time of a full message at 2 Gbit/s. Shorter times measure the processes, not the link.
@@ -26,6 +26,9 @@ func (b Burst) Rate(gap time.Duration) float64 {
 	return min(float64(4*b.Floats)/gap.Seconds(), float64(4*b.full)/minGap.Seconds())
 }
 
+// Long reports whether a burst has taken as long as that of a long probe.
+func (b Burst) Long(gap time.Duration) bool { return gap*time.Duration(b.Messages) >= longBurst }
+
 // Grow enlarges a burst that was too short for a probe, and reports whether it was.
 func (b *Burst) Grow(p Probe, gap time.Duration) bool {
 	took, enough := gap*time.Duration(b.Messages), shortBurst
@@ -33,14 +36,12 @@ func (b *Burst) Grow(p Probe, gap time.Duration) bool {
 		enough = longBurst
 	}
 	switch {
-	case b.Floats < b.full && took < anyBurst:
-		b.Floats = min(4*b.Floats, b.full)
-	case b.Messages == maxMessages || took >= enough:
+	case took >= anyBurst, b.Messages == maxMessages, b.Messages > minMessages && took >= enough:
 		return false
-	case 2*took > enough:
-		b.Messages = min(2*b.Messages, maxMessages)
+	case b.Floats < b.full:
+		b.Floats = min(4*b.Floats, b.full)
 	default:
-		b.Messages = min(4*b.Messages, maxMessages)
+		b.Messages *= 2
 	}
 	return true
 }

@@ -14,7 +14,8 @@ const Leader = 0
 
 // A Host is a machine.
 type Host struct {
-	Open bool // others can dial it
+	Open    bool    // others can dial it
+	WasSlow [2]bool // by Direction: the last scan has found that, and one long probe confirms it
 	// Idle says that its link was very slow and carries no gradients. Its probes come last, and need
 	// no quiet network.
 	Idle bool
@@ -234,7 +235,8 @@ func (s *Scan) evidence(host int, d Direction) (found []sample) {
 
 func (s *Scan) decided(host int, d Direction) bool {
 	against := s.evidence(host, d)
-	return s.fast(host, d) || len(against) >= 2 && slices.ContainsFunc(against, func(x sample) bool { return x.Long })
+	twice := len(against) >= 2 || s.hosts[host].WasSlow[d]
+	return s.fast(host, d) || twice && slices.ContainsFunc(against, func(x sample) bool { return x.Long })
 }
 
 // Link returns the result for a host, once the scan is complete.

@@ -125,6 +125,7 @@ func (b *bursts) take(msg bus.Message, g *api.Gauge) {
 		f.sentAt = b.m.out.Now
 		b.send(f)
 	default:
+		f.Long = f.Long || f.burst.Long(gap)
 		b.scan.Add(f.Probe, f.burst.Rate(gap))
 		b.flows = slices.Delete(b.flows, i, i+1)
 	}

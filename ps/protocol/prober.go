@@ -20,7 +20,8 @@ const (
 	// time, and for holdEach at once.
 	linksLast, probeShare, holdEach = 40 * time.Second, 0.04, time.Second
 	linksLastSteps                  = 8
-	overdraft                       = 3 * time.Minute
+	// A scan for a new worker may overdraw the budget by half of overdraft, and one that has begun by all of it.
+	overdraft = 6 * time.Minute
 	// A job that ends within shortJob is not worth a scan.
 	shortJob = 5 * time.Second
 	// Steps are slower if they take slowerBy of the usual step more for other things than arithmetic.
@@ -70,7 +71,7 @@ func (p *prober) lacks(id string) bool {
 func (p *prober) due() bool {
 	now := p.m.out.Now
 	for id, w := range p.m.workers {
-		if w.loaded() && (p.lacks(id) || now >= p.expiresAt && p.covers(id)) {
+		if w.loaded() && (p.lacks(id) || now >= max(p.expiresAt, p.budget.PaidAt()) && p.covers(id)) {
 			return p.affordable()
 		}
 	}
@@ -78,7 +79,7 @@ func (p *prober) due() bool {
 }
 
 func (p *prober) affordable() bool {
-	return p.m.out.Now >= p.budget.PaidAt() && (p.schedule.lastStep == 0 || p.schedule.timeLeft() > shortJob)
+	return p.m.out.Now+overdraft/2 >= p.budget.PaidAt() && (p.schedule.lastStep == 0 || p.schedule.timeLeft() > shortJob)
 }
 
 // continues reports whether a scan is under way, and has not overdrawn the budget by much.
@@ -127,8 +128,9 @@ func (p *prober) begin() {
 	for id := range sorted(s.workers) {
 		if host := s.links.host(id); s.workers[id].loaded() && p.covers(id) && !slices.Contains(p.hosts, host) {
 			link, open := s.links.of(id), s.reach.port(id) == division.Open
+			wasSlow := [2]bool{link.SlowIn(bandwidth.Up), link.SlowIn(bandwidth.Down)}
 			idle := s.standsBy(id) && slowerRate(link) < verySlow*link.Usual[bandwidth.Up]
-			hosts, ids, p.hosts = append(hosts, bandwidth.Host{Open: open, Idle: idle}), append(ids, id), append(p.hosts, host)
+			hosts, ids, p.hosts = append(hosts, bandwidth.Host{Open: open, Idle: idle, WasSlow: wasSlow}), append(ids, id), append(p.hosts, host)
 			direct = direct || open && !s.leaderSums
 		}
 	}
@@ -177,6 +179,7 @@ func (p *prober) stepped(step selection.Step) {
 	if more.Seconds() < slowerBy*(step.Arithmetic+p.overhead).Seconds() {
 		p.overhead, p.loss = p.overhead+more/8, 0
 	} else if p.loss += more; p.loss >= minLoss {
+		p.budget.Spend(p.m.out.Now, -p.loss, probeShare) // waiting for the budget would cost more
 		p.overhead, p.loss, p.expiresAt = overhead, 0, 0
 	}
 }

@@ -50,7 +50,7 @@ func (s *scheduler) updateRoles(step int) {
 		w, healthy := s.workers[r.ID], s.isHealthy(r.ID)
 		c.Workers = append(c.Workers, selection.Worker{
 			Worker: r, Incarnation: w.Hello.Incarnation, Present: healthy || w.Hello.Reserve && s.isFit(r.ID), Ready: healthy && !w.Hello.Reserve,
-			Unprobed: waits && s.prober.lacks(r.ID), Untimed: s.untimed(r.ID),
+			Unprobed: waits && s.prober.lacks(r.ID), Untimed: s.untimed(r.ID), Best: r.Each * w.speed.best / cmp.Or(w.speed.train, 1),
 		})
 	}
 	s.roles.Update(c)

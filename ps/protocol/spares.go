@@ -53,7 +53,7 @@ func (s *scheduler) retryAt(id string) time.Duration {
 	case selection.SlowLink:
 		return max(s.prober.expiresAt, s.prober.budget.PaidAt())
 	}
-	return s.roles.NextRetry()
+	return s.roles.NextTrial(id)
 }
 
 // describeRole adds a worker's role and link.

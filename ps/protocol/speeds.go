@@ -26,6 +26,7 @@ const (
 // queues does not count.
 type speed struct {
 	train, evaluate float64
+	best            float64       // the lowest train so far
 	outlier         float64       // the last measurement of train if it was far off, else 0
 	at              time.Duration // when train was last measured
 	// patience is how often the worker beat a helper that was asked for its block, less how
@@ -132,6 +133,7 @@ func (s *scheduler) measure(a division.Share, computed time.Duration) {
 		w.speed.train = 0
 	}
 	w.speed.add(s.out.Now, s.evaluates(), each)
+	w.speed.best = min(cmp.Or(w.speed.best, w.speed.train), w.speed.train)
 }
 
 // untimed reports whether a worker's speed is unknown or has expired.

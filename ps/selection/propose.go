@@ -20,8 +20,8 @@ const (
 	exploreShare, minTrialCost = 0.01, 0.1 // seconds
 	// resultsLast is how long a measured set is not explored again.
 	resultsLast = 5 * time.Minute
-	// A worker whose speed was never measured, or has expired, may be hopeFactor times as fast as the best one.
-	hopeFactor = 8
+	// A worker whose speed was never measured may be hopeFactor times as fast as the best one.
+	hopeFactor = 4
 )
 
 // A set has workers that may compute together, sorted by ID.
@@ -57,22 +57,29 @@ func (s *Selector) record(measured set, took time.Duration) {
 	s.results = append(s.results, result{measured, took.Seconds(), s.Now})
 }
 
-// resultOf returns a set's result, unless it is older than some time, or the set's links or speeds have changed.
-func (s *Selector) resultOf(c set, since time.Duration) (took float64, known bool) {
-	r := lists.Find(s.results, func(r result) bool { return r.equal(c) && r.at >= since && !differ(r.Seconds, c.Seconds) })
-	return r.took, r.took > 0
+// resultOf returns a set's result, unless that is old, or the set's links or speeds have changed.
+func (s *Selector) resultOf(c set) (r result, known bool) {
+	r = lists.Find(s.results, func(r result) bool { return r.equal(c) && s.Now-r.at < resultsLast && !differ(r.Seconds, c.Seconds) })
+	return r, r.took > 0
+}
+
+// current reports whether a result overrules the estimate. Steps show if active workers change, but nothing
+// shows that of spares, so their results last only until the next retry.
+func (s *Selector) current(r result) bool {
+	hasSpares := slices.ContainsFunc(r.workers, func(w Worker) bool { return s.State(w.ID).Role != Active })
+	return r.at >= s.retriedAt || !hasSpares && s.Now-r.at < resultsLast
 }
 
 // predict returns the seconds of a set's step. The estimate misses latency, updates and shared cores. Its
-// error is interpolated between the measured sets with the nearest sizes, and is 0 for no workers.
+// error is interpolated between the measured sets with the nearest sizes, and halves towards no workers.
 func (s *Selector) predict(c, active set) float64 {
-	if took, known := s.resultOf(c, s.retriedAt); known {
-		return took
+	if r, known := s.resultOf(c); known && s.current(r) {
+		return r.took
 	}
 	var below, above result
 	for _, r := range append(slices.Clip(s.results), result{active, s.baseline.Took.Seconds(), s.Now}) {
 		switch n := len(r.workers); {
-		case r.at < s.retriedAt:
+		case !s.current(r):
 		case n <= len(c.workers) && n >= len(below.workers):
 			below = r
 		case n > len(c.workers) && (above.took == 0 || n <= len(above.workers)):
@@ -80,6 +87,9 @@ func (s *Selector) predict(c, active set) float64 {
 		}
 	}
 	missed := below.took - below.Seconds
+	if below.took == 0 {
+		missed = float64((above.took - above.Seconds) / 2)
+	}
 	if above.took > 0 {
 		part := float64(len(c.workers)-len(below.workers)) / float64(len(above.workers)-len(below.workers))
 		missed += float64(part * (above.took - above.Seconds - missed))
@@ -89,8 +99,8 @@ func (s *Selector) predict(c, active set) float64 {
 
 // candidates returns the sets that may be best. For each limit on the links, they have the fastest
 // workers. The workers beside the leader need no link, and are considered by themselves too.
-func (s *Selector) candidates(active set) (all []set) {
-	workers := s.sortedBy(s.with(Active, Spare), func(w Worker) float64 {
+func (s *Selector) candidates(workers []Worker, active set) (all []set) {
+	workers = s.sortedBy(workers, func(w Worker) float64 {
 		if s.baseline.Share() < 1-promising { // such speeds are mostly noise
 			return 1
 		}
@@ -145,11 +155,12 @@ func (s *Selector) propose() {
 	}
 	s.proposeAt = s.Now + windowTime/2
 	active, baseline := s.activeSet(), s.baseline.Took.Seconds()
+	s.weighSpares(active)
 	var best, other set
 	shortest, cheapest := promising*baseline, math.Inf(1)
-	for _, c := range s.candidates(active) {
+	for _, c := range s.candidates(s.with(Active, Spare), active) {
 		predicted := s.predict(c, active)
-		_, known := s.resultOf(c, s.Now-resultsLast)
+		_, known := s.resultOf(c)
 		if predicted < shortest || best.workers == nil && !known && c.onlyBusyOf(active) && predicted < asFast*baseline {
 			best, shortest = c, min(shortest, predicted)
 		}
@@ -160,9 +171,9 @@ func (s *Selector) propose() {
 	// A trial changes the workers twice, which disturbs a step each time.
 	cost := float64(max(0, cheapest/baseline-1)*max(windowSteps*baseline, windowTime.Seconds()/4)) + max(baseline/4, minTrialCost)
 	switch {
-	case best.workers != nil && (shortest < baseline/muchSlower || s.Now >= s.budget.PaidAt()):
+	case best.workers != nil && (muchSlower*best.Seconds < active.Seconds || s.Now >= s.budget.PaidAt()):
 		s.try(best, active, shortest)
-	case s.Now >= s.NextRetry():
+	case s.Now >= s.nextRetry():
 		s.retry(active)
 	case cost < exploreShare*min((s.Now-s.exploredAt).Seconds(), float64(s.StepsLeft)*baseline) && s.Now >= s.budget.fullAt:
 		s.exploredAt = s.Now
@@ -180,15 +191,40 @@ func (s *Selector) try(c, active set, predicted float64) {
 	s.begin(c.workers, t)
 }
 
-// retry lets the speeds and results expire, and tries spares together with the active workers. It leaves
-// out those that could not help at any speed.
+// weighSpares notes which spares would not help even if they computed as fast as ever, or as the fastest
+// active worker.
+func (s *Selector) weighSpares(active set) {
+	if s.count(Spare) == 0 {
+		return
+	}
+	fastest := slices.Min(lists.Map(active.workers, func(w Worker) float64 { return w.Each }))
+	hoped := lists.Map(s.with(Spare), func(w Worker) Worker {
+		w.Each = min(fastest, cmp.Or(w.Best, fastest/hopeFactor))
+		return w
+	})
+	slowest := 0.0 // of the spares' links in the sets that would gain
+	for _, c := range s.candidates(slices.Concat(active.workers, hoped), active) {
+		for _, w := range c.busy() {
+			if c.Seconds < promising*active.Seconds && s.members[w.ID].Role == Spare {
+				slowest = max(slowest, s.Batch.Slowness(w.Worker))
+			}
+		}
+	}
+	for _, w := range hoped {
+		s.members[w.ID].hopeless = s.Batch.Slowness(w.Worker) > slowest
+	}
+}
+
+// retry lets the speeds and results expire, and tries spares together with the active workers. Hopeless ones
+// are tried seldom, and not at all if their links take longer than a step.
 func (s *Selector) retry(active set) {
 	s.retriedAt, s.retryAt = s.Now, s.Now+max(retryEvery, retrySteps*s.baseline.Took)
-	fastest := slices.MinFunc(active.workers, func(a, b Worker) int { return cmp.Compare(a.Each, b.Each) })
+	if s.Now >= s.triedAllAt+resultsLast {
+		s.triedAllAt = s.Now
+	}
 	spares := lists.Where(s.with(Spare), func(w Worker) bool {
-		w.Each = fastest.Each / hopeFactor
-		hoped := s.Batch.Takes(w.Worker, s.Batch.Unit)
-		return w.Port != division.CutOff && hoped < s.baseline.Took.Seconds()
+		due := !s.members[w.ID].hopeless || s.triedAllAt == s.Now
+		return due && w.Port != division.CutOff && s.Batch.Takes(w.Worker, 0) < s.baseline.Took.Seconds()
 	})
 	slices.SortStableFunc(spares, func(a, b Worker) int { return cmp.Compare(s.members[a.ID].triedAt, s.members[b.ID].triedAt) })
 	n := len(active.workers)

@@ -48,6 +48,7 @@ type member struct {
 	computes    bool          // it follows Role once all wanted workers have the state
 	returns     bool          // it was active until it fell behind or silent
 	cutOff      bool          // as last seen
+	hopeless    bool          // by the estimate, it would not help even at its best speed
 	triedAt     time.Duration // when it last became a spare
 }
 
@@ -65,10 +66,11 @@ func (m *member) absent() *member {
 type Worker struct {
 	division.Worker
 	Incarnation string
-	Present     bool // it has loaded the job, and has the state or can fetch it
-	Ready       bool // it has the state
-	Unprobed    bool // its link will soon be measured
-	Untimed     bool // its speed is a guess, or has expired
+	Present     bool    // it has loaded the job, and has the state or can fetch it
+	Ready       bool    // it has the state
+	Unprobed    bool    // its link will soon be measured
+	Best        float64 // its lowest Each so far; 0 if it was never measured
+	Untimed     bool    // its speed is a guess, or has expired
 }
 
 // Cluster is what there is to choose from.

@@ -21,7 +21,7 @@ const (
 	muchSlower              = 1.25 // a trial ends early, and measurements are outdated
 	slowerCores, maxOutlier = 1.5, 1.5
 
-	// Spares are tried again after firstRetry, and then after each retryEvery and retrySteps.
+	// Spares that have never computed are tried after firstRetry, and others after retryEvery and retrySteps.
 	firstRetry, retryEvery, retrySteps = 15 * time.Second, 50 * time.Second, 12
 	// Trials may cost trialShare of the time.
 	trialShare = 0.05
@@ -97,6 +97,7 @@ type measurements struct {
 	proposeAt   time.Duration // the estimates take time, and a measurement may have few short steps
 	lateFetches int           // each doubles the time for the next one
 	retriedAt   time.Duration
+	triedAllAt  time.Duration
 	exploredAt  time.Duration
 
 	rival    Step // of the most workers that have lost a trial, or else of the last ones
@@ -112,8 +113,15 @@ type trial struct {
 	timesSpares bool // it ends as soon as their speeds show that they cannot help
 }
 
-// NextRetry returns when spares are tried again.
-func (s *Selector) NextRetry() time.Duration {
+// NextTrial returns when a spare is tried again.
+func (s *Selector) NextTrial(id string) time.Duration {
+	if s.members[id].hopeless {
+		return max(s.nextRetry(), s.triedAllAt+resultsLast)
+	}
+	return s.nextRetry()
+}
+
+func (s *Selector) nextRetry() time.Duration {
 	return max(cmp.Or(s.retryAt, s.Now+firstRetry), s.budget.PaidAt())
 }
 
@@ -215,9 +223,9 @@ func (s *Selector) fetchLimit() time.Duration {
 
 // measured takes a measurement of the active workers.
 func (s *Selector) measured(mean Step) {
-	s.budget.Spend(s.Now, max(0, s.loss), trialShare)
+	s.charge()
 	before := s.baseline
-	s.window, s.loss, s.baseline = window{}, 0, mean
+	s.window, s.baseline = window{}, mean
 	if s.last.Took > 0 && s.last.Took < mean.Took && !differ(s.last.Took.Seconds(), mean.Took.Seconds()) {
 		s.baseline = s.last
 	}
@@ -225,9 +233,17 @@ func (s *Selector) measured(mean Step) {
 		s.results = nil
 	}
 	if s.retryAt == 0 {
-		s.retryAt, s.exploredAt = s.Now+firstRetry, s.Now
+		s.retryAt, s.exploredAt, s.triedAllAt = s.Now+retryEvery, s.Now, s.Now
+		if s.count(Spare) > 0 {
+			s.retryAt = s.Now + firstRetry
+		}
 	}
 	s.noteEnough()
+}
+
+func (s *Selector) charge() {
+	s.budget.Spend(s.Now, max(0, s.loss), trialShare)
+	s.loss = 0
 }
 
 func differ(a, b float64) bool { return a > muchSlower*b || b > muchSlower*a }
@@ -258,13 +274,16 @@ func (s *Selector) judge(step Step) bool {
 	}
 	s.record(s.wantedSet(), mean.Took)
 	s.record(s.activeSet(), s.baseline.Took)
-	s.conclude(mean, ratio <= s.trial.accepts)
-	s.propose()
+	accepted := ratio <= s.trial.accepts
+	if s.conclude(mean, accepted); accepted {
+		s.propose()
+	}
 	return true
 }
 
 // conclude ends the trial. measured is its step, or zero.
 func (s *Selector) conclude(measured Step, accepted bool) {
+	s.charge()
 	winners, losers := s.with(Paused), s.with(OnTrial)
 	if accepted {
 		winners, losers = losers, winners
