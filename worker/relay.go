@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// routeLingers is how long a route with groups outlives its plan and its last part. The next
-	// plan arrives while the last gradient is still passed on.
+	// routeLingers is how long the route of an all-reduce outlives its plan and its last part. The next
+	// plan arrives while the last gradient still travels.
 	routeLingers = 5 * time.Second
 	maxRoutes    = 3
 )
@@ -58,7 +58,7 @@ func (m *Machine) reroute() {
 	}
 	before.usedAt = m.out.Now
 	m.routes = slices.DeleteFunc(m.routes, func(old *route) bool {
-		return len(old.layout.GetGroups()) == 0 || old.term == r.term && old.version == r.version
+		return old.layout.GetOwners() == 0 || old.term == r.term && old.version == r.version
 	})
 	m.routes = append(m.routes[max(0, len(m.routes)-maxRoutes+1):], r)
 	m.connect()

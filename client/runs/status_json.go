@@ -123,7 +123,7 @@ type workerTimingJSON struct {
 	SendBandwidth    float64 `json:"send_bits_per_second,omitempty"`
 	ReceiveBandwidth float64 `json:"receive_bits_per_second,omitempty"`
 	Spare            string  `json:"spare_reason,omitempty"`
-	Role             string  `json:"role,omitempty"`          // joining, active, on_trial, paused or spare
+	Role             string  `json:"job_role,omitempty"`      // joining, active, on_trial, paused or spare
 	RetrySeconds     float64 `json:"retry_seconds,omitempty"` // until a spare is tried again
 }
 

@@ -83,11 +83,11 @@ func (s *scheduler) finished() {
 		if s.step.done[a.Worker] {
 			continue
 		}
-		if w := s.workers[a.Worker]; w != nil && s.step.helped[a.Worker] {
-			w.speed.patience, w.speed.overtaken = max(w.speed.patience-1, 0), true
-		}
 		if s.computingFor() > s.expected(a.Worker, a.Blocks) {
 			s.measure(a, 0)
+		}
+		if w := s.workers[a.Worker]; w != nil && s.step.helped[a.Worker] {
+			w.speed.patience, w.speed.overtaken = max(w.speed.patience-1, 0), true
 		}
 	}
 }

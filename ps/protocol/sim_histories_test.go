@@ -197,7 +197,7 @@ func TestHistories(t *testing.T) {
 			h.trace("%v: the measurement begins", h.now)
 			step := h.take(15, 15*time.Second)
 			if kinds, best := h.fixedSetBelow(step * 100 / 115); kinds != nil {
-				t.Errorf("a step of %v takes %v, which is %.2f times that of %v\n%s", h.computing(), step, step.Seconds()/best.Seconds(), kinds, h)
+				t.Errorf("a step of %v takes %v, which is %.2f times that of %v\n%s\n%v", h.computing(), step, step.Seconds()/best.Seconds(), kinds, h, h.machine().Timing())
 			}
 		})
 	}

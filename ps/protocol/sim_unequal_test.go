@@ -216,7 +216,7 @@ func TestTheStatusSaysWhileLinksAreMeasured(t *testing.T) {
 		u.pass(100 * time.Millisecond)
 	}
 	if u.machine().MeasuresLinks() || !u.machine().lead.schedule.links.of("w4").Slow() {
-		t.Errorf("after %v the leader is not done, or has missed the thin link", u.now)
+		t.Errorf("after %v the leader is not done, or has missed the slow link", u.now)
 	}
 }
 

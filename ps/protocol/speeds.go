@@ -27,6 +27,7 @@ const (
 type speed struct {
 	train, evaluate float64
 	best            float64       // the lowest train so far
+	updates         int           // the first ones weigh more, because a first step also loads and allocates
 	outlier         float64       // the last measurement of train if it was far off, else 0
 	at              time.Duration // when train was last measured
 	// patience is how often the worker beat a helper that was asked for its block, less how
@@ -66,7 +67,8 @@ func (s *speed) add(now time.Duration, evaluation bool, each float64) {
 	default:
 		s.outlier = each
 	}
-	*known += float64((min(each, 4**known) - *known) / 8)
+	s.updates = min(s.updates+1, 7)
+	*known += float64((min(each, 4**known) - *known) / float64(1+s.updates))
 }
 
 func (s *scheduler) evaluates() bool { return s.collect.seq.At(s.collect.step).Evaluation }
@@ -111,7 +113,8 @@ func (s *scheduler) exchanged(took time.Duration) {
 func (s *scheduler) measure(a division.Share, computed time.Duration) {
 	w := s.workers[a.Worker]
 	examples := s.examples(a.Blocks)
-	if w == nil || examples == 0 || s.plan.divided > s.step.begun && s.step.done[a.Worker] { // it may have had results before this plan
+	// A worker that a helper has beaten twice in a row is slow, whichever plan it followed.
+	if w == nil || examples == 0 || s.plan.divided > s.step.begun && (s.step.done[a.Worker] || !w.speed.overtaken) { // it may have had results before this plan
 		return
 	}
 	if s.sharesFeatures(s.collect.form) { // the step may have waited for minutes

@@ -34,8 +34,8 @@ type set struct {
 // A result is the measured step of a set.
 type result struct {
 	set
-	took float64 // seconds
-	at   time.Duration
+	took, baseline float64 // seconds; baseline is the active workers' step at that time
+	at             time.Duration
 }
 
 func (s *Selector) setOf(workers []Worker, central bool) set {
@@ -54,7 +54,7 @@ func (a set) equal(b set) bool {
 
 func (s *Selector) record(measured set, took time.Duration) {
 	s.results = slices.DeleteFunc(s.results, func(r result) bool { return r.equal(measured) || s.Now-r.at > resultsLast })
-	s.results = append(s.results, result{measured, took.Seconds(), s.Now})
+	s.results = append(s.results, result{measured, took.Seconds(), s.baseline.Took.Seconds(), s.Now})
 }
 
 // resultOf returns a set's result, unless that is old, or the set's links or speeds have changed.
@@ -77,7 +77,7 @@ func (s *Selector) predict(c, active set) float64 {
 		return r.took
 	}
 	var below, above result
-	for _, r := range append(slices.Clip(s.results), result{active, s.baseline.Took.Seconds(), s.Now}) {
+	for _, r := range append(slices.Clip(s.results), result{set: active, took: s.baseline.Took.Seconds(), at: s.Now}) {
 		switch n := len(r.workers); {
 		case !s.current(r):
 		case n <= len(c.workers) && n >= len(below.workers):
@@ -171,7 +171,7 @@ func (s *Selector) propose() {
 	// A trial changes the workers twice, which disturbs a step each time.
 	cost := float64(max(0, cheapest/baseline-1)*max(windowSteps*baseline, windowTime.Seconds()/4)) + max(baseline/4, minTrialCost)
 	switch {
-	case best.workers != nil && (muchSlower*best.Seconds < active.Seconds || s.Now >= s.budget.PaidAt()):
+	case best.workers != nil && (changed*best.Seconds < active.Seconds || s.Now >= s.budget.PaidAt()):
 		s.try(best, active, shortest)
 	case s.Now >= s.nextRetry():
 		s.retry(active)

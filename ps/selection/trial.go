@@ -18,7 +18,8 @@ const (
 	// These are ratios of the times of steps.
 	faster                  = 0.96 // a trial must reach it
 	asFast                  = 1.03 // enough for a trial of new workers, or one that frees workers
-	muchSlower              = 1.25 // a trial ends early, and measurements are outdated
+	muchSlower              = 1.25 // a trial ends early
+	changed                 = 1.12 // measurements are outdated
 	slowerCores, maxOutlier = 1.5, 1.5
 
 	// Spares that have never computed are tried after firstRetry, and others after retryEvery and retrySteps.
@@ -224,13 +225,17 @@ func (s *Selector) fetchLimit() time.Duration {
 // measured takes a measurement of the active workers.
 func (s *Selector) measured(mean Step) {
 	s.charge()
-	before := s.baseline
+	before, reliable := s.baseline, s.window.spent >= windowTime
 	s.window, s.baseline = window{}, mean
-	if s.last.Took > 0 && s.last.Took < mean.Took && !differ(s.last.Took.Seconds(), mean.Took.Seconds()) {
+	if s.last.Took < mean.Took && mean.Took.Seconds() < muchSlower*s.last.Took.Seconds() {
 		s.baseline = s.last
 	}
-	if s.last = mean; before.Took > 0 && differ(before.Took.Seconds(), s.baseline.Took.Seconds()) {
-		s.results = nil
+	if s.last = mean; reliable {
+		now := s.baseline.Took.Seconds()
+		s.results = slices.DeleteFunc(s.results, func(r result) bool { return differ(r.baseline, now) })
+		if now > muchSlower*before.Took.Seconds() { // the cluster has changed, which the last trials were not to blame for
+			s.budget.fullAt = min(s.budget.fullAt, s.Now+budgetSpan)
+		}
 	}
 	if s.retryAt == 0 {
 		s.retryAt, s.exploredAt, s.triedAllAt = s.Now+retryEvery, s.Now, s.Now
@@ -246,7 +251,7 @@ func (s *Selector) charge() {
 	s.loss = 0
 }
 
-func differ(a, b float64) bool { return a > muchSlower*b || b > muchSlower*a }
+func differ(a, b float64) bool { return a > changed*b || b > changed*a }
 
 // begin starts a trial of some workers.
 func (s *Selector) begin(workers []Worker, t trial) {
@@ -272,10 +277,11 @@ func (s *Selector) judge(step Step) bool {
 	if lost := shortest > muchSlower*s.baseline.Took.Seconds() && len(s.window.steps) >= 2 && s.window.spent >= windowTime/4; !full && !lost {
 		return false
 	}
-	s.record(s.wantedSet(), mean.Took)
-	s.record(s.activeSet(), s.baseline.Took)
+	tried, former, before := s.wantedSet(), s.activeSet(), s.baseline.Took
 	accepted := ratio <= s.trial.accepts
-	if s.conclude(mean, accepted); accepted {
+	s.conclude(mean, accepted)
+	s.record(tried, mean.Took)
+	if s.record(former, before); accepted {
 		s.propose()
 	}
 	return true
