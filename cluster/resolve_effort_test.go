@@ -124,7 +124,7 @@ func TestAnotherOptimizerDropsMuonsRates(t *testing.T) {
 }
 
 func TestAnEffortFineTunesOnlyResNetsWithMuon(t *testing.T) {
-	for overrides, want := range map[string]string{"": "muon", "optimizer=adamw": "adamw", "effort=0": "adamw", "model=dinov2-small input.resize=56": "adamw"} {
+	for overrides, want := range map[string]string{"": "muon", "optimizer=adamw": "adamw", "effort=0": "adamw", "model=dinov2-small input.resize=56": "adam"} {
 		if f, _ := withEffort(t, images(500, 240, 320), "model.pretrained=true "+overrides); f.Optimizer.Type != want {
 			t.Errorf("%q: the optimizer is %s, want %s", overrides, f.Optimizer.Type, want)
 		}

@@ -220,7 +220,7 @@ func (s step) thinLink(seconds float64) finding {
 	}
 	return finding{ThinLink, s.share(seconds), fmt.Sprintf("The network takes %s, and carries %s at %s: %s or a larger batch (--plan-for) saves up to that share.",
 		s.part(seconds), host.Bytes(int64(s.LinkBytes)), rate, strings.Join(remedies, ", ")) +
- text.If(s.LeaderSums, fmt.Sprintf(" All of it crosses the link of the leader %s: if that is the slow one, use %s.", s.Leader, transferLeader))}
+		text.If(s.LeaderSums, fmt.Sprintf(" All of it crosses the link of the leader %s: if that is the slow one, use %s.", s.Leader, transferLeader))}
 }
 
 func (s step) tooMany() finding {

@@ -49,7 +49,8 @@ func (s *shares) costs(j *claim) []float64 {
 	var fastest, widest float64
 	known := 0
 	for _, w := range s.Workers {
-		if fastest, widest = max(fastest, cmp.Or(w.Speed, 1)), max(widest, w.Bandwidth); w.Bandwidth > 0 {
+		fastest, widest = max(fastest, cmp.Or(w.Speed, 1)), max(widest, w.Bandwidth)
+		if w.Bandwidth > 0 {
 			known++
 		}
 	}

@@ -109,7 +109,8 @@ func (b Batch) Estimate(workers []Worker, central bool) Estimate {
 		leader.Up, leader.Down = leader.Up+up, leader.Down+down
 		seconds = max(seconds, overlapped(computes[i], max(up*b.link(w).Up, down*b.link(w).Down)))
 	}
-	if leader.Down += float64(float64(max(0, b.Replicas-1)) * (1 + b.Rows)); !central {
+	leader.Down += float64(float64(max(0, b.Replicas-1)) * (1 + b.Rows))
+	if !central {
 		leader = Link{Up: 1 + b.Rows}
 	}
 	transfer := max(leader.Up*max(b.Best.Up, b.Leader.Down), leader.Down*max(b.Best.Down, b.Leader.Up))

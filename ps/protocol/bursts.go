@@ -85,7 +85,8 @@ func (b *bursts) send(f *flow) {
 }
 
 func (b *bursts) request(f *flow, messages int) {
-	if f.echoedAt = b.m.out.Now; b.direct && f.burst == b.first {
+	f.echoedAt = b.m.out.Now
+	if b.direct && f.burst == b.first {
 		b.connect(f.Hosts[bandwidth.Down], f.Hosts[bandwidth.Up])
 		b.connect(f.Hosts[bandwidth.Up], f.Hosts[bandwidth.Down])
 	}
@@ -114,7 +115,8 @@ func (b *bursts) take(msg bus.Message, g *api.Gauge) {
 	if i < 0 {
 		return
 	}
-	if b.live.moved(nil); g.Messages > 0 {
+	b.live.moved(nil)
+	if g.Messages > 0 {
 		g = b.timer.Add(b.m.out.Now, msg)
 	}
 	switch f, gap := b.flows[i], time.Duration(min(g.GetGapNanos(), uint64(burstLimit))); {

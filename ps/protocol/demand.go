@@ -79,7 +79,8 @@ func demand(r *api.JobRecord, m *Machine) allocator.Job {
 	default:
 		schedule := &m.lead.schedule
 		step := schedule.roles.Baseline()
-		if j.Helps, j.Arithmetic = min(j.Helps, schedule.helps()), step.Share(); step.Arithmetic > 0 {
+		j.Helps, j.Arithmetic = min(j.Helps, schedule.helps()), step.Share()
+		if step.Arithmetic > 0 {
 			j.Traffic, j.Lasts = schedule.bytesOfSums(m.keeper.Step())/step.Arithmetic.Seconds(), schedule.timeLeft() > exchangeFrom
 		}
 	}

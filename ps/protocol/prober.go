@@ -115,7 +115,8 @@ func (p *prober) tick() {
 	if p.scan == nil {
 		return
 	}
-	if p.bursts.tick(p.schedule.lastStep); !p.quiet && !p.bursts.running() {
+	p.bursts.tick(p.schedule.lastStep)
+	if !p.quiet && !p.bursts.running() {
 		p.next()
 	}
 }

@@ -67,7 +67,8 @@ func (p *Profiles) setSpeeds(now time.Duration, workers Workers) {
 			continue
 		}
 		known, speed := p.entry(id), highest/(fastest*w.speed.train)
-		if known.speedAt = w.speed.at; speed > sameSpeed*known.speed || known.speed > sameSpeed*speed {
+		known.speedAt = w.speed.at
+		if speed > sameSpeed*known.speed || known.speed > sameSpeed*speed {
 			known.speed = speed
 		}
 	}

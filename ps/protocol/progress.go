@@ -63,7 +63,8 @@ func (s *scheduler) received(id string, n tree.Node, computed time.Duration) {
 	}
 	s.step.done[id] = true
 	if w := s.workers[id]; w != nil {
-		if w.speed.overtaken = false; s.step.helped[id] {
+		w.speed.overtaken = false
+		if s.step.helped[id] {
 			w.speed.patience = min(w.speed.patience+1, maxPatience)
 		}
 	}

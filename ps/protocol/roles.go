@@ -71,7 +71,8 @@ func (s *scheduler) setStandby(step int) {
 			ids = append(ids, w.ID)
 		}
 	}
-	if slices.Sort(ids); !slices.Equal(ids, s.plan.standby) {
+	slices.Sort(ids)
+	if !slices.Equal(ids, s.plan.standby) {
 		s.revise(step)
 		s.plan.standby = ids
 	}

@@ -227,7 +227,8 @@ func (s *scheduler) retune(next int) {
 	if s.plan.begun != nil || len(s.plan.sampled)+len(s.toSample(s.eligible())) > 0 {
 		s.plan.workers = nil // so that the batch is divided again
 	}
-	if s.replan(next, 0); s.out.Now-s.plan.retuned >= retuneEvery && slices.Equal(s.eligible(), s.plan.workers) {
+	s.replan(next, 0)
+	if s.out.Now-s.plan.retuned >= retuneEvery && slices.Equal(s.eligible(), s.plan.workers) {
 		s.setPlan(s.plan.workers, s.faster(s.plan.workers, s.plan.assigned, next), next)
 	}
 	s.noteSpares()
@@ -245,7 +246,8 @@ func (s *scheduler) stepped(next int) {
 		s.prober.stepped(step)
 	}
 	s.profiles.setSpeeds(s.out.Now, s.workers)
-	if s.updateRoles(next); s.roles.Stepped(step, typical) {
+	s.updateRoles(next)
+	if s.roles.Stepped(step, typical) {
 		s.out.Note(logs.Event("scaling measured", zap.Int("step", s.collect.step)), "step %d: %s", s.collect.step, s.roles.Summary(s.job.Recipe.Batch))
 	}
 }

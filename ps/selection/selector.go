@@ -186,7 +186,8 @@ func (s *Selector) track() (lost int) {
 	disturbed := false
 	for id, m := range before {
 		if m != s.members[id] {
-			if disturbed = disturbed || m.computes || m.wanted(); m.Role == Active || m.Role == Paused {
+			disturbed = disturbed || m.computes || m.wanted()
+			if m.Role == Active || m.Role == Paused {
 				lost++
 			}
 		}

@@ -183,7 +183,8 @@ func (s *Selector) Stepped(step Step, typical bool) (decided bool) {
 		decided = s.judge(step)
 	default:
 		if mean, full := s.window.add(step); full {
-			if s.measured(mean); s.Now >= s.proposeAt {
+			s.measured(mean)
+			if s.Now >= s.proposeAt {
 				s.propose()
 			}
 		}
@@ -230,7 +231,8 @@ func (s *Selector) measured(mean Step) {
 	if s.last.Took < mean.Took && mean.Took.Seconds() < muchSlower*s.last.Took.Seconds() {
 		s.baseline = s.last
 	}
-	if s.last = mean; reliable {
+	s.last = mean
+	if reliable {
 		now := s.baseline.Took.Seconds()
 		s.results = slices.DeleteFunc(s.results, func(r result) bool { return differ(r.baseline, now) })
 		if now > muchSlower*before.Took.Seconds() { // the cluster has changed, which the last trials were not to blame for
@@ -281,7 +283,8 @@ func (s *Selector) judge(step Step) bool {
 	accepted := ratio <= s.trial.accepts
 	s.conclude(mean, accepted)
 	s.record(tried, mean.Took)
-	if s.record(former, before); accepted {
+	s.record(former, before)
+	if accepted {
 		s.propose()
 	}
 	return true
@@ -314,7 +317,8 @@ func (s *Selector) conclude(measured Step, accepted bool) {
 			m.With, m.Without = measured.Took, s.baseline.Took
 		}
 	}
-	if s.trial = nil; measured.Took > 0 && measured.Workers != s.baseline.Workers && (measured.Workers > s.rival.Workers || s.rival.Workers <= s.baseline.Workers) {
+	s.trial = nil
+	if measured.Took > 0 && measured.Workers != s.baseline.Workers && (measured.Workers > s.rival.Workers || s.rival.Workers <= s.baseline.Workers) {
 		s.rival = measured
 	}
 	s.restart()
