@@ -94,7 +94,8 @@ func (p *prober) holds() bool {
 	if !p.holding {
 		p.heldSince = now
 	}
-	if p.scan == nil && !p.holding && s.lastStep > 0 && !s.evaluates() && p.due() {
+	usual := s.lastStep > 0 && !s.evaluates() && len(s.step.helped) == 0 // a straggler would disturb the probes
+	if p.scan == nil && !p.holding && usual && p.due() {
 		p.begin()
 	} else if len(s.links.byHost) > 0 && now >= p.expiresAt && !slices.ContainsFunc(slices.Collect(maps.Keys(s.workers)), p.covers) {
 		s.links.byHost = nil // no scan would replace them
