@@ -204,6 +204,9 @@ func (f *File) preferMuon() {
 	if f.hasEffort() && f.published() && isResNet && f.claim(OriginEffort, "optimizer.type") {
 		f.Optimizer.Type = OptimizerMuon
 		choose(f, OriginEffort, "optimizer.weight_decay", &f.Optimizer.WeightDecay, 0)
+		for _, key := range []string{"optimizer.beta1", "optimizer.beta2"} { // their defaults follow the type
+			f.claim(OriginEffort, key)
+		}
 	}
 }
 
