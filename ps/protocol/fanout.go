@@ -31,7 +31,7 @@ type fanout struct {
 	open      int               // leading chunks of queue[0] that are not computed yet
 	sent      int               // chunks of queue[0] sent so far, counted from its end
 	receivers map[string]int    // by receiver: chunks of queue[0] that it has acknowledged
-	stalled   map[string]bool   // not waited for until they acknowledge something
+	stalled   map[string]bool   // has all that were dropped; true until they acknowledge something
 	movedAt   time.Duration     // when the slowest last made progress
 	endedAt   time.Duration     // when the last gradient was sent
 }
@@ -89,7 +89,9 @@ func (f *fanout) begin() {
 	step := f.queue[0].Row.Step
 	for _, l := range f.listeners() {
 		// One that has the gradient is not waited for, nor one that is too far behind for it.
-		if l.has <= step && step-l.has < state.MaxAhead && !f.stalled[l.id] {
+		// One that has stalled must catch up first: a link that is too slow would hold up every step.
+		stalled, hasStalled := f.stalled[l.id]
+		if l.has <= step && step-l.has < state.MaxAhead && !stalled && (!hasStalled || l.has == step) {
 			f.receivers[l.id] = 0
 		}
 	}
@@ -159,7 +161,7 @@ func (f *fanout) slowest() int {
 }
 
 // drop stops waiting for the slowest receivers. They fetch over gRPC what they miss, and are
-// waited for again once they acknowledge chunks.
+// waited for again once they acknowledge chunks and have caught up.
 func (f *fanout) drop() {
 	least := f.slowest()
 	for id := range sorted(f.receivers) {
@@ -178,7 +180,9 @@ func (f *fanout) drop() {
 
 // credit notes how many chunks a receiver has.
 func (f *fanout) credit(from string, c *api.Credit) {
-	delete(f.stalled, from)
+	if f.stalled[from] {
+		f.stalled[from] = false
+	}
 	if len(f.queue) == 0 || c.Step != f.queue[0].Row.Step || c.High != 0 {
 		return
 	}
