@@ -23,7 +23,6 @@ type trainingRecipe struct {
 var trainingRecipes = map[string]trainingRecipe{
 	"default": {}, "default-32": {flags: "--resize 32"},
 	"effort-1": {flags: "--effort 1"}, "effort-2": {flags: "--effort 2"}, "effort-3": {flags: "--effort 3"}, "effort-4": {flags: "--effort 4"},
-	"planned":       {flags: "--effort 2 --plan-for 8"},
 	"torch-usual-1": {"--effort 1", "usual"}, "torch-same-1": {"--effort 1", "same"},
 
 	"resnet20": {flags: "--optimizer muon --model resnet20"},
@@ -46,8 +45,9 @@ func recipesOn(set, recipes string) (subjects []string) {
 }
 
 func effortPart() part {
+	const shorter = " effort-1 effort-2 effort-3 torch-usual-1 torch-same-1"
 	const all = " effort-1 effort-2 effort-3 effort-4 torch-usual-1 torch-same-1"
-	return recipesPart("effort", recipesOn("cifar10", "default"+all+" planned"), recipesOn("fashion-mnist", "default"+all),
+	return recipesPart("effort", recipesOn("cifar10", "default"+all), recipesOn("fashion-mnist", "default"+shorter),
 		recipesOn("trashnet", "default-32"+all), recipesOn("sign-digits", "default-32"+all))
 }
 

@@ -42,12 +42,24 @@ func TestNetworksComeFromOneCleanCommit(t *testing.T) {
 	checkOneCleanCommit(t, func(p part) bool { return p.page == networksPage })
 }
 
-// Its subjects take up to half an hour each, so this page may have only some of them.
-func TestEffortComesFromOneCleanCommit(t *testing.T) {
-	checkOneCleanCommit(t, func(p part) bool { return p.page == effortPage })
+// Its subjects take up to half an hour each, so only those are measured again whose recipes have changed.
+func TestEffortComesFromCleanCommits(t *testing.T) {
+	for _, revision := range revisionsOf(t, func(p part) bool { return p.page == effortPage }) {
+		if strings.HasSuffix(revision, dirty) {
+			t.Errorf("figures come from %s: run `make bench` without local changes", revision)
+		}
+	}
 }
 
 func checkOneCleanCommit(t *testing.T, includes func(part) bool) {
+	t.Helper()
+	if revisions := revisionsOf(t, includes); len(revisions) != 1 || strings.HasSuffix(revisions[0], dirty) {
+		t.Errorf("the figures come from %v: run `make bench` at one commit without local changes", revisions)
+	}
+}
+
+// revisionsOf returns the commits of some parts, and checks that each has all its subjects.
+func revisionsOf(t *testing.T, includes func(part) bool) []string {
 	t.Helper()
 	all, err := choose([]string{everything})
 	if err != nil {
@@ -59,7 +71,7 @@ func checkOneCleanCommit(t *testing.T, includes func(part) bool) {
 			continue
 		}
 		records, err := committed.records(p)
-		if whole := len(records) == len(p.subjects) || p.page == effortPage; err != nil || !whole {
+		if err != nil || len(records) != len(p.subjects) {
 			t.Errorf("%s has %d of %d subjects (%v): run `make bench`", p.name, len(records), len(p.subjects), err)
 		}
 		for _, r := range records {
@@ -67,9 +79,7 @@ func checkOneCleanCommit(t *testing.T, includes func(part) bool) {
 		}
 	}
 	slices.Sort(revisions)
-	if revisions = slices.Compact(revisions); len(revisions) != 1 || strings.HasSuffix(revisions[0], dirty) {
-		t.Errorf("the figures come from %v: run `make bench` at one commit without local changes", revisions)
-	}
+	return slices.Compact(revisions)
 }
 
 var (
