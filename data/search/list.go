@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"convoy/data/internal/formats"
+	"convoy/data/internal/store"
 	"convoy/digest"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -121,7 +122,7 @@ func (in *Inputs) Fingerprint(ctx context.Context, progress func()) (f Fingerpri
 
 // manifestsOf hashes the names of an imported set's manifests, which are their digests.
 func (in *Inputs) manifestsOf(dir string) (sum uint64) {
-	entries, _ := in.walk.System.ReadDir(filepath.Join(dir, "manifests")) // the walk reports the error
+	entries, _ := in.walk.System.ReadDir(filepath.Join(dir, store.Manifests)) // the walk reports the error
 	for _, e := range entries {
 		sum += digest.Bytes([]byte(e.Name()))
 	}
