@@ -19,7 +19,7 @@ import (
 // A folder has the parts of one output with one set of settings. For the output NAME:
 //
 //	.NAME.parts/SETTINGS/settings.txt           Job.Settings, for people
-//	.NAME.parts/SETTINGS/ID.part                a finished part
+//	.NAME.parts/SETTINGS/ID.ALLOCATION.part     a finished part that this allocation has computed or checked
 //	.NAME.parts/SETTINGS/ID.ALLOCATION-N        the Nth claim of an allocation, with the results so far
 //	.NAME.parts/SETTINGS/ID.old                 a part with a damaged or outdated result
 //	.NAME.parts/SETTINGS/list.ALLOCATION-N      the view that task N has of the images
@@ -35,7 +35,7 @@ type folder struct {
 }
 
 const (
-	finishedEnding = "part"
+	finishedSuffix = ".part"
 	outdatedEnding = "old"
 	settingsFile   = "settings.txt"
 	maxName        = 240 // bytes; file systems allow 255
@@ -68,6 +68,9 @@ func (f folder) path(part id, ending string) string {
 }
 
 func claimEnding(allocation uint64, n int) string { return fmt.Sprintf("%016x-%d", allocation, n) }
+
+// finishedBy names the allocation, because another command may have other images with the same ids.
+func finishedBy(allocation uint64) string { return fmt.Sprintf("%016x%s", allocation, finishedSuffix) }
 
 // create makes the folder private, because the output may be.
 func (f folder) create() error {
@@ -115,9 +118,9 @@ func (f folder) remove() {
 }
 
 // removeParts removes all files of a plan's parts. A file that stays does no harm.
-func (f folder) removeParts(p *plan) {
+func (f folder) removeParts(p *plan, allocation uint64) {
 	for _, part := range p.parts {
-		_ = os.Remove(f.path(part.id, finishedEnding))
+		_ = os.Remove(f.path(part.id, finishedBy(allocation)))
 	}
 	found, _ := f.list(0) // only now, because another task may have renamed a finished part
 	for _, part := range p.parts {
@@ -152,9 +155,9 @@ func parseName(name string) (part id, ending string, isPart bool) {
 
 // A listing is the content of a folder at one time.
 type listing struct {
-	finished map[id]bool
+	finished map[id]bool     // by one allocation
 	begun    map[id][]string // the endings of the other files with results
-	claims   map[id]int      // the highest of one allocation
+	claims   map[id]int      // the highest of that allocation
 }
 
 // list also makes an NFS client check what it has cached of the folder's entries.
@@ -162,10 +165,11 @@ func (f folder) list(allocation uint64) (listing, error) {
 	l := listing{map[id]bool{}, map[id][]string{}, map[id]int{}}
 	entries, err := os.ReadDir(f.dir)
 	own := strings.TrimSuffix(claimEnding(allocation, 0), "0")
+	finished := finishedBy(allocation)
 	for _, e := range entries {
 		switch part, ending, isPart := parseName(e.Name()); {
 		case !isPart:
-		case ending == finishedEnding:
+		case ending == finished:
 			l.finished[part] = true
 		default:
 			l.begun[part] = append(l.begun[part], ending)
@@ -177,8 +181,10 @@ func (f folder) list(allocation uint64) (listing, error) {
 	return l, f.failed(err)
 }
 
-func (f folder) isFinished(part id) bool {
-	_, err := os.Lstat(f.path(part, finishedEnding))
+func (r *run) finishedPath(part id) string { return r.folder.path(part, finishedBy(r.allocation)) }
+
+func (r *run) isFinished(part id) bool {
+	_, err := os.Lstat(r.finishedPath(part))
 	return err == nil
 }
 

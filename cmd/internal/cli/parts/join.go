@@ -50,7 +50,7 @@ func (r *run) join(ctx context.Context, p *plan) (Summary, error) {
 	}
 	_ = platform.SyncFolder(filepath.Dir(r.folder.stem)) // before the parts go; some mounts refuse it
 	if s.Read == 0 {                                     // see cleanUp
-		defer r.folder.removeParts(p)
+		defer r.folder.removeParts(p, r.allocation)
 	}
 	if r.alone() {
 		_ = os.Remove(r.folder.receiptPath()) // it is outdated, which its readers would notice
@@ -113,7 +113,7 @@ func (r *run) results(ctx context.Context, p *plan, retry *bool) iter.Seq2[Kept,
 		var content bytes.Buffer
 		var records []record
 		for _, part := range p.parts {
-			err := cmp.Or(ctx.Err(), r.folder.read(part.id, &content))
+			err := cmp.Or(ctx.Err(), r.read(part.id, &content))
 			records = appendRecords(records[:0], content.Bytes(), part.id)
 			if err == nil && len(records) != part.images {
 				err = errDamaged
@@ -137,9 +137,9 @@ func (r *run) results(ctx context.Context, p *plan, retry *bool) iter.Seq2[Kept,
 }
 
 // read replaces content by that of a finished part. A part that cannot be read is damaged.
-func (f folder) read(part id, content *bytes.Buffer) error {
+func (r *run) read(part id, content *bytes.Buffer) error {
 	content.Reset()
-	file, err := os.Open(f.path(part, finishedEnding))
+	file, err := os.Open(r.finishedPath(part))
 	if err == nil {
 		_, err = content.ReadFrom(file)
 		_ = file.Close() // only read

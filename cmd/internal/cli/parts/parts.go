@@ -25,6 +25,7 @@ import (
 	"io/fs"
 	"iter"
 	"os"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -106,8 +107,8 @@ type run struct {
 	folder     folder
 	allocation uint64
 
-	// unchecked has the parts that were finished before this process started. Their images may have changed.
-	unchecked map[id]bool
+	// unchecked has the endings of the parts that were finished before this process started. Their images may differ.
+	unchecked map[id]string
 	// slowest is the longest time from this task's claim of a part to its end.
 	slowest time.Duration
 	// earlier is the receipt that existed when this process started.
@@ -244,10 +245,20 @@ func (r *run) begin() error {
 	return r.distrust()
 }
 
-// distrust makes the next pass check all finished parts.
+// distrust makes the next pass check the finished parts of all allocations, and adopt the valid ones.
 func (r *run) distrust() error {
 	found, err := r.folder.list(r.allocation)
-	r.unchecked = found.finished
+	r.unchecked = map[id]string{}
+	for part, endings := range found.begun {
+		for _, ending := range endings {
+			if strings.HasSuffix(ending, finishedSuffix) {
+				r.unchecked[part] = ending
+			}
+		}
+	}
+	for part := range found.finished {
+		r.unchecked[part] = finishedBy(r.allocation)
+	}
 	if errors.Is(err, errRemoved) {
 		return nil // the pass notices it too
 	}

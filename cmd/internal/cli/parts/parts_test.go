@@ -327,6 +327,20 @@ func TestPartsVanishOrBreakWhileJoining(t *testing.T) {
 	}
 }
 
+// The folders have the same names and sizes, so their parts have the same ids.
+func TestTwoCommandsWithOneOutput(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newAlbum(t)
+		other := &process{album: a.copy("other", "new"), delay: 30 * time.Second, stopAfter: 100}
+		var running sync.WaitGroup
+		running.Go(func() { other.run() })
+		defer running.Wait()
+		if n := (&process{album: a, perImage: 700 * time.Millisecond}).finish(); n != photos {
+			t.Errorf("%d results are computed", n)
+		}
+	})
+}
+
 func TestDiskThatAlwaysDamages(t *testing.T) {
 	a := newAlbum(t)
 	p := &process{album: a, beforeRow: func(row int) {

@@ -112,18 +112,22 @@ func (r *run) store(results iter.Seq2[Result, error], drafts *lists.Queue[*draft
 // compute. begun has the endings of the files that may have some of the results.
 func (r *run) take(p part, claim int, begun []string) (d *draft, missing []int, err error) {
 	records := make([]record, len(p.images))
-	if r.unchecked[p.id] {
+	if ending, unchecked := r.unchecked[p.id]; unchecked {
 		delete(r.unchecked, p.id)
-		if r.reuse(records, p, finishedEnding) {
+		holds := r.reuse(records, p, ending)
+		checked := r.folder.path(p.id, outdatedEnding)
+		if holds {
+			checked = r.finishedPath(p.id)
+		}
+		if err := robustio.Rename(r.folder.path(p.id, ending), checked); err == nil && holds {
 			r.reused += len(records)
 			return nil, nil, nil
-		}
-		if err := robustio.Rename(r.folder.path(p.id, finishedEnding), r.folder.path(p.id, outdatedEnding)); err != nil && !removed(err) {
+		} else if err != nil && !removed(err) {
 			return nil, nil, r.folder.failed(err)
 		}
 		begun = append(begun, outdatedEnding) // another task may have been faster
 	}
-	if r.folder.isFinished(p.id) {
+	if r.isFinished(p.id) {
 		return nil, nil, nil
 	}
 	file, err := r.folder.claim(r.folder.path(p.id, claimEnding(r.allocation, claim)))
@@ -132,7 +136,7 @@ func (r *run) take(p part, claim int, begun []string) (d *draft, missing []int, 
 	}
 	r.written.Push(file.Name())
 	d = &draft{id: p.id, start: p.start, records: records, file: file, claimed: time.Now()}
-	if !r.alone() && r.folder.isFinished(p.id) { // the claim was free because its owner has just renamed it
+	if !r.alone() && r.isFinished(p.id) { // the claim was free because its owner has just renamed it
 		r.abandon(d)
 		return nil, nil, nil
 	}
@@ -207,9 +211,9 @@ func (d *draft) flush() error {
 // finish gives a complete draft the name of its part.
 func (r *run) finish(d *draft) error {
 	err := cmp.Or(d.flush(), d.file.Close())
-	if err == nil && !r.folder.isFinished(d.id) { // on NFS, replacing a file disturbs its readers
-		r.written.Push(r.folder.path(d.id, finishedEnding))
-		err = robustio.Rename(d.file.Name(), r.folder.path(d.id, finishedEnding))
+	if err == nil && !r.isFinished(d.id) { // on NFS, replacing a file disturbs its readers
+		r.written.Push(r.finishedPath(d.id))
+		err = robustio.Rename(d.file.Name(), r.finishedPath(d.id))
 	}
 	return r.folder.failed(err)
 }
