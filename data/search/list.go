@@ -33,10 +33,10 @@ func (s folderSizes) add(path string) {
 func (in *Inputs) List(ctx context.Context) int { return in.list(ctx, func(_, _ string) {}) }
 
 func (in *Inputs) list(ctx context.Context, each func(root, path string)) (images int) {
-	in.listed = folderSizes{}
+	listed := folderSizes{}
 	walk, hasContainers := in.walk, false
 	walk.Found = func(root, path string) {
-		in.listed.add(path)
+		listed.add(path)
 		each(root, path)
 	}
 	for m, err := range walk.Files(ctx, in.paths) {
@@ -45,6 +45,8 @@ func (in *Inputs) list(ctx context.Context, each func(root, path string)) (image
 			hasContainers = true
 		}
 	}
+	in.compareWithList(ctx, listed)
+	in.listed = listed
 	if hasContainers {
 		return 0
 	}
@@ -52,7 +54,10 @@ func (in *Inputs) list(ctx context.Context, each func(root, path string)) (image
 }
 
 // compareWithList sets Err if a complete walk has found fewer files in a folder than List has.
-func (in *Inputs) compareWithList(walked folderSizes) {
+func (in *Inputs) compareWithList(ctx context.Context, walked folderSizes) {
+	if ctx.Err() != nil || in.Err() != nil {
+		return
+	}
 	missing, first := 0, ""
 	for _, dir := range slices.Sorted(maps.Keys(in.listed)) {
 		if n := in.listed[dir] - walked[dir]; n > 0 {
@@ -81,8 +86,23 @@ func vanishedError(files string) error {
 // A Fingerprint is the same for two copies of the images, wherever they lie. It covers the keys and
 // sizes of all files, and the start of a sample of them.
 type Fingerprint struct {
-	Files int // image files and containers
-	Sum   uint64
+	Files  int // image files and containers
+	Sum    uint64
+	Sample [sampleFiles]uint32 // the lowest hashes of the keys, in ascending order: a bottom-k sketch
+}
+
+// Covers reports whether f has the same files as other, or those and further ones. In the second case
+// it compares only the samples.
+func (f Fingerprint) Covers(other Fingerprint) bool {
+	if f.Files <= other.Files {
+		return f == other
+	}
+	for _, hash := range other.Sample[:min(other.Files, sampleFiles)] {
+		if at, found := slices.BinarySearch(f.Sample[:min(f.Files, sampleFiles)], hash); !found && at < sampleFiles {
+			return false
+		}
+	}
+	return true
 }
 
 const sampleFiles, sampleBytes = 256, 64 << 10
@@ -91,7 +111,7 @@ const sampleFiles, sampleBytes = 256, 64 << 10
 func (in *Inputs) Fingerprint(ctx context.Context, progress func()) (f Fingerprint, images int, _ error) {
 	type file struct {
 		hash uint64
-		path string
+		path string // "" unless it is a file on the disk
 	}
 	var sample []file // the lowest hashes, because files come in any order
 	prefixOf, roots := in.prefixes(), 0
@@ -105,15 +125,14 @@ func (in *Inputs) Fingerprint(ctx context.Context, progress func()) (f Fingerpri
 			v.Tag = in.manifestsOf(path)
 		}
 		name := in.shown(path)
-		hash := digest.Bytes(fmt.Appendln(nil, numberOf(root), strings.TrimPrefix(name, prefixOf(root, name)), v.Size, v.Tag))
+		hash := digest.Bytes(fmt.Appendln(nil, numberOf(root), strings.TrimPrefix(name, prefixOf(root, name))))
 		f.Files++
-		f.Sum += hash
-		if onDisk := v.Stamp != 0; onDisk {
-			at, _ := slices.BinarySearchFunc(sample, hash, func(f file, hash uint64) int { return cmp.Compare(f.hash, hash) })
-			sample = slices.Insert(sample, at, file{hash, path})[:min(len(sample)+1, sampleFiles)]
-		}
+		f.Sum += digest.Bytes(fmt.Appendln(nil, hash, v.Size, v.Tag))
+		at, _ := slices.BinarySearchFunc(sample, hash, func(f file, hash uint64) int { return cmp.Compare(f.hash, hash) })
+		sample = slices.Insert(sample, at, file{hash, text.If(v.Stamp != 0, path)})[:min(len(sample)+1, sampleFiles)]
 	})
-	for _, file := range sample {
+	for i, file := range sample {
+		f.Sample[i] = uint32(file.hash >> 32)
 		progress()
 		f.Sum = digest.Bytes(fmt.Append(startOf(file.path), f.Sum))
 	}

@@ -115,9 +115,7 @@ func (in *Inputs) Images(ctx context.Context, note func(string)) iter.Seq[Image]
 				return
 			}
 		}
-		if ctx.Err() == nil && in.Err() == nil {
-			in.compareWithList(walked)
-		}
+		in.compareWithList(ctx, walked)
 		if walk.System != nil {
 			for _, text := range walk.System.Notes() {
 				note(text)

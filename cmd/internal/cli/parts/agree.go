@@ -29,11 +29,8 @@ type view struct {
 
 var errDiffer = errors.New("the tasks see different images")
 
-// compare returns an error if two complete views differ. Both tasks get the same text.
-func (v view) compare(other view) error {
-	if v.Images == other.Images {
-		return nil
-	}
+// difference describes two complete views that differ. Both tasks get the same text.
+func (v view) difference(other view) string {
 	if v.Task > other.Task {
 		v, other = other, v
 	}
@@ -41,8 +38,42 @@ func (v view) compare(other view) error {
 	if other.Images.Files == v.Images.Files {
 		seen = "as many with other names, sizes or contents"
 	}
-	return failure.Usagef("%w: task %d on %s has %s, but task %d on %s has %s: give all nodes the same images, do not change them meanwhile, and repeat the command in a new allocation",
-		errDiffer, v.Task, v.Host, text.NumberOf(v.Images.Files, "file"), other.Task, other.Host, seen)
+	return fmt.Sprintf("task %d on %s has %s, but task %d on %s has %s", v.Task, v.Host, text.NumberOf(v.Images.Files, "file"), other.Task, other.Host, seen)
+}
+
+// cover returns errDiffer if this task lacks images of another task's view. The folder may have grown
+// since this task listed it, so it first lists again, once for each view.
+func (r *run) cover(ctx context.Context, other view) error {
+	if !r.latest.Images.Covers(other.Images) && !slices.Contains(r.relistedFor, other.Images.Sum) {
+		r.relistedFor = append(r.relistedFor, other.Images.Sum)
+		if err := r.relist(ctx); err != nil {
+			return err
+		}
+	}
+	if r.latest.Images.Covers(other.Images) {
+		return nil
+	}
+	return failure.Usagef("%w: %s: give all nodes the same images, and repeat the command in a new allocation", errDiffer, r.latest.difference(other))
+}
+
+// noteUnconfirmed tells the user if the output rests on a list of images that not all tasks have confirmed.
+func (r *run) noteUnconfirmed() {
+	listed, fewest := 1, r.latest
+	for _, other := range r.others {
+		if other.Listing > 0 {
+			continue
+		}
+		listed++
+		if other.Images.Files < fewest.Images.Files {
+			fewest = other
+		}
+	}
+	if fewest != r.latest {
+		r.Note(r.latest.difference(fewest) + ": the output follows the longer list")
+	}
+	if listed < r.Task.Tasks {
+		r.Note(fmt.Sprintf("only %d of %d tasks confirmed the list of images, so an incomplete copy may have shortened the output", listed, r.Task.Tasks))
+	}
 }
 
 // list makes and publishes this task's view. Meanwhile it gives signs of life, so that a task with
@@ -62,6 +93,17 @@ func (r *run) list(ctx context.Context) (err error) {
 		return err
 	}
 	r.view.Listing = 0
+	r.latest = r.view
+	return r.publish()
+}
+
+// relist publishes no mere growth, because the tasks would then list a growing folder in turns forever.
+func (r *run) relist(ctx context.Context) (err error) {
+	r.latest.Images, err = r.Fingerprint(ctx, func() {})
+	if err != nil || r.latest.Images.Covers(r.view.Images) {
+		return err
+	}
+	r.view = r.latest
 	return r.publish()
 }
 
@@ -113,9 +155,9 @@ func (r *run) readOthers() (_ map[int]view, err error) {
 	return views, err
 }
 
-// agree returns an error if another task sees other images. Unless all tasks agree, it first waits until
-// no view has changed for a while: a task may be about to start, and to replace the view that it left
-// under the same name of an allocation.
+// agree returns an error if another task sees images that this one lacks. Unless this task covers the
+// views of all tasks, it first waits until no view has changed for a while: a task may be about to start,
+// and to replace the view that it left under the same name of an allocation.
 func (r *run) agree(ctx context.Context) error {
 	if r.alone() {
 		return nil
@@ -128,14 +170,19 @@ func (r *run) agree(ctx context.Context) error {
 		if r.others == nil || !maps.Equal(others, r.others) {
 			r.others, r.othersSince = others, time.Now()
 		}
+		unchanged := time.Since(r.othersSince) // cover may take long
 		agreeing, expected := 1, r.Task.Together
 		var differs error
 		for _, task := range slices.Sorted(maps.Keys(others)) {
-			switch err := r.view.compare(others[task]); {
-			case others[task].Listing > 0:
+			if others[task].Listing > 0 {
 				expected = true
+				continue
+			}
+			switch err := r.cover(ctx, others[task]); {
 			case err == nil:
 				agreeing++
+			case !errors.Is(err, errDiffer):
+				return err
 			case differs == nil:
 				differs = err
 			}
@@ -144,7 +191,7 @@ func (r *run) agree(ctx context.Context) error {
 		if expected {
 			patience = joinPatience
 		}
-		if agreeing == r.Task.Tasks || time.Since(r.othersSince) >= patience {
+		if agreeing == r.Task.Tasks || unchanged >= patience {
 			return differs
 		}
 		if !sleep.For(ctx, wait) {

@@ -57,7 +57,7 @@ func (r *run) join(ctx context.Context, p *plan) (Summary, error) {
 		return s, nil
 	}
 	return s, r.folder.failed(r.folder.writeReceipt(stage, receipt{
-		Token: rand.Text(), Settings: r.folder.settings, Allocation: r.allocation, Host: r.Task.Host, View: r.view,
+		Token: rand.Text(), Settings: r.folder.settings, Allocation: r.allocation, Host: r.Task.Host, View: r.latest,
 		Parts: p.sum(), Stamps: p.stamps, Retry: retry, Outputs: stampsOf(r.Outputs), Summary: s,
 	}))
 }

@@ -10,8 +10,9 @@
 // close-to-open consistency, because locks may be local to a node, and the nodes' clocks may differ.
 // No part is synced: each result has a checksum, and a damaged one is computed again.
 //
-// Tasks compare their views of the images before they compute and before they join, and stop if those
-// differ. A task that starts after the output is whole compares its view with the receipt.
+// Tasks compare their views of the images before they compute and before they join. A task stops if it
+// lacks images that another has seen, so only the most complete copy gives the output, and a folder may
+// grow meanwhile. A task that starts after the output is whole compares its view with the receipt.
 //
 // A hash of the images' keys ends a part, so a new image changes only the parts around it.
 package parts
@@ -48,7 +49,7 @@ type Job struct {
 	Cost     Cost
 	Task     launcher.Task // zero for a process that works by itself
 
-	// Fingerprint describes the images, and calls progress while it does. Only tasks call it, before Walk.
+	// Fingerprint describes the images, and calls progress while it does. Only tasks call it, never during a Walk.
 	Fingerprint func(ctx context.Context, progress func()) (search.Fingerprint, error)
 	// Walk yields all images in their order, and then an error if it is not complete. It is called again
 	// if this task takes over parts. It must end when ctx does.
@@ -113,8 +114,11 @@ type run struct {
 	slowest time.Duration
 	// earlier is the receipt that existed when this process started.
 	earlier receipt
-	// view is this task's own. others has the other tasks' views, which last changed at othersSince.
-	view        view
+	// view is the one that this task publishes. latest also has the images that were added since then.
+	view, latest view
+	// relistedFor has the sums of the views for which this task has listed the images again.
+	relistedFor []uint64
+	// others has the other tasks' views, which last changed at othersSince.
 	others      map[int]view
 	othersSince time.Time
 	// written has the paths of the claims and the parts that this process has made.
@@ -132,6 +136,9 @@ func Run(ctx context.Context, job Job) (Outcome, error) {
 	o, err := r.run(ctx)
 	if err != nil {
 		return o, r.explain(cmp.Or(ctx.Err(), err))
+	}
+	if o.By == ThisTask && o.Read > 0 {
+		r.noteUnconfirmed()
 	}
 	r.cleanUp(o)
 	return o, nil
@@ -179,11 +186,18 @@ func (r *run) run(outer context.Context) (Outcome, error) {
 	})
 	o, err := r.work(ctx)
 	cancel()
-	if watching.Wait(); err != nil && r.joined() {
-		e := r.folder.receipt()
-		return Outcome{Summary: e.Summary, By: AnotherTask}, r.view.compare(e.View)
+	watching.Wait()
+	if err == nil || !r.joined() {
+		return o, err
 	}
-	return o, err
+	e := r.folder.receipt()
+	if err := r.cover(outer, e.View); err != nil {
+		return o, err
+	}
+	if !e.View.Images.Covers(r.view.Images) { // that task began to join before it saw this task's view
+		return r.run(outer)
+	}
+	return Outcome{Summary: e.Summary, By: AnotherTask}, nil
 }
 
 // maxDamaged is how often the parts may turn out to be damaged after this process has checked them.
@@ -199,12 +213,16 @@ func (r *run) work(ctx context.Context) (Outcome, error) {
 	}
 	var overdue map[id]int
 	for damaged := 0; ; {
+		listed := r.latest
 		p, err := r.pass(ctx, overdue)
 		if err == nil {
 			overdue, err = r.await(ctx, p)
 		}
 		if err == nil {
 			err = r.agree(ctx)
+		}
+		if err == nil && r.latest != listed { // the pass may have missed the new images
+			err = errMissing
 		}
 		if err == nil {
 			var s Summary

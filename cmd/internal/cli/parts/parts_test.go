@@ -534,14 +534,12 @@ func differ(t *testing.T, tasks ...*process) {
 
 func TestTasksWithDifferentImages(t *testing.T) {
 	for name, change := range map[string]func(b *album){
-		"fewer":         func(b *album) { must(b.t, os.Remove(b.path("119"))) },
-		"more":          func(b *album) { b.put("120", "old") },
-		"none":          func(b *album) { b.dir = "absent" },
-		"renamed":       func(b *album) { must(b.t, os.Rename(b.path("050"), b.path("050a"))) },
-		"other content": func(b *album) { b.put("050", "new") },
+		"more, but not all": func(b *album) { b.put("120", "old"); must(b.t, os.Rename(b.path("050"), b.path("050a"))) },
+		"renamed":           func(b *album) { must(b.t, os.Rename(b.path("050"), b.path("050a"))) },
+		"other content":     func(b *album) { b.put("050", "new") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			skip.Case(t, name == "fewer" || name == "other content")
+			skip.Case(t, name == "more, but not all" || name == "other content")
 			synctest.Test(t, func(t *testing.T) {
 				a := newAlbum(t)
 				b := a.copy("copy", "old")
@@ -582,8 +580,10 @@ func TestNodeLosesImagesBetweenTwoStarts(t *testing.T) {
 	})
 }
 
-func TestQuickTaskWithFewerImagesWritesNothing(t *testing.T) {
+func TestTaskWithFewerImagesLeavesTheOutputToAnother(t *testing.T) {
 	for name, slow := range map[string]func(short, whole *process){
+		"it has none":                  func(short, _ *process) { short.dir = "absent" },
+		"it starts last":               func(short, _ *process) { short.delay = time.Minute },
 		"the other starts later":       func(_, whole *process) { whole.delay = leastPatience - time.Second },
 		"the other lists slowly":       func(_, whole *process) { whole.perFile = 2 * joinPatience / photos },
 		"the other starts in the work": func(short, whole *process) { short.perImage, whole.delay = time.Second, time.Minute },
@@ -595,10 +595,50 @@ func TestQuickTaskWithFewerImagesWritesNothing(t *testing.T) {
 				must(t, os.Remove(b.path("119")))
 				short, whole := b.task("a", 0, 2), a.task("a", 1, 2)
 				slow(short, whole)
-				differ(t, short, whole)
-				if _, err := os.Stat(a.output); err == nil {
-					t.Error("there is an output")
+				short.beforeRow = func(int) { t.Error("it joins the parts") }
+				var running sync.WaitGroup
+				running.Go(func() { differ(t, short) })
+				whole.run()
+				running.Wait()
+				must(t, errors.Join(whole.err, os.RemoveAll(folderOf(a.output, "").top())))
+				a.check(".rows.done")
+			})
+		})
+	}
+}
+
+func TestLateTaskCompletesAShortOutput(t *testing.T) {
+	for name, delay := range map[string]time.Duration{"while it is written": time.Minute, "afterwards": time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				a := newAlbum(t)
+				b := a.copy("copy", "old")
+				must(t, os.Remove(b.path("119")))
+				short, whole := b.task("a", 0, 2), a.task("a", 1, 2)
+				short.beforeRow = func(int) { time.Sleep(time.Second) }
+				whole.delay = delay
+				var running sync.WaitGroup
+				running.Go(func() { short.run() })
+				whole.finish(".rows.done")
+				running.Wait()
+				if !strings.Contains(fmt.Sprint(short.notes), "only 1 of 2 tasks") || !strings.Contains(fmt.Sprint(whole.notes), "has 119 files") {
+					t.Errorf("the notes are %q and %q", short.notes, whole.notes)
 				}
+			})
+		})
+	}
+}
+
+func TestFolderGrowsBetweenListings(t *testing.T) {
+	for name, delay := range map[string]time.Duration{"before the work": time.Second, "in the work": leastPatience + time.Second/2} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				a := newAlbum(t)
+				late := a.task("a", 1, 2)
+				late.delay = delay
+				late.walk = func() error { time.Sleep(time.Minute); return nil } // so the first task joins
+				time.AfterFunc(delay-time.Millisecond, func() { a.put("+", "new") })
+				together(t, a.task("a", 0, 2), late)
 			})
 		})
 	}
