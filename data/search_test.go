@@ -4,12 +4,15 @@ import (
 	"archive/zip"
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/fstest"
 
 	"convoy/data"
+	"convoy/data/search"
 )
 
 func TestFilesThatVanishDuringAWalk(t *testing.T) {
@@ -55,5 +58,53 @@ func TestFilesThatVanishDuringAWalk(t *testing.T) {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		})
+	}
+}
+
+// importGreys imports a set of plain images, and opens it for a walk.
+func importGreys(t *testing.T, first byte) (in *search.Inputs, shard string) {
+	t.Helper()
+	files := fstest.MapFS{}
+	for i := range byte(20) {
+		files[fmt.Sprintf("%d/%d.pgm", i%2, i)] = &fstest.MapFile{Data: append([]byte("P5 8 8 255\n"), bytes.Repeat([]byte{first + 9*i}, 64)...)}
+	}
+	from, set := t.TempDir(), filepath.Join(t.TempDir(), "set")
+	errCopy := os.CopyFS(from, files)
+	_, errImport := data.ImportFiles(t.Context(), "greys", from, set, data.Options{})
+	shards, errGlob := filepath.Glob(filepath.Join(set, "shards", "*"))
+	in, err := data.Search{}.Open(t.Context(), []string{set})
+	if err := errors.Join(errCopy, errImport, errGlob, err); err != nil {
+		t.Fatal(err)
+	}
+	return in, shards[0]
+}
+
+func TestCopiesOfAnImportedSet(t *testing.T) {
+	fingerprint := func(in *search.Inputs) search.Fingerprint {
+		f, _, err := in.Fingerprint(t.Context(), func() {})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return f
+	}
+	original, _ := importGreys(t, 0)
+	want := fingerprint(original)
+	if other, _ := importGreys(t, 1); fingerprint(other) == want {
+		t.Error("a set with other pixels has the same fingerprint")
+	}
+	copied, shard := importGreys(t, 0)
+	if fingerprint(copied) != want {
+		t.Error("a copy has another fingerprint")
+	}
+	if err := os.Truncate(shard, 10); err != nil {
+		t.Fatal(err)
+	}
+	if fingerprint(copied) == want {
+		t.Error("a truncated copy has the same fingerprint")
+	}
+	for range copied.Images(t.Context(), func(string) {}) {
+	}
+	if copied.Err() == nil {
+		t.Error("the walk accepts a set that has shrunk since it was listed")
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"convoy/data/internal/store"
 	"convoy/digest"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/junkfiles"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 )
@@ -34,7 +35,7 @@ func (in *Inputs) List(ctx context.Context) int { return in.list(ctx, func(_, _ 
 
 func (in *Inputs) list(ctx context.Context, each func(root, path string)) (images int) {
 	listed := folderSizes{}
-	walk, hasContainers := in.walk, false
+	walk := in.walk
 	walk.Found = func(root, path string) {
 		listed.add(path)
 		each(root, path)
@@ -42,12 +43,12 @@ func (in *Inputs) list(ctx context.Context, each func(root, path string)) (image
 	for m, err := range walk.Files(ctx, in.paths) {
 		images++
 		if err == nil && m.Path == "" {
-			hasContainers = true
+			in.containerBytes[m.Name] = max(in.containerBytes[m.Name], in.versionAt(m.Name).Size)
 		}
 	}
 	in.compareWithList(ctx, listed)
 	in.listed = listed
-	if hasContainers {
+	if len(in.containerBytes) > 0 {
 		return 0
 	}
 	return images
@@ -80,7 +81,7 @@ func (m Image) Vanished(reading error) error {
 }
 
 func vanishedError(files string) error {
-	return failure.Usagef("%s vanished while the command ran: check that the images' disk is connected", files)
+	return failure.Usagef("%s vanished while the command ran: check that the images' disk is connected, and that they are whole and readable", files)
 }
 
 // A Fingerprint is the same for two copies of the images, wherever they lie. It covers the keys and
@@ -118,12 +119,7 @@ func (in *Inputs) Fingerprint(ctx context.Context, progress func()) (f Fingerpri
 	numberOf := withLastResult(func(string) int { roots++; return roots })
 	images = in.list(ctx, func(root, path string) {
 		progress()
-		var v Version
-		if info, err := in.walk.System.Stat(path); err == nil && info.Mode().IsRegular() {
-			v = versionOf(Image{Path: path}, info, 0)
-		} else if err == nil && info.IsDir() {
-			v.Tag = in.manifestsOf(path)
-		}
+		v := in.versionAt(path)
 		name := in.shown(path)
 		hash := digest.Bytes(fmt.Appendln(nil, numberOf(root), strings.TrimPrefix(name, prefixOf(root, name))))
 		f.Files++
@@ -139,13 +135,39 @@ func (in *Inputs) Fingerprint(ctx context.Context, progress func()) (f Fingerpri
 	return f, images, cmp.Or(ctx.Err(), in.Err())
 }
 
-// manifestsOf hashes the names of an imported set's manifests, which are their digests.
-func (in *Inputs) manifestsOf(dir string) (sum uint64) {
-	entries, _ := in.walk.System.ReadDir(filepath.Join(dir, store.Manifests)) // the walk reports the error
-	for _, e := range entries {
-		sum += digest.Bytes([]byte(e.Name()))
+// versionAt describes a file or an imported set. It returns the zero value if there is none.
+func (in *Inputs) versionAt(path string) Version {
+	switch info, err := in.walk.System.Stat(path); {
+	case err == nil && info.Mode().IsRegular():
+		return versionOf(Image{Path: path}, info, 0)
+	case err == nil && info.IsDir():
+		return in.versionOfSet(path)
 	}
-	return sum
+	return Version{}
+}
+
+// versionOfSet covers the sizes of an imported set's files, and their names, which are digests.
+func (in *Inputs) versionOfSet(dir string) (v Version) {
+	for _, kind := range []string{store.Manifests, store.Shards, store.Packs, store.Indexes, store.Names} {
+		entries, _ := in.walk.System.ReadDir(filepath.Join(dir, kind)) // the walk reports the error
+		for _, e := range entries {
+			if info, err := in.walk.System.Stat(filepath.Join(dir, kind, e.Name())); err == nil && !junkfiles.Is(e.Name(), e.IsDir()) {
+				v.Size += info.Size()
+				v.Tag += digest.Bytes([]byte(e.Name()))
+			}
+		}
+	}
+	return v
+}
+
+// shrunk reports whether a container is still there, but has lost bytes since List.
+func (in *Inputs) shrunk(path string) bool {
+	listed, isContainer := in.containerBytes[path]
+	if !isContainer {
+		return false
+	}
+	v := in.versionAt(path)
+	return v != Version{} && v.Size < listed
 }
 
 // startOf returns as much of a file's first sampleBytes as can be read.

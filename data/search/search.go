@@ -44,13 +44,14 @@ type Inputs struct {
 	walk  formats.Walk
 	paths []string
 
-	listed   folderSizes // by List
-	vanished atomic.Pointer[error]
+	listed         folderSizes      // by List
+	containerBytes map[string]int64 // by List
+	vanished       atomic.Pointer[error]
 }
 
 // Open makes no request yet. Close the result after use.
 func Open(ctx context.Context, walk formats.Walk, names []string) (*Inputs, error) {
-	in := &Inputs{walk: walk}
+	in := &Inputs{walk: walk, containerBytes: map[string]int64{}}
 	for _, name := range names {
 		path, err := bucket.Path(name)
 		if err != nil {
@@ -97,7 +98,11 @@ func (in *Inputs) Images(ctx context.Context, note func(string)) iter.Seq[Image]
 	return func(yield func(Image) bool) {
 		walk, walked := in.walk, folderSizes{}
 		walk.Note = func(text string) { note(in.shown(text)) }
-		walk.Found = func(_, path string) { walked.add(path) }
+		walk.Found = func(_, path string) {
+			if !in.shrunk(path) {
+				walked.add(path)
+			}
+		}
 		folderID := withLastResult(folderID)
 		prefixOf := in.prefixes()
 		for found, err := range walk.Images(ctx, in.paths) {
