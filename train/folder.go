@@ -47,6 +47,12 @@ func (s *session) makeFolder(name string) (err error) {
 	if err != nil {
 		return failure.Usagef("folder for the run: %w: name one that can be written with --out", err)
 	}
+	if s.Share == nil {
+		return nil
+	}
+	if err := platform.CheckSecrets(s.Dir); err != nil { // while the folder is empty, so that the command can be repeated
+		return fmt.Errorf("--share keeps keys in the run's folder, which --out names: %w", err)
+	}
 	return nil
 }
 

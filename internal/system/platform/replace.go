@@ -3,13 +3,14 @@ package platform
 import (
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
 
 	"github.com/rogpeppe/go-internal/robustio"
+
+	"convoy/internal/system/failure"
 )
 
 // TempPrefix begins the name of a file that is not complete. A crash may leave one behind.
@@ -72,14 +73,23 @@ func WriteSecret(path string, content []byte) error {
 	})
 }
 
+// CheckSecrets returns the error that WriteSecret would give in a folder. It leaves no file there.
+func CheckSecrets(dir string) error {
+	probe := filepath.Join(dir, TempPrefix+rand.Text())
+	if err := WriteSecret(probe, nil); err != nil {
+		return err
+	}
+	return robustio.RemoveAll(probe)
+}
+
 func writeIfPrivate(f *os.File, path string, content []byte) error {
 	info, err := f.Stat()
 	if err != nil {
 		return err
 	}
 	if mode := info.Mode().Perm(); mode&0o066 != 0 && runtime.GOOS != "windows" { // its rights are not in the mode
-		return fmt.Errorf("%s would be open to other users, because its file system enforces mode %04o: "+
-			"use a folder on a local disk, or mount the share with a private mode, such as file_mode=0600", Quote(path), uint32(mode))
+		return failure.Usagef("keys in %s would be open to other users, because its file system enforces mode %04o: "+
+			"use a folder on a local disk or NFS, or mount the share with a private mode, such as file_mode=0600", Quote(filepath.Dir(path)), uint32(mode))
 	}
 	_, err = f.Write(content)
 	return err
