@@ -1,11 +1,11 @@
 package scaling
 
 import (
+	"errors"
 	"math"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"convoy/api"
 	"convoy/lab/local/hosts"
@@ -69,9 +69,24 @@ func TestAnExampleSleepsEquallyLongInWeakScaling(t *testing.T) {
 			}
 		}
 	}
-	o := sound()
-	o.Mode, o.Workers, o.Simulate = Weak, []int{7, 8}, 8*time.Second
-	if err := o.Check(); err == nil || !strings.Contains(err.Error(), "7 workers would sleep 14s") {
-		t.Errorf("%v, want the limit of a sleep", err)
+}
+
+func TestASleepBeyondTheLimitIsAddedToTheStep(t *testing.T) {
+	o := withSubject(t, "batch=16", "micro_batches=8", "simulate_compute_ms=8000")
+	o.Mode, o.Workers = Weak, []int{7, 8}
+	j, err := o.trial(7)
+	if err := errors.Join(err, o.Check()); err != nil {
+		t.Fatal(err)
+	}
+	if w := o.sleepWarnings(); len(w) != 1 || !strings.Contains(w[0], "7 workers needs 14s") {
+		t.Errorf("warnings %q, want one about 7 workers", w)
+	}
+	const batch = 7 * 16.0
+	p := Point{Workers: 7, StepMS: 11000, ImagesPerSec: batch / 11, Communication: 1.0 / 11, largestShare: 0.25, exampleSleep: j.exampleSleep(7)}
+	p.extendSleep(o)
+	for _, seconds := range []float64{p.StepMS / 1000, batch / p.ImagesPerSec, 1 / p.Communication} {
+		if math.Abs(seconds-15) > 1e-9 {
+			t.Errorf("%+v, want a step of 14 s and 1 s of overhead", p)
+		}
 	}
 }

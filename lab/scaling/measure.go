@@ -119,6 +119,7 @@ func (w *sampler) take(ctx context.Context, id string, steps job.Sequence, limit
 	p.count(steps, rows[first.rows:])
 	p.shares(id, w.before, w.after)
 	p.costs(w.o, last.cpu-first.cpu, runtime.NumCPU())
+	p.extendSleep(w.o)
 	return nil
 }
 

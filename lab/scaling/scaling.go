@@ -57,7 +57,7 @@ type Options struct {
 	WireUnit     int           // with Wire bf16
 	Time         time.Duration // of each point's measurement, after the warm-up
 	// Simulate, if not 0, is how long a worker sleeps for its part of a step instead of computing (see
-	// sleepFor). The gradients are zeros, but all traffic is real.
+	// shareTime). The gradients are zeros, but all traffic is real.
 	Simulate time.Duration
 	// Link, if not 0, gives each coordinator and worker a network link of its own with this
 	// bandwidth. It needs root on Linux.
@@ -85,13 +85,10 @@ func (o Options) Check() error {
 		return fmt.Errorf("mode %q: want %s or %s", o.Mode, Strong, Weak)
 	}
 	if o.Subject == nil {
-		if err := o.checkGenerated(); err != nil {
-			return err
-		}
-		return o.checkSleep()
+		return o.checkGenerated()
 	}
 	_, err := o.trial(slices.Max(o.Workers))
-	return cmp.Or(o.checkSleep(), err)
+	return err
 }
 
 // checkGenerated checks the options that describe the job if there is no Subject.

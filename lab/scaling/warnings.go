@@ -22,7 +22,7 @@ func (o Options) Warnings() (w []string) {
 		w = append(w, fmt.Sprintf("nothing is computed: workers sleep %v a step, so images/s measure only the coordination", slept)+
 			text.If(o.Mode == Strong, "; a speed-up needs --mode weak"))
 	}
-	return slices.Concat(w, o.jobWarnings(), o.clusterWarnings())
+	return slices.Concat(w, o.sleepWarnings(), o.jobWarnings(), o.clusterWarnings())
 }
 
 func (o Options) jobWarnings() (w []string) {
