@@ -93,7 +93,7 @@ func (p *Point) count(sequence job.Sequence, rows []*api.LedgerRow) {
 	p.largestShare = float64(ofBusiest) / float64(examples)
 }
 
-// shares compares what a job's workers had done before and after.
+// shares compares what a job's workers had done before and after. It needs ComputedBy.
 func (p *Point) shares(job string, before, after *api.ClusterStatus) {
 	earlier := map[string]*api.WorkerStatus{}
 	for _, w := range before.GetWorkers() {
@@ -101,11 +101,18 @@ func (p *Point) shares(job string, before, after *api.ClusterStatus) {
 	}
 	var all, compute, wait float64
 	for _, w := range after.GetWorkers() {
-		if e := earlier[w.GetId()]; e != nil && w.GetJob() == job {
-			all += w.GetUpSeconds() - e.GetUpSeconds()
-			compute += w.GetComputeSeconds() - e.GetComputeSeconds()
-			wait += w.GetWaitSeconds() - e.GetWaitSeconds()
+		e := earlier[w.GetId()]
+		if e == nil || w.GetJob() != job {
+			continue
 		}
+		elapsed := w.GetUpSeconds() - e.GetUpSeconds()
+		all += elapsed
+		if !slices.Contains(p.ComputedBy, w.GetId()) {
+			wait += elapsed // the leader counts only the waiting of workers with a share
+			continue
+		}
+		compute += w.GetComputeSeconds() - e.GetComputeSeconds()
+		wait += w.GetWaitSeconds() - e.GetWaitSeconds()
 	}
 	if all > 0 {
 		p.Compute, p.Wait = compute/all, max(0, wait/all) // another leader counts from 0

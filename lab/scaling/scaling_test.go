@@ -92,6 +92,12 @@ func TestFigures(t *testing.T) {
 	if p.Compute != 0.6 || p.Wait != 0.2 || math.Abs(p.Communication-0.2) > 1e-9 {
 		t.Errorf("shares %g, %g, %g", p.Compute, p.Wait, p.Communication)
 	}
+	before.Workers = append(before.Workers, worker("idle", 0, 0, 0))
+	after.Workers = append(after.Workers, worker("idle", 10, 0, 0))
+	p.shares("ours", before, after)
+	if p.Compute != 0.4 || p.Wait != 14.0/30 {
+		t.Errorf("shares %g, %g, %g, want an idle worker to wait", p.Compute, p.Wait, p.Communication)
+	}
 }
 
 // Speed-up is over the baseline with as many replicas, and one hash is one
