@@ -46,6 +46,18 @@ func TestScalingShowsLinks(t *testing.T) {
 	}
 }
 
+// Scripts may read the table by position, so new columns go last.
+func TestScalingKeepsTheOrderOfItsColumns(t *testing.T) {
+	var b strings.Builder
+	must(t, benchcmd.PrintScaling(&b, scaling.Result{Points: []scaling.Point{{Digest: "abc", Busy: 2.5}}}))
+	text := strings.Join(strings.Fields(b.String()), " ")
+	for _, want := range []string{"MAX MS/STEP BATCH COMPUTE WAIT COMMUNICATION DIGEST BUSY", "abc 2.5"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q is missing in: %s", want, text)
+		}
+	}
+}
+
 // The job has one epoch of a few steps. w2 needs three times a step's computation to send one gradient.
 func TestScalingOnUnequalLinks(t *testing.T) {
 	skip.Long(t)

@@ -63,16 +63,16 @@ func baselines(r scaling.Result) string {
 func PrintScaling(w io.Writer, r scaling.Result) error {
 	out := cli.Printer{To: w}
 	out.Printf("%s, %s\n\n", jobOf(r), conditions(r))
-	rows := [][]string{{"COORDINATORS", "WORKERS", "IMAGES/S", "SPEED-UP", "EFFICIENCY", "MIN", "MAX", "MS/STEP", "BUSY", "BATCH", "COMPUTE", "WAIT", "COMMUNICATION", "DIGEST"}}
+	rows := [][]string{{"COORDINATORS", "WORKERS", "IMAGES/S", "SPEED-UP", "EFFICIENCY", "MIN", "MAX", "MS/STEP", "BATCH", "COMPUTE", "WAIT", "COMMUNICATION", "DIGEST", "BUSY"}}
 	for _, p := range r.Points {
 		rows = append(rows, []string{
 			fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), text.Significant(p.ImagesPerSec), fmt.Sprintf("%.2f", p.SpeedUp), wholePercent(p.Efficiency),
-			text.Significant(p.Min), text.Significant(p.Max), text.Significant(p.StepMS), p.BusyText(), fmt.Sprint(p.Batch),
+			text.Significant(p.Min), text.Significant(p.Max), text.Significant(p.StepMS), fmt.Sprint(p.Batch),
 			wholePercent(p.Compute), wholePercent(p.Wait), wholePercent(p.Communication),
-			text.Short(p.Digest),
+			text.Short(p.Digest), p.BusyText(),
 		})
 	}
-	out.Table(layout.Table{Keys: 2, Second: "BUSY"}, rows)
+	out.Table(layout.Table{Keys: 2, Second: "BATCH"}, rows)
 	out.Printf("\n")
 	out.Table(layout.Table{Keys: 2, Second: "BUSIEST LINK"}, stepCosts(r))
 	out.Printf("\n")
