@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
@@ -521,4 +524,27 @@ func encodeSame(t *testing.T, c *api.Control) []byte {
 		t.Fatal(err)
 	}
 	return b
+}
+
+// A reader sees an entry before the watcher has written its rows.
+func TestAwaitWatchWaitsForTheWatcher(t *testing.T) {
+	entered, awaited := make(chan struct{}), make(chan struct{})
+	var told atomic.Bool
+	c := New(func(Change) {
+		close(entered)
+		select {
+		case <-awaited:
+		case <-time.After(50 * time.Millisecond):
+			told.Store(true)
+		}
+	}, func() error { return nil })
+	var applying sync.WaitGroup
+	applying.Go(func() { give(c, submitEntry("a")) })
+	<-entered
+	c.AwaitWatch()
+	if !told.Load() {
+		t.Error("AwaitWatch returned while the watcher ran")
+	}
+	close(awaited)
+	applying.Wait()
 }
