@@ -14,6 +14,7 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/admission"
+	"convoy/internal/system/platform"
 	"convoy/keys"
 	"convoy/ps/control"
 )
@@ -54,6 +55,11 @@ func (s *tokenService) EnableTokens(ctx context.Context, req *api.TokensEnable) 
 	}
 	req.Pin = pin[:]
 	state, _, err := s.issuer()
+	if err != nil {
+		if err := platform.CheckSecrets(s.cfg.Dir); err != nil {
+			return nil, status.Errorf(codes.FailedPrecondition, "coordinator %s would keep the authority's key in its store: %v", s.cfg.ID, err)
+		}
+	}
 	if err != nil || slices.ContainsFunc(req.Keys, func(k *api.KeyRecord) bool { return control.Key(state, k.Serial) == nil }) {
 		if err := s.propose(ctx, &api.Entry{Body: &api.Entry_TokensEnable{TokensEnable: req}}); err != nil {
 			return nil, err
