@@ -39,7 +39,11 @@ func TestBottleneckCauses(t *testing.T) {
 		}), bottleneck.ThinLink, "longest for w2, which sends 10 Mbit/s"},
 		{with(timing(90), func(t *api.Timing) {
 			t.Workers = append(t.Workers, &api.WorkerTiming{Worker: "far", ExampleSeconds: 1, ThinLink: true, Spare: "it is far"})
-		}), bottleneck.Arithmetic, "far is a spare, because it is far."},
+		}), bottleneck.Arithmetic, "let the spares share it, and save up to 45 %. far is a spare, because it is far."},
+		{with(timing(90), func(t *api.Timing) {
+			t.Workers = append(t.Workers, &api.WorkerTiming{Worker: "new", Role: "joining"})
+		}), bottleneck.Arithmetic, "new is not ready"},
+		{with(timing(90, 90, 90, 90, 90, 90), func(t *api.Timing) { t.EnoughWorkers = 4 }), bottleneck.TooManyWorkers, "cannot share 8 micro-batches evenly"},
 		{with(timing(20, 20), func(t *api.Timing) { t.LinkBytes = 1e8 }), bottleneck.TooManyWorkers, "80 %"},
 		{with(timing(80, 80), func(t *api.Timing) { t.EnoughWorkers = 1 }), bottleneck.TooManyWorkers, "{max: 1}"},
 		{with(timing(30, 90), func(t *api.Timing) { t.Workers[1].DataSeconds = 0.06 }), bottleneck.Data, "60 % of a step of 100.0 ms, longest for w2"},

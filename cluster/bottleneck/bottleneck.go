@@ -91,7 +91,7 @@ func Explain(t *api.Timing, r job.Recipe) {
 	default:
 		best = s.arithmetic()
 	}
-	t.Cause, t.Gain, t.Why = best.cause, best.gain, best.text+s.spares()
+	t.Cause, t.Gain, t.Why = best.cause, best.gain, best.text+s.spares()+s.waiting()
 }
 
 // spares says why each spare waits, and when it is tried again. Spares with one reason share a sentence.
@@ -112,9 +112,27 @@ func (s step) spares() (all string) {
 		names[reason] = append(names[reason], w.Worker)
 	}
 	for _, reason := range reasons[:min(len(reasons), namedSpares)] {
-		all += fmt.Sprintf(" %s%s is a spare, because %s", text.If(len(names[reason]) > 1, "Each of "), lists.First(names[reason], namedSpares), reason)
+		all += fmt.Sprintf(" %s is a spare, because %s", eachOf(names[reason]), reason)
 	}
 	return all + text.If(len(reasons) > namedSpares, " `-o json` lists the other spares.")
+}
+
+// waiting names the workers that have no share, although they are not spares.
+func (s step) waiting() (all string) {
+	for _, role := range [][2]string{
+		{"joining", "is not ready: it is silent, loads the job or the model, or waits until its link is measured"},
+		{"on_trial", "is about to be tried"},
+		{"paused", "pauses for a few steps, which show whether it helps"},
+	} {
+		if idle := lists.Where(s.Workers, func(w *api.WorkerTiming) bool { return w.Role == role[0] && w.MicroBatches == 0 }); len(idle) > 0 {
+			all += fmt.Sprintf(" %s %s.", eachOf(lists.Map(idle, (*api.WorkerTiming).GetWorker)), role[1])
+		}
+	}
+	return all
+}
+
+func eachOf(names []string) string {
+	return text.If(len(names) > 1, "Each of ") + lists.First(names, namedSpares)
 }
 
 func (s step) share(seconds float64) float64 { return min(1, max(0, seconds)/max(s.StepSeconds, 1e-9)) }
@@ -178,7 +196,7 @@ func (s step) slowLeader() finding {
 	idle := 1 - float64(s.busy)/float64(min(len(s.Workers), steptime.Units(s.recipe)))
 	seconds := s.StepSeconds - s.compute + float64(idle*s.compute)
 	return finding{ThinLink, s.share(seconds), fmt.Sprintf("The leader %s has a slow link, with %s where workers have %s, and it must receive every gradient: "+
-		"give it a faster link, or let another coordinator lead (%s), to save up to %s.",
+		"give it a faster link and a free core, or let another coordinator lead if there is one (%s), to save up to %s.",
 		s.Leader, steptime.Rate(s.SlowLeaderBandwidth), steptime.Rate(s.measured()), transferLeader, s.part(seconds))}
 }
 
@@ -225,8 +243,12 @@ func (s step) thinLink(seconds float64) finding {
 
 func (s step) tooMany() finding {
 	all, enough := len(s.Workers), int(s.EnoughWorkers)
-	if blocks := steptime.Units(s.recipe); enough == blocks && s.share(s.rest) < muchSending {
+	switch blocks := steptime.Units(s.recipe); {
+	case enough == 0 || s.share(s.rest) >= muchSending:
+	case enough == blocks:
 		return finding{TooManyWorkers, 0, fmt.Sprintf("Only %d of %d workers can share a step: raise micro_batches, as `--plan-for %[2]d` does, or leave the others to other jobs.", blocks, all)}
+	case steptime.LargestShare(blocks, all) == steptime.LargestShare(blocks, enough):
+		return finding{TooManyWorkers, 0, fmt.Sprintf("%d workers are no faster than %d, because they cannot share %d micro-batches evenly: add workers, or raise micro_batches, as `--plan-for %[1]d` does.", all, enough, s.recipe.MicroBatches)}
 	}
 	remedy := "fewer workers (workers.max)"
 	if enough > 0 {
@@ -250,5 +272,10 @@ func (s step) arithmetic() finding {
 		remedy = "twice as many cores, or twice as many workers and micro_batches (--plan-for),"
 	}
 	gain := s.share(s.compute / 2)
+	thin := lists.Where(s.Workers, func(w *api.WorkerTiming) bool { return w.Spare != "" && w.ThinLink })
+	if could := min(s.busy+len(thin), steptime.Units(s.recipe)); could > s.busy {
+		gain = s.share(s.compute * float64(could-s.busy) / float64(could))
+		return finding{Arithmetic, gain, fmt.Sprintf("Arithmetic takes %s: faster links would let the spares share it, and save up to %.0f %%.", s.part(s.compute), 100*gain)}
+	}
 	return finding{Arithmetic, gain, fmt.Sprintf("Arithmetic takes %s, so nothing holds the job up: %s save up to %.0f %%.", s.part(s.compute), remedy, 100*gain)}
 }
