@@ -50,7 +50,15 @@ func TestAScanBlamesOnlySlowLinks(t *testing.T) {
 }
 
 func TestBusyCoresAreNotASlowLink(t *testing.T) {
+	received := 0
 	for name, disturb := range map[string]func(bandwidth.Probe) float64{
+		"the probes of a host scatter": func(p bandwidth.Probe) float64 {
+			if p.Hosts[1] != 2 {
+				return 1
+			}
+			received++
+			return []float64{0.3, 0.5, 0.2, 0.9}[received-1]
+		},
 		"all short probes of a host wait": func(p bandwidth.Probe) float64 {
 			return map[bool]float64{true: 0.2, false: 0.9}[!p.Long && slices.Contains(p.Hosts[:], 2)]
 		},
@@ -61,6 +69,38 @@ func TestBusyCoresAreNotASlowLink(t *testing.T) {
 		if slow, _ := scanLinks(t, slices.Repeat([]float64{30}, 5), true, disturb); slow != nil {
 			t.Errorf("%s: %v are called slow", name, slow)
 		}
+	}
+}
+
+// Its gradients can reach the leader over the bus.
+func TestAClosedHostIsComparedWithTheLeader(t *testing.T) {
+	rates := []float64{100, 10, 10, 100}
+	s := bandwidth.NewScan([]bandwidth.Host{{}, {Open: true}, {Open: true}, {}}, true)
+	for probes, _ := s.Next(); len(probes) > 0; probes, _ = s.Next() {
+		for _, p := range probes {
+			s.Add(p, min(rates[p.Hosts[0]], rates[p.Hosts[1]]))
+		}
+	}
+	if closed, open := s.Link(3), s.Link(1); closed.Rate(bandwidth.Up) != 100 || !open.Slow() {
+		t.Errorf("the closed host has %+v, and an open one %+v", closed, open)
+	}
+}
+
+func TestACongestedLinkGetsASecondChance(t *testing.T) {
+	rates := []float64{100, 100, 100, 2}
+	s, congested := bandwidth.NewScan([]bandwidth.Host{{}, {Open: true}, {Open: true}, {Open: true}}, true), true
+	for probes, _ := s.Next(); len(probes) > 0; probes, _ = s.Next() {
+		for _, p := range probes {
+			if congested && slices.Contains(p.Hosts[:], 3) {
+				s.Fail(p)
+			} else {
+				s.Add(p, min(rates[p.Hosts[0]], rates[p.Hosts[1]]))
+			}
+		}
+		congested = false
+	}
+	if link := s.Link(3); !link.Slow() {
+		t.Errorf("the link is %+v", link)
 	}
 }
 

@@ -32,7 +32,9 @@ func TestSomeWorkerAlwaysComputes(t *testing.T) {
 				w.Each, w.Link.Up = 0.1+5*r.Float64(), float64(r.IntN(2))
 			case 9:
 				w.Port = division.Port(r.IntN(3))
-			case 10:
+			case 10, 11, 12:
+				w.Shareless = !w.Shareless
+			case 13:
 				c.Max = c.Min + r.IntN(5)
 			}
 			s.Update(c)
@@ -46,5 +48,21 @@ func TestSomeWorkerAlwaysComputes(t *testing.T) {
 				c.Workers[i].Ready = w.Present && !slices.Contains(idle, w) && (w.Ready || r.IntN(2) == 0)
 			}
 		}
+	}
+}
+
+// A worker that seems to catch up again and again would keep the step from ending.
+func TestAWorkerReturnsOnceItHasCaughtUp(t *testing.T) {
+	var s selection.Selector
+	computes := func(reached int, present bool) bool {
+		s.Update(selection.Cluster{Step: 2, Min: 1, Max: 2, Useful: 2, Batch: division.Batch{MicroBatches: 2, Unit: 1}, Workers: []selection.Worker{
+			{Worker: division.Worker{ID: "a", Each: 1}, Present: true, Ready: true},
+			{Worker: division.Worker{ID: "b", Each: 1}, Present: present, Ready: present, Reached: reached},
+		}})
+		return s.Computes("b")
+	}
+	got := []bool{computes(1, true), computes(1, false), computes(1, true), computes(2, true)}
+	if want := []bool{true, false, false, true}; !slices.Equal(got, want) {
+		t.Errorf("it computes %v, want %v", got, want)
 	}
 }

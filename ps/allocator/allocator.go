@@ -33,6 +33,7 @@ type Worker struct {
 	Spare  bool   // its job gives it no blocks
 
 	Speed     float64 // of its computation, relative to the other workers; 0 means 1
+	Untimed   bool    // its Speed is a guess
 	Bandwidth float64 // bytes per second; 0 if unknown
 }
 
@@ -53,6 +54,7 @@ type Job struct {
 	Arithmetic float64
 	Traffic    float64 // bytes that a worker sends for each second of computation; 0 if unknown
 	Lasts      bool    // for long enough to exchange a worker for a better one
+	Compares   bool    // it knows only one worker's speed, and can afford to try an idle one
 
 	Memory       int64    // bytes on each coordinator, at most Cluster.Room
 	WorkerMemory int64    // bytes

@@ -62,6 +62,8 @@ func (s *shares) costs(j *claim) []float64 {
 		costs[i] = fastest/cmp.Or(w.Speed, 1) + cmp.Or(j.Traffic, usualTraffic)/cmp.Or(w.Bandwidth, widest)
 		if w.Job == j.ID {
 			costs[i] *= betterNew / betterKept
+		} else if j.Compares && w.Untimed && w.Job == "" {
+			costs[i] /= betterKept * betterNew // so an equal one is tried
 		}
 	}
 	return costs

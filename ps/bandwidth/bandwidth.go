@@ -3,13 +3,14 @@
 //
 // A probe shows the slower of two links, and a busy core can make it slower still. So a link has the
 // bandwidth of its fastest probe. It counts as slow only if two probes with fast machines were slow, one
-// of them a long one. A Scan keeps no earlier bandwidth, so an error does not outlast it.
+// of them a long one. Each Scan measures all links again, so an error does not outlast it.
 //
 // The gradients cannot serve as probes. In an all-reduce all workers wait for the slowest link, so
 // their times blame the wrong machine, and a spare sends none.
 package bandwidth
 
 import (
+	"cmp"
 	"fmt"
 
 	"convoy/cluster/steptime"
@@ -18,6 +19,8 @@ import (
 const (
 	// slowBelow is the share of the usual bandwidth below which a link is slow.
 	slowBelow = 0.6
+	// VerySlow is the share below which busy cores are an unlikely cause, and probes take long.
+	VerySlow = 0.125
 	// Two measurements of one link differ by at most the factor noise.
 	noise = 1.3
 )
@@ -66,13 +69,23 @@ func (l Link) Rate(d Direction) float64 {
 	return l.Usual[d]
 }
 
+// Or fills in what a scan has not found from an earlier result. The probes of a very slow link may never
+// arrive, and an unknown link would count as fast.
+func (l Link) Or(earlier Link) Link {
+	for _, d := range directions {
+		l.Rates[d], l.Usual[d] = cmp.Or(l.Rates[d], earlier.Rates[d]), cmp.Or(l.Usual[d], earlier.Usual[d])
+	}
+	return l
+}
+
 // Resembles reports whether noise explains the difference from another result.
 func (l Link) Resembles(o Link) bool {
-	near := func(a, b float64) bool { return a <= noise*b && b <= noise*a }
 	for _, d := range directions {
-		if l.SlowIn(d) != o.SlowIn(d) || !near(l.Rate(d), o.Rate(d)) || !near(l.Usual[d], o.Usual[d]) {
+		if l.SlowIn(d) != o.SlowIn(d) || !near(l.Rate(d), o.Rate(d), noise) || !near(l.Usual[d], o.Usual[d], noise) {
 			return false
 		}
 	}
 	return true
 }
+
+func near(a, b, factor float64) bool { return a <= factor*b && b <= factor*a }

@@ -7,6 +7,11 @@ const (
 	smallCluster, fewPartners = 9, 2
 	// maxChecks limits the long probes of a link that seems slow.
 	maxChecks = 3
+	// After maxFailures, a host is probed only over the bus. Its link may have been congested, which
+	// ends while the steps wait.
+	maxFailures = 2
+	// Two probes agree if they differ by at most the factor agreeWithin.
+	agreeWithin = 1.1
 )
 
 // Leader is the index of the leader's machine among the hosts of a Scan.
@@ -14,8 +19,8 @@ const Leader = 0
 
 // A Host is a machine.
 type Host struct {
-	Open    bool    // others can dial it
-	WasSlow [2]bool // by Direction: the last scan has found that, and one long probe confirms it
+	Open   bool // others can dial it
+	Before Link // of the last scan, which one long probe can confirm
 	// Idle says that its link was very slow and carries no gradients. Its probes come last, and need
 	// no quiet network.
 	Idle bool
@@ -69,13 +74,17 @@ func NewScan(hosts []Host, direct bool) *Scan {
 }
 
 func (s *Scan) connects(a, b int) bool {
-	if s.unreachable(a) || s.unreachable(b) {
+	if max(s.failures(a), s.failures(b)) >= 2*maxFailures {
 		return false
 	}
-	if s.direct {
-		return a != b && (s.hosts[a].Open || s.hosts[b].Open)
-	}
-	return (a == Leader) != (b == Leader)
+	return a != b && (a == Leader || b == Leader || s.Direct(Probe{Hosts: [2]int{a, b}}))
+}
+
+// Direct reports whether a probe takes a direct connection. Otherwise one of its hosts is the leader's, and
+// it takes the bus.
+func (s *Scan) Direct(p Probe) bool {
+	a, b := p.Hosts[Up], p.Hosts[Down]
+	return s.direct && (s.hosts[a].Open || s.hosts[b].Open) && max(s.failures(a), s.failures(b)) < maxFailures
 }
 
 // Add takes the result of a probe in bytes per second.
@@ -91,9 +100,12 @@ func (s *Scan) Fail(p Probe) {
 	s.failed[p.Hosts[Down]]++
 }
 
-// unreachable reports whether several probes of a worker's host have failed, and none has succeeded.
-func (s *Scan) unreachable(host int) bool {
-	return host != Leader && s.failed[host] >= 2 && s.rate(host, Up)+s.rate(host, Down) == 0
+// failures returns how many probes of a worker's host have failed, or 0 if one has succeeded.
+func (s *Scan) failures(host int) int {
+	if host == Leader || s.rate(host, Up)+s.rate(host, Down) > 0 {
+		return 0
+	}
+	return s.failed[host]
 }
 
 // A wave has probes that can run at the same time, because no two use a link in the same direction.
@@ -233,10 +245,18 @@ func (s *Scan) evidence(host int, d Direction) (found []sample) {
 	return found
 }
 
+// decided reports whether a link is fast, or proven slow. The probes of a slow link agree, and those of a
+// busy machine scatter, so that gets more chances.
 func (s *Scan) decided(host int, d Direction) bool {
-	against := s.evidence(host, d)
-	twice := len(against) >= 2 || s.hosts[host].WasSlow[d]
-	return s.fast(host, d) || twice && slices.ContainsFunc(against, func(x sample) bool { return x.Long })
+	against, rate := s.evidence(host, d), s.rate(host, d)
+	if !slices.ContainsFunc(against, func(x sample) bool { return x.Long }) {
+		return s.fast(host, d)
+	}
+	if doubtful := rate > VerySlow*s.usualFor(host)[d]; doubtful && s.checks[host][d] < maxChecks {
+		against = slices.DeleteFunc(against, func(x sample) bool { return agreeWithin*x.rate < rate })
+	}
+	before := s.hosts[host].Before
+	return len(against) >= 2 || before.SlowIn(d) && near(before.Rates[d], rate, agreeWithin)
 }
 
 // Link returns the result for a host, once the scan is complete.

@@ -25,7 +25,6 @@ type bursts struct {
 
 	scan    *bandwidth.Scan
 	workers []string // by host; "" stands for the leader
-	direct  bool
 	first   bandwidth.Burst
 	flows   []*flow
 	peers   []mesh.Peer // workers with which the leader has had direct probes
@@ -35,19 +34,20 @@ type bursts struct {
 type flow struct {
 	bandwidth.Probe
 	burst            bandwidth.Burst
+	direct           bool
 	number           uint64
 	sentAt, echoedAt time.Duration
 }
 
-func (b *bursts) use(scan *bandwidth.Scan, workers []string, direct bool, messageFloats int) {
-	b.scan, b.workers, b.direct, b.first = scan, workers, direct, bandwidth.FirstBurst(messageFloats)
+func (b *bursts) use(scan *bandwidth.Scan, workers []string, messageFloats int) {
+	b.scan, b.workers, b.first = scan, workers, bandwidth.FirstBurst(messageFloats)
 }
 
 func (b *bursts) running() bool { return len(b.flows) > 0 }
 
 func (b *bursts) start(probes []bandwidth.Probe) {
 	for _, p := range probes {
-		f := &flow{Probe: p, burst: b.first, sentAt: b.m.out.Now}
+		f := &flow{Probe: p, burst: b.first, direct: b.scan.Direct(p), sentAt: b.m.out.Now}
 		b.flows = append(b.flows, f)
 		b.send(f)
 	}
@@ -86,7 +86,7 @@ func (b *bursts) send(f *flow) {
 
 func (b *bursts) request(f *flow, messages int) {
 	f.echoedAt = b.m.out.Now
-	if b.direct && f.burst == b.first {
+	if f.direct && f.burst == b.first {
 		b.connect(f.Hosts[bandwidth.Down], f.Hosts[bandwidth.Up])
 		b.connect(f.Hosts[bandwidth.Up], f.Hosts[bandwidth.Down])
 	}
@@ -95,7 +95,7 @@ func (b *bursts) request(f *flow, messages int) {
 		Floats: uint32(messages * f.burst.Floats), MessageFloats: uint32(f.burst.Floats),
 	}
 	from, to := f.Hosts[bandwidth.Up], b.peer(f.Hosts[bandwidth.Down])
-	if b.direct {
+	if f.direct {
 		request.Peer = to
 	}
 	if from == bandwidth.Leader {

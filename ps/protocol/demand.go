@@ -2,6 +2,8 @@ package protocol
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"time"
 
 	"convoy/api"
@@ -10,8 +12,13 @@ import (
 	"convoy/ps/control"
 )
 
-// A job that lasts for exchangeFrom gives up a worker for a much better one.
-const exchangeFrom = 2 * time.Minute
+const (
+	// A job that lasts for exchangeFrom gives up a worker for a much better one.
+	exchangeFrom = 2 * time.Minute
+	// A job with one worker tries a second after comparesAfter, if it lasts startsEach times as long as
+	// the first one took to start.
+	comparesAfter, startsEach = 30 * time.Second, 20
+)
 
 // describe returns the workers and some jobs as the allocator sees them.
 func (d *Dispatcher) describe(records map[string]*api.JobRecord) allocator.Cluster {
@@ -43,7 +50,7 @@ func (d *Dispatcher) supply(id string) allocator.Worker {
 	_, quarantined := d.cfg.Quarantined.Has(id, w)
 	return allocator.Worker{
 		ID: id, Memory: int64(w.Hello.Memory), Unfit: quarantined || w.Hello.ArithmeticVersion != job.ArithmeticVersion,
-		Speed: d.cfg.Profiles.speed(d.out.Now, id, w), Bandwidth: d.cfg.Profiles.bandwidth(d.out.Now, id),
+		Speed: d.cfg.Profiles.speed(d.out.Now, id, w), Untimed: !d.cfg.Profiles.timed(d.out.Now, id), Bandwidth: d.cfg.Profiles.bandwidth(d.out.Now, id),
 	}
 }
 
@@ -82,9 +89,20 @@ func demand(r *api.JobRecord, m *Machine) allocator.Job {
 		j.Helps, j.Arithmetic = min(j.Helps, schedule.helps()), step.Share()
 		if step.Arithmetic > 0 {
 			j.Traffic, j.Lasts = schedule.bytesOfSums(m.keeper.Step())/step.Arithmetic.Seconds(), schedule.timeLeft() > exchangeFrom
+			j.Compares = schedule.compares()
 		}
 	}
 	return j
+}
+
+// compares reports whether the job should try another worker, because nothing else would show that its
+// only one is slow.
+func (s *scheduler) compares() bool {
+	if len(s.speeds.byWorker) != 1 || len(s.workers) != 1 || s.out.Now-s.startedAt < comparesAfter {
+		return false
+	}
+	start := s.startedAt - slices.Collect(maps.Values(s.workers))[0].joinedAt - s.lastStep
+	return startsEach*start < min(s.timeLeft(), profilesLast)
 }
 
 // hears reports whether a machine, which may be nil, leads and still counts on a worker.

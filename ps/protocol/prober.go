@@ -18,7 +18,7 @@ import (
 const (
 	// The links are scanned again after linksLast and linksLastSteps. Steps wait for that for at most probeShare of the
 	// time, and for holdEach at once.
-	linksLast, probeShare, holdEach = 40 * time.Second, 0.04, time.Second
+	linksLast, probeShare, holdEach = 40 * time.Second, 0.04, 1500 * time.Millisecond
 	linksLastSteps                  = 8
 	// A scan for a new worker may overdraw the budget by half of overdraft, and one that has begun by all of it.
 	overdraft = 6 * time.Minute
@@ -27,8 +27,6 @@ const (
 	// Steps are slower if they take slowerBy of the usual step more for other things than arithmetic.
 	// The links are scanned once that has cost minLoss.
 	slowerBy, minLoss = 0.2, time.Second
-	// No step waits for the probes of a spare whose link has less than verySlow of the usual bandwidth.
-	verySlow = 0.125
 )
 
 // prober decides when the leader scans the bandwidths of the job's links. Gradients would disturb the
@@ -46,6 +44,7 @@ type prober struct {
 
 	holding   bool
 	heldSince time.Duration
+	chargedAt time.Duration // until then the budget has paid for the wait
 
 	workers  []string      // for which overhead was measured
 	overhead time.Duration // the usual part of a step that is not arithmetic
@@ -92,7 +91,7 @@ func (p *prober) unsettled() bool { return p.continues() && p.quiet || p.scan ==
 func (p *prober) holds() bool {
 	s, now := p.schedule, p.m.out.Now
 	if !p.holding {
-		p.heldSince = now
+		p.heldSince, p.chargedAt = now, now
 	}
 	usual := s.lastStep > 0 && !s.evaluates() && len(s.step.helped) == 0 // a straggler would disturb the probes
 	if p.scan == nil && !p.holding && usual && p.due() {
@@ -100,13 +99,13 @@ func (p *prober) holds() bool {
 	} else if len(s.links.byHost) > 0 && now >= p.expiresAt && !slices.ContainsFunc(slices.Collect(maps.Keys(s.workers)), p.covers) {
 		s.links.byHost = nil // no scan would replace them
 	}
+	p.budget.Spend(now, now-p.chargedAt, probeShare)
+	p.chargedAt = now
 	if p.continues() && !p.bursts.running() && now-p.heldSince < max(holdEach, s.lastStep) {
 		p.next()
 	}
 	if p.holding = p.quiet && p.bursts.running(); p.holding {
 		s.step.held = true
-	} else if now > p.heldSince {
-		p.budget.Spend(now, now-p.heldSince, probeShare)
 	}
 	return p.holding
 }
@@ -130,14 +129,13 @@ func (p *prober) begin() {
 	for id := range sorted(s.workers) {
 		if host := s.links.host(id); s.workers[id].loaded() && p.covers(id) && !slices.Contains(p.hosts, host) {
 			link, open := s.links.of(id), s.reach.port(id) == division.Open
-			wasSlow := [2]bool{link.SlowIn(bandwidth.Up), link.SlowIn(bandwidth.Down)}
-			idle := s.standsBy(id) && slowerRate(link) < verySlow*link.Usual[bandwidth.Up]
-			hosts, ids, p.hosts = append(hosts, bandwidth.Host{Open: open, Idle: idle, WasSlow: wasSlow}), append(ids, id), append(p.hosts, host)
+			idle := s.standsBy(id) && slowerRate(link) < bandwidth.VerySlow*link.Usual[bandwidth.Up]
+			hosts, ids, p.hosts = append(hosts, bandwidth.Host{Open: open, Idle: idle, Before: link}), append(ids, id), append(p.hosts, host)
 			direct = direct || open && !s.leaderSums
 		}
 	}
 	p.scan, p.quiet = bandwidth.NewScan(hosts, direct), true
-	p.bursts.use(p.scan, ids, direct, p.messageFloats())
+	p.bursts.use(p.scan, ids, p.messageFloats())
 }
 
 func slowerRate(l bandwidth.Link) float64 { return min(l.Rate(bandwidth.Up), l.Rate(bandwidth.Down)) }
@@ -160,6 +158,16 @@ func (p *prober) next() {
 // store takes a scan's results. If they resemble the last ones, those stay, and so do the chunks' sizes.
 func (p *prober) store(found map[string]bandwidth.Link) {
 	s := p.schedule
+	for id := range s.workers {
+		host, before := s.links.host(id), s.links.of(id)
+		if before.Slow() {
+			found[host] = found[host].Or(before)
+		}
+		// Slow links are expensive to scan, and one that has just slowed down may soon recover.
+		if rate := slowerRate(found[host]); len(s.links.byHost) == 0 || rate > 0 && 2*rate < slowerRate(before) {
+			p.budget.Forgive(s.out.Now + linksLast)
+		}
+	}
 	if !maps.EqualFunc(found, s.links.byHost, bandwidth.Link.Resembles) {
 		for id := range sorted(s.workers) {
 			if link := found[s.links.host(id)]; link.Slow() && !link.Resembles(s.links.of(id)) {

@@ -12,6 +12,8 @@ const (
 	profilesLast = 10 * time.Minute
 	// A speed that has changed by less than the factor sameSpeed stays as it is.
 	sameSpeed = 1.1
+	// A job's fastest worker has slowed down if some worker was once slowedBy times as fast.
+	slowedBy = 1.5
 )
 
 // Profiles has what a replica's jobs have measured of their workers, for the allocator and for later
@@ -39,10 +41,15 @@ func (p *Profiles) entry(id string) *profile {
 
 // speed returns how fast a worker computes. Until that is measured, its threads stand for it.
 func (p *Profiles) speed(now time.Duration, id string, w *Worker) float64 {
-	if known := p.workers[id]; known != nil && known.speed > 0 && now-known.speedAt < profilesLast {
-		return known.speed
+	if p.timed(now, id) {
+		return p.workers[id].speed
 	}
 	return float64(max(1, w.Hello.Threads))
+}
+
+func (p *Profiles) timed(now time.Duration, id string) bool {
+	known := p.workers[id]
+	return known != nil && known.speed > 0 && now-known.speedAt < profilesLast
 }
 
 // bandwidth returns the bytes per second of a worker's link, or 0.
@@ -53,21 +60,43 @@ func (p *Profiles) bandwidth(now time.Duration, id string) float64 {
 	return 0
 }
 
+// stageSpeeds has the speeds of all workers that have computed one stage of a job, also of former ones.
+// So a job with one worker at a time can compare them.
+type stageSpeeds struct {
+	byWorker map[string]speed
+	highest  float64 // of their profiles' speeds when they came
+	record   float64 // the most examples a second so far
+}
+
 // setSpeeds takes the speeds of one job's workers. Jobs differ, so only their ratios count: the
 // fastest worker gets the highest speed that any of them had.
-func (p *Profiles) setSpeeds(now time.Duration, workers Workers) {
-	var highest, fastest float64
-	for id, w := range workers {
-		if w.speed.train > 0 {
-			highest, fastest = max(highest, p.speed(now, id, w)), max(fastest, 1/w.speed.train)
-		}
+func (p *Profiles) setSpeeds(now time.Duration, workers Workers, stage *stageSpeeds) {
+	if stage.byWorker == nil {
+		stage.byWorker = map[string]speed{}
 	}
 	for id, w := range workers {
 		if w.speed.train == 0 {
 			continue
 		}
-		known, speed := p.entry(id), highest/(fastest*w.speed.train)
-		known.speedAt = w.speed.at
+		if _, seen := stage.byWorker[id]; !seen {
+			stage.highest = max(stage.highest, p.speed(now, id, w))
+		}
+		stage.byWorker[id] = w.speed
+	}
+	maps.DeleteFunc(stage.byWorker, func(_ string, s speed) bool { return now-s.at > profilesLast })
+	fastest := 0.0
+	for _, s := range stage.byWorker {
+		fastest = max(fastest, 1/s.train)
+	}
+	if stage.record = max(stage.record, fastest); stage.record > slowedBy*fastest {
+		fastest = stage.record
+	}
+	for id, s := range stage.byWorker {
+		known, speed := p.entry(id), stage.highest/(fastest*s.train)
+		if s.at < known.speedAt { // another job has measured it since
+			continue
+		}
+		known.speedAt = s.at
 		if speed > sameSpeed*known.speed || known.speed > sameSpeed*speed {
 			known.speed = speed
 		}

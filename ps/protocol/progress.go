@@ -68,7 +68,7 @@ func (s *scheduler) received(id string, n tree.Node, computed time.Duration) {
 			w.speed.patience = min(w.speed.patience+1, maxPatience)
 		}
 	}
-	s.measure(a, computed)
+	s.measure(a, s.step.computed[id]) // its last node need not arrive last
 }
 
 // finished ends the step. Workers whose blocks helpers have computed meanwhile are measured

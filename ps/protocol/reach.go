@@ -171,9 +171,13 @@ func (r *reach) cutOff(reporting []string) map[string]string {
 			}
 		}
 	}
+	hasShare := func(id string) int {
+		ranges, _ := r.m.Assigned(id)
+		return min(1, len(ranges))
+	}
 	for len(lacks) > 0 {
 		worst := slices.MaxFunc(slices.Collect(maps.Keys(lacks)), func(a, b string) int {
-			return cmp.Or(len(lacks[a])-len(lacks[b]), int(r.port(a)-r.port(b)), cmp.Compare(a, b))
+			return cmp.Or(len(lacks[a])-len(lacks[b]), int(r.port(a)-r.port(b)), hasShare(b)-hasShare(a), cmp.Compare(a, b))
 		})
 		other := lacks[worst][0]
 		why[worst] = fmt.Sprintf("%s (%s) and %s (%s) have no direct connection: %s",

@@ -21,7 +21,7 @@ const (
 	// auditors is how many workers a job with audits keeps: the third one decides.
 	auditors = 3
 	// Once a job has run for probesAfter, a new worker waits until its link is measured: over a slow link,
-	// its first step could take minutes.
+	// its first step could take minutes. So do the spares of a former leader.
 	probesAfter = 2 * time.Second
 )
 
@@ -37,20 +37,26 @@ func leastKept(submit *api.JobSubmit) int {
 func (s *scheduler) updateRoles(step int) {
 	units, least := steptime.Units(s.job.Recipe), leastKept(s.submit)
 	c := selection.Cluster{
-		Now: s.out.Now, Batch: s.batchAt(step), LeaderSums: s.leaderSums, Probing: s.prober.unsettled(),
+		Now: s.out.Now, Step: step, Batch: s.batchAt(step), LeaderSums: s.leaderSums, Audits: s.submit.Audit > 0, Probing: s.prober.unsettled(),
 		Min: least, Max: min(cmp.Or(int(s.submit.WorkersMax), maxWorkers), cmp.Or(s.summed, maxWorkers)),
 		Useful:    max(least, units+int(math.Ceil(float64(s.submit.Audit)*float64(units)))),
 		StepsLeft: s.job.Recipe.StageAt(step).End - s.job.Sequence.TrainingBefore(step),
 	}
-	stepping := s.startedAt > 0 && s.out.Now-s.startedAt > probesAfter && s.out.Now-s.step.begun < shortJob+lateFactor*s.lastStep
+	started := s.startedAt > 0 && s.out.Now-s.startedAt > probesAfter
+	stepping := s.collect == nil || s.out.Now-s.step.begun < shortJob+lateFactor*s.lastStep
 	waits := stepping && !s.job.Recipe.Local() && (c.Probing || s.prober.affordable())
 	rated, _ := s.rate(slices.Sorted(maps.Keys(s.workers)), step)
 	c.Workers = make([]selection.Worker, 0, len(rated))
 	for _, r := range rated {
 		w, healthy := s.workers[r.ID], s.isHealthy(r.ID)
+		reached := int(w.Hello.Step)
+		if w.Hello.Reserve {
+			reached = step
+		}
 		c.Workers = append(c.Workers, selection.Worker{
 			Worker: r, Incarnation: w.Hello.Incarnation, Present: healthy || w.Hello.Reserve && s.isFit(r.ID), Ready: healthy && !w.Hello.Reserve,
-			Unprobed: waits && s.prober.lacks(r.ID), Untimed: s.untimed(r.ID), Best: r.Each * w.speed.best / cmp.Or(w.speed.train, 1),
+			Unprobed: waits && (started || w.Hello.Reserve) && s.prober.lacks(r.ID), Untimed: s.untimed(r.ID), Best: r.Each * w.speed.best / cmp.Or(w.speed.train, 1),
+			Reached: reached, Shareless: len(s.plan.sampled) == 0 && inOrder(s.plan.workers, r.ID) && s.plan.assigned.Of(r.ID) == nil,
 		})
 	}
 	s.roles.Update(c)
@@ -67,7 +73,9 @@ func (s *scheduler) setStandby(step int) {
 	for i, w := range idle {
 		rank := len(s.workers) - len(idle) + i
 		follows := rank < fetchers || rank < holders && holds(w)
-		if s.workers[w.ID].Hello.Ranges && s.isFit(w.ID) && (!follows || !w.Usable() || w.Unprobed) {
+		// A congested link silences its worker, and would stay congested if that ended the standby.
+		concerned := s.isFit(w.ID) || s.standsBy(w.ID) || w.SlowLink()
+		if s.workers[w.ID].Hello.Ranges && concerned && (!follows || !w.Usable() || w.Unprobed) {
 			ids = append(ids, w.ID)
 		}
 	}
@@ -111,6 +119,7 @@ func (s *scheduler) enter(form *gradient.Form) bool {
 		return false
 	}
 	s.roles.Reset()
+	s.speeds = stageSpeeds{}
 	s.plan.workers = nil // so that the batch is divided again
 	for _, w := range s.workers {
 		w.speed = speed{}
@@ -119,10 +128,10 @@ func (s *scheduler) enter(form *gradient.Form) bool {
 }
 
 // recall makes the spares active if a straggler has held up the step for long. The straggler may hang,
-// and may be the only active worker.
+// and may be the only active worker. A worker whose speed is being sampled is expected to be late.
 func (s *scheduler) recall(late string) {
 	limit := behindAfter + 2*s.patience(late, s.expected(late, s.plan.assigned.Of(late)))
-	if s.live.passed(s.began(), limit) {
+	if s.live.passed(s.began(), limit) && !inOrder(s.plan.sampled, late) {
 		s.roles.Recall()
 	}
 }

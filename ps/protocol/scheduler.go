@@ -53,6 +53,7 @@ type scheduler struct {
 	noted       map[string]selection.Reason // the spares that the log has named
 	leaderSums  bool                        // the job cannot all-reduce, whichever workers compute
 	summed      int                         // most workers that may compute, because the leader adds their gradients; 0: any
+	speeds      stageSpeeds
 	links       links
 	reach       reach
 	stage       *gradient.Form // that of the steps that are planned
@@ -245,7 +246,7 @@ func (s *scheduler) stepped(next int) {
 	if typical && s.publishedAt > s.plan.divided {
 		s.prober.stepped(step)
 	}
-	s.profiles.setSpeeds(s.out.Now, s.workers)
+	s.profiles.setSpeeds(s.out.Now, s.workers, &s.speeds)
 	s.updateRoles(next)
 	if s.roles.Stepped(step, typical) {
 		s.out.Note(logs.Event("scaling measured", zap.Int("step", s.collect.step)), "step %d: %s", s.collect.step, s.roles.Summary(s.job.Recipe.Batch))

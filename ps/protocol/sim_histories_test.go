@@ -141,13 +141,13 @@ func (h *history) lowerBound(kinds []machineKind) (least time.Duration) {
 	return least
 }
 
-// fixedSetBelow tries all sets of the running workers, each in a job that must keep them all. It returns one
-// whose step is shorter than limit. It skips sets of the same kinds, and those that lowerBound rules out.
-func (h *history) fixedSetBelow(limit time.Duration) (kinds []machineKind, step time.Duration) {
+// fixedSetBelow tries all sets of the running workers, each in a job that must keep them all. It returns the best
+// one if its step is shorter than limit. It skips sets of the same kinds, and those that lowerBound rules out.
+func (h *history) fixedSetBelow(limit time.Duration) (best []machineKind, _ time.Duration) {
 	running, tried := h.running(), map[string]bool{}
 	for members := 1; members < 1<<len(running); members++ {
 		var names []string
-		kinds = nil
+		var kinds []machineKind
 		for i, k := range running {
 			if members>>i&1 == 1 {
 				kinds, names = append(kinds, h.kinds[k]), append(names, fmt.Sprint(h.kinds[k]))
@@ -168,12 +168,12 @@ func (h *history) fixedSetBelow(limit time.Duration) (kinds []machineKind, step 
 			u.take(1, 0)
 		}
 		if u.take(2, time.Second); u.take(1, 0) < limit*11/10 {
-			if step = u.take(7, 0); step < limit {
-				return kinds, step
+			if step := u.take(7, 0); step < limit {
+				best, limit = kinds, step
 			}
 		}
 	}
-	return nil, 0
+	return best, limit
 }
 
 // Two minutes or 30 steps after the last change, a step takes at most 1.15 times that of the best fixed set.
@@ -196,6 +196,7 @@ func TestHistories(t *testing.T) {
 			h.take(30, 2*time.Minute)
 			h.trace("%v: the measurement begins", h.now)
 			step := h.take(15, 15*time.Second)
+			t.Logf("seed %d: the last steps take %.4f s, and all steps %.4f s on average", seed, step.Seconds(), h.now.Seconds()/float64(len(h.publishedAt)))
 			if kinds, best := h.fixedSetBelow(step * 100 / 115); kinds != nil {
 				t.Errorf("a step of %v takes %v, which is %.2f times that of %v\n%s\n%v", h.computing(), step, step.Seconds()/best.Seconds(), kinds, h, h.machine().Timing())
 			}

@@ -13,8 +13,10 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/bottleneck"
+	"convoy/internal/lists"
 	"convoy/internal/test/skip"
 	"convoy/job"
+	"convoy/ps/selection"
 	"convoy/test/toyjob"
 )
 
@@ -51,6 +53,7 @@ func newUnequal(t *testing.T, seed uint64, by adders, kinds ...machineKind) uneq
 type clusterShape struct {
 	replicas, microBatches, steps int
 	by                            adders
+	most                          uint32        // workers.max
 	fixed                         bool          // the job keeps all workers
 	tick                          time.Duration // see scenario
 }
@@ -60,6 +63,7 @@ func (c clusterShape) start(t *testing.T, seed uint64, kinds ...machineKind) une
 		r := &sim.recipe
 		r.Model, r.Epochs, r.Batch, r.Data.Train, r.Wire, r.WireUnit = "toy", 1, c.microBatches, c.microBatches*c.steps, job.WireFloat32, 0
 		sim.submit.CheckpointEvery = 0
+		sim.submit.WorkersMax = c.most
 		for i, k := range sim.workers {
 			k.become(kinds[i])
 		}
@@ -339,5 +343,61 @@ func TestEqualWorkersAllCompute(t *testing.T) {
 		mean := (u.publishedAt[len(u.publishedAt)-1] - u.publishedAt[first]) / time.Duration(len(u.publishedAt)-1-first)
 		u.expectAtMost(fmt.Sprint("on average, with ", n), mean, 1.03, step)
 		u.expectAtMost(fmt.Sprint("with ", n), step, 1.5, 32*usualKind.each/time.Duration(n))
+	}
+}
+
+// A job with one worker leaves a slow one, and does not come back to it.
+func TestAJobWithOneWorkerFindsAFastOne(t *testing.T) {
+	skip.Long(t)
+	slow := usualKind.with(func(k *machineKind) { k.each *= 4 })
+	u := clusterShape{replicas: 1, microBatches: 4, steps: 2000, by: workersAdd, most: 1, tick: 90 * time.Millisecond}.start(t, 1, slow, usualKind, usualKind)
+	fast := u.settle(90 * time.Second)
+	u.expectAtMost("at first", fast, 1.3, 4*usualKind.each)
+	lists.Find(u.workers, func(k *simWorker) bool { return k.id == u.computing()[0] }).become(slow)
+	u.expectAtMost("after its worker has slowed down", u.settle(30*time.Second), 1.1, fast)
+}
+
+// Probes that never arrive do not show that a link is fast.
+func TestAVerySlowLinkIsNotForgotten(t *testing.T) {
+	skip.Long(t)
+	u := clusterShape{replicas: 1, microBatches: 4, steps: 2000, by: workersAdd, tick: 90 * time.Millisecond}.start(t, 1, usualKind, usualKind, usualKind, usualKind)
+	u.pass(10 * time.Second)
+	u.workers[0].become(withLink(25))
+	u.pass(30 * time.Second)
+	u.workers[0].become(withLink(2000))
+	for range 100 {
+		if u.pass(time.Second); u.machine().lead.schedule.roles.State("w1").Reason != selection.SlowLink {
+			t.Fatalf("after %v, w1 is %v", u.now, u.machine().lead.schedule.roles.State("w1"))
+		}
+	}
+}
+
+// A scan of slow links spends the budget of minutes.
+func TestWorkersReturnAfterTheLeadersSlowMinute(t *testing.T) {
+	skip.Long(t)
+	u := clusterShape{replicas: 1, microBatches: 8, steps: 2000, by: leaderAdds, tick: 90 * time.Millisecond}.start(t, 1,
+		slices.Repeat([]machineKind{usualKind.with(func(k *machineKind) { k.each *= 4 })}, 8)...)
+	before := u.settle(20 * time.Second)
+	u.slowCoordinators([]float64{25})
+	for began := u.now; u.machine().lead.schedule.links.bestSeconds(4*toyjob.Floats).Up < 1 && u.now < began+10*time.Minute; {
+		u.pass(time.Second)
+	}
+	u.slowCoordinators([]float64{1})
+	u.pass(2 * time.Minute)
+	u.expectAtMost("two minutes later", u.settle(30*time.Second), 1.15, before)
+}
+
+func TestANewLeaderMeasuresTheSparesFirst(t *testing.T) {
+	skip.Long(t)
+	u := clusterShape{replicas: 3, microBatches: 8, steps: 2000, by: workersAdd, tick: 50 * time.Millisecond}.start(t, 1, usualKind, usualKind, withLink(25))
+	u.settle(time.Minute)
+	u.leader().crash(time.Hour)
+	for range 400 {
+		if u.pass(50 * time.Millisecond); u.leader() != nil && u.machine().lead != nil && slices.Contains(u.computing(), "w3") {
+			t.Fatalf("after %v, the worker with the slow link computes", u.now)
+		}
+	}
+	if spare := u.why().Workers[2]; !strings.Contains(spare.Spare, "its link") {
+		t.Errorf("the spare is %v", spare)
 	}
 }

@@ -145,11 +145,15 @@ func (s *scheduler) untimed(id string) bool {
 	return speed.train == 0 || speed.at+2*s.lastStep < s.roles.RetriedAt()
 }
 
-// toSample returns the workers that get the smallest share until their speeds are known again. They may
-// still be slow, and a whole share would then hold up the step.
+// toSample returns the workers that get the smallest share until their speeds are known. They were spares,
+// or late with their first share. They may still be slow, and a whole share would then hold up the step.
 func (s *scheduler) toSample(ids []string) []string {
 	sampled := lists.Where(ids, func(id string) bool {
-		expired := s.untimed(id) && s.workers[id].joinedAt < s.roles.RetriedAt()
+		w := s.workers[id]
+		if w.speed.train == 0 && w.speed.overtaken {
+			return true
+		}
+		expired := s.untimed(id) && w.joinedAt < s.roles.RetriedAt()
 		return expired && (s.plan.assigned.Of(id) == nil || inOrder(s.plan.sampled, id))
 	})
 	if len(sampled) == len(ids) {

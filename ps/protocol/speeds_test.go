@@ -26,7 +26,7 @@ func TestPlansFollowTheSpeed(t *testing.T) {
 		{"equally fast", 4 * time.Millisecond, "w1 [0,2), w2 [2,4)", 0},
 		{"a little slower", 5 * time.Millisecond, "w1 [0,2), w2 [2,4)", 0},
 		{"three times slower", 12 * time.Millisecond, "w1 [0,1), w2 [1,4)", 1},
-		{"of no use", 80 * time.Millisecond, "w2 [0,4)", 1},
+		{"of no use", 80 * time.Millisecond, "w2 [0,4)", 2}, // the second lets it stand by
 	} {
 		before := s.m.lead.schedule.plan.version
 		s.run(100, c.each)

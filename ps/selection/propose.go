@@ -20,8 +20,6 @@ const (
 	exploreShare, minTrialCost = 0.01, 0.1 // seconds
 	// resultsLast is how long a measured set is not explored again.
 	resultsLast = 5 * time.Minute
-	// A worker whose speed was never measured may be hopeFactor times as fast as the best one.
-	hopeFactor = 4
 )
 
 // A set has workers that may compute together, sorted by ID.
@@ -99,8 +97,8 @@ func (s *Selector) predict(c, active set) float64 {
 
 // candidates returns the sets that may be best. For each limit on the links, they have the fastest
 // workers. The workers beside the leader need no link, and are considered by themselves too.
-func (s *Selector) candidates(workers []Worker, active set) (all []set) {
-	workers = s.sortedBy(workers, func(w Worker) float64 {
+func (s *Selector) candidates(active set) (all []set) {
+	workers := s.sortedBy(s.with(Active, Spare), func(w Worker) float64 {
 		if s.baseline.Share() < 1-promising { // such speeds are mostly noise
 			return 1
 		}
@@ -117,9 +115,6 @@ func (s *Selector) candidates(workers []Worker, active set) (all []set) {
 		if slices.ContainsFunc(pool, func(w Worker) bool { return w.Port == division.Closed }) {
 			all = append(all, s.prefixes(pool, true)...)
 		}
-	}
-	if busy := active.busy(); len(busy) >= s.Min {
-		all = append(all, s.setOf(busy, active.central))
 	}
 	return slices.DeleteFunc(all, active.equal)
 }
@@ -140,12 +135,19 @@ func (s *Selector) prefixes(pool []Worker, central bool) (all []set) {
 	return all
 }
 
-// busy returns the workers that get micro-batches.
-func (a set) busy() []Worker {
-	return lists.Where(a.workers, func(w Worker) bool { return a.Plan.Of(w.ID) != nil })
+// release makes spares of the active workers that have no share, unless they help to sum or to audit.
+func (s *Selector) release(active set) bool {
+	busy := lists.Where(active.workers, func(w Worker) bool {
+		why := s.blame(w, active.workers)
+		return !w.Shareless || s.Audits && why != SlowLink && why != SlowCores
+	})
+	if len(busy) == len(active.workers) || len(busy) < s.Min || s.setOf(busy, s.central).Seconds > asFast*active.Seconds {
+		return false
+	}
+	s.demote(lists.Where(active.workers, func(w Worker) bool { return !slices.Contains(busy, w) }), busy, 0)
+	s.restart()
+	return true
 }
-
-func (a set) onlyBusyOf(b set) bool { return a.equal(set{workers: b.busy(), central: b.central}) }
 
 // propose begins the next trial, if one is worth its cost.
 func (s *Selector) propose() {
@@ -155,27 +157,31 @@ func (s *Selector) propose() {
 	}
 	s.proposeAt = s.Now + windowTime/2
 	active, baseline := s.activeSet(), s.baseline.Took.Seconds()
-	s.weighSpares(active)
+	if s.release(active) {
+		active = s.activeSet()
+	}
 	var best, other set
 	shortest, cheapest := promising*baseline, math.Inf(1)
-	for _, c := range s.candidates(s.with(Active, Spare), active) {
+	for _, c := range s.candidates(active) {
 		predicted := s.predict(c, active)
 		_, known := s.resultOf(c)
-		if predicted < shortest || best.workers == nil && !known && c.onlyBusyOf(active) && predicted < asFast*baseline {
-			best, shortest = c, min(shortest, predicted)
+		if predicted < shortest {
+			best, shortest = c, predicted
 		}
-		if doubtful := predicted < muchSlower*baseline || len(c.workers) == len(active.workers)/2; !known && doubtful && predicted < cheapest {
+		near := predicted < muchSlower*baseline && c.Arithmetic < baseline
+		if doubtful := near || len(c.workers) == len(active.workers)/2; !known && doubtful && predicted < cheapest {
 			other, cheapest = c, predicted
 		}
 	}
 	// A trial changes the workers twice, which disturbs a step each time.
 	cost := float64(max(0, cheapest/baseline-1)*max(windowSteps*baseline, windowTime.Seconds()/4)) + max(baseline/4, minTrialCost)
+	calm := s.Now >= s.budget.PaidAt()+budgetSpan/2 && s.Now+firstRetry < s.retryAt // the next retry needs its budget and a baseline
 	switch {
 	case best.workers != nil && (changed*best.Seconds < active.Seconds || s.Now >= s.budget.PaidAt()):
 		s.try(best, active, shortest)
 	case s.Now >= s.nextRetry():
 		s.retry(active)
-	case cost < exploreShare*min((s.Now-s.exploredAt).Seconds(), float64(s.StepsLeft)*baseline) && s.Now >= s.budget.fullAt:
+	case cost < exploreShare*min((s.Now-s.exploredAt).Seconds(), float64(s.StepsLeft)*baseline) && calm:
 		s.exploredAt = s.Now
 		s.try(other, active, cheapest)
 	}
@@ -184,46 +190,28 @@ func (s *Selector) propose() {
 func (s *Selector) try(c, active set, predicted float64) {
 	baseline := s.baseline.Took.Seconds()
 	t := trial{accepts: faster, central: c.central}
-	if 2*len(c.workers) <= len(active.workers) || c.onlyBusyOf(active) {
+	if 2*len(c.workers) <= len(active.workers) {
 		t.accepts = asFast
 	}
 	t.keepsStates = predicted > muchSlower*baseline || active.Seconds-active.Arithmetic < (1-promising)*baseline
 	s.begin(c.workers, t)
 }
 
-// weighSpares notes which spares would not help even if they computed as fast as ever, or as the fastest
-// active worker.
-func (s *Selector) weighSpares(active set) {
-	if s.count(Spare) == 0 {
-		return
-	}
-	fastest := slices.Min(lists.Map(active.workers, func(w Worker) float64 { return w.Each }))
-	hoped := lists.Map(s.with(Spare), func(w Worker) Worker {
-		w.Each = min(fastest, cmp.Or(w.Best, fastest/hopeFactor))
-		return w
-	})
-	slowest := 0.0 // of the spares' links in the sets that would gain
-	for _, c := range s.candidates(slices.Concat(active.workers, hoped), active) {
-		for _, w := range c.busy() {
-			if c.Seconds < promising*active.Seconds && s.members[w.ID].Role == Spare {
-				slowest = max(slowest, s.Batch.Slowness(w.Worker))
-			}
-		}
-	}
-	for _, w := range hoped {
-		s.members[w.ID].hopeless = s.Batch.Slowness(w.Worker) > slowest
-	}
+// mayBeFaster reports whether a spare was never timed, or was slower than it has been or than an active
+// worker is. The estimate can judge any other spare.
+func (s *Selector) mayBeFaster(w Worker) bool {
+	return w.Each > changed*w.Best || slices.ContainsFunc(s.with(Active, Paused), func(a Worker) bool { return w.Each > changed*a.Each })
 }
 
-// retry lets the speeds and results expire, and tries spares together with the active workers. Hopeless ones
-// are tried seldom, and not at all if their links take longer than a step.
+// retry lets the speeds and results expire, and tries spares together with the active workers. Spares whose
+// speed is not in doubt are tried seldom, and none is tried if its link takes longer than a step.
 func (s *Selector) retry(active set) {
 	s.retriedAt, s.retryAt = s.Now, s.Now+max(retryEvery, retrySteps*s.baseline.Took)
 	if s.Now >= s.triedAllAt+resultsLast {
 		s.triedAllAt = s.Now
 	}
 	spares := lists.Where(s.with(Spare), func(w Worker) bool {
-		due := !s.members[w.ID].hopeless || s.triedAllAt == s.Now
+		due := s.mayBeFaster(w) || s.triedAllAt == s.Now
 		return due && w.Port != division.CutOff && s.Batch.Takes(w.Worker, 0) < s.baseline.Took.Seconds()
 	})
 	slices.SortStableFunc(spares, func(a, b Worker) int { return cmp.Compare(s.members[a.ID].triedAt, s.members[b.ID].triedAt) })
@@ -240,5 +228,5 @@ func (s *Selector) sparesCannotHelp() bool {
 	}
 	s.trial.timesSpares = false
 	all, active := s.wantedSet(), s.activeSet()
-	return all.Arithmetic > faster*active.Arithmetic || all.Seconds > muchSlower*s.baseline.Took.Seconds() || len(all.busy()) < len(all.workers)
+	return all.Arithmetic > faster*active.Arithmetic || all.Seconds > muchSlower*s.baseline.Took.Seconds() || len(all.Plan) < len(all.workers)
 }

@@ -47,19 +47,19 @@ type member struct {
 	incarnation string
 	computes    bool          // it follows Role once all wanted workers have the state
 	returns     bool          // it was active until it fell behind or silent
+	returnsAt   int           // the step that it must reach first: it may seem to keep up while it computes an old one
 	cutOff      bool          // as last seen
-	hopeless    bool          // by the estimate, it would not help even at its best speed
 	triedAt     time.Duration // when it last became a spare
 }
 
 func (m *member) wanted() bool { return m.Role == Active || m.Role == OnTrial }
 
-// absent returns what a member becomes if it falls behind or silent.
-func (m *member) absent() *member {
+// absent returns what a member becomes if it falls behind or silent in a step.
+func (m *member) absent(step int) *member {
 	if m.Reason != 0 {
 		return &member{State: State{Role: Spare, Reason: m.Reason}, incarnation: m.incarnation, triedAt: m.triedAt}
 	}
-	return &member{State: State{Role: Joining}, incarnation: m.incarnation, returns: m.Role == Active}
+	return &member{State: State{Role: Joining}, incarnation: m.incarnation, returns: m.Role == Active, returnsAt: step}
 }
 
 // Worker is a worker of the job.
@@ -68,18 +68,22 @@ type Worker struct {
 	Incarnation string
 	Present     bool    // it has loaded the job, and has the state or can fetch it
 	Ready       bool    // it has the state
+	Reached     int     // the step of its state; a worker without one can fetch the current one
 	Unprobed    bool    // its link will soon be measured
 	Best        float64 // its lowest Each so far; 0 if it was never measured
 	Untimed     bool    // its speed is a guess, or has expired
+	Shareless   bool    // the current plan gives it no micro-batches
 }
 
 // Cluster is what there is to choose from.
 type Cluster struct {
 	Now        time.Duration
+	Step       int
 	Workers    []Worker // sorted by ID
 	Batch      division.Batch
 	Min, Max   int  // workers that compute
 	Useful     int  // workers that the micro-batches and audits can occupy; more can only add chunks
+	Audits     bool // workers without a share check the others' results
 	LeaderSums bool // the job cannot all-reduce
 	StepsLeft  int  // in this stage
 	Probing    bool // the links are about to be measured
@@ -120,7 +124,7 @@ func (s *Selector) Idle() []Worker {
 		case m.computes || m.wanted():
 			return false
 		case m.Role == Joining:
-			return !w.Ready && (full || w.Unprobed)
+			return !w.Ready && (full || w.Unprobed || w.SlowLink())
 		case m.Role == Paused:
 			return !s.trial.keepsStates || !w.Usable()
 		}
@@ -155,7 +159,8 @@ func (s *Selector) Update(c Cluster) {
 	replaced := s.admit()
 	if lacking := min(s.Min, s.Max) - s.count(Active, OnTrial); lost > replaced || lacking > 0 {
 		for i, w := range s.ranked(s.with(Spare, Joining)) {
-			if i < lacking || i < lost-replaced && w.Usable() && s.count(Active) < s.room() {
+			replaces := i < lost-replaced && w.Usable() && !w.Unprobed && s.count(Active) < s.room()
+			if i < lacking || replaces {
 				s.forget()
 				s.enlist(w, Active)
 			}
@@ -176,7 +181,7 @@ func (s *Selector) track() (lost int) {
 		if m == nil || m.incarnation != w.Incarnation {
 			m = &member{State: State{Role: Joining}, incarnation: w.Incarnation}
 		} else if !w.Present && (m.computes || m.wanted() || m.Role == Paused) {
-			m = m.absent()
+			m = m.absent(s.Step)
 		}
 		if w.Port == division.CutOff && !m.cutOff {
 			cutOff = append(cutOff, w)
@@ -218,7 +223,7 @@ func (s *Selector) admit() (admitted int) {
 		case SlowLink, CutOff:
 			return w.Usable()
 		}
-		return s.members[w.ID].Role == Joining && !w.Unprobed
+		return s.members[w.ID].Role == Joining && !w.Unprobed && w.Reached >= s.members[w.ID].returnsAt
 	})
 	for _, w := range s.ranked(waiting) {
 		switch {

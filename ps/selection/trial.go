@@ -18,8 +18,8 @@ const (
 	// These are ratios of the times of steps.
 	faster                  = 0.96 // a trial must reach it
 	asFast                  = 1.03 // enough for a trial of new workers, or one that frees workers
-	muchSlower              = 1.25 // a trial ends early
-	changed                 = 1.12 // measurements are outdated
+	muchSlower              = 1.25 // noise does not explain it
+	changed                 = 1.12 // measurements are outdated, and a trial ends early
 	slowerCores, maxOutlier = 1.5, 1.5
 
 	// Spares that have never computed are tried after firstRetry, and others after retryEvery and retrySteps.
@@ -43,6 +43,9 @@ func (b *Budget) Spend(now, cost time.Duration, share float64) {
 
 // PaidAt returns the time from which more may be spent.
 func (b *Budget) PaidAt() time.Duration { return b.fullAt - budgetSpan }
+
+// Forgive lets more be spent from some time on, at the latest.
+func (b *Budget) Forgive(at time.Duration) { b.fullAt = min(b.fullAt, at+budgetSpan) }
 
 // A Step has the times of a training step.
 type Step struct {
@@ -116,7 +119,7 @@ type trial struct {
 
 // NextTrial returns when a spare is tried again.
 func (s *Selector) NextTrial(id string) time.Duration {
-	if s.members[id].hopeless {
+	if !s.mayBeFaster(lists.Find(s.Workers, func(w Worker) bool { return w.ID == id })) {
 		return max(s.nextRetry(), s.triedAllAt+resultsLast)
 	}
 	return s.nextRetry()
@@ -236,7 +239,7 @@ func (s *Selector) measured(mean Step) {
 		now := s.baseline.Took.Seconds()
 		s.results = slices.DeleteFunc(s.results, func(r result) bool { return differ(r.baseline, now) })
 		if now > muchSlower*before.Took.Seconds() { // the cluster has changed, which the last trials were not to blame for
-			s.budget.fullAt = min(s.budget.fullAt, s.Now+budgetSpan)
+			s.budget.Forgive(s.Now)
 		}
 	}
 	if s.retryAt == 0 {
@@ -276,7 +279,7 @@ func (s *Selector) judge(step Step) bool {
 	mean, full := s.window.add(step)
 	ratio := mean.Took.Seconds() / s.baseline.Took.Seconds()
 	shortest := s.window.steps[0].Took.Seconds()
-	if lost := shortest > muchSlower*s.baseline.Took.Seconds() && len(s.window.steps) >= 2 && s.window.spent >= windowTime/4; !full && !lost {
+	if lost := shortest > changed*s.baseline.Took.Seconds() && len(s.window.steps) >= 2 && s.window.spent >= windowTime/4; !full && !lost {
 		return false
 	}
 	tried, former, before := s.wantedSet(), s.activeSet(), s.baseline.Took
@@ -302,7 +305,17 @@ func (s *Selector) conclude(measured Step, accepted bool) {
 	for _, w := range winners {
 		s.members[w.ID].State = State{Role: Active}
 	}
-	active := s.with(Active)
+	s.demote(losers, s.with(Active), measured.Took)
+	s.trial = nil
+	if measured.Took > 0 && measured.Workers != s.baseline.Workers && (measured.Workers > s.rival.Workers || s.rival.Workers <= s.baseline.Workers) {
+		s.rival = measured
+	}
+	s.restart()
+	s.noteEnough()
+}
+
+// demote makes spares of workers that have lost against the active ones. took is their step, or 0.
+func (s *Selector) demote(losers, active []Worker, took time.Duration) {
 	if slices.ContainsFunc(losers, func(w Worker) bool { return s.blame(w, active) == NoGain }) {
 		for _, m := range s.members {
 			if m.Reason == NoRoom { // it must not take a loser's place
@@ -313,16 +326,10 @@ func (s *Selector) conclude(measured Step, accepted bool) {
 	for _, w := range losers {
 		m := s.members[w.ID]
 		m.Role, m.Reason, m.triedAt = Spare, s.blame(w, active), s.Now
-		if measured.Took > 0 {
-			m.With, m.Without = measured.Took, s.baseline.Took
+		if took > 0 {
+			m.With, m.Without = took, s.baseline.Took
 		}
 	}
-	s.trial = nil
-	if measured.Took > 0 && measured.Workers != s.baseline.Workers && (measured.Workers > s.rival.Workers || s.rival.Workers <= s.baseline.Workers) {
-		s.rival = measured
-	}
-	s.restart()
-	s.noteEnough()
 }
 
 // blame returns why a worker has lost against the active ones.
