@@ -53,10 +53,17 @@ func (r Rates) String() string {
 type Link struct {
 	Rates Rates
 	Usual Rates // of the fast links in that scan
+	// Tolerated is how many more seconds a byte may take than on a fast link without harm to the job. Small
+	// differences between fast links mostly come from busy cores.
+	Tolerated float64
 }
 
 // SlowIn reports whether a direction is clearly slower than that of the fast links.
-func (l Link) SlowIn(d Direction) bool { return l.Rates[d] > 0 && l.Rates[d] < slowBelow*l.Usual[d] }
+func (l Link) SlowIn(d Direction) bool {
+	rate, usual := l.Rates[d], l.Usual[d]
+	harmful := rate < VerySlow*usual || 1/rate-1/usual > l.Tolerated
+	return rate > 0 && rate < slowBelow*usual && harmful
+}
 
 // Slow reports whether either direction is slow.
 func (l Link) Slow() bool { return l.SlowIn(Up) || l.SlowIn(Down) }

@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"convoy/cluster/steptime"
 	"convoy/gradient"
 	"convoy/internal/system/logs"
 	"convoy/ps/bandwidth"
@@ -27,6 +28,8 @@ const (
 	// Steps are slower if they take slowerBy of the usual step more for other things than arithmetic.
 	// The links are scanned once that has cost minLoss.
 	slowerBy, minLoss = 0.2, time.Second
+	// A link is not slow if it delays a gradient by less than the share harmless of a step's arithmetic.
+	harmless = 0.1
 )
 
 // prober decides when the leader scans the bandwidths of the job's links. Gradients would disturb the
@@ -38,6 +41,7 @@ type prober struct {
 
 	scan      *bandwidth.Scan // under way, or nil
 	hosts     []string        // of the scan
+	tolerated float64         // see bandwidth.Link
 	quiet     bool            // its next probes need a step to wait
 	expiresAt time.Duration   // of the last scan's results
 	budget    selection.Budget
@@ -134,6 +138,9 @@ func (p *prober) begin() {
 			direct = direct || open && !s.leaderSums
 		}
 	}
+	recipe := &p.m.job.Recipe
+	bytes := steptime.FloatBytes(recipe.BFloat16()) * s.collect.form.Len(recipe.Batch)
+	p.tolerated = harmless * s.step.arithmetic.Seconds() / float64(max(1, bytes))
 	p.scan, p.quiet = bandwidth.NewScan(hosts, direct), true
 	p.bursts.use(p.scan, ids, p.messageFloats())
 }
@@ -149,7 +156,9 @@ func (p *prober) next() {
 	}
 	found := map[string]bandwidth.Link{}
 	for i, host := range p.hosts {
-		found[host] = p.scan.Link(i)
+		link := p.scan.Link(i)
+		link.Tolerated = p.tolerated
+		found[host] = link
 	}
 	p.scan, p.expiresAt, p.loss, p.bursts.peers = nil, p.m.out.Now+max(linksLast, linksLastSteps*p.schedule.lastStep), 0, nil
 	p.store(found)
