@@ -29,7 +29,7 @@ const (
 	// The links are scanned once that has cost minLoss.
 	slowerBy, minLoss = 0.2, time.Second
 	// A link is not slow if it delays a gradient by less than the share harmless of a step's arithmetic.
-	harmless = 0.1
+	harmless = 0.03
 )
 
 // prober decides when the leader scans the bandwidths of the job's links. Gradients would disturb the

@@ -212,10 +212,10 @@ func TestASlowLinkIsNamed(t *testing.T) {
 
 // Busy cores cause such differences too.
 func TestAHarmlessLinkIsNotBlamed(t *testing.T) {
-	long := func(k *machineKind) { k.each = 2 * time.Second }
+	long := func(k *machineKind) { k.each = 4 * time.Second }
 	u := clusterShape{replicas: 1, microBatches: 4, steps: 100, by: workersAdd, tick: 90 * time.Millisecond}.start(t, 1,
 		usualKind.with(long), usualKind.with(long), withLink(2).with(long), withLink(6).with(long))
-	u.settle(80 * time.Second)
+	u.settle(100 * time.Second)
 	if w := u.why().Workers; w[2].ThinLink || !w[3].ThinLink {
 		t.Errorf("the workers are %v", w)
 	}
