@@ -580,6 +580,13 @@ func TestNodeLosesImagesBetweenTwoStarts(t *testing.T) {
 	})
 }
 
+// unequalTasks returns two tasks, of which the first has a copy without the last image.
+func (a *album) unequalTasks() (short, whole *process) {
+	b := a.copy("copy", "old")
+	must(a.t, os.Remove(b.path("119")))
+	return b.task("a", 0, 2), a.task("a", 1, 2)
+}
+
 func TestTaskWithFewerImagesLeavesTheOutputToAnother(t *testing.T) {
 	for name, slow := range map[string]func(short, whole *process){
 		"it has none":                  func(short, _ *process) { short.dir = "absent" },
@@ -591,9 +598,7 @@ func TestTaskWithFewerImagesLeavesTheOutputToAnother(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				a := newAlbum(t)
-				b := a.copy("copy", "old")
-				must(t, os.Remove(b.path("119")))
-				short, whole := b.task("a", 0, 2), a.task("a", 1, 2)
+				short, whole := a.unequalTasks()
 				slow(short, whole)
 				short.beforeRow = func(int) { t.Error("it joins the parts") }
 				var running sync.WaitGroup
@@ -612,9 +617,7 @@ func TestLateTaskCompletesAShortOutput(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				a := newAlbum(t)
-				b := a.copy("copy", "old")
-				must(t, os.Remove(b.path("119")))
-				short, whole := b.task("a", 0, 2), a.task("a", 1, 2)
+				short, whole := a.unequalTasks()
 				short.beforeRow = func(int) { time.Sleep(time.Second) }
 				whole.delay = delay
 				var running sync.WaitGroup
