@@ -8,7 +8,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 )
 
 // mostUnpredicted is the length of Measured.SomeUnpredicted and Measured.SomeAbsent at most.
@@ -42,19 +44,16 @@ func (m *Measured) Unequal() bool {
 	return m.GetOccurring() > 1 && m.CommonestExamples >= 2*m.RarestExamples
 }
 
-// Several reports whether the evaluated examples have several labels each. s may be nil.
-func (s *Scores) Several() bool {
-	_, measured := s.Metric(measure.MeanAP)
-	return measured
+// Kind returns the kind of target that was evaluated. s may be nil.
+func (s *Scores) Kind() target.Kind {
+	return target.Measuring(lists.Map(s.GetMeasured().GetMetrics(), (*Metric).GetName)...)
 }
 
+// Several reports whether the evaluated examples have several labels each. s may be nil.
+func (s *Scores) Several() bool { return s.Kind() == target.Several }
+
 // Leading returns the name of the metric that stands for the evaluation where only one is shown.
-func (s *Scores) Leading() string {
-	if s.Several() {
-		return measure.MeanAP
-	}
-	return measure.Accuracy
-}
+func (s *Scores) Leading() string { return s.Kind().Leading(0) }
 
 // Check returns an error unless NewMeasured can have made m of an evaluation with this form and
 // number of examples. A nil m is valid.
@@ -62,15 +61,13 @@ func (m *Measured) Check(form measure.Form, examples int) error {
 	if m == nil {
 		return nil
 	}
-	classes, thresholds := uint32(form.Classes), 0
-	if form.Several {
-		thresholds = form.Classes
-	}
+	empty := form.Of(nil, nil)
+	classes, thresholds := uint32(form.Classes), len(empty.Thresholds)
 	fits := func(got *Metric, want measure.Value) bool {
 		return got.GetName() == want.Name && got.Value >= 0 && got.Value <= 1
 	}
 	switch {
-	case !slices.EqualFunc(m.Metrics, measure.Result{Form: form}.Values(), fits):
+	case !slices.EqualFunc(m.Metrics, empty.Values(), fits):
 		return errors.New("the metrics are not those of the job, or not between 0 and 1")
 	case m.Unpredicted > classes || len(m.SomeUnpredicted) != int(min(m.Unpredicted, mostUnpredicted)):
 		return fmt.Errorf("%d of %d classes are never predicted, and %d of them are named", m.Unpredicted, classes, len(m.SomeUnpredicted))
@@ -126,8 +123,5 @@ func (s *Scores) Metric(name string) (value float64, ok bool) {
 func (s *Scores) Gain(other *Scores, metric string) float64 {
 	a, _ := s.Metric(metric)
 	b, _ := other.Metric(metric)
-	if metric == measure.Loss {
-		return b - a
-	}
-	return a - b
+	return target.MetricNamed(metric).Gain(a, b)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"go.uber.org/zap"
@@ -13,7 +14,7 @@ import (
 
 	"convoy/api"
 	"convoy/data/core"
-	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 	"convoy/internal/text/printable"
 	"convoy/job"
 )
@@ -52,8 +53,8 @@ func checkSweep(req *api.SubmitSweepRequest) error {
 	if name := plan.GetName(); name == "" || len(name) > maxOwner || !printable.Is(name) {
 		return fmt.Errorf("the sweep's name %.80q: want 1 to %d bytes of printable text", name, maxOwner)
 	}
-	if _, known := measure.Find(plan.GetMetric()); !known {
-		return fmt.Errorf("the sweep's metric %.80q: want one of %s", plan.GetMetric(), strings.Join(measure.Names(), ", "))
+	if !slices.Contains(target.MetricNames(), plan.GetMetric()) {
+		return fmt.Errorf("the sweep's metric %.80q: want one of %s", plan.GetMetric(), strings.Join(target.MetricNames(), ", "))
 	}
 	for i, r := range plan.Rungs {
 		if r.GetKeep() == 0 || r.GetEpochs() == 0 || i > 0 && r.Epochs <= plan.Rungs[i-1].Epochs {

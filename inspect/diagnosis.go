@@ -39,7 +39,7 @@ func (c *tally) record(i int, label int32, scores []float32) {
 		return
 	}
 	o.positions, o.labels = append(o.positions, c.examples.position(i)), append(o.labels, c.sets[label])
-	if c.form.Several {
+	if c.form.Several() {
 		for class := range o.columns {
 			o.columns[class] = append(o.columns[class], c.temperature.Sigmoid(scores[class]))
 		}
@@ -82,7 +82,7 @@ func (e Evaluation) Diagnose(independent bool) Diagnosis {
 
 // diagnose takes the labels of examples or groups, and a function that gives their probabilities of a class.
 func (e Evaluation) diagnose(counts []measure.Class, labels [][]int32, independent bool, probabilities func(class int) []float64) Diagnosis {
-	d := Diagnosis{Binary: len(counts) == 2 && !e.Result.Several}
+	d := Diagnosis{Binary: len(counts) == 2 && !e.Result.Several()}
 	for class, c := range counts {
 		negatives := len(labels) - c.Examples
 		r := Rates{

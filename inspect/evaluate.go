@@ -12,6 +12,7 @@ import (
 	"convoy/internal/numeric/measure"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/failure"
+	"convoy/internal/target"
 	"convoy/kernels"
 	"convoy/nn"
 )
@@ -205,8 +206,8 @@ func (c *tally) bytes() int64 { return 2 * int64(c.examples.n) * int64(16+floatB
 func (c *tally) add(i int, label int32, loss float64, scores []float32) {
 	classes, at := c.sets[label], len(c.answers)
 	c.losses, c.answers = append(c.losses, loss), append(c.answers, make([]float32, c.form.Row())...)
-	c.form.Put(c.answers[at:], classes, scores)
-	if c.form.Several {
+	target.Decoder{Kind: target.OfForm(c.form)}.Put(c.answers[at:], target.Value{Classes: classes}, scores)
+	if c.form.Several() {
 		c.seen = append(c.seen, seen{int32(i), label})
 		if len(wrongLabels(classes, scores, nil, 0)) == 0 {
 			c.correct, c.top5 = c.correct+1, c.top5+1
@@ -245,7 +246,7 @@ func (c *tally) finish(thresholds []float32, choose bool) Evaluation {
 		scores := c.answers[k*c.form.Row():][:c.form.Classes]
 		c.worst.add(c.examples.position(int(s.example)), wrongLabels(c.sets[s.label], scores, e.Result.Thresholds, c.temperature)...)
 	}
-	if !c.form.Several {
+	if !c.form.Several() {
 		e.Confusion = make(Confusion, c.form.Classes)
 		for row := range slices.Chunk(c.answers, c.form.Row()) {
 			e.Confusion.add(int(row[0]), int(row[1]))

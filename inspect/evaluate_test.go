@@ -55,7 +55,7 @@ func TestTally(t *testing.T) {
 }
 
 func TestTallyOfSeveralLabels(t *testing.T) {
-	e := tallied(measure.Form{Classes: 2, Several: true}, [][]int32{{}, {0, 1}}, 9, []float32{0, -3}, []int32{1, 0, 1},
+	e := tallied(measure.Form{Classes: 2, Layout: measure.Scores}, [][]int32{{}, {0, 1}}, 9, []float32{0, -3}, []int32{1, 0, 1},
 		[]float32{2, -2}, // right only at the thresholds
 		[]float32{1, -1},
 		[]float32{-1.5, 4},

@@ -66,9 +66,9 @@ func (e Evaluation) groupAnswers(n int, means func(class int) []float64) [][]int
 	for class := range e.Result.Classes {
 		for group, p := range means(class) {
 			switch {
-			case e.Result.Several && p > e.temperature.Sigmoid(e.Result.Thresholds[class]):
+			case e.Result.Several() && p > e.temperature.Sigmoid(e.Result.Thresholds[class]):
 				answers[group] = append(answers[group], int32(class))
-			case !e.Result.Several && (class == 0 || p > highest[group]):
+			case !e.Result.Several() && (class == 0 || p > highest[group]):
 				answers[group], highest[group] = append(answers[group][:0], int32(class)), p
 			}
 		}

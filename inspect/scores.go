@@ -59,7 +59,7 @@ func (e Evaluation) Scores() (scores []ClassScore) {
 			Class: i, Examples: c.Examples, Predicted: c.Predicted, Correct: c.Correct,
 			Precision: share(c.Correct, c.Predicted), Recall: share(c.Correct, c.Examples),
 		}
-		if e.Result.Several {
+		if e.Result.Several() {
 			s.Threshold = new(e.temperature.Sigmoid(e.Result.Thresholds[i]))
 			if c.Examples > 0 {
 				s.AveragePrecision = &c.AveragePrecision

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 )
 
 // These are the metrics of an evaluation by which epochs are compared.
@@ -43,7 +44,7 @@ func (e EarlyStop) check(evaluation Evaluation) (key string, err error) {
 	case e == EarlyStop{}:
 	case e.Patience == 0:
 		return "early_stop", errors.New("early_stop needs a patience: set early_stop.patience to a number of epochs, for example 5, or leave early_stop out")
-	case e.Metric != MetricLoss && e.MinDelta >= 1:
+	case target.MetricNamed(e.Metric).Share && e.MinDelta >= 1:
 		return "early_stop.min_delta", fmt.Errorf("early_stop.min_delta %v: an accuracy goes from 0 to 1, so write 0.01 for one percentage point", e.MinDelta)
 	case evaluation.Views == ViewsLast:
 		return "evaluation.views", errors.New("evaluation.views last is for the last epoch, which a job with early_stop may not reach: leave one of them out")

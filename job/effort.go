@@ -132,7 +132,7 @@ func (f *File) withEffort(d Data) {
 	if d.Train == 0 {
 		return
 	}
-	if f.facts().Normalised && !d.Several() && (f.Loss == LossAuto || f.Loss == LossCrossEntropy) {
+	if f.facts().Normalised && f.lossOn(d) == LossCrossEntropy {
 		smoothing := float32(usualSmoothing)
 		if f.choosesNetwork() {
 			smoothing = cmp.Or(f.level().smoothing, smoothing)

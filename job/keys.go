@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 	"convoy/nn/zoo"
 )
 
@@ -189,7 +189,7 @@ var keys = []key{
 		since(2).withGroup(),
 	floatKey("early_stop.min_delta", func(f *File) *float32 { return &f.EarlyStop.MinDelta }, notNegative, "A change must exceed this to count as an improvement. For accuracy, 0.01 is one percentage point.").
 		since(2).withGroup().given("early_stop.patience=2"),
-	wordKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, measure.Names(), "Metric to monitor on the validation split, or on the test split if there is none.").or(leading).
+	wordKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, target.MetricNames(), "Metric to monitor on the validation split, or on the test split if there is none.").or(leading).
 		since(2).adds(3, MetricBalancedAccuracy, MetricMacroF1, MetricMicroF1, MetricMeanAP).completedBy(completeEarlyStop).given("early_stop.patience=2"),
 	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, noCheck, "Optimizer, with the same update rule as in PyTorch. muon orthogonalises the updates of the hidden layers, and uses AdamW for the rest.").of(OptimizerSGD, OptimizerAdam, OptimizerAdamW, OptimizerMuon).or("sgd; adamw when fine-tuning; usually muon with effort"). // optim.Check knows the types
 																																													since(2).adds(9, OptimizerMuon).completedBy(completeOptimizer).after("optimizer.clip_norm").flag("optimizer", "name", "optimizer: sgd, adam, adamw or muon (default sgd, or adamw when fine-tuning)"),
@@ -270,7 +270,7 @@ var keys = []key{
 		since(1).when(always),
 	wholeKey("checkpoint.keep", func(f *File) *int { return &f.Checkpoint.Keep }, 1, 1<<16, "Number of checkpoints to keep in addition to the best one. Fine-tuning lowers the default to 1.").
 		since(1).when(always),
-	choiceKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, append(measure.Names(), BestNone, ""), alternatives(measure.Names())+", or "+BestNone, "Metric that selects the best checkpoint.").or("early_stop.metric; none when fine-tuning without a validation split or early stopping").
+	choiceKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, append(target.MetricNames(), BestNone, ""), alternatives(target.MetricNames())+", or "+BestNone, "Metric that selects the best checkpoint.").or("early_stop.metric; none when fine-tuning without a validation split or early stopping").
 		since(2).adds(3, MetricBalancedAccuracy, MetricMacroF1, MetricMicroF1, MetricMeanAP),
 	wholeKey("priority", func(f *File) *int { return &f.Priority }, -100, 100, "Scheduling priority. Jobs with a higher priority get workers first.").since(2),
 	floatKey("audit", func(f *File) *float32 { return &f.Audit }, bounds{func(v float32) bool { return v >= 0 && v <= 1 }, "from 0 to 1"}, "Fraction of the work that a second worker recomputes, to detect faulty machines.").since(1),

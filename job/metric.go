@@ -5,21 +5,27 @@ import (
 	"slices"
 
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 )
 
-// maxAnswers is the number of floats in which the answers of a multi-label evaluation must fit.
+// maxAnswers is the number of floats in which the answers of an evaluation must fit, unless its sums suffice.
 // They all travel to the leader, which sorts them.
 const maxAnswers = 1 << 24
 
 // leadingMetric returns the metric by which a job on d compares its epochs unless it names one.
 func (f File) leadingMetric(d Data) string {
-	switch {
-	case d.Several():
-		return MetricMeanAP
-	case f.balances():
+	if f.balances() && d.Kind().Measures(MetricBalancedAccuracy) {
 		return MetricBalancedAccuracy
 	}
-	return MetricAccuracy
+	return d.Kind().Leading(d.Classes)
+}
+
+// lossOn returns the job's loss on a data set, if its network has none of its own.
+func (f File) lossOn(d Data) string {
+	if f.Loss == LossAuto {
+		return d.Kind().Losses()[0]
+	}
+	return f.Loss
 }
 
 // chooseMetric names the leading metric in the file, so that its readers need no data set.
@@ -36,26 +42,29 @@ func (f *File) chooseMetric(d Data) {
 
 // CheckMetric returns an error, with the remedy, unless evaluations on d measure a metric.
 func (d Data) CheckMetric(name string) error {
-	switch m, ok := measure.Find(name); {
-	case !ok:
-		return fmt.Errorf("%q is not a metric: want %s", clip(name), alternatives(measure.Names()))
-	case d.Several() && !m.Several:
-		return fmt.Errorf("%s needs single-label data, but data set %s is multi-label: take %s or %s", name, d.Name, MetricMeanAP, MetricMacroF1)
-	case !d.Several() && !m.One:
-		return fmt.Errorf("%s is for multi-label data, but data set %s is single-label: take %s, %s or %s", name, d.Name, MetricAccuracy, MetricBalancedAccuracy, MetricMacroF1)
+	switch kind := d.Kind(); {
+	case !slices.Contains(target.MetricNames(), name):
+		return fmt.Errorf("%q is not a metric: want %s", clip(name), alternatives(target.MetricNames()))
+	case !kind.Measures(name):
+		return fmt.Errorf("%s %s: take %s", name, d.unlike(target.Measuring(name)), alternatives(kind.Offered()))
 	}
 	return nil
 }
 
+// unlike says that something is for another kind of target than the set's.
+func (d Data) unlike(wanted target.Kind) string {
+	return fmt.Sprintf("needs %s data, but data set %s is %s data", wanted.Adjective(), d.Name, d.Kind().Adjective())
+}
+
 // fitsLabels returns an error, and its key, if the loss or a metric does not suit the labels of d.
 func (f File) fitsLabels(d Data) (key string, err error) {
-	switch row, examples := d.Answers().Row(), max(d.Val, d.Test); {
-	case d.Several() && f.Loss != LossAuto && f.Loss != LossBinary:
-		return "loss", fmt.Errorf("loss %s needs single-label data, but data set %s is multi-label: leave it out, or take %s", f.Loss, d.Name, LossBinary)
-	case !d.Several() && f.Loss == LossBinary:
-		return "loss", fmt.Errorf("loss %s is for multi-label data, but data set %s is single-label: leave it out", f.Loss, d.Name)
-	case d.Several() && examples > maxAnswers/row:
-		return "data", fmt.Errorf("data set %s evaluates %d examples, but for multi-label data with %d classes the limit is %d: take a smaller validation or test split", d.Name, examples, d.Classes, maxAnswers/row)
+	kind, row, examples := d.Kind(), d.Answers().Row(), max(d.Val, d.Test)
+	if wanted, named := target.Find(func(k target.Kind) bool { return slices.Contains(k.Losses(), f.Loss) }); named && wanted != kind {
+		return "loss", fmt.Errorf("loss %s %s: leave it out, or take %s", f.Loss, d.unlike(wanted), alternatives(kind.Losses()))
+	}
+	if !measure.Summed(kind.Leading(d.Classes)) && examples > maxAnswers/row {
+		return "data", fmt.Errorf("data set %s evaluates %d examples, but for %s data with %d %s the limit is %d: take a smaller validation or test split",
+			d.Name, examples, kind.Adjective(), d.Classes, kind.Noun(d.Classes), maxAnswers/row)
 	}
 	for _, k := range [][2]string{{"early_stop.metric", f.EarlyStop.Metric}, {"checkpoint.best", f.BestBy()}} {
 		if err := d.CheckMetric(k[1]); k[1] != "" && err != nil {
@@ -69,11 +78,9 @@ func (f File) fitsLabels(d Data) (key string, err error) {
 // that chooses a trial's best epoch by default. ChooseMetric returns an error if a trial cannot have
 // the sweep's metric.
 func (s *Sweep) ChooseMetric(sets []Data) error {
-	if s.defaultMetric && s.Metric == MetricAccuracy {
-		if slices.ContainsFunc(sets, Data.Several) {
-			s.Metric = MetricMeanAP
-		} else if slices.ContainsFunc(s.Trials, func(t Trial) bool { return t.File.balances() }) {
-			s.Metric = MetricBalancedAccuracy
+	for i, d := range sets {
+		if s.defaultMetric && s.Metric == MetricAccuracy {
+			s.Metric = s.Trials[i].File.leadingMetric(d)
 		}
 	}
 	for i, d := range sets {

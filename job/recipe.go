@@ -11,6 +11,7 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 )
 
 // ArithmeticVersion is the version of everything besides the recipe that
@@ -99,11 +100,14 @@ func (d Data) MayBeFigures() bool { return d.Photos == Reduction{} && d.Values =
 // TargetSeveral is the Target of a multi-label set, whose examples have any number of classes.
 const TargetSeveral = "several"
 
+// Kind returns the kind of the set's targets.
+func (d Data) Kind() target.Kind { return target.Kind(d.Target) }
+
 // Several reports whether the set is multi-label.
 func (d Data) Several() bool { return d.Target == TargetSeveral }
 
 // Answers returns the layout of an evaluation's answers.
-func (d Data) Answers() measure.Form { return measure.Form{Classes: d.Classes, Several: d.Several()} }
+func (d Data) Answers() measure.Form { return d.Kind().Form(d.Classes) }
 
 // Canonical returns the JSON that Hash hashes.
 func (r Recipe) Canonical() []byte {
@@ -194,11 +198,11 @@ const (
 
 // These are the loss functions. A model rejects those that do not suit it.
 const (
-	LossAuto            = "auto"                 // the model's own
-	LossCrossEntropy    = "cross-entropy"        // cross-entropy of the outputs' softmax
-	LossSquaredDistance = "squared-distance"     // squared distance from the outputs, or from what an RBF layer measures, to the target
-	LossRBF             = "rbf"                  // an RBF layer's penalty for the right class against those of all others
-	LossBinary          = "binary-cross-entropy" // on each output's sigmoid; the only multi-label loss
+	LossAuto            = "auto"                    // the model's own
+	LossCrossEntropy    = target.CrossEntropy       // cross-entropy of the outputs' softmax
+	LossSquaredDistance = target.SquaredDistance    // squared distance from the outputs, or from what an RBF layer measures, to the target
+	LossRBF             = target.RBF                // an RBF layer's penalty for the right class against those of all others
+	LossBinary          = target.BinaryCrossEntropy // on each output's sigmoid; the only multi-label loss
 )
 
 var losses = []string{LossAuto, LossCrossEntropy, LossSquaredDistance, LossRBF, LossBinary}
@@ -302,11 +306,11 @@ func (d Data) check() error {
 	if d.ValShare < 0 || d.ValShare >= ValidationUnit {
 		return fmt.Errorf("data set %s has %d of %d examples set aside: want less than all", d.Name, d.ValShare, ValidationUnit)
 	}
-	if d.Classes < 2 || d.Classes > maxClasses {
-		return fmt.Errorf("data set %s has %d classes: want 2 to %d", d.Name, d.Classes, maxClasses)
+	if err := d.Kind().Check(); err != nil {
+		return fmt.Errorf("data set %s has %w", d.Name, err)
 	}
-	if d.Target != "" && !d.Several() {
-		return fmt.Errorf("data set %s has the target %q, this program knows %q: run the same release everywhere", d.Name, clip(d.Target), TargetSeveral)
+	if least := d.Kind().MinOutputs(); d.Classes < least || d.Classes > maxClasses {
+		return fmt.Errorf("data set %s has %d %s: want %d to %d", d.Name, d.Classes, d.Kind().Noun(0), least, maxClasses)
 	}
 	if d.Channels < 1 || d.Height < 1 || d.Width < 1 ||
 		d.Channels > maxPixels || d.Height > maxPixels/d.Channels || d.Width > maxPixels/d.Channels/d.Height {

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goccy/go-yaml/ast"
+	"convoy/internal/target"
 
-	"convoy/internal/numeric/measure"
+	"github.com/goccy/go-yaml/ast"
 )
 
 const (
@@ -97,7 +97,7 @@ type option struct {
 func (s *search) options() []option {
 	return []option{
 		wordOption("method", &s.method, "grid, or random with sweep.trials", "Hyperparameter search method. grid runs all combinations, and random samples some. halving (successive halving) does either, and stops the worse trials early.", methodGrid, methodRandom, methodHalving),
-		wordOption("metric", &s.metric, "as for early_stop.metric", "Metric that ranks the trials on the validation split, or on the test split if there is none.", measure.Names()...),
+		wordOption("metric", &s.metric, "as for early_stop.metric", "Metric that ranks the trials on the validation split, or on the test split if there is none.", target.MetricNames()...),
 		wholeOption("trials", &s.trials, 1, MaxTrials, "all combinations", "Number of combinations to sample, without replacement."),
 		optionOf(Key{"seed", wholeKind(0, maxCount), fmt.Sprint(s.seed), "Random seed for sampling. A larger sweep with the same seed begins with the same trials."}, &s.seed, seedOf),
 		wholeOption("factor", &s.factor, 2, MaxTrials, fmt.Sprint(s.factor), "Reduction factor N of halving, which keeps one in N trials and trains them N times as long."),

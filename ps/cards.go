@@ -11,6 +11,7 @@ import (
 	"convoy/data/core"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/sleep"
+	"convoy/internal/target"
 	"convoy/job"
 	"convoy/job/card"
 	"convoy/job/coding"
@@ -110,7 +111,7 @@ func (c *cards) readManifest() error {
 // has them until the next validation is committed.
 func (c *cards) thresholds(record *api.JobRecord, t int) ([]float32, error) {
 	seq := c.recipe.Sequence()
-	if !c.recipe.Data.Several() || seq.Val == 0 || !seq.EndsEpoch(t) {
+	if !c.recipe.Data.Kind().Has(target.Thresholds) || seq.Val == 0 || !seq.EndsEpoch(t) {
 		return nil, nil
 	}
 	if !record.Phase.Ended() && record.Committed < uint64(t+seq.PerEpoch()) {

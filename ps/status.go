@@ -14,6 +14,7 @@ import (
 	"convoy/api"
 	"convoy/api/apitext"
 	"convoy/digest"
+	"convoy/internal/target"
 	"convoy/job"
 	"convoy/ps/control"
 	"convoy/ps/raftnode"
@@ -94,7 +95,7 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 	if recipe.CrossValidates() {
 		addFolds(j, record, s.control.Folds(j.Job))
 	}
-	top5 := recipe.Data.Classes > 5 && !recipe.Data.Several()
+	top5 := recipe.Data.Classes > 5 && recipe.Data.Kind().Has(target.Ranking)
 	j.HasTestTop5, j.HasValidationTop5 = j.HasTest && top5, j.Validation != nil && top5
 	j.ClassNames = s.names.of(recipe.Data, slices.Concat(j.Validation.GetMeasured().Classes(), j.TestMeasured.Classes(), j.CrossValidation.GetMeasured().Classes()))
 	if j.Step > 0 {

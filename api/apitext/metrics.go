@@ -9,24 +9,19 @@ import (
 	"convoy/api"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 	"convoy/internal/text"
 )
 
 // Words returns what people call a metric: "macro F1" for macro_f1.
 func Words(metric string) string {
-	if m, ok := measure.Find(metric); ok {
-		return m.Words
-	}
-	return metric
+	return target.MetricNamed(metric).Words
 }
 
 // Metric returns the value of a metric, or "" if the evaluation has not measured it. s may be nil.
 func Metric(s *api.Scores, metric string) string {
 	value, ok := s.Metric(metric)
-	if metric == measure.Loss {
-		return text.If(ok, text.Loss(value))
-	}
-	return text.If(ok, text.Percent(value))
+	return text.If(ok, target.MetricNamed(metric).Format(value))
 }
 
 // Shown returns the names of the metrics to display for some evaluations, without the loss. For a
@@ -34,7 +29,7 @@ func Metric(s *api.Scores, metric string) string {
 // balanced accuracy where the two differ by more than a point. The deciding metrics are shown in
 // any case.
 func Shown(deciding []string, all ...*api.Scores) (metrics []string) {
-	for _, m := range measure.Metrics {
+	for _, m := range target.Metrics {
 		shows := func(s *api.Scores) bool {
 			value, measured := s.Metric(m.Name)
 			switch {

@@ -40,7 +40,7 @@ func balanced(e Evaluated) Evaluated {
 // labelled returns an evaluation of three labels that a fifth of the examples have. skill is what a
 // label adds to its random score.
 func labelled(seed uint64, n int, skill float32) Evaluated {
-	form, s := measure.Form{Classes: 3, Several: true}, rand.New(rand.NewPCG(seed, 0))
+	form, s := measure.Form{Classes: 3, Layout: measure.Scores}, rand.New(rand.NewPCG(seed, 0))
 	answers := make([]float32, n*form.Row())
 	for row := range slices.Chunk(answers, form.Row()) {
 		var classes []int32
@@ -50,7 +50,7 @@ func labelled(seed uint64, n int, skill float32) Evaluated {
 				classes, scores[class] = append(classes, int32(class)), scores[class]+skill
 			}
 		}
-		form.Put(row, classes, scores)
+		measure.PutScores(row, classes, scores)
 	}
 	return Evaluated{Scores: &api.Scores{Measured: api.NewMeasured(form.Of(answers, nil))}, Examples: n, Name: func(int) string { return "" }}
 }

@@ -6,6 +6,7 @@ import (
 	"convoy/api"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 )
 
 // Metrics has an evaluation's metrics other than loss and accuracy by name, such as macro_f1.
@@ -28,7 +29,7 @@ func (all Metrics) measured() *api.Measured {
 		return nil
 	}
 	m := &api.Measured{}
-	for _, name := range measure.Names() {
+	for _, name := range target.MetricNames() {
 		if value, ok := all[name]; ok {
 			m.Metrics = append(m.Metrics, &api.Metric{Name: name, Value: value})
 		}

@@ -2,9 +2,8 @@ package compute
 
 import (
 	"convoy/cluster/state"
-	"convoy/data/core"
-	"convoy/internal/numeric/measure"
 	"convoy/internal/numeric/tree"
+	"convoy/internal/target"
 )
 
 // AnswersLen returns the number of floats in the answers of node n of step t: a row of the recipe's
@@ -18,13 +17,14 @@ func (c *Computer) AnswersLen(t int, n tree.Node) int {
 
 // answers receives the scores of an evaluation's block.
 type answers struct {
-	form     measure.Form
-	manifest *core.Manifest
-	rows     []float32 // from the block's first example on
-	labels   []int32   // of the block
+	table   target.Table
+	decoder target.Decoder
+	rows    []float32 // from the block's first example on
+	labels  []int32   // of the block
 }
 
 // put is nn.Batch.Scored.
 func (a *answers) put(example int, scores []float32) {
-	a.form.Put(a.rows[example*a.form.Row():], a.manifest.ClassesOf(int(a.labels[example])), scores)
+	row := a.rows[example*a.table.Kind.Form(len(scores)).Row():]
+	a.decoder.Put(row, a.table.Value(int(a.labels[example])), scores)
 }

@@ -5,14 +5,20 @@ import (
 	"fmt"
 
 	"convoy/data/core"
+	"convoy/internal/target"
 	"convoy/job"
 )
 
-// prepareClasses prepares the recipe's balanced sampling and class weights. Only those need the
-// labels of all training examples.
+// prepareClasses prepares the targets, and the recipe's balanced sampling and class weights. Only the
+// last two need the labels of all training examples.
 func (c *Computer) prepareClasses(ctx context.Context) error {
 	r, set := c.job.Recipe, c.feed.set
-	c.targets.Sets = set.Manifest.LabelSets
+	table, err := core.TargetsOf(ctx, set)
+	if err != nil {
+		return fmt.Errorf("read the targets: %w", err)
+	}
+	c.answers.table, c.answers.decoder = table, target.Decoder{Kind: table.Kind}
+	c.targets.Sets = table.Sets
 	if balanced := r.Sampling == job.SamplingBalanced; (balanced || !r.ClassWeights.IsZero()) && r.Simulated() == 0 {
 		labels, err := set.Labels(ctx, core.Train)
 		if err != nil {

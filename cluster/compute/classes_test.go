@@ -7,8 +7,8 @@ import (
 
 	"convoy/cluster/state"
 	"convoy/data/core"
-	"convoy/internal/numeric/measure"
 	"convoy/internal/numeric/tree"
+	"convoy/internal/target"
 	"convoy/internal/test/allocs"
 	"convoy/job"
 	"convoy/kernels"
@@ -138,18 +138,18 @@ func examined(t *testing.T, c *Computer, params []float32) []float32 {
 	if err != nil {
 		t.Fatal(err)
 	}
-	form, viewer := measure.Form{Classes: 2, Several: r.Data.Several()}, net.NewPass(c.feed.pool).Viewer(r.Views(0))
+	form, viewer := r.Data.Answers(), net.NewPass(c.feed.pool).Viewer(r.Views(0))
 	answers, scores := make([]float32, r.Data.Test*form.Row()), make([]float32, 2)
 	for b := range c.feed.inputs.Tests(set, 1) {
 		b.Ready(0, 1)
 		viewer.Examine(params, b.Images, nil, nil, scores)
-		form.Put(answers[b.Step*form.Row():], set.Manifest.ClassesOf(int(b.Labels[0])), scores)
+		target.Decoder{Kind: r.Data.Kind()}.Put(answers[b.Step*form.Row():], target.Value{Classes: set.Manifest.ClassesOf(int(b.Labels[0]))}, scores)
 	}
 	return answers
 }
 
 func TestAnswersNeedNoMemory(t *testing.T) {
-	a := answers{measure.Form{Classes: 2}, &core.Manifest{}, make([]float32, 2), []int32{1}}
+	a := answers{rows: make([]float32, 2), labels: []int32{1}}
 	if n := allocs.Steady(func() { a.put(0, a.rows) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}

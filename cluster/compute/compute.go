@@ -90,7 +90,7 @@ func New(ctx context.Context, j *state.Job, net *nn.Net, set *core.Set, lazy *co
 
 func assemble(j *state.Job, net *nn.Net, set *core.Set, inputs *core.Preparation, pool *kernels.Pool) *Computer {
 	c := &Computer{job: j, net: net, layout: net.Layout(), form: j.Recipe.Form(net.Layout()), pass: net.NewPass(pool), feed: newFeed(j.Recipe, set, inputs, pool)}
-	c.answers, c.scored = answers{form: j.Recipe.Data.Answers(), manifest: &set.Manifest}, c.answers.put
+	c.scored = c.answers.put
 	return c
 }
 
@@ -222,7 +222,7 @@ func (c *Computer) evaluate(params []float32, t int, n tree.Node, rows []float32
 			c.next(&b)
 			c.toFeatures(params, &b)
 			if len(rows) > 0 {
-				c.answers.rows, c.answers.labels, b.Scored = rows[len(rows)-left*c.answers.form.Row():], b.Labels, c.scored
+				c.answers.rows, c.answers.labels, b.Scored = rows[len(rows)-left*c.job.Recipe.Data.Answers().Row():], b.Labels, c.scored
 			}
 			left -= len(b.Labels)
 			if !yield(b) {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"convoy/internal/target"
 	"convoy/job"
 )
 
@@ -30,6 +31,15 @@ func (s *Set) Labels(ctx context.Context, split string) ([]int32, error) {
 		labels[i] = int32(from.Example(i, pixels))
 	}
 	return labels, cmp.Or(s.Err(), ctx.Err())
+}
+
+// Kind returns the kind of the set's targets.
+func (m Manifest) Kind() target.Kind { return target.Kind(m.Target) }
+
+// TargetsOf returns what the labels of a set stand for. Do not change the result.
+func TargetsOf(_ context.Context, s *Set) (target.Table, error) {
+	m := &s.Manifest
+	return target.Table{Kind: m.Kind(), Outputs: m.Classes, Sets: m.LabelSets}, nil
 }
 
 // multiLabel reports whether labels are indices into LabelSets.

@@ -303,8 +303,6 @@ func (m Manifest) checkShape() error {
 // checkKind checks the fields that only some sets have.
 func (m Manifest) checkKind() error {
 	switch {
-	case m.Target != "" && !m.multiLabel():
-		return fmt.Errorf("targets of the type %.80q, which this program does not know: run the same release everywhere", m.Target)
 	case m.ValAside != nil && m.Val == 0:
 		return errors.New("a validation split was set aside, but has no examples")
 	case m.Fitted != "" && (!m.HasPhotos() || !strings.HasPrefix(m.Fitted, fmt.Sprintf("%dx%d ", m.Height, m.Width))):
@@ -312,7 +310,7 @@ func (m Manifest) checkKind() error {
 	case m.HasPhotos() && m.Channels != 1 && m.Channels != 3:
 		return fmt.Errorf("photos of %d channels: want 1 or 3", m.Channels)
 	}
-	return cmp.Or(m.checkLabelSets(), m.checkFolds(), m.Photos.Check(), m.Values.Check())
+	return cmp.Or(m.Kind().Check(), m.checkLabelSets(), m.checkFolds(), m.Photos.Check(), m.Values.Check())
 }
 
 // checkShard checks s. The shards before it list the examples of its split up

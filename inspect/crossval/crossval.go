@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"convoy/internal/numeric/calibration"
+	"convoy/internal/target"
 )
 
 // Predictions has, for each example, the logits of the fold's model that did not train on it.
@@ -25,6 +26,14 @@ type Example struct {
 	Fold   int
 	Labels []int32   // the given classes: exactly one, unless the set is multi-label
 	Logits []float32 // one for each class
+}
+
+// Kind returns the kind of the targets.
+func (p Predictions) Kind() target.Kind {
+	if p.MultiLabel {
+		return target.Several
+	}
+	return target.One
 }
 
 // Check returns an error unless the other methods can use p.

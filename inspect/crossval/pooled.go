@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 )
 
 // Pooled has the metrics of all held-out predictions together.
@@ -19,11 +20,11 @@ type Pooled struct {
 
 // Pooled evaluates the predictions of all folds as one set.
 func (p Predictions) Pooled() Pooled {
-	form := measure.Form{Classes: len(p.Classes), Several: p.MultiLabel}
+	form := p.Kind().Form(len(p.Classes))
 	answers := make([]float32, len(p.Examples)*form.Row())
 	r := Pooled{Examples: len(p.Examples)}
 	for i, e := range p.Examples {
-		form.Put(answers[i*form.Row():][:form.Row()], e.Labels, e.Logits)
+		target.Decoder{Kind: p.Kind()}.Put(answers[i*form.Row():], target.Value{Classes: e.Labels}, e.Logits)
 		if p.correct(e) {
 			r.Correct++
 		}

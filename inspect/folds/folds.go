@@ -20,8 +20,8 @@ import (
 	"convoy/inspect/crossval"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
-	"convoy/internal/numeric/measure"
 	"convoy/internal/numeric/novelty"
+	"convoy/internal/target"
 	"convoy/job/card"
 )
 
@@ -220,10 +220,11 @@ func (h *HeldOut) Pooled() *api.CrossValidation {
 
 // measured returns what the cautions need to know about the predictions.
 func (h *HeldOut) measured() *api.Measured {
-	form := measure.Form{Classes: len(h.Classes), Several: h.MultiLabel}
+	kind := h.Predictions().Kind()
+	form := kind.Form(len(h.Classes))
 	answers := make([]float32, len(h.Examples)*form.Row())
 	for i, e := range h.Examples {
-		form.Put(answers[i*form.Row():][:form.Row()], e.Labels, e.Logits)
+		target.Decoder{Kind: kind}.Put(answers[i*form.Row():], target.Value{Classes: e.Labels}, e.Logits)
 	}
 	m := api.NewMeasured(form.Of(answers, nil))
 	m.Thresholds = nil // their number grows with the classes

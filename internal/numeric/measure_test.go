@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 func answersOf(f measure.Form, classes [][]int32, scores [][]float32) []float32 {
 	answers := slices.Repeat([]float32{7}, len(classes)*f.Row())
 	for i := range classes {
-		f.Put(answers[i*f.Row():], classes[i], scores[i])
+		target.Decoder{Kind: target.OfForm(f)}.Put(answers[i*f.Row():], target.Value{Classes: classes[i]}, scores[i])
 	}
 	return answers
 }
@@ -43,7 +44,8 @@ func TestMetricsAreScikitLearns(t *testing.T) {
 		t.Fatal(len(cases), err)
 	}
 	for _, c := range cases {
-		f := measure.Form{Classes: len(c.Scores[0]), Several: c.Several}
+		kind := map[bool]target.Kind{true: target.Several}[c.Several]
+		f := kind.Form(len(c.Scores[0]))
 		answers := answersOf(f, c.Classes, c.Scores)
 		r := f.Of(answers, nil)
 		if c.Choosing {
@@ -56,8 +58,8 @@ func TestMetricsAreScikitLearns(t *testing.T) {
 			t.Errorf("%s: the same thresholds give %v, want %v", c.Name, again.ByClass, r.ByClass)
 		}
 		for _, v := range r.Values() {
-			if m, _ := measure.Find(v.Name); !(math.Abs(v.Value-c.Values[v.Name]) < 1e-14) || c.Several && !m.Several || !c.Several && !m.One {
-				t.Errorf("%s: %+v is %v, want %v", c.Name, m, v.Value, c.Values[v.Name])
+			if !(math.Abs(v.Value-c.Values[v.Name]) < 1e-14) || !kind.Measures(v.Name) {
+				t.Errorf("%s: %s is %v, want %v", c.Name, v.Name, v.Value, c.Values[v.Name])
 			}
 		}
 		for class, want := range c.Precisions {
@@ -70,7 +72,7 @@ func TestMetricsAreScikitLearns(t *testing.T) {
 
 // No float lies between neighbouring scores, and their mean may round to either.
 func TestThresholdSeparatesNeighbouringScores(t *testing.T) {
-	f := measure.Form{Classes: 1, Several: true}
+	f := measure.Form{Classes: 1, Layout: measure.Scores}
 	for _, low := range []float32{1, math.Nextafter32(1, 2), 0, -math.SmallestNonzeroFloat32} {
 		classes := slices.Repeat([][]int32{{0}, {}}, leastToChoose)
 		scores := slices.Repeat([][]float32{{math.Nextafter32(low, 2)}, {low}}, leastToChoose)
@@ -90,8 +92,8 @@ func TestCommonestAndUnpredicted(t *testing.T) {
 func TestAnswersThatPutCannotWrite(t *testing.T) {
 	nan, inf := float32(math.NaN()), float32(math.Inf(1))
 	for f, all := range map[measure.Form][][]float32{
-		{Classes: 2, Several: false}: {{0}, {0, 2}, {-1, 0}, {0.5, 0}, {0, nan}, {0, 1, inf, 0}},
-		{Classes: 2, Several: true}:  {{0, 0}, {nan, 0, 1}, {0, -inf, 1}, {0, 0, -1}, {0, 0, 0.5}, {0, 0, 1 << bitsInFloat}},
+		{Classes: 2}:                         {{0}, {0, 2}, {-1, 0}, {0.5, 0}, {0, nan}, {0, 1, inf, 0}},
+		{Classes: 2, Layout: measure.Scores}: {{0, 0}, {nan, 0, 1}, {0, -inf, 1}, {0, 0, -1}, {0, 0, 0.5}, {0, 0, 1 << bitsInFloat}},
 	} {
 		for _, answers := range all {
 			if f.Valid(answers) {

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/target"
 	"convoy/job"
 )
 
@@ -48,6 +49,19 @@ func New(r job.Recipe, t int, in job.Input, classes []string, mean, std []float6
 	c := &Card{Input: trained(in, r.Data, mean, std), Outputs: r.Data.Classes, Classes: classes, Several: r.Data.Several()}
 	c.Input.Views = Views(r.Views(t))
 	return c
+}
+
+// Kind returns the kind of the model's targets.
+func (c *Card) Kind() target.Kind {
+	if c.Several {
+		return target.Several
+	}
+	return target.One
+}
+
+// Decoder returns what turns the network's scores into answers.
+func (c *Card) Decoder() target.Decoder {
+	return target.Decoder{Kind: c.Kind(), Temperature: c.Calibration.Temperature, Thresholds: c.Thresholds}
 }
 
 // Partial reports whether an earlier release exported the card. It lacks steps: see Complete.

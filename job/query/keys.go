@@ -14,6 +14,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 	"convoy/internal/text/suggest"
 	"convoy/job"
 )
@@ -146,7 +147,7 @@ var results = slices.Concat([]Key{
 
 // metricKeys returns the keys of the metrics beyond loss and accuracy, named like those of accuracy.
 func metricKeys() (keys []Key) {
-	for _, name := range slices.DeleteFunc(measure.Names(), measure.Summed) {
+	for _, name := range slices.DeleteFunc(target.MetricNames(), measure.Summed) {
 		keys = append(keys,
 			Key{name, share, func(j subject) value { return numeric((&api.Scores{Measured: j.TestMeasured}).Metric(name)) }},
 			Key{"validation_" + name, share, func(j subject) value { return numeric(j.Validation.Metric(name)) }},
@@ -165,7 +166,7 @@ func lossOf(s *api.Scores) value { return numeric(s.GetLoss(), s != nil) }
 // aliases has other names of results, mostly those in a status as JSON.
 var aliases = func() map[string]string {
 	all := map[string]string{"id": "job", "tags": "tag", "test_top5": "top5", "best.epoch": "best_epoch"}
-	for _, name := range measure.Names() {
+	for _, name := range target.MetricNames() {
 		all["val_"+name] = "validation_" + name
 		if name != measure.Loss {
 			all["test_"+name] = name

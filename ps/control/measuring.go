@@ -20,11 +20,11 @@ func (c *FSM) measuring(s *api.JobSubmit, sweep *api.SweepPlan) api.Measuring {
 	return api.Measuring_MEASURING_OPTIONAL
 }
 
-// needsMeasured reports whether a job is multi-label, or anything is decided by a metric that
+// needsMeasured reports whether anything is decided or reported by a metric that
 // does not follow from sums. Local steps count too, so that rounds get only upgraded workers.
 // sweep may be nil.
 func needsMeasured(s *api.JobSubmit, sweep *api.SweepPlan) bool {
 	recipe, err := job.ParseRecipe(s.Recipe)
-	deciding := []string{s.CheckpointBest, recipe.EarlyStop.Metric, sweep.GetMetric()}
-	return err == nil && (recipe.Data.Several() || recipe.Local() || slices.ContainsFunc(deciding, func(m string) bool { return m != "" && !measure.Summed(m) }))
+	deciding := []string{s.CheckpointBest, recipe.EarlyStop.Metric, sweep.GetMetric(), recipe.Data.Kind().Leading(recipe.Data.Classes)}
+	return err == nil && (recipe.Local() || slices.ContainsFunc(deciding, func(m string) bool { return m != "" && !measure.Summed(m) }))
 }

@@ -13,6 +13,7 @@ import (
 	"convoy/gradient"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/tree"
+	"convoy/internal/target"
 	"convoy/job"
 	"convoy/optim"
 )
@@ -138,10 +139,10 @@ func Answers(j *state.Job, t int, n tree.Node, params []float32) []float32 {
 	for i := range len(answers) / form.Row() {
 		position := first + i
 		classes := []int32{int32(position % 2)}
-		if form.Several {
+		if j.Recipe.Data.Several() {
 			classes = []int32{0, 1}[:1+position%2]
 		}
-		form.Put(answers[i*form.Row():], classes, []float32{params[position] - float32((position+t)%3), -1 / float32(1+position)})
+		target.Decoder{Kind: j.Recipe.Data.Kind()}.Put(answers[i*form.Row():], target.Value{Classes: classes}, []float32{params[position] - float32((position+t)%3), -1 / float32(1+position)})
 	}
 	return answers
 }

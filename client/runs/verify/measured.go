@@ -7,6 +7,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 )
 
 // compareMeasured returns the differences between a and b, none if an earlier release has left one
@@ -20,7 +21,7 @@ func compareMeasured(a, b *api.Measured) (fields []Field) {
 			fields = append(fields, Field{name, x, y})
 		}
 	}
-	for _, name := range slices.DeleteFunc(measure.Names(), measure.Summed) {
+	for _, name := range slices.DeleteFunc(target.MetricNames(), measure.Summed) {
 		add("metrics."+name, func(m *api.Measured) string {
 			if value, ok := (&api.Scores{Measured: m}).Metric(name); ok {
 				return float(value)

@@ -8,6 +8,7 @@ import (
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 )
 
 const (
@@ -72,7 +73,7 @@ func (c curves) inFull() curves {
 	}
 	c.Full = true
 	c.add(chart{Title: "Training accuracy, %", Detail: true}, picture.Linear, func(h *history) picture.Curve { return h.accuracy.Curve(c.ByTime, c.Smoothing) })
-	for _, m := range measure.Metrics {
+	for _, m := range target.Metrics {
 		c = c.with(m.Name)
 	}
 	if slices.ContainsFunc(c.Runs, func(r run) bool { return r.History.recipe != nil }) {

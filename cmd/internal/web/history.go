@@ -12,6 +12,7 @@ import (
 	"convoy/cluster/ledger"
 	"convoy/internal/formats/picture"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 	"convoy/job"
 )
 
@@ -80,7 +81,7 @@ func (h *history) add(row *api.LedgerRow) {
 		return
 	}
 	e := epoch{api.NewEvaluated(row.Step+1, row.Epoch, sum.Validation, sum.Test), steps, h.seconds, sum.TrainLoss, sum.TrainAccuracy, sum.Took.Round(time.Millisecond), sum.Stage + 1}
-	for _, m := range measure.Metrics {
+	for _, m := range target.Metrics {
 		if value, measured := plotted(sum.Deciding(), m.Name); measured && !row.Blank {
 			trace := h.evaluated[m.Name]
 			trace.Add(float64(steps), h.seconds, value)

@@ -5,8 +5,6 @@ package measure
 
 import (
 	"slices"
-
-	"convoy/internal/lists"
 )
 
 // These are the names of the metrics.
@@ -19,77 +17,40 @@ const (
 	MeanAP           = "mean_average_precision" // of the classes that have examples
 )
 
-// A Metric is a figure by which epochs and trials can be compared.
-type Metric struct {
-	Name  string
-	Words string // for display
-	// One and Several say whether jobs with one class, or several, for each example have it.
-	One, Several bool
-}
-
-// Metrics lists all metrics, in the order in which they are shown. All but Loss go from 0 to 1,
-// and higher is better.
-var Metrics = []Metric{
-	{Accuracy, "accuracy", true, true},
-	{Loss, "loss", true, true},
-	{BalancedAccuracy, "balanced accuracy", true, false},
-	{MeanAP, "mAP", false, true},
-	{MicroF1, "micro F1", false, true},
-	{MacroF1, "macro F1", true, true},
-}
-
-// Names returns the names of Metrics.
-func Names() []string {
-	return lists.Map(Metrics, func(m Metric) string { return m.Name })
-}
-
-// Find returns the metric with a name.
-func Find(name string) (m Metric, ok bool) {
-	if i := slices.Index(Names(), name); i >= 0 {
-		return Metrics[i], true
-	}
-	return Metric{}, false
-}
-
 // Summed reports whether a metric follows from a step's sums, so that it needs no answers.
 func Summed(name string) bool { return name == Accuracy || name == Loss }
 
-// A Form is the layout of a job's answers: Row floats for each example, in the examples' order. With
-// one class for each example, a row has that class and the predicted one. With several, it has the
-// score of each class, and then a bit for each class that the example has, 24 in a float.
+// A Form describes a job's answers: Row floats for each example, in the examples' order.
 type Form struct {
 	Classes int
-	Several bool
+	Layout  Layout
 }
 
-// bitsInFloat is the number of bits of a whole number that a float32 holds exactly.
-const bitsInFloat = 24
+// Several reports whether the layout is Scores.
+func (f Form) Several() bool { return f.Layout == Scores }
+
+// A Layout says what a row of answers has. Package target chooses it, and writes the rows.
+type Layout uint8
+
+// These are the layouts.
+const (
+	Predicted Layout = iota // the example's class, and the predicted one
+	Scores                  // the score of each class, then a bit for each class that the example has
+)
+
+var layouts = [...]interface {
+	row(classes int) rowShape
+	measure(f Form, answers []float32, threshold chooser) Result
+	values(Result) []Value
+}{Predicted: predicted{}, Scores: scored{}}
+
+// rowShape describes a row: finite numbers, and then whole numbers from 0 to below limit.
+type rowShape struct{ reals, wholes, limit int }
 
 // Row returns the number of floats for one example.
 func (f Form) Row() int {
-	if !f.Several {
-		return 2
-	}
-	return f.Classes + (f.Classes+bitsInFloat-1)/bitsInFloat
-}
-
-// Put writes the row of an example that has the given classes, and for which the network gave
-// scores. Among equal scores the first class is the predicted one.
-func (f Form) Put(row []float32, classes []int32, scores []float32) {
-	if !f.Several {
-		row[0], row[1] = float32(classes[0]), float32(Greatest(scores))
-		return
-	}
-	bits := row[copy(row, scores):f.Row()]
-	clear(bits)
-	for _, c := range classes {
-		bits[c/bitsInFloat] += float32(int(1) << (c % bitsInFloat))
-	}
-}
-
-// has reports whether the example of a multi-label row has a class.
-func (f Form) has(row []float32, class int) bool {
-	return int(row[f.Classes+class/bitsInFloat])>>(class%bitsInFloat)&1 == 1
+	shape := layouts[f.Layout].row(f.Classes)
+	return shape.reals + shape.wholes
 }
 
 // Greatest returns the class with the greatest score (argmax). Ties go to the first.
@@ -102,15 +63,13 @@ func Greatest(scores []float32) (class int) {
 	return class
 }
 
-// Valid reports whether Put can have written all rows of answers. The other methods need that.
+// Valid reports whether all rows of answers have the form. The other methods need that.
 func (f Form) Valid(answers []float32) bool {
 	if len(answers)%f.Row() != 0 {
 		return false
 	}
-	scores, limit := 0, float32(f.Classes)
-	if f.Several {
-		scores, limit = f.Classes, 1<<bitsInFloat
-	}
+	shape := layouts[f.Layout].row(f.Classes)
+	scores, limit := shape.reals, float32(shape.limit)
 	for row := range slices.Chunk(answers, f.Row()) {
 		if slices.ContainsFunc(row[:scores], func(v float32) bool { return v-v != 0 }) ||
 			slices.ContainsFunc(row[scores:], func(v float32) bool { return !(v >= 0 && v < limit) || v != float32(int(v)) }) {

@@ -1,7 +1,5 @@
 package measure
 
-import "slices"
-
 // A Class has the figures of one class.
 type Class struct {
 	Examples  int // that have the class
@@ -26,32 +24,17 @@ type Result struct {
 // Of computes the metrics of answers. Only multi-label sets use thresholds; nil means 0 for all
 // classes, which is a probability of one half.
 func (f Form) Of(answers, thresholds []float32) Result {
-	if f.Several {
-		return f.ofSeveral(answers, func(class int, _ []ranked) float32 {
-			if thresholds == nil {
-				return 0
-			}
-			return thresholds[class]
-		})
-	}
-	r := Result{Form: f, ByClass: make([]Class, f.Classes)}
-	for row := range slices.Chunk(answers, f.Row()) {
-		class, predicted := int(row[0]), int(row[1])
-		r.ByClass[class].Examples++
-		r.ByClass[predicted].Predicted++
-		if class == predicted {
-			r.ByClass[class].Correct++
+	return layouts[f.Layout].measure(f, answers, func(class int, _ []ranked) float32 {
+		if thresholds == nil {
+			return 0
 		}
-	}
-	return r
+		return thresholds[class]
+	})
 }
 
 // Choosing is Of for validation examples: it chooses the thresholds that give them the best F1.
 func (f Form) Choosing(answers []float32) Result {
-	if !f.Several {
-		return f.Of(answers, nil)
-	}
-	return f.ofSeveral(answers, func(_ int, list []ranked) float32 { return bestThreshold(list) })
+	return layouts[f.Layout].measure(f, answers, func(_ int, list []ranked) float32 { return bestThreshold(list) })
 }
 
 // A Value is a metric's value.
@@ -60,24 +43,28 @@ type Value struct {
 	Value float64
 }
 
-// Values returns the result's metrics in the order of Metrics, without the Summed ones.
-func (r Result) Values() []Value {
-	var recall, precision, f1 mean
-	var all Class
+// Values returns the result's metrics, without the Summed ones.
+func (r Result) Values() []Value { return layouts[r.Layout].values(r) }
+
+// meanOfOccurring averages a figure over the classes that have examples.
+func (r Result) meanOfOccurring(figure func(Class) float64) float64 {
+	var m mean
 	for _, c := range r.ByClass {
 		if c.Examples > 0 {
-			recall.add(float64(c.Correct) / float64(c.Examples))
-			precision.add(c.AveragePrecision)
+			m.add(figure(c))
 		}
+	}
+	return m.value()
+}
+
+func (r Result) macroF1() float64 {
+	var m mean
+	for _, c := range r.ByClass {
 		if c.Examples+c.Predicted > 0 {
-			f1.add(c.F1())
+			m.add(c.F1())
 		}
-		all.Examples, all.Predicted, all.Correct = all.Examples+c.Examples, all.Predicted+c.Predicted, all.Correct+c.Correct
 	}
-	if r.Several {
-		return []Value{{MeanAP, precision.value()}, {MicroF1, all.F1()}, {MacroF1, f1.value()}}
-	}
-	return []Value{{BalancedAccuracy, recall.value()}, {MacroF1, f1.value()}}
+	return m.value()
 }
 
 type mean struct {

@@ -15,13 +15,49 @@ type ranked struct {
 	has   bool
 }
 
-// ofSeveral measures class by class. threshold gets a class's examples, the greatest score first.
-func (f Form) ofSeveral(answers []float32, threshold func(class int, list []ranked) float32) Result {
+// A chooser returns the threshold of a class. It gets the examples with the greatest score first.
+type chooser func(class int, list []ranked) float32
+
+// scored is the layout Scores.
+type scored struct{}
+
+// bitsInFloat is the number of bits of a whole number that a float32 holds exactly.
+const bitsInFloat = 24
+
+func (scored) row(classes int) rowShape {
+	return rowShape{reals: classes, wholes: (classes + bitsInFloat - 1) / bitsInFloat, limit: 1 << bitsInFloat}
+}
+
+// PutScores writes a row of the layout Scores.
+func PutScores(row []float32, classes []int32, scores []float32) {
+	bits := row[copy(row, scores):][:scored{}.row(len(scores)).wholes]
+	clear(bits)
+	for _, c := range classes {
+		bits[c/bitsInFloat] += float32(int(1) << (c % bitsInFloat))
+	}
+}
+
+// has reports whether the example of a row has a class.
+func (f Form) has(row []float32, class int) bool {
+	return int(row[f.Classes+class/bitsInFloat])>>(class%bitsInFloat)&1 == 1
+}
+
+func (scored) values(r Result) []Value {
+	var all Class
+	for _, c := range r.ByClass {
+		all.Examples, all.Predicted, all.Correct = all.Examples+c.Examples, all.Predicted+c.Predicted, all.Correct+c.Correct
+	}
+	precision := r.meanOfOccurring(func(c Class) float64 { return c.AveragePrecision })
+	return []Value{{MeanAP, precision}, {MicroF1, all.F1()}, {MacroF1, r.macroF1()}}
+}
+
+func (scored) measure(f Form, answers []float32, threshold chooser) Result {
 	r := Result{Form: f, ByClass: make([]Class, f.Classes), Thresholds: make([]float32, f.Classes)}
-	list := make([]ranked, len(answers)/f.Row())
+	width := f.Row()
+	list := make([]ranked, len(answers)/width)
 	for class := range f.Classes {
 		for i := range list {
-			row := answers[i*f.Row():]
+			row := answers[i*width:]
 			list[i] = ranked{row[class], f.has(row, class)}
 		}
 		slices.SortFunc(list, func(a, b ranked) int { return cmp.Compare(b.score, a.score) })

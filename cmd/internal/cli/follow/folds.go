@@ -6,8 +6,8 @@ import (
 
 	"convoy/client/runs"
 	"convoy/inspect"
-	"convoy/internal/numeric/measure"
 	"convoy/internal/system/platform"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
@@ -19,7 +19,7 @@ func PooledRows(j *runs.CrossValidationJSON) (rows [][]string) {
 		return nil
 	}
 	rows = [][]string{{"folds", fmt.Sprintf("%d, with %d held-out predictions", j.Folds, j.Examples)}}
-	for _, m := range measure.Metrics {
+	for _, m := range target.Metrics {
 		if value, ok := j.Metrics[m.Name]; ok && j.MultiLabel {
 			rows = append(rows, []string{"pooled " + m.Words, text.Percent(value)})
 		}

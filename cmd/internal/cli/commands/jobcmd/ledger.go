@@ -18,8 +18,8 @@ import (
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/lists"
-	"convoy/internal/numeric/measure"
 	"convoy/internal/system/failure"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
@@ -278,7 +278,7 @@ func ledgerCells(r RowJSON) []string {
 		who = append(who, fmt.Sprintf("%d audited", r.Audited))
 	}
 	var metrics []string
-	for _, m := range measure.Metrics {
+	for _, m := range target.Metrics {
 		if value, ok := r.Metrics[m.Name]; ok {
 			metrics = append(metrics, m.Words+" "+text.Percent(value))
 		}

@@ -235,7 +235,7 @@ func (r evaluated) state() string {
 	return fmt.Sprintf("state %d", r.network.Step)
 }
 
-func (r evaluated) hasTop5() bool { return len(r.names) > inspect.TopN && !r.Result.Several }
+func (r evaluated) hasTop5() bool { return len(r.names) > inspect.TopN && !r.Result.Several() }
 
 func (r evaluated) title() string {
 	title := fmt.Sprintf("%s on %s", r.network.Recipe.Model, r.data.Name)

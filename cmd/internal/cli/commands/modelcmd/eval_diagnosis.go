@@ -188,7 +188,7 @@ func (r evaluated) curvesOf(d inspect.Diagnosis, classes []int) []picture.ROCCur
 			return curve
 		}
 		curve.Corners = lists.Map(rates.ROC.Corners(), func(c measure.Corner) picture.Point { return picture.Point{X: c.FalsePositives, Y: c.TruePositives} })
-		if d.Binary || r.Result.Several { // other answers follow from no threshold, so they are not on the curve
+		if d.Binary || r.Result.Several() { // other answers follow from no threshold, so they are not on the curve
 			curve.Working = &picture.Point{X: 1 - rates.Specificity.Value, Y: rates.Sensitivity.Value}
 		}
 		return curve

@@ -13,6 +13,7 @@ import (
 	"convoy/data"
 	"convoy/inspect"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 	"convoy/internal/text/layout"
 )
 
@@ -57,7 +58,8 @@ func TestChangesAreOneLine(t *testing.T) {
 		false: "int16 instead of fp32 changes 3 of 10 answers",
 		true:  "int16 instead of fp32 changes the labels of 3 of 10 examples",
 	} {
-		if r.Result.Several = several; r.changes() != want {
+		r.Result.Form = map[bool]target.Kind{true: target.Several}[several].Form(r.Result.Classes)
+		if r.changes() != want {
 			t.Errorf("%q, want %q", r.changes(), want)
 		}
 	}

@@ -51,7 +51,7 @@ func (r evaluated) figureRows() [][]string {
 		rows = append(rows, []string{"arithmetic", r.changes()})
 	}
 	rows = append(rows, []string{"loss", text.Loss(r.Loss())})
-	if !r.Result.Several {
+	if !r.Result.Several() {
 		rows = append(rows, []string{"accuracy", text.Percent(r.Accuracy())})
 	}
 	if r.hasTop5() {
@@ -74,7 +74,7 @@ func (r evaluated) figureRows() [][]string {
 // changes compares the answers with those in the network's own precision.
 func (r evaluated) changes() string {
 	what := fmt.Sprintf("%d of %s", *r.Changed, text.NumberOf(r.Examples, "answer"))
-	if r.Result.Several {
+	if r.Result.Several() {
 		what = fmt.Sprintf("the labels of %d of %s", *r.Changed, text.NumberOf(r.Examples, "example"))
 	}
 	return fmt.Sprintf("%s instead of %s changes %s", r.precision, r.network.Precision(), what)
@@ -86,7 +86,7 @@ func (r evaluated) printConfident(out *cli.Printer) {
 		return
 	}
 	rows := [][]string{{"PROBABILITY", "ANSWERS", "SHARE", "ACCURACY"}}
-	if r.Result.Several {
+	if r.Result.Several() {
 		rows[0][1], rows[0][3] = "PREDICTED LABELS", "PRECISION"
 	}
 	for _, l := range confidentOf(r.Reliability) {
@@ -114,7 +114,7 @@ func (r evaluated) kind() string {
 
 func (r evaluated) printClasses(out *cli.Printer) {
 	few, worst := len(r.names) <= printedClasses, "recall"
-	if r.Result.Several {
+	if r.Result.Several() {
 		worst = "average precision"
 	}
 	scores := r.Scores()
@@ -127,7 +127,7 @@ func (r evaluated) printClasses(out *cli.Printer) {
 	out.Table(layout.Table{}, r.classRows(scores))
 	r.printDiagnosis(out, scores)
 	switch {
-	case r.Result.Several:
+	case r.Result.Several():
 	case few:
 		out.Printf("\nrows are the classes, columns the predictions\n")
 		out.Table(layout.Table{Right: true}, r.matrixRows())
@@ -139,7 +139,7 @@ func (r evaluated) printClasses(out *cli.Printer) {
 
 func (r evaluated) classRows(scores []inspect.ClassScore) [][]string {
 	rows := [][]string{{"CLASS", "EXAMPLES", "PRECISION", "RECALL"}}
-	if r.Result.Several {
+	if r.Result.Several() {
 		rows[0] = append(rows[0], "AVERAGE PRECISION", "THRESHOLD")
 	}
 	for _, s := range scores {
@@ -190,12 +190,12 @@ func (r evaluated) pairRows() [][]string {
 
 func (r evaluated) mistakeRows() [][]string {
 	rows := [][]string{{"EXAMPLE", "CLASS", "PREDICTED", "PROBABILITY", "MARGIN"}}
-	if r.Result.Several {
+	if r.Result.Several() {
 		rows[0][1], rows[0][2] = "LABELS", "MISTAKE"
 	}
 	for _, m := range r.Mistakes {
 		given, answer := "", r.names[m.Class]
-		if r.Result.Several {
+		if r.Result.Several() {
 			given, answer = printable.Text(r.network.Names(m.Labels)), verdict(m)+" "+answer
 		} else {
 			given = r.names[m.Labels[0]]

@@ -1,0 +1,34 @@
+package target
+
+import "convoy/internal/numeric/calibration"
+
+// A Decoder turns a network's outputs, its scores, into answers.
+type Decoder struct {
+	Kind        Kind
+	Temperature calibration.Temperature
+	// Thresholds has a score for each class, before the temperature. nil means 0 for all. Several
+	// predicts each class whose score is greater. One predicts the class whose score exceeds its
+	// threshold by the most, and the first of equal ones.
+	Thresholds []float32
+}
+
+// Threshold returns the threshold of a class.
+func (d Decoder) Threshold(class int) float32 {
+	if d.Thresholds == nil {
+		return 0
+	}
+	return d.Thresholds[class]
+}
+
+// Probabilities returns the probability of each class.
+func (d Decoder) Probabilities(scores []float32) []float64 {
+	return d.Kind.traits().probabilities(d, scores)
+}
+
+// Decode returns the answer.
+func (d Decoder) Decode(scores []float32) Value { return d.Kind.traits().decode(d, scores) }
+
+// Put writes an example's row of Kind.Form.
+func (d Decoder) Put(row []float32, truth Value, scores []float32) {
+	d.Kind.traits().put(d, row, truth, scores)
+}
