@@ -16,27 +16,48 @@ import (
 // mostUnpredicted is the length of Measured.SomeUnpredicted and Measured.SomeAbsent at most.
 const mostUnpredicted = 5
 
+// mostTargets is the length of Measured.Targets at most.
+const mostTargets = 8
+
 // NewMeasured returns what the record keeps of an evaluation's result.
 func NewMeasured(r measure.Result) *Measured {
 	commonest, unpredicted := r.Commonest(), r.Unpredicted()
 	m := &Measured{
-		Commonest: uint32(commonest), CommonestExamples: uint32(r.ByClass[commonest].Examples),
+		Commonest: uint32(commonest), Metrics: metricsOf(r.Values()), Baselines: metricsOf(r.Baselines()),
 		Unpredicted: uint32(len(unpredicted)), Thresholds: r.Thresholds,
 	}
 	for class, c := range r.ByClass {
 		if n := uint32(c.Examples); n > 0 {
+			m.CommonestExamples = max(m.CommonestExamples, n)
 			m.Occurring, m.Labels, m.RarestExamples = m.Occurring+1, m.Labels+n, min(n, cmp.Or(m.RarestExamples, n))
 		} else if len(m.SomeAbsent) < mostUnpredicted {
 			m.SomeAbsent = append(m.SomeAbsent, uint32(class))
 		}
 	}
-	for _, v := range r.Values() {
-		m.Metrics = append(m.Metrics, &Metric{Name: v.Name, Value: v.Value})
+	for _, e := range r.ByTarget[:min(len(r.ByTarget), mostTargets)] {
+		m.Targets = append(m.Targets, &TargetErrors{Mae: e.MAE, Rmse: e.RMSE, ConstantMae: e.ConstantMAE, ConstantRmse: e.ConstantRMSE})
 	}
 	for _, class := range unpredicted[:min(len(unpredicted), mostUnpredicted)] {
 		m.SomeUnpredicted = append(m.SomeUnpredicted, uint32(class))
 	}
 	return m
+}
+
+func metricsOf(values []measure.Value) (metrics []*Metric) {
+	for _, v := range values {
+		metrics = append(metrics, &Metric{Name: v.Name, Value: v.Value})
+	}
+	return metrics
+}
+
+// Errors returns the figures, from which R² follows too.
+func (e *TargetErrors) Errors() measure.Errors {
+	return measure.Errors{MAE: e.GetMae(), RMSE: e.GetRmse(), ConstantMAE: e.GetConstantMae(), ConstantRMSE: e.GetConstantRmse()}
+}
+
+func (e *TargetErrors) invalid() bool {
+	figures := append(e.Errors().Values(), e.Errors().Baselines()...)
+	return slices.ContainsFunc(figures, func(v measure.Value) bool { return !target.MetricNamed(v.Name).Valid(v.Value) })
 }
 
 // Unequal reports whether a class has at least twice the examples of another one. m may be nil.
@@ -53,7 +74,7 @@ func (s *Scores) Kind() target.Kind {
 func (s *Scores) Several() bool { return s.Kind() == target.Several }
 
 // Leading returns the name of the metric that stands for the evaluation where only one is shown.
-func (s *Scores) Leading() string { return s.Kind().Leading(0) }
+func (s *Scores) Leading() string { return s.Kind().Leading(len(s.GetMeasured().GetTargets())) }
 
 // Check returns an error unless NewMeasured can have made m of an evaluation with this form and
 // number of examples. A nil m is valid.
@@ -64,11 +85,13 @@ func (m *Measured) Check(form measure.Form, examples int) error {
 	empty := form.Of(nil, nil)
 	classes, thresholds := uint32(form.Classes), len(empty.Thresholds)
 	fits := func(got *Metric, want measure.Value) bool {
-		return got.GetName() == want.Name && got.Value >= 0 && got.Value <= 1
+		return got.GetName() == want.Name && target.MetricNamed(want.Name).Valid(got.Value)
 	}
 	switch {
-	case !slices.EqualFunc(m.Metrics, empty.Values(), fits):
-		return errors.New("the metrics are not those of the job, or not between 0 and 1")
+	case !slices.EqualFunc(m.Metrics, empty.Values(), fits) || !slices.EqualFunc(m.Baselines, empty.Baselines(), fits):
+		return errors.New("the metrics are not those of the job, or out of their range")
+	case len(m.Targets) != min(len(empty.ByTarget), mostTargets) || slices.ContainsFunc(m.Targets, (*TargetErrors).invalid):
+		return fmt.Errorf("the errors of %d targets are not those of the job, or out of their range", len(m.Targets))
 	case m.Unpredicted > classes || len(m.SomeUnpredicted) != int(min(m.Unpredicted, mostUnpredicted)):
 		return fmt.Errorf("%d of %d classes are never predicted, and %d of them are named", m.Unpredicted, classes, len(m.SomeUnpredicted))
 	case slices.Max(m.Classes()) >= classes || int64(m.CommonestExamples) > int64(examples):
@@ -83,12 +106,16 @@ func (m *Measured) Check(form measure.Form, examples int) error {
 	return nil
 }
 
-// Classes returns the classes that m mentions, the commonest first.
+// Classes returns the classes that m mentions, the commonest first. For regression it returns the Targets.
 func (m *Measured) Classes() []uint32 {
 	if m == nil {
 		return nil
 	}
-	return slices.Concat([]uint32{m.Commonest}, m.SomeUnpredicted, m.SomeAbsent)
+	classes := slices.Concat([]uint32{m.Commonest}, m.SomeUnpredicted, m.SomeAbsent)
+	for i := 1; i < len(m.Targets); i++ { // Commonest is 0
+		classes = append(classes, uint32(i))
+	}
+	return classes
 }
 
 // SummaryOf is ScoresOf without the thresholds, whose number grows with the classes. Records and
@@ -109,9 +136,18 @@ func (s *Scores) Metric(name string) (value float64, ok bool) {
 	case measure.Loss:
 		return s.GetLoss(), s != nil
 	case measure.Accuracy:
-		return s.GetAccuracy(), s != nil
+		return s.GetAccuracy(), s != nil && s.Kind().Measures(name)
 	}
-	for _, m := range s.GetMeasured().GetMetrics() {
+	return valueIn(s.GetMeasured().GetMetrics(), name)
+}
+
+// Baseline is Metric for the best constant guess. Only regression has one.
+func (s *Scores) Baseline(name string) (value float64, ok bool) {
+	return valueIn(s.GetMeasured().GetBaselines(), name)
+}
+
+func valueIn(metrics []*Metric, name string) (value float64, ok bool) {
+	for _, m := range metrics {
 		if m.Name == name {
 			return m.Value, true
 		}

@@ -25,7 +25,7 @@ const (
 type Scores struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Loss          float64                `protobuf:"fixed64,1,opt,name=loss,proto3" json:"loss,omitempty"`         // mean over the examples
-	Accuracy      float64                `protobuf:"fixed64,2,opt,name=accuracy,proto3" json:"accuracy,omitempty"` // 0 to 1
+	Accuracy      float64                `protobuf:"fixed64,2,opt,name=accuracy,proto3" json:"accuracy,omitempty"` // 0 to 1; 0 for regression
 	Top5          float64                `protobuf:"fixed64,3,opt,name=top5,proto3" json:"top5,omitempty"`         // 0 to 1
 	Measured      *Measured              `protobuf:"bytes,4,opt,name=measured,proto3" json:"measured,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -106,8 +106,11 @@ type Measured struct {
 	Labels         uint32    `protobuf:"varint,8,opt,name=labels,proto3" json:"labels,omitempty"`                                       // sum of their examples
 	RarestExamples uint32    `protobuf:"varint,9,opt,name=rarest_examples,json=rarestExamples,proto3" json:"rarest_examples,omitempty"` // of the one that has the fewest
 	SomeAbsent     []uint32  `protobuf:"varint,10,rep,packed,name=some_absent,json=someAbsent,proto3" json:"some_absent,omitempty"`     // the first five classes without examples; earlier releases name none
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// For regression, the fields about classes are unset, and the metrics are means over the targets.
+	Baselines     []*Metric       `protobuf:"bytes,11,rep,name=baselines,proto3" json:"baselines,omitempty"` // the metrics of the best constant guess
+	Targets       []*TargetErrors `protobuf:"bytes,12,rep,name=targets,proto3" json:"targets,omitempty"`     // of the first eight targets
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Measured) Reset() {
@@ -210,13 +213,96 @@ func (x *Measured) GetSomeAbsent() []uint32 {
 	return nil
 }
 
+func (x *Measured) GetBaselines() []*Metric {
+	if x != nil {
+		return x.Baselines
+	}
+	return nil
+}
+
+func (x *Measured) GetTargets() []*TargetErrors {
+	if x != nil {
+		return x.Targets
+	}
+	return nil
+}
+
+// TargetErrors are the figures of one numeric target, in its units.
+type TargetErrors struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mae           float64                `protobuf:"fixed64,1,opt,name=mae,proto3" json:"mae,omitempty"`
+	Rmse          float64                `protobuf:"fixed64,2,opt,name=rmse,proto3" json:"rmse,omitempty"`
+	ConstantMae   float64                `protobuf:"fixed64,3,opt,name=constant_mae,json=constantMae,proto3" json:"constant_mae,omitempty"`    // of always answering the median of the true values
+	ConstantRmse  float64                `protobuf:"fixed64,4,opt,name=constant_rmse,json=constantRmse,proto3" json:"constant_rmse,omitempty"` // of always answering their mean
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TargetErrors) Reset() {
+	*x = TargetErrors{}
+	mi := &file_scores_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TargetErrors) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TargetErrors) ProtoMessage() {}
+
+func (x *TargetErrors) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TargetErrors.ProtoReflect.Descriptor instead.
+func (*TargetErrors) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *TargetErrors) GetMae() float64 {
+	if x != nil {
+		return x.Mae
+	}
+	return 0
+}
+
+func (x *TargetErrors) GetRmse() float64 {
+	if x != nil {
+		return x.Rmse
+	}
+	return 0
+}
+
+func (x *TargetErrors) GetConstantMae() float64 {
+	if x != nil {
+		return x.ConstantMae
+	}
+	return 0
+}
+
+func (x *TargetErrors) GetConstantRmse() float64 {
+	if x != nil {
+		return x.ConstantRmse
+	}
+	return 0
+}
+
 // CrossValidation is the pooled result of a job's folds.
 type CrossValidation struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Folds       uint32                 `protobuf:"varint,1,opt,name=folds,proto3" json:"folds,omitempty"`
 	Examples    uint32                 `protobuf:"varint,2,opt,name=examples,proto3" json:"examples,omitempty"`
 	Accuracy    float64                `protobuf:"fixed64,3,opt,name=accuracy,proto3" json:"accuracy,omitempty"` // of all held-out predictions, 0 to 1
-	Low         float64                `protobuf:"fixed64,4,opt,name=low,proto3" json:"low,omitempty"`           // low and high bound its 95 % confidence interval
+	Low         float64                `protobuf:"fixed64,4,opt,name=low,proto3" json:"low,omitempty"`           // low and high bound its 95 % confidence interval; for regression that of mae, or of r2 with several targets
 	High        float64                `protobuf:"fixed64,5,opt,name=high,proto3" json:"high,omitempty"`
 	Metrics     []*Metric              `protobuf:"bytes,6,rep,name=metrics,proto3" json:"metrics,omitempty"`
 	MultiLabel  bool                   `protobuf:"varint,7,opt,name=multi_label,json=multiLabel,proto3" json:"multi_label,omitempty"`
@@ -233,7 +319,7 @@ type CrossValidation struct {
 
 func (x *CrossValidation) Reset() {
 	*x = CrossValidation{}
-	mi := &file_scores_proto_msgTypes[2]
+	mi := &file_scores_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -245,7 +331,7 @@ func (x *CrossValidation) String() string {
 func (*CrossValidation) ProtoMessage() {}
 
 func (x *CrossValidation) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[2]
+	mi := &file_scores_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -258,7 +344,7 @@ func (x *CrossValidation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CrossValidation.ProtoReflect.Descriptor instead.
 func (*CrossValidation) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{2}
+	return file_scores_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *CrossValidation) GetFolds() uint32 {
@@ -370,7 +456,7 @@ type Course struct {
 
 func (x *Course) Reset() {
 	*x = Course{}
-	mi := &file_scores_proto_msgTypes[3]
+	mi := &file_scores_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -382,7 +468,7 @@ func (x *Course) String() string {
 func (*Course) ProtoMessage() {}
 
 func (x *Course) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[3]
+	mi := &file_scores_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -395,7 +481,7 @@ func (x *Course) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Course.ProtoReflect.Descriptor instead.
 func (*Course) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{3}
+	return file_scores_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Course) GetLast() *EpochSummary {
@@ -447,14 +533,14 @@ type EpochSummary struct {
 	Stage         uint32                 `protobuf:"varint,2,opt,name=stage,proto3" json:"stage,omitempty"`                                       // index of the stage of its last training step
 	TrainLoss     float64                `protobuf:"fixed64,3,opt,name=train_loss,json=trainLoss,proto3" json:"train_loss,omitempty"`             // mean over the epoch's training examples
 	TrainAccuracy float64                `protobuf:"fixed64,4,opt,name=train_accuracy,json=trainAccuracy,proto3" json:"train_accuracy,omitempty"` // 0 to 1
-	Score         float64                `protobuf:"fixed64,5,opt,name=score,proto3" json:"score,omitempty"`                                      // accuracy or, for multi-label data, mAP of its evaluation
+	Score         float64                `protobuf:"fixed64,5,opt,name=score,proto3" json:"score,omitempty"`                                      // accuracy of its evaluation; mAP for multi-label data, and R² for regression
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EpochSummary) Reset() {
 	*x = EpochSummary{}
-	mi := &file_scores_proto_msgTypes[4]
+	mi := &file_scores_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -466,7 +552,7 @@ func (x *EpochSummary) String() string {
 func (*EpochSummary) ProtoMessage() {}
 
 func (x *EpochSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[4]
+	mi := &file_scores_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -479,7 +565,7 @@ func (x *EpochSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochSummary.ProtoReflect.Descriptor instead.
 func (*EpochSummary) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{4}
+	return file_scores_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *EpochSummary) GetEpoch() uint32 {
@@ -528,7 +614,7 @@ type Metric struct {
 
 func (x *Metric) Reset() {
 	*x = Metric{}
-	mi := &file_scores_proto_msgTypes[5]
+	mi := &file_scores_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -540,7 +626,7 @@ func (x *Metric) String() string {
 func (*Metric) ProtoMessage() {}
 
 func (x *Metric) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[5]
+	mi := &file_scores_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -553,7 +639,7 @@ func (x *Metric) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metric.ProtoReflect.Descriptor instead.
 func (*Metric) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{5}
+	return file_scores_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Metric) GetName() string {
@@ -600,7 +686,7 @@ type Copies struct {
 
 func (x *Copies) Reset() {
 	*x = Copies{}
-	mi := &file_scores_proto_msgTypes[6]
+	mi := &file_scores_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -612,7 +698,7 @@ func (x *Copies) String() string {
 func (*Copies) ProtoMessage() {}
 
 func (x *Copies) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[6]
+	mi := &file_scores_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -625,7 +711,7 @@ func (x *Copies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copies.ProtoReflect.Descriptor instead.
 func (*Copies) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{6}
+	return file_scores_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Copies) GetValidation() uint32 {
@@ -768,7 +854,7 @@ type FoldLeaks struct {
 
 func (x *FoldLeaks) Reset() {
 	*x = FoldLeaks{}
-	mi := &file_scores_proto_msgTypes[7]
+	mi := &file_scores_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -780,7 +866,7 @@ func (x *FoldLeaks) String() string {
 func (*FoldLeaks) ProtoMessage() {}
 
 func (x *FoldLeaks) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[7]
+	mi := &file_scores_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -793,7 +879,7 @@ func (x *FoldLeaks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoldLeaks.ProtoReflect.Descriptor instead.
 func (*FoldLeaks) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{7}
+	return file_scores_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FoldLeaks) GetCopies() uint32 {
@@ -844,7 +930,7 @@ type UnlabelledLeaks struct {
 
 func (x *UnlabelledLeaks) Reset() {
 	*x = UnlabelledLeaks{}
-	mi := &file_scores_proto_msgTypes[8]
+	mi := &file_scores_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -856,7 +942,7 @@ func (x *UnlabelledLeaks) String() string {
 func (*UnlabelledLeaks) ProtoMessage() {}
 
 func (x *UnlabelledLeaks) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[8]
+	mi := &file_scores_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -869,7 +955,7 @@ func (x *UnlabelledLeaks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlabelledLeaks.ProtoReflect.Descriptor instead.
 func (*UnlabelledLeaks) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{8}
+	return file_scores_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *UnlabelledLeaks) GetValidation() uint32 {
@@ -911,7 +997,7 @@ type Holdout struct {
 
 func (x *Holdout) Reset() {
 	*x = Holdout{}
-	mi := &file_scores_proto_msgTypes[9]
+	mi := &file_scores_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -923,7 +1009,7 @@ func (x *Holdout) String() string {
 func (*Holdout) ProtoMessage() {}
 
 func (x *Holdout) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[9]
+	mi := &file_scores_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -936,7 +1022,7 @@ func (x *Holdout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holdout.ProtoReflect.Descriptor instead.
 func (*Holdout) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{9}
+	return file_scores_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Holdout) GetSetAside() bool {
@@ -965,7 +1051,7 @@ type LeftOut struct {
 
 func (x *LeftOut) Reset() {
 	*x = LeftOut{}
-	mi := &file_scores_proto_msgTypes[10]
+	mi := &file_scores_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -977,7 +1063,7 @@ func (x *LeftOut) String() string {
 func (*LeftOut) ProtoMessage() {}
 
 func (x *LeftOut) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[10]
+	mi := &file_scores_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -990,7 +1076,7 @@ func (x *LeftOut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftOut.ProtoReflect.Descriptor instead.
 func (*LeftOut) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{10}
+	return file_scores_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LeftOut) GetReason() string {
@@ -1023,7 +1109,7 @@ const file_scores_proto_rawDesc = "" +
 	"\x04loss\x18\x01 \x01(\x01R\x04loss\x12\x1a\n" +
 	"\baccuracy\x18\x02 \x01(\x01R\baccuracy\x12\x12\n" +
 	"\x04top5\x18\x03 \x01(\x01R\x04top5\x12/\n" +
-	"\bmeasured\x18\x04 \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\"\xf1\x02\n" +
+	"\bmeasured\x18\x04 \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\"\xd5\x03\n" +
 	"\bMeasured\x12+\n" +
 	"\ametrics\x18\x01 \x03(\v2\x11.convoy.v1.MetricR\ametrics\x12\x1c\n" +
 	"\tcommonest\x18\x02 \x01(\rR\tcommonest\x12-\n" +
@@ -1038,7 +1124,14 @@ const file_scores_proto_rawDesc = "" +
 	"\x0frarest_examples\x18\t \x01(\rR\x0erarestExamples\x12\x1f\n" +
 	"\vsome_absent\x18\n" +
 	" \x03(\rR\n" +
-	"someAbsent\"\x8e\x03\n" +
+	"someAbsent\x12/\n" +
+	"\tbaselines\x18\v \x03(\v2\x11.convoy.v1.MetricR\tbaselines\x121\n" +
+	"\atargets\x18\f \x03(\v2\x17.convoy.v1.TargetErrorsR\atargets\"|\n" +
+	"\fTargetErrors\x12\x10\n" +
+	"\x03mae\x18\x01 \x01(\x01R\x03mae\x12\x12\n" +
+	"\x04rmse\x18\x02 \x01(\x01R\x04rmse\x12!\n" +
+	"\fconstant_mae\x18\x03 \x01(\x01R\vconstantMae\x12#\n" +
+	"\rconstant_rmse\x18\x04 \x01(\x01R\fconstantRmse\"\x8e\x03\n" +
 	"\x0fCrossValidation\x12\x14\n" +
 	"\x05folds\x18\x01 \x01(\rR\x05folds\x12\x1a\n" +
 	"\bexamples\x18\x02 \x01(\rR\bexamples\x12\x1a\n" +
@@ -1132,38 +1225,41 @@ func file_scores_proto_rawDescGZIP() []byte {
 	return file_scores_proto_rawDescData
 }
 
-var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_scores_proto_goTypes = []any{
 	(*Scores)(nil),          // 0: convoy.v1.Scores
 	(*Measured)(nil),        // 1: convoy.v1.Measured
-	(*CrossValidation)(nil), // 2: convoy.v1.CrossValidation
-	(*Course)(nil),          // 3: convoy.v1.Course
-	(*EpochSummary)(nil),    // 4: convoy.v1.EpochSummary
-	(*Metric)(nil),          // 5: convoy.v1.Metric
-	(*Copies)(nil),          // 6: convoy.v1.Copies
-	(*FoldLeaks)(nil),       // 7: convoy.v1.FoldLeaks
-	(*UnlabelledLeaks)(nil), // 8: convoy.v1.UnlabelledLeaks
-	(*Holdout)(nil),         // 9: convoy.v1.Holdout
-	(*LeftOut)(nil),         // 10: convoy.v1.LeftOut
+	(*TargetErrors)(nil),    // 2: convoy.v1.TargetErrors
+	(*CrossValidation)(nil), // 3: convoy.v1.CrossValidation
+	(*Course)(nil),          // 4: convoy.v1.Course
+	(*EpochSummary)(nil),    // 5: convoy.v1.EpochSummary
+	(*Metric)(nil),          // 6: convoy.v1.Metric
+	(*Copies)(nil),          // 7: convoy.v1.Copies
+	(*FoldLeaks)(nil),       // 8: convoy.v1.FoldLeaks
+	(*UnlabelledLeaks)(nil), // 9: convoy.v1.UnlabelledLeaks
+	(*Holdout)(nil),         // 10: convoy.v1.Holdout
+	(*LeftOut)(nil),         // 11: convoy.v1.LeftOut
 }
 var file_scores_proto_depIdxs = []int32{
 	1,  // 0: convoy.v1.Scores.measured:type_name -> convoy.v1.Measured
-	5,  // 1: convoy.v1.Measured.metrics:type_name -> convoy.v1.Metric
-	5,  // 2: convoy.v1.CrossValidation.metrics:type_name -> convoy.v1.Metric
-	1,  // 3: convoy.v1.CrossValidation.measured:type_name -> convoy.v1.Measured
-	4,  // 4: convoy.v1.Course.last:type_name -> convoy.v1.EpochSummary
-	4,  // 5: convoy.v1.Course.staged:type_name -> convoy.v1.EpochSummary
-	4,  // 6: convoy.v1.Course.lowest:type_name -> convoy.v1.EpochSummary
-	7,  // 7: convoy.v1.Copies.folds:type_name -> convoy.v1.FoldLeaks
-	8,  // 8: convoy.v1.Copies.unlabelled:type_name -> convoy.v1.UnlabelledLeaks
-	9,  // 9: convoy.v1.Copies.validation_split:type_name -> convoy.v1.Holdout
-	9,  // 10: convoy.v1.Copies.test_split:type_name -> convoy.v1.Holdout
-	10, // 11: convoy.v1.Copies.left_out:type_name -> convoy.v1.LeftOut
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	6,  // 1: convoy.v1.Measured.metrics:type_name -> convoy.v1.Metric
+	6,  // 2: convoy.v1.Measured.baselines:type_name -> convoy.v1.Metric
+	2,  // 3: convoy.v1.Measured.targets:type_name -> convoy.v1.TargetErrors
+	6,  // 4: convoy.v1.CrossValidation.metrics:type_name -> convoy.v1.Metric
+	1,  // 5: convoy.v1.CrossValidation.measured:type_name -> convoy.v1.Measured
+	5,  // 6: convoy.v1.Course.last:type_name -> convoy.v1.EpochSummary
+	5,  // 7: convoy.v1.Course.staged:type_name -> convoy.v1.EpochSummary
+	5,  // 8: convoy.v1.Course.lowest:type_name -> convoy.v1.EpochSummary
+	8,  // 9: convoy.v1.Copies.folds:type_name -> convoy.v1.FoldLeaks
+	9,  // 10: convoy.v1.Copies.unlabelled:type_name -> convoy.v1.UnlabelledLeaks
+	10, // 11: convoy.v1.Copies.validation_split:type_name -> convoy.v1.Holdout
+	10, // 12: convoy.v1.Copies.test_split:type_name -> convoy.v1.Holdout
+	11, // 13: convoy.v1.Copies.left_out:type_name -> convoy.v1.LeftOut
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_scores_proto_init() }
@@ -1177,7 +1273,7 @@ func file_scores_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scores_proto_rawDesc), len(file_scores_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

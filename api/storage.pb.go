@@ -457,6 +457,7 @@ type SetUsage struct {
 	Change            *SetChange             `protobuf:"bytes,14,opt,name=change,proto3" json:"change,omitempty"`          // since previous; unset if that is not known yet, or the caller may not read both
 	Place             string                 `protobuf:"bytes,15,opt,name=place,proto3" json:"place,omitempty"`            // where it lies, if the coordinators do not store it; bytes then has no shards
 	Unlabelled        uint32                 `protobuf:"varint,16,opt,name=unlabelled,proto3" json:"unlabelled,omitempty"` // among examples
+	Target            string                 `protobuf:"bytes,17,opt,name=target,proto3" json:"target,omitempty"`          // as in the manifest: empty for one class, "several" or "numbers"
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -601,6 +602,13 @@ func (x *SetUsage) GetUnlabelled() uint32 {
 		return x.Unlabelled
 	}
 	return 0
+}
+
+func (x *SetUsage) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
 }
 
 // SetChange counts images, whatever their labels and splits.
@@ -1179,7 +1187,7 @@ const file_storage_proto_rawDesc = "" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12(\n" +
 	"\x10ended_unix_nanos\x18\x04 \x01(\x03R\x0eendedUnixNanos\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12\x12\n" +
-	"\x04blob\x18\x06 \x01(\tR\x04blob\"\xff\x03\n" +
+	"\x04blob\x18\x06 \x01(\tR\x04blob\"\x97\x04\n" +
 	"\bSetUsage\x12\x1a\n" +
 	"\bmanifest\x18\x01 \x01(\tR\bmanifest\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -1199,7 +1207,8 @@ const file_storage_proto_rawDesc = "" +
 	"\x05place\x18\x0f \x01(\tR\x05place\x12\x1e\n" +
 	"\n" +
 	"unlabelled\x18\x10 \x01(\rR\n" +
-	"unlabelled\";\n" +
+	"unlabelled\x12\x16\n" +
+	"\x06target\x18\x11 \x01(\tR\x06target\";\n" +
 	"\tSetChange\x12\x14\n" +
 	"\x05added\x18\x01 \x01(\rR\x05added\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\rR\aremoved\"g\n" +

@@ -143,7 +143,7 @@ func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, net *nn.Net, 
 	pass, classes := t.inference(net, pool), net.Classes()
 	take := func(b block, scores []float32) {
 		losses = floats.Grown(losses, len(b.labels))
-		pass.Losses(scores, b.labels, count.sets, losses)
+		pass.LossesFor(scores, b.labels, nn.Targets{Sets: count.sets}, losses)
 		for k, label := range b.labels {
 			own := scores[k*classes:][:classes]
 			count.add(b.indices[k], label, losses[k], own)

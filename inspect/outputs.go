@@ -12,6 +12,7 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 	"convoy/job/card"
 	"convoy/kernels"
 )
@@ -21,6 +22,18 @@ type outputs struct {
 	names       []string  // of the classes
 	thresholds  []float32 // see measure.Result; nil if they are not known
 	calibration card.Calibration
+}
+
+// Kind returns the kind of the network's targets.
+func (t *Trained) Kind() target.Kind { return t.Recipe.Data.Kind() }
+
+// Decoder returns what turns the network's scores into answers.
+func (t *Trained) Decoder() target.Decoder {
+	d := target.Decoder{Kind: t.Kind(), Temperature: t.calibration.Temperature, Thresholds: t.thresholds}
+	if t.card != nil {
+		d.Scales = t.card.Scales
+	}
+	return d
 }
 
 // ClassNames returns a name for each class, from the file's card or from the data set that the

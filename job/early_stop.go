@@ -17,6 +17,9 @@ const (
 	MetricMacroF1          = measure.MacroF1
 	MetricMicroF1          = measure.MicroF1
 	MetricMeanAP           = measure.MeanAP
+	MetricMAE              = measure.MAE
+	MetricRMSE             = measure.RMSE
+	MetricR2               = measure.R2
 )
 
 // BestNone is the Checkpoint.Best of a job that keeps no best checkpoint.

@@ -15,6 +15,8 @@ import (
 // Augment. The released fields stay in File and Recipe, because programs name them in literals.
 type shared struct {
 	Teacher Teacher `json:"teacher,omitzero"` // default: none
+	// Positive names the class that a model of two classes should find. Default: none.
+	Positive string `json:"positive,omitempty"`
 }
 
 // keys declares all keys of a job file. A new key needs a field and a row, and TestEveryField says
@@ -70,6 +72,8 @@ var keys = []key{
 		since(3).readingFlag("column", "the label table's column that names each image, its folder or a part of its name; or a comma-separated list of such columns"),
 	columnsKey("data.label_column", func(f *File) *string { return &f.Data.Table.LabelColumn }, "Label column of the table, or a list with one column per class.").or("detected").
 		since(3).readingFlag("column", "label column of the table, or a comma-separated list with one column per class"),
+	columnsKey("data.target_column", func(f *File) *string { return &f.Data.Table.TargetColumn }, "For regression: the column of the table with the number to predict, or a list of such columns.").or("none").
+		since(9).readingFlag("column", "for regression: the table's column with the number to predict, or a comma-separated list of columns"),
 	columnKey("data.split_column", func(f *File) *string { return &f.Data.Table.SplitColumn }, "Column of the label table that gives the splits.").or("detected").
 		since(3).readingFlag("column", "column of the label table that gives the splits; none ignores it"),
 	textKey("data.label_separator", func(f *File) *string { return &f.Data.Table.Separator }, checkSeparator, "Separator between the labels in a multi-label cell: a character, space or none.").or("detected").
@@ -172,11 +176,13 @@ var keys = []key{
 		since(1).when(always).flag("algorithm", "name", "convolution algorithm: auto or direct (default auto)"),
 	wordKey("precision", func(f *File) *string { return &f.Precision }, []string{PrecisionFloat32, PrecisionInt16, PrecisionMixed}, "Arithmetic of the products. mixed multiplies 16-bit integers in all passes, in the layers that gain from it. int16 does so only in 1×1 convolutions and a transformer's linear layers, while they are frozen and in evaluation and inference.").or("int16 for a pretrained DINOv2, else fp32").
 		since(5).adds(7, PrecisionMixed).omits(PrecisionFloat32).after("loss").flag("precision", "name", "arithmetic: fp32, mixed for 16-bit integer products, or int16 for those only in frozen layers (default fp32; int16 for a pretrained DINOv2)"),
-	choiceKey("loss", func(f *File) *string { return &f.Loss }, losses, ownOr(losses), "Loss function. auto is the model's own, or binary cross-entropy for multi-label data.").
-		since(1).adds(3, LossBinary).when(always).flag("loss", "name", "loss function (default auto, the model's own)"),
+	choiceKey("loss", func(f *File) *string { return &f.Loss }, losses, ownOr(losses), "Loss function. auto is the model's own, binary cross-entropy for multi-label data, and huber for regression.").
+		since(1).adds(3, LossBinary).adds(9, LossSquaredError, LossAbsoluteError, LossHuber).when(always).flag("loss", "name", "loss function (default auto, the model's own)"),
 	floatKey("label_smoothing", func(f *File) *float32 { return &f.LabelSmoothing }, fraction, "Label smoothing: the fraction of the target that cross-entropy spreads over all classes.").since(2),
 	customKey("class_weights", "none, balanced or a mapping", func(f *File) *ClassWeights { return &f.ClassWeights }, func(f *File) any { return f.ClassWeights.String() }, setClassWeights, checkClassWeights, "Weights of the classes in the training loss, for imbalanced data, such as {cat: 10}.").
 		since(3).example("{cat: 10}").flag("class-weights", "weights", "loss weights for imbalanced classes: none, balanced, or a mapping such as {cat: 5, dog: 1} (default none)"),
+	classKey("positive", func(f *File) *string { return &f.Positive }, "Positive class of two, such as the disease. The model records it, and sensitivity and thresholds refer to it.").or("none").
+		since(9).example("cat").flag("positive", "class", "positive class of two, such as the disease; sensitivity and thresholds refer to it"),
 	wordKey("sampling", func(f *File) *string { return &f.Sampling }, []string{SamplingUniform, SamplingBalanced}, "How training examples are sampled. balanced draws all classes equally often, for imbalanced data.").
 		since(3).omits(SamplingUniform).flag("sampling", "name", "how to sample training examples: uniform, or balanced to draw each class equally often (default uniform)"),
 	boolKey("evaluation.flip", func(f *File) *bool { return &f.Evaluation.Flip }, "Test-time augmentation: averages the outputs for each view and its horizontal flip.").
@@ -190,7 +196,7 @@ var keys = []key{
 	floatKey("early_stop.min_delta", func(f *File) *float32 { return &f.EarlyStop.MinDelta }, notNegative, "A change must exceed this to count as an improvement. For accuracy, 0.01 is one percentage point.").
 		since(2).withGroup().given("early_stop.patience=2"),
 	wordKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, target.MetricNames(), "Metric to monitor on the validation split, or on the test split if there is none.").or(leading).
-		since(2).adds(3, MetricBalancedAccuracy, MetricMacroF1, MetricMicroF1, MetricMeanAP).completedBy(completeEarlyStop).given("early_stop.patience=2"),
+		since(2).adds(3, MetricBalancedAccuracy, MetricMacroF1, MetricMicroF1, MetricMeanAP).adds(9, MetricMAE, MetricRMSE, MetricR2).completedBy(completeEarlyStop).given("early_stop.patience=2"),
 	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, noCheck, "Optimizer, with the same update rule as in PyTorch. muon orthogonalises the updates of the hidden layers, and uses AdamW for the rest.").of(OptimizerSGD, OptimizerAdam, OptimizerAdamW, OptimizerMuon).or("sgd; adamw when fine-tuning; usually muon with effort"). // optim.Check knows the types
 																																													since(2).adds(9, OptimizerMuon).completedBy(completeOptimizer).after("optimizer.clip_norm").flag("optimizer", "name", "optimizer: sgd, adam, adamw or muon (default sgd, or adamw when fine-tuning)"),
 	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, positive, "Learning rate. Setting it turns off the other tuned defaults, as the introduction explains, but not those of Muon or effort.").or("the model's; 0.001 for Adam and AdamW; depends on the data when fine-tuning").
@@ -271,7 +277,7 @@ var keys = []key{
 	wholeKey("checkpoint.keep", func(f *File) *int { return &f.Checkpoint.Keep }, 1, 1<<16, "Number of checkpoints to keep in addition to the best one. Fine-tuning lowers the default to 1.").
 		since(1).when(always),
 	choiceKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, append(target.MetricNames(), BestNone, ""), alternatives(target.MetricNames())+", or "+BestNone, "Metric that selects the best checkpoint.").or("early_stop.metric; none when fine-tuning without a validation split or early stopping").
-		since(2).adds(3, MetricBalancedAccuracy, MetricMacroF1, MetricMicroF1, MetricMeanAP),
+		since(2).adds(3, MetricBalancedAccuracy, MetricMacroF1, MetricMicroF1, MetricMeanAP).adds(9, MetricMAE, MetricRMSE, MetricR2),
 	wholeKey("priority", func(f *File) *int { return &f.Priority }, -100, 100, "Scheduling priority. Jobs with a higher priority get workers first.").since(2),
 	floatKey("audit", func(f *File) *float32 { return &f.Audit }, bounds{func(v float32) bool { return v >= 0 && v <= 1 }, "from 0 to 1"}, "Fraction of the work that a second worker recomputes, to detect faulty machines.").since(1),
 	listKey("tags", "list of words", func(f *File) *[]string { return &f.Labels.Tags }, quotedList, setTags, func(f *File) error { return Metadata{Tags: f.Labels.Tags}.Check() }, "Tags for finding and filtering jobs.").since(2),
@@ -324,7 +330,7 @@ var (
 )
 
 // leading describes File.leadingMetric.
-const leading = "accuracy; balanced_accuracy with class weights or balanced sampling; mean_average_precision for multi-label data"
+const leading = "accuracy; balanced_accuracy with class weights or balanced sampling; mean_average_precision for multi-label data; mae for regression, and r2 with several targets"
 
 // byModel describes a default that the model chooses unless the job gives a learning rate.
 func byModel(otherwise string) string {

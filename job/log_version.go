@@ -110,6 +110,7 @@ func (r *Recipe) logVersion() uint32 {
 			version = max(version, since)
 		}
 	}
+	version = max(version, lookup("loss").with(f.lossOn(r.Data))) // each kind of target came with its losses
 	for _, s := range r.Stages {
 		for _, k := range stageKeys {
 			if value := k.written(s); value != "" {

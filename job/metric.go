@@ -71,6 +71,31 @@ func (f File) fitsLabels(d Data) (key string, err error) {
 			return k[0], fmt.Errorf("%s %w", k[0], err)
 		}
 	}
+	if f.Positive != "" && kind.Has(target.Ranking) && d.Classes != 2 {
+		return "positive", fmt.Errorf("positive names one of two classes, but data set %s has %d: leave it out; `coordinator model eval` shows the sensitivity of each class", d.Name, d.Classes)
+	}
+	return f.suits(kind)
+}
+
+// suits returns an error, and its key, if a setting cannot be combined with a kind of target.
+func (f File) suits(kind target.Kind) (key string, err error) {
+	for _, setting := range []struct {
+		key   string
+		used  bool
+		needs target.Feature
+	}{
+		{"positive", f.Positive != "", target.Ranking},
+		{"class_weights", !f.ClassWeights.IsZero(), target.Classes},
+		{"sampling", f.Sampling == SamplingBalanced, target.Classes},
+		{"label_smoothing", f.LabelSmoothing != 0, target.Probabilities},
+		{"teacher", f.Teacher.From != "", target.Probabilities},
+		{"augment.mixup", f.Augment.Mixup != 0, target.Mixing},
+		{"augment.cutmix", f.Augment.Cutmix != 0, target.Mixing},
+	} {
+		if setting.used && !kind.Has(setting.needs) {
+			return setting.key, kind.Refuse(setting.needs, setting.key)
+		}
+	}
 	return "", nil
 }
 

@@ -78,7 +78,7 @@ type Data struct {
 	Values Values `json:"values,omitzero"`
 	// ValShare is the share that was set aside as the validation split, else 0.
 	ValShare Validation `json:"val_share,omitempty"`
-	// Target is "" if each example has one class, or TargetSeveral.
+	// Target is "" if each example has one class, else TargetSeveral or TargetNumbers.
 	Target string `json:"target,omitempty"`
 	// Unlabelled counts the last of the Train examples, which have no label.
 	Unlabelled int `json:"unlabelled,omitempty"`
@@ -99,6 +99,9 @@ func (d Data) MayBeFigures() bool { return d.Photos == Reduction{} && d.Values =
 
 // TargetSeveral is the Target of a multi-label set, whose examples have any number of classes.
 const TargetSeveral = "several"
+
+// TargetNumbers is the Target of a set for regression. Classes then counts the numbers of an example.
+const TargetNumbers = "numbers"
 
 // Kind returns the kind of the set's targets.
 func (d Data) Kind() target.Kind { return target.Kind(d.Target) }
@@ -203,9 +206,14 @@ const (
 	LossSquaredDistance = target.SquaredDistance    // squared distance from the outputs, or from what an RBF layer measures, to the target
 	LossRBF             = target.RBF                // an RBF layer's penalty for the right class against those of all others
 	LossBinary          = target.BinaryCrossEntropy // on each output's sigmoid; the only multi-label loss
+
+	// These are for regression, and compare the outputs with the standardised targets.
+	LossSquaredError  = target.SquaredError
+	LossAbsoluteError = target.AbsoluteError
+	LossHuber         = target.Huber // squared up to one standard deviation, and absolute beyond
 )
 
-var losses = []string{LossAuto, LossCrossEntropy, LossSquaredDistance, LossRBF, LossBinary}
+var losses = []string{LossAuto, LossCrossEntropy, LossSquaredDistance, LossRBF, LossBinary, LossSquaredError, LossAbsoluteError, LossHuber}
 
 // These are the methods that initialise a network's weights. Biases start at 0.
 // Models whose authors prescribe an initialisation accept only InitAuto and
@@ -229,9 +237,8 @@ var inits = []string{InitAuto, InitHe, InitLeCun, InitBalanced, InitIdentity}
 // within the limits must neither overflow an int nor make a reader allocate too
 // much memory.
 const (
-	maxPixels  = 1 << 26 // channels × height × width of one example
-	maxClasses = 1 << 16
-	maxSteps   = 1 << 40 // steps in the whole job
+	maxPixels = 1 << 26 // channels × height × width of one example
+	maxSteps  = 1 << 40 // steps in the whole job
 )
 
 // Check returns the first reason why this program cannot run r.
@@ -309,8 +316,8 @@ func (d Data) check() error {
 	if err := d.Kind().Check(); err != nil {
 		return fmt.Errorf("data set %s has %w", d.Name, err)
 	}
-	if least := d.Kind().MinOutputs(); d.Classes < least || d.Classes > maxClasses {
-		return fmt.Errorf("data set %s has %d %s: want %d to %d", d.Name, d.Classes, d.Kind().Noun(0), least, maxClasses)
+	if least, most := d.Kind().MinOutputs(), d.Kind().MaxOutputs(); d.Classes < least || d.Classes > most {
+		return fmt.Errorf("data set %s has %d %s: want %d to %d", d.Name, d.Classes, d.Kind().Noun(0), least, most)
 	}
 	if d.Channels < 1 || d.Height < 1 || d.Width < 1 ||
 		d.Channels > maxPixels || d.Height > maxPixels/d.Channels || d.Width > maxPixels/d.Channels/d.Height {

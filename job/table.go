@@ -18,6 +18,8 @@ type Table struct {
 	// These name columns by their heading, or by their number from 1. With commas between them, FileColumn
 	// may list several columns of files, and LabelColumn a column for each class.
 	FileColumn, LabelColumn, SplitColumn string
+	// TargetColumn replaces LabelColumn for regression. It lists the columns whose numbers the network learns.
+	TargetColumn string
 	// Separator divides a multi-label cell into its labels. It may also be SeparatorSpace or
 	// SeparatorNone.
 	Separator string
@@ -67,11 +69,20 @@ func columnKey(path string, field func(*File) *string, meaning string) key {
 
 // sheetKey is a key that names a sheet, whose name may be a number such as 2024.
 func sheetKey(path string, field func(*File) *string, meaning string) key {
+	return nameKeyOf(path, field, meaning, "a sheet's name, or its number from 1")
+}
+
+// classKey is a key that names a class, whose name may be a number or a word such as true.
+func classKey(path string, field func(*File) *string, meaning string) key {
+	return nameKeyOf(path, field, meaning, "a class's name")
+}
+
+func nameKeyOf(path string, field func(*File) *string, meaning, want string) key {
 	k := lineKey(path, field, meaning)
 	k.kind, k.set = "name or number", func(f *File, n ast.Node) error {
 		name, ok := textIn(n)
 		if !ok {
-			return fmt.Errorf("%s: want a sheet's name, or its number from 1", describe(path, n))
+			return fmt.Errorf("%s: want %s", describe(path, n), want)
 		}
 		*field(f) = name
 		return nil

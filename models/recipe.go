@@ -8,6 +8,7 @@ import (
 	"convoy/gradient"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/target"
 	"convoy/job"
 	"convoy/nn"
 	"convoy/optim"
@@ -73,8 +74,8 @@ func ForRecipe(r job.Recipe) (*nn.Net, error) {
 	if err == nil {
 		err = checkStages(net, r.Stages)
 	}
-	if err == nil && d.Several() {
-		err = canDeny(net)
+	if err == nil {
+		err = checkEnd(net, d.Kind())
 	}
 	if err == nil && r.Init == job.InitBalanced {
 		err = canBalance(net)
@@ -83,8 +84,8 @@ func ForRecipe(r job.Recipe) (*nn.Net, error) {
 		return nil, fmt.Errorf("model %s on data set %s: %w", r.Model, d.Name, err)
 	}
 	if net.Classes() != d.Classes {
-		return nil, fmt.Errorf("model %s on data set %s: the network ends in %d values, the data has %d classes: end it with a layer such as {type: linear, out: %d}",
-			r.Model, d.Name, net.Classes(), d.Classes, d.Classes)
+		return nil, fmt.Errorf("model %s on data set %s: the network ends in %d values, the data has %d %s: end it with a layer such as {type: linear, out: %d}",
+			r.Model, d.Name, net.Classes(), d.Classes, d.Kind().Noun(d.Classes), d.Classes)
 	}
 	return net, nil
 }
@@ -98,7 +99,10 @@ func OptionsOf(r job.Recipe) nn.Options {
 }
 
 func lossOf(r job.Recipe) nn.Loss {
-	if r.Data.Several() {
+	if kind := r.Data.Kind(); !kind.Has(target.OwnLoss) && !slices.Contains(kind.Losses(), r.Loss) {
+		r.Loss = kind.Losses()[0]
+	}
+	if r.Loss == job.LossBinary {
 		return nn.BinaryCrossEntropy{Smoothing: r.LabelSmoothing}
 	}
 	if r.LabelSmoothing != 0 {
@@ -112,6 +116,9 @@ var losses = map[string]nn.Loss{
 	job.LossCrossEntropy:    nn.CrossEntropy{},
 	job.LossSquaredDistance: nn.SquaredDistance{},
 	job.LossRBF:             nn.Discriminative{},
+	job.LossSquaredError:    nn.SquaredError,
+	job.LossAbsoluteError:   nn.AbsoluteError,
+	job.LossHuber:           nn.Huber,
 }
 
 // Initial is state 0 of a recipe: the network's initial parameters and empty

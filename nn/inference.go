@@ -124,12 +124,12 @@ func (r *Run) Scores(images, scores []float32) {
 	op.toScores(scores)
 }
 
-// Losses computes the loss of each example from its Scores, bit for bit as Pass.Examine does. sets
-// are those of Targets; only BinaryCrossEntropy reads them.
-func (r *Run) Losses(scores []float32, labels []int32, sets [][]int32, losses []float64) {
+// LossesFor computes the loss of each example from its Scores, bit for bit as Pass.Examine does.
+func (r *Run) LossesFor(scores []float32, labels []int32, t Targets, losses []float64) {
+	t.Weights = nil
 	outputs := slices.Clone(scores)
 	r.engines[0].op.toScores(outputs) // which is its own inverse
-	r.of.net.lossOf(r.pool, r.of.net.Classes(), outputs, labels, Targets{Sets: sets}, losses, nil)
+	r.of.net.lossOf(r.pool, r.of.net.Classes(), outputs, labels, t, losses, nil)
 }
 
 // Features computes the embeddings: the input of the last layer with weights, [N][FeatureLen], for

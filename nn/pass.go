@@ -13,7 +13,7 @@ import (
 // Batch has the examples of one node of the tree of micro-batches.
 type Batch struct {
 	Images []float32 // [N][C][H][W]
-	Labels []int32   // [N], from 0 to Classes−1, or indices into Targets.Sets
+	Labels []int32   // [N], from 0 to Classes−1, or indices into the Targets
 	// Second is nil, or has the second label of each mixed example. Evaluations ignore it.
 	Second []SecondLabel
 	// Teaching is nil, or has a teacher's answers. Evaluations ignore it.

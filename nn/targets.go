@@ -16,6 +16,16 @@ type Targets struct {
 	// multiplied by the weight of its class. BinaryCrossEntropy multiplies only the terms of the
 	// classes that an example has, like pos_weight in PyTorch.
 	Weights []float32
+	// Numbers has the wanted outputs for each label, [labels][Classes]. It needs a Regression loss. If it
+	// is nil, such a loss takes the label itself for all outputs.
+	Numbers []float32
+}
+
+func (t *Targets) number(label int32, output, outputs int) float64 {
+	if t.Numbers == nil {
+		return float64(label)
+	}
+	return float64(t.Numbers[int(label)*outputs+output])
 }
 
 // SetTargets sets the targets of all further computations. p keeps the slices. It panics if they do
@@ -27,6 +37,9 @@ func (p *Pass) SetTargets(t Targets) {
 	if _, binary := p.net.loss.(BinaryCrossEntropy); t.Sets != nil && !binary {
 		panic(fmt.Sprintf("nn: sets of classes with the loss %s: want %s", p.net.loss, BinaryCrossEntropy{}))
 	}
+	if _, numeric := p.net.loss.(Regression); t.Numbers != nil && !numeric {
+		panic(fmt.Sprintf("nn: numeric targets with the loss %s: want one such as %s", p.net.loss, SquaredError))
+	}
 	*p.run.given = t
 }
 
@@ -35,7 +48,7 @@ func (r *run) targets() Targets {
 	if r.training {
 		return *r.given
 	}
-	return Targets{Sets: r.given.Sets}
+	return Targets{Sets: r.given.Sets, Numbers: r.given.Numbers}
 }
 
 // oneClass adds the weights of classes to a kernel such as kernels.SoftmaxCrossEntropy.

@@ -83,7 +83,7 @@ func (l *loader) measure() (m converted.Measures, err error) {
 func (l *loader) misleads(run *nn.Run, images []float32, labels []int32) bool {
 	scores, losses := make([]float32, len(labels)*l.net.Classes()), make([]float64, len(labels))
 	loss := func() (sum float64) {
-		run.Losses(scores, labels, l.set.Manifest.LabelSets, losses)
+		run.LossesFor(scores, labels, nn.Targets{Sets: l.set.Manifest.LabelSets}, losses)
 		for _, each := range losses {
 			sum += each
 		}

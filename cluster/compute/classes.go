@@ -7,6 +7,7 @@ import (
 	"convoy/data/core"
 	"convoy/internal/target"
 	"convoy/job"
+	"convoy/nn"
 )
 
 // prepareClasses prepares the targets, and the recipe's balanced sampling and class weights. Only the
@@ -17,8 +18,8 @@ func (c *Computer) prepareClasses(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read the targets: %w", err)
 	}
-	c.answers.table, c.answers.decoder = table, target.Decoder{Kind: table.Kind}
-	c.targets.Sets = table.Sets
+	c.answers.table, c.answers.decoder = table, target.Decoder{Kind: table.Kind, Scales: set.Manifest.Scales}
+	c.targets = nn.Targets{Sets: table.Sets, Numbers: table.Standardised(set.Manifest.Scales)}
 	if balanced := r.Sampling == job.SamplingBalanced; (balanced || !r.ClassWeights.IsZero()) && r.Simulated() == 0 {
 		labels, err := set.Labels(ctx, core.Train)
 		if err != nil {

@@ -24,10 +24,10 @@ func Follow(c *api.Course, row *api.LedgerRow, r *job.Recipe) {
 
 // EndEpoch adds the next finished epoch to a job's course.
 func EndEpoch(c *api.Course, e Epoch) {
-	if last := c.Last; last != nil && int(last.Stage) < e.Stage && last.Score >= c.Staged.GetScore() {
+	if last := c.Last; last != nil && int(last.Stage) < e.Stage && (c.Staged == nil || last.Score >= c.Staged.Score) {
 		c.Staged = last
 	}
-	score, _ := e.Deciding().Metric(e.Deciding().Leading())
+	score, _ := e.Deciding().Metric(e.Deciding().Kind().Score())
 	c.Last = &api.EpochSummary{Epoch: uint32(e.Epoch), Stage: uint32(e.Stage), TrainLoss: e.TrainLoss, TrainAccuracy: e.TrainAccuracy, Score: score}
 	if low := c.Lowest; low != nil && c.Staged != nil && (low.Epoch <= c.Staged.Epoch || score < low.Score) {
 		c.Lowest = c.Last

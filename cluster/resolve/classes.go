@@ -28,3 +28,15 @@ func forClasses(w job.ClassWeights, classes []string) (job.ClassWeights, error) 
 	w.ByName = byName
 	return w, w.CheckNames(classes)
 }
+
+// positiveAmong spells the positive class as the data set does. File.Fits refuses other than two classes.
+func positiveAmong(name string, classes []string) (string, error) {
+	if name == "" || len(classes) != 2 {
+		return name, nil
+	}
+	class := classnames.List{Names: classes}.Match([]string{name})[0]
+	if class == classnames.Unknown {
+		return name, fmt.Errorf("positive: the data set has no class %.80q: name %q or %q", name, classes[0], classes[1])
+	}
+	return classes[class], nil
+}

@@ -48,6 +48,9 @@ func complete(f job.File, m core.Manifest) (job.File, job.Recipe, error) {
 	if f.ClassWeights, err = forClasses(f.ClassWeights, m.NamesOfClasses()); err != nil {
 		return f, job.Recipe{}, f.Errorf("class_weights", "%w", err)
 	}
+	if f.Positive, err = positiveAmong(f.Positive, m.NamesOfClasses()); err != nil {
+		return f, job.Recipe{}, f.Errorf("positive", "%w", err)
+	}
 	f.ApplyDefaults(m.ForRecipe())
 	r := f.Recipe(m.ForRecipe())
 	if err := cmp.Or(f.Fits(r.Data), r.Check()); err != nil {

@@ -38,8 +38,11 @@ func (m Manifest) Kind() target.Kind { return target.Kind(m.Target) }
 
 // TargetsOf returns what the labels of a set stand for. Do not change the result.
 func TargetsOf(_ context.Context, s *Set) (target.Table, error) {
-	m := &s.Manifest
-	return target.Table{Kind: m.Kind(), Outputs: m.Classes, Sets: m.LabelSets}, nil
+	return s.Manifest.table(), nil
+}
+
+func (m Manifest) table() target.Table {
+	return target.Table{Kind: m.Kind(), Outputs: m.Classes, Sets: m.LabelSets, Numbers: m.Numbers}
 }
 
 // multiLabel reports whether labels are indices into LabelSets.

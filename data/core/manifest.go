@@ -15,6 +15,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/shard"
 	"convoy/digest"
+	"convoy/internal/target"
 	"convoy/job"
 )
 
@@ -75,6 +76,10 @@ type Manifest struct {
 	// the order of slices.Compare.
 	Target    string    `json:"target,omitempty"`
 	LabelSets [][]int32 `json:"label_sets,omitempty"`
+	// In a set for regression (job.TargetNumbers), Classes counts the targets and ClassNames names them. A
+	// label is the index of a row of Numbers. Scales standardise the targets of the training examples.
+	Numbers []float64      `json:"numbers,omitempty"`
+	Scales  []target.Scale `json:"scales,omitempty"`
 	// Unlabelled counts the last of the Train examples, which have no label. They are stored with
 	// the label 0, and begin at the start of a shard.
 	Unlabelled int `json:"unlabelled,omitempty"`
@@ -132,11 +137,7 @@ func shardOf(e shard.Entry) Shard { return Shard{e.SHA256, e.Bytes, e.Split, e.F
 
 // format returns that of the set's shards.
 func (m Manifest) format() shard.Format {
-	f := shard.Format{Set: m.Name, Shape: m.shape(), Side: m.Photos.Side, MultiLabel: m.multiLabel(), Labels: m.Classes}
-	if f.MultiLabel {
-		f.Labels = len(m.LabelSets)
-	}
-	return f
+	return shard.Format{Set: m.Name, Shape: m.shape(), Side: m.Photos.Side, MultiLabel: m.Target != "", Labels: m.table().Len()}
 }
 
 func (m Manifest) shape() dataset.Shape {

@@ -10,6 +10,7 @@ type Decoder struct {
 	// predicts each class whose score is greater. One predicts the class whose score exceeds its
 	// threshold by the most, and the first of equal ones.
 	Thresholds []float32
+	Scales     []Scale // for Numbers: one for each output
 }
 
 // Threshold returns the threshold of a class.
@@ -20,7 +21,7 @@ func (d Decoder) Threshold(class int) float32 {
 	return d.Thresholds[class]
 }
 
-// Probabilities returns the probability of each class.
+// Probabilities returns the probability of each class, or nil for a kind without classes.
 func (d Decoder) Probabilities(scores []float32) []float64 {
 	return d.Kind.traits().probabilities(d, scores)
 }

@@ -13,6 +13,15 @@ const (
 	Thresholds
 	// OwnLoss lets the last layer choose the loss, and give any range of values.
 	OwnLoss
+	// Classes can be counted, weighted, balanced, corrected, and sorted into folders.
+	Classes
+	// Probabilities can be smoothed, calibrated, taught, and drawn as a ROC curve.
+	Probabilities
+	// Mixing is mixup and cutmix.
+	Mixing
+	// Cropping means that a part of an image usually has the target of the whole. Without it, no default
+	// crops, zooms, shifts or covers an image. The user still may.
+	Cropping
 )
 
 // Has reports whether the kind has a feature.

@@ -1,6 +1,7 @@
 package target
 
 import (
+	"math"
 	"slices"
 
 	"convoy/internal/lists"
@@ -30,6 +31,9 @@ var Metrics = []Metric{
 	share(measure.MeanAP, "mAP"),
 	share(measure.MicroF1, "micro F1"),
 	share(measure.MacroF1, "macro F1"),
+	{Name: measure.MAE, Words: "MAE", Lower: true, Format: formatError},
+	{Name: measure.RMSE, Words: "RMSE", Lower: true, Format: formatError},
+	{Name: measure.R2, Words: "R²", Format: text.Loss},
 }
 
 // MetricNames returns the names of Metrics.
@@ -43,6 +47,17 @@ func MetricNamed(name string) Metric {
 		return m
 	}
 	return share(name, name)
+}
+
+// Valid reports whether the metric can have a value.
+func (m Metric) Valid(v float64) bool {
+	switch {
+	case m.Lower:
+		return v >= 0 && v <= math.MaxFloat64
+	case m.Share:
+		return v >= 0 && v <= 1
+	}
+	return v >= -math.MaxFloat64 && v <= 1
 }
 
 // Gain returns by how much a is better than b.
@@ -62,6 +77,9 @@ func (k Kind) Offered() []string { return k.traits().offered }
 // Leading returns the metric that stands for an evaluation where only one is shown. By default it also
 // compares epochs and trials.
 func (k Kind) Leading(outputs int) string { return byNumber(outputs, k.traits().leading) }
+
+// Score returns the leading metric without units. Its best value is 1.
+func (k Kind) Score() string { return k.traits().leading[1] }
 
 // Measuring returns the first kind that has all these metrics, else One.
 func Measuring(metrics ...string) Kind {

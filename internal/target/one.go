@@ -6,8 +6,10 @@ import (
 	"convoy/internal/numeric/measure"
 )
 
+const maxClasses = 1 << 16
+
 var oneTraits = traits{
-	adjective: "single-label", nouns: [2]string{"class", "classes"}, minOutputs: 2, activation: "softmax",
+	adjective: "single-label", nouns: [2]string{"class", "classes"}, minOutputs: 2, maxOutputs: maxClasses, activation: "softmax",
 	losses:  []string{CrossEntropy, SquaredDistance, RBF},
 	metrics: []string{measure.Accuracy, measure.Loss, measure.BalancedAccuracy, measure.MacroF1},
 	offered: []string{measure.Accuracy, measure.BalancedAccuracy, measure.MacroF1},
@@ -23,7 +25,7 @@ func (one) labels(t Table) int { return t.Outputs }
 
 // everyClass lets the Value of one class do without memory of its own.
 var everyClass = sync.OnceValue(func() []int32 {
-	all := make([]int32, 1<<16)
+	all := make([]int32, maxClasses)
 	for class := range all {
 		all[class] = int32(class)
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 var severalTraits = traits{
-	adjective: "multi-label", nouns: [2]string{"class", "classes"}, minOutputs: 2, activation: "sigmoid",
+	adjective: "multi-label", nouns: [2]string{"class", "classes"}, minOutputs: 2, maxOutputs: maxClasses, activation: "sigmoid",
 	losses:  []string{BinaryCrossEntropy},
 	metrics: []string{measure.Accuracy, measure.Loss, measure.MeanAP, measure.MicroF1, measure.MacroF1},
 	offered: []string{measure.MeanAP, measure.MacroF1},

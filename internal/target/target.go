@@ -10,6 +10,7 @@
 //	metric.go   the metrics, with their direction and format
 //	table.go    what the label of an example stands for
 //	decoder.go  how a network's outputs become an answer
+//	scale.go    how numbers are standardised and printed
 package target
 
 import (
@@ -26,16 +27,18 @@ type Kind string
 const (
 	One     Kind = ""        // one class for each image
 	Several Kind = "several" // any number of classes: multi-label
+	Numbers Kind = "numbers" // a number for each output: regression
 )
 
 // Kinds lists all kinds.
-var Kinds = []Kind{One, Several}
+var Kinds = []Kind{One, Several, Numbers}
 
 // traits are all that differs between the kinds.
 type traits struct {
 	adjective  string
 	nouns      [2]string // for one output, and for more
 	minOutputs int
+	maxOutputs int
 	activation string
 	losses     []string
 	metrics    []string  // in the order of Metrics
@@ -55,13 +58,15 @@ type coder interface {
 	put(d Decoder, row []float32, truth Value, scores []float32)
 }
 
-func (k Kind) traits() *traits { return Choose(k, &oneTraits, &severalTraits) }
+func (k Kind) traits() *traits { return Choose(k, &oneTraits, &severalTraits, &numbersTraits) }
 
 // Choose returns the value for a kind. A new kind adds a parameter, so no caller can forget it.
-func Choose[T any](k Kind, one, several T) T {
+func Choose[T any](k Kind, one, several, numbers T) T {
 	switch k {
 	case Several:
 		return several
+	case Numbers:
+		return numbers
 	}
 	return one
 }
@@ -90,6 +95,9 @@ func byNumber(n int, words [2]string) string {
 // MinOutputs returns the least number of outputs with which a job can train.
 func (k Kind) MinOutputs() int { return k.traits().minOutputs }
 
+// MaxOutputs returns the greatest number of outputs.
+func (k Kind) MaxOutputs() int { return k.traits().maxOutputs }
+
 // Activation names the function that turns outputs into an answer, as a model's metadata does.
 func (k Kind) Activation() string { return k.traits().activation }
 
@@ -99,6 +107,9 @@ const (
 	SquaredDistance    = "squared-distance"
 	RBF                = "rbf"
 	BinaryCrossEntropy = "binary-cross-entropy"
+	SquaredError       = "squared-error"
+	AbsoluteError      = "absolute-error"
+	Huber              = "huber"
 )
 
 // Losses returns the losses that suit the kind. The first is the default, unless the kind has OwnLoss.

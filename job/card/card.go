@@ -38,13 +38,15 @@ type Card struct {
 	// Thresholds holds a multi-label model's decision threshold for each class, as a logit. It is nil
 	// if no validation chose them: then all are 0, a probability of 0.5.
 	Thresholds []float32
+	// Scales is nil except for regression. Each output is then a standardised target, and Classes names them.
+	Scales []target.Scale
 
 	Calibration Calibration
 }
 
 // New returns the card of state t of a recipe. in is the recipe's input as models.InputOf resolves
 // it, and mean and std are its data.InputMoments. classes may be nil. The caller adds what a recipe
-// does not say: Thresholds, Input.Files, Input.Figure, and Input.Background unless the examples are photos.
+// does not say: Thresholds, Scales, Input.Files, Input.Figure, and Input.Background unless the examples are photos.
 func New(r job.Recipe, t int, in job.Input, classes []string, mean, std []float64) *Card {
 	c := &Card{Input: trained(in, r.Data, mean, std), Outputs: r.Data.Classes, Classes: classes, Several: r.Data.Several()}
 	c.Input.Views = Views(r.Views(t))
@@ -53,15 +55,18 @@ func New(r job.Recipe, t int, in job.Input, classes []string, mean, std []float6
 
 // Kind returns the kind of the model's targets.
 func (c *Card) Kind() target.Kind {
-	if c.Several {
+	switch {
+	case c.Several:
 		return target.Several
+	case c.Scales != nil:
+		return target.Numbers
 	}
 	return target.One
 }
 
 // Decoder returns what turns the network's scores into answers.
 func (c *Card) Decoder() target.Decoder {
-	return target.Decoder{Kind: c.Kind(), Temperature: c.Calibration.Temperature, Thresholds: c.Thresholds}
+	return target.Decoder{Kind: c.Kind(), Temperature: c.Calibration.Temperature, Thresholds: c.Thresholds, Scales: c.Scales}
 }
 
 // Partial reports whether an earlier release exported the card. It lacks steps: see Complete.
@@ -96,17 +101,18 @@ const (
 
 // output is the value of OutputKey.
 type output struct {
-	Activation  string    `json:"activation"`
-	Independent bool      `json:"independent"`
-	Classes     int       `json:"classes"`
-	Thresholds  []float64 `json:"thresholds,omitempty"`
-	Logits      []float32 `json:"logit_thresholds,omitempty"` // the same before temperature and sigmoid, without rounding
-	Default     bool      `json:"default_thresholds,omitempty"`
+	Activation  string         `json:"activation"`
+	Independent bool           `json:"independent"`
+	Classes     int            `json:"classes"`
+	Thresholds  []float64      `json:"thresholds,omitempty"`
+	Logits      []float32      `json:"logit_thresholds,omitempty"` // the same before temperature and sigmoid, without rounding
+	Default     bool           `json:"default_thresholds,omitempty"`
+	Scales      []target.Scale `json:"scales,omitempty"`
 }
 
 func (c *Card) output() output {
 	if !c.Several {
-		return output{Activation: softmax, Classes: c.Outputs}
+		return output{Activation: c.Kind().Activation(), Classes: c.Outputs, Scales: c.Scales}
 	}
 	out := output{Activation: sigmoid, Independent: true, Classes: c.Outputs, Logits: make([]float32, c.Outputs), Default: c.Thresholds == nil}
 	copy(out.Logits, c.Thresholds)
@@ -178,7 +184,7 @@ func read(meta map[string]string) (*Card, error) {
 	if err := decode(meta, OutputKey, maxOutputText, &out); err != nil {
 		return nil, err
 	}
-	c := &Card{Input: in.Input, Outputs: out.Classes, Several: out.Activation == sigmoid, Thresholds: out.Logits}
+	c := &Card{Input: in.Input, Outputs: out.Classes, Several: out.Activation == sigmoid, Thresholds: out.Logits, Scales: out.Scales}
 	if out.Default {
 		c.Thresholds = nil
 	}
@@ -189,7 +195,7 @@ func read(meta map[string]string) (*Card, error) {
 		}
 	}
 	switch steps := c.Input.Steps(); {
-	case !c.Several && out.Activation != softmax:
+	case out.Activation != c.Kind().Activation():
 		return nil, fmt.Errorf("%s has the activation %.40q, want %s or %s", OutputKey, out.Activation, softmax, sigmoid)
 	case c.Partial() && in.Steps == nil:
 		return c, c.Input.checkReleased()
@@ -248,6 +254,13 @@ func (c *Card) Check() error {
 		return errors.New("thresholds for a network without several labels")
 	case c.Thresholds != nil && len(c.Thresholds) != c.Outputs:
 		return fmt.Errorf("%d thresholds for %d classes", len(c.Thresholds), c.Outputs)
+	case c.Scales != nil && len(c.Scales) != c.Outputs:
+		return fmt.Errorf("%d scales for %d targets", len(c.Scales), c.Outputs)
+	}
+	for _, s := range c.Scales {
+		if err := s.Check(); err != nil {
+			return fmt.Errorf("%s has %w", OutputKey, err)
+		}
 	}
 	return c.Input.check()
 }

@@ -48,7 +48,7 @@ func Fields(t *job.Table, l *job.Layout) (all []Field) {
 }
 
 // order is the order in which messages name the flags. Any others follow in alphabetical order.
-var order = strings.Fields(`labels sheet label-pattern exclude train-from val-from test-from file-column label-column split-column
+var order = strings.Fields(`labels sheet label-pattern exclude train-from val-from test-from file-column label-column target-column split-column
 	label-separator presence-column blank uncertain unlabelled label-spelling encoding group-column group-pattern`)
 
 func (f Field) rank() int {

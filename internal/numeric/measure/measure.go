@@ -15,6 +15,9 @@ const (
 	MacroF1          = "macro_f1"               // mean F1 of the classes that have examples or are predicted
 	MicroF1          = "micro_f1"               // F1 of all labels together
 	MeanAP           = "mean_average_precision" // of the classes that have examples
+	MAE              = "mae"                    // mean absolute error
+	RMSE             = "rmse"                   // root of the mean squared error
+	R2               = "r2"                     // coefficient of determination
 )
 
 // Summed reports whether a metric follows from a step's sums, so that it needs no answers.
@@ -22,7 +25,7 @@ func Summed(name string) bool { return name == Accuracy || name == Loss }
 
 // A Form describes a job's answers: Row floats for each example, in the examples' order.
 type Form struct {
-	Classes int
+	Classes int // or numeric targets
 	Layout  Layout
 }
 
@@ -36,13 +39,14 @@ type Layout uint8
 const (
 	Predicted Layout = iota // the example's class, and the predicted one
 	Scores                  // the score of each class, then a bit for each class that the example has
+	Numbers                 // the true and the predicted value of each target
 )
 
 var layouts = [...]interface {
 	row(classes int) rowShape
 	measure(f Form, answers []float32, threshold chooser) Result
 	values(Result) []Value
-}{Predicted: predicted{}, Scores: scored{}}
+}{Predicted: predicted{}, Scores: scored{}, Numbers: numbers{}}
 
 // rowShape describes a row: finite numbers, and then whole numbers from 0 to below limit.
 type rowShape struct{ reals, wholes, limit int }

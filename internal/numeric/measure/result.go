@@ -15,7 +15,8 @@ func (c Class) F1() float64 { return 2 * float64(c.Correct) / float64(max(1, c.E
 // A Result is what an evaluation's answers show.
 type Result struct {
 	Form
-	ByClass []Class
+	ByClass  []Class  // nil for numeric targets
+	ByTarget []Errors // nil for classes
 	// Thresholds has a score for each class of a multi-label set. A class is predicted if its
 	// score is greater.
 	Thresholds []float32

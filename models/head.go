@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"convoy/internal/numeric/fmath"
+	"convoy/internal/target"
 	"convoy/nn"
 )
 
@@ -22,12 +23,12 @@ func head(net *nn.Net) (last nn.Info, after []nn.Info) {
 	return last, after
 }
 
-// canDeny returns an error if a network has no negative outputs, which say that a label is absent.
-func canDeny(net *nn.Net) error {
+// checkEnd returns an error if a network has no negative outputs, but its targets need them.
+func checkEnd(net *nn.Net, kind target.Kind) error {
 	_, after := head(net)
 	for _, l := range after {
 		if slices.Contains([]string{"relu", "relu6", "sigmoid", "hard_sigmoid"}, l.Type) {
-			return fmt.Errorf("several labels need negative outputs for absent classes, but layer %s (%s) gives none: take a network that ends in a linear layer, such as resnet18", l.Name, l.Type)
+			return kind.Refuse(target.OwnLoss, fmt.Sprintf("the final layer %s (%s)", l.Name, l.Type))
 		}
 	}
 	return nil
