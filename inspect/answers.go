@@ -9,14 +9,13 @@ import (
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/system/failure"
-	"convoy/job"
 	"convoy/kernels"
 )
 
 // An Answer is what a network says about one example.
 type Answer struct {
 	Label   int32   // the example's, in its data set
-	Classes []int32 // the network's: the most probable one, or all that a multi-label model predicts
+	Classes []int32 // those that the network predicts
 	Right   bool    // they are exactly the example's classes
 }
 
@@ -37,29 +36,31 @@ func (a Answers) Knows(class int) bool { return a.classes[class] != unknown }
 // that the network lacks gets a wrong answer. progress may be nil.
 func (t *Trained) Answer(ctx context.Context, pool *kernels.Pool, set *core.Set, examples []Position, progress func(done, total int)) (Answers, error) {
 	m := set.Manifest
-	found, err := t.labelling(m)
-	if suits := t.Several() || m.Target != job.TargetSeveral; err != nil && suits && t.KnowsNames() { // it has none of the classes
-		found.classes, err = slices.Repeat([]int32{unknown}, m.Classes), nil
+	if err := cmp.Or(t.converts(m), t.Suits(m)); err != nil {
+		return Answers{}, failure.Usage(err)
 	}
-	if err = cmp.Or(t.converts(m), err); err != nil {
+	table, err := core.TargetsOf(ctx, set)
+	if err != nil {
+		return Answers{}, err
+	}
+	found, err := t.match(m)
+	if err != nil && t.KnowsNames() { // it has none of the classes
+		found.classes = slices.Repeat([]int32{unknown}, m.Classes)
+	} else if err != nil {
 		return Answers{}, failure.Usage(err)
 	}
 	a := Answers{classes: found.classes, Result: measure.Result{ByClass: make([]measure.Class, t.Net.Classes())}}
 	if found.byPosition || found.byValue {
-		a.Notes = t.matchNotes(m, found)[:1]
+		a.Notes = t.matchNotes(m, labelling{match: found})[:1]
 	}
-	labels := max(m.Classes, len(m.LabelSets))
-	unchanged := labelling{labels: make([]int32, labels), read: make([]int, labels)}
-	for label := range unchanged.labels {
-		unchanged.labels[label] = int32(label)
-	}
+	unchanged := labelling{labels: sameLabels(table), read: make([]int, table.Len())}
 	var scores []float32
 	pass, classes := t.inference(t.Net, pool), t.Net.Classes()
 	err = t.blocks(ctx, pool, selection{set: set}.of(examples), unchanged, EvalOptions{Progress: progress}, func(b block) error {
 		scores = floats.Grown(scores, len(b.labels)*classes)
 		pass.Scores(b.images, scores)
 		for k, label := range b.labels {
-			predicted, truth := t.predicted(scores[k*classes:][:classes]), a.translated(m.ClassesOf(int(label)))
+			predicted, truth := t.Decoder().Decode(scores[k*classes:][:classes]).Classes, a.translated(m.ClassesOf(int(label)))
 			a.List = append(a.List, Answer{label, predicted, slices.Equal(predicted, truth)})
 			countAnswer(a.Result.ByClass, slices.DeleteFunc(truth, func(class int32) bool { return class == unknown }), predicted)
 		}
@@ -75,17 +76,4 @@ func (a Answers) translated(classes []int32) (own []int32) {
 	}
 	slices.Sort(own)
 	return slices.Compact(own)
-}
-
-// predicted returns the classes that the scores of one example mean.
-func (t *Trained) predicted(scores []float32) (classes []int32) {
-	if !t.Several() {
-		return []int32{int32(measure.Greatest(scores))}
-	}
-	for class, score := range scores {
-		if score > t.threshold(class) {
-			classes = append(classes, int32(class))
-		}
-	}
-	return classes
 }

@@ -54,7 +54,7 @@ func (t *Trained) SetCalibration(c card.Calibration) { t.calibration = c }
 // machine.
 func (t *Trained) Calibrate(ctx context.Context, pool *kernels.Pool, set *core.Set, o CalibrateOptions) (c Calibrated, err error) {
 	m := core.AmendedManifest(set)
-	labels, err := t.labelling(m)
+	labels, err := t.labelling(ctx, set)
 	if err = cmp.Or(t.converts(m), err); err != nil {
 		return c, failure.Usage(err)
 	}
@@ -131,7 +131,7 @@ func (w *calibrator) summarise(ctx context.Context) (*novelty.Summary, error) {
 	if err != nil {
 		return nil, failure.Usagef("to mark unfamiliar images, the command needs the training images, or else --accept 1: %w", err)
 	}
-	labels, err := w.labelling(core.AmendedManifest(set))
+	labels, err := w.labelling(ctx, set)
 	if err != nil {
 		return nil, err
 	}
@@ -217,7 +217,7 @@ func (w *calibrator) score(ctx context.Context, s selection, l labelling, summar
 			return errDiverged
 		}
 		for k, label := range b.labels {
-			examples = append(examples, calibration.Example{Scores: scores[k*classes:][:classes], Classes: l.sets[label]})
+			examples = append(examples, calibration.Example{Scores: scores[k*classes:][:classes], Classes: l.truth.Value(int(label)).Classes})
 			if summary != nil {
 				distances = append(distances, summary.Distance(features[k*w.features:][:w.features]))
 			}
@@ -230,7 +230,7 @@ func (w *calibrator) score(ctx context.Context, s selection, l labelling, summar
 // EachOutput passes the scores and the features of some examples of a set with the network's classes
 // to see, with their places in examples. The values are valid during the call.
 func (t *Trained) EachOutput(ctx context.Context, pool *kernels.Pool, set *core.Set, examples []Position, see func(k int, scores, features []float32)) error {
-	labels, err := t.labelling(core.AmendedManifest(set))
+	labels, err := t.labelling(ctx, set)
 	if err != nil {
 		return err
 	}

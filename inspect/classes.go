@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -8,8 +9,8 @@ import (
 	"convoy/data/core"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/lists"
+	"convoy/internal/target"
 	"convoy/internal/text/suggest"
-	"convoy/job"
 )
 
 // unknown marks a class or a label of a data set that the network does not have.
@@ -91,41 +92,37 @@ func withHints(names, own []string) []string {
 // labelling translates the labels of a data set for the network.
 type labelling struct {
 	match
-	labels []int32   // for each label of the set: an index into sets, or unknown
-	sets   [][]int32 // the network's classes for each of its labels
+	labels []int32      // for each label of the set: the network's label, or unknown
+	truth  target.Table // what the network's labels stand for
 	// partial marks the labels of a multi-label set that have an unknown class.
 	partial map[int32]bool
 	read    []int // for each label of the set, the examples that blocks has read
 }
 
-func (t *Trained) labelling(m core.Manifest) (l labelling, err error) {
-	several := m.Target == job.TargetSeveral
-	if several && !t.Several() {
-		return l, fmt.Errorf("data set %s is multi-label, but the network is single-label: name a set with one label for each image", m.Name)
-	}
-	if l.match, err = t.match(m); err != nil {
+// labelling obeys the corrections of the set.
+func (t *Trained) labelling(ctx context.Context, set *core.Set) (l labelling, err error) {
+	m := core.AmendedManifest(set)
+	if err := t.Suits(m); err != nil {
 		return l, err
 	}
-	l.read, l.partial = make([]int, max(m.Classes, len(m.LabelSets))), map[int32]bool{}
-	if !several {
-		l.labels = l.classes
-		for class := range t.Recipe.Data.Classes {
-			l.sets = append(l.sets, []int32{int32(class)})
-		}
-		return l, nil
+	theirs, err := core.TargetsOf(ctx, set)
+	if err != nil {
+		return l, err
 	}
-	for label, theirs := range m.LabelSets {
-		own := []int32{}
-		for _, class := range theirs {
-			if l.classes[class] != unknown {
-				own = append(own, l.classes[class])
-			}
-		}
-		slices.Sort(own)
-		l.partial[int32(label)] = len(own) < len(theirs)
-		l.labels, l.sets = append(l.labels, int32(label)), append(l.sets, slices.Compact(own))
+	theirs.Outputs, theirs.Sets = m.Classes, m.LabelSets // corrections may have added some
+	l.truth = target.Table{Kind: t.Kind(), Outputs: t.Recipe.Data.Classes}
+	l.read = make([]int, theirs.Len())
+	err = graderOf(m.Kind()).translate(&l, t, m, theirs)
+	return l, err
+}
+
+// sameLabels translates each label of a table to itself.
+func sameLabels(table target.Table) []int32 {
+	labels := make([]int32, table.Len())
+	for label := range labels {
+		labels[label] = int32(label)
 	}
-	return l, nil
+	return labels
 }
 
 // UnknownClasses describes the classes of the evaluated examples that the network lacks.
@@ -184,7 +181,7 @@ func (t *Trained) matchNotes(m core.Manifest, found labelling) (notes []string) 
 	if m.Train == 0 && m.Name == t.Recipe.Data.Name {
 		notes = append(notes, fmt.Sprintf("%s has the name of the network's data set, but other images or labels, so all of its images are evaluated", m.Name))
 	}
-	if t.Several() && m.Target != job.TargetSeveral {
+	if m.Kind().Has(target.Ranking) && !t.Kind().Has(target.Ranking) {
 		notes = append(notes, fmt.Sprintf("%s has one label for each image, so any other label that the network finds counts as wrong", m.Name))
 	}
 	return notes

@@ -38,13 +38,9 @@ func (c *tally) record(i int, label int32, scores []float32) {
 	if o == nil {
 		return
 	}
-	o.positions, o.labels = append(o.positions, c.examples.position(i)), append(o.labels, c.sets[label])
-	if c.form.Several() {
-		for class := range o.columns {
-			o.columns[class] = append(o.columns[class], c.temperature.Sigmoid(scores[class]))
-		}
-	} else if o.columns != nil {
-		for class, p := range c.temperature.Softmax(scores) {
+	o.positions, o.labels = append(o.positions, c.examples.position(i)), append(o.labels, c.truth.Value(int(label)).Classes)
+	if o.columns != nil {
+		for class, p := range c.decoder.Probabilities(scores) {
 			o.columns[class] = append(o.columns[class], p)
 		}
 	}

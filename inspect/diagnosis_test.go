@@ -13,6 +13,7 @@ import (
 func evaluationOf(several bool, labels [][]int32, columns ...[]float64) Evaluation {
 	e := Evaluation{Outcomes: &Outcomes{labels: labels, columns: columns}}
 	e.Result = measure.Result{Form: map[bool]target.Kind{true: target.Several}[several].Form(len(columns)), ByClass: make([]measure.Class, len(columns)), Thresholds: make([]float32, len(columns))}
+	e.decoder.Kind = target.OfForm(e.Result.Form)
 	for i, answer := range e.groupAnswers(len(labels), func(class int) []float64 { return columns[class] }) {
 		countAnswer(e.Result.ByClass, labels[i], answer)
 	}

@@ -3,13 +3,13 @@ package inspect
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"convoy/api"
 	"convoy/data/core"
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/numeric/residual"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
@@ -21,19 +21,21 @@ import (
 type Evaluation struct {
 	Examples int
 	LossSum  float64 // bit-identical to the ledger's
-	// Correct counts the examples whose label has the highest score (the first of equal ones). For
+	// Correct counts the examples whose class is the predicted one. For
 	// multi-label data it counts exact matches at a threshold of 0.5.
 	Correct   int
 	Top5      int // examples in which fewer than five scores are higher than the label's
 	Result    measure.Result
-	Confusion Confusion // nil for multi-label models
-	Mistakes  []Mistake // the most confident first
-	LeftOut   int       // examples of classes that the network does not know
+	Confusion Confusion         // nil unless each image has one class
+	Columns   []residual.Column // for each target of a regression model
+	Mistakes  []Mistake         // the most confident first
+	LeftOut   int               // examples of classes that the network does not know
 	Unknown   UnknownClasses
 	// Changed counts the examples whose answer differs from that in the network's own precision. It
 	// is nil unless EvalOptions.Compare asks for it and the precisions differ.
 	Changed *int
-	Notes   []string // for the user, such as how the classes were matched
+	Shifts  []float64 // with Changed, the largest change of each numeric target
+	Notes   []string  // for the user, such as how the classes were matched
 
 	// Reliability is about the most probable classes, or all labels that a multi-label model predicts.
 	// Like all probabilities here it has the network's temperature, but the loss does not.
@@ -41,7 +43,7 @@ type Evaluation struct {
 
 	Outcomes *Outcomes // nil unless EvalOptions.Outcomes
 
-	temperature calibration.Temperature
+	decoder target.Decoder // with the thresholds that were used
 }
 
 // Loss returns the mean over the examples.
@@ -83,7 +85,7 @@ type EvalOptions struct {
 // own may have any size of images, in grey or colour, and its classes are matched by name.
 func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *core.Set, o EvalOptions) (Evaluation, error) {
 	m := core.AmendedManifest(set)
-	labels, err := t.labelling(m)
+	labels, err := t.labelling(ctx, set)
 	if err = cmp.Or(t.converts(m), err); err != nil {
 		return Evaluation{}, failure.Usage(err)
 	}
@@ -99,7 +101,7 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *core.Se
 	} else if o.Given != nil {
 		examples.n, examples.all = len(o.Given), len(o.Given)
 	}
-	count := &tally{form: t.Recipe.Data.Answers(), labelling: labels, examples: examples, temperature: t.calibration.Temperature, worst: ranking{most: o.Mistakes}}
+	count := newTally(t.Decoder(), labels, examples, o.Mistakes)
 	net, err := t.netIn(o.Precision)
 	if err != nil {
 		return Evaluation{}, failure.Usage(err)
@@ -117,7 +119,7 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *core.Se
 	if err := t.examine(ctx, pool, net, count, o); err != nil {
 		return Evaluation{}, err
 	}
-	e := count.finish(t.thresholds, o.choose)
+	e := count.finish(o.choose)
 	e.LossSum, e.Notes = nn.SumLosses(count.losses, tree.Cuts(e.Examples, t.Recipe.MicroBatches)), t.matchNotes(m, labels)
 	e.Unknown = t.unknownClasses(m, labels)
 	e.Unknown.Correct, e.LeftOut = e.Correct-count.partlyCorrect, e.Unknown.Unscored
@@ -141,14 +143,15 @@ func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, net *nn.Net, 
 		ownPass = t.inference(t.Net, pool)
 	}
 	pass, classes := t.inference(net, pool), net.Classes()
+	targets := nn.Targets{Sets: count.truth.Sets, Numbers: count.truth.Standardised(count.decoder.Scales)}
 	take := func(b block, scores []float32) {
 		losses = floats.Grown(losses, len(b.labels))
-		pass.LossesFor(scores, b.labels, nn.Targets{Sets: count.sets}, losses)
+		pass.LossesFor(scores, b.labels, targets, losses)
 		for k, label := range b.labels {
 			own := scores[k*classes:][:classes]
 			count.add(b.indices[k], label, losses[k], own)
 			count.record(b.indices[k], label, own)
-			t.judge(&count.reliability, count.temperature, calibration.Example{Scores: own, Classes: count.sets[label]})
+			t.judge(&count.reliability, count.decoder.Temperature, calibration.Example{Scores: own, Classes: count.truth.Value(int(label)).Classes})
 		}
 	}
 	if o.Given != nil {
@@ -171,87 +174,9 @@ func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, net *nn.Net, 
 		if ownPass != nil {
 			ownScores = floats.Grown(ownScores, len(scores))
 			ownPass.Scores(b.images, ownScores)
-			*count.changed += t.changedAnswers(ownScores, scores)
+			*count.changed += t.changedAnswers(ownScores, scores, count.shifts)
 		}
 		take(b, scores)
 		return nil
 	})
-}
-
-// A tally collects the network's answers.
-type tally struct {
-	labelling
-	form        measure.Form
-	examples    selection
-	temperature calibration.Temperature
-
-	losses        []float64
-	answers       []float32 // in form
-	seen          []seen    // only for multi-label data, where mistakes depend on the thresholds
-	correct, top5 int
-	partlyCorrect int  // of the correct examples, those that have a class that the network lacks
-	changed       *int // see Evaluation.Changed
-	worst         ranking
-	reliability   calibration.Reliability
-	outcomes      *Outcomes // may be nil
-}
-
-// seen is an example of the selection with its label.
-type seen struct{ example, label int32 }
-
-// bytes returns the memory that the tally needs at most. Its lists grow, so each counts twice.
-func (c *tally) bytes() int64 { return 2 * int64(c.examples.n) * int64(16+floatBytes*c.form.Row()) }
-
-// add counts example i of the selection.
-func (c *tally) add(i int, label int32, loss float64, scores []float32) {
-	classes, at := c.sets[label], len(c.answers)
-	c.losses, c.answers = append(c.losses, loss), append(c.answers, make([]float32, c.form.Row())...)
-	target.Decoder{Kind: target.OfForm(c.form)}.Put(c.answers[at:], target.Value{Classes: classes}, scores)
-	if c.form.Several() {
-		c.seen = append(c.seen, seen{int32(i), label})
-		if len(wrongLabels(classes, scores, nil, 0)) == 0 {
-			c.correct, c.top5 = c.correct+1, c.top5+1
-			if c.partial[label] {
-				c.partlyCorrect++
-			}
-		}
-		return
-	}
-	greater := 0
-	for _, v := range scores {
-		if v > scores[label] {
-			greater++
-		}
-	}
-	if greater < TopN {
-		c.top5++
-	}
-	if measure.Greatest(scores) == int(label) {
-		c.correct++
-	} else {
-		c.worst.add(c.examples.position(i), wrongClass(classes, scores, c.temperature))
-	}
-}
-
-// finish returns the evaluation, without its loss and notes.
-func (c *tally) finish(thresholds []float32, choose bool) Evaluation {
-	e := Evaluation{Examples: len(c.losses), Correct: c.correct, Top5: c.top5, Changed: c.changed, Outcomes: c.outcomes}
-	e.Reliability, e.temperature = c.reliability, c.temperature
-	if choose {
-		e.Result = c.form.Choosing(c.answers)
-	} else {
-		e.Result = c.form.Of(c.answers, thresholds)
-	}
-	for k, s := range c.seen {
-		scores := c.answers[k*c.form.Row():][:c.form.Classes]
-		c.worst.add(c.examples.position(int(s.example)), wrongLabels(c.sets[s.label], scores, e.Result.Thresholds, c.temperature)...)
-	}
-	if !c.form.Several() {
-		e.Confusion = make(Confusion, c.form.Classes)
-		for row := range slices.Chunk(c.answers, c.form.Row()) {
-			e.Confusion.add(int(row[0]), int(row[1]))
-		}
-	}
-	e.Mistakes = c.worst.first()
-	return e
 }

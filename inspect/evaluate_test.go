@@ -13,6 +13,7 @@ import (
 	"convoy/data/core"
 	"convoy/infer"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 	"convoy/job"
 )
 
@@ -20,11 +21,12 @@ import (
 func tallied(form measure.Form, sets [][]int32, most int, thresholds []float32, labels []int32, scores ...[]float32) Evaluation {
 	set := &core.Set{Manifest: core.Manifest{Train: 1, Test: len(labels) - 1}}
 	examples, _ := selectionOf(set, All, 0) // it is not empty
-	c := &tally{form: form, labelling: labelling{sets: sets}, examples: examples, worst: ranking{most: most}}
+	d := target.Decoder{Kind: target.OfForm(form), Thresholds: thresholds}
+	c := newTally(d, labelling{truth: target.Table{Kind: d.Kind, Outputs: form.Classes, Sets: sets}}, examples, most)
 	for i, label := range labels {
 		c.add(i, label, 0, scores[i])
 	}
-	return c.finish(thresholds, false)
+	return c.finish(false)
 }
 
 func described(mistakes []Mistake) (list []string) {
@@ -150,7 +152,18 @@ func TestLabelsAreNeverCutOff(t *testing.T) {
 	if want := []string{"b 0.88 false", "c 0.73 true", "d 0.02 true"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if answer, classes := tr.answerOf(scores); answer.Name != "c, d" || !slices.Equal(classes, []int32{2, 3}) {
-		t.Errorf("the answer is %+v of classes %v", answer, classes)
+	if s := graderOf(tr.Kind()).sample(tr, target.Value{Classes: []int32{2, 3}}, scores); s.Answer.Name != "c, d" || !s.Right {
+		t.Errorf("the answer is %+v", s)
+	}
+}
+
+func TestTwoClassesObeyTheirThreshold(t *testing.T) {
+	e := tallied(target.One.Form(2), nil, 5, []float32{0, -2}, []int32{1, 1, 0}, []float32{1, 0}, []float32{0.5, 0}, []float32{1.5, 0})
+	if got := fmt.Sprint(e.Correct, e.Confusion.Matrix(1), e.Mistakes[0].Class, e.Mistakes[0].Margin); got != "2 [[0 1] [0 2]] 1 0.5" {
+		t.Errorf("correct answers, matrix, and the mistake's class and margin: %s", got)
+	}
+	means := [][]float64{{0.87, 0.89}, {0.13, 0.11}} // the threshold is a probability of 0.119
+	if got := fmt.Sprint(e.groupAnswers(2, func(class int) []float64 { return means[class] })); got != "[[1] [0]]" {
+		t.Errorf("the groups get %s", got)
 	}
 }

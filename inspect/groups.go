@@ -59,19 +59,16 @@ func (e Evaluation) WholeGroups(members [][]int, independent bool) WholeGroups {
 	return w
 }
 
-// groupAnswers returns for each of n groups the class with the highest mean probability. A multi-label model
-// answers with all classes whose mean exceeds their threshold.
+// groupAnswers returns for each of n groups the classes that its mean probabilities predict.
 func (e Evaluation) groupAnswers(n int, means func(class int) []float64) [][]int32 {
-	answers, highest := make([][]int32, n), make([]float64, n)
-	for class := range e.Result.Classes {
-		for group, p := range means(class) {
-			switch {
-			case e.Result.Several() && p > e.temperature.Sigmoid(e.Result.Thresholds[class]):
-				answers[group] = append(answers[group], int32(class))
-			case !e.Result.Several() && (class == 0 || p > highest[group]):
-				answers[group], highest[group] = append(answers[group][:0], int32(class)), p
-			}
-		}
+	columns, scores := make([][]float64, e.Result.Classes), make([]float32, e.Result.Classes)
+	for class := range columns {
+		columns[class] = means(class)
+		scores[class] = e.decoder.Threshold(class)
+	}
+	answers, thresholds := make([][]int32, n), e.decoder.Probabilities(scores)
+	for group := range answers {
+		answers[group] = graderOf(e.decoder.Kind).ofMeans(lists.Map(columns, func(column []float64) float64 { return column[group] }), thresholds)
 	}
 	return answers
 }

@@ -6,11 +6,10 @@ import (
 	"slices"
 
 	"convoy/data/core"
-	"convoy/internal/numeric/calibration"
-	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 )
 
-// A Mistake is a misclassified example. If the network is confident, the label is often the one
+// A Mistake is an example with a wrong answer. If the network is confident, the label is often the one
 // that is wrong.
 type Mistake struct {
 	Position
@@ -23,28 +22,15 @@ type Mistake struct {
 	Probability      float64 // of Class
 	LabelProbability float64 // of the example's class; 0 for multi-label models
 	Margin           float64 // in logits; mistakes are ranked by it
+
+	// A regression model has these for each target. Class is then the target with the largest error in standard
+	// deviations, and Margin is that error.
+	Truth, Predicted []float64
 }
 
-// wrongClass describes an example whose class does not have the greatest score. Its margin is
-// the difference of the two scores, the logarithm of the ratio of their probabilities. Unlike the
-// greatest probability, that is also high if the label is ruled out and other classes are in doubt.
-func wrongClass(labels []int32, scores []float32, t calibration.Temperature) Mistake {
-	p, class := t.Softmax(scores), measure.Greatest(scores)
-	margin := float64(scores[class]) - float64(scores[labels[0]])
-	return Mistake{Labels: labels, Class: class, Probability: p[class], LabelProbability: p[labels[0]], Margin: margin}
-}
-
-// wrongLabels returns the false positives and false negatives of a multi-label example. The
-// margin is the distance of a score from its threshold, so that rare classes with low
-// thresholds count alike.
-func wrongLabels(labels []int32, scores, thresholds []float32, t calibration.Temperature) (list []Mistake) {
-	for class, score := range scores {
-		above := float64(score) - float64(outputs{thresholds: thresholds}.threshold(class))
-		if _, has := slices.BinarySearch(labels, int32(class)); has != (above > 0) {
-			list = append(list, Mistake{Labels: labels, Class: class, Missed: has, Probability: t.Sigmoid(score), Margin: max(above, -above)})
-		}
-	}
-	return list
+// aboveThreshold returns by how much the score of a class exceeds its threshold.
+func aboveThreshold(d target.Decoder, scores []float32, class int) float64 {
+	return float64(scores[class]) - float64(d.Threshold(class))
 }
 
 // A ranking keeps the most confident mistakes, and of equal ones the first.

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"math"
 	"slices"
 
 	"convoy/checkpoint/modelfile"
@@ -19,12 +20,15 @@ func (t *Trained) netIn(precision string) (*nn.Net, error) {
 	return m.Net, err
 }
 
-// changedAnswers counts the examples for which two lists of scores give different classes, or
-// different sets of labels.
-func (t *Trained) changedAnswers(a, b []float32) (changed int) {
+// changedAnswers counts the examples for which two lists of scores give different answers. It raises each
+// of shifts to the largest change of that numeric target.
+func (t *Trained) changedAnswers(a, b []float32, shifts []float64) (changed int) {
+	d := t.Decoder()
 	for n := len(t.names); len(a) > 0; a, b = a[n:], b[n:] {
-		if !slices.Equal(t.predicted(a[:n]), t.predicted(b[:n])) {
-			changed++
+		first, second := d.Decode(a[:n]), d.Decode(b[:n])
+		changed += oneIf(!slices.Equal(first.Classes, second.Classes) || !slices.Equal(first.Numbers, second.Numbers))
+		for i, value := range first.Numbers {
+			shifts[i] = max(shifts[i], math.Abs(second.Numbers[i]-value))
 		}
 	}
 	return changed

@@ -15,12 +15,13 @@ func TestChangedAnswers(t *testing.T) {
 		want       int
 	}{
 		{"", nil, 1},
+		{"", []float32{0, 2}, 2},
 		{job.TargetSeveral, nil, 1},
 		{job.TargetSeveral, []float32{0, 3}, 2}, // both labels of the third example change, and count once
 		{job.TargetSeveral, []float32{9, 9}, 0},
 	} {
 		tr := Trained{Recipe: job.Recipe{Data: job.Data{Target: c.target}}, outputs: outputs{names: []string{"a", "b"}, thresholds: c.thresholds}}
-		if got := tr.changedAnswers(own, other); got != c.want {
+		if got := tr.changedAnswers(own, other, nil); got != c.want {
 			t.Errorf("%+v: %d answers change", c, got)
 		}
 	}

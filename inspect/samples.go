@@ -10,7 +10,7 @@ import (
 	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/formats/picture"
-	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/kernels"
 )
@@ -27,8 +27,8 @@ const (
 
 // Example is a test example as its data set stores it.
 type Example struct {
-	Index   int
-	Classes []int32 // one, unless the data is multi-label
+	Index int
+	target.Value
 	photo   core.Photo
 	heldOut core.HeldOut // as the set has fitted it, if it has
 }
@@ -49,6 +49,10 @@ func ChooseExamples(ctx context.Context, m core.Manifest, get func(context.Conte
 	if err != nil {
 		return nil, err
 	}
+	table, err := core.TargetsOf(ctx, set)
+	if err != nil {
+		return nil, err
+	}
 	split := core.SampleSplit(m)
 	shards := slices.DeleteFunc(slices.Clone(m.Shards), func(s core.Shard) bool { return s.Split != split || split == core.Train && s.First >= m.Labelled() })
 	var examples []Example
@@ -58,7 +62,7 @@ func ChooseExamples(ctx context.Context, m core.Manifest, get func(context.Conte
 		n := min(s.Count, (MaxSamples-len(examples))/(used-k))
 		for i := range n {
 			e := Example{Index: s.First + i*s.Count/n}
-			e.Classes = m.ClassesOf(Position{split, e.Index}.read(set, &e.photo))
+			e.Value = table.Value(Position{split, e.Index}.read(set, &e.photo))
 			if m.Fitted != "" {
 				Position{split, e.Index}.readHeldOut(set, m.Fitted, &e.heldOut)
 			}
@@ -79,9 +83,10 @@ type Sample struct {
 	Image  image.Image
 	Name   string
 	Input  []float32  // of the network
-	Truth  string     // the names of its classes
+	Truth  string     // the names of its classes, or its values
 	Answer Prediction // if multi-label, Name lists the labels, and Probability is that of the least probable
-	Right  bool
+	// Numbers are neither right nor wrong, and have no probability.
+	Right, Wrong bool
 }
 
 // Samples classifies examples of the set that the network was trained on.
@@ -103,32 +108,18 @@ func (t *Trained) Samples(pool *kernels.Pool, examples []Example) ([]Sample, err
 		}
 		pass.Scores(inputs, scores)
 		for i, e := range some {
-			answer, predicted := t.answerOf(scores[i*classes:][:classes])
-			samples = append(samples, Sample{
-				Image: imageOf(e.photo, sampleSide), Name: fmt.Sprint(cmp.Or(text.If(t.Recipe.Data.Untested(), "training"), "test"), " example ", e.Index), Input: inputs[i*size:][:size],
-				Truth: t.Names(e.Classes), Answer: answer, Right: slices.Equal(predicted, e.Classes),
-			})
+			s := graderOf(t.Kind()).sample(t, e.Value, scores[i*classes:][:classes])
+			s.Image, s.Input = imageOf(e.photo, sampleSide), inputs[i*size:][:size]
+			s.Name = fmt.Sprint(cmp.Or(text.If(t.Recipe.Data.Untested(), "training"), "test"), " example ", e.Index)
+			samples = append(samples, s)
 		}
 	}
 	return samples, nil
 }
 
-// answerOf sums up an example's scores, and returns the predicted classes in ascending order.
-func (t *Trained) answerOf(scores []float32) (answer Prediction, classes []int32) {
-	best := measure.Greatest(scores)
-	if !t.Several() {
-		return Prediction{t.names[best], measure.Softmax(scores)[best]}, []int32{int32(best)}
-	}
-	least := 1.0
-	for class, score := range scores {
-		if score > t.threshold(class) {
-			classes, least = append(classes, int32(class)), min(least, measure.Probability(score))
-		}
-	}
-	if classes == nil {
-		least -= measure.Probability(scores[best])
-	}
-	return Prediction{t.Names(classes), least}, classes
+func (t *Trained) classSample(truth, predicted []int32, probability float64) Sample {
+	right := slices.Equal(predicted, truth)
+	return Sample{Truth: t.Names(truth), Answer: Prediction{t.Names(predicted), probability}, Right: right, Wrong: !right}
 }
 
 // imageOf draws three channels in colour, and otherwise the first one in grey. It reduces a photo

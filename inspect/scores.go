@@ -59,13 +59,13 @@ func (e Evaluation) Scores() (scores []ClassScore) {
 			Class: i, Examples: c.Examples, Predicted: c.Predicted, Correct: c.Correct,
 			Precision: share(c.Correct, c.Predicted), Recall: share(c.Correct, c.Examples),
 		}
-		if e.Result.Several() {
-			s.Threshold = new(e.temperature.Sigmoid(e.Result.Thresholds[i]))
-			if c.Examples > 0 {
-				s.AveragePrecision = &c.AveragePrecision
-			}
+		if c.AveragePrecision > 0 { // it is positive if it was measured
+			s.AveragePrecision = &c.AveragePrecision
 		}
 		scores = append(scores, s)
+	}
+	for class, threshold := range e.Result.Thresholds {
+		scores[class].Threshold = new(e.decoder.Temperature.Sigmoid(threshold))
 	}
 	return scores
 }

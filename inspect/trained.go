@@ -5,6 +5,7 @@
 // as training does (core.Preparation) and scores them as predictions do (nn.Inference). Loss and
 // counts are bit-identical to the run's record.
 //
+// A grader (grader.go) has the parts of an evaluation that depend on the kind of target.
 // diagnosis.go reports AUC, from the ROC curves of package measure, and groups.go the figures of
 // whole groups. calibrate.go chooses the images for temperature scaling and out-of-distribution
 // detection, whose results the model's card stores.

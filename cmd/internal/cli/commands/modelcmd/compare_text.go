@@ -14,6 +14,7 @@ import (
 	"convoy/inspect"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
@@ -85,7 +86,7 @@ func (r compared) groups() string {
 
 func (r compared) classRows(classes []inspect.ClassChanges, room int) [][]string {
 	rows := [][]string{{"CLASS", "EXAMPLES", "OLD", "NEW", "GAINED", "LOST"}}
-	if r.older.network.Several() || r.newer.network.Several() {
+	if !r.older.network.Kind().Has(target.Ranking) || !r.newer.network.Kind().Has(target.Ranking) { // a model could predict all classes
 		rows[0] = append(rows[0], "FALSE POSITIVES")
 	}
 	names := text.Abridged(lists.Map(lists.Map(classes, r.className), printable.Text), room)

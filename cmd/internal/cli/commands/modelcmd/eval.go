@@ -18,6 +18,7 @@ import (
 	"convoy/inspect"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"
+	"convoy/internal/target"
 	"convoy/job/card"
 	"convoy/kernels"
 )
@@ -160,9 +161,9 @@ func (f *evalFlags) suits(t *inspect.Trained, m data.Manifest) error {
 		return failure.Usagef("--split %s: the data set %s has no validation examples: leave out --split, or train with --set data.validation=0.1", f.split, m.Name)
 	case f.split == data.Val && m.Val == 0:
 		return failure.Usagef("--split %s: the data set %s has no validation examples: leave out --split", f.split, m.Name)
-	case t.Several() && f.confusion != "":
-		return failure.Usagef("--confusion: a multi-label model has no confusion matrix: leave it out, and see the mistakes with --mistakes-picture")
-	case !t.Several() && f.output == cli.JSON:
+	case f.confusion != "" && !t.Kind().Has(target.Ranking):
+		return failure.Usagef("--confusion: a %s model has no confusion matrix: leave it out, and see the mistakes with --mistakes-picture", t.Kind().Adjective())
+	case f.output == cli.JSON && t.Kind().Has(target.Ranking):
 		return t.Afford(fmt.Sprintf("the confusion matrix of %d classes in JSON", n), perCell*n*n, "leave out -o json")
 	}
 	return nil
@@ -235,7 +236,10 @@ func (r evaluated) state() string {
 	return fmt.Sprintf("state %d", r.network.Step)
 }
 
-func (r evaluated) hasTop5() bool { return len(r.names) > inspect.TopN && !r.Result.Several() }
+// ranks reports whether the classes compete, so that an image has one true class among them.
+func (r evaluated) ranks() bool { return r.network.Kind().Has(target.Ranking) }
+
+func (r evaluated) hasTop5() bool { return len(r.names) > inspect.TopN && r.ranks() }
 
 func (r evaluated) title() string {
 	title := fmt.Sprintf("%s on %s", r.network.Recipe.Model, r.data.Name)

@@ -228,7 +228,7 @@ func (r evaluated) mistakeJSON(m inspect.Mistake) mistakeJSON {
 		File: m.File, Split: m.Split, Index: m.Index, Labels: lists.Map(m.Labels, func(class int32) string { return r.names[class] }),
 		Class: m.Class, Name: r.names[m.Class], Missed: m.Missed, Probability: m.Probability,
 	}
-	if !r.Result.Several() {
+	if r.ranks() {
 		j.LabelProbability = &m.LabelProbability
 	}
 	return j

@@ -58,7 +58,7 @@ func TestChangesAreOneLine(t *testing.T) {
 		false: "int16 instead of fp32 changes 3 of 10 answers",
 		true:  "int16 instead of fp32 changes the labels of 3 of 10 examples",
 	} {
-		r.Result.Form = map[bool]target.Kind{true: target.Several}[several].Form(r.Result.Classes)
+		r.network.Recipe.Data.Target = string(map[bool]target.Kind{true: target.Several}[several])
 		if r.changes() != want {
 			t.Errorf("%q, want %q", r.changes(), want)
 		}

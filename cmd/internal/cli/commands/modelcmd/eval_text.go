@@ -51,7 +51,7 @@ func (r evaluated) figureRows() [][]string {
 		rows = append(rows, []string{"arithmetic", r.changes()})
 	}
 	rows = append(rows, []string{"loss", text.Loss(r.Loss())})
-	if !r.Result.Several() {
+	if r.ranks() {
 		rows = append(rows, []string{"accuracy", text.Percent(r.Accuracy())})
 	}
 	if r.hasTop5() {
@@ -73,10 +73,8 @@ func (r evaluated) figureRows() [][]string {
 
 // changes compares the answers with those in the network's own precision.
 func (r evaluated) changes() string {
-	what := fmt.Sprintf("%d of %s", *r.Changed, text.NumberOf(r.Examples, "answer"))
-	if r.Result.Several() {
-		what = fmt.Sprintf("the labels of %d of %s", *r.Changed, text.NumberOf(r.Examples, "example"))
-	}
+	p := r.presentation()
+	what := fmt.Sprintf(p.changes, *r.Changed, text.NumberOf(r.Examples, p.changed))
 	return fmt.Sprintf("%s instead of %s changes %s", r.precision, r.network.Precision(), what)
 }
 
@@ -85,10 +83,7 @@ func (r evaluated) printConfident(out *cli.Printer) {
 	if r.Reliability.Answers == 0 {
 		return
 	}
-	rows := [][]string{{"PROBABILITY", "ANSWERS", "SHARE", "ACCURACY"}}
-	if r.Result.Several() {
-		rows[0][1], rows[0][3] = "PREDICTED LABELS", "PRECISION"
-	}
+	rows := [][]string{r.presentation().confidentColumns}
 	for _, l := range confidentOf(r.Reliability) {
 		rows = append(rows, []string{fmt.Sprintf("%.0f %% or more", 100*l.Probability), strconv.Itoa(l.Answers), text.Percent(l.Share), percentCell(l.Accuracy)})
 	}
@@ -113,21 +108,18 @@ func (r evaluated) kind() string {
 }
 
 func (r evaluated) printClasses(out *cli.Printer) {
-	few, worst := len(r.names) <= printedClasses, "recall"
-	if r.Result.Several() {
-		worst = "average precision"
-	}
+	few := len(r.names) <= printedClasses
 	scores := r.Scores()
 	if few {
 		out.Printf("\n")
 	} else {
 		scores = slices.DeleteFunc(r.Worst(printedWorst), func(s inspect.ClassScore) bool { return s.Examples == 0 })
-		out.Printf("\nthe %d of %d classes with the lowest %s\n", len(scores), len(r.names), worst)
+		out.Printf("\nthe %d of %d classes with the lowest %s\n", len(scores), len(r.names), r.presentation().weakestBy)
 	}
 	out.Table(layout.Table{}, r.classRows(scores))
 	r.printDiagnosis(out, scores)
 	switch {
-	case r.Result.Several():
+	case r.Confusion == nil:
 	case few:
 		out.Printf("\nrows are the classes, columns the predictions\n")
 		out.Table(layout.Table{Right: true}, r.matrixRows())
@@ -138,10 +130,7 @@ func (r evaluated) printClasses(out *cli.Printer) {
 }
 
 func (r evaluated) classRows(scores []inspect.ClassScore) [][]string {
-	rows := [][]string{{"CLASS", "EXAMPLES", "PRECISION", "RECALL"}}
-	if r.Result.Several() {
-		rows[0] = append(rows[0], "AVERAGE PRECISION", "THRESHOLD")
-	}
+	rows := [][]string{r.presentation().classColumns}
 	for _, s := range scores {
 		row := []string{
 			r.names[s.Class], strconv.Itoa(s.Examples), percentCell(s.Precision), percentCell(s.Recall),
@@ -189,20 +178,21 @@ func (r evaluated) pairRows() [][]string {
 }
 
 func (r evaluated) mistakeRows() [][]string {
-	rows := [][]string{{"EXAMPLE", "CLASS", "PREDICTED", "PROBABILITY", "MARGIN"}}
-	if r.Result.Several() {
-		rows[0][1], rows[0][2] = "LABELS", "MISTAKE"
-	}
+	p := r.presentation()
+	rows := [][]string{p.mistakeColumns}
 	for _, m := range r.Mistakes {
-		given, answer := "", r.names[m.Class]
-		if r.Result.Several() {
-			given, answer = printable.Text(r.network.Names(m.Labels)), verdict(m)+" "+answer
-		} else {
-			given = r.names[m.Labels[0]]
-		}
+		given, answer := p.mistakeCells(r, m)
 		rows = append(rows, []string{printable.Text(exampleOf(m)), given, answer, text.Percent(m.Probability), fmt.Sprintf("%.2f", m.Margin)})
 	}
 	return rows
+}
+
+func (r evaluated) wrongClassCells(m inspect.Mistake) (given, answer string) {
+	return r.names[m.Labels[0]], r.names[m.Class]
+}
+
+func (r evaluated) wrongLabelCells(m inspect.Mistake) (given, answer string) {
+	return printable.Text(r.network.Names(m.Labels)), verdict(m) + " " + r.names[m.Class]
 }
 
 func verdict(m inspect.Mistake) string {
